@@ -38,8 +38,12 @@ static void failed(struct row_sink *s, bool read_side, const char *text, size_t 
     (void)s, (void)read_side;
     CHECK(text != NULL && len > 0);
 }
-static const struct row_sink_ops ops = {columns, row,    rows_end, written,
-                                        failed,  failed, NULL};
+static const struct row_sink_ops ops = {.columns = columns,
+                                        .row = row,
+                                        .rows_end = rows_end,
+                                        .written = written,
+                                        .failed = failed,
+                                        .request_failed = failed};
 
 static void must(enum err e, const struct why *why)
 {
