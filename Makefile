@@ -100,7 +100,7 @@ build/sqlite/libsqlite3.a: build/sqlite/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^
 # --- modules, lowest first: a module may include only those it names here (tests/lib/check-includes) ---
 MODULES        := core/base core/tls core/auth core/raft core/wal core/snapshot core/sql core/vfs core/dbconn core/db core/dbfile \
                   core/ask core/net core/transport core/apply core/start core/member core/heal core/copy core/node core/membership core/request \
-                  gateway/json gateway/http gateway/api core/server cli cli/text cli/shell cli/bench
+                  gateway/json gateway/http gateway/api core/server cli cli/text cli/terminal cli/shell cli/bench
 DEPS_core/base       :=
 DEPS_core/tls        := core/base
 DEPS_core/auth       := core/base
@@ -130,7 +130,8 @@ DEPS_gateway/api     := gateway/http gateway/json core/request core/ask core/aut
 DEPS_core/server     := gateway/api gateway/http gateway/json core/request llhttp $(DEPS_core/request)
 DEPS_cli             := core/base
 DEPS_cli/text        := core/base
-DEPS_cli/shell       := cli cli/text core/base
+DEPS_cli/terminal    := cli core/base
+DEPS_cli/shell       := cli cli/text cli/terminal core/base
 DEPS_cli/bench       := cli core/base
 
 PROTO_GEN := $(patsubst proto/%.proto,$(GEN)/proto/%.pb-c.c,$(wildcard proto/*.proto))
@@ -245,6 +246,7 @@ UNIT_OF_dbconn  := core/dbfile
 UNIT_OF_http    := gateway/api
 UNIT_OF_api     := gateway/api
 UNIT_OF_text    := cli/text
+UNIT_OF_terminal := cli/terminal
 UNIT_OF_shell   := cli/shell
 UNIT_OF_bench   := cli/bench
 unit_module = $(if $(UNIT_OF_$(1)),$(UNIT_OF_$(1)),core/$(1))

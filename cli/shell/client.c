@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/shell/cancel.h"
+#include "cli/terminal/cancel.h"
 #include "cli/text/shown.h"
 #include "cli/words.h"
 #include "core/base/logger.h"

@@ -9,10 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/shell/cancel.h"
+#include "cli/terminal/cancel.h"
 #include "cli/shell/commands.h"
 #include "cli/text/json.h"
-#include "cli/shell/line.h"
+#include "cli/terminal/line.h"
 #include "cli/shell/replace.h"
 #include "cli/shell/session.h"
 #include "cli/shell/script.h"

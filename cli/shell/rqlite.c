@@ -12,13 +12,13 @@
 #include <unistd.h>
 
 #include "cli/man.h"
-#include "cli/shell/cancel.h"
+#include "cli/terminal/cancel.h"
 #include "cli/shell/client.h"
 #include "cli/shell/commands.h"
-#include "cli/shell/line.h"
+#include "cli/terminal/line.h"
 #include "cli/shell/options.h"
 #include "cli/shell/session.h"
-#include "cli/shell/streams.h"
+#include "cli/terminal/streams.h"
 #include "version.h"
 
 static void print_man(void)

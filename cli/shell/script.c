@@ -9,7 +9,7 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "cli/shell/cancel.h"
+#include "cli/terminal/cancel.h"
 #include "cli/shell/commands.h"
 #include "cli/shell/session.h"
 #include "cli/words.h"

@@ -10,10 +10,10 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "cli/shell/cancel.h"
+#include "cli/terminal/cancel.h"
 #include "cli/shell/commands.h"
 #include "cli/text/json.h"
-#include "cli/shell/line.h"
+#include "cli/terminal/line.h"
 #include "cli/shell/names.h"
 #include "cli/text/shown.h"
 #include "cli/shell/script.h"

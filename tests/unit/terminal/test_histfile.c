@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/shell/histfile.h"
+#include "cli/terminal/histfile.h"
 
 static const char PATH[] = "history-under-test";
 

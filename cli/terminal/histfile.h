@@ -5,8 +5,8 @@
  * One command per line, oldest first.  Blank lines and repetitions of the line before are
  * dropped; at most limit lines are kept, the latest.
  */
-#ifndef CLI_SHELL_HISTFILE_H
-#define CLI_SHELL_HISTFILE_H
+#ifndef CLI_TERMINAL_HISTFILE_H
+#define CLI_TERMINAL_HISTFILE_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "cli/shell/streams.h"
+#include "cli/terminal/streams.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/shell/cancel.h"
+#include "cli/terminal/cancel.h"
 #include "cli/words.h"
 
 /* Is the call to be made again, as it only was too early?  Ctrl-C ends the waiting. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "cli/shell/line.h"
+#include "cli/terminal/line.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -14,8 +14,8 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "cli/shell/cancel.h"
-#include "cli/shell/histfile.h"
+#include "cli/terminal/cancel.h"
+#include "cli/terminal/histfile.h"
 
 struct line {
     bool pasting; /* between the marks that a terminal puts around what is pasted */

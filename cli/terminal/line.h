@@ -2,8 +2,8 @@
 /*
  * line: what is typed on a terminal, one line at a time.  The only file that knows libedit.
  */
-#ifndef CLI_SHELL_LINE_H
-#define CLI_SHELL_LINE_H
+#ifndef CLI_TERMINAL_LINE_H
+#define CLI_TERMINAL_LINE_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "cli/shell/cancel.h"
+#include "cli/terminal/cancel.h"
 
 #include <errno.h>
 #include <fcntl.h>

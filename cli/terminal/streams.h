@@ -6,8 +6,8 @@
  * ssh.  To stdio a pipe that is full or empty for the moment has failed then, and what it was
  * about to write is lost.  These wait.
  */
-#ifndef CLI_SHELL_STREAMS_H
-#define CLI_SHELL_STREAMS_H
+#ifndef CLI_TERMINAL_STREAMS_H
+#define CLI_TERMINAL_STREAMS_H
 
 #include "core/base/err.h"
 

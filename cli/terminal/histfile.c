@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "cli/shell/histfile.h"
+#include "cli/terminal/histfile.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -5,8 +5,8 @@
  * SIGINT no longer ends the process: it sets a flag and makes a descriptor readable, and
  * interrupts system calls (no SA_RESTART).  One per process, since signals are.
  */
-#ifndef CLI_SHELL_CANCEL_H
-#define CLI_SHELL_CANCEL_H
+#ifndef CLI_TERMINAL_CANCEL_H
+#define CLI_TERMINAL_CANCEL_H
 
 #include <stdbool.h>
 
