@@ -364,29 +364,11 @@ bool db_sink_columns(struct db_prep *p, bool qualify, struct row_sink *sink);
     "a parameter"
 void db_sink_error(struct row_sink *sink, bool read_side, const char *text);
 
-/* reindex.c: why a file is refused; the words may have names from it in them. */
-enum err db_file_invalid(struct why *why, const char *words);
-/* reindex.c: for sqlite3_progress_handler(): must the work on a file end?  Its allowance. */
-int db_file_progress(void *allowance);
-
 /* open.c: load the extensions of d into a connection, whose schema may use what it has been
  * given so far. */
 int db_extensions_load(const struct db *d, sqlite3 *sqlite, struct why *why);
 
-/* reindex.c: make those indexes of the file anew that do not fit its tables, or might
- * not; with the extensions of d, which may be NULL. */
-enum err db_reindex(const char *path, const struct db *d, const char *scratch_dir,
-                    struct db_allowance *a, struct logger *logger, struct why *why);
-
-/* reindex.c: does SQLite fail with that because of what an expression makes of some row, and
- * not because something is damaged? */
-bool db_is_of_values(int rc);
-
-/* reindex.c: what stands behind FROM where the rows of a table are read from itself, not from
- * an index that has all of them; for sqlite3_free().  NULL: SQLite cannot tell. */
-char *db_from_itself(sqlite3 *sqlite, const char *table);
-
-/* reindex.c: after indexes were dropped or made anew: are those still wrong that were?
+/* renew.c: after indexes were dropped or made anew: are those still wrong that were?
  * Commits first if there were any. */
 enum err db_renew_wrong(struct db *d, struct why *why);
 

@@ -72,4 +72,18 @@ bool db_can_reuse_at(const struct db_options *o, const char *mount,
                      const uint8_t *fingerprint, size_t len, const struct db_pages *from,
                      struct why *why);
 
+/* reindex.c: why a file is refused; the words may have names from it in them. */
+enum err db_file_invalid(struct why *why, const char *words);
+/* reindex.c: for sqlite3_progress_handler(): must the work on a file end?  Its allowance. */
+int db_file_progress(void *allowance);
+
+/* reindex.c: make those indexes of the file anew that do not fit its tables, or might
+ * not; with the extensions of d, which may be NULL. */
+enum err db_reindex(const char *path, const struct db *d, const char *scratch_dir,
+                    struct db_allowance *a, struct logger *logger, struct why *why);
+
+/* reindex.c: what stands behind FROM where the rows of a table are read from itself, not from
+ * an index that has all of them; for sqlite3_free().  NULL: SQLite cannot tell. */
+char *db_from_itself(sqlite3 *sqlite, const char *table);
+
 #endif

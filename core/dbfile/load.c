@@ -18,6 +18,7 @@
 #include "core/base/clock.h"
 #include "core/base/io.h"
 #include "core/base/text.h"
+#include "core/db/indexes.h"
 #include "core/dbfile/internal.h"
 
 enum {
@@ -261,7 +262,7 @@ static enum err read_check(sqlite3 *sqlite, sqlite3_stmt *s, const struct check 
                  (strcmp(text, "ok") != 0 && !is_taste(text, c->indexes, c->stand_ins)))
             e = damaged(sqlite, text ? text : "out of memory", why);
     }
-    *values = !e && db_is_of_values(rc);
+    *values = !e && indexes_fail_by_values(rc);
     if (!e && rc != SQLITE_DONE && !*values)
         e = damaged(sqlite, sqlite3_errmsg(sqlite), why);
     return e;

@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "core/base/text.h"
+#include "core/db/indexes.h"
 #include "core/dbfile/internal.h"
 #include "core/sql/trust.h"
 
@@ -162,7 +163,7 @@ static bool takes(struct db_rehearsal *r, sqlite3_stmt *row)
     rc = sqlite3_reset(r->insert);
     bool ignored = rc == SQLITE_OK && sqlite3_changes(r->sqlite) == 0;
 
-    if (!db_is_of_values(rc) && !ignored) return true;
+    if (!indexes_fail_by_values(rc) && !ignored) return true;
     text_brief(r->why, ignored ? "ON CONFLICT IGNORE" : sqlite3_errmsg(r->sqlite));
     return false;
 }

@@ -59,7 +59,7 @@
  *       an error that ends its own transaction
  *     - what a virtual table has kept in memory saves nothing
  *     - views and triggers that name tables which no write may read are in no other's way
- *     - indexes are what the extensions that are loaded make of them (reindex.c)
+ *     - indexes are what the extensions that are loaded make of them (renew.c)
  *     - no row is changed or deleted by a statement that was given no value for one of its
  *       names
  *     - an entry says itself whether foreign keys are enforced (db_context.keys)

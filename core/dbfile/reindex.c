@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * reindex: indexes that may be wrong are made anew: those of a file that is loaded, and of
- * a database that a node with another version of SQLite, or other extensions, has had.
+ * reindex: indexes of a file that is loaded are made anew if they may be wrong.
  *
  * An index keeps what was computed when its rows were written.  Another version of SQLite
  * can come to something else (a real number as text has 17 digits now, and had 15),
@@ -23,114 +22,18 @@
  * stays as it is, if it has all rows.  A file whose index cannot be right, since rows are
  * equal in it that must not be, is refused: queries would go by the index and miss some of
  * them.
- *
- * A node that is upgraded has the database of its own snapshot, or gets one of a node that
- * is not.  There only what an expression gave can be wrong.  It is made anew on the write
- * connection, beside the log: no row changes, so the effect hash stays what it is, and
- * nodes can be upgraded in any order.  But what an entry may do is counted in pages, too,
- * and an index that is made anew has others.  So one that is still right stays as it is.
- *
- * Extensions change with all nodes stopped, and no write behind their snapshots
- * (settings.c).  What they may order otherwise is made anew in the same way, before the
- * first write that they are there for.
  */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/base/buf.h"
 #include "core/base/logger.h"
 #include "core/base/text.h"
-#include "core/db/internal.h"
+#include "core/db/indexes.h"
+#include "core/dbfile/internal.h"
 
 enum { CACHE_PARTS = 16, CACHE_KIB = 16000 }; /* of the memory that may be used */
-
-struct index {
-    char *name, *table; /* owned, as the next two */
-    char *columns;      /* of the table, that are in it; */
-    char *keys;         /* if it is unique, what no two rows have in common */
-    char *finds; /* if it is the table itself: the row b by the key of a; or NULL */
-    enum { FITS, MAY_NOT_FIT, DOES_NOT_FIT, STAYS } state;
-    bool computed; /* an expression decides what is in it */
-    bool ordered;  /* otherwise than by bytes */
-    uint64_t sum;  /* of what the table has for it */
-};
-
-struct indexes {
-    struct index *all; /* owned */
-    size_t n;
-};
-
-static const char list[] =
-    "SELECT l.name, t.name,"
-    " group_concat(iif(x.cid = -1, '_rowid_', format('\"%w\"', x.name)))"
-    "  FILTER (WHERE x.cid <> -2 AND c.hidden IS NOT 2),"
-    " max(l.partial OR x.cid = -2 OR c.hidden = 2),"
-    " max(x.coll <> 'BINARY' COLLATE NOCASE),"
-    " group_concat(format('\"%w\" COLLATE \"%w\"', x.name, x.coll))"
-    "  FILTER (WHERE x.key AND l.\"unique\"),"
-    " iif(l.origin = 'pk' AND min(x.cid) >= 0,"
-    "  group_concat(format('b.\"%w\" = a.\"%w\" COLLATE \"%w\"', x.name, x.name, x.coll),"
-    "   ' AND ') FILTER (WHERE x.key), NULL)"
-    " FROM sqlite_schema AS t"
-    " JOIN temp.pragma_index_list(t.name) AS l"
-    " JOIN temp.pragma_index_xinfo(l.name) AS x"
-    " LEFT JOIN temp.pragma_table_xinfo(t.name) AS c ON c.cid = x.cid"
-    " WHERE t.type = 'table' GROUP BY t.rowid, l.name ORDER BY t.rowid";
-
-static char *text_of(sqlite3_stmt *s, int column)
-{
-    const char *text = (const char *)sqlite3_column_text(s, column);
-    return strdup(text ? text : "");
-}
-
-static int read_list(sqlite3 *sqlite, struct indexes *in)
-{
-    sqlite3_stmt *s = NULL;
-    int rc = sqlite3_prepare_v2(sqlite, list, -1, &s, NULL);
-
-    while (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW) {
-        struct index *more = realloc(in->all, (in->n + 1) * sizeof *more);
-
-        rc = more ? SQLITE_OK : SQLITE_NOMEM;
-        if (!more) break;
-        in->all = more;
-        more[in->n] = (struct index){
-            .name = text_of(s, 0),
-            .table = text_of(s, 1),
-            .columns = text_of(s, 2),
-            .computed = sqlite3_column_int(s, 3) != 0,
-            .ordered = sqlite3_column_int(s, 4) != 0,
-            .keys = text_of(s, 5),
-        };
-        bool is_table = sqlite3_column_type(s, 6) != SQLITE_NULL;
-        if (is_table)
-            more[in->n].finds = text_of(s, 6);
-        else if (more[in->n].computed || more[in->n].ordered)
-            more[in->n].state = MAY_NOT_FIT;
-        if (!more[in->n].name || !more[in->n].table || !more[in->n].columns ||
-            !more[in->n].keys || (is_table && !more[in->n].finds))
-            rc = SQLITE_NOMEM;
-        in->n++;
-    }
-    sqlite3_finalize(s);
-    return rc == SQLITE_DONE ? SQLITE_OK : rc;
-}
-
-static void free_list(struct indexes *in)
-{
-    for (size_t i = 0; i < in->n; i++) {
-        free(in->all[i].name);
-        free(in->all[i].table);
-        free(in->all[i].columns);
-        free(in->all[i].keys);
-        free(in->all[i].finds);
-    }
-    free(in->all);
-}
-
-/* --- of a file that is loaded ------------------------------------------------------- */
 
 enum err db_file_invalid(struct why *why, const char *words)
 {
@@ -277,21 +180,6 @@ static void compare_all(sqlite3 *sqlite, struct indexes *in)
 
 /* --- anew --------------------------------------------------------------------------- */
 
-bool db_is_of_values(int rc)
-{
-    return (rc & 0xff) == SQLITE_ERROR || (rc & 0xff) == SQLITE_CONSTRAINT ||
-           (rc & 0xff) == SQLITE_TOOBIG;
-}
-
-static int make_anew(sqlite3 *sqlite, struct index *i)
-{
-    char *sql = sqlite3_mprintf("REINDEX main.\"%w\"", i->name);
-    int rc = sql ? sqlite3_exec(sqlite, sql, NULL, NULL, NULL) : SQLITE_NOMEM;
-
-    sqlite3_free(sql);
-    return rc;
-}
-
 /* After it could not be made anew: does it lack rows, so that queries will? */
 static bool lacks_rows(sqlite3 *sqlite, const struct index *i)
 {
@@ -381,11 +269,11 @@ static enum err refuse_equal(sqlite3 *sqlite, const struct index *i, const char 
 static enum err mend(sqlite3 *sqlite, struct index *i, struct why *why)
 {
     char said[TEXT_BRIEF_MAX], name[TEXT_BRIEF_MAX];
-    int rc = make_anew(sqlite, i);
+    int rc = indexes_make_anew(sqlite, i);
 
     if (rc == SQLITE_OK) return ERR_OK;
     text_brief(said, sqlite3_errmsg(sqlite));
-    if (!db_is_of_values(rc)) return db_file_invalid(why, said);
+    if (!indexes_fail_by_values(rc)) return db_file_invalid(why, said);
     if ((rc & 0xff) == SQLITE_CONSTRAINT) return refuse_equal(sqlite, i, said, why);
     i->state = STAYS;
     if (!lacks_rows(sqlite, i)) return ERR_OK;
@@ -395,25 +283,6 @@ static enum err mend(sqlite3 *sqlite, struct index *i, struct why *why)
                    "anew here (%.200s). Run REINDEX where the file comes from, or, if "
                    "only another program can use it, DROP INDEX",
                    name, said);
-}
-
-static void report(const struct indexes *in, int state, const char *why,
-                   struct logger *logger)
-{
-    enum { NAMES = 20 };
-    struct buf names;
-    size_t n = 0;
-
-    buf_init(&names, 0);
-    for (size_t i = 0; i < in->n; i++)
-        if ((int)in->all[i].state == state && n++ < NAMES)
-            buf_printf(&names, "%s%.100s", n > 1 ? ", " : "", in->all[i].name);
-    if (n > NAMES) buf_printf(&names, " and %zu more", n - NAMES);
-    buf_append_u8(&names, '\0');
-    if (n > 0 && !buf_error(&names))
-        logger_info(logger, "load", "made indexes anew that %s: %s", why,
-                    (const char *)names.data);
-    buf_fini(&names);
 }
 
 /* An index for full-text search that does not say its version can't be searched, made anew or
@@ -482,7 +351,7 @@ enum err db_reindex(const char *path, const struct db *d, const char *scratch_di
         rc = sqlite3_create_function_v2(sqlite, "any_twice", -1, SQLITE_UTF8, NULL, NULL,
                                         twice_step, twice_end, NULL);
     if (rc == SQLITE_OK) rc = sqlite3_exec(sqlite, sql, NULL, NULL, NULL);
-    if (rc == SQLITE_OK) rc = read_list(sqlite, &in);
+    if (rc == SQLITE_OK) rc = indexes_read(sqlite, &in);
     if (rc == SQLITE_OK) compare_all(sqlite, &in);
     if (!e && rc != SQLITE_OK)
         e = db_file_invalid(why, sqlite ? sqlite3_errmsg(sqlite) : "out of memory");
@@ -490,173 +359,9 @@ enum err db_reindex(const char *path, const struct db *d, const char *scratch_di
         if (in.all[i].state != FITS) e = mend(sqlite, &in.all[i], why);
     if (!e) tell_versions(sqlite, logger);
     if (!e && a->over) e = ERR_INVALID; /* the caller says why */
-    if (!e) report(&in, DOES_NOT_FIT, "did not fit their tables", logger);
-    if (!e) report(&in, MAY_NOT_FIT, "depend on SQLite's version", logger);
-    free_list(&in);
+    if (!e) indexes_report(&in, DOES_NOT_FIT, "did not fit their tables", logger);
+    if (!e) indexes_report(&in, MAY_NOT_FIT, "depend on SQLite's version", logger);
+    indexes_fini(&in);
     db_image_close(sqlite, vfs);
     return e;
-}
-
-/* --- of another version, or with other extensions ----------------------------------- */
-
-/* Of a database that is in use: there is nobody who could be told no. */
-static int renew(struct db *d, struct index *i)
-{
-    int rc = make_anew(d->w->sqlite, i);
-
-    if (!db_is_of_values(rc)) return rc;
-    if ((rc & 0xff) == SQLITE_CONSTRAINT) {
-        logger_error(d->logger, "db",
-                     "index %.200s is wrong, and queries may miss rows, until rows that "
-                     "are equal in it are changed: %.200s",
-                     i->name, sqlite3_errmsg(d->w->sqlite));
-        pthread_mutex_lock(&d->wrong.lock);
-        size_t at = strlen(d->wrong.names);
-        snprintf(d->wrong.names + at, sizeof d->wrong.names - at, "%s%.100s",
-                 at ? ", " : "", i->name);
-        pthread_mutex_unlock(&d->wrong.lock);
-    }
-    i->state = STAYS;
-    return SQLITE_OK;
-}
-
-static void set_wrong(struct db *d, const char *names)
-{
-    pthread_mutex_lock(&d->wrong.lock);
-    snprintf(d->wrong.names, sizeof d->wrong.names, "%s", names);
-    pthread_mutex_unlock(&d->wrong.lock);
-}
-
-static bool has_other_extensions(const struct db *d)
-{
-    return d->indexes_with != d->extensions_id && d->indexes_with != DB_EXTENSIONS_UNTOLD;
-}
-
-/* Is it named there?  Names that had no room may be any. */
-static bool is_among(const char *names, const struct index *i)
-{
-    char name[101];
-
-    snprintf(name, sizeof name, "%s", i->name);
-    return strlen(names) + 1 == DB_WRONG_MAX || strstr(names, name);
-}
-
-/* "row 3 missing from index i", or that the rows themselves are in another order. */
-static bool is_about(const char *said, const struct index *i)
-{
-    size_t len = strlen(said), name = strlen(i->name);
-
-    if (i->finds && strstr(said, " PRIMARY KEY order ")) return true;
-    return len > name && said[len - name - 1] == ' ' &&
-           strcmp(said + len - name, i->name) == 0;
-}
-
-/* Which indexes of a table does SQLite not find all rows in?  If it cannot tell, or has too
- * much to say, all may be wrong. */
-static void check_fit(sqlite3 *sqlite, struct index *of, size_t n)
-{
-    enum { SAID_MOST = 100 };
-    char *sql = sqlite3_mprintf("PRAGMA main.integrity_check(\"%w\")", of->table);
-    sqlite3_stmt *s = NULL;
-    int said = 0, rc = sql ? sqlite3_prepare_v2(sqlite, sql, -1, &s, NULL) : SQLITE_NOMEM;
-
-    for (size_t i = 0; i < n; i++) of[i].state = FITS;
-    while (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW) {
-        const char *text = (const char *)sqlite3_column_text(s, 0);
-
-        for (size_t i = 0; i < n && text; i++)
-            if (is_about(text, &of[i])) of[i].state = MAY_NOT_FIT;
-        said++;
-        rc = SQLITE_OK;
-    }
-    sqlite3_finalize(s);
-    sqlite3_free(sql);
-    for (size_t i = 0; i < n && (rc != SQLITE_DONE || said >= SAID_MOST); i++)
-        of[i].state = MAY_NOT_FIT;
-}
-
-/* Those that an expression decides, or other extensions may have, if they are wrong; or, of
- * them, what was wrong before; NULL: all. */
-static int renew_list(struct db *d, struct indexes *in, const char *wrong)
-{
-    bool was = d->w->internal, ordered = wrong || has_other_extensions(d);
-
-    db_growth_lift(d);
-    d->w->internal = true;
-    int rc = read_list(d->w->sqlite, in);
-    for (size_t i = 0, n; i < in->n && rc == SQLITE_OK; i += n) {
-        struct index *of = &in->all[i];
-        bool any = false;
-
-        for (n = 0; i + n < in->n && strcmp(of[n].table, of->table) == 0; n++)
-            any |= of[n].computed || (of[n].ordered && ordered);
-        if (any && !wrong) check_fit(d->w->sqlite, of, n);
-        for (size_t k = 0; k < n && rc == SQLITE_OK; k++) {
-            bool may = of[k].computed || (of[k].ordered && ordered);
-
-            may = may && (wrong ? is_among(wrong, &of[k]) : of[k].state == MAY_NOT_FIT);
-            of[k].state = may ? MAY_NOT_FIT : FITS;
-            if (may) rc = renew(d, &of[k]);
-        }
-    }
-    d->w->internal = was;
-    return rc;
-}
-
-/* If none is wrong, the next start need not look. */
-static void note_renewed(struct db *d)
-{
-    if (d->wrong.names[0] != '\0') return;
-    d->indexes_by = (uint32_t)sqlite3_libversion_number();
-    if (has_other_extensions(d)) d->indexes_with = d->extensions_id;
-}
-
-enum err db_renew_wrong(struct db *d, struct why *why)
-{
-    char wrong[DB_WRONG_MAX];
-    struct indexes in = {0};
-    enum err e;
-
-    if (d->wrong.names[0] == '\0') return ERR_OK; /* only this thread writes there */
-    e = db_commit(d, why); /* a failure may take back all that is open */
-    if (e) return e;
-    memcpy(wrong, d->wrong.names, sizeof wrong);
-    set_wrong(d, "");
-    if (renew_list(d, &in, wrong) != SQLITE_OK) set_wrong(d, wrong);
-    note_renewed(d);
-    free_list(&in);
-    return ERR_OK;
-}
-
-void db_renew_indexes(struct db *d)
-{
-    sqlite3 *sqlite = d->w->sqlite;
-    struct indexes in = {0};
-
-    set_wrong(d, "");
-    if (d->indexes_by == (uint32_t)sqlite3_libversion_number() &&
-        !has_other_extensions(d))
-        return;
-    int rc = renew_list(d, &in, NULL);
-    if (rc == SQLITE_OK) {
-        note_renewed(d);
-        report(&in, MAY_NOT_FIT, "depend on SQLite's version, or on extensions",
-               d->logger);
-    } else {
-        logger_warn(d->logger, "db",
-                    "indexes of another version of SQLite, or of other extensions, may "
-                    "be wrong until the next start: %s",
-                    sqlite3_errmsg(sqlite));
-    }
-    free_list(&in);
-}
-
-enum err db_renew_untold(struct db *d, struct why *why)
-{
-    if (d->indexes_with != DB_EXTENSIONS_UNTOLD) return ERR_OK;
-    enum err e = db_commit(d, why); /* a failure may take back all that is open */
-    if (e) return e;
-    d->indexes_with = 0;
-    db_renew_indexes(d);
-    return ERR_OK;
 }
