@@ -44,7 +44,7 @@ PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang 'libclang-rt-14-dev|libclang-rt
 # --- SQLite, built in: SQLITE_SRC=DIR takes sqlite3.c and sqlite3.h from there ------------------
 # build/sqlite/found.mk is made by the first build; make then begins anew and finds what it left.
 SQLITE_SRC ?=
-NO_BUILD  := run test deps deps-test deps-console asan tsan soak fuzz clean help format check-includes check-docs
+NO_BUILD  := run test deps deps-test deps-console asan tsan soak fuzz clean help format check-includes check-shape check-docs
 ifneq ($(filter-out $(NO_BUILD),$(or $(MAKECMDGOALS),all)),)
 MISSING := $(shell for c in $(firstword $(CC)) pkg-config protoc-c; do command -v $$c >/dev/null || echo $$c; done; \
              pkg-config --exists $(LIBS_PC) || for p in $(LIBS_PC); do pkg-config --exists $$p || echo $$p; done; \
@@ -263,7 +263,7 @@ unit: unit-build ## run the unit tests (T=name)
 # --- the simulator -----------------------------------------------------------------------------
 SIM_SRC := $(wildcard tests/sim/*.c) tests/lib/faulty_io.c
 # What passes between the parts of a node is looked at on its way.
-SIM_WRAP := -Wl,--wrap=raft_step,--wrap=wal_jobs_run,--wrap=applier_run
+SIM_WRAP := -Wl,--wrap=raft_step,--wrap=walworker_run,--wrap=applier_run
 SIM_LIBS := $(foreach m,core/request core/membership core/auth core/node core/copy core/heal core/member core/start core/transport core/apply $(LOW),$(call LIB,$(m))) $(SQLITE_LIB)
 $(BUILD)/tests/sim/sim: $(SIM_SRC:%.c=$(BUILD)/%.o) $(SIM_LIBS)
 	@mkdir -p $(@D)
@@ -293,9 +293,10 @@ fuzz: fuzz-build ## run the fuzz targets (T=name, SECONDS_EACH=n)
 # --- other targets ------------------------------------------------------------------------------
 asan tsan: deps-test ## unit and system tests under sanitizers
 	@VARIANT=$@ T="$(T)" bash tests/lib/run-tests
-check: unit check-includes check-docs ## before a commit: unit tests, format, includes that point upwards, dead links
+check: unit check-includes check-shape check-docs ## before a commit: unit tests, format, includes that point upwards, names, dead links
 	@git ls-files '*.c' '*.h' | xargs -r clang-format --dry-run -Werror
 check-includes: ; @python3 tests/lib/check-includes
+check-shape: ; @python3 tests/lib/check-shape
 check-docs: ; @python3 tests/lib/check-docs
 format: ## clang-format every source
 	@git ls-files '*.c' '*.h' | xargs -r clang-format -i
@@ -326,6 +327,6 @@ clean: ## remove build/
 help: ## this list
 	@grep -hE '^[a-z_. -]+:.*## ' Makefile | sed -E 's/:.*## /\t/' | expand -t 28
 
-.PHONY: all run test deps deps-test deps-console unit unit-build fuzz fuzz-build fuzz-bin asan tsan check check-includes check-docs format flags bench soak install clean help FORCE
+.PHONY: all run test deps deps-test deps-console unit unit-build fuzz fuzz-build fuzz-bin asan tsan check check-includes check-shape check-docs format flags bench soak install clean help FORCE
 
 -include $(shell find $(BUILD) -name '*.d' 2>/dev/null)

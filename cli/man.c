@@ -21,7 +21,7 @@ void man_close(FILE *out)
 
 /* What roff would take for its own: backslashes, dashes (which would become hyphens that
  * nobody can paste) and a dot or quote at the start of a line. */
-static void put_escaped(FILE *out, const char *text)
+static void man_put_escaped(FILE *out, const char *text)
 {
     if (*text == '.' || *text == '\'') fputs("\\&", out);
     for (; *text; text++) {
@@ -39,9 +39,9 @@ void man_begin(FILE *out, const char *name, const char *version, const char *pur
     for (const char *p = name; *p; p++) fputc(toupper((unsigned char)*p), out);
     fprintf(out, " 1 \"\" \"%s %s\" \"User Commands\"\n", name, version);
     man_section(out, "NAME");
-    put_escaped(out, name);
+    man_put_escaped(out, name);
     fputs(" \\- ", out);
-    put_escaped(out, purpose);
+    man_put_escaped(out, purpose);
     fputc('\n', out);
 }
 
@@ -53,28 +53,28 @@ void man_section(FILE *out, const char *title)
 void man_item(FILE *out, const char *term, const char *arg, const char *text)
 {
     fputs(".TP\n\\fB", out);
-    put_escaped(out, term);
+    man_put_escaped(out, term);
     fputs("\\fR", out);
     if (arg && *arg) {
         fputs(" \\fI", out);
-        put_escaped(out, arg);
+        man_put_escaped(out, arg);
         fputs("\\fR", out);
     }
     fputc('\n', out);
-    put_escaped(out, text);
+    man_put_escaped(out, text);
     fputc('\n', out);
 }
 
 void man_text(FILE *out, const char *text)
 {
     fputs(".PP\n", out);
-    put_escaped(out, text);
+    man_put_escaped(out, text);
     fputc('\n', out);
 }
 
 void man_example(FILE *out, const char *line)
 {
     fputs(".PP\n.nf\n.RS\n", out);
-    put_escaped(out, line);
+    man_put_escaped(out, line);
     fputs("\n.RE\n.fi\n", out);
 }

@@ -29,7 +29,7 @@ struct driver {
     struct transfer *transfers;
 };
 
-static size_t on_body(char *data, size_t size, size_t n, void *arg)
+static size_t curl_on_body(char *data, size_t size, size_t n, void *arg)
 {
     struct transfer *t = arg;
 
@@ -39,7 +39,8 @@ static size_t on_body(char *data, size_t size, size_t n, void *arg)
 
 /* libcurl would send a request again, on a new connection, when an old one breaks before
  * the answer: that is prevented here, where the new one is opened. */
-static curl_socket_t on_open(void *arg, curlsocktype purpose, struct curl_sockaddr *to)
+static curl_socket_t curl_on_open(void *arg, curlsocktype purpose,
+                                  struct curl_sockaddr *to)
 {
     const struct transfer *t = arg;
     long sent = 0;
@@ -50,7 +51,7 @@ static curl_socket_t on_open(void *arg, curlsocktype purpose, struct curl_sockad
     return socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
 }
 
-static enum err transfer_open(struct driver *d, struct transfer *t, struct why *why)
+static enum err curl_transfer_open(struct driver *d, struct transfer *t, struct why *why)
 {
     struct bench *b = d->bench;
     const char *ca_file = getenv("SSL_CERT_FILE");
@@ -60,7 +61,7 @@ static enum err transfer_open(struct driver *d, struct transfer *t, struct why *
     if (!t->easy) return why_set(why, ERR_NOMEM, "out of memory");
     curl_easy_setopt(t->easy, CURLOPT_URL, b->url);
     curl_easy_setopt(t->easy, CURLOPT_PRIVATE, t);
-    curl_easy_setopt(t->easy, CURLOPT_OPENSOCKETFUNCTION, on_open);
+    curl_easy_setopt(t->easy, CURLOPT_OPENSOCKETFUNCTION, curl_on_open);
     curl_easy_setopt(t->easy, CURLOPT_OPENSOCKETDATA, t);
     curl_easy_setopt(t->easy, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(t->easy, CURLOPT_ERRORBUFFER, t->error);
@@ -69,7 +70,7 @@ static enum err transfer_open(struct driver *d, struct transfer *t, struct why *
     curl_easy_setopt(t->easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     curl_easy_setopt(t->easy, CURLOPT_POSTFIELDS, b->body);
     curl_easy_setopt(t->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)b->body_len);
-    curl_easy_setopt(t->easy, CURLOPT_WRITEFUNCTION, on_body);
+    curl_easy_setopt(t->easy, CURLOPT_WRITEFUNCTION, curl_on_body);
     curl_easy_setopt(t->easy, CURLOPT_WRITEDATA, t);
     if (*b->user) {
         curl_easy_setopt(t->easy, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC);
@@ -79,8 +80,8 @@ static enum err transfer_open(struct driver *d, struct transfer *t, struct why *
     return ERR_OK;
 }
 
-static enum err transfer_failed(struct driver *d, struct transfer *t, CURLcode code,
-                                struct why *why)
+static enum err curl_transfer_failed(struct driver *d, struct transfer *t, CURLcode code,
+                                     struct why *why)
 {
     const char *addr = d->bench->addr;
     char words[WORDS_ERRNO_MAX];
@@ -106,13 +107,13 @@ static enum err transfer_failed(struct driver *d, struct transfer *t, CURLcode c
     return err_wrap(why, ERR_UNREACHABLE, "Post \"%s\"", d->bench->url);
 }
 
-static enum err transfer_done(struct driver *d, struct transfer *t, CURLcode code,
-                              struct why *why)
+static enum err curl_transfer_done(struct driver *d, struct transfer *t, CURLcode code,
+                                   struct why *why)
 {
     long status = 0;
     enum err e;
 
-    if (code) return transfer_failed(d, t, code, why);
+    if (code) return curl_transfer_failed(d, t, code, why);
     curl_easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &status);
     e = bench_done_one(d->bench, bench_now_ns() - t->sent_at_ns, (int)status,
                        (const char *)t->reply.data, t->reply.len, why);
@@ -120,20 +121,20 @@ static enum err transfer_done(struct driver *d, struct transfer *t, CURLcode cod
     return e;
 }
 
-static enum err run_one(struct driver *d, struct why *why)
+static enum err curl_run_one(struct driver *d, struct why *why)
 {
     struct transfer *t = d->transfers;
     enum err e = ERR_OK;
 
     while (!e && bench_start_one(d->bench, bench_now_ns())) {
         t->sent_at_ns = bench_now_ns();
-        e = transfer_done(d, t, curl_easy_perform(t->easy), why);
+        e = curl_transfer_done(d, t, curl_easy_perform(t->easy), why);
     }
     return e;
 }
 
-static enum err start_next(struct driver *d, struct transfer *t, size_t *busy,
-                           struct why *why)
+static enum err curl_start_next(struct driver *d, struct transfer *t, size_t *busy,
+                                struct why *why)
 {
     t->sent_at_ns = bench_now_ns();
     if (!bench_start_one(d->bench, t->sent_at_ns)) return ERR_OK;
@@ -143,7 +144,7 @@ static enum err start_next(struct driver *d, struct transfer *t, size_t *busy,
     return ERR_OK;
 }
 
-static enum err run_many(struct driver *d, struct why *why)
+static enum err curl_run_many(struct driver *d, struct why *why)
 {
     enum err e = ERR_OK;
     size_t busy = 0;
@@ -151,7 +152,7 @@ static enum err run_many(struct driver *d, struct why *why)
     CURLMsg *message;
 
     for (unsigned i = 0; i < d->bench->conns && !e; i++)
-        e = start_next(d, &d->transfers[i], &busy, why);
+        e = curl_start_next(d, &d->transfers[i], &busy, why);
     while (!e && busy > 0) {
         CURLMcode code = curl_multi_perform(d->multi, &running);
         while (!e && (message = curl_multi_info_read(d->multi, &queued)) != NULL) {
@@ -161,8 +162,8 @@ static enum err run_many(struct driver *d, struct why *why)
             curl_easy_getinfo(easy, CURLINFO_PRIVATE, &t);
             busy--;
             curl_multi_remove_handle(d->multi, easy);
-            e = transfer_done(d, t, result, why);
-            if (!e) e = start_next(d, t, &busy, why);
+            e = curl_transfer_done(d, t, result, why);
+            if (!e) e = curl_start_next(d, t, &busy, why);
         }
         if (!e && !code && busy > 0)
             code = curl_multi_poll(d->multi, NULL, 0, 1000, NULL);
@@ -184,10 +185,10 @@ enum err bench_curl_run(struct bench *b, struct why *why)
     if (!d.header || !d.transfers || (b->conns > 1 && !d.multi))
         e = why_set(why, ERR_NOMEM, "out of memory");
     for (unsigned i = 0; i < b->conns && !e; i++)
-        e = transfer_open(&d, &d.transfers[i], why);
+        e = curl_transfer_open(&d, &d.transfers[i], why);
 
     b->begin_ns = bench_now_ns();
-    if (!e) e = d.multi ? run_many(&d, why) : run_one(&d, why);
+    if (!e) e = d.multi ? curl_run_many(&d, why) : curl_run_one(&d, why);
     b->end_ns = bench_now_ns();
 
     for (unsigned i = 0; d.transfers && i < b->conns; i++) {

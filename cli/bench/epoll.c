@@ -52,7 +52,7 @@ struct loop {
 
 /* --- the request ------------------------------------------------------------------ */
 
-static void append_base64(struct buf *b, const char *s)
+static void epoll_append_base64(struct buf *b, const char *s)
 {
     static const char DIGITS[] =
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
@@ -69,7 +69,7 @@ static void append_base64(struct buf *b, const char *s)
     }
 }
 
-static enum err build_request(struct loop *l, struct why *why)
+static enum err epoll_build_request(struct loop *l, struct why *why)
 {
     const struct bench *b = l->bench;
 
@@ -78,7 +78,7 @@ static enum err build_request(struct loop *l, struct why *why)
                b->path, b->addr);
     if (*b->user) {
         buf_append_str(&l->request, "Authorization: Basic ");
-        append_base64(&l->request, b->user);
+        epoll_append_base64(&l->request, b->user);
         buf_append_str(&l->request, "\r\n");
     }
     buf_printf(&l->request,
@@ -92,7 +92,7 @@ static enum err build_request(struct loop *l, struct why *why)
 
 /* --- connections ------------------------------------------------------------------ */
 
-static enum err resolve(struct loop *l, struct why *why)
+static enum err epoll_resolve(struct loop *l, struct why *why)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_ADDRCONFIG};
     const char *addr = l->bench->addr;
@@ -111,7 +111,7 @@ static enum err resolve(struct loop *l, struct why *why)
     return ERR_OK;
 }
 
-static enum err dial_failed(const struct addrinfo *a, int error, struct why *why)
+static enum err epoll_dial_failed(const struct addrinfo *a, int error, struct why *why)
 {
     char host[64] = "", port[8] = "", words[WORDS_ERRNO_MAX];
     bool six = a->ai_family == AF_INET6;
@@ -123,7 +123,7 @@ static enum err dial_failed(const struct addrinfo *a, int error, struct why *why
 }
 
 /* Connects before anything is measured, so it may block. */
-static enum err conn_open(struct loop *l, struct conn *c, struct why *why)
+static enum err epoll_conn_open(struct loop *l, struct conn *c, struct why *why)
 {
     struct epoll_event event = {.events = EPOLLIN, .data = {.ptr = c}};
     const int on = 1;
@@ -132,9 +132,9 @@ static enum err conn_open(struct loop *l, struct conn *c, struct why *why)
     for (const struct addrinfo *a = l->addrs; a && c->fd < 0; a = a->ai_next) {
         int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
         if (fd < 0) {
-            e = dial_failed(a, errno, why);
+            e = epoll_dial_failed(a, errno, why);
         } else if (connect(fd, a->ai_addr, a->ai_addrlen) < 0) {
-            e = dial_failed(a, errno, why);
+            e = epoll_dial_failed(a, errno, why);
             close(fd);
         } else {
             c->fd = fd;
@@ -147,26 +147,26 @@ static enum err conn_open(struct loop *l, struct conn *c, struct why *why)
     return ERR_OK;
 }
 
-static void conn_close(struct conn *c)
+static void epoll_conn_close(struct conn *c)
 {
     if (c->fd >= 0) close(c->fd);
     c->fd = -1;
 }
 
-static enum err conn_failed(const char *what, int error, struct why *why)
+static enum err epoll_conn_failed(const char *what, int error, struct why *why)
 {
     char words[WORDS_ERRNO_MAX];
     return why_set(why, ERR_UNREACHABLE, "%s: %s", what, words_errno(error, words));
 }
 
 /* As much of the request as the socket takes now; EPOLLOUT calls again for the rest. */
-static enum err conn_send(struct loop *l, struct conn *c, struct why *why)
+static enum err epoll_conn_send(struct loop *l, struct conn *c, struct why *why)
 {
     size_t left = l->request.len - c->sent;
     ssize_t n = send(c->fd, l->request.data + c->sent, left, MSG_NOSIGNAL | MSG_DONTWAIT);
 
     if (n < 0 && errno != EAGAIN && errno != EINTR)
-        return conn_failed("write", errno, why);
+        return epoll_conn_failed("write", errno, why);
     if (n > 0) c->sent += (size_t)n;
     if (n != (ssize_t)left) {
         struct epoll_event event = {.events = EPOLLIN | EPOLLOUT, .data = {.ptr = c}};
@@ -176,18 +176,18 @@ static enum err conn_send(struct loop *l, struct conn *c, struct why *why)
     return ERR_OK;
 }
 
-static enum err conn_writable(struct loop *l, struct conn *c, struct why *why)
+static enum err epoll_conn_writable(struct loop *l, struct conn *c, struct why *why)
 {
     struct epoll_event event = {.events = EPOLLIN, .data = {.ptr = c}};
 
     if (epoll_ctl(l->epoll, EPOLL_CTL_MOD, c->fd, &event) < 0)
         return why_errno(why, "epoll_ctl");
-    return c->sent < l->request.len ? conn_send(l, c, why) : ERR_OK;
+    return c->sent < l->request.len ? epoll_conn_send(l, c, why) : ERR_OK;
 }
 
 /* Send the next request, if there is one to send. */
-static enum err conn_next(struct loop *l, struct conn *c, uint64_t now_ns,
-                          struct why *why)
+static enum err epoll_conn_next(struct loop *l, struct conn *c, uint64_t now_ns,
+                                struct why *why)
 {
     enum err e = ERR_OK;
 
@@ -196,11 +196,12 @@ static enum err conn_next(struct loop *l, struct conn *c, uint64_t now_ns,
     l->busy++;
     c->sent = 0;
     c->sent_at_ns = now_ns;
-    if (c->fd < 0) e = conn_open(l, c, why);
-    return e ? e : conn_send(l, c, why);
+    if (c->fd < 0) e = epoll_conn_open(l, c, why);
+    return e ? e : epoll_conn_send(l, c, why);
 }
 
-static enum err conn_reply(struct loop *l, struct conn *c, bool at_end, struct why *why)
+static enum err epoll_conn_reply(struct loop *l, struct conn *c, bool at_end,
+                                 struct why *why)
 {
     struct bench_reply reply;
     uint64_t now_ns;
@@ -220,11 +221,11 @@ static enum err conn_reply(struct loop *l, struct conn *c, bool at_end, struct w
                        reply.body_len, why);
     if (e) return e;
     buf_consume(&c->in, reply.used);
-    if (reply.close || at_end) conn_close(c);
-    return conn_next(l, c, now_ns, why);
+    if (reply.close || at_end) epoll_conn_close(c);
+    return epoll_conn_next(l, c, now_ns, why);
 }
 
-static enum err conn_readable(struct loop *l, struct conn *c, struct why *why)
+static enum err epoll_conn_readable(struct loop *l, struct conn *c, struct why *why)
 {
     enum { READ_BYTES = 16384 };
     uint8_t *room = buf_reserve(&c->in, READ_BYTES);
@@ -234,19 +235,19 @@ static enum err conn_readable(struct loop *l, struct conn *c, struct why *why)
     n = recv(c->fd, room, READ_BYTES, MSG_DONTWAIT);
     if (n < 0) {
         bool again = errno == EAGAIN || errno == EINTR;
-        return again ? ERR_OK : conn_failed("read", errno, why);
+        return again ? ERR_OK : epoll_conn_failed("read", errno, why);
     }
     if (n == 0 && !c->busy) {
-        conn_close(c);
+        epoll_conn_close(c);
         return ERR_OK;
     }
     buf_advance(&c->in, (size_t)n);
-    return conn_reply(l, c, n == 0, why);
+    return epoll_conn_reply(l, c, n == 0, why);
 }
 
 /* --- the loop --------------------------------------------------------------------- */
 
-static enum err loop_run(struct loop *l, struct why *why)
+static enum err epoll_loop_run(struct loop *l, struct why *why)
 {
     enum { EVENTS = 256 };
     struct epoll_event events[EVENTS];
@@ -254,15 +255,15 @@ static enum err loop_run(struct loop *l, struct why *why)
 
     l->bench->begin_ns = bench_now_ns();
     for (unsigned i = 0; i < l->bench->conns && !e; i++)
-        e = conn_next(l, &l->conns[i], bench_now_ns(), why);
+        e = epoll_conn_next(l, &l->conns[i], bench_now_ns(), why);
     while (!e && l->busy > 0) {
         int n = epoll_wait(l->epoll, events, EVENTS, -1);
         if (n < 0 && errno != EINTR) return why_errno(why, "epoll_wait");
         for (int i = 0; i < n && !e; i++) {
             struct conn *c = events[i].data.ptr;
-            if (events[i].events & EPOLLOUT) e = conn_writable(l, c, why);
+            if (events[i].events & EPOLLOUT) e = epoll_conn_writable(l, c, why);
             if (!e && events[i].events & ~(uint32_t)EPOLLOUT)
-                e = conn_readable(l, c, why);
+                e = epoll_conn_readable(l, c, why);
         }
     }
     l->bench->end_ns = bench_now_ns();
@@ -270,7 +271,7 @@ static enum err loop_run(struct loop *l, struct why *why)
 }
 
 /* As many descriptors as we may have without asking anyone. */
-static void raise_limit(void)
+static void epoll_raise_limit(void)
 {
     struct rlimit limit;
 
@@ -284,20 +285,21 @@ enum err bench_epoll_run(struct bench *b, struct why *why)
     struct loop l = {.bench = b, .epoll = epoll_create1(EPOLL_CLOEXEC)};
     enum err e = ERR_OK;
 
-    raise_limit();
+    epoll_raise_limit();
     buf_init(&l.request, 0);
     l.conns = calloc(b->conns, sizeof(*l.conns));
     for (unsigned i = 0; l.conns && i < b->conns; i++) l.conns[i].fd = -1;
     if (!l.conns) e = why_set(why, ERR_NOMEM, "out of memory");
     if (!e && l.epoll < 0) e = why_errno(why, "epoll_create1");
-    if (!e) e = build_request(&l, why);
-    if (!e) e = resolve(&l, why);
-    for (unsigned i = 0; i < b->conns && !e; i++) e = conn_open(&l, &l.conns[i], why);
-    if (!e) e = loop_run(&l, why);
+    if (!e) e = epoll_build_request(&l, why);
+    if (!e) e = epoll_resolve(&l, why);
+    for (unsigned i = 0; i < b->conns && !e; i++)
+        e = epoll_conn_open(&l, &l.conns[i], why);
+    if (!e) e = epoll_loop_run(&l, why);
     if (e == ERR_UNREACHABLE) e = err_wrap(why, e, "Post \"%s\"", b->url);
 
     for (unsigned i = 0; l.conns && i < b->conns; i++) {
-        conn_close(&l.conns[i]);
+        epoll_conn_close(&l.conns[i]);
         buf_fini(&l.conns[i].in);
     }
     if (l.addrs) freeaddrinfo(l.addrs);

@@ -42,7 +42,7 @@ static const struct flag {
 };
 enum { FLAG_COUNT = sizeof(FLAGS) / sizeof(FLAGS[0]) };
 
-static const struct flag *flag_find(const char *name, size_t len)
+static const struct flag *options_flag_find(const char *name, size_t len)
 {
     for (size_t i = 0; i < FLAG_COUNT; i++)
         if (strlen(FLAGS[i].name) == len && memcmp(FLAGS[i].name, name, len) == 0)
@@ -50,7 +50,7 @@ static const struct flag *flag_find(const char *name, size_t len)
     return NULL;
 }
 
-static bool parse_bool(const char *s, bool *out)
+static bool options_parse_bool(const char *s, bool *out)
 {
     static const char *const YES[] = {"1", "t", "T", "true", "TRUE", "True"};
     static const char *const NO[] = {"0", "f", "F", "false", "FALSE", "False"};
@@ -63,7 +63,7 @@ static bool parse_bool(const char *s, bool *out)
 }
 
 /* Decimal, 0x, 0o or leading 0, 0b; an underscore may stand between two digits. */
-static bool parse_int(const char *s, int64_t *out, bool *too_big)
+static bool options_parse_int(const char *s, int64_t *out, bool *too_big)
 {
     char digits[72];
     size_t n = 0;
@@ -96,21 +96,21 @@ static bool parse_int(const char *s, int64_t *out, bool *too_big)
     return n > 0 && end != digits && *end == '\0' && !*too_big;
 }
 
-static enum err flag_set(struct bench_options *o, const struct flag *f, const char *value,
-                         struct why *why)
+static enum err options_flag_set(struct bench_options *o, const struct flag *f,
+                                 const char *value, struct why *why)
 {
     void *field = (char *)o + f->offset;
     bool too_big = false;
 
     switch (f->type) {
     case FLAG_BOOL:
-        if (parse_bool(value, field)) return ERR_OK;
+        if (options_parse_bool(value, field)) return ERR_OK;
         return why_set(why, ERR_INVALID,
                        "invalid boolean value \"%s\" for -%s: parse error", value,
                        f->name);
     case FLAG_STRING: memcpy(field, &value, sizeof(value)); return ERR_OK;
     case FLAG_INT:
-        if (parse_int(value, field, &too_big)) return ERR_OK;
+        if (options_parse_int(value, field, &too_big)) return ERR_OK;
         break;
     case FLAG_DURATION:
         if (text_parse_duration(value, strlen(value), field)) return ERR_OK;
@@ -122,27 +122,27 @@ static enum err flag_set(struct bench_options *o, const struct flag *f, const ch
 
 /* One flag at argv[*i], and its value's word if it takes one; *i is left on the last one
  * used. */
-static enum err parse_flag(struct bench_options *o, int argc, char **argv, int *i,
-                           struct why *why)
+static enum err options_parse_flag(struct bench_options *o, int argc, char **argv, int *i,
+                                   struct why *why)
 {
     const char *name = argv[*i] + (argv[*i][1] == '-' ? 2 : 1);
     const char *equals = strchr(name, '=');
     const struct flag *f =
-        flag_find(name, equals ? (size_t)(equals - name) : strlen(name));
+        options_flag_find(name, equals ? (size_t)(equals - name) : strlen(name));
 
     if (*name == '-' || *name == '=')
         return why_set(why, ERR_INVALID, "bad flag syntax: %s", argv[*i]);
     if (!f)
         return why_set(why, ERR_INVALID, "flag provided but not defined: -%.*s",
                        equals ? (int)(equals - name) : (int)strlen(name), name);
-    if (equals) return flag_set(o, f, equals + 1, why);
-    if (f->type == FLAG_BOOL) return flag_set(o, f, "true", why);
+    if (equals) return options_flag_set(o, f, equals + 1, why);
+    if (f->type == FLAG_BOOL) return options_flag_set(o, f, "true", why);
     if (++*i == argc)
         return why_set(why, ERR_INVALID, "flag needs an argument: -%s", f->name);
-    return flag_set(o, f, argv[*i], why);
+    return options_flag_set(o, f, argv[*i], why);
 }
 
-static enum err check(const struct bench_options *o, struct why *why)
+static enum err options_check(const struct bench_options *o, struct why *why)
 {
     if (strcmp(o->transport, "http") != 0)
         return why_set(why, ERR_INVALID, "not a valid transport: %s", o->transport);
@@ -162,7 +162,7 @@ enum err bench_options_parse(struct bench_options *o, int argc, char **argv,
 
     memset(o, 0, sizeof(*o));
     for (size_t i = 0; i < FLAG_COUNT && !e; i++)
-        if (FLAGS[i].initial) e = flag_set(o, &FLAGS[i], FLAGS[i].initial, why);
+        if (FLAGS[i].initial) e = options_flag_set(o, &FLAGS[i], FLAGS[i].initial, why);
 
     for (int i = 1; i < argc && !e; i++) {
         if (only_words || argv[i][0] != '-' || argv[i][1] == '\0') {
@@ -174,14 +174,14 @@ enum err bench_options_parse(struct bench_options *o, int argc, char **argv,
         } else if (strcmp(argv[i], "--") == 0) {
             only_words = true;
         } else {
-            e = parse_flag(o, argc, argv, &i, why);
+            e = options_parse_flag(o, argc, argv, &i, why);
             if (o->help) return e;
         }
     }
-    return e || o->man ? e : check(o, why);
+    return e || o->man ? e : options_check(o, why);
 }
 
-static const char *flag_argument(enum flag_type type)
+static const char *options_flag_argument(enum flag_type type)
 {
     switch (type) {
     case FLAG_BOOL: return "";
@@ -193,7 +193,7 @@ static const char *flag_argument(enum flag_type type)
 }
 
 /* A value worth showing as the default: not false, zero or empty. */
-static bool shows_initial(const struct flag *f)
+static bool options_shows_initial(const struct flag *f)
 {
     return f->initial && *f->initial && *f->initial != '0';
 }
@@ -211,9 +211,9 @@ void bench_options_usage(FILE *out)
             fputc('\t', out);
         else
             fprintf(out, "%s%s\n    \t", f->type == FLAG_BOOL ? "" : " ",
-                    flag_argument(f->type));
+                    options_flag_argument(f->type));
         fputs(f->help, out);
-        if (shows_initial(f))
+        if (options_shows_initial(f))
             fprintf(out, f->type == FLAG_STRING ? " (default \"%s\")" : " (default %s)",
                     f->initial);
         fputc('\n', out);
@@ -237,9 +237,10 @@ void bench_options_man(FILE *out)
         char term[16], text[160];
         if (!FLAGS[i].help) continue;
         snprintf(term, sizeof(term), "-%s", FLAGS[i].name);
-        snprintf(text, sizeof(text), shows_initial(&FLAGS[i]) ? "%s (default %s)" : "%s",
+        snprintf(text, sizeof(text),
+                 options_shows_initial(&FLAGS[i]) ? "%s (default %s)" : "%s",
                  FLAGS[i].help, FLAGS[i].initial);
-        man_item(out, term, flag_argument(FLAGS[i].type), text);
+        man_item(out, term, options_flag_argument(FLAGS[i].type), text);
     }
     man_section(out, "EXAMPLE");
     man_example(out, "rqbench -c 64 -d 10s -l \"INSERT INTO foo(name) VALUES('fiona')\"");

@@ -17,13 +17,13 @@ struct head {
     bool has_length, chunked;
 };
 
-static bool name_is(const char *line, const char *colon, const char *name)
+static bool reply_name_is(const char *line, const char *colon, const char *name)
 {
     size_t len = (size_t)(colon - line);
     return len == strlen(name) && strncasecmp(line, name, len) == 0;
 }
 
-static bool value_has(const char *value, const char *end, const char *word)
+static bool reply_value_has(const char *value, const char *end, const char *word)
 {
     size_t n = strlen(word);
     for (; value + n <= end; value++)
@@ -31,8 +31,8 @@ static bool value_has(const char *value, const char *end, const char *word)
     return false;
 }
 
-static enum err read_length(struct head *h, const char *p, const char *end,
-                            struct why *why)
+static enum err reply_read_length(struct head *h, const char *p, const char *end,
+                                  struct why *why)
 {
     size_t n = 0;
 
@@ -50,8 +50,8 @@ static enum err read_length(struct head *h, const char *p, const char *end,
     return ERR_OK;
 }
 
-static enum err read_head(struct head *h, struct bench_reply *r, const char *data,
-                          size_t len, struct why *why)
+static enum err reply_read_head(struct head *h, struct bench_reply *r, const char *data,
+                                size_t len, struct why *why)
 {
     const char *blank = memmem(data, len, "\r\n\r\n", 4);
     const char *line, *end;
@@ -76,19 +76,19 @@ static enum err read_head(struct head *h, struct bench_reply *r, const char *dat
         end = memchr(line, '\r', (size_t)(blank + 1 - line));
         colon = memchr(line, ':', (size_t)(end - line));
         if (!colon) return why_set(why, ERR_CORRUPT, "malformed HTTP response header");
-        if (name_is(line, colon, "content-length"))
-            e = read_length(h, colon + 1, end, why);
-        else if (name_is(line, colon, "transfer-encoding"))
-            h->chunked = value_has(colon + 1, end, "chunked");
-        else if (name_is(line, colon, "connection"))
-            r->close = value_has(colon + 1, end, "close");
+        if (reply_name_is(line, colon, "content-length"))
+            e = reply_read_length(h, colon + 1, end, why);
+        else if (reply_name_is(line, colon, "transfer-encoding"))
+            h->chunked = reply_value_has(colon + 1, end, "chunked");
+        else if (reply_name_is(line, colon, "connection"))
+            r->close = reply_value_has(colon + 1, end, "close");
     }
     return e;
 }
 
 /* The size line of a chunk at data + at.  The place behind it goes to *body. */
-static enum err read_chunk_size(const char *data, size_t len, size_t at, size_t *size,
-                                size_t *body, struct why *why)
+static enum err reply_read_chunk_size(const char *data, size_t len, size_t at,
+                                      size_t *size, size_t *body, struct why *why)
 {
     const char *nl = memchr(data + at, '\n', len - at);
     const char *p = data + at;
@@ -110,13 +110,13 @@ static enum err read_chunk_size(const char *data, size_t len, size_t at, size_t 
 }
 
 /* With move, chunk bodies are moved together; without, data is only measured. */
-static enum err read_chunks(struct bench_reply *r, char *data, size_t len, size_t at,
-                            bool move, struct why *why)
+static enum err reply_read_chunks(struct bench_reply *r, char *data, size_t len,
+                                  size_t at, bool move, struct why *why)
 {
     size_t out = at, size = 0, body = at;
 
     for (;;) {
-        enum err e = read_chunk_size(data, len, at, &size, &body, why);
+        enum err e = reply_read_chunk_size(data, len, at, &size, &body, why);
         if (e) return e;
         if (size == 0) break;
         if (size > len - body || len - body - size < 2) return ERR_NOTHING;
@@ -142,13 +142,13 @@ enum err bench_reply_read(struct bench_reply *r, char *data, size_t len, bool at
                           struct why *why)
 {
     struct head h;
-    enum err e = read_head(&h, r, data, len, why);
+    enum err e = reply_read_head(&h, r, data, len, why);
 
     if (e) return e;
     r->body = data + h.len;
     if (h.chunked) {
-        e = read_chunks(r, data, len, h.len, false, why);
-        return e ? e : read_chunks(r, data, len, h.len, true, why);
+        e = reply_read_chunks(r, data, len, h.len, false, why);
+        return e ? e : reply_read_chunks(r, data, len, h.len, true, why);
     }
     if (r->status == 204 || r->status == 304 || r->status / 100 == 1) {
         h.has_length = true;
@@ -167,7 +167,7 @@ enum err bench_reply_read(struct bench_reply *r, char *data, size_t len, bool at
 
 /* --- meaning ---------------------------------------------------------------------- */
 
-static enum err check_json(const char *body, size_t len, struct why *why)
+static enum err reply_check_json(const char *body, size_t len, struct why *why)
 {
     json_error_t at;
     json_t *root = json_loadb(body, len, JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, &at);
@@ -207,5 +207,5 @@ enum err bench_reply_check(int status, const char *body, size_t len, bool parse,
     if (len >= sizeof(START) - 1 && memcmp(body, START, sizeof(START) - 1) == 0 &&
         body[len - 1] == '}' && !memmem(body, len, "\"error\"", 7))
         return ERR_OK;
-    return check_json(body, len, why);
+    return reply_check_json(body, len, why);
 }

@@ -15,7 +15,7 @@
 /* A JSON array that holds the statement n times.  A statement that begins with a bracket,
  * which no SQL does, is JSON already: one with parameters, ["INSERT INTO t VALUES(?)",1].
  */
-static void append_string(struct buf *out, const char *text)
+static void rqbench_append_string(struct buf *out, const char *text)
 {
     buf_append_u8(out, '"');
     for (const char *p = text; *p; p++) {
@@ -29,14 +29,14 @@ static void append_string(struct buf *out, const char *text)
     buf_append_u8(out, '"');
 }
 
-static void append_body(struct buf *out, const char *statement, int64_t n)
+static void rqbench_append_body(struct buf *out, const char *statement, int64_t n)
 {
     for (int64_t i = 0; i < n; i++) {
         buf_append_u8(out, i == 0 ? '[' : ',');
         if (*statement == '[')
             buf_append_str(out, statement);
         else
-            append_string(out, statement);
+            rqbench_append_string(out, statement);
     }
     buf_append_u8(out, ']');
 }
@@ -45,7 +45,7 @@ struct request {
     struct buf url, path, body;
 };
 
-static void request_fini(struct request *r)
+static void rqbench_request_fini(struct request *r)
 {
     buf_fini(&r->url);
     buf_fini(&r->path);
@@ -53,9 +53,10 @@ static void request_fini(struct request *r)
 }
 
 /* path with the flags that query names, added to the query string that is there. */
-static enum err request_init(struct request *r, const struct bench_options *o,
-                             const char *path, const char *query, const char *statement,
-                             int64_t batch, struct why *why)
+static enum err rqbench_request_init(struct request *r, const struct bench_options *o,
+                                     const char *path, const char *query,
+                                     const char *statement, int64_t batch,
+                                     struct why *why)
 {
     memset(r, 0, sizeof(*r));
     buf_printf(&r->path, "%s%s%s%s", *path == '/' ? "" : "/", path,
@@ -67,7 +68,7 @@ static enum err request_init(struct request *r, const struct bench_options *o,
     buf_printf(&r->url, "%s://%s%s", o->tls ? "https" : "http", o->addr,
                (char *)r->path.data);
     buf_append(&r->url, "", 1);
-    append_body(&r->body, statement, batch);
+    rqbench_append_body(&r->body, statement, batch);
     if (buf_error(&r->url) || buf_error(&r->path) || buf_error(&r->body))
         return why_set(why, ERR_NOMEM, "out of memory");
     return ERR_OK;
@@ -88,13 +89,13 @@ static void bench_of(struct bench *b, const struct bench_options *o,
 }
 
 /* One request by itself; its time goes to *took_ns. */
-static enum err send_once(const struct bench_options *o, const char *path,
-                          const char *query, const char *statement, int64_t batch,
-                          bool parse, uint64_t *took_ns, struct why *why)
+static enum err rqbench_send_once(const struct bench_options *o, const char *path,
+                                  const char *query, const char *statement, int64_t batch,
+                                  bool parse, uint64_t *took_ns, struct why *why)
 {
     struct request request;
     struct bench bench;
-    enum err e = request_init(&request, o, path, query, statement, batch, why);
+    enum err e = rqbench_request_init(&request, o, path, query, statement, batch, why);
 
     if (!e) {
         bench_of(&bench, o, &request);
@@ -102,11 +103,11 @@ static enum err send_once(const struct bench_options *o, const char *path,
         e = bench_curl_run(&bench, why);
         *took_ns = bench.stats.sum_ns;
     }
-    request_fini(&request);
+    rqbench_request_fini(&request);
     return e;
 }
 
-static void print_latency(const struct bench_stats *s)
+static void rqbench_print_latency(const struct bench_stats *s)
 {
     static const struct {
         const char *name;
@@ -125,7 +126,7 @@ static void print_latency(const struct bench_stats *s)
     printf("Latency max: %s\n", text);
 }
 
-static void print_totals(const struct bench_options *o, const struct bench *b)
+static void rqbench_print_totals(const struct bench_options *o, const struct bench *b)
 {
     uint64_t total_ns = b->conns > 1 ? b->end_ns - b->begin_ns : b->stats.sum_ns;
     double seconds = (double)total_ns / 1e9;
@@ -138,10 +139,11 @@ static void print_totals(const struct bench_options *o, const struct bench *b)
     printf("Statements/sec: %.2f\n", rate * (double)o->batch);
     if (o->duration_ns > 0)
         printf("Requests: %llu\n", (unsigned long long)b->stats.count);
-    if (o->latency) print_latency(&b->stats);
+    if (o->latency) rqbench_print_latency(&b->stats);
 }
 
-static enum err run(const struct bench_options *o, struct bench *b, struct why *why)
+static enum err rqbench_run(const struct bench_options *o, struct bench *b,
+                            struct why *why)
 {
     char text[TEXT_DURATION_MAX];
     uint64_t wait_ns;
@@ -153,7 +155,8 @@ static enum err run(const struct bench_options *o, struct bench *b, struct why *
     e = b->conns > 1 && !o->tls ? bench_epoll_run(b, why) : bench_curl_run(b, why);
     if (e || !o->queued) return e;
 
-    e = send_once(o, o->path, "queue&wait", o->statement, o->batch, false, &wait_ns, why);
+    e = rqbench_send_once(o, o->path, "queue&wait", o->statement, o->batch, false,
+                          &wait_ns, why);
     if (e) return e;
     text_duration(text, (int64_t)wait_ns);
     printf("Queued tester wait request took %s\n", text);
@@ -161,7 +164,7 @@ static enum err run(const struct bench_options *o, struct bench *b, struct why *
 }
 
 /* Everything after the command line.  Says itself what went wrong. */
-static enum err test(const struct bench_options *o)
+static enum err rqbench_test(const struct bench_options *o)
 {
     const char *query = o->queued ? "queue" : o->transaction ? "transaction" : "";
     struct why why = {0};
@@ -170,11 +173,13 @@ static enum err test(const struct bench_options *o)
     uint64_t ns;
     enum err e = ERR_OK;
 
-    if (*o->once) e = send_once(o, "/db/execute", "", o->once, 1, true, &ns, &why);
+    if (*o->once)
+        e = rqbench_send_once(o, "/db/execute", "", o->once, 1, true, &ns, &why);
     if (e) {
         printf("failed to execute oneshot: %s\n", why.text);
     } else {
-        e = b ? request_init(&request, o, o->path, query, o->statement, o->batch, &why)
+        e = b ? rqbench_request_init(&request, o, o->path, query, o->statement, o->batch,
+                                     &why)
               : why_set(&why, ERR_NOMEM, "out of memory");
         if (!e) {
             bench_of(b, o, &request);
@@ -183,14 +188,14 @@ static enum err test(const struct bench_options *o)
             b->duration_ns = (uint64_t)o->duration_ns;
             b->progress = (uint64_t)o->progress;
             b->conns = (unsigned)o->conns;
-            e = run(o, b, &why);
+            e = rqbench_run(o, b, &why);
         }
         if (e)
             printf("failed to run test: %s\n", why.text);
         else
-            print_totals(o, b);
+            rqbench_print_totals(o, b);
     }
-    request_fini(&request);
+    rqbench_request_fini(&request);
     free(b);
     return e;
 }
@@ -220,5 +225,5 @@ int main(int argc, char **argv)
         bench_options_usage(stderr);
         return 1;
     }
-    return test(&o) == ERR_OK ? 0 : 1;
+    return rqbench_test(&o) == ERR_OK ? 0 : 1;
 }

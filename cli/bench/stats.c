@@ -3,7 +3,7 @@
 
 #include <stddef.h>
 
-static size_t bucket_of(uint64_t ns)
+static size_t stats_bucket_of(uint64_t ns)
 {
     unsigned shift = 0;
 
@@ -14,7 +14,7 @@ static size_t bucket_of(uint64_t ns)
     return ((size_t)shift << BENCH_STATS_BITS) + (size_t)(ns >> shift);
 }
 
-static uint64_t bucket_top(size_t bucket)
+static uint64_t stats_bucket_top(size_t bucket)
 {
     size_t shift = bucket >> BENCH_STATS_BITS;
     uint64_t low = bucket & (((size_t)1 << BENCH_STATS_BITS) - 1);
@@ -28,7 +28,7 @@ void bench_stats_add(struct bench_stats *s, uint64_t ns)
     if (ns > s->max_ns) s->max_ns = ns;
     s->count++;
     s->sum_ns += ns;
-    s->buckets[bucket_of(ns)]++;
+    s->buckets[stats_bucket_of(ns)]++;
 }
 
 uint64_t bench_stats_quantile(const struct bench_stats *s, double share)
@@ -37,7 +37,7 @@ uint64_t bench_stats_quantile(const struct bench_stats *s, double share)
     double wanted = share * (double)s->count;
 
     for (size_t i = 0; i < BENCH_STATS_BUCKETS; i++) {
-        uint64_t top = bucket_top(i);
+        uint64_t top = stats_bucket_top(i);
         seen += s->buckets[i];
         if (seen > 0 && (double)seen >= wanted) return top < s->max_ns ? top : s->max_ns;
     }

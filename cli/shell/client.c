@@ -36,7 +36,7 @@ struct client {
 
 /* --- opening ---------------------------------------------------------------------- */
 
-static enum err check_file(const char *path, struct why *why)
+static enum err client_check_file(const char *path, struct why *why)
 {
     char words[WORDS_ERRNO_MAX];
 
@@ -45,7 +45,7 @@ static enum err check_file(const char *path, struct why *why)
 }
 
 /* Takes host, which may be NULL. */
-static bool add_host(struct client *c, char *host)
+static bool client_add_host(struct client *c, char *host)
 {
     char **hosts = host ? realloc(c->hosts, (c->n_hosts + 1) * sizeof(*hosts)) : NULL;
 
@@ -58,28 +58,28 @@ static bool add_host(struct client *c, char *host)
     return true;
 }
 
-static bool add_hosts(struct client *c, const struct client_config *config)
+static bool client_add_hosts(struct client *c, const struct client_config *config)
 {
     const bool bare_ipv6 = strchr(config->host, ':') && *config->host != '[';
     char *host;
 
     if (asprintf(&host, bare_ipv6 ? "[%s]:%u" : "%s:%u", config->host, config->port) <
             0 ||
-        !add_host(c, host))
+        !client_add_host(c, host))
         return false;
     for (const char *p = config->alternatives; *p;) {
         size_t len, end = strcspn(p, ",");
         const char *next = p + end + (p[end] == ',');
         while (end > 0 && strchr(" \t", *p)) p++, end--;
         for (len = end; len > 0 && strchr(" \t", p[len - 1]); len--) continue;
-        if (len > 0 && !add_host(c, strndup(p, len))) return false;
+        if (len > 0 && !client_add_host(c, strndup(p, len))) return false;
         p = next;
     }
     return true;
 }
 
 /* A proxy is never asked for what is on this machine. */
-static char *no_proxy_list(void)
+static char *client_no_proxy_list(void)
 {
     const char *set = getenv("NO_PROXY") ? getenv("NO_PROXY") : getenv("no_proxy");
     char *list = NULL;
@@ -91,7 +91,7 @@ static char *no_proxy_list(void)
 }
 
 /* "/", "/a/": with a slash on both sides. */
-static char *whole_prefix(const char *prefix)
+static char *client_whole_prefix(const char *prefix)
 {
     size_t len = strlen(prefix);
     char *whole = NULL;
@@ -106,10 +106,10 @@ enum err client_open(struct client **out, const struct client_config *config,
                      struct why *why)
 {
     struct client *c = calloc(1, sizeof(*c));
-    enum err e = check_file(config->ca_cert, why);
+    enum err e = client_check_file(config->ca_cert, why);
 
-    if (!e) e = check_file(config->client_cert, why);
-    if (!e) e = check_file(config->client_key, why);
+    if (!e) e = client_check_file(config->client_cert, why);
+    if (!e) e = client_check_file(config->client_key, why);
     if (e) {
         free(c);
         return e;
@@ -123,17 +123,18 @@ enum err client_open(struct client **out, const struct client_config *config,
              rand_entropy());
     c->timeout_ms = config->timeout_ms;
     c->scheme = strdup(config->scheme);
-    c->prefix = whole_prefix(config->prefix);
+    c->prefix = client_whole_prefix(config->prefix);
     c->ca_cert = strdup(config->ca_cert);
     c->client_cert = strdup(config->client_cert);
     c->client_key = strdup(config->client_key);
     c->credentials = strdup(config->credentials);
-    c->no_proxy = no_proxy_list();
+    c->no_proxy = client_no_proxy_list();
     c->multi = curl_multi_init();
     c->easy = curl_easy_init();
     if (!c->scheme || !c->prefix || !c->ca_cert || !c->client_cert || !c->client_key ||
         !c->credentials || !c->no_proxy || !c->multi || !c->easy ||
-        !add_hosts(c, config) || logger_new(&c->logger, STDERR_FILENO, LOGGER_INFO)) {
+        !client_add_hosts(c, config) ||
+        logger_new(&c->logger, STDERR_FILENO, LOGGER_INFO)) {
         client_close(c);
         return why_set(why, ERR_NOMEM, "out of memory");
     }
@@ -202,7 +203,7 @@ struct exchange {
     bool half; /* a character that may steer a terminal was cut behind its first byte */
 };
 
-static size_t on_read(char *out, size_t size, size_t n, void *arg)
+static size_t client_on_read(char *out, size_t size, size_t n, void *arg)
 {
     struct exchange *x = arg;
     const struct client_body *body = &x->request->body;
@@ -223,21 +224,22 @@ static size_t on_read(char *out, size_t size, size_t n, void *arg)
     return got;
 }
 
-static bool rewind_body(struct exchange *x)
+static bool client_rewind_body(struct exchange *x)
 {
     x->sent = 0;
     return !x->request->body.file || fseeko(x->request->body.file, 0, SEEK_SET) == 0;
 }
 
 /* libcurl sends the body anew after a redirect: always from the start. */
-static int on_seek(void *arg, curl_off_t offset, int origin)
+static int client_on_seek(void *arg, curl_off_t offset, int origin)
 {
-    return offset == 0 && origin == SEEK_SET && rewind_body(arg) ? CURL_SEEKFUNC_OK
-                                                                 : CURL_SEEKFUNC_FAIL;
+    return offset == 0 && origin == SEEK_SET && client_rewind_body(arg)
+               ? CURL_SEEKFUNC_OK
+               : CURL_SEEKFUNC_FAIL;
 }
 
 /* A file gets every byte, and a terminal none that steers it. */
-static bool put_download(struct exchange *x, const char *data, size_t len)
+static bool client_put_download(struct exchange *x, const char *data, size_t len)
 {
     FILE *out = x->request->download;
 
@@ -253,14 +255,14 @@ static bool put_download(struct exchange *x, const char *data, size_t len)
     return !ferror(out);
 }
 
-static size_t on_body(char *data, size_t size, size_t n, void *arg)
+static size_t client_on_body(char *data, size_t size, size_t n, void *arg)
 {
     struct exchange *x = arg;
     long status = 0;
 
     curl_easy_getinfo(x->client->easy, CURLINFO_RESPONSE_CODE, &status);
     if (x->request->download && status == 200) {
-        if (put_download(x, data, size * n)) return size * n;
+        if (client_put_download(x, data, size * n)) return size * n;
         x->local_error = true;
         why_errno(&x->why, "write");
         return 0;
@@ -272,8 +274,8 @@ static size_t on_body(char *data, size_t size, size_t n, void *arg)
     return 0;
 }
 
-static enum err body_size(const struct client_body *body, curl_off_t *out,
-                          struct why *why)
+static enum err client_body_size(const struct client_body *body, curl_off_t *out,
+                                 struct why *why)
 {
     off_t file = 0;
 
@@ -285,7 +287,7 @@ static enum err body_size(const struct client_body *body, curl_off_t *out,
     return ERR_OK;
 }
 
-static void set_tls(const struct client *c)
+static void client_set_tls(const struct client *c)
 {
     const char *ca = *c->ca_cert ? c->ca_cert : getenv("SSL_CERT_FILE");
 
@@ -297,7 +299,7 @@ static void set_tls(const struct client *c)
     curl_easy_setopt(c->easy, CURLOPT_SSL_VERIFYHOST, c->insecure ? 0L : 2L);
 }
 
-static void set_proxy(const struct client *c)
+static void client_set_proxy(const struct client *c)
 {
     const char *proxy =
         getenv("HTTP_PROXY"); /* libcurl itself reads the other spellings only */
@@ -308,14 +310,15 @@ static void set_proxy(const struct client *c)
 }
 
 /* Is it all the same whether it arrives once or twice? */
-static bool may_repeat(const struct client *c, const struct client_request *request)
+static bool client_may_repeat(const struct client *c,
+                              const struct client_request *request)
 {
     return strcmp(request->method, "GET") == 0 || request->effect == CLIENT_READS ||
            (request->effect == CLIENT_WRITES_ONCE && c->knows_keys);
 }
 
 /* Takes list, which may be NULL; NULL when out of memory. */
-static struct curl_slist *add_header(struct curl_slist *list, const char *header)
+static struct curl_slist *client_add_header(struct curl_slist *list, const char *header)
 {
     struct curl_slist *more = curl_slist_append(list, header);
 
@@ -323,46 +326,46 @@ static struct curl_slist *add_header(struct curl_slist *list, const char *header
     return more;
 }
 
-static struct curl_slist *headers_of(const struct client *c,
-                                     const struct client_request *request)
+static struct curl_slist *client_headers_of(const struct client *c,
+                                            const struct client_request *request)
 {
     char text[128];
     struct curl_slist *list;
 
     snprintf(text, sizeof(text), "Content-Type: %s", request->body.type);
-    list = add_header(NULL, text);
+    list = client_add_header(NULL, text);
     if (!list || request->effect != CLIENT_WRITES_ONCE) return list;
     snprintf(text, sizeof(text), "Idempotency-Key: %s", c->key);
-    list = add_header(list, text);
+    list = client_add_header(list, text);
     if (!list) return NULL;
     snprintf(text, sizeof(text), "Idempotency-Serial: %" PRIu64, c->serial);
-    return add_header(list, text);
+    return client_add_header(list, text);
 }
 
-static enum err set_request(struct exchange *x, const char *url,
-                            struct curl_slist **headers, struct why *why)
+static enum err client_set_request(struct exchange *x, const char *url,
+                                   struct curl_slist **headers, struct why *why)
 {
     const struct client_request *request = x->request;
     CURL *easy = x->client->easy;
     curl_off_t size = 0;
-    enum err e = body_size(&request->body, &size, why);
+    enum err e = client_body_size(&request->body, &size, why);
 
-    if (e || !rewind_body(x)) return e ? e : why_errno(why, "seek");
+    if (e || !client_rewind_body(x)) return e ? e : why_errno(why, "seek");
     curl_easy_setopt(easy, CURLOPT_URL, url);
     /* What finds an old connection dead is sent again by libcurl itself. */
-    if (!may_repeat(x->client, request) || request->tells)
+    if (!client_may_repeat(x->client, request) || request->tells)
         curl_easy_setopt(easy, CURLOPT_FRESH_CONNECT, 1L);
     if (request->body.type) {
-        *headers = headers_of(x->client, request);
+        *headers = client_headers_of(x->client, request);
         if (!*headers) return why_set(why, ERR_NOMEM, "out of memory");
         curl_easy_setopt(easy, CURLOPT_HTTPHEADER, *headers);
     }
     if (request->body.type || strcmp(request->method, "GET") != 0) {
         curl_easy_setopt(easy, CURLOPT_POST, 1L);
         curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, size);
-        curl_easy_setopt(easy, CURLOPT_READFUNCTION, on_read);
+        curl_easy_setopt(easy, CURLOPT_READFUNCTION, client_on_read);
         curl_easy_setopt(easy, CURLOPT_READDATA, x);
-        curl_easy_setopt(easy, CURLOPT_SEEKFUNCTION, on_seek);
+        curl_easy_setopt(easy, CURLOPT_SEEKFUNCTION, client_on_seek);
         curl_easy_setopt(easy, CURLOPT_SEEKDATA, x);
         if (strcmp(request->method, "POST") != 0)
             curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, request->method);
@@ -370,20 +373,21 @@ static enum err set_request(struct exchange *x, const char *url,
     return ERR_OK;
 }
 
-static uint64_t timeout_of(const struct client *c, const struct client_request *request)
+static uint64_t client_timeout_of(const struct client *c,
+                                  const struct client_request *request)
 {
     return request->timeout_ms > 0 ? request->timeout_ms : c->timeout_ms;
 }
 
-static void set_common(struct exchange *x)
+static void client_set_common(struct exchange *x)
 {
     const struct client *c = x->client;
-    uint64_t timeout_ms = timeout_of(c, x->request);
+    uint64_t timeout_ms = client_timeout_of(c, x->request);
 
     curl_easy_setopt(c->easy, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(c->easy, CURLOPT_ERRORBUFFER, c->error);
     curl_easy_setopt(c->easy, CURLOPT_USERAGENT, "rqlite/" RQ_VERSION);
-    curl_easy_setopt(c->easy, CURLOPT_WRITEFUNCTION, on_body);
+    curl_easy_setopt(c->easy, CURLOPT_WRITEFUNCTION, client_on_body);
     curl_easy_setopt(c->easy, CURLOPT_WRITEDATA, x);
     curl_easy_setopt(c->easy, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(c->easy, CURLOPT_REDIR_PROTOCOLS_STR, "http,https");
@@ -407,12 +411,12 @@ static void set_common(struct exchange *x)
         /* The leader that we are redirected to wants to know as well who asks. */
         curl_easy_setopt(c->easy, CURLOPT_UNRESTRICTED_AUTH, 1L);
     }
-    set_tls(c);
-    set_proxy(c);
+    client_set_tls(c);
+    client_set_proxy(c);
 }
 
 /* Run what is set up until it is done or Ctrl-C is pressed. */
-static enum err perform(struct client *c, CURLcode *result, struct why *why)
+static enum err client_perform(struct client *c, CURLcode *result, struct why *why)
 {
     struct curl_waitfd cancel = {.fd = cancel_fd(), .events = CURL_WAIT_POLLIN};
     unsigned n_cancel = cancel.fd >= 0;
@@ -434,7 +438,7 @@ static enum err perform(struct client *c, CURLcode *result, struct why *why)
 }
 
 /* Why a host is unavailable, or what is wrong whichever host is asked. */
-static enum err explain(struct exchange *x, CURLcode code, struct why *why)
+static enum err client_explain(struct exchange *x, CURLcode code, struct why *why)
 {
     char words[WORDS_ERRNO_MAX];
     long os_error = 0;
@@ -468,7 +472,7 @@ static enum err explain(struct exchange *x, CURLcode code, struct why *why)
                                      : curl_easy_strerror(code));
 }
 
-static enum err reset_download(FILE *download, struct why *why)
+static enum err client_reset_download(FILE *download, struct why *why)
 {
     if (!download) return ERR_OK;
     rewind(download);
@@ -485,7 +489,8 @@ enum fate {
 };
 
 /* Of the last answer, behind all redirects; out stays as it is if there is none. */
-static void copy_header(const struct client *c, const char *name, char *out, size_t size)
+static void client_copy_header(const struct client *c, const char *name, char *out,
+                               size_t size)
 {
     struct curl_header *header = NULL;
 
@@ -494,25 +499,27 @@ static void copy_header(const struct client *c, const char *name, char *out, siz
 }
 
 /* *fate is set with every error. */
-static enum err send_to(struct client *c, const char *url,
-                        const struct client_request *request, struct client_reply *reply,
-                        enum fate *fate, struct why *why)
+static enum err client_send_to(struct client *c, const char *url,
+                               const struct client_request *request,
+                               struct client_reply *reply, enum fate *fate,
+                               struct why *why)
 {
     struct exchange x = {.client = c, .request = request, .reply = reply};
     struct curl_slist *headers = NULL;
     CURLcode code = CURLE_OK;
     long status = 0, sent = 0;
     curl_off_t come = 0;
-    enum err e = request->streams ? ERR_OK : reset_download(request->download, why);
+    enum err e =
+        request->streams ? ERR_OK : client_reset_download(request->download, why);
 
     if (e) return e;
     buf_clear(&reply->body);
     c->error[0] = '\0';
     curl_easy_reset(c->easy);
-    set_common(&x);
-    e = set_request(&x, url, &headers, why);
-    if (!e) e = perform(c, &code, why);
-    if (!e && code) e = explain(&x, code, why);
+    client_set_common(&x);
+    e = client_set_request(&x, url, &headers, why);
+    if (!e) e = client_perform(c, &code, why);
+    if (!e && code) e = client_explain(&x, code, why);
     if (e) {
         curl_easy_getinfo(c->easy, CURLINFO_REQUEST_SIZE, &sent);
         if (sent > 0) *fate = code == CURLE_OPERATION_TIMEDOUT ? FATE_RUNS : FATE_UNKNOWN;
@@ -523,8 +530,9 @@ static enum err send_to(struct client *c, const char *url,
     if (!e) {
         curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &status);
         reply->status = (int)status;
-        copy_header(c, "X-Rqlite-Version", reply->version, sizeof(reply->version));
-        copy_header(c, "X-Rqlite-Features", reply->features, sizeof(reply->features));
+        client_copy_header(c, "X-Rqlite-Version", reply->version, sizeof(reply->version));
+        client_copy_header(c, "X-Rqlite-Features", reply->features,
+                           sizeof(reply->features));
         buf_append(&reply->body, "", 1);
         if (buf_error(&reply->body))
             e = why_set(why, ERR_NOMEM, "out of memory");
@@ -537,12 +545,12 @@ static enum err send_to(struct client *c, const char *url,
 
 /* --- all hosts -------------------------------------------------------------------- */
 
-static enum err unknown_outcome(const struct client *c,
-                                const struct client_request *request, enum fate fate,
-                                const char *cause, struct why *why)
+static enum err client_unknown_outcome(const struct client *c,
+                                       const struct client_request *request,
+                                       enum fate fate, const char *cause, struct why *why)
 {
     char limit[TEXT_DURATION_MAX];
-    size_t len = text_duration(limit, (int64_t)timeout_of(c, request) * 1000000);
+    size_t len = text_duration(limit, (int64_t)client_timeout_of(c, request) * 1000000);
 
     if (fate == FATE_RUNS)
         return why_set(why, ERR_UNREACHABLE,
@@ -553,8 +561,9 @@ static enum err unknown_outcome(const struct client *c,
 }
 
 /* Ask one host after the other.  *worst: what may have become of it at any of them. */
-static enum err send_to_any(struct client *c, const struct client_request *request,
-                            struct client_reply *reply, enum fate *worst, struct why *why)
+static enum err client_send_to_any(struct client *c, const struct client_request *request,
+                                   struct client_reply *reply, enum fate *worst,
+                                   struct why *why)
 {
     for (size_t i = 0; i < c->n_hosts; i++) {
         size_t host = (c->current + i) % c->n_hosts;
@@ -566,13 +575,13 @@ static enum err send_to_any(struct client *c, const struct client_request *reque
         if (asprintf(&url, "%s://%s%s%s", c->scheme, c->hosts[host], c->prefix,
                      request->path) < 0)
             return why_set(why, ERR_NOMEM, "out of memory");
-        e = send_to(c, url, request, reply, &fate, &cause);
+        e = client_send_to(c, url, request, reply, &fate, &cause);
         free(url);
         if (!e) c->current = host;
         if (fate > *worst) *worst = fate;
         if (e != ERR_UNREACHABLE) return e ? why_set(why, e, "%s", cause.text) : ERR_OK;
-        if (fate && !may_repeat(c, request))
-            return unknown_outcome(c, request, fate, cause.text, why);
+        if (fate && !client_may_repeat(c, request))
+            return client_unknown_outcome(c, request, fate, cause.text, why);
         if (c->n_hosts == 1)
             return why_set(why, e, "no answer from %s: %s", c->hosts[0], cause.text);
         logger_warn(c->logger, "client",
@@ -592,12 +601,12 @@ enum err client_send(struct client *c, const struct client_request *request,
     memset(reply, 0, sizeof(*reply));
     buf_init(&reply->body, 0);
     if (request->effect == CLIENT_WRITES_ONCE) c->serial++;
-    if (request->url) return send_to(c, request->url, request, reply, &fate, why);
-    e = send_to_any(c, request, reply, &fate, why);
+    if (request->url) return client_send_to(c, request->url, request, reply, &fate, why);
+    e = client_send_to_any(c, request, reply, &fate, why);
     /* A write ends when its time is up: then this gets the answer that was just missed. */
     if (e == ERR_UNREACHABLE && fate == FATE_RUNS &&
-        request->effect == CLIENT_WRITES_ONCE && may_repeat(c, request))
-        e = send_to_any(c, request, reply, &fate, why);
+        request->effect == CLIENT_WRITES_ONCE && client_may_repeat(c, request))
+        e = client_send_to_any(c, request, reply, &fate, why);
     /* A later try may have been answered, by a node that knows nothing of the first. */
     reply->doubtful =
         fate && request->effect != CLIENT_READS && strcmp(request->method, "GET") != 0;
@@ -607,11 +616,11 @@ enum err client_send(struct client *c, const struct client_request *request,
             "request canceled, but it may have been carried out all the same; if "
             "it still runs, the next write waits for it");
     if (e == ERR_UNREACHABLE && fate && request->effect == CLIENT_WRITES_ONCE)
-        return unknown_outcome(c, request, fate,
-                               c->n_hosts == 1
-                                   ? "the node cannot be reached"
-                                   : "no host available to perform the request",
-                               why);
+        return client_unknown_outcome(c, request, fate,
+                                      c->n_hosts == 1
+                                          ? "the node cannot be reached"
+                                          : "no host available to perform the request",
+                                      why);
     return e;
 }
 

@@ -20,7 +20,7 @@
 #include "core/base/text.h"
 
 /* Opens a file, or says why not. */
-static FILE *open_file(struct session *s, const char *path, const char *mode)
+static FILE *files_open_file(struct session *s, const char *path, const char *mode)
 {
     char words[WORDS_ERRNO_MAX];
     FILE *f = fopen(path, mode);
@@ -32,7 +32,7 @@ static FILE *open_file(struct session *s, const char *path, const char *mode)
 /* --- downloads -------------------------------------------------------------------- */
 
 /* Without a leader a node still gives what it has itself. */
-static void advise_noleader(struct session *s, const char *request_path)
+static void files_advise_noleader(struct session *s, const char *request_path)
 {
     const struct client *c = s->client;
 
@@ -44,8 +44,8 @@ static void advise_noleader(struct session *s, const char *request_path)
         client_prefix(c), request_path, strchr(request_path, '?') ? '&' : '?');
 }
 
-static void download(struct session *s, const char *request_path, const char *file_path,
-                     const char *done)
+static void files_download(struct session *s, const char *request_path,
+                           const char *file_path, const char *done)
 {
     struct client_request request = {.method = "GET", .path = request_path};
     struct client_reply reply = {0};
@@ -61,7 +61,7 @@ static void download(struct session *s, const char *request_path, const char *fi
         replace_abort(&file);
     } else if (reply.status != 200) {
         session_fail_status(s, &reply);
-        if (reply.status == 503) advise_noleader(s, request_path);
+        if (reply.status == 503) files_advise_noleader(s, request_path);
         replace_abort(&file);
     } else if (replace_commit(&file, &why)) {
         session_fail(s, "%s", why.text);
@@ -74,7 +74,7 @@ static void download(struct session *s, const char *request_path, const char *fi
 void command_backup(struct session *s, const char *arg)
 {
     if (*arg)
-        download(s, "db/backup", arg, "backup file written successfully");
+        files_download(s, "db/backup", arg, "backup file written successfully");
     else
         session_fail(s, "please specify an output file for the backup");
 }
@@ -82,7 +82,7 @@ void command_backup(struct session *s, const char *arg)
 #define SPACES " \t\r\n\v\f"
 
 /* The name up to the next comma, or in quotes; *at is behind it then. */
-static char *take_name(char **at)
+static char *files_take_name(char **at)
 {
     char *s = *at + strspn(*at, SPACES), *to = s, *name = s, *least = s, quote = *s;
     bool more;
@@ -100,7 +100,7 @@ static char *take_name(char **at)
 }
 
 /* In quotes if the server would see its end too early. */
-static void append_name(struct buf *out, const char *name)
+static void files_append_name(struct buf *out, const char *name)
 {
     size_t n = strlen(name);
     bool quoted =
@@ -117,20 +117,21 @@ static void append_name(struct buf *out, const char *name)
 }
 
 /* "a, b" -> "a,b", escaped for a query string. */
-static void append_tables(struct buf *out, char *list)
+static void files_append_tables(struct buf *out, char *list)
 {
     for (const char *before = "&tables="; *list;) {
-        const char *name = take_name(&list);
+        const char *name = files_take_name(&list);
 
         if (!*name) continue;
         buf_append_str(out, before);
-        append_name(out, name);
+        files_append_name(out, name);
         before = ",";
     }
 }
 
 /* To where results go, as it comes. */
-static void download_to_output(struct session *s, const char *request_path, FILE *out)
+static void files_download_to_output(struct session *s, const char *request_path,
+                                     FILE *out)
 {
     const struct client_request request = {
         .method = "GET", .path = request_path, .download = out, .streams = true};
@@ -145,7 +146,7 @@ static void download_to_output(struct session *s, const char *request_path, FILE
 
 /* The sqlite3 shell's .dump has names of tables and no file.  Where that is unknown it is
  * none. */
-static bool is_table(struct session *s, const char *name)
+static bool files_is_table(struct session *s, const char *name)
 {
     struct client_request request = {.method = "GET"};
     struct client_reply reply = {0};
@@ -181,26 +182,27 @@ void command_dump(struct session *s, const char *arg)
 
     buf_init(&path, 0);
     buf_append_str(&path, "db/backup?fmt=sql");
-    if (file) append_tables(&path, at);
+    if (file) files_append_tables(&path, at);
     buf_append(&path, "", 1);
     if (!file || buf_error(&path))
         session_fail(s, "out of memory");
     else if (*file == '\0' || strcmp(file, "stdout") == 0)
-        download_to_output(s, (const char *)path.data, *file ? stdout : s->output);
-    else if (is_table(s, file))
+        files_download_to_output(s, (const char *)path.data, *file ? stdout : s->output);
+    else if (files_is_table(s, file))
         session_fail(
             s,
             "%s is a table, and the first word names a file: .dump stdout %s shows "
             "the table, .dump ./%s writes all to a file of that name",
             file, file, file);
     else
-        download(s, (const char *)path.data, file, "SQL text file written successfully");
+        files_download(s, (const char *)path.data, file,
+                       "SQL text file written successfully");
     buf_fini(&path);
     free(copy);
 }
 
 /* False: the file can't be opened, which was reported. */
-static bool set_output(struct session *s, const char *arg)
+static bool files_set_output(struct session *s, const char *arg)
 {
     FILE *f = stdout;
     char *name = NULL;
@@ -211,7 +213,7 @@ static bool set_output(struct session *s, const char *arg)
         return false;
     }
     if (*arg && strcmp(arg, "stdout") != 0) {
-        f = open_file(s, arg, "we");
+        f = files_open_file(s, arg, "we");
         name = f ? strdup(arg) : NULL;
         if (f && !name) {
             session_fail(s, "out of memory");
@@ -229,7 +231,7 @@ static bool set_output(struct session *s, const char *arg)
 
 void command_output(struct session *s, const char *arg)
 {
-    (void)set_output(s, arg);
+    (void)files_set_output(s, arg);
 }
 
 void command_once(struct session *s, const char *arg)
@@ -238,13 +240,13 @@ void command_once(struct session *s, const char *arg)
 
     if (*arg == '\0')
         session_fail(s, "please specify an output file");
-    else if (set_output(s, arg))
+    else if (files_set_output(s, arg))
         s->once = next;
 }
 
 void commands_end_once(struct session *s, unsigned before)
 {
-    if (before > 0 && s->once == before) (void)set_output(s, "");
+    if (before > 0 && s->once == before) (void)files_set_output(s, "");
 }
 
 /* --- uploads ---------------------------------------------------------------------- */
@@ -252,7 +254,7 @@ void commands_end_once(struct session *s, unsigned before)
 enum upload { UPLOAD_SQLITE, UPLOAD_TEXT, UPLOAD_GZIP, UPLOAD_NOTHING };
 
 /* What is in the file?  Comments alone are nothing, even one that is still open. */
-static enum upload look_at(FILE *f)
+static enum upload files_look_at(FILE *f)
 {
     static const char SQLITE[] = "SQLite format", GZIP[] = "\x1f\x8b";
     char piece[65536];
@@ -275,7 +277,7 @@ static enum upload look_at(FILE *f)
 
 /* What PowerShell's ">" has written is in UTF-16: a file with the same in UTF-8 in place of
  * that, which is closed; NULL after an error. */
-static FILE *from_utf16(struct session *s, FILE *f, const char *path)
+static FILE *files_from_utf16(struct session *s, FILE *f, const char *path)
 {
     off_t size = fseeko(f, 0, SEEK_END) == 0 ? ftello(f) : -1;
     char *text = size > 0 ? malloc((size_t)size) : NULL;
@@ -304,14 +306,14 @@ static FILE *from_utf16(struct session *s, FILE *f, const char *path)
 }
 
 /* Opens a file to send, which must be seekable and no directory. */
-static FILE *open_upload(struct session *s, const char *path)
+static FILE *files_open_upload(struct session *s, const char *path)
 {
     char words[WORDS_ERRNO_MAX], mark[2];
-    FILE *f = open_file(s, path, "re");
+    FILE *f = files_open_file(s, path, "re");
     size_t n = f ? fread(mark, 1, sizeof(mark), f) : 0;
 
     if (f && !ferror(f) && fseeko(f, 0, SEEK_SET) == 0)
-        return text_is_utf16(mark, n) ? from_utf16(s, f, path) : f;
+        return text_is_utf16(mark, n) ? files_from_utf16(s, f, path) : f;
     if (f) {
         session_fail(s, "read %s: %s", path, words_errno(errno, words));
         fclose(f);
@@ -320,7 +322,7 @@ static FILE *open_upload(struct session *s, const char *path)
 }
 
 /* A person is asked first. */
-static bool may_replace_all(const struct session *s, const char *path)
+static bool files_may_replace_all(const struct session *s, const char *path)
 {
     char question[600];
 
@@ -334,7 +336,7 @@ static bool may_replace_all(const struct session *s, const char *path)
 
 /* A program that has the database open, or that was killed, leaves what it wrote last in a
  * second file.  SQLite goes by the file's real name, and by the first byte of a journal. */
-static bool is_whole(struct session *s, const char *path)
+static bool files_is_whole(struct session *s, const char *path)
 {
     static const char *const ENDS[] = {"-wal", "-journal"};
     char *real = realpath(path, NULL), name[4200];
@@ -357,7 +359,7 @@ static bool is_whole(struct session *s, const char *path)
     return whole;
 }
 
-static void fail_compressed(struct session *s, const char *path)
+static void files_fail_compressed(struct session *s, const char *path)
 {
     session_fail(s, "%s is compressed: unpack it first, with gunzip", path);
 }
@@ -374,14 +376,14 @@ void command_boot(struct session *s, const char *arg)
     if (*arg == '\0')
         session_fail(s, "please specify an input file to boot with");
     else
-        f = open_upload(s, arg);
+        f = files_open_upload(s, arg);
     if (!f) return;
-    what = look_at(f);
+    what = files_look_at(f);
     if (what == UPLOAD_GZIP) {
-        fail_compressed(s, arg);
+        files_fail_compressed(s, arg);
     } else if (what != UPLOAD_SQLITE) {
         session_fail(s, "%s is not a valid SQLite file", arg);
-    } else if (is_whole(s, arg) && may_replace_all(s, arg)) {
+    } else if (files_is_whole(s, arg) && files_may_replace_all(s, arg)) {
         request.body =
             (struct client_body){.type = "application/octet-stream", .file = f};
         if (session_send(s, &request, &reply)) {
@@ -398,8 +400,8 @@ void command_boot(struct session *s, const char *arg)
     fclose(f);
 }
 
-static void show_restored(struct session *s, const struct client_reply *reply,
-                          bool sqlite)
+static void files_show_restored(struct session *s, const struct client_reply *reply,
+                                bool sqlite)
 {
     json_t *json = NULL;
     const json_t *results, *result, *error;
@@ -432,7 +434,7 @@ static void show_restored(struct session *s, const struct client_reply *reply,
 
 /* Does a command of the shell stand before the first statement?  .dbconfig is one that
  * dumps have, and servers know. */
-static bool begins_with_command(FILE *f)
+static bool files_begins_with_command(FILE *f)
 {
     char *line = NULL;
     const char *text;
@@ -451,7 +453,7 @@ static bool begins_with_command(FILE *f)
 /* What has to follow a dump, which says PRAGMA foreign_keys=OFF and means itself.  A
  * server that can let keys be for one request gives them back by itself.  The file may end
  * in a comment of either form, and without its last ';'. */
-static const char *keys_behind(const struct session *s)
+static const char *files_keys_behind(const struct session *s)
 {
     if (s->knows_nofk) return "";
     return s->enforces_keys ? "\n--*/\n;PRAGMA foreign_keys=ON;"
@@ -469,11 +471,11 @@ void command_restore(struct session *s, const char *arg)
     if (*arg == '\0')
         session_fail(s, "please specify an input file to restore from");
     else
-        f = open_upload(s, arg);
-    if (f) what = look_at(f);
+        f = files_open_upload(s, arg);
+    if (f) what = files_look_at(f);
     if (f && what == UPLOAD_GZIP)
-        fail_compressed(s, arg);
-    else if (f && what == UPLOAD_TEXT && begins_with_command(f))
+        files_fail_compressed(s, arg);
+    else if (f && what == UPLOAD_TEXT && files_begins_with_command(f))
         session_fail(s, "%s has commands of the shell in it: take .read", arg);
     else if (f && what == UPLOAD_NOTHING)
         session_fail(s, "%s holds neither a statement nor a database", arg);
@@ -482,15 +484,15 @@ void command_restore(struct session *s, const char *arg)
             s, "a dump may turn foreign keys off for everybody, and the server does "
                "not tell this user how they are set: that takes the permission "
                "status or query");
-    else if (f &&
-             (what != UPLOAD_SQLITE || (is_whole(s, arg) && may_replace_all(s, arg)))) {
+    else if (f && (what != UPLOAD_SQLITE ||
+                   (files_is_whole(s, arg) && files_may_replace_all(s, arg)))) {
         bool sqlite = what == UPLOAD_SQLITE;
-        const char *pragma = sqlite ? "" : keys_behind(s);
+        const char *pragma = sqlite ? "" : files_keys_behind(s);
         request.body =
             (struct client_body){.type = "application/octet-stream", .file = f};
         if (!sqlite)
             request.body = (struct client_body){"text/plain", pragma, strlen(pragma), f};
-        if (session_send_ok(s, &request, &reply)) show_restored(s, &reply, sqlite);
+        if (session_send_ok(s, &request, &reply)) files_show_restored(s, &reply, sqlite);
         client_reply_fini(&reply);
     }
     if (f) fclose(f);
@@ -498,7 +500,7 @@ void command_restore(struct session *s, const char *arg)
 
 /* --- .read ------------------------------------------------------------------------ */
 
-static void read_script(struct session *s, FILE *f)
+static void files_read_script(struct session *s, FILE *f)
 {
     struct script script;
 
@@ -524,7 +526,7 @@ void command_read(struct session *s, const char *arg)
     else if (s->reading == DEPTH_MAX)
         session_fail(s, "%d scripts read one another: %s is not read", DEPTH_MAX, arg);
     else
-        f = open_upload(s, arg);
+        f = files_open_upload(s, arg);
     if (!f) {
         session_stop(s);
         return;
@@ -533,7 +535,7 @@ void command_read(struct session *s, const char *arg)
     s->reading++;
     s->line = 0; /* of another script ... */
     s->failed = false;
-    read_script(s, f);
+    files_read_script(s, f);
     s->failed = s->failed || failed;
     s->reading--;
     fclose(f);
@@ -541,7 +543,8 @@ void command_read(struct session *s, const char *arg)
 
 /* --- .sysdump --------------------------------------------------------------------- */
 
-static void dump_url(struct session *s, FILE *out, const char *api_addr, const char *path)
+static void files_dump_url(struct session *s, FILE *out, const char *api_addr,
+                           const char *path)
 {
     struct client_request request = {.method = "GET"};
     struct client_reply reply = {0};
@@ -583,7 +586,7 @@ void command_sysdump(struct session *s, const char *arg)
         const char *api_addr = json_string_value(json_object_get(node, "api_addr"));
         for (size_t i = 0; api_addr && *api_addr && i < sizeof(PATHS) / sizeof(PATHS[0]);
              i++)
-            if (!s->cancelled) dump_url(s, file.file, api_addr, PATHS[i]);
+            if (!s->cancelled) files_dump_url(s, file.file, api_addr, PATHS[i]);
     }
     if (s->cancelled)
         replace_abort(&file);

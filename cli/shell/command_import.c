@@ -65,7 +65,7 @@ struct import {
 
 enum field_end { FIELD_NEXT, FIELD_LAST, FIELD_NONE /* the file is over */ };
 
-static int next_byte(struct import *im)
+static int import_next_byte(struct import *im)
 {
     return im->ahead_at < im->ahead.len ? im->ahead.data[im->ahead_at++] : getc(im->file);
 }
@@ -73,14 +73,14 @@ static int next_byte(struct import *im)
 /* What stands in quotes, up to the separator or the end of line behind it, which is given.
  * There nothing else may be: who writes \" or " for a quote in a text, and not "", means
  * another text than we would read, and perhaps more rows. */
-static int read_quoted(struct import *im)
+static int import_read_quoted(struct import *im)
 {
     size_t line = im->next_line;
     int c;
 
-    while ((c = next_byte(im)) != EOF) {
-        if (c == '"' && (c = next_byte(im)) != '"') {
-            if (c == '\r') c = next_byte(im);
+    while ((c = import_next_byte(im)) != EOF) {
+        if (c == '"' && (c = import_next_byte(im)) != '"') {
+            if (c == '\r') c = import_next_byte(im);
             if (c == im->separator || c == '\n' || c == EOF) return c;
             break;
         }
@@ -92,15 +92,16 @@ static int read_quoted(struct import *im)
 }
 
 /* The next field; *quoted: it stood in quotes. */
-static enum field_end read_field(struct import *im, bool *quoted)
+static enum field_end import_read_field(struct import *im, bool *quoted)
 {
-    int c = next_byte(im);
+    int c = import_next_byte(im);
 
     buf_clear(&im->field);
     *quoted = c == '"';
     if (c == EOF) return FIELD_NONE;
-    if (*quoted) c = read_quoted(im);
-    for (; !*quoted && c != EOF && c != im->separator && c != '\n'; c = next_byte(im))
+    if (*quoted) c = import_read_quoted(im);
+    for (; !*quoted && c != EOF && c != im->separator && c != '\n';
+         c = import_next_byte(im))
         buf_append_u8(&im->field, (uint8_t)c);
     if (!*quoted && c != im->separator && im->field.len > 0 &&
         im->field.data[im->field.len - 1] == '\r')
@@ -113,7 +114,7 @@ static enum field_end read_field(struct import *im, bool *quoted)
 }
 
 /* A NUL would end the statement. */
-static void append_as_blob(struct buf *out, const char *text, size_t len)
+static void import_append_as_blob(struct buf *out, const char *text, size_t len)
 {
     char hex[3];
 
@@ -125,7 +126,7 @@ static void append_as_blob(struct buf *out, const char *text, size_t len)
     buf_append_str(out, "' AS TEXT)");
 }
 
-static void append_value(struct import *im, bool quoted)
+static void import_append_value(struct import *im, bool quoted)
 {
     const char *null_text = im->session->null_text ? im->session->null_text : "NULL";
     const char *text = im->field.data ? (const char *)im->field.data : "";
@@ -134,14 +135,14 @@ static void append_value(struct import *im, bool quoted)
         memcmp(text, null_text, im->field.len) == 0)
         buf_append_str(&im->sql, "NULL");
     else if (memchr(text, '\0', im->field.len))
-        append_as_blob(&im->sql, text, im->field.len);
+        import_append_as_blob(&im->sql, text, im->field.len);
     else
         sqltext_quote(&im->sql, '\'', text, im->field.len);
 }
 
 /* Append a record's values to the statement; gives their number, 0 at the end of the
  * file. */
-static size_t read_record(struct import *im)
+static size_t import_read_record(struct import *im)
 {
     enum field_end end = FIELD_NEXT;
     size_t n = 0;
@@ -149,10 +150,10 @@ static size_t read_record(struct import *im)
 
     im->line = im->next_line;
     while (end == FIELD_NEXT) {
-        end = read_field(im, &quoted);
+        end = import_read_field(im, &quoted);
         if (end == FIELD_NONE && n == 0) return 0;
         buf_append_u8(&im->sql, n == 0 ? '(' : ',');
-        append_value(im, quoted);
+        import_append_value(im, quoted);
         n++;
     }
     buf_append_u8(&im->sql, ')');
@@ -161,13 +162,13 @@ static size_t read_record(struct import *im)
 
 static const char separators[] = ",;\t"; /* the first is the usual one */
 
-static const char *name_separator(char separator)
+static const char *import_name_separator(char separator)
 {
     return separator == ';' ? "semicolons" : separator == '\t' ? "tabs" : "commas";
 }
 
 /* Is what comes behind c in quotes?  They begin with the value, or are doubled. */
-static bool is_quoted(bool quoted, int before, int c)
+static bool import_is_quoted(bool quoted, int before, int c)
 {
     bool begins = before == '"' || before == '\r' || strchr(separators, before);
 
@@ -175,7 +176,7 @@ static bool is_quoted(bool quoted, int before, int c)
 }
 
 /* Where the record ends that begins there, looking ahead as far as need be. */
-static size_t end_of_record(struct import *im, size_t start)
+static size_t import_end_of_record(struct import *im, size_t start)
 {
     bool quoted = false;
     int before = '\0';
@@ -187,7 +188,7 @@ static size_t end_of_record(struct import *im, size_t start)
             if (c != EOF) buf_append_u8(&im->ahead, (uint8_t)c);
             if (i == im->ahead.len) return i; /* or there is too little memory */
         }
-        quoted = is_quoted(quoted, before, im->ahead.data[i]);
+        quoted = import_is_quoted(quoted, before, im->ahead.data[i]);
         before = im->ahead.data[i];
         if (before == '\n' && !quoted) return i + 1;
     }
@@ -195,9 +196,9 @@ static size_t end_of_record(struct import *im, size_t start)
 
 /* Old programs, and some of today for a Mac, end each line with CR alone.  Then the first
  * record seems to be the whole file. */
-static void mend_line_ends(struct import *im)
+static void import_mend_line_ends(struct import *im)
 {
-    size_t end = end_of_record(im, 0);
+    size_t end = import_end_of_record(im, 0);
     bool quoted = false;
     int before = '\0';
 
@@ -205,14 +206,14 @@ static void mend_line_ends(struct import *im)
     for (size_t i = 0; i < end; i++) {
         int c = im->ahead.data[i];
 
-        quoted = is_quoted(quoted, before, c);
+        quoted = import_is_quoted(quoted, before, c);
         if (c == '\r' && !quoted) im->ahead.data[i] = '\n';
         before = c;
     }
 }
 
 /* Excel's first line may be "sep=;". */
-static bool says_separator(const struct import *im, size_t start, size_t end)
+static bool import_says_separator(const struct import *im, size_t start, size_t end)
 {
     const uint8_t *line = im->ahead.data + start;
 
@@ -221,11 +222,11 @@ static bool says_separator(const struct import *im, size_t start, size_t end)
 }
 
 /* Go on behind the next record.  Gives where it began. */
-static size_t skip_record(struct import *im)
+static size_t import_skip_record(struct import *im)
 {
-    size_t start = im->ahead_at, end = end_of_record(im, start);
+    size_t start = im->ahead_at, end = import_end_of_record(im, start);
 
-    if (says_separator(im, start, end) && !im->separator)
+    if (import_says_separator(im, start, end) && !im->separator)
         im->separator = (char)im->ahead.data[start + 4];
     for (size_t i = start; i < end; i++) im->next_line += im->ahead.data[i] == '\n';
     im->ahead_at = end;
@@ -233,29 +234,29 @@ static size_t skip_record(struct import *im)
 }
 
 /* How many values has the record, if that is what stands between them? */
-static size_t count_values(const struct import *im, size_t start, size_t end,
-                           char separator)
+static size_t import_count_values(const struct import *im, size_t start, size_t end,
+                                  char separator)
 {
     bool quoted = false;
     size_t n = 1;
 
     for (size_t i = start; i < end; i++) {
-        quoted = is_quoted(quoted, i > start ? im->ahead.data[i - 1] : '\0',
-                           im->ahead.data[i]);
+        quoted = import_is_quoted(quoted, i > start ? im->ahead.data[i - 1] : '\0',
+                                  im->ahead.data[i]);
         n += !quoted && im->ahead.data[i] == (uint8_t)separator;
     }
     return n;
 }
 
 /* Keep those of the separators that give so many values there, unless none does. */
-static void keep_fitting(const struct import *im, size_t start, size_t end,
-                         size_t n_values, char *fitting)
+static void import_keep_fitting(const struct import *im, size_t start, size_t end,
+                                size_t n_values, char *fitting)
 {
     char kept[sizeof separators];
     size_t n = 0;
 
     for (const char *s = fitting; *s; s++)
-        if (count_values(im, start, end, *s) == n_values) kept[n++] = *s;
+        if (import_count_values(im, start, end, *s) == n_values) kept[n++] = *s;
     kept[n] = '\0';
     if (n > 0) strcpy(fitting, kept);
 }
@@ -264,32 +265,33 @@ static void keep_fitting(const struct import *im, size_t start, size_t end,
  * first record that counts tells, or those behind it, or the one skipped before it, which may
  * have the names: in "apple;1,50" both a comma and a semicolon make two.  False: nothing tells,
  * which was reported. */
-static bool find_separator(struct import *im, size_t skipped)
+static bool import_find_separator(struct import *im, size_t skipped)
 {
-    size_t start = im->ahead_at, end = end_of_record(im, start), n_values = im->n_columns;
+    size_t start = im->ahead_at, end = import_end_of_record(im, start),
+           n_values = im->n_columns;
     char fitting[sizeof separators];
 
-    if (says_separator(im, start, end)) (void)skip_record(im);
+    if (import_says_separator(im, start, end)) (void)import_skip_record(im);
     if (im->separator) return true;
     strcpy(fitting, separators);
     for (const char *s = separators; *s && im->n_columns == 0; s++) {
-        size_t n = count_values(im, start, end, *s);
+        size_t n = import_count_values(im, start, end, *s);
         if (n > n_values) n_values = n;
     }
-    keep_fitting(im, start, end, n_values, fitting);
+    import_keep_fitting(im, start, end, n_values, fitting);
     im->separator = fitting[0];
-    if (n_values == 1 || count_values(im, start, end, fitting[0]) != n_values)
+    if (n_values == 1 || import_count_values(im, start, end, fitting[0]) != n_values)
         return true;
-    while (fitting[1] && (start = end, end = end_of_record(im, start)) > start)
-        keep_fitting(im, start, end, n_values, fitting);
-    if (fitting[1]) keep_fitting(im, skipped, im->ahead_at, n_values, fitting);
+    while (fitting[1] && (start = end, end = import_end_of_record(im, start)) > start)
+        import_keep_fitting(im, start, end, n_values, fitting);
+    if (fitting[1]) import_keep_fitting(im, skipped, im->ahead_at, n_values, fitting);
     im->separator = fitting[0];
     if (!fitting[1]) return true;
     session_fail(
         im->session,
         "nothing was imported: the values may be apart by %s or %s: say which, as "
         "in .import --colsep '%s' FILE TABLE",
-        name_separator(fitting[0]), name_separator(fitting[1]),
+        import_name_separator(fitting[0]), import_name_separator(fitting[1]),
         fitting[1] == '\t' ? "\\t" : (char[]){fitting[1], '\0'});
     return false;
 }
@@ -297,14 +299,14 @@ static bool find_separator(struct import *im, size_t skipped)
 /* --- the statements --------------------------------------------------------------- */
 
 /* The statement is complete. */
-static void end_statement(struct import *im)
+static void import_end_statement(struct import *im)
 {
     buf_append_u8(&im->body, im->body.len == 0 ? '[' : ',');
     json_append_string(&im->body, (const char *)im->sql.data, im->sql.len);
     buf_truncate(&im->sql, 0); /* it keeps an error */
 }
 
-static void trim(struct buf *name)
+static void import_trim(struct buf *name)
 {
     size_t before = 0;
 
@@ -315,7 +317,7 @@ static void trim(struct buf *name)
 }
 
 /* CREATE TABLE from the first line. */
-static void create_table(struct import *im)
+static void import_create_table(struct import *im)
 {
     enum field_end end = FIELD_NEXT;
     struct buf names;
@@ -324,8 +326,8 @@ static void create_table(struct import *im)
     buf_init(&names, 0);
     im->line = im->next_line;
     for (; end == FIELD_NEXT; im->n_columns++) {
-        end = read_field(im, &quoted);
-        if (!quoted) trim(&im->field);
+        end = import_read_field(im, &quoted);
+        if (!quoted) import_trim(&im->field);
         buf_append(&names, im->field.data, im->field.len);
         buf_append_u8(&names, '\0');
     }
@@ -336,11 +338,11 @@ static void create_table(struct import *im)
     else
         im->renamed = columns_define(&im->sql, (const char *)names.data, im->n_columns);
     buf_fini(&names);
-    end_statement(im);
+    import_end_statement(im);
 }
 
 /* False: it could not be asked for, and that was reported. */
-static bool count_columns(struct import *im)
+static bool import_count_columns(struct import *im)
 {
     struct buf sql;
     json_t *rows = NULL;
@@ -360,28 +362,28 @@ static bool count_columns(struct import *im)
     return rows != NULL;
 }
 
-static void begin_insert(struct import *im)
+static void import_begin_insert(struct import *im)
 {
     buf_append(&im->sql, im->insert.data, im->insert.len);
 }
 
 /* Behind its last row stands a comma. */
-static void end_part(struct import *im)
+static void import_end_part(struct import *im)
 {
     struct part part = {.start = im->body.len,
                         .first_row = im->n_sent + 1,
                         .n_rows = im->n_rows - im->n_sent};
 
     buf_truncate(&im->sql, im->sql.len - 1);
-    end_statement(im);
+    import_end_statement(im);
     part.end = im->body.len;
     buf_append(&im->parts, &part, sizeof part);
     im->n_sent = im->n_rows;
-    begin_insert(im);
+    import_begin_insert(im);
 }
 
 /* Was what was read last an empty line?  Programs and people leave some. */
-static bool is_empty(const struct import *im, size_t n_values)
+static bool import_is_empty(const struct import *im, size_t n_values)
 {
     size_t i = 0;
 
@@ -390,16 +392,16 @@ static bool is_empty(const struct import *im, size_t n_values)
 }
 
 /* All rows into the body; false: one of them does not fit, which was reported. */
-static bool read_rows(struct import *im)
+static bool import_read_rows(struct import *im)
 {
     size_t n, end;
 
     buf_append_str(&im->insert, "INSERT INTO ");
     sqltext_quote(&im->insert, '"', im->table, strlen(im->table));
     buf_append_str(&im->insert, " VALUES");
-    begin_insert(im);
-    while (end = im->sql.len, (n = read_record(im)) > 0 && im->open_line == 0) {
-        if (is_empty(im, n)) {
+    import_begin_insert(im);
+    while (end = im->sql.len, (n = import_read_record(im)) > 0 && im->open_line == 0) {
+        if (import_is_empty(im, n)) {
             buf_truncate(&im->sql, end);
             continue;
         }
@@ -412,15 +414,15 @@ static bool read_rows(struct import *im)
                          im->line, n, im->n_columns);
             return false;
         }
-        if (im->sql.len >= PART_BYTES) end_part(im);
+        if (im->sql.len >= PART_BYTES) import_end_part(im);
     }
-    if (im->n_rows > im->n_sent) end_part(im);
+    if (im->n_rows > im->n_sent) import_end_part(im);
     buf_append_u8(&im->body, ']');
     return true;
 }
 
 /* Give each row of the part a statement of its own. */
-static void split_part(struct import *im, const struct part *part)
+static void import_split_part(struct import *im, const struct part *part)
 {
     struct buf whole = im->body;
     json_t *text = json_loadb((const char *)whole.data + part->start + 1,
@@ -435,11 +437,11 @@ static void split_part(struct import *im, const struct part *part)
         quoted ^= *at == '\'';
         buf_append_u8(&im->sql, (uint8_t)*at);
         if (quoted || strncmp(at, "),(", 3) != 0) continue;
-        end_statement(im);
-        begin_insert(im);
+        import_end_statement(im);
+        import_begin_insert(im);
         at++;
     }
-    end_statement(im);
+    import_end_statement(im);
     buf_append(&im->body, whole.data + part->end, whole.len - part->end);
     if (!text) im->body.error = ERR_NOMEM;
     json_decref(text);
@@ -449,7 +451,7 @@ static void split_part(struct import *im, const struct part *part)
 /* --- the whole -------------------------------------------------------------------- */
 
 /* NULL: it is none that counts, which was reported. */
-static json_t *read_answer(struct session *s, const struct client_reply *reply)
+static json_t *import_read_answer(struct session *s, const struct client_reply *reply)
 {
     json_t *json = NULL;
     struct why why;
@@ -464,7 +466,7 @@ static json_t *read_answer(struct session *s, const struct client_reply *reply)
     return json;
 }
 
-static json_t *send_body(struct import *im)
+static json_t *import_send_body(struct import *im)
 {
     struct session *s = im->session;
     const struct client_request request = {
@@ -480,13 +482,13 @@ static json_t *send_body(struct import *im)
         session_fail(s, "out of memory");
         return NULL;
     }
-    if (session_send(s, &request, &reply)) json = read_answer(s, &reply);
+    if (session_send(s, &request, &reply)) json = import_read_answer(s, &reply);
     client_reply_fini(&reply);
     return json;
 }
 
 /* What made the last of n statements fail; NULL = nothing did. */
-static const char *find_error(const json_t *json, size_t *n)
+static const char *import_find_error(const json_t *json, size_t *n)
 {
     const json_t *results = json_object_get(json, "results");
     const char *whole = json_string_value(json_object_get(json, "error"));
@@ -497,7 +499,8 @@ static const char *find_error(const json_t *json, size_t *n)
 }
 
 /* Are the words where numbers belong those of a header? */
-static const char *advise_skip(const struct import *im, size_t row, const char *error)
+static const char *import_advise_skip(const struct import *im, size_t row,
+                                      const char *error)
 {
     bool unfit = strstr(error, "datatype mismatch") ||
                  strstr(error, "cannot store TEXT") || strstr(error, "CHECK constraint");
@@ -508,26 +511,26 @@ static const char *advise_skip(const struct import *im, size_t row, const char *
 }
 
 /* So many statements stand before those with rows. */
-static void send_rows(struct import *im, size_t before)
+static void import_send_rows(struct import *im, size_t before)
 {
-    json_t *json = send_body(im);
+    json_t *json = import_send_body(im);
     size_t n, again, row = 0;
-    const char *error = find_error(json, &n);
+    const char *error = import_find_error(json, &n);
 
     if (error && n > before && n - before <= im->parts.len / sizeof(struct part)) {
         const struct part *part = (const void *)im->parts.data;
 
         part += n - before - 1;
-        split_part(im, part);
+        import_split_part(im, part);
         json_decref(json);
-        json = send_body(im);
-        error = find_error(json, &again);
+        json = import_send_body(im);
+        error = import_find_error(json, &again);
         /* Unless somebody else has written meanwhile. */
         if (again >= n && again - n < part->n_rows) row = part->first_row + again - n;
     }
     if (error && row > 0)
         session_fail(im->session, "nothing was imported: row %zu: %s%s", row, error,
-                     advise_skip(im, row, error));
+                     import_advise_skip(im, row, error));
     else if (error)
         session_fail(im->session, "nothing was imported: %s", error);
     else if (json)
@@ -549,22 +552,24 @@ static void import_file(struct import *im)
     if (memcmp(mark, "\xef\xbb\xbf", 3) != 0) /* a pipe can't be rewound */
         while (n_mark > 0) ungetc(mark[--n_mark], im->file);
     im->whole = im->skip == 0;
-    mend_line_ends(im);
-    for (; im->skip > 0 && im->ahead_at < end_of_record(im, im->ahead_at); im->skip--)
-        skipped = skip_record(im);
-    if (!count_columns(im)) return;
+    import_mend_line_ends(im);
+    for (; im->skip > 0 && im->ahead_at < import_end_of_record(im, im->ahead_at);
+         im->skip--)
+        skipped = import_skip_record(im);
+    if (!import_count_columns(im)) return;
     created = im->n_columns == 0;
-    if (!find_separator(im, skipped)) return;
-    if (created && end_of_record(im, im->ahead_at) == im->ahead_at && !ferror(im->file)) {
+    if (!import_find_separator(im, skipped)) return;
+    if (created && import_end_of_record(im, im->ahead_at) == im->ahead_at &&
+        !ferror(im->file)) {
         session_fail(im->session, "nothing was imported: the file is empty, and names no "
                                   "columns for a new table");
         return;
     }
     /* A row may refer to one that comes later, whichever statement that stands in. */
     buf_append_str(&im->sql, "PRAGMA defer_foreign_keys=ON");
-    end_statement(im);
-    if (created) create_table(im);
-    if (!read_rows(im)) return;
+    import_end_statement(im);
+    if (created) import_create_table(im);
+    if (!import_read_rows(im)) return;
     if (ferror(im->file))
         session_fail(im->session, "the file could not be read");
     else if (buf_error(&im->body) || buf_error(&im->sql) || buf_error(&im->parts) ||
@@ -583,12 +588,12 @@ static void import_file(struct import *im)
     else if (im->n_rows == 0 && !created)
         puts("0 rows imported");
     else
-        send_rows(im, created ? 2 : 1);
+        import_send_rows(im, created ? 2 : 1);
 }
 
 /* Options as the sqlite3 shell has them.  Gives the first word behind them; NULL: there is
  * an option that we do not know, which was reported. */
-static char *read_options(struct import *im, char **at)
+static char *import_read_options(struct import *im, char **at)
 {
     for (;;) {
         char *word = commands_word(at), *name = word + (word[0] == '-' && word[1] == '-');
@@ -622,7 +627,8 @@ static char *read_options(struct import *im, char **at)
 void command_import(struct session *s, const char *arg)
 {
     struct import im = {.session = s, .next_line = 1};
-    char *copy = strdup(arg), *at = copy, *path = copy ? read_options(&im, &at) : NULL;
+    char *copy = strdup(arg), *at = copy,
+         *path = copy ? import_read_options(&im, &at) : NULL;
     char words[WORDS_ERRNO_MAX];
 
     im.table = path ? commands_word(&at) : "";

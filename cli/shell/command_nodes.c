@@ -14,7 +14,7 @@
 
 /* --- trees ------------------------------------------------------------------------ */
 
-static void print_tree(struct session *s, const json_t *object)
+static void nodes_print_tree(struct session *s, const json_t *object)
 {
     struct buf text;
 
@@ -26,11 +26,11 @@ static void print_tree(struct session *s, const json_t *object)
 }
 
 /* Only the member key of object, under its name. */
-static void print_member(struct session *s, const char *key, json_t *value)
+static void nodes_print_member(struct session *s, const char *key, json_t *value)
 {
     json_t *only = json_object();
 
-    if (value && json_object_set(only, key, value) == 0) print_tree(s, only);
+    if (value && json_object_set(only, key, value) == 0) nodes_print_tree(s, only);
     json_decref(only);
 }
 
@@ -39,14 +39,14 @@ void command_expvar(struct session *s, const char *arg)
     json_t *vars = session_get_json(s, "debug/vars");
 
     if (*arg)
-        print_member(s, arg, json_object_get(vars, arg));
+        nodes_print_member(s, arg, json_object_get(vars, arg));
     else
-        print_tree(s, vars);
+        nodes_print_tree(s, vars);
     json_decref(vars);
 }
 
 /* The server follows a path into its status. */
-static void print_status_at(struct session *s, const char *path)
+static void nodes_print_status_at(struct session *s, const char *path)
 {
     struct buf url;
     json_t *part = NULL;
@@ -59,7 +59,8 @@ static void print_status_at(struct session *s, const char *path)
         session_fail(s, "out of memory");
     else
         part = session_get_json(s, (const char *)url.data);
-    if (!json_is_object(part) || json_object_size(part) > 0) print_member(s, path, part);
+    if (!json_is_object(part) || json_object_size(part) > 0)
+        nodes_print_member(s, path, part);
     json_decref(part);
     buf_fini(&url);
 }
@@ -69,14 +70,14 @@ void command_status(struct session *s, const char *arg)
     json_t *status;
 
     if (strchr(arg, '.')) {
-        print_status_at(s, arg);
+        nodes_print_status_at(s, arg);
         return;
     }
     status = session_get_json(s, "status");
     if (*arg)
-        print_member(s, arg, json_object_get(status, arg));
+        nodes_print_member(s, arg, json_object_get(status, arg));
     else
-        print_tree(s, status);
+        nodes_print_tree(s, status);
     json_decref(status);
 }
 
@@ -84,7 +85,7 @@ void command_nodes(struct session *s, const char *arg)
 {
     json_t *nodes = session_get_json(s, *arg ? "nodes?nonvoters" : "nodes");
 
-    print_tree(s, nodes);
+    nodes_print_tree(s, nodes);
     json_decref(nodes);
 }
 
@@ -99,7 +100,7 @@ void command_leader(struct session *s, const char *arg)
     json_object_foreach(
         nodes, id, node) if (json_is_true(json_object_get(node, "leader"))) leader = node;
     if (leader)
-        print_tree(s, leader);
+        nodes_print_tree(s, leader);
     else if (nodes)
         session_fail(s, "no leader found");
     json_decref(nodes);
@@ -122,7 +123,7 @@ void command_extensions(struct session *s, const char *arg)
 /* --- orders ----------------------------------------------------------------------- */
 
 /* The last line of the checks is the one that failed. */
-static void say_not_ready(struct session *s, const char *checks)
+static void nodes_say_not_ready(struct session *s, const char *checks)
 {
     const char *last = strrchr(checks, '\n');
 
@@ -145,7 +146,7 @@ void command_ready(struct session *s, const char *arg)
         if (reply.status == 200)
             puts("ready");
         else
-            say_not_ready(s, (const char *)reply.body.data);
+            nodes_say_not_ready(s, (const char *)reply.body.data);
     }
     client_reply_fini(&reply);
 }
@@ -190,8 +191,8 @@ void command_snapshot(struct session *s, const char *arg)
 }
 
 /* A request whose JSON body names a node. */
-static void send_id(struct session *s, const char *method, const char *path,
-                    const char *id)
+static void nodes_send_id(struct session *s, const char *method, const char *path,
+                          const char *id)
 {
     struct client_request request = {.method = method, .path = path};
     struct client_reply reply = {0};
@@ -215,7 +216,7 @@ static void send_id(struct session *s, const char *method, const char *path,
 
 /* Servers take an unknown ID for one that is removed already.  When they don't tell who
  * is there, it is left to them. */
-static bool is_unknown(struct session *s, const char *id)
+static bool nodes_is_unknown(struct session *s, const char *id)
 {
     const struct client_request request = {.method = "GET", .path = "nodes?nonvoters"};
     struct client_reply reply;
@@ -234,13 +235,13 @@ void command_remove(struct session *s, const char *arg)
 {
     if (*arg == '\0')
         session_fail(s, "please specify a node ID");
-    else if (is_unknown(s, arg))
+    else if (nodes_is_unknown(s, arg))
         session_fail(s, "no node has the ID %s: see .nodes all", arg);
     else
-        send_id(s, "DELETE", "remove", arg);
+        nodes_send_id(s, "DELETE", "remove", arg);
 }
 
 void command_stepdown(struct session *s, const char *arg)
 {
-    send_id(s, "POST", "leader?wait=true", arg);
+    nodes_send_id(s, "POST", "leader?wait=true", arg);
 }

@@ -13,7 +13,7 @@
 
 /* --- settings --------------------------------------------------------------------- */
 
-static void toggle(struct session *s, const char *arg, bool *setting)
+static void commands_toggle(struct session *s, const char *arg, bool *setting)
 {
     static const char *const WORDS[] = {"off", "no", "0", "on", "yes", "1"};
 
@@ -30,43 +30,43 @@ static void toggle(struct session *s, const char *arg, bool *setting)
     session_stop(s);
 }
 
-static void command_bail(struct session *s, const char *arg)
+static void commands_command_bail(struct session *s, const char *arg)
 {
-    toggle(s, arg, &s->bail);
+    commands_toggle(s, arg, &s->bail);
 }
 
-static void command_blobarray(struct session *s, const char *arg)
+static void commands_command_blobarray(struct session *s, const char *arg)
 {
-    toggle(s, arg, &s->blob_array);
+    commands_toggle(s, arg, &s->blob_array);
 }
 
-static void command_changes(struct session *s, const char *arg)
+static void commands_command_changes(struct session *s, const char *arg)
 {
-    toggle(s, arg, &s->changes);
+    commands_toggle(s, arg, &s->changes);
 }
 
-static void command_forcewrites(struct session *s, const char *arg)
+static void commands_command_forcewrites(struct session *s, const char *arg)
 {
-    toggle(s, arg, &s->force_writes);
+    commands_toggle(s, arg, &s->force_writes);
 }
 
-static void command_timer(struct session *s, const char *arg)
+static void commands_command_timer(struct session *s, const char *arg)
 {
-    toggle(s, arg, &s->timer);
+    commands_toggle(s, arg, &s->timer);
 }
 
-static void command_consistency(struct session *s, const char *arg)
+static void commands_command_consistency(struct session *s, const char *arg)
 {
     if (*arg == '\0')
-        puts(consistency_name(s->consistency));
-    else if (!consistency_find(&s->consistency, arg))
+        puts(session_consistency_name(s->consistency));
+    else if (!session_consistency_find(&s->consistency, arg))
         session_fail(
             s,
             "invalid consistency '%s'. Use 'none', 'weak', 'linearizable', or 'strong'",
             arg);
 }
 
-static void command_mode(struct session *s, const char *arg)
+static void commands_command_mode(struct session *s, const char *arg)
 {
     /* Those of the sqlite3 shell that people read, too: nothing depends on their lines. */
     static const char *const SHOWN[] = {"table", "box", "list", "markdown"};
@@ -85,15 +85,15 @@ static void command_mode(struct session *s, const char *arg)
     session_fail(s, "invalid mode '%s'. Use 'column', 'csv', 'json', or 'line'", arg);
 }
 
-static void command_headers(struct session *s, const char *arg)
+static void commands_command_headers(struct session *s, const char *arg)
 {
     bool shown = !s->style.no_headers;
 
-    toggle(s, arg, &shown);
+    commands_toggle(s, arg, &shown);
     s->style.no_headers = !shown;
 }
 
-static void command_nullvalue(struct session *s, const char *arg)
+static void commands_command_nullvalue(struct session *s, const char *arg)
 {
     char *text = strdup(arg);
 
@@ -106,7 +106,7 @@ static void command_nullvalue(struct session *s, const char *arg)
 }
 
 /* Numbers separated by blanks; none: as wide as it takes. */
-static void command_width(struct session *s, const char *arg)
+static void commands_command_width(struct session *s, const char *arg)
 {
     int widths[RENDER_WIDTHS] = {0};
     char *end;
@@ -123,12 +123,12 @@ static void command_width(struct session *s, const char *arg)
     memcpy(s->style.widths, widths, sizeof(widths));
 }
 
-static void command_show(struct session *s, const char *arg)
+static void commands_command_show(struct session *s, const char *arg)
 {
     (void)arg;
     printf("  blobarray: %s\n", s->blob_array ? "on" : "off");
     printf("  changes: %s\n", s->changes ? "on" : "off");
-    printf("  consistency: %s\n", consistency_name(s->consistency));
+    printf("  consistency: %s\n", session_consistency_name(s->consistency));
     printf("  forcewrites: %s\n", s->force_writes ? "on" : "off");
     printf("  mode: %s\n", render_mode_name(s->style.mode));
     printf("  output: %s\n", s->output_name ? s->output_name : "stdout");
@@ -139,8 +139,8 @@ static void command_show(struct session *s, const char *arg)
 
 /* A query for names, of which only those like the pattern count if there is one: as in
  * LIKE, but that "_" stands for itself. */
-static void query_schema(struct session *s, const char *select, const char *name,
-                         const char *pattern, const char *order)
+static void commands_query_schema(struct session *s, const char *select, const char *name,
+                                  const char *pattern, const char *order)
 {
     struct buf sql;
 
@@ -162,14 +162,14 @@ static void query_schema(struct session *s, const char *select, const char *name
     buf_fini(&sql);
 }
 
-static void command_indexes(struct session *s, const char *arg)
+static void commands_command_indexes(struct session *s, const char *arg)
 {
-    query_schema(s, "SELECT sql FROM sqlite_master WHERE type=\"index\"", "tbl_name", arg,
-                 "");
+    commands_query_schema(s, "SELECT sql FROM sqlite_master WHERE type=\"index\"",
+                          "tbl_name", arg, "");
 }
 
 /* --nosys: without the tables that SQLite keeps for itself. */
-static void command_schema(struct session *s, const char *arg)
+static void commands_command_schema(struct session *s, const char *arg)
 {
     char *copy = strdup(arg), *at = copy;
     const char *name = copy;
@@ -190,24 +190,24 @@ static void command_schema(struct session *s, const char *arg)
         session_fail(s, "unknown option %s: please specify .schema [--nosys] [TABLE]",
                      name);
     else
-        query_schema(s,
-                     ours
-                         ? "SELECT sql FROM sqlite_master WHERE sql IS NOT NULL AND name "
-                           "NOT LIKE 'sqlite\\_%' ESCAPE '\\'"
-                         : "SELECT sql FROM sqlite_master WHERE sql IS NOT NULL",
-                     "tbl_name", name, " ORDER BY rowid ASC");
+        commands_query_schema(
+            s,
+            ours ? "SELECT sql FROM sqlite_master WHERE sql IS NOT NULL AND name "
+                   "NOT LIKE 'sqlite\\_%' ESCAPE '\\'"
+                 : "SELECT sql FROM sqlite_master WHERE sql IS NOT NULL",
+            "tbl_name", name, " ORDER BY rowid ASC");
     free(copy);
 }
 
-static void command_tables(struct session *s, const char *arg)
+static void commands_command_tables(struct session *s, const char *arg)
 {
-    query_schema(s, "SELECT name FROM sqlite_master WHERE type=\"table\"", "name", arg,
-                 " ORDER BY name ASC");
+    commands_query_schema(s, "SELECT name FROM sqlite_master WHERE type=\"table\"",
+                          "name", arg, " ORDER BY name ASC");
 }
 
 /* --- the table -------------------------------------------------------------------- */
 
-static void command_help(struct session *s, const char *arg);
+static void commands_command_help(struct session *s, const char *arg);
 
 /* Where may a command stand when a transaction is gathered, all of which is done and
  * answers at its end? */
@@ -230,17 +230,17 @@ static const struct command {
     {".backup", "[main] FILE", "Write database backup to FILE", command_backup,
      BEFORE_ALL},
     {".bail", "[on|off]", "Show setting, or set whether a script ends at its first error",
-     command_bail, ANYWHERE},
+     commands_command_bail, ANYWHERE},
     {".blobarray", "[on|off]", "Show setting, or set BLOB data display as byte arrays",
-     command_blobarray, BEFORE_ROWS},
+     commands_command_blobarray, BEFORE_ROWS},
     {".boot", "FILE",
      "Boot the node using a SQLite file read from FILE, which replaces all data",
      command_boot, OUTSIDE},
     {".changes", "[on|off]",
-     "Show setting, or set display of last insert ID after writes", command_changes,
-     BEFORE_ROWS},
+     "Show setting, or set display of last insert ID after writes",
+     commands_command_changes, BEFORE_ROWS},
     {".consistency", "[none|weak|linearizable|strong]",
-     "Show or set read consistency level", command_consistency, BEFORE_ROWS},
+     "Show or set read consistency level", commands_command_consistency, BEFORE_ROWS},
     {".dump", "[FILE [TABLE,TABLE...]]",
      "Write database, or only the tables named, as SQL text to FILE; without FILE, where "
      "results go",
@@ -250,24 +250,24 @@ static const struct command {
     {".expvar", "", "Show counters of the node", command_expvar, ANYWHERE},
     {".extensions", "", "Show loaded SQLite extensions", command_extensions, ANYWHERE},
     {".forcewrites", "[on|off]",
-     "Show setting, or set sending of all statements as writes", command_forcewrites,
-     BEFORE_ROWS},
+     "Show setting, or set sending of all statements as writes",
+     commands_command_forcewrites, BEFORE_ROWS},
     {".headers", "[on|off]", "Show setting, or set display of column names",
-     command_headers, BEFORE_ROWS},
-    {".help", "[COMMAND]", "Show this message, or what COMMAND does", command_help,
-     ANYWHERE},
+     commands_command_headers, BEFORE_ROWS},
+    {".help", "[COMMAND]", "Show this message, or what COMMAND does",
+     commands_command_help, ANYWHERE},
     {".import", "[--colsep CHAR] [--skip N] FILE TABLE",
      "Insert the rows of FILE, in CSV, but for the first N, into TABLE; CHAR stands "
      "between the values; NULL without quotes is no text",
      command_import, OUTSIDE},
-    {".indexes", "[TABLE]", "Show the statements that made the indexes", command_indexes,
-     BEFORE_ALL},
+    {".indexes", "[TABLE]", "Show the statements that made the indexes",
+     commands_command_indexes, BEFORE_ALL},
     {".leader", "", "Show the leader of the cluster", command_leader, ANYWHERE},
     {".mode", "[column|csv|json|line]", "Show or set output mode of query results",
-     command_mode, BEFORE_ROWS},
+     commands_command_mode, BEFORE_ROWS},
     {".nodes", "[all]", "Show voting nodes of the cluster, or all nodes", command_nodes,
      ANYWHERE},
-    {".nullvalue", "TEXT", "Show NULL as TEXT", command_nullvalue, BEFORE_ROWS},
+    {".nullvalue", "TEXT", "Show NULL as TEXT", commands_command_nullvalue, BEFORE_ROWS},
     {".once", "FILE", "Write the results of the next command to FILE", command_once,
      BEFORE_ROWS},
     {".output", "FILE", "Write results to FILE; without FILE, to the screen again",
@@ -285,8 +285,8 @@ static const struct command {
      "Show the statements that made tables, indexes, views and triggers; --nosys: but "
      "for "
      "those of SQLite itself",
-     command_schema, BEFORE_ALL},
-    {".show", "", "Show the settings of this shell", command_show, ANYWHERE},
+     commands_command_schema, BEFORE_ALL},
+    {".show", "", "Show the settings of this shell", commands_command_show, ANYWHERE},
     {".snapshot", "[TRAILINGLOGS]",
      "Take a snapshot, keeping TRAILINGLOGS entries of the log", command_snapshot,
      ANYWHERE},
@@ -296,15 +296,15 @@ static const struct command {
     {".sysdump", "FILE", "Write diagnostics of all nodes to FILE", command_sysdump,
      ANYWHERE},
     {".tables", "[PATTERN]", "Show names of tables, all or those like PATTERN",
-     command_tables, BEFORE_ALL},
+     commands_command_tables, BEFORE_ALL},
     {".timer", "[on|off]", "Show setting, or set display of statement times",
-     command_timer, BEFORE_ROWS},
+     commands_command_timer, BEFORE_ROWS},
     {".width", "[NUMBER...]", "Set least widths of columns; below 0: to the right",
-     command_width, BEFORE_ROWS},
+     commands_command_width, BEFORE_ROWS},
 };
 enum { COMMAND_COUNT = sizeof(COMMANDS) / sizeof(COMMANDS[0]), SYNTAX_COLUMNS = 46 };
 
-static const struct command *find_command(const char *name, size_t len)
+static const struct command *commands_find_command(const char *name, size_t len)
 {
     for (size_t i = 0; i < COMMAND_COUNT; i++)
         if (strlen(COMMANDS[i].name) == len &&
@@ -315,10 +315,10 @@ static const struct command *find_command(const char *name, size_t len)
 
 /* As in the sqlite3 shell, the beginning is enough where it is clear; but not for commands
  * about nodes, which that has not. */
-static const struct command *find_meant(const char *name, size_t len)
+static const struct command *commands_find_meant(const char *name, size_t len)
 {
     enum { CLEAR = 5 }; /* with its dot */
-    const struct command *c = find_command(name, len);
+    const struct command *c = commands_find_command(name, len);
     size_t found = 0;
 
     for (size_t i = 0; i < COMMAND_COUNT && !c && len >= CLEAR; i++)
@@ -329,7 +329,7 @@ static const struct command *find_meant(const char *name, size_t len)
 }
 
 /* Is the name, in any case, among those between blanks? */
-static bool is_listed(const char *list, const char *name, size_t len)
+static bool commands_is_listed(const char *list, const char *name, size_t len)
 {
     char word[32];
 
@@ -347,17 +347,17 @@ static const char NOT_HERE[] =
     ".load .log .open .parameter .recover .save .separator .session .shell .system "
     ".testcase .www ";
 
-static size_t name_length(const char *line)
+static size_t commands_name_length(const char *line)
 {
     return strcspn(line, " \t\r\n;");
 }
 
 bool commands_has(const char *line)
 {
-    size_t len = name_length(line);
+    size_t len = commands_name_length(line);
 
-    return find_command(line, len) || is_listed(FOR_SHOW, line, len) ||
-           is_listed(NOT_HERE, line, len);
+    return commands_find_command(line, len) || commands_is_listed(FOR_SHOW, line, len) ||
+           commands_is_listed(NOT_HERE, line, len);
 }
 
 bool commands_change_nothing(const char *line)
@@ -375,13 +375,13 @@ bool commands_change_nothing(const char *line)
     if (strncmp(line, ".dbconfig", 9) != 0) return false;
     if (sscanf(line + 9, " %31s %7s", name, value) < 2)
         return true; /* it only shows them */
-    return is_listed(EITHER, name, strlen(name)) ||
-           (is_listed(ON, name, strlen(name)) && strcasecmp(value, "on") == 0) ||
-           (is_listed(OFF, name, strlen(name)) && strcasecmp(value, "off") == 0);
+    return commands_is_listed(EITHER, name, strlen(name)) ||
+           (commands_is_listed(ON, name, strlen(name)) && strcasecmp(value, "on") == 0) ||
+           (commands_is_listed(OFF, name, strlen(name)) && strcasecmp(value, "off") == 0);
 }
 
 /* How many letters have to be changed, added or left out to make b of a. */
-static size_t distance(const char *a, size_t a_len, const char *b, size_t b_len)
+static size_t commands_distance(const char *a, size_t a_len, const char *b, size_t b_len)
 {
     enum { LONGEST = 24 };
     size_t row[LONGEST + 1];
@@ -404,7 +404,7 @@ static size_t distance(const char *a, size_t a_len, const char *b, size_t b_len)
 }
 
 /* Of the commands that begin like name the first, else the one that is most like it. */
-static const struct command *nearest_command(const char *name, size_t len)
+static const struct command *commands_nearest_command(const char *name, size_t len)
 {
     const struct command *nearest = NULL;
     size_t least = 3;
@@ -413,7 +413,7 @@ static const struct command *nearest_command(const char *name, size_t len)
         const struct command *c = &COMMANDS[i];
         size_t d = len > 2 && strncasecmp(c->name, name, len) == 0
                        ? 0
-                       : distance(name, len, c->name, strlen(c->name));
+                       : commands_distance(name, len, c->name, strlen(c->name));
         if (d >= least) continue;
         least = d;
         nearest = c;
@@ -421,30 +421,31 @@ static const struct command *nearest_command(const char *name, size_t len)
     return nearest;
 }
 
-static void fail_unknown(struct session *s, const char *name, size_t len)
+static void commands_fail_unknown(struct session *s, const char *name, size_t len)
 {
-    const struct command *c = nearest_command(name, len);
+    const struct command *c = commands_nearest_command(name, len);
 
     session_fail(s, "unknown command %.*s: %s %s", (int)len, name,
                  c ? "did you mean" : "see", c ? c->name : ".help");
 }
 
-static void show_help(const struct command *c)
+static void commands_show_help(const struct command *c)
 {
     int n = printf("%s%s%s", c->name, *c->arg ? " " : "", c->arg);
     printf("%*s%s\n", n < SYNTAX_COLUMNS ? SYNTAX_COLUMNS - n : 1, "", c->help);
 }
 
-static void command_help(struct session *s, const char *arg)
+static void commands_command_help(struct session *s, const char *arg)
 {
     char name[32];
     const struct command *c;
 
     snprintf(name, sizeof(name), "%s%s", *arg == '.' ? "" : ".", arg);
-    c = find_command(name, strlen(name));
-    if (c) show_help(c);
-    if (*arg && !c) fail_unknown(s, name, strlen(name));
-    for (size_t i = 0; i < COMMAND_COUNT && *arg == '\0'; i++) show_help(&COMMANDS[i]);
+    c = commands_find_command(name, strlen(name));
+    if (c) commands_show_help(c);
+    if (*arg && !c) commands_fail_unknown(s, name, strlen(name));
+    for (size_t i = 0; i < COMMAND_COUNT && *arg == '\0'; i++)
+        commands_show_help(&COMMANDS[i]);
 }
 
 char *commands_word(char **arg)
@@ -464,7 +465,7 @@ char *commands_word(char **arg)
 }
 
 /* Without a ';' at the end, and without quotes that enclose all of it. */
-static char *clean_argument(const struct command *c, const char *arg)
+static char *commands_clean_argument(const struct command *c, const char *arg)
 {
     size_t len;
 
@@ -482,12 +483,12 @@ static char *clean_argument(const struct command *c, const char *arg)
 
 bool commands_need_commit(struct session *s, const char *line)
 {
-    const struct command *c = find_meant(line, name_length(line));
+    const struct command *c = commands_find_meant(line, commands_name_length(line));
 
     return !c || c->where != BEFORE_ROWS || session_owes_rows(s);
 }
 
-static bool may_stand_here(struct session *s, const struct command *c)
+static bool commands_may_stand_here(struct session *s, const struct command *c)
 {
     const struct transaction *t = &s->transaction;
 
@@ -507,16 +508,17 @@ static bool may_stand_here(struct session *s, const struct command *c)
 
 /* A script may count on what the command was to do: on another database, a copy, or rows that
  * came in.  Those that stand anywhere ask about nodes, or say themselves when it ends. */
-static bool counts(const struct command *c, const char *name, size_t len, const char *arg)
+static bool commands_counts(const struct command *c, const char *name, size_t len,
+                            const char *arg)
 {
     if (c) return c->where != ANYWHERE;
     if (len == 10 && strncasecmp(name, ".separator", len) == 0)
         return strcmp(arg, ",") != 0;
-    return !is_listed(FOR_SHOW, name, len);
+    return !commands_is_listed(FOR_SHOW, name, len);
 }
 
 /* Is there more than the one name that it takes?  Names of files have spaces all the same. */
-static bool has_surplus(const struct command *c, const char *args)
+static bool commands_has_surplus(const struct command *c, const char *args)
 {
     const char *takes = strrchr(c->arg, '[');
     char *copy, *at;
@@ -537,25 +539,25 @@ static bool has_surplus(const struct command *c, const char *args)
 
 void commands_run(struct session *s, const char *line)
 {
-    size_t len = name_length(line);
-    const struct command *c = find_meant(line, len);
-    char *arg = clean_argument(c, line + len + strspn(line + len, " \t"));
+    size_t len = commands_name_length(line);
+    const struct command *c = commands_find_meant(line, len);
+    char *arg = commands_clean_argument(c, line + len + strspn(line + len, " \t"));
     bool failed = s->failed;
 
     s->failed = false;
     if (!arg)
         session_fail(s, "out of memory");
     else if (!c || !c->run)
-        fail_unknown(s, line, len);
-    else if (has_surplus(c, line + len))
+        commands_fail_unknown(s, line, len);
+    else if (commands_has_surplus(c, line + len))
         session_fail(s, "one word too many: please specify %s %s", c->name, c->arg);
-    else if (may_stand_here(s, c))
+    else if (commands_may_stand_here(s, c))
         c->run(s, arg);
     /* Nobody waits for what a node has to say of itself: "while sleep 1; do echo .ready; done |
      * rqlite | grep -m1 ready" has to end. */
     if (c && c->where == ANYWHERE && c->run != command_read) (void)session_flush(s);
     if (c && c->where == OUTSIDE) s->past.wrote = s->past.inserted = true;
-    if (s->failed && counts(c, line, len, arg ? arg : "")) session_stop(s);
+    if (s->failed && commands_counts(c, line, len, arg ? arg : "")) session_stop(s);
     s->failed = s->failed || failed;
     free(arg);
 }

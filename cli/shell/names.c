@@ -22,7 +22,7 @@ void names_fini(struct names *n)
 }
 
 /* Others would need quotes. */
-static bool is_plain(const char *name)
+static bool names_is_plain(const char *name)
 {
     for (const char *p = name; *p; p++)
         if (!isalnum((unsigned char)*p) && *p != '_' && (unsigned char)*p < 0x80)
@@ -30,7 +30,7 @@ static bool is_plain(const char *name)
     return *name && !isdigit((unsigned char)*name);
 }
 
-static void keep(struct names *n, const json_t *rows)
+static void names_keep(struct names *n, const json_t *rows)
 {
     size_t kept = 0;
 
@@ -38,7 +38,7 @@ static void keep(struct names *n, const json_t *rows)
     n->list = calloc(json_array_size(rows) + 1, sizeof(*n->list));
     for (size_t i = 0; n->list && i < json_array_size(rows); i++) {
         const char *name = json_string_value(json_array_get(json_array_get(rows, i), 0));
-        if (!name || !is_plain(name)) continue;
+        if (!name || !names_is_plain(name)) continue;
         n->list[kept] = strdup(name);
         kept += n->list[kept] != NULL;
     }
@@ -60,8 +60,8 @@ const char *const *names_ask(struct names *n)
     if (!buf_error(&path) && !client_send(n->client, &request, &reply, NULL) &&
         reply.status == 200 &&
         !json_read(&json, (const char *)reply.body.data, reply.body.len, NULL))
-        keep(n, json_object_get(json_array_get(json_object_get(json, "results"), 0),
-                                "values"));
+        names_keep(n, json_object_get(json_array_get(json_object_get(json, "results"), 0),
+                                      "values"));
     json_decref(json);
     client_reply_fini(&reply);
     buf_fini(&path);

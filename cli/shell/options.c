@@ -55,14 +55,14 @@ static const struct option {
 };
 enum { OPTION_COUNT = sizeof(OPTIONS) / sizeof(OPTIONS[0]) };
 
-static const struct option *find_letter(char letter)
+static const struct option *options_find_letter(char letter)
 {
     for (size_t i = 0; i < OPTION_COUNT; i++)
         if (letter && OPTIONS[i].letter == letter) return &OPTIONS[i];
     return NULL;
 }
 
-static const struct option *find_name(const char *name, size_t len)
+static const struct option *options_find_name(const char *name, size_t len)
 {
     for (size_t i = 0; i < OPTION_COUNT; i++)
         if (strlen(OPTIONS[i].name) == len && memcmp(OPTIONS[i].name, name, len) == 0)
@@ -72,13 +72,13 @@ static const struct option *find_name(const char *name, size_t len)
 
 /* --- values ----------------------------------------------------------------------- */
 
-static bool parse_bool(const char *s, bool *out)
+static bool options_parse_bool(const char *s, bool *out)
 {
     *out = strcmp(s, "true") == 0;
     return *out || strcmp(s, "false") == 0;
 }
 
-static bool parse_port(const char *s, int64_t *out)
+static bool options_parse_port(const char *s, int64_t *out)
 {
     int64_t port = 0;
 
@@ -93,7 +93,7 @@ static bool parse_port(const char *s, int64_t *out)
 }
 
 /* A duration, or a bare number of seconds. */
-static bool parse_seconds(const char *s, int64_t *ns)
+static bool options_parse_seconds(const char *s, int64_t *ns)
 {
     char with_unit[64];
     int64_t parsed;
@@ -107,8 +107,8 @@ static bool parse_seconds(const char *s, int64_t *ns)
     return ok && parsed >= 0;
 }
 
-static enum err option_set(struct options *o, const struct option *option,
-                           const char *value, struct why *why)
+static enum err options_option_set(struct options *o, const struct option *option,
+                                   const char *value, struct why *why)
 {
     void *field = (char *)o + option->offset;
 
@@ -123,13 +123,13 @@ static enum err option_set(struct options *o, const struct option *option,
         return ERR_OK;
     case OPTION_STRING: memcpy(field, &value, sizeof(value)); return ERR_OK;
     case OPTION_BOOL:
-        if (parse_bool(value, field)) return ERR_OK;
+        if (options_parse_bool(value, field)) return ERR_OK;
         return why_set(why, ERR_INVALID, "`%s' couldn't converted to a bool", value);
     case OPTION_PORT:
-        if (parse_port(value, field)) return ERR_OK;
+        if (options_parse_port(value, field)) return ERR_OK;
         return why_set(why, ERR_INVALID, "`%s' couldn't converted to an uint", value);
     case OPTION_SECONDS:
-        if (parse_seconds(value, field)) return ERR_OK;
+        if (options_parse_seconds(value, field)) return ERR_OK;
         return why_set(why, ERR_INVALID, "`%s' couldn't converted to a duration", value);
     }
     return ERR_OK;
@@ -144,41 +144,42 @@ struct words {
 };
 
 /* The option stands alone in argv[at], so its value, if any, is the next word. */
-static enum err set_from_next(struct options *o, struct words *w,
-                              const struct option *option, struct why *why)
+static enum err options_set_from_next(struct options *o, struct words *w,
+                                      const struct option *option, struct why *why)
 {
     const char *next = w->at + 1 < w->n ? w->argv[w->at + 1] : NULL;
     bool ignored;
 
-    if (option->type == OPTION_BOOL && (!next || !parse_bool(next, &ignored)))
+    if (option->type == OPTION_BOOL && (!next || !options_parse_bool(next, &ignored)))
         next = "true";
     else if (next)
         w->at++;
     if (!next)
         return why_set(why, ERR_INVALID, "option %s needs an argument", w->argv[w->at]);
-    return option_set(o, option, next, why);
+    return options_option_set(o, option, next, why);
 }
 
 /* "-iq": letters that all are booleans. */
-static enum err set_folded(struct options *o, const char *letters, struct why *why)
+static enum err options_set_folded(struct options *o, const char *letters,
+                                   struct why *why)
 {
     enum err e = ERR_OK;
 
     for (const char *p = letters; *p && !e; p++) {
-        const struct option *option = find_letter(*p);
+        const struct option *option = options_find_letter(*p);
         if (!option)
             e = why_set(why, ERR_INVALID, "undefined option -%s", letters);
         else if (option->type != OPTION_BOOL)
             e = why_set(why, ERR_INVALID,
                         "each fold option should be boolean, but -%c not", *p);
         else
-            e = option_set(o, option, "true", why);
+            e = options_option_set(o, option, "true", why);
     }
     return e;
 }
 
 /* The command that does what an option of the sqlite3 shell does; NULL: it is none. */
-static const char *command_for(const char *word)
+static const char *options_command_for(const char *word)
 {
     static const char *const SAME[][2] = {
         {"box", ".mode box"},         {"column", ".mode column"},
@@ -194,15 +195,17 @@ static const char *command_for(const char *word)
     return NULL;
 }
 
-static enum err parse_word(struct options *o, struct words *w, struct why *why)
+static enum err options_parse_word(struct options *o, struct words *w, struct why *why)
 {
-    const char *word = w->argv[w->at], *command = command_for(word);
+    const char *word = w->argv[w->at], *command = options_command_for(word);
     /* "-bail" and "-help", too, as other tools have them. */
-    bool is_long = word[1] == '-' || (word[1] && word[2] && word[2] != '=' &&
-                                      find_name(word + 1, strcspn(word + 1, "=")));
+    bool is_long =
+        word[1] == '-' || (word[1] && word[2] && word[2] != '=' &&
+                           options_find_name(word + 1, strcspn(word + 1, "=")));
     const char *name = word + (word[1] == '-' ? 2 : 1);
     size_t len = is_long ? strcspn(name, "=") : 1;
-    const struct option *option = is_long ? find_name(name, len) : find_letter(*name);
+    const struct option *option =
+        is_long ? options_find_name(name, len) : options_find_letter(*name);
 
     if (command)
         return why_set(why, ERR_INVALID,
@@ -214,16 +217,17 @@ static enum err parse_word(struct options *o, struct words *w, struct why *why)
     if (option->letter == 'H') w->host = true;
     if (option->letter == 'p') w->port = true;
     if (option->letter == 's') w->scheme = true;
-    if (name[len] == '\0') return set_from_next(o, w, option, why);
-    if (name[len] == '=') return option_set(o, option, name + len + 1, why);
-    if (option->type == OPTION_BOOL) return set_folded(o, name, why);
-    return option_set(o, option, name + len, why); /* -p4001 */
+    if (name[len] == '\0') return options_set_from_next(o, w, option, why);
+    if (name[len] == '=') return options_option_set(o, option, name + len + 1, why);
+    if (option->type == OPTION_BOOL) return options_set_folded(o, name, why);
+    return options_option_set(o, option, name + len, why); /* -p4001 */
 }
 
 /* --- addresses -------------------------------------------------------------------- */
 
 /* "name:password" as it stands in a URL. */
-static enum err set_user(struct options *o, const char *from, size_t len, struct why *why)
+static enum err options_set_user(struct options *o, const char *from, size_t len,
+                                 struct why *why)
 {
     size_t n = 0;
 
@@ -246,7 +250,7 @@ static enum err set_user(struct options *o, const char *from, size_t len, struct
 }
 
 /* An IPv6 address without brackets cannot have a port.  Behind a '%' stands its zone. */
-static bool is_bare_ipv6(const char *value)
+static bool options_is_bare_ipv6(const char *value)
 {
     const char *colon = strchr(value, ':');
     return colon && strchr(colon + 1, ':') &&
@@ -254,8 +258,8 @@ static bool is_bare_ipv6(const char *value)
 }
 
 /* Which of two is meant nobody can know, and one of them may be another cluster. */
-static enum err refuse_two(const char *what, const char *option, const char *address,
-                           struct why *why)
+static enum err options_refuse_two(const char *what, const char *option,
+                                   const char *address, struct why *why)
 {
     return why_set(why, ERR_INVALID, "two %s were given: %s and %s", what, option,
                    address);
@@ -263,8 +267,9 @@ static enum err refuse_two(const char *what, const char *option, const char *add
 
 /* "[http:|https:]//[user@]host[:port]", "host", "host:port"; from is named in errors.
  * What is missing is left; what is there may not contradict the options. */
-static enum err set_address(struct options *o, const char *value, const char *from,
-                            const struct words *w, struct why *why)
+static enum err options_set_address(struct options *o, const char *value,
+                                    const char *from, const struct words *w,
+                                    struct why *why)
 {
     const char *slashes = strstr(value, "//");
     const char *host = slashes ? slashes + 2 : value;
@@ -276,7 +281,7 @@ static enum err set_address(struct options *o, const char *value, const char *fr
     char digits[8], before[8];
     enum err e = ERR_OK;
 
-    if (is_bare_ipv6(value)) {
+    if (options_is_bare_ipv6(value)) {
         o->host = value;
         return ERR_OK;
     }
@@ -289,10 +294,10 @@ static enum err set_address(struct options *o, const char *value, const char *fr
         return why_set(why, ERR_INVALID, "unsupported protocol %.*s", (int)scheme_len,
                        value);
     if (w->scheme && strcmp(o->scheme, scheme) != 0)
-        return refuse_two("schemes", o->scheme, scheme, why);
+        return options_refuse_two("schemes", o->scheme, scheme, why);
     o->scheme = scheme;
 
-    if (at) e = set_user(o, host, (size_t)(at - host), why);
+    if (at) e = options_set_user(o, host, (size_t)(at - host), why);
     if (e) return e;
     if (at) host = at + 1;
     bracket = memrchr(host, ']', (size_t)(end - host));
@@ -300,10 +305,11 @@ static enum err set_address(struct options *o, const char *value, const char *fr
         memchr(bracket ? bracket : host, ':', (size_t)(end - (bracket ? bracket : host)));
     if (colon && colon + 1 < end) {
         snprintf(digits, sizeof(digits), "%.*s", (int)(end - colon - 1), colon + 1);
-        if (!parse_port(digits, &port))
+        if (!options_parse_port(digits, &port))
             return why_set(why, ERR_INVALID, "invalid port in %s: %s", from, host);
         snprintf(before, sizeof(before), "%d", (int)o->port);
-        if (w->port && port != o->port) return refuse_two("ports", before, digits, why);
+        if (w->port && port != o->port)
+            return options_refuse_two("ports", before, digits, why);
         o->port = port;
     }
     if (colon) end = colon;
@@ -318,7 +324,7 @@ static enum err set_address(struct options *o, const char *value, const char *fr
     return ERR_OK;
 }
 
-static const char *without_user(const char *address)
+static const char *options_without_user(const char *address)
 {
     const char *at = strrchr(address, '@');
 
@@ -327,7 +333,7 @@ static const char *without_user(const char *address)
 
 /* "SELECT 1", "VACUUM", ".tables" or a comment, but neither "release-db:4001" nor "update":
  * of the words that begin statements few are one by themselves. */
-static bool is_statement(const char *word)
+static bool options_is_statement(const char *word)
 {
     size_t len;
     const char *token = sqltext_token(word, &len);
@@ -339,7 +345,7 @@ static bool is_statement(const char *word)
 }
 
 /* "-- a comment" begins a statement. */
-static bool is_option(const char *word)
+static bool options_is_option(const char *word)
 {
     return word[0] == '-' && word[1] != '\0' && strncmp(word, "-- ", 3) != 0;
 }
@@ -353,12 +359,13 @@ enum err options_parse(struct options *o, int argc, char **argv, const char *rql
 
     memset(o, 0, sizeof(*o));
     for (size_t i = 0; i < OPTION_COUNT && !e; i++)
-        if (OPTIONS[i].initial) e = option_set(o, &OPTIONS[i], OPTIONS[i].initial, why);
+        if (OPTIONS[i].initial)
+            e = options_option_set(o, &OPTIONS[i], OPTIONS[i].initial, why);
     o->statements = argv + 1;
     for (w.at = 1; w.at < argc && !e; w.at++) {
-        if (is_option(argv[w.at]))
-            e = parse_word(o, &w, why);
-        else if (is_statement(argv[w.at]))
+        if (options_is_option(argv[w.at]))
+            e = options_parse_word(o, &w, why);
+        else if (options_is_statement(argv[w.at]))
             o->statements[o->n_statements++] = argv[w.at];
         else if (!address && o->n_statements == 0 && !strpbrk(argv[w.at], " \t\r\n"))
             address = argv[w.at];
@@ -371,11 +378,13 @@ enum err options_parse(struct options *o, int argc, char **argv, const char *rql
         e = why_set(why, ERR_INVALID, "unsupported protocol %s", o->scheme);
     if (e) return e;
     if (address && w.host && strcmp(address, o->host) != 0)
-        return refuse_two("hosts", without_user(o->host), without_user(address), why);
-    if (address) return set_address(o, address, "the address", &w, why);
-    if (w.host || w.port || w.scheme) return set_address(o, o->host, "the host", &w, why);
+        return options_refuse_two("hosts", options_without_user(o->host),
+                                  options_without_user(address), why);
+    if (address) return options_set_address(o, address, "the address", &w, why);
+    if (w.host || w.port || w.scheme)
+        return options_set_address(o, o->host, "the host", &w, why);
     if (!rqlite_host || *rqlite_host == '\0') return ERR_OK;
-    return set_address(o, rqlite_host, "RQLITE_HOST", &w, why);
+    return options_set_address(o, rqlite_host, "RQLITE_HOST", &w, why);
 }
 
 /* --- printed from the table ------------------------------------------------------- */

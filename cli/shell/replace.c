@@ -9,13 +9,13 @@
 
 #include "cli/words.h"
 
-static enum err failed(const char *what, const char *path, struct why *why)
+static enum err replace_failed(const char *what, const char *path, struct why *why)
 {
     char words[WORDS_ERRNO_MAX];
     return why_set(why, ERR_IO, "%s %s: %s", what, path, words_errno(errno, words));
 }
 
-static void forget(struct replace *r)
+static void replace_forget(struct replace *r)
 {
     free(r->target);
     free(r->scratch);
@@ -23,7 +23,7 @@ static void forget(struct replace *r)
 }
 
 /* The mode a new file would get, or that of the file to be replaced. */
-static mode_t final_mode(const char *target)
+static mode_t replace_final_mode(const char *target)
 {
     struct stat st;
     mode_t mask = umask(0);
@@ -54,16 +54,16 @@ enum err replace_open(struct replace *r, const char *path, struct why *why)
     if (!r->target) return why_set(why, ERR_NOMEM, "out of memory");
     if (stat(path, &st) == 0 && !S_ISREG(st.st_mode)) {
         r->file = fopen(path, "we");
-        if (!r->file) e = failed("open", path, why);
+        if (!r->file) e = replace_failed("open", path, why);
     } else if (asprintf(&r->scratch, "%s.XXXXXX", r->target) < 0) {
         r->scratch = NULL;
         e = why_set(why, ERR_NOMEM, "out of memory");
     } else {
         fd = mkstemp(r->scratch);
         r->file = fd < 0 ? NULL : fdopen(fd, "w");
-        if (!r->file) e = failed("open", path, why);
+        if (!r->file) e = replace_failed("open", path, why);
     }
-    if (e) forget(r);
+    if (e) replace_forget(r);
     return e;
 }
 
@@ -72,17 +72,17 @@ enum err replace_commit(struct replace *r, struct why *why)
     int fd = fileno(r->file);
     enum err e = ERR_OK;
 
-    if (fflush(r->file) != 0) e = failed("write", r->target, why);
+    if (fflush(r->file) != 0) e = replace_failed("write", r->target, why);
     if (!e && r->scratch &&
-        (fchmod(fd, final_mode(r->target)) < 0 || fsync(fd) < 0 ||
+        (fchmod(fd, replace_final_mode(r->target)) < 0 || fsync(fd) < 0 ||
          rename(r->scratch, r->target) < 0))
-        e = failed("write", r->target, why);
+        e = replace_failed("write", r->target, why);
     if (e) {
         replace_abort(r);
         return e;
     }
     fclose(r->file);
-    forget(r);
+    replace_forget(r);
     return ERR_OK;
 }
 
@@ -90,5 +90,5 @@ void replace_abort(struct replace *r)
 {
     if (r->file) fclose(r->file);
     if (r->scratch) unlink(r->scratch);
-    forget(r);
+    replace_forget(r);
 }

@@ -21,7 +21,7 @@
 #include "cli/terminal/streams.h"
 #include "version.h"
 
-static void print_man(void)
+static void rqlite_print_man(void)
 {
     FILE *out = man_open();
 
@@ -84,19 +84,19 @@ static void print_man(void)
 }
 
 /* -h, -v, --man: true if one of them was all there is to do. */
-static bool print_and_done(const struct options *o)
+static bool rqlite_print_and_done(const struct options *o)
 {
     if (o->help)
         options_help(stdout);
     else if (o->version)
         printf("Version %s, commit %s, built on unknown\n", RQ_VERSION, RQ_COMMIT);
     else if (o->man)
-        print_man();
+        rqlite_print_man();
     return o->help || o->version || o->man;
 }
 
 /* Name and password; a name alone gets its password from the terminal. */
-static enum err credentials(char **out, const struct options *o, struct why *why)
+static enum err rqlite_credentials(char **out, const struct options *o, struct why *why)
 {
     char password[256] = "";
     int n;
@@ -112,7 +112,8 @@ static enum err credentials(char **out, const struct options *o, struct why *why
     return n < 0 ? why_set(why, ERR_NOMEM, "out of memory") : ERR_OK;
 }
 
-static enum err connect_as(struct client **out, const struct options *o, struct why *why)
+static enum err rqlite_connect_as(struct client **out, const struct options *o,
+                                  struct why *why)
 {
     struct client_config config = {.scheme = o->scheme,
                                    .host = o->host,
@@ -126,7 +127,7 @@ static enum err connect_as(struct client **out, const struct options *o, struct 
                                    .timeout_ms =
                                        (uint64_t)(o->http_timeout_ns + 999999) / 1000000};
     char *user = NULL;
-    enum err e = credentials(&user, o, why);
+    enum err e = rqlite_credentials(&user, o, why);
 
     config.credentials = user;
     if (!e) e = client_open(out, &config, why);
@@ -136,15 +137,15 @@ static enum err connect_as(struct client **out, const struct options *o, struct 
 
 /* Cells are aligned by what a terminal shows, so the text must be understood even in the
  * C locale. */
-static void set_locale(void)
+static void rqlite_set_locale(void)
 {
     setlocale(LC_CTYPE, "");
     if (strcmp(nl_langinfo(CODESET), "UTF-8") != 0) setlocale(LC_CTYPE, "C.UTF-8");
 }
 
 /* The statements given, or commands as they come. */
-static enum err run(struct session *s, const struct options *o, enum session_end *how,
-                    struct why *why)
+static enum err rqlite_run(struct session *s, const struct options *o,
+                           enum session_end *how, struct why *why)
 {
     enum err e = ERR_OK;
 
@@ -155,7 +156,7 @@ static enum err run(struct session *s, const struct options *o, enum session_end
 }
 
 /* Who leaves a pipe wants no more of it, but a file has to be whole. */
-static bool output_is_cut(void)
+static bool rqlite_output_is_cut(void)
 {
     bool failed = fflush(stdout) != 0 || ferror(stdout);
     struct stat out;
@@ -180,9 +181,9 @@ int main(int argc, char **argv)
         fprintf(stderr, "ERR! %s\n", why.text);
         return 1;
     }
-    if (print_and_done(&o)) return output_is_cut();
+    if (rqlite_print_and_done(&o)) return rqlite_output_is_cut();
 
-    set_locale();
+    rqlite_set_locale();
     signal(SIGPIPE, SIG_IGN);
     e = streams_open(o.file, &why);
     session_init(&session, NULL);
@@ -190,14 +191,14 @@ int main(int argc, char **argv)
     session.bail = o.bail;
     if (*o.file || o.n_statements > 0) session.errors = stderr;
     if (!e) e = cancel_init(&why);
-    if (!e) e = connect_as(&client, &o, &why);
+    if (!e) e = rqlite_connect_as(&client, &o, &why);
     session.client = client;
     if (!e) e = session_connect(&session, &why);
-    if (!e) e = run(&session, &o, &how, &why);
+    if (!e) e = rqlite_run(&session, &o, &how, &why);
     if (e) session_fail(&session, "%s", why.text);
     session_fini(&session);
     client_close(client);
-    if (output_is_cut()) return 1;
+    if (rqlite_output_is_cut()) return 1;
     if (session.exit_status != 0) return session.exit_status;
     return e || how == SESSION_FAILED ? 1 : how == SESSION_INTERRUPTED ? 128 + SIGINT : 0;
 }

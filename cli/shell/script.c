@@ -25,13 +25,13 @@ void script_init(struct script *sc, struct session *s)
 }
 
 /* Is there no script that goes on behind this one? */
-static bool is_outermost(const struct script *sc)
+static bool script_is_outermost(const struct script *sc)
 {
     return sc->session->reading == (sc->session->typed ? 1 : 0);
 }
 
 /* What a script said of foreign keys ends with it. */
-static void end_keys(struct session *s)
+static void script_end_keys(struct session *s)
 {
     bool off = s->keys_off;
 
@@ -44,7 +44,7 @@ static void end_keys(struct session *s)
 
 void script_fini(struct script *sc)
 {
-    if (!sc->looks && is_outermost(sc)) end_keys(sc->session);
+    if (!sc->looks && script_is_outermost(sc)) script_end_keys(sc->session);
     transaction_clear(&sc->looked_at);
     past_fini(&sc->behind);
     buf_fini(&sc->pending);
@@ -61,14 +61,14 @@ void script_drop(struct script *sc)
 
 /* --- running ---------------------------------------------------------------------- */
 
-static void prompt_once(struct script *sc, bool *prompted)
+static void script_prompt_once(struct script *sc, bool *prompted)
 {
     if (sc->prompts && !*prompted) session_prompt(sc->session);
     *prompted = true;
 }
 
 /* Does it set foreign_keys?  Then *off tells to what. */
-static bool sets_keys(const char *sql, bool *off)
+static bool script_sets_keys(const char *sql, bool *off)
 {
     static const char *const OFF[] = {"OFF", "0", "NO", "FALSE"};
     size_t len;
@@ -85,7 +85,7 @@ static bool sets_keys(const char *sql, bool *off)
 
 /* Is it a setting of files, for which a server refuses what begins with it?  Scripts made
  * for a file of their own have them, and here they would be without effect. */
-static bool sets_file(const char *sql)
+static bool script_sets_file(const char *sql)
 {
     static const char *const NAMES[] = {"journal_mode", "synchronous",
                                         "wal_autocheckpoint"};
@@ -101,7 +101,7 @@ static bool sets_file(const char *sql)
 
 /* PRAGMA encoding='UTF-16le', with which dumps of such databases begin.  Only there half a
  * character is text, so it has to arrive with them. */
-static bool sets_wide_encoding(const char *sql)
+static bool script_sets_wide_encoding(const char *sql)
 {
     const char *at = sql;
 
@@ -111,7 +111,7 @@ static bool sets_wide_encoding(const char *sql)
 
 /* VACUUM and DETACH can't be in a transaction, and change nothing that a script could miss
  * there: what is attached ends with the request. */
-static bool only_tidies(const char *sql)
+static bool script_only_tidies(const char *sql)
 {
     size_t len;
     const char *at = sql;
@@ -124,7 +124,7 @@ static bool only_tidies(const char *sql)
 
 /* PRAGMA writable_schema=ON: so begins what a dump says of virtual tables, whose rows come
  * behind it.  Only a load understands that, and as a whole. */
-static bool opens_schema(const char *sql)
+static bool script_opens_schema(const char *sql)
 {
     const char *at = sql;
 
@@ -133,7 +133,7 @@ static bool opens_schema(const char *sql)
 
 /* The server would store other text in place of what is not UTF-8.  In a comment before
  * the statement, or around BEGIN and COMMIT, it does no harm. */
-static bool is_readable(struct session *s, const char *sql)
+static bool script_is_readable(struct session *s, const char *sql)
 {
     size_t len, good, shown;
 
@@ -155,21 +155,21 @@ static bool is_readable(struct session *s, const char *sql)
 
 /* Whether last_insert_rowid() tells of a row that was gathered depends on its table, which may
  * have been there before. */
-static void know_tables(struct session *s, struct past *p, const struct transaction *t,
-                        const char *sql)
+static void script_know_tables(struct session *s, struct past *p,
+                               const struct transaction *t, const char *sql)
 {
     if (!p->knows_tables && t->n > 0 && transaction_ties(sql) == TRANSACTION_NUMBERS)
         session_learn(s, p);
 }
 
 /* Nothing is run yet.  What asks for those before it needs them in its request. */
-static void look_at(struct script *sc, const char *sql)
+static void script_look_at(struct script *sc, const char *sql)
 {
     struct transaction *t = &sc->looked_at;
     enum transaction_turn turn;
 
     if (!t->open && past_drops(&sc->behind, sql)) return;
-    know_tables(sc->session, &sc->behind, t, sql);
+    script_know_tables(sc->session, &sc->behind, t, sql);
     sc->together |= past_asks(&sc->behind, t, sql) != TRANSACTION_FREE ||
                     past_ties(&sc->behind, t, sql) != TRANSACTION_FREE;
     past_learn(&sc->behind, sql);
@@ -181,7 +181,7 @@ static void look_at(struct script *sc, const char *sql)
 }
 
 /* A statement needs others in its request. */
-static void fail_apart(struct session *s, enum transaction_ties ties)
+static void script_fail_apart(struct session *s, enum transaction_ties ties)
 {
     session_fail(s,
                  "not run, as %s: put BEGIN before and COMMIT behind all that belongs "
@@ -199,50 +199,50 @@ static void fail_apart(struct session *s, enum transaction_ties ties)
 /* Outside a transaction: what must stay with others begins one, or is refused where it is
  * too late or a person waits for each answer.  What follows may count on it, and could
  * drop what was not copied. */
-static bool keep_together(struct script *sc, const char *sql)
+static bool script_keep_together(struct script *sc, const char *sql)
 {
     struct session *s = sc->session;
     enum transaction_ties ties = transaction_ties(sql);
 
-    if (only_tidies(sql)) return true;
+    if (script_only_tidies(sql)) return true;
     if (!sc->typed && (sc->together || ties == TRANSACTION_TEMPORARY ||
-                       opens_schema(sql) || transaction_sets(sql))) {
+                       script_opens_schema(sql) || transaction_sets(sql))) {
         transaction_imply(&s->transaction);
         return true;
     }
     if (ties == TRANSACTION_FREE) return true;
     if (ties == TRANSACTION_NUMBERS && sc->typed && sqltext_kind(sql) == SQLTEXT_READS)
         return true; /* who types it knows who else writes */
-    fail_apart(s, ties);
+    script_fail_apart(s, ties);
     if (sqltext_kind(sql) != SQLTEXT_READS) session_stop(s);
     return false;
 }
 
 /* What ended with an earlier request is not there for the statement, which might then take a
  * table of the same name for it, or do without what a trigger was to keep. */
-static bool is_present(struct session *s, const char *sql)
+static bool script_is_present(struct session *s, const char *sql)
 {
-    know_tables(s, &s->past, &s->transaction, sql);
+    script_know_tables(s, &s->past, &s->transaction, sql);
     enum transaction_ties ties = past_ties(&s->past, &s->transaction, sql);
 
     if (ties == TRANSACTION_FREE) return true;
     if (!s->transaction.open && ties == transaction_ties(sql)) return true; /* judged */
-    fail_apart(s, ties);
+    script_fail_apart(s, ties);
     session_stop(s);
     return false;
 }
 
 /* At COMMIT: may what comes later need what is temporary there?  Of a file that is known. */
-static bool may_be_needed(const struct script *sc)
+static bool script_may_be_needed(const struct script *sc)
 {
     const struct transaction *t = &sc->session->transaction;
 
     return sc->session->knows_nofk && !t->doomed && !t->told &&
-           !(sc->looked && is_outermost(sc)) && past_outlives(t->statements, t->n);
+           !(sc->looked && script_is_outermost(sc)) && past_outlives(t->statements, t->n);
 }
 
 /* What a script has set holds for the rest of it, too. */
-static bool stays_set(const struct script *sc)
+static bool script_stays_set(const struct script *sc)
 {
     const struct transaction *t = &sc->session->transaction;
     bool set = false;
@@ -253,7 +253,7 @@ static bool stays_set(const struct script *sc)
 }
 
 /* A person may still use it, or say COMMIT again. */
-static enum session_sql tell_of_temporary(struct session *s)
+static enum session_sql script_tell_of_temporary(struct session *s)
 {
     bool watched = session_is_watched(s);
 
@@ -266,12 +266,12 @@ static enum session_sql tell_of_temporary(struct session *s)
     return watched ? SESSION_SQL_LEFT_OUT : SESSION_SQL_FAILED;
 }
 
-static bool may_touch_keys(const char *sql)
+static bool script_may_touch_keys(const char *sql)
 {
     return sqltext_kind(sql) == SQLTEXT_WRITES || sqltext_skip(&sql, "DROP");
 }
 
-static enum session_sql fail_for_keys(struct session *s)
+static enum session_sql script_fail_for_keys(struct session *s)
 {
     session_fail(s,
                  "not run, as the script is one request, in which foreign keys are on or "
@@ -283,21 +283,21 @@ static enum session_sql fail_for_keys(struct session *s)
 
 /* PRAGMA foreign_keys in what is one request: it holds for all of that, so none may be there
  * yet that it would change, nor come where it ended. */
-static enum session_sql set_keys_within(struct session *s, bool off)
+static enum session_sql script_set_keys_within(struct session *s, bool off)
 {
     struct transaction *t = &s->transaction;
 
     if (t->inner) return SESSION_SQL_DONE; /* without effect, as in a file */
     for (size_t i = 0; i < t->n && off && !s->no_keys; i++)
-        if (may_touch_keys(t->statements[i])) return fail_for_keys(s);
+        if (script_may_touch_keys(t->statements[i])) return script_fail_for_keys(s);
     t->keys_again = s->no_keys && !off;
     s->no_keys = s->no_keys || off;
     return SESSION_SQL_DONE;
 }
 
 /* Run a statement, or keep it for the transaction that it belongs to. */
-static enum session_sql run_statement(struct script *sc, const char *sql, bool may_go_on,
-                                      bool *prompted)
+static enum session_sql script_run_statement(struct script *sc, const char *sql,
+                                             bool may_go_on, bool *prompted)
 {
     struct session *s = sc->session;
     enum transaction_turn turn;
@@ -306,19 +306,21 @@ static enum session_sql run_statement(struct script *sc, const char *sql, bool m
     bool off, keys;
 
     if (sc->looks) {
-        look_at(sc, sql);
+        script_look_at(sc, sql);
         return SESSION_SQL_DONE;
     }
-    if (!is_readable(s, sql)) return SESSION_SQL_FAILED;
-    if (!sc->typed && sets_file(sql)) return SESSION_SQL_DONE;
-    if (!sc->typed && transaction_only_sets(&s->transaction) && sets_wide_encoding(sql)) {
+    if (!script_is_readable(s, sql)) return SESSION_SQL_FAILED;
+    if (!sc->typed && script_sets_file(sql)) return SESSION_SQL_DONE;
+    if (!sc->typed && transaction_only_sets(&s->transaction) &&
+        script_sets_wide_encoding(sql)) {
         free(s->transaction.encoding);
         s->transaction.encoding = strdup(sql);
         return SESSION_SQL_DONE;
     }
-    if (s->transaction.implied && only_tidies(sql)) return SESSION_SQL_DONE;
-    if (s->transaction.implied && sets_keys(sql, &off)) return set_keys_within(s, off);
-    keys = !s->transaction.open && !sc->typed && sets_keys(sql, &off);
+    if (s->transaction.implied && script_only_tidies(sql)) return SESSION_SQL_DONE;
+    if (s->transaction.implied && script_sets_keys(sql, &off))
+        return script_set_keys_within(s, off);
+    keys = !s->transaction.open && !sc->typed && script_sets_keys(sql, &off);
     if (keys) {
         s->keys_off = off;
         s->went_on = false;
@@ -327,11 +329,13 @@ static enum session_sql run_statement(struct script *sc, const char *sql, bool m
     } else {
         s->went_on = true;
     }
-    if (s->transaction.keys_again && may_touch_keys(sql)) return fail_for_keys(s);
+    if (s->transaction.keys_again && script_may_touch_keys(sql))
+        return script_fail_for_keys(s);
     if (!keys && s->knows_nofk) {
         if (past_drops(&s->past, sql)) return SESSION_SQL_DONE;
-        if (!s->transaction.open && !keep_together(sc, sql)) return SESSION_SQL_FAILED;
-        if (!is_present(s, sql)) return SESSION_SQL_FAILED;
+        if (!s->transaction.open && !script_keep_together(sc, sql))
+            return SESSION_SQL_FAILED;
+        if (!script_is_present(s, sql)) return SESSION_SQL_FAILED;
         if (!sc->typed) past_learn(&s->past, sql);
     }
     if (sc->typed && s->transaction.open && sqltext_kind(sql) != SQLTEXT_TRANSACTS) {
@@ -349,13 +353,14 @@ static enum session_sql run_statement(struct script *sc, const char *sql, bool m
         puts("Statements are gathered from here on, and run together at COMMIT; ROLLBACK "
              "drops them.");
     if (turn == TRANSACTION_BEGUN || turn == TRANSACTION_TAKEN) return SESSION_SQL_DONE;
-    prompt_once(sc, prompted);
+    script_prompt_once(sc, prompted);
     if (turn == TRANSACTION_NONE) {
         transaction_clear(&s->transaction); /* no dump follows the encoding */
         return session_sql(s, sql, may_go_on);
     }
-    if (turn == TRANSACTION_COMMIT && (may_be_needed(sc) || stays_set(sc))) {
-        if (sc->typed) return tell_of_temporary(s);
+    if (turn == TRANSACTION_COMMIT &&
+        (script_may_be_needed(sc) || script_stays_set(sc))) {
+        if (sc->typed) return script_tell_of_temporary(s);
         transaction_go_on(&s->transaction);
         return SESSION_SQL_DONE;
     }
@@ -373,13 +378,13 @@ static enum session_sql run_statement(struct script *sc, const char *sql, bool m
 /* What is to be run behind an error in its line: nothing, except that a transaction which
  * begins there must not leave its statements to stand alone.  One that is typed stays open
  * as it was. */
-static bool is_left_out(const struct script *sc, const char *sql)
+static bool script_is_left_out(const struct script *sc, const char *sql)
 {
     return sc->session->transaction.open ? sc->typed : !transaction_begins(sql);
 }
 
 /* ROLLBACK; -- due to errors: so ends what the sqlite3 shell makes of a damaged file. */
-static bool is_damaged_dump(const char *sql, const char *behind)
+static bool script_is_damaged_dump(const char *sql, const char *behind)
 {
     static const char WORDS[] = "-- due to errors";
     size_t len;
@@ -392,7 +397,7 @@ static bool is_damaged_dump(const char *sql, const char *behind)
 
 /* What is left out of a script that was stopped: the first of it is named, for who mends the
  * script may go on there. */
-static void leave_out(struct session *s, const char *text, size_t len)
+static void script_leave_out(struct session *s, const char *text, size_t len)
 {
     size_t line = strcspn(text, "\r\n");
 
@@ -407,7 +412,7 @@ static void leave_out(struct session *s, const char *text, size_t len)
 
 /* Run the statements of text, which is written to.  Gives the last if the server finds
  * it incomplete and may_go_on, otherwise NULL. */
-static const char *run_text(struct script *sc, char *text, bool may_go_on)
+static const char *script_run_text(struct script *sc, char *text, bool may_go_on)
 {
     struct session *s = sc->session;
     char *end = text + strlen(text);
@@ -423,7 +428,7 @@ static const char *run_text(struct script *sc, char *text, bool may_go_on)
 
         sqltext_init(&state);
         next = at + sqltext_take(&state, at, (size_t)(end - at));
-        if (s->transaction.open && !sc->typed && is_damaged_dump(at, next))
+        if (s->transaction.open && !sc->typed && script_is_damaged_dump(at, next))
             session_fail(s,
                          "the last transaction was not loaded: it ends in ROLLBACK, as "
                          "the dump of a damaged database does; sqlite3 FILE .recover "
@@ -432,10 +437,10 @@ static const char *run_text(struct script *sc, char *text, bool may_go_on)
         *next = '\0';
         while (isspace((unsigned char)*at)) at++;
         token = sqltext_token(at, &len);
-        bool left_out = failed && is_left_out(sc, at);
+        bool left_out = failed && script_is_left_out(sc, at);
         if (len > 0 && *token != ';' && !left_out)
-            outcome = run_statement(sc, at, may_go_on && next == end, &prompted);
-        if (len > 0 && *token != ';' && left_out) leave_out(s, at, strlen(at));
+            outcome = script_run_statement(sc, at, may_go_on && next == end, &prompted);
+        if (len > 0 && *token != ';' && left_out) script_leave_out(s, at, strlen(at));
         if (s->transaction.open &&
             (failed ? !left_out
                     : outcome == SESSION_SQL_FAILED && !session_is_watched(s)))
@@ -461,7 +466,7 @@ static void script_run(struct script *sc, bool may_go_on)
     if (!text && len > 0) session_fail(sc->session, "out of memory");
     script_drop(sc);
     if (text && !sc->looks && session_gives_up(sc->session)) { /* by what ended with it */
-        leave_out(sc->session, text, len);
+        script_leave_out(sc->session, text, len);
         free(text);
         return;
     }
@@ -475,7 +480,7 @@ static void script_run(struct script *sc, bool may_go_on)
         return;
     }
     if (!text) return;
-    rest = run_text(sc, text, may_go_on);
+    rest = script_run_text(sc, text, may_go_on);
     if (rest) {
         sc->incomplete = true;
         sqltext_line(&sc->state, rest, strlen(rest));
@@ -492,13 +497,13 @@ bool script_is_pending(const struct script *sc)
     return sc->pending.len > 0;
 }
 
-static bool must_go_on(const struct script *sc)
+static bool script_must_go_on(const struct script *sc)
 {
     return script_is_pending(sc) &&
            (sc->incomplete || sqltext_state(&sc->state) == SQLTEXT_OPEN);
 }
 
-static bool holds_write(const struct script *sc)
+static bool script_holds_write(const struct script *sc)
 {
     return sc->by_hand && script_is_pending(sc) &&
            (sc->state.kind == SQLTEXT_WRITES || sc->state.kind == SQLTEXT_DEFINES);
@@ -506,7 +511,7 @@ static bool holds_write(const struct script *sc)
 
 /* The texts of the first statement, which were read before anything showed that the script
  * was written on Windows. */
-static void undo_breaks(struct buf *b)
+static void script_undo_breaks(struct buf *b)
 {
     size_t n = 0;
 
@@ -518,20 +523,21 @@ static void undo_breaks(struct buf *b)
 
 /* The line's length without its break, within a text or not.  Before anything shows that
  * the script was written on Windows, a text keeps what it has. */
-static size_t without_break(struct script *sc, const char *line, size_t len, bool inside)
+static size_t script_without_break(struct script *sc, const char *line, size_t len,
+                                   bool inside)
 {
     len -= len > 0 && line[len - 1] == '\n';
     if (len == 0 || line[len - 1] != '\r')
         sc->breaks = SCRIPT_UNIX;
     else if (sc->breaks == SCRIPT_UNKNOWN && !inside) {
         sc->breaks = SCRIPT_WINDOWS;
-        undo_breaks(&sc->pending);
+        script_undo_breaks(&sc->pending);
     }
     return len - (sc->breaks == SCRIPT_WINDOWS);
 }
 
 /* The line belongs to the statement that is pending, or to a new one. */
-static void add_sql(struct script *sc, const char *line, size_t len)
+static void script_add_sql(struct script *sc, const char *line, size_t len)
 {
     bool goes = sqltext_goes(&sc->state, line, len);
     enum sqltext_end state;
@@ -540,28 +546,29 @@ static void add_sql(struct script *sc, const char *line, size_t len)
     /* Within a statement comments stay: the schema keeps its text. */
     if (goes || (!script_is_pending(sc) &&
                  (sqltext_ignorable(line, len) || sqltext_is_remark(line, len)))) {
-        (void)without_break(sc, line, len, false);
+        (void)script_without_break(sc, line, len, false);
         return;
     }
     sqltext_line(&sc->state, line, len);
-    buf_append(&sc->pending, line, without_break(sc, line, len, sc->state.inside != 0));
+    buf_append(&sc->pending, line,
+               script_without_break(sc, line, len, sc->state.inside != 0));
     buf_append_u8(&sc->pending, '\n');
     state = sqltext_state(&sc->state);
     if (state == SQLTEXT_DONE || state == SQLTEXT_BLANK) script_run(sc, false);
 }
 
-static void take_sql(struct script *sc, const char *line, size_t len)
+static void script_take_sql(struct script *sc, const char *line, size_t len)
 {
     if (sqltext_state(&sc->state) == SQLTEXT_MAYBE && !sc->incomplete &&
-        !holds_write(sc) && sqltext_starts(line, len))
+        !script_holds_write(sc) && sqltext_starts(line, len))
         script_run(sc, false);
-    add_sql(sc, line, len);
+    script_add_sql(sc, line, len);
 }
 
 void script_pause(struct script *sc)
 {
     if (!script_is_pending(sc) || sqltext_state(&sc->state) != SQLTEXT_MAYBE) return;
-    if (!holds_write(sc)) {
+    if (!script_holds_write(sc)) {
         script_run(sc, true);
         return;
     }
@@ -571,12 +578,12 @@ void script_pause(struct script *sc)
     sc->told = true;
 }
 
-static void end_held(struct script *sc, bool ends);
+static void script_end_held(struct script *sc, bool ends);
 
 void script_end(struct script *sc)
 {
-    if (sc->held.len > 0) end_held(sc, true);
-    if (holds_write(sc)) {
+    if (sc->held.len > 0) script_end_held(sc, true);
+    if (script_holds_write(sc)) {
         session_fail(sc->session, "not run, as no ';' ended it: %.*s",
                      (int)strcspn((const char *)sc->pending.data, "\n"),
                      (const char *)sc->pending.data);
@@ -587,7 +594,7 @@ void script_end(struct script *sc)
 }
 
 /* What follows may count on what was not done. */
-static void commit_implied(struct script *sc)
+static void script_commit_implied(struct script *sc)
 {
     struct session *s = sc->session;
 
@@ -599,30 +606,31 @@ static void commit_implied(struct script *sc)
 
 /* A command comes: run what was gathered for one request, unless the command can stand within
  * it, or that has made what is temporary, which the rest may need. */
-static void run_command(struct script *sc, const char *text)
+static void script_run_command(struct script *sc, const char *text)
 {
     struct session *s = sc->session;
     const struct transaction *t = &s->transaction;
     unsigned once, outer = s->line;
 
     if (commands_change_nothing(text)) return;
-    if (!holds_write(sc)) script_end(sc);
+    if (!script_holds_write(sc)) script_end(sc);
     if (sc->prompts) session_prompt(s);
     once = s->once;
     s->went_on = true;
-    if (!t->temporary && !t->inner && commands_need_commit(s, text)) commit_implied(sc);
+    if (!t->temporary && !t->inner && commands_need_commit(s, text))
+        script_commit_implied(sc);
     s->line = s->reading > 0 ? sc->lines : 0;
     if (!session_gives_up(s))
         commands_run(s, text);
     else
-        leave_out(s, text, strlen(text));
+        script_leave_out(s, text, strlen(text));
     commands_end_once(s, once);
     s->line = outer;
 }
 
 /* "quit" and "exit", with or without a dot and more words; but they may also be the name of a
  * column, where a statement can go on. */
-static bool is_farewell(const char *line, bool pending)
+static bool script_is_farewell(const char *line, bool pending)
 {
     bool dot = *line == '.';
     size_t n = strcspn(line + dot, " \t\r\n;");
@@ -634,7 +642,7 @@ static bool is_farewell(const char *line, bool pending)
 }
 
 /* No SQL begins so. */
-static bool asks_for_help(const char *line)
+static bool script_asks_for_help(const char *line)
 {
     size_t n = strcspn(line, " \t\r\n;");
 
@@ -643,64 +651,65 @@ static bool asks_for_help(const char *line)
 
 /* The command or farewell that a line is; NULL: it is SQL.  Where a script has a statement
  * without ';', the next line may go on with a number or a column. */
-static const char *command_in(const struct script *sc, const char *line, size_t len)
+static const char *script_command_in(const struct script *sc, const char *line,
+                                     size_t len)
 {
     const char *text = sqltext_unmarked(line);
 
-    if (must_go_on(sc) || strlen(line) < len) return NULL;
+    if (script_must_go_on(sc) || strlen(line) < len) return NULL;
     while (isspace((unsigned char)*text)) text++;
-    if (is_farewell(text, script_is_pending(sc))) return text;
-    if (sc->typed && !script_is_pending(sc) && asks_for_help(text)) return ".help";
+    if (script_is_farewell(text, script_is_pending(sc))) return text;
+    if (sc->typed && !script_is_pending(sc) && script_asks_for_help(text)) return ".help";
     if (*text != '.') return NULL;
     return sc->typed || !script_is_pending(sc) || commands_has(text) ? text : NULL;
 }
 
 /* sqlite3 knows .exit with a number. */
-static int status_of(const char *farewell)
+static int script_status_of(const char *farewell)
 {
     return (int)(strtol(farewell + strcspn(farewell, " \t\r\n;"), NULL, 10) & 0xff);
 }
 
 /* Nothing is run yet. */
-static void look_at_command(struct script *sc, const char *command)
+static void script_look_at_command(struct script *sc, const char *command)
 {
     script_end(sc);
     if (strncasecmp(command, ".read", 5) == 0) /* that may need anything */
         sc->together |= past_has_temporary(&sc->behind);
 }
 
-static void take_line(struct script *sc, const char *line, size_t len)
+static void script_take_line(struct script *sc, const char *line, size_t len)
 {
-    const char *command = command_in(sc, line, len);
+    const char *command = script_command_in(sc, line, len);
 
     if (sc->over || (!sc->looks && sc->session->exit_status != 0)) return;
     if (sc->session->stopped &&
         !sc->looks) { /* by a line that was pasted or held with it */
         script_drop(sc);
         session_abandon(sc->session);
-        if (!sqltext_ignorable(line, len)) leave_out(sc->session, line, len);
+        if (!sqltext_ignorable(line, len)) script_leave_out(sc->session, line, len);
     } else if (!command) {
-        take_sql(sc, line, len);
-    } else if (is_farewell(command, false)) {
+        script_take_sql(sc, line, len);
+    } else if (script_is_farewell(command, false)) {
         script_end(sc);
         sc->over = true;
-        if (!sc->looks) sc->session->exit_status = status_of(command);
+        if (!sc->looks) sc->session->exit_status = script_status_of(command);
     } else if (sc->looks) {
-        look_at_command(sc, command);
+        script_look_at_command(sc, command);
     } else {
-        run_command(sc, command);
+        script_run_command(sc, command);
     }
 }
 
 /* Who writes "quit" to a pipe may wait for the end before he writes more.  Only what half of the
  * statement could do to others is worth his wait. */
-static bool leaves_at_once(struct script *sc, const char *line, size_t len)
+static bool script_leaves_at_once(struct script *sc, const char *line, size_t len)
 {
-    const char *command = command_in(sc, line, len), *sql;
+    const char *command = script_command_in(sc, line, len), *sql;
     bool harms;
 
     if (sc->looked || sc->looks || sc->session->reading > 0) return false;
-    if (!command || !is_farewell(command, true)) return false;
+    if (!command || !script_is_farewell(command, true)) return false;
     buf_append_u8(&sc->pending, '\0');
     if (buf_error(&sc->pending)) return false;
     sql = (const char *)sc->pending.data;
@@ -713,17 +722,17 @@ static bool leaves_at_once(struct script *sc, const char *line, size_t len)
 
 /* Behind a statement without ';': may the line stand within it, and end it just as well?  So may
  * a command, a remark and "end"; the next line tells. */
-static bool is_doubtful(const struct script *sc, const char *line, size_t len)
+static bool script_is_doubtful(const struct script *sc, const char *line, size_t len)
 {
-    if (sc->by_hand || !script_is_pending(sc) || must_go_on(sc)) return false;
+    if (sc->by_hand || !script_is_pending(sc) || script_must_go_on(sc)) return false;
     if (strlen(line) < len) return false;
-    return command_in(sc, line, len) || sqltext_is_remark(line, len) ||
+    return script_command_in(sc, line, len) || sqltext_is_remark(line, len) ||
            sqltext_may_be_name(line, len) ||
            (sc->held.len > 0 && sqltext_ignorable(line, len));
 }
 
 /* What was doubtful ends the statement in front of it, or belongs to it. */
-static void end_held(struct script *sc, bool ends)
+static void script_end_held(struct script *sc, bool ends)
 {
     struct buf held = sc->held; /* each line ends with a NUL */
     unsigned lines = sc->lines;
@@ -740,9 +749,9 @@ static void end_held(struct script *sc, bool ends)
 
         len = strlen(line);
         if (ends)
-            take_line(sc, line, len);
+            script_take_line(sc, line, len);
         else
-            add_sql(sc, line, len);
+            script_add_sql(sc, line, len);
     }
     sc->lines = lines;
     buf_fini(&held);
@@ -750,22 +759,22 @@ static void end_held(struct script *sc, bool ends)
 
 void script_line(struct script *sc, const char *line, size_t len)
 {
-    bool doubtful = is_doubtful(sc, line, len);
-    bool leaves = doubtful && leaves_at_once(sc, line, len);
+    bool doubtful = script_is_doubtful(sc, line, len);
+    bool leaves = doubtful && script_leaves_at_once(sc, line, len);
 
     sc->lines++;
     if (doubtful && !leaves) {
         if (sc->held.len == 0) sc->held_from = sc->lines;
         buf_append(&sc->held, line, len + 1);
     } else {
-        if (sc->held.len > 0) end_held(sc, leaves || sqltext_starts(line, len));
-        take_line(sc, line, len);
+        if (sc->held.len > 0) script_end_held(sc, leaves || sqltext_starts(line, len));
+        script_take_line(sc, line, len);
     }
     fflush(stdout);
 }
 
 /* Pictures and packed files may have a short first line without a NUL. */
-static bool goes_on_as_text(FILE *f, const char *line, size_t len)
+static bool script_goes_on_as_text(FILE *f, const char *line, size_t len)
 {
     char next[4096];
     ssize_t n;
@@ -777,9 +786,9 @@ static bool goes_on_as_text(FILE *f, const char *line, size_t len)
 
 /* What a database or an archive holds would be run, row by row, wherever it looks like SQL.
  * Both have a NUL in their first line. */
-static bool is_text(struct session *s, FILE *f, const char *line, size_t len)
+static bool script_is_text(struct session *s, FILE *f, const char *line, size_t len)
 {
-    if (!memchr(line, '\0', len) && goes_on_as_text(f, line, len)) return true;
+    if (!memchr(line, '\0', len) && script_goes_on_as_text(f, line, len)) return true;
     session_fail(s, strncmp(line, "SQLite format", 13) == 0
                         ? "the file is a SQLite database, no script: take .restore"
                         : "the file is no text, so nothing of it was run");
@@ -789,7 +798,7 @@ static bool is_text(struct session *s, FILE *f, const char *line, size_t len)
 
 /* The next line, or -1 at the end or where the input fails: a statement of which only a part has
  * come must not be run. */
-static ssize_t read_line(struct script *sc, char **line, size_t *cap, FILE *f)
+static ssize_t script_read_line(struct script *sc, char **line, size_t *cap, FILE *f)
 {
     ssize_t len = getline(line, cap, f);
     char words[WORDS_ERRNO_MAX];
@@ -813,16 +822,16 @@ void script_read(struct script *sc, FILE *f)
     ssize_t len;
 
     for (bool first = true; !sc->over && s->exit_status == 0 && !session_gives_up(s) &&
-                            (len = read_line(sc, &line, &cap, f)) >= 0;
+                            (len = script_read_line(sc, &line, &cap, f)) >= 0;
          first = false) {
-        if (first && !is_text(s, f, line, (size_t)len)) {
+        if (first && !script_is_text(s, f, line, (size_t)len)) {
             free(line);
             return;
         }
         script_line(sc, line, (size_t)len);
     }
     while (s->stopped && !s->told && !ferror(f) && (len = getline(&line, &cap, f)) >= 0)
-        if (!sqltext_ignorable(line, (size_t)len)) leave_out(s, line, (size_t)len);
+        if (!sqltext_ignorable(line, (size_t)len)) script_leave_out(s, line, (size_t)len);
     free(line);
 }
 
@@ -833,7 +842,8 @@ void script_finish(struct script *sc)
     script_end(sc);
     bool unended = sc->ends && s->transaction.inner;
     if (unended) transaction_drop_inner(&s->transaction); /* as the end of a file does */
-    if (unended || is_outermost(sc) || !s->transaction.temporary) commit_implied(sc);
+    if (unended || script_is_outermost(sc) || !s->transaction.temporary)
+        script_commit_implied(sc);
     if (!unended) return;
     session_fail(s, "nothing of the transaction was done, as there was no COMMIT");
     s->stopped = true;
@@ -855,7 +865,7 @@ void script_look(struct script *sc, FILE *f)
     ahead.looks = true;
     past_share(&ahead.behind, &sc->session->past);
     while (may_ask && !ahead.together && !ahead.over &&
-           (len = read_line(&ahead, &line, &cap, f)) >= 0)
+           (len = script_read_line(&ahead, &line, &cap, f)) >= 0)
         script_line(&ahead, line, (size_t)len);
     if (!ahead.together) script_end(&ahead);
     sc->together = ahead.together;

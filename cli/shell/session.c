@@ -23,12 +23,12 @@
 static const char *const CONSISTENCY_NAMES[CONSISTENCY_COUNT] = {
     "none", "weak", "linearizable", "strong", "auto"};
 
-const char *consistency_name(enum consistency c)
+const char *session_consistency_name(enum consistency c)
 {
     return CONSISTENCY_NAMES[c];
 }
 
-bool consistency_find(enum consistency *out, const char *name)
+bool session_consistency_find(enum consistency *out, const char *name)
 {
     for (int i = 0; i < CONSISTENCY_COUNT; i++) {
         if (strcasecmp(name, CONSISTENCY_NAMES[i]) != 0) continue;
@@ -84,14 +84,14 @@ void session_fail(struct session *s, const char *fmt, ...)
 }
 
 /* What was to be shown is lost: a script may be about to delete it. */
-static void end_at_lost_output(struct session *s)
+static void session_end_at_lost_output(struct session *s)
 {
     s->errors = stderr;
     session_stop(s);
 }
 
-static bool send_any(struct session *s, const struct client_request *request,
-                     struct client_reply *reply)
+static bool session_send_any(struct session *s, const struct client_request *request,
+                             struct client_reply *reply)
 {
     struct why why;
     enum err e = client_send(s->client, request, reply, &why);
@@ -99,13 +99,13 @@ static bool send_any(struct session *s, const struct client_request *request,
     if (!e) return true;
     if (e == ERR_CANCELLED) s->cancelled = true;
     if (request->download == stdout && ferror(stdout))
-        end_at_lost_output(s);
+        session_end_at_lost_output(s);
     else
         session_fail(s, "%s", why.text);
     return false;
 }
 
-static void fail_unauthorized(struct session *s)
+static void session_fail_unauthorized(struct session *s)
 {
     if (client_has_user(s->client))
         session_fail(s, "unauthorized: the password is wrong, or the user may not do "
@@ -117,14 +117,14 @@ static void fail_unauthorized(struct session *s)
 bool session_send(struct session *s, const struct client_request *request,
                   struct client_reply *reply)
 {
-    if (!send_any(s, request, reply)) return false;
+    if (!session_send_any(s, request, reply)) return false;
     if (reply->status != 401) return true;
-    fail_unauthorized(s);
+    session_fail_unauthorized(s);
     return false;
 }
 
 /* A web page is the word of some other server, or of a proxy, and long. */
-static bool is_page(const struct client_reply *reply)
+static bool session_is_page(const struct client_reply *reply)
 {
     const char *body = reply->body.data ? (const char *)reply->body.data : "";
 
@@ -137,7 +137,7 @@ void session_fail_status(struct session *s, const struct client_reply *reply)
     size_t len = strlen(body);
     char words[WORDS_STATUS_MAX];
 
-    if (is_page(reply)) {
+    if (session_is_page(reply)) {
         session_fail(s, "server responded with %s and a web page: is it rqlited?",
                      words_status(reply->status, words));
         return;
@@ -156,12 +156,12 @@ bool session_send_ok(struct session *s, const struct client_request *request,
     return false;
 }
 
-static json_t *parse_reply(struct session *s, const struct client_reply *reply)
+static json_t *session_parse_reply(struct session *s, const struct client_reply *reply)
 {
     json_t *json = NULL;
     struct why why;
 
-    if (is_page(reply))
+    if (session_is_page(reply))
         session_fail(s, "server responded with a web page: is it rqlited?");
     else if (json_read(&json, (const char *)reply->body.data, reply->body.len, &why))
         session_fail(s, "%s", why.text);
@@ -178,16 +178,16 @@ json_t *session_get_either(struct session *s, const char *path, const char *othe
     const struct client_request request = {.method = "GET", .path = path};
     struct client_reply reply;
     json_t *json = NULL;
-    bool ok = send_any(s, &request, &reply);
+    bool ok = session_send_any(s, &request, &reply);
 
     if (ok && reply.status == 401 && other) {
         client_reply_fini(&reply);
         return session_get_json(s, other);
     }
     if (ok && reply.status == 200)
-        json = parse_reply(s, &reply);
+        json = session_parse_reply(s, &reply);
     else if (ok && reply.status == 401)
-        fail_unauthorized(s);
+        session_fail_unauthorized(s);
     else if (ok)
         session_fail_status(s, &reply);
     client_reply_fini(&reply);
@@ -196,7 +196,7 @@ json_t *session_get_either(struct session *s, const char *path, const char *othe
 
 /* --- results ---------------------------------------------------------------------- */
 
-static void show_table(struct session *s, const json_t *result)
+static void session_show_table(struct session *s, const json_t *result)
 {
     struct buf text;
     struct why why;
@@ -220,7 +220,8 @@ void session_show_error(struct session *s, const json_t *error)
 }
 
 /* The server repeats the last write's count where a statement writes no rows. */
-static void show_written(struct session *s, const json_t *result, enum sqltext_kind kind)
+static void session_show_written(struct session *s, const json_t *result,
+                                 enum sqltext_kind kind)
 {
     bool none = kind == SQLTEXT_DEFINES || kind == SQLTEXT_ASKS;
     int64_t rows = json_integer_value(json_object_get(result, "rows_affected"));
@@ -239,7 +240,7 @@ bool session_flush(struct session *s)
 
     if (fflush(s->output) == 0 && !ferror(s->output)) return true;
     if (s->output == stdout) {
-        end_at_lost_output(s);
+        session_end_at_lost_output(s);
     } else {
         session_fail(s, "write %s: %s", s->output_name, words_errno(errno, words));
         clearerr(s->output);
@@ -249,40 +250,41 @@ bool session_flush(struct session *s)
 }
 
 /* False: its rows could not be written. */
-static bool show_result(struct session *s, const json_t *result, enum sqltext_kind kind)
+static bool session_show_result(struct session *s, const json_t *result,
+                                enum sqltext_kind kind)
 {
     const json_t *error = json_object_get(result, "error");
 
     if (error) {
         session_show_error(s, error);
     } else if (json_object_get(result, "columns") || json_object_get(result, "values")) {
-        show_table(s, result);
+        session_show_table(s, result);
         if (s->timer)
             printf("Run Time: %f seconds\n",
                    json_number_value(json_object_get(result, "time")));
         return session_flush(s);
     } else if (kind != SQLTEXT_TRANSACTS) {
-        show_written(s, result, kind);
+        session_show_written(s, result, kind);
     }
     return true;
 }
 
 /* Of the last result; NULL if there is none. */
-static const json_t *last_error(const json_t *results)
+static const json_t *session_last_error(const json_t *results)
 {
     return json_object_get(json_array_get(results, json_array_size(results) - 1),
                            "error");
 }
 
-static bool is_incomplete(const json_t *results)
+static bool session_is_incomplete(const json_t *results)
 {
-    const char *error = json_string_value(last_error(results));
+    const char *error = json_string_value(session_last_error(results));
 
     return error && strcmp(error, "incomplete input") == 0;
 }
 
 /* A table that only the sqlite3 shell has. */
-static bool is_of_sqlite3(const char *name)
+static bool session_is_of_sqlite3(const char *name)
 {
     static const char *const NAMES[] = {
         "generate_series", "fsdir",    "dbstat",      "sqlite_dbpage", "sqlite_dbdata",
@@ -298,7 +300,7 @@ static bool is_of_sqlite3(const char *name)
 /* Would the sqlite3 shell have run the statement?  Then the rest of its script counts on
  * that.  After errors that it gives, too, it goes on, and so do we; any other may be of this
  * node alone: its limits, what it forbids, what it has not. */
-static bool is_refused(const json_t *error)
+static bool session_is_refused(const json_t *error)
 {
     static const char *const BOTH[] = {/* at the beginning, or anywhere behind a space */
                                        "constraint failed",
@@ -330,7 +332,8 @@ static bool is_refused(const json_t *error)
     const char *text = json_string_value(error), *at;
 
     if (!text) return false;
-    if (strncmp(text, "no such table: ", 15) == 0) return is_of_sqlite3(text + 15);
+    if (strncmp(text, "no such table: ", 15) == 0)
+        return session_is_of_sqlite3(text + 15);
     for (size_t i = 0; i < sizeof BOTH / sizeof *BOTH; i++) {
         at = strstr(text, BOTH[i]);
         if (at && (at == text || at[-1] == ' ')) return false;
@@ -339,7 +342,7 @@ static bool is_refused(const json_t *error)
 }
 
 /* Are these words those of a trigger, which it says with RAISE()?  So does the sqlite3 shell. */
-static bool is_raised(struct session *s, const json_t *error)
+static bool session_is_raised(struct session *s, const json_t *error)
 {
     const char *text = json_string_value(error);
     struct buf sql;
@@ -362,8 +365,8 @@ static bool is_raised(struct session *s, const json_t *error)
 
 /* The answer's results, which the caller ends with *json; NULL: there are none but an
  * error of the whole, which was reported. */
-static const json_t *results_of(struct session *s, const struct client_reply *reply,
-                                json_t **json)
+static const json_t *session_results_of(struct session *s,
+                                        const struct client_reply *reply, json_t **json)
 {
     const json_t *error;
     /* 503 with an answer: the node could not carry it out, and says why. */
@@ -374,37 +377,38 @@ static const json_t *results_of(struct session *s, const struct client_reply *re
         session_fail_status(s, reply);
         return NULL;
     }
-    *json = parse_reply(s, reply);
+    *json = session_parse_reply(s, reply);
     error = json_object_get(*json, "error");
     if (error) session_fail(s, "%s", json_string_value(error));
     return error ? NULL : json_object_get(*json, "results");
 }
 
 /* What came back for one statement. */
-static enum session_sql show_reply(struct session *s, const struct client_reply *reply,
-                                   enum sqltext_kind kind, bool may_go_on)
+static enum session_sql session_show_reply(struct session *s,
+                                           const struct client_reply *reply,
+                                           enum sqltext_kind kind, bool may_go_on)
 {
     json_t *json, *result;
-    const json_t *results = results_of(s, reply, &json);
+    const json_t *results = session_results_of(s, reply, &json);
     enum session_sql outcome =
-        results && !last_error(results) ? SESSION_SQL_DONE : SESSION_SQL_FAILED;
+        results && !session_last_error(results) ? SESSION_SQL_DONE : SESSION_SQL_FAILED;
     size_t i;
 
-    if (may_go_on && is_incomplete(results))
+    if (may_go_on && session_is_incomplete(results))
         outcome = SESSION_SQL_INCOMPLETE;
     else
         json_array_foreach(results, i, result)
         {
-            if (!show_result(s, result, kind)) outcome = SESSION_SQL_FAILED;
+            if (!session_show_result(s, result, kind)) outcome = SESSION_SQL_FAILED;
         }
-    if (!results ||
-        (is_refused(last_error(results)) && !is_raised(s, last_error(results))))
+    if (!results || (session_is_refused(session_last_error(results)) &&
+                     !session_is_raised(s, session_last_error(results))))
         session_stop(s);
     json_decref(json);
     return outcome;
 }
 
-static void append_flag(struct buf *path, const char *flag)
+static void session_append_flag(struct buf *path, const char *flag)
 {
     buf_append_u8(path, memchr(path->data, '?', path->len) ? '&' : '?');
     buf_append_str(path, flag);
@@ -418,33 +422,33 @@ void session_prompt(struct session *s)
 /* --- statements ------------------------------------------------------------------- */
 
 /* Below path, with the settings of the session. */
-static void append_path(struct session *s, struct buf *out, const char *path,
-                        bool transaction)
+static void session_append_path(struct session *s, struct buf *out, const char *path,
+                                bool transaction)
 {
     buf_append_str(out, path);
-    if (transaction) append_flag(out, "transaction");
-    if (s->no_keys) append_flag(out, "nofk");
-    if (s->timer) append_flag(out, "timings");
+    if (transaction) session_append_flag(out, "transaction");
+    if (s->no_keys) session_append_flag(out, "nofk");
+    if (s->timer) session_append_flag(out, "timings");
     if (s->consistency != CONSISTENCY_WEAK) {
-        append_flag(out, "level=");
-        buf_append_str(out, consistency_name(s->consistency));
+        session_append_flag(out, "level=");
+        buf_append_str(out, session_consistency_name(s->consistency));
     }
-    if (s->blob_array) append_flag(out, "blob_array");
-    if (s->style.exact) append_flag(out, "exact");
+    if (s->blob_array) session_append_flag(out, "blob_array");
+    if (s->style.exact) session_append_flag(out, "exact");
 }
 
 /* A write holds up all others: it ends when nobody waits for it any more. */
-static void append_time_limit(const struct session *s, struct buf *out)
+static void session_append_time_limit(const struct session *s, struct buf *out)
 {
     uint64_t ms = client_timeout_ms(s->client);
 
     if (ms == 0) return;
-    append_flag(out, "db_timeout=");
+    session_append_flag(out, "db_timeout=");
     buf_printf(out, "%" PRIu64 "ms", ms);
 }
 
 /* Does it have more to answer than how many rows it wrote? */
-static bool gives_rows(const char *sql)
+static bool session_gives_rows(const char *sql)
 {
     enum sqltext_kind kind = sqltext_kind(sql);
 
@@ -453,24 +457,25 @@ static bool gives_rows(const char *sql)
            (kind == SQLTEXT_WRITES && sqltext_has(sql, "RETURNING"));
 }
 
-static bool only_reads(char *const *statements, size_t n)
+static bool session_only_reads(char *const *statements, size_t n)
 {
     for (size_t i = 0; i < n; i++)
-        if (sqltext_kind(statements[i]) == SQLTEXT_WRITES || !gives_rows(statements[i]))
+        if (sqltext_kind(statements[i]) == SQLTEXT_WRITES ||
+            !session_gives_rows(statements[i]))
             return false;
     return true;
 }
 
 /* Do they set what the reads among them mean, and nothing else?  By db/query it holds for
  * these alone. */
-static bool sets_for_reads(char *const *statements, size_t n)
+static bool session_sets_for_reads(char *const *statements, size_t n)
 {
     bool reads = false, sets = false;
 
     for (size_t i = 0; i < n; i++) {
         bool set = transaction_sets(statements[i]);
 
-        if (!set && !only_reads(&statements[i], 1)) return false;
+        if (!set && !session_only_reads(&statements[i], 1)) return false;
         sets = sets || set;
         reads = reads || !set;
     }
@@ -479,9 +484,9 @@ static bool sets_for_reads(char *const *statements, size_t n)
 
 enum { LARGE_BODY = 1 << 20 };
 
-static bool send_body(struct session *s, const char *path, const struct buf *body,
-                      bool transaction, enum client_effect effect,
-                      struct client_reply *reply)
+static bool session_send_body(struct session *s, const char *path, const struct buf *body,
+                              bool transaction, enum client_effect effect,
+                              struct client_reply *reply)
 {
     struct client_request request = {
         .method = "POST", .effect = effect, .tells = transaction};
@@ -491,8 +496,9 @@ static bool send_body(struct session *s, const char *path, const struct buf *bod
     buf_init(&whole, 0);
     /* So much takes as long as it takes; Ctrl-C is there. */
     request.no_timeout = body->len > LARGE_BODY || s->transaction.implied;
-    append_path(s, &whole, path, transaction);
-    if (effect != CLIENT_READS && !request.no_timeout) append_time_limit(s, &whole);
+    session_append_path(s, &whole, path, transaction);
+    if (effect != CLIENT_READS && !request.no_timeout)
+        session_append_time_limit(s, &whole);
     buf_append(&whole, "", 1);
     if (buf_error(&whole) || buf_error(body)) {
         session_fail(s, "out of memory");
@@ -500,13 +506,13 @@ static bool send_body(struct session *s, const char *path, const struct buf *bod
         request.path = (const char *)whole.data;
         request.body =
             (struct client_body){"application/json", body->data, body->len, NULL};
-        ok = send_any(s, &request, reply);
+        ok = session_send_any(s, &request, reply);
     }
     buf_fini(&whole);
     return ok;
 }
 
-static bool only_writes(char *const *statements, size_t n)
+static bool session_only_writes(char *const *statements, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         enum sqltext_kind kind = sqltext_kind(statements[i]);
@@ -519,11 +525,13 @@ static bool only_writes(char *const *statements, size_t n)
 
 /* Errors of transport and 401 are reported here and give false.  The caller ends *reply
  * in any case. */
-static bool send_statements(struct session *s, char *const *statements, size_t n,
-                            bool transaction, struct client_reply *reply)
+static bool session_send_statements(struct session *s, char *const *statements, size_t n,
+                                    bool transaction, struct client_reply *reply)
 {
-    bool sets = s->knows_nofk && !s->force_writes && sets_for_reads(statements, n), ok;
-    bool reads = sets || (!s->force_writes && only_reads(statements, n));
+    bool sets =
+             s->knows_nofk && !s->force_writes && session_sets_for_reads(statements, n),
+         ok;
+    bool reads = sets || (!s->force_writes && session_only_reads(statements, n));
     enum client_effect effect = reads ? CLIENT_READS : CLIENT_WRITES_ONCE;
     struct buf body;
 
@@ -533,25 +541,25 @@ static bool send_statements(struct session *s, char *const *statements, size_t n
         json_append_string(&body, statements[i], strlen(statements[i]));
     }
     buf_append_u8(&body, ']');
-    ok = send_body(s,
-                   s->force_writes ? "db/execute"
-                   : sets          ? "db/query"
-                                   : "db/request",
-                   &body, transaction, effect, reply);
+    ok = session_send_body(s,
+                           s->force_writes ? "db/execute"
+                           : sets          ? "db/query"
+                                           : "db/request",
+                           &body, transaction, effect, reply);
     if (ok && !s->force_writes && (reply->status == 401 || reply->status == 403) &&
-        (reads || only_writes(statements, n))) {
+        (reads || session_only_writes(statements, n))) {
         /* db/request is for those who may read and write. */
         client_reply_fini(reply);
-        ok = send_body(s, reads ? "db/query" : "db/execute", &body, transaction, effect,
-                       reply);
+        ok = session_send_body(s, reads ? "db/query" : "db/execute", &body, transaction,
+                               effect, reply);
     }
     buf_fini(&body);
-    if (ok && reply->status == 401) fail_unauthorized(s);
+    if (ok && reply->status == 401) session_fail_unauthorized(s);
     return ok && reply->status != 401;
 }
 
 /* The lists of .schema have tables that SQLite makes by itself, which only a load knows. */
-static void advise_restore(struct session *s, const struct client_reply *reply)
+static void session_advise_restore(struct session *s, const struct client_reply *reply)
 {
     static const char *const SAID[] = {"object name reserved for internal use",
                                        "may not be dropped",
@@ -573,18 +581,18 @@ enum session_sql session_sql(struct session *s, const char *sql, bool may_go_on)
     char *const statement = (char *)(uintptr_t)sql; /* only read */
     struct client_reply reply = {0};
 
-    if (send_statements(s, &statement, 1, false, &reply))
-        outcome = show_reply(s, &reply, sqltext_kind(sql), may_go_on);
+    if (session_send_statements(s, &statement, 1, false, &reply))
+        outcome = session_show_reply(s, &reply, sqltext_kind(sql), may_go_on);
     else
         session_stop(s);
-    if (outcome == SESSION_SQL_FAILED) advise_restore(s, &reply);
+    if (outcome == SESSION_SQL_FAILED) session_advise_restore(s, &reply);
     if (outcome == SESSION_SQL_DONE) past_add(&s->past, &statement, 1);
     client_reply_fini(&reply);
     return outcome;
 }
 
 /* These words, and how a statement begins. */
-static void fail_with(struct session *s, const char *words, const char *sql)
+static void session_fail_with(struct session *s, const char *words, const char *sql)
 {
     size_t len = strcspn(sql, "\r\n");
 
@@ -617,11 +625,12 @@ enum session_sql session_check(struct session *s, const char *sql, bool may_go_o
         reply.status == 200)
         (void)!json_read(&json, (const char *)reply.body.data, reply.body.len, NULL);
     results = json_object_get(json, "results");
-    if (may_go_on && is_incomplete(results)) {
+    if (may_go_on && session_is_incomplete(results)) {
         outcome = SESSION_SQL_INCOMPLETE;
-    } else if (cancel_wished() || last_error(results)) {
+    } else if (cancel_wished() || session_last_error(results)) {
         s->cancelled = cancel_wished();
-        if (last_error(results)) session_show_error(s, last_error(results));
+        if (session_last_error(results))
+            session_show_error(s, session_last_error(results));
         outcome = session_is_watched(s) ? SESSION_SQL_LEFT_OUT : SESSION_SQL_FAILED;
         puts(outcome == SESSION_SQL_LEFT_OUT
                  ? "The transaction goes on without that."
@@ -634,26 +643,27 @@ enum session_sql session_check(struct session *s, const char *sql, bool may_go_o
 }
 
 /* Nobody said where an implied transaction begins. */
-static void tell_beginning(struct session *s)
+static void session_tell_beginning(struct session *s)
 {
     const struct transaction *t = &s->transaction;
     size_t i = 0;
 
     while (i < t->n && sqltext_kind(t->statements[i]) == SQLTEXT_TRANSACTS) i++;
     if (t->implied && i < t->n)
-        fail_with(s, "the script is one transaction from here on", t->statements[i]);
+        session_fail_with(s, "the script is one transaction from here on",
+                          t->statements[i]);
 }
 
 /* The last of the results is an error: of a transaction nothing else counts. */
-static void show_failed_statement(struct session *s, const json_t *results)
+static void session_show_failed_statement(struct session *s, const json_t *results)
 {
     const struct transaction *t = &s->transaction;
     size_t n = json_array_size(results);
 
-    session_show_error(s, last_error(results));
-    fail_with(s, "nothing of the transaction was done, as this failed",
-              n <= t->n ? t->statements[n - 1] : "");
-    tell_beginning(s);
+    session_show_error(s, session_last_error(results));
+    session_fail_with(s, "nothing of the transaction was done, as this failed",
+                      n <= t->n ? t->statements[n - 1] : "");
+    session_tell_beginning(s);
 }
 
 /* What became of a transaction. */
@@ -664,7 +674,7 @@ enum committed {
 };
 
 /* By the status alone: a server refuses with these before it begins. */
-static enum committed refused_or_not(const struct client_reply *reply)
+static enum committed session_refused_or_not(const struct client_reply *reply)
 {
     bool refused = !reply->doubtful && (reply->status == 0 || reply->status / 100 == 4 ||
                                         reply->status == 503);
@@ -673,7 +683,7 @@ static enum committed refused_or_not(const struct client_reply *reply)
 }
 
 /* The entry is in a log, and may still be applied. */
-static bool is_doubtful(const struct client_reply *reply)
+static bool session_is_doubtful(const struct client_reply *reply)
 {
     static const char *const words[] = {"leadership lost", "outcome is unknown",
                                         "will be applied", "was carried out before",
@@ -685,28 +695,29 @@ static bool is_doubtful(const struct client_reply *reply)
     return any;
 }
 
-static enum committed show_committed(struct session *s, const struct client_reply *reply)
+static enum committed session_show_committed(struct session *s,
+                                             const struct client_reply *reply)
 {
     struct transaction *t = &s->transaction;
     json_t *json, *result;
-    const json_t *results = results_of(s, reply, &json);
-    enum committed outcome = refused_or_not(reply);
+    const json_t *results = session_results_of(s, reply, &json);
+    enum committed outcome = session_refused_or_not(reply);
     size_t i, n = json_array_size(results);
 
-    if (last_error(results)) {
-        show_failed_statement(s, results);
-        advise_restore(s, reply);
+    if (session_last_error(results)) {
+        session_show_failed_statement(s, results);
+        session_advise_restore(s, reply);
         if (n <= t->n) transaction_leave_out(t, n - 1);
         outcome = COMMITTED_NOTHING;
     } else if (results) {
         json_array_foreach(results, i, result)
         {
-            (void)show_result(s, result,
-                              i < t->n ? sqltext_kind(t->statements[i]) : SQLTEXT_OTHER);
+            (void)session_show_result(
+                s, result, i < t->n ? sqltext_kind(t->statements[i]) : SQLTEXT_OTHER);
             if (json_object_get(result, "columns")) commands_end_once(s, s->once);
         }
         outcome = COMMITTED;
-    } else if (json && !is_doubtful(reply)) {
+    } else if (json && !session_is_doubtful(reply)) {
         session_fail(s, "nothing of the transaction was done");
         outcome = COMMITTED_NOTHING;
     } else if (reply->status == 413) {
@@ -719,7 +730,7 @@ static enum committed show_committed(struct session *s, const struct client_repl
 
 /* INSERT ... VALUES(Inf): the sqlite3 shell's word for an infinite number, which is no
  * SQL. */
-static bool inserts_infinite(const char *sql)
+static bool session_inserts_infinite(const char *sql)
 {
     size_t len;
     const char *token = sqltext_token(sql, &len);
@@ -734,7 +745,7 @@ static bool inserts_infinite(const char *sql)
 }
 
 /* The name that comes next, without its quotes, and *at behind it. */
-static const char *take_name(const char **at, size_t *len)
+static const char *session_take_name(const char **at, size_t *len)
 {
     const char *name = sqltext_token(*at, len);
 
@@ -745,7 +756,7 @@ static const char *take_name(const char **at, size_t *len)
 }
 
 /* Does a name go on as those of the tables that full-text search and R-trees make? */
-static bool ends_as_behind(const char *rest, size_t len)
+static bool session_ends_as_behind(const char *rest, size_t len)
 {
     static const char *const ends[] = {"_data",   "_idx",      "_content", "_docsize",
                                        "_config", "_segments", "_segdir",  "_stat",
@@ -758,7 +769,7 @@ static bool ends_as_behind(const char *rest, size_t len)
 
 /* Dumps of rqlite and of tools make the tables behind a virtual one, too: CREATE VIRTUAL
  * TABLE f, then CREATE TABLE 'f_data', which some drop before. */
-static bool makes_behind(const struct transaction *t)
+static bool session_makes_behind(const struct transaction *t)
 {
     const char *virtual = NULL, *name;
     size_t len = 0, n;
@@ -773,26 +784,26 @@ static bool makes_behind(const struct transaction *t)
             (void)sqltext_skip(&at, "NOT");
             (void)sqltext_skip(&at, "EXISTS");
         }
-        name = take_name(&at, &n);
+        name = session_take_name(&at, &n);
         if (makes)
             virtual = name, len = n;
         else if (virtual && n > len && strncasecmp(name, virtual, len) == 0 &&
-                 ends_as_behind(name + len, n - len))
+                 session_ends_as_behind(name + len, n - len))
             return true;
     }
     return false;
 }
 
 /* DELETE FROM sqlite_sequence, where a file has a table with AUTOINCREMENT.  Some say WHERE 1. */
-static bool empties_counters(const char *sql)
+static bool session_empties_counters(const char *sql)
 {
     const char *at = sql, *name;
     size_t len;
 
     if (!sqltext_skip(&at, "DELETE") || !sqltext_skip(&at, "FROM")) return false;
-    name = take_name(&at, &len);
+    name = session_take_name(&at, &len);
     if (sqltext_is(name, len, "main") && sqltext_skip(&at, "."))
-        name = take_name(&at, &len);
+        name = session_take_name(&at, &len);
     if (!sqltext_is(name, len, "sqlite_sequence")) return false;
     if (sqltext_skip(&at, "WHERE") && !sqltext_skip(&at, "true"))
         while (sqltext_skip(&at, "1") || sqltext_skip(&at, "=")) continue;
@@ -803,18 +814,18 @@ static bool empties_counters(const char *sql)
 
 /* Is the transaction a dump, in which some tables are described and not created, counters
  * are set that may not be there, or rows are taken unseen? */
-static bool is_dump(const struct transaction *t)
+static bool session_is_dump(const struct transaction *t)
 {
     bool creates = false, counts = false;
 
-    if (t->encoding || makes_behind(t)) return true;
+    if (t->encoding || session_makes_behind(t)) return true;
     if (transaction_only_sets(t)) return false; /* that is meant for everybody */
     for (size_t i = 0; i < t->n; i++) {
         size_t len;
         const char *token = sqltext_token(t->statements[i], &len);
 
-        if (inserts_infinite(t->statements[i])) return true;
-        counts |= empties_counters(token);
+        if (session_inserts_infinite(t->statements[i])) return true;
+        counts |= session_empties_counters(token);
         creates |= sqltext_is(token, len, "CREATE");
         if (transaction_sets(token)) return true;
         if (sqltext_skip(&token, "PRAGMA") &&
@@ -826,8 +837,8 @@ static bool is_dump(const struct transaction *t)
 }
 
 /* Only a load understands all of it; it answers without rows. */
-static bool send_dump(struct session *s, const struct transaction *t,
-                      struct client_reply *reply)
+static bool session_send_dump(struct session *s, const struct transaction *t,
+                              struct client_reply *reply)
 {
     struct client_request request = {
         .method = "POST", .path = "db/load", .no_timeout = true};
@@ -857,23 +868,24 @@ static bool send_dump(struct session *s, const struct transaction *t,
 }
 
 /* Who repeats it must know what to look for. */
-static void advise_to_look(struct session *s)
+static void session_advise_to_look(struct session *s)
 {
     const struct transaction *t = &s->transaction;
     size_t i = t->n;
 
-    while (i > 0 && (only_reads(&t->statements[i - 1], 1) ||
+    while (i > 0 && (session_only_reads(&t->statements[i - 1], 1) ||
                      sqltext_kind(t->statements[i - 1]) == SQLTEXT_TRANSACTS))
         i--;
     if (i > 0)
-        fail_with(s,
-                  "the transaction was done as a whole or not at all: before you repeat "
-                  "it, look whether this has happened",
-                  t->statements[i - 1]);
+        session_fail_with(
+            s,
+            "the transaction was done as a whole or not at all: before you repeat "
+            "it, look whether this has happened",
+            t->statements[i - 1]);
 }
 
 /* Does a later statement set back what this one sets? */
-static bool is_set_back(const struct transaction *t, size_t i)
+static bool session_is_set_back(const struct transaction *t, size_t i)
 {
     size_t len, other_len;
     const char *at = t->statements[i], *name = sqltext_pragma(&at, &len);
@@ -891,20 +903,22 @@ static bool is_set_back(const struct transaction *t, size_t i)
 }
 
 /* The name of the PRAGMA that would hold for everybody behind it; NULL: there is none. */
-static const char *left_set(const struct transaction *t, size_t *len)
+static const char *session_left_set(const struct transaction *t, size_t *len)
 {
     for (size_t i = 0; i < t->n; i++) {
         const char *at = t->statements[i];
 
-        if (transaction_sets(at) && !is_set_back(t, i)) return sqltext_pragma(&at, len);
+        if (transaction_sets(at) && !session_is_set_back(t, i))
+            return sqltext_pragma(&at, len);
     }
     return NULL;
 }
 
-static enum committed send_transaction(struct session *s, struct client_reply *reply)
+static enum committed session_send_transaction(struct session *s,
+                                               struct client_reply *reply)
 {
     struct transaction *t = &s->transaction;
-    bool dump = is_dump(t), rows = dump && session_owes_rows(s);
+    bool dump = session_is_dump(t), rows = dump && session_owes_rows(s);
     const char *set;
     size_t len;
 
@@ -914,8 +928,8 @@ static enum committed send_transaction(struct session *s, struct client_reply *r
                      "for them behind its COMMIT");
         return COMMITTED_NOTHING;
     }
-    if (rows && t->implied && (set = left_set(t, &len)) &&
-        !sets_for_reads(t->statements, t->n)) {
+    if (rows && t->implied && (set = session_left_set(t, &len)) &&
+        !session_sets_for_reads(t->statements, t->n)) {
         session_fail(s,
                      "not run, as a script that sets what its statements mean can't show "
                      "rows of them, and PRAGMA %.*s would hold for everybody: put PRAGMA "
@@ -924,12 +938,14 @@ static enum committed send_transaction(struct session *s, struct client_reply *r
         return COMMITTED_NOTHING;
     }
     if (rows || !dump)
-        return send_statements(s, t->statements, t->n, true, reply)
-                   ? show_committed(s, reply)
-                   : refused_or_not(reply);
-    if (!send_dump(s, t, reply)) return refused_or_not(reply);
-    if (show_reply(s, reply, SQLTEXT_OTHER, false) == SESSION_SQL_DONE) return COMMITTED;
-    if (reply->status != 200 || is_doubtful(reply)) return refused_or_not(reply);
+        return session_send_statements(s, t->statements, t->n, true, reply)
+                   ? session_show_committed(s, reply)
+                   : session_refused_or_not(reply);
+    if (!session_send_dump(s, t, reply)) return session_refused_or_not(reply);
+    if (session_show_reply(s, reply, SQLTEXT_OTHER, false) == SESSION_SQL_DONE)
+        return COMMITTED;
+    if (reply->status != 200 || session_is_doubtful(reply))
+        return session_refused_or_not(reply);
     session_fail(s, "nothing was done %s: %.*s",
                  t->implied ? "from here on" : "of the transaction that begins here",
                  (int)strcspn(t->statements[0], "\r\n"), t->statements[0]);
@@ -954,9 +970,9 @@ enum session_sql session_commit(struct session *s)
         transaction_clear(t);
         return SESSION_SQL_FAILED;
     }
-    if (n > 0) outcome = send_transaction(s, &reply);
+    if (n > 0) outcome = session_send_transaction(s, &reply);
     client_reply_fini(&reply);
-    if (outcome == COMMITTED_PERHAPS) advise_to_look(s);
+    if (outcome == COMMITTED_PERHAPS) session_advise_to_look(s);
     if (outcome != COMMITTED_NOTHING) past_add(&s->past, t->statements, t->n);
     t->refused = outcome == COMMITTED_NOTHING && session_is_watched(s);
     if (!t->refused) {
@@ -973,7 +989,7 @@ bool session_owes_rows(const struct session *s)
     const struct transaction *t = &s->transaction;
 
     for (size_t i = 0; i < t->n; i++)
-        if (gives_rows(t->statements[i])) return true;
+        if (session_gives_rows(t->statements[i])) return true;
     return false;
 }
 
@@ -986,7 +1002,7 @@ enum session_sql session_rollback(struct session *s, bool typed)
         printf("Dropped: none of it was run (%zu statement%s).\n", t->n,
                t->n == 1 ? "" : "s");
     if (!typed && !t->doomed && t->n > 0) {
-        if (only_reads(t->statements, t->n) || !transaction_undo_at_end(t, &why))
+        if (session_only_reads(t->statements, t->n) || !transaction_undo_at_end(t, &why))
             return session_commit(s);
         session_fail(s, "%s", why.text);
     }
@@ -1003,12 +1019,13 @@ void session_abandon(struct session *s)
                  t->implied && !t->inner ? "as the script ended early"
                  : t->doomed             ? "because of the error before"
                                          : "as there was no COMMIT");
-    tell_beginning(s);
+    session_tell_beginning(s);
     transaction_clear(&s->transaction);
 }
 
 /* Ask db/query; the caller ends *reply. */
-static bool send_query(struct session *s, const char *sql, struct client_reply *reply)
+static bool session_send_query(struct session *s, const char *sql,
+                               struct client_reply *reply)
 {
     struct client_request request = {.method = "GET"};
     struct buf path;
@@ -1016,10 +1033,10 @@ static bool send_query(struct session *s, const char *sql, struct client_reply *
 
     *reply = (struct client_reply){0};
     buf_init(&path, 0);
-    buf_printf(&path, "db/query?level=%s&q=", consistency_name(s->consistency));
+    buf_printf(&path, "db/query?level=%s&q=", session_consistency_name(s->consistency));
     client_append_escaped(&path, sql);
-    if (s->timer) append_flag(&path, "timings");
-    if (s->blob_array) append_flag(&path, "blob_array");
+    if (s->timer) session_append_flag(&path, "timings");
+    if (s->blob_array) session_append_flag(&path, "blob_array");
     buf_append(&path, "", 1);
     request.path = (const char *)path.data;
     if (buf_error(&path))
@@ -1034,7 +1051,8 @@ void session_query(struct session *s, const char *sql)
 {
     struct client_reply reply;
 
-    if (send_query(s, sql, &reply)) (void)show_reply(s, &reply, SQLTEXT_READS, false);
+    if (session_send_query(s, sql, &reply))
+        (void)session_show_reply(s, &reply, SQLTEXT_READS, false);
     client_reply_fini(&reply);
 }
 
@@ -1044,8 +1062,9 @@ json_t *session_ask(struct session *s, const char *sql)
     const json_t *results = NULL, *error;
     struct client_reply reply;
 
-    if (send_query(s, sql, &reply)) results = results_of(s, &reply, &json);
-    error = last_error(results);
+    if (session_send_query(s, sql, &reply))
+        results = session_results_of(s, &reply, &json);
+    error = session_last_error(results);
     if (error) session_fail(s, "%s", json_string_value(error));
     if (results && !error) {
         rows = json_incref(json_object_get(json_array_get(results, 0), "values"));
@@ -1084,7 +1103,7 @@ void session_learn(struct session *s, struct past *p)
 /* --- foreign keys ----------------------------------------------------------------- */
 
 /* v10 and ours say so in db_conf, v5 said it in words. */
-static bool enforces_keys(const json_t *status)
+static bool session_enforces_keys(const json_t *status)
 {
     const json_t *store = json_object_get(status, "store");
     const json_t *conf =
@@ -1105,9 +1124,9 @@ void session_set_keys(struct session *s, bool on)
     json_t *json = NULL;
 
     if (on) cancel_clear(); /* it must not stay off because of Ctrl-C */
-    if (send_statements(s, &statement, 1, false, &reply))
-        results = results_of(s, &reply, &json);
-    if (!results || last_error(results))
+    if (session_send_statements(s, &statement, 1, false, &reply))
+        results = session_results_of(s, &reply, &json);
+    if (!results || session_last_error(results))
         session_fail(s, "not done, as the server did not answer well: %s", statement);
     json_decref(json);
     client_reply_fini(&reply);
@@ -1116,7 +1135,7 @@ void session_set_keys(struct session *s, bool on)
 /* --- the run ---------------------------------------------------------------------- */
 
 /* Ours say in every answer what they can. */
-static void read_features(struct session *s, const struct client_reply *reply)
+static void session_read_features(struct session *s, const struct client_reply *reply)
 {
     s->style.exact = strstr(reply->features, "exact") != NULL;
     s->knows_nofk = strstr(reply->features, "nofk") != NULL;
@@ -1125,7 +1144,7 @@ static void read_features(struct session *s, const struct client_reply *reply)
 
 /* Older ones of ours say it in their status alone, and all say there whether they enforce
  * foreign keys.  False: it is hidden. */
-static bool read_status(struct session *s, const struct client_reply *reply)
+static bool session_read_status(struct session *s, const struct client_reply *reply)
 {
     json_t *status = NULL;
 
@@ -1138,14 +1157,14 @@ static bool read_status(struct session *s, const struct client_reply *reply)
         client_trust_keys(s->client);
     }
     s->knows_nofk |= json_is_true(json_object_get(http, "nofk"));
-    s->enforces_keys = enforces_keys(status);
+    s->enforces_keys = session_enforces_keys(status);
     json_decref(status);
     return true;
 }
 
 /* Not everybody may see the status, and a proxy may keep it from all.  Whoever answers this
  * says in the head what it can, and in the body whether it enforces foreign keys. */
-static void ask_for_keys(struct session *s)
+static void session_ask_for_keys(struct session *s)
 {
     const struct client_request request = {.method = "GET",
                                            .path = "db/query?q=PRAGMA%20foreign_keys"};
@@ -1153,7 +1172,7 @@ static void ask_for_keys(struct session *s)
     json_t *json = NULL;
 
     if (!client_send(s->client, &request, &reply, NULL)) {
-        read_features(s, &reply);
+        session_read_features(s, &reply);
         (void)!json_read(&json, (const char *)reply.body.data, reply.body.len, NULL);
     }
     const json_t *result = json_array_get(json_object_get(json, "results"), 0);
@@ -1164,10 +1183,11 @@ static void ask_for_keys(struct session *s)
     client_reply_fini(&reply);
 }
 
-static void learn_about_server(struct session *s, const struct client_reply *reply)
+static void session_learn_about_server(struct session *s,
+                                       const struct client_reply *reply)
 {
-    read_features(s, reply);
-    if (!read_status(s, reply) && !s->knows_nofk) ask_for_keys(s);
+    session_read_features(s, reply);
+    if (!session_read_status(s, reply) && !s->knows_nofk) session_ask_for_keys(s);
 }
 
 enum err session_connect(struct session *s, struct why *why)
@@ -1176,7 +1196,7 @@ enum err session_connect(struct session *s, struct why *why)
     struct client_reply reply;
     enum err e = client_send(s->client, &request, &reply, why);
 
-    if (!e) learn_about_server(s, &reply);
+    if (!e) session_learn_about_server(s, &reply);
     if (!e && !s->quiet) {
         const char *version = *reply.version ? reply.version : "unknown";
         /* Who may not see the status is asked for a password. */
@@ -1193,7 +1213,8 @@ enum err session_connect(struct session *s, struct why *why)
     return e;
 }
 
-static const char *prompt_for_typing(const struct script *sc, char *out, size_t size)
+static const char *session_prompt_for_typing(const struct script *sc, char *out,
+                                             size_t size)
 {
     const struct session *s = sc->session;
 
@@ -1215,38 +1236,39 @@ void session_stop(struct session *s)
 }
 
 /* Does an error end the running script? */
-static bool bails(const struct session *s)
+static bool session_bails(const struct session *s)
 {
     return s->bail ? !session_is_typed(s) : s->arguments && s->reading == 0;
 }
 
 bool session_gives_up(const struct session *s)
 {
-    return s->cancelled || cancel_wished() || s->stopped || (s->failed && bails(s));
+    return s->cancelled || cancel_wished() || s->stopped ||
+           (s->failed && session_bails(s));
 }
 
-static const char *const *ask_names(void *names)
+static const char *const *session_ask_names(void *names)
 {
     return names_ask(names);
 }
 
 /* What a person types. */
-static enum err run_typed(struct session *s, struct why *why)
+static enum err session_run_typed(struct session *s, struct why *why)
 {
     struct script script;
     enum line_event event;
     const char *line;
     char prompt[300];
     struct names names = {.client = s->client};
-    const struct line_words words = {commands_words(), ask_names, &names};
+    const struct line_words words = {commands_words(), session_ask_names, &names};
     enum err e = line_open(&s->input, &words, why);
 
     if (e) return e;
     script_init(&script, s);
     script.typed = script.by_hand = true;
     while (!script.over && s->exit_status == 0 && !ferror(stdout)) {
-        event =
-            line_next(s->input, prompt_for_typing(&script, prompt, sizeof prompt), &line);
+        event = line_next(
+            s->input, session_prompt_for_typing(&script, prompt, sizeof prompt), &line);
         if (event == LINE_END) break;
         if (event == LINE_CANCELLED) {
             script_drop(&script);
@@ -1269,7 +1291,7 @@ static enum err run_typed(struct session *s, struct why *why)
 }
 
 /* A script was read, or ended before. */
-static enum session_end end_script(struct script *sc)
+static enum session_end session_end_script(struct script *sc)
 {
     struct session *s = sc->session;
     bool interrupted;
@@ -1287,20 +1309,20 @@ enum err session_run(struct session *s, enum session_end *how, struct why *why)
 
     *how = SESSION_ENDED;
     s->typed = line_is_terminal();
-    if (s->typed) return run_typed(s, why);
+    if (s->typed) return session_run_typed(s, why);
     script_init(&script, s);
     script.prompts = true;
     script.by_hand = isatty(STDIN_FILENO);
     script_look(&script, stdin);
     script_read(&script, stdin);
-    *how = end_script(&script);
+    *how = session_end_script(&script);
     if (s->quiet || *how == SESSION_INTERRUPTED) return ERR_OK;
     session_prompt(s);
     puts("bye~");
     return ERR_OK;
 }
 
-static void look_at_words(struct script *sc, char *const *texts, size_t n)
+static void session_look_at_words(struct script *sc, char *const *texts, size_t n)
 {
     struct buf all;
     FILE *f;
@@ -1327,7 +1349,7 @@ enum session_end session_run_words(struct session *s, char *const *texts, size_t
     /* As in the sqlite3 shell: "copy" "delete" must not delete what was not copied. */
     s->arguments = true;
     script_init(&script, s);
-    look_at_words(&script, texts, n);
+    session_look_at_words(&script, texts, n);
     for (size_t i = 0;
          i < n && !script.over && s->exit_status == 0 && !session_gives_up(s); i++) {
         FILE *f = fmemopen(texts[i], strlen(texts[i]), "r");
@@ -1340,5 +1362,5 @@ enum session_end session_run_words(struct session *s, char *const *texts, size_t
         }
         if (!session_gives_up(s)) script_end(&script);
     }
-    return end_script(&script);
+    return session_end_script(&script);
 }

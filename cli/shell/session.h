@@ -65,8 +65,8 @@ struct session {
     unsigned line;    /* of the script, while a command in it runs; else 0 */
 };
 
-const char *consistency_name(enum consistency c);
-bool consistency_find(enum consistency *out, const char *name);
+const char *session_consistency_name(enum consistency c);
+bool session_consistency_find(enum consistency *out, const char *name);
 
 void session_init(struct session *s, struct client *client);
 void session_fini(struct session *s);

@@ -10,7 +10,7 @@
 static volatile sig_atomic_t wished;
 static int pipe_fds[2] = {-1, -1};
 
-static void on_sigint(int sig)
+static void cancel_on_sigint(int sig)
 {
     int saved = errno;
     ssize_t written;
@@ -24,7 +24,7 @@ static void on_sigint(int sig)
 
 enum err cancel_init(struct why *why)
 {
-    struct sigaction action = {.sa_handler = on_sigint};
+    struct sigaction action = {.sa_handler = cancel_on_sigint};
 
     sigemptyset(&action.sa_mask);
     if (pipe2(pipe_fds, O_CLOEXEC | O_NONBLOCK) < 0) return why_errno(why, "pipe");

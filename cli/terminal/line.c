@@ -43,7 +43,7 @@ static struct line *line_of(EditLine *el)
     return l;
 }
 
-static char *on_prompt(EditLine *el)
+static char *line_on_prompt(EditLine *el)
 {
     /* libedit only reads it, but its type says otherwise. */
     return (char *)(uintptr_t)line_of(el)->prompt;
@@ -53,7 +53,7 @@ static char *on_prompt(EditLine *el)
 static const char PASTE_ASK[] = "\033[?2004h", PASTE_LEAVE[] = "\033[?2004l";
 static const char *const PASTE_MARKS[] = {"\033[200~", "\033[201~"};
 
-static void tell_terminal(const char *sequence)
+static void line_tell_terminal(const char *sequence)
 {
     fputs(sequence, stdout);
     fflush(stdout);
@@ -64,7 +64,7 @@ static void tell_terminal(const char *sequence)
  * needs globals. */
 static volatile sig_atomic_t stop_wished, resized;
 
-static void on_signal(int sig)
+static void line_on_signal(int sig)
 {
     if (sig == SIGTSTP)
         stop_wished = 1;
@@ -72,7 +72,7 @@ static void on_signal(int sig)
         resized = 1;
 }
 
-static void heed_signals(EditLine *el)
+static void line_heed_signals(EditLine *el)
 {
     if (resized) {
         resized = 0;
@@ -82,7 +82,7 @@ static void heed_signals(EditLine *el)
         struct sigaction ours;
         stop_wished = 0;
         el_set(el, EL_PREP_TERM, 0);
-        tell_terminal(PASTE_LEAVE);
+        line_tell_terminal(PASTE_LEAVE);
         /* Not SIGSTOP: where no shell could wake us, the kernel drops this one. */
         sigset_t waiting;
         sigaction(SIGTSTP, &line_of(el)->old_stop, &ours);
@@ -90,14 +90,14 @@ static void heed_signals(EditLine *el)
         sigprocmask(SIG_SETMASK, &line_of(el)->old_mask, &waiting); /* here it stops */
         sigprocmask(SIG_SETMASK, &waiting, NULL);
         sigaction(SIGTSTP, &ours, NULL);
-        tell_terminal(PASTE_ASK);
+        line_tell_terminal(PASTE_ASK);
         el_set(el, EL_PREP_TERM, 1);
         el_set(el, EL_REFRESH);
     }
 }
 
 /* 1; 0 at the end of the input; -1 after Ctrl-C. */
-static int next_byte(EditLine *el, unsigned char *out)
+static int line_next_byte(EditLine *el, unsigned char *out)
 {
     struct line *l = line_of(el);
 
@@ -117,7 +117,7 @@ static int next_byte(EditLine *el, unsigned char *out)
             fds[0].revents = 0;
         }
         if (cancel_wished()) return -1;
-        heed_signals(el);
+        line_heed_signals(el);
         if (!(fds[0].revents & (POLLIN | POLLHUP | POLLERR))) continue;
         if (read(STDIN_FILENO, out, 1) > 0) return 1;
         return errno == EINTR ? -1 : 0;
@@ -128,7 +128,7 @@ static int next_byte(EditLine *el, unsigned char *out)
  * that Unicode has promised to give to none.  The line is not UTF-8 then. */
 static const wchar_t no_character = 0xffff;
 
-static void mark_foreign(char *text)
+static void line_mark_foreign(char *text)
 {
     static const char mark[] = "\xef\xbf\xbf";
     size_t len = sizeof mark - 1;
@@ -140,13 +140,13 @@ static void mark_foreign(char *text)
 }
 
 /* A character from the terminal.  Ctrl-C makes it fail, which ends el_gets(). */
-static int on_getc(EditLine *el, wchar_t *out)
+static int line_on_getc(EditLine *el, wchar_t *out)
 {
     unsigned char bytes[8];
     mbstate_t state;
 
     for (size_t n = 0; n < sizeof bytes;) {
-        int got = next_byte(el, &bytes[n]);
+        int got = line_next_byte(el, &bytes[n]);
         size_t used;
 
         if (got <= 0) return got;
@@ -162,13 +162,13 @@ static int on_getc(EditLine *el, wchar_t *out)
     return 1;
 }
 
-static bool is_name(char c)
+static bool line_is_name(char c)
 {
     return isalnum((unsigned char)c) || c == '_' || (unsigned char)c >= 0x80;
 }
 
 /* Where there are several, and nothing is certain. */
-static void show_choice(const char *const *words, const char *typed, size_t len)
+static void line_show_choice(const char *const *words, const char *typed, size_t len)
 {
     int room = 100; /* of names */
 
@@ -180,7 +180,7 @@ static void show_choice(const char *const *words, const char *typed, size_t len)
 }
 
 /* Tab: complete a command or a name as far as it is certain. */
-static unsigned char on_complete(EditLine *el, wint_t ch)
+static unsigned char line_on_complete(EditLine *el, wint_t ch)
 {
     const LineInfo *info = el_line(el);
     const struct line_words *known = &line_of(el)->words;
@@ -194,7 +194,7 @@ static unsigned char on_complete(EditLine *el, wint_t ch)
     /* One that was pasted belongs to the text. */
     if (line_has_more(line_of(el)))
         return el_insertstr(el, "\t") == 0 ? CC_REFRESH : CC_ERROR;
-    while (typed > info->buffer && is_name(typed[-1])) typed--;
+    while (typed > info->buffer && line_is_name(typed[-1])) typed--;
     if (typed == info->buffer + 1 && *info->buffer == '.') typed--;
     len = (size_t)(info->cursor - typed);
     if (len == 0) return CC_ERROR;
@@ -209,7 +209,7 @@ static unsigned char on_complete(EditLine *el, wint_t ch)
     }
     while (found && ((unsigned char)found[common] & 0xc0) == 0x80) common--;
     if (matches > 1 && common <= len) {
-        show_choice(words, typed, len);
+        line_show_choice(words, typed, len);
         return CC_REDISPLAY;
     }
     if (matches == 0 || common <= len || common - len >= sizeof(rest)) return CC_ERROR;
@@ -217,14 +217,14 @@ static unsigned char on_complete(EditLine *el, wint_t ch)
     return el_insertstr(el, rest) == 0 ? CC_REFRESH : CC_ERROR;
 }
 
-static unsigned char on_paste_begin(EditLine *el, wint_t ch)
+static unsigned char line_on_paste_begin(EditLine *el, wint_t ch)
 {
     (void)ch;
     line_of(el)->pasting = true;
     return CC_NORM;
 }
 
-static unsigned char on_paste_end(EditLine *el, wint_t ch)
+static unsigned char line_on_paste_end(EditLine *el, wint_t ch)
 {
     (void)ch;
     line_of(el)->pasting = false;
@@ -232,7 +232,7 @@ static unsigned char on_paste_end(EditLine *el, wint_t ch)
 }
 
 /* What a readline user's fingers expect, beyond libedit's own emacs keys. */
-static void bind_keys(EditLine *el)
+static void line_bind_keys(EditLine *el)
 {
     static const char *const KEYS[][2] = {
         {"^R", "em-inc-search-prev"},  {"^W", "ed-delete-prev-word"},
@@ -247,24 +247,24 @@ static void bind_keys(EditLine *el)
     for (size_t i = 0; i < sizeof(KEYS) / sizeof(KEYS[0]); i++)
         el_set(el, EL_BIND, KEYS[i][0], KEYS[i][1], NULL);
     /* The wide form, since libedit never frees the copies that the other makes. */
-    el_wset(el, EL_ADDFN, L"rq-complete", L"complete a command", on_complete);
+    el_wset(el, EL_ADDFN, L"rq-complete", L"complete a command", line_on_complete);
     el_set(el, EL_BIND, "^I", "rq-complete", NULL);
-    el_wset(el, EL_ADDFN, L"rq-paste-begin", L"a paste begins", on_paste_begin);
-    el_wset(el, EL_ADDFN, L"rq-paste-end", L"a paste ends", on_paste_end);
+    el_wset(el, EL_ADDFN, L"rq-paste-begin", L"a paste begins", line_on_paste_begin);
+    el_wset(el, EL_ADDFN, L"rq-paste-end", L"a paste ends", line_on_paste_end);
     el_set(el, EL_BIND, PASTE_MARKS[0], "rq-paste-begin", NULL);
     el_set(el, EL_BIND, PASTE_MARKS[1], "rq-paste-end", NULL);
 }
 
 /* --- opening ---------------------------------------------------------------------- */
 
-static void recall_add(struct line *l, const char *text)
+static void line_recall_add(struct line *l, const char *text)
 {
     HistEvent event;
 
     history(l->recall, &event, H_ENTER, text);
 }
 
-static enum err open_history(struct line *l, struct why *why)
+static enum err line_open_history(struct line *l, struct why *why)
 {
     const char *home = getenv("HOME");
     HistEvent event;
@@ -281,25 +281,25 @@ static enum err open_history(struct line *l, struct why *why)
         return why_set(why, ERR_NOMEM, "out of memory");
     }
     histfile_load(&l->kept, l->histfile_path);
-    for (size_t i = 0; i < l->kept.n; i++) recall_add(l, l->kept.lines[i]);
+    for (size_t i = 0; i < l->kept.n; i++) line_recall_add(l, l->kept.lines[i]);
     return ERR_OK;
 }
 
-static enum err open_editor(struct line *l, struct why *why)
+static enum err line_open_editor(struct line *l, struct why *why)
 {
-    enum err e = open_history(l, why);
+    enum err e = line_open_history(l, why);
 
     if (e) return e;
     l->el = el_init("rqlite", stdin, stdout, stderr);
     if (!l->el) return why_set(why, ERR_IO, "cannot set up the terminal");
     el_set(l->el, EL_CLIENTDATA, l);
-    el_set(l->el, EL_PROMPT, on_prompt);
-    el_set(l->el, EL_GETCFN, on_getc);
+    el_set(l->el, EL_PROMPT, line_on_prompt);
+    el_set(l->el, EL_GETCFN, line_on_getc);
     el_set(l->el, EL_SIGNAL,
            1); /* Ctrl-Z and resizing; Ctrl-C is handed on to cancel.c */
     el_set(l->el, EL_HIST, history, l->recall);
-    bind_keys(l->el);
-    tell_terminal(PASTE_ASK);
+    line_bind_keys(l->el);
+    line_tell_terminal(PASTE_ASK);
     return ERR_OK;
 }
 
@@ -311,7 +311,7 @@ enum err line_open(struct line **out, const struct line_words *words, struct why
     if (!l) return why_set(why, ERR_NOMEM, "out of memory");
     l->words = *words;
     l->unread = -1;
-    e = open_editor(l, why);
+    e = line_open_editor(l, why);
     if (e)
         line_close(l);
     else
@@ -325,7 +325,7 @@ void line_close(struct line *l)
 
     if (!l) return;
     if (l->el) {
-        tell_terminal(PASTE_LEAVE);
+        line_tell_terminal(PASTE_LEAVE);
         el_end(l->el);
         if (l->histfile_path && histfile_save(&l->kept, l->histfile_path, &why))
             fprintf(stderr, "rqlite: history not saved: %s\n", why.text);
@@ -344,9 +344,9 @@ bool line_is_terminal(void)
 
 /* --- reading ---------------------------------------------------------------------- */
 
-static enum line_event read_edited(struct line *l)
+static enum line_event line_read_edited(struct line *l)
 {
-    const struct sigaction action = {.sa_handler = on_signal};
+    const struct sigaction action = {.sa_handler = line_on_signal};
     struct sigaction old_resize;
     const char *typed;
     sigset_t ours;
@@ -389,14 +389,14 @@ enum line_event line_next(struct line *l, const char *prompt, const char **out)
     size_t len;
 
     l->prompt = prompt;
-    event = read_edited(l);
+    event = line_read_edited(l);
     l->pasted = inside ? l->pasting : waits; /* the mark of its end comes with the next */
     if (event != LINE_READ) return event;
     len = strlen(l->text);
     if (len > 0 && l->text[len - 1] == '\n') l->text[len - 1] = '\0';
-    mark_foreign(l->text);
+    line_mark_foreign(l->text);
     *out = l->text;
-    if (histfile_add(&l->kept, *out)) recall_add(l, *out);
+    if (histfile_add(&l->kept, *out)) line_recall_add(l, *out);
     return LINE_READ;
 }
 

@@ -14,7 +14,7 @@
 #include "cli/words.h"
 
 /* Is the call to be made again, as it only was too early?  Ctrl-C ends the waiting. */
-static bool is_ready_now(int fd, short events)
+static bool streams_is_ready_now(int fd, short events)
 {
     struct pollfd fds[2] = {{.fd = fd, .events = events},
                             {.fd = cancel_fd(), .events = POLLIN}};
@@ -26,16 +26,16 @@ static bool is_ready_now(int fd, short events)
     return false;
 }
 
-static ssize_t on_read(void *fd, char *out, size_t size)
+static ssize_t streams_on_read(void *fd, char *out, size_t size)
 {
     ssize_t n;
 
     do n = read((int)(intptr_t)fd, out, size);
-    while (n < 0 && is_ready_now((int)(intptr_t)fd, POLLIN));
+    while (n < 0 && streams_is_ready_now((int)(intptr_t)fd, POLLIN));
     return n;
 }
 
-static ssize_t on_write(void *fd, const char *data, size_t size)
+static ssize_t streams_on_write(void *fd, const char *data, size_t size)
 {
     size_t done = 0;
 
@@ -44,14 +44,14 @@ static ssize_t on_write(void *fd, const char *data, size_t size)
 
         if (n >= 0)
             done += (size_t)n;
-        else if (!is_ready_now((int)(intptr_t)fd, POLLOUT))
+        else if (!streams_is_ready_now((int)(intptr_t)fd, POLLOUT))
             break;
     }
     return (ssize_t)done;
 }
 
 /* May it be too early?  Of files it never is, and they can go back, which a script needs. */
-static bool may_wait(int fd)
+static bool streams_may_wait(int fd)
 {
     struct stat at;
 
@@ -61,8 +61,8 @@ static bool may_wait(int fd)
 
 enum err streams_open(const char *file, struct why *why)
 {
-    const cookie_io_functions_t reading = {.read = on_read},
-                                writing = {.write = on_write};
+    const cookie_io_functions_t reading = {.read = streams_on_read},
+                                writing = {.write = streams_on_write};
     FILE *in = stdin, *out = stdout;
     char words[WORDS_ERRNO_MAX];
 
@@ -72,8 +72,10 @@ enum err streams_open(const char *file, struct why *why)
     if (*file && !freopen(file, "re", stdin))
         return why_set(why, ERR_INVALID, "open %s: %s", file, words_errno(errno, words));
     /* In glibc they are variables like any others. */
-    if (may_wait(STDIN_FILENO)) in = fopencookie((void *)STDIN_FILENO, "r", reading);
-    if (may_wait(STDOUT_FILENO)) out = fopencookie((void *)STDOUT_FILENO, "w", writing);
+    if (streams_may_wait(STDIN_FILENO))
+        in = fopencookie((void *)STDIN_FILENO, "r", reading);
+    if (streams_may_wait(STDOUT_FILENO))
+        out = fopencookie((void *)STDOUT_FILENO, "w", writing);
     if (!in || !out) return why_set(why, ERR_NOMEM, "out of memory");
     stdin = in;
     stdout = out;

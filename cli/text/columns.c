@@ -19,12 +19,12 @@ struct column {
     bool repeated;
 };
 
-static void write_number(char out[NUMBER_MAX], size_t i, int zeros)
+static void columns_write_number(char out[NUMBER_MAX], size_t i, int zeros)
 {
     snprintf(out, NUMBER_MAX, "_%.*d%zu", zeros, 0, i + 1);
 }
 
-static bool find_repeated(struct column *columns, size_t n)
+static bool columns_find_repeated(struct column *columns, size_t n)
 {
     bool found = false;
 
@@ -36,12 +36,12 @@ static bool find_repeated(struct column *columns, size_t n)
 }
 
 /* Has another column the name that column i is to get? */
-static bool is_taken(const struct column *columns, size_t n, size_t i, int zeros)
+static bool columns_is_taken(const struct column *columns, size_t n, size_t i, int zeros)
 {
     size_t len = strlen(columns[i].name);
     char number[NUMBER_MAX];
 
-    write_number(number, i, zeros);
+    columns_write_number(number, i, zeros);
     for (size_t k = 0; k < n; k++)
         if (!columns[k].repeated &&
             strncasecmp(columns[k].name, columns[i].name, len) == 0 &&
@@ -50,10 +50,10 @@ static bool is_taken(const struct column *columns, size_t n, size_t i, int zeros
     return false;
 }
 
-static bool is_any_taken(const struct column *columns, size_t n, int zeros)
+static bool columns_is_any_taken(const struct column *columns, size_t n, int zeros)
 {
     for (size_t i = 0; i < n; i++)
-        if (columns[i].repeated && is_taken(columns, n, i, zeros)) return true;
+        if (columns[i].repeated && columns_is_taken(columns, n, i, zeros)) return true;
     return false;
 }
 
@@ -70,13 +70,14 @@ bool columns_define(struct buf *sql, const char *names, size_t n)
     }
     for (size_t i = 0; i < n; i++, names += strlen(names) + 1)
         columns[i].name = *names ? names : "?";
-    repeated = n <= COLUMNS_MOST && find_repeated(columns, n);
-    while (repeated && zeros < ZEROS_MOST && is_any_taken(columns, n, zeros)) zeros++;
+    repeated = n <= COLUMNS_MOST && columns_find_repeated(columns, n);
+    while (repeated && zeros < ZEROS_MOST && columns_is_any_taken(columns, n, zeros))
+        zeros++;
     for (size_t i = 0; i < n; i++) {
         buf_append_u8(sql, i == 0 ? '(' : ',');
         sqltext_quote(sql, '"', columns[i].name, strlen(columns[i].name));
         if (columns[i].repeated) {
-            write_number(number, i, zeros);
+            columns_write_number(number, i, zeros);
             buf_truncate(sql, sql->len - 1);
             buf_append_str(sql, number);
             buf_append_u8(sql, '"');

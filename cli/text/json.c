@@ -14,7 +14,7 @@
  * exponent outside 64 bits (the server writes 1e20 as 100000000000000000000) and "-0".
  * Both are doubles there, so they get a ".0" that makes them doubles here.
  */
-static bool needs_point(const char *digits, size_t len)
+static bool json_needs_point(const char *digits, size_t len)
 {
     char literal[24];
     size_t sign = *digits == '-';
@@ -34,7 +34,7 @@ static bool needs_point(const char *digits, size_t len)
 /* Infinity, as ?exact writes it, would be an error: jansson has no number for it. */
 static const char *const INFINITIES[] = {"9e999", "-9e999"};
 
-static const char *find_infinity(const char *text, size_t len)
+static const char *json_find_infinity(const char *text, size_t len)
 {
     for (size_t i = 0; i < 2; i++)
         if (strlen(INFINITIES[i]) == len && memcmp(INFINITIES[i], text, len) == 0)
@@ -48,12 +48,12 @@ const char *json_infinity(const json_t *value)
 
     if (json_object_size(value) != 1) return NULL;
     key = json_object_iter_key(json_object_iter((json_t *)(uintptr_t)value));
-    return find_infinity(key, strlen(key));
+    return json_find_infinity(key, strlen(key));
 }
 
 /* Copies text to out with those points added, and infinity as the object that
  * json_infinity() knows; leaves out empty when there is neither. */
-static void add_points(struct buf *out, const char *text, size_t len)
+static void json_add_points(struct buf *out, const char *text, size_t len)
 {
     size_t copied = 0;
 
@@ -64,8 +64,8 @@ static void add_points(struct buf *out, const char *text, size_t len)
         } else if (text[i] == '-' || (text[i] >= '0' && text[i] <= '9')) {
             size_t start = i;
             while (i < len && text[i] && strchr("+-.0123456789eE", text[i])) i++;
-            const char *infinity = find_infinity(text + start, i - start);
-            if (!infinity && !needs_point(text + start, i - start)) continue;
+            const char *infinity = json_find_infinity(text + start, i - start);
+            if (!infinity && !json_needs_point(text + start, i - start)) continue;
             buf_append(out, text + copied, (infinity ? start : i) - copied);
             if (infinity)
                 buf_printf(out, "{\"%s\":null}", infinity);
@@ -86,7 +86,7 @@ enum err json_read(json_t **out, const char *text, size_t len, struct why *why)
     enum err e;
 
     buf_init(&pointed, 0);
-    add_points(&pointed, text, len);
+    json_add_points(&pointed, text, len);
     e = buf_error(&pointed);
     if (e) return why_set(why, e, "out of memory");
     if (pointed.len > 0) {

@@ -30,7 +30,7 @@ bool render_mode_find(enum render_mode *out, const char *name)
 /* --- widths ----------------------------------------------------------------------- */
 
 /* Length of the UTF-8 sequence at s, 1 if there is none; its code point goes to *out. */
-static size_t decode_utf8(const unsigned char *s, size_t len, wchar_t *out)
+static size_t render_decode_utf8(const unsigned char *s, size_t len, wchar_t *out)
 {
     size_t n = *s >= 0xf0 && *s < 0xf5   ? 4
                : *s >= 0xe0 && *s < 0xf0 ? 3
@@ -57,7 +57,7 @@ size_t render_width(const char *text, size_t len)
 
     for (size_t i = 0; i < len;) {
         wchar_t c = s[i];
-        size_t n = s[i] < 0x80 ? 1 : decode_utf8(s + i, len - i, &c);
+        size_t n = s[i] < 0x80 ? 1 : render_decode_utf8(s + i, len - i, &c);
         int w = s[i] < 0x80 ? 1 : wcwidth(c);
         width +=
             w < 0
@@ -68,21 +68,21 @@ size_t render_width(const char *text, size_t len)
     return width;
 }
 
-static void append_spaces(struct buf *out, size_t n)
+static void render_append_spaces(struct buf *out, size_t n)
 {
     for (; n > 0; n--) buf_append_u8(out, ' ');
 }
 
 /* --- values ----------------------------------------------------------------------- */
 
-static int compare_keys(const void *a, const void *b)
+static int render_compare_keys(const void *a, const void *b)
 {
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
 /* The keys of an object by byte value; free() them.  NULL if there are none (or no
  * memory). */
-static const char **sorted_keys(const json_t *object, size_t *n)
+static const char **render_sorted_keys(const json_t *object, size_t *n)
 {
     json_t *o = (json_t *)(uintptr_t)object; /* jansson's iterators know no const */
     const char **keys;
@@ -96,14 +96,14 @@ static const char **sorted_keys(const json_t *object, size_t *n)
     }
     for (void *iter = json_object_iter(o); iter; iter = json_object_iter_next(o, iter))
         keys[i++] = json_object_iter_key(iter);
-    qsort(keys, *n, sizeof(*keys), compare_keys);
+    qsort(keys, *n, sizeof(*keys), render_compare_keys);
     return keys;
 }
 
-static void append_map(struct buf *out, const json_t *object)
+static void render_append_map(struct buf *out, const json_t *object)
 {
     size_t n;
-    const char **keys = sorted_keys(object, &n);
+    const char **keys = render_sorted_keys(object, &n);
 
     buf_append_str(out, "map[");
     for (size_t i = 0; i < n; i++) {
@@ -138,25 +138,25 @@ void render_value(struct buf *out, const json_t *value, const char *null_text)
         if (json_infinity(value))
             buf_append_str(out, json_infinity(value));
         else
-            append_map(out, value);
+            render_append_map(out, value);
         break;
     }
 }
 
 /* --- trees ------------------------------------------------------------------------ */
 
-static void append_tree(struct buf *out, const json_t *object, size_t depth)
+static void render_append_tree(struct buf *out, const json_t *object, size_t depth)
 {
     size_t n;
-    const char **keys = sorted_keys(object, &n);
+    const char **keys = render_sorted_keys(object, &n);
 
     for (size_t i = 0; i < n; i++) {
         const json_t *value = json_object_get(object, keys[i]);
         if (json_is_null(value)) continue;
-        append_spaces(out, 2 * depth);
+        render_append_spaces(out, 2 * depth);
         if (json_is_object(value)) {
             buf_printf(out, "%s:\n", keys[i]);
-            append_tree(out, value, depth + 1);
+            render_append_tree(out, value, depth + 1);
         } else {
             buf_printf(out, "%s: ", keys[i]);
             render_value(out, value, "<nil>");
@@ -168,7 +168,7 @@ static void append_tree(struct buf *out, const json_t *object, size_t depth)
 
 void render_tree(struct buf *out, const json_t *object)
 {
-    append_tree(out, object, 0);
+    render_append_tree(out, object, 0);
 }
 
 /* --- tables ----------------------------------------------------------------------- */
@@ -181,19 +181,20 @@ struct table {
     struct buf cell; /* the text of the cell at hand */
 };
 
-static const json_t *table_at(const struct table *t, size_t row, size_t column)
+static const json_t *render_table_at(const struct table *t, size_t row, size_t column)
 {
     return json_array_get(json_array_get(t->values, row), column);
 }
 
-static const char *column_name(const struct table *t, size_t column)
+static const char *render_column_name(const struct table *t, size_t column)
 {
     const char *name = json_string_value(json_array_get(t->columns, column));
     return name ? name : "";
 }
 
 /* A number that stands for itself; one with a fraction shows that it may have one. */
-static void append_number(const struct table *t, struct buf *out, const json_t *number)
+static void render_append_number(const struct table *t, struct buf *out,
+                                 const json_t *number)
 {
     size_t start = out->len;
 
@@ -205,23 +206,24 @@ static void append_number(const struct table *t, struct buf *out, const json_t *
 }
 
 /* Behind what t->cell holds. */
-static void add_cell(struct table *t, size_t row, size_t column, const char *null_text)
+static void render_add_cell(struct table *t, size_t row, size_t column,
+                            const char *null_text)
 {
-    const json_t *value = table_at(t, row, column);
+    const json_t *value = render_table_at(t, row, column);
 
     if (!value) null_text = "NULL";
     if (t->style->null_text) null_text = t->style->null_text;
     if (json_is_number(value))
-        append_number(t, &t->cell, value);
+        render_append_number(t, &t->cell, value);
     else
         render_value(&t->cell, value, null_text);
 }
 
-static const struct buf *table_cell(struct table *t, size_t row, size_t column,
-                                    const char *null_text)
+static const struct buf *render_table_cell(struct table *t, size_t row, size_t column,
+                                           const char *null_text)
 {
     buf_clear(&t->cell);
-    add_cell(t, row, column, null_text);
+    render_add_cell(t, row, column, null_text);
     return &t->cell;
 }
 
@@ -234,7 +236,7 @@ struct shown_column {
     size_t at, end; /* what is left of its text in t->cell */
 };
 
-static size_t line_length(const char *text, size_t len)
+static size_t render_line_length(const char *text, size_t len)
 {
     const char *end = len > 0 ? memchr(text, '\n', len) : NULL;
 
@@ -242,7 +244,7 @@ static size_t line_length(const char *text, size_t len)
 }
 
 /* A line with spaces for its tabs; returns its width.  out may be NULL. */
-static size_t put_line(struct buf *out, const char *text, size_t len)
+static size_t render_put_line(struct buf *out, const char *text, size_t len)
 {
     size_t width = 0;
 
@@ -255,24 +257,24 @@ static size_t put_line(struct buf *out, const char *text, size_t len)
         gap = tab ? TAB_WIDTH - width % TAB_WIDTH : 0;
         width += gap;
         if (out) buf_append(out, text + i, n);
-        if (out) append_spaces(out, gap);
+        if (out) render_append_spaces(out, gap);
         i += n;
     }
     return width;
 }
 
-static void widen(struct shown_column *column, const char *text, size_t len)
+static void render_widen(struct shown_column *column, const char *text, size_t len)
 {
     for (size_t i = 0, n; i < len; i += n + 1) {
         size_t width;
 
-        n = line_length(text + i, len - i);
-        width = put_line(NULL, text + i, n);
+        n = render_line_length(text + i, len - i);
+        width = render_put_line(NULL, text + i, n);
         if (width > column->width) column->width = width;
     }
 }
 
-static void append_border(struct table *t, const struct shown_column *columns)
+static void render_append_border(struct table *t, const struct shown_column *columns)
 {
     for (size_t c = 0; c < t->n_columns; c++) {
         buf_append_u8(t->out, '+');
@@ -281,25 +283,25 @@ static void append_border(struct table *t, const struct shown_column *columns)
     buf_append_str(t->out, "+\n");
 }
 
-static int wanted_width(const struct table *t, size_t column)
+static int render_wanted_width(const struct table *t, size_t column)
 {
     return column < RENDER_WIDTHS ? t->style->widths[column] : 0;
 }
 
-static void append_padded(struct table *t, const char *text, size_t len, size_t width,
-                          size_t column)
+static void render_append_padded(struct table *t, const char *text, size_t len,
+                                 size_t width, size_t column)
 {
-    size_t spaces = width - put_line(NULL, text, len);
-    bool right = wanted_width(t, column) < 0;
+    size_t spaces = width - render_put_line(NULL, text, len);
+    bool right = render_wanted_width(t, column) < 0;
 
     buf_append_str(t->out, "| ");
-    if (right) append_spaces(t->out, spaces);
-    (void)put_line(t->out, text, len);
-    append_spaces(t->out, (right ? 0 : spaces) + 1);
+    if (right) render_append_spaces(t->out, spaces);
+    (void)render_put_line(t->out, text, len);
+    render_append_spaces(t->out, (right ? 0 : spaces) + 1);
 }
 
 /* The texts in t->cell, and a border below. */
-static void append_row(struct table *t, struct shown_column *columns)
+static void render_append_row(struct table *t, struct shown_column *columns)
 {
     const char *texts = (const char *)t->cell.data;
     bool more = !buf_error(&t->cell);
@@ -309,51 +311,54 @@ static void append_row(struct table *t, struct shown_column *columns)
         for (size_t c = 0; c < t->n_columns; c++) {
             struct shown_column *k = &columns[c];
             const char *text = k->at < k->end ? texts + k->at : "";
-            size_t len = line_length(text, k->end - k->at);
+            size_t len = render_line_length(text, k->end - k->at);
 
-            append_padded(t, text, len, k->width, c);
+            render_append_padded(t, text, len, k->width, c);
             k->at += len;
             if (k->at < k->end) k->at++; /* '\n' */
             more |= k->at < k->end;
         }
         buf_append_str(t->out, "|\n");
     }
-    append_border(t, columns);
+    render_append_border(t, columns);
 }
 
-static void table_column(struct table *t, struct shown_column *columns)
+static void render_table_column(struct table *t, struct shown_column *columns)
 {
     bool headers = !t->style->no_headers;
 
     for (size_t c = 0; c < t->n_columns; c++) {
-        columns[c].width = (size_t)abs(wanted_width(t, c));
-        if (headers) widen(&columns[c], column_name(t, c), strlen(column_name(t, c)));
+        columns[c].width = (size_t)abs(render_wanted_width(t, c));
+        if (headers)
+            render_widen(&columns[c], render_column_name(t, c),
+                         strlen(render_column_name(t, c)));
     }
     for (size_t r = 0; r < t->n_rows; r++) {
         for (size_t c = 0; c < t->n_columns; c++) {
-            const struct buf *cell = table_cell(t, r, c, "<nil>");
-            widen(&columns[c], (const char *)cell->data, cell->len);
+            const struct buf *cell = render_table_cell(t, r, c, "<nil>");
+            render_widen(&columns[c], (const char *)cell->data, cell->len);
         }
     }
 
-    append_border(t, columns);
+    render_append_border(t, columns);
     for (size_t r = 0; r < t->n_rows + headers; r++) {
         buf_clear(&t->cell);
         for (size_t c = 0; c < t->n_columns; c++) {
             columns[c].at = t->cell.len;
             if (headers && r == 0)
-                buf_append_str(&t->cell, column_name(t, c));
+                buf_append_str(&t->cell, render_column_name(t, c));
             else
-                add_cell(t, r - headers, c, "<nil>");
+                render_add_cell(t, r - headers, c, "<nil>");
             columns[c].end = t->cell.len;
         }
-        append_row(t, columns);
+        render_append_row(t, columns);
     }
 }
 
 /* Mode csv (RFC 4180, but with \n). */
 
-static void append_csv_field(struct buf *out, const char *text, size_t len, bool quoted)
+static void render_append_csv_field(struct buf *out, const char *text, size_t len,
+                                    bool quoted)
 {
     quoted = quoted || (len > 0 && isspace((unsigned char)*text));
 
@@ -371,25 +376,27 @@ static void append_csv_field(struct buf *out, const char *text, size_t len, bool
     buf_append_u8(out, '"');
 }
 
-static void table_csv(struct table *t)
+static void render_table_csv(struct table *t)
 {
     const char *null_text = t->style->null_text ? t->style->null_text : "NULL";
 
     for (size_t c = 0; c < t->n_columns && !t->style->no_headers; c++) {
         if (c > 0) buf_append_u8(t->out, ',');
-        append_csv_field(t->out, column_name(t, c), strlen(column_name(t, c)), false);
+        render_append_csv_field(t->out, render_column_name(t, c),
+                                strlen(render_column_name(t, c)), false);
     }
     if (!t->style->no_headers) buf_append_u8(t->out, '\n');
     for (size_t r = 0; r < t->n_rows; r++) {
         for (size_t c = 0; c < t->n_columns; c++) {
-            const struct buf *cell = table_cell(t, r, c, null_text);
-            const json_t *value = table_at(t, r, c);
+            const struct buf *cell = render_table_cell(t, r, c, null_text);
+            const json_t *value = render_table_at(t, r, c);
             /* Text that reads like NULL is no NULL. */
             bool alike = json_is_string(value) && cell->len == strlen(null_text) &&
                          strcmp(json_string_value(value), null_text) == 0;
             if (c > 0) buf_append_u8(t->out, ',');
             if (json_is_string(value) || (value && !json_is_null(value)))
-                append_csv_field(t->out, (const char *)cell->data, cell->len, alike);
+                render_append_csv_field(t->out, (const char *)cell->data, cell->len,
+                                        alike);
             else
                 buf_append(t->out, cell->data, cell->len);
         }
@@ -399,13 +406,13 @@ static void table_csv(struct table *t)
 
 /* Mode json. */
 
-static void append_json(const struct table *t, const json_t *value, size_t depth)
+static void render_append_json(const struct table *t, const json_t *value, size_t depth)
 {
     size_t n = json_array_size(value);
     struct buf *out = t->out;
 
     if (json_is_number(value)) {
-        append_number(t, out, value);
+        render_append_number(t, out, value);
     } else if (!json_is_array(value) && !json_is_string(value)) {
         render_value(out, value, "null");
     } else if (json_is_string(value)) {
@@ -415,11 +422,11 @@ static void append_json(const struct table *t, const json_t *value, size_t depth
     } else {
         for (size_t i = 0; i < n; i++) {
             buf_append_str(out, i == 0 ? "[\n" : ",\n");
-            append_spaces(out, 2 * (depth + 1));
-            append_json(t, json_array_get(value, i), depth + 1);
+            render_append_spaces(out, 2 * (depth + 1));
+            render_append_json(t, json_array_get(value, i), depth + 1);
         }
         buf_append_u8(out, '\n');
-        append_spaces(out, 2 * depth);
+        render_append_spaces(out, 2 * depth);
         buf_append_u8(out, ']');
     }
 }
@@ -431,7 +438,7 @@ struct json_column {
 };
 
 /* By name, and in their order among equal names. */
-static int compare_columns(const void *a, const void *b)
+static int render_compare_columns(const void *a, const void *b)
 {
     const struct json_column *x = a, *y = b;
     int by_name = strcmp(x->name, y->name);
@@ -440,48 +447,48 @@ static int compare_columns(const void *a, const void *b)
 }
 
 /* Into t->cell. */
-static void make_key(struct table *t, const struct json_column *column)
+static void render_make_key(struct table *t, const struct json_column *column)
 {
     buf_clear(&t->cell);
     buf_append_str(&t->cell, column->name);
     if (column->twin > 0) buf_printf(&t->cell, ":%zu", column->twin);
 }
 
-static int compare_name(const void *name, const void *column)
+static int render_compare_name(const void *name, const void *column)
 {
     return strcmp(name, ((const struct json_column *)column)->name);
 }
 
 /* Is its key the name of another column?  They are in order. */
-static bool is_taken(struct table *t, const struct json_column *columns,
-                     const struct json_column *column)
+static bool render_is_taken(struct table *t, const struct json_column *columns,
+                            const struct json_column *column)
 {
-    make_key(t, column);
+    render_make_key(t, column);
     buf_append_u8(&t->cell, '\0');
-    return !buf_error(&t->cell) &&
-           bsearch(t->cell.data, columns, t->n_columns, sizeof(*columns), compare_name);
+    return !buf_error(&t->cell) && bsearch(t->cell.data, columns, t->n_columns,
+                                           sizeof(*columns), render_compare_name);
 }
 
-static void table_json(struct table *t, struct json_column *columns)
+static void render_table_json(struct table *t, struct json_column *columns)
 {
     for (size_t c = 0; c < t->n_columns; c++)
-        columns[c] = (struct json_column){column_name(t, c), c, 0};
-    qsort(columns, t->n_columns, sizeof(*columns), compare_columns);
+        columns[c] = (struct json_column){render_column_name(t, c), c, 0};
+    qsort(columns, t->n_columns, sizeof(*columns), render_compare_columns);
     for (size_t c = 1; c < t->n_columns; c++)
         if (strcmp(columns[c - 1].name, columns[c].name) == 0) {
             columns[c].twin = columns[c - 1].twin;
             do columns[c].twin++;
-            while (is_taken(t, columns, &columns[c]));
+            while (render_is_taken(t, columns, &columns[c]));
         }
 
     for (size_t r = 0; r < t->n_rows; r++) {
         buf_append_str(t->out, r == 0 ? "[\n  {\n" : ",\n  {\n");
         for (size_t c = 0; c < t->n_columns; c++) {
             buf_append_str(t->out, c == 0 ? "    " : ",\n    ");
-            make_key(t, &columns[c]);
+            render_make_key(t, &columns[c]);
             json_append_string(t->out, (const char *)t->cell.data, t->cell.len);
             buf_append_str(t->out, ": ");
-            append_json(t, table_at(t, r, columns[c].at), 2);
+            render_append_json(t, render_table_at(t, r, columns[c].at), 2);
         }
         buf_append_str(t->out, "\n  }");
     }
@@ -490,20 +497,21 @@ static void table_json(struct table *t, struct json_column *columns)
 
 /* Mode line. */
 
-static void table_line(struct table *t)
+static void render_table_line(struct table *t)
 {
     size_t longest = 0;
 
     for (size_t c = 0; c < t->n_columns; c++) {
-        size_t width = render_width(column_name(t, c), strlen(column_name(t, c)));
+        size_t width =
+            render_width(render_column_name(t, c), strlen(render_column_name(t, c)));
         if (width > longest) longest = width;
     }
     for (size_t r = 0; r < t->n_rows; r++) {
         if (r > 0) buf_append_u8(t->out, '\n');
         for (size_t c = 0; c < t->n_columns; c++) {
-            const char *name = column_name(t, c);
-            const struct buf *cell = table_cell(t, r, c, "NULL");
-            append_spaces(t->out, longest - render_width(name, strlen(name)));
+            const char *name = render_column_name(t, c);
+            const struct buf *cell = render_table_cell(t, r, c, "NULL");
+            render_append_spaces(t->out, longest - render_width(name, strlen(name)));
             buf_printf(t->out, "%s = ", name);
             buf_append(t->out, cell->data, cell->len);
             buf_append_u8(t->out, '\n');
@@ -527,11 +535,11 @@ enum err render_table(struct buf *out, const struct render_style *style,
     if (!scratch) return why_set(why, ERR_NOMEM, "out of memory");
     buf_init(&t.cell, 0);
     switch (style->mode) {
-    case RENDER_CSV: table_csv(&t); break;
-    case RENDER_JSON: table_json(&t, scratch); break;
-    case RENDER_LINE: table_line(&t); break;
+    case RENDER_CSV: render_table_csv(&t); break;
+    case RENDER_JSON: render_table_json(&t, scratch); break;
+    case RENDER_LINE: render_table_line(&t); break;
     case RENDER_COLUMN:
-    case RENDER_MODES: table_column(&t, scratch); break;
+    case RENDER_MODES: render_table_column(&t, scratch); break;
     }
     e = buf_error(out) ? buf_error(out) : buf_error(&t.cell);
     buf_fini(&t.cell);

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
-static bool is_word(char c)
+static bool sqltext_is_word(char c)
 {
     return isalnum((unsigned char)c) || c == '_' || c == '$' || (unsigned char)c >= 0x80;
 }
@@ -21,7 +21,7 @@ const char *sqltext_unmarked(const char *line)
 
 /* So much white space is at text, which ends at len or at a NUL.  To SQLite the mark is some
  * wherever no word has begun. */
-static size_t space_at(const char *text, size_t len)
+static size_t sqltext_space_at(const char *text, size_t len)
 {
     size_t n = 0;
 
@@ -41,7 +41,7 @@ void sqltext_init(struct sqltext *s)
 }
 
 /* Words separated by blanks. */
-static bool is_one_of(const char *word, size_t len, const char *list)
+static bool sqltext_is_one_of(const char *word, size_t len, const char *list)
 {
     for (const char *p = list; *p;) {
         size_t n = strcspn(p, " ");
@@ -71,62 +71,65 @@ static const char CONNECTORS[] =
     "THEN "
     "TO UNION UPDATE USING WHEN WHERE";
 
-static enum sqltext_kind kind_of(const char *verb, size_t len)
+static enum sqltext_kind sqltext_kind_of(const char *verb, size_t len)
 {
-    if (is_one_of(verb, len, "SELECT VALUES")) return SQLTEXT_READS;
-    if (is_one_of(verb, len, "PRAGMA")) return SQLTEXT_ASKS;
-    if (is_one_of(verb, len, "INSERT REPLACE UPDATE DELETE")) return SQLTEXT_WRITES;
-    if (is_one_of(verb, len, "CREATE DROP ALTER ANALYZE REINDEX VACUUM ATTACH DETACH"))
+    if (sqltext_is_one_of(verb, len, "SELECT VALUES")) return SQLTEXT_READS;
+    if (sqltext_is_one_of(verb, len, "PRAGMA")) return SQLTEXT_ASKS;
+    if (sqltext_is_one_of(verb, len, "INSERT REPLACE UPDATE DELETE"))
+        return SQLTEXT_WRITES;
+    if (sqltext_is_one_of(verb, len,
+                          "CREATE DROP ALTER ANALYZE REINDEX VACUUM ATTACH DETACH"))
         return SQLTEXT_DEFINES;
-    if (is_one_of(verb, len, "BEGIN COMMIT END ROLLBACK SAVEPOINT RELEASE"))
+    if (sqltext_is_one_of(verb, len, "BEGIN COMMIT END ROLLBACK SAVEPOINT RELEASE"))
         return SQLTEXT_TRANSACTS;
     return SQLTEXT_OTHER;
 }
 
 /* The word that says what is done: the first, or the first behind the tables of WITH. */
-static void take_verb(struct sqltext *s, const char *word, size_t len)
+static void sqltext_take_verb(struct sqltext *s, const char *word, size_t len)
 {
-    s->kind = s->explain ? SQLTEXT_READS : kind_of(word, len);
-    s->with = is_one_of(word, len, "WITH");
+    s->kind = s->explain ? SQLTEXT_READS : sqltext_kind_of(word, len);
+    s->with = sqltext_is_one_of(word, len, "WITH");
 }
 
-static void take_word(struct sqltext *s, const char *word, size_t len)
+static void sqltext_take_word(struct sqltext *s, const char *word, size_t len)
 {
     s->words++;
-    s->needs_next = is_one_of(word, len, CONNECTORS);
+    s->needs_next = sqltext_is_one_of(word, len, CONNECTORS);
 
     if (s->trigger) {
-        s->trigger_end = s->after_semicolon && is_one_of(word, len, "END");
+        s->trigger_end = s->after_semicolon && sqltext_is_one_of(word, len, "END");
         return;
     }
-    if (s->words == 1 && is_one_of(word, len, "EXPLAIN QUERY PLAN")) {
+    if (s->words == 1 && sqltext_is_one_of(word, len, "EXPLAIN QUERY PLAN")) {
         s->words = 0;
         s->explain = true;
         s->kind = SQLTEXT_READS;
     }
     if (s->words == 1 ||
         (s->with && s->depth == 0 &&
-         is_one_of(word, len, "SELECT VALUES INSERT REPLACE UPDATE DELETE")))
-        take_verb(s, word, len);
+         sqltext_is_one_of(word, len, "SELECT VALUES INSERT REPLACE UPDATE DELETE")))
+        sqltext_take_verb(s, word, len);
     if (s->words == 1) {
-        s->create = is_one_of(word, len, "CREATE");
-        s->needs_body = is_one_of(word, len, "INSERT REPLACE WITH ALTER");
-    } else if (s->create && is_one_of(word, len, "TRIGGER")) {
+        s->create = sqltext_is_one_of(word, len, "CREATE");
+        s->needs_body = sqltext_is_one_of(word, len, "INSERT REPLACE WITH ALTER");
+    } else if (s->create && sqltext_is_one_of(word, len, "TRIGGER")) {
         s->trigger = true;
         s->cases = 0;
     } else if (s->depth == 0 &&
-               is_one_of(word, len, "SELECT VALUES UPDATE DELETE ADD DROP RENAME")) {
+               sqltext_is_one_of(word, len,
+                                 "SELECT VALUES UPDATE DELETE ADD DROP RENAME")) {
         s->needs_body = false;
-    } else if (s->depth == 0 && is_one_of(word, len, "INSERT WITH")) {
+    } else if (s->depth == 0 && sqltext_is_one_of(word, len, "INSERT WITH")) {
         s->needs_body = true; /* WITH ... INSERT, CREATE VIEW ... AS WITH ... */
     }
-    s->create = s->create && is_one_of(word, len, "CREATE TEMP TEMPORARY");
-    if (is_one_of(word, len, "CASE")) s->cases++;
-    if (is_one_of(word, len, "END") && s->cases > 0) s->cases--;
+    s->create = s->create && sqltext_is_one_of(word, len, "CREATE TEMP TEMPORARY");
+    if (sqltext_is_one_of(word, len, "CASE")) s->cases++;
+    if (sqltext_is_one_of(word, len, "END") && s->cases > 0) s->cases--;
 }
 
 /* Does it end the statement? */
-static bool take_semicolon(struct sqltext *s)
+static bool sqltext_take_semicolon(struct sqltext *s)
 {
     enum sqltext_kind kind = s->kind;
 
@@ -141,7 +144,7 @@ static bool take_semicolon(struct sqltext *s)
     return true;
 }
 
-static void take_operator(struct sqltext *s, char c)
+static void sqltext_take_operator(struct sqltext *s, char c)
 {
     if (c == '(') s->depth++;
     if (c == ')' && s->depth > 0) s->depth--;
@@ -150,7 +153,8 @@ static void take_operator(struct sqltext *s, char c)
 }
 
 /* Inside a string, name or comment: where it ends, or len. */
-static size_t skip_inside(struct sqltext *s, const char *line, size_t i, size_t len)
+static size_t sqltext_skip_inside(struct sqltext *s, const char *line, size_t i,
+                                  size_t len)
 {
     for (; i < len; i++) {
         if (line[i] != s->inside) continue;
@@ -166,8 +170,8 @@ size_t sqltext_take(struct sqltext *s, const char *line, size_t len)
 {
     size_t i = 0;
 
-    if (s->inside) i = skip_inside(s, line, 0, len);
-    while ((i += space_at(line + i, len - i)) < len) {
+    if (s->inside) i = sqltext_skip_inside(s, line, 0, len);
+    while ((i += sqltext_space_at(line + i, len - i)) < len) {
         char c = line[i];
         size_t start = i;
 
@@ -178,12 +182,12 @@ size_t sqltext_take(struct sqltext *s, const char *line, size_t len)
         }
         if (c == '/' && i + 1 < len && line[i + 1] == '*') {
             s->inside = '*';
-            i = skip_inside(s, line, i + 2, len);
+            i = sqltext_skip_inside(s, line, i + 2, len);
             continue;
         }
         if (c == ';') {
             i++;
-            if (take_semicolon(s)) return i;
+            if (sqltext_take_semicolon(s)) return i;
             continue;
         }
         s->end = SQLTEXT_MAYBE;
@@ -191,12 +195,12 @@ size_t sqltext_take(struct sqltext *s, const char *line, size_t len)
             s->inside = c == '[' ? ']' : c;
             s->needs_next = false;
             s->words += s->words == 0;
-            i = skip_inside(s, line, i + 1, len);
-        } else if (is_word(c)) {
-            while (i < len && is_word(line[i])) i++;
-            take_word(s, line + start, i - start);
+            i = sqltext_skip_inside(s, line, i + 1, len);
+        } else if (sqltext_is_word(c)) {
+            while (i < len && sqltext_is_word(line[i])) i++;
+            sqltext_take_word(s, line + start, i - start);
         } else {
-            take_operator(s, c);
+            sqltext_take_operator(s, c);
             i++;
         }
         s->after_semicolon = false;
@@ -224,44 +228,45 @@ enum sqltext_end sqltext_state(const struct sqltext *s)
 }
 
 /* How long the word is at the beginning, or the one behind a word there, and where. */
-static size_t word_at(const char *line, size_t len, size_t *i)
+static size_t sqltext_word_at(const char *line, size_t len, size_t *i)
 {
     size_t n = 0;
 
-    *i += space_at(line + *i, len - *i);
-    while (*i + n < len && is_word(line[*i + n])) n++;
+    *i += sqltext_space_at(line + *i, len - *i);
+    while (*i + n < len && sqltext_is_word(line[*i + n])) n++;
     return n;
 }
 
 bool sqltext_starts(const char *line, size_t len)
 {
-    size_t i = 0, n = word_at(line, len, &i), next = i + n;
+    size_t i = 0, n = sqltext_word_at(line, len, &i), next = i + n;
 
-    if (n == 0 || !is_one_of(line + i, n, STARTERS)) return false;
-    if (!is_one_of(line + i, n, NAMES)) return true;
-    n = word_at(line, len, &next);
-    if (n > 0) return !is_one_of(line + next, n, BEHIND_NAMES);
+    if (n == 0 || !sqltext_is_one_of(line + i, n, STARTERS)) return false;
+    if (!sqltext_is_one_of(line + i, n, NAMES)) return true;
+    n = sqltext_word_at(line, len, &next);
+    if (n > 0) return !sqltext_is_one_of(line + next, n, BEHIND_NAMES);
     return next == len || strchr(";'\"`[-/", line[next]) != NULL; /* or a comment */
 }
 
 bool sqltext_may_be_name(const char *line, size_t len)
 {
-    size_t i = 0, n = word_at(line, len, &i), next = i + n;
+    size_t i = 0, n = sqltext_word_at(line, len, &i), next = i + n;
 
-    return n > 0 && is_one_of(line + i, n, NAMES) && word_at(line, len, &next) == 0 &&
-           next == len;
+    return n > 0 && sqltext_is_one_of(line + i, n, NAMES) &&
+           sqltext_word_at(line, len, &next) == 0 && next == len;
 }
 
 bool sqltext_is_whole(const char *word, size_t len)
 {
-    return is_one_of(word, len, "ANALYZE BEGIN COMMIT END REINDEX ROLLBACK VACUUM");
+    return sqltext_is_one_of(word, len,
+                             "ANALYZE BEGIN COMMIT END REINDEX ROLLBACK VACUUM");
 }
 
 /* Behind white space and comments. */
-static const char *first_word(const char *sql)
+static const char *sqltext_first_word(const char *sql)
 {
     for (;;) {
-        sql += space_at(sql, SIZE_MAX);
+        sql += sqltext_space_at(sql, SIZE_MAX);
         if (strncmp(sql, "--", 2) == 0) {
             sql += strcspn(sql, "\n");
         } else if (strncmp(sql, "/*", 2) == 0) {
@@ -286,11 +291,11 @@ enum sqltext_kind sqltext_kind(const char *sql)
 
 const char *sqltext_token(const char *sql, size_t *len)
 {
-    const char *at = first_word(sql), *end;
+    const char *at = sqltext_first_word(sql), *end;
     char close = *at == '[' ? ']' : *at;
     size_t n = 0;
 
-    while (is_word(at[n])) n++;
+    while (sqltext_is_word(at[n])) n++;
     if (n == 0 && *at && strchr("'\"`[", *at)) {
         end = strchr(at + 1, close);
         n = end ? (size_t)(end + 1 - at) : strlen(at);
@@ -326,25 +331,26 @@ bool sqltext_skip(const char **at, const char *word)
 
 bool sqltext_is_remark(const char *line, size_t len)
 {
-    size_t i = space_at(line, len);
+    size_t i = sqltext_space_at(line, len);
 
     return i < len && line[i] == '#';
 }
 
 bool sqltext_goes(const struct sqltext *s, const char *line, size_t len)
 {
-    size_t i = space_at(line, len), n = strcspn(line + i, " \t\r\n");
+    size_t i = sqltext_space_at(line, len), n = strcspn(line + i, " \t\r\n");
     struct sqltext then = *s;
 
-    if (s->inside || i + n + space_at(line + i + n, len - i - n) < len) return false;
-    if (!is_one_of(line + i, n, "go /")) return false;
+    if (s->inside || i + n + sqltext_space_at(line + i + n, len - i - n) < len)
+        return false;
+    if (!sqltext_is_one_of(line + i, n, "go /")) return false;
     sqltext_line(&then, ";", 1);
     return then.end == SQLTEXT_DONE;
 }
 
 bool sqltext_ignorable(const char *line, size_t len)
 {
-    size_t i = space_at(line, len);
+    size_t i = sqltext_space_at(line, len);
 
     return i == len || (len - i >= 2 && line[i] == '-' && line[i + 1] == '-');
 }

@@ -36,25 +36,25 @@ void answer_feed(struct answer *a, const Rqlite__Results *m)
     if (m->raft_index) a->raft_index = m->raft_index;
 }
 
-static enum rqlite_code no_memory(struct rqlite_error *error)
+static enum rqlite_code answer_no_memory(struct rqlite_error *error)
 {
-    return error_set(error, RQLITE_NOMEM, "out of memory for an answer");
+    return client_set_error(error, RQLITE_NOMEM, "out of memory for an answer");
 }
 
-static enum rqlite_code out_of_place(struct rqlite_error *error, const char *what)
+static enum rqlite_code answer_out_of_place(struct rqlite_error *error, const char *what)
 {
-    return error_set(error, RQLITE_PROTOCOL, "answer with %s out of place", what);
+    return client_set_error(error, RQLITE_PROTOCOL, "answer with %s out of place", what);
 }
 
 static enum rqlite_code columns_event(struct answer *a, const Rqlite__Columns *m,
                                       struct rqlite_event *out,
                                       struct rqlite_error *error)
 {
-    if (a->open) return out_of_place(error, "columns");
+    if (a->open) return answer_out_of_place(error, "columns");
     if (m->n_columns > a->values_cap) {
         struct rqlite_value *values = calloc(m->n_columns, sizeof *values);
 
-        if (values == NULL) return no_memory(error);
+        if (values == NULL) return answer_no_memory(error);
         free(a->values);
         a->values = values;
         a->values_cap = m->n_columns;
@@ -70,14 +70,14 @@ static enum rqlite_code columns_event(struct answer *a, const Rqlite__Columns *m
         a->columns[i].declared =
             c->has_declared ? arena_strdup(&a->names, c->declared) : NULL;
     }
-    if (arena_failed(&a->names)) return no_memory(error);
+    if (arena_failed(&a->names)) return answer_no_memory(error);
     a->n_columns = m->n_columns;
     a->open = true;
     out->kind = RQLITE_COLUMNS;
     return RQLITE_OK;
 }
 
-static const ProtobufCBinaryData *bytes_of(const Rqlite__Value *v)
+static const ProtobufCBinaryData *answer_bytes_of(const Rqlite__Value *v)
 {
     if (v->kind_case == RQLITE__VALUE__KIND_TEXT) return &v->text;
     if (v->kind_case == RQLITE__VALUE__KIND_BLOB) return &v->blob;
@@ -85,12 +85,12 @@ static const ProtobufCBinaryData *bytes_of(const Rqlite__Value *v)
 }
 
 /* The message's bytes are not followed by a NUL: they are copied, each with one. */
-static bool reserve_bytes(struct buf *b, const Rqlite__Row *m)
+static bool answer_reserve_bytes(struct buf *b, const Rqlite__Row *m)
 {
     size_t want = 1;
 
     for (size_t i = 0; i < m->n_values; i++) {
-        const ProtobufCBinaryData *d = bytes_of(m->values[i]);
+        const ProtobufCBinaryData *d = answer_bytes_of(m->values[i]);
 
         if (d) want += d->len + 1;
     }
@@ -98,9 +98,10 @@ static bool reserve_bytes(struct buf *b, const Rqlite__Row *m)
     return buf_reserve(b, want) != NULL;
 }
 
-static void read_value(struct rqlite_value *out, const Rqlite__Value *v, struct buf *b)
+static void answer_read_value(struct rqlite_value *out, const Rqlite__Value *v,
+                              struct buf *b)
 {
-    const ProtobufCBinaryData *d = bytes_of(v);
+    const ProtobufCBinaryData *d = answer_bytes_of(v);
 
     *out = rqlite_null();
     if (d) {
@@ -116,36 +117,40 @@ static void read_value(struct rqlite_value *out, const Rqlite__Value *v, struct 
     }
 }
 
-static enum rqlite_code row_event(struct answer *a, const Rqlite__Row *m,
-                                  struct rqlite_event *out, struct rqlite_error *error)
+static enum rqlite_code answer_row_event(struct answer *a, const Rqlite__Row *m,
+                                         struct rqlite_event *out,
+                                         struct rqlite_error *error)
 {
-    if (!a->open) return out_of_place(error, "a row");
+    if (!a->open) return answer_out_of_place(error, "a row");
     if (m->n_values != a->n_columns)
-        return error_set(error, RQLITE_PROTOCOL, "row of %zu values for %zu columns",
-                         m->n_values, a->n_columns);
-    if (!reserve_bytes(&a->bytes, m)) return no_memory(error);
+        return client_set_error(error, RQLITE_PROTOCOL,
+                                "row of %zu values for %zu columns", m->n_values,
+                                a->n_columns);
+    if (!answer_reserve_bytes(&a->bytes, m)) return answer_no_memory(error);
     for (size_t i = 0; i < m->n_values; i++)
-        read_value(&a->values[i], m->values[i], &a->bytes);
+        answer_read_value(&a->values[i], m->values[i], &a->bytes);
     out->kind = RQLITE_ROW;
     out->values = a->values;
     return RQLITE_OK;
 }
 
-static enum rqlite_code failed_event(const Rqlite__Failed *m, struct buf *b,
-                                     struct rqlite_event *out, struct rqlite_error *error)
+static enum rqlite_code answer_failed_event(const Rqlite__Failed *m, struct buf *b,
+                                            struct rqlite_event *out,
+                                            struct rqlite_error *error)
 {
     buf_clear(b);
     buf_append(b, m->text.data, m->text.len);
     buf_append_u8(b, 0);
-    if (buf_error(b)) return no_memory(error);
+    if (buf_error(b)) return answer_no_memory(error);
     out->kind = RQLITE_ERROR;
     out->text = (const char *)b->data;
     out->text_len = m->text.len;
     return RQLITE_OK;
 }
 
-static enum rqlite_code read_event(struct answer *a, const Rqlite__Event *e,
-                                   struct rqlite_event *out, struct rqlite_error *error)
+static enum rqlite_code answer_read_event(struct answer *a, const Rqlite__Event *e,
+                                          struct rqlite_event *out,
+                                          struct rqlite_error *error)
 {
     enum rqlite_code code = RQLITE_OK;
 
@@ -155,27 +160,28 @@ static enum rqlite_code read_event(struct answer *a, const Rqlite__Event *e,
     case RQLITE__EVENT__KIND_COLUMNS:
         code = columns_event(a, e->columns, out, error);
         break;
-    case RQLITE__EVENT__KIND_ROW: code = row_event(a, e->row, out, error); break;
+    case RQLITE__EVENT__KIND_ROW: code = answer_row_event(a, e->row, out, error); break;
     case RQLITE__EVENT__KIND_ROWS_END_NS:
-        if (!a->open) return out_of_place(error, "the end of rows");
+        if (!a->open) return answer_out_of_place(error, "the end of rows");
         out->kind = RQLITE_ROWS_END;
         out->elapsed_ns = e->rows_end_ns;
         break;
     case RQLITE__EVENT__KIND_WRITTEN:
-        if (a->open) return out_of_place(error, "the result of a write");
+        if (a->open) return answer_out_of_place(error, "the result of a write");
         out->kind = RQLITE_WRITTEN;
         out->last_insert_id = e->written->last_insert_id;
         out->rows_affected = e->written->rows_affected;
         out->elapsed_ns = e->written->elapsed_ns;
         break;
     case RQLITE__EVENT__KIND_FAILED:
-        code = failed_event(e->failed, &a->bytes, out, error);
+        code = answer_failed_event(e->failed, &a->bytes, out, error);
         break;
     case RQLITE__EVENT__KIND_REQUEST_FAILED:
-        return error_set(error, RQLITE_FAILED, "%.*s", (int)e->request_failed.len,
-                         (const char *)e->request_failed.data);
+        return client_set_error(error, RQLITE_FAILED, "%.*s", (int)e->request_failed.len,
+                                (const char *)e->request_failed.data);
     default:
-        return error_set(error, RQLITE_PROTOCOL, "answer with an event of unknown kind");
+        return client_set_error(error, RQLITE_PROTOCOL,
+                                "answer with an event of unknown kind");
     }
     if (code) return code;
     if (a->open) {
@@ -195,7 +201,7 @@ enum rqlite_code answer_next(struct answer *a, struct rqlite_event *out,
     enum rqlite_code code;
 
     while (a->message && a->at < a->message->n_events) {
-        code = read_event(a, a->message->events[a->at++], out, error);
+        code = answer_read_event(a, a->message->events[a->at++], out, error);
         if (code) return code;
         if (a->skip > 0) {
             a->skip--;

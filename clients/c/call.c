@@ -16,13 +16,13 @@ enum {
 
 /* --- the end ---------------------------------------------------------------------- */
 
-static void forget_id(struct rqlite_call *c)
+static void call_forget_id(struct rqlite_call *c)
 {
     c->serial = 0;
     list_remove(&c->writes);
 }
 
-static void wake(struct rqlite_call *c)
+static void call_wake(struct rqlite_call *c)
 {
     if (!c->hungry || c->on_ready == NULL) return;
     c->hungry = false;
@@ -30,14 +30,14 @@ static void wake(struct rqlite_call *c)
 }
 
 /* Take it away from the network; the answer's message dies with the request. */
-static void detach(struct rqlite_call *c)
+static void call_detach(struct rqlite_call *c)
 {
     if (c->request) net_request_cancel(c->request);
     c->request = NULL;
     c->answer.message = NULL;
     event_del(&c->timer);
     list_remove(&c->waiting);
-    forget_id(c);
+    call_forget_id(c);
     blob_unref(c->packed);
     c->packed = NULL;
 }
@@ -48,18 +48,18 @@ void call_end(struct rqlite_call *c, enum rqlite_code code, bool unknown,
     struct rqlite_error error;
 
     if (c->over) return;
-    error_set(&error, code, "%s", text); /* text may be of c, or of its request */
+    client_set_error(&error, code, "%s", text); /* text may be of c, or of its request */
     error.unknown = unknown;
     c->over = true;
     c->error = error;
-    detach(c);
-    wake(c);
+    call_detach(c);
+    call_wake(c);
 }
 
 /* --- when an attempt fails -------------------------------------------------------- */
 
 /* May another attempt, here or elsewhere, have more success? */
-static bool transient(enum err e)
+static bool call_transient(enum err e)
 {
     switch (e) {
     case ERR_BUSY:
@@ -76,7 +76,7 @@ static bool transient(enum err e)
 
 /* Does an error of this kind, which did not come with "not run", leave it open whether a
  * write was applied? */
-static bool leaves_open(enum err e)
+static bool call_leaves_open(enum err e)
 {
     switch (e) {
     case ERR_INVALID:
@@ -87,7 +87,7 @@ static bool leaves_open(enum err e)
     }
 }
 
-static void arm(struct rqlite_call *c, uint64_t ns)
+static void call_arm(struct rqlite_call *c, uint64_t ns)
 {
     struct timeval tv = {.tv_sec = (time_t)(ns / 1000000000),
                          .tv_usec = (suseconds_t)(ns % 1000000000 / 1000)};
@@ -96,9 +96,9 @@ static void arm(struct rqlite_call *c, uint64_t ns)
         call_end(c, RQLITE_NOMEM, c->doubt, "out of memory");
 }
 
-static void place_later(struct rqlite_call *c)
+static void call_place_later(struct rqlite_call *c)
 {
-    uint64_t now = now_ns(), ns = (uint64_t)c->pause_ms * 1000000;
+    uint64_t now = client_now_ns(), ns = (uint64_t)c->pause_ms * 1000000;
 
     c->pause_ms = c->pause_ms ? c->pause_ms * 2 : PAUSE_MIN_MS;
     if (c->pause_ms > PAUSE_MAX_MS) c->pause_ms = PAUSE_MAX_MS;
@@ -106,10 +106,10 @@ static void place_later(struct rqlite_call *c)
         ns = 0;
     else if (c->deadline_ns - now < ns)
         ns = c->deadline_ns - now;
-    arm(c, ns);
+    call_arm(c, ns);
 }
 
-static void give_up(struct rqlite_call *c)
+static void call_give_up(struct rqlite_call *c)
 {
     const struct find *f = &c->db->find;
 
@@ -125,20 +125,20 @@ static void give_up(struct rqlite_call *c)
         call_end(c, RQLITE_TIMEOUT, false, "no node answered in time");
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void call_on_timer(evutil_socket_t fd, short what, void *arg)
 {
     struct rqlite_call *c = arg;
 
     (void)fd;
     (void)what;
-    if (now_ns() >= c->deadline_ns)
-        give_up(c);
+    if (client_now_ns() >= c->deadline_ns)
+        call_give_up(c);
     else
         call_place(c);
 }
 
 /* A write that may have had an effect: only the node that had it can tell. */
-static void in_doubt(struct rqlite_call *c, bool dial_failed)
+static void call_in_doubt(struct rqlite_call *c, bool dial_failed)
 {
     char text[sizeof c->last.text];
 
@@ -149,20 +149,20 @@ static void in_doubt(struct rqlite_call *c, bool dial_failed)
     }
     c->doubt = true;
     if (c->begun) answer_again(&c->answer);
-    place_later(c);
+    call_place_later(c);
 }
 
-static void attempt_failed(struct rqlite_call *c, const struct net_result *r)
+static void call_attempt_failed(struct rqlite_call *c, const struct net_result *r)
 {
     bool lost = !net_channel_up(c->node->channel);
-    bool may_have_run = c->writes_data && !r->not_run && leaves_open(r->why.code);
+    bool may_have_run = c->writes_data && !r->not_run && call_leaves_open(r->why.code);
 
     /* A node looks for the answer to a repeat before it looks whether it leads. */
     if (r->not_run && (r->why.code == ERR_NOT_LEADER || r->why.code == ERR_NO_LEADER))
         c->doubt = false;
-    error_set(&c->last, code_of(r->why.code), "%s", r->why.text);
+    client_set_error(&c->last, code_of(r->why.code), "%s", r->why.text);
     if (lost && c->last.code == RQLITE_FAILED) c->last.code = RQLITE_UNREACHABLE;
-    if (!lost && !transient(r->why.code)) { /* the server's own answer */
+    if (!lost && !call_transient(r->why.code)) { /* the server's own answer */
         call_end(c, c->last.code, c->doubt || may_have_run, c->last.text);
         return;
     }
@@ -172,33 +172,33 @@ static void attempt_failed(struct rqlite_call *c, const struct net_result *r)
     }
     if (c->doubt || may_have_run) {
         if (lost) nodes_failed(c->node);
-        in_doubt(c, c->doubt && lost && r->not_run);
+        call_in_doubt(c, c->doubt && lost && r->not_run);
         return;
     }
     if (c->begun) { /* of a read: what was given out cannot be taken back */
         call_end(c, RQLITE_UNREACHABLE, false, c->last.text);
         return;
     }
-    forget_id(c);
+    call_forget_id(c);
     if (r->why.code != ERR_BUSY) nodes_failed(c->node);
-    place_later(c);
+    call_place_later(c);
 }
 
-static void on_done(struct net_request *r, const struct net_result *result)
+static void call_on_done(struct net_request *r, const struct net_result *result)
 {
     struct rqlite_call *c = net_request_user(r);
 
     c->request = NULL;
     c->answer.message = NULL;
     if (result->why.code != ERR_OK)
-        attempt_failed(c, result);
+        call_attempt_failed(c, result);
     else if (!c->answer.done || c->answer.open)
         call_end(c, RQLITE_PROTOCOL, c->writes_data, "answer without an end");
     else
         call_end(c, RQLITE_OK, false, "");
 }
 
-static void on_message(struct net_request *r, const ProtobufCMessage *message)
+static void call_on_message(struct net_request *r, const ProtobufCMessage *message)
 {
     struct rqlite_call *c = net_request_user(r);
     const Rqlite__Results *m = (const Rqlite__Results *)(const void *)message;
@@ -207,7 +207,7 @@ static void on_message(struct net_request *r, const ProtobufCMessage *message)
         enum err e =
             net_err_of(m->status->code, m->status->reason, strlen(m->status->reason));
 
-        call_end(c, code_of(e), c->writes_data && leaves_open(e), m->status->text);
+        call_end(c, code_of(e), c->writes_data && call_leaves_open(e), m->status->text);
         return;
     }
     answer_feed(&c->answer, m);
@@ -217,12 +217,12 @@ static void on_message(struct net_request *r, const ProtobufCMessage *message)
     }
     c->begun = true;
     net_request_pause(r); /* keeps the message, and those behind it where they are */
-    wake(c);
+    call_wake(c);
 }
 
 /* --- an attempt ------------------------------------------------------------------- */
 
-static void put_id(struct rqlite_call *c, struct node *n, uint64_t out[2])
+static void call_put_id(struct rqlite_call *c, struct node *n, uint64_t out[2])
 {
     const struct rqlite_call *oldest;
 
@@ -239,21 +239,21 @@ static void put_id(struct rqlite_call *c, struct node *n, uint64_t out[2])
         out[1] |= ID_BACK_MAX;
 }
 
-static enum err start(struct rqlite_call *c, struct node *n, uint64_t left_ns,
-                      struct why *why)
+static enum err call_start(struct rqlite_call *c, struct node *n, uint64_t left_ns,
+                           struct why *why)
 {
     static const unsigned methods[] = {[CALL_EXECUTE] = NET_DATABASE_EXECUTE,
                                        [CALL_QUERY] = NET_DATABASE_QUERY,
                                        [CALL_SCRIPT] = NET_DATABASE_SCRIPT};
-    static const struct net_request_events events = {.on_message = on_message,
-                                                     .on_done = on_done};
+    static const struct net_request_events events = {.on_message = call_on_message,
+                                                     .on_done = call_on_done};
     struct net_request_options o = {
         .service = &net_service_database,
         .method = methods[c->kind],
         .meta = {.user = c->db->user, .password = c->db->password, .timeout_ns = left_ns},
         .events = &events,
         .user = c};
-    enum err e = node_channel(n, why);
+    enum err e = nodes_channel(n, why);
 
     if (e) return e;
     o.packed = evbuffer_new();
@@ -261,7 +261,7 @@ static enum err start(struct rqlite_call *c, struct node *n, uint64_t left_ns,
         e = why_set(why, ERR_NOMEM, "out of memory");
     } else {
         c->node = n;
-        if (c->writes_data) put_id(c, n, o.meta.call_id);
+        if (c->writes_data) call_put_id(c, n, o.meta.call_id);
         e = net_request_start(&c->request, n->channel, &o, why);
     }
     if (o.packed) evbuffer_free(o.packed);
@@ -270,7 +270,7 @@ static enum err start(struct rqlite_call *c, struct node *n, uint64_t left_ns,
 
 void call_place(struct rqlite_call *c)
 {
-    uint64_t now = now_ns(), left = 0;
+    uint64_t now = client_now_ns(), left = 0;
     struct node *n = c->doubt ? c->node : nodes_pick(c->db, c->any_node);
     struct why why = {0};
     enum err e;
@@ -279,27 +279,27 @@ void call_place(struct rqlite_call *c)
     list_remove(&c->waiting);
     if (c->deadline_ns != UINT64_MAX) {
         if (c->deadline_ns <= now) {
-            give_up(c);
+            call_give_up(c);
             return;
         }
         left = c->deadline_ns - now;
     }
     if (n == NULL) {
         list_push_back(&c->db->waiting, &c->waiting);
-        if (left) arm(c, left);
+        if (left) call_arm(c, left);
         return;
     }
-    if (!node_takes(n, c->packed->len)) {
-        place_later(c);
+    if (!nodes_takes(n, c->packed->len)) {
+        call_place_later(c);
         return;
     }
-    e = start(c, n, left, &why);
+    e = call_start(c, n, left, &why);
     if (e) call_end(c, code_of(e), c->doubt, why.text);
 }
 
 /* --- taking ----------------------------------------------------------------------- */
 
-static void fail_answer(struct rqlite_call *c, enum rqlite_code code)
+static void call_fail_answer(struct rqlite_call *c, enum rqlite_code code)
 {
     struct rqlite_error error = c->error;
     bool stays = code != RQLITE_FAILED || !c->answer.undone; /* as far as we know */
@@ -316,7 +316,7 @@ enum rqlite_code call_take(struct rqlite_call *c, struct rqlite_event *out)
 
             if (code == RQLITE_OK) return code;
             if (code != RQLITE_AGAIN)
-                fail_answer(c, code);
+                call_fail_answer(c, code);
             else if (c->request)
                 net_request_resume(c->request); /* may bring the next, or the end */
             continue;
@@ -328,13 +328,13 @@ enum rqlite_code call_take(struct rqlite_call *c, struct rqlite_event *out)
 
 /* --- making and freeing ----------------------------------------------------------- */
 
-static uint64_t deadline_of(const struct rqlite *db, const struct rqlite_request *r)
+static uint64_t call_deadline_of(const struct rqlite *db, const struct rqlite_request *r)
 {
     int64_t ms = r && r->timeout_ms ? r->timeout_ms : db->timeout_ms;
     uint64_t ns;
 
     if (ms < 0 || __builtin_mul_overflow((uint64_t)ms, 1000000, &ns) ||
-        __builtin_add_overflow(ns, now_ns(), &ns))
+        __builtin_add_overflow(ns, client_now_ns(), &ns))
         return UINT64_MAX;
     return ns;
 }
@@ -350,12 +350,12 @@ struct rqlite_call *call_new(struct rqlite *db, enum call_kind kind, struct blob
     list_init(&c->waiting);
     list_init(&c->ready);
     list_init(&c->writes);
-    event_assign(&c->timer, db->base, -1, 0, on_timer, c);
+    event_assign(&c->timer, db->base, -1, 0, call_on_timer, c);
     answer_init(&c->answer);
     c->kind = kind;
     c->packed = packed;
     c->writes_data = kind != CALL_QUERY;
-    c->deadline_ns = deadline_of(db, r);
+    c->deadline_ns = call_deadline_of(db, r);
     c->hungry = true;
     if (r) {
         c->any_node =
@@ -368,7 +368,7 @@ struct rqlite_call *call_new(struct rqlite *db, enum call_kind kind, struct blob
 
 void call_free(struct rqlite_call *c)
 {
-    detach(c);
+    call_detach(c);
     list_remove(&c->ready);
     list_remove(&c->all);
     answer_fini(&c->answer);

@@ -15,8 +15,8 @@ enum {
 
 /* --- errors ----------------------------------------------------------------------- */
 
-enum rqlite_code error_set(struct rqlite_error *error, enum rqlite_code code,
-                           const char *fmt, ...)
+enum rqlite_code client_set_error(struct rqlite_error *error, enum rqlite_code code,
+                                  const char *fmt, ...)
 {
     va_list args;
 
@@ -91,29 +91,31 @@ const char *rqlite_code_text(enum rqlite_code code)
 
 /* --- opening and closing ---------------------------------------------------------- */
 
-static enum rqlite_code keep_options(struct rqlite *db, const struct rqlite_options *o,
-                                     struct rqlite_error *error)
+static enum rqlite_code client_keep_options(struct rqlite *db,
+                                            const struct rqlite_options *o,
+                                            struct rqlite_error *error)
 {
     struct net_meta meta = {.user = o->user, .password = o->password};
     struct why why;
 
     if (frame_meta_check(&meta, &why))
-        return error_set(error, RQLITE_TOO_BIG, "%s", why.text);
+        return client_set_error(error, RQLITE_TOO_BIG, "%s", why.text);
     if (o->user) db->user = arena_strdup(&db->texts, o->user);
     if (o->password) db->password = arena_strdup(&db->texts, o->password);
-    if (arena_failed(&db->texts)) return error_set(error, RQLITE_NOMEM, "out of memory");
+    if (arena_failed(&db->texts))
+        return client_set_error(error, RQLITE_NOMEM, "out of memory");
     db->timeout_ms = o->timeout_ms ? o->timeout_ms : TIMEOUT_MS;
     return RQLITE_OK;
 }
 
-static bool given(const char *text)
+static bool client_given(const char *text)
 {
     return text && *text;
 }
 
 /* The certificates, if there shall be TLS. */
-static enum rqlite_code open_tls(struct rqlite *db, const struct rqlite_options *o,
-                                 struct rqlite_error *error)
+static enum rqlite_code client_open_tls(struct rqlite *db, const struct rqlite_options *o,
+                                        struct rqlite_error *error)
 {
     struct tls_options t = {.cert = o->tls_cert,
                             .key = o->tls_key,
@@ -122,16 +124,17 @@ static enum rqlite_code open_tls(struct rqlite *db, const struct rqlite_options 
                             .no_verify = o->tls_no_verify};
     struct why why;
 
-    if (!o->tls && !given(o->tls_ca) && !given(o->tls_cert) && !given(o->tls_key) &&
-        !given(o->tls_server_name) && !o->tls_no_verify)
+    if (!o->tls && !client_given(o->tls_ca) && !client_given(o->tls_cert) &&
+        !client_given(o->tls_key) && !client_given(o->tls_server_name) &&
+        !o->tls_no_verify)
         return RQLITE_OK;
     if (tls_new(&db->tls, &t, &why))
-        return error_set(error, code_of(why.code), "%s", why.text);
+        return client_set_error(error, code_of(why.code), "%s", why.text);
     return RQLITE_OK;
 }
 
-static enum rqlite_code open_net(struct rqlite *db, const struct rqlite_options *o,
-                                 struct rqlite_error *error)
+static enum rqlite_code client_open_net(struct rqlite *db, const struct rqlite_options *o,
+                                        struct rqlite_error *error)
 {
     struct net_options n = {.base = db->base,
                             .tls = db->tls,
@@ -145,7 +148,7 @@ static enum rqlite_code open_net(struct rqlite *db, const struct rqlite_options 
     if (o->connect_timeout_ms > 0 && o->connect_timeout_ms < INT32_MAX)
         n.limits.connect_ms = (uint32_t)o->connect_timeout_ms;
     if (net_new(&db->net, &n, &why))
-        return error_set(error, code_of(why.code), "%s", why.text);
+        return client_set_error(error, code_of(why.code), "%s", why.text);
     return RQLITE_OK;
 }
 
@@ -156,8 +159,8 @@ enum rqlite_code rqlite_open(struct rqlite **out, const struct rqlite_options *o
     enum rqlite_code code;
 
     *out = NULL;
-    (void)error_set(error, RQLITE_OK, "%s", "");
-    if (db == NULL) return error_set(error, RQLITE_NOMEM, "out of memory");
+    (void)client_set_error(error, RQLITE_OK, "%s", "");
+    if (db == NULL) return client_set_error(error, RQLITE_NOMEM, "out of memory");
     db->interrupt_fd = -1;
     arena_init(&db->texts, 0);
     list_init(&db->nodes);
@@ -165,9 +168,9 @@ enum rqlite_code rqlite_open(struct rqlite **out, const struct rqlite_options *o
     list_init(&db->waiting);
     list_init(&db->ready);
     code = loop_open(db, error);
-    if (!code) code = keep_options(db, options, error);
-    if (!code) code = open_tls(db, options, error);
-    if (!code) code = open_net(db, options, error);
+    if (!code) code = client_keep_options(db, options, error);
+    if (!code) code = client_open_tls(db, options, error);
+    if (!code) code = client_open_net(db, options, error);
     if (!code) code = nodes_init(db, options->nodes ? options->nodes : "", error);
     if (code) {
         rqlite_close(db);
@@ -199,9 +202,10 @@ const char *rqlite_leader(const struct rqlite *db)
 
 /* --- calls ------------------------------------------------------------------------ */
 
-static enum rqlite_code start(struct rqlite_call **out, struct rqlite *db,
-                              enum call_kind kind, struct blob *packed,
-                              const struct rqlite_request *r, struct rqlite_error *error)
+static enum rqlite_code client_start(struct rqlite_call **out, struct rqlite *db,
+                                     enum call_kind kind, struct blob *packed,
+                                     const struct rqlite_request *r,
+                                     struct rqlite_error *error)
 {
     struct rqlite_call *c;
 
@@ -213,7 +217,7 @@ static enum rqlite_code start(struct rqlite_call **out, struct rqlite *db,
     c = call_new(db, kind, packed, r);
     if (c == NULL) {
         blob_unref(packed);
-        return error_set(error, RQLITE_NOMEM, "out of memory for a call");
+        return client_set_error(error, RQLITE_NOMEM, "out of memory for a call");
     }
     call_place(c);
     loop_changed(db);
@@ -229,7 +233,7 @@ enum rqlite_code rqlite_execute(struct rqlite_call **out, struct rqlite *db,
     enum rqlite_code code = request_pack(&packed, CALL_EXECUTE, request, error);
 
     *out = NULL;
-    return code ? code : start(out, db, CALL_EXECUTE, packed, request, error);
+    return code ? code : client_start(out, db, CALL_EXECUTE, packed, request, error);
 }
 
 enum rqlite_code rqlite_query(struct rqlite_call **out, struct rqlite *db,
@@ -240,7 +244,7 @@ enum rqlite_code rqlite_query(struct rqlite_call **out, struct rqlite *db,
     enum rqlite_code code = request_pack(&packed, CALL_QUERY, request, error);
 
     *out = NULL;
-    return code ? code : start(out, db, CALL_QUERY, packed, request, error);
+    return code ? code : client_start(out, db, CALL_QUERY, packed, request, error);
 }
 
 enum rqlite_code rqlite_script(struct rqlite_call **out, struct rqlite *db,
@@ -252,11 +256,11 @@ enum rqlite_code rqlite_script(struct rqlite_call **out, struct rqlite *db,
     enum rqlite_code code = request_pack_script(&packed, sql, len, error);
 
     *out = NULL;
-    return code ? code : start(out, db, CALL_SCRIPT, packed, request, error);
+    return code ? code : client_start(out, db, CALL_SCRIPT, packed, request, error);
 }
 
 /* Tell those whose calls have something for them. */
-static void tell(struct rqlite *db)
+static void client_tell(struct rqlite *db)
 {
     struct list mine, *l;
 
@@ -291,7 +295,7 @@ enum rqlite_code rqlite_next(struct rqlite_call *call, struct rqlite_event *even
     call->hungry = false; /* who waits need not be told */
     while (code == RQLITE_AGAIN) {
         loop_turn(db, true);
-        tell(db);
+        client_tell(db);
         code = call_take(call, event);
     }
     loop_changed(db);
@@ -339,11 +343,12 @@ enum rqlite_code rqlite_write(struct rqlite *db, struct rqlite_written *out,
     enum rqlite_code code, sql_code = RQLITE_OK;
 
     if (out) *out = (struct rqlite_written){0};
-    (void)error_set(error, RQLITE_OK, "%s", "");
+    (void)client_set_error(error, RQLITE_OK, "%s", "");
     code = rqlite_execute(&call, db, &r, error);
     if (code) return code;
     while ((code = rqlite_next(call, &e)) == RQLITE_OK) {
-        if (e.kind == RQLITE_ERROR) sql_code = error_set(error, RQLITE_SQL, "%s", e.text);
+        if (e.kind == RQLITE_ERROR)
+            sql_code = client_set_error(error, RQLITE_SQL, "%s", e.text);
         if (e.kind == RQLITE_WRITTEN && out)
             *out = (struct rqlite_written){e.last_insert_id, e.rows_affected};
     }
@@ -362,7 +367,7 @@ enum rqlite_code rqlite_process(struct rqlite *db)
     if (db->telling) return RQLITE_INVALID;
     loop_turn(db, false);
     if (!list_empty(&db->ready)) {
-        tell(db);
+        client_tell(db);
         loop_turn(db, false); /* what was started then leaves now */
     }
     loop_changed(db);

@@ -106,10 +106,10 @@ void nodes_fini(struct rqlite *db);
 /* Where a call should go now, or NULL: the leader is being looked for, and call_place()
  * will be called for db->waiting when a node is found. */
 struct node *nodes_pick(struct rqlite *db, bool any);
-enum err node_channel(struct node *n, struct why *why);
+enum err nodes_channel(struct node *n, struct why *why);
 /* A node takes large messages from those only who have logged in.  False: that is under
  * way. */
-bool node_takes(struct node *n, size_t len);
+bool nodes_takes(struct node *n, size_t len);
 /* It could not be reached, or does not lead: look again. */
 void nodes_failed(struct node *n);
 
@@ -185,14 +185,14 @@ struct rqlite {
     struct loop_fd *fd; /* loop.c; NULL until rqlite_fd() */
 };
 
-static inline uint64_t now_ns(void)
+static inline uint64_t client_now_ns(void)
 {
     return clock_mono_ns(clock_real());
 }
 
 /* Fill error (may be NULL).  Returns code. */
-enum rqlite_code error_set(struct rqlite_error *error, enum rqlite_code code,
-                           const char *fmt, ...) PRINTF_LIKE(3, 4);
+enum rqlite_code client_set_error(struct rqlite_error *error, enum rqlite_code code,
+                                  const char *fmt, ...) PRINTF_LIKE(3, 4);
 enum rqlite_code code_of(enum err e);
 
 /* --- the loop (loop.c) ------------------------------------------------------------ */

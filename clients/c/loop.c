@@ -40,7 +40,7 @@ struct pipe_guard {
     bool pending;
 };
 
-static void guard_begin(struct pipe_guard *g)
+static void loop_guard_begin(struct pipe_guard *g)
 {
     sigset_t set, pending;
 
@@ -51,7 +51,7 @@ static void guard_begin(struct pipe_guard *g)
     pthread_sigmask(SIG_BLOCK, &set, &g->before);
 }
 
-static void guard_end(const struct pipe_guard *g)
+static void loop_guard_end(const struct pipe_guard *g)
 {
     static const struct timespec now;
     sigset_t set, pending;
@@ -68,7 +68,7 @@ static void guard_end(const struct pipe_guard *g)
 
 /* --- the descriptor --------------------------------------------------------------- */
 
-static void watch(struct loop_fd *f, int fd, uint32_t events)
+static void loop_watch(struct loop_fd *f, int fd, uint32_t events)
 {
     size_t i = 0;
 
@@ -81,7 +81,7 @@ static void watch(struct loop_fd *f, int fd, uint32_t events)
     f->watches[i].events |= events;
 }
 
-static int see_event(const struct event_base *base, const struct event *e, void *arg)
+static int loop_see_event(const struct event_base *base, const struct event *e, void *arg)
 {
     struct loop_fd *f = arg;
     int what = event_pending(e, EV_READ | EV_WRITE, NULL);
@@ -89,8 +89,8 @@ static int see_event(const struct event_base *base, const struct event *e, void 
 
     (void)base;
     if (what & (EV_READ | EV_WRITE))
-        watch(f, event_get_fd(e),
-              (what & EV_READ ? EPOLLIN : 0U) | (what & EV_WRITE ? EPOLLOUT : 0U));
+        loop_watch(f, event_get_fd(e),
+                   (what & EV_READ ? EPOLLIN : 0U) | (what & EV_WRITE ? EPOLLOUT : 0U));
     if (event_pending(e, EV_TIMEOUT, &at) &&
         (!f->has_next || evutil_timercmp(&at, &f->next, <))) {
         f->has_next = true;
@@ -101,7 +101,7 @@ static int see_event(const struct event_base *base, const struct event *e, void 
 
 /* A descriptor may have been closed and its number taken by another since the last time,
  * which takes it out of the set: so each is set anew. */
-static void apply_watches(struct loop_fd *f)
+static void loop_apply_watches(struct loop_fd *f)
 {
     size_t kept = 0;
 
@@ -120,7 +120,7 @@ static void apply_watches(struct loop_fd *f)
     f->n = kept;
 }
 
-static void set_timer(struct loop_fd *f, bool now)
+static void loop_set_timer(struct loop_fd *f, bool now)
 {
     struct itimerspec t = {0};
     struct timeval today;
@@ -140,20 +140,21 @@ static void set_timer(struct loop_fd *f, bool now)
     (void)timerfd_settime(f->timer, 0, &t, NULL);
 }
 
-static void update(struct rqlite *db)
+static void loop_update(struct rqlite *db)
 {
     struct loop_fd *f = db->fd;
 
     if (f == NULL) return;
     for (size_t i = 0; i < f->n; i++) f->watches[i].events = 0;
     f->has_next = f->overflow = false;
-    event_base_foreach_event(db->base, see_event, f);
-    apply_watches(f);
-    set_timer(f, f->overflow || !list_empty(&db->ready) ||
-                     event_base_get_num_events(db->base, EVENT_BASE_COUNT_ACTIVE) > 0);
+    event_base_foreach_event(db->base, loop_see_event, f);
+    loop_apply_watches(f);
+    loop_set_timer(f,
+                   f->overflow || !list_empty(&db->ready) ||
+                       event_base_get_num_events(db->base, EVENT_BASE_COUNT_ACTIVE) > 0);
 }
 
-static void fd_close(struct loop_fd *f)
+static void loop_fd_close(struct loop_fd *f)
 {
     if (f == NULL) return;
     if (f->epoll >= 0) close(f->epoll);
@@ -173,11 +174,11 @@ int rqlite_fd(struct rqlite *db)
     f->timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
     if (f->epoll < 0 || f->timer < 0 ||
         epoll_ctl(f->epoll, EPOLL_CTL_ADD, f->timer, &e) != 0) {
-        fd_close(f);
+        loop_fd_close(f);
         return -1;
     }
     db->fd = f;
-    update(db);
+    loop_update(db);
     return f->epoll;
 }
 
@@ -191,7 +192,7 @@ void loop_forget_interrupt(struct rqlite *db)
     if (read(db->interrupt_fd, &n, sizeof n) < 0) return;
 }
 
-static void on_interrupt(evutil_socket_t fd, short what, void *arg)
+static void loop_on_interrupt(evutil_socket_t fd, short what, void *arg)
 {
     struct rqlite *db = arg;
 
@@ -202,7 +203,7 @@ static void on_interrupt(evutil_socket_t fd, short what, void *arg)
         rqlite_cancel(LIST_ITEM(l, struct rqlite_call, all));
 }
 
-static struct event_base *new_base(void)
+static struct event_base *loop_new_base(void)
 {
     struct event_config *config = event_config_new();
     struct event_base *base = NULL;
@@ -220,20 +221,20 @@ enum rqlite_code loop_open(struct rqlite *db, struct rqlite_error *error)
 {
     db->interrupt_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (db->interrupt_fd < 0)
-        return error_set(error, RQLITE_NOMEM, "eventfd: %s", strerror(errno));
-    db->base = new_base();
-    if (db->base == NULL) return error_set(error, RQLITE_NOMEM, "no event loop");
+        return client_set_error(error, RQLITE_NOMEM, "eventfd: %s", strerror(errno));
+    db->base = loop_new_base();
+    if (db->base == NULL) return client_set_error(error, RQLITE_NOMEM, "no event loop");
     event_assign(&db->interrupt, db->base, db->interrupt_fd, EV_READ | EV_PERSIST,
-                 on_interrupt, db);
+                 loop_on_interrupt, db);
     db->interrupt_set_up = true;
     if (event_add(&db->interrupt, NULL) != 0)
-        return error_set(error, RQLITE_NOMEM, "out of memory");
+        return client_set_error(error, RQLITE_NOMEM, "out of memory");
     return RQLITE_OK;
 }
 
 void loop_close(struct rqlite *db)
 {
-    fd_close(db->fd);
+    loop_fd_close(db->fd);
     db->fd = NULL;
     if (db->interrupt_set_up) event_del(&db->interrupt);
     if (db->base) event_base_free(db->base);
@@ -244,14 +245,14 @@ void loop_turn(struct rqlite *db, bool wait)
 {
     struct pipe_guard guard;
 
-    guard_begin(&guard);
+    loop_guard_begin(&guard);
     event_base_loop(db->base, EVLOOP_ONCE | (wait ? 0 : EVLOOP_NONBLOCK));
-    guard_end(&guard);
+    loop_guard_end(&guard);
 }
 
 void loop_changed(struct rqlite *db)
 {
-    if (!db->telling) update(db); /* else once, when all have been told */
+    if (!db->telling) loop_update(db); /* else once, when all have been told */
 }
 
 void rqlite_interrupt(struct rqlite *db)

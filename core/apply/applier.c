@@ -100,7 +100,7 @@ enum err applier_new(struct applier **out, struct db *d, const char *scratch_dir
     return ERR_OK;
 }
 
-static void load_drop(struct applier *a)
+static void applier_load_drop(struct applier *a)
 {
     if (a->load.fd < 0) return;
     close(a->load.fd);
@@ -112,14 +112,14 @@ static void load_drop(struct applier *a)
 void applier_free(struct applier *a)
 {
     if (a == NULL) return;
-    load_drop(a);
+    applier_load_drop(a);
     once_free(a->once);
     arena_fini(&a->arena);
     free(a);
 }
 
 /* Everything up to index is in the database, for readers to see. */
-static void publish(struct applier *a, uint64_t index, uint64_t term)
+static void applier_publish(struct applier *a, uint64_t index, uint64_t term)
 {
     uint64_t hash = db_effect_hash(a->db, NULL);
 
@@ -146,29 +146,30 @@ enum err applier_begin_at(struct applier *a, uint64_t index, uint64_t time_ns,
 {
     enum err e;
 
-    if (node_mutation(NODE_MUT_KEYS_FORGOTTEN)) extra = NULL;
-    if (node_mutation(NODE_MUT_TIME_FORGOTTEN)) time_ns = 0;
+    if (mutation_made(NODE_MUT_KEYS_FORGOTTEN)) extra = NULL;
+    if (mutation_made(NODE_MUT_TIME_FORGOTTEN)) time_ns = 0;
     e = once_load(a->once, extra, time_ns, why);
     if (e) return err_wrap(why, e, "restore snapshot at %" PRIu64, index);
     db_renew_indexes(a->db);
     a->time = (struct log_time){.now_ns = time_ns, .age_ns = time_ns};
     atomic_store_explicit(&a->time_ns, time_ns, memory_order_relaxed);
-    publish(a, index, 0);
+    applier_publish(a, index, 0);
     divergence_record(&a->effects, index, db_effect_hash(a->db, NULL));
     return ERR_OK;
 }
 
 /* As of the time of the newest entry: no image holds half a load, and none that goes on
  * may be dropped, for other nodes go on with it. */
-static bool load_given_up(const struct applier *a)
+static bool applier_load_given_up(const struct applier *a)
 {
     return a->load.fd >= 0 &&
-           log_time_since(a->time.age_ns, a->load.age_ns) > (int64_t)LOAD_IDLE_NS;
+           clocks_log_time_since(a->time.age_ns, a->load.age_ns) > (int64_t)LOAD_IDLE_NS;
 }
 
-static enum err load_begin(struct applier *a, uint64_t id, uint64_t term, struct why *why)
+static enum err applier_load_begin(struct applier *a, uint64_t id, uint64_t term,
+                                   struct why *why)
 {
-    load_drop(a);
+    applier_load_drop(a);
     a->load.fd = open(a->load_path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (a->load.fd < 0) return why_errno(why, "create %s", a->load_path);
     a->load.id = id;
@@ -189,10 +190,10 @@ static enum err apply_load(struct applier *a, const struct db_context *ctx,
     enum err e;
 
     if (m->offset == 0) {
-        e = load_begin(a, m->load, ctx->term, why);
+        e = applier_load_begin(a, m->load, ctx->term, why);
         if (e) return e;
     } else if (a->load.fd < 0 || a->load.id != m->load || a->load.size != m->offset ||
-               load_given_up(a)) {
+               applier_load_given_up(a)) {
         db_apply_nothing(a->db, ctx);
         (void)why_set(refusal, ERR_INVALID,
                       "load interrupted by another one, or by a change of leader");
@@ -208,21 +209,21 @@ static enum err apply_load(struct applier *a, const struct db_context *ctx,
         return ERR_OK;
     }
     if (a->load.size != m->size || a->load.crc != m->crc32c) {
-        load_drop(a);
+        applier_load_drop(a);
         db_apply_nothing(a->db, ctx);
         (void)why_set(refusal, ERR_INVALID,
                       "load does not match its length and checksum");
         return ERR_OK;
     }
-    e = db_apply_replace(a->db, ctx, a->load_path, m->sqlite, why);
+    e = dbfile_apply_replace(a->db, ctx, a->load_path, m->sqlite, why);
     a->replaced = true;
-    load_drop(a);
+    applier_load_drop(a);
     return e;
 }
 
 void applier_forget(struct applier *a)
 {
-    load_drop(a);
+    applier_load_drop(a);
 }
 
 static enum err apply_once(struct applier *a, const struct db_context *ctx,
@@ -263,7 +264,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
     enum err e;
 
     /* A new leader's first entry ends what its predecessor left half done. */
-    if (a->load.fd >= 0 && entry->term != a->load.term) load_drop(a);
+    if (a->load.fd >= 0 && entry->term != a->load.term) applier_load_drop(a);
     if (entry->type < RAFT_ENTRY_APP || entry->type == COMMAND_QUERY) {
         ctx.time_ns = a->time.now_ns;
         db_apply_nothing(a->db, &ctx);
@@ -284,7 +285,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
                        "entry %" PRIu64 " follows rules that only newer versions know",
                        entry->index);
 
-    log_time_next(&a->time, cmd.time_ns, cmd.rules);
+    clocks_log_time_next(&a->time, cmd.time_ns, cmd.rules);
     ctx.time_ns = a->time.now_ns;
     atomic_store_explicit(&a->time_ns, ctx.time_ns, memory_order_relaxed);
     ctx.seed = cmd.seed;
@@ -333,18 +334,20 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
     }
 }
 
-static struct row_sink *sink_of(const struct apply_item *it)
+static struct row_sink *applier_sink_of(const struct apply_item *it)
 {
     return it->request ? it->request->sink : NULL;
 }
 
-static enum err capture(struct applier *a, struct apply_capture *c, struct why *why)
+static enum err applier_capture(struct applier *a, struct apply_capture *c,
+                                struct why *why)
 {
     if (!applier_is_trusted(a)) {
         (void)why_set(&c->why, ERR_BUSY, "the database is being made anew");
         return c->run(c, NULL, why);
     }
-    if (load_given_up(a)) load_drop(a); /* its next chunk is refused, dropped or not */
+    if (applier_load_given_up(a))
+        applier_load_drop(a); /* its next chunk is refused, dropped or not */
     if (c->lost) db_capture_lost(a->db);
     if (atomic_load(&a->loading))
         c->why.code = why_set(&c->why, ERR_BUSY, "load in progress");
@@ -359,17 +362,18 @@ static enum err capture(struct applier *a, struct apply_capture *c, struct why *
     return c->run(c, a->db, why);
 }
 
-static enum err restore(struct applier *a, struct apply_restore *r, struct why *why)
+static enum err applier_restore(struct applier *a, struct apply_restore *r,
+                                struct why *why)
 {
     enum err e;
 
-    load_drop(a);
+    applier_load_drop(a);
     if (applier_is_trusted(a))
-        e = db_restore(a->db, &r->from, &r->state, why);
+        e = dbfile_restore(a->db, &r->from, &r->state, why);
     else { /* which needs nothing of what is there */
-        if (!db_keep(a->db))
+        if (!dbfile_keep(a->db))
             logger_warn(a->logger, "store", "the old database file cannot be kept");
-        e = db_rebuild(a->db, &r->from, &r->state, why);
+        e = dbfile_rebuild(a->db, &r->from, &r->state, why);
     }
     if (e) return err_wrap(why, e, "restore snapshot at %" PRIu64, r->state.index);
     divergence_forget(&a->effects);
@@ -400,7 +404,7 @@ void apply_job_fail(struct apply_job *j, const struct why *why)
     apply_job_free(j);
 }
 
-static void record_effects(struct applier *a)
+static void applier_record_effects(struct applier *a)
 {
     uint64_t index, hash = db_effect_hash(a->db, &index);
 
@@ -408,8 +412,8 @@ static void record_effects(struct applier *a)
 }
 
 /* Jobs that hold entries, up to the next that is something else: applied as one batch. */
-static enum err run_entries(struct applier *a, struct mail *jobs, const struct mail *end,
-                            struct why *why)
+static enum err applier_run_entries(struct applier *a, struct mail *jobs,
+                                    const struct mail *end, struct why *why)
 {
     uint64_t index = applier_index(a), term = 0;
     enum err e = ERR_OK;
@@ -424,10 +428,10 @@ static enum err run_entries(struct applier *a, struct mail *jobs, const struct m
             arena_reset(&a->arena);
             atomic_store_explicit(&a->at, it->entry.index, memory_order_relaxed);
             blame_at(a->blame, it->entry.index, it->entry.term);
-            e = apply_entry(a, &it->entry, sink_of(it), it->request, why);
+            e = apply_entry(a, &it->entry, applier_sink_of(it), it->request, why);
             index = it->entry.index;
             term = it->entry.term;
-            if (e == ERR_OK) record_effects(a);
+            if (e == ERR_OK) applier_record_effects(a);
             if (e == ERR_OK && index <= a->alone_to) e = db_commit(a->db, why);
         }
     }
@@ -435,7 +439,7 @@ static enum err run_entries(struct applier *a, struct mail *jobs, const struct m
     atomic_store_explicit(&a->at, 0, memory_order_relaxed);
     blame_at(a->blame, 0, 0);
     if (e == ERR_OK) {
-        publish(a, index, term);
+        applier_publish(a, index, term);
     } else {
         atomic_store(&a->failed_sure, index <= a->alone_to);
         atomic_store(&a->failed_at, index);
@@ -445,12 +449,12 @@ static enum err run_entries(struct applier *a, struct mail *jobs, const struct m
 }
 
 /* Its entry's effects can be seen by everybody now. */
-static void answer_one(const struct apply_item *it)
+static void applier_answer_one(const struct apply_item *it)
 {
     if (it->request) it->request->settled(it->request);
 }
 
-static struct mail *answer(struct mail *jobs, const struct mail *end)
+static struct mail *applier_answer(struct mail *jobs, const struct mail *end)
 {
     struct mail *m = jobs;
 
@@ -458,34 +462,35 @@ static struct mail *answer(struct mail *jobs, const struct mail *end)
         struct apply_job *j = LIST_ITEM(m, struct apply_job, mail);
 
         next = m->next;
-        for (size_t i = 0; i < j->n; i++) answer_one(&j->items[i]);
+        for (size_t i = 0; i < j->n; i++) applier_answer_one(&j->items[i]);
         apply_job_free(j);
     }
     return m;
 }
 
-static bool has_entries(const struct mail *m)
+static bool applier_has_entries(const struct mail *m)
 {
     return LIST_ITEM(m, struct apply_job, mail)->n > 0;
 }
 
-static enum err run_other(struct applier *a, struct apply_job *j, struct why *why)
+static enum err applier_run_other(struct applier *a, struct apply_job *j, struct why *why)
 {
     struct apply_capture *c = j->capture;
     enum err e = ERR_OK;
 
     j->capture = NULL; /* told once, also if it fails */
-    if (c) e = capture(a, c, why);
+    if (c) e = applier_capture(a, c, why);
     if (j->restore) {
-        if (!node_mutation(NODE_MUT_NOT_RESTORED)) e = restore(a, j->restore, why);
+        if (!mutation_made(NODE_MUT_NOT_RESTORED))
+            e = applier_restore(a, j->restore, why);
         j->restore->done(j->restore, e ? NULL : a->db);
     }
     return e;
 }
 
 /* Nobody can say here what comes of these entries. */
-static struct mail *drop(struct mail *jobs, const struct mail *end,
-                         const struct why *cause)
+static struct mail *applier_drop(struct mail *jobs, const struct mail *end,
+                                 const struct why *cause)
 {
     struct why why = *cause;
 
@@ -499,20 +504,22 @@ static struct mail *drop(struct mail *jobs, const struct mail *end,
 }
 
 /* The jobs up to the next that is of another kind.  Gives the rest. */
-static struct mail *run_some(struct applier *a, struct mail *jobs, struct why *why)
+static struct mail *applier_run_some(struct applier *a, struct mail *jobs,
+                                     struct why *why)
 {
     struct mail *end = jobs->next;
 
-    if (!has_entries(jobs)) {
+    if (!applier_has_entries(jobs)) {
         struct apply_job *j = LIST_ITEM(jobs, struct apply_job, mail);
 
-        why->code = run_other(a, j, why);
+        why->code = applier_run_other(a, j, why);
         apply_job_free(j);
         return end;
     }
-    while (end && has_entries(end)) end = end->next;
-    if (applier_is_trusted(a)) why->code = run_entries(a, jobs, end, why);
-    return applier_is_trusted(a) && !why->code ? answer(jobs, end) : drop(jobs, end, why);
+    while (end && applier_has_entries(end)) end = end->next;
+    if (applier_is_trusted(a)) why->code = applier_run_entries(a, jobs, end, why);
+    return applier_is_trusted(a) && !why->code ? applier_answer(jobs, end)
+                                               : applier_drop(jobs, end, why);
 }
 
 enum err applier_run(struct applier *a, struct mail *jobs, struct why *why)
@@ -523,7 +530,7 @@ enum err applier_run(struct applier *a, struct mail *jobs, struct why *why)
     while (jobs) {
         struct why local = {0};
 
-        jobs = run_some(a, jobs, &local);
+        jobs = applier_run_some(a, jobs, &local);
         if (!local.code) continue;
         applier_distrust(a);
         if (!e && why) *why = local;
@@ -575,7 +582,7 @@ bool applier_is_trusted(const struct applier *a)
 
 void applier_drop_kept(const struct applier *a)
 {
-    if (db_drop_kept(a->db))
+    if (dbfile_drop_kept(a->db))
         logger_info(a->logger, "store", "removed the old database file that was kept");
 }
 

@@ -54,7 +54,8 @@ struct blame {
 
 /* --- the file --------------------------------------------------------------------- */
 
-static enum err write_applied(const struct blame *b, uint64_t index, struct why *why)
+static enum err blame_write_applied(const struct blame *b, uint64_t index,
+                                    struct why *why)
 {
     const struct applied a = {index, ~index};
 
@@ -62,13 +63,13 @@ static enum err write_applied(const struct blame *b, uint64_t index, struct why 
 }
 
 /* Also in a signal handler, where io_real() does no more than pwrite(). */
-static enum err write_note(const struct blame *b, struct note *n, struct why *why)
+static enum err blame_write_note(const struct blame *b, struct note *n, struct why *why)
 {
     n->crc = crc32c(0, n, offsetof(struct note, crc));
     return b->io->ops->write(b->file, offsetof(struct record, note), n, sizeof *n, why);
 }
 
-static struct last read_last(struct io *io, struct io_file *file)
+static struct last blame_read_last(struct io *io, struct io_file *file)
 {
     struct last l;
     size_t got;
@@ -79,14 +80,14 @@ static struct last read_last(struct io *io, struct io_file *file)
     return l;
 }
 
-static bool is_sound(const struct record *r)
+static bool blame_is_sound(const struct record *r)
 {
     return r->note.magic == MAGIC && r->applied.index == ~r->applied.opposite &&
            r->note.crc == crc32c(0, &r->note, offsetof(struct note, crc));
 }
 
-static enum err begin(struct blame *b, const char *version, uint64_t last,
-                      struct why *why)
+static enum err blame_begin(struct blame *b, const char *version, uint64_t last,
+                            struct why *why)
 {
     const uint64_t identity = b->io->ops->identity(b->file);
     struct record r = {0};
@@ -96,9 +97,9 @@ static enum err begin(struct blame *b, const char *version, uint64_t last,
     enum err e = b->io->ops->read(b->file, 0, &r, sizeof r, &got, why);
 
     if (e) return e;
-    b->found = b->last = read_last(b->io, b->file);
+    b->found = b->last = blame_read_last(b->io, b->file);
     b->io->ops->mount_id(b->file, mount);
-    if (got < sizeof r || !is_sound(&r)) r = (struct record){0};
+    if (got < sizeof r || !blame_is_sound(&r)) r = (struct record){0};
     /* The newest may be lost with what the kernel had not written yet.  But who ended at an
      * entry has not gone past it since. */
     known = r.note.identity == identity &&
@@ -114,13 +115,13 @@ static enum err begin(struct blame *b, const char *version, uint64_t last,
     b->note = r.note;
     atomic_store(&b->times, r.note.times);
     atomic_store(&b->applied, r.applied.index);
-    e = write_note(b, &r.note, why); /* so that there is room for the others */
+    e = blame_write_note(b, &r.note, why); /* so that there is room for the others */
     if (!e) e = b->io->ops->write(b->file, sizeof r, &b->last, sizeof b->last, why);
-    if (!e) e = write_applied(b, r.applied.index, why);
+    if (!e) e = blame_write_applied(b, r.applied.index, why);
     return e ? e : b->io->ops->sync(b->file, why);
 }
 
-static void name_file(char out[4200], const char *data_dir)
+static void blame_name_file(char out[4200], const char *data_dir)
 {
     snprintf(out, 4200, "%.4100s/" FILE_NAME, data_dir);
 }
@@ -134,9 +135,9 @@ enum err blame_open(struct blame **out, struct io *io, const char *data_dir,
 
     if (b == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     b->io = io;
-    name_file(path, data_dir);
+    blame_name_file(path, data_dir);
     e = io->ops->open(io, &b->file, path, IO_CREATE, why);
-    if (!e) e = begin(b, version, last, why);
+    if (!e) e = blame_begin(b, version, last, why);
     if (!e) e = io_sync_parent(io, path, why);
     if (e)
         blame_close(b);
@@ -170,13 +171,13 @@ void blame_at(struct blame *b, uint64_t index, uint64_t term)
 
 /* It was not that entry's fault, or it is skipped now.  Before anybody hears of it: a
  * note that comes back with the power would say that it was never applied. */
-static void acquit(struct blame *b)
+static void blame_acquit(struct blame *b)
 {
     struct note n = b->note;
 
     n.index = n.term = n.times = 0;
     atomic_store(&b->times, 0);
-    (void)!write_note(b, &n, NULL);
+    (void)!blame_write_note(b, &n, NULL);
     (void)!b->io->ops->sync(b->file, NULL);
 }
 
@@ -190,10 +191,10 @@ void blame_applied(struct blame *b, uint64_t index, uint64_t term)
     }
     if (index > atomic_load_explicit(&b->applied, memory_order_relaxed)) {
         atomic_store_explicit(&b->applied, index, memory_order_relaxed);
-        (void)!write_applied(b, index, NULL);
+        (void)!blame_write_applied(b, index, NULL);
     }
     if (atomic_load_explicit(&b->times, memory_order_relaxed) && index >= b->note.index)
-        acquit(b);
+        blame_acquit(b);
 }
 
 void blame_last(const struct blame *b, uint64_t *index, uint64_t *term)
@@ -208,9 +209,9 @@ void blame_look(struct io *io, const char *data_dir, uint64_t *index, uint64_t *
     struct io_file *file;
     char path[4200];
 
-    name_file(path, data_dir);
+    blame_name_file(path, data_dir);
     if (io->ops->open(io, &file, path, IO_READ, NULL) == ERR_OK) {
-        l = read_last(io, file);
+        l = blame_read_last(io, file);
         io->ops->close(file);
     }
     *index = l.index;
@@ -243,7 +244,7 @@ bool blame_never_applied(const struct blame *b, uint64_t index)
 
 /* --- its end ---------------------------------------------------------------------- */
 
-static void accuse(const struct blame *b, bool endless)
+static void blame_accuse(const struct blame *b, bool endless)
 {
     struct note n = b->note;
     uint64_t index = atomic_load(&b->index), term = atomic_load(&b->term);
@@ -254,31 +255,31 @@ static void accuse(const struct blame *b, bool endless)
     n.index = index;
     n.term = term;
     n.endless = endless;
-    (void)!write_note(b, &n, NULL);
+    (void)!blame_write_note(b, &n, NULL);
 }
 
 void blame_endless(const struct blame *b)
 {
-    if (b) accuse(b, true);
+    if (b) blame_accuse(b, true);
 }
 
 /* Not SIGBUS: that is a disk that does not give what it should. */
 static const int signals[] = {SIGSEGV, SIGFPE, SIGILL, SIGABRT};
 static struct sigaction before[sizeof signals / sizeof signals[0]];
 
-static void on_crash(int number, siginfo_t *info, void *unused)
+static void blame_on_crash(int number, siginfo_t *info, void *unused)
 {
     (void)unused;
     if (here && info->si_code != SI_USER)
-        accuse(here, false); /* or else somebody's kill */
+        blame_accuse(here, false); /* or else somebody's kill */
     for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
         if (signals[i] == number) sigaction(number, &before[i], NULL);
     if (info->si_code <= 0) (void)raise(number); /* a fault comes again by itself */
 }
 
-static void catch_crashes(void)
+static void blame_catch_crashes(void)
 {
-    const struct sigaction action = {.sa_sigaction = on_crash,
+    const struct sigaction action = {.sa_sigaction = blame_on_crash,
                                      .sa_flags = SA_SIGINFO | SA_ONSTACK};
 
     for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
@@ -294,5 +295,5 @@ void blame_watch(struct blame *b)
     stack.ss_sp = b->stack;
     (void)sigaltstack(&stack, NULL);
     here = b;
-    pthread_once(&once, catch_crashes);
+    pthread_once(&once, blame_catch_crashes);
 }

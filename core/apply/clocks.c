@@ -109,18 +109,18 @@ uint64_t clocks_now(const struct clocks *c, uint64_t wall_ns, uint64_t now_ms,
     return (uint64_t)(mono + own - *ahead_ns);
 }
 
-static uint64_t pause_of(uint64_t ns)
+static uint64_t clocks_pause_of(uint64_t ns)
 {
     return ns < PAUSE_NS ? ns : PAUSE_NS;
 }
 
-void log_time_next(struct log_time *t, uint64_t entry_ns, uint32_t rules)
+void clocks_log_time_next(struct log_time *t, uint64_t entry_ns, uint32_t rules)
 {
     if (entry_ns >= t->now_ns)
-        t->age_ns += pause_of(entry_ns - t->now_ns);
+        t->age_ns += clocks_pause_of(entry_ns - t->now_ns);
     else if (t->now_ns - entry_ns <= HOLD_NS)
         return;
     else if (rules >= RULES_TAKEN_BACK) /* or a clock that swings would add up */
-        t->age_ns -= pause_of(t->now_ns - entry_ns);
+        t->age_ns -= clocks_pause_of(t->now_ns - entry_ns);
     t->now_ns = entry_ns;
 }

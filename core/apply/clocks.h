@@ -60,12 +60,12 @@ struct log_time {
 };
 
 /* How old is what was kept at then_ns? */
-static inline int64_t log_time_since(uint64_t age_ns, uint64_t then_ns)
+static inline int64_t clocks_log_time_since(uint64_t age_ns, uint64_t then_ns)
 {
     return (int64_t)(age_ns - then_ns);
 }
 
 /* An entry of that time comes next, under these rules (DB_RULES). */
-void log_time_next(struct log_time *t, uint64_t entry_ns, uint32_t rules);
+void clocks_log_time_next(struct log_time *t, uint64_t entry_ns, uint32_t rules);
 
 #endif

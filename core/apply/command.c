@@ -49,14 +49,14 @@ void command_seal(struct blob *payload, const struct db_context *c)
     payload->len += SEAL_BYTES;
 }
 
-static enum db_keys keys_of(uint32_t keys, uint32_t rules)
+static enum db_keys command_keys_of(uint32_t keys, uint32_t rules)
 {
     return rules < RULES_OF_KEYS || keys > DB_KEYS_ON ? DB_KEYS_UNTOLD
                                                       : (enum db_keys)keys;
 }
 
-static enum err unpack_rest(Rqlite__ExecuteRequest **out, struct arena *a,
-                            const struct statements *s, struct why *why)
+static enum err command_unpack_rest(Rqlite__ExecuteRequest **out, struct arena *a,
+                                    const struct statements *s, struct why *why)
 {
     return pb_unpack(out, &rqlite__execute_request__descriptor, a, s->rest, s->rest_len,
                      why);
@@ -69,7 +69,7 @@ enum err command_head(const Rqlite__ExecuteRequest **out, struct arena *a,
     struct statements s;
     enum err e = statements_rest(&s, a, request, why);
 
-    if (!e) e = unpack_rest(&m, a, &s, why);
+    if (!e) e = command_unpack_rest(&m, a, &s, why);
     *out = m;
     return e;
 }
@@ -89,7 +89,7 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
 
         e = statements_read(&out->statements, a, data, len, why);
         if (e) return e;
-        e = unpack_rest(&m, a, &out->statements, why);
+        e = command_unpack_rest(&m, a, &out->statements, why);
         if (e) return e;
         out->u.execute = m;
         out->time_ns = m->time_ns;
@@ -97,7 +97,7 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
         out->limit_steps = m->limit_steps;
         out->limit_pages = m->limit_pages;
         out->rules = m->rules;
-        out->keys = keys_of(m->keys, m->rules);
+        out->keys = command_keys_of(m->keys, m->rules);
         return ERR_OK;
     }
     case COMMAND_QUERY: return ERR_OK;
@@ -112,7 +112,7 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
         out->limit_steps = m->limit_steps;
         out->limit_pages = m->limit_pages;
         out->rules = m->rules;
-        out->keys = keys_of(m->keys, m->rules);
+        out->keys = command_keys_of(m->keys, m->rules);
         return ERR_OK;
     }
     case COMMAND_LOAD: {
@@ -124,7 +124,7 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
         out->time_ns = m->time_ns;
         out->seed = m->seed;
         out->rules = m->rules >= RULES_OF_LOADS ? m->rules : 0;
-        out->keys = keys_of(m->keys, m->rules);
+        out->keys = command_keys_of(m->keys, m->rules);
         return ERR_OK;
     }
     default:
@@ -134,7 +134,7 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
     }
 }
 
-static struct db_value value_of(const Rqlite__Value *v)
+static struct db_value command_value_of(const Rqlite__Value *v)
 {
     struct db_value out = {.type = DB_NULL};
 
@@ -178,7 +178,7 @@ const struct db_stmt *command_statements(struct arena *a,
             if (params == NULL) return NULL;
             for (size_t k = 0; k < s->n_parameters; k++) {
                 params[k].name = s->parameters[k]->name;
-                params[k].value = value_of(s->parameters[k]->value);
+                params[k].value = command_value_of(s->parameters[k]->value);
             }
         }
         out[i].sql = s->sql;
@@ -215,7 +215,7 @@ enum err command_query(struct db_request *out, struct arena *a,
 enum { SHOWN_BYTES = 300 };
 
 /* On one line, not too long. */
-static void add_sql(struct buf *said, const char *sql, size_t len)
+static void command_add_sql(struct buf *said, const char *sql, size_t len)
 {
     size_t n = len < SHOWN_BYTES ? len : SHOWN_BYTES;
 
@@ -238,11 +238,12 @@ void command_describe(struct buf *said, struct arena *a, const struct raft_entry
         buf_printf(said, "a write of %zu statement%s: ", c.statements.n,
                    c.statements.n == 1 ? "" : "s");
         if (c.statements.n > 0)
-            add_sql(said, c.statements.stmts[0].sql, c.statements.stmts[0].sql_len);
+            command_add_sql(said, c.statements.stmts[0].sql,
+                            c.statements.stmts[0].sql_len);
         break;
     case COMMAND_SCRIPT:
         buf_append_str(said, "a load of SQL text: ");
-        add_sql(said, (const char *)c.u.script->sql.data, c.u.script->sql.len);
+        command_add_sql(said, (const char *)c.u.script->sql.data, c.u.script->sql.len);
         break;
     case COMMAND_LOAD:
         buf_append_str(said, "a part of a SQLite file that is loaded");

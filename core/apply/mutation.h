@@ -3,7 +3,7 @@
  * mutation: mistakes this module makes on purpose, as core/raft/internal.h has its own.
  *
  * The simulator is also built with RAFT_MUTATIONS (tests/sim/sim-mutants), and shows that
- * it notices each of them.  In every other build node_mutation() is the constant false.
+ * it notices each of them.  In every other build mutation_made() is the constant false.
  */
 #ifndef CORE_APPLY_MUTATION_H
 #define CORE_APPLY_MUTATION_H
@@ -32,12 +32,12 @@ enum node_mutations {
 
 #ifdef RAFT_MUTATIONS
 extern enum node_mutations node_mutant;
-static inline bool node_mutation(enum node_mutations m)
+static inline bool mutation_made(enum node_mutations m)
 {
     return node_mutant == m;
 }
 #else
-static inline bool node_mutation(enum node_mutations m)
+static inline bool mutation_made(enum node_mutations m)
 {
     (void)m;
     return false;

@@ -46,7 +46,7 @@ struct remember {
     size_t n, bytes; /* as encoded */
 };
 
-static size_t answer_bytes(size_t len)
+static size_t remember_answer_bytes(size_t len)
 {
     return len > REMEMBER_ANSWER_MAX ? 0 : len;
 }
@@ -68,7 +68,7 @@ enum err remember_new(struct remember **out)
 
 /* Before the first zero byte stands the user; what nodes do by themselves begins with more
  * of them than a key without a user (once.h). */
-static size_t owner_len(const uint8_t *key, size_t len)
+static size_t remember_owner_len(const uint8_t *key, size_t len)
 {
     static const uint8_t of_nodes[3];
     const uint8_t *zero = len > 0 ? memchr(key, 0, len) : NULL;
@@ -78,9 +78,10 @@ static size_t owner_len(const uint8_t *key, size_t len)
     return zero ? (size_t)(zero - key) : len;
 }
 
-static struct owner *owner_of(struct remember *r, const uint8_t *key, size_t key_len)
+static struct owner *remember_owner_of(struct remember *r, const uint8_t *key,
+                                       size_t key_len)
 {
-    size_t len = owner_len(key, key_len);
+    size_t len = remember_owner_len(key, key_len);
     struct owner *o = map_get(&r->owner_by_name, key, len);
 
     if (o) return o;
@@ -98,7 +99,7 @@ static struct owner *owner_of(struct remember *r, const uint8_t *key, size_t key
     return o;
 }
 
-static void owner_end(struct remember *r, struct owner *o)
+static void remember_owner_end(struct remember *r, struct owner *o)
 {
     if (!list_empty(&o->items)) return;
     (void)map_remove(&r->owner_by_name, o->name, o->len);
@@ -108,9 +109,9 @@ static void owner_end(struct remember *r, struct owner *o)
 
 /* --- forgetting -------------------------------------------------------------------- */
 
-static void forget_answer(struct remember *r, struct item *it)
+static void remember_forget_answer(struct remember *r, struct item *it)
 {
-    size_t n = answer_bytes(it->len);
+    size_t n = remember_answer_bytes(it->len);
 
     if (it->len == NOT_KEPT) return;
     list_remove(&it->answered);
@@ -121,11 +122,11 @@ static void forget_answer(struct remember *r, struct item *it)
     it->len = NOT_KEPT;
 }
 
-static void forget(struct remember *r, struct item *it)
+static void remember_forget_item(struct remember *r, struct item *it)
 {
     struct owner *o = it->owner;
 
-    forget_answer(r, it);
+    remember_forget_answer(r, it);
     (void)map_remove(&r->by_key, it->key, it->key_len);
     list_remove(&it->link);
     list_remove(&it->of_owner);
@@ -134,35 +135,36 @@ static void forget(struct remember *r, struct item *it)
     o->n--;
     o->key_bytes -= RECORD + it->key_len;
     free(it);
-    owner_end(r, o);
+    remember_owner_end(r, o);
 }
 
-static struct item *oldest(struct remember *r)
+static struct item *remember_oldest(struct remember *r)
 {
     return list_empty(&r->order) ? NULL : LIST_ITEM(r->order.next, struct item, link);
 }
 
 /* How much of the table is an owner's, whichever bound he is nearer to. */
-static size_t keys_share(const struct owner *o)
+static size_t remember_keys_share(const struct owner *o)
 {
     size_t by_number = o->n * (REMEMBER_BYTES_MAX / REMEMBER_MAX);
 
     return by_number > o->key_bytes ? by_number : o->key_bytes;
 }
 
-static size_t answers_share(const struct owner *o)
+static size_t remember_answers_share(const struct owner *o)
 {
     return o->answer_bytes;
 }
 
-static uint64_t oldest_index(const struct owner *o)
+static uint64_t remember_oldest_index(const struct owner *o)
 {
     return LIST_ITEM(o->items.next, struct item, of_owner)->index;
 }
 
 /* Who has the most; of equals the one with the oldest key, as the order of the list is not
  * the same on a node that has opened a snapshot. */
-static struct owner *greatest(struct remember *r, size_t (*share)(const struct owner *))
+static struct owner *remember_greatest(struct remember *r,
+                                       size_t (*share)(const struct owner *))
 {
     struct owner *most = NULL;
 
@@ -170,51 +172,54 @@ static struct owner *greatest(struct remember *r, size_t (*share)(const struct o
         struct owner *o = LIST_ITEM(l, struct owner, link);
 
         if (most == NULL || share(o) > share(most) ||
-            (share(o) == share(most) && oldest_index(o) < oldest_index(most)))
+            (share(o) == share(most) &&
+             remember_oldest_index(o) < remember_oldest_index(most)))
             most = o;
     }
     return most;
 }
 
-static bool is_full(const struct remember *r)
+static bool remember_is_full(const struct remember *r)
 {
     return r->n > REMEMBER_MAX || r->bytes > REMEMBER_BYTES_MAX;
 }
 
 /* Nobody's keys go for those of somebody who has more; and that a request was carried out
  * is known for longer than what it was answered. */
-static void make_room(struct remember *r)
+static void remember_make_room(struct remember *r)
 {
     struct owner *o;
 
-    while (r->bytes > REMEMBER_BYTES_MAX && (o = greatest(r, answers_share)) != NULL &&
+    while (r->bytes > REMEMBER_BYTES_MAX &&
+           (o = remember_greatest(r, remember_answers_share)) != NULL &&
            o->answer_bytes > 0)
-        forget_answer(r, LIST_ITEM(o->answered.next, struct item, answered));
-    while (is_full(r)) {
-        o = greatest(r, keys_share);
-        forget(r, LIST_ITEM(o->items.next, struct item, of_owner));
+        remember_forget_answer(r, LIST_ITEM(o->answered.next, struct item, answered));
+    while (remember_is_full(r)) {
+        o = remember_greatest(r, remember_keys_share);
+        remember_forget_item(r, LIST_ITEM(o->items.next, struct item, of_owner));
     }
 }
 
-static void forget_all(struct remember *r)
+static void remember_forget_all(struct remember *r)
 {
-    for (struct item *it; (it = oldest(r)) != NULL;) forget(r, it);
+    for (struct item *it; (it = remember_oldest(r)) != NULL;) remember_forget_item(r, it);
 }
 
 void remember_free(struct remember *r)
 {
     if (r == NULL) return;
-    forget_all(r);
+    remember_forget_all(r);
     map_fini(&r->by_key);
     map_fini(&r->owner_by_name);
     free(r);
 }
 
-static void forget_old(struct remember *r, uint64_t age_ns)
+static void remember_forget_old(struct remember *r, uint64_t age_ns)
 {
-    for (struct item *it; (it = oldest(r)) != NULL;) {
-        if (log_time_since(age_ns, it->age_ns) < (int64_t)REMEMBER_LIFETIME_NS) return;
-        forget(r, it);
+    for (struct item *it; (it = remember_oldest(r)) != NULL;) {
+        if (clocks_log_time_since(age_ns, it->age_ns) < (int64_t)REMEMBER_LIFETIME_NS)
+            return;
+        remember_forget_item(r, it);
     }
 }
 
@@ -223,7 +228,7 @@ bool remember_find(struct remember *r, const void *key, size_t len, uint64_t age
 {
     const struct item *it;
 
-    forget_old(r, age_ns);
+    remember_forget_old(r, age_ns);
     it = map_get(&r->by_key, key, len);
     if (it == NULL) return false;
     out->index = it->index;
@@ -235,9 +240,10 @@ bool remember_find(struct remember *r, const void *key, size_t len, uint64_t age
 }
 
 /* Without an owner yet.  NULL: out of memory. */
-static struct item *item_new(const void *key, size_t key_len, const struct remembered *m)
+static struct item *remember_item_new(const void *key, size_t key_len,
+                                      const struct remembered *m)
 {
-    size_t kept = answer_bytes(m->len);
+    size_t kept = remember_answer_bytes(m->len);
     struct item *it = malloc(sizeof *it + key_len);
 
     if (it == NULL) return NULL;
@@ -255,9 +261,9 @@ static struct item *item_new(const void *key, size_t key_len, const struct remem
     return it;
 }
 
-static void add(struct remember *r, struct owner *o, struct item *it)
+static void remember_add(struct remember *r, struct owner *o, struct item *it)
 {
-    size_t kept = answer_bytes(it->len);
+    size_t kept = remember_answer_bytes(it->len);
 
     it->owner = o;
     list_push_back(&r->order, &it->link);
@@ -273,18 +279,18 @@ static void add(struct remember *r, struct owner *o, struct item *it)
 enum err remember_put(struct remember *r, const void *key, size_t key_len,
                       const struct remembered *m, bool fair)
 {
-    struct item *it = item_new(key, key_len, m);
-    struct owner *o = it ? owner_of(r, it->key, key_len) : NULL;
+    struct item *it = remember_item_new(key, key_len, m);
+    struct owner *o = it ? remember_owner_of(r, it->key, key_len) : NULL;
 
     if (o == NULL || map_put(&r->by_key, it->key, key_len, it, NULL) != ERR_OK) {
-        if (o) owner_end(r, o);
+        if (o) remember_owner_end(r, o);
         if (it) free(it->answer);
         free(it);
         return ERR_NOMEM;
     }
-    add(r, o, it);
-    if (fair) make_room(r);
-    while (is_full(r)) forget(r, oldest(r));
+    remember_add(r, o, it);
+    if (fair) remember_make_room(r);
+    while (remember_is_full(r)) remember_forget_item(r, remember_oldest(r));
     return ERR_OK;
 }
 
@@ -292,7 +298,7 @@ void remember_forget(struct remember *r, const void *key, size_t len)
 {
     struct item *it = map_get(&r->by_key, key, len);
 
-    if (it) forget(r, it);
+    if (it) remember_forget_item(r, it);
 }
 
 size_t remember_count(const struct remember *r)
@@ -315,7 +321,7 @@ enum err remember_encode(const struct remember *r, uint64_t age_ns, struct blob 
     *p++ = VERSION;
     for (const struct list *l = r->order.next; l != &r->order; l = l->next) {
         const struct item *it = LIST_ITEM(l, const struct item, link);
-        size_t n = answer_bytes(it->len);
+        size_t n = remember_answer_bytes(it->len);
 
         put_le64(p, it->index);
         put_le64(p + 8, age_ns - it->age_ns);
@@ -333,8 +339,8 @@ enum err remember_encode(const struct remember *r, uint64_t age_ns, struct blob 
     return ERR_OK;
 }
 
-static enum err decode_one(struct remember *r, struct reader *in, uint8_t version,
-                           uint64_t age_ns, struct why *why)
+static enum err remember_decode_one(struct remember *r, struct reader *in,
+                                    uint8_t version, uint64_t age_ns, struct why *why)
 {
     struct remembered m;
     const uint8_t *print, *key;
@@ -348,7 +354,8 @@ static enum err decode_one(struct remember *r, struct reader *in, uint8_t versio
     key_len = read_le16(in);
     m.len = read_le32(in);
     key = read_bytes(in, key_len);
-    if (!in->failed && m.len <= NOT_KEPT) m.answer = read_bytes(in, answer_bytes(m.len));
+    if (!in->failed && m.len <= NOT_KEPT)
+        m.answer = read_bytes(in, remember_answer_bytes(m.len));
     if (in->failed || m.len > NOT_KEPT || key_len > REMEMBER_KEY_MAX ||
         map_get(&r->by_key, key, key_len) != NULL)
         return why_set(why, ERR_CORRUPT, "the snapshot's remembered answers are damaged");
@@ -365,7 +372,7 @@ enum err remember_decode(struct remember *r, const struct blob *b, uint64_t age_
     uint8_t version;
     enum err e = ERR_OK;
 
-    forget_all(r);
+    remember_forget_all(r);
     if (b == NULL) return ERR_OK;
     reader_init(&in, b->data, b->len);
     version = read_u8(&in);
@@ -373,7 +380,7 @@ enum err remember_decode(struct remember *r, const struct blob *b, uint64_t age_
         return why_set(why, ERR_UNSUPPORTED,
                        "the snapshot's remembered answers are of a later version");
     while (reader_left(&in) > 0 && e == ERR_OK)
-        e = decode_one(r, &in, version, age_ns, why);
-    if (e) forget_all(r);
+        e = remember_decode_one(r, &in, version, age_ns, why);
+    if (e) remember_forget_all(r);
     return e;
 }

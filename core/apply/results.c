@@ -26,73 +26,73 @@ enum { HEADS_MAX = 64 /* tags and lengths around one thing */ };
 
 /* --- writing ---------------------------------------------------------------------- */
 
-static size_t bytes_size(size_t len)
+static size_t results_bytes_size(size_t len)
 {
     return 1 + wire_varint_size(len) + len;
 }
 
 /* Tag and length; the bytes follow. */
-static uint8_t *put_head(uint8_t *p, uint8_t tag, size_t len)
+static uint8_t *results_put_head(uint8_t *p, uint8_t tag, size_t len)
 {
     *p++ = tag;
     return wire_put_varint(p, len);
 }
 
-static uint8_t *put_bytes(uint8_t *p, uint8_t tag, const void *data, size_t len)
+static uint8_t *results_put_bytes(uint8_t *p, uint8_t tag, const void *data, size_t len)
 {
-    p = put_head(p, tag, len);
+    p = results_put_head(p, tag, len);
     if (len > 0) memcpy(p, data, len);
     return p + len;
 }
 
-static uint8_t *put_number(uint8_t *p, uint8_t tag, uint64_t v)
+static uint8_t *results_put_number(uint8_t *p, uint8_t tag, uint64_t v)
 {
     *p++ = tag;
     return wire_put_varint(p, v);
 }
 
-static struct results_writer *writer_of(struct row_sink *s)
+static struct results_writer *results_writer_of(struct row_sink *s)
 {
     return LIST_ITEM(s, struct results_writer, sink);
 }
 
-static void stop(struct results_writer *w, enum err error)
+static void results_stop(struct results_writer *w, enum err error)
 {
     w->stopped = true;
     if (!w->error) w->error = error;
 }
 
 /* Room for len bytes more; the first ones of a message say if it may be passed on. */
-static uint8_t *begin_message(struct results_writer *w, size_t len)
+static uint8_t *results_begin_message(struct results_writer *w, size_t len)
 {
     uint8_t *p = buf_reserve(&w->out, len + 2);
 
     if (p == NULL)
-        stop(w, buf_error(&w->out));
+        results_stop(w, buf_error(&w->out));
     else if (w->out.len == 0 && w->sink.pace != SINK_KEEPS)
-        p = put_number(p, WIRE_TAG(5, WIRE_VARINT), 1);
+        p = results_put_number(p, WIRE_TAG(5, WIRE_VARINT), 1);
     return p;
 }
 
 /* Room for an event of kind number, whose content has len bytes; NULL: nothing is written
  * any more.  Where the content goes. */
-static uint8_t *begin_event(struct results_writer *w, unsigned number, size_t len)
+static uint8_t *results_begin_event(struct results_writer *w, unsigned number, size_t len)
 {
-    size_t inner = bytes_size(len);
+    size_t inner = results_bytes_size(len);
     uint8_t *p;
 
     if (w->stopped) return NULL;
     if (len > RESULTS_EVENT_MAX) {
-        stop(w, ERR_TOO_BIG);
+        results_stop(w, ERR_TOO_BIG);
         return NULL;
     }
-    p = begin_message(w, inner + HEADS_MAX);
+    p = results_begin_message(w, inner + HEADS_MAX);
     if (p == NULL) return NULL;
-    p = put_head(p, WIRE_TAG(1, WIRE_BYTES), inner);
-    return put_head(p, WIRE_TAG(number, WIRE_BYTES), len);
+    p = results_put_head(p, WIRE_TAG(1, WIRE_BYTES), inner);
+    return results_put_head(p, WIRE_TAG(number, WIRE_BYTES), len);
 }
 
-static bool end_event(struct results_writer *w, const uint8_t *end)
+static bool results_end_event(struct results_writer *w, const uint8_t *end)
 {
     buf_advance(&w->out, (size_t)(end - (w->out.data + w->out.len)));
     if (w->out.len >= RESULTS_BATCH_BYTES) {
@@ -103,11 +103,11 @@ static bool end_event(struct results_writer *w, const uint8_t *end)
 }
 
 /* Rows that come slowly are not kept until there are many. */
-static bool end_row(struct results_writer *w, const uint8_t *end)
+static bool results_end_row(struct results_writer *w, const uint8_t *end)
 {
     uint64_t now;
 
-    if (!end_event(w, end)) return false;
+    if (!results_end_event(w, end)) return false;
     if (w->sink.pace == SINK_KEEPS || w->out.len == 0) return true;
     now = clock_coarse_ms();
     if (w->since_ms == 0) w->since_ms = now;
@@ -117,156 +117,168 @@ static bool end_row(struct results_writer *w, const uint8_t *end)
     return !w->stopped;
 }
 
-static size_t column_size(const struct row_column *c)
+static size_t results_column_size(const struct row_column *c)
 {
-    size_t n = bytes_size(strlen(c->name));
+    size_t n = results_bytes_size(strlen(c->name));
 
-    return c->declared ? n + bytes_size(strlen(c->declared)) + 2 : n;
+    return c->declared ? n + results_bytes_size(strlen(c->declared)) + 2 : n;
 }
 
-static void write_columns(struct row_sink *s, const struct row_column *cols, size_t n)
+static void results_write_columns(struct row_sink *s, const struct row_column *cols,
+                                  size_t n)
 {
-    struct results_writer *w = writer_of(s);
+    struct results_writer *w = results_writer_of(s);
     size_t len = 0;
     uint8_t *p;
 
-    for (size_t i = 0; i < n; i++) len += bytes_size(column_size(&cols[i]));
-    p = begin_event(w, 1, len);
+    for (size_t i = 0; i < n; i++)
+        len += results_bytes_size(results_column_size(&cols[i]));
+    p = results_begin_event(w, 1, len);
     if (p == NULL) return;
     for (size_t i = 0; i < n; i++) {
-        p = put_head(p, WIRE_TAG(1, WIRE_BYTES), column_size(&cols[i]));
-        p = put_bytes(p, WIRE_TAG(1, WIRE_BYTES), cols[i].name, strlen(cols[i].name));
+        p = results_put_head(p, WIRE_TAG(1, WIRE_BYTES), results_column_size(&cols[i]));
+        p = results_put_bytes(p, WIRE_TAG(1, WIRE_BYTES), cols[i].name,
+                              strlen(cols[i].name));
         if (cols[i].declared == NULL) continue;
-        p = put_bytes(p, WIRE_TAG(2, WIRE_BYTES), cols[i].declared,
-                      strlen(cols[i].declared));
-        p = put_number(p, WIRE_TAG(3, WIRE_VARINT), 1);
+        p = results_put_bytes(p, WIRE_TAG(2, WIRE_BYTES), cols[i].declared,
+                              strlen(cols[i].declared));
+        p = results_put_number(p, WIRE_TAG(3, WIRE_VARINT), 1);
     }
-    (void)end_event(w, p);
+    (void)results_end_event(w, p);
 }
 
-static size_t value_size(const struct db_value *v)
+static size_t results_value_size(const struct db_value *v)
 {
     switch (v->type) {
     case DB_NULL: return 0;
     case DB_INTEGER: return 1 + wire_varint_size(wire_zigzag(v->u.i));
     case DB_REAL: return 1 + 8;
     case DB_TEXT:
-    case DB_BLOB: return bytes_size(v->u.s.n);
+    case DB_BLOB: return results_bytes_size(v->u.s.n);
     }
     return 0;
 }
 
-static uint8_t *put_value(uint8_t *p, const struct db_value *v)
+static uint8_t *results_put_value(uint8_t *p, const struct db_value *v)
 {
     uint64_t bits;
 
-    p = put_head(p, WIRE_TAG(1, WIRE_BYTES), value_size(v));
+    p = results_put_head(p, WIRE_TAG(1, WIRE_BYTES), results_value_size(v));
     switch (v->type) {
     case DB_NULL: break;
-    case DB_INTEGER: return put_number(p, WIRE_TAG(1, WIRE_VARINT), wire_zigzag(v->u.i));
+    case DB_INTEGER:
+        return results_put_number(p, WIRE_TAG(1, WIRE_VARINT), wire_zigzag(v->u.i));
     case DB_REAL:
         memcpy(&bits, &v->u.r, sizeof bits);
         *p++ = WIRE_TAG(2, WIRE_FIXED64);
         put_le64(p, bits);
         return p + 8;
-    case DB_TEXT: return put_bytes(p, WIRE_TAG(3, WIRE_BYTES), v->u.s.p, v->u.s.n);
-    case DB_BLOB: return put_bytes(p, WIRE_TAG(4, WIRE_BYTES), v->u.s.p, v->u.s.n);
+    case DB_TEXT:
+        return results_put_bytes(p, WIRE_TAG(3, WIRE_BYTES), v->u.s.p, v->u.s.n);
+    case DB_BLOB:
+        return results_put_bytes(p, WIRE_TAG(4, WIRE_BYTES), v->u.s.p, v->u.s.n);
     }
     return p;
 }
 
-static bool write_row(struct row_sink *s, const struct db_value *values, size_t n)
+static bool results_write_row(struct row_sink *s, const struct db_value *values, size_t n)
 {
-    struct results_writer *w = writer_of(s);
+    struct results_writer *w = results_writer_of(s);
     size_t len = 0;
     uint8_t *p;
 
-    for (size_t i = 0; i < n; i++) len += bytes_size(value_size(&values[i]));
-    p = begin_event(w, 2, len);
+    for (size_t i = 0; i < n; i++)
+        len += results_bytes_size(results_value_size(&values[i]));
+    p = results_begin_event(w, 2, len);
     if (p == NULL) return false;
-    for (size_t i = 0; i < n; i++) p = put_value(p, &values[i]);
-    return end_row(w, p);
+    for (size_t i = 0; i < n; i++) p = results_put_value(p, &values[i]);
+    return results_end_row(w, p);
 }
 
-static void write_rows_end(struct row_sink *s, uint64_t elapsed_ns)
+static void results_write_rows_end(struct row_sink *s, uint64_t elapsed_ns)
 {
-    struct results_writer *w = writer_of(s);
+    struct results_writer *w = results_writer_of(s);
     uint8_t *p;
 
     if (w->stopped) return;
-    p = begin_message(w, HEADS_MAX);
+    p = results_begin_message(w, HEADS_MAX);
     if (p == NULL) return;
-    p = put_head(p, WIRE_TAG(1, WIRE_BYTES), 1 + wire_varint_size(elapsed_ns));
-    (void)end_event(w, put_number(p, WIRE_TAG(3, WIRE_VARINT), elapsed_ns));
+    p = results_put_head(p, WIRE_TAG(1, WIRE_BYTES), 1 + wire_varint_size(elapsed_ns));
+    (void)results_end_event(w,
+                            results_put_number(p, WIRE_TAG(3, WIRE_VARINT), elapsed_ns));
 }
 
-static void write_written(struct row_sink *s, int64_t last_insert_id,
-                          int64_t rows_affected, uint64_t elapsed_ns)
+static void results_write_written(struct row_sink *s, int64_t last_insert_id,
+                                  int64_t rows_affected, uint64_t elapsed_ns)
 {
-    struct results_writer *w = writer_of(s);
+    struct results_writer *w = results_writer_of(s);
     uint64_t id = wire_zigzag(last_insert_id), rows = wire_zigzag(rows_affected);
-    uint8_t *p = begin_event(w, 4,
-                             3 + wire_varint_size(id) + wire_varint_size(rows) +
-                                 wire_varint_size(elapsed_ns));
+    uint8_t *p = results_begin_event(w, 4,
+                                     3 + wire_varint_size(id) + wire_varint_size(rows) +
+                                         wire_varint_size(elapsed_ns));
 
     if (p == NULL) return;
-    p = put_number(p, WIRE_TAG(1, WIRE_VARINT), id);
-    p = put_number(p, WIRE_TAG(2, WIRE_VARINT), rows);
-    (void)end_event(w, put_number(p, WIRE_TAG(3, WIRE_VARINT), elapsed_ns));
+    p = results_put_number(p, WIRE_TAG(1, WIRE_VARINT), id);
+    p = results_put_number(p, WIRE_TAG(2, WIRE_VARINT), rows);
+    (void)results_end_event(w,
+                            results_put_number(p, WIRE_TAG(3, WIRE_VARINT), elapsed_ns));
 }
 
-static void write_failed(struct row_sink *s, bool read_side, const char *text, size_t len)
-{
-    struct results_writer *w = writer_of(s);
-    uint8_t *p = begin_event(w, 5, bytes_size(len) + 2);
-
-    if (p == NULL) return;
-    p = put_bytes(p, WIRE_TAG(1, WIRE_BYTES), text, len);
-    (void)end_event(w, put_number(p, WIRE_TAG(2, WIRE_VARINT), read_side));
-}
-
-static void write_request_failed(struct row_sink *s, bool undone, const char *text,
+static void results_write_failed(struct row_sink *s, bool read_side, const char *text,
                                  size_t len)
 {
-    struct results_writer *w = writer_of(s);
-    uint8_t *p;
+    struct results_writer *w = results_writer_of(s);
+    uint8_t *p = results_begin_event(w, 5, results_bytes_size(len) + 2);
 
-    if (undone && !w->stopped && (p = begin_message(w, HEADS_MAX)))
-        (void)end_event(w, put_number(p, WIRE_TAG(6, WIRE_VARINT), 1));
-    p = begin_event(w, 6, len);
     if (p == NULL) return;
-    memcpy(p, text, len);
-    (void)end_event(w, p + len);
+    p = results_put_bytes(p, WIRE_TAG(1, WIRE_BYTES), text, len);
+    (void)results_end_event(w,
+                            results_put_number(p, WIRE_TAG(2, WIRE_VARINT), read_side));
 }
 
-static uint64_t at_most(uint64_t statements)
+static void results_write_request_failed(struct row_sink *s, bool undone,
+                                         const char *text, size_t len)
+{
+    struct results_writer *w = results_writer_of(s);
+    uint8_t *p;
+
+    if (undone && !w->stopped && (p = results_begin_message(w, HEADS_MAX)))
+        (void)results_end_event(w, results_put_number(p, WIRE_TAG(6, WIRE_VARINT), 1));
+    p = results_begin_event(w, 6, len);
+    if (p == NULL) return;
+    memcpy(p, text, len);
+    (void)results_end_event(w, p + len);
+}
+
+static uint64_t results_at_most(uint64_t statements)
 {
     return statements < RESULTS_TALLY_MAX ? statements : RESULTS_TALLY_MAX;
 }
 
-static void write_tally(struct row_sink *s, const struct row_tally *t)
+static void results_write_tally(struct row_sink *s, const struct row_tally *t)
 {
-    uint64_t failed = at_most(t->failed), done = at_most(t->done),
-             late = at_most(t->late);
-    size_t len = 3 + wire_varint_size(failed) + bytes_size(t->len) +
+    uint64_t failed = results_at_most(t->failed), done = results_at_most(t->done),
+             late = results_at_most(t->late);
+    size_t len = 3 + wire_varint_size(failed) + results_bytes_size(t->len) +
                  wire_varint_size(done) + wire_varint_size(late);
-    struct results_writer *w = writer_of(s);
-    uint8_t *p = begin_event(w, 7, len);
+    struct results_writer *w = results_writer_of(s);
+    uint8_t *p = results_begin_event(w, 7, len);
 
     if (p == NULL) return;
-    p = put_number(p, WIRE_TAG(1, WIRE_VARINT), failed);
-    p = put_bytes(p, WIRE_TAG(2, WIRE_BYTES), t->text, t->len);
-    p = put_number(p, WIRE_TAG(3, WIRE_VARINT), done);
-    (void)end_event(w, put_number(p, WIRE_TAG(4, WIRE_VARINT), late));
+    p = results_put_number(p, WIRE_TAG(1, WIRE_VARINT), failed);
+    p = results_put_bytes(p, WIRE_TAG(2, WIRE_BYTES), t->text, t->len);
+    p = results_put_number(p, WIRE_TAG(3, WIRE_VARINT), done);
+    (void)results_end_event(w, results_put_number(p, WIRE_TAG(4, WIRE_VARINT), late));
 }
 
-static const struct row_sink_ops writer_ops = {.columns = write_columns,
-                                               .row = write_row,
-                                               .rows_end = write_rows_end,
-                                               .written = write_written,
-                                               .failed = write_failed,
-                                               .request_failed = write_request_failed,
-                                               .tally = write_tally};
+static const struct row_sink_ops writer_ops = {.columns = results_write_columns,
+                                               .row = results_write_row,
+                                               .rows_end = results_write_rows_end,
+                                               .written = results_write_written,
+                                               .failed = results_write_failed,
+                                               .request_failed =
+                                                   results_write_request_failed,
+                                               .tally = results_write_tally};
 
 void results_writer_init(struct results_writer *w,
                          bool (*on_full)(struct results_writer *w))
@@ -287,11 +299,11 @@ void results_writer_end(struct results_writer *w, uint64_t raft_index)
     uint8_t *p = buf_reserve(&w->out, HEADS_MAX), *end;
 
     if (p == NULL) {
-        stop(w, buf_error(&w->out));
+        results_stop(w, buf_error(&w->out));
         return;
     }
-    end = put_number(p, WIRE_TAG(2, WIRE_VARINT), 1);
-    if (raft_index) end = put_number(end, WIRE_TAG(3, WIRE_VARINT), raft_index);
+    end = results_put_number(p, WIRE_TAG(2, WIRE_VARINT), 1);
+    if (raft_index) end = results_put_number(end, WIRE_TAG(3, WIRE_VARINT), raft_index);
     buf_advance(&w->out, (size_t)(end - p));
 }
 
@@ -309,7 +321,7 @@ struct field {
 };
 
 /* The next field of s, which is not at its end; false: the bytes are no message. */
-static bool get_field(struct span *s, struct field *f)
+static bool results_get_field(struct span *s, struct field *f)
 {
     uint64_t tag;
 
@@ -341,33 +353,33 @@ static bool get_field(struct span *s, struct field *f)
     }
 }
 
-static bool is(const struct field *f, unsigned number, unsigned wire)
+static bool results_is(const struct field *f, unsigned number, unsigned wire)
 {
     return f->number == number && f->wire == wire;
 }
 
-static size_t length(struct span s)
+static size_t results_length(struct span s)
 {
     return (size_t)(s.end - s.p);
 }
 
-static enum err malformed(struct why *why)
+static enum err results_malformed(struct why *why)
 {
     return why_set(why, ERR_CORRUPT, "malformed results");
 }
 
-static enum err out_of_place(struct why *why, const char *what)
+static enum err results_out_of_place(struct why *why, const char *what)
 {
     return why_set(why, ERR_CORRUPT, "results with %s out of place", what);
 }
 
-static enum err no_memory(struct why *why)
+static enum err results_no_memory(struct why *why)
 {
     return why_set(why, ERR_NOMEM, "out of memory for results");
 }
 
-static enum err read_column(struct results_reader *r, struct span in,
-                            struct row_column *out, struct why *why)
+static enum err results_read_column(struct results_reader *r, struct span in,
+                                    struct row_column *out, struct why *why)
 {
     struct field f;
     struct span name = in, declared = in;
@@ -376,61 +388,62 @@ static enum err read_column(struct results_reader *r, struct span in,
     name.end = name.p;
     declared.end = declared.p;
     while (in.p < in.end) {
-        if (!get_field(&in, &f)) return malformed(why);
-        if (is(&f, 1, WIRE_BYTES)) name = f.bytes;
-        if (is(&f, 2, WIRE_BYTES)) declared = f.bytes;
-        if (is(&f, 3, WIRE_VARINT)) has_declared = f.value != 0;
+        if (!results_get_field(&in, &f)) return results_malformed(why);
+        if (results_is(&f, 1, WIRE_BYTES)) name = f.bytes;
+        if (results_is(&f, 2, WIRE_BYTES)) declared = f.bytes;
+        if (results_is(&f, 3, WIRE_VARINT)) has_declared = f.value != 0;
     }
-    out->name = arena_strndup(&r->arena, (const char *)name.p, length(name));
+    out->name = arena_strndup(&r->arena, (const char *)name.p, results_length(name));
     out->declared = NULL;
     if (has_declared)
         out->declared =
-            arena_strndup(&r->arena, (const char *)declared.p, length(declared));
-    return arena_failed(&r->arena) ? no_memory(why) : ERR_OK;
+            arena_strndup(&r->arena, (const char *)declared.p, results_length(declared));
+    return arena_failed(&r->arena) ? results_no_memory(why) : ERR_OK;
 }
 
 /* Fields 1 in s, which is well-formed on the outside; SIZE_MAX if it is not. */
-static size_t count_items(struct span s)
+static size_t results_count_items(struct span s)
 {
     struct field f;
     size_t n = 0;
 
     while (s.p < s.end) {
-        if (!get_field(&s, &f)) return SIZE_MAX;
-        if (is(&f, 1, WIRE_BYTES)) n++;
+        if (!results_get_field(&s, &f)) return SIZE_MAX;
+        if (results_is(&f, 1, WIRE_BYTES)) n++;
     }
     return n;
 }
 
-static enum err make_room(struct results_reader *r, size_t n, struct why *why)
+static enum err results_make_room(struct results_reader *r, size_t n, struct why *why)
 {
     struct db_value *values;
 
     if (n <= r->values_cap) return ERR_OK;
     values = realloc(r->values, n * sizeof *values);
-    if (values == NULL) return no_memory(why);
+    if (values == NULL) return results_no_memory(why);
     r->values = values;
     r->values_cap = n;
     return ERR_OK;
 }
 
-static enum err read_columns(struct results_reader *r, struct span in, struct why *why)
+static enum err results_read_columns(struct results_reader *r, struct span in,
+                                     struct why *why)
 {
-    size_t n = count_items(in), i = 0;
+    size_t n = results_count_items(in), i = 0;
     struct row_column *cols;
     struct field f;
     enum err e;
 
-    if (r->open) return out_of_place(why, "columns");
-    if (n > RESULTS_COLUMNS_MAX) return malformed(why);
-    e = make_room(r, n, why);
+    if (r->open) return results_out_of_place(why, "columns");
+    if (n > RESULTS_COLUMNS_MAX) return results_malformed(why);
+    e = results_make_room(r, n, why);
     if (e) return e;
     arena_reset(&r->arena);
     cols = arena_calloc(&r->arena, n ? n : 1, sizeof *cols);
-    if (cols == NULL) return no_memory(why);
-    while (in.p < in.end && get_field(&in, &f)) {
-        if (!is(&f, 1, WIRE_BYTES)) continue;
-        e = read_column(r, f.bytes, &cols[i++], why);
+    if (cols == NULL) return results_no_memory(why);
+    while (in.p < in.end && results_get_field(&in, &f)) {
+        if (!results_is(&f, 1, WIRE_BYTES)) continue;
+        e = results_read_column(r, f.bytes, &cols[i++], why);
         if (e) return e;
     }
     r->n_columns = n;
@@ -439,137 +452,146 @@ static enum err read_columns(struct results_reader *r, struct span in, struct wh
     return ERR_OK;
 }
 
-static bool read_value(struct span in, struct db_value *v)
+static bool results_read_value(struct span in, struct db_value *v)
 {
     struct field f;
 
     v->type = DB_NULL;
     while (in.p < in.end) {
-        if (!get_field(&in, &f)) return false;
-        if (is(&f, 1, WIRE_VARINT)) {
+        if (!results_get_field(&in, &f)) return false;
+        if (results_is(&f, 1, WIRE_VARINT)) {
             v->type = DB_INTEGER;
             v->u.i = wire_unzigzag(f.value);
-        } else if (is(&f, 2, WIRE_FIXED64)) {
+        } else if (results_is(&f, 2, WIRE_FIXED64)) {
             v->type = DB_REAL;
             memcpy(&v->u.r, &f.value, sizeof v->u.r);
-        } else if (is(&f, 3, WIRE_BYTES) || is(&f, 4, WIRE_BYTES)) {
+        } else if (results_is(&f, 3, WIRE_BYTES) || results_is(&f, 4, WIRE_BYTES)) {
             v->type = f.number == 3 ? DB_TEXT : DB_BLOB;
             v->u.s.p = f.bytes.p;
-            v->u.s.n = length(f.bytes);
+            v->u.s.n = results_length(f.bytes);
         }
     }
     return true;
 }
 
-static enum err read_row(struct results_reader *r, struct span in, struct why *why)
+static enum err results_read_row(struct results_reader *r, struct span in,
+                                 struct why *why)
 {
     struct field f;
     size_t n = 0;
 
-    if (!r->open) return out_of_place(why, "a row");
+    if (!r->open) return results_out_of_place(why, "a row");
     while (in.p < in.end) {
-        if (!get_field(&in, &f)) return malformed(why);
-        if (!is(&f, 1, WIRE_BYTES)) continue;
-        if (n == r->n_columns || !read_value(f.bytes, &r->values[n++]))
-            return malformed(why);
+        if (!results_get_field(&in, &f)) return results_malformed(why);
+        if (!results_is(&f, 1, WIRE_BYTES)) continue;
+        if (n == r->n_columns || !results_read_value(f.bytes, &r->values[n++]))
+            return results_malformed(why);
     }
-    if (n != r->n_columns) return malformed(why);
+    if (n != r->n_columns) return results_malformed(why);
     if (!r->muted && !r->sink->ops->row(r->sink, r->values, n)) r->muted = true;
     return ERR_OK;
 }
 
-static enum err read_rows_end(struct results_reader *r, uint64_t elapsed_ns,
-                              struct why *why)
+static enum err results_read_rows_end(struct results_reader *r, uint64_t elapsed_ns,
+                                      struct why *why)
 {
-    if (!r->open) return out_of_place(why, "the end of rows");
+    if (!r->open) return results_out_of_place(why, "the end of rows");
     r->open = false;
     if (!r->muted) r->sink->ops->rows_end(r->sink, elapsed_ns);
     return ERR_OK;
 }
 
-static enum err read_written(struct results_reader *r, struct span in, struct why *why)
+static enum err results_read_written(struct results_reader *r, struct span in,
+                                     struct why *why)
 {
     int64_t id = 0, rows = 0;
     uint64_t elapsed_ns = 0;
     struct field f;
 
-    if (r->open) return out_of_place(why, "the result of a write");
+    if (r->open) return results_out_of_place(why, "the result of a write");
     while (in.p < in.end) {
-        if (!get_field(&in, &f)) return malformed(why);
-        if (is(&f, 1, WIRE_VARINT)) id = wire_unzigzag(f.value);
-        if (is(&f, 2, WIRE_VARINT)) rows = wire_unzigzag(f.value);
-        if (is(&f, 3, WIRE_VARINT)) elapsed_ns = f.value;
+        if (!results_get_field(&in, &f)) return results_malformed(why);
+        if (results_is(&f, 1, WIRE_VARINT)) id = wire_unzigzag(f.value);
+        if (results_is(&f, 2, WIRE_VARINT)) rows = wire_unzigzag(f.value);
+        if (results_is(&f, 3, WIRE_VARINT)) elapsed_ns = f.value;
     }
     if (!r->muted) r->sink->ops->written(r->sink, id, rows, elapsed_ns);
     return ERR_OK;
 }
 
-static enum err read_failed(struct results_reader *r, struct span in, struct why *why)
+static enum err results_read_failed(struct results_reader *r, struct span in,
+                                    struct why *why)
 {
     struct span text = {in.p, in.p};
     bool read_side = false;
     struct field f;
 
     while (in.p < in.end) {
-        if (!get_field(&in, &f)) return malformed(why);
-        if (is(&f, 1, WIRE_BYTES)) text = f.bytes;
-        if (is(&f, 2, WIRE_VARINT)) read_side = f.value != 0;
+        if (!results_get_field(&in, &f)) return results_malformed(why);
+        if (results_is(&f, 1, WIRE_BYTES)) text = f.bytes;
+        if (results_is(&f, 2, WIRE_VARINT)) read_side = f.value != 0;
     }
     r->open = false;
     if (!r->muted)
-        r->sink->ops->failed(r->sink, read_side, (const char *)text.p, length(text));
+        r->sink->ops->failed(r->sink, read_side, (const char *)text.p,
+                             results_length(text));
     return ERR_OK;
 }
 
-static enum err read_request_failed(struct results_reader *r, struct span text)
+static enum err results_read_request_failed(struct results_reader *r, struct span text)
 {
     r->open = false;
     r->over = true;
     if (!r->muted)
         r->sink->ops->request_failed(r->sink, r->undone, (const char *)text.p,
-                                     length(text));
+                                     results_length(text));
     return ERR_OK;
 }
 
-static enum err read_tally(struct results_reader *r, struct span in, struct why *why)
+static enum err results_read_tally(struct results_reader *r, struct span in,
+                                   struct why *why)
 {
     struct row_tally t = {0};
     struct field f;
 
     while (in.p < in.end) {
-        if (!get_field(&in, &f)) return malformed(why);
-        if (is(&f, 1, WIRE_VARINT)) t.failed = f.value;
-        if (is(&f, 2, WIRE_BYTES)) t.text = (const char *)f.bytes.p;
-        if (is(&f, 2, WIRE_BYTES)) t.len = length(f.bytes);
-        if (is(&f, 3, WIRE_VARINT)) t.done = f.value;
-        if (is(&f, 4, WIRE_VARINT)) t.late = f.value;
+        if (!results_get_field(&in, &f)) return results_malformed(why);
+        if (results_is(&f, 1, WIRE_VARINT)) t.failed = f.value;
+        if (results_is(&f, 2, WIRE_BYTES)) t.text = (const char *)f.bytes.p;
+        if (results_is(&f, 2, WIRE_BYTES)) t.len = results_length(f.bytes);
+        if (results_is(&f, 3, WIRE_VARINT)) t.done = f.value;
+        if (results_is(&f, 4, WIRE_VARINT)) t.late = f.value;
     }
     if (t.failed > RESULTS_TALLY_MAX || t.done > RESULTS_TALLY_MAX ||
         t.late > RESULTS_TALLY_MAX)
-        return malformed(why);
+        return results_malformed(why);
     if (!r->muted && r->sink->ops->tally) r->sink->ops->tally(r->sink, &t);
     return ERR_OK;
 }
 
-static enum err read_event(struct results_reader *r, struct span in, struct why *why)
+static enum err results_read_event(struct results_reader *r, struct span in,
+                                   struct why *why)
 {
     struct field f, kind = {0};
     bool first = !r->begun;
 
     while (in.p < in.end) {
-        if (!get_field(&in, &f)) return malformed(why);
-        if (is(&f, 3, WIRE_VARINT) || (f.wire == WIRE_BYTES && f.number != 3)) kind = f;
+        if (!results_get_field(&in, &f)) return results_malformed(why);
+        if (results_is(&f, 3, WIRE_VARINT) || (f.wire == WIRE_BYTES && f.number != 3))
+            kind = f;
     }
-    if (r->over) return out_of_place(why, "an event");
+    if (r->over) return results_out_of_place(why, "an event");
     r->begun = true;
     switch (kind.number) {
-    case 1: return read_columns(r, kind.bytes, why);
-    case 2: return read_row(r, kind.bytes, why);
-    case 3: return read_rows_end(r, kind.value, why);
-    case 4: return read_written(r, kind.bytes, why);
-    case 5: return read_failed(r, kind.bytes, why);
-    case 6: return read_request_failed(r, kind.bytes);
-    case 7: return first ? read_tally(r, kind.bytes, why) : out_of_place(why, "a tally");
+    case 1: return results_read_columns(r, kind.bytes, why);
+    case 2: return results_read_row(r, kind.bytes, why);
+    case 3: return results_read_rows_end(r, kind.value, why);
+    case 4: return results_read_written(r, kind.bytes, why);
+    case 5: return results_read_failed(r, kind.bytes, why);
+    case 6: return results_read_request_failed(r, kind.bytes);
+    case 7:
+        return first ? results_read_tally(r, kind.bytes, why)
+                     : results_out_of_place(why, "a tally");
     default: return why_set(why, ERR_CORRUPT, "results with an event of unknown kind");
     }
 }
@@ -599,20 +621,20 @@ enum err results_read(struct results_reader *r, const void *message, size_t len,
     enum err e;
 
     while (in.p < in.end) {
-        if (!get_field(&in, &f)) return malformed(why);
-        if (is(&f, 1, WIRE_BYTES)) {
-            if (r->done) return out_of_place(why, "an event");
-            e = read_event(r, f.bytes, why);
+        if (!results_get_field(&in, &f)) return results_malformed(why);
+        if (results_is(&f, 1, WIRE_BYTES)) {
+            if (r->done) return results_out_of_place(why, "an event");
+            e = results_read_event(r, f.bytes, why);
             if (e) return e;
-        } else if (is(&f, 2, WIRE_VARINT)) {
-            if (r->open && f.value) return out_of_place(why, "the end");
+        } else if (results_is(&f, 2, WIRE_VARINT)) {
+            if (r->open && f.value) return results_out_of_place(why, "the end");
             if (f.value) r->done = true;
-        } else if (is(&f, 3, WIRE_VARINT)) {
+        } else if (results_is(&f, 3, WIRE_VARINT)) {
             r->raft_index = f.value;
-        } else if (is(&f, 5, WIRE_VARINT)) {
+        } else if (results_is(&f, 5, WIRE_VARINT)) {
             r->final = f.value != 0;
             if (r->final && r->sink) r->sink->pace = SINK_PAUSES;
-        } else if (is(&f, 6, WIRE_VARINT)) {
+        } else if (results_is(&f, 6, WIRE_VARINT)) {
             r->undone = f.value != 0;
         }
     }

@@ -15,7 +15,7 @@ enum { LINE_MAX_BYTES = 42, FILE_MAX_BYTES = SKIPS_MAX * LINE_MAX_BYTES };
 
 /* --- the list --------------------------------------------------------------------- */
 
-static enum err parse(struct skips *out, const char *text, struct why *why)
+static enum err skip_parse(struct skips *out, const char *text, struct why *why)
 {
     int len;
 
@@ -47,7 +47,7 @@ enum err skips_load(struct skips *out, struct io *io, const char *data_dir,
 
     out->n = 0;
     if (e == ERR_NOT_FOUND) return ERR_OK;
-    if (!e) e = parse(out, text, why);
+    if (!e) e = skip_parse(out, text, why);
     if (e == ERR_CORRUPT)
         return err_wrap(why, e,
                         "%s/" FILE_NAME " lists the entries that this node skips: move "
@@ -56,8 +56,8 @@ enum err skips_load(struct skips *out, struct io *io, const char *data_dir,
     return e;
 }
 
-static enum err save(const struct skips *s, size_t n, struct io *io, const char *data_dir,
-                     struct why *why)
+static enum err skip_save(const struct skips *s, size_t n, struct io *io,
+                          const char *data_dir, struct why *why)
 {
     char text[FILE_MAX_BYTES + 1];
     size_t len = 0;
@@ -89,7 +89,7 @@ enum err skips_add(struct skips *s, struct io *io, const char *data_dir, uint64_
                        SKIPS_MAX);
     s->at[s->n].index = index;
     s->at[s->n].term = term;
-    e = save(s, s->n + 1, io, data_dir, why);
+    e = skip_save(s, s->n + 1, io, data_dir, why);
     if (!e) s->n++;
     return e;
 }

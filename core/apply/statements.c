@@ -24,7 +24,7 @@ struct field {
 };
 
 /* The next field; *p is behind it. */
-static bool next(const uint8_t **p, const uint8_t *end, struct field *f)
+static bool statements_next(const uint8_t **p, const uint8_t *end, struct field *f)
 {
     uint64_t tag, n;
 
@@ -69,12 +69,12 @@ struct walk {
     bool bounded;                 /* stop where it is too much */
 };
 
-static bool too_many(const struct walk *w)
+static bool statements_walked_too_many(const struct walk *w)
 {
     return statements_too_many(w->n_stmts + w->n_params, NULL) != ERR_OK;
 }
 
-static const char *take_text(struct walk *w, const struct field *f)
+static const char *statements_take_text(struct walk *w, const struct field *f)
 {
     char *to = w->texts ? w->texts + w->n_texts : NULL;
 
@@ -85,13 +85,13 @@ static const char *take_text(struct walk *w, const struct field *f)
     return to;
 }
 
-static bool read_value(const struct field *in, struct db_value *v)
+static bool statements_read_value(const struct field *in, struct db_value *v)
 {
     const uint8_t *p = in->data, *end = p + in->n;
     struct field f;
 
     while (p < end) {
-        if (!next(&p, end, &f)) return false;
+        if (!statements_next(&p, end, &f)) return false;
         switch (f.id) {
         case 1:
             if (f.wire != WIRE_VARINT) return false;
@@ -118,24 +118,24 @@ static bool read_value(const struct field *in, struct db_value *v)
     return true;
 }
 
-static bool read_parameter(struct walk *w, const struct field *in)
+static bool statements_read_parameter(struct walk *w, const struct field *in)
 {
     const uint8_t *p = in->data, *end = p + in->n;
     struct db_param out = {.name = "", .value = {.type = DB_NULL}};
     struct field f;
 
     while (p < end) {
-        if (!next(&p, end, &f)) return false;
+        if (!statements_next(&p, end, &f)) return false;
         if ((f.id == 1 || f.id == 2) && f.wire != WIRE_BYTES) return false;
-        if (f.id == 1 && !read_value(&f, &out.value)) return false;
-        if (f.id == 2) out.name = take_text(w, &f);
+        if (f.id == 1 && !statements_read_value(&f, &out.value)) return false;
+        if (f.id == 2) out.name = statements_take_text(w, &f);
     }
     if (w->n_params < w->max_params) w->params[w->n_params] = out;
     w->n_params++;
-    return !w->bounded || !too_many(w);
+    return !w->bounded || !statements_walked_too_many(w);
 }
 
-static bool read_statement(struct walk *w, const struct field *in)
+static bool statements_read_statement(struct walk *w, const struct field *in)
 {
     const uint8_t *p = in->data, *end = p + in->n;
     struct db_stmt out = {.sql = ""};
@@ -143,10 +143,10 @@ static bool read_statement(struct walk *w, const struct field *in)
     struct field f;
 
     while (p < end) {
-        if (!next(&p, end, &f)) return false;
+        if (!statements_next(&p, end, &f)) return false;
         if ((f.id == 1 || f.id == 2) && f.wire != WIRE_BYTES) return false;
-        if (f.id == 1) out.sql = take_text(w, &f);
-        if (f.id == 2 && !read_parameter(w, &f)) return false;
+        if (f.id == 1) out.sql = statements_take_text(w, &f);
+        if (f.id == 2 && !statements_read_parameter(w, &f)) return false;
     }
     if (w->n_stmts < w->max_stmts && w->n_params <= w->max_params) {
         out.sql_len = strlen(out.sql);
@@ -155,18 +155,18 @@ static bool read_statement(struct walk *w, const struct field *in)
         w->stmts[w->n_stmts] = out;
     }
     w->n_stmts++;
-    return !w->bounded || !too_many(w);
+    return !w->bounded || !statements_walked_too_many(w);
 }
 
-static bool walk(struct walk *w, const uint8_t *p, size_t len)
+static bool statements_walk(struct walk *w, const uint8_t *p, size_t len)
 {
     struct field f;
 
     if (len == 0) return true; /* p may be NULL */
     for (const uint8_t *end = p + len; p < end;) {
-        if (!next(&p, end, &f)) return false;
+        if (!statements_next(&p, end, &f)) return false;
         if (f.id == 1) {
-            if (f.wire != WIRE_BYTES || !read_statement(w, &f)) return false;
+            if (f.wire != WIRE_BYTES || !statements_read_statement(w, &f)) return false;
             continue;
         }
         if (w->rest) memcpy(w->rest + w->n_rest, f.at, (size_t)(p - f.at));
@@ -176,7 +176,7 @@ static bool walk(struct walk *w, const uint8_t *p, size_t len)
     return true;
 }
 
-static enum err malformed(struct why *why, enum err code)
+static enum err statements_malformed(struct why *why, enum err code)
 {
     return why_set(why, code, "decode rqlite.ExecuteRequest: malformed message");
 }
@@ -185,23 +185,24 @@ enum err statements_refuse(const struct blob *request, struct why *why)
 {
     struct walk w = {.bounded = true};
 
-    if (walk(&w, request->data, request->len)) return ERR_OK;
-    if (too_many(&w)) return statements_too_many(w.n_stmts + w.n_params, why);
+    if (statements_walk(&w, request->data, request->len)) return ERR_OK;
+    if (statements_walked_too_many(&w))
+        return statements_too_many(w.n_stmts + w.n_params, why);
     if (w.n_others > STATEMENTS_OTHERS_MAX)
         return why_set(why, ERR_INVALID,
                        "a request with more than %d fields besides its statements",
                        STATEMENTS_OTHERS_MAX);
-    return malformed(why, ERR_INVALID);
+    return statements_malformed(why, ERR_INVALID);
 }
 
 /* Returns its length; to may be NULL. */
-static size_t copy_rest(const struct blob *request, uint8_t *to)
+static size_t statements_copy_rest(const struct blob *request, uint8_t *to)
 {
     const uint8_t *p = request->data, *end = p + request->len;
     size_t n = 0;
     struct field f;
 
-    while (p < end && next(&p, end, &f)) {
+    while (p < end && statements_next(&p, end, &f)) {
         if (f.id == 1) continue;
         if (to) memcpy(to + n, f.at, (size_t)(p - f.at));
         n += (size_t)(p - f.at);
@@ -212,12 +213,12 @@ static size_t copy_rest(const struct blob *request, uint8_t *to)
 enum err statements_rest(struct statements *out, struct arena *a,
                          const struct blob *request, struct why *why)
 {
-    size_t len = copy_rest(request, NULL);
+    size_t len = statements_copy_rest(request, NULL);
     uint8_t *rest = arena_alloc(a, len);
 
     if (!rest)
         return why_set(why, ERR_NOMEM, "decode rqlite.ExecuteRequest: out of memory");
-    (void)copy_rest(request, rest);
+    (void)statements_copy_rest(request, rest);
     *out = (struct statements){.rest = rest, .rest_len = len};
     return ERR_OK;
 }
@@ -228,13 +229,14 @@ uint64_t statements_print(const struct blob *request)
     uint64_t print = FNV_BEGIN;
     struct field f;
 
-    while (p < end && next(&p, end, &f))
+    while (p < end && statements_next(&p, end, &f))
         if (f.id == 1) print = fnv_bytes(print, f.at, (size_t)(p - f.at));
     return print ? print : 1;
 }
 
 /* For another walk, which finds so much. */
-static bool make_room(struct walk *w, struct arena *a, const struct walk *found)
+static bool statements_make_room(struct walk *w, struct arena *a,
+                                 const struct walk *found)
 {
     *w = (struct walk){.stmts = arena_alloc(a, found->n_stmts * sizeof *w->stmts),
                        .params = arena_alloc(a, found->n_params * sizeof *w->params),
@@ -253,12 +255,13 @@ enum err statements_read(struct statements *out, struct arena *a, const void *da
     const struct walk few = {
         .n_stmts = FEW, .n_params = FEW, .n_texts = len, .n_rest = len};
     struct walk w = {0}, all;
-    bool ok = len > SMALL || make_room(&w, a, &few);
+    bool ok = len > SMALL || statements_make_room(&w, a, &few);
 
-    if (ok && !walk(&w, data, len)) return malformed(why, ERR_CORRUPT);
+    if (ok && !statements_walk(&w, data, len))
+        return statements_malformed(why, ERR_CORRUPT);
     if (ok && (!w.rest || w.n_stmts > w.max_stmts || w.n_params > w.max_params)) {
         all = w;
-        ok = make_room(&w, a, &all) && walk(&w, data, len);
+        ok = statements_make_room(&w, a, &all) && statements_walk(&w, data, len);
     }
     if (!ok)
         return why_set(why, ERR_NOMEM, "decode rqlite.ExecuteRequest: out of memory");

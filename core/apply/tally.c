@@ -10,14 +10,14 @@ static struct tally *tally_of(struct row_sink *s)
     return LIST_ITEM(s, struct tally, sink);
 }
 
-static void keep_text(struct tally *t, const char *text, size_t len)
+static void tally_keep_text(struct tally *t, const char *text, size_t len)
 {
     t->found.len = len < sizeof t->text ? len : sizeof t->text;
     memcpy(t->text, text, t->found.len);
 }
 
 /* Those before it were not the last. */
-static void had_turn(struct row_tally *found)
+static void tally_had_turn(struct row_tally *found)
 {
     found->failed += found->late;
     found->late = 0;
@@ -28,7 +28,7 @@ static void tally_rows_end(struct row_sink *s, uint64_t elapsed_ns)
     struct row_tally *found = &tally_of(s)->found;
 
     (void)elapsed_ns;
-    had_turn(found);
+    tally_had_turn(found);
     found->done++;
 }
 
@@ -44,11 +44,11 @@ static void tally_failed(struct row_sink *s, bool read_side, const char *text, s
     struct tally *t = tally_of(s);
 
     (void)read_side;
-    if (t->found.failed + t->found.late == 0) keep_text(t, text, len);
+    if (t->found.failed + t->found.late == 0) tally_keep_text(t, text, len);
     if (s->late) {
         t->found.late++;
     } else {
-        had_turn(&t->found);
+        tally_had_turn(&t->found);
         t->found.failed++;
     }
 }
@@ -58,7 +58,7 @@ static void tally_request_failed(struct row_sink *s, bool undone, const char *te
 {
     struct tally *t = tally_of(s);
 
-    keep_text(t, text, len);
+    tally_keep_text(t, text, len);
     t->over = true;
     t->undone = undone;
 }

@@ -55,8 +55,8 @@ struct digest {
 
 struct auth_job { /* a password to be hashed */
     struct list link;
-    uint64_t from; /* where it came from first: address_of() */
-    unsigned turn; /* see enqueue() */
+    uint64_t from; /* where it came from first: auth_address_of() */
+    unsigned turn; /* see auth_enqueue() */
     uint32_t took_ms;
     struct digest digest;
     char *user, *password; /* owned */
@@ -95,8 +95,8 @@ struct auth {
 
 /* --- what is remembered ----------------------------------------------------------- */
 
-static struct digest digest_of(const struct auth *a, const char *user,
-                               const char *password)
+static struct digest auth_digest_of(const struct auth *a, const char *user,
+                                    const char *password)
 {
     uint8_t text[AUTH_USER_MAX + AUTH_PASSWORD_MAX + 2];
     size_t n_user = strlen(user) + 1, n = n_user + strlen(password);
@@ -109,18 +109,18 @@ static struct digest digest_of(const struct auth *a, const char *user,
     return d;
 }
 
-static bool same(const struct digest *a, const struct digest *b)
+static bool auth_same(const struct digest *a, const struct digest *b)
 {
     return CRYPTO_memcmp(a->bytes, b->bytes, DIGEST) == 0 && a->set && b->set;
 }
 
-static struct digest *refused_slot(struct auth *a, const struct digest *d)
+static struct digest *auth_refused_slot(struct auth *a, const struct digest *d)
 {
     return &a->refused[d->bytes[0] % REFUSED];
 }
 
 /* A clear password is known from the start. */
-static struct digest *known_of(const struct auth *a, const struct auth_users *users)
+static struct digest *auth_known_of(const struct auth *a, const struct auth_users *users)
 {
     size_t n = auth_users_count(users);
     struct digest *known = calloc(n ? n : 1, sizeof *known);
@@ -129,14 +129,14 @@ static struct digest *known_of(const struct auth *a, const struct auth_users *us
         const struct auth_user *u = auth_users_at(users, i);
 
         if (u->name && u->password && !u->hashed)
-            known[i] = digest_of(a, u->name, u->password);
+            known[i] = auth_digest_of(a, u->name, u->password);
     }
     return known;
 }
 
 /* And one that was found for a hash, as long as that stays the same.  Under the lock. */
-static void keep_known(const struct auth *a, const struct auth_users *users,
-                       struct digest *known)
+static void auth_keep_known(const struct auth *a, const struct auth_users *users,
+                            struct digest *known)
 {
     for (size_t i = 0; i < auth_users_count(users); i++) {
         const struct auth_user *u = auth_users_at(users, i), *old;
@@ -152,35 +152,35 @@ static void keep_known(const struct auth *a, const struct auth_users *users,
 
 enum outcome { RIGHT, WRONG, UNKNOWN };
 
-static enum outcome look_up(struct auth *a, const char *user, const struct digest *d)
+static enum outcome auth_look_up(struct auth *a, const char *user, const struct digest *d)
 {
     static const struct digest none;
     const struct auth_user *u = auth_users_find(a->users, user);
 
-    if (same(d, u ? &a->known[u->index] : &none)) return RIGHT;
-    if (auth_users_any_hash(a->users) == NULL || same(d, refused_slot(a, d)))
+    if (auth_same(d, u ? &a->known[u->index] : &none)) return RIGHT;
+    if (auth_users_any_hash(a->users) == NULL || auth_same(d, auth_refused_slot(a, d)))
         return WRONG;
     return UNKNOWN;
 }
 
-static uint32_t granted(const struct auth *a, const char *user, enum outcome o)
+static uint32_t auth_granted(const struct auth *a, const char *user, enum outcome o)
 {
     const struct auth_user *u = o == RIGHT ? auth_users_find(a->users, user) : NULL;
 
     return auth_users_everybody(a->users) | (u ? u->permissions : 0);
 }
 
-static struct auth_job *find_job(struct list *jobs, const struct digest *d)
+static struct auth_job *auth_find_job(struct list *jobs, const struct digest *d)
 {
     for (struct list *l = jobs->next; l != jobs; l = l->next) {
         struct auth_job *j = LIST_ITEM(l, struct auth_job, link);
 
-        if (same(&j->digest, d)) return j;
+        if (auth_same(&j->digest, d)) return j;
     }
     return NULL;
 }
 
-static void job_free(struct auth_job *j)
+static void auth_job_free(struct auth_job *j)
 {
     if (j == NULL) return;
     if (j->password) explicit_bzero(j->password, strlen(j->password));
@@ -189,8 +189,8 @@ static void job_free(struct auth_job *j)
     free(j);
 }
 
-static struct auth_job *job_new(const char *user, const char *password,
-                                const struct digest *d)
+static struct auth_job *auth_job_new(const char *user, const char *password,
+                                     const struct digest *d)
 {
     struct auth_job *j = calloc(1, sizeof *j);
 
@@ -201,29 +201,29 @@ static struct auth_job *job_new(const char *user, const char *password,
     j->user = strdup(user);
     j->password = strdup(password);
     if (j->user && j->password) return j;
-    job_free(j);
+    auth_job_free(j);
     return NULL;
 }
 
-static uint64_t now_ms(void)
+static uint64_t auth_now_ms(void)
 {
     return clock_mono_ns(clock_real()) / 1000000;
 }
 
 /* A number that nobody outside can choose, for an auth_from(); 0 stays. */
-static uint64_t address_of(const struct auth *a, uint64_t from)
+static uint64_t auth_address_of(const struct auth *a, uint64_t from)
 {
     return from ? rand_mix(from ^ get_le64(a->key)) : 0;
 }
 
-static void take_out(struct auth *a, struct auth_job *j)
+static void auth_take_out(struct auth *a, struct auth_job *j)
 {
     list_remove(&j->link);
     a->n_waiting--;
 }
 
 /* Under the lock: its logins are told now, and cannot leave any more. */
-static void let_go(struct auth_job *j)
+static void auth_let_go(struct auth_job *j)
 {
     for (struct list *l = j->logins.next; l != &j->logins; l = l->next)
         LIST_ITEM(l, struct auth_login, link)->job = NULL;
@@ -234,11 +234,11 @@ static void let_go(struct auth_job *j)
  * is first: who comes after hundreds that begin to guess does not wait for all of them.  When
  * there are too many, the last one goes.  So nobody who asks for little waits for, or loses his place to,
  * somebody who asks for much, nor to hundreds of addresses that guess. */
-static bool enqueue(struct auth *a, struct auth_job *j, struct auth_job **out)
+static bool auth_enqueue(struct auth *a, struct auth_job *j, struct auth_job **out)
 {
     struct list *at = a->waiting.prev;
 
-    j->turn = j->from ? guard_costs(&a->guard, j->from, now_ms()) : 0;
+    j->turn = j->from ? guard_costs(&a->guard, j->from, auth_now_ms()) : 0;
     for (struct list *l = a->waiting.next; l != &a->waiting; l = l->next) {
         const struct auth_job *other = LIST_ITEM(l, struct auth_job, link);
 
@@ -249,8 +249,8 @@ static bool enqueue(struct auth *a, struct auth_job *j, struct auth_job **out)
 
         if (last->turn < j->turn) return false;
         at = at->prev;
-        take_out(a, last);
-        let_go(last);
+        auth_take_out(a, last);
+        auth_let_go(last);
         *out = last;
     }
     while (at != &a->waiting && LIST_ITEM(at, struct auth_job, link)->turn >= j->turn)
@@ -262,20 +262,21 @@ static bool enqueue(struct auth *a, struct auth_job *j, struct auth_job **out)
 }
 
 /* Have it hashed; *out: a job that had to make room. */
-static bool join(struct auth *a, const char *user, const char *password,
-                 const struct digest *d, struct auth_login *login, struct auth_job **out)
+static bool auth_join(struct auth *a, const char *user, const char *password,
+                      const struct digest *d, struct auth_login *login,
+                      struct auth_job **out)
 {
     struct auth_job *j;
 
     if (a->stopping) return false;
-    j = find_job(&a->waiting, d);
-    if (j == NULL) j = find_job(&a->hashing, d);
+    j = auth_find_job(&a->waiting, d);
+    if (j == NULL) j = auth_find_job(&a->hashing, d);
     if (j == NULL) {
-        j = job_new(user, password, d);
+        j = auth_job_new(user, password, d);
         if (j == NULL) return false;
-        j->from = address_of(a, login->from);
-        if (!enqueue(a, j, out)) {
-            job_free(j);
+        j->from = auth_address_of(a, login->from);
+        if (!auth_enqueue(a, j, out)) {
+            auth_job_free(j);
             return false;
         }
     }
@@ -285,7 +286,7 @@ static bool join(struct auth *a, const char *user, const char *password,
 }
 
 /* Not under the lock. */
-static void turn_away(struct auth_job *j)
+static void auth_turn_away(struct auth_job *j)
 {
     struct list *l;
 
@@ -296,7 +297,7 @@ static void turn_away(struct auth_job *j)
         login->busy = true;
         login->done(login);
     }
-    job_free(j);
+    auth_job_free(j);
 }
 
 void auth_leave(struct auth *a, struct auth_login *login)
@@ -310,12 +311,12 @@ void auth_leave(struct auth *a, struct auth_login *login)
         login->job = NULL;
         list_remove(&login->link);
         if (list_empty(&j->logins) && !j->begun) {
-            take_out(a, j);
+            auth_take_out(a, j);
             unwanted = j;
         }
     }
     pthread_mutex_unlock(&a->lock);
-    job_free(unwanted);
+    auth_job_free(unwanted);
     if (j == NULL) return;
     login->busy = true;
     login->done(login);
@@ -343,24 +344,24 @@ uint64_t auth_from(const struct sockaddr *a)
 }
 
 /* A number for the guard: digests have a secret in them. */
-static uint64_t name_of(const struct digest *d, uint64_t from)
+static uint64_t auth_name_of(const struct digest *d, uint64_t from)
 {
     return get_le64(d->bytes) ^ from * UINT64_C(0x9e3779b97f4a7c15);
 }
 
-static uint64_t who_of(const struct auth *a, const char *user, uint64_t from)
+static uint64_t auth_who_of(const struct auth *a, const char *user, uint64_t from)
 {
-    struct digest d = digest_of(a, user, "");
+    struct digest d = auth_digest_of(a, user, "");
 
-    return name_of(&d, from);
+    return auth_name_of(&d, from);
 }
 
 /* Before the outcome is told.  False: nobody is to look. */
-static bool guard_admits(struct auth *a, const char *user, const struct digest *d,
-                         enum outcome o, struct auth_login *l)
+static bool auth_guard_admits(struct auth *a, const char *user, const struct digest *d,
+                              enum outcome o, struct auth_login *l)
 {
     struct guard *g = &a->guard;
-    uint64_t now = now_ms(), login = name_of(d, l->from), who;
+    uint64_t now = auth_now_ms(), login = auth_name_of(d, l->from), who;
 
     if (l->from == 0) return true;
     if (o == RIGHT && (!guard_is_on(g, now) || guard_was(g, login, GUARD_RIGHT))) {
@@ -368,46 +369,46 @@ static bool guard_admits(struct auth *a, const char *user, const struct digest *
         return true;
     }
     if (o != RIGHT && guard_was(g, login, GUARD_WRONG)) return true;
-    who = who_of(a, user, l->from);
-    if (!guard_try(g, address_of(a, l->from), who, now, &l->wait_ms)) return false;
-    if (o == RIGHT) guard_take_back(g, address_of(a, l->from), who, now);
+    who = auth_who_of(a, user, l->from);
+    if (!guard_try(g, auth_address_of(a, l->from), who, now, &l->wait_ms)) return false;
+    if (o == RIGHT) guard_take_back(g, auth_address_of(a, l->from), who, now);
     if (o != UNKNOWN) guard_note(g, login, o == RIGHT ? GUARD_RIGHT : GUARD_WRONG, now);
     return true;
 }
 
 /* A password had to be tried. */
-static void guard_learns(struct auth *a, const struct auth_job *j, enum outcome o,
-                         const struct auth_login *l)
+static void auth_guard_learns(struct auth *a, const struct auth_job *j, enum outcome o,
+                              const struct auth_login *l)
 {
-    uint64_t now = now_ms(), login = name_of(&j->digest, l->from);
+    uint64_t now = auth_now_ms(), login = auth_name_of(&j->digest, l->from);
 
     if (l->from == 0 || o == UNKNOWN) return;
     if (o == RIGHT)
-        guard_take_back(&a->guard, address_of(a, l->from), who_of(a, j->user, l->from),
-                        now);
+        guard_take_back(&a->guard, auth_address_of(a, l->from),
+                        auth_who_of(a, j->user, l->from), now);
     guard_note(&a->guard, login, o == RIGHT ? GUARD_RIGHT : GUARD_WRONG, now);
 }
 
-static bool possible(const char *user, const char *password)
+static bool auth_possible(const char *user, const char *password)
 {
     return user != NULL && user[0] != '\0' && strcmp(user, "*") != 0 &&
            strlen(user) <= AUTH_USER_MAX && strlen(password) <= AUTH_PASSWORD_MAX;
 }
 
 /* A login that is possible, under the lock. */
-static enum auth_answer try_login(struct auth *a, const char *user, const char *password,
-                                  const struct digest *d, struct auth_login *l,
-                                  struct auth_job **out)
+static enum auth_answer auth_try_login(struct auth *a, const char *user,
+                                       const char *password, const struct digest *d,
+                                       struct auth_login *l, struct auth_job **out)
 {
-    enum outcome o = look_up(a, user, d);
+    enum outcome o = auth_look_up(a, user, d);
 
-    l->granted = l->wanted & granted(a, user, UNKNOWN);
-    if (!guard_admits(a, user, d, o, l)) return AUTH_SLOWED;
-    l->granted = l->wanted & granted(a, user, o);
+    l->granted = l->wanted & auth_granted(a, user, UNKNOWN);
+    if (!auth_guard_admits(a, user, d, o, l)) return AUTH_SLOWED;
+    l->granted = l->wanted & auth_granted(a, user, o);
     l->wrong = o == WRONG;
     l->right = o == RIGHT;
     if (o != UNKNOWN) return AUTH_NOW;
-    return join(a, user, password, d, l, out) ? AUTH_LATER : AUTH_BUSY;
+    return auth_join(a, user, password, d, l, out) ? AUTH_LATER : AUTH_BUSY;
 }
 
 enum auth_answer auth_ask(struct auth *a, const char *user, const char *password,
@@ -421,8 +422,8 @@ enum auth_answer auth_ask(struct auth *a, const char *user, const char *password
     *out = wanted;
     if (a == NULL) return AUTH_NOW;
     if (password == NULL) password = "";
-    login_possible = possible(user, password);
-    if (login_possible) d = digest_of(a, user, password);
+    login_possible = auth_possible(user, password);
+    if (login_possible) d = auth_digest_of(a, user, password);
     login->wanted = wanted;
     login->wait_ms = 0;
     login->busy = login->wrong = login->right = false;
@@ -430,18 +431,18 @@ enum auth_answer auth_ask(struct auth *a, const char *user, const char *password
     pthread_mutex_lock(&a->lock);
     login->granted = wanted & auth_users_everybody(a->users);
     if (login_possible) /* also if everybody may do it: his name is used */
-        answer = try_login(a, user, password, &d, login, &dropped);
+        answer = auth_try_login(a, user, password, &d, login, &dropped);
     if (answer != AUTH_LATER) *out = login->granted; /* else it may be told already */
     pthread_mutex_unlock(&a->lock);
     if (answer == AUTH_LATER) *out = 0;
-    turn_away(dropped);
+    auth_turn_away(dropped);
     return answer;
 }
 
 /* Under the lock.  False: there have been enough lines in this second. */
-static bool may_report(struct auth *a, unsigned *left_out)
+static bool auth_may_report(struct auth *a, unsigned *left_out)
 {
-    uint64_t second = now_ms() / 1000;
+    uint64_t second = auth_now_ms() / 1000;
 
     if (second != a->reports.second) a->reports.lines = 0;
     a->reports.second = second;
@@ -462,7 +463,7 @@ void auth_report(struct auth *a, const char *component, const char *what,
     bool may;
 
     pthread_mutex_lock(&a->lock);
-    may = may_report(a, &left_out);
+    may = auth_may_report(a, &left_out);
     pthread_mutex_unlock(&a->lock);
     if (!may) return;
     const struct logger_field fields[] = {
@@ -504,7 +505,7 @@ enum err auth_password(struct auth *a, const char *user, char out[AUTH_PASSWORD_
 /* --- hashing ---------------------------------------------------------------------- */
 
 /* Does the password have this hash?  Takes its time. */
-static bool verify(const char *password, const char *hash, struct crypt_data *data)
+static bool auth_verify(const char *password, const char *hash, struct crypt_data *data)
 {
     const char *found = crypt_r(password, hash, data);
     size_t n = strlen(hash);
@@ -514,7 +515,7 @@ static bool verify(const char *password, const char *hash, struct crypt_data *da
 
 /* The hash to try j's password with; malloc'd, NULL when out of memory.  *theirs: it is
  * that user's, and not one to pass the time with. */
-static char *hash_for(struct auth *a, const struct auth_job *j, bool *theirs)
+static char *auth_hash_for(struct auth *a, const struct auth_job *j, bool *theirs)
 {
     const struct auth_user *u = auth_users_find(a->users, j->user);
 
@@ -522,18 +523,18 @@ static char *hash_for(struct auth *a, const struct auth_job *j, bool *theirs)
     return strdup(*theirs ? u->password : auth_users_any_hash(a->users));
 }
 
-static void remember(struct auth *a, const struct auth_job *j, bool right)
+static void auth_remember(struct auth *a, const struct auth_job *j, bool right)
 {
     const struct auth_user *u = auth_users_find(a->users, j->user);
 
     if (right && u)
         a->known[u->index] = j->digest;
     else
-        *refused_slot(a, &j->digest) = j->digest;
+        *auth_refused_slot(a, &j->digest) = j->digest;
 }
 
 /* What this thread has worked: that does not grow while others have the processor. */
-static uint64_t thread_ms(void)
+static uint64_t auth_thread_ms(void)
 {
     struct timespec t;
 
@@ -542,43 +543,44 @@ static uint64_t thread_ms(void)
 }
 
 /* Under the lock, which is let go of while hashing. */
-static enum outcome carry_out(struct auth *a, struct auth_job *j, struct crypt_data *data)
+static enum outcome auth_carry_out(struct auth *a, struct auth_job *j,
+                                   struct crypt_data *data)
 {
     enum outcome o;
 
-    while ((o = look_up(a, j->user, &j->digest)) == UNKNOWN && !a->stopping) {
+    while ((o = auth_look_up(a, j->user, &j->digest)) == UNKNOWN && !a->stopping) {
         uint64_t generation = a->generation, begun_ms;
         bool theirs, right;
-        char *hash = hash_for(a, j, &theirs);
+        char *hash = auth_hash_for(a, j, &theirs);
 
         if (hash == NULL) return WRONG;
         pthread_mutex_unlock(&a->lock);
-        begun_ms = thread_ms();
-        right = verify(j->password, hash, data) && theirs;
-        j->took_ms = (uint32_t)(thread_ms() - begun_ms);
+        begun_ms = auth_thread_ms();
+        right = auth_verify(j->password, hash, data) && theirs;
+        j->took_ms = (uint32_t)(auth_thread_ms() - begun_ms);
         explicit_bzero(hash, strlen(hash));
         free(hash);
         pthread_mutex_lock(&a->lock);
         if (j->took_ms > a->slowest_ms && j->took_ms <= HASH_MAX_MS)
             a->slowest_ms = j->took_ms;
         if (generation != a->generation) continue; /* there are other users now */
-        remember(a, j, right);
+        auth_remember(a, j, right);
         return right ? RIGHT : WRONG;
     }
     return o;
 }
 
 /* Under the lock, which is let go of while they are told. */
-static void answer(struct auth *a, struct auth_job *j, enum outcome o)
+static void auth_answer_job(struct auth *a, struct auth_job *j, enum outcome o)
 {
     struct list *l;
-    uint32_t bits = granted(a, j->user, o), missing_ms = 0;
+    uint32_t bits = auth_granted(a, j->user, o), missing_ms = 0;
 
     list_remove(&j->link); /* nobody joins it any more */
-    let_go(j);
+    auth_let_go(j);
     for (l = j->logins.next; l != &j->logins; l = l->next)
-        guard_learns(a, j, o, LIST_ITEM(l, struct auth_login, link));
-    if (o == WRONG && j->from) guard_cost(&a->guard, j->from, now_ms());
+        auth_guard_learns(a, j, o, LIST_ITEM(l, struct auth_login, link));
+    if (o == WRONG && j->from) guard_cost(&a->guard, j->from, auth_now_ms());
     /* Kinds of hashes differ by a factor; the rest is chance. */
     if (o != RIGHT && j->took_ms < a->slowest_ms / 4 * 3)
         missing_ms = a->slowest_ms - j->took_ms;
@@ -592,11 +594,11 @@ static void answer(struct auth *a, struct auth_job *j, enum outcome o)
         if (login->wait_ms < missing_ms) login->wait_ms = missing_ms;
         login->done(login);
     }
-    job_free(j);
+    auth_job_free(j);
     pthread_mutex_lock(&a->lock);
 }
 
-static void *hasher_main(void *arg)
+static void *auth_hasher_main(void *arg)
 {
     struct auth *a = arg;
     struct crypt_data *data = calloc(1, sizeof *data);
@@ -613,7 +615,7 @@ static void *hasher_main(void *arg)
             a->n_waiting--;
             j->begun = true;
             list_push_back(&a->hashing, &j->link);
-            answer(a, j, carry_out(a, j, data));
+            auth_answer_job(a, j, auth_carry_out(a, j, data));
         } else if (a->stopping) {
             break;
         } else {
@@ -628,14 +630,14 @@ static void *hasher_main(void *arg)
 
 /* --- reloading -------------------------------------------------------------------- */
 
-static enum err take(struct auth *a, struct why *why)
+static enum err auth_take(struct auth *a, struct why *why)
 {
     struct auth_users *users, *old;
     struct digest *known, *old_known;
     enum err e = auth_file_read(&users, a->path, &a->stamp, why);
 
     if (e) return e;
-    known = known_of(a, users);
+    known = auth_known_of(a, users);
     if (known == NULL) {
         auth_users_free(users);
         return why_set(why, ERR_NOMEM, "out of memory");
@@ -643,7 +645,7 @@ static enum err take(struct auth *a, struct why *why)
     if (auth_users_doubt(users)[0])
         logger_warn(a->logger, "http", "%s: %s", a->path, auth_users_doubt(users));
     pthread_mutex_lock(&a->lock);
-    if (a->users) keep_known(a, users, known);
+    if (a->users) auth_keep_known(a, users, known);
     old = a->users;
     old_known = a->known;
     a->users = users;
@@ -656,11 +658,11 @@ static enum err take(struct auth *a, struct why *why)
     return ERR_OK;
 }
 
-static void take_again(struct auth *a)
+static void auth_take_again(struct auth *a)
 {
     struct why why = {0};
 
-    if (take(a, &why) == ERR_OK)
+    if (auth_take(a, &why) == ERR_OK)
         logger_info(a->logger, "http", "credentials read again from %s", a->path);
     else
         logger_error(a->logger, "http",
@@ -668,7 +670,7 @@ static void take_again(struct auth *a)
                      why.text);
 }
 
-static void *watcher_main(void *arg)
+static void *auth_watcher_main(void *arg)
 {
     struct auth *a = arg;
 
@@ -686,7 +688,7 @@ static void *watcher_main(void *arg)
         reload = a->reload;
         a->reload = false;
         pthread_mutex_unlock(&a->lock);
-        if (reload || auth_file_changed(a->path, &a->stamp)) take_again(a);
+        if (reload || auth_file_changed(a->path, &a->stamp)) auth_take_again(a);
         pthread_mutex_lock(&a->lock);
     }
     pthread_mutex_unlock(&a->lock);
@@ -703,7 +705,7 @@ void auth_reload(struct auth *a)
 
 /* --- opening and closing ---------------------------------------------------------- */
 
-static bool start(pthread_t *id, void *(*run)(void *), struct auth *a)
+static bool auth_start(pthread_t *id, void *(*run)(void *), struct auth *a)
 {
     sigset_t all, before;
     int e;
@@ -715,7 +717,7 @@ static bool start(pthread_t *id, void *(*run)(void *), struct auth *a)
     return e == 0;
 }
 
-static size_t hashers_wanted(void)
+static size_t auth_hashers_wanted(void)
 {
     cpu_set_t set;
     size_t n = sched_getaffinity(0, sizeof set, &set) == 0 ? (size_t)CPU_COUNT(&set) : 1;
@@ -724,13 +726,13 @@ static size_t hashers_wanted(void)
     return n < 1 ? 1 : n > HASHERS_MAX ? HASHERS_MAX : n;
 }
 
-static enum err start_threads(struct auth *a, struct why *why)
+static enum err auth_start_threads(struct auth *a, struct why *why)
 {
-    size_t n = hashers_wanted();
+    size_t n = auth_hashers_wanted();
 
-    a->watches = start(&a->watcher, watcher_main, a);
+    a->watches = auth_start(&a->watcher, auth_watcher_main, a);
     while (a->watches && a->n_hashers < n &&
-           start(&a->hashers[a->n_hashers], hasher_main, a))
+           auth_start(&a->hashers[a->n_hashers], auth_hasher_main, a))
         a->n_hashers++;
     return a->n_hashers == n ? ERR_OK
                              : why_set(why, ERR_NOMEM, "failed to start a thread");
@@ -760,8 +762,8 @@ enum err auth_open(struct auth **out, const char *path, struct logger *logger,
     pthread_cond_init(&a->look, &attr);
     pthread_condattr_destroy(&attr);
     a->path = strdup(path);
-    e = a->path ? take(a, why) : why_set(why, ERR_NOMEM, "out of memory");
-    if (!e) e = start_threads(a, why);
+    e = a->path ? auth_take(a, why) : why_set(why, ERR_NOMEM, "out of memory");
+    if (!e) e = auth_start_threads(a, why);
     if (e) {
         auth_free(a);
         return e;

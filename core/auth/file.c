@@ -11,12 +11,12 @@
 
 enum { FILE_MAX = 16 << 20 };
 
-static bool same_time(struct timespec a, struct timespec b)
+static bool file_same_time(struct timespec a, struct timespec b)
 {
     return a.tv_sec == b.tv_sec && a.tv_nsec == b.tv_nsec;
 }
 
-static struct auth_stamp stamp_of(const struct stat *s)
+static struct auth_stamp file_stamp_of(const struct stat *s)
 {
     return (struct auth_stamp){.device = s->st_dev,
                                .inode = s->st_ino,
@@ -30,14 +30,14 @@ bool auth_file_changed(const char *path, const struct auth_stamp *stamp)
     struct auth_stamp now = {0};
     struct stat s;
 
-    if (stat(path, &s) == 0) now = stamp_of(&s);
+    if (stat(path, &s) == 0) now = file_stamp_of(&s);
     return now.device != stamp->device || now.inode != stamp->inode ||
-           now.size != stamp->size || !same_time(now.modified, stamp->modified) ||
-           !same_time(now.changed, stamp->changed);
+           now.size != stamp->size || !file_same_time(now.modified, stamp->modified) ||
+           !file_same_time(now.changed, stamp->changed);
 }
 
 /* Up to cap bytes, or the end; -1. */
-static ssize_t read_all(int fd, char *out, size_t cap)
+static ssize_t file_read_all(int fd, char *out, size_t cap)
 {
     size_t got = 0;
 
@@ -52,14 +52,15 @@ static ssize_t read_all(int fd, char *out, size_t cap)
     return (ssize_t)got;
 }
 
-static enum err read_users(struct auth_users **out, int fd, size_t size, struct why *why)
+static enum err file_read_users(struct auth_users **out, int fd, size_t size,
+                                struct why *why)
 {
     char *text = malloc(size + 1); /* one more shows that it has grown meanwhile */
     ssize_t n;
     enum err e;
 
     if (text == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-    n = read_all(fd, text, size + 1);
+    n = file_read_all(fd, text, size + 1);
     if (n < 0)
         e = why_errno(why, "read");
     else if ((size_t)n > size)
@@ -86,11 +87,11 @@ enum err auth_file_read(struct auth_users **out, const char *path,
         close(fd);
         return e;
     }
-    *stamp = stamp_of(&s);
+    *stamp = file_stamp_of(&s);
     if (!S_ISREG(s.st_mode) || s.st_size > FILE_MAX)
         e = why_set(why, ERR_INVALID, "not a file of at most %d MiB", FILE_MAX >> 20);
     else
-        e = read_users(out, fd, (size_t)s.st_size, why);
+        e = file_read_users(out, fd, (size_t)s.st_size, why);
     close(fd);
     return e ? err_wrap(why, e, "%s", path) : ERR_OK;
 }

@@ -42,7 +42,7 @@ static const struct {
     {"ui", AUTH_UI},
 };
 
-static uint32_t permission_of(const char *name)
+static uint32_t users_permission_of(const char *name)
 {
     for (size_t i = 0; i < sizeof permissions / sizeof *permissions; i++)
         if (strcmp(permissions[i].name, name) == 0) return permissions[i].bits;
@@ -51,7 +51,7 @@ static uint32_t permission_of(const char *name)
 
 /* How crypt(3) hashes begin.  The oldest ones, thirteen letters, cannot be told from a
  * password and are not meant. */
-static bool looks_hashed(const char *s)
+static bool users_looks_hashed(const char *s)
 {
     static const char *const begin[] = {"$1$",  "$2a$", "$2b$",   "$2x$",   "$2y$",
                                         "$3$",  "$5$",  "$6$",    "$7$",    "$y$",
@@ -65,7 +65,7 @@ static bool looks_hashed(const char *s)
 /* --- one entry -------------------------------------------------------------------- */
 
 /* As the reference reads it: names of members in any case, the last of equal ones. */
-static const json_t *member(const json_t *entry, const char *name)
+static const json_t *users_member(const json_t *entry, const char *name)
 {
     const json_t *found = NULL, *value;
     const char *key;
@@ -78,10 +78,10 @@ static const json_t *member(const json_t *entry, const char *name)
 }
 
 /* A text member: NULL if there is none. */
-static enum err read_text(const json_t *entry, const char *name, size_t max, char **out,
-                          struct why *why)
+static enum err users_read_text(const json_t *entry, const char *name, size_t max,
+                                char **out, struct why *why)
 {
-    const json_t *value = member(entry, name);
+    const json_t *value = users_member(entry, name);
     const char *text = json_string_value(value);
 
     *out = NULL;
@@ -93,13 +93,13 @@ static enum err read_text(const json_t *entry, const char *name, size_t max, cha
     return *out ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
 }
 
-static void doubt(struct auth_users *all, size_t index, const char *what)
+static void users_doubt(struct auth_users *all, size_t index, const char *what)
 {
     if (!all->doubt[0])
         snprintf(all->doubt, sizeof all->doubt, "entry %zu %s", index + 1, what);
 }
 
-static void doubt_permission(struct auth_users *all, size_t index, const char *name)
+static void users_doubt_permission(struct auth_users *all, size_t index, const char *name)
 {
     char what[sizeof all->doubt - 40];
     int n = snprintf(what, sizeof what,
@@ -109,13 +109,14 @@ static void doubt_permission(struct auth_users *all, size_t index, const char *n
     for (size_t i = 0; i < sizeof permissions / sizeof *permissions; i++)
         n += snprintf(what + n, sizeof what - (size_t)n, "%s %s", i ? "," : "",
                       permissions[i].name);
-    doubt(all, index, what);
+    users_doubt(all, index, what);
 }
 
-static enum err read_permissions(struct auth_users *all, size_t index,
-                                 const json_t *entry, uint32_t *out, struct why *why)
+static enum err users_read_permissions(struct auth_users *all, size_t index,
+                                       const json_t *entry, uint32_t *out,
+                                       struct why *why)
 {
-    const json_t *list = member(entry, "perms");
+    const json_t *list = users_member(entry, "perms");
 
     *out = 0;
     if (list == NULL) return ERR_OK;
@@ -126,15 +127,15 @@ static enum err read_permissions(struct auth_users *all, size_t index,
 
         if (name == NULL)
             return why_set(why, ERR_INVALID, "\"perms\" holds what is not a text");
-        if (permission_of(name) == 0) doubt_permission(all, index, name);
-        *out |= permission_of(name);
+        if (users_permission_of(name) == 0) users_doubt_permission(all, index, name);
+        *out |= users_permission_of(name);
     }
     return ERR_OK;
 }
 
 /* The library looks at the beginning alone: $2b$NN$, then 22 letters of salt and 31 of
  * the hash. */
-static bool whole_bcrypt(const char *s)
+static bool users_whole_bcrypt(const char *s)
 {
     static const char letters[] =
         "./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
@@ -144,14 +145,14 @@ static bool whole_bcrypt(const char *s)
            s[5] <= '9' && strspn(s + 7, letters) == 53;
 }
 
-static enum err check_hash(struct auth_user *u, struct why *why)
+static enum err users_check_hash(struct auth_user *u, struct why *why)
 {
     int salt;
 
-    if (u->password == NULL || !looks_hashed(u->password)) return ERR_OK;
+    if (u->password == NULL || !users_looks_hashed(u->password)) return ERR_OK;
     u->hashed = true;
     salt = crypt_checksalt(u->password);
-    if (whole_bcrypt(u->password) &&
+    if (users_whole_bcrypt(u->password) &&
         (salt == CRYPT_SALT_OK || salt == CRYPT_SALT_METHOD_LEGACY ||
          salt == CRYPT_SALT_TOO_CHEAP))
         return ERR_OK;
@@ -159,43 +160,44 @@ static enum err check_hash(struct auth_user *u, struct why *why)
                    "the password is a hash that this system does not know");
 }
 
-static enum err read_user(struct auth_users *all, struct auth_user *u,
-                          const json_t *entry, struct why *why)
+static enum err users_read_user(struct auth_users *all, struct auth_user *u,
+                                const json_t *entry, struct why *why)
 {
     enum err e;
 
     if (!json_is_object(entry)) return why_set(why, ERR_INVALID, "not an object");
-    e = read_text(entry, "username", AUTH_USER_MAX, &u->name, why);
-    if (!e) e = read_text(entry, "password", AUTH_PASSWORD_MAX, &u->password, why);
-    if (!e) e = read_permissions(all, u->index, entry, &u->permissions, why);
-    return e ? e : check_hash(u, why);
+    e = users_read_text(entry, "username", AUTH_USER_MAX, &u->name, why);
+    if (!e) e = users_read_text(entry, "password", AUTH_PASSWORD_MAX, &u->password, why);
+    if (!e) e = users_read_permissions(all, u->index, entry, &u->permissions, why);
+    return e ? e : users_check_hash(u, why);
 }
 
 /* --- the file --------------------------------------------------------------------- */
 
-static enum err add_user(struct auth_users *all, struct auth_user *u, struct why *why)
+static enum err users_add_user(struct auth_users *all, struct auth_user *u,
+                               struct why *why)
 {
     static const char again[] = "takes the place of an earlier one of the same name";
     void *old;
 
     if (u->name == NULL || u->name[0] == '\0') { /* never valid */
-        doubt(all, u->index, "has no \"username\"");
+        users_doubt(all, u->index, "has no \"username\"");
         return ERR_OK;
     }
     if (strcmp(u->name, "*") == 0) {
-        if (all->has_everybody) doubt(all, u->index, again);
+        if (all->has_everybody) users_doubt(all, u->index, again);
         all->has_everybody = true;
         all->everybody = u->permissions;
         return ERR_OK;
     }
     if (map_put(&all->by_name, u->name, strlen(u->name), u, &old))
         return why_set(why, ERR_NOMEM, "out of memory");
-    if (old) doubt(all, u->index, again);
+    if (old) users_doubt(all, u->index, again);
     if (u->hashed) all->any_hash = u->password;
     return ERR_OK;
 }
 
-static enum err read_users(struct auth_users *all, const json_t *root, struct why *why)
+static enum err users_read(struct auth_users *all, const json_t *root, struct why *why)
 {
     size_t n = json_array_size(root);
 
@@ -208,8 +210,8 @@ static enum err read_users(struct auth_users *all, const json_t *root, struct wh
 
         u->index = i;
         all->n = i + 1;
-        e = read_user(all, u, json_array_get(root, i), why);
-        if (!e) e = add_user(all, u, why);
+        e = users_read_user(all, u, json_array_get(root, i), why);
+        if (!e) e = users_add_user(all, u, why);
         if (e) return err_wrap(why, e, "entry %zu", i + 1);
     }
     return ERR_OK;
@@ -232,7 +234,7 @@ enum err auth_users_parse(struct auth_users **out, const char *text, size_t len,
         e = why_set(why, ERR_INVALID, "invalid JSON at line %d, column %d", where.line,
                     where.column);
     else
-        e = read_users(all, root, why);
+        e = users_read(all, root, why);
     json_decref(root);
     if (e) {
         auth_users_free(all);
@@ -242,7 +244,7 @@ enum err auth_users_parse(struct auth_users **out, const char *text, size_t len,
     return ERR_OK;
 }
 
-static void wipe(char *s)
+static void users_wipe(char *s)
 {
     if (s) explicit_bzero(s, strlen(s));
     free(s);
@@ -253,7 +255,7 @@ void auth_users_free(struct auth_users *u)
     if (u == NULL) return;
     for (size_t i = 0; i < u->n; i++) {
         free(u->list[i].name);
-        wipe(u->list[i].password);
+        users_wipe(u->list[i].password);
     }
     free(u->list);
     map_fini(&u->by_name);

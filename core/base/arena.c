@@ -25,22 +25,22 @@ void arena_init(struct arena *a, size_t limit)
     *a = (struct arena){.limit = limit};
 }
 
-static size_t first_chunk(const struct arena *a)
+static size_t arena_first_chunk(const struct arena *a)
 {
     return a->first > CHUNK_MIN ? a->first : CHUNK_MIN;
 }
 
-static void *fail(struct arena *a)
+static void *arena_fail(struct arena *a)
 {
     a->failed = true;
     return NULL;
 }
 
-static struct arena_chunk *chunk_new(struct arena *a, size_t size)
+static struct arena_chunk *arena_chunk_new(struct arena *a, size_t size)
 {
     struct arena_chunk *c;
 
-    if (a->afford && (a->chunks || size >= first_chunk(a)) && !a->afford(a, size))
+    if (a->afford && (a->chunks || size >= arena_first_chunk(a)) && !a->afford(a, size))
         return NULL;
     c = malloc(sizeof *c + size);
     if (c) c->size = size;
@@ -49,11 +49,11 @@ static struct arena_chunk *chunk_new(struct arena *a, size_t size)
 
 /* A chunk of its own for something large.  It goes behind the newest one, whose free rest
  * stays in use. */
-static void *alloc_large(struct arena *a, size_t size)
+static void *arena_alloc_large(struct arena *a, size_t size)
 {
-    struct arena_chunk *c = chunk_new(a, size);
+    struct arena_chunk *c = arena_chunk_new(a, size);
 
-    if (!c) return fail(a);
+    if (!c) return arena_fail(a);
     if (a->chunks) {
         c->older = a->chunks->older;
         a->chunks->older = c;
@@ -66,14 +66,14 @@ static void *alloc_large(struct arena *a, size_t size)
     return c->data;
 }
 
-static bool add_chunk(struct arena *a)
+static bool arena_add_chunk(struct arena *a)
 {
-    size_t size = first_chunk(a) - sizeof(struct arena_chunk);
+    size_t size = arena_first_chunk(a) - sizeof(struct arena_chunk);
     struct arena_chunk *c;
 
     if (a->chunks && a->chunks->size >= size) size = a->chunks->size * 2;
     if (size > CHUNK_MAX) size = CHUNK_MAX;
-    c = chunk_new(a, size);
+    c = arena_chunk_new(a, size);
     if (!c) return false;
     c->older = a->chunks;
     a->chunks = c;
@@ -87,14 +87,16 @@ void *arena_alloc(struct arena *a, size_t size)
     void *p;
 
     if (size == 0) size = 1;
-    if (size > SIZE_MAX / 2) return fail(a);
+    if (size > SIZE_MAX / 2) return arena_fail(a);
     size = (size + ALIGN - 1) / ALIGN * ALIGN;
-    if (a->limit > 0 && (a->used > a->limit || size > a->limit - a->used)) return fail(a);
+    if (a->limit > 0 && (a->used > a->limit || size > a->limit - a->used))
+        return arena_fail(a);
     if (size > (size_t)(a->end - a->next)) {
-        size_t most = a->chunks ? CHUNK_MIN / 4 : first_chunk(a) - sizeof *a->chunks;
+        size_t most =
+            a->chunks ? CHUNK_MIN / 4 : arena_first_chunk(a) - sizeof *a->chunks;
 
-        if (size > most) return alloc_large(a, size);
-        if (!add_chunk(a)) return fail(a);
+        if (size > most) return arena_alloc_large(a, size);
+        if (!arena_add_chunk(a)) return arena_fail(a);
     }
     p = a->next;
     a->next += size;
@@ -107,7 +109,7 @@ void *arena_calloc(struct arena *a, size_t n, size_t size)
     size_t total;
     void *p;
 
-    if (__builtin_mul_overflow(n, size, &total)) return fail(a);
+    if (__builtin_mul_overflow(n, size, &total)) return arena_fail(a);
     p = arena_alloc(a, total);
     if (p) memset(p, 0, total);
     return p;
@@ -130,7 +132,7 @@ char *arena_strndup(struct arena *a, const char *s, size_t len)
 {
     char *p;
 
-    if (len == SIZE_MAX) return fail(a);
+    if (len == SIZE_MAX) return arena_fail(a);
     p = arena_alloc(a, len + 1);
     if (!p) return NULL;
     if (len > 0) memcpy(p, s, len);
@@ -147,7 +149,7 @@ char *arena_printf(struct arena *a, const char *fmt, ...)
     va_start(args, fmt);
     n = vsnprintf(small, sizeof small, fmt, args);
     va_end(args);
-    if (n < 0) return fail(a);
+    if (n < 0) return arena_fail(a);
     if ((size_t)n < sizeof small) return arena_dup(a, small, (size_t)n + 1);
 
     p = arena_alloc(a, (size_t)n + 1);

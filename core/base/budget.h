@@ -94,7 +94,7 @@ static inline bool budget_reaches(const struct budget *b, uint64_t bytes)
     return true;
 }
 
-static inline bool share_grow(struct share *s, uint64_t bytes, bool small)
+static inline bool budget_share_grow(struct share *s, uint64_t bytes, bool small)
 {
     uint64_t step = bytes < BUDGET_LARGE_STEP ? BUDGET_STEP : BUDGET_LARGE_STEP;
     uint64_t want = (bytes + step - 1) / step * step;
@@ -105,27 +105,27 @@ static inline bool share_grow(struct share *s, uint64_t bytes, bool small)
 }
 
 /* Let it cover bytes in all.  False, and nothing changes: there is not so much left. */
-static inline bool share_cover(struct share *s, uint64_t bytes)
+static inline bool budget_share_cover(struct share *s, uint64_t bytes)
 {
     return bytes <= s->held || bytes <= BUDGET_SMALL || !s->budget ||
-           share_grow(s, bytes, false);
+           budget_share_grow(s, bytes, false);
 }
 
 /* Give back what is more than bytes. */
-static inline void share_shrink(struct share *s, uint64_t bytes)
+static inline void budget_share_shrink(struct share *s, uint64_t bytes)
 {
     if (s->held <= bytes) return;
     budget_give(s->budget, s->held - bytes);
     s->held = bytes;
 }
 
-static inline void share_end(struct share *s)
+static inline void budget_share_end(struct share *s)
 {
-    share_shrink(s, 0);
+    budget_share_shrink(s, 0);
 }
 
 /* Count it in another part of the same whole from now on, be there room for it or not. */
-static inline void share_move(struct share *s, struct budget *to)
+static inline void budget_share_move(struct share *s, struct budget *to)
 {
     if (s->held > 0) {
         for (struct budget *b = to; b->whole; b = b->whole)

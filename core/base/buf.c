@@ -12,7 +12,7 @@ void buf_init(struct buf *b, size_t limit)
     *b = (struct buf){.limit = limit};
 }
 
-static void forget(struct buf *b)
+static void buf_forget(struct buf *b)
 {
     *b = (struct buf){.limit = b->limit, .may_hold = b->may_hold};
 }
@@ -20,7 +20,7 @@ static void forget(struct buf *b)
 void buf_fini(struct buf *b)
 {
     free(b->data);
-    forget(b);
+    buf_forget(b);
 }
 
 void buf_clear(struct buf *b)
@@ -30,7 +30,7 @@ void buf_clear(struct buf *b)
 }
 
 /* cap never exceeds limit, so that the quick path of buf_append() need not look at it. */
-static void grow(struct buf *b, size_t n)
+static void buf_grow(struct buf *b, size_t n)
 {
     size_t need, cap;
     uint8_t *data;
@@ -62,7 +62,7 @@ static void grow(struct buf *b, size_t n)
 uint8_t *buf_reserve(struct buf *b, size_t n)
 {
     if (b->error) return NULL;
-    if (n > b->cap - b->len || !b->data) grow(b, n);
+    if (n > b->cap - b->len || !b->data) buf_grow(b, n);
     return b->error ? NULL : b->data + b->len;
 }
 
@@ -142,6 +142,6 @@ uint8_t *buf_take(struct buf *b, size_t *len)
     uint8_t *data = b->data;
 
     *len = b->len;
-    forget(b);
+    buf_forget(b);
     return data;
 }

@@ -51,7 +51,7 @@ static const uint32_t table[8][256] = {
 };
 
 /* Both take and give the CRC without its final inversion. */
-static uint32_t crc_by_table(uint32_t crc, const uint8_t *p, size_t len)
+static uint32_t crc32c_by_table(uint32_t crc, const uint8_t *p, size_t len)
 {
     for (; len >= 8; p += 8, len -= 8) {
         uint32_t low = get_le32(p) ^ crc, high = get_le32(p + 4);
@@ -74,7 +74,7 @@ static uint32_t crc_by_table(uint32_t crc, const uint8_t *p, size_t len)
 enum { LANE = 1360 /* bytes */ };
 static const uint32_t BEHIND_ONE = 0x3f70cc6f, BEHIND_TWO = 0x5aa1f3cf;
 
-static bool have_instruction(void)
+static bool crc32c_have_instruction(void)
 {
     return __builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul");
 }
@@ -100,7 +100,7 @@ __attribute__((target("sse4.2,pclmul"))) static uint64_t crc_of_lanes(uint64_t c
 }
 
 __attribute__((target("sse4.2,pclmul"))) static uint32_t
-crc_by_instruction(uint32_t crc, const uint8_t *p, size_t len)
+crc32c_by_instruction(uint32_t crc, const uint8_t *p, size_t len)
 {
     uint64_t wide = crc;
 
@@ -112,19 +112,19 @@ crc_by_instruction(uint32_t crc, const uint8_t *p, size_t len)
     return crc;
 }
 #else
-static bool have_instruction(void)
+static bool crc32c_have_instruction(void)
 {
     return false;
 }
 
-static uint32_t crc_by_instruction(uint32_t crc, const uint8_t *p, size_t len)
+static uint32_t crc32c_by_instruction(uint32_t crc, const uint8_t *p, size_t len)
 {
-    return crc_by_table(crc, p, len);
+    return crc32c_by_table(crc, p, len);
 }
 #endif
 
 uint32_t crc32c(uint32_t crc, const void *data, size_t len)
 {
-    return have_instruction() ? ~crc_by_instruction(~crc, data, len)
-                              : ~crc_by_table(~crc, data, len);
+    return crc32c_have_instruction() ? ~crc32c_by_instruction(~crc, data, len)
+                                     : ~crc32c_by_table(~crc, data, len);
 }

@@ -7,7 +7,7 @@
 
 #include "core/base/text.h"
 
-static struct doc *root_new(struct arena *a, enum doc_type type)
+static struct doc *doc_root_new(struct arena *a, enum doc_type type)
 {
     struct doc *d = arena_calloc(a, 1, sizeof *d);
 
@@ -19,18 +19,18 @@ static struct doc *root_new(struct arena *a, enum doc_type type)
 
 struct doc *doc_object(struct arena *a)
 {
-    return root_new(a, DOC_OBJECT);
+    return doc_root_new(a, DOC_OBJECT);
 }
 
 /* A new last kid of parent, whose value the caller fills in; NULL when out of memory. */
-static struct doc *add(struct doc *parent, const char *key, enum doc_type type)
+static struct doc *doc_add(struct doc *parent, const char *key, enum doc_type type)
 {
     struct doc *d;
 
     if (!parent) return NULL;
     CHECK(parent->type == DOC_OBJECT || parent->type == DOC_ARRAY);
     CHECK((key != NULL) == (parent->type == DOC_OBJECT));
-    d = root_new(parent->arena, type);
+    d = doc_root_new(parent->arena, type);
     if (!d) return NULL;
     if (key && !(d->key = arena_strdup(parent->arena, key))) return NULL;
     if (parent->v.kids.last)
@@ -44,40 +44,40 @@ static struct doc *add(struct doc *parent, const char *key, enum doc_type type)
 
 struct doc *doc_add_object(struct doc *parent, const char *key)
 {
-    return add(parent, key, DOC_OBJECT);
+    return doc_add(parent, key, DOC_OBJECT);
 }
 
 struct doc *doc_add_array(struct doc *parent, const char *key)
 {
-    return add(parent, key, DOC_ARRAY);
+    return doc_add(parent, key, DOC_ARRAY);
 }
 
 void doc_add_null(struct doc *parent, const char *key)
 {
-    add(parent, key, DOC_NULL);
+    doc_add(parent, key, DOC_NULL);
 }
 
 void doc_add_bool(struct doc *parent, const char *key, bool v)
 {
-    struct doc *d = add(parent, key, DOC_BOOL);
+    struct doc *d = doc_add(parent, key, DOC_BOOL);
     if (d) d->v.b = v;
 }
 
 void doc_add_int(struct doc *parent, const char *key, int64_t v)
 {
-    struct doc *d = add(parent, key, DOC_INT);
+    struct doc *d = doc_add(parent, key, DOC_INT);
     if (d) d->v.i = v;
 }
 
 void doc_add_uint(struct doc *parent, const char *key, uint64_t v)
 {
-    struct doc *d = add(parent, key, DOC_UINT);
+    struct doc *d = doc_add(parent, key, DOC_UINT);
     if (d) d->v.u = v;
 }
 
 void doc_add_real(struct doc *parent, const char *key, double v)
 {
-    struct doc *d = add(parent, key, DOC_REAL);
+    struct doc *d = doc_add(parent, key, DOC_REAL);
     if (d) d->v.r = v;
 }
 
@@ -94,7 +94,7 @@ void doc_add_textn(struct doc *parent, const char *key, const char *s, size_t n)
     if (!parent) return;
     copy = arena_strndup(parent->arena, s, n);
     if (!copy) return;
-    d = add(parent, key, DOC_TEXT);
+    d = doc_add(parent, key, DOC_TEXT);
     if (!d) return;
     d->v.text.s = copy;
     d->v.text.n = n;
@@ -115,7 +115,7 @@ void doc_addf(struct doc *parent, const char *key, const char *fmt, ...)
         doc_add_textn(parent, key, small, (size_t)n);
     } else {
         char *text = arena_alloc(parent->arena, (size_t)n + 1);
-        struct doc *d = text ? add(parent, key, DOC_TEXT) : NULL;
+        struct doc *d = text ? doc_add(parent, key, DOC_TEXT) : NULL;
 
         if (!d) return;
         va_start(args, fmt);

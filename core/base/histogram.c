@@ -32,8 +32,8 @@ void histogram_add(struct histogram *h, uint64_t ns)
 
     for (unsigned i = 0; i < HISTOGRAM_BOUNDS; i++) /* no branch: compared all at once */
         bucket += ns > bounds_ns[i];
-    counter_add(&h->counts[bucket], 1);
-    counter_add(&h->sum_ns, ns);
+    histogram_counter_add(&h->counts[bucket], 1);
+    histogram_counter_add(&h->sum_ns, ns);
 }
 
 void histogram_collect(struct histogram_sum *into, const struct histogram *h)

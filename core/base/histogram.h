@@ -33,7 +33,7 @@ struct histogram_sum { /* of some histograms; all zero to begin with */
 void histogram_collect(struct histogram_sum *into, const struct histogram *h);
 
 /* Of a number with one writer: add, without a locked instruction. */
-static inline void counter_add(_Atomic uint64_t *c, uint64_t n)
+static inline void histogram_counter_add(_Atomic uint64_t *c, uint64_t n)
 {
     atomic_store_explicit(c, atomic_load_explicit(c, memory_order_relaxed) + n,
                           memory_order_relaxed);

@@ -28,7 +28,7 @@ struct io_file {
 };
 
 /* errno as an error, where a caller might care about what is or is not there. */
-static enum err failed(struct why *why, const char *verb, const char *path)
+static enum err io_failed(struct why *why, const char *verb, const char *path)
 {
     int number = errno;
     enum err e = why_errno(why, "%s %s", verb, path);
@@ -39,8 +39,8 @@ static enum err failed(struct why *why, const char *verb, const char *path)
     return e;
 }
 
-static enum err real_open(struct io *io, struct io_file **out, const char *path,
-                          int flags, struct why *why)
+static enum err io_real_open(struct io *io, struct io_file **out, const char *path,
+                             int flags, struct why *why)
 {
     int mode = flags == IO_READ ? O_RDONLY : O_RDWR;
     struct io_file *f = malloc(sizeof *f + strlen(path) + 1);
@@ -56,7 +56,7 @@ static enum err real_open(struct io *io, struct io_file **out, const char *path,
     do f->fd = open(path, mode | O_CLOEXEC, 0600);
     while (f->fd < 0 && errno == EINTR);
     if (f->fd < 0) {
-        enum err e = failed(why, "open", path);
+        enum err e = io_failed(why, "open", path);
         free(f);
         return e;
     }
@@ -64,7 +64,7 @@ static enum err real_open(struct io *io, struct io_file **out, const char *path,
     return ERR_OK;
 }
 
-static void real_close(struct io_file *f)
+static void io_real_close(struct io_file *f)
 {
     if (!f) return;
     if (f->shared) munmap(f->shared, IO_NOTE_MAX);
@@ -87,8 +87,8 @@ int64_t io_read_all(int fd, int64_t off, void *out, size_t len)
     return (int64_t)got;
 }
 
-static enum err real_read(struct io_file *f, uint64_t off, void *out, size_t len,
-                          size_t *got, struct why *why)
+static enum err io_real_read(struct io_file *f, uint64_t off, void *out, size_t len,
+                             size_t *got, struct why *why)
 {
     int64_t n = io_read_all(f->fd, (int64_t)off, out, len);
 
@@ -122,14 +122,14 @@ bool io_write_all(int fd, int64_t off, const void *data, size_t len)
     return true;
 }
 
-static enum err real_write(struct io_file *f, uint64_t off, const void *data, size_t len,
-                           struct why *why)
+static enum err io_real_write(struct io_file *f, uint64_t off, const void *data,
+                              size_t len, struct why *why)
 {
     if (io_write_all(f->fd, (int64_t)off, data, len)) return ERR_OK;
     return why_errno(why, "write %s", f->path);
 }
 
-static enum err real_sync(struct io_file *f, struct why *why)
+static enum err io_real_sync(struct io_file *f, struct why *why)
 {
     /* Not repeated on failure: the kernel may have dropped the pages and call the next
      * one clean. */
@@ -145,7 +145,7 @@ static enum err real_sync(struct io_file *f, struct why *why)
 static _Thread_local struct io_file *noting;
 static struct sigaction others; /* what was to be done before */
 
-static void on_bus_error(int number)
+static void io_on_bus_error(int number)
 {
     struct io_file *f = noting;
     int saved = errno;
@@ -158,20 +158,21 @@ static void on_bus_error(int number)
     errno = saved;
 }
 
-static void catch_bus_errors(void)
+static void io_catch_bus_errors(void)
 {
-    const struct sigaction action = {.sa_handler = on_bus_error, .sa_flags = SA_RESTART};
+    const struct sigaction action = {.sa_handler = io_on_bus_error,
+                                     .sa_flags = SA_RESTART};
 
     sigaction(SIGBUS, &action, &others);
 }
 
-static bool share(struct io_file *f)
+static bool io_share(struct io_file *f)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     void *p;
 
     if (f->shared || atomic_load(&f->unshared)) return f->shared;
-    pthread_once(&once, catch_bus_errors);
+    pthread_once(&once, io_catch_bus_errors);
     p = mmap(NULL, IO_NOTE_MAX, PROT_READ | PROT_WRITE, MAP_SHARED, f->fd, 0);
     if (p == MAP_FAILED)
         atomic_store(&f->unshared, true);
@@ -180,23 +181,23 @@ static bool share(struct io_file *f)
     return f->shared;
 }
 
-static enum err real_note(struct io_file *f, uint64_t off, const void *data, size_t len,
-                          struct why *why)
+static enum err io_real_note(struct io_file *f, uint64_t off, const void *data,
+                             size_t len, struct why *why)
 {
     CHECK(off <= IO_NOTE_MAX && len <= IO_NOTE_MAX - off);
-    if (share(f) && !atomic_load(&f->unshared)) {
+    if (io_share(f) && !atomic_load(&f->unshared)) {
         noting = f;
         atomic_signal_fence(memory_order_seq_cst);
         memcpy((char *)f->shared + off, data, len);
         atomic_signal_fence(memory_order_seq_cst);
         noting = NULL;
     }
-    return atomic_load(&f->unshared) ? real_write(f, off, data, len, why) : ERR_OK;
+    return atomic_load(&f->unshared) ? io_real_write(f, off, data, len, why) : ERR_OK;
 }
 
 /* ---------------------------------------------------------------------------------- */
 
-static enum err real_truncate(struct io_file *f, uint64_t size, struct why *why)
+static enum err io_real_truncate(struct io_file *f, uint64_t size, struct why *why)
 {
     int r;
 
@@ -205,7 +206,7 @@ static enum err real_truncate(struct io_file *f, uint64_t size, struct why *why)
     return r < 0 ? why_errno(why, "truncate %s", f->path) : ERR_OK;
 }
 
-static enum err real_size(struct io_file *f, uint64_t *out, struct why *why)
+static enum err io_real_size(struct io_file *f, uint64_t *out, struct why *why)
 {
     struct stat st;
 
@@ -214,18 +215,18 @@ static enum err real_size(struct io_file *f, uint64_t *out, struct why *why)
     return ERR_OK;
 }
 
-static enum err real_is_at(struct io_file *f, const char *path, struct why *why)
+static enum err io_real_is_at(struct io_file *f, const char *path, struct why *why)
 {
     struct stat mine, there;
 
     if (fstat(f->fd, &mine) < 0) return why_errno(why, "look at %s", f->path);
-    if (stat(path, &there) < 0) return failed(why, "look at", path);
+    if (stat(path, &there) < 0) return io_failed(why, "look at", path);
     return mine.st_ino == there.st_ino && mine.st_dev == there.st_dev
                ? ERR_OK
                : why_set(why, ERR_NOT_FOUND, "%s is another file", path);
 }
 
-static uint64_t real_identity(struct io_file *f)
+static uint64_t io_real_identity(struct io_file *f)
 {
     struct statx st = {0};
 
@@ -234,12 +235,12 @@ static uint64_t real_identity(struct io_file *f)
     return st.stx_ino ^ (uint64_t)st.stx_btime.tv_sec << 32 ^ st.stx_btime.tv_nsec;
 }
 
-static void real_mount_id(struct io_file *f, char out[MOUNT_ID + 1])
+static void io_real_mount_id(struct io_file *f, char out[MOUNT_ID + 1])
 {
     mount_id(f->path, out);
 }
 
-static enum err make_dir(const char *path, struct why *why)
+static enum err io_make_dir(const char *path, struct why *why)
 {
     struct stat st;
 
@@ -248,10 +249,10 @@ static enum err make_dir(const char *path, struct why *why)
         if (stat(path, &st) == 0 && S_ISDIR(st.st_mode)) return ERR_OK;
         errno = ENOTDIR;
     }
-    return failed(why, "make directory", path);
+    return io_failed(why, "make directory", path);
 }
 
-static enum err real_mkdir(struct io *io, const char *path, struct why *why)
+static enum err io_real_mkdir(struct io *io, const char *path, struct why *why)
 {
     char part[PATH_MAX];
     size_t len = strlen(path);
@@ -264,27 +265,27 @@ static enum err real_mkdir(struct io *io, const char *path, struct why *why)
         enum err e;
 
         *p = '\0';
-        e = make_dir(part, why);
+        e = io_make_dir(part, why);
         *p = '/';
         if (e) return e;
     }
-    return make_dir(part, why);
+    return io_make_dir(part, why);
 }
 
-static enum err real_rename(struct io *io, const char *from, const char *to,
-                            struct why *why)
+static enum err io_real_rename(struct io *io, const char *from, const char *to,
+                               struct why *why)
 {
     (void)io;
-    return rename(from, to) < 0 ? failed(why, "rename", from) : ERR_OK;
+    return rename(from, to) < 0 ? io_failed(why, "rename", from) : ERR_OK;
 }
 
-static enum err real_unlink(struct io *io, const char *path, struct why *why)
+static enum err io_real_unlink(struct io *io, const char *path, struct why *why)
 {
     (void)io;
-    return remove(path) < 0 ? failed(why, "remove", path) : ERR_OK;
+    return remove(path) < 0 ? io_failed(why, "remove", path) : ERR_OK;
 }
 
-static enum err real_sync_dir(struct io *io, const char *path, struct why *why)
+static enum err io_real_sync_dir(struct io *io, const char *path, struct why *why)
 {
     int fd;
     enum err e = ERR_OK;
@@ -292,23 +293,23 @@ static enum err real_sync_dir(struct io *io, const char *path, struct why *why)
     (void)io;
     do fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     while (fd < 0 && errno == EINTR);
-    if (fd < 0) return failed(why, "open directory", path);
+    if (fd < 0) return io_failed(why, "open directory", path);
     /* Some file systems, of shared folders say, know no such thing. */
     if (fsync(fd) < 0 && errno != EINVAL) e = why_errno(why, "sync directory %s", path);
     close(fd);
     return e;
 }
 
-static enum err real_list(struct io *io, const char *path,
-                          void (*each)(const char *name, void *arg), void *arg,
-                          struct why *why)
+static enum err io_real_list(struct io *io, const char *path,
+                             void (*each)(const char *name, void *arg), void *arg,
+                             struct why *why)
 {
     DIR *dir = opendir(path);
     struct dirent *entry;
     enum err e = ERR_OK;
 
     (void)io;
-    if (!dir) return failed(why, "list", path);
+    if (!dir) return io_failed(why, "list", path);
     while (errno = 0, (entry = readdir(dir))) {
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0) continue;
         each(entry->d_name, arg);
@@ -321,22 +322,22 @@ static enum err real_list(struct io *io, const char *path,
 struct io *io_real(void)
 {
     static const struct io_ops ops = {
-        .open = real_open,
-        .close = real_close,
-        .read = real_read,
-        .write = real_write,
-        .sync = real_sync,
-        .note = real_note,
-        .truncate = real_truncate,
-        .size = real_size,
-        .is_at = real_is_at,
-        .identity = real_identity,
-        .mount_id = real_mount_id,
-        .mkdir = real_mkdir,
-        .rename = real_rename,
-        .unlink = real_unlink,
-        .sync_dir = real_sync_dir,
-        .list = real_list,
+        .open = io_real_open,
+        .close = io_real_close,
+        .read = io_real_read,
+        .write = io_real_write,
+        .sync = io_real_sync,
+        .note = io_real_note,
+        .truncate = io_real_truncate,
+        .size = io_real_size,
+        .is_at = io_real_is_at,
+        .identity = io_real_identity,
+        .mount_id = io_real_mount_id,
+        .mkdir = io_real_mkdir,
+        .rename = io_real_rename,
+        .unlink = io_real_unlink,
+        .sync_dir = io_real_sync_dir,
+        .list = io_real_list,
     };
     static struct io real = {.ops = &ops};
     return &real;

@@ -69,7 +69,7 @@ enum logger_format logger_format(const struct logger *l)
 
 /* --- where lines go ----------------------------------------------------------------- */
 
-static unsigned long long count_lines(const char *p, size_t len)
+static unsigned long long logger_count_lines(const char *p, size_t len)
 {
     unsigned long long n = 0;
 
@@ -78,7 +78,7 @@ static unsigned long long count_lines(const char *p, size_t len)
 }
 
 /* Where somebody has to read: is there room for PIPE_BUF bytes? */
-static bool has_room(int fd)
+static bool logger_has_room(int fd)
 {
     struct pollfd p = {.fd = fd, .events = POLLOUT};
     int n;
@@ -89,7 +89,7 @@ static bool has_room(int fd)
 }
 
 /* What such a place takes at once: whole lines, if they are short enough. */
-static size_t first_piece(const char *at, size_t len)
+static size_t logger_first_piece(const char *at, size_t len)
 {
     const char *last;
 
@@ -105,20 +105,21 @@ void logger_put_lines(int fd, const void *lines, size_t len)
     bool is_file = fstat(fd, &st) == 0 && S_ISREG(st.st_mode);
 
     pthread_mutex_lock(&outlet.lock);
-    while (at < end && (is_file || has_room(fd))) {
+    while (at < end && (is_file || logger_has_room(fd))) {
         size_t left = (size_t)(end - at);
-        ssize_t n = write(fd, at, is_file ? left : first_piece(at, left));
+        ssize_t n = write(fd, at, is_file ? left : logger_first_piece(at, left));
 
         if (n < 0 && errno == EINTR) continue;
         if (n <= 0) break; /* a full disk, say */
         at += n;
     }
     outlet.stuck = at < end;
-    if (outlet.stuck) atomic_fetch_add(&outlet.lost, count_lines(at, (size_t)(end - at)));
+    if (outlet.stuck)
+        atomic_fetch_add(&outlet.lost, logger_count_lines(at, (size_t)(end - at)));
     pthread_mutex_unlock(&outlet.lock);
 }
 
-static void put_line(struct logger *l, const void *line, size_t len)
+static void logger_put_line(struct logger *l, const void *line, size_t len)
 {
     unsigned long long lost;
 
@@ -165,16 +166,17 @@ void logger_put_json(struct buf *out, const char *text, size_t len)
     buf_append_u8(out, '"');
 }
 
-static void put_json_member(struct buf *b, const char *key, const char *text, size_t len)
+static void logger_put_json_member(struct buf *b, const char *key, const char *text,
+                                   size_t len)
 {
     buf_printf(b, "%s\"%s\":", b->len > 1 ? "," : "", key);
     logger_put_json(b, text, len);
 }
 
-static void put_json_field(struct buf *b, const struct logger_field *f)
+static void logger_put_json_field(struct buf *b, const struct logger_field *f)
 {
     if (f->type == LOGGER_STRING) {
-        if (f->text) put_json_member(b, f->key, f->text, f->len);
+        if (f->text) logger_put_json_member(b, f->key, f->text, f->len);
         return;
     }
     buf_printf(b, ",\"%s\":", f->key);
@@ -185,9 +187,9 @@ static void put_json_field(struct buf *b, const struct logger_field *f)
                    (unsigned long long)(f->number % 1000000000));
 }
 
-static void log_json(struct logger *l, enum logger_level level, const char *component,
-                     const char *msg, size_t len, const struct logger_field *fields,
-                     size_t n)
+static void logger_log_json(struct logger *l, enum logger_level level,
+                            const char *component, const char *msg, size_t len,
+                            const struct logger_field *fields, size_t n)
 {
     static const char *const names[] = {"debug", "info", "warn", "error"};
     char time[TEXT_TIME_MAX];
@@ -195,19 +197,20 @@ static void log_json(struct logger *l, enum logger_level level, const char *comp
 
     buf_init(&b, 0);
     buf_append_u8(&b, '{');
-    put_json_member(&b, "time", time, text_time(time, clock_wall_ns(clock_real())));
-    put_json_member(&b, "level", names[level], strlen(names[level]));
-    put_json_member(&b, "component", component, strlen(component));
-    put_json_member(&b, "msg", msg, len);
-    for (size_t i = 0; i < n; i++) put_json_field(&b, &fields[i]);
+    logger_put_json_member(&b, "time", time,
+                           text_time(time, clock_wall_ns(clock_real())));
+    logger_put_json_member(&b, "level", names[level], strlen(names[level]));
+    logger_put_json_member(&b, "component", component, strlen(component));
+    logger_put_json_member(&b, "msg", msg, len);
+    for (size_t i = 0; i < n; i++) logger_put_json_field(&b, &fields[i]);
     buf_append_str(&b, "}\n");
-    if (!buf_error(&b)) put_line(l, b.data, b.len);
+    if (!buf_error(&b)) logger_put_line(l, b.data, b.len);
     buf_fini(&b);
 }
 
 /* --- text -------------------------------------------------------------------------- */
 
-static size_t format_head(char *out, size_t cap, const char *component)
+static size_t logger_format_head(char *out, size_t cap, const char *component)
 {
     time_t now = time(NULL);
     struct tm t;
@@ -222,7 +225,7 @@ static size_t format_head(char *out, size_t cap, const char *component)
 
 /* What comes from outside must not be able to forge a line, or move a terminal's
  * cursor. */
-static void make_harmless(char *text, size_t len)
+static void logger_make_harmless(char *text, size_t len)
 {
     for (size_t i = 0; i < len; i++) {
         unsigned wide = utf8_control((const uint8_t *)text + i, len - i);
@@ -241,7 +244,7 @@ void logger_log(struct logger *l, enum logger_level level, const char *component
     va_list args;
 
     if (!l || level < logger_level(l)) return;
-    head = l->format == LOGGER_JSON ? 0 : format_head(small, cap, component);
+    head = l->format == LOGGER_JSON ? 0 : logger_format_head(small, cap, component);
     va_start(args, fmt);
     n = vsnprintf(small + head, cap - head, fmt, args);
     va_end(args);
@@ -251,7 +254,7 @@ void logger_log(struct logger *l, enum logger_level level, const char *component
         cap = len + 1;
         line = malloc(cap);
         if (line) {
-            if (head) head = format_head(line, cap, component);
+            if (head) head = logger_format_head(line, cap, component);
             va_start(args, fmt);
             vsnprintf(line + head, cap - head, fmt, args);
             va_end(args);
@@ -261,18 +264,18 @@ void logger_log(struct logger *l, enum logger_level level, const char *component
         }
     }
     if (l->format == LOGGER_JSON) {
-        log_json(l, level, component, line, len, NULL, 0);
+        logger_log_json(l, level, component, line, len, NULL, 0);
     } else {
-        make_harmless(line + head, len - head);
+        logger_make_harmless(line + head, len - head);
         line[len++] = '\n';
-        put_line(l, line, len);
+        logger_put_line(l, line, len);
     }
     if (line != small) free(line);
     errno = saved;
 }
 
 /* Anything that is no word in quotes. */
-static void put_text_field(struct buf *b, const struct logger_field *f)
+static void logger_put_text_field(struct buf *b, const struct logger_field *f)
 {
     char duration[TEXT_DURATION_MAX];
     bool word = true;
@@ -302,17 +305,17 @@ void logger_event(struct logger *l, enum logger_level level, const char *compone
 
     if (!l || level < logger_level(l)) return;
     if (l->format == LOGGER_JSON) {
-        log_json(l, level, component, msg, strlen(msg), fields, n);
+        logger_log_json(l, level, component, msg, strlen(msg), fields, n);
         errno = saved;
         return;
     }
     buf_init(&b, 0);
-    buf_append(&b, head, format_head(head, sizeof head, component));
+    buf_append(&b, head, logger_format_head(head, sizeof head, component));
     buf_append_str(&b, msg);
-    for (size_t i = 0; i < n; i++) put_text_field(&b, &fields[i]);
-    if (!buf_error(&b)) make_harmless((char *)b.data, b.len);
+    for (size_t i = 0; i < n; i++) logger_put_text_field(&b, &fields[i]);
+    if (!buf_error(&b)) logger_make_harmless((char *)b.data, b.len);
     buf_append_u8(&b, '\n');
-    if (!buf_error(&b)) put_line(l, b.data, b.len);
+    if (!buf_error(&b)) logger_put_line(l, b.data, b.len);
     buf_fini(&b);
     errno = saved;
 }

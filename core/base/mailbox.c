@@ -65,7 +65,7 @@ void mailbox_free(struct mailbox *b)
     free(b);
 }
 
-static void fd_signal(struct mailbox *b)
+static void mailbox_fd_signal(struct mailbox *b)
 {
     uint64_t one = 1;
     ssize_t n;
@@ -75,7 +75,7 @@ static void fd_signal(struct mailbox *b)
     CHECK(n == (ssize_t)sizeof one); /* the counter cannot overflow: see signals */
 }
 
-static void fd_reset(struct mailbox *b)
+static void mailbox_fd_reset(struct mailbox *b)
 {
     uint64_t seen;
     ssize_t n;
@@ -86,7 +86,7 @@ static void fd_reset(struct mailbox *b)
     if (n == (ssize_t)sizeof seen) atomic_fetch_sub(&b->signals, seen);
 }
 
-static enum err post(struct mailbox *b, struct mail *m, size_t capacity)
+static enum err mailbox_post_within(struct mailbox *b, struct mail *m, size_t capacity)
 {
     enum err e = ERR_OK;
     bool signal_fd = false, signal_wake = false;
@@ -111,19 +111,19 @@ static enum err post(struct mailbox *b, struct mail *m, size_t capacity)
     pthread_mutex_unlock(&b->mutex);
 
     /* Outside, so that the woken taker does not run into the mutex at once. */
-    if (signal_fd) fd_signal(b);
+    if (signal_fd) mailbox_fd_signal(b);
     if (signal_wake) pthread_cond_signal(&b->wake);
     return e;
 }
 
 enum err mailbox_post(struct mailbox *b, struct mail *m)
 {
-    return post(b, m, b->capacity);
+    return mailbox_post_within(b, m, b->capacity);
 }
 
 enum err mailbox_post_always(struct mailbox *b, struct mail *m)
 {
-    return post(b, m, 0);
+    return mailbox_post_within(b, m, 0);
 }
 
 void mailbox_close(struct mailbox *b)
@@ -135,11 +135,11 @@ void mailbox_close(struct mailbox *b)
     b->closed = true;
     if (first && b->fd >= 0) atomic_fetch_add(&b->signals, 1);
     pthread_mutex_unlock(&b->mutex);
-    if (first && b->fd >= 0) fd_signal(b);
+    if (first && b->fd >= 0) mailbox_fd_signal(b);
     if (first) pthread_cond_signal(&b->wake);
 }
 
-static struct mail *take_locked(struct mailbox *b)
+static struct mail *mailbox_take_locked(struct mailbox *b)
 {
     struct mail *all = b->first;
 
@@ -153,14 +153,14 @@ struct mail *mailbox_take(struct mailbox *b)
     struct mail *all;
 
     if (b->fd >= 0)
-        fd_reset(b); /* before the mails: a later post makes it readable again */
+        mailbox_fd_reset(b); /* before the mails: a later post makes it readable again */
     pthread_mutex_lock(&b->mutex);
-    all = take_locked(b);
+    all = mailbox_take_locked(b);
     pthread_mutex_unlock(&b->mutex);
     return all;
 }
 
-static struct timespec in_ms(int ms)
+static struct timespec mailbox_in_ms(int ms)
 {
     struct timespec t;
 
@@ -180,8 +180,8 @@ struct mail *mailbox_wait(struct mailbox *b, int timeout_ms)
     struct mail *all;
     int e = 0;
 
-    if (b->fd >= 0) fd_reset(b);
-    if (timeout_ms > 0) until = in_ms(timeout_ms);
+    if (b->fd >= 0) mailbox_fd_reset(b);
+    if (timeout_ms > 0) until = mailbox_in_ms(timeout_ms);
     pthread_mutex_lock(&b->mutex);
     b->waiting = true;
     while (!b->first && !b->closed && e != ETIMEDOUT && timeout_ms != 0) {
@@ -191,7 +191,7 @@ struct mail *mailbox_wait(struct mailbox *b, int timeout_ms)
             e = pthread_cond_timedwait(&b->wake, &b->mutex, &until);
     }
     b->waiting = false;
-    all = take_locked(b);
+    all = mailbox_take_locked(b);
     pthread_mutex_unlock(&b->mutex);
     return all;
 }

@@ -28,8 +28,8 @@ void map_fini(struct map *m)
     map_init(m, m->seed);
 }
 
-static struct map_slot *find(const struct map *m, const void *key, size_t len,
-                             uint64_t hash)
+static struct map_slot *map_find(const struct map *m, const void *key, size_t len,
+                                 uint64_t hash)
 {
     if (m->cap == 0) return NULL;
     for (size_t i = hash & (m->cap - 1);; i = (i + 1) & (m->cap - 1)) {
@@ -45,7 +45,7 @@ static struct map_slot *find(const struct map *m, const void *key, size_t len,
 }
 
 /* The first slot on the key's way that holds nothing, free or deleted. */
-static struct map_slot *find_room(const struct map *m, uint64_t hash)
+static struct map_slot *map_find_room(const struct map *m, uint64_t hash)
 {
     size_t i = hash & (m->cap - 1);
 
@@ -55,7 +55,7 @@ static struct map_slot *find_room(const struct map *m, uint64_t hash)
 
 /* Move everything to a new array, half empty with one more entry, without deleted slots.
  */
-static enum err rehash(struct map *m)
+static enum err map_rehash(struct map *m)
 {
     struct map bigger = {
         .cap = CAP_MIN, .count = m->count, .used = m->count, .seed = m->seed};
@@ -64,7 +64,7 @@ static enum err rehash(struct map *m)
     bigger.slots = calloc(bigger.cap, sizeof *bigger.slots);
     if (!bigger.slots) return ERR_NOMEM;
     for (size_t i = 0; i < m->cap; i++)
-        if (m->slots[i].value) *find_room(&bigger, m->slots[i].hash) = m->slots[i];
+        if (m->slots[i].value) *map_find_room(&bigger, m->slots[i].hash) = m->slots[i];
     free(m->slots);
     *m = bigger;
     return ERR_OK;
@@ -75,23 +75,23 @@ void *map_get(const struct map *m, const void *key, size_t len)
     struct map_slot *s;
 
     if (m->count == 0) return NULL;
-    s = find(m, key, len, sip_hash(m->seed, key, len));
+    s = map_find(m, key, len, sip_hash(m->seed, key, len));
     return s ? s->value : NULL;
 }
 
 enum err map_put(struct map *m, const void *key, size_t len, void *value, void **old)
 {
     uint64_t hash = sip_hash(m->seed, key, len);
-    struct map_slot *s = find(m, key, len, hash);
+    struct map_slot *s = map_find(m, key, len, hash);
 
     CHECK(value != NULL);
     if (old) *old = s ? s->value : NULL;
     if (!s) {
         if ((m->used + 1) * 4 > m->cap * 3) {
-            enum err e = rehash(m);
+            enum err e = map_rehash(m);
             if (e) return e;
         }
-        s = find_room(m, hash);
+        s = map_find_room(m, hash);
         if (!s->key) m->used++; /* else a deleted slot comes back to life */
         m->count++;
     }
@@ -102,7 +102,7 @@ enum err map_put(struct map *m, const void *key, size_t len, void *value, void *
 
 void *map_remove(struct map *m, const void *key, size_t len)
 {
-    struct map_slot *s = find(m, key, len, sip_hash(m->seed, key, len));
+    struct map_slot *s = map_find(m, key, len, sip_hash(m->seed, key, len));
     void *value;
 
     if (!s) return NULL;

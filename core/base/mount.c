@@ -21,7 +21,7 @@
  * would not do: each start of a service that systemd protects, and of a container, mounts
  * anew what is mounted already.
  */
-static uint64_t number_of(const char *root, const char *kind, const char *name)
+static uint64_t mount_number_of(const char *root, const char *kind, const char *name)
 {
     char path[PATH_MAX];
     struct stat st;
@@ -31,7 +31,7 @@ static uint64_t number_of(const char *root, const char *kind, const char *name)
 }
 
 /* Most are named after their device. */
-static uint64_t on_device(const char *root, const struct statx *s)
+static uint64_t mount_on_device(const char *root, const struct statx *s)
 {
     static const char *const kinds[] = {"ext4", "xfs", "f2fs"};
     char path[PATH_MAX], device[PATH_MAX] = "";
@@ -43,13 +43,13 @@ static uint64_t on_device(const char *root, const struct statx *s)
     if (readlink(path, device, sizeof device - 1) < 0) return 0;
     name = strrchr(device, '/');
     for (size_t i = 0; name && !number && i < sizeof kinds / sizeof *kinds; i++)
-        number = number_of(root, kinds[i], name + 1);
+        number = mount_number_of(root, kinds[i], name + 1);
     return number;
 }
 
 /* This may have several, and is named by its UUID.  Its directory is asked: to close a file
  * would end the locks that SQLite has on it. */
-static uint64_t on_btrfs(const char *root, const char *path)
+static uint64_t mount_on_btrfs(const char *root, const char *path)
 {
     struct btrfs_ioctl_fs_info_args info = {0};
     const char *slash = strrchr(path, '/');
@@ -66,7 +66,7 @@ static uint64_t on_btrfs(const char *root, const char *path)
     for (size_t i = 0; i < sizeof info.fsid; i++)
         to += sprintf(to, "%s%02x", i == 4 || i == 6 || i == 8 || i == 10 ? "-" : "",
                       info.fsid[i]);
-    return number_of(root, "btrfs", name);
+    return mount_number_of(root, "btrfs", name);
 }
 
 void mount_id_in(const char *root, const char *path, char out[MOUNT_ID + 1])
@@ -83,8 +83,8 @@ void mount_id_in(const char *root, const char *path, char out[MOUNT_ID + 1])
     if (f == NULL) return;
     if (fread(boot, 1, HALF, f) == HALF &&
         statx(AT_FDCWD, path, 0, STATX_MNT_ID_UNIQUE, &s) == 0) {
-        number = on_device(root, &s);
-        if (!number) number = on_btrfs(root, path);
+        number = mount_on_device(root, &s);
+        if (!number) number = mount_on_btrfs(root, path);
         if (!number && s.stx_mask & STATX_MNT_ID_UNIQUE) number = s.stx_mnt_id;
         if (number) snprintf(out, MOUNT_ID + 1, "%s-%016" PRIx64, boot, number);
     }

@@ -3,12 +3,12 @@
 
 #include <string.h>
 
-static void *alloc_in_arena(void *arena, size_t size)
+static void *pb_alloc_in_arena(void *arena, size_t size)
 {
     return arena_alloc(arena, size);
 }
 
-static void free_with_arena(void *arena, void *p)
+static void pb_free_with_arena(void *arena, void *p)
 {
     (void)arena;
     (void)p;
@@ -17,7 +17,7 @@ static void free_with_arena(void *arena, void *p)
 enum err pb_unpack(void *out_message, const ProtobufCMessageDescriptor *type,
                    struct arena *a, const void *data, size_t len, struct why *why)
 {
-    ProtobufCAllocator in_arena = {alloc_in_arena, free_with_arena, a};
+    ProtobufCAllocator in_arena = {pb_alloc_in_arena, pb_free_with_arena, a};
     bool failed_before = a->failed, failed_now;
     ProtobufCMessage *message;
 

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 /* The first bytes of a small file as text; false if there are none. */
-static int slurp(const char *path, char *out, size_t cap)
+static int process_slurp(const char *path, char *out, size_t cap)
 {
     FILE *f = fopen(path, "re");
     size_t n = f ? fread(out, 1, cap - 1, f) : 0;
@@ -24,7 +24,7 @@ static int slurp(const char *path, char *out, size_t cap)
     return n > 0;
 }
 
-static uint64_t count_entries(const char *path)
+static uint64_t process_count_entries(const char *path)
 {
     DIR *d = opendir(path);
     uint64_t n = 0;
@@ -36,23 +36,23 @@ static uint64_t count_entries(const char *path)
 }
 
 /* When the machine started, in seconds since 1970. */
-static double boot_seconds(void)
+static double process_boot_seconds(void)
 {
     char text[65536];
     const char *at =
-        slurp("/proc/stat", text, sizeof text) ? strstr(text, "btime ") : NULL;
+        process_slurp("/proc/stat", text, sizeof text) ? strstr(text, "btime ") : NULL;
 
     return at ? strtod(at + strlen("btime "), NULL) : 0;
 }
 
 /* proc(5): the fields behind the command's name, which may hold anything. */
-static void read_stat(struct process_figures *f)
+static void process_read_stat(struct process_figures *f)
 {
     enum { THREADS = 20, START = 22, VSIZE, RSS }; /* as numbered there */
     double ticks = (double)sysconf(_SC_CLK_TCK);
     char text[2048], *at;
 
-    if (!slurp("/proc/self/stat", text, sizeof text)) return;
+    if (!process_slurp("/proc/self/stat", text, sizeof text)) return;
     at = strrchr(text, ')');
     for (int field = 3; at && field <= RSS; field++) {
         double v;
@@ -61,7 +61,7 @@ static void read_stat(struct process_figures *f)
         if (!at) return;
         v = strtod(at + 1, NULL);
         if (field == THREADS) f->threads = (uint64_t)v;
-        if (field == START) f->start_seconds = boot_seconds() + v / ticks;
+        if (field == START) f->start_seconds = process_boot_seconds() + v / ticks;
         if (field == VSIZE) f->virtual_bytes = (uint64_t)v;
         if (field == RSS)
             f->resident_bytes = (uint64_t)v * (uint64_t)sysconf(_SC_PAGESIZE);
@@ -76,8 +76,8 @@ void process_figures(struct process_figures *out)
     memset(out, 0, sizeof *out);
     if (clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu) == 0)
         out->cpu_seconds = (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9;
-    read_stat(out);
-    out->open_fds = count_entries("/proc/self/fd");
+    process_read_stat(out);
+    out->open_fds = process_count_entries("/proc/self/fd");
     if (out->open_fds > 0) out->open_fds--; /* the one that looked */
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0) out->max_fds = limit.rlim_cur;
 }
@@ -137,29 +137,29 @@ unsigned process_cores(void)
 }
 
 /* The number in dir/name; UINT64_MAX if it says "max", or nothing. */
-static uint64_t limit_in(const char *dir, const char *name)
+static uint64_t process_limit_in(const char *dir, const char *name)
 {
     char path[4300], text[64], *end;
     uint64_t v;
 
     snprintf(path, sizeof path, "%s/%s", dir, name);
-    if (!slurp(path, text, sizeof text)) return UINT64_MAX;
+    if (!process_slurp(path, text, sizeof text)) return UINT64_MAX;
     v = strtoull(text, &end, 10);
     return end == text ? UINT64_MAX : v;
 }
 
 /* Of the group whose line in /proc/self/cgroup is "N:controllers:/path", and of those
  * around it.  In a container the path may be that of the host: then root is the group. */
-static uint64_t group_limit(const char *line, const char *root, const char *name)
+static uint64_t process_group_limit(const char *line, const char *root, const char *name)
 {
-    uint64_t least = limit_in(root, name), v;
+    uint64_t least = process_limit_in(root, name), v;
     char dir[4200];
     const char *path = strchr(line, '/');
     int len = path ? (int)strcspn(path, "\n") : 0;
 
     snprintf(dir, sizeof dir, "%s%.*s", root, len, path ? path : "");
     while (strlen(dir) > strlen(root)) {
-        v = limit_in(dir, name);
+        v = process_limit_in(dir, name);
         if (v < least) least = v;
         *strrchr(dir, '/') = '\0';
     }
@@ -167,47 +167,48 @@ static uint64_t group_limit(const char *line, const char *root, const char *name
 }
 
 /* What the control groups of this process let it have. */
-static uint64_t group_memory(void)
+static uint64_t process_group_memory(void)
 {
     char groups[16384];
     const char *two, *one;
 
-    if (!slurp("/proc/self/cgroup", groups, sizeof groups)) return UINT64_MAX;
+    if (!process_slurp("/proc/self/cgroup", groups, sizeof groups)) return UINT64_MAX;
     two = strstr(groups, "0::/");
     one = strstr(groups, ":memory:/");
-    if (one) return group_limit(one, "/sys/fs/cgroup/memory", "memory.limit_in_bytes");
-    return two ? group_limit(two, "/sys/fs/cgroup", "memory.max") : UINT64_MAX;
+    if (one)
+        return process_group_limit(one, "/sys/fs/cgroup/memory", "memory.limit_in_bytes");
+    return two ? process_group_limit(two, "/sys/fs/cgroup", "memory.max") : UINT64_MAX;
 }
 
-static uint64_t address_space(void)
+static uint64_t process_address_space(void)
 {
     struct rlimit limit;
 
     return getrlimit(RLIMIT_AS, &limit) == 0 ? limit.rlim_cur : UINT64_MAX;
 }
 
-static uint64_t machine_memory(void)
+static uint64_t process_machine_memory(void)
 {
     return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
 uint64_t process_memory(void)
 {
-    uint64_t machine = machine_memory(), space = address_space(), group = group_memory(),
-             least = space < machine ? space : machine;
+    uint64_t machine = process_machine_memory(), space = process_address_space(),
+             group = process_group_memory(), least = space < machine ? space : machine;
 
     return group < least ? group : least;
 }
 
 /* In bytes; 0 if there is no such line. */
-static uint64_t meminfo(const char *text, const char *name)
+static uint64_t process_meminfo(const char *text, const char *name)
 {
     const char *at = strstr(text, name);
 
     return at ? strtoull(at + strlen(name), NULL, 10) * 1024 : 0;
 }
 
-static uint64_t rest(uint64_t most, uint64_t used)
+static uint64_t process_rest(uint64_t most, uint64_t used)
 {
     return most > used ? most - used : 0;
 }
@@ -219,16 +220,20 @@ uint64_t process_memory_left(uint64_t *all)
     char text[4096], *end = text;
     struct {
         uint64_t most, left;
-    } of[] = {{address_space(), 0}, {group_memory(), 0}, {machine_memory(), UINT64_MAX}};
+    } of[] = {{process_address_space(), 0},
+              {process_group_memory(), 0},
+              {process_machine_memory(), UINT64_MAX}};
 
-    if (slurp("/proc/self/statm", text, sizeof text)) { /* proc(5): in pages */
+    if (process_slurp("/proc/self/statm", text, sizeof text)) { /* proc(5): in pages */
         size = strtoull(text, &end, 10) * page;
         resident = strtoull(end, NULL, 10) * page;
     }
-    of[0].left = rest(of[0].most, size);
-    of[1].left = rest(of[1].most, resident);
-    if (slurp("/proc/meminfo", text, sizeof text) && strstr(text, "MemAvailable:"))
-        of[2].left = meminfo(text, "MemAvailable:") + meminfo(text, "SwapFree:");
+    of[0].left = process_rest(of[0].most, size);
+    of[1].left = process_rest(of[1].most, resident);
+    if (process_slurp("/proc/meminfo", text, sizeof text) &&
+        strstr(text, "MemAvailable:"))
+        of[2].left =
+            process_meminfo(text, "MemAvailable:") + process_meminfo(text, "SwapFree:");
     *all = of[2].most;
     for (size_t i = 0; i < sizeof of / sizeof *of; i++)
         if (of[i].left < least) {

@@ -8,7 +8,7 @@
 #include "core/base/bytes.h"
 #include "core/base/err.h"
 
-static uint64_t splitmix(uint64_t *state)
+static uint64_t rand_splitmix(uint64_t *state)
 {
     uint64_t z = *state += 0x9e3779b97f4a7c15U;
 
@@ -19,29 +19,29 @@ static uint64_t splitmix(uint64_t *state)
 
 uint64_t rand_mix(uint64_t x)
 {
-    return splitmix(&x);
+    return rand_splitmix(&x);
 }
 
 void rand_init(struct rand *r, uint64_t seed)
 {
-    for (int i = 0; i < 4; i++) r->s[i] = splitmix(&seed);
+    for (int i = 0; i < 4; i++) r->s[i] = rand_splitmix(&seed);
 }
 
-static uint64_t rotl(uint64_t x, int k)
+static uint64_t rand_rotl(uint64_t x, int k)
 {
     return x << k | x >> (64 - k);
 }
 
 uint64_t rand_u64(struct rand *r)
 {
-    uint64_t *s = r->s, out = rotl(s[1] * 5, 7) * 9, t = s[1] << 17;
+    uint64_t *s = r->s, out = rand_rotl(s[1] * 5, 7) * 9, t = s[1] << 17;
 
     s[2] ^= s[0];
     s[3] ^= s[1];
     s[1] ^= s[2];
     s[0] ^= s[3];
     s[2] ^= t;
-    s[3] = rotl(s[3], 45);
+    s[3] = rand_rotl(s[3], 45);
     return out;
 }
 

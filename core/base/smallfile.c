@@ -11,7 +11,8 @@
 
 enum { PATH_BYTES = 4300 };
 
-static void print_sum(char out[SMALLFILE_SUM_BYTES + 1], const char *text, size_t len)
+static void smallfile_print_sum(char out[SMALLFILE_SUM_BYTES + 1], const char *text,
+                                size_t len)
 {
     snprintf(out, SMALLFILE_SUM_BYTES + 1, "\nchecksum %08" PRIx32 "\n",
              crc32c(0, text, len));
@@ -45,7 +46,7 @@ enum err smallfile_save(struct io *io, const char *dir, const char *name,
 
     if (all == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     memcpy(all, text, len);
-    print_sum(all + len, text, len);
+    smallfile_print_sum(all + len, text, len);
     e = smallfile_replace(io, dir, name, all, len + SMALLFILE_SUM_BYTES, why);
     explicit_bzero(all, len); /* it may be a secret */
     free(all);
@@ -53,7 +54,7 @@ enum err smallfile_save(struct io *io, const char *dir, const char *name,
 }
 
 /* Take the checksum off.  A text that has none is an earlier version's. */
-static bool is_sound(struct smallfile *f)
+static bool smallfile_is_sound(struct smallfile *f)
 {
     char sum[SMALLFILE_SUM_BYTES + 1];
     char *end = strstr(f->text, "\nchecksum ");
@@ -64,7 +65,7 @@ static bool is_sound(struct smallfile *f)
     if (f->len == 0 || strlen(f->text) != f->len) return false;
     if (f->bare) return true;
     f->len = (size_t)(end - f->text);
-    print_sum(sum, f->text, f->len);
+    smallfile_print_sum(sum, f->text, f->len);
     if (strcmp(end, sum) != 0) return false;
     *end = '\0';
     return true;
@@ -85,7 +86,7 @@ enum err smallfile_load(struct smallfile *f, struct io *io, const char *dir,
     e = io->ops->read(file, 0, f->text, f->size - 1, &f->len, why);
     io->ops->close(file);
     f->text[e ? 0 : f->len] = '\0';
-    if (e || is_sound(f)) return e;
+    if (e || smallfile_is_sound(f)) return e;
     f->text[0] = '\0';
     return why_set(why, ERR_CORRUPT, "%s is damaged", path);
 }

@@ -11,7 +11,7 @@
 
 #define SECOND_NS UINT64_C(1000000000)
 
-static size_t put_u64(char *out, uint64_t v)
+static size_t text_put_u64(char *out, uint64_t v)
 {
     char digits[20], *p = digits + sizeof digits;
     size_t n;
@@ -25,7 +25,7 @@ static size_t put_u64(char *out, uint64_t v)
 
 /* ".5" for 500 of 1000: what is left after the point, without trailing zeros; nothing for
  * 0. */
-static size_t put_fraction(char *out, uint64_t part, uint64_t whole)
+static size_t text_put_fraction(char *out, uint64_t part, uint64_t whole)
 {
     size_t n = 0;
 
@@ -42,7 +42,7 @@ static size_t put_fraction(char *out, uint64_t part, uint64_t whole)
 /* --- durations: the grammar and the arithmetic of the reference's time.ParseDuration() --- */
 
 /* The unit at the front of s, its length in *len; 0 if there is none. */
-static uint64_t unit_ns(const char *s, size_t left, size_t *len)
+static uint64_t text_unit_ns(const char *s, size_t left, size_t *len)
 {
     static const struct {
         const char *name;
@@ -71,7 +71,7 @@ static const uint64_t RANGE_NS = (uint64_t)1
                                  << 63; /* of the negative half, by one more */
 
 /* One "1.5h" at the front of *s.  False if there is none or it is out of range. */
-static bool parse_term(const char **s, const char *end, uint64_t *ns)
+static bool text_parse_term(const char **s, const char *end, uint64_t *ns)
 {
     const char *p = *s;
     uint64_t whole = 0, part = 0, unit;
@@ -96,7 +96,7 @@ static bool parse_term(const char **s, const char *end, uint64_t *ns)
         }
     }
     if (digits == 0) return false;
-    unit = unit_ns(p, (size_t)(end - p), &unit_len);
+    unit = text_unit_ns(p, (size_t)(end - p), &unit_len);
     if (unit == 0) return false;
     if (whole > RANGE_NS / unit) return false;
     *ns = whole * unit + (uint64_t)((double)part * ((double)unit / scale));
@@ -117,7 +117,7 @@ bool text_parse_duration(const char *s, size_t len, int64_t *ns)
         return true;
     }
     while (s < end) {
-        if (!parse_term(&s, end, &term)) return false;
+        if (!text_parse_term(&s, end, &term)) return false;
         if (term > RANGE_NS - sum) return false;
         sum += term;
     }
@@ -137,11 +137,11 @@ size_t text_duration(char out[TEXT_DURATION_MAX], int64_t ns)
         name = "s";
     } else if (v >= SECOND_NS) {
         if (seconds >= 3600) {
-            n += put_u64(out + n, seconds / 3600);
+            n += text_put_u64(out + n, seconds / 3600);
             out[n++] = 'h';
         }
         if (seconds >= 60) {
-            n += put_u64(out + n, seconds / 60 % 60);
+            n += text_put_u64(out + n, seconds / 60 % 60);
             out[n++] = 'm';
         }
         v %= 60 * SECOND_NS;
@@ -154,8 +154,8 @@ size_t text_duration(char out[TEXT_DURATION_MAX], int64_t ns)
         unit = 1000;
         name = "\u00b5s";
     }
-    n += put_u64(out + n, v / unit);
-    n += put_fraction(out + n, v % unit, unit);
+    n += text_put_u64(out + n, v / unit);
+    n += text_put_fraction(out + n, v % unit, unit);
     memcpy(out + n, name, strlen(name) + 1);
     return n + strlen(name);
 }
@@ -174,7 +174,7 @@ size_t text_time(char out[TEXT_TIME_MAX], uint64_t wall_ns)
     }
     gmtime_r(&seconds, &t);
     n = strftime(out, TEXT_TIME_MAX, "%Y-%m-%dT%H:%M:%S", &t);
-    n += put_fraction(out + n, wall_ns % SECOND_NS, SECOND_NS);
+    n += text_put_fraction(out + n, wall_ns % SECOND_NS, SECOND_NS);
     out[n++] = 'Z';
     out[n] = '\0';
     return n;
@@ -210,9 +210,9 @@ struct decimal { /* 0.d1d2d3... * 10^point */
     int n, point;
 };
 
-static void decimal_of_u64(struct decimal *d, uint64_t v, int exponent)
+static void text_decimal_of_u64(struct decimal *d, uint64_t v, int exponent)
 {
-    d->n = (int)put_u64(d->digits, v);
+    d->n = (int)text_put_u64(d->digits, v);
     d->point = d->n + exponent;
     while (d->n > 1 && d->digits[d->n - 1] == '0') d->n--;
 }
@@ -223,7 +223,7 @@ static void decimal_of_u64(struct decimal *d, uint64_t v, int exponent)
  * does: if it gives v, so does reading.  And two decimals of at most 15 digits never read
  * as the same double, so no shorter one exists but m without its trailing zeros.
  */
-static bool decimal_by_division(struct decimal *d, double v)
+static bool text_decimal_by_division(struct decimal *d, double v)
 {
     static const double powers[] = {1e0,  1e1,  1e2,  1e3,  1e4,  1e5,  1e6,  1e7,
                                     1e8,  1e9,  1e10, 1e11, 1e12, 1e13, 1e14, 1e15,
@@ -235,7 +235,7 @@ static bool decimal_by_division(struct decimal *d, double v)
         if (!(scaled < 1e15)) return false;
         m = (double)(uint64_t)(scaled + 0.5);
         if (m >= 1 && m < 1e15 && m / powers[k] == v) {
-            decimal_of_u64(d, (uint64_t)m, -k);
+            text_decimal_of_u64(d, (uint64_t)m, -k);
             return true;
         }
     }
@@ -243,7 +243,7 @@ static bool decimal_by_division(struct decimal *d, double v)
 }
 
 /* The digits of "d.ddde-123"; the point may be another character in another locale. */
-static void decimal_of_text(struct decimal *d, const char *text)
+static void text_decimal_of_text(struct decimal *d, const char *text)
 {
     const char *p = text;
 
@@ -256,7 +256,7 @@ static void decimal_of_text(struct decimal *d, const char *text)
 
 /* Add one to the last digit of "d.ddde-123"; false where it would carry into the
  * exponent. */
-static bool next_up(char *text)
+static bool text_next_up(char *text)
 {
     for (char *p = strchr(text, 'e') - 1; p >= text; p--) {
         if (*p < '0' || *p > '9') continue;
@@ -275,7 +275,7 @@ static bool next_up(char *text)
  * lie twice as dense as above: there the nearest decimal may be too far down while the
  * next one up still reads back.
  */
-static void decimal_by_trial(struct decimal *d, double v)
+static void text_decimal_by_trial(struct decimal *d, double v)
 {
     char text[40];
     int exponent;
@@ -284,35 +284,35 @@ static void decimal_by_trial(struct decimal *d, double v)
     for (int digits = v < 2.2250738585072014e-308 ? 1 : 15; digits <= 17; digits++) {
         snprintf(text, sizeof text, "%.*e", digits - 1, v);
         if (strtod(text, NULL) == v) break;
-        if (power_of_two && next_up(text) && strtod(text, NULL) == v) break;
+        if (power_of_two && text_next_up(text) && strtod(text, NULL) == v) break;
     }
-    decimal_of_text(d, text);
+    text_decimal_of_text(d, text);
 }
 
-static size_t put_zeros(char *out, int n)
+static size_t text_put_zeros(char *out, int n)
 {
     if (n <= 0) return 0;
     memset(out, '0', (size_t)n);
     return (size_t)n;
 }
 
-static size_t put_plain(char *out, const struct decimal *d)
+static size_t text_put_plain(char *out, const struct decimal *d)
 {
     int whole = d->point < 0 ? 0 : d->point < d->n ? d->point : d->n;
     size_t n = 0;
 
     memcpy(out, d->digits, (size_t)whole);
     n += (size_t)whole;
-    n += put_zeros(out + n, d->point - d->n);
+    n += text_put_zeros(out + n, d->point - d->n);
     if (n == 0) out[n++] = '0';
     if (whole == d->n) return n;
     out[n++] = '.';
-    n += put_zeros(out + n, -d->point);
+    n += text_put_zeros(out + n, -d->point);
     memcpy(out + n, d->digits + whole, (size_t)(d->n - whole));
     return n + (size_t)(d->n - whole);
 }
 
-static size_t put_exponent(char *out, const struct decimal *d)
+static size_t text_put_exponent(char *out, const struct decimal *d)
 {
     size_t n = 0;
 
@@ -340,10 +340,11 @@ size_t text_real(char out[TEXT_REAL_MAX], double v)
     } else {
         /* A whole number below 2^53 is its own shortest form, but for trailing zeros. */
         if (v < 9007199254740992.0 && v == (double)(uint64_t)v)
-            decimal_of_u64(&d, (uint64_t)v, 0);
-        else if (!decimal_by_division(&d, v))
-            decimal_by_trial(&d, v);
-        n += v >= 1e-6 && v < 1e21 ? put_plain(out + n, &d) : put_exponent(out + n, &d);
+            text_decimal_of_u64(&d, (uint64_t)v, 0);
+        else if (!text_decimal_by_division(&d, v))
+            text_decimal_by_trial(&d, v);
+        n += v >= 1e-6 && v < 1e21 ? text_put_plain(out + n, &d)
+                                   : text_put_exponent(out + n, &d);
     }
     out[n] = '\0';
     return n;
@@ -363,7 +364,7 @@ bool text_is_plain(const char *text)
 }
 
 /* The characters from p to end at out, which has room for as many bytes. */
-static char *put_line(char *out, const uint8_t *p, const uint8_t *end)
+static char *text_put_line(char *out, const uint8_t *p, const uint8_t *end)
 {
     while (p < end) {
         size_t n = utf8_len(p, end);
@@ -386,12 +387,12 @@ void text_brief(char out[TEXT_BRIEF_MAX], const char *text)
         const uint8_t *first = p + HALF;
 
         for (int i = 0; i < 3 && (*first & 0xc0) == 0x80; i++) first--;
-        out = put_line(out, p, first);
+        out = text_put_line(out, p, first);
         out = (char *)memcpy(out, "...", 3) + 3;
         p = end - HALF;
         for (int i = 0; i < 3 && (*p & 0xc0) == 0x80; i++) p++;
     }
-    *put_line(out, p, end) = '\0';
+    *text_put_line(out, p, end) = '\0';
 }
 
 /* --- UTF-16 ----------------------------------------------------------------------- */
@@ -403,12 +404,12 @@ bool text_is_utf16(const void *text, size_t n)
 }
 
 /* The two bytes at p, of which the first is the upper one or not. */
-static unsigned unit_at(const uint8_t *p, bool upper_first)
+static unsigned text_unit_at(const uint8_t *p, bool upper_first)
 {
     return (unsigned)p[upper_first ? 0 : 1] << 8 | p[upper_first ? 1 : 0];
 }
 
-static char *put_utf8(char *out, unsigned c)
+static char *text_put_utf8(char *out, unsigned c)
 {
     int more = c < 0x80 ? 0 : c < 0x800 ? 1 : c < 0x10000 ? 2 : 3; /* bytes */
     static const uint8_t first[] = {0, 0xc0, 0xe0, 0xf0};
@@ -425,15 +426,15 @@ bool text_from_utf16(char *out, size_t *len, const void *text, size_t n)
     char *to = out;
 
     for (p += 2; end - p >= 2; p += 2) {
-        unsigned c = unit_at(p, upper_first), low;
+        unsigned c = text_unit_at(p, upper_first), low;
 
         if (c >= 0xd800 && c < 0xe000) { /* half a character, and the other behind it */
             if (c >= 0xdc00 || end - p < 4) return false;
-            low = unit_at(p += 2, upper_first);
+            low = text_unit_at(p += 2, upper_first);
             if (low < 0xdc00 || low >= 0xe000) return false;
             c = 0x10000 + ((c & 0x3ff) << 10 | (low & 0x3ff));
         }
-        to = put_utf8(to, c);
+        to = text_put_utf8(to, c);
     }
     *len = (size_t)(to - out);
     return p == end;

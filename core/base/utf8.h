@@ -73,7 +73,7 @@ static inline uint64_t bytes_special(uint64_t x, const char *chars, size_t n)
 }
 
 /* The same of one byte. */
-static inline bool byte_special(uint8_t c, const char *chars, size_t n)
+static inline bool utf8_byte_special(uint8_t c, const char *chars, size_t n)
 {
     bool found = c < 0x20 || c > 0x7f;
 
@@ -95,7 +95,7 @@ static inline const uint8_t *bytes_plain_end(const uint8_t *p, const uint8_t *en
         if (found) return p + (__builtin_ctzll(found) >> 3);
     }
 #endif
-    while (p < end && !byte_special(*p, chars, n)) p++;
+    while (p < end && !utf8_byte_special(*p, chars, n)) p++;
     return p;
 }
 

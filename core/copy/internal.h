@@ -31,9 +31,9 @@ struct way {
 };
 
 /* The next step is done where it may wait for the disk. */
-void way_aside(struct way *w, unsigned step);
+void snapshots_way_aside(struct way *w, unsigned step);
 /* ... or on the node thread.  False: the node is closing, and it is not done. */
-bool way_home(struct way *w, unsigned step);
+bool snapshots_way_home(struct way *w, unsigned step);
 
 struct want { /* a member that is to get one */
     char peer[RAFT_ID_MAX + 1];

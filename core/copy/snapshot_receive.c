@@ -146,7 +146,7 @@ static enum err receive_inflate(struct incoming *x, const Rqlite__SnapshotChunk 
     if (x->inflated == NULL)
         x->inflated = malloc((size_t)PIECE_PAGES_MAX * SNAPSHOT_PAGE);
     if (x->inflated == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-    if (!inflate_pages(x->inflated, len, m->data.data, m->data.len))
+    if (!deflate_undo_pages(x->inflated, len, m->data.data, m->data.len))
         return why_set(why, ERR_CORRUPT, "a chunk cannot be decompressed");
     *out = x->inflated;
     return ERR_OK;
@@ -211,17 +211,17 @@ static void receive_next(struct incoming *x)
         net_call_resume(x->call);
 }
 
-static void on_message(struct net_call *c, const ProtobufCMessage *message)
+static void receive_on_message(struct net_call *c, const ProtobufCMessage *message)
 {
     struct incoming *x = net_call_user(c);
 
     x->message = (const Rqlite__SnapshotChunk *)(const void *)message;
     x->busy = true;
     net_call_pause(c); /* it stays valid until the call is resumed */
-    way_aside(&x->way, RECEIVE_MESSAGE);
+    snapshots_way_aside(&x->way, RECEIVE_MESSAGE);
 }
 
-static void on_end(struct net_call *c)
+static void receive_on_end(struct net_call *c)
 {
     struct incoming *x = net_call_user(c);
 
@@ -231,10 +231,10 @@ static void on_end(struct net_call *c)
     }
     x->complete = true;
     x->told_ms = snapshots_now_ms(x->way.s);
-    way_aside(&x->way, RECEIVE_COMMIT);
+    snapshots_way_aside(&x->way, RECEIVE_COMMIT);
 }
 
-static void on_gone(struct net_call *c)
+static void receive_on_gone(struct net_call *c)
 {
     struct incoming *x = net_call_user(c);
 
@@ -244,8 +244,9 @@ static void on_gone(struct net_call *c)
 
 void snapshots_on_install(struct snapshots *s, struct net_call *c)
 {
-    static const struct net_call_events events = {
-        .on_message = on_message, .on_end = on_end, .on_gone = on_gone};
+    static const struct net_call_events events = {.on_message = receive_on_message,
+                                                  .on_end = receive_on_end,
+                                                  .on_gone = receive_on_gone};
     struct why why = {0};
     struct incoming *x;
     enum err e = receive_new(&x, s, &why);
@@ -276,7 +277,7 @@ static void receive_commit(struct incoming *x)
 }
 
 /* Nothing may be given up for one that turns out to be damaged. */
-static enum err read_through(struct incoming *x, struct why *why)
+static enum err receive_read_through(struct incoming *x, struct why *why)
 {
     uint32_t pages = snapshot_reader_meta(x->reader)->pages, n;
     uint8_t *piece = malloc((size_t)PIECE_PAGES * SNAPSHOT_PAGE);
@@ -301,7 +302,7 @@ static void receive_reread(struct incoming *x)
         snapshot_meta_fini(&x->meta);
         e = snapshot_meta_copy(&x->meta, snapshot_reader_meta(x->reader));
     }
-    if (!e) e = read_through(x, &x->why);
+    if (!e) e = receive_read_through(x, &x->why);
     if (!e) e = snapshot_set_marker(s->o.store, x->meta.index, NULL, 0, &x->why);
     if (e == ERR_CORRUPT) atomic_store(&s->damaged, true);
     x->why.code = e == ERR_NOT_FOUND && x->reader == NULL ? ERR_OK : e;
@@ -318,7 +319,7 @@ static void receive_restored(struct apply_restore *r, struct db *d)
 
     x->restored = d != NULL;
     if (d) (void)!db_write_back(d, false, &complete, NULL);
-    (void)way_home(&x->way, RECEIVE_END);
+    (void)snapshots_way_home(&x->way, RECEIVE_END);
 }
 
 static struct apply_job *receive_restore(struct incoming *x, struct apply_job *job)
@@ -415,19 +416,19 @@ static void receive_go(struct way *w)
     switch ((enum receive_step)w->step) {
     case RECEIVE_MESSAGE: /* aside */
         x->why.code = receive_message(x, &x->why);
-        (void)way_home(w, RECEIVE_ANSWER);
+        (void)snapshots_way_home(w, RECEIVE_ANSWER);
         break;
-    case RECEIVE_ANSWER: /* node thread; then comes the next message, or on_end() */
+    case RECEIVE_ANSWER: /* node thread; then comes the next message, or receive_on_end() */
         receive_next(x);
         break;
     case RECEIVE_COMMIT: /* aside: syncing a large file must not hold up the node thread */
         receive_commit(x);
-        (void)way_home(w, RECEIVE_INSTALL);
+        (void)snapshots_way_home(w, RECEIVE_INSTALL);
         break;
     case RECEIVE_INSTALL: /* node thread */ receive_install(x); break;
     case RECEIVE_REREAD: /* aside; instead of all that */
         receive_reread(x);
-        (void)way_home(w, RECEIVE_AGAIN);
+        (void)snapshots_way_home(w, RECEIVE_AGAIN);
         break;
     case RECEIVE_AGAIN: /* node thread */ receive_again(x); break;
     case RECEIVE_END: /* node thread, once the apply thread has put it into the database */
@@ -441,7 +442,7 @@ enum err snapshots_reread(struct snapshots *s, struct why *why)
     struct incoming *x;
     enum err e = receive_new(&x, s, why);
 
-    if (!e) way_aside(&x->way, RECEIVE_REREAD);
+    if (!e) snapshots_way_aside(&x->way, RECEIVE_REREAD);
     return e;
 }
 

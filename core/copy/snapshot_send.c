@@ -52,7 +52,7 @@ struct source { /* the newest snapshot, as it was then */
     Rqlite__SnapshotChunk chunk;
 };
 
-static void source_free(struct source *o)
+static void send_source_free(struct source *o)
 {
     if (o == NULL) return;
     snapshot_reader_close(o->reader);
@@ -62,12 +62,12 @@ static void source_free(struct source *o)
     free(o);
 }
 
-static uint64_t source_index(const struct source *o)
+static uint64_t send_source_index(const struct source *o)
 {
     return snapshot_reader_meta(o->reader)->index;
 }
 
-static enum err source_new(struct source **out, struct snapshots *s, struct why *why)
+static enum err send_source_new(struct source **out, struct snapshots *s, struct why *why)
 {
     struct source *o = calloc(1, sizeof *o);
     uint32_t pages = s->o.node->sizes.piece_pages;
@@ -88,35 +88,35 @@ static enum err source_new(struct source **out, struct snapshots *s, struct why 
     if (o->may_deflate) o->squeezed = malloc((size_t)o->piece_pages * SNAPSHOT_PAGE);
     if (o->description == NULL || o->piece == NULL ||
         (o->may_deflate && o->squeezed == NULL)) {
-        source_free(o);
+        send_source_free(o);
         return why_set(why, ERR_NOMEM, "out of memory");
     }
     *out = o;
     return ERR_OK;
 }
 
-static void drop_kept(struct snapshots *s)
+static void send_drop_kept(struct snapshots *s)
 {
-    source_free(s->kept);
+    send_source_free(s->kept);
     s->kept = NULL;
 }
 
 /* The newest snapshot, or one whose stream was broken off not long ago, if it reaches
  * min_index. */
-static enum err source_open(struct source **out, struct snapshots *s, uint64_t min_index,
-                            struct why *why)
+static enum err send_source_open(struct source **out, struct snapshots *s,
+                                 uint64_t min_index, struct why *why)
 {
     struct source *o = NULL;
     enum err e;
 
-    if (s->kept && source_index(s->kept) >= min_index) {
+    if (s->kept && send_source_index(s->kept) >= min_index) {
         o = s->kept;
         s->kept = NULL;
     } else {
-        e = source_new(&o, s, why);
+        e = send_source_new(&o, s, why);
         if (e) return e;
-        if (source_index(o) < min_index) {
-            source_free(o);
+        if (send_source_index(o) < min_index) {
+            send_source_free(o);
             return why_set(why, ERR_STALE, "the newest snapshot is too old");
         }
     }
@@ -126,7 +126,7 @@ static enum err source_open(struct source **out, struct snapshots *s, uint64_t m
 }
 
 /* The first message; valid until the next call. */
-static const Rqlite__SnapshotChunk *source_header(struct source *o)
+static const Rqlite__SnapshotChunk *send_source_header(struct source *o)
 {
     const struct snapshot_meta *m = snapshot_reader_meta(o->reader);
 
@@ -143,8 +143,8 @@ static const Rqlite__SnapshotChunk *source_header(struct source *o)
 }
 
 /* The receiver's answer to it: go on from there. */
-static enum err source_go_on(struct source *o, const Rqlite__SnapshotReply *r,
-                             struct why *why)
+static enum err send_source_go_on(struct source *o, const Rqlite__SnapshotReply *r,
+                                  struct why *why)
 {
     if (r->pages > snapshot_reader_meta(o->reader)->pages)
         return why_set(why, ERR_INVALID, "it has more pages than there are");
@@ -154,8 +154,8 @@ static enum err source_go_on(struct source *o, const Rqlite__SnapshotReply *r,
 }
 
 /* Aside: *out is the next message, valid until the next call; NULL after the last. */
-static enum err source_read(struct source *o, const Rqlite__SnapshotChunk **out,
-                            struct why *why)
+static enum err send_source_read(struct source *o, const Rqlite__SnapshotChunk **out,
+                                 struct why *why)
 {
     uint32_t pages = snapshot_reader_meta(o->reader)->pages, n = o->piece_pages;
     size_t len, squeezed;
@@ -211,7 +211,7 @@ static void sending_free(struct sending *x)
 {
     if (x->request) net_request_cancel(x->request);
     net_channel_free(x->channel);
-    source_free(x->from);
+    send_source_free(x->from);
     free(x);
 }
 
@@ -220,7 +220,7 @@ static void send_end_soon(struct sending *x)
 {
     x->over = true;
     if (x->ending || x->reading) return;
-    x->ending = way_home(&x->way, SEND_END);
+    x->ending = snapshots_way_home(&x->way, SEND_END);
 }
 
 static void send_give_up(struct sending *x, const char *text)
@@ -247,12 +247,12 @@ static bool send_one(struct sending *x, const Rqlite__SnapshotChunk *m)
 static void send_on(struct sending *x)
 {
     if (x->over || x->request == NULL || x->reading || x->finished) return;
-    if (!x->header_sent) x->header_sent = send_one(x, source_header(x->from));
+    if (!x->header_sent) x->header_sent = send_one(x, send_source_header(x->from));
     if (!x->answered) return;
     if (x->piece && !send_one(x, x->piece)) return;
     x->piece = NULL;
     x->reading = true;
-    way_aside(&x->way, SEND_READ);
+    snapshots_way_aside(&x->way, SEND_READ);
 }
 
 static void send_has_read(struct sending *x)
@@ -280,20 +280,20 @@ static void send_go(struct way *w)
 
     switch ((enum send_step)w->step) {
     case SEND_READ: /* aside */
-        x->why.code = source_read(x->from, &x->piece, &x->why);
-        (void)way_home(w, SEND_GO);
+        x->why.code = send_source_read(x->from, &x->piece, &x->why);
+        (void)snapshots_way_home(w, SEND_GO);
         break;
     case SEND_GO: /* node thread */ send_has_read(x); break;
     case SEND_END: /* node thread */ send_end(x); break;
     }
 }
 
-static void on_writable(struct net_request *r)
+static void send_on_writable(struct net_request *r)
 {
     send_on(net_request_user(r));
 }
 
-static void on_reply(struct net_request *r, const ProtobufCMessage *message)
+static void send_on_reply(struct net_request *r, const ProtobufCMessage *message)
 {
     struct sending *x = net_request_user(r);
     const Rqlite__SnapshotReply *reply =
@@ -304,7 +304,7 @@ static void on_reply(struct net_request *r, const ProtobufCMessage *message)
     x->progress_ms = snapshots_now_ms(x->way.s);
     if (reply->ok) x->ok = x->finished;
     if (x->answered || reply->ok) return;
-    if (!x->header_sent || source_go_on(x->from, reply, &why) != ERR_OK) {
+    if (!x->header_sent || send_source_go_on(x->from, reply, &why) != ERR_OK) {
         send_give_up(x, why.text);
         return;
     }
@@ -316,7 +316,7 @@ static void on_reply(struct net_request *r, const ProtobufCMessage *message)
     send_on(x);
 }
 
-static void on_done(struct net_request *r, const struct net_result *result)
+static void send_on_done(struct net_request *r, const struct net_result *result)
 {
     struct sending *x = net_request_user(r);
 
@@ -329,15 +329,16 @@ static void on_done(struct net_request *r, const struct net_result *result)
 static enum err send_open(struct sending *x, const char *addr, uint64_t min_index,
                           struct why *why)
 {
-    static const struct net_request_events events = {
-        .on_message = on_reply, .on_writable = on_writable, .on_done = on_done};
+    static const struct net_request_events events = {.on_message = send_on_reply,
+                                                     .on_writable = send_on_writable,
+                                                     .on_done = send_on_done};
     struct net_channel_options co = {
         .address = addr, .class = NET_BULK, .expect_id = x->peer, .member = true};
     struct net_request_options ro = {.service = &net_service_raft,
                                      .method = NET_RAFT_INSTALL_SNAPSHOT,
                                      .events = &events,
                                      .user = x};
-    enum err e = source_open(&x->from, x->way.s, min_index, why);
+    enum err e = send_source_open(&x->from, x->way.s, min_index, why);
 
     if (!e) e = net_channel_new(&x->channel, x->way.s->o.net, &co, why);
     if (!e) e = net_request_start(&x->request, x->channel, &ro, why);
@@ -367,22 +368,22 @@ static enum err send_begin(struct snapshots *s, const struct want *w)
     }
     list_push_back(&s->sendings, &x->link);
     logger_info(l, "store", "sending snapshot at index %" PRIu64 " to node %s",
-                source_index(x->from), x->peer);
+                send_source_index(x->from), x->peer);
     return ERR_OK;
 }
 
 /* --- who gets one ------------------------------------------------------------------ */
 
-static void want_remove(struct snapshots *s, size_t i)
+static void send_want_remove(struct snapshots *s, size_t i)
 {
     s->wants[i] = s->wants[--s->n_wants];
 }
 
-static void want_fail(struct snapshots *s, size_t i)
+static void send_want_fail(struct snapshots *s, size_t i)
 {
     struct want w = s->wants[i];
 
-    want_remove(s, i); /* raft asks again */
+    send_want_remove(s, i); /* raft asks again */
     member_snapshot_sent(s->o.member, w.peer, w.min_index, false, snapshots_now_ms(s));
 }
 
@@ -391,7 +392,7 @@ void snapshots_fail_wanted(struct snapshots *s)
     for (size_t i = s->n_wants; i-- > 0;)
         if (!s->wants[i].streaming &&
             raft_snapshot_index(s->o.raft) < s->wants[i].min_index)
-            want_fail(s, i);
+            send_want_fail(s, i);
 }
 
 void snapshots_look_at_wanted(struct snapshots *s, uint64_t ms)
@@ -402,7 +403,7 @@ void snapshots_look_at_wanted(struct snapshots *s, uint64_t ms)
 /* Who votes gets one whenever it asks.  But whoever has a read-only node's key could ask all
  * the time, and have the disk read and nothing folded for it: that rests for ten times as
  * long as it was sent one. */
-static void rest_begin(struct snapshots *s, const struct want *w)
+static void send_rest_begin(struct snapshots *s, const struct want *w)
 {
     const struct raft_member *m = raft_config_find(raft_config(s->o.raft), w->peer);
     uint64_t now = snapshots_now_ms(s), ms = 10 * (now - w->begun_ms);
@@ -414,7 +415,8 @@ static void rest_begin(struct snapshots *s, const struct want *w)
         (struct rest){fnv_text(FNV_BEGIN, w->peer), now + ms};
 }
 
-static uint64_t rests_until_ms(const struct snapshots *s, const struct raft_member *m)
+static uint64_t send_rests_until_ms(const struct snapshots *s,
+                                    const struct raft_member *m)
 {
     uint64_t who = fnv_text(FNV_BEGIN, m->id), until = 0;
 
@@ -437,9 +439,9 @@ void snapshots_send_wanted(struct snapshots *s)
 
         if (w->streaming) continue;
         if (m == NULL || raft_role(o->raft) != RAFT_LEADER) {
-            want_remove(s, i);
-        } else if (now < rests_until_ms(s, m)) {
-            snapshots_look_at_wanted(s, rests_until_ms(s, m));
+            send_want_remove(s, i);
+        } else if (now < send_rests_until_ms(s, m)) {
+            snapshots_look_at_wanted(s, send_rests_until_ms(s, m));
         } else if (newest < w->min_index) {
             missing = true;
         } else if (!heal_may_spread(o->heal, newest, now)) {
@@ -448,7 +450,7 @@ void snapshots_send_wanted(struct snapshots *s)
             w->streaming = true;
             w->begun_ms = now;
         } else {
-            want_fail(s, i);
+            send_want_fail(s, i);
         }
     }
     snapshots_mend(s);
@@ -458,7 +460,7 @@ void snapshots_send_wanted(struct snapshots *s)
         snapshots_fail_wanted(s);
 }
 
-static void wants_go(struct way *w)
+static void send_wants_go(struct way *w)
 {
     w->s->wants_posted = false;
     snapshots_send_wanted(w->s);
@@ -476,27 +478,27 @@ void snapshots_send(struct snapshots *s, const char *peer, uint64_t min_index)
     w->min_index = min_index;
     s->n_wants++;
     if (s->wants_posted) return; /* not within the turn that asked */
-    s->wants_way = (struct way){.s = s, .go = wants_go};
-    s->wants_posted = way_home(&s->wants_way, 0);
+    s->wants_way = (struct way){.s = s, .go = send_wants_go};
+    s->wants_posted = snapshots_way_home(&s->wants_way, 0);
 }
 
 /* The stream is over.  If it broke, what it sent is kept for the next. */
 static void send_end(struct sending *x)
 {
     struct snapshots *s = x->way.s;
-    uint64_t index = source_index(x->from);
+    uint64_t index = send_source_index(x->from);
 
     list_remove(&x->link);
     if (!x->ok && x->answered && !x->read_failed) {
-        drop_kept(s);
+        send_drop_kept(s);
         s->kept = x->from;
         s->kept_until_ms = snapshots_now_ms(s) + KEPT_MS;
         x->from = NULL;
     }
     for (size_t i = s->n_wants; i-- > 0;)
         if (strcmp(s->wants[i].peer, x->peer) == 0) {
-            rest_begin(s, &s->wants[i]);
-            want_remove(s, i);
+            send_rest_begin(s, &s->wants[i]);
+            send_want_remove(s, i);
         }
     member_snapshot_sent(s->o.member, x->peer, index, x->ok, snapshots_now_ms(s));
     sending_free(x);
@@ -507,10 +509,10 @@ static void send_end(struct sending *x)
 
 uint64_t snapshots_oldest_sent(const struct snapshots *s)
 {
-    uint64_t oldest = s->kept ? source_index(s->kept) : UINT64_MAX;
+    uint64_t oldest = s->kept ? send_source_index(s->kept) : UINT64_MAX;
 
     for (const struct list *l = s->sendings.next; l != &s->sendings; l = l->next) {
-        uint64_t index = source_index(LIST_ITEM(l, struct sending, link)->from);
+        uint64_t index = send_source_index(LIST_ITEM(l, struct sending, link)->from);
 
         if (index < oldest) oldest = index;
     }
@@ -519,7 +521,7 @@ uint64_t snapshots_oldest_sent(const struct snapshots *s)
 
 void snapshots_tick_sending(struct snapshots *s, uint64_t now_ms)
 {
-    if (s->kept && now_ms >= s->kept_until_ms) drop_kept(s);
+    if (s->kept && now_ms >= s->kept_until_ms) send_drop_kept(s);
     for (struct list *l = s->sendings.next; l != &s->sendings; l = l->next) {
         struct sending *x = LIST_ITEM(l, struct sending, link);
 
@@ -550,5 +552,5 @@ void snapshots_free_sending(struct snapshots *s)
 
     while ((l = list_pop_front(&s->sendings)) != NULL)
         sending_free(LIST_ITEM(l, struct sending, link));
-    drop_kept(s);
+    send_drop_kept(s);
 }

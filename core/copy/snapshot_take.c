@@ -88,7 +88,7 @@ static enum err take_write_back(struct take *t, struct db *d, struct why *why)
     }
     if (e) t->written_back = false;
     if (!t->written_back) return ERR_OK;
-    t->marker_len = db_fingerprint(d, t->last, t->marker);
+    t->marker_len = dbfile_fingerprint(d, t->last, t->marker);
     if (t->marker_len) s->marked_ms = snapshots_now_ms(s);
     return ERR_OK;
 }
@@ -186,7 +186,7 @@ static enum err take_capture(struct apply_capture *c, struct db *d, struct why *
         if (e && why) t->why = *why;
         if (e) t->why.code = e;
     }
-    if (!t->last) (void)way_home(&t->way, t->why.code ? TAKE_END : TAKE_JUDGE);
+    if (!t->last) (void)snapshots_way_home(&t->way, t->why.code ? TAKE_END : TAKE_JUDGE);
     return e;
 }
 
@@ -255,7 +255,7 @@ static void take_settle(struct take *t)
         s->last_changed = t->meta.changed_index;
         s->need_whole = s->lost = false;
         if (t->whole) atomic_store(&s->damaged, false);
-    } else if (t->captured && !node_mutation(NODE_MUT_CHANGES_FORGOTTEN)) {
+    } else if (t->captured && !mutation_made(NODE_MUT_CHANGES_FORGOTTEN)) {
         s->lost = true; /* what changed is nowhere */
     }
     if (t->why.code == ERR_NOT_FOUND) /* somebody has removed the store's files */
@@ -281,7 +281,7 @@ static void take_end(struct take *t)
 
     s->taking = NULL;
     take_settle(t);
-    if (node_mutation(NODE_MUT_DROPPED_TOO_FAR))
+    if (mutation_made(NODE_MUT_DROPPED_TOO_FAR))
         t->meta.index = member_handed_over(s->o.member);
     if (t->why.code == ERR_OK)
         member_snapshot_taken(s->o.member, t->meta.index, t->meta.term, &t->meta.config,
@@ -309,7 +309,7 @@ void snapshots_judge_captured(struct snapshots *s, uint64_t now_ms)
     switch (heal_may_keep(s->o.heal, t->meta.index, t->captured_ms, now_ms)) {
     case HEAL_YES:
         t->captured_ms = 0;
-        way_aside(&t->way, TAKE_WRITE);
+        snapshots_way_aside(&t->way, TAKE_WRITE);
         break;
     case HEAL_NOT_YET: s->look_ms = now_ms + LOOK_MS; break;
     case HEAL_NO:
@@ -335,7 +335,7 @@ static void take_go(struct way *w)
         break;
     case TAKE_WRITE: /* aside */
         take_write(t);
-        (void)way_home(w, TAKE_END);
+        (void)snapshots_way_home(w, TAKE_END);
         break;
     case TAKE_END: /* node thread */ take_end(t); break;
     }
@@ -411,7 +411,7 @@ enum err snapshots_take(struct snapshots *s, uint64_t trailing, bool unchanged,
     t->trailing = trailing;
     t->unchanged = unchanged;
     s->taking = t;
-    if (node_mutation(NODE_MUT_TAKEN_TOO_EARLY))
+    if (mutation_made(NODE_MUT_TAKEN_TOO_EARLY))
         member_snapshot_taken(s->o.member, t->meta.index, t->meta.term, &t->meta.config,
                               trailing, snapshots_now_ms(s));
     member_pin(s->o.member, job); /* goes on in take_capture() */
@@ -484,14 +484,14 @@ enum err snapshots_write_last(struct snapshots *s, struct why *why)
 
 enum fold_step { FOLD_WRITE, FOLD_END };
 
-static void fold_go(struct way *w)
+static void take_fold_go(struct way *w)
 {
     struct snapshots *s = w->s;
 
     switch ((enum fold_step)w->step) {
     case FOLD_WRITE: /* aside */
         s->fold.why.code = snapshot_fold(s->o.store, &s->fold.folded, &s->fold.why);
-        (void)way_home(w, FOLD_END);
+        (void)snapshots_way_home(w, FOLD_END);
         break;
     case FOLD_END: /* node thread */
         s->folding = false;
@@ -506,8 +506,8 @@ enum err snapshots_fold(struct snapshots *s, struct why *why)
     if (snapshots_busy(s) || snapshots_oldest_sent(s) != UINT64_MAX)
         return why_set(why, ERR_BUSY, "snapshots are in use");
     memset(&s->fold, 0, sizeof s->fold);
-    s->fold.way = (struct way){.s = s, .go = fold_go};
+    s->fold.way = (struct way){.s = s, .go = take_fold_go};
     s->folding = true;
-    way_aside(&s->fold.way, FOLD_WRITE);
+    snapshots_way_aside(&s->fold.way, FOLD_WRITE);
     return ERR_OK;
 }

@@ -23,12 +23,12 @@ enum {
 };
 
 /* The log may take so many bytes on disk before a snapshot is due, whatever the number of
- * its entries (log_limit()); and a part of them is kept for members that are behind. */
+ * its entries (when_log_limit()); and a part of them is kept for members that are behind. */
 static const uint64_t LOG_BYTES_MAX = 1 << 30, LOG_BYTES_MIN = 4 << 20, LOG_KEPT_PART = 4;
 
 /* --- calls ------------------------------------------------------------------------ */
 
-static void answer_all(struct request **list, const struct why *why)
+static void when_answer_all(struct request **list, const struct why *why)
 {
     while (*list) {
         struct request *c = *list;
@@ -39,7 +39,7 @@ static void answer_all(struct request **list, const struct why *why)
     }
 }
 
-static void queue(struct request **list, struct request *c)
+static void when_queue(struct request **list, struct request *c)
 {
     while (*list) list = &(*list)->next;
     c->next = NULL;
@@ -47,7 +47,7 @@ static void queue(struct request **list, struct request *c)
 }
 
 /* What was begun for them came to nothing: they are the first of the next. */
-static void put_back(struct request **begun, struct request **next)
+static void when_put_back(struct request **begun, struct request **next)
 {
     struct request **end = begun;
 
@@ -61,10 +61,10 @@ void snapshots_stop(struct snapshots *s)
 {
     const struct why why = {.code = ERR_CLOSED, .text = "store not open"};
 
-    answer_all(&s->when.waiting, &why);
-    answer_all(&s->when.asked, &why);
-    answer_all(&s->when.reaping, &why);
-    answer_all(&s->when.reaps, &why);
+    when_answer_all(&s->when.waiting, &why);
+    when_answer_all(&s->when.asked, &why);
+    when_answer_all(&s->when.reaping, &why);
+    when_answer_all(&s->when.reaps, &why);
 }
 
 /* --- how much is kept ------------------------------------------------------------- */
@@ -75,19 +75,19 @@ uint64_t snapshots_next_bytes(const struct snapshots *s)
     return snapshots_need_whole(s) ? db_bytes(s->o.db) : db_bytes_since(s->o.db);
 }
 
-static uint64_t entries_max(const struct node_options *o)
+static uint64_t when_entries_max(const struct node_options *o)
 {
     return o->snapshot_entries ? o->snapshot_entries : SNAPSHOTS_ENTRIES;
 }
 
 uint64_t snapshots_trailing(const struct node_options *o)
 {
-    return entries_max(o) + entries_max(o) / 4;
+    return when_entries_max(o) + when_entries_max(o) / 4;
 }
 
 /* A snapshot must be taken while there is room for it, and for what is written meanwhile.
  */
-static uint64_t log_limit(const struct snapshots *s)
+static uint64_t when_log_limit(const struct snapshots *s)
 {
     uint64_t part = s->o.room->space.free_bytes / 3;
 
@@ -97,12 +97,12 @@ static uint64_t log_limit(const struct snapshots *s)
 }
 
 /* As many as asked for, unless they are large or the disk is full. */
-static uint64_t trailing_that_fits(const struct snapshots *s)
+static uint64_t when_trailing_that_fits(const struct snapshots *s)
 {
     const struct snapshots_options *o = &s->o;
     uint64_t trailing = snapshots_trailing(o->node);
     uint64_t held = raft_last_index(o->raft) - raft_first_index(o->raft) + 1;
-    uint64_t kept = log_limit(s) / LOG_KEPT_PART;
+    uint64_t kept = when_log_limit(s) / LOG_KEPT_PART;
     struct wal_stats log;
 
     wal_stats(o->wal, &log);
@@ -114,38 +114,38 @@ static uint64_t trailing_that_fits(const struct snapshots *s)
 
 /* --- taking ----------------------------------------------------------------------- */
 
-static void count(struct snapshots *s, enum metric which, int64_t by)
+static void when_count(struct snapshots *s, enum metric which, int64_t by)
 {
     metrics_add(s->o.node->metrics, which, by);
 }
 
-static uint64_t took_ns(const struct snapshots *s)
+static uint64_t when_took_ns(const struct snapshots *s)
 {
     return clock_mono_ns(s->o.node->clock) - s->when.begun_ns;
 }
 
-static void note_taken(struct snapshots *s, const struct snapshot_taken *t)
+static void when_note_taken(struct snapshots *s, const struct snapshot_taken *t)
 {
     const char *kind = t->whole ? "full" : "incremental";
     struct logger *l = s->o.node->logger;
     char took[TEXT_DURATION_MAX];
-    int64_t ns = (int64_t)took_ns(s);
+    int64_t ns = (int64_t)when_took_ns(s);
 
     text_duration(took, ns);
     logger_debug(l, "store", "%s snapshot created in %s on node ID %s", kind, took,
                  s->o.node->id);
     logger_debug(l, "store", "persisted %s snapshot %s in %s", kind, t->meta->id, took);
-    count(s, METRIC_store_num_snapshots, 1);
-    count(s, METRIC_store_num_snapshot_persists, 1);
-    count(s,
-          t->whole ? METRIC_store_num_snapshots_full
-                   : METRIC_store_num_snapshots_incremental,
-          1);
-    count(s,
-          t->whole ? METRIC_snapshot_sink_full_total
-                   : METRIC_snapshot_sink_incremental_total,
-          1);
-    if (s->when.cause == FOR_WAL) count(s, METRIC_store_num_wal_snapshots, 1);
+    when_count(s, METRIC_store_num_snapshots, 1);
+    when_count(s, METRIC_store_num_snapshot_persists, 1);
+    when_count(s,
+               t->whole ? METRIC_store_num_snapshots_full
+                        : METRIC_store_num_snapshots_incremental,
+               1);
+    when_count(s,
+               t->whole ? METRIC_snapshot_sink_full_total
+                        : METRIC_snapshot_sink_incremental_total,
+               1);
+    if (s->when.cause == FOR_WAL) when_count(s, METRIC_store_num_wal_snapshots, 1);
     metrics_time(s->o.node->metrics, TIMER_snapshot, (uint64_t)ns);
     metrics_set(s->o.node->metrics, METRIC_store_snapshot_create_duration, ns / 1000000);
     metrics_set(s->o.node->metrics, METRIC_store_snapshot_persist_duration, ns / 1000000);
@@ -153,71 +153,73 @@ static void note_taken(struct snapshots *s, const struct snapshot_taken *t)
     metrics_set(s->o.node->metrics, METRIC_snapshot_persist_size, (int64_t)t->bytes);
 }
 
-static void note_failed(struct snapshots *s, const struct why *why)
+static void when_note_failed(struct snapshots *s, const struct why *why)
 {
     logger_warn(s->o.node->logger, "store",
                 "failed to generate application-level snapshot: %s", why->text);
-    count(s, METRIC_store_num_snapshots_failed, 1);
+    when_count(s, METRIC_store_num_snapshots_failed, 1);
     if (why->code != ERR_BUSY) {
-        count(s, METRIC_store_num_snapshot_persists_failed, 1);
-        count(s, METRIC_snapshot_sink_errors, 1);
+        when_count(s, METRIC_store_num_snapshot_persists_failed, 1);
+        when_count(s, METRIC_snapshot_sink_errors, 1);
     }
-    if (s->when.cause == FOR_WAL) count(s, METRIC_store_num_wal_snapshots_failed, 1);
-    if (s->when.cause == FOR_USER) count(s, METRIC_store_num_user_snapshots_failed, 1);
+    if (s->when.cause == FOR_WAL) when_count(s, METRIC_store_num_wal_snapshots_failed, 1);
+    if (s->when.cause == FOR_USER)
+        when_count(s, METRIC_store_num_user_snapshots_failed, 1);
 }
 
-static enum err take(struct snapshots *s, enum cause cause, uint64_t trailing,
-                     struct why *why)
+static enum err when_take(struct snapshots *s, enum cause cause, uint64_t trailing,
+                          struct why *why)
 {
     enum err e;
 
     s->when.begun_ns = clock_mono_ns(s->o.node->clock);
     s->when.cause = cause;
     e = snapshots_take(s, trailing, cause == FOR_ENTRIES, why);
-    if (e && e != ERR_NOTHING) note_failed(s, why);
+    if (e && e != ERR_NOTHING) when_note_failed(s, why);
     return e;
 }
 
 /* The check of the disk reads them a piece at a time: that is over in a moment. */
-static bool reap_later(struct snapshots *s, const struct why *why)
+static bool when_reap_later(struct snapshots *s, const struct why *why)
 {
     if (why->code != ERR_BUSY || !s->when.reaping) return false;
     if (snapshots_now_ms(s) >= s->when.reap_until_ms) return false;
-    put_back(&s->when.reaping, &s->when.reaps);
+    when_put_back(&s->when.reaping, &s->when.reaps);
     return true;
 }
 
-static void fold(struct snapshots *s)
+static void when_fold(struct snapshots *s)
 {
     struct why why = {0};
 
     s->when.begun_ns = clock_mono_ns(s->o.node->clock);
     s->when.reaping = s->when.reaps;
     s->when.reaps = NULL;
-    if (snapshots_fold(s, &why) != ERR_OK && !reap_later(s, &why))
-        answer_all(&s->when.reaping, &why);
+    if (snapshots_fold(s, &why) != ERR_OK && !when_reap_later(s, &why))
+        when_answer_all(&s->when.reaping, &why);
 }
 
-static void reap_again(struct snapshots *s, uint64_t now_ms)
+static void when_reap_again(struct snapshots *s, uint64_t now_ms)
 {
     if (!s->when.reaps || now_ms < s->when.reap_ms) return;
     s->when.reap_ms = now_ms + REAP_AGAIN_MS;
-    if (!snapshots_busy(s)) fold(s);
+    if (!snapshots_busy(s)) when_fold(s);
 }
 
-static void take_asked(struct snapshots *s)
+static void when_take_asked(struct snapshots *s)
 {
     const struct request_snapshot *c =
         LIST_ITEM(s->when.asked, struct request_snapshot, base);
-    uint64_t trailing = c->trailing ? c->trailing : trailing_that_fits(s);
+    uint64_t trailing = c->trailing ? c->trailing : when_trailing_that_fits(s);
     struct why why = {0};
 
     s->when.waiting = s->when.asked;
     s->when.asked = NULL;
-    if (take(s, FOR_USER, trailing, &why) != ERR_OK) answer_all(&s->when.waiting, &why);
+    if (when_take(s, FOR_USER, trailing, &why) != ERR_OK)
+        when_answer_all(&s->when.waiting, &why);
 }
 
-static bool fold_due(struct snapshots *s)
+static bool when_fold_due(struct snapshots *s)
 {
     struct snapshot_stats st;
 
@@ -227,52 +229,52 @@ static bool fold_due(struct snapshots *s)
 }
 
 /* Something has ended: what has waited for that? */
-static void next(struct snapshots *s)
+static void when_next(struct snapshots *s)
 {
-    if (!snapshots_busy(s) && s->when.asked) take_asked(s);
-    if (!snapshots_busy(s) && (s->when.reaps || fold_due(s))) fold(s);
+    if (!snapshots_busy(s) && s->when.asked) when_take_asked(s);
+    if (!snapshots_busy(s) && (s->when.reaps || when_fold_due(s))) when_fold(s);
 }
 
 /* It makes room, so the reserve is for it, too: the same once more. */
-static bool again_with_reserve(struct snapshots *s, const struct why *why)
+static bool when_again_with_reserve(struct snapshots *s, const struct why *why)
 {
     if (why->code != ERR_NO_SPACE || !space_give(&s->o.room->space)) return false;
-    put_back(&s->when.waiting, &s->when.asked);
+    when_put_back(&s->when.waiting, &s->when.asked);
     snapshots_make_room(s);
-    next(s);
+    when_next(s);
     return true;
 }
 
 void snapshots_taken(struct snapshots *s, const struct snapshot_taken *t)
 {
-    if (again_with_reserve(s, t->why)) return;
+    if (when_again_with_reserve(s, t->why)) return;
     s->when.wal_left = db_wal_bytes(s->o.db);
     if (t->why->code == ERR_OK)
-        note_taken(s, t);
+        when_note_taken(s, t);
     else if (t->why->code != ERR_NOTHING)
-        note_failed(s, t->why);
+        when_note_failed(s, t->why);
     if (t->why->code) s->when.not_before_ms = snapshots_now_ms(s) + AGAIN_MS;
-    answer_all(&s->when.waiting, t->why);
-    next(s);
+    when_answer_all(&s->when.waiting, t->why);
+    when_next(s);
 }
 
 void snapshots_folded(struct snapshots *s, size_t folded, const struct why *why)
 {
-    int64_t ms = (int64_t)(took_ns(s) / 1000000);
+    int64_t ms = (int64_t)(when_took_ns(s) / 1000000);
     struct metrics *m = s->o.node->metrics;
 
-    if (reap_later(s, why)) {
-        if (s->when.asked) take_asked(s);
+    if (when_reap_later(s, why)) {
+        if (s->when.asked) when_take_asked(s);
         return;
     }
     if (why->code == ERR_OK) {
-        count(s, METRIC_snapshot_reap_total, 1);
-        count(s, METRIC_snapshot_reap_snapshots, (int64_t)folded);
-        count(s, METRIC_snapshot_reap_wals, (int64_t)folded);
+        when_count(s, METRIC_snapshot_reap_total, 1);
+        when_count(s, METRIC_snapshot_reap_snapshots, (int64_t)folded);
+        when_count(s, METRIC_snapshot_reap_wals, (int64_t)folded);
         metrics_set(m, METRIC_snapshot_reap_execute_duration_ms, ms);
         if (!s->when.reaping) metrics_set(m, METRIC_snapshot_auto_reap_duration_ms, ms);
     } else {
-        count(s, METRIC_snapshot_reap_errors, 1);
+        when_count(s, METRIC_snapshot_reap_errors, 1);
         if (why->code != ERR_BUSY)
             logger_warn(s->o.node->logger, "snapshot-store", "reaping failed: %s",
                         why->text);
@@ -282,10 +284,10 @@ void snapshots_folded(struct snapshots *s, size_t folded, const struct why *why)
 
         r->snapshots_reaped = r->wals_checkpointed = folded;
     }
-    answer_all(&s->when.reaping, why);
+    when_answer_all(&s->when.reaping, why);
     if (s->when.asked)
-        take_asked(s); /* a folding that failed is not tried again at once */
-    if (s->when.reaps && !snapshots_busy(s)) fold(s);
+        when_take_asked(s); /* a folding that failed is not tried again at once */
+    if (s->when.reaps && !snapshots_busy(s)) when_fold(s);
 }
 
 /* --- when ------------------------------------------------------------------------- */
@@ -298,14 +300,14 @@ void snapshots_plan_check(struct snapshots *s, uint64_t now_ms)
     s->when.check_ms = now_ms + period + rand_below(s->o.rand, period);
 }
 
-static bool entries_due(const struct snapshots *s)
+static bool when_entries_due(const struct snapshots *s)
 {
     const struct raft *r = s->o.raft;
 
-    return raft_last_index(r) - raft_snapshot_index(r) >= entries_max(s->o.node);
+    return raft_last_index(r) - raft_snapshot_index(r) >= when_entries_max(s->o.node);
 }
 
-static bool wal_due(const struct snapshots *s)
+static bool when_wal_due(const struct snapshots *s)
 {
     const struct node_options *o = s->o.node;
 
@@ -314,7 +316,7 @@ static bool wal_due(const struct snapshots *s)
 }
 
 /* What a reader keeps in the WAL is no reason to try again and again. */
-static bool wal_full(const struct snapshots *s, uint64_t now_ms)
+static bool when_wal_full(const struct snapshots *s, uint64_t now_ms)
 {
     uint64_t bytes = db_wal_bytes(s->o.db);
 
@@ -330,12 +332,12 @@ void snapshots_make_room(struct snapshots *s)
 
 /* Does the log take too much of the disk, or will the next snapshot?  One lets the log
  * go. */
-static bool log_too_long(struct snapshots *s, uint64_t now_ms)
+static bool when_log_too_long(struct snapshots *s, uint64_t now_ms)
 {
     const struct snapshots_options *o = &s->o;
     uint64_t held = raft_last_index(o->raft) - raft_first_index(o->raft) + 1;
     uint64_t since = raft_last_index(o->raft) - raft_snapshot_index(o->raft);
-    uint64_t limit = log_limit(s), changed = snapshots_next_bytes(s), gain;
+    uint64_t limit = when_log_limit(s), changed = snapshots_next_bytes(s), gain;
     struct wal_stats log;
 
     if (since == 0) return false;
@@ -351,53 +353,54 @@ static bool log_too_long(struct snapshots *s, uint64_t now_ms)
 }
 
 /* An entry that took minutes must not take them again at the next start. */
-static bool much_to_repeat(const struct snapshots *s, uint64_t now_ms)
+static bool when_much_to_repeat(const struct snapshots *s, uint64_t now_ms)
 {
     return db_steps_since(s->o.db) >= SNAPSHOTS_STEPS_MAX &&
            now_ms >= s->when.not_before_ms;
 }
 
-static void replace_log(struct snapshots *s, uint64_t now_ms)
+static void when_replace_log(struct snapshots *s, uint64_t now_ms)
 {
     struct why why = {0};
-    enum err e = take(s, FOR_ENTRIES, 0, &why);
+    enum err e = when_take(s, FOR_ENTRIES, 0, &why);
 
     s->when.log_damaged = e && e != ERR_NOTHING;
     if (e) s->when.not_before_ms = now_ms + AGAIN_MS;
 }
 
-static void consider(struct snapshots *s, uint64_t now_ms)
+static void when_consider(struct snapshots *s, uint64_t now_ms)
 {
     struct why why = {0};
 
     (void)room_is_low(s->o.room);          /* looks now and then */
     if (!heal_is_sound(s->o.heal)) return; /* there is nothing worth keeping */
-    if (wal_full(s, now_ms) && !snapshots_busy(s)) {
-        if (take(s, FOR_WAL, snapshots_trailing(s->o.node), &why) != ERR_OK)
+    if (when_wal_full(s, now_ms) && !snapshots_busy(s)) {
+        if (when_take(s, FOR_WAL, snapshots_trailing(s->o.node), &why) != ERR_OK)
             s->when.not_before_ms = now_ms + AGAIN_MS;
     }
-    if (!snapshots_busy(s) && log_too_long(s, now_ms))
-        (void)!take(s, FOR_ENTRIES, trailing_that_fits(s), &why);
-    if (!snapshots_busy(s) && much_to_repeat(s, now_ms)) {
-        if (take(s, FOR_ENTRIES, trailing_that_fits(s), &why) != ERR_OK)
+    if (!snapshots_busy(s) && when_log_too_long(s, now_ms))
+        (void)!when_take(s, FOR_ENTRIES, when_trailing_that_fits(s), &why);
+    if (!snapshots_busy(s) && when_much_to_repeat(s, now_ms)) {
+        if (when_take(s, FOR_ENTRIES, when_trailing_that_fits(s), &why) != ERR_OK)
             s->when.not_before_ms = now_ms + AGAIN_MS;
     }
     if (s->when.log_damaged && !snapshots_busy(s) && now_ms >= s->when.not_before_ms)
-        replace_log(s, now_ms);
+        when_replace_log(s, now_ms);
     if (now_ms < s->when.check_ms) return;
     snapshots_plan_check(s, now_ms);
     if (snapshots_busy(s)) return;
-    if (entries_due(s))
-        (void)!take(s, FOR_ENTRIES, trailing_that_fits(s), &why);
-    else if (wal_due(s))
-        (void)!take(s, FOR_WAL, trailing_that_fits(s), &why);
-    if (!snapshots_busy(s) && fold_due(s)) fold(s); /* it was in use until now */
+    if (when_entries_due(s))
+        (void)!when_take(s, FOR_ENTRIES, when_trailing_that_fits(s), &why);
+    else if (when_wal_due(s))
+        (void)!when_take(s, FOR_WAL, when_trailing_that_fits(s), &why);
+    if (!snapshots_busy(s) && when_fold_due(s))
+        when_fold(s); /* it was in use until now */
 }
 
 void snapshots_tick(struct snapshots *s, uint64_t now_ms)
 {
-    consider(s, now_ms);
-    reap_again(s, now_ms);
+    when_consider(s, now_ms);
+    when_reap_again(s, now_ms);
     snapshots_tick_sending(s, now_ms);
     snapshots_judge_captured(s, now_ms);
     if (now_ms >= s->wants_ms) snapshots_send_wanted(s);
@@ -418,16 +421,16 @@ uint64_t snapshots_deadline_ms(const struct snapshots *s)
 
 void snapshots_take_for(struct snapshots *s, struct request_snapshot *c)
 {
-    count(s, METRIC_store_num_user_snapshots, 1);
-    queue(&s->when.asked, &c->base);
-    next(s);
+    when_count(s, METRIC_store_num_user_snapshots, 1);
+    when_queue(&s->when.asked, &c->base);
+    when_next(s);
 }
 
 void snapshots_reap_for(struct snapshots *s, struct request_reap *c)
 {
     s->when.reap_until_ms = snapshots_now_ms(s) + REAP_WAIT_MS;
-    queue(&s->when.reaps, &c->base);
-    next(s);
+    when_queue(&s->when.reaps, &c->base);
+    when_next(s);
 }
 
 void snapshots_take_last(struct snapshots *s)
@@ -444,7 +447,7 @@ void snapshots_take_last(struct snapshots *s)
         logger_warn(l, "store", "pre-close snapshot failed: %s", why.text);
         return;
     }
-    text_duration(took, (int64_t)took_ns(s));
+    text_duration(took, (int64_t)when_took_ns(s));
     logger_info(l, "store", "snapshot-on-close took %s", took);
 }
 

@@ -10,7 +10,7 @@
 
 /* --- from thread to thread --------------------------------------------------------- */
 
-static void way_run(struct reader_job *j, struct db_reader *unused)
+static void snapshots_way_run(struct reader_job *j, struct db_reader *unused)
 {
     struct way *w = LIST_ITEM(j, struct way, job);
 
@@ -18,7 +18,7 @@ static void way_run(struct reader_job *j, struct db_reader *unused)
     w->go(w);
 }
 
-static void way_deliver(struct mail *m, void *node)
+static void snapshots_way_deliver(struct mail *m, void *node)
 {
     struct way *w = LIST_ITEM(m, struct way, mail);
 
@@ -26,18 +26,18 @@ static void way_deliver(struct mail *m, void *node)
     w->go(w);
 }
 
-void way_aside(struct way *w, unsigned step)
+void snapshots_way_aside(struct way *w, unsigned step)
 {
     w->step = step;
     w->job.kind = READER_FIRST;
-    w->job.run = way_run;
+    w->job.run = snapshots_way_run;
     readers_submit(w->s->readers, &w->job);
 }
 
-bool way_home(struct way *w, unsigned step)
+bool snapshots_way_home(struct way *w, unsigned step)
 {
     w->step = step;
-    w->mail.deliver = way_deliver;
+    w->mail.deliver = snapshots_way_deliver;
     return loop_post(w->s->o.loop, &w->mail);
 }
 
@@ -97,7 +97,7 @@ bool snapshots_busy(const struct snapshots *s)
 
 /* --- status ------------------------------------------------------------------------ */
 
-static void add_id(const char *id, void *arg)
+static void snapshots_add_id(const char *id, void *arg)
 {
     doc_add_text(arg, NULL, id);
 }
@@ -112,7 +112,7 @@ void snapshots_status(struct snapshots *s, struct doc *store)
     snprintf(dir, sizeof dir, "%.4000s/snapshots", s->o.node->data_dir);
     doc_add_text(d, "dir", dir);
     doc_add_uint(d, "dir_size", st.bytes);
-    snapshot_each(s->o.store, add_id, doc_add_array(d, "snapshots"));
+    snapshot_each(s->o.store, snapshots_add_id, doc_add_array(d, "snapshots"));
     d = doc_add_object(store, "snapshot_cas");
     doc_add_null(d, "owner");
     doc_add_duration(d, "duration", 0);

@@ -69,17 +69,17 @@ static const struct {
 };
 
 /* To entries of older versions the last was unknown. */
-static size_t count_own_tables(const struct db *d)
+static size_t adopt_count_own_tables(const struct db *d)
 {
     return sizeof own_tables / sizeof *own_tables - (d->ctx.rules < 7);
 }
 
-static bool has_dollar(const struct db *d)
+static bool adopt_has_dollar(const struct db *d)
 {
     return d->ctx.rules >= 7;
 }
 
-static void free_all(struct db_adopted *t)
+static void adopt_free_all(struct db_adopted *t)
 {
     for (struct db_adopted *next; t; t = next) {
         next = t->next;
@@ -89,18 +89,18 @@ static void free_all(struct db_adopted *t)
     }
 }
 
-static void drop(struct db_adopt *a)
+static void adopt_drop(struct db_adopt *a)
 {
-    free_all(a->first);
+    adopt_free_all(a->first);
     a->first = NULL;
     a->end = &a->first;
 }
 
 void db_adopt_fini(struct db_adopt *a)
 {
-    drop(a);
-    free_all(a->made);
-    free_all(a->listed);
+    adopt_drop(a);
+    adopt_free_all(a->made);
+    adopt_free_all(a->listed);
     sqlite3_free(a->counters);
 }
 
@@ -110,7 +110,7 @@ struct alone {
     int triggers, keys;
 };
 
-static struct alone begin_alone(struct db_conn *c)
+static struct alone adopt_begin_alone(struct db_conn *c)
 {
     struct alone was;
 
@@ -122,38 +122,39 @@ static struct alone begin_alone(struct db_conn *c)
     return was;
 }
 
-static void end_alone(struct db_conn *c, struct alone was)
+static void adopt_end_alone(struct db_conn *c, struct alone was)
 {
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_ENABLE_TRIGGER, was.triggers, NULL);
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_ENABLE_FKEY, was.keys, NULL);
 }
 
 /* Our own SQL, where nobody else's may write. */
-static int exec_unprotected(struct db_conn *c, const char *sql, bool on_schema,
-                            char text[DB_ADOPT_TEXT])
+static int adopt_exec_unprotected(struct db_conn *c, const char *sql, bool on_schema,
+                                  char text[DB_ADOPT_TEXT])
 {
     sqlite3_int64 rowid = sqlite3_last_insert_rowid(c->sqlite);
-    struct alone was = begin_alone(c);
+    struct alone was = adopt_begin_alone(c);
 
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_WRITABLE_SCHEMA, on_schema, NULL);
-    int rc = sql ? db_conn_exec(c, sql) : SQLITE_NOMEM;
+    int rc = sql ? dbconn_exec(c, sql) : SQLITE_NOMEM;
     if (rc != SQLITE_OK)
         sqlite3_snprintf(DB_ADOPT_TEXT, text, "%s", sqlite3_errmsg(c->sqlite));
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_WRITABLE_SCHEMA, 0, NULL);
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
-    end_alone(c, was);
+    adopt_end_alone(c, was);
     sqlite3_set_last_insert_rowid(c->sqlite, rowid);
     return rc;
 }
 
-static int exec_on_schema(struct db_conn *c, const char *sql, char text[DB_ADOPT_TEXT])
+static int adopt_exec_on_schema(struct db_conn *c, const char *sql,
+                                char text[DB_ADOPT_TEXT])
 {
-    return exec_unprotected(c, sql, true, text);
+    return adopt_exec_unprotected(c, sql, true, text);
 }
 
-static enum db_adopt_result refuse(char text[DB_ADOPT_TEXT], const char *why,
-                                   const char *name)
+static enum db_adopt_result adopt_refuse(char text[DB_ADOPT_TEXT], const char *why,
+                                         const char *name)
 {
     sqlite3_snprintf(DB_ADOPT_TEXT, text, why, name);
     return ADOPT_REFUSED;
@@ -168,31 +169,31 @@ static enum db_adopt_result refuse(char text[DB_ADOPT_TEXT], const char *why,
 
 /* The five values of a row of sqlite_schema.  False: they are not just texts and a
  * number, as dumps have them. */
-static bool schema_row(const char **p, const char *end, struct db_token values[5])
+static bool adopt_schema_row(const char **p, const char *end, struct db_token values[5])
 {
     struct db_token t;
 
-    if (!db_text_token(p, end, &t)) return false;
-    if (db_token_is(&t, "(")) { /* the columns, in the order that they have anyway */
+    if (!sql_token(p, end, &t)) return false;
+    if (sql_token_is(&t, "(")) { /* the columns, in the order that they have anyway */
         static const char *const names[] = {"type", ",",        "name", ",",   "tbl_name",
                                             ",",    "rootpage", ",",    "sql", ")"};
         for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-            if (!db_text_token(p, end, &t) || !db_token_is(&t, names[i])) return false;
-        if (!db_text_token(p, end, &t)) return false;
+            if (!sql_token(p, end, &t) || !sql_token_is(&t, names[i])) return false;
+        if (!sql_token(p, end, &t)) return false;
     }
-    if (!db_token_is(&t, "values")) return false;
+    if (!sql_token_is(&t, "values")) return false;
     for (int i = 0; i < 5; i++) {
-        if (!db_text_token(p, end, &t) || !db_token_is(&t, i ? "," : "(")) return false;
-        if (!db_text_token(p, end, &values[i])) return false;
+        if (!sql_token(p, end, &t) || !sql_token_is(&t, i ? "," : "(")) return false;
+        if (!sql_token(p, end, &values[i])) return false;
         if (i != 3 && (!values[i].quoted || *values[i].at != '\'')) return false;
     }
-    if (!db_text_token(p, end, &t) || !db_token_is(&t, ")")) return false;
-    return !db_text_token(p, end, &t) || db_token_is(&t, ";");
+    if (!sql_token(p, end, &t) || !sql_token_is(&t, ")")) return false;
+    return !sql_token(p, end, &t) || sql_token_is(&t, ";");
 }
 
-static bool token_equals(const struct db_token *t, const char *text)
+static bool adopt_token_equals(const struct db_token *t, const char *text)
 {
-    char *s = db_token_text(t);
+    char *s = sql_token_text(t);
     bool same = s && sqlite3_stricmp(s, text) == 0;
 
     free(s);
@@ -200,62 +201,62 @@ static bool token_equals(const struct db_token *t, const char *text)
 }
 
 /* Run what makes a trigger, and undo it if the schema takes too much with it: why. */
-static int step_trigger(struct db *d, const struct db_prep *p, const char **why)
+static int adopt_step_trigger(struct db *d, const struct db_prep *p, const char **why)
 {
-    int rc = db_conn_exec(d->w, "SAVEPOINT adopt");
+    int rc = dbconn_exec(d->w, "SAVEPOINT adopt");
 
     if (rc != SQLITE_OK) return rc;
     rc = sqlite3_step(p->handle);
     if (rc == SQLITE_DONE) {
         sqlite3_reset(p->handle);
-        rc = db_schema_look(d->w, false, p->flags & PREP_GROWS, why);
+        rc = schema_look(d->w, false, p->flags & PREP_GROWS, why);
     }
-    if (rc != SQLITE_OK || *why) db_conn_exec(d->w, "ROLLBACK TO adopt");
-    int released = db_conn_exec(d->w, "RELEASE adopt");
+    if (rc != SQLITE_OK || *why) dbconn_exec(d->w, "ROLLBACK TO adopt");
+    int released = dbconn_exec(d->w, "RELEASE adopt");
     return rc == SQLITE_OK ? released : rc;
 }
 
 /* A trigger whose end the sqlite3 shell would miss is in a dump of ours as a row, too. */
-static enum db_adopt_result make_trigger(struct db *d, const struct db_token *row,
-                                         char text[DB_ADOPT_TEXT], int *rc)
+static enum db_adopt_result adopt_make_trigger(struct db *d, const struct db_token *row,
+                                               char text[DB_ADOPT_TEXT], int *rc)
 {
-    char *sql = db_token_text(row);
+    char *sql = sql_token_text(row);
     const char *at = sql, *closing, *tail, *why = NULL;
     enum db_adopt_result result = ADOPT_DONE;
     struct db_prep *p = NULL;
     struct db_token t;
 
     if (!sql) {
-        *rc = db_weight_lacks(SQLITE_NOMEM);
+        *rc = weight_lacks(SQLITE_NOMEM);
         return ADOPT_REFUSED;
     }
-    size_t len = db_text_statement(sql, strlen(sql), &closing);
-    if (db_text_token(&at, sql + len, &t) && db_token_is(&t, "create") &&
-        db_text_token(&at, sql + len, &t) && db_token_is(&t, "trigger")) {
-        *rc = db_prepare(d->w, sql, len, false, &p, &tail);
+    size_t len = sql_statement(sql, strlen(sql), &closing);
+    if (sql_token(&at, sql + len, &t) && sql_token_is(&t, "create") &&
+        sql_token(&at, sql + len, &t) && sql_token_is(&t, "trigger")) {
+        *rc = stmt_prepare(d->w, sql, len, false, &p, &tail);
         if (*rc == SQLITE_OK && p->flags & PREP_SESSION)
-            result =
-                refuse(text, "a list of a schema has no temporary triggers: %s", sql);
+            result = adopt_refuse(
+                text, "a list of a schema has no temporary triggers: %s", sql);
         else if (*rc == SQLITE_OK && d->ctx.rules >= 10)
-            *rc = step_trigger(d, p, &why);
+            *rc = adopt_step_trigger(d, p, &why);
         else if (*rc == SQLITE_OK)
             *rc = sqlite3_step(p->handle);
         if (*rc == SQLITE_DONE) *rc = SQLITE_OK;
         if (why)
-            result = refuse(text, "%s", why);
+            result = adopt_refuse(text, "%s", why);
         else if (*rc != SQLITE_OK)
-            result = refuse(text, "%s", sqlite3_errmsg(d->w->sqlite));
-        if (p) db_prep_done(d->w, p);
+            result = adopt_refuse(text, "%s", sqlite3_errmsg(d->w->sqlite));
+        if (p) stmt_done(d->w, p);
     } else {
-        result =
-            refuse(text, "what is inserted into sqlite_schema is no trigger: %s", sql);
+        result = adopt_refuse(
+            text, "what is inserted into sqlite_schema is no trigger: %s", sql);
     }
     free(sql);
-    db_schema_changed(&d->schema);
+    schema_changed(&d->schema);
     return result;
 }
 
-static bool is_behind(const char *table, const char *virtual)
+static bool adopt_is_behind(const char *table, const char *virtual)
 {
     size_t len = strlen(virtual);
 
@@ -265,92 +266,93 @@ static bool is_behind(const char *table, const char *virtual)
 
 /* Dumps of Python and rqlite have the rows of a virtual table twice, and those behind it say
  * all.  A row that comes later is another one, and the table is not there yet. */
-static enum db_adopt_result pass_row(struct db_adopt *a, const struct db *d,
-                                     const struct db_token *into,
-                                     char text[DB_ADOPT_TEXT], int *rc)
+static enum db_adopt_result adopt_pass_row(struct db_adopt *a, const struct db *d,
+                                           const struct db_token *into,
+                                           char text[DB_ADOPT_TEXT], int *rc)
 {
-    char *name = db_token_text(into);
+    char *name = sql_token_text(into);
     struct db_adopted *t = a->first;
 
     if (!name) {
-        *rc = db_weight_lacks(SQLITE_NOMEM);
+        *rc = weight_lacks(SQLITE_NOMEM);
         return ADOPT_REFUSED;
     }
     for (; t && sqlite3_stricmp(name, t->name) != 0; t = t->next)
-        t->behind |= is_behind(name, t->name);
+        t->behind |= adopt_is_behind(name, t->name);
     free(name);
     if (!t) return ADOPT_NOTHING;
     t->passed = true;
-    return t->behind && d->ctx.rules >= 9 ? refuse(text, NOT_YET, t->name) : ADOPT_DONE;
+    return t->behind && d->ctx.rules >= 9 ? adopt_refuse(text, NOT_YET, t->name)
+                                          : ADOPT_DONE;
 }
 
-/* db_text_virtual(); before DB_RULES 10 one IF NOT EXISTS was none. */
-static bool read_virtual(const struct db *d, const char *sql, size_t len,
-                         struct db_virtual_text *out)
+/* sql_virtual(); before DB_RULES 10 one IF NOT EXISTS was none. */
+static bool adopt_read_virtual(const struct db *d, const char *sql, size_t len,
+                               struct db_virtual_text *out)
 {
-    if (!db_text_virtual(sql, len, has_dollar(d), out)) return false;
+    if (!sql_virtual(sql, len, adopt_has_dollar(d), out)) return false;
     if (!out->if_not_exists || d->ctx.rules >= 10) return true;
     free(out->name);
     free(out->module);
     return false;
 }
 
-static enum db_adopt_result note_virtual(struct db_adopt *a, struct db *d,
-                                         const char *sql, const char *end,
-                                         char text[DB_ADOPT_TEXT], int *rc)
+static enum db_adopt_result adopt_note_virtual(struct db_adopt *a, struct db *d,
+                                               const char *sql, const char *end,
+                                               char text[DB_ADOPT_TEXT], int *rc)
 {
     struct db_token v[5];
     struct db_virtual_text made;
     struct db_adopted *t;
     const char *closing;
 
-    bool row = schema_row(&sql, end, v) && db_token_is(&v[3], "0");
+    bool row = adopt_schema_row(&sql, end, v) && sql_token_is(&v[3], "0");
 
-    if (row && d->ctx.rules >= 4 && token_equals(&v[0], "trigger"))
-        return make_trigger(d, &v[4], text, rc);
-    if (!row || !token_equals(&v[0], "table"))
-        return refuse(text,
-                      "only virtual tables can be inserted into sqlite_schema, as the "
-                      "sqlite3 shell dumps them%s",
-                      "");
+    if (row && d->ctx.rules >= 4 && adopt_token_equals(&v[0], "trigger"))
+        return adopt_make_trigger(d, &v[4], text, rc);
+    if (!row || !adopt_token_equals(&v[0], "table"))
+        return adopt_refuse(
+            text,
+            "only virtual tables can be inserted into sqlite_schema, as the "
+            "sqlite3 shell dumps them%s",
+            "");
     t = calloc(1, sizeof *t);
-    if (t) t->sql = db_token_text(&v[4]);
+    if (t) t->sql = sql_token_text(&v[4]);
     if (!t || !t->sql) {
         free(t);
-        *rc = db_weight_lacks(SQLITE_NOMEM);
+        *rc = weight_lacks(SQLITE_NOMEM);
         return ADOPT_REFUSED;
     }
     /* What lies behind its first statement is no part of it. */
-    if (d->ctx.rules < 9)
-        t->sql[db_text_statement(t->sql, strlen(t->sql), &closing)] = '\0';
-    bool ok = read_virtual(d, t->sql, strlen(t->sql), &made);
+    if (d->ctx.rules < 9) t->sql[sql_statement(t->sql, strlen(t->sql), &closing)] = '\0';
+    bool ok = adopt_read_virtual(d, t->sql, strlen(t->sql), &made);
     if (ok) {
         if (d->ctx.rules >= 9) t->sql[made.len] = '\0';
         t->name = made.name;
         free(made.module);
-        ok = token_equals(&v[1], t->name) && token_equals(&v[2], t->name) &&
+        ok = adopt_token_equals(&v[1], t->name) && adopt_token_equals(&v[2], t->name) &&
              sqlite3_strnicmp(t->name, "sqlite_", 7) != 0;
     }
     *a->end = t;
     a->end = &t->next;
     return ok ? ADOPT_DONE
-              : refuse(text,
-                       "what is inserted into sqlite_schema is no virtual table: %s",
-                       t->sql);
+              : adopt_refuse(
+                    text, "what is inserted into sqlite_schema is no virtual table: %s",
+                    t->sql);
 }
 
 /* Does SQLite read the schema as it is now, and find its tables there? */
-static bool readable(struct db_conn *c, char text[DB_ADOPT_TEXT])
+static bool adopt_readable(struct db_conn *c, char text[DB_ADOPT_TEXT])
 {
     bool was = c->internal;
     int rc;
 
-    db_conn_exec(c, "PRAGMA writable_schema=RESET");
-    db_schema_pay(c, 1);
+    dbconn_exec(c, "PRAGMA writable_schema=RESET");
+    schema_pay(c, 1);
     c->internal = true;
-    char *taken = db_own_taken(c->sqlite, c->db->ctx.rules, &rc);
+    char *taken = own_taken(c->sqlite, c->db->ctx.rules, &rc);
     c->internal = was;
-    bool fits = c->db->ctx.rules < 10 || !db_schema_too_large(c->sqlite);
+    bool fits = c->db->ctx.rules < 10 || !schema_too_large(c->sqlite);
     if (!taken && rc == SQLITE_OK && fits) return true;
     if (!taken && rc == SQLITE_OK)
         sqlite3_snprintf(DB_ADOPT_TEXT, text, "%s", DB_SCHEMA_TOO_LARGE);
@@ -362,40 +364,41 @@ static bool readable(struct db_conn *c, char text[DB_ADOPT_TEXT])
     return false;
 }
 
-static enum db_adopt_result make_virtual(struct db *d, const struct db_adopted *t,
-                                         char text[DB_ADOPT_TEXT], int *rc)
+static enum db_adopt_result adopt_make_virtual(struct db *d, const struct db_adopted *t,
+                                               char text[DB_ADOPT_TEXT], int *rc)
 {
     char *sql = sqlite3_mprintf("SELECT count(*) FROM sqlite_schema WHERE type IN "
                                 "('table','view') AND name=%Q COLLATE NOCASE",
                                 t->name);
-    int64_t there = sql ? db_conn_int(d->w, sql) : -1;
+    int64_t there = sql ? dbconn_int(d->w, sql) : -1;
 
     sqlite3_free(sql);
-    if (there > 0) return refuse(text, "table %s already exists", t->name);
+    if (there > 0) return adopt_refuse(text, "table %s already exists", t->name);
     sql = sqlite3_mprintf("INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)"
                           "VALUES('table',%Q,%Q,0,%Q)",
                           t->name, t->name, t->sql);
-    *rc = exec_on_schema(d->w, sql, text);
+    *rc = adopt_exec_on_schema(d->w, sql, text);
     sqlite3_free(sql);
     return *rc == SQLITE_OK ? ADOPT_DONE : ADOPT_REFUSED;
 }
 
 /* SQLITE_ROW or SQLITE_DONE: it has rows, or none.  Else SQLite's words are in text.
  * *opened (may be NULL): its module could begin. */
-static int ask_row(struct db *d, const char *name, bool *opened, char text[DB_ADOPT_TEXT])
+static int adopt_ask_row(struct db *d, const char *name, bool *opened,
+                         char text[DB_ADOPT_TEXT])
 {
     char *ask = sqlite3_mprintf("SELECT 1 FROM main.\"%w\"", name);
     bool was = d->w->internal;
     sqlite3_stmt *s = NULL;
 
     d->w->internal = true;
-    db_weight_begin_plan(&d->weight);
+    weight_begin_plan(&d->weight);
     int rc = ask ? sqlite3_prepare_v2(d->w->sqlite, ask, -1, &s, NULL) : SQLITE_NOMEM;
     if (opened) *opened = rc == SQLITE_OK;
     if (rc == SQLITE_OK) rc = sqlite3_step(s);
     sqlite3_snprintf(DB_ADOPT_TEXT, text, "%s", sqlite3_errmsg(d->w->sqlite));
     sqlite3_finalize(s);
-    db_weight_end();
+    weight_end();
     d->w->internal = was;
     sqlite3_free(ask);
     return rc;
@@ -407,8 +410,9 @@ static int ask_row(struct db *d, const char *name, bool *opened, char text[DB_AD
  * database is not to be lost for it.  Nor is what the tables behind it hold, which are
  * ordinary ones now.
  */
-static enum db_adopt_result leave_out(struct db_adopt *a, struct db *d, const char *name,
-                                      char text[DB_ADOPT_TEXT], int *rc)
+static enum db_adopt_result adopt_leave_out(struct db_adopt *a, struct db *d,
+                                            const char *name, char text[DB_ADOPT_TEXT],
+                                            int *rc)
 {
     static const char begin[] =
         "virtual tables that lack something were left out, and what they kept is in "
@@ -422,29 +426,30 @@ static enum db_adopt_result leave_out(struct db_adopt *a, struct db *d, const ch
     if (advice) *advice = '\0';
     sqlite3_snprintf((int)(sizeof a->left_out - len), a->left_out + len, "%s%s (%s)",
                      len ? ", " : begin, name, text);
-    *rc = exec_on_schema(d->w, sql, text);
+    *rc = adopt_exec_on_schema(d->w, sql, text);
     sqlite3_free(sql);
     return *rc == SQLITE_OK ? ADOPT_DONE : ADOPT_REFUSED;
 }
 
 /* So that every connection reads the schema again, in which tables were left out. */
-static enum db_adopt_result read_without(struct db *d, char text[DB_ADOPT_TEXT], int *rc)
+static enum db_adopt_result adopt_read_without(struct db *d, char text[DB_ADOPT_TEXT],
+                                               int *rc)
 {
     char set[64];
 
     sqlite3_snprintf(sizeof set, set, "PRAGMA schema_version=%lld",
-                     (long long)db_conn_int(d->w, "PRAGMA schema_version") + 1);
-    *rc = exec_on_schema(d->w, set, text);
-    db_schema_reload(d->w);
-    db_schema_pay(d->w, 1);
-    db_schema_changed(&d->schema);
+                     (long long)dbconn_int(d->w, "PRAGMA schema_version") + 1);
+    *rc = adopt_exec_on_schema(d->w, set, text);
+    schema_reload(d->w);
+    schema_pay(d->w, 1);
+    schema_changed(&d->schema);
     return *rc == SQLITE_OK ? ADOPT_DONE : ADOPT_REFUSED;
 }
 
 /* Has the dump brought all that the virtual table needs?  A module or a tokenizer that only
  * its program has may be missing.  ADOPT_NOTHING: no, as text says, and it can be left out. */
-static enum db_adopt_result look_if_whole(struct db *d, const struct db_adopted *t,
-                                          char text[DB_ADOPT_TEXT], int *rc)
+static enum db_adopt_result adopt_look_if_whole(struct db *d, const struct db_adopted *t,
+                                                char text[DB_ADOPT_TEXT], int *rc)
 {
     enum db_adopt_result result = ADOPT_DONE;
     struct db_virtual_text made;
@@ -453,37 +458,37 @@ static enum db_adopt_result look_if_whole(struct db *d, const struct db_adopted 
     bool was = d->w->internal;
     sqlite3_stmt *s = NULL;
 
-    if (!read_virtual(d, t->sql, strlen(t->sql), &made)) {
-        *rc = db_weight_lacks(SQLITE_NOMEM); /* that it is one was seen before */
+    if (!adopt_read_virtual(d, t->sql, strlen(t->sql), &made)) {
+        *rc = weight_lacks(SQLITE_NOMEM); /* that it is one was seen before */
         return ADOPT_REFUSED;
     }
     d->w->internal = true;
     char *ask = sqlite3_mprintf("SELECT 1 FROM main.\"%w\"", made.name);
     char *missing =
-        db_own_missing(d->w->sqlite, made.name, made.module, t->sql, d->ctx.rules, rc);
-    if (!ask) *rc = db_weight_lacks(SQLITE_NOMEM);
+        own_missing(d->w->sqlite, made.name, made.module, t->sql, d->ctx.rules, rc);
+    if (!ask) *rc = weight_lacks(SQLITE_NOMEM);
     if (missing) {
-        result = refuse(
+        result = adopt_refuse(
             text,
             spare ? "%s is missing"
                   : "%s is missing, which a virtual table needs: is the dump whole?",
             missing);
         if (spare) result = ADOPT_NOTHING;
     } else if (*rc == SQLITE_OK && sqlite3_stricmp(made.module, "fts5") == 0) {
-        db_weight_begin_plan(&d->weight);
+        weight_begin_plan(&d->weight);
         int got = sqlite3_prepare_v2(d->w->sqlite, ask, -1, &s, NULL);
         const char *said = sqlite3_errmsg(d->w->sqlite);
         if (got == SQLITE_ERROR && strstr(said, "file format")) {
-            result = refuse(text, "%s", said);
+            result = adopt_refuse(text, "%s", said);
             if (spare) result = ADOPT_NOTHING;
         } else if (got == SQLITE_NOMEM) {
             *rc = got;
         }
         sqlite3_finalize(s);
-        db_weight_end();
+        weight_end();
     } else if (*rc == SQLITE_OK && t->passed && !t->behind && d->ctx.rules >= 9 &&
-               ask_row(d, t->name, NULL, text) == SQLITE_DONE) {
-        result = refuse(text, NOT_YET, t->name); /* they were no second ones */
+               adopt_ask_row(d, t->name, NULL, text) == SQLITE_DONE) {
+        result = adopt_refuse(text, NOT_YET, t->name); /* they were no second ones */
     }
     d->w->internal = was;
     sqlite3_free(missing);
@@ -493,8 +498,8 @@ static enum db_adopt_result look_if_whole(struct db *d, const struct db_adopted 
     return *rc == SQLITE_OK ? result : ADOPT_REFUSED;
 }
 
-static enum db_adopt_result make_owed(struct db_adopt *a, struct db *d,
-                                      char text[DB_ADOPT_TEXT], int *rc)
+static enum db_adopt_result adopt_make_owed(struct db_adopt *a, struct db *d,
+                                            char text[DB_ADOPT_TEXT], int *rc)
 {
     enum db_adopt_result result = ADOPT_DONE;
     bool any = false;
@@ -502,55 +507,56 @@ static enum db_adopt_result make_owed(struct db_adopt *a, struct db *d,
     char set[64];
 
     if (!a->first) return result;
-    *rc = db_conn_exec(d->w, "SAVEPOINT adopt");
+    *rc = dbconn_exec(d->w, "SAVEPOINT adopt");
     if (*rc != SQLITE_OK) return ADOPT_REFUSED;
-    version = db_conn_int(d->w, "PRAGMA schema_version");
+    version = dbconn_int(d->w, "PRAGMA schema_version");
     for (struct db_adopted *t = a->first; t && result == ADOPT_DONE; t = t->next) {
-        result = make_virtual(d, t, text, rc);
+        result = adopt_make_virtual(d, t, text, rc);
         version++;
     }
     /* So that every connection reads the schema again.  Only now: each reading takes as long
      * as there are tables. */
     sqlite3_snprintf(sizeof set, set, "PRAGMA schema_version=%lld", (long long)version);
-    if (result == ADOPT_DONE && (*rc = exec_on_schema(d->w, set, text)) != SQLITE_OK)
+    if (result == ADOPT_DONE &&
+        (*rc = adopt_exec_on_schema(d->w, set, text)) != SQLITE_OK)
         result = ADOPT_REFUSED;
-    if (result == ADOPT_DONE && !readable(d->w, text)) result = ADOPT_REFUSED;
+    if (result == ADOPT_DONE && !adopt_readable(d->w, text)) result = ADOPT_REFUSED;
     for (struct db_adopted *t = a->first; t && result == ADOPT_DONE; t = t->next) {
-        if (d->ctx.rules >= 4) result = look_if_whole(d, t, text, rc);
+        if (d->ctx.rules >= 4) result = adopt_look_if_whole(d, t, text, rc);
         if (result != ADOPT_NOTHING) continue;
-        result = leave_out(a, d, t->name, text, rc);
+        result = adopt_leave_out(a, d, t->name, text, rc);
         any = true;
     }
-    if (result == ADOPT_DONE && any) result = read_without(d, text, rc);
+    if (result == ADOPT_DONE && any) result = adopt_read_without(d, text, rc);
     if (result == ADOPT_REFUSED)
-        db_conn_exec(d->w, "ROLLBACK TO adopt; PRAGMA writable_schema=RESET");
-    int released = db_conn_exec(d->w, "RELEASE adopt");
+        dbconn_exec(d->w, "ROLLBACK TO adopt; PRAGMA writable_schema=RESET");
+    int released = dbconn_exec(d->w, "RELEASE adopt");
     if (*rc == SQLITE_OK && released != SQLITE_OK) {
         *rc = released;
         result = ADOPT_REFUSED;
     }
-    drop(a);
-    db_schema_changed(&d->schema);
+    adopt_drop(a);
+    schema_changed(&d->schema);
     return result;
 }
 
 /* --- statements ------------------------------------------------------------------- */
 
-static const char *behind(const char *sql, const char *end)
+static const char *adopt_behind(const char *sql, const char *end)
 {
     const char *closing;
 
-    sql += db_text_statement(sql, (size_t)(end - sql), &closing);
+    sql += sql_statement(sql, (size_t)(end - sql), &closing);
     return sql < end ? sql + 1 : end;
 }
 
 /* The name behind INSERT ... INTO or CREATE TABLE ..., as *t; *sql is behind it. */
-static bool named(const char **sql, const char *end, const char *const *words,
-                  struct db_token *t)
+static bool adopt_named(const char **sql, const char *end, const char *const *words,
+                        struct db_token *t)
 {
-    while (db_text_token(sql, end, t)) {
+    while (sql_token(sql, end, t)) {
         size_t i = 0;
-        while (words[i] && !db_token_is(t, words[i])) i++;
+        while (words[i] && !sql_token_is(t, words[i])) i++;
         if (!words[i]) return true;
     }
     return false;
@@ -561,23 +567,24 @@ static const char *const insert_words[] = {"insert", "or",   "ignore", "replace"
 static const char *const create_words[] = {"create", "table",  "if",
                                            "not",    "exists", NULL};
 
-static bool is_there(struct db *d, const char *table)
+static bool adopt_is_there(struct db *d, const char *table)
 {
     /* Only when it reads a table does SQLite see that a ROLLBACK has changed the schema. */
-    (void)db_conn_int(d->w, "SELECT 1 FROM main.sqlite_schema LIMIT 1");
+    (void)dbconn_int(d->w, "SELECT 1 FROM main.sqlite_schema LIMIT 1");
     return sqlite3_table_column_metadata(d->w->sqlite, "main", table, NULL, NULL, NULL,
                                          NULL, NULL, NULL) == SQLITE_OK;
 }
 
-static enum db_adopt_result make_own_table(struct db *d, const struct db_token *name,
-                                           char text[DB_ADOPT_TEXT], int *rc)
+static enum db_adopt_result adopt_make_own_table(struct db *d,
+                                                 const struct db_token *name,
+                                                 char text[DB_ADOPT_TEXT], int *rc)
 {
-    for (size_t i = 0; i < count_own_tables(d); i++) {
-        if (!token_equals(name, own_tables[i].name)) continue;
+    for (size_t i = 0; i < adopt_count_own_tables(d); i++) {
+        if (!adopt_token_equals(name, own_tables[i].name)) continue;
         /* Its dump may name it for each table, and the schema is as large. */
-        if (d->ctx.rules >= 9 && is_there(d, own_tables[i].name)) return ADOPT_DONE;
-        *rc = exec_on_schema(d->w, own_tables[i].make, text);
-        db_schema_changed(&d->schema);
+        if (d->ctx.rules >= 9 && adopt_is_there(d, own_tables[i].name)) return ADOPT_DONE;
+        *rc = adopt_exec_on_schema(d->w, own_tables[i].make, text);
+        schema_changed(&d->schema);
         return *rc == SQLITE_OK ? ADOPT_DONE : ADOPT_REFUSED;
     }
     return ADOPT_NOTHING;
@@ -590,15 +597,15 @@ int db_adopt_missing(struct db *d)
     char text[DB_ADOPT_TEXT];
 
     if (strncmp(said, missing, sizeof missing - 1) != 0) return SQLITE_NOTFOUND;
-    for (size_t i = 0; i < count_own_tables(d); i++)
+    for (size_t i = 0; i < adopt_count_own_tables(d); i++)
         if (sqlite3_stricmp(said + sizeof missing - 1, own_tables[i].name) == 0)
-            return exec_on_schema(d->w, own_tables[i].make, text);
+            return adopt_exec_on_schema(d->w, own_tables[i].make, text);
     return SQLITE_NOTFOUND;
 }
 
 /* The virtual table of that name, if this text has made it. */
-static struct db_adopted *find_made(const struct db_adopt *a, const char *name,
-                                    size_t len)
+static struct db_adopted *adopt_find_made(const struct db_adopt *a, const char *name,
+                                          size_t len)
 {
     struct db_adopted *t = a->made;
 
@@ -608,17 +615,17 @@ static struct db_adopted *find_made(const struct db_adopt *a, const char *name,
 }
 
 /* Does SQLite refuse to drop what is behind such a table?  It is as new as that. */
-static bool is_kept(const struct db_adopt *a, const char *said)
+static bool adopt_is_kept(const struct db_adopt *a, const char *said)
 {
     static const char before[] = "table ";
     const char *name = said + sizeof before - 1, *last = strrchr(said, '_');
 
     return strncmp(said, before, sizeof before - 1) == 0 && last > name &&
            strstr(last, " may not be dropped") &&
-           find_made(a, name, (size_t)(last - name));
+           adopt_find_made(a, name, (size_t)(last - name));
 }
 
-static struct db_adopted *add(struct db_adopted **to, const char *name, size_t len)
+static struct db_adopted *adopt_add(struct db_adopted **to, const char *name, size_t len)
 {
     struct db_adopted *t = calloc(1, sizeof *t);
 
@@ -631,15 +638,16 @@ static struct db_adopted *add(struct db_adopted **to, const char *name, size_t l
     return *to = t;
 }
 
-static bool has_column(struct db *d, const char *table, const struct db_token *column)
+static bool adopt_has_column(struct db *d, const char *table,
+                             const struct db_token *column)
 {
-    char *name = db_token_text(column), *sql = NULL;
+    char *name = sql_token_text(column), *sql = NULL;
 
     if (name)
         sql = sqlite3_mprintf("SELECT count(*) FROM pragma_table_info(%Q, 'main')"
                               " WHERE name=%Q COLLATE NOCASE",
                               table, name);
-    int64_t n = sql ? db_conn_int(d->w, sql) : -1;
+    int64_t n = sql ? dbconn_int(d->w, sql) : -1;
     sqlite3_free(sql);
     free(name);
     return n > 0;
@@ -647,7 +655,8 @@ static bool has_column(struct db *d, const char *table, const struct db_token *c
 
 /* What is behind the name in a CREATE TABLE: are those the columns of the table that is
  * there?  Versions of a module may have added some. */
-static bool has_columns(struct db *d, const char *table, const char *sql, const char *end)
+static bool adopt_has_columns(struct db *d, const char *table, const char *sql,
+                              const char *end)
 {
     static const char *const constraints[] = {"constraint", "primary", "unique",
                                               "check",      "foreign", NULL};
@@ -655,63 +664,66 @@ static bool has_columns(struct db *d, const char *table, const char *sql, const 
     int depth = 1;
     bool begins = true;
 
-    if (!db_text_token(&sql, end, &t) || !db_token_is(&t, "(")) return false;
-    while (depth > 0 && db_text_token(&sql, end, &t)) {
+    if (!sql_token(&sql, end, &t) || !sql_token_is(&t, "(")) return false;
+    while (depth > 0 && sql_token(&sql, end, &t)) {
         if (begins) {
             size_t i = 0;
-            while (constraints[i] && !db_token_is(&t, constraints[i])) i++;
-            if (!constraints[i] && !has_column(d, table, &t)) return false;
+            while (constraints[i] && !sql_token_is(&t, constraints[i])) i++;
+            if (!constraints[i] && !adopt_has_column(d, table, &t)) return false;
         }
-        begins = depth == 1 && db_token_is(&t, ",");
-        depth += db_token_is(&t, "(") - db_token_is(&t, ")");
+        begins = depth == 1 && sql_token_is(&t, ",");
+        depth += sql_token_is(&t, "(") - sql_token_is(&t, ")");
     }
     return depth == 0; /* else the text was cut off there */
 }
 
 /* Empty those tables behind t that the text lists. */
-static int empty_listed(struct db_adopt *a, struct db *d, const struct db_adopted *t)
+static int adopt_empty_listed(struct db_adopt *a, struct db *d,
+                              const struct db_adopted *t)
 {
     struct db_adopted **at = &a->listed, *one;
     char text[DB_ADOPT_TEXT];
     int rc = SQLITE_OK;
 
     while (rc == SQLITE_OK && (one = *at)) {
-        if (!is_behind(one->name, t->name)) {
+        if (!adopt_is_behind(one->name, t->name)) {
             at = &one->next;
             continue;
         }
         /* The savepoint has the virtual table write what it still has in memory. */
         char *sql = sqlite3_mprintf(
             "SAVEPOINT adopt;RELEASE adopt;DELETE FROM main.\"%w\"", one->name);
-        rc = sql ? exec_unprotected(d->w, sql, false, text)
-                 : db_weight_lacks(SQLITE_NOMEM);
+        rc = sql ? adopt_exec_unprotected(d->w, sql, false, text)
+                 : weight_lacks(SQLITE_NOMEM);
         sqlite3_free(sql);
         *at = one->next;
         one->next = NULL;
-        free_all(one);
+        adopt_free_all(one);
     }
     return rc;
 }
 
 /* A CREATE TABLE whose name is kept for a module: does it list what that has made, or mean
  * a table of its own?  Without IF NOT EXISTS the virtual table has to be as new. */
-static bool lists_made(struct db_adopt *a, struct db *d, const struct db_token *name,
-                       const char *columns, const char *end, bool if_missing)
+static bool adopt_lists_made(struct db_adopt *a, struct db *d,
+                             const struct db_token *name, const char *columns,
+                             const char *end, bool if_missing)
 {
-    char *table = db_token_text(name), *last = table ? strrchr(table, '_') : NULL;
-    struct db_adopted *t = last ? find_made(a, table, (size_t)(last - table)) : NULL;
-    bool lists = (t || if_missing) && table && has_columns(d, table, columns, end);
+    char *table = sql_token_text(name), *last = table ? strrchr(table, '_') : NULL;
+    struct db_adopted *t =
+        last ? adopt_find_made(a, table, (size_t)(last - table)) : NULL;
+    bool lists = (t || if_missing) && table && adopt_has_columns(d, table, columns, end);
 
-    if (lists && t) lists = add(&a->listed, table, strlen(table));
-    if (lists && t && t->filled) lists = empty_listed(a, d, t) == SQLITE_OK;
+    if (lists && t) lists = adopt_add(&a->listed, table, strlen(table));
+    if (lists && t && t->filled) lists = adopt_empty_listed(a, d, t) == SQLITE_OK;
     free(table);
     return lists;
 }
 
-static int drop_counters(struct db_adopt *a, struct db *d);
+static int adopt_drop_counters(struct db_adopt *a, struct db *d);
 
 /* So that SQLite says again what it said. */
-static void fail_again(struct db *d, const char *sql, size_t len)
+static void adopt_fail_again(struct db *d, const char *sql, size_t len)
 {
     sqlite3_stmt *s = NULL;
 
@@ -729,60 +741,61 @@ bool db_adopt_is_there(struct db_adopt *a, struct db *d, const char *sql, size_t
     struct db_token name;
 
     if (strcmp(said, "table sqlite_sequence may not be dropped") == 0) {
-        int got = d->ctx.rules >= 9 ? drop_counters(a, d) : SQLITE_OK;
+        int got = d->ctx.rules >= 9 ? adopt_drop_counters(a, d) : SQLITE_OK;
         if (got != SQLITE_OK) *rc = got;
         return d->ctx.rules >= 4 && got == SQLITE_OK;
     }
-    if (d->ctx.rules >= 8 && is_kept(a, said)) return true;
+    if (d->ctx.rules >= 8 && adopt_is_kept(a, said)) return true;
     if (strncmp(said, reserved, sizeof reserved - 1) != 0 ||
-        !db_text_token(&sql, end, &name) || !db_token_is(&name, "create") ||
-        !named(&sql, end, create_words, &name))
+        !sql_token(&sql, end, &name) || !sql_token_is(&name, "create") ||
+        !adopt_named(&sql, end, create_words, &name))
         return false;
-    for (size_t i = 0; i < count_own_tables(d); i++)
-        if (token_equals(&name, own_tables[i].name)) return true;
+    for (size_t i = 0; i < adopt_count_own_tables(d); i++)
+        if (adopt_token_equals(&name, own_tables[i].name)) return true;
     if (sqlite3_strnicmp(said + sizeof reserved - 1, "sqlite_", 7) == 0) return false;
     /* Any other name is of a table behind a virtual one.  Before DB_RULES 9 what the
      * statement makes was always taken for what the module has made. */
     if (d->ctx.rules < 9 ||
-        lists_made(a, d, &name, sql, end,
-                   db_text_contains(begin, (size_t)(name.at - begin), "exists")))
+        adopt_lists_made(a, d, &name, sql, end,
+                         sql_contains(begin, (size_t)(name.at - begin), "exists")))
         return true;
-    fail_again(d, begin, len);
+    adopt_fail_again(d, begin, len);
     return false;
 }
 
 /* --- rows of tables behind virtual ones ----------------------------------------------- */
 
 /* With which the sqlite3 shell writes the line breaks of a text. */
-static bool is_escape(const struct db_token *t)
+static bool adopt_is_escape(const struct db_token *t)
 {
-    return db_token_is(t, "replace") || db_token_is(t, "char") ||
-           db_token_is(t, "unistr");
+    return sql_token_is(t, "replace") || sql_token_is(t, "char") ||
+           sql_token_is(t, "unistr");
 }
 
 /* Nothing but values, as in a dump: whatever else there is has no business there.  The names
  * of their columns may come before. */
-static bool only_values(const struct db *d, const char *sql, const char *end)
+static bool adopt_only_values(const struct db *d, const char *sql, const char *end)
 {
     struct db_token t;
-    bool more = db_text_token(&sql, end, &t);
+    bool more = sql_token(&sql, end, &t);
 
-    if (more && db_token_is(&t, "(") && d->ctx.rules >= 4) {
-        while (more && !db_token_is(&t, ")")) more = db_text_token(&sql, end, &t);
-        more = db_text_token(&sql, end, &t);
+    if (more && sql_token_is(&t, "(") && d->ctx.rules >= 4) {
+        while (more && !sql_token_is(&t, ")")) more = sql_token(&sql, end, &t);
+        more = sql_token(&sql, end, &t);
     }
-    if (!more || !db_token_is(&t, "values")) return false;
-    while (db_text_token(&sql, end, &t))
+    if (!more || !sql_token_is(&t, "values")) return false;
+    while (sql_token(&sql, end, &t))
         if (!(t.quoted ? *t.at == '\'' : strchr("(),.+-0123456789", *t.at) != NULL) &&
-            !db_token_is(&t, "x") && !db_token_is(&t, "null") &&
-            !(d->ctx.rules >= 9 && is_escape(&t)))
+            !sql_token_is(&t, "x") && !sql_token_is(&t, "null") &&
+            !(d->ctx.rules >= 9 && adopt_is_escape(&t)))
             return false;
     return true;
 }
 
 /* The statements that empty all tables behind that virtual one; NULL: table is none of
  * them. */
-static char *emptying(sqlite3 *sqlite, const char *virtual, const char *table, int *rc)
+static char *adopt_emptying(sqlite3 *sqlite, const char *virtual, const char *table,
+                            int *rc)
 {
     static const char find[] =
         "SELECT group_concat(printf('DELETE FROM main.\"%w\"', name), ';')"
@@ -800,7 +813,7 @@ static char *emptying(sqlite3 *sqlite, const char *virtual, const char *table, i
         /* The savepoint has the virtual table write what it still has in memory. */
         sql = sqlite3_mprintf("SAVEPOINT adopt;RELEASE adopt;%s",
                               sqlite3_column_text(s, 0));
-        *rc = sql ? SQLITE_OK : db_weight_lacks(SQLITE_NOMEM);
+        *rc = sql ? SQLITE_OK : weight_lacks(SQLITE_NOMEM);
     } else if (*rc == SQLITE_DONE) {
         *rc = SQLITE_OK;
     }
@@ -810,56 +823,57 @@ static char *emptying(sqlite3 *sqlite, const char *virtual, const char *table, i
 
 int db_adopt_made(struct db_adopt *a, const struct db_conn *c)
 {
-    return add(&a->made, c->new_table, strlen(c->new_table))
+    return adopt_add(&a->made, c->new_table, strlen(c->new_table))
                ? SQLITE_OK
-               : db_weight_lacks(SQLITE_NOMEM);
+               : weight_lacks(SQLITE_NOMEM);
 }
 
 /* The virtual table behind which one of that name would be.  What another text has brought
  * may be in no dump at all, and stays; an entry of an older version did not ask.  NULL:
  * there is none, or *rc says what went wrong. */
-static struct db_adopted *owner(struct db_adopt *a, const struct db *d, const char *table,
-                                int *rc)
+static struct db_adopted *adopt_owner(struct db_adopt *a, const struct db *d,
+                                      const char *table, int *rc)
 {
     const char *last = strrchr(table, '_');
     size_t len = last ? (size_t)(last - table) : 0;
     struct db_adopted *t;
 
     if (len == 0 || sqlite3_strnicmp(table, "sqlite_", 7) == 0) return NULL;
-    t = find_made(a, table, len);
+    t = adopt_find_made(a, table, len);
     if (t || d->ctx.rules >= 4) return t;
-    t = add(&a->made, table, len);
-    if (!t) *rc = db_weight_lacks(SQLITE_NOMEM);
+    t = adopt_add(&a->made, table, len);
+    if (!t) *rc = weight_lacks(SQLITE_NOMEM);
     return t;
 }
 
 /* Begin to fill the tables behind a virtual one, unless that has begun.  False: table is
  * none of them, or *rc says what went wrong. */
-static bool begin_filling(struct db_adopt *a, struct db *d, const char *table, int *rc)
+static bool adopt_begin_filling(struct db_adopt *a, struct db *d, const char *table,
+                                int *rc)
 {
-    struct db_adopted *t = owner(a, d, table, rc);
+    struct db_adopted *t = adopt_owner(a, d, table, rc);
     char text[DB_ADOPT_TEXT], *sql;
     bool was = d->w->internal;
 
     if (!t || t->filled) return t != NULL;
     if (d->ctx.rules >= 9) {
-        t->had = ask_row(d, t->name, NULL, text) == SQLITE_ROW;
-        *rc = empty_listed(a, d, t);
+        t->had = adopt_ask_row(d, t->name, NULL, text) == SQLITE_ROW;
+        *rc = adopt_empty_listed(a, d, t);
         t->filled = t->written = a->filled = true;
         return *rc == SQLITE_OK;
     }
     d->w->internal = true;
-    sql = emptying(d->w->sqlite, t->name, table, rc);
+    sql = adopt_emptying(d->w->sqlite, t->name, table, rc);
     d->w->internal = was;
-    if (sql) *rc = exec_unprotected(d->w, sql, false, text);
+    if (sql) *rc = adopt_exec_unprotected(d->w, sql, false, text);
     sqlite3_free(sql);
     t->filled = a->filled = sql && *rc == SQLITE_OK;
     return t->filled;
 }
 
 /* What is behind virtual tables was filled by a text: is that all, or did it list more? */
-static enum db_adopt_result look_at_filled(struct db_adopt *a, struct db *d,
-                                           char text[DB_ADOPT_TEXT])
+static enum db_adopt_result adopt_look_at_filled(struct db_adopt *a, struct db *d,
+                                                 char text[DB_ADOPT_TEXT])
 {
     char said[DB_ADOPT_TEXT];
     bool any = false;
@@ -867,20 +881,21 @@ static enum db_adopt_result look_at_filled(struct db_adopt *a, struct db *d,
     if (d->ctx.rules < 9) return ADOPT_DONE;
     for (struct db_adopted *t = a->made; t; t = t->next) {
         if (!t->filled) continue;
-        if (!any) db_schema_reload(d->w); /* they know what was there before */
+        if (!any) schema_reload(d->w); /* they know what was there before */
         any = true;
         t->filled = false;
-        int rc = ask_row(d, t->name, NULL, said);
+        int rc = adopt_ask_row(d, t->name, NULL, said);
         if (rc == SQLITE_ERROR && strstr(said, "file format")) {
             sqlite3_snprintf(DB_ADOPT_TEXT, text, "%s: %s", t->name, said);
             return ADOPT_REFUSED;
         }
         if (rc != SQLITE_DONE || !t->had) continue;
         t->half = sqlite3_get_autocommit(d->w->sqlite);
-        return refuse(text,
-                      "the virtual table %s has lost its rows to tables that the text "
-                      "lists and does not fill: is the dump whole?",
-                      t->name);
+        return adopt_refuse(
+            text,
+            "the virtual table %s has lost its rows to tables that the text "
+            "lists and does not fill: is the dump whole?",
+            t->name);
     }
     return ADOPT_DONE;
 }
@@ -893,19 +908,19 @@ bool db_adopt_row(struct db_adopt *a, struct db *d, const char *sql, size_t len,
     int got = SQLITE_OK;
     bool begun;
 
-    if (!db_text_token(&at, end, &t) || !db_token_is(&t, "insert") ||
-        !named(&at, end, insert_words, &t) || !only_values(d, at, end))
+    if (!sql_token(&at, end, &t) || !sql_token_is(&t, "insert") ||
+        !adopt_named(&at, end, insert_words, &t) || !adopt_only_values(d, at, end))
         return false;
-    table = db_token_text(&t);
-    begun = table && begin_filling(a, d, table, &got);
-    if (!table) got = db_weight_lacks(SQLITE_NOMEM);
+    table = sql_token_text(&t);
+    begun = table && adopt_begin_filling(a, d, table, &got);
+    if (!table) got = weight_lacks(SQLITE_NOMEM);
     free(table);
     if (begun) {
         row = sqlite3_mprintf("%.*s", (int)len, sql);
-        if (d->ctx.rules >= 9) db_weight_begin(&d->weight, &d->steps);
-        got = row ? exec_unprotected(d->w, row, false, text)
-                  : db_weight_lacks(SQLITE_NOMEM);
-        if (d->ctx.rules >= 9) db_weight_end();
+        if (d->ctx.rules >= 9) weight_begin(&d->weight, &d->steps);
+        got = row ? adopt_exec_unprotected(d->w, row, false, text)
+                  : weight_lacks(SQLITE_NOMEM);
+        if (d->ctx.rules >= 9) weight_end();
         sqlite3_free(row);
     }
     if (got != SQLITE_OK) *rc = got;
@@ -915,20 +930,21 @@ bool db_adopt_row(struct db_adopt *a, struct db *d, const char *sql, size_t len,
 /* --- what a text leaves half done ----------------------------------------------------- */
 
 /* The table that a statement of a dump is about, for free(); NULL: none, or no memory. */
-static char *table_of(const char *sql, const char *end)
+static char *adopt_table_of(const char *sql, const char *end)
 {
     const char *at = sql;
     struct db_token t;
-    bool creates = db_text_token(&at, end, &t) && db_token_is(&t, "create");
+    bool creates = sql_token(&at, end, &t) && sql_token_is(&t, "create");
 
-    return named(&sql, end, creates ? create_words : insert_words, &t) ? db_token_text(&t)
-                                                                       : NULL;
+    return adopt_named(&sql, end, creates ? create_words : insert_words, &t)
+               ? sql_token_text(&t)
+               : NULL;
 }
 
 /* The statements that take a virtual table away with those that it keeps for itself, though
  * its module may not even open it.  NULL: there is none of that name, it does not keep that
  * table (its name may be cut off; NULL: whatever it keeps), or *rc says what went wrong. */
-static char *dropping(struct db *d, const char *name, const char *table, int *rc)
+static char *adopt_dropping(struct db *d, const char *name, const char *table, int *rc)
 {
     static const char find[] =
         "SELECT behind.name, made.sql FROM main.sqlite_schema AS made"
@@ -948,14 +964,14 @@ static char *dropping(struct db *d, const char *name, const char *table, int *rc
         struct db_virtual_text v;
 
         bool read =
-            behind && made && db_text_virtual(made, strlen(made), has_dollar(d), &v);
+            behind && made && sql_virtual(made, strlen(made), adopt_has_dollar(d), &v);
         *rc = read || (behind && made && v.len == 0) ? SQLITE_OK
-                                                     : db_weight_lacks(SQLITE_NOMEM);
+                                                     : weight_lacks(SQLITE_NOMEM);
         if (!read) continue; /* nobody can say what it keeps */
-        if (db_own_keeps(v.module, made, behind + strlen(name)) == OWN_YES) {
+        if (own_keeps(v.module, made, behind + strlen(name)) == OWN_YES) {
             keeps |= table && sqlite3_strnicmp(behind, table, (int)strlen(table)) == 0;
             sql = sqlite3_mprintf("%z;DROP TABLE main.\"%w\"", sql, behind);
-            if (!sql) *rc = db_weight_lacks(SQLITE_NOMEM);
+            if (!sql) *rc = weight_lacks(SQLITE_NOMEM);
         }
         free(v.name);
         free(v.module);
@@ -967,41 +983,41 @@ static char *dropping(struct db *d, const char *name, const char *table, int *rc
         sql = sqlite3_mprintf("SAVEPOINT adopt;DELETE FROM main.sqlite_schema WHERE"
                               " type='table' AND name=%Q COLLATE NOCASE%z;RELEASE adopt",
                               name, sql);
-        if (!sql) *rc = db_weight_lacks(SQLITE_NOMEM);
+        if (!sql) *rc = weight_lacks(SQLITE_NOMEM);
     }
     if (*rc == SQLITE_OK && keeps) return sql;
     sqlite3_free(sql);
     return NULL;
 }
 
-static int take_away(struct db *d, const char *name, const char *table,
-                     char names[DB_ADOPT_TEXT])
+static int adopt_take_away(struct db *d, const char *name, const char *table,
+                           char names[DB_ADOPT_TEXT])
 {
     char text[DB_ADOPT_TEXT];
     size_t used = strlen(names);
     int rc;
-    char *sql = dropping(d, name, table, &rc);
+    char *sql = adopt_dropping(d, name, table, &rc);
 
     if (!sql) return rc;
-    rc = exec_on_schema(d->w, sql, text);
+    rc = adopt_exec_on_schema(d->w, sql, text);
     sqlite3_free(sql);
     if (rc == SQLITE_OK)
         sqlite3_snprintf((int)(DB_ADOPT_TEXT - used), names + used, "%s%s",
                          used ? ", " : "", name);
     else
-        db_conn_exec(d->w, "ROLLBACK TO adopt; RELEASE adopt");
-    db_conn_exec(d->w, "PRAGMA writable_schema=RESET");
+        dbconn_exec(d->w, "ROLLBACK TO adopt; RELEASE adopt");
+    dbconn_exec(d->w, "PRAGMA writable_schema=RESET");
     return rc;
 }
 
 /* Can its module not open it, or not find what it has noted?  The table whose rows it shows
  * may still come. */
-static bool is_damaged(struct db *d, const char *name, int *rc)
+static bool adopt_is_damaged(struct db *d, const char *name, int *rc)
 {
     char text[DB_ADOPT_TEXT];
     bool opened;
 
-    *rc = ask_row(d, name, &opened, text);
+    *rc = adopt_ask_row(d, name, &opened, text);
     return (*rc & 0xff) == SQLITE_CORRUPT || (*rc == SQLITE_ERROR && !opened);
 }
 
@@ -1013,15 +1029,15 @@ int db_adopt_clear(struct db_adopt *a, struct db *d, const char *piece, const ch
 
     *names = '\0';
     if (d->ctx.rules < 9 || !a->filled) return SQLITE_OK;
-    db_schema_reload(d->w); /* they know what was there before */
-    char *table = piece ? table_of(piece, end) : NULL;
+    schema_reload(d->w); /* they know what was there before */
+    char *table = piece ? adopt_table_of(piece, end) : NULL;
     for (struct db_adopted *t = a->made; t && rc == SQLITE_OK && n < MOST; t = t->next) {
-        if (!t->written || !is_there(d, t->name)) continue;
-        bool damaged = t->half || is_damaged(d, t->name, &rc);
+        if (!t->written || !adopt_is_there(d, t->name)) continue;
+        bool damaged = t->half || adopt_is_damaged(d, t->name, &rc);
         if (db_whose_fault(d, rc)) break;
         rc = SQLITE_OK;
-        if (!damaged && !(table && is_behind(table, t->name))) continue;
-        rc = take_away(d, t->name, damaged ? NULL : table, names);
+        if (!damaged && !(table && adopt_is_behind(table, t->name))) continue;
+        rc = adopt_take_away(d, t->name, damaged ? NULL : table, names);
         n++;
     }
     free(table);
@@ -1031,34 +1047,35 @@ int db_adopt_clear(struct db_adopt *a, struct db *d, const char *piece, const ch
 /* --- virtual tables that take no rows ------------------------------------------------- */
 
 /* FTS4 with content=. */
-static bool has_content(const char *sql, const char *end)
+static bool adopt_has_content(const char *sql, const char *end)
 {
     struct db_token t;
     bool content = false;
 
-    while (db_text_token(&sql, end, &t)) {
-        if (content && db_token_is(&t, "=")) return true;
-        content = db_token_is(&t, "content");
+    while (sql_token(&sql, end, &t)) {
+        if (content && sql_token_is(&t, "=")) return true;
+        content = sql_token_is(&t, "content");
     }
     return false;
 }
 
 /* Does a dump make a virtual table here whose rows it has only by mistake?  *out is freed by
  * the caller. */
-static bool is_shown(const struct db *d, const char *sql, const char *end,
-                     struct db_virtual_text *out)
+static bool adopt_is_shown(const struct db *d, const char *sql, const char *end,
+                           struct db_virtual_text *out)
 {
-    const char *rest = behind(sql, end);
+    const char *rest = adopt_behind(sql, end);
     bool shown = false;
     struct db_token t;
     char *made;
 
-    if (!read_virtual(d, sql, (size_t)(rest - sql), out)) return false;
+    if (!adopt_read_virtual(d, sql, (size_t)(rest - sql), out)) return false;
     if (sqlite3_stricmp(out->module, "fts5vocab") == 0 ||
         sqlite3_stricmp(out->module, "fts4aux") == 0) {
-        shown = named(&rest, end, insert_words, &t) && token_equals(&t, out->name);
+        shown = adopt_named(&rest, end, insert_words, &t) &&
+                adopt_token_equals(&t, out->name);
     } else if (sqlite3_stricmp(out->module, "fts4") == 0 &&
-               (d->ctx.rules < 9 || has_content(sql, rest))) {
+               (d->ctx.rules < 9 || adopt_has_content(sql, rest))) {
         made = sqlite3_mprintf("CREATE TABLE '%q_segdir'(", out->name);
         shown = made && memmem(rest, (size_t)(end - rest), made, strlen(made));
         sqlite3_free(made);
@@ -1069,11 +1086,11 @@ static bool is_shown(const struct db *d, const char *sql, const char *end,
     return false;
 }
 
-static enum db_adopt_result note_shown(struct db_adopt *a, const char *sql,
-                                       const char *end, struct db_virtual_text *made,
-                                       int *rc)
+static enum db_adopt_result adopt_note_shown(struct db_adopt *a, const char *sql,
+                                             const char *end,
+                                             struct db_virtual_text *made, int *rc)
 {
-    size_t len = db_text_first(&sql, (size_t)(end - sql));
+    size_t len = sql_first(&sql, (size_t)(end - sql));
     struct db_adopted *t = calloc(1, sizeof *t);
 
     free(made->module);
@@ -1081,7 +1098,7 @@ static enum db_adopt_result note_shown(struct db_adopt *a, const char *sql,
     if (!t || !t->sql) {
         free(made->name);
         free(t);
-        *rc = db_weight_lacks(SQLITE_NOMEM);
+        *rc = weight_lacks(SQLITE_NOMEM);
         return ADOPT_REFUSED;
     }
     *a->end = t;
@@ -1092,53 +1109,53 @@ static enum db_adopt_result note_shown(struct db_adopt *a, const char *sql,
 
 /* DELETE FROM sqlite_schema WHERE name='f' AND type='table': so the shell of APSW has a virtual
  * table dropped that is to come anew.  *name is 'f'. */
-static bool is_row_deleted(const char *sql, const char *end, struct db_token *name)
+static bool adopt_is_row_deleted(const char *sql, const char *end, struct db_token *name)
 {
     static const char *const words[] = {"delete", "from", "",     "where", "name", "=",
                                         "",       "and",  "type", "=",     ""};
     struct db_token t;
 
     for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-        if (!db_text_token(&sql, end, &t)) return false;
+        if (!sql_token(&sql, end, &t)) return false;
         if (i == 6) *name = t;
-        if (!(i == 2
-                  ? token_equals(&t, "sqlite_schema") || token_equals(&t, "sqlite_master")
+        if (!(i == 2 ? adopt_token_equals(&t, "sqlite_schema") ||
+                           adopt_token_equals(&t, "sqlite_master")
               : i == 6  ? t.quoted && *t.at == '\''
-              : i == 10 ? token_equals(&t, "table")
-                        : db_token_is(&t, words[i])))
+              : i == 10 ? adopt_token_equals(&t, "table")
+                        : sql_token_is(&t, words[i])))
             return false;
     }
-    return !db_text_token(&sql, end, &t) || db_token_is(&t, ";");
+    return !sql_token(&sql, end, &t) || sql_token_is(&t, ";");
 }
 
 /* It may be large, and takes its steps as any DROP TABLE. */
-static int run_counted(struct db *d, const char *sql)
+static int adopt_run_counted(struct db *d, const char *sql)
 {
-    struct alone alone = begin_alone(d->w);
+    struct alone alone = adopt_begin_alone(d->w);
     bool was = d->w->internal;
     sqlite3_stmt *s = NULL;
 
     d->w->internal = true;
     int rc = sqlite3_prepare_v2(d->w->sqlite, sql, -1, &s, NULL);
     if (rc == SQLITE_OK) {
-        db_weight_begin(&d->weight, &d->steps);
-        db_steps_run(&d->steps, s, UINT64_MAX);
+        weight_begin(&d->weight, &d->steps);
+        steps_run(&d->steps, s, UINT64_MAX);
         rc = sqlite3_step(s);
-        db_steps_ran(&d->steps);
-        db_weight_end();
+        steps_ran(&d->steps);
+        weight_end();
     }
     sqlite3_finalize(s);
     d->w->internal = was;
-    end_alone(d->w, alone);
+    adopt_end_alone(d->w, alone);
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
 /* Any other table is not dropped so: then SQLite refuses the statement. */
-static enum db_adopt_result drop_virtual(struct db *d, const struct db_token *name,
-                                         char text[DB_ADOPT_TEXT], int *rc)
+static enum db_adopt_result adopt_drop_virtual(struct db *d, const struct db_token *name,
+                                               char text[DB_ADOPT_TEXT], int *rc)
 {
     enum db_adopt_result result = ADOPT_DONE;
-    char *table = db_token_text(name);
+    char *table = sql_token_text(name);
     char *ask =
         sqlite3_mprintf("SELECT rootpage FROM sqlite_schema WHERE type='table' AND"
                         " name=%Q COLLATE NOCASE",
@@ -1146,14 +1163,14 @@ static enum db_adopt_result drop_virtual(struct db *d, const struct db_token *na
     char *sql = sqlite3_mprintf("DROP TABLE main.\"%w\"", table);
 
     if (!table || !ask || !sql) {
-        *rc = db_weight_lacks(SQLITE_NOMEM);
+        *rc = weight_lacks(SQLITE_NOMEM);
         result = ADOPT_REFUSED;
-    } else if (is_there(d, table)) {
-        if (db_conn_int(d->w, ask) != 0)
+    } else if (adopt_is_there(d, table)) {
+        if (dbconn_int(d->w, ask) != 0)
             result = ADOPT_NOTHING;
-        else if ((*rc = run_counted(d, sql)) != SQLITE_OK)
-            result = refuse(text, "%s", sqlite3_errmsg(d->w->sqlite));
-        db_schema_changed(&d->schema);
+        else if ((*rc = adopt_run_counted(d, sql)) != SQLITE_OK)
+            result = adopt_refuse(text, "%s", sqlite3_errmsg(d->w->sqlite));
+        schema_changed(&d->schema);
     }
     sqlite3_free(sql);
     sqlite3_free(ask);
@@ -1164,75 +1181,76 @@ static enum db_adopt_result drop_virtual(struct db *d, const struct db_token *na
 /* --- the dump ------------------------------------------------------------------------- */
 
 /* PRAGMA name = value. */
-static bool is_pragma(const char *sql, const char *end, const char *name,
-                      struct db_token *value)
+static bool adopt_is_pragma(const char *sql, const char *end, const char *name,
+                            struct db_token *value)
 {
     struct db_token t;
 
-    return db_text_token(&sql, end, &t) && db_token_is(&t, "pragma") &&
-           db_text_token(&sql, end, &t) && db_token_is(&t, name) &&
-           db_text_token(&sql, end, &t) &&
-           (db_token_is(&t, "=") || db_token_is(&t, "(")) &&
-           db_text_token(&sql, end, value);
+    return sql_token(&sql, end, &t) && sql_token_is(&t, "pragma") &&
+           sql_token(&sql, end, &t) && sql_token_is(&t, name) &&
+           sql_token(&sql, end, &t) && (sql_token_is(&t, "=") || sql_token_is(&t, "(")) &&
+           sql_token(&sql, end, value);
 }
 
-static bool says_on(const struct db_token *t)
+static bool adopt_says_on(const struct db_token *t)
 {
     static const char *const yes[] = {"on", "1", "true", "yes"};
     bool on = false;
 
-    for (size_t i = 0; i < sizeof yes / sizeof *yes; i++) on |= token_equals(t, yes[i]);
+    for (size_t i = 0; i < sizeof yes / sizeof *yes; i++)
+        on |= adopt_token_equals(t, yes[i]);
     return on;
 }
 
 /* Would that encoding change nothing, or take temporary tables with it? */
-static bool keeps_encoding(struct db *d, const char *name)
+static bool adopt_keeps_encoding(struct db *d, const char *name)
 {
     char sql[100];
 
     sqlite3_snprintf(
         sizeof sql, sql,
         "SELECT instr(replace(encoding, '-', ''), '%s') FROM pragma_encoding", name);
-    return db_conn_int(d->w, "SELECT count(*) FROM temp.sqlite_schema") != 0 ||
-           db_conn_int(d->w, sql) != 0;
+    return dbconn_int(d->w, "SELECT count(*) FROM temp.sqlite_schema") != 0 ||
+           dbconn_int(d->w, sql) != 0;
 }
 
 /* While there is nothing yet, a dump may say how texts are kept. */
-static enum db_adopt_result set_encoding(struct db *d, const struct db_token *value,
-                                         char text[DB_ADOPT_TEXT], int *rc)
+static enum db_adopt_result adopt_set_encoding(struct db *d, const struct db_token *value,
+                                               char text[DB_ADOPT_TEXT], int *rc)
 {
     struct why why = {0};
     static const char *const names[] = {"UTF-8",    "UTF8",    "UTF-16le", "UTF16le",
                                         "UTF-16be", "UTF16be", "UTF-16",   "UTF16"};
     size_t i = 0, n = sizeof names / sizeof *names;
 
-    while (i < n && !token_equals(value, names[i])) i++;
+    while (i < n && !adopt_token_equals(value, names[i])) i++;
     if (i == n || !sqlite3_get_autocommit(d->w->sqlite) ||
-        db_conn_int(d->w, "SELECT count(*) FROM sqlite_schema") != 0)
+        dbconn_int(d->w, "SELECT count(*) FROM sqlite_schema") != 0)
         return ADOPT_NOTHING; /* it has no effect */
-    if (d->ctx.rules >= 4 && keeps_encoding(d, names[i | 1])) return ADOPT_NOTHING;
+    if (d->ctx.rules >= 4 && adopt_keeps_encoding(d, names[i | 1])) return ADOPT_NOTHING;
     if (db_encode_empty(d, names[i], &why) == ERR_OK) return ADOPT_DONE;
     *rc = SQLITE_IOERR;
-    return refuse(text, "%s", why.text);
+    return adopt_refuse(text, "%s", why.text);
 }
 
 /* Does PRAGMA encoding stand there, behind nothing but BEGIN and other settings? */
-static bool announces_encoding(const char *sql, const char *end, struct db_token *value)
+static bool adopt_announces_encoding(const char *sql, const char *end,
+                                     struct db_token *value)
 {
     struct db_token t;
 
-    for (;; sql = behind(sql, end)) {
+    for (;; sql = adopt_behind(sql, end)) {
         const char *at = sql;
 
-        if (is_pragma(sql, end, "encoding", value)) return true;
-        if (!db_text_token(&at, end, &t) ||
-            !(db_token_is(&t, "begin") || db_token_is(&t, "pragma")))
+        if (adopt_is_pragma(sql, end, "encoding", value)) return true;
+        if (!sql_token(&at, end, &t) ||
+            !(sql_token_is(&t, "begin") || sql_token_is(&t, "pragma")))
             return false;
     }
 }
 
 /* The sqlite3 shell begins what it has recovered with a command to itself. */
-static bool is_command(const char *sql, const char *end)
+static bool adopt_is_command(const char *sql, const char *end)
 {
     static const char command[] = ".dbconfig defensive off";
 
@@ -1241,56 +1259,57 @@ static bool is_command(const char *sql, const char *end)
 }
 
 /* Is t sqlite_sequence, or main.sqlite_sequence with what follows at sql? */
-static bool names_counters(const char *sql, const char *end, struct db_token *t)
+static bool adopt_names_counters(const char *sql, const char *end, struct db_token *t)
 {
     const char *next = sql;
     struct db_token dot;
 
-    if (token_equals(t, "main") && db_text_token(&next, end, &dot) &&
-        db_token_is(&dot, ".") && !db_text_token(&next, end, t))
+    if (adopt_token_equals(t, "main") && sql_token(&next, end, &dot) &&
+        sql_token_is(&dot, ".") && !sql_token(&next, end, t))
         return false;
-    return token_equals(t, "sqlite_sequence");
+    return adopt_token_equals(t, "sqlite_sequence");
 }
 
 /* A database that had AUTOINCREMENT tables still has their counters, and its dump empties
  * them, without having made them. */
-static bool is_sequence(const char *sql, const char *end, uint32_t rules,
-                        struct db_token *name)
+static bool adopt_is_sequence(const char *sql, const char *end, uint32_t rules,
+                              struct db_token *name)
 {
-    return db_text_token(&sql, end, name) && db_token_is(name, "delete") &&
-           db_text_token(&sql, end, name) && db_token_is(name, "from") &&
-           db_text_token(&sql, end, name) &&
-           (rules < 9 ? token_equals(name, "sqlite_sequence")
-                      : names_counters(sql, end, name));
+    return sql_token(&sql, end, name) && sql_token_is(name, "delete") &&
+           sql_token(&sql, end, name) && sql_token_is(name, "from") &&
+           sql_token(&sql, end, name) &&
+           (rules < 9 ? adopt_token_equals(name, "sqlite_sequence")
+                      : adopt_names_counters(sql, end, name));
 }
 
 /* Does a DELETE that goes on so mean all rows?  Some programs say WHERE 1. */
-static bool means_all(const char *sql, const char *end, uint32_t rules)
+static bool adopt_means_all(const char *sql, const char *end, uint32_t rules)
 {
     struct db_token t;
 
-    while (db_text_token(&sql, end, &t) && !db_token_is(&t, ";"))
-        if (rules < 9 || !(db_token_is(&t, "where") || db_token_is(&t, "1") ||
-                           db_token_is(&t, "=") || db_token_is(&t, "true")))
+    while (sql_token(&sql, end, &t) && !sql_token_is(&t, ";"))
+        if (rules < 9 || !(sql_token_is(&t, "where") || sql_token_is(&t, "1") ||
+                           sql_token_is(&t, "=") || sql_token_is(&t, "true")))
             return false;
     return true;
 }
 
 /* Does the text go on to tell counters? */
-static bool tells_counters(const char *next, const char *end)
+static bool adopt_tells_counters(const char *next, const char *end)
 {
     struct db_token t;
 
-    (void)db_text_first(&next, (size_t)(end - next)); /* some write two semicolons */
-    return named(&next, end, insert_words, &t) && names_counters(next, end, &t);
+    (void)sql_first(&next, (size_t)(end - next)); /* some write two semicolons */
+    return adopt_named(&next, end, insert_words, &t) &&
+           adopt_names_counters(next, end, &t);
 }
 
-static int give_counters(struct db_adopt *a, struct db *d)
+static int adopt_give_counters(struct db_adopt *a, struct db *d)
 {
     char text[DB_ADOPT_TEXT];
     /* With the transaction that made their table they are gone. */
-    bool any = a->counters && is_there(d, "sqlite_sequence");
-    int rc = any ? exec_unprotected(d->w, a->counters, false, text) : SQLITE_OK;
+    bool any = a->counters && adopt_is_there(d, "sqlite_sequence");
+    int rc = any ? adopt_exec_unprotected(d->w, a->counters, false, text) : SQLITE_OK;
 
     sqlite3_free(a->counters);
     a->counters = NULL;
@@ -1303,8 +1322,8 @@ static int give_counters(struct db_adopt *a, struct db *d)
  * the counters go, and those that nobody has told or begun anew come back when the text
  * ends.
  */
-static enum db_adopt_result take_counters(struct db_adopt *a, struct db *d,
-                                          char text[DB_ADOPT_TEXT], int *rc)
+static enum db_adopt_result adopt_take_counters(struct db_adopt *a, struct db *d,
+                                                char text[DB_ADOPT_TEXT], int *rc)
 {
     static const char read[] =
         "SELECT 'INSERT INTO sqlite_sequence SELECT * FROM (VALUES'||"
@@ -1315,19 +1334,19 @@ static enum db_adopt_result take_counters(struct db_adopt *a, struct db *d,
     bool was = d->w->internal;
 
     a->drops = false;
-    *rc = give_counters(a, d); /* a text may be several dumps */
+    *rc = adopt_give_counters(a, d); /* a text may be several dumps */
     d->w->internal = true;
     if (*rc == SQLITE_OK) *rc = sqlite3_prepare_v2(d->w->sqlite, read, -1, &s, NULL);
     if (*rc == SQLITE_OK && (*rc = sqlite3_step(s)) == SQLITE_ROW) {
         const char *sql = (const char *)sqlite3_column_text(s, 0);
         if (sql) a->counters = sqlite3_mprintf("%s", sql);
-        *rc = !sql || a->counters ? SQLITE_OK : db_weight_lacks(SQLITE_NOMEM);
+        *rc = !sql || a->counters ? SQLITE_OK : weight_lacks(SQLITE_NOMEM);
     }
     sqlite3_finalize(s);
     if (*rc == SQLITE_OK) /* the text's own statement, so it counts */
         *rc = sqlite3_exec(d->w->sqlite, "DELETE FROM sqlite_sequence", NULL, NULL, NULL);
     d->w->internal = was;
-    if (*rc != SQLITE_OK) return refuse(text, "%s", sqlite3_errmsg(d->w->sqlite));
+    if (*rc != SQLITE_OK) return adopt_refuse(text, "%s", sqlite3_errmsg(d->w->sqlite));
     d->rows_affected = sqlite3_changes64(d->w->sqlite);
     return ADOPT_DONE;
 }
@@ -1335,14 +1354,14 @@ static enum db_adopt_result take_counters(struct db_adopt *a, struct db *d,
 /* Navicat and Adminer have the table of the counters dropped and made anew, as any other.
  * But some of their dumps then only update it.  So its rows stay until others come, which
  * before DB_RULES 10 they did not. */
-static int drop_counters(struct db_adopt *a, struct db *d)
+static int adopt_drop_counters(struct db_adopt *a, struct db *d)
 {
     char text[DB_ADOPT_TEXT];
     int rc = SQLITE_OK;
 
     a->creates = a->tells = true; /* so it is a dump */
     a->drops = d->ctx.rules >= 10;
-    if (!a->drops) (void)take_counters(a, d, text, &rc);
+    if (!a->drops) (void)adopt_take_counters(a, d, text, &rc);
     return rc;
 }
 
@@ -1350,16 +1369,17 @@ int db_adopt_close(struct db_adopt *a, struct db *d)
 {
     /* One that brings no table means all counters, and so does one that deletes rows, and
      * tells none. */
-    return a->creates && (!a->deletes || a->tells) ? give_counters(a, d) : SQLITE_OK;
+    return a->creates && (!a->deletes || a->tells) ? adopt_give_counters(a, d)
+                                                   : SQLITE_OK;
 }
 
 /* What comes next is no part of a dump there: the text fills tables that it has emptied, and
  * has them count from one. */
-static bool fills_others(const char *next, const char *end)
+static bool adopt_fills_others(const char *next, const char *end)
 {
-    size_t len = db_text_first(&next, (size_t)(end - next));
+    size_t len = sql_first(&next, (size_t)(end - next));
 
-    switch (db_text_first_word(next, len)) {
+    switch (sql_first_word(next, len)) {
     case WORD_INSERT:
     case WORD_REPLACE:
     case WORD_UPDATE:
@@ -1374,9 +1394,9 @@ static bool fills_others(const char *next, const char *end)
  * those are removed that come again right behind; the others that are the dump's went
  * with the table that it made anew.
  */
-static enum db_adopt_result make_room_for_counters(const struct db_adopt *a, struct db *d,
-                                                   const char *next, const char *end,
-                                                   char text[DB_ADOPT_TEXT], int *rc)
+static enum db_adopt_result
+adopt_make_room_for_counters(const struct db_adopt *a, struct db *d, const char *next,
+                             const char *end, char text[DB_ADOPT_TEXT], int *rc)
 {
     struct db_token t;
     struct buf sql;
@@ -1387,54 +1407,55 @@ static enum db_adopt_result make_room_for_counters(const struct db_adopt *a, str
     for (;;) {
         const char *p, *stop;
 
-        (void)db_text_first(&next, (size_t)(end - next)); /* some write two semicolons */
+        (void)sql_first(&next, (size_t)(end - next)); /* some write two semicolons */
         p = next;
-        if (!named(&p, end, insert_words, &t) || !token_equals(&t, "sqlite_sequence"))
+        if (!adopt_named(&p, end, insert_words, &t) ||
+            !adopt_token_equals(&t, "sqlite_sequence"))
             break;
-        stop = next = behind(next, end);
-        while (db_text_token(&p, stop, &t)) {
+        stop = next = adopt_behind(next, end);
+        while (sql_token(&p, stop, &t)) {
             if (!t.quoted || *t.at != '\'') continue;
             if (any) buf_append_u8(&sql, ',');
             buf_append(&sql, t.at, t.len);
             any = true;
         }
     }
-    if (!any && d->ctx.rules >= 4 && (a->deletes || fills_others(next, end))) {
+    if (!any && d->ctx.rules >= 4 && (a->deletes || adopt_fills_others(next, end))) {
         buf_fini(&sql);
         return ADOPT_NOTHING; /* now it may run */
     }
     buf_append_str(&sql, ")");
     buf_append_u8(&sql, 0);
-    *rc = buf_error(&sql) ? db_weight_lacks(SQLITE_NOMEM)
-                          : db_conn_exec(d->w, (const char *)sql.data);
+    *rc = buf_error(&sql) ? weight_lacks(SQLITE_NOMEM)
+                          : dbconn_exec(d->w, (const char *)sql.data);
     buf_fini(&sql);
     return *rc == SQLITE_OK ? ADOPT_DONE
-                            : refuse(text, "%s", sqlite3_errmsg(d->w->sqlite));
+                            : adopt_refuse(text, "%s", sqlite3_errmsg(d->w->sqlite));
 }
 
-static bool is_virtual(const char *sql, const char *end)
+static bool adopt_is_virtual(const char *sql, const char *end)
 {
     struct db_token t;
 
-    return db_text_token(&sql, end, &t) && db_token_is(&t, "create") &&
-           db_text_token(&sql, end, &t) && db_token_is(&t, "virtual");
+    return sql_token(&sql, end, &t) && sql_token_is(&t, "create") &&
+           sql_token(&sql, end, &t) && sql_token_is(&t, "virtual");
 }
 
 bool db_adopt_wants(const struct db_adopt *a, const char *sql, const char *end)
 {
     struct db_token value;
 
-    return a->open || a->filled || (a->drops && tells_counters(sql, end)) ||
-           is_command(db_text_behind_space(sql, end), end) ||
-           is_pragma(sql, end, "writable_schema", &value) ||
-           is_pragma(sql, end, "encoding", &value) ||
-           is_sequence(sql, end, DB_RULES, &value) || is_virtual(sql, end);
+    return a->open || a->filled || (a->drops && adopt_tells_counters(sql, end)) ||
+           adopt_is_command(sql_behind_space(sql, end), end) ||
+           adopt_is_pragma(sql, end, "writable_schema", &value) ||
+           adopt_is_pragma(sql, end, "encoding", &value) ||
+           adopt_is_sequence(sql, end, DB_RULES, &value) || adopt_is_virtual(sql, end);
 }
 
 enum db_adopt_result db_adopt(struct db_adopt *a, struct db *d, const char **sql,
                               const char *end, char text[DB_ADOPT_TEXT], int *rc)
 {
-    const char *at = db_text_behind_space(*sql, end), *p = at;
+    const char *at = sql_behind_space(*sql, end), *p = at;
     enum db_adopt_result result = ADOPT_NOTHING;
     struct db_virtual_text made;
     struct db_token first, name;
@@ -1442,59 +1463,62 @@ enum db_adopt_result db_adopt(struct db_adopt *a, struct db *d, const char **sql
     *rc = SQLITE_OK;
     *text = '\0';
     if (!a->end) a->end = &a->first;
-    if (a->drops && tells_counters(at, end)) {
-        result = take_counters(a, d, text, rc);
+    if (a->drops && adopt_tells_counters(at, end)) {
+        result = adopt_take_counters(a, d, text, rc);
         return result == ADOPT_DONE ? ADOPT_NOTHING : result; /* now it may run */
     }
-    if (is_command(at, end)) {
+    if (adopt_is_command(at, end)) {
         const char *line = memchr(at, '\n', (size_t)(end - at));
         *sql = line ? line + 1 : end;
         /* It says the encoding when a transaction is open, where we cannot change it. */
-        if (d->ctx.rules >= 8 && announces_encoding(*sql, end, &name))
-            result = set_encoding(d, &name, text, rc);
+        if (d->ctx.rules >= 8 && adopt_announces_encoding(*sql, end, &name))
+            result = adopt_set_encoding(d, &name, text, rc);
         return result == ADOPT_REFUSED ? result : ADOPT_DONE;
     }
-    if (is_pragma(at, end, "writable_schema", &name)) {
-        a->open = says_on(&name);
-        result = a->open ? ADOPT_DONE : make_owed(a, d, text, rc);
-    } else if (is_pragma(at, end, "encoding", &name)) {
-        result = set_encoding(d, &name, text, rc);
-    } else if (is_sequence(at, end, d->ctx.rules, &name)) {
-        result = make_own_table(d, &name, text, rc);
-        const char *next = behind(at, end);
-        bool all = means_all(name.at + name.len, end, d->ctx.rules);
+    if (adopt_is_pragma(at, end, "writable_schema", &name)) {
+        a->open = adopt_says_on(&name);
+        result = a->open ? ADOPT_DONE : adopt_make_owed(a, d, text, rc);
+    } else if (adopt_is_pragma(at, end, "encoding", &name)) {
+        result = adopt_set_encoding(d, &name, text, rc);
+    } else if (adopt_is_sequence(at, end, d->ctx.rules, &name)) {
+        result = adopt_make_own_table(d, &name, text, rc);
+        const char *next = adopt_behind(at, end);
+        bool all = adopt_means_all(name.at + name.len, end, d->ctx.rules);
         if (result == ADOPT_DONE &&
             !(all && (d->ctx.rules >= 9 || (d->ctx.rules >= 3 && a->creates))))
             return ADOPT_NOTHING; /* now it may run */
-        a->tells |= tells_counters(next, end);
+        a->tells |= adopt_tells_counters(next, end);
         if (result == ADOPT_DONE)
-            result = d->ctx.rules < 9 ? make_room_for_counters(a, d, next, end, text, rc)
-                                      : take_counters(a, d, text, rc);
-    } else if (d->ctx.rules >= 4 && is_shown(d, at, end, &made)) {
-        result = note_shown(a, at, end, &made, rc);
-    } else if ((a->open || a->filled) && db_text_token(&p, end, &first)) {
+            result = d->ctx.rules < 9
+                         ? adopt_make_room_for_counters(a, d, next, end, text, rc)
+                         : adopt_take_counters(a, d, text, rc);
+    } else if (d->ctx.rules >= 4 && adopt_is_shown(d, at, end, &made)) {
+        result = adopt_note_shown(a, at, end, &made, rc);
+    } else if ((a->open || a->filled) && sql_token(&p, end, &first)) {
         p = at;
-        if (db_token_is(&first, "rollback")) {
-            drop(a);
-        } else if (db_token_is(&first, "commit") || db_token_is(&first, "end")) {
-            result = make_owed(a, d, text, rc);
-            if (result == ADOPT_DONE) result = look_at_filled(a, d, text);
+        if (sql_token_is(&first, "rollback")) {
+            adopt_drop(a);
+        } else if (sql_token_is(&first, "commit") || sql_token_is(&first, "end")) {
+            result = adopt_make_owed(a, d, text, rc);
+            if (result == ADOPT_DONE) result = adopt_look_at_filled(a, d, text);
             if (result == ADOPT_DONE) return ADOPT_NOTHING; /* now it may run */
         } else if (!a->open) {
             return ADOPT_NOTHING;
-        } else if (d->ctx.rules >= 9 && is_row_deleted(at, end, &name)) {
-            result = drop_virtual(d, &name, text, rc);
-        } else if (db_token_is(&first, "create") && named(&p, end, create_words, &name)) {
-            result = make_own_table(d, &name, text, rc);
-        } else if (db_token_is(&first, "insert") && named(&p, end, insert_words, &name)) {
-            if (token_equals(&name, "sqlite_schema") ||
-                token_equals(&name, "sqlite_master"))
-                result = note_virtual(a, d, p, behind(p, end), text, rc);
+        } else if (d->ctx.rules >= 9 && adopt_is_row_deleted(at, end, &name)) {
+            result = adopt_drop_virtual(d, &name, text, rc);
+        } else if (sql_token_is(&first, "create") &&
+                   adopt_named(&p, end, create_words, &name)) {
+            result = adopt_make_own_table(d, &name, text, rc);
+        } else if (sql_token_is(&first, "insert") &&
+                   adopt_named(&p, end, insert_words, &name)) {
+            if (adopt_token_equals(&name, "sqlite_schema") ||
+                adopt_token_equals(&name, "sqlite_master"))
+                result = adopt_note_virtual(a, d, p, adopt_behind(p, end), text, rc);
             else
-                result = pass_row(a, d, &name, text, rc);
+                result = adopt_pass_row(a, d, &name, text, rc);
         }
     }
-    if (result == ADOPT_DONE) *sql = behind(at, end);
+    if (result == ADOPT_DONE) *sql = adopt_behind(at, end);
     return result;
 }
 
@@ -1505,6 +1529,6 @@ enum db_adopt_result db_adopt_end(struct db_adopt *a, struct db *d,
 
     *rc = SQLITE_OK;
     *text = '\0';
-    result = make_owed(a, d, text, rc);
-    return result == ADOPT_DONE ? look_at_filled(a, d, text) : result;
+    result = adopt_make_owed(a, d, text, rc);
+    return result == ADOPT_DONE ? adopt_look_at_filled(a, d, text) : result;
 }

@@ -12,7 +12,7 @@
 
 enum { WORD_BITS = 64, PIECE_PAGES = 64 };
 
-static bool set_reserve(struct db_page_set *s, uint32_t page)
+static bool changes_set_reserve(struct db_page_set *s, uint32_t page)
 {
     size_t need = (size_t)page / WORD_BITS + 1;
     uint64_t *grown;
@@ -27,12 +27,12 @@ static bool set_reserve(struct db_page_set *s, uint32_t page)
     return true;
 }
 
-static void set_add(struct db_page_set *s, uint32_t page)
+static void changes_set_add(struct db_page_set *s, uint32_t page)
 {
     uint64_t bit = UINT64_C(1) << page % WORD_BITS;
 
     if (s->unknown) return;
-    if (!set_reserve(s, page)) {
+    if (!changes_set_reserve(s, page)) {
         s->unknown = true;
         return;
     }
@@ -40,7 +40,7 @@ static void set_add(struct db_page_set *s, uint32_t page)
     s->bits[page / WORD_BITS] |= bit;
 }
 
-static void set_clear(struct db_page_set *s)
+static void changes_set_clear(struct db_page_set *s)
 {
     if (s->words > 0) memset(s->bits, 0, s->words * sizeof *s->bits);
     s->added = 0;
@@ -48,17 +48,18 @@ static void set_clear(struct db_page_set *s)
 }
 
 /* Move what is in from over to s. */
-static void set_take(struct db_page_set *s, struct db_page_set *from)
+static void changes_set_take(struct db_page_set *s, struct db_page_set *from)
 {
     if (from->unknown ||
-        (from->words > 0 && !set_reserve(s, (uint32_t)(from->words - 1) * WORD_BITS)))
+        (from->words > 0 &&
+         !changes_set_reserve(s, (uint32_t)(from->words - 1) * WORD_BITS)))
         s->unknown = true;
     for (size_t i = 0; i < from->words && !s->unknown; i++) s->bits[i] |= from->bits[i];
-    set_clear(from);
+    changes_set_clear(from);
 }
 
 /* The first page of the set from page on; 0 if there is none. */
-static uint32_t set_next(const struct db_page_set *s, uint32_t page)
+static uint32_t changes_set_next(const struct db_page_set *s, uint32_t page)
 {
     for (size_t w = page / WORD_BITS; w < s->words; w++) {
         uint64_t bits = s->bits[w];
@@ -69,7 +70,7 @@ static uint32_t set_next(const struct db_page_set *s, uint32_t page)
     return 0;
 }
 
-static uint32_t set_count(const struct db_page_set *s, uint32_t pages)
+static uint32_t changes_set_count(const struct db_page_set *s, uint32_t pages)
 {
     uint32_t n = 0;
 
@@ -96,18 +97,18 @@ void db_changes_fini(struct db_changes *c)
     free(c->given.bits);
 }
 
-static void add_frame(void *arg, uint32_t page, uint32_t frame)
+static void changes_add_frame(void *arg, uint32_t page, uint32_t frame)
 {
     (void)frame;
-    set_add(arg, page);
+    changes_set_add(arg, page);
 }
 
 void db_changes_look(struct db *d, struct db_wal *wal)
 {
     struct db_changes *c = &d->changes;
 
-    if (d->unguarded) db_sums_forget(&d->sums);
-    if (db_wal_look(d->w->sqlite, wal, NULL) != ERR_OK) {
+    if (d->unguarded) sums_forget(&d->sums);
+    if (wal_index_look(d->w->sqlite, wal, NULL) != ERR_OK) {
         memset(wal, 0, sizeof *wal);
         c->fresh.unknown = true;
         return;
@@ -119,7 +120,7 @@ void db_changes_look(struct db *d, struct db_wal *wal)
         memcpy(c->salt, wal->salt, sizeof c->salt);
         c->noted = 0;
     }
-    if (db_wal_each(wal, c->noted, add_frame, &c->fresh, NULL) != ERR_OK)
+    if (wal_index_each(wal, c->noted, changes_add_frame, &c->fresh, NULL) != ERR_OK)
         c->fresh.unknown = true;
     c->noted = wal->frames;
     atomic_store_explicit(
@@ -137,9 +138,9 @@ void db_changes_none(struct db *d)
     struct db_wal wal;
 
     db_changes_look(d, &wal);
-    set_clear(&d->changes.fresh);
-    set_clear(&d->changes.set);
-    set_clear(&d->changes.given);
+    changes_set_clear(&d->changes.fresh);
+    changes_set_clear(&d->changes.set);
+    changes_set_clear(&d->changes.given);
     d->changes.set.unknown = wal.main == NULL;
     d->changes.pages = d->changes.pages_begun = d->changes.pages_given = wal.pages;
 }
@@ -153,14 +154,14 @@ enum err db_changes_begin(struct db *d, uint32_t *pages, uint32_t *changed,
     struct db_wal wal;
 
     db_changes_look(d, &wal);
-    if (!wal.main) return db_wal_look(d->w->sqlite, &wal, why);
-    set_take(&c->set, &c->fresh);
+    if (!wal.main) return wal_index_look(d->w->sqlite, &wal, why);
+    changes_set_take(&c->set, &c->fresh);
     /* New pages that were never written exist all the same: the one at 1 GiB. */
     for (uint64_t page = (uint64_t)c->pages + 1; page <= wal.pages && !c->set.unknown;
          page++)
-        set_add(&c->set, (uint32_t)page);
+        changes_set_add(&c->set, (uint32_t)page);
     c->pages_begun = *pages = wal.pages;
-    *changed = c->set.unknown ? UINT32_MAX : set_count(&c->set, wal.pages);
+    *changed = c->set.unknown ? UINT32_MAX : changes_set_count(&c->set, wal.pages);
     return ERR_OK;
 }
 
@@ -188,7 +189,7 @@ void db_captured(struct db *d)
 
     atomic_store_explicit(&d->bytes_since, 0, memory_order_relaxed);
     atomic_store_explicit(&d->steps_since, 0, memory_order_relaxed);
-    set_clear(&cleared);
+    changes_set_clear(&cleared);
     c->given = c->set;
     c->set = cleared;
     c->pages_given = c->pages;
@@ -199,23 +200,24 @@ void db_capture_lost(struct db *d)
 {
     struct db_changes *c = &d->changes;
 
-    set_take(&c->set, &c->given);
+    changes_set_take(&c->set, &c->given);
     c->pages = c->pages_given;
 }
 
-static enum err put_changed(const struct db_page_set *s, struct db_image *im,
-                            uint8_t *piece, db_put_pages put, void *arg, struct why *why)
+static enum err changes_put_changed(const struct db_page_set *s, struct db_image *im,
+                                    uint8_t *piece, db_put_pages put, void *arg,
+                                    struct why *why)
 {
-    uint32_t first = set_next(s, 1);
+    uint32_t first = changes_set_next(s, 1);
     enum err e = ERR_OK;
 
     while (first > 0 && first <= im->pages && !e) {
         uint32_t n = 1, next;
 
-        while ((next = set_next(s, first + n)) == first + n && n < PIECE_PAGES &&
+        while ((next = changes_set_next(s, first + n)) == first + n && n < PIECE_PAGES &&
                next <= im->pages)
             n++;
-        e = db_image_read(im, first, n, piece, why);
+        e = wal_index_image_read(im, first, n, piece, why);
         if (!e) e = put(arg, first, n, piece, why);
         first = next;
     }
@@ -230,14 +232,14 @@ enum err db_capture(struct db *d, db_put_pages put, void *arg, struct why *why)
     enum err e;
 
     CHECK(!d->changes.set.unknown);
-    e = db_wal_look(d->w->sqlite, &wal, why);
-    if (!e) e = db_image_of(&im, &wal, why);
+    e = wal_index_look(d->w->sqlite, &wal, why);
+    if (!e) e = wal_index_image_of(&im, &wal, why);
     if (e) return e;
     piece = malloc((size_t)PIECE_PAGES * DB_PAGE);
-    e = piece ? put_changed(&d->changes.set, &im, piece, put, arg, why)
+    e = piece ? changes_put_changed(&d->changes.set, &im, piece, put, arg, why)
               : why_set(why, ERR_NOMEM, "snapshot: out of memory");
     free(piece);
-    db_image_fini(&im);
+    wal_index_image_fini(&im);
     return e;
 }
 
@@ -255,7 +257,7 @@ enum err db_reader_pages(struct db_reader *r, db_put_pages put, void *arg,
         uint64_t left = r->image.pages - first + 1;
         uint32_t n = left < PIECE_PAGES ? (uint32_t)left : PIECE_PAGES;
 
-        e = db_image_read(&r->image, (uint32_t)first, n, piece, why);
+        e = wal_index_image_read(&r->image, (uint32_t)first, n, piece, why);
         if (!e) e = put(arg, (uint32_t)first, n, piece, why);
     }
     free(piece);

@@ -36,7 +36,7 @@ void db_wal_count(struct db *d)
     atomic_store_explicit(&d->bytes_fresh,
                           (frames > noted ? frames - noted : 0) * (uint64_t)DB_PAGE,
                           memory_order_relaxed);
-    atomic_store_explicit(&d->wal_bytes, db_wal_bytes_of((uint64_t)d->wal_frames),
+    atomic_store_explicit(&d->wal_bytes, wal_index_bytes_of((uint64_t)d->wal_frames),
                           memory_order_relaxed);
 }
 
@@ -73,9 +73,9 @@ void db_unguard(struct db *d)
 /* --- readers in the way ------------------------------------------------------------- */
 
 /* So large it may become for their sake.  In memory, as large as what they may use. */
-static uint64_t most_bytes(const struct db *d)
+static uint64_t checkpoint_most_bytes(const struct db *d)
 {
-    uint64_t usual = 4 * db_wal_bytes_of((uint64_t)d->wal_valve),
+    uint64_t usual = 4 * wal_index_bytes_of((uint64_t)d->wal_valve),
              memory = 4 * d->reads.memory;
 
     return d->mem && memory > 0 && memory < usual ? memory : usual;
@@ -85,13 +85,13 @@ static uint64_t most_bytes(const struct db *d)
  * the WAL has become too large: first those that began 10 s ago, and the larger it is the
  * younger ones.  Who has been told so before, and still reads, never asks: it loses the
  * database. */
-static void end_old_reads(struct db *d)
+static void checkpoint_end_old_reads(struct db *d)
 {
-    uint64_t most = most_bytes(d), bytes = db_wal_bytes(d), age_ms = 0;
+    uint64_t most = checkpoint_most_bytes(d), bytes = db_wal_bytes(d), age_ms = 0;
 
     if (bytes < most) return;
     if (bytes < 2 * most) age_ms = OLD_MS * (2 * most - bytes) / most;
-    db_reads_lose(&d->reads, atomic_load(&d->reads.old_ns));
+    vfs_read_lose(&d->reads, atomic_load(&d->reads.old_ns));
     atomic_store(&d->reads.old_ns, clock_mono_ns(clock_real()) - age_ms * NS_PER_MS);
 }
 
@@ -107,10 +107,10 @@ static int checkpoint(struct db *d, int mode)
 
     db_changes_look(d, &wal);
     /* SQLite forgets that a statement was interrupted only when another one begins. */
-    (void)db_conn_exec(d->w, "SELECT 1");
+    (void)dbconn_exec(d->w, "SELECT 1");
     db_unguard(d);
     if (mode != SQLITE_CHECKPOINT_PASSIVE)
-        sqlite3_busy_timeout(d->w->sqlite, db_wal_bytes(d) < 2 * most_bytes(d)
+        sqlite3_busy_timeout(d->w->sqlite, db_wal_bytes(d) < 2 * checkpoint_most_bytes(d)
                                                ? RESTART_WAIT_MS
                                                : LARGE_WAIT_MS);
     int rc = sqlite3_wal_checkpoint_v2(d->w->sqlite, "main", mode, &frames, &copied);
@@ -119,7 +119,7 @@ static int checkpoint(struct db *d, int mode)
     metrics_add(d->metrics, METRIC_db_checkpoints, 1);
     if ((rc & 0xff) == SQLITE_BUSY) {
         metrics_add(d->metrics, METRIC_db_checkpoint_busy_errors, 1);
-        end_old_reads(d);
+        checkpoint_end_old_reads(d);
     } else if (rc != SQLITE_OK) {
         metrics_add(d->metrics, METRIC_db_checkpoint_errors, 1);
     }
@@ -139,7 +139,7 @@ static int checkpoint(struct db *d, int mode)
 
 /* In memory, does the WAL hold more than it should?  What was undone takes room behind the
  * frames that count. */
-static bool holds_much(const struct db *d)
+static bool checkpoint_holds_much(const struct db *d)
 {
     sqlite3_file *f = NULL;
     sqlite3_int64 bytes = 0;
@@ -148,12 +148,12 @@ static bool holds_much(const struct db *d)
            sqlite3_file_control(d->w->sqlite, "main", SQLITE_FCNTL_JOURNAL_POINTER, &f) ==
                SQLITE_OK &&
            f && f->pMethods && f->pMethods->xFileSize(f, &bytes) == SQLITE_OK &&
-           (uint64_t)bytes >= db_wal_bytes_of(TRUNCATE_FRAMES);
+           (uint64_t)bytes >= wal_index_bytes_of(TRUNCATE_FRAMES);
 }
 
 void db_checkpoint(struct db *d)
 {
-    bool much = holds_much(d);
+    bool much = checkpoint_holds_much(d);
     int mode = SQLITE_CHECKPOINT_PASSIVE, least = CHECKPOINT_FRAMES,
         again = TRUNCATE_FRAMES;
 
@@ -180,7 +180,7 @@ bool db_wal_empty(struct db *d)
     return checkpoint(d, SQLITE_CHECKPOINT_TRUNCATE) == SQLITE_OK;
 }
 
-static enum err sync_main(struct db *d, struct why *why)
+static enum err checkpoint_sync_main(struct db *d, struct why *why)
 {
     sqlite3_file *f = NULL;
     int rc = sqlite3_file_control(d->w->sqlite, "main", SQLITE_FCNTL_FILE_POINTER, &f);
@@ -201,9 +201,9 @@ enum err db_write_back(struct db *d, bool sync, bool *complete, struct why *why)
     if ((rc & 0xff) == SQLITE_BUSY) return ERR_OK;
     if (rc != SQLITE_OK) {
         sqlite3_snprintf(sizeof what, what, "copy the WAL back into %s", d->file);
-        return db_conn_why(d->w, rc, why, what);
+        return dbconn_why(d->w, rc, why, what);
     }
-    if (sync && d->path) e = sync_main(d, why);
+    if (sync && d->path) e = checkpoint_sync_main(d, why);
     *complete = !e;
     return e;
 }

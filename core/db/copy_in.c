@@ -14,14 +14,14 @@ enum err db_copy_in(struct db *d, sqlite3 *from, const struct why *cause, struct
     int rc = b ? SQLITE_OK : sqlite3_errcode(d->w->sqlite);
 
     while (b && (rc = sqlite3_backup_step(b, PIECE_PAGES)) == SQLITE_OK)
-        db_steps_copied(&d->steps, PIECE_PAGES);
+        steps_copied(&d->steps, PIECE_PAGES);
     if (b) {
         db_effect_mix(d, (uint64_t)sqlite3_backup_pagecount(b));
         rc = sqlite3_backup_finish(b);
     }
     if (rc == SQLITE_OK) return ERR_OK;
     if (cause && cause->code) return why_set(why, cause->code, "%s", cause->text);
-    return db_conn_why(d->w, rc, why, "load");
+    return dbconn_why(d->w, rc, why, "load");
 }
 
 enum err db_encode_empty(struct db *d, const char *encoding, struct why *why)
@@ -31,8 +31,8 @@ enum err db_encode_empty(struct db *d, const char *encoding, struct why *why)
     char *sql = sqlite3_mprintf(
         "PRAGMA encoding=%Q; PRAGMA page_size=%d; CREATE TABLE t(a); DROP TABLE t;"
         "PRAGMA user_version=%lld; PRAGMA application_id=%lld",
-        encoding, DB_PAGE, keeps ? db_conn_int(d->w, "PRAGMA user_version") : 0,
-        keeps ? db_conn_int(d->w, "PRAGMA application_id") : 0);
+        encoding, DB_PAGE, keeps ? dbconn_int(d->w, "PRAGMA user_version") : 0,
+        keeps ? dbconn_int(d->w, "PRAGMA application_id") : 0);
     int rc = sql ? sqlite3_open(":memory:", &empty) : SQLITE_NOMEM;
 
     if (rc == SQLITE_OK) rc = sqlite3_exec(empty, sql, NULL, NULL, NULL);

@@ -32,8 +32,8 @@ uint64_t db_hash_value(uint64_t h, sqlite3_value *v)
     }
 }
 
-static uint64_t hash_row(uint64_t h, sqlite3 *sqlite,
-                         int get(sqlite3 *, int, sqlite3_value **))
+static uint64_t effect_hash_row(uint64_t h, sqlite3 *sqlite,
+                                int get(sqlite3 *, int, sqlite3_value **))
 {
     int n = sqlite3_preupdate_count(sqlite);
     for (int i = 0; i < n; i++) {
@@ -45,7 +45,7 @@ static uint64_t hash_row(uint64_t h, sqlite3 *sqlite,
 
 uint64_t db_row_asked(sqlite3 *sqlite, uint64_t hash)
 {
-    return hash_row(hash, sqlite, sqlite3_preupdate_new);
+    return effect_hash_row(hash, sqlite, sqlite3_preupdate_new);
 }
 
 void db_effect_hook(void *arg, sqlite3 *sqlite, int op, const char *schema,
@@ -56,14 +56,14 @@ void db_effect_hook(void *arg, sqlite3 *sqlite, int op, const char *schema,
 
     (void)schema;
     if (d->w->vacuuming) return; /* the same rows, elsewhere */
-    uint64_t h = db_mum(e->entry ^ (uint64_t)old_rowid,
-                        row_bytes(table, strlen(table)) ^ (uint64_t)op);
-    h = db_mum(h ^ (uint64_t)new_rowid, K2);
+    uint64_t h = row_hash_mum(e->entry ^ (uint64_t)old_rowid,
+                              row_bytes(table, strlen(table)) ^ (uint64_t)op);
+    h = row_hash_mum(h ^ (uint64_t)new_rowid, K2);
     if (op != SQLITE_DELETE) {
-        if (!db_row_new || !db_row_new(sqlite, &h)) h = db_row_asked(sqlite, h);
+        if (!row_new || !row_new(sqlite, &h)) h = db_row_asked(sqlite, h);
     } else if (old_rowid == 0) {
         /* Rows of WITHOUT ROWID tables all have 0: only their values tell them apart. */
-        h = hash_row(h, sqlite, sqlite3_preupdate_old);
+        h = effect_hash_row(h, sqlite, sqlite3_preupdate_old);
     }
     e->rows++;
     e->entry = h;
@@ -77,12 +77,12 @@ void db_effect_begin(struct db *d)
 
 void db_effect_mix(struct db *d, uint64_t x)
 {
-    d->effect.entry = db_mum(d->effect.entry ^ x, K1);
+    d->effect.entry = row_hash_mum(d->effect.entry ^ x, K1);
 }
 
 void db_effect_text(struct db *d, const char *text, size_t len)
 {
-    db_effect_mix(d, db_hash_bytes(text, len));
+    db_effect_mix(d, stmt_hash_bytes(text, len));
 }
 
 int db_effect_table(struct db *d, const char *name)
@@ -111,13 +111,13 @@ int db_effect_table(struct db *d, const char *name)
 static void effect_roll(struct db_effect *e, uint64_t x, uint64_t with)
 {
     if (e->hash == 0) return;
-    e->hash = db_mum(e->hash ^ x, with);
+    e->hash = row_hash_mum(e->hash ^ x, with);
     if (e->hash == 0) e->hash = K1;
 }
 
 void db_effect_add(struct db *d, const void *data, size_t len)
 {
-    effect_roll(&d->effect, db_hash_bytes(data, len), K1);
+    effect_roll(&d->effect, stmt_hash_bytes(data, len), K1);
 }
 
 void db_effect_comparable(struct db *d, bool comparable)

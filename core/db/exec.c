@@ -87,36 +87,36 @@ struct run {
 };
 
 /* Nothing more of this run counts. */
-static bool over(const struct run *r)
+static bool exec_over(const struct run *r)
 {
     return r->fatal || r->lost;
 }
 
-static void set_fatal(struct run *r, int rc, const char *what)
+static void exec_set_fatal(struct run *r, int rc, const char *what)
 {
     if (r->fatal) return;
     /* Closing; any other interrupt has to be told and healed. */
     r->fatal = (rc & 0xff) == SQLITE_INTERRUPT && r->d->steps.given_up
                    ? why_set(r->why, ERR_CLOSED, "store not open")
-                   : db_conn_why(r->c, rc, r->why, what);
+                   : dbconn_why(r->c, rc, r->why, what);
 }
 
 /* Is a transaction open that the request has begun? */
-static bool in_own_transaction(const struct run *r)
+static bool exec_in_own_transaction(const struct run *r)
 {
     return !r->d->batch && !sqlite3_get_autocommit(r->c->sqlite);
 }
 
 /* What we know of the schema holds no longer. */
-static void schema_touched(struct run *r)
+static void exec_schema_touched(struct run *r)
 {
     r->touched = true;
-    db_schema_changed(&r->d->schema);
+    schema_changed(&r->d->schema);
     atomic_fetch_add(&r->d->schemas, 1);
 }
 
 /* Its own steps are nobody's: where entries share a transaction they have none. */
-static int step_control(sqlite3_stmt *s)
+static int exec_step_control(sqlite3_stmt *s)
 {
     int rc = sqlite3_step(s);
     sqlite3_reset(s);
@@ -125,18 +125,18 @@ static int step_control(sqlite3_stmt *s)
 }
 
 /* The end of a transaction: virtual tables may write then, and that counts, too. */
-static int step_end(struct run *r, sqlite3_stmt *s)
+static int exec_step_end(struct run *r, sqlite3_stmt *s)
 {
-    db_steps_run(&r->d->steps, s, UINT64_MAX);
-    int rc = step_control(s);
-    db_steps_ran(&r->d->steps);
+    steps_run(&r->d->steps, s, UINT64_MAX);
+    int rc = exec_step_control(s);
+    steps_ran(&r->d->steps);
     r->lost |= r->tries && rc != SQLITE_OK;
     return rc;
 }
 
 /* --- results ------------------------------------------------------------------------ */
 
-static uint64_t elapsed(struct run *r)
+static uint64_t exec_elapsed(struct run *r)
 {
     if (!r->started_ns) return 0;
     uint64_t now = clock_mono_ns(r->d->clock), ns = now - r->started_ns;
@@ -145,53 +145,53 @@ static uint64_t elapsed(struct run *r)
 }
 
 /* Who hears the next call: nobody is told twice if a request runs again. */
-static struct row_sink *hearer(struct run *r)
+static struct row_sink *exec_hearer(struct run *r)
 {
     return r->calls++ < r->heard ? &db_null_sink : r->sink;
 }
 
-static void tell_written(struct run *r, int64_t id, int64_t rows)
+static void exec_tell_written(struct run *r, int64_t id, int64_t rows)
 {
-    uint64_t ns = elapsed(r);
-    struct row_sink *s = hearer(r);
+    uint64_t ns = exec_elapsed(r);
+    struct row_sink *s = exec_hearer(r);
     s->ops->written(s, id, rows, ns);
 }
 
-static void tell_counters(struct run *r)
+static void exec_tell_counters(struct run *r)
 {
-    tell_written(r, sqlite3_last_insert_rowid(r->c->sqlite), r->d->rows_affected);
+    exec_tell_written(r, sqlite3_last_insert_rowid(r->c->sqlite), r->d->rows_affected);
 }
 
-static void tell_rows_end(struct run *r)
+static void exec_tell_rows_end(struct run *r)
 {
-    uint64_t ns = elapsed(r);
-    struct row_sink *s = hearer(r);
+    uint64_t ns = exec_elapsed(r);
+    struct row_sink *s = exec_hearer(r);
     s->ops->rows_end(s, ns);
 }
 
 /* Only what stands alone ever comes to this: a commit since then is the request's. */
-static void tell_request_failed(struct run *r, const char *text)
+static void exec_tell_request_failed(struct run *r, const char *text)
 {
-    struct row_sink *s = hearer(r);
+    struct row_sink *s = exec_hearer(r);
     s->ops->request_failed(s, r->d->commits == r->commits, text, strlen(text));
 }
 
-static void count_failed(struct run *r)
+static void exec_count_failed(struct run *r)
 {
     r->failed = true;
     if (r->calls >= r->heard) metrics_add(r->d->metrics, METRIC_db_execution_errors, 1);
-    elapsed(r);
+    exec_elapsed(r);
 }
 
 /* Of a script, which may have thousands of statements, who reads the error is told where it
  * is.  Not in a few words, where there is nothing to look for. */
-static const char *name_piece(const struct run *r, const char *words,
-                              char text[PLACED_MAX])
+static const char *exec_name_piece(const struct run *r, const char *words,
+                                   char text[PLACED_MAX])
 {
     enum { SHOWN = 80 };
     const char *sql = r->piece, *lf = r->text;
     unsigned line = 1;
-    size_t len = r->req->script && sql ? db_text_first(&sql, (size_t)(r->end - sql)) : 0;
+    size_t len = r->req->script && sql ? sql_first(&sql, (size_t)(r->end - sql)) : 0;
     char begin[SHOWN + 1], brief[TEXT_BRIEF_MAX];
 
     if (len == 0) return words;
@@ -204,46 +204,46 @@ static const char *name_piece(const struct run *r, const char *words,
     return text;
 }
 
-static bool out_of_steps(const struct run *r)
+static bool exec_out_of_steps(const struct run *r)
 {
     return r->d->steps.used >= r->d->steps.limit;
 }
 
-static void tell_error(struct run *r, bool read_side, const char *text)
+static void exec_tell_error(struct run *r, bool read_side, const char *text)
 {
-    struct row_sink *s = hearer(r);
+    struct row_sink *s = exec_hearer(r);
 
-    s->late = out_of_steps(r);
+    s->late = exec_out_of_steps(r);
     db_sink_error(s, read_side, text);
 }
 
-static void tell_failed(struct run *r, bool read_side, const char *text)
+static void exec_tell_failed(struct run *r, bool read_side, const char *text)
 {
     char placed[PLACED_MAX];
 
-    count_failed(r);
+    exec_count_failed(r);
     if (r->at_fault == 0 && !sqlite3_get_autocommit(r->c->sqlite)) {
         r->at_fault = r->n_pieces;
         text_brief(r->fault, text);
     }
-    text = name_piece(r, text, placed);
+    text = exec_name_piece(r, text, placed);
     if (r->failure && !*r->failure)
         sqlite3_snprintf(FAILURE_MAX, r->failure, "%s", text);
     else
-        tell_error(r, read_side, text);
+        exec_tell_error(r, read_side, text);
 }
 
-static const char *why_out_of_steps(const struct run *r)
+static const char *exec_why_out_of_steps(const struct run *r)
 {
     return r->d->steps.limit == r->req->max_steps ? TIMED_OUT : TOO_MANY_STEPS;
 }
 
-static void tell_out_of_steps(struct run *r)
+static void exec_tell_out_of_steps(struct run *r)
 {
     if (r->tries)
         r->lost = true;
     else
-        tell_failed(r, false, why_out_of_steps(r));
+        exec_tell_failed(r, false, exec_why_out_of_steps(r));
 }
 
 /*
@@ -252,7 +252,7 @@ static void tell_out_of_steps(struct run *r)
  * left that it wrote, since SQLite undoes a statement by itself only where it expects it
  * to fail (https://sqlite.org/src/doc/trunk/src/vdbe.c, "usesStmtJournal").
  */
-static bool batch_lost(const struct run *r, int rc, uint64_t rows_before)
+static bool exec_batch_lost(const struct run *r, int rc, uint64_t rows_before)
 {
     const struct db *d = r->d;
 
@@ -267,93 +267,94 @@ static bool batch_lost(const struct run *r, int rc, uint64_t rows_before)
 }
 
 /* A statement failed with rc: of this node (fatal), or of the statement.  p: as for
- * db_sqlite_words(). */
-static void tell_sqlite_failed(struct run *r, const struct db_prep *p, int rc,
-                               bool read_side)
+ * words_of_sqlite(). */
+static void exec_tell_sqlite_failed(struct run *r, const struct db_prep *p, int rc,
+                                    bool read_side)
 {
     struct db *d = r->d;
     char text[DB_WORDS_MAX];
     const char *words = NULL;
 
     if (db_whose_fault(d, rc)) {
-        set_fatal(r, rc, "apply");
+        exec_set_fatal(r, rc, "apply");
         return;
     }
     db_effect_mix(d, (uint64_t)rc);
-    if (r->touched && sqlite3_get_autocommit(r->c->sqlite)) schema_touched(r);
-    if ((rc & 0xff) == SQLITE_INTERRUPT && out_of_steps(r)) words = why_out_of_steps(r);
+    if (r->touched && sqlite3_get_autocommit(r->c->sqlite)) exec_schema_touched(r);
+    if ((rc & 0xff) == SQLITE_INTERRUPT && exec_out_of_steps(r))
+        words = exec_why_out_of_steps(r);
     if ((rc & 0xff) == SQLITE_FULL) words = db_growth_words(d, text);
-    if (!words) words = db_limits_words(d->w, rc, text);
+    if (!words) words = limits_words(d->w, rc, text);
     if (!words && *r->said) words = r->said;
-    if (!words) words = db_sqlite_words(r->c, p, rc, text);
-    tell_failed(r, read_side, words);
+    if (!words) words = words_of_sqlite(r->c, p, rc, text);
+    exec_tell_failed(r, read_side, words);
 }
 
 /* --- the shared transaction --------------------------------------------------------- */
 
-static void batch_end(struct run *r)
+static void exec_batch_end(struct run *r)
 {
     struct db *d = r->d;
 
     if (!d->batch) return;
-    int rc = step_control(d->commit);
+    int rc = exec_step_control(d->commit);
     d->batch = false;
     db_redo_clear(&d->redo);
-    if (rc != SQLITE_OK) set_fatal(r, rc, "commit");
+    if (rc != SQLITE_OK) exec_set_fatal(r, rc, "commit");
 }
 
 /* As they are before what may have to run again. */
-static void note_counters(struct run *r)
+static void exec_note_counters(struct run *r)
 {
     r->d->redo.rowid = sqlite3_last_insert_rowid(r->c->sqlite);
     r->d->redo.rows_affected = r->d->rows_affected;
 }
 
 /* Be in the batch, unless the entry is alone. */
-static void join_batch(struct run *r)
+static void exec_join_batch(struct run *r)
 {
     struct db *d = r->d;
 
     if (r->alone || r->joined) return;
     r->joined = true;
     if (d->batch && db_growth_fits(d)) return;
-    batch_end(r);
+    exec_batch_end(r);
     if (r->fatal) return;
     db_growth_set(d, false);
-    int rc = step_control(d->begin);
+    int rc = exec_step_control(d->begin);
     if (rc != SQLITE_OK) {
-        set_fatal(r, rc, "begin");
+        exec_set_fatal(r, rc, "begin");
         return;
     }
     d->batch = true;
-    note_counters(r);
+    exec_note_counters(r);
 }
 
 /* Whatever the entry does commits by itself. */
-static void stand_alone(struct run *r)
+static void exec_stand_alone(struct run *r)
 {
     if (r->alone) return;
-    batch_end(r);
+    exec_batch_end(r);
     r->alone = true;
     r->commits = r->d->commits;
-    note_counters(r);
+    exec_note_counters(r);
     if (!r->fatal) db_growth_set(r->d, true);
 }
 
 /* What comes next cannot share.  So nothing of the entry may: what it did in the batch is
  * to run again. */
-static void share_no_longer(struct run *r)
+static void exec_share_no_longer(struct run *r)
 {
     if (r->alone) return;
     if (r->joined)
         r->lost = true;
     else
-        stand_alone(r);
+        exec_stand_alone(r);
 }
 
 /* Can the piece be in the batch?  What comes behind it in a string is not known yet:
  * where there are virtual tables it is likely to write to one. */
-static bool may_share(const struct db *d, const struct db_prep *p, bool last)
+static bool exec_may_share(const struct db *d, const struct db_prep *p, bool last)
 {
     if (!p->handle) return true;
     return (p->flags & PREP_PLAIN) && !p->slow && !d->schema.alone && !d->never_share &&
@@ -363,21 +364,21 @@ static bool may_share(const struct db *d, const struct db_prep *p, bool last)
 /* --- one piece of a string ---------------------------------------------------------- */
 
 /* Step to the end, with the rows for the sink if this is the last piece. */
-static int step_rows(struct run *r, struct db_prep *p, bool last)
+static int exec_step_rows(struct run *r, struct db_prep *p, bool last)
 {
     int rc = sqlite3_step(p->handle);
 
     if (rc != SQLITE_ROW && rc != SQLITE_DONE) return rc;
     if (r->sink != &db_null_sink) r->sink->of_node = p->flags & PREP_OF_NODE;
-    if (last &&
-        !db_sink_columns(p, r->req->qualify_columns && (p->flags & PREP_READ), hearer(r)))
+    if (last && !db_sink_columns(p, r->req->qualify_columns && (p->flags & PREP_READ),
+                                 exec_hearer(r)))
         return SQLITE_NOMEM;
     while (rc == SQLITE_ROW) {
         /* Also where nobody hears: it can take memory, which every node has to count. */
         const struct db_value *row = last ? db_row_values(r->c, p) : NULL;
         if (last && !row) return SQLITE_NOMEM;
         if (last && r->sink != &db_null_sink) {
-            struct row_sink *s = hearer(r);
+            struct row_sink *s = exec_hearer(r);
             /* Who asked may leave; the entry is applied all the same. */
             if (!s->ops->row(s, row, (size_t)p->n_cols)) r->sink = &db_null_sink;
         }
@@ -391,13 +392,13 @@ static int step_rows(struct run *r, struct db_prep *p, bool last)
  * on how the connection came to know them; so have it read the schema again.  The
  * statement is then prepared anew by its first step.
  */
-static void read_schema_again(struct run *r)
+static void exec_read_schema_again(struct run *r)
 {
-    db_schema_reload(r->c);
-    db_schema_pay(r->d->w, 1);
+    schema_reload(r->c);
+    schema_pay(r->d->w, 1);
 }
 
-static int step_analyze(struct run *r)
+static int exec_step_analyze(struct run *r)
 {
     struct db_steps *steps = &r->d->steps;
     sqlite3_stmt *s = NULL, *was = steps->running;
@@ -414,47 +415,47 @@ static int step_analyze(struct run *r)
 
 /* ANALYZE in place of PRAGMA optimize, which would go by what this connection happened to
  * run. */
-static int step_optimize(struct run *r)
+static int exec_step_optimize(struct run *r)
 {
-    int64_t limit = db_conn_int(r->c, "PRAGMA analysis_limit");
+    int64_t limit = dbconn_int(r->c, "PRAGMA analysis_limit");
     char back[64];
 
-    if (db_conn_int(
-            r->c, "SELECT count(*) FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*'") ==
+    if (dbconn_int(r->c,
+                   "SELECT count(*) FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*'") ==
         0)
         return SQLITE_DONE;
     snprintf(back, sizeof back, "PRAGMA analysis_limit=%lld", (long long)limit);
-    read_schema_again(r);
-    db_conn_exec(r->c, "PRAGMA analysis_limit=400");
-    int rc = step_analyze(r);
+    exec_read_schema_again(r);
+    dbconn_exec(r->c, "PRAGMA analysis_limit=400");
+    int rc = exec_step_analyze(r);
     if (rc != SQLITE_DONE)
         snprintf(r->said, sizeof r->said, "%s", sqlite3_errmsg(r->c->sqlite));
-    db_conn_exec(r->c, back);
+    dbconn_exec(r->c, back);
     return rc;
 }
 
-static int step_once(struct run *r, struct db_prep *p)
+static int exec_step_once(struct run *r, struct db_prep *p)
 {
-    if (p->flags & PREP_OPTIMIZE) return step_optimize(r);
+    if (p->flags & PREP_OPTIMIZE) return exec_step_optimize(r);
     /* To the authorizer CREATE INDEX looks like REINDEX; but it goes through one table. */
-    if ((p->flags & PREP_ALL_TABLES) && db_prep_word(p) != WORD_CREATE)
-        read_schema_again(r);
+    if ((p->flags & PREP_ALL_TABLES) && stmt_word(p) != WORD_CREATE)
+        exec_read_schema_again(r);
     if (!(p->flags & PREP_VACUUM)) return sqlite3_step(p->handle);
 
     struct db_room *room = &r->d->room;
     uint64_t most = room->temp_most;
     room->temp_most = UINT64_MAX; /* as much as there is anyway */
     r->c->vacuuming = true;
-    if (db_vacuum_keeps_rowids && r->d->ctx.rules >= 3)
-        db_vacuum_keeps_rowids(r->c->sqlite, true);
+    if (vacuum_keeps_rowids && r->d->ctx.rules >= 3)
+        vacuum_keeps_rowids(r->c->sqlite, true);
     int rc = sqlite3_step(p->handle);
-    if (db_vacuum_keeps_rowids) db_vacuum_keeps_rowids(r->c->sqlite, false);
+    if (vacuum_keeps_rowids) vacuum_keeps_rowids(r->c->sqlite, false);
     r->c->vacuuming = false;
     room->temp_most = most;
     return rc;
 }
 
-static void note_upkeep(struct db *d, enum db_upkeep what)
+static void exec_note_upkeep(struct db *d, enum db_upkeep what)
 {
     uint64_t changed = atomic_load_explicit(&d->changed_index, memory_order_relaxed);
 
@@ -467,47 +468,45 @@ static void note_upkeep(struct db *d, enum db_upkeep what)
 
 /* After a piece that is not plain, and has this text: what it may have changed besides
  * rows. */
-static void note_change(struct run *r, const struct db_prep *p, const char *sql,
-                        size_t len)
+static void exec_note_change(struct run *r, const struct db_prep *p, const char *sql,
+                             size_t len)
 {
     struct db *d = r->d;
 
     /* The planner's figures, which are for SQLite alone: it reads them before the next
      * statement that goes by them. */
     bool figures = d->ctx.rules >= 9 && (p->flags & PREP_DML) && (p->flags & PREP_SCHEMA);
-    bool adds = (p->flags & PREP_ADDS) && !r->failed && db_schema_adds_little(len);
+    bool adds = (p->flags & PREP_ADDS) && !r->failed && schema_adds_little(len);
     unsigned owed = d->schema.owed;
     const char *at = sql;
     struct db_token t;
 
-    if (figures ||
-        ((p->flags & PREP_ADDS) && !r->failed && db_schema_add(d->w, sql, len))) {
+    if (figures || ((p->flags & PREP_ADDS) && !r->failed && schema_add(d->w, sql, len))) {
         r->touched = true;
         atomic_fetch_add(&d->schemas, 1);
     } else if ((p->flags & (PREP_SCHEMA | PREP_SESSION | PREP_VACUUM | PREP_OPTIMIZE)) ||
                (r->touched && (p->flags & PREP_CONTROL))) {
-        schema_touched(r);
+        exec_schema_touched(r);
     }
     /* Whether it could be added depends on what this node knew before the entry. */
     if (adds) d->schema.owed = owed | SCHEMA_MORE;
     /* SQLite forgets what it has read. */
-    if (r->touched && (p->flags & PREP_CONTROL) && db_text_token(&at, sql + len, &t) &&
-        db_token_is(&t, "rollback"))
-        db_schema_pay(d->w, 1);
+    if (r->touched && (p->flags & PREP_CONTROL) && sql_token(&at, sql + len, &t) &&
+        sql_token_is(&t, "rollback"))
+        schema_pay(d->w, 1);
     if (p->flags & PREP_SCHEMA) d->schema.added += len;
     /* What they keep in memory does not always go back with a rollback. */
     if (p->flags & PREP_VTAB) r->touched = true;
-    if ((p->flags & PREP_VTAB) && r->failed) schema_touched(r);
+    if ((p->flags & PREP_VTAB) && r->failed) exec_schema_touched(r);
     if (p->flags & PREP_SESSION) {
         r->session = true;
         db_growth_attached(d);
     }
     if (p->flags & (PREP_ALTER | PREP_ALL_TABLES))
-        r->indexes |=
-            db_text_contains(sql, len, "index") ||
-            (db_text_contains(sql, len, "drop") && db_text_contains(sql, len, "table"));
-    if (!r->failed && (p->flags & PREP_VACUUM)) note_upkeep(d, DB_UPKEEP_VACUUM);
-    if (!r->failed && (p->flags & PREP_OPTIMIZE)) note_upkeep(d, DB_UPKEEP_OPTIMIZE);
+        r->indexes |= sql_contains(sql, len, "index") ||
+                      (sql_contains(sql, len, "drop") && sql_contains(sql, len, "table"));
+    if (!r->failed && (p->flags & PREP_VACUUM)) exec_note_upkeep(d, DB_UPKEEP_VACUUM);
+    if (!r->failed && (p->flags & PREP_OPTIMIZE)) exec_note_upkeep(d, DB_UPKEEP_OPTIMIZE);
     d->new_figures |= (p->flags & (PREP_OPTIMIZE | PREP_ALL_TABLES)) != 0;
     if (!(p->flags & (PREP_READ | PREP_CONTROL))) {
         r->tx_wrote = true;
@@ -523,22 +522,22 @@ static void note_change(struct run *r, const struct db_prep *p, const char *sql,
 }
 
 /* Rows that were written without a call of the hook. */
-static int hash_unseen(struct run *r, const struct db_prep *p)
+static int exec_hash_unseen(struct run *r, const struct db_prep *p)
 {
     int rc = SQLITE_OK;
 
     if (p->flags & PREP_FILLS_TABLE) rc = db_effect_table(r->d, r->c->new_table);
     if ((p->flags & (PREP_ALL_TABLES | PREP_OPTIMIZE)) &&
-        db_conn_int(r->c, "SELECT 1 FROM sqlite_schema WHERE name='sqlite_stat1'") == 1)
+        dbconn_int(r->c, "SELECT 1 FROM sqlite_schema WHERE name='sqlite_stat1'") == 1)
         rc = db_effect_table(r->d, "sqlite_stat1");
     return rc;
 }
 
 /* What it did stands behind a savepoint, until it is known that all can live with it. */
-static int look_after(struct run *r, const struct db_prep *p)
+static int exec_look_after(struct run *r, const struct db_prep *p)
 {
     const char *why;
-    int rc = db_schema_look(r->c, p->flags & PREP_ALTER, p->flags & PREP_GROWS, &why);
+    int rc = schema_look(r->c, p->flags & PREP_ALTER, p->flags & PREP_GROWS, &why);
 
     if (rc != SQLITE_OK) {
         if (db_whose_fault(r->d, rc)) return rc;
@@ -547,49 +546,48 @@ static int look_after(struct run *r, const struct db_prep *p)
     /* ALTER TABLE goes through all of it itself, before and after.  But whether the schema may
      * be large is seen differently by nodes. */
     if (rc == SQLITE_OK && (p->flags & (PREP_ALTER | PREP_GROWS)) == PREP_ALTER)
-        db_schema_pay(r->d->w, 3);
+        schema_pay(r->d->w, 3);
     if (!why) return rc;
     r->c->too_long = why;
     return SQLITE_TOOBIG;
 }
 
 /* Step it to its end, and count what it does. */
-static int run_steps(struct run *r, struct db_prep *p, bool wants_rows, bool last)
+static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, bool last)
 {
     struct db *d = r->d;
     struct db_effect effect = d->effect;
     sqlite3_int64 rowid = sqlite3_last_insert_rowid(r->c->sqlite);
     /* Before DB_RULES 7 all that such a statement did counted as if it were prepared. */
     bool as_plan = p->flags & PREP_ALTER && d->steps.rules < 7;
-    int rc = db_functions_next(d->w, p);
+    int rc = functions_next(d->w, p);
 
     if (rc != SQLITE_OK) return rc;
     r->c->too_long = NULL;
     r->said[0] = '\0';
     d->room.full = d->room.temp_over = d->room.written = d->room.damaged = false;
-    db_limits_levels(d->w, p->handle);
-    if (db_views_forget) db_views_forget(r->c->sqlite); /* of those that it prepares */
-    db_steps_run(&d->steps, p->handle, d->batch ? STEPS_LONG : UINT64_MAX);
-    db_chance_begin(&d->chance, d->ctx.seed, &d->effect.rows);
+    limits_levels(d->w, p->handle);
+    if (views_forget) views_forget(r->c->sqlite); /* of those that it prepares */
+    steps_run(&d->steps, p->handle, d->batch ? STEPS_LONG : UINT64_MAX);
+    chance_begin(&d->chance, d->ctx.seed, &d->effect.rows);
     if (as_plan)
-        db_weight_begin_plan(&d->weight);
+        weight_begin_plan(&d->weight);
     else
-        db_weight_begin(&d->weight, &d->steps);
-    rc = wants_rows ? step_rows(r, p, last) : step_once(r, p);
-    db_weight_end();
-    if (as_plan)
-        d->steps.used += db_steps_new(&d->steps, db_weight_plan_steps(&d->weight));
-    db_chance_end();
+        weight_begin(&d->weight, &d->steps);
+    rc = wants_rows ? exec_step_rows(r, p, last) : exec_step_once(r, p);
+    weight_end();
+    if (as_plan) d->steps.used += steps_new(&d->steps, weight_plan_steps(&d->weight));
+    chance_end();
     if (rc == SQLITE_ROW || rc == SQLITE_DONE) {
         /* Ends it, and so commits where it stands alone: before the counters are read. */
         rc = sqlite3_reset(p->handle);
-        db_steps_ran(&d->steps);
-        if (rc == SQLITE_OK && (p->flags & PREP_LOOK_AFTER)) rc = look_after(r, p);
-        return rc == SQLITE_OK ? hash_unseen(r, p) : rc;
+        steps_ran(&d->steps);
+        if (rc == SQLITE_OK && (p->flags & PREP_LOOK_AFTER)) rc = exec_look_after(r, p);
+        return rc == SQLITE_OK ? exec_hash_unseen(r, p) : rc;
     }
-    db_steps_ran(&d->steps);
+    steps_ran(&d->steps);
     if (db_whose_fault(d, rc)) return rc;
-    r->lost = batch_lost(r, rc, effect.rows) ||
+    r->lost = exec_batch_lost(r, rc, effect.rows) ||
               (r->tries && ((rc & 0xff) == SQLITE_INTERRUPT || d->weight.refused));
     if ((rc & 0xff) == SQLITE_INTERRUPT || d->weight.refused ||
         ((rc & 0xff) == SQLITE_FULL && d->ctx.rules >= 10)) {
@@ -601,14 +599,14 @@ static int run_steps(struct run *r, struct db_prep *p, bool wants_rows, bool las
     return rc;
 }
 
-static void run_prepared(struct run *r, struct db_prep *p, bool rows, bool last)
+static void exec_run_prepared(struct run *r, struct db_prep *p, bool rows, bool last)
 {
     bool read_side = rows && (p->flags & PREP_READ);
     bool wants_rows =
         read_side || ((p->flags & PREP_DML) && p->n_cols > 0 && !r->req->noparse);
     sqlite3 *sqlite = r->c->sqlite;
     int64_t changes = sqlite3_total_changes64(sqlite);
-    int rc = run_steps(r, p, wants_rows, last);
+    int rc = exec_run_steps(r, p, wants_rows, last);
 
     if (r->lost) return;
     /* A virtual table that is made writes to tables of its own, which counts. */
@@ -616,91 +614,92 @@ static void run_prepared(struct run *r, struct db_prep *p, bool rows, bool last)
         (rc == SQLITE_OK && sqlite3_total_changes64(sqlite) != changes))
         r->d->rows_affected = sqlite3_changes64(sqlite);
     if (rc != SQLITE_OK)
-        tell_sqlite_failed(r, p, rc, read_side);
+        exec_tell_sqlite_failed(r, p, rc, read_side);
     else if (last && wants_rows)
-        tell_rows_end(r);
+        exec_tell_rows_end(r);
     else if (last)
-        tell_counters(r);
+        exec_tell_counters(r);
 }
 
-static bool begin_savepoint(struct run *r)
+static bool exec_begin_savepoint(struct run *r)
 {
     /* Full-text search writes what it has in memory, by SQL of its own. */
-    struct db_counted were = db_counters_note(r->c);
-    int rc = step_control(r->d->savepoint);
+    struct db_counted were = counters_note(r->c);
+    int rc = exec_step_control(r->d->savepoint);
 
-    db_counters_back(r->c, were);
-    if (rc != SQLITE_OK) set_fatal(r, rc, "savepoint");
+    counters_back(r->c, were);
+    if (rc != SQLITE_OK) exec_set_fatal(r, rc, "savepoint");
     return rc == SQLITE_OK;
 }
 
 /* What failed behind it is undone. */
-static void end_savepoint(struct run *r)
+static void exec_end_savepoint(struct run *r)
 {
     struct db *d = r->d;
     int rc = SQLITE_OK;
 
-    if (over(r) || sqlite3_get_autocommit(r->c->sqlite)) return;
-    if (r->failed) rc = step_control(d->rollback_to);
-    if (rc == SQLITE_OK) rc = step_end(r, d->release);
+    if (exec_over(r) || sqlite3_get_autocommit(r->c->sqlite)) return;
+    if (r->failed) rc = exec_step_control(d->rollback_to);
+    if (rc == SQLITE_OK) rc = exec_step_end(r, d->release);
     if (rc == SQLITE_OK || r->lost) return;
     if (db_whose_fault(d, rc)) {
-        set_fatal(r, rc, "end savepoint");
+        exec_set_fatal(r, rc, "end savepoint");
         return;
     }
     r->failed = true;
     db_effect_mix(d, (uint64_t)rc);
-    tell_request_failed(r, sqlite3_errmsg(r->c->sqlite));
+    exec_tell_request_failed(r, sqlite3_errmsg(r->c->sqlite));
 }
 
 /* The same, but it can be undone when it has ended. */
-static void run_behind_savepoint(struct run *r, struct db_prep *p, bool rows, bool last)
+static void exec_run_behind_savepoint(struct run *r, struct db_prep *p, bool rows,
+                                      bool last)
 {
-    if (!begin_savepoint(r)) return;
-    run_prepared(r, p, rows, last);
-    end_savepoint(r);
+    if (!exec_begin_savepoint(r)) return;
+    exec_run_prepared(r, p, rows, last);
+    exec_end_savepoint(r);
 }
 
 /* Run one piece.  False: the rest of the string is not run. */
-static bool run_piece(struct run *r, struct db_prep *p, const struct db_binding *b,
-                      size_t *used, bool rows, bool last)
+static bool exec_run_piece(struct run *r, struct db_prep *p, const struct db_binding *b,
+                           size_t *used, bool rows, bool last)
 {
     char text[DB_BIND_ERR_MAX];
     bool plain = p->flags & PREP_PLAIN, failed = r->failed;
 
     if (!p->handle) { /* blanks or a comment */
         if (last && rows) {
-            struct row_sink *s = hearer(r);
+            struct row_sink *s = exec_hearer(r);
             s->ops->columns(s, NULL, 0);
-            tell_rows_end(r);
+            exec_tell_rows_end(r);
         } else if (last) {
-            tell_written(r, 0, 0);
+            exec_tell_written(r, 0, 0);
         }
         return true;
     }
     r->failed = false;
     if (r->in_request_tx && (p->flags & PREP_END)) {
-        tell_failed(r, false, NO_TRANSACTION);
-    } else if (!db_bind(r->c, p, b, used, text)) {
-        tell_failed(r, rows, text);
+        exec_tell_failed(r, false, NO_TRANSACTION);
+    } else if (!bind_params(r->c, p, b, used, text)) {
+        exec_tell_failed(r, rows, text);
     } else {
-        join_batch(r);
+        exec_join_batch(r);
         if (!plain)
             db_effect_text(r->d, sqlite3_sql(p->handle), strlen(sqlite3_sql(p->handle)));
 
         if (!r->fatal && (p->flags & PREP_LOOK_AFTER))
-            run_behind_savepoint(r, p, rows, last);
+            exec_run_behind_savepoint(r, p, rows, last);
         else if (!r->fatal)
-            run_prepared(r, p, rows, last);
+            exec_run_prepared(r, p, rows, last);
     }
-    bool ok = !r->failed && !over(r);
+    bool ok = !r->failed && !exec_over(r);
     r->failed |= failed;
     return ok;
 }
 
 /* Could a statement that begins so be plain?  Others may take effect while they are
  * prepared. */
-static bool may_be_plain(enum db_word w)
+static bool exec_may_be_plain(enum db_word w)
 {
     switch (w) {
     case WORD_NONE:
@@ -716,39 +715,38 @@ static bool may_be_plain(enum db_word w)
 }
 
 /* Is it CREATE TABLE ... AS? */
-static bool fills_table(const char *sql, size_t len)
+static bool exec_fills_table(const char *sql, size_t len)
 {
     const char *end = sql + len;
     struct db_token t;
     bool table = false;
 
-    if (db_text_first_word(sql, len) != WORD_CREATE) return false;
-    while (db_text_token(&sql, end, &t) && !db_token_is(&t, "(") &&
-           !db_token_is(&t, ";")) {
-        if (db_token_is(&t, "as")) return table;
-        table |= db_token_is(&t, "table");
+    if (sql_first_word(sql, len) != WORD_CREATE) return false;
+    while (sql_token(&sql, end, &t) && !sql_token_is(&t, "(") && !sql_token_is(&t, ";")) {
+        if (sql_token_is(&t, "as")) return table;
+        table |= sql_token_is(&t, "table");
     }
     return false;
 }
 
 /* A PRAGMA sets something while it is prepared, even if an error follows. */
-static void see_settings(struct run *r)
+static void exec_see_settings(struct run *r)
 {
     const struct db_seen *seen = &r->c->seen;
 
     r->session |= db_settings_see(r->c);
     r->defer_fk |= seen->defer_fk;
     /* SQLite reads the statistics in the order that reverse_unordered_selects says. */
-    if (seen->pragma_setting) db_schema_changed(&r->d->schema);
+    if (seen->pragma_setting) schema_changed(&r->d->schema);
 }
 
 /* May it go by what SQLite knows of the schema? */
-static bool goes_by_schema(const char *sql, size_t len)
+static bool exec_goes_by_schema(const char *sql, size_t len)
 {
-    enum db_word word = db_text_first_word(sql, len);
+    enum db_word word = sql_first_word(sql, len);
 
-    return may_be_plain(word) || word == WORD_ALTER || word == WORD_EXPLAIN ||
-           fills_table(sql, len);
+    return exec_may_be_plain(word) || word == WORD_ALTER || word == WORD_EXPLAIN ||
+           exec_fills_table(sql, len);
 }
 
 /*
@@ -757,32 +755,32 @@ static bool goes_by_schema(const char *sql, size_t len)
  * What counts is what the entry has done.  A node may have had to read it anyway, since it
  * was started just now, or for what an entry before has done.
  */
-static void pay_for_schema(struct run *r, const char *sql, size_t len,
-                           const struct db_prep *p)
+static void exec_pay_for_schema(struct run *r, const char *sql, size_t len,
+                                const struct db_prep *p)
 {
     struct db *d = r->d;
     enum db_word word;
 
-    if (!d->schema.owed || r->n_pieces == 0 || !goes_by_schema(sql, len)) return;
-    word = db_text_first_word(sql, len);
+    if (!d->schema.owed || r->n_pieces == 0 || !exec_goes_by_schema(sql, len)) return;
+    word = sql_first_word(sql, len);
     if ((word == WORD_INSERT || word == WORD_REPLACE) &&
         !(p && (p->flags & PREP_LOOKS)) && !(d->schema.owed & SCHEMA_ANY) &&
         !((d->schema.owed & SCHEMA_MORE) && d->schema.virtuals.count > 0))
         return;
-    db_schema_pay(d->w, 1);
+    schema_pay(d->w, 1);
     d->schema.owed = 0;
 }
 
 /* INSERT INTO sqlite_stat1: a dump has one for each index, and each of them changes what is
  * known of the schema.  Without a query it does not go by that itself. */
-static bool adds_figures(const char *sql, size_t len)
+static bool exec_adds_figures(const char *sql, size_t len)
 {
     const char *end = sql + len;
     struct db_token t;
 
-    return db_text_token(&sql, end, &t) && db_token_is(&t, "insert") &&
-           db_text_token(&sql, end, &t) && db_token_is(&t, "into") &&
-           db_text_token(&sql, end, &t) && t.at + t.quoted + 11 < end &&
+    return sql_token(&sql, end, &t) && sql_token_is(&t, "insert") &&
+           sql_token(&sql, end, &t) && sql_token_is(&t, "into") &&
+           sql_token(&sql, end, &t) && t.at + t.quoted + 11 < end &&
            sqlite3_strnicmp(t.at + t.quoted, "sqlite_stat", 11) == 0;
 }
 
@@ -796,61 +794,62 @@ static bool adds_figures(const char *sql, size_t len)
  */
 
 /* Are they to be read before this is prepared? */
-static bool waits_for_schema(const struct db *d, const char *sql, size_t len, bool cached)
+static bool exec_waits_for_schema(const struct db *d, const char *sql, size_t len,
+                                  bool cached)
 {
-    enum db_word word = db_text_first_word(sql, len);
+    enum db_word word = sql_first_word(sql, len);
     bool inserts = word == WORD_INSERT || word == WORD_REPLACE;
 
     if (d->ctx.rules < 9)
         return (d->schema.stale || d->schema.reload) &&
-               (may_be_plain(word) || word == WORD_ALTER) &&
-               !(word == WORD_INSERT && adds_figures(sql, len));
+               (exec_may_be_plain(word) || word == WORD_ALTER) &&
+               !(word == WORD_INSERT && exec_adds_figures(sql, len));
     return (d->schema.stale || (d->schema.reload && (cached || !inserts))) &&
-           goes_by_schema(sql, len);
+           exec_goes_by_schema(sql, len);
 }
 
 /* Or at least before it is run?  rc: of preparing it. */
-static bool has_to_wait(const struct run *r, const char *sql, size_t len, bool known,
-                        int rc)
+static bool exec_has_to_wait(const struct run *r, const char *sql, size_t len, bool known,
+                             int rc)
 {
     const struct db_seen *seen = &r->c->seen;
-    enum db_word word = db_text_first_word(sql, len);
+    enum db_word word = sql_first_word(sql, len);
 
     if (r->d->ctx.rules < 9) return rc == SQLITE_OK && r->d->schema.stale && seen->select;
     if (known || word == WORD_CREATE) return false;
     return rc == SQLITE_OK ? seen->looks : word == WORD_INSERT || word == WORD_REPLACE;
 }
 
-static int prepare_known(struct run *r, const char *sql, size_t len, bool whole,
-                         struct db_prep **out, const char **tail)
+static int exec_prepare_known(struct run *r, const char *sql, size_t len, bool whole,
+                              struct db_prep **out, const char **tail)
 {
     struct db *d = r->d;
     struct db_prep *cached =
-        whole && !d->schema.stale ? db_prep_cached(r->c, sql, len) : NULL;
+        whole && !d->schema.stale ? stmt_cached(r->c, sql, len) : NULL;
 
     if (cached && !(d->schema.reload && (cached->flags & PREP_LOOKS))) {
         *out = cached;
         *tail = sql + len;
         return SQLITE_OK;
     }
-    bool plain = may_be_plain(db_text_first_word(sql, len));
-    if (!plain) share_no_longer(r);
+    bool plain = exec_may_be_plain(sql_first_word(sql, len));
+    if (!plain) exec_share_no_longer(r);
     r->lost |= r->tries && !plain; /* it may change what no rollback undoes */
-    if (!over(r) && waits_for_schema(d, sql, len, cached))
-        r->fatal = db_schema_refresh(d->w, r->why);
-    if (over(r)) return SQLITE_ERROR;
+    if (!exec_over(r) && exec_waits_for_schema(d, sql, len, cached))
+        r->fatal = schema_refresh(d->w, r->why);
+    if (exec_over(r)) return SQLITE_ERROR;
     bool known = !d->schema.reload;
-    int rc = db_prepare(r->c, sql, len, whole, out, tail);
+    int rc = stmt_prepare(r->c, sql, len, whole, out, tail);
     r->said[0] = '\0';
     if (rc != SQLITE_OK &&
         r->c->seen.session_pragma) /* which is asked for its value now */
         snprintf(r->said, sizeof r->said, "%s", sqlite3_errmsg(r->c->sqlite));
-    see_settings(r);
-    if (!has_to_wait(r, sql, len, known, rc)) return rc;
-    if (rc == SQLITE_OK) db_prep_done(r->c, *out);
-    r->fatal = db_schema_refresh(d->w, r->why);
+    exec_see_settings(r);
+    if (!exec_has_to_wait(r, sql, len, known, rc)) return rc;
+    if (rc == SQLITE_OK) stmt_done(r->c, *out);
+    r->fatal = schema_refresh(d->w, r->why);
     if (r->fatal) return SQLITE_ERROR;
-    return db_prepare(r->c, sql, len, whole, out, tail);
+    return stmt_prepare(r->c, sql, len, whole, out, tail);
 }
 
 /*
@@ -859,8 +858,8 @@ static int prepare_known(struct run *r, const char *sql, size_t len, bool whole,
  * tables that were connected for it.  That takes longer than many a write: one that can be
  * undone as a whole tries first with half of its limits, which is far from where it matters.
  */
-static int connect_for_entry(struct run *r, const char *sql, size_t len, bool whole,
-                             struct db_prep **p, const char **tail)
+static int exec_connect_for_entry(struct run *r, const char *sql, size_t len, bool whole,
+                                  struct db_prep **p, const char **tail)
 {
     struct db *d = r->d;
     unsigned flags = (*p)->flags;
@@ -868,7 +867,7 @@ static int connect_for_entry(struct run *r, const char *sql, size_t len, bool wh
     if (d->ctx.rules < 9 || !(flags & PREP_VTAB) || r->connected || r->tries ||
         r->n_pieces == 0)
         return SQLITE_OK;
-    bool one = r->req->n == 1 && r->n_pieces == 1 && db_text_blank(*tail, sql + len);
+    bool one = r->req->n == 1 && r->n_pieces == 1 && sql_blank(*tail, sql + len);
     if ((one || r->in_request_tx) && (flags & (PREP_DML | PREP_READ)) && !r->again &&
         !r->req->script && !r->touched && !r->session && d->steps.limit >= STEPS_LONG) {
         r->tries = true;
@@ -876,52 +875,52 @@ static int connect_for_entry(struct run *r, const char *sql, size_t len, bool wh
         d->weight.most /= 2;
         return SQLITE_OK;
     }
-    db_prep_done(r->c, *p);
-    share_no_longer(r);
-    if (over(r)) return SQLITE_ERROR;
+    stmt_done(r->c, *p);
+    exec_share_no_longer(r);
+    if (exec_over(r)) return SQLITE_ERROR;
     r->connected = d->schema.reload = true;
-    r->fatal = db_schema_refresh(d->w, r->why);
-    return r->fatal ? SQLITE_ERROR : prepare_known(r, sql, len, whole, p, tail);
+    r->fatal = schema_refresh(d->w, r->why);
+    return r->fatal ? SQLITE_ERROR : exec_prepare_known(r, sql, len, whole, p, tail);
 }
 
 /* Prepare the piece at sql, in the state in which it has to find the connection. */
-static int prepare_piece(struct run *r, const char *sql, size_t len, bool whole,
-                         struct db_prep **out, const char **tail)
+static int exec_prepare_piece(struct run *r, const char *sql, size_t len, bool whole,
+                              struct db_prep **out, const char **tail)
 {
-    int rc = prepare_known(r, sql, len, whole, out, tail);
+    int rc = exec_prepare_known(r, sql, len, whole, out, tail);
 
-    if (rc == SQLITE_OK && !over(r))
-        rc = connect_for_entry(r, sql, len, whole, out, tail);
+    if (rc == SQLITE_OK && !exec_over(r))
+        rc = exec_connect_for_entry(r, sql, len, whole, out, tail);
     /* Else SQLite still has to say why. */
-    if (rc == SQLITE_OK && !over(r)) pay_for_schema(r, sql, len, *out);
+    if (rc == SQLITE_OK && !exec_over(r)) exec_pay_for_schema(r, sql, len, *out);
     return rc;
 }
 
 /* A dump holds the planner's figures as the SQLite that wrote it keeps them, and ours may
  * have no table for them (sqlite_stat4).  An entry of an older version was refused. */
-static int prepare_figures(struct run *r, int rc, const char *sql, size_t len, bool whole,
-                           struct db_prep **out, const char **tail)
+static int exec_prepare_figures(struct run *r, int rc, const char *sql, size_t len,
+                                bool whole, struct db_prep **out, const char **tail)
 {
     struct db *d = r->d;
 
     if (rc != SQLITE_ERROR || d->ctx.max_steps == 0 ||
-        db_text_first_word(sql, len) != WORD_INSERT ||
+        sql_first_word(sql, len) != WORD_INSERT ||
         !strstr(sqlite3_errmsg(r->c->sqlite), "no such table: sqlite_"))
         return rc;
-    share_no_longer(r);
-    if (over(r)) return rc;
+    exec_share_no_longer(r);
+    if (exec_over(r)) return rc;
     /* What ended before may have said something else since. */
-    rc = prepare_piece(r, sql, len, whole, out, tail);
-    if (rc != SQLITE_ERROR || over(r)) return rc;
+    rc = exec_prepare_piece(r, sql, len, whole, out, tail);
+    if (rc != SQLITE_ERROR || exec_over(r)) return rc;
     int made = db_adopt_missing(d);
     if (made == SQLITE_NOTFOUND) return rc;
-    schema_touched(r);
-    return made ? made : prepare_piece(r, sql, len, whole, out, tail);
+    exec_schema_touched(r);
+    return made ? made : exec_prepare_piece(r, sql, len, whole, out, tail);
 }
 
 /* The sqlite3 shell of 3.53 dumps an infinite number as Inf, which is none in SQL. */
-static int prepare_infinite(struct run *r, int rc, const char *sql, const char *end,
-                            struct db_prep **out, const char **tail)
+static int exec_prepare_infinite(struct run *r, int rc, const char *sql, const char *end,
+                                 struct db_prep **out, const char **tail)
 {
     const char *closing, *at = sql, *copied = sql, *behind;
     struct db_token t;
@@ -929,14 +928,14 @@ static int prepare_infinite(struct run *r, int rc, const char *sql, const char *
     bool values = false;
 
     if (rc != SQLITE_ERROR || !r->req->script || r->d->ctx.max_steps == 0 ||
-        db_text_first_word(sql, (size_t)(end - sql)) != WORD_INSERT ||
+        sql_first_word(sql, (size_t)(end - sql)) != WORD_INSERT ||
         strcmp(sqlite3_errmsg(r->c->sqlite), "no such column: Inf") != 0)
         return rc;
-    const char *stop = sql + db_text_statement(sql, (size_t)(end - sql), &closing);
+    const char *stop = sql + sql_statement(sql, (size_t)(end - sql), &closing);
     buf_init(&text, 0);
-    while (db_text_token(&at, stop, &t)) {
-        values |= db_token_is(&t, "values");
-        if (!values || !db_token_is(&t, "inf")) continue;
+    while (sql_token(&at, stop, &t)) {
+        values |= sql_token_is(&t, "values");
+        if (!values || !sql_token_is(&t, "inf")) continue;
         buf_append(&text, copied, (size_t)(t.at - copied));
         buf_append_str(&text, "9e999");
         copied = at;
@@ -944,9 +943,10 @@ static int prepare_infinite(struct run *r, int rc, const char *sql, const char *
     buf_append(&text, copied, (size_t)(stop - copied));
     buf_append_u8(&text, 0);
     if (buf_error(&text))
-        rc = db_weight_lacks(SQLITE_NOMEM);
+        rc = weight_lacks(SQLITE_NOMEM);
     else
-        rc = prepare_piece(r, (const char *)text.data, text.len - 1, false, out, &behind);
+        rc = exec_prepare_piece(r, (const char *)text.data, text.len - 1, false, out,
+                                &behind);
     buf_fini(&text);
     *tail = stop < end ? stop + 1 : end;
     return rc;
@@ -954,14 +954,14 @@ static int prepare_infinite(struct run *r, int rc, const char *sql, const char *
 
 /* Past what a script need not do here: a CREATE TABLE for what is there anyway, where the
  * sqlite3 shell goes on, too, and PRAGMA wal_checkpoint. */
-static bool skip_needless(struct run *r, struct db_adopt *a, int *rc, const char **at,
-                          const char *end)
+static bool exec_skip_needless(struct run *r, struct db_adopt *a, int *rc,
+                               const char **at, const char *end)
 {
     const struct db_pragma *refused = r->c->seen.refused_pragma;
     const char *closing;
 
     if (!r->req->script || r->d->ctx.rules < 2) return false;
-    size_t len = db_text_statement(*at, (size_t)(end - *at), &closing);
+    size_t len = sql_statement(*at, (size_t)(end - *at), &closing);
     if (!(*rc == SQLITE_ERROR && db_adopt_is_there(a, r->d, *at, len, rc)) &&
         !(*rc == SQLITE_AUTH && refused && refused->rule == PRAGMA_REFUSED &&
           r->d->ctx.rules >= 8))
@@ -973,8 +973,8 @@ static bool skip_needless(struct run *r, struct db_adopt *a, int *rc, const char
 
 /* The same for a row of a table behind a virtual one, which dumps of rqlite have.  *rc: why
  * it cannot be there. */
-static bool adopt_row(struct run *r, struct db_adopt *a, int *rc, const char **at,
-                      const char *end)
+static bool exec_adopt_row(struct run *r, struct db_adopt *a, int *rc, const char **at,
+                           const char *end)
 {
     const char *sql = *at, *tail;
     struct db_prep *p;
@@ -982,14 +982,14 @@ static bool adopt_row(struct run *r, struct db_adopt *a, int *rc, const char **a
     if (*rc != SQLITE_ERROR || !r->req->script || r->d->ctx.rules < 2 ||
         !strstr(sqlite3_errmsg(r->c->sqlite), " may not be modified"))
         return false;
-    share_no_longer(r);
-    if (over(r)) return false;
-    size_t len = db_text_first(&sql, (size_t)(end - sql));
+    exec_share_no_longer(r);
+    if (exec_over(r)) return false;
+    size_t len = sql_first(&sql, (size_t)(end - sql));
     if (!db_adopt_row(a, r->d, sql, len, rc)) {
         /* So that SQLite says again what it said. */
         if (*rc == SQLITE_ERROR &&
-            prepare_piece(r, sql, len, false, &p, &tail) == SQLITE_OK)
-            db_prep_done(r->c, p);
+            exec_prepare_piece(r, sql, len, false, &p, &tail) == SQLITE_OK)
+            stmt_done(r->c, p);
         return false;
     }
     db_effect_text(r->d, sql, len);
@@ -1001,7 +1001,8 @@ static bool adopt_row(struct run *r, struct db_adopt *a, int *rc, const char **a
 
 /* Past what a dump says of the schema table, which is done here (adopt.c).  An entry of
  * an older version comes to what it came to there: it was refused.  False: so is this. */
-static bool adopt(struct run *r, struct db_adopt *a, const char **at, const char *end)
+static bool exec_adopt(struct run *r, struct db_adopt *a, const char **at,
+                       const char *end)
 {
     struct db *d = r->d;
     enum db_adopt_result result = ADOPT_DONE;
@@ -1009,11 +1010,10 @@ static bool adopt(struct run *r, struct db_adopt *a, const char **at, const char
     int rc = SQLITE_OK;
 
     if (!r->req->script || d->ctx.max_steps == 0) return true;
-    if (d->ctx.rules < 4 && db_text_marked(*at, end)) return true;
-    while (result == ADOPT_DONE && !db_text_blank(*at, end) &&
-           db_adopt_wants(a, *at, end)) {
-        share_no_longer(r);
-        if (over(r)) return false;
+    if (d->ctx.rules < 4 && sql_marked(*at, end)) return true;
+    while (result == ADOPT_DONE && !sql_blank(*at, end) && db_adopt_wants(a, *at, end)) {
+        exec_share_no_longer(r);
+        if (exec_over(r)) return false;
         const char *was = r->piece = *at;
         result = db_adopt(a, d, at, end, text, &rc);
         r->c = d->w; /* it may have been opened anew */
@@ -1022,20 +1022,20 @@ static bool adopt(struct run *r, struct db_adopt *a, const char **at, const char
         r->touched |= result == ADOPT_DONE;
         r->does_more = true;
     }
-    if (result != ADOPT_REFUSED && db_text_blank(*at, end)) {
+    if (result != ADOPT_REFUSED && sql_blank(*at, end)) {
         r->piece = NULL; /* no statement is wrong, but one is missing */
         result = db_adopt_end(a, d, text, &rc);
     }
     if (result != ADOPT_REFUSED) return true;
     if (db_whose_fault(d, rc))
-        set_fatal(r, rc, "apply");
+        exec_set_fatal(r, rc, "apply");
     else
-        tell_failed(r, false, text);
+        exec_tell_failed(r, false, text);
     return false;
 }
 
 /* Has the piece that was prepared last set foreign_keys?  In a transaction it cannot. */
-static void see_keys(struct run *r, const struct db_prep *p)
+static void exec_see_keys(struct run *r, const struct db_prep *p)
 {
     const struct db_pragma *set = r->c->seen.session_pragma;
     bool said = set && strcmp(set->name, "foreign_keys") == 0;
@@ -1048,7 +1048,7 @@ static void see_keys(struct run *r, const struct db_prep *p)
 
 /* ROLLBACK; -- due to errors: so the sqlite3 shell ends the dump of a database that it could
  * not read, and there may be nothing else in it. */
-static bool says_errors(const char *tail, const char *end)
+static bool exec_says_errors(const char *tail, const char *end)
 {
     static const char words[] = "-- due to errors";
 
@@ -1059,14 +1059,14 @@ static bool says_errors(const char *tail, const char *end)
 
 /* A piece of a script has run, before which a transaction was open or not.  That of APSW ends
  * a dump by making a table and taking it back, so that SQLite reads the schema again. */
-static void see_undone(struct run *r, const char *sql, const char *tail, unsigned flags,
-                       bool was_open)
+static void exec_see_undone(struct run *r, const char *sql, const char *tail,
+                            unsigned flags, bool was_open)
 {
     bool ends = (flags & PREP_END) && was_open;
     struct db_token t;
 
-    if (ends && db_text_token(&sql, tail, &t) && db_token_is(&t, "rollback")) {
-        r->undone = says_errors(tail, r->end) || (r->tx_wrote && !r->committed) ||
+    if (ends && sql_token(&sql, tail, &t) && sql_token_is(&t, "rollback")) {
+        r->undone = exec_says_errors(tail, r->end) || (r->tx_wrote && !r->committed) ||
                     sqlite3_total_changes64(r->c->sqlite) != r->tx_changes;
         return;
     }
@@ -1075,46 +1075,47 @@ static void see_undone(struct run *r, const char *sql, const char *tail, unsigne
 }
 
 /* It has run, and was this text. */
-static void finish_piece(struct run *r, struct db_prep *p, const char *sql, size_t len)
+static void exec_finish_piece(struct run *r, struct db_prep *p, const char *sql,
+                              size_t len)
 {
     struct db_prep kept = {.flags = p->flags};
 
-    db_prep_done(r->c, p);
-    if (!(kept.flags & PREP_PLAIN)) note_change(r, &kept, sql, len);
+    stmt_done(r->c, p);
+    if (!(kept.flags & PREP_PLAIN)) exec_note_change(r, &kept, sql, len);
 }
 
-static int prepare_rows(struct run *r, const struct buf *part, struct db_prep **out)
+static int exec_prepare_rows(struct run *r, const struct buf *part, struct db_prep **out)
 {
     const char *sql = (const char *)part->data, *tail;
     size_t len = part->len - 1; /* behind it is a NUL */
 
-    if (buf_error(part)) return db_weight_lacks(SQLITE_NOMEM);
-    int rc = prepare_piece(r, sql, len, false, out, &tail);
-    return over(r) ? rc : prepare_infinite(r, rc, sql, sql + len, out, &tail);
+    if (buf_error(part)) return weight_lacks(SQLITE_NOMEM);
+    int rc = exec_prepare_piece(r, sql, len, false, out, &tail);
+    return exec_over(r) ? rc : exec_prepare_infinite(r, rc, sql, sql + len, out, &tail);
 }
 
 /* False: nothing of it stays. */
-static bool run_rows(struct run *r, const struct buf *part, struct db_binding *b)
+static bool exec_run_rows(struct run *r, const struct buf *part, struct db_binding *b)
 {
     struct db_prep *p;
     size_t used = 0;
-    int rc = prepare_rows(r, part, &p);
+    int rc = exec_prepare_rows(r, part, &p);
 
-    if (over(r)) return false;
+    if (exec_over(r)) return false;
     if (rc != SQLITE_OK) {
-        tell_sqlite_failed(r, NULL, rc, false);
+        exec_tell_sqlite_failed(r, NULL, rc, false);
         return false;
     }
-    r->d->steps.used += db_steps_new(&r->d->steps, p->plan_steps);
-    see_keys(r, p);
-    bool stays = run_piece(r, p, b, &used, false, false) || db_parts_stay(p->handle);
-    finish_piece(r, p, (const char *)part->data, part->len - 1);
+    r->d->steps.used += steps_new(&r->d->steps, p->plan_steps);
+    exec_see_keys(r, p);
+    bool stays = exec_run_piece(r, p, b, &used, false, false) || parts_stay(p->handle);
+    exec_finish_piece(r, p, (const char *)part->data, part->len - 1);
     return stays;
 }
 
 /* The parts stand or fall together, and count as one statement. */
-static void run_parts(struct run *r, struct many_rows *m, struct buf *part,
-                      struct db_binding *b)
+static void exec_run_parts(struct run *r, struct many_rows *m, struct buf *part,
+                           struct db_binding *b)
 {
     sqlite3 *sqlite = r->c->sqlite;
     int64_t rows = 0, total = sqlite3_total_changes64(sqlite);
@@ -1123,17 +1124,17 @@ static void run_parts(struct run *r, struct many_rows *m, struct buf *part,
     bool stays;
 
     do {
-        stays = run_rows(r, part, b);
+        stays = exec_run_rows(r, part, b);
         int64_t n = stays ? sqlite3_changes64(sqlite) : 0;
-        db_parts_count(sqlite, before, -n);
+        parts_count(sqlite, before, -n);
         rows += n;
         r->piece = m->next; /* an error names the rows among which it is */
-    } while (!r->failed && !over(r) && many_rows_take(m, part));
+    } while (!r->failed && !exec_over(r) && many_rows_take(m, part));
     bool failed = r->failed;
     r->failed = !stays;
-    end_savepoint(r);
+    exec_end_savepoint(r);
     if (r->failed) rows = 0;
-    db_parts_count(sqlite, rows, rows);
+    parts_count(sqlite, rows, rows);
     r->d->rows_affected = rows;
     r->failed |= failed;
 }
@@ -1144,8 +1145,8 @@ static void run_parts(struct run *r, struct many_rows *m, struct buf *part,
  * enforced: rows may need those behind them.  False: it is none, or something else has to be
  * done first.
  */
-static bool run_many_rows(struct run *r, struct db_binding *b, const char **at,
-                          const char *end)
+static bool exec_run_many_rows(struct run *r, struct db_binding *b, const char **at,
+                               const char *end)
 {
     enum { LONG = 1000000 }; /* bytes */
     const char *sql = *at;
@@ -1153,19 +1154,19 @@ static bool run_many_rows(struct run *r, struct db_binding *b, const char **at,
     struct db_prep *p;
     struct buf part;
 
-    if (!r->req->script || r->d->ctx.rules < 9 || end - sql <= LONG || !db_parts_count)
+    if (!r->req->script || r->d->ctx.rules < 9 || end - sql <= LONG || !parts_count)
         return false;
-    size_t len = db_text_first(&sql, (size_t)(end - sql));
-    if (len <= LONG || db_conn_enforces_keys(r->c) ||
+    size_t len = sql_first(&sql, (size_t)(end - sql));
+    if (len <= LONG || dbconn_enforces_keys(r->c) ||
         !many_rows_find(&m, sql, len, r->d->ctx.rules))
         return false;
-    share_no_longer(r);
-    if (over(r)) return false;
+    exec_share_no_longer(r);
+    if (exec_over(r)) return false;
     buf_init(&part, 0);
-    bool any = many_rows_take(&m, &part) && prepare_rows(r, &part, &p) == SQLITE_OK;
-    if (any) db_prep_done(r->c, p);
-    if (any && begin_savepoint(r)) {
-        run_parts(r, &m, &part, b);
+    bool any = many_rows_take(&m, &part) && exec_prepare_rows(r, &part, &p) == SQLITE_OK;
+    if (any) stmt_done(r->c, p);
+    if (any && exec_begin_savepoint(r)) {
+        exec_run_parts(r, &m, &part, b);
         r->open_before = !sqlite3_get_autocommit(r->c->sqlite);
         r->undone = false;
     }
@@ -1175,7 +1176,8 @@ static bool run_many_rows(struct run *r, struct db_binding *b, const char **at,
 }
 
 /* False: not all of the string was run. */
-static bool run_pieces(struct run *r, const struct db_stmt *in, struct db_adopt *owed)
+static bool exec_run_pieces(struct run *r, const struct db_stmt *in,
+                            struct db_adopt *owed)
 {
     /* Steps for what takes none, to see that and to say it; and for each statement, besides
      * its own: a load may have any number of them, which its length says. */
@@ -1192,120 +1194,122 @@ static bool run_pieces(struct run *r, const struct db_stmt *in, struct db_adopt 
     r->piece = NULL; /* that of the string before is not in this text */
     r->end = end;
     if (in->sql_len == 0) return true;
-    if (r->d->ctx.rules >= 9 && db_text_cut(in->sql, in->sql_len)) {
-        tell_failed(r, false, DB_CUT);
+    if (r->d->ctx.rules >= 9 && sql_cut(in->sql, in->sql_len)) {
+        exec_tell_failed(r, false, DB_CUT);
         return false;
     }
-    if (!db_binding_init(&b, in, false, r->req->limited, text)) {
-        tell_failed(r, false, text);
+    if (!bind_init(&b, in, false, r->req->limited, text)) {
+        exec_tell_failed(r, false, text);
         return false;
     }
     do {
         struct db_prep *p;
         r->n_pieces++;
-        if (db_steps_given_up(&r->d->steps)) {
-            set_fatal(r, SQLITE_INTERRUPT, "apply");
+        if (steps_given_up(&r->d->steps)) {
+            exec_set_fatal(r, SQLITE_INTERRUPT, "apply");
             return false;
         }
-        if (out_of_steps(r)) {
-            tell_out_of_steps(r);
+        if (exec_out_of_steps(r)) {
+            exec_tell_out_of_steps(r);
             return false;
         }
-        if (!adopt(r, owed, &at, end)) return false;
-        if (at > in->sql && db_text_blank(at, end)) { /* no other piece came behind */
-            tell_counters(r);
+        if (!exec_adopt(r, owed, &at, end)) return false;
+        if (at > in->sql && sql_blank(at, end)) { /* no other piece came behind */
+            exec_tell_counters(r);
             return true;
         }
         r->piece = at;
-        if (run_many_rows(r, &b, &at, end)) {
-            if (over(r) || r->failed) return false;
+        if (exec_run_many_rows(r, &b, &at, end)) {
+            if (exec_over(r) || r->failed) return false;
             ok = true;
             last = false;
             continue;
         }
         if (r->d->ctx.rules >= 10)
             r->c->steps_left = r->d->steps.limit - r->d->steps.used;
-        int rc = prepare_piece(r, at, (size_t)(end - at), at == in->sql, &p, &tail);
-        if (!over(r))
-            rc = prepare_figures(r, rc, at, (size_t)(end - at), at == in->sql, &p, &tail);
-        if (!over(r)) rc = prepare_infinite(r, rc, at, end, &p, &tail);
+        int rc = exec_prepare_piece(r, at, (size_t)(end - at), at == in->sql, &p, &tail);
+        if (!exec_over(r))
+            rc = exec_prepare_figures(r, rc, at, (size_t)(end - at), at == in->sql, &p,
+                                      &tail);
+        if (!exec_over(r)) rc = exec_prepare_infinite(r, rc, at, end, &p, &tail);
         r->c->steps_left = 0;
-        if (over(r)) return false;
+        if (exec_over(r)) return false;
         if (rc != SQLITE_OK) {
             r->d->steps.used +=
-                db_steps_new(&r->d->steps, r->c->plan_steps + NOTHING + each);
+                steps_new(&r->d->steps, r->c->plan_steps + NOTHING + each);
             if (r->d->ctx.rules >= 10 && r->d->weight.refused == DB_REFUSED_PLAN &&
-                out_of_steps(r)) {
-                tell_out_of_steps(r);
+                exec_out_of_steps(r)) {
+                exec_tell_out_of_steps(r);
                 return false;
             }
-            ok = skip_needless(r, owed, &rc, &at, end) ||
-                 adopt_row(r, owed, &rc, &at, end);
-            if (over(r)) return false;
+            ok = exec_skip_needless(r, owed, &rc, &at, end) ||
+                 exec_adopt_row(r, owed, &rc, &at, end);
+            if (exec_over(r)) return false;
             last = false;
             if (ok) continue;
-            tell_sqlite_failed(r, NULL, rc, false);
-            if (!over(r)) pay_for_schema(r, at, (size_t)(end - at), NULL);
+            exec_tell_sqlite_failed(r, NULL, rc, false);
+            if (!exec_over(r)) exec_pay_for_schema(r, at, (size_t)(end - at), NULL);
             return false;
         }
         r->d->steps.used +=
-            db_steps_new(&r->d->steps, p->plan_steps + (p->handle ? each : NOTHING));
-        if (out_of_steps(r)) {
-            db_prep_done(r->c, p);
-            tell_out_of_steps(r);
+            steps_new(&r->d->steps, p->plan_steps + (p->handle ? each : NOTHING));
+        if (exec_out_of_steps(r)) {
+            stmt_done(r->c, p);
+            exec_tell_out_of_steps(r);
             return false;
         }
         reads = reads && (p->flags & PREP_READ);
         /* A read: its parameters are missed, as on the read path. */
         b.checked = reads || r->req->limited;
-        last = db_text_blank(tail, end);
-        if (!may_share(r->d, p, last)) share_no_longer(r);
-        if (over(r)) {
-            db_prep_done(r->c, p);
+        last = sql_blank(tail, end);
+        if (!exec_may_share(r->d, p, last)) exec_share_no_longer(r);
+        if (exec_over(r)) {
+            stmt_done(r->c, p);
             return false;
         }
         unsigned flags = p->flags;
-        see_keys(r, p);
+        exec_see_keys(r, p);
         if ((flags & PREP_SCHEMA) && r->c->seen.virtual && db_adopt_made(owed, r->c)) {
-            db_prep_done(r->c, p);
-            set_fatal(r, SQLITE_NOMEM, "apply");
+            stmt_done(r->c, p);
+            exec_set_fatal(r, SQLITE_NOMEM, "apply");
             return false;
         }
-        bool was_open = r->open_before, comment = !p->handle, own = in_own_transaction(r);
-        ok = run_piece(r, p, &b, &used, reads, last);
-        finish_piece(r, p, at, (size_t)(tail - at));
-        if (r->d->ctx.rules >= 9) r->stopped = !ok && own && !in_own_transaction(r);
-        if (!comment) see_undone(r, at, tail, flags, was_open);
-        enum db_word word = db_text_first_word(at, (size_t)(tail - at));
+        bool was_open = r->open_before, comment = !p->handle,
+             own = exec_in_own_transaction(r);
+        ok = exec_run_piece(r, p, &b, &used, reads, last);
+        exec_finish_piece(r, p, at, (size_t)(tail - at));
+        if (r->d->ctx.rules >= 9) r->stopped = !ok && own && !exec_in_own_transaction(r);
+        if (!comment) exec_see_undone(r, at, tail, flags, was_open);
+        enum db_word word = sql_first_word(at, (size_t)(tail - at));
         owed->creates |= word == WORD_CREATE;
         owed->deletes |= word == WORD_DELETE;
         at = tail;
     } while (ok && !last);
-    return ok && adopt(r, owed, &at, end);
+    return ok && exec_adopt(r, owed, &at, end);
 }
 
 /* A transaction that the request left open. */
-static void end_left_open(struct run *r)
+static void exec_end_left_open(struct run *r)
 {
-    if (!in_own_transaction(r)) return;
+    if (!exec_in_own_transaction(r)) return;
     bool changed = r->tx_wrote || sqlite3_total_changes64(r->c->sqlite) != r->tx_changes;
-    int rc = db_conn_exec(r->c, "ROLLBACK");
+    int rc = dbconn_exec(r->c, "ROLLBACK");
     if (rc != SQLITE_OK) {
-        set_fatal(r, rc, "rollback");
+        exec_set_fatal(r, rc, "rollback");
         return;
     }
-    if (r->touched) schema_touched(r);
+    if (r->touched) exec_schema_touched(r);
     if (r->req->script && r->failed) return; /* its error says enough */
     /* Silence would let somebody believe that what follows can still be taken back. */
     char text[sizeof LEFT_OPEN + sizeof r->fault + 40] = LEFT_OPEN;
     if (r->at_fault)
         snprintf(text, sizeof text, LEFT_OPEN ": statement %u: %s", r->at_fault,
                  r->fault);
-    tell_request_failed(r, changed || r->at_fault ? text : DB_BEGUN_ALONE);
+    exec_tell_request_failed(r, changed || r->at_fault ? text : DB_BEGUN_ALONE);
 }
 
 /* What a script that failed, or was taken back at its end, has left of its virtual tables. */
-static void clear_up(struct run *r, struct db_adopt *a, bool undone)
+static void exec_clear_up(struct run *r, struct db_adopt *a, bool undone)
 {
     static const char dropped[] = "filled only in part, and so dropped: ";
     char names[DB_ADOPT_TEXT];
@@ -1313,31 +1317,31 @@ static void clear_up(struct run *r, struct db_adopt *a, bool undone)
     int rc = db_adopt_clear(a, r->d, undone ? NULL : r->piece, r->end, names);
 
     if (*names) {
-        schema_touched(r);
+        exec_schema_touched(r);
         db_effect_text(r->d, names, strlen(names));
         sqlite3_snprintf((int)(FAILURE_MAX - len), r->failure + len, "%s%s%s",
                          len ? "; " : "", dropped, names);
     }
-    if (rc != SQLITE_OK) tell_sqlite_failed(r, NULL, rc, false);
+    if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
 }
 
 /* Before what others are owed is given back, which has to stay. */
-static void end_script(struct run *r, struct db_adopt *a)
+static void exec_end_script(struct run *r, struct db_adopt *a)
 {
-    bool undone = in_own_transaction(r);
+    bool undone = exec_in_own_transaction(r);
 
-    if (!over(r)) end_left_open(r);
-    if (!over(r) && (r->failed || undone)) clear_up(r, a, undone);
+    if (!exec_over(r)) exec_end_left_open(r);
+    if (!exec_over(r) && (r->failed || undone)) exec_clear_up(r, a, undone);
     if (undone || r->undone) *a->left_out = '\0'; /* with all else */
 }
 
 /* As they were: at once for others, for the request itself when it has ended. */
-static void set_back(struct run *r, const struct db_setting *were, size_t n)
+static void exec_set_back(struct run *r, const struct db_setting *were, size_t n)
 {
     r->session |= db_settings_back(r->d, were, n);
 }
 
-static void run_string(struct run *r, const struct db_stmt *in)
+static void exec_run_string(struct run *r, const struct db_stmt *in)
 {
     struct db_adopt owed = {0};
     struct db_setting were[DB_SETTINGS_MAX];
@@ -1346,24 +1350,24 @@ static void run_string(struct run *r, const struct db_stmt *in)
 
     *failure = '\0';
     r->failure = r->req->script ? failure : NULL;
-    bool whole = run_pieces(r, in, &owed);
+    bool whole = exec_run_pieces(r, in, &owed);
     /* The PRAGMA that was to set it back may be in what was not run. */
-    if (!whole && !over(r) && r->d->ctx.rules >= 9) set_back(r, were, n_were);
-    if (r->req->script) end_script(r, &owed);
-    int rc = over(r) ? SQLITE_OK : db_adopt_close(&owed, r->d);
-    if (rc != SQLITE_OK) tell_sqlite_failed(r, NULL, rc, false);
-    if (!over(r) && *failure) tell_error(r, false, failure);
-    if (!over(r) && *owed.left_out) tell_request_failed(r, owed.left_out);
+    if (!whole && !exec_over(r) && r->d->ctx.rules >= 9) exec_set_back(r, were, n_were);
+    if (r->req->script) exec_end_script(r, &owed);
+    int rc = exec_over(r) ? SQLITE_OK : db_adopt_close(&owed, r->d);
+    if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
+    if (!exec_over(r) && *failure) exec_tell_error(r, false, failure);
+    if (!exec_over(r) && *owed.left_out) exec_tell_request_failed(r, owed.left_out);
     r->failure = NULL;
     /* The virtual tables may remember what was behind them before. */
-    if (owed.filled) db_schema_changed(&r->d->schema);
+    if (owed.filled) schema_changed(&r->d->schema);
     db_adopt_fini(&owed);
 }
 
-static void run_strings(struct run *r)
+static void exec_run_strings(struct run *r)
 {
-    for (size_t i = 0; i < r->req->n && !over(r); i++) {
-        run_string(r, &r->req->stmts[i]);
+    for (size_t i = 0; i < r->req->n && !exec_over(r); i++) {
+        exec_run_string(r, &r->req->stmts[i]);
         r->stopped |= r->failed && r->in_request_tx;
         if (r->stopped) return;
     }
@@ -1371,53 +1375,53 @@ static void run_strings(struct run *r)
 
 /* --- req->transaction --------------------------------------------------------------- */
 
-static void run_own_transaction(struct run *r)
+static void exec_run_own_transaction(struct run *r)
 {
-    int rc = step_control(r->d->begin);
+    int rc = exec_step_control(r->d->begin);
 
     if (rc != SQLITE_OK) {
-        set_fatal(r, rc, "begin");
+        exec_set_fatal(r, rc, "begin");
         return;
     }
-    run_strings(r);
-    if (over(r)) return;
+    exec_run_strings(r);
+    if (exec_over(r)) return;
     if (!r->failed) {
-        rc = step_end(r, r->d->commit);
+        rc = exec_step_end(r, r->d->commit);
         if (rc == SQLITE_OK || r->lost) return;
         if (db_whose_fault(r->d, rc)) {
-            set_fatal(r, rc, "commit");
+            exec_set_fatal(r, rc, "commit");
             return;
         }
         db_effect_mix(r->d, (uint64_t)rc);
-        tell_request_failed(r, (rc & 0xff) == SQLITE_INTERRUPT
-                                   ? why_out_of_steps(r)
-                                   : sqlite3_errmsg(r->c->sqlite));
+        exec_tell_request_failed(r, (rc & 0xff) == SQLITE_INTERRUPT
+                                        ? exec_why_out_of_steps(r)
+                                        : sqlite3_errmsg(r->c->sqlite));
     }
-    if (!sqlite3_get_autocommit(r->c->sqlite)) db_conn_exec(r->c, "ROLLBACK");
-    if (r->touched) schema_touched(r);
+    if (!sqlite3_get_autocommit(r->c->sqlite)) dbconn_exec(r->c, "ROLLBACK");
+    if (r->touched) exec_schema_touched(r);
 }
 
-static void run_shared_transaction(struct run *r)
+static void exec_run_shared_transaction(struct run *r)
 {
     struct db *d = r->d;
     int rc = SQLITE_OK;
 
-    join_batch(r);
-    if (!r->fatal && (rc = step_control(d->savepoint)) != SQLITE_OK)
-        set_fatal(r, rc, "savepoint");
+    exec_join_batch(r);
+    if (!r->fatal && (rc = exec_step_control(d->savepoint)) != SQLITE_OK)
+        exec_set_fatal(r, rc, "savepoint");
     if (r->fatal) return;
     r->shared_tx = true;
-    run_strings(r);
+    exec_run_strings(r);
     r->shared_tx = false;
-    if (over(r)) return;
-    if (r->failed) rc = step_control(d->rollback_to);
-    if (rc == SQLITE_OK) rc = step_control(d->release);
-    if (rc != SQLITE_OK) set_fatal(r, rc, "end savepoint");
+    if (exec_over(r)) return;
+    if (r->failed) rc = exec_step_control(d->rollback_to);
+    if (rc == SQLITE_OK) rc = exec_step_control(d->release);
+    if (rc != SQLITE_OK) exec_set_fatal(r, rc, "end savepoint");
 }
 
 /* --- entries ------------------------------------------------------------------------ */
 
-static void entry_begin(struct db *d, const struct db_context *ctx)
+static void exec_entry_begin(struct db *d, const struct db_context *ctx)
 {
     d->ctx = *ctx;
     d->write_time_ns = ctx->time_ns;
@@ -1426,7 +1430,7 @@ static void entry_begin(struct db *d, const struct db_context *ctx)
     db_effect_begin(d);
 }
 
-static void entry_end(struct db *d)
+static void exec_entry_end(struct db *d)
 {
     if (sqlite3_total_changes64(d->w->sqlite) != d->fn.base_changes)
         atomic_store_explicit(&d->changed_index, d->ctx.index, memory_order_relaxed);
@@ -1435,7 +1439,7 @@ static void entry_end(struct db *d)
     db_effect_end(d);
 }
 
-static void count(const struct db *d, const struct db_request *req)
+static void exec_count(const struct db *d, const struct db_request *req)
 {
     metrics_add(d->metrics, req->rows ? METRIC_db_requests : METRIC_db_executions,
                 (int64_t)req->n);
@@ -1448,7 +1452,7 @@ static void count(const struct db *d, const struct db_request *req)
 
 /* How many steps may the entry take?  Of the leader's limit and the client's the lower.
  */
-static uint64_t limit_of(const struct db_context *ctx, const struct db_request *req)
+static uint64_t exec_limit_of(const struct db_context *ctx, const struct db_request *req)
 {
     uint64_t most = ctx->max_steps ? ctx->max_steps : DB_MAX_STEPS;
     return req->max_steps && req->max_steps < most ? req->max_steps : most;
@@ -1459,7 +1463,7 @@ static uint64_t limit_of(const struct db_context *ctx, const struct db_request *
  * for something it has further on.  As far as the cache keeps what is prepared for that;
  * what remains is seen in its turn.
  */
-static bool looks_shareable(struct run *r)
+static bool exec_looks_shareable(struct run *r)
 {
     enum { LOOK_AT = STMT_CACHE_MAX / 4 };
 
@@ -1469,50 +1473,50 @@ static bool looks_shareable(struct run *r)
         const char *tail;
 
         if (in->sql_len == 0) continue;
-        if (!r->d->schema.stale) p = db_prep_cached(r->c, in->sql, in->sql_len);
-        if (!p && !may_be_plain(db_text_first_word(in->sql, in->sql_len))) return false;
+        if (!r->d->schema.stale) p = stmt_cached(r->c, in->sql, in->sql_len);
+        if (!p && !exec_may_be_plain(sql_first_word(in->sql, in->sql_len))) return false;
         if (!p && i < LOOK_AT && in->sql_len <= STMT_CACHE_SQL_MAX &&
-            prepare_piece(r, in->sql, in->sql_len, true, &p, &tail) != SQLITE_OK) {
+            exec_prepare_piece(r, in->sql, in->sql_len, true, &p, &tail) != SQLITE_OK) {
             if (r->c->plan_steps > 0) return false; /* not for free */
             continue;                               /* it will fail again, in its turn */
         }
         if (!p) continue;
-        bool may = may_share(r->d, p, p->cached) &&
+        bool may = exec_may_share(r->d, p, p->cached) &&
                    !((p->flags & PREP_VTAB) && r->d->ctx.rules >= 9);
-        if (!p->cached) db_prep_done(r->c, p);
+        if (!p->cached) stmt_done(r->c, p);
         if (!may) return false;
     }
     return true;
 }
 
-static void set_keys(struct run *r, const char *pragma)
+static void exec_set_keys(struct run *r, const char *pragma)
 {
-    db_conn_exec(r->c, pragma);
+    dbconn_exec(r->c, pragma);
     r->d->schema.stale = r->d->schema.reload = true;
 }
 
 /* After a request with no_keys, and after a dump of an older version: there what came last
  * counted. */
-static void enforce_keys_again(struct run *r)
+static void exec_enforce_keys_again(struct run *r)
 {
-    if ((r->keeps_keys && !r->failed) || db_conn_enforces_keys(r->c)) return;
-    set_keys(r, "PRAGMA foreign_keys=1");
-    if (r->said_keys) db_settings_put(r->d, db_pragma_find("foreign_keys"), "1");
+    if ((r->keeps_keys && !r->failed) || dbconn_enforces_keys(r->c)) return;
+    exec_set_keys(r, "PRAGMA foreign_keys=1");
+    if (r->said_keys) db_settings_put(r->d, authorizer_find_pragma("foreign_keys"), "1");
 }
 
-static bool ignores_checks(const struct run *r)
+static bool exec_ignores_checks(const struct run *r)
 {
-    return db_conn_int(r->c, "PRAGMA ignore_check_constraints") == 1;
+    return dbconn_int(r->c, "PRAGMA ignore_check_constraints") == 1;
 }
 
 /* The same, for rows that their own CHECK constraints refuse. */
-static void make_checks_again(struct run *r)
+static void exec_make_checks_again(struct run *r)
 {
     static const char name[] = "ignore_check_constraints";
 
-    if ((r->keeps_checks && !r->failed) || !ignores_checks(r)) return;
-    db_conn_exec(r->c, "PRAGMA ignore_check_constraints=0");
-    db_settings_put(r->d, db_pragma_find(name), "0");
+    if ((r->keeps_checks && !r->failed) || !exec_ignores_checks(r)) return;
+    dbconn_exec(r->c, "PRAGMA ignore_check_constraints=0");
+    db_settings_put(r->d, authorizer_find_pragma(name), "0");
     r->d->schema.stale = r->d->schema.reload = true;
 }
 
@@ -1524,65 +1528,65 @@ static void make_checks_again(struct run *r)
  * What other requests set is for everybody, unless a PRAGMA that was to set it back may not
  * have run, or have done nothing, as that of foreign keys in a transaction.
  */
-static bool sets_for_itself(const struct run *r)
+static bool exec_sets_for_itself(const struct run *r)
 {
     if (r->req->script) return r->d->ctx.rules >= 3 && (r->does_more || r->failed);
-    return r->d->ctx.rules >= 9 &&
-           (r->stopped || in_own_transaction(r) || (r->failed && out_of_steps(r)));
+    return r->d->ctx.rules >= 9 && (r->stopped || exec_in_own_transaction(r) ||
+                                    (r->failed && exec_out_of_steps(r)));
 }
 
-static void run_request(struct run *r, const struct db_context *ctx)
+static void exec_run_request(struct run *r, const struct db_context *ctx)
 {
     struct db *d = r->d;
     bool by_itself = r->req->script && ctx->rules >= 3;
     bool keys = (r->req->script || r->req->no_keys) && !by_itself && ctx->max_steps &&
-                db_conn_enforces_keys(r->c);
-    bool checks = r->req->script && !by_itself && ctx->rules && !ignores_checks(r);
+                dbconn_enforces_keys(r->c);
+    bool checks = r->req->script && !by_itself && ctx->rules && !exec_ignores_checks(r);
     struct db_setting were[DB_SETTINGS_MAX];
     size_t n_were = db_settings_copy(d, were);
 
-    entry_begin(d, ctx);
-    db_steps_begin(&d->steps, limit_of(ctx, r->req), ctx->rules);
+    exec_entry_begin(d, ctx);
+    steps_begin(&d->steps, exec_limit_of(ctx, r->req), ctx->rules);
     d->weight.rules = ctx->rules;
-    d->weight.most = db_weight_most(ctx->max_pages, ctx->rules);
+    d->weight.most = weight_most(ctx->max_pages, ctx->rules);
     bool connect = r->req->max_steps && (d->schema.stale || d->schema.virtuals.count > 0);
     if (r->again || connect || r->req->no_keys ||
-        ((r->req->n > 1 || r->req->transaction) && !looks_shareable(r)))
-        stand_alone(r);
+        ((r->req->n > 1 || r->req->transaction) && !exec_looks_shareable(r)))
+        exec_stand_alone(r);
     /* So small a limit shows what virtual tables have kept in memory (steps.c): have them
      * connected anew. */
     if (connect) r->connected = d->schema.stale = d->schema.reload = true;
     r->in_request_tx = r->req->transaction;
     if (r->fatal) return;
     d->schema.owed = 0; /* by others */
-    if (keys && r->req->no_keys) set_keys(r, "PRAGMA foreign_keys=0");
+    if (keys && r->req->no_keys) exec_set_keys(r, "PRAGMA foreign_keys=0");
     if (!r->in_request_tx)
-        run_strings(r);
+        exec_run_strings(r);
     else if (r->alone)
-        run_own_transaction(r);
+        exec_run_own_transaction(r);
     else
-        run_shared_transaction(r);
-    bool back = !over(r) && sets_for_itself(r);
-    if (!over(r)) end_left_open(r);
-    if (!over(r) && r->req->script && r->undone && !r->failed)
-        tell_request_failed(r, TAKEN_BACK);
-    if (!over(r) && r->defer_fk) db_conn_exec(d->w, "PRAGMA defer_foreign_keys=0");
-    if (!over(r) && keys) enforce_keys_again(r);
-    if (!over(r) && checks) make_checks_again(r);
-    if (!over(r) && back) set_back(r, were, n_were);
+        exec_run_shared_transaction(r);
+    bool back = !exec_over(r) && exec_sets_for_itself(r);
+    if (!exec_over(r)) exec_end_left_open(r);
+    if (!exec_over(r) && r->req->script && r->undone && !r->failed)
+        exec_tell_request_failed(r, TAKEN_BACK);
+    if (!exec_over(r) && r->defer_fk) dbconn_exec(d->w, "PRAGMA defer_foreign_keys=0");
+    if (!exec_over(r) && keys) exec_enforce_keys_again(r);
+    if (!exec_over(r) && checks) exec_make_checks_again(r);
+    if (!exec_over(r) && back) exec_set_back(r, were, n_were);
 }
 
 /*
  * The batch is lost, in the middle of r: what it held runs again, and then r, each by
  * itself.  That comes to the same, or other nodes would differ from this one.
  */
-static void run_again(struct run *r, const struct db_context *ctx)
+static void exec_run_again(struct run *r, const struct db_context *ctx)
 {
     struct db *d = r->d;
     struct db_effect effect = d->effect; /* of the entries before r */
     struct metrics *metrics = d->metrics;
 
-    if (!sqlite3_get_autocommit(r->c->sqlite)) db_conn_exec(r->c, "ROLLBACK");
+    if (!sqlite3_get_autocommit(r->c->sqlite)) dbconn_exec(r->c, "ROLLBACK");
     d->batch = false;
     sqlite3_set_last_insert_rowid(r->c->sqlite, d->redo.rowid);
     d->rows_affected = d->redo.rows_affected;
@@ -1595,7 +1599,7 @@ static void run_again(struct run *r, const struct db_context *ctx)
                           .again = true,
                           .why = r->why};
 
-        run_request(&one, &e->ctx);
+        exec_run_request(&one, &e->ctx);
         r->fatal = one.fatal;
         if (!r->fatal && d->effect.entry != e->effect)
             r->fatal =
@@ -1616,12 +1620,12 @@ static void run_again(struct run *r, const struct db_context *ctx)
                       .started_ns = r->started_ns,
                       .again = true,
                       .why = r->why};
-    run_request(r, ctx);
+    exec_run_request(r, ctx);
 }
 
 /* By older rules nothing could even name a table that no write may read (allowed.c). */
-static enum err forget_refused(struct db *d, const struct db_context *ctx,
-                               struct why *why)
+static enum err exec_forget_refused(struct db *d, const struct db_context *ctx,
+                                    struct why *why)
 {
     if (!d->w->names_refused || ctx->rules >= 9) return ERR_OK;
     enum err e = db_commit(d, why);
@@ -1631,19 +1635,19 @@ static enum err forget_refused(struct db *d, const struct db_context *ctx,
 enum err db_apply(struct db *d, const struct db_context *ctx,
                   const struct db_request *req, struct row_sink *sink, struct why *why)
 {
-    enum err e = forget_refused(d, ctx, why);
+    enum err e = exec_forget_refused(d, ctx, why);
 
     if (e) return e;
     struct run r = {
         .d = d, .c = d->w, .req = req, .sink = sink ? sink : &db_null_sink, .why = why};
 
-    count(d, req);
+    exec_count(d, req);
     if (sink) r.started_ns = clock_mono_ns(d->clock);
-    run_request(&r, ctx);
-    if (r.lost) run_again(&r, ctx);
-    if (!r.fatal) entry_end(d);
+    exec_run_request(&r, ctx);
+    if (r.lost) exec_run_again(&r, ctx);
+    if (!r.fatal) exec_entry_end(d);
     if (!r.fatal && d->batch && !db_redo_add(&d->redo, ctx, req, d->effect.entry))
-        batch_end(&r);
+        exec_batch_end(&r);
     /* Else the WAL, which may be in memory, would grow with all the entries that wait. */
     if (!r.fatal && d->room.frames >= COMMIT_FRAMES) r.fatal = db_commit(d, why);
     if (!r.fatal && r.indexes) r.fatal = db_renew_wrong(d, why);
@@ -1672,7 +1676,7 @@ void db_apply_nothing(struct db *d, const struct db_context *ctx)
 enum err db_commit(struct db *d, struct why *why)
 {
     struct run r = {.d = d, .c = d->w, .why = why};
-    batch_end(&r);
+    exec_batch_end(&r);
     d->room.frames = 0;
     /* SQLite reads them with the schema only, which is still the same. */
     if (d->new_figures) atomic_fetch_add(&d->replaced, 1);

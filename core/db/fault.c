@@ -18,10 +18,10 @@ enum err db_whose_fault(const struct db *d, int rc)
     switch (rc & 0xff) {
     /* Also said of what is too much for every node: by weight.c, and by SQLite itself of
      * more than 2 GiB. */
-    case SQLITE_NOMEM: return db_weight_lacked() ? ERR_NOMEM : ERR_OK;
+    case SQLITE_NOMEM: return weight_lacked() ? ERR_NOMEM : ERR_OK;
     case SQLITE_IOERR:
         if (rc != SQLITE_IOERR_NOMEM) return ERR_IO;
-        return db_weight_lacked() ? ERR_NOMEM : ERR_OK;
+        return weight_lacked() ? ERR_NOMEM : ERR_OK;
     /* Also said of a table whose rowids are used up. */
     case SQLITE_FULL: return d->room.full ? ERR_NO_SPACE : ERR_OK;
     /* What a disk has changed was noticed (sums.c).  The rest is the same on all nodes:

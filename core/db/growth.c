@@ -22,12 +22,12 @@ static const uint64_t PAGES_MAX = 0xfffffffe; /* SQLite's own */
  * have what the values of a write may have there, too. */
 static const uint64_t IN_MEMORY = DB_WEIGHT_MOST / DB_PAGE / DB_ATTACHED_MOST;
 
-static void set(struct db *d, const char *schema, uint64_t most)
+static void growth_set(struct db *d, const char *schema, uint64_t most)
 {
     char *sql = sqlite3_mprintf("PRAGMA \"%w\".max_page_count=%llu", schema,
                                 most < PAGES_MAX ? most : PAGES_MAX);
 
-    if (sql) db_conn_exec(d->w, sql);
+    if (sql) dbconn_exec(d->w, sql);
     sqlite3_free(sql);
 }
 
@@ -37,7 +37,7 @@ void db_growth_attached(struct db *d)
 
     for (int i = 2;
          d->growth.set != GROWTH_ANY && (schema = sqlite3_db_name(d->w->sqlite, i)); i++)
-        set(d, schema, d->growth.add < IN_MEMORY ? d->growth.add : IN_MEMORY);
+        growth_set(d, schema, d->growth.add < IN_MEMORY ? d->growth.add : IN_MEMORY);
 }
 
 bool db_growth_fits(const struct db *d)
@@ -60,15 +60,15 @@ void db_growth_set(struct db *d, bool exact)
     }
     d->room.temp_most = add * DB_PAGE;
     if (!exact && db_growth_fits(d)) return;
-    if (db_wal_look(d->w->sqlite, &wal, NULL) != ERR_OK) return;
-    set(d, "main", wal.pages + add);
+    if (wal_index_look(d->w->sqlite, &wal, NULL) != ERR_OK) return;
+    growth_set(d, "main", wal.pages + add);
     g->set = exact ? GROWTH_ENTRY : GROWTH_SHARED;
     g->add = add;
 }
 
 void db_growth_lift(struct db *d)
 {
-    set(d, "main", PAGES_MAX);
+    growth_set(d, "main", PAGES_MAX);
     d->room.temp_most = UINT64_MAX;
     d->growth.set = GROWTH_ANY;
 }

@@ -24,7 +24,7 @@ static const char list[] =
     " LEFT JOIN temp.pragma_table_xinfo(t.name) AS c ON c.cid = x.cid"
     " WHERE t.type = 'table' GROUP BY t.rowid, l.name ORDER BY t.rowid";
 
-static char *text_of(sqlite3_stmt *s, int column)
+static char *indexes_text_of(sqlite3_stmt *s, int column)
 {
     const char *text = (const char *)sqlite3_column_text(s, column);
     return strdup(text ? text : "");
@@ -42,16 +42,16 @@ int indexes_read(sqlite3 *sqlite, struct indexes *in)
         if (!more) break;
         in->all = more;
         more[in->n] = (struct index){
-            .name = text_of(s, 0),
-            .table = text_of(s, 1),
-            .columns = text_of(s, 2),
+            .name = indexes_text_of(s, 0),
+            .table = indexes_text_of(s, 1),
+            .columns = indexes_text_of(s, 2),
             .computed = sqlite3_column_int(s, 3) != 0,
             .ordered = sqlite3_column_int(s, 4) != 0,
-            .keys = text_of(s, 5),
+            .keys = indexes_text_of(s, 5),
         };
         bool is_table = sqlite3_column_type(s, 6) != SQLITE_NULL;
         if (is_table)
-            more[in->n].finds = text_of(s, 6);
+            more[in->n].finds = indexes_text_of(s, 6);
         else if (more[in->n].computed || more[in->n].ordered)
             more[in->n].state = MAY_NOT_FIT;
         if (!more[in->n].name || !more[in->n].table || !more[in->n].columns ||

@@ -152,7 +152,7 @@ struct db {
     sqlite3_vfs *vfs_write; /* owned; reports ctx.time_ns as the present time */
     uint64_t write_time_ns; /* what it reports */
 
-    /* db_rebuild() puts another file under the name.  Readers keep the one they have
+    /* dbfile_rebuild() puts another file under the name.  Readers keep the one they have
      * until their next request, and open none while it does so. */
     pthread_rwlock_t name_lock;
 
@@ -224,9 +224,9 @@ struct db_reader {
     void *on_copied_arg;
 };
 
-/* What db_rebuild() writes, before it takes the database's name. */
+/* What dbfile_rebuild() writes, before it takes the database's name. */
 #define DB_REBUILD_SUFFIX "-rebuild"
-/* What db_keep() leaves. */
+/* What dbfile_keep() leaves. */
 #define DB_KEPT_SUFFIX "-kept"
 
 /* --- open.c ----------------------------------------------------------------------- */
@@ -321,12 +321,12 @@ int db_effect_table(struct db *d, const char *name);
 void db_effect_end(struct db *d);
 /* sqlite/row.c: add the new values of the row that is being changed to the hash.  0: they
  * have to be asked for.  Not there with SQLite as a library of the system. */
-int db_row_new(sqlite3 *sqlite, uint64_t *hash) __attribute__((weak));
+int row_new(sqlite3 *sqlite, uint64_t *hash) __attribute__((weak));
 /* sqlite/vacuum.c: the next VACUUM gives no row another number.  Not there, as above. */
-void db_vacuum_keeps_rowids(sqlite3 *sqlite, bool on) __attribute__((weak));
+void vacuum_keeps_rowids(sqlite3 *sqlite, bool on) __attribute__((weak));
 /* sqlite/parts.c: s has failed: does what it did before stay?  Not there, as above: then no
  * statement is run in parts. */
-bool db_parts_stay(const sqlite3_stmt *s) __attribute__((weak));
+bool parts_stay(const sqlite3_stmt *s) __attribute__((weak));
 /* The same, by asking for them. */
 uint64_t db_row_asked(sqlite3 *sqlite, uint64_t hash);
 /* Go on with it by a value, whatever type of number that is kept as. */
@@ -357,7 +357,7 @@ bool db_sink_columns(struct db_prep *p, bool qualify, struct row_sink *sink);
 #define DB_BEGUN_ALONE                                                                   \
     "a transaction ends with its request: send BEGIN, its statements and COMMIT "        \
     "together"
-/* For db_text_cut(). */
+/* For sql_cut(). */
 #define DB_CUT                                                                           \
     "the statement has a NUL character, behind which SQLite reads nothing: give text "   \
     "as "                                                                                \

@@ -27,24 +27,24 @@ enum {
 };
 
 /* 'localtime' must not depend on the machine's time zone: every node is in UTC. */
-static int utc_localtime(const void *t, void *out)
+static int open_utc_localtime(const void *t, void *out)
 {
     return gmtime_r(t, out) == NULL;
 }
 
-static void configure_sqlite(void)
+static void open_configure_sqlite(void)
 {
-    db_allowance_configure();
+    allowance_configure();
     /* No stock of pages for each new cache: it would count as one large value. */
     sqlite3_config(SQLITE_CONFIG_PAGECACHE, NULL, 0, 0);
     /* Its statistics cost a global lock for each allocation. */
     sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
-    db_chance_configure();
-    sqlite3_test_control(SQLITE_TESTCTRL_LOCALTIME_FAULT, 2, utc_localtime);
+    chance_configure();
+    sqlite3_test_control(SQLITE_TESTCTRL_LOCALTIME_FAULT, 2, open_utc_localtime);
     (void)sqlite3_initialize();
 }
 
-static int on_wal_commit(void *arg, sqlite3 *sqlite, const char *schema, int frames)
+static int open_on_wal_commit(void *arg, sqlite3 *sqlite, const char *schema, int frames)
 {
     struct db *d = arg;
     (void)sqlite;
@@ -71,16 +71,16 @@ int db_extensions_load(const struct db *d, sqlite3 *sqlite, struct why *why)
         text = NULL;
     }
     sqlite3_db_config(sqlite, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0, NULL);
-    if (rc == SQLITE_OK && db_trust_functions) db_trust_functions(sqlite);
+    if (rc == SQLITE_OK && trust_functions) trust_functions(sqlite);
     return rc;
 }
 
-static int prepare_control(struct db_conn *c, const char *sql, sqlite3_stmt **out)
+static int open_prepare_control(struct db_conn *c, const char *sql, sqlite3_stmt **out)
 {
     return sqlite3_prepare_v3(c->sqlite, sql, -1, SQLITE_PREPARE_PERSISTENT, out, NULL);
 }
 
-static int setup_writer(struct db_conn *c)
+static int open_setup_writer(struct db_conn *c)
 {
     struct db *d = c->db;
     int rc = sqlite3_exec(c->sqlite,
@@ -90,16 +90,17 @@ static int setup_writer(struct db_conn *c)
                           "PRAGMA secure_delete=OFF;"
                           "PRAGMA cache_size=-16000;",
                           NULL, NULL, NULL);
-    if (rc == SQLITE_OK) rc = prepare_control(c, "BEGIN", &d->begin);
-    if (rc == SQLITE_OK) rc = prepare_control(c, "COMMIT", &d->commit);
-    if (rc == SQLITE_OK) rc = prepare_control(c, "SAVEPOINT request", &d->savepoint);
-    if (rc == SQLITE_OK) rc = prepare_control(c, "RELEASE request", &d->release);
-    if (rc == SQLITE_OK) rc = prepare_control(c, "ROLLBACK TO request", &d->rollback_to);
+    if (rc == SQLITE_OK) rc = open_prepare_control(c, "BEGIN", &d->begin);
+    if (rc == SQLITE_OK) rc = open_prepare_control(c, "COMMIT", &d->commit);
+    if (rc == SQLITE_OK) rc = open_prepare_control(c, "SAVEPOINT request", &d->savepoint);
+    if (rc == SQLITE_OK) rc = open_prepare_control(c, "RELEASE request", &d->release);
+    if (rc == SQLITE_OK)
+        rc = open_prepare_control(c, "ROLLBACK TO request", &d->rollback_to);
     if (rc != SQLITE_OK) return rc;
 
-    sqlite3_wal_hook(c->sqlite, on_wal_commit, d); /* and no automatic checkpoints */
+    sqlite3_wal_hook(c->sqlite, open_on_wal_commit, d); /* and no automatic checkpoints */
     sqlite3_preupdate_hook(c->sqlite, db_effect_hook, d);
-    sqlite3_progress_handler(c->sqlite, STEP_BLOCK, db_steps_hook, &d->steps);
+    sqlite3_progress_handler(c->sqlite, STEP_BLOCK, steps_hook, &d->steps);
     /* From now on nobody else can write (vfs_clock.c). */
     rc = sqlite3_exec(c->sqlite, "BEGIN IMMEDIATE; COMMIT", NULL, NULL, NULL);
     if (rc != SQLITE_OK) return rc;
@@ -113,7 +114,7 @@ static int setup_writer(struct db_conn *c)
 
 /* The first read opens WAL and wal-index, by their names: so it comes before those may be
  * another file's.  What is wrong with the content is for a request to find out. */
-static int setup_reader(struct db_conn *c)
+static int open_setup_reader(struct db_conn *c)
 {
     uint64_t part = c->db->reads.memory / CACHE_PARTS / 1024;
     char sql[128];
@@ -128,27 +129,27 @@ static int setup_reader(struct db_conn *c)
     return rc;
 }
 
-static enum err written_by_others(const struct db *d, struct why *why)
+static enum err open_written_by_others(const struct db *d, struct why *why)
 {
     return why_set(why, ERR_CORRUPT, "another program has written to %s", d->file);
 }
 
 /* While there was no write connection others could write, and no entry says so: is the WAL
  * as it was left?  Of what they have copied back already the sums tell (sums.c). */
-static enum err look_for_others(const struct db_conn *c, struct why *why)
+static enum err open_look_for_others(const struct db_conn *c, struct why *why)
 {
     const struct db_wal *left = &c->db->left;
     struct db_wal now;
-    enum err e = db_wal_look(c->sqlite, &now, why);
+    enum err e = wal_index_look(c->sqlite, &now, why);
 
     if (e) return e;
     if (now.frames == left->frames &&
         (now.frames == 0 || memcmp(now.salt, left->salt, sizeof now.salt) == 0))
         return ERR_OK;
-    return written_by_others(c->db, why);
+    return open_written_by_others(c->db, why);
 }
 
-static enum err conn_open(struct db_conn **out, struct db *d, const char *file,
+static enum err open_conn(struct db_conn **out, struct db *d, const char *file,
                           const sqlite3_vfs *vfs, bool writer, struct why *why)
 {
     struct db_conn *c = calloc(1, sizeof *c);
@@ -167,11 +168,11 @@ static enum err conn_open(struct db_conn **out, struct db *d, const char *file,
     c->rows = &d->effect.rows;
     c->weight = &d->weight;
     c->steps = &d->steps;
-    db_stmt_cache_init(&c->cache);
+    stmt_cache_init(&c->cache);
     /* FTS5 marks values with a number that it draws when a connection is opened. */
-    if (writer) db_chance_begin(&d->chance, 1, NULL);
+    if (writer) chance_begin(&d->chance, 1, NULL);
     int rc = sqlite3_open_v2(file, &c->sqlite, flags, vfs->zName);
-    db_chance_end();
+    chance_end();
     /* SQLite is content with reading where it may not write. */
     if (rc == SQLITE_OK && writer && sqlite3_db_readonly(c->sqlite, "main") != 0) {
         db_conn_close(c);
@@ -180,22 +181,22 @@ static enum err conn_open(struct db_conn **out, struct db *d, const char *file,
     if (rc == SQLITE_OK) {
         sqlite3_extended_result_codes(c->sqlite, 1);
         sqlite3_busy_timeout(c->sqlite, BUSY_MS);
-        db_limits_set(c->sqlite, writer);
+        limits_set(c->sqlite, writer);
         sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
         sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_ENABLE_FKEY,
                           (int)(writer ? d->keys : d->foreign_keys), NULL);
-        db_harden(c->sqlite);
-        rc = db_functions_register(c);
-        if (rc == SQLITE_OK) rc = writer ? setup_writer(c) : setup_reader(c);
-        if (rc == SQLITE_OK) rc = db_allow_listed(c);
-        if (rc == SQLITE_OK && writer) rc = db_counters_register(c);
+        trust_harden(c->sqlite);
+        rc = functions_register(c);
+        if (rc == SQLITE_OK) rc = writer ? open_setup_writer(c) : open_setup_reader(c);
+        if (rc == SQLITE_OK) rc = allowed_list(c);
+        if (rc == SQLITE_OK && writer) rc = counters_register(c);
     }
     if (rc != SQLITE_OK) {
-        enum err e = db_conn_why(c, rc, why, "open database");
+        enum err e = dbconn_why(c, rc, why, "open database");
         db_conn_close(c);
         return e;
     }
-    enum err e = writer && d->path ? look_for_others(c, why) : ERR_OK;
+    enum err e = writer && d->path ? open_look_for_others(c, why) : ERR_OK;
     if (e) {
         db_conn_close(c);
         return e;
@@ -204,11 +205,11 @@ static enum err conn_open(struct db_conn **out, struct db *d, const char *file,
         db_conn_close(c);
         return ERR_INVALID;
     }
-    sqlite3_set_authorizer(c->sqlite, db_authorize, c);
+    sqlite3_set_authorizer(c->sqlite, authorizer_decide, c);
     db_settings_apply(c);
     if (writer) {
-        atomic_store(&d->room.pages, (uint32_t)db_conn_int(c, "PRAGMA page_count"));
-        atomic_store(&d->room.unused, (uint32_t)db_conn_int(c, "PRAGMA freelist_count"));
+        atomic_store(&d->room.pages, (uint32_t)dbconn_int(c, "PRAGMA page_count"));
+        atomic_store(&d->room.unused, (uint32_t)dbconn_int(c, "PRAGMA freelist_count"));
     }
     *out = c;
     return ERR_OK;
@@ -219,9 +220,9 @@ enum err db_conn_open(struct db_conn **out, struct db *d, bool writer, struct wh
     enum err e;
 
     if (writer) /* it is who replaces the file */
-        return conn_open(out, d, d->file, d->vfs_write, true, why);
+        return open_conn(out, d, d->file, d->vfs_write, true, why);
     pthread_rwlock_rdlock(&d->name_lock);
-    e = conn_open(out, d, d->file, d->vfs_read, false, why);
+    e = open_conn(out, d, d->file, d->vfs_read, false, why);
     pthread_rwlock_unlock(&d->name_lock);
     return e;
 }
@@ -229,7 +230,7 @@ enum err db_conn_open(struct db_conn **out, struct db *d, bool writer, struct wh
 enum err db_conn_open_copy(struct db_conn **out, struct db *d, const char *path,
                            const sqlite3_vfs *vfs, struct why *why)
 {
-    return conn_open(out, d, path, vfs, false, why);
+    return open_conn(out, d, path, vfs, false, why);
 }
 
 void db_conn_close(struct db_conn *c)
@@ -245,7 +246,7 @@ void db_conn_close(struct db_conn *c)
             *control[i] = NULL;
         }
     }
-    db_stmt_cache_clear(&c->cache);
+    stmt_cache_clear(&c->cache);
     free(c->values);
     free(c->new_table);
     sqlite3_close(c->sqlite);
@@ -293,7 +294,7 @@ enum err db_go_by_keys(struct db *d, enum db_keys keys, struct why *why)
 /* --- the database ------------------------------------------------------------------- */
 
 /* The WAL, and what one entry writes besides, must fit into a file (ulimit -f). */
-static int valve(void)
+static int open_valve(void)
 {
     struct rlimit limit;
     uint64_t frames = WAL_VALVE;
@@ -304,14 +305,15 @@ static int valve(void)
     return frames > 0 ? (int)frames : 1;
 }
 
-static enum err copy_options(struct db *d, const struct db_options *o, struct why *why)
+static enum err open_copy_options(struct db *d, const struct db_options *o,
+                                  struct why *why)
 {
     d->foreign_keys = d->keys = o->foreign_keys;
     d->extensions_id = o->extensions_id;
     d->logger = o->logger;
     d->metrics = o->metrics;
     d->clock = clock_real();
-    d->wal_valve = valve();
+    d->wal_valve = open_valve();
     d->file = strdup(o->path ? o->path : "/main");
     d->path = o->path ? strdup(o->path) : NULL;
     d->scratch_dir = strdup(o->scratch_dir ? o->scratch_dir : "/tmp");
@@ -331,7 +333,7 @@ static enum err copy_options(struct db *d, const struct db_options *o, struct wh
 }
 
 /* An empty file that others may read, and nothing left of an earlier one. */
-static enum err fresh_file(const char *path, struct why *why)
+static enum err open_fresh_file(const char *path, struct why *why)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm", "-journal",
                                            DB_REBUILD_SUFFIX};
@@ -358,24 +360,24 @@ static enum err open_vfs(struct db *d, struct why *why)
 
     if (d->path) {
         base = sqlite3_vfs_find(NULL);
-        db_sums_use(&d->sums, db_sums_new(&d->sums));
+        sums_use(&d->sums, sums_new(&d->sums));
     } else {
-        e = db_vfs_mem_new(&d->mem, d->scratch_dir, why);
-        if (!e) base = db_vfs_mem_vfs(d->mem);
+        e = vfs_mem_new(&d->mem, d->scratch_dir, why);
+        if (!e) base = vfs_mem_vfs(d->mem);
     }
-    if (!e) e = db_vfs_read_new(&d->vfs_read, base, &d->sums, d->scratch_dir, why);
+    if (!e) e = vfs_read_new(&d->vfs_read, base, &d->sums, d->scratch_dir, why);
     if (!e)
-        e = db_vfs_clock_new(&d->vfs_write, base, &d->write_time_ns, &d->room, &d->sums,
-                             d->scratch_dir, why);
+        e = vfs_clock_new(&d->vfs_write, base, &d->write_time_ns, &d->room, &d->sums,
+                          d->scratch_dir, why);
     return e;
 }
 
-static enum err look_at_size(struct db *d, uint32_t pages, struct why *why)
+static enum err open_look_at_size(struct db *d, uint32_t pages, struct why *why)
 {
     struct db_wal wal;
-    enum err e = db_wal_look(d->w->sqlite, &wal, why);
+    enum err e = wal_index_look(d->w->sqlite, &wal, why);
 
-    if (!e && wal.pages != pages) e = written_by_others(d, why);
+    if (!e && wal.pages != pages) e = open_written_by_others(d, why);
     return e;
 }
 
@@ -389,23 +391,23 @@ static enum err open_db(struct db **out, const struct db_options *o,
     enum err e;
 
     *out = NULL;
-    pthread_once(&once, configure_sqlite);
+    pthread_once(&once, open_configure_sqlite);
     if (!d) return why_set(why, ERR_NOMEM, "open database: out of memory");
     map_init(&d->schema.virtuals, rand_entropy());
-    db_reads_init(&d->reads);
+    allowance_reads_init(&d->reads);
     db_changes_init(&d->changes);
     db_redo_init(&d->redo);
-    db_sums_init(&d->sums, o->damaged, o->damaged_arg);
+    sums_init(&d->sums, o->damaged, o->damaged_arg);
     pthread_rwlock_init(&d->name_lock, NULL);
     pthread_mutex_init(&d->settings.lock, NULL);
     pthread_mutex_init(&d->wrong.lock, NULL);
     d->schema.stale = true;
     d->schema.used = DB_SCHEMA_UNKNOWN;
-    e = copy_options(d, o, why);
-    if (!e && d->path && !state) e = fresh_file(d->path, why);
+    e = open_copy_options(d, o, why);
+    if (!e && d->path && !state) e = open_fresh_file(d->path, why);
     if (!e) e = open_vfs(d, why);
     if (!e) e = db_conn_open(&d->w, d, true, why);
-    if (!e) e = look_at_size(d, state ? state->pages : 1, why);
+    if (!e) e = open_look_at_size(d, state ? state->pages : 1, why);
     if (e) {
         db_close(d);
         return e;
@@ -425,7 +427,7 @@ enum err db_open(struct db **out, const struct db_options *o, struct why *why)
     return open_db(out, o, NULL, why);
 }
 
-/* Nothing but the main file counts, which db_can_reuse() has seen to. */
+/* Nothing but the main file counts, which dbfile_can_reuse() has seen to. */
 enum err db_open_existing(struct db **out, const struct db_options *o,
                           const struct db_state *state, struct why *why)
 {
@@ -455,14 +457,14 @@ void db_close(struct db *d)
     if (!d) return;
     CHECK(atomic_load(&d->n_readers) == 0);
     db_conn_close(d->w);
-    db_vfs_clock_free(d->vfs_write);
-    db_vfs_read_free(d->vfs_read);
-    db_vfs_mem_free(d->mem);
-    db_schema_free(&d->schema);
-    db_reads_fini(&d->reads);
+    vfs_clock_free(d->vfs_write);
+    vfs_read_free(d->vfs_read);
+    vfs_mem_free(d->mem);
+    schema_free(&d->schema);
+    allowance_reads_fini(&d->reads);
     db_changes_fini(&d->changes);
     db_redo_fini(&d->redo);
-    db_sums_fini(&d->sums);
+    sums_fini(&d->sums);
     for (size_t i = 0; i < d->n_extensions; i++) free(d->extensions[i]);
     free(d->extensions);
     free(d->scratch_dir);

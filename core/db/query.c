@@ -26,7 +26,7 @@ const struct db_value *db_row_values(struct db_conn *c, struct db_prep *p)
 
     if (n > c->values_cap) {
         struct db_value *grown = realloc(c->values, n * sizeof *grown);
-        if (!grown) return db_weight_lacks(SQLITE_NOMEM), NULL;
+        if (!grown) return weight_lacks(SQLITE_NOMEM), NULL;
         c->values = grown;
         c->values_cap = n;
     }
@@ -59,7 +59,8 @@ const struct db_value *db_row_values(struct db_conn *c, struct db_prep *p)
 
 /* "table.column" where the table is known, in one allocation behind the array; NULL when
  * out of memory. */
-static struct row_column *qualified(struct db_prep *p, const struct row_column *cols)
+static struct row_column *query_qualified(struct db_prep *p,
+                                          const struct row_column *cols)
 {
     size_t n = (size_t)p->n_cols, bytes = n * sizeof(struct row_column);
     for (size_t i = 0; i < n; i++) {
@@ -67,7 +68,7 @@ static struct row_column *qualified(struct db_prep *p, const struct row_column *
         bytes += strlen(cols[i].name) + 2 + (table ? strlen(table) : 0);
     }
     struct row_column *out = malloc(bytes);
-    if (!out) return db_weight_lacks(SQLITE_NOMEM), NULL;
+    if (!out) return weight_lacks(SQLITE_NOMEM), NULL;
     char *at = (char *)(out + n);
     for (size_t i = 0; i < n; i++) {
         const char *table = sqlite3_column_table_name(p->handle, (int)i);
@@ -80,13 +81,13 @@ static struct row_column *qualified(struct db_prep *p, const struct row_column *
 
 bool db_sink_columns(struct db_prep *p, bool qualify, struct row_sink *sink)
 {
-    const struct row_column *cols = db_prep_columns(p);
+    const struct row_column *cols = stmt_columns(p);
     if (!cols) return false;
     if (!qualify || p->n_cols == 0) {
         sink->ops->columns(sink, cols, (size_t)p->n_cols);
         return true;
     }
-    struct row_column *long_names = qualified(p, cols);
+    struct row_column *long_names = query_qualified(p, cols);
     if (!long_names) return false;
     sink->ops->columns(sink, long_names, (size_t)p->n_cols);
     free(long_names);
@@ -109,73 +110,74 @@ struct query {
     bool stop;           /* the sink takes no more */
 };
 
-static void fail_text(struct query *q, bool read_side, const char *text)
+static void query_fail_text(struct query *q, bool read_side, const char *text)
 {
     metrics_add(q->c->db->metrics, METRIC_db_query_errors, 1);
     db_sink_error(q->sink, read_side, text);
 }
 
-static void fail_sqlite(struct query *q, const struct db_prep *p, int rc, bool read_side)
+static void query_fail_sqlite(struct query *q, const struct db_prep *p, int rc,
+                              bool read_side)
 {
     char text[DB_ALLOWANCE_TEXT], sqlite[DB_WORDS_MAX];
-    const char *words = db_allowance_words(q->allowance, text);
+    const char *words = allowance_words(q->allowance, text);
 
     if ((rc & 0xff) == SQLITE_NOMEM) q->c->dirty = true; /* it may hold a lot */
-    fail_text(q, read_side, words ? words : db_sqlite_words(q->c, p, rc, sqlite));
+    query_fail_text(q, read_side, words ? words : words_of_sqlite(q->c, p, rc, sqlite));
 }
 
-static int step(struct query *q, struct db_prep *p)
+static int query_step(struct query *q, struct db_prep *p)
 {
     int rc = sqlite3_step(p->handle);
 
     /* Not all of SQLite heeds that something could not be read. */
-    return db_allowance_lost(q->allowance) ? SQLITE_INTERRUPT : rc;
+    return allowance_lost(q->allowance) ? SQLITE_INTERRUPT : rc;
 }
 
 /* The sink takes no more.  If the time was over while it waited for its reader, that is an
  * error as any other. */
-static void end_refused(struct query *q, const struct db_prep *p)
+static void query_end_refused(struct query *q, const struct db_prep *p)
 {
-    q->stop = !db_allowance_over(q->allowance) || q->allowance->over == DB_OVER_LEFT;
-    if (!q->stop) fail_sqlite(q, p, SQLITE_INTERRUPT, true);
+    q->stop = !allowance_over(q->allowance) || q->allowance->over == DB_OVER_LEFT;
+    if (!q->stop) query_fail_sqlite(q, p, SQLITE_INTERRUPT, true);
 }
 
 /* Step to the end; rows go to the sink if this is the last piece of its string. */
-static bool run_rows(struct query *q, struct db_prep *p, bool last)
+static bool query_run_rows(struct query *q, struct db_prep *p, bool last)
 {
-    int rc = step(q, p); /* first: it may find that the schema has changed */
+    int rc = query_step(q, p); /* first: it may find that the schema has changed */
 
     if (rc != SQLITE_ROW && rc != SQLITE_DONE) {
-        fail_sqlite(q, p, rc, true);
+        query_fail_sqlite(q, p, rc, true);
         return false;
     }
     if (last && !db_sink_columns(p, q->req->qualify_columns, q->sink)) {
-        fail_text(q, true, sqlite3_errstr(SQLITE_NOMEM));
+        query_fail_text(q, true, sqlite3_errstr(SQLITE_NOMEM));
         return false;
     }
     while (rc == SQLITE_ROW) {
         if (last) {
             const struct db_value *row = db_row_values(q->c, p);
             if (!row) {
-                fail_text(q, true, sqlite3_errstr(SQLITE_NOMEM));
+                query_fail_text(q, true, sqlite3_errstr(SQLITE_NOMEM));
                 return false;
             }
             if (!q->sink->ops->row(q->sink, row, (size_t)p->n_cols)) {
-                end_refused(q, p);
+                query_end_refused(q, p);
                 return false;
             }
         }
-        rc = step(q, p);
+        rc = query_step(q, p);
     }
     if (rc != SQLITE_DONE) {
-        fail_sqlite(q, p, rc, true);
+        query_fail_sqlite(q, p, rc, true);
         return false;
     }
     return true;
 }
 
-static bool run_piece(struct query *q, struct db_prep *p, const struct db_binding *b,
-                      size_t *used, bool last)
+static bool query_run_piece(struct query *q, struct db_prep *p,
+                            const struct db_binding *b, size_t *used, bool last)
 {
     char text[DB_BIND_ERR_MAX];
 
@@ -184,23 +186,23 @@ static bool run_piece(struct query *q, struct db_prep *p, const struct db_bindin
         return true;
     }
     if (!(p->flags & PREP_READ)) {
-        fail_text(q, true, REFUSED);
+        query_fail_text(q, true, REFUSED);
         return false;
     }
-    if (!db_bind(q->c, p, b, used, text)) {
-        fail_text(q, true, text);
+    if (!bind_params(q->c, p, b, used, text)) {
+        query_fail_text(q, true, text);
         return false;
     }
-    return run_rows(q, p, last);
+    return query_run_rows(q, p, last);
 }
 
 /* The connection has been changed by the statement that was prepared just now. */
-static void see_settings(struct db_conn *c)
+static void query_see_settings(struct db_conn *c)
 {
     if (c->seen.pragma_setting) c->dirty = true;
 }
 
-static void run_string(struct query *q, const struct db_stmt *in)
+static void query_run_string(struct query *q, const struct db_stmt *in)
 {
     const char *at = in->sql, *end = in->sql + in->sql_len, *tail;
     struct db_binding b;
@@ -209,36 +211,36 @@ static void run_string(struct query *q, const struct db_stmt *in)
     bool last, ok;
 
     if (in->sql_len == 0) return;
-    if (!db_allowance_goes_on(q->allowance)) {
-        fail_sqlite(q, NULL, SQLITE_INTERRUPT, true);
+    if (!allowance_goes_on(q->allowance)) {
+        query_fail_sqlite(q, NULL, SQLITE_INTERRUPT, true);
         return;
     }
-    if (db_text_cut(in->sql, in->sql_len)) {
-        fail_text(q, true, DB_CUT);
+    if (sql_cut(in->sql, in->sql_len)) {
+        query_fail_text(q, true, DB_CUT);
         return;
     }
-    if (!db_binding_init(&b, in, true, q->req->limited, text)) {
-        fail_text(q, true, text);
+    if (!bind_init(&b, in, true, q->req->limited, text)) {
+        query_fail_text(q, true, text);
         return;
     }
     do {
         struct db_prep *p;
-        int rc = db_prepare(q->c, at, (size_t)(end - at), at == in->sql, &p, &tail);
-        see_settings(q->c);
+        int rc = stmt_prepare(q->c, at, (size_t)(end - at), at == in->sql, &p, &tail);
+        query_see_settings(q->c);
         if (rc != SQLITE_OK) {
-            fail_sqlite(q, NULL, rc, !q->req->rows);
+            query_fail_sqlite(q, NULL, rc, !q->req->rows);
             return;
         }
-        last = db_text_blank(tail, end);
-        ok = run_piece(q, p, &b, &used, last);
-        db_prep_done(q->c, p);
+        last = sql_blank(tail, end);
+        ok = query_run_piece(q, p, &b, &used, last);
+        stmt_done(q->c, p);
         at = tail;
     } while (ok && !last);
     if (ok) q->sink->ops->rows_end(q->sink, clock_mono_ns(clock_real()) - q->started_ns);
 }
 
-static void run_request(struct db_reader *r, const struct db_request *req,
-                        struct row_sink *sink)
+static void query_run_request(struct db_reader *r, const struct db_request *req,
+                              struct row_sink *sink)
 {
     struct db_conn *c = r->conn;
     struct query q = {.c = c, .allowance = &r->allowance, .req = req, .sink = sink};
@@ -246,14 +248,14 @@ static void run_request(struct db_reader *r, const struct db_request *req,
     metrics_add(c->db->metrics, METRIC_db_queries, (int64_t)req->n);
     if (req->transaction) {
         metrics_add(c->db->metrics, METRIC_db_query_transactions, 1);
-        db_conn_exec(c, "BEGIN");
+        dbconn_exec(c, "BEGIN");
     }
     for (size_t i = 0; i < req->n && !q.stop; i++) {
         q.started_ns = clock_mono_ns(clock_real());
-        run_string(&q, &req->stmts[i]);
+        query_run_string(&q, &req->stmts[i]);
     }
     if (sqlite3_get_autocommit(c->sqlite)) return;
-    db_conn_exec(c, "ROLLBACK");
+    dbconn_exec(c, "ROLLBACK");
     /* As on the write path: who says BEGIN alone would take the next request for a part
      * of the transaction, and ROLLBACK for a way back. */
     if (!req->transaction && !q.stop)
@@ -262,18 +264,18 @@ static void run_request(struct db_reader *r, const struct db_request *req,
 
 /* --- readers ------------------------------------------------------------------------ */
 
-static int on_progress(void *allowance)
+static int query_on_progress(void *allowance)
 {
-    return db_allowance_over_or_waits(allowance);
+    return allowance_over_or_waits(allowance);
 }
 
-static enum err open_conn(struct db_reader *r, struct why *why)
+static enum err query_open_conn(struct db_reader *r, struct why *why)
 {
     enum err e = db_conn_open(&r->conn, r->db, false, why);
 
     r->allowance.sqlite = e ? NULL : r->conn->sqlite;
     if (!e)
-        sqlite3_progress_handler(r->conn->sqlite, PROGRESS_OPS, on_progress,
+        sqlite3_progress_handler(r->conn->sqlite, PROGRESS_OPS, query_on_progress,
                                  &r->allowance);
     return e;
 }
@@ -288,12 +290,12 @@ enum err db_reader_open(struct db *d, struct db_reader **out, struct why *why)
     r->db = d;
     r->replaced = atomic_load(&d->replaced);
     r->schemas = atomic_load(&d->schemas);
-    db_allowance_init(&r->allowance, &d->reads);
-    before = db_allowance_enter(&r->allowance);
-    enum err e = open_conn(r, why);
-    db_allowance_leave(before);
+    allowance_init(&r->allowance, &d->reads);
+    before = allowance_enter(&r->allowance);
+    enum err e = query_open_conn(r, why);
+    allowance_leave(before);
     if (e) {
-        db_allowance_fini(&r->allowance);
+        allowance_fini(&r->allowance);
         free(r);
         return e;
     }
@@ -308,7 +310,7 @@ bool db_reader_fits(const struct db *d)
     uint64_t n = atomic_load(&d->n_readers) + 1;
 
     return process_has_files() &&
-           db_reads_fit(&d->reads, n * atomic_load(&d->reader_bytes));
+           allowance_reads_fit(&d->reads, n * atomic_load(&d->reader_bytes));
 }
 
 bool db_reader_is_old(const struct db_reader *r)
@@ -322,18 +324,18 @@ void db_reader_close(struct db_reader *r)
     struct db_allowance *before;
 
     if (!r) return;
-    before = db_allowance_enter(&r->allowance);
-    db_image_fini(&r->image);
+    before = allowance_enter(&r->allowance);
+    wal_index_image_fini(&r->image);
     db_conn_close(r->conn);
-    db_allowance_leave(before);
-    db_allowance_fini(&r->allowance);
+    allowance_leave(before);
+    allowance_fini(&r->allowance);
     atomic_fetch_sub(&r->db->n_readers, 1);
     free(r);
 }
 
 void db_end_reads(struct db *d)
 {
-    db_reads_lose(&d->reads, UINT64_MAX);
+    vfs_read_lose(&d->reads, UINT64_MAX);
 }
 
 /* A connection whose settings a client has changed is not given to the next one; nor one
@@ -348,12 +350,12 @@ enum err db_reader_refresh(struct db_reader *r, struct why *why)
     r->schemas = atomic_load_explicit(&r->db->schemas, memory_order_relaxed);
     if (r->conn && !r->conn->dirty && r->replaced == replaced) return ERR_OK;
     r->replaced = replaced;
-    before = db_allowance_enter(&r->allowance);
-    db_image_fini(&r->image);
+    before = allowance_enter(&r->allowance);
+    wal_index_image_fini(&r->image);
     r->pinned = false;
     db_conn_close(r->conn);
-    e = open_conn(r, why);
-    db_allowance_leave(before);
+    e = query_open_conn(r, why);
+    allowance_leave(before);
     return e;
 }
 
@@ -362,9 +364,9 @@ void db_reader_renew(struct db_reader *r)
     struct db_allowance *before;
 
     if (db_reader_refresh(r, NULL) != ERR_OK) return;
-    before = db_allowance_enter(&r->allowance);
-    db_conn_exec(r->conn, "SELECT 1 FROM sqlite_schema LIMIT 1");
-    db_allowance_leave(before);
+    before = allowance_enter(&r->allowance);
+    dbconn_exec(r->conn, "SELECT 1 FROM sqlite_schema LIMIT 1");
+    allowance_leave(before);
 }
 
 uint64_t db_reads_freed(struct db *d)
@@ -372,19 +374,19 @@ uint64_t db_reads_freed(struct db *d)
     return atomic_exchange(&d->reads.freed, 0);
 }
 
-/* From here to end() for a client, with all limits. */
-static struct db_allowance *begin(struct db_reader *r, const struct db_stop *stop,
-                                  uint64_t timeout_ns)
+/* From here to query_end() for a client, with all limits. */
+static struct db_allowance *query_begin(struct db_reader *r, const struct db_stop *stop,
+                                        uint64_t timeout_ns)
 {
-    db_allowance_begin(&r->allowance, stop, timeout_ns);
-    return db_allowance_enter(&r->allowance);
+    allowance_begin(&r->allowance, stop, timeout_ns);
+    return allowance_enter(&r->allowance);
 }
 
-static void end(struct db_reader *r, struct db_allowance *before)
+static void query_end(struct db_reader *r, struct db_allowance *before)
 {
-    if (db_allowance_lost(&r->allowance)) r->conn->dirty = true;
-    db_allowance_end(&r->allowance);
-    db_allowance_leave(before);
+    if (allowance_lost(&r->allowance)) r->conn->dirty = true;
+    allowance_end(&r->allowance);
+    allowance_leave(before);
 }
 
 enum err db_reader_query(struct db_reader *r, const struct db_request *req,
@@ -395,66 +397,66 @@ enum err db_reader_query(struct db_reader *r, const struct db_request *req,
     enum err e = db_reader_refresh(r, why);
 
     if (e) return e;
-    before = begin(r, stop, req->timeout_ns);
-    sink->blocks_too_long = db_allowance_blocks_too_long;
+    before = query_begin(r, stop, req->timeout_ns);
+    sink->blocks_too_long = allowance_blocks_too_long;
     sink->blocks_arg = &r->allowance;
-    run_request(r, req, sink);
+    query_run_request(r, req, sink);
     sink->blocks_too_long = NULL;
-    end(r, before);
+    query_end(r, before);
     return ERR_OK;
 }
 
 /* To a reader whose schema is old, what is to be dropped may not be there: then SQLite says
  * of DROP ... IF EXISTS, which has nothing to do, that it reads. */
-static bool may_change_schema(const struct db_prep *p)
+static bool query_may_change_schema(const struct db_prep *p)
 {
     if (!p->handle || p->flags & (PREP_PLAIN | PREP_CONTROL)) return false;
-    enum db_word word = db_prep_word(p);
+    enum db_word word = stmt_word(p);
     return word == WORD_CREATE || word == WORD_ALTER || word == WORD_OTHER;
 }
 
 /* This reader could not find out, for want of memory or time.  As a write it would be in the
  * way of all nodes. */
-static bool must_read(const char *sql, const char *end, int rc)
+static bool query_must_read(const char *sql, const char *end, int rc)
 {
     static const char *const writes[] = {"insert", "replace", "update", "delete"};
     size_t len = (size_t)(end - sql);
-    enum db_word word = db_text_first_word(sql, len);
+    enum db_word word = sql_first_word(sql, len);
 
     if ((rc & 0xff) != SQLITE_NOMEM && (rc & 0xff) != SQLITE_INTERRUPT) return false;
     for (size_t i = 0; i < 4 && word == WORD_WITH; i++)
-        if (db_text_contains(sql, len, writes[i])) return false;
+        if (sql_contains(sql, len, writes[i])) return false;
     return word == WORD_SELECT || word == WORD_VALUES || word == WORD_WITH;
 }
 
 /* Every statement of the string does.  A setting that all nodes keep is for the write
  * path: here it would be gone with the request. */
-static bool reads_only(struct db_conn *c, const struct db_stmt *s)
+static bool query_reads_only(struct db_conn *c, const struct db_stmt *s)
 {
     const char *at = s->sql, *end = s->sql + s->sql_len, *tail;
     bool read;
 
     do {
         struct db_prep *p;
-        int rc = db_prepare(c, at, (size_t)(end - at), at == s->sql, &p, &tail);
+        int rc = stmt_prepare(c, at, (size_t)(end - at), at == s->sql, &p, &tail);
 
-        see_settings(c);
-        if (rc != SQLITE_OK) return must_read(at, end, rc);
-        read = (p->flags & PREP_READ) && !may_change_schema(p) &&
+        query_see_settings(c);
+        if (rc != SQLITE_OK) return query_must_read(at, end, rc);
+        read = (p->flags & PREP_READ) && !query_may_change_schema(p) &&
                !((p->flags & PREP_PRAGMA) && c->seen.session_pragma);
-        db_prep_done(c, p);
+        stmt_done(c, p);
         at = tail;
-    } while (read && !db_text_blank(tail, end));
+    } while (read && !sql_blank(tail, end));
     return read;
 }
 
 /* May the next statement be looked at? */
-static enum err may_go_on(struct db_reader *r, struct why *why)
+static enum err query_may_go_on(struct db_reader *r, struct why *why)
 {
     char text[DB_ALLOWANCE_TEXT];
 
-    if (db_allowance_goes_on(&r->allowance)) return ERR_OK;
-    return why_set(why, ERR_TIMEOUT, "%s", db_allowance_words(&r->allowance, text));
+    if (allowance_goes_on(&r->allowance)) return ERR_OK;
+    return why_set(why, ERR_TIMEOUT, "%s", allowance_words(&r->allowance, text));
 }
 
 enum err db_reader_is_read_only(struct db_reader *r, const struct db_request *req,
@@ -465,40 +467,40 @@ enum err db_reader_is_read_only(struct db_reader *r, const struct db_request *re
 
     *yes = db_reader_refresh(r, NULL) == ERR_OK;
     if (!*yes) return ERR_OK;
-    before = begin(r, stop, 0);
+    before = query_begin(r, stop, 0);
     for (size_t i = 0; i < req->n && *yes && !e; i++) {
-        *yes = reads_only(r->conn, &req->stmts[i]);
-        e = may_go_on(r, why);
+        *yes = query_reads_only(r->conn, &req->stmts[i]);
+        e = query_may_go_on(r, why);
     }
-    end(r, before);
+    query_end(r, before);
     return e;
 }
 
 /* SQLite stops at the first fault.  Unknown names are found after the grammar has
  * accepted the statement, so an error that speaks of them means that the text is SQL. */
-static bool is_syntax_error(const char *text)
+static bool query_is_syntax_error(const char *text)
 {
     return strstr(text, "syntax error") || strcmp(text, "incomplete input") == 0 ||
            strncmp(text, "unrecognized token", 18) == 0;
 }
 
-static void check_syntax(struct db_conn *c, const char *sql, const char *end, char *err,
-                         size_t err_size)
+static void query_check_syntax(struct db_conn *c, const char *sql, const char *end,
+                               char *err, size_t err_size)
 {
     const char *tail = end;
     struct db_prep *p;
 
     do {
-        int rc = db_prepare(c, sql, (size_t)(end - sql), false, &p, &tail);
-        see_settings(c);
+        int rc = stmt_prepare(c, sql, (size_t)(end - sql), false, &p, &tail);
+        query_see_settings(c);
         if (rc != SQLITE_OK) {
             const char *text = sqlite3_errmsg(c->sqlite);
-            if (is_syntax_error(text)) snprintf(err, err_size, "%s", text);
+            if (query_is_syntax_error(text)) snprintf(err, err_size, "%s", text);
             return;
         }
-        db_prep_done(c, p);
+        stmt_done(c, p);
         sql = tail;
-    } while (!db_text_blank(tail, end));
+    } while (!sql_blank(tail, end));
 }
 
 enum err db_reader_check_syntax(struct db_reader *r, const char *const *sql, size_t n,
@@ -509,13 +511,13 @@ enum err db_reader_check_syntax(struct db_reader *r, const char *const *sql, siz
     enum err e = db_reader_refresh(r, why);
 
     if (e) return e;
-    before = begin(r, stop, 0);
+    before = query_begin(r, stop, 0);
     for (size_t i = 0; i < n && !e; i++) {
         errors[i][0] = '\0';
-        check_syntax(r->conn, sql[i], sql[i] + strlen(sql[i]), errors[i],
-                     sizeof errors[i]);
-        e = may_go_on(r, why);
+        query_check_syntax(r->conn, sql[i], sql[i] + strlen(sql[i]), errors[i],
+                           sizeof errors[i]);
+        e = query_may_go_on(r, why);
     }
-    end(r, before);
+    query_end(r, before);
     return e;
 }

@@ -33,13 +33,14 @@ void db_redo_clear(struct db_redo *o)
     o->end = &o->first;
 }
 
-static struct db_value copy_value(struct arena *a, struct db_value v)
+static struct db_value redo_copy_value(struct arena *a, struct db_value v)
 {
     if (v.type == DB_TEXT || v.type == DB_BLOB) v.u.s.p = arena_dup(a, v.u.s.p, v.u.s.n);
     return v;
 }
 
-static void copy_statement(struct arena *a, struct db_stmt *out, const struct db_stmt *in)
+static void redo_copy_statement(struct arena *a, struct db_stmt *out,
+                                const struct db_stmt *in)
 {
     struct db_param *params = NULL;
 
@@ -47,7 +48,7 @@ static void copy_statement(struct arena *a, struct db_stmt *out, const struct db
     for (size_t i = 0; params && i < in->n_params; i++) {
         const char *name = in->params[i].name;
         params[i].name = name && *name ? arena_strdup(a, name) : NULL;
-        params[i].value = copy_value(a, in->params[i].value);
+        params[i].value = redo_copy_value(a, in->params[i].value);
     }
     out->sql = arena_strndup(a, in->sql, in->sql_len);
     out->sql_len = in->sql_len;
@@ -63,7 +64,7 @@ bool db_redo_add(struct db_redo *o, const struct db_context *ctx,
     struct db_stmt *stmts = arena_alloc(a, req->n * sizeof *stmts);
 
     for (size_t i = 0; i < req->n && !arena_failed(a); i++)
-        copy_statement(a, &stmts[i], &req->stmts[i]);
+        redo_copy_statement(a, &stmts[i], &req->stmts[i]);
     if (arena_failed(a)) return false;
     *r = (struct db_redone){.ctx = *ctx, .req = *req, .effect = effect};
     r->req.stmts = stmts;

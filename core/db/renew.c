@@ -41,20 +41,20 @@ static int renew(struct db *d, struct index *i)
     return SQLITE_OK;
 }
 
-static void set_wrong(struct db *d, const char *names)
+static void renew_set_wrong(struct db *d, const char *names)
 {
     pthread_mutex_lock(&d->wrong.lock);
     snprintf(d->wrong.names, sizeof d->wrong.names, "%s", names);
     pthread_mutex_unlock(&d->wrong.lock);
 }
 
-static bool has_other_extensions(const struct db *d)
+static bool renew_has_other_extensions(const struct db *d)
 {
     return d->indexes_with != d->extensions_id && d->indexes_with != DB_EXTENSIONS_UNTOLD;
 }
 
 /* Is it named there?  Names that had no room may be any. */
-static bool is_among(const char *names, const struct index *i)
+static bool renew_is_among(const char *names, const struct index *i)
 {
     char name[101];
 
@@ -63,7 +63,7 @@ static bool is_among(const char *names, const struct index *i)
 }
 
 /* "row 3 missing from index i", or that the rows themselves are in another order. */
-static bool is_about(const char *said, const struct index *i)
+static bool renew_is_about(const char *said, const struct index *i)
 {
     size_t len = strlen(said), name = strlen(i->name);
 
@@ -74,7 +74,7 @@ static bool is_about(const char *said, const struct index *i)
 
 /* Which indexes of a table does SQLite not find all rows in?  If it cannot tell, or has too
  * much to say, all may be wrong. */
-static void check_fit(sqlite3 *sqlite, struct index *of, size_t n)
+static void renew_check_fit(sqlite3 *sqlite, struct index *of, size_t n)
 {
     enum { SAID_MOST = 100 };
     char *sql = sqlite3_mprintf("PRAGMA main.integrity_check(\"%w\")", of->table);
@@ -86,7 +86,7 @@ static void check_fit(sqlite3 *sqlite, struct index *of, size_t n)
         const char *text = (const char *)sqlite3_column_text(s, 0);
 
         for (size_t i = 0; i < n && text; i++)
-            if (is_about(text, &of[i])) of[i].state = MAY_NOT_FIT;
+            if (renew_is_about(text, &of[i])) of[i].state = MAY_NOT_FIT;
         said++;
         rc = SQLITE_OK;
     }
@@ -100,7 +100,7 @@ static void check_fit(sqlite3 *sqlite, struct index *of, size_t n)
  * them, what was wrong before; NULL: all. */
 static int renew_list(struct db *d, struct indexes *in, const char *wrong)
 {
-    bool was = d->w->internal, ordered = wrong || has_other_extensions(d);
+    bool was = d->w->internal, ordered = wrong || renew_has_other_extensions(d);
 
     db_growth_lift(d);
     d->w->internal = true;
@@ -111,11 +111,12 @@ static int renew_list(struct db *d, struct indexes *in, const char *wrong)
 
         for (n = 0; i + n < in->n && strcmp(of[n].table, of->table) == 0; n++)
             any |= of[n].computed || (of[n].ordered && ordered);
-        if (any && !wrong) check_fit(d->w->sqlite, of, n);
+        if (any && !wrong) renew_check_fit(d->w->sqlite, of, n);
         for (size_t k = 0; k < n && rc == SQLITE_OK; k++) {
             bool may = of[k].computed || (of[k].ordered && ordered);
 
-            may = may && (wrong ? is_among(wrong, &of[k]) : of[k].state == MAY_NOT_FIT);
+            may = may &&
+                  (wrong ? renew_is_among(wrong, &of[k]) : of[k].state == MAY_NOT_FIT);
             of[k].state = may ? MAY_NOT_FIT : FITS;
             if (may) rc = renew(d, &of[k]);
         }
@@ -125,11 +126,11 @@ static int renew_list(struct db *d, struct indexes *in, const char *wrong)
 }
 
 /* If none is wrong, the next start need not look. */
-static void note_renewed(struct db *d)
+static void renew_note_renewed(struct db *d)
 {
     if (d->wrong.names[0] != '\0') return;
     d->indexes_by = (uint32_t)sqlite3_libversion_number();
-    if (has_other_extensions(d)) d->indexes_with = d->extensions_id;
+    if (renew_has_other_extensions(d)) d->indexes_with = d->extensions_id;
 }
 
 enum err db_renew_wrong(struct db *d, struct why *why)
@@ -142,9 +143,9 @@ enum err db_renew_wrong(struct db *d, struct why *why)
     e = db_commit(d, why); /* a failure may take back all that is open */
     if (e) return e;
     memcpy(wrong, d->wrong.names, sizeof wrong);
-    set_wrong(d, "");
-    if (renew_list(d, &in, wrong) != SQLITE_OK) set_wrong(d, wrong);
-    note_renewed(d);
+    renew_set_wrong(d, "");
+    if (renew_list(d, &in, wrong) != SQLITE_OK) renew_set_wrong(d, wrong);
+    renew_note_renewed(d);
     indexes_fini(&in);
     return ERR_OK;
 }
@@ -154,13 +155,13 @@ void db_renew_indexes(struct db *d)
     sqlite3 *sqlite = d->w->sqlite;
     struct indexes in = {0};
 
-    set_wrong(d, "");
+    renew_set_wrong(d, "");
     if (d->indexes_by == (uint32_t)sqlite3_libversion_number() &&
-        !has_other_extensions(d))
+        !renew_has_other_extensions(d))
         return;
     int rc = renew_list(d, &in, NULL);
     if (rc == SQLITE_OK) {
-        note_renewed(d);
+        renew_note_renewed(d);
         indexes_report(&in, MAY_NOT_FIT, "depend on SQLite's version, or on extensions",
                        d->logger);
     } else {

@@ -81,7 +81,7 @@ bool db_settings_see(struct db_conn *c)
         return true;
     }
     snprintf(ask, sizeof ask, "PRAGMA %s", p->name);
-    snprintf(value, sizeof value, "%lld", (long long)db_conn_int(c, ask));
+    snprintf(value, sizeof value, "%lld", (long long)dbconn_int(c, ask));
     db_settings_put(c->db, p, value);
     return false;
 }
@@ -96,7 +96,7 @@ void db_settings_apply(struct db_conn *c)
 
         sqlite3_snprintf(sizeof sql, sql, "PRAGMA %s='%q'", s->set[i].pragma->name,
                          s->set[i].value);
-        db_conn_exec(c, sql);
+        dbconn_exec(c, sql);
     }
     pthread_mutex_unlock(&s->lock);
 }

@@ -87,7 +87,7 @@ void null_rows_end(struct row_sink *s, uint64_t elapsed_ns);
 void null_written(struct row_sink *s, int64_t last_insert_id, int64_t rows_affected,
                   uint64_t elapsed_ns);
 
-static inline bool row_sink_blocks_too_long(const struct row_sink *s)
+static inline bool sink_blocks_too_long(const struct row_sink *s)
 {
     return s->blocks_too_long && s->blocks_too_long(s->blocks_arg);
 }

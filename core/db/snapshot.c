@@ -20,7 +20,7 @@
 enum { STATE_VERSION = 1, STATE_HEAD = 10 };
 enum { PIN_TRIES = 10000 }; /* each fails if a commit falls into some microseconds */
 
-static enum err state_save(struct db *d, struct db_state *out, struct why *why)
+static enum err snapshot_state_save(struct db *d, struct db_state *out, struct why *why)
 {
     uint8_t *p = out->bytes + STATE_HEAD, *end = out->bytes + DB_STATE_MAX;
 
@@ -51,7 +51,7 @@ static enum err state_save(struct db *d, struct db_state *out, struct why *why)
 }
 
 /* A text of the state; NULL if it is not ended. */
-static const char *take_text(const uint8_t **p, const uint8_t *end)
+static const char *snapshot_take_text(const uint8_t **p, const uint8_t *end)
 {
     const uint8_t *nul = memchr(*p, 0, (size_t)(end - *p));
     const char *text = (const char *)*p;
@@ -61,7 +61,8 @@ static const char *take_text(const uint8_t **p, const uint8_t *end)
     return text;
 }
 
-static enum err state_take(struct db *d, const struct db_state *in, struct why *why)
+static enum err snapshot_state_take(struct db *d, const struct db_state *in,
+                                    struct why *why)
 {
     const uint8_t *p = in->bytes + STATE_HEAD, *end = in->bytes + in->len;
 
@@ -75,8 +76,9 @@ static enum err state_take(struct db *d, const struct db_state *in, struct why *
     if (in->bytes[0] != STATE_VERSION)
         return why_set(why, ERR_UNSUPPORTED, "snapshot state is of a later version");
     for (uint8_t i = 0; i < in->bytes[9]; i++) {
-        const char *name = take_text(&p, end), *value = name ? take_text(&p, end) : NULL;
-        const struct db_pragma *pragma = value ? db_pragma_find(name) : NULL;
+        const char *name = snapshot_take_text(&p, end),
+                   *value = name ? snapshot_take_text(&p, end) : NULL;
+        const struct db_pragma *pragma = value ? authorizer_find_pragma(name) : NULL;
 
         if (pragma == NULL || strlen(value) >= sizeof d->settings.set[0].value)
             return why_set(why, ERR_CORRUPT, "snapshot state is damaged");
@@ -92,7 +94,7 @@ static enum err state_take(struct db *d, const struct db_state *in, struct why *
 
 enum err db_state_load(struct db *d, const struct db_state *in, struct why *why)
 {
-    enum err e = state_take(d, in, why);
+    enum err e = snapshot_state_take(d, in, why);
 
     if (!e) e = db_writer_reopen(d, true, why);
     if (e) return e;
@@ -118,12 +120,12 @@ enum err db_capture_begin(struct db *d, struct db_state *state, uint32_t *change
     state->index = d->effect.index;
     state->effect_hash = d->effect.hash;
     state->changed_index = atomic_load_explicit(&d->changed_index, memory_order_relaxed);
-    e = state_save(d, state, why);
+    e = snapshot_state_save(d, state, why);
     if (!e) e = db_changes_begin(d, &state->pages, changed, why);
     return e;
 }
 
-static bool same_state(const struct db_wal *a, const struct db_wal *b)
+static bool snapshot_same_state(const struct db_wal *a, const struct db_wal *b)
 {
     return a->main && a->change == b->change && a->frames == b->frames &&
            a->copied == b->copied && a->pages == b->pages;
@@ -143,23 +145,23 @@ enum err db_reader_pin(struct db_reader *r, struct why *why)
     do {
         before = now;
         db_reader_unpin(r);
-        int rc = db_conn_exec(r->conn, "BEGIN; SELECT 1 FROM sqlite_schema LIMIT 1;");
-        if (rc != SQLITE_OK) return db_conn_why(r->conn, rc, why, "snapshot");
-        e = db_wal_look(r->conn->sqlite, &now, why);
+        int rc = dbconn_exec(r->conn, "BEGIN; SELECT 1 FROM sqlite_schema LIMIT 1;");
+        if (rc != SQLITE_OK) return dbconn_why(r->conn, rc, why, "snapshot");
+        e = wal_index_look(r->conn->sqlite, &now, why);
         if (e) return e;
-    } while (!same_state(&before, &now) && --tries > 0);
+    } while (!snapshot_same_state(&before, &now) && --tries > 0);
     if (tries == 0)
         return why_set(why, ERR_BUSY, "the database changes all the time, try again");
-    e = db_image_of(&r->image, &now, why);
+    e = wal_index_image_of(&r->image, &now, why);
     r->pinned = !e;
     return e;
 }
 
 void db_reader_unpin(struct db_reader *r)
 {
-    db_image_fini(&r->image);
+    wal_index_image_fini(&r->image);
     r->pinned = false;
-    if (!sqlite3_get_autocommit(r->conn->sqlite)) db_conn_exec(r->conn, "ROLLBACK");
+    if (!sqlite3_get_autocommit(r->conn->sqlite)) dbconn_exec(r->conn, "ROLLBACK");
 }
 
 enum err db_snapshot_pin(struct db *d, struct db_reader **out, struct why *why)
@@ -192,7 +194,7 @@ enum err db_reader_look(struct db_reader *r, uint32_t first, uint32_t n, bool *m
     if (!e && first <= r->image.pages) {
         left = r->image.pages - first + 1;
         *more = left > n;
-        e = db_image_read(&r->image, first, left < n ? left : n, out, why);
+        e = wal_index_image_read(&r->image, first, left < n ? left : n, out, why);
     }
     if (r->conn) db_reader_unpin(r);
     free(out);
@@ -201,5 +203,5 @@ enum err db_reader_look(struct db_reader *r, uint32_t first, uint32_t n, bool *m
 
 void db_know(struct db *d, const struct db_pages *from)
 {
-    db_sums_know(&d->sums, from);
+    sums_know(&d->sums, from);
 }

@@ -9,8 +9,8 @@
 #include "core/base/doc.h"
 #include "core/db/internal.h"
 
-static void add_texts(struct db_conn *c, struct doc *into, const char *key,
-                      const char *sql)
+static void status_add_texts(struct db_conn *c, struct doc *into, const char *key,
+                             const char *sql)
 {
     struct doc *list = doc_add_array(into, key);
     sqlite3_stmt *s = NULL;
@@ -21,7 +21,7 @@ static void add_texts(struct db_conn *c, struct doc *into, const char *key,
     sqlite3_finalize(s);
 }
 
-static void add_mem_stats(struct db_conn *c, struct doc *into)
+static void status_add_mem_stats(struct db_conn *c, struct doc *into)
 {
     static const char *const keys[] = {
         "cache_size", "freelist_count", "hard_heap_limit", "max_page_count",
@@ -31,12 +31,12 @@ static void add_mem_stats(struct db_conn *c, struct doc *into)
 
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
         snprintf(sql, sizeof sql, "PRAGMA %s", keys[i]);
-        doc_add_int(stats, keys[i], db_conn_int(c, sql));
+        doc_add_int(stats, keys[i], dbconn_int(c, sql));
     }
 }
 
 /* The settings open.c makes; a reader cannot ask the write connection. */
-static void add_pragmas(const struct db *d, struct doc *into)
+static void status_add_pragmas(const struct db *d, struct doc *into)
 {
     struct doc *pragmas = doc_add_object(into, "pragmas");
 
@@ -51,7 +51,8 @@ static void add_pragmas(const struct db *d, struct doc *into)
 }
 
 /* None is closed for the last three reasons. */
-static void add_pool(struct doc *pools, const char *key, const struct db_pool *pool)
+static void status_add_pool(struct doc *pools, const char *key,
+                            const struct db_pool *pool)
 {
     struct doc *p = doc_add_object(pools, key);
 
@@ -67,7 +68,7 @@ static void add_pool(struct doc *pools, const char *key, const struct db_pool *p
     doc_add_int(p, "max_lifetime_closed", 0);
 }
 
-static void add_dsn(const struct db *d, struct doc *into)
+static void status_add_dsn(const struct db *d, struct doc *into)
 {
     const char *path = d->path ? d->path : ":memory:",
                *fk = d->foreign_keys ? "true" : "false";
@@ -77,7 +78,7 @@ static void add_dsn(const struct db *d, struct doc *into)
              "file:%s?_fk=%s&_journal=WAL&_query_only=true&_sync=0&mode=ro", path, fk);
 }
 
-static void add_files(struct db *d, struct doc *into)
+static void status_add_files(struct db *d, struct doc *into)
 {
     char wal[4200];
     struct stat st;
@@ -93,7 +94,7 @@ static void add_files(struct db *d, struct doc *into)
         if (stat(wal, &st) != 0) memset(&st, 0, sizeof st);
         doc_add_int(into, "wal_size", st.st_size);
     } else {
-        doc_add_uint(into, "wal_size", db_vfs_mem_size(d->mem, wal));
+        doc_add_uint(into, "wal_size", vfs_mem_size(d->mem, wal));
         doc_add_time(into, "last_modified", 0);
     }
 }
@@ -105,9 +106,9 @@ void db_reader_status(struct db_reader *r, const struct db_pool *ro,
 
     doc_add_text(into, "version", sqlite3_libversion());
     doc_add_text(into, "path", d->path ? d->path : ":memory:");
-    add_files(d, into);
-    add_dsn(d, into);
-    add_pragmas(d, into);
+    status_add_files(d, into);
+    status_add_dsn(d, into);
+    status_add_pragmas(d, into);
     doc_add_text(into, "fk_constraints", d->foreign_keys ? "enabled" : "disabled");
     struct doc *names = doc_add_array(into, "extensions");
     for (size_t i = 0; i < d->n_extensions; i++) {
@@ -118,21 +119,21 @@ void db_reader_status(struct db_reader *r, const struct db_pool *ro,
     if (d->wrong.names[0]) doc_add_text(into, "wrong_indexes", d->wrong.names);
     pthread_mutex_unlock(&d->wrong.lock);
     struct doc *pools = doc_add_object(into, "conn_pool_stats");
-    add_pool(pools, "ro", ro);
-    add_pool(pools, "rw", rw);
+    status_add_pool(pools, "ro", ro);
+    status_add_pool(pools, "rw", rw);
     struct doc *tx = doc_add_object(into, "transaction");
     doc_add_bool(tx, "ro", false);
     doc_add_bool(tx, "rw", false);
 
     if (db_reader_refresh(r, NULL) != ERR_OK) return;
-    struct db_allowance *before = db_allowance_enter(&r->allowance);
+    struct db_allowance *before = allowance_enter(&r->allowance);
     r->conn->internal = true;
-    add_mem_stats(r->conn, into);
-    add_texts(r->conn, into, "compile_options", "PRAGMA compile_options");
-    uint64_t bytes = (uint64_t)db_conn_int(r->conn, "PRAGMA page_count") *
-                     (uint64_t)db_conn_int(r->conn, "PRAGMA page_size");
+    status_add_mem_stats(r->conn, into);
+    status_add_texts(r->conn, into, "compile_options", "PRAGMA compile_options");
+    uint64_t bytes = (uint64_t)dbconn_int(r->conn, "PRAGMA page_count") *
+                     (uint64_t)dbconn_int(r->conn, "PRAGMA page_size");
     doc_add_uint(into, "db_size", bytes);
     doc_add_bytes_friendly(into, "db_size_friendly", bytes);
     r->conn->internal = false;
-    db_allowance_leave(before);
+    allowance_leave(before);
 }

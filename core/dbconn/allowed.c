@@ -236,23 +236,24 @@ static const char *const hidden_from_readers[] = {
     "tables_used",
 };
 
-static int by_name(const void *a, const void *b)
+static int allowed_by_name(const void *a, const void *b)
 {
     return strcasecmp(*(const char *const *)a, *(const char *const *)b);
 }
 
 #define LISTED(name, list)                                                               \
-    (bsearch(&(name), list, sizeof list / sizeof *list, sizeof *list, by_name) != NULL)
+    (bsearch(&(name), list, sizeof list / sizeof *list, sizeof *list,                    \
+             allowed_by_name) != NULL)
 
 /* --- in their place --------------------------------------------------------------- */
 
-static void refuse_call(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+static void allowed_refuse_call(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     (void)argc, (void)argv;
     sqlite3_result_error(ctx, sqlite3_user_data(ctx), -1);
 }
 
-static int replace_function(sqlite3 *sqlite, const char *name, int n_args)
+static int allowed_replace_function(sqlite3 *sqlite, const char *name, int n_args)
 {
     char *text = sqlite3_mprintf("%s() cannot be used in a write, as nodes may answer "
                                  "differently: ask for it with a query, and pass the "
@@ -260,8 +261,8 @@ static int replace_function(sqlite3 *sqlite, const char *name, int n_args)
                                  name);
     if (!text) return SQLITE_NOMEM;
     return sqlite3_create_function_v2(sqlite, name, n_args,
-                                      SQLITE_UTF8 | SQLITE_INNOCUOUS, text, refuse_call,
-                                      NULL, NULL, sqlite3_free);
+                                      SQLITE_UTF8 | SQLITE_INNOCUOUS, text,
+                                      allowed_refuse_call, NULL, NULL, sqlite3_free);
 }
 
 /* A table that cannot be read.  It still has its columns: ALTER TABLE looks at what all views
@@ -276,7 +277,7 @@ struct refused_table {
     const struct refused *refused;
 };
 
-static char *why_refused(const struct refused *r)
+static char *allowed_why_refused(const struct refused *r)
 {
     return r->c->writer ? sqlite3_mprintf("%s" DB_NOT_IN_WRITES, r->name)
                         : sqlite3_mprintf(
@@ -284,7 +285,7 @@ static char *why_refused(const struct refused *r)
 }
 
 /* What SQLite's own table has; for sqlite3_free(). */
-static int columns_of(const struct refused *r, char **out)
+static int allowed_columns_of(const struct refused *r, char **out)
 {
     char *ask = sqlite3_mprintf(
         "SELECT format('CREATE TABLE x(%%s)', group_concat(format('\"%%w\"%%s', name,"
@@ -301,8 +302,9 @@ static int columns_of(const struct refused *r, char **out)
     return *out ? SQLITE_OK : rc == SQLITE_ROW ? SQLITE_NOMEM : rc;
 }
 
-static int refused_connect(sqlite3 *sqlite, void *refused, int argc,
-                           const char *const *argv, sqlite3_vtab **out, char **error)
+static int allowed_refused_connect(sqlite3 *sqlite, void *refused, int argc,
+                                   const char *const *argv, sqlite3_vtab **out,
+                                   char **error)
 {
     const struct refused *r = refused;
     struct refused_table *t;
@@ -310,12 +312,12 @@ static int refused_connect(sqlite3 *sqlite, void *refused, int argc,
 
     (void)argc, (void)argv;
     if (r->c->writer && r->c->ctx->rules < 9) {
-        *error = why_refused(r);
+        *error = allowed_why_refused(r);
         return SQLITE_ERROR;
     }
-    bool was = db_weight_pause(true); /* once for each connection */
-    int rc = columns_of(r, &columns);
-    db_weight_pause(was);
+    bool was = weight_pause(true); /* once for each connection */
+    int rc = allowed_columns_of(r, &columns);
+    weight_pause(was);
     if (rc == SQLITE_OK) rc = sqlite3_declare_vtab(sqlite, columns);
     sqlite3_free(columns);
     if (rc != SQLITE_OK) return rc;
@@ -326,26 +328,26 @@ static int refused_connect(sqlite3 *sqlite, void *refused, int argc,
     return SQLITE_OK;
 }
 
-static int refused_disconnect(sqlite3_vtab *t)
+static int allowed_refused_disconnect(sqlite3_vtab *t)
 {
     sqlite3_free(t);
     return SQLITE_OK;
 }
 
 /* A statement that is to read it is being prepared. */
-static int refused_plan(sqlite3_vtab *t, sqlite3_index_info *info)
+static int allowed_refused_plan(sqlite3_vtab *t, sqlite3_index_info *info)
 {
     (void)info;
-    t->zErrMsg = why_refused(((struct refused_table *)(void *)t)->refused);
+    t->zErrMsg = allowed_why_refused(((struct refused_table *)(void *)t)->refused);
     return t->zErrMsg ? SQLITE_ERROR : SQLITE_NOMEM;
 }
 
-static int replace_table(struct db_conn *c, const char *name)
+static int allowed_replace_table(struct db_conn *c, const char *name)
 {
     /* Nobody can create one: so it is found by its name alone, too. */
-    static const sqlite3_module module = {.xConnect = refused_connect,
-                                          .xBestIndex = refused_plan,
-                                          .xDisconnect = refused_disconnect};
+    static const sqlite3_module module = {.xConnect = allowed_refused_connect,
+                                          .xBestIndex = allowed_refused_plan,
+                                          .xDisconnect = allowed_refused_disconnect};
     size_t size = strlen(name) + 1;
     struct refused *r = sqlite3_malloc64(sizeof *r + size);
 
@@ -362,7 +364,7 @@ typedef int each_name(struct db_conn *c, const char *name, int n_args);
 /* Call it for every row of sql: a name, and a number.  A connection without a database is
  * asked, which has the same: in a database others may have taken the names of these
  * lists. */
-static int for_each(struct db_conn *c, const char *sql, each_name *each)
+static int allowed_for_each(struct db_conn *c, const char *sql, each_name *each)
 {
     char **rows = NULL;
     int n = 0, n_cols = 0, rc = SQLITE_OK;
@@ -375,21 +377,21 @@ static int for_each(struct db_conn *c, const char *sql, each_name *each)
     return rc;
 }
 
-static int function_of_writer(struct db_conn *c, const char *name, int n_args)
+static int allowed_function_of_writer(struct db_conn *c, const char *name, int n_args)
 {
     return LISTED(name, functions) ? SQLITE_OK
-                                   : replace_function(c->sqlite, name, n_args);
+                                   : allowed_replace_function(c->sqlite, name, n_args);
 }
 
-static int table_of_writer(struct db_conn *c, const char *name, int n_args)
+static int allowed_table_of_writer(struct db_conn *c, const char *name, int n_args)
 {
     (void)n_args;
     /* SQLite needs it for itself; authorizer.c refuses it to others. */
     if (strcmp(name, DB_QUICK_CHECK) == 0) return SQLITE_OK;
-    return LISTED(name, tables) ? SQLITE_OK : replace_table(c, name);
+    return LISTED(name, tables) ? SQLITE_OK : allowed_replace_table(c, name);
 }
 
-bool db_pragma_is_replicated(const char *name)
+bool allowed_pragma_is_replicated(const char *name)
 {
     char table[64];
     const char *p = table;
@@ -398,21 +400,21 @@ bool db_pragma_is_replicated(const char *name)
     return LISTED(p, tables);
 }
 
-int db_allow_listed(struct db_conn *c)
+int allowed_list(struct db_conn *c)
 {
     int rc = SQLITE_OK;
 
     if (c->writer) {
-        rc = for_each(c, "SELECT DISTINCT name, narg FROM pragma_function_list",
-                      function_of_writer);
+        rc = allowed_for_each(c, "SELECT DISTINCT name, narg FROM pragma_function_list",
+                              allowed_function_of_writer);
         if (rc == SQLITE_OK)
-            rc = for_each(c,
-                          "SELECT name, 0 FROM pragma_module_list UNION "
-                          "SELECT 'pragma_' || name, 0 FROM pragma_pragma_list",
-                          table_of_writer);
+            rc = allowed_for_each(c,
+                                  "SELECT name, 0 FROM pragma_module_list UNION "
+                                  "SELECT 'pragma_' || name, 0 FROM pragma_pragma_list",
+                                  allowed_table_of_writer);
         return rc;
     }
     for (size_t i = 0; i < sizeof hidden_from_readers / sizeof *hidden_from_readers; i++)
-        if (rc == SQLITE_OK) rc = replace_table(c, hidden_from_readers[i]);
+        if (rc == SQLITE_OK) rc = allowed_replace_table(c, hidden_from_readers[i]);
     return rc;
 }

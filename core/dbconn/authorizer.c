@@ -70,14 +70,14 @@ static const struct db_pragma pragmas[] = {
     {"default_cache_size", PRAGMA_IGNORED, NULL}, /* in the file, for all nodes */
 };
 
-const struct db_pragma *db_pragma_find(const char *name)
+const struct db_pragma *authorizer_find_pragma(const char *name)
 {
     for (size_t i = 0; i < sizeof pragmas / sizeof *pragmas; i++)
         if (strcasecmp(pragmas[i].name, name) == 0) return &pragmas[i];
     return NULL;
 }
 
-static bool is_whole_check(const char *pragma)
+static bool authorizer_is_whole_check(const char *pragma)
 {
     return strcasecmp(pragma, "integrity_check") == 0 ||
            strcasecmp(pragma, "quick_check") == 0;
@@ -85,7 +85,7 @@ static bool is_whole_check(const char *pragma)
 
 /* While one runs, SQLite gives the connection no other LIKE, but its plans go by that.  And
  * an R*Tree that was written to has one that runs until its transaction ends. */
-static bool has_running_statement(sqlite3 *sqlite)
+static bool authorizer_has_running_statement(sqlite3 *sqlite)
 {
     sqlite3_stmt *s = NULL;
 
@@ -95,7 +95,7 @@ static bool has_running_statement(sqlite3 *sqlite)
 
 /* PRAGMA optimize has an argument that says what it does: 2 is to write, and 1 to list only
  * what it would.  In older entries it always did. */
-static bool optimizes(const struct db_conn *c, const char *value)
+static bool authorizer_optimizes(const struct db_conn *c, const char *value)
 {
     bool hex = value && value[0] == '0' && (value[1] | 0x20) == 'x';
 
@@ -103,16 +103,18 @@ static bool optimizes(const struct db_conn *c, const char *value)
     return (strtoll(value, NULL, hex ? 16 : 10) & 3) == 2;
 }
 
-static int authorize_pragma(struct db_conn *c, const char *name, const char *value)
+static int authorizer_authorize_pragma(struct db_conn *c, const char *name,
+                                       const char *value)
 {
-    const struct db_pragma *p = db_pragma_find(name);
+    const struct db_pragma *p = authorizer_find_pragma(name);
     struct db_seen *seen = &c->seen;
 
     seen->pragma = true;
-    seen->whole_check |= is_whole_check(name);
-    if (strcasecmp(name, "optimize") == 0) seen->optimize = optimizes(c, value);
+    seen->whole_check |= authorizer_is_whole_check(name);
+    if (strcasecmp(name, "optimize") == 0)
+        seen->optimize = authorizer_optimizes(c, value);
     if (!(p && (p->rule == PRAGMA_REPLICATED || p->rule == PRAGMA_REPLICATED_AS_IS)) &&
-        !db_pragma_is_replicated(name))
+        !allowed_pragma_is_replicated(name))
         seen->pragma_of_node = true;
     if (!p) return SQLITE_OK;
     if (p->rule == PRAGMA_REFUSED || (p->rule == PRAGMA_READ_ONLY && value)) {
@@ -132,36 +134,40 @@ static int authorize_pragma(struct db_conn *c, const char *name, const char *val
         seen->session_pragma = p;
         snprintf(seen->pragma_value, sizeof seen->pragma_value, "%s", value);
     }
-    if (strcmp(p->name, "case_sensitive_like") == 0 && has_running_statement(c->sqlite))
+    if (strcmp(p->name, "case_sensitive_like") == 0 &&
+        authorizer_has_running_statement(c->sqlite))
         return SQLITE_IGNORE;
     return SQLITE_OK;
 }
 
-static int refuse(struct db_conn *c, const char *why)
+static int authorizer_refuse(struct db_conn *c, const char *why)
 {
     c->seen.refused = why;
     return SQLITE_DENY;
 }
 
-static int authorize_attach(struct db_conn *c, const char *file)
+static int authorizer_authorize_attach(struct db_conn *c, const char *file)
 {
     if (c->vacuuming)
         return file && *file == '\0'
                    ? SQLITE_OK
-                   : refuse(c, "not authorized: VACUUM INTO, as every node would write "
-                               "that file; /db/backup?vacuum gives you one");
+                   : authorizer_refuse(
+                         c, "not authorized: VACUUM INTO, as every node would write "
+                            "that file; /db/backup?vacuum gives you one");
     c->seen.schema = c->seen.session = true;
     if (!file || strcmp(file, ":memory:") != 0)
-        return refuse(c, "not authorized: ATTACH of a file, as other nodes do not have "
-                         "it; bring its tables in as SQL text: sqlite3 FILE .dump");
+        return authorizer_refuse(
+            c, "not authorized: ATTACH of a file, as other nodes do not have "
+               "it; bring its tables in as SQL text: sqlite3 FILE .dump");
     return c->writer ? SQLITE_OK
-                     : refuse(c, "not authorized: ATTACH in a read, a write may do it");
+                     : authorizer_refuse(
+                           c, "not authorized: ATTACH in a read, a write may do it");
 }
 
-static void see_table(struct db_conn *c, const char *table, bool write)
+static void authorizer_see_table(struct db_conn *c, const char *table, bool write)
 {
     if (!c->writer || !table) return;
-    if (db_schema_is_virtual(c->schema, table)) {
+    if (schema_is_virtual(c->schema, table)) {
         c->seen.vtab = c->seen.looks = true;
         if (write) c->seen.vtab_write = true;
     }
@@ -173,8 +179,8 @@ static void see_table(struct db_conn *c, const char *table, bool write)
 }
 
 /* Remember its name, for the effect hash and for dumps. */
-static bool see_new_table(struct db_conn *c, const char *name, const char *schema,
-                          bool *seen)
+static bool authorizer_see_new_table(struct db_conn *c, const char *name,
+                                     const char *schema, bool *seen)
 {
     if (!c->writer || !name || !schema || strcmp(schema, "main") != 0) return true;
     free(c->new_table);
@@ -182,8 +188,8 @@ static bool see_new_table(struct db_conn *c, const char *name, const char *schem
     return *seen = c->new_table != NULL;
 }
 
-int db_authorize(void *conn, int action, const char *a, const char *b, const char *schema,
-                 const char *trigger)
+int authorizer_decide(void *conn, int action, const char *a, const char *b,
+                      const char *schema, const char *trigger)
 {
     struct db_conn *c = conn;
     struct db_seen *seen = &c->seen;
@@ -198,10 +204,10 @@ int db_authorize(void *conn, int action, const char *a, const char *b, const cha
             return SQLITE_DENY;
         }
         if (a && strncasecmp(a, "pragma_", 7) == 0)
-            seen->whole_check |= is_whole_check(a + 7);
+            seen->whole_check |= authorizer_is_whole_check(a + 7);
         /* Who changes the schema finds the rows that say so without a choice of plans. */
         seen->looks |= !seen->schema || !a || strncasecmp(a, "sqlite_", 7) != 0;
-        see_table(c, a, false);
+        authorizer_see_table(c, a, false);
         return SQLITE_OK;
     case SQLITE_SELECT: seen->select = true; return SQLITE_OK;
     case SQLITE_FUNCTION:
@@ -216,7 +222,7 @@ int db_authorize(void *conn, int action, const char *a, const char *b, const cha
         /* CREATE TABLE temp.x says nothing else of being temporary. */
         if (a && strcasecmp(a, "sqlite_temp_master") == 0)
             seen->session = seen->schema = true;
-        see_table(c, a, true);
+        authorizer_see_table(c, a, true);
         return SQLITE_OK;
 
     case SQLITE_CREATE_TEMP_INDEX:
@@ -225,7 +231,8 @@ int db_authorize(void *conn, int action, const char *a, const char *b, const cha
     case SQLITE_CREATE_TEMP_VIEW: seen->session = seen->schema = true; return SQLITE_OK;
     case SQLITE_CREATE_TABLE:
         seen->schema = true;
-        return see_new_table(c, a, schema, &seen->table) ? SQLITE_OK : SQLITE_DENY;
+        return authorizer_see_new_table(c, a, schema, &seen->table) ? SQLITE_OK
+                                                                    : SQLITE_DENY;
     case SQLITE_CREATE_INDEX:
     case SQLITE_CREATE_TRIGGER:
     case SQLITE_CREATE_VIEW:
@@ -247,15 +254,17 @@ int db_authorize(void *conn, int action, const char *a, const char *b, const cha
     case SQLITE_CREATE_VTABLE:
         seen->schema = true;
         if (schema && strcmp(schema, "main") != 0) seen->session = true;
-        return see_new_table(c, a, schema, &seen->virtual) ? SQLITE_OK : SQLITE_DENY;
+        return authorizer_see_new_table(c, a, schema, &seen->virtual) ? SQLITE_OK
+                                                                      : SQLITE_DENY;
     case SQLITE_REINDEX:
     case SQLITE_ANALYZE: seen->schema = seen->all_tables = true; return SQLITE_OK;
 
-    case SQLITE_ATTACH: return authorize_attach(c, a);
+    case SQLITE_ATTACH: return authorizer_authorize_attach(c, a);
     case SQLITE_DETACH:
         if (c->vacuuming) return SQLITE_OK;
         seen->schema = true;
-        return c->writer ? SQLITE_OK : refuse(c, "not authorized: DETACH in a read");
+        return c->writer ? SQLITE_OK
+                         : authorizer_refuse(c, "not authorized: DETACH in a read");
     case SQLITE_TRANSACTION:
         if (a && strcmp(a, "BEGIN") == 0)
             seen->begin = true;
@@ -263,7 +272,7 @@ int db_authorize(void *conn, int action, const char *a, const char *b, const cha
             seen->end = true;
         return SQLITE_OK;
     case SQLITE_SAVEPOINT: seen->savepoint = true; return SQLITE_OK;
-    case SQLITE_PRAGMA: return authorize_pragma(c, a ? a : "", b);
+    case SQLITE_PRAGMA: return authorizer_authorize_pragma(c, a ? a : "", b);
     default: return SQLITE_OK;
     }
 }

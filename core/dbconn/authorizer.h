@@ -27,9 +27,9 @@ struct db_pragma {
     const char *why; /* it is refused */
 };
 const struct db_pragma *
-db_pragma_find(const char *name); /* NULL: no setting of a connection */
-int db_authorize(void *conn, int action, const char *a, const char *b, const char *schema,
-                 const char *trigger);
+authorizer_find_pragma(const char *name); /* NULL: no setting of a connection */
+int authorizer_decide(void *conn, int action, const char *a, const char *b,
+                      const char *schema, const char *trigger);
 
 /* What the authorizer saw; cleared before each prepare. */
 struct db_seen {
@@ -57,9 +57,9 @@ struct db_seen {
 
 /* Let c use only those functions and tables of SQLite's own that c's statements may; the
  * others fail with a sentence that says why. */
-int db_allow_listed(struct db_conn *c);
+int allowed_list(struct db_conn *c);
 /* Does this PRAGMA tell the same on every node? */
-bool db_pragma_is_replicated(const char *name);
+bool allowed_pragma_is_replicated(const char *name);
 #define DB_QUICK_CHECK "pragma_quick_check"
 #define DB_NOT_IN_WRITES                                                                 \
     " cannot be read by a write, as nodes may answer differently: ask for it with a "    \

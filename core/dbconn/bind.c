@@ -15,7 +15,7 @@
 #include "core/dbconn/bind.h"
 #include "core/dbconn/conn.h"
 
-static bool is_named(const struct db_param *p)
+static bool bind_is_named(const struct db_param *p)
 {
     return p->name && p->name[0];
 }
@@ -39,13 +39,13 @@ static int bind_value(sqlite3_stmt *s, int at, const struct db_value *v)
 /* Of a statement with many parameters, since SQLite goes through all for each name. */
 enum { MANY = 100 };
 
-static int learn_names(struct map *names, sqlite3_stmt *s, size_t n)
+static int bind_learn_names(struct map *names, sqlite3_stmt *s, size_t n)
 {
     for (size_t i = 1; i <= n; i++) {
         const char *name = sqlite3_bind_parameter_name(s, (int)i);
 
         if (name && map_put(names, name, strlen(name), (void *)i, NULL))
-            return db_weight_lacks(SQLITE_NOMEM);
+            return weight_lacks(SQLITE_NOMEM);
     }
     return SQLITE_OK;
 }
@@ -59,8 +59,7 @@ static int bind_named(sqlite3_stmt *s, const struct map *names, const struct db_
     size_t n = strlen(p->name);
     int rc = SQLITE_OK;
 
-    if (n + 2 > sizeof room && !(name = malloc(n + 2)))
-        return db_weight_lacks(SQLITE_NOMEM);
+    if (n + 2 > sizeof room && !(name = malloc(n + 2))) return weight_lacks(SQLITE_NOMEM);
     memcpy(name + 1, p->name, n + 1);
     for (const char *prefix = ":@$"; *prefix && rc == SQLITE_OK; prefix++) {
         name[0] = *prefix;
@@ -83,10 +82,10 @@ static int bind_by_name(sqlite3_stmt *s, const struct db_stmt *in, size_t first,
 
     if (want > MANY) {
         map_init(&names, rand_entropy());
-        rc = learn_names(&names, s, want);
+        rc = bind_learn_names(&names, s, want);
     }
     for (size_t i = first; i < first + want && rc == SQLITE_OK; i++) {
-        if (is_named(&params[i])) {
+        if (bind_is_named(&params[i])) {
             rc = bind_named(s, &names, &params[i], given);
             continue;
         }
@@ -94,14 +93,14 @@ static int bind_by_name(sqlite3_stmt *s, const struct db_stmt *in, size_t first,
         if (given) given[i - first + 1] = true;
     }
     for (size_t i = 0; i < in->n_params && rc == SQLITE_OK; i++)
-        if ((i < first || i >= first + want) && is_named(&params[i]))
+        if ((i < first || i >= first + want) && bind_is_named(&params[i]))
             rc = bind_named(s, &names, &params[i], given);
     map_fini(&names);
     return rc;
 }
 
 /* Somebody has mistyped a name: the first that has no value; NULL = all have one. */
-static const char *find_forgotten(sqlite3_stmt *s, const bool *given, size_t want)
+static const char *bind_find_forgotten(sqlite3_stmt *s, const bool *given, size_t want)
 {
     for (size_t i = 1; i <= want; i++) {
         const char *name = given[i] ? NULL : sqlite3_bind_parameter_name(s, (int)i);
@@ -112,22 +111,22 @@ static const char *find_forgotten(sqlite3_stmt *s, const bool *given, size_t wan
 }
 
 /* With NULL for what somebody forgot, it could change or delete any of them. */
-static bool is_about_old_rows(const struct db_prep *p)
+static bool bind_is_about_old_rows(const struct db_prep *p)
 {
-    enum db_word word = db_prep_word(p);
+    enum db_word word = stmt_word(p);
 
     return word == WORD_UPDATE || word == WORD_DELETE || word == WORD_WITH;
 }
 
-bool db_bind(struct db_conn *c, struct db_prep *p, const struct db_binding *b,
-             size_t *used, char text[DB_BIND_ERR_MAX])
+bool bind_params(struct db_conn *c, struct db_prep *p, const struct db_binding *b,
+                 size_t *used, char text[DB_BIND_ERR_MAX])
 {
     const struct db_param *params = b->in->params;
     size_t n = b->in->n_params, want = (size_t)p->n_params, first = *used;
     int rc = SQLITE_OK;
 
     if (want == 0) return true;
-    if (n == 0 && !b->checked && !(c->ctx->rules >= 8 && is_about_old_rows(p))) {
+    if (n == 0 && !b->checked && !(c->ctx->rules >= 8 && bind_is_about_old_rows(p))) {
         sqlite3_clear_bindings(p->handle); /* all NULL: kept from the reference */
         return true;
     }
@@ -142,17 +141,17 @@ bool db_bind(struct db_conn *c, struct db_prep *p, const struct db_binding *b,
         for (size_t i = 0; i < want && rc == SQLITE_OK; i++)
             rc = bind_value(p->handle, (int)i + 1, &params[first + i].value);
     } else {
-        bool whole = c->writer && c->ctx->rules >= 9 && is_about_old_rows(p);
+        bool whole = c->writer && c->ctx->rules >= 9 && bind_is_about_old_rows(p);
         bool *given = whole ? calloc(want + 1, sizeof *given) : NULL;
         const char *forgotten;
 
         sqlite3_clear_bindings(p->handle);
         /* Every statement of a string looks through all that have names. */
-        if (n > MANY && c->writer) c->steps->used += db_steps_new(c->steps, n);
-        rc = whole && !given ? db_weight_lacks(SQLITE_NOMEM)
+        if (n > MANY && c->writer) c->steps->used += steps_new(c->steps, n);
+        rc = whole && !given ? weight_lacks(SQLITE_NOMEM)
                              : bind_by_name(p->handle, b->in, first, want, given);
         forgotten =
-            rc == SQLITE_OK && whole ? find_forgotten(p->handle, given, want) : NULL;
+            rc == SQLITE_OK && whole ? bind_find_forgotten(p->handle, given, want) : NULL;
         if (forgotten)
             snprintf(text, DB_BIND_ERR_MAX, "no value for the parameter %.256s",
                      forgotten);
@@ -164,7 +163,7 @@ bool db_bind(struct db_conn *c, struct db_prep *p, const struct db_binding *b,
 }
 
 /* The code point at s; 0xfffd for what is no UTF-8. */
-static uint32_t first_rune(const char *s)
+static uint32_t bind_first_rune(const char *s)
 {
     const unsigned char *p = (const unsigned char *)s;
     int more = p[0] >= 0xf0 && p[0] < 0xf8 ? 3 : p[0] >= 0xe0 ? 2 : p[0] >= 0xc2 ? 1 : -1;
@@ -177,12 +176,12 @@ static uint32_t first_rune(const char *s)
     return r;
 }
 
-static bool begins_with_letter(const char *name)
+static bool bind_begins_with_letter(const char *name)
 {
     unsigned char c = (unsigned char)name[0];
     if (c < 0x80) return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 
-    uint32_t r = first_rune(name);
+    uint32_t r = bind_first_rune(name);
     if (r == 0xfffd) return false;
     locale_t utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
     if (!utf8) return true;
@@ -191,16 +190,16 @@ static bool begins_with_letter(const char *name)
     return letter;
 }
 
-bool db_binding_init(struct db_binding *b, const struct db_stmt *in, bool read_path,
-                     bool limited, char text[DB_BIND_ERR_MAX])
+bool bind_init(struct db_binding *b, const struct db_stmt *in, bool read_path,
+               bool limited, char text[DB_BIND_ERR_MAX])
 {
     *b = (struct db_binding){
         .in = in, .read_path = read_path, .checked = read_path || limited};
     for (size_t i = 0; i < in->n_params; i++) {
         const struct db_param *p = &in->params[i];
-        if (!is_named(p)) continue;
+        if (!bind_is_named(p)) continue;
         b->named = true;
-        if (begins_with_letter(p->name)) continue;
+        if (bind_begins_with_letter(p->name)) continue;
         snprintf(text, DB_BIND_ERR_MAX, "name \"%.256s\" does not begin with a letter",
                  p->name);
         return false;

@@ -25,10 +25,10 @@ enum { DB_BIND_ERR_MAX = 320 };
  * *used entries. Values are borrowed until the statement's next binding or end.  False:
  * text says why [http-api#binding].
  */
-bool db_bind(struct db_conn *c, struct db_prep *p, const struct db_binding *b,
-             size_t *used, char text[DB_BIND_ERR_MAX]);
+bool bind_params(struct db_conn *c, struct db_prep *p, const struct db_binding *b,
+                 size_t *used, char text[DB_BIND_ERR_MAX]);
 /* False: a name does not begin with a letter. */
-bool db_binding_init(struct db_binding *b, const struct db_stmt *in, bool read_path,
-                     bool limited, char text[DB_BIND_ERR_MAX]);
+bool bind_init(struct db_binding *b, const struct db_stmt *in, bool read_path,
+               bool limited, char text[DB_BIND_ERR_MAX]);
 
 #endif

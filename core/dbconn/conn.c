@@ -6,7 +6,7 @@
 
 #include "core/dbconn/conn.h"
 
-enum err db_conn_why(struct db_conn *c, int rc, struct why *why, const char *what)
+enum err dbconn_why(struct db_conn *c, int rc, struct why *why, const char *what)
 {
     const char *text = c && c->sqlite ? sqlite3_errmsg(c->sqlite) : sqlite3_errstr(rc);
     int os = c && c->sqlite ? sqlite3_system_errno(c->sqlite) : 0;
@@ -36,19 +36,19 @@ enum err db_conn_why(struct db_conn *c, int rc, struct why *why, const char *wha
                    os ? strerror(os) : "");
 }
 
-int db_conn_exec(struct db_conn *c, const char *sql)
+int dbconn_exec(struct db_conn *c, const char *sql)
 {
-    struct db_counted were = db_counters_note(c);
+    struct db_counted were = counters_note(c);
     bool was = c->internal;
 
     c->internal = true;
     int rc = sqlite3_exec(c->sqlite, sql, NULL, NULL, NULL);
     c->internal = was;
-    db_counters_back(c, were);
+    counters_back(c, were);
     return rc;
 }
 
-int64_t db_conn_int(struct db_conn *c, const char *sql)
+int64_t dbconn_int(struct db_conn *c, const char *sql)
 {
     sqlite3_stmt *s = NULL;
     bool was = c->internal;
@@ -63,7 +63,7 @@ int64_t db_conn_int(struct db_conn *c, const char *sql)
     return v;
 }
 
-bool db_conn_enforces_keys(const struct db_conn *c)
+bool dbconn_enforces_keys(const struct db_conn *c)
 {
     int on = 0;
 

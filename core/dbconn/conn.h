@@ -64,17 +64,17 @@ struct db_conn {
 };
 
 /* Run our own SQL, past the authorizer.  What it changes is not counted (counters.c). */
-int db_conn_exec(struct db_conn *c, const char *sql);
+int dbconn_exec(struct db_conn *c, const char *sql);
 /* First column of the first row as integer; -1 on an error. */
-int64_t db_conn_int(struct db_conn *c, const char *sql);
+int64_t dbconn_int(struct db_conn *c, const char *sql);
 /* Are foreign keys enforced now? */
-bool db_conn_enforces_keys(const struct db_conn *c);
-enum err db_conn_why(struct db_conn *c, int rc, struct why *why, const char *what);
+bool dbconn_enforces_keys(const struct db_conn *c);
+enum err dbconn_why(struct db_conn *c, int rc, struct why *why, const char *what);
 
 enum { DB_WORDS_MAX = 600 };
 /* What to tell a client after rc: SQLite's own words, and more where they would not help.
  * p is what was run; NULL: it was not prepared.  Into text, or of SQLite's. */
-const char *db_sqlite_words(struct db_conn *c, const struct db_prep *p, int rc,
+const char *words_of_sqlite(struct db_conn *c, const struct db_prep *p, int rc,
                             char text[DB_WORDS_MAX]);
 
 #endif

@@ -12,8 +12,9 @@
 #include "core/dbconn/conn.h"
 #include "core/sql/own_tables.h"
 
-static int connect_table(sqlite3 *sqlite, void *arg, int argc, const char *const *argv,
-                         sqlite3_vtab **out, char **error)
+static int counters_connect_table(sqlite3 *sqlite, void *arg, int argc,
+                                  const char *const *argv, sqlite3_vtab **out,
+                                  char **error)
 {
     (void)arg, (void)argc, (void)argv, (void)error;
     *out = sqlite3_malloc(sizeof **out);
@@ -22,19 +23,19 @@ static int connect_table(sqlite3 *sqlite, void *arg, int argc, const char *const
     return sqlite3_declare_vtab(sqlite, "CREATE TABLE x(a)");
 }
 
-static int disconnect(sqlite3_vtab *t)
+static int counters_disconnect(sqlite3_vtab *t)
 {
     sqlite3_free(t);
     return SQLITE_OK;
 }
 
-static int best_index(sqlite3_vtab *t, sqlite3_index_info *info)
+static int counters_best_index(sqlite3_vtab *t, sqlite3_index_info *info)
 {
     (void)t, (void)info;
     return SQLITE_OK;
 }
 
-static int open_cursor(sqlite3_vtab *t, sqlite3_vtab_cursor **out)
+static int counters_open_cursor(sqlite3_vtab *t, sqlite3_vtab_cursor **out)
 {
     (void)t;
     *out = sqlite3_malloc(sizeof **out);
@@ -43,49 +44,50 @@ static int open_cursor(sqlite3_vtab *t, sqlite3_vtab_cursor **out)
     return SQLITE_OK;
 }
 
-static int close_cursor(sqlite3_vtab_cursor *c)
+static int counters_close_cursor(sqlite3_vtab_cursor *c)
 {
     sqlite3_free(c);
     return SQLITE_OK;
 }
 
-static int filter(sqlite3_vtab_cursor *c, int index, const char *name, int argc,
-                  sqlite3_value **argv)
+static int counters_filter(sqlite3_vtab_cursor *c, int index, const char *name, int argc,
+                           sqlite3_value **argv)
 {
     (void)c, (void)index, (void)name, (void)argc, (void)argv;
     return SQLITE_OK;
 }
 
-static int at_end(sqlite3_vtab_cursor *c)
+static int counters_at_end(sqlite3_vtab_cursor *c)
 {
     (void)c;
     return 1;
 }
 
 /* Never called: there are no rows. */
-static int next(sqlite3_vtab_cursor *c)
+static int counters_cursor_next(sqlite3_vtab_cursor *c)
 {
     (void)c;
     return SQLITE_ERROR;
 }
-static int column(sqlite3_vtab_cursor *c, sqlite3_context *ctx, int i)
+static int counters_column(sqlite3_vtab_cursor *c, sqlite3_context *ctx, int i)
 {
     (void)c, (void)ctx, (void)i;
     return SQLITE_ERROR;
 }
-static int rowid(sqlite3_vtab_cursor *c, sqlite3_int64 *out)
+static int counters_rowid(sqlite3_vtab_cursor *c, sqlite3_int64 *out)
 {
     (void)c, (void)out;
     return SQLITE_ERROR;
 }
 
-static int update(sqlite3_vtab *t, int argc, sqlite3_value **argv, sqlite3_int64 *out)
+static int counters_update(sqlite3_vtab *t, int argc, sqlite3_value **argv,
+                           sqlite3_int64 *out)
 {
     (void)t, (void)argc, (void)argv, (void)out;
     return SQLITE_READONLY;
 }
 
-static void total_changes(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+static void counters_total_changes(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     const struct db_conn *c = sqlite3_user_data(ctx);
 
@@ -93,22 +95,22 @@ static void total_changes(sqlite3_context *ctx, int argc, sqlite3_value **argv)
     sqlite3_result_int64(ctx, sqlite3_total_changes64(c->sqlite) - c->fn->base_changes);
 }
 
-int db_counters_register(struct db_conn *c)
+int counters_register(struct db_conn *c)
 {
-    static const sqlite3_module module = {.xConnect = connect_table,
-                                          .xBestIndex = best_index,
-                                          .xDisconnect = disconnect,
-                                          .xOpen = open_cursor,
-                                          .xClose = close_cursor,
-                                          .xFilter = filter,
-                                          .xNext = next,
-                                          .xEof = at_end,
-                                          .xColumn = column,
-                                          .xRowid = rowid,
-                                          .xUpdate = update};
+    static const sqlite3_module module = {.xConnect = counters_connect_table,
+                                          .xBestIndex = counters_best_index,
+                                          .xDisconnect = counters_disconnect,
+                                          .xOpen = counters_open_cursor,
+                                          .xClose = counters_close_cursor,
+                                          .xFilter = counters_filter,
+                                          .xNext = counters_cursor_next,
+                                          .xEof = counters_at_end,
+                                          .xColumn = counters_column,
+                                          .xRowid = counters_rowid,
+                                          .xUpdate = counters_update};
     int rc = sqlite3_create_function_v2(c->sqlite, "total_changes", 0,
-                                        SQLITE_UTF8 | SQLITE_INNOCUOUS, c, total_changes,
-                                        NULL, NULL, NULL);
+                                        SQLITE_UTF8 | SQLITE_INNOCUOUS, c,
+                                        counters_total_changes, NULL, NULL, NULL);
 
     if (rc == SQLITE_OK)
         rc = sqlite3_create_module_v2(c->sqlite, DB_NOTHING, &module, NULL, NULL);
@@ -118,7 +120,7 @@ int db_counters_register(struct db_conn *c)
     return rc;
 }
 
-int db_counters_next(struct db_conn *c, const struct db_prep *p)
+int counters_next(struct db_conn *c, const struct db_prep *p)
 {
     sqlite3 *sqlite = c->sqlite;
 
@@ -130,18 +132,18 @@ int db_counters_next(struct db_conn *c, const struct db_prep *p)
     return sqlite3_reset(c->count_nothing);
 }
 
-struct db_counted db_counters_note(const struct db_conn *c)
+struct db_counted counters_note(const struct db_conn *c)
 {
     return (struct db_counted){.rowid = sqlite3_last_insert_rowid(c->sqlite),
                                .changes = sqlite3_changes64(c->sqlite),
                                .total = sqlite3_total_changes64(c->sqlite)};
 }
 
-void db_counters_back(struct db_conn *c, struct db_counted were)
+void counters_back(struct db_conn *c, struct db_counted were)
 {
     if (!c->writer || c->ctx->rules < 10) return;
     sqlite3_set_last_insert_rowid(c->sqlite, were.rowid);
-    if (db_parts_count)
-        db_parts_count(c->sqlite, were.changes,
-                       were.total - sqlite3_total_changes64(c->sqlite));
+    if (parts_count)
+        parts_count(c->sqlite, were.changes,
+                    were.total - sqlite3_total_changes64(c->sqlite));
 }

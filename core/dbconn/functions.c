@@ -20,7 +20,7 @@
  * when the connection was opened, behind what it shows of itself (fts5_main.c, struct
  * Fts5Global: api, db, iNextId).  NULL if it isn't there.
  */
-static int64_t *find_fts5_cursors(sqlite3 *sqlite)
+static int64_t *functions_find_fts5_cursors(sqlite3 *sqlite)
 {
     enum { WORDS = 16 }; /* more than the api of any version has */
     sqlite3_stmt *s = NULL;
@@ -36,18 +36,18 @@ static int64_t *find_fts5_cursors(sqlite3 *sqlite)
     return NULL;
 }
 
-int db_functions_next(struct db_conn *c, const struct db_prep *p)
+int functions_next(struct db_conn *c, const struct db_prep *p)
 {
     c->fn->stmt++;
     c->fn->seeded = false;
     if (c->fts5_cursors) *c->fts5_cursors = 0; /* none is open now */
-    return db_counters_next(c, p);
+    return counters_next(c, p);
 }
 
-static struct rand *generator(struct db_functions *f)
+static struct rand *functions_generator(struct db_functions *f)
 {
     if (!f->seeded) {
-        rand_init(&f->rand, f->seed ^ db_mum(f->stmt + 1, 0x9e3779b97f4a7c15));
+        rand_init(&f->rand, f->seed ^ row_hash_mum(f->stmt + 1, 0x9e3779b97f4a7c15));
         f->seeded = true;
     }
     return &f->rand;
@@ -55,14 +55,14 @@ static struct rand *generator(struct db_functions *f)
 
 /* Of a reader.  People make keys with it, so what one has seen must not tell what comes
  * next. */
-static void unpredictable(struct db_entropy *e, void *out, size_t len)
+static void functions_unpredictable(struct db_entropy *e, void *out, size_t len)
 {
     if (len > sizeof e->bytes) {
-        db_chance_fill(out, len);
+        chance_fill(out, len);
         return;
     }
     if (len > e->left) {
-        db_chance_fill(e->bytes, sizeof e->bytes);
+        chance_fill(e->bytes, sizeof e->bytes);
         e->left = sizeof e->bytes;
     }
     e->left -= len;
@@ -70,29 +70,29 @@ static void unpredictable(struct db_entropy *e, void *out, size_t len)
     memset(e->bytes + e->left, 0, len);
 }
 
-static void fill(struct db_conn *c, void *out, size_t len)
+static void functions_fill(struct db_conn *c, void *out, size_t len)
 {
     if (c->writer)
-        rand_fill(generator(c->fn), out, len);
+        rand_fill(functions_generator(c->fn), out, len);
     else
-        unpredictable(&c->entropy, out, len);
+        functions_unpredictable(&c->entropy, out, len);
 }
 
-static void fn_random(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+static void functions_fn_random(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     struct db_conn *c = sqlite3_user_data(ctx);
     uint64_t r;
     (void)argc;
     (void)argv;
     if (c->writer)
-        r = rand_u64(generator(c->fn));
+        r = rand_u64(functions_generator(c->fn));
     else
-        unpredictable(&c->entropy, &r, sizeof r);
+        functions_unpredictable(&c->entropy, &r, sizeof r);
     /* As SQLite: never the smallest integer, whose abs() is an error. */
     sqlite3_result_int64(ctx, (int64_t)(r >> 63 ? ~(r & 0x7fffffffffffffff) + 1 : r));
 }
 
-static void fn_randomblob(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+static void functions_fn_randomblob(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     struct db_conn *c = sqlite3_user_data(ctx);
     int64_t n = sqlite3_value_int64(argv[0]);
@@ -108,27 +108,27 @@ static void fn_randomblob(sqlite3_context *ctx, int argc, sqlite3_value **argv)
         sqlite3_result_error_nomem(ctx);
         return;
     }
-    fill(c, p, (size_t)n);
+    functions_fill(c, p, (size_t)n);
     sqlite3_result_blob64(ctx, p, (sqlite3_uint64)n, sqlite3_free);
 }
 
-int db_functions_register(struct db_conn *c)
+int functions_register(struct db_conn *c)
 {
     static const struct {
         const char *name;
         int n_args;
         void (*fn)(sqlite3_context *, int, sqlite3_value **);
     } table[] = {
-        {"random", 0, fn_random},
-        {"randomblob", 1, fn_randomblob},
+        {"random", 0, functions_fn_random},
+        {"randomblob", 1, functions_fn_randomblob},
     };
-    int rc = db_math_register(c->sqlite);
+    int rc = math_register(c->sqlite);
 
-    if (rc == SQLITE_OK) rc = db_search_register(c);
+    if (rc == SQLITE_OK) rc = search_register(c);
     for (size_t i = 0; i < sizeof table / sizeof *table && rc == SQLITE_OK; i++)
         rc = sqlite3_create_function_v2(c->sqlite, table[i].name, table[i].n_args,
                                         SQLITE_UTF8 | SQLITE_INNOCUOUS, c, table[i].fn,
                                         NULL, NULL, NULL);
-    if (c->writer) c->fts5_cursors = find_fts5_cursors(c->sqlite);
+    if (c->writer) c->fts5_cursors = functions_find_fts5_cursors(c->sqlite);
     return rc;
 }

@@ -24,22 +24,22 @@ struct db_functions { /* state of the deterministic functions of the write conne
     int64_t base_changes; /* sqlite3_total_changes64() when the request began */
 };
 
-int db_functions_register(struct db_conn *c);
+int functions_register(struct db_conn *c);
 /* The next statement of the entry begins. */
-int db_functions_next(struct db_conn *c, const struct db_prep *p);
-int db_counters_register(struct db_conn *c);
+int functions_next(struct db_conn *c, const struct db_prep *p);
+int counters_register(struct db_conn *c);
 /* Before p runs: rows that earlier entries changed do not count. */
-int db_counters_next(struct db_conn *c, const struct db_prep *p);
+int counters_next(struct db_conn *c, const struct db_prep *p);
 /* What we run between two statements of an entry shows in none of these: note them before
  * it, and have them back. */
 struct db_counted {
     int64_t rowid, changes, total;
 };
-struct db_counted db_counters_note(const struct db_conn *c);
-void db_counters_back(struct db_conn *c, struct db_counted were);
+struct db_counted counters_note(const struct db_conn *c);
+void counters_back(struct db_conn *c, struct db_counted were);
 /* sqlite/parts.c: changes() gives so many from here on, and total_changes() more.  Not there
  * with SQLite as a library of the system. */
-void db_parts_count(sqlite3 *sqlite, int64_t changes, int64_t more) __attribute__((weak));
-int db_search_register(struct db_conn *c);
+void parts_count(sqlite3 *sqlite, int64_t changes, int64_t more) __attribute__((weak));
+int search_register(struct db_conn *c);
 
 #endif

@@ -23,7 +23,7 @@ enum {
     WRITTEN_TOKENS = SHORT_TEXT /* in that text, before what they take was counted */
 };
 
-void db_limits_set(sqlite3 *sqlite, bool writer)
+void limits_set(sqlite3 *sqlite, bool writer)
 {
     static const struct {
         int id, most;
@@ -44,9 +44,9 @@ void db_limits_set(sqlite3 *sqlite, bool writer)
     if (writer) sqlite3_limit(sqlite, SQLITE_LIMIT_LENGTH, WRITTEN_BYTES);
 }
 
-void db_limits_levels(const struct db_conn *c, sqlite3_stmt *s)
+void limits_levels(const struct db_conn *c, sqlite3_stmt *s)
 {
-    int registers = db_levels_registers ? db_levels_registers(s) : 0, most = LEVELS;
+    int registers = levels_registers ? levels_registers(s) : 0, most = LEVELS;
 
     if (registers == 0) return;
     if (c->ctx->rules >= 7 && registers < REGISTERS / LEVELS)
@@ -60,56 +60,56 @@ void db_limits_levels(const struct db_conn *c, sqlite3_stmt *s)
  * for each operator on the way, until the stack ends; and it does so when the table is
  * made. There are no more operators than there are words and signs.
  */
-static bool computes_too_much(const struct db_conn *c, const char *sql, size_t len)
+static bool limits_computes_too_much(const struct db_conn *c, const char *sql, size_t len)
 {
-    enum db_word word = db_text_first_word(sql, len);
+    enum db_word word = sql_first_word(sql, len);
     size_t n, before = 0;
 
     if (word != WORD_CREATE && word != WORD_ALTER) return false;
-    len = db_text_first(&sql, len);
+    len = sql_first(&sql, len);
     /* As for a file (load.c), whose dump has to come back: what computes nothing is free. */
     n = c->ctx->rules >= (word == WORD_CREATE ? 2 : 7)
-            ? db_text_computing(sql, len, c->ctx->rules >= 7)
-            : db_text_computed(sql, len);
+            ? sql_computing(sql, len, c->ctx->rules >= 7)
+            : sql_computed(sql, len);
     if (word == WORD_ALTER)
         before = c->ctx->rules >= 7 ? c->schema->computing : c->schema->computed;
     return n > 0 && n + before > DB_COMPUTED_MOST;
 }
 
 /* Now weight.h counts what SQLite makes of it; an older version has refused the entry. */
-static bool names_too_often(const char *sql, size_t len)
+static bool limits_names_too_often(const char *sql, size_t len)
 {
-    len = db_text_first(&sql, len); /* of a dump, not all that is left */
-    return db_text_queries(sql, len) > DB_QUERIES_MOST;
+    len = sql_first(&sql, len); /* of a dump, not all that is left */
+    return sql_queries(sql, len) > DB_QUERIES_MOST;
 }
 
-const char *db_limits_refuse(const struct db_conn *c, const char *sql, size_t len)
+const char *limits_refuse(const struct db_conn *c, const char *sql, size_t len)
 {
-    if (c->ctx->rules < 6 && names_too_often(sql, len))
+    if (c->ctx->rules < 6 && limits_names_too_often(sql, len))
         return "too many queries: the statement's common table expressions name each "
                "other too often; keep what they have in common in a table";
-    if (computes_too_much(c, sql, len))
+    if (limits_computes_too_much(c, sql, len))
         return "a table with generated columns may have 8,000 words and signs: compute "
                "some of them in a view";
     if (len <= SHORT_TEXT) return NULL;
-    len = db_text_first(&sql, len);
+    len = sql_first(&sql, len);
     if (len > TEXT_BYTES)
         return "statement too long: a write may have 130 MiB, larger values as "
                "parameters or in a SQLite file that is loaded";
-    if (c->ctx->rules < 7 && db_text_tokens(sql, len) > WRITTEN_TOKENS)
+    if (c->ctx->rules < 7 && sql_tokens(sql, len) > WRITTEN_TOKENS)
         return "statement too long: a write may have 1,000,000 words and signs; use "
                "parameters, or several statements";
     return NULL;
 }
 
-const char *db_limits_long(const char *sql, size_t len)
+const char *limits_long(const char *sql, size_t len)
 {
-    return db_text_first(&sql, len) > SHORT_TEXT
+    return sql_first(&sql, len) > SHORT_TEXT
                ? "statement too complex: use parameters, or several statements"
                : NULL;
 }
 
-const char *db_limits_words(const struct db_conn *c, int rc, char *text)
+const char *limits_words(const struct db_conn *c, int rc, char *text)
 {
     if (rc == SQLITE_TOOBIG && c->too_long) return c->too_long;
     if (c->weight->refused == DB_REFUSED_PLAN)

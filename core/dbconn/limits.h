@@ -13,21 +13,21 @@ struct db_conn;
 
 enum { DB_ATTACHED_MOST = 3 };   /* databases; VACUUM needs one */
 enum { DB_ROW_MOST = 64 << 20 }; /* bytes of a row that is written, or of a value */
-void db_limits_set(sqlite3 *sqlite, bool writer);
+void limits_set(sqlite3 *sqlite, bool writer);
 /* How many triggers and cascades, each started by the one before, s may have. */
-void db_limits_levels(const struct db_conn *c, sqlite3_stmt *s);
+void limits_levels(const struct db_conn *c, sqlite3_stmt *s);
 /* Why the first statement of sql is not even read; NULL: it is. */
-const char *db_limits_refuse(const struct db_conn *c, const char *sql, size_t len);
+const char *limits_refuse(const struct db_conn *c, const char *sql, size_t len);
 /* Why it took too much to prepare it, if that is for its length; else NULL. */
-const char *db_limits_long(const char *sql, size_t len);
+const char *limits_long(const char *sql, size_t len);
 /* Columns that are computed from others are no table's whose definition has more words
  * and signs. */
 enum { DB_COMPUTED_MOST = 8000 };
 /* The limit that a write has met, in words, for which text has DB_WORDS_MAX bytes; NULL:
  * none. */
-const char *db_limits_words(const struct db_conn *c, int rc, char *text);
+const char *limits_words(const struct db_conn *c, int rc, char *text);
 /* sqlite/levels.c: registers of the largest trigger or cascade that s may start; 0: it starts
  * none.  Not there with SQLite as a library of the system: then a chain of them ends after 100. */
-int db_levels_registers(sqlite3_stmt *s) __attribute__((weak));
+int levels_registers(sqlite3_stmt *s) __attribute__((weak));
 
 #endif

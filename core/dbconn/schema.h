@@ -18,7 +18,7 @@ struct db_conn;
 /* What the entry at hand has done to the schema, and not paid for reading it again. */
 enum db_schema_owed {
     SCHEMA_READ = 1, /* SQLite has changed what it has read */
-    SCHEMA_MORE = 2, /* there is more, and nothing else has changed: db_schema_add() */
+    SCHEMA_MORE = 2, /* there is more, and nothing else has changed: schema_add() */
     SCHEMA_ANY = 4
 };
 
@@ -27,8 +27,8 @@ struct db_schema {
     bool counts;      /* some default, trigger or view may use changes() */
     bool reload;      /* what SQLite has read of it may not be what it would read now */
     unsigned owed;    /* enum db_schema_owed */
-    size_t computed;  /* largest db_text_computed() of a table, */
-    size_t computing; /* and db_text_computing() */
+    size_t computed;  /* largest sql_computed() of a table, */
+    size_t computing; /* and sql_computing() */
 #define DB_SCHEMA_UNKNOWN INT64_MAX
     int64_t used;        /* bytes of memory that it takes, */
     size_t added;        /* and of text that has come since */
@@ -38,34 +38,34 @@ struct db_schema {
 
 /* What the write path has to know of the schema; called when it is stale.  Forgets every
  * statement in the cache. */
-enum err db_schema_refresh(struct db_conn *c, struct why *why);
-void db_schema_free(struct db_schema *s);
+enum err schema_refresh(struct db_conn *c, struct why *why);
+void schema_free(struct db_schema *s);
 /* Have SQLite read it again. */
-void db_schema_reload(struct db_conn *c);
+void schema_reload(struct db_conn *c);
 /* The entry at hand has changed it, or what SQLite makes of it. */
-void db_schema_changed(struct db_schema *s);
+void schema_changed(struct db_schema *s);
 /* The entry pays for reading it so many times, as large as it is: since DB_RULES 9. */
-void db_schema_pay(struct db_conn *c, unsigned times);
+void schema_pay(struct db_conn *c, unsigned times);
 /* That text has made a table, index, view or trigger, and done nothing else.  False: all has
  * to be found out again. */
-bool db_schema_add(struct db_conn *c, const char *sql, size_t len);
+bool schema_add(struct db_conn *c, const char *sql, size_t len);
 /* False: it never does with a text of that length. */
-bool db_schema_adds_little(size_t len);
+bool schema_adds_little(size_t len);
 /* After a change that SQLite has taken, of tables that were there (altered), of the
  * planner's figures or by something new (grows): does it read the schema again, soon enough,
  * and with little enough memory?  If not, *why is in words, and the change has to be undone.
  * Where SQLite's code is given, too, that holds only if this node is not at fault. */
-int db_schema_look(struct db_conn *c, bool altered, bool grows, const char **why);
+int schema_look(struct db_conn *c, bool altered, bool grows, const char **why);
 /* Does the schema, as that connection has read it, take more memory than it may? */
-bool db_schema_too_large(sqlite3 *sqlite);
+bool schema_too_large(sqlite3 *sqlite);
 #define DB_SCHEMA_TOO_LARGE                                                              \
     "the schema is too large: each connection would need more than 128 MiB for it; "     \
     "shorten its triggers and views"
 /* Could it, with so many bytes of text more?  Then somebody has to look. */
-bool db_schema_may_be_large(const struct db_conn *c, size_t more);
-bool db_schema_is_virtual(const struct db_schema *s, const char *table);
+bool schema_may_be_large(const struct db_conn *c, size_t more);
+bool schema_is_virtual(const struct db_schema *s, const char *table);
 /* sqlite/views.c: the columns of all views are to be worked out again where a statement
  * names them.  Not there with SQLite as a library of the system: then nobody pays for that. */
-void db_views_forget(sqlite3 *sqlite) __attribute__((weak));
+void views_forget(sqlite3 *sqlite) __attribute__((weak));
 
 #endif

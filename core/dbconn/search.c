@@ -23,7 +23,7 @@ struct span {
 };
 
 /* As text; p is NULL for NULL, and when out of memory. */
-static struct span text_of(sqlite3_value *v)
+static struct span search_text_of(sqlite3_value *v)
 {
     const uint8_t *p = sqlite3_value_text(v);
 
@@ -37,12 +37,12 @@ static bool continues(uint8_t c) /* a character that began before */
 
 /* memmem() looks at a text of up to LONG bytes again wherever its last bytes are.  False: it
  * is too much work, and the call has to end.  Counts since DB_RULES 9, as what follows. */
-static bool may_look_for(sqlite3_context *ctx, struct span what, struct span in)
+static bool search_may_look_for(sqlite3_context *ctx, struct span what, struct span in)
 {
     enum { SHORT = 16, LONG = 256 };
     uint64_t times = (what.n < LONG ? what.n : LONG) / SHORT;
 
-    if (!db_weight_since(9) || db_weight_work(in.n * times)) return true;
+    if (!weight_since(9) || weight_work(in.n * times)) return true;
     sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
     return false;
 }
@@ -50,7 +50,7 @@ static bool may_look_for(sqlite3_context *ctx, struct span what, struct span in)
 /* --- instr() ------------------------------------------------------------------------ */
 
 /* The number of the character with which what begins; 0: nowhere. */
-static int64_t find_text(struct span in, struct span what)
+static int64_t search_find_text(struct span in, struct span what)
 {
     const uint8_t *at;
     int64_t number = 1;
@@ -63,21 +63,21 @@ static int64_t find_text(struct span in, struct span what)
     return number;
 }
 
-static int64_t find_bytes(struct span in, struct span what)
+static int64_t search_find_bytes(struct span in, struct span what)
 {
     const uint8_t *at = memmem(in.p, in.n, what.p, what.n);
 
     return at ? at - in.p + 1 : 0;
 }
 
-static struct span blob_of(sqlite3_value *v)
+static struct span search_blob_of(sqlite3_value *v)
 {
     const uint8_t *p = sqlite3_value_blob(v);
 
     return (struct span){p, (size_t)sqlite3_value_bytes(v)};
 }
 
-static void fn_instr(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+static void search_fn_instr(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     bool blobs = sqlite3_value_type(argv[0]) == SQLITE_BLOB &&
                  sqlite3_value_type(argv[1]) == SQLITE_BLOB;
@@ -87,19 +87,20 @@ static void fn_instr(sqlite3_context *ctx, int argc, sqlite3_value **argv)
     if (sqlite3_value_type(argv[0]) == SQLITE_NULL ||
         sqlite3_value_type(argv[1]) == SQLITE_NULL)
         return;
-    in = blobs ? blob_of(argv[0]) : text_of(argv[0]);
-    what = blobs ? blob_of(argv[1]) : text_of(argv[1]);
+    in = blobs ? search_blob_of(argv[0]) : search_text_of(argv[0]);
+    what = blobs ? search_blob_of(argv[1]) : search_text_of(argv[1]);
     if (what.n == 0)
         sqlite3_result_int(ctx, 1);
     else if (in.n == 0)
         sqlite3_result_int(ctx, 0);
-    else if (may_look_for(ctx, what, in))
-        sqlite3_result_int64(ctx, blobs ? find_bytes(in, what) : find_text(in, what));
+    else if (search_may_look_for(ctx, what, in))
+        sqlite3_result_int64(ctx, blobs ? search_find_bytes(in, what)
+                                        : search_find_text(in, what));
 }
 
 /* --- replace() ---------------------------------------------------------------------- */
 
-static size_t count(struct span in, struct span what)
+static size_t search_count(struct span in, struct span what)
 {
     const uint8_t *end = in.p + in.n, *at;
     size_t n = 0;
@@ -109,15 +110,16 @@ static size_t count(struct span in, struct span what)
     return n;
 }
 
-static uint8_t *append(uint8_t *to, const void *from, size_t n)
+static uint8_t *search_append(uint8_t *to, const void *from, size_t n)
 {
     if (n > 0) memcpy(to, from, n);
     return to + n;
 }
 
-static void fn_replace(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+static void search_fn_replace(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
-    struct span in = text_of(argv[0]), what = text_of(argv[1]), by = text_of(argv[2]);
+    struct span in = search_text_of(argv[0]), what = search_text_of(argv[1]),
+                by = search_text_of(argv[2]);
     uint64_t most = (uint64_t)sqlite3_limit(sqlite3_context_db_handle(ctx),
                                             SQLITE_LIMIT_LENGTH, -1),
              len;
@@ -133,9 +135,9 @@ static void fn_replace(sqlite3_context *ctx, int argc, sqlite3_value **argv)
                               SQLITE_UTF8);
         return;
     }
-    if (!by.p || !may_look_for(ctx, what, in)) return;
-    n = count(in, what);
-    if (db_weight_since(9) && !db_weight_work(n * PLACE)) {
+    if (!by.p || !search_may_look_for(ctx, what, in)) return;
+    n = search_count(in, what);
+    if (weight_since(9) && !weight_work(n * PLACE)) {
         sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
         return;
     }
@@ -151,11 +153,11 @@ static void fn_replace(sqlite3_context *ctx, int argc, sqlite3_value **argv)
     }
     for (; n > 0; n--) {
         at = memmem(in.p, (size_t)(end - in.p), what.p, what.n);
-        to = append(to, in.p, (size_t)(at - in.p));
-        to = append(to, by.p, by.n);
+        to = search_append(to, in.p, (size_t)(at - in.p));
+        to = search_append(to, by.p, by.n);
         in.p = at + what.n;
     }
-    to = append(to, in.p, (size_t)(end - in.p));
+    to = search_append(to, in.p, (size_t)(end - in.p));
     *to = 0;
     sqlite3_result_text64(ctx, (const char *)out, len, sqlite3_free, SQLITE_UTF8);
 }
@@ -172,7 +174,7 @@ struct characters {
 
 enum { LOOK = 20 }; /* as much work as so many bytes (weight.h) */
 
-static int by_bytes(const void *a, const void *b)
+static int search_by_bytes(const void *a, const void *b)
 {
     const struct span *x = a, *y = b;
     int order = memcmp(x->p, y->p, x->n < y->n ? x->n : y->n);
@@ -181,7 +183,7 @@ static int by_bytes(const void *a, const void *b)
 }
 
 /* Of the character at p, with all bytes that continue it. */
-static size_t length(const uint8_t *p, const uint8_t *end)
+static size_t search_length(const uint8_t *p, const uint8_t *end)
 {
     const uint8_t *q = p + 1;
 
@@ -191,7 +193,7 @@ static size_t length(const uint8_t *p, const uint8_t *end)
 }
 
 /* Up to a NUL.  False: out of memory. */
-static bool characters_of(struct characters *set, struct span text)
+static bool search_characters_of(struct characters *set, struct span text)
 {
     const uint8_t *end = text.p + strnlen((const char *)text.p, text.n);
     size_t longer = 0, n;
@@ -203,50 +205,50 @@ static bool characters_of(struct characters *set, struct span text)
         if (!set->longer) return false;
     }
     for (const uint8_t *p = text.p; p < end; p += n) {
-        n = length(p, end);
+        n = search_length(p, end);
         if (n > 1)
             set->longer[set->n++] = (struct span){p, n};
         else
             set->bytes[*p] = true;
     }
     while (set->n >> set->looks) set->looks++;
-    if (set->n > 1) set->ended = !db_weight_work(set->n * set->looks * LOOK);
+    if (set->n > 1) set->ended = !weight_work(set->n * set->looks * LOOK);
     if (set->n > 1 && !set->ended)
-        qsort(set->longer, set->n, sizeof *set->longer, by_bytes);
+        qsort(set->longer, set->n, sizeof *set->longer, search_by_bytes);
     return true;
 }
 
-static bool holds(struct characters *set, const uint8_t *p, size_t n)
+static bool search_holds(struct characters *set, const uint8_t *p, size_t n)
 {
     const struct span c = {p, n};
 
     if (n == 1) return set->bytes[*p];
     if (set->n == 0) return false;
-    if (!db_weight_little(set->looks * LOOK)) set->ended = true;
-    return !set->ended && bsearch(&c, set->longer, set->n, sizeof c, by_bytes);
+    if (!weight_little(set->looks * LOOK)) set->ended = true;
+    return !set->ended && bsearch(&c, set->longer, set->n, sizeof c, search_by_bytes);
 }
 
-static const uint8_t *trim_left(struct characters *set, struct span text)
+static const uint8_t *search_trim_left(struct characters *set, struct span text)
 {
     const uint8_t *end = text.p + text.n, *p = text.p;
 
     for (size_t n; p < end; p += n) {
-        n = length(p, end);
-        if (!holds(set, p, n)) break;
+        n = search_length(p, end);
+        if (!search_holds(set, p, n)) break;
     }
     return p;
 }
 
-static const uint8_t *trim_right(struct characters *set, const uint8_t *from,
-                                 const uint8_t *end)
+static const uint8_t *search_trim_right(struct characters *set, const uint8_t *from,
+                                        const uint8_t *end)
 {
     while (end > from) {
         const uint8_t *p = end - 1;
 
         while (p > from && continues(*p)) p--;
-        if (continues(*p) || length(p, end) != (size_t)(end - p))
+        if (continues(*p) || search_length(p, end) != (size_t)(end - p))
             break; /* no character */
-        if (!holds(set, p, (size_t)(end - p))) break;
+        if (!search_holds(set, p, (size_t)(end - p))) break;
         end = p;
     }
     return end;
@@ -254,24 +256,25 @@ static const uint8_t *trim_right(struct characters *set, const uint8_t *from,
 
 enum { LEFT = 1, RIGHT = 2 };
 
-static void fn_trim(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+static void search_fn_trim(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     static const struct span space = {(const uint8_t *)" ", 1};
     int sides = (int)(intptr_t)sqlite3_user_data(ctx);
-    struct span text = text_of(argv[0]), what = argc > 1 ? text_of(argv[1]) : space;
+    struct span text = search_text_of(argv[0]),
+                what = argc > 1 ? search_text_of(argv[1]) : space;
     const uint8_t *from = text.p, *end;
     struct characters set;
 
     if (!text.p || !what.p) return;
-    if (!characters_of(&set, what)) {
+    if (!search_characters_of(&set, what)) {
         sqlite3_result_error_nomem(ctx);
         return;
     }
     end = text.p + text.n;
-    if (sides & LEFT) from = trim_left(&set, text);
-    if (sides & RIGHT) end = trim_right(&set, from, end);
+    if (sides & LEFT) from = search_trim_left(&set, text);
+    if (sides & RIGHT) end = search_trim_right(&set, from, end);
     sqlite3_free(set.longer);
-    if (db_weight_since(9) && !db_weight_work((text.n - (size_t)(end - from)) * LOOK))
+    if (weight_since(9) && !weight_work((text.n - (size_t)(end - from)) * LOOK))
         set.ended = true;
     if (set.ended) {
         sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
@@ -295,7 +298,7 @@ struct lent { /* a function */
     sqlite3_stmt *call; /* owned; NULL until used */
 };
 
-static void lent_free(void *arg)
+static void search_lent_free(void *arg)
 {
     struct lent *f = arg;
 
@@ -303,7 +306,7 @@ static void lent_free(void *arg)
     free(f);
 }
 
-static int lent_open(struct lent *f)
+static int search_lent_open(struct lent *f)
 {
     char sql[80];
     int rc = SQLITE_OK;
@@ -317,7 +320,7 @@ static int lent_open(struct lent *f)
     return rc;
 }
 
-static void fn_lent(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+static void search_fn_lent(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     struct lent *f = sqlite3_user_data(ctx);
     uint64_t product =
@@ -331,11 +334,11 @@ static void fn_lent(sqlite3_context *ctx, int argc, sqlite3_value **argv)
         sqlite3_result_error(ctx, text, -1);
         return;
     }
-    if (!f->counts && !db_weight_work(product)) {
+    if (!f->counts && !weight_work(product)) {
         sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
         return;
     }
-    rc = lent_open(f);
+    rc = search_lent_open(f);
     for (int i = 0; i < argc && rc == SQLITE_OK; i++)
         rc = sqlite3_bind_value(f->call, i + 1, argv[i]);
     if (rc == SQLITE_OK) rc = sqlite3_step(f->call);
@@ -357,7 +360,7 @@ static void fn_lent(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 #define SQLITE_RESULT_SUBTYPE 0
 #endif
 
-static int lend(struct db_conn *c, const char *name, bool json, bool counts)
+static int search_lend(struct db_conn *c, const char *name, bool json, bool counts)
 {
     struct lent *f = calloc(1, sizeof *f);
     int rc = SQLITE_OK;
@@ -366,31 +369,31 @@ static int lend(struct db_conn *c, const char *name, bool json, bool counts)
     *f = (struct lent){.c = c, .name = name, .json = json, .counts = counts};
     /* A write that opened a connection in its middle would draw random numbers that
      * others do not draw (chance.c). */
-    if (c->writer) rc = lent_open(f);
+    if (c->writer) rc = search_lent_open(f);
     if (rc != SQLITE_OK) {
-        lent_free(f);
+        search_lent_free(f);
         return rc == SQLITE_ERROR ? SQLITE_OK : rc; /* this SQLite does not have it */
     }
     return sqlite3_create_function_v2(c->sqlite, name, 2,
                                       SQLITE_UTF8 | SQLITE_DETERMINISTIC |
                                           SQLITE_INNOCUOUS |
                                           (json ? SQLITE_RESULT_SUBTYPE : 0),
-                                      f, fn_lent, NULL, NULL, lent_free);
+                                      f, search_fn_lent, NULL, NULL, search_lent_free);
 }
 
 /* --- all of them -------------------------------------------------------------------- */
 
-int db_search_register(struct db_conn *c)
+int search_register(struct db_conn *c)
 {
     static const struct {
         const char *name;
         int n_args, sides;
         void (*fn)(sqlite3_context *, int, sqlite3_value **);
     } table[] = {
-        {"instr", 2, 0, fn_instr},    {"replace", 3, 0, fn_replace},
-        {"trim", 1, 3, fn_trim},      {"trim", 2, 3, fn_trim},
-        {"ltrim", 1, LEFT, fn_trim},  {"ltrim", 2, LEFT, fn_trim},
-        {"rtrim", 1, RIGHT, fn_trim}, {"rtrim", 2, RIGHT, fn_trim},
+        {"instr", 2, 0, search_fn_instr},    {"replace", 3, 0, search_fn_replace},
+        {"trim", 1, 3, search_fn_trim},      {"trim", 2, 3, search_fn_trim},
+        {"ltrim", 1, LEFT, search_fn_trim},  {"ltrim", 2, LEFT, search_fn_trim},
+        {"rtrim", 1, RIGHT, search_fn_trim}, {"rtrim", 2, RIGHT, search_fn_trim},
     };
     static const struct {
         const char *name;
@@ -406,6 +409,6 @@ int db_search_register(struct db_conn *c)
             SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS,
             (void *)(intptr_t)table[i].sides, table[i].fn, NULL, NULL, NULL);
     for (size_t i = 0; i < sizeof others / sizeof *others && rc == SQLITE_OK; i++)
-        rc = lend(c, others[i].name, others[i].json, others[i].counts);
+        rc = search_lend(c, others[i].name, others[i].json, others[i].counts);
     return rc;
 }

@@ -15,29 +15,29 @@
 #include "core/sql/row_hash.h"
 
 /* Eight bytes at a time; not for hostile keys beyond what the LRU bounds anyway. */
-uint64_t db_hash_bytes(const void *data, size_t len)
+uint64_t stmt_hash_bytes(const void *data, size_t len)
 {
     const unsigned char *p = data;
     uint64_t h = 0x9e3779b97f4a7c15 ^ len, x;
 
     while (len >= 8) {
         memcpy(&x, p, 8);
-        h = db_mum(h ^ x, 0xa0761d6478bd642f);
+        h = row_hash_mum(h ^ x, 0xa0761d6478bd642f);
         p += 8;
         len -= 8;
     }
     x = 0;
     if (len > 0) memcpy(&x, p, len);
-    return db_mum(h ^ x, 0xe7037ed1a0b428db);
+    return row_hash_mum(h ^ x, 0xe7037ed1a0b428db);
 }
 
-void db_stmt_cache_init(struct db_stmt_cache *k)
+void stmt_cache_init(struct db_stmt_cache *k)
 {
     memset(k, 0, sizeof *k);
     list_init(&k->lru);
 }
 
-static void prep_free(struct db_prep *p)
+static void cache_prep_free(struct db_prep *p)
 {
     sqlite3_finalize(p->handle);
     free(p->cols);
@@ -53,16 +53,16 @@ static void cache_remove(struct db_stmt_cache *k, struct db_prep *p)
     if (k->latest == p) k->latest = NULL;
     k->n--;
     k->bytes -= p->bytes;
-    prep_free(p);
+    cache_prep_free(p);
 }
 
-void db_stmt_cache_clear(struct db_stmt_cache *k)
+void stmt_cache_clear(struct db_stmt_cache *k)
 {
     while (!list_empty(&k->lru))
         cache_remove(k, LIST_ITEM(k->lru.prev, struct db_prep, lru));
 }
 
-static bool same_text(const struct db_prep *p, const char *sql, size_t len)
+static bool cache_same_text(const struct db_prep *p, const char *sql, size_t len)
 {
     return p->len == len && memcmp(p->sql, sql, len) == 0;
 }
@@ -70,10 +70,10 @@ static bool same_text(const struct db_prep *p, const char *sql, size_t len)
 static struct db_prep *cache_find(struct db_stmt_cache *k, const char *sql, size_t len,
                                   uint64_t *hash)
 {
-    if (k->latest && same_text(k->latest, sql, len)) return k->latest;
-    *hash = db_hash_bytes(sql, len);
+    if (k->latest && cache_same_text(k->latest, sql, len)) return k->latest;
+    *hash = stmt_hash_bytes(sql, len);
     for (struct db_prep *p = k->buckets[*hash % STMT_CACHE_BUCKETS]; p; p = p->next)
-        if (p->hash == *hash && same_text(p, sql, len)) {
+        if (p->hash == *hash && cache_same_text(p, sql, len)) {
             list_remove(&p->lru);
             list_push_front(&k->lru, &p->lru);
             return k->latest = p;
@@ -98,13 +98,13 @@ static void cache_add(struct db_stmt_cache *k, struct db_prep *p, uint64_t hash)
 
 /* Does SQLite come to list the indexes of a table as they were made?  It goes by the number
  * of their rows, which is any that is free where the largest is taken (made.c). */
-static bool lists_in_order(struct db_conn *c)
+static bool cache_lists_in_order(struct db_conn *c)
 {
-    return db_conn_int(c, "SELECT max(rowid) FROM main.sqlite_schema") < INT64_MAX;
+    return dbconn_int(c, "SELECT max(rowid) FROM main.sqlite_schema") < INT64_MAX;
 }
 
 /* Does what has these flags make something in main, and nothing else? */
-static bool only_adds(struct db_conn *c, unsigned flags)
+static bool cache_only_adds(struct db_conn *c, unsigned flags)
 {
     const struct db_seen *seen = &c->seen;
 
@@ -115,11 +115,12 @@ static bool only_adds(struct db_conn *c, unsigned flags)
     if (seen->adds) flags &= ~(unsigned)PREP_ALL_TABLES;
     /* Whether the schema may be large is seen differently by nodes. */
     if (flags & PREP_GROWS) flags &= ~(unsigned)(PREP_GROWS | PREP_LOOK_AFTER);
-    return flags == PREP_SCHEMA && (seen->table || (seen->adds && lists_in_order(c)));
+    return flags == PREP_SCHEMA &&
+           (seen->table || (seen->adds && cache_lists_in_order(c)));
 }
 
-static unsigned classify(struct db_conn *c, sqlite3_stmt *s, enum db_word word,
-                         size_t len)
+static unsigned cache_classify(struct db_conn *c, sqlite3_stmt *s, enum db_word word,
+                               size_t len)
 {
     const struct db_seen *seen = &c->seen;
     /* A full-text table asks for settings, too, where a statement is the first to name
@@ -150,8 +151,7 @@ static unsigned classify(struct db_conn *c, sqlite3_stmt *s, enum db_word word,
     if (seen->optimize) f |= PREP_OPTIMIZE;
     if (seen->alter) f |= PREP_ALTER;
     if (seen->statistics || seen->alter_table) f |= PREP_LOOK_AFTER;
-    if (seen->schema && word == WORD_CREATE && c->writer &&
-        db_schema_may_be_large(c, len))
+    if (seen->schema && word == WORD_CREATE && c->writer && schema_may_be_large(c, len))
         f |= PREP_LOOK_AFTER | PREP_GROWS;
     if (seen->all_tables) f |= PREP_ALL_TABLES;
     if (seen->schema) f |= PREP_SCHEMA;
@@ -161,7 +161,7 @@ static unsigned classify(struct db_conn *c, sqlite3_stmt *s, enum db_word word,
     if (seen->vtab) f |= PREP_VTAB;
 
     if (seen->table && seen->select) f |= PREP_FILLS_TABLE;
-    if (only_adds(c, f)) f |= PREP_ADDS;
+    if (cache_only_adds(c, f)) f |= PREP_ADDS;
     if (seen->counts) f |= PREP_COUNTS;
     if (seen->looks) f |= PREP_LOOKS;
 
@@ -172,7 +172,7 @@ static unsigned classify(struct db_conn *c, sqlite3_stmt *s, enum db_word word,
     return f;
 }
 
-struct db_prep *db_prep_cached(struct db_conn *c, const char *sql, size_t len)
+struct db_prep *stmt_cached(struct db_conn *c, const char *sql, size_t len)
 {
     uint64_t hash;
     return len <= STMT_CACHE_SQL_MAX ? cache_find(&c->cache, sql, len, &hash) : NULL;
@@ -182,7 +182,7 @@ struct db_prep *db_prep_cached(struct db_conn *c, const char *sql, size_t len)
  * than there are, since each takes the longer the more there are. */
 enum { PLAN_BLOCK = 10, PLAN_WEIGHT = 30 };
 
-/* In the steps of db_weight_begin_plan(). */
+/* In the steps of weight_begin_plan(). */
 enum {
     PLAN_FREE = 4000, /* ordinary statements take a tenth of this and the next */
     PLAN_FREE_BYTE = 40,
@@ -190,72 +190,72 @@ enum {
     PLAN_LIGHTER = 8     /* what is less, only a part: small pieces are soon allocated */
 };
 
-static int on_plans(void *arg)
+static int cache_on_plans(void *arg)
 {
     (void)arg;
-    return !db_weight_plans(PLAN_WEIGHT);
+    return !weight_plans(PLAN_WEIGHT);
 }
 
 /* What a text of that length takes anyway, unless that is all it does. */
-static uint64_t steps_free(bool vain, size_t len)
+static uint64_t cache_steps_free(bool vain, size_t len)
 {
     return PLAN_FREE + (vain ? 0 : PLAN_FREE_BYTE * (uint64_t)len);
 }
 
 /* With more than the entry can pay it is refused, whoever has it in the cache. */
-static void limit_plan(const struct db_conn *c, size_t len)
+static void cache_limit_plan(const struct db_conn *c, size_t len)
 {
     if (c->steps_left > 0)
-        db_weight_plan_most(c->weight,
-                            c->steps_left + PLAN_HEAVY + steps_free(false, len));
+        weight_plan_most(c->weight,
+                         c->steps_left + PLAN_HEAVY + cache_steps_free(false, len));
 }
 
 /* The final NUL is counted: then SQLite reads the text where it is instead of copying it.
  */
-static int prepare(struct db_conn *c, const char *sql, size_t len, unsigned flags,
-                   sqlite3_stmt **out, const char **tail)
+static int cache_prepare(struct db_conn *c, const char *sql, size_t len, unsigned flags,
+                         sqlite3_stmt **out, const char **tail)
 {
     return sqlite3_prepare_v3(c->sqlite, sql, (int)len + 1, flags, out, tail);
 }
 
-static int prepare_weighed(struct db_conn *c, const char *sql, size_t len,
-                           sqlite3_stmt **out, const char **tail)
+static int cache_prepare_weighed(struct db_conn *c, const char *sql, size_t len,
+                                 sqlite3_stmt **out, const char **tail)
 {
-    bool forgets = db_views_forget && c->ctx->rules >= 9;
+    bool forgets = views_forget && c->ctx->rules >= 9;
 
-    if (forgets) db_views_forget(c->sqlite);
-    db_chance_begin(c->chance, c->ctx->seed, c->rows);
-    db_weight_begin_plan(c->weight);
-    limit_plan(c, len);
-    sqlite3_progress_handler(c->sqlite, PLAN_BLOCK, on_plans, NULL);
+    if (forgets) views_forget(c->sqlite);
+    chance_begin(c->chance, c->ctx->seed, c->rows);
+    weight_begin_plan(c->weight);
+    cache_limit_plan(c, len);
+    sqlite3_progress_handler(c->sqlite, PLAN_BLOCK, cache_on_plans, NULL);
     /* A persistent statement takes its memory from where it is counted, and not from a
      * store of the connection's. */
-    int rc = prepare(c, sql, len, SQLITE_PREPARE_PERSISTENT, out, tail);
-    sqlite3_progress_handler(c->sqlite, STEP_BLOCK, db_steps_hook, c->steps);
+    int rc = cache_prepare(c, sql, len, SQLITE_PREPARE_PERSISTENT, out, tail);
+    sqlite3_progress_handler(c->sqlite, STEP_BLOCK, steps_hook, c->steps);
     /* What is still used then, SQLite keeps for other reasons. */
-    if (forgets && c->weight->refused) db_views_forget(c->sqlite);
-    db_weight_end();
+    if (forgets && c->weight->refused) views_forget(c->sqlite);
+    weight_end();
     /* Random names of a view's columns stay with the connection, which a node may have
      * opened since: so all forget them. */
-    if (db_chance_end()) db_schema_changed(c->schema);
+    if (chance_end()) schema_changed(c->schema);
     return rc;
 }
 
 /* Was it prepared for nothing?  It fails, or makes a table that is there already. */
-static bool in_vain(const struct db_conn *c, int rc, enum db_word word)
+static bool cache_in_vain(const struct db_conn *c, int rc, enum db_word word)
 {
     return c->ctx->rules >= 9 && word != WORD_PRAGMA &&
            (rc != SQLITE_OK || (c->seen.table && !c->seen.table_is_new));
 }
 
 /* What it takes to read its words, which may need no memory. */
-static uint64_t steps_to_read(const char *at, const char *end)
+static uint64_t cache_steps_to_read(const char *at, const char *end)
 {
     enum { WORD = 8 };
     struct db_token t;
     uint64_t n = 0;
 
-    while (db_text_token(&at, end, &t)) n += WORD;
+    while (sql_token(&at, end, &t)) n += WORD;
     return n;
 }
 
@@ -266,30 +266,30 @@ static uint64_t steps_to_read(const char *at, const char *end)
  * views.  So what has to pay is prepared again, when all of that is there.  What was refused
  * may have been on its way to it: as long as SQLite keeps something more, it is tried again.
  */
-static int prepare_paid(struct db_conn *c, const char *sql, size_t len, enum db_word word,
-                        sqlite3_stmt **out, const char **tail)
+static int cache_prepare_paid(struct db_conn *c, const char *sql, size_t len,
+                              enum db_word word, sqlite3_stmt **out, const char **tail)
 {
     enum { TRIES = 100 }; /* no statement has needed more than a few */
     const struct db_weight *w = c->weight;
-    int rc = prepare_weighed(c, sql, len, out, tail);
+    int rc = cache_prepare_weighed(c, sql, len, out, tail);
 
     for (int i = 0; i < TRIES && rc != SQLITE_OK && w->refused && w->used > 0; i++)
-        rc = prepare_weighed(c, sql, len, out, tail);
-    if (!w->refused &&
-        w->plan_steps > steps_free(in_vain(c, rc, word), (size_t)(*tail - sql))) {
+        rc = cache_prepare_weighed(c, sql, len, out, tail);
+    if (!w->refused && w->plan_steps > cache_steps_free(cache_in_vain(c, rc, word),
+                                                        (size_t)(*tail - sql))) {
         sqlite3_finalize(*out);
-        rc = prepare_weighed(c, sql, len, out, tail);
+        rc = cache_prepare_weighed(c, sql, len, out, tail);
     }
-    bool vain = in_vain(c, rc, word);
-    c->plan_steps = w->plan_steps <= steps_free(vain, (size_t)(*tail - sql)) ? 0
+    bool vain = cache_in_vain(c, rc, word);
+    c->plan_steps = w->plan_steps <= cache_steps_free(vain, (size_t)(*tail - sql)) ? 0
                     : w->plan_steps <= PLAN_HEAVY ? w->plan_steps / PLAN_LIGHTER
                                                   : w->plan_steps;
-    if (vain) c->plan_steps += steps_to_read(sql, *tail);
+    if (vain) c->plan_steps += cache_steps_to_read(sql, *tail);
     return rc;
 }
 
-int db_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
-               struct db_prep **out, const char **tail)
+int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
+                 struct db_prep **out, const char **tail)
 {
     uint64_t hash = 0;
     bool whole = cacheable && len <= STMT_CACHE_SQL_MAX;
@@ -304,19 +304,19 @@ int db_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
         return SQLITE_OK;
     }
     memset(&c->seen, 0, sizeof c->seen);
-    enum db_word word = db_text_first_word(sql, len);
+    enum db_word word = sql_first_word(sql, len);
     if (c->writer) c->weight->refused = DB_REFUSED_NOT;
     c->plan_steps = 0;
     if (len >= (size_t)sqlite3_limit(c->sqlite, SQLITE_LIMIT_SQL_LENGTH, -1))
         return SQLITE_TOOBIG;
-    c->too_long = c->writer ? db_limits_refuse(c, sql, len) : NULL;
+    c->too_long = c->writer ? limits_refuse(c, sql, len) : NULL;
     if (c->too_long) return SQLITE_TOOBIG;
     /* PRAGMAs and EXPLAIN answer from the schema as the connection knows it while they are
      * prepared; any read brings it up to date. */
     if ((word == WORD_PRAGMA || word == WORD_EXPLAIN) && !c->writer) {
         struct db_seen none = c->seen;
 
-        db_conn_exec(c, "SELECT 1 FROM sqlite_schema LIMIT 1");
+        dbconn_exec(c, "SELECT 1 FROM sqlite_schema LIMIT 1");
         c->seen = none;
     }
     /* No entry pays for a schema that a node has to read because it was started just now:
@@ -328,15 +328,16 @@ int db_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
     if (strspn(sql, " \t\n\f\r;") == len) /* nothing at all: there may be millions */
         handle = NULL;
     else if (c->writer)
-        rc = prepare_paid(c, sql, len, word, &handle, tail);
+        rc = cache_prepare_paid(c, sql, len, word, &handle, tail);
     else
-        rc = prepare(c, sql, len, whole ? SQLITE_PREPARE_PERSISTENT : 0, &handle, tail);
+        rc = cache_prepare(c, sql, len, whole ? SQLITE_PREPARE_PERSISTENT : 0, &handle,
+                           tail);
     if (rc == SQLITE_OK && c->seen.whole_check && !c->writer) {
         /* FTS5 would hold what it has kept of its index against rows that were written by
          * another connection since. */
         sqlite3_finalize(handle);
-        db_schema_reload(c);
-        rc = prepare(c, sql, len, 0, &handle, tail);
+        schema_reload(c);
+        rc = cache_prepare(c, sql, len, 0, &handle, tail);
     }
     /* SQLite changes what it has read already while it prepares a statement, also if that
      * fails, or is only explained: CREATE INDEX makes it guess anew how many rows there are.
@@ -347,19 +348,19 @@ int db_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
         c->schema->owed |= SCHEMA_READ;
     }
     if (rc != SQLITE_OK && c->writer && c->weight->refused == DB_REFUSED_PLAN)
-        c->too_long = db_limits_long(sql, len);
+        c->too_long = limits_long(sql, len);
     if (rc != SQLITE_OK) return rc;
 
-    unsigned flags = classify(c, handle, word, (size_t)(*tail - sql));
+    unsigned flags = cache_classify(c, handle, word, (size_t)(*tail - sql));
     /* How many savepoints there are is looked at while one is prepared (sqlite/bounds.c). */
-    whole = whole && handle && db_text_blank(*tail, end) && !c->seen.whole_check &&
+    whole = whole && handle && sql_blank(*tail, end) && !c->seen.whole_check &&
             !c->seen.savepoint &&
             !sqlite3_stmt_isexplain(handle) && /* which never looks at the schema again */
             !(flags & (PREP_PRAGMA | PREP_SCHEMA | PREP_VACUUM | PREP_SESSION));
     p = calloc(1, sizeof *p + (whole ? len : 0));
     if (!p) {
         sqlite3_finalize(handle);
-        return db_weight_lacks(SQLITE_NOMEM);
+        return weight_lacks(SQLITE_NOMEM);
     }
     p->handle = handle;
     p->flags = flags;
@@ -378,23 +379,23 @@ int db_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
     return SQLITE_OK;
 }
 
-void db_prep_done(struct db_conn *c, struct db_prep *p)
+void stmt_done(struct db_conn *c, struct db_prep *p)
 {
     (void)c;
     if (!p->cached)
-        prep_free(p);
+        cache_prep_free(p);
     else
         sqlite3_reset(p->handle);
 }
 
-const struct row_column *db_prep_columns(struct db_prep *p)
+const struct row_column *stmt_columns(struct db_prep *p)
 {
     int seen = sqlite3_stmt_status(p->handle, SQLITE_STMTSTATUS_REPREPARE, 0);
     if (p->cols && p->reprepared == seen) return p->cols;
 
     int n = sqlite3_column_count(p->handle);
     struct row_column *cols = realloc(p->cols, (size_t)(n > 0 ? n : 1) * sizeof *cols);
-    if (!cols) return db_weight_lacks(SQLITE_NOMEM), NULL;
+    if (!cols) return weight_lacks(SQLITE_NOMEM), NULL;
     p->cols = cols;
     p->n_cols = n;
     p->reprepared = seen;
@@ -406,9 +407,9 @@ const struct row_column *db_prep_columns(struct db_prep *p)
     return cols;
 }
 
-enum db_word db_prep_word(const struct db_prep *p)
+enum db_word stmt_word(const struct db_prep *p)
 {
     const char *sql = sqlite3_sql(p->handle);
 
-    return db_text_first_word(sql, strlen(sql));
+    return sql_first_word(sql, strlen(sql));
 }

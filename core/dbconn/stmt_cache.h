@@ -77,21 +77,20 @@ struct db_stmt_cache {
 
 /*
  * Prepare the first statement of sql (len bytes, then a NUL), or find the whole string in
- * the cache.  *tail is behind it. On SQLITE_OK the caller ends *out with db_prep_done().
+ * the cache.  *tail is behind it. On SQLITE_OK the caller ends *out with stmt_done().
  * cacheable false: never look, never keep.
  */
-int db_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
-               struct db_prep **out, const char **tail);
-struct db_prep *db_prep_cached(struct db_conn *c, const char *sql,
-                               size_t len); /* or NULL */
-void db_prep_done(struct db_conn *c, struct db_prep *p);
-enum db_word db_prep_word(const struct db_prep *p); /* it begins with; p->handle is set */
-void db_stmt_cache_init(struct db_stmt_cache *k);
-void db_stmt_cache_clear(struct db_stmt_cache *k);
+int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
+                 struct db_prep **out, const char **tail);
+struct db_prep *stmt_cached(struct db_conn *c, const char *sql, size_t len); /* or NULL */
+void stmt_done(struct db_conn *c, struct db_prep *p);
+enum db_word stmt_word(const struct db_prep *p); /* it begins with; p->handle is set */
+void stmt_cache_init(struct db_stmt_cache *k);
+void stmt_cache_clear(struct db_stmt_cache *k);
 /* Names and declared types of the columns, after the first step (which may prepare anew);
  * NULL when out of memory. */
-const struct row_column *db_prep_columns(struct db_prep *p);
+const struct row_column *stmt_columns(struct db_prep *p);
 
-uint64_t db_hash_bytes(const void *data, size_t len);
+uint64_t stmt_hash_bytes(const void *data, size_t len);
 
 #endif

@@ -8,7 +8,8 @@
 #include "core/dbconn/conn.h"
 
 /* The indexes that the program of the statement opens, as "a, b".  "": it opens none. */
-static void list_indexes(struct db_conn *c, sqlite3_stmt *of, char *names, size_t size)
+static void words_list_indexes(struct db_conn *c, sqlite3_stmt *of, char *names,
+                               size_t size)
 {
     enum { OPCODE = 1, ROOT = 3, DATABASE = 4 }; /* columns of EXPLAIN */
     char *sql = sqlite3_mprintf("EXPLAIN %s", sqlite3_sql(of));
@@ -44,7 +45,8 @@ static void list_indexes(struct db_conn *c, sqlite3_stmt *of, char *names, size_
 }
 
 /* SQLite does not say to whom the table belongs, nor what to do.  False: to nobody. */
-static bool name_owner(struct db_conn *c, const char *words, char text[DB_WORDS_MAX])
+static bool words_name_owner(struct db_conn *c, const char *words,
+                             char text[DB_WORDS_MAX])
 {
     static const char reserved[] = "object name reserved for internal use: ",
                       modified[] = "table ";
@@ -60,7 +62,7 @@ static bool name_owner(struct db_conn *c, const char *words, char text[DB_WORDS_
                      "SELECT count(*) FROM sqlite_schema WHERE type='table' AND"
                      " rootpage=0 AND name=%Q COLLATE NOCASE",
                      owner);
-    if (db_conn_int(c, ask) <= 0) return false;
+    if (dbconn_int(c, ask) <= 0) return false;
     if (makes)
         snprintf(text, DB_WORDS_MAX,
                  "%s, as %s is a virtual table, which keeps one of that name for itself: "
@@ -75,7 +77,7 @@ static bool name_owner(struct db_conn *c, const char *words, char text[DB_WORDS_
     return true;
 }
 
-const char *db_sqlite_words(struct db_conn *c, const struct db_prep *p, int rc,
+const char *words_of_sqlite(struct db_conn *c, const struct db_prep *p, int rc,
                             char text[DB_WORDS_MAX])
 {
     const char *words = c->too_long ? c->too_long
@@ -108,7 +110,7 @@ const char *db_sqlite_words(struct db_conn *c, const struct db_prep *p, int rc,
         return "table sqlite_master may not be modified, as a damaged schema would stop "
                "every node: make a new table, copy the rows, drop the old one and rename "
                "the new";
-    if (kind == SQLITE_ERROR && name_owner(c, words, text)) return text;
+    if (kind == SQLITE_ERROR && words_name_owner(c, words, text)) return text;
     if (os && (kind == SQLITE_IOERR || kind == SQLITE_CANTOPEN || kind == SQLITE_FULL)) {
         snprintf(text, DB_WORDS_MAX, "%s: %s", words, strerror(os));
         return text;
@@ -116,7 +118,7 @@ const char *db_sqlite_words(struct db_conn *c, const struct db_prep *p, int rc,
     if (kind == SQLITE_CORRUPT && p && p->handle) {
         int n = snprintf(text, DB_WORDS_MAX, "%s", words); /* they do not last */
 
-        list_indexes(c, p->handle, names, sizeof names);
+        words_list_indexes(c, p->handle, names, sizeof names);
         if (*names && n < DB_WORDS_MAX)
             snprintf(text + n, DB_WORDS_MAX - (size_t)n,
                      ": an index may not fit its table (%s); REINDEX makes it "

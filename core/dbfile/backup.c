@@ -22,7 +22,7 @@ enum {
     PROGRESS_OPS = 1000
 };
 
-static enum err sqlite_why(sqlite3 *sqlite, int rc, struct why *why)
+static enum err backup_sqlite_why(sqlite3 *sqlite, int rc, struct why *why)
 {
     enum err e = rc == SQLITE_NOMEM           ? ERR_NOMEM
                  : (rc & 0xff) == SQLITE_FULL ? ERR_NO_SPACE
@@ -31,12 +31,12 @@ static enum err sqlite_why(sqlite3 *sqlite, int rc, struct why *why)
                    sqlite ? sqlite3_errmsg(sqlite) : sqlite3_errstr(rc));
 }
 
-static enum err set_versions(const char *path, uint8_t version, struct why *why)
+static enum err backup_set_versions(const char *path, uint8_t version, struct why *why)
 {
     int fd = open(path, O_WRONLY | O_CLOEXEC);
 
     if (fd < 0) return why_errno(why, "backup: open %s", path);
-    /* An empty one in WAL mode would be taken for a half: db_reader_check_half(). */
+    /* An empty one in WAL mode would be taken for a half: dbfile_check_half(). */
     if (lseek(fd, 0, SEEK_END) <= DB_PAGE) version = 1;
     uint8_t bytes[2] = {version, version};
     ssize_t n = pwrite(fd, bytes, sizeof bytes, VERSIONS_AT);
@@ -54,18 +54,18 @@ struct copy {
     bool tells; /* r->on_copied: it is what is sent */
 };
 
-static enum err put_pages(void *arg, uint32_t first, uint32_t n, const void *data,
-                          struct why *why)
+static enum err backup_put_pages(void *arg, uint32_t first, uint32_t n, const void *data,
+                                 struct why *why)
 {
     struct copy *c = arg;
     struct db_reader *r = c->reader;
     uint64_t at = (uint64_t)(first - 1) * DB_PAGE, len = (uint64_t)n * DB_PAGE;
     enum err e;
 
-    if (db_allowance_over(&r->allowance))
+    if (allowance_over(&r->allowance))
         return why_set(why, ERR_CANCELLED, "backup: interrupted");
     e = io_real()->ops->write(c->file, at, data, len, why);
-    if (!e && first == 1) e = set_versions(c->path, c->version, why);
+    if (!e && first == 1) e = backup_set_versions(c->path, c->version, why);
     if (!e && c->tells && r->on_copied)
         r->on_copied(r->on_copied_arg, at + len, (uint64_t)r->image.pages * DB_PAGE);
     return e;
@@ -73,8 +73,8 @@ static enum err put_pages(void *arg, uint32_t first, uint32_t n, const void *dat
 
 /* As they are in the main file and the WAL: several times as fast as SQLite's backup API,
  * which takes them one by one through two caches. */
-static enum err copy_pages(struct db_reader *r, const char *path, uint8_t version,
-                           bool tells, struct why *why)
+static enum err backup_copy_pages(struct db_reader *r, const char *path, uint8_t version,
+                                  bool tells, struct why *why)
 {
     const struct io_ops *ops = io_real()->ops;
     struct copy c = {.reader = r, .path = path, .version = version, .tells = tells};
@@ -82,14 +82,14 @@ static enum err copy_pages(struct db_reader *r, const char *path, uint8_t versio
 
     if (e) return e;
     e = db_reader_pin(r, why);
-    if (!e) e = db_reader_pages(r, put_pages, &c, why);
+    if (!e) e = db_reader_pages(r, backup_put_pages, &c, why);
     db_reader_unpin(r);
     ops->close(c.file);
     return e;
 }
 
 /* Percent-encode, so that no character of the path is taken for a part of a URI. */
-static bool file_uri(char *out, size_t size, const char *path, const char *vfs)
+static bool backup_file_uri(char *out, size_t size, const char *path, const char *vfs)
 {
     static const char hex[] = "0123456789ABCDEF";
     size_t n = (size_t)snprintf(out, size, "file:");
@@ -108,47 +108,47 @@ static bool file_uri(char *out, size_t size, const char *path, const char *vfs)
     return (size_t)snprintf(out + n, size - n, "?vfs=%s", vfs) < size - n;
 }
 
-static enum err vacuum_into(struct db_conn *c, const char *path, struct why *why)
+static enum err backup_vacuum_into(struct db_conn *c, const char *path, struct why *why)
 {
     sqlite3_vfs *files = NULL;
     char uri[8192], *sql;
-    enum err e = db_vfs_clock_new(&files, sqlite3_vfs_find(NULL), NULL, NULL, NULL,
-                                  c->db->scratch_dir, why);
+    enum err e = vfs_clock_new(&files, sqlite3_vfs_find(NULL), NULL, NULL, NULL,
+                               c->db->scratch_dir, why);
 
     if (e) return e;
-    if (!file_uri(uri, sizeof uri, path, files->zName)) {
-        db_vfs_clock_free(files);
+    if (!backup_file_uri(uri, sizeof uri, path, files->zName)) {
+        vfs_clock_free(files);
         return why_set(why, ERR_INVALID, "backup: name too long");
     }
     sql = sqlite3_mprintf("PRAGMA query_only=0; VACUUM INTO %Q", uri);
-    int rc = sql ? db_conn_exec(c, sql) : SQLITE_NOMEM;
-    if (rc != SQLITE_OK) e = sqlite_why(sql ? c->sqlite : NULL, rc, why);
+    int rc = sql ? dbconn_exec(c, sql) : SQLITE_NOMEM;
+    if (rc != SQLITE_OK) e = backup_sqlite_why(sql ? c->sqlite : NULL, rc, why);
     sqlite3_free(sql);
-    db_vfs_clock_free(files);
-    return e ? e : set_versions(path, 1, why);
+    vfs_clock_free(files);
+    return e ? e : backup_set_versions(path, 1, why);
 }
 
-static enum err vacuum_to(struct db_conn *c, const char *path, struct why *why)
+static enum err backup_vacuum_to(struct db_conn *c, const char *path, struct why *why)
 {
     char temp[4200];
 
-    if (strncmp(path, "/proc/", 6) != 0) return vacuum_into(c, path, why);
+    if (strncmp(path, "/proc/", 6) != 0) return backup_vacuum_into(c, path, why);
     /* SQLite follows no links, so what is named by a descriptor is made elsewhere first. */
     snprintf(temp, sizeof temp, "%s/vacuumed-%p", c->db->scratch_dir, (void *)c);
     unlink(temp);
-    enum err e = vacuum_into(c, temp, why);
-    if (!e) e = db_copy_file(temp, path, why);
+    enum err e = backup_vacuum_into(c, temp, why);
+    if (!e) e = load_copy_file(temp, path, why);
     unlink(temp);
     return e;
 }
 
-static enum err dump_to(struct db_conn *c, const char *const *tables, const char *path,
-                        struct why *why)
+static enum err backup_dump_to(struct db_conn *c, const char *const *tables,
+                               const char *path, struct why *why)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0) return why_errno(why, "backup: open %s", path);
     c->internal = true;
-    enum err e = db_dump(c, tables, fd, why);
+    enum err e = dbfile_dump(c, tables, fd, why);
     if (close(fd) != 0 && !e) e = why_errno(why, "backup: close %s", path);
     return e;
 }
@@ -160,17 +160,16 @@ static enum err backup_from(const char *copy, struct db_reader *r,
     sqlite3_vfs *vfs = NULL;
     struct db_conn *c = NULL;
     enum err e =
-        db_vfs_read_new(&vfs, sqlite3_vfs_find(NULL), NULL, r->db->scratch_dir, why);
+        vfs_read_new(&vfs, sqlite3_vfs_find(NULL), NULL, r->db->scratch_dir, why);
 
     if (!e) e = db_conn_open_copy(&c, r->db, copy, vfs, why);
     if (!e) {
-        sqlite3_progress_handler(c->sqlite, PROGRESS_OPS, db_file_progress,
-                                 &r->allowance);
-        e = format == DB_BACKUP_SQL ? dump_to(c, tables, path, why)
-                                    : vacuum_to(c, path, why);
+        sqlite3_progress_handler(c->sqlite, PROGRESS_OPS, dbfile_progress, &r->allowance);
+        e = format == DB_BACKUP_SQL ? backup_dump_to(c, tables, path, why)
+                                    : backup_vacuum_to(c, path, why);
     }
     db_conn_close(c);
-    db_vfs_read_free(vfs);
+    vfs_read_free(vfs);
     return e;
 }
 
@@ -180,10 +179,10 @@ static enum err backup(struct db_reader *r, enum db_backup_format format,
     char copy[4200];
 
     if (format == DB_BACKUP_WAL || format == DB_BACKUP_DELETE)
-        return copy_pages(r, path, format == DB_BACKUP_WAL ? 2 : 1, true, why);
+        return backup_copy_pages(r, path, format == DB_BACKUP_WAL ? 2 : 1, true, why);
     snprintf(copy, sizeof copy, "%s/copy-%p", r->db->scratch_dir, (void *)r);
     unlink(copy);
-    enum err e = copy_pages(r, copy, 1, false, why);
+    enum err e = backup_copy_pages(r, copy, 1, false, why);
     if (!e) e = backup_from(copy, r, format, tables, path, why);
     unlink(copy);
     return e;
@@ -198,8 +197,8 @@ static enum err backup_with_room(struct db_reader *r, enum db_backup_format form
     struct db *d = r->db;
 
     r->conn->internal = true;
-    uint64_t size = (uint64_t)db_conn_int(r->conn, "PRAGMA page_count") *
-                    (uint64_t)db_conn_int(r->conn, "PRAGMA page_size");
+    uint64_t size = (uint64_t)dbconn_int(r->conn, "PRAGMA page_count") *
+                    (uint64_t)dbconn_int(r->conn, "PRAGMA page_size");
     r->conn->internal = false;
     if (format == DB_BACKUP_VACUUM || format == DB_BACKUP_SQL) size *= 2;
     enum err e =
@@ -209,28 +208,27 @@ static enum err backup_with_room(struct db_reader *r, enum db_backup_format form
     return e;
 }
 
-void db_reader_tell(struct db_reader *r,
-                    void (*on_copied)(void *arg, uint64_t bytes, uint64_t size),
-                    void *arg)
+void backup_tell(struct db_reader *r,
+                 void (*on_copied)(void *arg, uint64_t bytes, uint64_t size), void *arg)
 {
     r->on_copied = r->db->path ? NULL : on_copied;
     r->on_copied_arg = arg;
 }
 
-void db_reader_heed(struct db_reader *r, const atomic_bool *cancelled)
+void backup_heed(struct db_reader *r, const atomic_bool *cancelled)
 {
     r->allowance.stop = (struct db_stop){.cancelled = cancelled};
 }
 
-enum err db_reader_backup(struct db_reader *r, enum db_backup_format format,
-                          const char *const *tables, const char *path, struct why *why)
+enum err dbfile_backup(struct db_reader *r, enum db_backup_format format,
+                       const char *const *tables, const char *path, struct why *why)
 {
     struct db_allowance *before;
     enum err e = db_reader_refresh(r, why);
 
     if (e) return e;
-    before = db_allowance_enter(&r->allowance); /* counted, but without limits */
+    before = allowance_enter(&r->allowance); /* counted, but without limits */
     e = backup_with_room(r, format, tables, path, why);
-    db_allowance_leave(before);
+    allowance_leave(before);
     return e;
 }

@@ -44,7 +44,7 @@ struct dump {
     struct why *why;
 };
 
-static void flush(struct dump *d)
+static void dump_flush(struct dump *d)
 {
     size_t done = 0;
     /* The text may be a thousand times as long as the database: rows that are older than a
@@ -66,12 +66,12 @@ static void flush(struct dump *d)
     buf_clear(&d->out);
 }
 
-static void put(struct dump *d, const char *s)
+static void dump_put(struct dump *d, const char *s)
 {
     buf_append_str(&d->out, s);
 }
 
-static void put_name(struct dump *d, const char *name)
+static void dump_put_name(struct dump *d, const char *name)
 {
     buf_append_u8(&d->out, '"');
     for (; *name; name++) {
@@ -81,18 +81,18 @@ static void put_name(struct dump *d, const char *name)
     buf_append_u8(&d->out, '"');
 }
 
-static void put_hex(struct dump *d, const uint8_t *p, size_t n)
+static void dump_put_hex(struct dump *d, const uint8_t *p, size_t n)
 {
     static const char hex[] = "0123456789ABCDEF";
-    put(d, "X'");
+    dump_put(d, "X'");
     for (size_t i = 0; i < n; i++) {
         buf_append_u8(&d->out, (uint8_t)hex[p[i] >> 4]);
         buf_append_u8(&d->out, (uint8_t)hex[p[i] & 15]);
     }
-    put(d, "'");
+    dump_put(d, "'");
 }
 
-static void put_quoted(struct dump *d, const char *p, size_t n)
+static void dump_put_quoted(struct dump *d, const char *p, size_t n)
 {
     buf_append_u8(&d->out, '\'');
     for (const char *quote; (quote = memchr(p, '\'', n));
@@ -106,7 +106,7 @@ static void put_quoted(struct dump *d, const char *p, size_t n)
 
 /* Something that the text does not hold, to stand for a character in it.  A large text must
  * not get longer by it: it may be as large as a value can be. */
-static void choose_mark(char mark[24], char letter, const char *p, size_t n)
+static void dump_choose_mark(char mark[24], char letter, const char *p, size_t n)
 {
     /* Two lists, for two marks; without the end of a text on Windows. */
     const char *c = letter == 'r' ? "\1\2\3\4\5\6\7\x0e\x0f\x10"
@@ -123,34 +123,34 @@ static void choose_mark(char mark[24], char letter, const char *p, size_t n)
 }
 
 /* SQL text ends at a NUL, and the sqlite3 shell drops the CR of a CR LF that it reads. */
-static void put_with_marks(struct dump *d, const char *p, size_t n)
+static void dump_put_with_marks(struct dump *d, const char *p, size_t n)
 {
     bool nul = memchr(p, '\0', n), cr = memchr(p, '\r', n);
     char nul_mark[24], cr_mark[24];
 
-    choose_mark(nul_mark, '0', p, n);
-    choose_mark(cr_mark, 'r', p, n);
-    put(d, nul && cr ? "replace(replace('" : "replace('");
+    dump_choose_mark(nul_mark, '0', p, n);
+    dump_choose_mark(cr_mark, 'r', p, n);
+    dump_put(d, nul && cr ? "replace(replace('" : "replace('");
     for (size_t i = 0; i < n; i++) {
         if (p[i] == '\r')
-            put(d, cr_mark);
+            dump_put(d, cr_mark);
         else if (p[i] == '\0')
-            put(d, nul_mark);
+            dump_put(d, nul_mark);
         else
             buf_append_u8(&d->out, (uint8_t)p[i]);
         if (p[i] == '\'') buf_append_u8(&d->out, '\'');
     }
-    put(d, "'");
+    dump_put(d, "'");
     if (cr) buf_printf(&d->out, ",'%s',char(13))", cr_mark);
     if (nul) buf_printf(&d->out, ",'%s',char(0))", nul_mark);
 }
 
-static void put_text(struct dump *d, const char *p, size_t n)
+static void dump_put_text(struct dump *d, const char *p, size_t n)
 {
     if (memchr(p, '\0', n) || memchr(p, '\r', n))
-        put_with_marks(d, p, n);
+        dump_put_with_marks(d, p, n);
     else
-        put_quoted(d, p, n);
+        dump_put_quoted(d, p, n);
 }
 
 /*
@@ -158,19 +158,19 @@ static void put_text(struct dump *d, const char *p, size_t n)
  * line that begins with a dot for a command, which may run programs.  With a comment in
  * front such a line is SQL to every version.
  */
-static void put_lines(struct dump *d, const char *sql, size_t n)
+static void dump_put_lines(struct dump *d, const char *sql, size_t n)
 {
     const char *end = sql + n, *next = sql;
     struct db_token t;
 
-    while (db_text_token(&next, end, &t)) {
+    while (sql_token(&next, end, &t)) {
         const char *line = t.at;
 
-        if (!strchr("/.#", *t.at) && !db_token_is(&t, "go")) continue;
-        while (line > sql && line[-1] != '\n' && db_text_blank(line - 1, line)) line--;
+        if (!strchr("/.#", *t.at) && !sql_token_is(&t, "go")) continue;
+        while (line > sql && line[-1] != '\n' && sql_blank(line - 1, line)) line--;
         if (line == sql || line[-1] != '\n') continue;
         buf_append(&d->out, sql, (size_t)(t.at - sql));
-        put(d, "/**/");
+        dump_put(d, "/**/");
         sql = t.at;
     }
     buf_append(&d->out, sql, (size_t)(end - sql));
@@ -178,86 +178,87 @@ static void put_lines(struct dump *d, const char *sql, size_t n)
 
 /* The text of a schema has no room for marks.  Who restores it is told if it has a CR LF
  * that is no mere white space. */
-static void put_line_ends(struct dump *d, const char *sql, size_t n)
+static void dump_put_line_ends(struct dump *d, const char *sql, size_t n)
 {
     const char *end = sql + n;
     struct db_token t;
 
     if (!memmem(sql, n, "\r\n", 2)) return;
-    while (db_text_token(&sql, end, &t)) {
+    while (sql_token(&sql, end, &t)) {
         if (!t.quoted || !memmem(t.at, t.len, "\r\n", 2)) continue;
-        put(d, "-- The next statement has CR LF in a text or name: the sqlite3 shell "
-               "makes it LF, /db/load and other programs keep it\n");
+        dump_put(d,
+                 "-- The next statement has CR LF in a text or name: the sqlite3 shell "
+                 "makes it LF, /db/load and other programs keep it\n");
         return;
     }
 }
 
 /* A row of the schema table, as it is. */
-static void put_entry(struct dump *d, const char *type, const char *name,
-                      const char *table, const char *sql, size_t n)
+static void dump_put_entry(struct dump *d, const char *type, const char *name,
+                           const char *table, const char *sql, size_t n)
 {
-    if (!d->writable) put(d, "PRAGMA writable_schema=ON;\n");
+    if (!d->writable) dump_put(d, "PRAGMA writable_schema=ON;\n");
     d->writable = true;
-    put_line_ends(d, sql, n);
+    dump_put_line_ends(d, sql, n);
     buf_printf(&d->out,
                "INSERT INTO sqlite_master(type,name,tbl_name,rootpage,sql)VALUES('%s',",
                type);
-    put_quoted(d, name, strlen(name));
-    put(d, ",");
-    put_quoted(d, table, strlen(table));
-    put(d, ",0,");
-    put_quoted(d, sql, n);
-    put(d, ");\n");
+    dump_put_quoted(d, name, strlen(name));
+    dump_put(d, ",");
+    dump_put_quoted(d, table, strlen(table));
+    dump_put(d, ",0,");
+    dump_put_quoted(d, sql, n);
+    dump_put(d, ");\n");
 }
 
 /* CREATE TRIGGER, with a space between the words: the sqlite3 shell does not know all of
  * SQLite's white space, and would take the first semicolon for the end.  Returns how many
  * bytes of sql that is; 0: it makes something else. */
-static size_t put_trigger(struct dump *d, const char *sql, size_t n)
+static size_t dump_put_trigger(struct dump *d, const char *sql, size_t n)
 {
     const char *next = sql, *end = sql + n;
     struct db_token t;
 
-    if (!db_text_token(&next, end, &t) || !db_token_is(&t, "create") ||
-        !db_text_token(&next, end, &t) || !db_token_is(&t, "trigger"))
+    if (!sql_token(&next, end, &t) || !sql_token_is(&t, "create") ||
+        !sql_token(&next, end, &t) || !sql_token_is(&t, "trigger"))
         return 0;
-    put(d, "CREATE TRIGGER");
+    dump_put(d, "CREATE TRIGGER");
     return (size_t)(next - sql);
 }
 
 /* The text of the schema table, of which SQLite takes the first statement only.  The rest
  * would be run by whoever restores the dump. */
-static void put_schema(struct dump *d, const char *sql)
+static void dump_put_schema(struct dump *d, const char *sql)
 {
     const char *closing;
-    size_t n = db_text_statement(sql, strlen(sql), &closing), done;
+    size_t n = sql_statement(sql, strlen(sql), &closing), done;
 
-    put_line_ends(d, sql, n);
-    done = put_trigger(d, sql, n);
-    put_lines(d, sql + done, n - done);
-    put(d, closing);
-    put(d, ";\n");
+    dump_put_line_ends(d, sql, n);
+    done = dump_put_trigger(d, sql, n);
+    dump_put_lines(d, sql + done, n - done);
+    dump_put(d, closing);
+    dump_put(d, ";\n");
 }
 
 /* As quote() has it, but for the infinities, of which it makes no SQL. */
-static void put_real(struct dump *d, double r)
+static void dump_put_real(struct dump *d, double r)
 {
     char text[64];
 
     if (isinf(r)) {
-        put(d, r > 0 ? "9.0e+999" : "-9.0e+999");
+        dump_put(d, r > 0 ? "9.0e+999" : "-9.0e+999");
         return;
     }
     sqlite3_snprintf(sizeof text, text, "%s%!.15g", r == 0 && signbit(r) ? "-" : "", r);
     /* SQLite's own digits behind the 15th differ from version to version. */
     if (strtod(text, NULL) != r) snprintf(text, sizeof text, "%.17g", r);
-    put(d, text);
-    if (!strpbrk(text, ".e")) put(d, ".0"); /* or it comes back as an integer */
+    dump_put(d, text);
+    if (!strpbrk(text, ".e")) dump_put(d, ".0"); /* or it comes back as an integer */
 }
 
 /* The bytes of the character of UTF-16 at p; 0: half of one, as programs leave that cut their
  * texts anywhere. */
-static size_t character_at(const uint8_t *p, size_t n, size_t upper)
+static size_t dump_character_at(const uint8_t *p, size_t n, size_t upper)
 {
     uint8_t kind = p[upper] & 0xfc;
 
@@ -267,12 +268,12 @@ static size_t character_at(const uint8_t *p, size_t n, size_t upper)
 
 /* The part with what UTF-8 does not bring back, if there is any: half a character would become
  * another, and take the next one with it; of U+FFFE and U+FFFF SQLite makes U+FFFD. */
-static bool find_lost(const uint8_t *p, size_t n, size_t upper, size_t *begin,
-                      size_t *end)
+static bool dump_find_lost(const uint8_t *p, size_t n, size_t upper, size_t *begin,
+                           size_t *end)
 {
     *begin = *end = 0;
     for (size_t i = 0, bytes; i + 2 <= n; i += bytes) {
-        bytes = character_at(p + i, n - i, upper);
+        bytes = dump_character_at(p + i, n - i, upper);
         bool none = bytes == 2 && p[i + upper] == 0xff && p[i + 1 - upper] >= 0xfe;
 
         if (bytes == 0)
@@ -286,7 +287,7 @@ static bool find_lost(const uint8_t *p, size_t n, size_t upper, size_t *begin,
 }
 
 /* In UTF-8, with U+FFFD for half a character. */
-static void put_converted(struct dump *d, const uint8_t *p, size_t n)
+static void dump_put_converted(struct dump *d, const uint8_t *p, size_t n)
 {
     uint8_t *whole = malloc(n + 2);
     char *text = malloc(n / 2 * 3 + 1);
@@ -296,13 +297,13 @@ static void put_converted(struct dump *d, const uint8_t *p, size_t n)
         memcpy(whole, upper ? "\xff\xfe" : "\xfe\xff", 2);
         memcpy(whole + 2, p, n);
         for (size_t i = 2, bytes; i + 2 <= n + 2; i += bytes ? bytes : 2) {
-            bytes = character_at(whole + i, n + 2 - i, upper);
+            bytes = dump_character_at(whole + i, n + 2 - i, upper);
             if (bytes) continue;
             whole[i + upper] = 0xff;
             whole[i + 1 - upper] = 0xfd;
         }
         (void)text_from_utf16(text, &len, whole, n + 2);
-        put_text(d, text, len);
+        dump_put_text(d, text, len);
     } else if (!d->error) {
         d->error = why_set(d->why, ERR_NOMEM, "dump: out of memory");
     }
@@ -312,45 +313,46 @@ static void put_converted(struct dump *d, const uint8_t *p, size_t n)
 
 /* The part from begin to end as its bytes are kept, if they are kept so where the dump is
  * restored: a database that has tables already goes by its own encoding. */
-static void put_kept(struct dump *d, const uint8_t *p, size_t n, size_t begin, size_t end)
+static void dump_put_kept(struct dump *d, const uint8_t *p, size_t n, size_t begin,
+                          size_t end)
 {
-    if (begin > 0) put_converted(d, p, begin);
+    if (begin > 0) dump_put_converted(d, p, begin);
     buf_printf(&d->out, "%sCASE hex('a') WHEN '%s' THEN CAST(", begin > 0 ? "||" : "",
                d->upper ? "6100" : "0061");
-    put_hex(d, p + begin, end - begin);
-    put(d, " AS TEXT) ELSE ");
-    put_converted(d, p + begin, end - begin);
-    put(d, end < n ? " END||" : " END");
-    if (end < n) put_converted(d, p + end, n - end);
+    dump_put_hex(d, p + begin, end - begin);
+    dump_put(d, " AS TEXT) ELSE ");
+    dump_put_converted(d, p + begin, end - begin);
+    dump_put(d, end < n ? " END||" : " END");
+    if (end < n) dump_put_converted(d, p + end, n - end);
 }
 
-static void put_value(struct dump *d, sqlite3_stmt *s, int i)
+static void dump_put_value(struct dump *d, sqlite3_stmt *s, int i)
 {
     switch (sqlite3_column_type(s, i)) {
     case SQLITE_INTEGER: buf_append_i64(&d->out, sqlite3_column_int64(s, i)); break;
-    case SQLITE_FLOAT: put_real(d, sqlite3_column_double(s, i)); break;
+    case SQLITE_FLOAT: dump_put_real(d, sqlite3_column_double(s, i)); break;
     case SQLITE_TEXT: {
         const uint8_t *kept = d->utf16 ? sqlite3_column_blob(s, i) : NULL;
         size_t kept_len = kept ? (size_t)sqlite3_column_bytes16(s, i) : 0, begin, end;
 
-        if (find_lost(kept, kept_len, d->upper, &begin, &end)) {
-            put_kept(d, kept, kept_len, begin, end);
+        if (dump_find_lost(kept, kept_len, d->upper, &begin, &end)) {
+            dump_put_kept(d, kept, kept_len, begin, end);
             break;
         }
         const char *p = (const char *)sqlite3_column_text(s, i);
-        put_text(d, p ? p : "", (size_t)sqlite3_column_bytes(s, i));
+        dump_put_text(d, p ? p : "", (size_t)sqlite3_column_bytes(s, i));
         break;
     }
     case SQLITE_BLOB: {
         const uint8_t *p = sqlite3_column_blob(s, i);
-        put_hex(d, p, (size_t)sqlite3_column_bytes(s, i));
+        dump_put_hex(d, p, (size_t)sqlite3_column_bytes(s, i));
         break;
     }
-    default: put(d, "NULL"); break;
+    default: dump_put(d, "NULL"); break;
     }
 }
 
-static void fail(struct dump *d)
+static void dump_fail(struct dump *d)
 {
     char name[TEXT_BRIEF_MAX];
 
@@ -359,22 +361,22 @@ static void fail(struct dump *d)
     d->error = why_set(d->why, ERR_IO, "dump: %s: %s", name, sqlite3_errmsg(d->sqlite));
 }
 
-static sqlite3_stmt *prepare(struct dump *d, const char *sql)
+static sqlite3_stmt *dump_prepare(struct dump *d, const char *sql)
 {
     sqlite3_stmt *s = NULL;
     if (!d->error && sqlite3_prepare_v2(d->sqlite, sql, -1, &s, NULL) != SQLITE_OK)
-        fail(d);
+        dump_fail(d);
     return s;
 }
 
-static void check_end(struct dump *d, int rc)
+static void dump_check_end(struct dump *d, int rc)
 {
-    if (rc != SQLITE_DONE) fail(d);
+    if (rc != SQLITE_DONE) dump_fail(d);
 }
 
-static bool finds(struct dump *d, const char *sql, const char *name)
+static bool dump_finds(struct dump *d, const char *sql, const char *name)
 {
-    sqlite3_stmt *s = prepare(d, sql);
+    sqlite3_stmt *s = dump_prepare(d, sql);
 
     if (s) sqlite3_bind_text(s, 1, name, -1, SQLITE_STATIC);
     bool has = s && sqlite3_step(s) == SQLITE_ROW;
@@ -384,7 +386,7 @@ static bool finds(struct dump *d, const char *sql, const char *name)
 
 /* The tables that were chosen, named as the schema has them.  One that is not there is an
  * error: who takes a copy before he deletes must not get an empty one. */
-static void choose_tables(struct dump *d, const char *const *tables)
+static void dump_choose_tables(struct dump *d, const char *const *tables)
 {
     size_t n = 0;
 
@@ -394,8 +396,8 @@ static void choose_tables(struct dump *d, const char *const *tables)
     if (!d->tables) d->error = why_set(d->why, ERR_NOMEM, "dump: out of memory");
     for (size_t i = 0; i < n && !d->error; i++) {
         sqlite3_stmt *s =
-            prepare(d, "SELECT name FROM sqlite_schema WHERE name=? COLLATE "
-                       "NOCASE AND type IN ('table', 'view')");
+            dump_prepare(d, "SELECT name FROM sqlite_schema WHERE name=? COLLATE "
+                            "NOCASE AND type IN ('table', 'view')");
         if (s) sqlite3_bind_text(s, 1, tables[i], -1, SQLITE_STATIC);
         if (s && sqlite3_step(s) == SQLITE_ROW)
             d->tables[i] = strdup((const char *)sqlite3_column_text(s, 0));
@@ -428,7 +430,7 @@ static const char columns_of[] =
     "  WHEN instr(t, 'REAL') OR instr(t, 'FLOA') OR instr(t, 'DOUB') THEN 3 ELSE 2 END"
     " FROM (SELECT *, upper(type) AS t FROM temp.pragma_table_xinfo(?1))";
 
-static void append_name(struct buf *b, const char *name)
+static void dump_append_name(struct buf *b, const char *name)
 {
     char *q = sqlite3_mprintf("%s\"%w\"", b->len > 0 ? "," : "", name);
     if (q)
@@ -438,13 +440,13 @@ static void append_name(struct buf *b, const char *name)
     sqlite3_free(q);
 }
 
-static void find_columns(struct dump *d, const char *table, bool has_rowid, bool strict,
-                         struct columns *c)
+static void dump_find_columns(struct dump *d, const char *table, bool has_rowid,
+                              bool strict, struct columns *c)
 {
     static const char *const rowids[] = {"rowid", "_rowid_", "oid"};
     bool taken[3] = {false};
     int most = sqlite3_limit(d->sqlite, SQLITE_LIMIT_COLUMN, -1), n = 0;
-    sqlite3_stmt *s = prepare(d, columns_of);
+    sqlite3_stmt *s = dump_prepare(d, columns_of);
 
     buf_init(&c->names, 0);
     buf_init(&c->takes, 0);
@@ -463,7 +465,7 @@ static void find_columns(struct dump *d, const char *table, bool has_rowid, bool
             continue;
         }
         n++;
-        append_name(&c->names, name);
+        dump_append_name(&c->names, name);
         buf_append_u8(&c->takes, (uint8_t)sqlite3_column_int(s, 2));
     }
     sqlite3_finalize(s);
@@ -471,20 +473,21 @@ static void find_columns(struct dump *d, const char *table, bool has_rowid, bool
     for (int i = 0; i < 3 && has_rowid && !c->rowid; i++)
         if (!taken[i]) c->rowid = rowids[i];
     /* An integer primary key is the row's number; any other has an index. */
-    if (finds(d,
-              "SELECT 1 FROM temp.pragma_table_xinfo(?1) WHERE pk=1 AND NOT EXISTS"
-              " (SELECT 1 FROM temp.pragma_index_list(?1) WHERE origin='pk')",
-              table))
+    if (dump_finds(d,
+                   "SELECT 1 FROM temp.pragma_table_xinfo(?1) WHERE pk=1 AND NOT EXISTS"
+                   " (SELECT 1 FROM temp.pragma_index_list(?1) WHERE origin='pk')",
+                   table))
         c->rowid = NULL;
     if (c->rowid && n >= most) { /* no SELECT or INSERT has room for one more */
-        put(d,
+        dump_put(
+            d,
             "-- the rows of the next table are numbered anew: it has too many columns\n");
         c->rowid = NULL;
     }
 }
 
 /* Does SQLite take it for a number?  Of strtod()'s it has neither names nor hexadecimals. */
-static bool is_numeric(const char *text)
+static bool dump_is_numeric(const char *text)
 {
     static const char signs[] = "0123456789+-.eE \t\n\v\f\r";
     char *end;
@@ -496,7 +499,7 @@ static bool is_numeric(const char *text)
 
 /* SQLite keeps rows as they were when their table's definition is changed; but INSERT goes
  * by what it is now.  What the column would not keep as it is, or NULL. */
-static const char *misfit(sqlite3_stmt *s, int i, uint8_t takes)
+static const char *dump_misfit(sqlite3_stmt *s, int i, uint8_t takes)
 {
     int type = sqlite3_column_type(s, i), kept = takes & ~NOT_NULL;
     double r = type == SQLITE_FLOAT ? sqlite3_column_double(s, i) : 0.5;
@@ -505,13 +508,13 @@ static const char *misfit(sqlite3_stmt *s, int i, uint8_t takes)
         return "NUMERIC";
     if (kept == TAKES_NUMBERS && r == trunc(r) && fabs(r) < 0x1p63) return "REAL";
     if ((kept == TAKES_NUMBERS || kept == TAKES_REALS) && type == SQLITE_TEXT &&
-        is_numeric((const char *)sqlite3_column_text(s, i)))
+        dump_is_numeric((const char *)sqlite3_column_text(s, i)))
         return "TEXT";
     return NULL;
 }
 
 /* Who restores the rows is told. */
-static void put_misfit(struct dump *d, const char *kind, const char *column)
+static void dump_put_misfit(struct dump *d, const char *kind, const char *column)
 {
     char table[TEXT_BRIEF_MAX], name[TEXT_BRIEF_MAX];
 
@@ -526,7 +529,7 @@ static void put_misfit(struct dump *d, const char *kind, const char *column)
 /* How large a write that restores the value has to be for it, as if it were one of a database
  * in UTF-8.  Else the text in the dump may be longer than what is kept; and each replace()
  * has it in both encodings, several times, for which values have little more room. */
-static size_t size_restored(const struct dump *d, sqlite3_stmt *s, int i)
+static size_t dump_size_restored(const struct dump *d, sqlite3_stmt *s, int i)
 {
     size_t n =
         (size_t)(d->utf16 ? sqlite3_column_bytes16(s, i) : sqlite3_column_bytes(s, i));
@@ -549,14 +552,15 @@ static size_t size_restored(const struct dump *d, sqlite3_stmt *s, int i)
 }
 
 /* Such a row came in a file, and needs one again: /db/load runs this text as a write. */
-static bool is_too_large(const struct dump *d, sqlite3_stmt *s, int n)
+static bool dump_is_too_large(const struct dump *d, sqlite3_stmt *s, int n)
 {
     size_t bytes = 0;
 
     for (int i = 0; i < n; i++) {
         int type = sqlite3_column_type(s, i);
 
-        if (type == SQLITE_TEXT || type == SQLITE_BLOB) bytes += size_restored(d, s, i);
+        if (type == SQLITE_TEXT || type == SQLITE_BLOB)
+            bytes += dump_size_restored(d, s, i);
         bytes += 9; /* and its type, at most; or the number */
     }
     return bytes > DB_ROW_MOST;
@@ -565,8 +569,8 @@ static bool is_too_large(const struct dump *d, sqlite3_stmt *s, int n)
 /* --- rows that their table refuses by now -------------------------------------------- */
 
 /* A constraint may also say to skip the row, or to change it. */
-static const char *forbidden_null(struct dump *d, sqlite3_stmt *s,
-                                  const struct columns *c)
+static const char *dump_forbidden_null(struct dump *d, sqlite3_stmt *s,
+                                       const struct columns *c)
 {
     char table[TEXT_BRIEF_MAX], name[TEXT_BRIEF_MAX];
     int first = c->rowid ? 1 : 0;
@@ -586,45 +590,45 @@ static const char *forbidden_null(struct dump *d, sqlite3_stmt *s,
 
 /* How many changes of the table before its last the row at which s stands has to come in; -1:
  * it can't, and *why says why. */
-static int age(struct dump *d, sqlite3_stmt *s, const struct columns *c, bool large,
-               const char **why)
+static int dump_age(struct dump *d, sqlite3_stmt *s, const struct columns *c, bool large,
+                    const char **why)
 {
-    *why = forbidden_null(d, s, c);
+    *why = dump_forbidden_null(d, s, c);
     if (*why) return -1;
-    return d->rehearsal && !large ? db_rehearse(d->rehearsal, s, why) : 0;
+    return d->rehearsal && !large ? rehearse_row(d->rehearsal, s, why) : 0;
 }
 
 /* Reads them all, if the table may refuse any. */
-static void rehearse(struct dump *d, const char *made, struct columns *c,
-                     const char *select)
+static void dump_rehearse(struct dump *d, const char *made, struct columns *c,
+                          const char *select)
 {
-    sqlite3_stmt *s = prepare(d, select);
+    sqlite3_stmt *s = dump_prepare(d, select);
     int rc = SQLITE_DONE, n = sqlite3_column_count(s);
     const char *why;
     bool any = false;
 
     if (s)
-        d->rehearsal = db_rehearse_begin(d->db, made, d->table, c->rowid,
-                                         (const char *)c->names.data, (int)c->takes.len,
-                                         !d->utf16  ? "UTF-8"
-                                         : d->upper ? "UTF-16le"
-                                                    : "UTF-16be");
+        d->rehearsal = rehearse_begin(d->db, made, d->table, c->rowid,
+                                      (const char *)c->names.data, (int)c->takes.len,
+                                      !d->utf16  ? "UTF-8"
+                                      : d->upper ? "UTF-16le"
+                                                 : "UTF-16be");
     if (s && !d->rehearsal) d->error = why_set(d->why, ERR_NOMEM, "dump: out of memory");
     while (s && !d->error && (rc = sqlite3_step(s)) == SQLITE_ROW) {
-        int before = age(d, s, c, is_too_large(d, s, n), &why);
+        int before = dump_age(d, s, c, dump_is_too_large(d, s, n), &why);
 
         any |= before != 0;
         if (before > c->oldest) c->oldest = before;
     }
-    check_end(d, rc);
+    dump_check_end(d, rc);
     sqlite3_finalize(s);
     if (any) return;
-    db_rehearse_end(d->rehearsal);
+    rehearse_end(d->rehearsal);
     d->rehearsal = NULL;
 }
 
 /* What was put since then is left to who reads it. */
-static void put_refused(struct dump *d, size_t begin, const char *why)
+static void dump_put_refused(struct dump *d, size_t begin, const char *why)
 {
     size_t n = d->out.len - begin;
     char *row = buf_error(&d->out) ? NULL : malloc(n);
@@ -639,7 +643,7 @@ static void put_refused(struct dump *d, size_t begin, const char *why)
                why);
     for (size_t i = 0; i < n; i++) {
         buf_append_u8(&d->out, (uint8_t)row[i]);
-        if (row[i] == '\n' && i + 1 < n) put(d, "-- ");
+        if (row[i] == '\n' && i + 1 < n) dump_put(d, "-- ");
     }
     free(row);
 }
@@ -650,12 +654,12 @@ static void put_refused(struct dump *d, size_t begin, const char *why)
  *
  * The table is as it was so many changes before its last, and gets the rows for that.
  */
-static void put_rows(struct dump *d, const char *table, const struct columns *c,
-                     const char *select, int before)
+static void dump_put_rows(struct dump *d, const char *table, const struct columns *c,
+                          const char *select, int before)
 {
-    sqlite3_stmt *s = prepare(d, select);
+    sqlite3_stmt *s = dump_prepare(d, select);
     const struct db_table_before *was =
-        before > 0 ? db_rehearse_before(d->rehearsal, before) : NULL;
+        before > 0 ? rehearse_before(d->rehearsal, before) : NULL;
     const char *names = was ? was->columns : (const char *)c->names.data;
     int rc = SQLITE_DONE, first = c->rowid ? 1 : 0, n = sqlite3_column_count(s);
     int end = was ? first + was->n : n;
@@ -665,75 +669,76 @@ static void put_rows(struct dump *d, const char *table, const struct columns *c,
 
     while (s && !d->error && (rc = sqlite3_step(s)) == SQLITE_ROW) {
         sqlite3_int64 rowid = first ? sqlite3_column_int64(s, 0) : 0;
-        bool large = is_too_large(d, s, n);
+        bool large = dump_is_too_large(d, s, n);
         const char *refused = NULL;
-        int its = age(d, s, c, large, &refused);
+        int its = dump_age(d, s, c, large, &refused);
         bool told = first && (last == INT64_MAX || rowid != last + 1 || its < 0 ||
                               c->oldest > before);
         size_t begin = d->out.len;
 
         if (its != before && (its > 0 || before > 0)) continue;
         if (large)
-            put(d, "-- The next row needs more than 64 MiB: sqlite3 takes it from this "
-                   "text, "
-                   "but /db/load and .restore only from a SQLite file (/db/backup)\n");
-        put(d, "INSERT INTO ");
-        put_name(d, table);
+            dump_put(d,
+                     "-- The next row needs more than 64 MiB: sqlite3 takes it from this "
+                     "text, "
+                     "but /db/load and .restore only from a SQLite file (/db/backup)\n");
+        dump_put(d, "INSERT INTO ");
+        dump_put_name(d, table);
         if (told || !c->all) {
-            put(d, "(");
-            if (told) put(d, c->rowid);
-            if (told && *names) put(d, ",");
-            put(d, names);
-            put(d, ")");
+            dump_put(d, "(");
+            if (told) dump_put(d, c->rowid);
+            if (told && *names) dump_put(d, ",");
+            dump_put(d, names);
+            dump_put(d, ")");
         }
-        put(d, " VALUES(");
+        dump_put(d, " VALUES(");
         if (told) buf_append_i64(&d->out, rowid);
         for (int i = first; i < end; i++) {
-            if (i > first || told) put(d, ",");
-            put_value(d, s, i);
+            if (i > first || told) dump_put(d, ",");
+            dump_put_value(d, s, i);
             if (kind || its < 0 || (size_t)(i - first) >= c->takes.len) continue;
-            kind = misfit(s, i, c->takes.data[i - first]);
+            kind = dump_misfit(s, i, c->takes.data[i - first]);
             at = i;
         }
-        put(d, ");\n");
+        dump_put(d, ");\n");
         if (its < 0)
-            put_refused(d, begin, refused);
+            dump_put_refused(d, begin, refused);
         else
             last = rowid;
-        if (d->out.len >= FLUSH_BYTES) flush(d);
+        if (d->out.len >= FLUSH_BYTES) dump_flush(d);
     }
-    check_end(d, rc);
-    if (kind) put_misfit(d, kind, sqlite3_column_name(s, at));
+    dump_check_end(d, rc);
+    if (kind) dump_put_misfit(d, kind, sqlite3_column_name(s, at));
     sqlite3_finalize(s);
 }
 
-static void put_table(struct dump *d, const char *table, const char *made, bool has_rowid,
-                      bool strict)
+static void dump_put_table(struct dump *d, const char *table, const char *made,
+                           bool has_rowid, bool strict)
 {
     struct columns c;
 
     d->table = table;
-    find_columns(d, table, has_rowid, strict, &c);
+    dump_find_columns(d, table, has_rowid, strict, &c);
     /* In the order of the table, not in that of an index that has all columns. */
     char *select = buf_error(&c.names)
                        ? NULL
                        : sqlite3_mprintf("SELECT %s%s%s FROM %z", c.rowid ? c.rowid : "",
                                          c.rowid ? "," : "", (const char *)c.names.data,
-                                         db_from_itself(d->sqlite, table));
+                                         dbfile_from_itself(d->sqlite, table));
     if (!select) d->error = why_set(d->why, ERR_NOMEM, "dump: out of memory");
-    if (select && (!c.all || strict)) rehearse(d, made, &c, select);
+    if (select && (!c.all || strict)) dump_rehearse(d, made, &c, select);
     for (int before = c.oldest; select && before >= 0; before--) {
         const char *add =
-            before < c.oldest ? db_rehearse_before(d->rehearsal, before + 1)->add : NULL;
+            before < c.oldest ? rehearse_before(d->rehearsal, before + 1)->add : NULL;
 
         if (add)
-            put_lines(d, add, strlen(add));
+            dump_put_lines(d, add, strlen(add));
         else
-            put_schema(d,
-                       before > 0 ? db_rehearse_before(d->rehearsal, before)->sql : made);
-        put_rows(d, table, &c, select, before);
+            dump_put_schema(d, before > 0 ? rehearse_before(d->rehearsal, before)->sql
+                                          : made);
+        dump_put_rows(d, table, &c, select, before);
     }
-    db_rehearse_end(d->rehearsal);
+    rehearse_end(d->rehearsal);
     d->rehearsal = NULL;
     d->table = NULL;
     sqlite3_free(select);
@@ -743,20 +748,20 @@ static void put_table(struct dump *d, const char *table, const char *made, bool 
 
 /* --- which tables ------------------------------------------------------------------- */
 
-static bool has_module(struct dump *d, const char *name)
+static bool dump_has_module(struct dump *d, const char *name)
 {
-    return finds(d, "SELECT 1 FROM temp.pragma_module_list WHERE name=? COLLATE NOCASE",
-                 name);
+    return dump_finds(
+        d, "SELECT 1 FROM temp.pragma_module_list WHERE name=? COLLATE NOCASE", name);
 }
 
-static bool all(const struct dump *d)
+static bool dump_all(const struct dump *d)
 {
     return !d->tables;
 }
 
-static bool wanted(const struct dump *d, const char *name)
+static bool dump_wanted(const struct dump *d, const char *name)
 {
-    if (all(d)) return true;
+    if (dump_all(d)) return true;
     for (size_t i = 0; d->tables[i]; i++)
         if (strcmp(d->tables[i], name) == 0) return true;
     return false;
@@ -764,9 +769,9 @@ static bool wanted(const struct dump *d, const char *name)
 
 /* Does the table hold the rows of that virtual one, with whose name its own begins?  If
  * nobody here knows the module, the name has to do. */
-static bool is_behind(struct dump *d, const char *name, const char *owner)
+static bool dump_is_behind(struct dump *d, const char *name, const char *owner)
 {
-    sqlite3_stmt *s = prepare(
+    sqlite3_stmt *s = dump_prepare(
         d, "SELECT sql FROM sqlite_schema WHERE type='table' AND rootpage=0 AND name=?");
     enum db_own own = OWN_NO;
     struct db_virtual_text v;
@@ -775,8 +780,8 @@ static bool is_behind(struct dump *d, const char *name, const char *owner)
     if (s && sqlite3_step(s) == SQLITE_ROW) {
         const char *made = (const char *)sqlite3_column_text(s, 0);
 
-        if (made && db_text_virtual(made, strlen(made), true, &v)) {
-            own = db_own_keeps(v.module, made, name + strlen(owner));
+        if (made && sql_virtual(made, strlen(made), true, &v)) {
+            own = own_keeps(v.module, made, name + strlen(owner));
             free(v.name);
             free(v.module);
         }
@@ -788,18 +793,18 @@ static bool is_behind(struct dump *d, const char *name, const char *owner)
         " length(name)>length(%Q) AND"
         " lower(substr(?, 1, length(name)+1))=lower(name)||'_'",
         owner);
-    bool of_another = longer && finds(d, longer, name);
+    bool of_another = longer && dump_finds(d, longer, name);
     sqlite3_free(longer);
     return !of_another;
 }
 
-static bool is_behind_wanted(struct dump *d, const char *name)
+static bool dump_is_behind_wanted(struct dump *d, const char *name)
 {
     for (size_t i = 0; d->tables && d->tables[i]; i++) {
         size_t n = strlen(d->tables[i]);
 
         if (sqlite3_strnicmp(name, d->tables[i], (int)n) == 0 && name[n] == '_' &&
-            is_behind(d, name, d->tables[i]))
+            dump_is_behind(d, name, d->tables[i]))
             return true;
     }
     return false;
@@ -812,66 +817,67 @@ static bool is_behind_wanted(struct dump *d, const char *name)
  * finds the tables behind it as they are, whatever its module would make of new ones, and
  * the module need not be there.
  */
-static void put_virtual(struct dump *d, const char *name, const char *sql)
+static void dump_put_virtual(struct dump *d, const char *name, const char *sql)
 {
     const char *closing;
-    size_t n = db_text_statement(sql, strlen(sql), &closing);
+    size_t n = sql_statement(sql, strlen(sql), &closing);
     struct db_virtual_text v;
 
-    if (db_text_virtual(sql, strlen(sql), true, &v)) {
+    if (sql_virtual(sql, strlen(sql), true, &v)) {
         n = v.len;
-        if (!has_module(d, v.module)) {
-            put(d, "-- This node does not have the module of the next table: ");
+        if (!dump_has_module(d, v.module)) {
+            dump_put(d, "-- This node does not have the module of the next table: ");
             for (const char *p = v.module; *p; p++)
                 buf_append_u8(&d->out, *p > ' ' && *p < 0x7f ? (uint8_t)*p : '?');
-            put(d, "\n");
+            dump_put(d, "\n");
         }
         free(v.name);
         free(v.module);
     }
-    put_entry(d, "table", name, name, sql, n);
+    dump_put_entry(d, "table", name, name, sql, n);
 }
 
 /* The rows may be older than the check, or be written without it: all are restored. */
-static void put_unchecked(struct dump *d, const char *sql)
+static void dump_put_unchecked(struct dump *d, const char *sql)
 {
     const char *end = sql + strlen(sql);
     struct db_token t;
 
-    while (!d->unchecked && db_text_token(&sql, end, &t))
-        d->unchecked = db_token_is(&t, "check");
-    if (d->unchecked) put(d, "PRAGMA ignore_check_constraints=ON;\n");
+    while (!d->unchecked && sql_token(&sql, end, &t))
+        d->unchecked = sql_token_is(&t, "check");
+    if (d->unchecked) dump_put(d, "PRAGMA ignore_check_constraints=ON;\n");
 }
 
 /* What CREATE TABLE says behind the columns.  PRAGMA table_list would tell it, too, but also
  * look for the columns of every view, which takes for ever where they are built on each
  * other. */
-static void find_options(const char *sql, bool *has_rowid, bool *strict)
+static void dump_find_options(const char *sql, bool *has_rowid, bool *strict)
 {
-    const char *closing, *end = sql + db_text_statement(sql, strlen(sql), &closing);
+    const char *closing, *end = sql + sql_statement(sql, strlen(sql), &closing);
     struct db_token t;
     int depth = 0;
 
     *has_rowid = true;
     *strict = false;
-    while (db_text_token(&sql, end, &t)) {
-        depth += db_token_is(&t, "(") - db_token_is(&t, ")");
+    while (sql_token(&sql, end, &t)) {
+        depth += sql_token_is(&t, "(") - sql_token_is(&t, ")");
         if (depth > 0) { /* what was before is the table's name */
             *has_rowid = true;
             *strict = false;
-        } else if (db_token_is(&t, "without")) {
+        } else if (sql_token_is(&t, "without")) {
             *has_rowid = false;
-        } else if (db_token_is(&t, "strict")) {
+        } else if (sql_token_is(&t, "strict")) {
             *strict = true;
         }
     }
 }
 
-static void put_tables(struct dump *d)
+static void dump_put_tables(struct dump *d)
 {
-    sqlite3_stmt *s = prepare(d, "SELECT name, sql, rootpage=0 FROM sqlite_schema"
-                                 " WHERE type='table' AND sql NOT NULL AND name NOT LIKE "
-                                 "'sqlite\\_%' ESCAPE '\\' ORDER BY name");
+    sqlite3_stmt *s =
+        dump_prepare(d, "SELECT name, sql, rootpage=0 FROM sqlite_schema"
+                        " WHERE type='table' AND sql NOT NULL AND name NOT LIKE "
+                        "'sqlite\\_%' ESCAPE '\\' ORDER BY name");
     bool has_rowid, strict;
     int rc = SQLITE_DONE;
 
@@ -880,123 +886,128 @@ static void put_tables(struct dump *d)
         const char *sql = (const char *)sqlite3_column_text(s, 1);
         bool is_virtual = sqlite3_column_int(s, 2);
 
-        if (!wanted(d, name) && (is_virtual || !is_behind_wanted(d, name))) continue;
+        if (!dump_wanted(d, name) && (is_virtual || !dump_is_behind_wanted(d, name)))
+            continue;
         if (is_virtual) {
-            put_virtual(d, name, sql);
+            dump_put_virtual(d, name, sql);
         } else {
-            if (!d->unchecked) put_unchecked(d, sql);
-            find_options(sql, &has_rowid, &strict);
-            put_table(d, name, sql, has_rowid, strict);
+            if (!d->unchecked) dump_put_unchecked(d, sql);
+            dump_find_options(sql, &has_rowid, &strict);
+            dump_put_table(d, name, sql, has_rowid, strict);
         }
     }
-    check_end(d, rc);
+    dump_check_end(d, rc);
     sqlite3_finalize(s);
 }
 
-static bool has_table(struct dump *d, const char *name)
+static bool dump_has_table(struct dump *d, const char *name)
 {
-    return finds(d, "SELECT 1 FROM sqlite_schema WHERE type='table' AND name=?", name);
+    return dump_finds(d, "SELECT 1 FROM sqlite_schema WHERE type='table' AND name=?",
+                      name);
 }
 
 /* Does that make a table with AUTOINCREMENT?  It may only have the word in it. */
-static bool is_counted(const char *sql)
+static bool dump_is_counted(const char *sql)
 {
     const char *end = sql ? sql + strlen(sql) : NULL;
     struct db_token t;
 
-    while (db_text_token(&sql, end, &t))
-        if (db_token_is(&t, "autoincrement")) return true;
+    while (sql_token(&sql, end, &t))
+        if (sql_token_is(&t, "autoincrement")) return true;
     return false;
 }
 
 /* Does one of the tables make sqlite_sequence when it is restored? */
-static bool has_counted_table(struct dump *d)
+static bool dump_has_counted_table(struct dump *d)
 {
-    sqlite3_stmt *s = prepare(d, "SELECT name, sql FROM sqlite_schema WHERE type='table'"
-                                 " AND rootpage<>0 AND sql LIKE '%autoincrement%'");
+    sqlite3_stmt *s =
+        dump_prepare(d, "SELECT name, sql FROM sqlite_schema WHERE type='table'"
+                        " AND rootpage<>0 AND sql LIKE '%autoincrement%'");
     bool found = false;
 
     while (!found && s && sqlite3_step(s) == SQLITE_ROW)
-        found = wanted(d, (const char *)sqlite3_column_text(s, 0)) &&
-                is_counted((const char *)sqlite3_column_text(s, 1));
+        found = dump_wanted(d, (const char *)sqlite3_column_text(s, 0)) &&
+                dump_is_counted((const char *)sqlite3_column_text(s, 1));
     sqlite3_finalize(s);
     return found;
 }
 
 /* The largest numbers of AUTOINCREMENT tables.  Where the dump is restored there may be more
  * of them, which keep theirs. */
-static void put_sequence(struct dump *d)
+static void dump_put_sequence(struct dump *d)
 {
     static const struct columns both = {.all = true};
     sqlite3_stmt *s = NULL;
     bool any = false;
 
-    if (has_table(d, "sqlite_sequence"))
-        s = prepare(d,
-                    "SELECT name, max(sql), max(sql IS NULL) FROM"
-                    " (SELECT name, NULL AS sql FROM sqlite_sequence WHERE name<>''"
-                    "  UNION ALL SELECT name, sql FROM sqlite_schema WHERE type='table'"
-                    "  AND rootpage<>0 AND sql LIKE '%autoincrement%') GROUP BY name");
+    if (dump_has_table(d, "sqlite_sequence"))
+        s = dump_prepare(
+            d, "SELECT name, max(sql), max(sql IS NULL) FROM"
+               " (SELECT name, NULL AS sql FROM sqlite_sequence WHERE name<>''"
+               "  UNION ALL SELECT name, sql FROM sqlite_schema WHERE type='table'"
+               "  AND rootpage<>0 AND sql LIKE '%autoincrement%') GROUP BY name");
     while (s && !d->error && sqlite3_step(s) == SQLITE_ROW) {
         const char *name = (const char *)sqlite3_column_text(s, 0);
 
-        if ((!wanted(d, name) && !wanted(d, "sqlite_sequence")) ||
+        if ((!dump_wanted(d, name) && !dump_wanted(d, "sqlite_sequence")) ||
             (!sqlite3_column_int(s, 2) &&
-             !is_counted((const char *)sqlite3_column_text(s, 1))))
+             !dump_is_counted((const char *)sqlite3_column_text(s, 1))))
             continue;
         /* It is there once such a table is, but that may have been dropped. */
-        if (!any && !has_counted_table(d))
-            put(d, "CREATE TABLE \"for sqlite_sequence\"(id INTEGER PRIMARY KEY "
-                   "AUTOINCREMENT);\nDROP TABLE \"for sqlite_sequence\";\n");
+        if (!any && !dump_has_counted_table(d))
+            dump_put(d, "CREATE TABLE \"for sqlite_sequence\"(id INTEGER PRIMARY KEY "
+                        "AUTOINCREMENT);\nDROP TABLE \"for sqlite_sequence\";\n");
         any = true;
         char *select =
             sqlite3_mprintf("SELECT name, seq FROM sqlite_sequence WHERE name=%Q", name);
-        put(d, "DELETE FROM \"sqlite_sequence\" WHERE name=");
-        put_quoted(d, name, strlen(name));
-        put(d, ";\n");
-        if (select) put_rows(d, "sqlite_sequence", &both, select, 0);
+        dump_put(d, "DELETE FROM \"sqlite_sequence\" WHERE name=");
+        dump_put_quoted(d, name, strlen(name));
+        dump_put(d, ";\n");
+        if (select) dump_put_rows(d, "sqlite_sequence", &both, select, 0);
         sqlite3_free(select);
     }
     sqlite3_finalize(s);
 }
 
-static void put_statistics(struct dump *d)
+static void dump_put_statistics(struct dump *d)
 {
     static const struct columns three = {.all = true};
 
     /* A SQLite that is not built for them could not restore them. */
-    if (all(d) &&
-        finds(d, "SELECT 1 FROM sqlite_schema WHERE type='table' AND name GLOB ?",
-              "sqlite_stat[2-4]"))
-        put(d, "-- The samples of ANALYZE (sqlite_stat4) are left out: it makes them "
-               "anew\n");
-    if (!wanted(d, "sqlite_stat1") || !has_table(d, "sqlite_stat1")) return;
-    put(d, "ANALYZE \"sqlite_master\";\n");
-    put_rows(d, "sqlite_stat1", &three, "SELECT tbl, idx, stat FROM sqlite_stat1", 0);
+    if (dump_all(d) &&
+        dump_finds(d, "SELECT 1 FROM sqlite_schema WHERE type='table' AND name GLOB ?",
+                   "sqlite_stat[2-4]"))
+        dump_put(d,
+                 "-- The samples of ANALYZE (sqlite_stat4) are left out: it makes them "
+                 "anew\n");
+    if (!dump_wanted(d, "sqlite_stat1") || !dump_has_table(d, "sqlite_stat1")) return;
+    dump_put(d, "ANALYZE \"sqlite_master\";\n");
+    dump_put_rows(d, "sqlite_stat1", &three, "SELECT tbl, idx, stat FROM sqlite_stat1",
+                  0);
 }
 
 /* The sqlite3 shell has rules of its own for where a trigger ends.  One that it would go on
  * reading, and take what follows for a part of it, is put as it stands. */
-static void put_other(struct dump *d, const char *type, const char *name,
-                      const char *table, const char *sql)
+static void dump_put_other(struct dump *d, const char *type, const char *name,
+                           const char *table, const char *sql)
 {
     size_t begin = d->out.len;
 
-    put_schema(d, sql);
+    dump_put_schema(d, sql);
     buf_append_u8(&d->out, 0);
     if (buf_error(&d->out)) return;
     if (sqlite3_complete((char *)d->out.data + begin)) {
         buf_truncate(&d->out, d->out.len - 1);
     } else {
         buf_truncate(&d->out, begin);
-        put_entry(d, type, name, table, sql, strlen(sql));
+        dump_put_entry(d, type, name, table, sql, strlen(sql));
     }
 }
 
-static void put_others(struct dump *d)
+static void dump_put_others(struct dump *d)
 {
     /* A trigger of a view comes behind it, even if a tool has written them otherwise. */
-    sqlite3_stmt *s = prepare(
+    sqlite3_stmt *s = dump_prepare(
         d, "SELECT sql, tbl_name, type, name FROM sqlite_schema WHERE sql NOT NULL"
            " AND type IN ('index', 'trigger', 'view') ORDER BY type='trigger' AND"
            " tbl_name IN (SELECT name FROM sqlite_schema WHERE type='view'), rowid");
@@ -1006,35 +1017,35 @@ static void put_others(struct dump *d)
         const char *sql = (const char *)sqlite3_column_text(s, 0);
         const char *table = (const char *)sqlite3_column_text(s, 1);
 
-        if (wanted(d, table))
-            put_other(d, (const char *)sqlite3_column_text(s, 2),
-                      (const char *)sqlite3_column_text(s, 3), table, sql);
-        if (d->out.len >= FLUSH_BYTES) flush(d);
+        if (dump_wanted(d, table))
+            dump_put_other(d, (const char *)sqlite3_column_text(s, 2),
+                           (const char *)sqlite3_column_text(s, 3), table, sql);
+        if (d->out.len >= FLUSH_BYTES) dump_flush(d);
     }
-    check_end(d, rc);
+    dump_check_end(d, rc);
     sqlite3_finalize(s);
 }
 
 /* Shells of 3.5x protect the schema table, and so restore not even their own dumps. */
-static void put_hint(struct dump *d)
+static void dump_put_hint(struct dump *d)
 {
-    sqlite3_stmt *s =
-        prepare(d, "SELECT name FROM sqlite_schema WHERE type='table' AND rootpage=0");
+    sqlite3_stmt *s = dump_prepare(
+        d, "SELECT name FROM sqlite_schema WHERE type='table' AND rootpage=0");
     bool any = false;
 
     while (!any && s && sqlite3_step(s) == SQLITE_ROW)
-        any = wanted(d, (const char *)sqlite3_column_text(s, 0));
+        any = dump_wanted(d, (const char *)sqlite3_column_text(s, 0));
     sqlite3_finalize(s);
     if (any)
-        put(d, "-- For its virtual tables a new sqlite3 shell needs: sqlite3 -cmd "
-               "'.dbconfig defensive off' FILE\n");
+        dump_put(d, "-- For its virtual tables a new sqlite3 shell needs: sqlite3 -cmd "
+                    "'.dbconfig defensive off' FILE\n");
 }
 
 /* A number that programs keep in the file's header. */
-static void put_number(struct dump *d, const char *pragma)
+static void dump_put_number(struct dump *d, const char *pragma)
 {
     char *sql = sqlite3_mprintf("PRAGMA %s", pragma);
-    sqlite3_stmt *s = sql ? prepare(d, sql) : NULL;
+    sqlite3_stmt *s = sql ? dump_prepare(d, sql) : NULL;
 
     if (s && sqlite3_step(s) == SQLITE_ROW && sqlite3_column_int(s, 0) != 0)
         buf_printf(&d->out, "%s=%d;\n", sql, sqlite3_column_int(s, 0));
@@ -1043,9 +1054,9 @@ static void put_number(struct dump *d, const char *pragma)
 }
 
 /* It can be chosen only while there is nothing yet. */
-static void put_encoding(struct dump *d)
+static void dump_put_encoding(struct dump *d)
 {
-    sqlite3_stmt *s = prepare(d, "PRAGMA encoding");
+    sqlite3_stmt *s = dump_prepare(d, "PRAGMA encoding");
     const char *name = s && sqlite3_step(s) == SQLITE_ROW
                            ? (const char *)sqlite3_column_text(s, 0)
                            : NULL;
@@ -1058,7 +1069,8 @@ static void put_encoding(struct dump *d)
     sqlite3_finalize(s);
 }
 
-enum err db_dump(struct db_conn *c, const char *const *tables, int fd, struct why *why)
+enum err dbfile_dump(struct db_conn *c, const char *const *tables, int fd,
+                     struct why *why)
 {
     sqlite3 *sqlite = c->sqlite;
     struct dump d = {.sqlite = sqlite, .db = c->db, .fd = fd, .why = why};
@@ -1066,23 +1078,23 @@ enum err db_dump(struct db_conn *c, const char *const *tables, int fd, struct wh
 
     buf_init(&d.out, 0);
     /* Without an order a table that is kept by it could not even be read. */
-    sqlite3_collation_needed(sqlite, &stand_ins, db_stand_in_collation);
+    sqlite3_collation_needed(sqlite, &stand_ins, load_stand_in_collation);
     sqlite3_exec(sqlite, "BEGIN", NULL, NULL, NULL);
-    choose_tables(&d, tables);
-    put_hint(&d);
-    put(&d, "PRAGMA foreign_keys=OFF;\n");
-    if (all(&d)) put_encoding(&d);
-    put(&d, "BEGIN TRANSACTION;\n");
-    if (all(&d)) put_number(&d, "user_version");
-    if (all(&d)) put_number(&d, "application_id");
-    put_tables(&d);
-    put_sequence(&d);
-    put_statistics(&d);
-    put_others(&d);
-    if (d.unchecked) put(&d, "PRAGMA ignore_check_constraints=OFF;\n");
-    if (d.writable) put(&d, "PRAGMA writable_schema=OFF;\n");
-    put(&d, "COMMIT;\n");
-    flush(&d);
+    dump_choose_tables(&d, tables);
+    dump_put_hint(&d);
+    dump_put(&d, "PRAGMA foreign_keys=OFF;\n");
+    if (dump_all(&d)) dump_put_encoding(&d);
+    dump_put(&d, "BEGIN TRANSACTION;\n");
+    if (dump_all(&d)) dump_put_number(&d, "user_version");
+    if (dump_all(&d)) dump_put_number(&d, "application_id");
+    dump_put_tables(&d);
+    dump_put_sequence(&d);
+    dump_put_statistics(&d);
+    dump_put_others(&d);
+    if (d.unchecked) dump_put(&d, "PRAGMA ignore_check_constraints=OFF;\n");
+    if (d.writable) dump_put(&d, "PRAGMA writable_schema=OFF;\n");
+    dump_put(&d, "COMMIT;\n");
+    dump_flush(&d);
     sqlite3_exec(sqlite, "ROLLBACK", NULL, NULL, NULL);
     sqlite3_collation_needed(sqlite, NULL, NULL);
     for (size_t i = 0; d.tables && d.tables[i]; i++) free(d.tables[i]);

@@ -9,7 +9,8 @@
 /* --- dump.c ----------------------------------------------------------------------- */
 
 /* Everything as SQL text into fd, in one read transaction; c is in none. */
-enum err db_dump(struct db_conn *c, const char *const *tables, int fd, struct why *why);
+enum err dbfile_dump(struct db_conn *c, const char *const *tables, int fd,
+                     struct why *why);
 
 /* --- rehearse.c ------------------------------------------------------------------- */
 
@@ -23,67 +24,68 @@ struct db_table_before {
 };
 /* Of the table that the schema's text sql makes, and whose rows have these n columns, and a
  * number if rowid is not NULL.  Borrows table, rowid and encoding.  NULL when out of memory. */
-struct db_rehearsal *db_rehearse_begin(const struct db *db, const char *sql,
-                                       const char *table, const char *rowid,
-                                       const char *columns, int n, const char *encoding);
-void db_rehearse_end(struct db_rehearsal *r); /* NULL is allowed */
+struct db_rehearsal *rehearse_begin(const struct db *db, const char *sql,
+                                    const char *table, const char *rowid,
+                                    const char *columns, int n, const char *encoding);
+void rehearse_end(struct db_rehearsal *r); /* NULL is allowed */
 /* 0: an INSERT of the row at which that statement stands works.  Else *why has the reason,
  * until the next call, and the INSERT works in the table as it was so many changes before; -1:
  * never. */
-int db_rehearse(struct db_rehearsal *r, sqlite3_stmt *row, const char **why);
-/* The table as it was i changes before, for an i that db_rehearse() gave, or less.  Borrowed. */
-const struct db_table_before *db_rehearse_before(const struct db_rehearsal *r, int i);
+int rehearse_row(struct db_rehearsal *r, sqlite3_stmt *row, const char **why);
+/* The table as it was i changes before, for an i that rehearse_row() gave, or less.  Borrowed. */
+const struct db_table_before *rehearse_before(const struct db_rehearsal *r, int i);
 
 /* --- load.c ----------------------------------------------------------------------- */
 
 /* For sqlite3_collation_needed(): one that compares bytes; *used, a bool, becomes
  * true. */
-void db_stand_in_collation(void *used, sqlite3 *sqlite, int encoding, const char *name);
+void load_stand_in_collation(void *used, sqlite3 *sqlite, int encoding, const char *name);
 
 /* Overwrite the file to, which exists, by the bytes of another. */
-enum err db_copy_file(const char *from, const char *to, struct why *why);
+enum err load_copy_file(const char *from, const char *to, struct why *why);
 
 /* At once for every reader, and as the effect of an entry at ctx, the content
  * becomes that of from, whose pages are pages (n is 0 if they cannot be taken as they
  * are); cause (may be NULL): if it has a code, why from failed. */
-enum err db_replace_content(struct db *d, const struct db_context *ctx, sqlite3 *from,
-                            const struct db_pages *pages, const struct why *cause,
-                            struct why *why);
+enum err load_replace_content(struct db *d, const struct db_context *ctx, sqlite3 *from,
+                              const struct db_pages *pages, const struct why *cause,
+                              struct why *why);
 
 /* --- repage.c, overwrite.c -------------------------------------------------------- */
 
 /* Write the database in from_fd, which has such pages, into the empty file
  * to_fd with pages of ours.  ERR_INVALID: it is damaged; ERR_TOO_BIG: a row is too large;
  * ERR_CANCELLED: a is over, which says why. */
-enum err db_repage(int from_fd, uint32_t page_bytes, uint32_t reserved, uint32_t pages,
-                   int to_fd, struct db_allowance *a, struct why *why);
+enum err dbfile_repage(int from_fd, uint32_t page_bytes, uint32_t reserved,
+                       uint32_t pages, int to_fd, struct db_allowance *a,
+                       struct why *why);
 
 /* Between transactions, become those pages in place.  *done false with
  * ERR_OK: nothing has changed, since somebody reads, or from has none.  After an error
  * the content is unknown. */
-enum err db_overwrite(struct db *d, const struct db_pages *from, bool *done,
-                      struct why *why);
+enum err dbfile_overwrite(struct db *d, const struct db_pages *from, bool *done,
+                          struct why *why);
 
 /* --- reuse.c: with the mount_id() as an argument ---------------------------------- */
 
-size_t db_fingerprint_of(const char *path, const char *mount, bool durable,
-                         uint8_t out[DB_FINGERPRINT_MAX]);
-bool db_can_reuse_at(const struct db_options *o, const char *mount,
-                     const uint8_t *fingerprint, size_t len, const struct db_pages *from,
-                     struct why *why);
+size_t dbfile_fingerprint_of(const char *path, const char *mount, bool durable,
+                             uint8_t out[DB_FINGERPRINT_MAX]);
+bool dbfile_can_reuse_at(const struct db_options *o, const char *mount,
+                         const uint8_t *fingerprint, size_t len,
+                         const struct db_pages *from, struct why *why);
 
 /* reindex.c: why a file is refused; the words may have names from it in them. */
-enum err db_file_invalid(struct why *why, const char *words);
+enum err dbfile_invalid(struct why *why, const char *words);
 /* reindex.c: for sqlite3_progress_handler(): must the work on a file end?  Its allowance. */
-int db_file_progress(void *allowance);
+int dbfile_progress(void *allowance);
 
 /* reindex.c: make those indexes of the file anew that do not fit its tables, or might
  * not; with the extensions of d, which may be NULL. */
-enum err db_reindex(const char *path, const struct db *d, const char *scratch_dir,
-                    struct db_allowance *a, struct logger *logger, struct why *why);
+enum err dbfile_reindex(const char *path, const struct db *d, const char *scratch_dir,
+                        struct db_allowance *a, struct logger *logger, struct why *why);
 
 /* reindex.c: what stands behind FROM where the rows of a table are read from itself, not from
  * an index that has all of them; for sqlite3_free().  NULL: SQLite cannot tell. */
-char *db_from_itself(sqlite3 *sqlite, const char *table);
+char *dbfile_from_itself(sqlite3 *sqlite, const char *table);
 
 #endif

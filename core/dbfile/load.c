@@ -36,13 +36,13 @@ struct header {
     bool wal, bare; /* in WAL mode; one page without an entry */
 };
 
-static enum err invalid(struct why *why)
+static enum err load_invalid(struct why *why)
 {
     return why_set(why, ERR_INVALID, "invalid SQLite data");
 }
 
 /* whole: the bytes that the header promises; 0: not even that is there. */
-static enum err cut_off(struct why *why, uint64_t bytes, uint64_t whole)
+static enum err load_cut_off(struct why *why, uint64_t bytes, uint64_t whole)
 {
     char promised[60] = "";
 
@@ -55,12 +55,12 @@ static enum err cut_off(struct why *why, uint64_t bytes, uint64_t whole)
 }
 
 /* What curl -d @file and its like make of a database. */
-static bool lacks_zeros(const uint8_t *b, size_t n)
+static bool load_lacks_zeros(const uint8_t *b, size_t n)
 {
     return n > MAGIC_WORDS && memcmp(b, MAGIC, MAGIC_WORDS) == 0 && b[MAGIC_WORDS] != 0;
 }
 
-static enum err read_header(const char *path, struct header *h, struct why *why)
+static enum err load_read_header(const char *path, struct header *h, struct why *why)
 {
     uint8_t b[HEADER_BYTES + 8]; /* and that of the first page */
     struct stat st;
@@ -71,45 +71,44 @@ static enum err read_header(const char *path, struct header *h, struct why *why)
     int failed = fstat(fd, &st);
     close(fd);
     if (n < 0 || failed) return why_errno(why, "read %s", path);
-    if (lacks_zeros(b, (size_t)n))
-        return db_file_invalid(why,
-                               "its zero bytes and line ends are missing: curl sends "
-                               "them with --data-binary, not with -d");
+    if (load_lacks_zeros(b, (size_t)n))
+        return dbfile_invalid(why, "its zero bytes and line ends are missing: curl sends "
+                                   "them with --data-binary, not with -d");
     if (memcmp(b, MAGIC, n < MAGIC_WORDS + 1 ? (size_t)n : MAGIC_WORDS + 1) != 0)
-        return invalid(why);
-    if (n < HEADER_BYTES) return cut_off(why, (uint64_t)st.st_size, 0);
+        return load_invalid(why);
+    if (n < HEADER_BYTES) return load_cut_off(why, (uint64_t)st.st_size, 0);
 
     h->page_bytes = (uint32_t)b[16] << 8 | b[17];
     if (h->page_bytes == 1) h->page_bytes = 65536;
     h->reserved = b[20];
     h->encoding = get_be32(b + 56);
     if (h->page_bytes < 512 || (h->page_bytes & (h->page_bytes - 1)) != 0)
-        return invalid(why);
+        return load_invalid(why);
     if (b[18] > 2 && b[19] <= 2) /* so SQLite reads it all the same */
-        return db_file_invalid(why,
-                               "its header says that only a later version of SQLite may "
-                               "write it: load the text that sqlite3 FILE .dump gives");
+        return dbfile_invalid(why,
+                              "its header says that only a later version of SQLite may "
+                              "write it: load the text that sqlite3 FILE .dump gives");
     if (b[18] < 1 || b[18] > 2 || b[19] < 1 || b[19] > 2 || h->encoding > 3)
-        return invalid(why);
-    if (h->page_bytes - h->reserved < 480) return invalid(why);
+        return load_invalid(why);
+    if (h->page_bytes - h->reserved < 480) return load_invalid(why);
     uint64_t pages = (uint64_t)st.st_size / h->page_bytes;
     /* The count of the header counts if the file was last written by something that knows
      * of it. */
     bool counted = get_be32(b + 28) != 0 && get_be32(b + 24) == get_be32(b + 92);
     if (counted && get_be32(b + 28) > pages)
-        return cut_off(why, (uint64_t)st.st_size,
-                       (uint64_t)get_be32(b + 28) * h->page_bytes);
+        return load_cut_off(why, (uint64_t)st.st_size,
+                            (uint64_t)get_be32(b + 28) * h->page_bytes);
     h->pages = counted ? get_be32(b + 28) : (uint32_t)pages;
     h->wal = b[18] == 2;
     h->bare = h->pages == 1 && b[HEADER_BYTES + 3] == 0 && b[HEADER_BYTES + 4] == 0;
-    return h->pages > 0 ? ERR_OK : invalid(why);
+    return h->pages > 0 ? ERR_OK : load_invalid(why);
 }
 
 /* Columns and indexes of its own making can keep us busy for as long as they like. */
 #define CHECK_NS (60 * UINT64_C(1000000000)) /* and for each byte of the file, */
 enum { CHECK_BYTE_NS = 200 };                /* which takes a tenth of that */
 
-static enum err over_allowance(const struct db_allowance *a, struct why *why)
+static enum err load_over_allowance(const struct db_allowance *a, struct why *why)
 {
     switch (a->over) {
     case DB_OVER_LEFT: return why_set(why, ERR_CANCELLED, "the client left");
@@ -135,7 +134,8 @@ static enum err over_allowance(const struct db_allowance *a, struct why *why)
  * say nothing about whether its pages are whole, so the check has something in their
  * place; what needs them fails later, by itself, and names them.
  */
-static int stand_in_compare(void *arg, int a_len, const void *a, int b_len, const void *b)
+static int load_stand_in_compare(void *arg, int a_len, const void *a, int b_len,
+                                 const void *b)
 {
     int n = a_len < b_len ? a_len : b_len, c = n > 0 ? memcmp(a, b, (size_t)n) : 0;
 
@@ -143,20 +143,20 @@ static int stand_in_compare(void *arg, int a_len, const void *a, int b_len, cons
     return c ? c : a_len - b_len;
 }
 
-void db_stand_in_collation(void *used, sqlite3 *sqlite, int encoding, const char *name)
+void load_stand_in_collation(void *used, sqlite3 *sqlite, int encoding, const char *name)
 {
     *(bool *)used = true;
-    (void)sqlite3_create_collation(sqlite, name, encoding, NULL, stand_in_compare);
+    (void)sqlite3_create_collation(sqlite, name, encoding, NULL, load_stand_in_compare);
 }
 
-static void stand_in_call(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+static void load_stand_in_call(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     (void)argc, (void)argv;
     sqlite3_result_null(ctx);
 }
 
 /* After a failed prepare: is it for a function, which now has a stand-in? */
-static bool stand_in_function(sqlite3 *sqlite)
+static bool load_stand_in_function(sqlite3 *sqlite)
 {
     static const char *const texts[] = {"no such function: ", "unknown function: "};
     const char *why = sqlite3_errmsg(sqlite);
@@ -172,7 +172,7 @@ static bool stand_in_function(sqlite3 *sqlite)
         return sqlite3_create_function_v2(
                    sqlite, name, -1,
                    SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS, NULL,
-                   stand_in_call, NULL, NULL, NULL) == SQLITE_OK;
+                   load_stand_in_call, NULL, NULL, NULL) == SQLITE_OK;
     }
     return false;
 }
@@ -180,7 +180,7 @@ static bool stand_in_function(sqlite3 *sqlite)
 /* Is that about a value which its column would not take today, or what is mended?
  * Programs may have written it before the column was declared so, and SQLite lives with
  * it. */
-static bool is_taste(const char *text, bool indexes, bool stand_ins)
+static bool load_is_taste(const char *text, bool indexes, bool stand_ins)
 {
     return strstr(text, " value in ") || strstr(text, "non-") == text ||
            strstr(text, "CHECK constraint failed") == text ||
@@ -190,7 +190,7 @@ static bool is_taste(const char *text, bool indexes, bool stand_ins)
 }
 
 /* Is that about pages which hold nothing?  It does not matter where all are written anew. */
-static bool is_of_empty_pages(const char *line)
+static bool load_is_of_empty_pages(const char *line)
 {
     static const char *const texts[] = {
         "Freelist: ",   ": never used",  "ptr map entry ",
@@ -203,12 +203,12 @@ static bool is_of_empty_pages(const char *line)
 }
 
 /* Of what the check says of all pages, the first line that tells of a loss, or NULL. */
-static const char *lossy_line(const char *text)
+static const char *load_lossy_line(const char *text)
 {
     const char *line = strstr(text, "***\n");
 
     for (line = line ? line + 4 : text; line && *line;) {
-        if (!is_of_empty_pages(line)) return line;
+        if (!load_is_of_empty_pages(line)) return line;
         line = strchr(line, '\n');
         if (line) line++;
     }
@@ -216,9 +216,9 @@ static const char *lossy_line(const char *text)
 }
 
 /* What is wrong, with the name of the table or index whose tree it speaks of. */
-static enum err damaged(sqlite3 *sqlite, const char *text, struct why *why)
+static enum err load_damaged(sqlite3 *sqlite, const char *text, struct why *why)
 {
-    const char *line = lossy_line(text), *tree = strstr(line ? line : text, "ree ");
+    const char *line = load_lossy_line(text), *tree = strstr(line ? line : text, "ree ");
     int root = tree ? atoi(tree + 4) : 0;
     char *words;
     sqlite3_stmt *s = NULL;
@@ -233,7 +233,7 @@ static enum err damaged(sqlite3 *sqlite, const char *text, struct why *why)
             words = sqlite3_mprintf("%z (%s)", words, sqlite3_column_text(s, 0));
     }
     sqlite3_finalize(s);
-    enum err e = db_file_invalid(why, words ? words : "out of memory");
+    enum err e = dbfile_invalid(why, words ? words : "out of memory");
     sqlite3_free(words);
     return e;
 }
@@ -242,13 +242,13 @@ static enum err damaged(sqlite3 *sqlite, const char *text, struct why *why)
 struct check {
     bool indexes;   /* that they have what the tables have, too */
     bool stand_ins; /* something has the place of a collation that only a program knows */
-    bool *untidy;   /* see check_structure() */
+    bool *untidy;   /* see load_check_structure() */
 };
 
 /* What the check finds is damage or taste.  *values: it ended early, since an expression
  * fails for a row or gives what its column does not take. */
-static enum err read_check(sqlite3 *sqlite, sqlite3_stmt *s, const struct check *c,
-                           bool *values, struct why *why)
+static enum err load_read_check(sqlite3 *sqlite, sqlite3_stmt *s, const struct check *c,
+                                bool *values, struct why *why)
 {
     enum err e = ERR_OK;
     int rc = SQLITE_OK;
@@ -256,20 +256,20 @@ static enum err read_check(sqlite3 *sqlite, sqlite3_stmt *s, const struct check 
     while (!e && (rc = sqlite3_step(s)) == SQLITE_ROW) {
         const char *text = (const char *)sqlite3_column_text(s, 0);
 
-        if (c->untidy && text && strncmp(text, "***", 3) == 0 && !lossy_line(text))
+        if (c->untidy && text && strncmp(text, "***", 3) == 0 && !load_lossy_line(text))
             *c->untidy = true;
-        else if (!text ||
-                 (strcmp(text, "ok") != 0 && !is_taste(text, c->indexes, c->stand_ins)))
-            e = damaged(sqlite, text ? text : "out of memory", why);
+        else if (!text || (strcmp(text, "ok") != 0 &&
+                           !load_is_taste(text, c->indexes, c->stand_ins)))
+            e = load_damaged(sqlite, text ? text : "out of memory", why);
     }
     *values = !e && indexes_fail_by_values(rc);
     if (!e && rc != SQLITE_DONE && !*values)
-        e = damaged(sqlite, sqlite3_errmsg(sqlite), why);
+        e = load_damaged(sqlite, sqlite3_errmsg(sqlite), why);
     return e;
 }
 
 /* Can each row of the table be read?  Nothing is computed for it. */
-static enum err check_kept(sqlite3 *sqlite, const char *table, struct why *why)
+static enum err load_check_kept(sqlite3 *sqlite, const char *table, struct why *why)
 {
     char *sql =
         sqlite3_mprintf("SELECT group_concat(format('max(typeof(\"%%w\"))', name))"
@@ -282,16 +282,17 @@ static enum err check_kept(sqlite3 *sqlite, const char *table, struct why *why)
     if (rc == SQLITE_OK) rc = sqlite3_step(s);
     sql = rc == SQLITE_ROW
               ? sqlite3_mprintf("SELECT %s FROM %z", sqlite3_column_text(s, 0),
-                                db_from_itself(sqlite, table))
+                                dbfile_from_itself(sqlite, table))
               : NULL;
     sqlite3_finalize(s);
     rc = sql ? sqlite3_exec(sqlite, sql, NULL, NULL, NULL) : SQLITE_NOMEM;
     sqlite3_free(sql);
-    return rc == SQLITE_OK ? ERR_OK : damaged(sqlite, sqlite3_errmsg(sqlite), why);
+    return rc == SQLITE_OK ? ERR_OK : load_damaged(sqlite, sqlite3_errmsg(sqlite), why);
 }
 
 /* After a check that ended early, which has looked at all pages, but not at all rows. */
-static enum err check_each_table(sqlite3 *sqlite, const struct check *c, struct why *why)
+static enum err load_check_each_table(sqlite3 *sqlite, const struct check *c,
+                                      struct why *why)
 {
     sqlite3_stmt *tables = NULL, *s;
     enum err e = ERR_OK;
@@ -307,12 +308,12 @@ static enum err check_each_table(sqlite3 *sqlite, const struct check *c, struct 
 
         s = NULL;
         rc = sql ? sqlite3_prepare_v2(sqlite, sql, -1, &s, NULL) : SQLITE_NOMEM;
-        if (rc == SQLITE_OK) e = read_check(sqlite, s, c, &values, why);
+        if (rc == SQLITE_OK) e = load_read_check(sqlite, s, c, &values, why);
         sqlite3_finalize(s);
         sqlite3_free(sql);
-        if (values) e = check_kept(sqlite, name, why);
+        if (values) e = load_check_kept(sqlite, name, why);
     }
-    if (!e && rc != SQLITE_DONE) e = damaged(sqlite, sqlite3_errmsg(sqlite), why);
+    if (!e && rc != SQLITE_DONE) e = load_damaged(sqlite, sqlite3_errmsg(sqlite), why);
     sqlite3_finalize(tables);
     return e;
 }
@@ -322,8 +323,8 @@ static enum err check_each_table(sqlite3 *sqlite, const struct check *c, struct 
  * indexes: that they have what the tables have, too, which only who knows all functions and
  * collations can tell.  *untidy (may be NULL): only pages that hold nothing are wrong, as
  * far as could be seen. */
-static enum err check_structure(sqlite3 *sqlite, bool indexes, bool *untidy,
-                                struct why *why)
+static enum err load_check_structure(sqlite3 *sqlite, bool indexes, bool *untidy,
+                                     struct why *why)
 {
     enum { FUNCTIONS_MAX = 1000 };
     struct check c = {.indexes = indexes, .untidy = untidy};
@@ -336,25 +337,25 @@ static enum err check_structure(sqlite3 *sqlite, bool indexes, bool *untidy,
     sqlite3_exec(sqlite, "PRAGMA ignore_check_constraints=1; PRAGMA cell_size_check=1;",
                  NULL, NULL, NULL);
     sqlite3_drop_modules(sqlite, NULL); /* the tables behind virtual ones are checked */
-    sqlite3_collation_needed(sqlite, &c.stand_ins, db_stand_in_collation);
+    sqlite3_collation_needed(sqlite, &c.stand_ins, load_stand_in_collation);
     for (int i = 0; i < FUNCTIONS_MAX; i++) {
         sqlite3_finalize(s);
         rc = sqlite3_prepare_v2(
             sqlite, c.indexes ? "PRAGMA integrity_check(100)" : "PRAGMA quick_check(100)",
             -1, &s, NULL);
         if (rc == SQLITE_OK && !(c.indexes && c.stand_ins)) break;
-        if (rc != SQLITE_OK && !stand_in_function(sqlite)) break;
+        if (rc != SQLITE_OK && !load_stand_in_function(sqlite)) break;
         c.indexes = false;
     }
-    e = rc == SQLITE_OK ? read_check(sqlite, s, &c, &values, why)
-                        : damaged(sqlite, sqlite3_errmsg(sqlite), why);
+    e = rc == SQLITE_OK ? load_read_check(sqlite, s, &c, &values, why)
+                        : load_damaged(sqlite, sqlite3_errmsg(sqlite), why);
     sqlite3_finalize(s);
-    return values ? check_each_table(sqlite, &c, why) : e;
+    return values ? load_check_each_table(sqlite, &c, why) : e;
 }
 
 /* --- into the shape of our own ------------------------------------------------------ */
 
-enum err db_copy_file(const char *from, const char *to, struct why *why)
+enum err load_copy_file(const char *from, const char *to, struct why *why)
 {
     char block[1 << 16];
     uint64_t at = 0;
@@ -376,13 +377,13 @@ enum err db_copy_file(const char *from, const char *to, struct why *why)
 }
 
 /* Our pages have 4096 bytes, none of them reserved. */
-static bool fits(const struct header *h)
+static bool load_fits(const struct header *h)
 {
     return h->page_bytes == PAGE_BYTES && h->reserved == 0;
 }
 
 /* The name behind /proc/self/fd, which the file may have had. */
-static void real_name(const char *path, char real[4096])
+static void load_real_name(const char *path, char real[4096])
 {
     ssize_t n = readlink(path, real, 4095);
 
@@ -392,41 +393,41 @@ static void real_name(const char *path, char real[4096])
         snprintf(real, 4096, "%s", path);
 }
 
-static enum err convert(const char *path, const struct header *h, struct db_allowance *a,
-                        struct why *why)
+static enum err load_convert(const char *path, const struct header *h,
+                             struct db_allowance *a, struct why *why)
 {
     char real[4096], temp[4200];
 
-    real_name(path, real);
+    load_real_name(path, real);
     snprintf(temp, sizeof temp, "%s.rewrite", real);
     int from = open(path, O_RDONLY | O_CLOEXEC);
     int to = open(temp, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     enum err e = from < 0 || to < 0 ? why_errno(why, "write %s", temp) : ERR_OK;
-    if (!e) e = db_repage(from, h->page_bytes, h->reserved, h->pages, to, a, why);
+    if (!e) e = dbfile_repage(from, h->page_bytes, h->reserved, h->pages, to, a, why);
     if (from >= 0) close(from);
     if (to >= 0) close(to);
-    if (!e) e = db_copy_file(temp, path, why);
+    if (!e) e = load_copy_file(temp, path, why);
     unlink(temp);
     return e;
 }
 
 /* Can the write connection read this schema?  It has lower limits than who made it. */
-static enum err check_schema(sqlite3 *sqlite, struct why *why)
+static enum err load_check_schema(sqlite3 *sqlite, struct why *why)
 {
     int length = sqlite3_limit(sqlite, SQLITE_LIMIT_LENGTH, -1);
 
-    db_limits_set(sqlite, true);
+    limits_set(sqlite, true);
     int rc = sqlite3_exec(sqlite, "SELECT 1 FROM sqlite_schema", NULL, NULL, NULL);
     sqlite3_limit(sqlite, SQLITE_LIMIT_LENGTH, length); /* rows may be larger */
     if (rc == SQLITE_OK) return ERR_OK;
     if (!strstr(sqlite3_errmsg(sqlite), "schema (") && rc != SQLITE_TOOBIG)
-        return invalid(why);
-    return db_file_invalid(why, sqlite3_errmsg(sqlite));
+        return load_invalid(why);
+    return dbfile_invalid(why, sqlite3_errmsg(sqlite));
 }
 
 /* The same limit as where a table is made (limits.c), but a column may have been added to
  * one that had many words already. */
-static enum err check_computed(sqlite3 *sqlite, struct why *why)
+static enum err load_check_computed(sqlite3 *sqlite, struct why *why)
 {
     char name[TEXT_BRIEF_MAX];
     sqlite3_stmt *s = NULL;
@@ -437,8 +438,7 @@ static enum err check_computed(sqlite3 *sqlite, struct why *why)
     while (!e && rc == SQLITE_OK && sqlite3_step(s) == SQLITE_ROW) {
         const char *sql = (const char *)sqlite3_column_text(s, 1);
 
-        if (!sql || db_text_computing(sql, strlen(sql), true) <= DB_COMPUTED_MOST)
-            continue;
+        if (!sql || sql_computing(sql, strlen(sql), true) <= DB_COMPUTED_MOST) continue;
         text_brief(name, (const char *)sqlite3_column_text(s, 0));
         e = why_set(
             why, ERR_INVALID,
@@ -451,7 +451,7 @@ static enum err check_computed(sqlite3 *sqlite, struct why *why)
 }
 
 /* As work.c has it where one is made. */
-static enum err check_indexes(sqlite3 *sqlite, struct why *why)
+static enum err load_check_indexes(sqlite3 *sqlite, struct why *why)
 {
     char name[TEXT_BRIEF_MAX], sql[160];
     sqlite3_stmt *s = NULL;
@@ -471,17 +471,17 @@ static enum err check_indexes(sqlite3 *sqlite, struct why *why)
     return e;
 }
 
-static enum err check_own_tables(sqlite3 *sqlite, struct why *why)
+static enum err load_check_own_tables(sqlite3 *sqlite, struct why *why)
 {
     int rc;
-    char *name = db_own_taken(sqlite, DB_RULES, &rc);
+    char *name = own_taken(sqlite, DB_RULES, &rc);
     enum err e = ERR_OK;
 
     if (name)
         e = why_set(why, ERR_INVALID, "invalid SQLite data: " DB_OWN_TAKEN, name);
     else if (rc != SQLITE_OK)
-        e = invalid(why);
-    else if (db_own_too_large(sqlite))
+        e = load_invalid(why);
+    else if (own_too_large(sqlite))
         e = why_set(why, ERR_INVALID, "invalid SQLite data: " DB_OWN_TOO_LARGE);
     sqlite3_free(name);
     return e;
@@ -492,18 +492,18 @@ static enum err check_own_tables(sqlite3 *sqlite, struct why *why)
  * SQLite lets nobody make one, and reads no schema in which one stands behind its virtual
  * table: so all virtual tables are moved behind them, where a dump has them.
  */
-static void part_from_triggers(const char *path, const char *scratch_dir)
+static void load_part_from_triggers(const char *path, const char *scratch_dir)
 {
     static const char ask[] = "SELECT 1 FROM sqlite_schema";
     sqlite3 *sqlite = NULL;
     sqlite3_vfs *vfs = NULL;
-    bool any = db_image_open(&sqlite, &vfs, path) == SQLITE_OK &&
+    bool any = vfs_image_open(&sqlite, &vfs, path) == SQLITE_OK &&
                sqlite3_exec(sqlite, ask, NULL, NULL, NULL) != SQLITE_OK &&
                strstr(sqlite3_errmsg(sqlite), "triggers on shadow tables");
 
-    db_image_close(sqlite, vfs);
+    vfs_image_close(sqlite, vfs);
     if (!any) return;
-    (void)db_image_mend(&sqlite, &vfs, path, scratch_dir); /* it reads the schema, too */
+    (void)vfs_image_mend(&sqlite, &vfs, path, scratch_dir); /* it reads the schema, too */
     if (sqlite) {
         sqlite3_db_config(sqlite, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
         (void)sqlite3_exec(sqlite,
@@ -512,32 +512,32 @@ static void part_from_triggers(const char *path, const char *scratch_dir)
                            "sqlite_schema) WHERE type='table' AND rootpage=0",
                            NULL, NULL, NULL);
     }
-    db_image_close(sqlite, vfs);
+    vfs_image_close(sqlite, vfs);
 }
 
-static enum err check(const char *path, struct db_allowance *a, bool *untidy,
-                      struct why *why)
+static enum err load_check(const char *path, struct db_allowance *a, bool *untidy,
+                           struct why *why)
 {
     sqlite3 *sqlite = NULL;
     sqlite3_vfs *vfs = NULL;
     enum err e = ERR_OK;
 
-    if (db_image_open(&sqlite, &vfs, path) != SQLITE_OK) e = invalid(why);
-    if (!e) sqlite3_progress_handler(sqlite, 1000, db_file_progress, a);
-    if (!e) e = check_schema(sqlite, why);
-    if (!e && db_schema_too_large(sqlite))
+    if (vfs_image_open(&sqlite, &vfs, path) != SQLITE_OK) e = load_invalid(why);
+    if (!e) sqlite3_progress_handler(sqlite, 1000, dbfile_progress, a);
+    if (!e) e = load_check_schema(sqlite, why);
+    if (!e && schema_too_large(sqlite))
         e = why_set(why, ERR_INVALID, "invalid SQLite data: " DB_SCHEMA_TOO_LARGE);
-    if (!e) e = check_computed(sqlite, why);
-    if (!e) e = check_indexes(sqlite, why);
-    if (!e) e = check_own_tables(sqlite, why);
-    if (!e) e = check_structure(sqlite, false, untidy, why);
-    db_image_close(sqlite, vfs);
+    if (!e) e = load_check_computed(sqlite, why);
+    if (!e) e = load_check_indexes(sqlite, why);
+    if (!e) e = load_check_own_tables(sqlite, why);
+    if (!e) e = load_check_structure(sqlite, false, untidy, why);
+    vfs_image_close(sqlite, vfs);
     return e;
 }
 
-enum err db_check_file(const char *path, const struct db_reader *r, uint64_t memory,
-                       const atomic_bool *cancelled, struct logger *logger,
-                       struct why *why)
+enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memory,
+                      const atomic_bool *cancelled, struct logger *logger,
+                      struct why *why)
 {
     const struct db_stop stop = {.cancelled = cancelled};
     struct header h = {0};
@@ -545,55 +545,55 @@ enum err db_check_file(const char *path, const struct db_reader *r, uint64_t mem
     struct db_reads all = {.memory = memory, .scratch_dir = dir};
     struct db_allowance a, *before;
     bool untidy = false;
-    enum err e = read_header(path, &h, why);
+    enum err e = load_read_header(path, &h, why);
 
     if (e) return e;
-    real_name(path, dir);
+    load_real_name(path, dir);
     if ((end = strrchr(dir, '/'))) *end = '\0';
-    db_reads_init(&all);
-    db_allowance_init(&a, &all);
-    db_allowance_begin(&a, &stop,
-                       CHECK_NS + (uint64_t)h.pages * h.page_bytes * CHECK_BYTE_NS);
-    before = db_allowance_enter(&a);
-    part_from_triggers(path, dir);
-    e = check(path, &a, &untidy, why);
-    if (!e && (untidy || !fits(&h))) e = convert(path, &h, &a, why);
+    allowance_reads_init(&all);
+    allowance_init(&a, &all);
+    allowance_begin(&a, &stop,
+                    CHECK_NS + (uint64_t)h.pages * h.page_bytes * CHECK_BYTE_NS);
+    before = allowance_enter(&a);
+    load_part_from_triggers(path, dir);
+    e = load_check(path, &a, &untidy, why);
+    if (!e && (untidy || !load_fits(&h))) e = load_convert(path, &h, &a, why);
     /* Of many lines that tell of no loss only the first were seen. */
-    if (!e && untidy) e = check(path, &a, NULL, why);
-    if (!e) e = db_reindex(path, r ? r->db : NULL, dir, &a, logger, why);
-    if (e && a.over) e = over_allowance(&a, why);
-    db_allowance_end(&a);
-    db_allowance_leave(before);
-    db_allowance_fini(&a);
-    db_reads_fini(&all);
+    if (!e && untidy) e = load_check(path, &a, NULL, why);
+    if (!e) e = dbfile_reindex(path, r ? r->db : NULL, dir, &a, logger, why);
+    if (e && a.over) e = load_over_allowance(&a, why);
+    allowance_end(&a);
+    allowance_leave(before);
+    allowance_fini(&a);
+    allowance_reads_fini(&all);
     return e;
 }
 
-enum err db_check_left(const char *path, struct why *why)
+enum err dbfile_check_left(const char *path, struct why *why)
 {
     struct why cause = {0};
     sqlite3 *sqlite = NULL;
     sqlite3_vfs *vfs = NULL;
     enum err e = ERR_OK;
 
-    if (db_image_open(&sqlite, &vfs, path) != SQLITE_OK) e = invalid(&cause);
-    if (!e) e = check_structure(sqlite, true, NULL, &cause);
-    db_image_close(sqlite, vfs);
+    if (vfs_image_open(&sqlite, &vfs, path) != SQLITE_OK) e = load_invalid(&cause);
+    if (!e) e = load_check_structure(sqlite, true, NULL, &cause);
+    vfs_image_close(sqlite, vfs);
     return e ? why_set(why, ERR_CORRUPT, "%s: %s", path, cause.text) : ERR_OK;
 }
 
 /* What a program writes in WAL mode is in a second file until it closes the database. */
-enum err db_reader_check_half(struct db_reader *r, const char *path, struct why *why)
+enum err dbfile_check_half(struct db_reader *r, const char *path, struct why *why)
 {
     struct header h = {0};
-    enum err e = read_header(path, &h, why);
+    enum err e = load_read_header(path, &h, why);
 
     if (e || !h.wal || !h.bare) return e;
     e = db_reader_refresh(r, why);
     if (e) return e;
-    struct db_allowance *before = db_allowance_enter(&r->allowance);
-    bool any = db_conn_int(r->conn, "SELECT count(*) FROM sqlite_schema") > 0;
-    db_allowance_leave(before);
+    struct db_allowance *before = allowance_enter(&r->allowance);
+    bool any = dbconn_int(r->conn, "SELECT count(*) FROM sqlite_schema") > 0;
+    allowance_leave(before);
     if (!any) return ERR_OK;
     return why_set(
         why, ERR_INVALID,
@@ -605,9 +605,9 @@ enum err db_reader_check_half(struct db_reader *r, const char *path, struct why 
 
 /* --- the switch --------------------------------------------------------------------- */
 
-enum err db_replace_content(struct db *d, const struct db_context *ctx, sqlite3 *from,
-                            const struct db_pages *pages, const struct why *cause,
-                            struct why *why)
+enum err load_replace_content(struct db *d, const struct db_context *ctx, sqlite3 *from,
+                              const struct db_pages *pages, const struct why *cause,
+                              struct why *why)
 {
     enum err e = db_commit(d, why);
     bool done = false;
@@ -615,8 +615,8 @@ enum err db_replace_content(struct db *d, const struct db_context *ctx, sqlite3 
     if (e) return e;
     d->ctx = *ctx;
     db_effect_begin(d);
-    db_stmt_cache_clear(&d->w->cache);
-    e = db_overwrite(d, pages, &done, why);
+    stmt_cache_clear(&d->w->cache);
+    e = dbfile_overwrite(d, pages, &done, why);
     if (!e && done) db_effect_mix(d, pages->n);
     if (!e && !done) e = db_copy_in(d, from, cause, why);
     atomic_fetch_add(&d->replaced, 1);
@@ -633,8 +633,8 @@ struct loaded { /* a file with the pages */
     int fd;
 };
 
-static enum err read_loaded(void *arg, uint32_t first, uint32_t n, void *out,
-                            struct why *why)
+static enum err load_read_loaded(void *arg, uint32_t first, uint32_t n, void *out,
+                                 struct why *why)
 {
     const struct loaded *l = arg;
     size_t len = (size_t)n * PAGE_BYTES;
@@ -645,25 +645,26 @@ static enum err read_loaded(void *arg, uint32_t first, uint32_t n, void *out,
     return ERR_OK;
 }
 
-enum err db_apply_replace(struct db *d, const struct db_context *ctx, const char *path,
-                          uint32_t sqlite, struct why *why)
+enum err dbfile_apply_replace(struct db *d, const struct db_context *ctx,
+                              const char *path, uint32_t sqlite, struct why *why)
 {
     struct loaded l = {path, open(path, O_RDONLY | O_CLOEXEC)};
-    struct db_pages pages = {.read = read_loaded, .arg = &l};
+    struct db_pages pages = {.read = load_read_loaded, .arg = &l};
     struct header h = {0};
     sqlite3 *from = NULL;
     sqlite3_vfs *vfs = NULL;
-    enum err e = l.fd < 0 ? why_errno(why, "open %s", path) : read_header(path, &h, why);
-    int rc = e ? SQLITE_OK : db_image_open(&from, &vfs, path);
+    enum err e =
+        l.fd < 0 ? why_errno(why, "open %s", path) : load_read_header(path, &h, why);
+    int rc = e ? SQLITE_OK : vfs_image_open(&from, &vfs, path);
 
     /* One that has another shape was checked by an earlier release. */
-    if (fits(&h)) pages.n = h.pages;
+    if (load_fits(&h)) pages.n = h.pages;
     if (rc != SQLITE_OK)
         e = why_set(why, ERR_IO, "load %s: %s", path,
                     from ? sqlite3_errmsg(from) : sqlite3_errstr(rc));
-    if (!e) e = db_replace_content(d, ctx, from, &pages, NULL, why);
+    if (!e) e = load_replace_content(d, ctx, from, &pages, NULL, why);
     if (l.fd >= 0) close(l.fd);
-    db_image_close(from, vfs);
+    vfs_image_close(from, vfs);
     if (e) return e;
     d->indexes_by = sqlite;
     d->indexes_with = ctx->rules >= 9 ? d->extensions_id : DB_EXTENSIONS_UNTOLD;

@@ -29,7 +29,7 @@ enum {
 };
 
 /* The connection knows nothing of it. */
-static enum err failed(const struct db *d, int rc, struct why *why)
+static enum err overwrite_failed(const struct db *d, int rc, struct why *why)
 {
     enum err e = (rc & 0xff) == SQLITE_FULL                                ? ERR_NO_SPACE
                  : (rc & 0xff) == SQLITE_NOMEM || rc == SQLITE_IOERR_NOMEM ? ERR_NOMEM
@@ -39,7 +39,7 @@ static enum err failed(const struct db *d, int rc, struct why *why)
 }
 
 /* What a backup by SQLite leaves: a schema cookie that makes everybody look again. */
-static enum err set_head(uint8_t *page, uint32_t cookie, struct why *why)
+static enum err overwrite_set_head(uint8_t *page, uint32_t cookie, struct why *why)
 {
     if (memcmp(page, "SQLite format 3", 16) != 0 ||
         (page[PAGE_SIZE_AT] << 8 | page[PAGE_SIZE_AT + 1]) != DB_PAGE)
@@ -50,7 +50,8 @@ static enum err set_head(uint8_t *page, uint32_t cookie, struct why *why)
 }
 
 /* In pieces: SQLite's own files take less than 128 KiB at once; and see io.h. */
-static int write_run(sqlite3_file *f, uint64_t first, uint64_t n, const uint8_t *data)
+static int overwrite_write_run(sqlite3_file *f, uint64_t first, uint64_t n,
+                               const uint8_t *data)
 {
     int rc = SQLITE_OK;
 
@@ -63,8 +64,9 @@ static int write_run(sqlite3_file *f, uint64_t first, uint64_t n, const uint8_t 
     return rc;
 }
 
-static enum err write_all(struct db *d, sqlite3_file *f, const struct db_pages *from,
-                          uint32_t cookie, struct why *why)
+static enum err overwrite_write_all(struct db *d, sqlite3_file *f,
+                                    const struct db_pages *from, uint32_t cookie,
+                                    struct why *why)
 {
     uint8_t *piece = malloc((size_t)PIECE_PAGES * DB_PAGE);
     enum err e = ERR_OK;
@@ -76,45 +78,45 @@ static enum err write_all(struct db *d, sqlite3_file *f, const struct db_pages *
         uint32_t n = left < PIECE_PAGES ? (uint32_t)left : PIECE_PAGES;
 
         e = from->read(from->arg, (uint32_t)at + 1, n, piece, why);
-        if (!e && at == 0) e = set_head(piece, cookie, why);
-        if (!e) rc = write_run(f, at + 1, n, piece);
-        db_steps_copied(&d->steps, n);
+        if (!e && at == 0) e = overwrite_set_head(piece, cookie, why);
+        if (!e) rc = overwrite_write_run(f, at + 1, n, piece);
+        steps_copied(&d->steps, n);
     }
     free(piece);
     if (e) return e;
     if (rc == SQLITE_OK) rc = f->pMethods->xTruncate(f, (sqlite3_int64)from->n * DB_PAGE);
-    return rc == SQLITE_OK ? ERR_OK : failed(d, rc, why);
+    return rc == SQLITE_OK ? ERR_OK : overwrite_failed(d, rc, why);
 }
 
 /* The pages read well, before anything of ours is given up. */
-static enum err look_at_first(const struct db_pages *from, struct why *why)
+static enum err overwrite_look_at_first(const struct db_pages *from, struct why *why)
 {
     uint8_t page[DB_PAGE];
     enum err e = from->read(from->arg, 1, 1, page, why);
 
-    return e ? e : set_head(page, 0, why);
+    return e ? e : overwrite_set_head(page, 0, why);
 }
 
-enum err db_overwrite(struct db *d, const struct db_pages *from, bool *done,
-                      struct why *why)
+enum err dbfile_overwrite(struct db *d, const struct db_pages *from, bool *done,
+                          struct why *why)
 {
-    uint32_t cookie = (uint32_t)db_conn_int(d->w, "PRAGMA schema_version") + 1;
+    uint32_t cookie = (uint32_t)dbconn_int(d->w, "PRAGMA schema_version") + 1;
     struct db_wal wal;
     enum err e = ERR_OK;
 
     *done = false;
     if (from->n == 0 || from->n > PAGES_MAX) return ERR_OK;
-    e = look_at_first(from, why);
+    e = overwrite_look_at_first(from, why);
     if (e || !db_wal_empty(d)) return e;
     db_unguard(d);
-    if (!db_wal_lock(d->w->sqlite, &wal)) {
+    if (!wal_index_lock(d->w->sqlite, &wal)) {
         db_guard(d);
         return ERR_OK;
     }
-    e = write_all(d, wal.main, from, cookie, why);
+    e = overwrite_write_all(d, wal.main, from, cookie, why);
     if (e) return e;
-    db_wal_renew(&wal, from->n);
-    db_wal_unlock(&wal);
+    wal_index_renew(&wal, from->n);
+    wal_index_unlock(&wal);
     d->changes.fresh.unknown = true;
     db_guard(d);
     *done = true;

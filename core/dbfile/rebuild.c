@@ -20,8 +20,8 @@
 enum { PIECE_PAGES = 256, VERSIONS_AT = 18, WAL_MODE = 2, PAGE_SIZE_AT = 16 };
 
 /* As the pages behind arg, with the first one looked at. */
-static enum err read_some(void *arg, uint32_t first, uint32_t n, void *out,
-                          struct why *why)
+static enum err rebuild_read_some(void *arg, uint32_t first, uint32_t n, void *out,
+                                  struct why *why)
 {
     const struct db_pages *from = *(const struct db_pages **)arg;
     enum err e = from->read(from->arg, first, n, out, why);
@@ -35,8 +35,8 @@ static enum err read_some(void *arg, uint32_t first, uint32_t n, void *out,
     return ERR_OK;
 }
 
-static enum err write_pages(int fd, const struct db_pages *from, const char *path,
-                            struct db_sums *sums, struct why *why)
+static enum err rebuild_write_pages(int fd, const struct db_pages *from, const char *path,
+                                    struct db_sums *sums, struct why *why)
 {
     uint8_t *piece = malloc((size_t)PIECE_PAGES * DB_PAGE);
     enum err e = ERR_OK;
@@ -50,14 +50,14 @@ static enum err write_pages(int fd, const struct db_pages *from, const char *pat
         if (!e && !io_write_all(fd, (int64_t)(at * DB_PAGE), piece, (size_t)n * DB_PAGE))
             e = why_errno(why, "write %s", path);
         if (!e && sums)
-            db_sums_written(sums, false, piece, (size_t)n * DB_PAGE, at * DB_PAGE, true);
+            sums_written(sums, false, piece, (size_t)n * DB_PAGE, at * DB_PAGE, true);
     }
     free(piece);
     return e;
 }
 
 /* Others may have the empty file open already: they keep it, with its own WAL. */
-static enum err take_name(const struct db *d, const char *path, struct why *why)
+static enum err rebuild_take_name(const struct db *d, const char *path, struct why *why)
 {
     static const char *const suffixes[] = {"-wal", "-shm"};
     char name[4200];
@@ -71,21 +71,22 @@ static enum err take_name(const struct db *d, const char *path, struct why *why)
 }
 
 /* The new file, complete, under a name of its own; n = 0: an empty one. */
-static enum err write_file(const struct db_pages *from, const char *path,
-                           struct db_sums *sums, struct why *why)
+static enum err rebuild_write_file(const struct db_pages *from, const char *path,
+                                   struct db_sums *sums, struct why *why)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
 
     if (fd < 0) return why_errno(why, "create %s", path);
     enum err e = fchmod(fd, 0640) == 0 ? ERR_OK : why_errno(why, "chmod %s", path);
-    if (!e) e = write_pages(fd, from, path, sums, why);
+    if (!e) e = rebuild_write_pages(fd, from, path, sums, why);
     if (close(fd) != 0 && !e) e = why_errno(why, "close %s", path);
     if (e) unlink(path);
     return e;
 }
 
 /* The writer opens what has the name now. */
-static enum err open_anew(struct db *d, const struct db_state *state, struct why *why)
+static enum err rebuild_open_anew(struct db *d, const struct db_state *state,
+                                  struct why *why)
 {
     atomic_fetch_add(&d->replaced, 1);
     return db_state_load(d, state, why);
@@ -99,16 +100,16 @@ static enum err rebuild_file(struct db *d, const struct db_pages *from,
     if ((size_t)snprintf(path, sizeof path, "%s" DB_REBUILD_SUFFIX, d->path) >=
         sizeof path)
         return why_set(why, ERR_INVALID, "%s: name too long", d->path);
-    struct db_sums *sums = db_sums_new(&d->sums);
-    enum err e = write_file(from, path, sums, why);
+    struct db_sums *sums = sums_new(&d->sums);
+    enum err e = rebuild_write_file(from, path, sums, why);
     if (e) {
-        db_sums_unref(sums);
+        sums_unref(sums);
         return e;
     }
     pthread_rwlock_wrlock(&d->name_lock);
-    e = take_name(d, path, why);
-    db_sums_use(&d->sums, sums);
-    if (!e) e = open_anew(d, state, why);
+    e = rebuild_take_name(d, path, why);
+    sums_use(&d->sums, sums);
+    if (!e) e = rebuild_open_anew(d, state, why);
     pthread_rwlock_unlock(&d->name_lock);
     if (e) unlink(path);
     return e;
@@ -126,17 +127,18 @@ static enum err rebuild_memory(struct db *d, const struct db_pages *from,
     d->vfs_read->xDelete(d->vfs_read, d->file, 0);
     d->vfs_read->xDelete(d->vfs_read, wal, 0);
     pthread_rwlock_unlock(&d->name_lock);
-    if (from->n > 0) e = db_vfs_mem_fill(d->mem, d->file, from, why);
+    if (from->n > 0) e = vfs_mem_fill(d->mem, d->file, from, why);
     pthread_rwlock_wrlock(&d->name_lock);
-    if (!e) e = open_anew(d, state, why);
+    if (!e) e = rebuild_open_anew(d, state, why);
     pthread_rwlock_unlock(&d->name_lock);
     return e;
 }
 
-enum err db_rebuild(struct db *d, const struct db_pages *from,
-                    const struct db_state *state, struct why *why)
+enum err dbfile_rebuild(struct db *d, const struct db_pages *from,
+                        const struct db_state *state, struct why *why)
 {
-    const struct db_pages checked = {.n = from->n, .read = read_some, .arg = &from};
+    const struct db_pages checked = {
+        .n = from->n, .read = rebuild_read_some, .arg = &from};
     enum err e;
 
     db_conn_close(d->w);
@@ -153,7 +155,7 @@ enum err db_rebuild(struct db *d, const struct db_pages *from,
 static const char *const kept[][2] = {{"", DB_KEPT_SUFFIX},
                                       {"-wal", DB_KEPT_SUFFIX "-wal"}};
 
-bool db_keep(const struct db *d)
+bool dbfile_keep(const struct db *d)
 {
     char from[4200], to[4200];
     bool ok = true;
@@ -168,7 +170,7 @@ bool db_keep(const struct db *d)
     return ok;
 }
 
-bool db_drop_kept(const struct db *d)
+bool dbfile_drop_kept(const struct db *d)
 {
     char name[4200];
     bool any = false;

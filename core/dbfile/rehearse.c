@@ -45,7 +45,7 @@ struct db_rehearsal {
 };
 
 /* Its first statement: a schema may have anything behind it. */
-static int make_table(sqlite3 *sqlite, const char *sql)
+static int rehearse_make_table(sqlite3 *sqlite, const char *sql)
 {
     sqlite3_stmt *s = NULL;
     int rc = sqlite3_prepare_v2(sqlite, sql, -1, &s, NULL);
@@ -55,7 +55,7 @@ static int make_table(sqlite3 *sqlite, const char *sql)
     return rc ? rc : ended;
 }
 
-static int make_statements(struct db_rehearsal *r)
+static int rehearse_make_statements(struct db_rehearsal *r)
 {
     sqlite3_str *s = sqlite3_str_new(r->sqlite);
     int n = r->is.n + (r->rowid ? 1 : 0);
@@ -77,7 +77,7 @@ static int make_statements(struct db_rehearsal *r)
 }
 
 /* Takes what is owned in it. */
-static struct db_rehearsal *begin(const struct db_rehearsal *as)
+static struct db_rehearsal *rehearse_begin_like(const struct db_rehearsal *as)
 {
     struct db_rehearsal *r = malloc(sizeof *r);
     char set[120];
@@ -95,15 +95,15 @@ static struct db_rehearsal *begin(const struct db_rehearsal *as)
              "PRAGMA ignore_check_constraints=ON",
              r->encoding);
     int rc = sqlite3_open(":memory:", &r->sqlite);
-    if (rc == SQLITE_OK) db_limits_set(r->sqlite, true); /* as where a dump is loaded */
-    if (rc == SQLITE_OK) rc = db_math_register(r->sqlite);
-    if (rc == SQLITE_OK) db_harden(r->sqlite);
+    if (rc == SQLITE_OK) limits_set(r->sqlite, true); /* as where a dump is loaded */
+    if (rc == SQLITE_OK) rc = math_register(r->sqlite);
+    if (rc == SQLITE_OK) trust_harden(r->sqlite);
     if (rc == SQLITE_OK) rc = db_extensions_load(r->db, r->sqlite, NULL);
     if (rc == SQLITE_OK)
-        rc = sqlite3_collation_needed(r->sqlite, &r->stand_ins, db_stand_in_collation);
+        rc = sqlite3_collation_needed(r->sqlite, &r->stand_ins, load_stand_in_collation);
     if (rc == SQLITE_OK) rc = sqlite3_exec(r->sqlite, set, NULL, NULL, NULL);
-    if (rc == SQLITE_OK) rc = make_table(r->sqlite, r->is.sql);
-    if (rc == SQLITE_OK) rc = make_statements(r);
+    if (rc == SQLITE_OK) rc = rehearse_make_table(r->sqlite, r->is.sql);
+    if (rc == SQLITE_OK) rc = rehearse_make_statements(r);
     /* One transaction for each row would take several times as long. */
     if (rc == SQLITE_OK) rc = sqlite3_exec(r->sqlite, "BEGIN", NULL, NULL, NULL);
     if (rc != SQLITE_OK) {
@@ -113,19 +113,19 @@ static struct db_rehearsal *begin(const struct db_rehearsal *as)
     return r;
 }
 
-struct db_rehearsal *db_rehearse_begin(const struct db *db, const char *sql,
-                                       const char *table, const char *rowid,
-                                       const char *columns, int n, const char *encoding)
+struct db_rehearsal *rehearse_begin(const struct db *db, const char *sql,
+                                    const char *table, const char *rowid,
+                                    const char *columns, int n, const char *encoding)
 {
     struct db_rehearsal r = {
         .db = db, .table = table, .rowid = rowid, .encoding = encoding, .is.n = n};
 
     r.is.sql = sqlite3_mprintf("%s", sql);
     r.is.columns = sqlite3_mprintf("%s", columns);
-    return begin(&r);
+    return rehearse_begin_like(&r);
 }
 
-static void forget_defaults(struct db_rehearsal *r)
+static void rehearse_forget_defaults(struct db_rehearsal *r)
 {
     for (int i = 0; i < r->n_defaults; i++) sqlite3_value_free(r->defaults[i]);
     free(r->defaults);
@@ -133,11 +133,11 @@ static void forget_defaults(struct db_rehearsal *r)
     r->n_defaults = 0;
 }
 
-void db_rehearse_end(struct db_rehearsal *r)
+void rehearse_end(struct db_rehearsal *r)
 {
     if (!r) return;
-    db_rehearse_end(r->before);
-    forget_defaults(r);
+    rehearse_end(r->before);
+    rehearse_forget_defaults(r);
     sqlite3_finalize(r->insert);
     sqlite3_finalize(r->empty);
     sqlite3_close(r->sqlite);
@@ -147,13 +147,13 @@ void db_rehearse_end(struct db_rehearsal *r)
     free(r);
 }
 
-static void clear(struct db_rehearsal *r)
+static void rehearse_clear(struct db_rehearsal *r)
 {
     (void)sqlite3_step(r->empty);
     sqlite3_reset(r->empty);
 }
 
-static bool takes(struct db_rehearsal *r, sqlite3_stmt *row)
+static bool rehearse_takes(struct db_rehearsal *r, sqlite3_stmt *row)
 {
     int rc = SQLITE_OK, n = sqlite3_bind_parameter_count(r->insert);
 
@@ -172,34 +172,34 @@ static bool takes(struct db_rehearsal *r, sqlite3_stmt *row)
 
 /* What CREATE TABLE says of column i, with a comment behind it where ALTER TABLE has left it:
  * that takes away spaces, and the end of the line, which other comments need. */
-static bool find_definition(const char *sql, int i, const char **begin, int *len)
+static bool rehearse_find_definition(const char *sql, int i, const char **begin, int *len)
 {
     const char *end = sql + strlen(sql), *last = sql;
     struct db_token t;
     int depth = 0;
 
-    for (*begin = NULL; db_text_token(&sql, end, &t); last = sql) {
-        if (depth == 1 && (db_token_is(&t, ",") || db_token_is(&t, ")"))) {
-            if (i-- != 0 && !db_token_is(&t, ")")) continue;
+    for (*begin = NULL; sql_token(&sql, end, &t); last = sql) {
+        if (depth == 1 && (sql_token_is(&t, ",") || sql_token_is(&t, ")"))) {
+            if (i-- != 0 && !sql_token_is(&t, ")")) continue;
             if (!strchr(" \t\n\f\r", t.at[-1])) last = t.at;
             break;
         }
         if (depth == 1 && i == 0 && !*begin) *begin = t.at;
-        depth += db_token_is(&t, "(") - db_token_is(&t, ")");
+        depth += sql_token_is(&t, "(") - sql_token_is(&t, ")");
     }
     *len = *begin ? (int)(last - *begin) : 0;
     return *begin;
 }
 
-static bool has_check(const char *sql, int len)
+static bool rehearse_has_check(const char *sql, int len)
 {
     const char *end = sql + len;
     struct db_token t;
     int depth = 0;
 
-    while (db_text_token(&sql, end, &t)) {
-        depth += db_token_is(&t, "(") - db_token_is(&t, ")");
-        if (depth == 0 && db_token_is(&t, "check")) return true;
+    while (sql_token(&sql, end, &t)) {
+        depth += sql_token_is(&t, "(") - sql_token_is(&t, ")");
+        if (depth == 0 && sql_token_is(&t, "check")) return true;
     }
     return false;
 }
@@ -207,30 +207,31 @@ static bool has_check(const char *sql, int len)
 /* ALTER TABLE puts a column in front of the table's constraints.  A comment at the end of its
  * text then takes in the comma, so the first constraint becomes one of the column.  Where that
  * comma is in such a definition, or NULL. */
-static const char *find_lost_comma(const char *sql, int len)
+static const char *rehearse_find_lost_comma(const char *sql, int len)
 {
     const char *end = sql + len, *last = sql;
     struct db_token t, next;
     int depth = 0;
 
-    for (; db_text_token(&sql, end, &t); last = sql) {
+    for (; sql_token(&sql, end, &t); last = sql) {
         bool constraint = depth == 0 && last < t.at &&
-                          (db_token_is(&t, "check") || db_token_is(&t, "constraint"));
+                          (sql_token_is(&t, "check") || sql_token_is(&t, "constraint"));
 
         for (const char *comma = t.at; constraint && --comma > last;) {
             const char *behind = comma + 1;
 
-            if (*comma == ',' && db_text_token(&behind, end, &next) && next.at == t.at)
+            if (*comma == ',' && sql_token(&behind, end, &next) && next.at == t.at)
                 return comma;
         }
-        depth += db_token_is(&t, "(") - db_token_is(&t, ")");
+        depth += sql_token_is(&t, "(") - sql_token_is(&t, ")");
     }
     return NULL;
 }
 
 /* Without its last computed columns, and all that stand behind them.  NULL: there are none.
  * gives_back: the table has the constraints again that it lost to these columns. */
-static struct db_rehearsal *begin_as_before(const struct db_rehearsal *r, bool gives_back)
+static struct db_rehearsal *rehearse_begin_as_before(const struct db_rehearsal *r,
+                                                     bool gives_back)
 {
     struct db_rehearsal b = {.db = r->db,
                              .table = r->table,
@@ -260,10 +261,10 @@ static struct db_rehearsal *begin_as_before(const struct db_rehearsal *r, bool g
         int hidden = sqlite3_column_int(s, 1);
 
         if ((hidden != 2 && (hidden != 0 || computed)) ||
-            !find_definition(r->is.sql, sqlite3_column_int(s, 0), &text, &len))
+            !rehearse_find_definition(r->is.sql, sqlite3_column_int(s, 0), &text, &len))
             break;
         if (!end) end = text + len;
-        const char *comma = gives_back ? find_lost_comma(text, len) : NULL;
+        const char *comma = gives_back ? rehearse_find_lost_comma(text, len) : NULL;
         if (comma) {
             constraints =
                 sqlite3_mprintf("%.*s%z", (int)(text + len - comma), comma, constraints);
@@ -271,8 +272,8 @@ static struct db_rehearsal *begin_as_before(const struct db_rehearsal *r, bool g
         }
         bool not_null = sqlite3_column_int(s, 4), typed = sqlite3_column_int(s, 5);
 
-        b.looks |=
-            sqlite3_column_int(s, 3) || (hidden == 2 && not_null) || has_check(text, len);
+        b.looks |= sqlite3_column_int(s, 3) || (hidden == 2 && not_null) ||
+                   rehearse_has_check(text, len);
         if (hidden == 2 && b.looks && (not_null || typed))
             b.computes = true;
         else if (hidden == 2)
@@ -286,36 +287,37 @@ static struct db_rehearsal *begin_as_before(const struct db_rehearsal *r, bool g
         b.is.columns = sqlite3_mprintf("%s", sqlite3_column_text(s, 2));
     }
     sqlite3_finalize(s);
-    if (computed && b.is.n > 0 && find_definition(r->is.sql, first - 1, &text, &len)) {
+    if (computed && b.is.n > 0 &&
+        rehearse_find_definition(r->is.sql, first - 1, &text, &len)) {
         struct db_token comma; /* all comments before it are of the column that stays */
 
         text += len;
-        if (constraints && db_text_token(&text, end, &comma))
+        if (constraints && sql_token(&text, end, &comma))
             b.is.sql = sqlite3_mprintf("%.*s%s%s", (int)(comma.at - r->is.sql), r->is.sql,
                                        constraints, end);
     }
     sqlite3_free(constraints);
-    return begin(&b);
+    return rehearse_begin_like(&b);
 }
 
-static struct db_rehearsal *begin_before(const struct db_rehearsal *r)
+static struct db_rehearsal *rehearse_begin_before(const struct db_rehearsal *r)
 {
-    struct db_rehearsal *b = begin_as_before(r, true);
+    struct db_rehearsal *b = rehearse_begin_as_before(r, true);
 
     if (b && b->insert) return b;
-    db_rehearse_end(b); /* they are of the columns, in spite of a comma before them */
-    return begin_as_before(r, false);
+    rehearse_end(b); /* they are of the columns, in spite of a comma before them */
+    return rehearse_begin_as_before(r, false);
 }
 
 /* Can all columns since then be added to a table that has a row, as it has now?  What do they
  * have in it? */
-static bool find_defaults(struct db_rehearsal *b)
+static bool rehearse_find_defaults(struct db_rehearsal *b)
 {
     const struct db_rehearsal *now = b;
     sqlite3_stmt *s = NULL;
     bool ok = sqlite3_exec(b->sqlite, "SAVEPOINT s", NULL, NULL, NULL) == SQLITE_OK;
 
-    forget_defaults(b);
+    rehearse_forget_defaults(b);
     for (; now->after; now = now->after)
         ok = ok && sqlite3_exec(b->sqlite, now->is.add, NULL, NULL, NULL) == SQLITE_OK;
     char *select =
@@ -333,7 +335,7 @@ static bool find_defaults(struct db_rehearsal *b)
 }
 
 /* Texts are compared as they are kept: the dump needs them so afterwards. */
-static bool is_same(sqlite3_value *a, sqlite3_value *b, bool utf16)
+static bool rehearse_is_same(sqlite3_value *a, sqlite3_value *b, bool utf16)
 {
     int type = a && b ? sqlite3_value_type(a) : 0;
 
@@ -348,46 +350,47 @@ static bool is_same(sqlite3_value *a, sqlite3_value *b, bool utf16)
            (n == 0 || (x && y && memcmp(x, y, (size_t)n) == 0));
 }
 
-static bool has_defaults(const struct db_rehearsal *b, sqlite3_stmt *row)
+static bool rehearse_has_defaults(const struct db_rehearsal *b, sqlite3_stmt *row)
 {
     int first = sqlite3_bind_parameter_count(b->insert);
     bool utf16 = strcmp(b->encoding, "UTF-8") != 0;
 
     for (int i = 0; i < b->n_defaults; i++)
-        if (!is_same(b->defaults[i], sqlite3_column_value(row, first + i), utf16))
+        if (!rehearse_is_same(b->defaults[i], sqlite3_column_value(row, first + i),
+                              utf16))
             return false;
     return true;
 }
 
-int db_rehearse(struct db_rehearsal *r, sqlite3_stmt *row, const char **why)
+int rehearse_row(struct db_rehearsal *r, sqlite3_stmt *row, const char **why)
 {
     *why = NULL;
     if (!r->insert) return 0;
-    bool ok = takes(r, row);
-    clear(r);
+    bool ok = rehearse_takes(r, row);
+    rehearse_clear(r);
     if (ok) return 0;
     *why = r->why;
     for (int i = 1; i <= BEFORE_MOST && !r->no_before; i++, r = r->before) {
-        if (!r->before) r->before = begin_before(r);
+        if (!r->before) r->before = rehearse_begin_before(r);
         struct db_rehearsal *b = r->before;
 
         r->no_before = !b || !b->insert;
         if (r->no_before) break;
-        ok = takes(b, row);
+        ok = rehearse_takes(b, row);
         bool in_vain = ok && b->in_vain;
 
         if (ok && !in_vain && (b->computes || !b->defaults)) {
-            ok = find_defaults(b);
+            ok = rehearse_find_defaults(b);
             r->no_before = !ok && !b->computes;
         }
-        clear(b);
+        rehearse_clear(b);
         if (in_vain) break;
-        if (ok && has_defaults(b, row)) return i;
+        if (ok && rehearse_has_defaults(b, row)) return i;
     }
     return -1;
 }
 
-const struct db_table_before *db_rehearse_before(const struct db_rehearsal *r, int i)
+const struct db_table_before *rehearse_before(const struct db_rehearsal *r, int i)
 {
     while (i-- > 0) r = r->before;
     return &r->is;

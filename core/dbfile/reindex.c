@@ -35,7 +35,7 @@
 
 enum { CACHE_PARTS = 16, CACHE_KIB = 16000 }; /* of the memory that may be used */
 
-enum err db_file_invalid(struct why *why, const char *words)
+enum err dbfile_invalid(struct why *why, const char *words)
 {
     char brief[TEXT_BRIEF_MAX];
 
@@ -43,15 +43,15 @@ enum err db_file_invalid(struct why *why, const char *words)
     return why_set(why, ERR_INVALID, "invalid SQLite data: %s", brief);
 }
 
-int db_file_progress(void *allowance)
+int dbfile_progress(void *allowance)
 {
-    return db_allowance_over(allowance);
+    return allowance_over(allowance);
 }
 
 /* --- do they fit? ------------------------------------------------------------------- */
 
 /* content_sum(column, ...): the same for the same rows in any order. */
-static void sum_step(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+static void reindex_sum_step(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     uint64_t *sum = sqlite3_aggregate_context(ctx, sizeof *sum), h = ROW_K1;
 
@@ -60,7 +60,7 @@ static void sum_step(sqlite3_context *ctx, int argc, sqlite3_value **argv)
     *sum += h;
 }
 
-static void sum_end(sqlite3_context *ctx)
+static void reindex_sum_end(sqlite3_context *ctx)
 {
     const uint64_t *sum = sqlite3_aggregate_context(ctx, 0);
     sqlite3_result_int64(ctx, sum ? (int64_t)*sum : 0);
@@ -72,7 +72,7 @@ struct twice {
     bool any;
 };
 
-static void twice_step(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+static void reindex_twice_step(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     struct twice *t = sqlite3_aggregate_context(ctx, sizeof *t);
     uint64_t h = argc > 0 ? ROW_K1 : 0; /* without a key all may be equal */
@@ -84,14 +84,14 @@ static void twice_step(sqlite3_context *ctx, int argc, sqlite3_value **argv)
     t->last = h;
 }
 
-static void twice_end(sqlite3_context *ctx)
+static void reindex_twice_end(sqlite3_context *ctx)
 {
     const struct twice *t = sqlite3_aggregate_context(ctx, 0);
     sqlite3_result_int(ctx, t && t->any);
 }
 
 /* The sums that sql asks for, which is freed.  False: they cannot be had. */
-static bool ask(sqlite3 *sqlite, char *sql, uint64_t *sums, size_t n)
+static bool reindex_ask(sqlite3 *sqlite, char *sql, uint64_t *sums, size_t n)
 {
     sqlite3_stmt *s = NULL;
     bool ok = sql && sqlite3_prepare_v2(sqlite, sql, -1, &s, NULL) == SQLITE_OK &&
@@ -106,7 +106,7 @@ static bool ask(sqlite3 *sqlite, char *sql, uint64_t *sums, size_t n)
 
 /* Where NOT INDEXED stands, SQLite still reads an index that has all of a WITHOUT ROWID
  * table, unless it is told to take the primary key's, which is the table. */
-char *db_from_itself(sqlite3 *sqlite, const char *table)
+char *dbfile_from_itself(sqlite3 *sqlite, const char *table)
 {
     static const char key[] =
         "SELECT name FROM temp.pragma_index_list(?1) AS l WHERE origin = 'pk'"
@@ -127,7 +127,7 @@ char *db_from_itself(sqlite3 *sqlite, const char *table)
 }
 
 /* Does each key of a table that is an index lead to one row? */
-static bool finds_rows(sqlite3 *sqlite, const struct index *i)
+static bool reindex_finds_rows(sqlite3 *sqlite, const struct index *i)
 {
     uint64_t lost;
     char *sql = sqlite3_mprintf("SELECT count(*) FROM main.\"%w\" AS a INDEXED BY \"%w\""
@@ -135,34 +135,34 @@ static bool finds_rows(sqlite3 *sqlite, const struct index *i)
                                 " INDEXED BY \"%w\" WHERE %s) <> 1",
                                 i->table, i->name, i->table, i->name, i->finds);
 
-    return ask(sqlite, sql, &lost, 1) && lost == 0;
+    return reindex_ask(sqlite, sql, &lost, 1) && lost == 0;
 }
 
 /* n indexes of one table: it is read once for all of them. */
-static void compare(sqlite3 *sqlite, struct index *of, size_t n)
+static void reindex_compare(sqlite3 *sqlite, struct index *of, size_t n)
 {
     uint64_t *sums = calloc(n, sizeof *sums), has[2];
     sqlite3_str *sql = sqlite3_str_new(sqlite);
-    char *from = db_from_itself(sqlite, of->table);
+    char *from = dbfile_from_itself(sqlite, of->table);
 
     for (size_t i = 0; i < n; i++)
         sqlite3_str_appendf(sql, "%s content_sum(%s)", i ? "," : "SELECT",
                             of[i].state == FITS && !of[i].finds ? of[i].columns : "1");
     sqlite3_str_appendf(sql, " FROM %z", from);
-    bool known = ask(sqlite, sqlite3_str_finish(sql), sums, sums ? n : 0) && sums;
+    bool known = reindex_ask(sqlite, sqlite3_str_finish(sql), sums, sums ? n : 0) && sums;
 
     for (size_t i = 0; i < n; i++) {
         if (of[i].state != FITS || of[i].finds) continue;
         char *one = sqlite3_mprintf("SELECT content_sum(%s), any_twice(%s) FROM "
                                     "main.\"%w\" INDEXED BY \"%w\"",
                                     of[i].columns, of[i].keys, of->table, of[i].name);
-        if (!ask(sqlite, one, has, 2) || !known || has[0] != sums[i] || has[1])
+        if (!reindex_ask(sqlite, one, has, 2) || !known || has[0] != sums[i] || has[1])
             of[i].state = DOES_NOT_FIT;
     }
     free(sums);
 }
 
-static void compare_all(sqlite3 *sqlite, struct indexes *in)
+static void reindex_compare_all(sqlite3 *sqlite, struct indexes *in)
 {
     for (size_t i = 0, n; i < in->n; i += n) {
         bool any = false;
@@ -171,48 +171,49 @@ static void compare_all(sqlite3 *sqlite, struct indexes *in)
              n++) {
             struct index *one = &in->all[i + n];
 
-            if (one->finds && !finds_rows(sqlite, one)) one->state = DOES_NOT_FIT;
+            if (one->finds && !reindex_finds_rows(sqlite, one)) one->state = DOES_NOT_FIT;
             any |= !one->finds && one->state == FITS;
         }
-        if (any) compare(sqlite, &in->all[i], n);
+        if (any) reindex_compare(sqlite, &in->all[i], n);
     }
 }
 
 /* --- anew --------------------------------------------------------------------------- */
 
 /* After it could not be made anew: does it lack rows, so that queries will? */
-static bool lacks_rows(sqlite3 *sqlite, const struct index *i)
+static bool reindex_lacks_rows(sqlite3 *sqlite, const struct index *i)
 {
     uint64_t table, index;
 
     /* One that cannot be asked will not be used either. */
-    return ask(sqlite,
-               sqlite3_mprintf(
-                   "SELECT content_sum(%s) FROM main.\"%w\" INDEXED BY \"%w\"",
-                   i->columns, i->table, i->name),
-               &index, 1) &&
-           ask(sqlite,
-               sqlite3_mprintf("SELECT content_sum(%s) FROM %z", i->columns,
-                               db_from_itself(sqlite, i->table)),
-               &table, 1) &&
+    return reindex_ask(sqlite,
+                       sqlite3_mprintf(
+                           "SELECT content_sum(%s) FROM main.\"%w\" INDEXED BY \"%w\"",
+                           i->columns, i->table, i->name),
+                       &index, 1) &&
+           reindex_ask(sqlite,
+                       sqlite3_mprintf("SELECT content_sum(%s) FROM %z", i->columns,
+                                       dbfile_from_itself(sqlite, i->table)),
+                       &table, 1) &&
            table != index;
 }
 
 /* Of a table whose rows have no numbers: they are known by what is equal in them. */
-static enum err refuse_equal_keys(sqlite3 *sqlite, const struct index *i,
-                                  const char *said, struct why *why)
+static enum err reindex_refuse_equal_keys(sqlite3 *sqlite, const struct index *i,
+                                          const char *said, struct why *why)
 {
     char name[TEXT_BRIEF_MAX], table[TEXT_BRIEF_MAX], key[TEXT_BRIEF_MAX] = "";
     sqlite3_int64 cases = 0;
     sqlite3_stmt *s = NULL;
-    char *sql = i->computed
-                    ? NULL
-                    : sqlite3_mprintf(
-                          "WITH t AS MATERIALIZED (SELECT * FROM %z)" /* in no order */
-                          " SELECT concat_ws(', ', %s), count(*) OVER () FROM t"
-                          " WHERE max(1, %s) IS NOT NULL GROUP BY %s"
-                          " HAVING count(*) > 1",
-                          db_from_itself(sqlite, i->table), i->keys, i->keys, i->keys);
+    char *sql =
+        i->computed
+            ? NULL
+            : sqlite3_mprintf(
+                  "WITH t AS MATERIALIZED (SELECT * FROM %z)" /* in no order */
+                  " SELECT concat_ws(', ', %s), count(*) OVER () FROM t"
+                  " WHERE max(1, %s) IS NOT NULL GROUP BY %s"
+                  " HAVING count(*) > 1",
+                  dbfile_from_itself(sqlite, i->table), i->keys, i->keys, i->keys);
 
     if (sql && sqlite3_prepare_v2(sqlite, sql, -1, &s, NULL) == SQLITE_OK &&
         sqlite3_step(s) == SQLITE_ROW) {
@@ -237,8 +238,8 @@ static enum err refuse_equal_keys(sqlite3 *sqlite, const struct index *i,
 }
 
 /* Rows are equal where they must not be: which, and what helps. */
-static enum err refuse_equal(sqlite3 *sqlite, const struct index *i, const char *said,
-                             struct why *why)
+static enum err reindex_refuse_equal(sqlite3 *sqlite, const struct index *i,
+                                     const char *said, struct why *why)
 {
     char name[TEXT_BRIEF_MAX], table[TEXT_BRIEF_MAX];
     uint64_t found[3] = {0};
@@ -254,8 +255,8 @@ static enum err refuse_equal(sqlite3 *sqlite, const struct index *i, const char 
 
     text_brief(name, i->name);
     text_brief(table, i->table);
-    if (!ask(sqlite, sql, found, 3) || found[2] == 0)
-        return refuse_equal_keys(sqlite, i, said, why);
+    if (!reindex_ask(sqlite, sql, found, 3) || found[2] == 0)
+        return reindex_refuse_equal_keys(sqlite, i, said, why);
     return why_set(why, ERR_INVALID,
                    "invalid SQLite data: rows %lld and %lld of %.80s are equal in the "
                    "unique index %.80s (%llu such cases). Change or delete one of them: "
@@ -266,17 +267,18 @@ static enum err refuse_equal(sqlite3 *sqlite, const struct index *i, const char 
 }
 
 /* An index of a file that is loaded. */
-static enum err mend(sqlite3 *sqlite, struct index *i, struct why *why)
+static enum err reindex_mend(sqlite3 *sqlite, struct index *i, struct why *why)
 {
     char said[TEXT_BRIEF_MAX], name[TEXT_BRIEF_MAX];
     int rc = indexes_make_anew(sqlite, i);
 
     if (rc == SQLITE_OK) return ERR_OK;
     text_brief(said, sqlite3_errmsg(sqlite));
-    if (!indexes_fail_by_values(rc)) return db_file_invalid(why, said);
-    if ((rc & 0xff) == SQLITE_CONSTRAINT) return refuse_equal(sqlite, i, said, why);
+    if (!indexes_fail_by_values(rc)) return dbfile_invalid(why, said);
+    if ((rc & 0xff) == SQLITE_CONSTRAINT)
+        return reindex_refuse_equal(sqlite, i, said, why);
     i->state = STAYS;
-    if (!lacks_rows(sqlite, i)) return ERR_OK;
+    if (!reindex_lacks_rows(sqlite, i)) return ERR_OK;
     text_brief(name, i->name);
     return why_set(why, ERR_INVALID,
                    "invalid SQLite data: the index %.100s lacks rows, and cannot be made "
@@ -287,7 +289,7 @@ static enum err mend(sqlite3 *sqlite, struct index *i, struct why *why)
 
 /* An index for full-text search that does not say its version can't be searched, made anew or
  * dropped; and nobody but FTS5 may write there.  What deletes securely has a later one. */
-static void tell_version(sqlite3 *sqlite, const char *name, struct logger *logger)
+static void reindex_tell_version(sqlite3 *sqlite, const char *name, struct logger *logger)
 {
     char *sql = sqlite3_mprintf(
         "INSERT INTO main.\"%w_config\"(k, v) SELECT 'version', 4 + EXISTS (SELECT 1 FROM"
@@ -303,7 +305,7 @@ static void tell_version(sqlite3 *sqlite, const char *name, struct logger *logge
     sqlite3_free(sql);
 }
 
-static void tell_versions(sqlite3 *sqlite, struct logger *logger)
+static void reindex_tell_versions(sqlite3 *sqlite, struct logger *logger)
 {
     sqlite3_stmt *s = NULL;
     int rc = sqlite3_prepare_v2(
@@ -315,22 +317,23 @@ static void tell_versions(sqlite3 *sqlite, struct logger *logger)
         const char *sql = (const char *)sqlite3_column_text(s, 0);
         struct db_virtual_text v;
 
-        if (!sql || !db_text_virtual(sql, strlen(sql), true, &v)) continue;
-        if (sqlite3_stricmp(v.module, "fts5") == 0) tell_version(sqlite, v.name, logger);
+        if (!sql || !sql_virtual(sql, strlen(sql), true, &v)) continue;
+        if (sqlite3_stricmp(v.module, "fts5") == 0)
+            reindex_tell_version(sqlite, v.name, logger);
         free(v.name);
         free(v.module);
     }
     sqlite3_finalize(s);
 }
 
-enum err db_reindex(const char *path, const struct db *d, const char *scratch_dir,
-                    struct db_allowance *a, struct logger *logger, struct why *why)
+enum err dbfile_reindex(const char *path, const struct db *d, const char *scratch_dir,
+                        struct db_allowance *a, struct logger *logger, struct why *why)
 {
     struct indexes in = {0};
     sqlite3 *sqlite = NULL;
     sqlite3_vfs *vfs = NULL;
     char sql[64];
-    int rc = db_image_mend(&sqlite, &vfs, path, scratch_dir);
+    int rc = vfs_image_mend(&sqlite, &vfs, path, scratch_dir);
     enum err e = ERR_OK;
 
     snprintf(sql, sizeof sql, "PRAGMA synchronous=OFF; PRAGMA cache_size=-%" PRIu64,
@@ -340,28 +343,28 @@ enum err db_reindex(const char *path, const struct db *d, const char *scratch_di
         if (rc != SQLITE_OK) e = ERR_INVALID;
     }
     if (rc == SQLITE_OK) {
-        sqlite3_progress_handler(sqlite, 1000, db_file_progress, a);
+        sqlite3_progress_handler(sqlite, 1000, dbfile_progress, a);
         sqlite3_drop_modules(sqlite, NULL); /* they have no indexes */
-        rc = db_math_register(sqlite);
+        rc = math_register(sqlite);
     }
     if (rc == SQLITE_OK)
         rc = sqlite3_create_function_v2(sqlite, "content_sum", -1, SQLITE_UTF8, NULL,
-                                        NULL, sum_step, sum_end, NULL);
+                                        NULL, reindex_sum_step, reindex_sum_end, NULL);
     if (rc == SQLITE_OK)
         rc = sqlite3_create_function_v2(sqlite, "any_twice", -1, SQLITE_UTF8, NULL, NULL,
-                                        twice_step, twice_end, NULL);
+                                        reindex_twice_step, reindex_twice_end, NULL);
     if (rc == SQLITE_OK) rc = sqlite3_exec(sqlite, sql, NULL, NULL, NULL);
     if (rc == SQLITE_OK) rc = indexes_read(sqlite, &in);
-    if (rc == SQLITE_OK) compare_all(sqlite, &in);
+    if (rc == SQLITE_OK) reindex_compare_all(sqlite, &in);
     if (!e && rc != SQLITE_OK)
-        e = db_file_invalid(why, sqlite ? sqlite3_errmsg(sqlite) : "out of memory");
+        e = dbfile_invalid(why, sqlite ? sqlite3_errmsg(sqlite) : "out of memory");
     for (size_t i = 0; i < in.n && !e && !a->over; i++)
-        if (in.all[i].state != FITS) e = mend(sqlite, &in.all[i], why);
-    if (!e) tell_versions(sqlite, logger);
+        if (in.all[i].state != FITS) e = reindex_mend(sqlite, &in.all[i], why);
+    if (!e) reindex_tell_versions(sqlite, logger);
     if (!e && a->over) e = ERR_INVALID; /* the caller says why */
     if (!e) indexes_report(&in, DOES_NOT_FIT, "did not fit their tables", logger);
     if (!e) indexes_report(&in, MAY_NOT_FIT, "depend on SQLite's version", logger);
     indexes_fini(&in);
-    db_image_close(sqlite, vfs);
+    vfs_image_close(sqlite, vfs);
     return e;
 }

@@ -79,13 +79,13 @@ static enum err repage_damaged(struct why *why)
     return why_set(why, ERR_INVALID, "invalid SQLite data: its pages are damaged");
 }
 
-static uint32_t get16(const uint8_t *p)
+static uint32_t repage_get16(const uint8_t *p)
 {
     return (uint32_t)p[0] << 8 | p[1];
 }
 
 /* Bytes used; 0 if it does not end before end. */
-static size_t get_varint(const uint8_t *p, const uint8_t *end, uint64_t *out)
+static size_t repage_get_varint(const uint8_t *p, const uint8_t *end, uint64_t *out)
 {
     uint64_t v = 0;
 
@@ -103,21 +103,22 @@ static size_t get_varint(const uint8_t *p, const uint8_t *end, uint64_t *out)
     return 0;
 }
 
-static enum err source_read(struct source *s, uint32_t page, uint8_t *out,
-                            struct why *why)
+static enum err repage_source_read(struct source *s, uint32_t page, uint8_t *out,
+                                   struct why *why)
 {
     int64_t got;
 
     if (page == 0 || page > s->pages || s->reads_left-- == 0) return repage_damaged(why);
-    if (db_allowance_over(s->allowance)) return why_set(why, ERR_CANCELLED, "cancelled");
+    if (allowance_over(s->allowance)) return why_set(why, ERR_CANCELLED, "cancelled");
     got = io_read_all(s->fd, (int64_t)(page - 1) * s->page_bytes, out, s->page_bytes);
     if (got < 0) return why_errno(why, "read the file");
     return (size_t)got < s->page_bytes ? repage_damaged(why) : ERR_OK;
 }
 
 /* The payload that begins at p and has len bytes in all, into *b. */
-static enum err source_payload(struct source *s, const uint8_t *p, const uint8_t *end,
-                               uint64_t len, bool table, struct buf *b, struct why *why)
+static enum err repage_source_payload(struct source *s, const uint8_t *p,
+                                      const uint8_t *end, uint64_t len, bool table,
+                                      struct buf *b, struct why *why)
 {
     uint32_t u = s->usable, min = (u - 12) * 32 / 255 - 23;
     uint32_t max = table ? u - 35 : (u - 12) * 64 / 255 - 23;
@@ -145,7 +146,7 @@ static enum err source_payload(struct source *s, const uint8_t *p, const uint8_t
     for (uint32_t next = get_be32(p + local); !e && local < len; next = get_be32(page)) {
         uint64_t n = len - local < u - 4 ? len - local : u - 4;
 
-        e = source_read(s, next, page, why);
+        e = repage_source_read(s, next, page, why);
         if (!e) buf_append(b, page + 4, n);
         local += n;
     }
@@ -162,16 +163,17 @@ struct walk {
     void *arg;
 };
 
-static enum err walk_record(struct walk *w, const uint8_t *p, const uint8_t *end,
-                            struct why *why)
+static enum err repage_walk_record(struct walk *w, const uint8_t *p, const uint8_t *end,
+                                   struct why *why)
 {
     struct record r = {0};
     uint64_t len = 0, rowid = 0;
-    size_t n = get_varint(p, end, &len), k = 0;
+    size_t n = repage_get_varint(p, end, &len), k = 0;
 
-    if (n && w->table) k = get_varint(p + n, end, &rowid);
+    if (n && w->table) k = repage_get_varint(p + n, end, &rowid);
     if (n == 0 || (w->table && k == 0)) return repage_damaged(why);
-    enum err e = source_payload(w->from, p + n + k, end, len, w->table, &w->payload, why);
+    enum err e =
+        repage_source_payload(w->from, p + n + k, end, len, w->table, &w->payload, why);
     if (e) return e;
     r.rowid = (int64_t)rowid;
     r.data = w->payload.data ? w->payload.data : (const uint8_t *)"";
@@ -180,11 +182,12 @@ static enum err walk_record(struct walk *w, const uint8_t *p, const uint8_t *end
 }
 
 /* Every record below that page, in order. */
-static enum err walk_page(struct walk *w, uint32_t number, int depth, struct why *why)
+static enum err repage_walk_page(struct walk *w, uint32_t number, int depth,
+                                 struct why *why)
 {
     uint8_t *page = malloc(w->from->page_bytes);
     const uint8_t *head, *end;
-    enum err e = page ? source_read(w->from, number, page, why)
+    enum err e = page ? repage_source_read(w->from, number, page, why)
                       : why_set(why, ERR_NOMEM, "out of memory");
 
     if (e) goto out;
@@ -192,7 +195,7 @@ static enum err walk_page(struct walk *w, uint32_t number, int depth, struct why
     end = page + w->from->usable;
     bool inner = head[0] == INDEX_INNER || head[0] == TABLE_INNER;
     bool table = head[0] == TABLE_LEAF || head[0] == TABLE_INNER;
-    uint32_t cells = get16(head + 3);
+    uint32_t cells = repage_get16(head + 3);
     const uint8_t *pointers = head + (inner ? INNER_HEAD : LEAF_HEAD);
     if ((!inner && head[0] != INDEX_LEAF && head[0] != TABLE_LEAF) || table != w->table ||
         depth > DEPTH_MAX || pointers + 2 * (size_t)cells > end) {
@@ -200,16 +203,17 @@ static enum err walk_page(struct walk *w, uint32_t number, int depth, struct why
         goto out;
     }
     for (uint32_t i = 0; i < cells && !e; i++) {
-        const uint8_t *cell = page + get16(pointers + 2 * (size_t)i);
+        const uint8_t *cell = page + repage_get16(pointers + 2 * (size_t)i);
 
         if (cell < pointers || cell + 4 > end) {
             e = repage_damaged(why);
             break;
         }
-        if (inner) e = walk_page(w, get_be32(cell), depth + 1, why);
-        if (!e && !(inner && table)) e = walk_record(w, cell + (inner ? 4 : 0), end, why);
+        if (inner) e = repage_walk_page(w, get_be32(cell), depth + 1, why);
+        if (!e && !(inner && table))
+            e = repage_walk_record(w, cell + (inner ? 4 : 0), end, why);
     }
-    if (!e && inner) e = walk_page(w, get_be32(head + 8), depth + 1, why);
+    if (!e && inner) e = repage_walk_page(w, get_be32(head + 8), depth + 1, why);
 out:
     free(page);
     return e;
@@ -224,18 +228,18 @@ struct target {
     uint32_t root; /* the last of those at the front; 1: none */
 };
 
-static void put32(uint8_t *p, uint32_t v)
+static void repage_put32(uint8_t *p, uint32_t v)
 {
     for (int i = 0; i < 4; i++) p[i] = (uint8_t)(v >> (24 - 8 * i));
 }
 
-static void put16(uint8_t *p, uint32_t v)
+static void repage_put16(uint8_t *p, uint32_t v)
 {
     p[0] = (uint8_t)(v >> 8);
     p[1] = (uint8_t)v;
 }
 
-static size_t put_varint(uint8_t *p, uint64_t v)
+static size_t repage_put_varint(uint8_t *p, uint64_t v)
 {
     uint8_t reversed[10];
     size_t n = 0;
@@ -254,7 +258,7 @@ static size_t put_varint(uint8_t *p, uint64_t v)
 }
 
 /* Bytes of such a payload on the page of its cell. */
-static size_t local_bytes(uint64_t len, bool table)
+static size_t repage_local_bytes(uint64_t len, bool table)
 {
     size_t max = table ? TABLE_LOCAL_MAX : INDEX_LOCAL_MAX;
 
@@ -263,104 +267,106 @@ static size_t local_bytes(uint64_t len, bool table)
     return local > max ? LOCAL_MIN : local;
 }
 
-static enum err target_put(struct target *t, off_t at, const uint8_t *p, size_t len,
-                           struct why *why)
+static enum err repage_target_put(struct target *t, off_t at, const uint8_t *p,
+                                  size_t len, struct why *why)
 {
     return io_write_all(t->fd, at, p, len) ? ERR_OK : why_errno(why, "write the file");
 }
 
-static enum err target_write(struct target *t, uint32_t number, const uint8_t *page,
-                             struct why *why)
+static enum err repage_target_write(struct target *t, uint32_t number,
+                                    const uint8_t *page, struct why *why)
 {
-    return target_put(t, (off_t)(number - 1) * PAGE, page, PAGE, why);
+    return repage_target_put(t, (off_t)(number - 1) * PAGE, page, PAGE, why);
 }
 
-static bool is_map(const struct target *t, uint32_t page)
+static bool repage_is_map(const struct target *t, uint32_t page)
 {
     return t->maps && page >= 2 && (page - 2) % MAP_EVERY == 0;
 }
 
 /* The first page behind that one which can have content. */
-static uint32_t target_behind(const struct target *t, uint32_t page)
+static uint32_t repage_target_behind(const struct target *t, uint32_t page)
 {
     do page++;
-    while (page == LOCK_PAGE || is_map(t, page));
+    while (page == LOCK_PAGE || repage_is_map(t, page));
     return page;
 }
 
-static uint32_t target_next(const struct target *t)
+static uint32_t repage_target_next(const struct target *t)
 {
-    return target_behind(t, t->last);
+    return repage_target_behind(t, t->last);
 }
 
-static enum err target_append(struct target *t, const uint8_t *page, uint32_t *number,
-                              struct why *why)
+static enum err repage_target_append(struct target *t, const uint8_t *page,
+                                     uint32_t *number, struct why *why)
 {
-    *number = t->last = target_next(t);
-    return target_write(t, t->last, page, why);
+    *number = t->last = repage_target_next(t);
+    return repage_target_write(t, t->last, page, why);
 }
 
 /* The last page is not needed. */
-static void target_drop(struct target *t)
+static void repage_target_drop(struct target *t)
 {
     do t->last--;
-    while (t->last == LOCK_PAGE || is_map(t, t->last));
+    while (t->last == LOCK_PAGE || repage_is_map(t, t->last));
 }
 
 /* What leads to that page: kind is one of OF_..., from the page where it stands. */
-static enum err target_map(struct target *t, uint32_t page, uint8_t kind, uint32_t from,
-                           struct why *why)
+static enum err repage_target_map(struct target *t, uint32_t page, uint8_t kind,
+                                  uint32_t from, struct why *why)
 {
     uint8_t entry[MAP_ENTRY] = {kind};
     uint32_t at = page - 2, map = at - at % MAP_EVERY + 2;
 
     if (!t->maps) return ERR_OK;
-    put32(entry + 1, from);
-    return target_put(t, (off_t)(map - 1) * PAGE + (off_t)(page - map - 1) * MAP_ENTRY,
-                      entry, sizeof entry, why);
+    repage_put32(entry + 1, from);
+    return repage_target_put(
+        t, (off_t)(map - 1) * PAGE + (off_t)(page - map - 1) * MAP_ENTRY, entry,
+        sizeof entry, why);
 }
 
 /* The page with that number leads to those that its cells name.  Its head is at page + head. */
-static enum err target_map_cells(struct target *t, const uint8_t *page, uint32_t head,
-                                 uint32_t number, struct why *why)
+static enum err repage_target_map_cells(struct target *t, const uint8_t *page,
+                                        uint32_t head, uint32_t number, struct why *why)
 {
     uint8_t type = page[head];
     bool inner = type == INDEX_INNER || type == TABLE_INNER, table = type == TABLE_LEAF;
     const uint8_t *pointers = page + head + (inner ? INNER_HEAD : LEAF_HEAD);
-    uint32_t cells = t->maps ? get16(page + head + 3) : 0;
+    uint32_t cells = t->maps ? repage_get16(page + head + 3) : 0;
     enum err e = ERR_OK;
 
     if (t->maps && inner)
-        e = target_map(t, get_be32(page + head + 8), OF_TREE, number, why);
+        e = repage_target_map(t, get_be32(page + head + 8), OF_TREE, number, why);
     for (uint32_t i = 0; i < cells && !e; i++) {
-        const uint8_t *cell = page + get16(pointers + 2 * (size_t)i), *end = page + PAGE;
+        const uint8_t *cell = page + repage_get16(pointers + 2 * (size_t)i),
+                      *end = page + PAGE;
         uint64_t len = 0, rowid;
 
-        if (inner) e = target_map(t, get_be32(cell), OF_TREE, number, why);
+        if (inner) e = repage_target_map(t, get_be32(cell), OF_TREE, number, why);
         if (e || type == TABLE_INNER) continue;
         if (inner) cell += 4;
-        cell += get_varint(cell, end, &len);
-        if (table) cell += get_varint(cell, end, &rowid);
-        if (len > local_bytes(len, table))
-            e = target_map(t, get_be32(cell + local_bytes(len, table)), OF_CELL, number,
-                           why);
+        cell += repage_get_varint(cell, end, &len);
+        if (table) cell += repage_get_varint(cell, end, &rowid);
+        if (len > repage_local_bytes(len, table))
+            e = repage_target_map(t, get_be32(cell + repage_local_bytes(len, table)),
+                                  OF_CELL, number, why);
     }
     return e;
 }
 
 /* The root of a tree, which was written last, gets its place among the first pages. */
-static enum err target_move_root(struct target *t, uint32_t *root, struct why *why)
+static enum err repage_target_move_root(struct target *t, uint32_t *root, struct why *why)
 {
     uint8_t page[PAGE];
 
     if (!t->maps) return ERR_OK;
     if (pread(t->fd, page, PAGE, (off_t)(*root - 1) * PAGE) != PAGE)
         return why_errno(why, "read the file");
-    target_drop(t);
-    *root = t->root = target_behind(t, t->root);
-    enum err e = target_write(t, *root, page, why);
-    if (!e) e = target_map(t, *root, OF_ROOT, 0, why);
-    return e ? e : target_map_cells(t, page, 0, *root, why);
+    repage_target_drop(t);
+    *root = t->root = repage_target_behind(t, t->root);
+    enum err e = repage_target_write(t, *root, page, why);
+    if (!e) e = repage_target_map(t, *root, OF_ROOT, 0, why);
+    return e ? e : repage_target_map_cells(t, page, 0, *root, why);
 }
 
 /* A page being filled: pointers to cells from the front, the cells from the back. */
@@ -370,7 +376,7 @@ struct node {
     uint32_t head;           /* bytes in front of the pointers */
 };
 
-static void node_init(struct node *n, uint8_t type)
+static void repage_node_init(struct node *n, uint8_t type)
 {
     memset(n->page, 0, sizeof n->page);
     n->page[0] = type;
@@ -379,55 +385,56 @@ static void node_init(struct node *n, uint8_t type)
     n->content = PAGE;
 }
 
-static bool node_add(struct node *n, const uint8_t *cell, size_t len)
+static bool repage_node_add(struct node *n, const uint8_t *cell, size_t len)
 {
     size_t size = len < 4 ? 4 : len; /* room for a free block, later */
 
     if (n->head + 2 * (n->cells + 1) + size > n->content) return false;
     n->content -= (uint32_t)size;
     memcpy(n->page + n->content, cell, len);
-    put16(n->page + n->head + 2 * (size_t)n->cells, n->content);
+    repage_put16(n->page + n->head + 2 * (size_t)n->cells, n->content);
     n->cells++;
     return true;
 }
 
 /* The cell added last, which lies in front of all others, is taken back. */
-static size_t node_pop(struct node *n, uint8_t cell[CELL_MAX])
+static size_t repage_node_pop(struct node *n, uint8_t cell[CELL_MAX])
 {
-    size_t next =
-        n->cells > 1 ? get16(n->page + n->head + 2 * (size_t)(n->cells - 2)) : PAGE;
+    size_t next = n->cells > 1
+                      ? repage_get16(n->page + n->head + 2 * (size_t)(n->cells - 2))
+                      : PAGE;
     size_t len = next - n->content;
 
     memcpy(cell, n->page + n->content, len);
     n->cells--;
-    put16(n->page + n->head + 2 * (size_t)n->cells, 0);
+    repage_put16(n->page + n->head + 2 * (size_t)n->cells, 0);
     n->content = (uint32_t)next;
     return len;
 }
 
-static enum err node_write(struct node *n, struct target *t, uint32_t right,
-                           uint32_t *number, struct why *why)
+static enum err repage_node_write(struct node *n, struct target *t, uint32_t right,
+                                  uint32_t *number, struct why *why)
 {
-    put16(n->page + 3, n->cells);
-    put16(n->page + 5, n->content);
-    if (n->head == INNER_HEAD) put32(n->page + 8, right);
-    enum err e = target_append(t, n->page, number, why);
-    return e ? e : target_map_cells(t, n->page, 0, *number, why);
+    repage_put16(n->page + 3, n->cells);
+    repage_put16(n->page + 5, n->content);
+    if (n->head == INNER_HEAD) repage_put32(n->page + 8, right);
+    enum err e = repage_target_append(t, n->page, number, why);
+    return e ? e : repage_target_map_cells(t, n->page, 0, *number, why);
 }
 
 /* Payload size, row number, payload; what is too much goes to pages of its own. */
-static enum err make_cell(struct target *t, const struct record *r, bool table,
-                          uint8_t cell[CELL_MAX], size_t *len, struct why *why)
+static enum err repage_make_cell(struct target *t, const struct record *r, bool table,
+                                 uint8_t cell[CELL_MAX], size_t *len, struct why *why)
 {
-    size_t local = local_bytes(r->len, table), n = put_varint(cell, r->len);
+    size_t local = repage_local_bytes(r->len, table), n = repage_put_varint(cell, r->len);
     enum err e = ERR_OK;
 
-    if (table) n += put_varint(cell + n, (uint64_t)r->rowid);
+    if (table) n += repage_put_varint(cell + n, (uint64_t)r->rowid);
     if (local > 0) memcpy(cell + n, r->data, local);
     n += local;
     size_t first = local;
     if (local < r->len) {
-        put32(cell + n, target_next(t));
+        repage_put32(cell + n, repage_target_next(t));
         n += 4;
     }
     while (!e && local < r->len) {
@@ -436,11 +443,11 @@ static enum err make_cell(struct target *t, const struct record *r, bool table,
         struct target after = *t;
         uint32_t number, before = t->last;
 
-        after.last = target_next(t);
+        after.last = repage_target_next(t);
         memcpy(page + 4, r->data + local, some);
-        if (local + some < r->len) put32(page, target_next(&after));
-        e = target_append(t, page, &number, why);
-        if (!e && local > first) e = target_map(t, number, OF_PART, before, why);
+        if (local + some < r->len) repage_put32(page, repage_target_next(&after));
+        e = repage_target_append(t, page, &number, why);
+        if (!e && local > first) e = repage_target_map(t, number, OF_PART, before, why);
         local += some;
     }
     *len = n;
@@ -462,8 +469,8 @@ struct table {
     size_t n, cap;
 };
 
-static enum err table_add_child(struct table *t, uint32_t page, int64_t last,
-                                struct why *why)
+static enum err repage_table_add_child(struct table *t, uint32_t page, int64_t last,
+                                       struct why *why)
 {
     if (t->n == t->cap) {
         size_t cap = t->cap ? t->cap * 2 : 64;
@@ -477,19 +484,19 @@ static enum err table_add_child(struct table *t, uint32_t page, int64_t last,
     return ERR_OK;
 }
 
-static enum err table_take(void *arg, const struct record *r, struct why *why)
+static enum err repage_table_take(void *arg, const struct record *r, struct why *why)
 {
     struct table *t = arg;
     uint8_t cell[CELL_MAX];
     uint32_t page;
     size_t len;
-    enum err e = make_cell(t->to, r, true, cell, &len, why);
+    enum err e = repage_make_cell(t->to, r, true, cell, &len, why);
 
-    if (!e && !node_add(&t->leaf, cell, len)) {
-        e = node_write(&t->leaf, t->to, 0, &page, why);
-        if (!e) e = table_add_child(t, page, t->last, why);
-        node_init(&t->leaf, TABLE_LEAF);
-        (void)node_add(&t->leaf, cell, len); /* one always fits */
+    if (!e && !repage_node_add(&t->leaf, cell, len)) {
+        e = repage_node_write(&t->leaf, t->to, 0, &page, why);
+        if (!e) e = repage_table_add_child(t, page, t->last, why);
+        repage_node_init(&t->leaf, TABLE_LEAF);
+        (void)repage_node_add(&t->leaf, cell, len); /* one always fits */
     }
     t->last = r->rowid;
     return e;
@@ -497,7 +504,7 @@ static enum err table_take(void *arg, const struct record *r, struct why *why)
 
 /* A level of pages over the children, which are then these pages.  Nearly equal shares:
  * none has less than two. */
-static enum err table_level(struct table *t, struct why *why)
+static enum err repage_table_level(struct table *t, struct why *why)
 {
     size_t pages = (t->n + CHILDREN_MAX - 1) / CHILDREN_MAX, at = 0;
     struct node inner;
@@ -507,15 +514,16 @@ static enum err table_level(struct table *t, struct why *why)
         size_t end = t->n * (i + 1) / pages;
         uint32_t page;
 
-        node_init(&inner, TABLE_INNER);
+        repage_node_init(&inner, TABLE_INNER);
         for (; at < end - 1; at++) {
             uint8_t cell[13];
 
-            put32(cell, t->children[at].page);
-            (void)node_add(&inner, cell,
-                           4 + put_varint(cell + 4, (uint64_t)t->children[at].last));
+            repage_put32(cell, t->children[at].page);
+            (void)repage_node_add(
+                &inner, cell,
+                4 + repage_put_varint(cell + 4, (uint64_t)t->children[at].last));
         }
-        e = node_write(&inner, t->to, t->children[at].page, &page, why);
+        e = repage_node_write(&inner, t->to, t->children[at].page, &page, why);
         t->children[i] = (struct child){page, t->children[at].last};
         at++;
     }
@@ -523,13 +531,13 @@ static enum err table_level(struct table *t, struct why *why)
     return e;
 }
 
-static enum err table_end(struct table *t, uint32_t *root, struct why *why)
+static enum err repage_table_end(struct table *t, uint32_t *root, struct why *why)
 {
     uint32_t page;
-    enum err e = node_write(&t->leaf, t->to, 0, &page, why);
+    enum err e = repage_node_write(&t->leaf, t->to, 0, &page, why);
 
-    if (!e) e = table_add_child(t, page, t->last, why);
-    while (!e && t->n > 1) e = table_level(t, why);
+    if (!e) e = repage_table_add_child(t, page, t->last, why);
+    while (!e && t->n > 1) e = repage_table_level(t, why);
     if (!e) *root = t->children[0].page;
     free(t->children);
     return e;
@@ -554,29 +562,30 @@ struct index {
     size_t n;
 };
 
-static enum err index_put(struct index *x, size_t at, const uint8_t *cell, size_t len,
-                          struct why *why);
+static enum err repage_index_put(struct index *x, size_t at, const uint8_t *cell,
+                                 size_t len, struct why *why);
 
 /* The page of that level is complete, and the cell parts it from the next one.  Cells
  * above the leaves begin with the page to their left. */
-static enum err index_part(struct index *x, size_t at, const uint8_t *cell, size_t len,
-                           struct why *why)
+static enum err repage_index_part(struct index *x, size_t at, const uint8_t *cell,
+                                  size_t len, struct why *why)
 {
     struct level *l = x->levels[at];
     uint8_t up[CELL_MAX + 4];
     size_t skip = at > 0 ? 4 : 0;
     uint32_t page;
-    enum err e = node_write(&l->node, x->to, at > 0 ? get_be32(cell) : 0, &page, why);
+    enum err e =
+        repage_node_write(&l->node, x->to, at > 0 ? get_be32(cell) : 0, &page, why);
 
     if (e) return e;
-    node_init(&l->node, at > 0 ? INDEX_INNER : INDEX_LEAF);
-    put32(up, page);
+    repage_node_init(&l->node, at > 0 ? INDEX_INNER : INDEX_LEAF);
+    repage_put32(up, page);
     memcpy(up + 4, cell + skip, len - skip);
-    return index_put(x, at + 1, up, len - skip + 4, why);
+    return repage_index_put(x, at + 1, up, len - skip + 4, why);
 }
 
-static enum err index_put(struct index *x, size_t at, const uint8_t *cell, size_t len,
-                          struct why *why)
+static enum err repage_index_put(struct index *x, size_t at, const uint8_t *cell,
+                                 size_t len, struct why *why)
 {
     struct level *l;
     enum err e = ERR_OK;
@@ -585,96 +594,100 @@ static enum err index_put(struct index *x, size_t at, const uint8_t *cell, size_
     if (at == x->n) {
         x->levels[at] = calloc(1, sizeof *l);
         if (!x->levels[at]) return why_set(why, ERR_NOMEM, "out of memory");
-        node_init(&x->levels[at]->node, at > 0 ? INDEX_INNER : INDEX_LEAF);
+        repage_node_init(&x->levels[at]->node, at > 0 ? INDEX_INNER : INDEX_LEAF);
         x->n++;
     }
     l = x->levels[at];
-    if (l->len && !node_add(&l->node, l->held, l->len))
-        e = index_part(x, at, l->held, l->len, why);
+    if (l->len && !repage_node_add(&l->node, l->held, l->len))
+        e = repage_index_part(x, at, l->held, l->len, why);
     memcpy(l->held, cell, len);
     l->len = len;
     return e;
 }
 
-static enum err index_take(void *arg, const struct record *r, struct why *why)
+static enum err repage_index_take(void *arg, const struct record *r, struct why *why)
 {
     struct index *x = arg;
     uint8_t cell[CELL_MAX];
     size_t len;
-    enum err e = make_cell(x->to, r, false, cell, &len, why);
+    enum err e = repage_make_cell(x->to, r, false, cell, &len, why);
 
-    return e ? e : index_put(x, 0, cell, len, why);
+    return e ? e : repage_index_put(x, 0, cell, len, why);
 }
 
-static enum err index_end(struct index *x, uint32_t *root, struct why *why)
+static enum err repage_index_end(struct index *x, uint32_t *root, struct why *why)
 {
     enum err e = ERR_OK;
 
     *root = 0;
-    for (size_t at = 0; at < x->n && !e; at++) { /* index_part() may add a level */
+    for (size_t at = 0; at < x->n && !e; at++) { /* repage_index_part() may add a level */
         struct level *l = x->levels[at];
         uint8_t cell[CELL_MAX];
 
-        if (l->len && !node_add(&l->node, l->held, l->len)) {
-            size_t len = node_pop(&l->node, cell);
+        if (l->len && !repage_node_add(&l->node, l->held, l->len)) {
+            size_t len = repage_node_pop(&l->node, cell);
 
-            e = index_part(x, at, cell, len, why);
-            if (!e) (void)node_add(&l->node, l->held, l->len);
+            e = repage_index_part(x, at, cell, len, why);
+            if (!e) (void)repage_node_add(&l->node, l->held, l->len);
         }
-        if (!e) e = node_write(&l->node, x->to, *root, root, why);
+        if (!e) e = repage_node_write(&l->node, x->to, *root, root, why);
     }
     return e;
 }
 
 /* --- trees -------------------------------------------------------------------------- */
 
-static enum err copy_table(struct source *from, struct target *to, uint32_t *root,
-                           struct why *why)
+static enum err repage_copy_table(struct source *from, struct target *to, uint32_t *root,
+                                  struct why *why)
 {
     struct table *t = calloc(1, sizeof *t);
-    struct walk w = {.from = from, .table = true, .take = table_take, .arg = t};
+    struct walk w = {.from = from, .table = true, .take = repage_table_take, .arg = t};
 
     if (!t) return why_set(why, ERR_NOMEM, "out of memory");
     t->to = to;
-    node_init(&t->leaf, TABLE_LEAF);
+    repage_node_init(&t->leaf, TABLE_LEAF);
     buf_init(&w.payload, 0);
-    enum err e = walk_page(&w, *root, 0, why);
+    enum err e = repage_walk_page(&w, *root, 0, why);
     if (e)
         free(t->children);
     else
-        e = table_end(t, root, why);
+        e = repage_table_end(t, root, why);
     buf_fini(&w.payload);
     free(t);
     return e;
 }
 
-static enum err copy_index(struct source *from, struct target *to, uint32_t *root,
-                           struct why *why)
+static enum err repage_copy_index(struct source *from, struct target *to, uint32_t *root,
+                                  struct why *why)
 {
     struct index x = {.to = to};
-    struct walk w = {.from = from, .take = index_take, .arg = &x};
+    struct walk w = {.from = from, .take = repage_index_take, .arg = &x};
     struct node empty;
 
     buf_init(&w.payload, 0);
-    node_init(&empty, INDEX_LEAF);
-    enum err e = walk_page(&w, *root, 0, why);
-    if (!e) e = x.n ? index_end(&x, root, why) : node_write(&empty, to, 0, root, why);
+    repage_node_init(&empty, INDEX_LEAF);
+    enum err e = repage_walk_page(&w, *root, 0, why);
+    if (!e)
+        e = x.n ? repage_index_end(&x, root, why)
+                : repage_node_write(&empty, to, 0, root, why);
     for (size_t at = 0; at < x.n; at++) free(x.levels[at]);
     buf_fini(&w.payload);
     return e;
 }
 
-static enum err copy_tree(struct source *from, struct target *to, uint32_t *root,
-                          struct why *why)
+static enum err repage_copy_tree(struct source *from, struct target *to, uint32_t *root,
+                                 struct why *why)
 {
     uint8_t *page = malloc(from->page_bytes);
-    enum err e = page ? source_read(from, *root, page, why)
+    enum err e = page ? repage_source_read(from, *root, page, why)
                       : why_set(why, ERR_NOMEM, "out of memory");
     bool table = !e && (page[0] == TABLE_LEAF || page[0] == TABLE_INNER);
 
     free(page);
-    if (!e) e = table ? copy_table(from, to, root, why) : copy_index(from, to, root, why);
-    return e ? e : target_move_root(to, root, why);
+    if (!e)
+        e = table ? repage_copy_table(from, to, root, why)
+                  : repage_copy_index(from, to, root, why);
+    return e ? e : repage_target_move_root(to, root, why);
 }
 
 /* --- the schema table, whose fourth column is the root page (2.6) ------------------- */
@@ -687,7 +700,7 @@ struct schema {
 };
 
 /* Bytes of a value of that type (2.1). */
-static uint64_t size_of(uint64_t type)
+static uint64_t repage_size_of(uint64_t type)
 {
     static const uint8_t sizes[] = {0, 1, 2, 3, 4, 6, 8, 8, 0, 0, 0, 0};
 
@@ -696,12 +709,12 @@ static uint64_t size_of(uint64_t type)
 
 /* Where that column is in a record: its type's place in the head, its bytes' in the body
  * (2.1).  False: there is none. */
-static bool find_root(const struct record *r, size_t *type_at, size_t *type_len,
-                      size_t *at, uint64_t *type)
+static bool repage_find_root(const struct record *r, size_t *type_at, size_t *type_len,
+                             size_t *at, uint64_t *type)
 {
     const uint8_t *end = r->data + r->len;
     uint64_t head, size = 0;
-    size_t n = get_varint(r->data, end, &head), pos = n;
+    size_t n = repage_get_varint(r->data, end, &head), pos = n;
 
     if (n == 0 || head > r->len) return false;
     *at = head;
@@ -709,38 +722,38 @@ static bool find_root(const struct record *r, size_t *type_at, size_t *type_len,
         *at += size;
         if (pos >= head) return false;
         *type_at = pos;
-        *type_len = get_varint(r->data + pos, end, type);
+        *type_len = repage_get_varint(r->data + pos, end, type);
         if (*type_len == 0) return false;
         pos += *type_len;
-        size = size_of(*type);
+        size = repage_size_of(*type);
         if (size > r->len || *at > r->len - size) return false;
     }
     return *type <= 6 || *type == 8 || *type == 9;
 }
 
-static uint64_t get_int(const uint8_t *p, uint64_t type)
+static uint64_t repage_get_int(const uint8_t *p, uint64_t type)
 {
     uint64_t v = 0;
 
     if (type >= 8) return type - 8;
-    for (uint64_t i = 0; i < size_of(type); i++) v = v << 8 | p[i];
+    for (uint64_t i = 0; i < repage_size_of(type); i++) v = v << 8 | p[i];
     return v;
 }
 
 /* How many trees there are, that is: roots to leave room for. */
-static enum err schema_count(void *arg, const struct record *r, struct why *why)
+static enum err repage_schema_count(void *arg, const struct record *r, struct why *why)
 {
     size_t type_at, type_len, at;
     uint64_t type;
 
     (void)why;
-    if (find_root(r, &type_at, &type_len, &at, &type) && type != 0 &&
-        get_int(r->data + at, type) != 0)
+    if (repage_find_root(r, &type_at, &type_len, &at, &type) && type != 0 &&
+        repage_get_int(r->data + at, type) != 0)
         ++*(uint32_t *)arg;
     return ERR_OK;
 }
 
-static enum err schema_take(void *arg, const struct record *r, struct why *why)
+static enum err repage_schema_take(void *arg, const struct record *r, struct why *why)
 {
     struct schema *s = arg;
     size_t type_at, type_len, at;
@@ -748,18 +761,20 @@ static enum err schema_take(void *arg, const struct record *r, struct why *why)
     uint32_t root;
     enum err e;
 
-    if (!find_root(r, &type_at, &type_len, &at, &type))
-        return table_take(&s->table, r, why); /* SQLite will say what it thinks of it */
-    old = type == 0 ? 0 : get_int(r->data + at, type);
-    if (old == 0) return table_take(&s->table, r, why); /* a view, a trigger, ... */
+    if (!repage_find_root(r, &type_at, &type_len, &at, &type))
+        return repage_table_take(&s->table, r,
+                                 why); /* SQLite will say what it thinks of it */
+    old = type == 0 ? 0 : repage_get_int(r->data + at, type);
+    if (old == 0)
+        return repage_table_take(&s->table, r, why); /* a view, a trigger, ... */
     if (old > s->from->pages || type_len != 1) return repage_damaged(why);
     root = (uint32_t)old;
-    e = copy_tree(s->from, s->to, &root, why);
+    e = repage_copy_tree(s->from, s->to, &root, why);
     if (e) return e;
 
     uint8_t four = 4, bytes[4];
-    size_t size = size_of(type);
-    put32(bytes, root);
+    size_t size = repage_size_of(type);
+    repage_put32(bytes, root);
     buf_clear(&s->record);
     buf_append(&s->record, r->data, type_at);
     buf_append(&s->record, &four, 1);
@@ -767,7 +782,7 @@ static enum err schema_take(void *arg, const struct record *r, struct why *why)
     buf_append(&s->record, bytes, 4);
     buf_append(&s->record, r->data + at + size, r->len - at - size);
     if (buf_error(&s->record)) return why_set(why, ERR_NOMEM, "out of memory");
-    return table_take(
+    return repage_table_take(
         &s->table,
         &(struct record){.rowid = r->rowid, .data = s->record.data, .len = s->record.len},
         why);
@@ -775,13 +790,13 @@ static enum err schema_take(void *arg, const struct record *r, struct why *why)
 
 /* Page 1 has its own head and then the root of the schema table, which was written last.
  * If that has no room beside the head, it stays where it is, as the only child. */
-static enum err write_first_page(struct source *from, struct target *to, uint32_t root,
-                                 struct why *why)
+static enum err repage_write_first_page(struct source *from, struct target *to,
+                                        uint32_t root, struct why *why)
 {
     uint8_t *old = malloc(from->page_bytes);
     uint8_t page[PAGE] = {0}, node[PAGE];
-    enum err e =
-        old ? source_read(from, 1, old, why) : why_set(why, ERR_NOMEM, "out of memory");
+    enum err e = old ? repage_source_read(from, 1, old, why)
+                     : why_set(why, ERR_NOMEM, "out of memory");
 
     if (!e) memcpy(page, old, FILE_HEAD);
     free(old);
@@ -790,56 +805,58 @@ static enum err write_first_page(struct source *from, struct target *to, uint32_
         return why_errno(why, "read the file");
 
     uint32_t pointers =
-        (node[0] == TABLE_INNER ? INNER_HEAD : LEAF_HEAD) + 2 * get16(node + 3);
-    uint32_t content = get16(node + 5);
+        (node[0] == TABLE_INNER ? INNER_HEAD : LEAF_HEAD) + 2 * repage_get16(node + 3);
+    uint32_t content = repage_get16(node + 5);
     if (FILE_HEAD + pointers <= content) {
         memcpy(page + FILE_HEAD, node, pointers);
         memcpy(page + content, node + content, PAGE - content);
-        target_drop(to);
-        e = target_map_cells(to, page, FILE_HEAD, 1, why);
+        repage_target_drop(to);
+        e = repage_target_map_cells(to, page, FILE_HEAD, 1, why);
         if (e) return e;
         if (ftruncate(to->fd, (off_t)to->last * PAGE) != 0)
             return why_errno(why, "write the file");
     } else {
         page[FILE_HEAD] = TABLE_INNER;
-        put16(page + FILE_HEAD + 5, PAGE);
-        put32(page + FILE_HEAD + 8, root);
-        e = target_map(to, root, OF_TREE, 1, why);
+        repage_put16(page + FILE_HEAD + 5, PAGE);
+        repage_put32(page + FILE_HEAD + 8, root);
+        e = repage_target_map(to, root, OF_TREE, 1, why);
         if (e) return e;
     }
-    put16(page + 16, PAGE);
+    repage_put16(page + 16, PAGE);
     page[18] = page[19] = 1; /* no WAL */
     page[20] = 0;            /* nor reserved bytes */
-    put32(page + 28, to->last);
-    put32(page + 32, 0); /* free pages, */
-    put32(page + 36, 0);
-    put32(page + 52, to->maps ? to->root : 0);
-    if (!to->maps) put32(page + 64, 0); /* incremental_vacuum, which needs the maps */
-    memcpy(page + 92, page + 24, 4);    /* so the number of pages counts */
-    return target_write(to, 1, page, why);
+    repage_put32(page + 28, to->last);
+    repage_put32(page + 32, 0); /* free pages, */
+    repage_put32(page + 36, 0);
+    repage_put32(page + 52, to->maps ? to->root : 0);
+    if (!to->maps)
+        repage_put32(page + 64, 0);  /* incremental_vacuum, which needs the maps */
+    memcpy(page + 92, page + 24, 4); /* so the number of pages counts */
+    return repage_target_write(to, 1, page, why);
 }
 
 /* If the file has auto_vacuum, what is written has it, too. */
-static enum err leave_room_for_roots(struct source *from, struct target *to,
-                                     struct why *why)
+static enum err repage_leave_room_for_roots(struct source *from, struct target *to,
+                                            struct why *why)
 {
     uint32_t roots = 0;
-    struct walk w = {.from = from, .table = true, .take = schema_count, .arg = &roots};
+    struct walk w = {
+        .from = from, .table = true, .take = repage_schema_count, .arg = &roots};
     uint8_t largest_root[4];
 
     if (pread(from->fd, largest_root, 4, 52) != 4) return why_errno(why, "read the file");
     to->maps = get_be32(largest_root) != 0;
     if (!to->maps) return ERR_OK;
     buf_init(&w.payload, 0);
-    enum err e = walk_page(&w, 1, 0, why);
+    enum err e = repage_walk_page(&w, 1, 0, why);
     buf_fini(&w.payload);
     if (!e && roots > from->pages) e = repage_damaged(why);
-    while (!e && roots-- > 0) to->last = target_next(to);
+    while (!e && roots-- > 0) to->last = repage_target_next(to);
     return e;
 }
 
-enum err db_repage(int from_fd, uint32_t page_bytes, uint32_t reserved, uint32_t pages,
-                   int to_fd, struct db_allowance *a, struct why *why)
+enum err dbfile_repage(int from_fd, uint32_t page_bytes, uint32_t reserved,
+                       uint32_t pages, int to_fd, struct db_allowance *a, struct why *why)
 {
     struct source from = {
         .fd = from_fd,
@@ -851,23 +868,23 @@ enum err db_repage(int from_fd, uint32_t page_bytes, uint32_t reserved, uint32_t
         .allowance = a};
     struct target to = {.fd = to_fd, .last = 1, .root = 1};
     struct schema *s = calloc(1, sizeof *s);
-    struct walk w = {.from = &from, .table = true, .take = schema_take, .arg = s};
+    struct walk w = {.from = &from, .table = true, .take = repage_schema_take, .arg = s};
     uint32_t root = 0;
 
     if (!s) return why_set(why, ERR_NOMEM, "out of memory");
     s->from = &from;
     s->to = &to;
     s->table.to = &to;
-    node_init(&s->table.leaf, TABLE_LEAF);
+    repage_node_init(&s->table.leaf, TABLE_LEAF);
     buf_init(&w.payload, 0);
     buf_init(&s->record, 0);
-    enum err e = leave_room_for_roots(&from, &to, why);
-    if (!e) e = walk_page(&w, 1, 0, why);
+    enum err e = repage_leave_room_for_roots(&from, &to, why);
+    if (!e) e = repage_walk_page(&w, 1, 0, why);
     if (e)
         free(s->table.children);
     else
-        e = table_end(&s->table, &root, why);
-    if (!e) e = write_first_page(&from, &to, root, why);
+        e = repage_table_end(&s->table, &root, why);
+    if (!e) e = repage_write_first_page(&from, &to, root, why);
     buf_fini(&s->record);
     buf_fini(&w.payload);
     free(s);

@@ -8,32 +8,32 @@
  */
 #include "core/dbfile/internal.h"
 
-enum err db_restore(struct db *d, const struct db_pages *from,
-                    const struct db_state *state, struct why *why)
+enum err dbfile_restore(struct db *d, const struct db_pages *from,
+                        const struct db_state *state, struct why *why)
 {
     const struct db_context ctx = {.index = state->index};
     struct why cause = {0};
     sqlite3 *image = NULL;
     sqlite3_vfs *vfs = NULL;
-    int rc = db_image_open_pages(&image, &vfs, from, &cause);
+    int rc = vfs_image_open_pages(&image, &vfs, from, &cause);
     enum err e;
 
     if (rc == SQLITE_OK)
-        e = db_replace_content(d, &ctx, image, from, &cause, why);
+        e = load_replace_content(d, &ctx, image, from, &cause, why);
     else if (cause.code)
         e = why_set(why, cause.code, "%s", cause.text);
     else
         e = why_set(why, rc == SQLITE_NOMEM ? ERR_NOMEM : ERR_CORRUPT, "restore: %s",
                     image ? sqlite3_errmsg(image) : sqlite3_errstr(rc));
-    db_image_close(image, vfs);
+    vfs_image_close(image, vfs);
     if (!e) e = db_state_load(d, state, why);
     if (e) return e;
     db_captured(d);
     /* All but the first page are the image's; that one counts as changed, since the
      * backup has put another schema cookie into it. */
-    int64_t version = db_conn_int(d->w, "PRAGMA user_version");
+    int64_t version = dbconn_int(d->w, "PRAGMA user_version");
     char sql[64];
     sqlite3_snprintf(sizeof sql, sql, "PRAGMA user_version=%lld", (sqlite3_int64)version);
-    rc = db_conn_exec(d->w, sql);
-    return rc == SQLITE_OK ? ERR_OK : db_conn_why(d->w, rc, why, "restore");
+    rc = dbconn_exec(d->w, sql);
+    return rc == SQLITE_OK ? ERR_OK : dbconn_why(d->w, rc, why, "restore");
 }

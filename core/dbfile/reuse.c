@@ -49,13 +49,13 @@ enum {
 
 /* --- the fingerprint ---------------------------------------------------------------- */
 
-static uint64_t ns_of(const struct timespec *t)
+static uint64_t reuse_ns_of(const struct timespec *t)
 {
     return (uint64_t)t->tv_sec * 1000000000 + (uint64_t)t->tv_nsec;
 }
 
-size_t db_fingerprint_of(const char *path, const char *mount, bool durable,
-                         uint8_t out[DB_FINGERPRINT_MAX])
+size_t dbfile_fingerprint_of(const char *path, const char *mount, bool durable,
+                             uint8_t out[DB_FINGERPRINT_MAX])
 {
     struct stat st;
 
@@ -67,13 +67,14 @@ size_t db_fingerprint_of(const char *path, const char *mount, bool durable,
     put_le64(out + 2, (uint64_t)st.st_dev);
     put_le64(out + 10, (uint64_t)st.st_ino);
     put_le64(out + 18, (uint64_t)st.st_size);
-    put_le64(out + 26, ns_of(&st.st_mtim));
-    put_le64(out + 34, ns_of(&st.st_ctim));
+    put_le64(out + 26, reuse_ns_of(&st.st_mtim));
+    put_le64(out + 34, reuse_ns_of(&st.st_ctim));
     memcpy(out + 42, mount, MOUNT_ID);
     return SIZE;
 }
 
-size_t db_fingerprint(const struct db *d, bool durable, uint8_t out[DB_FINGERPRINT_MAX])
+size_t dbfile_fingerprint(const struct db *d, bool durable,
+                          uint8_t out[DB_FINGERPRINT_MAX])
 {
     char mount[MOUNT_ID + 1] = "";
     int moved = 0;
@@ -85,12 +86,12 @@ size_t db_fingerprint(const struct db *d, bool durable, uint8_t out[DB_FINGERPRI
         moved)
         return 0;
     mount_id(d->path, mount);
-    return db_fingerprint_of(d->path, mount, durable, out);
+    return dbfile_fingerprint_of(d->path, mount, durable, out);
 }
 
 /* False: why says what has changed. */
-static bool matches(const char *path, const char *mount, const uint8_t *fingerprint,
-                    size_t len, struct why *why)
+static bool reuse_matches(const char *path, const char *mount, const uint8_t *fingerprint,
+                          size_t len, struct why *why)
 {
     static const struct {
         size_t at, len;
@@ -103,7 +104,7 @@ static bool matches(const char *path, const char *mount, const uint8_t *fingerpr
 
     if (len != SIZE || fingerprint[0] != VERSION)
         what = "it has not been recorded how the file was left";
-    else if (db_fingerprint_of(path, mount, false, now) == 0)
+    else if (dbfile_fingerprint_of(path, mount, false, now) == 0)
         what = "it is not there, or its times are in whole seconds";
     for (size_t i = 0; i < sizeof fields / sizeof *fields && !what; i++)
         if (memcmp(now + fields[i].at, fingerprint + fields[i].at, fields[i].len) != 0)
@@ -117,7 +118,7 @@ static bool matches(const char *path, const char *mount, const uint8_t *fingerpr
 
 /* --- some of its content ------------------------------------------------------------ */
 
-static bool sample(const char *path, const struct db_pages *from, struct why *why)
+static bool reuse_sample(const char *path, const struct db_pages *from, struct why *why)
 {
     uint8_t page[DB_PAGE];
     struct stat st;
@@ -138,7 +139,7 @@ static bool sample(const char *path, const struct db_pages *from, struct why *wh
 
 /* --- the WAL that is left over ---------------------------------------------------- */
 
-static bool lock_index(int fd)
+static bool reuse_lock_index(int fd)
 {
     struct flock l = {
         .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = LOCKS_AT, .l_len = LOCKS};
@@ -152,7 +153,7 @@ static bool lock_index(int fd)
     return false;
 }
 
-static bool empty_file(const char *path)
+static bool reuse_empty_file(const char *path)
 {
     int fd = open(path, O_WRONLY | O_CLOEXEC);
     bool done;
@@ -164,7 +165,7 @@ static bool empty_file(const char *path)
 }
 
 /* False: another program is in the middle of reading. */
-static bool empty_wal(const char *path, struct why *why)
+static bool reuse_empty_wal(const char *path, struct why *why)
 {
     static const uint8_t zeros[INDEX_HEAD];
     char wal[4096 + 8], index[4096 + 8];
@@ -176,10 +177,10 @@ static bool empty_wal(const char *path, struct why *why)
     snprintf(index, sizeof index, "%.4096s-shm", path);
     fd = open(index, O_RDWR | O_CLOEXEC);
     if (fd < 0) {
-        done = errno == ENOENT && empty_file(wal);
+        done = errno == ENOENT && reuse_empty_file(wal);
     } else {
         done =
-            lock_index(fd) && empty_file(wal) && fstat(fd, &st) == 0 &&
+            reuse_lock_index(fd) && reuse_empty_file(wal) && fstat(fd, &st) == 0 &&
             (st.st_size < INDEX_HEAD || pwrite(fd, zeros, sizeof zeros, 0) == INDEX_HEAD);
         close(fd); /* the locks with it */
     }
@@ -189,9 +190,9 @@ static bool empty_wal(const char *path, struct why *why)
 
 /* --- may it be used? -------------------------------------------------------------- */
 
-bool db_can_reuse_at(const struct db_options *o, const char *mount,
-                     const uint8_t *fingerprint, size_t len, const struct db_pages *from,
-                     struct why *why)
+bool dbfile_can_reuse_at(const struct db_options *o, const char *mount,
+                         const uint8_t *fingerprint, size_t len,
+                         const struct db_pages *from, struct why *why)
 {
     char journal[4096 + 16];
 
@@ -205,23 +206,24 @@ bool db_can_reuse_at(const struct db_options *o, const char *mount,
         return false;
     }
     /* Once more when nobody can copy the WAL back any more. */
-    return matches(o->path, mount, fingerprint, len, why) && sample(o->path, from, why) &&
-           empty_wal(o->path, why) && matches(o->path, mount, fingerprint, len, why);
+    return reuse_matches(o->path, mount, fingerprint, len, why) &&
+           reuse_sample(o->path, from, why) && reuse_empty_wal(o->path, why) &&
+           reuse_matches(o->path, mount, fingerprint, len, why);
 }
 
-bool db_can_reuse(const struct db_options *o, const uint8_t *fingerprint, size_t len,
-                  const struct db_pages *from, struct why *why)
+bool dbfile_can_reuse(const struct db_options *o, const uint8_t *fingerprint, size_t len,
+                      const struct db_pages *from, struct why *why)
 {
     char mount[MOUNT_ID + 1] = "";
 
     if (o->path) mount_id(o->path, mount);
-    return db_can_reuse_at(o, mount, fingerprint, len, from, why);
+    return dbfile_can_reuse_at(o, mount, fingerprint, len, from, why);
 }
 
 /* --- is it somebody else's? --------------------------------------------------------- */
 
 /* Of the pages looked at, those that the snapshot has, too. */
-static bool mostly_same(int fd, const struct db_pages *from, bool *all)
+static bool reuse_mostly_same(int fd, const struct db_pages *from, bool *all)
 {
     uint8_t page[DB_PAGE];
     uint32_t looked = 0, same = 0;
@@ -245,8 +247,8 @@ static bool mostly_same(int fd, const struct db_pages *from, bool *all)
  * so only one that was durable, and is forgotten before the file is written to, says what
  * is in it.  Even then another program may have changed some of it.
  */
-bool db_is_foreign(const char *path, const uint8_t *fingerprint, size_t len,
-                   const struct db_pages *from)
+bool dbfile_is_foreign(const char *path, const uint8_t *fingerprint, size_t len,
+                       const struct db_pages *from)
 {
     static const char MAGIC[16] = "SQLite format 3";
     bool known = len == SIZE && fingerprint[0] == VERSION, foreign = false, most, all;
@@ -258,7 +260,7 @@ bool db_is_foreign(const char *path, const uint8_t *fingerprint, size_t len,
     if (fstat(fd, &st) == 0 && st.st_size > DB_PAGE && /* else there is no table in it */
         pread(fd, head, sizeof head, 0) == sizeof head &&
         memcmp(head, MAGIC, sizeof MAGIC) == 0) {
-        most = mostly_same(fd, from, &all);
+        most = reuse_mostly_same(fd, from, &all);
         foreign = head[18] != 2; /* not in WAL mode */
         if (known && get_le64(fingerprint + 10) != (uint64_t)st.st_ino) foreign |= !all;
         if (known && fingerprint[1]) foreign |= !most;
@@ -267,19 +269,19 @@ bool db_is_foreign(const char *path, const uint8_t *fingerprint, size_t len,
     return foreign;
 }
 
-void db_drop_old_wal(const char *path)
+void dbfile_drop_old_wal(const char *path)
 {
     char wal[4096 + 8];
     struct stat file, log;
 
     snprintf(wal, sizeof wal, "%.4096s-wal", path);
     if (stat(path, &file) == 0 && stat(wal, &log) == 0 &&
-        ns_of(&log.st_ctim) < ns_of(&file.st_ctim))
+        reuse_ns_of(&log.st_ctim) < reuse_ns_of(&file.st_ctim))
         (void)unlink(wal);
 }
 
 /* The first ones stay: they are the likeliest to have what nothing else has. */
-enum err db_put_aside(const char *path, char out[DB_ASIDE_MAX], struct why *why)
+enum err dbfile_put_aside(const char *path, char out[DB_ASIDE_MAX], struct why *why)
 {
     static const char *const ends[] = {"-wal", "-journal", "-shm", ""}; /* itself last */
     char from[DB_ASIDE_MAX + 16], to[DB_ASIDE_MAX + 16];

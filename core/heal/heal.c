@@ -86,13 +86,13 @@ const char *heal_why(const struct heal *h)
     return h->why;
 }
 
-static bool leads(const struct heal *h)
+static bool heal_leads(const struct heal *h)
 {
     return raft_role(h->o.raft) == RAFT_LEADER;
 }
 
 /* Nobody else can lead, or be asked. */
-static bool is_alone(const struct heal *h)
+static bool heal_is_alone(const struct heal *h)
 {
     const struct raft_config *c = raft_config(h->o.raft);
     const struct raft_member *me = raft_config_find(c, h->o.id);
@@ -102,7 +102,7 @@ static bool is_alone(const struct heal *h)
 
 /* --- becoming unsound, and sound again -------------------------------------------- */
 
-static uint64_t pause_ms(const struct heal *h)
+static uint64_t heal_pause_ms(const struct heal *h)
 {
     uint64_t ms = h->attempts == 0 ? 0 : UINT64_C(1000) << (h->attempts & 31);
 
@@ -111,21 +111,21 @@ static uint64_t pause_ms(const struct heal *h)
 
 /* On the disk, in memory or among open files (ERR_BUSY, as of whatever else keeps a file
  * from being opened).  What this node has itself will do once there is some. */
-static bool lacks_room(const struct why *why)
+static bool heal_lacks_room(const struct why *why)
 {
     return why->code == ERR_NO_SPACE || why->code == ERR_NOMEM || why->code == ERR_BUSY;
 }
 
 /* It may be there any moment, or the disk be well on which all waits. */
-static void try_soon(struct heal *h, const struct why *why, uint64_t now_ms)
+static void heal_try_soon(struct heal *h, const struct why *why, uint64_t now_ms)
 {
-    bool soon = lacks_room(why) || (why->code == ERR_IO && is_alone(h));
+    bool soon = heal_lacks_room(why) || (why->code == ERR_IO && heal_is_alone(h));
 
     if (soon && h->next_ms > now_ms + ROOM_MS) h->next_ms = now_ms + ROOM_MS;
 }
 
 /* What there is now is good, as far as anybody can tell. */
-static void confirmed(struct heal *h)
+static void heal_confirmed(struct heal *h)
 {
     h->has_reread = false;
     h->until = 0;
@@ -134,39 +134,39 @@ static void confirmed(struct heal *h)
 }
 
 /* Nothing of the database is used any more. */
-static void distrust(struct heal *h, uint64_t now_ms)
+static void heal_distrust(struct heal *h, uint64_t now_ms)
 {
     h->may_keep = true;
     h->vouched_to = 0;
     applier_distrust(h->o.applier);
     member_hold(h->o.member);
-    member_reluctant(h->o.member, !h->doubted_only && !is_alone(h), now_ms);
+    member_reluctant(h->o.member, !h->doubted_only && !heal_is_alone(h), now_ms);
     h->o.ports->changed(h->o.host);
 }
 
-static void enter(struct heal *h, enum heal_state state, uint64_t now_ms)
+static void heal_enter(struct heal *h, enum heal_state state, uint64_t now_ms)
 {
     if (h->state == SOUND && now_ms - h->healed_ms > WELL_AGAIN_MS) h->attempts = 0;
     h->state = state;
     h->under_way = false;
-    h->next_ms = now_ms + pause_ms(h);
+    h->next_ms = now_ms + heal_pause_ms(h);
     h->attempts++;
 }
 
 /* What is wrong is not after index, and what this node has itself did not help, or will
  * be tried first.  Who has nobody to ask tries it again if the reason may pass. */
-static void begin(struct heal *h, uint64_t index, uint64_t now_ms)
+static void heal_begin(struct heal *h, uint64_t index, uint64_t now_ms)
 {
-    bool ask = h->has_reread && !(h->may_pass && is_alone(h));
+    bool ask = h->has_reread && !(h->may_pass && heal_is_alone(h));
 
     if (index > h->until) h->until = index;
     h->doubted_only = false;
-    enter(h, ask ? ASKING : REREADING, now_ms);
+    heal_enter(h, ask ? ASKING : REREADING, now_ms);
     h->reread_ms = h->may_pass ? h->next_ms + REREAD_MS : UINT64_MAX;
     h->may_pass = false;
     if (h->state == ASKING) snapshot_distrust(h->o.store);
-    distrust(h, now_ms);
-    if (h->state == ASKING && is_alone(h)) {
+    heal_distrust(h, now_ms);
+    if (h->state == ASKING && heal_is_alone(h)) {
         struct why why;
 
         (void)why_set(
@@ -183,14 +183,14 @@ static void begin(struct heal *h, uint64_t index, uint64_t now_ms)
                                      "snapshot and log");
 }
 
-static void is_wrong(struct heal *h, uint64_t index, uint64_t now_ms)
+static void heal_is_wrong(struct heal *h, uint64_t index, uint64_t now_ms)
 {
     snprintf(h->why, sizeof h->why, "has other data than the majority at index %" PRIu64,
              index);
-    begin(h, index, now_ms);
+    heal_begin(h, index, now_ms);
 }
 
-static void end(struct heal *h, uint64_t now_ms)
+static void heal_end(struct heal *h, uint64_t now_ms)
 {
     h->state = SOUND;
     h->why[0] = '\0';
@@ -200,13 +200,13 @@ static void end(struct heal *h, uint64_t now_ms)
     logger_info(h->o.logger, "store",
                 "the database has been made anew and is in use again at index %" PRIu64,
                 applier_index(h->o.applier));
-    if (is_alone(h)) confirmed(h);
+    if (heal_is_alone(h)) heal_confirmed(h);
     h->o.ports->changed(h->o.host);
 }
 
 /* --- an entry that nobody gets past ------------------------------------------------ */
 
-static void skip(struct heal *h, uint64_t now_ms)
+static void heal_skip(struct heal *h, uint64_t now_ms)
 {
     uint64_t index = h->stopped;
 
@@ -217,24 +217,25 @@ static void skip(struct heal *h, uint64_t now_ms)
     h->has_reread = false;
     snprintf(h->why, sizeof h->why,
              "skips entry %" PRIu64 " for good, at which every voter had to stop", index);
-    begin(h, index, now_ms);
+    heal_begin(h, index, now_ms);
     h->next_ms = now_ms;
 }
 
 /* True: it was, and is skipped now. */
-static bool skip_if_all_stopped(struct heal *h, uint64_t now_ms)
+static bool heal_skip_if_all_stopped(struct heal *h, uint64_t now_ms)
 {
     const struct raft_config *c = raft_config(h->o.raft);
 
-    if (h->stopped == 0 || !leads(h)) return false;
+    if (h->stopped == 0 || !heal_leads(h)) return false;
     standstill_hear(&h->standstill, c, h->o.id, h->stopped);
-    if (standstill_at(&h->standstill, h->o.raft, h->stopped)) skip(h, now_ms);
+    if (standstill_at(&h->standstill, h->o.raft, h->stopped)) heal_skip(h, now_ms);
     return h->stopped == 0;
 }
 
 /* What a majority has gone past this node need not try.  If it cannot be written, that is
  * no worse than not to have heard of it. */
-static void hear_skipped(struct heal *h, const struct raft_message *m, uint64_t now_ms)
+static void heal_hear_skipped(struct heal *h, const struct raft_message *m,
+                              uint64_t now_ms)
 {
     for (size_t i = 0; i < m->n_skipped && now_ms >= h->skip_ms; i++)
         if (!skips_has(h->o.skips, m->skipped[i], 0) &&
@@ -244,7 +245,7 @@ static void hear_skipped(struct heal *h, const struct raft_message *m, uint64_t 
 
 /* The newest that the receiver may still come to.  An operator may have told this node
  * alone to skip one (skip.h), so it spreads only what a majority agrees with. */
-static void tell_skipped(const struct heal *h, struct raft_message *m)
+static void heal_tell_skipped(const struct heal *h, struct raft_message *m)
 {
     const struct skips *s = h->o.skips;
 
@@ -260,7 +261,7 @@ static void tell_skipped(const struct heal *h, struct raft_message *m)
 /* --- opinions --------------------------------------------------------------------- */
 
 /* A majority has that hash at index. */
-static void compare(struct heal *h, uint64_t index, uint64_t hash, uint64_t now_ms)
+static void heal_compare(struct heal *h, uint64_t index, uint64_t hash, uint64_t now_ms)
 {
     bool trusted = applier_is_trusted(h->o.applier); /* first: it may become so now */
     uint64_t mine = applier_hash_at(h->o.applier, index);
@@ -268,14 +269,14 @@ static void compare(struct heal *h, uint64_t index, uint64_t hash, uint64_t now_
     if (index == 0 || hash == 0 || mine == 0 || !trusted) return;
     if (mine == hash && index > h->vouched_to) h->vouched_to = index;
     if (mine != hash) {
-        is_wrong(h, index, now_ms);
+        heal_is_wrong(h, index, now_ms);
     } else if (h->state == SOUND && index >= h->until) {
-        confirmed(h);
+        heal_confirmed(h);
     }
 }
 
 /* Some have other data than this node at index, and no majority can tell who is right. */
-static void look_at_own(struct heal *h, uint64_t index, uint64_t now_ms)
+static void heal_look_at_own(struct heal *h, uint64_t index, uint64_t now_ms)
 {
     if (h->state != SOUND || h->has_reread) return;
     if (index > h->until) h->until = index;
@@ -288,18 +289,18 @@ static void look_at_own(struct heal *h, uint64_t index, uint64_t now_ms)
         "this node %s; its database is made anew from its own newest snapshot and "
         "log, to see whether that makes a difference",
         h->why);
-    enter(h, REREADING, now_ms);
+    heal_enter(h, REREADING, now_ms);
     h->doubted_only = true;
 }
 
-static void no_majority(struct heal *h, uint64_t now_ms)
+static void heal_no_majority(struct heal *h, uint64_t now_ms)
 {
     const struct raft_config *c = raft_config(h->o.raft);
     const struct raft_member *next = jury_next(&h->jury, c, h->o.id);
 
     h->doubted[0] = '\0';
     if (next && strcmp(next->id, h->o.id) == 0) {
-        look_at_own(h, h->jury.place, now_ms);
+        heal_look_at_own(h, h->jury.place, now_ms);
     } else if (next) {
         snprintf(h->doubted, sizeof h->doubted, "%s", next->id);
     } else if (!h->split_told) {
@@ -314,23 +315,23 @@ static void no_majority(struct heal *h, uint64_t now_ms)
     }
 }
 
-static void decide(struct heal *h, uint64_t now_ms)
+static void heal_decide(struct heal *h, uint64_t now_ms)
 {
     switch (jury_decide(&h->jury, raft_config(h->o.raft), h->o.patience_ms, now_ms)) {
     case JURY_OPEN: break;
     case JURY_AGREED:
         h->doubted[0] = '\0';
         h->split_told = false;
-        compare(h, h->jury.agreed_index, h->jury.agreed_hash, now_ms);
+        heal_compare(h, h->jury.agreed_index, h->jury.agreed_hash, now_ms);
         break;
     case JURY_SILENT: h->doubted[0] = '\0'; break;
-    case JURY_SPLIT: no_majority(h, now_ms); break;
+    case JURY_SPLIT: heal_no_majority(h, now_ms); break;
     }
 }
 
 /* What this node has at place.  *hash 0: it takes back what it told, which was of a
  * database that has been made anew since.  False: it has nothing to tell. */
-static bool opinion(struct heal *h, uint64_t place, uint64_t *hash)
+static bool heal_opinion(struct heal *h, uint64_t place, uint64_t *hash)
 {
     uint64_t trust = applier_trust(h->o.applier);
 
@@ -342,7 +343,7 @@ static bool opinion(struct heal *h, uint64_t place, uint64_t *hash)
 }
 
 /* The leader's next question, if it is time for one and there is something new to ask. */
-static void ask_jury(struct heal *h, uint64_t now_ms)
+static void heal_ask_jury(struct heal *h, uint64_t now_ms)
 {
     struct jury *j = &h->jury;
     uint64_t index, hash;
@@ -355,15 +356,15 @@ static void ask_jury(struct heal *h, uint64_t now_ms)
         h->led_ms = now_ms;
         h->split_told = false;
     }
-    if (!j->over && opinion(h, j->place, &hash))
+    if (!j->over && heal_opinion(h, j->place, &hash))
         jury_hear(j, raft_config(h->o.raft), h->o.id, j->place, hash);
-    decide(h, now_ms);
+    heal_decide(h, now_ms);
     if ((j->place && !j->over) || now_ms - j->since_ms < ROUND_MS) return;
     applier_progress(h->o.applier, &index, &hash);
     if (hash == 0 || index == j->agreed_index) return;
     if (!applier_is_trusted(h->o.applier)) return;
     jury_ask(j, raft_config(h->o.raft), h->o.id, index, hash, now_ms);
-    if (node_mutation(NODE_MUT_LEADER_IS_RIGHT)) {
+    if (mutation_made(NODE_MUT_LEADER_IS_RIGHT)) {
         j->agreed_index = index;
         j->agreed_hash = hash;
         j->over = true;
@@ -372,7 +373,7 @@ static void ask_jury(struct heal *h, uint64_t now_ms)
 
 /* --- messages --------------------------------------------------------------------- */
 
-static void seal_append(struct heal *h, struct raft_message *m)
+static void heal_seal_append(struct heal *h, struct raft_message *m)
 {
     m->hash_index = h->jury.over ? 0 : h->jury.place;
     m->agreed_index = h->jury.agreed_index;
@@ -380,19 +381,19 @@ static void seal_append(struct heal *h, struct raft_message *m)
     if (strcmp(m->to, h->doubted) == 0) m->doubted = h->jury.place;
     m->skip = standstill_of(&h->standstill, raft_config(h->o.raft), m->to);
     if (!skips_has(h->o.skips, m->skip, 0)) m->skip = 0;
-    tell_skipped(h, m);
+    heal_tell_skipped(h, m);
 }
 
-static void seal_answer(struct heal *h, struct raft_message *m, uint64_t now_ms)
+static void heal_seal_answer(struct heal *h, struct raft_message *m, uint64_t now_ms)
 {
-    if (opinion(h, h->place, &m->hash)) m->hash_index = h->place;
+    if (heal_opinion(h, h->place, &m->hash)) m->hash_index = h->place;
     m->stopped = h->stopped;
     if (h->state != ASKING || now_ms < h->next_ms || h->o.ports->copying(h->o.host))
         return;
     m->wanted = h->until;
     if (raft_snapshot_index(h->o.raft) > m->wanted)
         m->wanted = raft_snapshot_index(h->o.raft);
-    h->next_ms = now_ms + ASK_MS + pause_ms(h) / 2;
+    h->next_ms = now_ms + ASK_MS + heal_pause_ms(h) / 2;
 }
 
 void heal_seal(struct heal *h, struct raft_message *messages, size_t n, uint64_t now_ms)
@@ -401,22 +402,22 @@ void heal_seal(struct heal *h, struct raft_message *messages, size_t n, uint64_t
         struct raft_message *m = &messages[i];
 
         if (m->type == RAFT_MSG_APPEND)
-            seal_append(h, m);
+            heal_seal_append(h, m);
         else if (m->type == RAFT_MSG_APPEND_REPLY)
-            seal_answer(h, m, now_ms);
+            heal_seal_answer(h, m, now_ms);
     }
 }
 
 void heal_heard(struct heal *h, const struct raft_message *m, uint64_t now_ms)
 {
     if (m->term != raft_term(h->o.raft)) return;
-    if (m->type == RAFT_MSG_APPEND && !leads(h)) {
+    if (m->type == RAFT_MSG_APPEND && !heal_leads(h)) {
         h->place = m->hash_index;
-        compare(h, m->agreed_index, m->agreed_hash, now_ms);
-        if (m->doubted) look_at_own(h, m->doubted, now_ms);
-        if (m->skip && m->skip == h->stopped) skip(h, now_ms);
-        hear_skipped(h, m, now_ms);
-    } else if (m->type == RAFT_MSG_APPEND_REPLY && leads(h)) {
+        heal_compare(h, m->agreed_index, m->agreed_hash, now_ms);
+        if (m->doubted) heal_look_at_own(h, m->doubted, now_ms);
+        if (m->skip && m->skip == h->stopped) heal_skip(h, now_ms);
+        heal_hear_skipped(h, m, now_ms);
+    } else if (m->type == RAFT_MSG_APPEND_REPLY && heal_leads(h)) {
         jury_hear(&h->jury, raft_config(h->o.raft), m->from, m->hash_index, m->hash);
         standstill_hear(&h->standstill, raft_config(h->o.raft), m->from, m->stopped);
         if (m->wanted && m->wanted <= applier_index(h->o.applier) && heal_is_sound(h))
@@ -430,16 +431,16 @@ enum heal_verdict heal_may_keep(const struct heal *h, uint64_t index, uint64_t s
     uint64_t applied, hash;
 
     if (!heal_is_sound(h) || h->state == REREADING) return HEAL_NO;
-    if (is_alone(h) || h->vouched_to >= index) return HEAL_YES;
+    if (heal_is_alone(h) || h->vouched_to >= index) return HEAL_YES;
     applier_progress(h->o.applier, &applied, &hash);
     if (hash == 0) return HEAL_YES; /* a cluster of an older version: nobody compares */
-    if (leads(h) && h->jury.differ && !h->split_told) return HEAL_NOT_YET;
+    if (heal_leads(h) && h->jury.differ && !h->split_told) return HEAL_NOT_YET;
     if (raft_leader(h->o.raft)[0] ==
         '\0') /* nothing is written that a snapshot lets go */
         return now_ms - since_ms < h->o.patience_ms ? HEAL_NOT_YET : HEAL_NO;
     if (since_ms < h->leader_ms) since_ms = h->leader_ms;
     /* Only the leader hears who differs.  Others wait until it would have told them. */
-    return now_ms - since_ms < (leads(h) ? 1 : 3) * (uint64_t)h->o.patience_ms
+    return now_ms - since_ms < (heal_leads(h) ? 1 : 3) * (uint64_t)h->o.patience_ms
                ? HEAL_NOT_YET
                : HEAL_YES;
 }
@@ -448,7 +449,7 @@ bool heal_may_spread(const struct heal *h, uint64_t index, uint64_t now_ms)
 {
     const struct jury *j = &h->jury;
 
-    if (!heal_is_sound(h) || !leads(h) || h->led_term != raft_term(h->o.raft))
+    if (!heal_is_sound(h) || !heal_leads(h) || h->led_term != raft_term(h->o.raft))
         return false;
     if (h->vouched_to >= index || h->split_told) return true;
     return !j->differ && now_ms - h->led_ms > h->o.patience_ms / 4;
@@ -460,7 +461,7 @@ void heal_begin_without(struct heal *h, const struct why *why, uint64_t now_ms)
 {
     snprintf(h->why, sizeof h->why, "cannot read its newest snapshot: %s", why->text);
     h->has_reread = true;
-    begin(h, raft_snapshot_index(h->o.raft), now_ms);
+    heal_begin(h, raft_snapshot_index(h->o.raft), now_ms);
 }
 
 void heal_cannot_read(struct heal *h, const struct why *why, uint64_t now_ms)
@@ -468,19 +469,19 @@ void heal_cannot_read(struct heal *h, const struct why *why, uint64_t now_ms)
     snprintf(h->why, sizeof h->why, "%s", why->text);
     /* Damage stays where it is, and rereading would come to the same place.  A disk that
      * failed once may have what it had. */
-    h->may_pass = why->code == ERR_IO || lacks_room(why);
+    h->may_pass = why->code == ERR_IO || heal_lacks_room(why);
     if (!h->may_pass) h->has_reread = true;
-    begin(h, raft_commit(h->o.raft), now_ms);
+    heal_begin(h, raft_commit(h->o.raft), now_ms);
 }
 
 /* A newer version has acknowledged it.  (blame_is_sure() has the same code.) */
-static bool is_too_new(const struct why *why, bool ends_us)
+static bool heal_is_too_new(const struct why *why, bool ends_us)
 {
     return why->code == ERR_UNSUPPORTED && !ends_us;
 }
 
 /* Until when it tries again; NULL: no time makes a difference. */
-static const char *until(const struct why *why, bool again)
+static const char *heal_until(const struct why *why, bool again)
 {
     switch (why->code) {
     case ERR_BUSY: return "it can";
@@ -495,7 +496,7 @@ static const char *until(const struct why *why, bool again)
 
 /* Somebody may have heard of its success, so it must not be left out, and it is not the
  * reason.  One that ends this process is, unless it is certain. */
-static bool was_applied(const struct heal *h, uint64_t index, bool ends_us)
+static bool heal_was_applied(const struct heal *h, uint64_t index, bool ends_us)
 {
     uint64_t last, term;
 
@@ -505,8 +506,8 @@ static bool was_applied(const struct heal *h, uint64_t index, bool ends_us)
 }
 
 /* The way past an entry that is the reason itself. */
-static void say_way(struct heal *h, uint64_t index, bool ends_us, int len,
-                    const struct why *why)
+static void heal_say_way(struct heal *h, uint64_t index, bool ends_us, int len,
+                         const struct why *why)
 {
     static const char *const ways[2][2][2] = {
         {{"if every node says so, stop them all, run", " for each of them"},
@@ -514,9 +515,9 @@ static void say_way(struct heal *h, uint64_t index, bool ends_us, int len,
         {{"if every node says so though all disks are well, stop them all, run",
           " for each of them"},
          {"if it says so though its disk is well, run", ""}}};
-    const char *const *way = ways[why->code == ERR_IO][is_alone(h)];
+    const char *const *way = ways[why->code == ERR_IO][heal_is_alone(h)];
 
-    if (was_applied(h, index, ends_us)) {
+    if (heal_was_applied(h, index, ends_us)) {
         if (ends_us)
             snprintf(h->why + len, sizeof h->why - (size_t)len,
                      "; this node has applied it before: start it with the version and "
@@ -525,7 +526,7 @@ static void say_way(struct heal *h, uint64_t index, bool ends_us, int len,
     }
     snprintf(h->why + len, sizeof h->why - (size_t)len,
              "; %s `rqlited -skip-entry %" PRIu64 " %.200s`%s, and start %s again%s",
-             way[0], index, h->o.data_dir, way[1], is_alone(h) ? "it" : "them",
+             way[0], index, h->o.data_dir, way[1], heal_is_alone(h) ? "it" : "them",
              blame_never_applied(h->o.blame, index)
                  ? ""
                  : "; but somebody may have been told that it was written");
@@ -533,21 +534,21 @@ static void say_way(struct heal *h, uint64_t index, bool ends_us, int len,
 
 /* Which entry, and what helps: time, another version, or once it has failed again, the way
  * past it. */
-static void say_entry(struct heal *h, uint64_t index, bool ends_us, bool again,
-                      const struct why *why)
+static void heal_say_entry(struct heal *h, uint64_t index, bool ends_us, bool again,
+                           const struct why *why)
 {
-    const char *then = until(why, again);
+    const char *then = heal_until(why, again);
     int len = snprintf(h->why, sizeof h->why, "could not apply entry %" PRIu64 ": %.150s",
                        index, why->text);
 
     if (then)
         len += snprintf(h->why + len, sizeof h->why - (size_t)len,
                         "; it tries again until %s", then);
-    if (is_too_new(why, ends_us))
+    if (heal_is_too_new(why, ends_us))
         snprintf(h->why + len, sizeof h->why - (size_t)len,
                  "; start the newer version again");
     else if (again && why->code != ERR_BUSY) /* no entry is the reason for that */
-        say_way(h, index, ends_us, len, why);
+        heal_say_way(h, index, ends_us, len, why);
 }
 
 void heal_not_applied(struct heal *h, const struct why *why, uint64_t now_ms)
@@ -560,18 +561,18 @@ void heal_not_applied(struct heal *h, const struct why *why, uint64_t now_ms)
     h->stopped = ends_us && blame_never_applied(h->o.blame, index) ? index : 0;
     if (ends_us) h->has_reread = true; /* it was applied anew at each start */
     again = index && sure && (h->has_reread || index == h->lacked_at);
-    h->lacked_at = sure && lacks_room(why) ? index : 0;
+    h->lacked_at = sure && heal_lacks_room(why) ? index : 0;
     /* Or it has yet to be found out which entry it is. */
-    if (lacks_room(why) || (index && !sure)) h->has_reread = false;
+    if (heal_lacks_room(why) || (index && !sure)) h->has_reread = false;
     if (index)
-        say_entry(h, index, ends_us, again, why);
+        heal_say_entry(h, index, ends_us, again, why);
     else
         snprintf(h->why, sizeof h->why, "could not make its database anew: %s",
                  why->text);
-    if (skip_if_all_stopped(h, now_ms)) return;
-    h->may_pass = !ends_us && !is_too_new(why, ends_us);
-    begin(h, index, now_ms);
-    try_soon(h, why, now_ms);
+    if (heal_skip_if_all_stopped(h, now_ms)) return;
+    h->may_pass = !ends_us && !heal_is_too_new(why, ends_us);
+    heal_begin(h, index, now_ms);
+    heal_try_soon(h, why, now_ms);
 }
 
 void heal_damaged(struct heal *h, const char *what, uint64_t now_ms)
@@ -579,7 +580,7 @@ void heal_damaged(struct heal *h, const char *what, uint64_t now_ms)
     if (h->state != SOUND || !applier_is_trusted(h->o.applier)) return; /* at it */
     snprintf(h->why, sizeof h->why, "has a damaged disk: %s", what);
     h->has_reread = false; /* nothing is wrong with what the snapshot and the log say */
-    begin(h, applier_index(h->o.applier), now_ms);
+    heal_begin(h, applier_index(h->o.applier), now_ms);
 }
 
 void heal_superseded(struct heal *h, uint64_t now_ms)
@@ -599,15 +600,15 @@ void heal_superseded(struct heal *h, uint64_t now_ms)
             "), whose data count",
             raft_config(h->o.raft)->old_last);
     h->has_reread = true; /* what is here is sound, but of no use */
-    begin(h, raft_commit(h->o.raft), now_ms);
+    heal_begin(h, raft_commit(h->o.raft), now_ms);
 }
 
 void heal_reread(struct heal *h, const struct why *why, uint64_t now_ms)
 {
     if (h->state != REREADING) return;
-    h->has_reread = !lacks_room(why);
+    h->has_reread = !heal_lacks_room(why);
     if (why->code == ERR_OK) {
-        if (applier_is_trusted(h->o.applier)) distrust(h, now_ms);
+        if (applier_is_trusted(h->o.applier)) heal_distrust(h, now_ms);
     } else if (h->doubted_only) { /* what is in use may be the last good copy */
         logger_warn(
             h->o.logger, "store",
@@ -618,8 +619,8 @@ void heal_reread(struct heal *h, const struct why *why, uint64_t now_ms)
         h->why[0] = '\0';
     } else {
         snprintf(h->why, sizeof h->why, "cannot read its newest snapshot: %s", why->text);
-        begin(h, raft_snapshot_index(h->o.raft), now_ms);
-        try_soon(h, why, now_ms);
+        heal_begin(h, raft_snapshot_index(h->o.raft), now_ms);
+        heal_try_soon(h, why, now_ms);
     }
 }
 
@@ -634,25 +635,25 @@ void heal_restored(struct heal *h, uint64_t index, uint64_t now_ms)
 
 /* What was made anew may be as wrong as before: it is served when a majority has the
  * same, or if nobody can tell for long. */
-static bool is_confirmed(struct heal *h, uint64_t now_ms)
+static bool heal_is_confirmed(struct heal *h, uint64_t now_ms)
 {
     uint64_t index, hash;
 
     if (applier_index(h->o.applier) < h->until) return false;
     if (h->caught_up_ms == 0) h->caught_up_ms = now_ms;
     applier_progress(h->o.applier, &index, &hash);
-    if (h->doubted_only || is_alone(h) || hash == 0) return true;
+    if (h->doubted_only || heal_is_alone(h) || hash == 0) return true;
     return (h->vouched_to && h->vouched_to >= h->until) ||
            now_ms - h->caught_up_ms >= 3 * (uint64_t)h->o.patience_ms;
 }
 
 /* Somebody else should lead, best one who has what was agreed. */
-static void hand_over(struct heal *h, uint64_t now_ms)
+static void heal_hand_over(struct heal *h, uint64_t now_ms)
 {
     const struct raft_config *c = raft_config(h->o.raft);
     const struct raft_member *to;
 
-    if (now_ms < h->hand_over_ms || h->doubted_only || is_alone(h)) return;
+    if (now_ms < h->hand_over_ms || h->doubted_only || heal_is_alone(h)) return;
     h->hand_over_ms = now_ms + HAND_OVER_MS;
     to = jury_successor(&h->jury, c, h->o.id);
     if (h->stopped) to = standstill_exception(&h->standstill, c);
@@ -666,16 +667,16 @@ void heal_tick(struct heal *h, uint64_t now_ms)
         h->leader_term = raft_term(h->o.raft);
         h->leader_ms = now_ms;
     }
-    if (leads(h)) ask_jury(h, now_ms);
+    if (heal_leads(h)) heal_ask_jury(h, now_ms);
     if (h->state == SOUND) return;
-    (void)skip_if_all_stopped(h, now_ms);
-    if (!heal_is_sound(h) && leads(h)) hand_over(h, now_ms);
+    (void)heal_skip_if_all_stopped(h, now_ms);
+    if (!heal_is_sound(h) && heal_leads(h)) heal_hand_over(h, now_ms);
     if (h->state == ASKING && now_ms >= h->reread_ms) {
         if (h->o.ports->copying(
                 h->o.host)) { /* perhaps with the snapshot that it waits for */
             h->reread_ms = now_ms + ASK_MS;
         } else {
-            enter(h, REREADING, now_ms);
+            heal_enter(h, REREADING, now_ms);
             h->next_ms = now_ms; /* it has paused */
         }
     }
@@ -684,8 +685,8 @@ void heal_tick(struct heal *h, uint64_t now_ms)
         if (!h->under_way) h->next_ms = now_ms + LOOK_MS;
     }
     if (h->state != CATCHING_UP) return;
-    if (is_confirmed(h, now_ms))
-        end(h, now_ms);
+    if (heal_is_confirmed(h, now_ms))
+        heal_end(h, now_ms);
     else
         h->next_ms = now_ms + LOOK_MS;
 }

@@ -5,14 +5,14 @@
 
 enum { SILENCES = 6 }; /* rounds; who looks at its own data is silent for a while, too */
 
-static size_t position(const struct raft_config *c, const char *id)
+static size_t jury_position(const struct raft_config *c, const char *id)
 {
     const struct raft_member *m = raft_config_find(c, id);
 
     return m ? (size_t)(m - c->members) : c->n;
 }
 
-static bool same_members(const struct jury *j, const struct raft_config *c)
+static bool jury_same_members(const struct jury *j, const struct raft_config *c)
 {
     return j->config_index == c->index && j->n == c->n;
 }
@@ -20,9 +20,9 @@ static bool same_members(const struct jury *j, const struct raft_config *c)
 void jury_ask(struct jury *j, const struct raft_config *c, const char *self,
               uint64_t place, uint64_t hash, uint64_t now_ms)
 {
-    size_t me = position(c, self);
+    size_t me = jury_position(c, self);
 
-    if (!same_members(j, c)) memset(j->has_looked, 0, sizeof j->has_looked);
+    if (!jury_same_members(j, c)) memset(j->has_looked, 0, sizeof j->has_looked);
     memset(j->told, 0, sizeof j->told);
     j->config_index = c->index;
     j->n = c->n;
@@ -38,14 +38,14 @@ void jury_hear(struct jury *j, const struct raft_config *c, const char *from,
 {
     size_t at;
 
-    if (j->over || place == 0 || place != j->place || !same_members(j, c)) return;
-    at = position(c, from);
+    if (j->over || place == 0 || place != j->place || !jury_same_members(j, c)) return;
+    at = jury_position(c, from);
     if (at == c->n || j->told[at] == hash) return;
     j->told[at] = hash;
     j->news = true;
 }
 
-static size_t count(const struct jury *j, const struct raft_config *c, uint64_t hash)
+static size_t jury_count(const struct jury *j, const struct raft_config *c, uint64_t hash)
 {
     size_t n = 0;
 
@@ -53,7 +53,7 @@ static size_t count(const struct jury *j, const struct raft_config *c, uint64_t 
     return n;
 }
 
-static void agree(struct jury *j, uint64_t hash)
+static void jury_agree(struct jury *j, uint64_t hash)
 {
     j->agreed_index = j->place;
     j->agreed_hash = hash;
@@ -69,7 +69,7 @@ enum jury_verdict jury_decide(struct jury *j, const struct raft_config *c,
     bool differ = false;
 
     if (j->over || j->place == 0) return JURY_OPEN;
-    j->over = !same_members(j, c);
+    j->over = !jury_same_members(j, c);
     if (j->over) return JURY_SILENT;
     if (!j->news && !waited) return JURY_OPEN;
     j->news = false;
@@ -77,14 +77,14 @@ enum jury_verdict jury_decide(struct jury *j, const struct raft_config *c,
         if (!c->members[i].voter || j->told[i] == 0) continue;
         if (first == 0) first = j->told[i];
         differ = differ || j->told[i] != first;
-        if (count(j, c, j->told[i]) <= voters / 2) continue;
-        agree(j, j->told[i]);
+        if (jury_count(j, c, j->told[i]) <= voters / 2) continue;
+        jury_agree(j, j->told[i]);
         j->over = true;
         j->differ = false;
         return JURY_AGREED;
     }
     j->differ = j->differ || differ;
-    if (count(j, c, 0) > 0 && !waited) return JURY_OPEN;
+    if (jury_count(j, c, 0) > 0 && !waited) return JURY_OPEN;
     j->over = true;
     if (differ) j->silences = 0;
     if (differ || (j->differ && ++j->silences >= SILENCES)) return JURY_SPLIT;
@@ -94,7 +94,7 @@ enum jury_verdict jury_decide(struct jury *j, const struct raft_config *c,
 const struct raft_member *jury_next(struct jury *j, const struct raft_config *c,
                                     const char *self)
 {
-    size_t me = position(c, self);
+    size_t me = jury_position(c, self);
     uint64_t mine = me < c->n ? j->told[me] : 0;
 
     for (int equal = 0; equal < 2; equal++) {
@@ -114,7 +114,7 @@ const struct raft_member *jury_next(struct jury *j, const struct raft_config *c,
 const struct raft_member *jury_successor(const struct jury *j,
                                          const struct raft_config *c, const char *self)
 {
-    for (size_t i = 0; i < c->n && same_members(j, c); i++)
+    for (size_t i = 0; i < c->n && jury_same_members(j, c); i++)
         if (c->members[i].voter && strcmp(c->members[i].id, self) != 0 &&
             j->told[i] != 0 && j->told[i] == j->agreed_hash &&
             j->place == j->agreed_index)

@@ -36,8 +36,8 @@ static uint64_t room_now_ms(const struct room *r)
 
 /* --- is there room? --------------------------------------------------------------- */
 
-static void tell_space(const struct room *r, bool low, uint64_t bytes, const char *where,
-                       const char *path)
+static void room_tell_space(const struct room *r, bool low, uint64_t bytes,
+                            const char *where, const char *path)
 {
     char left[TEXT_SIZE_MAX];
 
@@ -56,7 +56,7 @@ const char *room_awaited(const struct room *r)
                                              : NULL;
 }
 
-static bool log_hangs(const struct room *r)
+static bool room_log_hangs(const struct room *r)
 {
     uint64_t since = atomic_load(&r->log_since_ns), now;
 
@@ -67,7 +67,7 @@ static bool log_hangs(const struct room *r)
 
 bool room_hangs(const struct room *r)
 {
-    return log_hangs(r) || atomic_load(&r->database_hangs);
+    return room_log_hangs(r) || atomic_load(&r->database_hangs);
 }
 
 void room_watch_database(struct room *r, uint64_t now_ms)
@@ -97,7 +97,7 @@ void room_tell_hanging(struct room *r)
     if (hangs)
         logger_error(r->o.logger, "store",
                      "the disk does not answer, the %s waits for it",
-                     log_hangs(r) ? "log" : "database");
+                     room_log_hangs(r) ? "log" : "database");
     else
         logger_info(r->o.logger, "store", "the disk answers again");
 }
@@ -106,7 +106,7 @@ void room_explain(const struct room *r, struct why *why)
 {
     if (!room_awaited(r))
         (void)why_set(why, ERR_NO_SPACE, "the disk does not answer, the %s waits for it",
-                      log_hangs(r) ? "log" : "database");
+                      room_log_hangs(r) ? "log" : "database");
     else if (atomic_load(&r->log_gone))
         (void)why_set(why, ERR_NO_SPACE, "the files of the log were removed or replaced");
     else
@@ -123,7 +123,7 @@ void room_status(const struct room *r, struct doc *store)
     doc_add_text(store, "disk", why.text);
 }
 
-static bool has_no_room(const struct room *r)
+static bool room_has_no_room(const struct room *r)
 {
     return r->space.low || r->space.database.low;
 }
@@ -134,19 +134,21 @@ bool room_is_low(struct room *r)
     uint64_t now = room_now_ms(r);
     bool changed;
 
-    if (room_hangs(r)) return has_no_room(r) || room_awaited(r); /* don't go near it */
+    if (room_hangs(r))
+        return room_has_no_room(r) || room_awaited(r); /* don't go near it */
     s->snapshot_bytes = r->o.ports->snapshot_bytes(r->o.host);
     (void)space_low(s, now, &changed);
-    if (changed) tell_space(r, s->low, s->free_bytes, "on the disk of ", r->o.data_dir);
+    if (changed)
+        room_tell_space(r, s->low, s->free_bytes, "on the disk of ", r->o.data_dir);
     s->database.bytes = db_bytes(r->o.db);
     s->database.unused = db_bytes_unused(r->o.db);
     (void)space_database_low(s, now, &changed);
     if (changed && !s->low) /* else it has been said */
-        tell_space(r, s->database.low,
-                   s->database.left + (s->database.low ? 0 : s->database.unused),
-                   r->o.on_disk ? "for " : "of the memory",
-                   r->o.on_disk ? r->o.db_path : "");
-    return has_no_room(r) || room_awaited(r);
+        room_tell_space(r, s->database.low,
+                        s->database.left + (s->database.low ? 0 : s->database.unused),
+                        r->o.on_disk ? "for " : "of the memory",
+                        r->o.on_disk ? r->o.db_path : "");
+    return room_has_no_room(r) || room_awaited(r);
 }
 
 /* --- the other members ------------------------------------------------------------ */
@@ -178,7 +180,7 @@ void room_heard(struct room *r, const struct raft_message *m)
     r->told[i].room = m->room;
 }
 
-static bool is_voter(const struct room *r, const char *id)
+static bool room_is_voter(const struct room *r, const char *id)
 {
     const struct raft_member *m = raft_config_find(raft_config(r->o.raft), id);
 
@@ -186,7 +188,7 @@ static bool is_voter(const struct room *r, const char *id)
 }
 
 /* Could no majority take it if so many voters have no room for it? */
-static bool too_many(const struct room *r, size_t without)
+static bool room_too_many(const struct room *r, size_t without)
 {
     size_t voters = without > 0 ? raft_config_voters(raft_config(r->o.raft)) : 0;
 
@@ -194,12 +196,12 @@ static bool too_many(const struct room *r, size_t without)
 }
 
 /* Would so many voters have no room that no majority could take an entry?  text: who. */
-static bool majority_full(const struct room *r, char *text, size_t size)
+static bool room_majority_full(const struct room *r, char *text, size_t size)
 {
     size_t full = 0, len = 0;
 
     for (size_t i = 0; i < r->n_told; i++) {
-        if (!r->told[i].full || !is_voter(r, r->told[i].id)) continue;
+        if (!r->told[i].full || !room_is_voter(r, r->told[i].id)) continue;
         if (full == 0)
             len = (size_t)snprintf(text, size, "%s on node",
                                    r->told[i].full == FULL_DATABASE && !r->o.on_disk
@@ -210,12 +212,12 @@ static bool majority_full(const struct room *r, char *text, size_t size)
                                     r->told[i].id);
         full++;
     }
-    return too_many(r, full);
+    return room_too_many(r, full);
 }
 
 /* What is left for the database where it is the least, but for so few voters that a
  * majority can do without them.  *whose: NULL for this node. */
-static uint64_t left_to_majority(const struct room *r, const char **whose)
+static uint64_t room_left_to_majority(const struct room *r, const char **whose)
 {
     uint64_t least = r->space.database.left;
 
@@ -224,11 +226,11 @@ static uint64_t left_to_majority(const struct room *r, const char **whose)
         uint64_t room = r->told[i].room;
         size_t without = 0;
 
-        if (room == 0 || room - 1 >= least || !is_voter(r, r->told[i].id)) continue;
+        if (room == 0 || room - 1 >= least || !room_is_voter(r, r->told[i].id)) continue;
         for (size_t k = 0; k < r->n_told; k++)
             without += r->told[k].room != 0 && r->told[k].room <= room &&
-                       is_voter(r, r->told[k].id);
-        if (!too_many(r, without)) continue;
+                       room_is_voter(r, r->told[k].id);
+        if (!room_too_many(r, without)) continue;
         least = room - 1;
         *whose = r->told[i].id;
     }
@@ -243,7 +245,7 @@ uint32_t room_growth(struct room *r)
 
     if (r->growth.pages > 0 && now < r->growth.look_ms) return r->growth.pages;
     r->growth.look_ms = now + LOOK_MS;
-    left = left_to_majority(r, &whose);
+    left = room_left_to_majority(r, &whose);
     return r->growth.pages =
                space_growth(left < r->space.free_bytes ? left : r->space.free_bytes);
 }
@@ -260,7 +262,7 @@ bool room_is_full_at(const struct room *r, const char *id)
 /* The voter with room that lacks the least; who did not come to lead the last time comes
  * after the others, for its disk may not answer either.  NULL: there is none, or with it
  * there would be no majority that has room. */
-static const char *successor(const struct room *r, uint64_t now_ms)
+static const char *room_successor(const struct room *r, uint64_t now_ms)
 {
     const struct raft_config *c = raft_config(r->o.raft);
     struct raft_peer_view p, best = {0};
@@ -278,7 +280,7 @@ static const char *successor(const struct room *r, uint64_t now_ms)
     return room > raft_config_voters(c) / 2 ? best.id : NULL;
 }
 
-static bool may_hand_over(const struct room *r, uint64_t now_ms)
+static bool room_may_hand_over(const struct room *r, uint64_t now_ms)
 {
     uint64_t pause = r->displaced.term == raft_term(r->o.raft) ? AGAIN_MS : LEAD_MS;
 
@@ -299,8 +301,8 @@ void room_hand_over(struct room *r)
     const char *to;
 
     if (raft_role(r->o.raft) != RAFT_LEADER || r->displaced.under_way) return;
-    if (!has_no_room(r) && !room_awaited(r) && !room_hangs(r)) return;
-    if (!may_hand_over(r, now) || (to = successor(r, now)) == NULL) return;
+    if (!room_has_no_room(r) && !room_awaited(r) && !room_hangs(r)) return;
+    if (!room_may_hand_over(r, now) || (to = room_successor(r, now)) == NULL) return;
     snprintf(r->displaced.to, sizeof r->displaced.to, "%s", to);
     r->displaced.term = term;
     r->displaced.since_ms = now;
@@ -336,7 +338,7 @@ void room_handed_over(struct room *r, bool closing)
 
 static const char BLANK[] = " \t\r\n\f;";
 
-static bool begins(const char *sql, const char *word)
+static bool room_begins(const char *sql, const char *word)
 {
     size_t len = strlen(word);
 
@@ -345,22 +347,22 @@ static bool begins(const char *sql, const char *word)
 
 /* Does it only delete?  Then it is the way out, and taken while there is room for the log
  * at all. */
-static bool is_delete(const char *sql, bool on_disk)
+static bool room_is_delete(const char *sql, bool on_disk)
 {
     bool yes = false;
 
     /* Each semicolon may begin another statement, also one that is only text: such a
      * DELETE is refused, but nothing else gets through. */
     for (sql += strspn(sql, BLANK); *sql; sql += strspn(sql, BLANK)) {
-        yes = begins(sql, "DELETE") || begins(sql, "DROP") ||
-              (!on_disk && begins(sql, "VACUUM")); /* there it takes room itself */
+        yes = room_begins(sql, "DELETE") || room_begins(sql, "DROP") ||
+              (!on_disk && room_begins(sql, "VACUUM")); /* there it takes room itself */
         if (!yes) break;
         sql += strcspn(sql, ";");
     }
     return yes;
 }
 
-static bool only_deletes(const struct room *r, const struct request_execute *c)
+static bool room_only_deletes(const struct room *r, const struct request_execute *c)
 {
     enum {
         MOST = 1 << 20
@@ -374,13 +376,13 @@ static bool only_deletes(const struct room *r, const struct request_execute *c)
     yes = statements_read(&all, &a, c->request->data, c->request->len, NULL) == ERR_OK &&
           all.n > 0;
     for (size_t i = 0; yes && i < all.n; i++)
-        yes = is_delete(all.stmts[i].sql, r->o.on_disk);
+        yes = room_is_delete(all.stmts[i].sql, r->o.on_disk);
     arena_fini(&a);
     return yes;
 }
 
 /* Each piece of it, since some of them, too, are a VACUUM. */
-static bool has_vacuum(const struct request_execute *c)
+static bool room_has_vacuum(const struct request_execute *c)
 {
     enum { MOST = 1024 }; /* bytes of a request that is looked through */
     struct statements all;
@@ -394,7 +396,7 @@ static bool has_vacuum(const struct request_execute *c)
     for (size_t i = 0; i < all.n && !yes; i++)
         for (const char *sql = all.stmts[i].sql; *sql && !yes; sql += strcspn(sql, ";")) {
             sql += strspn(sql, BLANK);
-            yes = begins(sql, "VACUUM");
+            yes = room_begins(sql, "VACUUM");
         }
     arena_fini(&a);
     return yes;
@@ -402,7 +404,7 @@ static bool has_vacuum(const struct request_execute *c)
 
 /* A load and a VACUUM write all of the database, which no entry limits.  What does not fit
  * would be in the log for good, and nobody could go past it. */
-static uint64_t needs(const struct room *r, const struct request_execute *c)
+static uint64_t room_needs(const struct room *r, const struct request_execute *c)
 {
     const struct space *s = &r->space;
     uint64_t kept = s->database.bytes > s->database.unused
@@ -411,16 +413,16 @@ static uint64_t needs(const struct room *r, const struct request_execute *c)
 
     if (c->load_bytes > s->database.bytes)
         return c->load_bytes - s->database.bytes + s->database.least;
-    return c->load_bytes == 0 && kept > s->database.left && has_vacuum(c) ? kept : 0;
+    return c->load_bytes == 0 && kept > s->database.left && room_has_vacuum(c) ? kept : 0;
 }
 
-static bool refuse_large(const struct room *r, struct request_execute *c)
+static bool room_refuse_large(const struct room *r, struct request_execute *c)
 {
     char left[TEXT_SIZE_MAX], more[TEXT_SIZE_MAX], text[500];
-    uint64_t bytes = needs(r, c), most;
+    uint64_t bytes = room_needs(r, c), most;
     const char *whose;
 
-    if (bytes == 0 || (most = left_to_majority(r, &whose)) >= bytes) return false;
+    if (bytes == 0 || (most = room_left_to_majority(r, &whose)) >= bytes) return false;
     text_size(left, most);
     text_size(more, bytes);
     snprintf(text, sizeof text, "%s: %s is left on node %s, and this takes %s",
@@ -436,8 +438,8 @@ bool room_refuse(struct room *r, struct request *c)
     char left[TEXT_SIZE_MAX], text[300];
 
     if (raft_role(r->o.raft) != RAFT_LEADER) return false;
-    if (refuse_large(r, LIST_ITEM(c, struct request_execute, base))) return true;
-    if (!majority_full(r, text, sizeof text) && !low && !r->displaced.under_way)
+    if (room_refuse_large(r, LIST_ITEM(c, struct request_execute, base))) return true;
+    if (!room_majority_full(r, text, sizeof text) && !low && !r->displaced.under_way)
         return false;
     if (low) room_hand_over(r);
     if (r->displaced.under_way) {
@@ -460,7 +462,7 @@ bool room_refuse(struct room *r, struct request *c)
         request_fail(c, ERR_NO_SPACE, text);
         return true;
     }
-    if (only_deletes(r, LIST_ITEM(c, struct request_execute, base))) return false;
+    if (room_only_deletes(r, LIST_ITEM(c, struct request_execute, base))) return false;
     if (low) {
         text_size(left, r->space.low ? r->space.free_bytes : r->space.database.left);
         snprintf(text, sizeof text, "%s: %s is left %s",
@@ -475,7 +477,7 @@ bool room_refuse(struct room *r, struct request *c)
 
 /* --- what waits -------------------------------------------------------------------- */
 
-static void deliver_no_room(struct mail *m, void *host)
+static void room_deliver_no_room(struct mail *m, void *host)
 {
     struct room *r = LIST_ITEM(m, struct room, mail);
 
@@ -484,10 +486,10 @@ static void deliver_no_room(struct mail *m, void *host)
     r->o.ports->make_room(host);
 }
 
-static void tell_no_room(struct room *r)
+static void room_tell_no_room(struct room *r)
 {
     if (atomic_exchange(&r->posted, true)) return;
-    (void)!r->o.ports->back(r->o.host, &r->mail, deliver_no_room);
+    (void)!r->o.ports->back(r->o.host, &r->mail, room_deliver_no_room);
 }
 
 /* With the reserve it goes on at once, until a snapshot has made room. */
@@ -512,7 +514,7 @@ bool room_for_log(struct room *r, const struct why *why)
                      "the log waits, nothing more is written until there is room: %s",
                      why->text);
     }
-    tell_no_room(r);
+    room_tell_no_room(r);
     return found;
 }
 
@@ -544,7 +546,7 @@ bool room_for_database(struct room *r, bool may_wait)
     const struct timespec pause = {.tv_nsec = DATABASE_LOOK_MS * 1000000L};
 
     if (space_give(&r->space)) {
-        if (may_wait) tell_no_room(r);
+        if (may_wait) room_tell_no_room(r);
         return true;
     }
     if (!may_wait) return false;
@@ -553,7 +555,7 @@ bool room_for_database(struct room *r, bool may_wait)
                      "the disk is full, nothing more is written to the database until "
                      "there is room: %s",
                      r->o.db_path);
-        tell_no_room(r);
+        room_tell_no_room(r);
     }
     (void)nanosleep(&pause, NULL);
     return true;

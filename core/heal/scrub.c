@@ -45,14 +45,14 @@ struct scrub {
 
 /* --- slowly ----------------------------------------------------------------------- */
 
-static void become_last(void)
+static void scrub_become_last(void)
 {
     (void)syscall(SYS_ioprio_set, 1, 0, IOPRIO_IDLE); /* 1, 0: this thread */
     (void)setpriority(PRIO_PROCESS, (id_t)syscall(SYS_gettid), NICEST);
 }
 
 /* False: it is to end. */
-static bool rest(struct scrub *s, uint64_t ms)
+static bool scrub_rest(struct scrub *s, uint64_t ms)
 {
     struct timespec until;
     bool go_on;
@@ -72,17 +72,17 @@ static bool rest(struct scrub *s, uint64_t ms)
     return go_on;
 }
 
-static void after_piece(void *arg, size_t bytes)
+static void scrub_after_piece(void *arg, size_t bytes)
 {
     struct scrub *s = arg;
 
     atomic_fetch_add(&s->bytes, bytes);
-    (void)rest(s, bytes / BYTES_PER_MS);
+    (void)scrub_rest(s, bytes / BYTES_PER_MS);
 }
 
 /* --- what is found ---------------------------------------------------------------- */
 
-static void deliver_damage(struct mail *m, void *host)
+static void scrub_deliver_damage(struct mail *m, void *host)
 {
     struct scrub *s = LIST_ITEM(m, struct scrub, damage.mail);
 
@@ -91,7 +91,7 @@ static void deliver_damage(struct mail *m, void *host)
     if (atomic_exchange(&s->damage.log, false)) s->o.ports->replace(host, false);
 }
 
-static void note(struct scrub *s, const char *what)
+static void scrub_note(struct scrub *s, const char *what)
 {
     pthread_mutex_lock(&s->lock);
     snprintf(s->found, sizeof s->found, "%s", what);
@@ -100,26 +100,26 @@ static void note(struct scrub *s, const char *what)
     atomic_fetch_add(&s->places, 1);
 }
 
-static bool is_damage(enum err e)
+static bool scrub_is_damage(enum err e)
 {
     return e == ERR_CORRUPT || e == ERR_IO || e == ERR_NOT_FOUND;
 }
 
-static void found(struct scrub *s, atomic_bool *where, const struct why *why,
-                  const char *remedy)
+static void scrub_found(struct scrub *s, atomic_bool *where, const struct why *why,
+                        const char *remedy)
 {
     logger_warn(s->o.logger, "store", "the disk has damaged %s: %s", why->text, remedy);
-    note(s, why->text);
+    scrub_note(s, why->text);
     atomic_store(where, true);
     if (!atomic_exchange(&s->damage.posted, true))
-        (void)s->o.ports->back(s->o.host, &s->damage.mail, deliver_damage);
+        (void)s->o.ports->back(s->o.host, &s->damage.mail, scrub_deliver_damage);
 }
 
 /* --- a round ---------------------------------------------------------------------- */
 
 /* Nothing is folded while a reader is open, so it is closed after each piece. */
-static enum err read_snapshot(struct scrub *s, uint32_t first, uint8_t *piece, bool *more,
-                              struct why *why)
+static enum err scrub_read_snapshot(struct scrub *s, uint32_t first, uint8_t *piece,
+                                    bool *more, struct why *why)
 {
     struct snapshot_reader *r;
     uint32_t pages, n = 0;
@@ -133,24 +133,25 @@ static enum err read_snapshot(struct scrub *s, uint32_t first, uint8_t *piece, b
     if (*more) n = PIECE_PAGES;
     e = snapshot_read(r, first, n, piece, why);
     snapshot_reader_close(r);
-    after_piece(s, (size_t)n * SNAPSHOT_PAGE);
+    scrub_after_piece(s, (size_t)n * SNAPSHOT_PAGE);
     return e;
 }
 
-static void check_snapshots(struct scrub *s)
+static void scrub_check_snapshots(struct scrub *s)
 {
     uint8_t *piece = malloc((size_t)PIECE_PAGES * SNAPSHOT_PAGE);
     struct why why = {0};
     bool more = piece != NULL;
     enum err e = snapshot_look(s->o.store, &why);
 
-    for (uint32_t first = 1; more && !e && rest(s, 0); first += PIECE_PAGES)
-        e = read_snapshot(s, first, piece, &more, &why);
+    for (uint32_t first = 1; more && !e && scrub_rest(s, 0); first += PIECE_PAGES)
+        e = scrub_read_snapshot(s, first, piece, &more, &why);
     free(piece);
-    if (is_damage(e)) found(s, &s->damage.store, &why, "another snapshot is taken");
+    if (scrub_is_damage(e))
+        scrub_found(s, &s->damage.store, &why, "another snapshot is taken");
 }
 
-static void check_log(struct scrub *s)
+static void scrub_check_log(struct scrub *s)
 {
     char dir[4096];
     uint64_t seq = 0, last;
@@ -158,14 +159,15 @@ static void check_log(struct scrub *s)
     enum err e = ERR_OK;
 
     snprintf(dir, sizeof dir, "%.4000s/wal", s->o.data_dir);
-    while (!e && rest(s, 0))
-        e = wal_look(s->o.io, dir, &seq, &last, after_piece, s, &why);
-    if (e != ERR_NOT_FOUND && is_damage(e))
-        found(s, &s->damage.log, &why, "a snapshot is taken, so that nobody needs it");
+    while (!e && scrub_rest(s, 0))
+        e = wal_look(s->o.io, dir, &seq, &last, scrub_after_piece, s, &why);
+    if (e != ERR_NOT_FOUND && scrub_is_damage(e))
+        scrub_found(s, &s->damage.log, &why,
+                    "a snapshot is taken, so that nobody needs it");
 }
 
 /* Damage is told by the database itself, as to anybody who reads it. */
-static void check_database(struct scrub *s)
+static void scrub_check_database(struct scrub *s)
 {
     struct db_reader *r = NULL;
     uint64_t before = atomic_load(s->o.faults);
@@ -173,10 +175,10 @@ static void check_database(struct scrub *s)
     bool more = true;
 
     if (s->o.db == NULL || db_reader_open(s->o.db, &r, &why) != ERR_OK) return;
-    for (uint32_t first = 1; more && rest(s, 0); first += PIECE_PAGES) {
+    for (uint32_t first = 1; more && scrub_rest(s, 0); first += PIECE_PAGES) {
         enum err e = db_reader_look(r, first, PIECE_PAGES, &more, &why);
 
-        after_piece(s, (size_t)PIECE_PAGES * SNAPSHOT_PAGE);
+        scrub_after_piece(s, (size_t)PIECE_PAGES * SNAPSHOT_PAGE);
         if (e == ERR_BUSY) {
             first -= PIECE_PAGES;
             more = true;
@@ -186,7 +188,7 @@ static void check_database(struct scrub *s)
     }
     db_reader_close(r);
     if (atomic_load(s->o.faults) != before)
-        note(s, why.code ? why.text : "the database file");
+        scrub_note(s, why.code ? why.text : "the database file");
 }
 
 static void *scrub_main(void *arg)
@@ -194,18 +196,18 @@ static void *scrub_main(void *arg)
     struct scrub *s = arg;
     uint64_t begun_ns, took_ns;
 
-    become_last();
+    scrub_become_last();
     do {
         begun_ns = clock_mono_ns(s->o.clock);
-        check_snapshots(s);
-        check_log(s);
-        check_database(s);
-        if (!rest(s, 0)) break;
+        scrub_check_snapshots(s);
+        scrub_check_log(s);
+        scrub_check_database(s);
+        if (!scrub_rest(s, 0)) break;
         atomic_fetch_add(&s->rounds, 1);
         atomic_store(&s->ended_ns, clock_wall_ns(s->o.clock));
         took_ns = clock_mono_ns(s->o.clock) - begun_ns;
-    } while (
-        rest(s, took_ns < s->o.period_ns ? (s->o.period_ns - took_ns) / 1000000 : 0));
+    } while (scrub_rest(s, took_ns < s->o.period_ns ? (s->o.period_ns - took_ns) / 1000000
+                                                    : 0));
     return NULL;
 }
 

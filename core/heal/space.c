@@ -21,43 +21,43 @@ static const uint64_t LOW_BYTES = LOW_SEGMENTS * SEGMENT_BYTES,
 static const uint64_t LOW_MEMORY_BYTES = 2 * LOW_SEGMENTS * SEGMENT_BYTES,
                       LOW_MEMORY_PARTS = 4;
 
-static uint64_t low_bytes(uint64_t all_bytes)
+static uint64_t space_low_bytes(uint64_t all_bytes)
 {
     return all_bytes / LOW_PARTS < LOW_BYTES ? all_bytes / LOW_PARTS : LOW_BYTES;
 }
 
-static uint64_t low_memory(uint64_t all_bytes)
+static uint64_t space_low_memory(uint64_t all_bytes)
 {
     uint64_t part = all_bytes / LOW_MEMORY_PARTS;
 
     return part < LOW_MEMORY_BYTES ? part : LOW_MEMORY_BYTES;
 }
 
-static bool is_low(bool was_low, uint64_t free_bytes, uint64_t low)
+static bool space_is_below(bool was_low, uint64_t free_bytes, uint64_t low)
 {
     return free_bytes < low + (was_low ? low / 4 : 0);
 }
 
 /* A segment of the log, and as much for a snapshot.  Less than what counts as low: given
  * back, it lets no other write in. */
-static uint64_t reserve_bytes(uint64_t all_bytes)
+static uint64_t space_reserve_bytes(uint64_t all_bytes)
 {
-    return low_bytes(all_bytes) / 3 * 2;
+    return space_low_bytes(all_bytes) / 3 * 2;
 }
 
-static void reserve_path(const struct space *s, char path[4200])
+static void space_reserve_path(const struct space *s, char path[4200])
 {
     snprintf(path, 4200, "%.4000s/reserve", s->dir);
 }
 
 /* It is there already?  Then only its size changes; unless it is given back meanwhile. */
-static void set_reserve(struct space *s, uint64_t bytes)
+static void space_set_reserve(struct space *s, uint64_t bytes)
 {
     bool there = atomic_load(&s->reserved);
     char path[4200];
     int fd;
 
-    reserve_path(s, path);
+    space_reserve_path(s, path);
     fd = open(path, O_WRONLY | O_CLOEXEC | (there ? 0 : O_CREAT), 0600);
     if (fd < 0) return;
     if (there && bytes < s->reserve) {
@@ -82,12 +82,12 @@ void space_init(struct space *s, const char *dir, const char *db_path)
     *s = (struct space){.dir = dir, .free_bytes = UINT64_MAX};
     s->database.path = db_path;
     s->database.left = UINT64_MAX;
-    reserve_path(s, path);
+    space_reserve_path(s, path);
     if (stat(path, &reserve) != 0 || statvfs(dir, &st) != 0) return;
     s->reserve = (uint64_t)reserve.st_size;
     atomic_store(&s->reserved, true);
     if ((uint64_t)st.f_bavail * st.f_frsize <
-        reserve_bytes((uint64_t)st.f_blocks * st.f_frsize) / 2)
+        space_reserve_bytes((uint64_t)st.f_blocks * st.f_frsize) / 2)
         (void)space_give(s);
 }
 
@@ -97,17 +97,17 @@ uint64_t space_segment_bytes(const char *dir)
     uint64_t bytes = SEGMENT_BYTES;
 
     if (statvfs(dir, &st) == 0)
-        bytes = low_bytes((uint64_t)st.f_blocks * st.f_frsize) / LOW_SEGMENTS;
+        bytes = space_low_bytes((uint64_t)st.f_blocks * st.f_frsize) / LOW_SEGMENTS;
     return bytes < SEGMENT_BYTES_LEAST ? SEGMENT_BYTES_LEAST : bytes;
 }
 
 bool space_is_low(bool was_low, uint64_t free_bytes, uint64_t all_bytes)
 {
-    return is_low(was_low, free_bytes, low_bytes(all_bytes));
+    return space_is_below(was_low, free_bytes, space_low_bytes(all_bytes));
 }
 
 /* Before a quick disk can be filled from here on: 1 MiB takes a millisecond. */
-static uint64_t look_again_ms(const struct space *s, uint64_t low)
+static uint64_t space_look_again_ms(const struct space *s, uint64_t low)
 {
     uint64_t ms = (s->free_bytes - low) >> 20;
 
@@ -116,7 +116,7 @@ static uint64_t look_again_ms(const struct space *s, uint64_t low)
 
 /* Half of the least reserve is for a snapshot; this is what the next one takes besides,
  * in steps, so that it does not change each time. */
-static uint64_t besides(const struct space *s, uint64_t least)
+static uint64_t space_besides(const struct space *s, uint64_t least)
 {
     uint64_t step = least / 4 + 1, half = least / 2;
 
@@ -125,24 +125,24 @@ static uint64_t besides(const struct space *s, uint64_t least)
 }
 
 /* As much of what is wanted as leaves enough to write. */
-static void keep_reserve(struct space *s, uint64_t all)
+static void space_keep_reserve(struct space *s, uint64_t all)
 {
-    uint64_t least = reserve_bytes(all), wanted = least + besides(s, least),
-             have = atomic_load(&s->reserved) ? s->reserve : 0, enough = low_bytes(all),
-             spare;
+    uint64_t least = space_reserve_bytes(all), wanted = least + space_besides(s, least),
+             have = atomic_load(&s->reserved) ? s->reserve : 0,
+             enough = space_low_bytes(all), spare;
 
     enough += enough / 4;
     spare = s->free_bytes > enough ? s->free_bytes - enough : 0;
     if (wanted > have + spare) wanted = have + spare;
     if (wanted >= least && wanted != have &&
         (wanted < have || wanted - have > least / 4 || wanted == least))
-        set_reserve(s, wanted);
+        space_set_reserve(s, wanted);
 }
 
 /* What the next snapshot would take of what is free. */
-static uint64_t not_reserved(const struct space *s, uint64_t all)
+static uint64_t space_not_reserved(const struct space *s, uint64_t all)
 {
-    uint64_t least = reserve_bytes(all), more = besides(s, least),
+    uint64_t least = space_reserve_bytes(all), more = space_besides(s, least),
              kept =
                  atomic_load(&s->reserved) && s->reserve > least ? s->reserve - least : 0;
 
@@ -164,18 +164,18 @@ bool space_low(struct space *s, uint64_t now_ms, bool *changed)
     }
     s->free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
     all = (uint64_t)st.f_blocks * st.f_frsize;
-    rest = not_reserved(s, all);
+    rest = space_not_reserved(s, all);
     s->low = s->free_bytes < rest || space_is_low(was, s->free_bytes - rest, all);
     *changed = s->low != was;
-    s->look_ms = now_ms + look_again_ms(s, low_bytes(all) + rest);
-    keep_reserve(s, all);
+    s->look_ms = now_ms + space_look_again_ms(s, space_low_bytes(all) + rest);
+    space_keep_reserve(s, all);
     return s->low;
 }
 
 /* --- the database --------------------------------------------------------------------- */
 
 /* What a file of so many bytes may grow by, and of how much in all. */
-static uint64_t left_to_file(const char *path, uint64_t bytes, uint64_t *all)
+static uint64_t space_left_to_file(const char *path, uint64_t bytes, uint64_t *all)
 {
     uint64_t left = UINT64_MAX;
     struct rlimit limit;
@@ -206,13 +206,14 @@ bool space_database_low(struct space *s, uint64_t now_ms, bool *changed)
 
     *changed = false;
     if (now_ms < s->database.look_ms) return was;
-    left = s->database.path ? left_to_file(s->database.path, s->database.bytes, &all)
-                            : process_memory_left(&all);
+    left = s->database.path
+               ? space_left_to_file(s->database.path, s->database.bytes, &all)
+               : process_memory_left(&all);
     s->database.left = left;
-    s->database.least = s->database.path ? low_bytes(all) : low_memory(all);
-    s->database.low =
-        left != UINT64_MAX && (left < s->database.least / 4 ||
-                               is_low(was, left + s->database.unused, s->database.least));
+    s->database.least = s->database.path ? space_low_bytes(all) : space_low_memory(all);
+    s->database.low = left != UINT64_MAX &&
+                      (left < s->database.least / 4 ||
+                       space_is_below(was, left + s->database.unused, s->database.least));
     *changed = s->database.low != was;
     ms = left > s->database.least ? (left - s->database.least) >> 20 : 0;
     if (s->database.low || ms > SPACE_LOOK_MS) ms = SPACE_LOOK_MS;
@@ -240,6 +241,6 @@ bool space_give(struct space *s)
     char path[4200];
 
     if (!atomic_exchange(&s->reserved, false)) return false;
-    reserve_path(s, path);
+    space_reserve_path(s, path);
     return unlink(path) == 0;
 }

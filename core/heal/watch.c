@@ -41,7 +41,7 @@ enum {
     PAGES_PER_MS = 25
 };
 
-static void describe(struct watch *w, uint64_t index, char *out, size_t size)
+static void watch_describe(struct watch *w, uint64_t index, char *out, size_t size)
 {
     const struct raft_entry *e = raft_cached(w->raft, index);
     struct arena a;
@@ -60,13 +60,13 @@ static void describe(struct watch *w, uint64_t index, char *out, size_t size)
     arena_fini(&a);
 }
 
-static void begin_span(struct watch *w)
+static void watch_begin_span(struct watch *w)
 {
     w->cpu_ns = lane_cpu_ns(w->lane);
     w->steps = db_steps_now(w->db);
 }
 
-static bool is_endless(struct watch *w, uint64_t at)
+static bool watch_is_endless(struct watch *w, uint64_t at)
 {
     uint64_t now_ns = lane_cpu_ns(w->lane), used_ms = (now_ns - w->cpu_ns) / 1000000;
     uint64_t certain, term, times = blame_never_applied(w->blame, at) ? 1 : MAYBE_TIMES;
@@ -86,14 +86,14 @@ static bool is_endless(struct watch *w, uint64_t at)
         return true;
     if (used_ms <= free_ms) return false;
     if (steps < used_ms * REQUEST_STEPS_PER_MS / TIMES) return true;
-    begin_span(w);
+    watch_begin_span(w);
     return false;
 }
 
 /* Nothing else ends a thread that is inside SQLite. */
-static void end_endless(struct watch *w, uint64_t at)
+static void watch_end_endless(struct watch *w, uint64_t at)
 {
-    if (w->on_endless == NULL || w->blame == NULL || !is_endless(w, at)) return;
+    if (w->on_endless == NULL || w->blame == NULL || !watch_is_endless(w, at)) return;
     logger_error(w->logger, "store",
                  "entry %" PRIu64 " does not end, so this process starts anew: %s", at,
                  w->what);
@@ -119,11 +119,11 @@ void watch_entry(struct watch *w, bool disk_waits, uint64_t now_ms)
         return;
     }
     if (at == 0) return;
-    if (w->what[0]) end_endless(w, at);
+    if (w->what[0]) watch_end_endless(w, at);
     /* What waits for the disk is told of there. */
     if (w->what[0] || took_ms < LONG_MS || disk_waits) return;
-    describe(w, at, w->what, sizeof w->what);
-    begin_span(w);
+    watch_describe(w, at, w->what, sizeof w->what);
+    watch_begin_span(w);
     w->begun_ns = w->cpu_ns;
     logger_warn(w->logger, "store",
                 "all writes wait for entry %" PRIu64

@@ -72,7 +72,7 @@ struct member {
     bool stopped, failed, halted;
 };
 
-static struct request_execute *execute_of(struct request *c)
+static struct request_execute *member_execute_of(struct request *c)
 {
     return LIST_ITEM(c, struct request_execute, base);
 }
@@ -108,21 +108,21 @@ void member_free(struct member *m)
     free(m);
 }
 
-static void fail_request(struct request *c, enum err code, const char *text)
+static void member_fail_request(struct request *c, enum err code, const char *text)
 {
     (void)why_set(&c->why, code, "%s", text);
     c->settled(c);
 }
 
-static void fail_not_leader(struct member *m, struct request *c)
+static void member_fail_not_leader(struct member *m, struct request *c)
 {
     bool known = raft_leader(m->raft)[0] != '\0' && raft_role(m->raft) != RAFT_LEADER;
 
-    fail_request(c, known ? ERR_NOT_LEADER : ERR_NO_LEADER,
-                 known ? "not leader" : "leader not found");
+    member_fail_request(c, known ? ERR_NOT_LEADER : ERR_NO_LEADER,
+                        known ? "not leader" : "leader not found");
 }
 
-static void fatal(struct member *m, const struct why *why)
+static void member_fatal(struct member *m, const struct why *why)
 {
     if (m->failed) return;
     m->failed = true;
@@ -131,17 +131,17 @@ static void fatal(struct member *m, const struct why *why)
     m->ports->fatal(m->host, why);
 }
 
-static void no_memory(struct member *m)
+static void member_no_memory(struct member *m)
 {
     struct why why;
 
     (void)why_set(&why, ERR_NOMEM, "out of memory");
-    fatal(m, &why);
+    member_fatal(m, &why);
 }
 
 /* --- requests that wait for their entry ---------------------------------------------- */
 
-static bool ring_push(struct member *m, struct pending p)
+static bool member_ring_push(struct member *m, struct pending p)
 {
     if (m->ring_n == m->ring_cap) {
         size_t cap = m->ring_cap ? m->ring_cap * 2 : 256;
@@ -160,41 +160,42 @@ static bool ring_push(struct member *m, struct pending p)
     return true;
 }
 
-static struct pending *ring_front(struct member *m)
+static struct pending *member_ring_front(struct member *m)
 {
     return m->ring_n ? &m->ring[m->ring_head] : NULL;
 }
 
-static void ring_pop(struct member *m)
+static void member_ring_pop(struct member *m)
 {
     m->ring_head = (m->ring_head + 1) % m->ring_cap;
     m->ring_n--;
 }
 
 /* Who asked for a write must know that it may still happen. */
-static void lose_pending(struct member *m)
+static void member_lose_pending(struct member *m)
 {
     struct pending *p;
 
-    while ((p = ring_front(m)) != NULL) {
+    while ((p = member_ring_front(m)) != NULL) {
         struct request *c = p->request;
 
-        ring_pop(m);
-        if (node_mutation(NODE_MUT_LOST_IS_REFUSED))
-            fail_not_leader(m, c);
+        member_ring_pop(m);
+        if (mutation_made(NODE_MUT_LOST_IS_REFUSED))
+            member_fail_not_leader(m, c);
         else
-            fail_request(c, ERR_LEADERSHIP_LOST, "leadership lost while committing log");
+            member_fail_request(c, ERR_LEADERSHIP_LOST,
+                                "leadership lost while committing log");
     }
 }
 
-static struct request *claim(struct member *m, const struct raft_entry *e)
+static struct request *member_claim(struct member *m, const struct raft_entry *e)
 {
-    struct pending *p = ring_front(m);
+    struct pending *p = member_ring_front(m);
     struct request *c;
 
     if (p == NULL || p->index != e->index) return NULL;
     c = p->request;
-    ring_pop(m);
+    member_ring_pop(m);
     CHECK(p->term ==
           e->term); /* pending requests are failed as soon as leadership is lost */
     c->raft_index = e->index;
@@ -203,12 +204,12 @@ static struct request *claim(struct member *m, const struct raft_entry *e)
 
 /* --- feeding the state machine ---------------------------------------------------- */
 
-static size_t entry_bytes(const struct raft_entry *e)
+static size_t member_entry_bytes(const struct raft_entry *e)
 {
     return 64 + (e->payload ? e->payload->len : 0);
 }
 
-static void hand_over(struct member *m, struct apply_job *job, size_t bytes)
+static void member_hand_over(struct member *m, struct apply_job *job, size_t bytes)
 {
     size_t slot = (m->ahead_head + m->ahead_n) % (AHEAD_JOBS);
 
@@ -220,23 +221,25 @@ static void hand_over(struct member *m, struct apply_job *job, size_t bytes)
     m->ports->to_apply(m->host, job);
 }
 
-static bool may_hand_over(const struct member *m)
+static bool member_may_hand_over(const struct member *m)
 {
     return m->ahead_n < AHEAD_JOBS &&
            (m->ahead_n == 0 || m->ahead_bytes < APPLY_AHEAD_BYTES);
 }
 
-static void put_item(struct member *m, struct apply_job *job, const struct raft_entry *e)
+static void member_put_item(struct member *m, struct apply_job *job,
+                            const struct raft_entry *e)
 {
     job->items[job->n].entry = *e;
     blob_ref(e->payload);
-    job->items[job->n].request = claim(m, e);
+    job->items[job->n].request = member_claim(m, e);
     job->n++;
 }
 
-static void advance_apply(struct member *m)
+static void member_advance_apply(struct member *m)
 {
-    while (m->apply_next <= m->apply_to && !m->fetching && !m->held && may_hand_over(m)) {
+    while (m->apply_next <= m->apply_to && !m->fetching && !m->held &&
+           member_may_hand_over(m)) {
         uint64_t left = m->apply_to - m->apply_next + 1;
         const struct raft_entry *e = raft_cached(m->raft, m->apply_next);
         struct apply_job *job;
@@ -244,10 +247,10 @@ static void advance_apply(struct member *m)
 
         if (e == NULL) { /* replay after a start, or far behind: from the log on disk */
             struct wal_job *fetch =
-                wal_job_fetch("", m->apply_next, m->apply_to, FETCH_BYTES);
+                walworker_fetch_job("", m->apply_next, m->apply_to, FETCH_BYTES);
 
             if (fetch == NULL) {
-                no_memory(m);
+                member_no_memory(m);
                 return;
             }
             m->fetching = true;
@@ -256,20 +259,20 @@ static void advance_apply(struct member *m)
         }
         job = apply_job_new(left < APPLY_JOB_ENTRIES ? (size_t)left : APPLY_JOB_ENTRIES);
         if (job == NULL) {
-            no_memory(m);
+            member_no_memory(m);
             return;
         }
         while (job->n < job->cap && bytes < APPLY_AHEAD_BYTES) {
             e = raft_cached(m->raft, m->apply_next + job->n);
             if (e == NULL) break;
-            bytes += entry_bytes(e);
-            put_item(m, job, e);
+            bytes += member_entry_bytes(e);
+            member_put_item(m, job, e);
         }
-        hand_over(m, job, bytes);
+        member_hand_over(m, job, bytes);
     }
 }
 
-static void fetched_for_apply(struct member *m, struct wal_job *fetch)
+static void member_fetched_for_apply(struct member *m, struct wal_job *fetch)
 {
     struct apply_job *job;
     size_t bytes = 0;
@@ -283,28 +286,28 @@ static void fetched_for_apply(struct member *m, struct wal_job *fetch)
         if (fetch->damaged_to)
             m->ports->unreadable(m->host, &fetch->why);
         else
-            fatal(m, &fetch->why);
+            member_fatal(m, &fetch->why);
         return;
     }
     if (fetch->from != m->apply_next || fetch->n_entries == 0) return;
     job = apply_job_new(fetch->n_entries);
     if (job == NULL) {
-        no_memory(m);
+        member_no_memory(m);
         return;
     }
     for (size_t i = 0; i < fetch->n_entries; i++) {
         if (fetch->entries[i].index > m->apply_to) break;
-        bytes += entry_bytes(&fetch->entries[i]);
-        put_item(m, job, &fetch->entries[i]);
+        bytes += member_entry_bytes(&fetch->entries[i]);
+        member_put_item(m, job, &fetch->entries[i]);
     }
-    hand_over(m, job, bytes);
+    member_hand_over(m, job, bytes);
 }
 
 /* --- reads ------------------------------------------------------------------------ */
 
-static void resume_at(struct member *m, struct request *c, uint64_t index)
+static void member_resume_at(struct member *m, struct request *c, uint64_t index)
 {
-    if (m->applied >= index || node_mutation(NODE_MUT_READ_BEFORE_APPLIED)) {
+    if (m->applied >= index || mutation_made(NODE_MUT_READ_BEFORE_APPLIED)) {
         c->resume(c, m->host);
         return;
     }
@@ -313,12 +316,12 @@ static void resume_at(struct member *m, struct request *c, uint64_t index)
     m->waiting = c;
 }
 
-static void release_waiting(struct member *m)
+static void member_release_waiting(struct member *m)
 {
     struct request **at = &m->waiting, *c;
 
     while ((c = *at) != NULL) {
-        if (c->wait_index <= m->applied + node_mutation(NODE_MUT_READ_TOO_EARLY)) {
+        if (c->wait_index <= m->applied + mutation_made(NODE_MUT_READ_TOO_EARLY)) {
             *at = c->next;
             c->resume(c, m->host);
         } else {
@@ -327,7 +330,7 @@ static void release_waiting(struct member *m)
     }
 }
 
-static void tell_expired(const struct member *m, struct request *c)
+static void member_tell_expired(const struct member *m, struct request *c)
 {
     if (c->wait_index > m->apply_to) {
         (void)why_set(&c->why, ERR_TIMEOUT,
@@ -347,7 +350,7 @@ static void tell_expired(const struct member *m, struct request *c)
     c->settled(c);
 }
 
-static void expire(const struct member *m, struct request **list, uint64_t now_ms)
+static void member_expire(const struct member *m, struct request **list, uint64_t now_ms)
 {
     for (struct request **at = list, *c; (c = *at) != NULL;) {
         if (c->wait_until_ms > now_ms) {
@@ -355,11 +358,11 @@ static void expire(const struct member *m, struct request **list, uint64_t now_m
             continue;
         }
         *at = c->next;
-        tell_expired(m, c);
+        member_tell_expired(m, c);
     }
 }
 
-static struct request *take_read(struct member *m, uint64_t id)
+static struct request *member_take_read(struct member *m, uint64_t id)
 {
     for (struct request **at = &m->reads, *c; (c = *at) != NULL; at = &c->next) {
         if (c->read_id != id) continue;
@@ -369,24 +372,24 @@ static struct request *take_read(struct member *m, uint64_t id)
     return NULL;
 }
 
-static void decide_reads(struct member *m, const struct raft_effects *fx)
+static void member_decide_reads(struct member *m, const struct raft_effects *fx)
 {
     for (size_t i = 0; i < fx->n_reads; i++) {
-        struct request *c = take_read(m, fx->reads[i].id);
+        struct request *c = member_take_read(m, fx->reads[i].id);
 
         if (c == NULL) continue;
         if (fx->reads[i].ok) {
-            resume_at(m, c, fx->reads[i].index);
+            member_resume_at(m, c, fx->reads[i].index);
         } else {
             metrics_add(m->metrics, METRIC_store_num_verify_leader_failed, 1);
-            fail_not_leader(m, c);
+            member_fail_not_leader(m, c);
         }
     }
 }
 
 /* Those whose entry is committed have their position.  The others have none to hope for
  * when this node leads no more: their entry may be another's. */
-static void decide_strong_reads(struct member *m, bool lost)
+static void member_decide_strong_reads(struct member *m, bool lost)
 {
     for (struct request **at = &m->reads, *c; (c = *at) != NULL;) {
         bool committed = c->wait_index <= m->apply_to;
@@ -399,16 +402,16 @@ static void decide_strong_reads(struct member *m, bool lost)
         if (committed) {
             c->raft_index = c->wait_index;
             m->strong_read_term = raft_term(m->raft);
-            resume_at(m, c, c->wait_index);
+            member_resume_at(m, c, c->wait_index);
         } else {
-            fail_not_leader(m, c);
+            member_fail_not_leader(m, c);
         }
     }
 }
 
 /* --- one turn --------------------------------------------------------------------- */
 
-static void persist(struct member *m, const struct raft_effects *fx)
+static void member_persist(struct member *m, const struct raft_effects *fx)
 {
     struct wal_job *job;
     bool work = fx->save_hard || fx->reset_log || fx->truncate_from || fx->n_append > 0 ||
@@ -417,33 +420,33 @@ static void persist(struct member *m, const struct raft_effects *fx)
     /* Even with nothing new to write: an ack may speak of entries whose sync is still
      * under way, and the wal thread's queue is what keeps it behind them. */
     if (!work && fx->n_send_after == 0) return;
-    if (!work && node_mutation(NODE_MUT_ACK_PAST_WAL)) {
+    if (!work && mutation_made(NODE_MUT_ACK_PAST_WAL)) {
         m->ports->send(m->host, fx->send_after, fx->n_send_after);
         return;
     }
-    job = wal_job_persist(fx, raft_config(m->raft));
+    job = walworker_persist_job(fx, raft_config(m->raft));
     if (job == NULL) {
-        no_memory(m);
+        member_no_memory(m);
         return;
     }
     m->ports->to_wal(m->host, job);
 }
 
-static void load_for_peers(struct member *m, const struct raft_effects *fx)
+static void member_load_for_peers(struct member *m, const struct raft_effects *fx)
 {
     for (size_t i = 0; i < fx->n_loads; i++) {
-        struct wal_job *job = wal_job_fetch(fx->loads[i].peer, fx->loads[i].from,
-                                            UINT64_MAX, fx->loads[i].max_bytes);
+        struct wal_job *job = walworker_fetch_job(fx->loads[i].peer, fx->loads[i].from,
+                                                  UINT64_MAX, fx->loads[i].max_bytes);
 
         if (job == NULL) {
-            no_memory(m);
+            member_no_memory(m);
             return;
         }
         m->ports->to_wal(m->host, job);
     }
 }
 
-static void send(struct member *m, struct raft_message *messages, size_t n)
+static void member_send(struct member *m, struct raft_message *messages, size_t n)
 {
     uint64_t wall_ns = n ? m->ports->wall_ns(m->host) : 0;
 
@@ -460,13 +463,13 @@ uint64_t member_wall_ns(const struct member *m, uint64_t now_ms)
 }
 
 /* The time for new entries (clocks.h). */
-static uint64_t entry_time(struct member *m, uint64_t now_ms)
+static uint64_t member_entry_time(struct member *m, uint64_t now_ms)
 {
     int64_t ahead_ns;
     uint64_t time_ns =
         clocks_now(&m->clocks, m->ports->wall_ns(m->host), now_ms, &ahead_ns);
 
-    if (node_mutation(NODE_MUT_OWN_CLOCK)) return m->ports->wall_ns(m->host);
+    if (mutation_made(NODE_MUT_OWN_CLOCK)) return m->ports->wall_ns(m->host);
     if (m->clock_wrong != (ahead_ns != 0)) {
         m->clock_wrong = ahead_ns != 0;
         if (m->ports->clock_wrong) m->ports->clock_wrong(m->host, ahead_ns);
@@ -474,31 +477,31 @@ static uint64_t entry_time(struct member *m, uint64_t now_ms)
     return time_ns;
 }
 
-static void carry_out(struct member *m, const struct raft_effects *fx)
+static void member_carry_out(struct member *m, const struct raft_effects *fx)
 {
     m->raft_deadline_ms = m->halted || m->failed ? UINT64_MAX : fx->deadline_ms;
     if (fx->out_of_memory) {
-        no_memory(m);
+        member_no_memory(m);
         return;
     }
     if (fx->forgotten) m->ports->forgotten(m->host);
     /* Ahead of our own sync, on purpose: followers answer for their disks, not for ours
      * (Raft dissertation, 10.2.1), so the two writes overlap. */
-    send(m, fx->send_now, fx->n_send_now);
-    persist(m, fx);
+    member_send(m, fx->send_now, fx->n_send_now);
+    member_persist(m, fx);
 
     if (fx->role_changed && raft_role(m->raft) != RAFT_LEADER) {
-        lose_pending(m);
-        decide_strong_reads(m, true);
+        member_lose_pending(m);
+        member_decide_strong_reads(m, true);
     }
     if (fx->apply_to > m->apply_to) {
         m->apply_to = fx->apply_to;
-        decide_strong_reads(m, false);
+        member_decide_strong_reads(m, false);
     }
-    advance_apply(m);
-    if (fx->n_reads) decide_reads(m, fx);
+    member_advance_apply(m);
+    if (fx->n_reads) member_decide_reads(m, fx);
 
-    load_for_peers(m, fx);
+    member_load_for_peers(m, fx);
     for (size_t i = 0; i < fx->n_snapshots; i++)
         m->ports->send_snapshot(m->host, fx->snapshots[i].peer,
                                 fx->snapshots[i].min_index);
@@ -515,19 +518,19 @@ static void carry_out(struct member *m, const struct raft_effects *fx)
 }
 
 /* An event in, effects out. */
-static void turn(struct member *m, const struct raft_event *event,
-                 struct raft_effects *fx)
+static void member_turn(struct member *m, const struct raft_event *event,
+                        struct raft_effects *fx)
 {
     raft_step(m->raft, event, fx);
-    carry_out(m, fx);
+    member_carry_out(m, fx);
 }
 
 /* --- proposals -------------------------------------------------------------------- */
 
-static void enqueue(struct member *m, struct request *c, uint64_t now_ms)
+static void member_enqueue(struct member *m, struct request *c, uint64_t now_ms)
 {
     if (m->stopped) {
-        fail_request(c, ERR_NOT_OPEN, "store not open");
+        member_fail_request(c, ERR_NOT_OPEN, "store not open");
         return;
     }
     c->since_ms = now_ms;
@@ -540,14 +543,14 @@ void member_propose(struct member *m, struct request_execute *c, uint8_t type,
                     uint64_t now_ms)
 {
     c->base.entry_type = type;
-    enqueue(m, &c->base, now_ms);
+    member_enqueue(m, &c->base, now_ms);
 }
 
-static bool begin_wait(struct member *m, struct request *c, uint64_t timeout_ms,
-                       uint64_t now_ms)
+static bool member_begin_wait(struct member *m, struct request *c, uint64_t timeout_ms,
+                              uint64_t now_ms)
 {
     if (m->stopped) {
-        fail_request(c, ERR_NOT_OPEN, "store not open");
+        member_fail_request(c, ERR_NOT_OPEN, "store not open");
         return false;
     }
     c->since_ms = now_ms;
@@ -559,12 +562,12 @@ static bool begin_wait(struct member *m, struct request *c, uint64_t timeout_ms,
 void member_propose_query(struct member *m, struct request_query *c, uint64_t timeout_ms,
                           uint64_t now_ms)
 {
-    if (!begin_wait(m, &c->base, timeout_ms, now_ms)) return;
+    if (!member_begin_wait(m, &c->base, timeout_ms, now_ms)) return;
     c->base.entry_type = COMMAND_QUERY;
-    enqueue(m, &c->base, now_ms);
+    member_enqueue(m, &c->base, now_ms);
 }
 
-static struct request *dequeue(struct member *m)
+static struct request *member_dequeue(struct member *m)
 {
     struct request *c = m->queue;
 
@@ -573,12 +576,13 @@ static struct request *dequeue(struct member *m)
     return c;
 }
 
-static void refuse_queue(struct member *m)
+static void member_refuse_queue(struct member *m)
 {
-    while (m->queue) fail_not_leader(m, dequeue(m));
+    while (m->queue) member_fail_not_leader(m, member_dequeue(m));
 }
 
-static bool has_waited(const struct member *m, const struct request *c, uint64_t now_ms)
+static bool member_has_waited(const struct member *m, const struct request *c,
+                              uint64_t now_ms)
 {
     return now_ms - c->since_ms >= m->apply_timeout_ms ||
            (c->entry_type == COMMAND_QUERY && now_ms >= c->wait_until_ms);
@@ -586,16 +590,16 @@ static bool has_waited(const struct member *m, const struct request *c, uint64_t
 
 /* Too much is uncommitted already, or soon another node leads: what has waited too long is
  * told so, the rest stays queued. */
-static void expire_queue(struct member *m, uint64_t now_ms)
+static void member_expire_queue(struct member *m, uint64_t now_ms)
 {
-    while (m->queue && has_waited(m, m->queue, now_ms)) {
-        struct request *c = dequeue(m);
+    while (m->queue && member_has_waited(m, m->queue, now_ms)) {
+        struct request *c = member_dequeue(m);
 
-        fail_request(c, ERR_TIMEOUT, "timed out enqueuing operation");
+        member_fail_request(c, ERR_TIMEOUT, "timed out enqueuing operation");
     }
 }
 
-static void look_for_due(struct member *m, uint64_t now_ms)
+static void member_look_for_due(struct member *m, uint64_t now_ms)
 {
     if (m->applied < m->due.index) return;
     m->due.index = raft_commit(m->raft);
@@ -607,17 +611,17 @@ static void look_for_due(struct member *m, uint64_t now_ms)
  * nodes, also when nobody waits for it any more, and after a restart.  Then, and after a
  * pause, as many at a time as turn out to be quick.
  */
-static size_t room_behind(struct member *m, uint64_t now_ms)
+static size_t member_room_behind(struct member *m, uint64_t now_ms)
 {
     uint64_t last = raft_last_index(m->raft);
     uint64_t behind = last > m->applied ? last - m->applied : 0;
 
     if (now_ms - m->due.since_ms < SLOW_MS) {
-        look_for_due(m, now_ms);
+        member_look_for_due(m, now_ms);
     } else if (raft_commit(m->raft) > m->applied) {
         m->window = 1;
     } else {
-        look_for_due(m, now_ms);
+        member_look_for_due(m, now_ms);
         if (m->window == 0 || m->window > FIRST) m->window = FIRST;
     }
     if (m->window == 0) return PROPOSE_MAX;
@@ -625,7 +629,7 @@ static size_t room_behind(struct member *m, uint64_t now_ms)
 }
 
 /* Whose client has left, or has waited too long, is not to be proposed any more. */
-static void weed_queue(struct member *m, uint64_t now_ms)
+static void member_weed_queue(struct member *m, uint64_t now_ms)
 {
     struct request **at = &m->queue, *gone = NULL, *c;
 
@@ -644,15 +648,15 @@ static void weed_queue(struct member *m, uint64_t now_ms)
     while ((c = gone) != NULL) {
         gone = c->next;
         if (atomic_load_explicit(&c->cancelled, memory_order_relaxed))
-            fail_request(c, ERR_CANCELLED, "the client left");
+            member_fail_request(c, ERR_CANCELLED, "the client left");
         else
-            tell_expired(m, c);
+            member_tell_expired(m, c);
     }
 }
 
 /* Take up to PROPOSE_MAX queued requests into the log.  False when there is no use in trying
  * again now. */
-static bool propose_some(struct member *m, uint64_t now_ms)
+static bool member_propose_some(struct member *m, uint64_t now_ms)
 {
     uint8_t types[PROPOSE_MAX];
     struct blob *payloads[PROPOSE_MAX];
@@ -660,9 +664,9 @@ static bool propose_some(struct member *m, uint64_t now_ms)
     struct raft_effects fx;
     struct raft_event ev = {.type = RAFT_PROPOSE, .now_ms = now_ms};
     struct request *c = m->queue;
-    size_t most = room_behind(m, now_ms);
+    size_t most = member_room_behind(m, now_ms);
     struct db_context context = {
-        .time_ns = entry_time(m, now_ms),
+        .time_ns = member_entry_time(m, now_ms),
         .max_steps = m->limit_steps,
         .max_pages = m->ports->growth ? m->ports->growth(m->host) : 0,
         .rules = m->ports->rules ? m->ports->rules(m->host) : DB_RULES,
@@ -670,7 +674,7 @@ static bool propose_some(struct member *m, uint64_t now_ms)
     size_t n = 0;
 
     if (most == 0) {
-        weed_queue(m, now_ms);
+        member_weed_queue(m, now_ms);
         return false;
     }
     if (most > PROPOSE_MAX) most = PROPOSE_MAX;
@@ -681,7 +685,7 @@ static bool propose_some(struct member *m, uint64_t now_ms)
             lens[n] = 0;
             continue;
         }
-        payloads[n] = blob_ref(execute_of(c)->request);
+        payloads[n] = blob_ref(member_execute_of(c)->request);
         lens[n] = payloads[n]->len;
         context.seed = m->ports->random(m->host);
         command_seal(payloads[n], &context);
@@ -697,30 +701,31 @@ static bool propose_some(struct member *m, uint64_t now_ms)
         struct request *q = m->queue;
 
         for (size_t i = 0; i < n; i++, q = q->next) /* unseal: it may be proposed again */
-            if (q->entry_type != COMMAND_QUERY) execute_of(q)->request->len = lens[i];
+            if (q->entry_type != COMMAND_QUERY)
+                member_execute_of(q)->request->len = lens[i];
         if (fx.refused == ERR_BUSY || fx.refused == ERR_TRANSFER)
-            expire_queue(m, now_ms);
+            member_expire_queue(m, now_ms);
         else
-            refuse_queue(m);
-        carry_out(m, &fx);
+            member_refuse_queue(m);
+        member_carry_out(m, &fx);
         return false;
     }
     for (size_t i = 0; i < n; i++) {
         struct pending p = {.index = fx.first_index + i, .term = raft_term(m->raft)};
 
-        p.request = dequeue(m);
+        p.request = member_dequeue(m);
         if (p.request->entry_type == COMMAND_QUERY) {
             p.request->wait_index = p.index;
             p.request->next = m->reads;
             m->reads = p.request;
-        } else if (!ring_push(m, p)) {
-            fail_request(p.request, ERR_LEADERSHIP_LOST,
-                         "out of memory while committing log");
-            no_memory(m);
+        } else if (!member_ring_push(m, p)) {
+            member_fail_request(p.request, ERR_LEADERSHIP_LOST,
+                                "out of memory while committing log");
+            member_no_memory(m);
             return false;
         }
     }
-    carry_out(m, &fx);
+    member_carry_out(m, &fx);
     return m->queue != NULL && !m->stopped;
 }
 
@@ -728,10 +733,10 @@ void member_flush(struct member *m, uint64_t now_ms)
 {
     if (m->stopped || m->queue == NULL) return;
     if (raft_role(m->raft) != RAFT_LEADER) {
-        refuse_queue(m);
+        member_refuse_queue(m);
         return;
     }
-    while (!m->stopped && propose_some(m, now_ms)) continue;
+    while (!m->stopped && member_propose_some(m, now_ms)) continue;
 }
 
 /* --- events ----------------------------------------------------------------------- */
@@ -742,42 +747,42 @@ void member_read(struct member *m, struct request *c, uint64_t timeout_ms,
     struct raft_event ev = {.type = RAFT_READ, .now_ms = now_ms};
     struct raft_effects fx;
 
-    if (!begin_wait(m, c, timeout_ms, now_ms)) return;
+    if (!member_begin_wait(m, c, timeout_ms, now_ms)) return;
     metrics_add(m->metrics, METRIC_store_num_verify_leader, 1);
     c->next = m->reads;
     m->reads = c;
     c->read_id = ++m->last_read;
     ev.u.read.id = c->read_id;
-    turn(m, &ev, &fx);
+    member_turn(m, &ev, &fx);
     if (fx.refused) {
-        struct request *mine = take_read(m, ev.u.read.id);
+        struct request *mine = member_take_read(m, ev.u.read.id);
 
-        if (mine) fail_not_leader(m, mine);
+        if (mine) member_fail_not_leader(m, mine);
     }
 }
 
 void member_wait_ready(struct member *m, struct request *c, uint64_t timeout_ms,
                        uint64_t now_ms)
 {
-    if (!begin_wait(m, c, timeout_ms, now_ms)) return;
+    if (!member_begin_wait(m, c, timeout_ms, now_ms)) return;
     if (raft_role(m->raft) != RAFT_LEADER)
-        fail_not_leader(m, c);
+        member_fail_not_leader(m, c);
     else
-        resume_at(m, c, raft_noop_index(m->raft));
+        member_resume_at(m, c, raft_noop_index(m->raft));
 }
 
 void member_wait_applied(struct member *m, struct request *c, uint64_t index,
                          uint64_t timeout_ms, uint64_t now_ms)
 {
-    if (begin_wait(m, c, timeout_ms, now_ms)) resume_at(m, c, index);
+    if (member_begin_wait(m, c, timeout_ms, now_ms)) member_resume_at(m, c, index);
 }
 
-static void step(struct member *m, const struct raft_event *ev)
+static void member_step(struct member *m, const struct raft_event *ev)
 {
     struct raft_effects fx;
 
     if (m->failed || m->halted) return;
-    turn(m, ev, &fx);
+    member_turn(m, ev, &fx);
 }
 
 void member_message(struct member *m, const struct raft_message *msg, uint64_t now_ms)
@@ -786,35 +791,35 @@ void member_message(struct member *m, const struct raft_message *msg, uint64_t n
 
     clocks_note(&m->clocks, raft_config(m->raft), raft_id(m->raft), msg->from,
                 msg->wall_ns, now_ms);
-    step(m, &ev);
+    member_step(m, &ev);
 }
 
 void member_peer_lost(struct member *m, const char *id, uint64_t now_ms)
 {
     struct raft_event ev = {.type = RAFT_PEER_LOST, .now_ms = now_ms, .u.peer = id};
 
-    step(m, &ev);
+    member_step(m, &ev);
 }
 
 void member_receiving(struct member *m, const char *id, uint64_t now_ms)
 {
     struct raft_event ev = {.type = RAFT_RECEIVING, .now_ms = now_ms, .u.peer = id};
 
-    step(m, &ev);
+    member_step(m, &ev);
 }
 
-static void wal_persisted(struct member *m, struct wal_job *job, uint64_t now_ms)
+static void member_wal_persisted(struct member *m, struct wal_job *job, uint64_t now_ms)
 {
     struct raft_event ev = {
         .type = RAFT_SYNCED, .now_ms = now_ms, .u.synced.ticket = job->ticket};
 
-    send(m, job->messages, job->n_messages);
-    if (job->has_work) step(m, &ev);
+    member_send(m, job->messages, job->n_messages);
+    if (job->has_work) member_step(m, &ev);
 }
 
 /* A leader that cannot read what is not committed yet holds up everybody: others can go
  * on without it. */
-static bool is_beyond_help(struct member *m, const struct wal_job *job)
+static bool member_is_beyond_help(struct member *m, const struct wal_job *job)
 {
     if (job->damaged_to == 0 || job->from <= raft_commit(m->raft))
         m->unreadable = 0;
@@ -827,15 +832,15 @@ void member_wal_done(struct member *m, struct wal_job *job, uint64_t now_ms)
 {
     if (job->kind == WAL_JOB_PERSIST) {
         if (job->why.code)
-            fatal(m, &job->why);
+            member_fatal(m, &job->why);
         else if (!m->failed)
-            wal_persisted(m, job, now_ms);
+            member_wal_persisted(m, job, now_ms);
     } else if (job->peer[0] == '\0') {
-        if (!m->failed) fetched_for_apply(m, job);
-        if (!m->failed) advance_apply(m);
-    } else if (is_beyond_help(m, job)) {
+        if (!m->failed) member_fetched_for_apply(m, job);
+        if (!m->failed) member_advance_apply(m);
+    } else if (member_is_beyond_help(m, job)) {
         (void)err_wrap(&job->why, job->why.code, "read entries that only this log has");
-        fatal(m, &job->why);
+        member_fatal(m, &job->why);
     } else if (!m->failed && !m->halted) { /* else the references stay the job's */
         struct raft_event ev = {.type = RAFT_LOADED, .now_ms = now_ms};
 
@@ -844,40 +849,41 @@ void member_wal_done(struct member *m, struct wal_job *job, uint64_t now_ms)
         ev.u.loaded.n = job->why.code ? 0 : job->n_entries;
         ev.u.loaded.damaged_to = job->damaged_to;
         if (job->why.code == ERR_OK) job->n_entries = 0; /* references pass on */
-        step(m, &ev);
+        member_step(m, &ev);
     }
-    wal_job_free(job);
+    walworker_free_job(job);
 }
 
-static void applied(struct member *m, uint64_t index, uint64_t now_ms)
+static void member_note_applied(struct member *m, uint64_t index, uint64_t now_ms)
 {
     if (m->window > 0 && now_ms - m->due.since_ms < SLOW_MS)
         m->window = m->window < PROPOSE_MAX ? 2 * m->window : 0;
     m->applied = index;
-    look_for_due(m, now_ms);
+    member_look_for_due(m, now_ms);
     while (m->ahead_n && m->ahead[m->ahead_head].last <= index) {
         m->ahead_bytes -= m->ahead[m->ahead_head].bytes;
         m->ahead_head = (m->ahead_head + 1) % (AHEAD_JOBS);
         m->ahead_n--;
     }
     if (m->failed) return;
-    advance_apply(m);
-    release_waiting(m);
+    member_advance_apply(m);
+    member_release_waiting(m);
     if (m->queue) member_flush(m, now_ms);
 }
 
 void member_applied(struct member *m, uint64_t index, uint64_t now_ms)
 {
-    if (index > m->applied && !m->held && !m->restoring) applied(m, index, now_ms);
+    if (index > m->applied && !m->held && !m->restoring)
+        member_note_applied(m, index, now_ms);
 }
 
 void member_tick(struct member *m, uint64_t now_ms)
 {
     struct raft_event ev = {.type = RAFT_TICK, .now_ms = now_ms};
 
-    if (now_ms >= m->raft_deadline_ms) step(m, &ev);
-    expire(m, &m->waiting, now_ms);
-    expire(m, &m->reads, now_ms);
+    if (now_ms >= m->raft_deadline_ms) member_step(m, &ev);
+    member_expire(m, &m->waiting, now_ms);
+    member_expire(m, &m->reads, now_ms);
     if (m->queue) member_flush(m, now_ms);
 }
 
@@ -888,7 +894,7 @@ enum err member_change_config(struct member *m, const struct raft_change *c,
     struct raft_effects fx;
 
     if (m->stopped) return ERR_CLOSED;
-    turn(m, &ev, &fx);
+    member_turn(m, &ev, &fx);
     *index = fx.first_index;
     return fx.refused;
 }
@@ -899,7 +905,7 @@ enum err member_transfer(struct member *m, const char *id, uint64_t now_ms)
     struct raft_effects fx;
 
     if (m->stopped) return ERR_CLOSED;
-    turn(m, &ev, &fx);
+    member_turn(m, &ev, &fx);
     return fx.refused;
 }
 
@@ -911,7 +917,7 @@ enum err member_bootstrap_config(struct member *m, const struct raft_config *c,
     struct raft_effects fx;
 
     if (m->stopped) return ERR_CLOSED;
-    turn(m, &ev, &fx);
+    member_turn(m, &ev, &fx);
     return fx.refused;
 }
 
@@ -925,7 +931,7 @@ void member_snapshot_taken(struct member *m, uint64_t index, uint64_t term,
     ev.u.snapshot.term = term;
     ev.u.snapshot.config = c;
     ev.u.snapshot.trailing = trailing;
-    step(m, &ev);
+    member_step(m, &ev);
 }
 
 void member_hold(struct member *m)
@@ -936,7 +942,7 @@ void member_hold(struct member *m)
 }
 
 /* What was handed over before is behind it, or is dropped. */
-static void restore_at(struct member *m, uint64_t index, struct apply_job *job)
+static void member_restore_at(struct member *m, uint64_t index, struct apply_job *job)
 {
     m->apply_next = index + 1;
     m->ahead_n = m->ahead_bytes = 0;
@@ -947,15 +953,15 @@ static void restore_at(struct member *m, uint64_t index, struct apply_job *job)
 
 void member_restore(struct member *m, uint64_t index, struct apply_job *job)
 {
-    restore_at(m, index, job);
-    advance_apply(m);
+    member_restore_at(m, index, job);
+    member_advance_apply(m);
 }
 
 void member_restored(struct member *m, uint64_t index, bool ok, uint64_t now_ms)
 {
     if (!m->restoring) return;
     m->restoring = false;
-    if (ok) applied(m, index, now_ms);
+    if (ok) member_note_applied(m, index, now_ms);
 }
 
 void member_reluctant(struct member *m, bool reluctant, uint64_t now_ms)
@@ -963,7 +969,7 @@ void member_reluctant(struct member *m, bool reluctant, uint64_t now_ms)
     struct raft_event ev = {
         .type = RAFT_RELUCTANT, .now_ms = now_ms, .u.reluctant = reluctant};
 
-    step(m, &ev);
+    member_step(m, &ev);
 }
 
 bool member_snapshot_installed(struct member *m, uint64_t index, uint64_t term,
@@ -978,11 +984,11 @@ bool member_snapshot_installed(struct member *m, uint64_t index, uint64_t term,
     ev.u.snapshot.term = term;
     ev.u.snapshot.config = c;
     if (restore) { /* before the step, whose effects may already hand over what follows */
-        restore_at(m, index, job);
+        member_restore_at(m, index, job);
     } else {
         apply_job_free(job);
     }
-    step(m, &ev);
+    member_step(m, &ev);
     return restore;
 }
 
@@ -994,7 +1000,7 @@ void member_snapshot_sent(struct member *m, const char *peer, uint64_t index, bo
     ev.u.sent.peer = peer;
     ev.u.sent.index = index;
     ev.u.sent.ok = ok;
-    step(m, &ev);
+    member_step(m, &ev);
 }
 
 void member_pin(struct member *m, struct apply_job *job)
@@ -1009,7 +1015,7 @@ uint64_t member_handed_over(const struct member *m)
 
 void member_fail(struct member *m, const struct why *why)
 {
-    fatal(m, why);
+    member_fatal(m, why);
 }
 
 void member_halt(struct member *m)
@@ -1028,15 +1034,15 @@ void member_stop(struct member *m, enum err code, const char *text)
     for (size_t i = 0; i < 3; i++) {
         for (struct request *c = lists[i], *next; c; c = next) {
             next = c->next;
-            fail_request(c, code, text);
+            member_fail_request(c, code, text);
         }
     }
     for (struct pending *p;
-         (p = ring_front(m)) != NULL;) { /* in the log: may still be applied */
+         (p = member_ring_front(m)) != NULL;) { /* in the log: may still be applied */
         struct request *c = p->request;
 
-        ring_pop(m);
-        fail_request(c, code == ERR_CLOSED ? ERR_LEADERSHIP_LOST : code, text);
+        member_ring_pop(m);
+        member_fail_request(c, code == ERR_CLOSED ? ERR_LEADERSHIP_LOST : code, text);
     }
 }
 

@@ -37,7 +37,7 @@ struct reader { /* a thread; on its stack */
     atomic_uint number;
     _Atomic uint64_t begun_ms; /* 0: it cannot be in the way */
     atomic_bool asks;          /* a client's, which asks often whether it has to end */
-    atomic_uint pulse;         /* db_reader_pulse() */
+    atomic_uint pulse;         /* allowance_pulse() */
     pthread_t thread;
     pid_t tid;
     struct { /* the watcher's */
@@ -65,7 +65,7 @@ struct readers {
     struct reader *all; /* threads */
     unsigned serving;   /* of them, those that have not yet decided to end */
     uint64_t waits, waited_ns;
-    uint64_t freed;         /* by reads since the latest trim() */
+    uint64_t freed;         /* by reads since the latest readers_trim() */
     uint64_t refreshes;     /* connections opened before the newest are closed */
     bool stopping, stopped; /* stopped: nothing is left to be done */
     bool watching;          /* the watcher is awake anyway */
@@ -74,7 +74,7 @@ struct readers {
 
 /* --- queues: with the lock held --------------------------------------------------- */
 
-static void push(struct queue *q, struct reader_job *j)
+static void readers_push(struct queue *q, struct reader_job *j)
 {
     j->next = NULL;
     *q->end = j;
@@ -83,7 +83,7 @@ static void push(struct queue *q, struct reader_job *j)
 }
 
 /* The first n, of which there are as many. */
-static struct reader_job *pop(struct queue *q, size_t n)
+static struct reader_job *readers_pop(struct queue *q, size_t n)
 {
     struct reader_job *first = q->first, *last = first;
 
@@ -95,7 +95,7 @@ static struct reader_job *pop(struct queue *q, size_t n)
     return first;
 }
 
-static void put_back(struct queue *q, struct reader_job *jobs)
+static void readers_put_back(struct queue *q, struct reader_job *jobs)
 {
     struct reader_job *last = jobs;
 
@@ -107,18 +107,18 @@ static void put_back(struct queue *q, struct reader_job *jobs)
 
 /* Lost threads, in the place of which others may read: no more than may read anyway, or
  * whoever sends such reads could have any number of them. */
-static unsigned replaced(const struct readers *r)
+static unsigned readers_replaced(const struct readers *r)
 {
     return r->lost < r->o.max || r->stopping ? r->lost : r->o.max;
 }
 
-static bool is_full(const struct readers *r)
+static bool readers_is_full(const struct readers *r)
 {
-    return r->reading >= r->o.max + replaced(r);
+    return r->reading >= r->o.max + readers_replaced(r);
 }
 
 /* Has the job at that place in the queue waited so long? */
-static bool waits(const struct queue *q, size_t place, uint64_t ms)
+static bool readers_waits(const struct queue *q, size_t place, uint64_t ms)
 {
     const struct reader_job *j = q->first;
 
@@ -126,7 +126,7 @@ static bool waits(const struct queue *q, size_t place, uint64_t ms)
     return j && clock_mono_ns(clock_real()) - j->since_ns > ms * 1000000;
 }
 
-static struct timespec in_ms(uint64_t ms)
+static struct timespec readers_in_ms(uint64_t ms)
 {
     uint64_t ns = clock_mono_ns(clock_real()) + ms * 1000000;
 
@@ -135,7 +135,7 @@ static struct timespec in_ms(uint64_t ms)
 
 /* --- a thread --------------------------------------------------------------------- */
 
-static void run_all(struct reader *t, struct db_reader *conn)
+static void readers_run_all(struct reader *t, struct db_reader *conn)
 {
     struct reader_job *j;
 
@@ -153,7 +153,7 @@ static void run_all(struct reader *t, struct db_reader *conn)
     atomic_store(&t->asks, false);
 }
 
-static void count_waits(struct readers *r, struct reader_job *jobs)
+static void readers_count_waits(struct readers *r, struct reader_job *jobs)
 {
     uint64_t now_ns = 0;
 
@@ -167,54 +167,54 @@ static void count_waits(struct readers *r, struct reader_job *jobs)
 }
 
 /* With the lock held, as the next ones. */
-static bool has_jobs(const struct readers *r)
+static bool readers_has_jobs(const struct readers *r)
 {
     return r->own.first || r->jobs.first;
 }
 
 /* For one more thread. */
-static bool has_work(const struct readers *r)
+static bool readers_has_work(const struct readers *r)
 {
-    return r->own.first || (r->jobs.first && !is_full(r));
+    return r->own.first || (r->jobs.first && !readers_is_full(r));
 }
 
 /* Is there an idle thread that takes what waits? */
-static bool is_taken(const struct readers *r)
+static bool readers_is_taken(const struct readers *r)
 {
-    return r->idle > 0 && has_work(r);
+    return r->idle > 0 && readers_has_work(r);
 }
 
 /* Several at once when many wait: fewer trips through the lock; but leave some for the
  * others. */
-static void take(struct readers *r, struct reader *t)
+static void readers_take(struct readers *r, struct reader *t)
 {
     struct queue *q = r->own.first ? &r->own : &r->jobs;
     size_t share = q->n / (r->threads ? r->threads : 1);
     size_t n = share < 1 ? 1 : share > TAKE_MAX ? TAKE_MAX : share;
-    struct reader_job *jobs = pop(q, n);
+    struct reader_job *jobs = readers_pop(q, n);
 
     t->reads = q == &r->jobs;
     if (t->reads) r->reading++;
-    count_waits(r, jobs);
+    readers_count_waits(r, jobs);
     atomic_store(&t->rest, jobs);
 }
 
 /* Somebody has to look if all get on. */
-static void watch(struct readers *r)
+static void readers_watch(struct readers *r)
 {
     if (r->watching) return;
     r->watching = true;
     pthread_cond_signal(&r->starve);
 }
 
-static void begin(struct readers *r, struct reader *t)
+static void readers_begin(struct readers *r, struct reader *t)
 {
     r->opening--;
     t->next = r->all;
     r->all = t;
 }
 
-static void end(struct readers *r, struct reader *t)
+static void readers_end(struct readers *r, struct reader *t)
 {
     struct reader **at = &r->all;
 
@@ -222,28 +222,28 @@ static void end(struct readers *r, struct reader *t)
     *at = t->next;
     r->serving--;
     if (t->lost) r->lost--;
-    if (is_taken(r)) /* this one may have been woken for it */
+    if (readers_is_taken(r)) /* this one may have been woken for it */
         pthread_cond_signal(&r->work);
-    else if (has_jobs(r))
-        watch(r);
+    else if (readers_has_jobs(r))
+        readers_watch(r);
 }
 
 /* Those that sleep are woken in turn, so each has work now and then, however many there
  * are.  But if one has always been idle, one fewer would do. */
-static bool is_spare(const struct readers *r)
+static bool readers_is_spare(const struct readers *r)
 {
     return r->idle > 0 && clock_coarse_ms() - r->spare_ms >= r->o.idle_ms;
 }
 
 /* False: nobody woke it for long. */
-static bool sleep_until_woken(struct readers *r, bool extra)
+static bool readers_sleep_until_woken(struct readers *r, bool extra)
 {
     struct timespec until;
     int rc;
 
     if (r->idle++ == 0) r->spare_ms = clock_coarse_ms();
     if (extra) {
-        until = in_ms(r->o.idle_ms);
+        until = readers_in_ms(r->o.idle_ms);
         rc = pthread_cond_timedwait(&r->work, &r->lock, &until);
     } else {
         rc = pthread_cond_wait(&r->work, &r->lock);
@@ -253,8 +253,8 @@ static bool sleep_until_woken(struct readers *r, bool extra)
 }
 
 /* False: this thread ends.  Meanwhile nobody holds on to a database that is no more. */
-static bool wait_for_work(struct readers *r, const struct reader *t,
-                          struct db_reader **conn, uint64_t *refreshes)
+static bool readers_wait_for_work(struct readers *r, const struct reader *t,
+                                  struct db_reader **conn, uint64_t *refreshes)
 {
     for (bool woken = true;;) {
         bool extra = r->serving > r->o.threads + r->lost;
@@ -263,8 +263,8 @@ static bool wait_for_work(struct readers *r, const struct reader *t,
         /* If all of them read a new schema at once, nobody would get on. */
         if (extra && t->served && (*refreshes != r->refreshes || db_reader_is_old(*conn)))
             return false;
-        if (has_work(r)) return true;
-        if (r->stopping || (extra && (!woken || is_spare(r)))) return false;
+        if (readers_has_work(r)) return true;
+        if (r->stopping || (extra && (!woken || readers_is_spare(r)))) return false;
         if (*refreshes != r->refreshes) {
             struct db_reader *old = *conn;
 
@@ -275,11 +275,11 @@ static bool wait_for_work(struct readers *r, const struct reader *t,
             pthread_mutex_lock(&r->lock);
             continue;
         }
-        woken = sleep_until_woken(r, extra);
+        woken = readers_sleep_until_woken(r, extra);
     }
 }
 
-static void *reader_main(void *arg)
+static void *readers_reader_main(void *arg)
 {
     struct readers *r = arg;
     struct db_reader *conn = NULL;
@@ -287,29 +287,31 @@ static void *reader_main(void *arg)
     struct why why = {0};
     uint64_t refreshes;
 
-    db_reader_pulse(&self.pulse);
+    allowance_pulse(&self.pulse);
     if (db_reader_open(r->db, &conn, &why) != ERR_OK)
         logger_error(r->logger, "store", "failed to open read connection: %s", why.text);
     pthread_mutex_lock(&r->lock);
-    begin(r, &self);
+    readers_begin(r, &self);
     refreshes = r->refreshes;
-    while (wait_for_work(r, &self, &conn, &refreshes)) {
-        take(r, &self);
+    while (readers_wait_for_work(r, &self, &conn, &refreshes)) {
+        readers_take(r, &self);
         /* What was taken together, or comes now, may have to wait for this; who submitted
          * the next may have seen idle threads, woken but not yet awake. */
-        if (atomic_load(&self.rest)->next || (has_jobs(r) && !is_taken(r))) watch(r);
+        if (atomic_load(&self.rest)->next ||
+            (readers_has_jobs(r) && !readers_is_taken(r)))
+            readers_watch(r);
         pthread_mutex_unlock(&r->lock);
         if (conn == NULL) /* what was missing then may be there now */
             (void)!db_reader_open(r->db, &conn, NULL);
         else if (self.reads && db_reader_is_old(conn)) /* not in the time of a read */
             db_reader_renew(conn);
-        run_all(&self, conn);
+        readers_run_all(&self, conn);
         self.served = true;
         pthread_mutex_lock(&r->lock);
         if (self.reads) r->reading--;
         self.reads = false;
     }
-    end(r, &self);
+    readers_end(r, &self);
     pthread_mutex_unlock(&r->lock);
     db_reader_close(conn); /* before readers_stop() may go on */
     pthread_mutex_lock(&r->lock);
@@ -320,17 +322,17 @@ static void *reader_main(void *arg)
 }
 
 /* With the lock held. */
-static bool spawn(struct readers *r)
+static bool readers_spawn(struct readers *r)
 {
     pthread_attr_t attr;
     pthread_t t;
     int rc;
 
-    if (r->threads >= r->o.max + SPARE + replaced(r)) return false;
+    if (r->threads >= r->o.max + SPARE + readers_replaced(r)) return false;
     pthread_attr_init(&attr);
     pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
     pthread_attr_setstacksize(&attr, DB_STACK_BYTES);
-    rc = pthread_create(&t, &attr, reader_main, r);
+    rc = pthread_create(&t, &attr, readers_reader_main, r);
     pthread_attr_destroy(&attr);
     if (rc != 0) return false;
     r->threads++;
@@ -342,19 +344,19 @@ static bool spawn(struct readers *r)
 /* --- the watcher: with the lock held ---------------------------------------------- */
 
 /* What waits behind a job that takes its time goes back to its queue. */
-static void take_back(struct readers *r)
+static void readers_take_back(struct readers *r)
 {
     for (struct reader *t = r->all; t; t = t->next) {
         struct reader_job *jobs = atomic_exchange(&t->rest, NULL);
 
-        if (jobs) put_back(jobs->kind == READER_FIRST ? &r->own : &r->jobs, jobs);
+        if (jobs) readers_put_back(jobs->kind == READER_FIRST ? &r->own : &r->jobs, jobs);
     }
-    if (is_taken(r)) pthread_cond_signal(&r->work);
+    if (readers_is_taken(r)) pthread_cond_signal(&r->work);
 }
 
 /* The more wait for each thread, the less time each read has: so nobody waits much longer
  * than enough_ms, however many there are. */
-static uint64_t enough_ms(const struct readers *r)
+static uint64_t readers_enough_ms(const struct readers *r)
 {
     uint64_t threads = r->reading > r->lost ? r->reading - r->lost : 1;
 
@@ -363,9 +365,10 @@ static uint64_t enough_ms(const struct readers *r)
 
 /* A read that others wait for, of those that have run long enough the one that has run
  * longest; NULL: there is none.  *told have been told already. */
-static struct reader *in_the_way(const struct readers *r, size_t *told, unsigned *number)
+static struct reader *readers_in_the_way(const struct readers *r, size_t *told,
+                                         unsigned *number)
 {
-    uint64_t now = clock_coarse_ms(), longest = enough_ms(r);
+    uint64_t now = clock_coarse_ms(), longest = readers_enough_ms(r);
     struct reader *found = NULL;
 
     *told = 0;
@@ -386,32 +389,32 @@ static struct reader *in_the_way(const struct readers *r, size_t *told, unsigned
     return found;
 }
 
-static void make_room(struct readers *r)
+static void readers_make_room(struct readers *r)
 {
     unsigned number;
     size_t told;
 
-    if (!waits(&r->jobs, 0, r->o.patience_ms)) return;
-    for (struct reader *t; (t = in_the_way(r, &told, &number)) != NULL;) {
-        if (!waits(&r->jobs, told, r->o.patience_ms)) return;
+    if (!readers_waits(&r->jobs, 0, r->o.patience_ms)) return;
+    for (struct reader *t; (t = readers_in_the_way(r, &told, &number)) != NULL;) {
+        if (!readers_waits(&r->jobs, told, r->o.patience_ms)) return;
         (void)atomic_compare_exchange_strong(&t->number, &number, number + 1);
     }
 }
 
-static const char *why_late(const struct readers *r)
+static const char *readers_why_late(const struct readers *r)
 {
-    if (is_full(r)) return "as many reads run as -db-max-ro-conns allows";
+    if (readers_is_full(r)) return "as many reads run as -db-max-ro-conns allows";
     if (r->opening > 0)
         return "all reader threads are busy, and another one still reads the schema";
     return "all reader threads are busy, and there is no memory or no file for another "
            "one";
 }
 
-static void refuse_late(struct readers *r)
+static void readers_refuse_late(struct readers *r)
 {
-    while (waits(&r->jobs, 0, r->o.wait_max_ms) && r->jobs.first->refuse) {
-        struct reader_job *j = pop(&r->jobs, 1);
-        const char *why = why_late(r);
+    while (readers_waits(&r->jobs, 0, r->o.wait_max_ms) && r->jobs.first->refuse) {
+        struct reader_job *j = readers_pop(&r->jobs, 1);
+        const char *why = readers_why_late(r);
 
         pthread_mutex_unlock(&r->lock);
         j->refuse(j, why);
@@ -421,29 +424,31 @@ static void refuse_late(struct readers *r)
 
 /* False: there will not be another thread.  They begin one after the other: each reads the
  * whole schema first, and if many did so at once, all would wait for it. */
-static bool grow(struct readers *r, bool first)
+static bool readers_grow(struct readers *r, bool first)
 {
-    return r->opening > 0 || ((first || db_reader_fits(r->db)) && spawn(r));
+    return r->opening > 0 || ((first || db_reader_fits(r->db)) && readers_spawn(r));
 }
 
-static void look(struct readers *r)
+static void readers_look(struct readers *r)
 {
-    bool full = is_full(r), stuck;
+    bool full = readers_is_full(r), stuck;
 
-    take_back(r);
-    if (r->idle == 0 && waits(&r->own, 0, STARVED_MS)) (void)grow(r, true);
-    if (waits(&r->jobs, 0, STARVED_MS) && (full || r->idle == 0)) {
+    readers_take_back(r);
+    if (r->idle == 0 && readers_waits(&r->own, 0, STARVED_MS))
+        (void)readers_grow(r, true);
+    if (readers_waits(&r->jobs, 0, STARVED_MS) && (full || r->idle == 0)) {
         /* Beside long reads it may take long until another thread has read the schema. */
-        stuck = full || !grow(r, false) || waits(&r->jobs, 0, r->o.patience_ms);
+        stuck = full || !readers_grow(r, false) ||
+                readers_waits(&r->jobs, 0, r->o.patience_ms);
         atomic_store(&r->awaited, stuck);
-        if (stuck) make_room(r);
-        refuse_late(r);
+        if (stuck) readers_make_room(r);
+        readers_refuse_late(r);
     } else {
         atomic_store(&r->awaited, false);
     }
 }
 
-static uint64_t cpu_ms(const struct reader *t)
+static uint64_t readers_cpu_ms(const struct reader *t)
 {
     struct timespec used = {0};
     clockid_t clock;
@@ -452,7 +457,7 @@ static uint64_t cpu_ms(const struct reader *t)
     return (uint64_t)used.tv_sec * 1000 + (uint64_t)used.tv_nsec / 1000000;
 }
 
-static bool is_lost(const struct readers *r, struct reader *t)
+static bool readers_is_lost(const struct readers *r, struct reader *t)
 {
     unsigned pulse = atomic_load(&t->pulse), number = atomic_load(&t->number) / 2;
 
@@ -460,18 +465,18 @@ static bool is_lost(const struct readers *r, struct reader *t)
     if (pulse == t->seen.pulse && number == t->seen.number)
         /* When all have to end, one that waits for something counts, too. */
         return (r->stopping ? clock_coarse_ms() - t->seen.at_ms
-                            : cpu_ms(t) - t->seen.cpu_ms) >= r->o.lost_ms;
+                            : readers_cpu_ms(t) - t->seen.cpu_ms) >= r->o.lost_ms;
     t->seen.pulse = pulse;
     t->seen.number = number;
-    t->seen.cpu_ms = cpu_ms(t);
+    t->seen.cpu_ms = readers_cpu_ms(t);
     t->seen.at_ms = clock_coarse_ms();
     return false;
 }
 
-static void look_for_lost(struct readers *r)
+static void readers_look_for_lost(struct readers *r)
 {
     for (struct reader *t = r->all; t; t = t->next) {
-        if (!is_lost(r, t)) continue;
+        if (!readers_is_lost(r, t)) continue;
         t->lost = true;
         r->lost++;
         pthread_cond_broadcast(&r->ended);
@@ -482,9 +487,9 @@ static void look_for_lost(struct readers *r)
     }
 }
 
-static bool all_get_on(const struct readers *r)
+static bool readers_all_get_on(const struct readers *r)
 {
-    if (has_jobs(r)) return false;
+    if (readers_has_jobs(r)) return false;
     for (struct reader *t = r->all; t; t = t->next)
         if (atomic_load(&t->rest)) return false;
     return true;
@@ -492,10 +497,10 @@ static bool all_get_on(const struct readers *r)
 
 /* After large reads the allocator would keep several times what all may use together.
  * While some run it would be for nothing, and in their way. */
-static void trim(struct readers *r)
+static void readers_trim(struct readers *r)
 {
     r->freed += db_reads_freed(r->db);
-    if (r->freed < TRIM_BYTES || !all_get_on(r)) return;
+    if (r->freed < TRIM_BYTES || !readers_all_get_on(r)) return;
     r->freed = 0;
     pthread_mutex_unlock(&r->lock);
     process_trim_memory();
@@ -503,7 +508,7 @@ static void trim(struct readers *r)
 }
 
 /* Looks every few milliseconds while jobs wait, else every second. */
-static void *watcher_main(void *arg)
+static void *readers_watcher_main(void *arg)
 {
     struct readers *r = arg;
 
@@ -515,22 +520,22 @@ static void *watcher_main(void *arg)
 
         if (clock_coarse_ms() - looked_ms >= LOST_LOOK_MS) {
             looked_ms = clock_coarse_ms();
-            look_for_lost(r);
-            trim(r);
+            readers_look_for_lost(r);
+            readers_trim(r);
             if (r->stopped) break;
         }
-        if (all_get_on(r)) {
+        if (readers_all_get_on(r)) {
             r->watching = false;
             atomic_store(&r->awaited, false);
-            until = in_ms(LOST_LOOK_MS);
+            until = readers_in_ms(LOST_LOOK_MS);
             pthread_cond_timedwait(&r->starve, &r->lock, &until);
             r->watching = true;
             continue;
         }
-        until = in_ms(STARVED_MS);
+        until = readers_in_ms(STARVED_MS);
         while (!r->stopped && pthread_cond_timedwait(&r->starve, &r->lock, &until) == 0)
             continue;
-        look(r);
+        readers_look(r);
         if (r->stopping) pthread_cond_broadcast(&r->ended);
     }
     pthread_mutex_unlock(&r->lock);
@@ -568,7 +573,7 @@ enum err readers_start(struct readers **out, struct db *d,
     pthread_condattr_destroy(&attr);
     pthread_mutex_lock(&r->lock);
     for (unsigned i = 0; i < o->threads; i++) {
-        if (!spawn(r)) {
+        if (!readers_spawn(r)) {
             pthread_mutex_unlock(&r->lock);
             readers_stop(r);
             readers_free(r);
@@ -576,7 +581,7 @@ enum err readers_start(struct readers **out, struct db *d,
         }
     }
     pthread_mutex_unlock(&r->lock);
-    r->has_watcher = pthread_create(&r->watcher, NULL, watcher_main, r) == 0;
+    r->has_watcher = pthread_create(&r->watcher, NULL, readers_watcher_main, r) == 0;
     if (!r->has_watcher) {
         readers_stop(r);
         readers_free(r);
@@ -599,8 +604,8 @@ void readers_submit(struct readers *r, struct reader_job *j)
         j->run(j, NULL);
         return;
     }
-    push(j->kind == READER_FIRST ? &r->own : &r->jobs, j);
-    wake = is_taken(r);
+    readers_push(j->kind == READER_FIRST ? &r->own : &r->jobs, j);
+    wake = readers_is_taken(r);
     j->waited = !wake;
     starve = !wake && !r->watching;
     if (starve) r->watching = true;
@@ -615,7 +620,7 @@ bool readers_may_read(struct readers *r, struct reader_job *j)
     bool may;
 
     pthread_mutex_lock(&r->lock);
-    may = r->jobs.first == NULL && !is_full(r);
+    may = r->jobs.first == NULL && !readers_is_full(r);
     if (may && !t->reads) r->reading++;
     if (may) t->reads = true;
     pthread_mutex_unlock(&r->lock);
@@ -653,7 +658,8 @@ bool readers_stop(struct readers *r)
     r->stopping = true;
     pthread_cond_broadcast(&r->starve);
     pthread_cond_broadcast(&r->work);
-    while (r->threads > r->lost || !all_get_on(r)) pthread_cond_wait(&r->ended, &r->lock);
+    while (r->threads > r->lost || !readers_all_get_on(r))
+        pthread_cond_wait(&r->ended, &r->lock);
     r->stopped = true;
     pthread_cond_broadcast(&r->starve);
     pthread_mutex_unlock(&r->lock);

@@ -11,8 +11,8 @@
 enum node_mutations node_mutant;
 #endif
 
-struct wal_job *wal_job_persist(const struct raft_effects *fx,
-                                const struct raft_config *now)
+struct wal_job *walworker_persist_job(const struct raft_effects *fx,
+                                      const struct raft_config *now)
 {
     struct wal_job *j = calloc(1, sizeof *j);
 
@@ -50,12 +50,12 @@ struct wal_job *wal_job_persist(const struct raft_effects *fx,
     }
     return j;
 fail:
-    wal_job_free(j);
+    walworker_free_job(j);
     return NULL;
 }
 
-struct wal_job *wal_job_fetch(const char *peer, uint64_t from, uint64_t to,
-                              size_t max_bytes)
+struct wal_job *walworker_fetch_job(const char *peer, uint64_t from, uint64_t to,
+                                    size_t max_bytes)
 {
     struct wal_job *j = calloc(1, sizeof *j);
 
@@ -68,7 +68,7 @@ struct wal_job *wal_job_fetch(const char *peer, uint64_t from, uint64_t to,
     return j;
 }
 
-void wal_job_free(struct wal_job *j)
+void walworker_free_job(struct wal_job *j)
 {
     if (j == NULL) return;
     for (size_t i = 0; i < j->n_entries; i++) blob_unref(j->entries[i].payload);
@@ -79,7 +79,7 @@ void wal_job_free(struct wal_job *j)
 }
 
 /* What has been done is taken out of the job: it may have to be run again. */
-static enum err persist(struct wal *w, struct wal_job *j, struct why *why)
+static enum err walworker_persist(struct wal *w, struct wal_job *j, struct why *why)
 {
     enum err e = ERR_OK;
     uint64_t last;
@@ -97,7 +97,8 @@ static enum err persist(struct wal *w, struct wal_job *j, struct why *why)
     return e;
 }
 
-static enum err collect(const struct raft_entry *entry, void *arg, struct why *why)
+static enum err walworker_collect(const struct raft_entry *entry, void *arg,
+                                  struct why *why)
 {
     struct wal_job *j = arg;
 
@@ -115,9 +116,10 @@ static enum err collect(const struct raft_entry *entry, void *arg, struct why *w
     return ERR_OK;
 }
 
-static void fetch(struct wal *w, struct wal_job *j)
+static void walworker_fetch(struct wal *w, struct wal_job *j)
 {
-    j->why.code = wal_read(w, j->from, j->to, j->max_bytes, collect, j, &j->why);
+    j->why.code =
+        wal_read(w, j->from, j->to, j->max_bytes, walworker_collect, j, &j->why);
     if (j->why.code == ERR_OK) return;
     if (j->n_entries > 0)
         j->why.code = ERR_OK; /* the next one meets the error again */
@@ -126,14 +128,14 @@ static void fetch(struct wal *w, struct wal_job *j)
 }
 
 /* There is no room, or the log's files are not there.  It can be tried again. */
-static bool is_to_wait(enum err e)
+static bool walworker_is_to_wait(enum err e)
 {
     return e == ERR_NO_SPACE || e == ERR_NOT_FOUND;
 }
 
 /* All writes up to the first that has to wait.  What follows waits with it: its messages
  * may speak of what came before. */
-static enum err persist_all(struct wal *w, struct mail *jobs, struct why *why)
+static enum err walworker_persist_all(struct wal *w, struct mail *jobs, struct why *why)
 {
     enum err full = ERR_OK;
 
@@ -142,16 +144,16 @@ static enum err persist_all(struct wal *w, struct mail *jobs, struct why *why)
         enum err e = ERR_OK;
 
         if (j->kind != WAL_JOB_PERSIST) continue;
-        if (!full) e = persist(w, j, why);
-        if (e && !is_to_wait(e)) return e;
+        if (!full) e = walworker_persist(w, j, why);
+        if (e && !walworker_is_to_wait(e)) return e;
         if (e) full = e;
-        j->waits = full != ERR_OK && !node_mutation(NODE_MUT_FULL_IS_DONE);
+        j->waits = full != ERR_OK && !mutation_made(NODE_MUT_FULL_IS_DONE);
     }
     return full;
 }
 
 /* While writes wait, the log may be about to change where a fetch wants to read. */
-static void fetch_all(struct wal *w, struct mail *jobs)
+static void walworker_fetch_all(struct wal *w, struct mail *jobs)
 {
     bool changes = false, full = false;
 
@@ -164,14 +166,14 @@ static void fetch_all(struct wal *w, struct mail *jobs)
             continue;
         }
         j->waits = changes || (full && j->from > wal_last(w));
-        if (!j->waits) fetch(w, j);
+        if (!j->waits) walworker_fetch(w, j);
         if (j->why.code != ERR_NO_SPACE) continue;
         j->why.code = ERR_OK;
         j->waits = true;
     }
 }
 
-static void keep_members(struct wal *w, const struct mail *jobs)
+static void walworker_keep_members(struct wal *w, const struct mail *jobs)
 {
     const struct blob *newest = NULL;
 
@@ -181,28 +183,28 @@ static void keep_members(struct wal *w, const struct mail *jobs)
     if (newest) wal_keep_members(w, newest);
 }
 
-enum err wal_jobs_run(struct wal *w, struct mail *jobs, struct why *why)
+enum err walworker_run(struct wal *w, struct mail *jobs, struct why *why)
 {
     struct why local = {0}, room = {0};
     uint64_t drop_before = 0;
     bool dirty = false;
-    enum err e = persist_all(w, jobs, &local), full = ERR_OK;
+    enum err e = walworker_persist_all(w, jobs, &local), full = ERR_OK;
 
     for (struct mail *m = jobs; m; m = m->next) {
         struct wal_job *j = LIST_ITEM(m, struct wal_job, mail);
 
         if (j->has_work) dirty = true;
-        if (node_mutation(NODE_MUT_LAST_DECIDES)) dirty = j->has_work;
+        if (mutation_made(NODE_MUT_LAST_DECIDES)) dirty = j->has_work;
         if (j->drop_before > drop_before) drop_before = j->drop_before;
     }
-    if (is_to_wait(e)) {
+    if (walworker_is_to_wait(e)) {
         room = local;
         full = e;
         e = ERR_OK;
     }
-    if (!e && dirty && !node_mutation(NODE_MUT_SKIP_SYNC)) e = wal_sync(w, &local);
-    if (!e && !full) keep_members(w, jobs);
-    if (is_to_wait(e)) { /* so nothing of all this is durable */
+    if (!e && dirty && !mutation_made(NODE_MUT_SKIP_SYNC)) e = wal_sync(w, &local);
+    if (!e && !full) walworker_keep_members(w, jobs);
+    if (walworker_is_to_wait(e)) { /* so nothing of all this is durable */
         for (struct mail *m = jobs; m; m = m->next)
             LIST_ITEM(m, struct wal_job, mail)->waits = true;
         room = local;
@@ -211,8 +213,8 @@ enum err wal_jobs_run(struct wal *w, struct mail *jobs, struct why *why)
     }
     /* Also for a job that waits: this is what makes room. */
     if (!e && drop_before) e = wal_drop_before(w, drop_before, &local);
-    if (is_to_wait(e)) e = ERR_OK; /* the next sync does it */
-    if (!e) fetch_all(w, jobs);
+    if (walworker_is_to_wait(e)) e = ERR_OK; /* the next sync does it */
+    if (!e) walworker_fetch_all(w, jobs);
     for (struct mail *m = jobs; m && e; m = m->next) {
         struct wal_job *j = LIST_ITEM(m, struct wal_job, mail);
 
@@ -231,7 +233,7 @@ enum err wal_jobs_run(struct wal *w, struct mail *jobs, struct why *why)
     return e;
 }
 
-struct mail *wal_jobs_waiting(struct mail **jobs)
+struct mail *walworker_waiting(struct mail **jobs)
 {
     struct mail *waiting = NULL, **end = &waiting;
 

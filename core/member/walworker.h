@@ -4,7 +4,7 @@
  *
  * Jobs are carried out in order; one sync makes all of a batch durable.  The messages of
  * a job (votes, acks) travel with it and back, which is what keeps them behind every sync
- * that they may speak of.  Owner of the wal: whoever calls wal_jobs_run() (the wal
+ * that they may speak of.  Owner of the wal: whoever calls walworker_run() (the wal
  * thread, or the simulator).
  */
 #ifndef CORE_MEMBER_WALWORKER_H
@@ -17,7 +17,7 @@
 enum wal_job_kind { WAL_JOB_PERSIST, WAL_JOB_FETCH };
 
 /* The durable part of one raft_effects, and the messages that wait for it.  Made by
- * wal_job_persist(). */
+ * walworker_persist_job(). */
 struct wal_job {
     struct mail mail;
     enum wal_job_kind kind;
@@ -46,22 +46,22 @@ struct wal_job {
 
 /* Copy what fx wants to be durable; NULL when out of memory.  now: the configuration
  * after it. */
-struct wal_job *wal_job_persist(const struct raft_effects *fx,
-                                const struct raft_config *now);
-struct wal_job *wal_job_fetch(const char *peer, uint64_t from, uint64_t to,
-                              size_t max_bytes);
-void wal_job_free(struct wal_job *j); /* NULL is allowed */
+struct wal_job *walworker_persist_job(const struct raft_effects *fx,
+                                      const struct raft_config *now);
+struct wal_job *walworker_fetch_job(const char *peer, uint64_t from, uint64_t to,
+                                    size_t max_bytes);
+void walworker_free_job(struct wal_job *j); /* NULL is allowed */
 
 /* Carry out the jobs linked by mail.next: all writes, one sync, then the reads.  A failed
  * write or sync is ERR_IO and so on and is in why of every job; the wal must not be used
  * again.  A failed fetch is only in its own job; what it read before an error counts.
  *
- * ERR_NO_SPACE, ERR_NOT_FOUND (wal.h): some jobs wait, which wal_jobs_waiting() takes out
+ * ERR_NO_SPACE, ERR_NOT_FOUND (wal.h): some jobs wait, which walworker_waiting() takes out
  * of the list. */
-enum err wal_jobs_run(struct wal *w, struct mail *jobs, struct why *why);
+enum err walworker_run(struct wal *w, struct mail *jobs, struct why *why);
 
 /* The jobs that are to be run again when there is room, in their order; *jobs keeps the
  * others. */
-struct mail *wal_jobs_waiting(struct mail **jobs);
+struct mail *walworker_waiting(struct mail **jobs);
 
 #endif

@@ -9,7 +9,7 @@ static const char HTTP_PORT[] = ":4001";
 
 /* "host:port" as the reference's language splits it: IPv6 in brackets, either part may be
  * empty. */
-static bool is_host_port(const char *s)
+static bool address_is_host_port(const char *s)
 {
     const char *colon = strrchr(s, ':'), *host = s;
     size_t len;
@@ -28,7 +28,7 @@ static bool is_host_port(const char *s)
     return !memchr(host, '[', len) && !strpbrk(colon + 1, "[]");
 }
 
-static int hex(char c)
+static int address_hex(char c)
 {
     if (c >= '0' && c <= '9') return c - '0';
     if (c >= 'a' && c <= 'f') return c - 'a' + 10;
@@ -37,7 +37,7 @@ static int hex(char c)
 }
 
 /* %41 is A.  False if it does not fit or is malformed. */
-static bool decode(char *out, size_t cap, const char *s, size_t len)
+static bool address_decode(char *out, size_t cap, const char *s, size_t len)
 {
     size_t n = 0;
 
@@ -45,8 +45,8 @@ static bool decode(char *out, size_t cap, const char *s, size_t len)
         char c = s[i];
 
         if (c == '%') {
-            int high = i + 2 < len ? hex(s[i + 1]) : -1;
-            int low = i + 2 < len ? hex(s[i + 2]) : -1;
+            int high = i + 2 < len ? address_hex(s[i + 1]) : -1;
+            int low = i + 2 < len ? address_hex(s[i + 2]) : -1;
 
             if (high < 0 || low < 0 || (high | low) == 0) return false;
             c = (char)(high << 4 | low);
@@ -59,23 +59,23 @@ static bool decode(char *out, size_t cap, const char *s, size_t len)
     return true;
 }
 
-static bool take_user(struct address *out, const char *s, size_t len)
+static bool address_take_user(struct address *out, const char *s, size_t len)
 {
     const char *colon = memchr(s, ':', len);
     size_t user_len = colon ? (size_t)(colon - s) : len;
 
-    if (!decode(out->user, sizeof out->user, s, user_len)) return false;
-    return !colon ||
-           decode(out->password, sizeof out->password, colon + 1, len - user_len - 1);
+    if (!address_decode(out->user, sizeof out->user, s, user_len)) return false;
+    return !colon || address_decode(out->password, sizeof out->password, colon + 1,
+                                    len - user_len - 1);
 }
 
 /* What remains of a URL behind its scheme. */
-static bool take_http(struct address *out, const char *s, size_t len)
+static bool address_take_http(struct address *out, const char *s, size_t len)
 {
     const char *at = memrchr(s, '@', len);
 
     if (at) {
-        if (!take_user(out, s, (size_t)(at - s))) return false;
+        if (!address_take_user(out, s, (size_t)(at - s))) return false;
         len -= (size_t)(at + 1 - s);
         s = at + 1;
     }
@@ -84,9 +84,9 @@ static bool take_http(struct address *out, const char *s, size_t len)
         return false;
     memcpy(out->at, s, len);
     out->at[len] = '\0';
-    if (is_host_port(out->at)) return true;
+    if (address_is_host_port(out->at)) return true;
     memcpy(out->at + len, HTTP_PORT, sizeof HTTP_PORT);
-    return is_host_port(out->at);
+    return address_is_host_port(out->at);
 }
 
 bool address_parse(struct address *out, const char *item, size_t len)
@@ -94,16 +94,16 @@ bool address_parse(struct address *out, const char *item, size_t len)
     memset(out, 0, sizeof *out);
     if (len >= 8 && strncasecmp(item, "https://", 8) == 0) {
         out->http = out->https = true;
-        return take_http(out, item + 8, len - 8);
+        return address_take_http(out, item + 8, len - 8);
     }
     if (len >= 7 && strncasecmp(item, "http://", 7) == 0) {
         out->http = true;
-        return take_http(out, item + 7, len - 7);
+        return address_take_http(out, item + 7, len - 7);
     }
     if (len == 0 || len >= sizeof out->at) return false;
     memcpy(out->at, item, len);
     out->at[len] = '\0';
-    return is_host_port(out->at);
+    return address_is_host_port(out->at);
 }
 
 void address_text(const struct address *a, char out[ADDRESS_URL_MAX])

@@ -44,7 +44,7 @@ struct question {
     char leader_addr[ASK_ADDR_MAX];
 };
 
-static void signal_done(struct question *q)
+static void ask_signal_done(struct question *q)
 {
     uint64_t one = 1;
     ssize_t n = write(q->fd, &one, sizeof one);
@@ -52,37 +52,37 @@ static void signal_done(struct question *q)
     CHECK(n == sizeof one);
 }
 
-static void deliver_end(struct mail *m, void *node)
+static void ask_deliver_end(struct mail *m, void *node)
 {
     struct question *q = LIST_ITEM(m, struct question, end);
 
     (void)node;
     if (q->request) net_request_cancel(q->request);
     net_channel_free(q->channel);
-    signal_done(q);
+    ask_signal_done(q);
 }
 
-static void end(struct question *q)
+static void ask_end(struct question *q)
 {
     if (q->ending) return;
     q->ending = true;
-    (void)node_post(q->a->node, &q->end, deliver_end); /* it is open: see ask.h */
+    (void)node_post(q->a->node, &q->end, ask_deliver_end); /* it is open: see ask.h */
 }
 
-static void fail(struct question *q, const struct why *why)
+static void ask_fail(struct question *q, const struct why *why)
 {
     if (!q->ending) q->why = *why;
-    end(q);
+    ask_end(q);
 }
 
-static void on_done(struct net_request *r, const struct net_result *result)
+static void ask_on_done(struct net_request *r, const struct net_result *result)
 {
     struct question *q = net_request_user(r);
     const Rqlite__JoinReply *reply = (const void *)result->reply;
 
     q->request = NULL;
     if (result->why.code) {
-        fail(q, &result->why);
+        ask_fail(q, &result->why);
         return;
     }
     if (q->method == NET_CLUSTER_JOIN && reply->leader_addr[0]) {
@@ -92,12 +92,12 @@ static void on_done(struct net_request *r, const struct net_result *result)
         (void)!node_take_secret(q->a->node, reply->secret.data, reply->secret.len,
                                 &q->why);
     }
-    end(q);
+    ask_end(q);
 }
 
-static const struct net_request_events events = {.on_done = on_done};
+static const struct net_request_events events = {.on_done = ask_on_done};
 
-static void on_state(void *arg, bool up, const struct why *why)
+static void ask_on_state(void *arg, bool up, const struct why *why)
 {
     struct question *q = arg;
     struct net_request_options o = {.service = &net_service_cluster,
@@ -112,24 +112,24 @@ static void on_state(void *arg, bool up, const struct why *why)
 
     if (q->ending || q->request) return; /* a request reports the end itself */
     if (!up) {
-        fail(q, why);
+        ask_fail(q, why);
         return;
     }
     q->who = net_channel_peer(q->channel)->hello;
     if (net_request_start(&q->request, q->channel, &o, &failure) != ERR_OK) {
         q->request = NULL;
-        fail(q, &failure);
+        ask_fail(q, &failure);
     }
 }
 
-static void deliver_start(struct mail *m, void *node)
+static void ask_deliver_start(struct mail *m, void *node)
 {
     struct question *q = LIST_ITEM(m, struct question, start);
     struct net_channel_options o = {.address = q->addr,
                                     .class = NET_CALL,
                                     .member = q->method == NET_CLUSTER_REMOVE,
                                     .connect_ms = q->a->connect_ms,
-                                    .on_state = on_state,
+                                    .on_state = ask_on_state,
                                     .arg = q};
     struct why why = {0};
 
@@ -137,24 +137,24 @@ static void deliver_start(struct mail *m, void *node)
         net_channel_connect(q->channel);
     } else {
         q->channel = NULL;
-        fail(q, &why);
+        ask_fail(q, &why);
     }
 }
 
-static void deliver_give_up(struct mail *m, void *node)
+static void ask_deliver_give_up(struct mail *m, void *node)
 {
     struct question *q = LIST_ITEM(m, struct question, give_up);
     struct why why;
 
     (void)node;
     (void)why_set(&why, ERR_CANCELLED, "canceled");
-    fail(q, &why);
-    signal_done(q);
+    ask_fail(q, &why);
+    ask_signal_done(q);
 }
 
 /* Until the end has been signalled, and give_up, if that was posted: the node thread does
  * not look at q any more then. */
-static void wait_for_end(struct question *q)
+static void ask_wait_for_end(struct question *q)
 {
     const struct asker *a = q->a;
     struct pollfd fds[] = {{.fd = q->fd, .events = POLLIN},
@@ -166,7 +166,7 @@ static void wait_for_end(struct question *q)
         if (fds[0].revents && read(q->fd, &n, sizeof n) == sizeof n) seen += n;
         if (seen == 0 && due == 1 &&
             (fds[1].revents || (a->until_led && node_has_leader(a->node))) &&
-            node_post(a->node, &q->give_up, deliver_give_up))
+            node_post(a->node, &q->give_up, ask_deliver_give_up))
             due = 2;
     }
 }
@@ -185,15 +185,15 @@ static enum err ask(const struct asker *a, const char *addr, unsigned method,
         return why_set(&q->why, ERR_UNSUPPORTED, "this node talks to nobody");
     q->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (q->fd < 0) return why_errno(&q->why, "make an event descriptor");
-    if (node_post(a->node, &q->start, deliver_start))
-        wait_for_end(q);
+    if (node_post(a->node, &q->start, ask_deliver_start))
+        ask_wait_for_end(q);
     else
         (void)why_set(&q->why, ERR_CLOSED, "store not open");
     close(q->fd);
     return q->why.code;
 }
 
-static enum err give(struct why *why, const struct question *q)
+static enum err ask_give(struct why *why, const struct question *q)
 {
     if (why) *why = q->why;
     return q->why.code;
@@ -206,7 +206,7 @@ enum err ask_join(const struct asker *a, const char *addr, const Rqlite__JoinReq
 
     (void)!ask(a, addr, NET_CLUSTER_JOIN, JOIN_S, &m->base, &q);
     memcpy(leader_addr, q.leader_addr, ASK_ADDR_MAX);
-    return give(why, &q);
+    return ask_give(why, &q);
 }
 
 enum err ask_notify(const struct asker *a, const char *addr,
@@ -217,7 +217,7 @@ enum err ask_notify(const struct asker *a, const char *addr,
 
     (void)!ask(a, addr, NET_CLUSTER_NOTIFY, NOTIFY_S, &m->base, &q);
     if (who) *who = q.who;
-    return give(why, &q);
+    return ask_give(why, &q);
 }
 
 enum err ask_remove(const struct asker *a, const char *addr,
@@ -226,5 +226,5 @@ enum err ask_remove(const struct asker *a, const char *addr,
     struct question q;
 
     (void)!ask(a, addr, NET_CLUSTER_REMOVE, REMOVE_S, &m->base, &q);
-    return give(why, &q);
+    return ask_give(why, &q);
 }

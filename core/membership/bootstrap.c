@@ -39,21 +39,21 @@ struct group {
         missing[LIST_ROOM]; /* targets that were not reached in the last round, and why */
 };
 
-static uint64_t now_ms(void)
+static uint64_t bootstrap_now_ms(void)
 {
     return clock_mono_ns(clock_real()) / 1000000;
 }
 
 /* Wait for the next pass, or until a leader or enough nodes are known.  False:
  * cancelled. */
-static bool pause_until_pass(struct group *g, uint64_t ms)
+static bool bootstrap_pause_until_pass(struct group *g, uint64_t ms)
 {
-    uint64_t end = now_ms() + ms;
+    uint64_t end = bootstrap_now_ms() + ms;
     struct pollfd fds[] = {
         {.fd = g->join->asker.cancel_fd, .events = POLLIN},
         {.fd = g->woken ? -1 : gathering_fd(g->o->gathering), .events = POLLIN}};
 
-    for (uint64_t now = now_ms(); now < end; now = now_ms()) {
+    for (uint64_t now = bootstrap_now_ms(); now < end; now = bootstrap_now_ms()) {
         (void)poll(fds, 2, end - now < LOOK_MS ? (int)(end - now) : LOOK_MS);
         if (fds[0].revents) return false;
         if (fds[1].revents) g->woken = true;
@@ -64,7 +64,8 @@ static bool pause_until_pass(struct group *g, uint64_t ms)
 
 /* --- telling the others ----------------------------------------------------------- */
 
-static void add_missing(struct group *g, const char *target, const struct why *why)
+static void bootstrap_add_missing(struct group *g, const char *target,
+                                  const struct why *why)
 {
     size_t n = strlen(g->missing);
 
@@ -73,13 +74,13 @@ static void add_missing(struct group *g, const char *target, const struct why *w
 }
 
 /* A node counts once it has announced itself to itself, as to the others. */
-static bool lacks_itself(const struct group *g)
+static bool bootstrap_lacks_itself(const struct group *g)
 {
     return !g->missing[0] && !gathering_has(g->o->gathering, g->join->id);
 }
 
 /* Whom this node waits for, where people look: in /readyz, and in the log. */
-static void tell_missing(struct group *g, bool last)
+static void bootstrap_tell_missing(struct group *g, bool last)
 {
     char found[LIST_ROOM], text[2 * LIST_ROOM + 200];
 
@@ -89,16 +90,16 @@ static void tell_missing(struct group *g, bool last)
              "here: [%s]%s%s%s",
              gathering_expect(g->o->gathering), gathering_count(g->o->gathering), found,
              g->missing[0] ? "; not reached: " : "", g->missing,
-             lacks_itself(g) ? "; -join lacks this node's own address" : "");
+             bootstrap_lacks_itself(g) ? "; -join lacks this node's own address" : "");
     node_waits_for(g->join->asker.node, text);
     if (last)
         logger_warn(g->join->logger, "cluster-bootstrap", "%s", text);
-    else if (now_ms() - g->begun_ms >= TELL_MS)
+    else if (bootstrap_now_ms() - g->begun_ms >= TELL_MS)
         join_say(g->join, LOGGER_WARN, "cluster-bootstrap", "%s", text);
 }
 
 /* One that is down, or silent, does not keep the others from hearing of us. */
-static void notify_all(struct group *g)
+static void bootstrap_notify_all(struct group *g)
 {
     char list[LIST_ROOM], failed[ADDRESS_URL_MAX] = "", target[ADDRESS_URL_MAX];
     struct why first = {0};
@@ -111,7 +112,7 @@ static void notify_all(struct group *g)
 
         if (announce_answer(g->announcer, i, &why) == ERR_OK) continue;
         address_text(&g->join->targets[i], target);
-        add_missing(g, target, &why);
+        bootstrap_add_missing(g, target, &why);
         if (first.code) continue;
         first = why;
         memcpy(failed, target, sizeof failed);
@@ -129,7 +130,7 @@ static void notify_all(struct group *g)
 
 /* --- founding --------------------------------------------------------------------- */
 
-static void log_founded(struct group *g, const struct raft_config *c)
+static void bootstrap_log_founded(struct group *g, const struct raft_config *c)
 {
     struct buf b;
 
@@ -144,14 +145,14 @@ static void log_founded(struct group *g, const struct raft_config *c)
     buf_fini(&b);
 }
 
-static void log_refused(struct group *g, const struct why *why)
+static void bootstrap_log_refused(struct group *g, const struct why *why)
 {
     if (why->code != g->refused && why->code != ERR_NOT_READY)
         logger_warn(g->join->logger, "store", "cluster bootstrap failed: %s", why->text);
     g->refused = why->code;
 }
 
-static void found(struct group *g, const struct raft_config *c)
+static void bootstrap_found(struct group *g, const struct raft_config *c)
 {
     struct why why = {0};
     enum err e;
@@ -162,15 +163,15 @@ static void found(struct group *g, const struct raft_config *c)
                 c->n);
     e = node_bootstrap_as(g->join->asker.node, c, gathering_cluster_id(c), &why);
     if (e) {
-        log_refused(g, &why);
+        bootstrap_log_refused(g, &why);
         return;
     }
-    log_founded(g, c);
+    bootstrap_log_founded(g, c);
     g->founded = true;
     gathering_close(g->o->gathering);
 }
 
-static void consider_founding(struct group *g)
+static void bootstrap_consider_founding(struct group *g)
 {
     size_t known = gathering_count(g->o->gathering);
     struct raft_config c;
@@ -183,16 +184,16 @@ static void consider_founding(struct group *g)
     if (known < g->join->n && g->impatient++ < PATIENCE_PASSES) return;
     e = gathering_config(g->o->gathering, &c, &why);
     if (e) {
-        log_refused(g, &why);
+        bootstrap_log_refused(g, &why);
         return;
     }
-    found(g, &c);
+    bootstrap_found(g, &c);
     raft_config_fini(&c);
 }
 
 /* --- the loop --------------------------------------------------------------------- */
 
-static bool led(struct group *g)
+static bool bootstrap_led(struct group *g)
 {
     if (!node_has_leader(g->join->asker.node)) return false;
     logger_info(g->join->logger, "cluster-bootstrap", "boot operation marked done");
@@ -200,7 +201,8 @@ static bool led(struct group *g)
 }
 
 /* Ask to be let in, but not those who are silent: each would be waited for. */
-static enum err ask_awake(struct group *g, char via[ADDRESS_URL_MAX], struct why *why)
+static enum err bootstrap_ask_awake(struct group *g, char via[ADDRESS_URL_MAX],
+                                    struct why *why)
 {
     struct join_options o = *g->join;
 
@@ -212,13 +214,13 @@ static enum err ask_awake(struct group *g, char via[ADDRESS_URL_MAX], struct why
 }
 
 /* ERR_OK: this node is a member of a working cluster. */
-static enum err one_pass(struct group *g, struct why *why)
+static enum err bootstrap_one_pass(struct group *g, struct why *why)
 {
     bool gathers = g->join->voter && !g->o->member;
     char via[ADDRESS_URL_MAX];
     enum err e = ERR_NO_LEADER;
 
-    if (!g->founded) e = ask_awake(g, via, why);
+    if (!g->founded) e = bootstrap_ask_awake(g, via, why);
     if (!e) {
         logger_info(g->join->logger, "cluster-bootstrap",
                     "succeeded directly joining cluster via node at %s as %s", via,
@@ -230,20 +232,20 @@ static enum err one_pass(struct group *g, struct why *why)
     if (!g->founded && (e == ERR_NO_LEADER || !gathers))
         node_waits_for(g->join->asker.node, why->text);
     if (!gathers) return e;
-    notify_all(g);
-    consider_founding(g); /* right away: what they have just said still holds */
-    if (!g->founded && e != ERR_NO_LEADER) tell_missing(g, false);
+    bootstrap_notify_all(g);
+    bootstrap_consider_founding(g); /* right away: what they have just said still holds */
+    if (!g->founded && e != ERR_NO_LEADER) bootstrap_tell_missing(g, false);
     return e;
 }
 
-static enum err give_up(struct group *g, struct why *why)
+static enum err bootstrap_give_up(struct group *g, struct why *why)
 {
     if (g->o->member || g->founded)
         return why_set(why, ERR_TIMEOUT,
                        "boot timeout: the cluster has no leader. Start its other nodes, "
                        "and this one again");
-    tell_missing(g, true);
-    if (lacks_itself(g))
+    bootstrap_tell_missing(g, true);
+    if (bootstrap_lacks_itself(g))
         return why_set(why, ERR_TIMEOUT,
                        "boot timeout: -join lacks this node's own address, %s. Start "
                        "every node with the addresses of all",
@@ -254,19 +256,20 @@ static enum err give_up(struct group *g, struct why *why)
                    "-bootstrap-expect-timeout is how long they wait for one another");
 }
 
-static enum err run_passes(struct group *g, struct why *why)
+static enum err bootstrap_run_passes(struct group *g, struct why *why)
 {
     uint64_t pause = 1;
     unsigned pass = 0;
 
     for (;;) {
-        if (!pause_until_pass(g, pause) && !node_has_leader(g->o->join->asker.node))
+        if (!bootstrap_pause_until_pass(g, pause) &&
+            !node_has_leader(g->o->join->asker.node))
             return why_set(why, ERR_CANCELLED, "boot canceled");
-        if (led(g)) return ERR_OK;
-        if (now_ms() >= g->end_ms) return give_up(g, why);
+        if (bootstrap_led(g)) return ERR_OK;
+        if (bootstrap_now_ms() >= g->end_ms) return bootstrap_give_up(g, why);
         *g->join = join_in_round(g->o->join, pass++);
         g->join->asker.until_led = g->o->member; /* that is all it waits for */
-        if (one_pass(g, why) == ERR_OK) return ERR_OK;
+        if (bootstrap_one_pass(g, why) == ERR_OK) return ERR_OK;
         pause = PASS_MS + rand_below(&g->rand, PASS_MS);
     }
 }
@@ -274,7 +277,7 @@ static enum err run_passes(struct group *g, struct why *why)
 enum err bootstrap_group(const struct bootstrap_options *o, struct why *why)
 {
     struct join_options join = *o->join;
-    struct group g = {.o = o, .join = &join, .begun_ms = now_ms()};
+    struct group g = {.o = o, .join = &join, .begun_ms = bootstrap_now_ms()};
     enum err e;
 
     rand_init(&g.rand, rand_entropy());
@@ -283,7 +286,7 @@ enum err bootstrap_group(const struct bootstrap_options *o, struct why *why)
     g.awake = calloc(join.n + 1, sizeof *g.awake);
     e = g.awake ? announcer_new(&g.announcer, o->join, o->gathering, why)
                 : why_set(why, ERR_NOMEM, "out of memory");
-    if (!e) e = run_passes(&g, why);
+    if (!e) e = bootstrap_run_passes(&g, why);
     announcer_free(g.announcer);
     free(g.awake);
     return e;

@@ -45,7 +45,7 @@ static void claimed(struct claim *c, const Rqlite__NodeInfo *by)
 
 /* Nobody there decides whose member this node is, and its operator may not know that it
  * ever was one. */
-static void warn(struct claim *c, const Rqlite__NodeInfo *by)
+static void claim_warn(struct claim *c, const Rqlite__NodeInfo *by)
 {
     if (c->warned) return;
     logger_warn(
@@ -59,7 +59,7 @@ static void warn(struct claim *c, const Rqlite__NodeInfo *by)
 }
 
 /* Of a node that has been in use, its operator knows more than who calls it. */
-static void warn_used(struct claim *c, const Rqlite__NodeInfo *by)
+static void claim_warn_used(struct claim *c, const Rqlite__NodeInfo *by)
 {
     logger_warn(
         c->o.logger, "cluster",
@@ -73,7 +73,7 @@ static void warn_used(struct claim *c, const Rqlite__NodeInfo *by)
 
 /* Anybody may have called.  So nothing that he has said is in it: a reader might follow
  * it. */
-static void warn_unproved(struct claim *c)
+static void claim_warn_unproved(struct claim *c)
 {
     logger_warn(
         c->o.logger, "cluster",
@@ -85,7 +85,7 @@ static void warn_unproved(struct claim *c)
     c->told = true;
 }
 
-static void on_done(struct net_request *r, const struct net_result *result)
+static void claim_on_done(struct net_request *r, const struct net_result *result)
 {
     struct claim *c = net_request_user(r);
     const Rqlite__NodeInfo *info = (const void *)result->reply;
@@ -93,19 +93,19 @@ static void on_done(struct net_request *r, const struct net_result *result)
     c->request = NULL;
     if (result->why.code || !info->lists_member || !node_has_founded(c->o.node)) return;
     if (info->leader_id[0] == '\0') {
-        warn(c, info);
+        claim_warn(c, info);
         return;
     }
     if (strcmp(info->leader_id, c->o.id) == 0) return; /* soon they know better */
     if (node_has_just_founded(c->o.node))
         claimed(c, info);
     else
-        warn_used(c, info);
+        claim_warn_used(c, info);
 }
 
-static enum err ask(struct claim *c, const char *addr, struct why *why)
+static enum err claim_ask(struct claim *c, const char *addr, struct why *why)
 {
-    static const struct net_request_events events = {.on_done = on_done};
+    static const struct net_request_events events = {.on_done = claim_on_done};
     Rqlite__NodeInfoRequest q = RQLITE__NODE_INFO_REQUEST__INIT;
     struct net_channel_options co = {
         .address = addr, .class = NET_CALL, .connect_ms = ANSWER_MS};
@@ -131,19 +131,19 @@ static enum err ask(struct claim *c, const char *addr, struct why *why)
     return e;
 }
 
-static void on_foreign(void *arg, const struct net_hello *from)
+static void claim_on_foreign(void *arg, const struct net_hello *from)
 {
     struct claim *c = arg;
 
     if (c->told || c->request || !node_has_founded(c->o.node)) return;
     if (from->class != NET_RAFT || from->address[0] == '\0') return;
     if (c->o.users) {
-        warn_unproved(c);
+        claim_warn_unproved(c);
         return;
     }
     if (c->asked_ms && node_clock_ms(c->o.node) - c->asked_ms < PAUSE_MS) return;
     c->asked_ms = node_clock_ms(c->o.node);
-    (void)!ask(c, from->address, NULL);
+    (void)!claim_ask(c, from->address, NULL);
 }
 
 enum err claim_new(struct claim **out, const struct claim_options *o, struct why *why)
@@ -152,7 +152,7 @@ enum err claim_new(struct claim **out, const struct claim_options *o, struct why
 
     if (c == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     c->o = *o;
-    node_on_foreign(o->node, on_foreign, c);
+    node_on_foreign(o->node, claim_on_foreign, c);
     *out = c;
     return ERR_OK;
 }

@@ -17,7 +17,7 @@ struct confirm {
     void *arg;
 };
 
-static void on_done(struct net_request *r, const struct net_result *result)
+static void confirm_on_done(struct net_request *r, const struct net_result *result)
 {
     struct confirm *c = net_request_user(r);
     const Rqlite__NodeInfo *info = (const void *)result->reply;
@@ -37,7 +37,7 @@ static void on_done(struct net_request *r, const struct net_result *result)
 enum err confirm_start(struct confirm **out, const struct confirm_options *o,
                        struct why *why)
 {
-    static const struct net_request_events events = {.on_done = on_done};
+    static const struct net_request_events events = {.on_done = confirm_on_done};
     struct confirm *c = calloc(1, sizeof *c);
     Rqlite__NodeInfoRequest q = RQLITE__NODE_INFO_REQUEST__INIT;
     struct net_channel_options co = {.address = o->addr,

@@ -71,7 +71,7 @@ void gathering_close(struct gathering *g)
 }
 
 /* With the lock held.  NULL: there is no room. */
-static struct heard *heard_of(struct gathering *g, const char *id)
+static struct heard *gathering_heard_of(struct gathering *g, const char *id)
 {
     struct heard *h;
 
@@ -98,7 +98,7 @@ bool gathering_add(struct gathering *g, const char *id, const char *addr,
     pthread_mutex_lock(&g->lock);
     before = g->known.n;
     if (!g->closed) {
-        h = heard_of(g, id);
+        h = gathering_heard_of(g, id);
         ok = h && raft_config_put(&g->known, id, addr, true) == ERR_OK;
         if (h) h->cluster_id = cluster_id;
         if (ok) (void)raft_config_set_directory(&g->known, id, directory);
@@ -147,7 +147,7 @@ void gathering_met(struct gathering *g, const char *id, uint64_t cluster_id, boo
     struct heard *h;
 
     pthread_mutex_lock(&g->lock);
-    h = heard_of(g, id);
+    h = gathering_heard_of(g, id);
     if (h) { /* else it is met again */
         h->cluster_id = cluster_id;
         h->told |= told;
@@ -205,8 +205,8 @@ int gathering_fd(const struct gathering *g)
 }
 
 /* Nobody that was met may belong to another cluster, and all of c's must know of us. */
-static enum err check_heard(const struct gathering *g, const struct raft_config *c,
-                            struct why *why)
+static enum err gathering_check_heard(const struct gathering *g,
+                                      const struct raft_config *c, struct why *why)
 {
     uint64_t id = gathering_cluster_id(c);
     enum err e = ERR_OK;
@@ -231,7 +231,7 @@ enum err gathering_config(struct gathering *g, struct raft_config *out, struct w
     pthread_mutex_lock(&g->lock);
     e = g->known.n < g->expect ? ERR_NOT_FOUND : raft_config_copy(out, &g->known);
     if (!e && out->n > g->expect) out->n = g->expect;
-    if (!e) e = check_heard(g, out, why);
+    if (!e) e = gathering_check_heard(g, out, why);
     pthread_mutex_unlock(&g->lock);
     if (e) raft_config_fini(out);
     return e;

@@ -22,7 +22,7 @@ enum {
     DOUBLINGS = 10
 };
 
-static uint64_t now_ms(void)
+static uint64_t join_now_ms(void)
 {
     return clock_mono_ns(clock_real()) / 1000000;
 }
@@ -36,18 +36,19 @@ void join_say(const struct join_options *o, enum logger_level level,
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    if (o->said && !repeats_tell(o->said, 0, fnv_text(FNV_BEGIN, text), now_ms(), more))
+    if (o->said &&
+        !repeats_tell(o->said, 0, fnv_text(FNV_BEGIN, text), join_now_ms(), more))
         return;
     logger_log(o->logger, level, component, "%s%s", text, more);
 }
 
 bool join_pause(const struct asker *a, uint64_t ms)
 {
-    uint64_t end = now_ms() + ms;
+    uint64_t end = join_now_ms() + ms;
     struct pollfd fd = {.fd = a->cancel_fd, .events = POLLIN};
 
     for (;;) {
-        uint64_t now = now_ms();
+        uint64_t now = join_now_ms();
 
         if (fd.revents) return false;
         if (now >= end) return true;
@@ -144,7 +145,7 @@ struct join_options join_in_round(const struct join_options *o, unsigned round)
 
 /* "no leader: ...": a target that has lost its majority says so, while those who only wait
  * as we do have nothing to add. */
-static bool knows_why(const struct why *cause)
+static bool join_knows_why(const struct why *cause)
 {
     return cause->code == ERR_NO_LEADER && strchr(cause->text, ':');
 }
@@ -171,7 +172,7 @@ enum err join_round(const struct join_options *o, char via[ADDRESS_URL_MAX],
         join_say(o, LOGGER_INFO, "cluster-join", "failed to join via node at %s: %s%s",
                  via, cause.text, hint);
         if (told.code == ERR_NO_LEADER) continue;
-        (void)why_set(&told, knows_why(&cause) ? ERR_NO_LEADER : ERR_UNREACHABLE,
+        (void)why_set(&told, join_knows_why(&cause) ? ERR_NO_LEADER : ERR_UNREACHABLE,
                       "failed to join via node at %s: %s%s", via, cause.text, hint);
     }
     return why_set(why, told.code, "%s", told.text);

@@ -32,7 +32,7 @@ struct exchange {
     char error[CURL_ERROR_SIZE];
 };
 
-static size_t on_data(char *data, size_t size, size_t n, void *arg)
+static size_t join_http_on_data(char *data, size_t size, size_t n, void *arg)
 {
     struct exchange *x = arg;
 
@@ -41,7 +41,8 @@ static size_t on_data(char *data, size_t size, size_t n, void *arg)
 }
 
 /* Configured so that nothing but the request asked for is ever made. */
-static void set_up(CURL *c, struct exchange *x, const char *url, struct curl_slist *heads)
+static void join_http_set_up(CURL *c, struct exchange *x, const char *url,
+                             struct curl_slist *heads)
 {
     const struct join_options *o = x->o;
     const struct address *t = x->t;
@@ -59,7 +60,7 @@ static void set_up(CURL *c, struct exchange *x, const char *url, struct curl_sli
     curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT_MS, connect_ms);
     curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, connect_ms + x->timeout_ms);
     curl_easy_setopt(c, CURLOPT_ERRORBUFFER, x->error);
-    curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_data);
+    curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, join_http_on_data);
     curl_easy_setopt(c, CURLOPT_WRITEDATA, x);
     if (o->source_ip) curl_easy_setopt(c, CURLOPT_INTERFACE, o->source_ip);
     if (o->ca_file) curl_easy_setopt(c, CURLOPT_CAINFO, o->ca_file);
@@ -79,7 +80,8 @@ static void set_up(CURL *c, struct exchange *x, const char *url, struct curl_sli
 }
 
 /* Run it, looking at cancel_fd as well. */
-static enum err perform(CURLM *multi, CURL *c, struct exchange *x, struct why *why)
+static enum err join_http_perform(CURLM *multi, CURL *c, struct exchange *x,
+                                  struct why *why)
 {
     struct curl_waitfd stop = {.fd = x->o->asker.cancel_fd, .events = CURL_WAIT_POLLIN};
     unsigned n_stop = stop.fd >= 0;
@@ -109,7 +111,7 @@ static enum err perform(CURLM *multi, CURL *c, struct exchange *x, struct why *w
 }
 
 /* ERR_OK: there is an answer, of whatever status. */
-static enum err run(struct exchange *x, struct why *why)
+static enum err join_http_run(struct exchange *x, struct why *why)
 {
     struct curl_slist *heads = NULL;
     char url[ADDRESS_URL_MAX + 64], base[ADDRESS_URL_MAX];
@@ -122,9 +124,9 @@ static enum err run(struct exchange *x, struct why *why)
     snprintf(url, sizeof url, "%s%s", base, x->path);
     if (x->body) heads = curl_slist_append(NULL, "Content-Type: application/json");
     if (multi && c && (heads || !x->body)) {
-        set_up(c, x, url, heads);
+        join_http_set_up(c, x, url, heads);
         if (curl_multi_add_handle(multi, c) == CURLM_OK) {
-            e = perform(multi, c, x, why);
+            e = join_http_perform(multi, c, x, why);
             curl_multi_remove_handle(multi, c);
         }
     }
@@ -134,7 +136,7 @@ static enum err run(struct exchange *x, struct why *why)
     return e;
 }
 
-static enum err check_status(const struct exchange *x, struct why *why)
+static enum err join_http_check_status(const struct exchange *x, struct why *why)
 {
     if (x->status == 200) return ERR_OK;
     return why_set(why, x->status == 401 ? ERR_UNAUTHORIZED : ERR_UNREACHABLE,
@@ -143,15 +145,16 @@ static enum err check_status(const struct exchange *x, struct why *why)
                    x->answer.data ? (const char *)x->answer.data : "");
 }
 
-static enum err get(const struct join_options *o, const struct address *t,
-                    const char *path, char out[ASK_ADDR_MAX],
-                    enum err (*read)(char *, size_t, const void *, size_t, struct why *),
-                    struct why *why)
+static enum err join_http_get(const struct join_options *o, const struct address *t,
+                              const char *path, char out[ASK_ADDR_MAX],
+                              enum err (*read)(char *, size_t, const void *, size_t,
+                                               struct why *),
+                              struct why *why)
 {
     struct exchange x = {.o = o, .t = t, .path = path, .timeout_ms = ANSWER_MS};
-    enum err e = run(&x, why);
+    enum err e = join_http_run(&x, why);
 
-    if (!e) e = check_status(&x, why);
+    if (!e) e = join_http_check_status(&x, why);
     if (!e) e = read(out, ASK_ADDR_MAX, x.answer.data, x.answer.len, why);
     buf_fini(&x.answer);
     return e;
@@ -160,13 +163,13 @@ static enum err get(const struct join_options *o, const struct address *t,
 enum err join_http_own(const struct join_options *o, const struct address *t,
                        char out[ASK_ADDR_MAX], struct why *why)
 {
-    return get(o, t, "/status", out, json_read_own_addr, why);
+    return join_http_get(o, t, "/status", out, json_read_own_addr, why);
 }
 
 enum err join_http_find(const struct join_options *o, const struct address *t,
                         char out[ASK_ADDR_MAX], struct why *why)
 {
-    enum err e = get(o, t, "/nodes?ver=2", out, json_read_nodes, why);
+    enum err e = join_http_get(o, t, "/nodes?ver=2", out, json_read_nodes, why);
 
     /* No member of anything, but it may become one, or the list is not for us. */
     if (e == ERR_NOT_FOUND && join_http_own(o, t, out, NULL) == ERR_OK) e = ERR_OK;
@@ -174,7 +177,7 @@ enum err join_http_find(const struct join_options *o, const struct address *t,
 }
 
 /* What came with the answer to a join: who is a member must be able to prove it. */
-static enum err take_secret(struct exchange *x, struct why *why)
+static enum err join_http_take_secret(struct exchange *x, struct why *why)
 {
     static const size_t max = SECRET_MAX;
     char *text = malloc(2 * max + 1);
@@ -192,8 +195,8 @@ static enum err take_secret(struct exchange *x, struct why *why)
     return e;
 }
 
-static enum err post(const struct join_options *o, const struct address *t,
-                     const char *path, bool joins, struct why *why)
+static enum err join_http_post_to(const struct join_options *o, const struct address *t,
+                                  const char *path, bool joins, struct why *why)
 {
     struct exchange x = {.o = o, .t = t, .path = path, .timeout_ms = ANSWER_MS};
     const uint8_t *key = node_public_key(o->asker.node);
@@ -206,9 +209,9 @@ static enum err post(const struct join_options *o, const struct address *t,
     body = json_join_body(o->id, o->raft_addr, o->voter, mine.directory, hex);
     if (body == NULL) e = why_set(why, ERR_NOMEM, "out of memory");
     x.body = body;
-    if (!e) e = run(&x, why);
-    if (!e) e = check_status(&x, why);
-    if (!e && joins) e = take_secret(&x, why);
+    if (!e) e = join_http_run(&x, why);
+    if (!e) e = join_http_check_status(&x, why);
+    if (!e && joins) e = join_http_take_secret(&x, why);
     if (body) buf_fini(&x.answer);
     free(body);
     return e;
@@ -217,13 +220,13 @@ static enum err post(const struct join_options *o, const struct address *t,
 enum err join_http_post(const struct join_options *o, const struct address *t,
                         struct why *why)
 {
-    return post(o, t, "/join", true, why);
+    return join_http_post_to(o, t, "/join", true, why);
 }
 
 enum err join_http_notify(const struct join_options *o, const struct address *t,
                           struct why *why)
 {
-    return post(o, t, "/notify", false, why);
+    return join_http_post_to(o, t, "/notify", false, why);
 }
 
 bool join_http_serves(const struct join_options *o, const struct address *t,
@@ -245,7 +248,7 @@ bool join_http_serves(const struct join_options *o, const struct address *t,
         *as = *t;
         as->http = true;
         as->https = https;
-        e = run(&x, NULL);
+        e = join_http_run(&x, NULL);
         buf_fini(&x.answer);
         if (!e) return true;
         if (e == ERR_CANCELLED) break;

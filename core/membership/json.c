@@ -10,7 +10,7 @@
 
 #include "core/base/text.h"
 
-static enum err load(json_t **out, const void *data, size_t len, struct why *why)
+static enum err json_load(json_t **out, const void *data, size_t len, struct why *why)
 {
     json_error_t error;
 
@@ -23,7 +23,7 @@ static enum err load(json_t **out, const void *data, size_t len, struct why *why
 
 /* --- peers.json ------------------------------------------------------------------- */
 
-static enum err read_peer(struct raft_member *m, json_t *item, struct why *why)
+static enum err json_read_peer(struct raft_member *m, json_t *item, struct why *why)
 {
     json_t *id = json_object_get(item, "id"), *addr = json_object_get(item, "address");
     json_t *non_voter = json_object_get(item, "non_voter");
@@ -58,7 +58,7 @@ enum err json_read_peers(struct raft_config *c, const void *data, size_t len,
     enum err e;
 
     raft_config_init(c);
-    e = load(&root, data, len, why);
+    e = json_load(&root, data, len, why);
     if (e) return e;
     if (!json_is_array(root))
         e = why_set(why, ERR_INVALID, "not a JSON array of members");
@@ -69,7 +69,7 @@ enum err json_read_peers(struct raft_config *c, const void *data, size_t len,
         if (c->members == NULL) e = why_set(why, ERR_NOMEM, "out of memory");
     }
     for (size_t i = 0; !e && i < json_array_size(root); i++) {
-        e = read_peer(&c->members[i], json_array_get(root, i), why);
+        e = json_read_peer(&c->members[i], json_array_get(root, i), why);
         c->n = i + 1;
     }
     json_decref(root);
@@ -79,7 +79,7 @@ enum err json_read_peers(struct raft_config *c, const void *data, size_t len,
 
 /* --- what other nodes say --------------------------------------------------------- */
 
-static bool take_text(char *out, size_t cap, json_t *value)
+static bool json_take_text(char *out, size_t cap, json_t *value)
 {
     if (!json_is_string(value) || json_string_length(value) == 0) return false;
     return (size_t)snprintf(out, cap, "%s", json_string_value(value)) < cap;
@@ -91,7 +91,7 @@ enum err json_read_nodes(char *addr, size_t cap, const void *data, size_t len,
     json_t *root, *nodes, *node;
     bool found = false;
     size_t i;
-    enum err e = load(&root, data, len, why);
+    enum err e = json_load(&root, data, len, why);
 
     if (e) return e;
     nodes = json_object_get(root, "nodes");
@@ -106,7 +106,7 @@ enum err json_read_nodes(char *addr, size_t cap, const void *data, size_t len,
                       json_is_true(json_object_get(node, "voter"));
 
         if (!leader && (found || !usable)) continue;
-        found |= take_text(addr, cap, json_object_get(node, "addr"));
+        found |= json_take_text(addr, cap, json_object_get(node, "addr"));
         if (leader && found) break;
     }
     json_decref(root);
@@ -118,10 +118,11 @@ enum err json_read_own_addr(char *addr, size_t cap, const void *data, size_t len
 {
     json_t *root;
     bool found;
-    enum err e = load(&root, data, len, why);
+    enum err e = json_load(&root, data, len, why);
 
     if (e) return e;
-    found = take_text(addr, cap, json_object_get(json_object_get(root, "store"), "addr"));
+    found = json_take_text(addr, cap,
+                           json_object_get(json_object_get(root, "store"), "addr"));
     json_decref(root);
     return found ? ERR_OK : why_set(why, ERR_NOT_FOUND, "its store is not open");
 }
@@ -131,10 +132,10 @@ enum err json_read_secret(char *out, size_t cap, const void *data, size_t len,
 {
     json_t *root;
     bool found;
-    enum err e = load(&root, data, len, why);
+    enum err e = json_load(&root, data, len, why);
 
     if (e) return e;
-    found = take_text(out, cap, json_object_get(root, "secret"));
+    found = json_take_text(out, cap, json_object_get(root, "secret"));
     json_decref(root);
     return found ? ERR_OK : why_set(why, ERR_INVALID, "no secret came with the answer");
 }

@@ -29,14 +29,14 @@ struct keeper {
     bool told;                    /* the operator, that it was in vain */
 };
 
-static void look_again(struct keeper *k)
+static void keep_look_again(struct keeper *k)
 {
     static const struct timeval pause = {.tv_sec = LOOK_S};
 
     (void)event_add(k->timer, &pause);
 }
 
-static void on_answer(struct net_request *r, const struct net_result *result)
+static void keep_on_answer(struct net_request *r, const struct net_result *result)
 {
     struct keeper *k = net_request_user(r);
 
@@ -54,9 +54,9 @@ static void on_answer(struct net_request *r, const struct net_result *result)
     k->told = true;
 }
 
-static const struct net_request_events events = {.on_done = on_answer};
+static const struct net_request_events events = {.on_done = keep_on_answer};
 
-static void ask(struct keeper *k, const char *leader_addr)
+static void keep_ask(struct keeper *k, const char *leader_addr)
 {
     struct net_channel_options co = {.address = leader_addr, .class = NET_CALL};
     struct net_request_options ro = {.service = &net_service_cluster,
@@ -103,7 +103,7 @@ static void ask(struct keeper *k, const char *leader_addr)
 /* How long to wait before asking; 0 = there is nothing to ask for.  A member that may not
  * vote yet, or that has another directory now, may be on its way.  Who has moved is not
  * told apart from a copy of itself until it is listed. */
-static unsigned patience(const struct keeper *k)
+static unsigned keep_patience(const struct keeper *k)
 {
     struct node_progress mine;
 
@@ -112,13 +112,13 @@ static unsigned patience(const struct keeper *k)
     return mine.replaced || (k->o.voter && mine.member && !mine.voter) ? PATIENCE : 0;
 }
 
-static void on_changed(struct request *c)
+static void keep_on_changed(struct request *c)
 {
     LIST_ITEM(c, struct keeper, change.base)->changing = false;
 }
 
 /* This node leads: nobody else can write down where it is. */
-static void change_own(struct keeper *k)
+static void keep_change_own(struct keeper *k)
 {
     struct node_progress mine;
 
@@ -130,20 +130,20 @@ static void change_own(struct keeper *k)
     k->change.addr = k->o.raft_addr;
     k->change.voter = mine.voter;
     k->change.directory = mine.directory;
-    k->change.base.settled = on_changed;
+    k->change.base.settled = keep_on_changed;
     k->changing = true;
     node_change(k->o.node, &k->change);
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void keep_on_timer(evutil_socket_t fd, short what, void *arg)
 {
     struct keeper *k = arg;
     char id[RAFT_ID_MAX + 1], addr[RAFT_ADDR_MAX + 1];
-    unsigned needed = patience(k);
+    unsigned needed = keep_patience(k);
 
     (void)fd;
     (void)what;
-    look_again(k);
+    keep_look_again(k);
     if (k->request) return;
     k->looks = needed ? k->looks + 1 : 0;
     if (k->looks == 0 && k->told) {
@@ -154,22 +154,22 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
         !node_leader(k->o.node, id, sizeof id, addr, sizeof addr))
         return;
     if (node_is_leader(k->o.node))
-        change_own(k);
+        keep_change_own(k);
     else if (addr[0] != '\0')
-        ask(k, addr);
+        keep_ask(k, addr);
 }
 
 enum err keeper_new(struct keeper **out, const struct keeper_options *o, struct why *why)
 {
     struct keeper *k = calloc(1, sizeof *k);
 
-    if (k) k->timer = evtimer_new(node_base(o->node), on_timer, k);
+    if (k) k->timer = evtimer_new(node_base(o->node), keep_on_timer, k);
     if (k == NULL || k->timer == NULL) {
         free(k);
         return why_set(why, ERR_NOMEM, "out of memory");
     }
     k->o = *o;
-    look_again(k);
+    keep_look_again(k);
     *out = k;
     return ERR_OK;
 }

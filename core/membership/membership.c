@@ -127,16 +127,16 @@ struct joining { /* one request to join, while it is being met */
     uint64_t deadline_ms;
 };
 
-static void joining_free(struct joining *j)
+static void membership_joining_free(struct joining *j)
 {
-    if (j->lookup) lookup_cancel(j->lookup);
+    if (j->lookup) resolver_cancel(j->lookup);
     confirm_free(j->confirm);
     if (j->timer) event_free(j->timer);
     list_remove(&j->link);
     free(j);
 }
 
-static void joining_end(struct joining *j, enum err code, const char *text)
+static void membership_joining_end(struct joining *j, enum err code, const char *text)
 {
     if (j->call) {
         net_call_end(j->call, code, text);
@@ -144,65 +144,65 @@ static void joining_end(struct joining *j, enum err code, const char *text)
         (void)why_set(&j->http->base.why, code, "%s", text);
         j->http->base.settled(&j->http->base);
     }
-    joining_free(j);
+    membership_joining_free(j);
 }
 
-static void joining_answer(struct joining *j, uint8_t *secret, size_t len)
+static void membership_joining_answer(struct joining *j, uint8_t *secret, size_t len)
 {
     Rqlite__JoinReply reply = RQLITE__JOIN_REPLY__INIT;
 
     if (j->http) {
         if (secret) j->http->secret = arena_alloc(j->http->arena, 2 * len + 1);
         if (j->http->secret) text_hex(j->http->secret, secret, len);
-        joining_end(j, ERR_OK, "");
+        membership_joining_end(j, ERR_OK, "");
         return;
     }
     reply.already = !j->changed;
     reply.secret.data = secret;
     reply.secret.len = len;
     net_call_reply(j->call, &reply.base);
-    joining_free(j);
+    membership_joining_free(j);
 }
 
-static void joining_retry(struct joining *j);
-static void joining_count(struct joining *j);
-static void joining_confirm(struct joining *j);
+static void membership_joining_retry(struct joining *j);
+static void membership_joining_count(struct joining *j);
+static void membership_joining_confirm(struct joining *j);
 
 /* Is the key that is asked for that of a member which was there before, and is another
  * perhaps?  Who may add voters gets the secret itself. */
-static bool is_key_of_other(const struct joining *j)
+static bool membership_is_key_of_other(const struct joining *j)
 {
     return j->key_len > 0 && !j->q.voter && !j->added && !j->q.proved && !j->q.confirmed;
 }
 
 /* A member learns how to prove that it is one. */
-static void joining_joined(struct joining *j)
+static void membership_joining_joined(struct joining *j)
 {
     bool bound = j->call && net_call_peer(j->call)->hello.bound; /* else it asks later */
     uint8_t *secret = NULL;
     size_t len = 0;
     enum err e = ERR_OK;
 
-    if (is_key_of_other(j)) {
-        joining_confirm(j);
+    if (membership_is_key_of_other(j)) {
+        membership_joining_confirm(j);
         return;
     }
     if (j->key_len > 0)
         e = node_give_secret(j->m->o.node, j->id, j->q.voter, bound, j->key, j->key_len,
                              &secret, &len);
     if (e == ERR_NOT_READY) { /* a leader that was elected a moment ago */
-        joining_retry(j);
+        membership_joining_retry(j);
     } else if (e) {
-        joining_end(j, e, "the public key of the request cannot be used");
+        membership_joining_end(j, e, "the public key of the request cannot be used");
     } else {
-        joining_count(j);
-        joining_answer(j, secret, len);
+        membership_joining_count(j);
+        membership_joining_answer(j, secret, len);
     }
     free(secret);
 }
 
 /* Not the leader, or not any more: say who is. */
-static void joining_elsewhere(struct joining *j)
+static void membership_joining_elsewhere(struct joining *j)
 {
     Rqlite__JoinReply reply = RQLITE__JOIN_REPLY__INIT;
     char id[RAFT_ID_MAX + 1], addr[RAFT_ADDR_MAX + 1];
@@ -213,28 +213,29 @@ static void joining_elsewhere(struct joining *j)
 
     node_why_no_leader(j->m->o.node, hopeless, sizeof hopeless);
     if (!known) {
-        joining_end(j, ERR_NO_LEADER, hopeless[0] ? hopeless : "leader not found");
+        membership_joining_end(j, ERR_NO_LEADER,
+                               hopeless[0] ? hopeless : "leader not found");
     } else if (j->http) {
         j->m->o.redirect(&j->http->base);
-        joining_free(j);
+        membership_joining_free(j);
     } else {
         reply.leader_addr = addr;
         net_call_reply(j->call, &reply.base);
-        joining_free(j);
+        membership_joining_free(j);
     }
 }
 
-static void joining_retry(struct joining *j)
+static void membership_joining_retry(struct joining *j)
 {
     static const struct timeval soon = {.tv_usec = RETRY_MS * 1000};
 
     if (node_clock_ms(j->m->o.node) >= j->deadline_ms)
-        joining_end(j, ERR_TIMEOUT, "timed out changing the configuration");
+        membership_joining_end(j, ERR_TIMEOUT, "timed out changing the configuration");
     else
         (void)event_add(j->timer, &soon);
 }
 
-static void joining_count(struct joining *j)
+static void membership_joining_count(struct joining *j)
 {
     struct membership *m = j->m;
     const char *as = j->q.voter ? "voter" : "non-voter";
@@ -252,7 +253,7 @@ static void joining_count(struct joining *j)
     }
 }
 
-static void note_removed(struct joining *j, const char *id)
+static void membership_note_removed(struct joining *j, const char *id)
 {
     j->removed = true;
     metrics_add(j->m->o.metrics, METRIC_store_num_removed_before_joins, 1);
@@ -260,9 +261,9 @@ static void note_removed(struct joining *j, const char *id)
                 "removed node %s prior to rejoin with changed ID or address", id);
 }
 
-static void joining_step(struct joining *j);
+static void membership_joining_step(struct joining *j);
 
-static void on_changed(struct request *c)
+static void membership_on_changed(struct request *c)
 {
     struct joining *j = LIST_ITEM(c, struct joining, change.base);
 
@@ -271,21 +272,21 @@ static void on_changed(struct request *c)
     case ERR_OK:
         j->changed = true;
         if (j->step.what == ADMISSION_ADD) j->added = true;
-        if (j->step.what == ADMISSION_REMOVE) note_removed(j, j->gone);
+        if (j->step.what == ADMISSION_REMOVE) membership_note_removed(j, j->gone);
         if (j->step.what == ADMISSION_MOVE || j->step.what == ADMISSION_REPLACE)
-            note_removed(j, j->id);
-        joining_step(j);
+            membership_note_removed(j, j->id);
+        membership_joining_step(j);
         break;
     case ERR_EXISTS:
     case ERR_NOT_FOUND:
     case ERR_NOT_LEADER:
-    case ERR_NO_LEADER: joining_step(j); break;
-    default: joining_end(j, c->why.code, c->why.text);
+    case ERR_NO_LEADER: membership_joining_step(j); break;
+    default: membership_joining_end(j, c->why.code, c->why.text);
     }
 }
 
 /* Not within the call that answers: it may be freed now. */
-static void on_confirmed(void *arg, const struct why *why)
+static void membership_on_confirmed(void *arg, const struct why *why)
 {
     static const struct timeval now = {0};
     struct joining *j = arg;
@@ -306,7 +307,7 @@ static void on_confirmed(void *arg, const struct why *why)
     (void)event_add(j->timer, &now);
 }
 
-static void joining_confirm(struct joining *j)
+static void membership_joining_confirm(struct joining *j)
 {
     struct confirm_options o = {.net = node_net(j->m->o.node),
                                 .id = j->id,
@@ -314,18 +315,18 @@ static void joining_confirm(struct joining *j)
                                 .directory = j->q.directory,
                                 .key = j->key_len == sizeof j->key ? j->key : NULL,
                                 .timeout_ms = CONFIRM_MS,
-                                .done = on_confirmed,
+                                .done = membership_on_confirmed,
                                 .arg = j};
     struct why why = {0};
     enum err e = j->denied.code;
 
     if (e)
-        joining_end(j, e, j->denied.text);
+        membership_joining_end(j, e, j->denied.text);
     else if (confirm_start(&j->confirm, &o, &why) != ERR_OK)
-        joining_end(j, why.code, why.text);
+        membership_joining_end(j, why.code, why.text);
 }
 
-static void joining_change(struct joining *j, bool put, bool voter)
+static void membership_joining_change(struct joining *j, bool put, bool voter)
 {
     const char *id = j->id;
 
@@ -339,33 +340,33 @@ static void joining_change(struct joining *j, bool put, bool voter)
     j->change.addr = j->addr;
     j->change.voter = voter;
     j->change.directory = j->q.directory;
-    j->change.base.settled = on_changed;
+    j->change.base.settled = membership_on_changed;
     j->changing = true;
     node_change(j->m->o.node, &j->change);
 }
 
 /* It is in the configuration, which may not be committed yet. */
-static void joining_done(struct joining *j, const struct raft_config *c)
+static void membership_joining_done(struct joining *j, const struct raft_config *c)
 {
     struct node_progress now;
 
     node_progress(j->m->o.node, &now);
     if (c->index > now.commit_index) {
-        joining_retry(j);
+        membership_joining_retry(j);
         return;
     }
     if (admission_needs_promotion(c, &j->q) &&
         promoter_want(j->m->promoter, j->id) != ERR_OK) {
-        joining_end(j, ERR_NOMEM, "out of memory");
+        membership_joining_end(j, ERR_NOMEM, "out of memory");
         return;
     }
     if (!j->q.voter) promoter_forget(j->m->promoter, j->id);
-    joining_joined(j);
+    membership_joining_joined(j);
 }
 
 /* What to do depends on who is there: so it is decided for one at a time, when no other
  * change is on its way.  Two who saw the same address free would both take it. */
-static bool another_changes(const struct joining *j)
+static bool membership_another_changes(const struct joining *j)
 {
     for (struct list *l = j->m->joinings.next; l != &j->m->joinings; l = l->next) {
         const struct joining *other = LIST_ITEM(l, struct joining, link);
@@ -375,7 +376,7 @@ static bool another_changes(const struct joining *j)
     return false;
 }
 
-static void look_if_up(void *arg, const struct node_peer *p)
+static void membership_look_if_up(void *arg, const struct node_peer *p)
 {
     struct joining *j = arg;
 
@@ -384,7 +385,7 @@ static void look_if_up(void *arg, const struct node_peer *p)
 
 /* Has the caller the key of the member that he asks for?  A reader's does not speak for a
  * voter. */
-static bool has_proved(const struct joining *j, const struct raft_config *c)
+static bool membership_has_proved(const struct joining *j, const struct raft_config *c)
 {
     const struct net_peer *peer = j->call ? net_call_peer(j->call) : NULL;
     const struct raft_member *m = raft_config_find(c, j->id);
@@ -394,86 +395,87 @@ static bool has_proved(const struct joining *j, const struct raft_config *c)
     return peer->standing == NET_MEMBER || (peer->standing == NET_READER && !m->voter);
 }
 
-static void joining_step(struct joining *j)
+static void membership_joining_step(struct joining *j)
 {
     struct raft_config c;
     char text[RAFT_ID_MAX + RAFT_ADDR_MAX + 160];
 
-    if (another_changes(j)) {
-        joining_retry(j);
+    if (membership_another_changes(j)) {
+        membership_joining_retry(j);
         return;
     }
     if (!node_is_leader(j->m->o.node)) {
-        joining_elsewhere(j);
+        membership_joining_elsewhere(j);
         return;
     }
     if (node_members(j->m->o.node, &c) != ERR_OK) {
-        joining_end(j, ERR_NOMEM, "out of memory");
+        membership_joining_end(j, ERR_NOMEM, "out of memory");
         return;
     }
-    j->q.proved = has_proved(j, &c);
+    j->q.proved = membership_has_proved(j, &c);
     j->q.heard = false;
-    node_each_peer(j->m->o.node, look_if_up, j);
+    node_each_peer(j->m->o.node, membership_look_if_up, j);
     j->step = admission_next(&c, j->m->o.id, &j->q);
     switch (j->step.what) {
-    case ADMISSION_DONE: joining_done(j, &c); break;
-    case ADMISSION_CONFIRM: joining_confirm(j); break;
+    case ADMISSION_DONE: membership_joining_done(j, &c); break;
+    case ADMISSION_CONFIRM: membership_joining_confirm(j); break;
     case ADMISSION_ADD:
     case ADMISSION_REPLACE:
-    case ADMISSION_DEMOTE: joining_change(j, true, false); break;
-    case ADMISSION_MOVE: joining_change(j, true, j->step.voter); break;
-    case ADMISSION_REMOVE: joining_change(j, false, false); break;
+    case ADMISSION_DEMOTE: membership_joining_change(j, true, false); break;
+    case ADMISSION_MOVE: membership_joining_change(j, true, j->step.voter); break;
+    case ADMISSION_REMOVE: membership_joining_change(j, false, false); break;
     case ADMISSION_REFUSE_ID:
         snprintf(text, sizeof text, "node ID %s is that of the leader", j->id);
-        joining_end(j, ERR_INVALID, text);
+        membership_joining_end(j, ERR_INVALID, text);
         break;
     case ADMISSION_REFUSE_ADDR:
         snprintf(text, sizeof text, "found duplicate address in configuration: %s",
                  j->addr);
-        joining_end(j, ERR_INVALID, text);
+        membership_joining_end(j, ERR_INVALID, text);
         break;
     case ADMISSION_REFUSE_MANY:
         snprintf(text, sizeof text,
                  "%d read-only nodes are members already: remove those that are gone, "
                  "by DELETE /remove or -raft-reap-read-only-node-timeout",
                  ADMISSION_READERS_MAX);
-        joining_end(j, ERR_TOO_BIG, text);
+        membership_joining_end(j, ERR_TOO_BIG, text);
         break;
     case ADMISSION_REFUSE_TAKEN:
         snprintf(text, sizeof text,
                  "node %s is up at %s: choose another -node-id, with an empty data "
                  "directory, or stop that one first",
                  j->id, raft_config_find(&c, j->id)->addr);
-        joining_end(j, ERR_EXISTS, text);
+        membership_joining_end(j, ERR_EXISTS, text);
         break;
     case ADMISSION_REFUSE_GONE:
         snprintf(text, sizeof text,
                  "node %s at %s is no member any more: restart it with -join", j->id,
                  j->addr);
-        joining_end(j, ERR_NOT_FOUND, text);
+        membership_joining_end(j, ERR_NOT_FOUND, text);
         break;
     case ADMISSION_REFUSE_RIGHT:
         snprintf(text, sizeof text,
                  "this would replace node %s at %s, for which the user needs the "
                  "permission \"remove\", too",
                  j->step.id, raft_config_find(&c, j->step.id)->addr);
-        joining_end(j, ERR_UNAUTHORIZED, text);
+        membership_joining_end(j, ERR_UNAUTHORIZED, text);
         break;
     }
     raft_config_fini(&c);
 }
 
-static void on_retry(evutil_socket_t fd, short what, void *arg)
+static void membership_on_retry(evutil_socket_t fd, short what, void *arg)
 {
     (void)fd;
     (void)what;
-    joining_step(arg);
+    membership_joining_step(arg);
 }
 
 /* A member is of no use whose address means nothing here, or another machine to each. */
-static enum err check_found(struct why *told, const struct net_call *call, const char *id,
-                            const char *addr, const struct net_addresses *found,
-                            const struct why *why)
+static enum err membership_check_found(struct why *told, const struct net_call *call,
+                                       const char *id, const char *addr,
+                                       const struct net_addresses *found,
+                                       const struct why *why)
 {
     if (found->n == 0)
         return why_set(told, ERR_UNREACHABLE,
@@ -487,23 +489,23 @@ static enum err check_found(struct why *told, const struct net_call *call, const
                    addr, id);
 }
 
-static void on_resolved(void *arg, const struct net_addresses *found,
-                        const struct why *why)
+static void membership_on_resolved(void *arg, const struct net_addresses *found,
+                                   const struct why *why)
 {
     struct joining *j = arg;
     struct why told;
 
     j->lookup = NULL;
-    if (check_found(&told, j->call, j->id, j->addr, found, why))
-        joining_end(j, told.code, told.text);
+    if (membership_check_found(&told, j->call, j->id, j->addr, found, why))
+        membership_joining_end(j, told.code, told.text);
     else
-        joining_step(j);
+        membership_joining_step(j);
 }
 
 /* What everybody will read and write down.  An ID that was given before there was this rule
  * goes on. */
-static enum err check_names(const struct membership *m, const char *id, const char *addr,
-                            struct why *why)
+static enum err membership_check_names(const struct membership *m, const char *id,
+                                       const char *addr, struct why *why)
 {
     struct raft_config c;
     bool known;
@@ -524,9 +526,10 @@ static enum err check_names(const struct membership *m, const char *id, const ch
 }
 
 /* Takes over the answer to call or http; one of them is NULL. */
-static void begin_joining(struct membership *m, struct net_call *call,
-                          struct request_join *http, const struct admission_request *q,
-                          const void *key, size_t key_len)
+static void membership_begin_joining(struct membership *m, struct net_call *call,
+                                     struct request_join *http,
+                                     const struct admission_request *q, const void *key,
+                                     size_t key_len)
 {
     struct joining *j = calloc(1, sizeof *j);
     char host[RESOLVE_HOST_MAX + 1];
@@ -534,7 +537,7 @@ static void begin_joining(struct membership *m, struct net_call *call,
     uint16_t port;
     enum err e;
 
-    if (j) j->timer = evtimer_new(node_base(m->o.node), on_retry, j);
+    if (j) j->timer = evtimer_new(node_base(m->o.node), membership_on_retry, j);
     if (j == NULL || j->timer == NULL) {
         free(j);
         if (call) {
@@ -551,7 +554,7 @@ static void begin_joining(struct membership *m, struct net_call *call,
     j->deadline_ms = node_clock_ms(m->o.node) + JOIN_MS;
     j->q = *q;
     list_push_back(&m->joinings, &j->link);
-    e = check_names(m, q->id, q->addr, &why);
+    e = membership_check_names(m, q->id, q->addr, &why);
     if (!e && key_len > sizeof j->key)
         e = why_set(&why, ERR_INVALID, "a public key of %zu bytes", key_len);
     if (!e && key_len > 0) memcpy(j->key, key, key_len);
@@ -561,19 +564,21 @@ static void begin_joining(struct membership *m, struct net_call *call,
     j->q.id = j->id;
     j->q.addr = j->addr;
     if (!e && !node_is_leader(m->o.node)) {
-        joining_elsewhere(j);
+        membership_joining_elsewhere(j);
         return;
     }
     if (!e) e = resolve_split(j->addr, host, &port, &why);
-    if (!e) e = resolver_start(&j->lookup, m->resolver, host, port, j, &why, on_resolved);
-    if (e) joining_end(j, e, why.text);
+    if (!e)
+        e = resolver_start(&j->lookup, m->resolver, host, port, j, &why,
+                           membership_on_resolved);
+    if (e) membership_joining_end(j, e, why.text);
 }
 
 /* Who was started with -join is to be a member.  The reaper takes him out for his silence,
  * or he has left when he ended; but if that was decided by somebody, it stays.  A node
  * that was restarted since may not know: where nobody is reaped, it was no reaper. */
-static bool is_dismissed(const struct membership *m, struct net_call *call,
-                         const Rqlite__JoinRequest *q)
+static bool membership_is_dismissed(const struct membership *m, struct net_call *call,
+                                    const Rqlite__JoinRequest *q)
 {
     /* A member's key lets in a member; who is none needs a user, as at his start. */
     if (q->told_ms == 0 || net_call_meta(call)->node_authority) return true;
@@ -589,10 +594,10 @@ void membership_on_join(struct membership *m, struct net_call *call,
                                   .voter = request->voter,
                                   .directory = request->directory,
                                   .again = request->again,
-                                  .dismissed = is_dismissed(m, call, request),
+                                  .dismissed = membership_is_dismissed(m, call, request),
                                   .may_remove = may_remove};
 
-    begin_joining(m, call, NULL, &q, request->key.data, request->key.len);
+    membership_begin_joining(m, call, NULL, &q, request->key.data, request->key.len);
 }
 
 /* --- gathering -------------------------------------------------------------------- */
@@ -612,8 +617,8 @@ struct notify { /* a node that has announced itself, until it is known to be the
     char other[RAFT_ADDR_MAX + 1]; /* and where it is if that is another of this ID */
 };
 
-static void end_notify(struct net_call *call, struct request_join *http, enum err code,
-                       const char *text)
+static void membership_end_notify(struct net_call *call, struct request_join *http,
+                                  enum err code, const char *text)
 {
     Rqlite__Empty reply = RQLITE__EMPTY__INIT;
 
@@ -627,9 +632,9 @@ static void end_notify(struct net_call *call, struct request_join *http, enum er
     }
 }
 
-static void notify_end(struct notify *n, enum err code, const char *text)
+static void membership_notify_end(struct notify *n, enum err code, const char *text)
 {
-    end_notify(n->call, n->http, code, text);
+    membership_end_notify(n->call, n->http, code, text);
     list_remove(&n->link);
     confirm_free(n->confirm);
     if (n->next) event_free(n->next);
@@ -637,7 +642,7 @@ static void notify_end(struct notify *n, enum err code, const char *text)
 }
 
 /* Not within the call that answers: n may be freed now. */
-static void on_notify_confirmed(void *arg, const struct why *why)
+static void membership_on_notify_confirmed(void *arg, const struct why *why)
 {
     static const struct timeval now = {0};
     struct notify *n = arg;
@@ -646,23 +651,25 @@ static void on_notify_confirmed(void *arg, const struct why *why)
     (void)event_add(n->next, &now);
 }
 
-static void notify_confirm(struct notify *n, const char *addr, uint64_t directory)
+static void membership_notify_confirm(struct notify *n, const char *addr,
+                                      uint64_t directory)
 {
     const struct confirm_options o = {.net = node_net(n->m->o.node),
                                       .id = n->id,
                                       .addr = addr,
                                       .directory = directory,
                                       .timeout_ms = CONFIRM_MS,
-                                      .done = on_notify_confirmed,
+                                      .done = membership_on_notify_confirmed,
                                       .arg = n};
     struct why why = {0};
 
     confirm_free(n->confirm);
     n->confirm = NULL;
-    if (confirm_start(&n->confirm, &o, &why)) notify_end(n, why.code, why.text);
+    if (confirm_start(&n->confirm, &o, &why))
+        membership_notify_end(n, why.code, why.text);
 }
 
-static void notify_refuse_id(struct notify *n, const char *other)
+static void membership_notify_refuse_id(struct notify *n, const char *other)
 {
     struct why why;
 
@@ -671,20 +678,20 @@ static void notify_refuse_id(struct notify *n, const char *other)
         "node ID %s is that of the node at %s, too: choose another -node-id for "
         "one of them",
         n->id, other);
-    notify_end(n, why.code, why.text);
+    membership_notify_end(n, why.code, why.text);
 }
 
-static void notify_keep(struct notify *n)
+static void membership_notify_keep(struct notify *n)
 {
     bool kept =
         gathering_add(n->m->gathering, n->id, n->addr, n->directory, n->cluster_id);
 
-    notify_end(n, kept ? ERR_OK : ERR_NOMEM, kept ? "" : "out of memory");
+    membership_notify_end(n, kept ? ERR_OK : ERR_NOMEM, kept ? "" : "out of memory");
 }
 
 /* A cluster whose nodes cannot reach one another would never have a leader, and its members
  * would stay as they are written down. */
-static void on_notify_next(evutil_socket_t fd, short what, void *arg)
+static void membership_on_notify_next(evutil_socket_t fd, short what, void *arg)
 {
     struct notify *n = arg;
     uint64_t directory;
@@ -694,26 +701,26 @@ static void on_notify_next(evutil_socket_t fd, short what, void *arg)
     (void)what;
     if (n->other[0]) { /* it was asked whether it is still there */
         if (n->denied.code)
-            notify_keep(n);
+            membership_notify_keep(n);
         else
-            notify_refuse_id(n, n->other);
+            membership_notify_refuse_id(n, n->other);
     } else if (n->denied.code) {
         (void)why_set(
             &why, ERR_UNREACHABLE,
             "node %s is not to be reached at %s: %s. See its -raft-adv-addr, and "
             "whether that port is open",
             n->id, n->addr, n->denied.text);
-        notify_end(n, why.code, why.text);
+        membership_notify_end(n, why.code, why.text);
     } else if (gathering_other(n->m->gathering, n->id, n->directory, n->other,
                                &directory)) {
-        notify_confirm(n, n->other, directory);
+        membership_notify_confirm(n, n->other, directory);
     } else {
-        notify_keep(n);
+        membership_notify_keep(n);
     }
 }
 
-static void on_notify_resolved(void *arg, const struct net_addresses *found,
-                               const struct why *why)
+static void membership_on_notify_resolved(void *arg, const struct net_addresses *found,
+                                          const struct why *why)
 {
     struct notify *n = arg;
     const struct membership *m = n->m;
@@ -722,24 +729,24 @@ static void on_notify_resolved(void *arg, const struct net_addresses *found,
     struct why told;
 
     node_progress(m->o.node, &mine);
-    if (check_found(&told, n->call, n->id, n->addr, found, why))
-        notify_end(n, told.code, told.text);
+    if (membership_check_found(&told, n->call, n->id, n->addr, found, why))
+        membership_notify_end(n, told.code, told.text);
     else if (same_id && n->directory != mine.directory)
-        notify_refuse_id(n, m->o.raft_addr);
+        membership_notify_refuse_id(n, m->o.raft_addr);
     else if (same_id || gathering_knows(m->gathering, n->id, n->addr, n->directory))
-        notify_keep(n);
+        membership_notify_keep(n);
     else
-        notify_confirm(n, n->addr, n->directory);
+        membership_notify_confirm(n, n->addr, n->directory);
 }
 
-static bool gathers(struct membership *m)
+static bool membership_gathers(struct membership *m)
 {
     return m->gathering && !node_has_leader(m->o.node) && gathering_open(m->gathering);
 }
 
-static void begin_notify(struct membership *m, struct net_call *call,
-                         struct request_join *http, const char *id, const char *addr,
-                         uint64_t directory)
+static void membership_begin_notify(struct membership *m, struct net_call *call,
+                                    struct request_join *http, const char *id,
+                                    const char *addr, uint64_t directory)
 {
     char host[RESOLVE_HOST_MAX + 1];
     struct why why = {0};
@@ -747,15 +754,15 @@ static void begin_notify(struct membership *m, struct net_call *call,
     uint16_t port;
     enum err e;
 
-    if (!gathers(m)) { /* as asked: there is nothing to wait for */
-        end_notify(call, http, ERR_OK, "");
+    if (!membership_gathers(m)) { /* as asked: there is nothing to wait for */
+        membership_end_notify(call, http, ERR_OK, "");
         return;
     }
     n = calloc(1, sizeof *n);
-    if (n) n->next = evtimer_new(node_base(m->o.node), on_notify_next, n);
+    if (n) n->next = evtimer_new(node_base(m->o.node), membership_on_notify_next, n);
     e = n && n->next ? resolve_split(addr, host, &port, &why)
                      : why_set(&why, ERR_NOMEM, "out of memory");
-    if (!e) e = check_names(m, id, addr, &why);
+    if (!e) e = membership_check_names(m, id, addr, &why);
     if (!e && directory == 0)
         e = why_set(&why, ERR_INVALID,
                     "a node announces itself, with the number of its data directory");
@@ -769,11 +776,11 @@ static void begin_notify(struct membership *m, struct net_call *call,
         snprintf(n->id, sizeof n->id, "%s", id);
         snprintf(n->addr, sizeof n->addr, "%s", addr);
         e = resolver_start(&n->lookup, m->resolver, host, port, n, &why,
-                           on_notify_resolved);
-        if (e) notify_end(n, e, why.text);
+                           membership_on_notify_resolved);
+        if (e) membership_notify_end(n, e, why.text);
         return;
     }
-    end_notify(call, http, e, why.text);
+    membership_end_notify(call, http, e, why.text);
     if (n && n->next) event_free(n->next);
     free(n);
 }
@@ -781,7 +788,8 @@ static void begin_notify(struct membership *m, struct net_call *call,
 void membership_on_notify(struct membership *m, struct net_call *call,
                           const Rqlite__NotifyRequest *request)
 {
-    begin_notify(m, call, NULL, request->id, request->addr, request->directory);
+    membership_begin_notify(m, call, NULL, request->id, request->addr,
+                            request->directory);
 }
 
 /* --- POST /join and /notify of v5 to v7 ------------------------------------------- */
@@ -792,7 +800,7 @@ struct posted_join {
     struct request_join *c;
 };
 
-static void deliver_http(struct mail *mail, void *node)
+static void membership_deliver_http(struct mail *mail, void *node)
 {
     struct posted_join *h = LIST_ITEM(mail, struct posted_join, mail);
     struct request_join *c = h->c;
@@ -808,9 +816,9 @@ static void deliver_http(struct mail *mail, void *node)
     (void)node;
     free(h);
     if (c->notify)
-        begin_notify(m, NULL, c, c->id, c->addr, c->directory);
+        membership_begin_notify(m, NULL, c, c->id, c->addr, c->directory);
     else
-        begin_joining(m, NULL, c, &q, key, keyed ? sizeof key : 0);
+        membership_begin_joining(m, NULL, c, &q, key, keyed ? sizeof key : 0);
 }
 
 void membership_join(struct membership *m, struct request_join *c)
@@ -822,7 +830,7 @@ void membership_join(struct membership *m, struct request_join *c)
     } else {
         h->m = m;
         h->c = c;
-        if (node_post(m->o.node, &h->mail, deliver_http)) return;
+        if (node_post(m->o.node, &h->mail, membership_deliver_http)) return;
         free(h);
         (void)why_set(&c->base.why, ERR_NOT_OPEN, "store not open");
     }
@@ -837,11 +845,11 @@ void membership_free(struct membership *m)
     while (!list_empty(&m->joinings)) {
         struct joining *j = LIST_ITEM(m->joinings.next, struct joining, link);
 
-        joining_end(j, ERR_CLOSED, "store not open");
+        membership_joining_end(j, ERR_CLOSED, "store not open");
     }
     while (!list_empty(&m->notifies))
-        notify_end(LIST_ITEM(m->notifies.next, struct notify, link), ERR_CLOSED,
-                   "store not open");
+        membership_notify_end(LIST_ITEM(m->notifies.next, struct notify, link),
+                              ERR_CLOSED, "store not open");
     reaper_free(m->reaper);
     keeper_free(m->keeper);
     claim_free(m->claim);

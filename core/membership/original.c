@@ -17,7 +17,7 @@ struct look {
     bool there;
 };
 
-static void on_answer(void *arg, const struct why *why)
+static void original_on_answer(void *arg, const struct why *why)
 {
     struct look *l = arg;
 
@@ -26,8 +26,8 @@ static void on_answer(void *arg, const struct why *why)
 }
 
 /* By a net of its own, for the node's thread does not run yet: nobody answers here. */
-static bool is_there(const char *id, const char *addr, uint64_t directory,
-                     struct tls *tls)
+static bool original_is_there(const char *id, const char *addr, uint64_t directory,
+                              struct tls *tls)
 {
     struct look l = {.base = event_base_new()};
     struct net_options no = {.base = l.base, .tls = tls};
@@ -35,7 +35,7 @@ static bool is_there(const char *id, const char *addr, uint64_t directory,
                                  .addr = addr,
                                  .directory = directory,
                                  .timeout_ms = ANSWER_MS,
-                                 .done = on_answer,
+                                 .done = original_on_answer,
                                  .arg = &l};
     struct confirm *c = NULL;
     struct net *net = NULL;
@@ -70,7 +70,7 @@ enum err original_look(struct node *n, const char *id, const char *raft_addr,
     if (!raft_same_directory(directory, mine.directory) || directory == 0)
         directory = mine.directory;
     if (addr[0] == '\0' || directory == 0 || strcmp(addr, raft_addr) == 0) return ERR_OK;
-    if (!is_there(id, addr, directory, tls)) return node_move(n, why);
+    if (!original_is_there(id, addr, directory, tls)) return node_move(n, why);
     return why_set(
         why, ERR_CONFLICT,
         "this data directory is a copy of the one that node %.60s uses at %.100s. "

@@ -37,7 +37,7 @@ struct promoter {
     unsigned look_ms; /* pause before the next look */
 };
 
-static void look_again(struct promoter *p)
+static void promote_look_again(struct promoter *p)
 {
     const struct timeval soon = {.tv_usec = (suseconds_t)p->look_ms * 1000};
 
@@ -45,7 +45,7 @@ static void look_again(struct promoter *p)
     (void)event_add(p->timer, &soon);
 }
 
-static void drop(struct wanted *w)
+static void promote_drop(struct wanted *w)
 {
     w->dropped = true;
     if (w->changing) return;
@@ -53,7 +53,7 @@ static void drop(struct wanted *w)
     free(w);
 }
 
-static void changed(struct request *c)
+static void promote_changed(struct request *c)
 {
     struct wanted *w = LIST_ITEM(c, struct wanted, change.base);
     enum err e = c->why.code;
@@ -62,7 +62,7 @@ static void changed(struct request *c)
     if (e == ERR_OK)
         logger_info(w->p->logger, "store", "node %s has caught up and is a voter now",
                     w->id);
-    if (e == ERR_OK || e == ERR_EXISTS || w->dropped) drop(w);
+    if (e == ERR_OK || e == ERR_EXISTS || w->dropped) promote_drop(w);
     /* Else it is tried again: a change under way, say, or a leader just elected. */
 }
 
@@ -74,7 +74,7 @@ static void promote(struct wanted *w, const struct raft_member *m)
     snprintf(w->addr, sizeof w->addr, "%s", m->addr);
     w->change.addr = w->addr;
     w->change.voter = true;
-    w->change.base.settled = changed;
+    w->change.base.settled = promote_changed;
     w->changing = true;
     node_change(w->p->node, &w->change);
 }
@@ -85,7 +85,7 @@ struct look {
     uint64_t last_index;
 };
 
-static struct wanted *find(const struct promoter *p, const char *id)
+static struct wanted *promote_find(const struct promoter *p, const char *id)
 {
     for (struct list *l = p->wanted.next; l != &p->wanted; l = l->next) {
         struct wanted *w = LIST_ITEM(l, struct wanted, link);
@@ -97,45 +97,46 @@ static struct wanted *find(const struct promoter *p, const char *id)
 
 /* Who does not, and starts at another address, would not tell the others where it is, as it
  * has to when they need its vote. */
-static bool knows_of_itself(const struct node_peer *peer, const struct raft_config *c)
+static bool promote_knows_of_itself(const struct node_peer *peer,
+                                    const struct raft_config *c)
 {
     return peer->match > 0 && peer->match >= c->index;
 }
 
-static void look_at(void *arg, const struct node_peer *peer)
+static void promote_look_at(void *arg, const struct node_peer *peer)
 {
     struct look *k = arg;
-    struct wanted *w = find(k->p, peer->id);
+    struct wanted *w = promote_find(k->p, peer->id);
     const struct raft_member *m = raft_config_find(k->config, peer->id);
 
     if (w == NULL || w->changing || m == NULL) return;
     if (m->voter)
-        drop(w);
-    else if (knows_of_itself(peer, k->config) &&
+        promote_drop(w);
+    else if (promote_knows_of_itself(peer, k->config) &&
              peer->match + NEAR_ENTRIES >= k->last_index &&
              node_may_vote(k->p->node, m->id))
         promote(w, m);
 }
 
-static void drop_strangers(struct promoter *p, const struct raft_config *c)
+static void promote_drop_strangers(struct promoter *p, const struct raft_config *c)
 {
     for (struct list *l = p->wanted.next, *next; l != &p->wanted; l = next) {
         struct wanted *w = LIST_ITEM(l, struct wanted, link);
 
         next = l->next;
-        if (raft_config_find(c, w->id) == NULL) drop(w);
+        if (raft_config_find(c, w->id) == NULL) promote_drop(w);
     }
 }
 
-static void drop_all(struct promoter *p)
+static void promote_drop_all(struct promoter *p)
 {
     for (struct list *l = p->wanted.next, *next; l != &p->wanted; l = next) {
         next = l->next;
-        drop(LIST_ITEM(l, struct wanted, link));
+        promote_drop(LIST_ITEM(l, struct wanted, link));
     }
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void promote_on_timer(evutil_socket_t fd, short what, void *arg)
 {
     struct promoter *p = arg;
     struct node_progress now;
@@ -146,14 +147,14 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
     (void)what;
     node_progress(p->node, &now);
     if (!now.leader || now.term != p->term) {
-        drop_all(p);
+        promote_drop_all(p);
     } else if (node_members(p->node, &c) == ERR_OK) {
         k.last_index = now.last_index;
-        drop_strangers(p, &c);
-        node_each_peer(p->node, look_at, &k);
+        promote_drop_strangers(p, &c);
+        node_each_peer(p->node, promote_look_at, &k);
         raft_config_fini(&c);
     }
-    if (!list_empty(&p->wanted)) look_again(p);
+    if (!list_empty(&p->wanted)) promote_look_again(p);
 }
 
 enum err promoter_new(struct promoter **out, struct node *n, struct logger *logger,
@@ -161,7 +162,7 @@ enum err promoter_new(struct promoter **out, struct node *n, struct logger *logg
 {
     struct promoter *p = calloc(1, sizeof *p);
 
-    if (p) p->timer = evtimer_new(node_base(n), on_timer, p);
+    if (p) p->timer = evtimer_new(node_base(n), promote_on_timer, p);
     if (p == NULL || p->timer == NULL) {
         free(p);
         return why_set(why, ERR_NOMEM, "out of memory");
@@ -176,7 +177,7 @@ enum err promoter_new(struct promoter **out, struct node *n, struct logger *logg
 void promoter_free(struct promoter *p)
 {
     if (p == NULL) return;
-    drop_all(p);
+    promote_drop_all(p);
     event_free(p->timer);
     free(p);
 }
@@ -187,22 +188,22 @@ enum err promoter_want(struct promoter *p, const char *id)
     struct wanted *w;
 
     node_progress(p->node, &now);
-    if (now.term != p->term) drop_all(p);
+    if (now.term != p->term) promote_drop_all(p);
     p->term = now.term;
-    if (find(p, id)) return ERR_OK;
+    if (promote_find(p, id)) return ERR_OK;
     w = calloc(1, sizeof *w);
     if (w == NULL) return ERR_NOMEM;
     w->p = p;
     snprintf(w->id, sizeof w->id, "%s", id);
     list_push_back(&p->wanted, &w->link);
     p->look_ms = LOOK_MS;
-    look_again(p);
+    promote_look_again(p);
     return ERR_OK;
 }
 
 void promoter_forget(struct promoter *p, const char *id)
 {
-    struct wanted *w = find(p, id);
+    struct wanted *w = promote_find(p, id);
 
-    if (w) drop(w);
+    if (w) promote_drop(w);
 }

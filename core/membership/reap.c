@@ -28,7 +28,7 @@ struct reaper {
     char id[RAFT_ID_MAX + 1];
 };
 
-static void on_removed(struct request *c)
+static void reap_on_removed(struct request *c)
 {
     struct reaper *r = LIST_ITEM(c, struct reaper, change.base);
     const char *kind = r->voter ? "voting" : "non-voting";
@@ -51,7 +51,7 @@ static void reap(struct reaper *r, const struct node_peer *p)
     snprintf(r->id, sizeof r->id, "%s", p->id);
     r->voter = p->voter;
     r->change.id = r->id;
-    r->change.base.settled = on_removed;
+    r->change.base.settled = reap_on_removed;
     r->changing = true;
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) /* it may come back at once */
         if (strcmp(r->unheard[i].id, p->id) == 0) r->unheard[i].looked_ms = 0;
@@ -59,7 +59,7 @@ static void reap(struct reaper *r, const struct node_peer *p)
 }
 
 /* Who has just joined has not been silent for as long as this leader leads. */
-static uint64_t unheard_ms(struct reaper *r, const char *id)
+static uint64_t reap_unheard_ms(struct reaper *r, const char *id)
 {
     uint64_t now = r->looked_ms;
     size_t free = 0;
@@ -78,11 +78,12 @@ static uint64_t unheard_ms(struct reaper *r, const char *id)
     return 0;
 }
 
-static void look_at(void *arg, const struct node_peer *p)
+static void reap_look_at(void *arg, const struct node_peer *p)
 {
     struct reaper *r = arg;
     uint64_t limit = p->voter ? r->o.voter_ms : r->o.replica_ms;
-    uint64_t silent = p->silent_ms == UINT64_MAX ? unheard_ms(r, p->id) : p->silent_ms;
+    uint64_t silent =
+        p->silent_ms == UINT64_MAX ? reap_unheard_ms(r, p->id) : p->silent_ms;
     uint64_t awake = r->looked_ms - r->awake_ms;
 
     if (silent > awake) silent = awake;
@@ -91,7 +92,7 @@ static void look_at(void *arg, const struct node_peer *p)
     if (limit > 0 && silent > limit && !r->changing) reap(r, p);
 }
 
-static void look_again(struct reaper *r)
+static void reap_look_again(struct reaper *r)
 {
     static const struct timeval pause = {.tv_usec = LOOK_MS * 1000};
 
@@ -99,7 +100,7 @@ static void look_again(struct reaper *r)
 }
 
 /* Who was paused, or had no time to listen, does not know who has spoken meanwhile. */
-static void note_pause(struct reaper *r)
+static void reap_note_pause(struct reaper *r)
 {
     uint64_t now = node_clock_ms(r->o.node);
 
@@ -107,36 +108,36 @@ static void note_pause(struct reaper *r)
     r->looked_ms = now;
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void reap_on_timer(evutil_socket_t fd, short what, void *arg)
 {
     struct reaper *r = arg;
     struct node_progress now;
 
     (void)fd;
     (void)what;
-    note_pause(r);
+    reap_note_pause(r);
     node_progress(r->o.node, &now);
     if (!now.leader) {
         r->term = 0;
     } else {
         if (now.term != r->term) memset(r->unheard, 0, sizeof r->unheard);
         r->term = now.term;
-        node_each_peer(r->o.node, look_at, r);
+        node_each_peer(r->o.node, reap_look_at, r);
     }
-    look_again(r);
+    reap_look_again(r);
 }
 
 enum err reaper_new(struct reaper **out, const struct reaper_options *o, struct why *why)
 {
     struct reaper *r = calloc(1, sizeof *r);
 
-    if (r) r->timer = evtimer_new(node_base(o->node), on_timer, r);
+    if (r) r->timer = evtimer_new(node_base(o->node), reap_on_timer, r);
     if (r == NULL || r->timer == NULL) {
         free(r);
         return why_set(why, ERR_NOMEM, "out of memory");
     }
     r->o = *o;
-    look_again(r);
+    reap_look_again(r);
     *out = r;
     return ERR_OK;
 }

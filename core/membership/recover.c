@@ -19,7 +19,8 @@ enum { FILE_MAX = 1 << 20 };
 /* --- checks ----------------------------------------------------------------------- */
 
 /* As the reference prints it: {[{Voter 1 h:4002} {Nonvoter 2 h:4004}]}. */
-static enum err wrong(const struct raft_config *c, struct why *why, const char *what)
+static enum err recover_wrong(const struct raft_config *c, struct why *why,
+                              const char *what)
 {
     struct buf b;
 
@@ -39,8 +40,8 @@ enum err recover_check(const struct raft_config *c, struct why *why)
     for (size_t i = 0; i < c->n; i++) {
         const struct raft_member *m = &c->members[i];
 
-        if (m->id[0] == '\0') return wrong(c, why, "empty ID");
-        if (m->addr[0] == '\0') return wrong(c, why, "empty address");
+        if (m->id[0] == '\0') return recover_wrong(c, why, "empty ID");
+        if (m->addr[0] == '\0') return recover_wrong(c, why, "empty address");
         for (size_t k = 0; k < i; k++) {
             if (strcmp(c->members[k].id, m->id) == 0)
                 return why_set(why, ERR_INVALID,
@@ -50,7 +51,8 @@ enum err recover_check(const struct raft_config *c, struct why *why)
                                "found duplicate address in configuration: %s", m->addr);
         }
     }
-    if (raft_config_voters(c) == 0) return wrong(c, why, "need at least one voter");
+    if (raft_config_voters(c) == 0)
+        return recover_wrong(c, why, "need at least one voter");
     return ERR_OK;
 }
 
@@ -72,8 +74,8 @@ enum err recover_check_addresses(const struct raft_config *c, struct why *why)
 
 /* --- the file --------------------------------------------------------------------- */
 
-static enum err read_file(struct io *io, const char *path, struct buf *out,
-                          struct why *why)
+static enum err recover_read_file(struct io *io, const char *path, struct buf *out,
+                                  struct why *why)
 {
     struct io_file *f;
     uint64_t size;
@@ -97,15 +99,15 @@ static enum err read_file(struct io *io, const char *path, struct buf *out,
 }
 
 /* ERR_NOT_FOUND: there is none. */
-static enum err read_config(struct io *io, const char *path, struct raft_config *c,
-                            struct why *why)
+static enum err recover_read_config(struct io *io, const char *path,
+                                    struct raft_config *c, struct why *why)
 {
     struct buf text;
     enum err e;
 
     raft_config_init(c);
     buf_init(&text, 0);
-    e = read_file(io, path, &text, why);
+    e = recover_read_file(io, path, &text, why);
     if (e == ERR_NOT_FOUND) {
         buf_fini(&text);
         return e;
@@ -145,7 +147,7 @@ enum err recover_if_asked(const struct node_options *o, struct why *why)
     snprintf(dir, sizeof dir, "%.4000s/raft", o->data_dir);
     snprintf(path, sizeof path, "%s/peers.json", dir);
     snprintf(done, sizeof done, "%s/peers.info", dir);
-    e = read_config(o->io, path, &c, why);
+    e = recover_read_config(o->io, path, &c, why);
     if (e == ERR_NOT_FOUND) return ERR_OK;
     logger_info(o->logger, "store", "attempting node recovery using %s", path);
     if (e) return e;

@@ -83,12 +83,12 @@ struct net_request {
 
 /* --- the end of a request --------------------------------------------------------- */
 
-static struct net_request *request_of(struct stream *s)
+static struct net_request *client_request_of(struct stream *s)
 {
     return LIST_ITEM(s, struct net_request, stream);
 }
 
-static void free_request(struct later *l)
+static void client_free_request(struct later *l)
 {
     struct net_request *r = LIST_ITEM(l, struct net_request, later);
 
@@ -100,16 +100,16 @@ static void free_request(struct later *l)
     free(r);
 }
 
-static void tell_later(struct later *l)
+static void client_tell_later(struct later *l)
 {
     struct net_request *r = LIST_ITEM(l, struct net_request, later);
 
     if (!r->silent) r->events->on_done(r, &r->result);
-    free_request(l);
+    client_free_request(l);
 }
 
 /* Take it out of everything it is in. */
-static void unlink_request(struct net_request *r)
+static void client_unlink_request(struct net_request *r)
 {
     r->done = true;
     event_del(&r->timer);
@@ -118,8 +118,8 @@ static void unlink_request(struct net_request *r)
     r->channel = NULL;
 }
 
-static void set_result(struct net_request *r, enum err code, const char *text,
-                       bool not_run)
+static void client_set_result(struct net_request *r, enum err code, const char *text,
+                              bool not_run)
 {
     r->result = (struct net_result){.status = net_status_of(code), .not_run = not_run};
     why_set(&r->result.why, code, "%s", text ? text : err_name(code));
@@ -127,20 +127,20 @@ static void set_result(struct net_request *r, enum err code, const char *text,
 }
 
 /* Fail it now, telling the user at once: not for use within net_request_start(). */
-static void fail_request(struct net_request *r, enum err code, const char *text,
-                         bool not_run)
+static void client_fail_request(struct net_request *r, enum err code, const char *text,
+                                bool not_run)
 {
     if (r->done) return;
-    unlink_request(r);
-    set_result(r, code, text, not_run);
+    client_unlink_request(r);
+    client_set_result(r, code, text, not_run);
     r->events->on_done(r, &r->result);
-    net_later(r->net, &r->later, free_request);
+    net_later(r->net, &r->later, client_free_request);
 }
 
-static void succeed(struct net_request *r)
+static void client_succeed(struct net_request *r)
 {
-    unlink_request(r);
-    set_result(r, ERR_OK, "", false);
+    client_unlink_request(r);
+    client_set_result(r, ERR_OK, "", false);
     if (!(r->streams & NET_STREAM_OUT)) {
         r->result.reply = r->reply;
         if (r->reply_bytes) {
@@ -150,17 +150,17 @@ static void succeed(struct net_request *r)
         }
     }
     r->events->on_done(r, &r->result);
-    net_later(r->net, &r->later, free_request);
+    net_later(r->net, &r->later, client_free_request);
 }
 
-static void send_cancel(struct net_request *r)
+static void client_send_cancel(struct net_request *r)
 {
     struct frame f = {.kind = FRAME_CANCEL, .stream = r->stream.id};
 
     if (r->stream.conn) (void)conn_send(r->stream.conn, &f, NULL, 0);
 }
 
-static void on_deadline(evutil_socket_t fd, short what, void *arg)
+static void client_on_deadline(evutil_socket_t fd, short what, void *arg)
 {
     struct net_request *r = arg;
     const struct net_channel *ch = r->channel;
@@ -175,52 +175,52 @@ static void on_deadline(evutil_socket_t fd, short what, void *arg)
         why_set(&why, ERR_TIMEOUT, "no connection in time: %s", ch->why.text);
     else
         why_set(&why, ERR_TIMEOUT, "no connection to %s in time", ch->address);
-    send_cancel(r);
-    fail_request(r, ERR_TIMEOUT, why.text, r->stream.conn == NULL);
+    client_send_cancel(r);
+    client_fail_request(r, ERR_TIMEOUT, why.text, r->stream.conn == NULL);
 }
 
 /* --- a request on its connection -------------------------------------------------- */
 
 /* False: the request has failed. */
-static const ProtobufCMessage *decode(struct net_request *r, const uint8_t *data,
-                                      size_t len)
+static const ProtobufCMessage *client_decode(struct net_request *r, const uint8_t *data,
+                                             size_t len)
 {
     ProtobufCMessage *m;
     struct why why;
 
     if (pb_unpack(&m, r->output, &r->arena, data, len, &why) == ERR_OK) return m;
-    send_cancel(r);
-    fail_request(r, why.code, why.text, false);
+    client_send_cancel(r);
+    client_fail_request(r, why.code, why.text, false);
     return NULL;
 }
 
-static void keep_reply(struct net_request *r, const uint8_t *data, size_t len)
+static void client_keep_reply(struct net_request *r, const uint8_t *data, size_t len)
 {
     if (r->answered) return;
     r->answered = true;
     if (!r->raw) {
-        r->reply = decode(r, data, len);
+        r->reply = client_decode(r, data, len);
         return;
     }
     r->reply_bytes = evbuffer_new();
     if (r->reply_bytes == NULL || evbuffer_add(r->reply_bytes, data, len) != 0) {
-        send_cancel(r);
-        fail_request(r, ERR_NOMEM, "out of memory", false);
+        client_send_cancel(r);
+        client_fail_request(r, ERR_NOMEM, "out of memory", false);
     }
 }
 
-static void request_on_message(struct stream *s, const uint8_t *data, size_t len)
+static void client_request_on_message(struct stream *s, const uint8_t *data, size_t len)
 {
-    struct net_request *r = request_of(s);
+    struct net_request *r = client_request_of(s);
     const ProtobufCMessage *m = NULL;
 
     if (!(r->streams & NET_STREAM_OUT)) {
-        keep_reply(r, data, len);
+        client_keep_reply(r, data, len);
         return;
     }
     arena_reset(&r->arena);
     r->arena.failed = false;
-    if (!r->raw && (m = decode(r, data, len)) == NULL) return;
+    if (!r->raw && (m = client_decode(r, data, len)) == NULL) return;
     r->bytes = data;
     r->len = len;
     if (r->events->on_message) r->events->on_message(r, m);
@@ -230,39 +230,40 @@ static void request_on_message(struct stream *s, const uint8_t *data, size_t len
 
 /* The callee ends with success by a message marked as the last, or by END, whose status
  * is kept until the messages before it have been taken. */
-static void request_on_last(struct stream *s)
+static void client_request_on_last(struct stream *s)
 {
-    struct net_request *r = request_of(s);
+    struct net_request *r = client_request_of(s);
 
     if (r->result.why.code != ERR_OK) {
         struct why why = r->result.why;
 
-        fail_request(r, why.code, why.text, r->result.not_run);
+        client_fail_request(r, why.code, why.text, r->result.not_run);
         return;
     }
     if (!(r->streams & NET_STREAM_OUT) && !r->answered)
-        keep_reply(r, (const uint8_t *)"", 0); /* OK without a message: an empty one */
-    if (!r->done) succeed(r);
+        client_keep_reply(r, (const uint8_t *)"",
+                          0); /* OK without a message: an empty one */
+    if (!r->done) client_succeed(r);
 }
 
-static void request_on_writable(struct stream *s)
+static void client_request_on_writable(struct stream *s)
 {
-    struct net_request *r = request_of(s);
+    struct net_request *r = client_request_of(s);
 
     if (r->events->on_writable) r->events->on_writable(r);
 }
 
-static const struct stream_ops request_ops = {request_on_message, request_on_last,
-                                              request_on_writable, NULL};
+static const struct stream_ops request_ops = {
+    client_request_on_message, client_request_on_last, client_request_on_writable, NULL};
 
-static uint32_t free_id(struct conn *c)
+static uint32_t client_free_id(struct conn *c)
 {
     while (c->next_id == 0 || stream_find(c, c->next_id)) c->next_id++;
     return c->next_id++;
 }
 
 /* What is left of the deadline; false if nothing. */
-static bool time_left(const struct net_request *r, uint64_t *ns)
+static bool client_time_left(const struct net_request *r, uint64_t *ns)
 {
     uint64_t now = clock_mono_ns(clock_real());
 
@@ -273,8 +274,8 @@ static bool time_left(const struct net_request *r, uint64_t *ns)
 }
 
 /* Send the CALL, with message or the packed input.  On failure nothing has left. */
-static enum err put_on(struct net_request *r, struct conn *c,
-                       const ProtobufCMessage *message)
+static enum err client_put_on(struct net_request *r, struct conn *c,
+                              const ProtobufCMessage *message)
 {
     struct frame f = {
         .kind = FRAME_CALL, .service = r->service->number, .method = r->method};
@@ -284,9 +285,9 @@ static enum err put_on(struct net_request *r, struct conn *c,
     size_t head_len;
     enum err e;
 
-    if (!time_left(r, &meta.timeout_ns)) return ERR_TIMEOUT;
+    if (!client_time_left(r, &meta.timeout_ns)) return ERR_TIMEOUT;
     head_len = frame_put_meta(head, &meta);
-    e = stream_attach(&r->stream, c, free_id(c));
+    e = stream_attach(&r->stream, c, client_free_id(c));
     if (e) return e;
     if (!(r->streams & NET_STREAM_IN)) {
         f.flags = FRAME_MESSAGE_HERE | FRAME_LAST;
@@ -305,7 +306,7 @@ static enum err put_on(struct net_request *r, struct conn *c,
     return ERR_OK;
 }
 
-static void put_waiting_on(struct net_channel *ch, struct conn *c)
+static void client_put_waiting_on(struct net_channel *ch, struct conn *c)
 {
     struct list ready;
 
@@ -318,13 +319,13 @@ static void put_waiting_on(struct net_channel *ch, struct conn *c)
     }
     while (!list_empty(&ready)) {
         struct net_request *r = LIST_ITEM(ready.next, struct net_request, link);
-        enum err e = c->state == CONN_OPEN ? put_on(r, c, NULL) : ERR_CLOSED;
+        enum err e = c->state == CONN_OPEN ? client_put_on(r, c, NULL) : ERR_CLOSED;
 
         if (e == ERR_CLOSED && !ch->closed) { /* lost meanwhile */
             list_remove(&r->link);
             list_push_back(&ch->waiting, &r->link);
         } else if (e) {
-            fail_request(r, e, NULL, true);
+            client_fail_request(r, e, NULL, true);
         } else {
             list_remove(&r->link);
             if (r->packed) evbuffer_free(r->packed);
@@ -336,8 +337,8 @@ static void put_waiting_on(struct net_channel *ch, struct conn *c)
     }
 }
 
-static enum err on_end(struct net_request *r, const struct frame *f, struct evbuffer *in,
-                       struct why *why)
+static enum err client_on_end(struct net_request *r, const struct frame *f,
+                              struct evbuffer *in, struct why *why)
 {
     const uint8_t *body = evbuffer_pullup(in, f->length);
     struct why said = {0};
@@ -354,11 +355,11 @@ static enum err on_end(struct net_request *r, const struct frame *f, struct evbu
     return ERR_OK;
 }
 
-static enum err conn_on_frame(struct conn *c, const struct frame *f, struct evbuffer *in,
-                              struct why *why)
+static enum err client_conn_on_frame(struct conn *c, const struct frame *f,
+                                     struct evbuffer *in, struct why *why)
 {
     struct stream *s = stream_find(c, f->stream);
-    struct net_request *r = s ? request_of(s) : NULL;
+    struct net_request *r = s ? client_request_of(s) : NULL;
     uint8_t window[4];
     enum err e;
 
@@ -367,13 +368,13 @@ static enum err conn_on_frame(struct conn *c, const struct frame *f, struct evbu
         if (r == NULL) return ERR_OK; /* it ended here while this was on its way */
         e = stream_receive(s, f, in, f->length, why);
         if ((e == ERR_TOO_BIG || e == ERR_BUSY) && !r->done) {
-            send_cancel(r);
-            fail_request(r, e, why->text, false);
+            client_send_cancel(r);
+            client_fail_request(r, e, why->text, false);
             return ERR_OK;
         }
         if (!e && !r->done && (f->flags & FRAME_LAST)) stream_receive_last(s);
         return e;
-    case FRAME_END: return r ? on_end(r, f, in, why) : ERR_OK;
+    case FRAME_END: return r ? client_on_end(r, f, in, why) : ERR_OK;
     case FRAME_WINDOW:
         if (r == NULL) return ERR_OK;
         evbuffer_copyout(in, window, sizeof window);
@@ -385,7 +386,7 @@ static enum err conn_on_frame(struct conn *c, const struct frame *f, struct evbu
 
 /* --- the connection --------------------------------------------------------------- */
 
-static enum err conn_on_hello(struct conn *c, struct why *why)
+static enum err client_conn_on_hello(struct conn *c, struct why *why)
 {
     const struct net_channel *ch = c->owner;
 
@@ -395,44 +396,44 @@ static enum err conn_on_hello(struct conn *c, struct why *why)
     return ERR_OK;
 }
 
-static void tell_state(struct net_channel *ch, bool up, const struct why *why)
+static void client_tell_state(struct net_channel *ch, bool up, const struct why *why)
 {
     if (ch->o.on_state) ch->o.on_state(ch->o.arg, up, why);
 }
 
 /* To the log.  Most questions have a channel of their own, so it is not the channel; but who
  * takes calls may still turn away Raft. */
-static uint64_t whom(const struct net_channel *ch)
+static uint64_t client_whom(const struct net_channel *ch)
 {
     return fnv_text(FNV_BEGIN + ch->o.class, ch->address);
 }
 
-static void conn_on_open(struct conn *c)
+static void client_conn_on_open(struct conn *c)
 {
     struct net_channel *ch = c->owner;
     static const struct why fine = {0};
 
     ch->state = CHANNEL_OPEN;
     ch->opened_ms = net_now_ms();
-    if (repeats_forget(&ch->net->repeats, whom(ch)))
+    if (repeats_forget(&ch->net->repeats, client_whom(ch)))
         logger_info(ch->net->logger, "net", "connected to %s again", ch->address);
     ch->failed = ch->untrusted = false;
-    tell_state(ch, true, &fine);
-    if (ch->conn == c) put_waiting_on(ch, c);
+    client_tell_state(ch, true, &fine);
+    if (ch->conn == c) client_put_waiting_on(ch, c);
 }
 
 /* Another cluster, another node, another protocol. */
-static bool refused_for_good(enum err e)
+static bool client_refused_for_good(enum err e)
 {
     return e == ERR_INVALID || e == ERR_UNSUPPORTED || e == ERR_NOT_FOUND ||
            e == ERR_UNAUTHORIZED;
 }
 
-static void back_off(struct net_channel *ch)
+static void client_back_off(struct net_channel *ch)
 {
     uint32_t longest = ch->net->limits.backoff_max_ms;
 
-    if (ch->failed && (ch->untrusted || refused_for_good(ch->why.code)))
+    if (ch->failed && (ch->untrusted || client_refused_for_good(ch->why.code)))
         longest *= BACKOFF_REFUSED;
     ch->state = CHANNEL_BACKOFF;
     ch->backoff_ms = ch->backoff_ms == 0 ? BACKOFF_MIN_MS : ch->backoff_ms * 2;
@@ -441,8 +442,8 @@ static void back_off(struct net_channel *ch)
 }
 
 /* Fail the requests that do not wait. */
-static void fail_waiting(struct net_channel *ch, enum err code, const char *text,
-                         bool all)
+static void client_fail_waiting(struct net_channel *ch, enum err code, const char *text,
+                                bool all)
 {
     struct list mine;
 
@@ -457,7 +458,7 @@ static void fail_waiting(struct net_channel *ch, enum err code, const char *text
         struct net_request *r = LIST_ITEM(mine.next, struct net_request, link);
 
         if (all || !r->wait || ch->closed) {
-            fail_request(r, code, text, true);
+            client_fail_request(r, code, text, true);
         } else {
             list_remove(&r->link);
             list_push_back(&ch->waiting, &r->link);
@@ -467,12 +468,12 @@ static void fail_waiting(struct net_channel *ch, enum err code, const char *text
 
 /* To who wanted to call: that the other is not ready to be dialled says nothing of the
  * call. */
-static enum err code_of_failure(const struct net_channel *ch)
+static enum err client_code_of_failure(const struct net_channel *ch)
 {
     return ch->why.code == ERR_NOT_READY ? ERR_UNREACHABLE : ch->why.code;
 }
 
-static void dial_failed(struct net_channel *ch, const struct why *why)
+static void client_dial_failed(struct net_channel *ch, const struct why *why)
 {
     struct why told;
     char text[sizeof told.text + 20];
@@ -484,29 +485,30 @@ static void dial_failed(struct net_channel *ch, const struct why *why)
     if (told.code == ERR_NOT_READY)
         logger_debug(ch->net->logger, "net", "%s", text);
     else
-        net_say(ch->net, whom(ch), fnv_text(FNV_BEGIN, text), text);
+        net_say(ch->net, client_whom(ch), fnv_text(FNV_BEGIN, text), text);
     ch->failed = true;
     ch->why = told;
-    back_off(ch);
-    tell_state(ch, false, &told);
-    if (!ch->closed) fail_waiting(ch, code_of_failure(ch), told.text, false);
+    client_back_off(ch);
+    client_tell_state(ch, false, &told);
+    if (!ch->closed)
+        client_fail_waiting(ch, client_code_of_failure(ch), told.text, false);
 }
 
-static void fail_streams(struct conn *c, enum err code, const char *text)
+static void client_fail_streams(struct conn *c, enum err code, const char *text)
 {
     uint64_t flushed = conn_flushed(c);
 
     while (!list_empty(&c->streams)) {
         struct net_request *r =
-            request_of(LIST_ITEM(c->streams.next, struct stream, link));
+            client_request_of(LIST_ITEM(c->streams.next, struct stream, link));
 
-        fail_request(r, code, text, r->sent_at > flushed);
+        client_fail_request(r, code, text, r->sent_at > flushed);
     }
 }
 
-static void try_next_address(struct net_channel *ch, const struct why *last);
+static void client_try_next_address(struct net_channel *ch, const struct why *last);
 
-static void conn_on_closed(struct conn *c, const struct why *why)
+static void client_conn_on_closed(struct conn *c, const struct why *why)
 {
     struct net_channel *ch = c->owner;
     struct why told;
@@ -514,7 +516,7 @@ static void conn_on_closed(struct conn *c, const struct why *why)
     if (!c->was_open) { /* it was dialing */
         ch->conn = NULL;
         ch->untrusted = c->untrusted;
-        try_next_address(ch, why);
+        client_try_next_address(ch, why);
         return;
     }
     why_set(&told, why->code == ERR_OK ? ERR_CLOSED : why->code, "connection to %s: %s",
@@ -523,24 +525,24 @@ static void conn_on_closed(struct conn *c, const struct why *why)
     logger_info(ch->net->logger, "net", "lost the %s %s", net_class_name(c->class),
                 told.text);
     if (net_now_ms() - ch->opened_ms > ch->net->limits.backoff_max_ms) ch->backoff_ms = 0;
-    back_off(ch);
-    tell_state(ch, false, &told);
-    fail_streams(c, told.code, told.text);
+    client_back_off(ch);
+    client_tell_state(ch, false, &told);
+    client_fail_streams(c, told.code, told.text);
 }
 
 static const struct conn_ops conn_ops = {
-    .on_hello = conn_on_hello,
-    .on_open = conn_on_open,
-    .on_frame = conn_on_frame,
+    .on_hello = client_conn_on_hello,
+    .on_open = client_conn_on_open,
+    .on_frame = client_conn_on_frame,
     .on_writable = stream_wake,
-    .on_closed = conn_on_closed,
+    .on_closed = client_conn_on_closed,
 };
 
 /* --- dialing ---------------------------------------------------------------------- */
 
 /* Addresses left share the time left, so that one that does not answer leaves some for
  * the next. */
-static void try_next_address(struct net_channel *ch, const struct why *last)
+static void client_try_next_address(struct net_channel *ch, const struct why *last)
 {
     struct why why = *last;
 
@@ -560,11 +562,11 @@ static void try_next_address(struct net_channel *ch, const struct why *last)
             return;
         }
     }
-    dial_failed(ch, &why);
+    client_dial_failed(ch, &why);
 }
 
-static void on_resolved(void *arg, const struct net_addresses *found,
-                        const struct why *why)
+static void client_on_resolved(void *arg, const struct net_addresses *found,
+                               const struct why *why)
 {
     struct net_channel *ch = arg;
 
@@ -572,10 +574,10 @@ static void on_resolved(void *arg, const struct net_addresses *found,
     event_del(&ch->timer);
     ch->found = *found;
     ch->next_address = 0;
-    try_next_address(ch, why);
+    client_try_next_address(ch, why);
 }
 
-static void dial(struct net_channel *ch)
+static void client_dial(struct net_channel *ch)
 {
     uint32_t limit = ch->o.connect_ms ? ch->o.connect_ms : ch->net->limits.connect_ms;
     struct resolver *resolver;
@@ -587,20 +589,20 @@ static void dial(struct net_channel *ch)
     ch->dial_until_ms = net_now_ms() + limit;
     ch->next_address = 0;
     if (resolve_now(&ch->found, ch->host, ch->port, true, false, &why) == ERR_OK) {
-        try_next_address(ch, &why);
+        client_try_next_address(ch, &why);
         return;
     }
     ch->found.n = 0;
     if (net_resolver(ch->net, &resolver, &why) ||
         resolver_start(&ch->lookup, resolver, ch->host, ch->port, ch, &why,
-                       on_resolved)) {
-        dial_failed(ch, &why);
+                       client_on_resolved)) {
+        client_dial_failed(ch, &why);
         return;
     }
     (void)net_arm(&ch->timer, limit);
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void client_on_timer(evutil_socket_t fd, short what, void *arg)
 {
     struct net_channel *ch = arg;
     struct why why;
@@ -608,25 +610,26 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
     (void)fd;
     (void)what;
     if (ch->state == CHANNEL_DIALING && ch->lookup) {
-        lookup_cancel(ch->lookup);
+        resolver_cancel(ch->lookup);
         ch->lookup = NULL;
         why_set(&why, ERR_UNREACHABLE, "look up %s: timed out", ch->host);
-        dial_failed(ch, &why);
+        client_dial_failed(ch, &why);
         return;
     }
     if (ch->state == CHANNEL_BACKOFF) ch->state = CHANNEL_IDLE;
-    if (ch->keep || !list_empty(&ch->waiting)) dial(ch);
+    if (ch->keep || !list_empty(&ch->waiting)) client_dial(ch);
 }
 
 /* From the loop, so that no callback comes from within the call that asks. */
-static void dial_soon(struct net_channel *ch)
+static void client_dial_soon(struct net_channel *ch)
 {
     if (ch->state == CHANNEL_IDLE) event_active(&ch->timer, EV_TIMEOUT, 1);
 }
 
 /* --- the channel ------------------------------------------------------------------ */
 
-static enum err set_address(struct net_channel *ch, const char *address, struct why *why)
+static enum err client_set_address(struct net_channel *ch, const char *address,
+                                   struct why *why)
 {
     enum err e = resolve_split(address, ch->host, &ch->port, why);
 
@@ -650,8 +653,8 @@ enum err net_channel_new(struct net_channel **out, struct net *n,
     ch->o = *o;
     ch->o.address = ch->o.expect_id = NULL; /* copied below */
     list_init(&ch->waiting);
-    event_assign(&ch->timer, n->base, -1, 0, on_timer, ch);
-    e = set_address(ch, o->address, why);
+    event_assign(&ch->timer, n->base, -1, 0, client_on_timer, ch);
+    e = client_set_address(ch, o->address, why);
     if (!e && o->expect_id && strlen(o->expect_id) > FRAME_ID_MAX)
         e = why_set(why, ERR_INVALID, "node ID is longer than %d bytes", FRAME_ID_MAX);
     if (e) {
@@ -665,22 +668,22 @@ enum err net_channel_new(struct net_channel **out, struct net *n,
 }
 
 /* Give up what there is of a connection, and who is on it. */
-static void disconnect(struct net_channel *ch, enum err code, const char *text)
+static void client_disconnect(struct net_channel *ch, enum err code, const char *text)
 {
     struct conn *c = ch->conn;
 
     event_del(&ch->timer);
-    if (ch->lookup) lookup_cancel(ch->lookup);
+    if (ch->lookup) resolver_cancel(ch->lookup);
     ch->lookup = NULL;
     ch->conn = NULL;
     ch->state = CHANNEL_IDLE;
     if (c) {
         conn_close(c, ERR_OK, NULL);
-        fail_streams(c, code, text);
+        client_fail_streams(c, code, text);
     }
 }
 
-static void free_channel(struct later *l)
+static void client_free_channel(struct later *l)
 {
     struct net_channel *ch = LIST_ITEM(l, struct net_channel, later);
 
@@ -694,15 +697,15 @@ void net_channel_free(struct net_channel *ch)
     ch->closed = true;
     ch->keep = false;
     ch->o.on_state = NULL;
-    disconnect(ch, ERR_CLOSED, "the channel was closed");
-    fail_waiting(ch, ERR_CLOSED, "the channel was closed", true);
-    net_later(ch->net, &ch->later, free_channel);
+    client_disconnect(ch, ERR_CLOSED, "the channel was closed");
+    client_fail_waiting(ch, ERR_CLOSED, "the channel was closed", true);
+    net_later(ch->net, &ch->later, client_free_channel);
 }
 
 void net_channel_connect(struct net_channel *ch)
 {
     ch->keep = true;
-    dial_soon(ch);
+    client_dial_soon(ch);
 }
 
 enum err net_channel_set_address(struct net_channel *ch, const char *address,
@@ -711,12 +714,12 @@ enum err net_channel_set_address(struct net_channel *ch, const char *address,
     enum err e;
 
     if (strcmp(ch->address, address) == 0) return ERR_OK;
-    e = set_address(ch, address, why);
+    e = client_set_address(ch, address, why);
     if (e) return e;
-    disconnect(ch, ERR_UNREACHABLE, "the node has another address now");
+    client_disconnect(ch, ERR_UNREACHABLE, "the node has another address now");
     ch->backoff_ms = 0;
     ch->failed = false;
-    if (ch->keep || !list_empty(&ch->waiting)) dial_soon(ch);
+    if (ch->keep || !list_empty(&ch->waiting)) client_dial_soon(ch);
     return ERR_OK;
 }
 
@@ -729,7 +732,7 @@ const char *net_channel_refusal(const struct net_channel *ch)
 {
     enum err e = ch->why.code;
     bool refused = ch->untrusted || e == ERR_NOT_READY ||
-                   (refused_for_good(e) && e != ERR_NOT_FOUND);
+                   (client_refused_for_good(e) && e != ERR_NOT_FOUND);
 
     return ch->failed && refused ? ch->why.text : NULL;
 }
@@ -751,8 +754,8 @@ size_t net_channel_queued(const struct net_channel *ch)
 
 /* --- requests --------------------------------------------------------------------- */
 
-static enum err check_options(const struct net_channel *ch,
-                              const struct net_request_options *o, struct why *why)
+static enum err client_check_options(const struct net_channel *ch,
+                                     const struct net_request_options *o, struct why *why)
 {
     const struct net_service *v = o->service;
     bool stream_in;
@@ -773,8 +776,8 @@ static enum err check_options(const struct net_channel *ch,
     return frame_meta_check(&o->meta, why);
 }
 
-static struct net_request *new_request(struct net_channel *ch,
-                                       const struct net_request_options *o)
+static struct net_request *client_new_request(struct net_channel *ch,
+                                              const struct net_request_options *o)
 {
     struct net_request *r = calloc(1, sizeof *r);
 
@@ -794,13 +797,13 @@ static struct net_request *new_request(struct net_channel *ch,
     r->wait = o->wait;
     r->raw = o->raw;
     r->deadline_ns = UINT64_MAX;
-    event_assign(&r->timer, r->net->base, -1, 0, on_deadline, r);
+    event_assign(&r->timer, r->net->base, -1, 0, client_on_deadline, r);
     arena_init(&r->keep, 0);
     arena_init(&r->arena, DECODED_MAX);
     return r;
 }
 
-static enum err set_deadline(struct net_request *r)
+static enum err client_set_deadline(struct net_request *r)
 {
     uint64_t now = clock_mono_ns(clock_real());
 
@@ -814,7 +817,8 @@ static enum err set_deadline(struct net_request *r)
 }
 
 /* Keep what the CALL will be made of until there is a connection. */
-static enum err keep_input(struct net_request *r, const struct net_request_options *o)
+static enum err client_keep_input(struct net_request *r,
+                                  const struct net_request_options *o)
 {
     struct evbuffer_iovec v;
     size_t len;
@@ -835,27 +839,27 @@ static enum err keep_input(struct net_request *r, const struct net_request_optio
 }
 
 /* Send it, or let it wait for a connection, or see that it fails. */
-static enum err place_request(struct net_request *r, struct net_channel *ch,
-                              const struct net_request_options *o)
+static enum err client_place_request(struct net_request *r, struct net_channel *ch,
+                                     const struct net_request_options *o)
 {
     enum err e = ERR_CLOSED;
 
     if (ch->state == CHANNEL_OPEN) {
         r->packed = o->packed;
-        e = put_on(r, ch->conn, o->message);
+        e = client_put_on(r, ch->conn, o->message);
         r->packed = NULL;
     }
     if (e != ERR_CLOSED) return e;
-    e = keep_input(r, o);
+    e = client_keep_input(r, o);
     if (e) return e;
     if (ch->state == CHANNEL_BACKOFF && ch->failed && !r->wait) {
-        unlink_request(r);
-        set_result(r, code_of_failure(ch), ch->why.text, true);
-        net_later(r->net, &r->later, tell_later);
+        client_unlink_request(r);
+        client_set_result(r, client_code_of_failure(ch), ch->why.text, true);
+        net_later(r->net, &r->later, client_tell_later);
         return ERR_OK;
     }
     list_push_back(&ch->waiting, &r->link);
-    dial_soon(ch);
+    client_dial_soon(ch);
     return ERR_OK;
 }
 
@@ -863,17 +867,17 @@ enum err net_request_start(struct net_request **out, struct net_channel *ch,
                            const struct net_request_options *o, struct why *why)
 {
     struct net_request *r;
-    enum err e = check_options(ch, o, why);
+    enum err e = client_check_options(ch, o, why);
 
     *out = NULL;
     if (e) return e;
-    r = new_request(ch, o);
+    r = client_new_request(ch, o);
     if (r == NULL) return why_set(why, ERR_NOMEM, "out of memory for a call");
-    e = set_deadline(r);
-    if (!e) e = place_request(r, ch, o);
+    e = client_set_deadline(r);
+    if (!e) e = client_place_request(r, ch, o);
     if (e) {
-        unlink_request(r);
-        net_later(r->net, &r->later, free_request);
+        client_unlink_request(r);
+        net_later(r->net, &r->later, client_free_request);
         return why_set(why, e, "call %s: %s", ch->address, err_name(e));
     }
     ch->net->stats.calls_out++;
@@ -897,7 +901,7 @@ bool net_request_writable(struct net_request *r)
     return !r->done && !r->finish && stream_writable(&r->stream);
 }
 
-static enum err request_send(struct net_request *r, const struct stream_body *b)
+static enum err client_request_send(struct net_request *r, const struct stream_body *b)
 {
     struct frame f = {.kind = FRAME_MESSAGE};
 
@@ -911,12 +915,12 @@ static enum err request_send(struct net_request *r, const struct stream_body *b)
 
 enum err net_request_send(struct net_request *r, const ProtobufCMessage *message)
 {
-    return request_send(r, &(struct stream_body){.message = message});
+    return client_request_send(r, &(struct stream_body){.message = message});
 }
 
 enum err net_request_send_bytes(struct net_request *r, struct evbuffer *packed)
 {
-    return request_send(r, &(struct stream_body){.packed = packed});
+    return client_request_send(r, &(struct stream_body){.packed = packed});
 }
 
 void net_request_finish(struct net_request *r)
@@ -956,9 +960,9 @@ void net_request_doubt(struct net_request *r, uint32_t ms)
         return;
     }
     why_set(&why, ERR_UNREACHABLE, "%s: connect: timed out", r->channel->address);
-    unlink_request(r);
-    set_result(r, why.code, why.text, true);
-    net_later(r->net, &r->later, tell_later);
+    client_unlink_request(r);
+    client_set_result(r, why.code, why.text, true);
+    net_later(r->net, &r->later, client_tell_later);
 }
 
 void net_request_cancel(struct net_request *r)
@@ -967,7 +971,7 @@ void net_request_cancel(struct net_request *r)
         r->silent = true;
         return;
     }
-    send_cancel(r);
-    unlink_request(r);
-    net_later(r->net, &r->later, free_request);
+    client_send_cancel(r);
+    client_unlink_request(r);
+    net_later(r->net, &r->later, client_free_request);
 }

@@ -31,7 +31,7 @@ void net_peer_unref(struct net_peer *p)
     if (p && --p->refs == 0) free(p);
 }
 
-static void free_later(struct later *l)
+static void conn_free_later(struct later *l)
 {
     struct conn *c = LIST_ITEM(l, struct conn, later);
 
@@ -44,14 +44,14 @@ static void free_later(struct later *l)
     free(c);
 }
 
-static void close_now(struct conn *c)
+static void conn_close_now(struct conn *c)
 {
     if (c->state == CONN_CLOSED) return;
     c->state = CONN_CLOSED;
     c->net->stats.connections--;
     event_del(&c->flush);
     event_del(&c->timer);
-    share_end(&c->memory);
+    budget_share_end(&c->memory);
     c->memory.budget = NULL;
     if (c->bev) {
         bufferevent_setcb(c->bev, NULL, NULL, NULL, NULL);
@@ -59,25 +59,25 @@ static void close_now(struct conn *c)
     }
     if (c->secure) secure_stop(c->secure);
     list_remove(&c->all);
-    net_later(c->net, &c->later, free_later);
+    net_later(c->net, &c->later, conn_free_later);
 }
 
 void conn_free(struct conn *c)
 {
-    close_now(c);
+    conn_close_now(c);
 }
 
 /* Write what is queued, say that this was all, and wait for the peer to hang up: a socket
  * that is closed with unread bytes in it sends a reset, which would overtake the goaway.
  */
-static void linger(struct conn *c)
+static void conn_linger(struct conn *c)
 {
     c->state = CONN_LINGER;
     if (c->bev) bufferevent_setwatermark(c->bev, EV_WRITE, 0, 0);
     net_arm(&c->timer, LINGER_MS);
 }
 
-static void end_write_side(struct conn *c)
+static void conn_end_write_side(struct conn *c)
 {
     if (conn_queued(c) > 0) return;
     if (c->bev)
@@ -86,14 +86,14 @@ static void end_write_side(struct conn *c)
         secure_shutdown(c->secure);
 }
 
-static void put_preface(struct conn *c);
+static void conn_put_preface(struct conn *c);
 
-static void send_goaway(struct conn *c, enum err code, const char *text)
+static void conn_send_goaway(struct conn *c, enum err code, const char *text)
 {
     struct frame f = {.kind = FRAME_GOAWAY, .flags = FRAME_FATAL};
     uint8_t body[NET_STATUS_ROOM];
 
-    if (!c->told_hello) put_preface(c);
+    if (!c->told_hello) conn_put_preface(c);
     (void)conn_send(c, &f, body, net_status_put(body, code, text));
 }
 
@@ -101,27 +101,27 @@ void conn_close(struct conn *c, enum err code, const char *text)
 {
     if (c->state >= CONN_LINGER) return;
     if (text == NULL || c->state == CONN_CONNECTING) {
-        close_now(c);
+        conn_close_now(c);
         return;
     }
-    send_goaway(c, code, text);
-    linger(c);
+    conn_send_goaway(c, code, text);
+    conn_linger(c);
 }
 
 /* The connection broke by itself. */
-static void lost(struct conn *c, const struct why *why)
+static void conn_lost(struct conn *c, const struct why *why)
 {
     bool linger_ends = c->state == CONN_LINGER;
 
     if (c->state == CONN_CLOSED) return;
     if (c->state == CONN_OPEN) c->net->stats.lost++;
-    close_now(c);
+    conn_close_now(c);
     if (!linger_ends) c->ops->on_closed(c, why);
 }
 
 /* "before from 10.0.0.1:2345, node 3 behind: text". */
-static void warn(const struct conn *c, const char *before, const char *behind,
-                 const char *text)
+static void conn_warn(const struct conn *c, const char *before, const char *behind,
+                      const char *text)
 {
     const struct net_peer *p = c->peer;
 
@@ -130,7 +130,7 @@ static void warn(const struct conn *c, const char *before, const char *behind,
              p->hello.node_id, behind, text);
 }
 
-static void refused(struct conn *c)
+static void conn_refused(struct conn *c)
 {
     if (c->state == CONN_OPEN)
         c->net->stats.lost++;
@@ -143,17 +143,17 @@ void conn_fail(struct conn *c, enum err code, const char *text)
     struct why why;
 
     if (c->state >= CONN_LINGER) return;
-    refused(c);
+    conn_refused(c);
     /* Who is asked to come again soon does, and nobody has to know. */
     if ((c->accepted || c->state == CONN_OPEN) && code != ERR_NOT_READY)
-        warn(c, "closing connection", "", text);
+        conn_warn(c, "closing connection", "", text);
     why_set(&why, code, "%s", text);
     conn_close(c, code, text);
     c->ops->on_closed(c, &why);
 }
 
 /* As conn_fail(), and it was the peer's fault. */
-static void bad_peer(struct conn *c, const struct why *why)
+static void conn_bad_peer(struct conn *c, const struct why *why)
 {
     if (c->state >= CONN_LINGER) return;
     c->net->stats.bad_peers++;
@@ -163,7 +163,7 @@ static void bad_peer(struct conn *c, const struct why *why)
 /* --- out -------------------------------------------------------------------------- */
 
 /* Not yet given to the kernel. */
-static size_t unwritten(const struct conn *c)
+static size_t conn_unwritten(const struct conn *c)
 {
     size_t len = evbuffer_get_length(c->out);
 
@@ -172,13 +172,13 @@ static size_t unwritten(const struct conn *c)
 
 size_t conn_queued(const struct conn *c)
 {
-    return c->state == CONN_CLOSED ? 0 : unwritten(c);
+    return c->state == CONN_CLOSED ? 0 : conn_unwritten(c);
 }
 
 uint64_t conn_flushed(const struct conn *c)
 {
     /* What lingers is still being written, so none of it can be said to be not sent. */
-    return c->state == CONN_LINGER ? c->queued : c->queued - unwritten(c);
+    return c->state == CONN_LINGER ? c->queued : c->queued - conn_unwritten(c);
 }
 
 bool conn_writable(struct conn *c)
@@ -204,30 +204,30 @@ void conn_break(struct conn *c, enum err code, const char *text)
     event_active(&c->flush, EV_TIMEOUT, 1);
 }
 
-static enum err out_of_memory(struct conn *c)
+static enum err conn_out_of_memory(struct conn *c)
 {
     conn_break(c, ERR_NOMEM, "out of memory");
     return ERR_NOMEM;
 }
 
-static void ask_flush(struct conn *c)
+static void conn_ask_flush(struct conn *c)
 {
     if (c->flush_asked || c->state == CONN_CONNECTING) return;
     c->flush_asked = true;
     event_active(&c->flush, EV_TIMEOUT, 1);
 }
 
-static void drained(struct conn *c)
+static void conn_drained(struct conn *c)
 {
     if (c->state == CONN_LINGER) {
-        end_write_side(c);
+        conn_end_write_side(c);
     } else if (c->blocked && conn_queued(c) <= c->net->limits.high_water_bytes / 4) {
         c->blocked = false;
         if (c->state == CONN_OPEN) c->ops->on_writable(c);
     }
 }
 
-static void flush_plain(struct conn *c)
+static void conn_flush_plain(struct conn *c)
 {
     struct evbuffer *left = bufferevent_get_output(c->bev);
     size_t budget = WRITE_BYTES;
@@ -242,7 +242,7 @@ static void flush_plain(struct conn *c)
             struct why why;
 
             why_errno(&why, "write");
-            lost(c, &why);
+            conn_lost(c, &why);
             return;
         }
         c->net->stats.bytes_out += (uint64_t)n;
@@ -254,11 +254,11 @@ static void flush_plain(struct conn *c)
         if (bufferevent_write_buffer(c->bev, c->out) == 0)
             c->net->stats.bytes_out += len;
         else
-            (void)out_of_memory(c);
+            (void)conn_out_of_memory(c);
     }
 }
 
-static void on_flush(evutil_socket_t nofd, short what, void *arg)
+static void conn_on_flush(evutil_socket_t nofd, short what, void *arg)
 {
     struct conn *c = arg;
 
@@ -269,41 +269,41 @@ static void on_flush(evutil_socket_t nofd, short what, void *arg)
         struct why why;
 
         why_set(&why, c->broken_code, "%s", c->broken);
-        lost(c, &why);
+        conn_lost(c, &why);
         return;
     }
     if (c->bev)
-        flush_plain(c);
+        conn_flush_plain(c);
     else
         c->net->stats.bytes_out += secure_flush(c->secure);
-    drained(c);
+    conn_drained(c);
 }
 
-static void on_written(struct bufferevent *bev, void *arg)
+static void conn_on_written(struct bufferevent *bev, void *arg)
 {
     (void)bev;
-    drained(arg);
+    conn_drained(arg);
 }
 
-static void put_preface(struct conn *c)
+static void conn_put_preface(struct conn *c)
 {
     c->told_hello = true;
     if (evbuffer_add(c->out, frame_preface, sizeof frame_preface) != 0)
-        (void)out_of_memory(c);
+        (void)conn_out_of_memory(c);
     else
         c->queued += sizeof frame_preface;
 }
 
 /* Bytes were added to out: count and have them written. */
-static void sent(struct conn *c, size_t len)
+static void conn_sent(struct conn *c, size_t len)
 {
     c->queued += len;
     c->net->stats.frames_out++;
-    ask_flush(c);
+    conn_ask_flush(c);
 }
 
 /* Control frames have no bound but this: a peer that makes us answer and never reads. */
-static bool control_room(struct conn *c, const struct frame *f)
+static bool conn_control_room(struct conn *c, const struct frame *f)
 {
     if (c->place == CONN_GUEST) return conn_queued(c) <= GUEST_QUEUED;
     if (f->kind == FRAME_CALL || f->kind == FRAME_MESSAGE) return true;
@@ -315,7 +315,7 @@ enum err conn_send(struct conn *c, struct frame *f, const void *body, size_t len
     uint8_t header[FRAME_HEADER_BYTES];
 
     if (c->state >= CONN_LINGER || c->broken) return ERR_CLOSED;
-    if (!control_room(c, f)) {
+    if (!conn_control_room(c, f)) {
         conn_break(c, ERR_BUSY, "the peer does not read");
         return ERR_CLOSED;
     }
@@ -326,8 +326,8 @@ enum err conn_send(struct conn *c, struct frame *f, const void *body, size_t len
     put_le32(header + 12, f->crc);
     if (evbuffer_add(c->out, header, sizeof header) != 0 ||
         (len > 0 && evbuffer_add(c->out, body, len) != 0))
-        return out_of_memory(c);
-    sent(c, sizeof header + len);
+        return conn_out_of_memory(c);
+    conn_sent(c, sizeof header + len);
     return ERR_OK;
 }
 
@@ -342,20 +342,20 @@ enum err conn_send_packed(struct conn *c, struct frame *f, const void *head,
     f->flags |= FRAME_CHECKED;
     if (evbuffer_reserve_space(c->out, (ev_ssize_t)(FRAME_HEADER_BYTES + f->length), &v,
                                1) != 1)
-        return out_of_memory(c);
+        return conn_out_of_memory(c);
     p = v.iov_base;
     frame_put(p, f);
     if (head_len > 0) memcpy(p + FRAME_HEADER_BYTES, head, head_len);
     CHECK(protobuf_c_message_pack(message, p + FRAME_HEADER_BYTES + head_len) == len);
     put_le32(p + 12, crc32c(frame_crc_start(p), p + FRAME_HEADER_BYTES, f->length));
     v.iov_len = FRAME_HEADER_BYTES + f->length;
-    if (evbuffer_commit_space(c->out, &v, 1) != 0) return out_of_memory(c);
-    sent(c, v.iov_len);
+    if (evbuffer_commit_space(c->out, &v, 1) != 0) return conn_out_of_memory(c);
+    conn_sent(c, v.iov_len);
     return ERR_OK;
 }
 
 /* CRC of the first len bytes of chain, which stay where they are. */
-static uint32_t chain_crc(uint32_t crc, struct evbuffer *chain, size_t len)
+static uint32_t conn_chain_crc(uint32_t crc, struct evbuffer *chain, size_t len)
 {
     struct evbuffer_iovec v[32];
     struct evbuffer_ptr at, *from = NULL;
@@ -393,20 +393,20 @@ enum err conn_send_chain(struct conn *c, struct frame *f, const void *head,
     frame_put(header, f);
     crc = frame_crc_start(header);
     if (head_len > 0) crc = crc32c(crc, head, head_len);
-    put_le32(header + 12, chain_crc(crc, chain, len));
+    put_le32(header + 12, conn_chain_crc(crc, chain, len));
     if (evbuffer_add(c->out, header, sizeof header) != 0 ||
         (head_len > 0 && evbuffer_add(c->out, head, head_len) != 0))
-        return out_of_memory(c);
+        return conn_out_of_memory(c);
     if (len == evbuffer_get_length(chain))
         rc = evbuffer_add_buffer(c->out, chain);
     else
         rc = evbuffer_remove_buffer(chain, c->out, len) == (int)len ? 0 : -1;
-    if (rc != 0) return out_of_memory(c);
-    sent(c, sizeof header + f->length);
+    if (rc != 0) return conn_out_of_memory(c);
+    conn_sent(c, sizeof header + f->length);
     return ERR_OK;
 }
 
-static void send_hello(struct conn *c)
+static void conn_send_hello(struct conn *c)
 {
     struct frame f = {.kind = FRAME_HELLO};
     struct net_hello h = c->net->hello;
@@ -422,11 +422,11 @@ static void send_hello(struct conn *c)
     }
     len = frame_put_hello(body, &h);
     prove_note(c->accepted ? c->talk.answer : c->talk.dialled, body, len);
-    put_preface(c);
+    conn_put_preface(c);
     (void)conn_send(c, &f, body, len);
 }
 
-static void send_proof(struct conn *c)
+static void conn_send_proof(struct conn *c)
 {
     struct frame f = {.kind = FRAME_PROOF};
     uint8_t body[FRAME_PROOF_BYTES];
@@ -438,7 +438,7 @@ static void send_proof(struct conn *c)
 /* --- in --------------------------------------------------------------------------- */
 
 /* What voters say of consensus, and their snapshots, must come through in any case. */
-static struct budget *budget_of(const struct conn *c)
+static struct budget *conn_budget_of(const struct conn *c)
 {
     switch (c->place) {
     case CONN_GUEST:
@@ -454,9 +454,9 @@ void conn_move(struct conn *c, enum conn_place place)
     struct budget *budget;
 
     c->place = place;
-    budget = budget_of(c);
+    budget = conn_budget_of(c);
     if (budget == c->memory.budget) return;
-    share_end(&c->memory);
+    budget_share_end(&c->memory);
     c->memory.budget = budget;
 }
 
@@ -469,20 +469,20 @@ size_t conn_message_max(const struct conn *c)
 
 bool conn_afford(struct conn *c, size_t more)
 {
-    return share_cover(&c->memory, c->kept + more);
+    return budget_share_cover(&c->memory, c->kept + more);
 }
 
-static void opened(struct conn *c)
+static void conn_opened(struct conn *c)
 {
     c->state = CONN_OPEN;
     c->was_open = true;
-    if (!net_arm(&c->timer, c->net->limits.idle_ping_ms)) (void)out_of_memory(c);
+    if (!net_arm(&c->timer, c->net->limits.idle_ping_ms)) (void)conn_out_of_memory(c);
     if (!c->accepted && c->peer->standing == NET_READER) conn_move(c, CONN_READER);
     c->ops->on_open(c);
 }
 
-static enum err refuse_cluster(const struct net_hello *h, const struct net_hello *mine,
-                               struct why *why)
+static enum err conn_refuse_cluster(const struct net_hello *h,
+                                    const struct net_hello *mine, struct why *why)
 {
     bool kin = ((h->cluster_id ^ mine->cluster_id) & FRAME_CLUSTER_KIN) == 0;
 
@@ -499,7 +499,7 @@ static enum err refuse_cluster(const struct net_hello *h, const struct net_hello
             : "");
 }
 
-static enum err check_hello(struct conn *c, struct why *why)
+static enum err conn_check_hello(struct conn *c, struct why *why)
 {
     const struct net_hello *mine = &c->net->hello, *h = &c->peer->hello;
     uint16_t low =
@@ -517,7 +517,7 @@ static enum err check_hello(struct conn *c, struct why *why)
     if (h->cluster_id != 0 && mine->cluster_id != 0 &&
         h->cluster_id != mine->cluster_id) {
         if (c->accepted && c->ops->on_foreign) c->ops->on_foreign(c);
-        return refuse_cluster(h, mine, why);
+        return conn_refuse_cluster(h, mine, why);
     }
     if (!c->accepted && h->class != c->class)
         return why_set(why, ERR_CORRUPT, "asked for a %s connection, got %s",
@@ -528,7 +528,7 @@ static enum err check_hello(struct conn *c, struct why *why)
 
 /* Settle with what both prove that they are members, if they do.  An error: it must be
  * proved, and cannot. */
-static enum err agree(struct conn *c, struct why *why)
+static enum err conn_agree(struct conn *c, struct why *why)
 {
     const struct net_keys *k = c->net->keys;
     bool needed = c->accepted ? c->class == NET_RAFT : c->for_member;
@@ -544,26 +544,27 @@ static enum err agree(struct conn *c, struct why *why)
     return e == ERR_UNAUTHORIZED ? ERR_INVALID : e;
 }
 
-static void on_hello(struct conn *c, const uint8_t *body, size_t len)
+static void conn_on_hello(struct conn *c, const uint8_t *body, size_t len)
 {
     struct why why = {0};
     enum err e = frame_get_hello(&c->peer->hello, body, len, &why);
 
     if (e) {
-        bad_peer(c, &why);
+        conn_bad_peer(c, &why);
         return;
     }
     prove_note(c->accepted ? c->talk.dialled : c->talk.answer, body, len);
-    e = check_hello(c, &why);
+    e = conn_check_hello(c, &why);
     if (c->state != CONN_HELLO) return;
     if (!e && c->accepted) {
-        enum err refused = agree(c, &why);
+        enum err refused = conn_agree(c, &why);
 
         e = refused ? refused : c->ops->on_hello(c, &why);
-        if (e == refused) send_hello(c); /* in any case: so each knows the other's key */
+        if (e == refused)
+            conn_send_hello(c); /* in any case: so each knows the other's key */
     } else if (!e) {
         e = c->ops->on_hello(c, &why);
-        if (!e) e = agree(c, &why);
+        if (!e) e = conn_agree(c, &why);
     }
     if (e == ERR_NOT_READY && !c->accepted && c->class == NET_RAFT) {
         c->state = CONN_PROOF; /* it refuses, and knows why */
@@ -574,18 +575,18 @@ static void on_hello(struct conn *c, const uint8_t *body, size_t len)
         return;
     }
     if (c->agreed.by == NET_PROOF_NONE) {
-        opened(c);
+        conn_opened(c);
         return;
     }
     if (c->secure && !secure_binding(c->secure, c->talk.binding)) {
-        (void)out_of_memory(c);
+        (void)conn_out_of_memory(c);
         return;
     }
     c->state = CONN_PROOF;
-    if (c->accepted) send_proof(c);
+    if (c->accepted) conn_send_proof(c);
 }
 
-static void on_proof(struct conn *c, const uint8_t *body)
+static void conn_on_proof(struct conn *c, const uint8_t *body)
 {
     const struct net_keys *k = c->net->keys;
 
@@ -594,40 +595,40 @@ static void on_proof(struct conn *c, const uint8_t *body)
         struct why why;
 
         why_set(&why, ERR_INVALID, "it does not know this cluster's secret");
-        bad_peer(c, &why);
+        conn_bad_peer(c, &why);
         return;
     }
     c->peer->standing = c->agreed.standing;
-    if (!c->accepted) send_proof(c);
+    if (!c->accepted) conn_send_proof(c);
     k->proved(k->arg, &c->peer->hello, &c->agreed);
     explicit_bzero(c->agreed.key, sizeof c->agreed.key);
-    opened(c);
+    conn_opened(c);
 }
 
-static void on_goaway(struct conn *c, const struct frame *f, const uint8_t *body)
+static void conn_on_goaway(struct conn *c, const struct frame *f, const uint8_t *body)
 {
     struct why said, why;
 
     if (net_status_get(&said, body, f->length, &why)) {
-        bad_peer(c, &why);
+        conn_bad_peer(c, &why);
         return;
     }
     if (said.code == ERR_OK) said.code = ERR_CLOSED;
     if ((c->accepted || c->state == CONN_OPEN) && said.code != ERR_NOT_READY)
-        warn(c, "connection", " was closed from there", said.text);
+        conn_warn(c, "connection", " was closed from there", said.text);
     err_wrap(&said, said.code, "refused by %s", c->peer->remote);
-    lost(c, &said);
+    conn_lost(c, &said);
 }
 
 /* Who dialled need not prove anything, and is a stranger then. */
-static bool may_decline(const struct conn *c)
+static bool conn_may_decline(const struct conn *c)
 {
     return c->accepted && c->class != NET_RAFT;
 }
 
 /* One whole frame, its body at the front of in. */
-static enum err on_frame(struct conn *c, const struct frame *f, struct evbuffer *in,
-                         struct why *why)
+static enum err conn_on_frame(struct conn *c, const struct frame *f, struct evbuffer *in,
+                              struct why *why)
 {
     const uint8_t *body;
 
@@ -643,11 +644,11 @@ static enum err on_frame(struct conn *c, const struct frame *f, struct evbuffer 
             return why_set(why, ERR_CORRUPT, "a proof that was not agreed on");
         return ERR_OK; /* one that we cannot check, and do without */
     default:
-        if (c->state == CONN_HELLO || (c->state == CONN_PROOF && !may_decline(c)))
+        if (c->state == CONN_HELLO || (c->state == CONN_PROOF && !conn_may_decline(c)))
             return why_set(why, ERR_CORRUPT, "%s frame before the %s",
                            frame_kind_name(f->kind),
                            c->state == CONN_HELLO ? "hello" : "proof");
-        if (c->state == CONN_PROOF) opened(c);
+        if (c->state == CONN_PROOF) conn_opened(c);
         if (c->state != CONN_OPEN) return ERR_OK;
     }
     switch (f->kind) {
@@ -658,11 +659,11 @@ static enum err on_frame(struct conn *c, const struct frame *f, struct evbuffer 
         body = f->length ? evbuffer_pullup(in, f->length) : (const uint8_t *)"";
         if (body == NULL) return why_set(why, ERR_NOMEM, "out of memory");
         if (f->kind == FRAME_HELLO) {
-            on_hello(c, body, f->length);
+            conn_on_hello(c, body, f->length);
         } else if (f->kind == FRAME_GOAWAY) {
-            on_goaway(c, f, body);
+            conn_on_goaway(c, f, body);
         } else if (f->kind == FRAME_PROOF) {
-            on_proof(c, body);
+            conn_on_proof(c, body);
         } else {
             struct frame pong = {.kind = FRAME_PONG};
 
@@ -683,7 +684,7 @@ enum err conn_too_large(const struct conn *c, struct why *why)
         conn_message_max(c));
 }
 
-static void refuse_frame(struct conn *c, const struct frame *f)
+static void conn_refuse_frame(struct conn *c, const struct frame *f)
 {
     struct why why;
 
@@ -692,7 +693,7 @@ static void refuse_frame(struct conn *c, const struct frame *f)
     c->ops->on_too_large(c, f, &why);
 }
 
-static void pass_over(struct conn *c, struct evbuffer *in)
+static void conn_pass_over(struct conn *c, struct evbuffer *in)
 {
     size_t len = evbuffer_get_length(in);
 
@@ -702,7 +703,7 @@ static void pass_over(struct conn *c, struct evbuffer *in)
 }
 
 /* False if more bytes are needed, or no more are wanted. */
-static bool take_frame(struct conn *c, struct evbuffer *in)
+static bool conn_take_frame(struct conn *c, struct evbuffer *in)
 {
     size_t len = evbuffer_get_length(in), after;
     struct frame f;
@@ -716,7 +717,7 @@ static bool take_frame(struct conn *c, struct evbuffer *in)
     if (!e && c->state == CONN_OPEN && c->place == CONN_GUEST &&
         f.length > conn_message_max(c) + FRAME_META_ROOM) {
         evbuffer_drain(in, sizeof header);
-        refuse_frame(c, &f);
+        conn_refuse_frame(c, &f);
         return c->state < CONN_LINGER;
     }
     /* A stranger gets no memory: in a hello there is nothing so large. */
@@ -724,7 +725,7 @@ static bool take_frame(struct conn *c, struct evbuffer *in)
         e = why_set(&why, ERR_TOO_BIG, "%s frame of %u bytes before the hello",
                     frame_kind_name(f.kind), f.length);
     if (e) {
-        bad_peer(c, &why);
+        conn_bad_peer(c, &why);
         return false;
     }
     if (len - sizeof header < f.length) {
@@ -738,19 +739,19 @@ static bool take_frame(struct conn *c, struct evbuffer *in)
     evbuffer_drain(in, sizeof header);
     after = len - sizeof header - f.length;
     if ((f.flags & FRAME_CHECKED) &&
-        chain_crc(frame_crc_start(header), in, f.length) != f.crc)
+        conn_chain_crc(frame_crc_start(header), in, f.length) != f.crc)
         e = why_set(&why, ERR_CORRUPT, "%s frame with a wrong checksum",
                     frame_kind_name(f.kind));
-    if (!e) e = on_frame(c, &f, in, &why);
-    if (e) bad_peer(c, &why);
+    if (!e) e = conn_on_frame(c, &f, in, &why);
+    if (e) conn_bad_peer(c, &why);
     if (c->state >= CONN_LINGER) return false;
     CHECK(evbuffer_get_length(in) >= after);
     evbuffer_drain(in, evbuffer_get_length(in) - after);
-    share_shrink(&c->memory, c->kept);
+    budget_share_shrink(&c->memory, c->kept);
     return true;
 }
 
-static bool take_preface(struct conn *c, struct evbuffer *in)
+static bool conn_take_preface(struct conn *c, struct evbuffer *in)
 {
     uint8_t first[FRAME_PREFACE_BYTES];
     ev_ssize_t n = evbuffer_copyout(in, first, sizeof first);
@@ -762,7 +763,7 @@ static bool take_preface(struct conn *c, struct evbuffer *in)
             return false; /* a few more bytes tell what it is */
         why_set(&why, ERR_UNSUPPORTED, "not our protocol, but %s",
                 frame_guess(first, (size_t)n));
-        bad_peer(c, &why);
+        conn_bad_peer(c, &why);
         return false;
     }
     if (n < (ev_ssize_t)sizeof first) return false;
@@ -771,7 +772,7 @@ static bool take_preface(struct conn *c, struct evbuffer *in)
     return true;
 }
 
-static void on_input(void *arg, struct evbuffer *in)
+static void conn_on_input(void *arg, struct evbuffer *in)
 {
     struct conn *c = arg;
     size_t before = evbuffer_get_length(in);
@@ -781,17 +782,17 @@ static void on_input(void *arg, struct evbuffer *in)
         return;
     }
     c->heard_ms = net_now_ms();
-    if (!c->heard_preface && !take_preface(c, in)) return;
-    do pass_over(c, in);
-    while (c->pass_over == 0 && c->state < CONN_LINGER && take_frame(c, in));
+    if (!c->heard_preface && !conn_take_preface(c, in)) return;
+    do conn_pass_over(c, in);
+    while (c->pass_over == 0 && c->state < CONN_LINGER && conn_take_frame(c, in));
 }
 
-static void on_readable(struct bufferevent *bev, void *arg)
+static void conn_on_readable(struct bufferevent *bev, void *arg)
 {
-    on_input(arg, bufferevent_get_input(bev));
+    conn_on_input(arg, bufferevent_get_input(bev));
 }
 
-static void ended(struct conn *c, bool within_frame)
+static void conn_ended(struct conn *c, bool within_frame)
 {
     struct why why;
 
@@ -802,10 +803,10 @@ static void ended(struct conn *c, bool within_frame)
         why_set(&why, ERR_UNREACHABLE, "connection closed within a frame");
     else
         why_set(&why, ERR_UNREACHABLE, "connection closed");
-    lost(c, &why);
+    conn_lost(c, &why);
 }
 
-static enum err encrypt(struct conn *c, int fd, const char *host, struct why *why);
+static enum err conn_encrypt(struct conn *c, int fd, const char *host, struct why *why);
 
 static void connected(struct conn *c)
 {
@@ -823,15 +824,15 @@ static void connected(struct conn *c)
         bufferevent_setcb(bev, NULL, NULL, NULL, NULL);
         bufferevent_setfd(bev, -1);
         bufferevent_free(bev);
-        if (encrypt(c, fd, c->host, &why)) {
-            lost(c, &why);
+        if (conn_encrypt(c, fd, c->host, &why)) {
+            conn_lost(c, &why);
             return;
         }
     }
-    send_hello(c);
+    conn_send_hello(c);
 }
 
-static void on_event(struct bufferevent *bev, short what, void *arg)
+static void conn_on_event(struct bufferevent *bev, short what, void *arg)
 {
     struct conn *c = arg;
     struct why why;
@@ -841,18 +842,18 @@ static void on_event(struct bufferevent *bev, short what, void *arg)
         return;
     }
     if (what & BEV_EVENT_EOF) {
-        ended(c, evbuffer_get_length(bufferevent_get_input(bev)) > 0);
+        conn_ended(c, evbuffer_get_length(bufferevent_get_input(bev)) > 0);
         return;
     }
     errno = EVUTIL_SOCKET_ERROR();
     why_errno(&why, "%s", c->state == CONN_CONNECTING ? "connect" : "connection");
     why.code = ERR_UNREACHABLE;
-    lost(c, &why);
+    conn_lost(c, &why);
 }
 
 /* --- time ------------------------------------------------------------------------- */
 
-static void ping(struct conn *c, uint32_t pong_ms)
+static void conn_ping(struct conn *c, uint32_t pong_ms)
 {
     struct frame f = {.kind = FRAME_PING};
     uint8_t body[8];
@@ -873,7 +874,7 @@ void conn_doubt(struct conn *c, uint32_t ms)
     if (c->state != CONN_OPEN) return;
     if (c->pinged && c->heard_ms >= c->pinged_ms) c->pinged = false;
     if (!c->pinged) {
-        ping(c, ms);
+        conn_ping(c, ms);
     } else if (ms < c->pong_ms) {
         c->pong_ms = ms;
         net_arm(&c->timer, ms);
@@ -881,13 +882,13 @@ void conn_doubt(struct conn *c, uint32_t ms)
 }
 
 /* Nobody has logged in on it, and nobody is about to. */
-static bool overstays(const struct conn *c)
+static bool conn_overstays(const struct conn *c)
 {
     return c->place == CONN_GUEST && c->n_streams == 0 &&
            net_now_ms() - c->accepted_ms >= c->net->limits.guest_ms;
 }
 
-static void on_idle(struct conn *c)
+static void conn_on_idle(struct conn *c)
 {
     uint64_t quiet = net_now_ms() - c->heard_ms;
     const struct net_limits *l = &c->net->limits;
@@ -897,7 +898,7 @@ static void on_idle(struct conn *c)
     if (!c->pinged && quiet < l->idle_ping_ms) {
         net_arm(&c->timer, l->idle_ping_ms - quiet);
     } else if (!c->pinged) {
-        ping(c, l->pong_ms);
+        conn_ping(c, l->pong_ms);
     } else if (c->ping_flushed < c->ping_at && flushed > c->ping_flushed) {
         /* The ping was still behind other bytes, and they do move. */
         c->ping_flushed = flushed;
@@ -907,12 +908,12 @@ static void on_idle(struct conn *c)
 
         c->net->stats.dead_peers++;
         why_set(&why, ERR_UNREACHABLE, "no answer to a ping within %u ms", c->pong_ms);
-        warn(c, "connection", "", why.text);
-        lost(c, &why);
+        conn_warn(c, "connection", "", why.text);
+        conn_lost(c, &why);
     }
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void conn_on_timer(evutil_socket_t fd, short what, void *arg)
 {
     struct conn *c = arg;
     struct why why;
@@ -922,26 +923,26 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
     switch (c->state) {
     case CONN_CONNECTING:
         why_set(&why, ERR_UNREACHABLE, "connect: timed out");
-        lost(c, &why);
+        conn_lost(c, &why);
         break;
     case CONN_HELLO:
     case CONN_PROOF:
         if (!c->accepted) {
             why_set(&why, ERR_UNREACHABLE, "no %s within the connect timeout",
                     c->state == CONN_PROOF ? "proof" : "hello");
-            lost(c, &why);
+            conn_lost(c, &why);
         } else {
             conn_fail(c, ERR_TIMEOUT,
                       c->state == CONN_PROOF ? "no proof in time" : "no hello in time");
         }
         break;
     case CONN_OPEN:
-        if (overstays(c))
+        if (conn_overstays(c))
             conn_fail(c, ERR_TIMEOUT, "no login in time");
         else
-            on_idle(c);
+            conn_on_idle(c);
         break;
-    case CONN_LINGER: close_now(c); break;
+    case CONN_LINGER: conn_close_now(c); break;
     case CONN_CLOSED: break;
     }
 }
@@ -949,33 +950,33 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 /* --- the beginning ---------------------------------------------------------------- */
 
 /* The bufferevent of a plain connection. */
-static struct bufferevent *transport(struct conn *c, int fd)
+static struct bufferevent *conn_transport(struct conn *c, int fd)
 {
     struct bufferevent *bev =
         bufferevent_socket_new(c->net->base, fd, BEV_OPT_CLOSE_ON_FREE);
 
     if (bev == NULL) return NULL;
-    bufferevent_setcb(bev, on_readable, on_written, on_event, c);
+    bufferevent_setcb(bev, conn_on_readable, conn_on_written, conn_on_event, c);
     bufferevent_set_max_single_read(bev, READ_BYTES);
     bufferevent_set_max_single_write(bev, WRITE_BYTES);
     bufferevent_setwatermark(bev, EV_WRITE, c->net->limits.high_water_bytes / 4, 0);
     return bev;
 }
 
-static void on_sent(void *arg, uint64_t bytes)
+static void conn_on_sent(void *arg, uint64_t bytes)
 {
     struct conn *c = arg;
 
     c->net->stats.bytes_out += bytes;
-    drained(c);
+    conn_drained(c);
 }
 
 /* Go on with the socket as it is. */
-static bool decrypt(struct conn *c)
+static bool conn_decrypt(struct conn *c)
 {
     int fd = secure_take_fd(c->secure);
 
-    c->bev = transport(c, fd);
+    c->bev = conn_transport(c, fd);
     if (c->bev) {
         bufferevent_enable(c->bev, EV_READ);
         return true;
@@ -986,14 +987,14 @@ static bool decrypt(struct conn *c)
 }
 
 /* A node without TLS, or somebody else: tell it in its own words. */
-static void on_plain(void *arg)
+static void conn_on_plain(void *arg)
 {
     struct conn *c = arg;
     uint8_t first[FRAME_PREFACE_BYTES];
     struct why why;
     ssize_t n;
 
-    if (!decrypt(c)) return;
+    if (!conn_decrypt(c)) return;
     n = recv(bufferevent_getfd(c->bev), first, sizeof first, MSG_PEEK);
     if (n > 0 && memcmp(first, frame_preface, (size_t)n) == 0)
         why_set(&why, ERR_UNSUPPORTED,
@@ -1001,28 +1002,28 @@ static void on_plain(void *arg)
     else
         why_set(&why, ERR_UNSUPPORTED, "not TLS, but %s",
                 frame_guess(first, n < 0 ? 0 : (size_t)n));
-    bad_peer(c, &why);
+    conn_bad_peer(c, &why);
 }
 
 /* Who has connected to us must still read the alert that says why it cannot. */
-static void handshake_failed(struct conn *c, const struct why *why)
+static void conn_handshake_failed(struct conn *c, const struct why *why)
 {
     c->net->stats.refused++;
-    warn(c, "closing connection", "", why->text);
-    if (!decrypt(c)) return;
-    linger(c);
-    end_write_side(c);
+    conn_warn(c, "closing connection", "", why->text);
+    if (!conn_decrypt(c)) return;
+    conn_linger(c);
+    conn_end_write_side(c);
     c->ops->on_closed(c, why);
 }
 
 /* handshake: it had not ended. */
-static void on_end(void *arg, bool handshake, const struct why *why)
+static void conn_on_end(void *arg, bool handshake, const struct why *why)
 {
     struct conn *c = arg;
     struct why told = *why;
 
     if (why->code == ERR_OK && !handshake) {
-        ended(c, false);
+        conn_ended(c, false);
         return;
     }
     if (why->code == ERR_OK)
@@ -1031,20 +1032,21 @@ static void on_end(void *arg, bool handshake, const struct why *why)
     /* No call was answered: what cannot be done is to reach the other side. */
     if (c->untrusted) told.code = ERR_UNREACHABLE;
     if (handshake && c->accepted && c->state == CONN_HELLO && why->code != ERR_OK)
-        handshake_failed(c, &told);
+        conn_handshake_failed(c, &told);
     else
-        lost(c, &told);
+        conn_lost(c, &told);
 }
 
-static enum err encrypt(struct conn *c, int fd, const char *host, struct why *why)
+static enum err conn_encrypt(struct conn *c, int fd, const char *host, struct why *why)
 {
-    static const struct secure_events events = {on_input, on_sent, on_plain, on_end};
+    static const struct secure_events events = {conn_on_input, conn_on_sent,
+                                                conn_on_plain, conn_on_end};
 
     return secure_new(&c->secure, c->net->base, c->net->tls, fd, host, c->out, &events, c,
                       why);
 }
 
-static void no_delay(int fd)
+static void conn_no_delay(int fd)
 {
     int on = 1;
 
@@ -1070,13 +1072,13 @@ static enum err conn_new(struct conn **out, struct net *n, int fd, uint64_t open
     list_init(&c->streams);
     list_init(&c->waiting);
     map_init(&c->by_id, (uint64_t)(uintptr_t)c ^ clock_mono_ns(clock_real()));
-    event_assign(&c->flush, n->base, -1, 0, on_flush, c);
-    event_assign(&c->timer, n->base, -1, 0, on_timer, c);
+    event_assign(&c->flush, n->base, -1, 0, conn_on_flush, c);
+    event_assign(&c->timer, n->base, -1, 0, conn_on_timer, c);
     c->peer = calloc(1, sizeof *c->peer);
     c->out = evbuffer_new();
     if (fd < 0 || n->tls == NULL)
-        c->bev = transport(c, fd);
-    else if (c->out && encrypt(c, fd, NULL, NULL))
+        c->bev = conn_transport(c, fd);
+    else if (c->out && conn_encrypt(c, fd, NULL, NULL))
         fd = -1; /* closed */
     if (c->peer) c->peer->refs = 1;
     if (c->peer == NULL || c->out == NULL || (c->bev == NULL && c->secure == NULL) ||
@@ -1100,7 +1102,7 @@ static enum err conn_new(struct conn **out, struct net *n, int fd, uint64_t open
 }
 
 /* An IPv4 address, or the network part of an IPv6 address: who has one has all of it. */
-static uint64_t source_of(const struct sockaddr *from)
+static uint64_t conn_source_of(const struct sockaddr *from)
 {
     static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
     const struct sockaddr_in6 *six = (const void *)from;
@@ -1126,12 +1128,12 @@ enum err conn_accept(struct conn **out, struct net *n, int fd,
     c->accepted = true;
     c->place = CONN_GUEST;
     c->memory.budget = &n->clients;
-    c->source = source_of(from);
+    c->source = conn_source_of(from);
     c->accepted_ms = net_now_ms();
     c->state = CONN_HELLO;
     c->heard_ms = net_now_ms();
     resolve_print(from, c->peer->remote, sizeof c->peer->remote);
-    no_delay(fd);
+    conn_no_delay(fd);
     if (c->bev) bufferevent_enable(c->bev, EV_READ);
     n->stats.accepted++;
     return ERR_OK;
@@ -1158,7 +1160,7 @@ enum err conn_dial(struct conn **out, struct net *n, const struct net_address *t
         conn_free(c);
         return why ? (why->code = ERR_UNREACHABLE) : ERR_UNREACHABLE;
     }
-    no_delay(bufferevent_getfd(c->bev));
+    conn_no_delay(bufferevent_getfd(c->bev));
     *out = c;
     return ERR_OK;
 }

@@ -174,7 +174,7 @@ const char *frame_guess(const uint8_t *first, size_t len)
 
 /* --- hello ------------------------------------------------------------------------ */
 
-static uint8_t *put_text(uint8_t *p, const char *s, size_t max)
+static uint8_t *frame_put_text(uint8_t *p, const char *s, size_t max)
 {
     size_t len = strnlen(s, max);
 
@@ -183,26 +183,26 @@ static uint8_t *put_text(uint8_t *p, const char *s, size_t max)
     return p + 2 + len;
 }
 
-static uint8_t *put_bytes(uint8_t *p, const void *bytes, size_t len)
+static uint8_t *frame_put_bytes(uint8_t *p, const void *bytes, size_t len)
 {
     memcpy(p, bytes, len);
     return p + len;
 }
 
-static uint8_t *put_node(uint8_t *p, const struct net_hello *h)
+static uint8_t *frame_put_node(uint8_t *p, const struct net_hello *h)
 {
     const struct net_settings *s = &h->settings;
 
     *p++ = (uint8_t)h->proof;
-    p = put_bytes(p, h->challenge, sizeof h->challenge);
-    p = put_bytes(p, h->key, sizeof h->key);
+    p = frame_put_bytes(p, h->challenge, sizeof h->challenge);
+    p = frame_put_bytes(p, h->key, sizeof h->key);
     put_le64(p, h->secret);
     put_le64(p + 8, h->directory);
     put_le16(p + 16, s->format);
     p[18] = s->foreign_keys;
     put_le64(p + 19, s->extensions);
-    p = put_text(p + 27, s->extension_names, FRAME_NAMES_MAX);
-    p = put_text(p, s->sqlite, FRAME_SOFTWARE_MAX);
+    p = frame_put_text(p + 27, s->extension_names, FRAME_NAMES_MAX);
+    p = frame_put_text(p, s->sqlite, FRAME_SOFTWARE_MAX);
     put_le64(p, h->bound);
     put_le16(p + 8, s->rules);
     return p + 10;
@@ -218,16 +218,16 @@ size_t frame_put_hello(uint8_t *out, const struct net_hello *h)
     out[5] = 0;
     put_le64(out + 6, h->cluster_id);
     put_le32(out + 14, h->window);
-    p = put_text(p, h->node_id, FRAME_ID_MAX);
-    p = put_text(p, h->address, FRAME_ADDR_MAX);
-    p = put_text(p, h->software, FRAME_SOFTWARE_MAX);
-    if (h->settings.format > 0) p = put_node(p, h);
+    p = frame_put_text(p, h->node_id, FRAME_ID_MAX);
+    p = frame_put_text(p, h->address, FRAME_ADDR_MAX);
+    p = frame_put_text(p, h->software, FRAME_SOFTWARE_MAX);
+    if (h->settings.format > 0) p = frame_put_node(p, h);
     return (size_t)(p - out);
 }
 
 /* A text of at most max bytes, printable at least in that it has no control characters:
  * it goes into log lines and comparisons.  False if it is none. */
-static bool get_text(struct reader *r, char *out, size_t max)
+static bool frame_get_text(struct reader *r, char *out, size_t max)
 {
     size_t len = read_le16(r);
     const uint8_t *p;
@@ -242,7 +242,7 @@ static bool get_text(struct reader *r, char *out, size_t max)
     return true;
 }
 
-static bool get_bytes(struct reader *r, void *out, size_t len)
+static bool frame_get_bytes(struct reader *r, void *out, size_t len)
 {
     const uint8_t *p = read_bytes(r, len);
 
@@ -251,15 +251,16 @@ static bool get_bytes(struct reader *r, void *out, size_t len)
 }
 
 /* What only nodes say, if it is there. */
-static bool get_node(struct reader *r, struct net_hello *out)
+static bool frame_get_node(struct reader *r, struct net_hello *out)
 {
     struct net_settings *s = &out->settings;
     unsigned proof;
 
     if (reader_left(r) == 0) return true;
     proof = read_u8(r);
-    if (proof > NET_PROOF_MET || !get_bytes(r, out->challenge, sizeof out->challenge) ||
-        !get_bytes(r, out->key, sizeof out->key))
+    if (proof > NET_PROOF_MET ||
+        !frame_get_bytes(r, out->challenge, sizeof out->challenge) ||
+        !frame_get_bytes(r, out->key, sizeof out->key))
         return false;
     out->proof = (enum net_proof)proof;
     out->secret = read_le64(r);
@@ -267,8 +268,8 @@ static bool get_node(struct reader *r, struct net_hello *out)
     s->format = read_le16(r);
     s->foreign_keys = (read_u8(r) & 1) != 0;
     s->extensions = read_le64(r);
-    if (s->format == 0 || !get_text(r, s->extension_names, FRAME_NAMES_MAX) ||
-        !get_text(r, s->sqlite, FRAME_SOFTWARE_MAX))
+    if (s->format == 0 || !frame_get_text(r, s->extension_names, FRAME_NAMES_MAX) ||
+        !frame_get_text(r, s->sqlite, FRAME_SOFTWARE_MAX))
         return false;
     if (reader_left(r) > 0) out->bound = read_le64(r);
     if (reader_left(r) > 0) s->rules = read_le16(r);
@@ -289,9 +290,10 @@ enum err frame_get_hello(struct net_hello *out, const void *body, size_t len,
     (void)read_u8(&r);
     out->cluster_id = read_le64(&r);
     out->window = read_le32(&r);
-    if (!get_text(&r, out->node_id, FRAME_ID_MAX) ||
-        !get_text(&r, out->address, FRAME_ADDR_MAX) ||
-        !get_text(&r, out->software, FRAME_SOFTWARE_MAX) || !get_node(&r, out))
+    if (!frame_get_text(&r, out->node_id, FRAME_ID_MAX) ||
+        !frame_get_text(&r, out->address, FRAME_ADDR_MAX) ||
+        !frame_get_text(&r, out->software, FRAME_SOFTWARE_MAX) ||
+        !frame_get_node(&r, out))
         return why_set(why, ERR_CORRUPT, "malformed hello");
     if (class < NET_RAFT || class > NET_BULK)
         return why_set(why, ERR_CORRUPT, "hello with unknown class %u", class);
@@ -327,16 +329,16 @@ size_t frame_put_meta(uint8_t *out, const struct net_meta *m)
     put_le64(out + 3, m->timeout_ns);
     put_le64(out + 11, m->call_id[0]);
     put_le64(out + 19, m->call_id[1]);
-    p = put_text(p, m->user ? m->user : "", FRAME_USER_MAX);
-    p = put_text(p, m->password ? m->password : "", FRAME_PASSWORD_MAX);
+    p = frame_put_text(p, m->user ? m->user : "", FRAME_USER_MAX);
+    p = frame_put_text(p, m->password ? m->password : "", FRAME_PASSWORD_MAX);
     put_le16(out, (uint16_t)(p - out - 2));
     return (size_t)(p - out);
 }
 
 /* False if it does not fit its block, is too long or has a zero byte, which would be two
  * texts for two readers. */
-static bool get_secret(struct reader *r, struct arena *a, size_t max, bool given,
-                       const char **out)
+static bool frame_get_secret(struct reader *r, struct arena *a, size_t max, bool given,
+                             const char **out)
 {
     size_t len = read_le16(r);
     const uint8_t *p;
@@ -371,9 +373,9 @@ enum err frame_get_meta(struct net_meta *out, struct arena *a, const void *body,
     out->timeout_ns = read_le64(&r);
     out->call_id[0] = read_le64(&r);
     out->call_id[1] = read_le64(&r);
-    if (!get_secret(&r, a, FRAME_USER_MAX, (flags & META_USER) != 0, &out->user) ||
-        !get_secret(&r, a, FRAME_PASSWORD_MAX, (flags & META_PASSWORD) != 0,
-                    &out->password))
+    if (!frame_get_secret(&r, a, FRAME_USER_MAX, (flags & META_USER) != 0, &out->user) ||
+        !frame_get_secret(&r, a, FRAME_PASSWORD_MAX, (flags & META_PASSWORD) != 0,
+                          &out->password))
         return why_set(why, ERR_CORRUPT, "call with malformed metadata");
     if (arena_failed(a)) return why_set(why, ERR_NOMEM, "out of memory for a call");
     return ERR_OK;

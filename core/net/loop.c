@@ -18,7 +18,7 @@ struct loop {
     bool leaves; /* after this turn */
 };
 
-static void on_box(evutil_socket_t fd, short what, void *arg)
+static void loop_on_box(evutil_socket_t fd, short what, void *arg)
 {
     struct loop *l = arg;
     bool own = fd == mailbox_fd(l->box);
@@ -28,7 +28,7 @@ static void on_box(evutil_socket_t fd, short what, void *arg)
     if (l->leaves) event_base_loopbreak(l->base);
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void loop_on_timer(evutil_socket_t fd, short what, void *arg)
 {
     struct loop *l = arg;
 
@@ -37,7 +37,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
     l->o.on_time(l->o.owner);
 }
 
-static void on_settled(evutil_socket_t fd, short what, void *arg)
+static void loop_on_settled(evutil_socket_t fd, short what, void *arg)
 {
     struct loop *l = arg;
 
@@ -46,17 +46,18 @@ static void on_settled(evutil_socket_t fd, short what, void *arg)
     l->o.on_settled(l->o.owner);
 }
 
-static bool make_events(struct loop *l)
+static bool loop_make_events(struct loop *l)
 {
     l->base = event_base_new();
     if (l->base == NULL) return false;
-    l->mail = event_new(l->base, mailbox_fd(l->box), EV_READ | EV_PERSIST, on_box, l);
-    l->timer = event_new(l->base, -1, 0, on_timer, l);
-    l->settled = event_new(l->base, -1, 0, on_settled, l);
+    l->mail =
+        event_new(l->base, mailbox_fd(l->box), EV_READ | EV_PERSIST, loop_on_box, l);
+    l->timer = event_new(l->base, -1, 0, loop_on_timer, l);
+    l->settled = event_new(l->base, -1, 0, loop_on_settled, l);
     if (!l->mail || !l->timer || !l->settled || event_add(l->mail, NULL)) return false;
     if (l->o.shared == NULL) return true;
     l->shared =
-        event_new(l->base, mailbox_fd(l->o.shared), EV_READ | EV_PERSIST, on_box, l);
+        event_new(l->base, mailbox_fd(l->o.shared), EV_READ | EV_PERSIST, loop_on_box, l);
     return l->shared && event_add(l->shared, NULL) == 0;
 }
 
@@ -69,7 +70,8 @@ enum err loop_new(struct loop **out, const struct loop_options *o, struct why *w
     if (l == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     l->o = *o;
     e = mailbox_new(&l->box, 0, true, why);
-    if (!e && !make_events(l)) e = why_set(why, ERR_NOMEM, "cannot make an event loop");
+    if (!e && !loop_make_events(l))
+        e = why_set(why, ERR_NOMEM, "cannot make an event loop");
     if (e)
         loop_free(l);
     else
@@ -113,7 +115,7 @@ struct visit {
     bool over;
 };
 
-static void deliver_visit(struct mail *m, void *owner)
+static void loop_deliver_visit(struct mail *m, void *owner)
 {
     struct visit *v = LIST_ITEM(m, struct visit, mail);
 
@@ -125,10 +127,10 @@ static void deliver_visit(struct mail *m, void *owner)
     pthread_mutex_unlock(&v->lock);
 }
 
-static bool visit(struct loop *l, struct mail *m, bool last)
+static bool loop_visit(struct loop *l, struct mail *m, bool last)
 {
     struct visit v = {
-        .mail.deliver = deliver_visit, .what = m, .leaves = last ? l : NULL};
+        .mail.deliver = loop_deliver_visit, .what = m, .leaves = last ? l : NULL};
     bool taken;
 
     pthread_mutex_init(&v.lock, NULL);
@@ -144,7 +146,7 @@ static bool visit(struct loop *l, struct mail *m, bool last)
 
 bool loop_call(struct loop *l, struct mail *m)
 {
-    return visit(l, m, false);
+    return loop_visit(l, m, false);
 }
 
 /* --- timers ----------------------------------------------------------------------- */
@@ -168,7 +170,7 @@ bool loop_end(struct loop *l, struct mail *last)
 {
     if (!l->started) return false;
     l->started = false;
-    (void)visit(l, last, true);
+    (void)loop_visit(l, last, true);
     pthread_join(l->thread, NULL);
     return true;
 }

@@ -14,7 +14,7 @@
 
 /* A sixteenth of the descriptors that there may be, but no more than most: the rest is
  * for the database, the log and the HTTP port. */
-static unsigned some_files(unsigned most)
+static unsigned net_some_files(unsigned most)
 {
     struct rlimit r;
 
@@ -22,14 +22,14 @@ static unsigned some_files(unsigned most)
     return r.rlim_cur >= 32 ? (unsigned)(r.rlim_cur / 16) : 2;
 }
 
-static void defaults(struct net_limits *l)
+static void net_defaults(struct net_limits *l)
 {
     if (l->max_message_bytes == 0) l->max_message_bytes = 256 << 20;
     if (l->window_bytes == 0) l->window_bytes = 512 << 10;
     if (l->high_water_bytes == 0) l->high_water_bytes = 1 << 20;
     if (l->max_queued_bytes == 0) l->max_queued_bytes = 64 << 20;
-    if (l->max_connections == 0) l->max_connections = some_files(512);
-    if (l->max_guests == 0) l->max_guests = some_files(256);
+    if (l->max_connections == 0) l->max_connections = net_some_files(512);
+    if (l->max_guests == 0) l->max_guests = net_some_files(256);
     if (l->max_guests_per_source == 0) l->max_guests_per_source = l->max_guests / 2;
     if (l->guest_bytes == 0) l->guest_bytes = 16 << 10;
     if (l->client_bytes == 0) l->client_bytes = 1 << 30;
@@ -43,7 +43,7 @@ static void defaults(struct net_limits *l)
     if (l->window_bytes > INT32_MAX) l->window_bytes = INT32_MAX;
 }
 
-static void run_laters(struct net *n)
+static void net_run_laters(struct net *n)
 {
     while (n->later) {
         struct later *l = n->later;
@@ -55,11 +55,11 @@ static void run_laters(struct net *n)
     }
 }
 
-static void on_later(evutil_socket_t fd, short what, void *arg)
+static void net_on_later(evutil_socket_t fd, short what, void *arg)
 {
     (void)fd;
     (void)what;
-    run_laters(arg);
+    net_run_laters(arg);
 }
 
 enum err net_new(struct net **out, const struct net_options *o, struct why *why)
@@ -73,11 +73,11 @@ enum err net_new(struct net **out, const struct net_options *o, struct why *why)
     n->logger = o->logger;
     n->tls = o->tls;
     n->limits = o->limits;
-    defaults(&n->limits);
+    net_defaults(&n->limits);
     n->clients.max = n->readers.max = n->members.max = n->limits.client_bytes;
     list_init(&n->conns);
     n->later_end = &n->later;
-    n->later_event = event_new(n->base, -1, 0, on_later, n);
+    n->later_event = event_new(n->base, -1, 0, net_on_later, n);
     n->hello.version_min = FRAME_VERSION_MIN;
     n->hello.version_max = FRAME_VERSION_MAX;
     n->hello.window = (uint32_t)n->limits.window_bytes;
@@ -96,16 +96,16 @@ enum err net_new(struct net **out, const struct net_options *o, struct why *why)
 void net_free(struct net *n)
 {
     if (n == NULL) return;
-    run_laters(n);
+    net_run_laters(n);
     while (!list_empty(&n->conns)) conn_free(LIST_ITEM(n->conns.next, struct conn, all));
-    run_laters(n);
+    net_run_laters(n);
     CHECK(n->users == 0);
     resolver_free(n->resolver);
     if (n->later_event) event_free(n->later_event);
     free(n);
 }
 
-static bool fits(char *out, size_t cap, const char *text)
+static bool net_fits(char *out, size_t cap, const char *text)
 {
     size_t len = text ? strlen(text) : 0;
 
@@ -120,12 +120,12 @@ enum err net_set_identity(struct net *n, const struct net_identity *id, struct w
     struct net_hello h = n->hello;
 
     h.cluster_id = id->cluster_id;
-    if (!fits(h.node_id, sizeof h.node_id, id->node_id))
+    if (!net_fits(h.node_id, sizeof h.node_id, id->node_id))
         return why_set(why, ERR_INVALID, "node ID is longer than %d bytes", FRAME_ID_MAX);
-    if (!fits(h.address, sizeof h.address, id->address))
+    if (!net_fits(h.address, sizeof h.address, id->address))
         return why_set(why, ERR_INVALID, "Raft address is longer than %d bytes",
                        FRAME_ADDR_MAX);
-    if (!fits(h.software, sizeof h.software, id->software))
+    if (!net_fits(h.software, sizeof h.software, id->software))
         return why_set(why, ERR_INVALID, "version is longer than %d bytes",
                        FRAME_SOFTWARE_MAX);
     n->hello = h;
@@ -171,7 +171,7 @@ void net_say(struct net *n, uint64_t who, uint64_t what, const char *text)
 }
 
 /* A number for text, whatever the port of remote is. */
-static uint64_t without_port(const char *text, const char *remote)
+static uint64_t net_without_port(const char *text, const char *remote)
 {
     const char *at = remote ? strstr(text, remote) : NULL;
     const char *port = at ? strrchr(remote, ':') : NULL;
@@ -201,10 +201,10 @@ void net_warn(struct net *n, const char *remote, const char *fmt, ...)
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    net_say(n, 0, without_port(text, remote), text);
+    net_say(n, 0, net_without_port(text, remote), text);
 }
 
-static void unref_blob(const void *data, size_t len, void *b)
+static void net_unref_blob(const void *data, size_t len, void *b)
 {
     (void)data;
     (void)len;
@@ -220,7 +220,7 @@ bool net_add_blob(struct evbuffer *out, struct blob *b, size_t offset)
     while (offset < b->len) {
         size_t len = b->len - offset < PIECE_BYTES ? b->len - offset : PIECE_BYTES;
 
-        if (evbuffer_add_reference(out, b->data + offset, len, unref_blob, b) != 0)
+        if (evbuffer_add_reference(out, b->data + offset, len, net_unref_blob, b) != 0)
             return false;
         blob_ref(b);
         offset += len;

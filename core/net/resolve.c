@@ -79,7 +79,7 @@ enum err resolve_now(struct net_addresses *out, const char *host, uint16_t port,
     return ERR_OK;
 }
 
-static bool is_loopback(const struct net_address *a)
+static bool resolve_is_loopback(const struct net_address *a)
 {
     const struct sockaddr_in *v4 = (const void *)&a->sa;
     const struct sockaddr_in6 *v6 = (const void *)&a->sa;
@@ -91,7 +91,7 @@ static bool is_loopback(const struct net_address *a)
 bool resolve_loopback(const struct net_addresses *a)
 {
     for (size_t i = 0; i < a->n; i++)
-        if (!is_loopback(&a->a[i])) return false;
+        if (!resolve_is_loopback(&a->a[i])) return false;
     return a->n > 0;
 }
 
@@ -159,7 +159,7 @@ static void resolver_unref(struct resolver *r)
     free(r);
 }
 
-static void deliver(struct mail *m, void *taker)
+static void resolve_deliver(struct mail *m, void *taker)
 {
     struct lookup *l = (struct lookup *)(void *)m;
 
@@ -168,20 +168,20 @@ static void deliver(struct mail *m, void *taker)
     free(l);
 }
 
-static void *lookup_main(void *arg)
+static void *resolve_lookup_main(void *arg)
 {
     struct lookup *l = arg;
     struct resolver *r = l->resolver;
 
     if (resolve_now(&l->found, l->host, l->port, false, false, &l->why)) l->found.n = 0;
-    l->mail.deliver = deliver;
+    l->mail.deliver = resolve_deliver;
     if (mailbox_post_always(r->box, &l->mail) != ERR_OK)
         free(l); /* the endpoint closed */
     resolver_unref(r);
     return NULL;
 }
 
-static void on_mail(evutil_socket_t fd, short what, void *arg)
+static void resolve_on_mail(evutil_socket_t fd, short what, void *arg)
 {
     struct resolver *r = arg;
 
@@ -206,7 +206,8 @@ enum err resolver_new(struct resolver **out, struct event_base *base, struct why
         free(r);
         return e;
     }
-    r->event = event_new(base, mailbox_fd(r->box), EV_READ | EV_PERSIST, on_mail, r);
+    r->event =
+        event_new(base, mailbox_fd(r->box), EV_READ | EV_PERSIST, resolve_on_mail, r);
     if (r->event == NULL || event_add(r->event, NULL) != 0) {
         resolver_free(r);
         return why_set(why, ERR_NOMEM, "out of memory");
@@ -253,7 +254,7 @@ enum err resolver_start(struct lookup **out, struct resolver *r, const char *hos
     pthread_attr_setstacksize(&attr, 256 << 10);
     sigfillset(&all); /* signals are for the main thread */
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    rc = pthread_create(&thread, &attr, lookup_main, l);
+    rc = pthread_create(&thread, &attr, resolve_lookup_main, l);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     pthread_attr_destroy(&attr);
     if (rc != 0) {
@@ -266,7 +267,7 @@ enum err resolver_start(struct lookup **out, struct resolver *r, const char *hos
     return ERR_OK;
 }
 
-void lookup_cancel(struct lookup *l)
+void resolver_cancel(struct lookup *l)
 {
     l->on_resolved = NULL;
 }

@@ -65,6 +65,6 @@ resolver_start(struct lookup **out, struct resolver *r, const char *host, uint16
                void (*on_resolved)(void *arg, const struct net_addresses *found,
                                    const struct why *why));
 /* on_resolved does not come. */
-void lookup_cancel(struct lookup *l);
+void resolver_cancel(struct lookup *l);
 
 #endif

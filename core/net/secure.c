@@ -70,7 +70,7 @@ bool secure_binding(const struct secure *s, uint8_t out[32])
     return s->open && tls_binding(s->session, out);
 }
 
-static void tell_end(struct secure *s, const struct why *why)
+static void secure_tell_end(struct secure *s, const struct why *why)
 {
     if (s->stopped || s->ended) return;
     s->ended = true;
@@ -78,17 +78,17 @@ static void tell_end(struct secure *s, const struct why *why)
     s->events->on_end(s->arg, !s->open, why);
 }
 
-static void end(struct secure *s, enum tls_is is, const struct why *why)
+static void secure_end(struct secure *s, enum tls_is is, const struct why *why)
 {
     static const struct why eof = {0};
 
-    tell_end(s, is == TLS_EOF ? &eof : why);
+    secure_tell_end(s, is == TLS_EOF ? &eof : why);
 }
 
 /* --- the handshake ---------------------------------------------------------------- */
 
 /* The first byte tells whether it is TLS at all.  False: not yet, or not at all. */
-static bool begin(struct secure *s)
+static bool secure_begin(struct secure *s)
 {
     struct why why = {0};
     uint8_t first;
@@ -97,7 +97,7 @@ static bool begin(struct secure *s)
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) return false;
     if (n < 0) why_errno(&why, "connection");
     if (n <= 0) {
-        tell_end(s, &why);
+        secure_tell_end(s, &why);
         return false;
     }
     if (!tls_begins(first)) {
@@ -105,28 +105,28 @@ static bool begin(struct secure *s)
         return false;
     }
     if (tls_accept(&s->session, s->tls, s->fd, &why) == ERR_OK) return true;
-    tell_end(s, &why);
+    secure_tell_end(s, &why);
     return false;
 }
 
 /* True once it is over. */
-static bool handshake(struct secure *s)
+static bool secure_handshake(struct secure *s)
 {
     struct why why = {0};
     enum tls_is is;
 
     if (s->open) return true;
-    if (!s->session && !begin(s)) return false;
+    if (!s->session && !secure_begin(s)) return false;
     is = tls_handshake(s->session, &why);
     if (is == TLS_WANT_WRITE) event_add(&s->write, NULL);
-    if (is == TLS_EOF || is == TLS_FAILED) end(s, is, &why);
+    if (is == TLS_EOF || is == TLS_FAILED) secure_end(s, is, &why);
     s->open = is == TLS_DONE;
     return s->open;
 }
 
 /* --- bytes ------------------------------------------------------------------------ */
 
-static enum tls_is read_some(struct secure *s, size_t *n, struct why *why)
+static enum tls_is secure_read_some(struct secure *s, size_t *n, struct why *why)
 {
     struct evbuffer_iovec v;
     enum tls_is is;
@@ -144,7 +144,7 @@ static enum tls_is read_some(struct secure *s, size_t *n, struct why *why)
     return is;
 }
 
-static void read_all(struct secure *s)
+static void secure_read_all(struct secure *s)
 {
     struct why why = {0};
     enum tls_is is = TLS_DONE;
@@ -152,7 +152,7 @@ static void read_all(struct secure *s)
 
     s->read_blocked = false;
     while (is == TLS_DONE && got < READ_BYTES) {
-        is = read_some(s, &n, &why);
+        is = secure_read_some(s, &n, &why);
         if (is == TLS_DONE) got += n;
     }
     if (is == TLS_DONE) {
@@ -162,12 +162,13 @@ static void read_all(struct secure *s)
         event_add(&s->write, NULL);
     }
     if (got > 0) s->events->on_input(s->arg, s->in);
-    if (is == TLS_EOF || is == TLS_FAILED) end(s, is, &why);
+    if (is == TLS_EOF || is == TLS_FAILED) secure_end(s, is, &why);
 }
 
 /* The next bytes to be encrypted, where they are or gathered in block: after a write that
  * was cut short no fewer are offered than then. */
-static const void *next_bytes(struct evbuffer *out, size_t len, uint8_t block[RECORD])
+static const void *secure_next_bytes(struct evbuffer *out, size_t len,
+                                     uint8_t block[RECORD])
 {
     struct evbuffer_iovec v;
 
@@ -184,7 +185,8 @@ uint64_t secure_flush(struct secure *s)
     if (!s->open || s->stopped || s->ended) return 0;
     while ((len = evbuffer_get_length(s->out)) > 0 && sent < WRITE_BYTES) {
         struct why why = {0};
-        const void *data = next_bytes(s->out, len = len < RECORD ? len : RECORD, block);
+        const void *data =
+            secure_next_bytes(s->out, len = len < RECORD ? len : RECORD, block);
         enum tls_is is = tls_write(s->session, data, len, &n, &why);
 
         if (is == TLS_DONE) {
@@ -194,7 +196,7 @@ uint64_t secure_flush(struct secure *s)
         }
         /* Without renegotiation writing never has to wait for input. */
         if (is != TLS_WANT_WRITE) {
-            end(s, TLS_FAILED, &why);
+            secure_end(s, TLS_FAILED, &why);
             return sent;
         }
         break;
@@ -203,34 +205,34 @@ uint64_t secure_flush(struct secure *s)
     return sent;
 }
 
-static void flush(struct secure *s)
+static void secure_flush_out(struct secure *s)
 {
     uint64_t sent = secure_flush(s);
 
     if (!s->stopped) s->events->on_sent(s->arg, sent);
 }
 
-static void on_read(evutil_socket_t fd, short what, void *arg)
+static void secure_on_read(evutil_socket_t fd, short what, void *arg)
 {
     struct secure *s = arg;
     bool was_open = s->open;
 
     (void)fd;
     (void)what;
-    if (!handshake(s)) return;
-    if (!was_open) flush(s); /* what has waited for this */
-    if (!s->stopped && !s->ended) read_all(s);
+    if (!secure_handshake(s)) return;
+    if (!was_open) secure_flush_out(s); /* what has waited for this */
+    if (!s->stopped && !s->ended) secure_read_all(s);
 }
 
-static void on_write(evutil_socket_t fd, short what, void *arg)
+static void secure_on_write(evutil_socket_t fd, short what, void *arg)
 {
     struct secure *s = arg;
 
     (void)fd;
     (void)what;
-    if (!handshake(s)) return;
-    if (s->read_blocked) read_all(s);
-    if (!s->stopped) flush(s);
+    if (!secure_handshake(s)) return;
+    if (s->read_blocked) secure_read_all(s);
+    if (!s->stopped) secure_flush_out(s);
 }
 
 /* --- the beginning ---------------------------------------------------------------- */
@@ -252,8 +254,8 @@ enum err secure_new(struct secure **out, struct event_base *base, struct tls *tl
     s->out = from;
     s->events = events;
     s->arg = arg;
-    event_assign(&s->read, base, fd, EV_READ | EV_PERSIST, on_read, s);
-    event_assign(&s->write, base, fd, EV_WRITE, on_write, s);
+    event_assign(&s->read, base, fd, EV_READ | EV_PERSIST, secure_on_read, s);
+    event_assign(&s->write, base, fd, EV_WRITE, secure_on_write, s);
     s->in = evbuffer_new();
     if (!s->in) e = why_set(why, ERR_NOMEM, "out of memory for a connection");
     if (!e && host) e = tls_dial(&s->session, tls, fd, host, why);

@@ -66,7 +66,7 @@ struct net_call {
     size_t kept_len;
     const struct net_call_events *events; /* may be NULL */
     void *user;
-    bool started; /* on_call() was called: the handler ends it */
+    bool started; /* server_on_call() was called: the handler ends it */
     bool gone, cancelled;
     bool sent; /* output without stream: the one message */
     struct later later;
@@ -74,38 +74,38 @@ struct net_call {
 
 /* --- calls ------------------------------------------------------------------------ */
 
-static void call_on_message(struct stream *s, const uint8_t *data, size_t len);
-static void call_on_last(struct stream *s);
-static void call_on_writable(struct stream *s);
-static void call_on_part(struct stream *s);
-static const struct stream_ops call_ops = {call_on_message, call_on_last,
-                                           call_on_writable, call_on_part};
+static void server_call_on_message(struct stream *s, const uint8_t *data, size_t len);
+static void server_call_on_last(struct stream *s);
+static void server_call_on_writable(struct stream *s);
+static void server_call_on_part(struct stream *s);
+static const struct stream_ops call_ops = {server_call_on_message, server_call_on_last,
+                                           server_call_on_writable, server_call_on_part};
 
-static struct net_call *call_of(struct stream *s)
+static struct net_call *server_call_of(struct stream *s)
 {
     return LIST_ITEM(s, struct net_call, stream);
 }
 
-static void free_call(struct later *l)
+static void server_free_call(struct later *l)
 {
     struct net_call *c = LIST_ITEM(l, struct net_call, later);
 
     net_peer_unref(c->peer);
     arena_fini(&c->message);
     arena_fini(&c->arena);
-    share_end(&c->memory);
+    budget_share_end(&c->memory);
     c->net->users--;
     free(c);
 }
 
-static void bury_call(struct net_call *c)
+static void server_bury_call(struct net_call *c)
 {
     stream_detach(&c->stream);
-    net_later(c->net, &c->later, free_call);
+    net_later(c->net, &c->later, server_free_call);
 }
 
-static void send_end(struct conn *c, uint32_t stream, uint8_t flags, enum err code,
-                     const char *text)
+static void server_send_end(struct conn *c, uint32_t stream, uint8_t flags, enum err code,
+                            const char *text)
 {
     struct frame f = {.kind = FRAME_END, .flags = flags, .stream = stream};
     uint8_t body[NET_STATUS_ROOM];
@@ -113,30 +113,32 @@ static void send_end(struct conn *c, uint32_t stream, uint8_t flags, enum err co
     (void)conn_send(c, &f, body, net_status_put(body, code, text));
 }
 
-static void end_call(struct net_call *c, uint8_t flags, enum err code, const char *text)
+static void server_end_call(struct net_call *c, uint8_t flags, enum err code,
+                            const char *text)
 {
     if (c->stream.conn) {
         if (code != ERR_OK && (flags & FRAME_NOT_RUN)) c->net->stats.calls_refused++;
-        send_end(c->stream.conn, c->stream.id, flags, code, text);
+        server_send_end(c->stream.conn, c->stream.id, flags, code, text);
     }
-    bury_call(c);
+    server_bury_call(c);
 }
 
 /* Caller or connection left.  A handler that has the call is told; it still ends it. */
-static void lose_call(struct net_call *c)
+static void server_lose_call(struct net_call *c)
 {
     stream_detach(&c->stream);
     c->gone = true;
     if (!c->started)
-        bury_call(c);
+        server_bury_call(c);
     else if (c->events && c->events->on_gone)
         c->events->on_gone(c);
 }
 
 /* A field that nobody knows may have two bytes, and takes a hundred here and as long as
  * that: so what has millions of them is given up early. */
-static enum err unpack(const struct net_call *c, ProtobufCMessage **out, struct arena *a,
-                       const uint8_t *bytes, size_t len, struct why *why)
+static enum err server_unpack(const struct net_call *c, ProtobufCMessage **out,
+                              struct arena *a, const uint8_t *bytes, size_t len,
+                              struct why *why)
 {
     size_t most = a->limit;
     enum err e;
@@ -148,25 +150,25 @@ static enum err unpack(const struct net_call *c, ProtobufCMessage **out, struct 
 }
 
 /* NULL: the call has been refused. */
-static const ProtobufCMessage *decode(struct net_call *c, struct arena *a)
+static const ProtobufCMessage *server_decode(struct net_call *c, struct arena *a)
 {
     ProtobufCMessage *m;
     struct why why;
 
-    if (unpack(c, &m, a, c->bytes, c->len, &why) == ERR_OK) return m;
+    if (server_unpack(c, &m, a, c->bytes, c->len, &why) == ERR_OK) return m;
     if (why.code == ERR_CORRUPT) why.code = ERR_INVALID; /* theirs, not our disk's */
     if (c->started) { /* what came before may have had effects */
-        send_end(c->stream.conn, c->stream.id, 0, why.code, why.text);
-        lose_call(c);
+        server_send_end(c->stream.conn, c->stream.id, 0, why.code, why.text);
+        server_lose_call(c);
     } else {
-        end_call(c, FRAME_NOT_RUN, why.code, why.text);
+        server_end_call(c, FRAME_NOT_RUN, why.code, why.text);
     }
     return NULL;
 }
 
-static void call_on_message(struct stream *s, const uint8_t *data, size_t len)
+static void server_call_on_message(struct stream *s, const uint8_t *data, size_t len)
 {
-    struct net_call *c = call_of(s);
+    struct net_call *c = server_call_of(s);
     const ProtobufCMessage *m = NULL;
 
     c->bytes = data;
@@ -174,10 +176,11 @@ static void call_on_message(struct stream *s, const uint8_t *data, size_t len)
     if (c->streams & NET_STREAM_IN) {
         arena_reset(&c->message);
         c->message.failed = false;
-        if (!c->method->raw && (m = decode(c, &c->message)) == NULL) return;
+        if (!c->method->raw && (m = server_decode(c, &c->message)) == NULL) return;
         if (c->events && c->events->on_message) c->events->on_message(c, m);
     } else if (!c->started) {
-        if (!c->method->raw && !c->method->late && (m = decode(c, &c->arena)) == NULL)
+        if (!c->method->raw && !c->method->late &&
+            (m = server_decode(c, &c->arena)) == NULL)
             return;
         c->started = true;
         c->method->on_call(c, m);
@@ -186,29 +189,30 @@ static void call_on_message(struct stream *s, const uint8_t *data, size_t len)
     c->len = 0;
 }
 
-static void call_on_last(struct stream *s)
+static void server_call_on_last(struct stream *s)
 {
-    struct net_call *c = call_of(s);
+    struct net_call *c = server_call_of(s);
 
     if ((c->streams & NET_STREAM_IN) && c->events && c->events->on_end)
         c->events->on_end(c);
 }
 
-static void call_on_writable(struct stream *s)
+static void server_call_on_writable(struct stream *s)
 {
-    struct net_call *c = call_of(s);
+    struct net_call *c = server_call_of(s);
 
     if (c->events && c->events->on_writable) c->events->on_writable(c);
 }
 
-static void call_on_part(struct stream *s)
+static void server_call_on_part(struct stream *s)
 {
-    struct net_call *c = call_of(s);
+    struct net_call *c = server_call_of(s);
 
     if (c->events && c->events->on_part) c->events->on_part(c);
 }
 
-static const struct served *find_service(const struct net_server *s, uint8_t number)
+static const struct served *server_find_service(const struct net_server *s,
+                                                uint8_t number)
 {
     for (size_t i = 0; i < s->n_services; i++)
         if (s->services[i].service->number == number) return &s->services[i];
@@ -216,8 +220,9 @@ static const struct served *find_service(const struct net_server *s, uint8_t num
 }
 
 /* May the call be taken?  What is refused here had no effect. */
-static enum err admit(const struct net_server *s, const struct conn *conn,
-                      const struct frame *f, const struct served *v, struct why *why)
+static enum err server_admit(const struct net_server *s, const struct conn *conn,
+                             const struct frame *f, const struct served *v,
+                             struct why *why)
 {
     unsigned max = conn->place == CONN_GUEST ? GUEST_CALLS : s->net->limits.max_streams;
 
@@ -237,32 +242,32 @@ static enum err admit(const struct net_server *s, const struct conn *conn,
     return ERR_OK;
 }
 
-static bool afford(struct net_call *c, size_t more)
+static bool server_afford(struct net_call *c, size_t more)
 {
-    return share_cover(&c->memory, c->arena.used + c->message.used + more);
+    return budget_share_cover(&c->memory, c->arena.used + c->message.used + more);
 }
 
-static bool afford_arena(struct arena *a, size_t bytes)
+static bool server_afford_arena(struct arena *a, size_t bytes)
 {
-    return afford(LIST_ITEM(a, struct net_call, arena), bytes);
+    return server_afford(LIST_ITEM(a, struct net_call, arena), bytes);
 }
 
-static bool afford_message(struct arena *a, size_t bytes)
+static bool server_afford_message(struct arena *a, size_t bytes)
 {
-    return afford(LIST_ITEM(a, struct net_call, message), bytes);
+    return server_afford(LIST_ITEM(a, struct net_call, message), bytes);
 }
 
-static struct net_call *new_call(struct net_server *s, struct conn *conn,
-                                 const struct frame *f, const struct served *v)
+static struct net_call *server_new_call(struct net_server *s, struct conn *conn,
+                                        const struct frame *f, const struct served *v)
 {
     struct share memory = {0};
     struct net_call *c;
 
     if (conn->place != CONN_MEMBER) memory.budget = conn->memory.budget;
-    if (!share_grow(&memory, CALL_BYTES, true)) return NULL;
+    if (!budget_share_grow(&memory, CALL_BYTES, true)) return NULL;
     c = calloc(1, sizeof *c);
     if (c == NULL) {
-        share_end(&memory);
+        budget_share_end(&memory);
         return NULL;
     }
     stream_init(&c->stream, &call_ops);
@@ -280,14 +285,14 @@ static struct net_call *new_call(struct net_server *s, struct conn *conn,
     arena_init(&c->message, DECODED_MAX);
     c->memory = memory;
     if (memory.budget) {
-        c->arena.afford = afford_arena;
-        c->message.afford = afford_message;
+        c->arena.afford = server_afford_arena;
+        c->message.afford = server_afford_message;
     }
     return c;
 }
 
-static enum err take_meta(struct net_call *c, struct evbuffer *in, size_t len,
-                          size_t *used, struct why *why)
+static enum err server_take_meta(struct net_call *c, struct evbuffer *in, size_t len,
+                                 size_t *used, struct why *why)
 {
     uint8_t size[2];
     const uint8_t *head;
@@ -302,23 +307,25 @@ static enum err take_meta(struct net_call *c, struct evbuffer *in, size_t len,
 }
 
 /* What is too much costs the call, what is wrong the connection. */
-static enum err take_message(struct net_call *c, const struct frame *f,
-                             struct evbuffer *in, size_t len, struct why *why)
+static enum err server_take_message(struct net_call *c, const struct frame *f,
+                                    struct evbuffer *in, size_t len, struct why *why)
 {
     enum err e = stream_receive(&c->stream, f, in, len, why);
 
     if (e != ERR_TOO_BIG && e != ERR_BUSY) return e;
     if (e == ERR_TOO_BIG && c->stream.conn->place == CONN_GUEST)
         e = conn_too_large(c->stream.conn, why);
-    send_end(c->stream.conn, f->stream, c->started ? 0 : FRAME_NOT_RUN, e, why->text);
-    lose_call(c);
+    server_send_end(c->stream.conn, f->stream, c->started ? 0 : FRAME_NOT_RUN, e,
+                    why->text);
+    server_lose_call(c);
     return ERR_OK;
 }
 
-static enum err on_call(struct net_server *s, struct conn *conn, const struct frame *f,
-                        struct evbuffer *in, struct why *why)
+static enum err server_on_call(struct net_server *s, struct conn *conn,
+                               const struct frame *f, struct evbuffer *in,
+                               struct why *why)
 {
-    const struct served *v = find_service(s, f->service);
+    const struct served *v = server_find_service(s, f->service);
     struct why refusal = {0};
     struct net_call *c;
     size_t used;
@@ -327,18 +334,18 @@ static enum err on_call(struct net_server *s, struct conn *conn, const struct fr
     s->net->stats.calls_in++;
     if (stream_find(conn, f->stream))
         return why_set(why, ERR_CORRUPT, "call on stream %u, which is open", f->stream);
-    e = admit(s, conn, f, v, &refusal);
-    c = e ? NULL : new_call(s, conn, f, v);
+    e = server_admit(s, conn, f, v, &refusal);
+    c = e ? NULL : server_new_call(s, conn, f, v);
     if (c == NULL) {
         if (!e) e = why_set(&refusal, ERR_NOMEM, "out of memory for a call");
         s->net->stats.calls_refused++;
-        send_end(conn, f->stream, FRAME_NOT_RUN, e, refusal.text);
+        server_send_end(conn, f->stream, FRAME_NOT_RUN, e, refusal.text);
         return ERR_OK;
     }
-    e = take_meta(c, in, f->length, &used, why);
+    e = server_take_meta(c, in, f->length, &used, why);
     if (!e) e = stream_attach(&c->stream, conn, f->stream);
     if (e) {
-        bury_call(c);
+        server_bury_call(c);
         return e;
     }
     evbuffer_drain(in, used);
@@ -348,27 +355,27 @@ static enum err on_call(struct net_server *s, struct conn *conn, const struct fr
         if (c->stream.conn == NULL) return ERR_OK; /* ended, or the connection closed */
     }
     if (f->flags & FRAME_MESSAGE_HERE) {
-        e = take_message(c, f, in, f->length - used, why);
+        e = server_take_message(c, f, in, f->length - used, why);
     } else if (f->flags & FRAME_LAST) {
         stream_receive_last(&c->stream);
     }
     return e;
 }
 
-static enum err on_stream_frame(struct conn *conn, const struct frame *f,
-                                struct evbuffer *in, struct why *why)
+static enum err server_on_stream_frame(struct conn *conn, const struct frame *f,
+                                       struct evbuffer *in, struct why *why)
 {
     struct stream *s = stream_find(conn, f->stream);
-    struct net_call *c = s ? call_of(s) : NULL;
+    struct net_call *c = s ? server_call_of(s) : NULL;
     uint8_t window[4];
 
     if (c == NULL) return ERR_OK; /* it ended here while this was on its way */
     switch (f->kind) {
-    case FRAME_MESSAGE: return take_message(c, f, in, f->length, why);
+    case FRAME_MESSAGE: return server_take_message(c, f, in, f->length, why);
     case FRAME_END: stream_receive_last(s); return ERR_OK;
     case FRAME_CANCEL:
         c->cancelled = true;
-        lose_call(c);
+        server_lose_call(c);
         return ERR_OK;
     case FRAME_WINDOW:
         evbuffer_copyout(in, window, sizeof window);
@@ -381,7 +388,7 @@ static enum err on_stream_frame(struct conn *conn, const struct frame *f,
 /* --- connections ------------------------------------------------------------------ */
 
 /* Whoever has, or will have, this standing; CONN_GUEST: nothing is proved. */
-static enum conn_place place_of(const struct conn *c, enum net_standing standing)
+static enum conn_place server_place_of(const struct conn *c, enum net_standing standing)
 {
     if (c->net->keys == NULL) return c->class == NET_RAFT ? CONN_MEMBER : CONN_GUEST;
     return standing == NET_MEMBER   ? CONN_MEMBER
@@ -389,10 +396,10 @@ static enum conn_place place_of(const struct conn *c, enum net_standing standing
                                     : CONN_GUEST;
 }
 
-static enum err conn_on_hello(struct conn *c, struct why *why)
+static enum err server_conn_on_hello(struct conn *c, struct why *why)
 {
     struct net_server *s = c->owner;
-    enum conn_place place = place_of(
+    enum conn_place place = server_place_of(
         c, c->agreed.by != NET_PROOF_NONE ? c->agreed.standing : c->peer->standing);
 
     if (place != CONN_GUEST
@@ -403,7 +410,7 @@ static enum err conn_on_hello(struct conn *c, struct why *why)
 }
 
 /* It is no guest any more. */
-static void promote(struct conn *c, enum conn_place place)
+static void server_promote(struct conn *c, enum conn_place place)
 {
     struct net_server *s = c->owner;
 
@@ -412,58 +419,59 @@ static void promote(struct conn *c, enum conn_place place)
     conn_move(c, place);
 }
 
-static void conn_on_open(struct conn *c)
+static void server_conn_on_open(struct conn *c)
 {
     struct net_server *s = c->owner;
-    enum conn_place place = place_of(c, c->peer->standing);
+    enum conn_place place = server_place_of(c, c->peer->standing);
 
     if (place != CONN_GUEST)
-        promote(c, place);
+        server_promote(c, place);
     else if (!s->need_login)
-        promote(c, CONN_CLIENT);
+        server_promote(c, CONN_CLIENT);
     logger_debug(s->net->logger, "net", "%s connection from %s, node %s at %s, %s",
                  net_class_name(c->class), c->peer->remote, c->peer->hello.node_id,
                  c->peer->hello.address, c->peer->hello.software);
 }
 
-static enum err conn_on_frame(struct conn *c, const struct frame *f, struct evbuffer *in,
-                              struct why *why)
+static enum err server_conn_on_frame(struct conn *c, const struct frame *f,
+                                     struct evbuffer *in, struct why *why)
 {
-    if (f->kind == FRAME_CALL) return on_call(c->owner, c, f, in, why);
-    return on_stream_frame(c, f, in, why);
+    if (f->kind == FRAME_CALL) return server_on_call(c->owner, c, f, in, why);
+    return server_on_stream_frame(c, f, in, why);
 }
 
-static void conn_on_too_large(struct conn *conn, const struct frame *f,
-                              const struct why *why)
+static void server_conn_on_too_large(struct conn *conn, const struct frame *f,
+                                     const struct why *why)
 {
     struct stream *s = stream_find(conn, f->stream);
-    struct net_call *c = s ? call_of(s) : NULL;
+    struct net_call *c = s ? server_call_of(s) : NULL;
 
     if (f->kind != FRAME_CALL && c == NULL) return; /* it has ended */
     if (f->kind == FRAME_CALL) conn->net->stats.calls_in++;
     conn->net->stats.calls_refused++;
-    send_end(conn, f->stream, c && c->started ? 0 : FRAME_NOT_RUN, why->code, why->text);
-    if (c) lose_call(c);
+    server_send_end(conn, f->stream, c && c->started ? 0 : FRAME_NOT_RUN, why->code,
+                    why->text);
+    if (c) server_lose_call(c);
 }
 
-static void forget_conn(struct conn *c)
+static void server_forget_conn(struct conn *c)
 {
     struct net_server *s = c->owner;
 
     list_remove(&c->link);
     s->n[c->place]--;
     while (!list_empty(&c->streams))
-        lose_call(call_of(LIST_ITEM(c->streams.next, struct stream, link)));
+        server_lose_call(server_call_of(LIST_ITEM(c->streams.next, struct stream, link)));
 }
 
-static void conn_on_closed(struct conn *c, const struct why *why)
+static void server_conn_on_closed(struct conn *c, const struct why *why)
 {
     logger_debug(c->net->logger, "net", "connection from %s ended: %s", c->peer->remote,
                  why->text);
-    forget_conn(c);
+    server_forget_conn(c);
 }
 
-static void conn_on_foreign(struct conn *c)
+static void server_conn_on_foreign(struct conn *c)
 {
     struct net_server *s = c->owner;
 
@@ -471,17 +479,17 @@ static void conn_on_foreign(struct conn *c)
 }
 
 static const struct conn_ops conn_ops = {
-    .on_hello = conn_on_hello,
-    .on_foreign = conn_on_foreign,
-    .on_open = conn_on_open,
-    .on_frame = conn_on_frame,
-    .on_too_large = conn_on_too_large,
+    .on_hello = server_conn_on_hello,
+    .on_foreign = server_conn_on_foreign,
+    .on_open = server_conn_on_open,
+    .on_frame = server_conn_on_frame,
+    .on_too_large = server_conn_on_too_large,
     .on_writable = stream_wake,
-    .on_closed = conn_on_closed,
+    .on_closed = server_conn_on_closed,
 };
 
 /* By where they are from, then by age. */
-static int by_source(const void *a, const void *b)
+static int server_by_source(const void *a, const void *b)
 {
     const struct conn *x = *(struct conn *const *)a, *y = *(struct conn *const *)b;
 
@@ -489,7 +497,7 @@ static int by_source(const void *a, const void *b)
     return x->accepted_ms < y->accepted_ms ? -1 : x->accepted_ms > y->accepted_ms;
 }
 
-static int by_age(const void *a, const void *b)
+static int server_by_age(const void *a, const void *b)
 {
     const struct conn *x = *(struct conn *const *)a, *y = *(struct conn *const *)b;
 
@@ -497,7 +505,7 @@ static int by_age(const void *a, const void *b)
 }
 
 /* Close so many of these, the oldest first, but those last that have a call open. */
-static void close_guests(struct conn **guests, size_t n, size_t surplus)
+static void server_close_guests(struct conn **guests, size_t n, size_t surplus)
 {
     for (int busy = 0; busy < 2; busy++)
         for (size_t i = 0; i < n && surplus > 0; i++) {
@@ -510,13 +518,13 @@ static void close_guests(struct conn **guests, size_t n, size_t surplus)
                      "oldest, from %s",
                      c->peer->remote);
             conn_close(c, ERR_OK, NULL);
-            forget_conn(c);
+            server_forget_conn(c);
             surplus--;
         }
 }
 
 /* First where the most are from, so that a crowd is in its own way. */
-static void thin_out(struct net_server *s)
+static void server_thin_out(struct net_server *s)
 {
     const struct net_limits *l = &s->net->limits;
     struct conn **guests = malloc((s->n[CONN_GUEST] + 1) * sizeof *guests);
@@ -526,48 +534,48 @@ static void thin_out(struct net_server *s)
     for (struct list *i = s->conns.next; i != &s->conns; i = i->next)
         if (LIST_ITEM(i, struct conn, link)->place == CONN_GUEST)
             guests[n++] = LIST_ITEM(i, struct conn, link);
-    qsort(guests, n, sizeof *guests, by_source);
+    qsort(guests, n, sizeof *guests, server_by_source);
     for (size_t i = 0; i < n; i = end) {
         for (end = i; end < n && guests[end]->source == guests[i]->source;) end++;
         if (end - i > l->max_guests_per_source)
-            close_guests(guests + i, end - i, end - i - l->max_guests_per_source);
+            server_close_guests(guests + i, end - i, end - i - l->max_guests_per_source);
     }
-    qsort(guests, n, sizeof *guests, by_age);
+    qsort(guests, n, sizeof *guests, server_by_age);
     if (s->n[CONN_GUEST] > l->max_guests)
-        close_guests(guests, n, s->n[CONN_GUEST] - l->max_guests);
+        server_close_guests(guests, n, s->n[CONN_GUEST] - l->max_guests);
     free(guests);
 }
 
-static void on_crowd(evutil_socket_t fd, short what, void *arg)
+static void server_on_crowd(evutil_socket_t fd, short what, void *arg)
 {
     (void)fd;
     (void)what;
-    thin_out(arg);
+    server_thin_out(arg);
 }
 
 /* No more until the loop comes back: only then has it closed what was to be closed. */
-static void pause_accepting(struct net_server *s, uint64_t ms)
+static void server_pause_accepting(struct net_server *s, uint64_t ms)
 {
     for (size_t i = 0; i < s->n_listeners; i++) evconnlistener_disable(s->listeners[i]);
     (void)net_arm(s->rest, ms);
 }
 
 /* Many may come at once and have said already who they are: that is read first. */
-static void look_at_guests(struct net_server *s)
+static void server_look_at_guests(struct net_server *s)
 {
     const struct net_limits *l = &s->net->limits;
 
     if (s->n[CONN_GUEST] > 2 * l->max_guests) {
-        thin_out(s);
-        pause_accepting(s, 1);
+        server_thin_out(s);
+        server_pause_accepting(s, 1);
     } else if (s->n[CONN_GUEST] > l->max_guests_per_source &&
                !event_pending(s->crowd, EV_TIMEOUT, NULL)) {
         (void)net_arm(s->crowd, CROWD_MS);
     }
 }
 
-static void on_accept(struct evconnlistener *l, evutil_socket_t fd, struct sockaddr *from,
-                      int len, void *arg)
+static void server_on_accept(struct evconnlistener *l, evutil_socket_t fd,
+                             struct sockaddr *from, int len, void *arg)
 {
     struct net_server *s = arg;
     struct why why;
@@ -581,20 +589,20 @@ static void on_accept(struct evconnlistener *l, evutil_socket_t fd, struct socka
     }
     s->n[CONN_GUEST]++;
     list_push_back(&s->conns, &c->link);
-    look_at_guests(s);
+    server_look_at_guests(s);
 }
 
-static void on_accept_error(struct evconnlistener *l, void *arg)
+static void server_on_accept_error(struct evconnlistener *l, void *arg)
 {
     struct net_server *s = arg;
 
     net_warn(s->net, NULL, "accept: %s", strerror(EVUTIL_SOCKET_ERROR()));
     (void)l;
     /* Else the loop would come back here at once, for ever. */
-    pause_accepting(s, REST_MS);
+    server_pause_accepting(s, REST_MS);
 }
 
-static void on_rested(evutil_socket_t fd, short what, void *arg)
+static void server_on_rested(evutil_socket_t fd, short what, void *arg)
 {
     struct net_server *s = arg;
 
@@ -611,8 +619,8 @@ enum err net_server_new(struct net_server **out, struct net *n,
     struct net_server *s = calloc(1, sizeof *s);
 
     *out = NULL;
-    if (s) s->rest = event_new(n->base, -1, 0, on_rested, s);
-    if (s) s->crowd = event_new(n->base, -1, 0, on_crowd, s);
+    if (s) s->rest = event_new(n->base, -1, 0, server_on_rested, s);
+    if (s) s->crowd = event_new(n->base, -1, 0, server_on_crowd, s);
     if (s == NULL || s->rest == NULL || s->crowd == NULL) {
         if (s && s->rest) event_free(s->rest);
         if (s && s->crowd) event_free(s->crowd);
@@ -630,13 +638,14 @@ enum err net_server_new(struct net_server **out, struct net *n,
 enum err net_server_add(struct net_server *s, const struct net_service *service,
                         const struct net_method *methods, void *arg)
 {
-    if (find_service(s, service->number)) return ERR_EXISTS;
+    if (server_find_service(s, service->number)) return ERR_EXISTS;
     if (s->n_services == SERVICES_MAX) return ERR_NOMEM;
     s->services[s->n_services++] = (struct served){service, methods, arg};
     return ERR_OK;
 }
 
-static enum err bound_socket(int *out, const struct net_address *a, struct why *why)
+static enum err server_bound_socket(int *out, const struct net_address *a,
+                                    struct why *why)
 {
     int fd = socket(a->sa.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     int on = 1, off = 0;
@@ -658,7 +667,8 @@ static enum err bound_socket(int *out, const struct net_address *a, struct why *
 
 /* The first address, IPv4 preferred; for every address IPv6 preferred, which takes IPv4,
  * too. */
-static enum err bind_one(int *out, const char *host, uint16_t port, struct why *why)
+static enum err server_bind_one(int *out, const char *host, uint16_t port,
+                                struct why *why)
 {
     struct net_addresses found;
     int family = host[0] ? AF_INET : AF_INET6;
@@ -668,24 +678,24 @@ static enum err bind_one(int *out, const char *host, uint16_t port, struct why *
     if (e) return e;
     for (size_t i = found.n; i-- > 0;)
         if (found.a[i].sa.ss_family == family) first = i;
-    e = bound_socket(out, &found.a[first], why);
+    e = server_bound_socket(out, &found.a[first], why);
     if (e && host[0] == '\0') /* a machine without IPv6 */
         for (size_t i = 0; e && i < found.n; i++)
-            if (i != first) e = bound_socket(out, &found.a[i], why);
+            if (i != first) e = server_bound_socket(out, &found.a[i], why);
     return e;
 }
 
 /* fd listens already. */
-static enum err accept_from(struct net_server *s, int fd, struct why *why)
+static enum err server_accept_from(struct net_server *s, int fd, struct why *why)
 {
     struct evconnlistener *l;
 
     if (s->n_listeners == LISTENERS_MAX)
         return why_set(why, ERR_TOO_BIG, "more than %d addresses", LISTENERS_MAX);
-    l = evconnlistener_new(s->net->base, on_accept, s,
+    l = evconnlistener_new(s->net->base, server_on_accept, s,
                            LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, 0, fd);
     if (l == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-    evconnlistener_set_error_cb(l, on_accept_error);
+    evconnlistener_set_error_cb(l, server_on_accept_error);
     s->listeners[s->n_listeners++] = l;
     return ERR_OK;
 }
@@ -697,9 +707,9 @@ enum err net_server_listen(struct net_server *s, const char *address, struct why
     int fd;
     enum err e = resolve_split(address, host, &port, why);
 
-    if (!e) e = bind_one(&fd, host, port, why);
+    if (!e) e = server_bind_one(&fd, host, port, why);
     if (!e) {
-        e = accept_from(s, fd, why);
+        e = server_accept_from(s, fd, why);
         if (e) close(fd);
     }
     return e ? err_wrap(why, e, "listen on %s", address) : ERR_OK;
@@ -709,7 +719,7 @@ enum err net_server_listen_fd(struct net_server *s, int fd, struct why *why)
 {
     if (evutil_make_socket_nonblocking(fd) != 0 || listen(fd, BACKLOG) != 0)
         return why_errno(why, "listen");
-    return accept_from(s, fd, why);
+    return server_accept_from(s, fd, why);
 }
 
 void net_server_need_login(struct net_server *s)
@@ -749,14 +759,14 @@ uint16_t net_server_port(const struct net_server *s)
     return ntohs(u.sa.sa_family == AF_INET6 ? u.v6.sin6_port : u.v4.sin_port);
 }
 
-static void stop_listening(struct net_server *s)
+static void server_stop_listening(struct net_server *s)
 {
     while (s->n_listeners > 0) evconnlistener_free(s->listeners[--s->n_listeners]);
     event_del(s->rest);
     event_del(s->crowd);
 }
 
-static void free_server(struct later *l)
+static void server_free(struct later *l)
 {
     struct net_server *s = LIST_ITEM(l, struct net_server, later);
 
@@ -769,14 +779,14 @@ static void free_server(struct later *l)
 void net_server_free(struct net_server *s)
 {
     if (s == NULL) return;
-    stop_listening(s);
+    server_stop_listening(s);
     while (!list_empty(&s->conns)) {
         struct conn *c = LIST_ITEM(s->conns.next, struct conn, link);
 
         conn_close(c, ERR_CLOSED, "the node is shutting down");
-        forget_conn(c);
+        server_forget_conn(c);
     }
-    net_later(s->net, &s->later, free_server);
+    net_later(s->net, &s->later, server_free);
 }
 
 /* --- for handlers ----------------------------------------------------------------- */
@@ -845,7 +855,7 @@ void net_call_welcome(struct net_call *c)
 
     if (conn && conn->place == CONN_GUEST &&
         s->n[CONN_CLIENT] < c->net->limits.max_connections)
-        promote(conn, CONN_CLIENT);
+        server_promote(conn, CONN_CLIENT);
 }
 
 bool net_call_decode(struct net_call *c, const ProtobufCMessage **out)
@@ -858,7 +868,7 @@ bool net_call_decode(struct net_call *c, const ProtobufCMessage **out)
     *out = NULL;
     if (!c->method->late) return true;
     bytes = net_call_bytes(c, &len);
-    if (unpack(c, &m, &c->arena, bytes, len, &why)) {
+    if (server_unpack(c, &m, &c->arena, bytes, len, &why)) {
         net_call_refuse(c, why.code == ERR_CORRUPT ? ERR_INVALID : why.code, why.text);
         return false;
     }
@@ -884,7 +894,8 @@ bool net_call_writable(struct net_call *c)
     return stream_writable(&c->stream);
 }
 
-static enum err call_send(struct net_call *c, uint8_t flags, const struct stream_body *b)
+static enum err server_call_send(struct net_call *c, uint8_t flags,
+                                 const struct stream_body *b)
 {
     struct frame f = {.kind = FRAME_MESSAGE, .flags = flags};
     enum err e;
@@ -902,12 +913,12 @@ static enum err call_send(struct net_call *c, uint8_t flags, const struct stream
 
 enum err net_call_send(struct net_call *c, const ProtobufCMessage *message)
 {
-    return call_send(c, 0, &(struct stream_body){.message = message});
+    return server_call_send(c, 0, &(struct stream_body){.message = message});
 }
 
 enum err net_call_send_bytes(struct net_call *c, struct evbuffer *packed)
 {
-    return call_send(c, 0, &(struct stream_body){.packed = packed});
+    return server_call_send(c, 0, &(struct stream_body){.packed = packed});
 }
 
 void net_call_pause(struct net_call *c)
@@ -932,20 +943,22 @@ bool net_call_cancelled(const struct net_call *c)
 
 void net_call_end(struct net_call *c, enum err code, const char *text)
 {
-    end_call(c, 0, code, text);
+    server_end_call(c, 0, code, text);
 }
 
 void net_call_refuse(struct net_call *c, enum err code, const char *text)
 {
-    end_call(c, FRAME_NOT_RUN, code, text);
+    server_end_call(c, FRAME_NOT_RUN, code, text);
 }
 
 void net_call_reply(struct net_call *c, const ProtobufCMessage *message)
 {
-    enum err e = call_send(c, FRAME_LAST, &(struct stream_body){.message = message});
+    enum err e =
+        server_call_send(c, FRAME_LAST, &(struct stream_body){.message = message});
 
     if (e)
-        end_call(c, 0, e, e == ERR_TOO_BIG ? "the answer is over the limit" : NULL);
+        server_end_call(c, 0, e,
+                        e == ERR_TOO_BIG ? "the answer is over the limit" : NULL);
     else
-        bury_call(c);
+        server_bury_call(c);
 }

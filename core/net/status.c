@@ -13,7 +13,7 @@ struct meaning {
 
 /* The one place where our codes meet gRPC's.  UNAVAILABLE says that the call may be tried
  * again, here or elsewhere; an outcome that nobody knows is UNKNOWN, never that. */
-static struct meaning meaning_of(enum err e)
+static struct meaning status_meaning_of(enum err e)
 {
     switch (e) {
     case ERR_OK: return (struct meaning){"OK", NET_STATUS_OK};
@@ -55,7 +55,7 @@ static struct meaning meaning_of(enum err e)
 
 /* For a status that came without a symbol we know: from another implementation, or a
  * later version of this one. */
-static enum err nearest(int32_t status)
+static enum err status_nearest(int32_t status)
 {
     switch (status) {
     case NET_STATUS_OK: return ERR_OK;
@@ -78,12 +78,12 @@ static enum err nearest(int32_t status)
 
 enum net_status net_status_of(enum err e)
 {
-    return meaning_of(e).status;
+    return status_meaning_of(e).status;
 }
 
 const char *net_err_symbol(enum err e)
 {
-    return meaning_of(e).symbol;
+    return status_meaning_of(e).symbol;
 }
 
 enum err net_err_of(int32_t status, const char *symbol, size_t symbol_len)
@@ -94,7 +94,7 @@ enum err net_err_of(int32_t status, const char *symbol, size_t symbol_len)
         if (strlen(known) == symbol_len && memcmp(known, symbol, symbol_len) == 0)
             return (enum err)e;
     }
-    return nearest(status);
+    return status_nearest(status);
 }
 
 size_t net_status_put(uint8_t out[NET_STATUS_ROOM], enum err code, const char *text)

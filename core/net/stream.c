@@ -40,7 +40,7 @@ enum err stream_attach(struct stream *s, struct conn *c, uint32_t id)
     return ERR_OK;
 }
 
-static struct held *take_held(struct stream *s)
+static struct held *stream_take_held(struct stream *s)
 {
     struct held *h = LIST_ITEM(s->held.next, struct held, link);
 
@@ -49,7 +49,7 @@ static struct held *take_held(struct stream *s)
     return h;
 }
 
-static void free_held(struct held *h)
+static void stream_free_held(struct held *h)
 {
     buf_fini(&h->bytes);
     free(h);
@@ -58,7 +58,7 @@ static void free_held(struct held *h)
 void stream_detach(struct stream *s)
 {
     if (s->conn) {
-        while (!list_empty(&s->held)) free_held(take_held(s));
+        while (!list_empty(&s->held)) stream_free_held(stream_take_held(s));
         s->conn->kept -= s->partial.len;
         (void)map_remove(&s->conn->by_id, &s->id, sizeof s->id);
         list_remove(&s->link);
@@ -77,7 +77,7 @@ struct stream *stream_find(const struct conn *c, uint32_t id)
 
 /* --- out -------------------------------------------------------------------------- */
 
-static bool windowed(const struct stream *s)
+static bool stream_windowed(const struct stream *s)
 {
     return s->conn->class != NET_RAFT;
 }
@@ -85,7 +85,7 @@ static bool windowed(const struct stream *s)
 bool stream_writable(struct stream *s)
 {
     if (s->conn == NULL || s->last_out) return false;
-    if ((!windowed(s) || s->may_send > 0) && conn_writable(s->conn)) return true;
+    if ((!stream_windowed(s) || s->may_send > 0) && conn_writable(s->conn)) return true;
     if (!list_linked(&s->waiting)) list_push_back(&s->conn->waiting, &s->waiting);
     return false;
 }
@@ -111,8 +111,8 @@ void stream_wake(struct conn *c)
 }
 
 /* Cut chain into frames. */
-static enum err send_cut(struct stream *s, struct frame f, const void *head,
-                         size_t head_len, struct evbuffer *chain)
+static enum err stream_send_cut(struct stream *s, struct frame f, const void *head,
+                                size_t head_len, struct evbuffer *chain)
 {
     uint8_t last = f.flags & FRAME_LAST;
 
@@ -130,9 +130,9 @@ static enum err send_cut(struct stream *s, struct frame f, const void *head,
     }
 }
 
-static enum err pack_and_cut(struct stream *s, const struct frame *first,
-                             const void *head, size_t head_len,
-                             const ProtobufCMessage *message, size_t len)
+static enum err stream_pack_and_cut(struct stream *s, const struct frame *first,
+                                    const void *head, size_t head_len,
+                                    const ProtobufCMessage *message, size_t len)
 {
     struct evbuffer *chain = evbuffer_new();
     struct evbuffer_iovec v;
@@ -141,7 +141,7 @@ static enum err pack_and_cut(struct stream *s, const struct frame *first,
     if (chain && evbuffer_reserve_space(chain, (ev_ssize_t)len, &v, 1) == 1) {
         v.iov_len = protobuf_c_message_pack(message, v.iov_base);
         if (evbuffer_commit_space(chain, &v, 1) == 0)
-            e = send_cut(s, *first, head, head_len, chain);
+            e = stream_send_cut(s, *first, head, head_len, chain);
     }
     if (chain) evbuffer_free(chain);
     return e;
@@ -164,11 +164,11 @@ enum err stream_send(struct stream *s, const struct frame *first, const void *he
     }
     f.stream = s->id;
     if (body->packed)
-        e = send_cut(s, f, head, head_len, body->packed);
+        e = stream_send_cut(s, f, head, head_len, body->packed);
     else if (head_len + len <= FRAME_BODY_MAX)
         e = conn_send_packed(s->conn, &f, head, head_len, body->message, len);
     else
-        e = pack_and_cut(s, &f, head, head_len, body->message, len);
+        e = stream_pack_and_cut(s, &f, head, head_len, body->message, len);
     if (e) return e;
     s->may_send -= (int64_t)len;
     if (first->flags & FRAME_LAST) s->last_out = true;
@@ -192,12 +192,12 @@ enum err stream_receive_window(struct stream *s, uint32_t bytes, struct why *why
 /* --- in --------------------------------------------------------------------------- */
 
 /* Give back what the user has taken, not in crumbs. */
-static void give_back(struct stream *s)
+static void stream_give_back(struct stream *s)
 {
     struct frame f = {.kind = FRAME_WINDOW, .stream = s->id};
     uint8_t body[4];
 
-    if (s->conn == NULL || !windowed(s) || s->last_in) return;
+    if (s->conn == NULL || !stream_windowed(s) || s->last_in) return;
     if (s->owed < s->conn->net->limits.window_bytes / 2) return;
     put_le32(body, s->owed);
     s->may_come += s->owed;
@@ -205,25 +205,26 @@ static void give_back(struct stream *s)
     (void)conn_send(s->conn, &f, body, sizeof body);
 }
 
-static void deliver(struct stream *s, const uint8_t *data, size_t len)
+static void stream_deliver(struct stream *s, const uint8_t *data, size_t len)
 {
     s->conn->net->stats.messages_in++;
-    if (windowed(s)) s->owed += (uint32_t)len;
+    if (stream_windowed(s)) s->owed += (uint32_t)len;
     s->delivering = true;
     s->ops->on_message(s, data, len);
     s->delivering = false;
-    if (!s->paused) give_back(s);
+    if (!s->paused) stream_give_back(s);
 }
 
 /* Hand out what is held, as long as the user takes it. */
-static void pump(struct stream *s)
+static void stream_pump(struct stream *s)
 {
     if (s->delivering) return; /* the loop below is further up the stack */
     while (s->conn && !s->paused && !list_empty(&s->held)) {
-        struct held *h = take_held(s); /* first: the user may give the stream up */
+        struct held *h = stream_take_held(s); /* first: the user may give the stream up */
 
-        deliver(s, h->bytes.len ? h->bytes.data : (const uint8_t *)"", h->bytes.len);
-        free_held(h);
+        stream_deliver(s, h->bytes.len ? h->bytes.data : (const uint8_t *)"",
+                       h->bytes.len);
+        stream_free_held(h);
     }
     if (s->conn && !s->paused && s->last_in && !s->last_told && list_empty(&s->held)) {
         s->last_told = true;
@@ -232,7 +233,7 @@ static void pump(struct stream *s)
 }
 
 /* The message is whole: in s->partial. */
-static enum err hold(struct stream *s)
+static enum err stream_hold(struct stream *s)
 {
     struct held *h = malloc(sizeof *h);
 
@@ -246,7 +247,7 @@ static enum err hold(struct stream *s)
 
 /* Into one piece as it comes: to join the parts of a large message at its end would keep
  * everybody waiting. */
-static bool keep_part(struct stream *s, struct evbuffer *in, size_t len)
+static bool stream_keep_part(struct stream *s, struct evbuffer *in, size_t len)
 {
     uint8_t *to = buf_reserve(&s->partial, len);
 
@@ -258,17 +259,17 @@ static bool keep_part(struct stream *s, struct evbuffer *in, size_t len)
 
 /* Any number of streams may each be in the middle of a message; together they may not
  * hold more than a few large ones. */
-static size_t kept_max(const struct conn *c)
+static size_t stream_kept_max(const struct conn *c)
 {
     if (c->place == CONN_GUEST) return 2 * conn_message_max(c);
     return c->net->limits.max_message_bytes + c->net->limits.max_queued_bytes;
 }
 
-static enum err begin_part(struct stream *s, size_t len, struct why *why)
+static enum err stream_begin_part(struct stream *s, size_t len, struct why *why)
 {
     size_t max = conn_message_max(s->conn);
 
-    if (!s->in_message && windowed(s) && s->may_come <= 0)
+    if (!s->in_message && stream_windowed(s) && s->may_come <= 0)
         return why_set(why, ERR_CORRUPT, "stream %u: message beyond the window", s->id);
     if (s->partial.len + len > max)
         return why_set(why, ERR_TOO_BIG, "message is over the limit of %zu bytes", max);
@@ -283,7 +284,7 @@ enum err stream_receive(struct stream *s, const struct frame *f, struct evbuffer
 
     if (s->last_in)
         return why_set(why, ERR_CORRUPT, "stream %u: message after the last", s->id);
-    e = begin_part(s, len, why);
+    e = stream_begin_part(s, len, why);
     if (e) return e;
     s->may_come -= (int64_t)len;
     s->in_message = more;
@@ -295,17 +296,17 @@ enum err stream_receive(struct stream *s, const struct frame *f, struct evbuffer
             len ? evbuffer_pullup(in, (ev_ssize_t)len) : (const uint8_t *)"";
 
         if (data == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-        deliver(s, data, len);
-        pump(s);
+        stream_deliver(s, data, len);
+        stream_pump(s);
         return ERR_OK;
     }
-    if (s->conn->kept + len > kept_max(s->conn))
+    if (s->conn->kept + len > stream_kept_max(s->conn))
         return why_set(why, ERR_BUSY, "too many messages wait on one connection");
     if (!conn_afford(s->conn, len))
         return why_set(why, ERR_BUSY, "clients take too much memory");
-    if (!keep_part(s, in, len) || (!more && hold(s)))
+    if (!stream_keep_part(s, in, len) || (!more && stream_hold(s)))
         return why_set(why, ERR_NOMEM, "out of memory");
-    pump(s);
+    stream_pump(s);
     if (more && s->conn && s->ops->on_part) s->ops->on_part(s);
     return ERR_OK;
 }
@@ -313,7 +314,7 @@ enum err stream_receive(struct stream *s, const struct frame *f, struct evbuffer
 void stream_receive_last(struct stream *s)
 {
     s->last_in = true;
-    pump(s);
+    stream_pump(s);
 }
 
 void stream_pause(struct stream *s)
@@ -326,6 +327,6 @@ void stream_resume(struct stream *s)
     if (!s->paused) return;
     s->paused = false;
     if (s->delivering) return;
-    give_back(s);
-    pump(s);
+    stream_give_back(s);
+    stream_pump(s);
 }

@@ -26,12 +26,12 @@ enum {
     STRONG_WAIT_MS = 300000 /* a strong read comes after whatever is written before it */
 };
 
-static struct request_query *query_of(struct request *c)
+static struct request_query *calls_query_of(struct request *c)
 {
     return LIST_ITEM(c, struct request_query, base);
 }
 
-void request_not_leader(struct node *n, struct request *c)
+void calls_not_leader(struct node *n, struct request *c)
 {
     if (atomic_load(&n->has_leader))
         request_fail(c, ERR_NOT_LEADER, "not leader");
@@ -39,22 +39,22 @@ void request_not_leader(struct node *n, struct request *c)
         request_fail(c, ERR_NO_LEADER, "leader not found");
 }
 
-static bool refuse_closed(struct node *n, struct request *c)
+static bool calls_refuse_closed(struct node *n, struct request *c)
 {
     if (!atomic_load_explicit(&n->open, memory_order_relaxed)) {
         request_fail(c, ERR_NOT_OPEN, "store not open");
         return true;
     }
-    return request_refuse_disowned(n, c);
+    return calls_refuse_disowned(n, c);
 }
 
-bool request_refuse_disowned(struct node *n, struct request *c)
+bool calls_refuse_disowned(struct node *n, struct request *c)
 {
     return atomic_load_explicit(&n->disowned, memory_order_relaxed) &&
-           request_refuse_unsound(n, c);
+           calls_refuse_unsound(n, c);
 }
 
-bool request_refuse_unsound(struct node *n, struct request *c)
+bool calls_refuse_unsound(struct node *n, struct request *c)
 {
     char why[sizeof n->unsound_why];
 
@@ -67,7 +67,7 @@ bool request_refuse_unsound(struct node *n, struct request *c)
 }
 
 /* What a new leader does not keep of the log was never committed. */
-static bool is_unfilled(struct node *n)
+static bool calls_is_unfilled(struct node *n)
 {
     uint64_t to = atomic_load_explicit(&n->unfilled_to, memory_order_relaxed), last;
 
@@ -78,14 +78,14 @@ static bool is_unfilled(struct node *n)
     return false;
 }
 
-bool request_refuse_unfilled(struct node *n, struct request *c)
+bool calls_refuse_unfilled(struct node *n, struct request *c)
 {
     if (atomic_load_explicit(&n->joining, memory_order_relaxed)) {
         request_fail(c, ERR_NOT_READY,
                      "this node is joining its cluster, and has not got all data yet");
         return true;
     }
-    if (!is_unfilled(n)) return false;
+    if (!calls_is_unfilled(n)) return false;
     request_fail(
         c, ERR_NOT_READY,
         node_has_leader(n)
@@ -95,7 +95,7 @@ bool request_refuse_unfilled(struct node *n, struct request *c)
     return true;
 }
 
-static void begin(struct node *n, struct request *c)
+static void calls_begin(struct node *n, struct request *c)
 {
     c->owner = n;
     if (!memccpy(c->served_by, n->o.http_addr, '\0', sizeof c->served_by))
@@ -104,7 +104,7 @@ static void begin(struct node *n, struct request *c)
 
 /* --- writes ----------------------------------------------------------------------- */
 
-static void deliver_execute(struct mail *m, void *arg)
+static void calls_deliver_execute(struct mail *m, void *arg)
 {
     struct node *n = arg;
     struct request_execute *c = LIST_ITEM(m, struct request_execute, base.mail);
@@ -127,7 +127,7 @@ void node_propose(struct node *n, struct request_execute *c, uint8_t type)
         (void)why_set(&why, ERR_TOO_BIG, "the request is too large for the Raft log");
     else if (type == COMMAND_EXECUTE && !c->looked_at)
         (void)!statements_refuse(c->request, &why);
-    if (!why.code && node_post(n, &c->base.mail, deliver_execute)) return;
+    if (!why.code && node_post(n, &c->base.mail, calls_deliver_execute)) return;
     if (!why.code) (void)why_set(&why, ERR_NOT_OPEN, "store not open");
     request_fail(&c->base, why.code, why.text);
 }
@@ -139,16 +139,16 @@ void node_execute(struct node *n, struct request *q)
                 !atomic_load_explicit(&n->disowned, memory_order_relaxed);
 
     if (!open || !atomic_load(&n->is_leader)) {
-        if (!refuse_closed(n, &c->base)) request_not_leader(n, &c->base);
+        if (!calls_refuse_closed(n, &c->base)) calls_not_leader(n, &c->base);
         return;
     }
-    begin(n, &c->base);
+    calls_begin(n, &c->base);
     node_propose(n, c, COMMAND_EXECUTE);
 }
 
 /* --- reads ------------------------------------------------------------------------ */
 
-void request_refuse_late(struct reader_job *j, const char *why)
+void calls_refuse_late(struct reader_job *j, const char *why)
 {
     char text[128];
 
@@ -156,18 +156,18 @@ void request_refuse_late(struct reader_job *j, const char *why)
     request_fail(LIST_ITEM(j, struct request, job), ERR_BUSY, text);
 }
 
-void request_submit(struct node *n, struct request *c, enum reader_kind kind,
-                    void (*run)(struct reader_job *j, struct db_reader *r))
+void calls_submit(struct node *n, struct request *c, enum reader_kind kind,
+                  void (*run)(struct reader_job *j, struct db_reader *r))
 {
     c->job.kind = kind;
     c->job.run = run;
-    c->job.refuse = request_refuse_late;
+    c->job.refuse = calls_refuse_late;
     readers_submit(n->readers, &c->job);
 }
 
 /* False: c has been refused. */
-static bool view_query(struct db_request *out, struct request_query *c,
-                       const struct db_reader *r)
+static bool calls_view_query(struct db_request *out, struct request_query *c,
+                             const struct db_reader *r)
 {
     struct why why = {0};
 
@@ -180,34 +180,34 @@ static bool view_query(struct db_request *out, struct request_query *c,
 }
 
 /* When a reader has to leave c for others. */
-static struct db_stop stop_of(const struct request *c)
+static struct db_stop calls_stop_of(const struct request *c)
 {
     return (struct db_stop){.cancelled = &c->cancelled,
                             .in_the_way = c->job.in_the_way,
                             .awaited = c->job.awaited};
 }
 
-static void read_now(struct reader_job *j, struct db_reader *r)
+static void calls_read_now(struct reader_job *j, struct db_reader *r)
 {
     struct request_query *c = LIST_ITEM(j, struct request_query, base.job);
-    const struct db_stop stop = stop_of(&c->base);
+    const struct db_stop stop = calls_stop_of(&c->base);
     struct db_request req;
 
     /* What it has waited for may be gone by now: the node heals from an older snapshot. */
-    if (request_refuse_unsound(c->base.owner, &c->base)) return;
-    if (!view_query(&req, c, r)) return;
+    if (calls_refuse_unsound(c->base.owner, &c->base)) return;
+    if (!calls_view_query(&req, c, r)) return;
     c->base.sink->pace = SINK_WAITS;
     c->base.why.code = db_reader_query(r, &req, &stop, c->base.sink, &c->base.why);
     c->base.settled(&c->base);
 }
 
 /* Member's resume: what the read had to wait for has been applied. */
-static void resume_read(struct request *c, void *owner)
+static void calls_resume_read(struct request *c, void *owner)
 {
-    request_submit(owner, c, READER_READ, read_now);
+    calls_submit(owner, c, READER_READ, calls_read_now);
 }
 
-static void deliver_ready_read(struct mail *m, void *arg)
+static void calls_deliver_ready_read(struct mail *m, void *arg)
 {
     struct node *n = arg;
 
@@ -215,26 +215,27 @@ static void deliver_ready_read(struct mail *m, void *arg)
                       node_now_ms(n));
 }
 
-static uint64_t read_wait_ms(const struct request_query *c, uint64_t otherwise)
+static uint64_t calls_read_wait_ms(const struct request_query *c, uint64_t otherwise)
 {
     int64_t timeout_ns = c->request->linearizable_timeout_ns;
 
     return timeout_ns > 0 ? (uint64_t)timeout_ns / 1000000 : otherwise;
 }
 
-static void deliver_strong(struct mail *m, void *arg)
+static void calls_deliver_strong(struct mail *m, void *arg)
 {
     struct node *n = arg;
-    struct request_query *c = query_of(LIST_ITEM(m, struct request, mail));
+    struct request_query *c = calls_query_of(LIST_ITEM(m, struct request, mail));
 
-    member_propose_query(n->member, c, read_wait_ms(c, STRONG_WAIT_MS), node_now_ms(n));
+    member_propose_query(n->member, c, calls_read_wait_ms(c, STRONG_WAIT_MS),
+                         node_now_ms(n));
 }
 
-static void deliver_linearizable(struct mail *m, void *arg)
+static void calls_deliver_linearizable(struct mail *m, void *arg)
 {
     struct node *n = arg;
-    struct request_query *c = query_of(LIST_ITEM(m, struct request, mail));
-    uint64_t wait_ms = read_wait_ms(c, DEFAULT_WAIT_MS);
+    struct request_query *c = calls_query_of(LIST_ITEM(m, struct request, mail));
+    uint64_t wait_ms = calls_read_wait_ms(c, DEFAULT_WAIT_MS);
 
     /* The first such read of a term goes through the log, as the reference does it:
      * clients see its raft_index. */
@@ -245,7 +246,7 @@ static void deliver_linearizable(struct mail *m, void *arg)
 }
 
 /* A leader whose lease has ended may have been paused, and another one elected. */
-static bool stale(struct node *n, const Rqlite__QueryRequest *q)
+static bool calls_stale(struct node *n, const Rqlite__QueryRequest *q)
 {
     uint64_t as_of, now;
 
@@ -257,48 +258,49 @@ static bool stale(struct node *n, const Rqlite__QueryRequest *q)
 }
 
 /* On reader r, if we are on one already and may keep it; else on whichever is free. */
-static void read_soon(struct node *n, struct request_query *c, struct db_reader *r)
+static void calls_read_soon(struct node *n, struct request_query *c, struct db_reader *r)
 {
     if (r && readers_may_read(n->readers, &c->base.job))
-        read_now(&c->base.job, r);
+        calls_read_now(&c->base.job, r);
     else
-        resume_read(&c->base, n);
+        calls_resume_read(&c->base, n);
 }
 
 /* level: what it comes to on this node (auto has been resolved). */
-static void serve_read(struct node *n, struct request_query *c, Rqlite__Level level,
-                       struct db_reader *r)
+static void calls_serve_read(struct node *n, struct request_query *c, Rqlite__Level level,
+                             struct db_reader *r)
 {
     void (*deliver)(struct mail * m, void *node) = NULL;
 
     if (level == RQLITE__LEVEL__NONE) {
-        if (request_refuse_unsound(n, &c->base) || request_refuse_unfilled(n, &c->base))
+        if (calls_refuse_unsound(n, &c->base) || calls_refuse_unfilled(n, &c->base))
             return;
-        if (stale(n, c->request))
+        if (calls_stale(n, c->request))
             request_fail(&c->base, ERR_STALE, "stale read");
         else
-            read_soon(n, c, r);
+            calls_read_soon(n, c, r);
         return;
     }
     if (!atomic_load(&n->is_leader)) {
-        request_not_leader(n, &c->base);
+        calls_not_leader(n, &c->base);
         return;
     }
     if (level == RQLITE__LEVEL__WEAK && !atomic_load(&n->caught_up)) {
-        deliver = deliver_ready_read;
+        deliver = calls_deliver_ready_read;
     } else if (level == RQLITE__LEVEL__WEAK &&
                node_now_ms(n) < atomic_load(&n->lease_end_ms)) {
-        read_soon(n, c, r);
+        calls_read_soon(n, c, r);
         return;
     } else { /* weak, too, if others may lead by now: the node thread may be stuck */
-        deliver = level == RQLITE__LEVEL__STRONG ? deliver_strong : deliver_linearizable;
+        deliver = level == RQLITE__LEVEL__STRONG ? calls_deliver_strong
+                                                 : calls_deliver_linearizable;
     }
-    c->base.resume = resume_read;
+    c->base.resume = calls_resume_read;
     if (!node_post(n, &c->base.mail, deliver))
         request_fail(&c->base, ERR_NOT_OPEN, "store not open");
 }
 
-static Rqlite__Level resolve_level(const struct node *n, Rqlite__Level level)
+static Rqlite__Level calls_resolve_level(const struct node *n, Rqlite__Level level)
 {
     if (level != RQLITE__LEVEL__AUTO) return level;
     return n->o.non_voter ? RQLITE__LEVEL__NONE : RQLITE__LEVEL__WEAK;
@@ -307,14 +309,14 @@ static Rqlite__Level resolve_level(const struct node *n, Rqlite__Level level)
 void node_query(struct node *n, struct request *q)
 {
     struct request_query *c = LIST_ITEM(q, struct request_query, base);
-    if (refuse_closed(n, &c->base)) return;
-    begin(n, &c->base);
-    serve_read(n, c, resolve_level(n, c->request->level), NULL);
+    if (calls_refuse_closed(n, &c->base)) return;
+    calls_begin(n, &c->base);
+    calls_serve_read(n, c, calls_resolve_level(n, c->request->level), NULL);
 }
 
 /* --- /db/request: reads or writes, which only a look at the database tells -------- */
 
-static void write_done(struct request *w)
+static void calls_write_done(struct request *w)
 {
     struct request_query *c = LIST_ITEM(w, struct request_query, write.base);
 
@@ -324,7 +326,7 @@ static void write_done(struct request *w)
     c->base.settled(&c->base);
 }
 
-static void request_writes(struct node *n, struct request_query *c)
+static void calls_request_writes(struct node *n, struct request_query *c)
 {
     Rqlite__ExecuteRequest x = RQLITE__EXECUTE_REQUEST__INIT;
     const Rqlite__QueryRequest *q = c->request;
@@ -347,49 +349,49 @@ static void request_writes(struct node *n, struct request_query *c)
         return;
     }
     c->writes = true;
-    c->write.base.settled = write_done;
+    c->write.base.settled = calls_write_done;
     c->write.base.why = (struct why){0}; /* the call may have been here before */
     c->write.base.sink = c->base.sink;
     node_execute(n, &c->write.base);
 }
 
-static void request_on_reader(struct reader_job *j, struct db_reader *r)
+static void calls_request_on_reader(struct reader_job *j, struct db_reader *r)
 {
     struct request_query *c = LIST_ITEM(j, struct request_query, base.job);
     struct node *n = c->base.owner;
-    Rqlite__Level level = resolve_level(n, c->request->level);
-    const struct db_stop stop = stop_of(&c->base);
+    Rqlite__Level level = calls_resolve_level(n, c->request->level);
+    const struct db_stop stop = calls_stop_of(&c->base);
     struct db_request req;
     bool reads;
 
     if (atomic_load(&n->unsound)) { /* nothing here can tell reads from writes */
         if (level != RQLITE__LEVEL__NONE && !atomic_load(&n->is_leader))
-            request_not_leader(n, &c->base);
-        else if (!request_refuse_unsound(n, &c->base))
+            calls_not_leader(n, &c->base);
+        else if (!calls_refuse_unsound(n, &c->base))
             node_request(n, &c->base);
         return;
     }
-    if (level == RQLITE__LEVEL__NONE && request_refuse_unfilled(n, &c->base)) return;
-    if (!view_query(&req, c, r)) return;
+    if (level == RQLITE__LEVEL__NONE && calls_refuse_unfilled(n, &c->base)) return;
+    if (!calls_view_query(&req, c, r)) return;
     if (db_reader_is_read_only(r, &req, &stop, &reads, &c->base.why))
         c->base.settled(&c->base);
     else if (reads)
-        serve_read(n, c, level, r);
+        calls_serve_read(n, c, level, r);
     else
-        request_writes(n, c);
+        calls_request_writes(n, c);
 }
 
 void node_request(struct node *n, struct request *q)
 {
     struct request_query *c = LIST_ITEM(q, struct request_query, base);
-    if (refuse_closed(n, &c->base)) return;
-    begin(n, &c->base);
-    request_submit(n, &c->base, READER_FIRST, request_on_reader);
+    if (calls_refuse_closed(n, &c->base)) return;
+    calls_begin(n, &c->base);
+    calls_submit(n, &c->base, READER_FIRST, calls_request_on_reader);
 }
 
 /* --- the rest --------------------------------------------------------------------- */
 
-static void analyze_on_reader(struct reader_job *j, struct db_reader *r)
+static void calls_analyze_on_reader(struct reader_job *j, struct db_reader *r)
 {
     struct request_analyze *c = LIST_ITEM(j, struct request_analyze, base.job);
 
@@ -397,7 +399,7 @@ static void analyze_on_reader(struct reader_job *j, struct db_reader *r)
         request_fail(&c->base, ERR_IO, "no read connection");
         return;
     }
-    const struct db_stop stop = stop_of(&c->base);
+    const struct db_stop stop = calls_stop_of(&c->base);
 
     (void)!db_reader_check_syntax(r, c->sql, c->n, &stop, c->errors, &c->base.why);
     c->base.settled(&c->base);
@@ -406,9 +408,9 @@ static void analyze_on_reader(struct reader_job *j, struct db_reader *r)
 void node_analyze(struct node *n, struct request *q)
 {
     struct request_analyze *c = LIST_ITEM(q, struct request_analyze, base);
-    if (refuse_closed(n, &c->base)) return;
+    if (calls_refuse_closed(n, &c->base)) return;
     c->base.owner = n;
-    request_submit(n, &c->base, READER_FIRST, analyze_on_reader);
+    calls_submit(n, &c->base, READER_FIRST, calls_analyze_on_reader);
 }
 
 enum err node_nodes(struct node *n, struct request_nodes *c)
@@ -460,7 +462,8 @@ struct probe {
     struct why *why;
 };
 
-static void probe_failed(struct row_sink *s, bool read_side, const char *text, size_t len)
+static void calls_probe_failed(struct row_sink *s, bool read_side, const char *text,
+                               size_t len)
 {
     (void)read_side;
     (void)why_set(LIST_ITEM(s, struct probe, sink)->why, ERR_SQL, "%.*s", (int)len, text);
@@ -470,10 +473,10 @@ static const struct row_sink_ops probe_ops = {.columns = null_columns,
                                               .row = null_row,
                                               .rows_end = null_rows_end,
                                               .written = null_written,
-                                              .failed = probe_failed,
-                                              .request_failed = probe_failed};
+                                              .failed = calls_probe_failed,
+                                              .request_failed = calls_probe_failed};
 
-static void ready_on_reader(struct reader_job *j, struct db_reader *r)
+static void calls_ready_on_reader(struct reader_job *j, struct db_reader *r)
 {
     struct request_ready *c = LIST_ITEM(j, struct request_ready, base.job);
     const struct db_stmt select_1 = {.sql = "SELECT 1", .sql_len = 8};
@@ -488,9 +491,9 @@ static void ready_on_reader(struct reader_job *j, struct db_reader *r)
     c->base.settled(&c->base);
 }
 
-static void ready_applied(struct request *c, void *owner)
+static void calls_ready_applied(struct request *c, void *owner)
 {
-    request_submit(owner, c, READER_FIRST, ready_on_reader);
+    calls_submit(owner, c, READER_FIRST, calls_ready_on_reader);
 }
 
 bool node_is_filled(struct node *n)
@@ -498,10 +501,10 @@ bool node_is_filled(struct node *n)
     uint64_t first = atomic_load(&n->first_commit);
 
     if (atomic_load(&n->is_leader)) return atomic_load(&n->caught_up);
-    return first > 0 && applier_index(n->applier) >= first && !is_unfilled(n);
+    return first > 0 && applier_index(n->applier) >= first && !calls_is_unfilled(n);
 }
 
-static void explain_turned_away(struct node *n, struct why *why)
+static void calls_explain_turned_away(struct node *n, struct why *why)
 {
     pthread_mutex_lock(&n->lock);
     (void)why_set(why, ERR_NOT_READY,
@@ -511,7 +514,7 @@ static void explain_turned_away(struct node *n, struct why *why)
     pthread_mutex_unlock(&n->lock);
 }
 
-static void deliver_ready(struct mail *m, void *arg)
+static void calls_deliver_ready(struct mail *m, void *arg)
 {
     struct node *n = arg;
     struct request *c = LIST_ITEM(m, struct request, mail);
@@ -530,7 +533,7 @@ static void deliver_ready(struct mail *m, void *arg)
         c->settled(c);
     } else if (atomic_load(&n->turned_away)) {
         r->stage = READY_STORE;
-        explain_turned_away(n, &c->why);
+        calls_explain_turned_away(n, &c->why);
         c->settled(c);
     } else if (atomic_load(&n->joining) || !node_is_filled(n)) {
         r->stage = READY_STORE;
@@ -540,10 +543,10 @@ static void deliver_ready(struct mail *m, void *arg)
 
         if (r->sync_index > index) index = r->sync_index;
         r->stage = READY_SYNC; /* should the wait end in a time-out */
-        c->resume = ready_applied;
+        c->resume = calls_ready_applied;
         member_wait_applied(n->member, c, index, timeout_ms, node_now_ms(n));
     } else {
-        ready_applied(c, n);
+        calls_ready_applied(c, n);
     }
 }
 
@@ -560,7 +563,7 @@ void node_waits_for(struct node *n, const char *text)
     pthread_mutex_unlock(&n->lock);
 }
 
-static void why_no_leader(struct node *n, char *out, size_t size)
+static void calls_why_no_leader(struct node *n, char *out, size_t size)
 {
     node_why_no_leader(n, out, size);
     if (out[0]) return;
@@ -574,11 +577,11 @@ void node_explain_no_leader(struct node *n, struct why *why)
     char reason[sizeof why->text];
 
     if (why->code != ERR_NO_LEADER) return;
-    why_no_leader(n, reason, sizeof reason);
+    calls_why_no_leader(n, reason, sizeof reason);
     if (reason[0]) (void)why_set(why, ERR_NO_LEADER, "leader not found: %.490s", reason);
 }
 
-static void ready_meanwhile(struct request *request, void *owner)
+static void calls_ready_meanwhile(struct request *request, void *owner)
 {
     struct request_ready *c = LIST_ITEM(request, struct request_ready, base);
 
@@ -598,15 +601,15 @@ void node_ready(struct node *n, struct request *q)
     }
     if (!node_has_leader(n)) {
         c->stage = READY_NO_LEADER;
-        why_no_leader(n, c->base.why.text, sizeof c->base.why.text);
+        calls_why_no_leader(n, c->base.why.text, sizeof c->base.why.text);
         c->base.settled(&c->base);
         return;
     }
     if (room_hangs(&n->room)) {
-        ready_meanwhile(&c->base, n);
+        calls_ready_meanwhile(&c->base, n);
         return;
     }
-    if (!node_ask(n, &c->base, deliver_ready, ready_meanwhile)) {
+    if (!node_ask(n, &c->base, calls_deliver_ready, calls_ready_meanwhile)) {
         c->stage = READY_NO_LEADER;
         c->base.settled(&c->base);
     }
@@ -615,7 +618,7 @@ void node_ready(struct node *n, struct request *q)
 /* --- membership and leadership ---------------------------------------------------- */
 
 /* Its place; DISMISSED_MAX: there is none. */
-static size_t find_dismissed(const struct node *n, uint64_t id)
+static size_t calls_find_dismissed(const struct node *n, uint64_t id)
 {
     size_t i = 0;
 
@@ -623,9 +626,9 @@ static size_t find_dismissed(const struct node *n, uint64_t id)
     return i;
 }
 
-static void note_dismissed(struct node *n, uint64_t id, uint64_t ms_ago)
+static void calls_note_dismissed(struct node *n, uint64_t id, uint64_t ms_ago)
 {
-    size_t i = find_dismissed(n, id);
+    size_t i = calls_find_dismissed(n, id);
 
     if (i == DISMISSED_MAX) i = n->n_gone++ % DISMISSED_MAX;
     n->gone[i].id = id;
@@ -634,7 +637,7 @@ static void note_dismissed(struct node *n, uint64_t id, uint64_t ms_ago)
 
 bool node_has_dismissed(const struct node *n, const char *id, uint64_t ms)
 {
-    size_t i = find_dismissed(n, fnv_text(FNV_BEGIN, id));
+    size_t i = calls_find_dismissed(n, fnv_text(FNV_BEGIN, id));
 
     return i < DISMISSED_MAX && node_now_ms(n) - n->gone[i].ms <= ms;
 }
@@ -644,7 +647,7 @@ void calls_forget_dismissed(struct node *n)
     const struct raft_config *c = raft_config(n->raft);
 
     for (size_t m = 0; m < c->n; m++) {
-        size_t i = find_dismissed(n, fnv_text(FNV_BEGIN, c->members[m].id));
+        size_t i = calls_find_dismissed(n, fnv_text(FNV_BEGIN, c->members[m].id));
 
         if (i < DISMISSED_MAX) n->gone[i].id = 0;
     }
@@ -667,11 +670,11 @@ void calls_hear_dismissed(struct node *n, const struct raft_message *m)
 {
     bool leads = m->type == RAFT_MSG_APPEND || m->type == RAFT_MSG_TIMEOUT_NOW;
 
-    if (leads && m->dismissed) note_dismissed(n, m->dismissed, m->dismissed_ms);
+    if (leads && m->dismissed) calls_note_dismissed(n, m->dismissed, m->dismissed_ms);
 }
 
 /* What has been applied at its index is the change only if it is of the same term. */
-static void changed_resume(struct request *c, void *owner)
+static void calls_changed_resume(struct request *c, void *owner)
 {
     struct node *n = owner;
     const struct request_change *x = LIST_ITEM(c, struct request_change, base);
@@ -682,7 +685,7 @@ static void changed_resume(struct request *c, void *owner)
         request_fail(c, ERR_LEADERSHIP_LOST, "leadership lost while committing log");
 }
 
-static void refuse_change(struct node *n, struct request_change *x, enum err e)
+static void calls_refuse_change(struct node *n, struct request_change *x, enum err e)
 {
     struct raft_peer_view p;
     struct why why;
@@ -701,7 +704,7 @@ static void refuse_change(struct node *n, struct request_change *x, enum err e)
 
 /* False: it has to wait for another change, for an entry of the leader's own term, for a
  * transfer to end, or until a new leader knows who answers. */
-static bool begin_change(struct node *n, struct request *c)
+static bool calls_begin_change(struct node *n, struct request *c)
 {
     struct request_change *x = LIST_ITEM(c, struct request_change, base);
     const struct raft_change change = {.op =
@@ -715,13 +718,13 @@ static bool begin_change(struct node *n, struct request *c)
 
     if (e == ERR_BUSY || e == ERR_NOT_READY || e == ERR_TRANSFER) return false;
     if (e == ERR_NOT_LEADER) {
-        request_not_leader(n, c);
+        calls_not_leader(n, c);
     } else if (e) {
-        refuse_change(n, x, e);
+        calls_refuse_change(n, x, e);
     } else {
         x->index = index;
         x->term = raft_term(n->raft);
-        c->resume = changed_resume;
+        c->resume = calls_changed_resume;
         member_wait_applied(n->member, c, index, DEFAULT_WAIT_MS, node_now_ms(n));
     }
     return true;
@@ -740,7 +743,7 @@ void calls_changes(struct node *n)
         if (now - c->since_ms >= DEFAULT_WAIT_MS) {
             request_fail(c, ERR_TIMEOUT,
                          "timed out waiting for a change of configuration");
-        } else if (!begin_change(n, c)) {
+        } else if (!calls_begin_change(n, c)) {
             c->next = n->changes;
             n->changes = c;
             break;
@@ -764,7 +767,7 @@ void calls_changes_fail(struct node *n)
     }
 }
 
-static void deliver_change(struct mail *m, void *arg)
+static void calls_deliver_change(struct mail *m, void *arg)
 {
     struct node *n = arg;
     struct request *c = LIST_ITEM(m, struct request, mail), **end = &n->changes;
@@ -782,17 +785,17 @@ static void deliver_change(struct mail *m, void *arg)
 
 void node_change(struct node *n, struct request_change *c)
 {
-    if (refuse_closed(n, &c->base)) return;
+    if (calls_refuse_closed(n, &c->base)) return;
     if (!atomic_load(&n->is_leader)) {
-        request_not_leader(n, &c->base);
+        calls_not_leader(n, &c->base);
         return;
     }
-    begin(n, &c->base);
-    if (!node_post(n, &c->base.mail, deliver_change))
+    calls_begin(n, &c->base);
+    if (!node_post(n, &c->base.mail, calls_deliver_change))
         request_fail(&c->base, ERR_NOT_OPEN, "store not open");
 }
 
-static void remove_done(struct request *x)
+static void calls_remove_done(struct request *x)
 {
     struct request_remove *c = LIST_ITEM(x, struct request_remove, change.base);
     struct node *n = x->owner;
@@ -802,7 +805,7 @@ static void remove_done(struct request *x)
     else if (x->why.code == ERR_OK)
         logger_info(n->o.logger, "store", "node %s removed successfully", c->id);
     if (x->why.code == ERR_OK && !c->leaves) {
-        note_dismissed(n, fnv_text(FNV_BEGIN, c->id), 0);
+        calls_note_dismissed(n, fnv_text(FNV_BEGIN, c->id), 0);
         if (strcmp(c->id, n->o.id) == 0) atomic_store(&n->dismissed, true);
     }
     c->base.why = x->why;
@@ -812,10 +815,10 @@ static void remove_done(struct request *x)
 void node_remove(struct node *n, struct request *q)
 {
     struct request_remove *c = LIST_ITEM(q, struct request_remove, base);
-    begin(n, &c->base);
+    calls_begin(n, &c->base);
     logger_info(n->o.logger, "store", "received request to remove node %s", c->id);
     c->change.id = c->id;
-    c->change.base.settled = remove_done;
+    c->change.base.settled = calls_remove_done;
     c->change.base.why = (struct why){0};
     c->change.base.owner = n;
     node_change(n, &c->change);
@@ -835,14 +838,14 @@ void calls_handed_over(struct node *n, enum err code, const char *text)
 }
 
 /* The last one that began to wait. */
-static void hand_over_refused(struct node *n, enum err e)
+static void calls_hand_over_refused(struct node *n, enum err e)
 {
     struct request *c = n->handing_over;
     struct request_step_down *s = LIST_ITEM(c, struct request_step_down, base);
 
     n->handing_over = c->next;
     if (e == ERR_NOT_LEADER)
-        request_not_leader(n, c);
+        calls_not_leader(n, c);
     else if (e == ERR_TRANSFER)
         request_fail(c, e, "leadership transfer in progress");
     else if (!s->wait && s->id == NULL)
@@ -851,7 +854,7 @@ static void hand_over_refused(struct node *n, enum err e)
         request_fail(c, e, "cannot find peer");
 }
 
-static void deliver_step_down(struct mail *m, void *arg)
+static void calls_deliver_step_down(struct mail *m, void *arg)
 {
     struct node *n = arg;
     struct request *c = LIST_ITEM(m, struct request, mail);
@@ -878,7 +881,7 @@ static void deliver_step_down(struct mail *m, void *arg)
     n->handing_over = c;
     e = member_transfer(n->member, s->id, node_now_ms(n));
     if (e && n->handing_over == c)
-        hand_over_refused(n, e);
+        calls_hand_over_refused(n, e);
     else if (n->handing_over == c && !s->wait) { /* else c is its caller's again */
         n->handing_over = c->next;
         c->settled(c);
@@ -888,19 +891,19 @@ static void deliver_step_down(struct mail *m, void *arg)
 void node_step_down(struct node *n, struct request *q)
 {
     struct request_step_down *c = LIST_ITEM(q, struct request_step_down, base);
-    if (refuse_closed(n, &c->base)) return;
+    if (calls_refuse_closed(n, &c->base)) return;
     if (!atomic_load(&n->is_leader)) {
-        request_not_leader(n, &c->base);
+        calls_not_leader(n, &c->base);
         return;
     }
-    begin(n, &c->base);
-    if (!node_post(n, &c->base.mail, deliver_step_down))
+    calls_begin(n, &c->base);
+    if (!node_post(n, &c->base.mail, calls_deliver_step_down))
         request_fail(&c->base, ERR_NOT_OPEN, "store not open");
 }
 
 /* --- snapshots -------------------------------------------------------------------- */
 
-static void deliver_snapshot(struct mail *m, void *arg)
+static void calls_deliver_snapshot(struct mail *m, void *arg)
 {
     struct node *n = arg;
 
@@ -910,12 +913,12 @@ static void deliver_snapshot(struct mail *m, void *arg)
 void node_snapshot(struct node *n, struct request *q)
 {
     struct request_snapshot *c = LIST_ITEM(q, struct request_snapshot, base);
-    if (refuse_closed(n, &c->base)) return;
-    if (!node_post(n, &c->base.mail, deliver_snapshot))
+    if (calls_refuse_closed(n, &c->base)) return;
+    if (!node_post(n, &c->base.mail, calls_deliver_snapshot))
         request_fail(&c->base, ERR_NOT_OPEN, "store not open");
 }
 
-static void deliver_reap(struct mail *m, void *arg)
+static void calls_deliver_reap(struct mail *m, void *arg)
 {
     struct node *n = arg;
 
@@ -925,14 +928,14 @@ static void deliver_reap(struct mail *m, void *arg)
 void node_reap(struct node *n, struct request *q)
 {
     struct request_reap *c = LIST_ITEM(q, struct request_reap, base);
-    if (refuse_closed(n, &c->base)) return;
-    if (!node_post(n, &c->base.mail, deliver_reap))
+    if (calls_refuse_closed(n, &c->base)) return;
+    if (!node_post(n, &c->base.mail, calls_deliver_reap))
         request_fail(&c->base, ERR_NOT_OPEN, "store not open");
 }
 
 /* --- status: the node thread's part, then a reader's ------------------------------ */
 
-static void status_on_reader(struct reader_job *j, struct db_reader *r)
+static void calls_status_on_reader(struct reader_job *j, struct db_reader *r)
 {
     struct request_status *c = LIST_ITEM(j, struct request_status, base.job);
 
@@ -940,7 +943,7 @@ static void status_on_reader(struct reader_job *j, struct db_reader *r)
     c->base.settled(&c->base);
 }
 
-static void deliver_status(struct mail *m, void *arg)
+static void calls_deliver_status(struct mail *m, void *arg)
 {
     struct node *n = arg;
     struct request_status *c = LIST_ITEM(m, struct request_status, base.mail);
@@ -950,11 +953,11 @@ static void deliver_status(struct mail *m, void *arg)
     if (room_hangs(&n->room)) /* a reader would look at files */
         c->base.settled(&c->base);
     else
-        request_submit(n, &c->base, READER_FIRST, status_on_reader);
+        calls_submit(n, &c->base, READER_FIRST, calls_status_on_reader);
 }
 
 /* The node thread knows the rest. */
-static void status_meanwhile(struct request *request, void *owner)
+static void calls_status_meanwhile(struct request *request, void *owner)
 {
     struct request_status *c = LIST_ITEM(request, struct request_status, base);
     struct doc *store = doc_add_object(c->into, "store");
@@ -968,7 +971,8 @@ void node_status(struct node *n, struct request *q)
 {
     struct request_status *c = LIST_ITEM(q, struct request_status, base);
     c->base.owner = n;
-    if (atomic_load(&n->open) && node_ask(n, &c->base, deliver_status, status_meanwhile))
+    if (atomic_load(&n->open) &&
+        node_ask(n, &c->base, calls_deliver_status, calls_status_meanwhile))
         return;
     doc_add_bool(doc_add_object(c->into, "store"), "open", false);
     c->base.settled(&c->base);

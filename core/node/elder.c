@@ -63,7 +63,7 @@ void elder_keep_rules(struct node *n)
 }
 
 /* The voter with the oldest SQLite, if that is older than ours; NULL: there is none. */
-static const char *oldest(const struct node *n, uint64_t now_ms)
+static const char *elder_oldest(const struct node *n, uint64_t now_ms)
 {
     uint32_t least = elder_number(db_sqlite_version());
     struct raft_peer_view p;
@@ -91,7 +91,7 @@ void elder_hand_over(struct node *n)
     if (raft_role(n->raft) != RAFT_LEADER || n->peers == NULL) return;
     if (now < n->elder_ms || !member_caught_up(n->member)) return;
     n->elder_ms = now + LOOK_MS;
-    to = oldest(n, now);
+    to = elder_oldest(n, now);
     if (to == NULL) return;
     snprintf(id, sizeof id, "%s", to);
     n->elder_ms = now + AGAIN_MS;

@@ -7,7 +7,7 @@
 #include "core/node/internal.h"
 #include "core/transport/peers.h"
 
-static void add_peer(struct node *n, struct doc *list, const struct node_peer *p)
+static void figures_add_peer(struct node *n, struct doc *list, const struct node_peer *p)
 {
     struct doc *d = doc_add_object(list, NULL);
     uint64_t last = raft_last_index(n->raft);
@@ -21,7 +21,7 @@ static void add_peer(struct node *n, struct doc *list, const struct node_peer *p
 }
 
 /* The Raft port. */
-static void add_net(struct node *n, struct doc *into)
+static void figures_add_net(struct node *n, struct doc *into)
 {
     struct net_stats s;
 
@@ -41,7 +41,7 @@ static void add_net(struct node *n, struct doc *into)
 }
 
 /* Of the newest entry applied; or of one that takes longer than that. */
-static uint64_t lag_ns(const struct node *n)
+static uint64_t figures_lag_ns(const struct node *n)
 {
     uint64_t lag = atomic_load(&n->lag_ns), since = atomic_load(&n->applying_ns);
     uint64_t now = clock_mono_ns(n->o.clock);
@@ -54,11 +54,11 @@ struct peer_list {
     struct doc *into;
 };
 
-static void each_peer(void *arg, const struct node_peer *p)
+static void figures_each_peer(void *arg, const struct node_peer *p)
 {
     struct peer_list *l = arg;
 
-    add_peer(l->node, l->into, p);
+    figures_add_peer(l->node, l->into, p);
 }
 
 void figures_from_node(struct node *n, struct doc *store)
@@ -69,15 +69,15 @@ void figures_from_node(struct node *n, struct doc *store)
     struct peer_list peers = {n, doc_add_array(d, "peers")};
     struct readers_stats rs;
 
-    if (leader) node_each_peer(n, each_peer, &peers);
+    if (leader) node_each_peer(n, figures_each_peer, &peers);
     doc_add_bool(d, "leader_known", raft_leader(n->raft)[0] != '\0');
     if (leader)
         doc_add_real(d, "last_contact_seconds", 0);
     else if (heard_ms != 0)
         doc_add_real(d, "last_contact_seconds",
                      now_ms > heard_ms ? (double)(now_ms - heard_ms) / 1e3 : 0);
-    doc_add_real(d, "apply_lag_seconds", (double)lag_ns(n) / 1e9);
-    add_net(n, doc_add_object(d, "net"));
+    doc_add_real(d, "apply_lag_seconds", (double)figures_lag_ns(n) / 1e9);
+    figures_add_net(n, doc_add_object(d, "net"));
     readers_stats(n->readers, &rs);
     doc_add_uint(d, "readers", rs.threads);
     doc_add_uint(d, "readers_busy", rs.busy);

@@ -156,7 +156,7 @@ struct node {
     } said;
     _Atomic uint64_t leader_lost_ms; /* there was one until then; 0 = there never was */
     /* The database was empty at the start, and the log ended there; 0 = it was not, or all
-     * that is applied now (request_refuse_unfilled()). */
+     * that is applied now (calls_refuse_unfilled()). */
     _Atomic uint64_t unfilled_to;
     atomic_bool failed;
     atomic_bool joining;  /* not ready yet, whatever else is so */
@@ -199,21 +199,21 @@ static inline uint64_t node_now_ms(const struct node *n)
 }
 
 /* Have a reader's thread do something for it. */
-void request_submit(struct node *n, struct request *c, enum reader_kind kind,
-                    void (*run)(struct reader_job *j, struct db_reader *r));
+void calls_submit(struct node *n, struct request *c, enum reader_kind kind,
+                  void (*run)(struct reader_job *j, struct db_reader *r));
 /* Fail the request of a job that has waited too long; why: for what. */
-void request_refuse_late(struct reader_job *j, const char *why);
+void calls_refuse_late(struct reader_job *j, const char *why);
 /* Fail a request, because another node leads, or nobody. */
-void request_not_leader(struct node *n, struct request *c);
+void calls_not_leader(struct node *n, struct request *c);
 /* True: it has failed, since the database here is not what was agreed (heal.h). */
-bool request_refuse_unsound(struct node *n, struct request *c);
+bool calls_refuse_unsound(struct node *n, struct request *c);
 /* The same while a node that was just started has none of the data in its log: an empty
  * database must not be taken for what there is. */
-bool request_refuse_unfilled(struct node *n, struct request *c);
+bool calls_refuse_unfilled(struct node *n, struct request *c);
 /* What the leader had committed when this node first heard it, or this node when it began to
  * lead, is applied.  Any thread. */
 bool node_is_filled(struct node *n);
-bool request_refuse_disowned(struct node *n, struct request *c); /* by node_disown() */
+bool calls_refuse_disowned(struct node *n, struct request *c); /* by node_disown() */
 
 /* Changes of membership that wait, one at a time: try the next, drop what has waited too
  * long.  After each turn, and at the deadline.  Node thread, as the next. */

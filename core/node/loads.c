@@ -29,7 +29,7 @@ enum { CHUNK_BYTES = 1 << 20, CHUNKS_UNDER_WAY = 16, CHUNKS_UNDER_WAY_MIN = 4 };
 static const uint64_t SLOW_CHUNK_NS = 500000000;
 
 /* A name in the scratch directory that nobody else uses. */
-static void scratch_path(struct node *n, char *out, size_t size, const char *what)
+static void loads_scratch_path(struct node *n, char *out, size_t size, const char *what)
 {
     static _Atomic unsigned serial;
 
@@ -40,7 +40,7 @@ static void scratch_path(struct node *n, char *out, size_t size, const char *wha
 
 /* --- turns ------------------------------------------------------------------------- */
 
-static void end_turn(struct node *n, struct turns *t)
+static void loads_end_turn(struct node *n, struct turns *t)
 {
     struct request *next = turns_end(t);
 
@@ -49,9 +49,9 @@ static void end_turn(struct node *n, struct turns *t)
 
 /* Each may hold a large row several times, as text or for an index that is checked.  So not
  * all that come together run together [T3]. */
-static void submit_job(struct node *n, struct turns *t, struct request *c,
-                       void (*run)(struct reader_job *j, struct db_reader *r),
-                       void (*refuse)(struct reader_job *j, const char *why))
+static void loads_submit_job(struct node *n, struct turns *t, struct request *c,
+                             void (*run)(struct reader_job *j, struct db_reader *r),
+                             void (*refuse)(struct reader_job *j, const char *why))
 {
     c->job.kind = READER_FILE;
     c->job.run = run;
@@ -66,7 +66,7 @@ struct copying {
     const char *path;
 };
 
-static void on_copied(void *arg, uint64_t bytes, uint64_t size)
+static void loads_on_copied(void *arg, uint64_t bytes, uint64_t size)
 {
     const struct copying *w = arg;
     struct request_backup *c = w->request;
@@ -78,7 +78,8 @@ static void on_copied(void *arg, uint64_t bytes, uint64_t size)
     if (c->fd >= 0) c->on_copied(c, bytes);
 }
 
-static void make_backup(struct node *n, struct request_backup *c, struct db_reader *r)
+static void loads_make_backup(struct node *n, struct request_backup *c,
+                              struct db_reader *r)
 {
     char path[4200];
     struct copying copying = {c, path};
@@ -90,12 +91,12 @@ static void make_backup(struct node *n, struct request_backup *c, struct db_read
         request_fail(&c->base, ERR_IO, "no read connection");
         return;
     }
-    scratch_path(n, path, sizeof path, "backup");
-    db_reader_heed(r, &c->base.cancelled);
-    db_reader_tell(r, c->on_copied ? on_copied : NULL, &copying);
-    e = db_reader_backup(r, c->format, c->tables, path, &c->base.why);
-    db_reader_tell(r, NULL, NULL);
-    db_reader_heed(r, NULL);
+    loads_scratch_path(n, path, sizeof path, "backup");
+    backup_heed(r, &c->base.cancelled);
+    backup_tell(r, c->on_copied ? loads_on_copied : NULL, &copying);
+    e = dbfile_backup(r, c->format, c->tables, path, &c->base.why);
+    backup_tell(r, NULL, NULL);
+    backup_heed(r, NULL);
     if (!e && c->fd < 0) {
         c->fd = open(path, O_RDONLY | O_CLOEXEC);
         if (c->fd < 0 || fstat(c->fd, &st) != 0)
@@ -113,31 +114,31 @@ static void make_backup(struct node *n, struct request_backup *c, struct db_read
     c->base.settled(&c->base);
 }
 
-static void backup_on_reader(struct reader_job *j, struct db_reader *r)
+static void loads_backup_on_reader(struct reader_job *j, struct db_reader *r)
 {
     struct request_backup *c = LIST_ITEM(j, struct request_backup, base.job);
     struct node *n = c->base.owner;
 
-    make_backup(n, c, r);
-    end_turn(n, &n->backups);
+    loads_make_backup(n, c, r);
+    loads_end_turn(n, &n->backups);
 }
 
-static void refuse_backup(struct reader_job *j, const char *why)
+static void loads_refuse_backup(struct reader_job *j, const char *why)
 {
     struct node *n = LIST_ITEM(j, struct request, job)->owner;
 
-    request_refuse_late(j, why);
-    end_turn(n, &n->backups);
+    calls_refuse_late(j, why);
+    loads_end_turn(n, &n->backups);
 }
 
-static void backup_resume(struct request *c, void *owner)
+static void loads_backup_resume(struct request *c, void *owner)
 {
     struct node *n = owner;
 
-    submit_job(n, &n->backups, c, backup_on_reader, refuse_backup);
+    loads_submit_job(n, &n->backups, c, loads_backup_on_reader, loads_refuse_backup);
 }
 
-static void deliver_backup(struct mail *m, void *arg)
+static void loads_deliver_backup(struct mail *m, void *arg)
 {
     struct node *n = arg;
 
@@ -154,14 +155,14 @@ void node_backup(struct node *n, struct request *q)
         request_fail(&c->base, ERR_NOT_OPEN, "store not open");
     } else if (c->base.no_leader) {
         /* Who is disowned has what was written to it. */
-        if ((atomic_load(&n->disowned) || !request_refuse_unsound(n, &c->base)) &&
-            !request_refuse_unfilled(n, &c->base))
-            backup_resume(&c->base, n);
+        if ((atomic_load(&n->disowned) || !calls_refuse_unsound(n, &c->base)) &&
+            !calls_refuse_unfilled(n, &c->base))
+            loads_backup_resume(&c->base, n);
     } else if (!atomic_load(&n->is_leader)) {
-        request_not_leader(n, &c->base);
+        calls_not_leader(n, &c->base);
     } else {
-        c->base.resume = backup_resume;
-        if (!node_post(n, &c->base.mail, deliver_backup))
+        c->base.resume = loads_backup_resume;
+        if (!node_post(n, &c->base.mail, loads_deliver_backup))
             request_fail(&c->base, ERR_NOT_OPEN, "store not open");
     }
 }
@@ -188,7 +189,7 @@ struct chunk {
 };
 
 /* Halve what may be under way, or add one. */
-static void adapt(struct loading *l, uint64_t took_ns)
+static void loads_adapt(struct loading *l, uint64_t took_ns)
 {
     if (took_ns > SLOW_CHUNK_NS)
         l->allowed =
@@ -197,14 +198,14 @@ static void adapt(struct loading *l, uint64_t took_ns)
         l->allowed++;
 }
 
-static void chunk_done(struct request *c)
+static void loads_chunk_done(struct request *c)
 {
     struct chunk *k = LIST_ITEM(c, struct chunk, x.base);
     struct loading *l = k->load;
     uint64_t took_ns = clock_mono_ns(l->node->o.clock) - k->begun_ns;
 
     pthread_mutex_lock(&l->lock);
-    adapt(l, took_ns);
+    loads_adapt(l, took_ns);
     if (c->why.code && !l->why.code) l->why = c->why;
     l->raft_index = c->raft_index;
     l->under_way--;
@@ -216,8 +217,8 @@ static void chunk_done(struct request *c)
 
 /* Propose one message; waits until fewer than most are under way.  False when the load
  * has failed. */
-static bool propose(struct loading *l, const ProtobufCMessage *m, uint8_t type,
-                    struct row_sink *sink)
+static bool loads_propose(struct loading *l, const ProtobufCMessage *m, uint8_t type,
+                          struct row_sink *sink)
 {
     struct chunk *k = calloc(1, sizeof *k);
     bool ok;
@@ -238,14 +239,14 @@ static bool propose(struct loading *l, const ProtobufCMessage *m, uint8_t type,
     }
     k->load = l;
     k->begun_ns = clock_mono_ns(l->node->o.clock);
-    k->x.base.settled = chunk_done;
+    k->x.base.settled = loads_chunk_done;
     k->x.base.sink = sink;
     k->x.load_bytes = l->bytes;
     node_propose(l->node, &k->x, type);
     return true;
 }
 
-static void loading_init(struct loading *l, struct request_load *c)
+static void loads_loading_init(struct loading *l, struct request_load *c)
 {
     memset(l, 0, sizeof *l);
     l->request = c;
@@ -256,7 +257,7 @@ static void loading_init(struct loading *l, struct request_load *c)
 }
 
 /* Wait for what is under way, then answer. */
-static void loading_finish(struct loading *l)
+static void loads_loading_finish(struct loading *l)
 {
     struct request_load *c = l->request;
 
@@ -271,7 +272,8 @@ static void loading_finish(struct loading *l)
     c->base.settled(&c->base);
 }
 
-static enum err read_at(int fd, uint64_t off, void *out, size_t len, struct why *why)
+static enum err loads_read_at(int fd, uint64_t off, void *out, size_t len,
+                              struct why *why)
 {
     int64_t got = io_read_all(fd, (int64_t)off, out, len);
 
@@ -280,7 +282,7 @@ static enum err read_at(int fd, uint64_t off, void *out, size_t len, struct why 
     return ERR_OK;
 }
 
-static void too_long(struct why *why)
+static void loads_too_long(struct why *why)
 {
     (void)why_set(why, ERR_TOO_BIG,
                   "SQL text of more than %d MiB cannot be loaded at once; load a "
@@ -289,7 +291,7 @@ static void too_long(struct why *why)
 }
 
 /* In place of a text in UTF-16 the same in UTF-8. */
-static void take_utf16(ProtobufCBinaryData *text, struct why *why)
+static void loads_take_utf16(ProtobufCBinaryData *text, struct why *why)
 {
     char *out;
     size_t len = 0;
@@ -303,20 +305,20 @@ static void take_utf16(ProtobufCBinaryData *text, struct why *why)
                       "this text is in UTF-16, and damaged or cut off: it has half a "
                       "character");
     else if (len > REQUEST_ENTRY_MAX)
-        too_long(why);
+        loads_too_long(why);
     free(text->data);
     text->data = (uint8_t *)out;
     text->len = len;
 }
 
-static void load_script(struct loading *l)
+static void loads_load_script(struct loading *l)
 {
     Rqlite__ScriptRequest m = RQLITE__SCRIPT_REQUEST__INIT;
     uint64_t size = l->request->size;
     const uint8_t *nul = NULL;
 
     if (size > REQUEST_ENTRY_MAX) {
-        too_long(&l->why);
+        loads_too_long(&l->why);
         return;
     }
     m.sql.len = size;
@@ -325,20 +327,21 @@ static void load_script(struct loading *l)
         (void)why_set(&l->why, ERR_NOMEM, "out of memory");
         return;
     }
-    if (read_at(l->request->fd, 0, m.sql.data, size, &l->why) == ERR_OK)
-        take_utf16(&m.sql, &l->why);
+    if (loads_read_at(l->request->fd, 0, m.sql.data, size, &l->why) == ERR_OK)
+        loads_take_utf16(&m.sql, &l->why);
     if (!l->why.code) nul = memchr(m.sql.data, '\0', m.sql.len);
     if (nul) /* SQLite would end there, and nobody would miss the rest */
         (void)why_set(&l->why, ERR_INVALID,
                       "this is no SQL text: byte %zu is NUL; text must be in UTF-8, or "
                       "in UTF-16 with its byte-order mark",
                       (size_t)(nul - m.sql.data) + 1);
-    m.sql.len = l->why.code ? 0 : db_text_undo_windows((char *)m.sql.data, m.sql.len);
-    if (!l->why.code) (void)propose(l, &m.base, COMMAND_SCRIPT, l->request->base.sink);
+    m.sql.len = l->why.code ? 0 : sql_undo_windows((char *)m.sql.data, m.sql.len);
+    if (!l->why.code)
+        (void)loads_propose(l, &m.base, COMMAND_SCRIPT, l->request->base.sink);
     free(m.sql.data);
 }
 
-static void load_chunks(struct loading *l, int fd, uint64_t size)
+static void loads_load_chunks(struct loading *l, int fd, uint64_t size)
 {
     Rqlite__LoadChunk m = RQLITE__LOAD_CHUNK__INIT;
     uint32_t crc = 0;
@@ -355,7 +358,7 @@ static void load_chunks(struct loading *l, int fd, uint64_t size)
 
         m.offset = off;
         m.data.len = size - off < CHUNK_BYTES ? (size_t)(size - off) : CHUNK_BYTES;
-        if (read_at(fd, off, m.data.data, m.data.len, &why) != ERR_OK) {
+        if (loads_read_at(fd, off, m.data.data, m.data.len, &why) != ERR_OK) {
             pthread_mutex_lock(&l->lock);
             if (!l->why.code) l->why = why;
             pthread_mutex_unlock(&l->lock);
@@ -368,14 +371,14 @@ static void load_chunks(struct loading *l, int fd, uint64_t size)
             m.crc32c = crc;
             m.sqlite = elder_number(db_sqlite_version());
         }
-        if (!propose(l, &m.base, COMMAND_LOAD, NULL)) break;
+        if (!loads_propose(l, &m.base, COMMAND_LOAD, NULL)) break;
     }
     free(m.data.data);
 }
 
 /* The body is an unlinked file, which SQLite cannot open by name; the checker needs one.
  */
-static enum err name_file(int fd, uint64_t size, const char *path, struct why *why)
+static enum err loads_name_file(int fd, uint64_t size, const char *path, struct why *why)
 {
     char proc[64];
     uint8_t *piece;
@@ -391,7 +394,7 @@ static enum err name_file(int fd, uint64_t size, const char *path, struct why *w
     for (uint64_t off = 0; off < size && !e;) {
         size_t len = size - off < CHUNK_BYTES ? (size_t)(size - off) : CHUNK_BYTES;
 
-        e = read_at(fd, off, piece, len, why);
+        e = loads_read_at(fd, off, piece, len, why);
         if (!e && !io_write_all(out, (int64_t)off, piece, len))
             e = why_errno(why, "write %s", path);
         off += len;
@@ -401,19 +404,19 @@ static enum err name_file(int fd, uint64_t size, const char *path, struct why *w
     return e;
 }
 
-static void load_file(struct loading *l, struct db_reader *r)
+static void loads_load_file(struct loading *l, struct db_reader *r)
 {
     char path[4200], side[4300];
     struct stat st;
     int fd = -1;
     enum err e;
 
-    scratch_path(l->node, path, sizeof path, "load");
-    e = name_file(l->request->fd, l->request->size, path, &l->why);
-    if (!e) e = db_reader_check_half(r, path, &l->why);
+    loads_scratch_path(l->node, path, sizeof path, "load");
+    e = loads_name_file(l->request->fd, l->request->size, path, &l->why);
+    if (!e) e = dbfile_check_half(r, path, &l->why);
     if (!e)
-        e = db_check_file(path, r, l->node->o.read_memory, l->request->cancelled,
-                          l->node->o.logger, &l->why);
+        e = dbfile_check(path, r, l->node->o.read_memory, l->request->cancelled,
+                         l->node->o.logger, &l->why);
     /* The last moment: what is in the log goes on. */
     if (!e && atomic_load(l->request->cancelled))
         e = why_set(&l->why, ERR_CANCELLED, "the client left");
@@ -421,7 +424,7 @@ static void load_file(struct loading *l, struct db_reader *r)
         fd = open(path, O_RDONLY | O_CLOEXEC);
         if (fd < 0 || fstat(fd, &st) != 0) (void)why_errno(&l->why, "open %s", path);
     }
-    if (!l->why.code) load_chunks(l, fd, (uint64_t)st.st_size);
+    if (!l->why.code) loads_load_chunks(l, fd, (uint64_t)st.st_size);
     if (fd >= 0) close(fd);
     unlink(path);
     snprintf(side, sizeof side, "%s-wal", path);
@@ -430,27 +433,27 @@ static void load_file(struct loading *l, struct db_reader *r)
     unlink(side);
 }
 
-static void load_on_reader(struct reader_job *j, struct db_reader *r)
+static void loads_load_on_reader(struct reader_job *j, struct db_reader *r)
 {
     struct request_load *c = LIST_ITEM(j, struct request_load, base.job);
     struct node *n = c->base.owner;
     struct loading l;
 
-    loading_init(&l, c);
+    loads_loading_init(&l, c);
     if (c->script)
-        load_script(&l);
+        loads_load_script(&l);
     else
-        load_file(&l, r);
-    loading_finish(&l);
-    end_turn(n, &n->loads);
+        loads_load_file(&l, r);
+    loads_loading_finish(&l);
+    loads_end_turn(n, &n->loads);
 }
 
-static void refuse_load(struct reader_job *j, const char *why)
+static void loads_refuse_load(struct reader_job *j, const char *why)
 {
     struct node *n = LIST_ITEM(j, struct request, job)->owner;
 
-    request_refuse_late(j, why);
-    end_turn(n, &n->loads);
+    calls_refuse_late(j, why);
+    loads_end_turn(n, &n->loads);
 }
 
 void node_load(struct node *n, struct request *q)
@@ -462,15 +465,15 @@ void node_load(struct node *n, struct request *q)
     if (!atomic_load(&n->open)) {
         request_fail(&c->base, ERR_NOT_OPEN, "store not open");
     } else if (!atomic_load(&n->is_leader)) {
-        request_not_leader(n, &c->base);
-    } else if (!request_refuse_disowned(n, &c->base)) {
-        submit_job(n, &n->loads, &c->base, load_on_reader, refuse_load);
+        calls_not_leader(n, &c->base);
+    } else if (!calls_refuse_disowned(n, &c->base)) {
+        loads_submit_job(n, &n->loads, &c->base, loads_load_on_reader, loads_refuse_load);
     }
 }
 
 /* --- boot ------------------------------------------------------------------------- */
 
-static void boot_snapshot_done(struct request *c)
+static void loads_boot_snapshot_done(struct request *c)
 {
     struct request_boot *b = LIST_ITEM(c, struct request_boot, snapshot.base);
 
@@ -478,7 +481,7 @@ static void boot_snapshot_done(struct request *c)
         &b->base); /* the load is in the log, whatever became of the snapshot */
 }
 
-static void boot_loaded(struct request *c)
+static void loads_boot_loaded(struct request *c)
 {
     struct request_boot *b = LIST_ITEM(c, struct request_boot, load.base);
 
@@ -488,7 +491,7 @@ static void boot_loaded(struct request *c)
         return;
     }
     metrics_add(((struct node *)b->base.owner)->o.metrics, METRIC_store_num_boots, 1);
-    b->snapshot.base.settled = boot_snapshot_done;
+    b->snapshot.base.settled = loads_boot_snapshot_done;
     b->snapshot.trailing = 1;
     node_snapshot(b->base.owner, &b->snapshot.base);
 }
@@ -512,7 +515,7 @@ void node_boot(struct node *n, struct request *q)
         request_fail(&c->base, ERR_EXISTS, "not single-node");
         return;
     }
-    c->load.base.settled = boot_loaded;
+    c->load.base.settled = loads_boot_loaded;
     c->load.cancelled = &c->base.cancelled;
     c->load.base.timeout_ns = c->base.timeout_ns;
     c->load.fd = c->fd;

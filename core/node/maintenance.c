@@ -62,7 +62,7 @@ static const struct kind {
 /* --- what is kept: a line "name enabled last index changed" for each --------------- */
 
 /* Times that are yet to come were not written by this clock, and would last for ever. */
-static void parse(struct maintenance *m, const char *text)
+static void maintenance_parse(struct maintenance *m, const char *text)
 {
     uint64_t now_ns = clock_wall_ns(m->node->o.clock);
 
@@ -83,7 +83,7 @@ static void parse(struct maintenance *m, const char *text)
 }
 
 /* Not being able to is told and no failure: a run may come too early. */
-static void save(struct maintenance *m)
+static void maintenance_save(struct maintenance *m)
 {
     struct io *io = m->node->o.io;
     const char *dir = m->node->o.data_dir;
@@ -110,7 +110,8 @@ static void save(struct maintenance *m)
 
 /* --- the entry --------------------------------------------------------------------- */
 
-static void on_failed(struct row_sink *s, bool read_side, const char *text, size_t len)
+static void maintenance_on_failed(struct row_sink *s, bool read_side, const char *text,
+                                  size_t len)
 {
     struct maintenance *m = LIST_ITEM(s, struct maintenance, sink);
 
@@ -122,11 +123,11 @@ static const struct row_sink_ops sink_ops = {.columns = null_columns,
                                              .row = null_row,
                                              .rows_end = null_rows_end,
                                              .written = null_written,
-                                             .failed = on_failed,
-                                             .request_failed = on_failed};
+                                             .failed = maintenance_on_failed,
+                                             .request_failed = maintenance_on_failed};
 
 /* The newest in the log, as far as it has been applied here.  True: it is another. */
-static bool follow(struct maintenance *m, enum db_upkeep what)
+static bool maintenance_follow(struct maintenance *m, enum db_upkeep what)
 {
     struct task *t = &m->tasks[what];
     struct db_upkept seen;
@@ -138,7 +139,7 @@ static bool follow(struct maintenance *m, enum db_upkeep what)
     return true;
 }
 
-static void deliver_done(struct mail *mail, void *node)
+static void maintenance_deliver_done(struct mail *mail, void *node)
 {
     struct maintenance *m = LIST_ITEM(mail, struct maintenance, mail);
     struct node *n = node;
@@ -159,21 +160,22 @@ static void deliver_done(struct mail *mail, void *node)
     metrics_set(n->o.metrics, k->duration, took / 1000000);
     text_duration(text, took);
     logger_info(n->o.logger, "store", "database %s in %s", k->done, text);
-    if (follow(m, m->what)) save(m);
+    if (maintenance_follow(m, m->what)) maintenance_save(m);
 }
 
-static void on_done(struct request *c)
+static void maintenance_on_done(struct request *c)
 {
     struct maintenance *m = LIST_ITEM(c, struct maintenance, execute.base);
 
     blob_unref(m->execute.request);
-    (void)!node_post(m->node, &m->mail, deliver_done); /* closing: nobody asks */
+    (void)!node_post(m->node, &m->mail,
+                     maintenance_deliver_done); /* closing: nobody asks */
 }
 
 /* Each run is named by the latest change that it is due for: one that is proposed again,
  * be it by the next leader, since nobody knows what became of it, is not carried out
  * twice (once.h). */
-static void propose(struct maintenance *m, enum db_upkeep what)
+static void maintenance_propose(struct maintenance *m, enum db_upkeep what)
 {
     Rqlite__Statement statement = RQLITE__STATEMENT__INIT, *statements = &statement;
     Rqlite__ExecuteRequest request = RQLITE__EXECUTE_REQUEST__INIT;
@@ -193,7 +195,7 @@ static void propose(struct maintenance *m, enum db_upkeep what)
     m->execute.request = pb_pack(&request.base, REQUEST_SPARE);
     if (m->execute.request == NULL) return; /* the next look tries again */
     m->execute.base.owner = m->node;
-    m->execute.base.settled = on_done;
+    m->execute.base.settled = maintenance_on_done;
     m->failure[0] = '\0';
     m->what = what;
     m->begun_ns = clock_mono_ns(m->node->o.clock);
@@ -203,14 +205,14 @@ static void propose(struct maintenance *m, enum db_upkeep what)
 
 /* --- when -------------------------------------------------------------------------- */
 
-static uint64_t due_ns(const struct task *t)
+static uint64_t maintenance_due_ns(const struct task *t)
 {
     return (t->last.time_ns ? t->last.time_ns : t->enabled_ns) + (uint64_t)t->period_ns;
 }
 
 /* Times that are yet to come were written while the clocks were wrong: the period begins
  * anew, or it would last until then.  True: so it is. */
-static bool set_right(struct task *t, uint64_t wall_ns)
+static bool maintenance_set_right(struct task *t, uint64_t wall_ns)
 {
     uint64_t *last_ns = t->last.time_ns ? &t->last.time_ns : &t->enabled_ns;
 
@@ -220,7 +222,7 @@ static bool set_right(struct task *t, uint64_t wall_ns)
 }
 
 /* Has anything but such work changed the database since the last of this kind? */
-static bool written_since(const struct maintenance *m, enum db_upkeep what)
+static bool maintenance_written_since(const struct maintenance *m, enum db_upkeep what)
 {
     const struct db_upkept *other =
         &m->tasks[what == DB_UPKEEP_VACUUM ? DB_UPKEEP_OPTIMIZE : DB_UPKEEP_VACUUM].last;
@@ -231,9 +233,9 @@ static bool written_since(const struct maintenance *m, enum db_upkeep what)
 }
 
 /* Milliseconds from now to the time when a task may be due. */
-static uint64_t wait_ms(const struct task *t, uint64_t wall_ns)
+static uint64_t maintenance_wait_ms(const struct task *t, uint64_t wall_ns)
 {
-    uint64_t due = due_ns(t);
+    uint64_t due = maintenance_due_ns(t);
     uint64_t ms =
         due > wall_ns ? (due - wall_ns) / 1000000 + 1 : (uint64_t)t->period_ns / 1000000;
 
@@ -254,15 +256,15 @@ void maintenance_consider(struct maintenance *m, uint64_t now_ms)
         struct task *t = &m->tasks[i];
 
         if (t->period_ns <= 0) continue;
-        if (follow(m, i)) news = true;
-        if (set_right(t, wall_ns)) news = true;
-        if (due_ns(t) < wall_ns && !m->running && atomic_load(&n->open) &&
-            atomic_load(&n->caught_up) && written_since(m, i))
-            propose(m, i);
-        if (now_ms + wait_ms(t, wall_ns) < m->look_ms)
-            m->look_ms = now_ms + wait_ms(t, wall_ns);
+        if (maintenance_follow(m, i)) news = true;
+        if (maintenance_set_right(t, wall_ns)) news = true;
+        if (maintenance_due_ns(t) < wall_ns && !m->running && atomic_load(&n->open) &&
+            atomic_load(&n->caught_up) && maintenance_written_since(m, i))
+            maintenance_propose(m, i);
+        if (now_ms + maintenance_wait_ms(t, wall_ns) < m->look_ms)
+            m->look_ms = now_ms + maintenance_wait_ms(t, wall_ns);
     }
-    if (news) save(m);
+    if (news) maintenance_save(m);
 }
 
 uint64_t maintenance_deadline_ms(const struct maintenance *m)
@@ -292,7 +294,7 @@ enum err maintenance_new(struct maintenance **out, struct node *n, struct why *w
     e = smallfile_load(&f, n->o.io, n->o.data_dir, FILE_NAME, &trouble);
     if (e && e != ERR_NOT_FOUND) /* the times begin anew */
         logger_warn(n->o.logger, "store", "%s", trouble.text);
-    parse(m, text);
+    maintenance_parse(m, text);
     for (int i = 0; i < DB_UPKEEPS; i++) {
         struct task *t = &m->tasks[i];
         bool kept = strstr(text, kinds[i].name) != NULL;
@@ -305,7 +307,7 @@ enum err maintenance_new(struct maintenance **out, struct node *n, struct why *w
             fresh = true;
         }
     }
-    if (fresh) save(m);
+    if (fresh) maintenance_save(m);
     return ERR_OK;
 }
 
@@ -322,5 +324,5 @@ void maintenance_status(const struct maintenance *m, struct doc *store)
     if (t->period_ns <= 0) return;
     d = doc_add_object(store, "auto_vacuum");
     if (t->last.time_ns) doc_add_time(d, "last_vacuum", t->last.time_ns);
-    doc_add_time(d, "next_vacuum_after", due_ns(t));
+    doc_add_time(d, "next_vacuum_after", maintenance_due_ns(t));
 }

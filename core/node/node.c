@@ -44,7 +44,7 @@ static const struct why closed = {.code = ERR_CLOSED, .text = "store not open"};
 
 /* --- threads ---------------------------------------------------------------------- */
 
-static void deliver_wal_done(struct mail *m, void *arg)
+static void node_deliver_wal_done(struct mail *m, void *arg)
 {
     struct node *n = arg;
 
@@ -52,30 +52,30 @@ static void deliver_wal_done(struct mail *m, void *arg)
     member_wal_done(n->member, LIST_ITEM(m, struct wal_job, mail), node_now_ms(n));
 }
 
-static void give_back(struct node *n, struct mail *jobs)
+static void node_give_back(struct node *n, struct mail *jobs)
 {
     for (struct mail *next; jobs; jobs = next) {
         next = jobs->next;
-        jobs->deliver = deliver_wal_done;
+        jobs->deliver = node_deliver_wal_done;
         if (!loop_post(n->loop, jobs))
-            wal_job_free(LIST_ITEM(jobs, struct wal_job, mail));
+            walworker_free_job(LIST_ITEM(jobs, struct wal_job, mail));
     }
 }
 
 /* Whoever has the log.  What it needs the disk for may never end: see room_hangs(). */
-static enum err use_wal(struct node *n, struct mail *jobs, struct why *why)
+static enum err node_use_wal(struct node *n, struct mail *jobs, struct why *why)
 {
     enum err e;
 
     atomic_store_explicit(&n->room.log_since_ns, clock_mono_ns(n->o.clock),
                           memory_order_relaxed);
-    e = wal_jobs_run(n->wal, jobs, why); /* each job carries its outcome back */
+    e = walworker_run(n->wal, jobs, why); /* each job carries its outcome back */
     atomic_store_explicit(&n->room.log_since_ns, 0, memory_order_relaxed);
     return e;
 }
 
 /* Is the node thread the one that waits for the disk? */
-static bool is_stuck(const struct node *n)
+static bool node_is_stuck(const struct node *n)
 {
     return atomic_load(&n->syncs_itself) && room_hangs(&n->room);
 }
@@ -86,15 +86,15 @@ bool node_ask(struct node *n, struct request *c,
 {
     c->meanwhile = meanwhile;
     c->mail.deliver = deliver;
-    if (!is_stuck(n)) return mailbox_post_always(n->questions, &c->mail) == ERR_OK;
+    if (!node_is_stuck(n)) return mailbox_post_always(n->questions, &c->mail) == ERR_OK;
     meanwhile(c, n);
     return true;
 }
 
 /* What was asked before anybody knew.  The wal thread has nothing else to do then. */
-static void answer_meanwhile(struct node *n)
+static void node_answer_meanwhile(struct node *n)
 {
-    struct mail *m = is_stuck(n) ? mailbox_take(n->questions) : NULL;
+    struct mail *m = node_is_stuck(n) ? mailbox_take(n->questions) : NULL;
 
     for (struct mail *next; m; m = next) {
         struct request *c = LIST_ITEM(m, struct request, mail);
@@ -104,47 +104,47 @@ static void answer_meanwhile(struct node *n)
     }
 }
 
-static int wal_begin(void *node)
+static int node_wal_begin(void *node)
 {
     (void)node;
     return STUCK_LOOK_MS;
 }
 
-static int wal_turn(void *node, struct mail *jobs)
+static int node_wal_turn(void *node, struct mail *jobs)
 {
     struct node *n = node;
     struct mail **end = &n->wal_waiting;
     struct why why = {0};
     enum err e;
 
-    answer_meanwhile(n);
+    node_answer_meanwhile(n);
     while (*end) end = &(*end)->next;
     *end = jobs;
     jobs = n->wal_waiting;
     if (jobs == NULL) return STUCK_LOOK_MS;
     do {
-        e = use_wal(n, jobs, &why);
+        e = node_use_wal(n, jobs, &why);
     } while ((e == ERR_NO_SPACE || e == ERR_NOT_FOUND) && room_for_log(&n->room, &why));
-    n->wal_waiting = wal_jobs_waiting(&jobs);
+    n->wal_waiting = walworker_waiting(&jobs);
     if (n->wal_waiting == NULL) room_log_goes_on(&n->room);
-    give_back(n, jobs);
+    node_give_back(n, jobs);
     return n->wal_waiting ? SPACE_LOOK_MS : STUCK_LOOK_MS;
 }
 
 /* What still waits for room was never acknowledged. */
-static void stop_wal(struct node *n)
+static void node_stop_wal(struct node *n)
 {
     lane_stop(n->wal_lane);
     for (struct mail *m = n->wal_waiting, *next; m; m = next) {
         next = m->next;
-        wal_job_free(LIST_ITEM(m, struct wal_job, mail));
+        walworker_free_job(LIST_ITEM(m, struct wal_job, mail));
     }
     n->wal_waiting = NULL;
 }
 
 /* Tell the member how far the state machine is.  At most once a turn: nobody is in a
  * hurry unless something waits for it. */
-static void note_applied(struct node *n)
+static void node_note_applied(struct node *n)
 {
     uint64_t index, hash;
 
@@ -152,15 +152,15 @@ static void note_applied(struct node *n)
     member_applied(n->member, index, node_now_ms(n));
 }
 
-static void deliver_applied(struct mail *m, void *arg)
+static void node_deliver_applied(struct mail *m, void *arg)
 {
     (void)m;
     atomic_store(&((struct node *)arg)->applied.posted,
                  false); /* before looking, so that none is missed */
-    note_applied(arg);
+    node_note_applied(arg);
 }
 
-static void deliver_not_applied(struct mail *m, void *arg)
+static void node_deliver_not_applied(struct mail *m, void *arg)
 {
     struct node *n = arg;
     const struct why why = n->not_applied.why;
@@ -172,15 +172,15 @@ static void deliver_not_applied(struct mail *m, void *arg)
 
 /* What it could not apply is the node's to think about.  The applier drops what follows.
  */
-static void tell_not_applied(struct node *n, const struct why *why)
+static void node_tell_not_applied(struct node *n, const struct why *why)
 {
     if (atomic_exchange(&n->not_applied.posted, true)) return;
     n->not_applied.why = *why;
-    n->not_applied.mail.deliver = deliver_not_applied;
+    n->not_applied.mail.deliver = node_deliver_not_applied;
     (void)!loop_post(n->loop, &n->not_applied.mail);
 }
 
-static void deliver_damaged(struct mail *m, void *arg)
+static void node_deliver_damaged(struct mail *m, void *arg)
 {
     struct node *n = arg;
     char what[sizeof n->damaged.what];
@@ -191,17 +191,17 @@ static void deliver_damaged(struct mail *m, void *arg)
     heal_damaged(n->heal, what, node_now_ms(n));
 }
 
-static void tell_damaged(struct node *n, const char *what)
+static void node_tell_damaged(struct node *n, const char *what)
 {
     if (n->loop == NULL || atomic_exchange(&n->damaged.posted, true)) return;
     snprintf(n->damaged.what, sizeof n->damaged.what, "%s", what);
-    n->damaged.mail.deliver = deliver_damaged;
+    n->damaged.mail.deliver = node_deliver_damaged;
     (void)!loop_post(n->loop, &n->damaged.mail);
 }
 
 /* Any thread: the database's file is not what was written.  The apply thread tells when
  * it has ended what it does: if that fails for it, there is no need to. */
-static void on_damaged(void *arg, const char *what)
+static void node_on_damaged(void *arg, const char *what)
 {
     struct node *n = arg;
 
@@ -209,17 +209,17 @@ static void on_damaged(void *arg, const char *what)
     if (lane_is_here(n->apply_lane))
         snprintf(n->damaged.applying, sizeof n->damaged.applying, "%s", what);
     else
-        tell_damaged(n, what);
+        node_tell_damaged(n, what);
 }
 
-static void note_lag(struct node *n, uint64_t taken_ns)
+static void node_note_lag(struct node *n, uint64_t taken_ns)
 {
     uint64_t now = clock_wall_ns(n->o.clock);
 
     atomic_store(&n->lag_ns, now > taken_ns ? now - taken_ns : 0);
 }
 
-static enum err apply_timed(struct node *n, struct mail *jobs, struct why *why)
+static enum err node_apply_timed(struct node *n, struct mail *jobs, struct why *why)
 {
     uint64_t begun_ns = clock_mono_ns(n->o.clock), took_ns;
     enum err e;
@@ -234,13 +234,13 @@ static enum err apply_timed(struct node *n, struct mail *jobs, struct why *why)
     return e;
 }
 
-static int apply_begin(void *node)
+static int node_apply_begin(void *node)
 {
     blame_watch(((struct node *)node)->blame);
     return LANE_NO_MATTER;
 }
 
-static int apply_turn(void *node, struct mail *jobs)
+static int node_apply_turn(void *node, struct mail *jobs)
 {
     struct node *n = node;
     struct why why = {0};
@@ -253,21 +253,21 @@ static int apply_turn(void *node, struct mail *jobs)
         return LANE_NO_MATTER;
     }
     n->damaged.applying[0] = '\0';
-    if (apply_timed(n, jobs, &why) != ERR_OK) {
+    if (node_apply_timed(n, jobs, &why) != ERR_OK) {
         /* Closing, in the middle of an entry: the next start applies it. */
         bool waited = why.code == ERR_NO_SPACE && lane_stops(n->apply_lane);
-        if (why.code != ERR_CLOSED && !waited) tell_not_applied(n, &why);
+        if (why.code != ERR_CLOSED && !waited) node_tell_not_applied(n, &why);
         room_database_goes_on(&n->room);
         return LANE_NO_MATTER;
     }
     room_database_goes_on(&n->room);
-    if (n->damaged.applying[0]) tell_damaged(n, n->damaged.applying);
+    if (n->damaged.applying[0]) node_tell_damaged(n, n->damaged.applying);
     if (applier_time_ns(n->applier) > n->newest_ns) {
         n->newest_ns = applier_time_ns(n->applier);
-        note_lag(n, n->newest_ns);
+        node_note_lag(n, n->newest_ns);
     }
     if (atomic_load(&n->applied.wanted) && !atomic_exchange(&n->applied.posted, true)) {
-        n->applied.mail.deliver = deliver_applied;
+        n->applied.mail.deliver = node_deliver_applied;
         if (!loop_post(n->loop, &n->applied.mail))
             atomic_store(&n->applied.posted, false); /* closing: nobody asks */
     }
@@ -276,7 +276,7 @@ static int apply_turn(void *node, struct mail *jobs)
 
 /* What was said first counts until it is here: under load there is always something newer
  * to wait for.  Written in this order for node_data_ms(). */
-static void publish_age(struct node *n)
+static void node_publish_age(struct node *n)
 {
     uint64_t said_ms, commit = raft_leader_commit(n->raft, &said_ms);
 
@@ -295,7 +295,7 @@ uint64_t node_data_ms(const struct node *n)
 }
 
 /* The leader's word does not make fresh what is here, unless it sends us what is new. */
-static void publish_standing(struct node *n)
+static void node_publish_standing(struct node *n)
 {
     bool replaced = raft_is_replaced(n->raft), away = raft_is_turned_away(n->raft);
 
@@ -310,11 +310,11 @@ static void publish_standing(struct node *n)
     if (away) return;
     atomic_store(&n->last_contact_ms, raft_last_contact_ms(n->raft));
     atomic_store(&n->in_touch_ms, raft_in_touch_ms(n->raft));
-    publish_age(n);
+    node_publish_age(n);
 }
 
 /* What the leader has committed, which may be more than has come so far. */
-static void note_first_commit(struct node *n)
+static void node_note_first_commit(struct node *n)
 {
     uint64_t said_ms, commit = raft_leader_commit(n->raft, &said_ms);
 
@@ -322,7 +322,7 @@ static void note_first_commit(struct node *n)
         atomic_store(&n->first_commit, commit);
 }
 
-static void publish(struct node *n)
+static void node_publish(struct node *n)
 {
     bool leader = raft_role(n->raft) == RAFT_LEADER,
          known = !n->halted && raft_leader(n->raft)[0] != '\0';
@@ -337,12 +337,12 @@ static void publish(struct node *n)
     atomic_store(&n->term, raft_term(n->raft));
     atomic_store(&n->commit, raft_commit(n->raft));
     atomic_store(&n->last_index, raft_last_index(n->raft));
-    note_first_commit(n);
-    publish_standing(n);
+    node_note_first_commit(n);
+    node_publish_standing(n);
     atomic_store(&n->strong_read_term, member_strong_read_term(n->member));
 }
 
-static void set_timer(struct node *n)
+static void node_set_timer(struct node *n)
 {
     uint64_t at = member_deadline_ms(n->member), now;
     uint64_t snapshot_at = snapshots_deadline_ms(n->snapshots);
@@ -365,15 +365,15 @@ static void set_timer(struct node *n)
     loop_wake_in(n->loop, at > now ? at - now : 0);
 }
 
-static void to_wal_thread(struct node *n, struct wal_job *job)
+static void node_to_wal_thread(struct node *n, struct wal_job *job)
 {
     if (lane_post(n->wal_lane, &job->mail))
         n->at_wal++;
     else
-        wal_job_free(job);
+        walworker_free_job(job);
 }
 
-static struct mail *take_own_jobs(struct node *n)
+static struct mail *node_take_own_jobs(struct node *n)
 {
     struct mail *jobs = n->own_jobs;
 
@@ -382,33 +382,33 @@ static struct mail *take_own_jobs(struct node *n)
     return jobs;
 }
 
-static void own_jobs_to_wal_thread(struct node *n)
+static void node_own_jobs_to_wal_thread(struct node *n)
 {
-    for (struct mail *m = take_own_jobs(n), *next; m; m = next) {
+    for (struct mail *m = node_take_own_jobs(n), *next; m; m = next) {
         next = m->next;
-        to_wal_thread(n, LIST_ITEM(m, struct wal_job, mail));
+        node_to_wal_thread(n, LIST_ITEM(m, struct wal_job, mail));
     }
 }
 
-/* Jobs that port_to_wal() kept for this thread.  Ending one may make more. */
-static void run_own_jobs(struct node *n)
+/* Jobs that node_port_to_wal() kept for this thread.  Ending one may make more. */
+static void node_run_own_jobs(struct node *n)
 {
     while (n->own_jobs) {
-        struct mail *jobs = take_own_jobs(n), *waiting;
+        struct mail *jobs = node_take_own_jobs(n), *waiting;
         struct why why = {0};
         uint64_t begun = clock_mono_ns(n->o.clock);
 
         atomic_store(&n->syncs_itself, true);
-        (void)use_wal(n, jobs, &why);
+        (void)node_use_wal(n, jobs, &why);
         atomic_store(&n->syncs_itself, false);
         if (clock_mono_ns(n->o.clock) - begun > SLOW_SYNC_NS)
             n->slow_disk_until_ms = node_now_ms(n) + SLOW_DISK_MS;
         /* For a full disk the wal thread has the patience.  It has them before others
          * can come to it. */
-        waiting = wal_jobs_waiting(&jobs);
+        waiting = walworker_waiting(&jobs);
         for (struct mail *next; waiting; waiting = next) {
             next = waiting->next;
-            to_wal_thread(n, LIST_ITEM(waiting, struct wal_job, mail));
+            node_to_wal_thread(n, LIST_ITEM(waiting, struct wal_job, mail));
         }
         for (struct mail *next; jobs; jobs = next) {
             next = jobs->next;
@@ -420,23 +420,23 @@ static void run_own_jobs(struct node *n)
 
 /* The apply thread wakes us only when asked to.  What it applied before it could see that
  * is looked at here. */
-static void want_applied(struct node *n)
+static void node_want_applied(struct node *n)
 {
     bool wanted = member_wants_applied(n->member);
 
     if (wanted != atomic_load(&n->applied.wanted))
         atomic_store(&n->applied.wanted, wanted);
     if (wanted && applier_index(n->applier) > member_applied_index(n->member))
-        note_applied(n);
+        node_note_applied(n);
 }
 
-static void publish_view(struct node *n);
-static void look_for_majority(struct node *n);
+static void node_publish_view(struct node *n);
+static void node_look_for_majority(struct node *n);
 
 /* Its own removal, committed, is the last thing that a node learns from the log: with
  * -raft-remove-shutdown it then stops for good, so that it cannot lead a configuration of
  * the past. */
-static void halt_if_removed(struct node *n)
+static void node_halt_if_removed(struct node *n)
 {
     const struct raft_config *c = raft_config(n->raft), none = {0};
     bool member = raft_config_find(c, n->o.id) != NULL;
@@ -447,26 +447,26 @@ static void halt_if_removed(struct node *n)
                 "this node was removed from the cluster, Raft stops");
     n->halted = true;
     member_halt(n->member);
-    publish(n);
-    publish_view(n);
+    node_publish(n);
+    node_publish_view(n);
     if (n->peers) (void)!peers_set(n->peers, &none, false);
 }
 
-static void after_turn(struct node *n)
+static void node_after_turn(struct node *n)
 {
     bool was = atomic_load(&n->caught_up);
 
     do {
-        run_own_jobs(n);
-        want_applied(n);
+        node_run_own_jobs(n);
+        node_want_applied(n);
         if (n->changes) calls_changes(n);
         heal_tick(n->heal, node_now_ms(n));
         room_hand_over(&n->room);
         elder_keep_rules(n);
         elder_hand_over(n);
     } while (n->own_jobs); /* the others may have made some */
-    publish(n);
-    if (n->o.shutdown_on_remove) halt_if_removed(n);
+    node_publish(n);
+    if (n->o.shutdown_on_remove) node_halt_if_removed(n);
     if (atomic_load(&n->caught_up) != was) {
         pthread_mutex_lock(&n->lock);
         pthread_cond_broadcast(&n->lock_changed);
@@ -477,31 +477,31 @@ static void after_turn(struct node *n)
     room_tell_hanging(&n->room);
     watch_entry(&n->watch, room_awaited(&n->room) || n->room.tells_hanging,
                 node_now_ms(n));
-    if (!raft_leader(n->raft)[0] || n->no_majority[0]) look_for_majority(n);
+    if (!raft_leader(n->raft)[0] || n->no_majority[0]) node_look_for_majority(n);
     snapshots_tick(n->snapshots, node_now_ms(n));
     maintenance_consider(n->maintenance, node_now_ms(n));
     if (n->sharing) sharing_tick(n->sharing, node_now_ms(n));
-    set_timer(n);
+    node_set_timer(n);
 }
 
-static void correct_own_address(struct node *n);
+static void node_correct_own_address(struct node *n);
 
-static void on_settled(void *node)
+static void node_on_settled(void *node)
 {
-    after_turn(node);
+    node_after_turn(node);
 }
 
-static void on_time(void *node)
+static void node_on_time(void *node)
 {
     struct node *n = node;
     uint64_t now = node_now_ms(n);
 
     n->timer_ms = UINT64_MAX;
     if (now >= member_deadline_ms(n->member)) member_tick(n->member, now);
-    after_turn(n);
+    node_after_turn(n);
 }
 
-static void deliver_all(struct node *n, struct mail *m)
+static void node_deliver_all(struct node *n, struct mail *m)
 {
     for (struct mail *next; m; m = next) {
         next = m->next;
@@ -509,15 +509,15 @@ static void deliver_all(struct node *n, struct mail *m)
     }
 }
 
-static void on_mail(void *node, struct mail *m)
+static void node_on_mail(void *node, struct mail *m)
 {
     struct node *n = node;
 
-    note_applied(n);
-    deliver_all(n, m);
+    node_note_applied(n);
+    node_deliver_all(n, m);
     member_flush(n->member, node_now_ms(n));
-    correct_own_address(n);
-    after_turn(n);
+    node_correct_own_address(n);
+    node_after_turn(n);
 }
 
 bool node_post(struct node *n, struct mail *m,
@@ -539,7 +539,7 @@ bool node_post(struct node *n, struct mail *m,
  * A disk may also not answer at all.  So a node that has others, who can go on without
  * its disk, waits for it nowhere but on the wal thread.
  */
-static bool sync_here(const struct node *n, const struct wal_job *job)
+static bool node_sync_here(const struct node *n, const struct wal_job *job)
 {
     size_t bytes = 0;
 
@@ -552,28 +552,28 @@ static bool sync_here(const struct node *n, const struct wal_job *job)
     return bytes <= SYNC_HERE_BYTES && node_now_ms(n) >= n->slow_disk_until_ms;
 }
 
-static void port_to_wal(void *host, struct wal_job *job)
+static void node_port_to_wal(void *host, struct wal_job *job)
 {
     struct node *n = host;
 
     job->mail.next = NULL;
-    if (sync_here(n, job)) { /* carried out when the turn is over */
+    if (node_sync_here(n, job)) { /* carried out when the turn is over */
         *n->own_jobs_end = &job->mail;
         n->own_jobs_end = &job->mail.next;
         return;
     }
-    own_jobs_to_wal_thread(n); /* they come first */
-    to_wal_thread(n, job);
+    node_own_jobs_to_wal_thread(n); /* they come first */
+    node_to_wal_thread(n, job);
 }
 
-static void port_to_apply(void *host, struct apply_job *job)
+static void node_port_to_apply(void *host, struct apply_job *job)
 {
     struct node *n = host;
 
     if (!lane_post(n->apply_lane, &job->mail)) apply_job_fail(job, &closed);
 }
 
-static void port_send(void *host, const struct raft_message *messages, size_t count)
+static void node_port_send(void *host, const struct raft_message *messages, size_t count)
 {
     struct node *n = host;
 
@@ -581,14 +581,14 @@ static void port_send(void *host, const struct raft_message *messages, size_t co
 }
 
 /* A node that has just joined hears its leader before it has a configuration. */
-static const char *address_of(const struct node *n, const char *id)
+static const char *node_address_of(const struct node *n, const char *id)
 {
     const struct raft_member *m = raft_config_find(raft_config(n->raft), id);
 
     return m ? m->addr : n->peers ? peers_address(n->peers, id) : "";
 }
 
-static void log_leader(struct node *n)
+static void node_log_leader(struct node *n)
 {
     const char *id = raft_leader(n->raft);
 
@@ -600,10 +600,10 @@ static void log_leader(struct node *n)
                     n->o.raft_addr);
     else
         logger_info(n->o.logger, "store", "node %s at %s is now Leader", id,
-                    address_of(n, id));
+                    node_address_of(n, id));
 }
 
-static void publish_view(struct node *n)
+static void node_publish_view(struct node *n)
 {
     const struct raft_config *c = raft_config(n->raft);
     const char *id = n->halted ? "" : raft_leader(n->raft);
@@ -615,7 +615,8 @@ static void publish_view(struct node *n)
     }
     pthread_mutex_lock(&n->lock);
     snprintf(n->leader_id, sizeof n->leader_id, "%s", id);
-    snprintf(n->leader_addr, sizeof n->leader_addr, "%s", id[0] ? address_of(n, id) : "");
+    snprintf(n->leader_addr, sizeof n->leader_addr, "%s",
+             id[0] ? node_address_of(n, id) : "");
     free(n->view.members);
     n->view.members = copy;
     n->view.n = copy ? c->n : 0;
@@ -626,7 +627,7 @@ static void publish_view(struct node *n)
 
 /* A sole voter whose address changed corrects it in the configuration: nobody else can
  * [operations#data-directory]. */
-static void correct_own_address(struct node *n)
+static void node_correct_own_address(struct node *n)
 {
     const struct raft_config *c = raft_config(n->raft);
     const struct raft_member *me = raft_config_find(c, n->o.id);
@@ -642,16 +643,16 @@ static void correct_own_address(struct node *n)
         logger_info(n->o.logger, "store", "own Raft address is now %s", n->o.raft_addr);
 }
 
-static void port_changed(void *host, const struct raft_effects *fx)
+static void node_port_changed(void *host, const struct raft_effects *fx)
 {
     struct node *n = host;
 
-    if (fx->leader_changed) log_leader(n);
+    if (fx->leader_changed) node_log_leader(n);
     if (fx->config_changed) calls_forget_dismissed(n);
-    publish(n);
+    node_publish(n);
     if (fx->leader_changed || fx->config_changed) {
-        publish_view(n);
-        look_for_majority(n);
+        node_publish_view(n);
+        node_look_for_majority(n);
     }
     if (fx->leader_changed && n->on_leader) n->on_leader(n->on_leader_arg);
     if ((fx->leader_changed || fx->config_changed) && n->sharing)
@@ -668,13 +669,13 @@ static void port_changed(void *host, const struct raft_effects *fx)
         calls_handed_over(n, ERR_TIMEOUT, "leadership transfer timeout");
 }
 
-static void port_send_snapshot(void *host, const char *peer, uint64_t min_index)
+static void node_port_send_snapshot(void *host, const char *peer, uint64_t min_index)
 {
     snapshots_send(((struct node *)host)->snapshots, peer, min_index);
 }
 
-static void port_expect_snapshot(void *host, const char *from, uint64_t index,
-                                 uint64_t term)
+static void node_port_expect_snapshot(void *host, const char *from, uint64_t index,
+                                      uint64_t term)
 {
     struct node *n = host; /* its stream comes by itself (snapshots_on_install) */
 
@@ -684,7 +685,7 @@ static void port_expect_snapshot(void *host, const char *from, uint64_t index,
 }
 
 /* What consensus did last, oldest first: whoever looks into it has nothing else. */
-static void log_trace(struct node *n)
+static void node_log_trace(struct node *n)
 {
     enum { LINES = 50 };
     char text[LINES][120];
@@ -693,26 +694,26 @@ static void log_trace(struct node *n)
         logger_info(n->o.logger, "store", "before: %s", text[i]);
 }
 
-static void port_fatal(void *host, const struct why *why)
+static void node_port_fatal(void *host, const struct why *why)
 {
     struct node *n = host;
 
     atomic_store(&n->failed, true);
     atomic_store(&n->open, false);
     logger_error(n->o.logger, "store", "node stops serving: %s", why->text);
-    if (n->raft) log_trace(n);
+    if (n->raft) node_log_trace(n);
     calls_handed_over(n, ERR_CLOSED, "store not open");
     room_handed_over(&n->room, true);
     calls_changes_fail(n);
     if (n->o.on_fatal) n->o.on_fatal(n->o.on_fatal_arg, why);
 }
 
-static uint64_t port_wall_ns(void *host)
+static uint64_t node_port_wall_ns(void *host)
 {
     return clock_wall_ns(((struct node *)host)->o.clock);
 }
 
-static void port_clock_wrong(void *host, int64_t ahead_ns)
+static void node_port_clock_wrong(void *host, int64_t ahead_ns)
 {
     struct node *n = host;
     char by[TEXT_DURATION_MAX];
@@ -729,19 +730,19 @@ static void port_clock_wrong(void *host, int64_t ahead_ns)
                 by, ahead_ns < 0 ? "behind" : "ahead of");
 }
 
-static uint32_t port_growth(void *host)
+static uint32_t node_port_growth(void *host)
 {
     return room_growth(&((struct node *)host)->room);
 }
 
-static uint32_t port_rules(void *host)
+static uint32_t node_port_rules(void *host)
 {
     return elder_rules(host);
 }
 
 /* random() shows anybody who can write the seed of his entry.  It must not tell those to come:
  * what a statement hashes with them could be aimed at (core/sql/sqlite/lists.c). */
-static uint64_t port_random(void *host)
+static uint64_t node_port_random(void *host)
 {
     struct node *n = host;
     uint64_t x = rand_u64(&n->rand);
@@ -749,7 +750,7 @@ static uint64_t port_random(void *host)
     return sip_hash(n->secret, &x, sizeof x);
 }
 
-static enum err take_directory(struct node *n, uint64_t id, struct why *why)
+static enum err node_take_directory(struct node *n, uint64_t id, struct why *why)
 {
     char dir[4100];
     enum err e;
@@ -759,7 +760,7 @@ static enum err take_directory(struct node *n, uint64_t id, struct why *why)
     if (e) return e;
     raft_set_directory(n->raft, id);
     atomic_store(&n->directory, id);
-    publish_view(n);
+    node_publish_view(n);
     return ERR_OK;
 }
 
@@ -774,23 +775,23 @@ enum err node_move(struct node *n, struct why *why)
 
     if (me == NULL || strcmp(me->addr, n->o.raft_addr) == 0) return ERR_OK;
     snprintf(dir, sizeof dir, "%.4000s/wal", n->o.data_dir);
-    place = place_look(n->o.io, dir);
-    id = directory_id_moved(own, me->directory, n->o.raft_addr,
-                            place == PLACE_OTHER || place == PLACE_UNKNOWN,
-                            rand_entropy());
+    place = identity_place(n->o.io, dir);
+    id = identity_moved_directory(own, me->directory, n->o.raft_addr,
+                                  place == PLACE_OTHER || place == PLACE_UNKNOWN,
+                                  rand_entropy());
     if (me->voter && raft_same_directory(me->directory, id) &&
         !raft_config_counts(c, me, id))
         logger_warn(n->o.logger, "store",
                     "%s is a copy of the data directory of node %s, which was at %s: "
                     "it has no vote until a leader has listed it here",
                     n->o.data_dir, n->o.id, me->addr);
-    if (id != own) e = take_directory(n, id, why);
-    if (!e) place_keep(n->o.io, dir); /* that number is in no other place */
+    if (id != own) e = node_take_directory(n, id, why);
+    if (!e) identity_keep_place(n->o.io, dir); /* that number is in no other place */
     return e;
 }
 
 /* Who is at another address than before first has to find out whether this is a copy. */
-static void keep_place(const struct node *n)
+static void node_keep_place(const struct node *n)
 {
     const struct raft_member *me = raft_config_find(raft_config(n->raft), n->o.id);
     enum place place;
@@ -798,14 +799,15 @@ static void keep_place(const struct node *n)
 
     snprintf(dir, sizeof dir, "%.4000s/wal", n->o.data_dir);
     if (me && strcmp(me->addr, n->o.raft_addr) != 0) return;
-    place = place_look(n->o.io, dir);
-    if (place == PLACE_UNNOTED || place == PLACE_UNKNOWN) place_keep(n->o.io, dir);
+    place = identity_place(n->o.io, dir);
+    if (place == PLACE_UNNOTED || place == PLACE_UNKNOWN)
+        identity_keep_place(n->o.io, dir);
 }
 
 /* Known as it was, this node would go on voting for what it has lost.  Under another
  * number it counts for nothing until the leader lets it in again (core/membership/keep.h).
  */
-static void port_forgotten(void *host)
+static void node_port_forgotten(void *host)
 {
     struct node *n = host;
     struct why why;
@@ -816,11 +818,11 @@ static void port_forgotten(void *host)
                 "until the leader has let it in again",
                 raft_last_index(n->raft), n->o.data_dir);
     atomic_store(&n->replaced, true); /* as was just said */
-    if (take_directory(n, directory_id_draw(rand_entropy(), false), &why))
+    if (node_take_directory(n, identity_draw_directory(rand_entropy(), false), &why))
         member_fail(n->member, &why);
 }
 
-static void port_seal(void *host, struct raft_message *messages, size_t count)
+static void node_port_seal(void *host, struct raft_message *messages, size_t count)
 {
     struct node *n = host;
 
@@ -829,46 +831,46 @@ static void port_seal(void *host, struct raft_message *messages, size_t count)
     calls_tell_dismissed(n, messages, count);
 }
 
-static void port_unreadable(void *host, const struct why *why)
+static void node_port_unreadable(void *host, const struct why *why)
 {
     struct node *n = host;
 
     heal_cannot_read(n->heal, why, node_now_ms(n));
 }
 
-static void port_superseded(void *host)
+static void node_port_superseded(void *host)
 {
     heal_superseded(((struct node *)host)->heal, node_now_ms(host));
 }
 
 static const struct member_ports ports = {
-    .to_wal = port_to_wal,
-    .to_apply = port_to_apply,
-    .send = port_send,
-    .changed = port_changed,
-    .send_snapshot = port_send_snapshot,
-    .expect_snapshot = port_expect_snapshot,
-    .fatal = port_fatal,
-    .unreadable = port_unreadable,
-    .forgotten = port_forgotten,
-    .superseded = port_superseded,
-    .seal = port_seal,
-    .wall_ns = port_wall_ns,
-    .clock_wrong = port_clock_wrong,
-    .random = port_random,
-    .growth = port_growth,
-    .rules = port_rules,
+    .to_wal = node_port_to_wal,
+    .to_apply = node_port_to_apply,
+    .send = node_port_send,
+    .changed = node_port_changed,
+    .send_snapshot = node_port_send_snapshot,
+    .expect_snapshot = node_port_expect_snapshot,
+    .fatal = node_port_fatal,
+    .unreadable = node_port_unreadable,
+    .forgotten = node_port_forgotten,
+    .superseded = node_port_superseded,
+    .seal = node_port_seal,
+    .wall_ns = node_port_wall_ns,
+    .clock_wrong = node_port_clock_wrong,
+    .random = node_port_random,
+    .growth = node_port_growth,
+    .rules = node_port_rules,
 };
 
 /* --- other nodes -------------------------------------------------------------------- */
 
-static enum err check_peer(void *arg, const struct net_peer *peer,
-                           const struct raft_message *m, struct why *why)
+static enum err node_check_peer(void *arg, const struct net_peer *peer,
+                                const struct raft_message *m, struct why *why)
 {
     struct node *n = arg;
     const struct net_hello *from = &peer->hello;
 
-    switch (kinship_of(n->cluster_id, n->directory, from->cluster_id, m->listed)) {
+    switch (identity_kinship(n->cluster_id, n->directory, from->cluster_id, m->listed)) {
     case KIN_SAME: return ERR_OK;
     case KIN_TAKES_IN: return node_set_cluster_id(n, from->cluster_id, why);
     case KIN_FORMER:
@@ -883,7 +885,7 @@ static enum err check_peer(void *arg, const struct net_peer *peer,
                    n->o.id, n->o.raft_addr, from->cluster_id);
 }
 
-static void set_unsound(struct node *n, bool unsound, const char *why)
+static void node_set_unsound(struct node *n, bool unsound, const char *why)
 {
     pthread_mutex_lock(&n->lock);
     snprintf(n->unsound_why, sizeof n->unsound_why, "this node %s", why);
@@ -893,16 +895,16 @@ static void set_unsound(struct node *n, bool unsound, const char *why)
     atomic_store(&n->said.ms, 0);
     atomic_store(&n->said.commit, 0);
     atomic_store(&n->unsound, unsound);
-    publish(n);
+    node_publish(n);
     readers_refresh(n->readers);
 }
 
-static void soundness_changed(void *host)
+static void node_soundness_changed(void *host)
 {
     struct node *n = host;
 
     if (!atomic_load(&n->disowned))
-        set_unsound(n, !heal_is_sound(n->heal), heal_why(n->heal));
+        node_set_unsound(n, !heal_is_sound(n->heal), heal_why(n->heal));
 }
 
 bool node_has_founded(const struct node *n)
@@ -929,7 +931,7 @@ void node_disown(struct node *n, const char *why)
     struct why cause;
 
     atomic_store(&n->disowned, true);
-    set_unsound(n, true, why);
+    node_set_unsound(n, true, why);
     if (smallfile_save(n->o.io, n->o.data_dir, DISOWNED, why, &cause))
         logger_warn(n->o.logger, "store", "%s", cause.text);
     else
@@ -937,7 +939,7 @@ void node_disown(struct node *n, const char *why)
 }
 
 /* If nobody has called since it founded its cluster, somebody still may. */
-static void recall_founded(struct node *n)
+static void node_recall_founded(struct node *n)
 {
     uint64_t id;
     enum err e = identity_load(n->o.io, n->o.data_dir, FOUNDED_ID, &id, NULL);
@@ -946,7 +948,7 @@ static void recall_founded(struct node *n)
 }
 
 /* What an earlier run found out.  fresh: an empty directory since. */
-static enum err recall_disowned(struct node *n, bool fresh, struct why *why)
+static enum err node_recall_disowned(struct node *n, bool fresh, struct why *why)
 {
     char text[sizeof n->unsound_why + SMALLFILE_SUM_BYTES];
     struct smallfile f = {.text = text, .size = sizeof text};
@@ -966,12 +968,12 @@ static enum err recall_disowned(struct node *n, bool fresh, struct why *why)
     return ERR_OK;
 }
 
-static void cannot_heal(void *host, const struct why *why)
+static void node_cannot_heal(void *host, const struct why *why)
 {
     member_fail(((struct node *)host)->member, why);
 }
 
-static bool skip_entry(void *host, uint64_t index, bool stopped)
+static bool node_skip_entry(void *host, uint64_t index, bool stopped)
 {
     struct node *n = host;
     /* What is not committed here may yet be replaced by the one that is meant. */
@@ -987,24 +989,24 @@ static bool skip_entry(void *host, uint64_t index, bool stopped)
     return false;
 }
 
-static bool is_copying(void *host)
+static bool node_is_copying(void *host)
 {
     return snapshots_busy(((struct node *)host)->snapshots);
 }
 
-static bool reread(void *host)
+static bool node_reread(void *host)
 {
     return snapshots_reread(((struct node *)host)->snapshots, NULL) == ERR_OK;
 }
 
-static const struct heal_ports heal_ports = {.changed = soundness_changed,
-                                             .give_up = cannot_heal,
-                                             .skip = skip_entry,
-                                             .copying = is_copying,
-                                             .reread = reread,
-                                             .send_snapshot = port_send_snapshot};
+static const struct heal_ports heal_ports = {.changed = node_soundness_changed,
+                                             .give_up = node_cannot_heal,
+                                             .skip = node_skip_entry,
+                                             .copying = node_is_copying,
+                                             .reread = node_reread,
+                                             .send_snapshot = node_port_send_snapshot};
 
-static bool is_answer(const struct raft_message *m)
+static bool node_is_answer(const struct raft_message *m)
 {
     switch (m->type) {
     case RAFT_MSG_PRE_VOTE_REPLY:
@@ -1022,14 +1024,14 @@ static bool is_answer(const struct raft_message *m)
 
 /* A read-only node answers; it neither leads nor campaigns.  That somebody else leads by
  * now we hear from those who vote. */
-static bool may_say(const struct node *n, const struct raft_message *m)
+static bool node_may_say(const struct node *n, const struct raft_message *m)
 {
-    return is_answer(m) && m->term <= raft_term(n->raft);
+    return node_is_answer(m) && m->term <= raft_term(n->raft);
 }
 
 /* A leader knows who stands for a member now.  Whoever did so before may still be there.
  */
-static bool was_replaced(const struct node *n, const struct raft_message *m)
+static bool node_sender_was_replaced(const struct node *n, const struct raft_message *m)
 {
     const struct raft_member *listed = raft_config_find(raft_config(n->raft), m->from);
 
@@ -1040,7 +1042,7 @@ static bool was_replaced(const struct node *n, const struct raft_message *m)
 /* Everybody who lists the heir of a directory knows as much of that one.  What it is
  * answered would reach the heir, who has not asked.  Since then it may have been listed
  * again, which is news here. */
-static bool has_an_heir(const struct node *n, const struct raft_message *m)
+static bool node_has_an_heir(const struct node *n, const struct raft_message *m)
 {
     const struct raft_member *listed = raft_config_find(raft_config(n->raft), m->from);
 
@@ -1048,17 +1050,18 @@ static bool has_an_heir(const struct node *n, const struct raft_message *m)
            !raft_knows_ours(n->raft, m);
 }
 
-static void peer_message(void *arg, const struct net_peer *from,
-                         const struct raft_message *m)
+static void node_peer_message(void *arg, const struct net_peer *from,
+                              const struct raft_message *m)
 {
     struct node *n = arg;
     bool heir;
 
-    if (from->standing == NET_READER && !may_say(n, m)) return;
+    if (from->standing == NET_READER && !node_may_say(n, m)) return;
     /* What a voter says counts for what is committed, and who leads. */
     if (sharing_is_lesser(from, raft_config_find(raft_config(n->raft), m->from))) return;
-    heir = has_an_heir(n, m);
-    if (was_replaced(n, m) || (heir && !is_answer(m))) peers_turn_away(n->peers, m->from);
+    heir = node_has_an_heir(n, m);
+    if (node_sender_was_replaced(n, m) || (heir && !node_is_answer(m)))
+        peers_turn_away(n->peers, m->from);
     if (heir) return;
     heal_heard(n->heal, m, node_now_ms(n));
     room_heard(&n->room, m);
@@ -1068,7 +1071,7 @@ static void peer_message(void *arg, const struct net_peer *from,
 }
 
 /* Is who goes by this name where the member is listed? */
-static bool is_at_home(const struct node *n, const struct raft_member *m)
+static bool node_is_at_home(const struct node *n, const struct raft_member *m)
 {
     bool self = strcmp(m->id, n->o.id) == 0;
 
@@ -1076,7 +1079,7 @@ static bool is_at_home(const struct node *n, const struct raft_member *m)
 }
 
 /* Is somebody there who does not count as this member, for he has another data directory? */
-static bool is_other(const struct node *n, const struct raft_member *m)
+static bool node_is_other(const struct node *n, const struct raft_member *m)
 {
     uint64_t theirs;
 
@@ -1086,16 +1089,17 @@ static bool is_other(const struct node *n, const struct raft_member *m)
 }
 
 /* Who is somewhere else may be a copy, which has no vote yet. */
-static bool is_silent(const struct node *n, const struct raft_member *m)
+static bool node_is_silent(const struct node *n, const struct raft_member *m)
 {
-    if (is_other(n, m)) return true;
+    if (node_is_other(n, m)) return true;
     return strcmp(m->id, n->o.id) != 0 &&
-           (!peers_up(n->peers, m->id) || !is_at_home(n, m));
+           (!peers_up(n->peers, m->id) || !node_is_at_home(n, m));
 }
 
 /* How many voters do not answer, or else have come back without their data, as a list; 0
  * if the others are a majority. */
-static size_t missing_voters(const struct node *n, bool silent, char *names, size_t size)
+static size_t node_missing_voters(const struct node *n, bool silent, char *names,
+                                  size_t size)
 {
     const struct raft_config *c = raft_config(n->raft);
     size_t voters = raft_config_voters(c), missing = 0, len = 0;
@@ -1104,13 +1108,13 @@ static size_t missing_voters(const struct node *n, bool silent, char *names, siz
         const struct raft_member *m = &c->members[i];
 
         if (!m->voter) continue;
-        if (silent ? !is_silent(n, m) : !peers_stranger(n->peers, m->id)) continue;
+        if (silent ? !node_is_silent(n, m) : !peers_stranger(n->peers, m->id)) continue;
         if (len < size)
             len += (size_t)snprintf(names + len, size - len, "%s%s", missing ? ", " : "",
                                     m->id);
         if (silent && len < size)
             len += (size_t)snprintf(names + len, size - len, " at %s%s", m->addr,
-                                    is_other(n, m) && is_at_home(n, m)
+                                    node_is_other(n, m) && node_is_at_home(n, m)
                                         ? " (another data directory is there)"
                                         : "");
         missing++;
@@ -1119,7 +1123,7 @@ static size_t missing_voters(const struct node *n, bool silent, char *names, siz
 }
 
 /* Why a voter that is there and this node do not want each other; NULL if there is none. */
-static const char *first_refusal(const struct node *n)
+static const char *node_first_refusal(const struct node *n)
 {
     const struct raft_config *c = raft_config(n->raft);
     const char *why = NULL;
@@ -1129,10 +1133,10 @@ static const char *first_refusal(const struct node *n)
     return why;
 }
 
-static void say_out_of_reach(const struct node *n, const char *names, char *out,
-                             size_t size)
+static void node_say_out_of_reach(const struct node *n, const char *names, char *out,
+                                  size_t size)
 {
-    const char *refusal = first_refusal(n);
+    const char *refusal = node_first_refusal(n);
 
     if (refusal)
         snprintf(out, size,
@@ -1149,7 +1153,7 @@ static void say_out_of_reach(const struct node *n, const char *names, char *out,
             names);
 }
 
-static bool is_leaderless(struct node *n)
+static bool node_is_leaderless(struct node *n)
 {
     uint64_t now = node_now_ms(n);
 
@@ -1164,7 +1168,7 @@ static bool is_leaderless(struct node *n)
  * nobody will lead any more: whoever looks after the cluster has to hear it, here and
  * from those who ask to join, and what is left must not be thrown away.  Those who do not
  * answer may be somewhere else now: nobody can find out where by himself. */
-static void look_for_majority(struct node *n)
+static void node_look_for_majority(struct node *n)
 {
     char names[300] = "", why[sizeof n->no_majority] = "";
     size_t missing;
@@ -1174,7 +1178,7 @@ static void look_for_majority(struct node *n)
         atomic_store(&n->removed, false);
         n->other_addr[0] = '\0';
     }
-    missing = missing_voters(n, false, names, sizeof names);
+    missing = node_missing_voters(n, false, names, sizeof names);
     if (atomic_load(&n->removed))
         snprintf(why, sizeof why, "%s", atomic_load(&n->returning) ? "" : NODE_REMOVED);
     else if (n->other_addr[0] && strcmp(n->other_addr, n->o.raft_addr) == 0)
@@ -1196,8 +1200,8 @@ static void look_for_majority(struct node *n)
                  "majority. Keep the data directory of node %s, it may be all there is, "
                  "and see \"When a majority is lost\" in docs/operations.md",
                  missing, raft_config_voters(raft_config(n->raft)), names, n->o.id);
-    else if (is_leaderless(n) && missing_voters(n, true, names, sizeof names))
-        say_out_of_reach(n, names, why, sizeof why);
+    else if (node_is_leaderless(n) && node_missing_voters(n, true, names, sizeof names))
+        node_say_out_of_reach(n, names, why, sizeof why);
     if (strcmp(why, n->no_majority) == 0) return;
     pthread_mutex_lock(&n->lock);
     memcpy(n->no_majority, why, sizeof why);
@@ -1209,7 +1213,7 @@ static void look_for_majority(struct node *n)
 void node_was_removed(struct node *n)
 {
     atomic_store(&n->removed, true);
-    look_for_majority(n);
+    node_look_for_majority(n);
 }
 
 void node_set_returning(struct node *n, bool returning)
@@ -1225,7 +1229,7 @@ bool node_is_dismissed(const struct node *n)
 void node_was_replaced(struct node *n, const char *addr)
 {
     snprintf(n->other_addr, sizeof n->other_addr, "%s", addr);
-    look_for_majority(n);
+    node_look_for_majority(n);
 }
 
 void node_why_no_leader(struct node *n, char *out, size_t size)
@@ -1235,16 +1239,16 @@ void node_why_no_leader(struct node *n, char *out, size_t size)
     pthread_mutex_unlock(&n->lock);
 }
 
-static void peer_lost(void *arg, const char *id)
+static void node_peer_lost(void *arg, const char *id)
 {
     struct node *n = arg;
 
-    look_for_majority(n);
+    node_look_for_majority(n);
     member_peer_lost(n->member, id, node_now_ms(n));
     loop_settle(n->loop);
 }
 
-static void peer_part(void *arg, const char *id)
+static void node_peer_part(void *arg, const char *id)
 {
     struct node *n = arg;
 
@@ -1252,12 +1256,12 @@ static void peer_part(void *arg, const char *id)
     loop_settle(n->loop);
 }
 
-static const struct peers_events peers_events = {.check = check_peer,
-                                                 .on_message = peer_message,
-                                                 .on_part = peer_part,
-                                                 .on_lost = peer_lost};
+static const struct peers_events peers_events = {.check = node_check_peer,
+                                                 .on_message = node_peer_message,
+                                                 .on_part = node_peer_part,
+                                                 .on_lost = node_peer_lost};
 
-static void on_step(struct net_call *c, const ProtobufCMessage *message)
+static void node_on_step(struct net_call *c, const ProtobufCMessage *message)
 {
     struct node *n = net_call_service_arg(c);
 
@@ -1265,7 +1269,7 @@ static void on_step(struct net_call *c, const ProtobufCMessage *message)
     peers_on_step(n->peers, c);
 }
 
-static void on_install(struct net_call *c, const ProtobufCMessage *message)
+static void node_on_install(struct net_call *c, const ProtobufCMessage *message)
 {
     struct node *n = net_call_service_arg(c);
 
@@ -1277,14 +1281,14 @@ static void on_install(struct net_call *c, const ProtobufCMessage *message)
                         "snapshots are taken from members that vote");
 }
 
-static void on_key(struct net_call *c, const ProtobufCMessage *message)
+static void node_on_key(struct net_call *c, const ProtobufCMessage *message)
 {
     struct node *n = net_call_service_arg(c);
 
     sharing_on_key(n->sharing, c, message);
 }
 
-static void on_take_key(struct net_call *c, const ProtobufCMessage *message)
+static void node_on_take_key(struct net_call *c, const ProtobufCMessage *message)
 {
     struct node *n = net_call_service_arg(c);
 
@@ -1292,13 +1296,13 @@ static void on_take_key(struct net_call *c, const ProtobufCMessage *message)
 }
 
 static const struct net_method raft_methods[NET_RAFT_METHODS] = {
-    [NET_RAFT_STEP] = {.on_call = on_step, .raw = true},
-    [NET_RAFT_INSTALL_SNAPSHOT] = {.on_call = on_install},
-    [NET_RAFT_KEY] = {.on_call = on_key},
-    [NET_RAFT_TAKE_KEY] = {.on_call = on_take_key},
+    [NET_RAFT_STEP] = {.on_call = node_on_step, .raw = true},
+    [NET_RAFT_INSTALL_SNAPSHOT] = {.on_call = node_on_install},
+    [NET_RAFT_KEY] = {.on_call = node_on_key},
+    [NET_RAFT_TAKE_KEY] = {.on_call = node_on_take_key},
 };
 
-static enum err on_hello(void *arg, const struct net_hello *peer, struct why *why)
+static enum err node_on_hello(void *arg, const struct net_hello *peer, struct why *why)
 {
     struct node *n = arg;
 
@@ -1308,7 +1312,7 @@ static enum err on_hello(void *arg, const struct net_hello *peer, struct why *wh
     return ERR_OK;
 }
 
-static void on_foreign(void *arg, const struct net_hello *peer)
+static void node_on_foreign_hello(void *arg, const struct net_hello *peer)
 {
     struct node *n = arg;
 
@@ -1323,7 +1327,7 @@ void node_on_foreign(struct node *n,
     n->foreign.arg = arg;
 }
 
-static const struct raft_config *members(void *arg)
+static const struct raft_config *node_port_members(void *arg)
 {
     return raft_config(((struct node *)arg)->raft);
 }
@@ -1341,7 +1345,7 @@ enum err node_set_cluster_id(struct node *n, uint64_t id, struct why *why)
     return e;
 }
 
-static enum err listen_for_peers(struct node *n, struct why *why)
+static enum err node_listen_for_peers(struct node *n, struct why *why)
 {
     enum err e;
     int fd;
@@ -1354,7 +1358,7 @@ static enum err listen_for_peers(struct node *n, struct why *why)
     return e ? err_wrap(why, e, "listen on %s", n->o.raft_bind) : ERR_OK;
 }
 
-static enum err open_net(struct node *n, struct why *why)
+static enum err node_open_net(struct node *n, struct why *why)
 {
     struct net_options no = {
         .base = loop_base(n->loop),
@@ -1372,10 +1376,10 @@ static enum err open_net(struct node *n, struct why *why)
                                  .address = n->o.raft_addr,
                                  .settings = &n->settings,
                                  .directory = &n->directory,
-                                 .members = members,
+                                 .members = node_port_members,
                                  .arg = n};
     struct net_server_options so = {
-        .on_hello = on_hello, .on_foreign = on_foreign, .arg = n};
+        .on_hello = node_on_hello, .on_foreign = node_on_foreign_hello, .arg = n};
     struct peers_options po = {
         .id = n->o.id, .logger = n->o.logger, .events = &peers_events, .arg = n};
     enum err e = keyring_open(&n->keyring, &ko, why);
@@ -1388,7 +1392,7 @@ static enum err open_net(struct node *n, struct why *why)
     if (!e) e = peers_new(&n->peers, &po, why);
     if (!e) e = sharing_new(&n->sharing, n, why);
     if (!e) e = net_server_add(n->server, &net_service_raft, raft_methods, n);
-    if (!e) e = listen_for_peers(n, why);
+    if (!e) e = node_listen_for_peers(n, why);
     if (!e) e = peers_set(n->peers, raft_config(n->raft), false);
     return e;
 }
@@ -1396,7 +1400,7 @@ static enum err open_net(struct node *n, struct why *why)
 /* --- opening ---------------------------------------------------------------------- */
 
 /* All reads together may use four times as much. */
-static uint64_t usual_read_memory(void)
+static uint64_t node_usual_read_memory(void)
 {
     static const uint64_t LEAST = 16 << 20, USUAL = 256 << 20;
     uint64_t part = process_memory() / 16;
@@ -1404,8 +1408,8 @@ static uint64_t usual_read_memory(void)
     return part < LEAST ? LEAST : part < USUAL ? part : USUAL;
 }
 
-static enum err copy_options(struct node *n, const struct node_options *o,
-                             struct why *why)
+static enum err node_copy_options(struct node *n, const struct node_options *o,
+                                  struct why *why)
 {
     const char **ext;
 
@@ -1426,7 +1430,7 @@ static enum err copy_options(struct node *n, const struct node_options *o,
     if (n->o.readers == 0) n->o.readers = process_cores();
     if (n->o.max_readers == 0) n->o.max_readers = 256;
     if (n->o.readers > n->o.max_readers) n->o.readers = n->o.max_readers;
-    if (n->o.read_memory == 0) n->o.read_memory = usual_read_memory();
+    if (n->o.read_memory == 0) n->o.read_memory = node_usual_read_memory();
     if (arena_failed(&n->names)) return why_set(why, ERR_NOMEM, "out of memory");
     if (strlen(o->id) > RAFT_ID_MAX)
         return why_set(why, ERR_INVALID, "node ID is longer than %d bytes", RAFT_ID_MAX);
@@ -1440,7 +1444,7 @@ static enum err copy_options(struct node *n, const struct node_options *o,
     return ERR_OK;
 }
 
-static enum err restart(struct node *n, struct restarted *r, struct why *why)
+static enum err node_restart(struct node *n, struct restarted *r, struct why *why)
 {
     struct restart_options ro = {
         .io = n->o.io,
@@ -1490,7 +1494,7 @@ static enum err restart(struct node *n, struct restarted *r, struct why *why)
 
 /* Rows are to be deleted, or a log replayed: only the apply thread waits, until the node
  * stops. */
-static bool make_room(void *node)
+static bool node_make_room(void *node)
 {
     struct node *n = node;
 
@@ -1498,8 +1502,8 @@ static bool make_room(void *node)
                              lane_is_here(n->apply_lane) && !lane_stops(n->apply_lane));
 }
 
-static enum err open_database(struct node *n, const struct snapshot_meta *m,
-                              struct why *why)
+static enum err node_open_database(struct node *n, const struct snapshot_meta *m,
+                                   struct why *why)
 {
     struct db_options o = {.path = n->o.on_disk ? n->db_path : NULL,
                            .scratch_dir = n->scratch_dir,
@@ -1509,9 +1513,9 @@ static enum err open_database(struct node *n, const struct snapshot_meta *m,
                            .extensions_id = n->settings.extensions,
                            .read_time_ns = n->o.read_time_ns,
                            .read_memory = n->o.read_memory,
-                           .make_room = make_room,
+                           .make_room = node_make_room,
                            .room_arg = n,
-                           .damaged = on_damaged,
+                           .damaged = node_on_damaged,
                            .damaged_arg = n,
                            .logger = n->o.logger,
                            .metrics = n->o.metrics};
@@ -1548,7 +1552,7 @@ static enum err open_database(struct node *n, const struct snapshot_meta *m,
     return ERR_OK;
 }
 
-static enum err new_heal(struct node *n, struct why *why)
+static enum err node_new_heal(struct node *n, struct why *why)
 {
     struct heal_options o = {.id = n->o.id,
                              .data_dir = n->o.data_dir,
@@ -1566,7 +1570,7 @@ static enum err new_heal(struct node *n, struct why *why)
     return heal_new(&n->heal, &o, why);
 }
 
-static enum err new_snapshots(struct node *n, uint64_t last_changed, struct why *why)
+static enum err node_new_snapshots(struct node *n, uint64_t last_changed, struct why *why)
 {
     struct snapshots_options o = {.node = &n->o,
                                   .store = n->store,
@@ -1588,27 +1592,27 @@ static enum err new_snapshots(struct node *n, uint64_t last_changed, struct why 
     return snapshots_new(&n->snapshots, &o, why);
 }
 
-static bool port_back(void *host, struct mail *m,
-                      void (*deliver)(struct mail *m, void *host))
+static bool node_port_back(void *host, struct mail *m,
+                           void (*deliver)(struct mail *m, void *host))
 {
     return node_post(host, m, deliver);
 }
 
-static uint64_t room_snapshot_bytes(void *host)
+static uint64_t node_room_snapshot_bytes(void *host)
 {
     return snapshots_next_bytes(((struct node *)host)->snapshots);
 }
 
-static void room_make_room(void *host)
+static void node_room_make_room(void *host)
 {
     snapshots_make_room(((struct node *)host)->snapshots);
 }
 
-static const struct room_ports room_ports = {.back = port_back,
-                                             .snapshot_bytes = room_snapshot_bytes,
-                                             .make_room = room_make_room};
+static const struct room_ports room_ports = {.back = node_port_back,
+                                             .snapshot_bytes = node_room_snapshot_bytes,
+                                             .make_room = node_room_make_room};
 
-static void begin_room(struct node *n)
+static void node_begin_room(struct node *n)
 {
     n->room.o =
         (struct room_options){.id = n->o.id,
@@ -1625,7 +1629,7 @@ static void begin_room(struct node *n)
                               .host = n};
 }
 
-static void begin_watch(struct node *n)
+static void node_begin_watch(struct node *n)
 {
     n->watch = (struct watch){.raft = n->raft,
                               .db = n->db,
@@ -1640,7 +1644,7 @@ static void begin_watch(struct node *n)
 }
 
 /* Without room for so small a file the node does without it. */
-static void open_blame(struct node *n)
+static void node_open_blame(struct node *n)
 {
     uint64_t index, term;
     struct why why;
@@ -1660,30 +1664,30 @@ static void open_blame(struct node *n)
     raft_restore_committed(n->raft, index, term);
 }
 
-static enum err new_lanes(struct node *n, struct why *why)
+static enum err node_new_lanes(struct node *n, struct why *why)
 {
     const struct lane_options wal = {.name = "wal",
                                      .stack_bytes = DB_STACK_BYTES,
-                                     .begin = wal_begin,
-                                     .turn = wal_turn,
+                                     .begin = node_wal_begin,
+                                     .turn = node_wal_turn,
                                      .owner = n};
     const struct lane_options apply = {.name = "apply",
                                        .stack_bytes = DB_STACK_BYTES,
-                                       .begin = apply_begin,
-                                       .turn = apply_turn,
+                                       .begin = node_apply_begin,
+                                       .turn = node_apply_turn,
                                        .owner = n};
     enum err e = lane_new(&n->wal_lane, &wal, why);
 
     return e ? e : lane_new(&n->apply_lane, &apply, why);
 }
 
-static enum err new_loop(struct node *n, struct why *why)
+static enum err node_new_loop(struct node *n, struct why *why)
 {
     struct loop_options o = {.name = "node",
                              .stack_bytes = DB_STACK_BYTES,
-                             .on_mail = on_mail,
-                             .on_time = on_time,
-                             .on_settled = on_settled,
+                             .on_mail = node_on_mail,
+                             .on_time = node_on_time,
+                             .on_settled = node_on_settled,
                              .owner = n};
     enum err e = mailbox_new(&n->questions, 0, true, why);
 
@@ -1692,8 +1696,8 @@ static enum err new_loop(struct node *n, struct why *why)
 }
 
 /* *unreadable: it could not, because of the newest snapshot, which the log does without. */
-static enum err open_once(struct node **out, const struct node_options *o,
-                          bool *unreadable, struct why *why)
+static enum err node_open_once(struct node **out, const struct node_options *o,
+                               bool *unreadable, struct why *why)
 {
     struct node *n = calloc(1, sizeof *n);
     struct member_options mo = {.ports = &ports};
@@ -1710,7 +1714,7 @@ static enum err open_once(struct node **out, const struct node_options *o,
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
     pthread_cond_init(&n->lock_changed, &attr);
     pthread_condattr_destroy(&attr);
-    e = copy_options(n, o, why);
+    e = node_copy_options(n, o, why);
     if (e) goto fail;
     rand_init(&n->rand, rand_entropy());
     n->secret = rand_entropy();
@@ -1728,18 +1732,18 @@ static enum err open_once(struct node **out, const struct node_options *o,
     n->cluster_id = cluster_id;
     if (!e) e = skips_load(&n->skips, o->io, o->data_dir, why);
     if (!e) e = settings_read(&n->settings, &n->o, why);
-    if (!e) e = restart(n, &found, why);
+    if (!e) e = node_restart(n, &found, why);
     elder_recall_rules(n);
-    if (!e) keep_place(n);
-    if (!e) e = recall_disowned(n, found.fresh, why);
-    if (!e) recall_founded(n);
+    if (!e) node_keep_place(n);
+    if (!e) e = node_recall_disowned(n, found.fresh, why);
+    if (!e) node_recall_founded(n);
     if (!e)
         e = settings_keep(&n->settings, &n->o, n->wal, found.snapshot.index, &since, why);
     if (!e) e = settings_know_log(&n->o, n->wal, found.snapshot.index, why);
     if (e) goto fail;
     raft_restore_withheld(n->raft, since);
-    open_blame(n);
-    e = open_database(n, &found.snapshot, why);
+    node_open_blame(n);
+    e = node_open_database(n, &found.snapshot, why);
     if (!e && found.snapshot.index == 0)
         atomic_store(&n->unfilled_to, raft_commit(n->raft) ? raft_commit(n->raft)
                                                            : raft_last_index(n->raft));
@@ -1749,20 +1753,20 @@ static enum err open_once(struct node **out, const struct node_options *o,
     mo.foreign_keys = o->foreign_keys;
     mo.metrics = o->metrics;
     if (!e) e = member_new(&n->member, n->raft, &mo, why);
-    begin_room(n);
-    if (!e) e = new_heal(n, why);
-    if (!e) e = new_lanes(n, why);
-    begin_watch(n);
+    node_begin_room(n);
+    if (!e) e = node_new_heal(n, why);
+    if (!e) e = node_new_lanes(n, why);
+    node_begin_watch(n);
     if (!e) e = maintenance_new(&n->maintenance, n, why);
-    if (!e) e = new_loop(n, why);
+    if (!e) e = node_new_loop(n, why);
     if (e) goto fail;
     if (n->o.raft_bind) {
-        e = open_net(n, why);
+        e = node_open_net(n, why);
         if (e) goto fail;
     }
-    e = new_snapshots(n, found.snapshot.changed_index, why);
+    e = node_new_snapshots(n, found.snapshot.changed_index, why);
     if (e) goto fail;
-    publish_view(n);
+    node_publish_view(n);
     restart_close(&found);
     *out = n;
     return ERR_OK;
@@ -1778,10 +1782,10 @@ enum err node_open(struct node **out, const struct node_options *o, struct why *
     struct restart_aside aside;
     struct why cause = {0};
     bool unreadable = false;
-    enum err e = open_once(out, o, &unreadable, &cause);
+    enum err e = node_open_once(out, o, &unreadable, &cause);
 
     if (unreadable && restart_put_aside(&aside, o->io, o->data_dir) == ERR_OK) {
-        e = open_once(out, o, &unreadable, NULL);
+        e = node_open_once(out, o, &unreadable, NULL);
         if (e)
             restart_put_back(&aside);
         else
@@ -1799,15 +1803,15 @@ bool node_has_peers(const struct node *n)
     return raft_config(n->raft)->n > 0; /* before node_start(): nobody else looks */
 }
 
-static void scrub_replace(void *host, bool snapshot)
+static void node_scrub_replace(void *host, bool snapshot)
 {
     snapshots_replace(((struct node *)host)->snapshots, snapshot);
 }
 
-static const struct scrub_ports scrub_ports = {.back = port_back,
-                                               .replace = scrub_replace};
+static const struct scrub_ports scrub_ports = {.back = node_port_back,
+                                               .replace = node_scrub_replace};
 
-static enum err start_scrub(struct node *n, struct why *why)
+static enum err node_start_scrub(struct node *n, struct why *why)
 {
     struct scrub_options o = {.period_ns = n->o.check_disk_ns,
                               .data_dir = n->o.data_dir,
@@ -1839,9 +1843,9 @@ enum err node_start(struct node *n, struct why *why)
     member_tick(n->member,
                 node_now_ms(n)); /* the first deadline; a sole voter campaigns */
     if (n->no_snapshot.code) heal_begin_without(n->heal, &n->no_snapshot, node_now_ms(n));
-    after_turn(n);
+    node_after_turn(n);
     atomic_store(&n->open, true);
-    e = start_scrub(n, why);
+    e = node_start_scrub(n, why);
     if (e) return e;
     return loop_start(n->loop, why);
 }
@@ -1856,7 +1860,7 @@ struct learning {
     struct why why;
 };
 
-static void deliver_learning(struct mail *m, void *node)
+static void node_deliver_learning(struct mail *m, void *node)
 {
     struct learning *l = LIST_ITEM(m, struct learning, mail);
 
@@ -1866,7 +1870,8 @@ static void deliver_learning(struct mail *m, void *node)
 enum err node_learn_secret(struct node *n, const void *sealed, size_t len,
                            struct why *why)
 {
-    struct learning l = {.mail.deliver = deliver_learning, .sealed = sealed, .len = len};
+    struct learning l = {
+        .mail.deliver = node_deliver_learning, .sealed = sealed, .len = len};
     enum err e = loop_call(n->loop, &l.mail) ? l.result : ERR_CLOSED;
 
     return e ? why_set(why, e, "%s", l.why.text[0] ? l.why.text : err_name(e)) : ERR_OK;
@@ -1880,7 +1885,7 @@ struct bootstrap {
     uint64_t any_id;
 };
 
-static void deliver_bootstrap(struct mail *m, void *node)
+static void node_deliver_bootstrap(struct mail *m, void *node)
 {
     struct bootstrap *b = LIST_ITEM(m, struct bootstrap, mail);
     struct node *n = node;
@@ -1903,7 +1908,7 @@ static void deliver_bootstrap(struct mail *m, void *node)
 enum err node_bootstrap_as(struct node *n, const struct raft_config *c,
                            uint64_t cluster_id, struct why *why)
 {
-    struct bootstrap b = {.mail.deliver = deliver_bootstrap,
+    struct bootstrap b = {.mail.deliver = node_deliver_bootstrap,
                           .config = c,
                           .cluster_id = cluster_id,
                           .any_id = rand_entropy() | 1};
@@ -1952,7 +1957,7 @@ bool node_wait_ready(struct node *n, unsigned timeout_ms)
 
 /* --- closing ---------------------------------------------------------------------- */
 
-static void deliver_stop(struct mail *m, void *node)
+static void node_deliver_stop(struct mail *m, void *node)
 {
     struct node *n = node;
 
@@ -1968,7 +1973,7 @@ static void deliver_stop(struct mail *m, void *node)
  * want a reader: so the box is closed and emptied between the two. */
 bool node_stop(struct node *n)
 {
-    struct mail stop = {.deliver = deliver_stop};
+    struct mail stop = {.deliver = node_deliver_stop};
     bool ran;
 
     if (!n->started) return !n->reads_on;
@@ -1977,15 +1982,15 @@ bool node_stop(struct node *n)
     scrub_stop(n->scrub);
     snapshots_hurry(n->snapshots);
     ran = loop_end(n->loop, &stop);
-    stop_wal(n); /* what it has been given is still written and synced */
+    node_stop_wal(n); /* what it has been given is still written and synced */
     db_give_up(n->db);
     lane_stop(n->apply_lane);
     mailbox_close(n->questions);
-    deliver_all(n, mailbox_take(n->questions));
+    node_deliver_all(n, mailbox_take(n->questions));
     /* Frees what came back; calls that came too late are refused. */
-    deliver_all(n, loop_close(n->loop));
+    node_deliver_all(n, loop_close(n->loop));
     member_flush(n->member, node_now_ms(n));
-    run_own_jobs(n);
+    node_run_own_jobs(n);
     n->reads_on = !readers_stop(n->readers);
     if (n->reads_on) db_end_reads(n->db); /* they would be in the snapshot's way */
     snapshots_stop(n->snapshots);

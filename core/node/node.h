@@ -85,7 +85,7 @@ bool node_ask(struct node *n, struct request *c,
 bool node_wants_to_vote(const struct node *n);
 
 /* Before node_start(): this node is listed at another address than it has, and nobody is
- * there.  Its data directory gets a number of its own (directory_id_moved()), so that the
+ * there.  Its data directory gets a number of its own (identity_moved_directory()), so that the
  * other one, should there be one, has no vote once the leader knows of this. */
 MUST_USE enum err node_move(struct node *n, struct why *why);
 

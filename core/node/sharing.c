@@ -32,14 +32,14 @@ struct sharing {
     bool told_in_vain;           /* whose version asks once it votes, and not before */
 };
 
-static void look_again(struct sharing *s)
+static void sharing_look_again(struct sharing *s)
 {
     s->at_ms = node_now_ms(s->n) + s->look_ms;
     if (s->look_ms < LOOK_MAX_MS) s->look_ms *= 2;
 }
 
 /* When this turn is over. */
-static void look_soon(struct sharing *s)
+static void sharing_look_soon(struct sharing *s)
 {
     s->at_ms = 0;
     loop_settle(s->n->loop);
@@ -50,12 +50,12 @@ void sharing_consider(struct sharing *s)
     s->look_ms = LOOK_MS;
     s->next = 0;
     s->asks = true;
-    look_soon(s);
+    sharing_look_soon(s);
 }
 
 /* --- getting it ------------------------------------------------------------------- */
 
-static void on_answer(struct net_request *r, const struct net_result *result)
+static void sharing_on_answer(struct net_request *r, const struct net_result *result)
 {
     const Rqlite__KeyReply *reply = (const void *)result->reply;
     struct sharing *s = net_request_user(r);
@@ -74,14 +74,14 @@ static void on_answer(struct net_request *r, const struct net_result *result)
     if (why.code && raft_role(s->n->raft) == RAFT_LEADER)
         s->at_ms = 0; /* there may be others */
     else if (s->at_ms == UINT64_MAX)
-        look_again(s);
+        sharing_look_again(s);
     loop_settle(s->n->loop);
 }
 
-static const struct net_request_events events = {.on_done = on_answer};
+static const struct net_request_events events = {.on_done = sharing_on_answer};
 
 /* False: it cannot be asked now. */
-static bool ask(struct sharing *s, const char *id)
+static bool sharing_ask(struct sharing *s, const char *id)
 {
     Rqlite__KeyRequest q = RQLITE__KEY_REQUEST__INIT;
     struct net_request_options o = {.service = &net_service_raft,
@@ -103,35 +103,35 @@ static bool ask(struct sharing *s, const char *id)
 
 /* Those that are listed here, and those that speak to us, for our list may be an old one.
  * False: all have been asked. */
-static bool ask_next(struct sharing *s)
+static bool sharing_ask_next(struct sharing *s)
 {
     const char *id;
 
     while (s->n->peers && (id = peers_id(s->n->peers, s->next++)) != NULL)
-        if (ask(s, id)) return true;
+        if (sharing_ask(s, id)) return true;
     s->next = 0;
     return false;
 }
 
 /* As the leader: whoever has it decides; nobody: this node. */
-static void ask_or_draw(struct sharing *s)
+static void sharing_ask_or_draw(struct sharing *s)
 {
     struct why why = {0};
 
-    if (ask_next(s)) return;
+    if (sharing_ask_next(s)) return;
     if (keyring_draw(s->n->keyring, &why))
         logger_error(s->n->o.logger, "store", "%s", why.text);
 }
 
 /* Whom a new secret is not owed to is believed by nobody; and who was removed by an entry
  * that comes to nothing is a member as before. */
-static bool members_are_final(const struct node *n)
+static bool sharing_members_are_final(const struct node *n)
 {
     return raft_config(n->raft)->index <= raft_commit(n->raft);
 }
 
 /* NULL: there is none, it is this node, or it has not answered yet. */
-static const struct net_peer *leader_met(const struct node *n)
+static const struct net_peer *sharing_leader_met(const struct node *n)
 {
     struct net_channel *ch =
         n->peers ? peers_channel(n->peers, raft_leader(n->raft)) : NULL;
@@ -140,12 +140,12 @@ static const struct net_peer *leader_met(const struct node *n)
 }
 
 /* A leader may be heard before it has answered: what this node lacks is only known then. */
-static bool has_to_meet_leader(const struct sharing *s)
+static bool sharing_has_to_meet_leader(const struct sharing *s)
 {
     const struct node *n = s->n;
     const char *leader = raft_leader(n->raft);
 
-    return leader[0] && strcmp(leader, n->o.id) != 0 && leader_met(n) == NULL &&
+    return leader[0] && strcmp(leader, n->o.id) != 0 && sharing_leader_met(n) == NULL &&
            (keyring_level(n->keyring) == KEYRING_READER ||
             keyring_may_change(n->keyring));
 }
@@ -154,11 +154,11 @@ static bool has_to_meet_leader(const struct sharing *s)
  * heard of it, or even that it is a member.  What it says is not believed then, so it would
  * not hear of it either: the leader cannot find out what it lacks.  So it asks when another
  * one leads, or might. */
-static bool lacks(const struct sharing *s)
+static bool sharing_lacks(const struct sharing *s)
 {
     const struct node *n = s->n;
     const struct raft_member *me = raft_config_find(raft_config(n->raft), n->o.id);
-    const struct net_peer *leader = leader_met(n);
+    const struct net_peer *leader = sharing_leader_met(n);
 
     if (keyring_level(n->keyring) == KEYRING_READER && s->asks) return true;
     if (me == NULL) return false;
@@ -179,16 +179,17 @@ void sharing_tick(struct sharing *s, uint64_t now_ms)
     s->at_ms = UINT64_MAX;
     if (s->redial && s->n->peers) peers_redial(s->n->peers);
     s->redial = false;
-    if (s->request == NULL && lacks(s)) {
+    if (s->request == NULL && sharing_lacks(s)) {
         /* A reader that is to vote: without its vote there may be no leader. */
         if (leader[0] == '\0' && keyring_level(s->n->keyring) == KEYRING_READER)
-            (void)ask_next(s);
+            (void)sharing_ask_next(s);
         else if (strcmp(leader, s->n->o.id) != 0)
-            (void)!ask(s, leader);
-        else if (member_caught_up(s->n->member) && members_are_final(s->n))
-            ask_or_draw(s);
+            (void)!sharing_ask(s, leader);
+        else if (member_caught_up(s->n->member) && sharing_members_are_final(s->n))
+            sharing_ask_or_draw(s);
     }
-    if (s->request == NULL && (lacks(s) || has_to_meet_leader(s))) look_again(s);
+    if (s->request == NULL && (sharing_lacks(s) || sharing_has_to_meet_leader(s)))
+        sharing_look_again(s);
 }
 
 uint64_t sharing_deadline_ms(const struct sharing *s)
@@ -205,7 +206,7 @@ enum err sharing_take(struct sharing *s, const void *sealed, size_t len, struct 
 
     if (keyring_level(k) > level || keyring_secret_id(k) != secret) {
         s->redial = true; /* not within what a connection calls */
-        look_soon(s);
+        sharing_look_soon(s);
     }
     return e;
 }
@@ -219,7 +220,7 @@ bool sharing_is_lesser(const struct net_peer *from, const struct raft_member *m)
 
 /* By a reader's key that is not made of its directory's number: so may somebody who was a
  * reader by this name before, and has taken over the public key of the hello. */
-static bool is_proved_by_name(const struct net_peer *from)
+static bool sharing_is_proved_by_name(const struct net_peer *from)
 {
     return peers_is_reader(from) && from->hello.bound <= NET_KNOWS_BOUND;
 }
@@ -239,7 +240,7 @@ void sharing_on_key(struct sharing *s, struct net_call *c,
                         "only members are told the cluster's secret");
         return;
     }
-    if ((sharing_is_lesser(peer, m) || is_proved_by_name(peer)) &&
+    if ((sharing_is_lesser(peer, m) || sharing_is_proved_by_name(peer)) &&
         !keyring_found(s->n->keyring, m->id, q->key.data, q->key.len)) {
         net_call_refuse(c, ERR_NOT_READY,
                         "a member with such a key is told another once it was found at "
@@ -257,7 +258,7 @@ void sharing_on_key(struct sharing *s, struct net_call *c,
 
 /* --- telling it to a reader that is to vote ----------------------------------------- */
 
-static void on_told(struct net_request *r, const struct net_result *result)
+static void sharing_on_told(struct net_request *r, const struct net_result *result)
 {
     struct sharing *s = net_request_user(r);
 
@@ -268,11 +269,11 @@ static void on_told(struct net_request *r, const struct net_result *result)
                      s->told, result->why.text);
 }
 
-static const struct net_request_events told_events = {.on_done = on_told};
+static const struct net_request_events told_events = {.on_done = sharing_on_told};
 
 /* Only to who answers where the configuration says that the member is: somebody else may
  * have its reader's key. */
-static void tell(struct sharing *s, const struct raft_member *m)
+static void sharing_tell(struct sharing *s, const struct raft_member *m)
 {
     Rqlite__KeyReply q = RQLITE__KEY_REPLY__INIT;
     struct net_request_options o = {.service = &net_service_raft,
@@ -300,7 +301,7 @@ bool sharing_may_vote(struct sharing *s, const char *id)
 
     if (!peers_reads_only(s->n->peers, id)) return true;
     if (s->told_in_vain && strcmp(s->told, id) == 0) return true;
-    if (s->telling == NULL && m) tell(s, m);
+    if (s->telling == NULL && m) sharing_tell(s, m);
     return false;
 }
 

@@ -17,7 +17,7 @@
 #include "core/heal/scrub.h"
 #include "core/copy/snapshots.h"
 
-static uint64_t dir_size(const char *path, int depth)
+static uint64_t status_dir_size(const char *path, int depth)
 {
     DIR *d = opendir(path);
     uint64_t sum = 0;
@@ -33,7 +33,7 @@ static uint64_t dir_size(const char *path, int depth)
             continue;
         if (lstat(name, &st) != 0) continue;
         if (S_ISDIR(st.st_mode))
-            sum += depth > 0 ? dir_size(name, depth - 1) : 0;
+            sum += depth > 0 ? status_dir_size(name, depth - 1) : 0;
         else
             sum += (uint64_t)st.st_size;
     }
@@ -41,7 +41,7 @@ static uint64_t dir_size(const char *path, int depth)
     return sum;
 }
 
-static void add_configuration(const struct node *n, struct doc *raft)
+static void status_add_configuration(const struct node *n, struct doc *raft)
 {
     const struct raft_config *c = raft_config(n->raft);
     struct buf b;
@@ -59,7 +59,7 @@ static void add_configuration(const struct node *n, struct doc *raft)
     doc_add_uint(raft, "latest_configuration_index", c->index);
 }
 
-static void add_raft(struct node *n, struct doc *store)
+static void status_add_raft(struct node *n, struct doc *store)
 {
     struct doc *r = doc_add_object(store, "raft"), *config, *bolt, *transport;
     const struct raft_config *c = raft_config(n->raft);
@@ -87,7 +87,7 @@ static void add_raft(struct node *n, struct doc *store)
         doc_add_duration(r, "last_contact",
                          (int64_t)(node_now_ms(n) - raft_last_contact_ms(n->raft)) *
                              1000000);
-    add_configuration(n, r);
+    status_add_configuration(n, r);
     doc_add_uint(r, "num_peers", voter ? raft_config_voters(c) - 1 : 0);
     wal_stats(n->wal, &ws);
     doc_add_uint(r, "log_size", ws.bytes);
@@ -188,7 +188,7 @@ void status_from_node(struct node *n, struct doc *store)
     doc_add_int(d, "compression_size", 64 << 10);
     doc_add_bool(d, "force_compression", false);
     doc_add_uint(store, "strong_read_term", member_strong_read_term(n->member));
-    add_raft(n, store);
+    status_add_raft(n, store);
 }
 
 void status_from_reader(struct node *n, struct doc *store, struct db_reader *r)
@@ -196,7 +196,7 @@ void status_from_reader(struct node *n, struct doc *store, struct db_reader *r)
     struct doc *d;
     struct readers_stats rs;
     struct db_pool ro, rw = {.max = 1, .open = 1};
-    uint64_t size = dir_size(n->o.data_dir, 4);
+    uint64_t size = status_dir_size(n->o.data_dir, 4);
 
     doc_add_text(store, "dir", n->o.data_dir);
     doc_add_uint(store, "dir_size", size);

@@ -66,8 +66,8 @@ static void append_refuse(struct raft *r, const struct raft_message *m)
     if (m->prev_index > r->log.last) {
         reply->conflict_index = r->log.last + 1;
     } else {
-        reply->conflict_term = log_term(&r->log, m->prev_index);
-        reply->conflict_index = log_run_start(&r->log, m->prev_index);
+        reply->conflict_term = entries_term(&r->log, m->prev_index);
+        reply->conflict_index = entries_run_start(&r->log, m->prev_index);
         if (reply->conflict_index <= r->commit) reply->conflict_index = r->commit + 1;
     }
     trace(r, TRACE_APPEND_REFUSED, m->from, m->prev_index, reply->conflict_index);
@@ -86,7 +86,7 @@ static void append_answer(struct raft *r, struct raft_outbox *box,
 
     if (!reply) return;
     reply->match = match;
-    reply->match_term = log_term(&r->log, match);
+    reply->match_term = entries_term(&r->log, match);
 }
 
 /* What is on our disk may be said at once.  So a sync that takes long, of megabytes,
@@ -95,8 +95,8 @@ static void append_answer(struct raft *r, struct raft_outbox *box,
  * leader's, hence the durable part of it, too. */
 static void append_accept(struct raft *r, const struct raft_message *m, uint64_t match)
 {
-    bool early = mutation(RAFT_MUT_ACK_BEFORE_SYNC) ||
-                 (mutation(RAFT_MUT_ACK_OVERTAKES_SYNC) && !r->writes);
+    bool early = raft_mutated(RAFT_MUT_ACK_BEFORE_SYNC) ||
+                 (raft_mutated(RAFT_MUT_ACK_OVERTAKES_SYNC) && !r->writes);
     uint64_t held = match < r->durable ? match : r->durable;
 
     if (append_hard_durable(r) && !early) {
@@ -116,7 +116,7 @@ static void append_cut(struct raft *r, uint64_t from)
 {
     CHECK(from > r->commit);
     trace(r, TRACE_TRUNCATED, "", from, r->log.last);
-    log_truncate(&r->log, from);
+    entries_truncate(&r->log, from);
     durable_cut(r, from - 1);
     durable_write(r);
     r->fx->truncate_from = from;
@@ -135,7 +135,7 @@ static void append_entries(struct raft *r, const struct raft_message *m)
         const struct raft_entry *e = &m->entries[i];
         if (e->index <= r->commit) continue;
         if (e->index <= r->log.last) {
-            if (log_term(&r->log, e->index) == e->term) continue;
+            if (entries_term(&r->log, e->index) == e->term) continue;
             append_cut(r, e->index);
         }
         if (!raft_append_entry(r, e->term, e->type, blob_ref(e->payload))) return;
@@ -149,7 +149,8 @@ static bool append_forgotten(const struct raft *r, const struct raft_message *m)
     if (r->o.directory == 0 || !raft_same_directory(m->listed, r->o.directory))
         return false;
     if (raft_owes(r)) return false; /* forgotten, but not that it was there */
-    return m->last_index > r->commit && log_term(&r->log, m->last_index) != m->last_term;
+    return m->last_index > r->commit &&
+           entries_term(&r->log, m->last_index) != m->last_term;
 }
 
 /* The term of what the leader has where our commit index is; 0: the message does not show
@@ -169,9 +170,10 @@ static void append_look_for_fork(struct raft *r, const struct raft_message *m)
 {
     uint64_t theirs = append_term_at_commit(r, m);
 
-    if (r->commit == 0 || theirs == 0 || theirs == log_term(&r->log, r->commit)) return;
+    if (r->commit == 0 || theirs == 0 || theirs == entries_term(&r->log, r->commit))
+        return;
     if (r->forked_term != r->term)
-        trace(r, TRACE_FORKED, m->from, r->commit, log_term(&r->log, r->commit));
+        trace(r, TRACE_FORKED, m->from, r->commit, entries_term(&r->log, r->commit));
     r->forked_term = r->term;
 }
 
@@ -197,7 +199,7 @@ void append_on_message(struct raft *r, const struct raft_message *m)
     uint64_t match = m->prev_index + m->n_entries;
 
     election_on_leader(r, m);
-    if (append_forgotten(r, m) && !mutation(RAFT_MUT_FORGETFUL)) {
+    if (append_forgotten(r, m) && !raft_mutated(RAFT_MUT_FORGETFUL)) {
         trace(r, TRACE_FORGOTTEN, m->from, m->last_index, r->log.last);
         r->fx->forgotten = true;
         return;
@@ -210,8 +212,9 @@ void append_on_message(struct raft *r, const struct raft_message *m)
         append_superseded(r, m);
         return;
     }
-    if (m->prev_index > r->commit && (m->prev_index > r->log.last ||
-                                      log_term(&r->log, m->prev_index) != m->prev_term)) {
+    if (m->prev_index > r->commit &&
+        (m->prev_index > r->log.last ||
+         entries_term(&r->log, m->prev_index) != m->prev_term)) {
         append_refuse(r, m);
         return;
     }

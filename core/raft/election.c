@@ -151,7 +151,7 @@ static void election_ask(struct raft *r, struct raft_outbox *box,
         if (!m) return;
         m->term = term;
         m->last_index = election_last_index(r);
-        m->last_term = log_term(&r->log, r->log.last);
+        m->last_term = entries_term(&r->log, r->log.last);
         m->transfer = transfer;
     }
 }
@@ -251,7 +251,7 @@ static void election_timed_out(struct raft *r)
         r->waived++;
         r->role = RAFT_FOLLOWER;
         election_wind_timer(r, r->o.heartbeat_ms);
-    } else if (mutation(RAFT_MUT_NO_PRE_VOTE)) {
+    } else if (raft_mutated(RAFT_MUT_NO_PRE_VOTE)) {
         election_campaign(r, false);
     } else {
         election_pre_campaign(r);
@@ -271,9 +271,10 @@ void election_settle(struct raft *r)
 /* As ours, and as it was before our disk lost some of it. */
 static bool election_log_is_current(const struct raft *r, const struct raft_message *m)
 {
-    uint64_t last = election_last_index(r), last_term = log_term(&r->log, r->log.last);
+    uint64_t last = election_last_index(r),
+             last_term = entries_term(&r->log, r->log.last);
 
-    if (raft_owes(r) && !mutation(RAFT_MUT_FORGETFUL)) {
+    if (raft_owes(r) && !raft_mutated(RAFT_MUT_FORGETFUL)) {
         last = r->owed_index;
         last_term = r->owed_term;
     }
@@ -368,11 +369,11 @@ void election_on_vote(struct raft *r, const struct raft_message *m)
     if (!r->vote[0]) {
         raft_copy_id(r->vote, m->from);
         r->vote_directory = m->directory;
-        if (!mutation(RAFT_MUT_VOTE_UNSAVED)) durable_save_hard(r);
+        if (!raft_mutated(RAFT_MUT_VOTE_UNSAVED)) durable_save_hard(r);
     }
     if (r->role == RAFT_FOLLOWER) election_wind_timer(r, r->o.heartbeat_ms);
     trace(r, TRACE_VOTED, m->from, r->term, 0);
-    election_reply(r, mutation(RAFT_MUT_VOTE_UNSAVED) ? &r->now : &r->after, m,
+    election_reply(r, raft_mutated(RAFT_MUT_VOTE_UNSAVED) ? &r->now : &r->after, m,
                    RAFT_MSG_VOTE_REPLY, r->term, true);
 }
 

@@ -32,7 +32,7 @@
 /* --- mistakes to make on purpose -------------------------------------------------
  *
  * tests/unit/raft/test_mutations.c builds this directory with RAFT_MUTATIONS and shows
- * that the simulation notices each of them.  In every other build mutation() is the
+ * that the simulation notices each of them.  In every other build raft_mutated() is the
  * constant false. */
 
 enum raft_mutations {
@@ -50,12 +50,12 @@ enum raft_mutations {
 
 #ifdef RAFT_MUTATIONS
 extern enum raft_mutations raft_mutation;
-static inline bool mutation(enum raft_mutations m)
+static inline bool raft_mutated(enum raft_mutations m)
 {
     return raft_mutation == m;
 }
 #else
-static inline bool mutation(enum raft_mutations m)
+static inline bool raft_mutated(enum raft_mutations m)
 {
     (void)m;
     return false;
@@ -86,27 +86,27 @@ struct raft_log {
     size_t ring_bytes, max_ring_bytes;
 };
 
-void log_init(struct raft_log *l, uint64_t snap_index, uint64_t snap_term,
-              size_t cache_bytes);
-void log_fini(struct raft_log *l);
-uint64_t log_term(const struct raft_log *l,
-                  uint64_t index); /* 0 = not known, and of index 0 */
-bool log_knows(const struct raft_log *l,
-               uint64_t index); /* may an append start after it? */
-uint64_t log_run_start(const struct raft_log *l,
-                       uint64_t index); /* first kept of the same term */
-uint64_t log_last_upto_term(const struct raft_log *l,
-                            uint64_t term); /* base when there is none */
-const struct raft_entry *log_cached(const struct raft_log *l,
-                                    uint64_t index); /* or NULL */
+void entries_init(struct raft_log *l, uint64_t snap_index, uint64_t snap_term,
+                  size_t cache_bytes);
+void entries_fini(struct raft_log *l);
+uint64_t entries_term(const struct raft_log *l,
+                      uint64_t index); /* 0 = not known, and of index 0 */
+bool entries_knows(const struct raft_log *l,
+                   uint64_t index); /* may an append start after it? */
+uint64_t entries_run_start(const struct raft_log *l,
+                           uint64_t index); /* first kept of the same term */
+uint64_t entries_last_upto_term(const struct raft_log *l,
+                                uint64_t term); /* base when there is none */
+const struct raft_entry *entries_cached(const struct raft_log *l,
+                                        uint64_t index); /* or NULL */
 /* Append *e, whose index follows the last, and take over the caller's reference to its
  * payload, also on failure (false: out of memory, nothing changed). */
-bool log_append(struct raft_log *l, const struct raft_entry *e);
-void log_truncate(struct raft_log *l, uint64_t from); /* entries >= from are gone */
-void log_reset(struct raft_log *l, uint64_t index, uint64_t term);
-void log_drop_upto(struct raft_log *l, uint64_t base);
+bool entries_append(struct raft_log *l, const struct raft_entry *e);
+void entries_truncate(struct raft_log *l, uint64_t from); /* entries >= from are gone */
+void entries_reset(struct raft_log *l, uint64_t index, uint64_t term);
+void entries_drop_upto(struct raft_log *l, uint64_t base);
 /* Bring the cache back to its size, by entries below keep. */
-void log_evict(struct raft_log *l, uint64_t keep);
+void entries_evict(struct raft_log *l, uint64_t keep);
 
 /* --- configurations (config.c, member.c) -------------------------------------------- */
 

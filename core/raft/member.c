@@ -50,7 +50,7 @@ static bool member_has_moved(const struct raft *r)
 
 bool raft_owes(const struct raft *r)
 {
-    uint64_t last_term = log_term(&r->log, r->log.last);
+    uint64_t last_term = entries_term(&r->log, r->log.last);
 
     if (r->owed_term != last_term) return r->owed_term > last_term;
     return r->owed_index > r->log.last;
@@ -103,7 +103,7 @@ bool member_sent(struct raft *r, const struct raft_message *m)
     if (!from) return false;
     if (member_counts(r, member_config(r), from, m->directory)) return true;
     trace(r, TRACE_STRANGER, m->from, m->type, m->term);
-    return mutation(RAFT_MUT_ANY_DIRECTORY);
+    return raft_mutated(RAFT_MUT_ANY_DIRECTORY);
 }
 
 bool member_of_other_origin(const struct raft *r, uint64_t origin)
@@ -307,7 +307,8 @@ enum err member_change(struct raft *r, const struct raft_event *e)
 
     if (r->role != RAFT_LEADER) return ERR_NOT_LEADER;
     if (transfer_active(r)) return ERR_TRANSFER;
-    if (!mutation(RAFT_MUT_CHANGE_TOO_EARLY) && r->commit < r->noop) return ERR_NOT_READY;
+    if (!raft_mutated(RAFT_MUT_CHANGE_TOO_EARLY) && r->commit < r->noop)
+        return ERR_NOT_READY;
     if (member_config(r)->index > r->commit) return ERR_BUSY;
     error = raft_config_copy(&next, member_config(r));
     if (!error) error = member_apply_change(&next, e);

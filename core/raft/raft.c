@@ -65,7 +65,7 @@ bool raft_append_entry(struct raft *r, uint64_t term, uint8_t type, struct blob 
 {
     struct raft_entry e = {r->log.last + 1, term, type, payload};
 
-    if (!log_append(&r->log, &e)) {
+    if (!entries_append(&r->log, &e)) {
         r->failed = true;
         return false;
     }
@@ -83,7 +83,7 @@ void raft_commit_to(struct raft *r, uint64_t index)
         for (uint64_t i = r->commit < r->noop ? r->noop : r->commit + 1; i <= index;
              i++) {
             const struct raft_entry *e =
-                log_cached(&r->log, i); /* not evicted before it commits */
+                entries_cached(&r->log, i); /* not evicted before it commits */
             if (e && e->payload) r->uncommitted_bytes -= e->payload->len;
         }
     }
@@ -96,7 +96,7 @@ void raft_commit_to(struct raft *r, uint64_t index)
  * sums do not overflow. */
 #define RAFT_NUMBER_MAX (UINT64_MAX >> 2)
 
-static bool message_sane(const struct raft *r, const struct raft_message *m)
+static bool raft_message_sane(const struct raft *r, const struct raft_message *m)
 {
     if (!memchr(m->to, 0, sizeof m->to) || !memchr(m->from, 0, sizeof m->from))
         return false;
@@ -110,7 +110,7 @@ static bool message_sane(const struct raft *r, const struct raft_message *m)
 }
 
 /* APPEND, SNAPSHOT, TIMEOUT_NOW: what only a leader sends. */
-static bool message_from_leader(struct raft *r, const struct raft_message *m)
+static bool raft_message_from_leader(struct raft *r, const struct raft_message *m)
 {
     if (m->term < r->term) {
         if (m->type != RAFT_MSG_TIMEOUT_NOW) append_refuse_stale(r, m);
@@ -131,7 +131,7 @@ static bool message_from_leader(struct raft *r, const struct raft_message *m)
 }
 
 /* The answer of a member to what we sent in this term as its leader. */
-static void message_to_leader(struct raft *r, const struct raft_message *m)
+static void raft_message_to_leader(struct raft *r, const struct raft_message *m)
 {
     struct progress *p;
 
@@ -143,7 +143,7 @@ static void message_to_leader(struct raft *r, const struct raft_message *m)
 
 static void raft_on_message(struct raft *r, const struct raft_message *m)
 {
-    if (!message_sane(r, m)) {
+    if (!raft_message_sane(r, m)) {
         trace(r, TRACE_NONSENSE, "", m->type, m->term);
         return;
     }
@@ -160,16 +160,16 @@ static void raft_on_message(struct raft *r, const struct raft_message *m)
         break;
     case RAFT_MSG_APPEND_REPLY:
     case RAFT_MSG_SNAPSHOT_REPLY:
-        if (member_sent(r, m)) message_to_leader(r, m);
+        if (member_sent(r, m)) raft_message_to_leader(r, m);
         break;
     case RAFT_MSG_APPEND:
-        if (message_from_leader(r, m)) append_on_message(r, m);
+        if (raft_message_from_leader(r, m)) append_on_message(r, m);
         break;
     case RAFT_MSG_SNAPSHOT:
-        if (message_from_leader(r, m)) snapshot_on_offer(r, m);
+        if (raft_message_from_leader(r, m)) snapshot_on_offer(r, m);
         break;
     case RAFT_MSG_TIMEOUT_NOW:
-        if (m->term == r->term && message_from_leader(r, m))
+        if (m->term == r->term && raft_message_from_leader(r, m))
             transfer_on_timeout_now(r, m);
         break;
     default: trace(r, TRACE_NONSENSE, m->from, m->type, m->term);
@@ -205,14 +205,15 @@ static void raft_on_event(struct raft *r, const struct raft_event *e)
 
 /* --- the duties of a leader --------------------------------------------------------- */
 
-static bool lead_may_commit(const struct raft *r, uint64_t index)
+static bool raft_lead_may_commit(const struct raft *r, uint64_t index)
 {
     if (index <= r->commit) return false;
     /* By counting only entries of the own term; older ones commit with them (3.6.2). */
-    return log_term(&r->log, index) == r->term || mutation(RAFT_MUT_COMMIT_OLD_TERM);
+    return entries_term(&r->log, index) == r->term ||
+           raft_mutated(RAFT_MUT_COMMIT_OLD_TERM);
 }
 
-static void lead_leave(struct raft *r)
+static void raft_lead_leave(struct raft *r)
 {
     trace(r, TRACE_REMOVED, "", r->term, member_config(r)->index);
     for (size_t i = 0; i < r->peers.n; i++)
@@ -226,21 +227,21 @@ enum { LARGE_BYTES = 1 << 20 }; /* under way to one peer */
 
 /* Who takes in megabytes on a busy machine answers late.  For that long nobody else can be
  * elected: who hears a leader refuses its vote for heartbeat_ms. */
-static uint32_t lead_lease_ms(const struct raft *r)
+static uint32_t raft_lead_lease_ms(const struct raft *r)
 {
     for (size_t i = 0; i < r->peers.n; i++)
         if (r->peers.at[i].flight_bytes > LARGE_BYTES) return r->o.heartbeat_ms;
     return r->o.lease_ms;
 }
 
-static void lead(struct raft *r)
+static void raft_lead(struct raft *r)
 {
     struct quorum q = quorum_reached(r);
 
-    if (lead_may_commit(r, q.match)) raft_commit_to(r, q.match);
+    if (raft_lead_may_commit(r, q.match)) raft_commit_to(r, q.match);
     member_list_directories(r);
     read_confirm(r, q.read);
-    r->lease_end_ms = member_alone(r) ? UINT64_MAX : q.contact_ms + lead_lease_ms(r);
+    r->lease_end_ms = member_alone(r) ? UINT64_MAX : q.contact_ms + raft_lead_lease_ms(r);
     if (r->now_ms >= r->lease_end_ms) {
         trace(r, TRACE_LEASE_LOST, "", r->term, r->now_ms - q.contact_ms);
         election_follow(r, r->term, "");
@@ -251,10 +252,10 @@ static void lead(struct raft *r)
     read_start_round(r);
     transfer_settle(r);
     /* It leads on until the change that removes it has committed (4.2.2). */
-    if (!member_votes(r) && member_config(r)->index <= r->commit) lead_leave(r);
+    if (!member_votes(r) && member_config(r)->index <= r->commit) raft_lead_leave(r);
 }
 
-static uint64_t lead_deadline(const struct raft *r)
+static uint64_t raft_lead_deadline(const struct raft *r)
 {
     uint64_t at = r->lease_end_ms;
 
@@ -268,8 +269,8 @@ static uint64_t lead_deadline(const struct raft *r)
 
 /* --- the step ----------------------------------------------------------------------- */
 
-static void step_begin(struct raft *r, const struct raft_event *e,
-                       struct raft_effects *fx)
+static void raft_step_begin(struct raft *r, const struct raft_event *e,
+                            struct raft_effects *fx)
 {
     memset(fx, 0, sizeof *fx);
     r->fx = fx;
@@ -286,23 +287,23 @@ static void step_begin(struct raft *r, const struct raft_event *e,
     /* What the last step's effects pointed to may go now.  A leader keeps what has not
      * committed: it counts those bytes. */
     if (r->role != RAFT_LEADER)
-        log_evict(&r->log, UINT64_MAX);
+        entries_evict(&r->log, UINT64_MAX);
     else
-        log_evict(&r->log, r->commit < r->noop ? r->noop : r->commit + 1);
+        entries_evict(&r->log, r->commit < r->noop ? r->noop : r->commit + 1);
 }
 
-static void step_settle(struct raft *r)
+static void raft_step_settle(struct raft *r)
 {
     uint64_t ready;
 
     election_settle(r);
-    if (r->role == RAFT_LEADER && !r->failed) lead(r);
+    if (r->role == RAFT_LEADER && !r->failed) raft_lead(r);
     if (r->failed) return;
     ready = r->commit < r->durable ? r->commit : r->durable;
     if (ready > r->apply_to) r->apply_to = ready;
 }
 
-static void step_collect_appended(struct raft *r)
+static void raft_step_collect_appended(struct raft *r)
 {
     struct raft_effects *fx = r->fx;
     struct raft_entry *entries;
@@ -311,13 +312,14 @@ static void step_collect_appended(struct raft *r)
     if (n == 0) return;
     entries = arena_alloc(&r->arena, n * sizeof *entries);
     if (!entries) return;
-    for (size_t i = 0; i < n; i++) entries[i] = *log_cached(&r->log, r->append_from + i);
+    for (size_t i = 0; i < n; i++)
+        entries[i] = *entries_cached(&r->log, r->append_from + i);
     fx->append = entries;
     fx->n_append = n;
 }
 
 /* Out of memory: nothing of this step leaves. */
-static void step_fail(struct raft *r)
+static void raft_step_fail(struct raft *r)
 {
     if (!r->fx->out_of_memory) trace(r, TRACE_NO_MEMORY, "", 0, 0);
     memset(r->fx, 0, sizeof *r->fx);
@@ -330,13 +332,13 @@ static void step_fail(struct raft *r)
     r->fx->deadline_ms = UINT64_MAX;
 }
 
-static void step_end(struct raft *r)
+static void raft_step_end(struct raft *r)
 {
     struct raft_effects *fx = r->fx;
 
-    step_collect_appended(r);
+    raft_step_collect_appended(r);
     if (r->failed || arena_failed(&r->arena) || !durable_end_step(r)) {
-        step_fail(r);
+        raft_step_fail(r);
         return;
     }
     fx->ticket = r->ticket;
@@ -354,11 +356,11 @@ static void step_end(struct raft *r)
     fx->role_changed = r->role != r->was_role;
     fx->term_changed = r->term != r->was_term;
     fx->leader_changed = strcmp(r->leader, r->was_leader) != 0;
-    fx->deadline_ms = r->role == RAFT_LEADER ? lead_deadline(r) : r->timer_ms;
+    fx->deadline_ms = r->role == RAFT_LEADER ? raft_lead_deadline(r) : r->timer_ms;
 }
 
 /* References that an event passes to us are ours even when we can no longer use them. */
-static void step_drop_event(const struct raft_event *e)
+static void raft_step_drop_event(const struct raft_event *e)
 {
     if (e->type == RAFT_PROPOSE)
         for (size_t i = 0; i < e->u.propose.n; i++) blob_unref(e->u.propose.payloads[i]);
@@ -369,10 +371,10 @@ static void step_drop_event(const struct raft_event *e)
 
 void raft_step(struct raft *r, const struct raft_event *event, struct raft_effects *fx)
 {
-    step_begin(r, event, fx);
+    raft_step_begin(r, event, fx);
     if (r->failed) {
-        step_drop_event(event);
-        step_fail(r);
+        raft_step_drop_event(event);
+        raft_step_fail(r);
         return;
     }
     if (!r->started) {
@@ -381,8 +383,8 @@ void raft_step(struct raft *r, const struct raft_event *event, struct raft_effec
         election_start(r);
     }
     raft_on_event(r, event);
-    if (!r->failed) step_settle(r);
-    step_end(r);
+    if (!r->failed) raft_step_settle(r);
+    raft_step_end(r);
     r->fx = NULL;
 }
 
@@ -441,7 +443,7 @@ uint64_t raft_last_index(const struct raft *r)
 
 uint64_t raft_last_term(const struct raft *r)
 {
-    return log_term(&r->log, r->log.last);
+    return entries_term(&r->log, r->log.last);
 }
 
 uint64_t raft_first_index(const struct raft *r)
@@ -461,7 +463,7 @@ uint64_t raft_snapshot_term(const struct raft *r)
 
 uint64_t raft_term_of(const struct raft *r, uint64_t index)
 {
-    return log_term(&r->log, index);
+    return entries_term(&r->log, index);
 }
 
 uint64_t raft_noop_index(const struct raft *r)
@@ -494,5 +496,5 @@ uint64_t raft_leader_commit(const struct raft *r, uint64_t *said_ms)
 
 const struct raft_entry *raft_cached(const struct raft *r, uint64_t index)
 {
-    return log_cached(&r->log, index);
+    return entries_cached(&r->log, index);
 }

@@ -27,7 +27,7 @@ void read_ask(struct raft *r, uint64_t id)
         read_answer(r, id, 0, false);
         return;
     }
-    if (mutation(RAFT_MUT_READ_UNCONFIRMED)) {
+    if (raft_mutated(RAFT_MUT_READ_UNCONFIRMED)) {
         read_answer(r, id, r->commit, true);
         return;
     }

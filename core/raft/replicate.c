@@ -30,16 +30,16 @@ static void replicate_send(struct raft *r, struct progress *p, struct raft_entry
     if (!m) return;
     if (p->mode != PROGRESS_SNAPSHOT) {
         m->prev_index = p->next - 1;
-        m->prev_term = log_term(&r->log, m->prev_index);
+        m->prev_term = entries_term(&r->log, m->prev_index);
     }
     m->entries = entries;
     m->n_entries = n;
     m->commit = r->commit;
     m->read = r->read_position;
     m->sent_ms = r->now_ms;
-    if (p->voter && log_term(&r->log, p->match)) {
+    if (p->voter && entries_term(&r->log, p->match)) {
         m->last_index = p->match;
-        m->last_term = log_term(&r->log, p->match);
+        m->last_term = entries_term(&r->log, p->match);
     }
 
     p->sent_ms = r->now_ms;
@@ -63,7 +63,7 @@ static size_t replicate_payload(const struct raft_entry *e)
  * entry. */
 static bool replicate_send_cached(struct raft *r, struct progress *p)
 {
-    const struct raft_entry *e = log_cached(&r->log, p->next);
+    const struct raft_entry *e = entries_cached(&r->log, p->next);
     struct raft_entry *entries;
     size_t n = 0, bytes = 0;
 
@@ -71,11 +71,11 @@ static bool replicate_send_cached(struct raft *r, struct progress *p)
     while (e && (n == 0 || bytes + replicate_payload(e) <= r->o.max_append_bytes)) {
         bytes += replicate_payload(e);
         n++;
-        e = log_cached(&r->log, p->next + n);
+        e = entries_cached(&r->log, p->next + n);
     }
     entries = arena_alloc(&r->arena, n * sizeof *entries);
     if (!entries) return true; /* remembered by the arena */
-    for (size_t i = 0; i < n; i++) entries[i] = *log_cached(&r->log, p->next + i);
+    for (size_t i = 0; i < n; i++) entries[i] = *entries_cached(&r->log, p->next + i);
     replicate_send(r, p, entries, n, bytes);
     return true;
 }
@@ -108,7 +108,7 @@ static void replicate_pipeline(struct raft *r, struct progress *p)
 
 bool replicate_may_follow(const struct raft *r, uint64_t index)
 {
-    return index >= r->damaged_to && log_knows(&r->log, index);
+    return index >= r->damaged_to && entries_knows(&r->log, index);
 }
 
 void replicate_push(struct raft *r, struct progress *p)
@@ -150,8 +150,8 @@ static uint64_t replicate_back_off(const struct raft *r, const struct raft_messa
     uint64_t ours, next = m->conflict_index;
 
     if (m->conflict_term == 0) return next;
-    ours = log_last_upto_term(&r->log, m->conflict_term);
-    if (log_term(&r->log, ours) == m->conflict_term) return ours + 1;
+    ours = entries_last_upto_term(&r->log, m->conflict_term);
+    if (entries_term(&r->log, ours) == m->conflict_term) return ours + 1;
     return ours + 1 < next ? ours + 1 : next;
 }
 
@@ -207,7 +207,7 @@ static void replicate_outgrow(struct raft *r, struct progress *p,
 
 static bool replicate_is_forked(const struct raft *r, const struct raft_message *m)
 {
-    uint64_t ours = log_term(&r->log, m->match);
+    uint64_t ours = entries_term(&r->log, m->match);
 
     if (m->match > r->log.last) return true;
     return m->match_term != 0 && ours != 0 && ours != m->match_term;
@@ -256,7 +256,7 @@ static size_t replicate_usable(const struct raft *r, const struct progress *p,
     size_t i = 0;
 
     while (i < n && entries[i].index == p->next + i &&
-           entries[i].term == log_term(&r->log, entries[i].index))
+           entries[i].term == entries_term(&r->log, entries[i].index))
         i++;
     return i;
 }

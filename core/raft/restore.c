@@ -69,7 +69,7 @@ enum err raft_new(struct raft **out, const struct raft_options *o,
     r->timer_ms = UINT64_MAX;
     rand_init(&r->rand, o->seed);
     arena_init(&r->arena, ARENA_BYTES_MAX);
-    log_init(&r->log, found->snapshot_index, found->snapshot_term, r->o.cache_bytes);
+    entries_init(&r->log, found->snapshot_index, found->snapshot_term, r->o.cache_bytes);
     r->trace = calloc(RAFT_TRACE_MAX, sizeof *r->trace);
     if (!r->trace || !member_reset(r, found->config)) {
         e = why_set(why, ERR_NOMEM, "out of memory");
@@ -87,7 +87,7 @@ void raft_free(struct raft *r)
     if (!r) return;
     for (size_t i = 0; i < r->n_held; i++) blob_unref(r->held[i]);
     for (size_t i = 0; i < r->configs.n; i++) raft_config_fini(&r->configs.at[i]);
-    log_fini(&r->log);
+    entries_fini(&r->log);
     arena_fini(&r->arena);
     free(r->configs.at);
     free(r->unsynced);
@@ -169,8 +169,8 @@ enum err raft_restore(struct raft *r, const struct raft_entry *e, struct why *wh
     if (e->type == RAFT_ENTRY_CONFIG) error = restore_config(r, e, why);
     if (error) return error;
     copy.payload = blob_ref(e->payload);
-    if (!log_append(l, &copy)) return why_set(why, ERR_NOMEM, "out of memory");
-    log_evict(l, UINT64_MAX);
+    if (!entries_append(l, &copy)) return why_set(why, ERR_NOMEM, "out of memory");
+    entries_evict(l, UINT64_MAX);
     return ERR_OK;
 }
 
@@ -178,7 +178,7 @@ enum err raft_restore_hard(struct raft *r, uint64_t term, const char *vote,
                            struct why *why)
 {
     const struct raft_log *l = &r->log;
-    uint64_t last_term = r->restored_any ? log_term(l, l->last) : 0;
+    uint64_t last_term = r->restored_any ? entries_term(l, l->last) : 0;
 
     CHECK(r->hard_later && !r->started);
     if (last_term > term) return restore_too_new(l->last, last_term, term, why);
@@ -231,7 +231,7 @@ void raft_restore_committed(struct raft *r, uint64_t index, uint64_t term)
 {
     CHECK(!r->hard_later && !r->started);
     if (restore_log_is_older(r) || index > r->log.last || index <= r->commit) return;
-    if (log_term(&r->log, index) == term) r->commit = index;
+    if (entries_term(&r->log, index) == term) r->commit = index;
 }
 
 void restore_finish(struct raft *r)
@@ -242,7 +242,7 @@ void restore_finish(struct raft *r)
     if (!restore_log_is_older(r)) return;
     trace(r, TRACE_RESET, "", l->snap_index, l->snap_term);
     member_truncated(r, l->snap_index + 1);
-    log_reset(l, l->snap_index, l->snap_term);
+    entries_reset(l, l->snap_index, l->snap_term);
     durable_reset(r, l->snap_index);
     durable_write(r);
     r->fx->reset_log = true;

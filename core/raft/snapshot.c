@@ -90,7 +90,7 @@ static void snapshot_reply(struct raft *r, const char *to, uint64_t sent_ms,
     if (!m) return;
     m->accepted = true;
     m->match = r->commit;
-    m->match_term = log_term(&r->log, r->commit);
+    m->match_term = entries_term(&r->log, r->commit);
     m->sent_ms = sent_ms;
     m->read = read;
 }
@@ -114,7 +114,7 @@ void snapshot_on_offer(struct raft *r, const struct raft_message *m)
 static void snapshot_drop_upto(struct raft *r, uint64_t base)
 {
     if (base <= r->log.base) return;
-    log_drop_upto(&r->log, base);
+    entries_drop_upto(&r->log, base);
     durable_write(r);
     r->fx->drop_before = base + 1;
 }
@@ -146,7 +146,7 @@ void snapshot_on_taken(struct raft *r, const struct raft_event *e)
     uint64_t index = e->u.snapshot.index, term = e->u.snapshot.term;
 
     if (index > r->commit || index < r->log.snap_index ||
-        log_term(&r->log, index) != term)
+        entries_term(&r->log, index) != term)
         return;
     snapshot_adopt(r, index, term, e->u.snapshot.trailing);
     trace(r, TRACE_SNAPSHOT_TAKEN, "", index, r->log.base + 1);
@@ -168,12 +168,13 @@ void snapshot_on_installed(struct raft *r, const struct raft_event *e)
     if (term > r->term) election_follow(r, term, ""); /* it came before any message */
     if (r->role == RAFT_LEADER || index == 0) return;
     if (other ? !raft_may_restore(r, index, c) : index <= r->log.snap_index) return;
-    if (!other && (index <= r->commit || log_term(&r->log, index) == term)) {
-        if (log_term(&r->log, index) != term) return; /* contradicts what is committed */
+    if (!other && (index <= r->commit || entries_term(&r->log, index) == term)) {
+        if (entries_term(&r->log, index) != term)
+            return; /* contradicts what is committed */
         snapshot_adopt(r, index, term, 0);
     } else {
         trace(r, TRACE_RESET, "", index, term);
-        log_reset(&r->log, index, term);
+        entries_reset(&r->log, index, term);
         durable_reset(r, index);
         durable_write(r);
         r->fx->reset_log = true;

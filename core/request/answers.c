@@ -51,7 +51,7 @@ void answers_init(struct answers *a, void (*on_drop)(struct answers_entry *e))
     list_init(&a->order);
 }
 
-static bool answered(const struct answers_entry *e)
+static bool answers_answered(const struct answers_entry *e)
 {
     return list_linked(&e->in_order);
 }
@@ -59,7 +59,7 @@ static bool answered(const struct answers_entry *e)
 void answers_remove(struct answers *a, struct answers_entry *e)
 {
     if (e->session == NULL) return;
-    if (answered(e)) {
+    if (answers_answered(e)) {
         a->n_answered--;
         a->bytes -= e->bytes;
         list_remove(&e->in_order);
@@ -68,18 +68,18 @@ void answers_remove(struct answers *a, struct answers_entry *e)
     e->session = NULL;
 }
 
-static void drop(struct answers *a, struct answers_entry *e)
+static void answers_drop(struct answers *a, struct answers_entry *e)
 {
-    bool told = answered(e);
+    bool told = answers_answered(e);
 
     answers_remove(a, e);
     if (told) a->on_drop(e); /* else whoever carries it out still has it */
 }
 
-static void drop_session(struct answers *a, struct answers_session *s)
+static void answers_drop_session(struct answers *a, struct answers_session *s)
 {
     while (!list_empty(&s->entries))
-        drop(a, LIST_ITEM(s->entries.next, struct answers_entry, in_session));
+        answers_drop(a, LIST_ITEM(s->entries.next, struct answers_entry, in_session));
     (void)map_remove(&a->sessions, &s->key, sizeof s->key);
     list_remove(&s->recent);
     a->n_sessions--;
@@ -89,19 +89,21 @@ static void drop_session(struct answers *a, struct answers_session *s)
 void answers_fini(struct answers *a)
 {
     while (!list_empty(&a->recent))
-        drop_session(a, LIST_ITEM(a->recent.next, struct answers_session, recent));
+        answers_drop_session(a,
+                             LIST_ITEM(a->recent.next, struct answers_session, recent));
     map_fini(&a->sessions);
 }
 
 /* One with a write under way stays: its repeat must find it. */
-static bool busy(const struct answers_session *s)
+static bool answers_busy(const struct answers_session *s)
 {
     for (const struct list *l = s->entries.next; l != &s->entries; l = l->next)
-        if (!answered(LIST_ITEM(l, struct answers_entry, in_session))) return true;
+        if (!answers_answered(LIST_ITEM(l, struct answers_entry, in_session)))
+            return true;
     return false;
 }
 
-static void limit_sessions(struct answers *a)
+static void answers_limit_sessions(struct answers *a)
 {
     struct list *l = a->recent.next;
 
@@ -109,11 +111,12 @@ static void limit_sessions(struct answers *a)
         struct answers_session *s = LIST_ITEM(l, struct answers_session, recent);
 
         l = l->next;
-        if (!busy(s)) drop_session(a, s);
+        if (!answers_busy(s)) answers_drop_session(a, s);
     }
 }
 
-static struct answers_session *add_session(struct answers *a, const struct answers_id *id)
+static struct answers_session *answers_add_session(struct answers *a,
+                                                   const struct answers_id *id)
 {
     struct answers_session *s = calloc(1, sizeof *s);
 
@@ -130,7 +133,8 @@ static struct answers_session *add_session(struct answers *a, const struct answe
     return s;
 }
 
-static struct answers_entry *find_entry(const struct answers_session *s, uint64_t serial)
+static struct answers_entry *answers_find_entry(const struct answers_session *s,
+                                                uint64_t serial)
 {
     for (struct list *l = s->entries.prev; l != &s->entries; l = l->prev) {
         struct answers_entry *e = LIST_ITEM(l, struct answers_entry, in_session);
@@ -140,14 +144,15 @@ static struct answers_entry *find_entry(const struct answers_session *s, uint64_
     return NULL;
 }
 
-static void drop_unwanted(struct answers *a, struct answers_session *s, uint64_t oldest)
+static void answers_drop_unwanted(struct answers *a, struct answers_session *s,
+                                  uint64_t oldest)
 {
     for (struct list *l = s->entries.next, *next; l != &s->entries; l = next) {
         struct answers_entry *e = LIST_ITEM(l, struct answers_entry, in_session);
 
         next = l->next;
         if (e->serial >= oldest) break;
-        drop(a, e);
+        answers_drop(a, e);
     }
     if (s->known_from < oldest) s->known_from = oldest;
 }
@@ -160,12 +165,12 @@ enum err answers_find(struct answers *a, const struct answers_id *id,
     *out = NULL;
     *found = ANSWERS_FORGOTTEN;
     if (s == NULL && id->repeat) return ERR_OK;
-    if (s == NULL) s = add_session(a, id);
+    if (s == NULL) s = answers_add_session(a, id);
     if (s == NULL) return ERR_NOMEM;
     list_remove(&s->recent);
     list_push_back(&a->recent, &s->recent);
-    drop_unwanted(a, s, id->oldest);
-    if (id->repeat) *out = find_entry(s, id->serial);
+    answers_drop_unwanted(a, s, id->oldest);
+    if (id->repeat) *out = answers_find_entry(s, id->serial);
     if (*out)
         *found = ANSWERS_KNOWN;
     else if (id->serial >= (id->repeat ? s->known_from : s->next))
@@ -182,7 +187,7 @@ void answers_add(struct answers *a, const struct answers_id *id, struct answers_
     e->bytes = 0;
     list_init(&e->in_order);
     list_push_back(&e->session->entries, &e->in_session);
-    limit_sessions(a);
+    answers_limit_sessions(a);
 }
 
 void answers_done(struct answers *a, struct answers_entry *e, size_t bytes)
@@ -198,6 +203,6 @@ void answers_done(struct answers *a, struct answers_entry *e, size_t bytes)
 
         if (oldest->serial >= oldest->session->known_from)
             oldest->session->known_from = oldest->serial + 1;
-        drop(a, oldest);
+        answers_drop(a, oldest);
     }
 }

@@ -10,19 +10,19 @@
 #include "core/request/forward.h"
 #include "core/net/client.h"
 
-static struct forward *forward_of(struct spool_job *j)
+static struct forward *bulk_forward_of(struct spool_job *j)
 {
     return LIST_ITEM(j, struct forward, bulk.job);
 }
 
-static bool room_for_piece(struct forward *f)
+static bool bulk_room_for_piece(struct forward *f)
 {
     if (f->bulk.piece == NULL) f->bulk.piece = malloc(SPOOL_PIECE_BYTES);
     return f->bulk.piece != NULL;
 }
 
-static void submit(struct forward *f, int fd, size_t len, bool write,
-                   void (*done)(struct spool_job *j))
+static void bulk_submit(struct forward *f, int fd, size_t len, bool write,
+                        void (*done)(struct spool_job *j))
 {
     struct spool_job *j = &f->bulk.job;
     struct why why = {0};
@@ -42,16 +42,16 @@ static void submit(struct forward *f, int fd, size_t len, bool write,
 
 /* --- load: the file goes out ------------------------------------------------------ */
 
-static struct request_load *load_of(struct forward *f)
+static struct request_load *bulk_load_of(struct forward *f)
 {
     return LIST_ITEM(f->request, struct request_load, base);
 }
 
-static void feed(struct forward *f);
+static void bulk_feed(struct forward *f);
 
-static void send_piece(struct forward *f)
+static void bulk_send_piece(struct forward *f)
 {
-    struct request_load *c = load_of(f);
+    struct request_load *c = bulk_load_of(f);
     Rqlite__Chunk m = RQLITE__CHUNK__INIT;
     enum err e;
 
@@ -74,12 +74,12 @@ static void send_piece(struct forward *f)
     if (f->bulk.offset == c->size)
         net_request_finish(f->exchange);
     else
-        feed(f);
+        bulk_feed(f);
 }
 
-static void piece_read(struct spool_job *j)
+static void bulk_piece_read(struct spool_job *j)
 {
-    struct forward *f = forward_of(j);
+    struct forward *f = bulk_forward_of(j);
 
     if (!forward_job_back(f)) return;
     if (j->why.code) {
@@ -87,34 +87,35 @@ static void piece_read(struct spool_job *j)
         return;
     }
     f->bulk.full = true;
-    send_piece(f);
+    bulk_send_piece(f);
 }
 
-static void feed(struct forward *f)
+static void bulk_feed(struct forward *f)
 {
-    uint64_t left = load_of(f)->size - f->bulk.offset;
+    uint64_t left = bulk_load_of(f)->size - f->bulk.offset;
 
     if (f->bulk.busy || !net_request_writable(f->exchange)) return;
     if (f->bulk.full) {
-        send_piece(f);
+        bulk_send_piece(f);
         return;
     }
-    if (!room_for_piece(f)) {
+    if (!bulk_room_for_piece(f)) {
         forward_finish(f, ERR_NOMEM, "out of memory");
         return;
     }
-    submit(f, load_of(f)->fd, left < SPOOL_PIECE_BYTES ? (size_t)left : SPOOL_PIECE_BYTES,
-           false, piece_read);
+    bulk_submit(f, bulk_load_of(f)->fd,
+                left < SPOOL_PIECE_BYTES ? (size_t)left : SPOOL_PIECE_BYTES, false,
+                bulk_piece_read);
 }
 
-static void load_writable(struct net_request *r)
+static void bulk_load_writable(struct net_request *r)
 {
     struct forward *f = net_request_user(r);
 
-    if (f->bulk.offset < load_of(f)->size || !f->bulk.sent_first) feed(f);
+    if (f->bulk.offset < bulk_load_of(f)->size || !f->bulk.sent_first) bulk_feed(f);
 }
 
-static void load_message(struct net_request *r, const ProtobufCMessage *message)
+static void bulk_load_message(struct net_request *r, const ProtobufCMessage *message)
 {
     struct forward *f = net_request_user(r);
 
@@ -123,8 +124,9 @@ static void load_message(struct net_request *r, const ProtobufCMessage *message)
     (void)forward_results(f, r);
 }
 
-static const struct net_request_events load_events = {
-    .on_writable = load_writable, .on_message = load_message, .on_done = forward_on_done};
+static const struct net_request_events load_events = {.on_writable = bulk_load_writable,
+                                                      .on_message = bulk_load_message,
+                                                      .on_done = forward_on_done};
 
 enum err forward_load(struct forward *f, struct net_request_options *o, struct why *why)
 {
@@ -136,15 +138,15 @@ enum err forward_load(struct forward *f, struct net_request_options *o, struct w
     o->raw = true;
     o->events = &load_events;
     e = net_request_start(&f->exchange, f->channel, o, why);
-    if (!e) feed(f); /* on_writable comes only if it has to be waited for */
+    if (!e) bulk_feed(f); /* on_writable comes only if it has to be waited for */
     return e;
 }
 
 /* --- backup: the file comes in ---------------------------------------------------- */
 
-static void piece_written(struct spool_job *j)
+static void bulk_piece_written(struct spool_job *j)
 {
-    struct forward *f = forward_of(j);
+    struct forward *f = bulk_forward_of(j);
 
     if (!forward_job_back(f)) return;
     if (j->why.code) {
@@ -155,7 +157,7 @@ static void piece_written(struct spool_job *j)
     net_request_resume(f->exchange);
 }
 
-static void backup_message(struct net_request *r, const ProtobufCMessage *message)
+static void bulk_backup_message(struct net_request *r, const ProtobufCMessage *message)
 {
     const Rqlite__Chunk *m = (const void *)message;
     struct forward *f = net_request_user(r);
@@ -171,10 +173,10 @@ static void backup_message(struct net_request *r, const ProtobufCMessage *messag
     f->bulk.piece = piece;
     memcpy(piece, m->data.data, m->data.len);
     net_request_pause(r); /* the next one when this is in the file */
-    submit(f, f->bulk.fd, m->data.len, true, piece_written);
+    bulk_submit(f, f->bulk.fd, m->data.len, true, bulk_piece_written);
 }
 
-static void backup_done(struct net_request *r, const struct net_result *result)
+static void bulk_backup_done(struct net_request *r, const struct net_result *result)
 {
     struct forward *f = net_request_user(r);
     struct request_backup *c = LIST_ITEM(f->request, struct request_backup, base);
@@ -189,8 +191,8 @@ static void backup_done(struct net_request *r, const struct net_result *result)
     forward_succeeded(f);
 }
 
-static const struct net_request_events backup_events = {.on_message = backup_message,
-                                                        .on_done = backup_done};
+static const struct net_request_events backup_events = {.on_message = bulk_backup_message,
+                                                        .on_done = bulk_backup_done};
 
 enum err forward_backup(struct forward *f, struct net_request_options *o, struct why *why)
 {

@@ -18,14 +18,14 @@ enum {
     ASIDE_BYTES = 1 << 20   /* of results: more are not told on this thread */
 };
 
-static void count(const struct router *router, enum metric m)
+static void forward_count(const struct router *router, enum metric m)
 {
     if (m != METRIC_COUNT) metrics_add(router->o.metrics, m, 1);
 }
 
 /* --- the end ---------------------------------------------------------------------- */
 
-static void forget_serial(struct forward *f)
+static void forward_forget_serial(struct forward *f)
 {
     f->serial = 0;
     list_remove(&f->in_serials);
@@ -34,14 +34,14 @@ static void forget_serial(struct forward *f)
 static void forward_free(struct forward *f)
 {
     forward_bulk_fini(f);
-    share_end(&f->memory);
+    budget_share_end(&f->memory);
     results_reader_fini(&f->results);
     free(f);
 }
 
 /* --- a sink that is full ---------------------------------------------------------- */
 
-/* Its on_room() may come when the forward is long over; and who is told first is a
+/* Its forward_on_room() may come when the forward is long over; and who is told first is a
  * matter of luck, hence the lock. */
 struct forward_room {
     struct mail mail;
@@ -51,43 +51,43 @@ struct forward_room {
     bool dropped;
 };
 
-static void room_free(struct forward_room *room)
+static void forward_room_free(struct forward_room *room)
 {
     pthread_mutex_destroy(&room->lock);
     free(room);
 }
 
-static void deliver_room(struct mail *m, void *node)
+static void forward_deliver_room(struct mail *m, void *node)
 {
     struct forward_room *room = LIST_ITEM(m, struct forward_room, mail);
     struct forward *f = room->f;
 
     (void)node;
-    pthread_mutex_lock(&room->lock); /* so that on_room() is through with it */
+    pthread_mutex_lock(&room->lock); /* so that forward_on_room() is through with it */
     pthread_mutex_unlock(&room->lock);
     if (!room->dropped) {
         f->room = NULL;
         forward_moves(f);
         if (f->exchange) net_request_resume(f->exchange); /* may be its end */
     }
-    room_free(room);
+    forward_room_free(room);
 }
 
 /* Any thread. */
-static void on_room(void *arg)
+static void forward_on_room(void *arg)
 {
     struct forward_room *room = arg;
     bool dropped;
 
     pthread_mutex_lock(&room->lock);
     dropped = room->dropped;
-    if (!dropped) router_post(room->router, &room->mail, deliver_room);
+    if (!dropped) router_post(room->router, &room->mail, forward_deliver_room);
     pthread_mutex_unlock(&room->lock);
-    if (dropped) room_free(room);
+    if (dropped) forward_room_free(room);
 }
 
 /* Whoever still has it frees it. */
-static void room_drop(struct forward_room *room)
+static void forward_room_drop(struct forward_room *room)
 {
     if (room == NULL) return;
     pthread_mutex_lock(&room->lock);
@@ -95,7 +95,7 @@ static void room_drop(struct forward_room *room)
     pthread_mutex_unlock(&room->lock);
 }
 
-static bool wait_for_room(struct forward *f, struct row_sink *sink)
+static bool forward_wait_for_room(struct forward *f, struct row_sink *sink)
 {
     struct forward_room *room;
 
@@ -105,8 +105,8 @@ static bool wait_for_room(struct forward *f, struct row_sink *sink)
     room->router = f->router;
     room->f = f;
     pthread_mutex_init(&room->lock, NULL);
-    if (sink->ops->room(sink, on_room, room)) {
-        room_free(room);
+    if (sink->ops->room(sink, forward_on_room, room)) {
+        forward_room_free(room);
         return true;
     }
     f->room = room;
@@ -118,15 +118,15 @@ static bool wait_for_room(struct forward *f, struct row_sink *sink)
 /* --- the end, continued ----------------------------------------------------------- */
 
 /* Take it out of everything; its call is not its any more. */
-static void release(struct forward *f)
+static void forward_release(struct forward *f)
 {
     if (f->exchange) net_request_cancel(f->exchange);
     f->exchange = NULL;
-    room_drop(f->room);
+    forward_room_drop(f->room);
     f->room = NULL;
-    target_drop(f->target);
+    targets_drop(f->target);
     f->target = NULL;
-    forget_serial(f);
+    forward_forget_serial(f);
     list_remove(&f->waiting);
     list_remove(&f->link);
 }
@@ -143,12 +143,12 @@ void forward_finish(struct forward *f, enum err code, const char *text)
         f->exchange = NULL;
         return;
     }
-    release(f);
-    count(f->router, k->sent);
+    forward_release(f);
+    forward_count(f->router, k->sent);
     if (code) {
         struct why why;
 
-        count(f->router, k->failed);
+        forward_count(f->router, k->failed);
         (void)why_set(&why, code, "%s", text); /* which may be in f */
         forward_free(f);
         router_fail(c, code, why.text);
@@ -161,7 +161,7 @@ void forward_finish(struct forward *f, enum err code, const char *text)
     router_end(c);
 }
 
-static void unknown_outcome(struct forward *f)
+static void forward_unknown_outcome(struct forward *f)
 {
     struct why why = f->last;
 
@@ -171,19 +171,19 @@ static void unknown_outcome(struct forward *f)
 
 /* --- when an exchange fails ------------------------------------------------------- */
 
-static bool in_pieces(const struct forward *f)
+static bool forward_in_pieces(const struct forward *f)
 {
     return f->k->class == NET_BULK;
 }
 
 /* Certainly a read: it may be given up at any time. */
-static bool reads_only(const struct forward *f)
+static bool forward_reads_only(const struct forward *f)
 {
     return !f->k->writes || f->results.final;
 }
 
 /* Another than the one that was asked leads now. */
-static bool leader_moved(const struct forward *f)
+static bool forward_leader_moved(const struct forward *f)
 {
     char id[RAFT_ID_MAX + 1], addr[RAFT_ADDR_MAX + 1];
 
@@ -193,8 +193,8 @@ static bool leader_moved(const struct forward *f)
 
 /* --- what comes next ---------------------------------------------------------------- */
 
-static struct next_facts facts_of(const struct forward *f, enum next_step step,
-                                  struct forward_to *leader)
+static struct next_facts forward_facts_of(const struct forward *f, enum next_step step,
+                                          struct forward_to *leader)
 {
     struct node *n = f->router->node;
     struct next_facts s = {.step = step,
@@ -205,7 +205,7 @@ static struct next_facts facts_of(const struct forward *f, enum next_step step,
                            .retries_left = f->retries_left,
                            .code = f->last.code,
                            .told = f->results.begun,
-                           .is_read = reads_only(f),
+                           .is_read = forward_reads_only(f),
                            .repeat = f->repeat,
                            .heard = node_hears_leader(n),
                            .now_ms = router_now_ms(f->router),
@@ -221,17 +221,17 @@ static struct next_facts facts_of(const struct forward *f, enum next_step step,
     return s;
 }
 
-static void start(struct forward *f);
+static void forward_start_try(struct forward *f);
 
 /* The next exchange is not the repetition of one before. */
-static void begin_anew(struct forward *f)
+static void forward_begin_anew(struct forward *f)
 {
     f->repeat = false;
-    forget_serial(f);
+    forward_forget_serial(f);
 }
 
-static void go_on(struct forward *f, const struct next_facts *s,
-                  const struct forward_to *leader)
+static void forward_go_on(struct forward *f, const struct next_facts *s,
+                          const struct forward_to *leader)
 {
     struct request *q = f->request;
     enum next next = router_next(s);
@@ -240,11 +240,11 @@ static void go_on(struct forward *f, const struct next_facts *s,
     case NEXT_ANSWER: forward_finish(f, f->last.code, f->last.text); return;
     case NEXT_NO_LEADER: forward_finish(f, ERR_NO_LEADER, "leader not found"); return;
     case NEXT_UNREACHABLE: forward_finish(f, ERR_UNREACHABLE, f->last.text); return;
-    case NEXT_UNKNOWN: unknown_outcome(f); return;
+    case NEXT_UNKNOWN: forward_unknown_outcome(f); return;
     case NEXT_REDIRECT:
     case NEXT_HERE:
         if (f->repeat) q->doubt = true;
-        release(f);
+        forward_release(f);
         forward_free(f);
         if (next == NEXT_REDIRECT) {
             infos_redirect(q);
@@ -255,19 +255,19 @@ static void go_on(struct forward *f, const struct next_facts *s,
         return;
     case NEXT_LEADER:
         if (f->repeat) q->doubt = true;
-        begin_anew(f);
+        forward_begin_anew(f);
         f->leader = *leader;
-        start(f);
+        forward_start_try(f);
         return;
-    case NEXT_REPEAT: start(f); return;
+    case NEXT_REPEAT: forward_start_try(f); return;
     case NEXT_RETRY:
         f->retries_left--;
-        count(f->router, f->k->retries);
-        count(f->router, METRIC_cluster_num_client_retries);
+        forward_count(f->router, f->k->retries);
+        forward_count(f->router, METRIC_cluster_num_client_retries);
         f->patience_ms = s->now_ms + PATIENCE_MS;
-        begin_anew(f);
+        forward_begin_anew(f);
         break;
-    case NEXT_WAIT: begin_anew(f); break;
+    case NEXT_WAIT: forward_begin_anew(f); break;
     case NEXT_WAIT_REPEAT: f->repeat = true; break;
     }
     f->again_ms = s->now_ms + ROUTER_TICK_MS;
@@ -276,27 +276,27 @@ static void go_on(struct forward *f, const struct next_facts *s,
 }
 
 /* It is for the leader: now, or when there is one. */
-static void to_leader(struct forward *f)
+static void forward_to_leader(struct forward *f)
 {
     struct forward_to leader;
-    struct next_facts s = facts_of(f, STEP_ON_WAY, &leader);
+    struct next_facts s = forward_facts_of(f, STEP_ON_WAY, &leader);
 
-    go_on(f, &s, &leader);
+    forward_go_on(f, &s, &leader);
 }
 
-static void failed(struct forward *f, bool not_run, bool up)
+static void forward_try_failed(struct forward *f, bool not_run, bool up)
 {
     struct forward_to leader;
-    struct next_facts s = facts_of(f, STEP_THERE, &leader);
+    struct next_facts s = forward_facts_of(f, STEP_THERE, &leader);
 
     s.not_run = not_run;
     s.up = up;
-    target_drop(f->target);
+    targets_drop(f->target);
     f->target = NULL;
     if (!s.told && !s.repeat && next_timed_out(&s))
-        count(f->router, not_run ? METRIC_cluster_num_client_write_timeouts
-                                 : METRIC_cluster_num_client_read_timeouts);
-    go_on(f, &s, &leader);
+        forward_count(f->router, not_run ? METRIC_cluster_num_client_write_timeouts
+                                         : METRIC_cluster_num_client_read_timeouts);
+    forward_go_on(f, &s, &leader);
 }
 
 void forward_failed(struct forward *f, const struct why *why, bool not_run)
@@ -305,7 +305,7 @@ void forward_failed(struct forward *f, const struct why *why, bool not_run)
 
     f->exchange = NULL;
     f->last = *why;
-    if (not_run) target_cause(&f->last);
+    if (not_run) targets_cause(&f->last);
     /* Somebody else is at the leader's address already: so the leader has gone, too. */
     if (not_run && !up && (why->code == ERR_INVALID || why->code == ERR_NOT_FOUND))
         f->last.code = ERR_UNREACHABLE;
@@ -314,7 +314,7 @@ void forward_failed(struct forward *f, const struct why *why, bool not_run)
         f->bulk.then_not_run = not_run;
         f->bulk.then_up = up;
     } else {
-        failed(f, not_run, up);
+        forward_try_failed(f, not_run, up);
     }
 }
 
@@ -328,7 +328,7 @@ bool forward_job_back(struct forward *f)
     case BULK_FINISHED: forward_finish(f, why.code, why.text); return false;
     case BULK_FAILED:
         f->bulk.then = BULK_GOES_ON;
-        failed(f, f->bulk.then_not_run, f->bulk.then_up);
+        forward_try_failed(f, f->bulk.then_not_run, f->bulk.then_up);
         return false;
     }
     return false;
@@ -343,14 +343,15 @@ void forward_succeeded(struct forward *f)
 }
 
 /* The sink was told of a message, or why it could not be.  False: f is over. */
-static bool results_told(struct forward *f, bool was_final, enum err e, struct why *why)
+static bool forward_results_told(struct forward *f, bool was_final, enum err e,
+                                 struct why *why)
 {
     if (f->results.final && !was_final) net_request_no_deadline(f->exchange);
     if (f->results.final) forward_moves(f);
     if (e) {
         f->last = *why;
         if (f->k->writes)
-            unknown_outcome(f);
+            forward_unknown_outcome(f);
         else
             forward_finish(f, e, f->last.text);
         return false;
@@ -359,11 +360,11 @@ static bool results_told(struct forward *f, bool was_final, enum err e, struct w
         forward_finish(f, ERR_CANCELLED, "the caller left");
         return false;
     }
-    if (reads_only(f) && f->results.muted) {
+    if (forward_reads_only(f) && f->results.muted) {
         forward_finish(f, ERR_OK, ""); /* as db_reader_query() has it */
         return false;
     }
-    if (!wait_for_room(f, f->request->sink)) {
+    if (!forward_wait_for_room(f, f->request->sink)) {
         forward_finish(f, ERR_NOMEM, "out of memory");
         return false;
     }
@@ -374,48 +375,48 @@ static bool results_told(struct forward *f, bool was_final, enum err e, struct w
 
 /* A single value may take longer to write than a heartbeat can wait. */
 
-static void tell_sink(struct spool_job *j)
+static void forward_tell_sink(struct spool_job *j)
 {
     struct forward *f = LIST_ITEM(j, struct forward, bulk.job);
 
     (void)!results_read(&f->results, j->data, j->len, &j->why);
 }
 
-static void sink_told(struct spool_job *j)
+static void forward_sink_told(struct spool_job *j)
 {
     struct forward *f = LIST_ITEM(j, struct forward, bulk.job);
     struct why why = j->why;
 
     free(f->bulk.piece);
     f->bulk.piece = NULL;
-    share_end(&f->memory);
+    budget_share_end(&f->memory);
     if (!forward_job_back(f)) return;
-    if (results_told(f, f->bulk.was_final, why.code, &why) && !f->room)
+    if (forward_results_told(f, f->bulk.was_final, why.code, &why) && !f->room)
         net_request_resume(f->exchange);
 }
 
-static bool tell_aside(struct forward *f, const uint8_t *bytes, size_t len)
+static bool forward_tell_aside(struct forward *f, const uint8_t *bytes, size_t len)
 {
     struct spool_job *j = &f->bulk.job;
     struct why why = {0};
 
     f->memory.budget = &f->router->results;
-    if (share_cover(&f->memory, 2 * (uint64_t)len)) f->bulk.piece = malloc(len);
+    if (budget_share_cover(&f->memory, 2 * (uint64_t)len)) f->bulk.piece = malloc(len);
     if (f->bulk.piece == NULL) {
         (void)why_set(&why, ERR_NOMEM, "out of memory for results from another node");
-        return results_told(f, f->results.final, why.code, &why);
+        return forward_results_told(f, f->results.final, why.code, &why);
     }
     memcpy(f->bulk.piece, bytes, len);
-    j->work = tell_sink;
+    j->work = forward_tell_sink;
     j->data = f->bulk.piece;
     j->len = len;
-    j->done = sink_told;
+    j->done = forward_sink_told;
     f->bulk.was_final = f->results.final;
     f->bulk.busy = true;
     net_request_pause(f->exchange);
     if (spool_submit(f->router, j, &why) == ERR_OK) return true;
     f->bulk.busy = false;
-    return results_told(f, f->results.final, why.code, &why);
+    return forward_results_told(f, f->results.final, why.code, &why);
 }
 
 bool forward_results(struct forward *f, struct net_request *r)
@@ -429,12 +430,13 @@ bool forward_results(struct forward *f, struct net_request *r)
     if (!f->results.begun) /* the sink may begin its answer now */
         snprintf(f->request->served_by, sizeof f->request->served_by, "%s",
                  f->leader.addr);
-    if (len > ASIDE_BYTES && !in_pieces(f)) return tell_aside(f, bytes, len);
+    if (len > ASIDE_BYTES && !forward_in_pieces(f))
+        return forward_tell_aside(f, bytes, len);
     e = results_read(&f->results, bytes, len, &why);
-    return results_told(f, was_final, e, &why);
+    return forward_results_told(f, was_final, e, &why);
 }
 
-static void on_message(struct net_request *r, const ProtobufCMessage *message)
+static void forward_on_message(struct net_request *r, const ProtobufCMessage *message)
 {
     (void)message;
     (void)forward_results(net_request_user(r), r);
@@ -453,7 +455,7 @@ void forward_on_done(struct net_request *r, const struct net_result *result)
         forward_failed(f, &cut, false);
 }
 
-static void on_unary_done(struct net_request *r, const struct net_result *result)
+static void forward_on_unary_done(struct net_request *r, const struct net_result *result)
 {
     struct forward *f = net_request_user(r);
 
@@ -463,11 +465,11 @@ static void on_unary_done(struct net_request *r, const struct net_result *result
         forward_succeeded(f);
 }
 
-static const struct net_request_events call_events = {.on_message = on_message,
+static const struct net_request_events call_events = {.on_message = forward_on_message,
                                                       .on_done = forward_on_done};
-static const struct net_request_events unary_events = {.on_done = on_unary_done};
+static const struct net_request_events unary_events = {.on_done = forward_on_unary_done};
 
-static bool put_request(struct evbuffer *out, struct blob *b)
+static bool forward_put_request(struct evbuffer *out, struct blob *b)
 {
     if (b->len > REFERENCE_ABOVE) return net_add_blob(out, b, 0);
     return evbuffer_add(out, b->data, b->len) == 0;
@@ -475,7 +477,7 @@ static bool put_request(struct evbuffer *out, struct blob *b)
 
 /* A write that may have to be repeated gets its id here, at the moment of its first try:
  * serials leave in their order (answers.h). */
-static enum err give_id(struct forward *f, uint64_t out[2], struct why *why)
+static enum err forward_give_id(struct forward *f, uint64_t out[2], struct why *why)
 {
     struct router *router = f->router;
     struct answers_id id = {.session = router->session, .repeat = f->repeat};
@@ -500,8 +502,8 @@ enum err forward_execute(struct forward *f, struct net_request_options *o,
     struct evbuffer *packed = f->router->packed;
     enum err e;
 
-    if (!put_request(packed,
-                     LIST_ITEM(f->request, struct request_execute, base)->request))
+    if (!forward_put_request(
+            packed, LIST_ITEM(f->request, struct request_execute, base)->request))
         return why_set(why, ERR_NOMEM, "out of memory");
     o->events = &call_events;
     o->raw = true;
@@ -547,7 +549,7 @@ enum err forward_step_down(struct forward *f, struct net_request_options *o,
 
 /* --- an exchange, continued --------------------------------------------------------- */
 
-static enum err start_exchange(struct forward *f, struct why *why)
+static enum err forward_start_exchange(struct forward *f, struct why *why)
 {
     const struct request_row *k = f->k;
     struct net_request_options o = {.service = k->service,
@@ -558,10 +560,10 @@ static enum err start_exchange(struct forward *f, struct why *why)
                                              .forwarded = true},
                                     .user = f};
     uint64_t now = router_now_ms(f->router);
-    enum err e = target_use(&f->target, f->router, f->leader.id, why);
+    enum err e = targets_use(&f->target, f->router, f->leader.id, why);
 
-    if (!e) e = target_channel(&f->channel, f->target, f->leader.addr, k->class, why);
-    if (!e && k->keeps_answer) e = give_id(f, o.meta.call_id, why);
+    if (!e) e = targets_channel(&f->channel, f->target, f->leader.addr, k->class, why);
+    if (!e && k->keeps_answer) e = forward_give_id(f, o.meta.call_id, why);
     if (e) return e;
     if (k->reads) router_tick(f->router); /* its caller may leave */
     if (!f->repeat) f->until_ms = now + router_timeout_ms(f->request);
@@ -573,21 +575,21 @@ static enum err start_exchange(struct forward *f, struct why *why)
     return k->there(f, &o, why);
 }
 
-static void start(struct forward *f)
+static void forward_start_try(struct forward *f)
 {
     struct why why = {0};
 
-    if (start_exchange(f, &why) == ERR_OK) return;
+    if (forward_start_exchange(f, &why) == ERR_OK) return;
     f->exchange = NULL;
     if (f->repeat)
-        unknown_outcome(f);
+        forward_unknown_outcome(f);
     else
         forward_finish(f, why.code, why.text);
 }
 
 /* --- on the node thread ----------------------------------------------------------- */
 
-static void deliver_forward(struct mail *m, void *node)
+static void forward_deliver(struct mail *m, void *node)
 {
     struct request *c = LIST_ITEM(m, struct request, mail);
     struct router *router = c->router;
@@ -613,16 +615,16 @@ static void deliver_forward(struct mail *m, void *node)
     list_init(&f->in_serials);
     list_push_back(&router->forwards, &f->link);
     results_reader_init(&f->results, c->sink);
-    to_leader(f);
+    forward_to_leader(f);
 }
 
 void forward_start(struct request *c)
 {
-    if (!node_post(c->router->node, &c->mail, deliver_forward))
+    if (!node_post(c->router->node, &c->mail, forward_deliver))
         router_fail(c, ERR_NOT_OPEN, "store not open");
 }
 
-static void wake_waiting(struct router *router)
+static void forward_wake_waiting(struct router *router)
 {
     struct list due;
     struct list *l;
@@ -635,13 +637,13 @@ static void wake_waiting(struct router *router)
         if (router_now_ms(router) < f->again_ms)
             list_push_back(&router->waiting, l);
         else
-            to_leader(f);
+            forward_to_leader(f);
     }
 }
 
 /* Reads and files that nobody waits for any more, and answers that have begun and do not go
  * on. */
-static void look_after_reads(struct router *router)
+static void forward_look_after_reads(struct router *router)
 {
     uint64_t now = router_now_ms(router);
 
@@ -651,9 +653,9 @@ static void look_after_reads(struct router *router)
 
         next = l->next;
         if (f->bulk.busy) continue; /* it is looked after when that is back */
-        if ((f->k->reads || in_pieces(f)) && atomic_load(&f->request->cancelled))
+        if ((f->k->reads || forward_in_pieces(f)) && atomic_load(&f->request->cancelled))
             forward_finish(f, ERR_CANCELLED, "the caller left");
-        else if (!reads_only(f))
+        else if (!forward_reads_only(f))
             continue;
         else if (f->room && now - f->full_ms > FULL_MAX_MS)
             forward_finish(f, ERR_TIMEOUT, "the caller takes nothing");
@@ -662,7 +664,7 @@ static void look_after_reads(struct router *router)
     }
 }
 
-static void time_out_pieces(struct router *router)
+static void forward_time_out_pieces(struct router *router)
 {
     for (struct list *l = router->forwards.next, *next; l != &router->forwards;
          l = next) {
@@ -670,7 +672,7 @@ static void time_out_pieces(struct router *router)
         struct why why;
 
         next = l->next;
-        if (!in_pieces(f) || f->exchange == NULL || f->bulk.busy) continue;
+        if (!forward_in_pieces(f) || f->exchange == NULL || f->bulk.busy) continue;
         if (router_now_ms(router) < f->until_ms) continue;
         why_set(&why, ERR_TIMEOUT, "no answer from %s in time", f->leader.addr);
         net_request_cancel(f->exchange);
@@ -682,12 +684,12 @@ bool forwards_tick(struct router *router)
 {
     bool more = false;
 
-    wake_waiting(router);
-    look_after_reads(router);
-    time_out_pieces(router);
+    forward_wake_waiting(router);
+    forward_look_after_reads(router);
+    forward_time_out_pieces(router);
     for (struct list *l = router->forwards.next; l != &router->forwards && !more;
          l = l->next)
-        more = in_pieces(LIST_ITEM(l, struct forward, link)) ||
+        more = forward_in_pieces(LIST_ITEM(l, struct forward, link)) ||
                LIST_ITEM(l, struct forward, link)->k->reads;
     return more || !list_empty(&router->waiting);
 }
@@ -699,7 +701,8 @@ void forwards_leader_changed(struct router *router)
     for (struct list *l = router->forwards.next; l != &router->forwards; l = l->next) {
         struct forward *f = LIST_ITEM(l, struct forward, link);
 
-        if (f->exchange == NULL || (node_has_leader(router->node) && !leader_moved(f)))
+        if (f->exchange == NULL ||
+            (node_has_leader(router->node) && !forward_leader_moved(f)))
             continue;
         f->patience_ms = router_now_ms(router) + PATIENCE_MS;
         net_request_doubt(f->exchange, DOUBT_MS);
@@ -721,7 +724,7 @@ void forwards_stop(struct router *router)
         next = l->next;
         (void)why_set(&f->last, ERR_NOT_OPEN, "store not open");
         if (asked && f->k->writes)
-            unknown_outcome(f);
+            forward_unknown_outcome(f);
         else
             forward_finish(f, ERR_NOT_OPEN, "store not open");
     }

@@ -76,17 +76,18 @@ struct ask {
     void (*told)(struct ask *a, const Rqlite__NodeInfo *info, const struct why *why);
 };
 
-static void ask_end(struct ask *a, const Rqlite__NodeInfo *info, const struct why *why)
+static void infos_ask_end(struct ask *a, const Rqlite__NodeInfo *info,
+                          const struct why *why)
 {
     list_remove(&a->link);
     a->told(a, info, why);
-    target_drop(a->target);
+    targets_drop(a->target);
     free(a);
 }
 
-static void start_ask(struct ask *a);
+static void infos_start_ask(struct ask *a);
 
-static void on_done(struct net_request *r, const struct net_result *result)
+static void infos_on_done(struct net_request *r, const struct net_result *result)
 {
     struct ask *a = net_request_user(r);
     struct why why = result->why;
@@ -99,24 +100,24 @@ static void on_done(struct net_request *r, const struct net_result *result)
             (void)why_set(&why, ERR_CONFLICT, NODE_OTHER_DIRECTORY);
             info = NULL;
         }
-        ask_end(a, info, info ? NULL : &why);
+        infos_ask_end(a, info, info ? NULL : &why);
         return;
     }
     if (a->retries_left-- > 0 && !atomic_load(&a->router->stopping)) {
         metrics_add(a->router->o.metrics, METRIC_cluster_num_get_node_api_req_retries, 1);
-        start_ask(a);
+        infos_start_ask(a);
         return;
     }
     if (why.code == ERR_TIMEOUT || (why.code == ERR_UNREACHABLE && !result->not_run))
         (void)why_set(&why, ERR_TIMEOUT, "timeout waiting for node to respond");
     else
-        target_cause(&why);
-    ask_end(a, NULL, &why);
+        targets_cause(&why);
+    infos_ask_end(a, NULL, &why);
 }
 
-static const struct net_request_events ask_events = {.on_done = on_done};
+static const struct net_request_events ask_events = {.on_done = infos_on_done};
 
-static void start_ask(struct ask *a)
+static void infos_start_ask(struct ask *a)
 {
     Rqlite__NodeInfoRequest m = RQLITE__NODE_INFO_REQUEST__INIT;
     struct net_request_options o = {.service = &net_service_cluster,
@@ -127,7 +128,7 @@ static void start_ask(struct ask *a)
                                     .user = a};
     struct net_channel *ch;
     struct why why = {0};
-    enum err e = target_channel(&ch, a->target, a->addr, NET_CALL, &why);
+    enum err e = targets_channel(&ch, a->target, a->addr, NET_CALL, &why);
     bool up = !e && net_channel_up(ch);
     struct node_progress mine;
 
@@ -140,7 +141,7 @@ static void start_ask(struct ask *a)
         o.meta.timeout_ns = (uint64_t)ABSENT_MS * 1000000;
     if (!e) e = net_request_start(&a->exchange, ch, &o, &why);
     if (e)
-        ask_end(a, NULL, &why);
+        infos_ask_end(a, NULL, &why);
     else if (up)
         net_request_doubt(a->exchange, ABSENT_MS);
 }
@@ -152,10 +153,10 @@ struct whom {
 };
 
 /* Ask a node for its details; told() is called once, perhaps at once. */
-static void ask(struct router *router, struct whom whom, uint64_t timeout_ms,
-                struct request *request, void *about,
-                void (*told)(struct ask *a, const Rqlite__NodeInfo *info,
-                             const struct why *why))
+static void infos_ask(struct router *router, struct whom whom, uint64_t timeout_ms,
+                      struct request *request, void *about,
+                      void (*told)(struct ask *a, const Rqlite__NodeInfo *info,
+                                   const struct why *why))
 {
     struct ask *a = calloc(1, sizeof *a), here;
     struct why why = {0};
@@ -180,11 +181,11 @@ static void ask(struct router *router, struct whom whom, uint64_t timeout_ms,
     if (atomic_load(&router->stopping))
         (void)why_set(&why, ERR_CLOSED, "store not open");
     else
-        (void)!target_use(&a->target, router, whom.id, &why);
+        (void)!targets_use(&a->target, router, whom.id, &why);
     if (why.code)
-        ask_end(a, NULL, &why);
+        infos_ask_end(a, NULL, &why);
     else
-        start_ask(a);
+        infos_start_ask(a);
 }
 
 void infos_stop(struct router *router)
@@ -195,25 +196,26 @@ void infos_stop(struct router *router)
         struct ask *a = LIST_ITEM(router->asks.next, struct ask, link);
 
         if (a->exchange) net_request_cancel(a->exchange);
-        ask_end(a, NULL, &closed);
+        infos_ask_end(a, NULL, &closed);
     }
 }
 
 /* --- /nodes and /leader ----------------------------------------------------------- */
 
-static struct request_nodes *nodes_of(struct request *c)
+static struct request_nodes *infos_nodes_of(struct request *c)
 {
     return LIST_ITEM(c, struct request_nodes, base);
 }
 
-static void one_less(struct request *c)
+static void infos_one_less(struct request *c)
 {
-    if (--nodes_of(c)->waiting_for == 0) router_end(c);
+    if (--infos_nodes_of(c)->waiting_for == 0) router_end(c);
 }
 
-static void node_told(struct ask *a, const Rqlite__NodeInfo *info, const struct why *why)
+static void infos_node_told(struct ask *a, const Rqlite__NodeInfo *info,
+                            const struct why *why)
 {
-    struct request_nodes *c = nodes_of(a->request);
+    struct request_nodes *c = infos_nodes_of(a->request);
     struct node_view *v = a->about;
     char id[RAFT_ID_MAX + 1], addr[RAFT_ADDR_MAX + 1];
 
@@ -231,13 +233,13 @@ static void node_told(struct ask *a, const Rqlite__NodeInfo *info, const struct 
     if (v->api_addr == NULL) v->api_addr = "";
     if (v->version == NULL) v->version = "";
     if (v->error == NULL) v->error = "";
-    one_less(a->request);
+    infos_one_less(a->request);
 }
 
-static void deliver_nodes(struct mail *m, void *node)
+static void infos_deliver_nodes(struct mail *m, void *node)
 {
     struct request *q = LIST_ITEM(m, struct request, mail);
-    struct request_nodes *c = nodes_of(q);
+    struct request_nodes *c = infos_nodes_of(q);
     struct router *router = q->router;
 
     (void)node;
@@ -250,14 +252,14 @@ static void deliver_nodes(struct mail *m, void *node)
             continue;
         }
         c->waiting_for++;
-        ask(router, (struct whom){v->id, v->addr, v->directory}, router_timeout_ms(q), q,
-            v, node_told);
+        infos_ask(router, (struct whom){v->id, v->addr, v->directory},
+                  router_timeout_ms(q), q, v, infos_node_told);
     }
-    one_less(q);
+    infos_one_less(q);
 }
 
 /* Nobody but this node is asked. */
-static void nodes_meanwhile(struct request *c, void *node)
+static void infos_nodes_meanwhile(struct request *c, void *node)
 {
     (void)node;
     router_end(c);
@@ -266,14 +268,15 @@ static void nodes_meanwhile(struct request *c, void *node)
 /* The members as this node knows them, then what each says. */
 void infos_nodes(struct node *n, struct request *q)
 {
-    if (node_nodes(n, nodes_of(q)) != ERR_OK || q->router->net == NULL ||
-        !node_ask(n, q, deliver_nodes, nodes_meanwhile))
+    if (node_nodes(n, infos_nodes_of(q)) != ERR_OK || q->router->net == NULL ||
+        !node_ask(n, q, infos_deliver_nodes, infos_nodes_meanwhile))
         router_end(q);
 }
 
 /* --- /readyz ---------------------------------------------------------------------- */
 
-static void ready_told(struct ask *a, const Rqlite__NodeInfo *info, const struct why *why)
+static void infos_ready_told(struct ask *a, const Rqlite__NodeInfo *info,
+                             const struct why *why)
 {
     struct request_ready *c = LIST_ITEM(a->request, struct request_ready, base);
 
@@ -287,7 +290,7 @@ static void ready_told(struct ask *a, const Rqlite__NodeInfo *info, const struct
     node_ready(a->router->node, &c->base);
 }
 
-static void deliver_ready(struct mail *m, void *node)
+static void infos_deliver_ready(struct mail *m, void *node)
 {
     struct request *c = LIST_ITEM(m, struct request, mail);
     struct router *router = c->router;
@@ -298,11 +301,12 @@ static void deliver_ready(struct mail *m, void *node)
         node_ready(node, c);
         return;
     }
-    ask(router, (struct whom){id, addr, 0},
-        c->timeout_ns > 0 ? router_timeout_ms(c) : READY_WAIT_MS, c, NULL, ready_told);
+    infos_ask(router, (struct whom){id, addr, 0},
+              c->timeout_ns > 0 ? router_timeout_ms(c) : READY_WAIT_MS, c, NULL,
+              infos_ready_told);
 }
 
-static void ready_meanwhile(struct request *c, void *node)
+static void infos_ready_meanwhile(struct request *c, void *node)
 {
     node_ready(node, c);
 }
@@ -312,7 +316,7 @@ void infos_ready(struct node *n, struct request *q)
 {
     LIST_ITEM(q, struct request_ready, base)->sync_index = 0;
     if (!q->no_leader && q->router->net && node_has_leader(n) && !node_is_leader(n) &&
-        node_ask(n, q, deliver_ready, ready_meanwhile))
+        node_ask(n, q, infos_deliver_ready, infos_ready_meanwhile))
         return;
     node_ready(n, q);
 }
@@ -322,8 +326,8 @@ void infos_ready(struct node *n, struct request *q)
 /* A leader stops talking to who is a member no more, so that a removed node seldom learns
  * it from the log. */
 
-static void member_told(struct ask *a, const Rqlite__NodeInfo *info,
-                        const struct why *why)
+static void infos_member_told(struct ask *a, const Rqlite__NodeInfo *info,
+                              const struct why *why)
 {
     (void)why;
     if (info == NULL || strcmp(info->leader_id, info->id) != 0) return;
@@ -331,7 +335,7 @@ static void member_told(struct ask *a, const Rqlite__NodeInfo *info,
     if (info->other_addr[0]) node_was_replaced(a->router->node, info->other_addr);
 }
 
-static void on_removed_timer(evutil_socket_t fd, short what, void *arg)
+static void infos_on_removed_timer(evutil_socket_t fd, short what, void *arg)
 {
     struct router *router = arg;
     struct raft_config c;
@@ -347,14 +351,15 @@ static void on_removed_timer(evutil_socket_t fd, short what, void *arg)
         const struct raft_member *m = &c.members[router->looks++ % c.n];
 
         if (strcmp(m->id, router->o.id) == 0) m = &c.members[router->looks++ % c.n];
-        ask(router, (struct whom){m->id, m->addr, 0}, ABSENT_MS, NULL, NULL, member_told);
+        infos_ask(router, (struct whom){m->id, m->addr, 0}, ABSENT_MS, NULL, NULL,
+                  infos_member_told);
     }
     raft_config_fini(&c);
 }
 
 enum err infos_new(struct router *router)
 {
-    router->removed = evtimer_new(router->base, on_removed_timer, router);
+    router->removed = evtimer_new(router->base, infos_on_removed_timer, router);
     if (router->removed == NULL) return ERR_NOMEM;
     infos_leaderless(router);
     return ERR_OK;
@@ -369,33 +374,33 @@ void infos_leaderless(struct router *router)
 
 /* --- redirects -------------------------------------------------------------------- */
 
-static void redirect_to(struct request *c, const char *url)
+static void infos_redirect_to(struct request *c, const char *url)
 {
     snprintf(c->leader_url, sizeof c->leader_url, "%s", url);
     (void)why_set(&c->why, ERR_NOT_LEADER, "not leader");
     router_end(c);
 }
 
-static void no_leader(struct request *c)
+static void infos_no_leader(struct request *c)
 {
     (void)why_set(&c->why, ERR_NO_LEADER, "leader not found");
     router_end(c);
 }
 
-static void leader_told(struct ask *a, const Rqlite__NodeInfo *info,
-                        const struct why *why)
+static void infos_leader_told(struct ask *a, const Rqlite__NodeInfo *info,
+                              const struct why *why)
 {
     struct router *router = a->router;
 
     if (info == NULL || info->api_url[0] == '\0') {
         logger_warn(router->o.logger, "cluster", "no HTTP address of the leader: %s",
                     why ? why->text : "it has told none");
-        no_leader(a->request);
+        infos_no_leader(a->request);
         return;
     }
     if (strcmp(info->id, router->leader.id) == 0)
         snprintf(router->leader.url, sizeof router->leader.url, "%s", info->api_url);
-    redirect_to(a->request, info->api_url);
+    infos_redirect_to(a->request, info->api_url);
 }
 
 void infos_redirect(struct request *c)
@@ -406,7 +411,7 @@ void infos_redirect(struct request *c)
 
     c->served_by[0] = '\0';
     if (!node_leader(router->node, id, sizeof id, addr, sizeof addr)) {
-        no_leader(c);
+        infos_no_leader(c);
         return;
     }
     node_progress(router->node, &p); /* a leader that was restarted leads a new term */
@@ -418,8 +423,8 @@ void infos_redirect(struct request *c)
         router->leader.url[0] = '\0';
     }
     if (router->leader.url[0])
-        redirect_to(c, router->leader.url);
+        infos_redirect_to(c, router->leader.url);
     else
-        ask(router, (struct whom){id, addr, 0}, router_timeout_ms(c), c, NULL,
-            leader_told);
+        infos_ask(router, (struct whom){id, addr, 0}, router_timeout_ms(c), c, NULL,
+                  infos_leader_told);
 }

@@ -8,7 +8,7 @@
 
 /* --- before there is a node ------------------------------------------------------- */
 
-static void closed_nodes(struct request *q)
+static void kinds_closed_nodes(struct request *q)
 {
     bool leader = LIST_ITEM(q, struct request_nodes, base)->leader_only;
 
@@ -16,13 +16,13 @@ static void closed_nodes(struct request *q)
                   leader ? "leader not found" : "store nodes: store not open");
 }
 
-static void closed_ready(struct request *q)
+static void kinds_closed_ready(struct request *q)
 {
     LIST_ITEM(q, struct request_ready, base)->stage =
         q->no_leader ? READY_OK : READY_NO_LEADER;
 }
 
-static void closed_status(struct request *q)
+static void kinds_closed_status(struct request *q)
 {
     struct request_status *c = LIST_ITEM(q, struct request_status, base);
 
@@ -31,7 +31,7 @@ static void closed_status(struct request *q)
 
 /* --- the table -------------------------------------------------------------------- */
 
-static void join(struct node *n, struct request *q)
+static void kinds_join(struct node *n, struct request *q)
 {
     (void)n;
     membership_join(q->router->membership, LIST_ITEM(q, struct request_join, base));
@@ -108,10 +108,10 @@ const struct request_row request_kinds[REQUEST_KINDS] = {
                            .retries = METRIC_COUNT},
     [REQUEST_ANALYZE] = {.here = node_analyze},
     [REQUEST_BOOT] = {.here = node_boot},
-    [REQUEST_NODES] = {.here = infos_nodes, .closed = closed_nodes},
-    [REQUEST_READY] = {.here = infos_ready, .closed = closed_ready},
+    [REQUEST_NODES] = {.here = infos_nodes, .closed = kinds_closed_nodes},
+    [REQUEST_READY] = {.here = infos_ready, .closed = kinds_closed_ready},
     [REQUEST_SNAPSHOT] = {.here = node_snapshot},
     [REQUEST_REAP] = {.here = node_reap},
-    [REQUEST_STATUS] = {.here = router_status, .closed = closed_status},
-    [REQUEST_JOIN] = {.here = join},
+    [REQUEST_STATUS] = {.here = router_status, .closed = kinds_closed_status},
+    [REQUEST_JOIN] = {.here = kinds_join},
 };

@@ -39,7 +39,7 @@ bool permit_suffices(enum request_kind kind, uint32_t granted)
 }
 
 /* Whoever may do something here may send more than a stranger. */
-static void run(struct net_call *c, permit_run *then, uint32_t granted)
+static void permit_go_on(struct net_call *c, permit_run *then, uint32_t granted)
 {
     const ProtobufCMessage *message;
 
@@ -47,24 +47,25 @@ static void run(struct net_call *c, permit_run *then, uint32_t granted)
     if (net_call_decode(c, &message)) then(c, message, granted);
 }
 
-static void report(struct router *router, const struct net_call *c, const char *what)
+static void permit_report(struct router *router, const struct net_call *c,
+                          const char *what)
 {
     auth_report(router->o.auth, "cluster", what, net_call_meta(c)->user,
                 net_call_peer(c)->remote);
 }
 
 /* Then the password need not be known. */
-static bool everybody_may(const struct permit *p)
+static bool permit_everybody_may(const struct permit *p)
 {
     return p->anybody || p->login.granted == p->login.wanted;
 }
 
-static void refuse_busy(struct net_call *c)
+static void permit_refuse_busy(struct net_call *c)
 {
     net_call_refuse(c, ERR_BUSY, "too many passwords are being checked");
 }
 
-static void carry_out(struct permit *p)
+static void permit_carry_out(struct permit *p)
 {
     struct net_call *c = p->call;
 
@@ -76,15 +77,15 @@ static void carry_out(struct permit *p)
         net_call_refuse(c, ERR_CLOSED, "the node is shutting down");
     else if (p->lost)
         net_call_refuse(c, ERR_NOMEM, "out of memory");
-    else if (p->login.busy && !everybody_may(p))
-        refuse_busy(c);
+    else if (p->login.busy && !permit_everybody_may(p))
+        permit_refuse_busy(c);
     else if (p->login.granted || p->anybody)
-        run(c, p->run, p->login.granted);
+        permit_go_on(c, p->run, p->login.granted);
     else
         permit_refuse(c);
 }
 
-static struct permit *first_of(struct router *router, uint64_t session)
+static struct permit *permit_first_of(struct router *router, uint64_t session)
 {
     if (session == 0) return NULL;
     for (struct list *l = router->permits.next; l != &router->permits; l = l->next) {
@@ -95,16 +96,17 @@ static struct permit *first_of(struct router *router, uint64_t session)
     return NULL;
 }
 
-static bool is_due(const struct permit *p)
+static bool permit_is_due(const struct permit *p)
 {
     return p->decided &&
            (router_now_ms(p->router) >= p->until_ms || atomic_load(&p->router->stopping));
 }
 
 /* Of a session, its first. */
-static bool is_its_turn(const struct permit *p)
+static bool permit_is_its_turn(const struct permit *p)
 {
-    return is_due(p) && (p->session == 0 || first_of(p->router, p->session) == p);
+    return permit_is_due(p) &&
+           (p->session == 0 || permit_first_of(p->router, p->session) == p);
 }
 
 bool permits_tick(struct router *router)
@@ -115,42 +117,43 @@ bool permits_tick(struct router *router)
         struct permit *p = LIST_ITEM(l, struct permit, link);
 
         next = l->next;
-        if (is_its_turn(p))
-            carry_out(p);
+        if (permit_is_its_turn(p))
+            permit_carry_out(p);
         else if (p->decided)
             more = true;
     }
     return more;
 }
 
-static void decide(struct permit *p)
+static void permit_decide(struct permit *p)
 {
-    if (p->login.wrong) report(p->router, p->call, AUTH_REPORT_WRONG);
+    if (p->login.wrong) permit_report(p->router, p->call, AUTH_REPORT_WRONG);
     if (!p->login.right) net_call_unname(p->call);
     /* A node has looked at the password itself, and others' writes are behind this. */
     if (net_call_peer(p->call)->standing != NET_STRANGER) p->login.wait_ms = 0;
     p->decided = true;
     p->until_ms = router_now_ms(p->router) + p->login.wait_ms;
-    if (!is_due(p)) router_tick(p->router);
+    if (!permit_is_due(p)) router_tick(p->router);
 }
 
-static void deliver(struct mail *m, void *node)
+static void permit_deliver(struct mail *m, void *node)
 {
     struct permit *p = LIST_ITEM(m, struct permit, mail);
     struct router *router = p->router;
     uint64_t session = p->session;
 
     (void)node;
-    decide(p);
-    if (session == 0 && is_due(p)) carry_out(p);
-    while ((p = first_of(router, session)) != NULL && is_due(p)) carry_out(p);
+    permit_decide(p);
+    if (session == 0 && permit_is_due(p)) permit_carry_out(p);
+    while ((p = permit_first_of(router, session)) != NULL && permit_is_due(p))
+        permit_carry_out(p);
 }
 
-static void on_done(struct auth_login *l)
+static void permit_on_done(struct auth_login *l)
 {
     struct permit *p = LIST_ITEM(l, struct permit, login);
 
-    router_post(p->router, &p->mail, deliver);
+    router_post(p->router, &p->mail, permit_deliver);
 }
 
 /* All that a member does on its own authority. */
@@ -166,7 +169,7 @@ static const struct {
 
 /* A voter that was removed still knows the secret.  The leader knows who is listed; nothing
  * comes of what others are asked for. */
-static bool is_listed(struct router *router, const struct net_call *c)
+static bool permit_is_listed(struct router *router, const struct net_call *c)
 {
     struct raft_config members;
     bool listed;
@@ -179,7 +182,7 @@ static bool is_listed(struct router *router, const struct net_call *c)
 }
 
 /* Read-only nodes have none: who lets one in does not let it write. */
-static bool asks_as_member(const struct net_call *c)
+static bool permit_asks_as_member(const struct net_call *c)
 {
     if (!net_call_meta(c)->node_authority || net_call_peer(c)->standing != NET_MEMBER)
         return false;
@@ -189,23 +192,24 @@ static bool asks_as_member(const struct net_call *c)
     return false;
 }
 
-static bool has_own_authority(struct router *router, const struct net_call *c)
+static bool permit_has_own_authority(struct router *router, const struct net_call *c)
 {
-    return asks_as_member(c) && is_listed(router, c);
+    return permit_asks_as_member(c) && permit_is_listed(router, c);
 }
 
 /* The queued writes of a node that was removed are no stranger's: it keeps them until it is
  * in again. */
 void permit_refuse(struct net_call *c)
 {
-    if (asks_as_member(c) && net_call_is(c, &net_service_database, NET_DATABASE_EXECUTE))
+    if (permit_asks_as_member(c) &&
+        net_call_is(c, &net_service_database, NET_DATABASE_EXECUTE))
         net_call_refuse(c, ERR_NOT_READY, "this node is not in the cluster (any more)");
     else
         net_call_refuse(c, ERR_UNAUTHORIZED, "unauthorized");
 }
 
 /* Whom a wrong password counts for: the same as on the HTTP port. */
-static uint64_t from_of(const struct net_call *c)
+static uint64_t permit_from_of(const struct net_call *c)
 {
     struct sockaddr_storage a = {0};
     int len = sizeof a;
@@ -215,26 +219,27 @@ static uint64_t from_of(const struct net_call *c)
     return auth_from((struct sockaddr *)&a);
 }
 
-static enum auth_answer ask(struct router *router, struct net_call *c, uint32_t wanted,
-                            uint32_t *granted, struct auth_login *login)
+static enum auth_answer permit_ask(struct router *router, struct net_call *c,
+                                   uint32_t wanted, uint32_t *granted,
+                                   struct auth_login *login)
 {
     const struct net_meta *m = net_call_meta(c);
-    struct auth *auth = has_own_authority(router, c) ? NULL : router->o.auth;
+    struct auth *auth = permit_has_own_authority(router, c) ? NULL : router->o.auth;
 
     return auth_ask(auth, m->user, m->password, wanted, granted, login);
 }
 
-static void on_gone(struct net_call *c)
+static void permit_on_gone(struct net_call *c)
 {
     struct permit *p = net_call_user(c);
 
     auth_leave(p->router->o.auth, &p->login);
 }
 
-static const struct net_call_events put_off_events = {.on_gone = on_gone};
+static const struct net_call_events put_off_events = {.on_gone = permit_on_gone};
 
 /* Until it is decided, or those before it are. */
-static void put_off(struct permit *p)
+static void permit_put_off(struct permit *p)
 {
     net_call_listen(p->call, &put_off_events, p);
     list_push_back(&p->router->permits, &p->link);
@@ -243,20 +248,21 @@ static void put_off(struct permit *p)
 }
 
 /* What the caller may do is known. */
-static void settle(struct permit *p, uint32_t granted)
+static void permit_settle(struct permit *p, uint32_t granted)
 {
     p->login.granted = granted;
-    decide(p);
-    if (p->login.wait_ms || ((granted || p->anybody) && first_of(p->router, p->session)))
-        put_off(p);
+    permit_decide(p);
+    if (p->login.wait_ms ||
+        ((granted || p->anybody) && permit_first_of(p->router, p->session)))
+        permit_put_off(p);
     else if (granted || p->anybody)
-        run(p->call, p->run, granted);
+        permit_go_on(p->call, p->run, granted);
     else
         permit_refuse(p->call);
 }
 
-static void ask_then(struct router *router, struct net_call *c, uint32_t wanted,
-                     bool anybody, permit_run *then)
+static void permit_ask_then(struct router *router, struct net_call *c, uint32_t wanted,
+                            bool anybody, permit_run *then)
 {
     struct permit *p = arena_calloc(net_call_arena(c), 1, sizeof *p);
     uint32_t granted = 0;
@@ -265,25 +271,27 @@ static void ask_then(struct router *router, struct net_call *c, uint32_t wanted,
         net_call_refuse(c, ERR_NOMEM, "out of memory");
         return;
     }
-    *p = (struct permit){.login = {.from = from_of(c), .done = on_done},
+    *p = (struct permit){.login = {.from = permit_from_of(c), .done = permit_on_done},
                          .router = router,
                          .call = c,
                          .run = then,
                          .anybody = anybody,
                          .session = net_call_meta(c)->call_id[0]};
-    switch (ask(router, c, wanted, &granted, &p->login)) {
-    case AUTH_NOW: settle(p, granted); break;
-    case AUTH_LATER: put_off(p); break; /* deliver() runs on this thread, so not yet */
+    switch (permit_ask(router, c, wanted, &granted, &p->login)) {
+    case AUTH_NOW: permit_settle(p, granted); break;
+    case AUTH_LATER:
+        permit_put_off(p);
+        break; /* permit_deliver() runs on this thread, so not yet */
     case AUTH_BUSY:
-        if (everybody_may(p))
-            settle(p, granted);
+        if (permit_everybody_may(p))
+            permit_settle(p, granted);
         else
-            refuse_busy(c);
+            permit_refuse_busy(c);
         break;
     case AUTH_SLOWED:
-        report(router, c, AUTH_REPORT_SLOWED);
-        if (everybody_may(p))
-            settle(p, granted);
+        permit_report(router, c, AUTH_REPORT_SLOWED);
+        if (permit_everybody_may(p))
+            permit_settle(p, granted);
         else
             net_call_refuse(c, ERR_BUSY, "too many wrong passwords for this user");
         break;
@@ -294,15 +302,15 @@ void permit_then(struct router *router, struct net_call *c, uint32_t wanted,
                  permit_run *then)
 {
     if (router->o.auth)
-        ask_then(router, c, wanted, false, then);
+        permit_ask_then(router, c, wanted, false, then);
     else
-        run(c, then, wanted);
+        permit_go_on(c, then, wanted);
 }
 
 void permit_anybody(struct router *router, struct net_call *c, permit_run *then)
 {
     if (router->o.auth && net_call_meta(c)->user)
-        ask_then(router, c, ANYTHING_HERE, true, then);
+        permit_ask_then(router, c, ANYTHING_HERE, true, then);
     else
-        run(c, then, 0);
+        permit_go_on(c, then, 0);
 }

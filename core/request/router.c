@@ -26,7 +26,7 @@ void router_post(struct router *router, struct mail *m,
 }
 
 /* Nobody else is left to post. */
-static void deliver_late(struct router *router)
+static void router_deliver_late(struct router *router)
 {
     while (router->late) {
         struct mail *m = router->late;
@@ -36,7 +36,7 @@ static void deliver_late(struct router *router)
     }
 }
 
-static void on_tick(evutil_socket_t fd, short what, void *arg)
+static void router_on_tick(evutil_socket_t fd, short what, void *arg)
 {
     struct router *router = arg;
     bool forwards = forwards_tick(router), loads = serve_tick(router),
@@ -85,7 +85,7 @@ void router_fail(struct request *q, enum err code, const char *text)
 }
 
 /* Another node has forwarded it, or there is none. */
-static bool stays(const struct request *q)
+static bool router_stays(const struct request *q)
 {
     return q->from_node || q->router->net == NULL;
 }
@@ -95,7 +95,7 @@ static void router_settled(struct request *q)
 {
     struct next_facts s = {.step = STEP_HERE,
                            .kind = &request_kinds[q->kind],
-                           .stays = stays(q),
+                           .stays = router_stays(q),
                            .code = q->why.code};
 
     if (s.code == ERR_NO_LEADER) s.led_lately = node_had_leader(q->router->node);
@@ -112,7 +112,7 @@ void router_here(struct request *q)
 }
 
 /* Reads at these levels are for the node that was asked. */
-static bool is_for_any_node(struct request *q)
+static bool router_is_for_any_node(struct request *q)
 {
     Rqlite__Level level;
 
@@ -126,8 +126,8 @@ static void router_begin(struct request *q)
     struct node *n = q->router->node;
     struct next_facts s = {.step = STEP_BEGIN,
                            .kind = &request_kinds[q->kind],
-                           .stays = stays(q),
-                           .anywhere = is_for_any_node(q),
+                           .stays = router_stays(q),
+                           .anywhere = router_is_for_any_node(q),
                            .known = node_has_leader(n),
                            .is_here = node_is_leader(n)};
 
@@ -165,8 +165,8 @@ bool router_has_leader(struct router *router, struct why *why)
 
 /* --- opening and closing ---------------------------------------------------------- */
 
-static enum err copy_options(struct router *router, const struct router_options *o,
-                             struct why *why)
+static enum err router_copy_options(struct router *router, const struct router_options *o,
+                                    struct why *why)
 {
     struct arena *a = &router->names;
 
@@ -181,7 +181,7 @@ static enum err copy_options(struct router *router, const struct router_options 
     return arena_failed(a) ? why_set(why, ERR_NOMEM, "out of memory") : ERR_OK;
 }
 
-static void on_leader(void *arg)
+static void router_on_leader(void *arg)
 {
     struct router *router = arg;
 
@@ -189,16 +189,16 @@ static void on_leader(void *arg)
     if (!node_has_leader(router->node)) infos_leaderless(router);
 }
 
-static enum err add_services(struct router *router, struct why *why)
+static enum err router_add_services(struct router *router, struct why *why)
 {
     struct net_server *s = node_server(router->node);
     enum err e;
 
     router->packed = evbuffer_new();
-    router->tick = event_new(router->base, -1, EV_PERSIST, on_tick, router);
+    router->tick = event_new(router->base, -1, EV_PERSIST, router_on_tick, router);
     if (router->packed == NULL || router->tick == NULL || infos_new(router) != ERR_OK)
         return why_set(why, ERR_NOMEM, "out of memory");
-    node_on_leader(router->node, on_leader, router);
+    node_on_leader(router->node, router_on_leader, router);
     if (router->o.auth) net_server_need_login(s);
     e = net_server_add(s, &net_service_cluster, serve_cluster_methods, router);
     if (!e) e = net_server_add(s, &net_service_database, serve_methods, router);
@@ -244,7 +244,7 @@ enum err router_open(struct router *router, const struct router_options *o,
     router->results.max = router->asked.max = o->memory_bytes;
     if (o->load_bytes > 0) /* shares grow in steps */
         router->files.max = o->load_bytes + BUDGET_LARGE_STEP;
-    e = copy_options(router, o, why);
+    e = router_copy_options(router, o, why);
     mo = (struct membership_options){.id = router->o.id,
                                      .raft_addr = router->o.raft_addr,
                                      .bootstrap_expect = o->bootstrap_expect,
@@ -258,7 +258,7 @@ enum err router_open(struct router *router, const struct router_options *o,
                                      .logger = router->o.logger,
                                      .metrics = router->o.metrics};
     if (!e) e = membership_new(&router->membership, &mo, why);
-    if (!e && router->net) e = add_services(router, why);
+    if (!e && router->net) e = router_add_services(router, why);
     return e;
 }
 
@@ -267,7 +267,7 @@ void router_start(struct router *router)
     atomic_store(&router->open, true);
 }
 
-static void deliver_status(struct mail *m, void *node)
+static void router_deliver_status(struct mail *m, void *node)
 {
     struct request *q = LIST_ITEM(m, struct request, mail);
 
@@ -275,17 +275,18 @@ static void deliver_status(struct mail *m, void *node)
     node_status(node, q);
 }
 
-static void status_meanwhile(struct request *q, void *node)
+static void router_status_meanwhile(struct request *q, void *node)
 {
     node_status(node, q);
 }
 
 void router_status(struct node *n, struct request *q)
 {
-    if (!node_ask(n, q, deliver_status, status_meanwhile)) node_status(n, q);
+    if (!node_ask(n, q, router_deliver_status, router_status_meanwhile))
+        node_status(n, q);
 }
 
-static void deliver_stop(struct mail *m, void *node)
+static void router_deliver_stop(struct mail *m, void *node)
 {
     struct router *router = LIST_ITEM(m, struct router, stop);
 
@@ -301,14 +302,14 @@ void router_stop(struct router *router)
 {
     if (router->net == NULL || atomic_exchange(&router->stopping, true)) return;
     (void)node_post(router->node, &router->stop,
-                    deliver_stop); /* ahead of node_stop()'s mail */
+                    router_deliver_stop); /* ahead of node_stop()'s mail */
 }
 
 void router_free(struct router *router)
 {
     if (router == NULL) return;
     spool_free(router->spool); /* its last jobs come as late mail */
-    deliver_late(router);
+    router_deliver_late(router);
     if (router->net) {
         atomic_store(&router->stopping, true);
         forwards_stop(router);

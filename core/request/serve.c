@@ -39,35 +39,36 @@ enum {
 
 /* --- the answer ------------------------------------------------------------------- */
 
-static void answer_free(struct answer *a)
+static void serve_answer_free(struct answer *a)
 {
     list_remove(&a->link);
     for (size_t i = 0; i < a->n; i++) blob_unref(a->pieces[i]);
     free(a->pieces);
-    share_end(&a->memory);
+    budget_share_end(&a->memory);
     free(a->text);
     free(a);
 }
 
 /* Nobody waits for it, and it need not be kept. */
-static void answer_check(struct answer *a)
+static void serve_answer_check(struct answer *a)
 {
-    if (a->work == NULL && a->call == NULL && a->entry.session == NULL) answer_free(a);
+    if (a->work == NULL && a->call == NULL && a->entry.session == NULL)
+        serve_answer_free(a);
 }
 
 void serve_dropped(struct answers_entry *e)
 {
-    answer_check(LIST_ITEM(e, struct answer, entry));
+    serve_answer_check(LIST_ITEM(e, struct answer, entry));
 }
 
 /* What certainly had no effect: the caller may go elsewhere. */
-static bool had_no_effect(enum err code)
+static bool serve_had_no_effect(enum err code)
 {
     return code == ERR_NOT_LEADER || code == ERR_NO_LEADER || code == ERR_TRANSFER ||
            code == ERR_NOT_READY || code == ERR_NOT_OPEN;
 }
 
-static void end_call(struct answer *a)
+static void serve_end_call(struct answer *a)
 {
     struct net_call *c = a->call;
 
@@ -81,7 +82,7 @@ static void end_call(struct answer *a)
 }
 
 /* The next piece to send, still in its place; NULL: there is none (yet). */
-static struct blob *next_piece(struct answer *a)
+static struct blob *serve_next_piece(struct answer *a)
 {
     struct work *w = a->work;
     struct blob *b = NULL;
@@ -93,7 +94,7 @@ static struct blob *next_piece(struct answer *a)
     return b;
 }
 
-static void piece_sent(struct answer *a)
+static void serve_piece_sent(struct answer *a)
 {
     struct work *w = a->work;
 
@@ -109,7 +110,7 @@ static void piece_sent(struct answer *a)
     pthread_mutex_unlock(&w->lock);
 }
 
-static enum err send_piece(struct answer *a, struct blob *b)
+static enum err serve_send_piece(struct answer *a, struct blob *b)
 {
     struct evbuffer *out = a->router->packed;
     enum err e = ERR_NOMEM;
@@ -121,7 +122,7 @@ static enum err send_piece(struct answer *a, struct blob *b)
 
 /* Nobody wants to know any more: a read is given up, and a file that is still checked; a
  * write goes on. */
-static void stop_reading(struct work *w)
+static void serve_stop_reading(struct work *w)
 {
     pthread_mutex_lock(&w->lock);
     w->unwanted = true;
@@ -131,60 +132,60 @@ static void stop_reading(struct work *w)
 }
 
 /* Nobody waits for the answer; but it may be asked for again, for a while. */
-static void detach(struct answer *a, bool for_good)
+static void serve_detach(struct answer *a, bool for_good)
 {
     a->call = NULL;
     a->left_ms = router_now_ms(a->router);
     if (a->work && (a->entry.session == NULL || for_good))
-        stop_reading(a->work);
+        serve_stop_reading(a->work);
     else if (a->work)
         router_tick(a->router);
-    answer_check(a);
+    serve_answer_check(a);
 }
 
 /* Send as much as the caller takes. */
-static void answer_pump(struct answer *a)
+static void serve_answer_pump(struct answer *a)
 {
     struct blob *b;
 
-    while (a->call && (b = next_piece(a)) != NULL) {
+    while (a->call && (b = serve_next_piece(a)) != NULL) {
         enum err e;
 
         if (!net_call_writable(a->call)) return;
-        e = send_piece(a, b);
+        e = serve_send_piece(a, b);
         if (e == ERR_BUSY || e == ERR_CANCELLED) return; /* an event follows */
         if (e) {
             struct net_call *c = a->call;
 
-            detach(a, false);
+            serve_detach(a, false);
             net_call_end(c, e, "the answer cannot be sent");
             return;
         }
-        piece_sent(a);
+        serve_piece_sent(a);
     }
     if (a->call && a->work == NULL) {
-        end_call(a);
-        answer_check(a);
+        serve_end_call(a);
+        serve_answer_check(a);
     }
 }
 
-static void on_writable(struct net_call *c)
+static void serve_on_writable(struct net_call *c)
 {
-    answer_pump(net_call_user(c));
+    serve_answer_pump(net_call_user(c));
 }
 
-static void on_gone(struct net_call *c)
+static void serve_on_gone(struct net_call *c)
 {
-    detach(net_call_user(c), net_call_cancelled(c));
+    serve_detach(net_call_user(c), net_call_cancelled(c));
     net_call_end(c, ERR_CANCELLED, NULL);
 }
 
-static const struct net_call_events answer_events = {.on_writable = on_writable,
-                                                     .on_gone = on_gone};
+static const struct net_call_events answer_events = {.on_writable = serve_on_writable,
+                                                     .on_gone = serve_on_gone};
 
 /* Let c have the answer, from its beginning; who had it before has lost its connection.
  */
-static void attach(struct answer *a, struct net_call *c)
+static void serve_attach(struct answer *a, struct net_call *c)
 {
     struct net_call *before = a->call;
 
@@ -195,27 +196,27 @@ static void attach(struct answer *a, struct net_call *c)
         net_call_listen(before, NULL, NULL);
         net_call_end(before, ERR_CANCELLED, "asked again");
     }
-    answer_pump(a);
+    serve_answer_pump(a);
 }
 
 /* --- the work: packing, on whatever thread runs the statements -------------------- */
 
-static struct work *work_of(struct results_writer *w)
+static struct work *serve_work_of(struct results_writer *w)
 {
     return LIST_ITEM(w, struct work, writer);
 }
 
-static void deliver_work(struct mail *m, void *node);
+static void serve_deliver_work(struct mail *m, void *node);
 
 /* Under the lock: the node thread has something to look at. */
-static void wake_node(struct work *w)
+static void serve_wake_node(struct work *w)
 {
     if (w->posted) return;
     w->posted = true;
-    router_post(w->router, &w->mail, deliver_work);
+    router_post(w->router, &w->mail, serve_deliver_work);
 }
 
-static bool add_piece(struct work *w, struct blob *b)
+static bool serve_add_piece(struct work *w, struct blob *b)
 {
     if (w->n == w->cap) {
         size_t cap = w->cap ? w->cap * 2 : 8;
@@ -232,20 +233,20 @@ static bool add_piece(struct work *w, struct blob *b)
 }
 
 /* It writes: then the apply thread is here. */
-static bool writes(const struct work *w)
+static bool serve_writes(const struct work *w)
 {
     return !request_kinds[w->u.base.kind].reads || w->u.query.writes;
 }
 
 /* Under the lock.  Wait for the wire to take a piece, but not for too long: then the
  * answer ends here. */
-static void wait_for_room(struct work *w)
+static void serve_wait_for_room(struct work *w)
 {
     while (w->unsent >= AHEAD_BYTES && !w->unwanted && !w->writer.error) {
         uint64_t until = clock_mono_ns(clock_real()) + SINK_LOOK_MS * NS_PER_MS;
         struct timespec t = {(time_t)(until / NS_PER_S), (long)(until % NS_PER_S)};
 
-        if (row_sink_blocks_too_long(&w->writer.sink))
+        if (sink_blocks_too_long(&w->writer.sink))
             w->writer.error = ERR_BUSY;
         else
             (void)pthread_cond_timedwait(&w->room, &w->lock, &t);
@@ -254,15 +255,15 @@ static void wait_for_room(struct work *w)
 
 /* The row being packed wants so much memory.  Besides it there may be a copy, and the one
  * before it that is being sent; or all before it, if they are kept. */
-static bool may_hold(struct buf *out, size_t bytes)
+static bool serve_may_hold(struct buf *out, size_t bytes)
 {
     struct work *w = LIST_ITEM(out, struct work, writer.out);
     uint64_t kept = w->streams ? 0 : w->bytes;
 
-    return share_cover(&w->memory, kept + 3 * (uint64_t)bytes);
+    return budget_share_cover(&w->memory, kept + 3 * (uint64_t)bytes);
 }
 
-static bool hand_over(struct work *w, bool last)
+static bool serve_hand_over(struct work *w, bool last)
 {
     struct buf *out = &w->writer.out;
     struct blob *b = blob_copy(out->data, out->len);
@@ -274,64 +275,64 @@ static bool hand_over(struct work *w, bool last)
         return false;
     }
     pthread_mutex_lock(&w->lock);
-    if (!writes(w) && !last) {
+    if (!serve_writes(w) && !last) {
         w->streams = true;
-        wait_for_room(w);
+        serve_wait_for_room(w);
     } else {
-        fits = w->bytes + b->len <= LOGGED_BYTES_MAX && may_hold(out, b->len);
+        fits = w->bytes + b->len <= LOGGED_BYTES_MAX && serve_may_hold(out, b->len);
     }
     wanted = (!w->unwanted || !w->streams) && w->writer.error == ERR_OK;
-    if (wanted && fits && add_piece(w, b))
+    if (wanted && fits && serve_add_piece(w, b))
         b = NULL;
     else if (wanted)
         w->writer.error = fits ? ERR_NOMEM : ERR_TOO_BIG;
-    if (b == NULL && w->streams) wake_node(w);
+    if (b == NULL && w->streams) serve_wake_node(w);
     pthread_mutex_unlock(&w->lock);
     if (b == NULL) return true;
     blob_unref(b);
     return false;
 }
 
-static bool on_full(struct results_writer *writer)
+static bool serve_on_full(struct results_writer *writer)
 {
-    return hand_over(work_of(writer), false);
+    return serve_hand_over(serve_work_of(writer), false);
 }
 
-static void work_done(struct request *c)
+static void serve_work_done(struct request *c)
 {
     struct work *w = LIST_ITEM(c, struct work, u.base);
 
     if (c->why.code == ERR_OK && !w->writer.error) {
         results_writer_end(&w->writer, c->raft_index);
-        if (!w->writer.error) (void)hand_over(w, true);
+        if (!w->writer.error) (void)serve_hand_over(w, true);
     }
     pthread_mutex_lock(&w->lock);
     w->finished = true;
-    wake_node(w);
+    serve_wake_node(w);
     pthread_mutex_unlock(&w->lock);
 }
 
 /* --- the work: on the node thread ------------------------------------------------- */
 
-static void work_free(struct work *w)
+static void serve_work_free(struct work *w)
 {
     list_remove(&w->link);
     for (size_t i = 0; i < w->n; i++) blob_unref(w->pieces[i]);
     free(w->pieces);
     results_writer_fini(&w->writer);
-    share_end(&w->memory);
+    budget_share_end(&w->memory);
     arena_fini(&w->arena);
     pthread_cond_destroy(&w->room);
     pthread_mutex_destroy(&w->lock);
     if (w->u.base.kind == REQUEST_LOAD && w->u.load.fd >= 0) close(w->u.load.fd);
     blob_unref(w->packed);
-    share_end(&w->asked);
-    share_end(&w->disk);
+    budget_share_end(&w->asked);
+    budget_share_end(&w->disk);
     free(w);
 }
 
 /* Why results that there were have not all been sent. */
-static const char *words_of(enum err e)
+static const char *serve_words_of(enum err e)
 {
     switch (e) {
     case ERR_TOO_BIG:
@@ -342,7 +343,7 @@ static const char *words_of(enum err e)
     }
 }
 
-static void set_outcome(struct answer *a, const struct work *w)
+static void serve_set_outcome(struct answer *a, const struct work *w)
 {
     const struct why *why = &w->u.base.why;
 
@@ -351,18 +352,18 @@ static void set_outcome(struct answer *a, const struct work *w)
         a->text = strdup(why->text);
     } else if (w->writer.error) { /* it was carried out: say so */
         a->code = w->writer.error;
-        a->text = strdup(words_of(a->code));
+        a->text = strdup(serve_words_of(a->code));
     }
 }
 
 /* The answer lives on with what is still to be sent; the work is over. */
-static void finish(struct work *w)
+static void serve_finish(struct work *w)
 {
     struct answer *a = w->answer;
     struct answers *table = &w->router->answers;
     bool wanted;
 
-    set_outcome(a, w);
+    serve_set_outcome(a, w);
     if (a->code == ERR_OK || w->streams) {
         a->pieces = w->pieces;
         a->n = w->n;
@@ -371,8 +372,8 @@ static void finish(struct work *w)
         w->n = 0;
         w->memory = (struct share){0};
     }
-    a->not_run = w->refused || had_no_effect(a->code);
-    if (a->not_run || !writes(w)) /* it may be run again */
+    a->not_run = w->refused || serve_had_no_effect(a->code);
+    if (a->not_run || !serve_writes(w)) /* it may be run again */
         answers_remove(table, &a->entry);
     a->work = NULL;
     a->sent = 0;
@@ -380,12 +381,12 @@ static void finish(struct work *w)
     if (a->entry.session)
         answers_done(table, &a->entry, sizeof *a + w->bytes); /* may be the end of a */
     else
-        answer_check(a);
-    work_free(w);
-    if (wanted) answer_pump(a);
+        serve_answer_check(a);
+    serve_work_free(w);
+    if (wanted) serve_answer_pump(a);
 }
 
-static void deliver_work(struct mail *m, void *node)
+static void serve_deliver_work(struct mail *m, void *node)
 {
     struct work *w = LIST_ITEM(m, struct work, mail);
     struct answer *a = w->answer;
@@ -399,18 +400,18 @@ static void deliver_work(struct mail *m, void *node)
     pthread_mutex_unlock(&w->lock);
     if (streams) answers_remove(&w->router->answers, &a->entry); /* so it is a read */
     if (finished)
-        finish(w);
+        serve_finish(w);
     else if (a->call)
-        answer_pump(a);
+        serve_answer_pump(a);
     else if (streams)
-        stop_reading(w);
+        serve_stop_reading(w);
 }
 
 /* The clients' memory, for the request and not for its call: whoever has left must not
  * make room for more.  [T3] */
-static bool afford(struct work *w, uint64_t bytes, struct why *why)
+static bool serve_afford(struct work *w, uint64_t bytes, struct why *why)
 {
-    if (share_cover(&w->asked, bytes)) return true;
+    if (budget_share_cover(&w->asked, bytes)) return true;
     if (budget_reaches(w->asked.budget, bytes))
         (void)why_set(why, ERR_BUSY, "clients take too much memory");
     else
@@ -421,17 +422,17 @@ static bool afford(struct work *w, uint64_t bytes, struct why *why)
     return false;
 }
 
-static bool afford_arena(struct arena *a, size_t more)
+static bool serve_afford_arena(struct arena *a, size_t more)
 {
     struct work *w = LIST_ITEM(a, struct work, arena);
 
-    return afford(w, (w->packed ? w->packed->len : 0) + a->used + (uint64_t)more,
-                  &w->reading.why);
+    return serve_afford(w, (w->packed ? w->packed->len : 0) + a->used + (uint64_t)more,
+                        &w->reading.why);
 }
 
 /* For what c asks. */
-static struct work *work_new(struct router *router, enum request_kind kind,
-                             const struct net_call *c)
+static struct work *serve_work_new(struct router *router, enum request_kind kind,
+                                   const struct net_call *c)
 {
     struct work *w = calloc(1, sizeof *w);
     struct answer *a = calloc(1, sizeof *a);
@@ -450,15 +451,15 @@ static struct work *work_new(struct router *router, enum request_kind kind,
     w->answer = a;
     w->u.base.kind = kind;
     w->u.base.from_node = true;
-    w->u.base.done = work_done;
+    w->u.base.done = serve_work_done;
     w->u.base.sink = &w->writer.sink;
     list_init(&w->link);
     arena_init(&w->arena, 0);
-    w->arena.afford = afford_arena;
+    w->arena.afford = serve_afford_arena;
     /* Members, who heed limits of their own, give up what still waits here. */
     w->asked.budget = net_call_budget(c) ? net_call_budget(c) : &router->asked;
-    results_writer_init(&w->writer, on_full);
-    w->writer.out.may_hold = may_hold;
+    results_writer_init(&w->writer, serve_on_full);
+    w->writer.out.may_hold = serve_may_hold;
     w->memory.budget = &router->results;
     pthread_mutex_init(&w->lock, NULL);
     pthread_condattr_init(&attr);
@@ -469,20 +470,20 @@ static struct work *work_new(struct router *router, enum request_kind kind,
 }
 
 /* It was never begun. */
-static void work_abandon(struct work *w)
+static void serve_work_abandon(struct work *w)
 {
     struct answer *a = w->answer;
 
     a->work = NULL;
-    work_free(w);
-    answer_check(a);
+    serve_work_free(w);
+    serve_answer_check(a);
 }
 
 /* --- calls ------------------------------------------------------------------------ */
 
 /* False: c has been dealt with, by what is known of its call already. */
-static bool is_new(struct router *router, struct net_call *c, struct answers_id *id,
-                   bool *has_id)
+static bool serve_is_new(struct router *router, struct net_call *c, struct answers_id *id,
+                         bool *has_id)
 {
     struct answers_entry *entry;
     enum answers_found found;
@@ -495,7 +496,9 @@ static bool is_new(struct router *router, struct net_call *c, struct answers_id 
     }
     switch (found) {
     case ANSWERS_NEW: return true;
-    case ANSWERS_KNOWN: attach(LIST_ITEM(entry, struct answer, entry), c); return false;
+    case ANSWERS_KNOWN:
+        serve_attach(LIST_ITEM(entry, struct answer, entry), c);
+        return false;
     case ANSWERS_FORGOTTEN: break;
     }
     net_call_end(c, ERR_LEADERSHIP_LOST,
@@ -504,7 +507,7 @@ static bool is_new(struct router *router, struct net_call *c, struct answers_id 
     return false;
 }
 
-static bool open_here(struct router *router, struct net_call *c)
+static bool serve_open_here(struct router *router, struct net_call *c)
 {
     if (!atomic_load(&router->stopping)) return true;
     net_call_refuse(c, ERR_CLOSED, "the node is shutting down");
@@ -512,41 +515,41 @@ static bool open_here(struct router *router, struct net_call *c)
 }
 
 /* From here the answer goes to c. */
-static void give_to(struct work *w, struct net_call *c, const struct answers_id *id)
+static void serve_give_to(struct work *w, struct net_call *c, const struct answers_id *id)
 {
     if (id) answers_add(&w->router->answers, id, &w->answer->entry);
-    attach(w->answer, c);
+    serve_attach(w->answer, c);
 }
 
 /* --- reading what is asked ---------------------------------------------------------- */
 
 /* Members have seen to it themselves; anybody else might name another user's, who then
  * would get an answer to what was never written. */
-static enum err refuse_key(const struct work *w, const ProtobufCBinaryData *key,
-                           struct why *why)
+static enum err serve_refuse_key(const struct work *w, const ProtobufCBinaryData *key,
+                                 struct why *why)
 {
     if (key->len == 0 || w->any_key || once_key_is_of(w->own_keys, key)) return ERR_OK;
     return why_set(why, ERR_INVALID,
                    "an idempotency key has to begin with its user and a zero byte");
 }
 
-static enum err unauthorized(struct why *why)
+static enum err serve_unauthorized(struct why *why)
 {
     return why_set(why, ERR_UNAUTHORIZED, "unauthorized");
 }
 
 /* The log takes the bytes as they are: so what every node will have to decode is looked
  * at here. */
-static enum err read_execute(struct work *w, struct why *why)
+static enum err serve_read_execute(struct work *w, struct why *why)
 {
     const Rqlite__ExecuteRequest *m;
     enum err e = command_head(&m, &w->arena, w->packed, why);
 
-    if (!e && m->rows && !(w->granted & AUTH_QUERY)) e = unauthorized(why);
-    return e ? e : refuse_key(w, &m->once_key, why);
+    if (!e && m->rows && !(w->granted & AUTH_QUERY)) e = serve_unauthorized(why);
+    return e ? e : serve_refuse_key(w, &m->once_key, why);
 }
 
-static enum err read_query(struct work *w, struct why *why)
+static enum err serve_read_query(struct work *w, struct why *why)
 {
     Rqlite__QueryRequest *m = NULL;
     enum err e = pb_unpack(&m, &rqlite__query_request__descriptor, &w->arena,
@@ -554,12 +557,12 @@ static enum err read_query(struct work *w, struct why *why)
 
     w->u.query.request = m;
     if (!e && !permit_suffices(m->rows ? REQUEST_MIXED : REQUEST_QUERY, w->granted))
-        e = unauthorized(why);
-    return e ? e : refuse_key(w, &m->once_key, why);
+        e = serve_unauthorized(why);
+    return e ? e : serve_refuse_key(w, &m->once_key, why);
 }
 
 /* Any thread: of a large message it takes long. */
-static void read_message(struct spool_job *j)
+static void serve_read_message(struct spool_job *j)
 {
     struct work *w = LIST_ITEM(j, struct work, reading);
     struct why why = {0};
@@ -567,22 +570,22 @@ static void read_message(struct spool_job *j)
 
     j->why = (struct why){0};
     if (!e)
-        e = w->u.base.kind == REQUEST_EXECUTE ? read_execute(w, &why)
-                                              : read_query(w, &why);
+        e = w->u.base.kind == REQUEST_EXECUTE ? serve_read_execute(w, &why)
+                                              : serve_read_query(w, &why);
     if (e == ERR_CORRUPT) why.code = ERR_INVALID; /* theirs, not our disk's */
     if (e != ERR_NOMEM || j->why.code == ERR_OK) j->why = why; /* else it is in there */
 }
 
 /* It was not begun. */
-static void refuse(struct work *w, const struct why *why)
+static void serve_refuse(struct work *w, const struct why *why)
 {
     w->refused = true;
     w->u.base.why = *why;
-    work_done(&w->u.base);
+    serve_work_done(&w->u.base);
 }
 
 /* The message has been read. */
-static void start(struct spool_job *j)
+static void serve_start(struct spool_job *j)
 {
     struct work *w = LIST_ITEM(j, struct work, reading);
     struct router *router = w->router;
@@ -590,7 +593,7 @@ static void start(struct spool_job *j)
     if (!j->why.code && atomic_load(&router->stopping))
         (void)why_set(&j->why, ERR_CLOSED, "the node is shutting down");
     if (j->why.code) {
-        refuse(w, &j->why);
+        serve_refuse(w, &j->why);
         return;
     }
     if (w->u.base.kind == REQUEST_EXECUTE) {
@@ -611,13 +614,13 @@ static void start(struct spool_job *j)
 }
 
 /* The request outlives its call here, should the caller go: so the message is copied. */
-static bool take_message(struct work *w, struct net_call *c, struct why *why)
+static bool serve_take_message(struct work *w, struct net_call *c, struct why *why)
 {
     const char *user = net_call_meta(c)->user;
     size_t len;
     const uint8_t *bytes = net_call_bytes(c, &len);
 
-    if (!afford(w, len, why)) return false;
+    if (!serve_afford(w, len, why)) return false;
     w->packed = blob_new(len + REQUEST_SPARE);
     w->own_keys = arena_strdup(&w->arena, user ? user : "");
     w->any_key = net_call_peer(c)->standing == NET_MEMBER;
@@ -640,32 +643,33 @@ static void serve(struct net_call *c, enum request_kind kind, uint32_t granted)
     struct work *w;
     bool has_id;
 
-    if (!open_here(router, c) || !is_new(router, c, &id, &has_id)) return;
-    w = work_new(router, kind, c);
+    if (!serve_open_here(router, c) || !serve_is_new(router, c, &id, &has_id)) return;
+    w = serve_work_new(router, kind, c);
     if (w == NULL) {
         net_call_refuse(c, ERR_NOMEM, "out of memory");
         return;
     }
     w->granted = granted;
-    if (!take_message(w, c, &why)) {
-        work_abandon(w);
+    if (!serve_take_message(w, c, &why)) {
+        serve_work_abandon(w);
         net_call_refuse(c, why.code, why.text);
         return;
     }
-    give_to(w, c, has_id ? &id : NULL);
-    w->reading.work = read_message;
-    w->reading.done = start;
+    serve_give_to(w, c, has_id ? &id : NULL);
+    w->reading.work = serve_read_message;
+    w->reading.done = serve_start;
     if (w->packed->len <= READ_HERE_BYTES) {
-        read_message(&w->reading);
-        start(&w->reading);
+        serve_read_message(&w->reading);
+        serve_start(&w->reading);
     } else if (spool_submit(router, &w->reading, &why)) {
-        refuse(w, &why);
+        serve_refuse(w, &why);
     }
 }
 
 /* --- the service ------------------------------------------------------------------ */
 
-static void execute(struct net_call *c, const ProtobufCMessage *message, uint32_t granted)
+static void serve_execute(struct net_call *c, const ProtobufCMessage *message,
+                          uint32_t granted)
 {
     (void)message;
     if (permit_suffices(REQUEST_EXECUTE, granted))
@@ -674,46 +678,49 @@ static void execute(struct net_call *c, const ProtobufCMessage *message, uint32_
         permit_refuse(c);
 }
 
-static void on_execute(struct net_call *c, const ProtobufCMessage *message)
+static void serve_on_execute(struct net_call *c, const ProtobufCMessage *message)
 {
     struct router *router = net_call_service_arg(c);
 
     (void)message;
     metrics_add(router->o.metrics, METRIC_cluster_num_execute_req, 1);
-    permit_then(router, c, AUTH_EXECUTE | AUTH_QUERY, execute);
+    permit_then(router, c, AUTH_EXECUTE | AUTH_QUERY, serve_execute);
 }
 
-static void query(struct net_call *c, const ProtobufCMessage *message, uint32_t granted)
+static void serve_query(struct net_call *c, const ProtobufCMessage *message,
+                        uint32_t granted)
 {
     (void)message;
     serve(c, REQUEST_QUERY, granted);
 }
 
 /* What is wanted depends on the message, which is decoded once the caller is known. */
-static void on_query(struct net_call *c, const ProtobufCMessage *message)
+static void serve_on_query(struct net_call *c, const ProtobufCMessage *message)
 {
     (void)message;
-    permit_then(net_call_service_arg(c), c, request_kinds[REQUEST_MIXED].needs, query);
+    permit_then(net_call_service_arg(c), c, request_kinds[REQUEST_MIXED].needs,
+                serve_query);
 }
 
-static void start_load(struct router *router, struct net_call *c, int fd, uint64_t size,
-                       bool script, const struct share *disk, const struct answers_id *id)
+static void serve_start_load(struct router *router, struct net_call *c, int fd,
+                             uint64_t size, bool script, const struct share *disk,
+                             const struct answers_id *id)
 {
-    struct work *w = work_new(router, REQUEST_LOAD, c);
+    struct work *w = serve_work_new(router, REQUEST_LOAD, c);
     struct why why = {0};
 
     if (w == NULL) {
         struct share over = *disk;
 
-        share_end(&over);
+        budget_share_end(&over);
         close(fd);
         net_call_refuse(c, ERR_NOMEM, "out of memory");
         return;
     }
     w->disk = *disk;
     w->u.load.fd = fd;
-    if (script && !afford(w, request_script_memory(size), &why)) {
-        work_abandon(w);
+    if (script && !serve_afford(w, request_script_memory(size), &why)) {
+        serve_work_abandon(w);
         net_call_refuse(c, why.code, why.text);
         return;
     }
@@ -722,17 +729,18 @@ static void start_load(struct router *router, struct net_call *c, int fd, uint64
     w->life_ms = router_now_ms(router);
     list_push_back(&router->loads, &w->link);
     router_tick(router);
-    give_to(w, c, id);
+    serve_give_to(w, c, id);
     router_submit(router, &w->u.base);
 }
 
 void serve_load(struct router *router, struct net_call *c, int fd, uint64_t size,
                 bool script, const struct share *disk)
 {
-    start_load(router, c, fd, size, script, disk, NULL);
+    serve_start_load(router, c, fd, size, script, disk, NULL);
 }
 
-static void script(struct net_call *c, const ProtobufCMessage *message, uint32_t granted)
+static void serve_script(struct net_call *c, const ProtobufCMessage *message,
+                         uint32_t granted)
 {
     const Rqlite__ScriptRequest *q = (const void *)message;
     struct router *router = net_call_service_arg(c);
@@ -742,7 +750,7 @@ static void script(struct net_call *c, const ProtobufCMessage *message, uint32_t
     int fd;
 
     (void)granted;
-    if (!open_here(router, c) || !is_new(router, c, &id, &has_id)) return;
+    if (!serve_open_here(router, c) || !serve_is_new(router, c, &id, &has_id)) return;
     fd = memfd_create("script", MFD_CLOEXEC);
     if (fd < 0) {
         net_call_refuse(c, ERR_IO, "no file for the script");
@@ -754,22 +762,23 @@ static void script(struct net_call *c, const ProtobufCMessage *message, uint32_t
         net_call_refuse(c, why.code, why.text);
         return;
     }
-    start_load(router, c, fd, q->sql.len, true, &(struct share){0}, has_id ? &id : NULL);
+    serve_start_load(router, c, fd, q->sql.len, true, &(struct share){0},
+                     has_id ? &id : NULL);
 }
 
-static void on_script(struct net_call *c, const ProtobufCMessage *message)
+static void serve_on_script(struct net_call *c, const ProtobufCMessage *message)
 {
     struct router *router = net_call_service_arg(c);
 
     (void)message;
     metrics_add(router->o.metrics, METRIC_cluster_num_load_req, 1);
-    permit_then(router, c, request_kinds[REQUEST_LOAD].needs, script);
+    permit_then(router, c, request_kinds[REQUEST_LOAD].needs, serve_script);
 }
 
 const struct net_method serve_methods[NET_DATABASE_METHODS] = {
-    [NET_DATABASE_EXECUTE] = {.on_call = on_execute, .raw = true},
-    [NET_DATABASE_QUERY] = {.on_call = on_query, .raw = true},
-    [NET_DATABASE_SCRIPT] = {.on_call = on_script, .late = true},
+    [NET_DATABASE_EXECUTE] = {.on_call = serve_on_execute, .raw = true},
+    [NET_DATABASE_QUERY] = {.on_call = serve_on_query, .raw = true},
+    [NET_DATABASE_SCRIPT] = {.on_call = serve_on_script, .late = true},
     [NET_DATABASE_LOAD] = {.on_call = transfer_on_load},
     [NET_DATABASE_BACKUP] = {.on_call = transfer_on_backup, .late = true},
 };
@@ -777,7 +786,7 @@ const struct net_method serve_methods[NET_DATABASE_METHODS] = {
 /* --- while it lasts, and the end -------------------------------------------------- */
 
 /* Reads whose callers have lost the connection and not come back.  Are there more? */
-static bool stop_forgotten(struct router *router)
+static bool serve_stop_forgotten(struct router *router)
 {
     uint64_t now = router_now_ms(router);
     bool more = false;
@@ -789,13 +798,13 @@ static bool stop_forgotten(struct router *router)
         if (now - a->left_ms < REPEAT_MS)
             more = true;
         else
-            stop_reading(a->work);
+            serve_stop_reading(a->work);
     }
     return more;
 }
 
 /* A load is silent for as long as it takes: tell its caller that it goes on. */
-static void tell_of_loads(struct router *router)
+static void serve_tell_of_loads(struct router *router)
 {
     static const Rqlite__Results nothing = RQLITE__RESULTS__INIT;
     uint64_t now = router_now_ms(router);
@@ -812,8 +821,8 @@ static void tell_of_loads(struct router *router)
 
 bool serve_tick(struct router *router)
 {
-    tell_of_loads(router);
-    return stop_forgotten(router) || !list_empty(&router->loads);
+    serve_tell_of_loads(router);
+    return serve_stop_forgotten(router) || !list_empty(&router->loads);
 }
 
 void serve_stop(struct router *router)
@@ -821,7 +830,7 @@ void serve_stop(struct router *router)
     for (struct list *l = router->served.next; l != &router->served; l = l->next) {
         struct answer *a = LIST_ITEM(l, struct answer, link);
 
-        if (a->work) stop_reading(a->work);
+        if (a->work) serve_stop_reading(a->work);
     }
 }
 
@@ -837,7 +846,7 @@ void serve_free(struct router *router)
         if (c == NULL) continue;
         a->call = NULL;
         net_call_end(c, ERR_CLOSED, "the node is shutting down");
-        answer_check(a);
+        serve_answer_check(a);
     }
     answers_fini(&router->answers);
 }

@@ -8,12 +8,13 @@
 #include "core/request/kinds.h"
 #include "core/request/permit.h"
 
-static struct membership *membership_of(const struct net_call *c)
+static struct membership *serve_membership_of(const struct net_call *c)
 {
     return ((struct router *)net_call_service_arg(c))->membership;
 }
 
-static void join(struct net_call *c, const ProtobufCMessage *message, uint32_t granted)
+static void serve_join(struct net_call *c, const ProtobufCMessage *message,
+                       uint32_t granted)
 {
     const Rqlite__JoinRequest *q = (const void *)message;
 
@@ -22,33 +23,34 @@ static void join(struct net_call *c, const ProtobufCMessage *message, uint32_t g
                       ? granted & ~(uint32_t)AUTH_REMOVE
                       : 0;
     if (granted & (q->voter ? AUTH_JOIN : AUTH_JOIN_READ_ONLY))
-        membership_on_join(membership_of(c), c, q, granted & AUTH_REMOVE);
+        membership_on_join(serve_membership_of(c), c, q, granted & AUTH_REMOVE);
     else
         permit_refuse(c);
 }
 
-static void on_join(struct net_call *c, const ProtobufCMessage *message)
+static void serve_on_join(struct net_call *c, const ProtobufCMessage *message)
 {
     struct router *router = net_call_service_arg(c);
 
     (void)message;
     metrics_add(router->o.metrics, METRIC_cluster_num_join_req, 1);
-    permit_then(router, c, AUTH_JOIN | AUTH_JOIN_READ_ONLY | AUTH_REMOVE, join);
+    permit_then(router, c, AUTH_JOIN | AUTH_JOIN_READ_ONLY | AUTH_REMOVE, serve_join);
 }
 
-static void notify(struct net_call *c, const ProtobufCMessage *message, uint32_t granted)
+static void serve_notify(struct net_call *c, const ProtobufCMessage *message,
+                         uint32_t granted)
 {
     (void)granted;
-    membership_on_notify(membership_of(c), c, (const void *)message);
+    membership_on_notify(serve_membership_of(c), c, (const void *)message);
 }
 
-static void on_notify(struct net_call *c, const ProtobufCMessage *message)
+static void serve_on_notify(struct net_call *c, const ProtobufCMessage *message)
 {
     struct router *router = net_call_service_arg(c);
 
     (void)message;
     metrics_add(router->o.metrics, METRIC_cluster_num_notify_req, 1);
-    permit_then(router, c, AUTH_JOIN, notify);
+    permit_then(router, c, AUTH_JOIN, serve_notify);
 }
 
 /* --- what goes through the router ------------------------------------------------- */
@@ -89,8 +91,8 @@ static struct served *served_new(struct net_call *c, enum request_kind kind)
     return s;
 }
 
-static void remove_node(struct net_call *c, const ProtobufCMessage *message,
-                        uint32_t granted)
+static void serve_remove_node(struct net_call *c, const ProtobufCMessage *message,
+                              uint32_t granted)
 {
     struct served *s = served_new(c, REQUEST_REMOVE);
 
@@ -101,17 +103,17 @@ static void remove_node(struct net_call *c, const ProtobufCMessage *message,
     router_submit(net_call_service_arg(c), &s->u.base);
 }
 
-static void on_remove(struct net_call *c, const ProtobufCMessage *message)
+static void serve_on_remove(struct net_call *c, const ProtobufCMessage *message)
 {
     struct router *router = net_call_service_arg(c);
 
     (void)message;
     metrics_add(router->o.metrics, METRIC_cluster_num_remove_node_req, 1);
-    permit_then(router, c, request_kinds[REQUEST_REMOVE].needs, remove_node);
+    permit_then(router, c, request_kinds[REQUEST_REMOVE].needs, serve_remove_node);
 }
 
-static void step_down(struct net_call *c, const ProtobufCMessage *message,
-                      uint32_t granted)
+static void serve_step_down(struct net_call *c, const ProtobufCMessage *message,
+                            uint32_t granted)
 {
     const Rqlite__StepDownRequest *m = (const void *)message;
     struct served *s = served_new(c, REQUEST_STEP_DOWN);
@@ -123,25 +125,25 @@ static void step_down(struct net_call *c, const ProtobufCMessage *message,
     router_submit(net_call_service_arg(c), &s->u.base);
 }
 
-static void on_step_down(struct net_call *c, const ProtobufCMessage *message)
+static void serve_on_step_down(struct net_call *c, const ProtobufCMessage *message)
 {
     struct router *router = net_call_service_arg(c);
 
     (void)message;
     metrics_add(router->o.metrics, METRIC_cluster_num_stepdown_req, 1);
-    permit_then(router, c, request_kinds[REQUEST_STEP_DOWN].needs, step_down);
+    permit_then(router, c, request_kinds[REQUEST_STEP_DOWN].needs, serve_step_down);
 }
 
-static void on_info(struct net_call *c, const ProtobufCMessage *message)
+static void serve_on_info(struct net_call *c, const ProtobufCMessage *message)
 {
     (void)message;
     permit_anybody(net_call_service_arg(c), c, infos_answer);
 }
 
 const struct net_method serve_cluster_methods[NET_CLUSTER_METHODS] = {
-    [NET_CLUSTER_JOIN] = {.on_call = on_join, .late = true},
-    [NET_CLUSTER_NOTIFY] = {.on_call = on_notify, .late = true},
-    [NET_CLUSTER_REMOVE] = {.on_call = on_remove, .late = true},
-    [NET_CLUSTER_STEP_DOWN] = {.on_call = on_step_down, .late = true},
-    [NET_CLUSTER_INFO] = {.on_call = on_info, .late = true},
+    [NET_CLUSTER_JOIN] = {.on_call = serve_on_join, .late = true},
+    [NET_CLUSTER_NOTIFY] = {.on_call = serve_on_notify, .late = true},
+    [NET_CLUSTER_REMOVE] = {.on_call = serve_on_remove, .late = true},
+    [NET_CLUSTER_STEP_DOWN] = {.on_call = serve_on_step_down, .late = true},
+    [NET_CLUSTER_INFO] = {.on_call = serve_on_info, .late = true},
 };

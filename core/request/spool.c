@@ -15,7 +15,7 @@ struct spool {
     pthread_t thread;
 };
 
-static void deliver_done(struct mail *m, void *node)
+static void spool_deliver_done(struct mail *m, void *node)
 {
     struct spool_job *j = LIST_ITEM(m, struct spool_job, mail);
 
@@ -23,7 +23,7 @@ static void deliver_done(struct mail *m, void *node)
     j->done(j);
 }
 
-static void carry_out(struct spool_job *j)
+static void spool_carry_out(struct spool_job *j)
 {
     int64_t got;
 
@@ -55,8 +55,8 @@ static void *spool_main(void *arg)
             if (j->work)
                 j->work(j);
             else
-                carry_out(j);
-            router_post(j->router, &j->mail, deliver_done);
+                spool_carry_out(j);
+            router_post(j->router, &j->mail, spool_deliver_done);
         }
     }
     return NULL;

@@ -9,7 +9,7 @@
 #include "core/base/doc.h"
 #include "core/request/internal.h"
 
-static void on_state(void *arg, bool up, const struct why *why)
+static void targets_on_state(void *arg, bool up, const struct why *why)
 {
     struct target *t = arg;
 
@@ -19,7 +19,7 @@ static void on_state(void *arg, bool up, const struct why *why)
     t->up = up;
 }
 
-static void target_free(struct target *t)
+static void targets_target_free(struct target *t)
 {
     list_remove(&t->link);
     net_channel_free(t->call);
@@ -28,7 +28,7 @@ static void target_free(struct target *t)
 }
 
 /* Those who left, if nobody is talking to them any more. */
-static void forget_strangers(struct router *router)
+static void targets_forget_strangers(struct router *router)
 {
     struct raft_config c;
 
@@ -37,12 +37,12 @@ static void forget_strangers(struct router *router)
         struct target *t = LIST_ITEM(l, struct target, link);
 
         next = l->next;
-        if (t->users == 0 && raft_config_find(&c, t->id) == NULL) target_free(t);
+        if (t->users == 0 && raft_config_find(&c, t->id) == NULL) targets_target_free(t);
     }
     raft_config_fini(&c);
 }
 
-static struct target *find(struct router *router, const char *id)
+static struct target *targets_find(struct router *router, const char *id)
 {
     for (struct list *l = router->targets.next; l != &router->targets; l = l->next) {
         struct target *t = LIST_ITEM(l, struct target, link);
@@ -52,14 +52,14 @@ static struct target *find(struct router *router, const char *id)
     return NULL;
 }
 
-enum err target_use(struct target **out, struct router *router, const char *id,
-                    struct why *why)
+enum err targets_use(struct target **out, struct router *router, const char *id,
+                     struct why *why)
 {
-    struct target *t = find(router, id);
+    struct target *t = targets_find(router, id);
 
     *out = t;
     if (t == NULL) {
-        forget_strangers(router);
+        targets_forget_strangers(router);
         t = calloc(1, sizeof *t);
         if (t == NULL) return why_set(why, ERR_NOMEM, "out of memory");
         t->router = router;
@@ -71,13 +71,13 @@ enum err target_use(struct target **out, struct router *router, const char *id,
     return ERR_OK;
 }
 
-void target_drop(struct target *t)
+void targets_drop(struct target *t)
 {
     if (t) t->users--;
 }
 
-enum err target_channel(struct net_channel **out, struct target *t, const char *addr,
-                        enum net_class class, struct why *why)
+enum err targets_channel(struct net_channel **out, struct target *t, const char *addr,
+                         enum net_class class, struct why *why)
 {
     struct net_channel **ch = class == NET_BULK ? &t->bulk : &t->call;
     struct net_channel_options o = {.address = addr,
@@ -85,7 +85,8 @@ enum err target_channel(struct net_channel **out, struct target *t, const char *
                                     .expect_id = t->id,
                                     .member = true,
                                     .connect_ms = t->router->o.connect_ms,
-                                    .on_state = class == NET_CALL ? on_state : NULL,
+                                    .on_state =
+                                        class == NET_CALL ? targets_on_state : NULL,
                                     .arg = t};
     enum err e;
 
@@ -98,7 +99,7 @@ enum err target_channel(struct net_channel **out, struct target *t, const char *
     return e;
 }
 
-void target_cause(struct why *why)
+void targets_cause(struct why *why)
 {
     char text[sizeof why->text], *last;
 
@@ -151,5 +152,5 @@ void targets_free(struct router *router)
 {
     targets_close(router);
     while (!list_empty(&router->targets))
-        target_free(LIST_ITEM(router->targets.next, struct target, link));
+        targets_target_free(LIST_ITEM(router->targets.next, struct target, link));
 }

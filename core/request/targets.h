@@ -28,19 +28,20 @@ struct target {
 };
 
 /* The node of this id.  On ERR_OK one use is the caller's, who ends it with
- * target_drop().  ERR_NOMEM. */
-MUST_USE enum err target_use(struct target **out, struct router *router, const char *id,
-                             struct why *why);
-void target_drop(struct target *t); /* NULL is allowed */
+ * targets_drop().  ERR_NOMEM. */
+MUST_USE enum err targets_use(struct target **out, struct router *router, const char *id,
+                              struct why *why);
+void targets_drop(struct target *t); /* NULL is allowed */
 
 /* NET_CALL or NET_BULK; to this address from now on.  Valid as long as the use.
  * ERR_INVALID (no such form of address), ERR_NOMEM. */
-MUST_USE enum err target_channel(struct net_channel **out, struct target *t,
-                                 const char *addr, enum net_class class, struct why *why);
+MUST_USE enum err targets_channel(struct net_channel **out, struct target *t,
+                                  const char *addr, enum net_class class,
+                                  struct why *why);
 
 /* Word a failure to reach a node as clients know it: "dial tcp 10.0.0.2:4002: connect:
  * connection refused". */
-void target_cause(struct why *why);
+void targets_cause(struct why *why);
 
 /* Add http.cluster.conn_pool_stats to the root of /status, with a member for each address
  * that a channel leads to [http-api#status], if there is any. */

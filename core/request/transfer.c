@@ -61,12 +61,12 @@ static void transfer_free(struct transfer *t)
 {
     list_remove(&t->link);
     if (t->fd >= 0) close(t->fd);
-    share_end(&t->disk);
+    budget_share_end(&t->disk);
     free(t->piece);
     free(t);
 }
 
-static void end(struct transfer *t, enum err code, const char *text)
+static void transfer_end_with(struct transfer *t, enum err code, const char *text)
 {
     struct net_call *c = t->call;
 
@@ -74,17 +74,17 @@ static void end(struct transfer *t, enum err code, const char *text)
     net_call_end(c, code, text);
 }
 
-static void on_gone(struct net_call *c)
+static void transfer_on_gone(struct net_call *c)
 {
     struct transfer *t = net_call_user(c);
 
     t->gone = true;
-    if (!t->busy) end(t, ERR_CANCELLED, NULL);
+    if (!t->busy) transfer_end_with(t, ERR_CANCELLED, NULL);
 }
 
 /* False: t is gone. */
-static bool submit(struct transfer *t, size_t len, bool write,
-                   void (*done)(struct spool_job *j))
+static bool transfer_submit(struct transfer *t, size_t len, bool write,
+                            void (*done)(struct spool_job *j))
 {
     struct spool_job *j = &t->job;
     struct why why = {0};
@@ -97,22 +97,22 @@ static bool submit(struct transfer *t, size_t len, bool write,
     j->done = done;
     t->busy = true;
     if (spool_submit(t->router, j, &why) == ERR_OK) return true;
-    end(t, why.code, why.text);
+    transfer_end_with(t, why.code, why.text);
     return false;
 }
 
 /* The job is back.  False: and t is gone. */
-static bool job_is_back(struct transfer *t)
+static bool transfer_job_is_back(struct transfer *t)
 {
     t->busy = false;
     if (!t->gone && t->job.why.code == ERR_OK) return true;
-    end(t, t->gone ? ERR_CANCELLED : t->job.why.code, t->job.why.text);
+    transfer_end_with(t, t->gone ? ERR_CANCELLED : t->job.why.code, t->job.why.text);
     return false;
 }
 
 /* --- load ------------------------------------------------------------------------- */
 
-static void all_here(struct transfer *t)
+static void transfer_all_here(struct transfer *t)
 {
     struct router *router = t->router;
     struct net_call *c = t->call;
@@ -127,20 +127,20 @@ static void all_here(struct transfer *t)
     serve_load(router, c, fd, size, script, &disk);
 }
 
-static void piece_written(struct spool_job *j)
+static void transfer_piece_written(struct spool_job *j)
 {
     struct transfer *t = LIST_ITEM(j, struct transfer, job);
 
-    if (!job_is_back(t)) return;
+    if (!transfer_job_is_back(t)) return;
     t->offset += j->len;
     t->life_ms = router_now_ms(t->router);
     if (t->ended)
-        all_here(t);
+        transfer_all_here(t);
     else
         net_call_resume(t->call);
 }
 
-static void load_message(struct net_call *c, const ProtobufCMessage *message)
+static void transfer_load_message(struct net_call *c, const ProtobufCMessage *message)
 {
     const Rqlite__Chunk *m = (const void *)message;
     struct transfer *t = net_call_user(c);
@@ -151,48 +151,49 @@ static void load_message(struct net_call *c, const ProtobufCMessage *message)
     if (m->size > 0) t->size = m->size;
     if (m->data.len == 0) return;
     if (router->o.load_bytes > 0 && t->offset + m->data.len > router->o.load_bytes) {
-        end(t, ERR_TOO_BIG, "the file is larger than -http-max-load-bytes allows");
+        transfer_end_with(t, ERR_TOO_BIG,
+                          "the file is larger than -http-max-load-bytes allows");
         return;
     }
     if (t->offset + m->data.len > t->disk.held &&
-        !share_grow(&t->disk, t->offset + m->data.len, true)) {
-        end(t, ERR_BUSY, "too many large files are being uploaded");
+        !budget_share_grow(&t->disk, t->offset + m->data.len, true)) {
+        transfer_end_with(t, ERR_BUSY, "too many large files are being uploaded");
         return;
     }
     piece = realloc(t->piece, m->data.len);
     if (piece == NULL) {
-        end(t, ERR_NOMEM, "out of memory");
+        transfer_end_with(t, ERR_NOMEM, "out of memory");
         return;
     }
     t->piece = piece;
     memcpy(piece, m->data.data, m->data.len);
     t->job.room = io_room_wanted(t->offset, m->data.len, t->size);
     net_call_pause(c); /* the next one when this is in the file */
-    (void)submit(t, m->data.len, true, piece_written);
+    (void)transfer_submit(t, m->data.len, true, transfer_piece_written);
 }
 
-static void load_end(struct net_call *c)
+static void transfer_load_end(struct net_call *c)
 {
     struct transfer *t = net_call_user(c);
 
     t->ended = true;
-    if (!t->busy) all_here(t);
+    if (!t->busy) transfer_all_here(t);
 }
 
-static void load_part(struct net_call *c)
+static void transfer_load_part(struct net_call *c)
 {
     struct transfer *t = net_call_user(c);
 
     t->life_ms = router_now_ms(t->router);
 }
 
-static const struct net_call_events load_events = {.on_message = load_message,
-                                                   .on_part = load_part,
-                                                   .on_end = load_end,
-                                                   .on_gone = on_gone};
+static const struct net_call_events load_events = {.on_message = transfer_load_message,
+                                                   .on_part = transfer_load_part,
+                                                   .on_end = transfer_load_end,
+                                                   .on_gone = transfer_on_gone};
 
 /* Before a database travels here in vain. */
-static bool leads(struct router *router, struct net_call *c)
+static bool transfer_leads(struct router *router, struct net_call *c)
 {
     if (atomic_load(&router->stopping))
         net_call_refuse(c, ERR_CLOSED, "the node is shutting down");
@@ -203,8 +204,8 @@ static bool leads(struct router *router, struct net_call *c)
     return false;
 }
 
-static void begin_load(struct net_call *c, const ProtobufCMessage *message,
-                       uint32_t granted)
+static void transfer_begin_load(struct net_call *c, const ProtobufCMessage *message,
+                                uint32_t granted)
 {
     struct router *router = net_call_service_arg(c);
     struct why why = {0};
@@ -212,12 +213,12 @@ static void begin_load(struct net_call *c, const ProtobufCMessage *message,
 
     (void)message;
     (void)granted;
-    if (!leads(router, c)) return;
+    if (!transfer_leads(router, c)) return;
     t = transfer_new(router, c, &load_events);
     if (t == NULL) return;
     t->disk.budget = &router->files;
     if (spool_file(router, &t->fd, &why) != ERR_OK) {
-        end(t, why.code, why.text);
+        transfer_end_with(t, why.code, why.text);
         return;
     }
     t->loads = true;
@@ -231,14 +232,14 @@ void transfer_on_load(struct net_call *c, const ProtobufCMessage *message)
 
     (void)message;
     metrics_add(router->o.metrics, METRIC_cluster_num_load_req, 1);
-    permit_then(router, c, request_kinds[REQUEST_LOAD].needs, begin_load);
+    permit_then(router, c, request_kinds[REQUEST_LOAD].needs, transfer_begin_load);
 }
 
 /* --- backup ----------------------------------------------------------------------- */
 
-static void read_on(struct transfer *t);
+static void transfer_read_on(struct transfer *t);
 
-static void send_piece(struct transfer *t)
+static void transfer_send_piece(struct transfer *t)
 {
     Rqlite__Chunk m = RQLITE__CHUNK__INIT;
     enum err e;
@@ -249,49 +250,50 @@ static void send_piece(struct transfer *t)
     e = net_call_send(t->call, &m.base);
     if (e == ERR_BUSY || e == ERR_CANCELLED) return; /* an event follows */
     if (e) {
-        end(t, e, "the backup cannot be sent");
+        transfer_end_with(t, e, "the backup cannot be sent");
         return;
     }
     t->full = false;
     t->offset += t->job.len;
-    read_on(t);
+    transfer_read_on(t);
 }
 
-static void piece_read(struct spool_job *j)
+static void transfer_piece_read(struct spool_job *j)
 {
     struct transfer *t = LIST_ITEM(j, struct transfer, job);
 
-    if (!job_is_back(t)) return;
+    if (!transfer_job_is_back(t)) return;
     t->full = true;
-    send_piece(t);
+    transfer_send_piece(t);
 }
 
-static void read_on(struct transfer *t)
+static void transfer_read_on(struct transfer *t)
 {
     uint64_t left = t->backup.size - t->offset;
 
     if (left == 0)
-        end(t, ERR_OK, NULL);
+        transfer_end_with(t, ERR_OK, NULL);
     else if (net_call_writable(t->call))
-        (void)submit(t, left < SPOOL_PIECE_BYTES ? (size_t)left : SPOOL_PIECE_BYTES,
-                     false, piece_read);
+        (void)transfer_submit(t,
+                              left < SPOOL_PIECE_BYTES ? (size_t)left : SPOOL_PIECE_BYTES,
+                              false, transfer_piece_read);
 }
 
-static void backup_writable(struct net_call *c)
+static void transfer_backup_writable(struct net_call *c)
 {
     struct transfer *t = net_call_user(c);
 
     if (t->busy || t->fd < 0) return;
     if (t->full)
-        send_piece(t);
+        transfer_send_piece(t);
     else
-        read_on(t);
+        transfer_read_on(t);
 }
 
-static const struct net_call_events backup_events = {.on_writable = backup_writable,
-                                                     .on_gone = on_gone};
+static const struct net_call_events backup_events = {
+    .on_writable = transfer_backup_writable, .on_gone = transfer_on_gone};
 
-static void deliver_backup(struct mail *m, void *node)
+static void transfer_deliver_backup(struct mail *m, void *node)
 {
     struct transfer *t = LIST_ITEM(m, struct transfer, mail);
     struct net_call *c = t->call;
@@ -301,25 +303,25 @@ static void deliver_backup(struct mail *m, void *node)
     t->busy = false;
     t->fd = t->backup.fd;
     if (t->gone) {
-        end(t, ERR_CANCELLED, NULL);
+        transfer_end_with(t, ERR_CANCELLED, NULL);
     } else if (why.code) { /* a backup has no effect */
         transfer_free(t);
         net_call_refuse(c, why.code, why.text);
     } else if ((t->piece = malloc(SPOOL_PIECE_BYTES)) == NULL) {
-        end(t, ERR_NOMEM, "out of memory");
+        transfer_end_with(t, ERR_NOMEM, "out of memory");
     } else {
-        read_on(t);
+        transfer_read_on(t);
     }
 }
 
-static void backup_done(struct request *c)
+static void transfer_backup_done(struct request *c)
 {
     struct transfer *t = LIST_ITEM(c, struct transfer, backup.base);
 
-    router_post(t->router, &t->mail, deliver_backup);
+    router_post(t->router, &t->mail, transfer_deliver_backup);
 }
 
-static enum db_backup_format format_of(Rqlite__BackupRequest__Format f)
+static enum db_backup_format transfer_format_of(Rqlite__BackupRequest__Format f)
 {
     switch (f) {
     case RQLITE__BACKUP_REQUEST__FORMAT__DELETE: return DB_BACKUP_DELETE;
@@ -329,8 +331,8 @@ static enum db_backup_format format_of(Rqlite__BackupRequest__Format f)
     }
 }
 
-static void begin_backup(struct net_call *c, const ProtobufCMessage *message,
-                         uint32_t granted)
+static void transfer_begin_backup(struct net_call *c, const ProtobufCMessage *message,
+                                  uint32_t granted)
 {
     const Rqlite__BackupRequest *q = (const void *)message;
     struct router *router = net_call_service_arg(c);
@@ -338,7 +340,7 @@ static void begin_backup(struct net_call *c, const ProtobufCMessage *message,
     struct transfer *t;
 
     (void)granted;
-    if (!leads(router, c)) return;
+    if (!transfer_leads(router, c)) return;
     if (q->n_tables > 0) {
         tables = arena_calloc(net_call_arena(c), q->n_tables + 1, sizeof *tables);
         if (tables == NULL) {
@@ -352,8 +354,8 @@ static void begin_backup(struct net_call *c, const ProtobufCMessage *message,
     t->busy = true;
     t->backup.base.kind = REQUEST_BACKUP;
     t->backup.base.from_node = true;
-    t->backup.base.done = backup_done;
-    t->backup.format = format_of(q->format);
+    t->backup.base.done = transfer_backup_done;
+    t->backup.format = transfer_format_of(q->format);
     t->backup.tables = tables;
     t->backup.fd = -1;
     router_tick(router);
@@ -366,7 +368,7 @@ void transfer_on_backup(struct net_call *c, const ProtobufCMessage *message)
 
     (void)message;
     metrics_add(router->o.metrics, METRIC_cluster_num_backup_req, 1);
-    permit_then(router, c, request_kinds[REQUEST_BACKUP].needs, begin_backup);
+    permit_then(router, c, request_kinds[REQUEST_BACKUP].needs, transfer_begin_backup);
 }
 
 /* --- while it lasts, and the end -------------------------------------------------- */
@@ -385,7 +387,7 @@ bool transfers_tick(struct router *router)
         if (t->loads) {
             more = true;
             if (!t->busy && now - t->life_ms >= router->o.stall_ms)
-                end(t, ERR_TIMEOUT, "nothing more came of the file");
+                transfer_end_with(t, ERR_TIMEOUT, "nothing more came of the file");
             continue;
         }
         if (t->fd >= 0) continue;
@@ -400,6 +402,6 @@ bool transfers_tick(struct router *router)
 void transfers_free(struct router *router)
 {
     while (!list_empty(&router->transfers))
-        end(LIST_ITEM(router->transfers.next, struct transfer, link), ERR_CLOSED,
-            "the node is shutting down");
+        transfer_end_with(LIST_ITEM(router->transfers.next, struct transfer, link),
+                          ERR_CLOSED, "the node is shutting down");
 }

@@ -75,7 +75,7 @@ const char *about_line(void)
 }
 
 /* One of the comma-separated items of a word. */
-static void put_item(struct buf *out, const char *item, size_t len)
+static void about_put_item(struct buf *out, const char *item, size_t len)
 {
     const char *host = memmem(item, len, "://", 3);
     const char *at = host ? memrchr(item, '@', len) : NULL;
@@ -91,7 +91,7 @@ static void put_item(struct buf *out, const char *item, size_t len)
     buf_append(out, item, len);
 }
 
-static char *shown(const char *word)
+static char *about_shown(const char *word)
 {
     struct buf out;
     size_t n;
@@ -99,7 +99,7 @@ static char *shown(const char *word)
     buf_init(&out, 0);
     for (;; word += n + 1) {
         n = strcspn(word, ",");
-        put_item(&out, word, n);
+        about_put_item(&out, word, n);
         if (word[n] == '\0') break;
         buf_append_u8(&out, ',');
     }
@@ -116,7 +116,7 @@ const char **about_words(const char *const *argv)
     while (argv[n]) n++;
     words = calloc(n + 1, sizeof *words);
     for (size_t i = 0; words && i < n; i++) {
-        words[i] = shown(argv[i]);
+        words[i] = about_shown(argv[i]);
         if (words[i]) continue;
         about_words_free(words);
         words = NULL;

@@ -17,16 +17,16 @@
 #include "core/start/identity.h"
 
 /* "dir/name", malloc'd. */
-static char *join_path(const char *dir, const char *name)
+static char *datadir_join_path(const char *dir, const char *name)
 {
     char *path;
 
     return asprintf(&path, "%s/%s", dir, name) < 0 ? NULL : path;
 }
 
-static bool exists_in(const char *dir, const char *name)
+static bool datadir_exists_in(const char *dir, const char *name)
 {
-    char *path = join_path(dir, name);
+    char *path = datadir_join_path(dir, name);
     bool there = path && access(path, F_OK) == 0;
 
     free(path);
@@ -35,9 +35,9 @@ static bool exists_in(const char *dir, const char *name)
 
 /* raft.db is the log of the implementation in Go; raft/ alone may hold a peers.json of
  * ours. */
-static enum err refuse_foreign(const char *dir, struct why *why)
+static enum err datadir_refuse_foreign(const char *dir, struct why *why)
 {
-    if (!exists_in(dir, "raft.db")) return ERR_OK;
+    if (!datadir_exists_in(dir, "raft.db")) return ERR_OK;
     return why_set(
         why, ERR_INVALID,
         "%s holds data of another rqlite version; take a backup there and load it "
@@ -45,9 +45,9 @@ static enum err refuse_foreign(const char *dir, struct why *why)
         dir);
 }
 
-static enum err take_lock(struct datadir *d, struct why *why)
+static enum err datadir_take_lock(struct datadir *d, struct why *why)
 {
-    char *path = join_path(d->path, "lock");
+    char *path = datadir_join_path(d->path, "lock");
     enum err e = ERR_OK;
 
     if (!path) return why_set(why, ERR_NOMEM, "out of memory");
@@ -68,7 +68,7 @@ static enum err take_lock(struct datadir *d, struct why *why)
 /* The directory is known by this wherever the file is. */
 static const char IN_DIR[] = " with the data directory ";
 
-static char *lock_path(const char *path)
+static char *datadir_lock_path(const char *path)
 {
     char *real = realpath(path, NULL), *lock;
 
@@ -77,7 +77,7 @@ static char *lock_path(const char *path)
     return lock;
 }
 
-static void read_owner(int fd, char *out, size_t size)
+static void datadir_read_owner(int fd, char *out, size_t size)
 {
     ssize_t n = pread(fd, out, size - 1, 0);
 
@@ -85,7 +85,7 @@ static void read_owner(int fd, char *out, size_t size)
 }
 
 /* Is the file that has this text beside it the one that a node of this directory made? */
-static bool is_own(const struct datadir *d, const char *owner)
+static bool datadir_is_own(const struct datadir *d, const char *owner)
 {
     const char *dir = strstr(owner, IN_DIR);
     char *home = realpath(d->path, NULL);
@@ -97,9 +97,9 @@ static bool is_own(const struct datadir *d, const char *owner)
     return own;
 }
 
-static bool is_in_directory(const struct datadir *d, const char *path)
+static bool datadir_is_in_directory(const struct datadir *d, const char *path)
 {
-    char *usual = join_path(d->path, "db.sqlite"),
+    char *usual = datadir_join_path(d->path, "db.sqlite"),
          *a = usual ? realpath(usual, NULL) : NULL, *b = realpath(path, NULL);
     bool same = a && b && strcmp(a, b) == 0;
 
@@ -118,20 +118,20 @@ enum err datadir_check_database(const struct datadir *d, const char *path,
     int fd;
 
     if (stat(path, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size == 0) return ERR_OK;
-    if (is_in_directory(d, path))
+    if (datadir_is_in_directory(d, path))
         return d->preexists ? ERR_OK
                             : why_set(why, ERR_INVALID,
                                       "%s is there, but %s holds no node; move it away "
                                       "and load it with /db/load",
                                       path, d->path);
-    lock = lock_path(path);
+    lock = datadir_lock_path(path);
     fd = lock ? open(lock, O_RDONLY | O_CLOEXEC) : -1;
     if (fd >= 0) {
-        read_owner(fd, owner, sizeof owner);
+        datadir_read_owner(fd, owner, sizeof owner);
         close(fd);
     }
     free(lock);
-    if (is_own(d, owner)) return ERR_OK;
+    if (datadir_is_own(d, owner)) return ERR_OK;
     if (*owner)
         return why_set(why, ERR_INVALID,
                        "%s belongs to %s: give each node its own file, or move this one "
@@ -150,13 +150,13 @@ enum err datadir_check_database(const struct datadir *d, const char *path,
  * on disk before the database is. */
 enum err datadir_take_database(struct datadir *d, const char *path, struct why *why)
 {
-    char *home = realpath(d->path, NULL), *lock = lock_path(path);
+    char *home = realpath(d->path, NULL), *lock = datadir_lock_path(path);
     char owner[4400];
     enum err e = ERR_OK;
     int fd = lock ? open(lock, O_RDWR | O_CREAT | O_CLOEXEC, 0600) : -1;
 
     if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-        read_owner(fd, owner, sizeof owner);
+        datadir_read_owner(fd, owner, sizeof owner);
         e = why_set(why, ERR_BUSY, "%s belongs to %s: give each node its own file", path,
                     *owner ? owner : "another process");
         close(fd);
@@ -177,14 +177,14 @@ enum err datadir_take_database(struct datadir *d, const char *path, struct why *
 /* --- the format -------------------------------------------------------------------- */
 
 /* Of log, snapshots and everything else in here together.  A node that reads an older one
- * may go on with it; what it cannot read any more it has to refuse in read_format().
+ * may go on with it; what it cannot read any more it has to refuse in datadir_read_format().
  * 2: small files have checksums. */
 enum { FORMAT = 2, FORMAT_TEXT_MAX = 32 };
 
 /* Before the lock and before anything is touched.  A directory without the file is new,
  * or as old as format 1.  The same goes for a damaged one: only format 1 had no checksum,
  * and all that is in here is checked by those who read it. */
-static enum err read_format(struct datadir *d, struct why *why)
+static enum err datadir_read_format(struct datadir *d, struct why *why)
 {
     char text[FORMAT_TEXT_MAX + SMALLFILE_SUM_BYTES + 1];
     struct smallfile f = {.text = text, .size = sizeof text};
@@ -216,10 +216,10 @@ struct emptying {
     const char *dir;
 };
 
-static void remove_entry(const char *name, void *arg)
+static void datadir_remove_entry(const char *name, void *arg)
 {
     struct emptying *job = arg;
-    char *path = join_path(job->dir, name);
+    char *path = datadir_join_path(job->dir, name);
 
     /* What cannot be removed is in nobody's way. */
     if (path && job->io->ops->unlink(job->io, path, NULL)) rmdir(path);
@@ -228,15 +228,15 @@ static void remove_entry(const char *name, void *arg)
 
 /* Make and empty the node's own directory for them; clients' bodies go to TMPDIR if that
  * is set. */
-static enum err prepare_scratch(struct datadir *d, struct why *why)
+static enum err datadir_prepare_scratch(struct datadir *d, struct why *why)
 {
     const char *tmpdir = getenv("TMPDIR");
-    char *own = join_path(d->path, "scratch");
+    char *own = datadir_join_path(d->path, "scratch");
     struct emptying job = {.io = io_real(), .dir = own};
     enum err e = own ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
 
     if (!e) e = job.io->ops->mkdir(job.io, own, why);
-    if (!e) e = job.io->ops->list(job.io, own, remove_entry, &job, why);
+    if (!e) e = job.io->ops->list(job.io, own, datadir_remove_entry, &job, why);
     d->scratch = tmpdir && *tmpdir ? strdup(tmpdir) : own ? strdup(own) : NULL;
     if (!e && !d->scratch) e = why_set(why, ERR_NOMEM, "out of memory");
     free(own);
@@ -247,7 +247,7 @@ static enum err prepare_scratch(struct datadir *d, struct why *why)
 
 enum { ID_MAX = 4096 };
 
-static enum err read_id(struct datadir *d, struct why *why)
+static enum err datadir_read_id(struct datadir *d, struct why *why)
 {
     struct smallfile f = {.size = ID_MAX + SMALLFILE_SUM_BYTES + 1};
     enum err e;
@@ -263,7 +263,7 @@ static enum err read_id(struct datadir *d, struct why *why)
 }
 
 /* Before anything is written in this format. */
-static enum err write_format(struct datadir *d, struct why *why)
+static enum err datadir_write_format(struct datadir *d, struct why *why)
 {
     char text[FORMAT_TEXT_MAX];
     enum err e;
@@ -277,7 +277,7 @@ static enum err write_format(struct datadir *d, struct why *why)
 
 /* What the log says of whose it is counts where the file is damaged, and where one that
  * has no checksum contradicts the operator. */
-static void mend_id(struct datadir *d, const char *id, const char *addr)
+static void datadir_mend_id(struct datadir *d, const char *id, const char *addr)
 {
     char known[RAFT_ID_MAX + 1];
 
@@ -293,7 +293,7 @@ enum err datadir_claim(struct datadir *d, const char *id, const char *addr,
                        struct why *why)
 {
     if (!id) id = "";
-    mend_id(d, id, addr);
+    datadir_mend_id(d, id, addr);
     if (!*id) id = *d->node_id ? d->node_id : addr;
     if (*d->node_id && strcmp(id, d->node_id) != 0)
         return why_set(why, ERR_INVALID,
@@ -307,7 +307,7 @@ enum err datadir_claim(struct datadir *d, const char *id, const char *addr,
                        "a node ID has to be UTF-8 without control characters");
     d->bare_id |= !*d->node_id;
     if (id != d->node_id) strcpy(d->node_id, id);
-    return write_format(d, why);
+    return datadir_write_format(d, why);
 }
 
 enum err datadir_keep_id(struct datadir *d, struct why *why)
@@ -322,7 +322,7 @@ enum err datadir_keep_id(struct datadir *d, struct why *why)
 }
 
 /* Where an operator puts peers.json; it is always there. */
-static enum err make_raft_dir(const struct datadir *d, struct why *why)
+static enum err datadir_make_raft_dir(const struct datadir *d, struct why *why)
 {
     struct io *io = io_real();
     char *path;
@@ -336,10 +336,10 @@ static enum err make_raft_dir(const struct datadir *d, struct why *why)
 }
 
 /* Any of these may be lost. */
-static bool is_used(const char *dir)
+static bool datadir_is_used(const char *dir)
 {
-    return exists_in(dir, "wal") || exists_in(dir, "snapshots") ||
-           exists_in(dir, "cluster-id");
+    return datadir_exists_in(dir, "wal") || datadir_exists_in(dir, "snapshots") ||
+           datadir_exists_in(dir, "cluster-id");
 }
 
 /* --- opening ---------------------------------------------------------------------- */
@@ -353,13 +353,13 @@ enum err datadir_open(struct datadir *d, const char *path, struct why *why)
     if (!d->path) return why_set(why, ERR_NOMEM, "out of memory");
     e = io->ops->mkdir(io, path, why);
     if (e) return err_wrap(why, e, "failed to create data directory %s", path);
-    e = refuse_foreign(path, why);
-    if (!e) e = read_format(d, why);
-    if (!e) e = take_lock(d, why);
-    if (!e) e = prepare_scratch(d, why);
-    if (!e) e = make_raft_dir(d, why);
-    if (!e) e = read_id(d, why);
-    if (!e) d->preexists = is_used(path);
+    e = datadir_refuse_foreign(path, why);
+    if (!e) e = datadir_read_format(d, why);
+    if (!e) e = datadir_take_lock(d, why);
+    if (!e) e = datadir_prepare_scratch(d, why);
+    if (!e) e = datadir_make_raft_dir(d, why);
+    if (!e) e = datadir_read_id(d, why);
+    if (!e) d->preexists = datadir_is_used(path);
     return e;
 }
 
@@ -384,7 +384,7 @@ enum err datadir_remove_old_database(const struct datadir *d, bool *removed,
     *removed = false;
     if (!d->preexists) return ERR_OK; /* then it is not ours */
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        char *path = join_path(d->path, names[i]);
+        char *path = datadir_join_path(d->path, names[i]);
         enum err e = path ? io->ops->unlink(io, path, why)
                           : why_set(why, ERR_NOMEM, "out of memory");
 

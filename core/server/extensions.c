@@ -14,12 +14,12 @@
 #include "core/base/io.h"
 #include "core/server/flags.h"
 
-static enum err out_of_memory(struct why *why)
+static enum err extensions_out_of_memory(struct why *why)
 {
     return why_set(why, ERR_NOMEM, "out of memory");
 }
 
-static void remove_entry(const char *name, void *arg)
+static void extensions_remove_entry(const char *name, void *arg)
 {
     char *path;
 
@@ -29,23 +29,24 @@ static void remove_entry(const char *name, void *arg)
 }
 
 /* Take note of a copy; false if a file of that name is there already. */
-static enum err add_path(struct extensions *x, const char *path, struct why *why)
+static enum err extensions_add_path(struct extensions *x, const char *path,
+                                    struct why *why)
 {
     char **paths;
 
     for (size_t i = 0; i < x->n; i++)
         if (strcmp(x->paths[i], path) == 0) return ERR_OK;
     paths = realloc(x->paths, (x->n + 1) * sizeof *paths);
-    if (!paths) return out_of_memory(why);
+    if (!paths) return extensions_out_of_memory(why);
     x->paths = paths;
     paths[x->n] = strdup(path);
-    if (!paths[x->n]) return out_of_memory(why);
+    if (!paths[x->n]) return extensions_out_of_memory(why);
     x->n++;
     return ERR_OK;
 }
 
 /* zip or gzip by their first bytes. */
-static bool is_archive(int fd)
+static bool extensions_is_archive(int fd)
 {
     unsigned char head[4] = {0};
 
@@ -53,7 +54,7 @@ static bool is_archive(int fd)
     return memcmp(head, "PK\3\4", 4) == 0 || memcmp(head, "\x1f\x8b", 2) == 0;
 }
 
-static enum err copy_bytes(int from, int to, const char *path, struct why *why)
+static enum err extensions_copy_bytes(int from, int to, const char *path, struct why *why)
 {
     ssize_t n;
 
@@ -62,7 +63,8 @@ static enum err copy_bytes(int from, int to, const char *path, struct why *why)
     return ERR_OK;
 }
 
-static enum err copy_file(struct extensions *x, const char *from, struct why *why)
+static enum err extensions_copy_file(struct extensions *x, const char *from,
+                                     struct why *why)
 {
     const char *slash = strrchr(from, '/');
     int in = open(from, O_RDONLY | O_CLOEXEC), out = -1;
@@ -70,23 +72,25 @@ static enum err copy_file(struct extensions *x, const char *from, struct why *wh
     enum err e;
 
     if (in < 0) return why_errno(why, "open %s", from);
-    if (is_archive(in)) {
+    if (extensions_is_archive(in)) {
         e = why_set(why, ERR_UNSUPPORTED, "archives are not available yet: %s", from);
     } else if (asprintf(&path, "%s/%s", x->dir, slash ? slash + 1 : from) < 0) {
         path = NULL;
-        e = out_of_memory(why);
+        e = extensions_out_of_memory(why);
     } else {
         out = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0750);
-        e = out < 0 ? why_errno(why, "create %s", path) : copy_bytes(in, out, from, why);
+        e = out < 0 ? why_errno(why, "create %s", path)
+                    : extensions_copy_bytes(in, out, from, why);
     }
-    if (!e) e = add_path(x, path, why);
+    if (!e) e = extensions_add_path(x, path, why);
     close(in);
     if (out >= 0) close(out);
     free(path);
     return e;
 }
 
-static enum err copy_directory(struct extensions *x, const char *from, struct why *why)
+static enum err extensions_copy_directory(struct extensions *x, const char *from,
+                                          struct why *why)
 {
     DIR *dir = opendir(from);
     struct dirent *entry;
@@ -99,33 +103,35 @@ static enum err copy_directory(struct extensions *x, const char *from, struct wh
 
         if (*entry->d_name == '.') continue;
         if (asprintf(&path, "%s/%s", from, entry->d_name) < 0) {
-            e = out_of_memory(why);
+            e = extensions_out_of_memory(why);
             break;
         }
-        if (stat(path, &st) == 0 && S_ISREG(st.st_mode)) e = copy_file(x, path, why);
+        if (stat(path, &st) == 0 && S_ISREG(st.st_mode))
+            e = extensions_copy_file(x, path, why);
         free(path);
     }
     closedir(dir);
     return e;
 }
 
-static enum err copy_item(struct extensions *x, const char *item, size_t len,
-                          struct why *why)
+static enum err extensions_copy_item(struct extensions *x, const char *item, size_t len,
+                                     struct why *why)
 {
     char *path = strndup(item, len);
     struct stat st;
     enum err e;
 
-    if (!path) return out_of_memory(why);
+    if (!path) return extensions_out_of_memory(why);
     if (stat(path, &st) != 0)
         e = why_errno(why, "%s", path);
     else
-        e = S_ISDIR(st.st_mode) ? copy_directory(x, path, why) : copy_file(x, path, why);
+        e = S_ISDIR(st.st_mode) ? extensions_copy_directory(x, path, why)
+                                : extensions_copy_file(x, path, why);
     free(path);
     return e;
 }
 
-static int by_text(const void *a, const void *b)
+static int extensions_by_text(const void *a, const void *b)
 {
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
@@ -141,14 +147,14 @@ enum err extensions_open(struct extensions *x, const char *data_dir, const char 
     *x = (struct extensions){0};
     if (asprintf(&x->dir, "%s/extensions", data_dir) < 0) {
         x->dir = NULL;
-        return out_of_memory(why);
+        return extensions_out_of_memory(why);
     }
     if (!*list && access(x->dir, F_OK) != 0) return ERR_OK;
     e = io->ops->mkdir(io, x->dir, why);
-    if (!e) e = io->ops->list(io, x->dir, remove_entry, x->dir, why);
+    if (!e) e = io->ops->list(io, x->dir, extensions_remove_entry, x->dir, why);
     while (!e && flags_next_item(&list, &item, &len))
-        if (len > 0) e = copy_item(x, item, len, why);
-    if (!e && x->n > 0) qsort(x->paths, x->n, sizeof *x->paths, by_text);
+        if (len > 0) e = extensions_copy_item(x, item, len, why);
+    if (!e && x->n > 0) qsort(x->paths, x->n, sizeof *x->paths, extensions_by_text);
     return e;
 }
 

@@ -11,7 +11,7 @@
 
 enum reading { READ_OK, READ_SYNTAX, READ_RANGE };
 
-static bool read_bool(const char *s, bool *out)
+static bool flags_read_bool(const char *s, bool *out)
 {
     static const char *const yes[] = {"1", "t", "T", "true", "TRUE", "True"};
     static const char *const no[] = {"0", "f", "F", "false", "FALSE", "False"};
@@ -25,7 +25,7 @@ static bool read_bool(const char *s, bool *out)
 
 /* The base that a prefix of *s names, and *s behind it; "0x", "0o", "0b" or a leading 0.
  */
-static unsigned read_base(const char **s)
+static unsigned flags_read_base(const char **s)
 {
     const char *p = *s;
     unsigned base;
@@ -44,7 +44,7 @@ static unsigned read_base(const char **s)
     return base;
 }
 
-static unsigned digit_of(char c)
+static unsigned flags_digit_of(char c)
 {
     if (c >= '0' && c <= '9') return (unsigned)(c - '0');
     if (c >= 'a' && c <= 'f') return (unsigned)(c - 'a') + 10;
@@ -53,16 +53,16 @@ static unsigned digit_of(char c)
 }
 
 /* No sign.  A '_' may stand between digits, or between prefix and digits. */
-static enum reading read_u64(const char *s, uint64_t *out)
+static enum reading flags_read_u64(const char *s, uint64_t *out)
 {
     const char *begin = s;
-    unsigned base = read_base(&s);
+    unsigned base = flags_read_base(&s);
     bool after_digit = s != begin, overflow = false;
     uint64_t v = 0;
 
     if (*s == '\0') return READ_SYNTAX;
     for (; *s; s++) {
-        unsigned d = digit_of(*s);
+        unsigned d = flags_digit_of(*s);
 
         if (*s == '_') {
             if (!after_digit) return READ_SYNTAX;
@@ -79,11 +79,11 @@ static enum reading read_u64(const char *s, uint64_t *out)
     return overflow ? READ_RANGE : READ_OK;
 }
 
-static enum reading read_i64(const char *s, int64_t *out)
+static enum reading flags_read_i64(const char *s, int64_t *out)
 {
     bool negative = *s == '-';
     uint64_t v = 0;
-    enum reading r = read_u64(s + (*s == '-' || *s == '+'), &v);
+    enum reading r = flags_read_u64(s + (*s == '-' || *s == '+'), &v);
 
     if (r != READ_OK) return r;
     if (v > (uint64_t)INT64_MAX + negative) return READ_RANGE;
@@ -91,28 +91,28 @@ static enum reading read_i64(const char *s, int64_t *out)
     return READ_OK;
 }
 
-static void *field(const struct flag *f, const void *target)
+static void *flags_field(const struct flag *f, const void *target)
 {
     return (char *)(uintptr_t)target + f->offset;
 }
 
-static enum reading set_value(const struct flag *f, void *target, const char *value)
+static enum reading flags_set_value(const struct flag *f, void *target, const char *value)
 {
-    void *at = field(f, target);
+    void *at = flags_field(f, target);
     bool ok = true;
 
     switch (f->type) {
-    case FLAG_BOOL: ok = read_bool(value, at); break;
+    case FLAG_BOOL: ok = flags_read_bool(value, at); break;
     case FLAG_STRING: *(const char **)at = value; break;
-    case FLAG_INT: return read_i64(value, at);
-    case FLAG_UINT: return read_u64(value, at);
+    case FLAG_INT: return flags_read_i64(value, at);
+    case FLAG_UINT: return flags_read_u64(value, at);
     case FLAG_DURATION: ok = text_parse_duration(value, strlen(value), at); break;
     case FLAG_HEADING: break;
     }
     return ok ? READ_OK : READ_SYNTAX;
 }
 
-static void set_preset(const struct flag *f, void *target)
+static void flags_set_preset(const struct flag *f, void *target)
 {
     static const char *const nothing[] = {
         [FLAG_BOOL] = "false", [FLAG_STRING] = "",    [FLAG_INT] = "0",
@@ -120,12 +120,13 @@ static void set_preset(const struct flag *f, void *target)
     };
 
     if (f->type == FLAG_HEADING) return;
-    CHECK(set_value(f, target, *f->preset ? f->preset : nothing[f->type]) == READ_OK);
+    CHECK(flags_set_value(f, target, *f->preset ? f->preset : nothing[f->type]) ==
+          READ_OK);
 }
 
 void flags_preset(struct flag_table t, void *target)
 {
-    for (size_t i = 0; i < t.n; i++) set_preset(&t.rows[i], target);
+    for (size_t i = 0; i < t.n; i++) flags_set_preset(&t.rows[i], target);
 }
 
 /* Room for one value of any type. */
@@ -136,7 +137,7 @@ union value {
     uint64_t u;
 };
 
-static bool equal(const struct flag *f, const void *a, const void *b)
+static bool flags_equal(const struct flag *f, const void *a, const void *b)
 {
     switch (f->type) {
     case FLAG_BOOL: return *(const bool *)a == *(const bool *)b;
@@ -150,17 +151,17 @@ static bool equal(const struct flag *f, const void *a, const void *b)
     return true;
 }
 
-bool flag_is_idle(const struct flag *f, const void *target)
+bool flags_is_idle(const struct flag *f, const void *target)
 {
     struct flag alone = *f;
     union value v;
 
     alone.offset = 0;
-    set_preset(&alone, &v);
-    if (equal(f, field(f, target), &v)) return true;
+    flags_set_preset(&alone, &v);
+    if (flags_equal(f, flags_field(f, target), &v)) return true;
     alone.preset = "";
-    set_preset(&alone, &v);
-    return equal(f, field(f, target), &v);
+    flags_set_preset(&alone, &v);
+    return flags_equal(f, flags_field(f, target), &v);
 }
 
 bool flags_next_item(const char **list, const char **item, size_t *len)
@@ -177,7 +178,7 @@ bool flags_next_item(const char **list, const char **item, size_t *len)
 
 /* --- the grammar ------------------------------------------------------------------ */
 
-static const struct flag *find(struct flag_table t, const char *name, size_t len)
+static const struct flag *flags_find(struct flag_table t, const char *name, size_t len)
 {
     for (size_t i = 0; i < t.n; i++) {
         const struct flag *f = &t.rows[i];
@@ -190,7 +191,7 @@ static const struct flag *find(struct flag_table t, const char *name, size_t len
 }
 
 /* As the reference's language quotes text in messages. */
-static void append_quoted(struct buf *out, const char *s)
+static void flags_append_quoted(struct buf *out, const char *s)
 {
     static const char controls[] = "\a\b\f\n\r\t\v", letters[] = "abfnrtv";
 
@@ -210,12 +211,12 @@ static void append_quoted(struct buf *out, const char *s)
     buf_append_u8(out, '"');
 }
 
-static enum flags_end refuse_value(struct buf *text, const struct flag *f,
-                                   const char *value, enum reading why)
+static enum flags_end flags_refuse_value(struct buf *text, const struct flag *f,
+                                         const char *value, enum reading why)
 {
     buf_append_str(text,
                    f->type == FLAG_BOOL ? "invalid boolean value " : "invalid value ");
-    append_quoted(text, value);
+    flags_append_quoted(text, value);
     buf_append_str(text, f->type == FLAG_BOOL ? " for -" : " for flag -");
     buf_append_str(text, f->name);
     buf_append_str(text, why == READ_RANGE ? ": value out of range" : ": parse error");
@@ -225,8 +226,9 @@ static enum flags_end refuse_value(struct buf *text, const struct flag *f,
 }
 
 /* One flag: argv[*i], and the word after it where that is its value. */
-static enum flags_end parse_flag(struct flag_table t, void *target, bool *given, int argc,
-                                 const char *const *argv, int *i, struct buf *text)
+static enum flags_end flags_parse_flag(struct flag_table t, void *target, bool *given,
+                                       int argc, const char *const *argv, int *i,
+                                       struct buf *text)
 {
     const char *word = argv[*i], *name = word + (word[1] == '-' ? 2 : 1);
     size_t len = strcspn(name, "=");
@@ -238,7 +240,7 @@ static enum flags_end parse_flag(struct flag_table t, void *target, bool *given,
         buf_printf(text, "bad flag syntax: %s", word);
         return FLAGS_WRONG;
     }
-    f = find(t, name, len);
+    f = flags_find(t, name, len);
     if (!f) {
         if ((len == 1 && *name == 'h') || (len == 4 && memcmp(name, "help", 4) == 0))
             return FLAGS_HELP;
@@ -251,8 +253,8 @@ static enum flags_end parse_flag(struct flag_table t, void *target, bool *given,
         buf_printf(text, "flag needs an argument: -%s", f->name);
         return FLAGS_WRONG;
     }
-    r = set_value(f, target, value);
-    if (r != READ_OK) return refuse_value(text, f, value, r);
+    r = flags_set_value(f, target, value);
+    if (r != READ_OK) return flags_refuse_value(text, f, value, r);
     given[f - t.rows] = true;
     return FLAGS_OK;
 }
@@ -275,7 +277,7 @@ enum flags_end flags_parse(struct flag_table t, void *target, bool *given, int a
             flags_over = true;
             continue;
         }
-        end = parse_flag(t, target, given, argc, argv, &i, text);
+        end = flags_parse_flag(t, target, given, argc, argv, &i, text);
         if (end != FLAGS_OK) return end;
     }
     return FLAGS_OK;
@@ -283,7 +285,7 @@ enum flags_end flags_parse(struct flag_table t, void *target, bool *given, int a
 
 /* --- texts from the table --------------------------------------------------------- */
 
-static const char *type_word(enum flag_type type)
+static const char *flags_type_word(enum flag_type type)
 {
     static const char *const words[] = {
         [FLAG_HEADING] = "", [FLAG_BOOL] = "",     [FLAG_STRING] = "string",
@@ -295,7 +297,7 @@ static const char *type_word(enum flag_type type)
 
 /* The preset as the reference shows it: "localhost:4001" in quotes, 2m0s, 1024; nothing
  * for what is empty.  Returns its length. */
-static size_t format_preset(const struct flag *f, char *out, size_t cap)
+static size_t flags_format_preset(const struct flag *f, char *out, size_t cap)
 {
     struct flag alone = *f;
     char duration[TEXT_DURATION_MAX];
@@ -308,7 +310,7 @@ static size_t format_preset(const struct flag *f, char *out, size_t cap)
         n = snprintf(out, cap, "\"%s\"", f->preset);
     } else if (f->type == FLAG_DURATION) {
         alone.offset = 0;
-        set_preset(&alone, &v);
+        flags_set_preset(&alone, &v);
         n = snprintf(out, cap, "%.*s", (int)text_duration(duration, v.i), duration);
     } else {
         n = snprintf(out, cap, "%s", f->preset);
@@ -317,12 +319,12 @@ static size_t format_preset(const struct flag *f, char *out, size_t cap)
     return (size_t)n;
 }
 
-static const char *state_note(const struct flag *f)
+static const char *flags_state_note(const struct flag *f)
 {
     return f->state == FLAG_LATER ? " (not available yet)" : "";
 }
 
-static int by_name(const void *a, const void *b)
+static int flags_by_name(const void *a, const void *b)
 {
     return strcmp((*(const struct flag *const *)a)->name,
                   (*(const struct flag *const *)b)->name);
@@ -339,14 +341,14 @@ void flags_usage(struct flag_table t, struct buf *out)
     if (!sorted) return;
     for (size_t i = 0; i < t.n; i++)
         if (t.rows[i].type != FLAG_HEADING) sorted[n++] = &t.rows[i];
-    qsort(sorted, n, sizeof *sorted, by_name);
+    qsort(sorted, n, sizeof *sorted, flags_by_name);
     for (size_t i = 0; i < n; i++) {
         const struct flag *f = sorted[i];
-        const char *word = type_word(f->type);
+        const char *word = flags_type_word(f->type);
 
         buf_printf(out, "  -%s%s%s\n    \t%s%s", f->name, *word ? " " : "", word, f->help,
-                   state_note(f));
-        if (format_preset(f, preset, sizeof preset))
+                   flags_state_note(f));
+        if (flags_format_preset(f, preset, sizeof preset))
             buf_printf(out, " (default %s)", preset);
         buf_append_u8(out, '\n');
     }
@@ -375,7 +377,7 @@ void flags_man(struct flag_table t, struct buf *out)
 
     for (size_t i = 0; i < t.n; i++) {
         const struct flag *f = &t.rows[i];
-        const char *word = type_word(f->type);
+        const char *word = flags_type_word(f->type);
 
         if (f->type == FLAG_HEADING) {
             buf_printf(out, ".SS \"%s\"\n", f->help);
@@ -386,8 +388,8 @@ void flags_man(struct flag_table t, struct buf *out)
         if (*word) buf_printf(out, " \" \" \\fI%s\\fR", word);
         buf_append_u8(out, '\n');
         flags_man_text(out, f->help);
-        buf_append_str(out, state_note(f));
-        if (format_preset(f, preset, sizeof preset)) {
+        buf_append_str(out, flags_state_note(f));
+        if (flags_format_preset(f, preset, sizeof preset)) {
             buf_append_str(out, " (default ");
             flags_man_text(out, preset);
             buf_append_u8(out, ')');
@@ -396,7 +398,7 @@ void flags_man(struct flag_table t, struct buf *out)
     }
 }
 
-static void append_cell(struct buf *out, const char *text)
+static void flags_append_cell(struct buf *out, const char *text)
 {
     for (; *text; text++) {
         if (*text == '|') buf_append_u8(out, '\\');
@@ -410,7 +412,7 @@ void flags_markdown(struct flag_table t, struct buf *out)
 
     for (size_t i = 0; i < t.n; i++) {
         const struct flag *f = &t.rows[i];
-        const char *word = type_word(f->type);
+        const char *word = flags_type_word(f->type);
 
         if (f->type == FLAG_HEADING) {
             buf_printf(out,
@@ -420,9 +422,10 @@ void flags_markdown(struct flag_table t, struct buf *out)
             continue;
         }
         buf_printf(out, "| `-%s` | %s | ", f->name, *word ? word : "bool");
-        if (format_preset(f, preset, sizeof preset)) buf_printf(out, "`%s`", preset);
+        if (flags_format_preset(f, preset, sizeof preset))
+            buf_printf(out, "`%s`", preset);
         buf_append_str(out, " | ");
-        append_cell(out, f->help);
-        buf_printf(out, "%s |\n", state_note(f));
+        flags_append_cell(out, f->help);
+        buf_printf(out, "%s |\n", flags_state_note(f));
     }
 }

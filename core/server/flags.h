@@ -64,7 +64,7 @@ enum flags_end flags_parse(struct flag_table t, void *target, bool *given, int a
                            struct buf *text);
 
 /* Is the field at its preset, or does it hold "", 0 or false? */
-bool flag_is_idle(const struct flag *f, const void *target);
+bool flags_is_idle(const struct flag *f, const void *target);
 
 /* The next item of a comma list at *list, without the blanks around it; false at the end.
  */

@@ -40,12 +40,12 @@ enum {
     COMEBACK_CONNECT_MS = 2000 /* a signal is seen meanwhile, a failure is not */
 };
 
-static uint64_t now_ms(void)
+static uint64_t forming_now_ms(void)
 {
     return clock_mono_ns(clock_real()) / 1000000;
 }
 
-static uint32_t connect_ms(const struct options *o)
+static uint32_t forming_connect_ms(const struct options *o)
 {
     int64_t ms = o->cluster_connect_timeout_ns / 1000000;
 
@@ -55,8 +55,8 @@ static uint32_t connect_ms(const struct options *o)
 /* --- forming ---------------------------------------------------------------------- */
 
 /* The addresses of -join, which were checked with the command line; malloc'd. */
-static enum err read_targets(const struct options *o, struct address **out, size_t *n,
-                             struct why *why)
+static enum err forming_read_targets(const struct options *o, struct address **out,
+                                     size_t *n, struct why *why)
 {
     const char *list = o->join, *item;
     struct address *targets = NULL;
@@ -78,7 +78,7 @@ static enum err read_targets(const struct options *o, struct address **out, size
 }
 
 /* *founded (may be NULL): it has been so from the beginning. */
-static bool alone_in_cluster(struct server *s, bool *founded)
+static bool forming_alone_in_cluster(struct server *s, bool *founded)
 {
     struct raft_config c;
     bool alone;
@@ -91,7 +91,7 @@ static bool alone_in_cluster(struct server *s, bool *founded)
     return alone;
 }
 
-static enum err found_alone(struct server *s, struct why *why)
+static enum err forming_found_alone(struct server *s, struct why *why)
 {
     if (s->opt->raft_non_voter)
         return why_set(why, ERR_INVALID,
@@ -101,8 +101,8 @@ static enum err found_alone(struct server *s, struct why *why)
     return node_bootstrap(s->node, why);
 }
 
-static enum err join(struct server *s, const struct join_options *o, bool member,
-                     struct why *why)
+static enum err forming_join(struct server *s, const struct join_options *o, bool member,
+                             struct why *why)
 {
     enum err e = join_cluster(o, why);
 
@@ -121,7 +121,7 @@ static enum err join(struct server *s, const struct join_options *o, bool member
 
 /* Is this node in its own configuration as it wants to be?  Not in one of the past: it may be
  * a member that has lost its disk, and reads again how it was let in first. */
-static bool settled(struct server *s, bool *member)
+static bool forming_settled(struct server *s, bool *member)
 {
     struct node_progress mine;
 
@@ -134,27 +134,27 @@ static bool settled(struct server *s, bool *member)
  * then.  A leader that was elected meanwhile does not know that one wants to be, and one
  * that cannot reach us may have taken us out: so it is asked again from time to time, unless
  * somebody has removed us. */
-static void catch_up(struct server *s, const struct join_options *o)
+static void forming_catch_up(struct server *s, const struct join_options *o)
 {
     struct join_options now = join_in_round(o, 0);
     char via[ADDRESS_URL_MAX];
-    uint64_t asked = now_ms();
+    uint64_t asked = forming_now_ms();
     uint64_t pause = 2;
     struct why why;
     bool member;
 
-    while (!settled(s, &member) && join_pause(&o->asker, pause)) {
+    while (!forming_settled(s, &member) && join_pause(&o->asker, pause)) {
         pause = pause * 2 < CATCH_UP_LOOK_MS ? pause * 2 : CATCH_UP_LOOK_MS;
-        if (now_ms() - asked < CATCH_UP_ASK_MS) continue;
-        now.told_ms = now_ms() - s->comeback.told_ms + 1;
+        if (forming_now_ms() - asked < CATCH_UP_ASK_MS) continue;
+        now.told_ms = forming_now_ms() - s->comeback.told_ms + 1;
         if (join_round(&now, via, &why) == ERR_NOT_FOUND) break;
-        asked = now_ms();
+        asked = forming_now_ms();
     }
 }
 
 /* As the user of -join-as, if its password is known; else anonymously. */
-static void log_in(struct server *s, struct asker *a,
-                   char password[AUTH_PASSWORD_MAX + 1])
+static void forming_log_in(struct server *s, struct asker *a,
+                           char password[AUTH_PASSWORD_MAX + 1])
 {
     if (!*s->opt->join_as || s->auth == NULL) return;
     if (auth_password(s->auth, s->opt->join_as, password) != ERR_OK) return;
@@ -170,7 +170,7 @@ struct joiner { /* join_options, and what they borrow */
 
 /* The other members that this node knows are asked, too: who is named by -join may have been
  * removed himself. */
-static enum err add_members(struct server *s, struct joiner *j, struct why *why)
+static enum err forming_add_members(struct server *s, struct joiner *j, struct why *why)
 {
     struct raft_config c;
     struct address *more;
@@ -191,7 +191,7 @@ static enum err add_members(struct server *s, struct joiner *j, struct why *why)
     return more ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
 }
 
-static enum err joiner_init(struct joiner *j, struct server *s, struct why *why)
+static enum err forming_joiner_init(struct joiner *j, struct server *s, struct why *why)
 {
     const struct options *opt = s->opt;
     enum err e;
@@ -204,7 +204,7 @@ static enum err joiner_init(struct joiner *j, struct server *s, struct why *why)
               .interval_ns =
                   opt->join_interval_ns > 0 ? (uint64_t)opt->join_interval_ns : 0,
               .asker = {.node = s->node,
-                        .connect_ms = connect_ms(opt),
+                        .connect_ms = forming_connect_ms(opt),
                         .cancel_fd = signals_fd(s->signals)},
               .encrypted = s->node_tls != NULL,
               .http_no_verify = opt->http_no_verify,
@@ -212,20 +212,20 @@ static enum err joiner_init(struct joiner *j, struct server *s, struct why *why)
               .source_ip = *opt->join_source_ip ? opt->join_source_ip : NULL,
               .logger = s->logger,
               .said = &s->comeback.said}};
-    e = read_targets(opt, &j->targets, &j->o.n, why);
-    if (!e) e = add_members(s, j, why);
+    e = forming_read_targets(opt, &j->targets, &j->o.n, why);
+    if (!e) e = forming_add_members(s, j, why);
     j->o.targets = j->targets;
-    if (!e) log_in(s, &j->o.asker, j->password);
+    if (!e) forming_log_in(s, &j->o.asker, j->password);
     return e;
 }
 
-static void joiner_fini(struct joiner *j)
+static void forming_joiner_fini(struct joiner *j)
 {
     explicit_bzero(j->password, sizeof j->password);
     free(j->targets);
 }
 
-static enum err form(struct server *s, bool member, struct why *why)
+static enum err forming_form(struct server *s, bool member, struct why *why)
 {
     const struct options *opt = s->opt;
     struct joiner j;
@@ -235,7 +235,7 @@ static enum err form(struct server *s, bool member, struct why *why)
         .member = member,
         .timeout_ns = (uint64_t)opt->bootstrap_expect_timeout_ns,
     };
-    enum err e = joiner_init(&j, s, why);
+    enum err e = forming_joiner_init(&j, s, why);
 
     if (!e && opt->bootstrap_expect > 0) {
         /* Whoever starts three services one after the other must get to the second. */
@@ -243,15 +243,15 @@ static enum err form(struct server *s, bool member, struct why *why)
                     "and the log say for which");
         e = bootstrap_group(&bo, why);
     } else if (!e) {
-        e = join(s, &j.o, member, why);
+        e = forming_join(s, &j.o, member, why);
     }
-    if (!e && !member) catch_up(s, &j.o);
-    joiner_fini(&j);
+    if (!e && !member) forming_catch_up(s, &j.o);
+    forming_joiner_fini(&j);
     return e;
 }
 
 /* Other nodes given the same flags would each go on alone, and all of them look well. */
-static enum err refuse_to_join(const struct server *s, struct why *why)
+static enum err forming_refuse_to_join(const struct server *s, struct why *why)
 {
     return why_set(
         why, ERR_INVALID,
@@ -266,7 +266,7 @@ static enum err refuse_to_join(const struct server *s, struct why *why)
  * without: this file in the data directory says so until he is. */
 #define LEFT "left"
 
-static bool has_left(const struct server *s)
+static bool forming_has_left(const struct server *s)
 {
     char text[16 + SMALLFILE_SUM_BYTES];
     struct smallfile f = {.text = text, .size = sizeof text};
@@ -274,7 +274,7 @@ static bool has_left(const struct server *s)
     return smallfile_load(&f, io_real(), s->opt->data_dir, LEFT, NULL) != ERR_NOT_FOUND;
 }
 
-static void note_left(struct server *s)
+static void forming_note_left(struct server *s)
 {
     struct why why;
 
@@ -282,7 +282,7 @@ static void note_left(struct server *s)
         logger_warn(s->logger, "rqlited", "%s", why.text);
 }
 
-static void forget_left(struct server *s)
+static void forming_forget_left(struct server *s)
 {
     char path[4200];
 
@@ -293,13 +293,13 @@ static void forget_left(struct server *s)
 enum err server_form_cluster(struct server *s, struct why *why)
 {
     bool member = node_has_peers(s->node);
-    bool left = member && has_left(s) && !alone_in_cluster(s, NULL);
+    bool left = member && forming_has_left(s) && !forming_alone_in_cluster(s, NULL);
     bool joins = *s->opt->join != '\0' || left, founded;
     enum err e;
 
     /* A group of one is alone because it was to be. */
-    if (joins && s->opt->bootstrap_expect != 1 && alone_in_cluster(s, &founded)) {
-        if (founded) return refuse_to_join(s, why);
+    if (joins && s->opt->bootstrap_expect != 1 && forming_alone_in_cluster(s, &founded)) {
+        if (founded) return forming_refuse_to_join(s, why);
         /* It is what is left of a cluster, and whoever starts it need not know. */
         logger_warn(
             s->logger, "rqlited",
@@ -307,7 +307,7 @@ enum err server_form_cluster(struct server *s, struct why *why)
             "because the others were removed: it goes on alone, -join is ignored");
         joins = false;
     }
-    if (!left) forget_left(s);
+    if (!left) forming_forget_left(s);
     e = original_look(s->node, s->dir.node_id, s->opt->raft_adv_addr, s->node_tls, why);
     if (e) return e;
     node_set_joining(s->node, joins && !member);
@@ -318,11 +318,11 @@ enum err server_form_cluster(struct server *s, struct why *why)
     if (joins) {
         s->comeback.wanted = !s->opt->raft_remove_shutdown;
         s->comeback.left = left;
-        s->comeback.told_ms = now_ms();
-        e = form(s, member, why);
+        s->comeback.told_ms = forming_now_ms();
+        e = forming_form(s, member, why);
         node_set_joining(s->node, false);
     } else if (!member)
-        e = found_alone(s, why);
+        e = forming_found_alone(s, why);
     if (e == ERR_CANCELLED) e = ERR_CLOSED; /* told, unlike a signal at any other time */
     if (e) return err_wrap(why, e, "clustering failure");
     return server_step_end(s, ERR_OK, why);
@@ -330,30 +330,30 @@ enum err server_form_cluster(struct server *s, struct why *why)
 
 /* --- coming back ------------------------------------------------------------------ */
 
-static enum err ask_back(struct server *s, struct why *why)
+static enum err forming_ask_back(struct server *s, struct why *why)
 {
     struct comeback *b = &s->comeback;
     char via[ADDRESS_URL_MAX];
     struct joiner j;
-    enum err e = joiner_init(&j, s, why);
+    enum err e = forming_joiner_init(&j, s, why);
 
-    j.o.told_ms = now_ms() - b->told_ms + 1;
+    j.o.told_ms = forming_now_ms() - b->told_ms + 1;
     j.o.served = b->served;
     if (j.o.asker.connect_ms == 0 || j.o.asker.connect_ms > COMEBACK_CONNECT_MS)
         j.o.asker.connect_ms = COMEBACK_CONNECT_MS;
     if (!e) e = join_round(&j.o, via, why);
     if (!e)
         logger_info(s->logger, "rqlited", "successfully joined cluster again at %s", via);
-    joiner_fini(&j);
+    forming_joiner_fini(&j);
     return e;
 }
 
-static void ask_back_now(struct server *s)
+static void forming_ask_back_now(struct server *s)
 {
     struct comeback *b = &s->comeback;
     struct why why = {0};
     char text[sizeof why.text];
-    enum err e = ask_back(s, &why);
+    enum err e = forming_ask_back(s, &why);
 
     if (e == ERR_OK || e == ERR_CANCELLED) return;
     b->refused = e == ERR_NOT_FOUND;
@@ -367,14 +367,14 @@ int server_come_back(struct server *s)
 {
     int64_t first_ms = s->opt->join_interval_ns / 1000000;
     struct comeback *b = &s->comeback;
-    uint64_t now = now_ms();
+    uint64_t now = forming_now_ms();
     bool led = node_has_leader(s->node), asks;
 
     if (!b->wanted) return -1;
     if (led) {
         if (b->pause_ms) node_waits_for(s->node, "");
         (void)repeats_forget(&b->said, 0);
-        if (b->left) forget_left(s);
+        if (b->left) forming_forget_left(s);
         b->left = false;
         b->served = true;
         b->refused = false;
@@ -390,10 +390,10 @@ int server_come_back(struct server *s)
         b->next_ms = now + b->pause_ms;
     }
     if (now >= b->next_ms) {
-        ask_back_now(s);
+        forming_ask_back_now(s);
         b->pause_ms =
             b->pause_ms < COMEBACK_MAX_MS / 2 ? b->pause_ms * 2 : COMEBACK_MAX_MS;
-        b->next_ms = now_ms() + b->pause_ms;
+        b->next_ms = forming_now_ms() + b->pause_ms;
     }
     return b->pause_ms < COMEBACK_LOOK_MS ? (int)b->pause_ms : COMEBACK_LOOK_MS;
 }
@@ -406,14 +406,14 @@ struct awaited { /* a call that this thread waits for */
     bool done;
 };
 
-static void awaited_init(struct awaited *a)
+static void forming_awaited_init(struct awaited *a)
 {
     pthread_mutex_init(&a->lock, NULL);
     pthread_cond_init(&a->cond, NULL);
     a->done = false;
 }
 
-static void awaited_done(struct awaited *a)
+static void forming_awaited_done(struct awaited *a)
 {
     pthread_mutex_lock(&a->lock);
     a->done = true;
@@ -421,7 +421,7 @@ static void awaited_done(struct awaited *a)
     pthread_mutex_unlock(&a->lock);
 }
 
-static void awaited_wait(struct awaited *a)
+static void forming_awaited_wait(struct awaited *a)
 {
     pthread_mutex_lock(&a->lock);
     while (!a->done) pthread_cond_wait(&a->cond, &a->lock);
@@ -435,26 +435,27 @@ struct awaited_step_down {
     struct awaited w;
 };
 
-static void on_stepped_down(struct request *c)
+static void forming_on_stepped_down(struct request *c)
 {
-    awaited_done(&LIST_ITEM(c, struct awaited_step_down, c.base)->w);
+    forming_awaited_done(&LIST_ITEM(c, struct awaited_step_down, c.base)->w);
 }
 
-static void step_down(struct server *s)
+static void forming_step_down(struct server *s)
 {
-    struct awaited_step_down step = {.c.base.settled = on_stepped_down, .c.wait = true};
+    struct awaited_step_down step = {.c.base.settled = forming_on_stepped_down,
+                                     .c.wait = true};
 
-    if (!node_is_leader(s->node) || alone_in_cluster(s, NULL)) return;
+    if (!node_is_leader(s->node) || forming_alone_in_cluster(s, NULL)) return;
     logger_info(s->logger, "rqlited", "stepping down as Leader before shutdown");
-    awaited_init(&step.w);
+    forming_awaited_init(&step.w);
     node_step_down(s->node, &step.c.base);
-    awaited_wait(&step.w);
+    forming_awaited_wait(&step.w);
     if (step.c.base.why.code)
         logger_warn(s->logger, "rqlited", "failed to step down: %s",
                     step.c.base.why.text);
     else /* the new leader may need our vote */
-        for (uint64_t end = now_ms() + NEW_LEADER_MS;
-             !node_has_leader(s->node) && now_ms() < end;)
+        for (uint64_t end = forming_now_ms() + NEW_LEADER_MS;
+             !node_has_leader(s->node) && forming_now_ms() < end;)
             (void)poll(NULL, 0, 5);
 }
 
@@ -463,35 +464,35 @@ struct awaited_remove {
     struct awaited w;
 };
 
-static void on_removed(struct request *c)
+static void forming_on_removed(struct request *c)
 {
-    awaited_done(&LIST_ITEM(c, struct awaited_remove, c.base)->w);
+    forming_awaited_done(&LIST_ITEM(c, struct awaited_remove, c.base)->w);
 }
 
-static enum err remove_here(struct server *s, struct why *why)
+static enum err forming_remove_here(struct server *s, struct why *why)
 {
     struct awaited_remove r = {
-        .c.base.settled = on_removed, .c.id = s->dir.node_id, .c.leaves = true};
+        .c.base.settled = forming_on_removed, .c.id = s->dir.node_id, .c.leaves = true};
 
-    awaited_init(&r.w);
+    forming_awaited_init(&r.w);
     node_remove(s->node, &r.c.base);
-    awaited_wait(&r.w);
+    forming_awaited_wait(&r.w);
     *why = r.c.base.why;
     return why->code;
 }
 
-static bool wait_for_leader(struct server *s, char *id, char *addr)
+static bool forming_wait_for_leader(struct server *s, char *id, char *addr)
 {
-    uint64_t end = now_ms() + LEADER_MS;
+    uint64_t end = forming_now_ms() + LEADER_MS;
 
     while (!node_leader(s->node, id, RAFT_ID_MAX + 1, addr, RAFT_ADDR_MAX + 1)) {
-        if (now_ms() >= end) return false;
+        if (forming_now_ms() >= end) return false;
         (void)poll(NULL, 0, 20);
     }
     return true;
 }
 
-static enum err remove_once(struct server *s, struct why *why)
+static enum err forming_remove_once(struct server *s, struct why *why)
 {
     struct asker asker = {
         .node = s->node, .connect_ms = REMOVE_PAUSE_MS * 4, .cancel_fd = -1};
@@ -500,15 +501,15 @@ static enum err remove_once(struct server *s, struct why *why)
     char password[AUTH_PASSWORD_MAX + 1];
     enum err e;
 
-    if (!wait_for_leader(s, id, addr))
+    if (!forming_wait_for_leader(s, id, addr))
         return why_set(why, ERR_NO_LEADER, "no leader found");
-    note_left(s); /* it is a member still, and the answer may get lost */
+    forming_note_left(s); /* it is a member still, and the answer may get lost */
     logger_info(s->logger, "cluster-remove",
                 "removing node %s from cluster via leader at %s", s->dir.node_id, addr);
-    if (strcmp(id, s->dir.node_id) == 0) return remove_here(s, why);
+    if (strcmp(id, s->dir.node_id) == 0) return forming_remove_here(s, why);
     q.id = (char *)s->dir.node_id; /* packed, not changed */
     q.leaves = true;
-    log_in(s, &asker, password);
+    forming_log_in(s, &asker, password);
     e = ask_remove(&asker, addr, &q, why);
     explicit_bzero(password, sizeof password);
     return e;
@@ -516,23 +517,23 @@ static enum err remove_once(struct server *s, struct why *why)
 
 /* The leader answers when the removal is committed.  The own configuration is not looked
  * at: a node that is removed need not hear of it. */
-static enum err remove_self(struct server *s, struct why *why)
+static enum err forming_remove_self(struct server *s, struct why *why)
 {
-    uint64_t begun = now_ms();
+    uint64_t begun = forming_now_ms();
     enum err e = ERR_OK;
 
     logger_info(s->logger, "rqlited",
                 "initiating removal of this node from cluster before shutdown");
     for (int i = 0; i < REMOVE_TRIES; i++) {
         if (i > 0) (void)poll(NULL, 0, REMOVE_PAUSE_MS);
-        e = remove_once(s, why);
+        e = forming_remove_once(s, why);
         if (e == ERR_OK || e == ERR_NO_MAJORITY || e == ERR_INVALID ||
-            now_ms() - begun > LEAVE_MS)
+            forming_now_ms() - begun > LEAVE_MS)
             break;
     }
     /* The others need it to come back, or it is the last one. */
     if (e == ERR_NO_MAJORITY || e == ERR_INVALID) {
-        forget_left(s);
+        forming_forget_left(s);
         logger_warn(s->logger, "rqlited", "this node stays a member: %s", why->text);
         return ERR_OK;
     }
@@ -550,9 +551,9 @@ enum err server_leave(struct server *s, struct why *why)
 
     server_stop_http(s);
     if (s->opt->raft_cluster_remove_shutdown) {
-        e = remove_self(s, why);
+        e = forming_remove_self(s, why);
         if (e) logger_error(s->logger, "rqlited", "%s", why->text);
     }
-    if (s->opt->raft_shutdown_stepdown) step_down(s);
+    if (s->opt->raft_shutdown_stepdown) forming_step_down(s);
     return e;
 }

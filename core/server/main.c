@@ -7,14 +7,14 @@
 #include "core/server/server.h"
 #include "core/server/about.h"
 
-static void put(int fd, const void *text, size_t len)
+static void main_put(int fd, const void *text, size_t len)
 {
     ssize_t n = len > 0 ? write(fd, text, len) : 0;
 
     (void)n; /* nobody could be told */
 }
 
-static void log_fatal(const char *text, const char *format)
+static void main_log_fatal(const char *text, const char *format)
 {
     struct logger *logger;
 
@@ -25,14 +25,14 @@ static void log_fatal(const char *text, const char *format)
 }
 
 /* The command line asked for a text or was refused: say so.  Returns the exit status. */
-static int say_instead(struct options_end *end)
+static int main_say_instead(struct options_end *end)
 {
     int status = end->status;
 
-    put(STDOUT_FILENO, end->out.data, end->out.len);
-    put(STDERR_FILENO, end->err.data, end->err.len);
-    if (end->version) put(STDERR_FILENO, about_line(), strlen(about_line()));
-    if (*end->log_fatal.text) log_fatal(end->log_fatal.text, "text");
+    main_put(STDOUT_FILENO, end->out.data, end->out.len);
+    main_put(STDERR_FILENO, end->err.data, end->err.len);
+    if (end->version) main_put(STDERR_FILENO, about_line(), strlen(about_line()));
+    if (*end->log_fatal.text) main_log_fatal(end->log_fatal.text, "text");
     options_end_fini(end);
     return status;
 }
@@ -48,11 +48,11 @@ int main(int argc, char **argv)
     enum err e;
 
     options_end_init(&end);
-    if (options_parse(&opt, argc, args, &end)) return say_instead(&end);
+    if (options_parse(&opt, argc, args, &end)) return main_say_instead(&end);
 
     if (opt.skip_entry) {
         e = server_skip_entry(&opt, &why);
-        if (e) log_fatal(why.text, opt.log_format);
+        if (e) main_log_fatal(why.text, opt.log_format);
         return e ? 1 : 0;
     }
     e = server_begin(&server, &opt, args, &why);
@@ -67,7 +67,9 @@ int main(int argc, char **argv)
     if (!e) e = server_leave(&server, &why);
     if (e == ERR_CANCELLED) e = ERR_OK; /* a signal during the start */
     ended = server_close(&server); /* the reverse order; safe on a half-open server */
-    if (e) log_fatal(why.text, opt.log_format); /* the last line is what people look at */
+    if (e)
+        main_log_fatal(why.text,
+                       opt.log_format); /* the last line is what people look at */
     if (!ended) _exit(e ? 1 : 0);
     return e ? 1 : 0;
 }

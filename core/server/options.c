@@ -176,7 +176,7 @@ static const struct flag_table TABLE = {ROWS, sizeof ROWS / sizeof *ROWS};
 _Static_assert(sizeof ROWS / sizeof *ROWS <= OPTIONS_FLAGS_MAX,
                "struct options.given is too small");
 
-static bool given(const struct options *o, const char *name)
+static bool options_given(const struct options *o, const char *name)
 {
     for (size_t i = 0; i < TABLE.n; i++)
         if (strcmp(ROWS[i].name, name) == 0) return o->given[i];
@@ -201,7 +201,7 @@ struct host_port {
 
 /* "host:port" as the reference's language splits it: IPv6 in brackets, either part may be
  * empty. */
-static bool split_host_port(const char *s, struct host_port *out)
+static bool options_split_host_port(const char *s, struct host_port *out)
 {
     const char *colon = strrchr(s, ':');
 
@@ -221,7 +221,7 @@ static bool split_host_port(const char *s, struct host_port *out)
     return !memchr(out->host, '[', out->host_len) && !strpbrk(out->port, "[]");
 }
 
-static bool is_port(const char *s)
+static bool options_is_port(const char *s)
 {
     size_t n = strspn(s, "0123456789");
 
@@ -229,13 +229,14 @@ static bool is_port(const char *s)
 }
 
 /* One for HTTP may be a name, such as "http". */
-static bool is_port_or_name(const char *s)
+static bool options_is_port_or_name(const char *s)
 {
-    return is_port(s) || (*s != '-' && *s != '+' && s[strspn(s, "0123456789")] != '\0');
+    return options_is_port(s) ||
+           (*s != '-' && *s != '+' && s[strspn(s, "0123456789")] != '\0');
 }
 
 /* The host as text if it stands for all addresses, as an empty one does. */
-static bool is_unspecified(const struct host_port *hp, char *host, size_t cap)
+static bool options_is_unspecified(const struct host_port *hp, char *host, size_t cap)
 {
     struct in_addr v4;
     struct in6_addr v6;
@@ -255,8 +256,9 @@ static bool is_unspecified(const struct host_port *hp, char *host, size_t cap)
 
 /* --- checks, in the order in which users of the reference know them ---------------- */
 
-static enum err refuse(struct options_end *end, const char *fmt, ...) PRINTF_LIKE(2, 3);
-static enum err refuse(struct options_end *end, const char *fmt, ...)
+static enum err options_refuse(struct options_end *end, const char *fmt, ...)
+    PRINTF_LIKE(2, 3);
+static enum err options_refuse(struct options_end *end, const char *fmt, ...)
 {
     char text[1024];
     va_list args;
@@ -269,112 +271,125 @@ static enum err refuse(struct options_end *end, const char *fmt, ...)
     return ERR_INVALID;
 }
 
-static bool any(const char *s)
+static bool options_any(const char *s)
 {
     return *s != '\0';
 }
 
-static bool is_blank(const char *s)
+static bool options_is_blank(const char *s)
 {
     return s[strspn(s, " \t\n\v\f\r")] == '\0';
 }
 
-static bool exists(const char *path)
+static bool options_exists(const char *path)
 {
     return access(path, F_OK) == 0;
 }
 
-static bool begins_with_http(const char *s)
+static bool options_begins_with_http(const char *s)
 {
     return strncasecmp(s, "http", 4) == 0;
 }
 
-static enum err check_extensions(const struct options *o, struct options_end *end)
+static enum err options_check_extensions(const struct options *o, struct options_end *end)
 {
     const char *list = o->extensions_path, *item;
     char path[4096];
     size_t len;
 
     while (flags_next_item(&list, &item, &len)) {
-        if (len >= sizeof path) return refuse(end, "extension path is too long");
+        if (len >= sizeof path) return options_refuse(end, "extension path is too long");
         memcpy(path, item, len);
         path[len] = '\0';
-        if (!exists(path)) return refuse(end, "extension path does not exist: %s", path);
+        if (!options_exists(path))
+            return options_refuse(end, "extension path does not exist: %s", path);
     }
     return ERR_OK;
 }
 
-static enum err check_logs(const struct options *o, struct options_end *end)
+static enum err options_check_logs(const struct options *o, struct options_end *end)
 {
     if (strcmp(o->log_format, "text") != 0 && strcmp(o->log_format, "json") != 0)
-        return refuse(end, "log format must be text or json");
+        return options_refuse(end, "log format must be text or json");
     return ERR_OK;
 }
 
-static enum err check_tls(const struct options *o, struct options_end *end)
+static enum err options_check_tls(const struct options *o, struct options_end *end)
 {
-    if (any(o->http_cert) != any(o->http_key))
-        return refuse(end,
-                      "either both -http-cert and -http-key must be set, or neither");
-    if (any(o->node_cert) != any(o->node_key))
-        return refuse(end,
-                      "either both -node-cert and -node-key must be set, or neither");
-    if (any(o->http_verify_common_name) && !o->http_verify_client)
-        return refuse(end, "-http-verify-common-name requires -http-verify-client");
-    if (any(o->node_verify_common_name) && !o->node_verify_client)
-        return refuse(end, "-node-verify-common-name requires -node-verify-client");
+    if (options_any(o->http_cert) != options_any(o->http_key))
+        return options_refuse(
+            end, "either both -http-cert and -http-key must be set, or neither");
+    if (options_any(o->node_cert) != options_any(o->node_key))
+        return options_refuse(
+            end, "either both -node-cert and -node-key must be set, or neither");
+    if (options_any(o->http_verify_common_name) && !o->http_verify_client)
+        return options_refuse(end,
+                              "-http-verify-common-name requires -http-verify-client");
+    if (options_any(o->node_verify_common_name) && !o->node_verify_client)
+        return options_refuse(end,
+                              "-node-verify-common-name requires -node-verify-client");
     return ERR_OK;
 }
 
-static enum err refuse_address(struct options_end *end, const char *which,
-                               const char *address)
+static enum err options_refuse_address(struct options_end *end, const char *which,
+                                       const char *address)
 {
-    return refuse(end, "%s not valid: %s is not host:port, as localhost:4001 is", which,
-                  address);
+    return options_refuse(end, "%s not valid: %s is not host:port, as localhost:4001 is",
+                          which, address);
 }
 
-static enum err check_http_addresses(const struct options *o, struct options_end *end)
+static enum err options_check_http_addresses(const struct options *o,
+                                             struct options_end *end)
 {
     struct host_port bind, adv;
     char host[64];
 
-    if (begins_with_http(o->http_addr) || begins_with_http(o->http_adv_addr))
-        return refuse(end,
-                      "HTTP options should not include protocol (http:// or https://)");
-    if (!split_host_port(o->http_addr, &bind) || !is_port_or_name(bind.port))
-        return refuse_address(end, "HTTP bind address", o->http_addr);
-    if (!split_host_port(o->http_adv_addr, &adv) || !is_port_or_name(adv.port))
-        return refuse_address(end, "HTTP advertised HTTP address", o->http_adv_addr);
-    if (is_unspecified(&adv, host, sizeof host))
-        return refuse(end,
-                      "advertised HTTP address is not routable (%s), specify it via "
-                      "-http-addr or -http-adv-addr",
-                      host);
+    if (options_begins_with_http(o->http_addr) ||
+        options_begins_with_http(o->http_adv_addr))
+        return options_refuse(
+            end, "HTTP options should not include protocol (http:// or https://)");
+    if (!options_split_host_port(o->http_addr, &bind) ||
+        !options_is_port_or_name(bind.port))
+        return options_refuse_address(end, "HTTP bind address", o->http_addr);
+    if (!options_split_host_port(o->http_adv_addr, &adv) ||
+        !options_is_port_or_name(adv.port))
+        return options_refuse_address(end, "HTTP advertised HTTP address",
+                                      o->http_adv_addr);
+    if (options_is_unspecified(&adv, host, sizeof host))
+        return options_refuse(
+            end,
+            "advertised HTTP address is not routable (%s), specify it via "
+            "-http-addr or -http-adv-addr",
+            host);
     return ERR_OK;
 }
 
-static enum err check_raft_addresses(const struct options *o, struct options_end *end)
+static enum err options_check_raft_addresses(const struct options *o,
+                                             struct options_end *end)
 {
     struct host_port bind, adv;
     char host[64];
 
-    if (!split_host_port(o->raft_addr, &bind))
-        return refuse_address(end, "raft bind address", o->raft_addr);
-    if (!is_port(bind.port)) return refuse(end, "raft bind port not valid");
-    if (!split_host_port(o->raft_adv_addr, &adv))
-        return refuse_address(end, "raft advertised address", o->raft_adv_addr);
-    if (is_unspecified(&adv, host, sizeof host))
-        return refuse(end,
-                      "advertised Raft address is not routable (%s), specify it via "
-                      "-raft-addr or -raft-adv-addr",
-                      host);
-    if (!is_port(adv.port)) return refuse(end, "raft advertised port is not valid");
+    if (!options_split_host_port(o->raft_addr, &bind))
+        return options_refuse_address(end, "raft bind address", o->raft_addr);
+    if (!options_is_port(bind.port))
+        return options_refuse(end, "raft bind port not valid");
+    if (!options_split_host_port(o->raft_adv_addr, &adv))
+        return options_refuse_address(end, "raft advertised address", o->raft_adv_addr);
+    if (options_is_unspecified(&adv, host, sizeof host))
+        return options_refuse(
+            end,
+            "advertised Raft address is not routable (%s), specify it via "
+            "-raft-addr or -raft-adv-addr",
+            host);
+    if (!options_is_port(adv.port))
+        return options_refuse(end, "raft advertised port is not valid");
     if (strcmp(o->http_adv_addr, o->raft_adv_addr) == 0)
-        return refuse(end, "advertised HTTP and Raft addresses must differ");
+        return options_refuse(end, "advertised HTTP and Raft addresses must differ");
     return ERR_OK;
 }
 
-static bool is_own_address(const struct options *o, const struct address *j)
+static bool options_is_own_address(const struct options *o, const struct address *j)
 {
     const char *bind = j->http ? o->http_addr : o->raft_addr;
     const char *adv = j->http ? o->http_adv_addr : o->raft_adv_addr;
@@ -382,7 +397,7 @@ static bool is_own_address(const struct options *o, const struct address *j)
     return strcmp(j->at, bind) == 0 || strcmp(j->at, adv) == 0;
 }
 
-static enum err check_joining(const struct options *o, struct options_end *end)
+static enum err options_check_joining(const struct options *o, struct options_end *end)
 {
     bool bootstrap = o->bootstrap_expect > 0;
     struct in6_addr ip;
@@ -391,35 +406,39 @@ static enum err check_joining(const struct options *o, struct options_end *end)
     size_t len;
 
     if (bootstrap && o->raft_non_voter)
-        return refuse(end, "bootstrapping only applicable to voting nodes");
-    if (o->bootstrap_expect > 1 && !any(o->join))
-        return refuse(end, "-bootstrap-expect needs -join with the Raft addresses of all "
-                           "the nodes, else each would form a cluster of its own");
+        return options_refuse(end, "bootstrapping only applicable to voting nodes");
+    if (o->bootstrap_expect > 1 && !options_any(o->join))
+        return options_refuse(
+            end, "-bootstrap-expect needs -join with the Raft addresses of all "
+                 "the nodes, else each would form a cluster of its own");
     for (list = o->join; flags_next_item(&list, &item, &len);)
-        if (!address_parse(&j, item, len) || !is_port(strrchr(j.at, ':') + 1))
-            return refuse(end, "%.*s is an invalid join address", (int)len, item);
+        if (!address_parse(&j, item, len) || !options_is_port(strrchr(j.at, ':') + 1))
+            return options_refuse(end, "%.*s is an invalid join address", (int)len, item);
     for (list = o->join; !bootstrap && flags_next_item(&list, &item, &len);)
-        if (address_parse(&j, item, len) && is_own_address(o, &j))
-            return refuse(end, "node cannot join with itself unless bootstrapping");
-    if (any(o->join_source_ip) && inet_pton(AF_INET, o->join_source_ip, &ip) != 1 &&
+        if (address_parse(&j, item, len) && options_is_own_address(o, &j))
+            return options_refuse(end,
+                                  "node cannot join with itself unless bootstrapping");
+    if (options_any(o->join_source_ip) &&
+        inet_pton(AF_INET, o->join_source_ip, &ip) != 1 &&
         inet_pton(AF_INET6, o->join_source_ip, &ip) != 1)
-        return refuse(end, "invalid join source IP address: %s", o->join_source_ip);
+        return options_refuse(end, "invalid join source IP address: %s",
+                              o->join_source_ip);
     return ERR_OK;
 }
 
-static enum err check_queue(const struct options *o, struct options_end *end)
+static enum err options_check_queue(const struct options *o, struct options_end *end)
 {
     if (o->write_queue_capacity < 1)
-        return refuse(end, "-write-queue-capacity must be greater than 0");
+        return options_refuse(end, "-write-queue-capacity must be greater than 0");
     if (o->write_queue_batch_size < 1)
-        return refuse(end, "-write-queue-batch-size must be greater than 0");
+        return options_refuse(end, "-write-queue-batch-size must be greater than 0");
     if (o->write_queue_timeout_ns < 0)
-        return refuse(end, "-write-queue-timeout must not be negative");
+        return options_refuse(end, "-write-queue-timeout must not be negative");
     return ERR_OK;
 }
 
 /* Here, before any port opens, rather than by whoever opens them. */
-static enum err check_files(const struct options *o, struct options_end *end)
+static enum err options_check_files(const struct options *o, struct options_end *end)
 {
     const struct {
         const char *flag, *path;
@@ -434,74 +453,78 @@ static enum err check_files(const struct options *o, struct options_end *end)
     };
 
     for (size_t i = 0; i < sizeof files / sizeof *files; i++)
-        if (any(files[i].path) && !exists(files[i].path))
-            return refuse(end, "%s does not exist (-%s)", files[i].path, files[i].flag);
+        if (options_any(files[i].path) && !options_exists(files[i].path))
+            return options_refuse(end, "%s does not exist (-%s)", files[i].path,
+                                  files[i].flag);
     return ERR_OK;
 }
 
-static enum err check_states(const struct options *o, struct options_end *end)
+static enum err options_check_states(const struct options *o, struct options_end *end)
 {
     for (size_t i = 0; i < TABLE.n; i++) {
         const struct flag *f = &ROWS[i];
 
         if (!o->given[i]) continue;
         if (f->state == FLAG_GONE)
-            return refuse(
+            return options_refuse(
                 end,
                 "-%s is no longer supported, its discovery service is gone; use "
                 "-disco-mode instead",
                 f->name);
-        if (f->state == FLAG_LATER && !flag_is_idle(f, o))
-            return refuse(end, "-%s is not available yet", f->name);
+        if (f->state == FLAG_LATER && !flags_is_idle(f, o))
+            return options_refuse(end, "-%s is not available yet", f->name);
     }
     return ERR_OK;
 }
 
-static enum err check_limits(const struct options *o, struct options_end *end)
+static enum err options_check_limits(const struct options *o, struct options_end *end)
 {
     enum { READ_MEMORY_MIN = 16 << 20 };
     static const int64_t MS = 1000000;
 
     if (o->http_max_header_bytes < 1024)
-        return refuse(end, "-http-max-header-bytes must be at least 1024");
+        return options_refuse(end, "-http-max-header-bytes must be at least 1024");
     if (o->http_max_body_bytes == 0)
-        return refuse(end, "-http-max-body-bytes must be greater than 0");
+        return options_refuse(end, "-http-max-body-bytes must be greater than 0");
     if (o->http_header_timeout_ns < MS || o->http_idle_timeout_ns < MS ||
         o->http_stall_timeout_ns < MS)
-        return refuse(end, "HTTP timeouts must be at least 1ms");
+        return options_refuse(end, "HTTP timeouts must be at least 1ms");
     if (o->db_max_read_time_ns < MS)
-        return refuse(end, "-db-max-read-time must be at least 1ms");
+        return options_refuse(end, "-db-max-read-time must be at least 1ms");
     if (o->db_max_write_time_ns < MS)
-        return refuse(end, "-db-max-write-time must be at least 1ms");
+        return options_refuse(end, "-db-max-write-time must be at least 1ms");
     if (o->db_max_read_memory > 0 && o->db_max_read_memory < READ_MEMORY_MIN)
-        return refuse(end, "-db-max-read-memory must be at least %d", READ_MEMORY_MIN);
+        return options_refuse(end, "-db-max-read-memory must be at least %d",
+                              READ_MEMORY_MIN);
     return ERR_OK;
 }
 
-static enum err check_all(const struct options *o, struct options_end *end)
+static enum err options_check_all(const struct options *o, struct options_end *end)
 {
     enum err e = ERR_OK;
 
-    if (is_blank(o->data_dir)) return refuse(end, "data directory path is required");
-    if (any(o->on_disk_path) && !o->on_disk)
-        return refuse(end, "-on-disk-path is set, but -on-disk is not");
-    e = check_states(o, end);
-    if (!e) e = check_extensions(o, end);
-    if (!e) e = check_tls(o, end);
+    if (options_is_blank(o->data_dir))
+        return options_refuse(end, "data directory path is required");
+    if (options_any(o->on_disk_path) && !o->on_disk)
+        return options_refuse(end, "-on-disk-path is set, but -on-disk is not");
+    e = options_check_states(o, end);
+    if (!e) e = options_check_extensions(o, end);
+    if (!e) e = options_check_tls(o, end);
     if (!e && strcmp(o->http_addr, o->raft_addr) == 0)
-        e = refuse(end, "HTTP and Raft addresses must differ");
-    if (!e) e = check_http_addresses(o, end);
-    if (!e) e = check_limits(o, end);
-    if (!e) e = check_raft_addresses(o, end);
-    if (!e) e = check_joining(o, end);
-    if (!e) e = check_logs(o, end);
-    if (!e) e = check_queue(o, end);
-    if (!e) e = check_files(o, end);
+        e = options_refuse(end, "HTTP and Raft addresses must differ");
+    if (!e) e = options_check_http_addresses(o, end);
+    if (!e) e = options_check_limits(o, end);
+    if (!e) e = options_check_raft_addresses(o, end);
+    if (!e) e = options_check_joining(o, end);
+    if (!e) e = options_check_logs(o, end);
+    if (!e) e = options_check_queue(o, end);
+    if (!e) e = options_check_files(o, end);
     return e;
 }
 
 /* Checked before ports open, with the words the reference has when its store opens. */
-static enum err check_raft_timing(const struct options *o, struct options_end *end)
+static enum err options_check_raft_timing(const struct options *o,
+                                          struct options_end *end)
 {
     static const int64_t MS = 1000000;
     const int64_t heartbeat = o->raft_heartbeat_timeout_ns;
@@ -538,7 +561,7 @@ static enum err check_raft_timing(const struct options *o, struct options_end *e
 
 /* --- texts ------------------------------------------------------------------------ */
 
-static void append_usage(struct buf *out)
+static void options_append_usage(struct buf *out)
 {
     buf_append_str(out, "\nrqlite is a lightweight, distributed relational database, "
                         "which uses SQLite as its\n"
@@ -549,7 +572,7 @@ static void append_usage(struct buf *out)
     flags_usage(TABLE, out);
 }
 
-static void append_man(struct buf *out)
+static void options_append_man(struct buf *out)
 {
     buf_append_str(out,
                    ".TH RQLITED 8 \"\" rqlite \"System Administration\"\n"
@@ -605,15 +628,16 @@ void options_end_fini(struct options_end *end)
 }
 
 /* Texts for our own build: the man page and the table of docs/flags.md.  Not in -h. */
-static bool is_hidden_request(int argc, const char *const *argv, struct buf *out)
+static bool options_is_hidden_request(int argc, const char *const *argv, struct buf *out)
 {
     if (argc != 2) return false;
-    if (strcmp(argv[1], "-man") == 0) return append_man(out), true;
+    if (strcmp(argv[1], "-man") == 0) return options_append_man(out), true;
     if (strcmp(argv[1], "-flags-markdown") == 0) return flags_markdown(TABLE, out), true;
     return false;
 }
 
-static enum err refuse_surplus(struct options_end *end, const char *const *rest, size_t n)
+static enum err options_refuse_surplus(struct options_end *end, const char *const *rest,
+                                       size_t n)
 {
     buf_printf(&end->err,
                "fatal: arguments after data directory (%s) are not accepted ([", rest[0]);
@@ -625,19 +649,19 @@ static enum err refuse_surplus(struct options_end *end, const char *const *rest,
 }
 
 /* Fill in what depends on other flags. */
-static void complete(struct options *o)
+static void options_complete(struct options *o)
 {
     static const int64_t MS = 1000000;
 
-    if (!any(o->http_adv_addr)) o->http_adv_addr = o->http_addr;
-    if (!any(o->raft_adv_addr)) o->raft_adv_addr = o->raft_addr;
+    if (!options_any(o->http_adv_addr)) o->http_adv_addr = o->http_addr;
+    if (!options_any(o->raft_adv_addr)) o->raft_adv_addr = o->raft_addr;
     /* As in v5; later versions ignored it. */
-    if (o->node_encrypt && !any(o->node_cert) && !any(o->node_key) &&
-        exists("cert.pem") && exists("key.pem")) {
+    if (o->node_encrypt && !options_any(o->node_cert) && !options_any(o->node_key) &&
+        options_exists("cert.pem") && options_exists("key.pem")) {
         o->node_cert = "cert.pem";
         o->node_key = "key.pem";
     }
-    if (given(o, "raft-timeout") && !given(o, "raft-heartbeat-timeout"))
+    if (options_given(o, "raft-timeout") && !options_given(o, "raft-heartbeat-timeout"))
         o->raft_heartbeat_timeout_ns = o->raft_timeout_ns;
     if (o->raft_heartbeat_timeout_ns == 0) o->raft_heartbeat_timeout_ns = 1000 * MS;
     if (o->raft_election_timeout_ns == 0) o->raft_election_timeout_ns = 1000 * MS;
@@ -650,14 +674,14 @@ static void complete(struct options *o)
     }
 }
 
-static enum err parse(struct options *o, int argc, const char *const *argv,
-                      const char **rest, struct options_end *end)
+static enum err options_parse_words(struct options *o, int argc, const char *const *argv,
+                                    const char **rest, struct options_end *end)
 {
     size_t n_rest;
 
     switch (flags_parse(TABLE, o, o->given, argc, argv, rest, &n_rest, &end->err)) {
     case FLAGS_OK: break;
-    case FLAGS_HELP: append_usage(&end->err); return ERR_NOTHING;
+    case FLAGS_HELP: options_append_usage(&end->err); return ERR_NOTHING;
     case FLAGS_WRONG:
         buf_append_str(&end->err, "\nSee \"rqlited -h\" for all flags.\n");
         end->status = 2;
@@ -667,12 +691,13 @@ static enum err parse(struct options *o, int argc, const char *const *argv,
         end->version = true;
         return ERR_NOTHING;
     }
-    if (given(o, "raft-reap-node-timeout") && o->raft_reap_node_timeout_ns <= 0)
-        return refuse(end, "-raft-reap-node-timeout must be greater than 0");
-    if (given(o, "raft-reap-read-only-node-timeout") &&
+    if (options_given(o, "raft-reap-node-timeout") && o->raft_reap_node_timeout_ns <= 0)
+        return options_refuse(end, "-raft-reap-node-timeout must be greater than 0");
+    if (options_given(o, "raft-reap-read-only-node-timeout") &&
         o->raft_reap_read_only_node_timeout_ns <= 0)
-        return refuse(end, "-raft-reap-read-only-node-timeout must be greater than 0");
-    if (n_rest > 1) return refuse_surplus(end, rest, n_rest);
+        return options_refuse(end,
+                              "-raft-reap-read-only-node-timeout must be greater than 0");
+    if (n_rest > 1) return options_refuse_surplus(end, rest, n_rest);
     o->data_dir = n_rest ? rest[0] : "";
     return ERR_OK;
 }
@@ -688,10 +713,11 @@ enum err options_parse(struct options *o, int argc, const char *const *argv,
     memset(o, 0, sizeof *o);
     flags_preset(TABLE, o);
     o->data_dir = "";
-    if (is_hidden_request(argc, argv, &end->out)) return ERR_NOTHING;
+    if (options_is_hidden_request(argc, argv, &end->out)) return ERR_NOTHING;
     /* Who says this does not mean a new directory. */
     for (size_t i = 0; i < 2 && argc == 2; i++)
-        if (strcmp(argv[1], asks[i] + 1) == 0 && !exists(argv[1])) argv = words[i];
+        if (strcmp(argv[1], asks[i] + 1) == 0 && !options_exists(argv[1]))
+            argv = words[i];
     if (argc < 2) {
         end->status = 1;
         return why_set(&end->log_fatal, ERR_INVALID,
@@ -703,10 +729,10 @@ enum err options_parse(struct options *o, int argc, const char *const *argv,
         end->status = 1;
         return why_set(&end->log_fatal, ERR_NOMEM, "out of memory");
     }
-    e = parse(o, argc, argv, rest, end);
+    e = options_parse_words(o, argc, argv, rest, end);
     free(rest);
     if (e) return e;
-    complete(o);
-    e = check_all(o, end);
-    return e ? e : check_raft_timing(o, end);
+    options_complete(o);
+    e = options_check_all(o, end);
+    return e ? e : options_check_raft_timing(o, end);
 }

@@ -39,7 +39,7 @@ enum {
         10000 /* then the start is announced all the same: replay may take its time */
 };
 
-static void close_fd(int *fd)
+static void server_close_fd(int *fd)
 {
     if (*fd >= 0) close(*fd);
     *fd = -1;
@@ -55,7 +55,7 @@ enum err server_step_end(struct server *s, enum err e, struct why *why)
 
 /* --- beginning -------------------------------------------------------------------- */
 
-static void log_flags_without_effect(struct server *s)
+static void server_log_flags_without_effect(struct server *s)
 {
     const char *name;
     size_t pos = 0;
@@ -69,7 +69,7 @@ static void log_flags_without_effect(struct server *s)
 
 /* There is something to read again.  A service is not ended by a reload in any case: that
  * is for terminals that go away. */
-static bool takes_hangup(const struct options *opt)
+static bool server_takes_hangup(const struct options *opt)
 {
     return *opt->auth || *opt->http_cert || *opt->node_cert || notify_wanted();
 }
@@ -96,25 +96,25 @@ enum err server_begin(struct server *s, const struct options *opt,
         logger_set_format(s->logger, LOGGER_JSON);
     if (!e) e = s->words ? metrics_new(&s->metrics) : ERR_NOMEM;
     if (e) return why_set(why, e, "out of memory");
-    e = signals_open(&s->signals, s->logger, takes_hangup(opt), why);
+    e = signals_open(&s->signals, s->logger, server_takes_hangup(opt), why);
     if (e) return e;
     process_allow_files();
     process_return_memory();
     about_greet(s->logger, s->words);
-    log_flags_without_effect(s);
+    server_log_flags_without_effect(s);
     return ERR_OK;
 }
 
 /* --- certificates ----------------------------------------------------------------- */
 
-static const char *http_scheme(const struct server *s)
+static const char *server_http_scheme(const struct server *s)
 {
     return s->http_tls ? "https" : "http";
 }
 
 /* ", CA cert A, mutual TLS enabled, required client CN "N"": as much of it as there is.
  */
-static void describe_tls(const struct tls_options *o, char *out, size_t cap)
+static void server_describe_tls(const struct tls_options *o, char *out, size_t cap)
 {
     bool named = o->verify_client && *o->client_name;
 
@@ -154,7 +154,7 @@ enum err server_load_certificates(struct server *s, struct why *why)
     if (*opt->http_cert) {
         e = tls_new(&s->http_tls, &http, why);
         if (e) return err_wrap(why, e, "failed to start HTTP server");
-        describe_tls(&http, text, sizeof text);
+        server_describe_tls(&http, text, sizeof text);
         logger_info(s->logger, "http",
                     "secure HTTPS server enabled with cert %s, key %s%s", http.cert,
                     http.key, text);
@@ -162,7 +162,7 @@ enum err server_load_certificates(struct server *s, struct why *why)
     if (*opt->node_cert) {
         e = tls_new(&s->node_tls, &node, why);
         if (e) return err_wrap(why, e, "failed to enable node-to-node encryption");
-        describe_tls(&node, text, sizeof text);
+        server_describe_tls(&node, text, sizeof text);
         logger_info(s->logger, "rqlited",
                     "enabling node-to-node encryption with cert: %s, key: %s%s",
                     node.cert, node.key, text);
@@ -189,8 +189,8 @@ enum err server_take_data_dir(struct server *s, struct why *why)
     return server_step_end(s, ERR_OK, why);
 }
 
-static enum err skip_in(const struct datadir *d, const struct options *opt,
-                        struct why *why)
+static enum err server_skip_in(const struct datadir *d, const struct options *opt,
+                               struct why *why)
 {
     struct node_options o = {
         .id = *d->node_id ? d->node_id : "1", .data_dir = d->path, .io = io_real()};
@@ -213,7 +213,7 @@ enum err server_skip_entry(const struct options *opt, struct why *why)
 
     if (stat(opt->data_dir, &st) != 0) return why_errno(why, "open %s", opt->data_dir);
     e = datadir_open(&d, opt->data_dir, why);
-    if (!e) e = skip_in(&d, opt, why);
+    if (!e) e = server_skip_in(&d, opt, why);
     datadir_close(&d);
     return e;
 }
@@ -222,7 +222,7 @@ enum err server_skip_entry(const struct options *opt, struct why *why)
 
 /* "host:port", checked when the command line was read, in two malloc'd parts without
  * brackets. */
-static bool split_address(const char *addr, char **host, char **port)
+static bool server_split_address(const char *addr, char **host, char **port)
 {
     const char *colon = strrchr(addr, ':');
     bool bracketed = *addr == '[';
@@ -233,14 +233,14 @@ static bool split_address(const char *addr, char **host, char **port)
     return *host && *port;
 }
 
-static enum err lookup(const char *addr, struct addrinfo **found, struct why *why)
+static enum err server_lookup(const char *addr, struct addrinfo **found, struct why *why)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE};
     char *host, *port;
     int rc = EAI_MEMORY;
 
     *found = NULL;
-    if (split_address(addr, &host, &port))
+    if (server_split_address(addr, &host, &port))
         rc = getaddrinfo(*host ? host : NULL, *port ? port : "0", &hints, found);
     free(host);
     free(port);
@@ -259,8 +259,8 @@ static enum err lookup(const char *addr, struct addrinfo **found, struct why *wh
     return ERR_OK;
 }
 
-static void format_address(const struct sockaddr *sa, socklen_t len, char *out,
-                           size_t cap)
+static void server_format_address(const struct sockaddr *sa, socklen_t len, char *out,
+                                  size_t cap)
 {
     char host[64], port[8];
 
@@ -271,13 +271,14 @@ static void format_address(const struct sockaddr *sa, socklen_t len, char *out,
         snprintf(out, cap, strchr(host, ':') ? "[%s]:%s" : "%s:%s", host, port);
 }
 
-static enum err bind_address(struct server *s, const struct addrinfo *a, struct why *why)
+static enum err server_bind_address(struct server *s, const struct addrinfo *a,
+                                    struct why *why)
 {
     socklen_t len = a->ai_addrlen;
     struct sockaddr_storage bound;
     int on = 1; /* connections of the run before don't keep us from coming back */
 
-    format_address(a->ai_addr, len, s->raft_bound, sizeof s->raft_bound);
+    server_format_address(a->ai_addr, len, s->raft_bound, sizeof s->raft_bound);
     s->raft_fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (s->raft_fd >= 0)
         (void)setsockopt(s->raft_fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
@@ -291,12 +292,12 @@ static enum err bind_address(struct server *s, const struct addrinfo *a, struct 
     }
     len = sizeof bound;
     if (getsockname(s->raft_fd, (struct sockaddr *)&bound, &len) == 0)
-        format_address((struct sockaddr *)&bound, len, s->raft_bound,
-                       sizeof s->raft_bound);
+        server_format_address((struct sockaddr *)&bound, len, s->raft_bound,
+                              sizeof s->raft_bound);
     return ERR_OK;
 }
 
-static bool is_local(const char *addr)
+static bool server_is_local(const char *addr)
 {
     return strncmp(addr, "127.", 4) == 0 || strncmp(addr, "[::1]:", 6) == 0 ||
            strncasecmp(addr, "localhost:", 10) == 0;
@@ -304,10 +305,10 @@ static bool is_local(const char *addr)
 
 /* The hosts file of a stock Debian leads the machine's own name to 127.0.1.1.  bound: where
  * addr led. */
-static void warn_of_loopback(struct server *s, const char *flag, const char *addr,
-                             const char *bound)
+static void server_warn_of_loopback(struct server *s, const char *flag, const char *addr,
+                                    const char *bound)
 {
-    if (strncmp(bound, "127.", 4) != 0 || is_local(addr)) return;
+    if (strncmp(bound, "127.", 4) != 0 || server_is_local(addr)) return;
     logger_warn(s->logger, "rqlited",
                 "-%s-addr %s is %s here, which no other machine can reach: use -%s-addr "
                 "0.0.0.0%s -%s-adv-addr %s",
@@ -315,11 +316,11 @@ static void warn_of_loopback(struct server *s, const char *flag, const char *add
 }
 
 /* Other machines are to reach the Raft port, but HTTP was left at its default. */
-static void warn_of_local_http(struct server *s)
+static void server_warn_of_local_http(struct server *s)
 {
     const char *http = s->opt->http_adv_addr, *raft = s->opt->raft_adv_addr;
 
-    if (!is_local(http) || is_local(raft)) return;
+    if (!server_is_local(http) || server_is_local(raft)) return;
     logger_warn(
         s->logger, "rqlited",
         "the other nodes are told to send clients to %s, which no other machine can "
@@ -333,24 +334,24 @@ static void warn_of_local_http(struct server *s)
 enum err server_listen_peers(struct server *s, struct why *why)
 {
     struct addrinfo *found;
-    enum err e = lookup(s->opt->raft_addr, &found, why);
+    enum err e = server_lookup(s->opt->raft_addr, &found, why);
 
-    if (!e) e = bind_address(s, found, why);
+    if (!e) e = server_bind_address(s, found, why);
     if (found) freeaddrinfo(found);
     if (e) return err_wrap(why, e, "failed to listen on %s", s->opt->raft_addr);
-    warn_of_loopback(s, "raft", s->opt->raft_addr, s->raft_bound);
+    server_warn_of_loopback(s, "raft", s->opt->raft_addr, s->raft_bound);
     return server_step_end(s, ERR_OK, why);
 }
 
 /* Where addr is bound, in numbers; port is the one that was really taken. */
-static void format_bound(const char *addr, unsigned port, char *out, size_t cap)
+static void server_format_bound(const char *addr, unsigned port, char *out, size_t cap)
 {
     struct addrinfo *found;
     char *colon;
 
     snprintf(out, cap, "%s", addr);
-    if (lookup(addr, &found, NULL)) return;
-    format_address(found->ai_addr, found->ai_addrlen, out, cap);
+    if (server_lookup(addr, &found, NULL)) return;
+    server_format_address(found->ai_addr, found->ai_addrlen, out, cap);
     freeaddrinfo(found);
     colon = strrchr(out, ':');
     if (colon) snprintf(colon + 1, cap - (size_t)(colon + 1 - out), "%u", port);
@@ -358,7 +359,7 @@ static void format_bound(const char *addr, unsigned port, char *out, size_t cap)
 
 /* --- users ------------------------------------------------------------------------ */
 
-static void on_hangup(void *arg)
+static void server_on_hangup(void *arg)
 {
     struct server *s = arg;
 
@@ -368,7 +369,7 @@ static void on_hangup(void *arg)
 }
 
 /* Joining needs what the user would type. */
-static enum err check_join_as(struct server *s, struct why *why)
+static enum err server_check_join_as(struct server *s, struct why *why)
 {
     const struct options *o = s->opt;
     char password[AUTH_PASSWORD_MAX + 1];
@@ -398,22 +399,23 @@ enum err server_open_auth(struct server *s, struct why *why)
         e = auth_open(&s->auth, s->opt->auth, s->logger, why);
         if (e) return err_wrap(why, e, "failed to get credential store");
     }
-    signals_on_hangup(s->signals, on_hangup, s); /* certificates and users are there */
-    e = check_join_as(s, why);
+    signals_on_hangup(s->signals, server_on_hangup,
+                      s); /* certificates and users are there */
+    e = server_check_join_as(s, why);
     return server_step_end(s, e, why);
 }
 
 /* --- HTTP ------------------------------------------------------------------------- */
 
-static void log_http(struct server *s)
+static void server_log_http(struct server *s)
 {
     const struct options *o = s->opt;
     char addr[128], timeout[TEXT_DURATION_MAX];
 
-    format_bound(o->http_addr, gateway_port(s->gateway), addr, sizeof addr);
+    server_format_bound(o->http_addr, gateway_port(s->gateway), addr, sizeof addr);
     logger_info(s->logger, "http", "service listening on %s", addr);
-    warn_of_loopback(s, "http", o->http_addr, addr);
-    warn_of_local_http(s);
+    server_warn_of_loopback(s, "http", o->http_addr, addr);
+    server_warn_of_local_http(s);
     logger_info(s->logger, "http",
                 "execute queue processing started with capacity %" PRId64
                 ", batch size %" PRId64 ", timeout %.*s",
@@ -466,20 +468,20 @@ enum err server_listen_http(struct server *s, struct why *why)
     o.add_status_arg = &s->status;
     e = gateway_start(&s->gateway, &o, why);
     if (e) return err_wrap(why, e, "failed to start HTTP server");
-    log_http(s);
+    server_log_http(s);
     return server_step_end(s, ERR_OK, why);
 }
 
 /* --- the node --------------------------------------------------------------------- */
 
-static uint32_t to_ms(int64_t ns)
+static uint32_t server_to_ms(int64_t ns)
 {
     int64_t ms = ns / 1000000;
 
     return ms > UINT32_MAX ? UINT32_MAX : (uint32_t)ms;
 }
 
-static void on_node_fatal(void *arg, const struct why *why)
+static void server_on_node_fatal(void *arg, const struct why *why)
 {
     struct server *s = arg;
     uint64_t one = 1;
@@ -491,7 +493,7 @@ static void on_node_fatal(void *arg, const struct why *why)
 }
 
 /* In place: the supervisor sees the same process.  Whatever else runs in it ends. */
-static void on_node_endless(void *arg)
+static void server_on_node_endless(void *arg)
 {
     struct server *s = arg;
     char path[4096];
@@ -504,7 +506,7 @@ static void on_node_endless(void *arg)
 }
 
 /* Where the file would be; malloc'd. */
-static char *database_path(const struct options *o)
+static char *server_database_path(const struct options *o)
 {
     char *path;
 
@@ -512,7 +514,7 @@ static char *database_path(const struct options *o)
     return asprintf(&path, "%s/db.sqlite", o->data_dir) < 0 ? NULL : path;
 }
 
-static enum err make_parents(const char *path, struct why *why)
+static enum err server_make_parents(const char *path, struct why *why)
 {
     const char *slash = strrchr(path, '/');
     struct io *io = io_real();
@@ -527,23 +529,23 @@ static enum err make_parents(const char *path, struct why *why)
     return e;
 }
 
-static enum err prepare_database_file(struct server *s, struct why *why)
+static enum err server_prepare_database_file(struct server *s, struct why *why)
 {
     char *path;
     enum err e;
 
     if (!s->opt->on_disk) return ERR_OK;
-    path = database_path(s->opt);
+    path = server_database_path(s->opt);
     if (!path) return why_set(why, ERR_NOMEM, "out of memory");
     e = datadir_check_database(&s->dir, path, why);
-    if (!e) e = make_parents(path, why);
+    if (!e) e = server_make_parents(path, why);
     free(path);
     return e;
 }
 
-static enum err take_database_file(struct server *s, struct why *why)
+static enum err server_take_database_file(struct server *s, struct why *why)
 {
-    char *path = s->opt->on_disk ? database_path(s->opt) : NULL;
+    char *path = s->opt->on_disk ? server_database_path(s->opt) : NULL;
     enum err e = path ? datadir_take_database(&s->dir, path, why) : ERR_OK;
 
     free(path);
@@ -552,7 +554,7 @@ static enum err take_database_file(struct server *s, struct why *why)
 
 /* One that is not kept up any more must not be taken for the truth.  Once the node is
  * open: a start that is refused changes nothing. */
-static enum err drop_old_database(struct server *s, struct why *why)
+static enum err server_drop_old_database(struct server *s, struct why *why)
 {
     bool removed = false;
     enum err e =
@@ -565,7 +567,7 @@ static enum err drop_old_database(struct server *s, struct why *why)
     return e;
 }
 
-static void log_extensions(struct server *s)
+static void server_log_extensions(struct server *s)
 {
     struct buf names;
 
@@ -580,7 +582,7 @@ static void log_extensions(struct server *s)
     buf_fini(&names);
 }
 
-static enum err open_router(struct server *s, struct why *why)
+static enum err server_open_router(struct server *s, struct why *why)
 {
     const struct options *opt = s->opt;
     char api_url[600];
@@ -590,7 +592,7 @@ static enum err open_router(struct server *s, struct why *why)
         .raft_addr = opt->raft_adv_addr,
         .api_url = api_url,
         .version = about_version(),
-        .connect_ms = to_ms(opt->cluster_connect_timeout_ns),
+        .connect_ms = server_to_ms(opt->cluster_connect_timeout_ns),
         .bootstrap_expect =
             opt->bootstrap_expect > 0 ? (unsigned)opt->bootstrap_expect : 0,
         .reap_voter_ms = (uint64_t)opt->raft_reap_node_timeout_ns / 1000000,
@@ -607,7 +609,8 @@ static enum err open_router(struct server *s, struct why *why)
     };
     enum err e;
 
-    snprintf(api_url, sizeof api_url, "%s://%s", http_scheme(s), opt->http_adv_addr);
+    snprintf(api_url, sizeof api_url, "%s://%s", server_http_scheme(s),
+             opt->http_adv_addr);
     e = router_open(s->router, &o, why);
     if (e) return err_wrap(why, e, "failed to create cluster service");
     logger_info(s->logger, "mux", "%smux serving on %s, advertising %s",
@@ -625,7 +628,7 @@ enum err server_open_node(struct server *s, struct why *why)
         .raft_bind = opt->raft_addr,
         .raft_fd = s->raft_fd,
         .tls = s->node_tls,
-        .connect_ms = to_ms(opt->cluster_connect_timeout_ns),
+        .connect_ms = server_to_ms(opt->cluster_connect_timeout_ns),
         .client_bytes = opt->http_max_memory ? opt->http_max_memory : UINT64_MAX,
         .non_voter = opt->raft_non_voter,
         .shutdown_on_remove = opt->raft_remove_shutdown,
@@ -644,12 +647,12 @@ enum err server_open_node(struct server *s, struct why *why)
         .read_time_ns = (uint64_t)opt->db_max_read_time_ns,
         .write_time_ns = opt->db_max_write_time_ns,
         .read_memory = opt->db_max_read_memory,
-        .heartbeat_ms = to_ms(opt->raft_heartbeat_timeout_ns),
-        .election_ms = to_ms(opt->raft_election_timeout_ns),
-        .lease_ms = to_ms(opt->raft_leader_lease_timeout_ns),
-        .commit_ms = to_ms(opt->raft_commit_timeout_ns),
+        .heartbeat_ms = server_to_ms(opt->raft_heartbeat_timeout_ns),
+        .election_ms = server_to_ms(opt->raft_election_timeout_ns),
+        .lease_ms = server_to_ms(opt->raft_leader_lease_timeout_ns),
+        .commit_ms = server_to_ms(opt->raft_commit_timeout_ns),
         .apply_timeout_ms = opt->raft_apply_timeout_ns > 0
-                                ? to_ms(opt->raft_apply_timeout_ns)
+                                ? server_to_ms(opt->raft_apply_timeout_ns)
                                 : UINT32_MAX,
         .snapshot_entries = opt->raft_snap,
         .snapshot_interval_ns = (uint64_t)opt->raft_snap_int_ns,
@@ -664,14 +667,14 @@ enum err server_open_node(struct server *s, struct why *why)
         .io = io_real(),
         .logger = s->logger,
         .metrics = s->metrics,
-        .on_fatal = on_node_fatal,
+        .on_fatal = server_on_node_fatal,
         .on_fatal_arg = s,
-        .on_endless = on_node_endless,
+        .on_endless = server_on_node_endless,
     };
-    enum err e = prepare_database_file(s, why);
+    enum err e = server_prepare_database_file(s, why);
 
     if (!e) e = datadir_claim(&s->dir, opt->node_id, opt->raft_adv_addr, why);
-    if (!e) e = take_database_file(s, why);
+    if (!e) e = server_take_database_file(s, why);
     if (e) return e;
     if (s->dir.damaged_id || s->dir.damaged_format)
         logger_warn(s->logger, "store", "%s/%s was damaged, and is written anew",
@@ -684,11 +687,11 @@ enum err server_open_node(struct server *s, struct why *why)
     e = recover_if_asked(&o, why);
     if (!e) e = node_open(&s->node, &o, why);
     if (!e) e = datadir_keep_id(&s->dir, why);
-    if (!e) e = drop_old_database(s, why);
+    if (!e) e = server_drop_old_database(s, why);
     if (e) return err_wrap(why, e, "failed to open store");
-    close_fd(&s->raft_fd); /* the node has its own */
-    log_extensions(s);
-    e = open_router(s, why);
+    server_close_fd(&s->raft_fd); /* the node has its own */
+    server_log_extensions(s);
+    e = server_open_router(s, why);
     if (e) return e;
     return server_step_end(s, ERR_OK, why);
 }
@@ -696,7 +699,7 @@ enum err server_open_node(struct server *s, struct why *why)
 /* --- running ---------------------------------------------------------------------- */
 
 /* True when a signal or the node ends the run; false when timeout_ms has passed. */
-static bool wait_for_end(struct server *s, int timeout_ms)
+static bool server_wait_for_end(struct server *s, int timeout_ms)
 {
     struct pollfd fds[] = {{.fd = signals_fd(s->signals), .events = POLLIN},
                            {.fd = s->fatal_fd, .events = POLLIN}};
@@ -705,25 +708,25 @@ static bool wait_for_end(struct server *s, int timeout_ms)
     return fds[0].revents || fds[1].revents;
 }
 
-static bool has_failed(struct server *s)
+static bool server_has_failed(struct server *s)
 {
     uint64_t n;
 
     return read(s->fatal_fd, &n, sizeof n) == sizeof n;
 }
 
-static void announce(struct server *s)
+static void server_announce(struct server *s)
 {
     const char *adv = s->opt->http_adv_addr, *colon = strrchr(adv, ':');
 
     logger_info(s->logger, "rqlited", "node HTTP API available at %s://%s",
-                http_scheme(s), adv);
+                server_http_scheme(s), adv);
     logger_info(s->logger, "rqlited",
                 "connect using the command-line tool via 'rqlite %s-H %.*s -p %s'",
                 s->http_tls ? "-s https " : "", (int)(colon - adv), adv, colon + 1);
     logger_info(s->logger, "rqlited",
                 "visit the rqlite console for this node at %s://%s/console/",
-                http_scheme(s), adv);
+                server_http_scheme(s), adv);
     notify_send("READY=1\nSTATUS=serving");
 }
 
@@ -733,16 +736,16 @@ enum err server_run(struct server *s, struct why *why)
 
     for (int ms = 0; ms < READY_WAIT_MS && !ended; ms += 50) {
         if (node_wait_ready(s->node, 50)) break;
-        ended = wait_for_end(s, 0);
+        ended = server_wait_for_end(s, 0);
     }
     if (!ended) {
         signals_started(s->signals);
         s->serving = true;
-        announce(s);
-        while (!wait_for_end(s, server_come_back(s))) continue;
+        server_announce(s);
+        while (!server_wait_for_end(s, server_come_back(s))) continue;
     }
     notify_send("STOPPING=1\nSTATUS=stopping");
-    if (!has_failed(s)) return ERR_OK;
+    if (!server_has_failed(s)) return ERR_OK;
     if (why) *why = s->fatal;
     return s->fatal.code ? s->fatal.code : ERR_IO;
 }
@@ -758,7 +761,7 @@ void server_stop_http(struct server *s)
 }
 
 /* False: something goes on in it. */
-static bool stop_node(struct server *s)
+static bool server_stop_node(struct server *s)
 {
     bool ended;
 
@@ -775,8 +778,8 @@ static bool stop_node(struct server *s)
 bool server_close(struct server *s)
 {
     server_stop_http(s);
-    close_fd(&s->raft_fd);
-    if (!stop_node(s)) {
+    server_close_fd(&s->raft_fd);
+    if (!server_stop_node(s)) {
         logger_info(s->logger, "rqlited", "rqlite server stopped");
         return false;
     }
@@ -794,6 +797,6 @@ bool server_close(struct server *s)
     if (s->serving) logger_info(s->logger, "rqlited", "rqlite server stopped");
     metrics_free(s->metrics);
     logger_free(s->logger);
-    close_fd(&s->fatal_fd);
+    server_close_fd(&s->fatal_fd);
     return true;
 }

@@ -31,18 +31,18 @@ struct signals {
     void (*_Atomic on_hangup)(void *arg);
 };
 
-static const char *signal_name(int number)
+static const char *signals_signal_name(int number)
 {
     if (number == SIGHUP) return "hangup";
     return number == SIGINT ? "interrupt" : "terminated";
 }
 
-static uint64_t now_ms(void)
+static uint64_t signals_now_ms(void)
 {
     return clock_mono_ns(clock_real()) / 1000000;
 }
 
-static void raise_fd(int fd)
+static void signals_raise_fd(int fd)
 {
     uint64_t one = 1;
     ssize_t n = write(fd, &one, sizeof one); /* fails only when it is readable already */
@@ -51,16 +51,16 @@ static void raise_fd(int fd)
 }
 
 /* How long poll() may wait before the start counts as hanging; negative = for ever. */
-static int patience_ms(const struct signals *s, uint64_t first_ms)
+static int signals_patience_ms(const struct signals *s, uint64_t first_ms)
 {
     uint64_t waited;
 
     if (first_ms == 0 || atomic_load(&s->started)) return -1;
-    waited = now_ms() - first_ms;
+    waited = signals_now_ms() - first_ms;
     return waited >= START_GRACE_MS ? 0 : (int)(START_GRACE_MS - waited);
 }
 
-static void hang_up(struct signals *s)
+static void signals_hang_up(struct signals *s)
 {
     void (*on_hangup)(void *arg) = atomic_load(&s->on_hangup);
 
@@ -76,7 +76,7 @@ static void *signals_thread(void *arg)
 
     for (;;) {
         struct signalfd_siginfo info;
-        int patience = patience_ms(s, first_ms);
+        int patience = signals_patience_ms(s, first_ms);
 
         if (poll(fds, 2, patience) == 0 && !atomic_load(&s->started)) {
             logger_info(s->logger, "rqlited", "the start has not ended, exiting at once");
@@ -86,16 +86,16 @@ static void *signals_thread(void *arg)
         if (!fds[0].revents || read(s->signal_fd, &info, sizeof info) != sizeof info)
             continue;
         logger_info(s->logger, "rqlited", "received signal \"%s\"",
-                    signal_name((int)info.ssi_signo));
+                    signals_signal_name((int)info.ssi_signo));
         if (info.ssi_signo == SIGHUP) {
-            hang_up(s);
+            signals_hang_up(s);
             continue;
         }
         if (first_ms == 0) {
-            first_ms = now_ms();
+            first_ms = signals_now_ms();
             atomic_store(&s->received, true);
-            raise_fd(s->stop_fd);
-        } else if (now_ms() - first_ms > IMPATIENT_MS) {
+            signals_raise_fd(s->stop_fd);
+        } else if (signals_now_ms() - first_ms > IMPATIENT_MS) {
             logger_warn(s->logger, "rqlited", "second signal, exiting at once");
             _exit(1);
         }
@@ -143,7 +143,7 @@ void signals_close(struct signals *s)
 {
     if (!s) return;
     if (s->running) {
-        raise_fd(s->quit_fd);
+        signals_raise_fd(s->quit_fd);
         pthread_join(s->thread, NULL);
     }
     if (s->signal_fd >= 0) close(s->signal_fd);

@@ -25,7 +25,7 @@ void status_init(struct status_source *s)
     atomic_init(&s->open, false);
 }
 
-static void add_build(struct doc *root)
+static void status_add_build(struct doc *root)
 {
     struct doc *d = doc_add_object(root, "build");
 
@@ -37,7 +37,7 @@ static void add_build(struct doc *root)
     doc_add_text(d, "version", about_version());
 }
 
-static void add_node(const struct status_source *s, struct doc *root)
+static void status_add_node(const struct status_source *s, struct doc *root)
 {
     struct doc *d = doc_add_object(root, "node");
 
@@ -47,7 +47,7 @@ static void add_node(const struct status_source *s, struct doc *root)
                      (int64_t)(clock_mono_ns(clock_real()) - s->started_mono_ns));
 }
 
-static void add_os(struct doc *root)
+static void status_add_os(struct doc *root)
 {
     struct doc *d = doc_add_object(root, "os");
     char text[4096];
@@ -61,7 +61,7 @@ static void add_os(struct doc *root)
     doc_add_int(d, "ppid", getppid());
 }
 
-static int count_threads(void)
+static int status_count_threads(void)
 {
     DIR *dir = opendir("/proc/self/task");
     int n = 0;
@@ -73,7 +73,7 @@ static int count_threads(void)
     return n;
 }
 
-static void add_runtime(struct doc *root)
+static void status_add_runtime(struct doc *root)
 {
     struct doc *d = doc_add_object(root, "runtime");
     cpu_set_t set;
@@ -84,11 +84,11 @@ static void add_runtime(struct doc *root)
     doc_add_text(d, "GOOS", "linux");
     doc_add_bool(d, "kubernetes_hint", getenv("KUBERNETES_SERVICE_HOST") != NULL);
     doc_add_int(d, "num_cpu", usable);
-    doc_add_int(d, "num_goroutine", count_threads());
+    doc_add_int(d, "num_goroutine", status_count_threads());
     doc_add_text(d, "version", about_toolchain());
 }
 
-static void add_extensions(const struct extensions *x, struct doc *root)
+static void status_add_extensions(const struct extensions *x, struct doc *root)
 {
     struct doc *d = doc_add_object(root, "extensions"), *names;
 
@@ -103,7 +103,7 @@ static void add_extensions(const struct extensions *x, struct doc *root)
 
 /* --- network interfaces ----------------------------------------------------------- */
 
-static unsigned prefix_bits(const void *mask, size_t len)
+static unsigned status_prefix_bits(const void *mask, size_t len)
 {
     const unsigned char *p = mask;
     unsigned n = 0;
@@ -112,7 +112,7 @@ static unsigned prefix_bits(const void *mask, size_t len)
     return n;
 }
 
-static void add_address(struct doc *list, const struct ifaddrs *a)
+static void status_add_address(struct doc *list, const struct ifaddrs *a)
 {
     char host[INET6_ADDRSTRLEN];
     const void *addr, *mask;
@@ -129,18 +129,18 @@ static void add_address(struct doc *list, const struct ifaddrs *a)
     }
     if (!inet_ntop(a->ifa_addr->sa_family, addr, host, sizeof host)) return;
     doc_addf(doc_add_object(list, NULL), "address", "%s/%u", host,
-             prefix_bits(mask, len));
+             status_prefix_bits(mask, len));
 }
 
-static bool is_ip(const struct ifaddrs *a)
+static bool status_is_ip(const struct ifaddrs *a)
 {
     return a->ifa_addr && a->ifa_netmask &&
            (a->ifa_addr->sa_family == AF_INET || a->ifa_addr->sa_family == AF_INET6);
 }
 
 /* Each interface has one entry of the link layer. */
-static void add_interface(struct doc *all, const struct ifaddrs *list,
-                          const struct ifaddrs *link)
+static void status_add_interface(struct doc *all, const struct ifaddrs *list,
+                                 const struct ifaddrs *link)
 {
     const struct sockaddr_ll *ll =
         (const struct sockaddr_ll *)(const void *)link->ifa_addr;
@@ -149,9 +149,9 @@ static void add_interface(struct doc *all, const struct ifaddrs *list,
     size_t n = 0;
 
     for (const struct ifaddrs *a = list; a; a = a->ifa_next) {
-        if (!is_ip(a) || strcmp(a->ifa_name, link->ifa_name) != 0) continue;
+        if (!status_is_ip(a) || strcmp(a->ifa_name, link->ifa_name) != 0) continue;
         if (!addresses) addresses = doc_add_array(d, "addresses");
-        add_address(addresses, a);
+        status_add_address(addresses, a);
     }
     if (!addresses) doc_add_null(d, "addresses");
     snprintf(text, sizeof text, "%s%s%s", link->ifa_flags & IFF_UP ? "|up" : "",
@@ -166,7 +166,7 @@ static void add_interface(struct doc *all, const struct ifaddrs *list,
     doc_add_text(d, "hardware_address", text);
 }
 
-static void add_network(struct doc *root)
+static void status_add_network(struct doc *root)
 {
     struct doc *all = doc_add_object(doc_add_object(root, "network"), "interfaces");
     struct ifaddrs *list;
@@ -174,7 +174,7 @@ static void add_network(struct doc *root)
     if (getifaddrs(&list) != 0) return;
     for (const struct ifaddrs *a = list; a; a = a->ifa_next)
         if (a->ifa_addr && a->ifa_addr->sa_family == AF_PACKET)
-            add_interface(all, list, a);
+            status_add_interface(all, list, a);
     freeifaddrs(list);
 }
 
@@ -185,20 +185,20 @@ void status_add(void *source, struct doc *root)
     struct status_source *s = source;
     struct doc *d;
 
-    add_build(root);
-    add_node(s, root);
-    add_os(root);
-    add_runtime(root);
+    status_add_build(root);
+    status_add_node(s, root);
+    status_add_os(root);
+    status_add_runtime(root);
     if (!atomic_load(&s->open)) return;
     d = doc_add_object(root, "cluster");
     doc_add_text(d, "addr", s->opt->raft_adv_addr);
     doc_add_text(d, "api_addr", s->opt->http_adv_addr);
     doc_add_text(d, "https", *s->opt->http_cert ? "true" : "false");
-    add_extensions(s->extensions, root);
+    status_add_extensions(s->extensions, root);
     d = doc_add_object(root, "mux");
     doc_add_text(d, "addr", s->raft_bound);
     doc_add_text(d, "handlers", "3"); /* Raft, calls, bulk */
     doc_add_duration(d, "timeout", s->opt->cluster_connect_timeout_ns);
     doc_add_text(d, "tls", *s->opt->node_cert ? "enabled" : "disabled");
-    add_network(root);
+    status_add_network(root);
 }

@@ -28,7 +28,8 @@ struct fold {
     uint32_t pages;       /* of the newest snapshot */
 };
 
-static enum err publish(struct fold *f, struct state *st, bool *unsure, struct why *why)
+static enum err fold_publish(struct fold *f, struct state *st, bool *unsure,
+                             struct why *why)
 {
     enum err e;
 
@@ -41,20 +42,20 @@ static enum err publish(struct fold *f, struct state *st, bool *unsure, struct w
     return e;
 }
 
-static enum err announce(struct fold *f, struct why *why)
+static enum err fold_announce(struct fold *f, struct why *why)
 {
     uint32_t deltas = f->from->n - 1;
     struct state *st;
     bool unsure;
 
     if (f->from->folding == deltas) return ERR_OK; /* a fold that did not end */
-    st = state_clone(f->from, f->from->n);
+    st = store_state_clone(f->from, f->from->n);
     if (st == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     st->folding = deltas;
-    return publish(f, st, &unsure, why);
+    return fold_publish(f, st, &unsure, why);
 }
 
-static enum err prepare(struct fold *f, struct why *why)
+static enum err fold_prepare(struct fold *f, struct why *why)
 {
     struct layer *base = f->from->layers[0];
     char path[PATH_BYTES];
@@ -75,7 +76,7 @@ static enum err prepare(struct fold *f, struct why *why)
 }
 
 /* n neighbours, all of them from deltas. */
-static enum err copy_run(struct fold *f, uint32_t first, uint32_t n, struct why *why)
+static enum err fold_copy_run(struct fold *f, uint32_t first, uint32_t n, struct why *why)
 {
     enum err e = merge_read(&f->merge, first, n, f->buffer, why);
 
@@ -87,7 +88,7 @@ static enum err copy_run(struct fold *f, uint32_t first, uint32_t n, struct why 
                                     f->buffer, (size_t)n * SNAPSHOT_PAGE, why);
 }
 
-static enum err copy_changed(struct fold *f, struct why *why)
+static enum err fold_copy_changed(struct fold *f, struct why *why)
 {
     uint32_t first = merge_next_changed(&f->merge, 1);
     enum err e = ERR_OK;
@@ -99,23 +100,23 @@ static enum err copy_changed(struct fold *f, struct why *why)
                (next = merge_next_changed(&f->merge, first + n)) == first + n &&
                n < PIECE_PAGES)
             n++;
-        e = copy_run(f, first, n, why);
+        e = fold_copy_run(f, first, n, why);
         first = next;
     }
     return e;
 }
 
 /* Where the locks are, if the database has grown over it: no delta need have that. */
-static enum err copy_lock_page(struct fold *f, struct why *why)
+static enum err fold_copy_lock_page(struct fold *f, struct why *why)
 {
     if (f->pages < SNAPSHOT_LOCK_PAGE || f->merge.cut[0] >= SNAPSHOT_LOCK_PAGE)
         return ERR_OK;
-    return copy_run(f, SNAPSHOT_LOCK_PAGE, 1, why);
+    return fold_copy_run(f, SNAPSHOT_LOCK_PAGE, 1, why);
 }
 
 /* What was added to the base before the disk was full is in the deltas still: it must not
  * stay there and keep others from writing. */
-static void take_back(struct fold *f)
+static void fold_take_back(struct fold *f)
 {
     uint64_t was = (uint64_t)f->from->layers[0]->pages * SNAPSHOT_PAGE, size;
     const struct io_ops *ops = f->store->io->ops;
@@ -124,22 +125,23 @@ static void take_back(struct fold *f)
         (void)!ops->truncate(f->file, was, NULL);
 }
 
-static enum err write_base(struct fold *f, struct why *why)
+static enum err fold_write_base(struct fold *f, struct why *why)
 {
     const struct io_ops *ops = f->store->io->ops;
     uint64_t size, want = (uint64_t)f->pages * SNAPSHOT_PAGE;
-    enum err e = copy_changed(f, why);
+    enum err e = fold_copy_changed(f, why);
 
-    if (!e) e = copy_lock_page(f, why);
+    if (!e) e = fold_copy_lock_page(f, why);
     if (!e) e = ops->size(f->file, &size, why);
     if (!e && size != want) e = ops->truncate(f->file, want, why);
     if (!e) e = ops->sync(f->file, why);
-    if (e == ERR_NO_SPACE) take_back(f);
+    if (e == ERR_NO_SPACE) fold_take_back(f);
     return e;
 }
 
 /* The base as the only layer.  Takes what l needs from f. */
-static enum err replace(struct fold *f, struct layer *l, bool *unsure, struct why *why)
+static enum err fold_replace(struct fold *f, struct layer *l, bool *unsure,
+                             struct why *why)
 {
     struct io *io = f->store->io;
     struct io_file *sums = NULL;
@@ -149,10 +151,10 @@ static enum err replace(struct fold *f, struct layer *l, bool *unsure, struct wh
 
     store_path(f->store, path, l->sums_name);
     (void)io->ops->unlink(io, path, NULL);
-    e = sums_write(io, path, f->pages, f->sums, &l->sum, &sums, why);
+    e = layer_sums_write(io, path, f->pages, f->sums, &l->sum, &sums, why);
     io->ops->close(sums);
     if (!e) e = io->ops->sync_dir(io, f->store->dir, why);
-    st = e ? NULL : state_clone(f->from, 0);
+    st = e ? NULL : store_state_clone(f->from, 0);
     if (!e && st == NULL) e = why_set(why, ERR_NOMEM, "out of memory");
     if (e) {
         layer_unref(l);
@@ -167,7 +169,7 @@ static enum err replace(struct fold *f, struct layer *l, bool *unsure, struct wh
     st->layers[st->n++] = l;
     st->generation = f->from->generation + 1;
     st->folding = 0;
-    return publish(f, st, unsure, why);
+    return fold_publish(f, st, unsure, why);
 }
 
 static enum err fold(struct fold *f, struct why *why)
@@ -175,16 +177,16 @@ static enum err fold(struct fold *f, struct why *why)
     struct layer *l;
     char name[FILE_NAME_MAX];
     bool unsure = false;
-    enum err e = prepare(f, why);
+    enum err e = fold_prepare(f, why);
 
-    if (!e) e = announce(f, why);
-    if (!e) e = write_base(f, why);
+    if (!e) e = fold_announce(f, why);
+    if (!e) e = fold_write_base(f, why);
     if (e) return e;
     l = layer_new(f->store->io, f->store->dir, f->from->meta.id);
     if (l == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-    sums_name(name, f->from->base, f->from->generation + 1);
+    layer_sums_name(name, f->from->base, f->from->generation + 1);
     memcpy(l->sums_name, name, sizeof name);
-    e = replace(f, l, &unsure, why);
+    e = fold_replace(f, l, &unsure, why);
     if (e) store_doom(f->store, name, unsure);
     return e;
 }
@@ -195,7 +197,7 @@ static void fold_fini(struct fold *f)
     f->store->io->ops->close(f->file);
     free(f->sums);
     free(f->buffer);
-    state_unref(f->from);
+    store_state_unref(f->from);
 }
 
 enum err snapshot_fold(struct snapshot_store *s, size_t *folded, struct why *why)

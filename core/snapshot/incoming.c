@@ -32,8 +32,8 @@ void incoming_remove(struct snapshot_store *s)
     s->incoming_index = 0;
 }
 
-static enum err open_file(struct snapshot_store *s, struct io_file **out,
-                          const char *name, int flags, struct why *why)
+static enum err incoming_open_file(struct snapshot_store *s, struct io_file **out,
+                                   const char *name, int flags, struct why *why)
 {
     char path[PATH_BYTES];
 
@@ -42,7 +42,7 @@ static enum err open_file(struct snapshot_store *s, struct io_file **out,
 }
 
 /* The log's head: its description, *at: where the CRCs begin.  NULL if it is no good. */
-static struct blob *read_head(struct io *io, struct io_file *log, uint64_t *at)
+static struct blob *incoming_read_head(struct io *io, struct io_file *log, uint64_t *at)
 {
     uint8_t head[HEAD], sum[4];
     struct blob *b;
@@ -76,8 +76,8 @@ void incoming_look(struct snapshot_store *s)
     uint64_t at;
 
     snapshot_meta_init(&m);
-    if (open_file(s, &log, INCOMING_SUMS, IO_READ, NULL) == ERR_OK)
-        b = read_head(s->io, log, &at);
+    if (incoming_open_file(s, &log, INCOMING_SUMS, IO_READ, NULL) == ERR_OK)
+        b = incoming_read_head(s->io, log, &at);
     s->io->ops->close(log);
     if (b != NULL && snapshot_meta_decode(&m, b->data, b->len, NULL) == ERR_OK &&
         (s->state->n == 0 || m.index > s->state->meta.index))
@@ -93,7 +93,7 @@ void incoming_look(struct snapshot_store *s)
 /* --- going on ----------------------------------------------------------------------- */
 
 /* Pages whose CRCs are in the log, up to the first that is not what it says. */
-static enum err check_pages(struct snapshot_writer *w, struct why *why)
+static enum err incoming_check_pages(struct snapshot_writer *w, struct why *why)
 {
     struct io *io = w->store->io;
     uint8_t sums[PIECE_PAGES * 4];
@@ -125,27 +125,28 @@ static enum err check_pages(struct snapshot_writer *w, struct why *why)
 }
 
 /* False: nothing that could be gone on with. */
-static bool resume(struct snapshot_writer *w)
+static bool incoming_resume(struct snapshot_writer *w)
 {
     struct snapshot_store *s = w->store;
     struct blob *b = NULL;
     bool same;
 
     if (s->incoming_index != w->meta.index) return false;
-    if (open_file(s, &w->log, INCOMING_SUMS, IO_WRITE, NULL)) return false;
-    b = read_head(s->io, w->log, &w->log_at);
+    if (incoming_open_file(s, &w->log, INCOMING_SUMS, IO_WRITE, NULL)) return false;
+    b = incoming_read_head(s->io, w->log, &w->log_at);
     same = b != NULL && b->len == w->bytes->len &&
            memcmp(b->data, w->bytes->data, b->len) == 0;
     blob_unref(b);
-    if (!same || open_file(s, &w->file, INCOMING_PAGES, IO_WRITE, NULL)) return false;
-    if (check_pages(w, NULL)) return false;
+    if (!same || incoming_open_file(s, &w->file, INCOMING_PAGES, IO_WRITE, NULL))
+        return false;
+    if (incoming_check_pages(w, NULL)) return false;
     if (s->io->ops->truncate(w->file, (uint64_t)w->n * SNAPSHOT_PAGE, NULL)) return false;
     return s->io->ops->truncate(w->log, w->log_at + (uint64_t)w->n * 4, NULL) == ERR_OK;
 }
 
 /* --- starting anew ------------------------------------------------------------------ */
 
-static enum err write_head(struct snapshot_writer *w, struct why *why)
+static enum err incoming_write_head(struct snapshot_writer *w, struct why *why)
 {
     struct io *io = w->store->io;
     uint8_t head[HEAD], sum[4];
@@ -163,7 +164,7 @@ static enum err write_head(struct snapshot_writer *w, struct why *why)
     return e;
 }
 
-static enum err start_anew(struct snapshot_writer *w, struct why *why)
+static enum err incoming_start_anew(struct snapshot_writer *w, struct why *why)
 {
     struct snapshot_store *s = w->store;
     enum err e;
@@ -175,12 +176,12 @@ static enum err start_anew(struct snapshot_writer *w, struct why *why)
     s->incoming_index = w->meta.index > 0 ? w->meta.index : 1;
     store_unlink(s, INCOMING_PAGES);
     store_unlink(s, INCOMING_SUMS);
-    e = open_file(s, &w->file, INCOMING_PAGES, IO_EXCL, why);
-    if (!e) e = open_file(s, &w->log, INCOMING_SUMS, IO_EXCL, why);
-    return e ? e : write_head(w, why);
+    e = incoming_open_file(s, &w->file, INCOMING_PAGES, IO_EXCL, why);
+    if (!e) e = incoming_open_file(s, &w->log, INCOMING_SUMS, IO_EXCL, why);
+    return e ? e : incoming_write_head(w, why);
 }
 
-static enum err begin(struct snapshot_writer *w, struct why *why)
+static enum err incoming_begin(struct snapshot_writer *w, struct why *why)
 {
     struct state *st = store_state(w->store);
     bool stale = st->n > 0 && st->meta.index >= w->meta.index;
@@ -192,20 +193,20 @@ static enum err begin(struct snapshot_writer *w, struct why *why)
     if (stale)
         e = why_set(why, ERR_STALE, "there is a snapshot at %" PRIu64 " already",
                     st->meta.index);
-    state_unref(st);
+    store_state_unref(st);
     if (e) return e;
-    if (!id_fits(&w->meta))
+    if (!meta_id_fits(&w->meta))
         return why_set(why, ERR_INVALID, "the snapshot that is sent has an unusable id");
     w->bytes = snapshot_meta_encode(&w->meta);
     if (w->bytes == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     memcpy(w->name, INCOMING_PAGES, sizeof INCOMING_PAGES);
-    if (resume(w)) {
+    if (incoming_resume(w)) {
         logger_info(w->store->logger, "snapshot-store",
                     "receiving %s goes on after %" PRIu32 " of %" PRIu32 " pages",
                     w->meta.id, w->n, w->meta.pages);
         return ERR_OK;
     }
-    e = start_anew(w, why);
+    e = incoming_start_anew(w, why);
     if (e) incoming_remove(w->store);
     return e;
 }
@@ -217,7 +218,7 @@ enum err snapshot_begin_incoming(struct snapshot_store *s, struct snapshot_write
     enum err e = writer_new(s, out, WRITER_INCOMING, m, why);
 
     if (e) return e;
-    e = begin(*out, why);
+    e = incoming_begin(*out, why);
     *have = (*out)->n;
     if (e) {
         writer_free(*out);

@@ -34,11 +34,11 @@ enum {
 /* --- ids and names (meta.c) --------------------------------------------------------- */
 
 /* An id at the front of text: what follows it, or NULL if there is none. */
-const char *id_parse(const char *text, uint64_t *term, uint64_t *index);
+const char *meta_id_parse(const char *text, uint64_t *term, uint64_t *index);
 /* m->id is one, of m's term and index. */
-bool id_fits(const struct snapshot_meta *m);
+bool meta_id_fits(const struct snapshot_meta *m);
 /* A generation at the front of text: what follows it, or NULL. */
-const char *sums_parse(const char *text);
+const char *meta_sums_parse(const char *text);
 
 /* --- the manifest (manifest.c) ------------------------------------------------------ */
 
@@ -88,13 +88,13 @@ struct layer {
 };
 
 /* Where the page at position pos (0-based) of a delta is in its file. */
-uint64_t delta_offset(uint32_t pos);
-uint64_t delta_bytes(uint32_t n); /* length of the file */
-uint64_t sums_bytes(uint32_t pages);
+uint64_t layer_delta_offset(uint32_t pos);
+uint64_t layer_delta_bytes(uint32_t n); /* length of the file */
+uint64_t layer_sums_bytes(uint32_t pages);
 
-void delta_name(char out[FILE_NAME_MAX], const char *id);
-void base_name(char out[FILE_NAME_MAX], const char *id);
-void sums_name(char out[FILE_NAME_MAX], const char *id, uint64_t generation);
+void layer_delta_name(char out[FILE_NAME_MAX], const char *id);
+void layer_base_name(char out[FILE_NAME_MAX], const char *id);
+void layer_sums_name(char out[FILE_NAME_MAX], const char *id, uint64_t generation);
 
 /* One reference, or NULL.  dir is borrowed. */
 struct layer *layer_new(struct io *io, const char *dir, const char *id);
@@ -113,21 +113,22 @@ MUST_USE enum err layer_load_sums(struct layer *l, struct why *why);
 MUST_USE enum err layer_count_sums(struct layer *l, struct why *why);
 
 /* Head and index into f, whose pages are there already; *sum: for the manifest. */
-MUST_USE enum err delta_finish(struct io *io, struct io_file *f, const char *id,
-                               uint32_t pages, uint32_t n, const uint32_t *numbers,
-                               const uint32_t *sums, uint32_t *sum, struct why *why);
+MUST_USE enum err layer_delta_finish(struct io *io, struct io_file *f, const char *id,
+                                     uint32_t pages, uint32_t n, const uint32_t *numbers,
+                                     const uint32_t *sums, uint32_t *sum,
+                                     struct why *why);
 /* Make, write and sync a sums file; *out is the caller's to close, also on failure. */
-MUST_USE enum err sums_write(struct io *io, const char *path, uint32_t pages,
-                             const uint32_t *sums, uint32_t *sum, struct io_file **out,
-                             struct why *why);
+MUST_USE enum err layer_sums_write(struct io *io, const char *path, uint32_t pages,
+                                   const uint32_t *sums, uint32_t *sum,
+                                   struct io_file **out, struct why *why);
 
 /* Pure: a delta's head.  n and pages are what it says, not yet compared with anything. */
 struct delta_head {
     uint32_t pages, n, index_sum, sum; /* sum: for the manifest */
     char id[SNAPSHOT_ID_MAX];
 };
-MUST_USE enum err delta_head_decode(struct delta_head *h, const uint8_t *data, size_t len,
-                                    struct why *why);
+MUST_USE enum err layer_delta_head_decode(struct delta_head *h, const uint8_t *data,
+                                          size_t len, struct why *why);
 
 /* --- the store (store.c) ------------------------------------------------------------ */
 
@@ -170,11 +171,11 @@ struct snapshot_store {
 void store_path(const struct snapshot_store *s, char out[PATH_BYTES], const char *name);
 void store_unlink(struct snapshot_store *s, const char *name); /* errors do not matter */
 
-struct state *state_ref(struct state *st);
-void state_unref(struct state *st);
+struct state *store_state_ref(struct state *st);
+void store_state_unref(struct state *st);
 struct state *store_state(struct snapshot_store *s); /* a new reference */
 /* As st, with its layers 0 .. n-1 and room for one more; NULL when out of memory. */
-struct state *state_clone(const struct state *st, uint32_t n);
+struct state *store_state_clone(const struct state *st, uint32_t n);
 
 /* The damage that was found at the opening, if no whole image has come since. */
 MUST_USE enum err store_check(struct snapshot_store *s, struct why *why);
@@ -220,7 +221,7 @@ struct place {
 MUST_USE enum err merge_find(struct merge *m, uint32_t page, struct place *out,
                              struct why *why);
 /* Its CRC.  The base's sums have been loaded. */
-uint32_t place_sum(const struct place *p);
+uint32_t merge_place_sum(const struct place *p);
 /* n pages from first on, each compared with its CRC. */
 MUST_USE enum err merge_read(struct merge *m, uint32_t first, uint32_t n, void *out,
                              struct why *why);

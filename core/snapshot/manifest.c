@@ -22,7 +22,7 @@ static const char magic[8] = {'R', 'Q', 'S', 'N', 'A', 'P', 'S', '\n'};
 
 enum { MANIFEST_VERSION = 1, LAYER_LEAST = 18 /* bytes of one in the manifest */ };
 
-static void add32(struct buf *b, uint32_t v)
+static void manifest_add32(struct buf *b, uint32_t v)
 {
     uint8_t p[4];
 
@@ -30,7 +30,7 @@ static void add32(struct buf *b, uint32_t v)
     buf_append(b, p, sizeof p);
 }
 
-static void add_id(struct buf *b, const char *id)
+static void manifest_add_id(struct buf *b, const char *id)
 {
     size_t len = strlen(id);
 
@@ -45,29 +45,29 @@ struct blob *manifest_encode(const struct manifest *m)
 
     buf_init(&b, 0);
     buf_append(&b, magic, sizeof magic);
-    add32(&b, MANIFEST_VERSION);
-    add32(&b, m->n);
-    add32(&b, m->folding);
-    add32(&b, (uint32_t)m->generation);
-    add32(&b, (uint32_t)(m->generation >> 32));
-    add_id(&b, m->base);
+    manifest_add32(&b, MANIFEST_VERSION);
+    manifest_add32(&b, m->n);
+    manifest_add32(&b, m->folding);
+    manifest_add32(&b, (uint32_t)m->generation);
+    manifest_add32(&b, (uint32_t)(m->generation >> 32));
+    manifest_add_id(&b, m->base);
     for (uint32_t i = 0; i < m->n; i++) {
-        add_id(&b, m->layers[i].id);
-        add32(&b, m->layers[i].pages);
-        add32(&b, m->layers[i].n);
-        add32(&b, m->layers[i].sum);
+        manifest_add_id(&b, m->layers[i].id);
+        manifest_add32(&b, m->layers[i].pages);
+        manifest_add32(&b, m->layers[i].n);
+        manifest_add32(&b, m->layers[i].sum);
     }
-    add32(&b, m->meta_len);
+    manifest_add32(&b, m->meta_len);
     buf_append(&b, m->meta, m->meta_len);
-    add32(&b, m->marker_len);
+    manifest_add32(&b, m->marker_len);
     buf_append(&b, m->marker, m->marker_len);
-    if (!buf_error(&b)) add32(&b, crc32c(0, b.data, b.len));
+    if (!buf_error(&b)) manifest_add32(&b, crc32c(0, b.data, b.len));
     if (!buf_error(&b)) out = blob_copy(b.data, b.len);
     buf_fini(&b);
     return out;
 }
 
-static bool read_id(struct reader *r, char out[SNAPSHOT_ID_MAX], bool may_lack)
+static bool manifest_read_id(struct reader *r, char out[SNAPSHOT_ID_MAX], bool may_lack)
 {
     size_t len = read_u8(r);
     const uint8_t *p = len < SNAPSHOT_ID_MAX ? read_bytes(r, len) : NULL;
@@ -78,16 +78,16 @@ static bool read_id(struct reader *r, char out[SNAPSHOT_ID_MAX], bool may_lack)
     memcpy(out, p, len);
     out[len] = '\0';
     if (len == 0) return may_lack;
-    end = id_parse(out, &term, &index);
+    end = meta_id_parse(out, &term, &index);
     return end == out + len;
 }
 
-static bool read_layers(struct manifest *m, struct reader *r)
+static bool manifest_read_layers(struct manifest *m, struct reader *r)
 {
     for (uint32_t i = 0; i < m->n; i++) {
         struct manifest_layer *l = &m->layers[i];
 
-        if (!read_id(r, l->id, false)) return false;
+        if (!manifest_read_id(r, l->id, false)) return false;
         l->pages = read_le32(r);
         l->n = read_le32(r);
         l->sum = read_le32(r);
@@ -96,7 +96,7 @@ static bool read_layers(struct manifest *m, struct reader *r)
     return !r->failed;
 }
 
-static bool read_rest(struct manifest *m, struct reader *r)
+static bool manifest_read_rest(struct manifest *m, struct reader *r)
 {
     m->meta_len = read_le32(r);
     m->meta = read_bytes(r, m->meta_len);
@@ -124,12 +124,12 @@ enum err manifest_decode(struct manifest *m, const void *data, size_t len,
     m->n = read_le32(&r);
     m->folding = read_le32(&r);
     m->generation = read_le64(&r);
-    if (!read_id(&r, m->base, m->n == 0)) goto malformed;
+    if (!manifest_read_id(&r, m->base, m->n == 0)) goto malformed;
     if (m->n > LAYERS_MAX || m->n > reader_left(&r) / LAYER_LEAST) goto malformed;
     if (m->folding > 0 && m->folding >= m->n) goto malformed;
     m->layers = calloc(m->n > 0 ? m->n : 1, sizeof *m->layers);
     if (m->layers == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-    if (!read_layers(m, &r) || !read_rest(m, &r)) goto malformed;
+    if (!manifest_read_layers(m, &r) || !manifest_read_rest(m, &r)) goto malformed;
     return ERR_OK;
 malformed:
     manifest_fini(m);

@@ -40,7 +40,7 @@ void merge_fini(struct merge *m)
 
 /* Position of the first of its pages that is not below page.  Mostly that is where the
  * last search ended, or the next one. */
-static uint32_t seek(const struct layer *l, uint32_t *at, uint32_t page)
+static uint32_t merge_seek(const struct layer *l, uint32_t *at, uint32_t page)
 {
     uint32_t low = 0, high = l->n;
 
@@ -69,7 +69,7 @@ enum err merge_find(struct merge *m, uint32_t page, struct place *out, struct wh
 
     for (uint32_t i = st->n; i-- > 1 && page <= m->cut[i];) {
         const struct layer *l = st->layers[i];
-        uint32_t pos = seek(l, &m->at[i], page);
+        uint32_t pos = merge_seek(l, &m->at[i], page);
 
         if (pos < l->n && l->numbers[pos] == page) {
             *out = (struct place){l, pos};
@@ -89,19 +89,19 @@ enum err merge_find(struct merge *m, uint32_t page, struct place *out, struct wh
 
 static const uint8_t zeros[SNAPSHOT_PAGE];
 
-uint32_t place_sum(const struct place *p)
+uint32_t merge_place_sum(const struct place *p)
 {
     if (p->layer == NULL) return crc32c(0, zeros, sizeof zeros);
     return atomic_load_explicit(&p->layer->sums, memory_order_acquire)[p->pos];
 }
 
 /* The pages of a run are neighbours in the database and in the file. */
-static enum err run_read(const struct place *p, uint32_t first, uint32_t n, uint8_t *out,
-                         struct why *why)
+static enum err merge_run_read(const struct place *p, uint32_t first, uint32_t n,
+                               uint8_t *out, struct why *why)
 {
     const struct layer *l = p->layer;
-    uint64_t at =
-        l->numbers != NULL ? delta_offset(p->pos) : (uint64_t)p->pos * SNAPSHOT_PAGE;
+    uint64_t at = l->numbers != NULL ? layer_delta_offset(p->pos)
+                                     : (uint64_t)p->pos * SNAPSHOT_PAGE;
     const uint32_t *sums = atomic_load_explicit(&l->sums, memory_order_acquire) + p->pos;
     size_t got;
     enum err e = l->io->ops->read(l->file, at, out, (size_t)n * SNAPSHOT_PAGE, &got, why);
@@ -134,7 +134,7 @@ enum err merge_read(struct merge *m, uint32_t first, uint32_t n, void *out,
         if (start.layer == NULL)
             memset(to, 0, SNAPSHOT_PAGE);
         else
-            e = run_read(&start, first, run, to, why);
+            e = merge_run_read(&start, first, run, to, why);
         first += run;
         n -= run;
         to += (size_t)run * SNAPSHOT_PAGE;
@@ -149,7 +149,7 @@ uint32_t merge_next_changed(struct merge *m, uint32_t page)
 
     for (uint32_t i = 1; i < m->state->n; i++) {
         const struct layer *l = m->state->layers[i];
-        uint32_t pos = seek(l, &m->at[i], page);
+        uint32_t pos = merge_seek(l, &m->at[i], page);
 
         if (pos == l->n || l->numbers[pos] > m->cut[i]) continue;
         if (best == 0 || l->numbers[pos] < best) best = l->numbers[pos];

@@ -58,7 +58,7 @@ enum err snapshot_meta_copy(struct snapshot_meta *to, const struct snapshot_meta
 /* --- ids ---------------------------------------------------------------------------- */
 
 /* A decimal number as printf() writes it.  What follows, or NULL. */
-static const char *number(const char *p, uint64_t *out)
+static const char *meta_number(const char *p, uint64_t *out)
 {
     uint64_t v = 0;
 
@@ -71,38 +71,38 @@ static const char *number(const char *p, uint64_t *out)
     return p;
 }
 
-const char *id_parse(const char *text, uint64_t *term, uint64_t *index)
+const char *meta_id_parse(const char *text, uint64_t *term, uint64_t *index)
 {
     uint64_t ms;
-    const char *p = number(text, term);
+    const char *p = meta_number(text, term);
 
     if (p != NULL && *p++ == '-')
-        p = number(p, index);
+        p = meta_number(p, index);
     else
         return NULL;
     if (p == NULL || *p++ != '-') return NULL;
-    p = number(p, &ms);
+    p = meta_number(p, &ms);
     return p != NULL && p - text < SNAPSHOT_ID_MAX ? p : NULL;
 }
 
-bool id_fits(const struct snapshot_meta *m)
+bool meta_id_fits(const struct snapshot_meta *m)
 {
     uint64_t term, index;
-    const char *end = id_parse(m->id, &term, &index);
+    const char *end = meta_id_parse(m->id, &term, &index);
 
     return end != NULL && *end == '\0' && term == m->term && index == m->index;
 }
 
-const char *sums_parse(const char *text)
+const char *meta_sums_parse(const char *text)
 {
     uint64_t generation;
 
-    return number(text, &generation);
+    return meta_number(text, &generation);
 }
 
 /* --- bytes -------------------------------------------------------------------------- */
 
-static void add64(struct buf *b, uint64_t v)
+static void meta_add64(struct buf *b, uint64_t v)
 {
     uint8_t p[8];
 
@@ -110,7 +110,7 @@ static void add64(struct buf *b, uint64_t v)
     buf_append(b, p, sizeof p);
 }
 
-static void add32(struct buf *b, uint32_t v)
+static void meta_add32(struct buf *b, uint32_t v)
 {
     uint8_t p[4];
 
@@ -118,31 +118,31 @@ static void add32(struct buf *b, uint32_t v)
     buf_append(b, p, sizeof p);
 }
 
-static void encode(struct buf *b, const struct snapshot_meta *m,
-                   const struct blob *config)
+static void meta_encode(struct buf *b, const struct snapshot_meta *m,
+                        const struct blob *config)
 {
     size_t id_len = strnlen(m->id, sizeof m->id - 1);
 
     buf_append(b, magic, sizeof magic);
-    add32(b, META_VERSION);
-    add64(b, m->index);
-    add64(b, m->term);
-    add64(b, m->time_ns);
-    add64(b, m->effect_hash);
-    add64(b, m->changed_index);
-    add64(b, m->cluster_id);
-    add32(b, m->pages);
+    meta_add32(b, META_VERSION);
+    meta_add64(b, m->index);
+    meta_add64(b, m->term);
+    meta_add64(b, m->time_ns);
+    meta_add64(b, m->effect_hash);
+    meta_add64(b, m->changed_index);
+    meta_add64(b, m->cluster_id);
+    meta_add32(b, m->pages);
     buf_append_u8(b, (uint8_t)id_len);
     buf_append(b, m->id, id_len);
-    add32(b, m->state_len);
+    meta_add32(b, m->state_len);
     buf_append(b, m->state, m->state_len);
     buf_append_u8(b, m->extra != NULL);
-    add32(b, m->extra != NULL ? m->extra->len : 0);
+    meta_add32(b, m->extra != NULL ? m->extra->len : 0);
     if (m->extra != NULL) buf_append(b, m->extra->data, m->extra->len);
-    add32(b, config->len);
+    meta_add32(b, config->len);
     buf_append(b, config->data, config->len);
-    add64(b, m->config.index);
-    if (!buf_error(b)) add32(b, crc32c(0, b->data, b->len));
+    meta_add64(b, m->config.index);
+    if (!buf_error(b)) meta_add32(b, crc32c(0, b->data, b->len));
 }
 
 struct blob *snapshot_meta_encode(const struct snapshot_meta *m)
@@ -155,7 +155,7 @@ struct blob *snapshot_meta_encode(const struct snapshot_meta *m)
     config = raft_config_encode(&m->config);
     if (config == NULL) return NULL;
     buf_init(&b, 0);
-    encode(&b, m, config);
+    meta_encode(&b, m, config);
     if (!buf_error(&b)) out = blob_copy(b.data, b.len);
     buf_fini(&b);
     blob_unref(config);
@@ -163,8 +163,9 @@ struct blob *snapshot_meta_encode(const struct snapshot_meta *m)
 }
 
 /* Fields of r into m, which is empty.  *config: borrowed from r. */
-static bool read_fields(struct snapshot_meta *m, struct reader *r, const uint8_t **config,
-                        uint32_t *config_len, const uint8_t **extra, uint32_t *extra_len)
+static bool meta_read_fields(struct snapshot_meta *m, struct reader *r,
+                             const uint8_t **config, uint32_t *config_len,
+                             const uint8_t **extra, uint32_t *extra_len)
 {
     const uint8_t *p;
     uint32_t n;
@@ -181,7 +182,7 @@ static bool read_fields(struct snapshot_meta *m, struct reader *r, const uint8_t
     p = read_bytes(r, n);
     if (p == NULL || n >= sizeof m->id) return false;
     memcpy(m->id, p, n);
-    if (n > 0 && (strlen(m->id) != n || !id_fits(m))) return false;
+    if (n > 0 && (strlen(m->id) != n || !meta_id_fits(m))) return false;
     m->state_len = read_le32(r);
     if (m->state_len > SNAPSHOT_STATE_MAX) return false;
     p = read_bytes(r, m->state_len);
@@ -218,7 +219,7 @@ enum err snapshot_meta_decode(struct snapshot_meta *m, const void *data, size_t 
     snapshot_meta_init(&got);
     reader_init(&r, bytes + sizeof magic + 4, len - sizeof magic - 8);
     if (get_le32(bytes + 8) == 0 ||
-        !read_fields(&got, &r, &config, &config_len, &extra, &extra_len))
+        !meta_read_fields(&got, &r, &config, &config_len, &extra, &extra_len))
         return why_set(why, ERR_CORRUPT, "the snapshot's description is malformed");
     if (get_le32(bytes + 8) == 1) got.effect_hash = 0;
     if (extra != NULL) {

@@ -13,23 +13,23 @@ struct snapshot_reader {
 };
 
 /* From here on nothing is folded. */
-static struct state *pin(struct snapshot_store *s)
+static struct state *reader_pin(struct snapshot_store *s)
 {
     struct state *st;
 
     pthread_mutex_lock(&s->lock);
     s->readers++;
-    st = state_ref(s->state);
+    st = store_state_ref(s->state);
     pthread_mutex_unlock(&s->lock);
     return st;
 }
 
-static void unpin(struct snapshot_store *s, struct state *st)
+static void reader_unpin(struct snapshot_store *s, struct state *st)
 {
     pthread_mutex_lock(&s->lock);
     s->readers--;
     pthread_mutex_unlock(&s->lock);
-    state_unref(st);
+    store_state_unref(st);
 }
 
 enum err snapshot_reader_open(struct snapshot_store *s, struct snapshot_reader **out,
@@ -41,7 +41,7 @@ enum err snapshot_reader_open(struct snapshot_store *s, struct snapshot_reader *
     *out = NULL;
     if (r == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     r->store = s;
-    r->state = pin(s);
+    r->state = reader_pin(s);
     if (r->state->n == 0) e = why_set(why, ERR_NOT_FOUND, "there is no snapshot");
     if (!e) e = store_check(s, why);
     if (!e) e = layer_load_sums(r->state->layers[0], why);
@@ -56,7 +56,7 @@ enum err snapshot_reader_open(struct snapshot_store *s, struct snapshot_reader *
 
 enum err snapshot_count_sums(struct snapshot_store *s, struct why *why)
 {
-    struct state *st = pin(s);
+    struct state *st = reader_pin(s);
     enum err e;
 
     /* The base is opened last, and of its files that of the sums. */
@@ -69,7 +69,7 @@ enum err snapshot_count_sums(struct snapshot_store *s, struct why *why)
         s->damage.code = ERR_OK;
         pthread_mutex_unlock(&s->lock);
     }
-    unpin(s, st);
+    reader_unpin(s, st);
     return e;
 }
 
@@ -97,7 +97,7 @@ bool snapshot_sum(struct snapshot_reader *r, uint32_t page, uint32_t *out)
 
     if (page == 0 || page > r->state->meta.pages) return false;
     if (merge_find(&r->merge, page, &p, NULL) || p.layer == NULL) return false;
-    *out = place_sum(&p);
+    *out = merge_place_sum(&p);
     return true;
 }
 
@@ -108,11 +108,11 @@ bool snapshot_same_page(const struct snapshot_reader *r, uint32_t page, const vo
 
     if (page == 0 || page > r->state->meta.pages) return false;
     if (merge_find(&m, page, &p, NULL)) return false;
-    return crc32c(0, data, SNAPSHOT_PAGE) == place_sum(&p);
+    return crc32c(0, data, SNAPSHOT_PAGE) == merge_place_sum(&p);
 }
 
 /* The same files once more, from disk. */
-static enum err look_at_layer(const struct layer *l, struct why *why)
+static enum err reader_look_at_layer(const struct layer *l, struct why *why)
 {
     struct layer *again = layer_new(l->io, l->dir, l->id);
     enum err e;
@@ -135,15 +135,16 @@ static enum err look_at_layer(const struct layer *l, struct why *why)
 
 enum err snapshot_look(struct snapshot_store *s, struct why *why)
 {
-    struct state *st = pin(s), *now;
+    struct state *st = reader_pin(s), *now;
     struct why local = {0};
     enum err e = ERR_OK;
 
-    for (uint32_t i = 0; i < st->n && !e; i++) e = look_at_layer(st->layers[i], &local);
+    for (uint32_t i = 0; i < st->n && !e; i++)
+        e = reader_look_at_layer(st->layers[i], &local);
     now = store_state(s);
     if (now != st) e = ERR_OK; /* its files need not have their names any more */
-    state_unref(now);
-    unpin(s, st);
+    store_state_unref(now);
+    reader_unpin(s, st);
     if (e && why) *why = local;
     return e ? e : store_look_at_manifest(s, why);
 }
@@ -152,6 +153,6 @@ void snapshot_reader_close(struct snapshot_reader *r)
 {
     if (r == NULL) return;
     merge_fini(&r->merge);
-    unpin(r->store, r->state);
+    reader_unpin(r->store, r->state);
     free(r);
 }

@@ -27,7 +27,7 @@ void store_unlink(struct snapshot_store *s, const char *name)
 
 /* --- states ------------------------------------------------------------------------- */
 
-static struct state *state_new(uint32_t room)
+static struct state *store_state_new(uint32_t room)
 {
     struct state *st = calloc(1, sizeof *st);
 
@@ -42,13 +42,13 @@ static struct state *state_new(uint32_t room)
     return st;
 }
 
-struct state *state_ref(struct state *st)
+struct state *store_state_ref(struct state *st)
 {
     atomic_fetch_add_explicit(&st->refs, 1, memory_order_relaxed);
     return st;
 }
 
-void state_unref(struct state *st)
+void store_state_unref(struct state *st)
 {
     if (st == NULL) return;
     if (atomic_fetch_sub_explicit(&st->refs, 1, memory_order_acq_rel) != 1) return;
@@ -64,18 +64,18 @@ struct state *store_state(struct snapshot_store *s)
     struct state *st;
 
     pthread_mutex_lock(&s->lock);
-    st = state_ref(s->state);
+    st = store_state_ref(s->state);
     pthread_mutex_unlock(&s->lock);
     return st;
 }
 
-struct state *state_clone(const struct state *st, uint32_t n)
+struct state *store_state_clone(const struct state *st, uint32_t n)
 {
-    struct state *out = state_new(n + 1);
+    struct state *out = store_state_new(n + 1);
 
     if (out == NULL) return NULL;
     if (snapshot_meta_copy(&out->meta, &st->meta) != ERR_OK) {
-        state_unref(out);
+        store_state_unref(out);
         return NULL;
     }
     memcpy(out->base, st->base, sizeof out->base);
@@ -88,7 +88,7 @@ struct state *state_clone(const struct state *st, uint32_t n)
     return out;
 }
 
-static bool has_name(const struct state *st, const char *name)
+static bool store_has_name(const struct state *st, const char *name)
 {
     for (uint32_t i = 0; i < st->n; i++)
         if (strcmp(st->layers[i]->name, name) == 0 ||
@@ -99,7 +99,7 @@ static bool has_name(const struct state *st, const char *name)
 
 /* --- the manifest on disk ----------------------------------------------------------- */
 
-static struct blob *state_encode(const struct state *st)
+static struct blob *store_state_encode(const struct state *st)
 {
     struct manifest m = {.generation = st->generation,
                          .folding = st->folding,
@@ -127,7 +127,8 @@ static struct blob *state_encode(const struct state *st)
 }
 
 /* Under its temporary name, synced. */
-static enum err write_new(struct snapshot_store *s, const struct blob *b, struct why *why)
+static enum err store_write_new(struct snapshot_store *s, const struct blob *b,
+                                struct why *why)
 {
     struct io_file *f = NULL;
     char path[PATH_BYTES];
@@ -144,10 +145,10 @@ static enum err write_new(struct snapshot_store *s, const struct blob *b, struct
 }
 
 /* *unsure: it has, or may have, its name, but not surely for good. */
-static enum err write_manifest(struct snapshot_store *s, const struct state *st,
-                               bool *unsure, struct why *why)
+static enum err store_write_manifest(struct snapshot_store *s, const struct state *st,
+                                     bool *unsure, struct why *why)
 {
-    struct blob *b = state_encode(st);
+    struct blob *b = store_state_encode(st);
     char from[PATH_BYTES], to[PATH_BYTES];
     enum err e;
 
@@ -157,7 +158,7 @@ static enum err write_manifest(struct snapshot_store *s, const struct state *st,
         blob_unref(b);
         return why_set(why, ERR_TOO_BIG, "the manifest of the snapshots is too long");
     }
-    e = write_new(s, b, why);
+    e = store_write_new(s, b, why);
     blob_unref(b);
     if (e) return e;
     store_path(s, from, MANIFEST_NEW);
@@ -170,18 +171,18 @@ static enum err write_manifest(struct snapshot_store *s, const struct state *st,
     return e;
 }
 
-static void remove_unlisted(struct snapshot_store *s, const struct state *old,
-                            const struct state *now)
+static void store_remove_unlisted(struct snapshot_store *s, const struct state *old,
+                                  const struct state *now)
 {
     for (uint32_t i = 0; i < old->n; i++) {
         const struct layer *l = old->layers[i];
 
-        if (!has_name(now, l->name)) store_unlink(s, l->name);
-        if (l->sums_name[0] != '\0' && !has_name(now, l->sums_name))
+        if (!store_has_name(now, l->name)) store_unlink(s, l->name);
+        if (l->sums_name[0] != '\0' && !store_has_name(now, l->sums_name))
             store_unlink(s, l->sums_name);
     }
     for (size_t i = 0; i < s->n_doomed; i++)
-        if (!has_name(now, s->doomed[i])) store_unlink(s, s->doomed[i]);
+        if (!store_has_name(now, s->doomed[i])) store_unlink(s, s->doomed[i]);
     free(s->doomed);
     s->doomed = NULL;
     s->n_doomed = 0;
@@ -191,11 +192,11 @@ enum err store_publish(struct snapshot_store *s, struct state *st, bool *unsure,
                        struct why *why)
 {
     struct state *old;
-    enum err e = write_manifest(s, st, unsure, why);
+    enum err e = store_write_manifest(s, st, unsure, why);
 
     if (e) {
         s->unsure |= *unsure;
-        state_unref(st);
+        store_state_unref(st);
         return e;
     }
     s->unsure = false;
@@ -203,8 +204,8 @@ enum err store_publish(struct snapshot_store *s, struct state *st, bool *unsure,
     old = s->state;
     s->state = st;
     pthread_mutex_unlock(&s->lock);
-    remove_unlisted(s, old, st);
-    state_unref(old);
+    store_remove_unlisted(s, old, st);
+    store_state_unref(old);
     return ERR_OK;
 }
 
@@ -226,14 +227,14 @@ void store_doom(struct snapshot_store *s, const char *name, bool unsure)
 }
 
 /* The manifest on disk may be that of a step that failed: put the current one there. */
-static enum err settle(struct snapshot_store *s, struct why *why)
+static enum err store_settle(struct snapshot_store *s, struct why *why)
 {
     enum err e = ERR_OK;
     bool unsure;
 
     pthread_mutex_lock(&s->disk);
     if (s->unsure) {
-        struct state *st = state_clone(s->state, s->state->n);
+        struct state *st = store_state_clone(s->state, s->state->n);
 
         e = st != NULL ? store_publish(s, st, &unsure, why)
                        : why_set(why, ERR_NOMEM, "out of memory");
@@ -253,7 +254,7 @@ enum err store_begin_writing(struct snapshot_store *s, bool no_readers, struct w
     if (!busy) s->writing = true;
     pthread_mutex_unlock(&s->lock);
     if (busy) return why_set(why, ERR_BUSY, "the snapshots are in use");
-    e = settle(s, why);
+    e = store_settle(s, why);
     if (e) store_end_writing(s);
     return e;
 }
@@ -270,21 +271,21 @@ void store_end_writing(struct snapshot_store *s)
 /* What a name in our directory stands for. */
 enum kind { KIND_FOREIGN, KIND_OLD, KIND_PART, KIND_DATA };
 
-static enum kind kind_of(const char *name)
+static enum kind store_kind_of(const char *name)
 {
     uint64_t term, index;
     const char *p;
 
     if (strcmp(name, MANIFEST_NEW) == 0) return KIND_PART;
     if (strncmp(name, "base-", 5) == 0) {
-        p = id_parse(name + 5, &term, &index);
+        p = meta_id_parse(name + 5, &term, &index);
         if (p == NULL) return KIND_FOREIGN;
         if (strcmp(p, ".sqlite") == 0) return KIND_DATA;
         if (strncmp(p, ".sums-", 6) != 0) return KIND_FOREIGN;
-        p = sums_parse(p + 6);
+        p = meta_sums_parse(p + 6);
         return p != NULL && *p == '\0' ? KIND_DATA : KIND_FOREIGN;
     }
-    p = id_parse(name, &term, &index);
+    p = meta_id_parse(name, &term, &index);
     if (p == NULL) return KIND_FOREIGN;
     if (*p == '\0') return KIND_OLD;
     return strcmp(p, ".delta") == 0 ? KIND_DATA : KIND_FOREIGN;
@@ -299,9 +300,9 @@ struct scan {
     bool failed;
 };
 
-static void scan_name(const char *name, void *arg)
+static void store_scan_name(const char *name, void *arg)
 {
-    enum kind kind = kind_of(name);
+    enum kind kind = store_kind_of(name);
     struct scan *sc = arg;
 
     if (kind == KIND_FOREIGN || strlen(name) >= FILE_NAME_MAX || sc->failed) return;
@@ -319,8 +320,8 @@ static void scan_name(const char *name, void *arg)
 }
 
 /* Builds before this format kept each whole image in a directory of its own. */
-static enum err refuse_old(struct snapshot_store *s, const struct scan *sc,
-                           struct why *why)
+static enum err store_refuse_old(struct snapshot_store *s, const struct scan *sc,
+                                 struct why *why)
 {
     for (size_t i = 0; i < sc->n; i++) {
         char path[PATH_BYTES];
@@ -342,8 +343,8 @@ static enum err refuse_old(struct snapshot_store *s, const struct scan *sc,
 }
 
 /* *out: the caller's to free, NULL if there is no manifest. */
-static enum err read_manifest(struct snapshot_store *s, uint8_t **out, size_t *len,
-                              struct why *why)
+static enum err store_read_manifest(struct snapshot_store *s, uint8_t **out, size_t *len,
+                                    struct why *why)
 {
     struct io_file *f = NULL;
     char path[PATH_BYTES];
@@ -380,7 +381,7 @@ enum err store_look_at_manifest(struct snapshot_store *s, struct why *why)
     enum err e;
 
     pthread_mutex_lock(&s->disk); /* so the state stays, too */
-    e = read_manifest(s, &bytes, &len, &cause);
+    e = store_read_manifest(s, &bytes, &len, &cause);
     if (!e && bytes == NULL) e = why_set(&cause, ERR_CORRUPT, "it has vanished");
     if (!e) {
         e = manifest_decode(&m, bytes, len, &cause);
@@ -389,7 +390,7 @@ enum err store_look_at_manifest(struct snapshot_store *s, struct why *why)
     if (e && e != ERR_NOMEM) {
         logger_warn(s->logger, "snapshot-store",
                     "%s/" MANIFEST ": %s: it is written again", s->dir, cause.text);
-        e = write_manifest(s, s->state, &unsure, why);
+        e = store_write_manifest(s, s->state, &unsure, why);
         s->unsure |= unsure;
     }
     pthread_mutex_unlock(&s->disk);
@@ -410,8 +411,8 @@ enum err store_check(struct snapshot_store *s, struct why *why)
 
 /* The files that st's layers need, st->layers[i] being from m->layers[i].  ERR_CORRUPT:
  * they all have their names. */
-static enum err open_layers(struct snapshot_store *s, struct state *st,
-                            const struct manifest *m, struct why *why)
+static enum err store_open_layers(struct snapshot_store *s, struct state *st,
+                                  const struct manifest *m, struct why *why)
 {
     uint32_t least = UINT32_MAX;
     enum err e = ERR_OK;
@@ -425,18 +426,19 @@ static enum err open_layers(struct snapshot_store *s, struct state *st,
         l->n = m->layers[i].n;
         l->sum = m->layers[i].sum;
         if (l->pages < least) least = l->pages;
-        if (i > 0) delta_name(l->name, l->id);
+        if (i > 0) layer_delta_name(l->name, l->id);
     }
     if (m->n == 0) return ERR_OK;
-    base_name(st->layers[0]->name, m->base);
-    sums_name(st->layers[0]->sums_name, m->base, m->generation);
+    layer_base_name(st->layers[0]->name, m->base);
+    layer_sums_name(st->layers[0]->sums_name, m->base, m->generation);
     for (uint32_t i = 1; i < m->n && !e; i++) e = layer_open_delta(st->layers[i], why);
     if (e) return e;
     return layer_open_base(st->layers[0], m->folding > 0 ? least : st->layers[0]->pages,
                            m->folding > 0, why);
 }
 
-static enum err load_meta(struct state *st, const struct manifest *m, struct why *why)
+static enum err store_load_meta(struct state *st, const struct manifest *m,
+                                struct why *why)
 {
     enum err e;
 
@@ -451,8 +453,8 @@ static enum err load_meta(struct state *st, const struct manifest *m, struct why
     return ERR_OK;
 }
 
-static enum err load(struct snapshot_store *s, const uint8_t *bytes, size_t len,
-                     struct why *why)
+static enum err store_load(struct snapshot_store *s, const uint8_t *bytes, size_t len,
+                           struct why *why)
 {
     struct manifest m;
     struct why local = {0};
@@ -460,7 +462,7 @@ static enum err load(struct snapshot_store *s, const uint8_t *bytes, size_t len,
     enum err e = manifest_decode(&m, bytes, len, &local);
 
     if (e) goto fail;
-    st = state_new(m.n + 1);
+    st = store_state_new(m.n + 1);
     if (st == NULL) {
         manifest_fini(&m);
         return why_set(why, ERR_NOMEM, "out of memory");
@@ -471,9 +473,9 @@ static enum err load(struct snapshot_store *s, const uint8_t *bytes, size_t len,
     st->marker_len = m.marker_len;
     memcpy(st->marker, m.marker, m.marker_len);
     s->state = st;
-    e = load_meta(st, &m, &local);
+    e = store_load_meta(st, &m, &local);
     if (!e) {
-        e = open_layers(s, st, &m, &local);
+        e = store_open_layers(s, st, &m, &local);
         manifest_fini(&m);
         if (e == ERR_CORRUPT)
             s->damage = local;
@@ -501,8 +503,8 @@ enum err store_open_whole(struct snapshot_store *s, struct io_file **out,
 
 /* From now on there is a manifest whenever there is anything else, so that it cannot get
  * lost and the rest be taken for what a crash left. */
-static enum err start_empty(struct snapshot_store *s, const struct scan *sc,
-                            struct why *why)
+static enum err store_start_empty(struct snapshot_store *s, const struct scan *sc,
+                                  struct why *why)
 {
     bool unsure;
     enum err e;
@@ -512,40 +514,40 @@ static enum err start_empty(struct snapshot_store *s, const struct scan *sc,
             return why_set(why, ERR_CORRUPT,
                            "%s/" MANIFEST " is missing, but %s is there: " REMEDY, s->dir,
                            sc->found[i].name);
-    s->state = state_new(1);
+    s->state = store_state_new(1);
     if (s->state == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-    e = write_manifest(s, s->state, &unsure, why);
+    e = store_write_manifest(s, s->state, &unsure, why);
     return e ? e : io_sync_parent(s->io, s->dir, why);
 }
 
-static void remove_leftovers(struct snapshot_store *s, const struct scan *sc)
+static void store_remove_leftovers(struct snapshot_store *s, const struct scan *sc)
 {
     for (size_t i = 0; i < sc->n; i++) {
         const char *name = sc->found[i].name;
 
-        if (sc->found[i].kind == KIND_OLD || has_name(s->state, name)) continue;
+        if (sc->found[i].kind == KIND_OLD || store_has_name(s->state, name)) continue;
         logger_debug(s->logger, "snapshot-store", "removed %s, left by a crash", name);
         store_unlink(s, name);
     }
 }
 
-static enum err open_dir(struct snapshot_store *s, struct scan *sc, struct why *why)
+static enum err store_open_dir(struct snapshot_store *s, struct scan *sc, struct why *why)
 {
     uint8_t *bytes = NULL;
     size_t len = 0;
     enum err e = s->io->ops->mkdir(s->io, s->dir, why);
 
-    if (!e) e = s->io->ops->list(s->io, s->dir, scan_name, sc, why);
+    if (!e) e = s->io->ops->list(s->io, s->dir, store_scan_name, sc, why);
     if (!e && sc->failed) e = why_set(why, ERR_NOMEM, "out of memory");
-    if (!e) e = refuse_old(s, sc, why);
-    if (!e) e = read_manifest(s, &bytes, &len, why);
+    if (!e) e = store_refuse_old(s, sc, why);
+    if (!e) e = store_read_manifest(s, &bytes, &len, why);
     if (e) return e;
-    e = bytes != NULL ? load(s, bytes, len, why) : start_empty(s, sc, why);
+    e = bytes != NULL ? store_load(s, bytes, len, why) : store_start_empty(s, sc, why);
     free(bytes);
     /* The manifest may have got its name just before the process died: what it does not
      * list may be needed again until that is durable. */
     if (!e && bytes != NULL) e = s->io->ops->sync_dir(s->io, s->dir, why);
-    if (!e) remove_leftovers(s, sc);
+    if (!e) store_remove_leftovers(s, sc);
     if (!e) incoming_look(s);
     return e;
 }
@@ -565,7 +567,7 @@ enum err snapshot_store_open(struct snapshot_store **out, struct io *io, const c
     pthread_mutex_init(&s->lock, NULL);
     if ((size_t)snprintf(s->dir, sizeof s->dir, "%s", dir) >= sizeof s->dir)
         e = why_set(why, ERR_INVALID, "the snapshot directory's path is too long");
-    if (!e) e = open_dir(s, &sc, why);
+    if (!e) e = store_open_dir(s, &sc, why);
     free(sc.found);
     if (e) {
         snapshot_store_close(s);
@@ -580,7 +582,7 @@ void snapshot_store_close(struct snapshot_store *s)
     if (s == NULL) return;
     CHECK(s->readers == 0);
     CHECK(!s->writing);
-    state_unref(s->state);
+    store_state_unref(s->state);
     free(s->doomed);
     pthread_mutex_destroy(&s->lock);
     pthread_mutex_destroy(&s->disk);
@@ -598,7 +600,7 @@ enum err snapshot_newest(struct snapshot_store *s, struct snapshot_meta *out)
         e = snapshot_meta_copy(out, &st->meta);
     else
         snapshot_meta_init(out);
-    state_unref(st);
+    store_state_unref(st);
     return e;
 }
 
@@ -607,21 +609,21 @@ void snapshot_stats(struct snapshot_store *s, struct snapshot_stats *out)
     struct state *st;
 
     pthread_mutex_lock(&s->lock);
-    st = state_ref(s->state);
+    st = store_state_ref(s->state);
     *out = s->counts;
     pthread_mutex_unlock(&s->lock);
     out->snapshots = st->n;
     out->deltas = st->n > 0 ? st->n - 1 : 0;
     for (uint32_t i = 1; i < st->n; i++)
-        out->delta_bytes += delta_bytes(st->layers[i]->n);
+        out->delta_bytes += layer_delta_bytes(st->layers[i]->n);
     out->bytes = out->delta_bytes;
     if (st->n > 0 && st->meta.pages > st->layers[0]->pages)
         out->fold_bytes =
             (uint64_t)(st->meta.pages - st->layers[0]->pages) * SNAPSHOT_PAGE;
     if (st->n > 0)
         out->bytes += (uint64_t)st->layers[0]->pages * SNAPSHOT_PAGE +
-                      sums_bytes(st->layers[0]->pages);
-    state_unref(st);
+                      layer_sums_bytes(st->layers[0]->pages);
+    store_state_unref(st);
 }
 
 void snapshot_each(struct snapshot_store *s, void (*each)(const char *id, void *arg),
@@ -630,7 +632,7 @@ void snapshot_each(struct snapshot_store *s, void (*each)(const char *id, void *
     struct state *st = store_state(s);
 
     for (uint32_t i = 0; i < st->n; i++) each(st->layers[i]->id, arg);
-    state_unref(st);
+    store_state_unref(st);
 }
 
 /* --- the marker --------------------------------------------------------------------- */
@@ -641,12 +643,12 @@ size_t snapshot_marker(struct snapshot_store *s, uint8_t out[SNAPSHOT_MARKER_MAX
     size_t len = st->marker_len;
 
     memcpy(out, st->marker, len);
-    state_unref(st);
+    store_state_unref(st);
     return len;
 }
 
-static enum err set_marker(struct snapshot_store *s, uint64_t index, const void *data,
-                           size_t len, struct why *why)
+static enum err store_set_marker(struct snapshot_store *s, uint64_t index,
+                                 const void *data, size_t len, struct why *why)
 {
     const struct state *now = s->state; /* only with s->disk does it change */
     struct state *st;
@@ -657,7 +659,7 @@ static enum err set_marker(struct snapshot_store *s, uint64_t index, const void 
     if (!s->unsure && now->marker_len == len &&
         (len == 0 || memcmp(now->marker, data, len) == 0))
         return ERR_OK;
-    st = state_clone(now, now->n);
+    st = store_state_clone(now, now->n);
     if (st == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     st->marker_len = (uint32_t)len;
     if (len > 0) memcpy(st->marker, data, len);
@@ -673,7 +675,7 @@ enum err snapshot_set_marker(struct snapshot_store *s, uint64_t index, const voi
         return why_set(why, ERR_TOO_BIG, "the marker is over %d bytes",
                        SNAPSHOT_MARKER_MAX);
     pthread_mutex_lock(&s->disk);
-    e = set_marker(s, index, data, len, why);
+    e = store_set_marker(s, index, data, len, why);
     pthread_mutex_unlock(&s->disk);
     return e ? err_wrap(why, e, "write the snapshot's marker") : ERR_OK;
 }

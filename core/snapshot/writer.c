@@ -10,7 +10,7 @@
 
 /* --- beginning ---------------------------------------------------------------------- */
 
-static bool id_used(const struct state *st, const char *id)
+static bool writer_id_used(const struct state *st, const char *id)
 {
     if (strcmp(st->base, id) == 0) return true;
     for (uint32_t i = 0; i < st->n; i++)
@@ -18,12 +18,13 @@ static bool id_used(const struct state *st, const char *id)
     return false;
 }
 
-static void make_id(struct snapshot_meta *m, const struct state *st, uint64_t wall_ms)
+static void writer_make_id(struct snapshot_meta *m, const struct state *st,
+                           uint64_t wall_ms)
 {
     do
         snprintf(m->id, sizeof m->id, "%" PRIu64 "-%" PRIu64 "-%" PRIu64, m->term,
                  m->index, wall_ms++);
-    while (id_used(st, m->id));
+    while (writer_id_used(st, m->id));
 }
 
 enum err writer_new(struct snapshot_store *s, struct snapshot_writer **out,
@@ -72,7 +73,7 @@ void writer_free(struct snapshot_writer *w)
 }
 
 /* A new file of that name: one that a failed step could not remove is not reused. */
-static enum err make_file(struct snapshot_writer *w, struct why *why)
+static enum err writer_make_file(struct snapshot_writer *w, struct why *why)
 {
     struct io *io = w->store->io;
     char path[PATH_BYTES];
@@ -84,8 +85,8 @@ static enum err make_file(struct snapshot_writer *w, struct why *why)
     return io->ops->open(io, &w->file, path, IO_EXCL, why);
 }
 
-static enum err check_place(const struct snapshot_writer *w, const struct state *st,
-                            struct why *why)
+static enum err writer_check_place(const struct snapshot_writer *w,
+                                   const struct state *st, struct why *why)
 {
     if (st->n > 0 && st->meta.index > w->meta.index)
         return why_set(why, ERR_STALE, "there is a newer snapshot, at %" PRIu64,
@@ -98,33 +99,33 @@ static enum err check_place(const struct snapshot_writer *w, const struct state 
     return store_check(w->store, why);
 }
 
-static enum err start(struct snapshot_writer *w, uint64_t wall_ms, struct why *why)
+static enum err writer_start(struct snapshot_writer *w, uint64_t wall_ms, struct why *why)
 {
     struct state *st = store_state(w->store);
-    enum err e = check_place(w, st, why);
+    enum err e = writer_check_place(w, st, why);
 
     if (!e) {
-        make_id(&w->meta, st, wall_ms);
+        writer_make_id(&w->meta, st, wall_ms);
         w->before_pages = st->n > 0 ? st->meta.pages : 0;
         if (w->kind == WRITER_BASE)
-            base_name(w->name, w->meta.id);
+            layer_base_name(w->name, w->meta.id);
         else
-            delta_name(w->name, w->meta.id);
+            layer_delta_name(w->name, w->meta.id);
         w->bytes = snapshot_meta_encode(&w->meta);
         if (w->bytes == NULL) e = why_set(why, ERR_NOMEM, "out of memory");
     }
-    state_unref(st);
-    return e ? e : make_file(w, why);
+    store_state_unref(st);
+    return e ? e : writer_make_file(w, why);
 }
 
-static enum err begin(struct snapshot_store *s, struct snapshot_writer **out,
-                      enum writer_kind kind, const struct snapshot_meta *m,
-                      uint64_t wall_ms, struct why *why)
+static enum err writer_begin(struct snapshot_store *s, struct snapshot_writer **out,
+                             enum writer_kind kind, const struct snapshot_meta *m,
+                             uint64_t wall_ms, struct why *why)
 {
     enum err e = writer_new(s, out, kind, m, why);
 
     if (e) return e;
-    e = start(*out, wall_ms, why);
+    e = writer_start(*out, wall_ms, why);
     if (e) {
         writer_free(*out);
         *out = NULL;
@@ -136,22 +137,22 @@ enum err snapshot_begin_base(struct snapshot_store *s, struct snapshot_writer **
                              const struct snapshot_meta *m, uint64_t wall_ms,
                              struct why *why)
 {
-    return begin(s, out, WRITER_BASE, m, wall_ms, why);
+    return writer_begin(s, out, WRITER_BASE, m, wall_ms, why);
 }
 
 enum err snapshot_begin_delta(struct snapshot_store *s, struct snapshot_writer **out,
                               const struct snapshot_meta *m, uint64_t wall_ms,
                               struct why *why)
 {
-    return begin(s, out, WRITER_DELTA, m, wall_ms, why);
+    return writer_begin(s, out, WRITER_DELTA, m, wall_ms, why);
 }
 
 /* --- pages -------------------------------------------------------------------------- */
 
-static enum err write_pages(struct snapshot_writer *w, const uint8_t *data, uint32_t n,
-                            struct why *why)
+static enum err writer_write_pages(struct snapshot_writer *w, const uint8_t *data,
+                                   uint32_t n, struct why *why)
 {
-    uint64_t at = w->kind == WRITER_DELTA ? delta_offset(w->written)
+    uint64_t at = w->kind == WRITER_DELTA ? layer_delta_offset(w->written)
                                           : (uint64_t)w->written * SNAPSHOT_PAGE;
     enum err e =
         w->store->io->ops->write(w->file, at, data, (size_t)n * SNAPSHOT_PAGE, why);
@@ -166,15 +167,15 @@ enum err writer_flush(struct snapshot_writer *w, struct why *why)
     uint32_t n = w->buffered;
 
     w->buffered = 0;
-    return n > 0 ? write_pages(w, w->buffer, n, why) : ERR_OK;
+    return n > 0 ? writer_write_pages(w, w->buffer, n, why) : ERR_OK;
 }
 
-static enum err put_bytes(struct snapshot_writer *w, const uint8_t *data, uint32_t n,
-                          struct why *why)
+static enum err writer_put_bytes(struct snapshot_writer *w, const uint8_t *data,
+                                 uint32_t n, struct why *why)
 {
     enum err e = ERR_OK;
 
-    if (w->buffered == 0 && n >= PIECE_PAGES) return write_pages(w, data, n, why);
+    if (w->buffered == 0 && n >= PIECE_PAGES) return writer_write_pages(w, data, n, why);
     while (n > 0 && !e) {
         uint32_t some = n < PIECE_PAGES - w->buffered ? n : PIECE_PAGES - w->buffered;
 
@@ -188,7 +189,7 @@ static enum err put_bytes(struct snapshot_writer *w, const uint8_t *data, uint32
     return e;
 }
 
-static bool grow(uint32_t **array, uint32_t cap)
+static bool writer_grow(uint32_t **array, uint32_t cap)
 {
     uint32_t *p = realloc(*array, (size_t)cap * sizeof *p);
 
@@ -205,7 +206,8 @@ enum err writer_count(struct snapshot_writer *w, uint32_t page, uint32_t sum,
                        : w->cap < UINT32_MAX / 2 ? w->cap * 2
                                                  : UINT32_MAX;
 
-        if (!grow(&w->sums, cap) || (w->kind == WRITER_DELTA && !grow(&w->numbers, cap)))
+        if (!writer_grow(&w->sums, cap) ||
+            (w->kind == WRITER_DELTA && !writer_grow(&w->numbers, cap)))
             return why_set(why, ERR_NOMEM, "out of memory");
         w->cap = cap;
     }
@@ -215,30 +217,31 @@ enum err writer_count(struct snapshot_writer *w, uint32_t page, uint32_t sum,
     return ERR_OK;
 }
 
-static enum err put(struct snapshot_writer *w, uint32_t first, uint32_t n,
-                    const uint8_t *data, struct why *why)
+static enum err writer_put(struct snapshot_writer *w, uint32_t first, uint32_t n,
+                           const uint8_t *data, struct why *why)
 {
     enum err e = ERR_OK;
 
     for (uint32_t i = 0; i < n && !e; i++)
         e = writer_count(w, first + i,
                          crc32c(0, data + (size_t)i * SNAPSHOT_PAGE, SNAPSHOT_PAGE), why);
-    return e ? e : put_bytes(w, data, n, why);
+    return e ? e : writer_put_bytes(w, data, n, why);
 }
 
 /* A whole image has a place for every page, also for the one that nobody puts. */
-static enum err fill_lock_page(struct snapshot_writer *w, uint32_t next, struct why *why)
+static enum err writer_fill_lock_page(struct snapshot_writer *w, uint32_t next,
+                                      struct why *why)
 {
     static const uint8_t zeros[SNAPSHOT_PAGE];
 
     if (w->kind == WRITER_DELTA || w->last + 1 != SNAPSHOT_LOCK_PAGE ||
         next != SNAPSHOT_LOCK_PAGE + 1)
         return ERR_OK;
-    return put(w, SNAPSHOT_LOCK_PAGE, 1, zeros, why);
+    return writer_put(w, SNAPSHOT_LOCK_PAGE, 1, zeros, why);
 }
 
-static enum err put_checked(struct snapshot_writer *w, uint32_t first, uint32_t n,
-                            const void *data, struct why *why)
+static enum err writer_put_checked(struct snapshot_writer *w, uint32_t first, uint32_t n,
+                                   const void *data, struct why *why)
 {
     enum err e;
 
@@ -246,12 +249,12 @@ static enum err put_checked(struct snapshot_writer *w, uint32_t first, uint32_t 
         return why_set(why, ERR_INVALID,
                        "page %" PRIu32 " is not in a snapshot of %" PRIu32 " pages",
                        first, w->meta.pages);
-    e = fill_lock_page(w, first, why);
+    e = writer_fill_lock_page(w, first, why);
     if (e) return e;
     if (first <= w->last || (w->kind != WRITER_DELTA && first != w->last + 1))
         return why_set(why, ERR_INVALID, "page %" PRIu32 " of a snapshot is not in order",
                        first);
-    return put(w, first, n, data, why);
+    return writer_put(w, first, n, data, why);
 }
 
 enum err snapshot_put(struct snapshot_writer *w, uint32_t first, uint32_t n,
@@ -259,7 +262,7 @@ enum err snapshot_put(struct snapshot_writer *w, uint32_t first, uint32_t n,
 {
     if (n == 0) return ERR_OK;
     if (w->failed.code == ERR_OK)
-        w->failed.code = put_checked(w, first, n, data, &w->failed);
+        w->failed.code = writer_put_checked(w, first, n, data, &w->failed);
     if (w->failed.code == ERR_OK) return ERR_OK;
     return why_set(why, w->failed.code, "write snapshot: %s", w->failed.text);
 }
@@ -279,7 +282,7 @@ uint64_t snapshot_put_bytes(const struct snapshot_writer *w)
 /* --- ending ------------------------------------------------------------------------- */
 
 /* Every page that the snapshot before did not have must be here. */
-static enum err check_growth(const struct snapshot_writer *w, struct why *why)
+static enum err writer_check_growth(const struct snapshot_writer *w, struct why *why)
 {
     uint32_t want = w->meta.pages, i = w->n;
 
@@ -293,13 +296,13 @@ static enum err check_growth(const struct snapshot_writer *w, struct why *why)
     return ERR_OK;
 }
 
-static enum err check_complete(struct snapshot_writer *w, struct why *why)
+static enum err writer_check_complete(struct snapshot_writer *w, struct why *why)
 {
     enum err e;
 
     if (w->failed.code) return why_set(why, w->failed.code, "%s", w->failed.text);
-    if (w->kind == WRITER_DELTA) return check_growth(w, why);
-    e = fill_lock_page(w, w->meta.pages + 1, why);
+    if (w->kind == WRITER_DELTA) return writer_check_growth(w, why);
+    e = writer_fill_lock_page(w, w->meta.pages + 1, why);
     if (!e && w->last != w->meta.pages)
         e = why_set(why, ERR_INVALID,
                     "the snapshot ends with page %" PRIu32 " instead of %" PRIu32,
@@ -308,21 +311,21 @@ static enum err check_complete(struct snapshot_writer *w, struct why *why)
 }
 
 /* What was received gets the name of a base. */
-static enum err adopt_incoming(struct snapshot_writer *w, struct why *why)
+static enum err writer_adopt_incoming(struct snapshot_writer *w, struct why *why)
 {
     struct io *io = w->store->io;
     char from[PATH_BYTES], to[PATH_BYTES];
     enum err e;
 
     store_path(w->store, from, INCOMING_PAGES);
-    base_name(w->name, w->meta.id);
+    layer_base_name(w->name, w->meta.id);
     store_path(w->store, to, w->name);
     e = io->ops->rename(io, from, to, why);
     return e;
 }
 
-static enum err write_sums(struct snapshot_writer *w, const char *name, uint32_t *sum,
-                           struct why *why)
+static enum err writer_write_sums(struct snapshot_writer *w, const char *name,
+                                  uint32_t *sum, struct why *why)
 {
     struct io_file *f = NULL;
     char path[PATH_BYTES];
@@ -330,26 +333,26 @@ static enum err write_sums(struct snapshot_writer *w, const char *name, uint32_t
 
     store_path(w->store, path, name);
     (void)w->store->io->ops->unlink(w->store->io, path, NULL);
-    e = sums_write(w->store->io, path, w->n, w->sums, sum, &f, why);
+    e = layer_sums_write(w->store->io, path, w->n, w->sums, sum, &f, why);
     w->store->io->ops->close(f);
     return e;
 }
 
 /* Everything durable but that it is listed.  l: what describes it, completed here. */
-static enum err seal(struct snapshot_writer *w, struct layer *l, struct why *why)
+static enum err writer_seal(struct snapshot_writer *w, struct layer *l, struct why *why)
 {
     struct io *io = w->store->io;
-    enum err e = check_complete(w, why);
+    enum err e = writer_check_complete(w, why);
 
     if (!e) e = writer_flush(w, why);
     if (!e && w->kind == WRITER_DELTA)
-        e = delta_finish(io, w->file, w->meta.id, w->meta.pages, w->n, w->numbers,
-                         w->sums, &l->sum, why);
+        e = layer_delta_finish(io, w->file, w->meta.id, w->meta.pages, w->n, w->numbers,
+                               w->sums, &l->sum, why);
     if (!e) e = io->ops->sync(w->file, why);
-    if (!e && w->kind == WRITER_INCOMING) e = adopt_incoming(w, why);
+    if (!e && w->kind == WRITER_INCOMING) e = writer_adopt_incoming(w, why);
     if (!e && w->kind != WRITER_DELTA) {
-        sums_name(l->sums_name, w->meta.id, 1);
-        e = write_sums(w, l->sums_name, &l->sum, why);
+        layer_sums_name(l->sums_name, w->meta.id, 1);
+        e = writer_write_sums(w, l->sums_name, &l->sum, why);
     }
     if (!e) e = io->ops->sync_dir(io, w->store->dir, why);
     if (e) return e;
@@ -365,20 +368,21 @@ static enum err seal(struct snapshot_writer *w, struct layer *l, struct why *why
 }
 
 /* Arrays that are there even if they are empty: a layer's show what it is. */
-static enum err have_arrays(struct snapshot_writer *w, struct why *why)
+static enum err writer_have_arrays(struct snapshot_writer *w, struct why *why)
 {
-    if (w->sums != NULL ||
-        (grow(&w->sums, 1) && (w->kind != WRITER_DELTA || grow(&w->numbers, 1))))
+    if (w->sums != NULL || (writer_grow(&w->sums, 1) &&
+                            (w->kind != WRITER_DELTA || writer_grow(&w->numbers, 1))))
         return ERR_OK;
     return why_set(why, ERR_NOMEM, "out of memory");
 }
 
 /* With s->disk held.  Takes l. */
-static enum err list_it(struct snapshot_writer *w, struct layer *l, bool *unsure,
-                        struct why *why)
+static enum err writer_list_it(struct snapshot_writer *w, struct layer *l, bool *unsure,
+                               struct why *why)
 {
     struct snapshot_store *s = w->store;
-    struct state *st = state_clone(s->state, w->kind == WRITER_DELTA ? s->state->n : 0);
+    struct state *st =
+        store_state_clone(s->state, w->kind == WRITER_DELTA ? s->state->n : 0);
     enum err e = ERR_NOMEM;
 
     if (st != NULL) {
@@ -386,7 +390,7 @@ static enum err list_it(struct snapshot_writer *w, struct layer *l, bool *unsure
         e = snapshot_meta_copy(&st->meta, &w->meta);
     }
     if (e) {
-        state_unref(st);
+        store_state_unref(st);
         layer_unref(l);
         return why_set(why, e, "out of memory");
     }
@@ -404,22 +408,22 @@ static enum err list_it(struct snapshot_writer *w, struct layer *l, bool *unsure
 }
 
 /* It is listed, or its files are removed. */
-static enum err finish(struct snapshot_writer *w, struct why *why)
+static enum err writer_finish(struct snapshot_writer *w, struct why *why)
 {
     struct snapshot_store *s = w->store;
     struct layer *l = layer_new(s->io, s->dir, w->meta.id);
     char sums[FILE_NAME_MAX] = "";
     bool unsure = false;
     enum err e =
-        l != NULL ? have_arrays(w, why) : why_set(why, ERR_NOMEM, "out of memory");
+        l != NULL ? writer_have_arrays(w, why) : why_set(why, ERR_NOMEM, "out of memory");
 
-    if (!e) e = seal(w, l, why);
+    if (!e) e = writer_seal(w, l, why);
     if (l != NULL) memcpy(sums, l->sums_name, sizeof sums);
     if (e) {
         layer_unref(l);
     } else {
         pthread_mutex_lock(&s->disk);
-        e = list_it(w, l, &unsure, why);
+        e = writer_list_it(w, l, &unsure, why);
         pthread_mutex_unlock(&s->disk);
     }
     if (e) {
@@ -434,7 +438,7 @@ enum err snapshot_commit(struct snapshot_writer *w, struct why *why)
     struct snapshot_store *s = w->store;
     uint64_t bytes = snapshot_put_bytes(w);
     enum writer_kind kind = w->kind;
-    enum err e = finish(w, why);
+    enum err e = writer_finish(w, why);
 
     if (!e) {
         pthread_mutex_lock(&s->lock);

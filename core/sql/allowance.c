@@ -38,12 +38,12 @@ static _Thread_local atomic_uint *pulse;
 static _Thread_local uintptr_t stack_end; /* SQLite may go down to here; 0: not set yet */
 static _Thread_local uintptr_t stack_rest; /* the same for where it allocates nothing */
 
-void db_stack_begin(void)
+void allowance_stack_begin(void)
 {
     stack_end = (uintptr_t)__builtin_frame_address(0) - STACK_PART;
 }
 
-static void find_rest(void)
+static void allowance_find_rest(void)
 {
     pthread_attr_t attr;
     void *lowest = NULL;
@@ -56,42 +56,43 @@ static void find_rest(void)
     pthread_attr_destroy(&attr);
 }
 
-struct db_allowance *db_allowance_enter(struct db_allowance *a)
+struct db_allowance *allowance_enter(struct db_allowance *a)
 {
     struct db_allowance *before = here;
 
-    db_stack_begin();
+    allowance_stack_begin();
     here = a;
     return before;
 }
 
-void db_allowance_leave(struct db_allowance *before)
+void allowance_leave(struct db_allowance *before)
 {
     here = before;
 }
 
-struct db_allowance *db_allowance_here(void)
+struct db_allowance *allowance_here(void)
 {
     return here;
 }
 
 /* --- memory ------------------------------------------------------------------------- */
 
-static int64_t in_steps(int64_t bytes)
+static int64_t allowance_in_steps(int64_t bytes)
 {
     return bytes <= 0 ? 0 : (bytes + MEMORY_STEP - 1) / MEMORY_STEP * MEMORY_STEP;
 }
 
-static void set_granted(struct db_allowance *a, int64_t bytes)
+static void allowance_set_granted(struct db_allowance *a, int64_t bytes)
 {
     atomic_fetch_add(&a->all->memory_used, (uint64_t)(bytes - a->granted));
     a->granted = bytes;
 }
 
 /* Let used grow to bytes, which is more than was granted. */
-static bool grant(struct db_allowance *a, int64_t bytes)
+static bool allowance_grant(struct db_allowance *a, int64_t bytes)
 {
-    uint64_t most = a->all->memory, want = (uint64_t)in_steps(bytes), used, left;
+    uint64_t most = a->all->memory, want = (uint64_t)allowance_in_steps(bytes), used,
+             left;
 
     if (most > 0 && a->began_ns && (uint64_t)bytes > most) {
         a->over = DB_OVER_MEMORY;
@@ -103,13 +104,13 @@ static bool grant(struct db_allowance *a, int64_t bytes)
         a->over = DB_OVER_ALL_MEMORY;
         return false;
     }
-    set_granted(a, (int64_t)want);
+    allowance_set_granted(a, (int64_t)want);
     return true;
 }
 
-static bool take(struct db_allowance *a, int64_t more)
+static bool allowance_take(struct db_allowance *a, int64_t more)
 {
-    return a->used + more <= a->granted || grant(a, a->used + more);
+    return a->used + more <= a->granted || allowance_grant(a, a->used + more);
 }
 
 /* In front of what SQLite gets, so that it hears the same size on every node: it goes by
@@ -120,44 +121,45 @@ struct block {
 };
 enum { BLOCK = sizeof(struct block) };
 
-static struct block *block_of(void *p)
+static struct block *allowance_block_of(void *p)
 {
     return (struct block *)p - 1;
 }
 
-static bool is_above(uintptr_t end)
+static bool allowance_is_above(uintptr_t end)
 {
     if ((uintptr_t)__builtin_frame_address(0) >= end) return true;
     if (here && here->began_ns) here->over = DB_OVER_DEEP;
-    db_weight_too_deep();
+    weight_too_deep();
     return false;
 }
 
-bool db_stack_left(void)
+bool allowance_stack_left(void)
 {
-    if (stack_rest == 0) find_rest();
-    return is_above(stack_rest);
+    if (stack_rest == 0) allowance_find_rest();
+    return allowance_is_above(stack_rest);
 }
 
 /* May SQLite have more?  For a reader also a question of time: while it makes a program
  * of a statement, nothing else asks. */
-static bool goes_on(void)
+static bool allowance_here_goes_on(void)
 {
-    if (!is_above(stack_end)) return false;
-    if (stack_end == 0) db_stack_begin();
-    return !here || ++here->pieces % PIECES || !db_allowance_over(here);
+    if (!allowance_is_above(stack_end)) return false;
+    if (stack_end == 0) allowance_stack_begin();
+    return !here || ++here->pieces % PIECES || !allowance_over(here);
 }
 
-static void *count_malloc(int n)
+static void *allowance_count_malloc(int n)
 {
     uint32_t weighed = 0;
     struct block *b;
 
-    if (!goes_on() || (here && !take(here, n + BLOCK))) return NULL;
-    if (!db_weight_take(n, 0, &weighed)) return NULL;
+    if (!allowance_here_goes_on() || (here && !allowance_take(here, n + BLOCK)))
+        return NULL;
+    if (!weight_take(n, 0, &weighed)) return NULL;
     b = malloc((size_t)n + BLOCK);
     if (!b) {
-        db_weight_lacks(SQLITE_NOMEM);
+        weight_lacks(SQLITE_NOMEM);
         return NULL;
     }
     *b = (struct block){(uint32_t)n, weighed};
@@ -165,27 +167,28 @@ static void *count_malloc(int n)
     return b + 1;
 }
 
-static void count_free(void *p)
+static void allowance_count_free(void *p)
 {
-    struct block *b = block_of(p);
+    struct block *b = allowance_block_of(p);
 
     if (here) here->used -= (int64_t)b->size + BLOCK;
-    db_weight_give(b->size, b->weighed);
+    weight_give(b->size, b->weighed);
     free(b);
 }
 
-static void *count_realloc(void *p, int n)
+static void *allowance_count_realloc(void *p, int n)
 {
-    struct block *b = block_of(p), old = *b;
+    struct block *b = allowance_block_of(p), old = *b;
     uint32_t weighed = 0;
 
-    if (!goes_on()) return NULL;
-    if (here && n > (int64_t)old.size && !take(here, n - (int64_t)old.size)) return NULL;
-    db_weight_give(old.size, old.weighed);
-    bool may = db_weight_take(n, old.size, &weighed);
-    if (may && !(b = realloc(b, (size_t)n + BLOCK))) db_weight_lacks(SQLITE_NOMEM);
+    if (!allowance_here_goes_on()) return NULL;
+    if (here && n > (int64_t)old.size && !allowance_take(here, n - (int64_t)old.size))
+        return NULL;
+    weight_give(old.size, old.weighed);
+    bool may = weight_take(n, old.size, &weighed);
+    if (may && !(b = realloc(b, (size_t)n + BLOCK))) weight_lacks(SQLITE_NOMEM);
     if (!may || !b) {
-        db_weight_keep(old.size, old.weighed);
+        weight_keep(old.size, old.weighed);
         return NULL;
     }
     *b = (struct block){(uint32_t)n, weighed};
@@ -193,48 +196,48 @@ static void *count_realloc(void *p, int n)
     return b + 1;
 }
 
-bool db_weight_value(void *p)
+bool weight_value(void *p)
 {
-    return db_weight_small(block_of(p)->size, &block_of(p)->weighed);
+    return weight_small(allowance_block_of(p)->size, &allowance_block_of(p)->weighed);
 }
 
-static int count_size(void *p)
+static int allowance_count_size(void *p)
 {
-    return (int)block_of(p)->size;
+    return (int)allowance_block_of(p)->size;
 }
 
-static int count_roundup(int n)
+static int allowance_count_roundup(int n)
 {
     return (n + 7) & ~7;
 }
 
-static int count_init(void *unused)
+static int allowance_count_init(void *unused)
 {
     (void)unused;
     return SQLITE_OK;
 }
 
-static void count_shutdown(void *unused)
+static void allowance_count_shutdown(void *unused)
 {
     (void)unused;
 }
 
-void db_allowance_configure(void)
+void allowance_configure(void)
 {
     static const sqlite3_mem_methods methods = {
-        .xMalloc = count_malloc,
-        .xFree = count_free,
-        .xRealloc = count_realloc,
-        .xSize = count_size,
-        .xRoundup = count_roundup,
-        .xInit = count_init,
-        .xShutdown = count_shutdown,
+        .xMalloc = allowance_count_malloc,
+        .xFree = allowance_count_free,
+        .xRealloc = allowance_count_realloc,
+        .xSize = allowance_count_size,
+        .xRoundup = allowance_count_roundup,
+        .xInit = allowance_count_init,
+        .xShutdown = allowance_count_shutdown,
     };
 
     sqlite3_config(SQLITE_CONFIG_MALLOC, &methods);
 }
 
-void db_reads_init(struct db_reads *r)
+void allowance_reads_init(struct db_reads *r)
 {
     pthread_mutex_init(&r->lock, NULL);
     list_init(&r->readers);
@@ -242,17 +245,17 @@ void db_reads_init(struct db_reads *r)
     r->end = &r->first;
 }
 
-void db_reads_fini(struct db_reads *r)
+void allowance_reads_fini(struct db_reads *r)
 {
     pthread_mutex_destroy(&r->lock);
 }
 
-bool db_reads_fit(const struct db_reads *r, uint64_t bytes)
+bool allowance_reads_fit(const struct db_reads *r, uint64_t bytes)
 {
     return r->memory == 0 || bytes <= SHARES * r->memory / 2;
 }
 
-void db_allowance_init(struct db_allowance *a, struct db_reads *all)
+void allowance_init(struct db_allowance *a, struct db_reads *all)
 {
     pthread_condattr_t attr;
 
@@ -267,20 +270,20 @@ void db_allowance_init(struct db_allowance *a, struct db_reads *all)
 }
 
 /* What is more than it keeps has been freed. */
-static void give_back(struct db_allowance *a, int64_t keeps)
+static void allowance_give_back(struct db_allowance *a, int64_t keeps)
 {
     if (keeps >= a->granted) return;
     process_join_memory();
     atomic_fetch_add(&a->all->freed, (uint64_t)(a->granted - keeps));
-    set_granted(a, keeps);
+    allowance_set_granted(a, keeps);
 }
 
-void db_allowance_fini(struct db_allowance *a)
+void allowance_fini(struct db_allowance *a)
 {
     pthread_mutex_lock(&a->all->lock);
     list_remove(&a->link);
     pthread_mutex_unlock(&a->all->lock);
-    give_back(a, 0);
+    allowance_give_back(a, 0);
     pthread_cond_destroy(&a->turn);
 }
 
@@ -288,7 +291,7 @@ void db_allowance_fini(struct db_allowance *a)
 
 /* A read may fill half of what is free, so the next one finds the other half, and nobody
  * what the log needs. */
-static bool disk_has_room(const struct db_allowance *a)
+static bool allowance_disk_has_room(const struct db_allowance *a)
 {
     struct statvfs st;
     uint64_t left, alone;
@@ -299,7 +302,7 @@ static bool disk_has_room(const struct db_allowance *a)
     return left >= a->files + (alone < DISK_ALONE ? alone : DISK_ALONE);
 }
 
-static void count_files(struct db_allowance *a)
+static void allowance_count_files(struct db_allowance *a)
 {
     uint64_t whole = a->files / DISK_STEP * DISK_STEP;
 
@@ -307,37 +310,37 @@ static void count_files(struct db_allowance *a)
     a->counted = whole;
 }
 
-static enum db_over look_at_files(const struct db_allowance *a)
+static enum db_over allowance_look_at_files(const struct db_allowance *a)
 {
     uint64_t most = DISK_TIMES * a->all->memory, used = atomic_load(&a->all->files_used),
              left = used < SHARES * most ? SHARES * most - used : 0;
 
     if (most > 0 && a->files > most) return DB_OVER_FILES;
     if (most > 0 && a->files > left) return DB_OVER_ALL_FILES;
-    return disk_has_room(a) ? DB_OVER_NOT : DB_OVER_DISK;
+    return allowance_disk_has_room(a) ? DB_OVER_NOT : DB_OVER_DISK;
 }
 
-bool db_allowance_take_disk(struct db_allowance *a, uint64_t more)
+bool allowance_take_disk(struct db_allowance *a, uint64_t more)
 {
     a->files += more;
     if (a->files - a->counted < DISK_STEP) return true;
-    count_files(a);
-    if (a->began_ns) a->over = look_at_files(a);
+    allowance_count_files(a);
+    if (a->began_ns) a->over = allowance_look_at_files(a);
     if (!a->over) return true;
-    db_allowance_give_disk(a, more);
+    allowance_give_disk(a, more);
     return false;
 }
 
-void db_allowance_give_disk(struct db_allowance *a, uint64_t less)
+void allowance_give_disk(struct db_allowance *a, uint64_t less)
 {
     a->files -= less;
-    if (a->files < a->counted) count_files(a);
+    if (a->files < a->counted) allowance_count_files(a);
 }
 
 /* --- time --------------------------------------------------------------------------- */
 
-void db_allowance_begin(struct db_allowance *a, const struct db_stop *stop,
-                        uint64_t timeout_ns)
+void allowance_begin(struct db_allowance *a, const struct db_stop *stop,
+                     uint64_t timeout_ns)
 {
     uint64_t most = a->all->time_ns;
 
@@ -350,7 +353,7 @@ void db_allowance_begin(struct db_allowance *a, const struct db_stop *stop,
 }
 
 /* Under the lock, as the next two. */
-static void begin_turn(struct db_allowance *a)
+static void allowance_begin_turn(struct db_allowance *a)
 {
     a->turn_ns = clock_mono_ns(clock_real());
     a->next = a->all->at_work;
@@ -358,7 +361,7 @@ static void begin_turn(struct db_allowance *a)
 }
 
 /* It is free for the next. */
-static void end_turn(struct db_allowance *a)
+static void allowance_end_turn(struct db_allowance *a)
 {
     struct db_reads *r = a->all;
     struct db_allowance **at = &r->at_work, *next = r->first;
@@ -374,48 +377,48 @@ static void end_turn(struct db_allowance *a)
     r->first = next->next;
     if (!r->first) r->end = &r->first;
     atomic_fetch_sub(&r->waiting, 1);
-    begin_turn(next);
+    allowance_begin_turn(next);
     pthread_cond_signal(&next->turn);
 }
 
 /* Who has not asked for so long will not soon: SQLite is busy with a single step. */
-static void end_lost_turns(struct db_reads *r, uint64_t since)
+static void allowance_end_lost_turns(struct db_reads *r, uint64_t since)
 {
     for (struct db_allowance *a = r->at_work, *next; a; a = next) {
         next = a->next;
-        if (a->turn_ns < since) end_turn(a);
+        if (a->turn_ns < since) allowance_end_turn(a);
     }
 }
 
-static void rest(struct db_allowance *a)
+static void allowance_rest(struct db_allowance *a)
 {
     if (a->turn_ns == 0) return;
     pthread_mutex_lock(&a->all->lock);
-    end_turn(a);
+    allowance_end_turn(a);
     pthread_mutex_unlock(&a->all->lock);
 }
 
-void db_allowance_end(struct db_allowance *a)
+void allowance_end(struct db_allowance *a)
 {
-    rest(a);
+    allowance_rest(a);
     a->began_ns = a->awaited_ns = 0;
     a->lost = false;
     a->stop = (struct db_stop){0};
-    give_back(a, in_steps(a->used));
+    allowance_give_back(a, allowance_in_steps(a->used));
 }
 
-bool db_allowance_goes_on(struct db_allowance *a)
+bool allowance_goes_on(struct db_allowance *a)
 {
     if (a->over >= DB_OVER_MEMORY) a->over = DB_OVER_NOT;
-    return !db_allowance_over(a);
+    return !allowance_over(a);
 }
 
-void db_reader_pulse(atomic_uint *count)
+void allowance_pulse(atomic_uint *count)
 {
     pulse = count;
 }
 
-static void beat(void)
+static void allowance_beat(void)
 {
     if (pulse)
         atomic_store_explicit(pulse,
@@ -423,14 +426,14 @@ static void beat(void)
                               memory_order_relaxed);
 }
 
-static bool is_set(const atomic_bool *flag)
+static bool allowance_is_set(const atomic_bool *flag)
 {
     return flag && atomic_load_explicit(flag, memory_order_relaxed);
 }
 
-static enum db_over look(const struct db_allowance *a, uint64_t now)
+static enum db_over allowance_look(const struct db_allowance *a, uint64_t now)
 {
-    if (is_set(a->stop.cancelled)) return DB_OVER_LEFT;
+    if (allowance_is_set(a->stop.cancelled)) return DB_OVER_LEFT;
     if (a->stop.in_the_way && atomic_load(a->stop.in_the_way) & 1)
         return DB_OVER_IN_THE_WAY;
     if (a->deadline_ns && now >= a->deadline_ns)
@@ -441,7 +444,7 @@ static enum db_over look(const struct db_allowance *a, uint64_t now)
 }
 
 /* Under the lock. */
-static void leave_line(struct db_allowance *a)
+static void allowance_leave_line(struct db_allowance *a)
 {
     struct db_reads *r = a->all;
     struct db_allowance **at = &r->first;
@@ -453,7 +456,7 @@ static void leave_line(struct db_allowance *a)
 }
 
 /* Under the lock.  Without a turn in the end only if it is over. */
-static void wait_in_line(struct db_allowance *a, uint64_t since)
+static void allowance_wait_in_line(struct db_allowance *a, uint64_t since)
 {
     struct db_reads *r = a->all;
 
@@ -466,10 +469,10 @@ static void wait_in_line(struct db_allowance *a, uint64_t since)
         struct timespec t = {(time_t)(until / NS_PER_S), (long)(until % NS_PER_S)};
 
         (void)pthread_cond_timedwait(&a->turn, &r->lock, &t);
-        if (until > since + LOST_NS) end_lost_turns(r, since);
-        a->over = look(a, clock_mono_ns(clock_real()));
+        if (until > since + LOST_NS) allowance_end_lost_turns(r, since);
+        a->over = allowance_look(a, clock_mono_ns(clock_real()));
     }
-    if (a->turn_ns == 0) leave_line(a);
+    if (a->turn_ns == 0) allowance_leave_line(a);
 }
 
 /*
@@ -477,7 +480,7 @@ static void wait_in_line(struct db_allowance *a, uint64_t since)
  * processor for seconds, however fair the kernel is.  So of the reads that take long only
  * a few compute at any time, in turns.
  */
-static void take_turns(struct db_allowance *a, uint64_t now)
+static void allowance_take_turns(struct db_allowance *a, uint64_t now)
 {
     struct db_reads *r = a->all;
 
@@ -485,39 +488,39 @@ static void take_turns(struct db_allowance *a, uint64_t now)
     if (a->turn_ns && (now - a->turn_ns < TURN_NS || atomic_load(&r->waiting) == 0))
         return;
     pthread_mutex_lock(&r->lock);
-    end_turn(a);
+    allowance_end_turn(a);
     if (r->turns == 0) {
-        wait_in_line(a, now);
+        allowance_wait_in_line(a, now);
     } else {
         r->turns--;
-        begin_turn(a);
+        allowance_begin_turn(a);
     }
     pthread_mutex_unlock(&r->lock);
 }
 
-bool db_allowance_over(struct db_allowance *a)
+bool allowance_over(struct db_allowance *a)
 {
-    beat();
-    if (a->began_ns == 0) return is_set(a->stop.cancelled);
-    if (!a->over) a->over = look(a, clock_mono_ns(clock_real()));
+    allowance_beat();
+    if (a->began_ns == 0) return allowance_is_set(a->stop.cancelled);
+    if (!a->over) a->over = allowance_look(a, clock_mono_ns(clock_real()));
     return a->over != DB_OVER_NOT;
 }
 
-bool db_allowance_over_or_waits(struct db_allowance *a)
+bool allowance_over_or_waits(struct db_allowance *a)
 {
     uint64_t now;
 
-    beat();
-    if (a->began_ns == 0) return is_set(a->stop.cancelled);
+    allowance_beat();
+    if (a->began_ns == 0) return allowance_is_set(a->stop.cancelled);
     if (a->over) return true;
     now = clock_mono_ns(clock_real());
     a->awaited_ns = 0;
-    a->over = look(a, now);
-    if (!a->over) take_turns(a, now);
+    a->over = allowance_look(a, now);
+    if (!a->over) allowance_take_turns(a, now);
     return a->over != DB_OVER_NOT;
 }
 
-bool db_allowance_lost(struct db_allowance *a)
+bool allowance_lost(struct db_allowance *a)
 {
     if (!a->lost && atomic_load(&a->hold) != DB_HOLD_TAKEN) return false;
     a->lost = true;
@@ -525,28 +528,28 @@ bool db_allowance_lost(struct db_allowance *a)
     return true;
 }
 
-bool db_allowance_work(uint64_t bytes)
+bool allowance_work(uint64_t bytes)
 {
     if (!here || !here->sqlite) return true;
     here->worked += bytes;
     if (here->worked < WORK_BYTES && !here->over) return true;
     here->worked = 0;
-    if (!db_allowance_over_or_waits(here)) return true;
+    if (!allowance_over_or_waits(here)) return true;
     sqlite3_interrupt(here->sqlite);
     return false;
 }
 
-bool db_allowance_blocks_too_long(void *arg)
+bool allowance_blocks_too_long(void *arg)
 {
     struct db_allowance *a = arg;
     uint64_t now = clock_mono_ns(clock_real());
 
-    rest(a);
-    if (!is_set(a->stop.awaited))
+    allowance_rest(a);
+    if (!allowance_is_set(a->stop.awaited))
         a->awaited_ns = 0;
     else if (a->awaited_ns == 0)
         a->awaited_ns = now;
-    if (!a->over) a->over = look(a, now);
+    if (!a->over) a->over = allowance_look(a, now);
     if (!a->over && a->awaited_ns && now - a->awaited_ns >= HURRY_MS * NS_PER_MS)
         a->over = DB_OVER_IN_THE_WAY;
     return a->over != DB_OVER_NOT;
@@ -554,7 +557,7 @@ bool db_allowance_blocks_too_long(void *arg)
 
 /* --- in words ----------------------------------------------------------------------- */
 
-const char *db_allowance_words(const struct db_allowance *a, char text[DB_ALLOWANCE_TEXT])
+const char *allowance_words(const struct db_allowance *a, char text[DB_ALLOWANCE_TEXT])
 {
     char time[TEXT_DURATION_MAX], size[TEXT_SIZE_MAX];
 

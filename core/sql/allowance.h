@@ -8,7 +8,7 @@
  * SQLite allocates count there, and so do those of vfs_read.c.  A thread that has entered
  * none, above all the one that applies, is never refused anything.
  *
- * Limits hold between db_allowance_begin() and db_allowance_end(): for what clients ask.
+ * Limits hold between allowance_begin() and allowance_end(): for what clients ask.
  * All readers draw on the same memory and the same disk.  There each has its own small
  * part; beyond it nobody gets more than is left for others, so that who comes next always
  * finds some.
@@ -62,7 +62,7 @@ enum db_over {
     DB_OVER_DEEP        /* what of the stack SQLite may use */
 };
 
-enum { DB_HOLD_TAKEN = -1 }; /* by db_reads_lose() */
+enum { DB_HOLD_TAKEN = -1 }; /* by vfs_read_lose() */
 
 struct db_allowance {
     struct db_reads *all;
@@ -92,7 +92,7 @@ struct db_allowance {
 };
 
 /* Before SQLite is initialized: have it allocate by what counts. */
-void db_allowance_configure(void);
+void allowance_configure(void);
 
 /*
  * SQLite calls itself for each level of what a statement names: views, triggers, columns
@@ -101,53 +101,52 @@ void db_allowance_configure(void);
  * of the stack, from this call on: the same on all nodes.  Threads that have entered an
  * allowance, or weigh (weight.c), have made it.
  */
-void db_stack_begin(void);
+void allowance_stack_begin(void);
 /* Where it calls itself and allocates nothing on the way: is there some of the stack left? */
-bool db_stack_left(void);
+bool allowance_stack_left(void);
 #define DB_TOO_COMPLEX                                                                   \
     "statement too complex: simplify it, or the views and triggers that it uses"
 
-void db_reads_init(struct db_reads *r);
-void db_reads_fini(struct db_reads *r);
+void allowance_reads_init(struct db_reads *r);
+void allowance_reads_fini(struct db_reads *r);
 /* May connections keep so much memory, and leave enough for what they run? */
-bool db_reads_fit(const struct db_reads *r, uint64_t bytes);
+bool allowance_reads_fit(const struct db_reads *r, uint64_t bytes);
 
-void db_allowance_init(struct db_allowance *a, struct db_reads *all);
-void db_allowance_fini(struct db_allowance *a); /* when all its memory has been freed */
+void allowance_init(struct db_allowance *a, struct db_reads *all);
+void allowance_fini(struct db_allowance *a); /* when all its memory has been freed */
 
-/* For the thread that calls; returns what db_allowance_leave() wants. */
-struct db_allowance *db_allowance_enter(struct db_allowance *a);
-void db_allowance_leave(struct db_allowance *before);
+/* For the thread that calls; returns what allowance_leave() wants. */
+struct db_allowance *allowance_enter(struct db_allowance *a);
+void allowance_leave(struct db_allowance *before);
 /* Where the thread is; NULL: nowhere. */
-struct db_allowance *db_allowance_here(void);
+struct db_allowance *allowance_here(void);
 
 /* A request begins, with its db_timeout (0 = none); it ends. */
-void db_allowance_begin(struct db_allowance *a, const struct db_stop *stop,
-                        uint64_t timeout_ns);
-void db_allowance_end(struct db_allowance *a);
+void allowance_begin(struct db_allowance *a, const struct db_stop *stop,
+                     uint64_t timeout_ns);
+void allowance_end(struct db_allowance *a);
 
 /* Before each statement: may it begin? */
-bool db_allowance_goes_on(struct db_allowance *a);
+bool allowance_goes_on(struct db_allowance *a);
 
 /* Must it end?  To be asked every now and then while it works. */
-bool db_allowance_over(struct db_allowance *a);
+bool allowance_over(struct db_allowance *a);
 /* The same, where it may also be held up until it is its turn to compute. */
-bool db_allowance_over_or_waits(struct db_allowance *a);
+bool allowance_over_or_waits(struct db_allowance *a);
 /* Has the state that it reads been taken from it?  Then nothing counts that it has read. */
-bool db_allowance_lost(struct db_allowance *a);
+bool allowance_lost(struct db_allowance *a);
 /* A step of the read at hand has gone through so many bytes.  False, from then on: it must
  * end, and is interrupted. */
-bool db_allowance_work(uint64_t bytes);
+bool allowance_work(uint64_t bytes);
 /* The same while it waits for its client. */
-bool db_allowance_blocks_too_long(void *a);
+bool allowance_blocks_too_long(void *a);
 
 /* Its temporary files grow or shrink; false: they would be too large. */
-bool db_allowance_take_disk(struct db_allowance *a, uint64_t more);
-void db_allowance_give_disk(struct db_allowance *a, uint64_t less);
+bool allowance_take_disk(struct db_allowance *a, uint64_t more);
+void allowance_give_disk(struct db_allowance *a, uint64_t less);
 
 /* Why it had to end, in words; NULL: it did not have to. */
 enum { DB_ALLOWANCE_TEXT = 300 };
-const char *db_allowance_words(const struct db_allowance *a,
-                               char text[DB_ALLOWANCE_TEXT]);
+const char *allowance_words(const struct db_allowance *a, char text[DB_ALLOWANCE_TEXT]);
 
 #endif

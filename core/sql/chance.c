@@ -13,7 +13,7 @@
  * for a new seed on the first call after sqlite3_randomness(0, NULL), and we make every
  * call such a first one: the generator is used under a mutex of its own, which is ours
  * (SQLITE_CONFIG_MUTEX), and whoever takes it forgets the old seed.  The seed then comes
- * from give_seed(), on the thread that wants it.  No thread can disturb another, as
+ * from chance_give_seed(), on the thread that wants it.  No thread can disturb another, as
  * there is nothing left that they share.
  *
  * While a thread works on a statement of an entry, its seed follows from the entry and
@@ -38,20 +38,20 @@ static uint64_t own;                         /* set once, before anybody asks */
 
 /* --- seeds -------------------------------------------------------------------------- */
 
-void db_chance_begin(struct db_chance *c, uint64_t seed, const uint64_t *rows)
+void chance_begin(struct db_chance *c, uint64_t seed, const uint64_t *rows)
 {
     *c = (struct db_chance){.seed = seed, .rows = rows};
     here = c;
 }
 
-bool db_chance_end(void)
+bool chance_end(void)
 {
     bool drawn = here && here->drawn;
     here = NULL;
     return drawn;
 }
 
-void db_chance_fill(void *out, size_t len)
+void chance_fill(void *out, size_t len)
 {
     for (size_t got = 0; got < len;) {
         ssize_t n = getrandom((char *)out + got, len - got, 0);
@@ -59,24 +59,24 @@ void db_chance_fill(void *out, size_t len)
     }
 }
 
-uint64_t db_chance_key(void)
+uint64_t chance_key(void)
 {
     return here ? here->seed : own;
 }
 
-uint64_t db_chance_own(void)
+uint64_t chance_own(void)
 {
     return own;
 }
 
-static int give_seed(sqlite3_vfs *v, int len, char *out)
+static int chance_give_seed(sqlite3_vfs *v, int len, char *out)
 {
     struct db_chance *c = here;
     struct rand r;
 
     (void)v;
     if (!c) {
-        db_chance_fill(out, (size_t)len);
+        chance_fill(out, (size_t)len);
         return len;
     }
     c->drawn = true;
@@ -84,7 +84,7 @@ static int give_seed(sqlite3_vfs *v, int len, char *out)
         c->at_row = *c->rows;
         c->calls = 0;
     }
-    rand_init(&r, db_mum(c->seed ^ c->at_row, 0xa0761d6478bd642f) ^
+    rand_init(&r, row_hash_mum(c->seed ^ c->at_row, 0xa0761d6478bd642f) ^
                       c->calls++ / CALLS_PER_SEED);
     rand_fill(&r, out, (size_t)len);
     return len;
@@ -97,24 +97,25 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static _Thread_local int depth;
 
 /* SQLite only ever hands it back to us. */
-static sqlite3_mutex *generator(void)
+static sqlite3_mutex *chance_generator(void)
 {
     return (sqlite3_mutex *)(void *)&lock;
 }
 
-static sqlite3_mutex *mutex_alloc(int type)
+static sqlite3_mutex *chance_mutex_alloc(int type)
 {
-    return type == SQLITE_MUTEX_STATIC_PRNG ? generator() : usual.xMutexAlloc(type);
+    return type == SQLITE_MUTEX_STATIC_PRNG ? chance_generator()
+                                            : usual.xMutexAlloc(type);
 }
 
-static void mutex_free(sqlite3_mutex *m)
+static void chance_mutex_free(sqlite3_mutex *m)
 {
-    if (m != generator()) usual.xMutexFree(m);
+    if (m != chance_generator()) usual.xMutexFree(m);
 }
 
-static void mutex_enter(sqlite3_mutex *m)
+static void chance_mutex_enter(sqlite3_mutex *m)
 {
-    if (m != generator()) {
+    if (m != chance_generator()) {
         usual.xMutexEnter(m);
     } else if (depth++ == 0) {
         pthread_mutex_lock(&lock);
@@ -122,43 +123,43 @@ static void mutex_enter(sqlite3_mutex *m)
     }
 }
 
-static int mutex_try(sqlite3_mutex *m)
+static int chance_mutex_try(sqlite3_mutex *m)
 {
-    if (m != generator()) return usual.xMutexTry(m);
-    mutex_enter(m);
+    if (m != chance_generator()) return usual.xMutexTry(m);
+    chance_mutex_enter(m);
     return SQLITE_OK;
 }
 
-static void mutex_leave(sqlite3_mutex *m)
+static void chance_mutex_leave(sqlite3_mutex *m)
 {
-    if (m != generator())
+    if (m != chance_generator())
         usual.xMutexLeave(m);
     else if (--depth == 0)
         pthread_mutex_unlock(&lock);
 }
 
-void db_chance_configure(void)
+void chance_configure(void)
 {
     static sqlite3_vfs files;
     sqlite3_mutex_methods ours;
 
-    db_chance_fill(&own, sizeof own);
+    chance_fill(&own, sizeof own);
     /* It knows the usual methods once it has run, and tells them while it does not. */
     sqlite3_initialize();
     sqlite3_shutdown();
     sqlite3_config(SQLITE_CONFIG_GETMUTEX, &usual);
     ours = usual;
-    ours.xMutexAlloc = mutex_alloc;
-    ours.xMutexFree = mutex_free;
-    ours.xMutexEnter = mutex_enter;
-    ours.xMutexTry = mutex_try;
-    ours.xMutexLeave = mutex_leave;
+    ours.xMutexAlloc = chance_mutex_alloc;
+    ours.xMutexFree = chance_mutex_free;
+    ours.xMutexEnter = chance_mutex_enter;
+    ours.xMutexTry = chance_mutex_try;
+    ours.xMutexLeave = chance_mutex_leave;
     sqlite3_config(SQLITE_CONFIG_MUTEX, &ours);
     sqlite3_initialize();
 
     files = *sqlite3_vfs_find(NULL);
     files.pNext = NULL;
     files.zName = "rq-files";
-    files.xRandomness = give_seed;
+    files.xRandomness = chance_give_seed;
     sqlite3_vfs_register(&files, 1);
 }

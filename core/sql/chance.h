@@ -17,17 +17,17 @@ struct db_chance { /* what a thread draws at random (chance.c) */
 };
 
 /* Once per process, before anything else is done with SQLite. */
-void db_chance_configure(void);
-/* From here to db_chance_end(), what SQLite draws on this thread follows from seed and
+void chance_configure(void);
+/* From here to chance_end(), what SQLite draws on this thread follows from seed and
  * *rows (may be NULL). */
-void db_chance_begin(struct db_chance *c, uint64_t seed, const uint64_t *rows);
-bool db_chance_end(void); /* has it drawn anything? */
+void chance_begin(struct db_chance *c, uint64_t seed, const uint64_t *rows);
+bool chance_end(void); /* has it drawn anything? */
 /* For a hash: a number that nobody knows who makes an entry, and that all nodes have for it.
- * Where this thread may differ, db_chance_own(). */
-uint64_t db_chance_key(void);
+ * Where this thread may differ, chance_own(). */
+uint64_t chance_key(void);
 /* The same for as long as this process runs, which nobody can guess. */
-uint64_t db_chance_own(void);
+uint64_t chance_own(void);
 /* Random bytes that nobody can guess. */
-void db_chance_fill(void *out, size_t len);
+void chance_fill(void *out, size_t len);
 
 #endif

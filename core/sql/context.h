@@ -19,7 +19,7 @@ struct db_context {
      * older version, and DB_MAX_STEPS counts. */
     uint64_t max_steps;
     /* And the database may grow by so many pages, with as much in temporary files, and twice
-     * as much in values (db_weight_most()); 0: as above, and there is no limit. */
+     * as much in values (weight_most()); 0: as above, and there is no limit. */
     uint32_t max_pages;
     /* What it comes to must not change when nodes are upgraded and apply it again: so it
      * says which rules counted when it was made.  0: those of versions without any. */

@@ -9,51 +9,52 @@ enum { PART_BYTES = 64 << 10 };
 
 /* Past one row in parentheses, if it looks at no table, nor at what triggers change: where
  * there are any, SQLite computes all rows first. */
-static bool skip_row(const char **at, const char *end, uint32_t rules)
+static bool rows_skip_row(const char **at, const char *end, uint32_t rules)
 {
     struct db_token t, last = {.at = ""};
     unsigned open = 0;
 
-    for (; db_text_token(at, end, &t); last = t) {
+    for (; sql_token(at, end, &t); last = t) {
         /* A table that IN names is looked at without SELECT. */
-        if (rules >= 10 && db_token_is(&last, "in") && !db_token_is(&t, "("))
+        if (rules >= 10 && sql_token_is(&last, "in") && !sql_token_is(&t, "("))
             return false;
-        if (db_token_is(&t, "("))
+        if (sql_token_is(&t, "("))
             open++;
-        else if (open == 0 || db_token_is(&t, "select") ||
-                 db_token_is(&t, "last_insert_rowid") || db_token_is(&t, "total_changes"))
+        else if (open == 0 || sql_token_is(&t, "select") ||
+                 sql_token_is(&t, "last_insert_rowid") ||
+                 sql_token_is(&t, "total_changes"))
             return false;
-        else if (db_token_is(&t, ")") && --open == 0)
+        else if (sql_token_is(&t, ")") && --open == 0)
             return true;
     }
     return false;
 }
 
 /* Past the comma behind a row; false: there is none. */
-static bool skip_comma(const char **at, const char *end, bool *rest)
+static bool rows_skip_comma(const char **at, const char *end, bool *rest)
 {
     struct db_token t;
 
-    *rest = db_text_token(at, end, &t);
-    return *rest && db_token_is(&t, ",");
+    *rest = sql_token(at, end, &t);
+    return *rest && sql_token_is(&t, ",");
 }
 
 bool many_rows_find(struct many_rows *m, const char *sql, size_t len, uint32_t rules)
 {
     const char *at = sql, *end = sql + len;
-    enum db_word word = db_text_first_word(sql, len);
+    enum db_word word = sql_first_word(sql, len);
     struct db_token t;
     bool rest;
 
     if (word != WORD_INSERT && word != WORD_REPLACE) return false;
     do {
-        if (!db_text_token(&at, end, &t) || db_token_is(&t, "select")) return false;
-    } while (!db_token_is(&t, "values"));
+        if (!sql_token(&at, end, &t) || sql_token_is(&t, "select")) return false;
+    } while (!sql_token_is(&t, "values"));
     *m = (struct many_rows){
         .head = sql, .rows = at, .next = at, .end = end, .rules = rules};
     do {
-        if (!skip_row(&at, end, rules)) return false;
-    } while (skip_comma(&at, end, &rest));
+        if (!rows_skip_row(&at, end, rules)) return false;
+    } while (rows_skip_comma(&at, end, &rest));
     return !rest;
 }
 
@@ -64,9 +65,9 @@ bool many_rows_take(struct many_rows *m, struct buf *out)
 
     if (!from) return false;
     do {
-        (void)skip_row(&at, m->end, m->rules);
+        (void)rows_skip_row(&at, m->end, m->rules);
         behind = at;
-        more = skip_comma(&at, m->end, &rest);
+        more = rows_skip_comma(&at, m->end, &rest);
     } while (more && at - from < PART_BYTES);
     buf_clear(out);
     buf_append(out, m->head, (size_t)(m->rows - m->head));

@@ -53,7 +53,7 @@ quad QUAD(pow)(quad, quad);
 static const long double DOUBT = 32 * LDBL_EPSILON;
 
 /* Is r, give or take its error, one double? */
-static bool sure(long double r)
+static bool math_sure(long double r)
 {
     return (double)(r - r * DOUBT) == (double)(r + r * DOUBT);
 }
@@ -62,13 +62,13 @@ static bool sure(long double r)
     static double name##_of(double x)                                                    \
     {                                                                                    \
         long double r = name##l(x);                                                      \
-        return sure(r) ? (double)r : (double)QUAD(name)(x);                              \
+        return math_sure(r) ? (double)r : (double)QUAD(name)(x);                         \
     }
 #define TWO(name)                                                                        \
     static double name##_of(double x, double y)                                          \
     {                                                                                    \
         long double r = name##l(x, y);                                                   \
-        return sure(r) ? (double)r : (double)QUAD(name)(x, y);                           \
+        return math_sure(r) ? (double)r : (double)QUAD(name)(x, y);                      \
     }
 ONE(acos)
 ONE(acosh)
@@ -90,15 +90,14 @@ TWO(atan2)
 TWO(pow)
 
 /* Exact anyway; but some C libraries go on by one bit at a time, of two thousand. */
-static double mod_of(double x, double y)
+static double math_mod_of(double x, double y)
 {
     enum { BIT = 3 }; /* is as much work as so many bytes */
     int of_x = 0, of_y = 0;
 
     if (isfinite(x)) (void)frexp(x, &of_x);
     if (isfinite(y)) (void)frexp(y, &of_y);
-    if (of_x > of_y && db_weight_since(9))
-        db_weight_little((uint64_t)(of_x - of_y) * BIT);
+    if (of_x > of_y && weight_since(9)) weight_little((uint64_t)(of_x - of_y) * BIT);
     return fmod(x, y);
 }
 
@@ -109,20 +108,20 @@ struct function {
     bool logarithm; /* NULL unless above zero (https://sqlite.org/lang_mathfunc.html) */
 };
 static const struct function functions[] = {
-    {"acos", acos_of, NULL, false}, {"acosh", acosh_of, NULL, false},
-    {"asin", asin_of, NULL, false}, {"asinh", asinh_of, NULL, false},
-    {"atan", atan_of, NULL, false}, {"atanh", atanh_of, NULL, false},
-    {"cos", cos_of, NULL, false},   {"cosh", cosh_of, NULL, false},
-    {"exp", exp_of, NULL, false},   {"sin", sin_of, NULL, false},
-    {"sinh", sinh_of, NULL, false}, {"tan", tan_of, NULL, false},
-    {"tanh", tanh_of, NULL, false}, {"ln", log_of, NULL, true},
-    {"log", log10_of, NULL, true},  {"log10", log10_of, NULL, true},
-    {"log2", log2_of, NULL, true},  {"atan2", NULL, atan2_of, false},
-    {"pow", NULL, pow_of, false},   {"power", NULL, pow_of, false},
-    {"mod", NULL, mod_of, false},
+    {"acos", acos_of, NULL, false},    {"acosh", acosh_of, NULL, false},
+    {"asin", asin_of, NULL, false},    {"asinh", asinh_of, NULL, false},
+    {"atan", atan_of, NULL, false},    {"atanh", atanh_of, NULL, false},
+    {"cos", cos_of, NULL, false},      {"cosh", cosh_of, NULL, false},
+    {"exp", exp_of, NULL, false},      {"sin", sin_of, NULL, false},
+    {"sinh", sinh_of, NULL, false},    {"tan", tan_of, NULL, false},
+    {"tanh", tanh_of, NULL, false},    {"ln", log_of, NULL, true},
+    {"log", log10_of, NULL, true},     {"log10", log10_of, NULL, true},
+    {"log2", log2_of, NULL, true},     {"atan2", NULL, atan2_of, false},
+    {"pow", NULL, pow_of, false},      {"power", NULL, pow_of, false},
+    {"mod", NULL, math_mod_of, false},
 };
 
-static bool number(sqlite3_value *v, double *out)
+static bool math_number(sqlite3_value *v, double *out)
 {
     int type = sqlite3_value_numeric_type(v);
 
@@ -130,36 +129,37 @@ static bool number(sqlite3_value *v, double *out)
     return type == SQLITE_INTEGER || type == SQLITE_FLOAT;
 }
 
-static void call(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+static void math_call(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     const struct function *f = sqlite3_user_data(ctx);
     double x, y = 0;
 
-    if (!number(argv[0], &x) || (argc > 1 && !number(argv[1], &y))) return;
+    if (!math_number(argv[0], &x) || (argc > 1 && !math_number(argv[1], &y))) return;
     if (f->logarithm && x <= 0) return;
     sqlite3_result_double(ctx, f->two ? f->two(x, y) : f->one(x));
 }
 
 /* log(B, X) */
-static void log_to_base(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+static void math_log_to_base(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     double base, x;
 
     (void)argc;
-    if (!number(argv[0], &base) || !number(argv[1], &x) || base <= 0 || x <= 0) return;
+    if (!math_number(argv[0], &base) || !math_number(argv[1], &x) || base <= 0 || x <= 0)
+        return;
     base = log_of(base);
     if (base > 0) sqlite3_result_double(ctx, log_of(x) / base);
 }
 
-int db_math_register(sqlite3 *sqlite)
+int math_register(sqlite3 *sqlite)
 {
     enum { FLAGS = SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS };
-    int rc = sqlite3_create_function_v2(sqlite, "log", 2, FLAGS, NULL, log_to_base, NULL,
-                                        NULL, NULL);
+    int rc = sqlite3_create_function_v2(sqlite, "log", 2, FLAGS, NULL, math_log_to_base,
+                                        NULL, NULL, NULL);
 
     for (size_t i = 0; i < sizeof functions / sizeof *functions && rc == SQLITE_OK; i++)
         rc = sqlite3_create_function_v2(
             sqlite, functions[i].name, functions[i].two ? 2 : 1, FLAGS,
-            (void *)(uintptr_t)&functions[i], call, NULL, NULL, NULL);
+            (void *)(uintptr_t)&functions[i], math_call, NULL, NULL, NULL);
     return rc;
 }

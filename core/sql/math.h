@@ -7,6 +7,6 @@
 
 #include <sqlite3.h>
 
-int db_math_register(sqlite3 *sqlite); /* SQLite's code */
+int math_register(sqlite3 *sqlite); /* SQLite's code */
 
 #endif

@@ -37,63 +37,64 @@ enum { MODULES = sizeof kept / sizeof *kept };
 
 /* The value of an option that a virtual table was made with.  FTS5 takes the beginning of
  * its name as well, of so many letters at least.  False: it has none. */
-static bool has_option(const char *made, const char *option, size_t least,
-                       struct db_token *value)
+static bool own_has_option(const char *made, const char *option, size_t least,
+                           struct db_token *value)
 {
     const char *end = made + strlen(made);
     bool begins = false;
     struct db_token t;
 
-    while (db_text_token(&made, end, &t)) {
+    while (sql_token(&made, end, &t)) {
         const char *next = made;
 
         if (begins && t.len >= least && t.len <= strlen(option) &&
             sqlite3_strnicmp(t.at, option, (int)t.len) == 0 &&
-            db_text_token(&next, end, value) && db_token_is(value, "="))
-            return db_text_token(&next, end, value);
-        begins = db_token_is(&t, "(") || db_token_is(&t, ",");
+            sql_token(&next, end, value) && sql_token_is(value, "="))
+            return sql_token(&next, end, value);
+        begins = sql_token_is(&t, "(") || sql_token_is(&t, ",");
     }
     return false;
 }
 
-static bool says(const struct db_token *value, char digit)
+static bool own_says(const struct db_token *value, char digit)
 {
     return value->at[value->quoted] == digit;
 }
 
-static bool has_word(const char *made, const char *word)
+static bool own_has_word(const char *made, const char *word)
 {
     const char *end = made + strlen(made);
     struct db_token t;
 
-    while (db_text_token(&made, end, &t))
-        if (db_token_is(&t, word)) return true;
+    while (sql_token(&made, end, &t))
+        if (sql_token_is(&t, word)) return true;
     return false;
 }
 
-static bool fts5_leaves_out(const char *made, const char *suffix)
+static bool own_fts5_leaves_out(const char *made, const char *suffix)
 {
     struct db_token value;
 
     if (strcmp(suffix, "_docsize") == 0)
-        return has_option(made, "columnsize", 3, &value) && says(&value, '0');
-    return strcmp(suffix, "_content") == 0 && has_option(made, "content", 1, &value) &&
-           !(has_option(made, "contentless_unindexed", 13, &value) && says(&value, '1') &&
-             has_word(made, "unindexed"));
+        return own_has_option(made, "columnsize", 3, &value) && own_says(&value, '0');
+    return strcmp(suffix, "_content") == 0 &&
+           own_has_option(made, "content", 1, &value) &&
+           !(own_has_option(made, "contentless_unindexed", 13, &value) &&
+             own_says(&value, '1') && own_has_word(made, "unindexed"));
 }
 
-static bool fts4_leaves_out(const char *made, const char *suffix)
+static bool own_fts4_leaves_out(const char *made, const char *suffix)
 {
     const char *option = strcmp(suffix, "_docsize") == 0   ? "matchinfo"
                          : strcmp(suffix, "_content") == 0 ? "content"
                                                            : NULL;
     struct db_token value;
 
-    return option && has_option(made, option, strlen(option), &value);
+    return option && own_has_option(made, option, strlen(option), &value);
 }
 
 /* MODULES: it is none of SQLite. */
-static size_t find_module(const char *module)
+static size_t own_find_module(const char *module)
 {
     size_t i = 0;
 
@@ -101,15 +102,15 @@ static size_t find_module(const char *module)
     return i;
 }
 
-enum db_own db_own_keeps(const char *module, const char *made, const char *suffix)
+enum db_own own_keeps(const char *module, const char *made, const char *suffix)
 {
-    size_t i = find_module(module);
+    size_t i = own_find_module(module);
 
     if (i == MODULES) return OWN_UNKNOWN;
     for (const char *const *s = kept[i].suffixes; *s; s++) {
         if (sqlite3_stricmp(*s, suffix) != 0) continue;
-        bool out = strcmp(kept[i].module, "fts5") == 0   ? fts5_leaves_out(made, *s)
-                   : strcmp(kept[i].module, "fts4") == 0 ? fts4_leaves_out(made, *s)
+        bool out = strcmp(kept[i].module, "fts5") == 0   ? own_fts5_leaves_out(made, *s)
+                   : strcmp(kept[i].module, "fts4") == 0 ? own_fts4_leaves_out(made, *s)
                                                          : false;
         return out ? OWN_NO : OWN_YES;
     }
@@ -137,7 +138,7 @@ static const char find_before_9[] =
     "            instr(replace(lower(sql), ' ', ''), 'columnsize=0')))))"
     "UNION ALL SELECT name FROM main.sqlite_schema WHERE lower(name)='" DB_NOTHING "'";
 
-static bool mentions(const char *made, const char *option)
+static bool own_mentions(const char *made, const char *option)
 {
     for (; *made; made++) {
         const char *p = made, *o = option;
@@ -149,34 +150,34 @@ static bool mentions(const char *made, const char *option)
     return false;
 }
 
-static bool was_needed(const char *module, const char *made, const char *suffix)
+static bool own_was_needed(const char *module, const char *made, const char *suffix)
 {
     if (sqlite3_stricmp(module, "rtree_i32") == 0) return false;
     if (sqlite3_strnicmp(module, "fts", 3) != 0 || sqlite3_stricmp(module, "fts3") == 0)
         return true;
     if (strcmp(suffix, "_docsize") == 0)
-        return !mentions(made,
-                         sqlite3_stricmp(module, "fts5") ? "matchinfo=" : "columnsize=");
-    return strcmp(suffix, "_content") != 0 || !mentions(made, "content=");
+        return !own_mentions(made, sqlite3_stricmp(module, "fts5") ? "matchinfo="
+                                                                   : "columnsize=");
+    return strcmp(suffix, "_content") != 0 || !own_mentions(made, "content=");
 }
 
 /* --- what is wrong ---------------------------------------------------------------------- */
 
 /* Is a view, or another virtual table, in the place of what one reads? */
-static bool is_read(const char *made, const char *suffix)
+static bool own_is_read(const char *made, const char *suffix)
 {
     struct db_virtual_text v;
 
     if (!made) return true; /* it has a name of SQLite's own */
-    if (strcmp(suffix, "_content") == 0 || !db_text_virtual(made, strlen(made), true, &v))
+    if (strcmp(suffix, "_content") == 0 || !sql_virtual(made, strlen(made), true, &v))
         return false;
-    bool keeps = db_own_keeps(v.module, made, suffix) == OWN_YES;
+    bool keeps = own_keeps(v.module, made, suffix) == OWN_YES;
     free(v.name);
     free(v.module);
     return keeps;
 }
 
-char *db_own_taken(sqlite3 *sqlite, uint32_t rules, int *rc)
+char *own_taken(sqlite3 *sqlite, uint32_t rules, int *rc)
 {
     /* The names in kept[] have 4 to 9 letters. */
     static const char find[] =
@@ -198,8 +199,8 @@ char *db_own_taken(sqlite3 *sqlite, uint32_t rules, int *rc)
     if (*rc == SQLITE_OK && rules < 9) *rc = sqlite3_bind_int(s, 1, rules < 7);
     while (*rc == SQLITE_OK && !name && (*rc = sqlite3_step(s)) == SQLITE_ROW) {
         *rc = SQLITE_OK;
-        if (rules >= 9 && !is_read((const char *)sqlite3_column_text(s, 1),
-                                   (const char *)sqlite3_column_text(s, 2)))
+        if (rules >= 9 && !own_is_read((const char *)sqlite3_column_text(s, 1),
+                                       (const char *)sqlite3_column_text(s, 2)))
             continue;
         name = sqlite3_mprintf("%s", sqlite3_column_text(s, 0));
         if (!name) *rc = SQLITE_NOMEM;
@@ -211,27 +212,27 @@ char *db_own_taken(sqlite3 *sqlite, uint32_t rules, int *rc)
 
 /* SQLITE_ERROR: it is none.  As the connection has read the schema, which takes no time,
  * however many tables there are. */
-static int is_table(sqlite3 *sqlite, const char *name)
+static int own_is_table(sqlite3 *sqlite, const char *name)
 {
     return sqlite3_table_column_metadata(sqlite, "main", name, NULL, NULL, NULL, NULL,
                                          NULL, NULL);
 }
 
-char *db_own_missing(sqlite3 *sqlite, const char *name, const char *module,
-                     const char *made, uint32_t rules, int *rc)
+char *own_missing(sqlite3 *sqlite, const char *name, const char *module, const char *made,
+                  uint32_t rules, int *rc)
 {
-    size_t i = find_module(module);
+    size_t i = own_find_module(module);
 
     *rc = SQLITE_OK;
     if (i == MODULES) return NULL;
     for (const char *const *s = kept[i].suffixes; *s; s++) {
         /* Earlier versions of FTS4 had no such table, and it is made when it is needed. */
         if (strcmp(*s, "_stat") == 0 ||
-            !(rules < 9 ? was_needed(module, made, *s)
-                        : db_own_keeps(module, made, *s) == OWN_YES))
+            !(rules < 9 ? own_was_needed(module, made, *s)
+                        : own_keeps(module, made, *s) == OWN_YES))
             continue;
         char *table = sqlite3_mprintf("%s%s", name, *s);
-        *rc = table ? is_table(sqlite, table) : SQLITE_NOMEM;
+        *rc = table ? own_is_table(sqlite, table) : SQLITE_NOMEM;
         if (*rc == SQLITE_ERROR) {
             *rc = SQLITE_OK;
             return table;
@@ -242,7 +243,7 @@ char *db_own_missing(sqlite3 *sqlite, const char *name, const char *module,
     return NULL;
 }
 
-bool db_own_too_large(sqlite3 *sqlite)
+bool own_too_large(sqlite3 *sqlite)
 {
     static const char sql[] =
         "SELECT (SELECT total(length(CAST(tbl AS BLOB))+length(CAST(idx AS BLOB))+"

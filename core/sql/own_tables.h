@@ -13,19 +13,19 @@
  * "f")?  That is for its module to say, and for what it was made with, which the text in
  * the schema has.  Pure, any thread. */
 enum db_own { OWN_NO, OWN_YES, OWN_UNKNOWN /* it is no module of SQLite */ };
-enum db_own db_own_keeps(const char *module, const char *made, const char *suffix);
+enum db_own own_keeps(const char *module, const char *made, const char *suffix);
 
 /* The name of something that is no table where SQLite or a module reads one of its own,
  * for sqlite3_free().  NULL: there is none, if *rc is SQLITE_OK.  rules: DB_RULES. */
-char *db_own_taken(sqlite3 *sqlite, uint32_t rules, int *rc);
+char *own_taken(sqlite3 *sqlite, uint32_t rules, int *rc);
 #define DB_OWN_TAKEN                                                                     \
     "%s has to be a table, which SQLite or a virtual table keeps for itself"
 /* The name of a table that a module of SQLite needs for that virtual one and does not find,
  * for sqlite3_free().  NULL: there is none, if *rc is SQLITE_OK. */
-char *db_own_missing(sqlite3 *sqlite, const char *name, const char *module,
-                     const char *made, uint32_t rules, int *rc);
+char *own_missing(sqlite3 *sqlite, const char *name, const char *module, const char *made,
+                  uint32_t rules, int *rc);
 /* Is there more in sqlite_stat1 than should be read with each schema? */
-bool db_own_too_large(sqlite3 *sqlite);
+bool own_too_large(sqlite3 *sqlite);
 #define DB_OWN_TOO_LARGE                                                                 \
     "sqlite_stat1 is for the planner's figures: it may have 1 MiB more than the schema"
 

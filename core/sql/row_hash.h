@@ -16,7 +16,7 @@ enum { ROW_INTEGER = 1, ROW_REAL, ROW_TEXT, ROW_BLOB, ROW_NULL }; /* as SQLite's
 
 static const uint64_t ROW_K1 = 0xa0761d6478bd642f, ROW_K2 = 0xe7037ed1a0b428db;
 
-static inline uint64_t db_mum(uint64_t a, uint64_t b)
+static inline uint64_t row_hash_mum(uint64_t a, uint64_t b)
 {
     __extension__ typedef unsigned __int128 u128;
     u128 r = (u128)a * b;
@@ -47,14 +47,16 @@ static inline uint64_t row_bytes(const void *data, size_t len)
     if (n > 64) {
         uint64_t lane[3] = {h, h, h};
         for (; n > 64; n -= 64, p += 64) {
-            h = db_mum(row_8(p) ^ ROW_K1, row_8(p + 8) ^ h);
-            lane[0] = db_mum(row_8(p + 16) ^ ROW_K1, row_8(p + 24) ^ lane[0]);
-            lane[1] = db_mum(row_8(p + 32) ^ ROW_K2, row_8(p + 40) ^ lane[1]);
-            lane[2] = db_mum(row_8(p + 48) ^ ROW_K2, row_8(p + 56) ^ lane[2]);
+            h = row_hash_mum(row_8(p) ^ ROW_K1, row_8(p + 8) ^ h);
+            lane[0] = row_hash_mum(row_8(p + 16) ^ ROW_K1, row_8(p + 24) ^ lane[0]);
+            lane[1] = row_hash_mum(row_8(p + 32) ^ ROW_K2, row_8(p + 40) ^ lane[1]);
+            lane[2] = row_hash_mum(row_8(p + 48) ^ ROW_K2, row_8(p + 56) ^ lane[2]);
         }
-        h = db_mum(h ^ lane[0], ROW_K1) ^ db_mum(lane[1] ^ ROW_K2, lane[2] ^ ROW_K1);
+        h = row_hash_mum(h ^ lane[0], ROW_K1) ^
+            row_hash_mum(lane[1] ^ ROW_K2, lane[2] ^ ROW_K1);
     }
-    for (; n > 16; n -= 16, p += 16) h = db_mum(row_8(p) ^ ROW_K1, row_8(p + 8) ^ h);
+    for (; n > 16; n -= 16, p += 16)
+        h = row_hash_mum(row_8(p) ^ ROW_K1, row_8(p + 8) ^ h);
     if (n >= 8) {
         a = row_8(p);
         b = row_8(p + n - 8);
@@ -64,12 +66,12 @@ static inline uint64_t row_bytes(const void *data, size_t len)
     } else if (n > 0) {
         a = (uint64_t)p[0] << 16 | (uint64_t)p[n / 2] << 8 | p[n - 1];
     }
-    return db_mum(a ^ ROW_K1, b ^ h);
+    return row_hash_mum(a ^ ROW_K1, b ^ h);
 }
 
 static inline uint64_t row_add(uint64_t h, int type, uint64_t x)
 {
-    return db_mum(h ^ x, ROW_K1 ^ (uint64_t)type);
+    return row_hash_mum(h ^ x, ROW_K1 ^ (uint64_t)type);
 }
 
 /* A column of type REAL keeps whole numbers as integers, and where one looks decides

@@ -3,7 +3,7 @@
  * steps: the budget of an entry, in instructions of SQLite's virtual machine, so that
  * every entry ends, and at the same place on every node.
  *
- * SQLite calls db_steps_hook() after every STEP_BLOCK instructions of a statement, and
+ * SQLite calls steps_hook() after every STEP_BLOCK instructions of a statement, and
  * counts on from one run of a prepared statement to the next.  So its counter is set back
  * after each run, and what is left of a block is added then: a run counts the same
  * whether or not the statement was in the cache.
@@ -27,7 +27,7 @@
  * now.  But it has to end. */
 static const uint64_t SPARE = 4 * DB_MAX_STEPS;
 
-void db_steps_begin(struct db_steps *s, uint64_t limit, uint32_t rules)
+void steps_begin(struct db_steps *s, uint64_t limit, uint32_t rules)
 {
     s->used = 0;
     s->limit = limit;
@@ -38,7 +38,7 @@ void db_steps_begin(struct db_steps *s, uint64_t limit, uint32_t rules)
     s->spare = rules ? 0 : SPARE;
 }
 
-uint64_t db_steps_new(struct db_steps *s, uint64_t n)
+uint64_t steps_new(struct db_steps *s, uint64_t n)
 {
     uint64_t free = n < s->spare ? n : s->spare;
 
@@ -46,23 +46,23 @@ uint64_t db_steps_new(struct db_steps *s, uint64_t n)
     return n - free;
 }
 
-void db_steps_run(struct db_steps *s, sqlite3_stmt *running, uint64_t most)
+void steps_run(struct db_steps *s, sqlite3_stmt *running, uint64_t most)
 {
     s->running = running;
     s->stop = s->limit - s->used > most ? s->used + most : s->limit;
 }
 
-void db_steps_ran(struct db_steps *s)
+void steps_ran(struct db_steps *s)
 {
     int n = sqlite3_stmt_status(s->running, SQLITE_STMTSTATUS_VM_STEP, 1);
 
     s->used += (unsigned)n % STEP_BLOCK;
-    if (db_interrupt_over) db_interrupt_over(sqlite3_db_handle(s->running));
+    if (work_interrupt_over) work_interrupt_over(sqlite3_db_handle(s->running));
     s->running = NULL;
 }
 
 /* By its time as well as by its steps: what does not count as it should ends no sooner. */
-bool db_steps_given_up(struct db_steps *s)
+bool steps_given_up(struct db_steps *s)
 {
     enum { LONG_MS = 1000 };
 
@@ -71,21 +71,21 @@ bool db_steps_given_up(struct db_steps *s)
     return s->given_up;
 }
 
-static bool over(struct db_steps *s)
+static bool steps_over(struct db_steps *s)
 {
     atomic_store_explicit(&s->seen, s->used, memory_order_relaxed);
-    return db_steps_given_up(s) || s->used >= s->stop;
+    return steps_given_up(s) || s->used >= s->stop;
 }
 
-bool db_steps_add(struct db_steps *s, uint64_t n)
+bool steps_add(struct db_steps *s, uint64_t n)
 {
     s->used += n;
-    if (!s->running || !over(s)) return true;
+    if (!s->running || !steps_over(s)) return true;
     sqlite3_interrupt(sqlite3_db_handle(s->running));
     return false;
 }
 
-void db_steps_copied(struct db_steps *s, uint32_t pages)
+void steps_copied(struct db_steps *s, uint32_t pages)
 {
     enum { STEPS_PER_PAGE = 64 };
 
@@ -93,12 +93,12 @@ void db_steps_copied(struct db_steps *s, uint32_t pages)
                               memory_order_relaxed);
 }
 
-int db_steps_hook(void *steps)
+int steps_hook(void *steps)
 {
     struct db_steps *s = steps;
 
-    if (!s->running) return !db_weight_plans(STEP_BLOCK); /* one is being prepared */
+    if (!s->running) return !weight_plans(STEP_BLOCK); /* one is being prepared */
     s->used += STEP_BLOCK;
     /* The last call may come after the statement has ended, and has been committed. */
-    return over(s) && sqlite3_stmt_busy(s->running);
+    return steps_over(s) && sqlite3_stmt_busy(s->running);
 }

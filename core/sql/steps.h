@@ -29,20 +29,20 @@ struct db_steps {
     atomic_bool closing;   /* db_give_up() */
     bool given_up;         /* for that, the statement was ended */
 };
-void db_steps_begin(struct db_steps *s, uint64_t limit, uint32_t rules);
+void steps_begin(struct db_steps *s, uint64_t limit, uint32_t rules);
 /* Around a run of a statement, which may use most and what is left of the limit. */
-void db_steps_run(struct db_steps *s, sqlite3_stmt *running, uint64_t most);
-void db_steps_ran(struct db_steps *s);
+void steps_run(struct db_steps *s, sqlite3_stmt *running, uint64_t most);
+void steps_ran(struct db_steps *s);
 /* Is the entry to be left half done, as the process ends?  To be asked between statements,
  * too: there may be a million short ones. */
-bool db_steps_given_up(struct db_steps *s);
+bool steps_given_up(struct db_steps *s);
 /* What the running statement does in one step, and is worth n.  False: it is interrupted.
  */
-bool db_steps_add(struct db_steps *s, uint64_t n);
+bool steps_add(struct db_steps *s, uint64_t n);
 /* An entry that is no statement has copied so many pages: db_steps_now(). */
-void db_steps_copied(struct db_steps *s, uint32_t pages);
+void steps_copied(struct db_steps *s, uint32_t pages);
 /* So many of n, which have counted since DB_RULES 1 only, count for this entry. */
-uint64_t db_steps_new(struct db_steps *s, uint64_t n);
-int db_steps_hook(void *steps); /* sqlite3_progress_handler() of the write connection */
+uint64_t steps_new(struct db_steps *s, uint64_t n);
+int steps_hook(void *steps); /* sqlite3_progress_handler() of the write connection */
 
 #endif

@@ -17,6 +17,6 @@ struct db_stop {
 
 /* This thread counts there how often it asks whether its read has to end.  A thread that
  * computes and never asks is inside SQLite, and nothing ends it. */
-void db_reader_pulse(atomic_uint *count);
+void allowance_pulse(atomic_uint *count);
 
 #endif

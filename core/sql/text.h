@@ -26,31 +26,31 @@ enum db_word {
     WORD_ALTER
 };
 /* The statement that is prepared next: moves *sql to it, and gives its bytes. */
-size_t db_text_first(const char **sql, size_t len);
+size_t sql_first(const char **sql, size_t len);
 /* Comments count, too, and a doubled quote begins a new one: only for old entries. */
-size_t db_text_tokens(const char *sql, size_t len);
+size_t sql_tokens(const char *sql, size_t len);
 /* The same if it defines a column that is computed, else 0. */
-size_t db_text_computed(const char *sql, size_t len);
+size_t sql_computed(const char *sql, size_t len);
 /* Words and signs of the computed columns alone, which a table had room for when each was
- * made: never more than db_text_computed() counted then.  dollar: "$" is a letter, as since
+ * made: never more than sql_computed() counted then.  dollar: "$" is a letter, as since
  * DB_RULES 7, and not a sign by itself. */
-size_t db_text_computing(const char *sql, size_t len, bool dollar);
+size_t sql_computing(const char *sql, size_t len, bool dollar);
 /* How many queries SQLite makes of the statement when it puts each common table
  * expression where its name stands; DB_QUERIES_MOST + 1: more than that, or it cannot be
  * said. */
 enum { DB_QUERIES_MOST = 4000 };
-unsigned db_text_queries(const char *sql, size_t len);
-enum db_word db_text_first_word(const char *sql, size_t len);
+unsigned sql_queries(const char *sql, size_t len);
+enum db_word sql_first_word(const char *sql, size_t len);
 /* Bytes of the first statement, without the semicolon that ends it; what lies behind that
  * is not part of it, whatever a schema says.  *closing is what ends a comment that is
  * still open there, or "". */
-size_t db_text_statement(const char *sql, size_t len, const char **closing);
-bool db_text_blank(const char *sql,
-                   const char *end); /* nothing but white space up to end or a NUL */
+size_t sql_statement(const char *sql, size_t len, const char **closing);
+bool sql_blank(const char *sql,
+               const char *end); /* nothing but white space up to end or a NUL */
 /* Is there a NUL with more behind it than blanks and NULs?  SQLite reads no further. */
-bool db_text_cut(const char *sql, size_t len);
-bool db_text_contains(const char *sql, size_t len,
-                      const char *lower); /* ignoring ASCII case */
+bool sql_cut(const char *sql, size_t len);
+bool sql_contains(const char *sql, size_t len,
+                  const char *lower); /* ignoring ASCII case */
 
 /* A word, a number, a string or name in quotes, or one other character. */
 struct db_token {
@@ -59,16 +59,16 @@ struct db_token {
     bool quoted;
 };
 /* What begins there, at the latest at end, is no white space. */
-const char *db_text_behind_space(const char *sql, const char *end);
+const char *sql_behind_space(const char *sql, const char *end);
 /* Is there U+FEFF in that white space? */
-bool db_text_marked(const char *sql, const char *end);
+bool sql_marked(const char *sql, const char *end);
 /* The next one of *sql, which then is behind it; white space and comments are none.
  * False: there is no more. */
-bool db_text_token(const char **sql, const char *end, struct db_token *t);
+bool sql_token(const char **sql, const char *end, struct db_token *t);
 /* Is it this word (lower case, without quotes) or this character? */
-bool db_token_is(const struct db_token *t, const char *word);
+bool sql_token_is(const struct db_token *t, const char *word);
 /* Without its quotes, for free(); NULL when out of memory. */
-char *db_token_text(const struct db_token *t);
+char *sql_token_text(const struct db_token *t);
 
 /* What a schema says of a virtual table; both names for free(). */
 struct db_virtual_text {
@@ -78,15 +78,14 @@ struct db_virtual_text {
 };
 /* False: it is no CREATE VIRTUAL TABLE (len is 0), or memory is short, and there is nothing
  * to free.  dollar: as above. */
-bool db_text_virtual(const char *sql, size_t len, bool dollar,
-                     struct db_virtual_text *out);
+bool sql_virtual(const char *sql, size_t len, bool dollar, struct db_virtual_text *out);
 
 /* Does the request contain one of the texts that refuse it as a whole ("disallowed
  * pragma", [http-api#sql])?  Pure, any thread. */
-bool db_text_disallowed(const char *sql, size_t len);
+bool sql_disallowed(const char *sql, size_t len);
 
 /* Make CR LF a line break where a program of Windows has written the text, in place.  The
  * new length.  Pure, any thread. */
-size_t db_text_undo_windows(char *sql, size_t len);
+size_t sql_undo_windows(char *sql, size_t len);
 
 #endif

@@ -3,13 +3,13 @@
 
 #include <stddef.h>
 
-void db_harden(sqlite3 *sqlite)
+void trust_harden(sqlite3 *sqlite)
 {
     const struct {
         int option, on;
     } settings[] = {
         {SQLITE_DBCONFIG_DEFENSIVE, 1},
-        {SQLITE_DBCONFIG_TRUSTED_SCHEMA, db_trust_functions == NULL},
+        {SQLITE_DBCONFIG_TRUSTED_SCHEMA, trust_functions == NULL},
         {SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0},
         {SQLITE_DBCONFIG_ENABLE_FTS3_TOKENIZER, 0}, /* takes pointers as blobs */
     };

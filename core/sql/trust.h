@@ -9,10 +9,10 @@
 
 /* What SQLite advises for SQL and files of others (https://sqlite.org/security.html): for
  * every connection, right after it was opened. */
-void db_harden(sqlite3 *sqlite);
+void trust_harden(sqlite3 *sqlite);
 
 /* sqlite/trust.c: views and triggers may use the functions that this connection has been
  * given.  Not there with the SQLite of the system: then all schemas are trusted. */
-void db_trust_functions(sqlite3 *sqlite) __attribute__((weak));
+void trust_functions(sqlite3 *sqlite) __attribute__((weak));
 
 #endif

@@ -28,7 +28,7 @@ static const uint64_t MOVED_FREE = UINT64_C(1) << 39;
 static _Thread_local struct db_weight *here;
 static _Thread_local bool lacked;
 
-int64_t db_weight_most(uint32_t max_pages, uint32_t rules)
+int64_t weight_most(uint32_t max_pages, uint32_t rules)
 {
     enum { LEAST = 64 << 20 }; /* what counts as low leaves more (core/heal/space.h) */
     int64_t bytes = 2 * (int64_t)max_pages * DB_PAGE;
@@ -37,7 +37,7 @@ int64_t db_weight_most(uint32_t max_pages, uint32_t rules)
     return bytes < LEAST ? LEAST : bytes;
 }
 
-void db_weight_begin(struct db_weight *w, struct db_steps *steps)
+void weight_begin(struct db_weight *w, struct db_steps *steps)
 {
     w->used = 0;
     w->little = w->moved = 0;
@@ -52,71 +52,72 @@ void db_weight_begin(struct db_weight *w, struct db_steps *steps)
     lacked = false;
     if (++w->run == 0) w->run = 1;
     here = w;
-    db_stack_begin();
+    allowance_stack_begin();
 }
 
-void db_weight_begin_plan(struct db_weight *w)
+void weight_begin_plan(struct db_weight *w)
 {
-    db_weight_begin(w, NULL);
+    weight_begin(w, NULL);
     w->preparing = true;
 }
 
-void db_weight_plan_most(struct db_weight *w, uint64_t steps)
+void weight_plan_most(struct db_weight *w, uint64_t steps)
 {
     if (steps < w->plan_most) w->plan_most = steps;
 }
 
-void db_weight_end(void)
+void weight_end(void)
 {
     here = NULL;
 }
 
-uint64_t db_weight_plan_steps(const struct db_weight *w)
+uint64_t weight_plan_steps(const struct db_weight *w)
 {
     return w->plan_steps > PLAN_STEPS_FREE ? w->plan_steps : 0;
 }
 
-static bool goes_on(void)
+static bool weight_goes_on(void)
 {
     if (!here->preparing || here->plan_steps <= here->plan_most) return true;
     here->refused = DB_REFUSED_PLAN;
     return false;
 }
 
-bool db_weight_plans(uint64_t n)
+bool weight_plans(uint64_t n)
 {
     if (!here || !here->preparing) return true;
     here->plan_steps += n * STEPS_PER_PLAN;
-    return goes_on();
+    return weight_goes_on();
 }
 
-void db_weight_too_deep(void)
+void weight_too_deep(void)
 {
     if (here) here->refused = DB_REFUSED_PLAN;
 }
 
-static bool add_steps(uint64_t n)
+static bool weight_add_steps(uint64_t n)
 {
     if (here->preparing) {
         here->plan_steps += n;
-        return goes_on();
+        return weight_goes_on();
     }
-    return here->paused || db_steps_add(here->steps, n);
+    return here->paused || steps_add(here->steps, n);
 }
 
-static bool add_work(uint64_t bytes)
+static bool weight_add_work(uint64_t bytes)
 {
     uint64_t n = bytes / BYTES_PER_STEP;
 
-    return add_steps(here->preparing || here->paused ? n : db_steps_new(here->steps, n));
+    return weight_add_steps(here->preparing || here->paused ? n
+                                                            : steps_new(here->steps, n));
 }
 
-bool db_weight_inner(struct db_inner_plan *before)
+bool weight_inner(struct db_inner_plan *before)
 {
     static const uint32_t INNER = UINT32_C(1) << 31;
 
     if (!here || !here->steps || here->preparing || here->paused) return false;
-    if (!db_weight_since(7)) return false;
+    if (!weight_since(7)) return false;
     *before = (struct db_inner_plan){here->plan_steps, here->used, here->run};
     here->run ^= INNER;
     here->preparing = true;
@@ -125,7 +126,7 @@ bool db_weight_inner(struct db_inner_plan *before)
 
 /* Whether a virtual table has to have a small one prepared may differ from node to node.
  * But it may have one for each row: all together are small, or count. */
-void db_weight_outer(const struct db_inner_plan *before)
+void weight_outer(const struct db_inner_plan *before)
 {
     uint64_t took = here->plan_steps - before->steps;
     uint64_t free = took < here->inner_free ? took : here->inner_free;
@@ -134,45 +135,46 @@ void db_weight_outer(const struct db_inner_plan *before)
     here->run = before->run;
     here->plan_steps = before->steps;
     here->preparing = false;
-    if (db_weight_since(9)) {
+    if (weight_since(9)) {
         here->inner_free -= free;
         took -= free;
-        if (took > 0) add_steps(took > PLAN_STEPS_FREE ? took : took / PLAN_LIGHTER);
+        if (took > 0)
+            weight_add_steps(took > PLAN_STEPS_FREE ? took : took / PLAN_LIGHTER);
     } else if (took > PLAN_STEPS_FREE) {
-        add_steps(took);
+        weight_add_steps(took);
     }
 }
 
-bool db_weight_work(uint64_t bytes)
+bool weight_work(uint64_t bytes)
 {
-    return here ? add_work(bytes) : db_allowance_work(bytes);
+    return here ? weight_add_work(bytes) : allowance_work(bytes);
 }
 
-bool db_weight_little(uint64_t bytes)
+bool weight_little(uint64_t bytes)
 {
     uint64_t much = 0;
 
-    if (!here) return db_allowance_work(bytes);
+    if (!here) return allowance_work(bytes);
     here->little += bytes;
     if (here->little >= LITTLE) {
         much = here->little;
         here->little = 0;
     }
-    return add_work(much);
+    return weight_add_work(much);
 }
 
-bool db_weight_moved(uint64_t bytes)
+bool weight_moved(uint64_t bytes)
 {
     if (here && here->rules < 6 && (here->moved += bytes) < MOVED_FREE) return true;
-    return db_weight_little(bytes);
+    return weight_little(bytes);
 }
 
-uint32_t db_weight_tree(void)
+uint32_t weight_tree(void)
 {
     return here ? ++here->trees : 1;
 }
 
-void db_weight_search(uint32_t tree, uint32_t page, uint32_t pages)
+void weight_search(uint32_t tree, uint32_t page, uint32_t pages)
 {
     uint32_t room = tree ? DB_CACHED_TEMPORARY : DB_CACHED_MAIN;
     struct db_cached *at;
@@ -183,10 +185,10 @@ void db_weight_search(uint32_t tree, uint32_t page, uint32_t pages)
     if (tree) at += DB_CACHED_MAIN + tree % DB_CACHED_TREES * room;
     if (at->begun == here->begun && at->tree == tree && at->page == page) return;
     *at = (struct db_cached){here->begun, tree, page};
-    add_steps(STEPS_PER_SEARCH);
+    weight_add_steps(STEPS_PER_SEARCH);
 }
 
-bool db_weight_pause(bool on)
+bool weight_pause(bool on)
 {
     bool was = here && here->paused;
 
@@ -194,33 +196,33 @@ bool db_weight_pause(bool on)
     return was;
 }
 
-void db_weight_all(bool on)
+void weight_all(bool on)
 {
     if (here) here->all = on && here->steps && here->steps->rules;
 }
 
-bool db_weight_since(uint32_t rules)
+bool weight_since(uint32_t rules)
 {
     return !here || here->rules >= rules;
 }
 
-bool db_weight_reads_all(void)
+bool weight_reads_all(void)
 {
     return !here || !here->steps || here->steps->rules >= 2;
 }
 
-int db_weight_lacks(int rc)
+int weight_lacks(int rc)
 {
     lacked = true;
     return rc;
 }
 
-bool db_weight_lacked(void)
+bool weight_lacked(void)
 {
     return lacked;
 }
 
-bool db_weight_take(int64_t n, int64_t old, uint32_t *mark)
+bool weight_take(int64_t n, int64_t old, uint32_t *mark)
 {
     if (!here || (n < LIGHT && !here->preparing && !here->all)) return true;
     /* What is prepared may be kept for others. */
@@ -230,15 +232,15 @@ bool db_weight_take(int64_t n, int64_t old, uint32_t *mark)
     }
     /* What only grows is seldom copied: SQLite lets a long text grow by a few bytes at a
      * time. */
-    if (n > old) add_steps((uint64_t)(n - old) / BYTES_PER_STEP);
-    if (here->preparing) add_steps(STEPS_PER_PIECE);
-    if (!goes_on()) return false;
+    if (n > old) weight_add_steps((uint64_t)(n - old) / BYTES_PER_STEP);
+    if (here->preparing) weight_add_steps(STEPS_PER_PIECE);
+    if (!weight_goes_on()) return false;
     here->used += n;
     *mark = here->run;
     return true;
 }
 
-bool db_weight_small(int64_t n, uint32_t *mark)
+bool weight_small(int64_t n, uint32_t *mark)
 {
     if (!here || !here->steps || here->steps->rules < 7 || *mark == here->run)
         return true;
@@ -251,12 +253,12 @@ bool db_weight_small(int64_t n, uint32_t *mark)
     return true;
 }
 
-void db_weight_give(int64_t n, uint32_t mark)
+void weight_give(int64_t n, uint32_t mark)
 {
     if (here && mark == here->run) here->used -= n;
 }
 
-void db_weight_keep(int64_t n, uint32_t mark)
+void weight_keep(int64_t n, uint32_t mark)
 {
     if (here && mark == here->run) here->used += n;
 }

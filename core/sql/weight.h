@@ -17,7 +17,7 @@
  * budget of its own ends that.  While a statement is prepared, therefore, whatever it
  * allocates counts, and a statement that needs too much is refused.
  *
- * Owner: the thread between db_weight_begin() and db_weight_end(); others are not
+ * Owner: the thread between weight_begin() and weight_end(); others are not
  * counted.
  */
 #ifndef CORE_SQL_WEIGHT_H
@@ -43,8 +43,8 @@ enum { DB_CACHED_MAIN = 4000, DB_CACHED_TEMPORARY = 480, DB_CACHED_TREES = 8 };
 struct db_weight {
     int64_t used;
     struct db_steps *steps;  /* borrowed: the entry's, to add to */
-    uint64_t little;         /* bytes of db_weight_little() that do not count yet */
-    uint64_t moved;          /* bytes of db_weight_moved() */
+    uint64_t little;         /* bytes of weight_little() that do not count yet */
+    uint64_t moved;          /* bytes of weight_moved() */
     uint32_t rules;          /* of the entry (rules.h) */
     int64_t most;            /* bytes of its values */
     uint64_t plan_steps;     /* what it took to prepare it, as if they were steps; */
@@ -52,8 +52,8 @@ struct db_weight {
     uint64_t inner_free;     /* what of that others may still take that it has prepared */
     uint32_t run;            /* marks what was allocated since the latest begin */
     bool preparing;          /* small things count, too */
-    bool paused;             /* db_weight_pause() */
-    bool all;                /* db_weight_all() */
+    bool paused;             /* weight_pause() */
+    bool all;                /* weight_all() */
     enum db_refusal refused; /* since then */
     uint32_t trees;          /* temporary ones that it has opened */
     uint64_t begun;          /* counts statements */
@@ -68,79 +68,79 @@ struct db_weight {
 enum { DB_WEIGHT_MOST = 256 << 20 };
 /* What an entry may have of that, which may add so many pages (db_context): they are a part
  * of the memory that is free. */
-int64_t db_weight_most(uint32_t max_pages, uint32_t rules);
+int64_t weight_most(uint32_t max_pages, uint32_t rules);
 enum { DB_INDEXES_MOST = 2000 }; /* of a table */
 
-void db_weight_begin(struct db_weight *w, struct db_steps *steps);
+void weight_begin(struct db_weight *w, struct db_steps *steps);
 /* The same while a statement is prepared, or schemas are rewritten. */
-void db_weight_begin_plan(struct db_weight *w);
+void weight_begin_plan(struct db_weight *w);
 /* It is refused with so many steps, too, if they are fewer than any other may have. */
-void db_weight_plan_most(struct db_weight *w, uint64_t steps);
-void db_weight_end(void);
+void weight_plan_most(struct db_weight *w, uint64_t steps);
+void weight_end(void);
 /* A statement that runs has another one prepared, or a schema rewritten: that counts like
- * preparing it.  False: it does already, or nobody counts.  Ended by db_weight_outer(). */
+ * preparing it.  False: it does already, or nobody counts.  Ended by weight_outer(). */
 struct db_inner_plan {
     uint64_t steps;
     int64_t used;
     uint32_t run;
 };
-bool db_weight_inner(struct db_inner_plan *before);
-void db_weight_outer(const struct db_inner_plan *before);
+bool weight_inner(struct db_inner_plan *before);
+void weight_outer(const struct db_inner_plan *before);
 /* What the entry has to pay for that: nothing for what is small, as it may take a little
  * more on a connection that was opened just now. */
-uint64_t db_weight_plan_steps(const struct db_weight *w);
+uint64_t weight_plan_steps(const struct db_weight *w);
 /* SQLite has compared so many plans.  False: that has to end. */
-bool db_weight_plans(uint64_t n);
+bool weight_plans(uint64_t n);
 /* The stack has no room for more. */
-void db_weight_too_deep(void);
+void weight_too_deep(void);
 /* The statement has gone through so many bytes, in one step of its own.  Of a read this
  * makes an occasion to end it (allowance.h).  False: it has to end, and is interrupted.
  */
-bool db_weight_work(uint64_t bytes);
+bool weight_work(uint64_t bytes);
 /* The same for what is often done, and never takes long by itself: it counts as soon as
  * there is much of it. */
-bool db_weight_little(uint64_t bytes);
+bool weight_little(uint64_t bytes);
 /* The same for queries that become parts of others, which has counted since DB_RULES 6:
  * what an older version has acknowledged may take some minutes. */
-bool db_weight_moved(uint64_t bytes);
+bool weight_moved(uint64_t bytes);
 /* The number of a temporary B-tree that is opened now, from 1 on. */
-uint32_t db_weight_tree(void);
+uint32_t weight_tree(void);
 /* In the B-tree of that number, or the database (0), which has so many pages, a search has
  * ended at this one.  Counts since DB_RULES 8 if it would have to be read for that. */
-void db_weight_search(uint32_t tree, uint32_t page, uint32_t pages);
+void weight_search(uint32_t tree, uint32_t page, uint32_t pages);
 /* What follows is no work: not every node has to do it.  Returns what was said before. */
-bool db_weight_pause(bool on);
+bool weight_pause(bool on);
 /* What follows allocates many small things, the same on every node: they count, too. */
-void db_weight_all(bool on);
+void weight_all(bool on);
 
 /* Do the rules since this one (DB_RULES) count for what the thread does? */
-bool db_weight_since(uint32_t rules);
+bool weight_since(uint32_t rules);
 
 /* May it read values that are larger than what it may write?  An entry of an older version
  * could not. */
-bool db_weight_reads_all(void);
+bool weight_reads_all(void);
 
 /* For the functions by which SQLite allocates: n bytes are wanted, of which it has had
  * old; false: too many.  The mark goes back with them. */
-bool db_weight_take(int64_t n, int64_t old, uint32_t *mark);
-void db_weight_give(int64_t n, uint32_t mark);
+bool weight_take(int64_t n, int64_t old, uint32_t *mark);
+void weight_give(int64_t n, uint32_t mark);
 /* They were given back too early. */
-void db_weight_keep(int64_t n, uint32_t mark);
+void weight_keep(int64_t n, uint32_t mark);
 /* A value lies in what SQLite has allocated at p: it counts from now on, however small it
  * is.  False: too many. */
-bool db_weight_value(void *p);
+bool weight_value(void *p);
 /* The same for its bytes and their mark. */
-bool db_weight_small(int64_t n, uint32_t *mark);
+bool weight_small(int64_t n, uint32_t *mark);
 
 /* A statement that was interrupted has ended.  SQLite interrupts the next ones, too, even
  * ROLLBACK, as long as any is active, and R*Trees and full-text search leave one in a
  * transaction that has written to them.  Of core/sql/sqlite; NULL without it. */
-void db_interrupt_over(struct sqlite3 *db) __attribute__((weak));
+void work_interrupt_over(struct sqlite3 *db) __attribute__((weak));
 
 /* This node has no memory for what the thread is doing.  Returns rc: whoever says it for
  * another reason means the statement, which all nodes refuse (fault.c). */
-int db_weight_lacks(int rc);
+int weight_lacks(int rc);
 /* Was that so since the latest begin? */
-bool db_weight_lacked(void);
+bool weight_lacked(void);
 
 #endif

@@ -90,7 +90,7 @@ bool identity_whose(struct io *io, const char *data_dir, const char *addr,
     return m != NULL;
 }
 
-uint64_t cluster_id_recovered(uint64_t old, const struct raft_config *c)
+uint64_t identity_recovered_cluster(uint64_t old, const struct raft_config *c)
 {
     uint64_t h = old ^ FNV_BEGIN;
 
@@ -102,25 +102,25 @@ uint64_t cluster_id_recovered(uint64_t old, const struct raft_config *c)
     return h != 0 && h != old ? h : h ^ 1;
 }
 
-enum kinship kinship_of(uint64_t mine, uint64_t directory, uint64_t theirs,
-                        uint64_t listed)
+enum kinship identity_kinship(uint64_t mine, uint64_t directory, uint64_t theirs,
+                              uint64_t listed)
 {
-    if (node_mutation(NODE_MUT_ANY_CLUSTER)) return KIN_SAME;
+    if (mutation_made(NODE_MUT_ANY_CLUSTER)) return KIN_SAME;
     if (mine != 0) return theirs == mine || theirs == 0 ? KIN_SAME : KIN_FORMER;
     return theirs != 0 && listed != 0 && raft_same_directory(listed, directory)
                ? KIN_TAKES_IN
                : KIN_STRANGER;
 }
 
-uint64_t directory_id_draw(uint64_t entropy, bool used)
+uint64_t identity_draw_directory(uint64_t entropy, bool used)
 {
     uint64_t id = entropy & ~UINT64_C(1);
 
     return (id ? id : 2) | used;
 }
 
-uint64_t directory_id_moved(uint64_t own, uint64_t listed, const char *addr, bool copied,
-                            uint64_t entropy)
+uint64_t identity_moved_directory(uint64_t own, uint64_t listed, const char *addr,
+                                  bool copied, uint64_t entropy)
 {
     const uint64_t place = UINT64_C(0xffff0000), copy = RAFT_DIRECTORY_COPY, flag = 1;
     uint64_t there = fnv_text(FNV_BEGIN, addr) & place;
@@ -135,7 +135,7 @@ uint64_t directory_id_moved(uint64_t own, uint64_t listed, const char *addr, boo
 }
 
 /* The number of a file that lies beside the log for good. */
-static uint64_t place_number(struct io *io, const char *dir)
+static uint64_t identity_place_number(struct io *io, const char *dir)
 {
     struct io_file *file = NULL;
     char path[4200];
@@ -148,24 +148,24 @@ static uint64_t place_number(struct io *io, const char *dir)
     return id;
 }
 
-enum place place_look(struct io *io, const char *dir)
+enum place identity_place(struct io *io, const char *dir)
 {
     uint64_t known;
     bool bare;
 
     if (identity_look(io, dir, PLACE_ID, &known, &bare, NULL)) return PLACE_UNKNOWN;
     if (known == 0) return PLACE_UNNOTED;
-    return known == place_number(io, dir) ? PLACE_SAME : PLACE_OTHER;
+    return known == identity_place_number(io, dir) ? PLACE_SAME : PLACE_OTHER;
 }
 
-void place_keep(struct io *io, const char *dir)
+void identity_keep_place(struct io *io, const char *dir)
 {
-    uint64_t id = place_number(io, dir);
+    uint64_t id = identity_place_number(io, dir);
 
     if (id) (void)!identity_save(io, dir, PLACE_ID, id, NULL);
 }
 
-bool directory_id_resembles(uint64_t id, uint64_t listed)
+bool identity_directory_resembles(uint64_t id, uint64_t listed)
 {
     unsigned digits = 0;
 

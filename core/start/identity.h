@@ -72,7 +72,7 @@ bool identity_whose(struct io *io, const char *data_dir, const char *addr,
  * The highest bits stay, so that who meets a member of the cluster as it was, or as it
  * became, can say what has happened.
  */
-uint64_t cluster_id_recovered(uint64_t old, const struct raft_config *c);
+uint64_t identity_recovered_cluster(uint64_t old, const struct raft_config *c);
 
 /* What somebody who speaks for a cluster is to this node. */
 enum kinship {
@@ -85,29 +85,29 @@ enum kinship {
 /* A node without a cluster (mine = 0) belongs to the one that lists its very directory: that
  * number is known only to those whom it asked to let it in, or to found a cluster with it.
  * Pure. */
-enum kinship kinship_of(uint64_t mine, uint64_t directory, uint64_t theirs,
-                        uint64_t listed);
+enum kinship identity_kinship(uint64_t mine, uint64_t directory, uint64_t theirs,
+                              uint64_t listed);
 
 /* A new number.  used: the directory holds data of a time when it had none. */
-uint64_t directory_id_draw(uint64_t entropy, bool used);
+uint64_t identity_draw_directory(uint64_t entropy, bool used);
 
 /* The number of a directory that is used at addr now, and not where its member is listed:
  * it may be a copy, and only one of the two can go on as that member (raft_is_heir()).
  * The same until it is listed, or moves again.  copied: the original may still be there. */
-uint64_t directory_id_moved(uint64_t own, uint64_t listed, const char *addr, bool copied,
-                            uint64_t entropy);
+uint64_t identity_moved_directory(uint64_t own, uint64_t listed, const char *addr,
+                                  bool copied, uint64_t entropy);
 
-/* Is the log's directory the one that place_keep() was last called for, or a copy?  Only a
+/* Is the log's directory the one that identity_keep_place() was last called for, or a copy?  Only a
  * copy of a whole disk can't be told apart.  UNKNOWN: the note is damaged.  UNNOTED: only
  * older versions were here, so nobody can say; it goes for the same, as it did for them, or
  * a cluster could not be upgraded and moved at once. */
 enum place { PLACE_UNNOTED, PLACE_UNKNOWN, PLACE_SAME, PLACE_OTHER };
-enum place place_look(struct io *io, const char *dir);
+enum place identity_place(struct io *io, const char *dir);
 /* If that fails, the next start tries again. */
-void place_keep(struct io *io, const char *dir);
+void identity_keep_place(struct io *io, const char *dir);
 
 /* Is id the listed number, but for a digit or two?  Then the file is damaged: others that
  * were drawn differ in nearly all. */
-bool directory_id_resembles(uint64_t id, uint64_t listed);
+bool identity_directory_resembles(uint64_t id, uint64_t listed);
 
 #endif

@@ -65,7 +65,7 @@ struct keyring {
 
 /* --- keys ------------------------------------------------------------------------- */
 
-static uint64_t id_of(const uint8_t secret[SEAL_KEY_BYTES])
+static uint64_t keyring_id_of(const uint8_t secret[SEAL_KEY_BYTES])
 {
     uint8_t mac[SEAL_KEY_BYTES];
     uint64_t id;
@@ -76,9 +76,9 @@ static uint64_t id_of(const uint8_t secret[SEAL_KEY_BYTES])
 }
 
 /* directory: 0 for a key of older versions.  No ID can make one pass for the other. */
-static void key_of_reader(uint8_t out[SEAL_KEY_BYTES],
-                          const uint8_t secret[SEAL_KEY_BYTES], const char *id,
-                          uint64_t directory)
+static void keyring_key_of_reader(uint8_t out[SEAL_KEY_BYTES],
+                                  const uint8_t secret[SEAL_KEY_BYTES], const char *id,
+                                  uint64_t directory)
 {
     char text[32 + RAFT_ID_MAX + 1];
     int n = directory ? snprintf(text, sizeof text, "rqlite bound %016" PRIx64 " %s",
@@ -89,13 +89,13 @@ static void key_of_reader(uint8_t out[SEAL_KEY_BYTES],
 }
 
 /* The lowest bit is no part of a directory's number. */
-static uint64_t bound_to(uint64_t directory)
+static uint64_t keyring_bound_to(uint64_t directory)
 {
     return directory ? directory | 1 : 0;
 }
 
 /* Is it that of the member?  It may have moved since it got its key, or be about to. */
-static bool is_bound_to(uint64_t bound, uint64_t listed)
+static bool keyring_is_bound_to(uint64_t bound, uint64_t listed)
 {
     return listed == 0 || raft_same_directory(listed, bound) ||
            raft_is_heir(bound, listed);
@@ -103,7 +103,7 @@ static bool is_bound_to(uint64_t bound, uint64_t listed)
 
 /* --- the text --------------------------------------------------------------------- */
 
-static void put_text(struct buf *b, const struct holding *h)
+static void keyring_put_text(struct buf *b, const struct holding *h)
 {
     char hex[2 * SEAL_KEY_BYTES + 1];
 
@@ -125,7 +125,7 @@ static void put_text(struct buf *b, const struct holding *h)
     }
 }
 
-static void put_former(struct buf *b, const struct holding *h)
+static void keyring_put_former(struct buf *b, const struct holding *h)
 {
     char hex[2 * SEAL_KEY_BYTES + 1];
 
@@ -136,25 +136,25 @@ static void put_former(struct buf *b, const struct holding *h)
     explicit_bzero(hex, sizeof hex);
 }
 
-static bool get_former(struct holding *h, const char *hex)
+static bool keyring_get_former(struct holding *h, const char *hex)
 {
     struct former *f = &h->former[h->n_former];
 
     if (h->n_former == FORMER_MAX || !text_unhex(f->key, sizeof f->key, hex))
         return false;
-    f->secret_id = id_of(f->key);
+    f->secret_id = keyring_id_of(f->key);
     h->n_former++;
     return true;
 }
 
-static bool get_line(struct holding *h, const char *line)
+static bool keyring_get_line(struct holding *h, const char *line)
 {
     int at = 0;
 
     if (h->level == KEYRING_NOTHING && strncmp(line, "secret ", 7) == 0) {
         h->level = KEYRING_SECRET;
         if (!text_unhex(h->key, sizeof h->key, line + 7)) return false;
-        h->secret_id = id_of(h->key);
+        h->secret_id = keyring_id_of(h->key);
         return true;
     }
     if (h->level == KEYRING_NOTHING &&
@@ -167,46 +167,46 @@ static bool get_line(struct holding *h, const char *line)
         return h->bound > NET_KNOWS_BOUND &&
                text_unhex(h->bound_key, sizeof h->bound_key, line + at);
     if (h->level == KEYRING_SECRET && strncmp(line, "former ", 7) == 0)
-        return get_former(h, line + 7);
+        return keyring_get_former(h, line + 7);
     return h->level == KEYRING_SECRET && strncmp(line, "owed ", 5) == 0 &&
            raft_config_put(&h->owed, line + 5, "", false) == ERR_OK;
 }
 
 /* May another secret become the cluster's? */
-static bool may_change(const struct holding *h)
+static bool keyring_holding_may_change(const struct holding *h)
 {
     return h->owed.n > 0 || h->n_former > 0;
 }
 
-static void holding_fini(struct holding *h)
+static void keyring_holding_fini(struct holding *h)
 {
     raft_config_fini(&h->owed);
     explicit_bzero(h, sizeof *h);
 }
 
 /* text is changed, and ends with a zero byte. */
-static enum err get_text(struct holding *h, char *text, size_t len)
+static enum err keyring_get_text(struct holding *h, char *text, size_t len)
 {
     char *rest = text, *line;
     bool ok = len > 0 && text[len - 1] == '\n' && strlen(text) == len;
 
     memset(h, 0, sizeof *h);
-    while (ok && *rest && (line = strsep(&rest, "\n"))) ok = get_line(h, line);
+    while (ok && *rest && (line = strsep(&rest, "\n"))) ok = keyring_get_line(h, line);
     if (ok && h->level != KEYRING_NOTHING) return ERR_OK;
-    holding_fini(h);
+    keyring_holding_fini(h);
     return ERR_INVALID;
 }
 
 /* --- the file --------------------------------------------------------------------- */
 
-static enum err save(struct keyring *k, const struct holding *h, struct why *why)
+static enum err keyring_save(struct keyring *k, const struct holding *h, struct why *why)
 {
     struct buf text;
     enum err e;
 
     buf_init(&text, TEXT_MAX - SMALLFILE_SUM_BYTES - 1);
-    put_text(&text, h);
-    put_former(&text, h);
+    keyring_put_text(&text, h);
+    keyring_put_former(&text, h);
     buf_append(&text, "", 1);
     e = buf_error(&text) ? why_set(why, buf_error(&text), "out of memory")
                          : smallfile_save(k->o.io, k->o.data_dir, FILE_NAME,
@@ -218,7 +218,7 @@ static enum err save(struct keyring *k, const struct holding *h, struct why *why
 
 /* One that is damaged is as good as none: a leader draws another secret, and the others
  * tell theirs to who joins. */
-static enum err load(struct keyring *k, struct why *why)
+static enum err keyring_load(struct keyring *k, struct why *why)
 {
     const char *dir = k->o.data_dir;
     char *text = calloc(1, TEXT_MAX);
@@ -228,7 +228,7 @@ static enum err load(struct keyring *k, struct why *why)
 
     if (text == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     e = smallfile_load(&f, k->o.io, dir, FILE_NAME, &trouble);
-    if (!e && get_text(&k->has, text, f.len)) e = ERR_CORRUPT;
+    if (!e && keyring_get_text(&k->has, text, f.len)) e = ERR_CORRUPT;
     explicit_bzero(text, TEXT_MAX);
     free(text);
     if (e == ERR_CORRUPT) {
@@ -241,7 +241,7 @@ static enum err load(struct keyring *k, struct why *why)
     }
     if (e == ERR_NOT_FOUND) return ERR_OK;
     if (e && why) *why = trouble;
-    return !e && f.bare ? save(k, &k->has, why) : e;
+    return !e && f.bare ? keyring_save(k, &k->has, why) : e;
 }
 
 enum err keyring_forget(struct io *io, const char *data_dir, struct why *why)
@@ -256,7 +256,7 @@ enum err keyring_forget(struct io *io, const char *data_dir, struct why *why)
 
 /* --- members that have no key yet -------------------------------------------------- */
 
-static struct met *find_met(const struct keyring *k, const char *id)
+static struct met *keyring_find_met(const struct keyring *k, const char *id)
 {
     for (size_t i = 0; i < k->n_met; i++)
         if (strcmp(k->met[i].id, id) == 0) return &k->met[i];
@@ -264,9 +264,9 @@ static struct met *find_met(const struct keyring *k, const char *id)
 }
 
 /* It was found where the configuration says it is, and told its public key. */
-static void meet(struct keyring *k, const struct net_hello *peer)
+static void keyring_meet(struct keyring *k, const struct net_hello *peer)
 {
-    struct met *m = find_met(k, peer->node_id);
+    struct met *m = keyring_find_met(k, peer->node_id);
 
     if (m == NULL) {
         m = k->n_met < RAFT_MEMBERS_MAX ? realloc(k->met, (k->n_met + 1) * sizeof *m)
@@ -282,7 +282,7 @@ static void meet(struct keyring *k, const struct net_hello *peer)
 
 /* May this member be believed without knowing the secret?  One that no other voter knows may
  * never have become the cluster's, and who joined since has got another. */
-static bool without_secret(const struct keyring *k, const struct raft_member *m)
+static bool keyring_without_secret(const struct keyring *k, const struct raft_member *m)
 {
     return k->has.level == KEYRING_NOTHING ||
            (m->voter && raft_config_find(&k->has.owed, ALL_VOTERS)) ||
@@ -292,7 +292,7 @@ static bool without_secret(const struct keyring *k, const struct raft_member *m)
 /* --- what is agreed --------------------------------------------------------------- */
 
 /* The key that goes with this secret, be it a former one; NULL: it is not known. */
-static const uint8_t *find_key(const struct keyring *k, uint64_t secret_id)
+static const uint8_t *keyring_find_key(const struct keyring *k, uint64_t secret_id)
 {
     if (secret_id == 0) return NULL;
     if (secret_id == k->has.secret_id) return k->has.key;
@@ -301,36 +301,36 @@ static const uint8_t *find_key(const struct keyring *k, uint64_t secret_id)
     return NULL;
 }
 
-static void introduce(void *arg, struct net_hello *mine, const char *dialled)
+static void keyring_introduce(void *arg, struct net_hello *mine, const char *dialled)
 {
     const struct keyring *k = arg;
     const struct raft_member *m =
         dialled ? raft_config_find_addr(k->o.members(k->o.arg), dialled) : NULL;
-    const struct met *there = m ? find_met(k, m->id) : NULL;
+    const struct met *there = m ? keyring_find_met(k, m->id) : NULL;
 
     mine->proof = k->has.level == KEYRING_SECRET   ? NET_PROOF_SECRET
                   : k->has.level == KEYRING_READER ? NET_PROOF_READER
                                                    : NET_PROOF_NONE;
-    mine->secret =
-        there && find_key(k, there->secret_id) ? there->secret_id : k->has.secret_id;
+    mine->secret = there && keyring_find_key(k, there->secret_id) ? there->secret_id
+                                                                  : k->has.secret_id;
     mine->directory = m && mine->class == NET_RAFT ? m->directory : 0;
     memcpy(mine->key, k->pair.public, sizeof mine->key);
     mine->bound = k->has.bound ? k->has.bound : NET_KNOWS_BOUND;
 }
 
-static bool same_secret(const struct keyring *k, const struct net_hello *peer)
+static bool keyring_same_secret(const struct keyring *k, const struct net_hello *peer)
 {
-    return find_key(k, peer->secret) != NULL;
+    return keyring_find_key(k, peer->secret) != NULL;
 }
 
 /* The key that a reader, which this node is or talks to, has in common with who knows the
  * secret: the best that both know. */
-static void key_with_reader(const struct keyring *k, const struct net_hello *peer,
-                            uint8_t out[SEAL_KEY_BYTES])
+static void keyring_key_with_reader(const struct keyring *k, const struct net_hello *peer,
+                                    uint8_t out[SEAL_KEY_BYTES])
 {
     if (k->has.level != KEYRING_READER)
-        key_of_reader(out, find_key(k, peer->secret), peer->node_id,
-                      peer->bound > NET_KNOWS_BOUND ? peer->bound : 0);
+        keyring_key_of_reader(out, keyring_find_key(k, peer->secret), peer->node_id,
+                              peer->bound > NET_KNOWS_BOUND ? peer->bound : 0);
     else
         memcpy(out, k->has.bound && peer->bound ? k->has.bound_key : k->has.key,
                SEAL_KEY_BYTES);
@@ -339,39 +339,41 @@ static void key_with_reader(const struct keyring *k, const struct net_hello *pee
 /* Does the key of this reader speak for the member?  There may have been others by that
  * name, or it is none any more; one that joins is listed before it gets its key.  found: it
  * is where the configuration says. */
-static bool speaks_for(const struct net_hello *reader, const struct raft_member *m,
-                       bool found)
+static bool keyring_speaks_for(const struct net_hello *reader,
+                               const struct raft_member *m, bool found)
 {
     if (m == NULL) return false;
-    return reader->bound <= NET_KNOWS_BOUND ? found
-                                            : is_bound_to(reader->bound, m->directory);
+    return reader->bound <= NET_KNOWS_BOUND
+               ? found
+               : keyring_is_bound_to(reader->bound, m->directory);
 }
 
 /* Fill in the key for a proof that is possible. */
-static enum err agree_by(const struct keyring *k, const struct net_hello *peer,
-                         const struct raft_member *m, bool found, struct net_agreed *out)
+static enum err keyring_agree_by(const struct keyring *k, const struct net_hello *peer,
+                                 const struct raft_member *m, bool found,
+                                 struct net_agreed *out)
 {
     bool votes = m && m->voter;
 
     switch (out->by) {
     case NET_PROOF_NONE: return ERR_OK;
     case NET_PROOF_SECRET:
-        memcpy(out->key, find_key(k, peer->secret), sizeof out->key);
+        memcpy(out->key, keyring_find_key(k, peer->secret), sizeof out->key);
         out->secret = peer->secret;
         out->standing = NET_MEMBER;
         return ERR_OK;
     case NET_PROOF_READER:
         /* Who proves itself to a reader knows the secret.  The key of a reader stays that
          * when its ID votes: somebody may have had it who was a reader by that name. */
-        out->standing = k->has.level == KEYRING_READER ? NET_MEMBER
-                        : speaks_for(peer, m, found)   ? NET_READER
-                                                       : NET_STRANGER;
+        out->standing = k->has.level == KEYRING_READER       ? NET_MEMBER
+                        : keyring_speaks_for(peer, m, found) ? NET_READER
+                                                             : NET_STRANGER;
         /* A stranger learns who we are, and has no part in consensus. */
         if (out->standing == NET_STRANGER && peer->class == NET_RAFT)
             out->by = NET_PROOF_NONE;
         else
             out->secret = peer->secret;
-        key_with_reader(k, peer, out->key);
+        keyring_key_with_reader(k, peer, out->key);
         return ERR_OK;
     case NET_PROOF_MET:
         out->standing = votes ? NET_MEMBER : NET_READER;
@@ -381,8 +383,9 @@ static enum err agree_by(const struct keyring *k, const struct net_hello *peer,
 }
 
 /* Why nothing can be agreed on, should it be needed. */
-static enum err refuse(const struct keyring *k, const struct net_hello *peer,
-                       const struct raft_member *m, bool accepted, struct why *why)
+static enum err keyring_refuse(const struct keyring *k, const struct net_hello *peer,
+                               const struct raft_member *m, bool accepted,
+                               struct why *why)
 {
     bool new_here = k->o.members(k->o.arg)->n == 0;
 
@@ -400,8 +403,10 @@ static enum err refuse(const struct keyring *k, const struct net_hello *peer,
     /* It has not been told the secret, or this node has not, or one has not met the
      * other, as it has to if a reader's key is of an older version: if it is a member that
      * changes. */
-    if (new_here || (m && without_secret(k, m)) || (!accepted && peer->secret == 0) ||
-        (same_secret(k, peer) && (k->has.level == KEYRING_SECRET || !k->has.bound)))
+    if (new_here || (m && keyring_without_secret(k, m)) ||
+        (!accepted && peer->secret == 0) ||
+        (keyring_same_secret(k, peer) &&
+         (k->has.level == KEYRING_SECRET || !k->has.bound)))
         return why_set(why, ERR_NOT_READY,
                        "node %s at %s is not known to be a member yet", peer->node_id,
                        peer->address);
@@ -413,36 +418,39 @@ static enum err refuse(const struct keyring *k, const struct net_hello *peer,
 }
 
 /* We were dialled: the choice is ours. */
-static enum net_proof choose(const struct keyring *k, const struct net_hello *peer,
-                             const struct raft_member *m, bool found)
+static enum net_proof keyring_choose(const struct keyring *k,
+                                     const struct net_hello *peer,
+                                     const struct raft_member *m, bool found)
 {
-    if (same_secret(k, peer)) {
+    if (keyring_same_secret(k, peer)) {
         if (k->has.level == KEYRING_SECRET)
             return peer->proof == NET_PROOF_MET ? NET_PROOF_NONE : peer->proof;
         return peer->proof == NET_PROOF_SECRET ? NET_PROOF_READER : NET_PROOF_NONE;
     }
-    return found && m && without_secret(k, m) ? NET_PROOF_MET : NET_PROOF_NONE;
+    return found && m && keyring_without_secret(k, m) ? NET_PROOF_MET : NET_PROOF_NONE;
 }
 
 /* We have dialled: is its choice good enough? */
-static enum net_proof accept_choice(const struct keyring *k, const struct net_hello *peer,
-                                    const struct raft_member *m, bool found)
+static enum net_proof keyring_accept_choice(const struct keyring *k,
+                                            const struct net_hello *peer,
+                                            const struct raft_member *m, bool found)
 {
     bool good = false;
 
     switch (peer->proof) {
     case NET_PROOF_NONE: break;
     case NET_PROOF_SECRET:
-        good = same_secret(k, peer) && k->has.level == KEYRING_SECRET;
+        good = keyring_same_secret(k, peer) && k->has.level == KEYRING_SECRET;
         break;
-    case NET_PROOF_READER: good = same_secret(k, peer); break;
-    case NET_PROOF_MET: good = found && without_secret(k, m); break;
+    case NET_PROOF_READER: good = keyring_same_secret(k, peer); break;
+    case NET_PROOF_MET: good = found && keyring_without_secret(k, m); break;
     }
     return good ? peer->proof : NET_PROOF_NONE;
 }
 
-static enum err agree(void *arg, const struct net_hello *peer, const char *dialled,
-                      struct net_agreed *out, struct why *why)
+static enum err keyring_agree(void *arg, const struct net_hello *peer,
+                              const char *dialled, struct net_agreed *out,
+                              struct why *why)
 {
     struct keyring *k = arg;
     const struct raft_member *m = raft_config_find(k->o.members(k->o.arg), peer->node_id);
@@ -456,18 +464,20 @@ static enum err agree(void *arg, const struct net_hello *peer, const char *diall
     if (e) return e;
     found = dialled ? m && strcmp(m->addr, dialled) == 0
                     : keyring_found(k, peer->node_id, peer->key, sizeof peer->key);
-    if (dialled && found) meet(k, peer);
-    out->by = dialled ? accept_choice(k, peer, m, found) : choose(k, peer, m, found);
-    e = agree_by(k, peer, m, found, out);
+    if (dialled && found) keyring_meet(k, peer);
+    out->by = dialled ? keyring_accept_choice(k, peer, m, found)
+                      : keyring_choose(k, peer, m, found);
+    e = keyring_agree_by(k, peer, m, found, out);
     if (e) return why_set(why, e, "node %s: bad public key", peer->node_id);
     if (out->by != NET_PROOF_NONE) return ERR_OK;
     /* Two read-only nodes have no key in common, and nothing to tell each other that
      * everybody may not know. */
     if (dialled && k->has.level == KEYRING_READER && m && !m->voter) return ERR_OK;
-    return refuse(k, peer, m, dialled == NULL, why);
+    return keyring_refuse(k, peer, m, dialled == NULL, why);
 }
 
-static void proved(void *arg, const struct net_hello *peer, const struct net_agreed *by)
+static void keyring_proved(void *arg, const struct net_hello *peer,
+                           const struct net_agreed *by)
 {
     struct keyring *k = arg;
     bool news;
@@ -475,20 +485,21 @@ static void proved(void *arg, const struct net_hello *peer, const struct net_agr
     if (by->by == NET_PROOF_MET || by->secret != k->has.secret_id) return;
     news = raft_config_remove(&k->has.owed, peer->node_id);
     if (by->by == NET_PROOF_SECRET) news |= raft_config_remove(&k->has.owed, ALL_VOTERS);
-    if (news) (void)!save(k, &k->has, NULL); /* else it is seen again after a restart */
+    if (news)
+        (void)!keyring_save(k, &k->has, NULL); /* else it is seen again after a restart */
 }
 
 /* --- giving and taking ------------------------------------------------------------ */
 
-static enum err replace(struct keyring *k, struct holding *h, struct why *why)
+static enum err keyring_replace(struct keyring *k, struct holding *h, struct why *why)
 {
-    enum err e = save(k, h, why);
+    enum err e = keyring_save(k, h, why);
 
     if (e) {
-        holding_fini(h);
+        keyring_holding_fini(h);
         return err_wrap(why, e, "keep the cluster's secret");
     }
-    holding_fini(&k->has);
+    keyring_holding_fini(&k->has);
     for (size_t i = 0; i < k->n_met; i++) k->met[i].secret_id = 0;
     k->has = *h;
     explicit_bzero(h, sizeof *h);
@@ -497,9 +508,10 @@ static enum err replace(struct keyring *k, struct holding *h, struct why *why)
 
 /* One that all members had shown is not kept: it was the cluster's, and somebody else may
  * have it. */
-static void keep_former(struct holding *h, const struct holding *had)
+static void keyring_keep_former(struct holding *h, const struct holding *had)
 {
-    if (had->level != KEYRING_SECRET || h->level != KEYRING_SECRET || !may_change(had))
+    if (had->level != KEYRING_SECRET || h->level != KEYRING_SECRET ||
+        !keyring_holding_may_change(had))
         return;
     memcpy(h->former[0].key, had->key, sizeof had->key);
     h->former[0].secret_id = had->secret_id;
@@ -515,14 +527,14 @@ enum err keyring_draw(struct keyring *k, struct why *why)
     struct holding h = {.level = KEYRING_SECRET};
 
     seal_random(h.key, sizeof h.key);
-    h.secret_id = id_of(h.key);
+    h.secret_id = keyring_id_of(h.key);
     if (raft_config_copy(&h.owed, c)) return why_set(why, ERR_NOMEM, "out of memory");
     (void)raft_config_remove(&h.owed, k->o.id);
     if (raft_config_put(&h.owed, ALL_VOTERS, "", true) != ERR_OK) {
-        holding_fini(&h);
+        keyring_holding_fini(&h);
         return why_set(why, ERR_NOMEM, "out of memory");
     }
-    return replace(k, &h, why);
+    return keyring_replace(k, &h, why);
 }
 
 enum err keyring_give(const struct keyring *k, const char *id, bool votes, bool bound,
@@ -531,7 +543,7 @@ enum err keyring_give(const struct keyring *k, const char *id, bool votes, bool 
     const struct raft_member *m = raft_config_find(k->o.members(k->o.arg), id);
     struct holding reader = {.level = KEYRING_READER,
                              .secret_id = k->has.secret_id,
-                             .bound = bound && m ? bound_to(m->directory) : 0};
+                             .bound = bound && m ? keyring_bound_to(m->directory) : 0};
     struct buf text;
     enum err e = ERR_OK;
 
@@ -539,10 +551,11 @@ enum err keyring_give(const struct keyring *k, const char *id, bool votes, bool 
     *len = 0;
     if (k->has.level != KEYRING_SECRET) return ERR_NOT_READY;
     if (to_len != SEAL_KEY_BYTES) return ERR_INVALID;
-    key_of_reader(reader.key, k->has.key, id, 0);
-    if (reader.bound) key_of_reader(reader.bound_key, k->has.key, id, reader.bound);
+    keyring_key_of_reader(reader.key, k->has.key, id, 0);
+    if (reader.bound)
+        keyring_key_of_reader(reader.bound_key, k->has.key, id, reader.bound);
     buf_init(&text, 0);
-    put_text(&text, votes ? &k->has : &reader);
+    keyring_put_text(&text, votes ? &k->has : &reader);
     if (!buf_error(&text)) *out = malloc(text.len + SEAL_EXTRA);
     e = *out ? seal_close(*out, to, text.data, text.len) : ERR_NOMEM;
     if (!e) {
@@ -569,19 +582,19 @@ enum err keyring_take(struct keyring *k, const uint8_t *sealed, size_t len,
     text = calloc(1, len);
     if (text == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     if (seal_open((uint8_t *)text, &k->pair, sealed, len) == ERR_OK)
-        e = get_text(&h, text, len - SEAL_EXTRA);
+        e = keyring_get_text(&h, text, len - SEAL_EXTRA);
     explicit_bzero(text, len);
     free(text);
     if (e) return why_set(why, e, "what came is not a cluster's secret");
     if (h.secret_id == k->has.secret_id && h.level <= k->has.level &&
         (k->has.level == KEYRING_SECRET || h.bound == k->has.bound)) {
-        holding_fini(&h);
+        keyring_holding_fini(&h);
         return ERR_OK;
     }
     (void)raft_config_remove(&h.owed, k->o.id);
     (void)raft_config_remove(&h.owed, ALL_VOTERS); /* who gave it knows it */
-    if (h.secret_id != k->has.secret_id) keep_former(&h, &k->has);
-    return replace(k, &h, why);
+    if (h.secret_id != k->has.secret_id) keyring_keep_former(&h, &k->has);
+    return keyring_replace(k, &h, why);
 }
 
 /* --- the keyring ------------------------------------------------------------------ */
@@ -595,9 +608,9 @@ enum err keyring_open(struct keyring **out, const struct keyring_options *o,
     *out = NULL;
     if (k == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     k->o = *o;
-    k->keys = (struct net_keys){introduce, agree, proved, k};
+    k->keys = (struct net_keys){keyring_introduce, keyring_agree, keyring_proved, k};
     e = seal_pair_new(&k->pair, why);
-    if (!e) e = load(k, why);
+    if (!e) e = keyring_load(k, why);
     if (e) {
         keyring_free(k);
         return e;
@@ -609,7 +622,7 @@ enum err keyring_open(struct keyring **out, const struct keyring_options *o,
 void keyring_free(struct keyring *k)
 {
     if (k == NULL) return;
-    holding_fini(&k->has);
+    keyring_holding_fini(&k->has);
     explicit_bzero(&k->pair, sizeof k->pair);
     free(k->met);
     free(k);
@@ -632,19 +645,19 @@ uint64_t keyring_secret_id(const struct keyring *k)
 
 bool keyring_may_change(const struct keyring *k)
 {
-    return may_change(&k->has);
+    return keyring_holding_may_change(&k->has);
 }
 
 bool keyring_found(const struct keyring *k, const char *id, const void *key, size_t len)
 {
-    const struct met *m = find_met(k, id);
+    const struct met *m = keyring_find_met(k, id);
 
     return m && len == sizeof m->key && memcmp(m->key, key, len) == 0;
 }
 
 bool keyring_is_bound(const struct keyring *k, uint64_t directory)
 {
-    return k->has.bound != 0 && k->has.bound == bound_to(directory);
+    return k->has.bound != 0 && k->has.bound == keyring_bound_to(directory);
 }
 
 const uint8_t *keyring_public(const struct keyring *k)

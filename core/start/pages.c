@@ -10,18 +10,18 @@ static_assert((int)DB_PAGE == (int)SNAPSHOT_PAGE, "pages go through as they are"
 static_assert((int)DB_STATE_MAX == (int)SNAPSHOT_STATE_MAX, "so does the state");
 static_assert((int)DB_FINGERPRINT_MAX <= (int)SNAPSHOT_MARKER_MAX, "it is the marker");
 
-static enum err read_pages(void *arg, uint32_t first, uint32_t n, void *out,
+static enum err pages_read(void *arg, uint32_t first, uint32_t n, void *out,
                            struct why *why)
 {
     return snapshot_read(arg, first, n, out, why);
 }
 
-static bool same_page(void *arg, uint32_t page, const void *data)
+static bool pages_same_page(void *arg, uint32_t page, const void *data)
 {
     return snapshot_same_page(arg, page, data);
 }
 
-static bool sum_of_page(void *arg, uint32_t page, uint32_t *out)
+static bool pages_sum_of_page(void *arg, uint32_t page, uint32_t *out)
 {
     return snapshot_sum(arg, page, out);
 }
@@ -29,9 +29,9 @@ static bool sum_of_page(void *arg, uint32_t page, uint32_t *out)
 struct db_pages pages_of(struct snapshot_reader *r)
 {
     return (struct db_pages){.n = snapshot_reader_meta(r)->pages,
-                             .read = read_pages,
-                             .same = same_page,
-                             .sum = sum_of_page,
+                             .read = pages_read,
+                             .same = pages_same_page,
+                             .sum = pages_sum_of_page,
                              .arg = r};
 }
 

@@ -41,7 +41,7 @@ struct recovery {
 
 /* The file cannot name the data directories; whoever has one with data, under the name of
  * a member, will be the member that is listed without (raft_same_directory()). */
-static enum err open_to_any_number(struct recovery *r, struct why *why)
+static enum err recover_open_to_any_number(struct recovery *r, struct why *why)
 {
     char dir[DIR_MAX];
 
@@ -51,7 +51,7 @@ static enum err open_to_any_number(struct recovery *r, struct why *why)
 
 /* Has nobody led since the last time?  Then this is the same recovery, done anew: somebody
  * had forgotten a node, or mistyped an address. */
-static bool is_done_again(const struct recovery *r)
+static bool recover_is_done_again(const struct recovery *r)
 {
     const struct raft_config *c = raft_config(r->found.raft);
     uint64_t last = wal_last(r->found.wal);
@@ -62,12 +62,12 @@ static bool is_done_again(const struct recovery *r)
 
 /* All who are given the same configuration have to come to the same new one.  What the file
  * does not say the snapshot may. */
-static enum err find_cluster(struct recovery *r, struct why *why)
+static enum err recover_find_cluster(struct recovery *r, struct why *why)
 {
     const struct node_options *o = r->o;
     enum err e = ERR_OK;
 
-    if (is_done_again(r))
+    if (recover_is_done_again(r))
         e = identity_load(o->io, o->data_dir, RECOVERED_FROM, &r->from, why);
     if (!e && r->from == 0)
         e = identity_load(o->io, o->data_dir, CLUSTER_ID, &r->from, why);
@@ -79,11 +79,11 @@ static enum err find_cluster(struct recovery *r, struct why *why)
         return err_wrap(why, e,
                         "copy the file " RECOVERED_FROM " of a member that has been "
                         "recovered, or else " CLUSTER_ID " of another, to " CLUSTER_ID);
-    r->cluster_id = cluster_id_recovered(r->from, r->config);
+    r->cluster_id = identity_recovered_cluster(r->from, r->config);
     return e;
 }
 
-static enum err open_all(struct recovery *r, struct why *why)
+static enum err recover_open_all(struct recovery *r, struct why *why)
 {
     const struct node_options *o = r->o;
     struct restart_options ro = {.io = o->io,
@@ -112,7 +112,7 @@ static enum err open_all(struct recovery *r, struct why *why)
         return why_set(why, e,
                        "refused to recover cluster with no initial state, this is "
                        "probably an operator error");
-    if (!e) e = find_cluster(r, why);
+    if (!e) e = recover_find_cluster(r, why);
     if (!e) e = settings_read(&settings, o, why);
     if (!e)
         e = settings_keep(&settings, o, r->found.wal, r->found.snapshot.index, &since,
@@ -130,7 +130,7 @@ static enum err open_all(struct recovery *r, struct why *why)
 
 /* Everything could be read.  What is of no use to the cluster that goes on is let go only
  * now, so that a node that is refused can still start as it was. */
-static enum err let_go(struct recovery *r, struct why *why)
+static enum err recover_let_go(struct recovery *r, struct why *why)
 {
     const struct node_options *o = r->o;
     char file[4200];
@@ -143,15 +143,15 @@ static enum err let_go(struct recovery *r, struct why *why)
     /* Those who are given the same configuration come to a new secret. */
     if (!e) e = keyring_forget(o->io, o->data_dir, why);
     if (!e) e = identity_save(o->io, o->data_dir, RECOVERED_FROM, r->from, why);
-    return e ? e : open_to_any_number(r, why);
+    return e ? e : recover_open_to_any_number(r, why);
 }
 
 /* What this node has: equal for equal logs, and for no others. */
-static void name_origin(struct recovery *r, uint64_t last, uint64_t term)
+static void recover_name_origin(struct recovery *r, uint64_t last, uint64_t term)
 {
     const struct raft_config *c = raft_config(r->found.raft);
 
-    if (is_done_again(r)) {
+    if (recover_is_done_again(r)) {
         r->origin = c->origin;
         r->old_last = c->old_last;
     } else {
@@ -166,7 +166,7 @@ static void name_origin(struct recovery *r, uint64_t last, uint64_t term)
 
 /* --- the log into the database ---------------------------------------------------- */
 
-static enum err take_entry(const struct raft_entry *e, void *arg, struct why *why)
+static enum err recover_take_entry(const struct raft_entry *e, void *arg, struct why *why)
 {
     struct apply_job *job = arg;
 
@@ -177,14 +177,14 @@ static enum err take_entry(const struct raft_entry *e, void *arg, struct why *wh
     return ERR_OK;
 }
 
-static enum err apply_batch(struct recovery *r, uint64_t *next, uint64_t last,
-                            struct why *why)
+static enum err recover_apply_batch(struct recovery *r, uint64_t *next, uint64_t last,
+                                    struct why *why)
 {
     struct apply_job *job = apply_job_new(BATCH_ENTRIES);
     enum err e;
 
     if (job == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-    e = wal_read(r->found.wal, *next, last, BATCH_BYTES, take_entry, job, why);
+    e = wal_read(r->found.wal, *next, last, BATCH_BYTES, recover_take_entry, job, why);
     if ((e && e != ERR_NOTHING) || job->n == 0) {
         apply_job_free(job);
         return e ? e : why_set(why, ERR_CORRUPT, "the log has no entry %" PRIu64, *next);
@@ -195,12 +195,12 @@ static enum err apply_batch(struct recovery *r, uint64_t *next, uint64_t last,
 }
 
 /* All of it, committed or not: nobody is left who could tell. */
-static enum err apply_log(struct recovery *r, uint64_t last, struct why *why)
+static enum err recover_apply_log(struct recovery *r, uint64_t last, struct why *why)
 {
     uint64_t next = r->found.snapshot.index + 1;
     enum err e = ERR_OK;
 
-    while (!e && next <= last) e = apply_batch(r, &next, last, why);
+    while (!e && next <= last) e = recover_apply_batch(r, &next, last, why);
     return e;
 }
 
@@ -214,13 +214,13 @@ struct last { /* the state after the whole log, on its way into the store */
     struct why why;
 };
 
-static enum err put_pages(void *writer, uint32_t first, uint32_t n, const void *data,
-                          struct why *why)
+static enum err recover_put_pages(void *writer, uint32_t first, uint32_t n,
+                                  const void *data, struct why *why)
 {
     return snapshot_put(writer, first, n, data, why);
 }
 
-static enum err write_snapshot(struct last *l, struct db *d, struct why *why)
+static enum err recover_write_snapshot(struct last *l, struct db *d, struct why *why)
 {
     struct snapshot_writer *w;
     struct db_reader *r;
@@ -229,7 +229,7 @@ static enum err write_snapshot(struct last *l, struct db *d, struct why *why)
     if (e) return e;
     e = snapshot_begin_base(l->store, &w, &l->meta, l->wall_ms, why);
     if (!e) {
-        e = db_reader_pages(r, put_pages, w, why);
+        e = db_reader_pages(r, recover_put_pages, w, why);
         if (e)
             snapshot_abort(w);
         else
@@ -239,7 +239,7 @@ static enum err write_snapshot(struct last *l, struct db *d, struct why *why)
     return e;
 }
 
-static enum err take_last(struct apply_capture *c, struct db *d, struct why *why)
+static enum err recover_take_last(struct apply_capture *c, struct db *d, struct why *why)
 {
     struct last *l = LIST_ITEM(c, struct last, capture);
 
@@ -248,14 +248,14 @@ static enum err take_last(struct apply_capture *c, struct db *d, struct why *why
     if (l->why.code) return ERR_OK;
     pages_describe(&l->meta, &c->state, c->time_ns);
     l->meta.extra = c->extra;
-    l->why.code = write_snapshot(l, d, &l->why);
+    l->why.code = recover_write_snapshot(l, d, &l->why);
     return ERR_OK;
 }
 
-static enum err take_snapshot(struct recovery *r, uint64_t index, uint64_t term,
-                              struct why *why)
+static enum err recover_take_snapshot(struct recovery *r, uint64_t index, uint64_t term,
+                                      struct why *why)
 {
-    struct last l = {.capture.run = take_last,
+    struct last l = {.capture.run = recover_take_last,
                      .store = r->found.store,
                      .wall_ms = clock_wall_ns(r->o->clock) / 1000000};
     struct apply_job *job = apply_job_new(0);
@@ -286,8 +286,8 @@ static enum err take_snapshot(struct recovery *r, uint64_t index, uint64_t term,
 /* ---------------------------------------------------------------------------------- */
 
 /* Votes of the past count for nothing in the cluster that goes on. */
-static enum err begin_log(struct recovery *r, uint64_t index, uint64_t term,
-                          struct why *why)
+static enum err recover_begin_log(struct recovery *r, uint64_t index, uint64_t term,
+                                  struct why *why)
 {
     uint64_t newest = (raft_term(r->found.raft) / TERM_STEP + 2) * TERM_STEP;
     enum err e = wal_reset(r->found.wal, index, term, why);
@@ -301,26 +301,26 @@ static enum err recover(struct recovery *r, struct why *why)
     struct raft_event tick = {.type = RAFT_TICK};
     struct raft_effects fx;
     uint64_t last, term, begin;
-    enum err e = open_all(r, why);
+    enum err e = recover_open_all(r, why);
 
     if (e) return e;
     /* Was it cut short after that, so that the log is still the old one? */
     if (r->found.snapshot.cluster_id == r->cluster_id &&
         wal_last(r->found.wal) <= r->found.snapshot.index)
-        return begin_log(r, r->found.snapshot.index, r->found.snapshot.term, why);
+        return recover_begin_log(r, r->found.snapshot.index, r->found.snapshot.term, why);
     raft_step(r->found.raft, &tick, &fx); /* decides whether log and snapshot agree */
     last = fx.reset_log ? r->found.snapshot.index : raft_last_index(r->found.raft);
     term = raft_term_of(r->found.raft, last);
-    begin = is_done_again(r) ? last : (last / INDEX_STEP + 1) * INDEX_STEP;
-    name_origin(r, last, term);
-    e = apply_log(r, last, why);
+    begin = recover_is_done_again(r) ? last : (last / INDEX_STEP + 1) * INDEX_STEP;
+    recover_name_origin(r, last, term);
+    e = recover_apply_log(r, last, why);
     applier_forget(r->applier); /* the log ends here: no more will come */
-    if (!e) e = let_go(r, why);
-    if (!e) e = take_snapshot(r, begin, term, why);
-    return e ? e : begin_log(r, begin, term, why);
+    if (!e) e = recover_let_go(r, why);
+    if (!e) e = recover_take_snapshot(r, begin, term, why);
+    return e ? e : recover_begin_log(r, begin, term, why);
 }
 
-static void remove_scratch(struct recovery *r)
+static void recover_remove_scratch(struct recovery *r)
 {
     static const char *const ends[] = {"", "-wal", "-shm"};
     char path[4300];
@@ -344,6 +344,6 @@ enum err recover_with(const struct node_options *o, const struct raft_config *c,
     applier_free(r.applier);
     db_close(r.db);
     restart_close(&r.found);
-    remove_scratch(&r);
+    recover_remove_scratch(&r);
     return e;
 }

@@ -21,13 +21,14 @@
 enum { COMPRESS_ABOVE = 64 << 10 }; /* bytes of a payload */
 
 /* Raft keeps the newest entries up to the bounds of its cache, and no others are held. */
-static enum err replay_entry(const struct raft_entry *e, void *arg, struct why *why)
+static enum err restart_replay_entry(const struct raft_entry *e, void *arg,
+                                     struct why *why)
 {
     return raft_restore(arg, e, why);
 }
 
-static void log_log(const struct wal *w, const struct restart_options *o,
-                    const struct wal_found *found)
+static void restart_log_log(const struct wal *w, const struct restart_options *o,
+                            const struct wal_found *found)
 {
     struct wal_stats st;
     char size[TEXT_SIZE_MAX];
@@ -46,8 +47,8 @@ static void log_log(const struct wal *w, const struct restart_options *o,
 
 /* Nobody can let a node in again that is alone, but an operator, who is doing so where loss
  * is accepted. */
-static void log_other_directory(const struct restarted *out,
-                                const struct restart_options *o, const char *dir)
+static void restart_log_other_directory(const struct restarted *out,
+                                        const struct restart_options *o, const char *dir)
 {
     const struct raft_config *c = raft_config(out->raft);
     const struct raft_member *me = raft_config_find(c, o->raft.id);
@@ -65,9 +66,9 @@ static void log_other_directory(const struct restarted *out,
 
 /* The number that this directory goes by.  It must be on disk before anything is promised
  * or asked under it.  The log knows it, too. */
-static enum err open_identity(struct restarted *out, const struct restart_options *o,
-                              const char *dir, const struct wal_found *found,
-                              struct why *why)
+static enum err restart_open_identity(struct restarted *out,
+                                      const struct restart_options *o, const char *dir,
+                                      const struct wal_found *found, struct why *why)
 {
     const struct raft_member *me = raft_config_find(raft_config(out->raft), o->raft.id);
     uint64_t id, listed = me && found->used ? me->directory : 0;
@@ -80,21 +81,21 @@ static enum err open_identity(struct restarted *out, const struct restart_option
         e = ERR_OK;
     }
     if (!e && listed && !raft_same_directory(listed, id) &&
-        (id == 0 || directory_id_resembles(id, listed))) {
+        (id == 0 || identity_directory_resembles(id, listed))) {
         logger_warn(o->logger, "store",
                     "%s/" DIRECTORY_ID " is missing or damaged, and written anew", dir);
         id = listed;
         e = identity_save(o->io, dir, DIRECTORY_ID, id, why);
     } else if (!e && id == 0) {
         rand_init(&rand, o->raft.seed + 1);
-        id = directory_id_draw(rand_u64(&rand), used);
+        id = identity_draw_directory(rand_u64(&rand), used);
         e = identity_save(o->io, dir, DIRECTORY_ID, id, why);
         out->fresh = !used;
     }
     if (e) return e;
     raft_set_directory(out->raft, id);
     out->directory = id;
-    log_other_directory(out, o, dir);
+    restart_log_other_directory(out, o, dir);
     return ERR_OK;
 }
 
@@ -102,8 +103,9 @@ static enum err open_identity(struct restarted *out, const struct restart_option
 
 /* Is there a voter besides this node, as far as is known here?  newest: the newest
  * configuration that the log knows of, or an empty one. */
-static bool others_vote(const struct restarted *out, const struct raft_config *newest,
-                        const char *vote, const char *id)
+static bool restart_others_vote(const struct restarted *out,
+                                const struct raft_config *newest, const char *vote,
+                                const char *id)
 {
     const struct raft_config *c = newest->n > 0 ? newest : &out->snapshot.config;
 
@@ -117,9 +119,9 @@ static bool others_vote(const struct restarted *out, const struct raft_config *n
  * this node is a stranger until the leader lists it, and nobody counts what the old log
  * voted for: its term need not leap, which would depose that leader.  The new number has
  * to be there before the new log: one without a number passes for the listed one. */
-static enum err become_stranger(const struct restarted *out,
-                                const struct restart_options *o, struct wal_options *wo,
-                                struct why *why)
+static enum err restart_become_stranger(const struct restarted *out,
+                                        const struct restart_options *o,
+                                        struct wal_options *wo, struct why *why)
 {
     const struct raft_member *me = raft_config_find(&out->snapshot.config, o->raft.id);
     struct rand rand;
@@ -135,16 +137,17 @@ static enum err become_stranger(const struct restarted *out,
     if (!e) e = io_sync_parent(o->io, wo->dir, why);
     if (!e)
         e = identity_save(o->io, wo->dir, DIRECTORY_ID,
-                          directory_id_draw(rand_u64(&rand), false), why);
+                          identity_draw_directory(rand_u64(&rand), false), why);
     wo->voteless = !e;
     return e;
 }
 
 /* The log has lost entries that no snapshot here holds.  Others bring them back.  A node
  * that has nobody does nothing without being told. */
-static enum err miss_entries(struct restarted *out, const struct restart_options *o,
-                             struct wal_options *wo, struct wal_found *found,
-                             struct why *why)
+static enum err restart_miss_entries(struct restarted *out,
+                                     const struct restart_options *o,
+                                     struct wal_options *wo, struct wal_found *found,
+                                     struct why *why)
 {
     struct blob *payload = found->config;
     struct raft_config newest;
@@ -157,7 +160,7 @@ static enum err miss_entries(struct restarted *out, const struct restart_options
     blob_unref(payload);
     found->config = NULL;
     if (e == ERR_CORRUPT) e = ERR_OK;
-    if (!e && !others_vote(out, &newest, found->vote, o->raft.id)) {
+    if (!e && !restart_others_vote(out, &newest, found->vote, o->raft.id)) {
         e = why_set(
             why, ERR_CORRUPT,
             "%.250s: entries from %" PRIu64
@@ -167,8 +170,8 @@ static enum err miss_entries(struct restarted *out, const struct restart_options
             cause.text, from);
     } else if (!e) {
         wo->loss = WAL_LOSS_OWED;
-        if (!found->used) e = become_stranger(out, o, wo, why);
-        if (!e) e = wal_open(&out->wal, wo, found, replay_entry, out->raft, why);
+        if (!found->used) e = restart_become_stranger(out, o, wo, why);
+        if (!e) e = wal_open(&out->wal, wo, found, restart_replay_entry, out->raft, why);
         blob_unref(found->config);
         if (!e) e = raft_restore_hard(out->raft, found->term, found->vote, why);
         if (!e)
@@ -184,7 +187,7 @@ static enum err miss_entries(struct restarted *out, const struct restart_options
 }
 
 /* Nobody has done so yet if an older version wrote the log. */
-static void keep_members(const struct restarted *out)
+static void restart_keep_members(const struct restarted *out)
 {
     const struct raft_config *c = raft_config(out->raft);
     struct blob *members = c->n > 0 ? raft_config_encode(c) : NULL;
@@ -195,8 +198,8 @@ static void keep_members(const struct restarted *out)
 
 /* --- the log ------------------------------------------------------------------------ */
 
-static enum err open_log(struct restarted *out, const struct restart_options *o,
-                         const char *dir, struct why *why)
+static enum err restart_open_log(struct restarted *out, const struct restart_options *o,
+                                 const char *dir, struct why *why)
 {
     const struct snapshot_meta *snap = &out->snapshot;
     struct wal_options wo = {.io = o->io,
@@ -221,9 +224,9 @@ static enum err open_log(struct restarted *out, const struct restart_options *o,
     if (e) return err_wrap(why, e, "open log in %s", dir);
     /* A log that ends before the snapshot, or holds another history there, was about to
      * be dropped when the node stopped: raft does that in its first step. */
-    e = wal_open(&out->wal, &wo, &found, replay_entry, out->raft, why);
+    e = wal_open(&out->wal, &wo, &found, restart_replay_entry, out->raft, why);
     if (e == ERR_CORRUPT && found.lost_from > 0) {
-        e = miss_entries(out, o, &wo, &found, why);
+        e = restart_miss_entries(out, o, &wo, &found, why);
     } else {
         out->lossy = found.lost_from > 0;
         blob_unref(found.config);
@@ -232,15 +235,15 @@ static enum err open_log(struct restarted *out, const struct restart_options *o,
             e = raft_restore_owed(out->raft, found.owed_index, found.owed_term, NULL,
                                   why);
     }
-    if (!e) keep_members(out);
-    if (!e) e = open_identity(out, o, dir, &found, why);
+    if (!e) restart_keep_members(out);
+    if (!e) e = restart_open_identity(out, o, dir, &found, why);
     if (e) return err_wrap(why, e, "open log in %s", dir);
-    log_log(out->wal, o, &found);
+    restart_log_log(out->wal, o, &found);
     return ERR_OK;
 }
 
-static enum err open_store(struct restarted *out, const struct restart_options *o,
-                           const char *dir, struct why *why)
+static enum err restart_open_store(struct restarted *out, const struct restart_options *o,
+                                   const char *dir, struct why *why)
 {
     enum err e = snapshot_store_open(&out->store, o->io, dir, o->logger, why);
 
@@ -251,8 +254,8 @@ static enum err open_store(struct restarted *out, const struct restart_options *
     return ERR_OK;
 }
 
-static enum err open_both(struct restarted *out, const struct restart_options *o,
-                          struct why *why)
+static enum err restart_open_both(struct restarted *out, const struct restart_options *o,
+                                  struct why *why)
 {
     struct snapshot_stats st;
     char dir[4096];
@@ -260,12 +263,12 @@ static enum err open_both(struct restarted *out, const struct restart_options *o
 
     memset(out, 0, sizeof *out);
     snprintf(dir, sizeof dir, "%.4000s/snapshots", o->data_dir);
-    e = open_store(out, o, dir, why);
+    e = restart_open_store(out, o, dir, why);
     if (e) return e;
     snapshot_stats(out->store, &st);
     logger_info(o->logger, "store", "%zu preexisting snapshots present", st.snapshots);
     snprintf(dir, sizeof dir, "%.4000s/wal", o->data_dir);
-    return open_log(out, o, dir, why);
+    return restart_open_log(out, o, dir, why);
 }
 
 enum err restart_put_aside(struct restart_aside *a, struct io *io, const char *data_dir)
@@ -292,15 +295,15 @@ void restart_put_back(const struct restart_aside *a)
 
 /* Nobody knows what the store holds.  Without it the log may lack its beginning, which
  * only others can bring back; if there are none, everything is put back as it was. */
-static enum err do_without_store(struct restarted *out, const struct restart_options *o,
-                                 struct why *why)
+static enum err restart_do_without_store(struct restarted *out,
+                                         const struct restart_options *o, struct why *why)
 {
     struct restart_aside aside;
     struct why cause = *why;
     enum err e;
 
     if (restart_put_aside(&aside, o->io, o->data_dir)) return why->code;
-    e = open_both(out, o, why);
+    e = restart_open_both(out, o, why);
     if (!e) {
         logger_warn(o->logger, "store", "%s; it is in %s now", cause.text, aside.now);
         return ERR_OK;
@@ -315,9 +318,10 @@ enum err restart_open(struct restarted *out, const struct restart_options *o,
                       struct why *why)
 {
     struct why local = {0};
-    enum err e = open_both(out, o, &local);
+    enum err e = restart_open_both(out, o, &local);
 
-    if (e == ERR_CORRUPT && out->store == NULL) e = do_without_store(out, o, &local);
+    if (e == ERR_CORRUPT && out->store == NULL)
+        e = restart_do_without_store(out, o, &local);
     if (e) restart_close(out);
     if (e && why) *why = local;
     return e;
@@ -335,8 +339,8 @@ void restart_close(struct restarted *r)
 /* --- the database ----------------------------------------------------------------- */
 
 /* Is the file at o->path that snapshot, by the marker that was left with it? */
-static bool may_reuse(const struct db_options *o, struct snapshot_store *s,
-                      const struct db_pages *from)
+static bool restart_may_reuse(const struct db_options *o, struct snapshot_store *s,
+                              const struct db_pages *from)
 {
     uint8_t marker[SNAPSHOT_MARKER_MAX];
     size_t len = snapshot_marker(s, marker);
@@ -345,7 +349,7 @@ static bool may_reuse(const struct db_options *o, struct snapshot_store *s,
     if (o->path == NULL) return false;
     if (len == 0)
         (void)why_set(&why, ERR_NOT_FOUND, "nothing is known about the database file");
-    else if (db_can_reuse(o, marker, len, from, &why))
+    else if (dbfile_can_reuse(o, marker, len, from, &why))
         return true;
     logger_info(o->logger, "store",
                 "clean snapshot check failed (%s), full restore needed", why.text);
@@ -368,7 +372,7 @@ enum err restart_keep_file(const char *path, struct logger *logger, const char *
     enum err e;
 
     if (stat(path, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size == 0) return ERR_OK;
-    e = db_put_aside(path, kept, why);
+    e = dbfile_put_aside(path, kept, why);
     if (!e)
         logger_warn(logger, "store",
                     "%s: %s, so it was renamed to %s. To have its data, load a copy that "
@@ -379,16 +383,17 @@ enum err restart_keep_file(const char *path, struct logger *logger, const char *
 
 /* Another file is to come to the name.  The marker must not speak of it: that would be
  * taken for somebody else's if the node ended before the next marker. */
-static enum err make_way(const struct db_options *o, struct snapshot_store *s,
-                         uint64_t index, const struct db_pages *from, struct why *why)
+static enum err restart_make_way(const struct db_options *o, struct snapshot_store *s,
+                                 uint64_t index, const struct db_pages *from,
+                                 struct why *why)
 {
     uint8_t marker[SNAPSHOT_MARKER_MAX];
     size_t len = snapshot_marker(s, marker);
     enum err e = ERR_OK;
 
     if (o->path == NULL || access(o->path, F_OK) != 0) return ERR_OK;
-    if (db_is_foreign(o->path, marker, len, from)) {
-        db_drop_old_wal(o->path);
+    if (dbfile_is_foreign(o->path, marker, len, from)) {
+        dbfile_drop_old_wal(o->path);
         e = restart_keep_file(o->path, o->logger, "this node did not write what is there",
                               why);
     }
@@ -399,28 +404,30 @@ static enum err make_way(const struct db_options *o, struct snapshot_store *s,
 
 /* Nobody can make it anew, and the sums of its pages are lost with the snapshot: what SQLite
  * can tell is all there is.  Before its WAL is emptied, for people may need that. */
-static bool may_use_unchecked(struct restarted_database *out, const struct db_options *o,
-                              struct snapshot_store *s, const struct db_pages *from,
-                              struct why *why)
+static bool restart_may_use_unchecked(struct restarted_database *out,
+                                      const struct db_options *o,
+                                      struct snapshot_store *s,
+                                      const struct db_pages *from, struct why *why)
 {
     struct why fault;
 
     if (o->path == NULL || access(o->path, F_OK) != 0) return false;
-    if (db_check_left(o->path, &fault) != ERR_OK) {
+    if (dbfile_check_left(o->path, &fault) != ERR_OK) {
         (void)why_set(why, ERR_CORRUPT, "%.100s; and %.140s", why->text, fault.text);
         return false;
     }
-    out->unchecked = may_reuse(o, s, from);
+    out->unchecked = restart_may_reuse(o, s, from);
     if (out->unchecked) logger_warn(o->logger, "store", RESTART_UNCHECKED);
     return out->unchecked;
 }
 
 /* r is NULL if the snapshot is damaged.  The file is used then only if there is nothing
  * else. */
-static enum err make_database(struct restarted_database *out, const struct db_options *o,
-                              struct snapshot_reader *r, struct snapshot_store *s,
-                              const struct snapshot_meta *m, const char *id,
-                              enum restart_spare spare, struct why *why)
+static enum err restart_make_database(struct restarted_database *out,
+                                      const struct db_options *o,
+                                      struct snapshot_reader *r, struct snapshot_store *s,
+                                      const struct snapshot_meta *m, const char *id,
+                                      enum restart_spare spare, struct why *why)
 {
     struct db_pages from = {.n = m->pages};
     struct db_state state;
@@ -428,8 +435,9 @@ static enum err make_database(struct restarted_database *out, const struct db_op
 
     if (r) from = pages_of(r);
     pages_state(&state, m);
-    out->reused = r ? may_reuse(o, s, &from)
-                    : spare == SPARE_NONE && may_use_unchecked(out, o, s, &from, why);
+    out->reused =
+        r ? restart_may_reuse(o, s, &from)
+          : spare == SPARE_NONE && restart_may_use_unchecked(out, o, s, &from, why);
     if (out->reused) {
         e = db_open_existing(&out->db, o, &state, why);
         if (!e) db_know(out->db, &from);
@@ -440,15 +448,17 @@ static enum err make_database(struct restarted_database *out, const struct db_op
     if (r == NULL) return why->code;
     out->rebuilt = true;
     logger_info(o->logger, "store", "initiating node restore on node ID %s", id);
-    e = make_way(o, s, m->index, &from, why);
+    e = restart_make_way(o, s, m->index, &from, why);
     if (!e) e = db_open(&out->db, o, why);
-    if (!e) e = db_rebuild(out->db, &from, &state, why);
+    if (!e) e = dbfile_rebuild(out->db, &from, &state, why);
     return e ? err_wrap(why, e, "restore snapshot %s", m->id) : ERR_OK;
 }
 
-static enum err from_snapshot(struct restarted_database *out, const struct db_options *o,
-                              struct snapshot_store *s, const struct snapshot_meta *m,
-                              const char *id, enum restart_spare spare, struct why *why)
+static enum err restart_from_snapshot(struct restarted_database *out,
+                                      const struct db_options *o,
+                                      struct snapshot_store *s,
+                                      const struct snapshot_meta *m, const char *id,
+                                      enum restart_spare spare, struct why *why)
 {
     struct snapshot_reader *r = NULL;
     enum err e = snapshot_reader_open(s, &r, why);
@@ -458,7 +468,8 @@ static enum err from_snapshot(struct restarted_database *out, const struct db_op
         logger_warn(o->logger, "store", "%s", why->text);
         if (snapshot_count_sums(s, NULL) == ERR_OK) e = snapshot_reader_open(s, &r, why);
     }
-    if (!e || e == ERR_CORRUPT) e = make_database(out, o, r, s, m, id, spare, why);
+    if (!e || e == ERR_CORRUPT)
+        e = restart_make_database(out, o, r, s, m, id, spare, why);
     snapshot_reader_close(r);
     if (e == ERR_CORRUPT) out->damaged = true;
     return e;
@@ -470,7 +481,7 @@ enum err restart_mark(const struct restarted_database *d, struct snapshot_store 
                       const struct snapshot_meta *m, struct why *why)
 {
     uint8_t marker[DB_FINGERPRINT_MAX];
-    size_t len = db_fingerprint(d->db, false, marker);
+    size_t len = dbfile_fingerprint(d->db, false, marker);
     enum err e;
 
     if (m->index == 0 || d->lost.code) return ERR_OK;
@@ -478,8 +489,8 @@ enum err restart_mark(const struct restarted_database *d, struct snapshot_store 
     return d->reused ? e : ERR_OK;
 }
 
-static enum err open_empty(struct restarted_database *out, const struct db_options *o,
-                           struct why *why)
+static enum err restart_open_empty(struct restarted_database *out,
+                                   const struct db_options *o, struct why *why)
 {
     db_close(out->db);
     out->db = NULL;
@@ -496,13 +507,13 @@ enum err restart_database(struct restarted_database *out, const struct db_option
 
     memset(out, 0, sizeof *out);
     if (m->index == 0) {
-        e = make_way(o, s, 0, &(struct db_pages){0}, &local);
+        e = restart_make_way(o, s, 0, &(struct db_pages){0}, &local);
         if (!e) e = db_open(&out->db, o, &local);
     } else {
-        e = from_snapshot(out, o, s, m, id, spare, &local);
+        e = restart_from_snapshot(out, o, s, m, id, spare, &local);
         if (e == ERR_CORRUPT && spare == SPARE_OTHERS) {
             out->lost = local;
-            e = open_empty(out, o, &local);
+            e = restart_open_empty(out, o, &local);
         }
     }
     if (!e) e = applier_new(&out->applier, out->db, o->scratch_dir, o->logger, &local);

@@ -19,7 +19,7 @@ struct found {
     uint8_t type;
 };
 
-static enum err look(const struct raft_entry *e, void *arg, struct why *why)
+static enum err skip_look(const struct raft_entry *e, void *arg, struct why *why)
 {
     struct found *f = arg;
 
@@ -31,8 +31,8 @@ static enum err look(const struct raft_entry *e, void *arg, struct why *why)
     return ERR_OK;
 }
 
-static enum err find(struct found *f, struct restarted *r, uint64_t index,
-                     struct why *why)
+static enum err skip_find(struct found *f, struct restarted *r, uint64_t index,
+                          struct why *why)
 {
     const uint64_t last = wal_last(r->wal);
 
@@ -50,13 +50,14 @@ static enum err find(struct found *f, struct restarted *r, uint64_t index,
                        "there is no entry %" PRIu64 ": the log ends at %" PRIu64, index,
                        last);
     }
-    return wal_read(r->wal, index, index, 1, look, f, why);
+    return wal_read(r->wal, index, index, 1, skip_look, f, why);
 }
 
 /* What it did was acknowledged, and something else than the entry keeps the node from doing
  * it again.  Whoever wants to lose that has to say so twice. */
-static enum err refuse_applied(const struct node_options *o, const struct restarted *r,
-                               uint64_t index, struct why *why)
+static enum err skip_refuse_applied(const struct node_options *o,
+                                    const struct restarted *r, uint64_t index,
+                                    struct why *why)
 {
     uint64_t last, term;
 
@@ -81,12 +82,12 @@ static enum err skip(const struct node_options *o, struct restarted *r, uint64_t
     if (s == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     arena_init(&f.arena, 0);
     buf_printf(said, "Entry %" PRIu64 " is ", index);
-    e = find(&f, r, index, why);
+    e = skip_find(&f, r, index, why);
     if (!e) e = skips_load(s, o->io, o->data_dir, why);
     if (!e && f.type != 0 && (f.type < RAFT_ENTRY_APP || f.type == COMMAND_QUERY))
         e = why_set(why, ERR_INVALID, "entry %" PRIu64 " does nothing to the database",
                     index);
-    if (!e) e = refuse_applied(o, r, index, why);
+    if (!e) e = skip_refuse_applied(o, r, index, why);
     if (!e) e = skips_add(s, o->io, o->data_dir, index, f.term, why);
     arena_fini(&f.arena);
     free(s);

@@ -40,8 +40,9 @@ enum err seal_pair_new(struct seal_pair *out, struct why *why)
 }
 
 /* What X25519 gives; not yet a key. */
-static bool exchange(uint8_t out[SEAL_KEY_BYTES], const uint8_t private[SEAL_KEY_BYTES],
-                     const uint8_t theirs[SEAL_KEY_BYTES])
+static bool seal_exchange(uint8_t out[SEAL_KEY_BYTES],
+                          const uint8_t private[SEAL_KEY_BYTES],
+                          const uint8_t theirs[SEAL_KEY_BYTES])
 {
     EVP_PKEY *a =
         EVP_PKEY_new_raw_private_key(EVP_PKEY_X25519, NULL, private, SEAL_KEY_BYTES);
@@ -59,8 +60,8 @@ static bool exchange(uint8_t out[SEAL_KEY_BYTES], const uint8_t private[SEAL_KEY
 }
 
 /* A key of it for one use, bound to both public keys (RFC 7748, 6.1). */
-static void derive(uint8_t key[SEAL_KEY_BYTES], const char use[8], const uint8_t *first,
-                   const uint8_t *second)
+static void seal_derive(uint8_t key[SEAL_KEY_BYTES], const char use[8],
+                        const uint8_t *first, const uint8_t *second)
 {
     uint8_t text[8 + 2 * SEAL_KEY_BYTES];
 
@@ -75,14 +76,15 @@ enum err seal_agree(uint8_t out[SEAL_KEY_BYTES], const struct seal_pair *mine,
 {
     bool first = memcmp(mine->public, theirs, SEAL_KEY_BYTES) < 0;
 
-    if (!exchange(out, mine->private, theirs)) return ERR_INVALID;
-    derive(out, "rqagree1", first ? mine->public : theirs, first ? theirs : mine->public);
+    if (!seal_exchange(out, mine->private, theirs)) return ERR_INVALID;
+    seal_derive(out, "rqagree1", first ? mine->public : theirs,
+                first ? theirs : mine->public);
     return ERR_OK;
 }
 
 /* Encrypt, or decrypt and check the tag. */
-static bool crypt_gcm(bool encrypt, const uint8_t key[SEAL_KEY_BYTES], uint8_t *out,
-                      const uint8_t *in, size_t len, uint8_t tag[TAG_BYTES])
+static bool seal_crypt_gcm(bool encrypt, const uint8_t key[SEAL_KEY_BYTES], uint8_t *out,
+                           const uint8_t *in, size_t len, uint8_t tag[TAG_BYTES])
 {
     static const uint8_t nonce[12];
     EVP_CIPHER_CTX *c = EVP_CIPHER_CTX_new();
@@ -105,12 +107,12 @@ enum err seal_close(uint8_t *out, const uint8_t to[SEAL_KEY_BYTES], const void *
     struct seal_pair once;
     enum err e = seal_pair_new(&once, NULL);
 
-    if (!e && !exchange(key, once.private, to)) e = ERR_INVALID;
+    if (!e && !seal_exchange(key, once.private, to)) e = ERR_INVALID;
     if (!e) {
-        derive(key, "rqseal01", once.public, to);
+        seal_derive(key, "rqseal01", once.public, to);
         memcpy(out, once.public, SEAL_KEY_BYTES);
-        if (!crypt_gcm(true, key, out + SEAL_KEY_BYTES, data, len,
-                       out + SEAL_KEY_BYTES + len))
+        if (!seal_crypt_gcm(true, key, out + SEAL_KEY_BYTES, data, len,
+                            out + SEAL_KEY_BYTES + len))
             e = ERR_NOMEM;
     }
     OPENSSL_cleanse(&once, sizeof once);
@@ -124,10 +126,11 @@ enum err seal_open(uint8_t *out, const struct seal_pair *mine, const uint8_t *se
     uint8_t key[SEAL_KEY_BYTES], tag[TAG_BYTES];
     bool ok;
 
-    if (len < SEAL_EXTRA || !exchange(key, mine->private, sealed)) return ERR_INVALID;
-    derive(key, "rqseal01", sealed, mine->public);
+    if (len < SEAL_EXTRA || !seal_exchange(key, mine->private, sealed))
+        return ERR_INVALID;
+    seal_derive(key, "rqseal01", sealed, mine->public);
     memcpy(tag, sealed + len - TAG_BYTES, TAG_BYTES);
-    ok = crypt_gcm(false, key, out, sealed + SEAL_KEY_BYTES, len - SEAL_EXTRA, tag);
+    ok = seal_crypt_gcm(false, key, out, sealed + SEAL_KEY_BYTES, len - SEAL_EXTRA, tag);
     OPENSSL_cleanse(key, sizeof key);
     return ok ? ERR_OK : ERR_INVALID;
 }

@@ -27,7 +27,7 @@ struct tls_session {
 
 /* The last common name of the subject, malloc'd by OpenSSL; its length, negative if there
  * is none. */
-static int common_name(X509 *cert, unsigned char **out)
+static int session_common_name(X509 *cert, unsigned char **out)
 {
     X509_NAME *subject = X509_get_subject_name(cert);
     int at = -1, next;
@@ -39,10 +39,10 @@ static int common_name(X509 *cert, unsigned char **out)
         out, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
 }
 
-static bool is_called(struct tls_session *s, X509 *cert, const char *name)
+static bool session_is_called(struct tls_session *s, X509 *cert, const char *name)
 {
     unsigned char *found = NULL;
-    int len = common_name(cert, &found);
+    int len = session_common_name(cert, &found);
     bool yes =
         len >= 0 && (size_t)len == strlen(name) && memcmp(found, name, (size_t)len) == 0;
 
@@ -66,13 +66,13 @@ int session_verify(int good, X509_STORE_CTX *chain)
     const char *name = tls_client_name(s->tls);
 
     if (!good || !name || X509_STORE_CTX_get_error_depth(chain) != 0) return good;
-    if (is_called(s, X509_STORE_CTX_get_current_cert(chain), name)) return 1;
+    if (session_is_called(s, X509_STORE_CTX_get_current_cert(chain), name)) return 1;
     X509_STORE_CTX_set_error(chain,
                              X509_V_ERR_CERT_REJECTED); /* alert: bad certificate */
     return 0;
 }
 
-static bool is_ip(const char *host)
+static bool session_is_ip(const char *host)
 {
     struct in6_addr a;
 
@@ -82,7 +82,7 @@ static bool is_ip(const char *host)
 /* OpenSSL wants two dots behind the star of a wildcard; Go, and so the reference, does not:
  * there "*.lan" is good for "db1.lan".  So a certificate may also be for the wildcard that
  * stands for host, which is then compared as it is written. */
-static bool expect_wildcard(struct tls_session *s, const char *host)
+static bool session_expect_wildcard(struct tls_session *s, const char *host)
 {
     const char *dot = strchr(host, '.');
     char wildcard[sizeof s->host + 1];
@@ -93,15 +93,15 @@ static bool expect_wildcard(struct tls_session *s, const char *host)
 }
 
 /* Demand that the other side is called host, and tell it whom we want. */
-static bool expect(struct tls_session *s, const char *host)
+static bool session_expect(struct tls_session *s, const char *host)
 {
-    if (is_ip(host))
+    if (session_is_ip(host))
         return !tls_verifies_server(s->tls) ||
                X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(s->ssl), host) == 1;
     if (SSL_set_tlsext_host_name(s->ssl, host) != 1) return false;
     SSL_set_hostflags(s->ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
     return !tls_verifies_server(s->tls) ||
-           (SSL_set1_host(s->ssl, host) == 1 && expect_wildcard(s, host));
+           (SSL_set1_host(s->ssl, host) == 1 && session_expect_wildcard(s, host));
 }
 
 /* --- beginning and ending --------------------------------------------------------- */
@@ -128,7 +128,7 @@ static enum err session_new(struct tls_session **out, struct tls *t, int fd,
 }
 
 /* Now, since nobody can tell when it has hung up. */
-static void keep_remote(struct tls_session *s, int fd)
+static void session_keep_remote(struct tls_session *s, int fd)
 {
     struct sockaddr_storage a;
     socklen_t len = sizeof a;
@@ -152,7 +152,7 @@ enum err tls_accept(struct tls_session **out, struct tls *t, int fd, struct why 
 {
     enum err e = session_new(out, t, fd, true, why);
 
-    if (!e) keep_remote(*out, fd);
+    if (!e) session_keep_remote(*out, fd);
     return e;
 }
 
@@ -169,7 +169,8 @@ enum err tls_dial(struct tls_session **out, struct tls *t, int fd, const char *h
     len = strlen((*out)->host);
     if (len > 0 && name[len - 1] == '.')
         (*out)->host[len - 1] = '\0'; /* of a full name */
-    if (strlen(name) < sizeof(*out)->host && expect(*out, (*out)->host)) return ERR_OK;
+    if (strlen(name) < sizeof(*out)->host && session_expect(*out, (*out)->host))
+        return ERR_OK;
     tls_session_free(*out);
     *out = NULL;
     ERR_clear_error();
@@ -187,7 +188,7 @@ void tls_session_free(struct tls_session *s)
 /* --- what went wrong -------------------------------------------------------------- */
 
 /* The words for a certificate of the other side that is not good; false if it is. */
-static bool bad_certificate(const struct tls_session *s, struct why *why)
+static bool session_bad_certificate(const struct tls_session *s, struct why *why)
 {
     long result = SSL_get_verify_result(s->ssl);
 
@@ -206,29 +207,30 @@ static bool bad_certificate(const struct tls_session *s, struct why *why)
 }
 
 /* Alerts that say what the other side thinks of our certificate. */
-static bool is_about_certificate(int alert)
+static bool session_is_about_certificate(int alert)
 {
     return (alert >= SSL_AD_NO_CERTIFICATE && alert <= SSL_AD_CERTIFICATE_UNKNOWN) ||
            alert == SSL_AD_UNKNOWN_CA || alert == SSL_AD_ACCESS_DENIED ||
            alert == SSL_AD_CERTIFICATE_REQUIRED;
 }
 
-static void explain_protocol(const struct tls_session *s, unsigned long code,
-                             struct why *why)
+static void session_explain_protocol(const struct tls_session *s, unsigned long code,
+                                     struct why *why)
 {
     int reason = ERR_GET_REASON(code);
     const char *text = ERR_reason_error_string(code);
     int alert = reason - SSL_AD_REASON_OFFSET;
 
     if (ERR_GET_LIB(code) == ERR_LIB_SSL && alert > 0) {
-        why_set(why, is_about_certificate(alert) ? ERR_UNAUTHORIZED : ERR_UNREACHABLE,
+        why_set(why,
+                session_is_about_certificate(alert) ? ERR_UNAUTHORIZED : ERR_UNREACHABLE,
                 "%s by the other side: %s",
-                is_about_certificate(alert) ? "our certificate was refused"
-                                            : "TLS was ended",
+                session_is_about_certificate(alert) ? "our certificate was refused"
+                                                    : "TLS was ended",
                 SSL_alert_desc_string_long(alert));
         return;
     }
-    if (bad_certificate(s, why)) return;
+    if (session_bad_certificate(s, why)) return;
     switch (ERR_GET_LIB(code) == ERR_LIB_SSL ? reason : 0) {
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
         why_set(why, ERR_UNAUTHORIZED, "the other side has no certificate");
@@ -242,8 +244,8 @@ static void explain_protocol(const struct tls_session *s, unsigned long code,
     }
 }
 
-static enum tls_is outcome(struct tls_session *s, int rc, int saved_errno,
-                           struct why *why)
+static enum tls_is session_outcome(struct tls_session *s, int rc, int saved_errno,
+                                   struct why *why)
 {
     int ssl_error = SSL_get_error(s->ssl, rc);
     unsigned long code = ERR_peek_error();
@@ -260,7 +262,7 @@ static enum tls_is outcome(struct tls_session *s, int rc, int saved_errno,
         why_errno(why, "connection");
         if (why) why->code = ERR_UNREACHABLE;
         break;
-    default: s->failed = true; explain_protocol(s, code, why);
+    default: s->failed = true; session_explain_protocol(s, code, why);
     }
     ERR_clear_error();
     return TLS_FAILED;
@@ -269,11 +271,11 @@ static enum tls_is outcome(struct tls_session *s, int rc, int saved_errno,
 /* --- bytes ------------------------------------------------------------------------ */
 
 /* The error queue is the thread's: what another connection left there is not ours. */
-#define RUN(s, call, why) (ERR_clear_error(), errno = 0, run_ended(s, call, why))
+#define RUN(s, call, why) (ERR_clear_error(), errno = 0, session_run_ended(s, call, why))
 
-static enum tls_is run_ended(struct tls_session *s, int rc, struct why *why)
+static enum tls_is session_run_ended(struct tls_session *s, int rc, struct why *why)
 {
-    return rc == 1 ? TLS_DONE : outcome(s, rc, errno, why);
+    return rc == 1 ? TLS_DONE : session_outcome(s, rc, errno, why);
 }
 
 enum tls_is tls_handshake(struct tls_session *s, struct why *why)

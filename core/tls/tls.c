@@ -44,7 +44,7 @@ struct tls {
 /* --- errors ----------------------------------------------------------------------- */
 
 /* What OpenSSL says happened, its own codes left out. */
-static const char *openssl_says(void)
+static const char *tls_openssl_says(void)
 {
     unsigned long code = ERR_peek_error();
     const char *reason = ERR_reason_error_string(code);
@@ -53,12 +53,12 @@ static const char *openssl_says(void)
     return reason ? reason : "unknown error";
 }
 
-static enum err bad_file(struct why *why, const char *what, const char *path)
+static enum err tls_bad_file(struct why *why, const char *what, const char *path)
 {
     int reason = ERR_GET_REASON(ERR_peek_error());
     bool none = reason == PEM_R_NO_START_LINE || reason == ERR_R_UNSUPPORTED;
     enum err e =
-        why_set(why, ERR_INVALID, "%s %s: %s%s", what, path, openssl_says(),
+        why_set(why, ERR_INVALID, "%s %s: %s%s", what, path, tls_openssl_says(),
                 none ? ": the file has none; are certificate and key swapped?" : "");
 
     ERR_clear_error();
@@ -67,7 +67,7 @@ static enum err bad_file(struct why *why, const char *what, const char *path)
 
 /* --- the files -------------------------------------------------------------------- */
 
-static void take_stamps(const struct tls *t, struct stamps *out)
+static void tls_take_stamps(const struct tls *t, struct stamps *out)
 {
     memset(out, 0, sizeof *out); /* they are compared as bytes */
     for (int i = 0; i < FILES; i++) {
@@ -81,32 +81,33 @@ static void take_stamps(const struct tls *t, struct stamps *out)
     }
 }
 
-static bool same(const struct stamps *a, const struct stamps *b)
+static bool tls_same(const struct stamps *a, const struct stamps *b)
 {
     return memcmp(a, b, sizeof *a) == 0;
 }
 
 /* Never ask at the terminal. */
-static int no_password(char *out, int size, int writing, void *arg)
+static int tls_no_password(char *out, int size, int writing, void *arg)
 {
     (void)out, (void)size, (void)writing, (void)arg;
     return -1;
 }
 
-static enum err load_pair(SSL_CTX *c, const char *cert, const char *key, struct why *why)
+static enum err tls_load_pair(SSL_CTX *c, const char *cert, const char *key,
+                              struct why *why)
 {
-    SSL_CTX_set_default_passwd_cb(c, no_password);
+    SSL_CTX_set_default_passwd_cb(c, tls_no_password);
     if (SSL_CTX_use_certificate_chain_file(c, cert) != 1)
-        return bad_file(why, "certificate", cert);
+        return tls_bad_file(why, "certificate", cert);
     if (SSL_CTX_use_PrivateKey_file(c, key, SSL_FILETYPE_PEM) != 1)
-        return bad_file(why, "key", key);
-    if (SSL_CTX_check_private_key(c) != 1) return bad_file(why, "key", key);
+        return tls_bad_file(why, "key", key);
+    if (SSL_CTX_check_private_key(c) != 1) return tls_bad_file(why, "key", key);
     return ERR_OK;
 }
 
-static enum err load_ca(SSL_CTX *c, const char *ca, struct why *why)
+static enum err tls_load_ca(SSL_CTX *c, const char *ca, struct why *why)
 {
-    if (ca && SSL_CTX_load_verify_file(c, ca) != 1) return bad_file(why, "CA", ca);
+    if (ca && SSL_CTX_load_verify_file(c, ca) != 1) return tls_bad_file(why, "CA", ca);
     if (!ca) (void)SSL_CTX_set_default_verify_paths(c); /* none there: nobody is good */
     return ERR_OK;
 }
@@ -114,8 +115,9 @@ static enum err load_ca(SSL_CTX *c, const char *ca, struct why *why)
 /* --- contexts --------------------------------------------------------------------- */
 
 /* HTTP/1.0 is what curl -0 asks for; we answer it as HTTP/1.1. */
-static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *out_len,
-                           const unsigned char *in, unsigned in_len, void *arg)
+static int tls_choose_protocol(SSL *ssl, const unsigned char **out,
+                               unsigned char *out_len, const unsigned char *in,
+                               unsigned in_len, void *arg)
 {
     static const unsigned char ours[] = "\x02h2\x08http/1.1\x08http/1.0";
     unsigned char *chosen;
@@ -128,7 +130,7 @@ static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *o
     return SSL_TLSEXT_ERR_OK;
 }
 
-static SSL_CTX *new_context(const SSL_METHOD *method)
+static SSL_CTX *tls_new_context(const SSL_METHOD *method)
 {
     SSL_CTX *c = SSL_CTX_new(method);
 
@@ -146,51 +148,51 @@ static SSL_CTX *new_context(const SSL_METHOD *method)
     return c;
 }
 
-static enum err server_context(const struct tls *t, SSL_CTX **out, struct why *why)
+static enum err tls_server_context(const struct tls *t, SSL_CTX **out, struct why *why)
 {
     static const unsigned char id[] = "rqlite";
-    SSL_CTX *c = new_context(TLS_server_method());
+    SSL_CTX *c = tls_new_context(TLS_server_method());
     enum err e;
 
     *out = c;
     if (!c) return why_set(why, ERR_NOMEM, "out of memory for TLS");
     SSL_CTX_set_session_id_context(c, id, sizeof id - 1);
-    if (t->http) SSL_CTX_set_alpn_select_cb(c, choose_protocol, NULL);
-    e = load_pair(c, t->files[0], t->files[1], why);
+    if (t->http) SSL_CTX_set_alpn_select_cb(c, tls_choose_protocol, NULL);
+    e = tls_load_pair(c, t->files[0], t->files[1], why);
     if (!e && t->verify_client) {
         SSL_CTX_set_verify(c, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
                            session_verify);
-        e = load_ca(c, t->files[2], why);
+        e = tls_load_ca(c, t->files[2], why);
         if (!e && t->files[2])
             SSL_CTX_set_client_CA_list(c, SSL_load_client_CA_file(t->files[2]));
     }
     return e;
 }
 
-static enum err client_context(const struct tls *t, SSL_CTX **out, struct why *why)
+static enum err tls_client_context(const struct tls *t, SSL_CTX **out, struct why *why)
 {
-    SSL_CTX *c = new_context(TLS_client_method());
+    SSL_CTX *c = tls_new_context(TLS_client_method());
     enum err e = ERR_OK;
 
     *out = c;
     if (!c) return why_set(why, ERR_NOMEM, "out of memory for TLS");
-    if (t->files[0]) e = load_pair(c, t->files[0], t->files[1], why);
+    if (t->files[0]) e = tls_load_pair(c, t->files[0], t->files[1], why);
     if (!e && !t->no_verify) {
         SSL_CTX_set_verify(c, SSL_VERIFY_PEER, NULL);
-        e = load_ca(c, t->files[2], why);
+        e = tls_load_ca(c, t->files[2], why);
     }
     return e;
 }
 
 /* Replaces the contexts if all is well. */
-static enum err load(struct tls *t, struct why *why)
+static enum err tls_load(struct tls *t, struct why *why)
 {
     SSL_CTX *server = NULL, *client = NULL;
     enum err e = ERR_OK;
 
     ERR_clear_error();
-    if (t->files[0]) e = server_context(t, &server, why);
-    if (!e && !t->http) e = client_context(t, &client, why);
+    if (t->files[0]) e = tls_server_context(t, &server, why);
+    if (!e && !t->http) e = tls_client_context(t, &client, why);
     if (e) {
         SSL_CTX_free(server);
         SSL_CTX_free(client);
@@ -204,11 +206,11 @@ static enum err load(struct tls *t, struct why *why)
 }
 
 /* With the lock held.  asked: not because they have changed. */
-static void read_again(struct tls *t, const struct stamps *now, bool asked)
+static void tls_read_again(struct tls *t, const struct stamps *now, bool asked)
 {
     struct why why;
 
-    if (load(t, &why) == ERR_OK) {
+    if (tls_load(t, &why) == ERR_OK) {
         t->loaded = *now;
         logger_info(t->logger, t->component, "TLS files %s read again",
                     asked ? "were" : "have changed and were");
@@ -221,12 +223,13 @@ static void read_again(struct tls *t, const struct stamps *now, bool asked)
 }
 
 /* With the lock held. */
-static void look_at_files(struct tls *t)
+static void tls_look_at_files(struct tls *t)
 {
     struct stamps now;
 
-    take_stamps(t, &now);
-    if (!same(&now, &t->loaded) && !same(&now, &t->failed)) read_again(t, &now, false);
+    tls_take_stamps(t, &now);
+    if (!tls_same(&now, &t->loaded) && !tls_same(&now, &t->failed))
+        tls_read_again(t, &now, false);
 }
 
 void tls_reload(struct tls *t)
@@ -235,14 +238,14 @@ void tls_reload(struct tls *t)
 
     if (!t) return;
     pthread_mutex_lock(&t->lock);
-    take_stamps(t, &now);
-    read_again(t, &now, true);
+    tls_take_stamps(t, &now);
+    tls_read_again(t, &now, true);
     pthread_mutex_unlock(&t->lock);
 }
 
 /* --- making and ending ------------------------------------------------------------ */
 
-static bool keep(char **out, const char *text)
+static bool tls_keep(char **out, const char *text)
 {
     if (!text || !*text) return true;
     *out = strdup(text);
@@ -264,15 +267,15 @@ enum err tls_new(struct tls **out, const struct tls_options *o, struct why *why)
     t->component = o->component;
     t->metrics = o->metrics;
     t->counter = o->counter;
-    if (!keep(&t->files[0], o->cert) || !keep(&t->files[1], o->key) ||
-        !keep(&t->files[2], o->ca) || !keep(&t->client_name, o->client_name) ||
-        !keep(&t->server_name, o->server_name))
+    if (!tls_keep(&t->files[0], o->cert) || !tls_keep(&t->files[1], o->key) ||
+        !tls_keep(&t->files[2], o->ca) || !tls_keep(&t->client_name, o->client_name) ||
+        !tls_keep(&t->server_name, o->server_name))
         e = why_set(why, ERR_NOMEM, "out of memory for TLS");
     else if (!t->files[0] != !t->files[1])
         e = why_set(why, ERR_INVALID, "a certificate and its key go together");
     if (!e) {
-        take_stamps(t, &t->loaded);
-        e = load(t, why);
+        tls_take_stamps(t, &t->loaded);
+        e = tls_load(t, why);
     }
     if (e) {
         tls_free(t);
@@ -300,7 +303,7 @@ SSL *tls_new_ssl(struct tls *t, bool accepting)
     SSL *ssl;
 
     pthread_mutex_lock(&t->lock);
-    look_at_files(t);
+    tls_look_at_files(t);
     c = accepting ? t->server : t->client;
     CHECK(c != NULL); /* whoever accepts has a certificate; HTTP does not dial */
     ssl = SSL_new(c);

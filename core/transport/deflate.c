@@ -13,7 +13,7 @@ bool deflate_pages(void *out, size_t cap, size_t *out_len, const void *data, siz
     return n < len;
 }
 
-bool inflate_pages(void *out, size_t out_len, const void *data, size_t len)
+bool deflate_undo_pages(void *out, size_t out_len, const void *data, size_t len)
 {
     uLongf n = (uLongf)out_len;
 

@@ -12,6 +12,6 @@
 bool deflate_pages(void *out, size_t cap, size_t *out_len, const void *data, size_t len);
 
 /* The opposite: exactly out_len bytes have to come out. */
-bool inflate_pages(void *out, size_t out_len, const void *data, size_t len);
+bool deflate_undo_pages(void *out, size_t out_len, const void *data, size_t len);
 
 #endif

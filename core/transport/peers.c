@@ -38,7 +38,7 @@ struct peers {
     struct list list;
 };
 
-static void stream_ended(struct net_request *r, const struct net_result *result)
+static void peers_stream_ended(struct net_request *r, const struct net_result *result)
 {
     struct peer *p = net_request_user(r);
 
@@ -50,9 +50,9 @@ static void stream_ended(struct net_request *r, const struct net_result *result)
     p->peers->o.events->on_lost(p->peers->o.arg, p->id);
 }
 
-static const struct net_request_events stream_events = {.on_done = stream_ended};
+static const struct net_request_events stream_events = {.on_done = peers_stream_ended};
 
-static void open_stream(struct peer *p)
+static void peers_open_stream(struct peer *p)
 {
     struct net_request_options o = {.service = &net_service_raft,
                                     .method = NET_RAFT_STEP,
@@ -64,20 +64,20 @@ static void open_stream(struct peer *p)
     if (net_request_start(&p->stream, p->channel, &o, &why) != ERR_OK) p->stream = NULL;
 }
 
-static void note_rules(struct peer *p, const struct net_hello *hello)
+static void peers_note_rules(struct peer *p, const struct net_hello *hello)
 {
     p->rules = hello->settings.rules ? hello->settings.rules : DB_RULES_UNTOLD;
 }
 
-static void channel_state(void *arg, bool up, const struct why *why)
+static void peers_channel_state(void *arg, bool up, const struct why *why)
 {
     struct peer *p = arg;
 
     if (up) {
         logger_debug(p->peers->o.logger, "raft", "connected to node %s at %s", p->id,
                      net_channel_address(p->channel));
-        note_rules(p, &net_channel_peer(p->channel)->hello);
-        open_stream(p);
+        peers_note_rules(p, &net_channel_peer(p->channel)->hello);
+        peers_open_stream(p);
     } else {
         logger_debug(p->peers->o.logger, "raft", "connection to node %s at %s: %s", p->id,
                      net_channel_address(p->channel), why ? why->text : "lost");
@@ -88,7 +88,7 @@ static void channel_state(void *arg, bool up, const struct why *why)
     }
 }
 
-static void peer_free(struct peer *p)
+static void peers_peer_free(struct peer *p)
 {
     if (p->stream) net_request_cancel(p->stream);
     net_channel_free(p->channel);
@@ -96,7 +96,7 @@ static void peer_free(struct peer *p)
     free(p);
 }
 
-static struct peer *find(const struct peers *ps, const char *id)
+static struct peer *peers_find(const struct peers *ps, const char *id)
 {
     for (struct list *l = ps->list.next; l != &ps->list; l = l->next) {
         struct peer *p = LIST_ITEM(l, struct peer, link);
@@ -125,24 +125,25 @@ void peers_free(struct peers *ps)
 
     if (ps == NULL) return;
     while ((l = list_pop_front(&ps->list)) != NULL)
-        peer_free(LIST_ITEM(l, struct peer, link));
+        peers_peer_free(LIST_ITEM(l, struct peer, link));
     free(ps);
 }
 
-static enum err make_channel(struct net_channel **out, struct peer *p, const char *addr,
-                             struct why *why)
+static enum err peers_make_channel(struct net_channel **out, struct peer *p,
+                                   const char *addr, struct why *why)
 {
     struct net_channel_options co = {.address = addr,
                                      .class = NET_RAFT,
                                      .expect_id = p->id,
                                      .member = true,
-                                     .on_state = channel_state,
+                                     .on_state = peers_channel_state,
                                      .arg = p};
 
     return net_channel_new(out, p->peers->o.net, &co, why);
 }
 
-static enum err add(struct peer **out, struct peers *ps, const char *id, const char *addr)
+static enum err peers_add(struct peer **out, struct peers *ps, const char *id,
+                          const char *addr)
 {
     struct peer *p = calloc(1, sizeof *p);
     struct why why = {0};
@@ -152,10 +153,10 @@ static enum err add(struct peer **out, struct peers *ps, const char *id, const c
     p->peers = ps;
     snprintf(p->id, sizeof p->id, "%s", id);
     p->out = evbuffer_new();
-    e = p->out ? make_channel(&p->channel, p, addr, &why) : ERR_NOMEM;
+    e = p->out ? peers_make_channel(&p->channel, p, addr, &why) : ERR_NOMEM;
     if (e) {
         logger_warn(ps->o.logger, "raft", "cannot reach node %s: %s", id, why.text);
-        peer_free(p);
+        peers_peer_free(p);
         return e;
     }
     list_push_back(&ps->list, &p->link);
@@ -173,13 +174,13 @@ enum err peers_set(struct peers *ps, const struct raft_config *c, bool leads)
         LIST_ITEM(l, struct peer, link)->seen = false;
     for (size_t i = 0; i < c->n; i++) {
         const struct raft_member *m = &c->members[i];
-        struct peer *p = find(ps, m->id);
+        struct peer *p = peers_find(ps, m->id);
         enum err e = ERR_OK;
 
         if (strcmp(m->id, ps->id) == 0 || (me && !me->voter && !m->voter)) continue;
         if (p && leads && strcmp(p->addr, m->addr) != 0) p->from = NULL;
         if (p == NULL)
-            e = add(&p, ps, m->id, m->addr);
+            e = peers_add(&p, ps, m->id, m->addr);
         else if (p->from == NULL)
             e = net_channel_set_address(p->channel, m->addr, NULL);
         if (e) result = e;
@@ -195,7 +196,7 @@ enum err peers_set(struct peers *ps, const struct raft_config *c, bool leads)
         p->addr[0] = '\0';
         if (p->from) continue;
         list_remove(l);
-        peer_free(p);
+        peers_peer_free(p);
     }
     return result;
 }
@@ -203,10 +204,10 @@ enum err peers_set(struct peers *ps, const struct raft_config *c, bool leads)
 void peers_send(struct peers *ps, const struct raft_message *messages, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        struct peer *p = find(ps, messages[i].to);
+        struct peer *p = peers_find(ps, messages[i].to);
 
         if (p == NULL) continue;
-        if (p->stream == NULL && net_channel_up(p->channel)) open_stream(p);
+        if (p->stream == NULL && net_channel_up(p->channel)) peers_open_stream(p);
         if (p->stream == NULL || !net_channel_up(p->channel)) continue;
         if (raft_wire_encode(p->out, &messages[i]))
             (void)!net_request_send_bytes(p->stream,
@@ -221,7 +222,7 @@ void peers_redial(struct peers *ps)
         struct peer *p = LIST_ITEM(l, struct peer, link);
         struct net_channel *now;
 
-        if (make_channel(&now, p, net_channel_address(p->channel), NULL)) continue;
+        if (peers_make_channel(&now, p, net_channel_address(p->channel), NULL)) continue;
         if (p->stream) net_request_cancel(p->stream);
         p->stream = NULL;
         net_channel_free(p->channel);
@@ -232,7 +233,7 @@ void peers_redial(struct peers *ps)
 
 void peers_turn_away(struct peers *ps, const char *id)
 {
-    struct peer *p = find(ps, id);
+    struct peer *p = peers_find(ps, id);
 
     if (p == NULL || p->from == NULL || p->addr[0] == '\0') return;
     p->from = NULL;
@@ -241,14 +242,14 @@ void peers_turn_away(struct peers *ps, const char *id)
 
 bool peers_stranger(const struct peers *ps, const char *id)
 {
-    const struct peer *p = find(ps, id);
+    const struct peer *p = peers_find(ps, id);
 
     return p && p->stranger;
 }
 
 uint64_t peers_directory(const struct peers *ps, const char *id)
 {
-    const struct peer *p = find(ps, id);
+    const struct peer *p = peers_find(ps, id);
 
     return p ? p->directory : 0;
 }
@@ -260,21 +261,21 @@ bool peers_is_reader(const struct net_peer *from)
 
 bool peers_reads_only(const struct peers *ps, const char *id)
 {
-    const struct peer *p = find(ps, id);
+    const struct peer *p = peers_find(ps, id);
 
     return p && p->reads_only;
 }
 
 const char *peers_sqlite(const struct peers *ps, const char *id)
 {
-    const struct peer *p = find(ps, id);
+    const struct peer *p = peers_find(ps, id);
 
     return p ? p->sqlite : "";
 }
 
 uint32_t peers_rules(const struct peers *ps, const char *id)
 {
-    const struct peer *p = find(ps, id);
+    const struct peer *p = peers_find(ps, id);
 
     return p ? p->rules : 0;
 }
@@ -289,28 +290,28 @@ const char *peers_id(const struct peers *ps, size_t place)
 
 struct net_channel *peers_channel(const struct peers *ps, const char *id)
 {
-    const struct peer *p = find(ps, id);
+    const struct peer *p = peers_find(ps, id);
 
     return p ? p->channel : NULL;
 }
 
 bool peers_up(const struct peers *ps, const char *id)
 {
-    const struct peer *p = find(ps, id);
+    const struct peer *p = peers_find(ps, id);
 
     return p && net_channel_up(p->channel);
 }
 
 const char *peers_refusal(const struct peers *ps, const char *id)
 {
-    const struct peer *p = find(ps, id);
+    const struct peer *p = peers_find(ps, id);
 
     return p ? net_channel_refusal(p->channel) : NULL;
 }
 
 const char *peers_address(const struct peers *ps, const char *id)
 {
-    const struct peer *p = find(ps, id);
+    const struct peer *p = peers_find(ps, id);
 
     return p ? net_channel_address(p->channel) : "";
 }
@@ -324,7 +325,7 @@ struct step { /* a stream to us; in the call's arena */
 
 /* That may be while a cluster is upgraded.  A node for which a write comes to something
  * else than for the majority heals itself (heal.h), again and again if need be. */
-static void compare_sqlite(struct peer *p, const struct net_hello *hello)
+static void peers_compare_sqlite(struct peer *p, const struct net_hello *hello)
 {
     const char *mine = db_sqlite_version(), *theirs = hello->settings.sqlite;
     bool other = theirs[0] && strcmp(mine, theirs) != 0;
@@ -341,26 +342,26 @@ static void compare_sqlite(struct peer *p, const struct net_hello *hello)
 
 /* Who speaks to us is answered where it says it is: it may be a leader that this node,
  * new or long away, does not yet know, or knows by an address of the past. */
-static void met(struct peers *ps, struct net_call *c)
+static void peers_met(struct peers *ps, struct net_call *c)
 {
     const struct net_hello *hello = &net_call_peer(c)->hello;
-    struct peer *p = find(ps, hello->node_id);
+    struct peer *p = peers_find(ps, hello->node_id);
 
     if (hello->node_id[0] == '\0' || hello->address[0] == '\0') return;
     if (strcmp(hello->node_id, ps->id) == 0) return;
     if (p)
         (void)!net_channel_set_address(p->channel, hello->address, NULL);
-    else if (add(&p, ps, hello->node_id, hello->address) != ERR_OK)
+    else if (peers_add(&p, ps, hello->node_id, hello->address) != ERR_OK)
         return;
     p->from = c;
     p->stranger = false;
     p->reads_only = peers_is_reader(net_call_peer(c));
-    compare_sqlite(p, hello);
-    note_rules(p, hello);
+    peers_compare_sqlite(p, hello);
+    peers_note_rules(p, hello);
 }
 
-static enum err take_message(struct step *s, struct net_call *c,
-                             const struct raft_message *m, struct why *why)
+static enum err peers_take_message(struct step *s, struct net_call *c,
+                                   const struct raft_message *m, struct why *why)
 {
     const struct peers_options *o = &s->peers->o;
     const struct net_peer *from = net_call_peer(c);
@@ -372,21 +373,21 @@ static enum err take_message(struct step *s, struct net_call *c,
         return ERR_OK;
     e = o->events->check(o->arg, from, m, why);
     if (e) return e;
-    p = find(s->peers, m->from);
+    p = peers_find(s->peers, m->from);
     /* Before there is an answer; also of who was dropped with its membership since, and
      * speaks again. */
-    if (!s->met || p == NULL) met(s->peers, c);
-    if (p == NULL) p = find(s->peers, m->from);
+    if (!s->met || p == NULL) peers_met(s->peers, c);
+    if (p == NULL) p = peers_find(s->peers, m->from);
     s->met = true;
     if (p) p->directory = m->directory;
     o->events->on_message(o->arg, from, m);
     return ERR_OK;
 }
 
-static void step_end(struct net_call *c, enum err e, const char *text)
+static void peers_step_end(struct net_call *c, enum err e, const char *text)
 {
     struct peers *ps = ((struct step *)net_call_user(c))->peers;
-    struct peer *p = find(ps, net_call_peer(c)->hello.node_id);
+    struct peer *p = peers_find(ps, net_call_peer(c)->hello.node_id);
 
     net_call_end(c, e, text);
     if (p == NULL || p->from != c) return;
@@ -395,11 +396,11 @@ static void step_end(struct net_call *c, enum err e, const char *text)
         (void)!net_channel_set_address(p->channel, p->addr, NULL);
     } else {
         list_remove(&p->link);
-        peer_free(p);
+        peers_peer_free(p);
     }
 }
 
-static void step_message(struct net_call *c, const ProtobufCMessage *message)
+static void peers_step_message(struct net_call *c, const ProtobufCMessage *message)
 {
     struct step *s = net_call_user(c);
     Rqlite__RaftMessage *packed;
@@ -415,17 +416,17 @@ static void step_message(struct net_call *c, const ProtobufCMessage *message)
     e = raft_wire_unpack(&packed, &a, bytes, len, &why);
     if (!e) e = raft_wire_decode(&m, &a, packed, &why);
     if (e == ERR_OK) {
-        e = take_message(s, c, &m, &why);
+        e = peers_take_message(s, c, &m, &why);
         raft_wire_release(&m);
     } else {
         logger_warn(s->peers->o.logger, "raft", "message from %s: %s",
                     net_call_peer(c)->remote, why.text);
     }
     arena_fini(&a);
-    if (e) step_end(c, e, why.text);
+    if (e) peers_step_end(c, e, why.text);
 }
 
-static void step_part(struct net_call *c)
+static void peers_step_part(struct net_call *c)
 {
     struct step *s = net_call_user(c);
     const struct peers_options *o = &s->peers->o;
@@ -433,15 +434,15 @@ static void step_part(struct net_call *c)
     if (s->met) o->events->on_part(o->arg, net_call_peer(c)->hello.node_id);
 }
 
-static void step_over(struct net_call *c)
+static void peers_step_over(struct net_call *c)
 {
-    step_end(c, ERR_OK, NULL);
+    peers_step_end(c, ERR_OK, NULL);
 }
 
-static const struct net_call_events step_events = {.on_message = step_message,
-                                                   .on_part = step_part,
-                                                   .on_end = step_over,
-                                                   .on_gone = step_over};
+static const struct net_call_events step_events = {.on_message = peers_step_message,
+                                                   .on_part = peers_step_part,
+                                                   .on_end = peers_step_over,
+                                                   .on_gone = peers_step_over};
 
 void peers_on_step(struct peers *ps, struct net_call *c)
 {

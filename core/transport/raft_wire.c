@@ -27,7 +27,7 @@ enum {
 };
 
 /* The entry without its payload's bytes; gives the length. */
-static size_t put_entry_head(uint8_t *out, const struct raft_entry *e)
+static size_t wire_put_entry_head(uint8_t *out, const struct raft_entry *e)
 {
     uint8_t in[ENTRY_HEAD_MAX / 2 + 8], *p = in, *to;
     size_t len = e->payload ? e->payload->len : 0, n;
@@ -49,11 +49,11 @@ static size_t put_entry_head(uint8_t *out, const struct raft_entry *e)
     return (size_t)(to - out) + n;
 }
 
-static bool add_entry(struct evbuffer *out, const struct raft_entry *e)
+static bool wire_add_entry(struct evbuffer *out, const struct raft_entry *e)
 {
     uint8_t head[ENTRY_HEAD_MAX];
 
-    if (evbuffer_add(out, head, put_entry_head(head, e)) != 0) return false;
+    if (evbuffer_add(out, head, wire_put_entry_head(head, e)) != 0) return false;
     if (e->payload == NULL || e->payload->len == 0) return true;
     if (e->payload->len > REFERENCE_ABOVE) return net_add_blob(out, e->payload, 0);
     return evbuffer_add(out, e->payload->data, e->payload->len) == 0;
@@ -110,13 +110,13 @@ bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
     (void)rqlite__raft_message__pack(&w, head);
     if (evbuffer_add(out, head, len) != 0) return false;
     for (size_t i = 0; i < m->n_entries; i++)
-        if (!add_entry(out, &m->entries[i])) return false;
+        if (!wire_add_entry(out, &m->entries[i])) return false;
     return true;
 }
 
 /* The value of the last field, if that has this tag; else NULL.  It begins at *field. */
-static const uint8_t *last_field(const uint8_t *p, const uint8_t *end, uint64_t tag,
-                                 const uint8_t **field)
+static const uint8_t *wire_last_field(const uint8_t *p, const uint8_t *end, uint64_t tag,
+                                      const uint8_t **field)
 {
     uint64_t got, len;
 
@@ -141,8 +141,8 @@ enum err raft_wire_unpack(Rqlite__RaftMessage **out, struct arena *a, const uint
     Rqlite__Entry **entries;
     enum err e;
 
-    if (len > LEAVE_ABOVE) entry = last_field(data, end, ENTRIES_TAG, &first);
-    if (entry) payload = last_field(entry, end, PAYLOAD_TAG, &second);
+    if (len > LEAVE_ABOVE) entry = wire_last_field(data, end, ENTRIES_TAG, &first);
+    if (entry) payload = wire_last_field(entry, end, PAYLOAD_TAG, &second);
     if (payload == NULL)
         return pb_unpack(out, &rqlite__raft_message__descriptor, a, data, len, why);
     e = pb_unpack(out, &rqlite__raft_message__descriptor, a, data, (size_t)(first - data),
@@ -160,7 +160,7 @@ enum err raft_wire_unpack(Rqlite__RaftMessage **out, struct arena *a, const uint
     return ERR_OK;
 }
 
-static bool copy_id(char out[RAFT_ID_MAX + 1], const char *id)
+static bool wire_copy_id(char out[RAFT_ID_MAX + 1], const char *id)
 {
     size_t len = strlen(id);
 
@@ -170,7 +170,7 @@ static bool copy_id(char out[RAFT_ID_MAX + 1], const char *id)
 }
 
 /* What the sender's own raft guarantees of the entries of one message. */
-static enum err check_entries(const Rqlite__RaftMessage *in, struct why *why)
+static enum err wire_check_entries(const Rqlite__RaftMessage *in, struct why *why)
 {
     uint64_t term = in->prev_term;
 
@@ -197,8 +197,8 @@ static enum err check_entries(const Rqlite__RaftMessage *in, struct why *why)
     return ERR_OK;
 }
 
-static enum err copy_entries(struct raft_message *out, struct arena *a,
-                             const Rqlite__RaftMessage *in, struct why *why)
+static enum err wire_copy_entries(struct raft_message *out, struct arena *a,
+                                  const Rqlite__RaftMessage *in, struct why *why)
 {
     if (in->n_entries == 0) return ERR_OK;
     out->entries = arena_calloc(a, in->n_entries, sizeof *out->entries);
@@ -230,9 +230,9 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
     memset(out, 0, sizeof *out);
     if (in->type < RAFT_MSG_PRE_VOTE || in->type > RAFT_MSG_TIMEOUT_NOW)
         return why_set(why, ERR_CORRUPT, "Raft message of unknown type %u", in->type);
-    if (!copy_id(out->to, in->to) || !copy_id(out->from, in->from))
+    if (!wire_copy_id(out->to, in->to) || !wire_copy_id(out->from, in->from))
         return why_set(why, ERR_CORRUPT, "Raft message with a bad node id");
-    e = check_entries(in, why);
+    e = wire_check_entries(in, why);
     if (e) return e;
     out->type = (enum raft_message_type)in->type;
     out->term = in->term;
@@ -272,7 +272,7 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
         out->skipped[out->n_skipped++] = in->skipped[i];
     out->dismissed = in->dismissed;
     out->dismissed_ms = in->dismissed_ms;
-    return copy_entries(out, a, in, why);
+    return wire_copy_entries(out, a, in, why);
 }
 
 void raft_wire_release(struct raft_message *m)

@@ -46,7 +46,7 @@ struct db_sums {
     struct table main, wal;
 };
 
-struct db_sums *db_sums_new(struct db_sums_home *home)
+struct db_sums *sums_new(struct db_sums_home *home)
 {
     struct db_sums *s = calloc(1, sizeof *s);
 
@@ -56,27 +56,27 @@ struct db_sums *db_sums_new(struct db_sums_home *home)
     s->main.blocks = calloc(BLOCKS, sizeof *s->main.blocks);
     s->wal.blocks = calloc(BLOCKS, sizeof *s->wal.blocks);
     if (s->main.blocks && s->wal.blocks) return s;
-    db_sums_unref(s);
+    sums_unref(s);
     return NULL;
 }
 
-static void table_fini(struct table *t)
+static void sums_table_fini(struct table *t)
 {
     for (uint32_t i = 0; i < t->n_blocks; i++) free((void *)atomic_load(&t->blocks[i]));
     free((void *)t->blocks);
 }
 
-void db_sums_unref(struct db_sums *s)
+void sums_unref(struct db_sums *s)
 {
     if (!s || atomic_fetch_sub(&s->refs, 1) > 1) return;
-    table_fini(&s->main);
-    table_fini(&s->wal);
+    sums_table_fini(&s->main);
+    sums_table_fini(&s->wal);
     free(s);
 }
 
 /* --- one page ----------------------------------------------------------------------- */
 
-static uint32_t sum_of(const void *page)
+static uint32_t sums_sum_of(const void *page)
 {
     uint32_t sum = crc32c(0, page, DB_PAGE);
 
@@ -84,7 +84,7 @@ static uint32_t sum_of(const void *page)
 }
 
 /* One that cannot be noted, for want of memory, is not known. */
-static void table_set(struct table *t, uint32_t at, uint32_t sum)
+static void sums_table_set(struct table *t, uint32_t at, uint32_t sum)
 {
     sum_t *block = atomic_load(&t->blocks[at / BLOCK]);
 
@@ -97,16 +97,16 @@ static void table_set(struct table *t, uint32_t at, uint32_t sum)
     if (at >= atomic_load(&t->end)) atomic_store(&t->end, at + 1);
 }
 
-static uint32_t table_get(const struct table *t, uint32_t at)
+static uint32_t sums_table_get(const struct table *t, uint32_t at)
 {
     const sum_t *block = atomic_load(&t->blocks[at / BLOCK]);
 
     return block ? atomic_load_explicit(&block[at % BLOCK], memory_order_acquire) : 0;
 }
 
-static void table_cut(struct table *t, uint32_t from)
+static void sums_table_cut(struct table *t, uint32_t from)
 {
-    for (uint32_t at = from; at < atomic_load(&t->end); at++) table_set(t, at, 0);
+    for (uint32_t at = from; at < atomic_load(&t->end); at++) sums_table_set(t, at, 0);
     if (from < atomic_load(&t->end)) atomic_store(&t->end, from);
 }
 
@@ -119,7 +119,7 @@ struct piece { /* of a file: the whole pages in it */
     bool parts;     /* and parts of others */
 };
 
-static struct piece piece_of(struct db_sums *s, bool wal, size_t len, uint64_t at)
+static struct piece sums_piece_of(struct db_sums *s, bool wal, size_t len, uint64_t at)
 {
     struct piece p = {.table = wal ? &s->wal : &s->main};
 
@@ -135,41 +135,41 @@ static struct piece piece_of(struct db_sums *s, bool wal, size_t len, uint64_t a
     return p;
 }
 
-static bool is_known(uint64_t page)
+static bool sums_is_known(uint64_t page)
 {
     return page < (uint64_t)BLOCK * BLOCKS;
 }
 
-void db_sums_written(struct db_sums *s, bool wal, const void *data, size_t len,
-                     uint64_t at, bool done)
+void sums_written(struct db_sums *s, bool wal, const void *data, size_t len, uint64_t at,
+                  bool done)
 {
-    struct piece p = piece_of(s, wal, len, at);
+    struct piece p = sums_piece_of(s, wal, len, at);
     const uint8_t *page = (const uint8_t *)data + p.skip;
 
-    if (wal && at == 0) table_cut(p.table, 0); /* it starts over */
+    if (wal && at == 0) sums_table_cut(p.table, 0); /* it starts over */
     if (p.parts || (!done && !wal)) {
         for (uint64_t i = at / DB_PAGE; i * DB_PAGE < at + len; i++)
-            if (is_known(i)) table_set(p.table, (uint32_t)i, 0);
+            if (sums_is_known(i)) sums_table_set(p.table, (uint32_t)i, 0);
     }
-    for (size_t i = 0; i < p.n && is_known(p.first + i); i++, page += DB_PAGE)
-        table_set(p.table, (uint32_t)(p.first + i), done ? sum_of(page) : 0);
+    for (size_t i = 0; i < p.n && sums_is_known(p.first + i); i++, page += DB_PAGE)
+        sums_table_set(p.table, (uint32_t)(p.first + i), done ? sums_sum_of(page) : 0);
 }
 
-void db_sums_truncated(struct db_sums *s, bool wal, uint64_t size)
+void sums_truncated(struct db_sums *s, bool wal, uint64_t size)
 {
     uint64_t pages = wal ? size / FRAME : (size + DB_PAGE - 1) / DB_PAGE;
 
-    if (is_known(pages)) table_cut(wal ? &s->wal : &s->main, (uint32_t)pages);
+    if (sums_is_known(pages)) sums_table_cut(wal ? &s->wal : &s->main, (uint32_t)pages);
 }
 
-static void tell(struct db_sums *s, const char *what, bool wal, uint64_t number)
+static void sums_tell(struct db_sums *s, const char *what, bool wal, uint64_t number)
 {
     struct db_sums_home *h = s->home;
-    struct db_allowance *reader = db_allowance_here();
+    struct db_allowance *reader = allowance_here();
     char text[100];
     bool now;
 
-    if (reader && db_allowance_lost(reader)) return; /* others write where it reads */
+    if (reader && allowance_lost(reader)) return; /* others write where it reads */
     pthread_mutex_lock(&h->lock);
     now = h->now == s; /* and not of a file that was replaced */
     pthread_mutex_unlock(&h->lock);
@@ -179,22 +179,22 @@ static void tell(struct db_sums *s, const char *what, bool wal, uint64_t number)
     h->damaged(h->arg, text);
 }
 
-int db_sums_read(struct db_sums *s, bool wal, const void *data, size_t len, uint64_t at,
-                 int rc)
+int sums_read(struct db_sums *s, bool wal, const void *data, size_t len, uint64_t at,
+              int rc)
 {
-    struct piece p = piece_of(s, wal, len, at);
+    struct piece p = sums_piece_of(s, wal, len, at);
     const uint8_t *page = (const uint8_t *)data + p.skip;
 
     if (rc != SQLITE_OK && rc != SQLITE_IOERR_SHORT_READ) {
         if (rc == SQLITE_IOERR_READ || rc == SQLITE_IOERR_CORRUPTFS)
-            tell(s, "cannot be read", wal, p.first);
+            sums_tell(s, "cannot be read", wal, p.first);
         return rc;
     }
-    for (size_t i = 0; i < p.n && is_known(p.first + i); i++, page += DB_PAGE) {
-        uint32_t sum = table_get(p.table, (uint32_t)(p.first + i));
+    for (size_t i = 0; i < p.n && sums_is_known(p.first + i); i++, page += DB_PAGE) {
+        uint32_t sum = sums_table_get(p.table, (uint32_t)(p.first + i));
 
-        if (sum == 0 || sum == sum_of(page)) continue;
-        tell(s, "is not what was written", wal, p.first + i);
+        if (sum == 0 || sum == sums_sum_of(page)) continue;
+        sums_tell(s, "is not what was written", wal, p.first + i);
         return SQLITE_IOERR_DATA;
     }
     return rc;
@@ -202,20 +202,20 @@ int db_sums_read(struct db_sums *s, bool wal, const void *data, size_t len, uint
 
 /* --- whose they are ----------------------------------------------------------------- */
 
-void db_sums_init(struct db_sums_home *h, void (*damaged)(void *arg, const char *what),
-                  void *arg)
+void sums_init(struct db_sums_home *h, void (*damaged)(void *arg, const char *what),
+               void *arg)
 {
     *h = (struct db_sums_home){.damaged = damaged, .arg = arg};
     pthread_mutex_init(&h->lock, NULL);
 }
 
-void db_sums_fini(struct db_sums_home *h)
+void sums_fini(struct db_sums_home *h)
 {
-    db_sums_unref(h->now);
+    sums_unref(h->now);
     pthread_mutex_destroy(&h->lock);
 }
 
-struct db_sums *db_sums_ref(struct db_sums_home *h)
+struct db_sums *sums_ref(struct db_sums_home *h)
 {
     struct db_sums *s;
 
@@ -226,7 +226,7 @@ struct db_sums *db_sums_ref(struct db_sums_home *h)
     return s;
 }
 
-void db_sums_use(struct db_sums_home *h, struct db_sums *s)
+void sums_use(struct db_sums_home *h, struct db_sums *s)
 {
     struct db_sums *old;
 
@@ -234,24 +234,24 @@ void db_sums_use(struct db_sums_home *h, struct db_sums *s)
     old = h->now;
     h->now = s;
     pthread_mutex_unlock(&h->lock);
-    db_sums_unref(old);
+    sums_unref(old);
 }
 
-void db_sums_forget(struct db_sums_home *h)
+void sums_forget(struct db_sums_home *h)
 {
-    struct db_sums *s = db_sums_ref(h);
+    struct db_sums *s = sums_ref(h);
 
-    if (s) table_cut(&s->main, 0);
-    db_sums_unref(s);
+    if (s) sums_table_cut(&s->main, 0);
+    sums_unref(s);
 }
 
-void db_sums_know(struct db_sums_home *h, const struct db_pages *from)
+void sums_know(struct db_sums_home *h, const struct db_pages *from)
 {
-    struct db_sums *s = from->sum ? db_sums_ref(h) : NULL;
+    struct db_sums *s = from->sum ? sums_ref(h) : NULL;
     uint32_t sum;
 
-    for (uint32_t page = 1; s && page <= from->n && is_known(page); page++)
+    for (uint32_t page = 1; s && page <= from->n && sums_is_known(page); page++)
         if (from->sum(from->arg, page, &sum))
-            table_set(&s->main, page - 1, sum ? sum : 1);
-    db_sums_unref(s);
+            sums_table_set(&s->main, page - 1, sum ? sum : 1);
+    sums_unref(s);
 }

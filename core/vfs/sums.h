@@ -19,25 +19,25 @@ struct db_sums_home {
     void (*damaged)(void *arg, const char *what); /* as in db_options */
     void *arg;
 };
-void db_sums_init(struct db_sums_home *h, void (*damaged)(void *arg, const char *what),
-                  void *arg);
-void db_sums_fini(struct db_sums_home *h);
-struct db_sums *db_sums_ref(struct db_sums_home *h); /* or NULL */
-void db_sums_unref(struct db_sums *s);               /* NULL is allowed */
+void sums_init(struct db_sums_home *h, void (*damaged)(void *arg, const char *what),
+               void *arg);
+void sums_fini(struct db_sums_home *h);
+struct db_sums *sums_ref(struct db_sums_home *h); /* or NULL */
+void sums_unref(struct db_sums *s);               /* NULL is allowed */
 /* For a file that is being made; NULL when out of memory. */
-struct db_sums *db_sums_new(struct db_sums_home *h);
+struct db_sums *sums_new(struct db_sums_home *h);
 /* Others may have written to the main file: what it has is not known any more. */
-void db_sums_forget(struct db_sums_home *h);
+void sums_forget(struct db_sums_home *h);
 /* Which has the database's name now.  Takes s. */
-void db_sums_use(struct db_sums_home *h, struct db_sums *s);
+void sums_use(struct db_sums_home *h, struct db_sums *s);
 /* done false: it may have been, or not. */
-void db_sums_written(struct db_sums *s, bool wal, const void *data, size_t len,
-                     uint64_t at, bool done);
-void db_sums_truncated(struct db_sums *s, bool wal, uint64_t size);
+void sums_written(struct db_sums *s, bool wal, const void *data, size_t len, uint64_t at,
+                  bool done);
+void sums_truncated(struct db_sums *s, bool wal, uint64_t size);
 /* What a read gave: rc, or SQLITE_IOERR_DATA if that is not what was written. */
-int db_sums_read(struct db_sums *s, bool wal, const void *data, size_t len, uint64_t at,
-                 int rc);
+int sums_read(struct db_sums *s, bool wal, const void *data, size_t len, uint64_t at,
+              int rc);
 /* The main file is that image: what is read from it later has to be so. */
-void db_sums_know(struct db_sums_home *h, const struct db_pages *from);
+void sums_know(struct db_sums_home *h, const struct db_pages *from);
 
 #endif

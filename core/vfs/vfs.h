@@ -36,39 +36,38 @@ struct db_room {             /* on the disk, for the writing connection */
 /* A VFS whose files live on the heap, registered under a name of its own; and in
  * scratch_dir, which is borrowed and may be NULL, where memory ends.  No file may be open
  * when it is freed. */
-enum err db_vfs_mem_new(struct db_vfs_mem **out, const char *scratch_dir,
-                        struct why *why);
-void db_vfs_mem_free(struct db_vfs_mem *m); /* NULL is allowed */
-sqlite3_vfs *db_vfs_mem_vfs(struct db_vfs_mem *m);
-uint64_t db_vfs_mem_size(struct db_vfs_mem *m,
-                         const char *name); /* of a file; 0 if there is none */
+enum err vfs_mem_new(struct db_vfs_mem **out, const char *scratch_dir, struct why *why);
+void vfs_mem_free(struct db_vfs_mem *m); /* NULL is allowed */
+sqlite3_vfs *vfs_mem_vfs(struct db_vfs_mem *m);
+uint64_t vfs_mem_size(struct db_vfs_mem *m,
+                      const char *name); /* of a file; 0 if there is none */
 /* A new file of that content takes the name.  Who has the old one open keeps that. */
-enum err db_vfs_mem_fill(struct db_vfs_mem *m, const char *name,
-                         const struct db_pages *from, struct why *why);
+enum err vfs_mem_fill(struct db_vfs_mem *m, const char *name, const struct db_pages *from,
+                      struct why *why);
 
 /* base with another clock (time_ns NULL: the real one) and temporary files in scratch_dir
  * (NULL: as base has them).  room, sums: may be NULL. */
-enum err db_vfs_clock_new(sqlite3_vfs **out, sqlite3_vfs *base, const uint64_t *time_ns,
-                          struct db_room *room, struct db_sums_home *sums,
-                          const char *scratch_dir, struct why *why);
-void db_vfs_clock_free(sqlite3_vfs *v); /* NULL is allowed */
+enum err vfs_clock_new(sqlite3_vfs **out, sqlite3_vfs *base, const uint64_t *time_ns,
+                       struct db_room *room, struct db_sums_home *sums,
+                       const char *scratch_dir, struct why *why);
+void vfs_clock_free(sqlite3_vfs *v); /* NULL is allowed */
 
 /* base for readers, whose temporary files go to scratch_dir. */
-enum err db_vfs_read_new(sqlite3_vfs **out, sqlite3_vfs *base, struct db_sums_home *sums,
-                         const char *scratch_dir, struct why *why);
-void db_vfs_read_free(sqlite3_vfs *v); /* NULL is allowed */
+enum err vfs_read_new(sqlite3_vfs **out, sqlite3_vfs *base, struct db_sums_home *sums,
+                      const char *scratch_dir, struct why *why);
+void vfs_read_free(sqlite3_vfs *v); /* NULL is allowed */
 /* Take the database from clients' reads that began before that.  Any thread. */
-void db_reads_lose(struct db_reads *r, uint64_t before_ns);
+void vfs_read_lose(struct db_reads *r, uint64_t before_ns);
 
 /* Open a file, complete by itself, whatever its journal mode says.  Ended,
- * even on an error, by db_image_close(). */
-int db_image_open(sqlite3 **out, sqlite3_vfs **vfs, const char *path);
+ * even on an error, by vfs_image_close(). */
+int vfs_image_open(sqlite3 **out, sqlite3_vfs **vfs, const char *path);
 /* The same from pages, which outlive it; *why says why one could not be read. */
-int db_image_open_pages(sqlite3 **out, sqlite3_vfs **vfs, const struct db_pages *from,
-                        struct why *why);
+int vfs_image_open_pages(sqlite3 **out, sqlite3_vfs **vfs, const struct db_pages *from,
+                         struct why *why);
 /* The same, to write to it.  Temporary files go to scratch_dir. */
-int db_image_mend(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
-                  const char *scratch_dir);
-void db_image_close(sqlite3 *sqlite, sqlite3_vfs *vfs);
+int vfs_image_mend(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
+                   const char *scratch_dir);
+void vfs_image_close(sqlite3 *sqlite, sqlite3_vfs *vfs);
 
 #endif

@@ -46,7 +46,7 @@ struct clock_vfs {
     char name[40];
 };
 
-static struct clock_vfs *of(sqlite3_vfs *v)
+static struct clock_vfs *vfs_clock_of(sqlite3_vfs *v)
 {
     return v->pAppData;
 }
@@ -63,38 +63,38 @@ struct clock_file {
     char name[TEMP_NAME_MAX]; /* the same */
 };
 
-static struct clock_file *behind(sqlite3_file *file)
+static struct clock_file *vfs_clock_behind(sqlite3_file *file)
 {
     return (struct clock_file *)(uintptr_t)file->pMethods;
 }
 
 /* Around each call that the disk may take long for; always the same thread. */
-static void ask_disk(struct clock_file *f)
+static void vfs_clock_ask_disk(struct clock_file *f)
 {
     atomic_store_explicit(&f->room->call,
                           atomic_load_explicit(&f->room->call, memory_order_relaxed) + 1,
                           memory_order_relaxed);
 }
 
-static int disk_said(struct clock_file *f, int rc)
+static int vfs_clock_disk_said(struct clock_file *f, int rc)
 {
-    ask_disk(f);
+    vfs_clock_ask_disk(f);
     return rc;
 }
 
 /* Which errno says that there is no room; 0: it is something else. */
-static int no_room(sqlite3_file *file, int rc)
+static int vfs_clock_no_room(sqlite3_file *file, int rc)
 {
     int os = 0;
 
     if (rc == SQLITE_FULL) return ENOSPC;
     if (rc != SQLITE_IOERR_WRITE) return 0;
-    (void)behind(file)->base->xFileControl(file, SQLITE_FCNTL_LAST_ERRNO, &os);
+    (void)vfs_clock_behind(file)->base->xFileControl(file, SQLITE_FCNTL_LAST_ERRNO, &os);
     return err_is_no_space(os) ? os : 0;
 }
 
 /* Others may make room on a disk, but none for a file that may not become larger. */
-static bool make_room(const struct db_room *room, int lacks)
+static bool vfs_clock_make_room(const struct db_room *room, int lacks)
 {
     return lacks && lacks != EFBIG && room->make && room->make(room->arg);
 }
@@ -103,7 +103,7 @@ static bool make_room(const struct db_room *room, int lacks)
  * (https://www.sqlite.org/walformat.html, 2.1).  The first page says how many there are,
  * and how many are free (https://www.sqlite.org/fileformat2.html, 1.3); one that is rolled
  * back counts until the next is written. */
-static void see_frame(struct db_room *room, const uint8_t *data, int len)
+static void vfs_clock_see_frame(struct db_room *room, const uint8_t *data, int len)
 {
     enum { HEADER = 24, PAGES_AT = 28, UNUSED_AT = 36 };
 
@@ -119,24 +119,23 @@ static void see_frame(struct db_room *room, const uint8_t *data, int len)
 
 static int clock_write(sqlite3_file *file, const void *data, int len, sqlite3_int64 at)
 {
-    struct clock_file *f = behind(file);
+    struct clock_file *f = vfs_clock_behind(file);
     struct db_room *room = f->room;
     int rc, lacks;
 
-    if (f->wal) see_frame(room, data, len);
+    if (f->wal) vfs_clock_see_frame(room, data, len);
     do {
-        ask_disk(f);
-        rc = disk_said(f, f->base->xWrite(file, data, len, at));
-        lacks = no_room(file, rc);
-    } while (make_room(room, lacks));
+        vfs_clock_ask_disk(f);
+        rc = vfs_clock_disk_said(f, f->base->xWrite(file, data, len, at));
+        lacks = vfs_clock_no_room(file, rc);
+    } while (vfs_clock_make_room(room, lacks));
     room->written = true;
     if (lacks) {
         room->full = true;
         rc = SQLITE_FULL;
     }
     if (f->sums)
-        db_sums_written(f->sums, f->wal, data, (size_t)len, (uint64_t)at,
-                        rc == SQLITE_OK);
+        sums_written(f->sums, f->wal, data, (size_t)len, (uint64_t)at, rc == SQLITE_OK);
     return rc;
 }
 
@@ -144,7 +143,7 @@ static int clock_write(sqlite3_file *file, const void *data, int len, sqlite3_in
 static int clock_shm_map(sqlite3_file *file, int region, int size, int extend,
                          void volatile **out)
 {
-    struct clock_file *f = behind(file);
+    struct clock_file *f = vfs_clock_behind(file);
     struct db_room *room = f->room;
     int rc;
 
@@ -152,14 +151,14 @@ static int clock_shm_map(sqlite3_file *file, int region, int size, int extend,
         errno = 0;
         rc = f->base->xShmMap(file, region, size, extend, out);
         if (rc != SQLITE_IOERR_SHMSIZE || !err_is_no_space(errno)) return rc;
-    } while (make_room(room, errno));
+    } while (vfs_clock_make_room(room, errno));
     room->full = true;
     return SQLITE_FULL;
 }
 
 static int clock_shm_lock(sqlite3_file *file, int slot, int n, int how)
 {
-    struct clock_file *f = behind(file);
+    struct clock_file *f = vfs_clock_behind(file);
     int rc;
 
     if (f->writes && slot == WRITE_LOCK) {
@@ -175,7 +174,7 @@ static int clock_shm_lock(sqlite3_file *file, int slot, int n, int how)
 
 static int clock_shm_unmap(sqlite3_file *file, int remove)
 {
-    struct clock_file *f = behind(file);
+    struct clock_file *f = vfs_clock_behind(file);
 
     if (f->writes)
         (void)f->base->xShmLock(file, WRITE_LOCK, 1,
@@ -186,44 +185,45 @@ static int clock_shm_unmap(sqlite3_file *file, int remove)
 
 static int clock_sync(sqlite3_file *file, int flags)
 {
-    struct clock_file *f = behind(file);
+    struct clock_file *f = vfs_clock_behind(file);
 
-    ask_disk(f);
-    return disk_said(f, f->base->xSync(file, flags));
+    vfs_clock_ask_disk(f);
+    return vfs_clock_disk_said(f, f->base->xSync(file, flags));
 }
 
-static int summed_read(sqlite3_file *file, void *out, int len, sqlite3_int64 at)
+static int vfs_clock_summed_read(sqlite3_file *file, void *out, int len, sqlite3_int64 at)
 {
-    struct clock_file *f = behind(file);
+    struct clock_file *f = vfs_clock_behind(file);
     int rc;
 
-    ask_disk(f);
-    rc = disk_said(f, f->base->xRead(file, out, len, at));
-    rc = db_sums_read(f->sums, f->wal, out, (size_t)len, (uint64_t)at, rc);
+    vfs_clock_ask_disk(f);
+    rc = vfs_clock_disk_said(f, f->base->xRead(file, out, len, at));
+    rc = sums_read(f->sums, f->wal, out, (size_t)len, (uint64_t)at, rc);
     if (rc == SQLITE_IOERR_DATA) f->room->damaged = true;
     return rc;
 }
 
-static int summed_truncate(sqlite3_file *file, sqlite3_int64 size)
+static int vfs_clock_summed_truncate(sqlite3_file *file, sqlite3_int64 size)
 {
-    struct clock_file *f = behind(file);
+    struct clock_file *f = vfs_clock_behind(file);
 
-    db_sums_truncated(f->sums, f->wal, (uint64_t)size);
-    ask_disk(f);
-    return disk_said(f, f->base->xTruncate(file, size));
+    sums_truncated(f->sums, f->wal, (uint64_t)size);
+    vfs_clock_ask_disk(f);
+    return vfs_clock_disk_said(f, f->base->xTruncate(file, size));
 }
 
-static int summed_close(sqlite3_file *file)
+static int vfs_clock_summed_close(sqlite3_file *file)
 {
-    struct clock_file *f = behind(file);
+    struct clock_file *f = vfs_clock_behind(file);
 
-    db_sums_unref(f->sums);
+    sums_unref(f->sums);
     return f->base->xClose(file);
 }
 
-static int temp_write(sqlite3_file *file, const void *data, int len, sqlite3_int64 at)
+static int vfs_clock_temp_write(sqlite3_file *file, const void *data, int len,
+                                sqlite3_int64 at)
 {
-    struct clock_file *f = behind(file);
+    struct clock_file *f = vfs_clock_behind(file);
     struct db_room *r = f->room;
     uint64_t end = (uint64_t)at + (uint64_t)len;
 
@@ -238,9 +238,9 @@ static int temp_write(sqlite3_file *file, const void *data, int len, sqlite3_int
     return clock_write(file, data, len, at);
 }
 
-static int temp_truncate(sqlite3_file *file, sqlite3_int64 size)
+static int vfs_clock_temp_truncate(sqlite3_file *file, sqlite3_int64 size)
 {
-    struct clock_file *f = behind(file);
+    struct clock_file *f = vfs_clock_behind(file);
 
     if ((uint64_t)size < f->size) {
         f->room->temp -= f->size - (uint64_t)size;
@@ -249,16 +249,16 @@ static int temp_truncate(sqlite3_file *file, sqlite3_int64 size)
     return f->base->xTruncate(file, size);
 }
 
-static int temp_close(sqlite3_file *file)
+static int vfs_clock_temp_close(sqlite3_file *file)
 {
-    struct clock_file *f = behind(file);
+    struct clock_file *f = vfs_clock_behind(file);
 
     f->room->temp -= f->size;
     return f->base->xClose(file);
 }
 
-static void watch(struct clock_file *f, sqlite3_file *file, const struct clock_vfs *c,
-                  int flags, bool temporary)
+static void vfs_clock_watch(struct clock_file *f, sqlite3_file *file,
+                            const struct clock_vfs *c, int flags, bool temporary)
 {
     f->base = file->pMethods;
     f->room = c->room;
@@ -267,7 +267,7 @@ static void watch(struct clock_file *f, sqlite3_file *file, const struct clock_v
     f->writes = false;
     f->size = 0;
     f->methods = *f->base;
-    f->methods.xWrite = temporary ? temp_write : clock_write;
+    f->methods.xWrite = temporary ? vfs_clock_temp_write : clock_write;
     f->methods.xSync = clock_sync;
     if (f->base->iVersion > 1 && f->base->xShmMap) {
         f->methods.xShmMap = clock_shm_map;
@@ -275,20 +275,20 @@ static void watch(struct clock_file *f, sqlite3_file *file, const struct clock_v
         f->methods.xShmUnmap = clock_shm_unmap;
     }
     if (temporary) {
-        f->methods.xTruncate = temp_truncate;
-        f->methods.xClose = temp_close;
+        f->methods.xTruncate = vfs_clock_temp_truncate;
+        f->methods.xClose = vfs_clock_temp_close;
     }
     if (!temporary && c->sums && flags & (SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_WAL))
-        f->sums = db_sums_ref(c->sums);
+        f->sums = sums_ref(c->sums);
     if (f->sums) {
-        f->methods.xRead = summed_read;
-        f->methods.xTruncate = summed_truncate;
-        f->methods.xClose = summed_close;
+        f->methods.xRead = vfs_clock_summed_read;
+        f->methods.xTruncate = vfs_clock_summed_truncate;
+        f->methods.xClose = vfs_clock_summed_close;
     }
     file->pMethods = &f->methods;
 }
 
-static int base_size(const struct clock_vfs *c)
+static int vfs_clock_base_size(const struct clock_vfs *c)
 {
     int n = c->base->szOsFile > c->disk->szOsFile ? c->base->szOsFile : c->disk->szOsFile;
     return (n + 15) / 16 * 16;
@@ -297,8 +297,8 @@ static int base_size(const struct clock_vfs *c)
 static int clock_open(sqlite3_vfs *v, const char *name, sqlite3_file *file, int flags,
                       int *out_flags)
 {
-    struct clock_vfs *c = of(v);
-    struct clock_file *f = (void *)((char *)file + base_size(c));
+    struct clock_vfs *c = vfs_clock_of(v);
+    struct clock_file *f = (void *)((char *)file + vfs_clock_base_size(c));
     sqlite3_vfs *from = c->base;
     bool temporary = name == NULL;
 
@@ -315,38 +315,38 @@ static int clock_open(sqlite3_vfs *v, const char *name, sqlite3_file *file, int 
     int rc = from->xOpen(from, name, file, flags, out_flags);
     if (rc != SQLITE_OK && temporary && c->scratch_dir && io_has_scratch(c->scratch_dir))
         rc = from->xOpen(from, name, file, flags, out_flags);
-    if (rc == SQLITE_OK && c->room) watch(f, file, c, flags, temporary);
+    if (rc == SQLITE_OK && c->room) vfs_clock_watch(f, file, c, flags, temporary);
     return rc;
 }
 
 static int clock_delete(sqlite3_vfs *v, const char *name, int sync_dir)
 {
-    return of(v)->base->xDelete(of(v)->base, name, sync_dir);
+    return vfs_clock_of(v)->base->xDelete(vfs_clock_of(v)->base, name, sync_dir);
 }
 
 static int clock_access(sqlite3_vfs *v, const char *name, int flags, int *out)
 {
-    return of(v)->base->xAccess(of(v)->base, name, flags, out);
+    return vfs_clock_of(v)->base->xAccess(vfs_clock_of(v)->base, name, flags, out);
 }
 
 static int clock_full_path(sqlite3_vfs *v, const char *name, int n, char *out)
 {
-    return of(v)->base->xFullPathname(of(v)->base, name, n, out);
+    return vfs_clock_of(v)->base->xFullPathname(vfs_clock_of(v)->base, name, n, out);
 }
 
 static int clock_randomness(sqlite3_vfs *v, int n, char *out)
 {
-    return of(v)->base->xRandomness(of(v)->base, n, out);
+    return vfs_clock_of(v)->base->xRandomness(vfs_clock_of(v)->base, n, out);
 }
 
 static int clock_sleep(sqlite3_vfs *v, int us)
 {
-    return of(v)->base->xSleep(of(v)->base, us);
+    return vfs_clock_of(v)->base->xSleep(vfs_clock_of(v)->base, us);
 }
 
 static int clock_time_ms(sqlite3_vfs *v, sqlite3_int64 *out)
 {
-    const struct clock_vfs *c = of(v);
+    const struct clock_vfs *c = vfs_clock_of(v);
     if (!c->time_ns) return c->base->xCurrentTimeInt64(c->base, out);
     *out = (sqlite3_int64)(*c->time_ns / 1000000) + EPOCH_MS;
     return SQLITE_OK;
@@ -362,12 +362,12 @@ static int clock_time(sqlite3_vfs *v, double *out)
 
 static int clock_last_error(sqlite3_vfs *v, int n, char *out)
 {
-    return of(v)->base->xGetLastError(of(v)->base, n, out);
+    return vfs_clock_of(v)->base->xGetLastError(vfs_clock_of(v)->base, n, out);
 }
 
-enum err db_vfs_clock_new(sqlite3_vfs **out, sqlite3_vfs *base, const uint64_t *time_ns,
-                          struct db_room *room, struct db_sums_home *sums,
-                          const char *scratch_dir, struct why *why)
+enum err vfs_clock_new(sqlite3_vfs **out, sqlite3_vfs *base, const uint64_t *time_ns,
+                       struct db_room *room, struct db_sums_home *sums,
+                       const char *scratch_dir, struct why *why)
 {
     struct clock_vfs *c = calloc(1, sizeof *c);
 
@@ -385,7 +385,7 @@ enum err db_vfs_clock_new(sqlite3_vfs **out, sqlite3_vfs *base, const uint64_t *
     }
     c->vfs = (sqlite3_vfs){
         .iVersion = 2,
-        .szOsFile = base_size(c) + (int)sizeof(struct clock_file),
+        .szOsFile = vfs_clock_base_size(c) + (int)sizeof(struct clock_file),
         .mxPathname = base->mxPathname,
         .zName = c->name,
         .pAppData = c,
@@ -412,10 +412,10 @@ enum err db_vfs_clock_new(sqlite3_vfs **out, sqlite3_vfs *base, const uint64_t *
     return ERR_OK;
 }
 
-void db_vfs_clock_free(sqlite3_vfs *v)
+void vfs_clock_free(sqlite3_vfs *v)
 {
     if (!v) return;
-    struct clock_vfs *c = of(v);
+    struct clock_vfs *c = vfs_clock_of(v);
     sqlite3_vfs_unregister(v);
     free(c->scratch_dir);
     free(c);

@@ -55,7 +55,7 @@ static int image_close(sqlite3_file *f)
 }
 
 /* Have the page with that number, from 0 on, read ahead. */
-static bool fetch(struct image_file *f, uint32_t number)
+static bool image_fetch(struct image_file *f, uint32_t number)
 {
     const struct db_pages *from = f->owner->from;
     uint32_t left = from->n - number;
@@ -70,7 +70,8 @@ static bool fetch(struct image_file *f, uint32_t number)
     return true;
 }
 
-static int read_pages(struct image_file *f, uint8_t *to, int amount, sqlite3_int64 offset)
+static int image_read_pages(struct image_file *f, uint8_t *to, int amount,
+                            sqlite3_int64 offset)
 {
     int got = 0;
 
@@ -78,7 +79,7 @@ static int read_pages(struct image_file *f, uint8_t *to, int amount, sqlite3_int
         uint32_t number = (uint32_t)((offset + got) / DB_PAGE);
         int in_page = (int)((offset + got) % DB_PAGE), n = DB_PAGE - in_page;
 
-        if (!fetch(f, number)) return -1;
+        if (!image_fetch(f, number)) return -1;
         if (n > amount - got) n = amount - got;
         memcpy(to + got, f->ahead + (size_t)(number - f->first) * DB_PAGE + in_page,
                (size_t)n);
@@ -92,7 +93,7 @@ static int image_read(sqlite3_file *file, void *out, int amount, sqlite3_int64 o
     struct image_file *f = image_of(file);
     uint8_t *to = out;
     int got = f->fd >= 0 ? (int)io_read_all(f->fd, offset, to, (size_t)amount)
-                         : read_pages(f, to, amount, offset);
+                         : image_read_pages(f, to, amount, offset);
 
     if (got < 0) return SQLITE_IOERR_READ;
     if (got < amount) memset(to + got, 0, (size_t)amount - (size_t)got);
@@ -180,7 +181,7 @@ static const sqlite3_io_methods image_methods = {
     .xDeviceCharacteristics = image_characteristics,
 };
 
-static sqlite3_vfs *base_of(sqlite3_vfs *v)
+static sqlite3_vfs *image_base_of(sqlite3_vfs *v)
 {
     return ((struct image_vfs *)v->pAppData)->base;
 }
@@ -229,17 +230,17 @@ static int image_full_path(sqlite3_vfs *v, const char *name, int n, char *out)
 
 static int image_randomness(sqlite3_vfs *v, int n, char *out)
 {
-    return base_of(v)->xRandomness(base_of(v), n, out);
+    return image_base_of(v)->xRandomness(image_base_of(v), n, out);
 }
 
 static int image_sleep(sqlite3_vfs *v, int us)
 {
-    return base_of(v)->xSleep(base_of(v), us);
+    return image_base_of(v)->xSleep(image_base_of(v), us);
 }
 
 static int image_time(sqlite3_vfs *v, double *out)
 {
-    return base_of(v)->xCurrentTime(base_of(v), out);
+    return image_base_of(v)->xCurrentTime(image_base_of(v), out);
 }
 
 static int image_last_error(sqlite3_vfs *v, int n, char *out)
@@ -248,9 +249,9 @@ static int image_last_error(sqlite3_vfs *v, int n, char *out)
     return 0;
 }
 
-static int open_image(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
-                      const struct db_pages *from, const char *scratch_dir,
-                      struct why *why)
+static int image_open_image(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
+                            const struct db_pages *from, const char *scratch_dir,
+                            struct why *why)
 {
     struct image_vfs *v = calloc(1, sizeof *v);
 
@@ -286,14 +287,14 @@ static int open_image(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
         return rc;
     }
     *vfs = &v->vfs;
-    if (scratch_dir && db_vfs_read_new(&v->mending, &v->vfs, NULL, scratch_dir, why))
+    if (scratch_dir && vfs_read_new(&v->mending, &v->vfs, NULL, scratch_dir, why))
         return SQLITE_NOMEM;
     rc = sqlite3_open_v2(path, out,
                          (scratch_dir ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY) |
                              SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_URI,
                          scratch_dir ? v->mending->zName : v->name);
     if (rc == SQLITE_OK) {
-        db_harden(*out); /* whoever made the file chose its schema */
+        trust_harden(*out); /* whoever made the file chose its schema */
         rc =
             sqlite3_exec(*out,
                          scratch_dir ? "PRAGMA journal_mode=TRUNCATE" /* it has no name */
@@ -303,28 +304,28 @@ static int open_image(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
     return rc;
 }
 
-int db_image_open(sqlite3 **out, sqlite3_vfs **vfs, const char *path)
+int vfs_image_open(sqlite3 **out, sqlite3_vfs **vfs, const char *path)
 {
-    return open_image(out, vfs, path, NULL, NULL, NULL);
+    return image_open_image(out, vfs, path, NULL, NULL, NULL);
 }
 
-int db_image_mend(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
-                  const char *scratch_dir)
+int vfs_image_mend(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
+                   const char *scratch_dir)
 {
-    return open_image(out, vfs, path, NULL, scratch_dir, NULL);
+    return image_open_image(out, vfs, path, NULL, scratch_dir, NULL);
 }
 
-int db_image_open_pages(sqlite3 **out, sqlite3_vfs **vfs, const struct db_pages *from,
-                        struct why *why)
+int vfs_image_open_pages(sqlite3 **out, sqlite3_vfs **vfs, const struct db_pages *from,
+                         struct why *why)
 {
-    return open_image(out, vfs, "/image", from, NULL, why);
+    return image_open_image(out, vfs, "/image", from, NULL, why);
 }
 
-void db_image_close(sqlite3 *sqlite, sqlite3_vfs *vfs)
+void vfs_image_close(sqlite3 *sqlite, sqlite3_vfs *vfs)
 {
     sqlite3_close(sqlite);
     if (!vfs) return;
-    db_vfs_read_free(((struct image_vfs *)vfs->pAppData)->mending);
+    vfs_read_free(((struct image_vfs *)vfs->pAppData)->mending);
     sqlite3_vfs_unregister(vfs);
     free(vfs->pAppData);
 }

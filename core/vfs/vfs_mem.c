@@ -88,35 +88,35 @@ struct db_vfs_mem {
     char name[40];
 };
 
-static struct mem_handle *handle_of(sqlite3_file *f)
+static struct mem_handle *mem_handle_of(sqlite3_file *f)
 {
     return (struct mem_handle *)(void *)f;
 }
 
-static struct db_vfs_mem *fs_of(sqlite3_vfs *v)
+static struct db_vfs_mem *mem_fs_of(sqlite3_vfs *v)
 {
     return v->pAppData;
 }
 
 /* --- bytes -------------------------------------------------------------------------- */
 
-static struct leaf *leaf_at(struct mem_file *f, uint64_t n)
+static struct leaf *mem_leaf_at(struct mem_file *f, uint64_t n)
 {
     if (n >= (uint64_t)SLOTS * SLOTS) return NULL;
     return atomic_load_explicit(&f->root[n / SLOTS], memory_order_acquire);
 }
 
-static uint8_t *chunk_at(struct mem_file *f, uint64_t n)
+static uint8_t *mem_chunk_at(struct mem_file *f, uint64_t n)
 {
-    struct leaf *leaf = leaf_at(f, n);
+    struct leaf *leaf = mem_leaf_at(f, n);
 
     return leaf ? atomic_load_explicit(&leaf->chunk[n % SLOTS], memory_order_acquire)
                 : NULL;
 }
 
-static bool is_on_disk(struct mem_file *f, uint64_t n)
+static bool mem_is_on_disk(struct mem_file *f, uint64_t n)
 {
-    struct leaf *leaf = leaf_at(f, n);
+    struct leaf *leaf = mem_leaf_at(f, n);
 
     return leaf && atomic_load_explicit(&leaf->on_disk[n % SLOTS], memory_order_acquire);
 }
@@ -136,7 +136,7 @@ static bool memory_ends(struct mem_file *f, uint64_t n, bool disk)
     };
     uint64_t all, left;
 
-    if (n % EVERY != EVERY - 1) return n > 0 && is_on_disk(f, n - 1);
+    if (n % EVERY != EVERY - 1) return n > 0 && mem_is_on_disk(f, n - 1);
     left = process_memory_left(&all);
     disk &= f->wal;
     return left < (disk ? WAL_LEAST : LEAST) && left < all / (disk ? WAL_PARTS : PARTS);
@@ -144,7 +144,7 @@ static bool memory_ends(struct mem_file *f, uint64_t n, bool disk)
 
 /* Only the one who may write the file calls this.  NULL: memory has no room for it, or less
  * than is left alone while the disk may have some. */
-static uint8_t *chunk_make(struct mem_file *f, uint64_t n, bool disk)
+static uint8_t *mem_chunk_make(struct mem_file *f, uint64_t n, bool disk)
 {
     if (n >= (uint64_t)SLOTS * SLOTS) return NULL;
     struct leaf *leaf = atomic_load_explicit(&f->root[n / SLOTS], memory_order_acquire);
@@ -153,9 +153,9 @@ static uint8_t *chunk_make(struct mem_file *f, uint64_t n, bool disk)
         if (!leaf) return NULL;
         atomic_store_explicit(&f->root[n / SLOTS], leaf, memory_order_release);
     }
-    if (is_on_disk(f, n)) return NULL;
+    if (mem_is_on_disk(f, n)) return NULL;
     uint8_t *chunk = atomic_load_explicit(&leaf->chunk[n % SLOTS], memory_order_acquire);
-    /* One behind the end may be there, but without its memory (chunks_empty()). */
+    /* One behind the end may be there, but without its memory (mem_chunks_empty()). */
     if ((!chunk ||
          n * CHUNK_BYTES >= atomic_load_explicit(&f->size, memory_order_relaxed)) &&
         memory_ends(f, n, disk))
@@ -170,7 +170,7 @@ static uint8_t *chunk_make(struct mem_file *f, uint64_t n, bool disk)
 }
 
 /* Some directories are in memory themselves. */
-static bool overflow_open(struct mem_file *f)
+static bool mem_overflow_open(struct mem_file *f)
 {
     const struct io_ops *disk = io_real()->ops;
     struct statfs st;
@@ -187,13 +187,14 @@ static bool overflow_open(struct mem_file *f)
     return true;
 }
 
-/* After chunk_make(), which had no memory.  False: nor is there room on the disk. */
-static bool overflow_write(struct mem_file *f, uint64_t off, const void *data, size_t len)
+/* After mem_chunk_make(), which had no memory.  False: nor is there room on the disk. */
+static bool mem_overflow_write(struct mem_file *f, uint64_t off, const void *data,
+                               size_t len)
 {
-    struct leaf *leaf = leaf_at(f, off / CHUNK_BYTES);
+    struct leaf *leaf = mem_leaf_at(f, off / CHUNK_BYTES);
 
-    if (!leaf || (!f->overflow && !overflow_open(f))) return false;
-    if (!is_on_disk(f, off / CHUNK_BYTES) &&
+    if (!leaf || (!f->overflow && !mem_overflow_open(f))) return false;
+    if (!mem_is_on_disk(f, off / CHUNK_BYTES) &&
         io_ask_room(f->scratch_dir, CHUNK_BYTES, NULL) != ERR_OK)
         return false;
     if (io_real()->ops->write(f->overflow, off, data, len, NULL) != ERR_OK) return false;
@@ -203,7 +204,7 @@ static bool overflow_write(struct mem_file *f, uint64_t off, const void *data, s
 }
 
 /* Zeros behind its end. */
-static bool overflow_read(struct mem_file *f, uint64_t off, void *out, size_t len)
+static bool mem_overflow_read(struct mem_file *f, uint64_t off, void *out, size_t len)
 {
     size_t got;
 
@@ -214,11 +215,11 @@ static bool overflow_read(struct mem_file *f, uint64_t off, void *out, size_t le
 }
 
 /* Give back the memory of chunks from number n up to end; they are zeros then. */
-static void chunks_empty(struct mem_file *f, uint64_t n, uint64_t end)
+static void mem_chunks_empty(struct mem_file *f, uint64_t n, uint64_t end)
 {
     for (; n < end; n++) {
-        struct leaf *leaf = leaf_at(f, n);
-        uint8_t *chunk = chunk_at(f, n);
+        struct leaf *leaf = mem_leaf_at(f, n);
+        uint8_t *chunk = mem_chunk_at(f, n);
 
         if (leaf) atomic_store(&leaf->on_disk[n % SLOTS], false);
         if (chunk && madvise(chunk, CHUNK_BYTES, MADV_DONTNEED) != 0)
@@ -226,7 +227,7 @@ static void chunks_empty(struct mem_file *f, uint64_t n, uint64_t end)
     }
 }
 
-static void chunks_free(struct mem_file *f)
+static void mem_chunks_free(struct mem_file *f)
 {
     for (size_t i = 0; i < SLOTS; i++) {
         struct leaf *leaf = atomic_load(&f->root[i]);
@@ -242,7 +243,7 @@ static void chunks_free(struct mem_file *f)
 
 static int mem_read(sqlite3_file *file, void *out, int amount, sqlite3_int64 offset)
 {
-    struct mem_file *f = handle_of(file)->file;
+    struct mem_file *f = mem_handle_of(file)->file;
     uint64_t size = atomic_load_explicit(&f->size, memory_order_acquire);
     uint64_t off = (uint64_t)offset;
     size_t left = (size_t)amount, have = off >= size ? 0 : size - off;
@@ -257,9 +258,9 @@ static int mem_read(sqlite3_file *file, void *out, int amount, sqlite3_int64 off
     while (left > 0) {
         size_t at = off % CHUNK_BYTES,
                n = CHUNK_BYTES - at < left ? CHUNK_BYTES - at : left;
-        const uint8_t *chunk = chunk_at(f, off / CHUNK_BYTES);
-        if (is_on_disk(f, off / CHUNK_BYTES)) {
-            if (!overflow_read(f, off, to, n)) return SQLITE_IOERR_READ;
+        const uint8_t *chunk = mem_chunk_at(f, off / CHUNK_BYTES);
+        if (mem_is_on_disk(f, off / CHUNK_BYTES)) {
+            if (!mem_overflow_read(f, off, to, n)) return SQLITE_IOERR_READ;
         } else if (chunk)
             memcpy(to, chunk + at, n);
         else
@@ -274,7 +275,7 @@ static int mem_read(sqlite3_file *file, void *out, int amount, sqlite3_int64 off
 static int mem_write(sqlite3_file *file, const void *data, int amount,
                      sqlite3_int64 offset)
 {
-    struct mem_file *f = handle_of(file)->file;
+    struct mem_file *f = mem_handle_of(file)->file;
     uint64_t off = (uint64_t)offset;
     size_t left = (size_t)amount;
     const uint8_t *from = data;
@@ -282,10 +283,10 @@ static int mem_write(sqlite3_file *file, const void *data, int amount,
     while (left > 0) {
         size_t at = off % CHUNK_BYTES,
                n = CHUNK_BYTES - at < left ? CHUNK_BYTES - at : left;
-        uint8_t *chunk = chunk_make(f, off / CHUNK_BYTES, true);
-        if (!chunk && !overflow_write(f, off, from, n)) {
-            chunk = chunk_make(f, off / CHUNK_BYTES, false);
-            if (!chunk) return db_weight_lacks(SQLITE_IOERR_NOMEM);
+        uint8_t *chunk = mem_chunk_make(f, off / CHUNK_BYTES, true);
+        if (!chunk && !mem_overflow_write(f, off, from, n)) {
+            chunk = mem_chunk_make(f, off / CHUNK_BYTES, false);
+            if (!chunk) return weight_lacks(SQLITE_IOERR_NOMEM);
         }
         if (chunk) memcpy(chunk + at, from, n);
         from += n;
@@ -299,19 +300,19 @@ static int mem_write(sqlite3_file *file, const void *data, int amount,
 
 static int mem_truncate(sqlite3_file *file, sqlite3_int64 size)
 {
-    struct mem_file *f = handle_of(file)->file;
+    struct mem_file *f = mem_handle_of(file)->file;
     uint64_t to = (uint64_t)size,
              old = atomic_load_explicit(&f->size, memory_order_relaxed);
 
     if (to < old) {
-        uint8_t *last = chunk_at(f, to / CHUNK_BYTES);
+        uint8_t *last = mem_chunk_at(f, to / CHUNK_BYTES);
         size_t at = to % CHUNK_BYTES;
         atomic_store_explicit(&f->size, to, memory_order_release);
         if (at > 0 && last) memset(last + at, 0, CHUNK_BYTES - at);
         if (f->overflow && io_real()->ops->truncate(f->overflow, to, NULL) != ERR_OK)
             return SQLITE_IOERR_TRUNCATE;
-        chunks_empty(f, (to + CHUNK_BYTES - 1) / CHUNK_BYTES,
-                     (old + CHUNK_BYTES - 1) / CHUNK_BYTES);
+        mem_chunks_empty(f, (to + CHUNK_BYTES - 1) / CHUNK_BYTES,
+                         (old + CHUNK_BYTES - 1) / CHUNK_BYTES);
     } else {
         atomic_store_explicit(&f->size, to, memory_order_release);
     }
@@ -320,7 +321,7 @@ static int mem_truncate(sqlite3_file *file, sqlite3_int64 size)
 
 static int mem_size(sqlite3_file *file, sqlite3_int64 *out)
 {
-    *out = (sqlite3_int64)atomic_load_explicit(&handle_of(file)->file->size,
+    *out = (sqlite3_int64)atomic_load_explicit(&mem_handle_of(file)->file->size,
                                                memory_order_acquire);
     return SQLITE_OK;
 }
@@ -336,7 +337,7 @@ static int mem_sync(sqlite3_file *file, int flags)
 
 static int mem_lock(sqlite3_file *file, int level)
 {
-    struct mem_handle *h = handle_of(file);
+    struct mem_handle *h = mem_handle_of(file);
     struct mem_file *f = h->file;
     int rc = SQLITE_OK;
 
@@ -371,7 +372,7 @@ static int mem_lock(sqlite3_file *file, int level)
 
 static int mem_unlock(sqlite3_file *file, int level)
 {
-    struct mem_handle *h = handle_of(file);
+    struct mem_handle *h = mem_handle_of(file);
     struct mem_file *f = h->file;
 
     if (h->level <= level) return SQLITE_OK;
@@ -387,7 +388,7 @@ static int mem_unlock(sqlite3_file *file, int level)
 
 static int mem_check_reserved(sqlite3_file *file, int *out)
 {
-    struct mem_file *f = handle_of(file)->file;
+    struct mem_file *f = mem_handle_of(file)->file;
     pthread_mutex_lock(&f->mutex);
     *out = f->reserved != NULL;
     pthread_mutex_unlock(&f->mutex);
@@ -399,7 +400,7 @@ static int mem_check_reserved(sqlite3_file *file, int *out)
 static int mem_shm_map(sqlite3_file *file, int region, int bytes, int extend,
                        void volatile **out)
 {
-    struct mem_file *f = handle_of(file)->file;
+    struct mem_file *f = mem_handle_of(file)->file;
     int rc = SQLITE_OK;
 
     *out = NULL;
@@ -407,13 +408,13 @@ static int mem_shm_map(sqlite3_file *file, int region, int bytes, int extend,
     if (region >= f->n_regions && extend) {
         void **grown = realloc(f->regions, (size_t)(region + 1) * sizeof *grown);
         if (!grown)
-            rc = db_weight_lacks(SQLITE_IOERR_NOMEM);
+            rc = weight_lacks(SQLITE_IOERR_NOMEM);
         else
             f->regions = grown;
         while (rc == SQLITE_OK && f->n_regions <= region) {
             void *p = calloc(1, (size_t)bytes);
             if (!p)
-                rc = db_weight_lacks(SQLITE_IOERR_NOMEM);
+                rc = weight_lacks(SQLITE_IOERR_NOMEM);
             else
                 f->regions[f->n_regions++] = p;
         }
@@ -423,7 +424,7 @@ static int mem_shm_map(sqlite3_file *file, int region, int bytes, int extend,
     return rc;
 }
 
-static bool shm_try_shared(atomic_int *lock)
+static bool mem_shm_try_shared(atomic_int *lock)
 {
     int v = atomic_load_explicit(lock, memory_order_relaxed);
     while (v >= 0)
@@ -433,14 +434,14 @@ static bool shm_try_shared(atomic_int *lock)
     return false;
 }
 
-static bool shm_try_exclusive(atomic_int *lock)
+static bool mem_shm_try_exclusive(atomic_int *lock)
 {
     int v = 0;
     return atomic_compare_exchange_strong_explicit(lock, &v, -1, memory_order_acq_rel,
                                                    memory_order_relaxed);
 }
 
-static void shm_release(struct mem_handle *h, int slot)
+static void mem_shm_release(struct mem_handle *h, int slot)
 {
     unsigned bit = 1u << slot;
     if (h->shm_exclusive & bit)
@@ -453,20 +454,20 @@ static void shm_release(struct mem_handle *h, int slot)
 
 static int mem_shm_lock(sqlite3_file *file, int offset, int n, int flags)
 {
-    struct mem_handle *h = handle_of(file);
+    struct mem_handle *h = mem_handle_of(file);
     struct mem_file *f = h->file;
 
     if (flags & SQLITE_SHM_UNLOCK) {
-        for (int i = offset; i < offset + n; i++) shm_release(h, i);
+        for (int i = offset; i < offset + n; i++) mem_shm_release(h, i);
         return SQLITE_OK;
     }
     for (int i = offset; i < offset + n; i++) {
         unsigned bit = 1u << i;
         bool shared = (flags & SQLITE_SHM_SHARED) != 0;
         if ((shared ? h->shm_shared : h->shm_exclusive) & bit) continue;
-        if (!(shared ? shm_try_shared(&f->shm_lock[i])
-                     : shm_try_exclusive(&f->shm_lock[i]))) {
-            while (i-- > offset) shm_release(h, i);
+        if (!(shared ? mem_shm_try_shared(&f->shm_lock[i])
+                     : mem_shm_try_exclusive(&f->shm_lock[i]))) {
+            while (i-- > offset) mem_shm_release(h, i);
             return SQLITE_BUSY;
         }
         if (shared)
@@ -481,15 +482,16 @@ static int mem_shm_lock(sqlite3_file *file, int offset, int n, int flags)
  * everything after it in the next. */
 static void mem_shm_barrier(sqlite3_file *file)
 {
-    atomic_fetch_add_explicit(&handle_of(file)->file->barrier, 1, memory_order_seq_cst);
+    atomic_fetch_add_explicit(&mem_handle_of(file)->file->barrier, 1,
+                              memory_order_seq_cst);
 }
 
 static int mem_shm_unmap(sqlite3_file *file, int delete)
 {
-    struct mem_handle *h = handle_of(file);
+    struct mem_handle *h = mem_handle_of(file);
     struct mem_file *f = h->file;
 
-    for (int i = 0; i < SQLITE_SHM_NLOCK; i++) shm_release(h, i);
+    for (int i = 0; i < SQLITE_SHM_NLOCK; i++) mem_shm_release(h, i);
     if (!delete) return SQLITE_OK;
     pthread_mutex_lock(&f->mutex);
     for (int i = 0; i < f->n_regions; i++) free(f->regions[i]);
@@ -502,7 +504,7 @@ static int mem_shm_unmap(sqlite3_file *file, int delete)
 
 static int mem_file_control(sqlite3_file *file, int op, void *arg)
 {
-    struct mem_handle *h = handle_of(file);
+    struct mem_handle *h = mem_handle_of(file);
 
     switch (op) {
     case SQLITE_FCNTL_LOCKSTATE: *(int *)arg = h->level; return SQLITE_OK;
@@ -525,10 +527,10 @@ static int mem_characteristics(sqlite3_file *file)
 
 /* --- names -------------------------------------------------------------------------- */
 
-static void file_unref(struct mem_file *f)
+static void mem_file_unref(struct mem_file *f)
 {
     if (--f->refs > 0) return;
-    chunks_free(f);
+    mem_chunks_free(f);
     io_real()->ops->close(f->overflow);
     for (int i = 0; i < f->n_regions; i++) free(f->regions[i]);
     free(f->regions);
@@ -537,7 +539,7 @@ static void file_unref(struct mem_file *f)
     free(f);
 }
 
-static struct mem_file *file_new(const struct db_vfs_mem *fs, const char *name)
+static struct mem_file *mem_file_new(const struct db_vfs_mem *fs, const char *name)
 {
     struct mem_file *f = calloc(1, sizeof *f);
     if (!f) return NULL;
@@ -551,7 +553,7 @@ static struct mem_file *file_new(const struct db_vfs_mem *fs, const char *name)
     return f;
 }
 
-static struct mem_file *file_find(struct db_vfs_mem *fs, const char *name)
+static struct mem_file *mem_file_find(struct db_vfs_mem *fs, const char *name)
 {
     for (struct list *l = fs->files.next; l != &fs->files; l = l->next) {
         struct mem_file *f = LIST_ITEM(l, struct mem_file, link);
@@ -560,19 +562,19 @@ static struct mem_file *file_find(struct db_vfs_mem *fs, const char *name)
     return NULL;
 }
 
-static void file_forget(struct mem_file *f)
+static void mem_file_forget(struct mem_file *f)
 {
     list_remove(&f->link);
-    file_unref(f);
+    mem_file_unref(f);
 }
 
 static int mem_close(sqlite3_file *file)
 {
-    struct mem_handle *h = handle_of(file);
+    struct mem_handle *h = mem_handle_of(file);
 
     mem_unlock(file, SQLITE_LOCK_NONE);
     pthread_mutex_lock(&h->fs->mutex);
-    file_unref(h->file);
+    mem_file_unref(h->file);
     pthread_mutex_unlock(&h->fs->mutex);
     return SQLITE_OK;
 }
@@ -600,22 +602,22 @@ static const sqlite3_io_methods mem_methods = {
 static int vfs_open(sqlite3_vfs *v, const char *name, sqlite3_file *file, int flags,
                     int *out_flags)
 {
-    struct db_vfs_mem *fs = fs_of(v);
-    struct mem_handle *h = handle_of(file);
+    struct db_vfs_mem *fs = mem_fs_of(v);
+    struct mem_handle *h = mem_handle_of(file);
     int rc = SQLITE_OK;
 
     memset(h, 0, sizeof *h);
     pthread_mutex_lock(&fs->mutex);
-    struct mem_file *f = name ? file_find(fs, name) : NULL;
+    struct mem_file *f = name ? mem_file_find(fs, name) : NULL;
     if (f && (flags & SQLITE_OPEN_EXCLUSIVE) && (flags & SQLITE_OPEN_CREATE)) {
         rc = SQLITE_CANTOPEN;
     } else if (!f && name && !(flags & SQLITE_OPEN_CREATE)) {
         rc = SQLITE_CANTOPEN;
     } else if (!f) {
-        f = file_new(fs, name);
+        f = mem_file_new(fs, name);
         if (f) f->wal = (flags & SQLITE_OPEN_WAL) != 0;
         if (!f) {
-            rc = db_weight_lacks(SQLITE_NOMEM);
+            rc = weight_lacks(SQLITE_NOMEM);
         } else if (name && !(flags & SQLITE_OPEN_DELETEONCLOSE)) {
             list_push_back(&fs->files, &f->link);
             f->refs++;
@@ -634,21 +636,21 @@ static int vfs_open(sqlite3_vfs *v, const char *name, sqlite3_file *file, int fl
 
 static int vfs_delete(sqlite3_vfs *v, const char *name, int sync_dir)
 {
-    struct db_vfs_mem *fs = fs_of(v);
+    struct db_vfs_mem *fs = mem_fs_of(v);
     (void)sync_dir;
     pthread_mutex_lock(&fs->mutex);
-    struct mem_file *f = file_find(fs, name);
-    if (f) file_forget(f);
+    struct mem_file *f = mem_file_find(fs, name);
+    if (f) mem_file_forget(f);
     pthread_mutex_unlock(&fs->mutex);
     return f ? SQLITE_OK : SQLITE_IOERR_DELETE_NOENT;
 }
 
 static int vfs_access(sqlite3_vfs *v, const char *name, int flags, int *out)
 {
-    struct db_vfs_mem *fs = fs_of(v);
+    struct db_vfs_mem *fs = mem_fs_of(v);
     (void)flags;
     pthread_mutex_lock(&fs->mutex);
-    *out = file_find(fs, name) != NULL;
+    *out = mem_file_find(fs, name) != NULL;
     pthread_mutex_unlock(&fs->mutex);
     return SQLITE_OK;
 }
@@ -699,7 +701,7 @@ static int vfs_last_error(sqlite3_vfs *v, int n, char *out)
     return 0;
 }
 
-enum err db_vfs_mem_new(struct db_vfs_mem **out, const char *scratch_dir, struct why *why)
+enum err vfs_mem_new(struct db_vfs_mem **out, const char *scratch_dir, struct why *why)
 {
     struct db_vfs_mem *m = calloc(1, sizeof *m);
     const sqlite3_vfs *unix_vfs = sqlite3_vfs_find(NULL); /* extensions are real files */
@@ -742,51 +744,51 @@ enum err db_vfs_mem_new(struct db_vfs_mem **out, const char *scratch_dir, struct
     return ERR_OK;
 }
 
-void db_vfs_mem_free(struct db_vfs_mem *m)
+void vfs_mem_free(struct db_vfs_mem *m)
 {
     if (!m) return;
     sqlite3_vfs_unregister(&m->vfs);
     while (!list_empty(&m->files))
-        file_forget(LIST_ITEM(m->files.next, struct mem_file, link));
+        mem_file_forget(LIST_ITEM(m->files.next, struct mem_file, link));
     pthread_mutex_destroy(&m->mutex);
     free(m);
 }
 
-sqlite3_vfs *db_vfs_mem_vfs(struct db_vfs_mem *m)
+sqlite3_vfs *vfs_mem_vfs(struct db_vfs_mem *m)
 {
     return &m->vfs;
 }
 
-uint64_t db_vfs_mem_size(struct db_vfs_mem *m, const char *name)
+uint64_t vfs_mem_size(struct db_vfs_mem *m, const char *name)
 {
     pthread_mutex_lock(&m->mutex);
-    struct mem_file *f = file_find(m, name);
+    struct mem_file *f = mem_file_find(m, name);
     uint64_t size = f ? atomic_load_explicit(&f->size, memory_order_acquire) : 0;
     pthread_mutex_unlock(&m->mutex);
     return size;
 }
 
-static enum err no_memory(struct why *why)
+static enum err mem_no_memory(struct why *why)
 {
     return why_set(why, ERR_NOMEM, "in-memory database: out of memory");
 }
 
 /* n pages from number at + 1 on, for which memory has no room. */
-static enum err fill_overflow(struct mem_file *f, const struct db_pages *from,
-                              uint64_t at, uint32_t n, struct why *why)
+static enum err mem_fill_overflow(struct mem_file *f, const struct db_pages *from,
+                                  uint64_t at, uint32_t n, struct why *why)
 {
     size_t len = (size_t)n * DB_PAGE;
     uint8_t *piece = malloc(len);
-    enum err e =
-        piece ? from->read(from->arg, (uint32_t)at + 1, n, piece, why) : no_memory(why);
+    enum err e = piece ? from->read(from->arg, (uint32_t)at + 1, n, piece, why)
+                       : mem_no_memory(why);
 
-    if (!e && !overflow_write(f, at * DB_PAGE, piece, len)) e = no_memory(why);
+    if (!e && !mem_overflow_write(f, at * DB_PAGE, piece, len)) e = mem_no_memory(why);
     free(piece);
     return e;
 }
 
 /* It has no name yet, so nothing else looks at it. */
-static enum err fill(struct mem_file *f, const struct db_pages *from, struct why *why)
+static enum err mem_fill(struct mem_file *f, const struct db_pages *from, struct why *why)
 {
     enum { CHUNK_PAGES = CHUNK_BYTES / DB_PAGE };
     enum err e = ERR_OK;
@@ -794,10 +796,10 @@ static enum err fill(struct mem_file *f, const struct db_pages *from, struct why
     for (uint64_t at = 0; at < from->n && !e; at += CHUNK_PAGES) {
         uint64_t left = from->n - at;
         uint32_t n = left < CHUNK_PAGES ? (uint32_t)left : CHUNK_PAGES;
-        uint8_t *chunk = chunk_make(f, at / CHUNK_PAGES, true);
+        uint8_t *chunk = mem_chunk_make(f, at / CHUNK_PAGES, true);
 
         e = chunk ? from->read(from->arg, (uint32_t)at + 1, n, chunk, why)
-                  : fill_overflow(f, from, at, n, why);
+                  : mem_fill_overflow(f, from, at, n, why);
         if (!e && chunk && n < CHUNK_PAGES)
             memset(chunk + (size_t)n * DB_PAGE, 0, CHUNK_BYTES - (size_t)n * DB_PAGE);
     }
@@ -805,20 +807,20 @@ static enum err fill(struct mem_file *f, const struct db_pages *from, struct why
     return e;
 }
 
-enum err db_vfs_mem_fill(struct db_vfs_mem *m, const char *name,
-                         const struct db_pages *from, struct why *why)
+enum err vfs_mem_fill(struct db_vfs_mem *m, const char *name, const struct db_pages *from,
+                      struct why *why)
 {
-    struct mem_file *f = file_new(m, name), *old;
+    struct mem_file *f = mem_file_new(m, name), *old;
 
-    if (!f) return no_memory(why);
+    if (!f) return mem_no_memory(why);
     f->refs = 1;
-    enum err e = fill(f, from, why);
+    enum err e = mem_fill(f, from, why);
     pthread_mutex_lock(&m->mutex);
     if (e) {
-        file_unref(f);
+        mem_file_unref(f);
     } else {
-        old = file_find(m, name);
-        if (old) file_forget(old);
+        old = mem_file_find(m, name);
+        if (old) mem_file_forget(old);
         list_push_back(&m->files, &f->link);
     }
     pthread_mutex_unlock(&m->mutex);

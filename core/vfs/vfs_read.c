@@ -48,21 +48,21 @@ struct watched {                /* behind the file's struct */
     bool wal;
 };
 
-static int watched_read(sqlite3_file *f, void *out, int n, sqlite3_int64 at)
+static int vfs_read_watched_read(sqlite3_file *f, void *out, int n, sqlite3_int64 at)
 {
     const struct watched *w = (const void *)f->pMethods;
-    struct db_allowance *a = db_allowance_here();
+    struct db_allowance *a = allowance_here();
     int rc;
 
-    if (a && (db_allowance_over(a) || db_allowance_lost(a))) return SQLITE_INTERRUPT;
+    if (a && (allowance_over(a) || allowance_lost(a))) return SQLITE_INTERRUPT;
     rc = w->base->xRead(f, out, n, at);
-    if (w->sums) rc = db_sums_read(w->sums, w->wal, out, (size_t)n, (uint64_t)at, rc);
+    if (w->sums) rc = sums_read(w->sums, w->wal, out, (size_t)n, (uint64_t)at, rc);
     /* Others may have written there meanwhile. */
-    return a && db_allowance_lost(a) ? SQLITE_INTERRUPT : rc;
+    return a && allowance_lost(a) ? SQLITE_INTERRUPT : rc;
 }
 
 /* A read has one shared lock at a time.  Whoever exchanges hold has it. */
-static int watched_lock(sqlite3_file *f, int slot, int n, int how)
+static int vfs_read_watched_lock(sqlite3_file *f, int slot, int n, int how)
 {
     const struct watched *w = (const void *)f->pMethods;
     struct db_allowance *a = w->reader;
@@ -83,7 +83,7 @@ static int watched_lock(sqlite3_file *f, int slot, int n, int how)
     return rc;
 }
 
-void db_reads_lose(struct db_reads *r, uint64_t before_ns)
+void vfs_read_lose(struct db_reads *r, uint64_t before_ns)
 {
     pthread_mutex_lock(&r->lock);
     for (struct list *l = r->readers.next; l != &r->readers; l = l->next) {
@@ -99,29 +99,29 @@ void db_reads_lose(struct db_reads *r, uint64_t before_ns)
     pthread_mutex_unlock(&r->lock);
 }
 
-static int watched_close(sqlite3_file *f)
+static int vfs_read_watched_close(sqlite3_file *f)
 {
     const struct watched *w = (const void *)f->pMethods;
 
-    db_sums_unref(w->sums);
+    sums_unref(w->sums);
     return w->base->xClose(f);
 }
 
-static void watch(sqlite3_file *f, void *behind, struct db_sums_home *sums, int flags)
+static void vfs_read_watch(sqlite3_file *f, void *behind, struct db_sums_home *sums,
+                           int flags)
 {
     struct watched *w = behind;
 
     w->base = f->pMethods;
     w->sums = NULL;
     w->wal = (flags & SQLITE_OPEN_WAL) != 0;
-    if (sums && flags & (SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_WAL))
-        w->sums = db_sums_ref(sums);
+    if (sums && flags & (SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_WAL)) w->sums = sums_ref(sums);
     w->methods = *f->pMethods;
-    w->methods.xRead = watched_read;
-    w->methods.xClose = watched_close;
-    w->reader = db_allowance_here();
+    w->methods.xRead = vfs_read_watched_read;
+    w->methods.xClose = vfs_read_watched_close;
+    w->reader = allowance_here();
     if (w->reader && w->base->iVersion > 1 && w->base->xShmLock)
-        w->methods.xShmLock = watched_lock;
+        w->methods.xShmLock = vfs_read_watched_lock;
     f->pMethods = &w->methods;
 }
 
@@ -133,81 +133,82 @@ struct temp_file {
     sqlite3_int64 size;
 };
 
-static struct temp_file *temp_of(sqlite3_file *f)
+static struct temp_file *vfs_read_temp_of(sqlite3_file *f)
 {
     return (struct temp_file *)(void *)f;
 }
 
-static void temp_resized(struct temp_file *t, sqlite3_int64 size)
+static void vfs_read_temp_resized(struct temp_file *t, sqlite3_int64 size)
 {
-    struct db_allowance *a = db_allowance_here();
+    struct db_allowance *a = allowance_here();
 
-    if (a && size < t->size) db_allowance_give_disk(a, (uint64_t)(t->size - size));
+    if (a && size < t->size) allowance_give_disk(a, (uint64_t)(t->size - size));
     t->size = size;
 }
 
-static int temp_close(sqlite3_file *f)
+static int vfs_read_temp_close(sqlite3_file *f)
 {
-    temp_resized(temp_of(f), 0);
-    return temp_of(f)->real->pMethods->xClose(temp_of(f)->real);
+    vfs_read_temp_resized(vfs_read_temp_of(f), 0);
+    return vfs_read_temp_of(f)->real->pMethods->xClose(vfs_read_temp_of(f)->real);
 }
 
-static int temp_read(sqlite3_file *f, void *out, int n, sqlite3_int64 at)
+static int vfs_read_temp_read(sqlite3_file *f, void *out, int n, sqlite3_int64 at)
 {
-    struct db_allowance *a = db_allowance_here();
+    struct db_allowance *a = allowance_here();
 
-    if (a && db_allowance_over(a)) return SQLITE_INTERRUPT;
-    return temp_of(f)->real->pMethods->xRead(temp_of(f)->real, out, n, at);
+    if (a && allowance_over(a)) return SQLITE_INTERRUPT;
+    return vfs_read_temp_of(f)->real->pMethods->xRead(vfs_read_temp_of(f)->real, out, n,
+                                                      at);
 }
 
-static int temp_write(sqlite3_file *f, const void *data, int n, sqlite3_int64 at)
+static int vfs_read_temp_write(sqlite3_file *f, const void *data, int n, sqlite3_int64 at)
 {
-    struct db_allowance *a = db_allowance_here();
-    struct temp_file *t = temp_of(f);
+    struct db_allowance *a = allowance_here();
+    struct temp_file *t = vfs_read_temp_of(f);
     sqlite3_int64 end = at + n;
 
-    if (a && db_allowance_over(a)) return SQLITE_INTERRUPT;
+    if (a && allowance_over(a)) return SQLITE_INTERRUPT;
     if (end > t->size) {
-        if (a && !db_allowance_take_disk(a, (uint64_t)(end - t->size)))
-            return SQLITE_FULL;
+        if (a && !allowance_take_disk(a, (uint64_t)(end - t->size))) return SQLITE_FULL;
         t->size = end;
     }
     return t->real->pMethods->xWrite(t->real, data, n, at);
 }
 
-static int temp_truncate(sqlite3_file *f, sqlite3_int64 size)
+static int vfs_read_temp_truncate(sqlite3_file *f, sqlite3_int64 size)
 {
-    temp_resized(temp_of(f), size);
-    return temp_of(f)->real->pMethods->xTruncate(temp_of(f)->real, size);
+    vfs_read_temp_resized(vfs_read_temp_of(f), size);
+    return vfs_read_temp_of(f)->real->pMethods->xTruncate(vfs_read_temp_of(f)->real,
+                                                          size);
 }
 
-static int temp_sync(sqlite3_file *f, int flags)
+static int vfs_read_temp_sync(sqlite3_file *f, int flags)
 {
     (void)f;
     (void)flags;
     return SQLITE_OK;
 }
 
-static int temp_size(sqlite3_file *f, sqlite3_int64 *out)
+static int vfs_read_temp_size(sqlite3_file *f, sqlite3_int64 *out)
 {
-    return temp_of(f)->real->pMethods->xFileSize(temp_of(f)->real, out);
+    return vfs_read_temp_of(f)->real->pMethods->xFileSize(vfs_read_temp_of(f)->real, out);
 }
 
-static int temp_lock(sqlite3_file *f, int level)
+static int vfs_read_temp_lock(sqlite3_file *f, int level)
 {
     (void)f;
     (void)level;
     return SQLITE_OK;
 }
 
-static int temp_is_reserved(sqlite3_file *f, int *out)
+static int vfs_read_temp_is_reserved(sqlite3_file *f, int *out)
 {
     (void)f;
     *out = 0;
     return SQLITE_OK;
 }
 
-static int temp_control(sqlite3_file *f, int op, void *arg)
+static int vfs_read_temp_control(sqlite3_file *f, int op, void *arg)
 {
     (void)f;
     (void)op;
@@ -215,35 +216,37 @@ static int temp_control(sqlite3_file *f, int op, void *arg)
     return SQLITE_NOTFOUND; /* such as hints how large it will be */
 }
 
-static int temp_sector_size(sqlite3_file *f)
+static int vfs_read_temp_sector_size(sqlite3_file *f)
 {
-    return temp_of(f)->real->pMethods->xSectorSize(temp_of(f)->real);
+    return vfs_read_temp_of(f)->real->pMethods->xSectorSize(vfs_read_temp_of(f)->real);
 }
 
-static int temp_traits(sqlite3_file *f)
+static int vfs_read_temp_traits(sqlite3_file *f)
 {
-    return temp_of(f)->real->pMethods->xDeviceCharacteristics(temp_of(f)->real);
+    return vfs_read_temp_of(f)->real->pMethods->xDeviceCharacteristics(
+        vfs_read_temp_of(f)->real);
 }
 
 static const sqlite3_io_methods temp_methods = {
     .iVersion = 1,
-    .xClose = temp_close,
-    .xRead = temp_read,
-    .xWrite = temp_write,
-    .xTruncate = temp_truncate,
-    .xSync = temp_sync,
-    .xFileSize = temp_size,
-    .xLock = temp_lock,
-    .xUnlock = temp_lock,
-    .xCheckReservedLock = temp_is_reserved,
-    .xFileControl = temp_control,
-    .xSectorSize = temp_sector_size,
-    .xDeviceCharacteristics = temp_traits,
+    .xClose = vfs_read_temp_close,
+    .xRead = vfs_read_temp_read,
+    .xWrite = vfs_read_temp_write,
+    .xTruncate = vfs_read_temp_truncate,
+    .xSync = vfs_read_temp_sync,
+    .xFileSize = vfs_read_temp_size,
+    .xLock = vfs_read_temp_lock,
+    .xUnlock = vfs_read_temp_lock,
+    .xCheckReservedLock = vfs_read_temp_is_reserved,
+    .xFileControl = vfs_read_temp_control,
+    .xSectorSize = vfs_read_temp_sector_size,
+    .xDeviceCharacteristics = vfs_read_temp_traits,
 };
 
-static int temp_open(struct read_vfs *v, sqlite3_file *file, int flags, int *out_flags)
+static int vfs_read_temp_open(struct read_vfs *v, sqlite3_file *file, int flags,
+                              int *out_flags)
 {
-    struct temp_file *t = temp_of(file);
+    struct temp_file *t = vfs_read_temp_of(file);
     char *name = (char *)file + sizeof *t + v->disk->szOsFile;
     int n = snprintf(name, TEMP_NAME_MAX - 1, "%s/sqlite-%p-%u", v->scratch_dir,
                      (void *)v, atomic_fetch_add(&v->n_temp, 1)),
@@ -270,25 +273,27 @@ static int read_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int
     struct read_vfs *v = (struct read_vfs *)(void *)vfs;
     int rc;
 
-    if (!name) return temp_open(v, file, flags, out_flags);
+    if (!name) return vfs_read_temp_open(v, file, flags, out_flags);
     if (flags & SQLITE_OPEN_MAIN_JOURNAL) /* of a file that is mended, and of use to
                                            * nobody if that is broken off */
-        return temp_open(v, file,
-                         (flags & ~SQLITE_OPEN_MAIN_JOURNAL) | SQLITE_OPEN_TEMP_JOURNAL |
-                             SQLITE_OPEN_DELETEONCLOSE,
-                         out_flags);
+        return vfs_read_temp_open(v, file,
+                                  (flags & ~SQLITE_OPEN_MAIN_JOURNAL) |
+                                      SQLITE_OPEN_TEMP_JOURNAL |
+                                      SQLITE_OPEN_DELETEONCLOSE,
+                                  out_flags);
     rc = v->base->xOpen(v->base, name, file, flags, out_flags);
-    if (rc == SQLITE_OK) watch(file, (char *)file + v->base->szOsFile, v->sums, flags);
+    if (rc == SQLITE_OK)
+        vfs_read_watch(file, (char *)file + v->base->szOsFile, v->sums, flags);
     return rc;
 }
 
-static int larger(int a, int b)
+static int vfs_read_larger(int a, int b)
 {
     return a > b ? a : b;
 }
 
-enum err db_vfs_read_new(sqlite3_vfs **out, sqlite3_vfs *base, struct db_sums_home *sums,
-                         const char *scratch_dir, struct why *why)
+enum err vfs_read_new(sqlite3_vfs **out, sqlite3_vfs *base, struct db_sums_home *sums,
+                      const char *scratch_dir, struct why *why)
 {
     struct read_vfs *v = calloc(1, sizeof *v);
 
@@ -306,9 +311,9 @@ enum err db_vfs_read_new(sqlite3_vfs **out, sqlite3_vfs *base, struct db_sums_ho
     snprintf(v->name, sizeof v->name, "rq-read-%p", (void *)v);
     v->vfs.zName = v->name;
     v->vfs.xOpen = read_open;
-    v->vfs.szOsFile =
-        larger(base->szOsFile + (int)sizeof(struct watched),
-               (int)sizeof(struct temp_file) + v->disk->szOsFile + TEMP_NAME_MAX);
+    v->vfs.szOsFile = vfs_read_larger(base->szOsFile + (int)sizeof(struct watched),
+                                      (int)sizeof(struct temp_file) + v->disk->szOsFile +
+                                          TEMP_NAME_MAX);
     if (sqlite3_vfs_register(&v->vfs, 0) != SQLITE_OK) {
         free(v->scratch_dir);
         free(v);
@@ -318,7 +323,7 @@ enum err db_vfs_read_new(sqlite3_vfs **out, sqlite3_vfs *base, struct db_sums_ho
     return ERR_OK;
 }
 
-void db_vfs_read_free(sqlite3_vfs *vfs)
+void vfs_read_free(sqlite3_vfs *vfs)
 {
     struct read_vfs *v = (struct read_vfs *)(void *)vfs;
 

@@ -39,12 +39,12 @@ enum {
     BLOCK = 4096
 };
 
-static enum err damaged(struct why *why)
+static enum err wal_index_damaged(struct why *why)
 {
     return why_set(why, ERR_IO, "the database's wal-index cannot be read");
 }
 
-static sqlite3_file *file_of(sqlite3 *sqlite, int which)
+static sqlite3_file *wal_index_file_of(sqlite3 *sqlite, int which)
 {
     sqlite3_file *f = NULL;
 
@@ -52,7 +52,7 @@ static sqlite3_file *file_of(sqlite3 *sqlite, int which)
     return f && f->pMethods ? f : NULL;
 }
 
-static volatile uint32_t *region(sqlite3_file *file, uint32_t n)
+static volatile uint32_t *wal_index_region(sqlite3_file *file, uint32_t n)
 {
     volatile void *p = NULL;
 
@@ -62,18 +62,19 @@ static volatile uint32_t *region(sqlite3_file *file, uint32_t n)
     return p;
 }
 
-enum err db_wal_look(sqlite3 *sqlite, struct db_wal *out, struct why *why)
+enum err wal_index_look(sqlite3 *sqlite, struct db_wal *out, struct why *why)
 {
     const volatile uint32_t *head;
     uint32_t h[HEADER_WORDS];
     sqlite3_int64 size;
 
     memset(out, 0, sizeof *out);
-    out->main = file_of(sqlite, SQLITE_FCNTL_FILE_POINTER);
-    out->file = file_of(sqlite, SQLITE_FCNTL_JOURNAL_POINTER);
-    if (!out->main || !out->file || !(head = region(out->main, 0))) return damaged(why);
+    out->main = wal_index_file_of(sqlite, SQLITE_FCNTL_FILE_POINTER);
+    out->file = wal_index_file_of(sqlite, SQLITE_FCNTL_JOURNAL_POINTER);
+    if (!out->main || !out->file || !(head = wal_index_region(out->main, 0)))
+        return wal_index_damaged(why);
     for (size_t i = 0; i < HEADER_WORDS; i++) h[i] = head[i];
-    if (h[AT_VERSION] != WAL_VERSION) return damaged(why);
+    if (h[AT_VERSION] != WAL_VERSION) return wal_index_damaged(why);
     out->change = h[AT_CHANGE];
     out->frames = h[AT_FRAMES];
     out->copied = head[AT_COPIED];
@@ -81,14 +82,14 @@ enum err db_wal_look(sqlite3 *sqlite, struct db_wal *out, struct why *why)
     memcpy(out->salt, h + AT_SALT, sizeof out->salt);
     if (out->pages == 0) {
         if (out->main->pMethods->xFileSize(out->main, &size) != SQLITE_OK)
-            return damaged(why);
+            return wal_index_damaged(why);
         out->pages = (uint32_t)((uint64_t)size / DB_PAGE);
     }
     return ERR_OK;
 }
 
-enum err db_wal_each(const struct db_wal *w, uint32_t after, db_wal_frame *each,
-                     void *arg, struct why *why)
+enum err wal_index_each(const struct db_wal *w, uint32_t after, db_wal_frame *each,
+                        void *arg, struct why *why)
 {
     uint32_t frame = after + 1;
 
@@ -97,13 +98,13 @@ enum err db_wal_each(const struct db_wal *w, uint32_t after, db_wal_frame *each,
         uint32_t block = first ? 0 : 1 + (frame - FIRST_BLOCK - 1) / BLOCK,
                  at = first ? frame - 1 : (frame - FIRST_BLOCK - 1) % BLOCK,
                  n = first ? FIRST_BLOCK : BLOCK;
-        const volatile uint32_t *numbers = region(w->main, block);
+        const volatile uint32_t *numbers = wal_index_region(w->main, block);
 
-        if (!numbers) return damaged(why);
+        if (!numbers) return wal_index_damaged(why);
         if (first) numbers += AT_NUMBERS;
         for (; at < n && frame <= w->frames; at++, frame++)
             if (numbers[at] == 0)
-                return damaged(why);
+                return wal_index_damaged(why);
             else
                 each(arg, numbers[at], frame);
     }
@@ -112,32 +113,32 @@ enum err db_wal_each(const struct db_wal *w, uint32_t after, db_wal_frame *each,
 
 /* --- all of it, for us alone -------------------------------------------------------- */
 
-bool db_wal_lock(sqlite3 *sqlite, struct db_wal *out)
+bool wal_index_lock(sqlite3 *sqlite, struct db_wal *out)
 {
     const int how = SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE;
 
-    if (db_wal_look(sqlite, out, NULL) != ERR_OK) return false;
+    if (wal_index_look(sqlite, out, NULL) != ERR_OK) return false;
     if (out->main->pMethods->xShmLock(out->main, 0, SQLITE_SHM_NLOCK, how) != SQLITE_OK)
         return false;
     /* Another program may have written before the locks were ours. */
-    if (db_wal_look(sqlite, out, NULL) == ERR_OK && out->frames == 0) return true;
-    db_wal_unlock(out);
+    if (wal_index_look(sqlite, out, NULL) == ERR_OK && out->frames == 0) return true;
+    wal_index_unlock(out);
     return false;
 }
 
-void db_wal_unlock(const struct db_wal *w)
+void wal_index_unlock(const struct db_wal *w)
 {
     (void)w->main->pMethods->xShmLock(w->main, 0, SQLITE_SHM_NLOCK,
                                       SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
 }
 
 /* As SQLite writes it: the second copy first, for readers look at the first one first. */
-void db_wal_renew(const struct db_wal *w, uint32_t pages)
+void wal_index_renew(const struct db_wal *w, uint32_t pages)
 {
-    volatile uint32_t *head = region(w->main, 0);
+    volatile uint32_t *head = wal_index_region(w->main, 0);
     uint32_t h[HEADER_WORDS], s1 = 0, s2 = 0;
 
-    CHECK(head); /* it is mapped since db_wal_look() */
+    CHECK(head); /* it is mapped since wal_index_look() */
     for (size_t i = 0; i < HEADER_WORDS; i++) h[i] = head[i];
     h[AT_CHANGE]++;
     h[AT_FRAMES] = 0;
@@ -157,19 +158,19 @@ void db_wal_renew(const struct db_wal *w, uint32_t pages)
 
 /* --- an image ----------------------------------------------------------------------- */
 
-static int by_number(const void *a, const void *b)
+static int wal_index_by_number(const void *a, const void *b)
 {
     uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
     return (x > y) - (x < y);
 }
 
-static void add_frame(void *arg, uint32_t page, uint32_t frame)
+static void wal_index_add_frame(void *arg, uint32_t page, uint32_t frame)
 {
     struct db_image *im = arg;
     im->frames[im->n++] = (uint64_t)page << 32 | frame;
 }
 
-enum err db_image_of(struct db_image *im, const struct db_wal *w, struct why *why)
+enum err wal_index_image_of(struct db_image *im, const struct db_wal *w, struct why *why)
 {
     /* A reader that begins while all of the WAL is in the main file reads nothing of the
      * WAL, and does not keep it from starting over. */
@@ -181,12 +182,12 @@ enum err db_image_of(struct db_image *im, const struct db_wal *w, struct why *wh
     if (frames == 0) return ERR_OK;
     im->frames = malloc(frames * sizeof *im->frames);
     if (!im->frames) return why_set(why, ERR_NOMEM, "snapshot: out of memory");
-    e = db_wal_each(w, 0, add_frame, im, why);
+    e = wal_index_each(w, 0, wal_index_add_frame, im, why);
     if (e) {
-        db_image_fini(im);
+        wal_index_image_fini(im);
         return e;
     }
-    qsort(im->frames, im->n, sizeof *im->frames, by_number);
+    qsort(im->frames, im->n, sizeof *im->frames, wal_index_by_number);
     for (size_t i = 0; i < im->n; i++) /* the newest of each page */
         if (i + 1 == im->n || im->frames[i] >> 32 != im->frames[i + 1] >> 32)
             im->frames[n++] = im->frames[i];
@@ -194,14 +195,14 @@ enum err db_image_of(struct db_image *im, const struct db_wal *w, struct why *wh
     return ERR_OK;
 }
 
-void db_image_fini(struct db_image *im)
+void wal_index_image_fini(struct db_image *im)
 {
     free(im->frames);
     *im = (struct db_image){0};
 }
 
-static enum err read_at(sqlite3_file *f, void *out, size_t len, uint64_t at, bool whole,
-                        struct why *why)
+static enum err wal_index_read_at(sqlite3_file *f, void *out, size_t len, uint64_t at,
+                                  bool whole, struct why *why)
 {
     int rc = f->pMethods->xRead(f, out, (int)len, (sqlite3_int64)at);
 
@@ -214,8 +215,8 @@ static enum err read_at(sqlite3_file *f, void *out, size_t len, uint64_t at, boo
                                            : sqlite3_errstr(rc));
 }
 
-enum err db_image_read(struct db_image *im, uint32_t first, uint32_t n, uint8_t *out,
-                       struct why *why)
+enum err wal_index_image_read(struct db_image *im, uint32_t first, uint32_t n,
+                              uint8_t *out, struct why *why)
 {
     uint64_t end = (uint64_t)first + n, page = first;
     enum err e = ERR_OK;
@@ -229,14 +230,14 @@ enum err db_image_read(struct db_image *im, uint32_t first, uint32_t n, uint8_t 
         if (page == next) {
             uint64_t frame = (uint32_t)im->frames[im->at++];
 
-            e = read_at(im->wal, to, DB_PAGE, db_wal_bytes_of(frame) - DB_PAGE, true,
-                        why);
+            e = wal_index_read_at(im->wal, to, DB_PAGE,
+                                  wal_index_bytes_of(frame) - DB_PAGE, true, why);
             page++;
         } else {
             uint64_t to_page = next < end ? next : end;
 
-            e = read_at(im->main, to, (to_page - page) * DB_PAGE, (page - 1) * DB_PAGE,
-                        false, why);
+            e = wal_index_read_at(im->main, to, (to_page - page) * DB_PAGE,
+                                  (page - 1) * DB_PAGE, false, why);
             page = to_page;
         }
     }

@@ -21,22 +21,22 @@ struct db_wal {                /* as it is between two transactions */
     uint32_t pages;   /* of the database */
     uint32_t salt[2]; /* others whenever the WAL starts over */
 };
-MUST_USE enum err db_wal_look(sqlite3 *sqlite, struct db_wal *out, struct why *why);
+MUST_USE enum err wal_index_look(sqlite3 *sqlite, struct db_wal *out, struct why *why);
 
 /* Call each with the frames after that one and the page each holds.  No checkpoint and no
- * transaction since db_wal_look(). */
+ * transaction since wal_index_look(). */
 typedef void db_wal_frame(void *arg, uint32_t page, uint32_t frame);
-MUST_USE enum err db_wal_each(const struct db_wal *w, uint32_t after, db_wal_frame *each,
-                              void *arg, struct why *why);
+MUST_USE enum err wal_index_each(const struct db_wal *w, uint32_t after,
+                                 db_wal_frame *each, void *arg, struct why *why);
 
 /* Keep everybody from reading and writing.  False, with nothing locked, if somebody does,
  * or if there is something in the WAL. */
-bool db_wal_lock(sqlite3 *sqlite, struct db_wal *out);
-void db_wal_unlock(const struct db_wal *w);
+bool wal_index_lock(sqlite3 *sqlite, struct db_wal *out);
+void wal_index_unlock(const struct db_wal *w);
 /* Under those locks: there are so many pages now, all of them new to everybody. */
-void db_wal_renew(const struct db_wal *w, uint32_t pages);
+void wal_index_renew(const struct db_wal *w, uint32_t pages);
 
-static inline uint64_t db_wal_bytes_of(uint64_t frames)
+static inline uint64_t wal_index_bytes_of(uint64_t frames)
 {
     return frames ? 32 + frames * (24 + DB_PAGE) : 0;
 }
@@ -49,12 +49,12 @@ struct db_image {
     uint64_t *frames; /* owned; page << 32 | its frame, ascending */
     size_t n, at;     /* the next to be read, probably */
 };
-/* Right after db_wal_look().  Ended by db_image_fini(). */
-MUST_USE enum err db_image_of(struct db_image *im, const struct db_wal *w,
-                              struct why *why);
-void db_image_fini(struct db_image *im);
+/* Right after wal_index_look().  Ended by wal_index_image_fini(). */
+MUST_USE enum err wal_index_image_of(struct db_image *im, const struct db_wal *w,
+                                     struct why *why);
+void wal_index_image_fini(struct db_image *im);
 /* n pages from first on; fast if in ascending order. */
-MUST_USE enum err db_image_read(struct db_image *im, uint32_t first, uint32_t n,
-                                uint8_t *out, struct why *why);
+MUST_USE enum err wal_index_image_read(struct db_image *im, uint32_t first, uint32_t n,
+                                       uint8_t *out, struct why *why);
 
 #endif

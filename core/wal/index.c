@@ -6,7 +6,7 @@
 
 enum { MARK_EVERY = 64 * 1024 };
 
-void log_index_init(struct log_index *l, uint64_t first, uint64_t before_term)
+void index_init(struct log_index *l, uint64_t first, uint64_t before_term)
 {
     memset(l, 0, sizeof *l);
     l->first = first;
@@ -15,7 +15,7 @@ void log_index_init(struct log_index *l, uint64_t first, uint64_t before_term)
     l->mark_next = true;
 }
 
-void log_index_fini(struct log_index *l)
+void index_fini(struct log_index *l)
 {
     free(l->marks);
     free(l->runs);
@@ -25,7 +25,7 @@ void log_index_fini(struct log_index *l)
 }
 
 /* Room for one more element after n; false when out of memory. */
-static bool grow(void **items, size_t n, size_t *cap, size_t size)
+static bool index_grow(void **items, size_t n, size_t *cap, size_t size)
 {
     size_t want = *cap == 0 ? 8 : *cap * 2;
     void *bigger;
@@ -38,7 +38,7 @@ static bool grow(void **items, size_t n, size_t *cap, size_t size)
     return true;
 }
 
-static bool wants_mark(const struct log_index *l, uint64_t seq, uint64_t offset)
+static bool index_wants_mark(const struct log_index *l, uint64_t seq, uint64_t offset)
 {
     const struct log_mark *m;
 
@@ -47,19 +47,21 @@ static bool wants_mark(const struct log_index *l, uint64_t seq, uint64_t offset)
     return m->seq != seq || offset - m->offset >= MARK_EVERY;
 }
 
-enum err log_index_add(struct log_index *l, uint64_t term, uint64_t seq, uint64_t offset)
+enum err index_add(struct log_index *l, uint64_t term, uint64_t seq, uint64_t offset)
 {
     uint64_t index = l->last + 1;
 
     if (l->n_runs == 0 || l->runs[l->n_runs - 1].term != term) {
         void *runs = l->runs;
-        if (!grow(&runs, l->n_runs, &l->cap_runs, sizeof *l->runs)) return ERR_NOMEM;
+        if (!index_grow(&runs, l->n_runs, &l->cap_runs, sizeof *l->runs))
+            return ERR_NOMEM;
         l->runs = runs;
         l->runs[l->n_runs++] = (struct log_run){index, term};
     }
-    if (wants_mark(l, seq, offset)) {
+    if (index_wants_mark(l, seq, offset)) {
         void *marks = l->marks;
-        if (!grow(&marks, l->n_marks, &l->cap_marks, sizeof *l->marks)) return ERR_NOMEM;
+        if (!index_grow(&marks, l->n_marks, &l->cap_marks, sizeof *l->marks))
+            return ERR_NOMEM;
         l->marks = marks;
         l->marks[l->n_marks++] = (struct log_mark){index, seq, offset};
         l->mark_next = false;
@@ -68,7 +70,7 @@ enum err log_index_add(struct log_index *l, uint64_t term, uint64_t seq, uint64_
     return ERR_OK;
 }
 
-void log_index_truncate(struct log_index *l, uint64_t from, uint64_t before_term)
+void index_truncate(struct log_index *l, uint64_t from, uint64_t before_term)
 {
     if (from > l->last && from >= l->first) return;
     while (l->n_marks > 0 && l->marks[l->n_marks - 1].index >= from) l->n_marks--;
@@ -81,7 +83,7 @@ void log_index_truncate(struct log_index *l, uint64_t from, uint64_t before_term
     }
 }
 
-void log_index_reset(struct log_index *l, uint64_t index, uint64_t term)
+void index_reset(struct log_index *l, uint64_t index, uint64_t term)
 {
     l->n_marks = l->n_runs = 0;
     l->first = index + 1;
@@ -90,7 +92,7 @@ void log_index_reset(struct log_index *l, uint64_t index, uint64_t term)
     l->mark_next = true;
 }
 
-void log_index_drop(struct log_index *l, uint64_t seq)
+void index_drop(struct log_index *l, uint64_t seq)
 {
     size_t marks = 0, runs = 0;
     uint64_t first;
@@ -98,7 +100,7 @@ void log_index_drop(struct log_index *l, uint64_t seq)
     while (marks < l->n_marks && l->marks[marks].seq < seq) marks++;
     if (marks == 0) return;
     first = marks < l->n_marks ? l->marks[marks].index : l->last + 1;
-    l->before_term = log_index_term(l, first - 1);
+    l->before_term = index_term(l, first - 1);
     l->first = first;
     l->n_marks -= marks;
     memmove(l->marks, l->marks + marks, l->n_marks * sizeof *l->marks);
@@ -112,7 +114,7 @@ void log_index_drop(struct log_index *l, uint64_t seq)
     if (first > l->last) l->n_runs = 0;
 }
 
-uint64_t log_index_term(const struct log_index *l, uint64_t index)
+uint64_t index_term(const struct log_index *l, uint64_t index)
 {
     size_t i = l->n_runs;
 
@@ -123,7 +125,7 @@ uint64_t log_index_term(const struct log_index *l, uint64_t index)
     return l->runs[i - 1].term;
 }
 
-size_t log_index_find(const struct log_index *l, uint64_t index)
+size_t index_find(const struct log_index *l, uint64_t index)
 {
     size_t low = 0,
            high = l->n_marks; /* marks[low] is at or before index, marks[high] after */

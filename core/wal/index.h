@@ -36,26 +36,26 @@ struct log_index {
 };
 
 /* Empty, the next entry being first.  Allocates nothing. */
-void log_index_init(struct log_index *l, uint64_t first, uint64_t before_term);
-void log_index_fini(struct log_index *l);
+void index_init(struct log_index *l, uint64_t first, uint64_t before_term);
+void index_fini(struct log_index *l);
 
 /* Entry last + 1 stands at that place.  ERR_NOMEM. */
-MUST_USE enum err log_index_add(struct log_index *l, uint64_t term, uint64_t seq,
-                                uint64_t offset);
+MUST_USE enum err index_add(struct log_index *l, uint64_t term, uint64_t seq,
+                            uint64_t offset);
 
 /* Entries >= from are gone; before_term is that of from - 1. */
-void log_index_truncate(struct log_index *l, uint64_t from, uint64_t before_term);
+void index_truncate(struct log_index *l, uint64_t from, uint64_t before_term);
 
 /* All are gone; the next follows (index, term). */
-void log_index_reset(struct log_index *l, uint64_t index, uint64_t term);
+void index_reset(struct log_index *l, uint64_t index, uint64_t term);
 
 /* Segments before seq are gone. */
-void log_index_drop(struct log_index *l, uint64_t seq);
+void index_drop(struct log_index *l, uint64_t seq);
 
 /* Term of an entry held, or of the one before the first; 0 if unknown. */
-uint64_t log_index_term(const struct log_index *l, uint64_t index);
+uint64_t index_term(const struct log_index *l, uint64_t index);
 
 /* Number of the last mark at or before index, an entry held. */
-size_t log_index_find(const struct log_index *l, uint64_t index);
+size_t index_find(const struct log_index *l, uint64_t index);
 
 #endif

@@ -28,7 +28,7 @@ struct found { /* the next file, and the one after it */
     uint64_t seq, first, next_seq, next_first; /* seq 0: there is none */
 };
 
-static void on_name(const char *name, void *arg)
+static void look_on_name(const char *name, void *arg)
 {
     struct found *f = arg;
     uint64_t first, seq;
@@ -45,8 +45,8 @@ static void on_name(const char *name, void *arg)
     }
 }
 
-static enum err open_segment(struct io *io, const char *dir, uint64_t first, uint64_t seq,
-                             struct io_file **out, struct why *why)
+static enum err look_open_segment(struct io *io, const char *dir, uint64_t first,
+                                  uint64_t seq, struct io_file **out, struct why *why)
 {
     char name[SEGMENT_NAME_MAX], path[PATH_BYTES];
 
@@ -56,13 +56,13 @@ static enum err open_segment(struct io *io, const char *dir, uint64_t first, uin
 }
 
 /* Where the records of the file before that one end; 0 if it does not say so. */
-static uint64_t end_of_former(struct io *io, const char *dir, const struct found *f)
+static uint64_t look_end_of_former(struct io *io, const char *dir, const struct found *f)
 {
     uint8_t head[SEGMENT_HEADER];
     struct segment_header h;
     struct io_file *file = NULL;
     size_t got = 0;
-    enum err e = open_segment(io, dir, f->next_first, f->next_seq, &file, NULL);
+    enum err e = look_open_segment(io, dir, f->next_first, f->next_seq, &file, NULL);
 
     if (!e) e = io->ops->read(file, 0, head, sizeof head, &got, NULL);
     io->ops->close(file);
@@ -70,16 +70,17 @@ static uint64_t end_of_former(struct io *io, const char *dir, const struct found
     return e || f->next_seq != f->seq + 1 ? 0 : h.prev_end;
 }
 
-static bool is_zero(const uint8_t *p, size_t len)
+static bool look_is_zero(const uint8_t *p, size_t len)
 {
     return len > 0 && p[0] == 0 && memcmp(p, p + 1, len - 1) == 0;
 }
 
 /* Up to end; of the newest file to the zeros that are yet to be written to.  out is all
  * zero. */
-static enum err read_some(struct io *io, struct io_file *file, uint8_t *out, uint64_t end,
-                          bool newest, void (*pause)(void *arg, size_t bytes), void *arg,
-                          struct why *why)
+static enum err look_read_some(struct io *io, struct io_file *file, uint8_t *out,
+                               uint64_t end, bool newest,
+                               void (*pause)(void *arg, size_t bytes), void *arg,
+                               struct why *why)
 {
     uint8_t *piece = malloc(PIECE);
     enum err e = piece ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
@@ -89,7 +90,7 @@ static enum err read_some(struct io *io, struct io_file *file, uint8_t *out, uin
         e = io->ops->read(file, at, piece, end - at < PIECE ? end - at : PIECE, &got,
                           why);
         if (e || got == 0) break;
-        if (!is_zero(piece, got))
+        if (!look_is_zero(piece, got))
             memcpy(out + at, piece, got);
         else if (newest)
             break;
@@ -107,7 +108,7 @@ static enum err look_once(struct io *io, const char *dir, const struct found *f,
     struct wal_scan scan = {0};
     uint8_t *data = NULL;
     uint64_t size = 0;
-    enum err e = open_segment(io, dir, f->first, f->seq, &file, why);
+    enum err e = look_open_segment(io, dir, f->first, f->seq, &file, why);
 
     if (!e) e = io->ops->size(file, &size, why);
     if (!e && size > LONGEST) {
@@ -117,8 +118,8 @@ static enum err look_once(struct io *io, const char *dir, const struct found *f,
     if (!e && (data = calloc(1, size > 0 ? size : 1)) == NULL)
         e = why_set(why, ERR_NOMEM, "out of memory");
     if (!e)
-        e = read_some(io, file, data, end > 0 && end < size ? end : size, end == 0, pause,
-                      arg, why);
+        e = look_read_some(io, file, data, end > 0 && end < size ? end : size, end == 0,
+                           pause, arg, why);
     io->ops->close(file);
     if (!e) e = wal_scan_segment(data, size, &scan, why);
     if (!e && end > 0 && scan.valid_bytes < end)
@@ -135,13 +136,13 @@ enum err wal_look(struct io *io, const char *dir, uint64_t *seq, uint64_t *last,
     struct why local = {0};
     uint64_t end = 0;
     int tries = TRIES;
-    enum err e = io->ops->list(io, dir, on_name, &f, why);
+    enum err e = io->ops->list(io, dir, look_on_name, &f, why);
 
     if (e) return e;
     if (f.seq == 0) return ERR_NOT_FOUND;
     *seq = f.seq;
     *last = f.next_seq ? f.next_first - 1 : UINT64_MAX;
-    if (f.next_seq) end = end_of_former(io, dir, &f);
+    if (f.next_seq) end = look_end_of_former(io, dir, &f);
     do {
         e = look_once(io, dir, &f, end, pause, arg, &local);
     } while (e == ERR_CORRUPT && --tries > 0);

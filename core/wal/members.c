@@ -20,8 +20,8 @@ enum {
 };
 
 /* Everything in the file is right, or nothing of it is used. */
-static enum err parse(struct blob **out, const struct blob *file, const char *path,
-                      struct why *why)
+static enum err members_parse(struct blob **out, const struct blob *file,
+                              const char *path, struct why *why)
 {
     const uint8_t *p = file->data;
 
@@ -48,7 +48,8 @@ enum err members_load(struct blob **out, struct io *io, const char *dir, struct 
         e = io->ops->read(f, 0, file->data, FILE_BYTES_MAX, &got, why);
         file->len = (uint32_t)got;
         io->ops->close(f);
-        e = e ? err_wrap(why, ERR_CORRUPT, "%s", path) : parse(out, file, path, why);
+        e = e ? err_wrap(why, ERR_CORRUPT, "%s", path)
+              : members_parse(out, file, path, why);
     }
     blob_unref(file);
     return e == ERR_NOT_FOUND ? ERR_OK : e;

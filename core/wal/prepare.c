@@ -33,7 +33,7 @@ enum err prepare_init(struct prepare *p, struct io *io, const char *dir, bool ba
     return ERR_OK;
 }
 
-static void wait_for_thread(struct prepare *p)
+static void prepare_wait_for_thread(struct prepare *p)
 {
     if (p->running) CHECK(pthread_join(p->thread, NULL) == 0);
     p->running = false;
@@ -42,18 +42,18 @@ static void wait_for_thread(struct prepare *p)
 void prepare_fini(struct prepare *p)
 {
     atomic_store(&p->cancel, true);
-    wait_for_thread(p);
+    prepare_wait_for_thread(p);
     free(p->path);
     p->path = NULL;
 }
 
-static enum err zero_piece(struct io *io, struct io_file *file, uint64_t from,
-                           uint64_t to, struct why *why)
+static enum err prepare_zero_piece(struct io *io, struct io_file *file, uint64_t from,
+                                   uint64_t to, struct why *why)
 {
     enum err e = ERR_OK;
 
     while (!e && from < to) {
-        uint64_t end = round_up(from + 1, sizeof zero_block);
+        uint64_t end = segment_round_up(from + 1, sizeof zero_block);
 
         if (end > to) end = to;
         e = io->ops->write(file, from, zero_block, (size_t)(end - from), why);
@@ -72,15 +72,15 @@ enum err prepare_zero(struct io *io, struct io_file *file, uint64_t from, uint64
 
         if (cancel != NULL && atomic_load(cancel))
             return why_set(why, ERR_CANCELLED, "cancelled");
-        e = zero_piece(io, file, from, end, why);
+        e = prepare_zero_piece(io, file, from, end, why);
         from = end;
     }
     return e;
 }
 
 /* What may be there is the remains of another attempt. */
-static enum err make(struct prepare *p, struct io_file **file, uint64_t size,
-                     struct why *why)
+static enum err prepare_make(struct prepare *p, struct io_file **file, uint64_t size,
+                             struct why *why)
 {
     const struct io_ops *ops = p->io->ops;
     enum err e = ops->open(p->io, file, p->path, IO_CREATE, why);
@@ -96,12 +96,12 @@ static enum err make(struct prepare *p, struct io_file **file, uint64_t size,
     return e;
 }
 
-static void *run(void *arg)
+static void *prepare_run(void *arg)
 {
     struct prepare *p = arg;
     struct io_file *file = NULL;
 
-    if (make(p, &file, p->want, NULL) == ERR_OK) p->done = p->want;
+    if (prepare_make(p, &file, p->want, NULL) == ERR_OK) p->done = p->want;
     if (file != NULL) p->io->ops->close(file);
     return NULL;
 }
@@ -110,7 +110,7 @@ void prepare_start(struct prepare *p, uint64_t size)
 {
     if (!p->background || p->running || p->done > 0) return;
     p->want = size;
-    p->running = pthread_create(&p->thread, NULL, run, p) == 0;
+    p->running = pthread_create(&p->thread, NULL, prepare_run, p) == 0;
 }
 
 enum err prepare_take(struct prepare *p, struct io_file **file, uint64_t *size,
@@ -119,11 +119,11 @@ enum err prepare_take(struct prepare *p, struct io_file **file, uint64_t *size,
     uint64_t done;
     enum err e;
 
-    wait_for_thread(p);
+    prepare_wait_for_thread(p);
     done = p->done;
     p->done = 0;
     *file = NULL;
-    if (done == 0) return make(p, file, *size, why);
+    if (done == 0) return prepare_make(p, file, *size, why);
 
     e = p->io->ops->open(p->io, file, p->path, IO_WRITE, why);
     if (!e && done < *size) {

@@ -12,12 +12,12 @@
 void recovered_init(struct recovered *r)
 {
     memset(r, 0, sizeof *r);
-    log_index_init(&r->index, 1, 0);
+    index_init(&r->index, 1, 0);
 }
 
 void recovered_fini(struct recovered *r)
 {
-    log_index_fini(&r->index);
+    index_fini(&r->index);
 }
 
 /* --- damage ------------------------------------------------------------------------- */
@@ -30,7 +30,7 @@ struct scan { /* of one segment */
     const struct segment_bytes *bytes;
 };
 
-static void note_damage(struct recovered *r, uint64_t offset, const char *what)
+static void recover_note_damage(struct recovered *r, uint64_t offset, const char *what)
 {
     r->damaged++;
     if (r->gap) return; /* what it begins with says more */
@@ -39,10 +39,10 @@ static void note_damage(struct recovered *r, uint64_t offset, const char *what)
 }
 
 /* From offset on, some bytes are not what they were.  one: of a single record. */
-static void damaged(struct recovered *r, uint64_t offset, uint64_t bytes, bool one,
-                    const char *what)
+static void recover_damaged(struct recovered *r, uint64_t offset, uint64_t bytes,
+                            bool one, const char *what)
 {
-    note_damage(r, offset, what);
+    recover_note_damage(r, offset, what);
     r->end_unsure += bytes;
     r->damage.one = one && !r->gap;
     if (!r->gap) r->damage.vote_lost = r->vote_lost;
@@ -50,7 +50,7 @@ static void damaged(struct recovered *r, uint64_t offset, uint64_t bytes, bool o
     r->index.mark_next = true; /* so that nobody reads past this place */
 }
 
-static void met_end(struct recovered *r, uint64_t index, uint64_t term)
+static void recover_met_end(struct recovered *r, uint64_t index, uint64_t term)
 {
     r->end_index = index;
     if (term > 0) r->end_term = term;
@@ -60,24 +60,24 @@ static void met_end(struct recovered *r, uint64_t index, uint64_t term)
 
 /* Is the last entry that can be read the one of that index and term?  Then nothing before
  * it differs (Raft's log matching), and what cannot be read was no entry that counts. */
-static bool is_last(const struct recovered *r, uint64_t index, uint64_t term)
+static bool recover_is_last(const struct recovered *r, uint64_t index, uint64_t term)
 {
-    return r->index.last == index && log_index_term(&r->index, index) == term &&
+    return r->index.last == index && index_term(&r->index, index) == term &&
            (term > 0 || index == 0);
 }
 
 /* The log goes on at next, after an entry of before_term.  There is no gap if a snapshot
  * holds everything before that. */
-static bool close_gap(struct recovered *r, uint64_t next, uint64_t before_term)
+static bool recover_close_gap(struct recovered *r, uint64_t next, uint64_t before_term)
 {
     if (next > r->held_to + 1) return false;
-    log_index_reset(&r->index, next - 1, before_term);
+    index_reset(&r->index, next - 1, before_term);
     r->gap = false;
     return true;
 }
 
 /* At this place it is known what the log was, and whom it had voted for. */
-static void recall(struct recovered *r)
+static void recover_recall(struct recovered *r)
 {
     const struct synced_to *to = &r->synced;
 
@@ -87,14 +87,14 @@ static void recall(struct recovered *r)
         if (to->vote_known) memcpy(r->vote, to->vote, sizeof r->vote);
     }
     if (!r->gap) return;
-    met_end(r, to->index, to->term);
-    if (is_last(r, to->index, to->term)) r->gap = false;
+    recover_met_end(r, to->index, to->term);
+    if (recover_is_last(r, to->index, to->term)) r->gap = false;
 }
 
 /* --- records ------------------------------------------------------------------------ */
 
-static enum err replay_entry(struct recovered *r, const struct record *rec,
-                             uint64_t offset)
+static enum err recover_replay_entry(struct recovered *r, const struct record *rec,
+                                     uint64_t offset)
 {
     char what[100];
 
@@ -102,7 +102,7 @@ static enum err replay_entry(struct recovered *r, const struct record *rec,
         snprintf(what, sizeof what,
                  "entry %" PRIu64 " stands where entry %" PRIu64 " belongs", rec->index,
                  r->index.last + 1);
-        damaged(r, offset, 0, false, what);
+        recover_damaged(r, offset, 0, false, what);
     }
     r->entries++;
     if (r->gap && r->damage.one) {
@@ -111,45 +111,48 @@ static enum err replay_entry(struct recovered *r, const struct record *rec,
         if (rec->index == r->end_index + 1 && rec->index == r->index.last + 1)
             r->gap = false;
     }
-    met_end(r, rec->index, rec->term);
+    recover_met_end(r, rec->index, rec->term);
     if (r->met) r->met(rec, r->arg);
-    if (r->gap && !close_gap(r, rec->index, 0)) return ERR_OK;
-    return log_index_add(&r->index, rec->term, r->seq, offset);
+    if (r->gap && !recover_close_gap(r, rec->index, 0)) return ERR_OK;
+    return index_add(&r->index, rec->term, r->seq, offset);
 }
 
-static void replay_truncation(struct recovered *r, const struct record *rec,
-                              uint64_t offset)
+static void recover_replay_truncation(struct recovered *r, const struct record *rec,
+                                      uint64_t offset)
 {
     bool kept = rec->index <= r->index.last + 1; /* what it leaves is there */
 
     if (!r->gap && !kept) {
-        damaged(r, offset, 0, false, "a truncation of entries that are not there");
+        recover_damaged(r, offset, 0, false,
+                        "a truncation of entries that are not there");
         return;
     }
     if (r->gap && r->damage.one && kept)
         r->gap = false; /* the bad record was taken back with the others */
-    met_end(r, rec->index - 1, rec->term);
+    recover_met_end(r, rec->index - 1, rec->term);
     if (r->gap)
-        (void)close_gap(r, rec->index, rec->term);
+        (void)recover_close_gap(r, rec->index, rec->term);
     else
-        log_index_truncate(&r->index, rec->index, rec->term);
+        index_truncate(&r->index, rec->index, rec->term);
 }
 
 /* A snapshot held what came before. */
-static void replay_reset(struct recovered *r, const struct record *rec, uint64_t offset)
+static void recover_replay_reset(struct recovered *r, const struct record *rec,
+                                 uint64_t offset)
 {
     char what[100];
 
-    met_end(r, rec->index, rec->term);
-    if (close_gap(r, rec->index + 1, rec->term) || r->gap) return;
+    recover_met_end(r, rec->index, rec->term);
+    if (recover_close_gap(r, rec->index + 1, rec->term) || r->gap) return;
     snprintf(what, sizeof what,
              "the log goes on after a snapshot of entry %" PRIu64 ", which is missing",
              rec->index);
-    damaged(r, offset, 0, false, what);
+    recover_damaged(r, offset, 0, false, what);
 }
 
 /* Records are valid bytes by now; what they say may still make no sense. */
-static enum err replay(struct recovered *r, const struct record *rec, uint64_t offset)
+static enum err recover_replay(struct recovered *r, const struct record *rec,
+                               uint64_t offset)
 {
     switch (rec->kind) {
     case RECORD_BATCH:
@@ -159,7 +162,7 @@ static enum err replay(struct recovered *r, const struct record *rec, uint64_t o
     case RECORD_ENTRY:
     case RECORD_ENTRY_ZLIB:
         if (rec->index == 0 || rec->index > LOG_NUMBER_MAX) break;
-        return replay_entry(r, rec, offset);
+        return recover_replay_entry(r, rec, offset);
     case RECORD_HARD:
         if (rec->len > RAFT_ID_MAX) break;
         r->term = rec->term;
@@ -169,63 +172,64 @@ static enum err replay(struct recovered *r, const struct record *rec, uint64_t o
         return ERR_OK;
     case RECORD_TRUNCATE:
         if (rec->index == 0 || rec->index > LOG_NUMBER_MAX) break;
-        replay_truncation(r, rec, offset);
+        recover_replay_truncation(r, rec, offset);
         return ERR_OK;
     case RECORD_RESET:
         if (rec->index > LOG_NUMBER_MAX) break;
-        replay_reset(r, rec, offset);
+        recover_replay_reset(r, rec, offset);
         return ERR_OK;
     }
-    damaged(r, offset, 0, false, "a record that makes no sense");
+    recover_damaged(r, offset, 0, false, "a record that makes no sense");
     return ERR_OK;
 }
 
 /* All valid records from r->end on. */
-static enum err replay_run(struct scan *s, uint64_t limit)
+static enum err recover_replay_run(struct scan *s, uint64_t limit)
 {
     struct recovered *r = s->r;
     struct record rec;
 
-    while (record_decode(&rec, s->seed, s->data + r->end, limit - r->end)) {
-        enum err e = replay(r, &rec, r->end);
+    while (segment_record_decode(&rec, s->seed, s->data + r->end, limit - r->end)) {
+        enum err e = recover_replay(r, &rec, r->end);
 
         if (e) return e;
-        r->end += record_size(rec.len);
+        r->end += segment_record_size(rec.len);
     }
     return ERR_OK;
 }
 
 /* The same, and on the way the place that the note is about. */
-static enum err replay_past(struct scan *s, uint64_t synced, uint64_t limit)
+static enum err recover_replay_past(struct scan *s, uint64_t synced, uint64_t limit)
 {
     struct recovered *r = s->r;
     enum err e = ERR_OK;
 
-    if (r->end < synced && synced <= limit) e = replay_run(s, synced);
-    if (synced > 0 && r->end == synced) recall(r);
-    return e ? e : replay_run(s, limit);
+    if (r->end < synced && synced <= limit) e = recover_replay_run(s, synced);
+    if (synced > 0 && r->end == synced) recover_recall(r);
+    return e ? e : recover_replay_run(s, limit);
 }
 
 /* --- going on behind damage --------------------------------------------------------- */
 
 /* The next batch in data[from..limit), a multiple of RECORD_ALIGN from the start; 0 =
  * none.  There is one only if everything before it was once durable. */
-static uint64_t next_batch(const struct scan *s, uint64_t from, uint64_t limit)
+static uint64_t recover_next_batch(const struct scan *s, uint64_t from, uint64_t limit)
 {
     struct record rec;
 
     for (; limit - from >= RECORD_HEADER; from += RECORD_ALIGN) {
         const uint8_t *p = s->data + from;
 
-        if (p[8] != RECORD_BATCH || record_peek_size(p) != RECORD_HEADER) continue;
-        if (record_decode(&rec, s->seed, p, RECORD_HEADER) && rec.index == from)
+        if (p[8] != RECORD_BATCH || segment_record_peek_size(p) != RECORD_HEADER)
+            continue;
+        if (segment_record_decode(&rec, s->seed, p, RECORD_HEADER) && rec.index == from)
             return from;
     }
     return 0;
 }
 
 /* At r->end stands a batch record with a bad byte.  It said nothing that is not known. */
-static bool skip_batch(struct scan *s, uint64_t limit)
+static bool recover_skip_batch(struct scan *s, uint64_t limit)
 {
     struct recovered *r = s->r;
     struct record batch = {.kind = RECORD_BATCH, .index = r->end};
@@ -233,10 +237,10 @@ static bool skip_batch(struct scan *s, uint64_t limit)
     unsigned bad = 0;
 
     if (limit - r->end < RECORD_HEADER) return false;
-    record_encode_header(want, &batch, s->seed);
+    segment_record_encode_header(want, &batch, s->seed);
     for (size_t i = 0; i < sizeof want; i++) bad += s->data[r->end + i] != want[i];
     if (bad > 1) return false;
-    note_damage(r, r->end, "a byte is damaged");
+    recover_note_damage(r, r->end, "a byte is damaged");
     r->batch = r->end;
     r->end += RECORD_HEADER;
     r->index.mark_next = true;
@@ -244,7 +248,7 @@ static bool skip_batch(struct scan *s, uint64_t limit)
 }
 
 /* Bytes of data[from..len) up to the last that is not zero. */
-static uint64_t nonzero_bytes(const uint8_t *data, uint64_t from, uint64_t len)
+static uint64_t recover_nonzero_bytes(const uint8_t *data, uint64_t from, uint64_t len)
 {
     static const uint8_t zeroes[SEGMENT_BLOCK];
 
@@ -256,7 +260,7 @@ static uint64_t nonzero_bytes(const uint8_t *data, uint64_t from, uint64_t len)
 }
 
 /* Every record begins with more than a bad byte among zeroes. */
-static bool is_written(const uint8_t *p)
+static bool recover_is_written(const uint8_t *p)
 {
     unsigned n = 0;
 
@@ -266,23 +270,23 @@ static bool is_written(const uint8_t *p)
 
 /* The record at r->end is bad, and no batch follows.  Where it ends, or what stands
  * there; 0 if a crash interrupted the write, or nothing was written. */
-static uint64_t damaged_to(const struct scan *s)
+static uint64_t recover_damaged_to(const struct scan *s)
 {
     uint64_t from = s->r->end, size, end;
 
     if (s->len - from < RECORD_HEADER || from < s->bytes->unread_to) return 0;
-    if (!is_written(s->data + from)) return 0;
-    size = record_peek_size(s->data + from);
+    if (!recover_is_written(s->data + from)) return 0;
+    size = segment_record_peek_size(s->data + from);
     end = from + (size > 0 ? size : RECORD_HEADER);
     if (end > s->len || mend_lacks_sector(s->data, from, end)) return 0;
     if (size > 0) return end;
-    size = round_up(nonzero_bytes(s->data, from, s->len), RECORD_ALIGN);
+    size = segment_round_up(recover_nonzero_bytes(s->data, from, s->len), RECORD_ALIGN);
     if (size > s->len - from) return 0; /* the file has been cut short, too */
     return size > RECORD_HEADER ? from + size : end;
 }
 
 /* A flipped bit costs nothing. */
-static bool mend(struct scan *s, uint64_t limit, bool torn)
+static bool recover_mend(struct scan *s, uint64_t limit, bool torn)
 {
     struct recovered *r = s->r;
     uint32_t at;
@@ -290,13 +294,13 @@ static bool mend(struct scan *s, uint64_t limit, bool torn)
     if (s->bytes->mend == NULL || r->n_mended == MENDED_MAX) return false;
     if (!mend_record(s->bytes->mend + r->end, limit - r->end, s->seed, torn, &at))
         return false;
-    note_damage(r, r->end + at, "a bit had flipped, and has been turned back");
+    recover_note_damage(r, r->end + at, "a bit had flipped, and has been turned back");
     r->mended[r->n_mended++] = (struct mended){r->seq, r->end + at, s->data[r->end + at]};
     return true;
 }
 
 /* A vote, and nothing else. */
-static bool is_vote(const uint8_t *p)
+static bool recover_is_vote(const uint8_t *p)
 {
     static const uint8_t zeroes[16];
 
@@ -304,53 +308,56 @@ static bool is_vote(const uint8_t *p)
 }
 
 /* The record at r->end is bad, and everything up to known was written. */
-static void skip(struct scan *s, uint64_t known, const char *what)
+static void recover_skip(struct scan *s, uint64_t known, const char *what)
 {
     struct recovered *r = s->r;
     uint64_t from = r->end, size = 0;
     struct record rec;
     bool one;
 
-    if (known - from >= RECORD_HEADER) size = record_peek_size(s->data + from);
+    if (known - from >= RECORD_HEADER) size = segment_record_peek_size(s->data + from);
     one = size > 0 && size <= known - from &&
           (from + size == known ||
-           record_decode(&rec, s->seed, s->data + from + size, known - from - size));
+           segment_record_decode(&rec, s->seed, s->data + from + size,
+                                 known - from - size));
 
     r->end = one ? from + size : known;
-    damaged(r, from, one && is_vote(s->data + from) ? 0 : r->end - from, one,
-            from < s->bytes->unread_to ? s->bytes->unread : what);
+    recover_damaged(r, from, one && recover_is_vote(s->data + from) ? 0 : r->end - from,
+                    one, from < s->bytes->unread_to ? s->bytes->unread : what);
 }
 
 /* --- the end of a segment ----------------------------------------------------------- */
 
 /* The records stop at r->end, and no batch follows.  Because a crash tore a write, or for
  * another reason?  Up to synced there were some. */
-static void judge_tail(struct scan *s, const struct segment_place *at, uint64_t synced)
+static void recover_judge_tail(struct scan *s, const struct segment_place *at,
+                               uint64_t synced)
 {
     struct recovered *r = s->r;
     uint64_t size = at->header.size;
 
-    r->junk = nonzero_bytes(s->data, r->end, s->len);
+    r->junk = recover_nonzero_bytes(s->data, r->end, s->len);
     if (at->bad && r->end <= SEGMENT_HEADER) {
         /* No crash does that: a segment gets its name after its header.  How long the
          * file was is not known, either. */
-        damaged(r, 0, SEGMENT_SIZE_MAX, false,
-                s->bytes->unread_to > 0 ? s->bytes->unread
-                                        : "neither the header nor a record can be read");
+        recover_damaged(r, 0, SEGMENT_SIZE_MAX, false,
+                        s->bytes->unread_to > 0
+                            ? s->bytes->unread
+                            : "neither the header nor a record can be read");
     } else if (r->end < s->bytes->unread_to) {
-        damaged(r, r->end, s->bytes->unread_to - r->end, false, s->bytes->unread);
+        recover_damaged(r, r->end, s->bytes->unread_to - r->end, false, s->bytes->unread);
         /* The size was synced before the first record was written, so no crash shortens a
          * file.  Only a header's worth of zeroes shows that nothing was ever written
          * behind the last record, unless that is known. */
     } else if (s->len < size &&
                (r->junk > 0 || s->len - r->end < RECORD_HEADER || r->end < synced)) {
-        damaged(r, s->len, size - r->end, false,
-                "the file has been cut short and its last entries are missing");
-        if (r->end < synced) recall(r);
+        recover_damaged(r, s->len, size - r->end, false,
+                        "the file has been cut short and its last entries are missing");
+        if (r->end < synced) recover_recall(r);
         r->closed = true;
     } else if (r->junk > 0 && !at->last) {
-        damaged(r, r->end, r->junk, false,
-                "a record that was known to be synced is damaged");
+        recover_damaged(r, r->end, r->junk, false,
+                        "a record that was known to be synced is damaged");
     } else if (r->gap) {
         r->end_unsure += r->junk;
     }
@@ -358,23 +365,23 @@ static void judge_tail(struct scan *s, const struct segment_place *at, uint64_t 
 
 /* --- segments ----------------------------------------------------------------------- */
 
-static void begin_segment(struct recovered *r, const struct segment_place *at)
+static void recover_begin_segment(struct recovered *r, const struct segment_place *at)
 {
     const struct segment_header *h = &at->header;
     char what[140];
 
     if (r->seq == 0) {
-        log_index_init(&r->index, h->first, h->before_term);
+        index_init(&r->index, h->first, h->before_term);
         r->seq = h->seq;
         if (h->first > r->held_to + 1) {
             snprintf(what, sizeof what,
                      "the log begins with entry %" PRIu64
                      ", the snapshot ends with entry %" PRIu64,
                      h->first, r->held_to);
-            log_index_init(&r->index, r->held_to + 1, 0);
-            damaged(r, 0, 0, false, what);
+            index_init(&r->index, r->held_to + 1, 0);
+            recover_damaged(r, 0, 0, false, what);
         }
-    } else if (!h->loose && !is_last(r, h->first - 1, h->before_term) &&
+    } else if (!h->loose && !recover_is_last(r, h->first - 1, h->before_term) &&
                (h->seq != r->seq + 1 || h->first != r->index.last + 1)) {
         if (h->seq != r->seq + 1)
             snprintf(what, sizeof what,
@@ -385,7 +392,7 @@ static void begin_segment(struct recovered *r, const struct segment_place *at)
                      ", the one before it ends at entry %" PRIu64,
                      h->first, r->index.last);
         r->seq = h->seq;
-        if (!r->gap) damaged(r, 0, 0, false, what);
+        if (!r->gap) recover_damaged(r, 0, 0, false, what);
     }
     r->seq = h->seq;
     r->index.mark_next = true;
@@ -399,12 +406,12 @@ static void begin_segment(struct recovered *r, const struct segment_place *at)
             r->damage.seq = h->seq;
             r->damage.why = *at->bad;
         }
-        if (h->first - 1 > r->end_index) met_end(r, h->first - 1, 0);
+        if (h->first - 1 > r->end_index) recover_met_end(r, h->first - 1, 0);
         return;
     }
     /* Damage may have hidden what was there when the segment was begun. */
     if (!h->loose && (!r->gap || h->first - 1 > r->end_index))
-        met_end(r, h->first - 1, h->before_term);
+        recover_met_end(r, h->first - 1, h->before_term);
     r->term = h->term;
     memcpy(r->vote, h->vote, sizeof r->vote);
     r->vote_lost = false;
@@ -418,43 +425,43 @@ enum err recover_segment(struct recovered *r, const struct segment_place *at,
     struct scan s = {.r = r,
                      .data = b->data,
                      .len = b->len,
-                     .seed = record_seed(at->header.seq),
+                     .seed = segment_record_seed(at->header.seq),
                      .bytes = b};
     uint64_t end = at->end, limit, synced = 0;
 
-    begin_segment(r, at);
+    recover_begin_segment(r, at);
     if (r->synced.seq == r->seq && r->synced.end <= at->header.size)
         synced = r->synced.end;
     if (s.len > at->header.size) s.len = at->header.size;
     if (s.len < SEGMENT_HEADER) s.len = r->end = 0;
     if (end > at->header.size || (end > 0 && end < SEGMENT_HEADER)) {
-        damaged(r, 0, 0, false, "its successor claims that it ends elsewhere");
+        recover_damaged(r, 0, 0, false, "its successor claims that it ends elsewhere");
         end = 0;
     }
     limit = end > 0 && end < s.len ? end : s.len;
     for (;;) {
-        enum err e = replay_past(&s, synced, limit);
+        enum err e = recover_replay_past(&s, synced, limit);
         const char *what = "a record that was known to be synced is damaged";
         uint64_t known;
 
         if (e) return e;
         if (end > 0 && r->end >= end) return ERR_OK;
-        known = next_batch(&s, r->end, limit);
+        known = recover_next_batch(&s, r->end, limit);
         if (known == 0 && end > 0 && limit == end) known = end;
         if (known == 0 && r->end < synced && synced <= limit) known = synced;
         if (known == 0 && end == 0 && at->last) {
-            known = damaged_to(&s);
+            known = recover_damaged_to(&s);
             what = "the last record is damaged";
         }
-        if (mend(&s, limit, known == 0)) continue;
-        if (skip_batch(&s, limit)) continue;
+        if (recover_mend(&s, limit, known == 0)) continue;
+        if (recover_skip_batch(&s, limit)) continue;
         if (known == 0) break;
-        skip(&s, known, what);
+        recover_skip(&s, known, what);
     }
     if (end == 0)
-        judge_tail(&s, at, synced);
+        recover_judge_tail(&s, at, synced);
     else
-        damaged(r, s.len, end - r->end, false, "the file has been cut short");
+        recover_damaged(r, s.len, end - r->end, false, "the file has been cut short");
     return ERR_OK;
 }
 
@@ -468,13 +475,13 @@ void recover_end(struct recovered *r)
     if (r->synced.seq > r->seq) {
         snprintf(what, sizeof what, "segment %" PRIu64 ", after this one, is missing",
                  r->synced.seq);
-        damaged(r, r->end, 0, false, what);
-        recall(r);
+        recover_damaged(r, r->end, 0, false, what);
+        recover_recall(r);
         r->closed = true;
     }
     most = r->damage.one ? r->end_unsure > 0 : r->end_unsure / RECORD_HEADER;
     if (r->gap && r->end_index + most <= r->held_to)
-        (void)close_gap(r, r->held_to + 1, 0);
+        (void)recover_close_gap(r, r->held_to + 1, 0);
     if (r->gap && r->damage.one && most == 0 && r->end_index == r->index.last)
         r->gap = false; /* but for a vote */
     if (!r->gap) return;

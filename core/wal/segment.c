@@ -108,7 +108,7 @@ bool segment_name_parse(const char *name, uint64_t *first, uint64_t *seq)
            *seq > 0 && *seq <= LOG_NUMBER_MAX;
 }
 
-static uint32_t header_crc(const uint8_t *p)
+static uint32_t segment_header_crc(const uint8_t *p)
 {
     uint32_t crc = crc32c(0, p, H_CRC);
 
@@ -135,7 +135,7 @@ void segment_header_encode(uint8_t out[SEGMENT_HEADER], const struct segment_hea
     put_le64(out + H_OWED_INDEX, h->owed_index);
     put_le64(out + H_OWED_TERM, h->owed_term);
     out[H_LOOSE] = h->loose;
-    put_le32(out + H_CRC, header_crc(out));
+    put_le32(out + H_CRC, segment_header_crc(out));
 }
 
 enum err segment_header_decode(struct segment_header *h, const void *data, size_t len,
@@ -153,7 +153,7 @@ enum err segment_header_decode(struct segment_header *h, const void *data, size_
     /* Later formats keep magic, version and crc where they are, so the two can be told
      * apart. */
     version = get_le32(p + H_VERSION);
-    if (get_le32(p + H_CRC) != header_crc(p))
+    if (get_le32(p + H_CRC) != segment_header_crc(p))
         return why_set(why, ERR_CORRUPT,
                        "offset 0: the header is damaged (bad CRC, format %" PRIu32 ")",
                        version);
@@ -180,7 +180,7 @@ enum err segment_header_decode(struct segment_header *h, const void *data, size_
     return ERR_OK;
 }
 
-uint32_t record_seed(uint64_t seq)
+uint32_t segment_record_seed(uint64_t seq)
 {
     uint8_t p[8];
 
@@ -189,17 +189,17 @@ uint32_t record_seed(uint64_t seq)
 }
 
 /* header without its crc, payload, padding */
-static uint32_t record_crc(const uint8_t *header, const uint8_t *payload, uint32_t len,
-                           uint32_t seed)
+static uint32_t segment_record_crc(const uint8_t *header, const uint8_t *payload,
+                                   uint32_t len, uint32_t seed)
 {
     uint32_t crc = crc32c(seed, header + R_LEN, RECORD_HEADER - R_LEN);
 
     if (len > 0) crc = crc32c(crc, payload, len);
-    return crc32c(crc, zeroes, (size_t)(record_size(len) - RECORD_HEADER - len));
+    return crc32c(crc, zeroes, (size_t)(segment_record_size(len) - RECORD_HEADER - len));
 }
 
-void record_encode_header(uint8_t out[RECORD_HEADER], const struct record *r,
-                          uint32_t seed)
+void segment_record_encode_header(uint8_t out[RECORD_HEADER], const struct record *r,
+                                  uint32_t seed)
 {
     put_le32(out + R_LEN, r->len);
     out[R_KIND] = (uint8_t)r->kind;
@@ -208,22 +208,23 @@ void record_encode_header(uint8_t out[RECORD_HEADER], const struct record *r,
     put_le32(out + R_RAW_LEN, r->raw_len);
     put_le64(out + R_INDEX, r->index);
     put_le64(out + R_TERM, r->term);
-    put_le32(out + R_CRC, record_crc(out, r->payload, r->len, seed));
+    put_le32(out + R_CRC, segment_record_crc(out, r->payload, r->len, seed));
 }
 
-uint64_t record_peek_size(const uint8_t *p)
+uint64_t segment_record_peek_size(const uint8_t *p)
 {
     if (p[R_KIND] < RECORD_BATCH || p[R_KIND] > RECORD_RESET) return 0;
     if (get_le16(p + R_ZERO) != 0) return 0;
-    return record_size(get_le32(p + R_LEN));
+    return segment_record_size(get_le32(p + R_LEN));
 }
 
-bool record_decode(struct record *r, uint32_t seed, const uint8_t *p, uint64_t left)
+bool segment_record_decode(struct record *r, uint32_t seed, const uint8_t *p,
+                           uint64_t left)
 {
     uint64_t size;
 
     if (left < RECORD_HEADER) return false;
-    size = record_peek_size(p);
+    size = segment_record_peek_size(p);
     if (size == 0 || size > left) return false;
     r->kind = p[R_KIND];
     r->type = p[R_TYPE];
@@ -266,7 +267,7 @@ void segment_continue(struct segment *s, struct io_file *file, uint64_t seq,
     s->file = file;
     s->seq = seq;
     s->size = size;
-    s->seed = record_seed(seq);
+    s->seed = segment_record_seed(seq);
     s->pos = s->synced = pos;
     s->base = pos - used;
     s->dirty = false;
@@ -275,17 +276,17 @@ void segment_continue(struct segment *s, struct io_file *file, uint64_t seq,
 
 bool segment_fits(const struct segment *s, uint32_t len)
 {
-    uint64_t size = record_size(len) + (s->pos == s->synced ? RECORD_HEADER : 0);
+    uint64_t size = segment_record_size(len) + (s->pos == s->synced ? RECORD_HEADER : 0);
 
     return size <= s->size - s->pos;
 }
 
 /* Whole blocks only, or all with zeroes up to the end of the last block. */
-static enum err write_out(struct segment *s, bool all, struct why *why)
+static enum err segment_write_out(struct segment *s, bool all, struct why *why)
 {
     size_t used = (size_t)(s->pos - s->base);
     size_t whole = used / SEGMENT_BLOCK * SEGMENT_BLOCK;
-    size_t n = all ? (size_t)round_up(used, SEGMENT_BLOCK) : whole;
+    size_t n = all ? (size_t)segment_round_up(used, SEGMENT_BLOCK) : whole;
     enum err e;
 
     CHECK(s->base + n <= s->size);
@@ -300,8 +301,8 @@ static enum err write_out(struct segment *s, bool all, struct why *why)
     return ERR_OK;
 }
 
-static enum err put_bytes(struct segment *s, const void *data, uint64_t len,
-                          struct why *why)
+static enum err segment_put_bytes(struct segment *s, const void *data, uint64_t len,
+                                  struct why *why)
 {
     const uint8_t *p = data;
 
@@ -310,7 +311,7 @@ static enum err put_bytes(struct segment *s, const void *data, uint64_t len,
         size_t n = BUFFER_BYTES - used;
 
         if (n == 0) {
-            enum err e = write_out(s, false, why);
+            enum err e = segment_write_out(s, false, why);
             if (e) return e;
             continue;
         }
@@ -323,29 +324,32 @@ static enum err put_bytes(struct segment *s, const void *data, uint64_t len,
     return ERR_OK;
 }
 
-static enum err put_record(struct segment *s, const struct record *r, struct why *why)
+static enum err segment_put_record(struct segment *s, const struct record *r,
+                                   struct why *why)
 {
     uint8_t header[RECORD_HEADER];
     enum err e;
 
-    record_encode_header(header, r, s->seed);
+    segment_record_encode_header(header, r, s->seed);
     s->dirty = true;
-    e = put_bytes(s, header, sizeof header, why);
-    if (!e) e = put_bytes(s, r->payload, r->len, why);
-    if (!e) e = put_bytes(s, zeroes, record_size(r->len) - RECORD_HEADER - r->len, why);
+    e = segment_put_bytes(s, header, sizeof header, why);
+    if (!e) e = segment_put_bytes(s, r->payload, r->len, why);
+    if (!e)
+        e = segment_put_bytes(s, zeroes,
+                              segment_record_size(r->len) - RECORD_HEADER - r->len, why);
     return e;
 }
 
-static enum err put_batch(struct segment *s, struct why *why)
+static enum err segment_put_batch(struct segment *s, struct why *why)
 {
     struct record batch = {.kind = RECORD_BATCH, .index = s->pos};
 
-    return put_record(s, &batch, why);
+    return segment_put_record(s, &batch, why);
 }
 
 /* Forget what was put since pos.  Some of it may be in the file: whoever did not get it
  * written puts it again, over it. */
-static enum err take_back(struct segment *s, uint64_t pos, struct why *why)
+static enum err segment_take_back(struct segment *s, uint64_t pos, struct why *why)
 {
     uint64_t block = pos / SEGMENT_BLOCK * SEGMENT_BLOCK;
     size_t got = 0;
@@ -366,16 +370,16 @@ enum err segment_put(struct segment *s, const struct record *r, struct why *why)
     enum err e = ERR_OK, back;
 
     CHECK(segment_fits(s, r->len));
-    if (s->pos == s->synced) e = put_batch(s, why);
-    if (!e) e = put_record(s, r, why);
+    if (s->pos == s->synced) e = segment_put_batch(s, why);
+    if (!e) e = segment_put_record(s, r, why);
     if (e != ERR_NO_SPACE) return e;
-    back = take_back(s, pos, why);
+    back = segment_take_back(s, pos, why);
     return back ? back : e;
 }
 
 enum err segment_flush(struct segment *s, struct why *why)
 {
-    return s->dirty ? write_out(s, true, why) : ERR_OK;
+    return s->dirty ? segment_write_out(s, true, why) : ERR_OK;
 }
 
 enum err segment_sync(struct segment *s, struct why *why)

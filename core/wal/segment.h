@@ -65,7 +65,7 @@ struct record {
 /* --- codec ------------------------------------------------------------------------ */
 
 /* n rounded up to a multiple of to, a power of two. */
-static inline uint64_t round_up(uint64_t n, uint64_t to)
+static inline uint64_t segment_round_up(uint64_t n, uint64_t to)
 {
     return (n + to - 1) & ~(to - 1);
 }
@@ -82,23 +82,24 @@ MUST_USE enum err segment_header_decode(struct segment_header *h, const void *da
 
 /* What every CRC in segment seq starts from: a record is valid in its own segment only.
  */
-uint32_t record_seed(uint64_t seq);
+uint32_t segment_record_seed(uint64_t seq);
 
 /* Bytes a record with len bytes of payload takes. */
-static inline uint64_t record_size(uint32_t len)
+static inline uint64_t segment_record_size(uint32_t len)
 {
-    return round_up((uint64_t)RECORD_HEADER + len, RECORD_ALIGN);
+    return segment_round_up((uint64_t)RECORD_HEADER + len, RECORD_ALIGN);
 }
 
-void record_encode_header(uint8_t out[RECORD_HEADER], const struct record *r,
-                          uint32_t seed);
+void segment_record_encode_header(uint8_t out[RECORD_HEADER], const struct record *r,
+                                  uint32_t seed);
 
 /* The size claimed by the header at p (RECORD_HEADER bytes); 0 if it cannot be one. */
-uint64_t record_peek_size(const uint8_t *p);
+uint64_t segment_record_peek_size(const uint8_t *p);
 
 /* Decode and check the record at p, of which left bytes are there.  r->payload points
  * into p. */
-bool record_decode(struct record *r, uint32_t seed, const uint8_t *p, uint64_t left);
+bool segment_record_decode(struct record *r, uint32_t seed, const uint8_t *p,
+                           uint64_t left);
 
 /* --- writer ----------------------------------------------------------------------- */
 

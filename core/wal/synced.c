@@ -36,7 +36,7 @@ enum {
     PATH_BYTES = 4200
 };
 
-static void encode(uint8_t out[SLOT_BYTES], const struct synced *s)
+static void synced_encode(uint8_t out[SLOT_BYTES], const struct synced *s)
 {
     uint32_t crc;
 
@@ -55,7 +55,7 @@ static void encode(uint8_t out[SLOT_BYTES], const struct synced *s)
     put_le32(out + S_VOTE_CRC, crc32c(crc, out + S_VOTE, sizeof s->to.vote));
 }
 
-static bool decode(struct synced_to *to, const uint8_t *p, uint64_t identity)
+static bool synced_decode(struct synced_to *to, const uint8_t *p, uint64_t identity)
 {
     *to = (struct synced_to){.seq = get_le64(p + S_SEQ),
                              .end = get_le64(p + S_END),
@@ -73,12 +73,12 @@ static bool decode(struct synced_to *to, const uint8_t *p, uint64_t identity)
            to->index <= LOG_NUMBER_MAX;
 }
 
-static bool is_further(const struct synced_to *a, const struct synced_to *b)
+static bool synced_is_further(const struct synced_to *a, const struct synced_to *b)
 {
     return a->seq != b->seq ? a->seq > b->seq : a->end > b->end;
 }
 
-static void name_file(char out[PATH_BYTES], const char *dir)
+static void synced_name_file(char out[PATH_BYTES], const char *dir)
 {
     snprintf(out, PATH_BYTES, "%s/" WAL_SYNCED, dir);
 }
@@ -91,14 +91,14 @@ void synced_open(struct synced *s, struct io *io, const char *dir)
     size_t got = 0;
 
     memset(s, 0, sizeof *s);
-    name_file(path, dir);
+    synced_name_file(path, dir);
     if (io->ops->open(io, &s->file, path, IO_WRITE, NULL)) return;
     s->identity = io->ops->identity(s->file);
     if (io->ops->read(s->file, 0, block, sizeof block, &got, NULL)) got = 0;
     s->whole = got == sizeof block;
     for (unsigned i = 0; i < SLOTS; i++) {
-        if (!decode(&to, block + i * SLOT_EVERY, s->identity)) continue;
-        if (!is_further(&to, &s->to)) continue;
+        if (!synced_decode(&to, block + i * SLOT_EVERY, s->identity)) continue;
+        if (!synced_is_further(&to, &s->to)) continue;
         s->to = to;
         s->slot = i;
     }
@@ -111,11 +111,11 @@ enum err synced_make(struct synced *s, struct io *io, const char *dir, struct wh
     enum err e = ERR_OK;
 
     if (s->whole) return ERR_OK;
-    name_file(path, dir);
+    synced_name_file(path, dir);
     if (!s->file) e = io->ops->open(io, &s->file, path, IO_CREATE, why);
     if (e) return e;
     s->identity = io->ops->identity(s->file);
-    encode(block + s->slot * SLOT_EVERY, s);
+    synced_encode(block + s->slot * SLOT_EVERY, s);
     e = io->ops->write(s->file, 0, block, sizeof block, why);
     if (!e) e = io->ops->sync(s->file, why);
     s->whole = !e;
@@ -126,11 +126,11 @@ void synced_note(struct synced *s, struct io *io, const struct synced_to *to)
 {
     uint8_t slot[SLOT_BYTES];
 
-    if (!is_further(to, &s->to)) return;
+    if (!synced_is_further(to, &s->to)) return;
     s->to = *to; /* also without a file: no segment may get an old number */
     if (!s->whole) return;
     s->slot = (s->slot + 1) % SLOTS;
-    encode(slot, s);
+    synced_encode(slot, s);
     (void)!io->ops->note(s->file, s->slot * SLOT_EVERY, slot, sizeof slot, NULL);
 }
 
@@ -141,7 +141,7 @@ enum err synced_keep(struct synced *s, struct io *io, struct why *why)
 
     if (!s->whole || s->to.seq == 0) return ERR_OK;
     /* In both: if the power ends while one is written, the other is no older than this. */
-    for (unsigned i = 0; i < SLOTS; i++) encode(slots + i * SLOT_EVERY, s);
+    for (unsigned i = 0; i < SLOTS; i++) synced_encode(slots + i * SLOT_EVERY, s);
     e = io->ops->write(s->file, 0, slots, sizeof slots, why);
     return e ? e : io->ops->sync(s->file, why);
 }

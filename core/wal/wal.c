@@ -96,7 +96,8 @@ struct wal {
 
 /* A write that found the disk full, or no file, has changed nothing, and can be tried
  * again.  After any other failure nobody knows what the disk holds: this wal is over. */
-static enum err fail(struct wal *w, enum err e, const struct why *cause, struct why *why)
+static enum err wal_fail(struct wal *w, enum err e, const struct why *cause,
+                         struct why *why)
 {
     if (e != ERR_NO_SPACE && e != ERR_NOT_FOUND) {
         w->failed = true;
@@ -106,15 +107,15 @@ static enum err fail(struct wal *w, enum err e, const struct why *cause, struct 
     return why_set(why, e, "%s", cause->text);
 }
 
-static enum err refuse(const struct wal *w, struct why *why)
+static enum err wal_refuse(const struct wal *w, struct why *why)
 {
     return why_set(why, ERR_IO, "the log failed earlier: %s", w->failure.text);
 }
 
 /* --- names ------------------------------------------------------------------------ */
 
-static void segment_path(const struct wal *w, char out[PATH_MAX_BYTES],
-                         const struct kept *k)
+static void wal_segment_path(const struct wal *w, char out[PATH_MAX_BYTES],
+                             const struct kept *k)
 {
     char name[SEGMENT_NAME_MAX];
 
@@ -127,7 +128,7 @@ enum err wal_is_there(struct wal *w, struct why *why)
     char path[PATH_MAX_BYTES];
     enum err e;
 
-    segment_path(w, path, &w->kept[w->n_kept - 1]);
+    wal_segment_path(w, path, &w->kept[w->n_kept - 1]);
     e = w->io->ops->is_at(w->active.file, path, why);
     if (!e) w->found_seq = w->active.seq;
     /* There may be file systems that number a file anew each time somebody asks. */
@@ -138,7 +139,7 @@ enum err wal_is_there(struct wal *w, struct why *why)
 
 /* Each time would cost as much as writing a small record.  What is acknowledged in
  * between is lost only if everything before it is as well. */
-static enum err look_for_file(struct wal *w, uint64_t now_ns, struct why *why)
+static enum err wal_look_for_file(struct wal *w, uint64_t now_ns, struct why *why)
 {
     enum err e;
 
@@ -148,7 +149,7 @@ static enum err look_for_file(struct wal *w, uint64_t now_ns, struct why *why)
     return e;
 }
 
-static const struct kept *kept_segment(const struct wal *w, uint64_t seq)
+static const struct kept *wal_kept_segment(const struct wal *w, uint64_t seq)
 {
     uint64_t i = seq - w->kept[0].seq; /* its place, unless some before it are missing */
 
@@ -158,7 +159,7 @@ static const struct kept *kept_segment(const struct wal *w, uint64_t seq)
     return &w->kept[i];
 }
 
-static enum err kept_add(struct wal *w, const struct kept *k, struct why *why)
+static enum err wal_kept_add(struct wal *w, const struct kept *k, struct why *why)
 {
     if (w->n_kept == w->cap_kept) {
         size_t cap = w->cap_kept == 0 ? 8 : w->cap_kept * 2;
@@ -171,7 +172,7 @@ static enum err kept_add(struct wal *w, const struct kept *k, struct why *why)
     return ERR_OK;
 }
 
-static void count_kept(struct wal *w)
+static void wal_count_kept(struct wal *w)
 {
     uint64_t bytes = 0;
 
@@ -185,26 +186,27 @@ static void count_kept(struct wal *w)
 /* Half as much again as the last one: with that, and with preparing no sooner than a
  * segment is three quarters full, zero-filling never writes more than 1.7 times what is
  * used (doubling: 2.7). */
-static uint64_t next_size(const struct wal *w)
+static uint64_t wal_next_size(const struct wal *w)
 {
     uint64_t size = SEGMENT_BYTES_FIRST;
 
     if (w->n_kept > 0)
-        size = round_up(w->kept[w->n_kept - 1].size / 2 * 3, SEGMENT_BLOCK);
+        size = segment_round_up(w->kept[w->n_kept - 1].size / 2 * 3, SEGMENT_BLOCK);
     if (size < SEGMENT_BYTES_FIRST) size = SEGMENT_BYTES_FIRST;
     return size < w->segment_bytes ? size : w->segment_bytes;
 }
 
 /* Give the prepared file its header and its name. */
-static enum err adopt(struct wal *w, struct io_file *file, const struct segment_header *h,
-                      const struct kept *k, struct why *why)
+static enum err wal_adopt(struct wal *w, struct io_file *file,
+                          const struct segment_header *h, const struct kept *k,
+                          struct why *why)
 {
     const struct io_ops *ops = w->io->ops;
     uint8_t header[SEGMENT_HEADER];
     char path[PATH_MAX_BYTES];
     enum err e;
 
-    segment_path(w, path, k);
+    wal_segment_path(w, path, k);
     segment_header_encode(header, h);
     e = ops->write(file, 0, header, sizeof header, why);
     if (!e) e = ops->sync(file, why);
@@ -216,13 +218,14 @@ static enum err adopt(struct wal *w, struct io_file *file, const struct segment_
 
 /* A file for the next segment.  On a disk that is nearly full it is as small as may be.
  */
-static enum err take_file(struct wal *w, struct io_file **file, uint64_t *size,
-                          uint64_t need, struct why *why)
+static enum err wal_take_file(struct wal *w, struct io_file **file, uint64_t *size,
+                              uint64_t need, struct why *why)
 {
-    uint64_t least = round_up(SEGMENT_HEADER + RECORD_HEADER + need, SEGMENT_BLOCK);
+    uint64_t least =
+        segment_round_up(SEGMENT_HEADER + RECORD_HEADER + need, SEGMENT_BLOCK);
     enum err e;
 
-    *size = least > next_size(w) ? least : next_size(w);
+    *size = least > wal_next_size(w) ? least : wal_next_size(w);
     if (need >= BULK_BYTES) return prepare_take_sparse(&w->prepare, file, size, why);
     e = prepare_take(&w->prepare, file, size, why);
     if (least < SEGMENT_BYTES_FIRST) least = SEGMENT_BYTES_FIRST;
@@ -234,7 +237,7 @@ static enum err take_file(struct wal *w, struct io_file **file, uint64_t *size,
 /* Begin a new segment with room for a record of need bytes behind a batch.  The old
  * one is made durable first: the new one's header says where it ends, and is taken as
  * proof. */
-static enum err roll(struct wal *w, uint64_t need, struct why *why)
+static enum err wal_roll(struct wal *w, uint64_t need, struct why *why)
 {
     struct segment_header h = {.first = w->index.last + 1, .term = w->term};
     struct io_file *file = NULL;
@@ -251,15 +254,15 @@ static enum err roll(struct wal *w, uint64_t need, struct why *why)
     missing = w->synced.to.seq > w->active.seq;
     h.seq = 1 + (missing ? w->synced.to.seq : w->active.seq);
     h.prev_end = missing || w->given_up ? 0 : w->active.pos;
-    h.before_term = log_index_term(&w->index, w->index.last);
+    h.before_term = index_term(&w->index, w->index.last);
     h.owed_index = w->owed_index;
     h.owed_term = w->owed_term;
     h.loose = w->given_up;
     memcpy(h.vote, w->vote, sizeof h.vote);
-    e = take_file(w, &file, &h.size, need, why);
+    e = wal_take_file(w, &file, &h.size, need, why);
     k = (struct kept){h.seq, h.first, h.size, h.prev_end};
-    if (!e) e = adopt(w, file, &h, &k, why);
-    if (!e) e = kept_add(w, &k, why);
+    if (!e) e = wal_adopt(w, file, &h, &k, why);
+    if (!e) e = wal_kept_add(w, &k, why);
     if (e) {
         if (file != NULL) w->io->ops->close(file);
         return err_wrap(why, e, "make the next segment of the log in %s", w->dir);
@@ -270,27 +273,28 @@ static enum err roll(struct wal *w, uint64_t need, struct why *why)
     (void)!wal_is_there(w, NULL);
     w->index.mark_next = true;
     w->flushed_last = w->index.last;
-    count_kept(w);
+    wal_count_kept(w);
     return ERR_OK;
 }
 
-static enum err put(struct wal *w, const struct record *r, struct why *why)
+static enum err wal_put(struct wal *w, const struct record *r, struct why *why)
 {
     enum err e = ERR_OK;
 
-    if (!segment_fits(&w->active, r->len)) e = roll(w, record_size(r->len), why);
+    if (!segment_fits(&w->active, r->len))
+        e = wal_roll(w, segment_record_size(r->len), why);
     if (e) return e;
     e = segment_put(&w->active, r, why);
     if (e) return err_wrap(why, e, "write to the log in %s", w->dir);
     if (w->active.pos > w->active.size / 4 * 3 && r->len < BULK_BYTES)
-        prepare_start(&w->prepare, next_size(w));
+        prepare_start(&w->prepare, wal_next_size(w));
     return ERR_OK;
 }
 
 /* --- recording -------------------------------------------------------------------- */
 
 /* Deflate r's payload if that makes it smaller.  Not being able to is no failure. */
-static void compress_payload(struct wal *w, struct record *r)
+static void wal_compress_payload(struct wal *w, struct record *r)
 {
     uLong bound = compressBound(r->len);
     uLongf len;
@@ -312,18 +316,18 @@ static void compress_payload(struct wal *w, struct record *r)
 }
 
 /* Whoever has new entries needs the old ones no more. */
-static enum err void_old(struct wal *w, struct why *why)
+static enum err wal_void_old(struct wal *w, struct why *why)
 {
     struct record r = {
         .kind = RECORD_RESET, .index = w->index.last, .term = w->index.before_term};
-    enum err e = put(w, &r, why);
+    enum err e = wal_put(w, &r, why);
 
     if (!e) w->given_up = false;
     return e;
 }
 
-static enum err append_entry(struct wal *w, const struct raft_entry *entry,
-                             struct why *why)
+static enum err wal_append_entry(struct wal *w, const struct raft_entry *entry,
+                                 struct why *why)
 {
     struct record r = {.kind = RECORD_ENTRY,
                        .type = entry->type,
@@ -338,12 +342,12 @@ static enum err append_entry(struct wal *w, const struct raft_entry *entry,
     }
     if (w->compress_above > 0 && r.len >= w->compress_above &&
         (w->plain_type == 0 || r.type != w->plain_type))
-        compress_payload(w, &r);
-    /* Asked afterwards: put() may have begun a new segment. */
-    e = put(w, &r, why);
+        wal_compress_payload(w, &r);
+    /* Asked afterwards: wal_put() may have begun a new segment. */
+    e = wal_put(w, &r, why);
     if (e) return e;
-    offset = w->active.pos - record_size(r.len);
-    e = log_index_add(&w->index, entry->term, w->active.seq, offset);
+    offset = w->active.pos - segment_record_size(r.len);
+    e = index_add(&w->index, entry->term, w->active.seq, offset);
     return e ? why_set(why, e, "out of memory") : ERR_OK;
 }
 
@@ -353,31 +357,31 @@ enum err wal_append(struct wal *w, const struct raft_entry *entries, size_t n,
     struct why cause = {0};
     enum err e = ERR_OK;
 
-    if (w->failed) return refuse(w, why);
+    if (w->failed) return wal_refuse(w, why);
     for (size_t i = 0; i < n; i++)
         if (entries[i].index != w->index.last + 1 + i)
             return why_set(why, ERR_INVALID,
                            "entry %" PRIu64
                            " does not follow the last in the log, %" PRIu64,
                            entries[i].index, w->index.last + i);
-    if (w->given_up && n > 0) e = void_old(w, &cause);
-    for (size_t i = 0; i < n && !e; i++) e = append_entry(w, &entries[i], &cause);
+    if (w->given_up && n > 0) e = wal_void_old(w, &cause);
+    for (size_t i = 0; i < n && !e; i++) e = wal_append_entry(w, &entries[i], &cause);
     if (w->scratch_cap > SCRATCH_KEPT_BYTES) { /* a big entry needed it; do not keep it */
         free(w->scratch);
         w->scratch = NULL;
         w->scratch_cap = 0;
     }
-    if (e) return fail(w, e, &cause, why);
+    if (e) return wal_fail(w, e, &cause, why);
     atomic_fetch_add_explicit(&w->stat_appends, n, memory_order_relaxed);
     return ERR_OK;
 }
 
-static enum err put_or_fail(struct wal *w, const struct record *r, struct why *why)
+static enum err wal_put_or_fail(struct wal *w, const struct record *r, struct why *why)
 {
     struct why cause = {0};
-    enum err e = put(w, r, &cause);
+    enum err e = wal_put(w, r, &cause);
 
-    return e ? fail(w, e, &cause, why) : ERR_OK;
+    return e ? wal_fail(w, e, &cause, why) : ERR_OK;
 }
 
 enum err wal_save_hard(struct wal *w, uint64_t term, const char *vote, struct why *why)
@@ -389,9 +393,9 @@ enum err wal_save_hard(struct wal *w, uint64_t term, const char *vote, struct wh
                        .len = (uint32_t)len};
     enum err e;
 
-    if (w->failed) return refuse(w, why);
+    if (w->failed) return wal_refuse(w, why);
     if (len > RAFT_ID_MAX) return why_set(why, ERR_TOO_BIG, "a vote of %zu bytes", len);
-    e = put_or_fail(w, &r, why);
+    e = wal_put_or_fail(w, &r, why);
     if (e) return e;
     w->term = term;
     memmove(w->vote, vote, len); /* it may be the one that was */
@@ -405,17 +409,17 @@ enum err wal_truncate_from(struct wal *w, uint64_t from, struct why *why)
     struct record r = {.kind = RECORD_TRUNCATE, .index = from};
     enum err e;
 
-    if (w->failed) return refuse(w, why);
+    if (w->failed) return wal_refuse(w, why);
     if (from > w->index.last) return ERR_OK;
     if (from < w->index.first)
         return why_set(why, ERR_INVALID,
                        "entries from %" PRIu64
                        " on cannot be removed: the log begins at %" PRIu64,
                        from, w->index.first);
-    r.term = log_index_term(&w->index, from - 1);
-    e = put_or_fail(w, &r, why);
+    r.term = index_term(&w->index, from - 1);
+    e = wal_put_or_fail(w, &r, why);
     if (e) return e;
-    log_index_truncate(&w->index, from, r.term);
+    index_truncate(&w->index, from, r.term);
     if (w->flushed_last >= from) w->flushed_last = from - 1;
     return ERR_OK;
 }
@@ -425,15 +429,15 @@ enum err wal_reset(struct wal *w, uint64_t index, uint64_t term, struct why *why
     struct record r = {.kind = RECORD_RESET, .index = index, .term = term};
     enum err e;
 
-    if (w->failed) return refuse(w, why);
+    if (w->failed) return wal_refuse(w, why);
     if (index > LOG_NUMBER_MAX)
         return why_set(why, ERR_INVALID, "an index of %" PRIu64, index);
     if (w->given_up && index == w->index.last && term == w->index.before_term)
         return ERR_OK; /* so it is, until there are entries */
-    e = put_or_fail(w, &r, why);
+    e = wal_put_or_fail(w, &r, why);
     if (e) return e;
     w->given_up = false;
-    log_index_reset(&w->index, index, term);
+    index_reset(&w->index, index, term);
     w->flushed_last = index;
     w->drop_seq = w->active.seq;
     return ERR_OK;
@@ -442,7 +446,7 @@ enum err wal_reset(struct wal *w, uint64_t index, uint64_t term, struct why *why
 /* --- letting go ------------------------------------------------------------------- */
 
 /* Oldest first, each one's going synced before the next: a crash must not leave a gap. */
-static enum err drop_segments(struct wal *w, struct why *why)
+static enum err wal_drop_segments(struct wal *w, struct why *why)
 {
     const struct io_ops *ops = w->io->ops;
     char path[PATH_MAX_BYTES];
@@ -454,15 +458,15 @@ static enum err drop_segments(struct wal *w, struct why *why)
             ops->close(w->window.file);
             w->window.seq = 0;
         }
-        segment_path(w, path, &w->kept[0]);
+        wal_segment_path(w, path, &w->kept[0]);
         e = ops->unlink(w->io, path, why);
         if (e && e != ERR_NOT_FOUND) return e;
         e = ops->sync_dir(w->io, w->dir, why);
         if (e) return e;
         memmove(w->kept, w->kept + 1, --w->n_kept * sizeof *w->kept);
     }
-    log_index_drop(&w->index, w->drop_seq);
-    count_kept(w);
+    index_drop(&w->index, w->drop_seq);
+    wal_count_kept(w);
     return ERR_OK;
 }
 
@@ -471,15 +475,15 @@ enum err wal_drop_before(struct wal *w, uint64_t index, struct why *why)
     struct why cause = {0};
     enum err e;
 
-    if (w->failed) return refuse(w, why);
+    if (w->failed) return wal_refuse(w, why);
     /* What lies in a segment and still counts is less than the first index of its
      * successor. */
     for (size_t i = 1; i < w->n_kept && w->kept[i].first <= index; i++)
         if (w->drop_seq < w->kept[i].seq) w->drop_seq = w->kept[i].seq;
     /* Else the next sync does it: what replaces the old entries must be durable first. */
     if (w->active.pos != w->active.synced || w->kept[0].seq >= w->drop_seq) return ERR_OK;
-    e = drop_segments(w, &cause);
-    return e ? fail(w, e, &cause, why) : ERR_OK;
+    e = wal_drop_segments(w, &cause);
+    return e ? wal_fail(w, e, &cause, why) : ERR_OK;
 }
 
 void wal_keep_members(struct wal *w, const struct blob *config)
@@ -498,12 +502,12 @@ void wal_keep_members(struct wal *w, const struct blob *config)
     }
 }
 
-static void note_synced(struct wal *w)
+static void wal_note_synced(struct wal *w)
 {
     struct synced_to to = {.seq = w->active.seq,
                            .end = w->active.synced,
                            .index = w->index.last,
-                           .term = log_index_term(&w->index, w->index.last),
+                           .term = index_term(&w->index, w->index.last),
                            .vote_term = w->term,
                            .vote_known = true};
 
@@ -517,7 +521,7 @@ static void note_synced(struct wal *w)
 
 /* Before anybody hears of it.  A disk that copies on write may have no room for that,
  * either: the next sync tries again. */
-static enum err keep_vote(struct wal *w, struct why *why)
+static enum err wal_keep_vote(struct wal *w, struct why *why)
 {
     enum err e = w->vote_new ? synced_keep(&w->synced, w->io, why) : ERR_OK;
 
@@ -532,18 +536,18 @@ enum err wal_sync(struct wal *w, struct why *why)
     uint64_t begun_ns;
     enum err e;
 
-    if (w->failed) return refuse(w, why);
+    if (w->failed) return wal_refuse(w, why);
     begun_ns = w->metrics && needed ? clock_mono_ns(w->clock) : 0;
     e = segment_sync(&w->active, &cause);
-    if (!e) note_synced(w);
-    if (!e) e = keep_vote(w, &cause);
+    if (!e) wal_note_synced(w);
+    if (!e) e = wal_keep_vote(w, &cause);
     if (w->metrics && needed)
         metrics_time(w->metrics, TIMER_wal_sync, clock_mono_ns(w->clock) - begun_ns);
     if (!e) w->flushed_last = w->index.last;
-    if (!e) e = look_for_file(w, begun_ns, &cause);
+    if (!e) e = wal_look_for_file(w, begun_ns, &cause);
     if (e) err_wrap(&cause, e, "write to the log in %s", w->dir);
-    if (!e && w->kept[0].seq < w->drop_seq) e = drop_segments(w, &cause);
-    if (e) return fail(w, e, &cause, why);
+    if (!e && w->kept[0].seq < w->drop_seq) e = wal_drop_segments(w, &cause);
+    if (e) return wal_fail(w, e, &cause, why);
     atomic_fetch_add_explicit(&w->stat_syncs, needed, memory_order_relaxed);
     atomic_store_explicit(&w->stat_written, w->active.written_bytes,
                           memory_order_relaxed);
@@ -558,7 +562,7 @@ void wal_time_syncs(struct wal *w, struct metrics *m, const struct clock *clock)
 
 /* --- reading ---------------------------------------------------------------------- */
 
-static enum err window_open(struct wal *w, uint64_t seq, struct why *why)
+static enum err wal_window_open(struct wal *w, uint64_t seq, struct why *why)
 {
     struct window *win = &w->window;
     char path[PATH_MAX_BYTES];
@@ -570,7 +574,7 @@ static enum err window_open(struct wal *w, uint64_t seq, struct why *why)
     win->len = 0;
     win->file = w->active.file;
     if (seq != w->active.seq) {
-        segment_path(w, path, kept_segment(w, seq));
+        wal_segment_path(w, path, wal_kept_segment(w, seq));
         e = w->io->ops->open(w->io, &win->file, path, IO_READ, why);
         if (e == ERR_NOT_FOUND) return why_set(why, ERR_CORRUPT, "%s is missing", path);
         if (e) return e;
@@ -579,7 +583,7 @@ static enum err window_open(struct wal *w, uint64_t seq, struct why *why)
     return ERR_OK;
 }
 
-static void window_close(struct wal *w)
+static void wal_window_close(struct wal *w)
 {
     if (w->window.seq != 0 && w->window.seq != w->active.seq)
         w->io->ops->close(w->window.file);
@@ -589,7 +593,8 @@ static void window_close(struct wal *w)
 
 /* Have the bytes [offset, offset + need) of the open segment in memory, as far as there
  * are any. */
-static enum err window_fill(struct wal *w, uint64_t offset, size_t need, struct why *why)
+static enum err wal_window_fill(struct wal *w, uint64_t offset, size_t need,
+                                struct why *why)
 {
     struct window *win = &w->window;
 
@@ -608,32 +613,34 @@ static enum err window_fill(struct wal *w, uint64_t offset, size_t need, struct 
 }
 
 /* The record at offset of a segment; its payload lies in the window. */
-static enum err window_record(struct wal *w, const struct log_mark *at, struct record *r,
-                              struct why *why)
+static enum err wal_window_record(struct wal *w, const struct log_mark *at,
+                                  struct record *r, struct why *why)
 {
     struct window *win = &w->window;
-    const struct kept *k = kept_segment(w, at->seq);
+    const struct kept *k = wal_kept_segment(w, at->seq);
     uint64_t size = RECORD_HEADER, left = k->size - at->offset;
     char name[SEGMENT_NAME_MAX];
-    enum err e = window_open(w, at->seq, why);
+    enum err e = wal_window_open(w, at->seq, why);
 
-    if (!e && size <= left) e = window_fill(w, at->offset, (size_t)size, why);
+    if (!e && size <= left) e = wal_window_fill(w, at->offset, (size_t)size, why);
     if (e) return e;
     if (size <= left && win->at + win->len >= at->offset + size) {
-        size = record_peek_size(win->buf + (at->offset - win->at));
-        if (size > 0 && size <= left) e = window_fill(w, at->offset, (size_t)size, why);
+        size = segment_record_peek_size(win->buf + (at->offset - win->at));
+        if (size > 0 && size <= left)
+            e = wal_window_fill(w, at->offset, (size_t)size, why);
         if (e) return e;
     }
     left = win->at + win->len - at->offset;
-    if (record_decode(r, record_seed(at->seq), win->buf + (at->offset - win->at), left))
+    if (segment_record_decode(r, segment_record_seed(at->seq),
+                              win->buf + (at->offset - win->at), left))
         return ERR_OK;
     segment_name(name, k->first, k->seq);
     return why_set(why, ERR_CORRUPT, "%s/%s: offset %" PRIu64 ": a record is damaged",
                    w->dir, name, at->offset);
 }
 
-static enum err inflate_payload(struct blob **out, const struct record *r,
-                                struct why *why)
+static enum err wal_inflate_payload(struct blob **out, const struct record *r,
+                                    struct why *why)
 {
     uLongf len = r->raw_len;
 
@@ -651,11 +658,11 @@ static enum err inflate_payload(struct blob **out, const struct record *r,
 }
 
 /* entry->payload is the caller's to drop, also on failure. */
-static enum err entry_of_record(struct raft_entry *entry, const struct record *r,
-                                struct why *why)
+static enum err wal_entry_of_record(struct raft_entry *entry, const struct record *r,
+                                    struct why *why)
 {
     *entry = (struct raft_entry){.index = r->index, .term = r->term, .type = r->type};
-    if (r->kind == RECORD_ENTRY_ZLIB) return inflate_payload(&entry->payload, r, why);
+    if (r->kind == RECORD_ENTRY_ZLIB) return wal_inflate_payload(&entry->payload, r, why);
     if (r->len == 0) return ERR_OK;
     entry->payload = blob_copy(r->payload, r->len);
     return entry->payload == NULL ? why_set(why, ERR_NOMEM, "out of memory") : ERR_OK;
@@ -663,10 +670,11 @@ static enum err entry_of_record(struct raft_entry *entry, const struct record *r
 
 typedef enum err each_entry(const struct raft_entry *e, void *arg, struct why *why);
 
-static enum err read_entries(struct wal *w, uint64_t from, uint64_t to, size_t max_bytes,
-                             each_entry *each, void *arg, struct why *why)
+static enum err wal_read_entries(struct wal *w, uint64_t from, uint64_t to,
+                                 size_t max_bytes, each_entry *each, void *arg,
+                                 struct why *why)
 {
-    size_t mark = log_index_find(&w->index, from);
+    size_t mark = index_find(&w->index, from);
     struct log_mark at = w->index.marks[mark];
     size_t given = 0;
     enum err e = ERR_OK;
@@ -679,9 +687,9 @@ static enum err read_entries(struct wal *w, uint64_t from, uint64_t to, size_t m
 
         if (mark + 1 < w->index.n_marks && w->index.marks[mark + 1].index == at.index)
             at = w->index.marks[++mark];
-        e = window_record(w, &at, &r, why);
+        e = wal_window_record(w, &at, &r, why);
         if (e) return e;
-        at.offset += record_size(r.len);
+        at.offset += segment_record_size(r.len);
         if (r.kind != RECORD_ENTRY && r.kind != RECORD_ENTRY_ZLIB) continue;
         if (r.index != at.index)
             return why_set(why, ERR_CORRUPT,
@@ -691,7 +699,7 @@ static enum err read_entries(struct wal *w, uint64_t from, uint64_t to, size_t m
         len = r.kind == RECORD_ENTRY_ZLIB ? r.raw_len : r.len;
         if (r.index > from && len > max_bytes - given) break;
         given += len < max_bytes - given ? len : max_bytes - given;
-        e = entry_of_record(&entry, &r, why);
+        e = wal_entry_of_record(&entry, &r, why);
         if (!e) e = each(&entry, arg, why);
         blob_unref(entry.payload);
     }
@@ -699,9 +707,9 @@ static enum err read_entries(struct wal *w, uint64_t from, uint64_t to, size_t m
 }
 
 /* Reading has failed between two marks, or behind the last: nobody gets past that. */
-static void note_unreadable(struct wal *w, uint64_t from, const struct why *why)
+static void wal_note_unreadable(struct wal *w, uint64_t from, const struct why *why)
 {
-    size_t next = log_index_find(&w->index, from) + 1;
+    size_t next = index_find(&w->index, from) + 1;
 
     w->damaged_to =
         next < w->index.n_marks ? w->index.marks[next].index - 1 : w->index.last;
@@ -725,7 +733,7 @@ enum err wal_read(struct wal *w, uint64_t from, uint64_t to, size_t max_bytes,
     struct why cause = {0};
     enum err e;
 
-    if (w->failed) return refuse(w, why);
+    if (w->failed) return wal_refuse(w, why);
     if (from < w->index.first || from > w->index.last || to < from)
         return why_set(why, ERR_NOT_FOUND,
                        "entry %" PRIu64 " is not in the log, which holds %" PRIu64
@@ -734,12 +742,12 @@ enum err wal_read(struct wal *w, uint64_t from, uint64_t to, size_t max_bytes,
     if (to > w->index.last) to = w->index.last;
     if (to > w->flushed_last) {
         e = segment_flush(&w->active, &cause);
-        if (e) return fail(w, e, &cause, why);
+        if (e) return wal_fail(w, e, &cause, why);
         w->flushed_last = w->index.last;
     }
     w->damaged_to = 0;
-    e = read_entries(w, from, to, max_bytes, each, arg, &cause);
-    if (e == ERR_CORRUPT || e == ERR_IO) note_unreadable(w, from, &cause);
+    e = wal_read_entries(w, from, to, max_bytes, each, arg, &cause);
+    if (e == ERR_CORRUPT || e == ERR_IO) wal_note_unreadable(w, from, &cause);
     if (e && why) *why = cause;
     if (w->window.cap > WINDOW_BYTES) { /* a big entry needed it; do not keep it */
         free(w->window.buf);
@@ -757,17 +765,17 @@ struct listing {
     enum err e;
 };
 
-static void on_name(const char *name, void *arg)
+static void wal_on_name(const char *name, void *arg)
 {
     struct listing *l = arg;
     struct kept k = {0};
 
     if (strcmp(name, PREPARE_NAME) == 0) l->leftover = true;
     if (!segment_name_parse(name, &k.first, &k.seq)) return;
-    if (!l->e) l->e = kept_add(l->w, &k, NULL);
+    if (!l->e) l->e = wal_kept_add(l->w, &k, NULL);
 }
 
-static int by_seq(const void *a, const void *b)
+static int wal_by_seq(const void *a, const void *b)
 {
     const struct kept *x = a, *y = b;
 
@@ -775,16 +783,16 @@ static int by_seq(const void *a, const void *b)
 }
 
 /* Which segments are there? */
-static enum err list_segments(struct wal *w, bool *leftover, struct why *why)
+static enum err wal_list_segments(struct wal *w, bool *leftover, struct why *why)
 {
     struct listing l = {.w = w};
-    enum err e = w->io->ops->list(w->io, w->dir, on_name, &l, why);
+    enum err e = w->io->ops->list(w->io, w->dir, wal_on_name, &l, why);
 
     if (e) return e == ERR_NOT_FOUND ? ERR_OK : e;
     if (l.e) return why_set(why, l.e, "out of memory");
     *leftover = l.leftover;
     if (w->n_kept == 0) return ERR_OK;
-    qsort(w->kept, w->n_kept, sizeof *w->kept, by_seq);
+    qsort(w->kept, w->n_kept, sizeof *w->kept, wal_by_seq);
     for (size_t i = 1; i < w->n_kept; i++)
         if (w->kept[i].seq == w->kept[i - 1].seq)
             return why_set(why, ERR_INVALID, "%s: segment %" PRIu64 " is there twice",
@@ -800,8 +808,8 @@ struct bytes {     /* a file in memory */
 };
 
 /* Of a failing disk, what it still gives. */
-static void read_pieces(struct wal *w, struct io_file *file, size_t size,
-                        struct bytes *out)
+static void wal_read_pieces(struct wal *w, struct io_file *file, size_t size,
+                            struct bytes *out)
 {
     size_t got;
 
@@ -818,8 +826,8 @@ static void read_pieces(struct wal *w, struct io_file *file, size_t size,
     out->len = size;
 }
 
-static enum err read_file(struct wal *w, const struct kept *k, uint64_t limit,
-                          struct bytes *out, struct why *why)
+static enum err wal_read_file(struct wal *w, const struct kept *k, uint64_t limit,
+                              struct bytes *out, struct why *why)
 {
     const struct io_ops *ops = w->io->ops;
     char path[PATH_MAX_BYTES];
@@ -827,7 +835,7 @@ static enum err read_file(struct wal *w, const struct kept *k, uint64_t limit,
     uint64_t size = 0;
     enum err e;
 
-    segment_path(w, path, k);
+    wal_segment_path(w, path, k);
     out->unread_to = 0;
     e = ops->open(w->io, &file, path, IO_READ, why);
     if (!e) e = ops->size(file, &size, why);
@@ -841,7 +849,7 @@ static enum err read_file(struct wal *w, const struct kept *k, uint64_t limit,
     out->len = 0;
     if (!e && size > 0 &&
         ops->read(file, 0, out->data, size, &out->len, &out->unread) != ERR_OK)
-        read_pieces(w, file, size, out);
+        wal_read_pieces(w, file, size, out);
     ops->close(file);
     return e;
 }
@@ -853,11 +861,11 @@ struct placed { /* a segment among the others, for recovery */
 
 /* Is the segment the one that its name says?  If that cannot be told, its name is
  * believed. */
-static enum err read_header(struct wal *w, struct kept *k, struct placed *p,
-                            struct bytes *bytes, struct why *why)
+static enum err wal_read_header(struct wal *w, struct kept *k, struct placed *p,
+                                struct bytes *bytes, struct why *why)
 {
     struct segment_header *h = &p->at.header;
-    enum err e = read_file(w, k, SEGMENT_HEADER, bytes, why);
+    enum err e = wal_read_file(w, k, SEGMENT_HEADER, bytes, why);
 
     if (e) return e;
     if (bytes->unread_to > 0)
@@ -881,24 +889,25 @@ static enum err read_header(struct wal *w, struct kept *k, struct placed *p,
     return ERR_OK;
 }
 
-static enum err blame_segment(const struct wal *w, const struct kept *k, enum err e,
-                              struct why *why)
+static enum err wal_blame_segment(const struct wal *w, const struct kept *k, enum err e,
+                                  struct why *why)
 {
     char path[PATH_MAX_BYTES];
 
-    segment_path(w, path, k);
+    wal_segment_path(w, path, k);
     return err_wrap(why, e, "%s", path);
 }
 
 /* Replay all segments, oldest first; bytes is the last one's content then. */
-static enum err replay_segments(struct wal *w, struct recovered *r, struct placed *places,
-                                struct bytes *bytes, struct why *why)
+static enum err wal_replay_segments(struct wal *w, struct recovered *r,
+                                    struct placed *places, struct bytes *bytes,
+                                    struct why *why)
 {
     enum err e = ERR_OK;
 
     for (size_t i = 0; i < w->n_kept && !e; i++) {
-        e = read_header(w, &w->kept[i], &places[i], bytes, why);
-        if (e) return blame_segment(w, &w->kept[i], e, why);
+        e = wal_read_header(w, &w->kept[i], &places[i], bytes, why);
+        if (e) return wal_blame_segment(w, &w->kept[i], e, why);
         if (i > 0 && w->kept[i].seq == w->kept[i - 1].seq + 1)
             places[i - 1].at.end = w->kept[i].prev_end;
     }
@@ -906,10 +915,10 @@ static enum err replay_segments(struct wal *w, struct recovered *r, struct place
     for (size_t i = 0; i < w->n_kept; i++) {
         struct segment_bytes b;
 
-        e = read_file(w, &w->kept[i], UINT64_MAX, bytes, why);
-        if (e) return blame_segment(w, &w->kept[i], e, why);
+        e = wal_read_file(w, &w->kept[i], UINT64_MAX, bytes, why);
+        if (e) return wal_blame_segment(w, &w->kept[i], e, why);
         if (places[i].at.bad) { /* the file's size is what is left to believe */
-            uint64_t size = round_up(bytes->len, SEGMENT_BLOCK);
+            uint64_t size = segment_round_up(bytes->len, SEGMENT_BLOCK);
 
             if (size < SEGMENT_BYTES_MIN) size = SEGMENT_BYTES_MIN;
             w->kept[i].size = places[i].at.header.size = size;
@@ -924,7 +933,8 @@ static enum err replay_segments(struct wal *w, struct recovered *r, struct place
 }
 
 /* In the files it is as it was. */
-static enum err write_mended(struct wal *w, const struct recovered *r, struct why *why)
+static enum err wal_write_mended(struct wal *w, const struct recovered *r,
+                                 struct why *why)
 {
     const struct io_ops *ops = w->io->ops;
     enum err e = ERR_OK;
@@ -934,7 +944,7 @@ static enum err write_mended(struct wal *w, const struct recovered *r, struct wh
         struct io_file *file = NULL;
         char path[PATH_MAX_BYTES];
 
-        segment_path(w, path, kept_segment(w, m->seq));
+        wal_segment_path(w, path, wal_kept_segment(w, m->seq));
         e = ops->open(w->io, &file, path, IO_WRITE, why);
         if (!e) e = ops->write(file, m->offset, &m->byte, 1, why);
         if (!e) e = ops->sync(file, why);
@@ -947,18 +957,18 @@ static enum err write_mended(struct wal *w, const struct recovered *r, struct wh
 /* What was accepted may be in the page cache alone, left there by a process that died or
  * whose sync failed: write the batch that nobody vouches for again, erase what follows
  * it, and sync. */
-static enum err settle_tail(struct wal *w, const struct recovered *r, struct bytes *bytes,
-                            struct why *why)
+static enum err wal_settle_tail(struct wal *w, const struct recovered *r,
+                                struct bytes *bytes, struct why *why)
 {
     const struct io_ops *ops = w->io->ops;
     const struct kept *k = &w->kept[w->n_kept - 1];
     uint64_t from = r->batch / SEGMENT_BLOCK * SEGMENT_BLOCK;
-    uint64_t to = round_up(r->end + r->junk, SEGMENT_BLOCK);
+    uint64_t to = segment_round_up(r->end + r->junk, SEGMENT_BLOCK);
     struct io_file *file = NULL;
     char path[PATH_MAX_BYTES];
     enum err e;
 
-    segment_path(w, path, k);
+    wal_segment_path(w, path, k);
     if (to > bytes->len) to = bytes->len;
     memset(bytes->data + r->end, 0, (size_t)r->junk);
     e = ops->open(w->io, &file, path, IO_WRITE, why);
@@ -985,8 +995,8 @@ static enum err settle_tail(struct wal *w, const struct recovered *r, struct byt
 /* The last segment stays as it is, and the next record begins another.  If others are to
  * bring back what is lost, the proof that it was there must be durable: it may be in the
  * page cache alone, too. */
-static enum err leave_tail(struct wal *w, const struct recovered *r,
-                           const struct bytes *bytes, bool owed, struct why *why)
+static enum err wal_leave_tail(struct wal *w, const struct recovered *r,
+                               const struct bytes *bytes, bool owed, struct why *why)
 {
     const struct io_ops *ops = w->io->ops;
     const struct kept *k = &w->kept[w->n_kept - 1];
@@ -995,7 +1005,7 @@ static enum err leave_tail(struct wal *w, const struct recovered *r,
     char path[PATH_MAX_BYTES];
     enum err e;
 
-    segment_path(w, path, k);
+    wal_segment_path(w, path, k);
     e = ops->open(w->io, &file, path, owed ? IO_WRITE : IO_READ, why);
     if (!e && owed && bytes->unread_to == 0 && r->end > from)
         e = ops->write(file, from, bytes->data + from, (size_t)(r->end - from), why);
@@ -1012,30 +1022,30 @@ static enum err leave_tail(struct wal *w, const struct recovered *r,
 
 /* --- what is damaged -------------------------------------------------------------- */
 
-static void describe_damage(const struct wal *w, const struct recovered *r,
-                            struct why *out)
+static void wal_describe_damage(const struct wal *w, const struct recovered *r,
+                                struct why *out)
 {
     char path[PATH_MAX_BYTES];
 
-    segment_path(w, path, kept_segment(w, r->damage.seq));
+    wal_segment_path(w, path, wal_kept_segment(w, r->damage.seq));
     (void)why_set(out, ERR_CORRUPT, "%s: %s", path, r->damage.why.text);
 }
 
 /* No entry is lost: it was none, or a snapshot holds it.  Segments before the first entry
  * that is used are of no use. */
-static enum err pass_over_damage(struct wal *w, const struct recovered *r,
-                                 struct why *why)
+static enum err wal_pass_over_damage(struct wal *w, const struct recovered *r,
+                                     struct why *why)
 {
     struct why what;
 
-    describe_damage(w, r, &what);
+    wal_describe_damage(w, r, &what);
     logger_warn(w->logger, "wal", "%s; no entry is lost by that", what.text);
     w->drop_seq = w->index.n_marks > 0 ? w->index.marks[0].seq : r->seq;
-    return w->kept[0].seq < w->drop_seq ? drop_segments(w, why) : ERR_OK;
+    return w->kept[0].seq < w->drop_seq ? wal_drop_segments(w, why) : ERR_OK;
 }
 
 /* Entries are lost that others may have counted on. */
-static void owe(struct wal *w, const struct recovered *r, uint64_t held_term)
+static void wal_owe(struct wal *w, const struct recovered *r, uint64_t held_term)
 {
     uint64_t term = r->end_term > 0 ? r->end_term : w->term;
 
@@ -1043,38 +1053,38 @@ static void owe(struct wal *w, const struct recovered *r, uint64_t held_term)
         w->owed_term = term;
         w->owed_index = r->end_index;
     }
-    log_index_reset(&w->index, r->held_to, held_term);
+    index_reset(&w->index, r->held_to, held_term);
     w->flushed_last = r->held_to;
     w->given_up = true;
 }
 
-static enum err settle_loss(struct wal *w, const struct wal_options *o,
-                            struct recovered *r, const struct bytes *bytes,
-                            struct wal_found *found, struct why *why)
+static enum err wal_settle_loss(struct wal *w, const struct wal_options *o,
+                                struct recovered *r, const struct bytes *bytes,
+                                struct wal_found *found, struct why *why)
 {
     enum err e;
 
     memcpy(found->vote, r->vote, sizeof found->vote);
     found->lost_from = (r->index.last > r->held_to ? r->index.last : r->held_to) + 1;
     if (o->loss == WAL_LOSS_REFUSED) {
-        describe_damage(w, r, why);
+        wal_describe_damage(w, r, why);
         return ERR_CORRUPT;
     }
-    e = write_mended(w, r, why);
-    if (!e) e = leave_tail(w, r, bytes, o->loss == WAL_LOSS_OWED, why);
+    e = wal_write_mended(w, r, why);
+    if (!e) e = wal_leave_tail(w, r, bytes, o->loss == WAL_LOSS_OWED, why);
     if (o->loss == WAL_LOSS_ACCEPTED)
         w->owed_index = w->owed_term = 0;
     else
-        owe(w, r, o->held_term);
+        wal_owe(w, r, o->held_term);
     return e;
 }
 
 /* --- all of it -------------------------------------------------------------------- */
 
 /* A vote may be among what is damaged, in a term that is not known either. */
-static void leap(struct wal *w, uint64_t held_term)
+static void wal_leap(struct wal *w, uint64_t held_term)
 {
-    uint64_t last = log_index_term(&w->index, w->index.last);
+    uint64_t last = index_term(&w->index, w->index.last);
 
     if (w->term < last) w->term = last;
     if (w->term < held_term) w->term = held_term;
@@ -1082,7 +1092,7 @@ static void leap(struct wal *w, uint64_t held_term)
     memset(w->vote, 0, sizeof w->vote);
 }
 
-static void note_config(const struct record *r, void *arg)
+static void wal_note_config(const struct record *r, void *arg)
 {
     struct wal_found *found = arg;
 
@@ -1091,8 +1101,9 @@ static void note_config(const struct record *r, void *arg)
     found->config = blob_copy(r->payload, r->len);
 }
 
-static enum err settle(struct wal *w, const struct wal_options *o, struct recovered *r,
-                       struct bytes *bytes, struct wal_found *found, struct why *why)
+static enum err wal_settle(struct wal *w, const struct wal_options *o,
+                           struct recovered *r, struct bytes *bytes,
+                           struct wal_found *found, struct why *why)
 {
     enum err e;
 
@@ -1106,20 +1117,20 @@ static enum err settle(struct wal *w, const struct wal_options *o, struct recove
     found->damaged = r->damaged;
     atomic_store_explicit(&w->stat_damaged, r->damaged, memory_order_relaxed);
     /* Or nobody knows how much is owed: then a new leader's first entry has to pay. */
-    if (r->vote_lost || (r->gap && r->end_term == 0)) leap(w, o->held_term);
-    if (r->gap) return settle_loss(w, o, r, bytes, found, why);
-    e = write_mended(w, r, why);
-    if (!e) e = settle_tail(w, r, bytes, why);
+    if (r->vote_lost || (r->gap && r->end_term == 0)) wal_leap(w, o->held_term);
+    if (r->gap) return wal_settle_loss(w, o, r, bytes, found, why);
+    e = wal_write_mended(w, r, why);
+    if (!e) e = wal_settle_tail(w, r, bytes, why);
     if (r->closed) w->active.size = w->active.pos; /* the next record begins another */
     /* It may stand in what is damaged. */
     if (!e && r->damaged > 0) e = wal_save_hard(w, w->term, w->vote, why);
     if (!e && r->damaged > 0) e = wal_sync(w, why);
-    if (!e && r->damaged > 0) e = pass_over_damage(w, r, why);
+    if (!e && r->damaged > 0) e = wal_pass_over_damage(w, r, why);
     return e;
 }
 
-static enum err recover(struct wal *w, const struct wal_options *o,
-                        struct wal_found *found, struct why *why)
+static enum err wal_recover(struct wal *w, const struct wal_options *o,
+                            struct wal_found *found, struct why *why)
 {
     struct placed *places = calloc(w->n_kept, sizeof *places);
     struct bytes bytes = {0};
@@ -1130,41 +1141,41 @@ static enum err recover(struct wal *w, const struct wal_options *o,
     recovered_init(&r);
     r.held_to = o->held_to;
     r.synced = w->synced.to;
-    r.met = note_config;
+    r.met = wal_note_config;
     r.arg = found;
-    e = replay_segments(w, &r, places, &bytes, why);
+    e = wal_replay_segments(w, &r, places, &bytes, why);
     if (e)
         recovered_fini(&r);
     else
-        e = settle(w, o, &r, &bytes, found, why);
-    count_kept(w);
+        e = wal_settle(w, o, &r, &bytes, found, why);
+    wal_count_kept(w);
     free(places);
     free(bytes.data);
     return e;
 }
 
 /* There is a snapshot, a list of members or a note, so there was a log. */
-static enum err miss_log(struct wal *w, const struct wal_options *o,
-                         struct wal_found *found, struct why *why)
+static enum err wal_miss_log(struct wal *w, const struct wal_options *o,
+                             struct wal_found *found, struct why *why)
 {
     found->lost_from = o->held_to + 1;
     if (o->loss == WAL_LOSS_REFUSED)
         return why_set(why, ERR_CORRUPT, "%s: the files of the log are missing%s", w->dir,
                        found->used ? " what was written to them" : "");
-    log_index_reset(&w->index, o->held_to, o->held_term);
+    index_reset(&w->index, o->held_to, o->held_term);
     if (o->voteless) {
         w->term = o->held_term;
         return ERR_OK;
     }
     if (w->term < w->synced.to.vote_term) w->term = w->synced.to.vote_term;
-    leap(w, o->held_term);
+    wal_leap(w, o->held_term);
     if (o->loss == WAL_LOSS_OWED) w->owed_term = w->term;
     return ERR_OK;
 }
 
 /* Members are listed only once a log is durable that names them.  So there was one, also
  * if the list is damaged. */
-static enum err find_members(struct wal *w, bool *listed, struct why *why)
+static enum err wal_find_members(struct wal *w, bool *listed, struct why *why)
 {
     enum err e = members_load(&w->members, w->io, w->dir, why);
 
@@ -1174,12 +1185,12 @@ static enum err find_members(struct wal *w, bool *listed, struct why *why)
 }
 
 /* The files are there, and there is nothing in them. */
-static bool is_empty(const struct wal *w, const struct wal_found *found)
+static bool wal_is_empty(const struct wal *w, const struct wal_found *found)
 {
     return w->index.last == 0 && w->index.first <= 1 && w->term == 0 && !found->lost_from;
 }
 
-static void tell_members(struct wal *w, struct wal_found *found)
+static void wal_tell_members(struct wal *w, struct wal_found *found)
 {
     if (found->lost_from && w->members == NULL) return;
     blob_unref(found->config);
@@ -1188,47 +1199,47 @@ static void tell_members(struct wal *w, struct wal_found *found)
 
 /* From here on it is known what is synced.  What is lost stays known as it was, until
  * something is written. */
-static void begin_noting(struct wal *w, bool lost)
+static void wal_begin_noting(struct wal *w, bool lost)
 {
     struct why why = {0};
     enum err e = synced_make(&w->synced, w->io, w->dir, &why);
 
-    if (!lost) note_synced(w);
+    if (!lost) wal_note_synced(w);
     /* A crash may have come between a vote and its note. */
     w->vote_new = !lost;
-    if (!e) e = keep_vote(w, &why);
+    if (!e) e = wal_keep_vote(w, &why);
     if (e)
         logger_warn(w->logger, "wal", "cannot note how far the log is synced: %s",
                     why.text);
 }
 
-static enum err open_dir(struct wal *w, const struct wal_options *o,
-                         struct wal_found *found, struct why *why)
+static enum err wal_open_dir(struct wal *w, const struct wal_options *o,
+                             struct wal_found *found, struct why *why)
 {
     const struct io_ops *ops = w->io->ops;
     bool leftover = false, listed, emptied;
-    enum err e = list_segments(w, &leftover, why);
+    enum err e = wal_list_segments(w, &leftover, why);
 
-    if (!e) e = find_members(w, &listed, why);
+    if (!e) e = wal_find_members(w, &listed, why);
     if (e) return e;
     synced_open(&w->synced, w->io, w->dir);
     found->used = w->n_kept > 0;
-    if (found->used) e = recover(w, o, found, why);
-    emptied = !e && found->used && listed && is_empty(w, found);
+    if (found->used) e = wal_recover(w, o, found, why);
+    emptied = !e && found->used && listed && wal_is_empty(w, found);
     if (emptied ||
         (!e && !found->used && (o->held_to > 0 || listed || w->synced.to.seq > 0)))
-        e = miss_log(w, o, found, why);
-    tell_members(w, found);
+        e = wal_miss_log(w, o, found, why);
+    wal_tell_members(w, found);
     if (!e && o->loss == WAL_LOSS_ACCEPTED && o->held_to == 0 && w->index.last == 0)
         return why_set(why, ERR_NOT_FOUND, "%s: there is no entry", w->dir);
     if (!e && leftover) e = ops->unlink(w->io, w->prepare.path, why);
     if (e == ERR_NOT_FOUND) e = ERR_OK; /* recovery had a use for it */
     if (!e && !found->used) e = ops->mkdir(w->io, w->dir, why);
     if (!e && !found->used) e = io_sync_parent(w->io, w->dir, why);
-    if (!e && (!found->used || emptied)) e = roll(w, 0, why);
+    if (!e && (!found->used || emptied)) e = wal_roll(w, 0, why);
     if (e) return e;
     (void)!wal_is_there(w, NULL);
-    begin_noting(w, found->lost_from > 0);
+    wal_begin_noting(w, found->lost_from > 0);
 
     found->term = w->term;
     memcpy(found->vote, w->vote, sizeof found->vote);
@@ -1253,20 +1264,21 @@ enum err wal_open(struct wal **out, const struct wal_options *o, struct wal_foun
     w->logger = o->logger;
     w->compress_above = o->compress_above;
     w->plain_type = o->plain_type;
-    w->segment_bytes = o->segment_bytes == 0 ? SEGMENT_BYTES_DEFAULT
-                                             : round_up(o->segment_bytes, SEGMENT_BLOCK);
+    w->segment_bytes = o->segment_bytes == 0
+                           ? SEGMENT_BYTES_DEFAULT
+                           : segment_round_up(o->segment_bytes, SEGMENT_BLOCK);
     if (w->segment_bytes < SEGMENT_BYTES_MIN) w->segment_bytes = SEGMENT_BYTES_MIN;
     if (w->segment_bytes > SEGMENT_BYTES_MAX) w->segment_bytes = SEGMENT_BYTES_MAX;
-    log_index_init(&w->index, 1, 0);
+    index_init(&w->index, 1, 0);
     if (strlen(o->dir) + SEGMENT_NAME_MAX >= PATH_MAX_BYTES)
         e = why_set(why, ERR_INVALID, "the name of the log's directory is too long");
     w->dir = strdup(o->dir);
     if (!e && w->dir == NULL) e = why_set(why, ERR_NOMEM, "out of memory");
     if (!e) e = prepare_init(&w->prepare, o->io, o->dir, o->prepare_in_background, why);
     if (!e) e = segment_init(&w->active, o->io, why);
-    if (!e) e = open_dir(w, o, found, why);
+    if (!e) e = wal_open_dir(w, o, found, why);
     if (!e && each != NULL && w->index.first <= w->index.last)
-        e = read_entries(w, w->index.first, w->index.last, SIZE_MAX, each, arg, why);
+        e = wal_read_entries(w, w->index.first, w->index.last, SIZE_MAX, each, arg, why);
     if (e) {
         w->failed = true; /* so that closing writes nothing */
         wal_close(w);
@@ -1280,10 +1292,10 @@ void wal_close(struct wal *w)
 {
     if (w == NULL) return;
     prepare_fini(&w->prepare);
-    window_close(w);
+    wal_window_close(w);
     segment_fini(&w->active);
     synced_close(&w->synced, w->io);
-    log_index_fini(&w->index);
+    index_fini(&w->index);
     free(w->kept);
     free(w->scratch);
     blob_unref(w->members);

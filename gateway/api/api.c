@@ -24,12 +24,12 @@ struct metrics *api_metrics(const struct http_exchange *x)
 
 /* --- from call to answer --- */
 
-static struct api_call *of_call(struct request *c)
+static struct api_call *api_of_call(struct request *c)
 {
     return (struct api_call *)(void *)((char *)c - offsetof(struct api_call, c));
 }
 
-static void on_gone(struct http_exchange *x)
+static void api_on_gone(struct http_exchange *x)
 {
     struct api_call *a = x->handler_state;
 
@@ -42,7 +42,7 @@ void api_call_end(struct api_call *a)
 
     blob_unref(a->packed);
     if (a->sink.sink.ops) {
-        share_end(&a->sink.memory);
+        budget_share_end(&a->sink.memory);
         json_sink_fini(&a->sink);
     }
     x->handler_state = NULL;
@@ -51,10 +51,10 @@ void api_call_end(struct api_call *a)
 }
 
 /* Back on the exchange's thread. */
-static void deliver(struct mail *m, void *taker)
+static void api_deliver(struct mail *m, void *taker)
 {
-    struct api_call *a =
-        of_call((struct request *)(void *)((char *)m - offsetof(struct request, mail)));
+    struct api_call *a = api_of_call(
+        (struct request *)(void *)((char *)m - offsetof(struct request, mail)));
 
     (void)taker;
     api_slow_query(a);
@@ -63,10 +63,10 @@ static void deliver(struct mail *m, void *taker)
 }
 
 /* On any thread. */
-static void on_done(struct request *c)
+static void api_on_done(struct request *c)
 {
-    c->mail.deliver = deliver;
-    gateway_post(of_call(c)->x->thread, &c->mail);
+    c->mail.deliver = api_deliver;
+    gateway_post(api_of_call(c)->x->thread, &c->mail);
 }
 
 struct api_call *api_call_new(struct http_exchange *x, const struct params *p,
@@ -85,14 +85,14 @@ struct api_call *api_call_new(struct http_exchange *x, const struct params *p,
     a->endpoint = endpoint;
     a->answer = answer;
     c = &a->c.base;
-    c->done = on_done;
+    c->done = api_on_done;
     c->timeout_ns = p->timeout_ns;
     c->retries = p->retries < 0 ? 0 : p->retries > 1000 ? 1000 : (int)p->retries;
     c->redirect = params_has(p, PARAM_redirect);
     c->no_leader = params_has(p, PARAM_noleader);
     auth_credentials(x, &c->user, &c->password);
     x->handler_state = a;
-    x->on_gone = on_gone;
+    x->on_gone = api_on_gone;
     http_hold(x);
     return a;
 }
@@ -106,7 +106,7 @@ void api_submit(struct api_call *a, enum request_kind kind)
 /* --- results --- */
 
 /* On the exchange's thread: the first piece is there. */
-static void begin_stream(struct http_exchange *x, struct http_stream *s, void *arg)
+static void api_begin_stream(struct http_exchange *x, struct http_stream *s, void *arg)
 {
     const struct api_call *a = arg;
     struct http_response r = {.status = 200, .content_type = a->endpoint->type};
@@ -117,17 +117,17 @@ static void begin_stream(struct http_exchange *x, struct http_stream *s, void *a
     http_respond_stream(x, &r, s);
 }
 
-static struct api_call *of_sink(struct json_sink *s)
+static struct api_call *api_of_sink(struct json_sink *s)
 {
     return (struct api_call *)(void *)((char *)s - offsetof(struct api_call, sink));
 }
 
 /* Without memory for its first piece the answer does not begin, and can say why. */
-static bool put_first(struct api_call *a, uint8_t *data, size_t len)
+static bool api_put_first(struct api_call *a, uint8_t *data, size_t len)
 {
     memcpy(a->served_by, a->c.base.served_by, sizeof a->served_by);
     a->stream = http_stream_new(a->x, a->x->thread->gateway->options.limits.stall_ms,
-                                begin_stream, a);
+                                api_begin_stream, a);
     if (!a->stream) {
         free(data);
     } else if (http_stream_put(a->stream, data, len)) {
@@ -142,22 +142,23 @@ static bool put_first(struct api_call *a, uint8_t *data, size_t len)
 }
 
 /* On whatever thread runs the statements. */
-static bool on_piece(struct json_sink *s)
+static bool api_on_piece(struct json_sink *s)
 {
-    struct api_call *a = of_sink(s);
+    struct api_call *a = api_of_sink(s);
     size_t len;
     uint8_t *data = buf_take(&s->body, &len);
 
-    if (!(a->stream ? http_stream_put(a->stream, data, len) : put_first(a, data, len)))
+    if (!(a->stream ? http_stream_put(a->stream, data, len)
+                    : api_put_first(a, data, len)))
         return false;
     if (!buf_reserve(&s->body, JSON_SINK_PIECE + JSON_SINK_PIECE / 8))
         buf_clear(&s->body); /* then it grows as it can */
     return s->sink.pace != SINK_WAITS || http_stream_wait(a->stream, &s->sink);
 }
 
-static bool room(struct json_sink *s, void (*on_room)(void *arg), void *arg)
+static bool api_room(struct json_sink *s, void (*on_room)(void *arg), void *arg)
 {
-    const struct api_call *a = of_sink(s);
+    const struct api_call *a = api_of_sink(s);
 
     return !a->stream || http_stream_room(a->stream, on_room, arg);
 }
@@ -165,16 +166,16 @@ static bool room(struct json_sink *s, void (*on_room)(void *arg), void *arg)
 struct row_sink *api_call_sink(struct api_call *a)
 {
     json_sink_init(&a->sink, a->params);
-    a->sink.room = room;
+    a->sink.room = api_room;
     a->sink.cancelled = &a->c.base.cancelled;
-    a->sink.on_piece = on_piece;
+    a->sink.on_piece = api_on_piece;
     a->sink.memory.budget = a->x->memory.budget;
     return &a->sink.sink;
 }
 
 /* The answer has begun: send what is left of it, with what has gone wrong.  If not even
  * that can be sent it is cut off, and the log has to say why. */
-static void end_stream(struct api_call *a, struct json_envelope *envelope)
+static void api_end_stream(struct api_call *a, struct json_envelope *envelope)
 {
     const struct request *c = &a->c.base;
     struct why why = {0};
@@ -208,15 +209,15 @@ void api_answer_results(struct api_call *a, uint64_t raft_index)
     if (params_has(a->params, PARAM_raft_index) && !a->sink.request_failed)
         envelope.raft_index = raft_index;
     if (a->stream) {
-        end_stream(a, &envelope);
+        api_end_stream(a, &envelope);
         return;
     }
     if (c->why.code) {
-        respond_failed(a->x, a->params, a->endpoint, c);
+        errors_respond_failed(a->x, a->params, a->endpoint, c);
         return;
     }
     if (json_sink_finish(&a->sink, &envelope, &why)) {
-        respond_error_served(a->x, 500, why.text, c->served_by);
+        errors_respond_served(a->x, 500, why.text, c->served_by);
         return;
     }
     if (c->served_by[0] && !a->sink.request_failed)
@@ -227,8 +228,8 @@ void api_answer_results(struct api_call *a, uint64_t raft_index)
     http_respond(a->x, &r, &a->sink.body);
 }
 
-static void respond_json(struct http_exchange *x, int status, const char *type,
-                         struct buf *body)
+static void api_respond_typed(struct http_exchange *x, int status, const char *type,
+                              struct buf *body)
 {
     const struct http_response r = {.status = status, .content_type = type};
 
@@ -241,7 +242,7 @@ static void respond_json(struct http_exchange *x, int status, const char *type,
 
 void api_respond_json(struct http_exchange *x, const char *type, struct buf *body)
 {
-    respond_json(x, 200, type, body);
+    api_respond_typed(x, 200, type, body);
 }
 
 void api_respond_top_level(struct http_exchange *x, const struct params *p, int status,
@@ -255,13 +256,13 @@ void api_respond_top_level(struct http_exchange *x, const struct params *p, int 
     if (json_sink_finish(&s, &envelope, &why))
         http_respond_text(x, 500, why.text);
     else
-        respond_json(x, status, type, &s.body);
+        api_respond_typed(x, status, type, &s.body);
     json_sink_fini(&s);
 }
 
 /* --- bodies --- */
 
-static bool is_plain_text(const struct http_request *r)
+static bool api_is_plain_text(const struct http_request *r)
 {
     static const char plain[] = "text/plain";
     const char *type = http_header(r, "Content-Type");
@@ -269,8 +270,9 @@ static bool is_plain_text(const struct http_request *r)
     return type && strncmp(type, plain, strlen(plain)) == 0;
 }
 
-static void refuse(struct http_exchange *x, const struct params *p,
-                   const struct api_endpoint *endpoint, int status, const char *text)
+static void api_refuse_request(struct http_exchange *x, const struct params *p,
+                               const struct api_endpoint *endpoint, int status,
+                               const char *text)
 {
     if (status == 200)
         api_respond_top_level(x, p, 200, endpoint->type, text);
@@ -279,12 +281,12 @@ static void refuse(struct http_exchange *x, const struct params *p,
 }
 
 /* The question whether another node leads has been answered. */
-static void answer_refused(struct api_call *a)
+static void api_answer_refused(struct api_call *a)
 {
     if (a->c.base.why.code)
-        respond_failed(a->x, a->params, a->endpoint, &a->c.base);
+        errors_respond_failed(a->x, a->params, a->endpoint, &a->c.base);
     else
-        refuse(a->x, a->params, a->endpoint, a->refusal_status, a->refusal);
+        api_refuse_request(a->x, a->params, a->endpoint, a->refusal_status, a->refusal);
 }
 
 void api_refuse(struct http_exchange *x, const struct params *p,
@@ -294,7 +296,7 @@ void api_refuse(struct http_exchange *x, const struct params *p,
     struct api_call *a;
 
     if (!params_has(p, PARAM_redirect) || endpoint->family != API_DATA) {
-        refuse(x, p, endpoint, status, text);
+        api_refuse_request(x, p, endpoint, status, text);
         return;
     }
     nothing = arena_alloc(&x->arena, sizeof *nothing);
@@ -306,7 +308,7 @@ void api_refuse(struct http_exchange *x, const struct params *p,
     nothing->level = p->level == RQLITE__LEVEL__NONE || p->level == RQLITE__LEVEL__AUTO
                          ? p->level
                          : RQLITE__LEVEL__WEAK;
-    a = api_call_new(x, p, endpoint, answer_refused);
+    a = api_call_new(x, p, endpoint, api_answer_refused);
     if (!a) return;
     a->refusal = arena_strdup(&x->arena, text);
     a->refusal_status = status;
@@ -325,7 +327,7 @@ bool api_read_statements(struct http_exchange *x, const struct params *p,
     struct why why;
     enum err e;
 
-    if (plain && is_plain_text(&x->request)) {
+    if (plain && api_is_plain_text(&x->request)) {
         buf_append_u8(body, 0); /* the SQL's final NUL */
         e = buf_error(body);
         why_set(&why, e, "out of memory");
@@ -349,7 +351,7 @@ bool api_disallowed(struct http_exchange *x, const struct params *p,
     for (size_t i = 0; i < statements->n; i++) {
         const char *sql = statements->list[i]->sql;
 
-        if (db_text_disallowed(sql, strlen(sql))) {
+        if (sql_disallowed(sql, strlen(sql))) {
             api_refuse(x, p, endpoint, 200, "disallowed pragma");
             return true;
         }

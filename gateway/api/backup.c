@@ -15,7 +15,7 @@ static const struct api_endpoint file_endpoint = {API_FILE, "backup",
 static const struct api_endpoint sql_endpoint = {API_FILE, "backup", "application/sql"};
 
 /* On the exchange's thread: some of it is there. */
-static void begin(struct http_exchange *x, struct http_stream *s, void *arg)
+static void backup_begin(struct http_exchange *x, struct http_stream *s, void *arg)
 {
     const struct api_call *a = arg;
     const struct http_response r = {.status = 200, .content_type = a->endpoint->type};
@@ -25,21 +25,21 @@ static void begin(struct http_exchange *x, struct http_stream *s, void *arg)
 
 /* On a reader's thread.  What is written at once is not begun before: then a failure has
  * an answer of its own. */
-static void on_copied(struct request_backup *c, uint64_t bytes)
+static void backup_on_copied(struct request_backup *c, uint64_t bytes)
 {
     struct api_call *a = LIST_ITEM(c, struct api_call, c.backup);
 
     if (!a->stream && bytes < c->size) {
         a->file = fcntl(c->fd, F_DUPFD_CLOEXEC, 0);
         if (a->file < 0) return; /* later, or when all is there */
-        a->stream = http_stream_new(a->x, 0, begin, a);
+        a->stream = http_stream_new(a->x, 0, backup_begin, a);
         if (!a->stream) close(a->file);
     }
     if (a->stream) http_stream_grown(a->stream, bytes);
 }
 
 /* The answer has begun, and the client has what there is of it. */
-static void end(struct api_call *a)
+static void backup_end(struct api_call *a)
 {
     const struct why *why = &a->c.base.why;
 
@@ -52,7 +52,7 @@ static void end(struct api_call *a)
     a->stream = NULL;
 }
 
-static void answer(struct api_call *a)
+static void backup_answer(struct api_call *a)
 {
     const struct request_backup *c = &a->c.backup;
     const struct http_response r = {.status = 200, .content_type = a->endpoint->type};
@@ -61,9 +61,9 @@ static void answer(struct api_call *a)
         atomic_store_explicit(&a->x->thread->gateway->last_backup_ns,
                               clock_wall_ns(clock_real()), memory_order_relaxed);
     if (a->stream)
-        end(a);
+        backup_end(a);
     else if (c->base.why.code)
-        respond_failed(a->x, a->params, a->endpoint, &c->base);
+        errors_respond_failed(a->x, a->params, a->endpoint, &c->base);
     else if (params_has(a->params, PARAM_compress))
         http_respond_file_gzip(a->x, &r, c->fd, c->size);
     else
@@ -71,7 +71,7 @@ static void answer(struct api_call *a)
 }
 
 /* The name up to the next comma, or as SQL quotes it: "a,b".  Returns what is behind it. */
-static const char *take_name(const char *s, char *to)
+static const char *backup_take_name(const char *s, char *to)
 {
     static const char spaces[] = " \t\r\n\v\f";
     const char *begin = to;
@@ -88,8 +88,8 @@ static const char *take_name(const char *s, char *to)
 }
 
 /* "a, b,," -> {"a", "b", NULL}; NULL for all tables.  False when out of memory. */
-static bool split_tables(struct http_exchange *x, const char *list,
-                         const char *const **out)
+static bool backup_split_tables(struct http_exchange *x, const char *list,
+                                const char *const **out)
 {
     size_t n = 0, most = 1;
     char *name = arena_strdup(&x->arena, list);
@@ -99,7 +99,7 @@ static bool split_tables(struct http_exchange *x, const char *list,
     tables = arena_alloc(&x->arena, (most + 1) * sizeof *tables);
     if (!tables || !name) return false;
     for (const char *s = list;; s++) {
-        s = take_name(s, name);
+        s = backup_take_name(s, name);
         if (*name) {
             tables[n++] = name;
             name += strlen(name) + 1;
@@ -123,11 +123,11 @@ void api_backup(struct http_exchange *x, const struct params *p)
         http_respond_text(x, 500, "invalid backup format");
         return;
     }
-    if (sql && !split_tables(x, params_text(p, PARAM_tables).s, &tables)) {
+    if (sql && !backup_split_tables(x, params_text(p, PARAM_tables).s, &tables)) {
         http_respond_no_memory(x);
         return;
     }
-    a = api_call_new(x, p, sql ? &sql_endpoint : &file_endpoint, answer);
+    a = api_call_new(x, p, sql ? &sql_endpoint : &file_endpoint, backup_answer);
     if (!a) return;
     a->c.backup.format = sql      ? DB_BACKUP_SQL
                          : delete ? DB_BACKUP_DELETE
@@ -135,6 +135,6 @@ void api_backup(struct http_exchange *x, const struct params *p)
                                   : DB_BACKUP_WAL;
     a->c.backup.tables = tables;
     a->c.backup.fd = -1;
-    if (!params_has(p, PARAM_compress)) a->c.backup.on_copied = on_copied;
+    if (!params_has(p, PARAM_compress)) a->c.backup.on_copied = backup_on_copied;
     api_submit(a, REQUEST_BACKUP);
 }

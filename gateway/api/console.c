@@ -82,7 +82,7 @@ static const char licences[] =
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "          \
     "connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
-static void respond(struct http_exchange *x, const struct file *f)
+static void console_respond(struct http_exchange *x, const struct file *f)
 {
     const char *known = http_header(&x->request, "If-None-Match");
     struct http_response r = {.status = 200, .content_type = f->type};
@@ -107,8 +107,8 @@ static void respond(struct http_exchange *x, const struct file *f)
     buf_fini(&body);
 }
 
-static void move_to(struct http_exchange *x, int status, const char *word,
-                    const char *location)
+static void console_move_to(struct http_exchange *x, int status, const char *word,
+                            const char *location)
 {
     bool get = x->request.method == HTTP_GET, head = x->request.method == HTTP_HEAD;
     struct http_response r = {.status = status,
@@ -128,9 +128,9 @@ void api_root(struct http_exchange *x, const struct params *p)
 {
     (void)p;
     if (x->request.path_len > 1)
-        move_to(x, 301, "Moved Permanently", "/console/");
+        console_move_to(x, 301, "Moved Permanently", "/console/");
     else
-        move_to(x, 302, "Found", "/console/");
+        console_move_to(x, 302, "Found", "/console/");
 }
 
 void api_console(struct http_exchange *x, const struct params *p)
@@ -140,12 +140,12 @@ void api_console(struct http_exchange *x, const struct params *p)
     (void)p;
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         if (strcmp(path, files[i].path) == 0) {
-            respond(x, &files[i]);
+            console_respond(x, &files[i]);
             return;
         }
     }
     if (strcmp(path, "/console/index.html") == 0)
-        move_to(x, 301, "Moved Permanently", "./");
+        console_move_to(x, 301, "Moved Permanently", "./");
     else
         http_respond_text(x, 404, "404 page not found");
 }

@@ -18,7 +18,7 @@ struct vars {
 };
 
 /* Begin the line of a map; false if it is not asked for. */
-static bool begin(struct vars *v, const char *name)
+static bool debug_begin(struct vars *v, const char *name)
 {
     if (v->only && strcmp(v->only, name) != 0) return false;
     if (!v->first) buf_append_str(&v->body, ",\n");
@@ -27,9 +27,9 @@ static bool begin(struct vars *v, const char *name)
     return true;
 }
 
-static void write_cmdline(struct vars *v, const struct gateway *g)
+static void debug_write_cmdline(struct vars *v, const struct gateway *g)
 {
-    if (!begin(v, "cmdline")) return;
+    if (!debug_begin(v, "cmdline")) return;
     buf_append_u8(&v->body, '[');
     for (const char *const *arg = g->options.argv; arg && *arg; arg++) {
         if (arg != g->options.argv) buf_append_u8(&v->body, ',');
@@ -38,12 +38,12 @@ static void write_cmdline(struct vars *v, const struct gateway *g)
     buf_append_u8(&v->body, ']');
 }
 
-static void write_memstats(struct vars *v)
+static void debug_write_memstats(struct vars *v)
 {
     struct mallinfo2 m;
     size_t in_use, mapped;
 
-    if (!begin(v, "memstats")) return;
+    if (!debug_begin(v, "memstats")) return;
     m = mallinfo2();
     in_use = m.uordblks + m.hblkhd;
     mapped = m.arena + m.hblkhd;
@@ -56,10 +56,10 @@ static void write_memstats(struct vars *v)
 }
 
 /* The counters from first on that share a map; where the next map begins. */
-static int write_map(struct vars *v, const struct metrics *m, int first)
+static int debug_write_map(struct vars *v, const struct metrics *m, int first)
 {
     const char *name = metrics_map_name((enum metric)first);
-    bool wanted = begin(v, name);
+    bool wanted = debug_begin(v, name);
     int i = first;
 
     if (wanted) buf_append_u8(&v->body, '{');
@@ -86,14 +86,14 @@ void api_vars(struct http_exchange *x, const struct params *p)
     for (int i = 0; i < METRIC_COUNT;) {
         name = metrics_map_name((enum metric)i);
         if (!cmdline && strcmp(name, "cmdline") > 0) {
-            write_cmdline(&v, g);
+            debug_write_cmdline(&v, g);
             cmdline = true;
         }
         if (!memstats && strcmp(name, "memstats") > 0) {
-            write_memstats(&v);
+            debug_write_memstats(&v);
             memstats = true;
         }
-        i = write_map(&v, g->metrics, i);
+        i = debug_write_map(&v, g->metrics, i);
     }
     buf_append_str(&v.body, "\n}\n");
     api_respond_json(x, API_JSON, &v.body);
@@ -102,7 +102,8 @@ void api_vars(struct http_exchange *x, const struct params *p)
 
 /* --- /debug/pprof --- */
 
-static void respond_plain(struct http_exchange *x, const char *type, struct buf *body)
+static void debug_respond_plain(struct http_exchange *x, const char *type,
+                                struct buf *body)
 {
     struct http_response r = {.status = 200, .content_type = type};
 
@@ -111,7 +112,7 @@ static void respond_plain(struct http_exchange *x, const char *type, struct buf 
     buf_fini(body);
 }
 
-static void show_index(struct http_exchange *x)
+static void debug_show_index(struct http_exchange *x)
 {
     static const char page[] =
         "<!DOCTYPE html>\n<html><head><title>/debug/pprof/</title></head>\n<body>\n"
@@ -126,10 +127,10 @@ static void show_index(struct http_exchange *x)
 
     buf_init(&body, 0);
     buf_append_str(&body, page);
-    respond_plain(x, "text/html; charset=utf-8", &body);
+    debug_respond_plain(x, "text/html; charset=utf-8", &body);
 }
 
-static void show_cmdline(struct http_exchange *x)
+static void debug_show_cmdline(struct http_exchange *x)
 {
     const char *const *argv = x->thread->gateway->options.argv;
     struct buf body;
@@ -139,11 +140,11 @@ static void show_cmdline(struct http_exchange *x)
         if (arg != argv) buf_append_u8(&body, 0);
         buf_append_str(&body, *arg);
     }
-    respond_plain(x, API_TEXT, &body);
+    debug_respond_plain(x, API_TEXT, &body);
 }
 
 /* Append a small file of /proc, its last line end cut; nothing if it cannot be read. */
-static void append_file(struct buf *out, const char *path)
+static void debug_append_file(struct buf *out, const char *path)
 {
     char text[4096];
     FILE *f = fopen(path, "re");
@@ -155,7 +156,7 @@ static void append_file(struct buf *out, const char *path)
 }
 
 /* How many bytes from there on stand before a blank. */
-static size_t word_len(const struct buf *b, size_t from)
+static size_t debug_word_len(const struct buf *b, size_t from)
 {
     const uint8_t *end =
         b->len > from ? memchr(b->data + from, ' ', b->len - from) : NULL;
@@ -164,14 +165,14 @@ static size_t word_len(const struct buf *b, size_t from)
 }
 
 /* proc(5): the letter behind the command's name. */
-static void append_state(struct buf *out, const char *id)
+static void debug_append_state(struct buf *out, const char *id)
 {
     char path[320], letter;
     size_t before = out->len;
     const uint8_t *end;
 
     snprintf(path, sizeof path, "/proc/self/task/%s/stat", id);
-    append_file(out, path);
+    debug_append_file(out, path);
     end = out->len > before ? memrchr(out->data + before, ')', out->len - before) : NULL;
     letter = end && out->data + out->len - end > 2 ? (char)end[2] : '?';
     buf_truncate(out, before);
@@ -183,20 +184,20 @@ static void append_state(struct buf *out, const char *id)
 
 /* One thread: name, state and what it waits for; its kernel stack where we may read it.
  */
-static void append_thread(struct buf *out, const char *id)
+static void debug_append_thread(struct buf *out, const char *id)
 {
     char path[320];
     size_t before;
 
     buf_printf(out, "thread %s [", id);
     snprintf(path, sizeof path, "/proc/self/task/%s/comm", id);
-    append_file(out, path);
+    debug_append_file(out, path);
     buf_append_str(out, "] ");
-    append_state(out, id);
+    debug_append_state(out, id);
     buf_append_str(out, " in ");
     snprintf(path, sizeof path, "/proc/self/task/%s/wchan", id);
     before = out->len;
-    append_file(out, path);
+    debug_append_file(out, path);
     if (out->len == before || (out->len == before + 1 && out->data[before] == '0')) {
         buf_truncate(out, before);
         buf_append_str(out, "user code");
@@ -204,16 +205,16 @@ static void append_thread(struct buf *out, const char *id)
     buf_append_str(out, "\nsyscall ");
     snprintf(path, sizeof path, "/proc/self/task/%s/syscall", id);
     before = out->len;
-    append_file(out, path);
+    debug_append_file(out, path);
     /* Its number alone: what follows tells where our memory lies. */
-    buf_truncate(out, before + word_len(out, before));
+    buf_truncate(out, before + debug_word_len(out, before));
     buf_append_u8(out, '\n');
     snprintf(path, sizeof path, "/proc/self/task/%s/stack", id);
-    append_file(out, path);
+    debug_append_file(out, path);
     buf_append_str(out, "\n\n");
 }
 
-static void show_threads(struct http_exchange *x)
+static void debug_show_threads(struct http_exchange *x)
 {
     DIR *d = opendir("/proc/self/task");
     const struct dirent *entry;
@@ -221,12 +222,12 @@ static void show_threads(struct http_exchange *x)
 
     buf_init(&body, 0);
     while (d && (entry = readdir(d)))
-        if (entry->d_name[0] != '.') append_thread(&body, entry->d_name);
+        if (entry->d_name[0] != '.') debug_append_thread(&body, entry->d_name);
     if (d) closedir(d);
-    respond_plain(x, API_TEXT, &body);
+    debug_respond_plain(x, API_TEXT, &body);
 }
 
-static void show_heap(struct http_exchange *x)
+static void debug_show_heap(struct http_exchange *x)
 {
     char *text = NULL;
     size_t n = 0;
@@ -240,7 +241,7 @@ static void show_heap(struct http_exchange *x)
         buf_append(&body, text, n);
         free(text);
     }
-    respond_plain(x, API_TEXT, &body);
+    debug_respond_plain(x, API_TEXT, &body);
 }
 
 void api_pprof(struct http_exchange *x, const struct params *p)
@@ -249,9 +250,9 @@ void api_pprof(struct http_exchange *x, const struct params *p)
         const char *name;
         void (*show)(struct http_exchange *x);
     } pages[] = {
-        {"", show_index},           {"/", show_index},
-        {"/cmdline", show_cmdline}, {"/goroutine", show_threads},
-        {"/heap", show_heap},
+        {"", debug_show_index},           {"/", debug_show_index},
+        {"/cmdline", debug_show_cmdline}, {"/goroutine", debug_show_threads},
+        {"/heap", debug_show_heap},
     };
     const char *name = x->request.path + strlen("/debug/pprof");
 

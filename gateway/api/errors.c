@@ -7,8 +7,8 @@
 #include "core/base/metrics.h"
 #include "gateway/api/api.h"
 
-void respond_error_served(struct http_exchange *x, int status, const char *text,
-                          const char *served_by)
+void errors_respond_served(struct http_exchange *x, int status, const char *text,
+                           const char *served_by)
 {
     struct http_response r = {.status = status, .content_type = API_TEXT};
     struct buf body;
@@ -24,8 +24,8 @@ void respond_error_served(struct http_exchange *x, int status, const char *text,
 }
 
 /* 301 to the same path and query on the leader. */
-static void redirect(struct http_exchange *x, const struct api_endpoint *endpoint,
-                     const struct request *c)
+static void errors_redirect(struct http_exchange *x, const struct api_endpoint *endpoint,
+                            const struct request *c)
 {
     struct http_response r = {.status = 301, .content_type = endpoint->type};
     const struct http_request *q = &x->request;
@@ -45,7 +45,7 @@ static void redirect(struct http_exchange *x, const struct api_endpoint *endpoin
 }
 
 /* The status of a failure.  A top-level error that is not 503 has 200 all the same. */
-static int status_of(enum err code, enum api_family family)
+static int errors_status_of(enum err code, enum api_family family)
 {
     switch (code) {
     /* Nothing was carried out, and the request is not to blame: client libraries try
@@ -72,22 +72,22 @@ static int status_of(enum err code, enum api_family family)
 
 /* What is told of a request with statements where its results would be, as a top-level
  * error: all but what the HTTP status says better. */
-static bool is_top_level(enum err code, enum api_family family)
+static bool errors_is_top_level(enum err code, enum api_family family)
 {
     return family == API_DATA && code != ERR_NO_LEADER && code != ERR_NOT_READY &&
            code != ERR_UNAUTHORIZED && code != ERR_CONFLICT;
 }
 
-void respond_failed(struct http_exchange *x, const struct params *p,
-                    const struct api_endpoint *endpoint, const struct request *c)
+void errors_respond_failed(struct http_exchange *x, const struct params *p,
+                           const struct api_endpoint *endpoint, const struct request *c)
 {
     enum err code = c->why.code;
     const char *cause = c->why.text[0] ? c->why.text : err_name(code);
-    int status = status_of(code, endpoint->family);
+    int status = errors_status_of(code, endpoint->family);
     char text[sizeof c->why.text + 64];
 
     if (c->redirect && code == ERR_NOT_LEADER && c->leader_url[0]) {
-        redirect(x, endpoint, c);
+        errors_redirect(x, endpoint, c);
         return;
     }
     if (code == ERR_BUSY &&
@@ -95,7 +95,7 @@ void respond_failed(struct http_exchange *x, const struct params *p,
         http_respond_busy(x, cause); /* it was not begun */
         return;
     }
-    if (is_top_level(code, endpoint->family)) {
+    if (errors_is_top_level(code, endpoint->family)) {
         api_respond_top_level(x, p, status == 503 ? 503 : 200, endpoint->type, cause);
         return;
     }

@@ -28,11 +28,11 @@ struct api_endpoint {
 };
 
 /* Answer x for a call that has failed: redirect, text error or top-level error. */
-void respond_failed(struct http_exchange *x, const struct params *p,
-                    const struct api_endpoint *endpoint, const struct request *c);
+void errors_respond_failed(struct http_exchange *x, const struct params *p,
+                           const struct api_endpoint *endpoint, const struct request *c);
 
 /* Text error with the call's served_by. */
-void respond_error_served(struct http_exchange *x, int status, const char *text,
-                          const char *served_by);
+void errors_respond_served(struct http_exchange *x, int status, const char *text,
+                           const char *served_by);
 
 #endif

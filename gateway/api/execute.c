@@ -7,7 +7,7 @@
 
 static const struct api_endpoint endpoint = {API_DATA, "Execute", API_JSON};
 
-static void answer(struct api_call *a)
+static void execute_answer(struct api_call *a)
 {
     api_answer_results(a, a->c.base.raft_index);
 }
@@ -49,7 +49,7 @@ void api_execute(struct http_exchange *x, const struct params *p)
     message.once_print = once.print;
     message.once_serial = once.serial;
 
-    a = api_call_new(x, p, &endpoint, answer);
+    a = api_call_new(x, p, &endpoint, execute_answer);
     if (!a) return;
     a->packed = http_afford(x, pack_statements_size(statements.list, statements.n))
                     ? pack_execute(&message, REQUEST_SPARE)

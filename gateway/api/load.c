@@ -21,7 +21,8 @@ static const struct api_endpoint file_endpoint = {API_FILE, "load", API_TEXT};
 static const struct api_endpoint boot_endpoint = {API_BOOT, "boot", NULL};
 
 /* Bytes of the body from at on; 0 at its end, -1 if the file cannot be read. */
-static ssize_t body_read(const struct http_request *r, uint64_t at, char *out, size_t cap)
+static ssize_t load_body_read(const struct http_request *r, uint64_t at, char *out,
+                              size_t cap)
 {
     if (at >= r->body_size) return 0;
     if (r->body_kind == HTTP_BODY_FILE) return pread(r->body_fd, out, cap, (off_t)at);
@@ -30,14 +31,14 @@ static ssize_t body_read(const struct http_request *r, uint64_t at, char *out, s
     return (ssize_t)cap;
 }
 
-static bool is_sqlite(const char *head, ssize_t n)
+static bool load_is_sqlite(const char *head, ssize_t n)
 {
     return n > (ssize_t)strlen(magic) && memcmp(head, magic, strlen(magic)) == 0;
 }
 
 /* A script that begins with a refused PRAGMA and goes on means no harm by it: its
  * statements are judged one by one, and most such settings are without effect. */
-static bool is_one_statement(const char *head, size_t n)
+static bool load_is_one_statement(const char *head, size_t n)
 {
     const char *end = memchr(head, ';', n);
     size_t rest = end ? (size_t)(head + n - end) : 0;
@@ -50,7 +51,7 @@ static bool is_one_statement(const char *head, size_t n)
 
 /* curl -d @FILE leaves the line ends out, so that a comment goes on to the end of it all,
  * and takes statements with it. */
-static bool comment_hides_rest(const struct http_request *r)
+static bool load_comment_hides_rest(const struct http_request *r)
 {
     enum { LOOK = 1 << 20 };              /* so far, if there is no line end */
     char piece[HEAD], last = 0, open = 0; /* a quote; '-' or '*': a comment */
@@ -58,7 +59,7 @@ static bool comment_hides_rest(const struct http_request *r)
     ssize_t n;
 
     for (uint64_t at = 0; at < LOOK; at += (uint64_t)n) {
-        n = body_read(r, at, piece, sizeof piece);
+        n = load_body_read(r, at, piece, sizeof piece);
         if (n <= 0) break;
         for (const char *c = piece; c < piece + n; c++) {
             char before = last;
@@ -84,7 +85,7 @@ static bool comment_hides_rest(const struct http_request *r)
 
 /* What is encrypted looks like noise: some of its bytes are signs that no text has beside a
  * zero, except in UTF-16. */
-static bool is_noise(const char *head, size_t n)
+static bool load_is_noise(const char *head, size_t n)
 {
     size_t zeros = 0, controls = 0;
 
@@ -97,7 +98,7 @@ static bool is_noise(const char *head, size_t n)
 }
 
 /* Neither SQL nor a database, but something that people have beside one, or made of it. */
-static bool refuse_other(struct http_exchange *x, const char *head, ssize_t n)
+static bool load_refuse_other(struct http_exchange *x, const char *head, ssize_t n)
 {
 #define BESIDE                                                                           \
     "the data is what SQLite keeps beside a database in use: load a copy of the "        \
@@ -123,14 +124,14 @@ static bool refuse_other(struct http_exchange *x, const char *head, ssize_t n)
         http_respond_text(x, 400, others[i].what);
         return true;
     }
-    if (n < 0 || !is_noise(head, (size_t)n)) return false;
+    if (n < 0 || !load_is_noise(head, (size_t)n)) return false;
     http_respond_text(x, 400,
                       "the data is neither a SQLite database nor SQL text: if it is a "
                       "database that is encrypted, load a copy that is not");
     return true;
 }
 
-static void answer_load(struct api_call *a)
+static void load_answer(struct api_call *a)
 {
     /* A text that is too long is refused as a file is: none of it was run. */
     if (a->c.base.why.code == ERR_TOO_BIG) a->endpoint = &file_endpoint;
@@ -141,7 +142,7 @@ static void answer_load(struct api_call *a)
 static void load_nothing(struct http_exchange *x, const struct params *p)
 {
     Rqlite__ExecuteRequest message = RQLITE__EXECUTE_REQUEST__INIT;
-    struct api_call *a = api_call_new(x, p, &script_endpoint, answer_load);
+    struct api_call *a = api_call_new(x, p, &script_endpoint, load_answer);
 
     if (!a) return;
     a->c.execute.request = a->packed = pack_execute(&message, REQUEST_SPARE);
@@ -158,8 +159,8 @@ void api_load(struct http_exchange *x, const struct params *p)
 {
     const struct http_request *r = &x->request;
     char head[HEAD];
-    ssize_t n = body_read(r, 0, head, sizeof head);
-    bool script = !is_sqlite(head, n);
+    ssize_t n = load_body_read(r, 0, head, sizeof head);
+    bool script = !load_is_sqlite(head, n);
     struct api_call *a;
 
     if (api_refuse_once(x, "/db/load")) return;
@@ -171,26 +172,26 @@ void api_load(struct http_exchange *x, const struct params *p)
         load_nothing(x, p);
         return;
     }
-    if (refuse_other(x, head, n)) return;
-    if (script && comment_hides_rest(r)) {
+    if (load_refuse_other(x, head, n)) return;
+    if (script && load_comment_hides_rest(r)) {
         http_respond_text(
             x, 400,
             "a comment goes on to the end of the data, as it has no line ends: send a "
             "file with curl --data-binary, not with -d");
         return;
     }
-    if (script && is_one_statement(head, (size_t)n) &&
-        db_text_disallowed(head, (size_t)n)) {
+    if (script && load_is_one_statement(head, (size_t)n) &&
+        sql_disallowed(head, (size_t)n)) {
         api_respond_top_level(x, p, 200, API_TEXT, "disallowed pragma");
         return;
     }
     /* It may take nearly all there is.  Who may load may replace everything anyway. */
-    if (script) share_move(&x->memory, &x->thread->gateway->budget);
+    if (script) budget_share_move(&x->memory, &x->thread->gateway->budget);
     if (script && !http_afford(x, request_script_memory(r->body_size))) {
         http_respond_no_memory(x);
         return;
     }
-    a = api_call_new(x, p, script ? &script_endpoint : &file_endpoint, answer_load);
+    a = api_call_new(x, p, script ? &script_endpoint : &file_endpoint, load_answer);
     if (!a) return;
     a->c.load.script = script;
     a->c.load.fd = r->body_fd;
@@ -199,10 +200,10 @@ void api_load(struct http_exchange *x, const struct params *p)
     api_submit(a, REQUEST_LOAD);
 }
 
-static void answer_boot(struct api_call *a)
+static void load_answer_boot(struct api_call *a)
 {
     if (a->c.base.why.code)
-        respond_failed(a->x, a->params, a->endpoint, &a->c.base);
+        errors_respond_failed(a->x, a->params, a->endpoint, &a->c.base);
     else
         http_respond_empty(a->x, 200, NULL);
 }
@@ -210,19 +211,19 @@ static void answer_boot(struct api_call *a)
 void api_boot(struct http_exchange *x, const struct params *p)
 {
     char head[HEAD];
-    ssize_t n = body_read(&x->request, 0, head, sizeof head);
+    ssize_t n = load_body_read(&x->request, 0, head, sizeof head);
     struct api_call *a;
 
-    if (api_refuse_once(x, "/boot") || refuse_other(x, head, n)) return;
+    if (api_refuse_once(x, "/boot") || load_refuse_other(x, head, n)) return;
     if (n == 0) {
         http_respond_text(x, 400, "the body is empty: is there such a file?");
         return;
     }
-    if (n < SQLITE_HEADER || !is_sqlite(head, n)) {
+    if (n < SQLITE_HEADER || !load_is_sqlite(head, n)) {
         http_respond_text(x, 400, "invalid SQLite data");
         return;
     }
-    a = api_call_new(x, p, &boot_endpoint, answer_boot);
+    a = api_call_new(x, p, &boot_endpoint, load_answer_boot);
     if (!a) return;
     a->c.boot.fd = x->request.body_fd;
     a->c.boot.size = x->request.body_size;

@@ -7,7 +7,7 @@ static const struct api_endpoint snapshot_endpoint = {API_OTHER, "snapshot", NUL
 static const struct api_endpoint reap_endpoint = {API_OTHER, "reap", API_JSON};
 
 /* A line for each check, up to the first that failed. */
-static void write_ready(struct buf *out, const struct request_ready *c)
+static void maintain_write_ready(struct buf *out, const struct request_ready *c)
 {
     const char *cause = c->base.why.text;
 
@@ -38,7 +38,7 @@ static void write_ready(struct buf *out, const struct request_ready *c)
         buf_append_str(out, "[+]db ok");
 }
 
-static void answer_ready(struct api_call *a)
+static void maintain_answer_ready(struct api_call *a)
 {
     const struct request_ready *c = &a->c.ready;
     const struct http_response r = {.status = c->stage == READY_OK ? 200 : 503,
@@ -47,11 +47,11 @@ static void answer_ready(struct api_call *a)
 
     if (c->base.why.code == ERR_UNSUPPORTED ||
         (c->base.why.code && c->stage == READY_OK)) {
-        respond_failed(a->x, a->params, a->endpoint, &c->base);
+        errors_respond_failed(a->x, a->params, a->endpoint, &c->base);
         return;
     }
     buf_init(&body, 0);
-    write_ready(&body, c);
+    maintain_write_ready(&body, c);
     http_respond(a->x, &r, &body);
     buf_fini(&body);
 }
@@ -70,20 +70,20 @@ void api_ready(struct http_exchange *x, const struct params *p)
         buf_fini(&body);
         return;
     }
-    a = api_call_new(x, p, &ready_endpoint, answer_ready);
+    a = api_call_new(x, p, &ready_endpoint, maintain_answer_ready);
     if (!a) return;
     a->c.ready.sync = params_has(p, PARAM_sync);
     api_submit(a, REQUEST_READY);
 }
 
-static void answer_snapshot(struct api_call *a)
+static void maintain_answer_snapshot(struct api_call *a)
 {
     const struct request *c = &a->c.base;
 
     if (c->why.code == ERR_NOTHING)
         http_respond_empty(a->x, 204, NULL);
     else if (c->why.code)
-        respond_failed(a->x, a->params, a->endpoint, c);
+        errors_respond_failed(a->x, a->params, a->endpoint, c);
     else
         http_respond_empty(a->x, 200, NULL);
 }
@@ -96,19 +96,19 @@ void api_snapshot(struct http_exchange *x, const struct params *p)
         http_respond_text(x, 400, "trailing_logs is not a valid integer");
         return;
     }
-    a = api_call_new(x, p, &snapshot_endpoint, answer_snapshot);
+    a = api_call_new(x, p, &snapshot_endpoint, maintain_answer_snapshot);
     if (!a) return;
     a->c.snapshot.trailing = (uint64_t)p->trailing_logs;
     api_submit(a, REQUEST_SNAPSHOT);
 }
 
-static void answer_reap(struct api_call *a)
+static void maintain_answer_reap(struct api_call *a)
 {
     const struct request_reap *c = &a->c.reap;
     struct buf body;
 
     if (c->base.why.code) {
-        respond_failed(a->x, a->params, a->endpoint, &c->base);
+        errors_respond_failed(a->x, a->params, a->endpoint, &c->base);
         return;
     }
     buf_init(&body, 0);
@@ -123,7 +123,7 @@ static void answer_reap(struct api_call *a)
 
 void api_reap(struct http_exchange *x, const struct params *p)
 {
-    struct api_call *a = api_call_new(x, p, &reap_endpoint, answer_reap);
+    struct api_call *a = api_call_new(x, p, &reap_endpoint, maintain_answer_reap);
 
     if (a) api_submit(a, REQUEST_REAP);
 }

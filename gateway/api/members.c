@@ -10,13 +10,13 @@
 static const struct api_endpoint remove_endpoint = {API_OTHER, "remove node", NULL};
 static const struct api_endpoint join_endpoint = {API_JOIN, "join", NULL};
 
-static void answer(struct api_call *a)
+static void members_answer(struct api_call *a)
 {
     struct http_response r = {.status = 200};
     const struct request *c = &a->c.base;
 
     if (c->why.code) {
-        respond_failed(a->x, a->params, a->endpoint, c);
+        errors_respond_failed(a->x, a->params, a->endpoint, c);
         return;
     }
     if (c->served_by[0] && a->endpoint == &remove_endpoint)
@@ -38,14 +38,14 @@ void api_remove(struct http_exchange *x, const struct params *p)
         http_respond_empty(x, 400, NULL);
         return;
     }
-    a = api_call_new(x, p, &remove_endpoint, answer);
+    a = api_call_new(x, p, &remove_endpoint, members_answer);
     if (!a) return;
     a->c.remove.id = id.text;
     api_submit(a, REQUEST_REMOVE);
 }
 
 /* v5-v7: who may join as a voter may do so as a replica. */
-static bool may_join(struct http_exchange *x, bool voter)
+static bool members_may_join(struct http_exchange *x, bool voter)
 {
     if (x->granted & AUTH_JOIN || !voter) return true;
     http_respond_text(x, 401, "joining as voter not allowed");
@@ -53,14 +53,14 @@ static bool may_join(struct http_exchange *x, bool voter)
 }
 
 /* A node that joins is told how to prove that it is a member (core/start/keyring.h). */
-static void answer_join(struct api_call *a)
+static void members_answer_join(struct api_call *a)
 {
     struct http_response r = {.status = 200, .content_type = API_JSON};
     const char *secret = a->c.join.secret;
     struct buf body;
 
     if (secret == NULL) {
-        answer(a);
+        members_answer(a);
         return;
     }
     buf_init(&body, 0);
@@ -73,7 +73,7 @@ static void answer_join(struct api_call *a)
 }
 
 /* Absent, or 16 hex digits: so a node tells the number of its data directory. */
-static bool read_directory(const struct json_field *f, uint64_t *out)
+static bool members_read_directory(const struct json_field *f, uint64_t *out)
 {
     *out = 0;
     if (f->kind == JSON_KIND_ABSENT) return true;
@@ -82,7 +82,7 @@ static bool read_directory(const struct json_field *f, uint64_t *out)
            sscanf(f->text, "%" SCNx64, out) == 1;
 }
 
-static void join(struct http_exchange *x, const struct params *p, bool notify)
+static void members_join(struct http_exchange *x, const struct params *p, bool notify)
 {
     const struct buf *body = &x->request.body;
     struct json_field fields[] = {{.name = "id"},
@@ -100,7 +100,7 @@ static void join(struct http_exchange *x, const struct params *p, bool notify)
         !id->text || !*id->text || addr->kind != JSON_KIND_TEXT || !*addr->text ||
         (voter->kind != JSON_KIND_ABSENT && voter->kind != JSON_KIND_TRUE &&
          voter->kind != JSON_KIND_FALSE) ||
-        !read_directory(&fields[3], &directory) ||
+        !members_read_directory(&fields[3], &directory) ||
         (key->kind != JSON_KIND_ABSENT && key->kind != JSON_KIND_TEXT)) {
         http_respond_text(
             x, 400,
@@ -108,8 +108,8 @@ static void join(struct http_exchange *x, const struct params *p, bool notify)
             "have \"voter\":true or false");
         return;
     }
-    if (!may_join(x, voter->kind != JSON_KIND_FALSE)) return;
-    a = api_call_new(x, p, &join_endpoint, answer_join);
+    if (!members_may_join(x, voter->kind != JSON_KIND_FALSE)) return;
+    a = api_call_new(x, p, &join_endpoint, members_answer_join);
     if (!a) return;
     a->c.base.redirect = !notify;
     a->c.join.id = id->text;
@@ -125,10 +125,10 @@ static void join(struct http_exchange *x, const struct params *p, bool notify)
 
 void api_join(struct http_exchange *x, const struct params *p)
 {
-    join(x, p, false);
+    members_join(x, p, false);
 }
 
 void api_notify(struct http_exchange *x, const struct params *p)
 {
-    join(x, p, true);
+    members_join(x, p, true);
 }

@@ -96,7 +96,7 @@ static const struct {
 };
 /* clang-format on */
 
-static void put_value(struct buf *b, const char *name, const struct doc *d)
+static void metrics_put_value(struct buf *b, const char *name, const struct doc *d)
 {
     switch (d->type) {
     case DOC_BOOL: prom_uint(b, name, NULL, 0, d->v.b); break;
@@ -108,31 +108,31 @@ static void put_value(struct buf *b, const char *name, const struct doc *d)
     }
 }
 
-static bool is_number(const struct doc *d)
+static bool metrics_is_number(const struct doc *d)
 {
     return d && (d->type == DOC_BOOL || d->type == DOC_INT || d->type == DOC_UINT ||
                  d->type == DOC_REAL || d->type == DOC_ARRAY);
 }
 
-static void put_figures(struct buf *b, struct doc *root)
+static void metrics_put_figures(struct buf *b, struct doc *root)
 {
     for (size_t i = 0; i < sizeof figures / sizeof *figures; i++) {
         const struct figure *f = &figures[i];
         const struct doc *d = json_doc_at(root, f->path);
 
-        if (!is_number(d)) continue;
+        if (!metrics_is_number(d)) continue;
         prom_family(b, f->name, f->type, f->help);
-        put_value(b, f->name, d);
+        metrics_put_value(b, f->name, d);
     }
 }
 
-static bool text_is(const struct doc *d, const char *s)
+static bool metrics_text_is(const struct doc *d, const char *s)
 {
     return d && d->type == DOC_TEXT && d->v.text.n == strlen(s) &&
            memcmp(d->v.text.s, s, d->v.text.n) == 0;
 }
 
-static void put_role(struct buf *b, struct doc *root)
+static void metrics_put_role(struct buf *b, struct doc *root)
 {
     static const char *const states[] = {"Leader", "Follower", "Candidate", "Shutdown"};
     const struct doc *state = json_doc_at(root, "store.raft.state");
@@ -142,12 +142,12 @@ static void put_role(struct buf *b, struct doc *root)
     for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
         const struct prom_label label = {"state", states[i]};
 
-        prom_uint(b, "rqlite_raft_state", &label, 1, text_is(state, states[i]));
+        prom_uint(b, "rqlite_raft_state", &label, 1, metrics_text_is(state, states[i]));
     }
 }
 
 /* What a leader knows of the others. */
-static void put_peers(struct buf *b, struct doc *root)
+static void metrics_put_peers(struct buf *b, struct doc *root)
 {
     static const struct {
         const char *key, *name, *help;
@@ -183,7 +183,7 @@ static void put_peers(struct buf *b, struct doc *root)
 /* --- requests --------------------------------------------------------------------- */
 
 /* Rows of the table of routes for one path count as one; "" is "/". */
-static const char *endpoint_name(unsigned number)
+static const char *metrics_endpoint_name(unsigned number)
 {
     const struct route *r = route_numbered(number);
 
@@ -191,14 +191,15 @@ static const char *endpoint_name(unsigned number)
     return r->path[0] ? r->path : "/";
 }
 
-static bool is_first_of_its_name(unsigned number)
+static bool metrics_is_first_of_its_name(unsigned number)
 {
     for (unsigned i = 0; i < number; i++)
-        if (strcmp(endpoint_name(i), endpoint_name(number)) == 0) return false;
+        if (strcmp(metrics_endpoint_name(i), metrics_endpoint_name(number)) == 0)
+            return false;
     return true;
 }
 
-static uint64_t look(const _Atomic uint64_t *c)
+static uint64_t metrics_look(const _Atomic uint64_t *c)
 {
     return atomic_load_explicit(c, memory_order_relaxed);
 }
@@ -209,25 +210,27 @@ struct endpoint_sum {
 };
 
 /* Of all threads, and of all rows with the name of this one. */
-static void add_up(const struct gateway *g, unsigned number, struct endpoint_sum *sum)
+static void metrics_add_up(const struct gateway *g, unsigned number,
+                           struct endpoint_sum *sum)
 {
     memset(sum, 0, sizeof *sum);
     for (unsigned row = number; row == 0 || route_numbered(row); row++) {
-        if (strcmp(endpoint_name(row), endpoint_name(number)) != 0) continue;
+        if (strcmp(metrics_endpoint_name(row), metrics_endpoint_name(number)) != 0)
+            continue;
         for (unsigned t = 0; t < g->n_threads; t++) {
             const struct observe *o = g->threads[t].observe;
 
             for (int m = 0; m < OBSERVE_METHODS; m++)
                 for (int c = 0; c < OBSERVE_CLASSES; c++)
-                    sum->requests[m][c] += look(&o->requests[row][m][c]);
-            sum->sent_bytes += look(&o->sent_bytes[row]);
+                    sum->requests[m][c] += metrics_look(&o->requests[row][m][c]);
+            sum->sent_bytes += metrics_look(&o->sent_bytes[row]);
             histogram_collect(&sum->seconds, &o->seconds[row]);
         }
     }
 }
 
-static void put_counts(struct buf *b, const char *name, unsigned number,
-                       const struct endpoint_sum *sum)
+static void metrics_put_counts(struct buf *b, const char *name, unsigned number,
+                               const struct endpoint_sum *sum)
 {
     static const char *const methods[OBSERVE_METHODS] = {
         "GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "other"};
@@ -236,9 +239,10 @@ static void put_counts(struct buf *b, const char *name, unsigned number,
 
     for (int m = 0; m < OBSERVE_METHODS; m++) {
         for (int c = 0; c < OBSERVE_CLASSES; c++) {
-            const struct prom_label labels[] = {{"endpoint", endpoint_name(number)},
-                                                {"method", methods[m]},
-                                                {"code", classes[c]}};
+            const struct prom_label labels[] = {
+                {"endpoint", metrics_endpoint_name(number)},
+                {"method", methods[m]},
+                {"code", classes[c]}};
 
             if (sum->requests[m][c] > 0)
                 prom_uint(b, name, labels, 3, sum->requests[m][c]);
@@ -249,7 +253,7 @@ static void put_counts(struct buf *b, const char *name, unsigned number,
 /* Each family in a go of its own, since its samples must stand together. */
 enum request_family { REQUESTS, SENT, SECONDS, REQUEST_FAMILIES };
 
-static void put_requests(struct buf *b, const struct gateway *g)
+static void metrics_put_requests(struct buf *b, const struct gateway *g)
 {
     static const struct {
         const char *name;
@@ -270,13 +274,13 @@ static void put_requests(struct buf *b, const struct gateway *g)
 
         prom_family(b, name, families[f].type, families[f].help);
         for (unsigned i = 0; i == 0 || route_numbered(i); i++) {
-            const struct prom_label label = {"endpoint", endpoint_name(i)};
+            const struct prom_label label = {"endpoint", metrics_endpoint_name(i)};
             struct endpoint_sum sum;
 
-            if (!is_first_of_its_name(i)) continue;
-            add_up(g, i, &sum);
+            if (!metrics_is_first_of_its_name(i)) continue;
+            metrics_add_up(g, i, &sum);
             if (sum.seconds.total == 0) continue;
-            if (f == REQUESTS) put_counts(b, name, i, &sum);
+            if (f == REQUESTS) metrics_put_counts(b, name, i, &sum);
             if (f == SENT) prom_uint(b, name, &label, 1, sum.sent_bytes);
             if (f == SECONDS) prom_histogram(b, name, &label, &sum.seconds);
         }
@@ -287,46 +291,47 @@ static void put_requests(struct buf *b, const struct gateway *g)
 
 /* --- the process, and the counters ------------------------------------------------ */
 
-static void put_one(struct buf *b, const char *name, enum prom_type type,
-                    const char *help, double v)
+static void metrics_put_one(struct buf *b, const char *name, enum prom_type type,
+                            const char *help, double v)
 {
     prom_family(b, name, type, help);
     prom_real(b, name, NULL, 0, v);
 }
 
-static void put_process(struct buf *b)
+static void metrics_put_process(struct buf *b)
 {
     struct process_figures p;
 
     process_figures(&p);
-    put_one(b, "process_cpu_seconds_total", PROM_COUNTER,
-            "User and system CPU time spent.", p.cpu_seconds);
-    put_one(b, "process_resident_memory_bytes", PROM_GAUGE, "Resident memory.",
-            (double)p.resident_bytes);
-    put_one(b, "process_virtual_memory_bytes", PROM_GAUGE, "Virtual memory.",
-            (double)p.virtual_bytes);
-    put_one(b, "process_open_fds", PROM_GAUGE, "Open file descriptors.",
-            (double)p.open_fds);
-    put_one(b, "process_max_fds", PROM_GAUGE, "Most of them allowed.", (double)p.max_fds);
-    put_one(b, "process_threads", PROM_GAUGE, "Threads.", (double)p.threads);
-    put_one(b, "process_start_time_seconds", PROM_GAUGE,
-            "Start of the process, since 1970.", p.start_seconds);
+    metrics_put_one(b, "process_cpu_seconds_total", PROM_COUNTER,
+                    "User and system CPU time spent.", p.cpu_seconds);
+    metrics_put_one(b, "process_resident_memory_bytes", PROM_GAUGE, "Resident memory.",
+                    (double)p.resident_bytes);
+    metrics_put_one(b, "process_virtual_memory_bytes", PROM_GAUGE, "Virtual memory.",
+                    (double)p.virtual_bytes);
+    metrics_put_one(b, "process_open_fds", PROM_GAUGE, "Open file descriptors.",
+                    (double)p.open_fds);
+    metrics_put_one(b, "process_max_fds", PROM_GAUGE, "Most of them allowed.",
+                    (double)p.max_fds);
+    metrics_put_one(b, "process_threads", PROM_GAUGE, "Threads.", (double)p.threads);
+    metrics_put_one(b, "process_start_time_seconds", PROM_GAUGE,
+                    "Start of the process, since 1970.", p.start_seconds);
 }
 
-static const char *doc_text(struct doc *root, const char *path)
+static const char *metrics_doc_text(struct doc *root, const char *path)
 {
     const struct doc *d = json_doc_at(root, path);
 
     return d && d->type == DOC_TEXT ? d->v.text.s : "";
 }
 
-static void put_build(struct buf *b, struct doc *root)
+static void metrics_put_build(struct buf *b, struct doc *root)
 {
     const struct prom_label labels[] = {
-        {"version", doc_text(root, "build.version")},
-        {"commit", doc_text(root, "build.commit")},
-        {"toolchain", doc_text(root, "build.compiler_toolchain")},
-        {"sqlite", doc_text(root, "store.sqlite3.version")},
+        {"version", metrics_doc_text(root, "build.version")},
+        {"commit", metrics_doc_text(root, "build.commit")},
+        {"toolchain", metrics_doc_text(root, "build.compiler_toolchain")},
+        {"sqlite", metrics_doc_text(root, "store.sqlite3.version")},
     };
 
     prom_family(b, "rqlite_build_info", PROM_GAUGE, "1; what runs is in the labels.");
@@ -335,7 +340,7 @@ static void put_build(struct buf *b, struct doc *root)
 
 /* "db.wal", "compact_frames_input" -> rqlite_vars_db_wal_compact_frames_input_total; of a
  * value that may fall without _total */
-static void put_vars(struct buf *b, const struct metrics *m)
+static void metrics_put_vars(struct buf *b, const struct metrics *m)
 {
     for (int i = 0; i < METRIC_COUNT; i++) {
         const char *map = metrics_map_name((enum metric)i),
@@ -353,7 +358,7 @@ static void put_vars(struct buf *b, const struct metrics *m)
     }
 }
 
-static void put_counters(struct buf *b, const struct metrics *m)
+static void metrics_put_counters(struct buf *b, const struct metrics *m)
 {
     for (size_t i = 0; i < sizeof counters / sizeof *counters; i++) {
         prom_family(b, counters[i].name, PROM_COUNTER, counters[i].help);
@@ -370,25 +375,25 @@ static void put_counters(struct buf *b, const struct metrics *m)
 
 /* --- the page --------------------------------------------------------------------- */
 
-static void answer(struct api_call *a)
+static void metrics_answer(struct api_call *a)
 {
     const struct gateway *g = a->x->thread->gateway;
     struct doc *root = a->c.status.into;
     struct buf body;
 
     if (a->c.base.why.code) {
-        respond_failed(a->x, a->params, a->endpoint, &a->c.base);
+        errors_respond_failed(a->x, a->params, a->endpoint, &a->c.base);
         return;
     }
     buf_init(&body, 0);
-    put_build(&body, root);
-    put_figures(&body, root);
-    put_role(&body, root);
-    put_peers(&body, root);
-    put_requests(&body, g);
-    put_counters(&body, g->metrics);
-    put_process(&body);
-    put_vars(&body, g->metrics);
+    metrics_put_build(&body, root);
+    metrics_put_figures(&body, root);
+    metrics_put_role(&body, root);
+    metrics_put_peers(&body, root);
+    metrics_put_requests(&body, g);
+    metrics_put_counters(&body, g->metrics);
+    metrics_put_process(&body);
+    metrics_put_vars(&body, g->metrics);
     if (arena_failed(&a->x->arena))
         http_respond_no_memory(a->x);
     else
@@ -398,5 +403,5 @@ static void answer(struct api_call *a)
 
 void api_prom(struct http_exchange *x, const struct params *p)
 {
-    api_ask_status(x, p, &endpoint, true, answer);
+    api_ask_status(x, p, &endpoint, true, metrics_answer);
 }

@@ -9,31 +9,31 @@ static const struct api_endpoint nodes_endpoint = {API_NODES, "nodes", API_JSON}
 static const struct api_endpoint step_down_endpoint = {API_STEP_DOWN, "stepdown",
                                                        API_JSON};
 
-static void write_text(struct json *j, const char *key, const char *text)
+static void nodes_write_text(struct json *j, const char *key, const char *text)
 {
     json_key(j, key);
     json_put_cstring(j->out, text ? text : "");
 }
 
-static void write_bool(struct json *j, const char *key, bool v)
+static void nodes_write_bool(struct json *j, const char *key, bool v)
 {
     json_key(j, key);
     json_put_bool(j->out, v);
 }
 
-static void write_node(struct json *j, const struct node_view *n)
+static void nodes_write_node(struct json *j, const struct node_view *n)
 {
     char duration[TEXT_DURATION_MAX];
     size_t len;
 
     json_open(j, '{');
-    write_text(j, "id", n->id);
-    if (n->api_addr && *n->api_addr) write_text(j, "api_addr", n->api_addr);
-    write_text(j, "addr", n->addr);
-    write_text(j, "version", n->version);
-    write_bool(j, "voter", n->voter);
-    write_bool(j, "reachable", n->reachable);
-    write_bool(j, "leader", n->leader);
+    nodes_write_text(j, "id", n->id);
+    if (n->api_addr && *n->api_addr) nodes_write_text(j, "api_addr", n->api_addr);
+    nodes_write_text(j, "addr", n->addr);
+    nodes_write_text(j, "version", n->version);
+    nodes_write_bool(j, "voter", n->voter);
+    nodes_write_bool(j, "reachable", n->reachable);
+    nodes_write_bool(j, "leader", n->leader);
     if (n->reachable) {
         if (n->time_ns > 0) {
             json_key(j, "time");
@@ -43,11 +43,11 @@ static void write_node(struct json *j, const struct node_view *n)
         len = text_duration(duration, (int64_t)n->time_ns);
         json_put_string(j->out, duration, len);
     }
-    if (n->error && *n->error) write_text(j, "error", n->error);
+    if (n->error && *n->error) nodes_write_text(j, "error", n->error);
     json_close(j, '}');
 }
 
-static void answer_nodes(struct api_call *a)
+static void nodes_answer(struct api_call *a)
 {
     const struct request_nodes *c = &a->c.nodes;
     bool list = strcmp(params_text(a->params, PARAM_ver).s, "2") == 0;
@@ -55,7 +55,7 @@ static void answer_nodes(struct api_call *a)
     struct json j;
 
     if (c->base.why.code) {
-        respond_failed(a->x, a->params, a->endpoint, &c->base);
+        errors_respond_failed(a->x, a->params, a->endpoint, &c->base);
         return;
     }
     buf_init(&body, 0);
@@ -70,7 +70,7 @@ static void answer_nodes(struct api_call *a)
             json_item(&j);
         else
             json_keyn(&j, c->nodes[i].id, strlen(c->nodes[i].id));
-        write_node(&j, &c->nodes[i]);
+        nodes_write_node(&j, &c->nodes[i]);
     }
     if (list) json_close(&j, ']');
     json_close(&j, '}');
@@ -80,7 +80,7 @@ static void answer_nodes(struct api_call *a)
 
 void api_nodes(struct http_exchange *x, const struct params *p)
 {
-    struct api_call *a = api_call_new(x, p, &nodes_endpoint, answer_nodes);
+    struct api_call *a = api_call_new(x, p, &nodes_endpoint, nodes_answer);
 
     if (!a) return;
     a->c.nodes.arena = &x->arena;
@@ -90,7 +90,7 @@ void api_nodes(struct http_exchange *x, const struct params *p)
 
 /* --- /leader --- */
 
-static void answer_leader(struct api_call *a)
+static void nodes_answer_leader(struct api_call *a)
 {
     struct request_nodes *c = &a->c.nodes;
     struct buf body;
@@ -99,23 +99,23 @@ static void answer_leader(struct api_call *a)
     if (!c->base.why.code && c->n == 0)
         why_set(&c->base.why, ERR_NO_LEADER, "leader not found");
     if (c->base.why.code) {
-        respond_failed(a->x, a->params, a->endpoint, &c->base);
+        errors_respond_failed(a->x, a->params, a->endpoint, &c->base);
         return;
     }
     buf_init(&body, 0);
     json_init(&j, &body, params_has(a->params, PARAM_pretty));
-    write_node(&j, &c->nodes[0]);
+    nodes_write_node(&j, &c->nodes[0]);
     api_respond_json(a->x, API_JSON, &body);
     buf_fini(&body);
 }
 
-static void answer_step_down(struct api_call *a)
+static void nodes_answer_step_down(struct api_call *a)
 {
     struct http_response r = {.status = 200, .content_type = API_JSON};
     const struct request *c = &a->c.base;
 
     if (c->why.code) {
-        respond_failed(a->x, a->params, a->endpoint, c);
+        errors_respond_failed(a->x, a->params, a->endpoint, c);
         return;
     }
     if (c->served_by[0])
@@ -125,7 +125,7 @@ static void answer_step_down(struct api_call *a)
 }
 
 /* The node named in the body, NULL for any.  False: x is answered. */
-static bool read_id(struct http_exchange *x, const char **id)
+static bool nodes_read_id(struct http_exchange *x, const char **id)
 {
     const struct http_request *r = &x->request;
     struct json_field field = {.name = "id"};
@@ -154,15 +154,15 @@ void api_leader(struct http_exchange *x, const struct params *p)
     const char *id;
 
     if (x->request.method == HTTP_GET) {
-        a = api_call_new(x, p, &nodes_endpoint, answer_leader);
+        a = api_call_new(x, p, &nodes_endpoint, nodes_answer_leader);
         if (!a) return;
         a->c.nodes.arena = &x->arena;
         a->c.nodes.nonvoters = a->c.nodes.leader_only = true;
         api_submit(a, REQUEST_NODES);
         return;
     }
-    if (!read_id(x, &id)) return;
-    a = api_call_new(x, p, &step_down_endpoint, answer_step_down);
+    if (!nodes_read_id(x, &id)) return;
+    a = api_call_new(x, p, &step_down_endpoint, nodes_answer_step_down);
     if (!a) return;
     a->c.step_down.id = id;
     a->c.step_down.wait = params_has(p, PARAM_wait);

@@ -18,7 +18,7 @@
 
 enum { KEY_MAX = 255 };
 
-static bool valid(const char *key)
+static bool once_valid(const char *key)
 {
     size_t n = strlen(key);
 
@@ -28,7 +28,7 @@ static bool valid(const char *key)
 }
 
 /* A decimal number from 1 to 2^63 - 1. */
-static bool read_serial(const char *text, uint64_t *out)
+static bool once_read_serial(const char *text, uint64_t *out)
 {
     size_t n = strlen(text);
 
@@ -39,8 +39,8 @@ static bool read_serial(const char *text, uint64_t *out)
 
 /* Scope and key, with a byte between them that neither can hold; two before the key of a
  * sender, so that it is never taken for that of a single request. */
-static bool scope(struct http_exchange *x, const char *key, bool sender,
-                  ProtobufCBinaryData *out)
+static bool once_scope(struct http_exchange *x, const char *key, bool sender,
+                       ProtobufCBinaryData *out)
 {
     const char *user, *password;
     size_t key_len = strlen(key), user_len, zeros = sender ? 2 : 1;
@@ -58,8 +58,9 @@ static bool scope(struct http_exchange *x, const char *key, bool sender,
     return true;
 }
 
-static bool print(struct http_exchange *x, const struct params *p,
-                  const struct json_statements *s, uint8_t kind, ProtobufCBinaryData *out)
+static bool once_print(struct http_exchange *x, const struct params *p,
+                       const struct json_statements *s, uint8_t kind,
+                       ProtobufCBinaryData *out)
 {
     uint8_t *packed = malloc(pack_statements_size(s->list, s->n) + 2);
     uint8_t *digest = arena_alloc(&x->arena, DIGEST_BYTES), *end;
@@ -81,7 +82,7 @@ static bool print(struct http_exchange *x, const struct params *p,
 
 /* A key is that of whoever has proved to be its user.  It cannot be anybody's instead: with
  * the right password the request would be another one, and carried out twice. */
-static bool refuse_stranger(struct http_exchange *x)
+static bool once_refuse_stranger(struct http_exchange *x)
 {
     if (!auth_is_doubtful(x)) return false;
     if (!auth_refuse_unseen(x))
@@ -97,18 +98,18 @@ bool api_once(struct http_exchange *x, const struct params *p,
 
     *out = (struct api_once){0};
     if (!key) return true;
-    if (!valid(key)) {
+    if (!once_valid(key)) {
         http_respond_text(x, 400,
                           "Idempotency-Key must be 1 to 255 printable characters");
         return false;
     }
-    if (serial && !read_serial(serial, &out->serial)) {
+    if (serial && !once_read_serial(serial, &out->serial)) {
         http_respond_text(x, 400, "Idempotency-Serial must be a number from 1 on");
         return false;
     }
-    if (refuse_stranger(x)) return false;
-    if (scope(x, key, serial != NULL, &out->key) &&
-        print(x, p, statements, rows, &out->print))
+    if (once_refuse_stranger(x)) return false;
+    if (once_scope(x, key, serial != NULL, &out->key) &&
+        once_print(x, p, statements, rows, &out->print))
         return true;
     http_respond_no_memory(x);
     return false;

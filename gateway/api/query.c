@@ -7,15 +7,15 @@
 static const struct api_endpoint query_endpoint = {API_DATA, "query", API_JSON};
 static const struct api_endpoint request_endpoint = {API_DATA, "Request", API_JSON};
 
-static void answer(struct api_call *a)
+static void query_answer(struct api_call *a)
 {
     api_answer_results(a, a->c.base.raft_index);
 }
 
 /* NULL: x is answered. */
-static struct api_call *prepare(struct http_exchange *x, const struct params *p,
-                                const struct api_endpoint *endpoint,
-                                const struct json_statements *statements)
+static struct api_call *query_prepare(struct http_exchange *x, const struct params *p,
+                                      const struct api_endpoint *endpoint,
+                                      const struct json_statements *statements)
 {
     Rqlite__QueryRequest *m = arena_alloc(&x->arena, sizeof *m);
     struct api_call *a;
@@ -37,7 +37,7 @@ static struct api_call *prepare(struct http_exchange *x, const struct params *p,
     m->linearizable_timeout_ns = p->linearizable_timeout_ns;
     m->db_timeout_ns = p->db_timeout_ns > 0 ? p->db_timeout_ns : 0;
 
-    a = api_call_new(x, p, endpoint, answer);
+    a = api_call_new(x, p, endpoint, query_answer);
     if (!a) return NULL;
     a->c.query.request = m;
     a->c.query.arena = &x->arena;
@@ -69,7 +69,7 @@ void api_query(struct http_exchange *x, const struct params *p)
     }
     metrics_add(api_metrics(x), METRIC_http_query_stmts_rx, (int64_t)statements.received);
     if (api_disallowed(x, p, &query_endpoint, &statements)) return;
-    a = prepare(x, p, &query_endpoint, &statements);
+    a = query_prepare(x, p, &query_endpoint, &statements);
     if (a) api_submit(a, REQUEST_QUERY);
 }
 
@@ -88,7 +88,7 @@ void api_request(struct http_exchange *x, const struct params *p)
                 (int64_t)statements.received);
     if (api_disallowed(x, p, &request_endpoint, &statements)) return;
     if (!api_once(x, p, &statements, true, &once)) return;
-    a = prepare(x, p, &request_endpoint, &statements);
+    a = query_prepare(x, p, &request_endpoint, &statements);
     if (!a) return;
     a->c.query.request->rows = true;
     a->c.query.base.once = once.key.len > 0;

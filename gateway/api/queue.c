@@ -49,7 +49,7 @@ struct entry { /* one request, on its way to thread 0 and then in the queue ther
     struct waiter *waiter; /* NULL: answered already */
     bool for_room; /* the waiter goes when the entry gets into the queue, not when it is
                       written */
-    bool alone;    /* may_concern_others() */
+    bool alone;    /* queue_may_concern_others() */
     uint64_t sequence_number;
     size_t statements;
     struct share memory;         /* covers data */
@@ -83,17 +83,17 @@ struct gateway_api {
     struct why failure; /* of the first of them */
 };
 
-static void flush(struct gateway_api *q);
+static void queue_flush(struct gateway_api *q);
 
-static struct metrics *metrics_of(struct gateway_api *q)
+static struct metrics *queue_metrics_of(struct gateway_api *q)
 {
     return q->gateway->metrics;
 }
 
 /* --- answering --- */
 
-static void respond(struct http_exchange *x, const struct params *p,
-                    uint64_t sequence_number)
+static void queue_respond(struct http_exchange *x, const struct params *p,
+                          uint64_t sequence_number)
 {
     struct json_envelope envelope = {.elapsed_ns = api_elapsed_ns(x),
                                      .sequence_number = sequence_number};
@@ -111,7 +111,7 @@ static void respond(struct http_exchange *x, const struct params *p,
 /* Never redirected: a batch finds its leader by itself. */
 static const struct api_endpoint endpoint = {API_OTHER, "Execute", API_JSON};
 
-static void waiter_let_go(struct waiter *w)
+static void queue_waiter_let_go(struct waiter *w)
 {
     struct http_exchange *x = w->x;
 
@@ -122,23 +122,23 @@ static void waiter_let_go(struct waiter *w)
     http_release(x);
 }
 
-static void waiter_gone(struct http_exchange *x)
+static void queue_waiter_gone(struct http_exchange *x)
 {
-    waiter_let_go(x->handler_state);
+    queue_waiter_let_go(x->handler_state);
 }
 
-static void waiter_late(void *arg)
+static void queue_waiter_late(void *arg)
 {
     struct waiter *w = arg;
 
     if (!w->x) return;
     metrics_add(api_metrics(w->x), METRIC_http_queued_executions_wait_timeout, 1);
     http_respond_text(w->x, 408, "queue wait timeout");
-    waiter_let_go(w);
+    queue_waiter_let_go(w);
 }
 
 /* On the waiter's thread: what it waited for has come. */
-static void waiter_done(struct mail *m, void *taker)
+static void queue_waiter_done(struct mail *m, void *taker)
 {
     struct waiter *w =
         (struct waiter *)(void *)((char *)m - offsetof(struct waiter, mail));
@@ -147,18 +147,19 @@ static void waiter_done(struct mail *m, void *taker)
     (void)taker;
     if (w->x) {
         if (w->why.code)
-            respond_failed(w->x, w->params, &endpoint, &(struct request){.why = w->why});
+            errors_respond_failed(w->x, w->params, &endpoint,
+                                  &(struct request){.why = w->why});
         else
-            respond(w->x, w->params, w->sequence_number);
-        waiter_let_go(w);
+            queue_respond(w->x, w->params, w->sequence_number);
+        queue_waiter_let_go(w);
     }
     gateway_timer_free(w->timer);
     free(w);
     gateway_release(t);
 }
 
-static struct waiter *waiter_new(struct http_exchange *x, const struct params *p,
-                                 bool wait)
+static struct waiter *queue_waiter_new(struct http_exchange *x, const struct params *p,
+                                       bool wait)
 {
     struct waiter *w = calloc(1, sizeof *w);
     int64_t timeout = p->timeout_ns;
@@ -168,7 +169,7 @@ static struct waiter *waiter_new(struct http_exchange *x, const struct params *p
     w->x = x;
     w->params = p;
     if (wait) {
-        if (gateway_timer_new(&w->timer, x->thread, waiter_late, w)) {
+        if (gateway_timer_new(&w->timer, x->thread, queue_waiter_late, w)) {
             free(w);
             return NULL;
         }
@@ -176,16 +177,16 @@ static struct waiter *waiter_new(struct http_exchange *x, const struct params *p
         gateway_timer_set(w->timer, timeout > 0 ? (uint64_t)timeout : 0);
     }
     x->handler_state = w;
-    x->on_gone = waiter_gone;
+    x->on_gone = queue_waiter_gone;
     http_hold(x);
     gateway_hold(x->thread); /* until it comes back, even if the client does not stay */
     return w;
 }
 
 /* On thread 0. */
-static void waiter_post(struct waiter *w)
+static void queue_waiter_post(struct waiter *w)
 {
-    w->mail.deliver = waiter_done;
+    w->mail.deliver = queue_waiter_done;
     gateway_post(w->thread, &w->mail);
 }
 
@@ -196,33 +197,34 @@ static struct gateway_api *queue_of(struct row_sink *s)
     return (struct gateway_api *)(void *)((char *)s - offsetof(struct gateway_api, sink));
 }
 
-static void keep_failure(struct gateway_api *q, const char *text, size_t len)
+static void queue_keep_failure(struct gateway_api *q, const char *text, size_t len)
 {
     if (q->failed++ == 0)
         why_set(&q->failure, ERR_SQL, "%.*s", (int)(len < 400 ? len : 400), text);
 }
 
 /* From a leader of an older version; one of ours tells a tally. */
-static void count_failed(struct row_sink *s, bool read_side, const char *text, size_t len)
+static void queue_count_failed(struct row_sink *s, bool read_side, const char *text,
+                               size_t len)
 {
     (void)read_side;
-    keep_failure(queue_of(s), text, len);
+    queue_keep_failure(queue_of(s), text, len);
     queue_of(s)->undone |= queue_of(s)->gateway->options.queue.tx;
 }
 
-static void count_request_failed(struct row_sink *s, bool undone, const char *text,
-                                 size_t len)
+static void queue_count_request_failed(struct row_sink *s, bool undone, const char *text,
+                                       size_t len)
 {
-    keep_failure(queue_of(s), text, len);
+    queue_keep_failure(queue_of(s), text, len);
     queue_of(s)->undone |= undone || queue_of(s)->gateway->options.queue.tx;
 }
 
-static void count(struct row_sink *s, const struct row_tally *t)
+static void queue_count(struct row_sink *s, const struct row_tally *t)
 {
     struct gateway_api *q = queue_of(s);
 
     if (t->failed + t->late == 0) return;
-    keep_failure(q, t->text, t->len);
+    queue_keep_failure(q, t->text, t->len);
     q->failed = t->failed + t->late;
     q->late = t->late;
     q->undone = q->gateway->options.queue.tx;
@@ -232,11 +234,11 @@ static const struct row_sink_ops sink_ops = {.columns = null_columns,
                                              .row = null_row,
                                              .rows_end = null_rows_end,
                                              .written = null_written,
-                                             .failed = count_failed,
-                                             .request_failed = count_request_failed,
-                                             .tally = count};
+                                             .failed = queue_count_failed,
+                                             .request_failed = queue_count_request_failed,
+                                             .tally = queue_count};
 
-static void hold(struct gateway_api *q, bool on)
+static void queue_hold(struct gateway_api *q, bool on)
 {
     if (on == q->held) return;
     q->held = on;
@@ -246,14 +248,14 @@ static void hold(struct gateway_api *q, bool on)
         gateway_release(q->thread);
 }
 
-static void entry_free(struct entry *e)
+static void queue_entry_free(struct entry *e)
 {
-    share_end(&e->memory);
+    budget_share_end(&e->memory);
     free(e);
 }
 
 /* The batch is written or, if why (may be NULL) says so, lost: its entries are through. */
-static void batch_end(struct gateway_api *q, const struct why *why)
+static void queue_batch_end(struct gateway_api *q, const struct why *why)
 {
     struct list *link;
 
@@ -261,9 +263,9 @@ static void batch_end(struct gateway_api *q, const struct why *why)
         struct entry *e = LIST_ITEM(link, struct entry, link);
         struct waiter *w = e->waiter;
 
-        entry_free(e);
+        queue_entry_free(e);
         if (w && why) w->why = *why;
-        if (w) waiter_post(w);
+        if (w) queue_waiter_post(w);
     }
     atomic_fetch_sub(&q->queued, q->n_batch);
     q->n_batch = 0;
@@ -271,7 +273,7 @@ static void batch_end(struct gateway_api *q, const struct why *why)
 
 /* Those that did not fit have got into the queue: their clients need not wait any longer.
  */
-static void admit(struct gateway_api *q)
+static void queue_admit(struct gateway_api *q)
 {
     uint64_t room = q->gateway->options.queue.capacity, n = q->n_batch;
 
@@ -280,13 +282,13 @@ static void admit(struct gateway_api *q)
         struct entry *e = LIST_ITEM(l, struct entry, link);
 
         if (!e->waiter || !e->for_room) continue;
-        waiter_post(e->waiter);
+        queue_waiter_post(e->waiter);
         e->waiter = NULL;
     }
 }
 
 /* Its first n statements are through; each is a field of its own. */
-static void entry_skip(struct entry *e, size_t n)
+static void queue_entry_skip(struct entry *e, size_t n)
 {
     const uint8_t *at = e->data, *end = at + e->len;
     uint64_t tag, len;
@@ -305,7 +307,7 @@ static void entry_skip(struct entry *e, size_t n)
  * statement, unless it is the first client's, and what stands behind it have their turn in
  * the next batch.
  */
-static void batch_cut(struct gateway_api *q)
+static void queue_batch_cut(struct gateway_api *q)
 {
     struct list *l = q->batch.next;
     size_t before = 0; /* the statements of those that stay */
@@ -317,7 +319,7 @@ static void batch_cut(struct gateway_api *q)
         struct entry *e = LIST_ITEM(l, struct entry, link);
 
         if (before > 0 && through < before + e->statements) {
-            entry_skip(e, through - before);
+            queue_entry_skip(e, through - before);
             before = through;
             break;
         }
@@ -339,16 +341,16 @@ static void batch_cut(struct gateway_api *q)
     }
 }
 
-static void batch_written(struct gateway_api *q)
+static void queue_batch_written(struct gateway_api *q)
 {
     const struct entry *last = LIST_ITEM(q->batch.prev, const struct entry, link);
 
     atomic_store(&q->last_written, last->sequence_number);
-    batch_end(q, q->undone ? &q->failure : NULL);
-    admit(q);
+    queue_batch_end(q, q->undone ? &q->failure : NULL);
+    queue_admit(q);
 }
 
-static void count_outcome(struct gateway_api *q, enum err code)
+static void queue_count_outcome(struct gateway_api *q, enum err code)
 {
     enum metric m;
 
@@ -359,12 +361,12 @@ static void count_outcome(struct gateway_api *q, enum err code)
     case ERR_LEADERSHIP_LOST: m = METRIC_http_queued_executions_leadership_lost; break;
     default: m = METRIC_http_queued_executions_unknown_error; break;
     }
-    metrics_add(metrics_of(q), m, 1);
-    if (code) metrics_add(metrics_of(q), METRIC_http_queued_executions_failed, 1);
+    metrics_add(queue_metrics_of(q), m, 1);
+    if (code) metrics_add(queue_metrics_of(q), METRIC_http_queued_executions_failed, 1);
 }
 
 /* Could the same batch succeed another time? */
-static bool worth_retrying(struct gateway_api *q, enum err code)
+static bool queue_worth_retrying(struct gateway_api *q, enum err code)
 {
     switch (code) {
     case ERR_INVALID:
@@ -379,7 +381,7 @@ static bool worth_retrying(struct gateway_api *q, enum err code)
 }
 
 /* For the slow-query log.  Whose statements they were is not known any more. */
-static void log_slow(const struct gateway_api *q)
+static void queue_log_slow(const struct gateway_api *q)
 {
     uint64_t limit_ns = q->gateway->options.slow_query_ns;
     uint64_t took_ns = clock_mono_ns(clock_real()) - q->sent_ns;
@@ -401,7 +403,7 @@ static void log_slow(const struct gateway_api *q)
 }
 
 /* On thread 0: the call has ended. */
-static void batch_done(struct mail *m, void *taker)
+static void queue_batch_done(struct mail *m, void *taker)
 {
     struct gateway_api *q =
         (struct gateway_api *)(void *)((char *)m -
@@ -410,46 +412,47 @@ static void batch_done(struct mail *m, void *taker)
 
     (void)taker;
     q->flying = false;
-    log_slow(q);
-    count_outcome(q, code);
-    if (code && worth_retrying(q, code)) {
+    queue_log_slow(q);
+    queue_count_outcome(q, code);
+    if (code && queue_worth_retrying(q, code)) {
         gateway_timer_set(q->retry_timer, (q->stopping ? STOP_RETRY_MS : RETRY_MS) * MS);
         return;
     }
     if (code) {
         logger_error(q->gateway->logger, "http", "%zu queued writes given up: %s",
                      q->n_batch, q->write.base.why.text);
-        batch_end(q, &q->write.base.why);
-        admit(q);
+        queue_batch_end(q, &q->write.base.why);
+        queue_admit(q);
     } else {
-        batch_cut(q);
-        metrics_add(metrics_of(q), METRIC_http_queued_executions_num_stmts_tx,
+        queue_batch_cut(q);
+        metrics_add(queue_metrics_of(q), METRIC_http_queued_executions_num_stmts_tx,
                     (int64_t)q->batch_statements);
-        metrics_add(metrics_of(q), METRIC_queue_objects_tx, (int64_t)q->batch_statements);
+        metrics_add(queue_metrics_of(q), METRIC_queue_objects_tx,
+                    (int64_t)q->batch_statements);
         if (q->failed > 0) {
-            metrics_add(metrics_of(q), METRIC_http_queued_executions_failed,
+            metrics_add(queue_metrics_of(q), METRIC_http_queued_executions_failed,
                         (int64_t)q->failed);
             logger_warn(q->gateway->logger, "http",
                         "%zu of %zu queued statements failed, the first with: %s",
                         q->failed, q->batch_statements, q->failure.text);
         }
-        batch_written(q);
+        queue_batch_written(q);
     }
-    flush(q);
+    queue_flush(q);
 }
 
-static void on_done(struct request *c)
+static void queue_on_done(struct request *c)
 {
     struct gateway_api *q =
         (struct gateway_api *)(void *)((char *)c - offsetof(struct gateway_api, write));
 
     blob_unref(q->write.request);
-    c->mail.deliver = batch_done;
+    c->mail.deliver = queue_batch_done;
     gateway_post(q->thread, &c->mail);
 }
 
 /* The batch's statements in a row, then all other fields of the message. */
-static struct blob *batch_pack(struct gateway_api *q)
+static struct blob *queue_batch_pack(struct gateway_api *q)
 {
     uint8_t print[KEY_PRINT_BYTES] = {0}; /* the number tells one from another */
     Rqlite__ExecuteRequest rest = RQLITE__EXECUTE_REQUEST__INIT;
@@ -476,11 +479,11 @@ static struct blob *batch_pack(struct gateway_api *q)
 }
 
 /* Write the batch; also when it is tried again. */
-static void batch_send(void *arg)
+static void queue_batch_send(void *arg)
 {
     struct gateway_api *q = arg;
     const struct entry *first = LIST_ITEM(q->batch.next, const struct entry, link);
-    struct blob *packed = batch_pack(q);
+    struct blob *packed = queue_batch_pack(q);
 
     if (!packed) {
         gateway_timer_set(q->retry_timer, RETRY_MS * MS);
@@ -489,7 +492,7 @@ static void batch_send(void *arg)
     q->write = (struct request_execute){.request = packed};
     q->write.base.kind = REQUEST_EXECUTE;
     q->write.base.sink = &q->sink;
-    q->write.base.done = on_done;
+    q->write.base.done = queue_on_done;
     q->write.base.once = true;
     q->write.base.own_authority = !q->gateway->options.queue.as_user;
     q->write.base.user = first->user;
@@ -503,7 +506,7 @@ static void batch_send(void *arg)
 
 /* --- the queue --- */
 
-static bool batch_is_due(const struct gateway_api *q)
+static bool queue_batch_is_due(const struct gateway_api *q)
 {
     const struct gateway_options *o = &q->gateway->options;
 
@@ -512,13 +515,13 @@ static bool batch_is_due(const struct gateway_api *q)
             q->n_waiting >= o->queue.capacity || q->bytes_waiting >= BATCH_BYTES);
 }
 
-static bool same_text(const char *a, const char *b)
+static bool queue_same_text(const char *a, const char *b)
 {
     return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
 }
 
 /* True: what comes behind it is due as well, and only may not be in the same batch. */
-static bool batch_begin(struct gateway_api *q)
+static bool queue_batch_begin(struct gateway_api *q)
 {
     const struct gateway_options *o = &q->gateway->options;
     const struct entry *first = LIST_ITEM(q->waiting.next, const struct entry, link);
@@ -532,8 +535,8 @@ static bool batch_begin(struct gateway_api *q)
 
         if (q->n_batch > 0 && bytes + e->len > BATCH_BYTES) break;
         if (o->queue.tx && q->n_batch >= o->queue.batch_size) break;
-        other = !same_text(e->user, first->user) ||
-                !same_text(e->password, first->password) ||
+        other = !queue_same_text(e->user, first->user) ||
+                !queue_same_text(e->password, first->password) ||
                 (q->n_batch > 0 && (e->alone || first->alone));
         if (other) break;
         list_remove(&e->link);
@@ -549,18 +552,18 @@ static bool batch_begin(struct gateway_api *q)
 
 /* Start a batch if it is time and none is under way; else see to it that its time comes.
  */
-static void flush(struct gateway_api *q)
+static void queue_flush(struct gateway_api *q)
 {
     const struct gateway_options *o = &q->gateway->options;
 
-    while (q->n_batch == 0 && batch_is_due(q)) {
-        q->due = batch_begin(q);
-        metrics_add(metrics_of(q), METRIC_queue_num_flush, 1);
+    while (q->n_batch == 0 && queue_batch_is_due(q)) {
+        q->due = queue_batch_begin(q);
+        metrics_add(queue_metrics_of(q), METRIC_queue_num_flush, 1);
         if (q->batch_statements > 0)
-            batch_send(q);
+            queue_batch_send(q);
         else {
             q->undone = false;
-            batch_written(q); /* markers only */
+            queue_batch_written(q); /* markers only */
         }
     }
     if (q->n_waiting == 0 && q->flush_set) {
@@ -570,21 +573,21 @@ static void flush(struct gateway_api *q)
         gateway_timer_set(q->flush_timer, o->queue.timeout_ns);
         q->flush_set = true;
     }
-    hold(q, q->n_waiting > 0 || q->n_batch > 0);
+    queue_hold(q, q->n_waiting > 0 || q->n_batch > 0);
 }
 
-static void on_flush_time(void *arg)
+static void queue_on_flush_time(void *arg)
 {
     struct gateway_api *q = arg;
 
     q->flush_set = false;
     q->due = true;
-    metrics_add(metrics_of(q), METRIC_queue_num_timeout, 1);
-    flush(q);
+    metrics_add(queue_metrics_of(q), METRIC_queue_num_timeout, 1);
+    queue_flush(q);
 }
 
 /* On thread 0: a request has come. */
-static void take(struct mail *m, void *taker)
+static void queue_take(struct mail *m, void *taker)
 {
     struct entry *e = (struct entry *)(void *)((char *)m - offsetof(struct entry, mail));
     struct gateway_api *q = ((struct gateway_thread *)taker)->gateway->api;
@@ -593,13 +596,13 @@ static void take(struct mail *m, void *taker)
     q->n_waiting++;
     q->bytes_waiting += e->len;
     if (e->for_room && q->n_batch + q->n_waiting <= q->gateway->options.queue.capacity) {
-        waiter_post(e->waiter); /* there is room by now */
+        queue_waiter_post(e->waiter); /* there is room by now */
         e->waiter = NULL;
     }
-    flush(q);
+    queue_flush(q);
 }
 
-static const char *keep_text(uint8_t **at, const char *text)
+static const char *queue_keep_text(uint8_t **at, const char *text)
 {
     char *copy = (char *)*at;
 
@@ -609,17 +612,17 @@ static const char *keep_text(uint8_t **at, const char *text)
 }
 
 /* A string of several statements may end in the middle, when some of them have been run. */
-static bool is_one_statement(const char *sql)
+static bool queue_is_one_statement(const char *sql)
 {
     const char *closing, *end = sql + strlen(sql);
-    size_t len = db_text_statement(sql, (size_t)(end - sql), &closing);
+    size_t len = sql_statement(sql, (size_t)(end - sql), &closing);
 
-    return sql + len == end || db_text_blank(sql + len + 1, end);
+    return sql + len == end || sql_blank(sql + len + 1, end);
 }
 
 /* What a request leaves to its end would hold for the others of its batch: a transaction,
  * settings, TEMP tables.  And it asks after what came before in the same request. */
-static bool may_concern_others(const struct json_statements *statements)
+static bool queue_may_concern_others(const struct json_statements *statements)
 {
     static const char *const words[] = {"begin",  "savepoint", "pragma",
                                         "attach", "changes",   "last_insert_rowid"};
@@ -629,16 +632,16 @@ static bool may_concern_others(const struct json_statements *statements)
 
         for (size_t k = 0; k < sizeof words / sizeof *words && sql; k++)
             if (strcasestr(sql, words[k])) return true;
-        if (sql && (db_text_first_word(sql, strlen(sql)) == WORD_CREATE ||
-                    !is_one_statement(sql)))
+        if (sql && (sql_first_word(sql, strlen(sql)) == WORD_CREATE ||
+                    !queue_is_one_statement(sql)))
             return true;
     }
     return false;
 }
 
 /* NULL: there is no memory for it, or none that requests may take. */
-static struct entry *entry_new(struct http_exchange *x, const struct params *p,
-                               const struct json_statements *statements)
+static struct entry *queue_entry_new(struct http_exchange *x, const struct params *p,
+                                     const struct json_statements *statements)
 {
     Rqlite__ExecuteRequest options = RQLITE__EXECUTE_REQUEST__INIT;
     size_t len = pack_statements_size(statements->list, statements->n), room;
@@ -656,26 +659,26 @@ static struct entry *entry_new(struct http_exchange *x, const struct params *p,
     if (g->options.queue.as_user) auth_credentials(x, &user, &password);
     if (user) room += strlen(user) + 1;
     if (password) room += strlen(password) + 1;
-    if (!share_cover(&memory, room)) {
+    if (!budget_share_cover(&memory, room)) {
         http_set_poor(x, room);
         return NULL;
     }
     e = malloc(sizeof *e + room);
     if (!e) {
-        share_end(&memory);
+        budget_share_end(&memory);
         return NULL;
     }
     *e = (struct entry){.statements = statements->n,
                         .memory = memory,
-                        .alone = has_options || may_concern_others(statements)};
+                        .alone = has_options || queue_may_concern_others(statements)};
     list_init(&e->link);
-    e->mail.deliver = take;
+    e->mail.deliver = queue_take;
     e->len = len;
     pack_statements(e->data, statements->list, statements->n);
     rest = e->data + pack_statements_size(statements->list, statements->n);
     rest += rqlite__execute_request__pack(&options, rest);
-    e->user = keep_text(&rest, user);
-    e->password = keep_text(&rest, password);
+    e->user = queue_keep_text(&rest, user);
+    e->password = queue_keep_text(&rest, password);
     return e;
 }
 
@@ -705,19 +708,19 @@ void queue_request(struct http_exchange *x, const struct params *p)
     if (wait) metrics_add(api_metrics(x), METRIC_http_queued_executions_wait, 1);
     if (api_disallowed(x, p, &endpoint, &statements)) return;
 
-    e = entry_new(x, p, &statements);
+    e = queue_entry_new(x, p, &statements);
     if (!e) {
         http_respond_no_memory(x);
         return;
     }
     full = atomic_fetch_add(&q->queued, 1) >= q->gateway->options.queue.capacity;
     if (wait || full) {
-        e->waiter = waiter_new(x, p, wait);
+        e->waiter = queue_waiter_new(x, p, wait);
         e->for_room = !wait;
         if (!e->waiter) {
             atomic_fetch_sub(&q->queued, 1);
             http_respond_no_memory(x);
-            entry_free(e);
+            queue_entry_free(e);
             return;
         }
     }
@@ -725,9 +728,9 @@ void queue_request(struct http_exchange *x, const struct params *p)
     if (e->waiter)
         e->waiter->sequence_number = e->sequence_number;
     else
-        respond(x, p, e->sequence_number);
+        queue_respond(x, p, e->sequence_number);
     if (x->thread == q->thread)
-        take(&e->mail, q->thread);
+        queue_take(&e->mail, q->thread);
     else
         gateway_post(q->thread, &e->mail);
 }
@@ -762,8 +765,8 @@ enum err gateway_api_start(struct gateway *g, struct why *why)
     put_le64(q->key + KEY_QUEUE_BYTES - 8, rand_entropy());
     if (o->queue.capacity == 0) o->queue.capacity = 1024;
     if (o->queue.batch_size == 0) o->queue.batch_size = 128;
-    e = gateway_timer_new(&q->flush_timer, q->thread, on_flush_time, q);
-    if (!e) e = gateway_timer_new(&q->retry_timer, q->thread, batch_send, q);
+    e = gateway_timer_new(&q->flush_timer, q->thread, queue_on_flush_time, q);
+    if (!e) e = gateway_timer_new(&q->retry_timer, q->thread, queue_batch_send, q);
     return e ? why_set(why, e, "make the timers of the write queue") : ERR_OK;
 }
 
@@ -774,17 +777,17 @@ void gateway_api_stop(struct gateway *g)
     q->stopping = true;
     if (q->n_batch > 0 && !q->flying) { /* it waits to be tried again */
         gateway_timer_cancel(q->retry_timer);
-        batch_send(q);
+        queue_batch_send(q);
     }
-    flush(q);
+    queue_flush(q);
 }
 
-static void free_entries(struct list *entries)
+static void queue_free_entries(struct list *entries)
 {
     struct list *link;
 
     while ((link = list_pop_front(entries)))
-        entry_free(LIST_ITEM(link, struct entry, link));
+        queue_entry_free(LIST_ITEM(link, struct entry, link));
 }
 
 void gateway_api_free(struct gateway *g)
@@ -792,8 +795,8 @@ void gateway_api_free(struct gateway *g)
     struct gateway_api *q = g->api;
 
     if (!q) return;
-    free_entries(&q->waiting);
-    free_entries(&q->batch);
+    queue_free_entries(&q->waiting);
+    queue_free_entries(&q->batch);
     gateway_timer_free(q->flush_timer);
     gateway_timer_free(q->retry_timer);
     free(q);

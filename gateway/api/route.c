@@ -89,7 +89,7 @@ const struct route *route_numbered(unsigned number)
 }
 
 /* -expvar=false and -pprof=false take their routes away. */
-static const struct route *find(const struct http_exchange *x)
+static const struct route *route_find_for(const struct http_exchange *x)
 {
     const struct gateway_options *o = &x->thread->gateway->options;
     const struct route *r = route_find(x->request.path, x->request.path_len);
@@ -99,13 +99,13 @@ static const struct route *find(const struct http_exchange *x)
     return r;
 }
 
-static bool is_work(const struct route *r)
+static bool route_is_work(const struct route *r)
 {
     return strncmp(r->path, "/db/", 4) == 0;
 }
 
 /* One more to work on.  False: there are enough. */
-static bool count(struct http_exchange *x)
+static bool route_count(struct http_exchange *x)
 {
     struct gateway *g = x->thread->gateway;
     uint64_t max = g->options.limits.requests;
@@ -119,7 +119,7 @@ struct routed { /* in the exchange's arena */
     struct params *params;
 };
 
-static bool may(const struct route *r, uint32_t granted)
+static bool route_may(const struct route *r, uint32_t granted)
 {
     if (r->one_suffices) return (granted & r->permissions) != 0;
     return (granted & r->permissions) == r->permissions;
@@ -127,67 +127,70 @@ static bool may(const struct route *r, uint32_t granted)
 
 /* Joining under the name or at the address of a member replaces it: so it matters whether
  * the caller may remove one. */
-static uint32_t wanted(const struct route *r)
+static uint32_t route_wanted(const struct route *r)
 {
     return r->permissions | (r->handler == api_join ? AUTH_REMOVE : 0);
 }
 
 /* Does a browser ask for it on behalf of a page that may not? */
-static bool is_foreign(const struct http_exchange *x, const struct route *r,
-                       struct why *why)
+static bool route_is_foreign(const struct http_exchange *x, const struct route *r,
+                             struct why *why)
 {
     const struct gateway_options *o = &x->thread->gateway->options;
-    const struct origin_rules rules = {o->allow_origin, o->adv_addr, is_work(r)};
+    const struct origin_rules rules = {o->allow_origin, o->adv_addr, route_is_work(r)};
 
     /* Anybody may know whether the node is ready, and where its console is. */
     if ((r->permissions & ~(uint32_t)AUTH_READY) == 0 && !http_may_change(&x->request))
         return false;
     return origin_matters(&x->request) &&
-           origin_check(&x->request, &rules, may(r, auth_everybody(o->auth)), why);
+           origin_check(&x->request, &rules, route_may(r, auth_everybody(o->auth)), why);
 }
 
-static bool is_allowed(const struct http_exchange *x, const struct route *r)
+static bool route_is_allowed(const struct http_exchange *x, const struct route *r)
 {
-    return may(r, x->granted);
+    return route_may(r, x->granted);
 }
 
 /* Might he do more, had somebody looked at his password? */
-static bool may_lack(const struct http_exchange *x, const struct route *r)
+static bool route_may_lack(const struct http_exchange *x, const struct route *r)
 {
-    return (x->granted & wanted(r)) != wanted(r);
+    return (x->granted & route_wanted(r)) != route_wanted(r);
 }
 
-static bool has_method(const struct http_exchange *x, const struct route *r)
+static bool route_has_method(const struct http_exchange *x, const struct route *r)
 {
     return (r->methods & 1 << x->request.method) != 0;
 }
 
 /* What is asked for without a change is all in the target. */
-static enum http_body_kind body_of(const struct http_exchange *x, const struct route *r)
+static enum http_body_kind route_body_of(const struct http_exchange *x,
+                                         const struct route *r)
 {
     return http_may_change(&x->request) ? r->body : HTTP_BODY_NONE;
 }
 
 /* He may do that.  If not everybody may, he has shown a password. */
-static void let_in(struct http_exchange *x, const struct route *r)
+static void route_let_in(struct http_exchange *x, const struct route *r)
 {
     struct auth *auth = x->thread->gateway->options.auth;
 
     if (x->proved || !auth) http_no_stranger(x);
-    if (http_is_guest(x) && !(auth && may(r, auth_everybody(auth)))) http_welcome(x);
+    if (http_is_guest(x) && !(auth && route_may(r, auth_everybody(auth))))
+        http_welcome(x);
 }
 
 /* The caller is known. */
-static void dispatch(struct http_exchange *x, void *arg)
+static void route_dispatch(struct http_exchange *x, void *arg)
 {
     struct routed *d = arg;
     const struct route *r = d->route;
 
-    if (may_lack(x, r) && auth_refuse_unseen(x)) return;
+    if (route_may_lack(x, r) && auth_refuse_unseen(x)) return;
     if (r->permissions)
         metrics_add(api_metrics(x),
-                    is_allowed(x, r) ? METRIC_http_auth_ok : METRIC_http_auth_fail, 1);
-    if (!is_allowed(x, r)) {
+                    route_is_allowed(x, r) ? METRIC_http_auth_ok : METRIC_http_auth_fail,
+                    1);
+    if (!route_is_allowed(x, r)) {
         if (r->permissions == AUTH_UI) /* somebody looks at it */
             http_respond_text(x, 401,
                               "the console needs a user with the permission \"ui\"");
@@ -195,26 +198,26 @@ static void dispatch(struct http_exchange *x, void *arg)
             http_respond_empty(x, 401, r->type);
         return;
     }
-    if (!has_method(x, r)) {
+    if (!route_has_method(x, r)) {
         http_respond_empty(x, 405, r->type);
         return;
     }
     if (x->request.body_kind == HTTP_BODY_NONE &&
-        body_of(x, r) != HTTP_BODY_NONE) { /* it was refused a moment ago */
+        route_body_of(x, r) != HTTP_BODY_NONE) { /* it was refused a moment ago */
         http_respond_busy(x, "the body was not taken; try again");
         return;
     }
-    if (is_work(r) && !count(x)) {
+    if (route_is_work(r) && !route_count(x)) {
         http_respond_busy(x, "too many requests are being worked on");
         return;
     }
-    let_in(x, r);
+    route_let_in(x, r);
     r->handler(x, d->params);
 }
 
 void gateway_dispatch(struct http_exchange *x)
 {
-    const struct route *r = find(x);
+    const struct route *r = route_find_for(x);
     struct routed *d;
     struct params *p;
     struct why why;
@@ -237,14 +240,14 @@ void gateway_dispatch(struct http_exchange *x)
         http_respond_empty(x, 404, NULL);
         return;
     }
-    if (!x->own_page && is_foreign(x, r, &why)) {
+    if (!x->own_page && route_is_foreign(x, r, &why)) {
         http_respond_text(x, 403, why.text);
         return;
     }
     if (r->metric != ROUTE_NO_METRIC)
         metrics_add(api_metrics(x), (enum metric)r->metric, 1);
     *d = (struct routed){r, p};
-    auth_then(x, wanted(r), dispatch, d);
+    auth_then(x, route_wanted(r), route_dispatch, d);
 }
 
 /* --- before the body --------------------------------------------------------------- */
@@ -255,16 +258,16 @@ struct admission { /* in the exchange's arena */
     bool now; /* gateway_admit() has not returned */
 };
 
-static void admit(struct http_exchange *x, void *arg)
+static void route_admit(struct http_exchange *x, void *arg)
 {
     struct admission *a = arg;
     const struct gateway_options *o = &x->thread->gateway->options;
     uint64_t load_max = o->limits.load_bytes ? o->limits.load_bytes : UINT64_MAX;
 
-    if (is_allowed(x, a->route) && has_method(x, a->route)) {
-        enum http_body_kind kind = body_of(x, a->route);
+    if (route_is_allowed(x, a->route) && route_has_method(x, a->route)) {
+        enum http_body_kind kind = route_body_of(x, a->route);
 
-        let_in(x, a->route);
+        route_let_in(x, a->route);
         if (kind != HTTP_BODY_NONE)
             *a->rule = (struct http_body_rule){
                 kind, kind == HTTP_BODY_FILE ? load_max : o->limits.body_bytes};
@@ -274,15 +277,15 @@ static void admit(struct http_exchange *x, void *arg)
 
 bool gateway_admit(struct http_exchange *x, struct http_body_rule *rule)
 {
-    const struct route *r = find(x);
+    const struct route *r = route_find_for(x);
     struct admission *a = arena_alloc(&x->arena, sizeof *a);
 
     *rule = (struct http_body_rule){HTTP_BODY_NONE, UINT64_MAX};
     if (!a || !r || x->request.method == HTTP_OPTIONS) return true;
-    x->own_page = !is_foreign(x, r, NULL);
+    x->own_page = !route_is_foreign(x, r, NULL);
     if (!x->own_page) return true;
     *a = (struct admission){r, rule, true};
-    auth_then(x, wanted(r), admit, a);
+    auth_then(x, route_wanted(r), route_admit, a);
     a->now = false;
     return x->known;
 }

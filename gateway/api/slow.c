@@ -10,7 +10,7 @@
 enum { SQL_MAX = 1024 };
 
 /* The statements in a row, cut between characters. */
-static size_t gather(char out[SQL_MAX], const struct json_statements *s)
+static size_t slow_gather(char out[SQL_MAX], const struct json_statements *s)
 {
     size_t at = 0;
 
@@ -32,18 +32,18 @@ static size_t gather(char out[SQL_MAX], const struct json_statements *s)
     return at;
 }
 
-static struct logger_field text(const char *key, const char *s)
+static struct logger_field slow_text(const char *key, const char *s)
 {
     return (struct logger_field){
         .key = key, .type = LOGGER_STRING, .text = s, .len = s ? strlen(s) : 0};
 }
 
-static struct logger_field number(const char *key, uint64_t v)
+static struct logger_field slow_number(const char *key, uint64_t v)
 {
     return (struct logger_field){.key = key, .type = LOGGER_NUMBER, .number = v};
 }
 
-static const char *level_name(const struct api_call *a)
+static const char *slow_level_name(const struct api_call *a)
 {
     if (a->c.base.kind == REQUEST_EXECUTE) return "write";
     switch (a->params->level) {
@@ -67,14 +67,17 @@ void api_slow_query(const struct api_call *a)
     if (took_ns < limit_ns) return;
     const struct logger_field fields[] = {
         {.key = "duration", .type = LOGGER_DURATION, .number = took_ns},
-        number("rows", a->sink.rows),
-        number("statements", a->sql->n),
-        text("consistency", level_name(a)),
-        text("client", observe_client(a->x, client)),
-        text("user", a->c.base.user),
-        text("request_id", a->x->request_id),
-        text("error", error),
-        {.key = "sql", .type = LOGGER_STRING, .text = sql, .len = gather(sql, a->sql)},
+        slow_number("rows", a->sink.rows),
+        slow_number("statements", a->sql->n),
+        slow_text("consistency", slow_level_name(a)),
+        slow_text("client", observe_client(a->x, client)),
+        slow_text("user", a->c.base.user),
+        slow_text("request_id", a->x->request_id),
+        slow_text("error", error),
+        {.key = "sql",
+         .type = LOGGER_STRING,
+         .text = sql,
+         .len = slow_gather(sql, a->sql)},
     };
     logger_event(g->logger, LOGGER_WARN, "http", "slow query", fields,
                  sizeof fields / sizeof *fields);

@@ -7,14 +7,14 @@
 
 static const struct api_endpoint endpoint = {API_OTHER, "sql", API_JSON};
 
-static void answer(struct api_call *a)
+static void sql_answer(struct api_call *a)
 {
     const struct request_analyze *c = &a->c.analyze;
     struct buf body;
     struct json j;
 
     if (c->base.why.code) {
-        respond_failed(a->x, a->params, a->endpoint, &c->base);
+        errors_respond_failed(a->x, a->params, a->endpoint, &c->base);
         return;
     }
     buf_init(&body, 0);
@@ -75,7 +75,7 @@ void api_sql(struct http_exchange *x, const struct params *p)
         return;
     }
     for (size_t i = 0; i < statements.n; i++) sql[i] = statements.list[i]->sql;
-    a = api_call_new(x, p, &endpoint, answer);
+    a = api_call_new(x, p, &endpoint, sql_answer);
     if (!a) return;
     a->c.analyze.sql = sql;
     a->c.analyze.n = statements.n;

@@ -8,7 +8,7 @@
 
 static const struct api_endpoint endpoint = {API_OTHER, "status", API_JSON};
 
-static void add_tls(struct doc *d, const struct gateway_options *o)
+static void status_add_tls(struct doc *d, const struct gateway_options *o)
 {
     struct doc *protocols;
 
@@ -25,23 +25,23 @@ static void add_tls(struct doc *d, const struct gateway_options *o)
 }
 
 /* The object of that name; the node may have begun it. */
-static struct doc *member(struct doc *parent, const char *key)
+static struct doc *status_member(struct doc *parent, const char *key)
 {
     struct doc *d = doc_get(parent, key);
 
     return d ? d : doc_add_object(parent, key);
 }
 
-static void add_http(struct doc *root, struct gateway *g)
+static void status_add_http(struct doc *root, struct gateway *g)
 {
-    struct doc *http = member(root, "http"), *section;
+    struct doc *http = status_member(root, "http"), *section;
     struct doc *raft_addr = doc_get(doc_get(root, "store"), "addr");
 
     doc_add_text(http, "auth", g->options.auth ? "enabled" : "disabled");
     doc_add_text(http, "bind_addr", g->options.bind_addr);
     if (g->options.allow_origin)
         doc_add_text(http, "allow_origin", g->options.allow_origin);
-    section = member(http, "cluster");
+    section = status_member(http, "cluster");
     if (raft_addr && raft_addr->type == DOC_TEXT)
         doc_add_textn(section, "local_node_addr", raft_addr->v.text.s,
                       raft_addr->v.text.n);
@@ -49,10 +49,10 @@ static void add_http(struct doc *root, struct gateway *g)
     doc_add_bool(http, "idempotency_keys", true); /* older clients look for it, */
     doc_add_bool(http, "nofk", true);             /* and older shells for this */
     queue_status(g, doc_add_object(http, "queue"));
-    add_tls(doc_add_object(http, "tls"), &g->options);
+    status_add_tls(doc_add_object(http, "tls"), &g->options);
 }
 
-static void answer(struct api_call *a)
+static void status_answer(struct api_call *a)
 {
     const struct params *p = a->params;
     struct request_status *c = &a->c.status;
@@ -64,10 +64,10 @@ static void answer(struct api_call *a)
     struct json j;
 
     if (c->base.why.code) {
-        respond_failed(a->x, p, a->endpoint, &c->base);
+        errors_respond_failed(a->x, p, a->endpoint, &c->base);
         return;
     }
-    add_http(c->into, g);
+    status_add_http(c->into, g);
     backup_ns = atomic_load_explicit(&g->last_backup_ns, memory_order_relaxed);
     if (backup_ns) doc_add_time(c->into, "last_backup_time", backup_ns);
     if (part) shown = json_doc_at(c->into, params_text(p, PARAM_key).s);
@@ -106,5 +106,5 @@ void api_ask_status(struct http_exchange *x, const struct params *p,
 
 void api_status(struct http_exchange *x, const struct params *p)
 {
-    api_ask_status(x, p, &endpoint, false, answer);
+    api_ask_status(x, p, &endpoint, false, status_answer);
 }

@@ -10,7 +10,7 @@
 
 /* As sent, if that is what a URL may hold and does not end the field; else as %XX, which
  * is the same to who reads URLs. */
-static void put_url(struct buf *out, const char *text, size_t n)
+static void line_put_url(struct buf *out, const char *text, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         uint8_t c = (uint8_t)text[i];
@@ -23,7 +23,7 @@ static void put_url(struct buf *out, const char *text, size_t n)
 }
 
 /* The target, but of a long statement in it only the beginning. */
-static void put_target(struct buf *out, const char *target)
+static void line_put_target(struct buf *out, const char *target)
 {
     size_t begin = out->len;
     bool query = false;
@@ -34,7 +34,7 @@ static void put_target(struct buf *out, const char *target)
         size_t shown = sql ? ACCESS_LINE_Q + 2 : n;
 
         if (shown > ACCESS_LINE_TARGET) shown = ACCESS_LINE_TARGET;
-        put_url(out, p, shown);
+        line_put_url(out, p, shown);
         if (shown < n) buf_append_str(out, "...");
         p += n;
         if (*p) buf_append_u8(out, (uint8_t)*p++);
@@ -43,7 +43,7 @@ static void put_target(struct buf *out, const char *target)
 }
 
 /* Is it one field of a text line as it stands?  "-" would be nobody. */
-static bool is_word(const char *user)
+static bool line_is_word(const char *user)
 {
     for (const char *p = user; *p; p++)
         if ((uint8_t)*p <= ' ' || (uint8_t)*p >= 0x7f || *p == '"' || *p == '\\')
@@ -52,20 +52,20 @@ static bool is_word(const char *user)
 }
 
 /* client user [time] "method target" status bytes seconds id */
-static void put_text(struct buf *b, const struct access_line *l, const char *time,
-                     size_t time_len)
+static void line_put_text(struct buf *b, const struct access_line *l, const char *time,
+                          size_t time_len)
 {
     buf_printf(b, "%s ", l->client);
     if (!l->user)
         buf_append_u8(b, '-');
-    else if (is_word(l->user))
+    else if (line_is_word(l->user))
         buf_append_str(b, l->user);
     else
         logger_put_json(b, l->user, strlen(l->user));
     buf_printf(b, " [%.*s] \"", (int)time_len, time);
-    put_url(b, l->method, strlen(l->method));
+    line_put_url(b, l->method, strlen(l->method));
     buf_append_u8(b, ' ');
-    put_target(b, l->target);
+    line_put_target(b, l->target);
     buf_printf(b, "\" %d ", l->status);
     buf_append_u64(b, l->sent_bytes);
     buf_append_u8(b, ' ');
@@ -73,31 +73,31 @@ static void put_text(struct buf *b, const struct access_line *l, const char *tim
     buf_printf(b, " %s\n", l->id ? l->id : "-");
 }
 
-static void put_member(struct buf *b, const char *key, const char *text, size_t n)
+static void line_put_member(struct buf *b, const char *key, const char *text, size_t n)
 {
     buf_printf(b, ",\"%s\":", key);
     logger_put_json(b, text, n);
 }
 
-static void put_json(struct buf *b, const struct access_line *l, const char *time,
-                     size_t time_len)
+static void line_put_json(struct buf *b, const struct access_line *l, const char *time,
+                          size_t time_len)
 {
     struct buf target;
 
     buf_init(&target, 0);
-    put_target(&target, l->target);
+    line_put_target(&target, l->target);
     buf_append_str(b, "{\"time\":");
     logger_put_json(b, time, time_len);
-    put_member(b, "component", "access", strlen("access"));
-    put_member(b, "client", l->client, strlen(l->client));
-    if (l->user) put_member(b, "user", l->user, strlen(l->user));
-    put_member(b, "method", l->method, strlen(l->method));
-    put_member(b, "target", (const char *)target.data, target.len);
+    line_put_member(b, "component", "access", strlen("access"));
+    line_put_member(b, "client", l->client, strlen(l->client));
+    if (l->user) line_put_member(b, "user", l->user, strlen(l->user));
+    line_put_member(b, "method", l->method, strlen(l->method));
+    line_put_member(b, "target", (const char *)target.data, target.len);
     buf_printf(b, ",\"status\":%d,\"bytes\":", l->status);
     buf_append_u64(b, l->sent_bytes);
     buf_append_str(b, ",\"duration\":");
     json_put_seconds(b, l->elapsed_ns);
-    if (l->id) put_member(b, "request_id", l->id, strlen(l->id));
+    if (l->id) line_put_member(b, "request_id", l->id, strlen(l->id));
     buf_append_str(b, "}\n");
     buf_fini(&target);
 }
@@ -108,7 +108,7 @@ void access_line_put(struct buf *out, const struct access_line *l, bool json)
     size_t time_len = text_time(time, l->at_ns);
 
     if (json)
-        put_json(out, l, time, time_len);
+        line_put_json(out, l, time, time_len);
     else
-        put_text(out, l, time, time_len);
+        line_put_text(out, l, time, time_len);
 }

@@ -30,7 +30,7 @@ struct access_log {
     struct gateway_timer *timer; /* owned; set while there are lines */
 };
 
-static enum err open_file(struct access_log *l, struct why *why)
+static enum err access_open_file(struct access_log *l, struct why *why)
 {
     int fd = open(l->path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOCTTY, 0640);
     struct stat st;
@@ -46,23 +46,23 @@ static enum err open_file(struct access_log *l, struct why *why)
 
 /* Is the name still that of the file that we have open?  If not, what is written goes
  * where the name leads now; while that cannot be opened, to the old one. */
-static void follow_name(struct access_log *l)
+static void access_follow_name(struct access_log *l)
 {
     struct stat st;
     struct why why;
     bool same =
         stat(l->path, &st) == 0 && st.st_dev == l->device && st.st_ino == l->inode;
-    enum err e = same ? ERR_OK : open_file(l, &why);
+    enum err e = same ? ERR_OK : access_open_file(l, &why);
 
     if (e && !l->failing) logger_warn(l->thread->gateway->logger, "http", "%s", why.text);
     l->failing = e != ERR_OK;
 }
 
-static void flush(void *arg)
+static void access_flush(void *arg)
 {
     struct access_log *l = arg;
 
-    if (l->path && l->lines.len > 0) follow_name(l);
+    if (l->path && l->lines.len > 0) access_follow_name(l);
     logger_put_lines(l->fd, l->lines.data,
                      l->lines.len); /* requests do not wait for it */
     buf_clear(&l->lines);
@@ -86,9 +86,9 @@ enum err access_log_open(struct access_log **out, struct gateway_thread *t,
     } else {
         l->path = name;
         l->fd = -1;
-        e = open_file(l, why);
+        e = access_open_file(l, why);
     }
-    if (!e) e = gateway_timer_new(&l->timer, t, flush, l);
+    if (!e) e = gateway_timer_new(&l->timer, t, access_flush, l);
     if (e) {
         access_log_close(l);
         return e;
@@ -100,7 +100,7 @@ enum err access_log_open(struct access_log **out, struct gateway_thread *t,
 void access_log_close(struct access_log *l)
 {
     if (!l) return;
-    flush(l);
+    access_flush(l);
     gateway_timer_free(l->timer);
     if (l->path && l->fd >= 0) close(l->fd);
     buf_fini(&l->lines);
@@ -134,7 +134,7 @@ void access_log_line(struct access_log *l, const struct exchange *e, uint64_t se
     }
     if (l->lines.len >= FULL) {
         gateway_timer_cancel(l->timer);
-        flush(l);
+        access_flush(l);
     } else if (before == 0) {
         gateway_timer_set(l->timer, ACCESS_LOG_MS * UINT64_C(1000000));
     }

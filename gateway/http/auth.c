@@ -12,7 +12,7 @@
 #include "gateway/http/server.h"
 
 /* x->user and x->password, as they were sent. */
-static void read_credentials(struct http_exchange *x)
+static void auth_read_credentials(struct http_exchange *x)
 {
     const char *header;
 
@@ -25,16 +25,16 @@ static void read_credentials(struct http_exchange *x)
         x->user = x->password = NULL;
 }
 
-static bool is_believed(const struct http_exchange *x)
+static bool auth_is_believed(const struct http_exchange *x)
 {
     return x->proved || !x->thread->gateway->options.auth;
 }
 
 void auth_credentials(struct http_exchange *x, const char **user, const char **password)
 {
-    read_credentials(x);
-    *user = is_believed(x) ? x->user : NULL;
-    *password = is_believed(x) ? x->password : NULL;
+    auth_read_credentials(x);
+    *user = auth_is_believed(x) ? x->user : NULL;
+    *password = auth_is_believed(x) ? x->password : NULL;
 }
 
 bool auth_refuse_unseen(struct http_exchange *x)
@@ -49,8 +49,8 @@ bool auth_refuse_unseen(struct http_exchange *x)
 
 bool auth_is_doubtful(struct http_exchange *x)
 {
-    read_credentials(x);
-    return x->user && *x->user && !is_believed(x);
+    auth_read_credentials(x);
+    return x->user && *x->user && !auth_is_believed(x);
 }
 
 struct question { /* in the exchange's arena, while the answer is on its way */
@@ -63,7 +63,7 @@ struct question { /* in the exchange's arena, while the answer is on its way */
     void *arg;
 };
 
-static void report(struct http_exchange *x, const char *what)
+static void auth_log_refusal(struct http_exchange *x, const char *what)
 {
     char client[OBSERVE_CLIENT_MAX];
 
@@ -73,7 +73,7 @@ static void report(struct http_exchange *x, const char *what)
 
 /* --- answers that wait ------------------------------------------------------------- */
 
-static void tell(struct question *q)
+static void auth_tell(struct question *q)
 {
     struct http_exchange *x = q->x;
 
@@ -88,18 +88,18 @@ static void tell(struct question *q)
     http_release(x);
 }
 
-static void on_time(void *q)
+static void auth_on_time(void *q)
 {
-    tell(q);
+    auth_tell(q);
 }
 
 /* False: it can be told now. */
-static bool wait(struct question *q)
+static bool auth_wait(struct question *q)
 {
     struct gateway_thread *t = q->x->thread;
 
     if (q->login.wait_ms == 0 || q->x->gone || atomic_load(&t->gateway->stopping) ||
-        gateway_timer_new(&q->timer, t, on_time, q) != ERR_OK)
+        gateway_timer_new(&q->timer, t, auth_on_time, q) != ERR_OK)
         return false;
     gateway_timer_set(q->timer, q->login.wait_ms * UINT64_C(1000000));
     list_push_back(&t->slowed, &q->link);
@@ -109,7 +109,7 @@ static bool wait(struct question *q)
 void auth_hurry(struct gateway_thread *t)
 {
     while (!list_empty(&t->slowed))
-        tell(LIST_ITEM(t->slowed.next, struct question, link));
+        auth_tell(LIST_ITEM(t->slowed.next, struct question, link));
 }
 
 void auth_gone(struct http_exchange *x)
@@ -117,47 +117,47 @@ void auth_gone(struct http_exchange *x)
     struct question *q = x->question;
 
     if (q && list_linked(&q->link))
-        tell(q);
+        auth_tell(q);
     else if (q)
         auth_leave(x->thread->gateway->options.auth, &q->login);
 }
 
 /* --- asking ------------------------------------------------------------------------ */
 
-static void deliver(struct mail *m, void *taker)
+static void auth_deliver(struct mail *m, void *taker)
 {
     struct question *q = LIST_ITEM(m, struct question, mail);
 
     (void)taker;
-    if (q->login.wrong && !q->x->gone) report(q->x, AUTH_REPORT_WRONG);
-    if (!wait(q)) tell(q);
+    if (q->login.wrong && !q->x->gone) auth_log_refusal(q->x, AUTH_REPORT_WRONG);
+    if (!auth_wait(q)) auth_tell(q);
 }
 
-static void on_done(struct auth_login *l)
+static void auth_on_done(struct auth_login *l)
 {
     struct question *q = LIST_ITEM(l, struct question, login);
 
-    q->mail.deliver = deliver;
+    q->mail.deliver = auth_deliver;
     gateway_post(q->x->thread, &q->mail);
 }
 
 /* False: the answer comes later. */
-static bool ask(struct http_exchange *x, struct question *q, uint32_t wanted)
+static bool auth_ask_for(struct http_exchange *x, struct question *q, uint32_t wanted)
 {
     struct auth *auth = x->thread->gateway->options.auth;
 
-    read_credentials(x);
+    auth_read_credentials(x);
     http_hold(x); /* before it may come back */
     switch (auth_ask(auth, x->user, x->password, wanted, &x->granted, &q->login)) {
     case AUTH_LATER: return false;
     case AUTH_BUSY: x->busy = true; break;
     case AUTH_SLOWED:
         x->slowed = true;
-        report(x, AUTH_REPORT_SLOWED);
+        auth_log_refusal(x, AUTH_REPORT_SLOWED);
         break;
     case AUTH_NOW:
-        if (q->login.wrong) report(x, AUTH_REPORT_WRONG);
-        if (wait(q)) return false;
+        if (q->login.wrong) auth_log_refusal(x, AUTH_REPORT_WRONG);
+        if (auth_wait(q)) return false;
         x->proved = q->login.right;
         break;
     }
@@ -167,7 +167,7 @@ static bool ask(struct http_exchange *x, struct question *q, uint32_t wanted)
 
 /* Who asks whether the node is ready is not named anywhere.  So where everybody may, no
  * probe waits for its password to be hashed. */
-static bool everybody_may(struct auth *auth, uint32_t wanted)
+static bool auth_everybody_may(struct auth *auth, uint32_t wanted)
 {
     return !auth || (wanted == AUTH_READY && (auth_everybody(auth) & AUTH_READY));
 }
@@ -175,17 +175,18 @@ static bool everybody_may(struct auth *auth, uint32_t wanted)
 void auth_then(struct http_exchange *x, uint32_t wanted,
                void (*then)(struct http_exchange *x, void *arg), void *arg)
 {
-    if (!x->known && wanted && !everybody_may(x->thread->gateway->options.auth, wanted)) {
+    if (!x->known && wanted &&
+        !auth_everybody_may(x->thread->gateway->options.auth, wanted)) {
         struct question *q = arena_calloc(&x->arena, 1, sizeof *q);
 
         x->busy = q == NULL;
         if (q) {
             *q = (struct question){.x = x, .then = then, .arg = arg};
             q->login.from = x->from;
-            q->login.done = on_done;
+            q->login.done = auth_on_done;
             list_init(&q->link);
             x->question = q;
-            if (!ask(x, q, wanted)) return;
+            if (!auth_ask_for(x, q, wanted)) return;
             x->question = NULL;
         }
     } else if (!x->known) {

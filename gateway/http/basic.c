@@ -8,7 +8,7 @@
 #include "core/base/arena.h"
 
 /* 0 to 63, or -1. */
-static int sextet(char c)
+static int basic_sextet(char c)
 {
     if (c >= 'A' && c <= 'Z') return c - 'A';
     if (c >= 'a' && c <= 'z') return c - 'a' + 26;
@@ -17,7 +17,7 @@ static int sextet(char c)
 }
 
 /* Into out, which has room for 3/4 of len, and a zero behind it.  -1: not base64. */
-static ptrdiff_t decode(char *out, const char *in, size_t len)
+static ptrdiff_t basic_decode(char *out, const char *in, size_t len)
 {
     size_t pad = 0, n = 0;
 
@@ -28,7 +28,7 @@ static ptrdiff_t decode(char *out, const char *in, size_t len)
         uint32_t bits = 0;
 
         for (size_t j = 0; j < 4; j++) {
-            int six = j < letters ? sextet(in[i + j]) : 0;
+            int six = j < letters ? basic_sextet(in[i + j]) : 0;
 
             if (six < 0) return -1;
             bits = bits << 6 | (uint32_t)six;
@@ -53,7 +53,7 @@ bool basic_parse(const char *value, struct arena *a, const char **user,
     value += strlen(scheme);
     len = strlen(value);
     text = arena_alloc(a, len / 4 * 3 + 1);
-    n = text ? decode(text, value, len) : -1;
+    n = text ? basic_decode(text, value, len) : -1;
     if (n < 0 || memchr(text, '\0', (size_t)n)) return false;
     colon = strchr(text, ':');
     if (colon == NULL) return false;

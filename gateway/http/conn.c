@@ -33,7 +33,7 @@ enum {
 
 /* --- the socket ------------------------------------------------------------------- */
 
-static ssize_t socket_recv(struct hconn *c, void *out, size_t cap)
+static ssize_t conn_socket_recv(struct hconn *c, void *out, size_t cap)
 {
     ssize_t n;
 
@@ -42,7 +42,7 @@ static ssize_t socket_recv(struct hconn *c, void *out, size_t cap)
     return n;
 }
 
-static ssize_t socket_send(struct hconn *c, const struct iovec *v, int n)
+static ssize_t conn_socket_send(struct hconn *c, const struct iovec *v, int n)
 {
     struct msghdr m = {.msg_iov = (struct iovec *)v, .msg_iovlen = (size_t)n};
     ssize_t sent;
@@ -52,12 +52,12 @@ static ssize_t socket_send(struct hconn *c, const struct iovec *v, int n)
     return sent;
 }
 
-static void socket_shutdown(struct hconn *c)
+static void conn_socket_shutdown(struct hconn *c)
 {
     shutdown(c->fd, SHUT_WR);
 }
 
-static void socket_close(struct hconn *c, bool reset)
+static void conn_socket_close(struct hconn *c, bool reset)
 {
     struct linger now = {.l_onoff = 1, .l_linger = 0};
 
@@ -67,13 +67,13 @@ static void socket_close(struct hconn *c, bool reset)
 }
 
 const struct hconn_io hconn_plain_io = {
-    .recv = socket_recv,
-    .send = socket_send,
-    .shutdown = socket_shutdown,
-    .close = socket_close,
+    .recv = conn_socket_recv,
+    .send = conn_socket_send,
+    .shutdown = conn_socket_shutdown,
+    .close = conn_socket_close,
 };
 
-static void want_read(struct hconn *c, bool on)
+static void conn_want_read(struct hconn *c, bool on)
 {
     if (c->reading == on || c->fd < 0) return;
     c->reading = on;
@@ -84,7 +84,7 @@ static void want_read(struct hconn *c, bool on)
 }
 
 /* writing is also how we know that the last write was cut short. */
-static void want_write(struct hconn *c, bool on)
+static void conn_want_write(struct hconn *c, bool on)
 {
     if (c->writing == on) return;
     c->writing = on;
@@ -97,17 +97,17 @@ static void want_write(struct hconn *c, bool on)
 
 /* --- output ----------------------------------------------------------------------- */
 
-struct buf *hconn_out(struct hconn *c)
+struct buf *http_conn_out(struct hconn *c)
 {
     struct hconn_set *s = c->set;
 
     CHECK(!c->tail);
     if (!c->out.data && s->n_spare > 0) c->out = s->spare[--s->n_spare];
-    hconn_mark(c);
+    http_conn_mark(c);
     return &c->out;
 }
 
-static void out_release(struct hconn *c)
+static void conn_out_release(struct hconn *c)
 {
     struct hconn_set *s = c->set;
 
@@ -122,33 +122,33 @@ static void out_release(struct hconn *c)
     }
 }
 
-static void tail_release(struct hconn *c)
+static void conn_tail_release(struct hconn *c)
 {
     free(c->tail);
     c->tail = NULL;
-    share_end(&c->tail_share);
+    budget_share_end(&c->tail_share);
     c->tail_len = c->tail_pos = 0;
 }
 
-void hconn_send_tail(struct hconn *c, uint8_t *data, size_t len)
+void http_conn_send_tail(struct hconn *c, uint8_t *data, size_t len)
 {
     CHECK(!c->tail);
     c->tail = data;
     c->tail_len = len;
-    hconn_mark(c);
+    http_conn_mark(c);
 }
 
-size_t hconn_unsent(const struct hconn *c)
+size_t http_conn_unsent(const struct hconn *c)
 {
     return c->out.len - c->out_pos + c->tail_len - c->tail_pos;
 }
 
-static void sent(struct hconn *c, size_t n)
+static void conn_sent(struct hconn *c, size_t n)
 {
     size_t of_out = c->out.len - c->out_pos;
 
     c->moved += n;
-    if (c->moved >= hconn_pace(c->tail_share.held) || n == hconn_unsent(c)) {
+    if (c->moved >= http_conn_pace(c->tail_share.held) || n == http_conn_unsent(c)) {
         c->progress = true;
         c->moved = 0;
     }
@@ -161,13 +161,13 @@ static void sent(struct hconn *c, size_t n)
 }
 
 /* True when nothing is left to send. */
-static bool write_out(struct hconn *c)
+static bool conn_write_out(struct hconn *c)
 {
     if (buf_error(&c->out)) {
-        hconn_close(c, true);
+        http_conn_close(c, true);
         return false;
     }
-    while (hconn_unsent(c) > 0) {
+    while (http_conn_unsent(c) > 0) {
         struct iovec v[2];
         int n = 0;
         ssize_t done;
@@ -179,22 +179,22 @@ static bool write_out(struct hconn *c)
         done = c->io->send(c, v, n);
         if (done < 0) {
             if (errno == EAGAIN || errno == EWOULDBLOCK)
-                want_write(c, true);
+                conn_want_write(c, true);
             else
-                hconn_close(c, true);
+                http_conn_close(c, true);
             return false;
         }
-        sent(c, (size_t)done);
+        conn_sent(c, (size_t)done);
     }
-    out_release(c);
-    tail_release(c);
+    conn_out_release(c);
+    conn_tail_release(c);
     return true;
 }
 
 /* --- input ------------------------------------------------------------------------ */
 
 /* The first bytes decide.  False: too few to tell. */
-static bool choose_protocol(struct hconn *c, const uint8_t *data, size_t len)
+static bool conn_choose_protocol(struct hconn *c, const uint8_t *data, size_t len)
 {
     enum err e;
 
@@ -204,28 +204,28 @@ static bool choose_protocol(struct hconn *c, const uint8_t *data, size_t len)
     } else {
         e = http1_open(c);
     }
-    if (e) hconn_close(c, true);
+    if (e) http_conn_close(c, true);
     return !e;
 }
 
-static size_t take(struct hconn *c, const uint8_t *data, size_t len)
+static size_t conn_take(struct hconn *c, const uint8_t *data, size_t len)
 {
     c->held = false;
-    if (!c->protocol && !choose_protocol(c, data, len)) return 0;
+    if (!c->protocol && !conn_choose_protocol(c, data, len)) return 0;
     return c->protocol->input(c, data, len);
 }
 
-static void offer(struct hconn *c)
+static void conn_offer(struct hconn *c)
 {
     size_t used;
 
     c->resume = false;
-    used = take(c, c->in.data, c->in.len);
+    used = conn_take(c, c->in.data, c->in.len);
     buf_consume(&c->in, used);
     if (c->in.len == 0) buf_fini(&c->in);
 }
 
-static void receive(struct hconn *c)
+static void conn_receive(struct hconn *c)
 {
     struct hconn_set *s = c->set;
     bool drop = c->finishing || c->discarding;
@@ -234,26 +234,26 @@ static void receive(struct hconn *c)
     ssize_t n;
 
     if (!to) {
-        hconn_close(c, true);
+        http_conn_close(c, true);
         return;
     }
     n = c->io->recv(c, to, direct ? sizeof s->scratch : c->in.cap - c->in.len);
     if (n < 0) {
-        if (errno != EAGAIN && errno != EWOULDBLOCK) hconn_close(c, true);
+        if (errno != EAGAIN && errno != EWOULDBLOCK) http_conn_close(c, true);
         return;
     }
     if (n == 0) {
         c->eof = true;
-        if (drop && c->discarding) hconn_close(c, false);
+        if (drop && c->discarding) http_conn_close(c, false);
         return;
     }
     if (drop) return;
     if (direct) {
-        size_t used = take(c, s->scratch, (size_t)n);
+        size_t used = conn_take(c, s->scratch, (size_t)n);
 
         if (c->closed || used == (size_t)n) return;
         buf_append(&c->in, s->scratch + used, (size_t)n - used);
-        if (buf_error(&c->in)) hconn_close(c, true);
+        if (buf_error(&c->in)) http_conn_close(c, true);
     } else {
         buf_advance(&c->in, (size_t)n);
         c->resume = true;
@@ -262,7 +262,7 @@ static void receive(struct hconn *c)
 
 /* --- deadlines -------------------------------------------------------------------- */
 
-static void tick_set(struct hconn_set *s)
+static void conn_tick_set(struct hconn_set *s)
 {
     uint64_t ms = TICK_MAX_MS;
 
@@ -274,7 +274,7 @@ static void tick_set(struct hconn_set *s)
     s->ticking = true;
 }
 
-static void set_wait(struct hconn *c, enum hconn_wait wait, bool again)
+static void conn_set_wait(struct hconn *c, enum hconn_wait wait, bool again)
 {
     struct hconn_set *s = c->set;
 
@@ -284,10 +284,10 @@ static void set_wait(struct hconn *c, enum hconn_wait wait, bool again)
     if (wait == CONN_NONE) return;
     c->deadline_ms = s->now_ms + s->wait_ms[wait];
     list_push_back(&s->waiting[wait], &c->waiting);
-    if (!s->ticking) tick_set(s);
+    if (!s->ticking) conn_tick_set(s);
 }
 
-static enum hconn_wait waits(const struct hconn *c)
+static enum hconn_wait conn_waits(const struct hconn *c)
 {
     enum hconn_wait w;
 
@@ -299,36 +299,36 @@ static enum hconn_wait waits(const struct hconn *c)
     return w == CONN_NONE && c->eof ? CONN_GONE : w;
 }
 
-static void update_wait(struct hconn *c)
+static void conn_update_wait(struct hconn *c)
 {
-    enum hconn_wait w = waits(c);
+    enum hconn_wait w = conn_waits(c);
 
-    set_wait(c, w, w == CONN_STALL ? c->progress : c->fresh);
+    conn_set_wait(c, w, w == CONN_STALL ? c->progress : c->fresh);
     c->progress = c->fresh = false;
 }
 
-static void drain(struct hconn *c)
+static void conn_drain(struct hconn *c)
 {
     if (c->finishing) return;
     if (c->protocol)
         c->protocol->drain(c);
     else
-        hconn_finish(c, false);
+        http_conn_finish(c, false);
 }
 
-static void expire(struct hconn *c)
+static void conn_expire(struct hconn *c)
 {
     switch (c->wait) {
     case CONN_IDLE: /* with a good-bye, where the protocol has one */
-        set_wait(c, CONN_NONE, false);
-        drain(c);
+        conn_set_wait(c, CONN_NONE, false);
+        conn_drain(c);
         break;
-    case CONN_LINGER: hconn_close(c, false); break;
-    default: hconn_close(c, true); break;
+    case CONN_LINGER: http_conn_close(c, false); break;
+    default: http_conn_close(c, true); break;
     }
 }
 
-void hconn_expect(struct exchange *e)
+void http_conn_expect(struct exchange *e)
 {
     struct hconn_set *s = e->conn->set;
 
@@ -336,18 +336,18 @@ void hconn_expect(struct exchange *e)
     e->moved = 0;
     e->deadline_ms = s->now_ms + s->wait_ms[CONN_STALL];
     list_push_back(&s->expected, &e->expected);
-    if (!s->ticking) tick_set(s);
+    if (!s->ticking) conn_tick_set(s);
 }
 
-void hconn_moved(struct exchange *e, uint64_t bytes)
+void http_conn_moved(struct exchange *e, uint64_t bytes)
 {
     e->moved += bytes;
-    if (e->moved >= hconn_pace(e->x.memory.held) && list_linked(&e->expected))
-        hconn_expect(e);
+    if (e->moved >= http_conn_pace(e->x.memory.held) && list_linked(&e->expected))
+        http_conn_expect(e);
 }
 
 /* So much earlier than else a slow client's time is over: others need the memory. */
-static uint64_t haste_ms(const struct hconn_set *s)
+static uint64_t conn_haste_ms(const struct hconn_set *s)
 {
     const struct budget *b = &s->thread->gateway->budget;
     bool is_short = b->max > 0 && atomic_load(&b->used) > b->max / 4 * 3;
@@ -355,7 +355,7 @@ static uint64_t haste_ms(const struct hconn_set *s)
     return is_short ? s->wait_ms[CONN_STALL] / CONN_HASTE * (CONN_HASTE - 1) : 0;
 }
 
-static void end_overdue(struct hconn_set *s, uint64_t now_ms)
+static void conn_end_overdue(struct hconn_set *s, uint64_t now_ms)
 {
     while (!list_empty(&s->expected)) {
         struct exchange *e = LIST_ITEM(s->expected.next, struct exchange, expected);
@@ -366,16 +366,16 @@ static void end_overdue(struct hconn_set *s, uint64_t now_ms)
     }
 }
 
-static void on_tick(evutil_socket_t fd, short what, void *arg)
+static void conn_on_tick(evutil_socket_t fd, short what, void *arg)
 {
     struct hconn_set *s = arg;
     uint64_t slow_ms;
     bool any = false;
 
     (void)fd, (void)what;
-    hconn_set_enter(s);
-    slow_ms = s->now_ms + haste_ms(s);
-    end_overdue(s, slow_ms);
+    http_conn_set_enter(s);
+    slow_ms = s->now_ms + conn_haste_ms(s);
+    conn_end_overdue(s, slow_ms);
     for (int i = 0; i < CONN_WAITS; i++) {
         uint64_t now_ms = i == CONN_STALL ? slow_ms : s->now_ms;
 
@@ -383,7 +383,7 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
             struct hconn *c = LIST_ITEM(s->waiting[i].next, struct hconn, waiting);
 
             if (c->deadline_ms > now_ms) break;
-            expire(c);
+            conn_expire(c);
         }
         if (!list_empty(&s->waiting[i])) any = true;
     }
@@ -391,12 +391,12 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
         event_del(s->tick);
         s->ticking = false;
     }
-    hconn_set_leave(s);
+    http_conn_set_leave(s);
 }
 
 /* --- settling --------------------------------------------------------------------- */
 
-void hconn_mark(struct hconn *c)
+void http_conn_mark(struct hconn *c)
 {
     struct hconn_set *s = c->set;
 
@@ -405,30 +405,30 @@ void hconn_mark(struct hconn *c)
     if (s->depth == 0) event_active(s->settle, 0, 0);
 }
 
-void hconn_resume(struct hconn *c)
+void http_conn_resume(struct hconn *c)
 {
     c->resume = true;
-    hconn_mark(c);
+    http_conn_mark(c);
 }
 
-void hconn_finish(struct hconn *c, bool linger)
+void http_conn_finish(struct hconn *c, bool linger)
 {
     c->linger = c->linger || linger;
     if (c->finishing) return;
     c->finishing = true;
-    hconn_mark(c);
+    http_conn_mark(c);
 }
 
-void hconn_break(struct hconn *c)
+void http_conn_break(struct hconn *c)
 {
     c->broken = true;
-    hconn_mark(c);
+    http_conn_mark(c);
 }
 
-static void finish(struct hconn *c)
+static void conn_finish(struct hconn *c)
 {
     if (!c->linger || c->eof) {
-        hconn_close(c, false);
+        http_conn_close(c, false);
         return;
     }
     if (c->discarding) return;
@@ -437,59 +437,59 @@ static void finish(struct hconn *c)
     c->io->shutdown(c);
 }
 
-static bool cover(struct share *s, size_t kept)
+static bool conn_cover(struct share *s, size_t kept)
 {
-    if (kept < s->held / 2) share_shrink(s, kept);
-    return share_cover(s, kept);
+    if (kept < s->held / 2) budget_share_shrink(s, kept);
+    return budget_share_cover(s, kept);
 }
 
 /* Have what the connection keeps covered.  False: there is no room for it. */
-static bool cover_all(struct hconn *c)
+static bool conn_cover_all(struct hconn *c)
 {
-    return cover(&c->memory, c->in.cap + c->state_bytes) &&
-           cover(&c->unsent, hconn_unsent(c) > 0 ? c->out.cap : 0);
+    return conn_cover(&c->memory, c->in.cap + c->state_bytes) &&
+           conn_cover(&c->unsent, http_conn_unsent(c) > 0 ? c->out.cap : 0);
 }
 
 /* Offer, write and refill until nothing moves. */
-static void settle(struct hconn *c)
+static void conn_settle(struct hconn *c)
 {
     bool more;
     int turns = TURNS;
 
     do {
-        if (c->resume && !c->finishing) offer(c);
-        if (c->broken) hconn_close(c, true);
-        if (c->closed || !write_out(c)) break;
+        if (c->resume && !c->finishing) conn_offer(c);
+        if (c->broken) http_conn_close(c, true);
+        if (c->closed || !conn_write_out(c)) break;
         more = c->protocol && !c->finishing && c->protocol->output(c);
     } while ((more || (c->resume && !c->finishing)) && --turns > 0);
-    if (c->broken) hconn_close(c, true);
+    if (c->broken) http_conn_close(c, true);
     if (c->closed) return;
     if (turns == 0) {
-        want_write(c, true); /* writable at once: go on when others had a turn */
+        conn_want_write(c, true); /* writable at once: go on when others had a turn */
         if (list_linked(&c->marked)) list_remove(&c->marked); /* and not before */
-    } else if (hconn_unsent(c) == 0) {
-        want_write(c, c->recv_blocked);
+    } else if (http_conn_unsent(c) == 0) {
+        conn_want_write(c, c->recv_blocked);
         if (c->eof && !c->finishing && !(c->protocol && c->protocol->on_eof(c)))
-            hconn_finish(c, false);
-        if (c->finishing && hconn_unsent(c) == 0) finish(c);
+            http_conn_finish(c, false);
+        if (c->finishing && http_conn_unsent(c) == 0) conn_finish(c);
         if (c->closed) return;
     }
     /* After an end of file only the deadline is left: a socket at its end is always
      * readable. */
-    want_read(c, !c->eof && !(c->held && c->in.len >= IN_MAX));
+    conn_want_read(c, !c->eof && !(c->held && c->in.len >= IN_MAX));
     if (c->reading && c->recv_more) event_active(&c->read_event, EV_READ, 0);
-    if (cover_all(c))
-        update_wait(c);
+    if (conn_cover_all(c))
+        conn_update_wait(c);
     else
-        hconn_close(c, true);
+        http_conn_close(c, true);
 }
 
-void hconn_set_enter(struct hconn_set *s)
+void http_conn_set_enter(struct hconn_set *s)
 {
     if (s->depth++ == 0) s->now_ms = clock_mono_ns(clock_real()) / 1000000;
 }
 
-void hconn_set_leave(struct hconn_set *s)
+void http_conn_set_leave(struct hconn_set *s)
 {
     struct list *l;
 
@@ -498,7 +498,8 @@ void hconn_set_leave(struct hconn_set *s)
         s->depth--;
         return;
     }
-    while ((l = list_pop_front(&s->marked))) settle(LIST_ITEM(l, struct hconn, marked));
+    while ((l = list_pop_front(&s->marked)))
+        conn_settle(LIST_ITEM(l, struct hconn, marked));
     s->depth = 0;
     while ((l = list_pop_front(&s->dead))) {
         struct hconn *c = LIST_ITEM(l, struct hconn, all);
@@ -508,83 +509,83 @@ void hconn_set_leave(struct hconn_set *s)
     }
 }
 
-static void on_settle(evutil_socket_t fd, short what, void *arg)
+static void conn_on_settle(evutil_socket_t fd, short what, void *arg)
 {
     (void)fd, (void)what;
-    hconn_set_enter(arg);
-    hconn_set_leave(arg);
+    http_conn_set_enter(arg);
+    http_conn_set_leave(arg);
 }
 
 /* --- a connection's life ---------------------------------------------------------- */
 
-void hconn_readable(struct hconn *c)
+void http_conn_readable(struct hconn *c)
 {
     struct hconn_set *s = c->set;
 
-    hconn_set_enter(s);
+    http_conn_set_enter(s);
     if (!c->closed && !c->eof) {
-        receive(c);
-        hconn_mark(c);
+        conn_receive(c);
+        http_conn_mark(c);
     }
-    hconn_set_leave(s);
+    http_conn_set_leave(s);
 }
 
-void hconn_writable(struct hconn *c)
+void http_conn_writable(struct hconn *c)
 {
     struct hconn_set *s = c->set;
 
-    hconn_set_enter(s);
-    if (c->recv_blocked && !c->closed && !c->eof) receive(c);
-    hconn_mark(c);
-    hconn_set_leave(s);
+    http_conn_set_enter(s);
+    if (c->recv_blocked && !c->closed && !c->eof) conn_receive(c);
+    http_conn_mark(c);
+    http_conn_set_leave(s);
 }
 
-static void on_readable(evutil_socket_t fd, short what, void *arg)
+static void conn_on_readable(evutil_socket_t fd, short what, void *arg)
 {
     (void)fd, (void)what;
-    hconn_readable(arg);
+    http_conn_readable(arg);
 }
 
-static void on_writable(evutil_socket_t fd, short what, void *arg)
+static void conn_on_writable(evutil_socket_t fd, short what, void *arg)
 {
     (void)fd, (void)what;
-    hconn_writable(arg);
+    http_conn_writable(arg);
 }
 
-bool hconn_set_cover(struct hconn_set *s)
+bool http_conn_set_cover(struct hconn_set *s)
 {
     bool tls = s->thread->gateway->options.tls != NULL;
     uint64_t need = s->count * (uint64_t)(tls ? CONN_TLS_BYTES : CONN_BYTES) +
                     s->exchanges.in_use * (uint64_t)EXCHANGE_BYTES;
 
     if (s->small.held > need + 2 * SMALL_SLACK)
-        share_shrink(&s->small, need + SMALL_SLACK);
-    return need <= s->small.held || share_grow(&s->small, need, true);
+        budget_share_shrink(&s->small, need + SMALL_SLACK);
+    return need <= s->small.held || budget_share_grow(&s->small, need, true);
 }
 
-void hconn_begin_one_more(struct hconn *c)
+void http_conn_begin_one_more(struct hconn *c)
 {
     c->state_bytes += EXCHANGE_BYTES;
     c->set->exchanges.in_use--;
 }
 
-void hconn_end_one_more(struct hconn *c)
+void http_conn_end_one_more(struct hconn *c)
 {
     c->state_bytes -= EXCHANGE_BYTES;
     c->set->exchanges.in_use++;
 }
 
-uint64_t hconn_least_bytes(bool tls)
+uint64_t http_conn_least_bytes(bool tls)
 {
     return (tls ? CONN_TLS_BYTES : CONN_BYTES) + EXCHANGE_BYTES;
 }
 
-static struct hconn *hconn_new(struct hconn_set *s, const struct hconn_io *io)
+static struct hconn *conn_hconn_new(struct hconn_set *s, const struct hconn_io *io)
 {
     struct hconn *c;
 
     s->count++;
-    c = hconn_set_cover(s) ? calloc(1, sizeof *c) : NULL;
+    c = http_conn_set_cover(s) ? calloc(1, sizeof *c) : NULL;
     if (!c) {
         s->count--;
         return NULL;
@@ -605,7 +606,7 @@ static struct hconn *hconn_new(struct hconn_set *s, const struct hconn_io *io)
     return c;
 }
 
-static uint64_t from_of(int fd)
+static uint64_t conn_from_of(int fd)
 {
     struct sockaddr_storage a;
     socklen_t len = sizeof a;
@@ -615,100 +616,101 @@ static uint64_t from_of(int fd)
                : 0;
 }
 
-void hconn_welcome(struct hconn *c)
+void http_conn_welcome(struct hconn *c)
 {
     if (!list_linked(&c->guest)) return;
     list_remove(&c->guest);
     atomic_fetch_sub(&c->set->thread->guests, 1);
 }
 
-void hconn_set_shed(struct hconn_set *s, size_t n)
+void http_conn_set_shed(struct hconn_set *s, size_t n)
 {
     for (; n > 0 && !list_empty(&s->guests); n--)
-        hconn_close(LIST_ITEM(s->guests.next, struct hconn, guest), true);
+        http_conn_close(LIST_ITEM(s->guests.next, struct hconn, guest), true);
 }
 
 /* There are too many from where c comes: it takes the place of the oldest guest from
  * there, if this thread has one. */
-static void replace_guest(struct hconn *c)
+static void conn_replace_guest(struct hconn *c)
 {
     for (struct list *l = c->set->guests.next; l != &c->set->guests; l = l->next) {
         struct hconn *guest = LIST_ITEM(l, struct hconn, guest);
 
         if (guest->source != c->source) continue;
-        hconn_close(guest, true); /* perhaps c itself */
+        http_conn_close(guest, true); /* perhaps c itself */
         return;
     }
 }
 
-enum err hconn_open(struct gateway_thread *t, int fd)
+enum err http_conn_open(struct gateway_thread *t, int fd)
 {
     struct hconn_set *s = t->conns;
     bool secure = t->gateway->options.tls != NULL;
-    struct hconn *c = hconn_new(s, secure ? &tls_io : &hconn_plain_io);
+    struct hconn *c = conn_hconn_new(s, secure ? &tls_io : &hconn_plain_io);
 
     if (!c) {
         close(fd);
         return ERR_NOMEM;
     }
-    hconn_set_enter(s);
+    http_conn_set_enter(s);
     c->fd = fd;
-    c->from = from_of(fd);
+    c->from = conn_from_of(fd);
     c->source = gateway_source(t->gateway, c->from);
     c->memory.budget = c->unsent.budget = &c->source->memory;
     c->opening = secure;
-    event_assign(&c->read_event, t->base, fd, EV_READ | EV_PERSIST, on_readable, c);
-    event_assign(&c->write_event, t->base, fd, EV_WRITE | EV_PERSIST, on_writable, c);
-    hconn_mark(c);
-    if (!source_enter(c->source)) replace_guest(c);
-    if (s->draining) hconn_close(c, false);
-    hconn_set_leave(s);
+    event_assign(&c->read_event, t->base, fd, EV_READ | EV_PERSIST, conn_on_readable, c);
+    event_assign(&c->write_event, t->base, fd, EV_WRITE | EV_PERSIST, conn_on_writable,
+                 c);
+    http_conn_mark(c);
+    if (!server_source_enter(c->source)) conn_replace_guest(c);
+    if (s->draining) http_conn_close(c, false);
+    http_conn_set_leave(s);
     return ERR_OK;
 }
 
-struct hconn *hconn_open_io(struct gateway_thread *t, const struct hconn_io *io,
-                            void *io_state)
+struct hconn *http_conn_open_io(struct gateway_thread *t, const struct hconn_io *io,
+                                void *io_state)
 {
-    struct hconn *c = hconn_new(t->conns, io);
+    struct hconn *c = conn_hconn_new(t->conns, io);
 
     if (c) c->io_state = io_state;
     return c;
 }
 
-void hconn_close(struct hconn *c, bool reset)
+void http_conn_close(struct hconn *c, bool reset)
 {
     struct hconn_set *s = c->set;
 
     if (c->closed) return;
     CHECK(s->depth > 0);
     c->closed = true;
-    want_read(c, false);
-    want_write(c, false);
+    conn_want_read(c, false);
+    conn_want_write(c, false);
     c->io->close(c, reset);
     if (c->protocol) c->protocol->fini(c);
-    set_wait(c, CONN_NONE, false);
+    conn_set_wait(c, CONN_NONE, false);
     if (list_linked(&c->marked)) list_remove(&c->marked);
-    hconn_welcome(c); /* a guest no more */
-    out_release(c);
-    tail_release(c);
+    http_conn_welcome(c); /* a guest no more */
+    conn_out_release(c);
+    conn_tail_release(c);
     list_remove(&c->all);
     list_push_back(&s->dead, &c->all);
     s->count--;
-    share_end(&c->memory);
-    share_end(&c->unsent);
-    source_leave(c->source);
+    budget_share_end(&c->memory);
+    budget_share_end(&c->unsent);
+    server_source_leave(c->source);
     gateway_connection_closed(s->thread);
 }
 
 /* --- a thread's connections ------------------------------------------------------- */
 
-static uint64_t least(uint64_t a, uint64_t b)
+static uint64_t conn_least(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
 }
 
 /* [http-api#the-wire] */
-static void common_init(struct hconn_set *s, const struct gateway_options *o)
+static void conn_common_init(struct hconn_set *s, const struct gateway_options *o)
 {
     struct buf *b = &s->common;
 
@@ -727,7 +729,7 @@ static void common_init(struct hconn_set *s, const struct gateway_options *o)
     buf_append_str(b, "Date: Thu, 01 Jan 1970 00:00:00 GMT\r\n");
 }
 
-const struct buf *hconn_set_common(struct hconn_set *s)
+const struct buf *http_conn_set_common(struct hconn_set *s)
 {
     static const char days[] = "SunMonTueWedThuFriSat";
     static const char months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
@@ -746,14 +748,15 @@ const struct buf *hconn_set_common(struct hconn_set *s)
     return &s->common;
 }
 
-const char *hconn_set_date(struct hconn_set *s)
+const char *http_conn_set_date(struct hconn_set *s)
 {
-    const struct buf *b = hconn_set_common(s);
+    const struct buf *b = http_conn_set_common(s);
 
     return (const char *)b->data + b->len - 2 - CONN_DATE;
 }
 
-enum err hconn_set_new(struct hconn_set **out, struct gateway_thread *t, struct why *why)
+enum err http_conn_set_new(struct hconn_set **out, struct gateway_thread *t,
+                           struct why *why)
 {
     const struct gateway_options *o = &t->gateway->options;
     struct hconn_set *s = calloc(1, sizeof *s);
@@ -771,50 +774,50 @@ enum err hconn_set_new(struct hconn_set **out, struct gateway_thread *t, struct 
     s->wait_ms[CONN_HEADER] = o->limits.header_ms;
     s->wait_ms[CONN_IDLE] = o->limits.idle_ms;
     s->wait_ms[CONN_STALL] = o->limits.stall_ms;
-    s->wait_ms[CONN_LINGER] = least(LINGER_MS, o->limits.stall_ms);
-    s->wait_ms[CONN_GONE] = least(LINGER_MS, o->limits.stall_ms);
-    exchange_pool_init(&s->exchanges);
-    common_init(s, o);
-    s->tick = event_new(t->base, -1, EV_PERSIST, on_tick, s);
-    s->settle = event_new(t->base, -1, 0, on_settle, s);
+    s->wait_ms[CONN_LINGER] = conn_least(LINGER_MS, o->limits.stall_ms);
+    s->wait_ms[CONN_GONE] = conn_least(LINGER_MS, o->limits.stall_ms);
+    http_exchange_pool_init(&s->exchanges);
+    conn_common_init(s, o);
+    s->tick = event_new(t->base, -1, EV_PERSIST, conn_on_tick, s);
+    s->settle = event_new(t->base, -1, 0, conn_on_settle, s);
     if (buf_error(&s->common) || !s->tick || !s->settle) {
-        hconn_set_free(s);
+        http_conn_set_free(s);
         *out = NULL;
         return why_set(why, ERR_NOMEM, "out of memory for a gateway thread");
     }
     return ERR_OK;
 }
 
-void hconn_set_close_all(struct hconn_set *s)
+void http_conn_set_close_all(struct hconn_set *s)
 {
-    hconn_set_enter(s);
+    http_conn_set_enter(s);
     while (!list_empty(&s->all))
-        hconn_close(LIST_ITEM(s->all.next, struct hconn, all), true);
-    hconn_set_leave(s);
+        http_conn_close(LIST_ITEM(s->all.next, struct hconn, all), true);
+    http_conn_set_leave(s);
 }
 
-void hconn_set_drain(struct hconn_set *s)
+void http_conn_set_drain(struct hconn_set *s)
 {
     struct list *l, *next;
 
-    hconn_set_enter(s);
+    http_conn_set_enter(s);
     s->draining = true;
     for (l = s->all.next; l != &s->all; l = next) {
         next = l->next;
-        drain(LIST_ITEM(l, struct hconn, all));
+        conn_drain(LIST_ITEM(l, struct hconn, all));
     }
-    hconn_set_leave(s);
+    http_conn_set_leave(s);
 }
 
-void hconn_set_free(struct hconn_set *s)
+void http_conn_set_free(struct hconn_set *s)
 {
     if (!s) return;
-    hconn_set_close_all(s);
+    http_conn_set_close_all(s);
     if (s->tick) event_free(s->tick);
     if (s->settle) event_free(s->settle);
     while (s->n_spare > 0) buf_fini(&s->spare[--s->n_spare]);
-    exchange_pool_fini(&s->exchanges);
-    share_end(&s->small);
+    http_exchange_pool_fini(&s->exchanges);
+    budget_share_end(&s->small);
     buf_fini(&s->common);
     free(s);
 }

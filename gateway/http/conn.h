@@ -3,7 +3,7 @@
  * conn: one connection of a client, below its protocol: socket, buffers, deadlines, end.
  *
  * Owner: its gateway thread.  Every entry from the event loop is wrapped in
- * hconn_set_enter() and hconn_set_leave(); in between, protocols and handlers only append
+ * http_conn_set_enter() and http_conn_set_leave(); in between, protocols and handlers only append
  * to output and mark connections, and the outermost leave settles each marked connection:
  * input that had to wait, one write for all that was queued, its deadline.  So answers to
  * a batch of requests leave in one system call, and a connection is freed only when no
@@ -14,10 +14,10 @@
  * so that an idle one costs well below a kilobyte.
  *
  * Time: a client that has to send a body, or to take what was sent, must not only go on,
- * but bring or take hconn_pace() bytes, or all that is left, in each period of CONN_STALL.
+ * but bring or take http_conn_pace() bytes, or all that is left, in each period of CONN_STALL.
  * Else a byte now and then would keep our memory for ever.  When that runs short, the
  * period is CONN_HASTE times shorter.  A connection may have many requests, so bodies,
- * and answers of HTTP/2, have deadlines of their own: hconn_expect().
+ * and answers of HTTP/2, have deadlines of their own: http_conn_expect().
  *
  * A client that shuts down its sending side may still read (printf ... | nc), and one
  * that is gone looks just the same.  So after its end of file requests in flight go on
@@ -66,7 +66,7 @@ enum hconn_wait {
 
 struct hconn_protocol {
     /* Take bytes; returns how many.  The rest is kept and offered again, together with
-     * what comes, after more input or hconn_resume(). */
+     * what comes, after more input or http_conn_resume(). */
     size_t (*input)(struct hconn *c, const uint8_t *data, size_t len);
     /* All output was sent: queue more.  False if there is none now. */
     bool (*output)(struct hconn *c);
@@ -92,7 +92,7 @@ struct hconn {
     uint64_t from;                         /* auth_from() of the client */
 
     struct list all, marked, waiting; /* in the set's lists */
-    struct list guest;                /* likewise, until hconn_welcome() */
+    struct list guest;                /* likewise, until http_conn_welcome() */
     enum hconn_wait wait;
     uint64_t deadline_ms;
 
@@ -113,14 +113,14 @@ struct hconn {
     bool recv_blocked;     /* the io: receiving waits until the socket is writable */
     bool recv_more;        /* the io: there is input that the socket does not announce */
     bool resume;           /* offer in to the protocol again */
-    bool held;       /* the protocol: not more bytes are missing, but a hconn_resume() */
+    bool held; /* the protocol: not more bytes are missing, but a http_conn_resume() */
     bool progress;   /* enough bytes of a body or response have moved */
     bool fresh;      /* a request was completed: idle time starts again */
     bool eof;        /* the client sends no more */
     bool finishing;  /* close when all output was sent ... */
     bool linger;     /* ... and the client has read it */
     bool discarding; /* our side is shut down; input is dropped */
-    bool broken;     /* hconn_break() was called */
+    bool broken;     /* http_conn_break() was called */
     bool closed;     /* to be freed at the end of this turn */
     struct event read_event, write_event;
 };
@@ -130,7 +130,7 @@ struct hconn {
 enum { CONN_SCRATCH = 64 * 1024, CONN_SPARES = 16, CONN_DATE = 29, CONN_HASTE = 8 };
 
 /* Who keeps so much memory must move so many bytes. */
-static inline uint64_t hconn_pace(uint64_t kept)
+static inline uint64_t http_conn_pace(uint64_t kept)
 {
     return 64 * 1024 + kept / 64;
 }
@@ -157,72 +157,72 @@ struct hconn_set {
     uint8_t scratch[CONN_SCRATCH];
 };
 
-MUST_USE enum err hconn_set_new(struct hconn_set **out, struct gateway_thread *t,
-                                struct why *why);
-void hconn_set_free(struct hconn_set *s); /* closes all; NULL is allowed */
-void hconn_set_enter(struct hconn_set *s);
-void hconn_set_leave(struct hconn_set *s);
+MUST_USE enum err http_conn_set_new(struct hconn_set **out, struct gateway_thread *t,
+                                    struct why *why);
+void http_conn_set_free(struct hconn_set *s); /* closes all; NULL is allowed */
+void http_conn_set_enter(struct hconn_set *s);
+void http_conn_set_leave(struct hconn_set *s);
 /* Idle ones close now, the others when they are through. */
-void hconn_set_drain(struct hconn_set *s);
-void hconn_set_close_all(struct hconn_set *s);
+void http_conn_set_drain(struct hconn_set *s);
+void http_conn_set_close_all(struct hconn_set *s);
 
 /* Somebody waits to be served, and there are too many connections: end those of the n
  * that have been guests for the longest time. */
-void hconn_set_shed(struct hconn_set *s, size_t n);
+void http_conn_set_shed(struct hconn_set *s, size_t n);
 
 /* Have what there is now covered.  False: there is too much. */
-bool hconn_set_cover(struct hconn_set *s);
+bool http_conn_set_cover(struct hconn_set *s);
 
 /* The headers that every response has, CRLF after each, with the Date of now; and where
  * the CONN_DATE bytes of its value are. */
-const struct buf *hconn_set_common(struct hconn_set *s);
-const char *hconn_set_date(struct hconn_set *s);
+const struct buf *http_conn_set_common(struct hconn_set *s);
+const char *http_conn_set_date(struct hconn_set *s);
 
 /* --- one connection --- */
 
 /* Serve a connected, non-blocking socket on t, in t's thread.  Owns fd, also when it
  * fails. */
-MUST_USE enum err hconn_open(struct gateway_thread *t, int fd);
-/* As above without a socket: whoever has the bytes calls hconn_readable() and
- * hconn_writable().  NULL when out of memory. */
-struct hconn *hconn_open_io(struct gateway_thread *t, const struct hconn_io *io,
-                            void *io_state);
-void hconn_readable(struct hconn *c);
-void hconn_writable(struct hconn *c);
+MUST_USE enum err http_conn_open(struct gateway_thread *t, int fd);
+/* As above without a socket: whoever has the bytes calls http_conn_readable() and
+ * http_conn_writable().  NULL when out of memory. */
+struct hconn *http_conn_open_io(struct gateway_thread *t, const struct hconn_io *io,
+                                void *io_state);
+void http_conn_readable(struct hconn *c);
+void http_conn_writable(struct hconn *c);
 
 /* Where to append output (check nothing: a failed append ends the connection when it is
  * settled).  Not while there is a tail. */
-struct buf *hconn_out(struct hconn *c);
+struct buf *http_conn_out(struct hconn *c);
 /* Send a large malloc'd block without copying it; it moves. */
-void hconn_send_tail(struct hconn *c, uint8_t *data, size_t len);
-size_t hconn_unsent(const struct hconn *c);
+void http_conn_send_tail(struct hconn *c, uint8_t *data, size_t len);
+size_t http_conn_unsent(const struct hconn *c);
 
 /* An exchange begins in c that is not its only one, or has ended.  It counts as what c
  * keeps, and not as one of the few that there are in any case. */
-void hconn_begin_one_more(struct hconn *c);
-void hconn_end_one_more(struct hconn *c);
+void http_conn_begin_one_more(struct hconn *c);
+void http_conn_end_one_more(struct hconn *c);
 
 /* What c and one request cost at least. */
-uint64_t hconn_least_bytes(bool tls);
+uint64_t http_conn_least_bytes(bool tls);
 
 /* Its client may do something here: it is not ended to make room for others. */
-void hconn_welcome(struct hconn *c);
+void http_conn_welcome(struct hconn *c);
 
 /* From now on e's client has the time of CONN_STALL for the next bytes of its body, or of
  * the answer; and again whenever it has moved enough of them.  Until e is detached:
  * whether it still owes us something, overdue() knows. */
-void hconn_expect(struct exchange *e);
-void hconn_moved(struct exchange *e, uint64_t bytes);
+void http_conn_expect(struct exchange *e);
+void http_conn_moved(struct exchange *e, uint64_t bytes);
 
-void hconn_mark(struct hconn *c);   /* settle it at the end of this turn */
-void hconn_resume(struct hconn *c); /* and offer it the rest of its input */
+void http_conn_mark(struct hconn *c);   /* settle it at the end of this turn */
+void http_conn_resume(struct hconn *c); /* and offer it the rest of its input */
 /* Close after what was queued has been sent.  linger: the client may still be sending,
  * and would lose our answer to a reset. */
-void hconn_finish(struct hconn *c, bool linger);
+void http_conn_finish(struct hconn *c, bool linger);
 /* Cut it, when no caller is inside its protocol any more: a response that was begun
  * cannot be completed. */
-void hconn_break(struct hconn *c);
+void http_conn_break(struct hconn *c);
 /* Now.  Not from inside the protocol. */
-void hconn_close(struct hconn *c, bool reset);
+void http_conn_close(struct hconn *c, bool reset);
 
 #endif

@@ -42,7 +42,7 @@ void gzip_free(struct gzip *g)
     free(g);
 }
 
-static bool refill(struct gzip *g)
+static bool gzip_refill(struct gzip *g)
 {
     uint64_t left = g->size - g->off;
     size_t want = left < sizeof g->in ? (size_t)left : sizeof g->in;
@@ -65,7 +65,7 @@ ssize_t gzip_read(struct gzip *g, void *out, size_t cap)
     while (!g->ended && g->z.avail_out > 0) {
         int z;
 
-        if (g->z.avail_in == 0 && g->off < g->size && !refill(g)) return -1;
+        if (g->z.avail_in == 0 && g->off < g->size && !gzip_refill(g)) return -1;
         z = deflate(&g->z, g->off < g->size ? Z_NO_FLUSH : Z_FINISH);
         if (z == Z_STREAM_END)
             g->ended = true;

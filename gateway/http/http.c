@@ -31,12 +31,12 @@ enum {
 
 /* --- exchanges -------------------------------------------------------------------- */
 
-static struct exchange *exchange_of(struct http_exchange *x)
+static struct exchange *http_exchange_of(struct http_exchange *x)
 {
     return (struct exchange *)x; /* its first member */
 }
 
-void exchange_pool_init(struct exchange_pool *p)
+void http_exchange_pool_init(struct exchange_pool *p)
 {
     list_init(&p->unused);
     p->n = 0;
@@ -51,7 +51,7 @@ void http_set_poor(struct http_exchange *x, uint64_t bytes)
 
 bool http_afford(struct http_exchange *x, uint64_t bytes)
 {
-    if (!share_cover(&x->memory, x->bytes + bytes)) {
+    if (!budget_share_cover(&x->memory, x->bytes + bytes)) {
         http_set_poor(x, bytes);
         return false;
     }
@@ -61,50 +61,50 @@ bool http_afford(struct http_exchange *x, uint64_t bytes)
 
 void http_no_stranger(struct http_exchange *x)
 {
-    struct exchange *e = exchange_of(x);
+    struct exchange *e = http_exchange_of(x);
     struct budget *caller =
         gateway_caller(x->thread->gateway, x->proved ? x->user : NULL, x->from);
 
-    share_move(&x->memory, caller);
-    if (e->conn) share_move(&e->conn->unsent, caller);
+    budget_share_move(&x->memory, caller);
+    if (e->conn) budget_share_move(&e->conn->unsent, caller);
 }
 
 bool http_is_guest(struct http_exchange *x)
 {
-    struct exchange *e = exchange_of(x);
+    struct exchange *e = http_exchange_of(x);
 
     return e->conn && list_linked(&e->conn->guest);
 }
 
 void http_welcome(struct http_exchange *x)
 {
-    struct exchange *e = exchange_of(x);
+    struct exchange *e = http_exchange_of(x);
 
-    if (e->conn) hconn_welcome(e->conn);
+    if (e->conn) http_conn_welcome(e->conn);
 }
 
-static bool afford(struct arena *a, size_t bytes)
+static bool http_arena_affords(struct arena *a, size_t bytes)
 {
     return http_afford(LIST_ITEM(a, struct http_exchange, arena), bytes);
 }
 
-static void exchange_destroy(struct exchange *e)
+static void http_exchange_destroy(struct exchange *e)
 {
     arena_fini(&e->x.arena);
     buf_fini(&e->x.request.body);
     free(e);
 }
 
-void exchange_pool_fini(struct exchange_pool *p)
+void http_exchange_pool_fini(struct exchange_pool *p)
 {
     struct list *l;
 
     while ((l = list_pop_front(&p->unused)))
-        exchange_destroy(LIST_ITEM(l, struct exchange, link));
+        http_exchange_destroy(LIST_ITEM(l, struct exchange, link));
     p->n = 0;
 }
 
-static struct exchange *take_unused(struct exchange_pool *pool)
+static struct exchange *http_take_unused(struct exchange_pool *pool)
 {
     struct list *l = list_pop_front(&pool->unused);
     struct exchange *e;
@@ -117,19 +117,19 @@ static struct exchange *take_unused(struct exchange_pool *pool)
     if (!e) return NULL;
     list_init(&e->link);
     arena_init(&e->x.arena, 0);
-    e->x.arena.afford = afford;
+    e->x.arena.afford = http_arena_affords;
     e->x.arena.first = ARENA_FIRST;
     buf_init(&e->x.request.body, 0);
     return e;
 }
 
-struct exchange *exchange_new(struct hconn *c)
+struct exchange *http_exchange_new(struct hconn *c)
 {
     struct exchange_pool *pool = &c->set->exchanges;
     struct exchange *e;
 
     pool->in_use++;
-    e = hconn_set_cover(c->set) ? take_unused(pool) : NULL;
+    e = http_conn_set_cover(c->set) ? http_take_unused(pool) : NULL;
     if (!e) {
         pool->in_use--;
         return NULL;
@@ -150,21 +150,21 @@ struct exchange *exchange_new(struct hconn *c)
 }
 
 /* Nobody has it any more: what it held goes, what is quick to use again stays. */
-static void exchange_free(struct exchange *e)
+static void http_exchange_free(struct exchange *e)
 {
     struct exchange_pool *pool = &e->x.thread->conns->exchanges;
     struct buf body = e->x.request.body;
     struct arena arena;
 
     if (e->x.request.body_fd >= 0) close(e->x.request.body_fd);
-    share_end(&e->x.memory);
-    share_end(&e->x.disk);
+    budget_share_end(&e->x.memory);
+    budget_share_end(&e->x.disk);
     pool->in_use--;
-    hconn_set_cover(e->x.thread->conns);
+    http_conn_set_cover(e->x.thread->conns);
     if (e->x.counted) atomic_fetch_sub(&e->x.thread->gateway->requests, 1);
     buf_fini(&e->head);
     if (pool->n >= POOL_MAX) {
-        exchange_destroy(e);
+        http_exchange_destroy(e);
         return;
     }
     arena_reset(&e->x.arena);
@@ -178,35 +178,35 @@ static void exchange_free(struct exchange *e)
     pool->n++;
 }
 
-void exchange_detach(struct exchange *e)
+void http_exchange_detach(struct exchange *e)
 {
     CHECK(e->attached);
     observe_end(e);
-    payload_fini(&e->payload); /* who writes it may go on, and wakes nobody */
+    http_payload_fini(&e->payload); /* who writes it may go on, and wakes nobody */
     if (list_linked(&e->link)) list_remove(&e->link);
     if (list_linked(&e->expected)) list_remove(&e->expected);
     e->attached = false;
     e->conn = NULL;
     e->x.transport = NULL;
-    if (e->x.holds == 0) exchange_free(e);
+    if (e->x.holds == 0) http_exchange_free(e);
 }
 
-void exchange_gone(struct exchange *e)
+void http_exchange_gone(struct exchange *e)
 {
     bool streams = e->payload.stream != NULL;
     bool tell = e->dispatched && (!e->x.answered || streams);
 
     e->x.gone = true;
-    payload_fini(&e->payload);
+    http_payload_fini(&e->payload);
     http_hold(&e->x); /* on_gone() may release its own */
     if (list_linked(&e->link)) list_remove(&e->link);
     auth_gone(&e->x);
     if (tell && e->x.on_gone) e->x.on_gone(&e->x);
-    exchange_detach(e);
+    http_exchange_detach(e);
     http_release(&e->x);
 }
 
-void exchange_dispatch(struct exchange *e)
+void http_exchange_dispatch(struct exchange *e)
 {
     e->dispatched = true;
     http_hold(&e->x);
@@ -214,7 +214,7 @@ void exchange_dispatch(struct exchange *e)
     http_release(&e->x);
 }
 
-bool exchange_answers_early(const struct exchange *e)
+bool http_exchange_answers_early(const struct exchange *e)
 {
     return e->rule.kind == HTTP_BODY_NONE &&
            (e->expects || !e->x.request.has_content_length ||
@@ -223,7 +223,7 @@ bool exchange_answers_early(const struct exchange *e)
 
 void http_admitted(struct http_exchange *x)
 {
-    x->transport->admitted(exchange_of(x));
+    x->transport->admitted(http_exchange_of(x));
 }
 
 void http_hold(struct http_exchange *x)
@@ -235,11 +235,11 @@ void http_hold(struct http_exchange *x)
 void http_release(struct http_exchange *x)
 {
     struct gateway_thread *t = x->thread;
-    struct exchange *e = exchange_of(x);
+    struct exchange *e = http_exchange_of(x);
 
     CHECK(x->holds > 0);
     x->holds--;
-    if (x->holds == 0 && !e->attached) exchange_free(e);
+    if (x->holds == 0 && !e->attached) http_exchange_free(e);
     gateway_release(t);
 }
 
@@ -265,7 +265,7 @@ const char *http_host(const struct http_request *r)
     return host ? host : "";
 }
 
-struct http_header *exchange_header(struct exchange *e)
+struct http_header *http_exchange_header(struct exchange *e)
 {
     struct http_request *r = &e->x.request;
 
@@ -282,7 +282,7 @@ struct http_header *exchange_header(struct exchange *e)
     return &r->headers[r->n_headers++];
 }
 
-void exchange_method(struct exchange *e, const char *method)
+void http_exchange_method(struct exchange *e, const char *method)
 {
     static const struct {
         const char *text;
@@ -298,7 +298,7 @@ void exchange_method(struct exchange *e, const char *method)
         if (strcmp(method, known[i].text) == 0) e->x.request.method = known[i].method;
 }
 
-static int hex_digit(char c)
+static int http_hex_digit(char c)
 {
     if (c >= '0' && c <= '9') return c - '0';
     if (c >= 'a' && c <= 'f') return c - 'a' + 10;
@@ -306,7 +306,7 @@ static int hex_digit(char c)
     return -1;
 }
 
-static bool percent_decode(char *out, size_t *out_len, const char *s, size_t len)
+static bool http_percent_decode(char *out, size_t *out_len, const char *s, size_t len)
 {
     char *to = out;
 
@@ -315,8 +315,8 @@ static bool percent_decode(char *out, size_t *out_len, const char *s, size_t len
             int high, low;
 
             if (len - i < 3) return false;
-            high = hex_digit(s[i + 1]);
-            low = hex_digit(s[i + 2]);
+            high = http_hex_digit(s[i + 1]);
+            low = http_hex_digit(s[i + 2]);
             if (high < 0 || low < 0) return false;
             *to++ = (char)(high << 4 | low);
             i += 2;
@@ -330,14 +330,14 @@ static bool percent_decode(char *out, size_t *out_len, const char *s, size_t len
 }
 
 /* Of "http://host/path", "host/path"; NULL if target has no scheme and host. */
-static const char *behind_scheme(const char *target)
+static const char *http_behind_scheme(const char *target)
 {
     if (strncasecmp(target, "http://", 7) == 0) return target + 7;
     if (strncasecmp(target, "https://", 8) == 0) return target + 8;
     return NULL;
 }
 
-bool exchange_target(struct exchange *e, const char *target)
+bool http_exchange_target(struct exchange *e, const char *target)
 {
     struct http_request *r = &e->x.request;
     const char *path = target, *mark;
@@ -347,7 +347,7 @@ bool exchange_target(struct exchange *e, const char *target)
     for (const char *p = target; *p; p++)
         if ((unsigned char)*p <= ' ' || *p == 0x7f) return false;
     if (target[0] != '/' && strcmp(target, "*") != 0) {
-        const char *host = behind_scheme(target);
+        const char *host = http_behind_scheme(target);
 
         if (!host) return false;
         path = host + strcspn(host, "/?");
@@ -357,7 +357,7 @@ bool exchange_target(struct exchange *e, const char *target)
     mark = strchr(path, '?');
     len = mark ? (size_t)(mark - path) : strlen(path);
     decoded = arena_alloc(&e->x.arena, len + 1);
-    if (!decoded || !percent_decode(decoded, &r->path_len, path, len)) return false;
+    if (!decoded || !http_percent_decode(decoded, &r->path_len, path, len)) return false;
     r->target = target;
     r->path = decoded;
     r->has_query = mark != NULL;
@@ -365,8 +365,8 @@ bool exchange_target(struct exchange *e, const char *target)
     return true;
 }
 
-static enum err body_to_file(struct exchange *e, const void *data, size_t len,
-                             struct why *why)
+static enum err http_body_to_file(struct exchange *e, const void *data, size_t len,
+                                  struct why *why)
 {
     struct http_request *r = &e->x.request;
     uint64_t size = r->body_size + len;
@@ -375,14 +375,15 @@ static enum err body_to_file(struct exchange *e, const void *data, size_t len,
     const char *dir = e->x.thread->gateway->options.scratch_dir;
     enum err err = ERR_OK;
 
-    if (size > e->x.disk.held && !share_grow(&e->x.disk, size, true))
+    if (size > e->x.disk.held && !budget_share_grow(&e->x.disk, size, true))
         return why_set(why, ERR_BUSY, "too many large files are being uploaded");
     if (r->body_fd < 0) err = scratch_open(&r->body_fd, dir, why);
     if (!err && wanted > 0) err = io_ask_room(dir, wanted, why);
     return err ? err : scratch_write(r->body_fd, data, len, why);
 }
 
-enum err exchange_body(struct exchange *e, const void *data, size_t len, struct why *why)
+enum err http_exchange_body(struct exchange *e, const void *data, size_t len,
+                            struct why *why)
 {
     struct http_request *r = &e->x.request;
     enum http_body_kind kind = e->asking ? HTTP_BODY_MEMORY : e->rule.kind;
@@ -390,7 +391,7 @@ enum err exchange_body(struct exchange *e, const void *data, size_t len, struct 
     if (len > e->rule.max || r->body_size > e->rule.max - len)
         return why_set(why, ERR_TOO_BIG, EXCHANGE_TOO_LARGE);
     if (kind == HTTP_BODY_FILE) {
-        enum err err = body_to_file(e, data, len, why);
+        enum err err = http_body_to_file(e, data, len, why);
 
         if (err) return err;
     } else if (kind == HTTP_BODY_MEMORY) {
@@ -409,24 +410,24 @@ enum err exchange_body(struct exchange *e, const void *data, size_t len, struct 
     return ERR_OK;
 }
 
-enum err exchange_admitted(struct exchange *e, struct why *why)
+enum err http_exchange_admitted(struct exchange *e, struct why *why)
 {
     struct http_request *r = &e->x.request;
     struct buf early = r->body;
     enum err err;
 
     e->asking = false;
-    hconn_expect(e);
+    http_conn_expect(e);
     r->body_kind = e->rule.kind;
     if (r->body_size == 0) return ERR_OK;
     buf_init(&r->body, 0);
     r->body_size = 0;
-    err = exchange_body(e, early.data, early.len, why);
+    err = http_exchange_body(e, early.data, early.len, why);
     buf_fini(&early);
     return err;
 }
 
-void exchange_body_failed(struct exchange *e, const struct why *why)
+void http_exchange_body_failed(struct exchange *e, const struct why *why)
 {
     switch (why->code) {
     case ERR_BUSY: http_respond_busy(&e->x, why->text); break;
@@ -438,7 +439,7 @@ void exchange_body_failed(struct exchange *e, const struct why *why)
 
 /* --- responses -------------------------------------------------------------------- */
 
-ssize_t payload_read(struct payload *p, void *out, size_t cap)
+ssize_t http_payload_read(struct payload *p, void *out, size_t cap)
 {
     uint64_t left = p->size - p->done;
     ssize_t n = 0;
@@ -468,7 +469,7 @@ ssize_t payload_read(struct payload *p, void *out, size_t cap)
     return n;
 }
 
-void payload_fini(struct payload *p)
+void http_payload_fini(struct payload *p)
 {
     if (p->kind == PAYLOAD_MEMORY) free(p->data);
     if (p->kind == PAYLOAD_FILE || p->kind == PAYLOAD_GZIP) close(p->fd);
@@ -477,7 +478,7 @@ void payload_fini(struct payload *p)
     *p = (struct payload){.kind = PAYLOAD_NONE};
 }
 
-static void add_header(struct http_response *r, const char *name, const char *value)
+static void http_add_header(struct http_response *r, const char *name, const char *value)
 {
     if (value && r->n_headers < sizeof r->headers / sizeof *r->headers)
         r->headers[r->n_headers++] = (struct http_header){name, value};
@@ -485,7 +486,7 @@ static void add_header(struct http_response *r, const char *name, const char *va
 
 /* Asked by a page's own code?  Browsers say so by HTTPS and from this very machine only;
  * the console always does. */
-static bool is_by_script(const struct http_request *r)
+static bool http_is_by_script(const struct http_request *r)
 {
     const char *mode = http_header(r, "Sec-Fetch-Mode");
 
@@ -493,9 +494,9 @@ static bool is_by_script(const struct http_request *r)
 }
 
 /* What a response says besides its handler's headers, of what depends on the request. */
-static const struct http_response *complete(const struct http_exchange *x,
-                                            const struct http_response *r,
-                                            struct http_response *more)
+static const struct http_response *http_complete(const struct http_exchange *x,
+                                                 const struct http_response *r,
+                                                 struct http_response *more)
 {
     const struct gateway_options *o = &x->thread->gateway->options;
     const char *allowed = o->allow_origin;
@@ -504,37 +505,37 @@ static const struct http_response *complete(const struct http_exchange *x,
      * refused one it answers with a dialog that covers the page, again and again; and after
      * a 401 it forgets the login, so that the next request of the page brings the dialog. */
     bool refused = r->status == 401 && http_header(&x->request, "Authorization") &&
-                   is_by_script(&x->request);
+                   http_is_by_script(&x->request);
     bool challenge = o->auth && !refused;
 
     if (!x->request_id && !list && !challenge && !refused) return r;
     *more = *r;
     if (refused && http_header(&x->request, "X-Requested-With")) more->status = 403;
-    if (challenge) add_header(more, "WWW-Authenticate", "Basic realm=\"rqlite\"");
-    add_header(more, "X-Request-Id", x->request_id);
+    if (challenge) http_add_header(more, "WWW-Authenticate", "Basic realm=\"rqlite\"");
+    http_add_header(more, "X-Request-Id", x->request_id);
     if (list) {
-        add_header(more, "Vary", "Origin");
-        add_header(more, "Access-Control-Allow-Origin",
-                   origin_allowed(&x->request, allowed));
+        http_add_header(more, "Vary", "Origin");
+        http_add_header(more, "Access-Control-Allow-Origin",
+                        origin_allowed(&x->request, allowed));
     }
     return more;
 }
 
-static void respond(struct http_exchange *x, const struct http_response *r,
-                    struct payload *p)
+static void http_respond_with(struct http_exchange *x, const struct http_response *r,
+                              struct payload *p)
 {
     struct http_response more;
 
     CHECK(!x->answered);
     x->answered = true;
     if (x->gone) {
-        payload_fini(p);
+        http_payload_fini(p);
         return;
     }
-    r = complete(x, r, &more);
-    exchange_of(x)->status = r->status;
-    if (x->request.method != HTTP_HEAD) exchange_of(x)->body_size = p->size;
-    x->transport->respond(exchange_of(x), r, p);
+    r = http_complete(x, r, &more);
+    http_exchange_of(x)->status = r->status;
+    if (x->request.method != HTTP_HEAD) http_exchange_of(x)->body_size = p->size;
+    x->transport->respond(http_exchange_of(x), r, p);
 }
 
 void http_respond(struct http_exchange *x, const struct http_response *r,
@@ -558,11 +559,11 @@ void http_respond(struct http_exchange *x, const struct http_response *r,
     } else if (body) {
         buf_fini(body);
     }
-    respond(x, r, &p);
+    http_respond_with(x, r, &p);
 }
 
-static void respond_text(struct http_exchange *x, const struct http_response *r,
-                         const char *text)
+static void http_respond_with_text(struct http_exchange *x, const struct http_response *r,
+                                   const char *text)
 {
     struct buf body;
 
@@ -583,7 +584,7 @@ void http_respond_text(struct http_exchange *x, int status, const char *text)
         .n_headers = 1,
     };
 
-    respond_text(x, &r, text);
+    http_respond_with_text(x, &r, text);
 }
 
 void http_respond_empty(struct http_exchange *x, int status, const char *content_type)
@@ -598,7 +599,7 @@ void http_respond_file(struct http_exchange *x, const struct http_response *r, i
 {
     struct payload p = {.kind = PAYLOAD_FILE, .fd = fd, .size = size, .stream = s};
 
-    respond(x, r, &p);
+    http_respond_with(x, r, &p);
 }
 
 void http_respond_file_gzip(struct http_exchange *x, const struct http_response *r,
@@ -612,7 +613,7 @@ void http_respond_file_gzip(struct http_exchange *x, const struct http_response 
         http_respond_text(x, 500, err_name(ERR_NOMEM));
         return;
     }
-    respond(x, r, &p);
+    http_respond_with(x, r, &p);
 }
 
 void http_respond_stream(struct http_exchange *x, const struct http_response *r,
@@ -620,18 +621,18 @@ void http_respond_stream(struct http_exchange *x, const struct http_response *r,
 {
     struct payload p = {.kind = PAYLOAD_STREAM, .stream = s};
 
-    respond(x, r, &p);
+    http_respond_with(x, r, &p);
 }
 
 void transport_resume(struct http_exchange *x)
 {
-    struct exchange *e = exchange_of(x);
+    struct exchange *e = http_exchange_of(x);
 
     CHECK(e->attached);
     x->transport->resume(e);
 }
 
-static void respond_later(struct http_exchange *x, int status, const char *text)
+static void http_respond_later(struct http_exchange *x, int status, const char *text)
 {
     struct http_response r = {
         .status = status,
@@ -640,17 +641,17 @@ static void respond_later(struct http_exchange *x, int status, const char *text)
         .n_headers = 2,
     };
 
-    respond_text(x, &r, text);
+    http_respond_with_text(x, &r, text);
 }
 
 void http_respond_busy(struct http_exchange *x, const char *text)
 {
-    respond_later(x, 503, text);
+    http_respond_later(x, 503, text);
 }
 
 void http_respond_slowed(struct http_exchange *x, const char *text)
 {
-    respond_later(x, 429, text);
+    http_respond_later(x, 429, text);
 }
 
 void http_respond_no_memory(struct http_exchange *x)

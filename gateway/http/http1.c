@@ -83,37 +83,37 @@ static struct http1 *http1_of(const struct hconn *c)
     return c->state;
 }
 
-static struct exchange *first(const struct http1 *h)
+static struct exchange *http1_first(const struct http1 *h)
 {
     return list_empty(&h->queue) ? NULL : LIST_ITEM(h->queue.next, struct exchange, link);
 }
 
-static bool is_safe(const struct exchange *e)
+static bool http1_is_safe(const struct exchange *e)
 {
     enum http_method m = e->x.request.method;
 
     return m == HTTP_GET || m == HTTP_HEAD || m == HTTP_OPTIONS;
 }
 
-static bool may_run(const struct http1 *h, const struct exchange *e)
+static bool http1_may_run(const struct http1 *h, const struct exchange *e)
 {
-    return h->running == 0 || (!h->unsafe && is_safe(e));
+    return h->running == 0 || (!h->unsafe && http1_is_safe(e));
 }
 
 /* Would input() get on now, if it had been held? */
-static bool may_take(const struct hconn *c)
+static bool http1_may_take(const struct hconn *c)
 {
     const struct http1 *h = http1_of(c);
 
     if (h->receiving && h->receiving->asking) return false;
-    if (h->parked) return may_run(h, h->parked);
-    return h->queued < PIPELINE_MAX && hconn_unsent(c) < UNSENT_MAX &&
+    if (h->parked) return http1_may_run(h, h->parked);
+    return h->queued < PIPELINE_MAX && http_conn_unsent(c) < UNSENT_MAX &&
            h->heads_bytes <= c->set->thread->gateway->options.limits.header_bytes;
 }
 
 /* --- answers ---------------------------------------------------------------------- */
 
-static void put_header(struct buf *b, const char *name, const char *value)
+static void http1_put_header(struct buf *b, const char *name, const char *value)
 {
     if (!http_value_ok(value)) return;
     buf_append_str(b, name);
@@ -122,16 +122,16 @@ static void put_header(struct buf *b, const char *name, const char *value)
     buf_append(b, "\r\n", 2);
 }
 
-static bool has_body(const struct exchange *e, int status)
+static bool http1_has_body(const struct exchange *e, int status)
 {
     return status >= 200 && status != 204 && status != 304 &&
            e->x.request.method != HTTP_HEAD;
 }
 
-static void put_head(struct buf *b, struct exchange *e, const struct http_response *r,
-                     const struct payload *p)
+static void http1_put_head(struct buf *b, struct exchange *e,
+                           const struct http_response *r, const struct payload *p)
 {
-    const struct buf *common = hconn_set_common(e->conn->set);
+    const struct buf *common = http_conn_set_common(e->conn->set);
     bool old = e->x.request.minor == 0;
 
     buf_append_str(b, old ? "HTTP/1.0 " : "HTTP/1.1 ");
@@ -140,10 +140,10 @@ static void put_head(struct buf *b, struct exchange *e, const struct http_respon
     buf_append_str(b, http_reason(r->status));
     buf_append(b, "\r\n", 2);
     buf_append(b, common->data, common->len);
-    if (r->content_type) put_header(b, "Content-Type", r->content_type);
+    if (r->content_type) http1_put_header(b, "Content-Type", r->content_type);
     for (size_t i = 0; i < r->n_headers; i++)
-        put_header(b, r->headers[i].name, r->headers[i].value);
-    if (!payload_has_size(p)) {
+        http1_put_header(b, r->headers[i].name, r->headers[i].value);
+    if (!http_payload_has_size(p)) {
         if (old)
             e->keep_alive = false; /* the end of the connection is the end of the body */
         else
@@ -161,7 +161,7 @@ static void put_head(struct buf *b, struct exchange *e, const struct http_respon
 }
 
 /* The answer is out, or on its way without us. */
-static void finished(struct hconn *c, struct exchange *e)
+static void http1_finished(struct hconn *c, struct exchange *e)
 {
     struct http1 *h = http1_of(c);
     bool keep = e->keep_alive;
@@ -169,17 +169,17 @@ static void finished(struct hconn *c, struct exchange *e)
     if (h->sending == e) h->sending = NULL;
     h->queued--;
     h->heads_bytes -= e->lists_bytes;
-    exchange_detach(e);
+    http_exchange_detach(e);
     c->fresh = true;
     if (!keep) {
         h->last = true;
-        hconn_finish(c, true);
+        http_conn_finish(c, true);
     } else if (h->draining && h->queued == 0 && c->in.len == 0) {
-        hconn_finish(c, false);
+        http_conn_finish(c, false);
     }
 }
 
-static void chunk_head(uint8_t out[6], size_t len)
+static void http1_chunk_head(uint8_t out[6], size_t len)
 {
     static const char digits[] = "0123456789abcdef";
 
@@ -189,72 +189,73 @@ static void chunk_head(uint8_t out[6], size_t len)
 }
 
 /* Append the next piece of what is being sent. */
-static void produce(struct hconn *c)
+static void http1_produce(struct hconn *c)
 {
     struct exchange *e = http1_of(c)->sending;
-    bool chunked = !payload_has_size(&e->payload) && e->x.request.minor > 0;
+    bool chunked = !http_payload_has_size(&e->payload) && e->x.request.minor > 0;
     size_t before = chunked ? 6 : 0;
-    struct buf *b = hconn_out(c);
+    struct buf *b = http_conn_out(c);
     uint8_t *to = buf_reserve(b, FILE_STEP + 16);
     ssize_t n;
 
     if (!to) return; /* settling finds the failed buffer */
-    n = payload_read(&e->payload, to + before, FILE_STEP);
+    n = http_payload_read(&e->payload, to + before, FILE_STEP);
     e->starved = n == PAYLOAD_LATER;
     if (e->starved) return;
     if (n < 0) {
-        hconn_break(c);
+        http_conn_break(c);
         return;
     }
     if (n > 0) {
-        if (chunked) chunk_head(to, (size_t)n);
+        if (chunked) http1_chunk_head(to, (size_t)n);
         buf_advance(b, before + (size_t)n);
         if (chunked) buf_append(b, "\r\n", 2);
     } else if (chunked) {
         buf_append_str(b, "0\r\n\r\n");
     }
     if (n == 0 || (e->payload.kind == PAYLOAD_FILE && e->payload.done == e->payload.size))
-        finished(c, e);
+        http1_finished(c, e);
 }
 
-static void send_payload(struct hconn *c, struct exchange *e)
+static void http1_send_payload(struct hconn *c, struct exchange *e)
 {
     struct payload *p = &e->payload;
 
-    if (p->kind == PAYLOAD_FILE || !payload_has_size(p)) {
+    if (p->kind == PAYLOAD_FILE || !http_payload_has_size(p)) {
         http1_of(c)->sending = e;
-        produce(c);
+        http1_produce(c);
         return;
     }
     if (p->kind == PAYLOAD_MEMORY && p->size <= COPY_MAX) {
-        buf_append(hconn_out(c), p->data, p->size);
+        buf_append(http_conn_out(c), p->data, p->size);
     } else if (p->kind == PAYLOAD_MEMORY) {
-        hconn_send_tail(c, p->data, p->size);
+        http_conn_send_tail(c, p->data, p->size);
         c->tail_share = e->x.memory;
         e->x.memory.held = e->x.bytes = 0;
         *p = (struct payload){.kind = PAYLOAD_NONE};
     }
-    finished(c, e);
+    http1_finished(c, e);
 }
 
 /* Queue the output of every answer whose turn it is. */
-static void advance(struct hconn *c)
+static void http1_advance(struct hconn *c)
 {
     struct http1 *h = http1_of(c);
     struct exchange *e;
 
-    while (!h->sending && !c->tail && !c->finishing && (e = first(h)) && e->ready) {
-        struct buf *b = hconn_out(c);
+    while (!h->sending && !c->tail && !c->finishing && (e = http1_first(h)) && e->ready) {
+        struct buf *b = http_conn_out(c);
 
         buf_append(b, e->head.data, e->head.len);
         if (buf_error(&e->head))
             b->error = ERR_NOMEM; /* so that settling ends the connection */
-        send_payload(c, e);
+        http1_send_payload(c, e);
     }
-    if (!h->sending && !c->tail && !c->finishing && (e = first(h)) && e->want_continue) {
+    if (!h->sending && !c->tail && !c->finishing && (e = http1_first(h)) &&
+        e->want_continue) {
         e->want_continue = false;
-        hconn_expect(e);
-        buf_append_str(hconn_out(c), "HTTP/1.1 100 Continue\r\n\r\n");
+        http_conn_expect(e);
+        buf_append_str(http_conn_out(c), "HTTP/1.1 100 Continue\r\n\r\n");
     }
 }
 
@@ -263,20 +264,20 @@ static void http1_respond(struct exchange *e, const struct http_response *r,
 {
     struct hconn *c = e->conn;
     struct http1 *h = http1_of(c);
-    bool its_turn = first(h) == e && !c->tail && !c->finishing;
+    bool its_turn = http1_first(h) == e && !c->tail && !c->finishing;
 
     if (e->dispatched && --h->running == 0) h->unsafe = false;
     e->want_continue = false;
     if (h->draining && e->link.next == &h->queue) e->keep_alive = false;
-    put_head(its_turn ? hconn_out(c) : &e->head, e, r, p);
-    if (!has_body(e, r->status)) payload_fini(p);
+    http1_put_head(its_turn ? http_conn_out(c) : &e->head, e, r, p);
+    if (!http1_has_body(e, r->status)) http_payload_fini(p);
     e->payload = *p;
     e->ready = true;
     if (its_turn) {
-        send_payload(c, e);
-        advance(c);
+        http1_send_payload(c, e);
+        http1_advance(c);
     }
-    if (c->held && may_take(c)) hconn_resume(c);
+    if (c->held && http1_may_take(c)) http_conn_resume(c);
 }
 
 static void http1_resume(struct exchange *e)
@@ -285,7 +286,7 @@ static void http1_resume(struct exchange *e)
 
     e->starved = false;
     /* Otherwise it is asked when its turn comes, or the client has taken some. */
-    if (http1_of(c)->sending == e && !c->writing) hconn_mark(c);
+    if (http1_of(c)->sending == e && !c->writing) http_conn_mark(c);
 }
 
 static void http1_overdue(struct exchange *e)
@@ -294,24 +295,24 @@ static void http1_overdue(struct exchange *e)
 
     if (http1_of(c)->receiving != e) return; /* its answers have the connection's time */
     if (c->held || e->want_continue)
-        hconn_expect(e); /* it is not the client who keeps the body back */
+        http_conn_expect(e); /* it is not the client who keeps the body back */
     else
-        hconn_close(c, true);
+        http_conn_close(c, true);
 }
 
 /* [http-api#the-wire]: an answer in the name of the protocol, behind those that are due,
  * and the end. */
-static void refuse(struct hconn *c, struct exchange *e, const char *status,
-                   const char *text)
+static void http1_refuse(struct hconn *c, struct exchange *e, const char *status,
+                         const char *text)
 {
     struct http1 *h = http1_of(c);
 
     h->last = true;
     h->receiving = NULL;
     if (!e) {
-        e = exchange_new(c);
+        e = http_exchange_new(c);
         if (!e) {
-            hconn_break(c);
+            http_conn_break(c);
             return;
         }
         list_push_back(&h->queue, &e->link);
@@ -325,12 +326,12 @@ static void refuse(struct hconn *c, struct exchange *e, const char *status,
         buf_append_str(&e->head, "Connection: close\r\nContent-Length: 0\r\n\r\n");
     e->keep_alive = e->want_continue = false;
     e->ready = true;
-    advance(c);
+    http1_advance(c);
 }
 
-static void refuse_400(struct hconn *c, struct exchange *e)
+static void http1_refuse_400(struct hconn *c, struct exchange *e)
 {
-    refuse(c, e, "400 Bad Request", "400 Bad Request");
+    http1_refuse(c, e, "400 Bad Request", "400 Bad Request");
 }
 
 /* --- the header block ------------------------------------------------------------- */
@@ -338,7 +339,8 @@ static void refuse_400(struct hconn *c, struct exchange *e)
 enum scan { SCAN_MORE, SCAN_END, SCAN_BAD };
 
 /* Look at the lines that are new.  SCAN_END: the block is *end bytes long. */
-static enum scan scan_head(struct http1 *h, const uint8_t *data, size_t len, size_t *end)
+static enum scan http1_scan_head(struct http1 *h, const uint8_t *data, size_t len,
+                                 size_t *end)
 {
     while (h->scanned < len) {
         const uint8_t *nl = memchr(data + h->scanned, '\n', len - h->scanned);
@@ -361,7 +363,7 @@ static enum scan scan_head(struct http1 *h, const uint8_t *data, size_t len, siz
 }
 
 /* RFC 9110, 5.6.2 */
-static bool is_token(const char *s)
+static bool http1_is_token(const char *s)
 {
     if (!*s) return false;
     for (; *s; s++) {
@@ -372,31 +374,31 @@ static bool is_token(const char *s)
     return true;
 }
 
-static bool is_digit(char c)
+static bool http1_is_digit(char c)
 {
     return c >= '0' && c <= '9';
 }
 
 /* Take "METHOD target HTTP/1.1" apart, in place.  False: it is none. */
-static bool request_line(struct exchange *e, char *line)
+static bool http1_request_line(struct exchange *e, char *line)
 {
     char *target = strchr(line, ' '), *version;
 
     if (!target) return false;
     *target++ = '\0';
     version = strchr(target, ' ');
-    if (!version || !is_token(line)) return false;
+    if (!version || !http1_is_token(line)) return false;
     *version++ = '\0';
-    if (strncmp(version, "HTTP/", 5) != 0 || !is_digit(version[5]) || version[6] != '.' ||
-        !is_digit(version[7]) || version[8] != '\0')
+    if (strncmp(version, "HTTP/", 5) != 0 || !http1_is_digit(version[5]) ||
+        version[6] != '.' || !http1_is_digit(version[7]) || version[8] != '\0')
         return false;
     e->x.request.major = version[5] - '0';
     e->x.request.minor = version[7] - '0';
-    exchange_method(e, line);
-    return exchange_target(e, target);
+    http_exchange_method(e, line);
+    return http_exchange_target(e, target);
 }
 
-static void end_field(struct http1 *h)
+static void http1_end_field(struct http1 *h)
 {
     if (!h->field) return;
     if (h->value_end) {
@@ -412,13 +414,13 @@ static void end_field(struct http1 *h)
 /* The block is ours, in an arena, and parsed in one call, so the parser's spans are whole
  * and lie in it. A part is ended by a NUL only when the parser is past the byte that it
  * replaces. */
-static int on_field(llhttp_t *p, const char *at, size_t len)
+static int http1_on_field(llhttp_t *p, const char *at, size_t len)
 {
     struct http1 *h = p->data;
 
     if (!h->parsing) return 0; /* a trailer, which nobody wants */
-    end_field(h);
-    h->field = exchange_header(h->parsing);
+    http1_end_field(h);
+    h->field = http_exchange_header(h->parsing);
     if (!h->field) return HPE_USER;
     h->field->name = at;
     h->field->value = "";
@@ -427,7 +429,7 @@ static int on_field(llhttp_t *p, const char *at, size_t len)
     return 0;
 }
 
-static int on_value(llhttp_t *p, const char *at, size_t len)
+static int http1_on_value(llhttp_t *p, const char *at, size_t len)
 {
     struct http1 *h = p->data;
 
@@ -439,12 +441,12 @@ static int on_value(llhttp_t *p, const char *at, size_t len)
     return 0;
 }
 
-static int on_headers_complete(llhttp_t *p)
+static int http1_on_headers_complete(llhttp_t *p)
 {
     struct http1 *h = p->data;
     struct exchange *e = h->parsing;
 
-    end_field(h);
+    http1_end_field(h);
     h->parsing = NULL;
     e->keep_alive = llhttp_should_keep_alive(p);
     e->x.request.has_content_length = (p->flags & F_CONTENT_LENGTH) != 0;
@@ -453,15 +455,15 @@ static int on_headers_complete(llhttp_t *p)
     return 0;
 }
 
-static int on_body(llhttp_t *p, const char *at, size_t len)
+static int http1_on_body(llhttp_t *p, const char *at, size_t len)
 {
     struct http1 *h = p->data;
 
-    h->body_error = exchange_body(h->receiving, at, len, &h->why);
+    h->body_error = http_exchange_body(h->receiving, at, len, &h->why);
     return h->body_error ? HPE_USER : 0;
 }
 
-static int on_complete(llhttp_t *p)
+static int http1_on_complete(llhttp_t *p)
 {
     struct http1 *h = p->data;
 
@@ -470,16 +472,16 @@ static int on_complete(llhttp_t *p)
 }
 
 static const llhttp_settings_t settings = {
-    .on_header_field = on_field,
-    .on_header_value = on_value,
-    .on_headers_complete = on_headers_complete,
-    .on_body = on_body,
-    .on_message_complete = on_complete,
+    .on_header_field = http1_on_field,
+    .on_header_value = http1_on_value,
+    .on_headers_complete = http1_on_headers_complete,
+    .on_body = http1_on_body,
+    .on_message_complete = http1_on_complete,
 };
 
 /* Header fields and framing.  HPE_OK or HPE_PAUSED: fine. */
-static llhttp_errno_t parse_fields(struct http1 *h, struct exchange *e,
-                                   const char *fields, size_t len)
+static llhttp_errno_t http1_parse_fields(struct http1 *h, struct exchange *e,
+                                         const char *fields, size_t len)
 {
     static const char line10[] = "POST / HTTP/1.0\r\n", line11[] = "POST / HTTP/1.1\r\n";
 
@@ -500,7 +502,7 @@ struct seen {
     const char *encoding, *expect;
 };
 
-static void look(const struct http_request *r, struct seen *s)
+static void http1_look(const struct http_request *r, struct seen *s)
 {
     *s = (struct seen){0};
     for (size_t i = 0; i < r->n_headers; i++) {
@@ -521,39 +523,39 @@ static void look(const struct http_request *r, struct seen *s)
     }
 }
 
-static void refuse_encoding(struct hconn *c, struct exchange *e)
+static void http1_refuse_encoding(struct hconn *c, struct exchange *e)
 {
-    refuse(c, e, "501 Not Implemented", "Unsupported transfer encoding");
+    http1_refuse(c, e, "501 Not Implemented", "Unsupported transfer encoding");
 }
 
-static void run(struct http1 *h, struct exchange *e)
+static void http1_run(struct http1 *h, struct exchange *e)
 {
     h->running++;
-    if (!is_safe(e)) h->unsafe = true;
-    exchange_dispatch(e);
+    if (!http1_is_safe(e)) h->unsafe = true;
+    http_exchange_dispatch(e);
 }
 
 /* The body will not be taken: say why, and take nothing more. */
-static void refuse_body(struct http1 *h, struct exchange *e, const struct why *why)
+static void http1_refuse_body(struct http1 *h, struct exchange *e, const struct why *why)
 {
     h->last = true;
     h->receiving = NULL;
     e->keep_alive = false;
-    exchange_body_failed(e, why);
+    http_exchange_body_failed(e, why);
 }
 
 /* It is known what becomes of the body. */
-static void begin_body(struct http1 *h, struct exchange *e)
+static void http1_begin_body(struct http1 *h, struct exchange *e)
 {
-    (void)!exchange_admitted(e, NULL); /* nothing has been taken yet */
-    if (exchange_answers_early(e)) {
+    (void)!http_exchange_admitted(e, NULL); /* nothing has been taken yet */
+    if (http_exchange_answers_early(e)) {
         h->last = true;
         h->receiving = NULL;
         e->keep_alive = false;
-        run(h, e);
+        http1_run(h, e);
     } else if (e->content_length > e->rule.max) {
         (void)why_set(&h->why, ERR_TOO_BIG, EXCHANGE_TOO_LARGE);
-        refuse_body(h, e, &h->why);
+        http1_refuse_body(h, e, &h->why);
     } else {
         e->want_continue = e->expects;
     }
@@ -563,30 +565,30 @@ static void http1_admitted(struct exchange *e)
 {
     struct hconn *c = e->conn;
 
-    begin_body(http1_of(c), e);
-    advance(c);
-    hconn_resume(c);
+    http1_begin_body(http1_of(c), e);
+    http1_advance(c);
+    http_conn_resume(c);
 }
 
 /* The first thing on a connection in clear text, asking for HTTP/2 as RFC 7540, 3.2 has
  * it?  Only without a body: one would have to be taken as HTTP/1.1 first. */
-static bool wants_http2(const struct hconn *c, const struct exchange *e)
+static bool http1_wants_http2(const struct hconn *c, const struct exchange *e)
 {
     const struct http1 *h = http1_of(c);
     const struct http_request *r = &e->x.request;
     const char *to = http_header(r, "Upgrade");
 
     return to && strcasecmp(to, "h2c") == 0 && r->minor > 0 && h->complete &&
-           h->queued == 1 && !h->draining && hconn_unsent(c) == 0 &&
+           h->queued == 1 && !h->draining && http_conn_unsent(c) == 0 &&
            (h->parser.flags & F_CONNECTION_UPGRADE) != 0 &&
            http_header(r, "HTTP2-Settings") && !c->set->thread->gateway->options.tls;
 }
 
 /* A block is complete: make it a request, or refuse it. */
-static void begin_request(struct hconn *c, const uint8_t *data, size_t len)
+static void http1_begin_request(struct hconn *c, const uint8_t *data, size_t len)
 {
     struct http1 *h = http1_of(c);
-    struct exchange *e = exchange_new(c);
+    struct exchange *e = http_exchange_new(c);
     struct http_request *r;
     struct seen seen;
     llhttp_errno_t parsed;
@@ -594,8 +596,8 @@ static void begin_request(struct hconn *c, const uint8_t *data, size_t len)
 
     block = e ? arena_alloc(&e->x.arena, len + 1) : NULL;
     if (!block) {
-        if (e) exchange_detach(e);
-        hconn_break(c);
+        if (e) http_exchange_detach(e);
+        http_conn_break(c);
         return;
     }
     memcpy(block, data, len);
@@ -609,61 +611,61 @@ static void begin_request(struct hconn *c, const uint8_t *data, size_t len)
     fields = memchr(block, '\n', len);
     fields[-1] = '\0';
     fields++;
-    if (memchr(block, '\0', len) != fields - 2 || !request_line(e, block)) {
-        refuse_400(c, e);
+    if (memchr(block, '\0', len) != fields - 2 || !http1_request_line(e, block)) {
+        http1_refuse_400(c, e);
         return;
     }
     if (r->major != 1) {
         const char *text = "505 HTTP Version Not Supported: unsupported protocol version";
 
-        refuse(c, e, text, text);
+        http1_refuse(c, e, text, text);
         return;
     }
-    parsed = parse_fields(h, e, fields, len - (size_t)(fields - block));
+    parsed = http1_parse_fields(h, e, fields, len - (size_t)(fields - block));
     /* Some versions of the parser say that of one that follows a length, too. */
     if (parsed == HPE_INVALID_TRANSFER_ENCODING && r->minor > 0 &&
         !(h->parser.flags & F_CONTENT_LENGTH)) {
-        refuse_encoding(c, e);
+        http1_refuse_encoding(c, e);
         return;
     }
     if (parsed != HPE_OK && parsed != HPE_PAUSED) {
-        refuse_400(c, e);
+        http1_refuse_400(c, e);
         return;
     }
-    look(r, &seen);
+    http1_look(r, &seen);
     if (r->minor > 0 && seen.hosts == 0) {
         const char *text = "400 Bad Request: missing required Host header";
 
-        refuse(c, e, text, text);
+        http1_refuse(c, e, text, text);
         return;
     }
     if (seen.hosts > 1 || seen.encodings > 1 || (r->minor == 0 && seen.encodings > 0)) {
-        refuse_400(c, e);
+        http1_refuse_400(c, e);
         return;
     }
     if (seen.encodings > 0 && strcasecmp(seen.encoding, "chunked") != 0) {
-        refuse_encoding(c, e);
+        http1_refuse_encoding(c, e);
         return;
     }
     if (seen.expect && r->minor > 0) {
         if (strcasecmp(seen.expect, "100-continue") != 0) {
-            refuse(c, e, "417 Expectation Failed", NULL);
+            http1_refuse(c, e, "417 Expectation Failed", NULL);
             return;
         }
         e->expects = !h->complete;
     }
     if (!e->keep_alive) h->last = true;
     h->receiving = e;
-    if (wants_http2(c, e)) h->upgrading = e;
+    if (http1_wants_http2(c, e)) h->upgrading = e;
     if (!h->complete) {
         e->asking = !gateway_admit(&e->x, &e->rule);
-        if (!e->asking) begin_body(h, e);
+        if (!e->asking) http1_begin_body(h, e);
     }
-    advance(c); /* "100 Continue", if it is its turn */
+    http1_advance(c); /* "100 Continue", if it is its turn */
 }
 
 /* Bytes taken; 0: the block is not complete. */
-static size_t take_head(struct hconn *c, const uint8_t *data, size_t len)
+static size_t http1_take_head(struct hconn *c, const uint8_t *data, size_t len)
 {
     struct http1 *h = http1_of(c);
     uint64_t max = c->set->thread->gateway->options.limits.header_bytes;
@@ -675,38 +677,38 @@ static size_t take_head(struct hconn *c, const uint8_t *data, size_t len)
         if (len == 1) return 0;
         if (data[1] == '\n') return 2;
     }
-    s = scan_head(h, data, len, &end);
+    s = http1_scan_head(h, data, len, &end);
     if (s == SCAN_BAD) {
-        refuse_400(c, NULL);
+        http1_refuse_400(c, NULL);
         return len;
     }
     if ((s == SCAN_MORE ? len : end) > max) {
         const char *text = "431 Request Header Fields Too Large";
 
-        refuse(c, NULL, text, text);
+        http1_refuse(c, NULL, text, text);
         return len;
     }
     if (s == SCAN_MORE) return 0;
     h->line = h->scanned = 0;
-    begin_request(c, data, end);
+    http1_begin_request(c, data, end);
     return end;
 }
 
 /* --- the body --------------------------------------------------------------------- */
 
-static void request_complete(struct http1 *h)
+static void http1_request_complete(struct http1 *h)
 {
     struct exchange *e = h->receiving;
 
     h->receiving = NULL;
     e->want_continue = false;
-    if (may_run(h, e))
-        run(h, e);
+    if (http1_may_run(h, e))
+        http1_run(h, e);
     else
         h->parked = e;
 }
 
-static size_t take_body(struct hconn *c, const uint8_t *data, size_t len)
+static size_t http1_take_body(struct hconn *c, const uint8_t *data, size_t len)
 {
     struct http1 *h = http1_of(c);
     struct exchange *e = h->receiving;
@@ -716,17 +718,17 @@ static size_t take_body(struct hconn *c, const uint8_t *data, size_t len)
 
     c->progress = true;
     if (h->body_error) {
-        refuse_body(h, e, &h->why);
+        http1_refuse_body(h, e, &h->why);
         return len;
     }
     after = e->x.request.body_size;
     if (parsed == HPE_PAUSED)
         used = (size_t)(llhttp_get_error_pos(&h->parser) - (const char *)data);
-    hconn_moved(e, used);
+    http_conn_moved(e, used);
     h->framing += used - (after - before);
     if ((parsed != HPE_OK && parsed != HPE_PAUSED) ||
         h->framing > FRAMING_MAX + FRAMING_PER_BYTE * after) {
-        refuse_400(c, e);
+        http1_refuse_400(c, e);
         return len;
     }
     return used;
@@ -736,7 +738,7 @@ static size_t take_body(struct hconn *c, const uint8_t *data, size_t len)
 
 /* The request in receiving is answered by HTTP/2, which takes over the connection.
  * False: not by us. */
-static bool upgrade(struct hconn *c)
+static bool http1_upgrade(struct hconn *c)
 {
     static const char answer[] = "HTTP/1.1 101 Switching Protocols\r\n"
                                  "Connection: Upgrade\r\nUpgrade: h2c\r\n\r\n";
@@ -744,12 +746,12 @@ static bool upgrade(struct hconn *c)
     struct exchange *e = h->upgrading;
 
     h->upgrading = NULL;
-    buf_append(hconn_out(c), answer, sizeof answer - 1);
+    buf_append(http_conn_out(c), answer, sizeof answer - 1);
     if (http2_upgrade(c, e, http_header(&e->x.request, "HTTP2-Settings"))) {
         free(h);
         return true;
     }
-    buf_truncate(hconn_out(c), c->out.len - (sizeof answer - 1));
+    buf_truncate(http_conn_out(c), c->out.len - (sizeof answer - 1));
     return false;
 }
 
@@ -761,13 +763,13 @@ static size_t http1_input(struct hconn *c, const uint8_t *data, size_t len)
     while (!c->broken && !c->finishing) {
         size_t n;
 
-        if (h->upgrading && upgrade(c))
+        if (h->upgrading && http1_upgrade(c))
             return used + c->protocol->input(c, data + used, len - used);
         if (h->receiving && h->complete) {
-            request_complete(h);
+            http1_request_complete(h);
             continue;
         }
-        if (!may_take(c)) {
+        if (!http1_may_take(c)) {
             c->held = true;
             return used;
         }
@@ -775,16 +777,16 @@ static size_t http1_input(struct hconn *c, const uint8_t *data, size_t len)
             struct exchange *e = h->parked;
 
             h->parked = NULL;
-            run(h, e);
+            http1_run(h, e);
             continue;
         }
         if (used == len) return used;
         if (h->receiving)
-            n = take_body(c, data + used, len - used);
+            n = http1_take_body(c, data + used, len - used);
         else if (h->last)
             n = len - used; /* not wanted */
         else
-            n = take_head(c, data + used, len - used);
+            n = http1_take_head(c, data + used, len - used);
         if (n == 0) return used;
         used += n;
     }
@@ -796,11 +798,11 @@ static bool http1_output(struct hconn *c)
     struct http1 *h = http1_of(c);
 
     if (!h->sending)
-        advance(c);
+        http1_advance(c);
     else if (!h->sending->starved)
-        produce(c);
-    if (c->held && may_take(c)) c->resume = true;
-    return hconn_unsent(c) > 0;
+        http1_produce(c);
+    if (c->held && http1_may_take(c)) c->resume = true;
+    return http_conn_unsent(c) > 0;
 }
 
 static bool http1_on_eof(struct hconn *c)
@@ -814,11 +816,11 @@ static bool http1_on_eof(struct hconn *c)
         h->receiving = NULL;
         h->queued--;
         h->last = true;
-        exchange_detach(e);
+        http_exchange_detach(e);
     } else if (c->in.len > 0 && !c->held && !h->last) {
-        refuse_400(c, NULL);
+        http1_refuse_400(c, NULL);
     }
-    return h->queued > 0 || hconn_unsent(c) > 0;
+    return h->queued > 0 || http_conn_unsent(c) > 0;
 }
 
 static enum hconn_wait http1_waits(const struct hconn *c)
@@ -836,7 +838,7 @@ static void http1_drain(struct hconn *c)
     struct http1 *h = http1_of(c);
 
     h->draining = true;
-    if (h->queued == 0 && c->in.len == 0) hconn_finish(c, false);
+    if (h->queued == 0 && c->in.len == 0) http_conn_finish(c, false);
 }
 
 static void http1_fini(struct hconn *c)
@@ -845,7 +847,7 @@ static void http1_fini(struct hconn *c)
     struct list *l;
 
     while ((l = list_pop_front(&h->queue)))
-        exchange_gone(LIST_ITEM(l, struct exchange, link));
+        http_exchange_gone(LIST_ITEM(l, struct exchange, link));
     free(h);
     c->state = NULL;
 }

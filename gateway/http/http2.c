@@ -69,21 +69,21 @@ bool http2_may_begin(const uint8_t *data, size_t len)
 }
 
 /* All streams of a connection share its line. */
-static void moved(const struct http2 *h, struct exchange *e, size_t bytes)
+static void http2_moved(const struct http2 *h, struct exchange *e, size_t bytes)
 {
-    hconn_moved(e, bytes * h->n_streams);
+    http_conn_moved(e, bytes * h->n_streams);
 }
 
 /* --- answers ---------------------------------------------------------------------- */
 
-static ssize_t read_payload(nghttp2_session *session, int32_t stream, uint8_t *out,
-                            size_t cap, uint32_t *flags, nghttp2_data_source *source,
-                            void *arg)
+static ssize_t http2_read_payload(nghttp2_session *session, int32_t stream, uint8_t *out,
+                                  size_t cap, uint32_t *flags,
+                                  nghttp2_data_source *source, void *arg)
 {
     struct exchange *e = source->ptr;
     struct payload *p = &e->payload;
     struct hconn *c = arg;
-    ssize_t n = payload_read(p, out, cap);
+    ssize_t n = http_payload_read(p, out, cap);
 
     (void)session, (void)stream;
     if (n == PAYLOAD_LATER) {
@@ -92,10 +92,10 @@ static ssize_t read_payload(nghttp2_session *session, int32_t stream, uint8_t *o
         return NGHTTP2_ERR_DEFERRED;
     }
     if (n < 0) return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE; /* the stream is reset */
-    if (n == 0 || (payload_has_size(p) && p->done == p->size))
+    if (n == 0 || (http_payload_has_size(p) && p->done == p->size))
         *flags |= NGHTTP2_DATA_FLAG_EOF;
     c->progress = true;
-    moved(http2_of(c), e, (size_t)n);
+    http2_moved(http2_of(c), e, (size_t)n);
     return n;
 }
 
@@ -104,15 +104,15 @@ struct fields {
     size_t n;
 };
 
-static void put(struct fields *f, const char *name, const char *value, size_t len)
+static void http2_put(struct fields *f, const char *name, const char *value, size_t len)
 {
     CHECK(f->n < RESPONSE_FIELDS);
     f->nv[f->n++] = (nghttp2_nv){(uint8_t *)name, (uint8_t *)value, strlen(name), len, 0};
 }
 
-static void put_str(struct fields *f, const char *name, const char *value)
+static void http2_put_str(struct fields *f, const char *name, const char *value)
 {
-    if (http_value_ok(value)) put(f, name, value, strlen(value));
+    if (http_value_ok(value)) http2_put(f, name, value, strlen(value));
 }
 
 static void http2_respond(struct exchange *e, const struct http_response *r,
@@ -122,8 +122,8 @@ static void http2_respond(struct exchange *e, const struct http_response *r,
     struct http2 *h = http2_of(c);
     const struct gateway_options *o = &c->set->thread->gateway->options;
     bool bodiless = r->status == 204 || r->status == 304;
-    bool sized = payload_has_size(p) && !bodiless;
-    nghttp2_data_provider body = {.source.ptr = e, .read_callback = read_payload};
+    bool sized = http_payload_has_size(p) && !bodiless;
+    nghttp2_data_provider body = {.source.ptr = e, .read_callback = http2_read_payload};
     struct fields f = {.n = 0};
     char status[16], length[24];
 
@@ -131,43 +131,43 @@ static void http2_respond(struct exchange *e, const struct http_response *r,
     if (!e->body_done) e->refused = true;
     snprintf(status, sizeof status, "%d", r->status);
     snprintf(length, sizeof length, "%llu", (unsigned long long)p->size);
-    put_str(&f, ":status", status);
-    put_str(&f, "access-control-allow-headers",
-            o->auth ? "Content-Type, Authorization" : "Content-Type");
-    put_str(&f, "access-control-allow-methods", "OPTIONS, GET, POST");
+    http2_put_str(&f, ":status", status);
+    http2_put_str(&f, "access-control-allow-headers",
+                  o->auth ? "Content-Type, Authorization" : "Content-Type");
+    http2_put_str(&f, "access-control-allow-methods", "OPTIONS, GET, POST");
     if (o->allow_origin && !origin_is_list(o->allow_origin))
-        put_str(&f, "access-control-allow-origin", o->allow_origin);
-    if (o->auth) put_str(&f, "access-control-allow-credentials", "true");
-    put_str(&f, "x-rqlite-version", o->version ? o->version : "");
-    put_str(&f, "x-rqlite-features", GATEWAY_FEATURES);
-    put(&f, "date", hconn_set_date(c->set), CONN_DATE);
-    if (r->content_type) put_str(&f, "content-type", r->content_type);
-    if (sized) put_str(&f, "content-length", length);
+        http2_put_str(&f, "access-control-allow-origin", o->allow_origin);
+    if (o->auth) http2_put_str(&f, "access-control-allow-credentials", "true");
+    http2_put_str(&f, "x-rqlite-version", o->version ? o->version : "");
+    http2_put_str(&f, "x-rqlite-features", GATEWAY_FEATURES);
+    http2_put(&f, "date", http_conn_set_date(c->set), CONN_DATE);
+    if (r->content_type) http2_put_str(&f, "content-type", r->content_type);
+    if (sized) http2_put_str(&f, "content-length", length);
     for (size_t i = 0; i < r->n_headers; i++)
-        put_str(&f, r->headers[i].name,
-                r->headers[i].value); /* submitting lowers the names */
+        http2_put_str(&f, r->headers[i].name,
+                      r->headers[i].value); /* submitting lowers the names */
 
     if (bodiless || e->x.request.method == HTTP_HEAD || (sized && p->size == 0))
-        payload_fini(p);
+        http_payload_fini(p);
     e->payload = *p;
     if (p->kind == PAYLOAD_STREAM) http_stream_ahead(p->stream, AHEAD_MAX / h->n_streams);
     if (nghttp2_submit_response(h->session, e->stream, f.nv, f.n,
                                 p->kind == PAYLOAD_NONE ? NULL : &body) != 0)
-        hconn_break(c);
-    hconn_expect(e);
-    hconn_mark(c);
+        http_conn_break(c);
+    http_conn_expect(e);
+    http_conn_mark(c);
 }
 
 /* --- requests --------------------------------------------------------------------- */
 
-static void reset(struct http2 *h, int32_t stream, uint32_t code)
+static void http2_reset(struct http2 *h, int32_t stream, uint32_t code)
 {
     /* Out of memory is the only failure, and the session's next call finds that itself.
      */
     (void)nghttp2_submit_rst_stream(h->session, NGHTTP2_FLAG_NONE, stream, code);
 }
 
-static void feed(struct http2 *h, struct exchange *e)
+static void http2_feed(struct http2 *h, struct exchange *e)
 {
     if (e->starved) h->starved--;
     e->starved = false;
@@ -177,12 +177,12 @@ static void http2_resume(struct exchange *e)
 {
     struct http2 *h = http2_of(e->conn);
 
-    feed(h, e);
+    http2_feed(h, e);
     if (http_stream_broken(e->payload.stream)) /* also where its window is closed */
-        reset(h, e->stream, NGHTTP2_INTERNAL_ERROR);
+        http2_reset(h, e->stream, NGHTTP2_INTERNAL_ERROR);
     else /* not deferred, when it waits for its window: then that wakes it */
         (void)nghttp2_session_resume_data(h->session, e->stream);
-    hconn_mark(e->conn);
+    http_conn_mark(e->conn);
 }
 
 static void http2_overdue(struct exchange *e)
@@ -190,30 +190,30 @@ static void http2_overdue(struct exchange *e)
     struct hconn *c = e->conn;
 
     if (e->starved)
-        hconn_expect(e);
+        http_conn_expect(e);
     else if (e->x.answered || (!e->body_done && !e->dispatched)) {
-        reset(http2_of(c), e->stream, NGHTTP2_CANCEL);
-        hconn_mark(c);
+        http2_reset(http2_of(c), e->stream, NGHTTP2_CANCEL);
+        http_conn_mark(c);
     } /* else: it is at its handler */
 }
 
-static void run(struct http2 *h, struct exchange *e)
+static void http2_run(struct http2 *h, struct exchange *e)
 {
     h->running++;
-    exchange_dispatch(e);
+    http_exchange_dispatch(e);
 }
 
-static void add(struct hconn *c, struct exchange *e)
+static void http2_add(struct hconn *c, struct exchange *e)
 {
     struct http2 *h = http2_of(c);
 
     list_push_back(&h->streams, &e->link);
     h->n_streams++;
-    hconn_begin_one_more(c);
+    http_conn_begin_one_more(c);
 }
 
-static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame,
-                            void *arg)
+static int http2_on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame,
+                                  void *arg)
 {
     struct hconn *c = arg;
     struct http2 *h = http2_of(c);
@@ -223,25 +223,25 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     h->list_bytes = 0;
     if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
         return 0;
-    e = exchange_new(c);
+    e = http_exchange_new(c);
     if (!e) {
-        reset(h, frame->hd.stream_id, NGHTTP2_REFUSED_STREAM);
+        http2_reset(h, frame->hd.stream_id, NGHTTP2_REFUSED_STREAM);
         return 0;
     }
     e->stream = frame->hd.stream_id;
     e->x.request.major = 2;
-    add(c, e);
+    http2_add(c, e);
     nghttp2_session_set_stream_user_data(session, e->stream, e);
     return 0;
 }
 
-static bool is(const uint8_t *name, size_t len, const char *want)
+static bool http2_is(const uint8_t *name, size_t len, const char *want)
 {
     return len == strlen(want) && memcmp(name, want, len) == 0;
 }
 
-static bool take_field(struct exchange *e, const uint8_t *name, size_t name_len,
-                       const uint8_t *value, size_t len)
+static bool http2_take_field(struct exchange *e, const uint8_t *name, size_t name_len,
+                             const uint8_t *value, size_t len)
 {
     struct http_request *r = &e->x.request;
     struct arena *a = &e->x.arena;
@@ -249,25 +249,25 @@ static bool take_field(struct exchange *e, const uint8_t *name, size_t name_len,
     struct http_header *f;
 
     if (!v) return false;
-    if (is(name, name_len, ":method")) {
-        exchange_method(e, v);
+    if (http2_is(name, name_len, ":method")) {
+        http_exchange_method(e, v);
         return true;
     }
-    if (is(name, name_len, ":path")) {
+    if (http2_is(name, name_len, ":path")) {
         r->target = v; /* taken apart when all is here */
         return true;
     }
-    if (name[0] == ':' && !is(name, name_len, ":authority")) return true;
-    f = exchange_header(e);
+    if (name[0] == ':' && !http2_is(name, name_len, ":authority")) return true;
+    f = http_exchange_header(e);
     if (!f) return false;
     f->value = v;
     f->name = name[0] == ':' ? "host" : arena_strndup(a, (const char *)name, name_len);
     return f->name != NULL;
 }
 
-static int on_header(nghttp2_session *session, const nghttp2_frame *frame,
-                     const uint8_t *name, size_t name_len, const uint8_t *value,
-                     size_t len, uint8_t flags, void *arg)
+static int http2_on_header(nghttp2_session *session, const nghttp2_frame *frame,
+                           const uint8_t *name, size_t name_len, const uint8_t *value,
+                           size_t len, uint8_t flags, void *arg)
 {
     struct exchange *e =
         nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
@@ -286,13 +286,13 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame,
     if (e->headers_size > max) return 0; /* answered with 431 when all is here */
     h->lists_bytes += size;
     e->lists_bytes += size;
-    return take_field(e, name, name_len, value, len)
+    return http2_take_field(e, name, name_len, value, len)
                ? 0
                : NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
 }
 
 /* A decimal number; nghttp2 has checked that it is one. */
-static void note_length(struct exchange *e)
+static void http2_note_length(struct exchange *e)
 {
     const char *s = http_header(&e->x.request, "content-length");
 
@@ -301,7 +301,7 @@ static void note_length(struct exchange *e)
     e->content_length = strtoull(s, NULL, 10);
 }
 
-static void send_continue(struct http2 *h, struct exchange *e)
+static void http2_send_continue(struct http2 *h, struct exchange *e)
 {
     nghttp2_nv nv = {(uint8_t *)":status", (uint8_t *)"100", 7, 3, 0};
 
@@ -310,13 +310,13 @@ static void send_continue(struct http2 *h, struct exchange *e)
 }
 
 /* It is known what becomes of the body.  True: the request may go on. */
-static bool begin_body(struct hconn *c, struct exchange *e)
+static bool http2_begin_body(struct hconn *c, struct exchange *e)
 {
     struct http2 *h = http2_of(c);
     struct why why;
 
-    if (exchange_admitted(e, &why)) {
-        exchange_body_failed(e, &why);
+    if (http_exchange_admitted(e, &why)) {
+        http_exchange_body_failed(e, &why);
         return false;
     }
     if (e->content_length > e->rule.max) {
@@ -324,11 +324,11 @@ static bool begin_body(struct hconn *c, struct exchange *e)
         return false;
     }
     /* Otherwise it is dropped as it comes: some clients miss an early answer. */
-    if (e->expects && exchange_answers_early(e)) {
-        run(h, e);
+    if (e->expects && http_exchange_answers_early(e)) {
+        http2_run(h, e);
         return false;
     }
-    if (e->expects) send_continue(h, e);
+    if (e->expects) http2_send_continue(h, e);
     if (e->rule.kind != HTTP_BODY_NONE && !e->body_done)
         (void)nghttp2_session_set_local_window_size(h->session, NGHTTP2_FLAG_NONE,
                                                     e->stream, STREAM_WINDOW);
@@ -344,13 +344,13 @@ static void http2_admitted(struct exchange *e)
     (void)nghttp2_session_consume(h->session, e->stream, (size_t)e->x.request.body_size);
     if (e->x.answered)
         e->asking = false; /* what came meanwhile did not fit */
-    else if (begin_body(c, e) && e->body_done)
-        run(h, e);
-    hconn_mark(c);
+    else if (http2_begin_body(c, e) && e->body_done)
+        http2_run(h, e);
+    http_conn_mark(c);
 }
 
 /* The header list is complete.  True: the request may go on. */
-static bool begin_request(struct hconn *c, struct exchange *e, bool has_body)
+static bool http2_begin_request(struct hconn *c, struct exchange *e, bool has_body)
 {
     struct http_request *r = &e->x.request;
     const char *expect;
@@ -360,7 +360,7 @@ static bool begin_request(struct hconn *c, struct exchange *e, bool has_body)
         http_respond_text(&e->x, 431, "431 Request Header Fields Too Large");
         return false;
     }
-    if (!exchange_target(e, r->target)) {
+    if (!http_exchange_target(e, r->target)) {
         http_respond_text(&e->x, 400, "400 Bad Request");
         return false;
     }
@@ -369,16 +369,16 @@ static bool begin_request(struct hconn *c, struct exchange *e, bool has_body)
         http_respond_empty(&e->x, 417, NULL);
         return false;
     }
-    note_length(e);
+    http2_note_length(e);
     if (!has_body) return true;
     e->expects = expect != NULL;
     e->asking = !gateway_admit(&e->x, &e->rule);
     if (e->asking) http2_of(c)->running++;
-    return e->asking || begin_body(c, e);
+    return e->asking || http2_begin_body(c, e);
 }
 
-static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream,
-                   const uint8_t *data, size_t len, void *arg)
+static int http2_on_data(nghttp2_session *session, uint8_t flags, int32_t stream,
+                         const uint8_t *data, size_t len, void *arg)
 {
     struct exchange *e = nghttp2_session_get_stream_user_data(session, stream);
     struct hconn *c = arg;
@@ -390,14 +390,14 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream,
     /* While its sender is being asked about, a stream is not given more room. */
     if (!e || !e->asking) (void)nghttp2_session_consume(session, stream, len);
     if (!e || e->x.answered) return 0;
-    moved(http2_of(c), e, len);
-    err = exchange_body(e, data, len, &why);
-    if (err) exchange_body_failed(e, &why);
+    http2_moved(http2_of(c), e, len);
+    err = http_exchange_body(e, data, len, &why);
+    if (err) http_exchange_body_failed(e, &why);
     return 0;
 }
 
 /* One more stream was reset because of the client: how many may there be? */
-static void count_reset(struct hconn *c)
+static void http2_count_reset(struct hconn *c)
 {
     struct http2 *h = http2_of(c);
     uint64_t now = c->set->now_ms;
@@ -407,13 +407,13 @@ static void count_reset(struct hconn *c)
     h->resets_ms = now;
     if (h->resets_left >= 1)
         h->resets_left -= 1;
-    else /* out of memory is the only failure, and found as in reset() */
+    else /* out of memory is the only failure, and found as in http2_reset() */
         (void)nghttp2_session_terminate_session(h->session, NGHTTP2_ENHANCE_YOUR_CALM);
 }
 
 /* A reset that we have sent: was it for a mistake of the client?  Not if the stream was
  * too many, which it may have begun before it knew our settings. */
-static bool is_for_mistake(uint32_t code)
+static bool http2_is_for_mistake(uint32_t code)
 {
     return code != NGHTTP2_NO_ERROR && code != NGHTTP2_INTERNAL_ERROR &&
            code != NGHTTP2_REFUSED_STREAM;
@@ -421,15 +421,15 @@ static bool is_for_mistake(uint32_t code)
 
 /* The client has understood our 101 and speaks HTTP/2.  Not earlier: some lose what comes
  * right behind the 101 if it is large (curl 7.88). */
-static void run_upgraded(struct http2 *h)
+static void http2_run_upgraded(struct http2 *h)
 {
     struct exchange *e = h->upgraded;
 
     h->upgraded = NULL;
-    if (e) run(h, e);
+    if (e) http2_run(h, e);
 }
 
-static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *arg)
+static int http2_on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *arg)
 {
     struct hconn *c = arg;
     struct http2 *h = http2_of(c);
@@ -437,8 +437,8 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     struct exchange *e;
 
     switch (frame->hd.type) {
-    case NGHTTP2_RST_STREAM: count_reset(c); return 0;
-    case NGHTTP2_SETTINGS: run_upgraded(h); return 0;
+    case NGHTTP2_RST_STREAM: http2_count_reset(c); return 0;
+    case NGHTTP2_SETTINGS: http2_run_upgraded(h); return 0;
     case NGHTTP2_HEADERS: h->in_block = false; break;
     case NGHTTP2_DATA: break;
     default: return 0;
@@ -447,54 +447,55 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     if (!e) return 0;
     if (ends) e->body_done = true;
     if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST &&
-        !begin_request(c, e, !ends))
+        !http2_begin_request(c, e, !ends))
         return 0;
-    if (ends && !e->x.answered && !e->dispatched && !e->asking) run(h, e);
+    if (ends && !e->x.answered && !e->dispatched && !e->asking) http2_run(h, e);
     return 0;
 }
 
 /* The answer is out; a body that was refused need not come any more (RFC 9113, 8.1). */
-static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *arg)
+static int http2_on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame,
+                               void *arg)
 {
     struct exchange *e;
 
     if (frame->hd.type == NGHTTP2_RST_STREAM &&
-        is_for_mistake(frame->rst_stream.error_code))
-        count_reset(arg);
+        http2_is_for_mistake(frame->rst_stream.error_code))
+        http2_count_reset(arg);
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
     if (!(frame->hd.flags & NGHTTP2_FLAG_END_STREAM)) return 0;
     e = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
     if (e && e->refused && !e->body_done)
-        reset(http2_of(arg), e->stream, NGHTTP2_NO_ERROR);
+        http2_reset(http2_of(arg), e->stream, NGHTTP2_NO_ERROR);
     return 0;
 }
 
-static void drop(struct hconn *c, struct exchange *e)
+static void http2_drop(struct hconn *c, struct exchange *e)
 {
     struct http2 *h = http2_of(c);
 
     h->n_streams--;
-    hconn_end_one_more(c);
+    http_conn_end_one_more(c);
     if (e->asking || (e->dispatched && !e->x.answered)) h->running--;
     if (e->asking)
         (void)nghttp2_session_consume_connection(h->session,
                                                  (size_t)e->x.request.body_size);
     h->lists_bytes -= e->lists_bytes;
-    feed(h, e);
+    http2_feed(h, e);
     if (h->upgraded == e) h->upgraded = NULL;
     c->fresh = true;
-    exchange_gone(e);
+    http_exchange_gone(e);
 }
 
-static int on_stream_close(nghttp2_session *session, int32_t stream, uint32_t code,
-                           void *arg)
+static int http2_on_stream_close(nghttp2_session *session, int32_t stream, uint32_t code,
+                                 void *arg)
 {
     struct exchange *e = nghttp2_session_get_stream_user_data(session, stream);
 
     (void)code;
     if (!e) return 0;
     nghttp2_session_set_stream_user_data(session, stream, NULL);
-    drop(arg, e);
+    http2_drop(arg, e);
     return 0;
 }
 
@@ -509,7 +510,7 @@ static size_t http2_input(struct hconn *c, const uint8_t *data, size_t len)
     h->block_bytes = h->in_block ? h->block_bytes + len : 0;
     if (h->block_bytes > BLOCK_FACTOR * max + CONN_SCRATCH ||
         nghttp2_session_mem_recv(h->session, data, len) < 0)
-        hconn_break(c);
+        http_conn_break(c);
     return len;
 }
 
@@ -518,18 +519,19 @@ static bool http2_output(struct hconn *c)
     struct http2 *h = http2_of(c);
     nghttp2_session *s = h->session;
 
-    while (!c->broken && nghttp2_session_want_write(s) && hconn_unsent(c) < UNSENT_MAX) {
+    while (!c->broken && nghttp2_session_want_write(s) &&
+           http_conn_unsent(c) < UNSENT_MAX) {
         const uint8_t *data;
         ssize_t n = nghttp2_session_mem_send(s, &data);
 
-        if (n < 0) hconn_break(c);
+        if (n < 0) http_conn_break(c);
         if (n <= 0) break;
-        buf_append(hconn_out(c), data, (size_t)n);
+        buf_append(http_conn_out(c), data, (size_t)n);
     }
     if (!nghttp2_session_want_write(s) &&
         (!nghttp2_session_want_read(s) || (h->draining && h->n_streams == 0)))
-        hconn_finish(c, true);
-    return hconn_unsent(c) > 0;
+        http_conn_finish(c, true);
+    return http_conn_unsent(c) > 0;
 }
 
 /* Answers would have nobody to take them: no client of HTTP/2 shuts down one direction
@@ -558,8 +560,8 @@ static void http2_drain(struct hconn *c)
     if (nghttp2_submit_goaway(h->session, NGHTTP2_FLAG_NONE,
                               nghttp2_session_get_last_proc_stream_id(h->session),
                               NGHTTP2_NO_ERROR, NULL, 0) != 0)
-        hconn_break(c);
-    hconn_mark(c);
+        http_conn_break(c);
+    http_conn_mark(c);
 }
 
 static void http2_fini(struct hconn *c)
@@ -567,7 +569,7 @@ static void http2_fini(struct hconn *c)
     struct http2 *h = http2_of(c);
 
     while (!list_empty(&h->streams))
-        drop(c, LIST_ITEM(h->streams.next, struct exchange, link));
+        http2_drop(c, LIST_ITEM(h->streams.next, struct exchange, link));
     nghttp2_session_del(h->session);
     free(h);
     c->state = NULL;
@@ -584,60 +586,61 @@ static const struct hconn_protocol http2_protocol = {
 
 /* --- what nghttp2 allocates is the connection's ----------------------------------- */
 
-static void *counted(struct hconn *c, void *p)
+static void *http2_counted(struct hconn *c, void *p)
 {
     if (p) c->state_bytes += malloc_usable_size(p);
     return p;
 }
 
-static void forget(struct hconn *c, void *p)
+static void http2_forget(struct hconn *c, void *p)
 {
     if (p) c->state_bytes -= malloc_usable_size(p);
 }
 
-static void *mem_malloc(size_t size, void *c)
+static void *http2_mem_malloc(size_t size, void *c)
 {
-    return counted(c, malloc(size));
+    return http2_counted(c, malloc(size));
 }
 
-static void *mem_calloc(size_t n, size_t size, void *c)
+static void *http2_mem_calloc(size_t n, size_t size, void *c)
 {
-    return counted(c, calloc(n, size));
+    return http2_counted(c, calloc(n, size));
 }
 
-static void mem_free(void *p, void *c)
+static void http2_mem_free(void *p, void *c)
 {
-    forget(c, p);
+    http2_forget(c, p);
     free(p);
 }
 
-static void *mem_realloc(void *p, size_t size, void *c)
+static void *http2_mem_realloc(void *p, size_t size, void *c)
 {
     size_t before = p ? malloc_usable_size(p) : 0;
     void *q = realloc(p, size);
 
     if (!q) return NULL; /* p is still there */
     ((struct hconn *)c)->state_bytes -= before;
-    return counted(c, q);
+    return http2_counted(c, q);
 }
 
-static int session_new(nghttp2_session **out, struct hconn *c)
+static int http2_session_new(nghttp2_session **out, struct hconn *c)
 {
-    nghttp2_mem mem = {c, mem_malloc, mem_free, mem_calloc, mem_realloc};
+    nghttp2_mem mem = {c, http2_mem_malloc, http2_mem_free, http2_mem_calloc,
+                       http2_mem_realloc};
     nghttp2_session_callbacks *cb;
     nghttp2_option *option;
     int e = nghttp2_session_callbacks_new(&cb);
 
     if (e) return e;
-    nghttp2_session_callbacks_set_on_begin_headers_callback(cb, on_begin_headers);
-    nghttp2_session_callbacks_set_on_header_callback(cb, on_header);
-    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(cb, on_data);
-    nghttp2_session_callbacks_set_on_frame_recv_callback(cb, on_frame);
-    nghttp2_session_callbacks_set_on_frame_send_callback(cb, on_frame_sent);
-    nghttp2_session_callbacks_set_on_stream_close_callback(cb, on_stream_close);
+    nghttp2_session_callbacks_set_on_begin_headers_callback(cb, http2_on_begin_headers);
+    nghttp2_session_callbacks_set_on_header_callback(cb, http2_on_header);
+    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(cb, http2_on_data);
+    nghttp2_session_callbacks_set_on_frame_recv_callback(cb, http2_on_frame);
+    nghttp2_session_callbacks_set_on_frame_send_callback(cb, http2_on_frame_sent);
+    nghttp2_session_callbacks_set_on_stream_close_callback(cb, http2_on_stream_close);
     e = nghttp2_option_new(&option);
     if (!e) {
-        nghttp2_option_set_no_auto_window_update(option, 1); /* see on_data() */
+        nghttp2_option_set_no_auto_window_update(option, 1); /* see http2_on_data() */
         nghttp2_option_set_no_closed_streams(option, 1);
         e = nghttp2_session_server_new3(out, cb, c, option, &mem);
         nghttp2_option_del(option);
@@ -661,7 +664,7 @@ static struct http2 *http2_new(struct hconn *c)
     list_init(&h->streams);
     h->resets_left = RESETS_BURST;
     h->resets_ms = c->set->now_ms;
-    if (session_new(&h->session, c) != 0) {
+    if (http2_session_new(&h->session, c) != 0) {
         free(h);
         return NULL;
     }
@@ -676,7 +679,7 @@ static struct http2 *http2_new(struct hconn *c)
     return h;
 }
 
-static void begin(struct hconn *c, struct http2 *h)
+static void http2_begin(struct hconn *c, struct http2 *h)
 {
     c->state = h;
     c->protocol = &http2_protocol;
@@ -691,14 +694,14 @@ enum err http2_open(struct hconn *c)
     struct http2 *h = http2_new(c);
 
     if (!h) return ERR_NOMEM;
-    begin(c, h);
+    http2_begin(c, h);
     return ERR_OK;
 }
 
 /* --- by an upgrade ------------------------------------------------------------------ */
 
 /* base64url without padding (RFC 4648, 5); -1: it is none, or longer than max. */
-static ssize_t decode_settings(uint8_t *out, size_t max, const char *text)
+static ssize_t http2_decode_settings(uint8_t *out, size_t max, const char *text)
 {
     static const char digits[] =
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -720,7 +723,7 @@ static ssize_t decode_settings(uint8_t *out, size_t max, const char *text)
 bool http2_upgrade(struct hconn *c, struct exchange *e, const char *settings)
 {
     uint8_t payload[SETTINGS_MAX];
-    ssize_t len = decode_settings(payload, sizeof payload, settings);
+    ssize_t len = http2_decode_settings(payload, sizeof payload, settings);
     bool head = e->x.request.method == HTTP_HEAD;
     struct http2 *h = len < 0 ? NULL : http2_new(c);
     void *before = c->state;
@@ -733,15 +736,15 @@ bool http2_upgrade(struct hconn *c, struct exchange *e, const char *settings)
         free(h);
         return false;
     }
-    begin(c, h);
+    http2_begin(c, h);
     list_remove(&e->link);
-    add(c, e);
+    http2_add(c, e);
     h->lists_bytes += e->lists_bytes;
     e->stream = 1;
     e->body_done = true;
     e->x.request.major = 2;
     e->x.request.minor = 0;
     h->upgraded = e;
-    hconn_mark(c);
+    http_conn_mark(c);
     return true;
 }

@@ -42,7 +42,7 @@ void observe_free(struct observe *o)
 /* --- IDs ---------------------------------------------------------------------------- */
 
 /* One that a client sent; NULL if it sent none that may stand in a log. */
-static const char *sent_id(const struct http_request *r)
+static const char *observe_sent_id(const struct http_request *r)
 {
     for (size_t i = 0; i < r->n_headers; i++) {
         const char *name = r->headers[i].name, *id = r->headers[i].value;
@@ -56,7 +56,7 @@ static const char *sent_id(const struct http_request *r)
 }
 
 /* Numbers that look random, and are different until 2^64 were given (splitmix64). */
-static const char *new_id(struct http_exchange *x, struct observe *o)
+static const char *observe_new_id(struct http_exchange *x, struct observe *o)
 {
     char *out = arena_alloc(&x->arena, 17);
     uint64_t z = o->id_state += UINT64_C(0x9e3779b97f4a7c15);
@@ -74,9 +74,9 @@ void observe_begin(struct http_exchange *x, unsigned endpoint)
 
     CHECK(endpoint < OBSERVE_ENDPOINTS);
     x->endpoint = (uint8_t)endpoint;
-    x->request_id = sent_id(&x->request);
+    x->request_id = observe_sent_id(&x->request);
     if (!x->request_id && o && (o->log || x->thread->gateway->options.slow_query_ns > 0))
-        x->request_id = new_id(x, o);
+        x->request_id = observe_new_id(x, o);
 }
 
 /* --- clients ------------------------------------------------------------------------ */
@@ -117,8 +117,8 @@ void observe_end(struct exchange *e)
     if (class >= OBSERVE_CLASSES) class = 0;
     ns = clock_mono_ns(clock_real()) - x->request.received_ns;
     sent = e->payload.done > e->body_size ? e->payload.done : e->body_size;
-    counter_add(&o->requests[x->endpoint][method][class], 1);
-    counter_add(&o->sent_bytes[x->endpoint], sent);
+    histogram_counter_add(&o->requests[x->endpoint][method][class], 1);
+    histogram_counter_add(&o->sent_bytes[x->endpoint], sent);
     histogram_add(&o->seconds[x->endpoint], ns);
     if (o->log) access_log_line(o->log, e, sent, ns);
 }

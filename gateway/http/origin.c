@@ -14,17 +14,17 @@ struct place { /* "https://example.com:8443", or without the scheme, as in Host 
     struct span scheme, host, port;
 };
 
-static bool same(struct span a, struct span b)
+static bool origin_same(struct span a, struct span b)
 {
     return a.n == b.n && strncasecmp(a.s, b.s, a.n) == 0;
 }
 
-static bool is(struct span a, const char *text)
+static bool origin_is(struct span a, const char *text)
 {
-    return same(a, (struct span){text, strlen(text)});
+    return origin_same(a, (struct span){text, strlen(text)});
 }
 
-static struct place place_of(struct span s)
+static struct place origin_place_of(struct span s)
 {
     struct place p = {.scheme = {s.s, 0}};
     const char *end = s.s + s.n, *colon;
@@ -42,25 +42,27 @@ static struct place place_of(struct span s)
     return p;
 }
 
-static struct span port_of(const struct place *p, struct span scheme)
+static struct span origin_port_of(const struct place *p, struct span scheme)
 {
     if (p->port.n > 0) return p->port;
-    return is(scheme, "https") ? (struct span){"443", 3} : (struct span){"80", 2};
+    return origin_is(scheme, "https") ? (struct span){"443", 3} : (struct span){"80", 2};
 }
 
 /* Where one of them has no scheme, that of the other is meant. */
-static bool same_place(const struct place *a, const struct place *b)
+static bool origin_same_place(const struct place *a, const struct place *b)
 {
     struct span scheme = a->scheme.n > 0 ? a->scheme : b->scheme;
 
-    if (a->scheme.n > 0 && b->scheme.n > 0 && !same(a->scheme, b->scheme)) return false;
-    return same(a->host, b->host) && same(port_of(a, scheme), port_of(b, scheme));
+    if (a->scheme.n > 0 && b->scheme.n > 0 && !origin_same(a->scheme, b->scheme))
+        return false;
+    return origin_same(a->host, b->host) &&
+           origin_same(origin_port_of(a, scheme), origin_port_of(b, scheme));
 }
 
 /* --- the list ---------------------------------------------------------------------- */
 
 /* The next item of a list, without blanks around it.  False at its end. */
-static bool next_item(const char **list, struct span *item)
+static bool origin_next_item(const char **list, struct span *item)
 {
     const char *s = *list;
 
@@ -72,28 +74,29 @@ static bool next_item(const char **list, struct span *item)
     return true;
 }
 
-static bool allows_page(const char *allowed, struct span origin)
+static bool origin_allows_page(const char *allowed, struct span origin)
 {
     struct span item;
-    struct place page = place_of(origin);
+    struct place page = origin_place_of(origin);
 
-    while (next_item(&allowed, &item)) {
-        struct place p = place_of(item);
+    while (origin_next_item(&allowed, &item)) {
+        struct place p = origin_place_of(item);
 
-        if (is(item, "*") || same(item, origin)) return true; /* "null" has no host */
-        if (page.scheme.n > 0 && same_place(&p, &page)) return true;
+        if (origin_is(item, "*") || origin_same(item, origin))
+            return true; /* "null" has no host */
+        if (page.scheme.n > 0 && origin_same_place(&p, &page)) return true;
     }
     return false;
 }
 
-static bool allows_host(const char *allowed, struct span host)
+static bool origin_allows_host(const char *allowed, struct span host)
 {
     struct span item;
 
-    while (next_item(&allowed, &item)) {
-        struct place p = place_of(item);
+    while (origin_next_item(&allowed, &item)) {
+        struct place p = origin_place_of(item);
 
-        if (is(item, "*") || same(p.host, host)) return true;
+        if (origin_is(item, "*") || origin_same(p.host, host)) return true;
     }
     return false;
 }
@@ -102,15 +105,16 @@ bool origin_is_list(const char *allowed)
 {
     struct span item;
 
-    return next_item(&allowed, &item) && next_item(&allowed, &item);
+    return origin_next_item(&allowed, &item) && origin_next_item(&allowed, &item);
 }
 
 const char *origin_allowed(const struct http_request *r, const char *allowed)
 {
     const char *origin = http_header(r, "Origin");
 
-    return origin && allows_page(allowed, (struct span){origin, strlen(origin)}) ? origin
-                                                                                 : NULL;
+    return origin && origin_allows_page(allowed, (struct span){origin, strlen(origin)})
+               ? origin
+               : NULL;
 }
 
 /* --- one request ------------------------------------------------------------------- */
@@ -122,7 +126,7 @@ const char *origin_allowed(const struct http_request *r, const char *allowed)
  * Connection.  Programs say no languages, but for fetch() of Node.js, which is known by
  * Sec-Fetch-Mode.  PowerShell calls itself Mozilla.
  */
-static bool reads_by_browser(const struct http_request *r)
+static bool origin_reads_by_browser(const struct http_request *r)
 {
     const char *agent = http_header(r, "User-Agent");
 
@@ -151,30 +155,32 @@ bool origin_matters(const struct http_request *r)
 {
     return http_header(r, "Origin") || http_header(r, "Referer") ||
            http_header(r, "Sec-Fetch-Site") ||
-           (!http_may_change(r) && reads_by_browser(r));
+           (!http_may_change(r) && origin_reads_by_browser(r));
 }
 
 /* Below names that nobody can register (RFC 6761, 6762, 8375; ICANN for internal). */
-static bool is_private(struct span host)
+static bool origin_is_private(struct span host)
 {
     static const char *const ends[] = {".local", ".localhost", ".internal", ".home.arpa"};
 
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
         size_t n = strlen(ends[i]);
 
-        if (host.n > n && is((struct span){host.s + host.n - n, n}, ends[i])) return true;
+        if (host.n > n && origin_is((struct span){host.s + host.n - n, n}, ends[i]))
+            return true;
     }
     return false;
 }
 
 /* Not a name that a stranger can have made for this node? */
-static bool is_ours(struct span host, const struct origin_rules *rules)
+static bool origin_is_ours(struct span host, const struct origin_rules *rules)
 {
     char text[INET_ADDRSTRLEN];
     struct in_addr four;
 
     if (host.n == 0) return false;
-    if (host.s[0] == '[' || !memchr(host.s, '.', host.n) || is_private(host)) return true;
+    if (host.s[0] == '[' || !memchr(host.s, '.', host.n) || origin_is_private(host))
+        return true;
     if (host.n < sizeof text) {
         memcpy(text, host.s, host.n);
         text[host.n] = '\0';
@@ -183,21 +189,22 @@ static bool is_ours(struct span host, const struct origin_rules *rules)
     if (rules->advertised) {
         struct span all = {rules->advertised, strlen(rules->advertised)};
 
-        if (same(place_of(all).host, host)) return true;
+        if (origin_same(origin_place_of(all).host, host)) return true;
     }
-    return allows_host(rules->allowed, host);
+    return origin_allows_host(rules->allowed, host);
 }
 
 /* Is the page one of the host that it asks? */
-static bool is_same_origin(const char *site, struct span origin, const struct place *host)
+static bool origin_is_same_origin(const char *site, struct span origin,
+                                  const struct place *host)
 {
-    struct place page = place_of(origin);
+    struct place page = origin_place_of(origin);
 
     if (site) return strcmp(site, "same-origin") == 0 || strcmp(site, "none") == 0;
-    return page.scheme.n > 0 && same_place(&page, host);
+    return page.scheme.n > 0 && origin_same_place(&page, host);
 }
 
-static int brief(struct span s)
+static int origin_brief(struct span s)
 {
     return s.n < 200 ? (int)s.n : 200;
 }
@@ -207,24 +214,24 @@ enum err origin_check(const struct http_request *r, const struct origin_rules *r
 {
     const char *site = http_header(r, "Sec-Fetch-Site"), *host = http_host(r);
     struct span origin = origin_of(r), name = {host, strlen(host)};
-    struct place to = place_of(name);
+    struct place to = origin_place_of(name);
 
     bool matters = http_may_change(r) || (rules->tells && (site || origin.n > 0));
 
-    if (matters && !is_same_origin(site, origin, &to) &&
-        !allows_page(rules->allowed, origin)) {
+    if (matters && !origin_is_same_origin(site, origin, &to) &&
+        !origin_allows_page(rules->allowed, origin)) {
         if (origin.n == 0) origin = (struct span){"ORIGIN", 6};
         return why_set(why, ERR_UNAUTHORIZED,
                        "refused, since a page of another origin asks for it: start the "
                        "node with -http-allow-origin %.*s if that page may",
-                       brief(origin), origin.s);
+                       origin_brief(origin), origin.s);
     }
-    if (open && !is_ours(to.host, rules)) {
+    if (open && !origin_is_ours(to.host, rules)) {
         if (origin.n == 0) origin = name;
         return why_set(why, ERR_UNAUTHORIZED,
                        "refused, since %.200s is not known to be a name of this node: "
                        "start it with -http-allow-origin %.*s if it is",
-                       *host ? host : "no name", brief(origin), origin.s);
+                       *host ? host : "no name", origin_brief(origin), origin.s);
     }
     return ERR_OK;
 }

@@ -85,20 +85,20 @@ struct listener {
 
 /* --- mail, holds, timers ---------------------------------------------------------- */
 
-static bool order_is_done(const struct gateway_thread *t, enum order order)
+static bool server_order_is_done(const struct gateway_thread *t, enum order order)
 {
     if (order == ORDER_CLOSE) return true;
     if (order == ORDER_END) return t->holds == 0;
     return t->holds == 0 && t->conns->count == 0;
 }
 
-static void answer_orders(struct gateway_thread *t)
+static void server_answer_orders(struct gateway_thread *t)
 {
     struct worker *w = t->worker;
 
     if (!w) return; /* a thread of a test, without a loop of its own */
     for (enum order o = 0; o < ORDERS; o++) {
-        if (!w->owes[o] || !order_is_done(t, o)) continue;
+        if (!w->owes[o] || !server_order_is_done(t, o)) continue;
         w->owes[o] = false;
         if (o == ORDER_END) event_base_loopbreak(t->base);
         CHECK(mailbox_post_always(t->gateway->answers, &w->answers[o].mail) == ERR_OK);
@@ -118,21 +118,21 @@ void gateway_hold(struct gateway_thread *t)
 void gateway_release(struct gateway_thread *t)
 {
     CHECK(t->holds > 0);
-    if (--t->holds == 0) answer_orders(t);
+    if (--t->holds == 0) server_answer_orders(t);
 }
 
-static void on_mail(evutil_socket_t fd, short what, void *arg)
+static void server_on_mail(evutil_socket_t fd, short what, void *arg)
 {
     struct gateway_thread *t = arg;
     struct mail *m, *next;
 
     (void)fd, (void)what;
-    hconn_set_enter(t->conns);
+    http_conn_set_enter(t->conns);
     for (m = mailbox_take(t->mailbox); m; m = next) {
         next = m->next;
         m->deliver(m, t);
     }
-    hconn_set_leave(t->conns);
+    http_conn_set_leave(t->conns);
 }
 
 struct gateway_timer {
@@ -142,15 +142,15 @@ struct gateway_timer {
     void *arg;
 };
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void server_on_timer(evutil_socket_t fd, short what, void *arg)
 {
     struct gateway_timer *timer = arg;
     struct hconn_set *conns = timer->thread->conns;
 
     (void)fd, (void)what;
-    hconn_set_enter(conns);
+    http_conn_set_enter(conns);
     timer->on_time(timer->arg); /* may free it */
-    hconn_set_leave(conns);
+    http_conn_set_leave(conns);
 }
 
 enum err gateway_timer_new(struct gateway_timer **out, struct gateway_thread *t,
@@ -163,7 +163,7 @@ enum err gateway_timer_new(struct gateway_timer **out, struct gateway_thread *t,
     timer->thread = t;
     timer->on_time = on_time;
     timer->arg = arg;
-    timer->event = event_new(t->base, -1, 0, on_timer, timer);
+    timer->event = event_new(t->base, -1, 0, server_on_timer, timer);
     if (timer->event) return ERR_OK;
     free(timer);
     *out = NULL;
@@ -207,7 +207,7 @@ void gateway_connection_closed(struct gateway_thread *t)
     atomic_fetch_sub(&g->connections, 1);
     if (l && atomic_load(&l->full) && atomic_exchange(&l->full, false))
         gateway_post(l->thread, &l->resume);
-    answer_orders(t);
+    server_answer_orders(t);
 }
 
 struct arrival {
@@ -215,23 +215,23 @@ struct arrival {
     int fd;
 };
 
-static void serve(struct gateway_thread *t, int fd)
+static void server_serve(struct gateway_thread *t, int fd)
 {
-    if (hconn_open(t, fd))
+    if (http_conn_open(t, fd))
         logger_warn(t->gateway->logger, "http", "out of memory for a connection");
 }
 
-static void arrive(struct mail *m, void *taker)
+static void server_arrive(struct mail *m, void *taker)
 {
     struct arrival *a = LIST_ITEM(m, struct arrival, mail);
 
-    serve(taker, a->fd);
+    server_serve(taker, a->fd);
     gateway_connection_closed(
         taker); /* it was counted when it set out, and once more on arrival */
     free(a);
 }
 
-static struct gateway_thread *least_busy(struct gateway *g, unsigned first)
+static struct gateway_thread *server_least_busy(struct gateway *g, unsigned first)
 {
     struct gateway_thread *best = &g->threads[first % g->n_threads];
 
@@ -243,13 +243,13 @@ static struct gateway_thread *least_busy(struct gateway *g, unsigned first)
     return best;
 }
 
-static void hand_over(struct listener *l, int fd)
+static void server_hand_over(struct listener *l, int fd)
 {
-    struct gateway_thread *t = least_busy(l->thread->gateway, l->next++);
+    struct gateway_thread *t = server_least_busy(l->thread->gateway, l->next++);
     struct arrival *a;
 
     if (t == l->thread) {
-        serve(t, fd);
+        server_serve(t, fd);
         return;
     }
     a = malloc(sizeof *a);
@@ -258,21 +258,21 @@ static void hand_over(struct listener *l, int fd)
         return;
     }
     a->fd = fd;
-    a->mail.deliver = arrive;
+    a->mail.deliver = server_arrive;
     gateway_connection_opened(t);
     gateway_post(t, &a->mail);
 }
 
-static void shed(struct mail *m, void *taker)
+static void server_shed(struct mail *m, void *taker)
 {
     struct worker *w = LIST_ITEM(m, struct worker, shed);
     struct gateway_thread *t = taker;
 
-    hconn_set_shed(t->conns, atomic_exchange(&w->to_shed, 0));
+    http_conn_set_shed(t->conns, atomic_exchange(&w->to_shed, 0));
 }
 
 /* The thread with the most guests that may stay so far; NULL: there is no guest. */
-static struct gateway_thread *most_guests(struct gateway *g)
+static struct gateway_thread *server_most_guests(struct gateway *g)
 {
     struct gateway_thread *best = NULL;
     size_t most = 0;
@@ -293,9 +293,9 @@ static struct gateway_thread *most_guests(struct gateway *g)
  * has been here longest makes room.  Else a few machines that connect and say nothing, or
  * say it slowly, would keep out who has a password.
  */
-static void make_room(struct gateway *g)
+static void server_make_room(struct gateway *g)
 {
-    struct gateway_thread *t = most_guests(g);
+    struct gateway_thread *t = server_most_guests(g);
 
     if (t && atomic_fetch_add(&t->worker->to_shed, 1) == 0)
         gateway_post(t, &t->worker->shed);
@@ -303,12 +303,13 @@ static void make_room(struct gateway *g)
 
 /* At the limit, and no guests who could make room?  Then accepting is paused until a
  * connection ends. */
-static bool is_full(struct listener *l)
+static bool server_is_full(struct listener *l)
 {
     struct gateway *g = l->thread->gateway;
     uint64_t max = g->options.limits.connections, now = atomic_load(&g->connections);
 
-    if (now < max || (now < max + CONNECTIONS_OVER && most_guests(g))) return false;
+    if (now < max || (now < max + CONNECTIONS_OVER && server_most_guests(g)))
+        return false;
     atomic_store(&l->full, true);
     /* One that ended just before may not have seen the mark. */
     if (atomic_load(&g->connections) < max && atomic_exchange(&l->full, false))
@@ -317,7 +318,7 @@ static bool is_full(struct listener *l)
     return true;
 }
 
-static void out_of_files(struct listener *l)
+static void server_out_of_files(struct listener *l)
 {
     struct timeval tv = {0, RETRY_MS * 1000};
 
@@ -325,19 +326,19 @@ static void out_of_files(struct listener *l)
         logger_warn(l->thread->gateway->logger, "http", "accept: %s; waiting",
                     strerror(errno));
     l->refused = true;
-    make_room(l->thread->gateway);
+    server_make_room(l->thread->gateway);
     event_del(l->event);
     event_add(l->retry, &tv);
 }
 
-static void on_accept(evutil_socket_t fd, short what, void *arg)
+static void server_on_accept(evutil_socket_t fd, short what, void *arg)
 {
     struct listener *l = arg;
     struct gateway *g = l->thread->gateway;
 
     (void)what;
-    hconn_set_enter(l->thread->conns);
-    for (int i = 0; i < ACCEPTS && !is_full(l); i++) {
+    http_conn_set_enter(l->thread->conns);
+    for (int i = 0; i < ACCEPTS && !server_is_full(l); i++) {
         int client = process_has_files()
                          ? accept4(fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)
                          : -1;
@@ -345,20 +346,20 @@ static void on_accept(evutil_socket_t fd, short what, void *arg)
         if (client >= 0) {
             l->refused = false;
             if (atomic_load(&g->connections) >= g->options.limits.connections)
-                make_room(g);
-            hand_over(l, client);
+                server_make_room(g);
+            server_hand_over(l, client);
         } else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS ||
                    errno == ENOMEM) {
-            out_of_files(l);
+            server_out_of_files(l);
             break;
         } else if (errno == EAGAIN) {
             break;
         } /* else: it was gone before we took it */
     }
-    hconn_set_leave(l->thread->conns);
+    http_conn_set_leave(l->thread->conns);
 }
 
-static void on_retry(evutil_socket_t fd, short what, void *arg)
+static void server_on_retry(evutil_socket_t fd, short what, void *arg)
 {
     struct listener *l = arg;
 
@@ -366,7 +367,7 @@ static void on_retry(evutil_socket_t fd, short what, void *arg)
     event_add(l->event, NULL);
 }
 
-static void on_resume(struct mail *m, void *taker)
+static void server_on_resume(struct mail *m, void *taker)
 {
     struct listener *l = LIST_ITEM(m, struct listener, resume);
 
@@ -375,7 +376,8 @@ static void on_resume(struct mail *m, void *taker)
 }
 
 /* "host:port" -> its parts; an empty host = NULL. */
-static bool split_addr(const char *addr, char *host, size_t size, const char **port)
+static bool server_split_addr(const char *addr, char *host, size_t size,
+                              const char **port)
 {
     const char *colon = strrchr(addr, ':');
     size_t len;
@@ -394,7 +396,7 @@ static bool split_addr(const char *addr, char *host, size_t size, const char **p
 }
 
 /* The words of the operating system as the reference writes them. */
-static enum err bind_failed(struct why *why, const char *addr, const char *call)
+static enum err server_bind_failed(struct why *why, const char *addr, const char *call)
 {
     int saved = errno;
     char text[128];
@@ -404,7 +406,8 @@ static enum err bind_failed(struct why *why, const char *addr, const char *call)
     return why_set(why, ERR_IO, "listen tcp %s: %s: %s", addr, call, text);
 }
 
-static enum err bind_one(int *out, const struct addrinfo *ai, bool any, struct why *why)
+static enum err server_bind_one(int *out, const struct addrinfo *ai, bool any,
+                                struct why *why)
 {
     char host[256] = "", port[32] = "", text[300];
     int fd, on = 1, off = 0;
@@ -417,7 +420,7 @@ static enum err bind_one(int *out, const struct addrinfo *ai, bool any, struct w
     else
         snprintf(text, sizeof text, strchr(host, ':') ? "[%s]:%s" : "%s:%s", host, port);
     fd = socket(ai->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0) return bind_failed(why, text, call);
+    if (fd < 0) return server_bind_failed(why, text, call);
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on,
                sizeof on); /* accepted ones inherit it */
@@ -431,19 +434,19 @@ static enum err bind_one(int *out, const struct addrinfo *ai, bool any, struct w
             return ERR_OK;
         }
     }
-    bind_failed(why, text, call);
+    server_bind_failed(why, text, call);
     close(fd);
     return ERR_IO;
 }
 
 /* An address of that family in the list, or NULL. */
-static const struct addrinfo *of_family(const struct addrinfo *ai, int family)
+static const struct addrinfo *server_of_family(const struct addrinfo *ai, int family)
 {
     while (ai && ai->ai_family != family) ai = ai->ai_next;
     return ai;
 }
 
-static enum err bind_addr(int *out, const char *addr, struct why *why)
+static enum err server_bind_addr(int *out, const char *addr, struct why *why)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE}, *list;
     const struct addrinfo *four, *six;
@@ -453,25 +456,25 @@ static enum err bind_addr(int *out, const char *addr, struct why *why)
     enum err e = ERR_IO;
     int gai;
 
-    if (!split_addr(addr, host, sizeof host, &port))
+    if (!server_split_addr(addr, host, sizeof host, &port))
         return why_set(why, ERR_INVALID,
                        "listen tcp: address %s: missing port in address", addr);
     any = host[0] == '\0';
     gai = getaddrinfo(any ? NULL : host, port, &hints, &list);
     if (gai)
         return why_set(why, ERR_IO, "listen tcp: lookup %s: %s", host, gai_strerror(gai));
-    four = of_family(list, AF_INET);
-    six = of_family(list, AF_INET6);
+    four = server_of_family(list, AF_INET);
+    six = server_of_family(list, AF_INET6);
     /* All interfaces: both families on one socket, where there is IPv6.  A name: IPv4
      * first. */
-    if (any && six) e = bind_one(out, six, any, why);
-    if (e && four) e = bind_one(out, four, any, why);
-    if (e && !any && !four && six) e = bind_one(out, six, any, why);
+    if (any && six) e = server_bind_one(out, six, any, why);
+    if (e && four) e = server_bind_one(out, four, any, why);
+    if (e && !any && !four && six) e = server_bind_one(out, six, any, why);
     freeaddrinfo(list);
     return e;
 }
 
-static unsigned port_of(int fd)
+static unsigned server_port_of(int fd)
 {
     struct sockaddr_storage a;
     socklen_t len = sizeof a;
@@ -481,7 +484,7 @@ static unsigned port_of(int fd)
     return ntohs(((struct sockaddr_in *)&a)->sin_port);
 }
 
-static void listener_close(struct listener *l)
+static void server_listener_close(struct listener *l)
 {
     if (!l || l->fd < 0) return;
     if (l->event) event_free(l->event);
@@ -491,8 +494,8 @@ static void listener_close(struct listener *l)
     l->fd = -1;
 }
 
-static enum err listener_open(struct listener **out, struct gateway_thread *t,
-                              const char *addr, struct why *why)
+static enum err server_listener_open(struct listener **out, struct gateway_thread *t,
+                                     const char *addr, struct why *why)
 {
     struct listener *l = calloc(1, sizeof *l);
     enum err e;
@@ -500,17 +503,17 @@ static enum err listener_open(struct listener **out, struct gateway_thread *t,
     if (!l) return why_set(why, ERR_NOMEM, "out of memory for a listener");
     l->thread = t;
     l->fd = -1;
-    l->resume.deliver = on_resume;
-    e = bind_addr(&l->fd, addr, why);
+    l->resume.deliver = server_on_resume;
+    e = server_bind_addr(&l->fd, addr, why);
     if (!e) {
-        l->port = port_of(l->fd);
-        l->event = event_new(t->base, l->fd, EV_READ | EV_PERSIST, on_accept, l);
-        l->retry = event_new(t->base, -1, 0, on_retry, l);
+        l->port = server_port_of(l->fd);
+        l->event = event_new(t->base, l->fd, EV_READ | EV_PERSIST, server_on_accept, l);
+        l->retry = event_new(t->base, -1, 0, server_on_retry, l);
         if (!l->event || !l->retry || event_add(l->event, NULL) != 0)
             e = why_set(why, ERR_NOMEM, "out of memory for a listener");
     }
     if (e) {
-        listener_close(l);
+        server_listener_close(l);
         free(l);
         return e;
     }
@@ -520,26 +523,26 @@ static enum err listener_open(struct listener **out, struct gateway_thread *t,
 
 /* --- threads ---------------------------------------------------------------------- */
 
-static void obey(struct mail *m, void *taker)
+static void server_obey(struct mail *m, void *taker)
 {
     struct notice *n = LIST_ITEM(m, struct notice, mail);
     struct gateway_thread *t = taker;
 
     if (n->order == ORDER_DRAIN) {
         if (t->index == 0) {
-            listener_close(t->gateway->listener);
+            server_listener_close(t->gateway->listener);
             gateway_api_stop(t->gateway);
         }
-        hconn_set_drain(t->conns);
+        http_conn_set_drain(t->conns);
         auth_hurry(t);
     }
-    if (n->order == ORDER_CLOSE) hconn_set_close_all(t->conns);
+    if (n->order == ORDER_CLOSE) http_conn_set_close_all(t->conns);
     t->worker->owes[n->order] = true;
-    answer_orders(t);
+    server_answer_orders(t);
 }
 
-static enum err thread_init(struct gateway_thread *t, struct gateway *g, unsigned index,
-                            struct why *why)
+static enum err server_thread_init(struct gateway_thread *t, struct gateway *g,
+                                   unsigned index, struct why *why)
 {
     struct event_config *config = event_config_new();
     struct worker *w = calloc(1, sizeof *w);
@@ -556,25 +559,25 @@ static enum err thread_init(struct gateway_thread *t, struct gateway *g, unsigne
     }
     if (config) event_config_free(config);
     if (!t->base) return why_set(why, ERR_NOMEM, "out of memory for a gateway thread");
-    w->shed.deliver = shed;
+    w->shed.deliver = server_shed;
     for (enum order o = 0; o < ORDERS; o++) {
-        w->orders[o] = (struct notice){.mail.deliver = obey, .order = o};
+        w->orders[o] = (struct notice){.mail.deliver = server_obey, .order = o};
         w->answers[o] = (struct notice){.order = o};
     }
     e = mailbox_new(&t->mailbox, 0, true, why);
-    if (!e) e = hconn_set_new(&t->conns, t, why);
+    if (!e) e = http_conn_set_new(&t->conns, t, why);
     if (!e) e = observe_new(&t->observe, t, why);
     if (e) return e;
-    w->mail_event =
-        event_new(t->base, mailbox_fd(t->mailbox), EV_READ | EV_PERSIST, on_mail, t);
+    w->mail_event = event_new(t->base, mailbox_fd(t->mailbox), EV_READ | EV_PERSIST,
+                              server_on_mail, t);
     if (!w->mail_event || event_add(w->mail_event, NULL) != 0)
         return why_set(why, ERR_NOMEM, "out of memory for a gateway thread");
     return ERR_OK;
 }
 
-static void thread_fini(struct gateway_thread *t)
+static void server_thread_fini(struct gateway_thread *t)
 {
-    hconn_set_free(t->conns);
+    http_conn_set_free(t->conns);
     observe_free(t->observe);
     if (t->worker && t->worker->mail_event) event_free(t->worker->mail_event);
     mailbox_free(t->mailbox);
@@ -582,7 +585,7 @@ static void thread_fini(struct gateway_thread *t)
     free(t->worker);
 }
 
-static void *thread_main(void *arg)
+static void *server_thread_main(void *arg)
 {
     struct gateway_thread *t = arg;
 
@@ -590,7 +593,7 @@ static void *thread_main(void *arg)
     return NULL;
 }
 
-static enum err thread_run(struct gateway_thread *t, struct why *why)
+static enum err server_thread_run(struct gateway_thread *t, struct why *why)
 {
     struct worker *w = t->worker;
     sigset_t all, before;
@@ -599,7 +602,7 @@ static enum err thread_run(struct gateway_thread *t, struct why *why)
     /* Signals are for the main thread. */
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    e = pthread_create(&w->id, NULL, thread_main, t);
+    e = pthread_create(&w->id, NULL, server_thread_main, t);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (e) {
         errno = e;
@@ -610,7 +613,7 @@ static enum err thread_run(struct gateway_thread *t, struct why *why)
 }
 
 /* Order it from every thread and wait for the answers.  False: not all came in time. */
-static bool order(struct gateway *g, enum order what, unsigned wait_ms)
+static bool server_order(struct gateway *g, enum order what, unsigned wait_ms)
 {
     const struct clock *clock = clock_real();
     uint64_t end_ms = clock_mono_ns(clock) / 1000000 + wait_ms;
@@ -636,7 +639,7 @@ static bool order(struct gateway *g, enum order what, unsigned wait_ms)
 /* --- the gateway ------------------------------------------------------------------ */
 
 /* As many as the process may have files, less what the database needs. */
-static uint64_t connections_by_files(void)
+static uint64_t server_connections_by_files(void)
 {
     struct rlimit r;
     uint64_t files;
@@ -648,32 +651,32 @@ static uint64_t connections_by_files(void)
 }
 
 /* And no more than half of the memory suffices for. */
-static uint64_t default_connections(const struct gateway_options *o)
+static uint64_t server_default_connections(const struct gateway_options *o)
 {
-    uint64_t files = connections_by_files();
-    uint64_t room = o->limits.memory / 2 / hconn_least_bytes(o->tls != NULL);
+    uint64_t files = server_connections_by_files();
+    uint64_t room = o->limits.memory / 2 / http_conn_least_bytes(o->tls != NULL);
 
     if (o->limits.memory == 0 || files <= room) return files;
     return room > CONNECTIONS_MIN ? room : CONNECTIONS_MIN;
 }
 
-static void set_default(uint64_t *field, uint64_t value)
+static void server_set_default(uint64_t *field, uint64_t value)
 {
     if (*field == 0) *field = value;
 }
 
 /* [flags] */
-static void set_limits(struct gateway_options *o)
+static void server_set_limits(struct gateway_options *o)
 {
-    set_default(&o->limits.header_bytes, HEADER_BYTES);
-    set_default(&o->limits.body_bytes, BODY_BYTES);
-    set_default(&o->limits.connections, default_connections(o));
-    set_default(&o->limits.header_ms, 10 * 1000);
-    set_default(&o->limits.idle_ms, 120 * 1000);
-    set_default(&o->limits.stall_ms, 60 * 1000);
+    server_set_default(&o->limits.header_bytes, HEADER_BYTES);
+    server_set_default(&o->limits.body_bytes, BODY_BYTES);
+    server_set_default(&o->limits.connections, server_default_connections(o));
+    server_set_default(&o->limits.header_ms, 10 * 1000);
+    server_set_default(&o->limits.idle_ms, 120 * 1000);
+    server_set_default(&o->limits.stall_ms, 60 * 1000);
 }
 
-static void sources_init(struct gateway *g)
+static void server_sources_init(struct gateway *g)
 {
     uint64_t most = g->options.limits.connections;
 
@@ -690,7 +693,7 @@ static void sources_init(struct gateway *g)
     }
 }
 
-static size_t source_number(const struct gateway *g, uint64_t from)
+static size_t server_source_number(const struct gateway *g, uint64_t from)
 {
     uint64_t mixed = (from ^ g->source_seed) * UINT64_C(0x9e3779b97f4a7c15);
 
@@ -699,40 +702,41 @@ static size_t source_number(const struct gateway *g, uint64_t from)
 
 struct source *gateway_source(struct gateway *g, uint64_t from)
 {
-    return &g->sources[source_number(g, from)];
+    return &g->sources[server_source_number(g, from)];
 }
 
 struct budget *gateway_caller(struct gateway *g, const char *user, uint64_t from)
 {
-    return &g->callers[source_number(g, user ? fnv_text(FNV_BEGIN, user) : from)];
+    return &g->callers[server_source_number(g, user ? fnv_text(FNV_BEGIN, user) : from)];
 }
 
-bool source_enter(struct source *s)
+bool server_source_enter(struct source *s)
 {
     size_t before = atomic_fetch_add(&s->connections, 1);
 
     return s->connections_max == 0 || before < s->connections_max;
 }
 
-void source_leave(struct source *s)
+void server_source_leave(struct source *s)
 {
     if (s) atomic_fetch_sub(&s->connections, 1);
 }
 
 /* Everything but the end of threads that run. */
-static void destroy(struct gateway *g, bool api)
+static void server_destroy(struct gateway *g, bool api)
 {
     if (api) gateway_api_free(g);
-    listener_close(g->listener);
+    server_listener_close(g->listener);
     free(g->listener);
     g->listener = NULL;
-    for (unsigned i = 0; g->threads && i < g->n_threads; i++) thread_fini(&g->threads[i]);
+    for (unsigned i = 0; g->threads && i < g->n_threads; i++)
+        server_thread_fini(&g->threads[i]);
     free(g->threads);
     mailbox_free(g->answers);
     free(g);
 }
 
-static enum err threads_init(struct gateway *g, struct why *why)
+static enum err server_threads_init(struct gateway *g, struct why *why)
 {
     enum err e = mailbox_new(&g->answers, 0, false, why);
 
@@ -741,7 +745,7 @@ static enum err threads_init(struct gateway *g, struct why *why)
     if (!g->threads)
         return why_set(why, ERR_NOMEM, "out of memory for the gateway's threads");
     for (unsigned i = 0; !e && i < g->n_threads; i++)
-        e = thread_init(&g->threads[i], g, i, why);
+        e = server_thread_init(&g->threads[i], g, i, why);
     return e;
 }
 
@@ -754,35 +758,36 @@ enum err gateway_start(struct gateway **out, const struct gateway_options *o,
     *out = NULL;
     if (!g) return why_set(why, ERR_NOMEM, "out of memory for the gateway");
     g->options = *o;
-    set_limits(&g->options);
-    sources_init(g);
+    server_set_limits(&g->options);
+    server_sources_init(g);
     g->router = o->router;
     g->logger = o->logger;
     g->metrics = o->metrics;
     g->started_ns = clock_wall_ns(clock_real());
     g->n_threads = o->threads > 0 ? o->threads : process_cores();
 
-    e = threads_init(g, why);
-    if (!e) e = listener_open(&g->listener, &g->threads[0], o->bind_addr, why);
+    e = server_threads_init(g, why);
+    if (!e) e = server_listener_open(&g->listener, &g->threads[0], o->bind_addr, why);
     if (e) {
-        destroy(g, false);
+        server_destroy(g, false);
         return e;
     }
     e = gateway_api_start(g, why);
-    for (unsigned i = 0; !e && i < g->n_threads; i++) e = thread_run(&g->threads[i], why);
+    for (unsigned i = 0; !e && i < g->n_threads; i++)
+        e = server_thread_run(&g->threads[i], why);
     if (e) {
-        order(g, ORDER_END, FREE_WAIT_MS);
+        server_order(g, ORDER_END, FREE_WAIT_MS);
         for (unsigned i = 0; i < g->n_threads; i++)
             if (g->threads[i].worker->running)
                 pthread_join(g->threads[i].worker->id, NULL);
-        destroy(g, true);
+        server_destroy(g, true);
         return e;
     }
     *out = g;
     return ERR_OK;
 }
 
-static unsigned left_ms(uint64_t end_ms)
+static unsigned server_left_ms(uint64_t end_ms)
 {
     uint64_t now_ms = clock_mono_ns(clock_real()) / 1000000;
 
@@ -794,10 +799,11 @@ void gateway_stop(struct gateway *g, unsigned grace_ms)
     uint64_t end_ms = clock_mono_ns(clock_real()) / 1000000 + grace_ms;
 
     if (atomic_exchange(&g->stopping, true)) return;
-    if (!order(g, ORDER_DRAIN, grace_ms) || !order(g, ORDER_SETTLE, left_ms(end_ms)))
+    if (!server_order(g, ORDER_DRAIN, grace_ms) ||
+        !server_order(g, ORDER_SETTLE, server_left_ms(end_ms)))
         logger_warn(g->logger, "http",
                     "closing connections whose requests have not finished");
-    if (!order(g, ORDER_CLOSE, CLOSE_WAIT_MS))
+    if (!server_order(g, ORDER_CLOSE, CLOSE_WAIT_MS))
         logger_error(g->logger, "http", "a gateway thread does not answer");
 }
 
@@ -805,14 +811,14 @@ void gateway_free(struct gateway *g)
 {
     if (!g) return;
     gateway_stop(g, 0);
-    if (!order(g, ORDER_END, FREE_WAIT_MS)) {
+    if (!server_order(g, ORDER_END, FREE_WAIT_MS)) {
         /* Whoever holds a thread will still post to it: rather lose the memory. */
         logger_error(g->logger, "http", "calls are still under way; left behind");
         return;
     }
     for (unsigned i = 0; i < g->n_threads; i++)
         pthread_join(g->threads[i].worker->id, NULL);
-    destroy(g, true);
+    server_destroy(g, true);
 }
 
 unsigned gateway_port(const struct gateway *g)

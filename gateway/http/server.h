@@ -45,7 +45,7 @@ struct gateway_thread {
     struct gateway_api_thread *api; /* the handlers' own, NULL until they set it */
     size_t holds;                   /* gateway_hold()s not yet released */
     atomic_size_t connections;      /* its own, and those on their way to it */
-    atomic_size_t guests;    /* of its own, those that hconn_welcome() has not seen */
+    atomic_size_t guests;    /* of its own, those that http_conn_welcome() has not seen */
     struct worker *worker;   /* owned */
     struct observe *observe; /* owned; NULL: nothing is counted (tests) */
     struct list slowed;      /* auth.c's: answers that are kept back */
@@ -103,8 +103,8 @@ struct source *gateway_source(struct gateway *g, uint64_t from);
 /* Of a user; NULL: of an address. */
 struct budget *gateway_caller(struct gateway *g, const char *user, uint64_t from);
 /* One connection more, even if false: it has too many.  One fewer; s may be NULL. */
-bool source_enter(struct source *s);
-void source_leave(struct source *s);
+bool server_source_enter(struct source *s);
+void server_source_leave(struct source *s);
 
 /* For conn.c: one connection more, one fewer. */
 void gateway_connection_opened(struct gateway_thread *t);

@@ -55,14 +55,14 @@ static void stream_free(struct http_stream *s)
         free(p->data);
         free(p);
     }
-    share_end(&s->memory);
+    budget_share_end(&s->memory);
     pthread_cond_destroy(&s->room);
     pthread_mutex_destroy(&s->lock);
     free(s);
 }
 
 /* Under the lock, which it gives back.  One of the two lets go. */
-static void let_go(struct http_stream *s)
+static void stream_let_go(struct http_stream *s)
 {
     bool last = !s->writer && !s->reader;
     void (*on_room)(void *arg) = s->on_room;
@@ -75,7 +75,7 @@ static void let_go(struct http_stream *s)
     if (last) stream_free(s);
 }
 
-static void on_mail(struct mail *m, void *taker)
+static void stream_on_mail(struct mail *m, void *taker)
 {
     struct http_stream *s = LIST_ITEM(m, struct http_stream, mail);
     bool wanted;
@@ -108,7 +108,7 @@ struct http_stream *http_stream_new(struct http_exchange *x, uint64_t stall_ms,
     s->stall_ms = stall_ms;
     s->begin = begin;
     s->arg = arg;
-    s->mail.deliver = on_mail;
+    s->mail.deliver = stream_on_mail;
     s->end = &s->first;
     s->ahead = STREAM_AHEAD;
     s->memory.budget = x->memory.budget;
@@ -123,7 +123,7 @@ struct http_stream *http_stream_new(struct http_exchange *x, uint64_t stall_ms,
 
 /* Under the lock.  Must the mail be posted, which is the caller's to do, to wake the
  * reader? */
-static bool wakes(struct http_stream *s)
+static bool stream_wakes(struct http_stream *s)
 {
     bool wake = s->reader && !s->posted;
 
@@ -138,14 +138,14 @@ bool http_stream_put(struct http_stream *s, uint8_t *data, size_t len)
     bool wake = false, wanted;
 
     pthread_mutex_lock(&s->lock);
-    wanted =
-        s->reader && !s->broken && p != NULL && share_cover(&s->memory, s->unsent + len);
+    wanted = s->reader && !s->broken && p != NULL &&
+             budget_share_cover(&s->memory, s->unsent + len);
     if (wanted) {
         *p = (struct piece){.data = data, .len = len};
         *s->end = p;
         s->end = &p->next;
         s->unsent += len;
-        wake = s->hungry && wakes(s);
+        wake = s->hungry && stream_wakes(s);
     } else {
         if (s->reader && !s->broken) s->cut = "out of memory for what is to be sent";
         s->broken = true; /* what was sent lacks this piece */
@@ -165,23 +165,23 @@ void http_stream_grown(struct http_stream *s, uint64_t size)
 
     pthread_mutex_lock(&s->lock);
     s->grown = size;
-    wake = s->hungry && wakes(s);
+    wake = s->hungry && stream_wakes(s);
     pthread_mutex_unlock(&s->lock);
     if (wake) gateway_post(s->x->thread, &s->mail);
 }
 
 /* Under the lock. */
-static bool full(const struct http_stream *s)
+static bool stream_full(const struct http_stream *s)
 {
     return s->unsent >= s->ahead && s->reader && !s->broken;
 }
 
-static uint64_t now_ms(void)
+static uint64_t stream_now_ms(void)
 {
     return clock_mono_ns(clock_real()) / 1000000;
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
+static uint64_t stream_least(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
 }
@@ -191,9 +191,9 @@ struct patience {             /* with a client that does not take what there is 
 };
 
 /* Under the lock.  Is it at an end? */
-static bool is_over(const struct http_stream *s, struct patience *p)
+static bool stream_is_over(const struct http_stream *s, struct patience *p)
 {
-    uint64_t now = now_ms();
+    uint64_t now = stream_now_ms();
 
     if (s->taken != p->taken) {
         p->taken = s->taken;
@@ -203,9 +203,10 @@ static bool is_over(const struct http_stream *s, struct patience *p)
 }
 
 /* Under the lock, until there is room or it is time to look. */
-static void wait_for_room(struct http_stream *s, const struct patience *p)
+static void stream_wait_for_room(struct http_stream *s, const struct patience *p)
 {
-    uint64_t until_ms = least(p->taken_ms + s->stall_ms, now_ms() + SINK_LOOK_MS);
+    uint64_t until_ms =
+        stream_least(p->taken_ms + s->stall_ms, stream_now_ms() + SINK_LOOK_MS);
     struct timespec until;
 
     until.tv_sec = (time_t)(until_ms / 1000);
@@ -219,15 +220,16 @@ bool http_stream_wait(struct http_stream *s, const struct row_sink *sink)
     bool wanted, wake = false, hurry = false;
 
     pthread_mutex_lock(&s->lock);
-    if (full(s)) patience = (struct patience){s->taken, now_ms()};
-    while (full(s) && !hurry) {
-        wait_for_room(s, &patience);
-        if (full(s) && is_over(s, &patience)) { /* a client that does not read */
+    if (stream_full(s)) patience = (struct patience){s->taken, stream_now_ms()};
+    while (stream_full(s) && !hurry) {
+        stream_wait_for_room(s, &patience);
+        if (stream_full(s) &&
+            stream_is_over(s, &patience)) { /* a client that does not read */
             s->cut = "its client takes nothing";
             s->broken = true;
-            wake = wakes(s);
+            wake = stream_wakes(s);
         }
-        hurry = full(s) && row_sink_blocks_too_long(sink);
+        hurry = stream_full(s) && sink_blocks_too_long(sink);
     }
     wanted = s->reader && !s->broken && !hurry;
     pthread_mutex_unlock(&s->lock);
@@ -240,7 +242,7 @@ bool http_stream_room(struct http_stream *s, void (*on_room)(void *arg), void *a
     bool there;
 
     pthread_mutex_lock(&s->lock);
-    there = !full(s);
+    there = !stream_full(s);
     if (!there) {
         s->on_room = on_room;
         s->on_room_arg = arg;
@@ -270,14 +272,14 @@ void http_stream_end(struct http_stream *s, bool whole)
     wake = s->reader && (s->hungry || s->broken);
     s->hungry = false;
     s->writer = false;
-    let_go(s);
+    stream_let_go(s);
     if (wake) transport_resume(x);
 }
 
 /* --- the reader -------------------------------------------------------------------- */
 
 /* Under the lock: take bytes of the first piece. */
-static size_t take(struct http_stream *s, uint8_t *out, size_t cap)
+static size_t stream_take(struct http_stream *s, uint8_t *out, size_t cap)
 {
     struct piece *p = s->first;
     size_t n = p->len - s->pos < cap ? p->len - s->pos : cap;
@@ -286,7 +288,7 @@ static size_t take(struct http_stream *s, uint8_t *out, size_t cap)
     s->pos += n;
     s->unsent -= n;
     s->taken += n;
-    if (s->unsent == 0) share_end(&s->memory);
+    if (s->unsent == 0) budget_share_end(&s->memory);
     if (s->pos == p->len) {
         s->first = p->next;
         if (!s->first) s->end = &s->first;
@@ -306,7 +308,7 @@ ssize_t http_stream_read(struct http_stream *s, void *out, size_t cap)
 
     pthread_mutex_lock(&s->lock);
     if (!s->broken)
-        while (n < cap && s->first) n += take(s, (uint8_t *)out + n, cap - n);
+        while (n < cap && s->first) n += stream_take(s, (uint8_t *)out + n, cap - n);
     if (n > 0)
         result = (ssize_t)n;
     else if (s->broken)
@@ -314,7 +316,7 @@ ssize_t http_stream_read(struct http_stream *s, void *out, size_t cap)
     else
         result = s->ended ? 0 : STREAM_LATER;
     s->hungry = result == STREAM_LATER;
-    if (!full(s)) {
+    if (!stream_full(s)) {
         pthread_cond_signal(&s->room);
         on_room = s->on_room;
         arg = s->on_room_arg;
@@ -360,5 +362,5 @@ void http_stream_close(struct http_stream *s)
 {
     pthread_mutex_lock(&s->lock);
     s->reader = false;
-    let_go(s);
+    stream_let_go(s);
 }

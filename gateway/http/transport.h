@@ -41,7 +41,7 @@ struct payload {
     struct http_stream *stream; /* STREAM, a FILE that grows: its reader is here */
 };
 
-static inline bool payload_has_size(const struct payload *p)
+static inline bool http_payload_has_size(const struct payload *p)
 {
     return p->kind != PAYLOAD_GZIP && p->kind != PAYLOAD_STREAM;
 }
@@ -50,8 +50,8 @@ enum { PAYLOAD_LATER = -2 };
 
 /* The next bytes, at most cap; 0 at the end, -1 when they cannot be had; PAYLOAD_LATER:
  * not yet, and the transport's resume() will be called. */
-ssize_t payload_read(struct payload *p, void *out, size_t cap);
-void payload_fini(struct payload *p); /* leaves PAYLOAD_NONE */
+ssize_t http_payload_read(struct payload *p, void *out, size_t cap);
+void http_payload_fini(struct payload *p); /* leaves PAYLOAD_NONE */
 
 /* One per protocol.  Each connection embeds one as what its exchanges' transport points
  * to. */
@@ -62,7 +62,7 @@ struct http_transport {
     void (*resume)(struct exchange *e);
     /* e->rule is known. */
     void (*admitted)(struct exchange *e);
-    /* The time is over that e's client had (hconn_expect()).  Did it owe us something? */
+    /* The time is over that e's client had (http_conn_expect()).  Did it owe us something? */
     void (*overdue)(struct exchange *e);
 };
 
@@ -113,38 +113,38 @@ struct exchange_pool { /* one per thread: exchanges and their first arena chunk 
     size_t in_use;
 };
 
-void exchange_pool_init(struct exchange_pool *p);
-void exchange_pool_fini(struct exchange_pool *p);
+void http_exchange_pool_init(struct exchange_pool *p);
+void http_exchange_pool_fini(struct exchange_pool *p);
 
 /* An empty exchange, attached to c; NULL when out of memory. */
-struct exchange *exchange_new(struct hconn *c);
+struct exchange *http_exchange_new(struct hconn *c);
 /* The transport is through with e (answered in full, or its connection is gone). */
-void exchange_detach(struct exchange *e);
+void http_exchange_detach(struct exchange *e);
 /* Nobody wants the body: can that be said before it has come? */
-bool exchange_answers_early(const struct exchange *e);
+bool http_exchange_answers_early(const struct exchange *e);
 /* The client left: on_gone() if a handler has it, then as above. */
-void exchange_gone(struct exchange *e);
+void http_exchange_gone(struct exchange *e);
 /* The request is complete: start its handler. */
-void exchange_dispatch(struct exchange *e);
+void http_exchange_dispatch(struct exchange *e);
 
 /* Room for one more request header; NULL when out of memory. */
-struct http_header *exchange_header(struct exchange *e);
+struct http_header *http_exchange_header(struct exchange *e);
 
 /* Take a target apart into path and query and decode the path.  False: not a valid
  * target. */
-MUST_USE bool exchange_target(struct exchange *e, const char *target);
-void exchange_method(struct exchange *e, const char *method);
+MUST_USE bool http_exchange_target(struct exchange *e, const char *target);
+void http_exchange_method(struct exchange *e, const char *method);
 
 /* Append to the body, wherever the rule says it goes; to memory while that is being
  * asked. ERR_TOO_BIG over the rule's max; ERR_BUSY over the budget of all; else what went
  * wrong. */
-MUST_USE enum err exchange_body(struct exchange *e, const void *data, size_t len,
-                                struct why *why);
+MUST_USE enum err http_exchange_body(struct exchange *e, const void *data, size_t len,
+                                     struct why *why);
 /* The rule is known: what has come already goes where it says.  Errors as above. */
-MUST_USE enum err exchange_admitted(struct exchange *e, struct why *why);
+MUST_USE enum err http_exchange_admitted(struct exchange *e, struct why *why);
 
 /* Answer for a body that could not be taken. */
-void exchange_body_failed(struct exchange *e, const struct why *why);
+void http_exchange_body_failed(struct exchange *e, const struct why *why);
 
 /* May this be the value of a response header?  One that came from a request must not end
  * the header. */

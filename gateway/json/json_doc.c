@@ -6,7 +6,7 @@
 
 /* Merge sort of a list of n siblings; what becomes the first is returned, the rest of the
  * list in *rest. */
-static struct doc *sort(struct doc *first, size_t n, struct doc **rest)
+static struct doc *doc_sort(struct doc *first, size_t n, struct doc **rest)
 {
     struct doc *a, *b, *sorted = NULL, **tail = &sorted;
 
@@ -15,8 +15,8 @@ static struct doc *sort(struct doc *first, size_t n, struct doc **rest)
         first->next = NULL;
         return first;
     }
-    a = sort(first, n / 2, &b);
-    b = sort(b, n - n / 2, rest);
+    a = doc_sort(first, n / 2, &b);
+    b = doc_sort(b, n - n / 2, rest);
     while (a && b) {
         struct doc **less = strcmp(a->key, b->key) <= 0 ? &a : &b;
 
@@ -28,12 +28,12 @@ static struct doc *sort(struct doc *first, size_t n, struct doc **rest)
     return sorted;
 }
 
-static void object(struct json *j, struct doc *d)
+static void json_doc_object(struct json *j, struct doc *d)
 {
     struct doc *rest;
 
     if (!d->keep_order && d->v.kids.n > 1) {
-        d->v.kids.first = sort(d->v.kids.first, d->v.kids.n, &rest);
+        d->v.kids.first = doc_sort(d->v.kids.first, d->v.kids.n, &rest);
         d->v.kids.last = d->v.kids.first;
         while (d->v.kids.last->next) d->v.kids.last = d->v.kids.last->next;
     }
@@ -64,7 +64,7 @@ void json_doc(struct json *j, struct doc *d)
         }
         json_close(j, ']');
         break;
-    case DOC_OBJECT: object(j, d); break;
+    case DOC_OBJECT: json_doc_object(j, d); break;
     }
 }
 

@@ -29,14 +29,14 @@ struct json_column {
     size_t key_len;
 };
 
-static struct json_sink *of(struct row_sink *s)
+static struct json_sink *sink_of(struct row_sink *s)
 {
     return (struct json_sink *)(void *)s;
 }
 
 /* --- types --- */
 
-static enum column_kind kind_of(const char *type)
+static enum column_kind sink_kind_of(const char *type)
 {
     static const char *const text_prefixes[] = {
         "varchar", "varying character", "nchar", "native character", "nvarchar", "clob"};
@@ -54,7 +54,7 @@ static enum column_kind kind_of(const char *type)
     return KIND_OTHER;
 }
 
-static const char *lower(struct arena *a, const char *text)
+static const char *sink_lower(struct arena *a, const char *text)
 {
     char *copy = arena_strdup(a, text);
 
@@ -64,7 +64,7 @@ static const char *lower(struct arena *a, const char *text)
 }
 
 /* Of a column without a declared type, by the value in the first row. */
-static const char *type_of_value(enum db_type type)
+static const char *sink_type_of_value(enum db_type type)
 {
     switch (type) {
     case DB_INTEGER: return "integer";
@@ -78,7 +78,7 @@ static const char *type_of_value(enum db_type type)
 
 /* --- the beginning of a rows entry --- */
 
-static void entry_begin(struct json_sink *s)
+static void sink_entry_begin(struct json_sink *s)
 {
     s->begun_out = false;
     s->start = s->body.len;
@@ -89,7 +89,7 @@ static void entry_begin(struct json_sink *s)
 }
 
 /* Go back to where the entry began. */
-static void entry_drop(struct json_sink *s)
+static void sink_entry_drop(struct json_sink *s)
 {
     if (s->begun_out) s->broken = true;
     buf_truncate(&s->body, s->start);
@@ -99,7 +99,7 @@ static void entry_drop(struct json_sink *s)
     s->open = false;
 }
 
-static int by_name(const void *a, const void *b, void *columns)
+static int sink_by_name(const void *a, const void *b, void *columns)
 {
     const size_t *x = a, *y = b;
     const struct json_column *c = columns;
@@ -109,7 +109,7 @@ static int by_name(const void *a, const void *b, void *columns)
 }
 
 /* The keys of a row: sorted, of equal names the last column's. */
-static void order_columns(struct json_sink *s)
+static void sink_order_columns(struct json_sink *s)
 {
     size_t n = s->n_columns, kept = 0;
     struct buf key;
@@ -118,7 +118,7 @@ static void order_columns(struct json_sink *s)
     s->order = arena_alloc(&s->arena, n * sizeof *s->order);
     if (!s->order) return;
     for (size_t i = 0; i < n; i++) s->order[i] = i;
-    qsort_r(s->order, n, sizeof *s->order, by_name, s->columns);
+    qsort_r(s->order, n, sizeof *s->order, sink_by_name, s->columns);
     for (size_t i = 0; i < n; i++) {
         bool last = i + 1 == n || strcmp(s->columns[s->order[i]].name,
                                          s->columns[s->order[i + 1]].name) != 0;
@@ -139,14 +139,15 @@ static void order_columns(struct json_sink *s)
     buf_fini(&key);
 }
 
-static void on_columns(struct row_sink *sink, const struct row_column *cols, size_t n)
+static void sink_on_columns(struct row_sink *sink, const struct row_column *cols,
+                            size_t n)
 {
-    struct json_sink *s = of(sink);
+    struct json_sink *s = sink_of(sink);
     struct json *j = &s->json;
 
-    if (s->open) entry_drop(s); /* a statement's earlier pieces show nothing */
+    if (s->open) sink_entry_drop(s); /* a statement's earlier pieces show nothing */
     arena_reset(&s->arena);
-    entry_begin(s);
+    sink_entry_begin(s);
     s->open = true;
     s->first_row = true;
     s->n_columns = n;
@@ -157,12 +158,12 @@ static void on_columns(struct row_sink *sink, const struct row_column *cols, siz
 
         c->name = arena_strdup(&s->arena, cols[i].name ? cols[i].name : "");
         c->declared = cols[i].declared && *cols[i].declared;
-        if (c->declared) c->type = lower(&s->arena, cols[i].declared);
-        if (!s->exact) c->kind = c->type ? kind_of(c->type) : KIND_TEXT;
+        if (c->declared) c->type = sink_lower(&s->arena, cols[i].declared);
+        if (!s->exact) c->kind = c->type ? sink_kind_of(c->type) : KIND_TEXT;
     }
     if (arena_failed(&s->arena)) return;
     if (s->associative) {
-        order_columns(s);
+        sink_order_columns(s);
     } else if (n > 0) {
         json_key(j, "columns");
         json_open(j, '[');
@@ -175,14 +176,14 @@ static void on_columns(struct row_sink *sink, const struct row_column *cols, siz
 }
 
 /* first is NULL where there is no row. */
-static void write_types(struct json_sink *s, const struct db_value *first)
+static void sink_write_types(struct json_sink *s, const struct db_value *first)
 {
     struct json *j = &s->json;
 
     s->first_row = false;
     for (size_t i = 0; i < s->n_columns; i++)
         if (!s->columns[i].type)
-            s->columns[i].type = first ? type_of_value(first[i].type) : "";
+            s->columns[i].type = first ? sink_type_of_value(first[i].type) : "";
     if (s->n_columns == 0) return;
     json_key(j, "types");
     if (s->associative) {
@@ -207,11 +208,12 @@ static void write_types(struct json_sink *s, const struct db_value *first)
 
 /* --- values --- */
 
-static void write_error(struct json_sink *s, bool read_side, const char *text, size_t len)
+static void sink_write_error(struct json_sink *s, bool read_side, const char *text,
+                             size_t len)
 {
     struct json *j = &s->json;
 
-    entry_begin(s);
+    sink_entry_begin(s);
     if (s->associative && read_side) {
         json_key(j, "rows");
         json_open(j, '[');
@@ -226,13 +228,14 @@ static void write_error(struct json_sink *s, bool read_side, const char *text, s
 
 /* The result that is being written, if any, becomes an error; or it ends in one, behind
  * the rows that have left and those that were to follow. */
-static void fail_result(struct json_sink *s, bool read_side, const char *text, size_t len)
+static void sink_fail_result(struct json_sink *s, bool read_side, const char *text,
+                             size_t len)
 {
     struct json *j = &s->json;
 
     if (!s->open || !s->begun_out) {
-        if (s->open) entry_drop(s);
-        write_error(s, read_side, text, len);
+        if (s->open) sink_entry_drop(s);
+        sink_write_error(s, read_side, text, len);
         return;
     }
     json_close(j, ']');
@@ -244,7 +247,7 @@ static void fail_result(struct json_sink *s, bool read_side, const char *text, s
 
 /* The short form leaves the point out.  Infinity is a number too large for a double, as
  * in the dumps of the sqlite3 shell. */
-static void write_exact_real(struct buf *out, double v)
+static void sink_write_exact_real(struct buf *out, double v)
 {
     size_t start = out->len;
 
@@ -256,7 +259,7 @@ static void write_exact_real(struct buf *out, double v)
 }
 
 /* JSON has no word for it.  A read may fail for that, but not a write that is done. */
-static void write_infinite(struct json_sink *s, double v)
+static void sink_write_infinite(struct json_sink *s, double v)
 {
     if (s->sink.pace == SINK_KEEPS)
         buf_append(&s->body, "null", 4);
@@ -264,8 +267,8 @@ static void write_infinite(struct json_sink *s, double v)
         s->infinite_here = v > 0 ? 1 : -1;
 }
 
-static void write_value(struct json_sink *s, const struct json_column *c,
-                        const struct db_value *v)
+static void sink_write_value(struct json_sink *s, const struct json_column *c,
+                             const struct db_value *v)
 {
     struct buf *out = &s->body;
     char stamp[STAMP_MAX];
@@ -288,9 +291,9 @@ static void write_value(struct json_sink *s, const struct json_column *c,
         return;
     case DB_REAL:
         if (s->exact)
-            write_exact_real(out, v->u.r);
+            sink_write_exact_real(out, v->u.r);
         else if (!json_put_real(out, v->u.r))
-            write_infinite(s, v->u.r);
+            sink_write_infinite(s, v->u.r);
         return;
     case DB_TEXT:
         if (c->kind == KIND_TIME) {
@@ -311,7 +314,7 @@ static void write_value(struct json_sink *s, const struct json_column *c,
     }
 }
 
-static void write_row(struct json_sink *s, const struct db_value *values)
+static void sink_write_row(struct json_sink *s, const struct db_value *values)
 {
     struct json *j = &s->json;
 
@@ -320,7 +323,7 @@ static void write_row(struct json_sink *s, const struct db_value *values)
         j->empty = false;
         for (size_t i = 0; i < s->n_columns; i++) {
             buf_append_u8(j->out, i > 0 ? ',' : '[');
-            write_value(s, &s->columns[i], &values[i]);
+            sink_write_value(s, &s->columns[i], &values[i]);
         }
         if (s->n_columns == 0) buf_append_u8(j->out, '[');
         buf_append_u8(j->out, ']');
@@ -334,14 +337,14 @@ static void write_row(struct json_sink *s, const struct db_value *values)
 
             json_item(j);
             buf_append(j->out, c->key, c->key_len);
-            write_value(s, c, &values[s->order[i]]);
+            sink_write_value(s, c, &values[s->order[i]]);
         }
         json_close(j, '}');
     } else {
         json_open(j, '[');
         for (size_t i = 0; i < s->n_columns; i++) {
             json_item(j);
-            write_value(s, &s->columns[i], &values[i]);
+            sink_write_value(s, &s->columns[i], &values[i]);
         }
         json_close(j, ']');
     }
@@ -349,7 +352,7 @@ static void write_row(struct json_sink *s, const struct db_value *values)
 
 /* --- on its way out --- */
 
-static bool give_piece(struct json_sink *s)
+static bool sink_give_piece(struct json_sink *s)
 {
     int infinite = s->infinite ? s->infinite : s->infinite_here;
 
@@ -367,7 +370,7 @@ static bool give_piece(struct json_sink *s)
 }
 
 /* Enough for a piece, or the client has waited for it long enough? */
-static bool is_due(struct json_sink *s)
+static bool sink_is_due(struct json_sink *s)
 {
     uint64_t now;
 
@@ -378,15 +381,15 @@ static bool is_due(struct json_sink *s)
 }
 
 /* The body wants so much memory: a single row may need most of what there is. */
-static bool may_hold(struct buf *body, size_t bytes)
+static bool sink_may_hold(struct buf *body, size_t bytes)
 {
     struct json_sink *s =
         (struct json_sink *)(void *)((char *)body - offsetof(struct json_sink, body));
 
-    return share_cover(&s->memory, bytes);
+    return budget_share_cover(&s->memory, bytes);
 }
 
-static void set_over(struct json_sink *s)
+static void sink_set_over(struct json_sink *s)
 {
     s->over = true;
     buf_fini(&s->body); /* an error now; what comes is dropped */
@@ -396,25 +399,25 @@ static void set_over(struct json_sink *s)
 void json_sink_unsent(struct json_sink *s)
 {
     s->partial = s->begun_out = false;
-    set_over(s);
+    sink_set_over(s);
 }
 
 /* Something was added.  False: no more is wanted. */
-static bool grown(struct json_sink *s)
+static bool sink_grown(struct json_sink *s)
 {
     if (s->refused || s->broken) return false;
     if (buf_error(&s->body)) {
         s->broken = s->partial;
         if (!s->partial && s->memory.budget && buf_error(&s->body) == ERR_TOO_BIG)
-            set_over(s);
+            sink_set_over(s);
         return false;
     }
     if (s->sink.pace == SINK_KEEPS || !s->on_piece) return true;
-    return !is_due(s) || give_piece(s);
+    return !sink_is_due(s) || sink_give_piece(s);
 }
 
 /* A row cannot be given, and what came before it has left or will: take the row back. */
-static void row_drop(struct json_sink *s, size_t start, const struct json *json)
+static void sink_row_drop(struct json_sink *s, size_t start, const struct json *json)
 {
     s->infinite = s->infinite_here;
     s->over = !s->infinite_here;
@@ -423,9 +426,9 @@ static void row_drop(struct json_sink *s, size_t start, const struct json *json)
     s->json = *json;
 }
 
-static bool on_row(struct row_sink *sink, const struct db_value *values, size_t n)
+static bool sink_on_row(struct row_sink *sink, const struct db_value *values, size_t n)
 {
-    struct json_sink *s = of(sink);
+    struct json_sink *s = sink_of(sink);
     const struct json before = s->json;
     size_t start = s->body.len;
 
@@ -435,33 +438,34 @@ static bool on_row(struct row_sink *sink, const struct db_value *values, size_t 
         return false;
     s->rows++;
     if (s->first_row) {
-        write_types(s, values);
+        sink_write_types(s, values);
         json_key(&s->json, s->associative ? "rows" : "values");
         json_open(&s->json, '[');
-        write_row(s, values);
+        sink_write_row(s, values);
         /* From the second row on, the first one's types decide. */
         for (size_t i = 0; i < n && !s->exact; i++)
-            if (!s->columns[i].declared) s->columns[i].kind = kind_of(s->columns[i].type);
+            if (!s->columns[i].declared)
+                s->columns[i].kind = sink_kind_of(s->columns[i].type);
     } else {
-        write_row(s, values);
+        sink_write_row(s, values);
     }
     if (s->partial && (s->infinite_here || buf_error(&s->body))) {
-        row_drop(s, start, &before);
+        sink_row_drop(s, start, &before);
         return false;
     }
-    return grown(s);
+    return sink_grown(s);
 }
 
-static void on_rows_end(struct row_sink *sink, uint64_t elapsed_ns)
+static void sink_on_rows_end(struct row_sink *sink, uint64_t elapsed_ns)
 {
-    struct json_sink *s = of(sink);
+    struct json_sink *s = sink_of(sink);
     struct json *j = &s->json;
 
     if (!s->open) return;
     if (!s->first_row) {
         json_close(j, ']');
     } else {
-        write_types(s, NULL);
+        sink_write_types(s, NULL);
         if (s->associative) {
             json_key(j, "rows");
             json_open(j, '[');
@@ -476,20 +480,20 @@ static void on_rows_end(struct row_sink *sink, uint64_t elapsed_ns)
     if (s->infinite_here && !s->infinite) s->infinite = s->infinite_here;
     s->infinite_here = 0;
     s->open = false;
-    (void)grown(s);
+    (void)sink_grown(s);
 }
 
 /* --- the other entries --- */
 
-static void on_written(struct row_sink *sink, int64_t last_insert_id,
-                       int64_t rows_affected, uint64_t elapsed_ns)
+static void sink_on_written(struct row_sink *sink, int64_t last_insert_id,
+                            int64_t rows_affected, uint64_t elapsed_ns)
 {
-    struct json_sink *s = of(sink);
+    struct json_sink *s = sink_of(sink);
     struct json *j = &s->json;
 
-    if (s->open) entry_drop(s);
+    if (s->open) sink_entry_drop(s);
     if (rows_affected > 0) s->rows += (uint64_t)rows_affected;
-    entry_begin(s);
+    sink_entry_begin(s);
     if (last_insert_id != 0) {
         json_key(j, "last_insert_id");
         json_put_int(j->out, last_insert_id);
@@ -509,18 +513,19 @@ static void on_written(struct row_sink *sink, int64_t last_insert_id,
     json_close(j, '}');
 }
 
-static void on_failed(struct row_sink *sink, bool read_side, const char *text, size_t len)
+static void sink_on_failed(struct row_sink *sink, bool read_side, const char *text,
+                           size_t len)
 {
-    struct json_sink *s = of(sink);
+    struct json_sink *s = sink_of(sink);
 
-    fail_result(s, read_side, text, len);
-    (void)grown(s);
+    sink_fail_result(s, read_side, text, len);
+    (void)sink_grown(s);
 }
 
-static void on_request_failed(struct row_sink *sink, bool undone, const char *text,
-                              size_t len)
+static void sink_on_request_failed(struct row_sink *sink, bool undone, const char *text,
+                                   size_t len)
 {
-    struct json_sink *s = of(sink);
+    struct json_sink *s = sink_of(sink);
 
     s->request_failed = true;
     s->undone = undone;
@@ -528,16 +533,17 @@ static void on_request_failed(struct row_sink *sink, bool undone, const char *te
     buf_append(&s->error, text, len);
 }
 
-static bool on_room_asked(struct row_sink *sink, void (*on_room)(void *arg), void *arg)
+static bool sink_on_room_asked(struct row_sink *sink, void (*on_room)(void *arg),
+                               void *arg)
 {
-    struct json_sink *s = of(sink);
+    struct json_sink *s = sink_of(sink);
 
     return !s->room || s->room(s, on_room, arg);
 }
 
 /* --- the envelope --- */
 
-static void begin(struct json_sink *s)
+static void sink_begin(struct json_sink *s)
 {
     s->json.empty = true;
     s->json.depth = 0;
@@ -548,17 +554,17 @@ static void begin(struct json_sink *s)
 
 void json_sink_init(struct json_sink *s, const struct params *p)
 {
-    static const struct row_sink_ops ops = {.columns = on_columns,
-                                            .row = on_row,
-                                            .rows_end = on_rows_end,
-                                            .written = on_written,
-                                            .failed = on_failed,
-                                            .request_failed = on_request_failed,
-                                            .room = on_room_asked};
+    static const struct row_sink_ops ops = {.columns = sink_on_columns,
+                                            .row = sink_on_row,
+                                            .rows_end = sink_on_rows_end,
+                                            .written = sink_on_written,
+                                            .failed = sink_on_failed,
+                                            .request_failed = sink_on_request_failed,
+                                            .room = sink_on_room_asked};
 
     *s = (struct json_sink){.sink.ops = &ops};
     buf_init(&s->body, BODY_MAX);
-    s->body.may_hold = may_hold;
+    s->body.may_hold = sink_may_hold;
     buf_init(&s->error, 0);
     arena_init(&s->arena, 0);
     json_init(&s->json, &s->body, params_has(p, PARAM_pretty));
@@ -566,7 +572,7 @@ void json_sink_init(struct json_sink *s, const struct params *p)
     s->associative = params_has(p, PARAM_associative);
     s->blob_array = params_has(p, PARAM_blob_array);
     s->exact = params_has(p, PARAM_exact);
-    begin(s);
+    sink_begin(s);
 }
 
 void json_sink_fini(struct json_sink *s)
@@ -577,7 +583,7 @@ void json_sink_fini(struct json_sink *s)
 }
 
 /* Why the results cannot be given, though nothing has failed. */
-static enum err look_for_faults(const struct json_sink *s, struct why *why)
+static enum err sink_look_for_faults(const struct json_sink *s, struct why *why)
 {
     if (s->over) return why_set(why, ERR_TOO_BIG, "%s", JSON_SINK_OVER);
     if (s->infinite)
@@ -602,22 +608,22 @@ enum err json_sink_finish(struct json_sink *s, const struct json_envelope *e,
         error = (const char *)s->error.data;
         error_len = s->error.len;
     }
-    if (!error && look_for_faults(s, &fault)) {
+    if (!error && sink_look_for_faults(s, &fault)) {
         if (!s->partial) return why_set(why, fault.code, "%s", fault.text);
         error = fault.text;
         error_len = strlen(error);
     }
     /* Also a result that did not begin says it: not everybody looks at what is behind. */
     if (s->partial && error && (s->open || !s->request_failed))
-        fail_result(s, true, error, error_len);
-    if (s->open) entry_drop(s); /* cut off by a failure of the whole */
+        sink_fail_result(s, true, error, error_len);
+    if (s->open) sink_entry_drop(s); /* cut off by a failure of the whole */
     if (s->broken)
         return why_set(why, ERR_CANCELLED, "%s",
                        buf_error(&s->body) ? "out of memory" : "a result has no end");
-    bool some_stays = s->request_failed && !s->undone && !look_for_faults(s, &fault);
+    bool some_stays = s->request_failed && !s->undone && !sink_look_for_faults(s, &fault);
     if (error && !s->partial && !some_stays) {
         buf_clear(&s->body);
-        begin(s);
+        sink_begin(s);
     }
     json_close(j, ']');
     if (error_len > 0) {

@@ -17,7 +17,7 @@ void json_init(struct json *j, struct buf *out, bool pretty)
     *j = (struct json){.out = out, .pretty = pretty, .empty = true};
 }
 
-static void new_line(struct json *j)
+static void json_new_line(struct json *j)
 {
     buf_append_u8(j->out, '\n');
     for (unsigned i = 0; i < j->depth; i++) buf_append(j->out, "    ", 4);
@@ -33,7 +33,7 @@ void json_open(struct json *j, char bracket)
 void json_close(struct json *j, char bracket)
 {
     j->depth--;
-    if (j->pretty && !j->empty) new_line(j);
+    if (j->pretty && !j->empty) json_new_line(j);
     buf_append_u8(j->out, (uint8_t)bracket);
     j->empty = false;
 }
@@ -41,7 +41,7 @@ void json_close(struct json *j, char bracket)
 void json_item(struct json *j)
 {
     if (!j->empty) buf_append_u8(j->out, ',');
-    if (j->pretty) new_line(j);
+    if (j->pretty) json_new_line(j);
     j->empty = false;
 }
 
@@ -62,7 +62,7 @@ void json_keyn(struct json *j, const char *key, size_t n)
 
 /* --- strings --- */
 
-static uint8_t *put_hex(uint8_t *to, unsigned c)
+static uint8_t *json_put_hex(uint8_t *to, unsigned c)
 {
     static const char hex[] = "0123456789abcdef";
 
@@ -73,26 +73,26 @@ static uint8_t *put_hex(uint8_t *to, unsigned c)
 }
 
 /* One ASCII character that cannot stand as it is. */
-static uint8_t *put_escape(uint8_t *to, uint8_t c)
+static uint8_t *json_put_escape(uint8_t *to, uint8_t c)
 {
     static const char shorts[] = "\"\\\b\f\n\r\t", letters[] = "\"\\bfnrt";
     const char *known = c ? strchr(shorts, c) : NULL;
 
-    if (!known) return put_hex(to, c);
+    if (!known) return json_put_hex(to, c);
     *to++ = '\\';
     *to++ = (uint8_t)letters[known - shorts];
     return to;
 }
 
 /* What begins at *p with a byte that is no plain ASCII. */
-static uint8_t *put_special(uint8_t *to, const uint8_t **p, const uint8_t *end)
+static uint8_t *json_put_special(uint8_t *to, const uint8_t **p, const uint8_t *end)
 {
     const uint8_t *c = *p;
     size_t n;
 
     if (*c < 0x80) {
         *p += 1;
-        return put_escape(to, *c);
+        return json_put_escape(to, *c);
     }
     n = utf8_len(c, end);
     if (n == 0) {
@@ -113,8 +113,8 @@ static const char special[] = {'"', '\\', '<', '>', '&'};
 
 /* Write up to stop, or a little further to the end of a character; to has room for the
  * worst case. */
-static uint8_t *put_piece(uint8_t *to, const uint8_t **p, const uint8_t *stop,
-                          const uint8_t *end)
+static uint8_t *json_put_piece(uint8_t *to, const uint8_t **p, const uint8_t *stop,
+                               const uint8_t *end)
 {
     const uint8_t *from = *p;
 
@@ -133,12 +133,12 @@ static uint8_t *put_piece(uint8_t *to, const uint8_t **p, const uint8_t *stop,
             }
             from += __builtin_ctzll(found) >> 3;
             to += __builtin_ctzll(found) >> 3;
-            to = put_special(to, &from, end);
+            to = json_put_special(to, &from, end);
             continue;
         }
 #endif
-        if (byte_special(*from, special, sizeof special))
-            to = put_special(to, &from, end);
+        if (utf8_byte_special(*from, special, sizeof special))
+            to = json_put_special(to, &from, end);
         else
             *to++ = *from++;
     }
@@ -159,7 +159,7 @@ void json_put_string(struct buf *out, const void *text, size_t n)
          * copied for less */
         to = buf_reserve(out, piece * ESCAPE_MAX + 8);
         if (!to) return;
-        buf_advance(out, (size_t)(put_piece(to, &p, p + piece, end) - to));
+        buf_advance(out, (size_t)(json_put_piece(to, &p, p + piece, end) - to));
     }
     buf_append_u8(out, '"');
 }

@@ -15,12 +15,12 @@
 #include "core/base/wire.h"
 
 /* A field of n bytes, its tag and length included. */
-static size_t bytes_size(size_t n)
+static size_t pack_bytes_size(size_t n)
 {
     return 1 + wire_varint_size(n) + n;
 }
 
-static uint8_t *put_bytes(uint8_t *to, uint8_t tag, const void *data, size_t n)
+static uint8_t *pack_put_bytes(uint8_t *to, uint8_t tag, const void *data, size_t n)
 {
     *to++ = tag;
     to = wire_put_varint(to, n);
@@ -28,19 +28,19 @@ static uint8_t *put_bytes(uint8_t *to, uint8_t tag, const void *data, size_t n)
     return to + n;
 }
 
-static size_t value_size(const Rqlite__Value *v)
+static size_t pack_value_size(const Rqlite__Value *v)
 {
     switch (v->kind_case) {
     case RQLITE__VALUE__KIND_INTEGER:
         return 1 + wire_varint_size(wire_zigzag(v->integer));
     case RQLITE__VALUE__KIND_REAL: return 1 + 8;
-    case RQLITE__VALUE__KIND_TEXT: return bytes_size(v->text.len);
-    case RQLITE__VALUE__KIND_BLOB: return bytes_size(v->blob.len);
+    case RQLITE__VALUE__KIND_TEXT: return pack_bytes_size(v->text.len);
+    case RQLITE__VALUE__KIND_BLOB: return pack_bytes_size(v->blob.len);
     default: return 0;
     }
 }
 
-static uint8_t *put_value(uint8_t *to, const Rqlite__Value *v)
+static uint8_t *pack_put_value(uint8_t *to, const Rqlite__Value *v)
 {
     uint64_t bits;
 
@@ -54,36 +54,36 @@ static uint8_t *put_value(uint8_t *to, const Rqlite__Value *v)
         put_le64(to, bits);
         return to + 8;
     case RQLITE__VALUE__KIND_TEXT:
-        return put_bytes(to, WIRE_TAG(3, WIRE_BYTES), v->text.data, v->text.len);
+        return pack_put_bytes(to, WIRE_TAG(3, WIRE_BYTES), v->text.data, v->text.len);
     case RQLITE__VALUE__KIND_BLOB:
-        return put_bytes(to, WIRE_TAG(4, WIRE_BYTES), v->blob.data, v->blob.len);
+        return pack_put_bytes(to, WIRE_TAG(4, WIRE_BYTES), v->blob.data, v->blob.len);
     default: return to;
     }
 }
 
-static size_t parameter_size(const Rqlite__Parameter *p)
+static size_t pack_parameter_size(const Rqlite__Parameter *p)
 {
     size_t n = strlen(p->name);
 
-    return bytes_size(value_size(p->value)) + (n > 0 ? bytes_size(n) : 0);
+    return pack_bytes_size(pack_value_size(p->value)) + (n > 0 ? pack_bytes_size(n) : 0);
 }
 
-static uint8_t *put_parameter(uint8_t *to, const Rqlite__Parameter *p)
+static uint8_t *pack_put_parameter(uint8_t *to, const Rqlite__Parameter *p)
 {
     size_t n = strlen(p->name);
 
     *to++ = WIRE_TAG(1, WIRE_BYTES);
-    to = wire_put_varint(to, value_size(p->value));
-    to = put_value(to, p->value);
-    return n > 0 ? put_bytes(to, WIRE_TAG(2, WIRE_BYTES), p->name, n) : to;
+    to = wire_put_varint(to, pack_value_size(p->value));
+    to = pack_put_value(to, p->value);
+    return n > 0 ? pack_put_bytes(to, WIRE_TAG(2, WIRE_BYTES), p->name, n) : to;
 }
 
-static size_t statement_size(const Rqlite__Statement *s)
+static size_t pack_statement_size(const Rqlite__Statement *s)
 {
-    size_t n = strlen(s->sql), size = n > 0 ? bytes_size(n) : 0;
+    size_t n = strlen(s->sql), size = n > 0 ? pack_bytes_size(n) : 0;
 
     for (size_t i = 0; i < s->n_parameters; i++)
-        size += bytes_size(parameter_size(s->parameters[i]));
+        size += pack_bytes_size(pack_parameter_size(s->parameters[i]));
     return size;
 }
 
@@ -91,7 +91,7 @@ size_t pack_statements_size(Rqlite__Statement *const *list, size_t n)
 {
     size_t size = 0;
 
-    for (size_t i = 0; i < n; i++) size += bytes_size(statement_size(list[i]));
+    for (size_t i = 0; i < n; i++) size += pack_bytes_size(pack_statement_size(list[i]));
     return size;
 }
 
@@ -102,12 +102,13 @@ uint8_t *pack_statements(uint8_t *to, Rqlite__Statement *const *list, size_t n)
         size_t sql_len = strlen(s->sql);
 
         *to++ = WIRE_TAG(1, WIRE_BYTES);
-        to = wire_put_varint(to, statement_size(s));
-        if (sql_len > 0) to = put_bytes(to, WIRE_TAG(1, WIRE_BYTES), s->sql, sql_len);
+        to = wire_put_varint(to, pack_statement_size(s));
+        if (sql_len > 0)
+            to = pack_put_bytes(to, WIRE_TAG(1, WIRE_BYTES), s->sql, sql_len);
         for (size_t j = 0; j < s->n_parameters; j++) {
             *to++ = WIRE_TAG(2, WIRE_BYTES);
-            to = wire_put_varint(to, parameter_size(s->parameters[j]));
-            to = put_parameter(to, s->parameters[j]);
+            to = wire_put_varint(to, pack_parameter_size(s->parameters[j]));
+            to = pack_put_parameter(to, s->parameters[j]);
         }
     }
     return to;

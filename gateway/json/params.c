@@ -16,7 +16,7 @@ static const char *const names[PARAM_COUNT] = {
 #undef PARAM
 };
 
-static enum param find(const char *name, size_t n)
+static enum param params_find(const char *name, size_t n)
 {
     int low = 0, high = PARAM_COUNT - 1;
 
@@ -33,7 +33,7 @@ static enum param find(const char *name, size_t n)
     return PARAM_COUNT;
 }
 
-static int hex_digit(char c)
+static int params_hex_digit(char c)
 {
     if (c >= '0' && c <= '9') return c - '0';
     if (c >= 'a' && c <= 'f') return c - 'a' + 10;
@@ -42,7 +42,7 @@ static int hex_digit(char c)
 }
 
 /* "invalid URL escape "%zz"": up to three bytes, what cannot be printed as \xnn. */
-static enum err bad_escape(struct why *why, const char *s, size_t n)
+static enum err params_bad_escape(struct why *why, const char *s, size_t n)
 {
     char shown[3 * 4 + 1], *to = shown;
 
@@ -66,8 +66,8 @@ static enum err bad_escape(struct why *why, const char *s, size_t n)
 }
 
 /* Decode n bytes into the arena. */
-static enum err decode(struct param_text *out, const char *s, size_t n, struct arena *a,
-                       struct why *why)
+static enum err params_decode(struct param_text *out, const char *s, size_t n,
+                              struct arena *a, struct why *why)
 {
     char *to = arena_alloc(a, n + 1);
 
@@ -75,10 +75,10 @@ static enum err decode(struct param_text *out, const char *s, size_t n, struct a
     if (!to) return why_set(why, ERR_NOMEM, "out of memory");
     for (size_t i = 0; i < n; i++) {
         if (s[i] == '%') {
-            int high = i + 2 < n ? hex_digit(s[i + 1]) : -1;
-            int low = high >= 0 ? hex_digit(s[i + 2]) : -1;
+            int high = i + 2 < n ? params_hex_digit(s[i + 1]) : -1;
+            int low = high >= 0 ? params_hex_digit(s[i + 2]) : -1;
 
-            if (low < 0) return bad_escape(why, s + i, n - i);
+            if (low < 0) return params_bad_escape(why, s + i, n - i);
             *to++ = (char)(high << 4 | low);
             i += 2;
         } else {
@@ -91,8 +91,8 @@ static enum err decode(struct param_text *out, const char *s, size_t n, struct a
 }
 
 /* One "name=value"; the first of a name counts. */
-static enum err take(struct params *p, const char *s, size_t n, struct arena *a,
-                     struct why *why)
+static enum err params_take(struct params *p, const char *s, size_t n, struct arena *a,
+                            struct why *why)
 {
     const char *equals = memchr(s, '=', n);
     size_t name_len = equals ? (size_t)(equals - s) : n;
@@ -103,27 +103,27 @@ static enum err take(struct params *p, const char *s, size_t n, struct arena *a,
 
     if (n == 0) return ERR_OK;
     if (memchr(s, '%', name_len) || memchr(s, '+', name_len)) {
-        e = decode(&name, s, name_len, a, why);
+        e = params_decode(&name, s, name_len, a, why);
         if (e) return e;
     }
-    e = decode(&value, s + value_at, n - value_at, a, why);
+    e = params_decode(&value, s + value_at, n - value_at, a, why);
     if (e) return e;
-    which = find(name.s, name.n);
+    which = params_find(name.s, name.n);
     if (which == PARAM_COUNT || params_has(p, which)) return ERR_OK;
     p->present |= (uint64_t)1 << which;
     p->text[which] = value;
     return ERR_OK;
 }
 
-static enum err duration(const struct params *p, enum param which, int64_t *ns,
-                         struct why *why)
+static enum err params_duration(const struct params *p, enum param which, int64_t *ns,
+                                struct why *why)
 {
     if (!params_has(p, which)) return ERR_OK;
     if (text_parse_duration(p->text[which].s, p->text[which].n, ns)) return ERR_OK;
     return why_set(why, ERR_INVALID, "%s is not a valid duration", names[which]);
 }
 
-static bool is_integer(struct param_text t)
+static bool params_is_integer(struct param_text t)
 {
     size_t i = t.n > 0 && (t.s[0] == '-' || t.s[0] == '+') ? 1 : 0;
 
@@ -133,11 +133,11 @@ static bool is_integer(struct param_text t)
     return true;
 }
 
-static enum err integer(const struct params *p, enum param which, int64_t *v,
-                        struct why *why)
+static enum err params_integer(const struct params *p, enum param which, int64_t *v,
+                               struct why *why)
 {
     if (!params_has(p, which)) return ERR_OK;
-    if (is_integer(p->text[which])) {
+    if (params_is_integer(p->text[which])) {
         errno = 0;
         *v = strtoll(p->text[which].s, NULL, 10);
         if (errno == 0) return ERR_OK;
@@ -145,7 +145,7 @@ static enum err integer(const struct params *p, enum param which, int64_t *v,
     return why_set(why, ERR_INVALID, "%s is not a valid integer", names[which]);
 }
 
-static Rqlite__Level level_of(struct param_text t)
+static Rqlite__Level params_level_of(struct param_text t)
 {
     static const struct {
         const char *name;
@@ -177,7 +177,7 @@ enum err params_parse(struct params *p, const char *query, struct arena *a,
 
     for (const char *s = query; !e; s += n + 1) {
         n = strcspn(s, "&");
-        e = take(p, s, n, a, why);
+        e = params_take(p, s, n, a, why);
         if (s[n] == '\0') break;
     }
     if (e) return e;
@@ -185,14 +185,16 @@ enum err params_parse(struct params *p, const char *query, struct arena *a,
         return why_set(why, ERR_INVALID, "invalid semicolon separator in query");
     if (params_has(p, PARAM_freshness_strict) && !params_has(p, PARAM_freshness))
         return why_set(why, ERR_INVALID, "freshness_strict requires freshness");
-    e = duration(p, PARAM_timeout, &p->timeout_ns, why);
-    if (!e) e = duration(p, PARAM_freshness, &p->freshness_ns, why);
-    if (!e) e = duration(p, PARAM_db_timeout, &p->db_timeout_ns, why);
-    if (!e) e = duration(p, PARAM_linearizable_timeout, &p->linearizable_timeout_ns, why);
-    if (!e) e = integer(p, PARAM_retries, &p->retries, why);
-    if (!e) e = integer(p, PARAM_trailing_logs, &p->trailing_logs, why);
+    e = params_duration(p, PARAM_timeout, &p->timeout_ns, why);
+    if (!e) e = params_duration(p, PARAM_freshness, &p->freshness_ns, why);
+    if (!e) e = params_duration(p, PARAM_db_timeout, &p->db_timeout_ns, why);
+    if (!e)
+        e = params_duration(p, PARAM_linearizable_timeout, &p->linearizable_timeout_ns,
+                            why);
+    if (!e) e = params_integer(p, PARAM_retries, &p->retries, why);
+    if (!e) e = params_integer(p, PARAM_trailing_logs, &p->trailing_logs, why);
     if (!e && params_has(p, PARAM_q) && p->text[PARAM_q].n == 0)
         e = why_set(why, ERR_INVALID, "query parameter not set");
-    if (!e) p->level = level_of(params_text(p, PARAM_level));
+    if (!e) p->level = params_level_of(params_text(p, PARAM_level));
     return e;
 }

@@ -84,14 +84,14 @@ void gateway_dispatch(struct http_exchange *x)
 
 static void answer_all(void)
 {
-    hconn_set_enter(thread.conns);
+    http_conn_set_enter(thread.conns);
     while (n_later > 0) {
         struct http_exchange *x = later[--n_later]; /* the last one first */
 
         answer(x);
         http_release(x);
     }
-    hconn_set_leave(thread.conns);
+    http_conn_set_leave(thread.conns);
 }
 
 /* By the length of the path: where the body goes, and whether that is known at once. */
@@ -109,14 +109,14 @@ bool gateway_admit(struct http_exchange *x, struct http_body_rule *rule)
 
 static void admit_all(void)
 {
-    hconn_set_enter(thread.conns);
+    http_conn_set_enter(thread.conns);
     while (n_asking > 0) {
         struct http_exchange *x = asking[--n_asking];
 
         if (!x->gone) http_admitted(x);
         http_release(x);
     }
-    hconn_set_leave(thread.conns);
+    http_conn_set_leave(thread.conns);
 }
 
 enum err gateway_api_start(struct gateway *g, struct why *why)
@@ -218,35 +218,35 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (!thread.base) set_up();
     if (size == 0) return 0;
-    CHECK(hconn_set_new(&thread.conns, &thread, NULL) == ERR_OK);
+    CHECK(http_conn_set_new(&thread.conns, &thread, NULL) == ERR_OK);
     k.next = data + 1;
     k.end = data + size;
     k.read_max = piece(data[0]);
     k.write_max = piece(data[0] >> 3);
     at_once = (data[0] & 0x40) != 0;
-    c = hconn_open_io(&thread, &fuzz_io, &k);
+    c = http_conn_open_io(&thread, &fuzz_io, &k);
     CHECK(c != NULL);
 
     while (k.next < k.end && !k.closed) {
-        hconn_readable(c);
-        if (!k.closed && k.blocked) hconn_writable(c);
+        http_conn_readable(c);
+        if (!k.closed && k.blocked) http_conn_writable(c);
         if (++turn % 4 == 0) admit_all();
     }
     while (n_asking > 0) admit_all();
     answer_all();
     if (data[0] & 0x80) {
-        hconn_set_drain(thread.conns);
+        http_conn_set_drain(thread.conns);
     } else if (!k.closed) {
         k.eof = true;
-        hconn_readable(c);
+        http_conn_readable(c);
     }
-    for (int i = 0; i < TURNS_MAX && !k.closed && c->writing; i++) hconn_writable(c);
-    hconn_set_close_all(thread.conns);
+    for (int i = 0; i < TURNS_MAX && !k.closed && c->writing; i++) http_conn_writable(c);
+    http_conn_set_close_all(thread.conns);
     admit_all(); /* nobody hears it; but what is held must be let go */
     answer_all();
     CHECK(k.closed);
     CHECK(thread.holds == 0);
-    hconn_set_free(thread.conns);
+    http_conn_set_free(thread.conns);
     thread.conns = NULL;
     return 0;
 }

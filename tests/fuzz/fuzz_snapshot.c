@@ -119,7 +119,7 @@ static void try_all(const uint8_t *data, size_t size)
 
     try_meta(data, size);
     try_manifest(data, size);
-    (void)!delta_head_decode(&h, data, size, NULL);
+    (void)!layer_delta_head_decode(&h, data, size, NULL);
     try_store(data, size);
 }
 

@@ -80,7 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct db_stmt s = {.sql = sql, .sql_len = size};
     struct db_request req = {
         .stmts = &s, .n = 1, .limited = true, .max_steps = 50000, .timeout_ns = 20000000};
-    bool disallowed = db_text_disallowed(sql, size);
+    bool disallowed = sql_disallowed(sql, size);
     (void)!db_reader_check_syntax(r, (const char *const[]){sql}, 1, NULL, &err, &why);
     (void)!db_reader_is_read_only(r, &req, NULL, &reads, &why);
     must(db_reader_query(r, &req, NULL, &sink, &why), &why);
@@ -92,11 +92,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         must(db_commit(d, &why), &why);
     }
     CHECK(sqlite3_get_autocommit(d->w->sqlite));
-    CHECK(db_conn_int(d->w, "PRAGMA synchronous") == 0);
+    CHECK(dbconn_int(d->w, "PRAGMA synchronous") == 0);
     must(db_reader_refresh(r, &why), &why); /* a write may not ask for that */
-    CHECK(db_conn_int(r->conn, "SELECT journal_mode='wal' FROM pragma_journal_mode") ==
-          1);
-    CHECK(db_conn_int(d->w, "PRAGMA locking_mode") == 0); /* a text: 'normal' */
+    CHECK(dbconn_int(r->conn, "SELECT journal_mode='wal' FROM pragma_journal_mode") == 1);
+    CHECK(dbconn_int(d->w, "PRAGMA locking_mode") == 0); /* a text: 'normal' */
     db_reader_close(r);
     db_close(d);
     free(sql);

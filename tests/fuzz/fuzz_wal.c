@@ -112,9 +112,9 @@ static void mend(uint8_t *p, size_t size)
     put_le32(p + 12, 0);
     put_le32(p + 12, crc32c(0, p, SEGMENT_HEADER));
     if (segment_header_decode(&h, p, size, NULL)) return;
-    seed = record_seed(h.seq);
+    seed = segment_record_seed(h.seq);
     while (size - at >= RECORD_HEADER) {
-        uint64_t n = record_peek_size(p + at);
+        uint64_t n = segment_record_peek_size(p + at);
         if (n == 0 || n > size - at) break;
         put_le32(p + at, crc32c(seed, p + at + 4, (size_t)n - 4));
         at += (size_t)n;

@@ -462,14 +462,14 @@ static void check_step(struct host *h, const struct raft_event *event,
                      fx->drop_before - 1);
 }
 
-/* The linker gives the node these in the place of raft_step(), wal_jobs_run() and
+/* The linker gives the node these in the place of raft_step(), walworker_run() and
  * applier_run(). */
 void __real_raft_step(struct raft *r, const struct raft_event *event,
                       struct raft_effects *fx);
 void __wrap_raft_step(struct raft *r, const struct raft_event *event,
                       struct raft_effects *fx);
-enum err __real_wal_jobs_run(struct wal *w, struct mail *jobs, struct why *why);
-enum err __wrap_wal_jobs_run(struct wal *w, struct mail *jobs, struct why *why);
+enum err __real_walworker_run(struct wal *w, struct mail *jobs, struct why *why);
+enum err __wrap_walworker_run(struct wal *w, struct mail *jobs, struct why *why);
 enum err __real_applier_run(struct applier *a, struct mail *jobs, struct why *why);
 enum err __wrap_applier_run(struct applier *a, struct mail *jobs, struct why *why);
 
@@ -488,10 +488,10 @@ void __wrap_raft_step(struct raft *r, const struct raft_event *event,
     say_changes(h, fx);
 }
 
-enum err __wrap_wal_jobs_run(struct wal *w, struct mail *jobs, struct why *why)
+enum err __wrap_walworker_run(struct wal *w, struct mail *jobs, struct why *why)
 {
     struct host *h = host_running(NULL, w, NULL);
-    enum err e = __real_wal_jobs_run(w, jobs, why);
+    enum err e = __real_walworker_run(w, jobs, why);
 
     if (h == NULL) return e;
     if (!e && !faulty_dead(h->disk) && faulty_unsynced(h->disk, ".seg"))

@@ -220,7 +220,7 @@ void disks_hurt_now(struct host *h)
 {
     h->to_hurt = false;
     if (h->w->calm || !applier_is_trusted(h->applier) || disks_is_hurt(h)) return;
-    CHECK(db_conn_exec(h->db->w, "CREATE TABLE hurt(x); INSERT INTO hurt VALUES(1)") ==
+    CHECK(dbconn_exec(h->db->w, "CREATE TABLE hurt(x); INSERT INTO hurt VALUES(1)") ==
           SQLITE_OK);
     h->db->schema.stale = h->db->schema.reload = true;
     h->db->effect.hash ^= 0x5bd1e995;
@@ -235,8 +235,8 @@ void disks_hurt(struct host *h)
 
 bool disks_is_hurt(struct host *h)
 {
-    return db_conn_int(h->db->w,
-                       "SELECT count(*) FROM sqlite_schema WHERE name='hurt'") != 0;
+    return dbconn_int(h->db->w, "SELECT count(*) FROM sqlite_schema WHERE name='hurt'") !=
+           0;
 }
 
 /* Who is down may come back as it was. */

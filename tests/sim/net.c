@@ -1424,7 +1424,7 @@ enum err resolver_new(struct resolver **out, struct event_base *base, struct why
     return ERR_OK;
 }
 
-void lookup_cancel(struct lookup *l)
+void resolver_cancel(struct lookup *l)
 {
     struct lookup **at = &l->resolver->lookups;
 
@@ -1436,7 +1436,7 @@ void lookup_cancel(struct lookup *l)
 void resolver_free(struct resolver *r)
 {
     if (r == NULL) return;
-    while (r->lookups) lookup_cancel(r->lookups);
+    while (r->lookups) resolver_cancel(r->lookups);
     timer_free(r->timer);
     free(r);
 }

@@ -77,7 +77,7 @@ void recovery_by_hand(struct sim *w, const struct raft_config *left)
 {
     check_begin_anew(w);
     raft_config_fini(&w->founders);
-    w->cluster = cluster_id_recovered(w->cluster, left);
+    w->cluster = identity_recovered_cluster(w->cluster, left);
     for (size_t i = 0; i < left->n && !w->violation[0]; i++)
         recover_one(host_find(w, left->members[i].id), left);
 }

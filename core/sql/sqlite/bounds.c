@@ -10,7 +10,7 @@
 
 #include "core/sql/weight.h"
 
-#pragma weak db_weight_reads_all /* as in work.c */
+#pragma weak weight_reads_all /* as in work.c */
 
 /* Each is looked at for each page that changes, and for each RELEASE. */
 void sqlite3Savepoint(Parse *parse, int op, Token *name)
@@ -30,7 +30,7 @@ static int vdbeColumnFromOverflow(VdbeCursor *c, int column, u32 type, i64 at, u
 {
     int *limit = &to->db->aLimit[SQLITE_LIMIT_LENGTH], most = *limit, rc;
 
-    if (!db_weight_reads_all || db_weight_reads_all()) *limit = SQLITE_MAX_LENGTH;
+    if (!weight_reads_all || weight_reads_all()) *limit = SQLITE_MAX_LENGTH;
     rc = plain_vdbeColumnFromOverflow(c, column, type, at, status, counter, to);
     *limit = most;
     return rc;

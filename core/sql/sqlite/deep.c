@@ -9,13 +9,13 @@
  *
  * The functions stand in the place of SQLite's own, as those of work.c.
  */
-bool db_stack_left(void); /* allowance.h */
-#pragma weak db_stack_left
+bool allowance_stack_left(void); /* allowance.h */
+#pragma weak allowance_stack_left
 
 /* False: the statement has failed, as if there were no memory. */
 static bool deep_goes_on(const Parse *parse)
 {
-    if (!parse || !db_stack_left || db_stack_left()) return true;
+    if (!parse || !allowance_stack_left || allowance_stack_left()) return true;
     sqlite3OomFault(parse->db);
     return false;
 }
@@ -57,7 +57,7 @@ static bool deep_refuse(Parse *parse, const Select *last, int row)
     int n = 0;
 
     if (last->pNext || (last->selFlags & SF_MultiValue)) return false;
-    if (db_weight_since && !db_weight_since(8)) return false;
+    if (weight_since && !weight_since(8)) return false;
     for (const Select *s = last; s->pPrior; s = s->pPrior) n++;
     if (n == row || n < SQLITE_MAX_COMPOUND_SELECT) return false;
     sqlite3ErrorMsg(parse, "too many terms in compound SELECT");

@@ -6,7 +6,7 @@
  */
 static int fts_since_8(void)
 {
-    return !db_weight_since || db_weight_since(8);
+    return !weight_since || weight_since(8);
 }
 
 /* FTS5 writes a row for which not all values are given: those are NULL, and not what the row
@@ -43,7 +43,7 @@ static int fts3BeginMethod(sqlite3_vtab *table)
 static int fts3InitVtab(int creates, sqlite3 *db, void *arg, int argc,
                         const char *const *argv, sqlite3_vtab **out, char **error)
 {
-    bool since_9 = !db_weight_since || db_weight_since(9);
+    bool since_9 = !weight_since || weight_since(9);
 
     if (creates && since_9 && argv[0][3] == '4') {
         char *name = sqlite3_mprintf("%s_stat", argv[2]);

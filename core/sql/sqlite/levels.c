@@ -9,16 +9,16 @@
  * So do its cursors, with what they sort, keep apart or look for again: a single statement
  * may have thousands, each with a little.
  */
-#pragma weak db_weight_value
-#pragma weak db_weight_all
-#pragma weak db_weight_since
+#pragma weak weight_value
+#pragma weak weight_all
+#pragma weak weight_since
 
 /* p: where SQLite has allocated the value.  False: there are too many. */
 static bool levels_keep(sqlite3 *db, void *p, int n)
 {
     enum { SHORT = 1200 };
 
-    if (n <= SHORT || !db || !db_weight_value || db_weight_value(p)) return true;
+    if (n <= SHORT || !db || !weight_value || weight_value(p)) return true;
     sqlite3OomFault(db);
     return false;
 }
@@ -45,8 +45,8 @@ static VdbeCursor *allocateCursor(Vdbe *p, int number, int fields, u8 type)
 /* All that is allocated from here on counts, and none of it comes from the store. */
 static bool levels_begin(sqlite3 *db)
 {
-    if (!db_weight_all || !work_since_9()) return false;
-    db_weight_all(true);
+    if (!weight_all || !work_since_9()) return false;
+    weight_all(true);
     DisableLookaside;
     return true;
 }
@@ -55,7 +55,7 @@ static void levels_end(sqlite3 *db, bool begun)
 {
     if (!begun) return;
     EnableLookaside;
-    db_weight_all(false);
+    weight_all(false);
 }
 
 /* Rows that are to be changed, or were found already. */
@@ -112,8 +112,8 @@ static int btreeGetPage(BtShared *bt, Pgno number, MemPage **out, int flags)
 {
     int rc = plain_btreeGetPage(bt, number, out, flags);
 
-    if (rc != SQLITE_OK || !(bt->openFlags & BTREE_SINGLE) || !db_weight_value ||
-        !work_since_9() || db_weight_value((*out)->aData))
+    if (rc != SQLITE_OK || !(bt->openFlags & BTREE_SINGLE) || !weight_value ||
+        !work_since_9() || weight_value((*out)->aData))
         return rc;
     releasePage(*out);
     *out = NULL;
@@ -133,8 +133,8 @@ static void levels_keep_result(const Mem *m)
 }
 
 /* Of the largest trigger or cascade that s may start; 0: it starts none. */
-int db_levels_registers(sqlite3_stmt *s);
-int db_levels_registers(sqlite3_stmt *s)
+int levels_registers(sqlite3_stmt *s);
+int levels_registers(sqlite3_stmt *s)
 {
     int most = 0;
 

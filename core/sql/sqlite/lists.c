@@ -12,10 +12,10 @@
  */
 #include "core/base/sip.h"
 
-uint64_t db_chance_key(void); /* chance.h */
-uint64_t db_chance_own(void);
-#pragma weak db_chance_key
-#pragma weak db_chance_own
+uint64_t chance_key(void); /* chance.h */
+uint64_t chance_own(void);
+#pragma weak chance_key
+#pragma weak chance_own
 
 /* --- tables, indexes, triggers, functions --------------------------------------------- */
 
@@ -24,8 +24,8 @@ uint64_t db_chance_own(void);
 static _Thread_local u64 lists_passed;
 
 /* How many names has the thread looked at to find others?  For tests. */
-uint64_t db_lists_passed(void);
-uint64_t db_lists_passed(void)
+uint64_t lists_count_passed(void);
+uint64_t lists_count_passed(void)
 {
     return lists_passed;
 }
@@ -33,7 +33,7 @@ uint64_t db_lists_passed(void)
 /* Upper and lower case are alike. */
 static u32 lists_hash(const char *name)
 {
-    u64 h = db_chance_own ? db_chance_own() : 0;
+    u64 h = chance_own ? chance_own() : 0;
     u8 part[64];
     size_t n;
 
@@ -116,9 +116,9 @@ void sqlite3HashClear(Hash *list)
  * counts: so all nodes have the same lists for an entry. */
 static _Thread_local u32 words_key; /* of the index at hand; 0: they are SQLite's */
 
-static void words_begin(u32 *key, int words)
+static void lists_words_begin(u32 *key, int words)
 {
-    u64 seed = db_chance_key ? db_chance_key() : 0;
+    u64 seed = chance_key ? chance_key() : 0;
 
     if (words == 0) *key = work_since_10() ? (u32)(seed ^ seed >> 32) | 1 : 0;
     words_key = *key;
@@ -139,7 +139,7 @@ static unsigned fts5HashKey(int lists, const u8 *key, int n)
 static int sqlite3Fts5HashWrite(Fts5Hash *words, i64 row, int column, int at, char index,
                                 const char *word, int n)
 {
-    words_begin(&words->key, words->nEntry);
+    lists_words_begin(&words->key, words->nEntry);
     return plain_sqlite3Fts5HashWrite(words, row, column, at, index, word, n);
 }
 
@@ -165,7 +165,7 @@ static int fts3StrCompare(const void *a, int n, const void *b, int m)
 
 void *sqlite3Fts3HashInsert(Fts3Hash *words, const void *word, int n, void *data)
 {
-    words_begin(&words->key, words->count);
+    lists_words_begin(&words->key, words->count);
     return plain_sqlite3Fts3HashInsert(words, word, n, data);
 }
 

@@ -89,7 +89,7 @@ int sqlite3WindowRewrite(Parse *parse, Select *s)
  * make thousands of queries, and for each of them SQLite goes through all. */
 static bool names_moved(Parse *parse, u64 n)
 {
-    return names_go_on(parse, !db_weight_moved || db_weight_moved(n * PLACE));
+    return names_go_on(parse, !weight_moved || weight_moved(n * PLACE));
 }
 
 static Expr *substExpr(SubstContext *c, Expr *e)
@@ -156,7 +156,7 @@ int sqlite3VListNameToNum(VList *list, const char *name, int n)
 
 static bool names_work_8(Parse *parse, u64 n)
 {
-    return (db_weight_since && !db_weight_since(8)) || names_work(parse, n);
+    return (weight_since && !weight_since(8)) || names_work(parse, n);
 }
 
 /* Each common table expression is compared with those before it, */

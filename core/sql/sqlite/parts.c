@@ -7,8 +7,8 @@
  */
 
 /* changes() gives this from here on, and total_changes() so many more. */
-void db_parts_count(sqlite3 *sqlite, int64_t changes, int64_t more);
-void db_parts_count(sqlite3 *sqlite, int64_t changes, int64_t more)
+void parts_count(sqlite3 *sqlite, int64_t changes, int64_t more);
+void parts_count(sqlite3 *sqlite, int64_t changes, int64_t more)
 {
     sqlite->nChange = changes;
     sqlite->nTotalChange += more;
@@ -16,8 +16,8 @@ void db_parts_count(sqlite3 *sqlite, int64_t changes, int64_t more)
 
 /* It has failed, and was not reset yet: does what it did before stay (ON CONFLICT FAIL,
  * RAISE(FAIL))? */
-bool db_parts_stay(const sqlite3_stmt *s);
-bool db_parts_stay(const sqlite3_stmt *s)
+bool parts_stay(const sqlite3_stmt *s);
+bool parts_stay(const sqlite3_stmt *s)
 {
     return ((const Vdbe *)s)->errorAction == OE_Fail;
 }

@@ -8,7 +8,7 @@
 #include "core/sql/row_hash.h"
 
 /* https://sqlite.org/fileformat.html#record_format */
-static i64 integer_at(const u8 *p, u32 type)
+static i64 row_integer_at(const u8 *p, u32 type)
 {
     u32 high = (u32)p[0] << 24, low;
 
@@ -24,7 +24,7 @@ static i64 integer_at(const u8 *p, u32 type)
     }
 }
 
-static u64 add_record(u64 h, const PreUpdate *p, const Mem *record)
+static u64 row_add_record(u64 h, const PreUpdate *p, const Mem *record)
 {
     static const u8 bytes[] = {0, 1, 2, 3, 4, 6, 8, 8, 0, 0, 0, 0};
     const u8 *head = (const u8 *)record->z, *end = head, *at;
@@ -44,20 +44,21 @@ static u64 add_record(u64 h, const PreUpdate *p, const Mem *record)
             at += n;
             continue;
         } else if (type == 7) {
-            i64 x = integer_at(at, 6);
+            i64 x = row_integer_at(at, 6);
             memcpy(&r, &x, sizeof r);
             h = row_add_real(h, r);
         } else if (type == 0) {
             h = row_add(h, ROW_NULL, 0);
         } else {
-            h = row_add(h, ROW_INTEGER, type >= 8 ? type - 8 : (u64)integer_at(at, type));
+            h = row_add(h, ROW_INTEGER,
+                        type >= 8 ? type - 8 : (u64)row_integer_at(at, type));
         }
         at += bytes[type];
     }
     return h;
 }
 
-static int add_registers(uint64_t *hash, const PreUpdate *p, const Mem *m)
+static int row_add_registers(uint64_t *hash, const PreUpdate *p, const Mem *m)
 {
     u64 h = *hash;
 
@@ -81,16 +82,16 @@ static int add_registers(uint64_t *hash, const PreUpdate *p, const Mem *m)
 }
 
 /* Add the new values to the hash.  0: not here, they have to be asked for. */
-int db_row_new(sqlite3 *sqlite, uint64_t *hash);
-int db_row_new(sqlite3 *sqlite, uint64_t *hash)
+int row_new(sqlite3 *sqlite, uint64_t *hash);
+int row_new(sqlite3 *sqlite, uint64_t *hash)
 {
     const PreUpdate *p = sqlite->pPreUpdate;
     const Mem *m = &p->v->aMem[p->iNewReg];
     u64 h = *hash;
 
     if (p->pPk || (p->pTab->tabFlags & TF_HasVirtual)) return 0;
-    if (p->op == SQLITE_UPDATE) return add_registers(hash, p, m + 1);
+    if (p->op == SQLITE_UPDATE) return row_add_registers(hash, p, m + 1);
     if (m->flags & MEM_Zero) return 0;
-    *hash = add_record(h, p, m);
+    *hash = row_add_record(h, p, m);
     return 1;
 }

@@ -12,7 +12,7 @@
 
 #include <stdbool.h>
 
-static bool fts4_says(const Table *t, const char *option)
+static bool shadow_fts4_says(const Table *t, const char *option)
 {
     size_t n = strlen(option);
 
@@ -23,7 +23,7 @@ static bool fts4_says(const Table *t, const char *option)
     return false;
 }
 
-static bool fts5_made(sqlite3 *db, Table *t, bool content)
+static bool shadow_fts5_made(sqlite3 *db, Table *t, bool content)
 {
     Fts5Config *c = NULL;
     char *error = NULL;
@@ -57,10 +57,10 @@ int sqlite3IsShadowTableOf(sqlite3 *db, Table *t, const char *name)
     if (sqlite3_stricmp(module, "fts3") == 0)
         return !sizes && sqlite3_stricmp(suffix, "stat") != 0;
     if (sqlite3_stricmp(module, "fts4") == 0)
-        return !(content && fts4_says(t, "content")) &&
-               !(sizes && fts4_says(t, "matchinfo"));
+        return !(content && shadow_fts4_says(t, "content")) &&
+               !(sizes && shadow_fts4_says(t, "matchinfo"));
     if (sqlite3_stricmp(module, "fts5") == 0 && (content || sizes))
-        return fts5_made(db, t, content);
+        return shadow_fts5_made(db, t, content);
     return 1;
 }
 

@@ -26,8 +26,8 @@ static int vtabCallConstructor(sqlite3 *db, Table *t, Module *m,
 }
 
 /* What this connection has been given: SQLite's own functions are marked rightly. */
-void db_trust_functions(sqlite3 *sqlite);
-void db_trust_functions(sqlite3 *sqlite)
+void trust_functions(sqlite3 *sqlite);
+void trust_functions(sqlite3 *sqlite)
 {
     for (HashElem *e = sqliteHashFirst(&sqlite->aFunc); e; e = sqliteHashNext(e))
         for (FuncDef *f = sqliteHashData(e); f; f = f->pNext)

@@ -15,8 +15,8 @@
  * both sides.  In a file that SQLite made before 2012 DESC says nothing about an index
  * (schema format 1), in a new one it does: so the copy of such a file has its format.
  */
-void db_vacuum_keeps_rowids(sqlite3 *sqlite, bool on);
-void db_vacuum_keeps_rowids(sqlite3 *sqlite, bool on)
+void vacuum_keeps_rowids(sqlite3 *sqlite, bool on);
+void vacuum_keeps_rowids(sqlite3 *sqlite, bool on)
 {
     if (on)
         sqlite->mDbFlags |= DBFLAG_VacuumInto;
@@ -27,7 +27,7 @@ void db_vacuum_keeps_rowids(sqlite3 *sqlite, bool on)
 /* Is that, from the schema table, to be run where the copy is made? */
 static int vacuum_makes(const char *sql)
 {
-    if (db_weight_since && !db_weight_since(9)) return strncmp(sql, "CRE", 3) == 0;
+    if (weight_since && !weight_since(9)) return strncmp(sql, "CRE", 3) == 0;
     return sqlite3_strnicmp(sql, "CRE", 3) == 0;
 }
 

@@ -6,8 +6,8 @@
  * all else that is done for the statement, and a node that was started just now has nothing
  * kept.
  */
-void db_views_forget(sqlite3 *sqlite);
-void db_views_forget(sqlite3 *sqlite)
+void views_forget(sqlite3 *sqlite);
+void views_forget(sqlite3 *sqlite)
 {
     for (int i = 0; i < sqlite->nDb; i++)
         if (sqlite->aDb[i].pSchema) sqliteViewResetAll(sqlite, i);

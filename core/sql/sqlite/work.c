@@ -23,23 +23,23 @@ enum {
 };
 
 /* Not there in a program that has nothing but SQLite. */
-#pragma weak db_weight_work
-#pragma weak db_weight_little
-#pragma weak db_weight_moved
-#pragma weak db_weight_pause
-#pragma weak db_weight_all
-#pragma weak db_weight_inner
-#pragma weak db_weight_outer
-#pragma weak db_weight_since
-#pragma weak db_weight_tree
-#pragma weak db_weight_search
-struct db_allowance *db_allowance_here(void); /* not NULL: this is a read */
-#pragma weak db_allowance_here
+#pragma weak weight_work
+#pragma weak weight_little
+#pragma weak weight_moved
+#pragma weak weight_pause
+#pragma weak weight_all
+#pragma weak weight_inner
+#pragma weak weight_outer
+#pragma weak weight_since
+#pragma weak weight_tree
+#pragma weak weight_search
+struct db_allowance *allowance_here(void); /* not NULL: this is a read */
+#pragma weak allowance_here
 
 /* False: it is too much, and has to end. */
 static bool work_on(u64 bytes)
 {
-    return bytes <= FREE || !db_weight_work || db_weight_work(bytes);
+    return bytes <= FREE || !weight_work || weight_work(bytes);
 }
 
 /* For a function that does nothing then: the statement must not go on with that. */
@@ -53,25 +53,25 @@ static bool work_on_result(sqlite3_context *c, u64 bytes)
 /* So many things of a list. */
 static bool work_on_list(u64 n)
 {
-    return !db_weight_little || db_weight_little(n * PLACE);
+    return !weight_little || weight_little(n * PLACE);
 }
 
 /* Do the rules since 7 count here?  In older entries small values are free, and a statement
  * that is interrupted goes on to the next jump: it may end before that. */
 static int work_since_7(void)
 {
-    return !db_weight_since || db_weight_since(7);
+    return !weight_since || weight_since(7);
 }
 
 /* The same for what did not count before. */
 static bool work_since_9(void)
 {
-    return !db_weight_since || db_weight_since(9);
+    return !weight_since || weight_since(9);
 }
 
 static bool work_since_10(void)
 {
-    return !db_weight_since || db_weight_since(10);
+    return !weight_since || weight_since(10);
 }
 
 /* --- memory ------------------------------------------------------------------------- */
@@ -124,7 +124,7 @@ static int nocaseCollatingFunc(void *unused, int n1, const void *p1, int n2,
     return r ? r : n1 - n2;
 }
 
-static int without_spaces(const char *z, int n)
+static int work_without_spaces(const char *z, int n)
 {
     int all = n;
 
@@ -135,8 +135,8 @@ static int without_spaces(const char *z, int n)
 
 static int rtrimCollFunc(void *unused, int n1, const void *p1, int n2, const void *p2)
 {
-    return plain_rtrimCollFunc(unused, without_spaces(p1, n1), p1, without_spaces(p2, n2),
-                               p2);
+    return plain_rtrimCollFunc(unused, work_without_spaces(p1, n1), p1,
+                               work_without_spaces(p2, n2), p2);
 }
 
 /* --- conversions -------------------------------------------------------------------- */
@@ -186,7 +186,7 @@ static void work_on_arguments(const sqlite3_context *c)
     work_on(n);
 }
 
-static u64 small_bytes(const Mem *m)
+static u64 work_small_bytes(const Mem *m)
 {
     return m->flags & (MEM_Str | MEM_Blob) && m->n <= FREE ? (u64)m->n : 0;
 }
@@ -196,9 +196,9 @@ static u64 small_bytes(const Mem *m)
 static void work_on_small(const sqlite3_context *c)
 {
     enum { TIMES = 2 };
-    u64 n = c->pOut && c->argc > 0 ? small_bytes(c->pOut) : 0;
+    u64 n = c->pOut && c->argc > 0 ? work_small_bytes(c->pOut) : 0;
 
-    for (int i = 0; i < c->argc && i < WORK_FEW; i++) n += small_bytes(c->argv[i]);
+    for (int i = 0; i < c->argc && i < WORK_FEW; i++) n += work_small_bytes(c->argv[i]);
     n = n * TIMES / PLACE + work_passed * PASSED;
     if (n > 0 && work_since_9()) work_on_list(n);
 }
@@ -245,7 +245,7 @@ static bool work_on_numbers(sqlite3_context *c, sqlite3_value **argv, u64 bytes_
 }
 
 /* For the number of a week the whole date is computed anew. */
-static u64 conversions(const char *format)
+static u64 work_conversions(const char *format)
 {
     u64 n = 0;
 
@@ -257,8 +257,8 @@ static u64 conversions(const char *format)
 static void strftimeFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
     if (argc == 0 || !work_since_9() ||
-        work_on_result(c,
-                       conversions((const char *)sqlite3_value_text(argv[0])) * NUMBER))
+        work_on_result(c, work_conversions((const char *)sqlite3_value_text(argv[0])) *
+                              NUMBER))
         plain_strftimeFunc(c, argc, argv);
 }
 
@@ -266,7 +266,8 @@ static void strftimeFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 static void printfFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
     if (argc == 0 || !work_since_9() ||
-        work_on_result(c, conversions((const char *)sqlite3_value_text(argv[0])) * NAMED))
+        work_on_result(c, work_conversions((const char *)sqlite3_value_text(argv[0])) *
+                              NAMED))
         plain_printfFunc(c, argc, argv);
 }
 
@@ -341,8 +342,8 @@ int sqlite3BtreeOpen(sqlite3_vfs *vfs, const char *file, sqlite3 *db, Btree **ou
     int rc = plain_sqlite3BtreeOpen(vfs, file, db, out, flags, vfs_flags);
 
     levels_end(db, begun);
-    if (rc == SQLITE_OK && (flags & BTREE_SINGLE) && db_weight_tree)
-        (*out)->iBDataVersion = db_weight_tree();
+    if (rc == SQLITE_OK && (flags & BTREE_SINGLE) && weight_tree)
+        (*out)->iBDataVersion = weight_tree();
     return rc;
 }
 
@@ -350,9 +351,9 @@ static int work_on_search(const BtCursor *c, int rc)
 {
     const Btree *t = c->pBtree;
 
-    if (rc != SQLITE_OK || c->eState != CURSOR_VALID || !db_weight_search) return rc;
-    db_weight_search(t->pBt->openFlags & BTREE_SINGLE ? t->iBDataVersion : 0,
-                     c->pPage->pgno, t->pBt->nPage);
+    if (rc != SQLITE_OK || c->eState != CURSOR_VALID || !weight_search) return rc;
+    weight_search(t->pBt->openFlags & BTREE_SINGLE ? t->iBDataVersion : 0, c->pPage->pgno,
+                  t->pBt->nPage);
     return rc;
 }
 
@@ -418,7 +419,7 @@ static int moveToChild(BtCursor *c, u32 page)
     return plain_moveToChild(c, page);
 }
 
-void db_interrupt_over(sqlite3 *db)
+void work_interrupt_over(sqlite3 *db)
 {
     if (AtomicLoad(&db->u1.isInterrupted)) AtomicStore(&db->u1.isInterrupted, 0);
 }
@@ -439,10 +440,10 @@ static int sqlite3Prepare(sqlite3 *db, const char *sql, int n, u32 flags, Vdbe *
                           sqlite3_stmt **out, const char **tail)
 {
     struct db_inner_plan plan;
-    bool counts = !db->init.busy && db_weight_inner && db_weight_inner(&plan);
+    bool counts = !db->init.busy && weight_inner && weight_inner(&plan);
     int rc = plain_sqlite3Prepare(db, sql, n, flags, old, out, tail);
 
-    if (counts) db_weight_outer(&plan);
+    if (counts) weight_outer(&plan);
     return rc;
 }
 
@@ -451,10 +452,10 @@ static int sqlite3Prepare(sqlite3 *db, const char *sql, int n, u32 flags, Vdbe *
     static void name(sqlite3_context *c, int argc, sqlite3_value **argv)                 \
     {                                                                                    \
         struct db_inner_plan plan;                                                       \
-        bool counts = db_weight_inner && db_weight_inner(&plan);                         \
+        bool counts = weight_inner && weight_inner(&plan);                               \
                                                                                          \
         plain(c, argc, argv);                                                            \
-        if (counts) db_weight_outer(&plan);                                              \
+        if (counts) weight_outer(&plan);                                                 \
     }
 AS_PLAN(renameColumnFunc, plain_renameColumnFunc)
 AS_PLAN(renameTableFunc, plain_renameTableFunc)
@@ -467,9 +468,9 @@ int sqlite3Reprepare(Vdbe *p)
 {
     int rc;
 
-    if (db_weight_pause) db_weight_pause(true);
+    if (weight_pause) weight_pause(true);
     rc = plain_sqlite3Reprepare(p);
-    if (db_weight_pause) db_weight_pause(false);
+    if (weight_pause) weight_pause(false);
     return rc;
 }
 
@@ -572,7 +573,7 @@ static int wherePathSolver(WhereInfo *w, LogEst rows)
 /* --- indexes ------------------------------------------------------------------------- */
 
 /* Each index of a table is compared with those before it, whenever the schema is read. */
-static bool has_all_indexes(const Parse *p, const SrcList *on)
+static bool work_has_all_indexes(const Parse *p, const SrcList *on)
 {
     const Table *t = on ? sqlite3FindTable(p->db, on->a[0].zName, NULL) : p->pNewTable;
     int n = 0;
@@ -587,7 +588,7 @@ void sqlite3CreateIndex(Parse *p, Token *name, Token *more, SrcList *on, ExprLis
                         u8 type)
 {
     /* What is there already has to be read. */
-    if (!p->nErr && !p->db->init.busy && has_all_indexes(p, on))
+    if (!p->nErr && !p->db->init.busy && work_has_all_indexes(p, on))
         sqlite3ErrorMsg(p, "a table may have %d indexes and UNIQUE constraints",
                         DB_INDEXES_MOST);
     plain_sqlite3CreateIndex(p, name, more, on, list, on_error, start, where, order,
@@ -597,7 +598,7 @@ void sqlite3CreateIndex(Parse *p, Token *name, Token *more, SrcList *on, ExprLis
 /* --- lists that are gone through for each thing that they have ----------------------- */
 
 /* Bytes of two long constants that may have to be looked at to tell them apart. */
-static u64 alike(const Expr *a, const Expr *b)
+static u64 work_alike(const Expr *a, const Expr *b)
 {
     if (!a || !b || a->op != b->op || ((a->flags | b->flags) & EP_IntValue)) return 0;
     if (!a->u.zToken || !b->u.zToken) return 0;
@@ -609,7 +610,7 @@ int sqlite3ExprCompare(const Parse *parse, const Expr *a, const Expr *b, int tab
 {
     enum { PAIR = 4 }; /* places; one before DB_RULES 10 */
 
-    return work_on_list((work_since_10() ? PAIR : 1) + alike(a, b) / PLACE)
+    return work_on_list((work_since_10() ? PAIR : 1) + work_alike(a, b) / PLACE)
                ? plain_sqlite3ExprCompare(parse, a, b, table)
                : 2;
 }
@@ -623,7 +624,7 @@ int sqlite3ExprCodeRunJustOnce(Parse *parse, Expr *e, int to)
 
     if (to >= 0 || !l || l->nExpr <= FIRST)
         return plain_sqlite3ExprCodeRunJustOnce(parse, e, to);
-    for (int i = 0; i < FIRST && work_on_list(alike(l->a[i].pExpr, e) / PLACE); i++)
+    for (int i = 0; i < FIRST && work_on_list(work_alike(l->a[i].pExpr, e) / PLACE); i++)
         if (l->a[i].fg.reusable && plain_sqlite3ExprCompare(0, l->a[i].pExpr, e, -1) == 0)
             return l->a[i].u.iConstExprReg;
     return plain_sqlite3ExprCodeRunJustOnce(parse, e, ++parse->nMem);
@@ -658,7 +659,7 @@ static GeoEvent *geopolySortEventsByX(GeoEvent *ends, int n)
     return shapes_refused ? NULL : first;
 }
 
-static void end_shapes(sqlite3_context *c, const char *name)
+static void work_end_shapes(sqlite3_context *c, const char *name)
 {
     char text[80];
 
@@ -674,13 +675,13 @@ static void end_shapes(sqlite3_context *c, const char *name)
 static void geopolyOverlapFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
     plain_geopolyOverlapFunc(c, argc, argv);
-    end_shapes(c, "geopoly_overlap");
+    work_end_shapes(c, "geopoly_overlap");
 }
 
 static void geopolyWithinFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
     plain_geopolyWithinFunc(c, argc, argv);
-    end_shapes(c, "geopoly_within");
+    work_end_shapes(c, "geopoly_within");
 }
 
 /* --- R*Trees, and those of shapes: in a file of others they may be made by hand -------- */
@@ -727,7 +728,7 @@ static int jsonTranslateTextToBlob(JsonParse *p, u32 at)
 {
     enum { VALUE = 8 }; /* places */
 
-    if (!work_on_list(VALUE) && db_allowance_here && db_allowance_here()) {
+    if (!work_on_list(VALUE) && allowance_here && allowance_here()) {
         p->oom = 1;
         return -1;
     }
@@ -893,9 +894,9 @@ static int sqlite3Fts5Tokenize(Fts5Config *c, int flags, const char *text, int n
     /* Each word of a row is kept once more for each prefix=. */
     if (flags == FTS5_TOKENIZE_DOCUMENT) copies += (u64)c->nPrefix;
     if (text && !work_on((u64)n * WORDS * copies)) return SQLITE_INTERRUPT;
-    if (db_weight_all) db_weight_all(true); /* each word that is new takes some memory */
+    if (weight_all) weight_all(true); /* each word that is new takes some memory */
     rc = plain_sqlite3Fts5Tokenize(c, flags, text, n, arg, token);
-    if (db_weight_all) db_weight_all(false);
+    if (weight_all) weight_all(false);
     return rc;
 }
 
@@ -924,11 +925,11 @@ static void fts5IndexTombstoneRebuild(Fts5Index *index, Fts5StructureSegment *se
                                       Fts5Data *page, int number, int size, int *pages,
                                       Fts5Data ***out)
 {
-    bool counts = db_weight_all && work_since_9();
+    bool counts = weight_all && work_since_9();
 
-    if (counts) db_weight_all(true);
+    if (counts) weight_all(true);
     plain_fts5IndexTombstoneRebuild(index, segment, page, number, size, pages, out);
-    if (counts) db_weight_all(false);
+    if (counts) weight_all(false);
 }
 
 /* For a word that only begins so (a*): each that does, whatever else is looked for. */
@@ -953,19 +954,19 @@ static _Thread_local struct {
     int ended;
 } beside;
 
-static void begin_beside(int lists)
+static void work_begin_beside(int lists)
 {
-    beside.lists = db_allowance_here && db_allowance_here() ? (u64)lists : 0;
+    beside.lists = allowance_here && allowance_here() ? (u64)lists : 0;
     beside.ended = 0;
 }
 
-static int end_beside(int rc)
+static int work_end_beside(int rc)
 {
     beside.lists = 0;
     return rc == SQLITE_OK && beside.ended ? SQLITE_INTERRUPT : rc;
 }
 
-static int is_last(int last)
+static int work_is_last(int last)
 {
     if (beside.lists == 0) return last;
     if (!work_on_list(beside.lists)) beside.ended = 1;
@@ -974,12 +975,12 @@ static int is_last(int last)
 
 static int sqlite3Fts5PoslistReaderNext(Fts5PoslistReader *list)
 {
-    return is_last(plain_sqlite3Fts5PoslistReaderNext(list));
+    return work_is_last(plain_sqlite3Fts5PoslistReaderNext(list));
 }
 
 static int fts5LookaheadReaderNext(Fts5LookaheadReader *list)
 {
-    return is_last(plain_fts5LookaheadReaderNext(list));
+    return work_is_last(plain_fts5LookaheadReaderNext(list));
 }
 
 static int fts5ExprPhraseIsMatch(Fts5ExprNode *node, Fts5ExprPhrase *phrase, int *match)
@@ -990,8 +991,8 @@ static int fts5ExprPhraseIsMatch(Fts5ExprNode *node, Fts5ExprPhrase *phrase, int
     for (int i = 0; i < phrase->nTerm; i++) n += (u64)phrase->aTerm[i].pIter->nData;
     rc = work_on_places(n * (u64)phrase->nTerm);
     if (rc) return rc;
-    begin_beside(phrase->nTerm);
-    return end_beside(plain_fts5ExprPhraseIsMatch(node, phrase, match));
+    work_begin_beside(phrase->nTerm);
+    return work_end_beside(plain_fts5ExprPhraseIsMatch(node, phrase, match));
 }
 
 static int fts5ExprNearIsMatch(int *rc, Fts5ExprNearset *near)
@@ -1002,9 +1003,9 @@ static int fts5ExprNearIsMatch(int *rc, Fts5ExprNearset *near)
     for (int i = 0; i < near->nPhrase; i++) n += (u64)near->apPhrase[i]->poslist.n;
     if (*rc == SQLITE_OK) *rc = work_on_places(n * (u64)near->nPhrase);
     if (*rc) return 0;
-    begin_beside(near->nPhrase);
+    work_begin_beside(near->nPhrase);
     match = plain_fts5ExprNearIsMatch(rc, near);
-    *rc = end_beside(*rc);
+    *rc = work_end_beside(*rc);
     return match;
 }
 
@@ -1093,9 +1094,9 @@ static int fts3PendingTermsAdd(Fts3Table *t, int language, const char *text, int
     int rc;
 
     if (!work_on(more)) return SQLITE_INTERRUPT;
-    if (db_weight_all) db_weight_all(true);
+    if (weight_all) weight_all(true);
     rc = plain_fts3PendingTermsAdd(t, language, text, column, words);
-    if (db_weight_all) db_weight_all(false);
+    if (weight_all) weight_all(false);
     return rc;
 }
 
@@ -1118,7 +1119,7 @@ struct places {
     u64 tokens; /* of the query */
 };
 
-static int add_places(Fts3Expr *e, int phrase, void *places)
+static int work_add_places(Fts3Expr *e, int phrase, void *places)
 {
     struct places *p = places;
 
@@ -1134,7 +1135,7 @@ static int fts3ExprLoadDoclists(Fts3Cursor *c, int *phrases, int *tokens)
     struct places p = {0};
     int rc = plain_fts3ExprLoadDoclists(c, phrases, tokens);
 
-    if (rc == SQLITE_OK) rc = sqlite3Fts3ExprIterate(c->pExpr, add_places, &p);
+    if (rc == SQLITE_OK) rc = sqlite3Fts3ExprIterate(c->pExpr, work_add_places, &p);
     return rc == SQLITE_OK ? work_on_places((p.bytes + 1) * p.tokens) : rc;
 }
 

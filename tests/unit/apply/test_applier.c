@@ -178,8 +178,8 @@ static void e7_an_entry_tells_whether_foreign_keys_are_enforced_in_it(void **sta
     write_sql(f, "INSERT INTO c VALUES(3, NULL, last_insert_rowid())");
     f->keys = DB_KEYS_UNTOLD;
     write_sql(f, "INSERT INTO c VALUES(4, 7, last_insert_rowid())");
-    assert_int_equal(db_conn_int(f->db->w, "SELECT sum(1 << i) FROM c"), 2 + 8 + 16);
-    assert_int_equal(db_conn_int(f->db->w, "SELECT sum(latest) FROM c"), 1 + 3);
+    assert_int_equal(dbconn_int(f->db->w, "SELECT sum(1 << i) FROM c"), 2 + 8 + 16);
+    assert_int_equal(dbconn_int(f->db->w, "SELECT sum(latest) FROM c"), 1 + 3);
 }
 
 /* The second part brings the time back from a jump that came after the first. */

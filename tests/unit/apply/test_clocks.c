@@ -153,9 +153,9 @@ static void a6_time_comes_back_from_a_jump(void **state)
     struct log_time t = {.now_ns = TRUTH, .age_ns = 5};
 
     (void)state;
-    log_time_next(&t, TRUTH + YEARS, RULES);
+    clocks_log_time_next(&t, TRUTH + YEARS, RULES);
     assert_true(t.now_ns == TRUTH + YEARS);
-    log_time_next(&t, TRUTH + 1, RULES);
+    clocks_log_time_next(&t, TRUTH + 1, RULES);
     assert_true(t.now_ns == TRUTH + 1);
 }
 
@@ -164,11 +164,11 @@ static void a6_nothing_ages_by_a_jump(void **state)
     struct log_time t = {.now_ns = TRUTH, .age_ns = 5};
 
     (void)state;
-    log_time_next(&t, TRUTH + 3 * S, RULES);
+    clocks_log_time_next(&t, TRUTH + 3 * S, RULES);
     assert_true(t.age_ns == 5 + 3 * S);
-    log_time_next(&t, TRUTH + YEARS, RULES);
-    log_time_next(&t, TRUTH + 4 * S, RULES);
-    log_time_next(&t, TRUTH + 5 * S, RULES);
+    clocks_log_time_next(&t, TRUTH + YEARS, RULES);
+    clocks_log_time_next(&t, TRUTH + 4 * S, RULES);
+    clocks_log_time_next(&t, TRUTH + 5 * S, RULES);
     assert_true(t.age_ns < 5 + 2 * 3600 * S);
     assert_true(t.age_ns > 5 + 3 * S);
 }
@@ -179,15 +179,16 @@ static void a6_a_clock_that_swings_makes_nothing_old(void **state)
 
     (void)state;
     for (uint64_t i = 1; i <= 100; i++) {
-        log_time_next(&t, TRUTH + 7200 * S + i * S, RULES);
-        log_time_next(&t, TRUTH + i * S, RULES);
-        log_time_next(&old, TRUTH + 7200 * S, RULES - 1);
-        log_time_next(&old, TRUTH, RULES - 1);
+        clocks_log_time_next(&t, TRUTH + 7200 * S + i * S, RULES);
+        clocks_log_time_next(&t, TRUTH + i * S, RULES);
+        clocks_log_time_next(&old, TRUTH + 7200 * S, RULES - 1);
+        clocks_log_time_next(&old, TRUTH, RULES - 1);
     }
-    assert_true(log_time_since(t.age_ns, 5) <= 100 * (int64_t)S);
+    assert_true(clocks_log_time_since(t.age_ns, 5) <= 100 * (int64_t)S);
     assert_true(old.age_ns == 5 + 100 * 3600 * S); /* what such entries came to before */
-    for (uint64_t i = 1; i <= 3; i++) log_time_next(&t, TRUTH - i * 7200 * S, RULES);
-    assert_true(log_time_since(t.age_ns, 5) < 0);
+    for (uint64_t i = 1; i <= 3; i++)
+        clocks_log_time_next(&t, TRUTH - i * 7200 * S, RULES);
+    assert_true(clocks_log_time_since(t.age_ns, 5) < 0);
 }
 
 static void a_clock_that_is_a_little_behind_holds_time(void **state)
@@ -195,9 +196,9 @@ static void a_clock_that_is_a_little_behind_holds_time(void **state)
     struct log_time t = {.now_ns = TRUTH, .age_ns = 5};
 
     (void)state;
-    log_time_next(&t, TRUTH - 3 * S, RULES);
+    clocks_log_time_next(&t, TRUTH - 3 * S, RULES);
     assert_true(t.now_ns == TRUTH);
-    log_time_next(&t, TRUTH + 1, RULES);
+    clocks_log_time_next(&t, TRUTH + 1, RULES);
     assert_true(t.now_ns == TRUTH + 1);
     assert_true(t.age_ns == 6);
 }

@@ -18,12 +18,12 @@ static void what_is_small_is_not_counted(void **state)
     struct share s = {.budget = &b};
 
     (void)state;
-    assert_true(share_cover(&s, 0));
-    assert_true(share_cover(&s, BUDGET_SMALL));
+    assert_true(budget_share_cover(&s, 0));
+    assert_true(budget_share_cover(&s, BUDGET_SMALL));
     assert_int_equal(s.held, 0);
     assert_int_equal(b.used, 0);
-    assert_false(share_cover(&s, BUDGET_SMALL + 1));
-    share_end(&s);
+    assert_false(budget_share_cover(&s, BUDGET_SMALL + 1));
+    budget_share_end(&s);
     assert_int_equal(b.used, 0);
 }
 
@@ -33,17 +33,17 @@ static void what_is_larger_is_counted_in_steps(void **state)
     struct share s = {.budget = &b};
 
     (void)state;
-    assert_true(share_cover(&s, STEP + 1));
+    assert_true(budget_share_cover(&s, STEP + 1));
     assert_int_equal(s.held, 2 * STEP);
-    assert_true(share_cover(&s, 2 * STEP));
-    assert_true(share_cover(&s, 5)); /* never given back by that */
+    assert_true(budget_share_cover(&s, 2 * STEP));
+    assert_true(budget_share_cover(&s, 5)); /* never given back by that */
     assert_int_equal(b.used, 2 * STEP);
-    assert_true(share_cover(&s, LARGE + 1));
+    assert_true(budget_share_cover(&s, LARGE + 1));
     assert_int_equal(s.held, 2 * LARGE);
     assert_int_equal(b.used, 2 * LARGE);
-    share_shrink(&s, 3 * STEP);
+    budget_share_shrink(&s, 3 * STEP);
     assert_int_equal(b.used, 3 * STEP);
-    share_end(&s);
+    budget_share_end(&s);
     assert_int_equal(s.held, 0);
     assert_int_equal(b.used, 0);
 }
@@ -55,19 +55,19 @@ what_does_not_fit_changes_nothing_and_small_things_have_room_left(void **state)
     struct share one = {.budget = &b}, other = {.budget = &b}, small = {.budget = &b};
 
     (void)state;
-    assert_true(share_cover(&one, 5 * LARGE));
-    assert_false(share_cover(&other, 3 * LARGE));
+    assert_true(budget_share_cover(&one, 5 * LARGE));
+    assert_false(budget_share_cover(&other, 3 * LARGE));
     assert_int_equal(other.held, 0);
-    assert_false(share_cover(&one, 7 * LARGE + 1));
+    assert_false(budget_share_cover(&one, 7 * LARGE + 1));
     assert_int_equal(b.used, 5 * LARGE);
-    assert_true(share_cover(&one, 7 * LARGE));
-    assert_false(share_cover(&other, STEP + 1));
-    assert_true(share_grow(&small, LARGE, true)); /* up to the last byte */
-    assert_false(share_grow(&small, LARGE + 1, true));
-    share_end(&one);
-    assert_true(share_cover(&other, 3 * LARGE));
-    share_end(&other);
-    share_end(&small);
+    assert_true(budget_share_cover(&one, 7 * LARGE));
+    assert_false(budget_share_cover(&other, STEP + 1));
+    assert_true(budget_share_grow(&small, LARGE, true)); /* up to the last byte */
+    assert_false(budget_share_grow(&small, LARGE + 1, true));
+    budget_share_end(&one);
+    assert_true(budget_share_cover(&other, 3 * LARGE));
+    budget_share_end(&other);
+    budget_share_end(&small);
     assert_int_equal(b.used, 0);
 }
 
@@ -80,25 +80,25 @@ static void a_part_has_its_own_limit_and_counts_in_the_whole(void **state)
                  known = {.budget = &whole};
 
     (void)state;
-    assert_true(share_cover(&s, 3 * LARGE));
+    assert_true(budget_share_cover(&s, 3 * LARGE));
     assert_int_equal(part.used, 3 * LARGE);
     assert_int_equal(whole.used, 3 * LARGE);
-    assert_false(share_cover(&more, 2 * LARGE));
+    assert_false(budget_share_cover(&more, 2 * LARGE));
     assert_int_equal(part.used, 3 * LARGE);
     assert_int_equal(whole.used, 3 * LARGE);
 
-    share_move(&s, &whole); /* we know who it is */
+    budget_share_move(&s, &whole); /* we know who it is */
     assert_int_equal(part.used, 0);
     assert_int_equal(half.used, 0);
     assert_int_equal(whole.used, 3 * LARGE);
-    assert_true(share_cover(&more, 2 * LARGE));
-    assert_true(share_cover(&known, 9 * LARGE));
-    assert_false(share_cover(&more, 3 * LARGE)); /* the whole is used up */
+    assert_true(budget_share_cover(&more, 2 * LARGE));
+    assert_true(budget_share_cover(&known, 9 * LARGE));
+    assert_false(budget_share_cover(&more, 3 * LARGE)); /* the whole is used up */
     assert_int_equal(part.used, 2 * LARGE);
     assert_int_equal(whole.used, 14 * LARGE);
-    share_end(&s);
-    share_end(&more);
-    share_end(&known);
+    budget_share_end(&s);
+    budget_share_end(&more);
+    budget_share_end(&known);
     assert_int_equal(part.used, 0);
     assert_int_equal(whole.used, 0);
 }
@@ -116,22 +116,22 @@ static void who_has_much_leaves_something_to_others(void **state)
     }
     assert_true(budget_reaches(&many[0], 559 * LARGE));
     assert_false(budget_reaches(&many[0], 560 * LARGE));
-    assert_false(share_cover(&s[0], 561 * LARGE));
+    assert_false(budget_share_cover(&s[0], 561 * LARGE));
     assert_int_equal(whole.used, 0);
-    assert_true(share_cover(&s[0], 560 * LARGE));
+    assert_true(budget_share_cover(&s[0], 560 * LARGE));
     /* More shares do not help him, and others get as much of what is left. */
     late = (struct share){.budget = &many[0]};
-    assert_false(share_cover(&late, LARGE));
-    assert_true(share_cover(&s[1], 112 * LARGE));
-    assert_false(share_cover(&s[1], 113 * LARGE));
+    assert_false(budget_share_cover(&late, LARGE));
+    assert_true(budget_share_cover(&s[1], 112 * LARGE));
+    assert_false(budget_share_cover(&s[1], 113 * LARGE));
     for (int i = 2; i < 10; i++) /* nor does it help them to be many */
-        while (share_cover(&s[i], s[i].held + LARGE)) continue;
+        while (budget_share_cover(&s[i], s[i].held + LARGE)) continue;
     late.budget = &(struct budget){.whole = &whole, .of_rest = 4};
-    assert_true(share_cover(&late, 2 * STEP));
-    share_end(&late);
-    share_move(&s[0], &many[1]);
+    assert_true(budget_share_cover(&late, 2 * STEP));
+    budget_share_end(&late);
+    budget_share_move(&s[0], &many[1]);
     assert_int_equal(many[0].used, 0);
-    for (int i = 0; i < 10; i++) share_end(&s[i]);
+    for (int i = 0; i < 10; i++) budget_share_end(&s[i]);
     assert_int_equal(whole.used, 0);
     assert_int_equal(many[1].used, 0);
 }
@@ -142,11 +142,11 @@ static void without_a_limit_everything_fits(void **state)
     struct share s = {.budget = &b}, none = {0};
 
     (void)state;
-    assert_true(share_cover(&s, UINT64_C(1) << 50));
-    share_end(&s);
+    assert_true(budget_share_cover(&s, UINT64_C(1) << 50));
+    budget_share_end(&s);
     assert_int_equal(b.used, 0);
-    assert_true(share_cover(&none, UINT64_C(1) << 50));
-    share_end(&none);
+    assert_true(budget_share_cover(&none, UINT64_C(1) << 50));
+    budget_share_end(&none);
 }
 
 /* --- many at once ------------------------------------------------------------------- */
@@ -159,10 +159,10 @@ static void *take_and_give(void *arg)
     for (int i = 0; i < 20000; i++) {
         struct share s = {.budget = arg};
 
-        if (!share_cover(&s, 2 * LARGE)) continue;
+        if (!budget_share_cover(&s, 2 * LARGE)) continue;
         if (atomic_fetch_add(&granted, 2) + 2 > 7) atomic_store(&exceeded, true);
         atomic_fetch_sub(&granted, 2);
-        share_end(&s);
+        budget_share_end(&s);
     }
     return NULL;
 }

@@ -51,10 +51,10 @@ static void instruction_and_table_agree_with_the_definition(void **state)
             uint32_t seed = (uint32_t)rand_u64(&r);
             uint32_t want = crc_bit_by_bit(seed, data + start, len);
 
-            assert_int_equal(~crc_by_table(~seed, data + start, len), want);
+            assert_int_equal(~crc32c_by_table(~seed, data + start, len), want);
             assert_int_equal(crc32c(seed, data + start, len), want);
-            if (have_instruction())
-                assert_int_equal(~crc_by_instruction(~seed, data + start, len), want);
+            if (crc32c_have_instruction())
+                assert_int_equal(~crc32c_by_instruction(~seed, data + start, len), want);
         }
     }
 }

@@ -46,13 +46,13 @@ static void a8_a_read_that_is_over_hears_it_wherever_it_asks(void **state)
     struct db_allowance *before;
 
     assert_text(query(f, "SELECT 1", NULL), "(1) [1]");
-    db_allowance_begin(&f->reader->allowance, &stop, 0);
-    before = db_allowance_enter(&f->reader->allowance);
-    assert_true(db_allowance_work(1));
-    assert_false(db_allowance_work(1 << 30));
-    assert_false(db_allowance_work(1));
-    db_allowance_leave(before);
-    db_allowance_end(&f->reader->allowance);
+    allowance_begin(&f->reader->allowance, &stop, 0);
+    before = allowance_enter(&f->reader->allowance);
+    assert_true(allowance_work(1));
+    assert_false(allowance_work(1 << 30));
+    assert_false(allowance_work(1));
+    allowance_leave(before);
+    allowance_end(&f->reader->allowance);
     assert_text(query(f, "SELECT 1", NULL), "(1) [1]");
 }
 
@@ -117,23 +117,23 @@ static void hoard(struct hoarder *h, struct fixture *f)
 {
     struct db_allowance *before;
 
-    db_allowance_init(&h->allowance, &f->db->reads);
-    db_allowance_begin(&h->allowance, NULL, 0);
-    before = db_allowance_enter(&h->allowance);
+    allowance_init(&h->allowance, &f->db->reads);
+    allowance_begin(&h->allowance, NULL, 0);
+    before = allowance_enter(&h->allowance);
     for (h->n = 0; h->n < LIMIT / MIB; h->n++)
         if (!(h->blocks[h->n] = sqlite3_malloc(MIB - 4096))) break;
-    db_allowance_leave(before);
+    allowance_leave(before);
 }
 
 static void give_back(struct hoarder *h)
 {
-    struct db_allowance *before = db_allowance_enter(&h->allowance);
+    struct db_allowance *before = allowance_enter(&h->allowance);
 
     while (h->n > 0) sqlite3_free(h->blocks[--h->n]);
-    db_allowance_leave(before);
+    allowance_leave(before);
     assert_int_equal(h->allowance.used, 0);
-    db_allowance_end(&h->allowance);
-    db_allowance_fini(&h->allowance);
+    allowance_end(&h->allowance);
+    allowance_fini(&h->allowance);
 }
 
 static void who_comes_next_finds_memory(void **state)
@@ -195,21 +195,21 @@ static void temporary_files_have_an_end(void **state)
                 "(16 times -db-max-read-memory)");
     assert_int_equal(atomic_load(&f->db->reads.files_used), 0);
 
-    db_allowance_init(&a, &f->db->reads);
-    db_allowance_begin(&a, NULL, 0);
+    allowance_init(&a, &f->db->reads);
+    allowance_begin(&a, NULL, 0);
     atomic_store(&f->db->reads.files_used, 240 * MIB);
-    assert_true(db_allowance_take_disk(&a, MIB));
-    assert_false(db_allowance_take_disk(&a, 32 * MIB));
+    assert_true(allowance_take_disk(&a, MIB));
+    assert_false(allowance_take_disk(&a, 32 * MIB));
     assert_int_equal(a.files, MIB);
-    assert_text(db_allowance_words(&a, text),
+    assert_text(allowance_words(&a, text),
                 "disk full: temporary files of other reads take most of the 268 MB for "
                 "all (64 times -db-max-read-memory)");
     f->db->reads.memory = 0; /* only the disk itself sets a limit */
-    assert_false(db_allowance_take_disk(&a, (uint64_t)1 << 60));
-    assert_text(db_allowance_words(&a, text),
+    assert_false(allowance_take_disk(&a, (uint64_t)1 << 60));
+    assert_text(allowance_words(&a, text),
                 "disk full: temporary files of a read may take half of what is free");
-    db_allowance_end(&a);
-    db_allowance_fini(&a);
+    allowance_end(&a);
+    allowance_fini(&a);
 }
 
 /* --- time --------------------------------------------------------------------------- */
@@ -281,7 +281,7 @@ static void a8_a_read_with_long_steps_ends_when_its_time_is_up(void **state)
     struct db_stmt s;
     struct db_request req = {.stmts = &s, .n = 1, .timeout_ns = 1000000};
 
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     for (size_t i = 0; i < sizeof sql / sizeof *sql; i++) {
         s = (struct db_stmt){.sql = sql[i], .sql_len = strlen(sql[i])};
         assert_text(query_request(f, &req), "read error: query timeout");
@@ -297,12 +297,12 @@ static void a8_a_read_is_asked_while_it_looks_for_words_beside_others(void **sta
     static const char *const around[][2] = {{"NEAR(", ", 5000)"}, {"\"", "\""}};
     atomic_uint asked;
 
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     for (int i = 0; i < 2 * WORDS; i++) words[i] = i % 2 ? ' ' : 'a';
     words[2 * WORDS] = '\0';
     execute(f, "CREATE VIRTUAL TABLE t USING fts5(x)",
             "INSERT INTO t SELECT replace(hex(zeroblob(1000)), '0', 'a ')", NULL);
-    db_reader_pulse(&asked);
+    allowance_pulse(&asked);
     for (size_t i = 0; i < sizeof around / sizeof *around; i++) {
         snprintf(sql, sizeof sql, "SELECT count(*) FROM t WHERE t MATCH '%s%s%s'",
                  around[i][0], words, around[i][1]);
@@ -310,7 +310,7 @@ static void a8_a_read_is_asked_while_it_looks_for_words_beside_others(void **sta
         assert_text(query(f, sql, NULL), "(count(*)) [1]");
         assert_in_range(atomic_load(&asked), 100, 100000);
     }
-    db_reader_pulse(NULL);
+    allowance_pulse(NULL);
 }
 
 /* Between two allocations may lie much work: SQLite compares each constant with all before
@@ -332,8 +332,8 @@ static void a8_a_read_that_is_prepared_ends_when_its_time_is_up(void **state)
 
 static void begin_long_read(struct db_allowance *a, struct fixture *f)
 {
-    db_allowance_init(a, &f->db->reads);
-    db_allowance_begin(a, NULL, 0);
+    allowance_init(a, &f->db->reads);
+    allowance_begin(a, NULL, 0);
     a->began_ns -= 1000000000;
 }
 
@@ -346,16 +346,16 @@ static void a8_a_turn_is_not_kept_for_ever(void **state)
     f->db->reads.turns = 1;
     begin_long_read(&lost, f);
     begin_long_read(&next, f);
-    assert_false(db_allowance_over_or_waits(&lost));
+    assert_false(allowance_over_or_waits(&lost));
     assert_true(lost.turn_ns != 0);
-    assert_false(db_allowance_over_or_waits(&next)); /* it has waited for some seconds */
+    assert_false(allowance_over_or_waits(&next)); /* it has waited for some seconds */
     assert_true(lost.turn_ns == 0 && next.turn_ns != 0);
-    db_allowance_end(&lost);
+    allowance_end(&lost);
     assert_int_equal(f->db->reads.turns, 0);
-    db_allowance_end(&next);
+    allowance_end(&next);
     assert_int_equal(f->db->reads.turns, 1);
-    db_allowance_fini(&lost);
-    db_allowance_fini(&next);
+    allowance_fini(&lost);
+    allowance_fini(&next);
 }
 
 struct busy { /* writes while it reads */
@@ -367,14 +367,14 @@ struct busy { /* writes while it reads */
 static bool write_much(struct row_sink *s, const struct db_value *v, size_t n)
 {
     struct busy *b = (struct busy *)(void *)s;
-    struct db_allowance *before = db_allowance_enter(NULL); /* as another thread would */
+    struct db_allowance *before = allowance_enter(NULL); /* as another thread would */
 
     (void)v;
     (void)n;
     execute(b->f, "UPDATE t SET x = randomblob(1000000)", NULL);
     if (db_wal_bytes(b->f->db) > b->largest) b->largest = db_wal_bytes(b->f->db);
     usleep(20000);
-    db_allowance_leave(before);
+    allowance_leave(before);
     return true;
 }
 

@@ -134,7 +134,7 @@ static int dump_of(struct fixture *f, struct db_reader *r)
     snprintf(path, sizeof path, "%s/dump", f->dir);
     int fd = open(path, O_RDWR | O_CREAT | O_TRUNC, 0600);
     assert_true(fd >= 0);
-    check(db_reader_backup(r, DB_BACKUP_SQL, NULL, path, &why), &why);
+    check(dbfile_backup(r, DB_BACKUP_SQL, NULL, path, &why), &why);
     unlink(path);
     return fd;
 }
@@ -168,7 +168,7 @@ static void rebuilt(struct fixture *f, struct model *m, const struct db_state *s
 
     fixture_open(f, on_disk, false);
     db_reader_close(f->reader);
-    check(db_rebuild(f->db, &from, st, &why), &why);
+    check(dbfile_rebuild(f->db, &from, st, &why), &why);
     check(db_reader_open(f->db, &f->reader, &why), &why);
 }
 
@@ -328,7 +328,7 @@ static void restart(struct fixture *f, struct model *m, const struct db_state *s
     struct db_options o = {.path = f->path, .scratch_dir = f->dir};
     struct db_pages from = pages_of_model(m);
     uint8_t fingerprint[DB_FINGERPRINT_MAX];
-    size_t len = db_fingerprint(f->db, false, fingerprint);
+    size_t len = dbfile_fingerprint(f->db, false, fingerprint);
     struct why why = {0};
     uint32_t changed;
     struct db_state now;
@@ -337,7 +337,7 @@ static void restart(struct fixture *f, struct model *m, const struct db_state *s
     assert_int_equal(db_commit(f->db, NULL), ERR_OK);
     db_reader_close(f->reader);
     db_close(f->db);
-    if (!db_can_reuse(&o, fingerprint, len, &from, &why)) fail_msg("%s", why.text);
+    if (!dbfile_can_reuse(&o, fingerprint, len, &from, &why)) fail_msg("%s", why.text);
     check(db_open_existing(&f->db, &o, st, &why), &why);
     check(db_reader_open(f->db, &f->reader, &why), &why);
     f->ctx.index = st->index;
@@ -372,7 +372,7 @@ static void random_run(uint64_t seed, bool on_disk, int steps)
 
         /* Its transactions get into the WAL before they end, however that will be. */
         if (seed % 2)
-            assert_int_equal(db_conn_exec(f.db->w, "PRAGMA cache_size=10"), SQLITE_OK);
+            assert_int_equal(dbconn_exec(f.db->w, "PRAGMA cache_size=10"), SQLITE_OK);
         some_writes(&f, &r, rand_below(&r, 4) ? 10 : 100);
         /* One that fails does not make us forget. */
         if (rand_below(&r, 4) == 0) {
@@ -584,7 +584,7 @@ static void a_wal_that_a_reader_holds_up_grows_and_is_given_back(void **state)
     old_free(&old);
     assert_true(write_back(&f));
     assert_int_equal(db_wal_bytes(f.db), 0);
-    assert_int_equal(db_vfs_mem_size(f.db->mem, "/main-wal"), 0);
+    assert_int_equal(vfs_mem_size(f.db->mem, "/main-wal"), 0);
     assert_int_equal(delta(f.db, &m, &st), 1); /* the row of assert_model() */
     assert_model(&f, &m, &st, false);
     fixture_close(&f);
@@ -604,21 +604,21 @@ static void only_a_write_back_changes_the_main_file(void **state)
     whole(f.db, &m, &st);
     assert_true(write_back(&f));
     assert_main_file(&f, &m);
-    size_t len = db_fingerprint(f.db, false, before);
+    size_t len = dbfile_fingerprint(f.db, false, before);
     for (int i = 0; i < 3000; i++) {
         snprintf(sql, sizeof sql, "UPDATE t SET v=randomblob(900) WHERE id=%d",
                  1 + i % 500);
         execute(&f, sql, NULL);
     }
     assert_true(db_wal_bytes(f.db) > UINT64_C(3000) * 4096);
-    assert_int_equal(db_fingerprint(f.db, false, after), len);
+    assert_int_equal(dbfile_fingerprint(f.db, false, after), len);
     assert_memory_equal(before, after, len);
     /* But for the WAL getting very large. */
     f.db->wal_valve = 3100;
     for (int i = 0; i < 200; i++)
         execute(&f, "UPDATE t SET v=randomblob(900) WHERE id=600", NULL);
     assert_true(db_wal_bytes(f.db) < UINT64_C(200) * 4120);
-    assert_int_equal(db_fingerprint(f.db, false, after), len);
+    assert_int_equal(dbfile_fingerprint(f.db, false, after), len);
     assert_memory_not_equal(before, after, len);
     uint32_t n = delta(f.db, &m, &st);
     assert_true(n > 100 && n < 300);
@@ -655,7 +655,7 @@ static void another_program_cannot_copy_the_wal_back(void **state)
     whole(f.db, &m, &st);
     assert_true(write_back(&f));
     for (int round = 0; round < 3; round++) {
-        size_t len = db_fingerprint(f.db, false, before);
+        size_t len = dbfile_fingerprint(f.db, false, before);
 
         execute(&f, "INSERT INTO t(v) VALUES('from us')", NULL);
         if (round == 1) check(db_writer_reopen(f.db, true, NULL), NULL);
@@ -663,7 +663,7 @@ static void another_program_cannot_copy_the_wal_back(void **state)
         assert_int_equal(atoi(out), 101 + round);
         ask_sqlite3(&f, "PRAGMA wal_checkpoint(TRUNCATE)", out, sizeof out);
         assert_string_equal(out, "1|-1|-1\n");
-        db_fingerprint(f.db, false, after);
+        dbfile_fingerprint(f.db, false, after);
         assert_memory_equal(before, after, len);
         assert_true(delta(f.db, &m, &st) > 0);
         if (round < 2) assert_true(write_back(&f));
@@ -708,8 +708,8 @@ static void another_program_cannot_write(void **state)
         case 1: execute(&f, "BEGIN", "DELETE FROM t", "ROLLBACK", NULL); break;
         case 2: whole(f.db, &m, &st); break;
         case 3: assert_true(write_back(&f)); break;
-        case 4: check(db_restore(f.db, &from, &st, &why), &why); break;
-        case 5: check(db_rebuild(f.db, &from, &st, &why), &why); break;
+        case 4: check(dbfile_restore(f.db, &from, &st, &why), &why); break;
+        case 5: check(dbfile_rebuild(f.db, &from, &st, &why), &why); break;
         }
     }
     assert_int_equal(write_to(f.path, "UPDATE t SET v=2"), SQLITE_BUSY);
@@ -756,7 +756,7 @@ static void what_another_program_wrote_before_it_was_locked_out_is_no_state(void
         faster = "DELETE FROM t WHERE id=7";
         assert_int_equal(db_writer_reopen(f.db, true, &why), ERR_CORRUPT);
         assert_non_null(strstr(why.text, "another program has written to"));
-        check(db_rebuild(f.db, &from, &st, &why), &why);
+        check(dbfile_rebuild(f.db, &from, &st, &why), &why);
         assert_model(&f, &m, &st, true);
     }
     fixture_close(&f);
@@ -1030,7 +1030,7 @@ static void what_is_no_database_is_refused(void **state)
         fixture_open(&f, k & 1, false);
         db_reader_close(f.reader);
         f.reader = NULL;
-        assert_int_equal(db_rebuild(f.db, &from, &st, &why), ERR_CORRUPT);
+        assert_int_equal(dbfile_rebuild(f.db, &from, &st, &why), ERR_CORRUPT);
         assert_true(strlen(why.text) > 0);
         snprintf(path, sizeof path, "%s" DB_REBUILD_SUFFIX, f.path);
         assert_int_equal(stat(path, &s), -1);
@@ -1072,10 +1072,10 @@ static void spoil_index(struct fixture *f)
             "CREATE INDEX shown ON t(v || '0')", "CREATE INDEX plain ON t(v)", NULL);
     sqlite3_db_config(f->db->w->sqlite, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
     assert_int_equal(
-        db_conn_exec(f->db->w,
-                     "PRAGMA writable_schema=ON;"
-                     "UPDATE sqlite_schema SET sql='CREATE INDEX shown ON t(v || ''1'')'"
-                     " WHERE name='shown'; PRAGMA writable_schema=RESET"),
+        dbconn_exec(f->db->w,
+                    "PRAGMA writable_schema=ON;"
+                    "UPDATE sqlite_schema SET sql='CREATE INDEX shown ON t(v || ''1'')'"
+                    " WHERE name='shown'; PRAGMA writable_schema=RESET"),
         SQLITE_OK);
     assert_null(strstr(query(f, "PRAGMA integrity_check", NULL), "['ok']"));
 }
@@ -1153,10 +1153,10 @@ static void indexes_of_other_extensions_are_made_anew(void **state)
                 "CREATE INDEX i ON t(v COLLATE RTRIM)", NULL);
         sqlite3_db_config(f.db->w->sqlite, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
         assert_int_equal(
-            db_conn_exec(f.db->w,
-                         "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET"
-                         " sql='CREATE INDEX i ON t(v COLLATE NOCASE)' WHERE name='i';"
-                         "PRAGMA writable_schema=RESET"),
+            dbconn_exec(f.db->w,
+                        "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET"
+                        " sql='CREATE INDEX i ON t(v COLLATE NOCASE)' WHERE name='i';"
+                        "PRAGMA writable_schema=RESET"),
             SQLITE_OK);
         whole(f.db, &m, &st);
         if (i == UNTOLD) st.len -= 8;
@@ -1164,7 +1164,7 @@ static void indexes_of_other_extensions_are_made_anew(void **state)
         db_reader_close(g.reader);
         g.db->extensions_id = i == SAME ? 0 : 7;
         struct db_pages from = pages_of_model(&m);
-        check(db_rebuild(g.db, &from, &st, NULL), NULL);
+        check(dbfile_rebuild(g.db, &from, &st, NULL), NULL);
         check(db_reader_open(g.db, &g.reader, NULL), NULL);
         db_renew_indexes(g.db);
         assert_int_equal(delta(g.db, &m, &next) > 0, i == TOLD);
@@ -1196,10 +1196,10 @@ static void an_index_that_cannot_be_made_anew_is_in_the_status(void **state)
             "CREATE UNIQUE INDEX one ON t(v || '0')", NULL);
     sqlite3_db_config(f.db->w->sqlite, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
     assert_int_equal(
-        db_conn_exec(f.db->w,
-                     "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql="
-                     "'CREATE UNIQUE INDEX one ON t(substr(v, 1, 2))' WHERE name='one';"
-                     "PRAGMA writable_schema=RESET"),
+        dbconn_exec(f.db->w,
+                    "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql="
+                    "'CREATE UNIQUE INDEX one ON t(substr(v, 1, 2))' WHERE name='one';"
+                    "PRAGMA writable_schema=RESET"),
         SQLITE_OK);
     f.db->indexes_by--;
     for (int i = 0; i < 4; i++) { /* until rows have changed and it is made anew */

@@ -15,7 +15,7 @@ static void dump_of(struct fixture *f, char *out, size_t size)
     struct why why = {0};
     snprintf(path, sizeof path, "%s/dump.sql", f->dir);
     if (db_commit(f->db, &why) != ERR_OK) fail_msg("%s", why.text);
-    if (db_reader_backup(f->reader, DB_BACKUP_SQL, NULL, path, &why) != ERR_OK)
+    if (dbfile_backup(f->reader, DB_BACKUP_SQL, NULL, path, &why) != ERR_OK)
         fail_msg("%s", why.text);
     FILE *file = fopen(path, "r");
     assert_non_null(file);
@@ -305,7 +305,7 @@ static void restart(struct fixture *f)
     fixture_open(&fresh, false, f->foreign_keys);
     db_reader_close(fresh.reader);
     struct db_pages from = {.n = image.n, .read = read_image, .arg = &image};
-    if (db_rebuild(fresh.db, &from, &st, &why) != ERR_OK) fail_msg("%s", why.text);
+    if (dbfile_rebuild(fresh.db, &from, &st, &why) != ERR_OK) fail_msg("%s", why.text);
     assert_int_equal(db_reader_open(fresh.db, &fresh.reader, &why), ERR_OK);
     free(image.pages);
     fresh.ctx = f->ctx;

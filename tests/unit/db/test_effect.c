@@ -12,7 +12,7 @@ static void compare(void *arg, sqlite3 *sqlite, int op, const char *schema,
 
     (void)arg, (void)schema, (void)before, (void)after;
     if (op == SQLITE_DELETE) return;
-    if (!db_row_new(sqlite, &h)) {
+    if (!row_new(sqlite, &h)) {
         not_here++;
         return;
     }
@@ -25,7 +25,7 @@ static void e6_values_in_memory_are_those_one_is_told(void **state)
     struct fixture f;
 
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     fixture_open(&f, false, false);
     sqlite3_preupdate_hook(f.db->w->sqlite, compare, NULL);
     execute(&f, "CREATE TABLE t(a, i INT, r REAL, s TEXT, id INTEGER PRIMARY KEY, b)",
@@ -75,7 +75,7 @@ static void e6_every_value_of_every_row_is_in_the_hash(void **state)
                 snprintf(sql, sizeof sql, "INSERT INTO v VALUES(%s)", rows[i][k]);
                 sqlite3_exec(f[k].db->w->sqlite, "BEGIN", NULL, NULL, NULL);
                 sqlite3_preupdate_hook(f[k].db->w->sqlite, NULL, NULL);
-                db_conn_exec(f[k].db->w, sql); /* as if by damage */
+                dbconn_exec(f[k].db->w, sql); /* as if by damage */
                 sqlite3_preupdate_hook(f[k].db->w->sqlite, db_effect_hook, f[k].db);
                 sqlite3_exec(f[k].db->w->sqlite, "COMMIT", NULL, NULL, NULL);
                 snprintf(sql, sizeof sql,

@@ -26,8 +26,8 @@ static void e4_what_lies_behind_a_virtual_table_is_the_statements(void **state)
             "CREATE VIRTUAL TABLE rt USING rtree(id, a, b)",
             "INSERT INTO ft VALUES('some words')", "INSERT INTO rt VALUES(1,2,3)", NULL);
     sqlite3_db_config(f.db->w->sqlite, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
-    assert_int_equal(db_conn_exec(f.db->w, "UPDATE ft_data SET block=x'00' WHERE id>10;"
-                                           "UPDATE rt_node SET data=x'00'"),
+    assert_int_equal(dbconn_exec(f.db->w, "UPDATE ft_data SET block=x'00' WHERE id>10;"
+                                          "UPDATE rt_node SET data=x'00'"),
                      SQLITE_OK);
     fails(&f, "INSERT INTO ft(ft) VALUES('integrity-check')");
     fails(&f, "INSERT INTO t SELECT x FROM ft WHERE ft MATCH 'words'");
@@ -110,7 +110,7 @@ static void e4_more_memory_than_any_node_gives_is_the_statements(void **state)
               "json_each('[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20]'))");
     /* It is the node's where there was none to be had. */
     assert_int_equal(db_whose_fault(f.db, SQLITE_NOMEM), ERR_OK);
-    assert_int_equal(db_weight_lacks(SQLITE_NOMEM), SQLITE_NOMEM);
+    assert_int_equal(weight_lacks(SQLITE_NOMEM), SQLITE_NOMEM);
     assert_int_equal(db_whose_fault(f.db, SQLITE_NOMEM), ERR_NOMEM);
     assert_int_equal(db_whose_fault(f.db, SQLITE_IOERR_NOMEM), ERR_NOMEM);
     fixture_close(&f);

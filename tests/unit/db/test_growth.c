@@ -46,7 +46,7 @@ static void e2_an_entry_adds_no_more_than_it_may(void **state)
                 fail_msg("%s: %s", greedy[i], got);
             assert_true(db_effect_hash(f[0].db, NULL) == db_effect_hash(f[k].db, NULL));
             assert_int_equal(db_commit(f[k].db, NULL), ERR_OK);
-            assert_in_range(db_conn_int(f[k].db->w, "PRAGMA page_count"), 2000, 6000);
+            assert_in_range(dbconn_int(f[k].db->w, "PRAGMA page_count"), 2000, 6000);
         }
     for (int k = 0; k < 3; k++) fixture_close(&f[k]);
 }
@@ -61,10 +61,10 @@ static void e6_where_it_had_added_too_much_does_not_show(void **state)
         fixture_open(&f[k], k == 1, false);
         execute(&f[k], "CREATE TABLE t(id INTEGER PRIMARY KEY, x)", NULL);
         if (k == 1)
-            assert_int_equal(db_conn_exec(f[k].db->w,
-                                          "CREATE TABLE u(x);"
-                                          "INSERT INTO u VALUES(zeroblob(1e6));"
-                                          "DROP TABLE u"),
+            assert_int_equal(dbconn_exec(f[k].db->w,
+                                         "CREATE TABLE u(x);"
+                                         "INSERT INTO u VALUES(zeroblob(1e6));"
+                                         "DROP TABLE u"),
                              SQLITE_OK);
         f[k].ctx.max_pages = 5000;
         const char *got =
@@ -146,7 +146,7 @@ static void entries_that_wait_do_not_all_lie_in_the_wal(void **state)
     for (int i = 0; i < 200; i++)
         for (int k = 0; k < 2; k++) {
             execute(&f[k], writes[i / 100], NULL);
-            assert_in_range(db_vfs_mem_size(f[k].db->mem, "/main-wal"), 0, 70 << 20);
+            assert_in_range(vfs_mem_size(f[k].db->mem, "/main-wal"), 0, 70 << 20);
         }
     assert_true(db_effect_hash(f[0].db, NULL) == db_effect_hash(f[1].db, NULL));
     for (int k = 0; k < 2; k++) fixture_close(&f[k]);
@@ -161,7 +161,7 @@ static void what_deleted_rows_leave_is_known(void **state)
         fixture_open(&f, on_disk, false);
         execute(&f, "CREATE TABLE t(x)", "INSERT INTO t VALUES(zeroblob(8000000))", NULL);
         assert_int_equal(db_bytes(f.db),
-                         db_conn_int(f.db->w, "PRAGMA page_count") * DB_PAGE);
+                         dbconn_int(f.db->w, "PRAGMA page_count") * DB_PAGE);
         assert_int_equal(db_bytes_unused(f.db), 0);
         execute(&f, "DELETE FROM t", NULL);
         assert_in_range(db_bytes_unused(f.db), 8000000, db_bytes(f.db));

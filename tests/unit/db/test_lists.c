@@ -4,7 +4,7 @@
 #include "core/db/internal.h"
 #include "tests/unit/db/db_test.h"
 
-uint64_t db_lists_passed(void) __attribute__((weak)); /* sqlite/lists.c */
+uint64_t lists_count_passed(void) __attribute__((weak)); /* sqlite/lists.c */
 
 /* --- words ---------------------------------------------------------------------------- */
 
@@ -52,7 +52,7 @@ static void a1_words_of_one_hash_are_found_as_soon_as_others(void **state)
     char *alike = long_words(true), *others = long_words(false);
 
     (void)state;
-    if (!db_lists_passed) skip(); /* the system's SQLite */
+    if (!lists_count_passed) skip(); /* the system's SQLite */
     for (int i = 0; i < 2; i++) {
         uint64_t one = steps_of(tables[i], DB_RULES, alike),
                  other = steps_of(tables[i], DB_RULES, others);
@@ -74,7 +74,7 @@ static uint64_t passed_for(struct fixture *f, const char *before, const char *af
                            bool alike)
 {
     enum { TABLES = 1000 };
-    uint64_t passed = db_lists_passed();
+    uint64_t passed = lists_count_passed();
     char name[40], sql[80];
 
     for (int i = 0; i < TABLES; i++) {
@@ -85,7 +85,7 @@ static uint64_t passed_for(struct fixture *f, const char *before, const char *af
         if (strstr(execute(f, sql, NULL), "error"))
             fail_msg("%s: %s", sql, fixture_text(f));
     }
-    return (db_lists_passed() - passed) / TABLES;
+    return (lists_count_passed() - passed) / TABLES;
 }
 
 static void a1_so_are_tables(void **state)
@@ -94,7 +94,7 @@ static void a1_so_are_tables(void **state)
     struct fixture f;
 
     (void)state;
-    if (!db_lists_passed) skip(); /* the system's SQLite */
+    if (!lists_count_passed) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     assert_in_range(passed_for(&f, "CREATE TABLE \"", "\"(a)", true), 1, FEW);
     assert_in_range(passed_for(&f, "CREATE INDEX \"i", "\" ON \"`@`@`@`@`@\"(a)", true),

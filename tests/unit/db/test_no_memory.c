@@ -23,7 +23,7 @@ static struct {
 /* As if a limit were reached just now.  True: refuse this one. */
 static bool refuse_now(void)
 {
-    struct db_allowance *a = db_allowance_here();
+    struct db_allowance *a = allowance_here();
     bool reads = plan.way == READ_TIME || plan.way == READ_MEMORY;
 
     if (plan.way == NEVER || plan.left == 0) return false;

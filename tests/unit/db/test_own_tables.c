@@ -54,7 +54,7 @@ static void a1_names_of_our_own_sql_are_free_for_all(void **state)
         strstr(execute(&f, "CREATE VIEW " DB_NOTHING " AS SELECT 1", NULL), "reserved"));
 
     snprintf(path, sizeof path, "%s/dump", f.dir);
-    assert_int_equal(db_reader_backup(f.reader, DB_BACKUP_SQL, NULL, path, NULL), ERR_OK);
+    assert_int_equal(dbfile_backup(f.reader, DB_BACKUP_SQL, NULL, path, NULL), ERR_OK);
     unlink(path);
     fixture_close(&f);
 }
@@ -91,13 +91,13 @@ static void a_module_says_which_tables_are_behind_its_own(void **state)
         assert_int_equal(sqlite3_open(":memory:", &s), SQLITE_OK);
         if (sqlite3_exec(s, sql, NULL, NULL, NULL) != SQLITE_OK)
             fail_msg("%s: %s", sql, sqlite3_errmsg(s));
-        assert_true(db_text_virtual(sql, strlen(sql), true, &v));
+        assert_true(sql_virtual(sql, strlen(sql), true, &v));
         for (size_t k = 0; k < sizeof suffixes / sizeof *suffixes; k++) {
             char name[20];
             snprintf(name, sizeof name, "f%s", suffixes[k]);
             bool there = sqlite3_table_column_metadata(s, "main", name, NULL, NULL, NULL,
                                                        NULL, NULL, NULL) == SQLITE_OK;
-            if ((db_own_keeps(v.module, sql, suffixes[k]) == OWN_YES) != there)
+            if ((own_keeps(v.module, sql, suffixes[k]) == OWN_YES) != there)
                 fail_msg("%s: %s", sql, name);
         }
         free(v.name);
@@ -105,9 +105,9 @@ static void a_module_says_which_tables_are_behind_its_own(void **state)
         sqlite3_free(sql);
         sqlite3_close(s);
     }
-    assert_int_equal(db_own_keeps("fts5vocab", "", "_data"), OWN_NO);
-    assert_int_equal(db_own_keeps("fts4aux", "", "_stat"), OWN_NO);
-    assert_int_equal(db_own_keeps("theirs", "", "_data"), OWN_UNKNOWN);
+    assert_int_equal(own_keeps("fts5vocab", "", "_data"), OWN_NO);
+    assert_int_equal(own_keeps("fts4aux", "", "_stat"), OWN_NO);
+    assert_int_equal(own_keeps("theirs", "", "_data"), OWN_UNKNOWN);
 }
 
 /* --- what a file brings --------------------------------------------------------------
@@ -125,7 +125,7 @@ static enum err check(const char *const *sql, struct why *why)
         if (sqlite3_exec(s, *sql, NULL, NULL, NULL) != SQLITE_OK)
             fail_msg("%s: %s", *sql, sqlite3_errmsg(s));
     sqlite3_close(s);
-    enum err e = db_check_file(path, NULL, 0, NULL, NULL, why);
+    enum err e = dbfile_check(path, NULL, 0, NULL, NULL, why);
     unlink(path);
     return e;
 }
@@ -202,8 +202,8 @@ static void a1_connecting_a_virtual_table_ends(void **state)
     run_all(&f, sql);
     sqlite3 *s = f.db->w->sqlite;
     sqlite3_db_config(s, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
-    assert_int_equal(db_conn_exec(f.db->w, "DROP TABLE f_config;"
-                                           "CREATE VIEW f_config(k, v) AS " ENDLESS),
+    assert_int_equal(dbconn_exec(f.db->w, "DROP TABLE f_config;"
+                                          "CREATE VIEW f_config(k, v) AS " ENDLESS),
                      SQLITE_OK);
     open_anew(&f);
     assert_text(execute(&f, "INSERT INTO t VALUES(1)", NULL), "id=1 n=1");
@@ -342,7 +342,7 @@ static void a1_a_table_may_be_called_like_one_that_an_index_would_make(void **st
     };
 
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     for (size_t i = 0; i < sizeof schemas / sizeof *schemas; i++) {
         const char *own = schemas[i].own;
         char trigger[100], insert[100], forbidden[100];
@@ -382,7 +382,7 @@ static void a_virtual_table_is_not_made_where_others_have_its_names(void **state
     };
 
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         static const char make[] = "CREATE VIRTUAL TABLE mail USING fts4(x)";
         struct fixture f;

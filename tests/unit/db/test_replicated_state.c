@@ -186,7 +186,7 @@ static void e1_text_search_writes_nothing_that_it_only_has_in_memory(void **stat
     };
 
     (void)state;
-    if (!db_trust_functions) skip(); /* SQLite alone */
+    if (!trust_functions) skip(); /* SQLite alone */
     for (size_t i = 0; i < sizeof some / sizeof *some; i++) {
         uint64_t hash[2];
 
@@ -318,9 +318,9 @@ static void e5_settings_are_what_they_became_not_what_was_said(void **state)
 
         fixture_open(&f, false, false);
         execute(&f, some[i].first, some[i].then, NULL);
-        int64_t now = db_conn_int(f.db->w, some[i].pragma);
+        int64_t now = dbconn_int(f.db->w, some[i].pragma);
         if (db_writer_reopen(f.db, true, &why) != ERR_OK) fail_msg("%s", why.text);
-        if (db_conn_int(f.db->w, some[i].pragma) != now) fail_msg("%s", some[i].then);
+        if (dbconn_int(f.db->w, some[i].pragma) != now) fail_msg("%s", some[i].then);
         fixture_close(&f);
     }
 }
@@ -336,7 +336,7 @@ static void e5_what_a_request_has_set_for_itself_ends_with_it(void **state)
     fixture_open(&f, false, false);
     for (size_t i = 0; i < sizeof some / sizeof *some; i++) {
         execute(&f, some[i], NULL);
-        assert_int_equal(db_conn_int(f.db->w, "PRAGMA defer_foreign_keys"), 0);
+        assert_int_equal(dbconn_int(f.db->w, "PRAGMA defer_foreign_keys"), 0);
     }
     fixture_close(&f);
 }
@@ -355,15 +355,15 @@ static void e5_like_is_what_was_said_also_beside_an_rtree(void **state)
     execute(&f, "CREATE VIRTUAL TABLE r USING rtree(id, a, b)", table, NULL);
     execute_tx(&f, "INSERT INTO r VALUES(1, 1, 2)", "PRAGMA case_sensitive_like=1", NULL);
     assert_text(request(&f, like, NULL), "(count(*)) [1]");
-    assert_int_equal(db_conn_int(f.db->w, like), 1);
+    assert_int_equal(dbconn_int(f.db->w, like), 1);
     assert_text(query(&f, like, NULL), "(count(*)) [1]");
     execute_tx(&f, "INSERT INTO r VALUES(2, 1, 2)", "PRAGMA case_sensitive_like=0", NULL);
-    assert_int_equal(db_conn_int(f.db->w, like), 2);
+    assert_int_equal(dbconn_int(f.db->w, like), 2);
     assert_text(query(&f, like, NULL), "(count(*)) [2]");
     fixture_close(&f);
     fixture_open(&f, false, false);
     execute(&f, table, NULL);
-    assert_int_equal(db_conn_int(f.db->w, like), 2);
+    assert_int_equal(dbconn_int(f.db->w, like), 2);
     fixture_close(&f);
 }
 
@@ -377,9 +377,9 @@ static void e5_a_setting_of_another_schema_is_everybodys(void **state)
     (void)state;
     fixture_open(&f, false, false);
     execute(&f, "PRAGMA auto_vacuum=1", "VACUUM", "PRAGMA temp.auto_vacuum=2", NULL);
-    int64_t now = db_conn_int(f.db->w, "PRAGMA auto_vacuum");
+    int64_t now = dbconn_int(f.db->w, "PRAGMA auto_vacuum");
     if (db_writer_reopen(f.db, true, &why) != ERR_OK) fail_msg("%s", why.text);
-    assert_int_equal(db_conn_int(f.db->w, "PRAGMA auto_vacuum"), now);
+    assert_int_equal(dbconn_int(f.db->w, "PRAGMA auto_vacuum"), now);
     fixture_close(&f);
 }
 
@@ -391,7 +391,7 @@ static void settings_of_one_client_do_not_stay_on_the_write_connection(void **st
     execute(&f, "PRAGMA encoding='UTF-16'", "PRAGMA cache_size=3", "CREATE TABLE t(a)",
             NULL);
     assert_text(query(&f, "PRAGMA encoding", NULL), "(encoding) ['UTF-8']");
-    assert_int_equal(db_conn_int(f.db->w, "PRAGMA cache_size"), -16000);
+    assert_int_equal(dbconn_int(f.db->w, "PRAGMA cache_size"), -16000);
     execute(&f, "PRAGMA count_changes=1", "PRAGMA short_column_names=0", NULL);
     assert_text(execute(&f, "INSERT INTO t VALUES(1)", NULL), "id=1 n=1");
     fixture_close(&f);

@@ -198,7 +198,7 @@ static void a1_a_step_counts_what_it_goes_through(void **state)
     struct fixture f;
     char sql[400];
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     for (int encoding = 0; encoding < 2; encoding++) {
         fixture_open(&f, false, false);
         if (encoding) execute(&f, "PRAGMA encoding='UTF-16'", NULL);
@@ -228,7 +228,7 @@ static void a1_a_step_counts_what_it_does_with_small_values(void **state)
     struct fixture f;
     char sql[1000];
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE small(x, y, g, s)", "CREATE TABLE t(a)",
             "INSERT INTO small SELECT x, '%'||substr(x,1,127)||'b', "
@@ -256,7 +256,7 @@ static void a1_a_long_expression_ends_within(void **state)
     struct fixture f;
     char sql[4000] = "INSERT INTO t SELECT 0";
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE t(a)", "CREATE TABLE l(x, y)",
             "INSERT INTO l SELECT x, '%'||substr(x,1,900)||'b' FROM (SELECT "
@@ -273,7 +273,7 @@ static void a1_a_step_counts_what_it_writes(void **state)
 {
     struct fixture f;
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE t(a INTEGER PRIMARY KEY, b)", "CREATE TABLE l(a)",
             "CREATE TABLE r(a)",
@@ -332,7 +332,7 @@ static void a1_full_text_search_counts_what_it_does(void **state)
     };
     struct fixture f;
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     execute(&f, "CREATE VIRTUAL TABLE t USING fts5(x)",
             "CREATE VIRTUAL TABLE t3 USING fts3(x)",
@@ -375,7 +375,7 @@ static void a1_json_counts_for_each_path(void **state)
     struct fixture f;
     struct buf sql;
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE j(x)", "CREATE TABLE l(a)",
             "INSERT INTO j SELECT '['||replace(hex(zeroblob(500000)), '0', '1,')||'1]'",
@@ -413,7 +413,7 @@ static void a1_a_function_counts_what_it_looks_through(void **state)
     struct fixture f;
     char sql[300];
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE t(o, w)", "CREATE TABLE l(a)",
             COUNT_TO(8000) "INSERT INTO t(o) SELECT json_group_object(i, 0) FROM c",
@@ -437,7 +437,7 @@ static void a1_shapes_count_the_sides_above_each_other(void **state)
     struct fixture f;
     char sql[300];
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     execute(&f, "CREATE VIRTUAL TABLE g USING geopoly", "CREATE TABLE l(a)",
             "CREATE TABLE s(x, plain)",
@@ -484,7 +484,7 @@ static void a1_a_window_counts_what_grows_in_it(void **state)
     struct fixture f;
     char sql[200];
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE t(x)", "CREATE TABLE l(a)",
             COUNT_TO(1000) "INSERT INTO t SELECT hex(zeroblob(500)) FROM c", NULL);
@@ -662,7 +662,7 @@ static void e1_full_text_has_the_same_memory_on_every_node(void **state)
     int most = 1000000, too_many = 60000000;
     struct fixture f[2];
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     two_full_text_tables(f);
     for (int i = 0; i < 2; i++) f[i].ctx.max_pages = 8192;
     while (too_many - most > LITTLE) {
@@ -754,7 +754,7 @@ static void e1_a_statement_costs_the_same_whatever_was_prepared_before(void **st
             used[i] = f.db->steps.used;
         }
         for (size_t i = 0; i < N * N; i++) {
-            db_stmt_cache_clear(&f.db->w->cache);
+            stmt_cache_clear(&f.db->w->cache);
             execute(&f, sql[i * 7 % N], NULL);
             if (f.db->steps.used != used[i * 7 % N])
                 fail_msg("%s: %" PRIu64 " steps, or %" PRIu64, sql[i * 7 % N],
@@ -784,13 +784,13 @@ static void e1_so_does_one_that_is_nearly_too_complex(void **state)
     execute_all(&f, &schema);
     assert_int_equal(db_writer_reopen(f.db, true, NULL), ERR_OK);
     execute(&f, all, NULL);
-    if (db_views_forget) assert_non_null(strstr(fixture_text(&f), "too complex"));
+    if (views_forget) assert_non_null(strstr(fixture_text(&f), "too complex"));
     uint64_t used = f.db->steps.used;
     for (int i = 0; i < VIEWS; i++) {
         snprintf(sql, sizeof sql, "INSERT INTO u SELECT c1 FROM v%d LIMIT 0", i);
         assert_null(strstr(execute(&f, sql, NULL), "error"));
     }
-    db_stmt_cache_clear(&f.db->w->cache);
+    stmt_cache_clear(&f.db->w->cache);
     execute(&f, all, NULL);
     assert_int_equal(f.db->steps.used, used);
     /* An older version took it where the views were known: it is there on every node. */
@@ -833,7 +833,7 @@ static void a1_json_counts_its_values(void **state)
 {
     struct fixture f;
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE t(a)",
             "INSERT INTO t SELECT json_valid('['||replace(hex(zeroblob(50000)), '0', "
@@ -850,7 +850,7 @@ static void a1_json_counts_the_ends_of_a_path(void **state)
         "SELECT length(path) FROM k, json_tree(json_object(k, 1), '$.\"'||k||'\"')";
     struct fixture f;
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE t(a)", NULL);
     assert_text(limited(&f, 100000, false, sql, NULL), "error: execute timeout");
@@ -869,7 +869,7 @@ static void an_older_entry_need_not_pay_for_what_was_free(void **state)
         COUNT_TO(1000) "INSERT INTO t SELECT count(*) FROM big, c WHERE x||i=w";
     struct fixture f;
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE t(a)", "CREATE TABLE big(x, w)",
             "INSERT INTO big SELECT x, x FROM (SELECT hex(zeroblob(30000)) AS x)", NULL);
@@ -923,7 +923,7 @@ static void a1_a_search_in_a_large_tree_counts(void **state)
     struct fixture f[2];
     char text[400];
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     for (int n = 0; n < 2; n++) {
         fixture_open(&f[n], n == 1, false);
         execute(&f[n], "CREATE TABLE keys(rising, mixed)",
@@ -979,7 +979,7 @@ static void a1_a_call_counts_each_thing_that_it_makes(void **state)
     struct fixture f;
     char sql[300];
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE l(x)", "CREATE TABLE t(a, long, v, d, shape, boxes)",
             "INSERT INTO t SELECT a, replace(hex(zeroblob(20000)), '0', 'a'), "
@@ -1014,7 +1014,7 @@ static void a1_what_is_prepared_for_each_row_counts(void **state)
     struct fixture f;
     struct buf view;
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     buf_init(&view, 0);
     buf_append_str(&view, "CREATE VIEW v AS SELECT rowid AS docid, rowid, x FROM p");
@@ -1046,7 +1046,7 @@ static void a1_letters_that_are_alike_count(void **state)
     struct fixture f;
     uint64_t before;
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE l(a)", "CREATE TABLE s(a, b)",
             COUNT_TO(3000) "INSERT INTO s SELECT upper(a), a FROM c, (SELECT "
@@ -1069,7 +1069,7 @@ static void a1_a_check_counts_the_pages(void **state)
     enum { PAGES = 5000 };
     struct fixture f;
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE t(x)", "CREATE TABLE l(x)",
             "INSERT INTO t VALUES(zeroblob(20000000))",
@@ -1091,7 +1091,7 @@ static void put_behind(struct fixture *f, struct buf *sql)
     buf_append_u8(sql, 0);
     assert_int_equal(buf_error(sql), ERR_OK);
     sqlite3_db_config(s, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
-    if (db_conn_exec(f->db->w, (const char *)sql->data) != SQLITE_OK)
+    if (dbconn_exec(f->db->w, (const char *)sql->data) != SQLITE_OK)
         fail_msg("%s", sqlite3_errmsg(s));
     sqlite3_db_config(s, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
     buf_clear(sql);
@@ -1123,7 +1123,7 @@ static void a1_a_search_in_an_r_tree_counts_the_nodes(void **state)
     struct fixture f;
     struct buf sql;
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     buf_init(&sql, 0);
     execute(&f, "CREATE TABLE l(a)", "CREATE VIRTUAL TABLE r USING rtree(id, x0, x1)",
@@ -1155,7 +1155,7 @@ static void a1_an_r_tree_is_no_higher_than_sqlite_makes_it(void **state)
     struct fixture f;
     struct buf sql;
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     buf_init(&sql, 0);
     execute(&f, "CREATE VIRTUAL TABLE r USING rtree(id, x0, x1)", NULL);
@@ -1183,7 +1183,7 @@ static void a1_places_where_a_deleted_row_may_stand_count(void **state)
     struct fixture f;
     struct buf sql;
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     buf_init(&sql, 0);
     execute(&f, "CREATE TABLE l(a)",
@@ -1220,7 +1220,7 @@ static void a1_the_columns_before_one_count(void **state)
     struct buf sql;
     uint64_t first;
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     fixture_open(&f, false, false);
     buf_init(&sql, 0);
     for (int i = 0; i < COLUMNS; i++)
@@ -1246,7 +1246,7 @@ static void a1_cursors_that_are_open_count(void **state)
     struct buf sql;
     uint64_t used[2];
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE u(id INTEGER PRIMARY KEY, x)", "INSERT INTO u VALUES(1, 1)",
             "CREATE TABLE l(x)", NULL);
@@ -1279,7 +1279,7 @@ static void a1_json_is_not_gone_through_for_any_number_of_paths(void **state)
     struct fixture f;
     struct buf sql;
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     fixture_open(&f, false, false);
     buf_init(&sql, 0);
     buf_append_str(&sql, "INSERT INTO t SELECT json_extract('['||replace(hex(zeroblob("
@@ -1303,7 +1303,7 @@ static void a1_savepoints_count(void **state)
     static const char update[] = "UPDATE t SET i=i+1";
     uint64_t used[2];
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE t(i)", COUNT_TO(1000) "INSERT INTO t SELECT i FROM c",
             NULL);
@@ -1337,7 +1337,7 @@ static void e1_cursors_count_the_same_on_every_node(void **state)
     struct fixture f[2];
     char sql[200];
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     for (int i = 0; i < 2; i++) {
         fixture_open(&f[i], i == 1, false);
         execute(&f[i], "CREATE TABLE n(i INTEGER PRIMARY KEY)", "CREATE TABLE l(x)",
@@ -1377,7 +1377,7 @@ static void e1_savepoints_count_the_same_on_every_node(void **state)
     struct db_stmt stmts[SAVEPOINTS + 2] = {{.sql = "BEGIN", .sql_len = 5}};
     struct db_request req = {.stmts = stmts, .n = 1};
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     while (req.n <= SAVEPOINTS)
         stmts[req.n++] = (struct db_stmt){.sql = "SAVEPOINT a", .sql_len = 11};
     stmts[req.n++] = (struct db_stmt){.sql = update, .sql_len = sizeof update - 1};
@@ -1407,7 +1407,7 @@ static void a1_json_counts_what_it_passes(void **state)
     struct fixture f;
     char sql[300];
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE t(j)", "CREATE TABLE l(a)",
             COUNT_TO(10000) "INSERT INTO t SELECT jsonb_group_array(NULL) FROM c", NULL);
@@ -1462,7 +1462,7 @@ static void a1_a_table_that_is_dropped_counts_its_pages(void **state)
 {
     struct fixture f;
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE t(x)",
             COUNT_TO(5000) "INSERT INTO t SELECT zeroblob(3500) FROM c", NULL);
@@ -1542,7 +1542,7 @@ static uint64_t steps_to_make(unsigned tables, uint32_t rules)
     assert_null(strstr(execute(&f, (const char *)sql.data, NULL), "error"));
     uint64_t used = f.db->steps.used;
     assert_int_equal(
-        db_conn_int(f.db->w, "SELECT count(*) FROM temp.pragma_index_list('t7')"), 2);
+        dbconn_int(f.db->w, "SELECT count(*) FROM temp.pragma_index_list('t7')"), 2);
     buf_fini(&sql);
     fixture_close(&f);
     return used;
@@ -1555,7 +1555,7 @@ static void tables_that_are_added_need_no_schema_read_anew(void **state)
     (void)state;
     uint64_t few = steps_to_make(500, 10);
     assert_in_range(few, 0, 500 * 3000);
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     assert_in_range(steps_to_make(2000, 10), 0, 5 * few);
     assert_in_range(steps_to_make(500, 9), 100 * few, 1000 * few);
 }
@@ -1598,9 +1598,8 @@ static void e1_what_is_added_counts_the_same_on_every_node(void **state)
     }
     /* Then the next index may come before others. */
     sqlite3_db_config(f[0].db->w->sqlite, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
-    int rc =
-        db_conn_exec(f[0].db->w, "PRAGMA writable_schema=1; UPDATE sqlite_schema SET "
-                                 "rowid=9223372036854775807 WHERE name='t99'");
+    int rc = dbconn_exec(f[0].db->w, "PRAGMA writable_schema=1; UPDATE sqlite_schema SET "
+                                     "rowid=9223372036854775807 WHERE name='t99'");
     assert_int_equal(rc, SQLITE_OK);
     execute(&f[0], "CREATE INDEX j ON n(a); INSERT INTO t1 VALUES(6)", NULL);
     assert_true(f[0].db->steps.used > LOOKS);

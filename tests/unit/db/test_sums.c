@@ -168,7 +168,7 @@ static void a_snapshot_takes_none_and_a_new_file_is_whole(void **state)
     assert_true(t.n > 0);
     t.n = 0;
     struct db_pages from = {.n = good.n, .read = get, .arg = &good};
-    if (db_rebuild(f.db, &from, &st, &why)) fail_msg("%s", why.text);
+    if (dbfile_rebuild(f.db, &from, &st, &why)) fail_msg("%s", why.text);
     assert_int_equal(copy_all(&f, &bad), ERR_OK);
     assert_text(query(&f, "SELECT sum(CAST(x AS INTEGER)) FROM t", NULL),
                 "(sum(CAST(x AS INTEGER))) [5050]");

@@ -57,14 +57,14 @@ static void the_wal_is_used_again_and_its_memory_given_back(void **state)
         execute(&f, "REPLACE INTO t VALUES(abs(random()) % 100, randomblob(9000))", NULL);
         if (i % 50 == 0) query(&f, "SELECT count(*) FROM t", NULL);
     }
-    assert_in_range(db_vfs_mem_size(f.db->mem, "/main-wal"), 1, 30 << 20);
+    assert_in_range(vfs_mem_size(f.db->mem, "/main-wal"), 1, 30 << 20);
     execute(&f,
             "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c WHERE i<30000) "
             "INSERT INTO t SELECT i+1000, randomblob(4000) FROM c",
             NULL);
     execute(&f, "DELETE FROM t WHERE id > 1000", NULL);
     execute(&f, "SELECT 1", NULL);
-    assert_in_range(db_vfs_mem_size(f.db->mem, "/main-wal"), 0, 30 << 20);
+    assert_in_range(vfs_mem_size(f.db->mem, "/main-wal"), 0, 30 << 20);
     execute(&f, "VACUUM", NULL);
     execute(&f, "INSERT INTO t(b) VALUES(randomblob(9000000))", NULL);
     execute(&f, "DELETE FROM t WHERE length(b) > 1000000", NULL);
@@ -83,7 +83,7 @@ static void what_was_undone_takes_no_memory(void **state)
             "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c WHERE i<30000) "
             "INSERT INTO t SELECT randomblob(4000) FROM c",
             "ROLLBACK", NULL);
-    assert_in_range(db_vfs_mem_size(f.db->mem, "/main-wal"), 0, 4 << 20);
+    assert_in_range(vfs_mem_size(f.db->mem, "/main-wal"), 0, 4 << 20);
     fixture_close(&f);
 }
 
@@ -128,8 +128,8 @@ static void what_memory_has_no_room_for_goes_to_the_disk(void **state)
 #endif
     for (int k = 0; k < 2; k++) {
         struct db_vfs_mem *fs;
-        assert_int_equal(db_vfs_mem_new(&fs, dirs[k], NULL), ERR_OK);
-        sqlite3_vfs *v = db_vfs_mem_vfs(fs);
+        assert_int_equal(vfs_mem_new(&fs, dirs[k], NULL), ERR_OK);
+        sqlite3_vfs *v = vfs_mem_vfs(fs);
         sqlite3_file *f = calloc(1, (size_t)v->szOsFile);
         assert_non_null(f);
         assert_int_equal(
@@ -163,7 +163,7 @@ static void what_memory_has_no_room_for_goes_to_the_disk(void **state)
             assert_true(all && after.resident_bytes < before.resident_bytes + (20 << 20));
         }
         f->pMethods->xClose(f);
-        db_vfs_mem_free(fs);
+        vfs_mem_free(fs);
         free(f);
     }
 }
@@ -177,8 +177,8 @@ static void a_wal_without_a_disk_takes_what_memory_is_left(void **state)
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
     skip(); /* as above */
 #endif
-    assert_int_equal(db_vfs_mem_new(&fs, NULL, NULL), ERR_OK);
-    sqlite3_vfs *v = db_vfs_mem_vfs(fs);
+    assert_int_equal(vfs_mem_new(&fs, NULL, NULL), ERR_OK);
+    sqlite3_vfs *v = vfs_mem_vfs(fs);
     sqlite3_file *f = calloc(1, (size_t)v->szOsFile);
     assert_non_null(f);
     assert_int_equal(
@@ -190,7 +190,7 @@ static void a_wal_without_a_disk_takes_what_memory_is_left(void **state)
     allow_memory(-1);
     assert_true(all);
     f->pMethods->xClose(f);
-    db_vfs_mem_free(fs);
+    vfs_mem_free(fs);
     free(f);
 }
 
@@ -208,17 +208,17 @@ static void a_long_reader_keeps_its_state(void **state)
     execute(&f, "CREATE TABLE t(id INTEGER PRIMARY KEY, b)",
             "INSERT INTO t(b) VALUES(randomblob(5000)),(randomblob(6000))", NULL);
     assert_int_equal(db_reader_open(f.db, &old, NULL), ERR_OK);
-    assert_int_equal(db_conn_exec(old->conn, "BEGIN; SELECT count(*) FROM t"), SQLITE_OK);
+    assert_int_equal(dbconn_exec(old->conn, "BEGIN; SELECT count(*) FROM t"), SQLITE_OK);
     for (int i = 0; i < 2500; i++)
         execute(&f, "INSERT INTO t(b) VALUES(randomblob(5000))",
                 "UPDATE t SET b = randomblob(7000) WHERE id < 3", NULL);
-    assert_int_equal(db_conn_int(old->conn, "SELECT total(length(b)) FROM t"), 11000);
+    assert_int_equal(dbconn_int(old->conn, "SELECT total(length(b)) FROM t"), 11000);
     assert_text(query_request(&f, &req), "(count(*), total(length(b))) [2502, 12514000]");
     db_reader_close(old);
     usleep(1100000); /* a checkpoint that found a reader in its way is tried again after a
                         second */
     execute(&f, "INSERT INTO t(b) VALUES(1)", NULL);
-    assert_in_range(db_vfs_mem_size(f.db->mem, "/main-wal"), 0, 8 << 20);
+    assert_in_range(vfs_mem_size(f.db->mem, "/main-wal"), 0, 8 << 20);
     fixture_close(&f);
 }
 
@@ -384,7 +384,7 @@ static void a_database_may_be_larger_than_two_gigabytes(void **state)
         "(count(*), sum(length(b))) [300, 3000000000] | (quick_check) ['ok']");
     execute(&f, "DELETE FROM t WHERE id > 10", "VACUUM", "INSERT INTO t(b) VALUES(1)",
             NULL);
-    assert_in_range(db_vfs_mem_size(f.db->mem, "/main"), 90000000, 200000000);
+    assert_in_range(vfs_mem_size(f.db->mem, "/main"), 90000000, 200000000);
     fixture_close(&f);
 }
 

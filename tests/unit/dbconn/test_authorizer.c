@@ -37,7 +37,7 @@ static void texts_that_refuse_a_request(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        if (db_text_disallowed(cases[i].sql, strlen(cases[i].sql)) != cases[i].refused)
+        if (sql_disallowed(cases[i].sql, strlen(cases[i].sql)) != cases[i].refused)
             fail_msg("%s", cases[i].sql);
 }
 
@@ -305,7 +305,7 @@ static void a_schema_may_use_what_statements_may(void **state)
     fixture_open(&f, false, false);
     sqlite3_create_function(f.db->w->sqlite, "tens", 1, SQLITE_UTF8, NULL,
                             of_an_extension, NULL, NULL);
-    if (db_trust_functions) db_trust_functions(f.db->w->sqlite);
+    if (trust_functions) trust_functions(f.db->w->sqlite);
     execute(&f, "CREATE TABLE t(a, b)",
             "CREATE VIEW columns AS SELECT m.name t, p.name c"
             " FROM sqlite_schema m, pragma_table_info(m.name) p WHERE m.name='t'",

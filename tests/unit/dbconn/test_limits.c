@@ -71,7 +71,7 @@ static void a_script_may_have_any_number_of_rows_in_an_insert(void **state)
     struct fixture f;
     struct buf sql;
     (void)state;
-    if (!db_parts_count) skip(); /* SQLite alone */
+    if (!parts_count) skip(); /* SQLite alone */
     fixture_open(&f, false, false);
     buf_init(&sql, 0);
     execute(&f, "CREATE TABLE \"a, values\"(a PRIMARY KEY, b, c, d, e)", NULL);
@@ -202,14 +202,14 @@ static void larger_ones_that_are_there_can_be_read_and_removed(void **state)
     fixture_open(&f, true, false);
     execute(&f, "CREATE TABLE t(a, b)", NULL);
     int most = sqlite3_limit(f.db->w->sqlite, SQLITE_LIMIT_LENGTH, 1000000000);
-    assert_int_equal(db_conn_exec(f.db->w, "INSERT INTO t VALUES(zeroblob(70000000), 1)"),
+    assert_int_equal(dbconn_exec(f.db->w, "INSERT INTO t VALUES(zeroblob(70000000), 1)"),
                      SQLITE_OK);
     sqlite3_limit(f.db->w->sqlite, SQLITE_LIMIT_LENGTH, most);
     assert_text(query(&f, "SELECT length(a) FROM t", NULL), "(length(a)) [70000000]");
     assert_says(execute(&f, "UPDATE t SET b=2", NULL), "may have 64 MiB");
     assert_says(execute(&f, "INSERT INTO t SELECT * FROM t", NULL), "may have 64 MiB");
     execute(&f, "INSERT INTO t VALUES('x', 1), ('y', 1)", NULL);
-    if (db_row_new) { /* not the system's SQLite */
+    if (row_new) { /* not the system's SQLite */
         assert_says(execute(&f, "UPDATE t SET b=3 WHERE a='x'", NULL), "n=1");
         f.ctx.rules = 1; /* it was refused then */
         assert_says(execute(&f, "DELETE FROM t WHERE a='x'", NULL), "may have 64 MiB");
@@ -272,7 +272,7 @@ static void a1_so_have_the_words_of_a_text(void **state)
     struct fixture f;
     char sql[200];
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     for (int i = 0; i < 2; i++) {
         fixture_open(&f, false, false);
         snprintf(sql, sizeof sql, "%s", make[i]);
@@ -365,7 +365,7 @@ static void a_chain_of_rows_is_deleted_as_a_whole(void **state)
 {
     struct fixture f;
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     execute(&f, "PRAGMA foreign_keys=1",
             "CREATE TABLE t(id INTEGER PRIMARY KEY, up REFERENCES t ON DELETE CASCADE)",
@@ -389,7 +389,7 @@ static void a1_small_values_of_many_triggers_count(void **state)
     struct fixture f;
     struct buf sql;
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     execute(&f, "PRAGMA recursive_triggers=1", "CREATE TABLE t(i)", "CREATE TABLE w(v)",
             "INSERT INTO w VALUES(hex(zeroblob(40000)))", NULL);
@@ -437,7 +437,7 @@ static void a1_cursors_of_many_triggers_count(void **state)
     struct fixture f;
     struct buf sql;
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     buf_init(&sql, 0);
     add_wide(&f, &sql, 1900);
@@ -465,7 +465,7 @@ static void a1_so_do_the_rows_that_they_are_to_change(void **state)
 {
     struct fixture f;
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     fixture_open(&f, false, false);
     execute(&f, "PRAGMA recursive_triggers=1", "CREATE TABLE t(i)",
             "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c WHERE i<20000) "
@@ -483,7 +483,7 @@ static void a1_so_do_the_pages_of_temporary_trees(void **state)
     struct fixture f;
     struct buf sql;
     (void)state;
-    if (!db_row_new) skip();
+    if (!row_new) skip();
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE t(v)", "CREATE TABLE l(v)",
             "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c WHERE i<1200) "
@@ -510,7 +510,7 @@ static void a1_like_counts_what_it_works(void **state)
                                            "PRAGMA case_sensitive_like=1"};
     struct fixture f;
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     for (int i = 0; i < 3; i++) {
         fixture_open(&f, false, false);
         execute(&f, "CREATE TABLE t(a, b, c AS (a LIKE 'x%'))",
@@ -563,7 +563,7 @@ static void a1_a_transaction_has_so_many_savepoints_at_most(void **state)
     struct db_stmt stmts[1100];
     struct db_request req = {.stmts = stmts, .n = 1100};
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     for (size_t i = 0; i < req.n; i++)
         stmts[i] =
@@ -584,7 +584,7 @@ static void a1_arguments_of_a_virtual_table_have_a_limit(void **state)
     };
     struct fixture f;
     (void)state;
-    if (!db_row_new) skip(); /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
         char *sql = sqlite3_mprintf(tables[i], 20000, 0);

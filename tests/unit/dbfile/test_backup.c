@@ -35,8 +35,7 @@ static char *backup_path(struct fixture *f)
 static char *dump(struct fixture *f, const char *const *tables)
 {
     struct why why = {0};
-    if (db_reader_backup(f->reader, DB_BACKUP_SQL, tables, backup_path(f), &why) !=
-        ERR_OK)
+    if (dbfile_backup(f->reader, DB_BACKUP_SQL, tables, backup_path(f), &why) != ERR_OK)
         fail_msg("%s", why.text);
     char *text = slurp(backup_path(f));
     unlink(backup_path(f));
@@ -141,9 +140,8 @@ static void tables_can_be_picked(void **state)
     assert_dump(&f, ca,
                 HEAD "CREATE TABLE a(x);\nINSERT INTO \"a\" VALUES(1);\nCREATE TABLE "
                      "c(x);\nINSERT INTO \"c\" VALUES(3);\nCOMMIT;\n");
-    assert_int_equal(
-        db_reader_backup(f.reader, DB_BACKUP_SQL, none, backup_path(&f), &why),
-        ERR_INVALID);
+    assert_int_equal(dbfile_backup(f.reader, DB_BACKUP_SQL, none, backup_path(&f), &why),
+                     ERR_INVALID);
     assert_string_equal(why.text, "no such table: nosuch");
     unlink(backup_path(&f));
     fixture_close(&f);
@@ -293,14 +291,14 @@ static void backups_of_each_format_are_whole(bool on_disk)
         int fd = open(path, O_RDWR | O_CREAT | O_EXCL, 0600);
         assert_true(fd >= 0);
         snprintf(fd_path, sizeof fd_path, "/proc/self/fd/%d", fd);
-        if (db_reader_backup(f.reader, formats[i].format, NULL, i == 1 ? fd_path : path,
-                             &why) != ERR_OK)
+        if (dbfile_backup(f.reader, formats[i].format, NULL, i == 1 ? fd_path : path,
+                          &why) != ERR_OK)
             fail_msg("%s", why.text);
         header_is(path, formats[i].version);
         assert_int_equal(fstat(fd, &st), 0);
         sizes[i] = (long)st.st_size;
         close(fd);
-        assert_int_equal(db_check_file(path, NULL, 0, NULL, NULL, &why), ERR_OK);
+        assert_int_equal(dbfile_check(path, NULL, 0, NULL, NULL, &why), ERR_OK);
         header_is(path, formats[i].version); /* checking changes nothing */
         assert_int_equal(file_int(path, "SELECT count(*) FROM t"), 1000);
         assert_int_equal(file_int(path, "PRAGMA user_version"), 5);
@@ -335,11 +333,11 @@ static void a_backup_can_be_written_to_a_file_without_a_name(void **state)
     int fd = open(path, O_RDWR | O_CREAT, 0600);
     unlink(path);
     snprintf(fd_path, sizeof fd_path, "/proc/self/fd/%d", fd);
-    if (db_reader_backup(f.reader, DB_BACKUP_WAL, NULL, fd_path, &why) != ERR_OK)
+    if (dbfile_backup(f.reader, DB_BACKUP_WAL, NULL, fd_path, &why) != ERR_OK)
         fail_msg("%s", why.text);
     assert_int_equal(fstat(fd, &st), 0);
     assert_int_equal(st.st_size, 8192);
-    if (db_check_file(fd_path, NULL, 0, NULL, NULL, &why) != ERR_OK)
+    if (dbfile_check(fd_path, NULL, 0, NULL, NULL, &why) != ERR_OK)
         fail_msg("%s", why.text);
     close(fd);
     fixture_close(&f);
@@ -357,12 +355,12 @@ static void a_backup_that_nobody_wants_ends(void **state)
             "INSERT INTO t WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c "
             "WHERE i<10000) SELECT i FROM c",
             NULL);
-    db_reader_heed(f.reader, &left);
+    backup_heed(f.reader, &left);
     assert_int_not_equal(
-        db_reader_backup(f.reader, DB_BACKUP_SQL, NULL, backup_path(&f), NULL), ERR_OK);
+        dbfile_backup(f.reader, DB_BACKUP_SQL, NULL, backup_path(&f), NULL), ERR_OK);
     left = false;
     free(dump(&f, NULL));
-    db_reader_heed(f.reader, NULL);
+    backup_heed(f.reader, NULL);
     fixture_close(&f);
 }
 
@@ -400,9 +398,9 @@ static void *copy_while_it_changes(void *arg)
     struct why why = {0};
 
     while (!atomic_load(&c->stop) || c->copies == 0) {
-        if (db_reader_backup(c->f->reader, DB_BACKUP_WAL, NULL, c->path, &why) != ERR_OK)
+        if (dbfile_backup(c->f->reader, DB_BACKUP_WAL, NULL, c->path, &why) != ERR_OK)
             fail_msg("%s", why.text);
-        if (db_check_file(c->path, NULL, 0, NULL, NULL, &why) != ERR_OK)
+        if (dbfile_check(c->path, NULL, 0, NULL, NULL, &why) != ERR_OK)
             fail_msg("%s", why.text);
         assert_int_equal(file_int(c->path, "SELECT sum(a) FROM t"), 0);
         unlink(c->path);
@@ -448,7 +446,7 @@ static void *back_up(void *arg)
     struct lasting *l = arg;
     struct why why = {0};
 
-    if (db_reader_backup(l->f->reader, l->format, NULL, backup_path(l->f), &why))
+    if (dbfile_backup(l->f->reader, l->format, NULL, backup_path(l->f), &why))
         fail_msg("%s", why.text);
     atomic_store(&l->ended, true);
     return NULL;
@@ -515,10 +513,10 @@ static void a_backup_tells_how_much_of_it_is_there(void **state)
         fixture_open(&f, disk, false);
         t.path = backup_path(&f);
         execute(&f, "CREATE TABLE t(a)", "INSERT INTO t VALUES(zeroblob(1000000))", NULL);
-        db_reader_tell(f.reader, on_copied, &t);
-        assert_int_equal(db_reader_backup(f.reader, DB_BACKUP_DELETE, NULL, t.path, NULL),
+        backup_tell(f.reader, on_copied, &t);
+        assert_int_equal(dbfile_backup(f.reader, DB_BACKUP_DELETE, NULL, t.path, NULL),
                          ERR_OK);
-        db_reader_tell(f.reader, NULL, NULL);
+        backup_tell(f.reader, NULL, NULL);
         assert_true(disk ? t.n == 0 : t.n > 1 && t.size > 1000000);
         assert_int_equal(t.bytes, t.size);
         fixture_close(&f);
@@ -533,14 +531,13 @@ static void t3_backups_leave_room_on_the_disk(void **state)
     fixture_open(&f, true, false);
     execute(&f, "CREATE TABLE t(a)", NULL);
     atomic_store(&f.db->backing_up, 1ull << 60); /* by others */
-    assert_int_equal(
-        db_reader_backup(f.reader, DB_BACKUP_WAL, NULL, backup_path(&f), &why),
-        ERR_NO_SPACE);
+    assert_int_equal(dbfile_backup(f.reader, DB_BACKUP_WAL, NULL, backup_path(&f), &why),
+                     ERR_NO_SPACE);
     assert_non_null(strstr(why.text, "disk full"));
     assert_int_not_equal(access(backup_path(&f), F_OK), 0);
     atomic_store(&f.db->backing_up, 0);
-    assert_int_equal(
-        db_reader_backup(f.reader, DB_BACKUP_WAL, NULL, backup_path(&f), &why), ERR_OK);
+    assert_int_equal(dbfile_backup(f.reader, DB_BACKUP_WAL, NULL, backup_path(&f), &why),
+                     ERR_OK);
     assert_int_equal(atomic_load(&f.db->backing_up), 0);
     fixture_close(&f);
 }
@@ -579,7 +576,7 @@ static void t3_a_dump_much_larger_than_the_database_leaves_room(void **state)
     execute(&f, add, NULL);
     filling = backup_path(&f);
     disk_bytes = KEPT + ROOM;
-    enum err e = db_reader_backup(f.reader, DB_BACKUP_SQL, NULL, filling, &why);
+    enum err e = dbfile_backup(f.reader, DB_BACKUP_SQL, NULL, filling, &why);
     assert_int_equal(stat(filling, &st), 0);
     filling = NULL;
     assert_int_equal(e, ERR_NO_SPACE);
@@ -610,10 +607,9 @@ static void make_file(const char *path, const char *sql)
 static void load(struct fixture *f, const char *path)
 {
     struct why why = {0};
-    if (db_check_file(path, NULL, 0, NULL, NULL, &why) != ERR_OK)
-        fail_msg("%s", why.text);
+    if (dbfile_check(path, NULL, 0, NULL, NULL, &why) != ERR_OK) fail_msg("%s", why.text);
     f->ctx.index++;
-    if (db_apply_replace(f->db, &f->ctx, path, SQLITE_VERSION_NUMBER, &why) != ERR_OK)
+    if (dbfile_apply_replace(f->db, &f->ctx, path, SQLITE_VERSION_NUMBER, &why) != ERR_OK)
         fail_msg("%s", why.text);
     assert_int_equal(db_commit(f->db, &why), ERR_OK);
 }
@@ -682,7 +678,8 @@ static void indexes_that_another_node_checked_are_made_anew(void **state)
         "CREATE TABLE t(a); INSERT INTO t VALUES(1),(2); CREATE INDEX i ON t(a + 1);"
         "PRAGMA writable_schema=ON;" MADE_OTHERWISE("i", "a + 1", "a + 2"));
     f.ctx.index++;
-    assert_int_equal(db_apply_replace(f.db, &f.ctx, backup_path(&f), 0, NULL), ERR_OK);
+    assert_int_equal(dbfile_apply_replace(f.db, &f.ctx, backup_path(&f), 0, NULL),
+                     ERR_OK);
     assert_text(query(&f, "PRAGMA integrity_check", NULL), "(integrity_check) ['ok']");
     unlink(backup_path(&f));
     fixture_close(&f);
@@ -723,8 +720,8 @@ static void an_index_that_does_not_fit_is_named(void **state)
         "CREATE UNIQUE INDEX twice ON t(a); PRAGMA writable_schema=ON;" MADE_OTHERWISE(
             "twice", "(a)", "(b)"));
     f.ctx.index++;
-    assert_int_equal(db_apply_replace(f.db, &f.ctx, backup_path(&f),
-                                      (uint32_t)sqlite3_libversion_number(), NULL),
+    assert_int_equal(dbfile_apply_replace(f.db, &f.ctx, backup_path(&f),
+                                          (uint32_t)sqlite3_libversion_number(), NULL),
                      ERR_OK);
     assert_text(execute(&f, "DELETE FROM t WHERE a = 1", "DROP INDEX twice",
                         "DELETE FROM t WHERE a = 1", NULL),
@@ -761,8 +758,7 @@ static void vacuum_keeps_what_is_written_in_small_letters(void **state)
     load(&f, backup_path(&f));
     unlink(backup_path(&f));
     assert_int_equal(
-        db_reader_backup(f.reader, DB_BACKUP_VACUUM, NULL, backup_path(&f), NULL),
-        ERR_OK);
+        dbfile_backup(f.reader, DB_BACKUP_VACUUM, NULL, backup_path(&f), NULL), ERR_OK);
     assert_int_equal(file_int(backup_path(&f), "SELECT count(*) FROM t INDEXED BY i"), 1);
     unlink(backup_path(&f));
     execute(&f, "VACUUM", NULL);
@@ -778,7 +774,7 @@ static void vacuum_keeps_the_numbers_of_rows_in_old_files(void **state)
                       counts[] = "SELECT rowid FROM u";
     struct fixture f;
     (void)state;
-    if (!db_vacuum_keeps_rowids) return; /* the system's SQLite does not */
+    if (!vacuum_keeps_rowids) return; /* the system's SQLite does not */
     fixture_open(&f, false, false);
     make_file_as(backup_path(&f), true,
                  "CREATE TABLE t(a, g AS (a+1), UNIQUE(a DESC)); CREATE TABLE u(a);"
@@ -788,8 +784,7 @@ static void vacuum_keeps_the_numbers_of_rows_in_old_files(void **state)
     load(&f, backup_path(&f));
     unlink(backup_path(&f));
     assert_int_equal(
-        db_reader_backup(f.reader, DB_BACKUP_VACUUM, NULL, backup_path(&f), NULL),
-        ERR_OK);
+        dbfile_backup(f.reader, DB_BACKUP_VACUUM, NULL, backup_path(&f), NULL), ERR_OK);
     assert_int_equal(file_int(backup_path(&f), "SELECT rowid FROM t WHERE a=7"), 3);
     assert_int_equal(file_int(backup_path(&f), "SELECT rowid FROM u"), 2);
     unlink(backup_path(&f));
@@ -810,7 +805,7 @@ static void an_old_vacuum_drops_what_it_dropped(void **state)
 {
     struct fixture f;
     (void)state;
-    if (!db_vacuum_keeps_rowids) return; /* the system's SQLite always does */
+    if (!vacuum_keeps_rowids) return; /* the system's SQLite always does */
     fixture_open(&f, false, false);
     make_file(
         backup_path(&f),
@@ -835,8 +830,8 @@ static void a_dump_reads_a_table_without_rowid_itself(void **state)
               "VALUES(1,7,8); CREATE INDEX i ON t(v, w); PRAGMA "
               "writable_schema=ON;" MADE_OTHERWISE("i", "v, w", "w, v"));
     f.ctx.index++;
-    assert_int_equal(db_apply_replace(f.db, &f.ctx, backup_path(&f),
-                                      (uint32_t)sqlite3_libversion_number(), NULL),
+    assert_int_equal(dbfile_apply_replace(f.db, &f.ctx, backup_path(&f),
+                                          (uint32_t)sqlite3_libversion_number(), NULL),
                      ERR_OK);
     char *text = dump(&f, NULL);
     assert_non_null(strstr(text, "VALUES(1,7,8)"));
@@ -854,14 +849,14 @@ static void a_loaded_file_is_the_whole_database(bool on_disk)
             "PRAGMA foreign_keys=1", "CREATE TEMP TABLE tt(a)", NULL);
     query(&f, "SELECT * FROM old", NULL);
     assert_int_equal(db_reader_open(f.db, &old, NULL), ERR_OK);
-    assert_int_equal(db_conn_exec(old->conn, "BEGIN; SELECT * FROM old"), SQLITE_OK);
+    assert_int_equal(dbconn_exec(old->conn, "BEGIN; SELECT * FROM old"), SQLITE_OK);
 
     make_file(backup_path(&f),
               "CREATE TABLE foo(id INTEGER PRIMARY KEY, name TEXT); CREATE INDEX i ON "
               "foo(name);"
               "INSERT INTO foo VALUES(1,'one'),(2,'two'); PRAGMA user_version=77;");
     load(&f, backup_path(&f));
-    assert_int_equal(db_conn_int(old->conn, "SELECT count(*) FROM old"),
+    assert_int_equal(dbconn_int(old->conn, "SELECT count(*) FROM old"),
                      2); /* until its transaction ends */
     db_reader_close(old);
     assert_text(query(&f, "SELECT * FROM foo",
@@ -1058,7 +1053,7 @@ static void damaged_files_are_refused_and_left_alone(void **state)
         fclose(file);
         char *before = slurp(path);
         why.text[0] = '\0';
-        if (db_check_file(path, NULL, 0, NULL, NULL, &why) != ERR_INVALID)
+        if (dbfile_check(path, NULL, 0, NULL, NULL, &why) != ERR_INVALID)
             fail_msg("damage %zu was not noticed", i);
         /* Where a table is damaged its name is told. */
         assert_ptr_equal(strstr(why.text, "invalid SQLite data"), why.text);
@@ -1073,7 +1068,7 @@ static void damaged_files_are_refused_and_left_alone(void **state)
     }
     free(whole);
     unlink(path);
-    assert_int_equal(db_check_file(path, NULL, 0, NULL, NULL, &why), ERR_IO);
+    assert_int_equal(dbfile_check(path, NULL, 0, NULL, NULL, &why), ERR_IO);
     fixture_close(&f);
 }
 
@@ -1134,7 +1129,7 @@ static void a_file_with_values_that_cannot_be_computed_is_loaded(void **state)
     (void)state;
     fixture_open(&f, false, false);
     make_file(backup_path(&f), NOT_COMPUTED);
-    assert_int_equal(db_check_left(backup_path(&f), &why), ERR_OK);
+    assert_int_equal(dbfile_check_left(backup_path(&f), &why), ERR_OK);
     load(&f, backup_path(&f));
     assert_text(query(&f, "SELECT count(data), count(x), count(d) FROM c",
                       "SELECT hex(a) FROM s WHERE rowid=2", NULL),
@@ -1482,8 +1477,8 @@ static void damage_behind_such_values_is_found(void **state)
         assert_int_equal(fwrite(bytes, 1, (size_t)st.st_size, file), st.st_size);
         fclose(file);
         free(bytes);
-        if (db_check_file(backup_path(&f), NULL, 0, NULL, NULL, &why) != ERR_INVALID ||
-            db_check_left(backup_path(&f), &why) != ERR_CORRUPT)
+        if (dbfile_check(backup_path(&f), NULL, 0, NULL, NULL, &why) != ERR_INVALID ||
+            dbfile_check_left(backup_path(&f), &why) != ERR_CORRUPT)
             fail_msg("%s: not found", rows[i]);
         unlink(backup_path(&f));
     }
@@ -1505,7 +1500,7 @@ static void an_index_that_fits_stays_as_it_is(void **state)
     assert_int_equal(logger_new(&logger, fd, LOGGER_INFO), ERR_OK);
     make_file(backup_path(&f), "CREATE TABLE t(a, b UNIQUE); CREATE INDEX i ON t(a);"
                                "INSERT INTO t VALUES(1,1),(1,2),(2,NULL),(2,NULL);");
-    if (db_check_file(backup_path(&f), NULL, 0, NULL, logger, &why) != ERR_OK)
+    if (dbfile_check(backup_path(&f), NULL, 0, NULL, logger, &why) != ERR_OK)
         fail_msg("%s", why.text);
     logger_free(logger);
     text = slurp(log);
@@ -1527,7 +1522,7 @@ static void a_file_is_checked_with_limits(void **state)
     make_file(backup_path(&f),
               "CREATE TABLE t(a, b AS (length(hex(zeroblob(a)))) NOT NULL);"
               "INSERT INTO t(a) VALUES(100000000);");
-    assert_int_equal(db_check_file(backup_path(&f), NULL, 64 << 20, NULL, NULL, &why),
+    assert_int_equal(dbfile_check(backup_path(&f), NULL, 64 << 20, NULL, NULL, &why),
                      ERR_INVALID);
     assert_non_null(strstr(why.text, "more memory to check than a read may use"));
     unlink(backup_path(&f));
@@ -1543,7 +1538,7 @@ static void a_file_is_checked_with_limits(void **state)
     buf_append_str(&sql, ")'; INSERT INTO g VALUES(1);");
     buf_append_u8(&sql, 0);
     make_file(backup_path(&f), (const char *)sql.data);
-    assert_int_equal(db_check_file(backup_path(&f), NULL, 0, NULL, NULL, &why),
+    assert_int_equal(dbfile_check(backup_path(&f), NULL, 0, NULL, NULL, &why),
                      ERR_INVALID);
     assert_non_null(strstr(why.text, "g has generated columns"));
     buf_fini(&sql);

@@ -158,7 +158,7 @@ static void one(int page_bytes, int reserved, const char *settings, int rows,
     for (int i = 0; i < QUESTIONS; i++) before[i] = digest(s, questions[i]);
     sqlite3_close(s);
 
-    if (db_check_file(path, NULL, 0, NULL, NULL, &why) != ERR_OK)
+    if (dbfile_check(path, NULL, 0, NULL, NULL, &why) != ERR_OK)
         fail_msg("%d: %s", page_bytes, why.text);
     s = open_file(path);
     assert_true(digest(s, "PRAGMA page_size") == digest(s, "SELECT 4096"));
@@ -250,7 +250,7 @@ static void damage_is_refused(void **state)
         }
         close(fd);
         struct why why = {0};
-        enum err e = db_check_file(copy, NULL, 0, NULL, NULL, &why);
+        enum err e = dbfile_check(copy, NULL, 0, NULL, NULL, &why);
         assert_true(e == ERR_OK || e == ERR_INVALID || e == ERR_TOO_BIG);
     }
     sqlite3_close(s);

@@ -46,7 +46,7 @@ static bool can_reuse(struct world *w, const char *boot)
     const struct db_pages from = {.n = w->n, .same = same, .arg = w};
 
     memset(&w->why, 0, sizeof w->why);
-    return db_can_reuse_at(&o, boot, w->fingerprint, w->len, &from, &w->why);
+    return dbfile_can_reuse_at(&o, boot, w->fingerprint, w->len, &from, &w->why);
 }
 
 static void run(sqlite3 *db, const char *sql)
@@ -109,7 +109,7 @@ static void record(struct world *w, bool durable)
     w->pages = malloc((size_t)st.st_size);
     assert_int_equal(pread(fd, w->pages, (size_t)st.st_size, 0), st.st_size);
     close(fd);
-    w->len = db_fingerprint_of(w->path, BOOT, durable, w->fingerprint);
+    w->len = dbfile_fingerprint_of(w->path, BOOT, durable, w->fingerprint);
     assert_int_not_equal(w->len, 0);
 }
 
@@ -202,9 +202,9 @@ static void what_is_not_known_to_be_there_still_must_have_been_synced(void **sta
     static const char nothing[MOUNT_ID + 1];
     struct world *w = *state;
 
-    w->len = db_fingerprint_of(w->path, nothing, false, w->fingerprint);
+    w->len = dbfile_fingerprint_of(w->path, nothing, false, w->fingerprint);
     assert_false(can_reuse(w, nothing));
-    w->len = db_fingerprint_of(w->path, nothing, true, w->fingerprint);
+    w->len = dbfile_fingerprint_of(w->path, nothing, true, w->fingerprint);
     assert_true(can_reuse(w, nothing));
 }
 
@@ -215,7 +215,7 @@ static void a_file_whose_times_are_coarse_is_not_recognised(void **state)
     struct world *w = *state;
 
     assert_int_equal(utimensat(AT_FDCWD, w->path, times, 0), 0);
-    assert_int_equal(db_fingerprint_of(w->path, BOOT, false, w->fingerprint), 0);
+    assert_int_equal(dbfile_fingerprint_of(w->path, BOOT, false, w->fingerprint), 0);
     times[1].tv_nsec = 4000000;
     assert_int_equal(utimensat(AT_FDCWD, w->path, times, 0), 0);
     record(w, false);
@@ -233,15 +233,15 @@ static void only_the_file_that_is_open_is_recognised(void **state)
     int fd;
 
     assert_int_equal(db_open(&d, &o, &w->why), ERR_OK);
-    assert_int_not_equal(db_fingerprint(d, false, fingerprint), 0);
+    assert_int_not_equal(dbfile_fingerprint(d, false, fingerprint), 0);
     snprintf(other, sizeof other, "%s-other", w->path);
     fd = open(other, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
     assert_true(fd >= 0 && pwrite(fd, w->pages, DB_PAGE, 0) == DB_PAGE);
     close(fd);
     assert_int_equal(rename(other, w->path), 0);
-    assert_int_equal(db_fingerprint(d, false, fingerprint), 0);
+    assert_int_equal(dbfile_fingerprint(d, false, fingerprint), 0);
     unlink(w->path);
-    assert_int_equal(db_fingerprint(d, false, fingerprint), 0);
+    assert_int_equal(dbfile_fingerprint(d, false, fingerprint), 0);
     db_close(d);
 }
 
@@ -335,7 +335,7 @@ static bool is_foreign(const struct world *w)
 {
     const struct db_pages from = {.n = w->n, .same = same, .arg = (void *)(uintptr_t)w};
 
-    return db_is_foreign(w->path, w->fingerprint, w->len, &from);
+    return dbfile_is_foreign(w->path, w->fingerprint, w->len, &from);
 }
 
 static void write_something_else(struct world *w)
@@ -396,11 +396,11 @@ static void the_wal_of_a_killed_node_does_not_go_with_a_foreign_file(void **stat
     struct world *w = *state;
 
     in_child(write_more_and_crash, w);
-    db_drop_old_wal(w->path);
+    dbfile_drop_old_wal(w->path);
     assert_true(size_of(w->wal) > 0);
     usleep(20000); /* files' times can tell it apart */
     assert_int_equal(chmod(w->path, 0600), 0);
-    db_drop_old_wal(w->path);
+    dbfile_drop_old_wal(w->path);
     assert_int_equal(size_of(w->wal), -1);
 }
 
@@ -441,7 +441,7 @@ static void files_put_aside_are_few_and_never_in_the_way(void **state)
         put_text(w->path, "", c);
         if (c < 'l') put_text(w->path, "-wal", c);
         if (c == 'k') put_text(w->path, "-found-3-shm", c);
-        assert_int_equal(db_put_aside(w->path, name, &w->why), ERR_OK);
+        assert_int_equal(dbfile_put_aside(w->path, name, &w->why), ERR_OK);
         assert_int_equal(text_of(name, ""), c);
         assert_int_equal(text_of(w->path, ""), 0);
     }

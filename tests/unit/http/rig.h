@@ -192,11 +192,11 @@ static inline void rig_admit(struct hconn_set *s, bool yes)
 
     assert_non_null(x);
     seen.asking = NULL;
-    hconn_set_enter(s);
+    http_conn_set_enter(s);
     if (!yes) *seen.rule = (struct http_body_rule){HTTP_BODY_NONE, UINT64_MAX};
     if (!x->gone) http_admitted(x);
     http_release(x);
-    hconn_set_leave(s);
+    http_conn_set_leave(s);
 }
 
 enum err gateway_api_start(struct gateway *g, struct why *why)
@@ -231,7 +231,7 @@ static inline void rig_open(struct rig *r)
     r->gateway.n_threads = 1;
     r->thread.gateway = &r->gateway;
     r->thread.base = event_base_new();
-    assert_int_equal(hconn_set_new(&r->thread.conns, &r->thread, NULL), ERR_OK);
+    assert_int_equal(http_conn_set_new(&r->thread.conns, &r->thread, NULL), ERR_OK);
 }
 
 /* Shorter deadlines; before connections are made. */
@@ -251,7 +251,7 @@ static inline void rig_close(struct rig *r)
     for (unsigned i = 0; i < RIG_LATER; i++)
         if (seen.later[i]) rig_answer(i);
     if (seen.asking) rig_admit(r->thread.conns, true);
-    hconn_set_free(r->thread.conns);
+    http_conn_set_free(r->thread.conns);
     assert_int_equal(r->thread.holds, 0);
     assert_int_equal(atomic_load(&r->gateway.connections), 0);
     event_base_free(r->thread.base);
@@ -264,7 +264,7 @@ static inline int rig_connect(struct rig *r)
 
     assert_int_equal(
         socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fd), 0);
-    assert_int_equal(hconn_open(&r->thread, fd[1]), ERR_OK);
+    assert_int_equal(http_conn_open(&r->thread, fd[1]), ERR_OK);
     return fd[0];
 }
 

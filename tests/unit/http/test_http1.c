@@ -627,7 +627,7 @@ static void a_client_that_leaves_while_it_is_asked_about(void **state)
 
     rig_send(r, fd, "POST /p?ask HTTP/1.1\r\n" HOST "Content-Length: 3\r\n\r\nabc");
     close(fd);
-    hconn_set_close_all(r->thread.conns);
+    http_conn_set_close_all(r->thread.conns);
     assert_true(seen.asking->gone);
     rig_admit(r->thread.conns, true);
     assert_int_equal(seen.dispatched, 0);
@@ -686,7 +686,8 @@ static void a_large_answer_reaches_a_slow_reader(void **state)
             if (piece[i] != rig_file_byte(at + i))
                 fail_msg("byte %zu differs", (size_t)at + i);
         at += n;
-        assert_true(hconn_unsent(rig_conn(r)) <= 256 * 1024); /* never the whole file */
+        assert_true(http_conn_unsent(rig_conn(r)) <=
+                    256 * 1024); /* never the whole file */
     }
     rig_expect(r, fd, answer("GET /next", ""));
 
@@ -736,13 +737,13 @@ static void a8_a_fast_reader_leaves_others_their_turn(void **state)
     static const struct hconn_io greedy = {
         .recv = greedy_recv, .send = greedy_send, .close = greedy_close};
     struct rig *r = *state;
-    struct hconn *c = hconn_open_io(&r->thread, &greedy, NULL);
+    struct hconn *c = http_conn_open_io(&r->thread, &greedy, NULL);
     unsigned turns = 1;
 
     seen.file_size = 20 << 20;
     greedy_got = 0;
-    hconn_readable(c);
-    for (; c->writing; turns++) hconn_writable(c);
+    http_conn_readable(c);
+    for (; c->writing; turns++) http_conn_writable(c);
     assert_true(greedy_got > seen.file_size);
     assert_in_range(turns, 10, 100);
 }
@@ -992,10 +993,10 @@ static void t3_an_answer_that_is_taken_by_the_byte_times_out(void **state)
 
     rig_waits(r, 60000, 60000, 60);
     seen.file_size = 1 << 20;
-    hconn_readable(hconn_open_io(&r->thread, &io, &request));
+    http_conn_readable(http_conn_open_io(&r->thread, &io, &request));
     assert_int_equal(seen.dispatched, 1);
     while (r->thread.conns->count == 1) {
-        hconn_writable(rig_conn(r));
+        http_conn_writable(rig_conn(r));
         event_base_loop(r->thread.base, EVLOOP_NONBLOCK);
         assert_true(rig_now_ms() < end_ms);
         poll(NULL, 0, 1);
@@ -1066,7 +1067,7 @@ static void draining_finishes_what_was_begun(void **state)
     rig_expect(r, idle, answer("GET /x", ""));
     rig_send(r, busy, "GET /later/1 HTTP/1.1\r\n" HOST "\r\n");
     rig_send(r, begun, "POST /p HTTP/1.1\r\n" HOST "Content-Length: 3\r\n\r\na");
-    hconn_set_drain(r->thread.conns);
+    http_conn_set_drain(r->thread.conns);
     rig_expect_eof(r, idle);
     rig_answer(1);
     rig_expect(r, busy, answer("later 1", "Connection: close\r\n"));

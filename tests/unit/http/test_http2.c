@@ -438,7 +438,7 @@ static void a_large_answer_reaches_a_slow_reader(void **state)
     assert_false(file->closed);
     while (!file->closed || !big->closed) {
         client_turn(c);
-        assert_true(hconn_unsent(rig_conn(r)) <= 256 * 1024);
+        assert_true(http_conn_unsent(rig_conn(r)) <= 256 * 1024);
     }
     assert_int_equal(file->body_len, 5 << 20);
     assert_int_equal(big->body_len, 5 << 20);
@@ -640,7 +640,7 @@ static void draining_says_goodbye_and_finishes(void **state)
 
     client_rest(idle);
     CLIENT_UNTIL(busy, seen.later[1]);
-    hconn_set_drain(r->thread.conns);
+    http_conn_set_drain(r->thread.conns);
     CLIENT_UNTIL(idle, idle->goaway && idle->eof);
     CLIENT_UNTIL(busy, busy->goaway);
     assert_int_equal(busy->goaway_code, NGHTTP2_NO_ERROR);

@@ -156,7 +156,7 @@ static int teardown(void **state)
     struct host *h = *state;
 
     member_stop(h->member, ERR_CLOSED, "closing");
-    for (size_t i = 0; i < h->n_wal; i++) wal_job_free(h->wal[i]);
+    for (size_t i = 0; i < h->n_wal; i++) walworker_free_job(h->wal[i]);
     for (size_t i = 0; i < h->n_apply; i++) apply_job_free(h->apply[i]);
     member_free(h->member);
     raft_free(h->raft);
@@ -443,7 +443,7 @@ static void a_failed_write_to_the_log_ends_the_node_and_every_call(void **state)
 static void entries_read_for_a_peer_are_dropped_after_a_halt(void **state)
 {
     struct host *h = *state;
-    struct wal_job *job = wal_job_fetch("2", 1, 1, 100);
+    struct wal_job *job = walworker_fetch_job("2", 1, 1, 100);
     struct blob *b = blob_new(10);
 
     assert_non_null(job);

@@ -30,7 +30,7 @@ static struct wal_job *vote_for(const char *id, uint64_t term)
                               .vote = id,
                               .send_after = &answer,
                               .n_send_after = 1};
-    struct wal_job *j = wal_job_persist(&fx, NULL);
+    struct wal_job *j = walworker_persist_job(&fx, NULL);
 
     assert_non_null(j);
     return j;
@@ -53,18 +53,18 @@ static bool vote_when_full(uint64_t at, unsigned *waited)
     if (wal_open(&w, &o, &found, nothing, NULL, &why)) fail_msg("%s", why.text);
     before = faulty_ops(disk);
     faulty_fail_at(disk, at, ERR_NO_SPACE);
-    e = wal_jobs_run(w, jobs, &why);
+    e = walworker_run(w, jobs, &why);
     reached = faulty_ops(disk) >= before + at;
     if (!reached) faulty_spare(disk);
     if (e == ERR_NO_SPACE) { /* with its answer */
-        assert_ptr_equal(wal_jobs_waiting(&jobs), &j->mail);
+        assert_ptr_equal(walworker_waiting(&jobs), &j->mail);
         assert_null(jobs);
         jobs = &j->mail;
-        e = wal_jobs_run(w, jobs, &why);
+        e = walworker_run(w, jobs, &why);
         assert_int_equal(e, ERR_OK);
         ++*waited;
     }
-    assert_null(wal_jobs_waiting(&jobs));
+    assert_null(walworker_waiting(&jobs));
     assert_int_equal(j->why.code, e);
     wal_close(w);
     if (!e) { /* also where damage to the log does not reach it */
@@ -74,7 +74,7 @@ static bool vote_when_full(uint64_t at, unsigned *waited)
         assert_string_equal(s.to.vote, "two");
         synced_close(&s, faulty_io(disk));
     }
-    wal_job_free(j);
+    walworker_free_job(j);
     faulty_free(disk);
     return reached;
 }

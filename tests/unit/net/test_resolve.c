@@ -121,7 +121,7 @@ static void a_name_is_looked_up_off_the_loop(void **state)
     assert_int_equal(
         resolver_start(&dropped, r, "localhost", 4002, &never, &why, on_resolved),
         ERR_OK);
-    lookup_cancel(dropped);
+    resolver_cancel(dropped);
     while (yes.n == 0 || no.n == 0) event_base_loop(base, EVLOOP_ONCE);
     assert_true(yes.found.n >= 1);
     assert_int_equal(no.found.n, 0);

@@ -11,7 +11,7 @@ static void append(struct raft_log *l, uint64_t term, size_t bytes)
     struct raft_entry e = {l->last + 1, term, RAFT_ENTRY_APP, blob_new(bytes)};
 
     e.payload->len = (uint32_t)bytes;
-    assert_true(log_append(l, &e));
+    assert_true(entries_append(l, &e));
 }
 
 static void the_term_table_agrees_with_a_plain_array(void **state)
@@ -23,7 +23,7 @@ static void the_term_table_agrees_with_a_plain_array(void **state)
 
     (void)state;
     rand_init(&rand, 7);
-    log_init(&l, 0, 0, 500);
+    entries_init(&l, 0, 0, 500);
     for (int step = 0; step < 3000; step++) {
         uint64_t dice = rand_below(&rand, 100);
         if (dice < 80 && last < 3900) {
@@ -33,23 +33,23 @@ static void the_term_table_agrees_with_a_plain_array(void **state)
         } else if (dice < 90 && last > base) {
             uint64_t from =
                 last + 1 - rand_below(&rand, last - base < 20 ? last - base : 20);
-            if (from <= last) log_truncate(&l, from);
+            if (from <= last) entries_truncate(&l, from);
             last = from - 1;
         } else if (dice < 95 && last > base) {
             base += rand_below(&rand, last - base + 1);
             l.snap_index = base;
             l.snap_term = base ? model[base] : 0;
-            log_drop_upto(&l, base);
+            entries_drop_upto(&l, base);
         } else {
-            log_evict(&l, UINT64_MAX);
+            entries_evict(&l, UINT64_MAX);
             assert_true(l.ring_bytes <= 500 || l.n_ring == 1);
         }
         assert_int_equal(l.base, base);
         assert_int_equal(l.last, last);
         for (uint64_t i = base > 30 ? base - 30 : 0; i <= last + 2; i++) {
-            const struct raft_entry *e = log_cached(&l, i);
+            const struct raft_entry *e = entries_cached(&l, i);
             bool known = i >= base && i <= last && i > 0;
-            assert_int_equal(log_term(&l, i), known ? model[i] : 0);
+            assert_int_equal(entries_term(&l, i), known ? model[i] : 0);
             assert_true(!e ||
                         (i > base && i <= last && e->index == i && e->term == model[i]));
         }
@@ -57,13 +57,13 @@ static void the_term_table_agrees_with_a_plain_array(void **state)
             uint64_t i = base + 1 + rand_below(&rand, last - base), first = i,
                      upto = last;
             while (first > base + 1 && model[first - 1] == model[i]) first--;
-            assert_int_equal(log_run_start(&l, i), first);
+            assert_int_equal(entries_run_start(&l, i), first);
             while (upto > base && model[upto] > model[i]) upto--;
-            assert_int_equal(log_last_upto_term(&l, model[i]), upto);
+            assert_int_equal(entries_last_upto_term(&l, model[i]), upto);
         }
     }
-    assert_int_equal(log_run_start(&l, base), base);
-    log_fini(&l);
+    assert_int_equal(entries_run_start(&l, base), base);
+    entries_fini(&l);
 }
 
 static void the_cache_keeps_what_it_must(void **state)
@@ -71,27 +71,27 @@ static void the_cache_keeps_what_it_must(void **state)
     struct raft_log l;
 
     (void)state;
-    log_init(&l, 0, 0, 10);
+    entries_init(&l, 0, 0, 10);
     for (int i = 0; i < 100; i++) append(&l, 1, 10);
-    log_evict(&l, 50);
-    assert_null(log_cached(&l, 49));
-    assert_non_null(log_cached(&l, 50));
-    log_evict(&l, UINT64_MAX);
-    assert_null(log_cached(&l, 99));
-    assert_non_null(log_cached(&l, 100)); /* the newest stays, whatever its size */
-    log_truncate(&l, 50);
+    entries_evict(&l, 50);
+    assert_null(entries_cached(&l, 49));
+    assert_non_null(entries_cached(&l, 50));
+    entries_evict(&l, UINT64_MAX);
+    assert_null(entries_cached(&l, 99));
+    assert_non_null(entries_cached(&l, 100)); /* the newest stays, whatever its size */
+    entries_truncate(&l, 50);
     assert_int_equal(l.last, 49);
-    assert_null(log_cached(&l, 49));
+    assert_null(entries_cached(&l, 49));
     append(&l, 2, 10);
-    assert_non_null(log_cached(&l, 50));
-    log_reset(&l, 80, 3);
-    assert_int_equal(log_term(&l, 80), 3);
-    assert_true(log_knows(&l, 80));
-    assert_false(log_knows(&l, 0));
-    assert_null(log_cached(&l, 50));
+    assert_non_null(entries_cached(&l, 50));
+    entries_reset(&l, 80, 3);
+    assert_int_equal(entries_term(&l, 80), 3);
+    assert_true(entries_knows(&l, 80));
+    assert_false(entries_knows(&l, 0));
+    assert_null(entries_cached(&l, 50));
     append(&l, 3, 10);
-    assert_int_equal(log_cached(&l, 81)->term, 3);
-    log_fini(&l);
+    assert_int_equal(entries_cached(&l, 81)->term, 3);
+    entries_fini(&l);
 }
 
 static void a_configuration_survives_its_encoding(void **state)

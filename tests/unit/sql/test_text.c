@@ -44,7 +44,7 @@ static void white_space_and_words_are_those_of_sqlite(void **state)
         snprintf(sql, sizeof sql, "SELECT 1 AS a %s", c);
         char *name = column(sqlite, sql);
         bool space = name && *c != ';';
-        if (db_text_token(&blank, sql + strlen(sql), &t) == space)
+        if (sql_token(&blank, sql + strlen(sql), &t) == space)
             fail_msg("the node takes %zu for something else", i);
         sqltext_token(sql + 13, &len);
         if ((len == 0) != space) fail_msg("the shell takes %zu for something else", i);
@@ -54,7 +54,7 @@ static void white_space_and_words_are_those_of_sqlite(void **state)
         snprintf(sql, sizeof sql, "SELECT 1 AS %s", word);
         name = column(sqlite, sql);
         bool whole = name && strcmp(name, word) == 0;
-        assert_true(db_text_token(&at, word + strlen(word), &t));
+        assert_true(sql_token(&at, word + strlen(word), &t));
         if ((t.len == strlen(word)) != whole)
             fail_msg("the node ends a word otherwise at %zu", i);
         sqltext_token(word, &len);
@@ -101,10 +101,10 @@ static void the_first_statement_ends_where_sqlite_ends_it(void **state)
 
         memcpy(sql, cases[i].sql, at);
         memcpy(sql + at, mark + 1, len - at);
-        if (db_text_statement(sql, len, &closing) != at ||
+        if (sql_statement(sql, len, &closing) != at ||
             strcmp(closing, cases[i].closing) != 0)
-            fail_msg("%s: %zu, \"%s\"", cases[i].sql,
-                     db_text_statement(sql, len, &closing), closing);
+            fail_msg("%s: %zu, \"%s\"", cases[i].sql, sql_statement(sql, len, &closing),
+                     closing);
     }
 }
 
@@ -124,7 +124,7 @@ static unsigned queries(unsigned n, unsigned times, bool backwards, const char *
         at += (size_t)sprintf(sql + at, " WHERE x > (1))");
     }
     at += (size_t)sprintf(sql + at, " SELECT x FROM %s%u", name, n);
-    return db_text_queries(sql, at);
+    return sql_queries(sql, at);
 }
 
 static void table_expressions_that_name_each_other_are_counted(void **state)
@@ -135,14 +135,14 @@ static void table_expressions_that_name_each_other_are_counted(void **state)
         "total";
 
     (void)state;
-    assert_int_equal(db_text_queries("SELECT 1", 8), 1);
+    assert_int_equal(sql_queries("SELECT 1", 8), 1);
     assert_true(queries(100, 1, false, "c") <= 102);
     assert_int_equal(queries(17, 2, false, "c"), DB_QUERIES_MOST + 1);
     assert_int_equal(queries(17, 2, true, "with"), DB_QUERIES_MOST + 1);
     assert_int_equal(queries(4, 30, false, "c"), DB_QUERIES_MOST + 1);
     assert_int_equal(queries(1100, 1, false, "c"), DB_QUERIES_MOST + 1);
     assert_true(queries(5, 3, true, "c") < 500);
-    assert_true(db_text_queries(plain, sizeof plain - 1) < 10);
+    assert_true(sql_queries(plain, sizeof plain - 1) < 10);
 }
 
 static void what_a_nul_hides_is_found(void **state)
@@ -161,7 +161,7 @@ static void what_a_nul_hides_is_found(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        if (db_text_cut(cases[i].text, cases[i].len) != cases[i].cut) fail_msg("%zu", i);
+        if (sql_cut(cases[i].text, cases[i].len) != cases[i].cut) fail_msg("%zu", i);
 }
 
 static void a_text_of_windows_gets_the_line_breaks_it_was_made_from(void **state)
@@ -190,7 +190,7 @@ static void a_text_of_windows_gets_the_line_breaks_it_was_made_from(void **state
         char text[200];
 
         strcpy(text, cases[i].text);
-        size_t n = db_text_undo_windows(text, strlen(text));
+        size_t n = sql_undo_windows(text, strlen(text));
         if ((n < strlen(cases[i].text)) != cases[i].undone) fail_msg("%zu", i);
         if (cases[i].undone) assert_null(memchr(text, '\r', n));
     }

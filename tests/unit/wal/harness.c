@@ -227,7 +227,7 @@ void log_close(struct log *l)
     model_fini(&l->model);
 }
 
-void log_append(struct log *l, uint64_t term, size_t n, uint32_t len)
+void entries_append(struct log *l, uint64_t term, size_t n, uint32_t len)
 {
     struct raft_entry *entries = calloc(n, sizeof *entries);
     struct why why;
@@ -250,7 +250,7 @@ void log_sync(struct log *l)
     OK(wal_sync(l->wal, &why), why);
 }
 
-void log_truncate(struct log *l, uint64_t from)
+void entries_truncate(struct log *l, uint64_t from)
 {
     struct why why;
 
@@ -258,7 +258,7 @@ void log_truncate(struct log *l, uint64_t from)
     model_truncate(&l->model, from);
 }
 
-void log_reset(struct log *l, uint64_t index, uint64_t term)
+void entries_reset(struct log *l, uint64_t index, uint64_t term)
 {
     struct why why;
 

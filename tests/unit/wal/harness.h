@@ -57,10 +57,10 @@ void log_check(struct log *l);
 void log_close(struct log *l);
 
 /* On both, and must succeed. */
-void log_append(struct log *l, uint64_t term, size_t n, uint32_t len);
+void entries_append(struct log *l, uint64_t term, size_t n, uint32_t len);
 void log_sync(struct log *l);
-void log_truncate(struct log *l, uint64_t from);
-void log_reset(struct log *l, uint64_t index, uint64_t term);
+void entries_truncate(struct log *l, uint64_t from);
+void entries_reset(struct log *l, uint64_t index, uint64_t term);
 void log_hard(struct log *l, uint64_t term, const char *vote);
 
 /* Open what is on io and say what it holds; m is empty unless ERR_OK is returned. */

@@ -32,16 +32,17 @@ static void truth_make(struct truth *t, struct rand *r)
     log_open(&l, faulty_io(disk), SMALL);
     log_hard(&l, 1, "one");
     for (int i = 0; i < 30; i++) {
-        log_append(&l, term, 1 + (size_t)rand_below(r, 5), (uint32_t)rand_below(r, 900));
+        entries_append(&l, term, 1 + (size_t)rand_below(r, 5),
+                       (uint32_t)rand_below(r, 900));
         if (rand_below(r, 8) == 0) {
             term += 1 + rand_below(r, 3);
             log_hard(&l, term, rand_below(r, 2) ? "two" : "");
         }
         if (rand_below(r, 10) == 0 && l.model.last > 3) {
-            log_truncate(&l, l.model.last - rand_below(r, 3));
+            entries_truncate(&l, l.model.last - rand_below(r, 3));
             if (l.model.last < t->steady) t->steady = l.model.last;
             log_hard(&l, ++term, ""); /* no term has two entries of one number */
-            log_append(&l, term, 1, 10);
+            entries_append(&l, term, 1, 10);
         }
         if (rand_below(r, 3) > 0) log_sync(&l);
     }

@@ -67,8 +67,8 @@ static void a_log_of_many_segments_is_there_after_reopening(void **state)
     log_open_with(&l, &o);
     log_hard(&l, 5, "me");
     for (int i = 0; i < 150; i++) {
-        log_append(&l, 5, 20, 500);
-        if (i % 50 == 49) log_truncate(&l, l.model.last - 100);
+        entries_append(&l, 5, 20, 500);
+        if (i % 50 == 49) entries_truncate(&l, l.model.last - 100);
         log_sync(&l);
     }
     log_check(&l);
@@ -79,7 +79,7 @@ static void a_log_of_many_segments_is_there_after_reopening(void **state)
     wal_stats(l.wal, &s);
     assert_int_equal(s.segments, 1);
     log_reopen(&l);
-    log_append(&l, 6, 1, 3000000);
+    entries_append(&l, 6, 1, 3000000);
     log_sync(&l);
     log_reopen(&l);
     log_close(&l);
@@ -94,10 +94,10 @@ static void closing_does_not_wait_for_the_next_segment(void **state)
     (void)state;
     o.prepare_in_background = true;
     log_open_with(&l, &o);
-    log_append(&l, 1, 9, 100 * 1024); /* most of the first */
+    entries_append(&l, 1, 9, 100 * 1024); /* most of the first */
     log_sync(&l);
     log_reopen(&l);
-    log_append(&l, 1, 9, 100 * 1024);
+    entries_append(&l, 1, 9, 100 * 1024);
     log_sync(&l);
     log_reopen(&l);
     log_close(&l);
@@ -122,7 +122,7 @@ static void a_hundred_thousand_entries_are_recovered(void **state)
     (void)state;
     log_open_with(&l, &o);
     for (int i = 0; i < 1000; i++) {
-        log_append(&l, 1, 100, 100);
+        entries_append(&l, 1, 100, 100);
         if (i % 100 == 0) log_sync(&l);
     }
     log_sync(&l);
@@ -186,7 +186,7 @@ static void outlives(void (*lose)(const char *name, void *arg))
 
     log_open_with(&l, &o);
     wal_keep_members(l.wal, members);
-    log_append(&l, 1, 5, 100);
+    entries_append(&l, 1, 5, 100);
     log_sync(&l);
     log_reopen(&l);
     assert_null(l.found.config); /* nobody needs it */
@@ -251,7 +251,7 @@ static void a_damaged_list_of_members_does_so_too(void **state)
 
         log_open_with(&l, &o);
         wal_keep_members(l.wal, members);
-        log_append(&l, 1, 5, 100);
+        entries_append(&l, 1, 5, 100);
         log_sync(&l);
         log_close(&l);
         damage_members(path, lose[i]);
@@ -312,10 +312,10 @@ static void a_log_can_be_copied_while_it_is_written(void **state)
     snprintf(copy, sizeof copy, "%s-copy", path);
     assert_int_equal(mkdir(copy, 0700), 0);
     log_open_with(&l, &o);
-    log_append(&l, 1, 3, 100);
+    entries_append(&l, 1, 3, 100);
     log_sync(&l);
     assert_int_equal(o.io->ops->list(o.io, path, copy_segment, path, &why), ERR_OK);
-    log_append(&l, 1, 50, 100);
+    entries_append(&l, 1, 50, 100);
     log_sync(&l);
     assert_int_equal(o.io->ops->list(o.io, path, copy_rest, path, &why), ERR_OK);
     log_close(&l);
@@ -340,11 +340,11 @@ static void nothing_is_durable_while_the_files_are_not_there(void **state)
     snprintf(away, sizeof away, "%s/away", dir);
     o.segment_bytes = 64 * 1024;
     log_open_with(&l, &o);
-    log_append(&l, 1, 3, 100);
+    entries_append(&l, 1, 3, 100);
     log_sync(&l);
     assert_int_equal(rename(path, away), 0);
     assert_int_equal(wal_is_there(l.wal, &why), ERR_NOT_FOUND);
-    log_append(&l, 1, 3, 100);
+    entries_append(&l, 1, 3, 100);
     assert_int_equal(wal_sync(l.wal, &why), ERR_NOT_FOUND);
     assert_int_equal(mkdir(path, 0700), 0); /* another one */
     assert_int_equal(wal_sync(l.wal, &why), ERR_NOT_FOUND);
@@ -361,7 +361,7 @@ static void nothing_is_durable_while_the_files_are_not_there(void **state)
     assert_int_equal(rmdir(path), 0);
     assert_int_equal(rename(away, path), 0);
     log_sync(&l);
-    log_append(&l, 1, 3, 30000);
+    entries_append(&l, 1, 3, 30000);
     log_sync(&l);
     log_reopen(&l);
     log_close(&l);

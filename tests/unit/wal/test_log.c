@@ -55,7 +55,7 @@ static void the_first_segment_is_small_and_later_ones_grow(void **state)
     log_open(&l, faulty_io(*state), 0);
     wal_stats(l.wal, &s);
     assert_int_equal(s.bytes, 1 << 20);
-    log_append(&l, 1, 30, 100000);
+    entries_append(&l, 1, 30, 100000);
     wal_stats(l.wal, &s);
     assert_int_equal(s.segments, 3);
     assert_int_equal(s.bytes, (1 << 20) + (3 << 19) + (9 << 18));
@@ -68,13 +68,13 @@ static void what_was_appended_is_there_after_reopening(void **state)
 
     log_open(&l, faulty_io(*state), 0);
     for (int i = 0; i < 50; i++) {
-        log_append(&l, 1, (size_t)(i % 7), (uint32_t)(i * 13));
+        entries_append(&l, 1, (size_t)(i % 7), (uint32_t)(i * 13));
         log_check(&l);
         if (i % 3 == 0) log_sync(&l);
     }
     log_sync(&l);
     log_reopen(&l);
-    log_append(&l, 2, 3, 10);
+    entries_append(&l, 2, 3, 10);
     log_sync(&l);
     log_reopen(&l);
     log_reopen(&l);
@@ -91,7 +91,7 @@ static void a_sync_is_one_write_and_one_sync_and_a_vote_another(void **state)
     log_open(&l, faulty_io(f), 0);
     for (int i = 0; i < 10; i++) {
         files = i % 2 ? 2 : 1;
-        log_append(&l, 1, 20, 500);
+        entries_append(&l, 1, 20, 500);
         if (files == 2) log_hard(&l, 1, "a");
         writes = faulty_writes(f);
         syncs = faulty_syncs(f);
@@ -112,7 +112,7 @@ static void small_entries_cost_little_more_than_themselves(void **state)
     log_open(&l, faulty_io(*state), 0);
     wal_stats(l.wal, &before);
     for (int i = 0; i < 100; i++) {
-        log_append(&l, 1, 32, 90);
+        entries_append(&l, 1, 32, 90);
         log_sync(&l);
     }
     wal_stats(l.wal, &after);
@@ -127,7 +127,7 @@ static void an_entry_that_does_not_follow_is_refused(void **state)
     struct log l;
 
     log_open(&l, faulty_io(*state), 0);
-    log_append(&l, 1, 1, 5);
+    entries_append(&l, 1, 1, 5);
     assert_int_equal(wal_append(l.wal, &e, 1, &why), ERR_INVALID);
     e.index = 1;
     assert_int_equal(wal_append(l.wal, &e, 1, &why), ERR_INVALID);
@@ -151,7 +151,7 @@ static void term_and_vote_are_there_after_reopening(void **state)
     log_sync(&l);
     log_reopen(&l);
     log_hard(&l, 4, "");
-    log_append(&l, 4, 1, 10);
+    entries_append(&l, 4, 1, 10);
     log_sync(&l);
     log_reopen(&l);
     longest[RAFT_ID_MAX + 1] = '\0';
@@ -170,7 +170,7 @@ static void term_and_vote_outlive_the_segments_they_were_written_in(void **state
 
     log_open(&l, faulty_io(*state), SMALL);
     log_hard(&l, 7, "n7");
-    log_append(&l, 7, 100, 500);
+    entries_append(&l, 7, 100, 500);
     log_sync(&l);
     assert_int_equal(wal_drop_before(l.wal, 99, &why), ERR_OK);
     assert_true(wal_first(l.wal) > 60);
@@ -184,25 +184,25 @@ static void truncated_entries_are_gone_and_may_be_written_anew(void **state)
     struct log l;
 
     log_open(&l, faulty_io(*state), SMALL);
-    log_append(&l, 1, 10, 50);
-    log_truncate(&l, 11); /* nothing there: nothing happens */
-    log_truncate(&l, 6);
+    entries_append(&l, 1, 10, 50);
+    entries_truncate(&l, 11); /* nothing there: nothing happens */
+    entries_truncate(&l, 6);
     log_check(&l);
     log_sync(&l);
     log_reopen(&l);
-    log_append(&l, 2, 20, 60);
+    entries_append(&l, 2, 20, 60);
     log_check(&l);
-    log_truncate(&l, 8);
-    log_append(&l, 3, 200, 300); /* over several segments */
+    entries_truncate(&l, 8);
+    entries_append(&l, 3, 200, 300); /* over several segments */
     log_check(&l);
-    log_truncate(&l, 20); /* back over segment borders */
+    entries_truncate(&l, 20); /* back over segment borders */
     log_check(&l);
-    log_append(&l, 4, 70, 300);
-    log_truncate(&l, 1);
+    entries_append(&l, 4, 70, 300);
+    entries_truncate(&l, 1);
     log_check(&l);
     log_sync(&l);
     log_reopen(&l);
-    log_append(&l, 5, 7, 7);
+    entries_append(&l, 5, 7, 7);
     log_sync(&l);
     log_reopen(&l);
     log_close(&l);
@@ -214,7 +214,7 @@ static void truncating_what_is_no_longer_held_is_refused(void **state)
     struct log l;
 
     log_open(&l, faulty_io(*state), SMALL);
-    log_append(&l, 1, 200, 500);
+    entries_append(&l, 1, 200, 500);
     log_sync(&l);
     assert_int_equal(wal_drop_before(l.wal, 150, &why), ERR_OK);
     assert_int_equal(wal_truncate_from(l.wal, 5, &why), ERR_INVALID);
@@ -227,11 +227,11 @@ static void after_a_reset_the_log_goes_on_behind_the_snapshot(void **state)
     struct log l;
 
     log_open(&l, faulty_io(*state), SMALL);
-    log_append(&l, 1, 200, 300);
+    entries_append(&l, 1, 200, 300);
     log_hard(&l, 2, "b");
     log_sync(&l);
     assert_true(segments(&l) > 3);
-    log_reset(&l, 1000, 9);
+    entries_reset(&l, 1000, 9);
     log_check(&l);
     log_sync(&l);
     assert_int_equal(segments(&l), 1);
@@ -239,9 +239,9 @@ static void after_a_reset_the_log_goes_on_behind_the_snapshot(void **state)
     assert_int_equal(l.found.first, 1001);
     assert_int_equal(l.found.last, 1000);
     assert_int_equal(l.found.before_term, 9);
-    log_append(&l, 9, 100, 300);
-    log_reset(&l, 1050, 10);
-    log_append(&l, 10, 5, 5);
+    entries_append(&l, 9, 100, 300);
+    entries_reset(&l, 1050, 10);
+    entries_append(&l, 10, 5, 5);
     log_sync(&l);
     log_reopen(&l);
     assert_int_equal(l.found.before_term, 10);
@@ -253,9 +253,9 @@ static void a_reset_log_may_be_truncated_to_nothing(void **state)
     struct log l;
 
     log_open(&l, faulty_io(*state), SMALL);
-    log_reset(&l, 10, 3);
-    log_append(&l, 4, 3, 3);
-    log_truncate(&l, 11);
+    entries_reset(&l, 10, 3);
+    entries_append(&l, 4, 3, 3);
+    entries_truncate(&l, 11);
     log_sync(&l);
     log_reopen(&l);
     assert_int_equal(l.found.before_term, 3);
@@ -269,8 +269,8 @@ static void dropping_removes_whole_segments_only(void **state)
     struct log l;
 
     log_open(&l, faulty_io(*state), SMALL);
-    log_append(&l, 1, 100, 500);
-    log_append(&l, 2, 100, 500);
+    entries_append(&l, 1, 100, 500);
+    entries_append(&l, 2, 100, 500);
     log_sync(&l);
     before = segments(&l);
     assert_int_equal(wal_drop_before(l.wal, 2, &why), ERR_OK);
@@ -284,7 +284,7 @@ static void dropping_removes_whole_segments_only(void **state)
     assert_int_equal(wal_drop_before(l.wal, 10000, &why), ERR_OK);
     assert_int_equal(segments(&l), 1);
     log_check(&l);
-    log_append(&l, 3, 100, 500);
+    entries_append(&l, 3, 100, 500);
     log_sync(&l);
     log_reopen(&l);
     log_close(&l);
@@ -297,7 +297,7 @@ static void dropping_waits_for_the_sync_of_what_came_before_it(void **state)
     struct log l;
 
     log_open(&l, faulty_io(*state), SMALL);
-    log_append(&l, 1, 100, 500);
+    entries_append(&l, 1, 100, 500);
     before = segments(&l);
     assert_int_equal(wal_drop_before(l.wal, 90, &why), ERR_OK);
     assert_int_equal(segments(&l), before);
@@ -313,9 +313,9 @@ static void a_truncation_into_a_dropped_segment_survives(void **state)
     struct log l;
 
     log_open(&l, faulty_io(*state), SMALL);
-    while (segments(&l) < 2) log_append(&l, 1, 1, 500);
-    log_truncate(&l, 10); /* in the second segment, of entries in the first */
-    log_append(&l, 2, 40, 200);
+    while (segments(&l) < 2) entries_append(&l, 1, 1, 500);
+    entries_truncate(&l, 10); /* in the second segment, of entries in the first */
+    entries_append(&l, 2, 40, 200);
     log_sync(&l);
     assert_int_equal(wal_drop_before(l.wal, 45, &why), ERR_OK);
     assert_int_equal(segments(&l), 1);
@@ -331,17 +331,17 @@ static void an_entry_larger_than_a_segment_gets_its_own(void **state)
     struct log l;
 
     log_open(&l, faulty_io(*state), SMALL);
-    log_append(&l, 1, 3, 100);
-    log_append(&l, 1, 1, 100000);
-    log_append(&l, 1, 1, 3000000); /* more than the write buffer holds, too */
-    log_append(&l, 1, 3, 100);
+    entries_append(&l, 1, 3, 100);
+    entries_append(&l, 1, 1, 100000);
+    entries_append(&l, 1, 1, 3000000); /* more than the write buffer holds, too */
+    entries_append(&l, 1, 3, 100);
     log_check(&l);
     log_sync(&l);
     log_reopen(&l);
-    log_append(&l, 1, 1,
-               SMALL - 4096 - 64); /* exactly what fits, and a little around it */
-    log_append(&l, 1, 1, SMALL - 4096 - 63);
-    log_append(&l, 1, 1, SMALL - 4096 - 65);
+    entries_append(&l, 1, 1,
+                   SMALL - 4096 - 64); /* exactly what fits, and a little around it */
+    entries_append(&l, 1, 1, SMALL - 4096 - 63);
+    entries_append(&l, 1, 1, SMALL - 4096 - 65);
     log_sync(&l);
     log_reopen(&l);
     log_close(&l);
@@ -365,7 +365,7 @@ static void compressed_payloads_read_as_they_were(void **state)
         assert_int_equal(wal_append(l.wal, &e, 1, &why), ERR_OK);
         model_append(&l.model, &e);
         blob_unref(e.payload);
-        log_append(&l, 1, 1, 300); /* of random bytes: stays as it is */
+        entries_append(&l, 1, 1, 300); /* of random bytes: stays as it is */
     }
     log_check(&l);
     log_sync(&l);
@@ -414,19 +414,19 @@ static void segments_for_large_entries_are_not_zero_filled(void **state)
     uint64_t before;
 
     log_open_with(&l, &o);
-    log_append(&l, 1, 1, 600 * 1024);
+    entries_append(&l, 1, 1, 600 * 1024);
     log_sync(&l);
     before = faulty_writes(disk);
     for (int i = 0; i < 12; i++) {
-        log_append(&l, 1, 1, 600 * 1024);
+        entries_append(&l, 1, 1, 600 * 1024);
         log_sync(&l);
-        log_append(&l, 1, 1, 10); /* and small ones among them */
+        entries_append(&l, 1, 1, 10); /* and small ones among them */
         log_sync(&l);
     }
     assert_true(faulty_writes(disk) - before < 7 * 1024 / 4);
     log_check(&l);
     log_reopen(&l);
-    log_append(&l, 2, 200, 10 * 1024); /* segments like before */
+    entries_append(&l, 2, 200, 10 * 1024); /* segments like before */
     log_sync(&l);
     log_reopen(&l);
     log_close(&l);
@@ -437,7 +437,7 @@ static void entries_without_payload_are_entries(void **state)
     struct log l;
 
     log_open(&l, faulty_io(*state), 0);
-    log_append(&l, 1, 5, 0);
+    entries_append(&l, 1, 5, 0);
     log_sync(&l);
     log_reopen(&l);
     log_close(&l);
@@ -457,7 +457,7 @@ static void a_reader_may_stop_early(void **state)
     int calls = 0;
 
     log_open(&l, faulty_io(*state), 0);
-    log_append(&l, 1, 5, 5);
+    entries_append(&l, 1, 5, 5);
     assert_int_equal(wal_read(l.wal, 1, 5, 100, stop, &calls, &why), ERR_CANCELLED);
     assert_int_equal(calls, 1);
     log_sync(&l);
@@ -483,10 +483,12 @@ static void a_long_random_life_ends_as_the_model_says(void **state)
         switch (rand_below(&r, 12)) {
         case 0: log_hard(&l, term, i % 2 == 0 ? "even" : "odd"); break;
         case 1:
-            if (last > wal_first(l.wal) + 10) log_truncate(&l, last - rand_below(&r, 10));
+            if (last > wal_first(l.wal) + 10)
+                entries_truncate(&l, last - rand_below(&r, 10));
             break;
         case 2:
-            if (rand_below(&r, 20) == 0) log_reset(&l, last + rand_below(&r, 5), term);
+            if (rand_below(&r, 20) == 0)
+                entries_reset(&l, last + rand_below(&r, 5), term);
             break;
         case 3:
             assert_int_equal(wal_drop_before(l.wal, last > 40 ? last - 40 : 1, &why),
@@ -499,8 +501,8 @@ static void a_long_random_life_ends_as_the_model_says(void **state)
         case 5: log_check(&l); break;
         case 6: log_sync(&l); break;
         default:
-            log_append(&l, term, (size_t)rand_below(&r, 20),
-                       (uint32_t)rand_below(&r, 400));
+            entries_append(&l, term, (size_t)rand_below(&r, 20),
+                           (uint32_t)rand_below(&r, 400));
         }
     }
     log_sync(&l);

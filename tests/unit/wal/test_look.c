@@ -74,7 +74,7 @@ static void damage_in_an_old_file_is_found(void **state)
     (void)state;
     log_open(&l, io_real(), SEGMENT);
     for (int i = 0; i < 60; i++) {
-        log_append(&l, 1, 10, 500);
+        entries_append(&l, 1, 10, 500);
         log_sync(&l);
     }
     assert_int_equal(look(&last, &why), 0);
@@ -115,7 +115,7 @@ static void what_is_being_written_is_no_damage(void **state)
     log_open(&l, io_real(), SEGMENT);
     assert_int_equal(pthread_create(&thread, NULL, look_on, &k), 0);
     for (int i = 0; i < 1500; i++) {
-        log_append(&l, 2, 3, (uint32_t)(i * 37 % 4000));
+        entries_append(&l, 2, 3, (uint32_t)(i * 37 % 4000));
         log_sync(&l);
         if (i % 100 == 99)
             assert_int_equal(wal_drop_before(l.wal, l.model.last, NULL), 0);

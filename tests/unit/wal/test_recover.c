@@ -64,7 +64,7 @@ static void sample_make(struct sample *s, uint64_t segments, uint32_t len)
     log_open(&l, faulty_io(disk), SMALL);
     log_hard(&l, 1, "one");
     while (stats.segments < segments) {
-        log_append(&l, 1, 1, 200);
+        entries_append(&l, 1, 1, 200);
         wal_stats(l.wal, &stats);
     }
     log_sync(&l);
@@ -72,9 +72,9 @@ static void sample_make(struct sample *s, uint64_t segments, uint32_t len)
     model_copy(&s->models[0], &l.model);
     s->ends[0] = used_bytes(disk, s->path);
     for (int i = 1; i <= BATCHES; i++) {
-        log_append(&l, 2, 3, len + (uint32_t)i);
+        entries_append(&l, 2, 3, len + (uint32_t)i);
         if (i == 2) log_hard(&l, 2, "two");
-        if (i == 4) log_truncate(&l, l.model.last - 1);
+        if (i == 4) entries_truncate(&l, l.model.last - 1);
         log_sync(&l);
         model_copy(&s->models[i], &l.model);
         s->ends[i] = used_bytes(disk, s->path);
@@ -305,7 +305,7 @@ static void what_was_cut_off_never_comes_back(void **state)
     assert_int_equal(wal_last(l.wal), s.models[BATCHES - 1].last);
     model_fini(&l.model);
     model_copy(&l.model, &s.models[BATCHES - 1]);
-    log_append(&l, 3, 1, 600 + BATCHES);
+    entries_append(&l, 3, 1, 600 + BATCHES);
     log_sync(&l);
     log_reopen(&l);
     log_close(&l);
@@ -322,7 +322,7 @@ static void a_sync_vouches_for_the_last_batch(void **state)
 
     (void)state;
     log_open(&l, faulty_io(disk), SMALL);
-    log_append(&l, 1, 5, 50);
+    entries_append(&l, 1, 5, 50);
     log_sync(&l);
     path = last_name(disk);
     end = used_bytes(disk, path);
@@ -352,7 +352,7 @@ static struct faulty *killed(struct faulty *notes[10])
     log_open(&l, faulty_io(disk), SMALL);
     log_hard(&l, 1, "one");
     for (int i = 0; i < 10; i++) {
-        log_append(&l, 1, 9, 600);
+        entries_append(&l, 1, 9, 600);
         log_sync(&l);
         if (notes) notes[i] = faulty_clone(disk);
     }
@@ -441,11 +441,11 @@ static void an_older_versions_note_tells_no_vote(void **state)
     (void)state;
     log_open(&l, faulty_io(disk), SMALL);
     log_hard(&l, 1, "one");
-    log_append(&l, 1, 3, 600);
+    entries_append(&l, 1, 3, 600);
     log_sync(&l);
     before = faulty_clone(disk);
     log_hard(&l, 1, "two");
-    log_append(&l, 1, 3, 600);
+    entries_append(&l, 1, 3, 600);
     log_sync(&l);
     copy = faulty_clone(disk);
     for (size_t at = 0; at < 1024; at += 512)
@@ -493,7 +493,8 @@ static void no_vote_is_given_twice_after_a_crash_and_damage(void **state)
                 snprintf(vote, sizeof vote, "n%u", (unsigned)rand_below(&r, 9));
                 log_hard(&l, term, vote);
             }
-            log_append(&l, term, 1 + rand_below(&r, 3), (uint32_t)rand_below(&r, 900));
+            entries_append(&l, term, 1 + rand_below(&r, 3),
+                           (uint32_t)rand_below(&r, 900));
             log_sync(&l);
         }
         faulty_die(disk);
@@ -687,8 +688,8 @@ static void a_snapshot_does_not_stand_for_such_a_segment(void **state)
 
     (void)state;
     log_open(&l, faulty_io(disk), SMALL);
-    log_reset(&l, held, 1);
-    log_append(&l, 1, 40, 600);
+    entries_reset(&l, held, 1);
+    entries_append(&l, 1, 40, 600);
     log_sync(&l);
     OK(wal_drop_before(l.wal, held + 40, NULL), (struct why){0});
     copy = faulty_clone(disk);
