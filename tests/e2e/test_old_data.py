@@ -81,7 +81,7 @@ def test_a_cluster_of_an_earlier_build_goes_on(cluster, directory, addresses, bu
     for node in cluster.nodes:
         node.wait_ready()
     cluster.wait_voters(3)
-    cluster.wait_secret()  # which that build did not have
+    cluster.wait_secret()  # which v1 did not have
     leader = cluster.leader()
     check_content(leader)
     check_goes_on(leader)
