@@ -103,7 +103,9 @@ static bool keyring_is_bound_to(uint64_t bound, uint64_t listed)
 
 /* --- the text --------------------------------------------------------------------- */
 
-static void keyring_put_text(struct buf *b, const struct holding *h)
+/* given: to another node, for which ALL_VOTERS does not hold.  Older versions would keep it
+ * for ever. */
+static void keyring_put_text(struct buf *b, const struct holding *h, bool given)
 {
     char hex[2 * SEAL_KEY_BYTES + 1];
 
@@ -121,6 +123,7 @@ static void keyring_put_text(struct buf *b, const struct holding *h)
     for (size_t i = 0; i < h->owed.n; i++) { /* no node gets in with an ID of two lines */
         const char *id = h->owed.members[i].id;
 
+        if (given && strcmp(id, ALL_VOTERS) == 0) continue;
         if (!strchr(id, '\n')) buf_printf(b, "owed %s\n", id);
     }
 }
@@ -205,7 +208,7 @@ static enum err keyring_save(struct keyring *k, const struct holding *h, struct 
     enum err e;
 
     buf_init(&text, TEXT_MAX - SMALLFILE_SUM_BYTES - 1);
-    keyring_put_text(&text, h);
+    keyring_put_text(&text, h, false);
     keyring_put_former(&text, h);
     buf_append(&text, "", 1);
     e = buf_error(&text) ? why_set(why, buf_error(&text), "out of memory")
@@ -555,7 +558,7 @@ enum err keyring_give(const struct keyring *k, const char *id, bool votes, bool 
     if (reader.bound)
         keyring_key_of_reader(reader.bound_key, k->has.key, id, reader.bound);
     buf_init(&text, 0);
-    keyring_put_text(&text, votes ? &k->has : &reader);
+    keyring_put_text(&text, votes ? &k->has : &reader, true);
     if (!buf_error(&text)) *out = malloc(text.len + SEAL_EXTRA);
     e = *out ? seal_close(*out, to, text.data, text.len) : ERR_NOMEM;
     if (!e) {

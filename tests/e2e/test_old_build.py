@@ -141,7 +141,6 @@ def test_e7_a_snapshot_reaches_the_other_build(mixed, mode):
     check_equal(mixed)
 
 
-@pytest.mark.xfail(strict=True, reason='keyring_give() passes on the line "owed" without an ID, which the old build keeps for ever')
 def test_e7_an_old_node_that_joins_owes_the_secret_to_nobody(cluster):
     old = add(cluster, OLD, via=add(cluster, NEW))
     with open(old.in_data("cluster-secret"), encoding="ascii") as f:
