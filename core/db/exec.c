@@ -247,23 +247,27 @@ static void exec_tell_out_of_steps(struct run *r)
 }
 
 /*
- * After a statement of the batch failed with rc: is all of it to run again?  The
- * transaction may be gone, or its time was over before the entry's; or there are rows
- * left that it wrote, since SQLite undoes a statement by itself only where it expects it
- * to fail (https://sqlite.org/src/doc/trunk/src/vdbe.c, "usesStmtJournal").
+ * After p failed in the batch with rc: is all of that to run again?  The transaction may be
+ * gone, or its time was over before the entry's; or something is left that p wrote, since
+ * SQLite undoes a statement by itself only where it expects it to fail
+ * (https://sqlite.org/src/doc/trunk/src/vdbe.c, "usesStmtJournal").  Where it does we
+ * cannot know.  But it looks at constraints before it changes the first row.
  */
-static bool exec_batch_lost(const struct run *r, int rc, uint64_t rows_before)
+static bool exec_batch_lost(const struct run *r, const struct db_prep *p, int rc,
+                            uint64_t rows_before)
 {
     const struct db *d = r->d;
+    bool constraint = (rc & 0xff) == SQLITE_CONSTRAINT;
+    bool changed = d->effect.rows != rows_before;
 
     if (!d->batch) return false;
     if (sqlite3_get_autocommit(r->c->sqlite) || (rc & 0xff) == SQLITE_INTERRUPT)
         return true;
     if ((rc & 0xff) == SQLITE_FULL) return true;    /* alone it may add more */
     if ((rc & 0xff) == SQLITE_CORRUPT) return true; /* no COMMIT succeeds any more */
-    /* Of all constraints, only the types of a STRICT table are not expected to fail. */
-    bool undone = (rc & 0xff) == SQLITE_CONSTRAINT && rc != SQLITE_CONSTRAINT_DATATYPE;
-    return !r->shared_tx && !undone && d->effect.rows != rows_before;
+    if (r->shared_tx || (p->flags & PREP_READ)) return false;
+    if (d->ctx.rules >= RULES_NOTHING_STAYS) return changed || !constraint;
+    return changed && (!constraint || rc == SQLITE_CONSTRAINT_DATATYPE);
 }
 
 /* A statement failed with rc: of this node (fatal), or of the statement.  p: as for
@@ -587,7 +591,7 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
     }
     steps_ran(&d->steps);
     if (db_whose_fault(d, rc)) return rc;
-    r->lost = exec_batch_lost(r, rc, effect.rows) ||
+    r->lost = exec_batch_lost(r, p, rc, effect.rows) ||
               (r->tries && ((rc & 0xff) == SQLITE_INTERRUPT || d->weight.refused));
     if ((rc & 0xff) == SQLITE_INTERRUPT || d->weight.refused ||
         ((rc & 0xff) == SQLITE_FULL && d->ctx.rules >= 10)) {
@@ -623,12 +627,12 @@ static void exec_run_prepared(struct run *r, struct db_prep *p, bool rows, bool 
 
 static bool exec_begin_savepoint(struct run *r)
 {
-    /* Full-text search writes what it has in memory, by SQL of its own. */
+    /* Full-text search writes what it has in memory, by SQL of its own, which may fail. */
     struct db_counted were = counters_note(r->c);
     int rc = exec_step_control(r->d->savepoint);
 
     counters_back(r->c, were);
-    if (rc != SQLITE_OK) exec_set_fatal(r, rc, "savepoint");
+    if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
     return rc == SQLITE_OK;
 }
 
@@ -741,10 +745,11 @@ static void exec_see_settings(struct run *r)
 }
 
 /* May it go by what SQLite knows of the schema? */
-static bool exec_goes_by_schema(const char *sql, size_t len)
+static bool exec_goes_by_schema(const struct db *d, const char *sql, size_t len)
 {
     enum db_word word = sql_first_word(sql, len);
 
+    if (word == WORD_PRAGMA) return d->ctx.rules >= RULES_NO_HISTORY;
     return exec_may_be_plain(word) || word == WORD_ALTER || word == WORD_EXPLAIN ||
            exec_fills_table(sql, len);
 }
@@ -761,7 +766,7 @@ static void exec_pay_for_schema(struct run *r, const char *sql, size_t len,
     struct db *d = r->d;
     enum db_word word;
 
-    if (!d->schema.owed || r->n_pieces == 0 || !exec_goes_by_schema(sql, len)) return;
+    if (!d->schema.owed || r->n_pieces == 0 || !exec_goes_by_schema(d, sql, len)) return;
     word = sql_first_word(sql, len);
     if ((word == WORD_INSERT || word == WORD_REPLACE) &&
         !(p && (p->flags & PREP_LOOKS)) && !(d->schema.owed & SCHEMA_ANY) &&
@@ -805,7 +810,7 @@ static bool exec_waits_for_schema(const struct db *d, const char *sql, size_t le
                (exec_may_be_plain(word) || word == WORD_ALTER) &&
                !(word == WORD_INSERT && exec_adds_figures(sql, len));
     return (d->schema.stale || (d->schema.reload && (cached || !inserts))) &&
-           exec_goes_by_schema(sql, len);
+           exec_goes_by_schema(d, sql, len);
 }
 
 /* Or at least before it is run?  rc: of preparing it. */

@@ -11,6 +11,7 @@
  */
 #include "core/dbconn/conn.h"
 #include "core/sql/own_tables.h"
+#include "core/sql/rules.h"
 
 static int counters_connect_table(sqlite3 *sqlite, void *arg, int argc,
                                   const char *const *argv, sqlite3_vtab **out,
@@ -122,9 +123,12 @@ int counters_register(struct db_conn *c)
 
 int counters_next(struct db_conn *c, const struct db_prep *p)
 {
+    enum { FIRST_ATTACHED = 2 }; /* whose schema we do not look through */
     sqlite3 *sqlite = c->sqlite;
 
-    if (!(p->flags & PREP_COUNTS) && !c->schema->counts) return SQLITE_OK;
+    if (!(p->flags & PREP_COUNTS) && !c->schema->counts &&
+        !(c->ctx->rules >= RULES_NO_HISTORY && sqlite3_db_name(sqlite, FIRST_ATTACHED)))
+        return SQLITE_OK;
     if (sqlite3_changes64(sqlite) == 0 ||
         sqlite3_total_changes64(sqlite) != c->fn->base_changes)
         return SQLITE_OK;

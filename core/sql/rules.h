@@ -81,10 +81,14 @@
  *     - names that are compared for a statement count, and all that its tables are used by
  *     - a script that drops the table of the counters finds them there until it tells its own
  *     - no schema is read anew to add rows after an index, a view or a trigger
- * 11  - nothing stays of a statement that a foreign key has failed, whoever shares its
- *       transaction
- */
+ * 11  - what is named below */
 enum { DB_RULES = 11 };
+enum {
+    /* Nothing stays of a statement that has failed, whoever shares its transaction. */
+    RULES_NOTHING_STAYS = 11,
+    /* PRAGMAs and attached databases show nothing of what the connection did before. */
+    RULES_NO_HISTORY = 11,
+};
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };
 #define DB_MAX_STEPS UINT64_C(6000000000) /* about five minutes */

@@ -159,6 +159,28 @@ static void e4_a_temporary_file_that_cannot_be_opened_is_the_nodes(void **state)
     fixture_close(&f);
 }
 
+/* Our own savepoint has full-text search write what it has in memory, which may fail. */
+static void e4_what_a_virtual_table_cannot_write_is_the_statements(void **state)
+{
+    static const char *const next[] = {"ALTER TABLE t ADD b", "DELETE FROM sqlite_stat1",
+                                       "CREATE TABLE q(a); UPDATE q SET a = 1"};
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    execute(&f, "CREATE TABLE t(a)", "CREATE VIRTUAL TABLE f USING fts5(a)",
+            "CREATE UNIQUE INDEX u ON f_idx(pgno)", "INSERT INTO f VALUES('a')",
+            "ANALYZE", NULL);
+    for (size_t i = 0; i < sizeof next / sizeof *next; i++) {
+        const char *got = execute_tx(&f, "INSERT INTO f VALUES('b')", next[i], NULL);
+
+        if (!strstr(got, "constraint failed")) fail_msg("%s: %s", next[i], got);
+        assert_non_null(strstr(execute(&f, "INSERT INTO t(a) VALUES(1)", NULL), " n=1"));
+        assert_text(query(&f, "SELECT a FROM f", NULL), "(a) ['a']");
+    }
+    fixture_close(&f);
+}
+
 /* A client's read must leave some. */
 static void a8_the_last_descriptors_are_for_writes(void **state)
 {
@@ -190,6 +212,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(e4_what_lies_behind_a_virtual_table_is_the_statements),
+        cmocka_unit_test(e4_what_a_virtual_table_cannot_write_is_the_statements),
         cmocka_unit_test(e4_used_up_rowids_are_the_statements),
         cmocka_unit_test(e4_an_index_that_does_not_fit_is_the_statements),
         cmocka_unit_test(e4_a_damaged_page_is_the_nodes),

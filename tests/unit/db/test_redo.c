@@ -101,6 +101,51 @@ static void a_lost_transaction_is_nobody_elses_loss(void **state)
     }
 }
 
+/* SQLite expects a cascade to end well, and so keeps nothing by which to undo the statement. */
+static void e5_nothing_stays_of_a_delete_whose_cascade_fails(void **state)
+{
+    static const char *const schemas[] = {
+        "CREATE TABLE p(id INTEGER PRIMARY KEY);"
+        "CREATE TABLE c(p REFERENCES p ON DELETE CASCADE);"
+        "CREATE TRIGGER keep BEFORE DELETE ON c BEGIN SELECT RAISE(IGNORE); END",
+        "CREATE TABLE p(id INTEGER PRIMARY KEY);"
+        "CREATE TABLE c(p REFERENCES p ON DELETE CASCADE);"
+        "CREATE TRIGGER no BEFORE DELETE ON c BEGIN SELECT RAISE(FAIL, 'no'); END",
+        "CREATE TABLE p(id REAL PRIMARY KEY);"
+        "CREATE TABLE c(p TEXT REFERENCES p ON DELETE CASCADE)"};
+    struct fixture f;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof schemas / sizeof *schemas; i++) {
+        fixture_open(&f, false, true);
+        execute(&f, schemas[i], "INSERT INTO p VALUES(1)", "INSERT INTO c VALUES(1)",
+                NULL);
+        f.commit_late = true;
+        execute(&f, "INSERT INTO p VALUES(2)", NULL);
+        assert_non_null(
+            strstr(execute(&f, "DELETE FROM p WHERE id = 1", NULL), "error: "));
+        assert_int_equal(db_commit(f.db, NULL), ERR_OK);
+        assert_text(query(&f, "SELECT count(*) FROM p", NULL), "(count(*)) [2]");
+        fixture_close(&f);
+    }
+}
+
+/* The most common error costs the others nothing. */
+static void a_row_that_is_refused_leaves_the_shared_transaction_open(void **state)
+{
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    prepare(&f);
+    f.commit_late = true;
+    execute(&f, "INSERT INTO u VALUES(1)", NULL);
+    assert_text(execute(&f, "INSERT INTO u VALUES(1)", NULL),
+                "error: UNIQUE constraint failed: u.x");
+    assert_text(query(&f, "SELECT count(*) FROM u", NULL), "(count(*)) [0]");
+    fixture_close(&f);
+}
+
 /* What is kept to run again must not grow with every entry. */
 static void large_requests_end_the_shared_transaction(void **state)
 {
@@ -129,6 +174,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lost_transaction_is_nobody_elses_loss),
+        cmocka_unit_test(e5_nothing_stays_of_a_delete_whose_cascade_fails),
+        cmocka_unit_test(a_row_that_is_refused_leaves_the_shared_transaction_open),
         cmocka_unit_test(large_requests_end_the_shared_transaction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -233,6 +233,45 @@ static void e1_what_statements_repeat_does_not_count_since_the_start(void **stat
 /* --- the effect hash -------------------------------------------------------------- */
 
 /* The hash after sql, which finds another time in each of the two. */
+static void e1_an_attached_database_sees_no_changes_of_the_entry_before(void **state)
+{
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    execute(&f, "CREATE TABLE t(a)", "INSERT INTO t VALUES(7),(8),(9)", NULL);
+    execute(&f, "ATTACH ':memory:' AS x", "CREATE TABLE x.u(a DEFAULT (changes()))",
+            "INSERT INTO x.u DEFAULT VALUES", "INSERT INTO t SELECT a FROM x.u", NULL);
+    assert_text(query(&f, "SELECT a FROM t WHERE rowid = 4", NULL), "(a) [0]");
+    fixture_close(&f);
+}
+
+/* The answer to a write with a key is kept, and compared. */
+static void e1_pragmas_list_tables_as_on_a_node_that_was_just_started(void **state)
+{
+    static const char *const asked[] = {"PRAGMA table_list", "PRAGMA foreign_key_check"};
+    char sql[80], before[2000];
+    struct fixture f;
+
+    (void)state;
+    for (size_t k = 0; k < sizeof asked / sizeof *asked; k++) {
+        fixture_open(&f, false, false);
+        for (int i = 0; i < 14; i++) {
+            snprintf(sql, sizeof sql,
+                     "CREATE TABLE t%d(a REFERENCES p); INSERT INTO t%d VALUES(1)", i, i);
+            execute(&f, sql, NULL);
+        }
+        for (int i = 0; i < 10; i++) {
+            snprintf(sql, sizeof sql, "DROP TABLE t%d", i);
+            execute(&f, sql, NULL);
+        }
+        snprintf(before, sizeof before, "%s", request(&f, asked[k], NULL));
+        assert_int_equal(db_writer_reopen(f.db, true, NULL), ERR_OK);
+        assert_text(request(&f, asked[k], NULL), before);
+        fixture_close(&f);
+    }
+}
+
 static uint64_t hash_at(const char *before, const char *sql, uint64_t time_ns)
 {
     struct fixture f;
@@ -409,6 +448,8 @@ int main(void)
         cmocka_unit_test(e2_marks_of_fts5_do_not_depend_on_when_it_was_opened),
         cmocka_unit_test(e1_text_search_writes_nothing_that_it_only_has_in_memory),
         cmocka_unit_test(e1_what_statements_repeat_does_not_count_since_the_start),
+        cmocka_unit_test(e1_an_attached_database_sees_no_changes_of_the_entry_before),
+        cmocka_unit_test(e1_pragmas_list_tables_as_on_a_node_that_was_just_started),
         cmocka_unit_test(e6_rows_of_create_table_as_are_compared),
         cmocka_unit_test(e6_rows_without_rowid_are_compared),
         cmocka_unit_test(e5_virtual_tables_never_share_whatever_their_name),
