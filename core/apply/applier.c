@@ -141,6 +141,11 @@ void applier_blame(struct applier *a, struct blame *b)
     a->alone_to = blame_suspect(b);
 }
 
+void applier_alone_to(struct applier *a, uint64_t index)
+{
+    a->alone_to = index;
+}
+
 enum err applier_begin_at(struct applier *a, uint64_t index, uint64_t time_ns,
                           const struct blob *extra, struct why *why)
 {

@@ -80,6 +80,8 @@ void applier_free(struct applier *a); /* NULL is allowed */
 void applier_skip(struct applier *a, struct skips *s);
 /* The same: who is told what is applied, and knows what must not be.  Borrowed. */
 void applier_blame(struct applier *a, struct blame *b);
+/* The same: entries up to there share no transaction.  For who has no second try. */
+void applier_alone_to(struct applier *a, uint64_t index);
 /* Before the first run: the database is that of a snapshot at index, made at time_ns,
  * with this state beside it (once.h; NULL = none).  ERR_CORRUPT, ERR_UNSUPPORTED,
  * ERR_NOMEM. */

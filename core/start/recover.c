@@ -200,6 +200,7 @@ static enum err recover_apply_log(struct recovery *r, uint64_t last, struct why 
     uint64_t next = r->found.snapshot.index + 1;
     enum err e = ERR_OK;
 
+    applier_alone_to(r->applier, last); /* as a node does when a batch has failed */
     while (!e && next <= last) e = recover_apply_batch(r, &next, last, why);
     return e;
 }

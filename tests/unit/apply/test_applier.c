@@ -258,6 +258,39 @@ static void an_entry_that_follows_newer_rules_is_not_applied(void **state)
     assert_true(applier_index(f->applier) == f->index - 1);
 }
 
+/* By older rules the row of that DELETE stays away, unless a later entry loses the batch. */
+static void entries_that_are_to_be_alone_lose_no_batch(void **state)
+{
+    static const char *const texts[] = {
+        "PRAGMA foreign_keys=ON; CREATE TABLE p(id REAL PRIMARY KEY);"
+        "CREATE TABLE c(p TEXT REFERENCES p ON DELETE CASCADE);"
+        "INSERT INTO p VALUES(1),(2); INSERT INTO c VALUES(1)",
+        "DELETE FROM p WHERE id = 1", "INSERT INTO p VALUES(1)",
+        "INSERT OR ROLLBACK INTO p VALUES(2)"};
+    enum { N = sizeof texts / sizeof *texts };
+    struct fixture *f = *state;
+    struct apply_job *j = apply_job_new(N);
+    struct why why = {0};
+
+    assert_non_null(j);
+    for (j->n = 0; j->n < N; j->n++) {
+        Rqlite__Statement s = RQLITE__STATEMENT__INIT, *all = &s;
+        Rqlite__ExecuteRequest m = RQLITE__EXECUTE_REQUEST__INIT;
+        struct blob *payload;
+
+        s.sql = (char *)(uintptr_t)texts[j->n];
+        m.statements = &all;
+        m.n_statements = 1;
+        payload = pb_pack(&m.base, REQUEST_SPARE);
+        command_seal(payload, &(struct db_context){.rules = RULES_NOTHING_STAYS - 1});
+        j->items[j->n] =
+            (struct apply_item){.entry = {j->n + 1, 1, COMMAND_EXECUTE, payload}};
+    }
+    applier_alone_to(f->applier, N);
+    if (applier_run(f->applier, &j->mail, &why)) fail_msg("%s", why.text);
+    assert_int_equal(applier_index(f->applier), N);
+}
+
 /* --- what is replicated beside the database --------------------------------------- */
 
 static enum err take_extra(struct apply_capture *c, struct db *d, struct why *why)
@@ -374,6 +407,8 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
             e7_an_entry_tells_whether_foreign_keys_are_enforced_in_it, setup, teardown),
+        cmocka_unit_test_setup_teardown(entries_that_are_to_be_alone_lose_no_batch, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(an_entry_that_follows_newer_rules_is_not_applied,
                                         setup, teardown),
     };
