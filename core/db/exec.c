@@ -445,6 +445,7 @@ static int exec_step_once(struct run *r, struct db_prep *p)
     if ((p->flags & PREP_ALL_TABLES) && stmt_word(p) != WORD_CREATE)
         exec_read_schema_again(r);
     if (!(p->flags & PREP_VACUUM)) return sqlite3_step(p->handle);
+    if (authorizer_refuses_vacuum(r->c)) return SQLITE_AUTH;
 
     struct db_room *room = &r->d->room;
     uint64_t most = room->temp_most;

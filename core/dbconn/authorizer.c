@@ -14,6 +14,8 @@
 #include <strings.h>
 
 #include "core/dbconn/conn.h"
+#include "core/sql/own_tables.h"
+#include "core/sql/rules.h"
 
 /* Settings of a connection.  PRAGMAs that are not here have none: they read, or change
  * the database itself.  docs/http-api.md has the same list for users. */
@@ -162,6 +164,21 @@ static int authorizer_authorize_attach(struct db_conn *c, const char *file)
     return c->writer ? SQLITE_OK
                      : authorizer_refuse(
                            c, "not authorized: ATTACH in a read, a write may do it");
+}
+
+bool authorizer_refuses_vacuum(struct db_conn *c)
+{
+    bool was = c->internal;
+
+    if (c->ctx->rules < DB_RULES_VACUUM_WHOLE) return false;
+    c->internal = true;
+    bool misread = own_misread(c->sqlite);
+    c->internal = was;
+    if (misread)
+        c->seen.refused =
+            "VACUUM would lose what sqlite_master has in rows that were edited: "
+            "load a binary backup of this database, which mends them";
+    return misread;
 }
 
 static void authorizer_see_table(struct db_conn *c, const char *table, bool write)

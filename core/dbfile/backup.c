@@ -183,6 +183,10 @@ static enum err backup(struct db_reader *r, enum db_backup_format format,
     snprintf(copy, sizeof copy, "%s/copy-%p", r->db->scratch_dir, (void *)r);
     unlink(copy);
     enum err e = backup_copy_pages(r, copy, 1, false, why);
+    r->conn->internal = true;
+    bool misread = !e && own_misread(r->conn->sqlite);
+    r->conn->internal = false;
+    if (misread) e = catalog_mend(copy, r->db->scratch_dir, &r->allowance, why);
     if (!e) e = backup_from(copy, r, format, tables, path, why);
     unlink(copy);
     return e;

@@ -3,6 +3,7 @@
 #ifndef CORE_DBFILE_INTERNAL_H
 #define CORE_DBFILE_INTERNAL_H
 
+#include "core/base/buf.h"
 #include "core/db/internal.h"
 #include "core/dbfile/dbfile.h"
 
@@ -11,6 +12,32 @@
 /* Everything as SQL text into fd, in one read transaction; c is in none. */
 enum err dbfile_dump(struct db_conn *c, const char *const *tables, int fd,
                      struct why *why);
+
+/* The columns of the table ?1, which is STRICT if ?2, and what each makes of values (enum takes
+ * in dump.c), by https://www.sqlite.org/datatype3.html, 3.1. */
+#define DB_COLUMNS_OF                                                                    \
+    "SELECT name, hidden, 4 * \"notnull\" +"                                             \
+    " CASE WHEN instr(t, 'INT') THEN 2"                                                  \
+    "  WHEN instr(t, 'CHAR') OR instr(t, 'CLOB') OR instr(t, 'TEXT') THEN 1"             \
+    "  WHEN instr(t, 'BLOB') OR t = '' OR (t = 'ANY' AND ?2) THEN 0"                     \
+    "  WHEN instr(t, 'REAL') OR instr(t, 'FLOA') OR instr(t, 'DOUB') THEN 3 ELSE 2 END"  \
+    " AS takes FROM (SELECT *, upper(type) AS t FROM temp.pragma_table_xinfo(?1))"
+
+/* --- clash.c ---------------------------------------------------------------------- */
+
+/* Add to rows those of the table that an INSERT would make equal to another in a unique key.
+ * They count from 1, as dbfile_from_itself() has them.  SQLite's code. */
+int clash_find(sqlite3 *sqlite, const char *table, bool strict, struct buf *rows);
+bool clash_has(const struct buf *rows, int64_t n);
+
+/* --- catalog.c -------------------------------------------------------------------- */
+
+/* Are the rows of the schema table, which SQLite has read, as SQLite writes them?  ERR_INVALID
+ * if not; but where catalog_mend() helps, and odd is not NULL, *odd becomes true. */
+enum err catalog_check(sqlite3 *sqlite, bool *odd, struct why *why);
+/* Write them so, in the file at path. */
+enum err catalog_mend(const char *path, const char *scratch_dir, struct db_allowance *a,
+                      struct why *why);
 
 /* --- rehearse.c ------------------------------------------------------------------- */
 

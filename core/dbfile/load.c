@@ -17,6 +17,7 @@
 #include "core/base/bytes.h"
 #include "core/base/clock.h"
 #include "core/base/io.h"
+#include "core/base/logger.h"
 #include "core/base/text.h"
 #include "core/db/indexes.h"
 #include "core/dbfile/internal.h"
@@ -417,7 +418,7 @@ static enum err load_check_schema(sqlite3 *sqlite, struct why *why)
     int length = sqlite3_limit(sqlite, SQLITE_LIMIT_LENGTH, -1);
 
     limits_set(sqlite, true);
-    int rc = sqlite3_exec(sqlite, "SELECT 1 FROM sqlite_schema", NULL, NULL, NULL);
+    int rc = sqlite3_exec(sqlite, "SELECT 1 FROM main.sqlite_master", NULL, NULL, NULL);
     sqlite3_limit(sqlite, SQLITE_LIMIT_LENGTH, length); /* rows may be larger */
     if (rc == SQLITE_OK) return ERR_OK;
     if (!strstr(sqlite3_errmsg(sqlite), "schema (") && rc != SQLITE_TOOBIG)
@@ -494,7 +495,7 @@ static enum err load_check_own_tables(sqlite3 *sqlite, struct why *why)
  */
 static void load_part_from_triggers(const char *path, const char *scratch_dir)
 {
-    static const char ask[] = "SELECT 1 FROM sqlite_schema";
+    static const char ask[] = "SELECT 1 FROM main.sqlite_master";
     sqlite3 *sqlite = NULL;
     sqlite3_vfs *vfs = NULL;
     bool any = vfs_image_open(&sqlite, &vfs, path) == SQLITE_OK &&
@@ -506,17 +507,19 @@ static void load_part_from_triggers(const char *path, const char *scratch_dir)
     (void)vfs_image_mend(&sqlite, &vfs, path, scratch_dir); /* it reads the schema, too */
     if (sqlite) {
         sqlite3_db_config(sqlite, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
-        (void)sqlite3_exec(sqlite,
-                           "PRAGMA journal_mode=TRUNCATE; PRAGMA writable_schema=ON;"
-                           "UPDATE sqlite_schema SET rowid=rowid+(SELECT max(rowid) FROM "
-                           "sqlite_schema) WHERE type='table' AND rootpage=0",
-                           NULL, NULL, NULL);
+        (void)sqlite3_exec(
+            sqlite,
+            "PRAGMA journal_mode=TRUNCATE; PRAGMA writable_schema=ON;"
+            "UPDATE main.sqlite_master SET rowid=rowid+(SELECT max(rowid) FROM "
+            "main.sqlite_master) WHERE type='table' AND rootpage=0",
+            NULL, NULL, NULL);
     }
     vfs_image_close(sqlite, vfs);
 }
 
-static enum err load_check(const char *path, struct db_allowance *a, bool *untidy,
-                           struct why *why)
+/* *odd (may be NULL): it has ended at rows of the schema that catalog_mend() has to write. */
+static enum err load_check(const char *path, struct db_allowance *a, bool *odd,
+                           bool *untidy, struct why *why)
 {
     sqlite3 *sqlite = NULL;
     sqlite3_vfs *vfs = NULL;
@@ -527,10 +530,13 @@ static enum err load_check(const char *path, struct db_allowance *a, bool *untid
     if (!e) e = load_check_schema(sqlite, why);
     if (!e && schema_too_large(sqlite))
         e = why_set(why, ERR_INVALID, "invalid SQLite data: " DB_SCHEMA_TOO_LARGE);
-    if (!e) e = load_check_computed(sqlite, why);
-    if (!e) e = load_check_indexes(sqlite, why);
-    if (!e) e = load_check_own_tables(sqlite, why);
-    if (!e) e = load_check_structure(sqlite, false, untidy, why);
+    if (!e) e = catalog_check(sqlite, odd, why);
+    if (!e && !(odd && *odd)) {
+        e = load_check_computed(sqlite, why);
+        if (!e) e = load_check_indexes(sqlite, why);
+        if (!e) e = load_check_own_tables(sqlite, why);
+        if (!e) e = load_check_structure(sqlite, false, untidy, why);
+    }
     vfs_image_close(sqlite, vfs);
     return e;
 }
@@ -544,7 +550,7 @@ enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memo
     char dir[4096], *end;
     struct db_reads all = {.memory = memory, .scratch_dir = dir};
     struct db_allowance a, *before;
-    bool untidy = false;
+    bool odd = false, untidy = false;
     enum err e = load_read_header(path, &h, why);
 
     if (e) return e;
@@ -556,10 +562,15 @@ enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memo
                     CHECK_NS + (uint64_t)h.pages * h.page_bytes * CHECK_BYTE_NS);
     before = allowance_enter(&a);
     load_part_from_triggers(path, dir);
-    e = load_check(path, &a, &untidy, why);
+    e = load_check(path, &a, &odd, &untidy, why);
+    if (!e && odd) e = catalog_mend(path, dir, &a, why);
+    if (!e && odd) e = load_check(path, &a, NULL, &untidy, why);
+    if (!e && odd)
+        logger_info(logger, "load",
+                    "wrote rows of the schema table as SQLite reads them");
     if (!e && (untidy || !load_fits(&h))) e = load_convert(path, &h, &a, why);
     /* Of many lines that tell of no loss only the first were seen. */
-    if (!e && untidy) e = load_check(path, &a, NULL, why);
+    if (!e && untidy) e = load_check(path, &a, NULL, NULL, why);
     if (!e) e = dbfile_reindex(path, r ? r->db : NULL, dir, &a, logger, why);
     if (e && a.over) e = load_over_allowance(&a, why);
     allowance_end(&a);

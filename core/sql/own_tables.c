@@ -243,14 +243,47 @@ char *own_missing(sqlite3 *sqlite, const char *name, const char *module, const c
     return NULL;
 }
 
+bool own_is_ordinary(sqlite3 *sqlite, const char *name)
+{
+    sqlite3_stmt *s = NULL;
+    bool ordinary =
+        own_is_table(sqlite, name) == SQLITE_OK &&
+        sqlite3_prepare_v2(sqlite,
+                           "SELECT name FROM main.sqlite_master"
+                           " WHERE CAST(rootpage AS INTEGER) NOT BETWEEN 1 AND 4294967295"
+                           " AND substr(lower(type), 1, 5)='table'",
+                           -1, &s, NULL) == SQLITE_OK;
+
+    while (ordinary && sqlite3_step(s) == SQLITE_ROW)
+        ordinary = sqlite3_stricmp((const char *)sqlite3_column_text(s, 0), name) != 0;
+    sqlite3_finalize(s);
+    return ordinary;
+}
+
+bool own_misread(sqlite3 *sqlite)
+{
+    static const char sql[] =
+        "SELECT 1 FROM main.sqlite_master WHERE typeof(rootpage)<>'integer'"
+        " OR type NOT IN ('table', 'index', 'view', 'trigger') OR type IS NULL"
+        " OR typeof(name)<>'text' OR (coalesce(sql, '')='' AND type<>'index')";
+    sqlite3_stmt *s = NULL;
+    bool any = sqlite3_prepare_v2(sqlite, sql, -1, &s, NULL) == SQLITE_OK &&
+               sqlite3_step(s) == SQLITE_ROW;
+
+    sqlite3_finalize(s);
+    return any;
+}
+
+/* SQLite reads only an ordinary table.  Anything else would run here without a limit. */
 bool own_too_large(sqlite3 *sqlite)
 {
     static const char sql[] =
         "SELECT (SELECT total(length(CAST(tbl AS BLOB))+length(CAST(idx AS BLOB))+"
         "length(CAST(stat AS BLOB))) FROM main.sqlite_stat1) -"
-        "(SELECT total(length(sql)) FROM main.sqlite_schema)";
+        "(SELECT total(length(sql)) FROM main.sqlite_master)";
     sqlite3_stmt *s = NULL;
-    bool too_large = sqlite3_prepare_v2(sqlite, sql, -1, &s, NULL) == SQLITE_OK &&
+    bool too_large = own_is_ordinary(sqlite, "sqlite_stat1") &&
+                     sqlite3_prepare_v2(sqlite, sql, -1, &s, NULL) == SQLITE_OK &&
                      sqlite3_step(s) == SQLITE_ROW &&
                      sqlite3_column_int64(s, 0) > STATISTICS_MOST;
 

@@ -24,6 +24,12 @@ char *own_taken(sqlite3 *sqlite, uint32_t rules, int *rc);
  * for sqlite3_free().  NULL: there is none, if *rc is SQLITE_OK. */
 char *own_missing(sqlite3 *sqlite, const char *name, const char *module, const char *made,
                   uint32_t rules, int *rc);
+/* Is there a table of that name in main, and no view or virtual one, whatever the other columns
+ * of its row say? */
+bool own_is_ordinary(sqlite3 *sqlite, const char *name);
+/* Has the schema table rows that SQLite reads, but that VACUUM and a dump would miss?  Only a
+ * file that an earlier release has loaded can have brought them (dbfile/catalog.c). */
+bool own_misread(sqlite3 *sqlite);
 /* Is there more in sqlite_stat1 than should be read with each schema? */
 bool own_too_large(sqlite3 *sqlite);
 #define DB_OWN_TOO_LARGE                                                                 \

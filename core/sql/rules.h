@@ -88,6 +88,12 @@ enum {
     RULES_NOTHING_STAYS = 11,
     /* PRAGMAs and attached databases show nothing of what the connection did before. */
     RULES_NO_HISTORY = 11,
+    /* A script that rolls back keeps the virtual tables that it has told before.  It gives
+     * counters back only if it makes tables, and none to one that it empties.  No view is read
+     * for it in the place of a table of SQLite's own. */
+    DB_RULES_SCRIPT_EXACT = 11,
+    /* No VACUUM runs that would miss rows of the schema table. */
+    DB_RULES_VACUUM_WHOLE = 11,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };
