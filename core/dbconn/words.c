@@ -77,6 +77,43 @@ static bool words_name_owner(struct db_conn *c, const char *words,
     return true;
 }
 
+static bool words_has_collation(struct db_conn *c, const char *name)
+{
+    char *sql = sqlite3_mprintf("SELECT 'a' < 'b' COLLATE \"%w\"", name);
+    bool has = !sql || dbconn_int(c, sql) >= 0;
+
+    sqlite3_free(sql);
+    return has;
+}
+
+/* SQLite does without an index whose collation it lacks, and does not say so where that is the
+ * table itself. */
+static const char *words_name_collations(struct db_conn *c, char text[DB_WORDS_MAX])
+{
+    static const char ask[] =
+        "SELECT x.coll, group_concat(DISTINCT t.name) FROM sqlite_schema AS t"
+        " JOIN temp.pragma_index_xinfo(t.name) AS x WHERE t.type='table' AND x.key"
+        " GROUP BY x.coll COLLATE NOCASE";
+    size_t used = (size_t)snprintf(text, DB_WORDS_MAX, "no query solution");
+    sqlite3_stmt *s = NULL;
+    bool was = c->internal;
+
+    c->internal = true;
+    (void)sqlite3_prepare_v2(c->sqlite, ask, -1, &s, NULL);
+    while (s && used < DB_WORDS_MAX && sqlite3_step(s) == SQLITE_ROW) {
+        const char *name = (const char *)sqlite3_column_text(s, 0);
+
+        if (name && !words_has_collation(c, name))
+            used += (size_t)snprintf(
+                text + used, DB_WORDS_MAX - used,
+                "; no such collation sequence: %s, without which %s cannot be read", name,
+                sqlite3_column_text(s, 1));
+    }
+    sqlite3_finalize(s);
+    c->internal = was;
+    return text;
+}
+
 const char *words_of_sqlite(struct db_conn *c, const struct db_prep *p, int rc,
                             char text[DB_WORDS_MAX])
 {
@@ -110,6 +147,14 @@ const char *words_of_sqlite(struct db_conn *c, const struct db_prep *p, int rc,
         return "table sqlite_master may not be modified, as a damaged schema would stop "
                "every node: make a new table, copy the rows, drop the old one and rename "
                "the new";
+    if (kind == SQLITE_ERROR && !c->writer && strcmp(words, "no query solution") == 0)
+        return words_name_collations(c, text);
+    if (kind == SQLITE_ERROR && !c->writer &&
+        strstr(words, "unsafe use of virtual table") == words) {
+        snprintf(text, DB_WORDS_MAX,
+                 "%s, as no view may read it: name it in the query itself", words);
+        return text;
+    }
     if (kind == SQLITE_ERROR && words_name_owner(c, words, text)) return text;
     if (os && (kind == SQLITE_IOERR || kind == SQLITE_CANTOPEN || kind == SQLITE_FULL)) {
         snprintf(text, DB_WORDS_MAX, "%s: %s", words, strerror(os));

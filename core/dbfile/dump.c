@@ -415,20 +415,12 @@ struct columns {
     struct buf names; /* those that can be inserted, quoted, with commas; ends with NUL */
     struct buf takes; /* of each, a byte: what it makes of values (enum takes) */
     bool all;         /* there are no others */
+    bool strict;      /* so the table is */
     int oldest;       /* rows come in so many changes of the table before its last */
     const char *rowid; /* a name for the row's number if nothing else keeps it; or NULL */
 };
 
 enum takes { TAKES_ANY, TAKES_TEXT, TAKES_NUMBERS, TAKES_REALS, NOT_NULL = 4 };
-
-/* The affinity of a column, by https://www.sqlite.org/datatype3.html, 3.1. */
-static const char columns_of[] =
-    "SELECT name, hidden, 4 * \"notnull\" +"
-    " CASE WHEN instr(t, 'INT') THEN 2"
-    "  WHEN instr(t, 'CHAR') OR instr(t, 'CLOB') OR instr(t, 'TEXT') THEN 1"
-    "  WHEN instr(t, 'BLOB') OR t = '' OR (t = 'ANY' AND ?2) THEN 0"
-    "  WHEN instr(t, 'REAL') OR instr(t, 'FLOA') OR instr(t, 'DOUB') THEN 3 ELSE 2 END"
-    " FROM (SELECT *, upper(type) AS t FROM temp.pragma_table_xinfo(?1))";
 
 static void dump_append_name(struct buf *b, const char *name)
 {
@@ -440,17 +432,33 @@ static void dump_append_name(struct buf *b, const char *name)
     sqlite3_free(q);
 }
 
+/* No INSERT can bring its values, which only another program may be able to compute. */
+static void dump_put_stored(struct dump *d, const char *column)
+{
+    char table[TEXT_BRIEF_MAX], name[TEXT_BRIEF_MAX];
+
+    text_brief(table, d->table);
+    text_brief(name, column);
+    buf_printf(
+        &d->out,
+        "-- The stored values of %s.%s are left out: they are computed anew, which "
+        "takes the same functions\n",
+        table, name);
+}
+
 static void dump_find_columns(struct dump *d, const char *table, bool has_rowid,
                               bool strict, struct columns *c)
 {
+    enum { STORED = 3 }; /* as PRAGMA table_xinfo says it */
     static const char *const rowids[] = {"rowid", "_rowid_", "oid"};
     bool taken[3] = {false};
     int most = sqlite3_limit(d->sqlite, SQLITE_LIMIT_COLUMN, -1), n = 0;
-    sqlite3_stmt *s = dump_prepare(d, columns_of);
+    sqlite3_stmt *s = dump_prepare(d, DB_COLUMNS_OF);
 
     buf_init(&c->names, 0);
     buf_init(&c->takes, 0);
     c->all = true;
+    c->strict = strict;
     c->oldest = 0;
     c->rowid = NULL;
     if (s) sqlite3_bind_text(s, 1, table, -1, SQLITE_STATIC);
@@ -461,6 +469,7 @@ static void dump_find_columns(struct dump *d, const char *table, bool has_rowid,
         for (int i = 0; i < 3 && name; i++)
             taken[i] |= sqlite3_stricmp(name, rowids[i]) == 0;
         if (sqlite3_column_int(s, 1) != 0) { /* generated */
+            if (sqlite3_column_int(s, 1) == STORED && name) dump_put_stored(d, name);
             c->all = false;
             continue;
         }
@@ -666,8 +675,10 @@ static void dump_put_rows(struct dump *d, const char *table, const struct column
     sqlite3_int64 last = 0;
     const char *kind = NULL; /* of the first that does not fit, */
     int at = 0;              /* and its column */
+    struct buf clashes;      /* rows, known from that one on */
 
-    while (s && !d->error && (rc = sqlite3_step(s)) == SQLITE_ROW) {
+    buf_init(&clashes, 0);
+    for (int64_t row = 1; s && !d->error && (rc = sqlite3_step(s)) == SQLITE_ROW; row++) {
         sqlite3_int64 rowid = first ? sqlite3_column_int64(s, 0) : 0;
         bool large = dump_is_too_large(d, s, n);
         const char *refused = NULL;
@@ -699,9 +710,14 @@ static void dump_put_rows(struct dump *d, const char *table, const struct column
             if (kind || its < 0 || (size_t)(i - first) >= c->takes.len) continue;
             kind = dump_misfit(s, i, c->takes.data[i - first]);
             at = i;
+            if (kind && clash_find(d->sqlite, table, c->strict, &clashes) != SQLITE_OK)
+                dump_fail(d);
         }
         dump_put(d, ");\n");
-        if (its < 0)
+        if (its >= 0 && clash_has(&clashes, row))
+            dump_put_refused(d, begin,
+                             "with the types of now it has another's unique key");
+        else if (its < 0)
             dump_put_refused(d, begin, refused);
         else
             last = rowid;
@@ -709,6 +725,7 @@ static void dump_put_rows(struct dump *d, const char *table, const struct column
     }
     dump_check_end(d, rc);
     if (kind) dump_put_misfit(d, kind, sqlite3_column_name(s, at));
+    buf_fini(&clashes);
     sqlite3_finalize(s);
 }
 
@@ -763,7 +780,7 @@ static bool dump_wanted(const struct dump *d, const char *name)
 {
     if (dump_all(d)) return true;
     for (size_t i = 0; d->tables[i]; i++)
-        if (strcmp(d->tables[i], name) == 0) return true;
+        if (sqlite3_stricmp(d->tables[i], name) == 0) return true;
     return false;
 }
 
@@ -900,6 +917,27 @@ static void dump_put_tables(struct dump *d)
     sqlite3_finalize(s);
 }
 
+/* Some programs have tables under names that SQLite keeps for itself, and lets no SQL make. */
+static void dump_put_reserved(struct dump *d)
+{
+    char brief[TEXT_BRIEF_MAX];
+    sqlite3_stmt *s = dump_prepare(
+        d, "SELECT name FROM sqlite_schema WHERE type='table' AND lower(name) GLOB "
+           "'sqlite_*'"
+           " AND name<>'sqlite_sequence' AND name NOT GLOB 'sqlite_stat[1-4]'");
+
+    while (s && sqlite3_step(s) == SQLITE_ROW) {
+        const char *name = (const char *)sqlite3_column_text(s, 0);
+
+        if (!name || !dump_wanted(d, name)) continue;
+        text_brief(brief, name);
+        buf_printf(&d->out,
+                   "-- The table %s is left out: no SQL can make one of that name\n",
+                   brief);
+    }
+    sqlite3_finalize(s);
+}
+
 static bool dump_has_table(struct dump *d, const char *name)
 {
     return dump_finds(d, "SELECT 1 FROM sqlite_schema WHERE type='table' AND name=?",
@@ -1008,9 +1046,11 @@ static void dump_put_others(struct dump *d)
 {
     /* A trigger of a view comes behind it, even if a tool has written them otherwise. */
     sqlite3_stmt *s = dump_prepare(
-        d, "SELECT sql, tbl_name, type, name FROM sqlite_schema WHERE sql NOT NULL"
-           " AND type IN ('index', 'trigger', 'view') ORDER BY type='trigger' AND"
-           " tbl_name IN (SELECT name FROM sqlite_schema WHERE type='view'), rowid");
+        d,
+        "SELECT sql, tbl_name, type, name FROM sqlite_schema WHERE sql NOT NULL"
+        " AND type IN ('index', 'trigger', 'view') ORDER BY type='trigger' AND"
+        " lower(tbl_name) IN (SELECT lower(name) FROM sqlite_schema WHERE type='view'),"
+        " rowid");
     int rc = SQLITE_DONE;
 
     while (s && !d->error && (rc = sqlite3_step(s)) == SQLITE_ROW) {
@@ -1088,6 +1128,7 @@ enum err dbfile_dump(struct db_conn *c, const char *const *tables, int fd,
     if (dump_all(&d)) dump_put_number(&d, "user_version");
     if (dump_all(&d)) dump_put_number(&d, "application_id");
     dump_put_tables(&d);
+    dump_put_reserved(&d);
     dump_put_sequence(&d);
     dump_put_statistics(&d);
     dump_put_others(&d);

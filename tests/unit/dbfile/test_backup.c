@@ -1427,6 +1427,95 @@ static void rows_that_a_constraint_would_change_are_comments(void **state)
     fixture_close(&f);
 }
 
+static void assert_dump_has(struct fixture *f, const char *const *tables,
+                            const char *part)
+{
+    char *text = dump(f, tables);
+
+    if (!strstr(text, part)) fail_msg("%s is not in %s", part, text);
+    free(text);
+}
+
+static void rows_that_new_types_make_equal_are_comments(void **state)
+{
+#define CLASH "unique key\n-- INSERT INTO "
+    struct fixture f, g;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    make_file(backup_path(&f),
+              "CREATE TABLE u(a /**/ UNIQUE ON CONFLICT REPLACE, n);"
+              "INSERT INTO u VALUES(1,1), ('1',2), (2,3), (NULL,4), (NULL,5);"
+              "CREATE TABLE w(k /*i*/, n, PRIMARY KEY(k DESC, n)) WITHOUT ROWID;"
+              "INSERT INTO w VALUES('01',1), ('1.0',1), ('1',2), ('1x',1), (x'31',1);"
+              "CREATE TABLE x(a /*r*/); CREATE UNIQUE INDEX i ON x(a);"
+              "INSERT INTO x VALUES(1.5), ('1.5');"
+              "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql=replace(replace("
+              "replace(sql, '/**/', 'TEXT'), '/*i*/', 'INT'), '/*r*/', 'REAL')");
+    load(&f, backup_path(&f));
+    assert_dump_has(&f, NULL, CLASH "\"u\" VALUES(1,1);\n");
+    assert_dump_has(&f, NULL, CLASH "\"w\" VALUES('01',1);\n");
+    assert_dump_has(&f, NULL, CLASH "\"x\" VALUES('1.5');\n");
+    char *text = dump(&f, NULL);
+    fixture_open(&g, false, false);
+    run_script(&g, text);
+    assert_text(query(&g, "SELECT rowid AS r, n FROM u ORDER BY n",
+                      "SELECT count(*) AS n FROM w", NULL),
+                "(r:INTEGER, n) [2, 2] [3, 3] [4, 4] [5, 5] | (n) [4]");
+    free(text);
+    fixture_close(&g);
+    fixture_close(&f);
+}
+
+static void a_dump_names_the_values_and_tables_that_it_leaves_out(void **state)
+{
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    make_file(backup_path(&f),
+              "CREATE TABLE t(a, b AS (upper(a)) STORED); INSERT INTO t VALUES('a');"
+              "PRAGMA writable_schema=ON; CREATE TABLE sqlite_theirs(a);"
+              "UPDATE sqlite_schema SET sql=replace(sql, 'upper', 'theirs')");
+    load(&f, backup_path(&f));
+    assert_dump_has(&f, NULL, "-- The stored values of t.b are left out");
+    assert_dump_has(&f, NULL, "-- The table sqlite_theirs is left out");
+    fixture_close(&f);
+}
+
+static void triggers_come_with_their_table_however_they_spell_it(void **state)
+{
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    make_file(backup_path(&f),
+              "CREATE TABLE Orders(a); CREATE VIEW V AS SELECT 1;"
+              "CREATE TRIGGER audit AFTER INSERT ON orders BEGIN SELECT 1; END;"
+              "CREATE TRIGGER i INSTEAD OF INSERT ON v BEGIN SELECT 1; END");
+    load(&f, backup_path(&f));
+    assert_dump_has(&f, (const char *const[]){"Orders", NULL}, "CREATE TRIGGER audit");
+    assert_dump_has(&f, (const char *const[]){"v", NULL}, "CREATE TRIGGER i");
+    fixture_close(&f);
+}
+
+static void a_query_is_told_what_it_lacks(void **state)
+{
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    make_file(backup_path(&f),
+              "CREATE TABLE t(a COLLATE NOCASE PRIMARY KEY) WITHOUT ROWID;"
+              "CREATE VIEW v AS SELECT name FROM dbstat; PRAGMA writable_schema=ON;"
+              "UPDATE sqlite_schema SET sql=replace(sql, 'NOCASE', 'THEIRS')");
+    load(&f, backup_path(&f));
+    assert_non_null(strstr(query(&f, "SELECT * FROM t", NULL), "THEIRS"));
+    assert_non_null(strstr(query(&f, "SELECT * FROM v", NULL), "in the query itself"));
+    unlink(backup_path(&f));
+    fixture_close(&f);
+}
+
 static void a_dump_computes_no_more_than_a_write(void **state)
 {
     struct fixture f;
@@ -1702,6 +1791,10 @@ int main(void)
         cmocka_unit_test(comments_stay_with_their_columns),
         cmocka_unit_test(old_rows_come_back_before_a_comment_that_took_in_a_comma),
         cmocka_unit_test(rows_that_a_constraint_would_change_are_comments),
+        cmocka_unit_test(rows_that_new_types_make_equal_are_comments),
+        cmocka_unit_test(a_dump_names_the_values_and_tables_that_it_leaves_out),
+        cmocka_unit_test(triggers_come_with_their_table_however_they_spell_it),
+        cmocka_unit_test(a_query_is_told_what_it_lacks),
         cmocka_unit_test(a_dump_computes_no_more_than_a_write),
         cmocka_unit_test(damage_behind_such_values_is_found),
         cmocka_unit_test(an_index_that_fits_stays_as_it_is),
