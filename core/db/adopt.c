@@ -55,6 +55,15 @@ struct db_adopted { /* a virtual table that is owed */
     bool passed;      /* and before them some for itself, which were passed over */
 };
 
+/* A BEGIN or a SAVEPOINT.  What is owed is in no transaction, so a ROLLBACK has to be followed. */
+struct db_adopt_mark {
+    struct db_adopt_mark *before;
+    char *name;              /* owned; NULL: it is a BEGIN */
+    bool outermost;          /* the transaction began with it */
+    bool spent;              /* what was owed then has been made since */
+    struct db_adopted *last; /* that was owed then; NULL: none */
+};
+
 /* Tables of SQLite's own, of which dumps hold the rows. */
 static const struct {
     const char *name, *make;
@@ -94,11 +103,27 @@ static void adopt_drop(struct db_adopt *a)
     adopt_free_all(a->first);
     a->first = NULL;
     a->end = &a->first;
+    for (struct db_adopt_mark *m = a->marks; m; m = m->before) {
+        m->spent |= m->last != NULL;
+        m->last = NULL;
+    }
+}
+
+/* Those that came after that one; NULL: all. */
+static void adopt_forget_marks(struct db_adopt *a, const struct db_adopt_mark *stays)
+{
+    for (struct db_adopt_mark *m; (m = a->marks) != stays;) {
+        a->marks = m->before;
+        free(m->name);
+        free(m);
+    }
 }
 
 void db_adopt_fini(struct db_adopt *a)
 {
+    adopt_forget_marks(a, NULL);
     adopt_drop(a);
+    adopt_free_all(a->emptied);
     adopt_free_all(a->made);
     adopt_free_all(a->listed);
     sqlite3_free(a->counters);
@@ -1178,6 +1203,78 @@ static enum db_adopt_result adopt_drop_virtual(struct db *d, const struct db_tok
     return result;
 }
 
+/* --- transactions ----------------------------------------------------------------------- */
+
+static bool adopt_add_mark(struct db_adopt *a, const struct db *d,
+                           const struct db_token *name)
+{
+    struct db_adopt_mark *m = calloc(1, sizeof *m);
+
+    if (m && name) m->name = sql_token_text(name);
+    if (!m || (name && !m->name)) {
+        free(m);
+        return false;
+    }
+    m->outermost = sqlite3_get_autocommit(d->w->sqlite);
+    m->last = a->first ? LIST_ITEM(a->end, struct db_adopted, next) : NULL;
+    m->before = a->marks;
+    a->marks = m;
+    return true;
+}
+
+/* The savepoint of that name, or without one the beginning of the transaction.  NULL: that was
+ * before anything was owed. */
+static struct db_adopt_mark *adopt_find_mark(const struct db_adopt *a,
+                                             const struct db_token *name)
+{
+    struct db_adopt_mark *m = a->marks;
+
+    while (m && !(name ? m->name && adopt_token_equals(name, m->name) : m->outermost))
+        m = m->before;
+    return m;
+}
+
+/* Keep owed what a statement that begins or ends something leaves of it.  It is still to run. */
+static enum db_adopt_result adopt_follow(struct db_adopt *a, const struct db *d,
+                                         const char *sql, const char *end,
+                                         char text[DB_ADOPT_TEXT], int *rc)
+{
+    size_t len = sql_first(&sql, (size_t)(end - sql));
+    struct db_token first, name, t;
+    bool to = false;
+
+    end = sql + len;
+    if (!sql_token(&sql, end, &first)) return ADOPT_NOTHING;
+    bool begins = sql_token_is(&first, "begin"),
+         releases = sql_token_is(&first, "release");
+    bool saves = sql_token_is(&first, "savepoint");
+
+    if (sql_token_is(&first, "commit") || sql_token_is(&first, "end"))
+        adopt_forget_marks(a, NULL);
+    if (!begins && !saves && !releases && !sql_token_is(&first, "rollback"))
+        return ADOPT_NOTHING;
+    for (name = first; sql_token(&sql, end, &t); name = t) to |= sql_token_is(&t, "to");
+    if (begins || saves) {
+        if (adopt_add_mark(a, d, saves ? &name : NULL)) return ADOPT_NOTHING;
+        *rc = weight_lacks(SQLITE_NOMEM);
+        return ADOPT_REFUSED;
+    }
+    struct db_adopt_mark *m = adopt_find_mark(a, releases || to ? &name : NULL);
+
+    if (!releases && m && m->spent)
+        return adopt_refuse(text,
+                            "this ROLLBACK would take away virtual tables that were told "
+                            "before: put PRAGMA writable_schema=OFF before the %s",
+                            m->name ? "SAVEPOINT" : "BEGIN");
+    if (!releases) {
+        a->end = m && m->last ? &m->last->next : &a->first;
+        adopt_free_all(*a->end);
+        *a->end = NULL;
+    }
+    adopt_forget_marks(a, !m || to ? m : m->before);
+    return ADOPT_NOTHING;
+}
+
 /* --- the dump ------------------------------------------------------------------------- */
 
 /* PRAGMA name = value. */
@@ -1207,9 +1304,11 @@ static bool adopt_keeps_encoding(struct db *d, const char *name)
 {
     char sql[100];
 
+    /* What is attached may have a view of that name; temp has nothing when it is asked. */
     sqlite3_snprintf(
         sizeof sql, sql,
-        "SELECT instr(replace(encoding, '-', ''), '%s') FROM pragma_encoding", name);
+        "SELECT instr(replace(encoding, '-', ''), '%s') FROM %spragma_encoding", name,
+        d->ctx.rules >= DB_RULES_SCRIPT_EXACT ? "temp." : "");
     return dbconn_int(d->w, "SELECT count(*) FROM temp.sqlite_schema") != 0 ||
            dbconn_int(d->w, sql) != 0;
 }
@@ -1304,13 +1403,36 @@ static bool adopt_tells_counters(const char *next, const char *end)
            adopt_names_counters(next, end, &t);
 }
 
+/* A file that an earlier release has loaded may have a view in their place. */
+static bool adopt_has_counters(struct db *d)
+{
+    bool was = d->w->internal;
+
+    d->w->internal = true;
+    bool has = adopt_is_there(d, "sqlite_sequence") &&
+               own_is_ordinary(d->w->sqlite, "sqlite_sequence");
+    d->w->internal = was;
+    return has;
+}
+
 static int adopt_give_counters(struct db_adopt *a, struct db *d)
 {
     char text[DB_ADOPT_TEXT];
     /* With the transaction that made their table they are gone. */
     bool any = a->counters && adopt_is_there(d, "sqlite_sequence");
-    int rc = any ? adopt_exec_unprotected(d->w, a->counters, false, text) : SQLITE_OK;
+    sqlite3_str *sql = sqlite3_str_new(NULL);
 
+    if (any) sqlite3_str_appendall(sql, a->counters);
+    for (struct db_adopted *t = any ? a->emptied : NULL; t; t = t->next)
+        sqlite3_str_appendf(
+            sql, "%s%Q%s", t == a->emptied ? " AND column1 COLLATE NOCASE NOT IN (" : ",",
+            t->name, t->next ? "" : ")");
+    char *give = sqlite3_str_finish(sql);
+    int rc = !any                ? SQLITE_OK
+             : give && !a->lacks ? adopt_exec_unprotected(d->w, give, false, text)
+                                 : weight_lacks(SQLITE_NOMEM);
+
+    sqlite3_free(give);
     sqlite3_free(a->counters);
     a->counters = NULL;
     return rc;
@@ -1320,7 +1442,7 @@ static int adopt_give_counters(struct db_adopt *a, struct db *d)
  * A dump empties all counters and then tells its own.  The database may have tables that the
  * dump knows nothing of, and their next numbers must not be ones that were used before.  So
  * the counters go, and those that nobody has told or begun anew come back when the text
- * ends.
+ * ends, unless it has deleted from their table.
  */
 static enum db_adopt_result adopt_take_counters(struct db_adopt *a, struct db *d,
                                                 char text[DB_ADOPT_TEXT], int *rc)
@@ -1334,6 +1456,8 @@ static enum db_adopt_result adopt_take_counters(struct db_adopt *a, struct db *d
     bool was = d->w->internal;
 
     a->drops = false;
+    if (d->ctx.rules >= DB_RULES_SCRIPT_EXACT && !adopt_has_counters(d))
+        return adopt_refuse(text, DB_OWN_TAKEN, "sqlite_sequence");
     *rc = adopt_give_counters(a, d); /* a text may be several dumps */
     d->w->internal = true;
     if (*rc == SQLITE_OK) *rc = sqlite3_prepare_v2(d->w->sqlite, read, -1, &s, NULL);
@@ -1359,18 +1483,84 @@ static int adopt_drop_counters(struct db_adopt *a, struct db *d)
     char text[DB_ADOPT_TEXT];
     int rc = SQLITE_OK;
 
-    a->creates = a->tells = true; /* so it is a dump */
+    a->creates = a->brings = a->tells = true; /* so it is a dump */
     a->drops = d->ctx.rules >= 10;
     if (!a->drops) (void)adopt_take_counters(a, d, text, &rc);
     return rc;
 }
 
+/* Is it a DELETE, after what it may begin with?  Then *sql is behind its FROM. */
+static bool adopt_is_delete(const char **sql, const char *end)
+{
+    struct db_token t;
+
+    while (sql_token(sql, end, &t))
+        if (sql_token_is(&t, "delete")) return sql_token(sql, end, &t);
+    return false;
+}
+
+/* Has the table AUTOINCREMENT?  A column may have taken a name of its rows' number. */
+static bool adopt_is_counted(struct db *d, const char *table)
+{
+    static const char *const rowids[] = {"rowid", "_rowid_", "oid"};
+    int counted = 0;
+
+    for (size_t i = 0; i < sizeof rowids / sizeof *rowids && !counted; i++)
+        (void)sqlite3_table_column_metadata(d->w->sqlite, "main", table, rowids[i], NULL,
+                                            NULL, NULL, NULL, &counted);
+    return counted;
+}
+
+/* The table that is named there gets no counter back. */
+static void adopt_note_emptied(struct db_adopt *a, struct db *d, const char *sql,
+                               const char *end, bool dropped)
+{
+    static const char *const unless[] = {"if", "exists", NULL};
+    struct db_token name, dot;
+    struct db_adopted *t = a->emptied;
+    bool counted = dropped;
+
+    if (!adopt_named(&sql, end, unless, &name)) return;
+    if (sql_token(&sql, end, &dot) && sql_token_is(&dot, ".") &&
+        !(adopt_token_equals(&name, "main") && sql_token(&sql, end, &name)))
+        return;
+    char *table = sql_token_text(&name);
+    if (table && !dropped) counted = adopt_is_counted(d, table);
+    for (; table && counted && t && sqlite3_stricmp(t->name, table) != 0; t = t->next)
+        d->steps.used++;
+    if (!table || (counted && !t && !adopt_add(&a->emptied, table, strlen(table))))
+        a->lacks = true;
+    free(table);
+}
+
+void db_adopt_ran(struct db_adopt *a, struct db *d, const char *sql, const char *end)
+{
+    struct db_token first, t;
+
+    if (d->ctx.rules < DB_RULES_SCRIPT_EXACT) return;
+    enum db_word word = sql_first_word(sql, (size_t)(end - sql));
+    if (word == WORD_INSERT) return; /* most are */
+    (void)sql_first(&sql, (size_t)(end - sql));
+    if (word == WORD_DELETE || word == WORD_WITH) {
+        if (!adopt_is_delete(&sql, end)) return;
+        a->deletes = true;
+        adopt_note_emptied(a, d, sql, end, false);
+    } else if (sql_token(&sql, end, &first) && sql_token(&sql, end, &t)) {
+        a->brings |= word == WORD_CREATE &&
+                     (sql_token_is(&t, "table") || sql_token_is(&t, "virtual"));
+        /* Before they are taken its counter goes with it. */
+        if (a->counters && sql_token_is(&first, "drop") && sql_token_is(&t, "table"))
+            adopt_note_emptied(a, d, sql, end, true);
+    }
+}
+
 int db_adopt_close(struct db_adopt *a, struct db *d)
 {
+    bool brings = d->ctx.rules >= DB_RULES_SCRIPT_EXACT ? a->brings : a->creates;
+
     /* One that brings no table means all counters, and so does one that deletes rows, and
      * tells none. */
-    return a->creates && (!a->deletes || a->tells) ? adopt_give_counters(a, d)
-                                                   : SQLITE_OK;
+    return brings && (!a->deletes || a->tells) ? adopt_give_counters(a, d) : SQLITE_OK;
 }
 
 /* What comes next is no part of a dump there: the text fills tables that it has emptied, and
@@ -1445,7 +1635,8 @@ bool db_adopt_wants(const struct db_adopt *a, const char *sql, const char *end)
 {
     struct db_token value;
 
-    return a->open || a->filled || (a->drops && adopt_tells_counters(sql, end)) ||
+    return a->open || a->filled || a->marks ||
+           (a->drops && adopt_tells_counters(sql, end)) ||
            adopt_is_command(sql_behind_space(sql, end), end) ||
            adopt_is_pragma(sql, end, "writable_schema", &value) ||
            adopt_is_pragma(sql, end, "encoding", &value) ||
@@ -1463,6 +1654,9 @@ enum db_adopt_result db_adopt(struct db_adopt *a, struct db *d, const char **sql
     *rc = SQLITE_OK;
     *text = '\0';
     if (!a->end) a->end = &a->first;
+    if (d->ctx.rules >= DB_RULES_SCRIPT_EXACT && (a->first || a->marks) &&
+        adopt_follow(a, d, at, end, text, rc) == ADOPT_REFUSED)
+        return ADOPT_REFUSED;
     if (a->drops && adopt_tells_counters(at, end)) {
         result = adopt_take_counters(a, d, text, rc);
         return result == ADOPT_DONE ? ADOPT_NOTHING : result; /* now it may run */
@@ -1497,7 +1691,7 @@ enum db_adopt_result db_adopt(struct db_adopt *a, struct db *d, const char **sql
     } else if ((a->open || a->filled) && sql_token(&p, end, &first)) {
         p = at;
         if (sql_token_is(&first, "rollback")) {
-            adopt_drop(a);
+            if (d->ctx.rules < DB_RULES_SCRIPT_EXACT) adopt_drop(a);
         } else if (sql_token_is(&first, "commit") || sql_token_is(&first, "end")) {
             result = adopt_make_owed(a, d, text, rc);
             if (result == ADOPT_DONE) result = adopt_look_at_filled(a, d, text);

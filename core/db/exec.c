@@ -1289,6 +1289,7 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in,
         enum db_word word = sql_first_word(at, (size_t)(tail - at));
         owed->creates |= word == WORD_CREATE;
         owed->deletes |= word == WORD_DELETE;
+        if (ok && r->req->script) db_adopt_ran(owed, r->d, at, tail);
         at = tail;
     } while (ok && !last);
     return ok && exec_adopt(r, owed, &at, end);

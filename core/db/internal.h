@@ -265,7 +265,13 @@ struct db_adopt {
     bool deletes; /* there was a DELETE: it is no dump */
     bool tells;   /* and then counters of AUTOINCREMENT */
     bool drops;   /* their table was to be dropped, and no row for it has come since */
+    bool brings;  /* there was a CREATE TABLE */
+    bool lacks;   /* memory, to note what follows: */
+    struct db_adopted
+        *emptied; /* tables with counters that it has deleted from, or dropped */
     struct db_adopted *first, **end;
+    struct db_adopt_mark
+        *marks; /* where it may roll back to since one was owed, last first */
     struct db_adopted *made;      /* virtual tables that the text has created ... */
     bool filled;                  /* ... and filled those behind one of them ... */
     struct db_adopted *listed;    /* ... of which these are to be emptied first */
@@ -281,6 +287,8 @@ void db_adopt_fini(struct db_adopt *a);
 /* Look at the statement at *sql, and do what it says if it is of that kind. */
 enum db_adopt_result db_adopt(struct db_adopt *a, struct db *d, const char **sql,
                               const char *end, char text[DB_ADOPT_TEXT], int *rc);
+/* That statement of the text has run. */
+void db_adopt_ran(struct db_adopt *a, struct db *d, const char *sql, const char *end);
 /* After an INSERT that could not be prepared: make the table of SQLite's own that it names.
  * SQLITE_NOTFOUND: it was not for want of one. */
 int db_adopt_missing(struct db *d);

@@ -311,6 +311,103 @@ static void counters_that_a_script_resets_begin_anew(void **state)
     }
 }
 
+static void a_table_that_a_script_empties_gets_no_counter_back(void **state)
+{
+#define ALL  "DELETE FROM sqlite_sequence;"
+#define TELL ALL "INSERT INTO sqlite_sequence VALUES('a',100);"
+    static const struct {
+        const char *text, *counted;
+    } cases[] = {
+        {"CREATE TABLE IF NOT EXISTS a(x); DELETE FROM a; DELETE FROM B;" TELL, "ac"},
+        {"CREATE TABLE z(x);" TELL "WITH w AS (SELECT 1) DELETE FROM main.[b]", "ac"},
+        {"CREATE TABLE z(x); WITH w AS (SELECT 1) DELETE FROM b;" ALL, ""},
+        {"CREATE INDEX i ON a(id);" TELL, "a"},
+        {TELL
+         "DROP TABLE IF EXISTS b; CREATE TABLE b(id INTEGER PRIMARY KEY AUTOINCREMENT)",
+         "ac"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < 2 * sizeof cases / sizeof *cases; i++) {
+        struct fixture f;
+        char want[20];
+
+        fixture_open(&f, false, false);
+        load(&f,
+             "CREATE TABLE a(id INTEGER PRIMARY KEY AUTOINCREMENT);"
+             "CREATE TABLE b(id INTEGER PRIMARY KEY AUTOINCREMENT);"
+             "CREATE TABLE c(id INTEGER PRIMARY KEY AUTOINCREMENT);"
+             "INSERT INTO a VALUES(1); INSERT INTO b VALUES(2); INSERT INTO c VALUES(3)");
+        if (i % 2) f.ctx.rules = DB_RULES_SCRIPT_EXACT - 1;
+        assert_null(strstr(load(&f, cases[i / 2].text), "error"));
+        snprintf(want, sizeof want, "(n) ['%s']", i % 2 ? "abc" : cases[i / 2].counted);
+        assert_text(query(&f,
+                          "SELECT coalesce(group_concat(name, ''), '') AS n FROM"
+                          " (SELECT name FROM sqlite_sequence ORDER BY name)",
+                          NULL),
+                    want);
+        fixture_close(&f);
+    }
+}
+
+static void a_rollback_takes_only_the_virtual_tables_behind_its_savepoint(void **state)
+{
+#define OFF  "PRAGMA writable_schema=OFF;"
+#define TOLD ON INTO F FTS4
+#define G    INTO "('table','g','g',0,'CREATE VIRTUAL TABLE g USING fts4aux(f)');"
+    static const struct {
+        const char *text, *left; /* NULL: it is refused */
+    } cases[] = {
+        {"BEGIN;" TOLD "SAVEPOINT s; CREATE TABLE z(a); ROLLBACK TO s; RELEASE s;" OFF
+         "COMMIT",
+         "f"},
+        {TOLD "SAVEPOINT s;" G ";; ROLLBACK TRANSACTION TO SAVEPOINT 'S'; RELEASE s",
+         "f"},
+        {TOLD "SAVEPOINT s;" G "SAVEPOINT s; ROLLBACK TO s; RELEASE s; RELEASE s", "fg"},
+        {TOLD "SAVEPOINT s;" G "SAVEPOINT s; RELEASE s; ROLLBACK TO s; RELEASE s", "f"},
+        {TOLD "BEGIN;" G "ROLLBACK;" OFF, "f"},
+        {TOLD "SAVEPOINT s;" G "SAVEPOINT t; ROLLBACK;" G, "fg"},
+        {"SAVEPOINT s;" TOLD "SAVEPOINT t; ROLLBACK TO s; RELEASE s", ""},
+        {"BEGIN;" TOLD "SAVEPOINT t;" OFF "ROLLBACK", ""},
+        {"BEGIN;" TOLD "SAVEPOINT s;" OFF "ROLLBACK TO s; COMMIT", NULL},
+        {TOLD "BEGIN;" OFF "ROLLBACK", NULL},
+    };
+    static const char ask[] = "SELECT coalesce(group_concat(name, ''), '') AS n"
+                              " FROM sqlite_schema WHERE rootpage=0";
+    struct fixture f;
+    char want[20];
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        fixture_open(&f, false, false);
+        const char *said = load(&f, cases[i].text);
+        if (cases[i].left ? strstr(said, "error") != NULL
+                          : !strstr(said, "would take away"))
+            fail_msg("%zu: %s", i, said);
+        snprintf(want, sizeof want, "(n) ['%s']", cases[i].left ? cases[i].left : "");
+        assert_text(query(&f, ask, NULL), want);
+        fixture_close(&f);
+    }
+    fixture_open(&f, false, false);
+    f.ctx.rules = DB_RULES_SCRIPT_EXACT - 1;
+    load(&f, cases[0].text);
+    assert_text(query(&f, ask, NULL), "(n) ['']");
+    fixture_close(&f);
+}
+
+static void no_view_tells_a_script_its_encoding(void **state)
+{
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    load(&f, "ATTACH ':memory:' AS m; CREATE VIEW m.pragma_encoding AS SELECT 'UTF16le' "
+             "AS encoding;"
+             "PRAGMA encoding='UTF-16le'; CREATE TABLE t(a)");
+    assert_text(query(&f, "SELECT hex('a') AS a", NULL), "(a) ['6100']");
+    fixture_close(&f);
+}
+
 /* The output of .schema, which has no PRAGMA. */
 static void tables_that_sqlite_makes_itself_may_be_listed(void **state)
 {
@@ -1623,6 +1720,9 @@ int main(void)
         cmocka_unit_test(an_entry_of_an_older_version_is_refused_as_it_was),
         cmocka_unit_test(what_is_behind_a_new_virtual_table_may_be_dropped),
         cmocka_unit_test(the_schema_is_edited_by_nobody),
+        cmocka_unit_test(a_table_that_a_script_empties_gets_no_counter_back),
+        cmocka_unit_test(a_rollback_takes_only_the_virtual_tables_behind_its_savepoint),
+        cmocka_unit_test(no_view_tells_a_script_its_encoding),
         cmocka_unit_test(names_are_read_as_by_the_version_that_made_the_entry),
         cmocka_unit_test(a_view_may_have_any_name_that_no_virtual_table_keeps),
         cmocka_unit_test(rows_behind_a_virtual_table_may_have_line_breaks),
