@@ -512,7 +512,8 @@ void node_boot(struct node *n, struct request *q)
         raft_config_fini(&members);
     }
     if (count != 1) {
-        request_fail(&c->base, ERR_EXISTS, "not single-node");
+        request_fail(&c->base, ERR_EXISTS,
+                     "not single-node: /db/load fills a cluster of several");
         return;
     }
     c->load.base.settled = loads_boot_loaded;

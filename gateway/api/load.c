@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* POST /db/load and /boot [http-api#load]: a SQLite file or SQL text, from the
  * scratch file that the body was spooled to. */
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "core/base/text.h"
 #include "core/sql/text.h"
 #include "gateway/api/api.h"
-#include "gateway/json/pack.h"
 
 static const char magic[] = "SQLite format";
 
@@ -38,49 +38,57 @@ static bool load_is_sqlite(const char *head, ssize_t n)
 
 /* A script that begins with a refused PRAGMA and goes on means no harm by it: its
  * statements are judged one by one, and most such settings are without effect. */
-static bool load_is_one_statement(const char *head, size_t n)
+static bool load_is_disallowed(const char *head, size_t n)
 {
-    const char *end = memchr(head, ';', n);
-    size_t rest = end ? (size_t)(head + n - end) : 0;
+    const char *sql = head, *end = head + n;
+    size_t len = sql_first(&sql, n);
+    const char *rest = sql + len;
 
-    if (n == HEAD) return false;
-    for (size_t i = 0; i < rest; i++)
-        if (!strchr("; \t\r\n", end[i])) return false;
-    return true;
+    return n < HEAD && sql_disallowed(sql, len) &&
+           sql_first(&rest, (size_t)(end - rest)) == 0;
+}
+
+/* Could a statement begin in that?  Its first word may be one with the word before it. */
+static bool load_may_have_statement(const char *text, size_t n)
+{
+    static const char *const words[] = {
+        "alter",   "analyze",  "attach",    "begin",  "commit", "create",  "delete",
+        "detach",  "drop",     "end",       "insert", "pragma", "reindex", "release",
+        "replace", "rollback", "savepoint", "select", "update", "vacuum"};
+
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (sql_contains(text, n, words[i])) return true;
+    return false;
+}
+
+/* Does the text, which is one line, end in a comment that has the end of a statement? */
+static bool load_ends_in_statements(const char *sql, const char *end)
+{
+    const char *gap = sql, *closing;
+    struct db_token t;
+    bool between = true; /* two statements */
+
+    for (; sql_token(&sql, end, &t); gap = sql) between = sql_token_is(&t, ";");
+    size_t n = (size_t)(end - gap);
+    (void)sql_statement(gap, n, &closing);
+    return *closing == '\n' && memchr(gap, ';', n) &&
+           (!between || load_may_have_statement(gap, n));
 }
 
 /* curl -d @FILE leaves the line ends out, so that a comment goes on to the end of it all,
- * and takes statements with it. */
-static bool load_comment_hides_rest(const struct http_request *r)
+ * and takes statements with it.  ERR_INVALID: it seems so. */
+static enum err load_look_for_lost_lines(const struct http_request *r)
 {
-    enum { LOOK = 1 << 20 };              /* so far, if there is no line end */
-    char piece[HEAD], last = 0, open = 0; /* a quote; '-' or '*': a comment */
-    bool hides = false;
-    ssize_t n;
+    enum { LOOK = 1 << 20 }; /* so far, if there is no line end */
+    size_t most = r->body_size < LOOK ? (size_t)r->body_size : LOOK;
+    char *text = malloc(most + 1);
 
-    for (uint64_t at = 0; at < LOOK; at += (uint64_t)n) {
-        n = load_body_read(r, at, piece, sizeof piece);
-        if (n <= 0) break;
-        for (const char *c = piece; c < piece + n; c++) {
-            char before = last;
-
-            if (*c == '\n') return false;
-            last = *c;
-            if (open == '-')
-                hides |= *c == ';';
-            else if (open == '*' ? before == '*' && *c == '/' : open == *c)
-                open = 0;
-            else if (open)
-                continue;
-            else if (strchr("'\"`", *c) && *c)
-                open = *c;
-            else if (*c == '[')
-                open = ']';
-            else if ((before == '-' && *c == '-') || (before == '/' && *c == '*'))
-                open = *c, last = 0;
-        }
-    }
-    return hides;
+    if (!text) return ERR_NOMEM;
+    ssize_t n = load_body_read(r, 0, text, most);
+    bool hides = n > 0 && !memchr(text, '\n', (size_t)n) &&
+                 load_ends_in_statements(text, text + n);
+    free(text);
+    return hides ? ERR_INVALID : ERR_OK;
 }
 
 /* What is encrypted looks like noise: some of its bytes are signs that no text has beside a
@@ -138,23 +146,6 @@ static void load_answer(struct api_call *a)
     api_answer_results(a, 0);
 }
 
-/* An empty body is a request without statements, as in the reference. */
-static void load_nothing(struct http_exchange *x, const struct params *p)
-{
-    Rqlite__ExecuteRequest message = RQLITE__EXECUTE_REQUEST__INIT;
-    struct api_call *a = api_call_new(x, p, &script_endpoint, load_answer);
-
-    if (!a) return;
-    a->c.execute.request = a->packed = pack_execute(&message, REQUEST_SPARE);
-    if (!a->packed) {
-        http_respond_no_memory(x);
-        api_call_end(a);
-        return;
-    }
-    a->c.base.sink = api_call_sink(a);
-    api_submit(a, REQUEST_EXECUTE);
-}
-
 void api_load(struct http_exchange *x, const struct params *p)
 {
     const struct http_request *r = &x->request;
@@ -168,20 +159,21 @@ void api_load(struct http_exchange *x, const struct params *p)
         http_respond_text(x, 500, "the body could not be read back");
         return;
     }
-    if (n == 0) {
-        load_nothing(x, p);
+    if (load_refuse_other(x, head, n)) return;
+    enum err lines =
+        script && !memchr(head, '\n', (size_t)n) ? load_look_for_lost_lines(r) : ERR_OK;
+    if (lines == ERR_NOMEM) {
+        http_respond_no_memory(x);
         return;
     }
-    if (load_refuse_other(x, head, n)) return;
-    if (script && load_comment_hides_rest(r)) {
+    if (lines) {
         http_respond_text(
             x, 400,
             "a comment goes on to the end of the data, as it has no line ends: send a "
             "file with curl --data-binary, not with -d");
         return;
     }
-    if (script && load_is_one_statement(head, (size_t)n) &&
-        sql_disallowed(head, (size_t)n)) {
+    if (script && load_is_disallowed(head, (size_t)n)) {
         api_respond_top_level(x, p, 200, API_TEXT, "disallowed pragma");
         return;
     }

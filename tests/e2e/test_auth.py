@@ -418,6 +418,7 @@ REMOTE = [
     ("POST", "/db/request", ["SELECT 1"], "remote Request not authorized"),
     ("GET", "/db/backup", None, "remote backup not authorized"),
     ("POST", "/db/load", "SELECT 1", "remote load not authorized"),
+    ("POST", "/db/load", "", "remote load not authorized"),
     ("POST", "/db/load", b"SQLite format 3\0" + bytes(200), "remote load not authorized"),
     ("DELETE", "/remove", {"id": "nobody"}, "remote remove node not authorized"),
     ("POST", "/leader?wait", None, "remote stepdown not authorized"),

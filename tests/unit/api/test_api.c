@@ -365,7 +365,15 @@ static void a_load_tells_files_from_text(void **state)
     assert_string_equal(f.asked, "load file 4096\n");
     post("/db/load", "");
     expect(200, TEXT, "{\"results\":[]}");
-    assert_string_equal(f.asked, "execute\n");
+    assert_string_equal(f.asked, "load script 0\n"); /* so it needs no other permission */
+    post("/db/load", "SELECT 1; -- first; second");
+    assert_string_equal(f.asked, "load script 26\n");
+    post("/db/load", "DELETE FROM t -- someWHERE a=1;");
+    expect(400, TEXT,
+           "a comment goes on to the end of the data, as it has no line ends: send a "
+           "file with curl --data-binary, not with -d\n");
+    post("/db/load", "/* ; */ PRAGMA journal_mode=DELETE; -- x\n");
+    expect(200, TEXT, "{\"results\":[],\"error\":\"disallowed pragma\"}");
     f.fail = ERR_INVALID;
     f.fail_text = "invalid SQLite data";
     request_n("POST", "/db/load", "", file, sizeof file);
