@@ -58,7 +58,7 @@ struct entry { /* one request, on its way to thread 0 and then in the queue ther
     uint8_t data[];
 };
 
-struct gateway_api {
+struct queue {
     struct gateway *gateway;
     struct gateway_thread *thread; /* 0, the owner of all that is no atomic */
     atomic_size_t queued;          /* requests taken and not yet written */
@@ -83,9 +83,9 @@ struct gateway_api {
     struct why failure; /* of the first of them */
 };
 
-static void queue_flush(struct gateway_api *q);
+static void queue_flush(struct queue *q);
 
-static struct metrics *queue_metrics_of(struct gateway_api *q)
+static struct metrics *queue_metrics_of(struct queue *q)
 {
     return q->gateway->metrics;
 }
@@ -140,8 +140,7 @@ static void queue_waiter_late(void *arg)
 /* On the waiter's thread: what it waited for has come. */
 static void queue_waiter_done(struct mail *m, void *taker)
 {
-    struct waiter *w =
-        (struct waiter *)(void *)((char *)m - offsetof(struct waiter, mail));
+    struct waiter *w = LIST_ITEM(m, struct waiter, mail);
     struct gateway_thread *t = w->thread;
 
     (void)taker;
@@ -192,12 +191,12 @@ static void queue_waiter_post(struct waiter *w)
 
 /* --- a batch --- */
 
-static struct gateway_api *queue_of(struct row_sink *s)
+static struct queue *queue_of(struct row_sink *s)
 {
-    return (struct gateway_api *)(void *)((char *)s - offsetof(struct gateway_api, sink));
+    return LIST_ITEM(s, struct queue, sink);
 }
 
-static void queue_keep_failure(struct gateway_api *q, const char *text, size_t len)
+static void queue_keep_failure(struct queue *q, const char *text, size_t len)
 {
     if (q->failed++ == 0)
         why_set(&q->failure, ERR_SQL, "%.*s", (int)(len < 400 ? len : 400), text);
@@ -221,7 +220,7 @@ static void queue_count_request_failed(struct row_sink *s, bool undone, const ch
 
 static void queue_count(struct row_sink *s, const struct row_tally *t)
 {
-    struct gateway_api *q = queue_of(s);
+    struct queue *q = queue_of(s);
 
     if (t->failed + t->late == 0) return;
     queue_keep_failure(q, t->text, t->len);
@@ -238,7 +237,7 @@ static const struct row_sink_ops sink_ops = {.columns = null_columns,
                                              .request_failed = queue_count_request_failed,
                                              .tally = queue_count};
 
-static void queue_hold(struct gateway_api *q, bool on)
+static void queue_hold(struct queue *q, bool on)
 {
     if (on == q->held) return;
     q->held = on;
@@ -255,7 +254,7 @@ static void queue_entry_free(struct entry *e)
 }
 
 /* The batch is written or, if why (may be NULL) says so, lost: its entries are through. */
-static void queue_batch_end(struct gateway_api *q, const struct why *why)
+static void queue_batch_end(struct queue *q, const struct why *why)
 {
     struct list *link;
 
@@ -273,7 +272,7 @@ static void queue_batch_end(struct gateway_api *q, const struct why *why)
 
 /* Those that did not fit have got into the queue: their clients need not wait any longer.
  */
-static void queue_admit(struct gateway_api *q)
+static void queue_admit(struct queue *q)
 {
     uint64_t room = q->gateway->options.queue.capacity, n = q->n_batch;
 
@@ -307,7 +306,7 @@ static void queue_entry_skip(struct entry *e, size_t n)
  * statement, unless it is the first client's, and what stands behind it have their turn in
  * the next batch.
  */
-static void queue_batch_cut(struct gateway_api *q)
+static void queue_batch_cut(struct queue *q)
 {
     struct list *l = q->batch.next;
     size_t before = 0; /* the statements of those that stay */
@@ -341,7 +340,7 @@ static void queue_batch_cut(struct gateway_api *q)
     }
 }
 
-static void queue_batch_written(struct gateway_api *q)
+static void queue_batch_written(struct queue *q)
 {
     const struct entry *last = LIST_ITEM(q->batch.prev, const struct entry, link);
 
@@ -350,7 +349,7 @@ static void queue_batch_written(struct gateway_api *q)
     queue_admit(q);
 }
 
-static void queue_count_outcome(struct gateway_api *q, enum err code)
+static void queue_count_outcome(struct queue *q, enum err code)
 {
     enum metric m;
 
@@ -366,7 +365,7 @@ static void queue_count_outcome(struct gateway_api *q, enum err code)
 }
 
 /* Could the same batch succeed another time? */
-static bool queue_worth_retrying(struct gateway_api *q, enum err code)
+static bool queue_worth_retrying(struct queue *q, enum err code)
 {
     switch (code) {
     case ERR_INVALID:
@@ -381,7 +380,7 @@ static bool queue_worth_retrying(struct gateway_api *q, enum err code)
 }
 
 /* For the slow-query log.  Whose statements they were is not known any more. */
-static void queue_log_slow(const struct gateway_api *q)
+static void queue_log_slow(const struct queue *q)
 {
     uint64_t limit_ns = q->gateway->options.slow_query_ns;
     uint64_t took_ns = clock_mono_ns(clock_real()) - q->sent_ns;
@@ -405,9 +404,7 @@ static void queue_log_slow(const struct gateway_api *q)
 /* On thread 0: the call has ended. */
 static void queue_batch_done(struct mail *m, void *taker)
 {
-    struct gateway_api *q =
-        (struct gateway_api *)(void *)((char *)m -
-                                       offsetof(struct gateway_api, write.base.mail));
+    struct queue *q = LIST_ITEM(m, struct queue, write.base.mail);
     enum err code = q->write.base.why.code;
 
     (void)taker;
@@ -443,8 +440,7 @@ static void queue_batch_done(struct mail *m, void *taker)
 
 static void queue_on_done(struct request *c)
 {
-    struct gateway_api *q =
-        (struct gateway_api *)(void *)((char *)c - offsetof(struct gateway_api, write));
+    struct queue *q = LIST_ITEM(c, struct queue, write);
 
     blob_unref(q->write.request);
     c->mail.deliver = queue_batch_done;
@@ -452,7 +448,7 @@ static void queue_on_done(struct request *c)
 }
 
 /* The batch's statements in a row, then all other fields of the message. */
-static struct blob *queue_batch_pack(struct gateway_api *q)
+static struct blob *queue_batch_pack(struct queue *q)
 {
     uint8_t print[KEY_PRINT_BYTES] = {0}; /* the number tells one from another */
     Rqlite__ExecuteRequest rest = RQLITE__EXECUTE_REQUEST__INIT;
@@ -481,7 +477,7 @@ static struct blob *queue_batch_pack(struct gateway_api *q)
 /* Write the batch; also when it is tried again. */
 static void queue_batch_send(void *arg)
 {
-    struct gateway_api *q = arg;
+    struct queue *q = arg;
     const struct entry *first = LIST_ITEM(q->batch.next, const struct entry, link);
     struct blob *packed = queue_batch_pack(q);
 
@@ -506,7 +502,7 @@ static void queue_batch_send(void *arg)
 
 /* --- the queue --- */
 
-static bool queue_batch_is_due(const struct gateway_api *q)
+static bool queue_batch_is_due(const struct queue *q)
 {
     const struct gateway_options *o = &q->gateway->options;
 
@@ -521,7 +517,7 @@ static bool queue_same_text(const char *a, const char *b)
 }
 
 /* True: what comes behind it is due as well, and only may not be in the same batch. */
-static bool queue_batch_begin(struct gateway_api *q)
+static bool queue_batch_begin(struct queue *q)
 {
     const struct gateway_options *o = &q->gateway->options;
     const struct entry *first = LIST_ITEM(q->waiting.next, const struct entry, link);
@@ -552,7 +548,7 @@ static bool queue_batch_begin(struct gateway_api *q)
 
 /* Start a batch if it is time and none is under way; else see to it that its time comes.
  */
-static void queue_flush(struct gateway_api *q)
+static void queue_flush(struct queue *q)
 {
     const struct gateway_options *o = &q->gateway->options;
 
@@ -578,7 +574,7 @@ static void queue_flush(struct gateway_api *q)
 
 static void queue_on_flush_time(void *arg)
 {
-    struct gateway_api *q = arg;
+    struct queue *q = arg;
 
     q->flush_set = false;
     q->due = true;
@@ -589,8 +585,8 @@ static void queue_on_flush_time(void *arg)
 /* On thread 0: a request has come. */
 static void queue_take(struct mail *m, void *taker)
 {
-    struct entry *e = (struct entry *)(void *)((char *)m - offsetof(struct entry, mail));
-    struct gateway_api *q = ((struct gateway_thread *)taker)->gateway->api;
+    struct entry *e = LIST_ITEM(m, struct entry, mail);
+    struct queue *q = ((struct gateway_thread *)taker)->gateway->queue;
 
     list_push_back(&q->waiting, &e->link);
     q->n_waiting++;
@@ -684,7 +680,7 @@ static struct entry *queue_entry_new(struct http_exchange *x, const struct param
 
 void queue_request(struct http_exchange *x, const struct params *p)
 {
-    struct gateway_api *q = x->thread->gateway->api;
+    struct queue *q = x->thread->gateway->queue;
     bool wait = params_has(p, PARAM_wait), full;
     struct json_statements statements;
     struct entry *e;
@@ -741,20 +737,20 @@ void queue_status(struct gateway *g, struct doc *into)
 
     doc_add_uint(d, "batch_size", g->options.queue.batch_size);
     doc_add_uint(d, "max_size", g->options.queue.capacity);
-    doc_add_uint(d, "sequence_number", atomic_load(&g->api->last_written));
+    doc_add_uint(d, "sequence_number", atomic_load(&g->queue->last_written));
     doc_add_duration(d, "timeout", (int64_t)g->options.queue.timeout_ns);
 }
 
 /* --- life --- */
 
-enum err gateway_api_start(struct gateway *g, struct why *why)
+enum err gateway_queue_start(struct gateway *g, struct why *why)
 {
-    struct gateway_api *q = calloc(1, sizeof *q);
+    struct queue *q = calloc(1, sizeof *q);
     struct gateway_options *o = &g->options;
     enum err e;
 
     if (!q) return why_set(why, ERR_NOMEM, "out of memory");
-    g->api = q;
+    g->queue = q;
     q->gateway = g;
     q->thread = &g->threads[0];
     q->sink.ops = &sink_ops;
@@ -770,9 +766,9 @@ enum err gateway_api_start(struct gateway *g, struct why *why)
     return e ? why_set(why, e, "make the timers of the write queue") : ERR_OK;
 }
 
-void gateway_api_stop(struct gateway *g)
+void gateway_queue_stop(struct gateway *g)
 {
-    struct gateway_api *q = g->api;
+    struct queue *q = g->queue;
 
     q->stopping = true;
     if (q->n_batch > 0 && !q->flying) { /* it waits to be tried again */
@@ -790,9 +786,9 @@ static void queue_free_entries(struct list *entries)
         queue_entry_free(LIST_ITEM(link, struct entry, link));
 }
 
-void gateway_api_free(struct gateway *g)
+void gateway_queue_free(struct gateway *g)
 {
-    struct gateway_api *q = g->api;
+    struct queue *q = g->queue;
 
     if (!q) return;
     queue_free_entries(&q->waiting);
@@ -800,5 +796,5 @@ void gateway_api_free(struct gateway *g)
     gateway_timer_free(q->flush_timer);
     gateway_timer_free(q->retry_timer);
     free(q);
-    g->api = NULL;
+    g->queue = NULL;
 }

@@ -16,7 +16,7 @@
  * When -write-queue-capacity requests wait, further ones get their answer only when there
  * is room.
  *
- * gateway_api_start(), _stop() and _free() of app.h are here, too.
+ * gateway_queue_start(), _stop() and _free() of app.h are here, too.
  */
 #ifndef GATEWAY_API_QUEUE_H
 #define GATEWAY_API_QUEUE_H

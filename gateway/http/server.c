@@ -531,7 +531,7 @@ static void server_obey(struct mail *m, void *taker)
     if (n->order == ORDER_DRAIN) {
         if (t->index == 0) {
             server_listener_close(t->gateway->listener);
-            gateway_api_stop(t->gateway);
+            gateway_queue_stop(t->gateway);
         }
         http_conn_set_drain(t->conns);
         auth_hurry(t);
@@ -725,7 +725,7 @@ void server_source_leave(struct source *s)
 /* Everything but the end of threads that run. */
 static void server_destroy(struct gateway *g, bool api)
 {
-    if (api) gateway_api_free(g);
+    if (api) gateway_queue_free(g);
     server_listener_close(g->listener);
     free(g->listener);
     g->listener = NULL;
@@ -772,7 +772,7 @@ enum err gateway_start(struct gateway **out, const struct gateway_options *o,
         server_destroy(g, false);
         return e;
     }
-    e = gateway_api_start(g, why);
+    e = gateway_queue_start(g, why);
     for (unsigned i = 0; !e && i < g->n_threads; i++)
         e = server_thread_run(&g->threads[i], why);
     if (e) {

@@ -6,12 +6,12 @@
  * nothing here locks.  Work comes back to a thread as mail: a call's done() runs on any
  * thread and does no more than gateway_post(t, &c->mail) to the exchange's thread.
  *
- * Life: gateway_start() makes all threads, calls gateway_api_start(), then lets the
- * threads run. gateway_stop() stops accepting, has gateway_api_stop() called on thread 0,
+ * Life: gateway_start() makes all threads, calls gateway_queue_start(), then lets the
+ * threads run. gateway_stop() stops accepting, has gateway_queue_stop() called on thread 0,
  * waits until no request is in flight and nothing is held (at most its grace), then
  * closes every connection; the threads go on delivering mail, so calls that are still
  * under way may end in their own time.  gateway_free() waits for the last hold, ends the
- * threads and calls gateway_api_free().
+ * threads and calls gateway_queue_free().
  */
 #ifndef GATEWAY_HTTP_SERVER_H
 #define GATEWAY_HTTP_SERVER_H
@@ -30,21 +30,19 @@
 
 struct hconn_set;  /* gateway/http/conn.h: the connections of one thread */
 struct event_base; /* libevent's */
-struct gateway_api;
-struct gateway_api_thread;
-struct observe;  /* gateway/http/observe.h */
-struct listener; /* gateway/http/server.c, both */
+struct queue;      /* gateway/api/queue.c */
+struct observe;    /* gateway/http/observe.h */
+struct listener;   /* gateway/http/server.c, both */
 struct worker;
 
 struct gateway_thread {
     struct gateway *gateway;
     unsigned index;
-    struct event_base *base;        /* owned */
-    struct mailbox *mailbox;        /* owned; see gateway_post() */
-    struct hconn_set *conns;        /* owned */
-    struct gateway_api_thread *api; /* the handlers' own, NULL until they set it */
-    size_t holds;                   /* gateway_hold()s not yet released */
-    atomic_size_t connections;      /* its own, and those on their way to it */
+    struct event_base *base;   /* owned */
+    struct mailbox *mailbox;   /* owned; see gateway_post() */
+    struct hconn_set *conns;   /* owned */
+    size_t holds;              /* gateway_hold()s not yet released */
+    atomic_size_t connections; /* its own, and those on their way to it */
     atomic_size_t guests;    /* of its own, those that http_conn_welcome() has not seen */
     struct worker *worker;   /* owned */
     struct observe *observe; /* owned; NULL: nothing is counted (tests) */
@@ -74,7 +72,7 @@ struct gateway {
     uint64_t started_ns;            /* wall clock */
     struct gateway_thread *threads; /* owned */
     unsigned n_threads;
-    struct gateway_api *api;   /* the handlers' own, NULL until they set it */
+    struct queue *queue;       /* owned; of writes, see gateway_queue_start() */
     struct listener *listener; /* owned */
     struct mailbox *answers;   /* owned; what threads tell the one that stops them */
     atomic_size_t connections; /* of all threads */
