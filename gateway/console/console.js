@@ -199,8 +199,10 @@ function summary(results) {
   return [rest > 0 || errors === 0 ? plural(rest, 'result') : '', errors > 0 ? plural(errors, 'error') : ''].filter(s => s).join(', ');
 }
 
+const MISTYPED = /syntax error$|^unrecognized token|^incomplete input|^no such /;
+
 /* db/request is for those who may read and write.  Who may only write can still run what has no rows to show, and who may
- * only read whatever reads: that shows when it is run. */
+ * only read whatever reads: that shows when it is run, as does what nobody could run. */
 async function send(endpoint, params, statements, signal) {
   const to = e => askJson('db/' + e + '?' + params.join('&'), {
     method: 'POST', headers: {'Content-Type': 'application/json', ...(e === 'query' ? {} : Once.next())},
@@ -209,57 +211,75 @@ async function send(endpoint, params, statements, signal) {
     return await to(endpoint);
   } catch (e) {
     if (!(e instanceof NotAllowed) || endpoint !== 'request') throw e;
-    if (!statements.some(sql => isQuery(sql) || /^PRAGMA$/i.test(firstWord(sql)))) return to('execute');
-    const a = await to('query');
-    if (a.error || (a.results || []).some(r => r.error)) throw e;
+    const mayRead = statements.some(sql => isQuery(sql) || /^PRAGMA$/i.test(firstWord(sql)));
+    const written = mayRead ? null : await to('execute').catch(refusal => { if (!(refusal instanceof NotAllowed)) throw refusal; });
+    if (written) return written;
+    const a = await to('query'), errors = (a.results || []).filter(r => r.error);
+    if (a.error || !errors.every(r => MISTYPED.test(r.error)) || !mayRead && errors.length === 0) throw e;
     return a;
   }
 }
 
-const undoesAll = sql => /^ROLLBACK$/i.test(firstWord(sql)) && ![...tokens(sql)].some(t => /^TO$/i.test(t));
-
 /* The RELEASE that ends what the SAVEPOINT at a place begins; -1 if a COMMIT or ROLLBACK does, or nothing. */
-function releaseOf(statements, at) {
+function releaseOf(controls, at) {
   const open = [];
-  for (let i = at; i < statements.length; i++) {
-    const sql = statements[i], word = firstWord(sql).toUpperCase();
-    if (/^(?:COMMIT|END)$/.test(word) || undoesAll(sql)) return -1;
-    if (!/^(?:SAVEPOINT|RELEASE|ROLLBACK)$/.test(word)) continue;
-    const name = bareName([...tokens(sql)].pop()), found = open.lastIndexOf(name);
-    if (word === 'SAVEPOINT') open.push(name);
-    else if (word === 'RELEASE' && found === 0) return i;
-    else if (found >= 0) open.length = word === 'RELEASE' ? found : found + 1;
+  for (let i = at; i < controls.length; i++) {
+    const {kind, name} = controls[i], found = open.lastIndexOf(name);
+    if (kind === 'commit' || kind === 'rollback') return -1;
+    if (kind === 'savepoint') open.push(name);
+    else if (kind === 'release' && found === 0) return i;
+    else if (kind === 'release' && found > 0) open.length = found;
+    else if (kind === 'rollbackTo' && found >= 0) open.length = found + 1;
   }
   return -1;
 }
 
-/* What is sent together.  Nothing may run after a statement that failed: what was not copied must not be deleted.  So all
- * are one transaction, but for those that cannot be in one, and for what its author takes back or leaves open. */
+/* What is sent together.  Nothing may stay of what follows a statement that failed: what was not copied must not be deleted.
+ * So all are one transaction, but for those that cannot be in one, and for what its author takes back or leaves open: that
+ * part is `undone`.  No statement is left out unless controlOf() knows all of it. */
 function parts(statements) {
-  const out = [];
-  let part = null, begun = '', released = -1;
+  const out = [], controls = statements.map(controlOf), attached = new Set();
+  let part = null, released = -1;
   statements.forEach((sql, number) => {
-    const word = firstWord(sql).toUpperCase();
-    const outside = !begun && number > released;
-    if (outside && word === 'DETACH') return; // it was attached for its request
-    if (outside && word === 'SAVEPOINT') released = releaseOf(statements, number);
-    const begins = outside && (word === 'BEGIN' || word === 'SAVEPOINT' && released < 0);
-    const alone = outside && /^(?:VACUUM|PRAGMA)$/.test(word);
-    const commits = begun && /^(?:COMMIT|END)$/.test(word);
-    const undoes = begun && undoesAll(sql);
-    if (!part || begins || alone) out.push(part = {first: number, transaction: !begins && !alone, list: []});
-    part.list.push({sql, number});
-    if (begins) begun = word;
-    if (commits) { part.transaction = true; part.list = part.list.slice(begun === 'BEGIN' ? 1 : 0, -1); }
-    if (commits || undoes || alone) { part = null; begun = ''; }
+    const {kind, name} = controls[number], begun = part?.undone, outside = !begun && number > released;
+    if (outside && kind === 'detach' && attached.delete(name)) { // the end of its request does that
+      part = null;
+      return;
+    }
+    const temporary = temporaryOf(sql);
+    if (temporary?.attached) attached.add(temporary.name);
+    if (outside && kind === 'savepoint') released = releaseOf(controls, number);
+    const begins = outside && (kind === 'begin' || kind === 'savepoint' && released < 0);
+    const alone = outside && /^(?:VACUUM|PRAGMA)$/i.test(firstWord(sql));
+    if (!part || begins || alone) out.push(part = {first: number, transaction: !begins && !alone, undone: begins, list: []});
+    if (begun && kind === 'commit') {
+      Object.assign(part, {transaction: true, undone: false});
+      if (controls[part.first].kind === 'begin') part.list.shift();
+    } else {
+      part.list.push({sql, number});
+    }
+    if (alone || begun && (kind === 'commit' || kind === 'rollback')) part = null;
   });
   return out.filter(p => p.list.length > 0);
+}
+
+/* The answer for a part, with a result for each statement that was run.  One that is to be undone stands behind a BEGIN of
+ * ours: should its author's fail, all else would commit by itself. */
+async function sendPart(endpoint, params, part, only, signal) {
+  const texts = part.list.map(s => s.sql);
+  if (!part.undone) return send(endpoint, part.transaction && !only ? [...params, 'transaction'] : params, texts, signal);
+  const replaces = controlOf(texts[0]).kind === 'begin';
+  const a = await send(endpoint, params, ['BEGIN', ...texts.slice(replaces ? 1 : 0)], signal);
+  if (!replaces) a.results?.shift();
+  // The node counts from our BEGIN.
+  a.error &&= a.error.replace(/(?<=rolled back: statement )\d+/, n => part.first + Number(n) - (replaces ? 0 : 1));
+  return a;
 }
 
 /* What an error among the results of a part means for other statements; empty if nothing. */
 function failure(part, next, results) {
   const failed = results.findIndex(r => r.error);
-  if (failed < 0 || !next && (!part.transaction || part.list.length === 1)) return '';
+  if (failed < 0 || !next && (!part.transaction || part.list.at(-1).number === 0)) return '';
   const from = part.transaction ? part.first : next.first, number = part.list[failed].number + 1;
   return (from === 0 ? 'Nothing was done' : 'Nothing from statement ' + (from + 1) + ' on was done') + ', as statement ' + number + ' failed.';
 }
@@ -276,21 +296,40 @@ function settingOf(sql) {
   return /^PRAGMA$/i.test(pragma) && /^[=(]$/.test(sign) && SWITCHES.find(s => s === bareName(name)) || '';
 }
 
-/* What to say of those that a run has set and not set back. */
-function staysSet(statements) {
-  const set = new Map();
-  for (const sql of statements) {
-    const name = /^PRAGMA$/i.test(firstWord(sql)) && settingOf(sql);
-    if (name) set.delete(name) || set.set(name, sql);
-  }
-  return Array.from(set.values(), sql => '. ' + sql + ' holds for everybody from now on').join('');
+/* What one of them is for everybody, 'ON' or 'OFF'; empty if that cannot be found out. */
+async function switchState(name) {
+  const sql = name === 'case_sensitive_like' ? "SELECT 'a' NOT LIKE 'A'" : 'PRAGMA ' + name; // which tells nothing
+  const a = await send('query', ['level=weak'], [sql]).catch(() => ({}));
+  return ['OFF', 'ON'][a.results?.[0]?.values?.[0]?.[0]] || '';
 }
 
-/* The parts that set back what those before them have set, as foreign keys around the altering of a table.  They hold for
- * everybody, so these are run though the rest is not. */
-function setsBack(before, left) {
-  const set = new Set(before.flatMap(p => p.list.map(s => settingOf(s.sql))));
-  return left.filter(p => p.list.every(s => settingOf(s.sql) && set.has(settingOf(s.sql))));
+/* The last statement of some parts that sets each, by name. */
+const switchesOf = some => new Map(some.flatMap(p => p.list.map(s => [settingOf(s.sql), s.sql])).filter(([name]) => name));
+
+/* What to say of those that are otherwise than they were before the parts were run. */
+async function staysSet(were, done) {
+  let text = '';
+  for (const [name, sql] of switchesOf(done)) {
+    const state = await switchState(name);
+    if (!state) text += '. ' + sql + ' may hold for everybody from now on';
+    else if (state !== were.get(name)) text += '. PRAGMA ' + name + '=' + state + ' holds for everybody from now on';
+  }
+  return text;
+}
+
+/* They hold for everybody, so a run that fails sets them back, as foreign keys around the altering of a table.  Where it is
+ * not known how they were, the rest of the text may say so.  unsure: what was sent may still be run.  Gives what to say. */
+async function setBack(were, done, left, unsure, run) {
+  const later = switchesOf(left.filter(p => !p.transaction && !p.undone));
+  let text = '';
+  for (const [name, sql] of switchesOf(done)) {
+    const was = were.get(name), back = was ? 'PRAGMA ' + name + '=' + was : later.get(name);
+    if (was && !unsure && was === await switchState(name)) continue;
+    const error = back && await run(back).then(a => a.results?.[0]?.error || a.error, failed => failed.message);
+    if (back) text += ' ' + back + (error ? ' failed, too: ' + error : was ? ' has set it back.' : ' was run all the same.');
+    if (!back || error) text += ' ' + sql + ' may hold for everybody from now on.';
+  }
+  return text;
 }
 
 /* What to say of an error, and of a write that may have been carried out all the same. */
@@ -316,25 +355,26 @@ async function run() {
   // A write holds up all others, and goes on when nobody waits for it any more.
   if (!reads && $('limit').value) params.push('db_timeout=' + $('limit').value);
   const todo = reads ? [{first: 0, transaction: false, list: statements.map((sql, number) => ({sql, number}))}] : parts(statements);
-  const apart = reads ? '' : whyApart(todo);
-  if (apart) {
+  const refusal = reads ? '' : whyUnclear(statements) || whyApart(todo);
+  if (refusal) {
     $('results').replaceChildren();
     $('outcome').className = 'outcome error';
-    $('outcome').textContent = 'Nothing was run: ' + apart;
+    $('outcome').textContent = 'Nothing was run: ' + refusal;
     return;
   }
   const controller = new AbortController();
-  const begun = performance.now();
+  const begun = performance.now(), were = new Map();
   let all = [], time = 0, begunParts = 0;
+  const undo = unsure => setBack(were, todo.slice(0, begunParts), todo.slice(begunParts), unsure, sql => send(endpoint, params, [sql]));
   setRunning(controller);
   $('outcome').className = 'outcome';
   $('outcome').textContent = 'Running …';
   remember($('sql').value.trim());
   try {
+    for (const name of switchesOf(reads ? [] : todo).keys()) were.set(name, await switchState(name));
     for (const [i, part] of todo.entries()) {
       begunParts = i + 1;
-      const a = await send(endpoint, part.transaction && part.list.length > 1 ? [...params, 'transaction'] : params,
-        part.list.map(s => s.sql), controller.signal);
+      const a = await sendPart(endpoint, params, part, statements.length === 1, controller.signal);
       const results = a.results || [], failed = failure(part, todo[i + 1], results);
       if (all.length === 0) $('results').replaceChildren(); // they are of what ran before
       showResults(results.map((r, n) => [r, part.list[n].sql])
@@ -344,17 +384,15 @@ async function run() {
       if (failed || a.error) throw new Error(failed || a.error);
     }
     const took = (performance.now() - begun) / 1000;
+    const stays = reads ? '' : await (all.some(r => r.error) ? undo(false).then(text => text && '.' + text) : staysSet(were, todo));
+    if (all.length === 0) $('results').replaceChildren();
     $('outcome').textContent = summary(all) + ' in ' + duration(time || took) +
-      (took > 2 * (time || took) + 0.05 ? ', ' + duration(took) + ' with the network' : '') + (reads ? '' : staysSet(statements));
+      (took > 2 * (time || took) + 0.05 ? ', ' + duration(took) + ' with the network' : '') + stays;
   } catch (e) {
     $('outcome').className = 'outcome error';
     $('outcome').textContent = outcomeOf(e, reads, all.length > 0 ? 'the rest' : 'it');
     if (all.length === 0) $('results').replaceChildren();
-    for (const part of setsBack(todo.slice(0, begunParts), todo.slice(begunParts))) {
-      const sql = part.list[0].sql;
-      const text = await send(endpoint, params, [sql]).then(a => a.results?.[0]?.error || a.error, failed => failed.message);
-      $('outcome').textContent += text ? ' ' + sql + ' failed, too: ' + text : ' ' + sql + ' was run all the same.';
-    }
+    if (!reads) $('outcome').append(await undo(e instanceof Unanswered || e.name === 'AbortError'));
   } finally {
     setRunning(null);
   }
@@ -421,6 +459,7 @@ async function showTable(s) {
     rowsOf('SELECT "from", "table", "to", on_update, on_delete FROM pragma_foreign_key_list(?)', s.name),
     rowsOf('SELECT l.name, l."unique", l.origin, l.partial, group_concat(coalesce(i.name, \'(expression)\'), \', \') ' +
       'FROM pragma_index_list(?) l JOIN pragma_index_info(l.name) i GROUP BY l.seq ORDER BY l.seq', s.name)]);
+  const keyIsRowid = !indexes.some(([, , origin]) => origin === 'pk'); // any other key takes NULL
   const count = el('span.muted');
   const out = [
     el('div.bar', {}, el('h2', {}, s.name), s.type === 'view' ? el('span.badge', {}, 'view') : null, count, el('span.space'),
@@ -432,7 +471,7 @@ async function showTable(s) {
     el('h3', {}, 'Columns'),
     el('div.card.scroll', {}, plainTable('Columns of ' + s.name, ['Name', 'Type', 'Null', 'Default', 'Key'],
       columns.map(([name, type, notNull, dflt, pk, hidden]) => [name, type || '–',
-        notNull || pk && type.toUpperCase() === 'INTEGER' ? 'no' : 'yes',
+        notNull || pk && keyIsRowid && type.toUpperCase() === 'INTEGER' ? 'no' : 'yes',
         hidden > 1 ? 'generated' : dflt ?? '', pk ? 'primary' + (pk > 1 ? ' ' + pk : '') : '']))),
   ];
   if (indexes.length > 0)

@@ -1,10 +1,10 @@
 /* SQL and JSON as text: taking statements apart, quoting, numbers that are too large for JavaScript. */
 'use strict';
 
-/* One token: white space, a comment, something quoted, a word, or a character.  To SQLite the white space of others, as
- * U+00A0, is letters; only U+FEFF is some where no word has begun.  What has a doubled quote is two tokens: a loop over
- * a choice, which could tell, fills the stack on a long text. */
-const SQL_TOKEN = /[\t-\r \ufeff]+|--[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|'[^']*(?:'|$)|"[^"]*(?:"|$)|`[^`]*(?:`|$)|\[[^\]]*(?:\]|$)|[a-z_\u{80}-\u{10ffff}][\w$\u{80}-\u{10ffff}]*|[\s\S]/iuy;
+/* One token: white space, a comment, something quoted, a word, a parameter, or a character.  To SQLite the white space of
+ * others, as U+00A0, is letters; only U+FEFF is some where no word has begun.  What has a doubled quote is two tokens: a loop
+ * over a choice, which could tell, fills the stack on a long text. */
+const SQL_TOKEN = /[\t-\r \ufeff]+|--[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|'[^']*(?:'|$)|"[^"]*(?:"|$)|`[^`]*(?:`|$)|\[[^\]]*(?:\]|$)|[a-z_\u{80}-\u{10ffff}][\w$\u{80}-\u{10ffff}]*|[$@:#][\w$:\u{80}-\u{10ffff}]*(?:\([^\t-\r )]*\)?)?|[\s\S]/iuy;
 const SQL_NOTHING = /^(?:[\t-\r \ufeff]|--|\/\*)/;
 
 /* The statements of a text, without what separates them.  The body of a trigger holds semicolons of its own: it
@@ -66,7 +66,42 @@ const READING_PRAGMA = new RegExp('^PRAGMA (?:\\S+ \\. )?(?:(?!(?:optimize|incre
 /* Does a statement only read, whatever else it says?  Then a user who may not write can run it. */
 const isQuery = sql => /^(?:SELECT|VALUES|EXPLAIN)$/.test(verb(sql)) || READING_PRAGMA.test([...tokens(sql)].join(' '));
 
-const bareName = name => name.replace(/^["'`[]|["'`\]]$/g, '').toLowerCase();
+const bareName = name => name.replace(/^["'`[]|["'`\]]$/g, '').replace(/[A-Z]/g, c => c.toLowerCase());
+
+/* The statements that the console does something about itself, each with all that it may consist of. */
+const SQL_NAME = /([a-z_\x80-\uffff][\w$\x80-\uffff]*|'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\])/.source;
+const CONTROLS = Object.entries({
+  begin: 'BEGIN(?: DEFERRED| IMMEDIATE| EXCLUSIVE)?(?: TRANSACTION)?',
+  commit: '(?:COMMIT|END)(?: TRANSACTION)?',
+  rollback: 'ROLLBACK(?: TRANSACTION)?',
+  rollbackTo: 'ROLLBACK(?: TRANSACTION)? TO(?: SAVEPOINT)? ' + SQL_NAME,
+  savepoint: 'SAVEPOINT ' + SQL_NAME,
+  release: 'RELEASE(?: SAVEPOINT)? ' + SQL_NAME,
+  detach: 'DETACH(?: DATABASE)? ' + SQL_NAME,
+}).map(([kind, form]) => [kind, new RegExp('^' + form + '$', 'i')]);
+const CONTROL_USAGE = {BEGIN: 'BEGIN;', COMMIT: 'COMMIT;', END: 'END;', ROLLBACK: 'ROLLBACK; or ROLLBACK TO name;',
+  SAVEPOINT: 'SAVEPOINT name;', RELEASE: 'RELEASE name;', DETACH: 'DETACH name;'};
+
+/* Which of them a statement is: {kind, name}.  {usage}: it only begins as one.  {}: it is none. */
+function controlOf(sql) {
+  const usage = CONTROL_USAGE[firstWord(sql).toUpperCase()];
+  if (!usage) return {};
+  const all = [...tokens(sql)].join(' ');
+  for (const [kind, form] of CONTROLS) {
+    const m = form.exec(all);
+    if (m) return {kind, name: bareName(m[1] || '')};
+  }
+  return {usage};
+}
+
+/* Why must none of the statements be sent?  Empty, unless there is no telling where a transaction begins or ends. */
+function whyUnclear(statements) {
+  for (const [number, sql] of statements.entries()) {
+    const {usage} = controlOf(sql);
+    if (usage) return 'statement ' + (number + 1) + ' is not understood. Write ' + usage + ' with nothing else before the semicolon.';
+  }
+  return '';
+}
 
 /* What a statement makes that ends with its request: TEMP, attached, or in a schema that is; null if nothing. */
 function temporaryOf(sql) {
@@ -117,14 +152,14 @@ function whyApart(parts) {
       const asks = (writes || makesRows(sql)) && !(question === 'last_insert_rowid' ? inserted : wrote) && question;
       if (view && question) asking.set(view, question);
       if (asks) return 'statement ' + (number + 1) + ' asks for ' + asks + '(), which knows of no other request: run it together ' +
-        'with the write before it, and without PRAGMA, VACUUM or COMMIT between them.';
+        'with the write before it, and without PRAGMA, VACUUM, DETACH or COMMIT between them.';
       if (/^(?:DELETE|DROP|UPDATE|REPLACE)$/.test(word)) deletes = number;
       if (made.size > 0) {
         const names = new Set(Array.from(tokens(sql), bareName));
         for (const [name, m] of made) {
           if (!names.has(name) && !(m.trigger && writes)) continue;
           if (m.part !== i) return 'statement ' + (number + 1) + ' needs ' + name + ', which is temporary and ends with its request: ' +
-            'PRAGMA, VACUUM, BEGIN and COMMIT have to stand before statement ' + (m.number + 1) + ' or behind all that needs it.';
+            'PRAGMA, VACUUM, DETACH, BEGIN and COMMIT have to stand before statement ' + (m.number + 1) + ' or behind all that needs it.';
           m.used = Math.max(m.used, number);
           if (word === 'DROP' && names.has(name)) made.delete(name);
         }

@@ -141,6 +141,11 @@ class Browser:
                    and self.all("#results > *") != before, "an outcome")
         return self.all("#results > .result")
 
+    def paste(self, sql):
+        """The outcome of a text, however it came about."""
+        return self.driver.execute_async_script("""$('sql').value = arguments[0];
+            run().then(() => arguments[1]($('outcome').textContent))""", sql)
+
     def rows(self, card):
         """Texts of the cells, and their classes."""
         return [[(c.text, c.get_attribute("class")) for c in self.all("td:not(.row-number):not(.rest)", r)]
@@ -238,6 +243,37 @@ def test_nothing_is_run_after_what_ended_its_transaction(node, browser):
         assert "UNIQUE constraint failed" in cards[1].text
 
 
+def test_no_statement_is_taken_for_what_it_only_begins_as(node, browser):
+    node.start()
+    node.execute("CREATE TABLE t (a)", "CREATE TABLE arch (a)", "INSERT INTO t VALUES (1)")
+    browser.open(node)
+    copy, delete = "INSERT INTO arch SELECT * FROM t;", "DELETE FROM t;"
+    for text in ("BEGIN\n" + copy + delete + "COMMIT;", "BEGIN TRANSACTION\n" + copy + "COMMIT;", "BEGIN;" + delete + "COMMIT\n" + copy,
+                 "BEGIN;" + delete + "END\n" + copy, "DETACH x\n" + copy + delete, "BEGIN TRAN;" + delete + "ROLLBACK;", "BEGIN WORK;" + delete,
+                 "SAVEPOINT;" + delete + "ROLLBACK", "SAVEPOINT a\n" + copy + delete, "BEG\u0131N;" + delete + "ROLLBACK",
+                 "BEGIN; SAVEPOINT s; ROLLBACK s;" + delete + "COMMIT", "SAVEPOINT s;" + delete + "RELEASE x s"):
+        assert browser.paste(text).startswith("Nothing was run: statement "), text
+        assert node.query("SELECT count(*) FROM t UNION ALL SELECT count(*) FROM arch") == [[1], [0]], text
+    browser.paste("SELECT 1")
+    assert browser.paste("begin /* c */ immediate transaction; end transaction").startswith("0 results")
+    assert browser.all("#results > .result") == []
+
+
+def test_nothing_stays_behind_a_beginning_or_an_end_that_failed(node, browser):
+    node.start()
+    node.execute("CREATE TABLE t (a UNIQUE)", "INSERT INTO t VALUES (1)")
+    browser.open(node)
+    for text in ("SAVEPOINT select; DELETE FROM t; ROLLBACK", "SAVEPOINT select; DELETE FROM t", "BEGIN\vTRANSACTION; DELETE FROM t; ROLLBACK",
+                 "/* \0 */ BEGIN; DELETE FROM t", "BEGN; DELETE FROM t; ROLLBACK", "BEGIN; DELETE FROM t; ROLBACK; COMMIT",
+                 "BEGIN; DELETE FROM t; COMIT; DELETE FROM t", "DETACH nope; DELETE FROM t", "BEGIN; INSERT OR FAIL INTO t VALUES (2), (1); COMMIT",
+                 "ATTACH ':memory:' AS m; CREATE TABLE m.k (a); DETACH m; INSERT INTO k SELECT * FROM t; DELETE FROM t",
+                 "SAVEPOINT \u00e4; SAVEPOINT \u00c4; DELETE FROM t; ROLLBACK TO \u00e4; RELEASE \u00c4; DELETE FROM t"):
+        outcome = browser.paste(text)
+        assert node.query("SELECT a FROM t") == [[1]], (text, outcome)
+    for begin in ("BEGIN", "SAVEPOINT s"):
+        assert "rolled back: statement 4: " in browser.paste("SELECT 1; %s; DELETE FROM t; nope" % begin)
+
+
 def test_there_may_be_more_results_than_a_call_has_arguments(node, browser):
     node.start()
     browser.open(node)
@@ -262,7 +298,7 @@ def test_what_was_set_for_a_text_is_set_back_though_it_fails(node, browser):
     browser.run("PRAGMA foreign_keys=OFF; BEGIN; CREATE TABLE new (a); INSERT INTO new SELECT b FROM t; DROP TABLE t; COMMIT; "
                 "PRAGMA foreign_keys = ON; DELETE FROM t")
     assert "Nothing from statement 2 on was done" in browser.id("outcome").text
-    assert "PRAGMA foreign_keys = ON was run all the same." in browser.id("outcome").text
+    assert "PRAGMA foreign_keys=ON has set it back." in browser.id("outcome").text
     assert (node.one("PRAGMA foreign_keys"), node.one("SELECT count(*) FROM sqlite_schema")) == (1, 1)
 
 
@@ -300,12 +336,22 @@ def test_what_ends_with_a_request_is_not_needed_by_the_next(node, browser):
 
 
 def test_a_setting_that_stays_is_told(node, browser):
-    node.start()
+    node.start("-fk")
     browser.open(node)
-    browser.run("PRAGMA main.foreign_keys=OFF")
-    assert "PRAGMA main.foreign_keys=OFF holds for everybody from now on" in browser.id("outcome").text
-    browser.run("PRAGMA foreign_keys=OFF; PRAGMA foreign_keys=ON")
-    assert "everybody" not in browser.id("outcome").text
+    assert "everybody" not in browser.paste("PRAGMA foreign_keys=OFF; PRAGMA foreign_keys=ON")
+    assert "everybody" not in browser.paste("BEGIN; PRAGMA foreign_keys=OFF; COMMIT") and node.one("PRAGMA foreign_keys") == 1
+    for name in browser.driver.execute_script("return SWITCHES"):
+        to = "OFF" if name in ("foreign_keys", "automatic_index") else "ON"
+        assert "PRAGMA %s=%s holds for everybody from now on" % (name, to) in browser.paste("PRAGMA main.%s=%s;" % (name, to) * 2)
+
+
+def test_a_dump_that_fails_leaves_foreign_keys_as_they_were(node, browser):
+    node.start("-fk")
+    node.execute("CREATE TABLE t (a)")
+    browser.open(node)
+    for text in ("PRAGMA foreign_keys=OFF; BEGIN TRANSACTION; CREATE TABLE t(a); COMMIT;", "PRAGMA foreign_keys=OFF; BEGIN; nope; ROLLBACK",
+                 "PRAGMA foreign_keys=ON; nope; PRAGMA foreign_keys=OFF"):
+        assert ("has set it back" in browser.paste(text), node.one("PRAGMA foreign_keys")) == ("BEGIN" in text, 1)
 
 
 def test_savepoints_end_as_in_sqlite(node, browser):
@@ -441,6 +487,16 @@ def test_schema_tells_of_columns_indexes_and_keys(node, browser):
     browser.id("tab-schema").click()
     browser.id("schema-filter").send_keys("V")
     assert [b.text.split("\n")[0] for b in browser.all("#schema-list button")] == ["v"]
+
+
+def test_schema_knows_which_keys_take_null(node, browser):
+    node.start()
+    browser.open(node)
+    for i, (columns, null) in enumerate((("(a INTEGER PRIMARY KEY)", "no"), ("(a INTEGER, b INTEGER, PRIMARY KEY (a, b))", "yes"),
+                                         ("(a INTEGER PRIMARY KEY DESC)", "yes"), ("(a INTEGER, b, PRIMARY KEY (a, b)) WITHOUT ROWID", "no"))):
+        node.execute("CREATE TABLE t%d %s" % (i, columns))
+        assert null == browser.driver.execute_async_script("""showTable({name: arguments[0]}).then(() =>
+            arguments[1](document.querySelector('#schema-detail td:nth-child(3)').textContent))""", "t%d" % i), columns
 
 
 def test_nodes_and_status(cluster, browser):
@@ -666,6 +722,8 @@ def test_who_may_only_read_can_read(node, browser, directory):
         assert [c[0] for c in browser.rows(card)[0]] == ["0" if "PRAGMA" in sql else "42"]
     assert browser.run("CREATE TABLE t(x)") == []
     assert "Not allowed" in browser.id("outcome").text
+    [card] = browser.run("selec * from t")
+    assert "syntax error" in card.text
     assert all("403" in e["message"] for e in browser.errors())
 
 
