@@ -185,6 +185,7 @@ const struct db_stmt *command_statements(struct arena *a,
         out[i].sql_len = strlen(s->sql);
         out[i].params = params;
         out[i].n_params = s->n_parameters;
+        out[i].first = s->first;
     }
     return out;
 }

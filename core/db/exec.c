@@ -1371,9 +1371,21 @@ static void exec_run_string(struct run *r, const struct db_stmt *in)
     db_adopt_fini(&owed);
 }
 
+/* Note if rows were changed; changes() and total_changes() know nothing of them any more. */
+static void exec_count_anew(struct db *d)
+{
+    int64_t total = sqlite3_total_changes64(d->w->sqlite);
+
+    if (total != d->fn.base_changes)
+        atomic_store_explicit(&d->changed_index, d->ctx.index, memory_order_relaxed);
+    d->fn.base_changes = total;
+}
+
 static void exec_run_strings(struct run *r)
 {
     for (size_t i = 0; i < r->req->n && !exec_over(r); i++) {
+        if (r->req->stmts[i].first && r->d->ctx.rules >= DB_RULES_QUEUED_COUNT_ALONE)
+            exec_count_anew(r->d);
         exec_run_string(r, &r->req->stmts[i]);
         r->stopped |= r->failed && r->in_request_tx;
         if (r->stopped) return;
@@ -1439,8 +1451,7 @@ static void exec_entry_begin(struct db *d, const struct db_context *ctx)
 
 static void exec_entry_end(struct db *d)
 {
-    if (sqlite3_total_changes64(d->w->sqlite) != d->fn.base_changes)
-        atomic_store_explicit(&d->changed_index, d->ctx.index, memory_order_relaxed);
+    exec_count_anew(d);
     atomic_store_explicit(&d->steps_since, db_steps_since(d) + d->steps.used,
                           memory_order_relaxed);
     db_effect_end(d);

@@ -54,6 +54,7 @@ static void redo_copy_statement(struct arena *a, struct db_stmt *out,
     out->sql_len = in->sql_len;
     out->params = params;
     out->n_params = in->n_params;
+    out->first = in->first;
 }
 
 bool db_redo_add(struct db_redo *o, const struct db_context *ctx,

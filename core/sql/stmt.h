@@ -5,6 +5,7 @@
 #ifndef CORE_SQL_STMT_H
 #define CORE_SQL_STMT_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -37,6 +38,7 @@ struct db_stmt {
     size_t sql_len;
     const struct db_param *params;
     size_t n_params;
+    bool first; /* of one of the requests that a write queue has put together */
 };
 
 #endif

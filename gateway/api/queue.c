@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "gateway/api/queue.h"
 
+#include <ctype.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -607,31 +608,46 @@ static const char *queue_keep_text(uint8_t **at, const char *text)
     return strcpy(copy, text);
 }
 
-/* A string of several statements may end in the middle, when some of them have been run. */
-static bool queue_is_one_statement(const char *sql)
+/* Is it one of these words, which end with NULL, in quotes or not? */
+static bool queue_is_among(struct db_token t, const char *const *words)
 {
-    const char *closing, *end = sql + strlen(sql);
-    size_t len = sql_statement(sql, (size_t)(end - sql), &closing);
-
-    return sql + len == end || sql_blank(sql + len + 1, end);
+    if (t.quoted && t.len > 2) t = (struct db_token){.at = t.at + 1, .len = t.len - 2};
+    while (*words && !sql_token_is(&t, *words)) words++;
+    return *words != NULL;
 }
 
 /* What a request leaves to its end would hold for the others of its batch: a transaction,
- * settings, TEMP tables.  And it asks after what came before in the same request. */
+ * settings, TEMP tables.  It may ask after what came before in the same request, which a
+ * batch may cut in two.  And so it may a string of several statements. */
+static bool queue_concerns_others(const char *sql)
+{
+    static const char *const leaves[] = {"begin",  "savepoint", "pragma", "attach",
+                                         "create", "explain",   NULL};
+    static const char *const asks[] = {"changes", "total_changes", "last_insert_rowid",
+                                       NULL};
+    static const char *const before_table[] = {"into", ".", NULL};
+    const char *end = sql + strlen(sql);
+    struct db_token t, last = {0}, before = {0};
+    bool parameter = false; /* $a(...) is one, with quotes that are none */
+
+    for (; sql_token(&sql, end, &t); before = last, last = t) {
+        if (last.len == 0 && queue_is_among(t, leaves)) return true;
+        if (*t.at == ';') return !sql_blank(sql, end);
+        parameter = parameter && t.at == last.at + last.len;
+        if (*t.at == '(' && parameter) return true;
+        if (*t.at == '(' && before.len > 0 && queue_is_among(last, asks) &&
+            (before.quoted || !queue_is_among(before, before_table)))
+            return true;
+        parameter = strchr("$:@#", *t.at) ||
+                    (parameter && (*t.at == '_' || !ispunct((unsigned char)*t.at)));
+    }
+    return false;
+}
+
 static bool queue_may_concern_others(const struct json_statements *statements)
 {
-    static const char *const words[] = {"begin",  "savepoint", "pragma",
-                                        "attach", "changes",   "last_insert_rowid"};
-
-    for (size_t i = 0; i < statements->n; i++) {
-        const char *sql = statements->list[i]->sql;
-
-        for (size_t k = 0; k < sizeof words / sizeof *words && sql; k++)
-            if (strcasestr(sql, words[k])) return true;
-        if (sql && (sql_first_word(sql, strlen(sql)) == WORD_CREATE ||
-                    !queue_is_one_statement(sql)))
-            return true;
-    }
+    for (size_t i = 0; i < statements->n; i++)
+        if (queue_concerns_others(statements->list[i]->sql)) return true;
     return false;
 }
 
@@ -704,6 +720,7 @@ void queue_request(struct http_exchange *x, const struct params *p)
     if (wait) metrics_add(api_metrics(x), METRIC_http_queued_executions_wait, 1);
     if (api_disallowed(x, p, &endpoint, &statements)) return;
 
+    if (statements.n > 0) statements.list[0]->first = true;
     e = queue_entry_new(x, p, &statements);
     if (!e) {
         http_respond_no_memory(x);

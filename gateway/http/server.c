@@ -723,9 +723,9 @@ void server_source_leave(struct source *s)
 }
 
 /* Everything but the end of threads that run. */
-static void server_destroy(struct gateway *g, bool api)
+static void server_destroy(struct gateway *g, bool queue)
 {
-    if (api) gateway_queue_free(g);
+    if (queue) gateway_queue_free(g);
     server_listener_close(g->listener);
     free(g->listener);
     g->listener = NULL;

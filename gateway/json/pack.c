@@ -3,7 +3,7 @@
  * By the field numbers of command.proto:
  *
  *     ExecuteRequest  1 Statement...
- *     Statement       1 sql   2 Parameter...
+ *     Statement       1 sql   2 Parameter...   3 first, if so
  *     Parameter       1 Value   2 name, unless empty
  *     Value           1 integer, zigzag | 2 real, fixed64 | 3 text | 4 blob | none: NULL
  */
@@ -80,7 +80,8 @@ static uint8_t *pack_put_parameter(uint8_t *to, const Rqlite__Parameter *p)
 
 static size_t pack_statement_size(const Rqlite__Statement *s)
 {
-    size_t n = strlen(s->sql), size = n > 0 ? pack_bytes_size(n) : 0;
+    size_t n = strlen(s->sql),
+           size = (n > 0 ? pack_bytes_size(n) : 0) + (s->first ? 2 : 0);
 
     for (size_t i = 0; i < s->n_parameters; i++)
         size += pack_bytes_size(pack_parameter_size(s->parameters[i]));
@@ -109,6 +110,10 @@ uint8_t *pack_statements(uint8_t *to, Rqlite__Statement *const *list, size_t n)
             *to++ = WIRE_TAG(2, WIRE_BYTES);
             to = wire_put_varint(to, pack_parameter_size(s->parameters[j]));
             to = pack_put_parameter(to, s->parameters[j]);
+        }
+        if (s->first) {
+            *to++ = WIRE_TAG(3, WIRE_VARINT);
+            *to++ = 1;
         }
     }
     return to;

@@ -193,3 +193,15 @@ def test_cr_lf_through_the_shell(ready):
     dump = ready.get("/db/backup?fmt=sql").body
     got = subprocess.run(["sqlite3", ":memory:"], input=dump + b"SELECT hex(a) FROM t;", capture_output=True, check=True)
     assert got.stdout.strip() == b"one\r\ntwo".hex().upper().encode()
+
+
+@pytest.mark.parametrize("flags", [(), ("-write-queue-tx",)])
+def test_a_queued_request_counts_no_changes_of_others(node, flags):
+    node.start("-write-queue-batch-size", "4", "-write-queue-timeout", "1h", *flags)
+    node.execute("CREATE TABLE t (a)", "CREATE TABLE c (a, n DEFAULT (changes()), total DEFAULT (total_changes()))",
+                 "CREATE VIEW v AS SELECT changes() AS n")
+    two = "INSERT INTO t VALUES (1), (2)"
+    for request in ([two], ["INSERT INTO c(a) VALUES (1)"], ["INSERT INTO c(a) SELECT n + 2 FROM v"]):
+        node.post("/db/execute?queue", request)
+    node.post("/db/execute?queue&wait", [two, "INSERT INTO c(a) VALUES (9)"])
+    assert node.query("SELECT * FROM c ORDER BY a") == [[1, 0, 0], [2, 0, 0], [9, 2, 2]]

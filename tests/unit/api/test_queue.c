@@ -171,9 +171,16 @@ static void who_sets_something_is_alone(void **state)
 static void who_leaves_or_finds_something_is_alone(void **state)
 {
     /* And of what is run in several steps some may be through when the time is over. */
-    static const char *const texts[] = {
-        "b; c", "b; create temp table t(x)", "/**/Create View v",
-        "INSERT INTO t SELECT changes()", "UPDATE t SET x=Last_insert_rowid()"};
+    static const char *const texts[] = {"b; c",
+                                        "b; create temp table t(x)",
+                                        "/**/Create View v",
+                                        "INSERT INTO t SELECT changes()",
+                                        "UPDATE t SET x=Last_insert_rowid()",
+                                        "SELECT [changes] (*)",
+                                        "SELECT total_changes()",
+                                        "EXPLAIN PRAGMA x=1",
+                                        ";BEGIN",
+                                        "SELECT :a(');BEGIN;--'"};
     char body[100], want[200];
 
     (void)state;
@@ -189,6 +196,27 @@ static void who_leaves_or_finds_something_is_alone(void **state)
                  "execute own a()\nexecute own %s()\nexecute own INSERT INTO "
                  "t(created_at) VALUES(1);() d()\n",
                  texts[i]);
+        assert_string_equal(asked(), want);
+        fake_stop(&f);
+    }
+}
+
+static void what_texts_and_names_say_keeps_nobody_alone(void **state)
+{
+    static const char *const texts[] = {
+        "INSERT INTO attachments VALUES('exchanges', 'beginner', 'a; changes()')",
+        "INSERT INTO changes(pragma) VALUES(:a||(1)) -- savepoint",
+        "UPDATE t SET changes=1, [begin]=2; "};
+    char body[100], want[200];
+
+    (void)state;
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+        start(100, 2, 0, false);
+        queue("/db/execute?queue", "[\"a\"]");
+        snprintf(body, sizeof body, "[\"%s\"]", texts[i]);
+        queue("/db/execute?queue", body);
+        fake_wait_calls(&f, 1);
+        snprintf(want, sizeof want, "execute own a() %s()\n", texts[i]);
         assert_string_equal(asked(), want);
         fake_stop(&f);
     }
@@ -644,6 +672,7 @@ int main(void)
         cmocka_unit_test(who_begins_a_transaction_is_alone),
         cmocka_unit_test(who_sets_something_is_alone),
         cmocka_unit_test(who_leaves_or_finds_something_is_alone),
+        cmocka_unit_test(what_texts_and_names_say_keeps_nobody_alone),
         cmocka_unit_test(who_says_how_it_is_run_is_alone),
         cmocka_unit_test(a_slow_one_takes_no_time_from_others),
         cmocka_unit_test(nor_does_it_take_the_end_of_a_request),
