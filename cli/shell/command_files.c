@@ -231,7 +231,12 @@ static bool files_set_output(struct session *s, const char *arg)
 
 void command_output(struct session *s, const char *arg)
 {
-    (void)files_set_output(s, arg);
+    if (strcmp(arg, "off") == 0) /* the sqlite3 shell then shows nothing */
+        session_fail(s,
+                     "off is no file: .output /dev/null shows no rows, .output shows "
+                     "them again, and .output ./off writes them to a file of that name");
+    else
+        (void)files_set_output(s, arg);
 }
 
 void command_once(struct session *s, const char *arg)
@@ -494,6 +499,8 @@ void command_restore(struct session *s, const char *arg)
             request.body = (struct client_body){"text/plain", pragma, strlen(pragma), f};
         if (session_send_ok(s, &request, &reply)) files_show_restored(s, &reply, sqlite);
         client_reply_fini(&reply);
+        keys_doubt(s);
+        s->past.knows_tables = false;
     }
     if (f) fclose(f);
 }

@@ -472,7 +472,8 @@ static json_t *import_send_body(struct import *im)
     const struct client_request request = {
         .method = "POST",
         .effect = CLIENT_WRITES_ONCE,
-        .path = s->no_keys ? "db/execute?transaction&nofk" : "db/execute?transaction",
+        .path = s->keys.granted == KEYS_OFF ? "db/execute?transaction&nofk"
+                                            : "db/execute?transaction",
         .body = {"application/json", im->body.data, im->body.len, NULL},
         .no_timeout = true};
     struct client_reply reply;
@@ -587,7 +588,7 @@ static void import_file(struct import *im)
                      im->foreign_line);
     else if (im->n_rows == 0 && !created)
         puts("0 rows imported");
-    else
+    else if (session_is_typed(im->session) || keys_grant(im->session, "INSERT"))
         import_send_rows(im, created ? 2 : 1);
 }
 

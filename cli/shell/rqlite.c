@@ -60,8 +60,10 @@ static void rqlite_print_man(void)
         "script is told first what it would have done. The end of the input drops it, "
         "too. On a terminal a statement with a "
         "syntax error is refused at once, and when COMMIT fails and nothing was done the "
-        "transaction stays open, without the statement that failed, if it was one: "
-        "COMMIT can be said again, and BEGIN gives it up. Where more lines were pasted "
+        "transaction stays open, without the statement that failed, if that was the "
+        "last: "
+        "COMMIT can be said again, and BEGIN gives it up. If an earlier one failed, all "
+        "is dropped. Where more lines were pasted "
         "behind an error, nothing of the transaction is done, as in a script.");
     man_section(out, "OPTIONS");
     options_man(out);

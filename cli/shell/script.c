@@ -12,6 +12,7 @@
 #include "cli/terminal/cancel.h"
 #include "cli/shell/commands.h"
 #include "cli/shell/session.h"
+#include "cli/text/pragma.h"
 #include "cli/words.h"
 #include "core/base/utf8.h"
 
@@ -30,21 +31,12 @@ static bool script_is_outermost(const struct script *sc)
     return sc->session->reading == (sc->session->typed ? 1 : 0);
 }
 
-/* What a script said of foreign keys ends with it. */
-static void script_end_keys(struct session *s)
-{
-    bool off = s->keys_off;
-
-    s->keys_off = s->no_keys = false;
-    if (off && !s->knows_nofk && s->went_on && s->enforces_keys)
-        session_set_keys(s, true);
-    if (off && s->knows_nofk && !s->went_on && !session_gives_up(s))
-        session_set_keys(s, false);
-}
-
 void script_fini(struct script *sc)
 {
-    if (!sc->looks && script_is_outermost(sc)) script_end_keys(sc->session);
+    if (!sc->looks && script_is_outermost(sc)) {
+        keys_end(sc->session);
+        past_unlearn(&sc->session->past);
+    }
     transaction_clear(&sc->looked_at);
     past_fini(&sc->behind);
     buf_fini(&sc->pending);
@@ -67,59 +59,10 @@ static void script_prompt_once(struct script *sc, bool *prompted)
     *prompted = true;
 }
 
-/* Does it set foreign_keys?  Then *off tells to what. */
-static bool script_sets_keys(const char *sql, bool *off)
-{
-    static const char *const OFF[] = {"OFF", "0", "NO", "FALSE"};
-    size_t len;
-    const char *at = sql, *name = sqltext_pragma(&at, &len);
-
-    if (!name || !sqltext_is(name, len, "foreign_keys")) return false;
-    if (!sqltext_skip(&at, "=") && !sqltext_skip(&at, "(")) return false;
-    at = sqltext_token(at, &len);
-    if (len > 2 && (*at == '\'' || *at == '"')) at++, len -= 2;
-    *off = false;
-    for (size_t i = 0; i < 4; i++) *off = *off || sqltext_is(at, len, OFF[i]);
-    return true;
-}
-
-/* Is it a setting of files, for which a server refuses what begins with it?  Scripts made
- * for a file of their own have them, and here they would be without effect. */
-static bool script_sets_file(const char *sql)
-{
-    static const char *const NAMES[] = {"journal_mode", "synchronous",
-                                        "wal_autocheckpoint"};
-    size_t len;
-    const char *at = sql, *name = sqltext_pragma(&at, &len);
-    bool found = false;
-
-    if (!name) return false;
-    if (sqltext_is(name, len, "wal_checkpoint")) return true;
-    for (size_t i = 0; i < 3; i++) found = found || sqltext_is(name, len, NAMES[i]);
-    return found && sqltext_skip(&at, "=");
-}
-
-/* PRAGMA encoding='UTF-16le', with which dumps of such databases begin.  Only there half a
- * character is text, so it has to arrive with them. */
-static bool script_sets_wide_encoding(const char *sql)
-{
-    const char *at = sql;
-
-    return sqltext_skip(&at, "PRAGMA") && sqltext_skip(&at, "encoding") &&
-           sqltext_skip(&at, "=") && strstr(at, "16");
-}
-
-/* VACUUM and DETACH can't be in a transaction, and change nothing that a script could miss
- * there: what is attached ends with the request. */
+/* VACUUM can't be in a transaction, and changes nothing that a script could miss there. */
 static bool script_only_tidies(const char *sql)
 {
-    size_t len;
-    const char *at = sql;
-
-    if (sqltext_skip(&at, "DETACH")) return true;
-    if (!sqltext_skip(&at, "VACUUM")) return false;
-    at = sqltext_token(at, &len);
-    return len == 0 || *at == ';';
+    return sqltext_skip(&sql, "VACUUM") && sqltext_is_over(sql);
 }
 
 /* PRAGMA writable_schema=ON: so begins what a dump says of virtual tables, whose rows come
@@ -153,13 +96,17 @@ static bool script_is_readable(struct session *s, const char *sql)
     return false;
 }
 
-/* Whether last_insert_rowid() tells of a row that was gathered depends on its table, which may
- * have been there before. */
-static void script_know_tables(struct session *s, struct past *p,
-                               const struct transaction *t, const char *sql)
+/* Whether a statement asks for what those before it did, and whether they answer, depends on the
+ * tables, views and triggers that were there before, too. */
+static void script_know_tables(struct script *sc, const char *sql)
 {
-    if (!p->knows_tables && t->n > 0 && transaction_ties(sql) == TRANSACTION_NUMBERS)
-        session_learn(s, p);
+    struct session *s = sc->session;
+    bool gathered = s->transaction.n > 0;
+
+    if (s->past.knows_tables) return;
+    if (sc->typed ? gathered && transaction_ties(sql) == TRANSACTION_NUMBERS
+                  : gathered || s->past.wrote)
+        session_learn(s, &s->past);
 }
 
 /* Nothing is run yet.  What asks for those before it needs them in its request. */
@@ -169,13 +116,13 @@ static void script_look_at(struct script *sc, const char *sql)
     enum transaction_turn turn;
 
     if (!t->open && past_drops(&sc->behind, sql)) return;
-    script_know_tables(sc->session, &sc->behind, t, sql);
     sc->together |= past_asks(&sc->behind, t, sql) != TRANSACTION_FREE ||
                     past_ties(&sc->behind, t, sql) != TRANSACTION_FREE;
     past_learn(&sc->behind, sql);
     if (!t->open && transaction_ties(sql) == TRANSACTION_TEMPORARY) transaction_imply(t);
     if (transaction_take(t, sql, &turn, NULL)) return; /* there is too little memory */
     if (turn != TRANSACTION_COMMIT && turn != TRANSACTION_ROLLBACK) return;
+    if (turn == TRANSACTION_ROLLBACK && transaction_undo_at_end(t, NULL)) return;
     past_add(&sc->behind, t->statements, t->n);
     transaction_clear(t);
 }
@@ -203,8 +150,9 @@ static bool script_keep_together(struct script *sc, const char *sql)
 {
     struct session *s = sc->session;
     enum transaction_ties ties = transaction_ties(sql);
+    const char *at = sql;
 
-    if (script_only_tidies(sql)) return true;
+    if (script_only_tidies(sql) || sqltext_skip(&at, "DETACH")) return true;
     if (!sc->typed && (sc->together || ties == TRANSACTION_TEMPORARY ||
                        script_opens_schema(sql) || transaction_sets(sql))) {
         transaction_imply(&s->transaction);
@@ -220,9 +168,11 @@ static bool script_keep_together(struct script *sc, const char *sql)
 
 /* What ended with an earlier request is not there for the statement, which might then take a
  * table of the same name for it, or do without what a trigger was to keep. */
-static bool script_is_present(struct session *s, const char *sql)
+static bool script_is_present(struct script *sc, const char *sql)
 {
-    script_know_tables(s, &s->past, &s->transaction, sql);
+    struct session *s = sc->session;
+
+    script_know_tables(sc, sql);
     enum transaction_ties ties = past_ties(&s->past, &s->transaction, sql);
 
     if (ties == TRANSACTION_FREE) return true;
@@ -241,7 +191,7 @@ static bool script_may_be_needed(const struct script *sc)
            !(sc->looked && script_is_outermost(sc)) && past_outlives(t->statements, t->n);
 }
 
-/* What a script has set holds for the rest of it, too. */
+/* What a script has set holds for the rest of it, too, even behind ROLLBACK. */
 static bool script_stays_set(const struct script *sc)
 {
     const struct transaction *t = &sc->session->transaction;
@@ -249,7 +199,7 @@ static bool script_stays_set(const struct script *sc)
 
     for (size_t i = 0; i < t->n && !sc->typed && sc->session->knows_nofk; i++)
         set = set || transaction_sets(t->statements[i]);
-    return set && !t->doomed;
+    return set;
 }
 
 /* A person may still use it, or say COMMIT again. */
@@ -266,33 +216,81 @@ static enum session_sql script_tell_of_temporary(struct session *s)
     return watched ? SESSION_SQL_LEFT_OUT : SESSION_SQL_FAILED;
 }
 
-static bool script_may_touch_keys(const char *sql)
+/* We would have to guess what SQLite makes of it, and the rest of a script counts on that. */
+static enum session_sql script_fail_in_doubt(struct session *s, const char *sql,
+                                             const char *advice)
 {
-    return sqltext_kind(sql) == SQLTEXT_WRITES || sqltext_skip(&sql, "DROP");
-}
+    size_t len;
 
-static enum session_sql script_fail_for_keys(struct session *s)
-{
-    session_fail(s,
-                 "not run, as the script is one request, in which foreign keys are on or "
-                 "off for all: put BEGIN before and COMMIT behind all that belongs "
-                 "together");
+    sql = sqltext_token(sql, &len);
+    len = strcspn(sql, "\r\n");
+    session_fail(s, "not run, as the shell does not know this form: %.*s: %s",
+                 (int)utf8_prefix(sql, len > 200 ? 200 : len), sql, advice);
     session_stop(s);
-    return SESSION_SQL_FAILED;
+    return session_is_watched(s) ? SESSION_SQL_LEFT_OUT : SESSION_SQL_FAILED;
 }
 
-/* PRAGMA foreign_keys in what is one request: it holds for all of that, so none may be there
- * yet that it would change, nor come where it ended. */
-static enum session_sql script_set_keys_within(struct session *s, bool off)
+/* Does the shell see to this PRAGMA of a script, so that it is not to be sent? */
+static bool script_takes_pragma(struct session *s, const struct pragma *p,
+                                const char *sql)
 {
     struct transaction *t = &s->transaction;
 
-    if (t->inner) return SESSION_SQL_DONE; /* without effect, as in a file */
-    for (size_t i = 0; i < t->n && off && !s->no_keys; i++)
-        if (script_may_touch_keys(t->statements[i])) return script_fail_for_keys(s);
-    t->keys_again = s->no_keys && !off;
-    s->no_keys = s->no_keys || off;
-    return SESSION_SQL_DONE;
+    if (p->role == PRAGMA_WIDE && transaction_only_sets(t)) {
+        /* Only there half a character is text, so it has to arrive with the dump. */
+        free(t->encoding);
+        t->encoding = strdup(sql);
+        return true;
+    }
+    if (p->role != PRAGMA_OF_KEYS) return p->role == PRAGMA_OF_FILE;
+    if (t->open && (!t->implied || t->inner)) return true; /* no effect, as in a file */
+    return !keys_take(s, p->on);
+}
+
+/* Is there nothing to do for it?  Not within a transaction of the user's, which may be undone. */
+static bool script_is_needless(struct session *s, const char *sql)
+{
+    const struct transaction *t = &s->transaction;
+
+    if (!s->knows_nofk || (t->open && (!t->implied || t->inner))) return false;
+    if (t->implied && (script_only_tidies(sql) || past_detaches(&s->past, t, sql)))
+        return true;
+    return past_drops(&s->past, sql);
+}
+
+/* Will it mean to a node what it would to a file?  If not, that is reported. */
+static bool script_admit(struct script *sc, const char *sql)
+{
+    struct session *s = sc->session;
+
+    if (s->knows_nofk) {
+        if (!s->transaction.open && !script_keep_together(sc, sql)) return false;
+        if (!script_is_present(sc, sql)) return false;
+        if (!sc->typed) past_learn(&s->past, sql);
+    }
+    return sc->typed || keys_grant(s, sql);
+}
+
+/* COMMIT or ROLLBACK was said. */
+static enum session_sql script_end_transaction(struct script *sc, bool commits)
+{
+    struct session *s = sc->session;
+    struct transaction *t = &s->transaction;
+    bool stays = script_stays_set(sc) || (commits && script_may_be_needed(sc));
+    enum session_sql outcome;
+    struct why why;
+
+    if (stays && sc->typed) return script_tell_of_temporary(s);
+    if (stays && !commits && transaction_undo_at_end(t, &why))
+        session_fail(s, "%s", why.text);
+    if (stays && !t->doomed) {
+        transaction_go_on(t);
+        return SESSION_SQL_DONE;
+    }
+    /* In a file all but the error would have been done. */
+    outcome = commits || stays ? session_commit(s) : session_rollback(s, sc->typed);
+    if (outcome == SESSION_SQL_FAILED) session_stop(s);
+    return outcome;
 }
 
 /* Run a statement, or keep it for the transaction that it belongs to. */
@@ -300,44 +298,27 @@ static enum session_sql script_run_statement(struct script *sc, const char *sql,
                                              bool may_go_on, bool *prompted)
 {
     struct session *s = sc->session;
+    const struct pragma pragma = sc->typed ? (struct pragma){0} : pragma_read(sql);
     enum transaction_turn turn;
     const char *at = sql;
     struct why why;
-    bool off, keys;
 
     if (sc->looks) {
         script_look_at(sc, sql);
         return SESSION_SQL_DONE;
     }
     if (!script_is_readable(s, sql)) return SESSION_SQL_FAILED;
-    if (!sc->typed && script_sets_file(sql)) return SESSION_SQL_DONE;
-    if (!sc->typed && transaction_only_sets(&s->transaction) &&
-        script_sets_wide_encoding(sql)) {
-        free(s->transaction.encoding);
-        s->transaction.encoding = strdup(sql);
+    if (pragma.role == PRAGMA_DOUBTFUL)
+        return script_fail_in_doubt(
+            s, sql, "write PRAGMA name=value; and ON or OFF for a switch");
+    if (!transaction_is_known(sql))
+        return script_fail_in_doubt(s, sql,
+                                    "write BEGIN; COMMIT; ROLLBACK; SAVEPOINT name; "
+                                    "RELEASE name; or ROLLBACK TO name;");
+    if (script_takes_pragma(s, &pragma, sql) || script_is_needless(s, sql))
         return SESSION_SQL_DONE;
-    }
-    if (s->transaction.implied && script_only_tidies(sql)) return SESSION_SQL_DONE;
-    if (s->transaction.implied && script_sets_keys(sql, &off))
-        return script_set_keys_within(s, off);
-    keys = !s->transaction.open && !sc->typed && script_sets_keys(sql, &off);
-    if (keys) {
-        s->keys_off = off;
-        s->went_on = false;
-        s->no_keys = off && s->knows_nofk;
-        if (s->no_keys) return SESSION_SQL_DONE;
-    } else {
-        s->went_on = true;
-    }
-    if (s->transaction.keys_again && script_may_touch_keys(sql))
-        return script_fail_for_keys(s);
-    if (!keys && s->knows_nofk) {
-        if (past_drops(&s->past, sql)) return SESSION_SQL_DONE;
-        if (!s->transaction.open && !script_keep_together(sc, sql))
-            return SESSION_SQL_FAILED;
-        if (!script_is_present(s, sql)) return SESSION_SQL_FAILED;
-        if (!sc->typed) past_learn(&s->past, sql);
-    }
+    if (pragma.role != PRAGMA_OF_KEYS && !script_admit(sc, sql))
+        return SESSION_SQL_FAILED;
     if (sc->typed && s->transaction.open && sqltext_kind(sql) != SQLTEXT_TRANSACTS) {
         enum session_sql checked = session_check(s, sql, may_go_on);
         if (checked != SESSION_SQL_DONE) return checked;
@@ -358,19 +339,8 @@ static enum session_sql script_run_statement(struct script *sc, const char *sql,
         transaction_clear(&s->transaction); /* no dump follows the encoding */
         return session_sql(s, sql, may_go_on);
     }
-    if (turn == TRANSACTION_COMMIT &&
-        (script_may_be_needed(sc) || script_stays_set(sc))) {
-        if (sc->typed) return script_tell_of_temporary(s);
-        transaction_go_on(&s->transaction);
-        return SESSION_SQL_DONE;
-    }
-    if (turn == TRANSACTION_COMMIT) {
-        /* In a file all but the error would have been done. */
-        enum session_sql outcome = session_commit(s);
-        if (outcome == SESSION_SQL_FAILED) session_stop(s);
-        return outcome;
-    }
-    if (turn == TRANSACTION_ROLLBACK) return session_rollback(s, sc->typed);
+    if (turn != TRANSACTION_NESTED)
+        return script_end_transaction(sc, turn == TRANSACTION_COMMIT);
     session_fail(s, "a transaction is open already: end it with COMMIT or ROLLBACK");
     return SESSION_SQL_FAILED;
 }
@@ -599,9 +569,7 @@ static void script_commit_implied(struct script *sc)
     struct session *s = sc->session;
 
     if (!sc->ends || !s->transaction.implied || session_gives_up(s)) return;
-    bool keys_again = s->transaction.keys_again;
     if (session_commit(s) == SESSION_SQL_FAILED) s->stopped = true;
-    s->no_keys = s->no_keys && !keys_again;
 }
 
 /* A command comes: run what was gathered for one request, unless the command can stand within
@@ -616,7 +584,7 @@ static void script_run_command(struct script *sc, const char *text)
     if (!script_holds_write(sc)) script_end(sc);
     if (sc->prompts) session_prompt(s);
     once = s->once;
-    s->went_on = true;
+    s->keys.went_on = true;
     if (!t->temporary && !t->inner && commands_need_commit(s, text))
         script_commit_implied(sc);
     s->line = s->reading > 0 ? sc->lines : 0;
@@ -849,6 +817,12 @@ void script_finish(struct script *sc)
     s->stopped = true;
 }
 
+static bool script_may_write(const char *line)
+{
+    return strcasestr(line, "INTO") || strcasestr(line, "UPDATE") ||
+           strcasestr(line, "DELETE");
+}
+
 void script_look(struct script *sc, FILE *f)
 {
     off_t at = ftello(f);
@@ -856,14 +830,20 @@ void script_look(struct script *sc, FILE *f)
     char *line = NULL;
     size_t cap = 0;
     ssize_t len;
-    bool may_ask = false;
+    struct past *past = &sc->session->past;
+    bool may_ask = false, writes = false;
 
     if (at < 0) return; /* a pipe */
     script_init(&ahead, sc->session);
-    while (!may_ask && getline(&line, &cap, f) >= 0) may_ask = transaction_may_ask(line);
-    may_ask = may_ask && fseeko(f, at, SEEK_SET) == 0;
+    while (!may_ask && getline(&line, &cap, f) >= 0) {
+        may_ask = transaction_may_ask(line);
+        writes = writes || script_may_write(line);
+    }
+    if (!past->knows_tables && sc->session->knows_nofk && (may_ask || writes))
+        session_learn(sc->session, past);
+    may_ask = (may_ask || past->askers.len > 0) && fseeko(f, at, SEEK_SET) == 0;
     ahead.looks = true;
-    past_share(&ahead.behind, &sc->session->past);
+    past_share(&ahead.behind, past);
     while (may_ask && !ahead.together && !ahead.over &&
            (len = script_read_line(&ahead, &line, &cap, f)) >= 0)
         script_line(&ahead, line, (size_t)len);

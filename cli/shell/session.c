@@ -15,6 +15,7 @@
 #include "cli/text/json.h"
 #include "cli/terminal/line.h"
 #include "cli/shell/names.h"
+#include "cli/text/pragma.h"
 #include "cli/text/shown.h"
 #include "cli/shell/script.h"
 #include "cli/text/sqltext.h"
@@ -427,7 +428,7 @@ static void session_append_path(struct session *s, struct buf *out, const char *
 {
     buf_append_str(out, path);
     if (transaction) session_append_flag(out, "transaction");
-    if (s->no_keys) session_append_flag(out, "nofk");
+    if (s->keys.granted == KEYS_OFF) session_append_flag(out, "nofk");
     if (s->timer) session_append_flag(out, "timings");
     if (s->consistency != CONSISTENCY_WEAK) {
         session_append_flag(out, "level=");
@@ -452,7 +453,7 @@ static bool session_gives_rows(const char *sql)
 {
     enum sqltext_kind kind = sqltext_kind(sql);
 
-    if (kind == SQLTEXT_ASKS) return !strchr(sql, '=');
+    if (kind == SQLTEXT_ASKS) return !strchr(sql, '=') && !pragma_read(sql).name;
     return kind == SQLTEXT_READS ||
            (kind == SQLTEXT_WRITES && sqltext_has(sql, "RETURNING"));
 }
@@ -670,6 +671,7 @@ static void session_show_failed_statement(struct session *s, const json_t *resul
 enum committed {
     COMMITTED,
     COMMITTED_NOTHING,
+    COMMITTED_NEVER, /* nothing, and what stands behind a statement that failed may need that */
     COMMITTED_PERHAPS /* all or nothing: nobody knows */
 };
 
@@ -707,8 +709,8 @@ static enum committed session_show_committed(struct session *s,
     if (session_last_error(results)) {
         session_show_failed_statement(s, results);
         session_advise_restore(s, reply);
-        if (n <= t->n) transaction_leave_out(t, n - 1);
-        outcome = COMMITTED_NOTHING;
+        outcome = n < t->n ? COMMITTED_NEVER : COMMITTED_NOTHING;
+        if (n == t->n) transaction_leave_out_last(t);
     } else if (results) {
         json_array_foreach(results, i, result)
         {
@@ -846,7 +848,7 @@ static bool session_send_dump(struct session *s, const struct transaction *t,
     bool ok = false;
 
     buf_init(&text, 0);
-    if (s->no_keys) buf_append_str(&text, "PRAGMA foreign_keys=OFF;\n");
+    if (s->keys.granted == KEYS_OFF) buf_append_str(&text, "PRAGMA foreign_keys=OFF;\n");
     if (t->encoding) buf_printf(&text, "%s\n;", t->encoding);
     buf_append_str(&text, "BEGIN;\n");
     for (size_t i = 0; i < t->n; i++) {
@@ -887,30 +889,23 @@ static void session_advise_to_look(struct session *s)
 /* Does a later statement set back what this one sets? */
 static bool session_is_set_back(const struct transaction *t, size_t i)
 {
-    size_t len, other_len;
-    const char *at = t->statements[i], *name = sqltext_pragma(&at, &len);
+    const char *name = pragma_read(t->statements[i]).name;
 
     for (i++; i < t->n; i++) {
-        const char *other;
+        const struct pragma other = pragma_read(t->statements[i]);
 
-        at = t->statements[i];
-        other = sqltext_pragma(&at, &other_len);
-        if (other && len == other_len && strncasecmp(other, name, len) == 0 &&
-            !transaction_sets(t->statements[i]))
+        if (other.name == name && other.role == PRAGMA_OF_MEANING && !other.on)
             return true;
     }
     return false;
 }
 
 /* The name of the PRAGMA that would hold for everybody behind it; NULL: there is none. */
-static const char *session_left_set(const struct transaction *t, size_t *len)
+static const char *session_left_set(const struct transaction *t)
 {
-    for (size_t i = 0; i < t->n; i++) {
-        const char *at = t->statements[i];
-
-        if (transaction_sets(at) && !session_is_set_back(t, i))
-            return sqltext_pragma(&at, len);
-    }
+    for (size_t i = 0; i < t->n; i++)
+        if (transaction_sets(t->statements[i]) && !session_is_set_back(t, i))
+            return pragma_read(t->statements[i]).name;
     return NULL;
 }
 
@@ -920,7 +915,6 @@ static enum committed session_send_transaction(struct session *s,
     struct transaction *t = &s->transaction;
     bool dump = session_is_dump(t), rows = dump && session_owes_rows(s);
     const char *set;
-    size_t len;
 
     if (rows && t->encoding) {
         session_fail(s,
@@ -928,13 +922,13 @@ static enum committed session_send_transaction(struct session *s,
                      "for them behind its COMMIT");
         return COMMITTED_NOTHING;
     }
-    if (rows && t->implied && (set = session_left_set(t, &len)) &&
+    if (rows && t->implied && (set = session_left_set(t)) &&
         !session_sets_for_reads(t->statements, t->n)) {
         session_fail(s,
                      "not run, as a script that sets what its statements mean can't show "
-                     "rows of them, and PRAGMA %.*s would hold for everybody: put PRAGMA "
-                     "%.*s=OFF; at the end",
-                     (int)len, set, (int)len, set);
+                     "rows of them, and PRAGMA %s would hold for everybody: put PRAGMA "
+                     "%s=OFF; at the end",
+                     set, set);
         return COMMITTED_NOTHING;
     }
     if (rows || !dump)
@@ -973,7 +967,11 @@ enum session_sql session_commit(struct session *s)
     if (n > 0) outcome = session_send_transaction(s, &reply);
     client_reply_fini(&reply);
     if (outcome == COMMITTED_PERHAPS) session_advise_to_look(s);
-    if (outcome != COMMITTED_NOTHING) past_add(&s->past, t->statements, t->n);
+    if (outcome == COMMITTED || outcome == COMMITTED_PERHAPS)
+        past_add(&s->past, t->statements, t->n);
+    if (outcome == COMMITTED_NEVER && session_is_watched(s))
+        puts("The transaction is dropped, as what followed may need that: say all of it "
+             "again, from BEGIN on.");
     t->refused = outcome == COMMITTED_NOTHING && session_is_watched(s);
     if (!t->refused) {
         transaction_clear(t);
@@ -993,6 +991,14 @@ bool session_owes_rows(const struct session *s)
     return false;
 }
 
+/* A PRAGMA that looks like a question may write: user_version(5). */
+static bool session_only_selects(const struct transaction *t)
+{
+    for (size_t i = 0; i < t->n; i++)
+        if (sqltext_kind(t->statements[i]) != SQLTEXT_READS) return false;
+    return true;
+}
+
 enum session_sql session_rollback(struct session *s, bool typed)
 {
     struct transaction *t = &s->transaction;
@@ -1002,7 +1008,7 @@ enum session_sql session_rollback(struct session *s, bool typed)
         printf("Dropped: none of it was run (%zu statement%s).\n", t->n,
                t->n == 1 ? "" : "s");
     if (!typed && !t->doomed && t->n > 0) {
-        if (session_only_reads(t->statements, t->n) || !transaction_undo_at_end(t, &why))
+        if (session_only_selects(t) || !transaction_undo_at_end(t, &why))
             return session_commit(s);
         session_fail(s, "%s", why.text);
     }
@@ -1077,18 +1083,27 @@ json_t *session_ask(struct session *s, const char *sql)
 
 void session_learn(struct session *s, struct past *p)
 {
-    const struct client_request request = {
-        .method = "GET",
-        .path =
-            "db/query?q=SELECT%20sql%20FROM%20sqlite_schema%20WHERE%20type%3D'view'%20OR"
-            "%20sql%20LIKE%20'%25WITHOUT%25ROWID%25'"};
-    struct client_reply reply;
+    /* All of it only where something may ask. */
+    static const char SQL[] =
+        "SELECT sql FROM sqlite_schema WHERE type='view' OR sql LIKE '%WITHOUT%ROWID%' "
+        "OR "
+        "sql LIKE '%IGNORE%' OR EXISTS(SELECT 1 FROM sqlite_schema WHERE sql LIKE "
+        "'%changes%' OR sql LIKE '%last_insert_rowid%')";
+    struct client_request request = {.method = "GET"};
+    struct buf path;
+    struct client_reply reply = {0};
     const json_t *rows, *row;
     json_t *json = NULL;
     size_t i;
 
     p->knows_tables = true;
-    if (!client_send(s->client, &request, &reply, NULL) && reply.status == 200)
+    buf_init(&path, 0);
+    buf_append_str(&path, "db/query?q=");
+    client_append_escaped(&path, SQL);
+    buf_append_u8(&path, 0);
+    request.path = (const char *)path.data;
+    if (!buf_error(&path) && !client_send(s->client, &request, &reply, NULL) &&
+        reply.status == 200)
         (void)!json_read(&json, (const char *)reply.body.data, reply.body.len, NULL);
     rows = json_object_get(json_array_get(json_object_get(json, "results"), 0), "values");
     json_array_foreach(rows, i, row)
@@ -1096,6 +1111,7 @@ void session_learn(struct session *s, struct past *p)
         const char *sql = json_string_value(json_array_get(row, 0));
         if (sql) past_learn(p, sql);
     }
+    buf_fini(&path);
     json_decref(json);
     client_reply_fini(&reply);
 }
@@ -1115,7 +1131,7 @@ static bool session_enforces_keys(const json_t *status)
     return words && strcmp(words, "enabled") == 0;
 }
 
-void session_set_keys(struct session *s, bool on)
+bool session_set_keys(struct session *s, bool on)
 {
     static char set[] = "PRAGMA foreign_keys=ON", drop[] = "PRAGMA foreign_keys=OFF";
     char *const statement = on ? set : drop;
@@ -1123,13 +1139,14 @@ void session_set_keys(struct session *s, bool on)
     const json_t *results = NULL;
     json_t *json = NULL;
 
-    if (on) cancel_clear(); /* it must not stay off because of Ctrl-C */
     if (session_send_statements(s, &statement, 1, false, &reply))
         results = session_results_of(s, &reply, &json);
-    if (!results || session_last_error(results))
+    bool done = results && !session_last_error(results);
+    if (!done)
         session_fail(s, "not done, as the server did not answer well: %s", statement);
     json_decref(json);
     client_reply_fini(&reply);
+    return done;
 }
 
 /* --- the run ---------------------------------------------------------------------- */
@@ -1164,7 +1181,7 @@ static bool session_read_status(struct session *s, const struct client_reply *re
 
 /* Not everybody may see the status, and a proxy may keep it from all.  Whoever answers this
  * says in the head what it can, and in the body whether it enforces foreign keys. */
-static void session_ask_for_keys(struct session *s)
+enum keys_wish session_ask_for_keys(struct session *s)
 {
     const struct client_request request = {.method = "GET",
                                            .path = "db/query?q=PRAGMA%20foreign_keys"};
@@ -1172,22 +1189,27 @@ static void session_ask_for_keys(struct session *s)
     json_t *json = NULL;
 
     if (!client_send(s->client, &request, &reply, NULL)) {
-        session_read_features(s, &reply);
+        if (!s->knows_nofk) session_read_features(s, &reply);
         (void)!json_read(&json, (const char *)reply.body.data, reply.body.len, NULL);
     }
     const json_t *result = json_array_get(json_object_get(json, "results"), 0);
     const json_t *row = json_array_get(json_object_get(result, "values"), 0);
-    s->enforces_keys = json_integer_value(json_array_get(row, 0)) == 1;
-    s->hides_keys = !row;
+    enum keys_wish are = !row ? KEYS_AS_THEY_ARE
+                         : json_integer_value(json_array_get(row, 0)) == 1 ? KEYS_ON
+                                                                           : KEYS_OFF;
     json_decref(json);
     client_reply_fini(&reply);
+    return are;
 }
 
 static void session_learn_about_server(struct session *s,
                                        const struct client_reply *reply)
 {
     session_read_features(s, reply);
-    if (!session_read_status(s, reply) && !s->knows_nofk) session_ask_for_keys(s);
+    if (session_read_status(s, reply) || s->knows_nofk) return;
+    enum keys_wish are = session_ask_for_keys(s);
+    s->enforces_keys = are == KEYS_ON;
+    s->hides_keys = are == KEYS_AS_THEY_ARE;
 }
 
 enum err session_connect(struct session *s, struct why *why)

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "cli/shell/client.h"
+#include "cli/shell/keys.h"
 #include "cli/text/past.h"
 #include "cli/text/render.h"
 #include "cli/text/transaction.h"
@@ -47,13 +48,7 @@ struct session {
     bool enforces_keys; /* the server, foreign keys, when the session began */
     bool hides_keys;    /* it does not say so */
     bool knows_nofk;    /* the server: it can let them be for one request */
-    bool no_keys;       /* and is to, for what the running script says */
-
-    /* Dumps begin with PRAGMA foreign_keys=OFF and mean themselves, but a cluster has
-     * one setting for all: so it is said with each request of the script and of those that
-     * read it, and set for everybody only if nothing else came behind it.  A server that
-     * does not know this hears the PRAGMA, and another at the end. */
-    bool keys_off, went_on;
+    struct keys keys;
 
     bool cancelled;  /* the last command was ended by Ctrl-C */
     bool failed;     /* something did, in the running script or one that it read */
@@ -123,8 +118,11 @@ void session_stop(struct session *s);
 /* Is a script to end here, by Ctrl-C or by an error? */
 bool session_gives_up(const struct session *s);
 
-/* Set for everybody whether foreign keys are enforced. */
-void session_set_keys(struct session *s, bool on);
+/* Set for everybody whether foreign keys are enforced.  False: that failed, and was reported. */
+bool session_set_keys(struct session *s, bool on);
+
+/* Are they, now?  KEYS_AS_THEY_ARE: the server does not tell. */
+enum keys_wish session_ask_for_keys(struct session *s);
 
 /* Print the prompt, where nobody types at it but somebody may read it. */
 void session_prompt(struct session *s);
@@ -148,7 +146,8 @@ enum session_sql session_check(struct session *s, const char *sql, bool may_go_o
 bool session_is_watched(const struct session *s);
 
 /* End the transaction that was gathered: carry out all of it or nothing.  When
- * nothing was done and a person sees it, it stays open ... */
+ * nothing was done and a person sees it, it stays open, unless something stands behind a
+ * statement that failed ... */
 enum session_sql session_commit(struct session *s);
 
 /* ... or nothing.  A script is told first what it would have done: that may be all it is
@@ -164,7 +163,7 @@ void session_abandon(struct session *s);
 /* The rows of a query, which the caller ends; NULL when it failed, which was reported. */
 json_t *session_ask(struct session *s, const char *sql);
 
-/* Have p learn of the tables and views that are there, as far as they make a difference to it.  Who
+/* Have p learn of the tables, views and triggers that are there, as far as they make a difference to it.  Who
  * may not read them goes on without. */
 void session_learn(struct session *s, struct past *p);
 

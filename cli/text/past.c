@@ -2,183 +2,60 @@
 #include "cli/text/past.h"
 
 #include <string.h>
-#include <strings.h>
 
 #include "cli/text/sqltext.h"
 
 void past_init(struct past *p)
 {
     *p = (struct past){0};
-    buf_init(&p->names, 0);
-    buf_init(&p->triggers, 0);
     buf_init(&p->askers, 0);
+    buf_init(&p->users, 0);
     buf_init(&p->numberless, 0);
 }
 
 void past_fini(struct past *p)
 {
-    buf_fini(&p->names);
-    buf_fini(&p->triggers);
+    temporary_clear(&p->gone);
     buf_fini(&p->askers);
+    buf_fini(&p->users);
     buf_fini(&p->numberless);
 }
 
-/* --- lists of names --------------------------------------------------------------- */
+/* --- what was done ------------------------------------------------------------------ */
 
-/* The next token, without its quotes. */
-static const char *past_name(const char **at, size_t *len)
+void past_add(struct past *p, char *const *statements, size_t n)
 {
-    const char *name = sqltext_token(*at, len);
-
-    *at = name + *len;
-    if (*len < 2 || !strchr("'\"`[", *name)) return name;
-    *len -= 2;
-    return name + 1;
-}
-
-/* Where it stands in the list; list->len if it does not. */
-static size_t past_find(const struct buf *list, const char *name, size_t len)
-{
-    size_t at = 0;
-
-    while (at < list->len) {
-        const char *known = (const char *)list->data + at;
-        size_t known_len = strlen(known);
-
-        if (known_len == len && strncasecmp(known, name, len) == 0) break;
-        at += known_len + 1;
+    temporary_follow(&p->gone, statements, n);
+    for (size_t i = 0; i < n && !p->inserted; i++) {
+        if (sqltext_kind(statements[i]) != SQLTEXT_WRITES) continue;
+        p->wrote = true;
+        p->inserted = sqltext_has(statements[i], "INTO");
     }
-    return at;
-}
-
-static void past_note(struct buf *list, const char *name, size_t len)
-{
-    if (len == 0 || past_find(list, name, len) < list->len) return;
-    buf_append(list, name, len);
-    buf_append_u8(list, '\0');
-}
-
-static bool past_forget(struct buf *list, const char *name, size_t len)
-{
-    size_t at = past_find(list, name, len);
-
-    if (at == list->len) return false;
-    memmove(list->data + at, list->data + at + len + 1, list->len - at - len - 1);
-    list->len -= len + 1;
-    return true;
-}
-
-/* --- what a statement says -------------------------------------------------------- */
-
-static void past_skip(const char **at, const char *const *words, size_t n)
-{
-    for (size_t i = 0; i < n; i++) (void)sqltext_skip(at, words[i]);
-}
-
-/* ATTACH ... AS m: the last word. */
-static void past_note_attached(struct past *p, const char *at)
-{
-    const char *name = NULL, *next;
-    size_t len = 0, n;
-
-    for (next = past_name(&at, &n); n > 0 && *next != ';'; next = past_name(&at, &n))
-        name = next, len = n;
-    past_note(&p->names, name, len);
-}
-
-/* CREATE TEMP ..., or in any schema but main. */
-static void past_note_made(struct past *p, const char *at)
-{
-    static const char *const WHAT[] = {"UNIQUE", "VIRTUAL", "TABLE", "INDEX", "VIEW"},
-                             *const IF[] = {"IF", "NOT", "EXISTS"};
-    bool temporary = sqltext_skip(&at, "TEMP") || sqltext_skip(&at, "TEMPORARY"), trigger;
-    const char *name;
-    size_t len;
-
-    past_skip(&at, WHAT, sizeof WHAT / sizeof *WHAT);
-    trigger = sqltext_skip(&at, "TRIGGER");
-    past_skip(&at, IF, sizeof IF / sizeof *IF);
-    name = past_name(&at, &len);
-    if (sqltext_skip(&at, ".")) {
-        temporary = temporary || !sqltext_is(name, len, "main");
-        name = past_name(&at, &len);
-    }
-    if (temporary) past_note(trigger ? &p->triggers : &p->names, name, len);
-}
-
-/* Does it name what is gone?  main.t is not that. */
-static bool past_is_named(const struct past *p, const char *sql)
-{
-    const char *at = sql, *name;
-    size_t len;
-
-    for (name = past_name(&at, &len); len > 0; name = past_name(&at, &len)) {
-        if (sqltext_is(name, len, "main") && sqltext_skip(&at, "."))
-            (void)past_name(&at, &len);
-        else if (past_find(&p->names, name, len) < p->names.len)
-            return true;
-    }
-    return false;
-}
-
-/* ALTER TABLE t RENAME TO u */
-static void past_note_renamed(struct past *p, const char *sql)
-{
-    const char *at = sql, *name;
-    size_t len;
-
-    if (!past_is_named(p, sql)) return;
-    for (name = past_name(&at, &len); len > 0; name = past_name(&at, &len))
-        if (sqltext_is(name, len, "TO")) break;
-    name = past_name(&at, &len);
-    past_note(&p->names, name, len);
 }
 
 bool past_drops(struct past *p, const char *sql)
 {
-    static const char *const WHAT[] = {"TABLE",   "INDEX", "VIEW",
-                                       "TRIGGER", "IF",    "EXISTS"};
-    const char *at = sql, *name;
-    size_t len;
-
-    if (sqltext_skip(&at, "DETACH")) {
-        (void)sqltext_skip(&at, "DATABASE");
-    } else if (sqltext_skip(&at, "DROP")) {
-        past_skip(&at, WHAT, sizeof WHAT / sizeof *WHAT);
-    } else {
-        return false;
-    }
-    name = past_name(&at, &len);
-    if (sqltext_skip(&at, ".")) {
-        if (sqltext_is(name, len, "main")) return false;
-        name = past_name(&at, &len);
-    }
-    return past_forget(&p->names, name, len) || past_forget(&p->triggers, name, len);
+    return temporary_drop(&p->gone, sql);
 }
 
-void past_add(struct past *p, char *const *statements, size_t n)
+bool past_detaches(struct past *p, const struct transaction *t, const char *sql)
 {
-    for (size_t i = 0; i < n; i++) {
-        const char *at = statements[i];
+    struct temporaries made = {0};
+    const char *at = sql;
+    bool detaches;
 
-        if (past_drops(p, at)) continue;
-        if (sqltext_kind(at) == SQLTEXT_WRITES) {
-            p->wrote = true;
-            p->inserted = p->inserted || sqltext_has(at, "INTO");
-        }
-        if (sqltext_skip(&at, "ATTACH"))
-            past_note_attached(p, at);
-        else if (sqltext_skip(&at, "CREATE"))
-            past_note_made(p, at);
-        else if (sqltext_skip(&at, "ALTER"))
-            past_note_renamed(p, at);
-    }
+    if (!sqltext_skip(&at, "DETACH")) return false;
+    temporary_follow(&made, t->statements, t->n);
+    detaches = temporary_drop(&made, sql);
+    temporary_clear(&made);
+    (void)sqltext_skip(&at, "DATABASE");
+    if (detaches) temporary_note_attached(&p->gone, sqltext_next(&at));
+    return detaches;
 }
 
 bool past_has_temporary(const struct past *p)
 {
-    return p->names.len > 0 || p->triggers.len > 0 || buf_error(&p->names) ||
-           buf_error(&p->triggers);
+    return p->gone.n > 0 || p->gone.unknown;
 }
 
 bool past_outlives(char *const *statements, size_t n)
@@ -195,78 +72,174 @@ bool past_outlives(char *const *statements, size_t n)
 
 /* --- questions ---------------------------------------------------------------------- */
 
+/* Lists have each text with its NUL.  NULL: there is none at i, or it is cut. */
+static const char *past_next_text(const struct buf *list, size_t *i)
+{
+    const char *text;
+
+    if (*i >= list->len || buf_error(list)) return NULL;
+    text = (const char *)list->data + *i;
+    *i += strlen(text) + 1;
+    return text;
+}
+
+static void past_note(struct buf *list, const char *text, size_t len)
+{
+    buf_append(list, text, len);
+    buf_append_u8(list, '\0');
+}
+
+static bool past_is_numberless(const struct past *p, struct sqltext_word name)
+{
+    const char *known;
+
+    for (size_t i = 0; (known = past_next_text(&p->numberless, &i));)
+        if (sqltext_same(sqltext_next(&known), name)) return true;
+    return false;
+}
+
+/* The name that comes next, without its schema. */
+static struct sqltext_word past_name(const char **at)
+{
+    struct sqltext_word name = sqltext_next(at);
+
+    return sqltext_skip(at, ".") ? sqltext_next(at) : name;
+}
+
+/* Go behind the next such word.  False: there is none. */
+static bool past_seek(const char **at, const char *word)
+{
+    struct sqltext_word w;
+
+    do w = sqltext_next(at);
+    while (w.len > 0 && !sqltext_is(w.at, w.len, word));
+    return w.len > 0;
+}
+
 /* In the list of askers a name follows what it asks, as a digit, and who asks thereby. */
 enum { ASKS_WHEN_USED = 'u', ASKS_WHEN_WRITTEN = 'w' };
 
-static void past_note_asker(struct past *p, unsigned asks, char when, const char *name,
-                            size_t len)
+static unsigned past_asked_by(const struct past *p, struct sqltext_word name,
+                              bool written)
 {
-    if (!asks || len == 0) return;
-    buf_append_u8(&p->askers, (uint8_t)('0' + asks));
-    buf_append_u8(&p->askers, (uint8_t)when);
-    buf_append(&p->askers, name, len);
-    buf_append_u8(&p->askers, '\0');
-}
-
-/* What do those ask that the statement names? */
-static unsigned past_asked_by_named(const struct past *p, const char *sql)
-{
-    bool writes = sqltext_kind(sql) == SQLTEXT_WRITES;
-    const char *at = sql, *name;
     unsigned asks = 0;
-    size_t len;
+    const char *known;
 
-    if (p->askers.len == 0) return 0;
-    for (name = past_name(&at, &len); len > 0; name = past_name(&at, &len))
-        for (size_t i = 0; i < p->askers.len;) {
-            const char *known = (const char *)p->askers.data + i;
-
-            if ((writes || known[1] == ASKS_WHEN_USED) &&
-                sqltext_is(name, len, known + 2))
-                asks |= (unsigned)(known[0] - '0');
-            i += strlen(known) + 1;
-        }
+    for (size_t i = 0; (known = past_next_text(&p->askers, &i));)
+        if ((written || known[1] == ASKS_WHEN_USED) &&
+            sqltext_same((struct sqltext_word){known + 2, strlen(known + 2)}, name))
+            asks |= (unsigned)(known[0] - '0');
     return asks;
 }
 
-/* The name behind ON, which a trigger has. */
-static const char *past_name_behind_on(const char *at, size_t *len)
+static void past_note_asker(struct past *p, unsigned asks, char when,
+                            struct sqltext_word name)
 {
-    const char *name = past_name(&at, len);
+    if (!(asks & ~past_asked_by(p, name, when == ASKS_WHEN_WRITTEN))) return;
+    buf_append_u8(&p->askers, (uint8_t)('0' + asks));
+    buf_append_u8(&p->askers, (uint8_t)when);
+    past_note(&p->askers, name.at, name.len);
+}
 
-    while (*len > 0 && !sqltext_is(name, *len, "ON")) name = past_name(&at, len);
-    name = past_name(&at, len);
-    return sqltext_skip(&at, ".") ? past_name(&at, len) : name;
+/* What do those ask that the text names? */
+static unsigned past_asked_by_named(const struct past *p, const char *at, bool written)
+{
+    struct sqltext_word name;
+    unsigned asks = 0;
+
+    while (p->askers.len > 0 && (name = sqltext_next(&at)).len > 0)
+        asks |= past_asked_by(p, name, written);
+    return asks;
+}
+
+enum made { MADE_OTHER, MADE_TABLE, MADE_VIEW, MADE_TRIGGER };
+
+/* What CREATE makes; *name is that of the table, for a trigger. */
+static enum made past_read_made(const char **at, struct sqltext_word *name)
+{
+    enum made made;
+
+    if (!sqltext_skip(at, "CREATE")) return MADE_OTHER;
+    if (!sqltext_skip(at, "TEMP")) (void)sqltext_skip(at, "TEMPORARY");
+    made = sqltext_skip(at, "VIEW")      ? MADE_VIEW
+           : sqltext_skip(at, "TRIGGER") ? MADE_TRIGGER
+           : sqltext_skip(at, "TABLE")   ? MADE_TABLE
+                                         : MADE_OTHER;
+    if (sqltext_skip(at, "IF") && sqltext_skip(at, "NOT"))
+        (void)sqltext_skip(at, "EXISTS");
+    if (made == MADE_TRIGGER) (void)past_seek(at, "ON");
+    *name = past_name(at);
+    return made;
+}
+
+/* Who sets off what asks, asks: a view, a trigger, and a table by the actions of foreign keys. */
+static void past_pass_on(struct past *p, const char *at)
+{
+    struct sqltext_word name;
+    enum made made = past_read_made(&at, &name);
+
+    if (made == MADE_VIEW)
+        past_note_asker(p, past_asked_by_named(p, at, false), ASKS_WHEN_USED, name);
+    if (made == MADE_TRIGGER)
+        past_note_asker(p, past_asked_by_named(p, at, true), ASKS_WHEN_WRITTEN, name);
+    while (made == MADE_TABLE && past_seek(&at, "REFERENCES"))
+        past_note_asker(p, past_asked_by(p, name, true), ASKS_WHEN_WRITTEN,
+                        past_name(&at));
+}
+
+/* ALTER TABLE t RENAME TO u */
+static void past_learn_renamed(struct past *p, const char *at)
+{
+    struct sqltext_word old, name;
+
+    if (!sqltext_skip(&at, "ALTER") || !sqltext_skip(&at, "TABLE")) return;
+    old = past_name(&at);
+    if (!sqltext_skip(&at, "RENAME") || !sqltext_skip(&at, "TO")) return;
+    name = sqltext_next(&at);
+    past_note_asker(p, past_asked_by(p, old, true), ASKS_WHEN_WRITTEN, name);
+    if (past_is_numberless(p, old)) past_note(&p->numberless, name.at, name.len);
 }
 
 void past_learn(struct past *p, const char *sql)
 {
-    static const char *const IF[] = {"IF", "NOT", "EXISTS"};
-    const char *at = sql, *name;
-    bool later, view, trigger;
+    const char *at = sql, *user;
+    struct sqltext_word name;
+    enum made made = past_read_made(&at, &name);
+    size_t known = p->askers.len;
     unsigned asks;
-    size_t len;
+    bool later;
 
-    if (!sqltext_skip(&at, "CREATE")) return;
-    if (!sqltext_skip(&at, "TEMP")) (void)sqltext_skip(&at, "TEMPORARY");
-    view = sqltext_skip(&at, "VIEW");
-    trigger = !view && sqltext_skip(&at, "TRIGGER");
-    if (!view && !trigger && !sqltext_skip(&at, "TABLE")) return;
-    past_skip(&at, IF, sizeof IF / sizeof *IF);
-    name = past_name(&at, &len);
-    if (sqltext_skip(&at, ".")) name = past_name(&at, &len);
-    if (trigger) name = past_name_behind_on(at, &len);
+    past_learn_renamed(p, sql);
+    if (made == MADE_OTHER) return;
     asks = transaction_questions(sql, &later);
-    if (view) asks |= past_asked_by_named(p, at);
     if (later)
-        past_note_asker(p, asks, view ? ASKS_WHEN_USED : ASKS_WHEN_WRITTEN, name, len);
-    if (view || (!trigger && sqltext_has(at, "WITHOUT")))
-        past_note(&p->numberless, name, len);
+        past_note_asker(p, asks, made == MADE_VIEW ? ASKS_WHEN_USED : ASKS_WHEN_WRITTEN,
+                        name);
+    if (made == MADE_VIEW || sqltext_has(at, "WITHOUT") ||
+        (sqltext_has(at, "IGNORE") && (made == MADE_TABLE || sqltext_has(at, "RAISE"))))
+        past_note(&p->numberless, name.at, name.len);
+    if (made != MADE_TABLE || sqltext_has(at, "CASCADE") || sqltext_has(at, "SET")) {
+        past_note(&p->users, sql, strlen(sql));
+        past_pass_on(p, sql);
+    }
+    while (known < p->askers.len) {
+        known = p->askers.len;
+        for (size_t i = 0; (user = past_next_text(&p->users, &i));) past_pass_on(p, user);
+    }
+}
+
+void past_unlearn(struct past *p)
+{
+    buf_clear(&p->askers);
+    buf_clear(&p->users);
+    buf_clear(&p->numberless);
+    p->knows_tables = false;
 }
 
 void past_share(struct past *p, const struct past *from)
 {
     buf_append(&p->askers, from->askers.data, from->askers.len);
+    buf_append(&p->users, from->users.data, from->users.len);
     buf_append(&p->numberless, from->numberless.data, from->numberless.len);
     p->knows_tables = from->knows_tables;
 }
@@ -275,20 +248,14 @@ void past_share(struct past *p, const struct past *from)
  * before. */
 static bool past_surely_inserts(const struct past *p, const char *sql)
 {
-    const char *at = sql, *name;
-    size_t len;
+    const char *at = sql;
 
     if (sqltext_kind(sql) != SQLTEXT_WRITES || sqltext_has(sql, "IGNORE") ||
         sqltext_has(sql, "CONFLICT"))
         return false;
-    do name = past_name(&at, &len);
-    while (len > 0 && !sqltext_is(name, len, "INTO"));
-    name = past_name(&at, &len);
-    if (sqltext_skip(&at, ".")) name = past_name(&at, &len);
-    if (past_find(&p->numberless, name, len) < p->numberless.len) return false;
-    if (sqltext_skip(&at, "AS")) (void)past_name(&at, &len);
-    if (sqltext_skip(&at, "("))
-        while (!sqltext_skip(&at, ")") && len > 0) (void)past_name(&at, &len);
+    if (!past_seek(&at, "INTO") || past_is_numberless(p, past_name(&at))) return false;
+    if (sqltext_skip(&at, "AS")) (void)sqltext_next(&at);
+    if (sqltext_skip(&at, "(")) (void)past_seek(&at, ")");
     (void)sqltext_skip(&at, "DEFAULT");
     return sqltext_skip(&at, "VALUES");
 }
@@ -303,7 +270,7 @@ enum transaction_ties past_asks(const struct past *p, const struct transaction *
 
     if (later) return TRANSACTION_FREE;
     if (kind == SQLTEXT_READS || kind == SQLTEXT_WRITES || sqltext_skip(&at, "CREATE"))
-        asks |= past_asked_by_named(p, sql);
+        asks |= past_asked_by_named(p, sql, kind == SQLTEXT_WRITES);
     if (asks & TRANSACTION_ASKS_TOTAL) return TRANSACTION_COUNTS;
     for (size_t i = t->n; i > 0 && asks; i--) {
         if (sqltext_kind(t->statements[i - 1]) == SQLTEXT_WRITES)
@@ -321,12 +288,9 @@ enum transaction_ties past_ties(const struct past *p, const struct transaction *
 {
     enum transaction_ties asks = past_asks(p, t, sql);
 
-    if (buf_error(&p->names) || buf_error(&p->triggers) || buf_error(&p->askers) ||
-        buf_error(&p->numberless))
+    if (buf_error(&p->askers) || buf_error(&p->users) || buf_error(&p->numberless) ||
+        temporary_is_needed(&p->gone, sql))
         return TRANSACTION_TEMPORARY;
-    if (p->triggers.len > 0 && sqltext_kind(sql) == SQLTEXT_WRITES)
-        return TRANSACTION_TEMPORARY;
-    if (p->names.len > 0 && past_is_named(p, sql)) return TRANSACTION_TEMPORARY;
     if (asks == TRANSACTION_COUNTS && p->wrote) return asks;
     return asks == TRANSACTION_NUMBERS && p->inserted ? asks : TRANSACTION_FREE;
 }

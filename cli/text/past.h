@@ -13,15 +13,16 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "cli/text/temporary.h"
 #include "cli/text/transaction.h"
 #include "core/base/buf.h"
 
 struct past {
     bool wrote, inserted;
-    struct buf names;    /* of what was temporary and is gone, each with its NUL */
-    struct buf triggers; /* the same; they would have gone off */
+    struct temporaries gone;
     struct buf askers; /* what asks for changes() and the like when it is used: past.c */
-    struct buf numberless; /* views and tables WITHOUT ROWID: no last_insert_rowid() */
+    struct buf users; /* the texts of views, triggers and tables that may set those off */
+    struct buf numberless; /* where an INSERT may leave last_insert_rowid() as it was */
     bool knows_tables;     /* those that were there before the script, too */
 };
 
@@ -40,8 +41,14 @@ bool past_outlives(char *const *statements, size_t n);
 /* Does the statement just drop or detach what is gone?  Then that is forgotten. */
 bool past_drops(struct past *p, const char *sql);
 
+/* Does it just detach what t has attached?  That can't be done within t, so it counts as gone. */
+bool past_detaches(struct past *p, const struct transaction *t, const char *sql);
+
 /* What it makes may ask later, or be no answer to who asks. */
 void past_learn(struct past *p, const char *sql);
+
+/* Forget what it has learned: others may change that. */
+void past_unlearn(struct past *p);
 
 /* Take over what another has learned. */
 void past_share(struct past *p, const struct past *from);

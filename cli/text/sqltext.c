@@ -298,6 +298,7 @@ const char *sqltext_token(const char *sql, size_t *len)
     while (sqltext_is_word(at[n])) n++;
     if (n == 0 && *at && strchr("'\"`[", *at)) {
         end = strchr(at + 1, close);
+        while (end && close != ']' && end[1] == close) end = strchr(end + 2, close);
         n = end ? (size_t)(end + 1 - at) : strlen(at);
     }
     *len = n > 0 ? n : *at != '\0';
@@ -355,17 +356,63 @@ bool sqltext_ignorable(const char *line, size_t len)
     return i == len || (len - i >= 2 && line[i] == '-' && line[i + 1] == '-');
 }
 
-const char *sqltext_pragma(const char **at, size_t *len)
+struct sqltext_word sqltext_next(const char **at)
 {
-    const char *name;
+    struct sqltext_word w;
 
-    if (!sqltext_skip(at, "PRAGMA")) return NULL;
-    do {
-        name = sqltext_token(*at, len);
-        *at = name + *len;
-    } while (sqltext_skip(at, "."));
-    if (*len > 2 && strchr("'\"`[", *name)) name++, *len -= 2;
-    return name;
+    w.at = sqltext_token(*at, &w.len);
+    *at = w.at + w.len;
+    return w;
+}
+
+bool sqltext_is_over(const char *at)
+{
+    (void)sqltext_skip(&at, ";");
+    return sqltext_next(&at).len == 0;
+}
+
+/* The quote that ends it; NUL if it has none, or that is missing. */
+static char sqltext_quote_of(struct sqltext_word w)
+{
+    size_t n = 0;
+
+    if (w.len < 2 || !strchr("'\"`[", *w.at)) return '\0';
+    if (*w.at == '[') return w.at[w.len - 1] == ']' ? ']' : '\0';
+    for (size_t i = 0; i < w.len; i++) n += w.at[i] == *w.at;
+    return n % 2 == 0 ? *w.at : '\0';
+}
+
+bool sqltext_is_name(struct sqltext_word w)
+{
+    static const char RESERVED[] =
+        "ADD ALL ALTER AND AS AUTOINCREMENT BETWEEN CASE CHECK COLLATE COMMIT CONSTRAINT "
+        "CREATE DEFAULT DEFERRABLE DELETE DISTINCT DROP ELSE ESCAPE EXCEPT EXISTS "
+        "FOREIGN "
+        "FROM GROUP HAVING IN INDEX INSERT INTERSECT INTO IS ISNULL JOIN LIMIT NOT "
+        "NOTHING "
+        "NOTNULL NULL ON OR ORDER PRIMARY REFERENCES RETURNING SELECT SET TABLE THEN TO "
+        "TRANSACTION UNION UNIQUE UPDATE USING VALUES WHEN WHERE";
+
+    if (sqltext_quote_of(w)) return true;
+    return w.len > 0 && sqltext_is_word(*w.at) && !strchr("0123456789$", *w.at) &&
+           !sqltext_is_one_of(w.at, w.len, RESERVED);
+}
+
+bool sqltext_same(struct sqltext_word a, struct sqltext_word b)
+{
+    char a_quote = sqltext_quote_of(a), b_quote = sqltext_quote_of(b);
+    size_t i = a_quote != '\0', j = b_quote != '\0', a_end = a.len - i, b_end = b.len - j;
+
+    while (i < a_end && j < b_end && strncasecmp(a.at + i, b.at + j, 1) == 0) {
+        i += a.at[i] == a_quote ? 2 : 1;
+        j += b.at[j] == b_quote ? 2 : 1;
+    }
+    return i >= a_end && j >= b_end && (a.len == 0) == (b.len == 0);
+}
+
+bool sqltext_is_called(struct sqltext_word w, const char *name)
+{
+    return sqltext_same(w, (struct sqltext_word){name, strlen(name)});
 }
 
 void sqltext_quote(struct buf *out, char quote, const char *text, size_t len)

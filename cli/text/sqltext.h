@@ -86,8 +86,24 @@ bool sqltext_has(const char *sql, const char *word);
 /* Is the next token this word?  Then go behind it. */
 bool sqltext_skip(const char **at, const char *word);
 
-/* The name in a PRAGMA, without its schema and quotes, and *at behind it; NULL: it is none. */
-const char *sqltext_pragma(const char **at, size_t *len);
+/* A token as it stands in the text, with its quotes. */
+struct sqltext_word {
+    const char *at;
+    size_t len; /* 0 at the end */
+};
+
+/* The next one, and *at behind it. */
+struct sqltext_word sqltext_next(const char **at);
+
+/* Is nothing left of the statement but its ';'? */
+bool sqltext_is_over(const char *at);
+
+/* Would SQLite take it for a name? */
+bool sqltext_is_name(struct sqltext_word w);
+
+/* Is it the same name, whatever its case and its quotes? */
+bool sqltext_same(struct sqltext_word a, struct sqltext_word b);
+bool sqltext_is_called(struct sqltext_word w, const char *name);
 
 /* Append it as a string or a name: quote is ' or ", and doubled in it. */
 void sqltext_quote(struct buf *out, char quote, const char *text, size_t len);

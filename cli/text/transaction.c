@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
+#include "cli/text/pragma.h"
 #include "cli/text/sqltext.h"
 
 void transaction_init(struct transaction *t)
@@ -51,53 +51,76 @@ static enum err transaction_keep(struct transaction *t, const char *sql, struct 
 
 /* --- what a statement says -------------------------------------------------------- */
 
-struct says {
-    const char *verb, *name; /* of a savepoint; NULL = none */
-    size_t verb_len, name_len;
-    bool more; /* words that do not belong there: the server has to judge */
+enum verb {
+    VERB_OTHER,
+    VERB_BEGIN,
+    VERB_COMMIT,
+    VERB_ROLLBACK,
+    VERB_SAVEPOINT,
+    VERB_RELEASE,
+    VERB_ROLLBACK_TO
 };
+
+struct says {
+    enum verb verb;
+    struct sqltext_word name; /* of a savepoint */
+    bool exact;               /* all of it is as SQLite's grammar has it */
+};
+
+static enum verb transaction_take_verb(const char **at)
+{
+    return sqltext_skip(at, "BEGIN")                               ? VERB_BEGIN
+           : sqltext_skip(at, "COMMIT") || sqltext_skip(at, "END") ? VERB_COMMIT
+           : sqltext_skip(at, "ROLLBACK")                          ? VERB_ROLLBACK
+           : sqltext_skip(at, "SAVEPOINT")                         ? VERB_SAVEPOINT
+           : sqltext_skip(at, "RELEASE")                           ? VERB_RELEASE
+                                                                   : VERB_OTHER;
+}
 
 static struct says transaction_read_statement(const char *sql)
 {
-    struct says says = {0};
     const char *at = sql;
-    size_t len;
+    struct says says = {.verb = transaction_take_verb(&at), .exact = true};
 
-    says.verb = sqltext_token(at, &says.verb_len);
-    at = says.verb + says.verb_len;
-    bool begin = sqltext_is(says.verb, says.verb_len, "BEGIN");
-    bool rollback = sqltext_is(says.verb, says.verb_len, "ROLLBACK");
-    bool named = sqltext_is(says.verb, says.verb_len, "SAVEPOINT") ||
-                 sqltext_is(says.verb, says.verb_len, "RELEASE");
-
-    if (begin && !sqltext_skip(&at, "DEFERRED") && !sqltext_skip(&at, "IMMEDIATE"))
+    if (says.verb == VERB_OTHER) return says;
+    if (says.verb == VERB_BEGIN && !sqltext_skip(&at, "DEFERRED") &&
+        !sqltext_skip(&at, "IMMEDIATE"))
         (void)sqltext_skip(&at, "EXCLUSIVE");
-    if (!named) (void)sqltext_skip(&at, "TRANSACTION");
-    if (named || (rollback && sqltext_skip(&at, "TO"))) {
-        (void)sqltext_skip(&at, "SAVEPOINT");
-        says.name = sqltext_token(at, &says.name_len);
-        at = says.name + says.name_len;
+    if (says.verb < VERB_SAVEPOINT && sqltext_skip(&at, "TRANSACTION")) {
+        const char *behind = at; /* a name, which means nothing */
+        if (sqltext_is_name(sqltext_next(&behind))) at = behind;
     }
-    (void)sqltext_skip(&at, ";");
-    sqltext_token(at, &len);
-    says.more = len > 0;
+    if (says.verb == VERB_ROLLBACK && sqltext_skip(&at, "TO"))
+        says.verb = VERB_ROLLBACK_TO;
+    if (says.verb > VERB_SAVEPOINT) (void)sqltext_skip(&at, "SAVEPOINT");
+    if (says.verb >= VERB_SAVEPOINT) {
+        says.name = sqltext_next(&at);
+        says.exact = sqltext_is_name(says.name);
+    }
+    says.exact = says.exact && sqltext_is_over(at);
     return says;
+}
+
+bool transaction_is_known(const char *sql)
+{
+    const struct says says = transaction_read_statement(sql);
+
+    /* The shell sets savepoints of its own. */
+    return says.exact && !sqltext_is_called(says.name, "the script's") &&
+           !sqltext_is_called(says.name, "the shell's");
 }
 
 bool transaction_begins(const char *sql)
 {
-    const struct says says = transaction_read_statement(sql);
+    enum verb verb = transaction_take_verb(&sql);
 
-    return sqltext_is(says.verb, says.verb_len, "BEGIN") ||
-           sqltext_is(says.verb, says.verb_len, "SAVEPOINT");
+    return verb == VERB_BEGIN || verb == VERB_SAVEPOINT;
 }
 
 /* A name, where it may stand in quotes. */
 static bool transaction_is_name(const char *token, size_t len, const char *name)
 {
-    bool quoted = len > 1 && strchr("'\"`[", *token);
-
-    return sqltext_is(token + quoted, len - 2 * quoted, name);
+    return sqltext_is_called((struct sqltext_word){token, len}, name);
 }
 
 /* CREATE TEMP ..., CREATE TABLE temp.t, or ATTACH, which only memory can follow. */
@@ -120,23 +143,9 @@ static bool transaction_makes_temporary(const char *sql)
 
 bool transaction_sets(const char *sql)
 {
-    static const char *const NAMES[] = {"ignore_check_constraints", "case_sensitive_like",
-                                        "recursive_triggers", "legacy_alter_table",
-                                        "reverse_unordered_selects"};
-    static const char *const OFF[] = {"OFF", "0", "NO", "FALSE"};
-    size_t len;
-    const char *at = sql, *name = sqltext_pragma(&at, &len);
-    bool known = false, off = false;
+    const struct pragma p = pragma_read(sql);
 
-    if (!name) return false;
-    for (size_t i = 0; i < sizeof NAMES / sizeof *NAMES; i++)
-        known = known || sqltext_is(name, len, NAMES[i]);
-    if (!known) return false;
-    if (!sqltext_skip(&at, "=") && !sqltext_skip(&at, "(")) return false;
-    at = sqltext_token(at, &len);
-    for (size_t i = 0; i < sizeof OFF / sizeof *OFF; i++)
-        off = off || transaction_is_name(at, len, OFF[i]);
-    return !off;
+    return p.role == PRAGMA_OF_MEANING && p.on;
 }
 
 bool transaction_only_sets(const struct transaction *t)
@@ -233,41 +242,52 @@ enum transaction_ties transaction_ties(const char *sql)
 
 /* --- savepoints ------------------------------------------------------------------- */
 
-/* Names may stand in quotes. */
-static bool transaction_same_name(const char *a, size_t a_len, const char *b,
-                                  size_t b_len)
-{
-    if (a_len > 1 && strchr("'\"`[", *a)) a++, a_len -= 2;
-    if (b_len > 1 && strchr("'\"`[", *b)) b++, b_len -= 2;
-    return a_len == b_len && strncasecmp(a, b, a_len) == 0;
-}
-
 /* The innermost of that name; n_savepoints if there is none. */
 static size_t transaction_find_savepoint(const struct transaction *t,
                                          const struct says *says)
 {
-    for (size_t i = t->n_savepoints; i > 0; i--)
-        if (transaction_same_name(t->savepoints[i - 1], strlen(t->savepoints[i - 1]),
-                                  says->name, says->name_len))
-            return i - 1;
+    for (size_t i = t->n_savepoints; i > 0; i--) {
+        const char *name = t->savepoints[i - 1];
+
+        if (sqltext_same(sqltext_next(&name), says->name)) return i - 1;
+    }
     return t->n_savepoints;
+}
+
+bool transaction_find_undone(bool *undone, char *const *statements, size_t n)
+{
+    size_t *set = calloc(n + 1, sizeof *set), depth = 0; /* where the open ones are */
+
+    if (!set) return false;
+    for (size_t i = 0; i < n; i++) {
+        const struct says says = transaction_read_statement(statements[i]);
+        size_t d = depth;
+
+        if (says.verb == VERB_SAVEPOINT) set[depth++] = i;
+        if (says.verb <= VERB_SAVEPOINT) continue;
+        while (d > 0 &&
+               !sqltext_same(transaction_read_statement(statements[set[d - 1]]).name,
+                             says.name))
+            d--;
+        if (d == 0) continue;
+        depth = says.verb == VERB_RELEASE ? d - 1 : d;
+        if (says.verb == VERB_ROLLBACK_TO)
+            for (size_t j = set[d - 1]; j < i; j++) undone[j] = true;
+    }
+    free(set);
+    return true;
 }
 
 /* --- taking ----------------------------------------------------------------------- */
 
-static enum err transaction_begin(struct transaction *t, const char *sql,
-                                  const struct says *says, struct why *why)
+static enum err transaction_set_savepoint(struct transaction *t, const char *sql,
+                                          const struct says *says, struct why *why)
 {
-    t->open = true;
-    t->by_savepoint = says->name != NULL;
-    if (says->name) {
-        enum err e = transaction_add(&t->savepoints, &t->n_savepoints, says->name,
-                                     says->name_len, why);
-        if (e) return e;
-    }
-    /* A BEGIN that is misspelt is kept, so that the server refuses it with all the rest.
-     */
-    return says->name || says->more ? transaction_keep(t, sql, why) : ERR_OK;
+    enum err e = transaction_keep(t, sql, why);
+
+    return e ? e
+             : transaction_add(&t->savepoints, &t->n_savepoints, says->name.at,
+                               says->name.len, why);
 }
 
 /* Within an implied transaction those of the script are savepoints, even one that SAVEPOINT
@@ -299,27 +319,21 @@ static enum err transaction_take_savepoint(struct transaction *t, const char *sq
                                            enum transaction_turn *turn, struct why *why)
 {
     size_t at = transaction_find_savepoint(t, says);
-    bool release = sqltext_is(says->verb, says->verb_len, "RELEASE");
-    bool sets = sqltext_is(says->verb, says->verb_len, "SAVEPOINT");
+    bool release = says->verb == VERB_RELEASE;
     enum err e = ERR_OK;
 
-    if (release && at == 0 && t->by_savepoint && t->implied && !says->more)
-        return transaction_end_inner(t, false, why);
-    if (release && at == 0 && t->by_savepoint &&
-        !t->implied) { /* as COMMIT does, it can be said again */
-        *turn = TRANSACTION_COMMIT;
-        return says->more ? transaction_keep(t, sql, why) : ERR_OK;
+    if (says->verb == VERB_SAVEPOINT) {
+        if (t->implied && !t->inner) e = transaction_begin_inner(t, true, why);
+        return e ? e : transaction_set_savepoint(t, sql, says, why);
     }
-    if (sets && t->implied && !t->inner) e = transaction_begin_inner(t, true, why);
-    if (!e) e = transaction_keep(t, sql, why);
-    if (sets) {
-        if (!e)
-            e = transaction_add(&t->savepoints, &t->n_savepoints, says->name,
-                                says->name_len, why);
-    } else if (at < t->n_savepoints) {
+    if (release && at == 0 && t->by_savepoint) {
+        if (t->implied) return transaction_end_inner(t, false, why);
+        *turn = TRANSACTION_COMMIT; /* as that, it can be said again */
+        return ERR_OK;
+    }
+    if (at < t->n_savepoints)
         transaction_cut(t->savepoints, &t->n_savepoints, release ? at : at + 1);
-    }
-    return e;
+    return transaction_keep(t, sql, why);
 }
 
 void transaction_imply(struct transaction *t)
@@ -338,29 +352,28 @@ enum err transaction_take(struct transaction *t, const char *sql,
                           enum transaction_turn *turn, struct why *why)
 {
     const struct says says = transaction_read_statement(sql);
-    bool begins = sqltext_is(says.verb, says.verb_len, "BEGIN");
+    bool begins = says.verb == VERB_BEGIN, undoes = says.verb == VERB_ROLLBACK;
 
+    if (!says.exact) return why_set(why, ERR_INVALID, "syntax error");
     if (!t->open) {
-        *turn = transaction_begins(sql) ? TRANSACTION_BEGUN : TRANSACTION_NONE;
-        return *turn == TRANSACTION_BEGUN ? transaction_begin(t, sql, &says, why)
-                                          : ERR_OK;
+        t->by_savepoint = says.verb == VERB_SAVEPOINT;
+        t->open = begins || t->by_savepoint;
+        *turn = t->open ? TRANSACTION_BEGUN : TRANSACTION_NONE;
+        return t->by_savepoint ? transaction_set_savepoint(t, sql, &says, why) : ERR_OK;
     }
     t->temporary =
         t->temporary ||
         (t->implied && (transaction_makes_temporary(sql) || transaction_sets(sql)));
     *turn = begins && t->implied == t->inner ? TRANSACTION_NESTED : TRANSACTION_TAKEN;
     if (*turn == TRANSACTION_NESTED) return ERR_OK;
-    if (says.name) return transaction_take_savepoint(t, sql, &says, turn, why);
-    bool ends = sqltext_is(says.verb, says.verb_len, "COMMIT") ||
-                sqltext_is(says.verb, says.verb_len, "END");
-    bool undoes = sqltext_is(says.verb, says.verb_len, "ROLLBACK");
-    if (t->implied && !says.more && (begins || ends || undoes))
+    if (says.verb == VERB_OTHER) return transaction_keep(t, sql, why);
+    if (says.verb >= VERB_SAVEPOINT)
+        return transaction_take_savepoint(t, sql, &says, turn, why);
+    if (t->implied)
         return begins ? transaction_begin_inner(t, false, why)
                       : transaction_end_inner(t, undoes, why);
-    if (ends) *turn = TRANSACTION_COMMIT;
-    if (undoes) *turn = TRANSACTION_ROLLBACK;
-    return *turn == TRANSACTION_TAKEN || says.more ? transaction_keep(t, sql, why)
-                                                   : ERR_OK;
+    *turn = undoes ? TRANSACTION_ROLLBACK : TRANSACTION_COMMIT;
+    return ERR_OK;
 }
 
 void transaction_drop_inner(struct transaction *t)
@@ -370,23 +383,22 @@ void transaction_drop_inner(struct transaction *t)
     t->inner = t->by_savepoint = false;
 }
 
-void transaction_leave_out(struct transaction *t, size_t i)
+void transaction_leave_out_last(struct transaction *t)
 {
-    free(t->statements[i]);
-    t->n--;
-    memmove(t->statements + i, t->statements + i + 1,
-            (t->n - i) * sizeof(*t->statements));
+    transaction_cut(t->statements, &t->n, t->n - 1);
 }
 
 enum err transaction_undo_at_end(struct transaction *t, struct why *why)
 {
     static const char SET[] = "SAVEPOINT \"the shell's\"",
-                      BACK[] = "ROLLBACK TO \"the shell's\"";
+                      BACK[] = "ROLLBACK TO \"the shell's\"",
+                      END[] = "RELEASE \"the shell's\"";
     enum err e = transaction_keep(t, SET, why);
 
     if (e) return e;
     char *set = t->statements[t->n - 1];
     memmove(t->statements + 1, t->statements, (t->n - 1) * sizeof(*t->statements));
     t->statements[0] = set;
-    return transaction_keep(t, BACK, why);
+    e = transaction_keep(t, BACK, why);
+    return e ? e : transaction_keep(t, END, why);
 }

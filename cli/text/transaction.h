@@ -33,7 +33,7 @@ struct transaction {
     bool implied;      /* begun by nobody */
     bool inner;        /* within that, by BEGIN or SAVEPOINT ... */
     size_t inner_from; /* ... with the statements from here on */
-    bool keys_again;   /* the script wants foreign keys, which are off for all of it */
+    bool keyed;        /* it has a statement to which foreign keys matter */
     bool temporary;    /* what it has made there ends with it ... */
     bool told;         /* ... which the person at the terminal has read */
 };
@@ -52,9 +52,16 @@ enum transaction_turn {
     TRANSACTION_ROLLBACK
 };
 
-/* Take one statement. */
+/* False: it begins as BEGIN, ROLLBACK and the like do, but has no form that we know. */
+bool transaction_is_known(const char *sql);
+
+/* Take one statement; one that is not known is ERR_INVALID, and changes nothing. */
 MUST_USE enum err transaction_take(struct transaction *t, const char *sql,
                                    enum transaction_turn *turn, struct why *why);
+
+/* Mark those that a ROLLBACK TO among them takes back; undone comes with n times false.  False: there
+ * is too little memory. */
+MUST_USE bool transaction_find_undone(bool *undone, char *const *statements, size_t n);
 
 /* Would the statement begin one? */
 bool transaction_begins(const char *sql);
@@ -96,8 +103,8 @@ void transaction_go_on(struct transaction *t);
 /* Forget what BEGIN or SAVEPOINT opened within an implied one, and nobody ended. */
 void transaction_drop_inner(struct transaction *t);
 
-/* Forget statement i < n, which failed.  What was gathered with it stays. */
-void transaction_leave_out(struct transaction *t, size_t i);
+/* Forget the last statement, which failed.  What was gathered before it stays. */
+void transaction_leave_out_last(struct transaction *t);
 
 /* Have the statements carried out without an effect: for what they answer. */
 MUST_USE enum err transaction_undo_at_end(struct transaction *t, struct why *why);

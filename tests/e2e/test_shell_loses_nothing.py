@@ -70,7 +70,9 @@ def test_a_transaction_does_all_that_it_says(table, text, count):
 def test_after_an_error_nothing_of_a_transaction_is_done(table, text):
     status, out = script(table, text)
     assert (status, table.count()) == (1, 3), out
-    if "BEGIN" in text or "SAVEPOINT" in text:
+    if "IMEDIATE" in text:
+        assert "does not know this form: BEGIN IMEDIATE;" in out
+    elif "BEGIN" in text or "SAVEPOINT" in text:
         assert "nothing of the transaction was done" in out
 
 
@@ -202,7 +204,7 @@ def test_a_typed_transaction_stays_open_without_what_failed(table, terminal):
         table.execute("DELETE FROM t WHERE a>3")
         t.command(begin + "\r")
         t.expect(r"\(transaction\)> ")
-        typed(t, "INSERT INTO t VALUES(4,'4');", "INSERT INTO t VALUES(1,'1');", "INSERT INTO t VALUES(5,'5');")
+        typed(t, "INSERT INTO t VALUES(4,'4');", "INSERT INTO t VALUES(5,'5');", "INSERT INTO t VALUES(1,'1');")
         t.send(end + " DELETE FROM t;\r")  # nothing runs behind an error
         t.expect("UNIQUE constraint failed")
         t.expect(r"nothing of the transaction was done, as this failed: INSERT INTO t VALUES\(1,'1'\);")
@@ -268,7 +270,7 @@ def test_begin_gives_up_what_was_refused(table, terminal, tmp_path):
     t = terminal(table)
     t.command("BEGIN;\r")
     t.expect(r"\(transaction\)> ")
-    typed(t, "INSERT INTO t VALUES(1,'1');", "DELETE FROM t;", "COMMIT;", "BEGIN;", "INSERT INTO t VALUES(4,'4');")
+    typed(t, "DELETE FROM t WHERE a>1;", "INSERT INTO t VALUES(1,'1');", "COMMIT;", "BEGIN;", "INSERT INTO t VALUES(4,'4');")
     t.send("COMMIT;\r")
     t.expect("1 row affected")
     t.expect(r"\d> ")

@@ -67,6 +67,10 @@ static void what_is_dropped_is_forgotten(void **state)
     past_add(&p, both, 3);
     assert_false(past_drops(&p, "DROP TABLE k"));
     assert_false(past_drops(&p, "DROP TABLE main.l"));
+    assert_false(past_drops(&p, "DROP VIEW IF EXISTS l"));
+    assert_false(past_drops(&p, "DROP TABLE other.l"));
+    assert_false(past_drops(&p, "DROP TABLE l now"));
+    assert_false(past_drops(&p, "DROP TABLE \"l\"\"x\""));
     assert_true(past_drops(&p, "DROP TABLE IF EXISTS temp.\"l\";"));
     assert_false(past_has_temporary(&p));
     past_fini(&p);

@@ -60,11 +60,27 @@ static void the_outermost_savepoint_ends_with_its_release(void **state)
                         "bttc:SAVEPOINT a|RELEASE a");
 }
 
-static void what_is_misspelt_is_for_the_server_to_refuse(void **state)
+static void only_what_sqlite_takes_is_known(void **state)
 {
+    static const char *const KNOWN[] = {"BEGIN IMMEDIATE TRANSACTION mig;",
+                                        "END TRANSACTION 'x'",
+                                        "SAVEPOINT savepoint",
+                                        "RELEASE \"a\"\"b\"; -- c",
+                                        "ROLLBACK TRANSACTION x TO SAVEPOINT [s]",
+                                        "SELECT nonsense ("};
+    static const char *const UNKNOWN[] = {
+        "BEGIN IMEDIATE",    "COMMIT now",
+        "ROLLBACK s",        "ROLLBACK SAVEPOINT s",
+        "ROLLBACK TO;",      "ROLLBACK TRANSACTION ALL",
+        "END TRANSACTION 1", "SAVEPOINT SAVEPOINT s",
+        "RELEASE SAVEPOINT", "RELEASE 'a''",
+        "COMMIT TO s",       "RELEASE \"the script's\""};
+
     (void)state;
-    assert_string_equal(GATHER("BEGIN IMEDIATE", "A", "COMMIT"), "btc:BEGIN IMEDIATE|A");
-    assert_string_equal(GATHER("BEGIN", "A", "COMMIT now"), "btc:A|COMMIT now");
+    for (size_t i = 0; i < sizeof KNOWN / sizeof *KNOWN; i++)
+        if (!transaction_is_known(KNOWN[i])) fail_msg("%s", KNOWN[i]);
+    for (size_t i = 0; i < sizeof UNKNOWN / sizeof *UNKNOWN; i++)
+        if (transaction_is_known(UNKNOWN[i])) fail_msg("%s", UNKNOWN[i]);
 }
 
 static void what_could_not_be_committed_can_be_said_again(void **state)
@@ -81,11 +97,11 @@ static void what_could_not_be_committed_can_be_said_again(void **state)
         assert_int_equal(transaction_take(&t, (const char *[]){"BEGIN", "A", "B", "C"}[i],
                                           &turn, NULL),
                          ERR_OK);
-    transaction_leave_out(&t, 1);
+    transaction_leave_out_last(&t);
     assert_int_equal(transaction_take(&t, "D", &turn, NULL), ERR_OK);
     assert_int_equal(t.n, 3);
     for (int i = 0; i < 3; i++)
-        assert_string_equal(t.statements[i], ((const char *[]){"A", "C", "D"})[i]);
+        assert_string_equal(t.statements[i], ((const char *[]){"A", "B", "D"})[i]);
     transaction_clear(&t);
 }
 
@@ -99,7 +115,7 @@ static void an_undone_transaction_is_a_savepoint(void **state)
     assert_int_equal(transaction_take(&t, "BEGIN", &turn, NULL), ERR_OK);
     assert_int_equal(transaction_take(&t, "A", &turn, NULL), ERR_OK);
     assert_int_equal(transaction_undo_at_end(&t, NULL), ERR_OK);
-    assert_int_equal(t.n, 3);
+    assert_int_equal(t.n, 4);
     assert_string_equal(t.statements[0], "SAVEPOINT \"the shell's\"");
     assert_string_equal(t.statements[1], "A");
     assert_string_equal(t.statements[2], "ROLLBACK TO \"the shell's\"");
@@ -177,7 +193,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_between_begin_and_commit_is_gathered),
         cmocka_unit_test(the_outermost_savepoint_ends_with_its_release),
-        cmocka_unit_test(what_is_misspelt_is_for_the_server_to_refuse),
+        cmocka_unit_test(only_what_sqlite_takes_is_known),
         cmocka_unit_test(what_could_not_be_committed_can_be_said_again),
         cmocka_unit_test(an_undone_transaction_is_a_savepoint),
         cmocka_unit_test(what_ends_with_a_request_ties_statements),

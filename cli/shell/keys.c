@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: MIT */
+#include "cli/shell/keys.h"
+
+#include "cli/shell/session.h"
+#include "cli/terminal/cancel.h"
+#include "cli/text/sqltext.h"
+
+bool keys_take(struct session *s, bool on)
+{
+    struct keys *k = &s->keys;
+
+    k->wish = on ? KEYS_ON : KEYS_OFF;
+    k->said++;
+    k->said_off = k->said_off || !on;
+    k->went_on = false;
+    if (!s->knows_nofk) return true;
+    if (k->said_off || s->transaction.open) return false;
+    k->switched = k->switched || session_ask_for_keys(s) == KEYS_OFF;
+    k->granted = KEYS_ON;
+    return true;
+}
+
+/* Unless we know that they do not. */
+static bool keys_matter_to(const char *sql)
+{
+    enum sqltext_kind kind = sqltext_kind(sql);
+
+    if (kind == SQLTEXT_READS || kind == SQLTEXT_ASKS)
+        return sqltext_has(sql, "foreign_keys") || sqltext_has(sql, "pragma_foreign_keys");
+    return kind != SQLTEXT_TRANSACTS && !sqltext_skip(&sql, "CREATE");
+}
+
+static bool keys_switch_on(struct session *s)
+{
+    enum keys_wish are = session_ask_for_keys(s);
+
+    if (are == KEYS_ON) return true;
+    s->keys.switched = s->keys.switched || are == KEYS_OFF;
+    if (s->keys.switched && s->keys.said_off)
+        fputs("Foreign keys are on for everybody while the script needs them.\n", stderr);
+    return session_set_keys(s, true);
+}
+
+static bool keys_switch_back(struct session *s)
+{
+    if (s->keys.switched && !session_set_keys(s, false)) return false;
+    s->keys.switched = false;
+    return true;
+}
+
+static bool keys_change(struct session *s)
+{
+    struct keys *k = &s->keys;
+
+    if (s->transaction.keyed) {
+        if (k->granted == KEYS_AS_THEY_ARE && session_ask_for_keys(s) == k->wish)
+            return true;
+        session_fail(s, "not run, as the script is one request, in which foreign keys are "
+                        "on or off for all: say PRAGMA foreign_keys before its first "
+                        "write, or make two scripts of it");
+        return false;
+    }
+    k->granted = KEYS_AS_THEY_ARE; /* for the request that sets them */
+    return k->wish == KEYS_ON ? keys_switch_on(s) : keys_switch_back(s);
+}
+
+bool keys_grant(struct session *s, const char *sql)
+{
+    struct keys *k = &s->keys;
+
+    k->went_on = k->did_more = true;
+    if (!s->knows_nofk || !keys_matter_to(sql)) return true;
+    if (k->wish != k->granted && !keys_change(s)) {
+        session_stop(s);
+        return false;
+    }
+    k->granted = k->wish;
+    s->transaction.keyed = s->transaction.open;
+    return true;
+}
+
+void keys_doubt(struct session *s)
+{
+    s->keys.granted = KEYS_AS_THEY_ARE;
+}
+
+/* Is what it said last meant for everybody? */
+static bool keys_are_for_all(const struct keys *k)
+{
+    if (k->wish == KEYS_ON) return !k->said_off || !k->did_more;
+    return !k->went_on && (k->said == 1 || !k->did_more);
+}
+
+void keys_end(struct session *s)
+{
+    const struct keys k = s->keys;
+    bool heard = k.wish == KEYS_ON && k.granted == KEYS_ON;
+    bool gave_up = session_gives_up(s);
+
+    if (k.said > 0) session_abandon(s); /* a COMMIT that is typed would be without them */
+    s->keys = (struct keys){0};
+    if (k.said == 0) return;
+    if (!s->knows_nofk) {
+        if (k.wish != KEYS_OFF || !k.went_on || !s->enforces_keys) return;
+        cancel_clear(); /* they must not stay so because of Ctrl-C */
+        (void)session_set_keys(s, true);
+    } else if (!gave_up && keys_are_for_all(&k)) {
+        if (!heard) (void)session_set_keys(s, k.wish == KEYS_ON);
+    } else if (k.switched && (k.said_off || gave_up)) {
+        cancel_clear();
+        (void)session_set_keys(s, false);
+    }
+}
