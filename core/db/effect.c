@@ -9,6 +9,11 @@
  *
  * SQLite does not call its hook for the rows of CREATE TABLE AS and for the statistics of
  * ANALYZE, which depend on plans as much as others: those tables are read afterwards.
+ *
+ * Nor for what it writes anew by itself, which another version, or one without our
+ * additions, may do otherwise: the texts of the schema, and after a VACUUM the tables that
+ * are left and the numbers of their rows.  These are read afterwards, too: a DELETE has only
+ * a number in the hash, which has to mean the same row on all nodes.
  */
 #include <string.h>
 
@@ -85,25 +90,129 @@ void db_effect_text(struct db *d, const char *text, size_t len)
     db_effect_mix(d, stmt_hash_bytes(text, len));
 }
 
-int db_effect_table(struct db *d, const char *name)
+/* A statement of ours about the table `name`, which stands in the format once. */
+static int effect_prepare(struct db *d, sqlite3_stmt **out, const char *format,
+                          const char *name)
 {
-    char *sql = sqlite3_mprintf("SELECT * FROM main.\"%w\"", name);
-    sqlite3_stmt *s = NULL;
+    char *sql = sqlite3_mprintf(format, name);
+    int rc = sql ? sqlite3_prepare_v2(d->w->sqlite, sql, -1, out, NULL) : SQLITE_NOMEM;
+
+    sqlite3_free(sql);
+    return rc;
+}
+
+/* Add all values that it gives. */
+static int effect_add_rows(struct db *d, sqlite3_stmt *s)
+{
     uint64_t h = d->effect.entry;
+    int rc, n = sqlite3_column_count(s);
+
+    while ((rc = sqlite3_step(s)) == SQLITE_ROW)
+        for (int i = 0; i < n; i++) h = db_hash_value(h, sqlite3_column_value(s, i));
+    d->effect.entry = h;
+    return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+static int effect_add_query(struct db *d, const char *format, const char *name)
+{
+    sqlite3_stmt *s = NULL;
     bool was = d->w->internal;
 
-    if (!sql) return SQLITE_NOMEM;
     d->w->internal = true;
-    int rc = sqlite3_prepare_v2(d->w->sqlite, sql, -1, &s, NULL);
+    int rc = effect_prepare(d, &s, format, name);
+    if (rc == SQLITE_OK) rc = effect_add_rows(d, s);
+    sqlite3_finalize(s);
+    d->w->internal = was;
+    return rc;
+}
+
+int db_effect_table(struct db *d, const char *name)
+{
+    return effect_add_query(d, "SELECT * FROM main.\"%w\"", name);
+}
+
+int db_effect_schema(struct db *d, const char *table)
+{
+#define TEXTS "SELECT type, name, tbl_name, sql FROM main.sqlite_schema"
+    return effect_add_query(
+        d, table ? TEXTS " WHERE name=%Q ORDER BY rowid DESC LIMIT 1" : TEXTS, table);
+#undef TEXTS
+}
+
+/* What reads the numbers of a table's rows, by a name that no column has; NULL: all are
+ * taken. */
+static int effect_find_numbers(struct db *d, const char *table, const char **format)
+{
+#define BY(name)                                                                         \
+    {                                                                                    \
+        name, "SELECT " name " FROM main.\"%w\" NOT INDEXED ORDER BY 1", false           \
+    }
+    struct {
+        const char *name, *format;
+        bool taken;
+    } ways[] = {BY("rowid"), BY("_rowid_"), BY("oid")};
+#undef BY
+    enum { WAYS = sizeof ways / sizeof *ways };
+    sqlite3_stmt *s = NULL;
+    int rc = effect_prepare(d, &s, "PRAGMA main.table_xinfo(%Q)", table);
+
     while (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW) {
-        for (int i = 0; i < sqlite3_column_count(s); i++)
-            h = db_hash_value(h, sqlite3_column_value(s, i));
-        rc = SQLITE_OK;
+        const char *column = (const char *)sqlite3_column_text(s, 1);
+
+        for (int i = 0; i < WAYS; i++)
+            ways[i].taken |= sqlite3_stricmp(column, ways[i].name) == 0;
+        rc = column ? SQLITE_OK : SQLITE_NOMEM;
     }
     sqlite3_finalize(s);
-    sqlite3_free(sql);
+    *format = NULL;
+    for (int i = 0; i < WAYS && !*format; i++)
+        if (!ways[i].taken) *format = ways[i].format;
+    return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+static int effect_add_numbers(struct db *d, const char *table)
+{
+    sqlite3_stmt *s = NULL;
+    const char *format;
+    int rc = effect_find_numbers(d, table, &format);
+
+    if (rc != SQLITE_OK) return rc;
+    if (!format) { /* nobody can read them until a column is renamed */
+        db_effect_mix(d, vacuum_keeps_rowids != NULL);
+        return SQLITE_OK;
+    }
+    rc = effect_prepare(d, &s, format, table);
+    if (rc == SQLITE_ERROR) return SQLITE_OK; /* WITHOUT ROWID */
+    if (rc != SQLITE_OK) return rc;
+    /* An INTEGER PRIMARY KEY, which gives them its name, stays with any SQLite. */
+    const char *origin = sqlite3_column_origin_name(s, 0);
+    if (!origin)
+        rc = SQLITE_NOMEM;
+    else if (strcmp(origin, "rowid") == 0)
+        rc = effect_add_rows(d, s);
+    sqlite3_finalize(s);
+    return rc;
+}
+
+int db_effect_vacuumed(struct db *d)
+{
+    sqlite3_stmt *s = NULL;
+    bool was = d->w->internal;
+    int rc = db_effect_schema(d, NULL);
+
+    if (rc != SQLITE_OK) return rc;
+    d->w->internal = true;
+    rc = sqlite3_prepare_v2(
+        d->w->sqlite,
+        "SELECT name FROM main.sqlite_schema WHERE type='table' AND rootpage>0", -1, &s,
+        NULL);
+    while (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW) {
+        const char *table = (const char *)sqlite3_column_text(s, 0);
+
+        rc = table ? effect_add_numbers(d, table) : SQLITE_NOMEM;
+    }
+    sqlite3_finalize(s);
     d->w->internal = was;
-    d->effect.entry = h;
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 

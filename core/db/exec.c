@@ -535,7 +535,11 @@ static int exec_hash_unseen(struct run *r, const struct db_prep *p)
     if ((p->flags & (PREP_ALL_TABLES | PREP_OPTIMIZE)) &&
         dbconn_int(r->c, "SELECT 1 FROM sqlite_schema WHERE name='sqlite_stat1'") == 1)
         rc = db_effect_table(r->d, "sqlite_stat1");
-    return rc;
+    if (rc != SQLITE_OK || r->d->ctx.rules < DB_RULES_HASH_REWRITES) return rc;
+    if (p->flags & PREP_FILLS_TABLE) return db_effect_schema(r->d, r->c->new_table);
+    if ((p->flags & PREP_ALTER) && (p->flags & PREP_LOOK_AFTER)) /* not a DROP */
+        return db_effect_schema(r->d, NULL);
+    return p->flags & PREP_VACUUM ? db_effect_vacuumed(r->d) : SQLITE_OK;
 }
 
 /* What it did stands behind a savepoint, until it is known that all can live with it. */

@@ -326,6 +326,10 @@ void db_effect_mix(struct db *d, uint64_t x);
 void db_effect_text(struct db *d, const char *text, size_t len);
 /* All rows of a table in main: for those that the hook was not called for. */
 int db_effect_table(struct db *d, const char *name);
+/* What the schema of main says of that table, or of all if it is NULL. */
+int db_effect_schema(struct db *d, const char *table);
+/* What a VACUUM has left: the schema, and the numbers of rows. */
+int db_effect_vacuumed(struct db *d);
 void db_effect_end(struct db *d);
 /* sqlite/row.c: add the new values of the row that is being changed to the hash.  0: they
  * have to be asked for.  Not there with SQLite as a library of the system. */

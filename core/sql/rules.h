@@ -96,6 +96,8 @@ enum {
     DB_RULES_VACUUM_WHOLE = 11,
     /* For each request of a queued batch changes() and total_changes() count anew. */
     DB_RULES_QUEUED_COUNT_ALONE = 11,
+    /* FILL */
+    DB_RULES_HASH_REWRITES = 11,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

@@ -91,11 +91,62 @@ static void e6_every_value_of_every_row_is_in_the_hash(void **state)
         }
 }
 
+/* Do two nodes have the same hash after sql, if `one` and `other` were done to them unseen? */
+static bool same_after(uint32_t rules, const char *made, const char *one,
+                       const char *other, const char *sql)
+{
+    uint64_t hash[2];
+
+    for (int k = 0; k < 2; k++) {
+        struct fixture f;
+
+        fixture_open(&f, false, false);
+        f.ctx.rules = rules;
+        execute(&f, made, NULL);
+        assert_int_equal(dbconn_exec(f.db->w, k ? other : one), SQLITE_OK);
+        assert_null(strstr(execute(&f, sql, NULL), "error"));
+        hash[k] = db_effect_hash(f.db, NULL);
+        fixture_close(&f);
+    }
+    return hash[0] == hash[1];
+}
+
+static void e6_what_sqlite_writes_anew_by_itself_is_in_the_hash(void **state)
+{
+#define ROW(number, n) "INSERT INTO t(" number ") VALUES(" n ")"
+    static const char *const cases[][4] = {
+        {"CREATE TABLE t(a)", ROW("rowid", "5"), ROW("rowid", "6"), "VACUUM"},
+        {"CREATE TABLE t(a UNIQUE)", ROW("rowid", "5"), ROW("rowid", "6"), "VACUUM"},
+        {"CREATE TABLE t(RowId, _rowid_)", ROW("oid", "5"), ROW("oid", "6"), "VACUUM"},
+        {"CREATE TABLE t(a INTEGER PRIMARY KEY DESC)", ROW("oid", "5"), ROW("oid", "6"),
+         "VACUUM"},
+        {"CREATE TABLE w(a PRIMARY KEY) WITHOUT ROWID; CREATE TABLE x(rowid, _rowid_, "
+         "oid);"
+         "CREATE VIRTUAL TABLE f USING fts5(a); CREATE TABLE \"%s'\"\"\"(a)",
+         "CREATE TABLE t(a INTEGER PRIMARY KEY)", "SELECT 1", "VACUUM"},
+        {"SELECT 1", "CREATE TABLE t(a)", "CREATE TABLE t(\"a\")",
+         "ALTER TABLE t RENAME a TO b"},
+        {"SELECT 1", "CREATE TABLE t(a INT)", "CREATE TABLE t(a TEXT)",
+         "CREATE TABLE c AS SELECT * FROM t"},
+    };
+
+    (void)state;
+    if (!vacuum_keeps_rowids) skip(); /* the system's SQLite */
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const char *const *c = cases[i];
+
+        if (same_after(DB_RULES, c[0], c[1], c[2], c[3])) fail_msg("%zu is not seen", i);
+        assert_true(same_after(DB_RULES, c[0], c[1], c[1], c[3]));
+        assert_true(same_after(DB_RULES_HASH_REWRITES - 1, c[0], c[1], c[2], c[3]));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(e6_values_in_memory_are_those_one_is_told),
         cmocka_unit_test(e6_every_value_of_every_row_is_in_the_hash),
+        cmocka_unit_test(e6_what_sqlite_writes_anew_by_itself_is_in_the_hash),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
