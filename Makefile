@@ -24,7 +24,7 @@ OPT_release := -O2 $(HARDENING)
 LINK_release := -Wl,-z,relro -Wl,-z,now
 OPT_asan    := -O1 -fsanitize=address,undefined -fno-sanitize-recover=all
 OPT_tsan    := -O1 -fsanitize=thread
-OPT_fuzz    := -O1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined
+OPT_fuzz    := -O1 -g1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined
 OPT_cov     := -O0 --coverage
 # Our own SQLite, where the build has its sources (see below).
 SQLITE_LIB = $(if $(wildcard build/sqlite/sqlite3.c),build/sqlite/libsqlite3.a)
@@ -70,31 +70,15 @@ SQLITE_OPTIONS += OMIT_DEPRECATED OMIT_SHARED_CACHE THREADSAFE=2 DEFAULT_MEMSTAT
 SQLITE_HAS := FDATASYNC GMTIME_R ISNAN LOCALTIME_R MALLOC_USABLE_SIZE STRCHRNUL USLEEP
 # The same sums on every processor: some could multiply and add at once, which rounds otherwise.
 SQLITE_FLAGS := $(SQLITE_OPTIONS:%=-DSQLITE_%) $(SQLITE_HAS:%=-DHAVE_%=1) -ffp-contract=off
-SQLITE_CC = $(CC) -O2 -g -fno-omit-frame-pointer -pthread $(HARDENING) $(SQLITE_FLAGS) \
-    $(filter-out -fsanitize%,$(CFLAGS)) -w -Werror=implicit-function-declaration -I. -Ibuild/sqlite -c -o $@
+# Backtraces have its lines; CFLAGS=-g adds its variables, which take long to compile and to link.
+SQLITE_CC = $(CC) -O2 -g1 -fno-omit-frame-pointer -pthread $(HARDENING) $(SQLITE_FLAGS) $(filter-out -fsanitize%,$(CFLAGS))
 build/sqlite/flags: build/sqlite/found.mk FORCE
 	@echo '$(SQLITE_FLAGS)' | cmp -s - $@ || echo '$(SQLITE_FLAGS)' > $@
-# With our own functions in the place of those that work.c calls plain_NAME: there they are defined under that name.
-# A statement that is interrupted ends with the step it is at, not at the next jump.  To go through many columns counts.
-# VACUUM asks what it copies.  A PRAGMA optimize that only lists what it would do begins no write.  And lists of names have
-# room for what lists.c finds them by, which the size of a schema leaves out: all versions have to see the same.
-PLAIN = $(shell grep -oh 'plain_[A-Za-z0-9_]\+' core/sql/sqlite/*.c | sort -u | sed 's/plain_//' | paste -sd '|')
-build/sqlite/counted.c: build/sqlite/found.mk $(wildcard core/sql/sqlite/*.c)
-	@sed -E -e 's/^((SQLITE_(API|PRIVATE)|static) .*[ *])($(PLAIN))(\([^;]*)$$/\1plain_\4\5/' \
-	    -e 's/^ *nVmStep\+\+;$$/&if( AtomicLoad(\&db->u1.isInterrupted) \&\& work_since_7() ) goto abort_due_to_interrupt;/' \
-	    -e 's/^ *\}while\( \(u32\)i<=p2 && zHdr<zEndHdr \);$$/&work_columns(i - pC->nHdrParsed);/' \
-	    -e 's/\(\*?pCtx->pFunc->xSFunc\)\(pCtx, ?pCtx->argc, ?pCtx->argv\)/work_call(pCtx)/' \
-	    -e 's/strncmp\(zSubSql,"CRE",3\)==0/vacuum_makes(zSubSql)/' \
-	    -e 's/if\( nCheck==2 \)\{/if( nCheck==2 \&\& (opMask \& 1)==0 ){/' \
-	    -e 's/^  HashElem \*first; .*/& HashElem *top;/' -e 's/^  unsigned int h; .*hash for pKey .*/& unsigned own; HashElem *less, *more;/' \
-	    -e 's/^  int htsize; .*/& u32 key;/' -e 's/^  int eDetail; .*Copy of .*/& u32 key;/' \
-	    -e 's/xRoundup\(sizeof\(HashElem\)\)/xRoundup(offsetof(HashElem, less))/' \
-	    -e '/^#include <string.h>/a #include "core/sql/sqlite/work.h"' build/sqlite/sqlite3.c > $@
-# A later SQLite may not fit all this, and then does without.  But not because a disk was full, or the compiler was killed.
-build/sqlite/sqlite3.o: build/sqlite/counted.c $(wildcard core/sql/sqlite/*) core/sql/row_hash.h core/sql/weight.h core/base/sip.h core/base/bytes.h build/sqlite/flags
-	$(call say,CC,sqlite3.c (takes the longest))LC_ALL=C $(SQLITE_CC) core/sql/sqlite/sqlite.c 2>$@.log || \
-	    { if ! grep -q '[0-9]: error: ' $@.log; then cat $@.log >&2; exit 1; fi; \
-	      echo 'SQLite is built without core/sql/sqlite, which does not fit it: $@.log says why' >&2; $(SQLITE_CC) build/sqlite/sqlite3.c; }
+# What was built without our additions does not pass under CI=1.
+build/sqlite/sqlite3.o: build/sqlite/found.mk build/sqlite/flags tests/lib/build-sqlite tests/lib/patch-sqlite \
+    $(wildcard core/sql/sqlite/*) core/sql/row_hash.h core/sql/weight.h core/base/sip.h core/base/bytes.h \
+    $(if $(and $(CI),$(wildcard build/sqlite/plain)),FORCE)
+	$(call say,CC,sqlite3.c (takes the longest))CI='$(CI)' bash tests/lib/build-sqlite build/sqlite $(SQLITE_CC)
 build/sqlite/libsqlite3.a: build/sqlite/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^
 
 # --- modules, lowest first: a module may include only those it names here (tests/lib/check-includes) ---
@@ -152,7 +136,8 @@ BINARIES := $(addprefix $(BIN)/,rqlited rqlite rqbench)
 .SECONDARY:
 .DELETE_ON_ERROR:
 
-all: $(BINARIES) ## build build/bin/rqlited, rqlite and rqbench
+# SQLite first: all else is compiled meanwhile.
+all: $(SQLITE_LIB) $(BINARIES) ## build build/bin/rqlited, rqlite and rqbench
 
 # --- the two commands a visitor needs --------------------------------------------------------
 run: deps ## install what is missing, build, start a node (ARGS="flags and data dir", default ./data)
@@ -256,7 +241,13 @@ $(patsubst %.c,$(BUILD)/%,$(1)): $(patsubst %.c,$(BUILD)/%.o,$(1)) $(BUILD)/test
 	$$(call say,LD,$$@)$(CC) $(FLAGS) $(CFLAGS) $(LDFLAGS) -o $$@ $$(filter %.o,$$^) -Wl,--start-group $$(filter %.a,$$^) -Wl,--end-group $(NODE_LIBS) -ledit -lcmocka
 endef
 $(foreach t,$(UNIT_SRC),$(eval $(call UNIT,$(t))))
-unit-build: $(UNIT_BIN)
+# The tests' own code is compiled with -Og, in a third of the time; gcc then knows too little of lengths and paths to warn
+# rightly (`make asan` has those warnings).  Not those that include what they test, or a simulator or a disk for it.
+UNIT_QUICK := $(shell grep -LE 'include "(core/.*|.*sim|.*faulty_io)\.c"' $(UNIT_SRC) /dev/null)
+UNIT_FLAGS := -Og $(addprefix -Wno-,unknown-warning-option format-truncation format-overflow maybe-uninitialized restrict \
+    stringop-overflow stringop-overread stringop-truncation array-bounds nonnull clobbered use-after-free dangling-pointer)
+$(patsubst %.c,build/release/%.o,$(filter %.c,$(UNIT_QUICK))): WARN += $(UNIT_FLAGS)
+unit-build: $(SQLITE_LIB) $(UNIT_BIN)
 unit: unit-build ## run the unit tests (T=name)
 	@VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-unit
 
@@ -270,12 +261,12 @@ $(BUILD)/tests/sim/sim: $(SIM_SRC:%.c=$(BUILD)/%.o) $(SIM_LIBS)
 	$(call say,LD,$@)$(CC) $(FLAGS) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) $(SIM_WRAP) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(NODE_LIBS)
 
 # The same around code that makes mistakes on purpose, to see that they are noticed.
-MUTANT_SRC := $(SIM_SRC) $(wildcard core/raft/*.c) core/apply/applier.c core/heal/heal.c core/copy/snapshot_take.c core/start/identity.c $(addprefix core/member/,walworker.c member.c)
+MUTANT_SRC := tests/sim/mutants.c $(wildcard core/raft/*.c) core/apply/applier.c core/heal/heal.c core/copy/snapshot_take.c core/start/identity.c $(addprefix core/member/,walworker.c member.c)
 $(BUILD)/mutants/%.o: FLAGS += -DRAFT_MUTATIONS
 $(BUILD)/mutants/%.o: %.c | $(GENERATED)
 	@mkdir -p $(@D)
 	$(call say,CC,$<)$(CC) $(FLAGS) $(WARN) $(PKG_CFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
-$(BUILD)/tests/sim/sim-mutants: $(MUTANT_SRC:%.c=$(BUILD)/mutants/%.o) $(SIM_LIBS)
+$(BUILD)/tests/sim/sim-mutants: $(MUTANT_SRC:%.c=$(BUILD)/mutants/%.o) $(patsubst %.c,$(BUILD)/%.o,$(filter-out $(MUTANT_SRC),$(SIM_SRC))) $(SIM_LIBS)
 	@mkdir -p $(@D)
 	$(call say,LD,$@)$(CC) $(FLAGS) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) $(SIM_WRAP) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(NODE_LIBS)
 

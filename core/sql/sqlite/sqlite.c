@@ -2,11 +2,10 @@
 /*
  * SQLite, and what it does not offer.
  *
- * Where its insides have changed in a later version, so that this cannot be compiled, the
- * build takes SQLite alone: effect.c then goes the long way, a write may take longer than
- * it is allowed to, VACUUM gives rows other numbers and may drop tables, some names of
- * tables are taken, schemas are trusted, integrity_check knows of no CHECK, EXPLAIN shows
- * addresses, and a node that was restarted may pass for one with other data.
+ * Where its insides have changed in a later version, so that this does not fit, the build
+ * takes SQLite alone and says so (tests/lib/build-sqlite).  What a node lacks then stands in
+ * [operations#plain-sqlite].  Whatever is added here that changes what a database holds has
+ * to show in the effect hash (effect.c).
  */
 #include <counted.c> /* sqlite3.c, as work.c needs it */
 

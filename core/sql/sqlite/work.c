@@ -7,9 +7,9 @@
  * within a budget of minutes, on every node and at each start.
  *
  * The functions below stand in the place of SQLite's own, which are called plain_... here
- * and in its source (Makefile).  All count the same on every node: what a statement does
- * with its values, and nothing that depends on a cache.  Where SQLite stops early, only
- * what it has looked at counts.
+ * and in its source (tests/lib/patch-sqlite lists them).  All count the same on every node:
+ * what a statement does with its values, and nothing that depends on a cache.  Where SQLite
+ * stops early, only what it has looked at counts.
  */
 #include "core/sql/weight.h"
 
