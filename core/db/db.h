@@ -212,5 +212,9 @@ struct db_pool { /* connections, as the callers of this module use them */
 void db_reader_status(struct db_reader *r, const struct db_pool *ro,
                       const struct db_pool *rw, struct doc *into);
 const char *db_sqlite_version(void);
+/* As other nodes are told: "3.53.4", or "3.53.4 (plain)" without core/sql/sqlite. */
+void db_sqlite_name(char *out, size_t size);
+/* NULL, or that SQLite lacks core/sql/sqlite and what follows, for people. */
+const char *db_sqlite_warning(void);
 
 #endif

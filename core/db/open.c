@@ -480,3 +480,18 @@ const char *db_sqlite_version(void)
 {
     return sqlite3_libversion();
 }
+
+void db_sqlite_name(char *out, size_t size)
+{
+    snprintf(out, size, "%s%s", sqlite3_libversion(), row_new ? "" : " (plain)");
+}
+
+const char *db_sqlite_warning(void)
+{
+    if (row_new) return NULL;
+    return "plain SQLite, without rqlited's additions: a write can take far longer than "
+           "it "
+           "may, VACUUM gives rows other numbers, and schemas of loaded files are "
+           "trusted. "
+           "See \"Plain SQLite\" in operations.md";
+}

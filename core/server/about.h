@@ -24,7 +24,7 @@ const char *about_toolchain(void);
 const char *about_architecture(void);
 const char *about_commit(void);
 
-/* The line of -version, with a newline; static. */
+/* The line of -version, and a second one if SQLite is plain; with newlines; static. */
 const char *about_line(void);
 
 /* The logo for stdout, and the first lines of the log, with about_words(). */

@@ -64,7 +64,7 @@ enum err settings_read(struct net_settings *out, const struct node_options *o,
 
     *out = (struct net_settings){
         .format = SETTINGS_FORMAT, .foreign_keys = o->foreign_keys, .rules = DB_RULES};
-    snprintf(out->sqlite, sizeof out->sqlite, "%s", db_sqlite_version());
+    db_sqlite_name(out->sqlite, sizeof out->sqlite);
     if (o->n_extensions == 0) return ERR_OK;
     buf_init(&all, 0);
     for (size_t i = 0; !e && i < o->n_extensions; i++)

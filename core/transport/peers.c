@@ -327,9 +327,11 @@ struct step { /* a stream to us; in the call's arena */
  * else than for the majority heals itself (heal.h), again and again if need be. */
 static void peers_compare_sqlite(struct peer *p, const struct net_hello *hello)
 {
-    const char *mine = db_sqlite_version(), *theirs = hello->settings.sqlite;
-    bool other = theirs[0] && strcmp(mine, theirs) != 0;
+    const char *theirs = hello->settings.sqlite;
+    char mine[sizeof hello->settings.sqlite];
 
+    db_sqlite_name(mine, sizeof mine);
+    bool other = theirs[0] && strcmp(mine, theirs) != 0;
     if (other && !p->other_sqlite)
         logger_warn(
             p->peers->o.logger, "raft",

@@ -76,7 +76,7 @@ def test_version():
     status, out, err = run("-version")
     assert (status, out) == (0, "") and run("version") == (status, out, err)
     assert re.fullmatch(r"rqlited v\d+\.\d+\.\d+\S* linux \w+ (gcc|clang)-\d+\.\d+ sqlite3\.\d+\.\d+ "
-                        r"\(commit \w+, compiler (gcc|clang)\)\n", err), err
+                        r"\(commit \w+, compiler (gcc|clang)\)\n(plain SQLite, .*\n)?", err), err
 
 
 def test_two_data_directories():

@@ -41,7 +41,7 @@ def test_e7_a_node_with_an_older_sqlite_ends_nobody(cluster, other):
     third.start()
     if sqlite_of(third) == sqlite_of(leader):
         pytest.skip("the system has the same SQLite")
-    leader.wait_log("node %s has SQLite %s, node %s has %s" % (third.id, sqlite_of(third), leader.id, sqlite_of(leader)))
+    leader.wait_log("node %s has SQLite %s (plain), node %s has %s" % (third.id, sqlite_of(third), leader.id, sqlite_of(leader)))
     third.wait_log("node %s has SQLite" % leader.id)
 
     # What it cannot do nobody does, and nobody has to fetch anything.
@@ -62,6 +62,47 @@ def test_e7_a_node_with_an_older_sqlite_ends_nobody(cluster, other):
     leader = cluster.leader()
     leader.execute("DROP TABLE n", *NEWER)
     has_all(third, leader)
+
+
+def test_e6_a_node_whose_vacuum_gives_rows_other_numbers_is_noticed(cluster, other):
+    """A DELETE has only the number in the hash: it would take another row there, for good."""
+    cluster.start(3)
+    third = cluster.follower().stop()
+    third.program = other
+    leader = cluster.leader()
+    leader.execute("CREATE TABLE t(id)", "INSERT INTO t VALUES('x'), ('y'), ('z')", "DELETE FROM t WHERE id = 'x'")
+    leader.execute("VACUUM")
+    leader.execute("DELETE FROM t WHERE rowid = 2")
+    third.start()
+    has_all(third, leader)
+    cluster.wait_same("SELECT rowid, id FROM t")
+    assert leader.query("SELECT rowid, id FROM t") == [[3, "z"]]
+
+
+def test_e6_nodes_with_plain_sqlite_agree_with_others_where_they_have_the_same(cluster, other):
+    cluster.start(3)
+    third = cluster.follower().stop()
+    third.program = other
+    leader = cluster.leader()
+    leader.execute("CREATE TABLE t(a)", "INSERT INTO t VALUES(1), (2)", "CREATE TABLE w(a PRIMARY KEY) WITHOUT ROWID",
+                   "CREATE TABLE k(id INTEGER PRIMARY KEY AUTOINCREMENT)", "INSERT INTO k VALUES(7)", "CREATE VIEW v AS SELECT a FROM t",
+                   "CREATE TABLE c AS SELECT * FROM k", "ALTER TABLE t RENAME a TO b", "VACUUM", "INSERT INTO t VALUES(3)")
+    third.start()
+    cluster.wait_same("SELECT * FROM t")
+    wait_until(lambda: len({n.get("/status").json["store"]["effect_hash"] for n in cluster.nodes}) == 1, "equal hashes")
+    assert "differ" not in third.log()
+
+
+def test_a_node_with_plain_sqlite_says_so(node, other):
+    said = "plain SQLite, without rqlited's additions"
+    for program in (node.program, other):
+        node.program = program
+        node.start()
+        version = subprocess.run([program, "-version"], stderr=subprocess.PIPE, text=True, check=True).stderr
+        status = node.get("/status").json["store"]["sqlite3"].get("warning", "")
+        plain = program == other or not os.path.exists(os.path.join(ROOT, "build", "sqlite", "fits"))
+        assert [said in text for text in (version, status, node.log())] == [plain] * 3
+        node.stop()
 
 
 def test_e7_a_node_that_is_upgraded_finds_its_rows(node, other, mode):
