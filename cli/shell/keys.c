@@ -26,7 +26,8 @@ static bool keys_matter_to(const char *sql)
     enum sqltext_kind kind = sqltext_kind(sql);
 
     if (kind == SQLTEXT_READS || kind == SQLTEXT_ASKS)
-        return sqltext_has(sql, "foreign_keys") || sqltext_has(sql, "pragma_foreign_keys");
+        return sqltext_has(sql, "foreign_keys") ||
+               sqltext_has(sql, "pragma_foreign_keys");
     return kind != SQLTEXT_TRANSACTS && !sqltext_skip(&sql, "CREATE");
 }
 
@@ -55,9 +56,10 @@ static bool keys_change(struct session *s)
     if (s->transaction.keyed) {
         if (k->granted == KEYS_AS_THEY_ARE && session_ask_for_keys(s) == k->wish)
             return true;
-        session_fail(s, "not run, as the script is one request, in which foreign keys are "
-                        "on or off for all: say PRAGMA foreign_keys before its first "
-                        "write, or make two scripts of it");
+        session_fail(s,
+                     "not run, as the script is one request, in which foreign keys are "
+                     "on or off for all: say PRAGMA foreign_keys before its first "
+                     "write, or make two scripts of it");
         return false;
     }
     k->granted = KEYS_AS_THEY_ARE; /* for the request that sets them */

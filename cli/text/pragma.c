@@ -36,10 +36,10 @@ static bool pragma_take_value(const char *at, struct sqltext_word *value, bool *
     *has_sign = sqltext_skip(&at, "-") || sqltext_skip(&at, "+");
     *value = sqltext_next(&at);
     bool number = value->len > 0 && strspn(value->at, "0123456789") == value->len;
-    if (!number && (*has_sign || !(sqltext_is_name(*value) ||
-                                   sqltext_is_called(*value, "ON") ||
-                                   sqltext_is_called(*value, "DELETE") ||
-                                   sqltext_is_called(*value, "DEFAULT"))))
+    if (!number &&
+        (*has_sign ||
+         !(sqltext_is_name(*value) || sqltext_is_called(*value, "ON") ||
+           sqltext_is_called(*value, "DELETE") || sqltext_is_called(*value, "DEFAULT"))))
         return false;
     return (!closes || sqltext_skip(&at, ")")) && sqltext_is_over(at);
 }
@@ -49,8 +49,8 @@ static struct pragma pragma_read_value(struct pragma p, const char *at, bool of_
 {
     static const char *const ON[] = {"ON", "1", "YES", "TRUE", NULL},
                              *const OFF[] = {"OFF", "0", "NO", "FALSE", NULL},
-                             *const WIDE[] = {"UTF-16", "UTF-16le", "UTF-16be", "UTF16",
-                                              "UTF16le", "UTF16be", NULL};
+                             *const WIDE[] = {"UTF-16",  "UTF-16le", "UTF-16be", "UTF16",
+                                              "UTF16le", "UTF16be",  NULL};
     struct sqltext_word value;
     bool has_sign;
 

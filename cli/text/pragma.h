@@ -12,12 +12,12 @@
 #include <stddef.h>
 
 enum pragma_role {
-    PRAGMA_HANDED_ON, /* any other statement, and what only asks */
-    PRAGMA_OF_KEYS,   /* foreign_keys */
+    PRAGMA_HANDED_ON,  /* any other statement, and what only asks */
+    PRAGMA_OF_KEYS,    /* foreign_keys */
     PRAGMA_OF_MEANING, /* of statements: a file has it for itself, a cluster for all */
-    PRAGMA_OF_FILE,   /* without effect here, and refused at the beginning of a request */
-    PRAGMA_WIDE,      /* encoding='UTF-16le', with which dumps of such databases begin */
-    PRAGMA_DOUBTFUL   /* it has the name of one of these, in a form that we do not know */
+    PRAGMA_OF_FILE, /* without effect here, and refused at the beginning of a request */
+    PRAGMA_WIDE,    /* encoding='UTF-16le', with which dumps of such databases begin */
+    PRAGMA_DOUBTFUL /* it has the name of one of these, in a form that we do not know */
 };
 
 struct pragma {

@@ -76,7 +76,8 @@ static void temporary_note(struct temporaries *all, enum kind kind, struct path 
 {
     struct temporary *grown, *t;
 
-    if (kind <= KIND_VIEW ? temporary_find_table(all, path) : temporary_find(all, kind, path))
+    if (kind <= KIND_VIEW ? temporary_find_table(all, path)
+                          : temporary_find(all, kind, path))
         return; /* IF NOT EXISTS */
     grown = realloc(all->things, (all->n + 1) * sizeof *grown);
     if (!grown) {
@@ -139,7 +140,8 @@ static void temporary_follow_create(struct temporaries *all, const char *at)
 
     if (!sqltext_skip(&at, "UNIQUE")) (void)sqltext_skip(&at, "VIRTUAL");
     kind = temporary_take_kind(&at);
-    if (sqltext_skip(&at, "IF") && sqltext_skip(&at, "NOT")) (void)sqltext_skip(&at, "EXISTS");
+    if (sqltext_skip(&at, "IF") && sqltext_skip(&at, "NOT"))
+        (void)sqltext_skip(&at, "EXISTS");
     path = temporary_take_path(&at);
     if (kind == KIND_INDEX || kind == KIND_TRIGGER) {
         while (!sqltext_skip(&at, "ON") && sqltext_next(&at).len > 0) continue;
@@ -151,7 +153,8 @@ static void temporary_follow_create(struct temporaries *all, const char *at)
         }
     }
     if (temp) path.schema = TEMP;
-    if (kind != KIND_NONE && path.schema.len > 0 && !sqltext_is_called(path.schema, "main"))
+    if (kind != KIND_NONE && path.schema.len > 0 &&
+        !sqltext_is_called(path.schema, "main"))
         temporary_note(all, kind, path, table);
 }
 
@@ -213,7 +216,8 @@ bool temporary_drop(struct temporaries *all, const char *sql)
         const struct temporary *t = &all->things[i - 1];
 
         if (temporary_is(t->schema, path.schema.len > 0 ? path.schema : TEMP) &&
-            (kind == KIND_SCHEMA || (kind <= KIND_VIEW && temporary_is(t->table, path.name))))
+            (kind == KIND_SCHEMA ||
+             (kind <= KIND_VIEW && temporary_is(t->table, path.name))))
             temporary_remove(all, i - 1);
     }
     return true;
@@ -252,7 +256,8 @@ bool temporary_is_needed(const struct temporaries *all, const char *sql)
     /* A trigger would have gone off, or gone with its table. */
     if (kind == SQLTEXT_WRITES || sqltext_skip(&at, "DROP"))
         for (size_t i = 0; i < all->n; i++)
-            if (all->things[i].kind == KIND_TRIGGER && !*all->things[i].table) return true;
+            if (all->things[i].kind == KIND_TRIGGER && !*all->things[i].table)
+                return true;
     while ((w = sqltext_next(&at)).len > 0) {
         if (sqltext_is_called(w, "main") && sqltext_skip(&at, ".")) {
             (void)sqltext_next(&at);

@@ -266,7 +266,7 @@ static bool exec_batch_lost(const struct run *r, const struct db_prep *p, int rc
     if ((rc & 0xff) == SQLITE_FULL) return true;    /* alone it may add more */
     if ((rc & 0xff) == SQLITE_CORRUPT) return true; /* no COMMIT succeeds any more */
     if (r->shared_tx || (p->flags & PREP_READ)) return false;
-    if (d->ctx.rules >= RULES_NOTHING_STAYS) return changed || !constraint;
+    if (d->ctx.rules >= DB_RULES_NOTHING_STAYS) return changed || !constraint;
     return changed && (!constraint || rc == SQLITE_CONSTRAINT_DATATYPE);
 }
 
@@ -754,7 +754,7 @@ static bool exec_goes_by_schema(const struct db *d, const char *sql, size_t len)
 {
     enum db_word word = sql_first_word(sql, len);
 
-    if (word == WORD_PRAGMA) return d->ctx.rules >= RULES_NO_HISTORY;
+    if (word == WORD_PRAGMA) return d->ctx.rules >= DB_RULES_NO_HISTORY;
     return exec_may_be_plain(word) || word == WORD_ALTER || word == WORD_EXPLAIN ||
            exec_fills_table(sql, len);
 }

@@ -127,7 +127,8 @@ int counters_next(struct db_conn *c, const struct db_prep *p)
     sqlite3 *sqlite = c->sqlite;
 
     if (!(p->flags & PREP_COUNTS) && !c->schema->counts &&
-        !(c->ctx->rules >= RULES_NO_HISTORY && sqlite3_db_name(sqlite, FIRST_ATTACHED)))
+        !(c->ctx->rules >= DB_RULES_NO_HISTORY &&
+          sqlite3_db_name(sqlite, FIRST_ATTACHED)))
         return SQLITE_OK;
     if (sqlite3_changes64(sqlite) == 0 ||
         sqlite3_total_changes64(sqlite) != c->fn->base_changes)

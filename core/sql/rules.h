@@ -85,9 +85,9 @@
 enum { DB_RULES = 11 };
 enum {
     /* Nothing stays of a statement that has failed, whoever shares its transaction. */
-    RULES_NOTHING_STAYS = 11,
+    DB_RULES_NOTHING_STAYS = 11,
     /* PRAGMAs and attached databases show nothing of what the connection did before. */
-    RULES_NO_HISTORY = 11,
+    DB_RULES_NO_HISTORY = 11,
     /* A script that rolls back keeps the virtual tables that it has told before.  It gives
      * counters back only if it makes tables, and none to one that it empties.  No view is read
      * for it in the place of a table of SQLite's own. */
@@ -96,7 +96,8 @@ enum {
     DB_RULES_VACUUM_WHOLE = 11,
     /* For each request of a queued batch changes() and total_changes() count anew. */
     DB_RULES_QUEUED_COUNT_ALONE = 11,
-    /* FILL */
+    /* The effect hash has the numbers of rows after a VACUUM, and the texts that SQLite writes
+     * into the schema itself. */
     DB_RULES_HASH_REWRITES = 11,
 };
 /* What versions know that do not say it to others (net_settings.rules). */

@@ -282,7 +282,7 @@ static void entries_that_are_to_be_alone_lose_no_batch(void **state)
         m.statements = &all;
         m.n_statements = 1;
         payload = pb_pack(&m.base, REQUEST_SPARE);
-        command_seal(payload, &(struct db_context){.rules = RULES_NOTHING_STAYS - 1});
+        command_seal(payload, &(struct db_context){.rules = DB_RULES_NOTHING_STAYS - 1});
         j->items[j->n] =
             (struct apply_item){.entry = {j->n + 1, 1, COMMAND_EXECUTE, payload}};
     }
