@@ -18,6 +18,14 @@ MUST_USE enum err pb_unpack(void *out_message, const ProtobufCMessageDescriptor 
                             struct arena *a, const void *data, size_t len,
                             struct why *why);
 
+/* The same for what others send.  A field may have two bytes, and takes a hundred and as long
+ * as that: so they are counted first, those within fields too.  ERR_TOO_BIG: more than
+ * fields_max. */
+MUST_USE enum err pb_unpack_bounded(void *out_message,
+                                    const ProtobufCMessageDescriptor *type,
+                                    struct arena *a, const void *data, size_t len,
+                                    size_t fields_max, struct why *why);
+
 /* Encode into a new blob with room for spare more bytes behind the message (see
  * command.proto: the context fields that the leader appends).  NULL when out of memory or
  * over 4 GiB. */

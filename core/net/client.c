@@ -187,8 +187,10 @@ static const ProtobufCMessage *client_decode(struct net_request *r, const uint8_
 {
     ProtobufCMessage *m;
     struct why why;
+    /* A node takes rows raw; a client has asked for as many as come. */
+    size_t fields = r->net->keys ? NET_FIELDS_MAX : SIZE_MAX;
 
-    if (pb_unpack(&m, r->output, &r->arena, data, len, &why) == ERR_OK) return m;
+    if (!pb_unpack_bounded(&m, r->output, &r->arena, data, len, fields, &why)) return m;
     client_send_cancel(r);
     client_fail_request(r, why.code, why.text, false);
     return NULL;
@@ -798,6 +800,7 @@ static struct net_request *client_new_request(struct net_channel *ch,
     r->raw = o->raw;
     r->deadline_ns = UINT64_MAX;
     event_assign(&r->timer, r->net->base, -1, 0, client_on_deadline, r);
+    r->stream.brief = o->service->brief;
     arena_init(&r->keep, 0);
     arena_init(&r->arena, DECODED_MAX);
     return r;

@@ -297,6 +297,8 @@ static void conn_put_preface(struct conn *c)
 /* Bytes were added to out: count and have them written. */
 static void conn_sent(struct conn *c, size_t len)
 {
+    if (conn_queued(c) <= len) c->short_queued = 0;
+    if (len <= NET_BRIEF_BYTES) c->short_queued += len;
     c->queued += len;
     c->net->stats.frames_out++;
     conn_ask_flush(c);
@@ -467,9 +469,19 @@ size_t conn_message_max(const struct conn *c)
     return c->place == CONN_GUEST ? l->guest_bytes : l->max_message_bytes;
 }
 
+/* Short answers that pile up since nobody reads them.  Long ones are counted by who makes
+ * them, and wait for their turn. */
+static size_t conn_unread(const struct conn *c)
+{
+    size_t queued = conn_queued(c);
+
+    if (queued > c->short_queued) queued = c->short_queued;
+    return c->place != CONN_MEMBER && queued > GUEST_QUEUED ? queued : 0;
+}
+
 bool conn_afford(struct conn *c, size_t more)
 {
-    return budget_share_cover(&c->memory, c->kept + more);
+    return budget_share_cover(&c->memory, c->kept + conn_unread(c) + more);
 }
 
 static void conn_opened(struct conn *c)
@@ -747,7 +759,9 @@ static bool conn_take_frame(struct conn *c, struct evbuffer *in)
     if (c->state >= CONN_LINGER) return false;
     CHECK(evbuffer_get_length(in) >= after);
     evbuffer_drain(in, evbuffer_get_length(in) - after);
-    budget_share_shrink(&c->memory, c->kept);
+    budget_share_shrink(&c->memory, c->kept + conn_unread(c));
+    if (conn_unread(c) && !conn_afford(c, 0))
+        conn_break(c, ERR_BUSY, "the peer does not read");
     return true;
 }
 

@@ -99,7 +99,8 @@ struct conn {
     const char *host;        /* that was dialled; borrowed until TCP is connected */
     struct evbuffer *out;    /* owned; goes to the kernel at the end of the round */
     struct event flush, timer;
-    uint64_t queued; /* bytes ever put into out */
+    uint64_t queued;     /* bytes ever put into out */
+    size_t short_queued; /* in short frames, since nothing waited to be written */
     uint64_t pinged_ms;
     uint64_t heard_ms; /* when the last bytes came */
     uint64_t ping_at,
@@ -114,7 +115,7 @@ struct conn {
     size_t kept;      /* bytes received that wait in streams: parts, and whole messages */
     size_t pass_over; /* bytes of the frame that was too large */
     enum conn_place place;
-    struct share memory; /* covers kept, and a frame that is coming */
+    struct share memory; /* covers kept, a frame that is coming, and unread answers */
     uint64_t
         source; /* accepted: the address it came from, or the network; not the port */
     uint64_t accepted_ms;

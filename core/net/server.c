@@ -18,12 +18,11 @@ enum {
     SERVICES_MAX = 16,
     LISTENERS_MAX = 8,
     BACKLOG = 512,
-    MEMBERS_MAX = 1024,     /* connections of voters, or readers, who have three each */
-    GUEST_CALLS = 8,        /* open at once on a connection */
-    CALL_BYTES = 8 << 10,   /* counted for one that is open, whatever it says */
-    DECODED_MAX = 1 << 30,  /* bytes that a message may take in memory */
-    DECODED_MORE = 4 << 20, /* than it has, if no member sends it */
-    CROWD_MS = 50,          /* until it is looked who has to go */
+    MEMBERS_MAX = 1024,    /* connections of voters, or readers, who have three each */
+    GUEST_CALLS = 8,       /* open at once on a connection */
+    CALL_BYTES = 8 << 10,  /* counted for one that is open, whatever it says */
+    DECODED_MAX = 1 << 30, /* bytes that a message may take in memory */
+    CROWD_MS = 50,         /* until it is looked who has to go */
     REST_MS = 100 /* no accepting after accept(2) failed, for want of descriptors, say */
 };
 
@@ -134,19 +133,11 @@ static void server_lose_call(struct net_call *c)
         c->events->on_gone(c);
 }
 
-/* A field that nobody knows may have two bytes, and takes a hundred here and as long as
- * that: so what has millions of them is given up early. */
 static enum err server_unpack(const struct net_call *c, ProtobufCMessage **out,
                               struct arena *a, const uint8_t *bytes, size_t len,
                               struct why *why)
 {
-    size_t most = a->limit;
-    enum err e;
-
-    if (c->memory.budget) a->limit = a->used + 2 * len + DECODED_MORE;
-    e = pb_unpack(out, c->input, a, bytes, len, why);
-    a->limit = most;
-    return e;
+    return pb_unpack_bounded(out, c->input, a, bytes, len, NET_FIELDS_MAX, why);
 }
 
 /* NULL: the call has been refused. */
@@ -271,6 +262,7 @@ static struct net_call *server_new_call(struct net_server *s, struct conn *conn,
         return NULL;
     }
     stream_init(&c->stream, &call_ops);
+    c->stream.brief = v->service->brief && conn->peer->standing != NET_MEMBER;
     c->net = s->net;
     c->peer = conn->peer;
     c->peer->refs++;

@@ -17,8 +17,9 @@ static const uint8_t database_streams[NET_DATABASE_METHODS] = {
 };
 static const uint8_t cluster_streams[NET_CLUSTER_METHODS] = {0};
 
-const struct net_service net_service_raft = {1, &rqlite__raft__descriptor, raft_streams};
+const struct net_service net_service_raft = {1, &rqlite__raft__descriptor, raft_streams,
+                                             true};
 const struct net_service net_service_database = {2, &rqlite__database__descriptor,
-                                                 database_streams};
+                                                 database_streams, false};
 const struct net_service net_service_cluster = {3, &rqlite__cluster__descriptor,
-                                                cluster_streams};
+                                                cluster_streams, true};

@@ -9,6 +9,7 @@
 #ifndef CORE_NET_SERVICE_H
 #define CORE_NET_SERVICE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include <protobuf-c/protobuf-c.h>
@@ -19,6 +20,13 @@ struct net_service {
     uint8_t number; /* never reused */
     const ProtobufCServiceDescriptor *descriptor;
     const uint8_t *streams; /* for each method NET_STREAM_... */
+    bool brief; /* its answers, and all that others than voters send to it, are */
+};
+
+enum {
+    NET_BRIEF_BYTES = 16 << 10,
+    NET_FIELDS_MAX =
+        1 << 16 /* of a message that a node decodes on the connection's thread */
 };
 
 extern const struct net_service net_service_raft, net_service_database,

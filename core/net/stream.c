@@ -269,6 +269,7 @@ static enum err stream_begin_part(struct stream *s, size_t len, struct why *why)
 {
     size_t max = conn_message_max(s->conn);
 
+    if (s->brief && max > NET_BRIEF_BYTES) max = NET_BRIEF_BYTES;
     if (!s->in_message && stream_windowed(s) && s->may_come <= 0)
         return why_set(why, ERR_CORRUPT, "stream %u: message beyond the window", s->id);
     if (s->partial.len + len > max)

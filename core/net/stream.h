@@ -36,6 +36,7 @@ struct stream {
     uint32_t owed;       /* of may_come: taken by the user, not yet told */
     struct buf partial;  /* owned; the message being put together */
     struct list held;    /* whole messages that wait for stream_resume() */
+    bool brief;          /* no message that comes has more than NET_BRIEF_BYTES */
     bool in_message;     /* the next frame continues one */
     bool paused, delivering;
     bool last_in;   /* the peer has sent its last message */

@@ -18,6 +18,9 @@ enum {
     OUTGROW_READER_MAX = 1 << 18
 };
 
+/* In one append, however small they are: a receiver takes only so many. */
+enum { APPEND_ENTRIES_MAX = 1 << 14 };
+
 /* --- sending ------------------------------------------------------------------------ */
 
 /* Entries start at p->next; a peer that waits for a snapshot is told nothing about the
@@ -68,7 +71,8 @@ static bool replicate_send_cached(struct raft *r, struct progress *p)
     size_t n = 0, bytes = 0;
 
     if (!e) return false;
-    while (e && (n == 0 || bytes + replicate_payload(e) <= r->o.max_append_bytes)) {
+    while (e && n < APPEND_ENTRIES_MAX &&
+           (n == 0 || bytes + replicate_payload(e) <= r->o.max_append_bytes)) {
         bytes += replicate_payload(e);
         n++;
         e = entries_cached(&r->log, p->next + n);
@@ -255,7 +259,7 @@ static size_t replicate_usable(const struct raft *r, const struct progress *p,
 {
     size_t i = 0;
 
-    while (i < n && entries[i].index == p->next + i &&
+    while (i < n && i < APPEND_ENTRIES_MAX && entries[i].index == p->next + i &&
            entries[i].term == entries_term(&r->log, entries[i].index))
         i++;
     return i;

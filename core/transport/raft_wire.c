@@ -18,7 +18,9 @@ enum {
     REFERENCE_ABOVE = 2048, /* bytes; what is smaller is quicker copied */
     LEAVE_ABOVE = 64 << 10, /* a received message */
     ENTRY_HEAD_MAX = 64,
-    HEAD_MAX = 1344, /* two ids and sixty numbers */
+    HEAD_MAX = 1344,  /* two ids and sixty numbers */
+    ENTRY_FIELDS = 8, /* four, and room for those of later versions */
+    FIELDS_MAX = 256 + RAFT_WIRE_ENTRIES_MAX * 5,
     ENTRIES_TAG = 16 << 3 | WIRE_BYTES,
     INDEX_TAG = 1 << 3 | WIRE_VARINT,
     TERM_TAG = 2 << 3 | WIRE_VARINT,
@@ -120,7 +122,7 @@ static const uint8_t *wire_last_field(const uint8_t *p, const uint8_t *end, uint
 {
     uint64_t got, len;
 
-    while (p < end) {
+    for (size_t n = 0; p < end && n < FIELDS_MAX; n++) {
         *field = p;
         if (!wire_get_varint(&p, end, &got)) return NULL;
         len = 8;
@@ -144,16 +146,17 @@ enum err raft_wire_unpack(Rqlite__RaftMessage **out, struct arena *a, const uint
     if (len > LEAVE_ABOVE) entry = wire_last_field(data, end, ENTRIES_TAG, &first);
     if (entry) payload = wire_last_field(entry, end, PAYLOAD_TAG, &second);
     if (payload == NULL)
-        return pb_unpack(out, &rqlite__raft_message__descriptor, a, data, len, why);
-    e = pb_unpack(out, &rqlite__raft_message__descriptor, a, data, (size_t)(first - data),
-                  why);
+        return pb_unpack_bounded(out, &rqlite__raft_message__descriptor, a, data, len,
+                                 FIELDS_MAX, why);
+    e = pb_unpack_bounded(out, &rqlite__raft_message__descriptor, a, data,
+                          (size_t)(first - data), FIELDS_MAX, why);
     if (e) return e;
     entries = arena_calloc(a, (*out)->n_entries + 1, sizeof(Rqlite__Entry *));
     if (entries == NULL) return why_set(why, ERR_NOMEM, "out of memory for entries");
     for (size_t i = 0; i < (*out)->n_entries; i++) entries[i] = (*out)->entries[i];
     (*out)->entries = entries;
-    e = pb_unpack(&entries[(*out)->n_entries], &rqlite__entry__descriptor, a, entry,
-                  (size_t)(second - entry), why);
+    e = pb_unpack_bounded(&entries[(*out)->n_entries], &rqlite__entry__descriptor, a,
+                          entry, (size_t)(second - entry), ENTRY_FIELDS, why);
     if (e) return e;
     entries[(*out)->n_entries++]->payload =
         (ProtobufCBinaryData){(size_t)(end - payload), (uint8_t *)payload};

@@ -21,7 +21,7 @@ enum { RAFT_WIRE_ENTRIES_MAX = 1 << 16 };
  * ones copied.  False when out of memory: what is in out is of no use then. */
 MUST_USE bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m);
 
-/* As pb_unpack(), but the payload of a last entry that is large stays in data: the node
+/* As pb_unpack_bounded(), but the payload of a last entry that is large stays in data: the node
  * thread has better things to do than to copy it twice. */
 MUST_USE enum err raft_wire_unpack(Rqlite__RaftMessage **out, struct arena *a,
                                    const uint8_t *data, size_t len, struct why *why);

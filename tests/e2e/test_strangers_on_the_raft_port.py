@@ -341,6 +341,23 @@ def test_t1_a_read_only_node_neither_leads_nor_writes(cluster, node):
         assert node.execute("DELETE FROM t WHERE x = 'queued'")[0].get("rows_affected", 0) == rows
 
 
+def as_reader(cluster, node, kind):
+    bound, key = max(reader_keys(cluster[3]).items())
+    return as_member(node, cluster[3], key, kind, p.READER, bound)[0]
+
+
+@pytest.mark.parametrize("short", [b"\x82\x01\x00", b"\xe0\x07\x00", b"\x08\x00"])
+def test_t3_no_member_has_millions_of_fields_decoded(cluster, node, short):
+    many = short * 1000000
+    with as_reader(cluster, node, p.RAFT) as c:
+        assert "over the limit of 16384" in c.ask(p.SERVICE_RAFT, p.STEP, many)[1]
+    with as_reader(cluster, node, p.BULK) as c:
+        assert "fields" in c.ask(p.SERVICE_DATABASE, p.LOAD, many, user="admin", password="admin")[1]
+    voter = next(n for n in cluster.nodes[:2] if n is not node)
+    with as_member(node, voter, known(voter)[2], p.RAFT)[0] as c:
+        assert "fields" in c.ask(p.SERVICE_RAFT, p.STEP, many)[1]
+
+
 def test_t3_a_read_only_node_does_not_keep_the_leader_sending_snapshots(cluster, node):
     """It may ask with every answer, and gets one only now and then."""
     reader = cluster[3]
@@ -652,6 +669,15 @@ def test_t3_strangers_pin_little_memory(node):
     assert node.rss() - before < 48 << 20
     for c in peers:
         c.s.close()
+
+
+def test_t3_answers_that_nobody_reads_are_counted(make_node):
+    node = make_node().start("-http-max-memory", str(4 << 20))
+    with Peer(node, hello()) as c:
+        assert c.greeted()
+        for _ in range(32):  # megabytes: more than the kernel keeps, half of what may be queued
+            c.send(p.frame(p.PING, bytes(8)) * 44000)
+        assert c.over
 
 
 def test_t3_a_large_request_is_taken_after_a_login(node):

@@ -49,7 +49,7 @@ SHORT = {  # sent four million times: a field of two or three bytes takes a hund
     "fields of no version": ("query", p.QUERY, b"\x88\x01\x00", "more than 100 fields"),
     "fields of no version, to write": ("execute", p.EXECUTE, b"\x60\x00", "more than 100 fields"),
     "the same again": ("execute", p.EXECUTE, b"\x10\x00", "more than 100 fields"),
-    "fields of no version, in a load": ("load", p.SCRIPT, b"\x60\x00", "out of memory"),
+    "fields of no version, in a load": ("load", p.SCRIPT, b"\x60\x00", "more than 65536 fields"),
 }
 
 

@@ -377,6 +377,7 @@ static void a_large_message_goes_in_pieces(void **state)
     struct net_request_options o;
     struct outcome got;
     struct world w;
+    struct net_service any_length = net_service_cluster;
     const size_t len = 20 << 20;
 
     (void)state;
@@ -384,7 +385,8 @@ static void a_large_message_goes_in_pieces(void **state)
     remove.id = malloc(len + 1);
     memset(remove.id, 'x', len);
     remove.id[len] = '\0';
-    o = ask(&net_service_cluster, NET_CLUSTER_REMOVE, &remove, &got);
+    any_length.brief = false;
+    o = ask(&any_length, NET_CLUSTER_REMOVE, &remove, &got);
     o.raw = true;
     start(w.channel, &o); /* before there is a connection, */
     WAIT(&w, got.done);
@@ -397,6 +399,11 @@ static void a_large_message_goes_in_pieces(void **state)
     assert_int_equal(got.why.code, ERR_OK);
     assert_in_range(got.bytes, len, len + 10);
     assert_true(stats_of(&w.there).frames_in > 40);
+    got.done = 0;
+    o.service = &net_service_cluster; /* whose answers are brief */
+    start(w.channel, &o);
+    WAIT(&w, got.done);
+    assert_int_equal(got.why.code, ERR_TOO_BIG);
     free(remove.id);
     world_close(&w);
 }

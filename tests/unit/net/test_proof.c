@@ -420,9 +420,11 @@ static void t3_what_members_send_has_a_bound(void **state)
                  {NET_MEMBER, NET_CALL, true, true},
                  {NET_MEMBER, NET_RAFT, false, true}};
     struct net_limits little = {.client_bytes = 4 << 20};
+    struct net_service any_length = net_service_cluster;
 
     CLEAR_TEXT_ONLY();
     (void)state;
+    any_length.brief = false;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct evbuffer *answers = evbuffer_new();
         struct keys here, there;
@@ -433,8 +435,7 @@ static void t3_what_members_send_has_a_bound(void **state)
         keys_init(&there, "a key");
         there.standing = cases[i].standing;
         world_open_keys(&w, NULL, &little, &here.ops, &there.ops);
-        assert_int_equal(net_server_add(w.server, &net_service_cluster, methods, NULL),
-                         ERR_OK);
+        assert_int_equal(net_server_add(w.server, &any_length, methods, NULL), ERR_OK);
         for (int k = 0; k < 10; k++) begin_endless(&w, &s[k], cases[i].class);
         if (cases[i].bound)
             WAIT(&w, refusals(s, answers) >= 6);
