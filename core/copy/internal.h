@@ -12,6 +12,7 @@
 #include "core/base/clock.h"
 #include "core/base/list.h"
 #include "core/base/mailbox.h"
+#include "core/base/repeats.h"
 #include "core/copy/snapshots.h"
 #include "core/member/member.h"
 #include "core/raft/raft.h"
@@ -99,6 +100,7 @@ struct snapshots {
     bool wants_posted;
     struct rest rests[RESTS]; /* the latest */
     size_t n_rests;           /* there were ever */
+    struct repeats repeats;   /* lines about read-only nodes */
     struct list sendings;
     struct source *kept; /* owned; to go on with; NULL = none */
     uint64_t kept_until_ms;

@@ -18,6 +18,7 @@
 #include "core/copy/internal.h"
 
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -207,6 +208,29 @@ struct sending {
     struct why why; /* of reading */
 };
 
+/* A read-only node can ask again and again: of that each kind of line is told once for a
+ * while, and for a snapshot. */
+static void send_log(const struct sending *x, enum logger_level level, const char *fmt,
+                     ...) PRINTF_LIKE(3, 4);
+static void send_log(const struct sending *x, enum logger_level level, const char *fmt,
+                     ...)
+{
+    struct snapshots *s = x->way.s;
+    const struct raft_member *m = raft_config_find(raft_config(s->o.raft), x->peer);
+    char text[1024], more[REPEATS_MORE] = "";
+    va_list args;
+
+    if (m && !m->voter &&
+        !repeats_tell(&s->repeats, fnv_text(FNV_BEGIN, x->peer),
+                      fnv_text(FNV_BEGIN, fmt) + raft_snapshot_index(s->o.raft),
+                      snapshots_now_ms(s), more))
+        level = LOGGER_DEBUG;
+    va_start(args, fmt);
+    vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    logger_log(s->o.node->logger, level, "store", "%s%s", text, more);
+}
+
 static void sending_free(struct sending *x)
 {
     if (x->request) net_request_cancel(x->request);
@@ -226,8 +250,7 @@ static void send_end_soon(struct sending *x)
 static void send_give_up(struct sending *x, const char *text)
 {
     if (x->over) return;
-    logger_warn(x->way.s->o.node->logger, "store", "snapshot to node %s failed: %s",
-                x->peer, text);
+    send_log(x, LOGGER_WARN, "snapshot to node %s failed: %s", x->peer, text);
     send_end_soon(x);
 }
 
@@ -310,9 +333,8 @@ static void send_on_reply(struct net_request *r, const ProtobufCMessage *message
     }
     x->answered = true;
     if (reply->pages > 0)
-        logger_info(x->way.s->o.node->logger, "store",
-                    "snapshot to node %s goes on after page %" PRIu32, x->peer,
-                    reply->pages);
+        send_log(x, LOGGER_INFO, "snapshot to node %s goes on after page %" PRIu32,
+                 x->peer, reply->pages);
     send_on(x);
 }
 
@@ -351,7 +373,6 @@ static enum err send_open(struct sending *x, const char *addr, uint64_t min_inde
 static enum err send_begin(struct snapshots *s, const struct want *w)
 {
     struct sending *x = calloc(1, sizeof *x);
-    struct logger *l = s->o.node->logger;
     struct why why = {0};
     enum err e;
 
@@ -362,13 +383,13 @@ static enum err send_begin(struct snapshots *s, const struct want *w)
     snprintf(x->peer, sizeof x->peer, "%s", w->peer);
     e = send_open(x, peers_address(s->o.peers, w->peer), w->min_index, &why);
     if (e) {
-        logger_warn(l, "store", "snapshot to node %s: %s", x->peer, why.text);
+        send_log(x, LOGGER_WARN, "snapshot to node %s: %s", x->peer, why.text);
         sending_free(x);
         return e;
     }
     list_push_back(&s->sendings, &x->link);
-    logger_info(l, "store", "sending snapshot at index %" PRIu64 " to node %s",
-                send_source_index(x->from), x->peer);
+    send_log(x, LOGGER_INFO, "sending snapshot at index %" PRIu64 " to node %s",
+             send_source_index(x->from), x->peer);
     return ERR_OK;
 }
 

@@ -410,6 +410,18 @@ static uint64_t client_whom(const struct net_channel *ch)
     return fnv_text(FNV_BEGIN + ch->o.class, ch->address);
 }
 
+/* A read-only node can come and go as often as it likes: each kind of line about that is
+ * worth one for a while. */
+static bool client_is_news(const struct conn *c, const char *kind)
+{
+    const struct net_channel *ch = c->owner;
+    char more[REPEATS_MORE];
+
+    return c->place != CONN_READER ||
+           repeats_tell(&ch->net->repeats, fnv_text(FNV_BEGIN, c->peer->hello.node_id),
+                        fnv_text(FNV_BEGIN + c->class, kind), net_now_ms(), more);
+}
+
 static void client_conn_on_open(struct conn *c)
 {
     struct net_channel *ch = c->owner;
@@ -417,7 +429,8 @@ static void client_conn_on_open(struct conn *c)
 
     ch->state = CHANNEL_OPEN;
     ch->opened_ms = net_now_ms();
-    if (repeats_forget(&ch->net->repeats, client_whom(ch)))
+    if ((!ch->failed || client_is_news(c, "again")) &&
+        repeats_forget(&ch->net->repeats, client_whom(ch)))
         logger_info(ch->net->logger, "net", "connected to %s again", ch->address);
     ch->failed = ch->untrusted = false;
     client_tell_state(ch, true, &fine);
@@ -524,8 +537,9 @@ static void client_conn_on_closed(struct conn *c, const struct why *why)
     why_set(&told, why->code == ERR_OK ? ERR_CLOSED : why->code, "connection to %s: %s",
             ch->address, why->text);
     ch->conn = NULL;
-    logger_info(ch->net->logger, "net", "lost the %s %s", net_class_name(c->class),
-                told.text);
+    if (client_is_news(c, "lost"))
+        logger_info(ch->net->logger, "net", "lost the %s %s", net_class_name(c->class),
+                    told.text);
     if (net_now_ms() - ch->opened_ms > ch->net->limits.backoff_max_ms) ch->backoff_ms = 0;
     client_back_off(ch);
     client_tell_state(ch, false, &told);

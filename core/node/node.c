@@ -1380,8 +1380,11 @@ static enum err node_open_net(struct node *n, struct why *why)
                                  .arg = n};
     struct net_server_options so = {
         .on_hello = node_on_hello, .on_foreign = node_on_foreign_hello, .arg = n};
-    struct peers_options po = {
-        .id = n->o.id, .logger = n->o.logger, .events = &peers_events, .arg = n};
+    struct peers_options po = {.id = n->o.id,
+                               .clock = n->o.clock,
+                               .logger = n->o.logger,
+                               .events = &peers_events,
+                               .arg = n};
     enum err e = keyring_open(&n->keyring, &ko, why);
     if (e) return e;
     no.settings = n->settings;

@@ -2,13 +2,17 @@
 #include "core/transport/peers.h"
 
 #include <event2/buffer.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "core/base/arena.h"
+#include "core/base/clock.h"
+#include "core/base/fnv.h"
 #include "core/base/list.h"
 #include "core/base/logger.h"
+#include "core/base/repeats.h"
 #include "core/db/db.h"
 #include "core/net/client.h"
 #include "core/net/server.h"
@@ -36,7 +40,25 @@ struct peers {
     struct peers_options o;
     char id[RAFT_ID_MAX + 1];
     struct list list;
+    struct repeats repeats;
 };
+
+/* A peer can bring about each of these as often as it likes, and in ever other words. */
+static void peers_warn(struct peers *ps, const char *id, const char *fmt, ...)
+    PRINTF_LIKE(3, 4);
+static void peers_warn(struct peers *ps, const char *id, const char *fmt, ...)
+{
+    char text[1024], more[REPEATS_MORE];
+    va_list args;
+
+    if (!repeats_tell(&ps->repeats, fnv_text(FNV_BEGIN, id), fnv_text(FNV_BEGIN, fmt),
+                      clock_mono_ns(ps->o.clock) / 1000000, more))
+        return;
+    va_start(args, fmt);
+    vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    logger_warn(ps->o.logger, "raft", "%s%s", text, more);
+}
 
 static void peers_stream_ended(struct net_request *r, const struct net_result *result)
 {
@@ -45,7 +67,7 @@ static void peers_stream_ended(struct net_request *r, const struct net_result *r
     p->stream = NULL;
     if (result->why.code == ERR_CONFLICT && !p->stranger) {
         p->stranger = true;
-        logger_warn(p->peers->o.logger, "raft", "%s", result->why.text);
+        peers_warn(p->peers, p->id, "%s", result->why.text);
     }
     p->peers->o.events->on_lost(p->peers->o.arg, p->id);
 }
@@ -155,7 +177,7 @@ static enum err peers_add(struct peer **out, struct peers *ps, const char *id,
     p->out = evbuffer_new();
     e = p->out ? peers_make_channel(&p->channel, p, addr, &why) : ERR_NOMEM;
     if (e) {
-        logger_warn(ps->o.logger, "raft", "cannot reach node %s: %s", id, why.text);
+        peers_warn(ps, id, "cannot reach node %s: %s", id, why.text);
         peers_peer_free(p);
         return e;
     }
@@ -333,11 +355,10 @@ static void peers_compare_sqlite(struct peer *p, const struct net_hello *hello)
     db_sqlite_name(mine, sizeof mine);
     bool other = theirs[0] && strcmp(mine, theirs) != 0;
     if (other && !p->other_sqlite)
-        logger_warn(
-            p->peers->o.logger, "raft",
-            "node %s has SQLite %s, node %s has %s: until all have the same, "
-            "a write that only some understand has the others fetch the data anew",
-            p->id, theirs, p->peers->id, mine);
+        peers_warn(p->peers, p->id,
+                   "node %s has SQLite %s, node %s has %s: until all have the same, "
+                   "a write that only some understand has the others fetch the data anew",
+                   p->id, theirs, p->peers->id, mine);
     p->other_sqlite = other;
     snprintf(p->sqlite, sizeof p->sqlite, "%s", theirs);
 }
@@ -421,8 +442,8 @@ static void peers_step_message(struct net_call *c, const ProtobufCMessage *messa
         e = peers_take_message(s, c, &m, &why);
         raft_wire_release(&m);
     } else {
-        logger_warn(s->peers->o.logger, "raft", "message from %s: %s",
-                    net_call_peer(c)->remote, why.text);
+        peers_warn(s->peers, net_call_peer(c)->hello.node_id, "message from %s: %s",
+                   net_call_peer(c)->remote, why.text);
     }
     arena_fini(&a);
     if (e) peers_step_end(c, e, why.text);

@@ -14,6 +14,7 @@
 
 #include "core/raft/raft.h"
 
+struct clock;
 struct logger;
 struct net;
 struct net_peer;
@@ -34,6 +35,7 @@ struct peers_events {
 struct peers_options {
     const char *id;  /* this node */
     struct net *net; /* borrowed */
+    const struct clock *clock;
     struct logger *logger;
     const struct peers_events *events;
     void *arg;

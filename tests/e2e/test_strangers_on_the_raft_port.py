@@ -365,8 +365,8 @@ def test_t3_a_read_only_node_does_not_keep_the_leader_sending_snapshots(cluster,
     wish = raft_message(6, reader.id, node.id, raft(node)["term"], accepted=1, match=0, wanted=1)
 
     def sent():
-        return node.log().count("sending snapshot at index")
-    before, since = sent(), time.monotonic()
+        return reader.get("/debug/vars").json["mux"]["num_connections_handled"]
+    before, since, lines = sent(), time.monotonic(), node.log().count("\n")
     c, _ = as_member(node, reader, key, p.RAFT, p.READER, bound)
     with c:
         c.send(p.frame(p.CALL, p.text(p.meta()), 0, 1, p.SERVICE_RAFT, p.STEP))
@@ -374,7 +374,16 @@ def test_t3_a_read_only_node_does_not_keep_the_leader_sending_snapshots(cluster,
             c.send(p.frame(p.MESSAGE, wish, 0, 1))
             time.sleep(0.002)
     wait_until(lambda: sent() > before, "a snapshot")
-    assert sent() - before <= (time.monotonic() - since) / 0.1 + 1
+    assert sent() - before <= (time.monotonic() - since) / 0.1 + 3
+    assert node.log().count("\n") - lines < 8
+
+
+def test_t3_a_read_only_node_does_not_fill_the_log(cluster, node):
+    lines = node.log().count("\n")
+    with as_reader(cluster, node, p.RAFT) as c:
+        for kind in range(100, 300):
+            assert "unknown type" in c.ask(p.SERVICE_RAFT, p.STEP, field(1, kind))[1]
+    assert node.log().count("\n") - lines < 4
 
 
 def test_t1_who_was_a_read_only_node_passes_for_no_later_one(cluster, node):
