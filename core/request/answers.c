@@ -7,8 +7,19 @@
 
 enum { SERIAL_SHIFT = 24, REPEAT_SHIFT = 23 };
 
+enum answers_load { LOAD_SESSIONS, LOAD_ANSWERS, LOAD_BYTES, LOADS };
+
+struct answers_owner { /* as long as he has a session */
+    struct list link;
+    uint64_t key;
+    struct list recent; /* sessions, the most recent last */
+    struct list order;  /* answered entries, oldest first */
+    size_t has[LOADS];
+};
+
 struct answers_session {
     uint64_t key;
+    struct answers_owner *owner;
     struct list recent;
     struct list entries; /* by serial, but for repeats that had never arrived */
     /* A repeat below this that is not in the table may have been run: it was dropped to
@@ -47,8 +58,45 @@ void answers_init(struct answers *a, void (*on_drop)(struct answers_entry *e))
 {
     *a = (struct answers){.on_drop = on_drop};
     map_init(&a->sessions, rand_entropy());
-    list_init(&a->recent);
-    list_init(&a->order);
+    list_init(&a->owners);
+}
+
+static struct answers_owner *answers_owner_of(struct answers *a, uint64_t key)
+{
+    struct answers_owner *o;
+
+    for (struct list *l = a->owners.next; l != &a->owners; l = l->next) {
+        o = LIST_ITEM(l, struct answers_owner, link);
+        if (o->key == key) return o;
+    }
+    o = calloc(1, sizeof *o);
+    if (o == NULL) return NULL;
+    o->key = key;
+    list_init(&o->recent);
+    list_init(&o->order);
+    list_push_back(&a->owners, &o->link);
+    return o;
+}
+
+static void answers_release_owner(struct answers_owner *o)
+{
+    if (o->has[LOAD_SESSIONS] > 0) return;
+    list_remove(&o->link);
+    free(o);
+}
+
+/* There is one. */
+static struct answers_owner *answers_has_most(const struct answers *a,
+                                              enum answers_load what)
+{
+    struct answers_owner *most = LIST_ITEM(a->owners.next, struct answers_owner, link);
+
+    for (struct list *l = most->link.next; l != &a->owners; l = l->next) {
+        struct answers_owner *o = LIST_ITEM(l, struct answers_owner, link);
+
+        if (o->has[what] > most->has[what]) most = o;
+    }
+    return most;
 }
 
 static bool answers_answered(const struct answers_entry *e)
@@ -62,6 +110,8 @@ void answers_remove(struct answers *a, struct answers_entry *e)
     if (answers_answered(e)) {
         a->n_answered--;
         a->bytes -= e->bytes;
+        e->session->owner->has[LOAD_ANSWERS]--;
+        e->session->owner->has[LOAD_BYTES] -= e->bytes;
         list_remove(&e->in_order);
     }
     list_remove(&e->in_session);
@@ -83,14 +133,19 @@ static void answers_drop_session(struct answers *a, struct answers_session *s)
     (void)map_remove(&a->sessions, &s->key, sizeof s->key);
     list_remove(&s->recent);
     a->n_sessions--;
+    s->owner->has[LOAD_SESSIONS]--;
+    answers_release_owner(s->owner);
     free(s);
 }
 
 void answers_fini(struct answers *a)
 {
-    while (!list_empty(&a->recent))
+    while (!list_empty(&a->owners)) {
+        struct answers_owner *o = LIST_ITEM(a->owners.next, struct answers_owner, link);
+
         answers_drop_session(a,
-                             LIST_ITEM(a->recent.next, struct answers_session, recent));
+                             LIST_ITEM(o->recent.next, struct answers_session, recent));
+    }
     map_fini(&a->sessions);
 }
 
@@ -103,16 +158,19 @@ static bool answers_busy(const struct answers_session *s)
     return false;
 }
 
-static void answers_limit_sessions(struct answers *a)
+/* False: all sessions of who has most are busy. */
+static bool answers_drop_a_session(struct answers *a)
 {
-    struct list *l = a->recent.next;
+    struct answers_owner *o = answers_has_most(a, LOAD_SESSIONS);
 
-    while (a->n_sessions > ANSWERS_SESSIONS_MAX && l != &a->recent) {
+    for (struct list *l = o->recent.next; l != &o->recent; l = l->next) {
         struct answers_session *s = LIST_ITEM(l, struct answers_session, recent);
 
-        l = l->next;
-        if (!answers_busy(s)) answers_drop_session(a, s);
+        if (answers_busy(s)) continue;
+        answers_drop_session(a, s);
+        return true;
     }
+    return false;
 }
 
 static struct answers_session *answers_add_session(struct answers *a,
@@ -121,14 +179,19 @@ static struct answers_session *answers_add_session(struct answers *a,
     struct answers_session *s = calloc(1, sizeof *s);
 
     if (s == NULL) return NULL;
+    while (a->n_sessions >= ANSWERS_SESSIONS_MAX)
+        if (!answers_drop_a_session(a)) break;
     s->key = id->session;
     s->known_from = id->serial;
+    s->owner = answers_owner_of(a, id->owner);
     list_init(&s->entries);
-    if (map_put(&a->sessions, &s->key, sizeof s->key, s, NULL) != ERR_OK) {
+    if (s->owner == NULL || map_put(&a->sessions, &s->key, sizeof s->key, s, NULL)) {
+        if (s->owner) answers_release_owner(s->owner);
         free(s);
         return NULL;
     }
-    list_push_back(&a->recent, &s->recent);
+    list_push_back(&s->owner->recent, &s->recent);
+    s->owner->has[LOAD_SESSIONS]++;
     a->n_sessions++;
     return s;
 }
@@ -168,7 +231,7 @@ enum err answers_find(struct answers *a, const struct answers_id *id,
     if (s == NULL) s = answers_add_session(a, id);
     if (s == NULL) return ERR_NOMEM;
     list_remove(&s->recent);
-    list_push_back(&a->recent, &s->recent);
+    list_push_back(&s->owner->recent, &s->recent);
     answers_drop_unwanted(a, s, id->oldest);
     if (id->repeat) *out = answers_find_entry(s, id->serial);
     if (*out)
@@ -187,7 +250,6 @@ void answers_add(struct answers *a, const struct answers_id *id, struct answers_
     e->bytes = 0;
     list_init(&e->in_order);
     list_push_back(&e->session->entries, &e->in_session);
-    answers_limit_sessions(a);
 }
 
 void answers_done(struct answers *a, struct answers_entry *e, size_t bytes)
@@ -196,10 +258,14 @@ void answers_done(struct answers *a, struct answers_entry *e, size_t bytes)
     e->bytes = bytes;
     a->bytes += bytes;
     a->n_answered++;
-    list_push_back(&a->order, &e->in_order);
+    e->session->owner->has[LOAD_ANSWERS]++;
+    e->session->owner->has[LOAD_BYTES] += bytes;
+    list_push_back(&e->session->owner->order, &e->in_order);
     while (a->n_answered > ANSWERS_MAX || a->bytes > ANSWERS_BYTES_MAX) {
+        struct answers_owner *o =
+            answers_has_most(a, a->n_answered > ANSWERS_MAX ? LOAD_ANSWERS : LOAD_BYTES);
         struct answers_entry *oldest =
-            LIST_ITEM(a->order.next, struct answers_entry, in_order);
+            LIST_ITEM(o->order.next, struct answers_entry, in_order);
 
         if (oldest->serial >= oldest->session->known_from)
             oldest->session->known_from = oldest->serial + 1;

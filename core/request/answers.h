@@ -17,8 +17,9 @@
  * repeat while it lay in a lost connection's buffers, or is the work of a third party,
  * and is ANSWERS_FORGOTTEN.
  *
- * Bounds: SESSIONS_MAX sessions, the one that was silent longest goes first;
- * ANSWERS_MAX answers of ANSWERS_BYTES_MAX together, the oldest goes first.  Neither
+ * Bounds: ANSWERS_SESSIONS_MAX sessions, and ANSWERS_MAX answers of ANSWERS_BYTES_MAX
+ * together.  Whoever has most gives way: his session that was silent longest, or his
+ * oldest answer.  So no user pushes out what is kept for a node, or for another.  Neither
  * endangers the promise: a repeat whose session or answer is gone, also because this
  * process is new, is ANSWERS_FORGOTTEN, and its outcome unknown.  Writes under way are
  * never dropped.
@@ -48,6 +49,9 @@ enum {
 struct answers_id {
     uint64_t session, serial;
     uint64_t oldest; /* serial of the oldest call that still wants its answer */
+    /* Not on the wire: the node or user that a new session counts for.  It is found by its
+     * number alone, which nobody can guess: a repeat must meet its first try. */
+    uint64_t owner;
     bool repeat;
 };
 
@@ -67,8 +71,7 @@ struct answers_entry {
 
 struct answers {
     struct map sessions; /* by key */
-    struct list recent;  /* sessions, the most recent last */
-    struct list order;   /* answered entries, oldest first */
+    struct list owners;  /* of those */
     size_t n_sessions, n_answered, bytes;
     /* The entry was taken out of the table, to make room or because nobody wants it any
      * more; it has been answered. */

@@ -21,6 +21,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "core/base/fnv.h"
 #include "core/base/io.h"
 #include "core/base/pb.h"
 #include "core/request/kinds.h"
@@ -481,6 +482,17 @@ static void serve_work_abandon(struct work *w)
 
 /* --- calls ------------------------------------------------------------------------ */
 
+/* By what is proved [T1]: a node, a user, or else 0 for all the rest. */
+static uint64_t serve_owner_of(const struct router *router, const struct net_call *c)
+{
+    const struct net_peer *peer = net_call_peer(c);
+    const char *user = net_call_meta(c)->user;
+
+    if (peer->standing != NET_STRANGER)
+        return fnv_text(fnv_text(FNV_BEGIN, "node"), peer->hello.node_id);
+    return router->o.auth && user ? fnv_text(fnv_text(FNV_BEGIN, "user"), user) : 0;
+}
+
 /* False: c has been dealt with, by what is known of its call already. */
 static bool serve_is_new(struct router *router, struct net_call *c, struct answers_id *id,
                          bool *has_id)
@@ -490,6 +502,7 @@ static bool serve_is_new(struct router *router, struct net_call *c, struct answe
 
     *has_id = answers_id_get(id, net_call_meta(c)->call_id);
     if (!*has_id) return true;
+    id->owner = serve_owner_of(router, c);
     if (answers_find(&router->answers, id, &found, &entry) != ERR_OK) {
         net_call_refuse(c, ERR_NOMEM, "out of memory");
         return false;

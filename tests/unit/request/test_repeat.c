@@ -189,6 +189,31 @@ static void the_session_that_was_silent_longest_makes_room(void **state)
     free(list);
 }
 
+static void t3_nobody_pushes_out_what_is_kept_for_another(void **state)
+{
+    enum { MANY = ANSWERS_SESSIONS_MAX + 10 };
+    struct one *list = calloc(MANY, sizeof *list), kept;
+    struct answers_entry *e;
+    enum answers_found found;
+    struct answers t;
+
+    (void)state;
+    answers_init(&t, note_drop);
+    add(&t, 1, 1, &kept);
+    answers_done(&t, &kept.entry, 100);
+    for (size_t i = 0; i < MANY; i++) {
+        struct answers_id id = {.session = i + 2, .serial = 1, .oldest = 1, .owner = 7};
+
+        assert_int_equal(answers_find(&t, &id, &found, &e), ERR_OK);
+        answers_add(&t, &id, &list[i].entry);
+        answers_done(&t, &list[i].entry, ANSWERS_BYTES_MAX / 4);
+    }
+    assert_int_equal(t.n_sessions, ANSWERS_SESSIONS_MAX);
+    assert_int_equal(look(&t, 1, 1, 1, true, &e), ANSWERS_KNOWN);
+    answers_fini(&t);
+    free(list);
+}
+
 /* --- a caller of its own ------------------------------------------------------------ */
 
 struct caller {
@@ -586,6 +611,7 @@ int main(void)
         cmocka_unit_test(what_arrives_late_is_not_run_again),
         cmocka_unit_test(entries_dropped_for_room_are_forgotten_and_not_run_again),
         cmocka_unit_test(the_session_that_was_silent_longest_makes_room),
+        cmocka_unit_test(t3_nobody_pushes_out_what_is_kept_for_another),
         cmocka_unit_test(a_repeated_write_is_answered_and_not_run_again),
         cmocka_unit_test(a_repeat_meets_the_write_while_it_is_under_way),
         cmocka_unit_test(a_caller_that_is_gone_finds_its_answer_when_it_comes_back),
