@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/base/doc.h"
+#include "core/base/fnv.h"
 #include "core/db/db.h"
 #include "core/heal/heal.h"
 #include "core/start/identity.h"
@@ -14,6 +16,8 @@ enum {
     LOOK_MS = 1000,
     AGAIN_MS = 300000, /* after one that did not come to lead: writes wait for each try */
     HEARD_MS = 1000,
+    QUIET_MS = 60000, /* between lines about the rules */
+    NAMES_MAX = 300,
     NEAR_ENTRIES = 1024 /* it has nearly all */
 };
 
@@ -25,19 +29,104 @@ uint32_t elder_number(const char *sqlite)
     return major * 1000000 + minor * 1000 + patch;
 }
 
+/* The newest rules that a member knows, as far as we do. */
+static uint32_t elder_word_of(const struct node *n, const struct raft_member *m)
+{
+    return strcmp(m->id, n->o.id) == 0 ? DB_RULES : peers_rules(n->peers, m->id);
+}
+
+/* Those that it lets entries have. */
+static uint32_t elder_allowed_by(const struct node *n, const struct raft_member *m)
+{
+    uint32_t its = elder_word_of(n, m);
+    uint32_t reached = n->rules.told > n->rules.known ? n->rules.told : n->rules.known;
+
+    return its == 0 || (!m->voter && its < reached) ? reached : its;
+}
+
 uint32_t elder_rules(const struct node *n)
 {
     const struct raft_config *c = raft_config(n->raft);
     uint32_t least = DB_RULES;
 
     for (size_t i = 0; i < c->n && n->peers; i++) {
-        const char *id = c->members[i].id;
-        uint32_t its = strcmp(id, n->o.id) == 0 ? DB_RULES : peers_rules(n->peers, id);
+        uint32_t its = elder_allowed_by(n, &c->members[i]);
 
-        if (its == 0) its = n->rules.known;
         if (its < least) least = its;
     }
     return least;
+}
+
+void elder_tell_rules(const struct node *n, struct raft_message *messages, size_t count)
+{
+    if (raft_role(n->raft) != RAFT_LEADER) return;
+    for (size_t i = 0; i < count; i++) messages[i].rules = n->rules.known;
+}
+
+void elder_hear_rules(struct node *n, const struct raft_message *m)
+{
+    if (m->type == RAFT_MSG_APPEND && m->term >= raft_term(n->raft))
+        n->rules.told = m->rules < DB_RULES ? m->rules : DB_RULES;
+}
+
+/* A list of those who keep entries from newer rules, or else of those who cannot apply
+ * them; false if there are none. */
+static bool elder_name(const struct node *n, bool too_old, char out[NAMES_MAX])
+{
+    const struct raft_config *c = raft_config(n->raft);
+    uint32_t rules = elder_rules(n);
+    size_t len = 0;
+
+    out[0] = '\0';
+    for (size_t i = 0; i < c->n && n->peers && len < NAMES_MAX; i++) {
+        const struct raft_member *m = &c->members[i];
+        uint32_t its = elder_word_of(n, m);
+
+        if (too_old ? its != 0 && its < rules
+                    : rules < DB_RULES && elder_allowed_by(n, m) == rules)
+            len += (size_t)snprintf(out + len, NAMES_MAX - len, "%s%s", len ? ", " : "",
+                                    m->id);
+    }
+    return len > 0;
+}
+
+void elder_status(const struct node *n, struct doc *store)
+{
+    struct doc *d = doc_add_object(store, "rules");
+    char names[NAMES_MAX];
+
+    doc_add_uint(d, "in_use", elder_rules(n));
+    doc_add_uint(d, "newest", DB_RULES);
+    if (elder_name(n, false, names)) doc_add_text(d, "held_back_by", names);
+    if (elder_name(n, true, names)) doc_add_text(d, "too_old", names);
+}
+
+/* As the leader, of what has been so for two looks: nobody is reached at once. */
+static void elder_log_rules(struct node *n, uint64_t now_ms)
+{
+    char old[NAMES_MAX], holding[NAMES_MAX];
+    bool are_old = elder_name(n, true, old), hold = elder_name(n, false, holding);
+    uint64_t state = 0, before = n->rules.seen;
+
+    if (are_old || hold)
+        state = fnv_text(fnv_text(FNV_BEGIN + n->rules.known, old), holding);
+    n->rules.seen = state;
+    if (state != before || state == n->rules.logged) return;
+    if (state && now_ms < n->rules.quiet_ms) return;
+    n->rules.logged = state;
+    if (state) n->rules.quiet_ms = now_ms + QUIET_MS;
+    if (are_old)
+        logger_warn(n->o.logger, "store",
+                    "read-only node %s is too old for the writes of this cluster, which "
+                    "follow rules %u: upgrade it, or remove it",
+                    old, n->rules.known);
+    if (hold)
+        logger_warn(n->o.logger, "store",
+                    "writes follow rules %u, not the newest (%d), as node %s is older or "
+                    "has not been reached: upgrade it, or remove it",
+                    n->rules.known, DB_RULES, holding);
+    if (state == 0)
+        logger_info(n->o.logger, "store", "all nodes know the newest rules for writes");
 }
 
 void elder_recall_rules(struct node *n)
@@ -49,17 +138,24 @@ void elder_recall_rules(struct node *n)
     n->rules.known = known < DB_RULES ? (uint32_t)known : DB_RULES;
 }
 
+/* What is reached is noted at once: the next one to join may say less. */
 void elder_keep_rules(struct node *n)
 {
     uint64_t now = node_now_ms(n);
+    bool looks = now >= n->rules.look_ms;
     uint32_t known;
 
-    if (now < n->rules.look_ms || raft_config(n->raft)->n == 0) return;
-    n->rules.look_ms = now + LOOK_MS;
+    if (raft_config(n->raft)->n == 0 || (!looks && n->rules.known == DB_RULES)) return;
     known = elder_rules(n);
-    if (known == n->rules.known) return;
-    if (identity_save(n->o.io, n->o.data_dir, RULES_KNOWN, known, NULL) == ERR_OK)
-        n->rules.known = known;
+    if (known != n->rules.known) n->rules.unsaved = true;
+    n->rules.known = known;
+    if (raft_role(n->raft) == RAFT_LEADER) n->rules.told = 0;
+    if (n->rules.unsaved && (looks || known == DB_RULES))
+        n->rules.unsaved =
+            identity_save(n->o.io, n->o.data_dir, RULES_KNOWN, known, NULL) != ERR_OK;
+    if (!looks) return;
+    n->rules.look_ms = now + LOOK_MS;
+    if (raft_role(n->raft) == RAFT_LEADER) elder_log_rules(n, now);
 }
 
 /* The voter with the oldest SQLite, if that is older than ours; NULL: there is none. */

@@ -829,6 +829,7 @@ static void node_port_seal(void *host, struct raft_message *messages, size_t cou
     heal_seal(n->heal, messages, count, node_now_ms(n));
     room_tell(&n->room, messages, count);
     calls_tell_dismissed(n, messages, count);
+    elder_tell_rules(n, messages, count);
 }
 
 static void node_port_unreadable(void *host, const struct why *why)
@@ -1066,6 +1067,7 @@ static void node_peer_message(void *arg, const struct net_peer *from,
     heal_heard(n->heal, m, node_now_ms(n));
     room_heard(&n->room, m);
     calls_hear_dismissed(n, m);
+    elder_hear_rules(n, m);
     member_message(n->member, m, node_now_ms(n));
     loop_settle(n->loop); /* what several have to be written is written once */
 }

@@ -11,6 +11,7 @@
 #include "core/base/buf.h"
 #include "core/base/doc.h"
 #include "core/heal/heal.h"
+#include "core/node/elder.h"
 #include "core/node/internal.h"
 #include "core/node/maintenance.h"
 #include "core/start/restart.h"
@@ -133,6 +134,7 @@ void status_from_node(struct node *n, struct doc *store)
     applier_progress(n->applier, &index, &hash);
     doc_add_bool(store, "open", true);
     room_status(&n->room, store);
+    elder_status(n, store);
     doc_add_bool(store, "ready",
                  heal_is_sound(n->heal) && leader[0] != '\0' &&
                      (raft_role(n->raft) != RAFT_LEADER || member_caught_up(n->member)));

@@ -88,7 +88,8 @@ static void peers_open_stream(struct peer *p)
 
 static void peers_note_rules(struct peer *p, const struct net_hello *hello)
 {
-    p->rules = hello->settings.rules ? hello->settings.rules : DB_RULES_UNTOLD;
+    p->rules =
+        hello->settings.rules > DB_RULES_UNTOLD ? hello->settings.rules : DB_RULES_UNTOLD;
 }
 
 static void peers_channel_state(void *arg, bool up, const struct why *why)

@@ -107,6 +107,7 @@ bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
     w.n_skipped = m->n_skipped;
     w.dismissed = m->dismissed;
     w.dismissed_ms = m->dismissed_ms;
+    w.rules = m->rules;
     len = rqlite__raft_message__get_packed_size(&w);
     CHECK(len <= sizeof head);
     (void)rqlite__raft_message__pack(&w, head);
@@ -275,6 +276,7 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
         out->skipped[out->n_skipped++] = in->skipped[i];
     out->dismissed = in->dismissed;
     out->dismissed_ms = in->dismissed_ms;
+    out->rules = in->rules;
     return wire_copy_entries(out, a, in, why);
 }
 

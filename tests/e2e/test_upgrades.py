@@ -154,9 +154,35 @@ def test_e7_entries_follow_the_newest_rules_that_all_members_know(cluster):
     third.kill()
     greet_as_old(third, leader)
     assert not changes(leader)
+    assert rules(leader)["held_back_by"] == third.id
     third.start()  # upgraded
     wait_until(lambda: changes(leader), "the newest rules")
     assert all(n.alive() for n in cluster.nodes)
+
+
+def rules(node):
+    return node.get("/status").json["store"]["rules"]
+
+
+def test_e7_a_read_only_node_lowers_no_rules(cluster):
+    """Nor for a later leader, which has never met it."""
+    cluster.start(1)
+    first, reader = cluster[1], cluster.add("-raft-non-voter")
+    first.execute(MADE)
+    with open(first.in_data("cluster-secret"), encoding="ascii") as f:
+        secret = f.read()
+    reader.kill()
+    with open(reader.in_data("cluster-secret"), "w", encoding="ascii") as f:
+        f.write(secret)  # the shortest way to have it believed
+    greet_as_old(reader, first)
+    assert changes(first)
+    first.wait_log("read-only node 2 is too old")
+    assert rules(first)["too_old"] == "2"
+    later = cluster.add()
+    cluster.wait_voters(2)
+    first.post("/leader")
+    wait_until(lambda: cluster.leader() is later, "the other voter to lead")
+    assert changes(later)
 
 
 def test_e7_a_member_that_is_down_takes_no_rules_back(cluster):

@@ -69,6 +69,7 @@ static struct raft_message full_message(enum raft_message_type type)
                              .n_skipped = 2,
                              .dismissed = 22,
                              .dismissed_ms = 23,
+                             .rules = 26,
                              .full = 2,
                              .room = 19};
     return m;
