@@ -505,9 +505,9 @@ static enum err conn_refuse_cluster(const struct net_hello *h,
         h->node_id, h->address, h->cluster_id, mine->node_id, mine->address,
         mine->cluster_id,
         kin ? ": they were one until some of its nodes were recovered with "
-              "raft/peers.json. To take a node over into the other's, start it "
-              "with -join and an empty data directory, and keep the old one "
-              "until nothing of it is missed"
+              "raft/peers.json. Either may have writes that the other lacks: delete no "
+              "data "
+              "directory, and see \"Two clusters after a recovery\" in docs/operations.md"
             : "");
 }
 

@@ -18,6 +18,7 @@
 #include "core/start/pages.h"
 #include "core/start/restart.h"
 #include "core/start/settings.h"
+#include "core/apply/command.h"
 #include "core/apply/skip.h"
 
 /* Nodes of one cluster are never so far from each other. */
@@ -36,6 +37,7 @@ struct recovery {
     uint64_t from;       /* the cluster that is recovered */
     uint64_t cluster_id; /* the one that goes on */
     uint64_t origin, old_last;
+    bool again; /* recover_is_done_again() */
     char scratch[4096], db_path[4200];
 };
 
@@ -49,15 +51,37 @@ static enum err recover_open_to_any_number(struct recovery *r, struct why *why)
     return identity_save(r->o->io, dir, DIRECTORY_ID, r->found.directory | 1, why);
 }
 
-/* Has nobody led since the last time?  Then this is the same recovery, done anew: somebody
- * had forgotten a node, or mistyped an address. */
-static bool recover_is_done_again(const struct recovery *r)
+/* ERR_NOTHING at an entry that a leader does not make by itself: a write, or other members
+ * than those of first. */
+static enum err recover_changes_nothing(const struct raft_entry *e, void *first,
+                                        struct why *why)
 {
-    const struct raft_config *c = raft_config(r->found.raft);
-    uint64_t last = wal_last(r->found.wal);
+    struct raft_config c = {0};
+    bool same;
 
-    if (last < r->found.snapshot.index) last = r->found.snapshot.index;
-    return c->old_last != 0 && c->index == last;
+    (void)why;
+    if (e->type != RAFT_ENTRY_CONFIG)
+        return e->type == RAFT_ENTRY_NOOP || e->type == COMMAND_QUERY ? ERR_OK
+                                                                      : ERR_NOTHING;
+    same = e->payload &&
+           !raft_config_decode(&c, e->payload->data, e->payload->len, NULL) &&
+           identity_recovered_cluster(0, &c) == identity_recovered_cluster(0, first);
+    raft_config_fini(&c);
+    return same ? ERR_OK : ERR_NOTHING;
+}
+
+/* Is the snapshot still that of the last time, and has nothing been written since, whoever
+ * has led?  Then this is the same recovery, done anew: somebody had forgotten a node, or
+ * mistyped an address. */
+static bool recover_is_done_again(struct recovery *r)
+{
+    struct snapshot_meta *s = &r->found.snapshot;
+
+    if (s->config.old_last == 0 || s->config.index != s->index) return false;
+    for (uint64_t at = s->index + 1; at <= wal_last(r->found.wal); at++)
+        if (wal_read(r->found.wal, at, at, 1, recover_changes_nothing, &s->config, NULL))
+            return false;
+    return true;
 }
 
 /* All who are given the same configuration have to come to the same new one.  What the file
@@ -67,8 +91,8 @@ static enum err recover_find_cluster(struct recovery *r, struct why *why)
     const struct node_options *o = r->o;
     enum err e = ERR_OK;
 
-    if (recover_is_done_again(r))
-        e = identity_load(o->io, o->data_dir, RECOVERED_FROM, &r->from, why);
+    r->again = recover_is_done_again(r);
+    if (r->again) e = identity_load(o->io, o->data_dir, RECOVERED_FROM, &r->from, why);
     if (!e && r->from == 0)
         e = identity_load(o->io, o->data_dir, CLUSTER_ID, &r->from, why);
     if (!e || e == ERR_CORRUPT) {
@@ -149,9 +173,9 @@ static enum err recover_let_go(struct recovery *r, struct why *why)
 /* What this node has: equal for equal logs, and for no others. */
 static void recover_name_origin(struct recovery *r, uint64_t last, uint64_t term)
 {
-    const struct raft_config *c = raft_config(r->found.raft);
+    const struct raft_config *c = &r->found.snapshot.config;
 
-    if (recover_is_done_again(r)) {
+    if (r->again) {
         r->origin = c->origin;
         r->old_last = c->old_last;
     } else {
@@ -310,9 +334,10 @@ static enum err recover(struct recovery *r, struct why *why)
         wal_last(r->found.wal) <= r->found.snapshot.index)
         return recover_begin_log(r, r->found.snapshot.index, r->found.snapshot.term, why);
     raft_step(r->found.raft, &tick, &fx); /* decides whether log and snapshot agree */
-    last = fx.reset_log ? r->found.snapshot.index : raft_last_index(r->found.raft);
+    last = fx.reset_log || r->again ? r->found.snapshot.index
+                                    : raft_last_index(r->found.raft);
     term = raft_term_of(r->found.raft, last);
-    begin = recover_is_done_again(r) ? last : (last / INDEX_STEP + 1) * INDEX_STEP;
+    begin = r->again ? last : (last / INDEX_STEP + 1) * INDEX_STEP;
     recover_name_origin(r, last, term);
     e = recover_apply_log(r, last, why);
     applier_forget(r->applier); /* the log ends here: no more will come */

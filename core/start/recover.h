@@ -12,6 +12,9 @@
  * says what data each began with (raft_config.origin): who has most is elected if he is
  * there, and whoever has other data than the leader gets the leader's snapshot.
  *
+ * Until something is written, or the members change, another file makes the same recovery
+ * anew: so those who had been given a wrong one, or none, come to one cluster.
+ *
  * For a cluster that has lost its quorum for good, or all of whose addresses changed:
  * nobody can commit the change, so each node makes it by itself.  Snapshot and whole log
  * become a new snapshot with the given configuration, and the log begins after it.  A

@@ -718,6 +718,43 @@ def test_all_addresses_change_at_once(cluster):
     assert {m["addr"] for m in cluster.members().values()} == {addr(n) for n in cluster.nodes}
 
 
+def lose_all_but_a_write(cluster, behind):
+    """All are down; one has missed the row 'b'."""
+    make_table(cluster[1])
+    cluster.wait_same("SELECT * FROM foo")
+    behind.kill()
+    cluster.leader().execute("INSERT INTO foo(name) VALUES('b')")
+    cluster.wait_same("SELECT * FROM foo")
+    for node in cluster.alive():
+        node.kill()
+    for node in cluster.nodes:
+        node.flags = [f for f in node.flags if f == "-raft-non-voter"]
+
+
+def recover_all(cluster, *members):
+    for node in cluster.nodes:
+        write_peers(node, *(members or [(n.id, addr(n), {}) for n in cluster.nodes]))
+        node.launch()
+
+
+def test_a_recovery_may_be_done_again_after_a_node_has_led(cluster):
+    cluster.start(3)
+    second, third = cluster[2], cluster[3]
+    lose_all_but_a_write(cluster, second)
+    write_peers(second, ("2", addr(second), {}))
+    second.start()
+    assert second.query("SELECT name FROM foo", params="level=strong") == [["a"]]
+    second.stop()
+    cluster.nodes = [second, third]
+    for _ in range(2):
+        recover_all(cluster)
+        for node in cluster.nodes:
+            node.wait_ready()
+        assert cluster.wait_same("SELECT name FROM foo") == [["a"], ["b"]]
+        for node in cluster.nodes:
+            node.stop()
+
+
 @pytest.mark.parametrize("slip", ["one has no file", "a wrong address", "a damaged cluster-id"])
 def test_a_recovery_may_be_done_again(cluster, slip):
     cluster.start(3)
