@@ -1051,6 +1051,17 @@ static bool node_has_an_heir(const struct node *n, const struct raft_message *m)
            !raft_knows_ours(n->raft, m);
 }
 
+/* Stays as it is: that leader's snapshot would take the place of the only copy. */
+static bool node_keeps_own_data(struct node *n, const struct raft_message *m)
+{
+    if (m->type != RAFT_MSG_APPEND && m->type != RAFT_MSG_SNAPSHOT) return false;
+    /* Once it is known, it stays so when the leader has forgotten. */
+    if (n->has_more_than != m->origin || m->origin == 0)
+        n->has_more_than = raft_has_more(n->raft, m) ? m->origin : 0;
+    if (n->has_more_than) node_look_for_majority(n);
+    return n->has_more_than != 0;
+}
+
 static void node_peer_message(void *arg, const struct net_peer *from,
                               const struct raft_message *m)
 {
@@ -1063,7 +1074,7 @@ static void node_peer_message(void *arg, const struct net_peer *from,
     heir = node_has_an_heir(n, m);
     if (node_sender_was_replaced(n, m) || (heir && !node_is_answer(m)))
         peers_turn_away(n->peers, m->from);
-    if (heir) return;
+    if (heir || node_keeps_own_data(n, m)) return;
     heal_heard(n->heal, m, node_now_ms(n));
     room_heard(&n->room, m);
     calls_hear_dismissed(n, m);
@@ -1181,7 +1192,15 @@ static void node_look_for_majority(struct node *n)
         n->other_addr[0] = '\0';
     }
     missing = node_missing_voters(n, false, names, sizeof names);
-    if (atomic_load(&n->removed))
+    if (n->has_more_than)
+        snprintf(
+            why, sizeof why,
+            "node %s may have acknowledged writes that the leader, elected without it "
+            "after the recovery, lacks: so it keeps its data, and does not follow. Do "
+            "not delete %.200s, and see \"A node that has more than the leader\" in "
+            "docs/operations.md",
+            n->o.id, n->o.data_dir);
+    else if (atomic_load(&n->removed))
         snprintf(why, sizeof why, "%s", atomic_load(&n->returning) ? "" : NODE_REMOVED);
     else if (n->other_addr[0] && strcmp(n->other_addr, n->o.raft_addr) == 0)
         snprintf(why, sizeof why,
@@ -1209,7 +1228,8 @@ static void node_look_for_majority(struct node *n)
     memcpy(n->no_majority, why, sizeof why);
     pthread_mutex_unlock(&n->lock);
     if (why[0])
-        logger_log(n->o.logger, missing ? LOGGER_ERROR : LOGGER_WARN, "store", "%s", why);
+        logger_log(n->o.logger, missing || n->has_more_than ? LOGGER_ERROR : LOGGER_WARN,
+                   "store", "%s", why);
 }
 
 void node_was_removed(struct node *n)

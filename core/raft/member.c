@@ -118,6 +118,18 @@ bool member_is_recovered(const struct raft *r)
     return c->old_last != 0 && c->index == r->log.last;
 }
 
+bool raft_has_more(const struct raft *r, const struct raft_message *m)
+{
+    uint64_t term;
+
+    if (m->type != RAFT_MSG_APPEND && m->type != RAFT_MSG_SNAPSHOT) return false;
+    if (!member_is_recovered(r) || !member_of_other_origin(r, m->origin)) return false;
+    if (m->origin_term == 0) return !member_votes(r);
+    term = entries_term(&r->log, r->log.last);
+    if (term != m->origin_term) return term > m->origin_term;
+    return member_config(r)->old_last > m->origin_last;
+}
+
 bool member_may_ask(const struct raft *r)
 {
     return member_may_campaign(r) || member_has_moved(r);

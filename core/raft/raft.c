@@ -57,7 +57,10 @@ struct raft_message *raft_post(struct raft *r, struct raft_outbox *box,
     m->directory = r->o.directory;
     m->listed = receiver ? receiver->directory : 0;
     m->origin = member_config(r)->origin;
-    if (r->role == RAFT_LEADER) m->heartbeat_ms = r->o.heartbeat_ms;
+    if (r->role != RAFT_LEADER) return m;
+    m->heartbeat_ms = r->o.heartbeat_ms;
+    m->origin_last = r->configs.at[0].old_last;
+    if (m->origin_last) m->origin_term = entries_term(&r->log, r->configs.at[0].index);
     return m;
 }
 

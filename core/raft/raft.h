@@ -167,6 +167,9 @@ struct raft_message {
     uint32_t full; /* the sender has no room (core/heal/room.h); opaque, as the next */
     uint64_t room;
     uint64_t origin; /* of the sender's data, see struct raft_config */
+    /* From a leader: the end of the log that they were recovered from; 0 = it does not know
+     * any more. */
+    uint64_t origin_last, origin_term;
 
     /* Votes: of the candidate's log.  Append: the last entry that the receiver is known
      * to hold, if it is a voter; 0 = not known. */
@@ -466,6 +469,11 @@ bool raft_owes(const struct raft *r);
 /* May a snapshot with this configuration become the state of this node?  Not if its data
  * are of another origin than the leader's. */
 bool raft_may_restore(const struct raft *r, uint64_t index, const struct raft_config *c);
+
+/* Was this node recovered by hand with more than the leader that m is from?  Then it must not
+ * hear of m: it would give up what may have been acknowledged.  If the leader cannot tell
+ * what it began with, that is assumed of a node without a vote, which nobody has asked. */
+bool raft_has_more(const struct raft *r, const struct raft_message *m);
 
 /* Does m come from a leader of our term or a later one, or from a candidate whose log is as
  * long as ours?  Then it knows every configuration that was committed here. */

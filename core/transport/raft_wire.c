@@ -96,6 +96,8 @@ bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
     w.full = m->full;
     w.room = m->room;
     w.origin = m->origin;
+    w.origin_last = m->origin_last;
+    w.origin_term = m->origin_term;
     w.wall_ns = m->wall_ns;
     w.agreed_index = m->agreed_index;
     w.agreed_hash = m->agreed_hash;
@@ -265,6 +267,8 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
     out->full = in->full;
     out->room = in->room;
     out->origin = in->origin;
+    out->origin_last = in->origin_last;
+    out->origin_term = in->origin_term;
     out->wall_ns = in->wall_ns;
     out->agreed_index = in->agreed_index;
     out->agreed_hash = in->agreed_hash;

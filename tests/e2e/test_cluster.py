@@ -755,6 +755,34 @@ def test_a_recovery_may_be_done_again_after_a_node_has_led(cluster):
             node.stop()
 
 
+def test_a_recovered_read_only_node_keeps_what_the_voters_lack(cluster):
+    cluster.start(3)
+    second, reader = cluster[2], cluster.add("-raft-non-voter")
+    lose_all_but_a_write(cluster, second)
+    cluster.nodes = [second, reader]
+    recover_all(cluster, ("2", addr(second), {}), ("4", addr(reader), {"non_voter": True}))
+    reader.wait_log("may have acknowledged writes that the leader")
+    assert "keeps its data" in reader.get("/readyz").text
+    assert reader.query("SELECT name FROM foo", params="level=none") == [["a"], ["b"]]
+    assert reader.get("/db/backup?noleader").status == 200
+    for node in cluster.nodes:  # the way out that it names
+        node.stop()
+    recover_all(cluster)
+    for node in cluster.nodes:
+        node.wait_ready()
+    assert cluster.wait_same("SELECT name FROM foo") == [["a"], ["b"]]
+
+
+def test_a_recovered_read_only_node_that_has_less_follows(cluster):
+    cluster.start(1)
+    first, reader = cluster[1], cluster.add("-raft-non-voter")
+    lose_all_but_a_write(cluster, reader)
+    recover_all(cluster, ("1", addr(first), {}), ("2", addr(reader), {"non_voter": True}))
+    for node in cluster.nodes:
+        node.wait_ready()
+    assert cluster.wait_same("SELECT name FROM foo") == [["a"], ["b"]]
+
+
 @pytest.mark.parametrize("slip", ["one has no file", "a wrong address", "a damaged cluster-id"])
 def test_a_recovery_may_be_done_again(cluster, slip):
     cluster.start(3)

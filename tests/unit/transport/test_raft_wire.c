@@ -70,6 +70,8 @@ static struct raft_message full_message(enum raft_message_type type)
                              .dismissed = 22,
                              .dismissed_ms = 23,
                              .rules = 26,
+                             .origin_last = 27,
+                             .origin_term = 28,
                              .full = 2,
                              .room = 19};
     return m;
