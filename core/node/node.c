@@ -1160,8 +1160,9 @@ static void node_say_out_of_reach(const struct node *n, const char *names, char 
         snprintf(
             out, size,
             "nobody answers for node %s, and the other voters are no majority. Start "
-            "them again. Only if nodes have other addresses now, each has to be told "
-            "all of them in raft/peers.json: see \"When a majority is lost\" in "
+            "them again. If they are lost for good, or nodes have other addresses now, "
+            "those that are left need raft/peers.json: see \"When a majority is lost\" "
+            "in "
             "docs/operations.md",
             names);
 }

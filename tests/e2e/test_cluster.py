@@ -829,6 +829,7 @@ def test_nodes_that_are_all_elsewhere_say_who_does_not_answer(cluster):
         node.flags = []
         node.launch()
     line = cluster[1].wait_log("nobody answers for node 2 at %s, 3 at %s, " % (old[1], old[2]))
+    assert "lost for good" in line
     assert line.index("Start them again.") < line.index("raft/peers.json")
     wait_until(lambda: "leader does not exist: nobody answers for node" in cluster[3].get("/readyz").text,
                "/readyz names who is missing")
