@@ -47,6 +47,12 @@ static inline uint64_t request_max_steps(int64_t db_timeout_ns)
            (uint64_t)db_timeout_ns % 1000000 * REQUEST_STEPS_PER_MS / 1000000 + 1;
 }
 
+/* A time-out of a request in milliseconds: never 0 for some, otherwise for none. */
+static inline uint64_t request_wait_ms(int64_t timeout_ns, uint64_t otherwise)
+{
+    return timeout_ns > 0 ? ((uint64_t)timeout_ns + 999999) / 1000000 : otherwise;
+}
+
 struct router;
 
 enum request_kind {                  /* each a row of request_kinds[] (kinds.h) */

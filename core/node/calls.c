@@ -217,9 +217,7 @@ static void calls_deliver_ready_read(struct mail *m, void *arg)
 
 static uint64_t calls_read_wait_ms(const struct request_query *c, uint64_t otherwise)
 {
-    int64_t timeout_ns = c->request->linearizable_timeout_ns;
-
-    return timeout_ns > 0 ? (uint64_t)timeout_ns / 1000000 : otherwise;
+    return request_wait_ms(c->request->linearizable_timeout_ns, otherwise);
 }
 
 static void calls_deliver_strong(struct mail *m, void *arg)
@@ -519,8 +517,7 @@ static void calls_deliver_ready(struct mail *m, void *arg)
     struct node *n = arg;
     struct request *c = LIST_ITEM(m, struct request, mail);
     struct request_ready *r = LIST_ITEM(c, struct request_ready, base);
-    uint64_t timeout_ms =
-        c->timeout_ns > 0 ? (uint64_t)c->timeout_ns / 1000000 : READY_WAIT_MS;
+    uint64_t timeout_ms = request_wait_ms(c->timeout_ns, READY_WAIT_MS);
 
     watch_explain(&n->watch, node_now_ms(n), r->writes, sizeof r->writes);
     if (atomic_load(&n->unsound)) {

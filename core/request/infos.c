@@ -302,8 +302,7 @@ static void infos_deliver_ready(struct mail *m, void *node)
         return;
     }
     infos_ask(router, (struct whom){id, addr, 0},
-              c->timeout_ns > 0 ? router_timeout_ms(c) : READY_WAIT_MS, c, NULL,
-              infos_ready_told);
+              request_wait_ms(c->timeout_ns, READY_WAIT_MS), c, NULL, infos_ready_told);
 }
 
 static void infos_ready_meanwhile(struct request *c, void *node)

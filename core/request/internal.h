@@ -107,9 +107,7 @@ void router_tick(struct router *router);
 /* Time-out of one exchange with another node. */
 static inline uint64_t router_timeout_ms(const struct request *c)
 {
-    uint64_t ms = c->timeout_ns > 0 ? (uint64_t)c->timeout_ns / 1000000 : 0;
-
-    return ms ? ms : c->timeout_ns > 0 ? 1 : ROUTER_TIMEOUT_MS;
+    return request_wait_ms(c->timeout_ns, ROUTER_TIMEOUT_MS);
 }
 
 /* --- router.c: any thread --------------------------------------------------------- */

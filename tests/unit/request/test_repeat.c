@@ -45,6 +45,14 @@ static void add(struct answers *t, uint64_t session, uint64_t serial, struct one
     answers_add(t, &id, &o->entry);
 }
 
+static void a_time_out_below_a_millisecond_is_not_none(void **state)
+{
+    (void)state;
+    assert_int_equal(request_wait_ms(500000, 7), 1);
+    assert_int_equal(request_wait_ms(2000000, 7), 2);
+    assert_int_equal(request_wait_ms(0, 7), 7);
+}
+
 static void an_id_is_two_numbers(void **state)
 {
     struct answers_id id, out;
@@ -605,6 +613,7 @@ static int down(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_time_out_below_a_millisecond_is_not_none),
         cmocka_unit_test(an_id_is_two_numbers),
         cmocka_unit_test(a_repeat_finds_its_entry_until_its_caller_needs_it_no_more),
         cmocka_unit_test(what_never_arrived_is_new_and_what_may_have_been_run_is_not),
