@@ -743,7 +743,7 @@ def test_a_recovery_may_be_done_again_after_a_node_has_led(cluster):
     lose_all_but_a_write(cluster, second)
     write_peers(second, ("2", addr(second), {}))
     second.start()
-    assert second.query("SELECT name FROM foo", params="level=strong") == [["a"]]
+    assert second.query("SELECT name FROM foo", params="?level=strong") == [["a"]]
     second.stop()
     cluster.nodes = [second, third]
     for _ in range(2):
@@ -763,7 +763,7 @@ def test_a_recovered_read_only_node_keeps_what_the_voters_lack(cluster):
     recover_all(cluster, ("2", addr(second), {}), ("4", addr(reader), {"non_voter": True}))
     reader.wait_log("may have acknowledged writes that the leader")
     assert "keeps its data" in reader.get("/readyz").text
-    assert reader.query("SELECT name FROM foo", params="level=none") == [["a"], ["b"]]
+    assert reader.query("SELECT name FROM foo", params="?level=none") == [["a"], ["b"]]
     assert reader.get("/db/backup?noleader").status == 200
     for node in cluster.nodes:  # the way out that it names
         node.stop()
