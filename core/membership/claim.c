@@ -141,8 +141,8 @@ static void claim_on_foreign(void *arg, const struct net_hello *from)
         claim_warn_unproved(c);
         return;
     }
-    if (c->asked_ms && node_clock_ms(c->o.node) - c->asked_ms < PAUSE_MS) return;
-    c->asked_ms = node_clock_ms(c->o.node);
+    if (c->asked_ms && node_now_ms(c->o.node) - c->asked_ms < PAUSE_MS) return;
+    c->asked_ms = node_now_ms(c->o.node);
     (void)!claim_ask(c, from->address, NULL);
 }
 

@@ -229,7 +229,7 @@ static void membership_joining_retry(struct joining *j)
 {
     static const struct timeval soon = {.tv_usec = RETRY_MS * 1000};
 
-    if (node_clock_ms(j->m->o.node) >= j->deadline_ms)
+    if (node_now_ms(j->m->o.node) >= j->deadline_ms)
         membership_joining_end(j, ERR_TIMEOUT, "timed out changing the configuration");
     else
         (void)event_add(j->timer, &soon);
@@ -551,7 +551,7 @@ static void membership_begin_joining(struct membership *m, struct net_call *call
     j->m = m;
     j->call = call;
     j->http = http;
-    j->deadline_ms = node_clock_ms(m->o.node) + JOIN_MS;
+    j->deadline_ms = node_now_ms(m->o.node) + JOIN_MS;
     j->q = *q;
     list_push_back(&m->joinings, &j->link);
     e = membership_check_names(m, q->id, q->addr, &why);

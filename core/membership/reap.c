@@ -102,7 +102,7 @@ static void reap_look_again(struct reaper *r)
 /* Who was paused, or had no time to listen, does not know who has spoken meanwhile. */
 static void reap_note_pause(struct reaper *r)
 {
-    uint64_t now = node_clock_ms(r->o.node);
+    uint64_t now = node_now_ms(r->o.node);
 
     if (now - r->looked_ms > FORGET_MS) r->awake_ms = now;
     r->looked_ms = now;

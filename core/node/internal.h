@@ -197,11 +197,6 @@ struct node {
 /* Any thread: what had been committed then is in the database; 0 = never. */
 uint64_t node_data_ms(const struct node *n);
 
-static inline uint64_t node_now_ms(const struct node *n)
-{
-    return clock_mono_ns(n->o.clock) / 1000000;
-}
-
 /* Have a reader's thread do something for it. */
 void calls_submit(struct node *n, struct request *c, enum reader_kind kind,
                   void (*run)(struct reader_job *j, struct db_reader *r));

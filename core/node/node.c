@@ -2100,9 +2100,9 @@ bool node_may_vote(struct node *n, const char *id)
     return n->peers == NULL || sharing_may_vote(n->sharing, id);
 }
 
-uint64_t node_clock_ms(const struct node *n)
+uint64_t node_now_ms(const struct node *n)
 {
-    return node_now_ms(n);
+    return clock_mono_ns(n->o.clock) / 1000000;
 }
 
 const char *node_scratch_dir(const struct node *n)

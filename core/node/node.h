@@ -65,7 +65,7 @@ MUST_USE enum err node_learn_secret(struct node *n, const void *sealed, size_t l
                                     struct why *why);
 
 /* Any thread: milliseconds that only go on, as the node counts them. */
-uint64_t node_clock_ms(const struct node *n);
+uint64_t node_now_ms(const struct node *n);
 
 /* A directory for files that need not outlive the process; it exists. */
 const char *node_scratch_dir(const struct node *n);

@@ -32,7 +32,7 @@ struct route {
     bool one_suffices;    /* or any of them */
     enum http_body_kind body;
     const char *type; /* Content-Type of an empty 401 or 405; NULL = none */
-    int metric;       /* enum metric counted for each request; NO_METRIC = none */
+    int metric;       /* enum metric counted for each request; ROUTE_NO_METRIC = none */
     api_handler *handler;
 };
 
