@@ -20,6 +20,7 @@
 #include "core/db/snapshot.h"
 #include "core/snapshot/snapshot.h"
 #include "core/wal/wal.h"
+#include "core/start/identity.h"
 
 enum {
     BYTES_PER_MS = 4096, /* 4 MB/s */
@@ -153,12 +154,12 @@ static void scrub_check_snapshots(struct scrub *s)
 
 static void scrub_check_log(struct scrub *s)
 {
-    char dir[4096];
+    char dir[IDENTITY_DIR_MAX];
     uint64_t seq = 0, last;
     struct why why = {0};
     enum err e = ERR_OK;
 
-    snprintf(dir, sizeof dir, "%.4000s/wal", s->o.data_dir);
+    identity_log_dir(dir, s->o.data_dir);
     while (!e && scrub_rest(s, 0))
         e = wal_look(s->o.io, dir, &seq, &last, scrub_after_piece, s, &why);
     if (e != ERR_NOT_FOUND && scrub_is_damage(e))

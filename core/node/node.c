@@ -752,10 +752,10 @@ static uint64_t node_port_random(void *host)
 
 static enum err node_take_directory(struct node *n, uint64_t id, struct why *why)
 {
-    char dir[4100];
+    char dir[IDENTITY_DIR_MAX];
     enum err e;
 
-    snprintf(dir, sizeof dir, "%.4000s/wal", n->o.data_dir);
+    identity_log_dir(dir, n->o.data_dir);
     e = identity_save(n->o.io, dir, DIRECTORY_ID, id, why);
     if (e) return e;
     raft_set_directory(n->raft, id);
@@ -770,11 +770,11 @@ enum err node_move(struct node *n, struct why *why)
     const struct raft_member *me = raft_config_find(c, n->o.id);
     uint64_t own = atomic_load(&n->directory), id;
     enum place place;
-    char dir[4100];
+    char dir[IDENTITY_DIR_MAX];
     enum err e = ERR_OK;
 
     if (me == NULL || strcmp(me->addr, n->o.raft_addr) == 0) return ERR_OK;
-    snprintf(dir, sizeof dir, "%.4000s/wal", n->o.data_dir);
+    identity_log_dir(dir, n->o.data_dir);
     place = identity_place(n->o.io, dir);
     id = identity_moved_directory(own, me->directory, n->o.raft_addr,
                                   place == PLACE_OTHER || place == PLACE_UNKNOWN,
@@ -795,9 +795,9 @@ static void node_keep_place(const struct node *n)
 {
     const struct raft_member *me = raft_config_find(raft_config(n->raft), n->o.id);
     enum place place;
-    char dir[4100];
+    char dir[IDENTITY_DIR_MAX];
 
-    snprintf(dir, sizeof dir, "%.4000s/wal", n->o.data_dir);
+    identity_log_dir(dir, n->o.data_dir);
     if (me && strcmp(me->addr, n->o.raft_addr) != 0) return;
     place = identity_place(n->o.io, dir);
     if (place == PLACE_UNNOTED || place == PLACE_UNKNOWN)

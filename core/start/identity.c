@@ -16,6 +16,11 @@
 
 enum { TEXT_BYTES = 17 }; /* 16 hex digits and a newline */
 
+void identity_log_dir(char out[IDENTITY_DIR_MAX], const char *data_dir)
+{
+    snprintf(out, IDENTITY_DIR_MAX, "%.4000s/wal", data_dir);
+}
+
 enum err identity_look(struct io *io, const char *dir, const char *name, uint64_t *id,
                        bool *bare, struct why *why)
 {
@@ -69,11 +74,11 @@ bool identity_whose(struct io *io, const char *data_dir, const char *addr,
     const struct raft_member *m = NULL;
     struct raft_config members;
     struct blob *file = NULL;
-    char dir[4200];
+    char dir[IDENTITY_DIR_MAX];
     uint64_t number;
     bool bare;
 
-    snprintf(dir, sizeof dir, "%s/wal", data_dir);
+    identity_log_dir(dir, data_dir);
     raft_config_init(&members);
     if (members_load(&file, io, dir, NULL) || file == NULL) return false;
     if (raft_config_decode(&members, file->data, file->len, NULL) == ERR_OK &&

@@ -43,6 +43,10 @@ struct io;
 /* By what the log's directory is told from a copy of it. */
 #define PLACE_ID "place-id"
 
+/* The log's directory in data_dir. */
+enum { IDENTITY_DIR_MAX = 4096 };
+void identity_log_dir(char out[IDENTITY_DIR_MAX], const char *data_dir);
+
 /* 0 in *id if there is none yet.  ERR_CORRUPT if the file is damaged.  One that an earlier
  * version wrote gets a checksum. */
 MUST_USE enum err identity_load(struct io *io, const char *dir, const char *name,

@@ -25,7 +25,7 @@
 #define INDEX_STEP UINT64_C(1000000000000)
 #define TERM_STEP  UINT64_C(1000000)
 
-enum { DIR_MAX = 4100, BATCH_BYTES = 4 << 20, BATCH_ENTRIES = 4096 };
+enum { BATCH_BYTES = 4 << 20, BATCH_ENTRIES = 4096 };
 
 struct recovery {
     const struct node_options *o;
@@ -45,9 +45,9 @@ struct recovery {
  * a member, will be the member that is listed without (raft_same_directory()). */
 static enum err recover_open_to_any_number(struct recovery *r, struct why *why)
 {
-    char dir[DIR_MAX];
+    char dir[IDENTITY_DIR_MAX];
 
-    snprintf(dir, sizeof dir, "%.4000s/wal", r->o->data_dir);
+    identity_log_dir(dir, r->o->data_dir);
     return identity_save(r->o->io, dir, DIRECTORY_ID, r->found.directory | 1, why);
 }
 

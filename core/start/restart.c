@@ -258,7 +258,7 @@ static enum err restart_open_both(struct restarted *out, const struct restart_op
                                   struct why *why)
 {
     struct snapshot_stats st;
-    char dir[4096];
+    char dir[IDENTITY_DIR_MAX];
     enum err e;
 
     memset(out, 0, sizeof *out);
@@ -267,7 +267,7 @@ static enum err restart_open_both(struct restarted *out, const struct restart_op
     if (e) return e;
     snapshot_stats(out->store, &st);
     logger_info(o->logger, "store", "%zu preexisting snapshots present", st.snapshots);
-    snprintf(dir, sizeof dir, "%.4000s/wal", o->data_dir);
+    identity_log_dir(dir, o->data_dir);
     return restart_open_log(out, o, dir, why);
 }
 

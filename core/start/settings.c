@@ -194,12 +194,12 @@ enum err settings_keep(const struct net_settings *s, const struct node_options *
                        struct wal *wal, uint64_t index, uint64_t *since, struct why *why)
 {
     uint64_t now = (s->extensions & ~UINT64_C(3)) | 2 | s->foreign_keys;
-    char beside_log[4096];
+    char beside_log[IDENTITY_DIR_MAX];
     struct kept kept[] = {{.dir = o->data_dir}, {.dir = beside_log}};
     const struct kept *before = &kept[0];
     enum err e = settings_load_since(o, wal, index, since, why);
 
-    snprintf(beside_log, sizeof beside_log, "%.4000s/wal", o->data_dir);
+    identity_log_dir(beside_log, o->data_dir);
     for (int i = 0; i < 2 && !e; i++) e = settings_look(&kept[i], o, now, why);
     if (e) return e;
     if (before->id == 0) before = &kept[1];
