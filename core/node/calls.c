@@ -614,62 +614,6 @@ void node_ready(struct node *n, struct request *q)
 
 /* --- membership and leadership ---------------------------------------------------- */
 
-/* Its place; DISMISSED_MAX: there is none. */
-static size_t calls_find_dismissed(const struct node *n, uint64_t id)
-{
-    size_t i = 0;
-
-    while (i < DISMISSED_MAX && n->gone[i].id != id) i++;
-    return i;
-}
-
-static void calls_note_dismissed(struct node *n, uint64_t id, uint64_t ms_ago)
-{
-    size_t i = calls_find_dismissed(n, id);
-
-    if (i == DISMISSED_MAX) i = n->n_gone++ % DISMISSED_MAX;
-    n->gone[i].id = id;
-    n->gone[i].ms = node_now_ms(n) - ms_ago;
-}
-
-bool node_has_dismissed(const struct node *n, const char *id, uint64_t ms)
-{
-    size_t i = calls_find_dismissed(n, fnv_text(FNV_BEGIN, id));
-
-    return i < DISMISSED_MAX && node_now_ms(n) - n->gone[i].ms <= ms;
-}
-
-void calls_forget_dismissed(struct node *n)
-{
-    const struct raft_config *c = raft_config(n->raft);
-
-    for (size_t m = 0; m < c->n; m++) {
-        size_t i = calls_find_dismissed(n, fnv_text(FNV_BEGIN, c->members[m].id));
-
-        if (i < DISMISSED_MAX) n->gone[i].id = 0;
-    }
-}
-
-/* One at a time, and any: all hear of all sooner or later. */
-void calls_tell_dismissed(struct node *n, struct raft_message *messages, size_t count)
-{
-    size_t i = rand_below(&n->rand, DISMISSED_MAX), looked = 0;
-
-    if (raft_role(n->raft) != RAFT_LEADER) return;
-    while (n->gone[i].id == 0 && ++looked < DISMISSED_MAX) i = (i + 1) % DISMISSED_MAX;
-    for (size_t k = 0; k < count && n->gone[i].id; k++) {
-        messages[k].dismissed = n->gone[i].id;
-        messages[k].dismissed_ms = node_now_ms(n) - n->gone[i].ms;
-    }
-}
-
-void calls_hear_dismissed(struct node *n, const struct raft_message *m)
-{
-    bool leads = m->type == RAFT_MSG_APPEND || m->type == RAFT_MSG_TIMEOUT_NOW;
-
-    if (leads && m->dismissed) calls_note_dismissed(n, m->dismissed, m->dismissed_ms);
-}
-
 /* What has been applied at its index is the change only if it is of the same term. */
 static void calls_changed_resume(struct request *c, void *owner)
 {
@@ -802,7 +746,7 @@ static void calls_remove_done(struct request *x)
     else if (x->why.code == ERR_OK)
         logger_info(n->o.logger, "store", "node %s removed successfully", c->id);
     if (x->why.code == ERR_OK && !c->leaves) {
-        calls_note_dismissed(n, fnv_text(FNV_BEGIN, c->id), 0);
+        dismissed_note(n, fnv_text(FNV_BEGIN, c->id), 0);
         if (strcmp(c->id, n->o.id) == 0) atomic_store(&n->dismissed, true);
     }
     c->base.why = x->why;

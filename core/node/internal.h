@@ -222,9 +222,10 @@ void calls_changes_fail(struct node *n);
 
 /* Whom somebody has removed is known to the leader, which tells the others, since each may
  * lead next.  Whoever is a member again is forgotten. */
-void calls_tell_dismissed(struct node *n, struct raft_message *messages, size_t count);
-void calls_hear_dismissed(struct node *n, const struct raft_message *m);
-void calls_forget_dismissed(struct node *n);
+void dismissed_note(struct node *n, uint64_t id, uint64_t ms_ago);
+void dismissed_tell(struct node *n, struct raft_message *messages, size_t count);
+void dismissed_hear(struct node *n, const struct raft_message *m);
+void dismissed_forget(struct node *n);
 
 /* A transfer of leadership has ended: answer who waits for it.  Node thread. */
 void calls_handed_over(struct node *n, enum err code, const char *text);

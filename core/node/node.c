@@ -648,7 +648,7 @@ static void node_port_changed(void *host, const struct raft_effects *fx)
     struct node *n = host;
 
     if (fx->leader_changed) node_log_leader(n);
-    if (fx->config_changed) calls_forget_dismissed(n);
+    if (fx->config_changed) dismissed_forget(n);
     node_publish(n);
     if (fx->leader_changed || fx->config_changed) {
         node_publish_view(n);
@@ -828,7 +828,7 @@ static void node_port_seal(void *host, struct raft_message *messages, size_t cou
 
     heal_seal(n->heal, messages, count, node_now_ms(n));
     room_tell(&n->room, messages, count);
-    calls_tell_dismissed(n, messages, count);
+    dismissed_tell(n, messages, count);
     elder_tell_rules(n, messages, count);
 }
 
@@ -1077,7 +1077,7 @@ static void node_peer_message(void *arg, const struct net_peer *from,
     if (heir || node_keeps_own_data(n, m)) return;
     heal_heard(n->heal, m, node_now_ms(n));
     room_heard(&n->room, m);
-    calls_hear_dismissed(n, m);
+    dismissed_hear(n, m);
     elder_hear_rules(n, m);
     member_message(n->member, m, node_now_ms(n));
     loop_settle(n->loop); /* what several have to be written is written once */

@@ -208,7 +208,7 @@ struct raft_message {
     uint64_t stopped, skip;
     uint64_t skipped[RAFT_SKIPPED_MAX];
     size_t n_skipped;
-    uint64_t dismissed, dismissed_ms; /* the same, for core/node/calls.c */
+    uint64_t dismissed, dismissed_ms; /* the same, for core/node/dismissed.c */
     uint32_t rules;                   /* and for core/node/elder.h */
 };
 
