@@ -4,7 +4,7 @@
  *
  * Around raft_step() it keeps the calls that wait for their entry to be applied, the
  * reads that wait for a position, and how far the state machine has been fed.  It acts
- * only through its ports, so the same code runs on threads (node.c) and in the simulator.
+ * only through its ports, so the same code runs on threads (core/node) and in the simulator.
  * Time arrives as an argument.
  *
  * Owner: the node thread.

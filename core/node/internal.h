@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What node.c (opening, the threads, closing), calls.c (requests and their way through the
- * threads), loads.c, status.c, figures.c and others of core/node share: the node's parts
- * and who owns them.
+ * What the files of core/node share: the node's parts and who owns them.
  */
 #ifndef CORE_NODE_INTERNAL_H
 #define CORE_NODE_INTERNAL_H

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * What the files that make a node run call of one another; each function is described
+ * where it stands.  Node thread, or whoever opens and closes the node.
+ */
+#ifndef CORE_NODE_PARTS_H
+#define CORE_NODE_PARTS_H
+
+#include "core/heal/heal.h"
+#include "core/node/internal.h"
+
+/* lanes.c */
+void node_stop_wal(struct node *n);
+void node_on_damaged(void *arg, const char *what);
+void node_run_own_jobs(struct node *n);
+void node_after_turn(struct node *n);
+void node_deliver_all(struct node *n, struct mail *m);
+void node_port_to_wal(void *host, struct wal_job *job);
+void node_port_to_apply(void *host, struct apply_job *job);
+MUST_USE enum err node_new_lanes(struct node *n, struct why *why);
+MUST_USE enum err node_new_loop(struct node *n, struct why *why);
+
+/* publish.c */
+void node_publish(struct node *n);
+const char *node_address_of(const struct node *n, const char *id);
+void node_publish_view(struct node *n);
+void node_set_unsound(struct node *n, bool unsound, const char *why);
+
+/* directory.c */
+void node_correct_own_address(struct node *n);
+void node_keep_place(const struct node *n);
+void node_port_forgotten(void *host);
+void node_recall_founded(struct node *n);
+MUST_USE enum err node_recall_disowned(struct node *n, bool fresh, struct why *why);
+
+/* majority.c */
+void node_look_for_majority(struct node *n);
+
+/* admit.c */
+MUST_USE enum err node_open_net(struct node *n, struct why *why);
+
+/* ports.c */
+extern const struct member_ports node_member_ports;
+extern const struct heal_ports node_heal_ports;
+
+#endif
