@@ -50,7 +50,7 @@ static void hear(struct keyring *k, const struct net_hello *h, const char *diall
     static const uint8_t zeros[FRAME_PROOF_BYTES];
     struct net_agreed out;
     struct why why = {0};
-    enum err e = agree(k, h, dialled, &out, &why);
+    enum err e = keyring_agree(k, h, dialled, &out, &why);
 
     CHECK(e == ERR_OK || why.text[0] != '\0');
     if (out.by == NET_PROOF_NONE || e) return;
@@ -68,16 +68,16 @@ static void read_text(const uint8_t *data, size_t size)
     struct buf out;
 
     memcpy(text, data, size);
-    if (get_text(&h, text, size) == ERR_OK) {
+    if (keyring_get_text(&h, text, size) == ERR_OK) {
         buf_init(&out, 0);
-        put_text(&out, &h);
+        keyring_put_text(&out, &h, false);
         buf_append_u8(&out, 0);
-        CHECK(get_text(&again, (char *)out.data, out.len - 1) == ERR_OK);
+        CHECK(keyring_get_text(&again, (char *)out.data, out.len - 1) == ERR_OK);
         CHECK(again.level == h.level && again.secret_id == h.secret_id);
         CHECK(memcmp(again.key, h.key, sizeof h.key) == 0 && again.owed.n == h.owed.n);
         buf_fini(&out);
-        holding_fini(&again);
-        holding_fini(&h);
+        keyring_holding_fini(&again);
+        keyring_holding_fini(&h);
     }
     free(text);
 }
