@@ -82,7 +82,7 @@ build/sqlite/sqlite3.o: build/sqlite/found.mk build/sqlite/flags tests/lib/build
 build/sqlite/libsqlite3.a: build/sqlite/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^
 
 # --- modules, lowest first: a module may include only those it names here (tests/lib/check-includes) ---
-MODULES        := core/base core/tls core/auth core/raft core/wal core/snapshot core/sql core/vfs core/dbconn core/db core/dbfile \
+MODULES        := core/base core/tls core/auth core/raft core/wal core/snapshot core/sql core/vfs core/dbconn core/script core/db core/dbfile \
                   core/ask core/net core/transport core/apply core/start core/member core/heal core/copy core/node core/membership core/request \
                   gateway/json gateway/http gateway/api core/server cli cli/text cli/terminal cli/shell cli/bench
 DEPS_core/base       :=
@@ -94,13 +94,14 @@ DEPS_core/snapshot   := core/raft core/base
 DEPS_core/sql        := core/base
 DEPS_core/vfs        := core/sql core/base
 DEPS_core/dbconn     := core/sql core/base
-DEPS_core/db         := core/dbconn core/vfs core/sql core/base
-DEPS_core/dbfile     := core/db core/dbconn core/vfs core/sql core/base
-DEPS_core/ask        := core/dbfile core/db core/dbconn core/vfs core/sql core/base proto
+DEPS_core/script     := core/dbconn core/sql core/base
+DEPS_core/db         := core/script core/dbconn core/vfs core/sql core/base
+DEPS_core/dbfile     := core/db core/script core/dbconn core/vfs core/sql core/base
+DEPS_core/ask        := core/dbfile core/db core/script core/dbconn core/vfs core/sql core/base proto
 DEPS_core/net        := core/tls core/base proto
-LOW                  := core/raft core/wal core/snapshot core/ask core/dbfile core/db core/dbconn core/vfs core/sql core/net core/tls core/base proto
-DEPS_core/transport  := core/net core/tls core/db core/dbconn core/vfs core/sql core/raft core/base proto
-DEPS_core/apply      := core/ask core/dbfile core/db core/dbconn core/vfs core/sql core/raft core/base proto
+LOW                  := core/raft core/wal core/snapshot core/ask core/dbfile core/db core/script core/dbconn core/vfs core/sql core/net core/tls core/base proto
+DEPS_core/transport  := core/net core/tls core/db core/script core/dbconn core/vfs core/sql core/raft core/base proto
+DEPS_core/apply      := core/ask core/dbfile core/db core/script core/dbconn core/vfs core/sql core/raft core/base proto
 DEPS_core/start      := core/apply $(LOW)
 DEPS_core/member     := core/start core/transport core/apply $(LOW)
 DEPS_core/heal       := core/member $(DEPS_core/member)
@@ -108,9 +109,9 @@ DEPS_core/copy       := core/heal $(DEPS_core/heal)
 DEPS_core/node       := core/copy $(DEPS_core/copy)
 DEPS_core/membership := core/node core/auth $(DEPS_core/node)
 DEPS_core/request    := core/membership $(DEPS_core/membership)
-DEPS_gateway/json    := core/db core/dbconn core/vfs core/sql core/base proto
-DEPS_gateway/http    := gateway/json core/auth core/db core/dbconn core/vfs core/sql core/tls core/base proto llhttp
-DEPS_gateway/api     := gateway/http gateway/json core/request core/ask core/auth core/db core/dbconn core/vfs core/sql core/tls core/base proto llhttp
+DEPS_gateway/json    := core/db core/script core/dbconn core/vfs core/sql core/base proto
+DEPS_gateway/http    := gateway/json core/auth core/db core/script core/dbconn core/vfs core/sql core/tls core/base proto llhttp
+DEPS_gateway/api     := gateway/http gateway/json core/request core/ask core/auth core/db core/script core/dbconn core/vfs core/sql core/tls core/base proto llhttp
 DEPS_core/server     := gateway/api gateway/http gateway/json core/request llhttp $(DEPS_core/request)
 DEPS_cli             := core/base
 DEPS_cli/text        := core/base

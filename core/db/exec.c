@@ -24,6 +24,7 @@
 #include "core/base/metrics.h"
 #include "core/base/text.h"
 #include "core/db/internal.h"
+#include "core/script/adopt.h"
 #include "core/sql/many_rows.h"
 
 static const char NO_TRANSACTION[] = "cannot commit - no transaction is active";
@@ -41,7 +42,7 @@ enum { COMMIT_FRAMES = 4000 };
 /* What is said of a script, with its place; and of one that is too short for that, with what
  * has become of its virtual tables. */
 enum { SCRIPT_SHORT = 1000, PLACED_MAX = DB_WORDS_MAX + TEXT_BRIEF_MAX };
-enum { FAILURE_MAX = SCRIPT_SHORT + PLACED_MAX + DB_ADOPT_TEXT };
+enum { FAILURE_MAX = SCRIPT_SHORT + PLACED_MAX + ADOPT_TEXT };
 
 /* --- the request being run ---------------------------------------------------------- */
 
@@ -922,7 +923,7 @@ static int exec_prepare_figures(struct run *r, int rc, const char *sql, size_t l
     /* What ended before may have said something else since. */
     rc = exec_prepare_piece(r, sql, len, whole, out, tail);
     if (rc != SQLITE_ERROR || exec_over(r)) return rc;
-    int made = db_adopt_missing(d);
+    int made = adopt_missing(r->c);
     if (made == SQLITE_NOTFOUND) return rc;
     exec_schema_touched(r);
     return made ? made : exec_prepare_piece(r, sql, len, whole, out, tail);
@@ -964,15 +965,15 @@ static int exec_prepare_infinite(struct run *r, int rc, const char *sql, const c
 
 /* Past what a script need not do here: a CREATE TABLE for what is there anyway, where the
  * sqlite3 shell goes on, too, and PRAGMA wal_checkpoint. */
-static bool exec_skip_needless(struct run *r, struct db_adopt *a, int *rc,
-                               const char **at, const char *end)
+static bool exec_skip_needless(struct run *r, struct adopt *a, int *rc, const char **at,
+                               const char *end)
 {
     const struct db_pragma *refused = r->c->seen.refused_pragma;
     const char *closing;
 
     if (!r->req->script || r->d->ctx.rules < 2) return false;
     size_t len = sql_statement(*at, (size_t)(end - *at), &closing);
-    if (!(*rc == SQLITE_ERROR && db_adopt_is_there(a, r->d, *at, len, rc)) &&
+    if (!(*rc == SQLITE_ERROR && adopt_is_needless(a, r->c, *at, len, rc)) &&
         !(*rc == SQLITE_AUTH && refused && refused->rule == PRAGMA_REFUSED &&
           r->d->ctx.rules >= 8))
         return false;
@@ -983,7 +984,7 @@ static bool exec_skip_needless(struct run *r, struct db_adopt *a, int *rc,
 
 /* The same for a row of a table behind a virtual one, which dumps of rqlite have.  *rc: why
  * it cannot be there. */
-static bool exec_adopt_row(struct run *r, struct db_adopt *a, int *rc, const char **at,
+static bool exec_adopt_row(struct run *r, struct adopt *a, int *rc, const char **at,
                            const char *end)
 {
     const char *sql = *at, *tail;
@@ -995,7 +996,7 @@ static bool exec_adopt_row(struct run *r, struct db_adopt *a, int *rc, const cha
     exec_share_no_longer(r);
     if (exec_over(r)) return false;
     size_t len = sql_first(&sql, (size_t)(end - sql));
-    if (!db_adopt_row(a, r->d, sql, len, rc)) {
+    if (!adopt_row(a, r->c, sql, len, rc)) {
         /* So that SQLite says again what it said. */
         if (*rc == SQLITE_ERROR &&
             exec_prepare_piece(r, sql, len, false, &p, &tail) == SQLITE_OK)
@@ -1011,21 +1012,20 @@ static bool exec_adopt_row(struct run *r, struct db_adopt *a, int *rc, const cha
 
 /* Past what a dump says of the schema table, which is done here (adopt.c).  An entry of
  * an older version comes to what it came to there: it was refused.  False: so is this. */
-static bool exec_adopt(struct run *r, struct db_adopt *a, const char **at,
-                       const char *end)
+static bool exec_adopt(struct run *r, struct adopt *a, const char **at, const char *end)
 {
     struct db *d = r->d;
-    enum db_adopt_result result = ADOPT_DONE;
-    char text[DB_ADOPT_TEXT];
+    enum adopt_result result = ADOPT_DONE;
+    char text[ADOPT_TEXT];
     int rc = SQLITE_OK;
 
     if (!r->req->script || d->ctx.max_steps == 0) return true;
     if (d->ctx.rules < 4 && sql_marked(*at, end)) return true;
-    while (result == ADOPT_DONE && !sql_blank(*at, end) && db_adopt_wants(a, *at, end)) {
+    while (result == ADOPT_DONE && !sql_blank(*at, end) && adopt_wants(a, *at, end)) {
         exec_share_no_longer(r);
         if (exec_over(r)) return false;
         const char *was = r->piece = *at;
-        result = db_adopt(a, d, at, end, text, &rc);
+        result = adopt_next(a, r->c, at, end, text, &rc);
         r->c = d->w; /* it may have been opened anew */
         if (d->growth.set == GROWTH_ANY) db_growth_set(d, true);
         if (result == ADOPT_DONE) db_effect_text(d, was, (size_t)(*at - was));
@@ -1034,7 +1034,7 @@ static bool exec_adopt(struct run *r, struct db_adopt *a, const char **at,
     }
     if (result != ADOPT_REFUSED && sql_blank(*at, end)) {
         r->piece = NULL; /* no statement is wrong, but one is missing */
-        result = db_adopt_end(a, d, text, &rc);
+        result = adopt_end(a, r->c, text, &rc);
     }
     if (result != ADOPT_REFUSED) return true;
     if (db_whose_fault(d, rc))
@@ -1186,8 +1186,7 @@ static bool exec_run_many_rows(struct run *r, struct db_binding *b, const char *
 }
 
 /* False: not all of the string was run. */
-static bool exec_run_pieces(struct run *r, const struct db_stmt *in,
-                            struct db_adopt *owed)
+static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adopt *owed)
 {
     /* Steps for what takes none, to see that and to say it; and for each statement, besides
      * its own: a load may have any number of them, which its length says. */
@@ -1279,7 +1278,7 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in,
         }
         unsigned flags = p->flags;
         exec_see_keys(r, p);
-        if ((flags & PREP_SCHEMA) && r->c->seen.virtual && db_adopt_made(owed, r->c)) {
+        if ((flags & PREP_SCHEMA) && r->c->seen.virtual && adopt_made(owed, r->c)) {
             stmt_done(r->c, p);
             exec_set_fatal(r, SQLITE_NOMEM, "apply");
             return false;
@@ -1293,7 +1292,7 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in,
         enum db_word word = sql_first_word(at, (size_t)(tail - at));
         owed->creates |= word == WORD_CREATE;
         owed->deletes |= word == WORD_DELETE;
-        if (ok && r->req->script) db_adopt_ran(owed, r->d, at, tail);
+        if (ok && r->req->script) adopt_ran(owed, r->c, at, tail);
         at = tail;
     } while (ok && !last);
     return ok && exec_adopt(r, owed, &at, end);
@@ -1320,12 +1319,12 @@ static void exec_end_left_open(struct run *r)
 }
 
 /* What a script that failed, or was taken back at its end, has left of its virtual tables. */
-static void exec_clear_up(struct run *r, struct db_adopt *a, bool undone)
+static void exec_clear_up(struct run *r, struct adopt *a, bool undone)
 {
     static const char dropped[] = "filled only in part, and so dropped: ";
-    char names[DB_ADOPT_TEXT];
+    char names[ADOPT_TEXT];
     size_t len = strlen(r->failure);
-    int rc = db_adopt_clear(a, r->d, undone ? NULL : r->piece, r->end, names);
+    int rc = adopt_clear(a, r->c, undone ? NULL : r->piece, r->end, names);
 
     if (*names) {
         exec_schema_touched(r);
@@ -1337,7 +1336,7 @@ static void exec_clear_up(struct run *r, struct db_adopt *a, bool undone)
 }
 
 /* Before what others are owed is given back, which has to stay. */
-static void exec_end_script(struct run *r, struct db_adopt *a)
+static void exec_end_script(struct run *r, struct adopt *a)
 {
     bool undone = exec_in_own_transaction(r);
 
@@ -1354,7 +1353,7 @@ static void exec_set_back(struct run *r, const struct db_setting *were, size_t n
 
 static void exec_run_string(struct run *r, const struct db_stmt *in)
 {
-    struct db_adopt owed = {0};
+    struct adopt owed = {.host = {db_whose_fault, db_encode_empty, &r->d->rows_affected}};
     struct db_setting were[DB_SETTINGS_MAX];
     size_t n_were = db_settings_copy(r->d, were);
     char failure[FAILURE_MAX];
@@ -1365,14 +1364,14 @@ static void exec_run_string(struct run *r, const struct db_stmt *in)
     /* The PRAGMA that was to set it back may be in what was not run. */
     if (!whole && !exec_over(r) && r->d->ctx.rules >= 9) exec_set_back(r, were, n_were);
     if (r->req->script) exec_end_script(r, &owed);
-    int rc = exec_over(r) ? SQLITE_OK : db_adopt_close(&owed, r->d);
+    int rc = exec_over(r) ? SQLITE_OK : adopt_close(&owed, r->c);
     if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
     if (!exec_over(r) && *failure) exec_tell_error(r, false, failure);
     if (!exec_over(r) && *owed.left_out) exec_tell_request_failed(r, owed.left_out);
     r->failure = NULL;
     /* The virtual tables may remember what was behind them before. */
     if (owed.filled) schema_changed(&r->d->schema);
-    db_adopt_fini(&owed);
+    adopt_fini(&owed);
 }
 
 /* Note if rows were changed; changes() and total_changes() know nothing of them any more. */

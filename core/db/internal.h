@@ -255,68 +255,6 @@ bool db_settings_see(struct db_conn *c);
 /* On a connection that was opened just now. */
 void db_settings_apply(struct db_conn *c);
 
-/* --- adopt.c ------------------------------------------------------------------------ */
-
-/* The part of a dump that is about the schema table itself. */
-enum { DB_ADOPT_TEXT = 600 };
-struct db_adopt {
-    bool open;    /* PRAGMA writable_schema is on */
-    bool creates; /* there was a CREATE: the text brings tables */
-    bool deletes; /* there was a DELETE: it is no dump */
-    bool tells;   /* and then counters of AUTOINCREMENT */
-    bool drops;   /* their table was to be dropped, and no row for it has come since */
-    bool brings;  /* there was a CREATE TABLE */
-    bool lacks;   /* memory, to note what follows: */
-    struct db_adopted
-        *emptied; /* tables with counters that it has deleted from, or dropped */
-    struct db_adopted *first, **end;
-    struct db_adopt_mark
-        *marks; /* where it may roll back to since one was owed, last first */
-    struct db_adopted *made;      /* virtual tables that the text has created ... */
-    bool filled;                  /* ... and filled those behind one of them ... */
-    struct db_adopted *listed;    /* ... of which these are to be emptied first */
-    char *counters;               /* owned; SQL that has them as they were; or NULL */
-    char left_out[DB_ADOPT_TEXT]; /* which virtual tables, in words; "" = none */
-};
-enum db_adopt_result {
-    ADOPT_NOTHING, /* an ordinary statement, to be run */
-    ADOPT_DONE,    /* *sql is behind it */
-    ADOPT_REFUSED  /* text says why; SQLite's code, if it was that, is *rc */
-};
-void db_adopt_fini(struct db_adopt *a);
-/* Look at the statement at *sql, and do what it says if it is of that kind. */
-enum db_adopt_result db_adopt(struct db_adopt *a, struct db *d, const char **sql,
-                              const char *end, char text[DB_ADOPT_TEXT], int *rc);
-/* That statement of the text has run. */
-void db_adopt_ran(struct db_adopt *a, struct db *d, const char *sql, const char *end);
-/* After an INSERT that could not be prepared: make the table of SQLite's own that it names.
- * SQLITE_NOTFOUND: it was not for want of one. */
-int db_adopt_missing(struct db *d);
-/* After that statement could not be prepared: does it make a table that SQLite makes by
- * itself, or drop it before, and so is not needed?  Where it would drop the counters, the
- * first row that comes for them empties their table.  *rc: SQLite's code, if that failed. */
-bool db_adopt_is_there(struct db_adopt *a, struct db *d, const char *sql, size_t len,
-                       int *rc);
-/* The statement that was prepared last makes a virtual table.  SQLite's code. */
-int db_adopt_made(struct db_adopt *a, const struct db_conn *c);
-/* After an INSERT that could not be prepared: is it a row of a table behind a virtual one?
- * Then it was put there, unless *rc says why not. */
-bool db_adopt_row(struct db_adopt *a, struct db *d, const char *sql, size_t len, int *rc);
-/* Would db_adopt() do something?  Then nothing else may share the transaction. */
-bool db_adopt_wants(const struct db_adopt *a, const char *sql, const char *end);
-/* At the end: make the tables that are still owed. */
-enum db_adopt_result db_adopt_end(struct db_adopt *a, struct db *d,
-                                  char text[DB_ADOPT_TEXT], int *rc);
-/* When the text has failed, and no transaction is open: take away virtual tables of its own
- * that it has filled only in part, since nobody could use them, nor drop some.  Into names,
- * "" = none.  piece: where it failed; NULL: what was done last was taken back, or it was
- * at the end.  SQLite's code. */
-int db_adopt_clear(struct db_adopt *a, struct db *d, const char *piece, const char *end,
-                   char names[DB_ADOPT_TEXT]);
-/* When the text has ended, also if it failed: give back what was taken from other tables.
- * SQLite's code. */
-int db_adopt_close(struct db_adopt *a, struct db *d);
-
 /* --- effect.c ----------------------------------------------------------------------- */
 
 void db_effect_hook(void *arg, sqlite3 *sqlite, int op, const char *schema,

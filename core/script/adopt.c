@@ -38,14 +38,20 @@
  * the words in a full-text index, and FTS4 with content=.  They are made as for the dumps
  * above, when all others are there, and their rows are left out.
  */
+#include "core/script/adopt.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 #include "core/base/buf.h"
-#include "core/db/internal.h"
+#include "core/base/list.h"
+#include "core/dbconn/limits.h"
+#include "core/sql/own_tables.h"
+#include "core/sql/rules.h"
+#include "core/sql/text.h"
 
-struct db_adopted { /* a virtual table that is owed */
-    struct db_adopted *next;
+struct adopted { /* a virtual table that is owed */
+    struct adopted *next;
     char *name, *sql; /* owned */
     bool filled;      /* those behind it have rows of the dump; */
     bool had;         /* then it had some itself */
@@ -56,12 +62,12 @@ struct db_adopted { /* a virtual table that is owed */
 };
 
 /* A BEGIN or a SAVEPOINT.  What is owed is in no transaction, so a ROLLBACK has to be followed. */
-struct db_adopt_mark {
-    struct db_adopt_mark *before;
-    char *name;              /* owned; NULL: it is a BEGIN */
-    bool outermost;          /* the transaction began with it */
-    bool spent;              /* what was owed then has been made since */
-    struct db_adopted *last; /* that was owed then; NULL: none */
+struct adopt_mark {
+    struct adopt_mark *before;
+    char *name;           /* owned; NULL: it is a BEGIN */
+    bool outermost;       /* the transaction began with it */
+    bool spent;           /* what was owed then has been made since */
+    struct adopted *last; /* that was owed then; NULL: none */
 };
 
 /* Tables of SQLite's own, of which dumps hold the rows. */
@@ -78,19 +84,19 @@ static const struct {
 };
 
 /* To entries of older versions the last was unknown. */
-static size_t adopt_count_own_tables(const struct db *d)
+static size_t adopt_count_own_tables(const struct db_conn *c)
 {
-    return sizeof own_tables / sizeof *own_tables - (d->ctx.rules < 7);
+    return sizeof own_tables / sizeof *own_tables - (c->ctx->rules < 7);
 }
 
-static bool adopt_has_dollar(const struct db *d)
+static bool adopt_has_dollar(const struct db_conn *c)
 {
-    return d->ctx.rules >= 7;
+    return c->ctx->rules >= 7;
 }
 
-static void adopt_free_all(struct db_adopted *t)
+static void adopt_free_all(struct adopted *t)
 {
-    for (struct db_adopted *next; t; t = next) {
+    for (struct adopted *next; t; t = next) {
         next = t->next;
         free(t->name);
         free(t->sql);
@@ -98,28 +104,28 @@ static void adopt_free_all(struct db_adopted *t)
     }
 }
 
-static void adopt_drop(struct db_adopt *a)
+static void adopt_drop(struct adopt *a)
 {
     adopt_free_all(a->first);
     a->first = NULL;
     a->end = &a->first;
-    for (struct db_adopt_mark *m = a->marks; m; m = m->before) {
+    for (struct adopt_mark *m = a->marks; m; m = m->before) {
         m->spent |= m->last != NULL;
         m->last = NULL;
     }
 }
 
 /* Those that came after that one; NULL: all. */
-static void adopt_forget_marks(struct db_adopt *a, const struct db_adopt_mark *stays)
+static void adopt_forget_marks(struct adopt *a, const struct adopt_mark *stays)
 {
-    for (struct db_adopt_mark *m; (m = a->marks) != stays;) {
+    for (struct adopt_mark *m; (m = a->marks) != stays;) {
         a->marks = m->before;
         free(m->name);
         free(m);
     }
 }
 
-void db_adopt_fini(struct db_adopt *a)
+void adopt_fini(struct adopt *a)
 {
     adopt_forget_marks(a, NULL);
     adopt_drop(a);
@@ -141,7 +147,7 @@ static struct alone adopt_begin_alone(struct db_conn *c)
 
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_ENABLE_TRIGGER, -1, &was.triggers);
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &was.keys);
-    if (c->db->ctx.rules < 10) return was;
+    if (c->ctx->rules < 10) return was;
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, NULL);
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_ENABLE_FKEY, 0, NULL);
     return was;
@@ -155,7 +161,7 @@ static void adopt_end_alone(struct db_conn *c, struct alone was)
 
 /* Our own SQL, where nobody else's may write. */
 static int adopt_exec_unprotected(struct db_conn *c, const char *sql, bool on_schema,
-                                  char text[DB_ADOPT_TEXT])
+                                  char text[ADOPT_TEXT])
 {
     sqlite3_int64 rowid = sqlite3_last_insert_rowid(c->sqlite);
     struct alone was = adopt_begin_alone(c);
@@ -164,7 +170,7 @@ static int adopt_exec_unprotected(struct db_conn *c, const char *sql, bool on_sc
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_WRITABLE_SCHEMA, on_schema, NULL);
     int rc = sql ? dbconn_exec(c, sql) : SQLITE_NOMEM;
     if (rc != SQLITE_OK)
-        sqlite3_snprintf(DB_ADOPT_TEXT, text, "%s", sqlite3_errmsg(c->sqlite));
+        sqlite3_snprintf(ADOPT_TEXT, text, "%s", sqlite3_errmsg(c->sqlite));
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_WRITABLE_SCHEMA, 0, NULL);
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
     adopt_end_alone(c, was);
@@ -172,16 +178,15 @@ static int adopt_exec_unprotected(struct db_conn *c, const char *sql, bool on_sc
     return rc;
 }
 
-static int adopt_exec_on_schema(struct db_conn *c, const char *sql,
-                                char text[DB_ADOPT_TEXT])
+static int adopt_exec_on_schema(struct db_conn *c, const char *sql, char text[ADOPT_TEXT])
 {
     return adopt_exec_unprotected(c, sql, true, text);
 }
 
-static enum db_adopt_result adopt_refuse(char text[DB_ADOPT_TEXT], const char *why,
-                                         const char *name)
+static enum adopt_result adopt_refuse(char text[ADOPT_TEXT], const char *why,
+                                      const char *name)
 {
-    sqlite3_snprintf(DB_ADOPT_TEXT, text, why, name);
+    sqlite3_snprintf(ADOPT_TEXT, text, why, name);
     return ADOPT_REFUSED;
 }
 
@@ -226,28 +231,29 @@ static bool adopt_token_equals(const struct db_token *t, const char *text)
 }
 
 /* Run what makes a trigger, and undo it if the schema takes too much with it: why. */
-static int adopt_step_trigger(struct db *d, const struct db_prep *p, const char **why)
+static int adopt_step_trigger(struct db_conn *c, const struct db_prep *p,
+                              const char **why)
 {
-    int rc = dbconn_exec(d->w, "SAVEPOINT adopt");
+    int rc = dbconn_exec(c, "SAVEPOINT adopt");
 
     if (rc != SQLITE_OK) return rc;
     rc = sqlite3_step(p->handle);
     if (rc == SQLITE_DONE) {
         sqlite3_reset(p->handle);
-        rc = schema_look(d->w, false, p->flags & PREP_GROWS, why);
+        rc = schema_look(c, false, p->flags & PREP_GROWS, why);
     }
-    if (rc != SQLITE_OK || *why) dbconn_exec(d->w, "ROLLBACK TO adopt");
-    int released = dbconn_exec(d->w, "RELEASE adopt");
+    if (rc != SQLITE_OK || *why) dbconn_exec(c, "ROLLBACK TO adopt");
+    int released = dbconn_exec(c, "RELEASE adopt");
     return rc == SQLITE_OK ? released : rc;
 }
 
 /* A trigger whose end the sqlite3 shell would miss is in a dump of ours as a row, too. */
-static enum db_adopt_result adopt_make_trigger(struct db *d, const struct db_token *row,
-                                               char text[DB_ADOPT_TEXT], int *rc)
+static enum adopt_result adopt_make_trigger(struct db_conn *c, const struct db_token *row,
+                                            char text[ADOPT_TEXT], int *rc)
 {
     char *sql = sql_token_text(row);
     const char *at = sql, *closing, *tail, *why = NULL;
-    enum db_adopt_result result = ADOPT_DONE;
+    enum adopt_result result = ADOPT_DONE;
     struct db_prep *p = NULL;
     struct db_token t;
 
@@ -258,26 +264,26 @@ static enum db_adopt_result adopt_make_trigger(struct db *d, const struct db_tok
     size_t len = sql_statement(sql, strlen(sql), &closing);
     if (sql_token(&at, sql + len, &t) && sql_token_is(&t, "create") &&
         sql_token(&at, sql + len, &t) && sql_token_is(&t, "trigger")) {
-        *rc = stmt_prepare(d->w, sql, len, false, &p, &tail);
+        *rc = stmt_prepare(c, sql, len, false, &p, &tail);
         if (*rc == SQLITE_OK && p->flags & PREP_SESSION)
             result = adopt_refuse(
                 text, "a list of a schema has no temporary triggers: %s", sql);
-        else if (*rc == SQLITE_OK && d->ctx.rules >= 10)
-            *rc = adopt_step_trigger(d, p, &why);
+        else if (*rc == SQLITE_OK && c->ctx->rules >= 10)
+            *rc = adopt_step_trigger(c, p, &why);
         else if (*rc == SQLITE_OK)
             *rc = sqlite3_step(p->handle);
         if (*rc == SQLITE_DONE) *rc = SQLITE_OK;
         if (why)
             result = adopt_refuse(text, "%s", why);
         else if (*rc != SQLITE_OK)
-            result = adopt_refuse(text, "%s", sqlite3_errmsg(d->w->sqlite));
-        if (p) stmt_done(d->w, p);
+            result = adopt_refuse(text, "%s", sqlite3_errmsg(c->sqlite));
+        if (p) stmt_done(c, p);
     } else {
         result = adopt_refuse(
             text, "what is inserted into sqlite_schema is no trigger: %s", sql);
     }
     free(sql);
-    schema_changed(&d->schema);
+    schema_changed(c->schema);
     return result;
 }
 
@@ -291,12 +297,12 @@ static bool adopt_is_behind(const char *table, const char *virtual)
 
 /* Dumps of Python and rqlite have the rows of a virtual table twice, and those behind it say
  * all.  A row that comes later is another one, and the table is not there yet. */
-static enum db_adopt_result adopt_pass_row(struct db_adopt *a, const struct db *d,
-                                           const struct db_token *into,
-                                           char text[DB_ADOPT_TEXT], int *rc)
+static enum adopt_result adopt_pass_row(struct adopt *a, const struct db_conn *c,
+                                        const struct db_token *into,
+                                        char text[ADOPT_TEXT], int *rc)
 {
     char *name = sql_token_text(into);
-    struct db_adopted *t = a->first;
+    struct adopted *t = a->first;
 
     if (!name) {
         *rc = weight_lacks(SQLITE_NOMEM);
@@ -307,34 +313,34 @@ static enum db_adopt_result adopt_pass_row(struct db_adopt *a, const struct db *
     free(name);
     if (!t) return ADOPT_NOTHING;
     t->passed = true;
-    return t->behind && d->ctx.rules >= 9 ? adopt_refuse(text, NOT_YET, t->name)
-                                          : ADOPT_DONE;
+    return t->behind && c->ctx->rules >= 9 ? adopt_refuse(text, NOT_YET, t->name)
+                                           : ADOPT_DONE;
 }
 
 /* sql_virtual(); before DB_RULES 10 one IF NOT EXISTS was none. */
-static bool adopt_read_virtual(const struct db *d, const char *sql, size_t len,
+static bool adopt_read_virtual(const struct db_conn *c, const char *sql, size_t len,
                                struct db_virtual_text *out)
 {
-    if (!sql_virtual(sql, len, adopt_has_dollar(d), out)) return false;
-    if (!out->if_not_exists || d->ctx.rules >= 10) return true;
+    if (!sql_virtual(sql, len, adopt_has_dollar(c), out)) return false;
+    if (!out->if_not_exists || c->ctx->rules >= 10) return true;
     free(out->name);
     free(out->module);
     return false;
 }
 
-static enum db_adopt_result adopt_note_virtual(struct db_adopt *a, struct db *d,
-                                               const char *sql, const char *end,
-                                               char text[DB_ADOPT_TEXT], int *rc)
+static enum adopt_result adopt_note_virtual(struct adopt *a, struct db_conn *c,
+                                            const char *sql, const char *end,
+                                            char text[ADOPT_TEXT], int *rc)
 {
     struct db_token v[5];
     struct db_virtual_text made;
-    struct db_adopted *t;
+    struct adopted *t;
     const char *closing;
 
     bool row = adopt_schema_row(&sql, end, v) && sql_token_is(&v[3], "0");
 
-    if (row && d->ctx.rules >= 4 && adopt_token_equals(&v[0], "trigger"))
-        return adopt_make_trigger(d, &v[4], text, rc);
+    if (row && c->ctx->rules >= 4 && adopt_token_equals(&v[0], "trigger"))
+        return adopt_make_trigger(c, &v[4], text, rc);
     if (!row || !adopt_token_equals(&v[0], "table"))
         return adopt_refuse(
             text,
@@ -349,10 +355,10 @@ static enum db_adopt_result adopt_note_virtual(struct db_adopt *a, struct db *d,
         return ADOPT_REFUSED;
     }
     /* What lies behind its first statement is no part of it. */
-    if (d->ctx.rules < 9) t->sql[sql_statement(t->sql, strlen(t->sql), &closing)] = '\0';
-    bool ok = adopt_read_virtual(d, t->sql, strlen(t->sql), &made);
+    if (c->ctx->rules < 9) t->sql[sql_statement(t->sql, strlen(t->sql), &closing)] = '\0';
+    bool ok = adopt_read_virtual(c, t->sql, strlen(t->sql), &made);
     if (ok) {
-        if (d->ctx.rules >= 9) t->sql[made.len] = '\0';
+        if (c->ctx->rules >= 9) t->sql[made.len] = '\0';
         t->name = made.name;
         free(made.module);
         ok = adopt_token_equals(&v[1], t->name) && adopt_token_equals(&v[2], t->name) &&
@@ -367,7 +373,7 @@ static enum db_adopt_result adopt_note_virtual(struct db_adopt *a, struct db *d,
 }
 
 /* Does SQLite read the schema as it is now, and find its tables there? */
-static bool adopt_readable(struct db_conn *c, char text[DB_ADOPT_TEXT])
+static bool adopt_readable(struct db_conn *c, char text[ADOPT_TEXT])
 {
     bool was = c->internal;
     int rc;
@@ -375,56 +381,56 @@ static bool adopt_readable(struct db_conn *c, char text[DB_ADOPT_TEXT])
     dbconn_exec(c, "PRAGMA writable_schema=RESET");
     schema_pay(c, 1);
     c->internal = true;
-    char *taken = own_taken(c->sqlite, c->db->ctx.rules, &rc);
+    char *taken = own_taken(c->sqlite, c->ctx->rules, &rc);
     c->internal = was;
-    bool fits = c->db->ctx.rules < 10 || !schema_too_large(c->sqlite);
+    bool fits = c->ctx->rules < 10 || !schema_too_large(c->sqlite);
     if (!taken && rc == SQLITE_OK && fits) return true;
     if (!taken && rc == SQLITE_OK)
-        sqlite3_snprintf(DB_ADOPT_TEXT, text, "%s", DB_SCHEMA_TOO_LARGE);
+        sqlite3_snprintf(ADOPT_TEXT, text, "%s", DB_SCHEMA_TOO_LARGE);
     else if (taken)
-        sqlite3_snprintf(DB_ADOPT_TEXT, text, DB_OWN_TAKEN, taken);
+        sqlite3_snprintf(ADOPT_TEXT, text, DB_OWN_TAKEN, taken);
     else
-        sqlite3_snprintf(DB_ADOPT_TEXT, text, "%s", sqlite3_errmsg(c->sqlite));
+        sqlite3_snprintf(ADOPT_TEXT, text, "%s", sqlite3_errmsg(c->sqlite));
     sqlite3_free(taken);
     return false;
 }
 
-static enum db_adopt_result adopt_make_virtual(struct db *d, const struct db_adopted *t,
-                                               char text[DB_ADOPT_TEXT], int *rc)
+static enum adopt_result adopt_make_virtual(struct db_conn *c, const struct adopted *t,
+                                            char text[ADOPT_TEXT], int *rc)
 {
     char *sql = sqlite3_mprintf("SELECT count(*) FROM sqlite_schema WHERE type IN "
                                 "('table','view') AND name=%Q COLLATE NOCASE",
                                 t->name);
-    int64_t there = sql ? dbconn_int(d->w, sql) : -1;
+    int64_t there = sql ? dbconn_int(c, sql) : -1;
 
     sqlite3_free(sql);
     if (there > 0) return adopt_refuse(text, "table %s already exists", t->name);
     sql = sqlite3_mprintf("INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)"
                           "VALUES('table',%Q,%Q,0,%Q)",
                           t->name, t->name, t->sql);
-    *rc = adopt_exec_on_schema(d->w, sql, text);
+    *rc = adopt_exec_on_schema(c, sql, text);
     sqlite3_free(sql);
     return *rc == SQLITE_OK ? ADOPT_DONE : ADOPT_REFUSED;
 }
 
 /* SQLITE_ROW or SQLITE_DONE: it has rows, or none.  Else SQLite's words are in text.
  * *opened (may be NULL): its module could begin. */
-static int adopt_ask_row(struct db *d, const char *name, bool *opened,
-                         char text[DB_ADOPT_TEXT])
+static int adopt_ask_row(struct db_conn *c, const char *name, bool *opened,
+                         char text[ADOPT_TEXT])
 {
     char *ask = sqlite3_mprintf("SELECT 1 FROM main.\"%w\"", name);
-    bool was = d->w->internal;
+    bool was = c->internal;
     sqlite3_stmt *s = NULL;
 
-    d->w->internal = true;
-    weight_begin_plan(&d->weight);
-    int rc = ask ? sqlite3_prepare_v2(d->w->sqlite, ask, -1, &s, NULL) : SQLITE_NOMEM;
+    c->internal = true;
+    weight_begin_plan(c->weight);
+    int rc = ask ? sqlite3_prepare_v2(c->sqlite, ask, -1, &s, NULL) : SQLITE_NOMEM;
     if (opened) *opened = rc == SQLITE_OK;
     if (rc == SQLITE_OK) rc = sqlite3_step(s);
-    sqlite3_snprintf(DB_ADOPT_TEXT, text, "%s", sqlite3_errmsg(d->w->sqlite));
+    sqlite3_snprintf(ADOPT_TEXT, text, "%s", sqlite3_errmsg(c->sqlite));
     sqlite3_finalize(s);
     weight_end();
-    d->w->internal = was;
+    c->internal = was;
     sqlite3_free(ask);
     return rc;
 }
@@ -435,9 +441,8 @@ static int adopt_ask_row(struct db *d, const char *name, bool *opened,
  * database is not to be lost for it.  Nor is what the tables behind it hold, which are
  * ordinary ones now.
  */
-static enum db_adopt_result adopt_leave_out(struct db_adopt *a, struct db *d,
-                                            const char *name, char text[DB_ADOPT_TEXT],
-                                            int *rc)
+static enum adopt_result adopt_leave_out(struct adopt *a, struct db_conn *c,
+                                         const char *name, char text[ADOPT_TEXT], int *rc)
 {
     static const char begin[] =
         "virtual tables that lack something were left out, and what they kept is in "
@@ -451,46 +456,46 @@ static enum db_adopt_result adopt_leave_out(struct db_adopt *a, struct db *d,
     if (advice) *advice = '\0';
     sqlite3_snprintf((int)(sizeof a->left_out - len), a->left_out + len, "%s%s (%s)",
                      len ? ", " : begin, name, text);
-    *rc = adopt_exec_on_schema(d->w, sql, text);
+    *rc = adopt_exec_on_schema(c, sql, text);
     sqlite3_free(sql);
     return *rc == SQLITE_OK ? ADOPT_DONE : ADOPT_REFUSED;
 }
 
 /* So that every connection reads the schema again, in which tables were left out. */
-static enum db_adopt_result adopt_read_without(struct db *d, char text[DB_ADOPT_TEXT],
-                                               int *rc)
+static enum adopt_result adopt_read_without(struct db_conn *c, char text[ADOPT_TEXT],
+                                            int *rc)
 {
     char set[64];
 
     sqlite3_snprintf(sizeof set, set, "PRAGMA schema_version=%lld",
-                     (long long)dbconn_int(d->w, "PRAGMA schema_version") + 1);
-    *rc = adopt_exec_on_schema(d->w, set, text);
-    schema_reload(d->w);
-    schema_pay(d->w, 1);
-    schema_changed(&d->schema);
+                     (long long)dbconn_int(c, "PRAGMA schema_version") + 1);
+    *rc = adopt_exec_on_schema(c, set, text);
+    schema_reload(c);
+    schema_pay(c, 1);
+    schema_changed(c->schema);
     return *rc == SQLITE_OK ? ADOPT_DONE : ADOPT_REFUSED;
 }
 
 /* Has the dump brought all that the virtual table needs?  A module or a tokenizer that only
  * its program has may be missing.  ADOPT_NOTHING: no, as text says, and it can be left out. */
-static enum db_adopt_result adopt_look_if_whole(struct db *d, const struct db_adopted *t,
-                                                char text[DB_ADOPT_TEXT], int *rc)
+static enum adopt_result adopt_look_if_whole(struct db_conn *c, const struct adopted *t,
+                                             char text[ADOPT_TEXT], int *rc)
 {
-    enum db_adopt_result result = ADOPT_DONE;
+    enum adopt_result result = ADOPT_DONE;
     struct db_virtual_text made;
     /* With the rows that it was to take itself it cannot. */
-    bool spare = d->ctx.rules >= 9 && (t->behind || !t->passed);
-    bool was = d->w->internal;
+    bool spare = c->ctx->rules >= 9 && (t->behind || !t->passed);
+    bool was = c->internal;
     sqlite3_stmt *s = NULL;
 
-    if (!adopt_read_virtual(d, t->sql, strlen(t->sql), &made)) {
+    if (!adopt_read_virtual(c, t->sql, strlen(t->sql), &made)) {
         *rc = weight_lacks(SQLITE_NOMEM); /* that it is one was seen before */
         return ADOPT_REFUSED;
     }
-    d->w->internal = true;
+    c->internal = true;
     char *ask = sqlite3_mprintf("SELECT 1 FROM main.\"%w\"", made.name);
     char *missing =
-        own_missing(d->w->sqlite, made.name, made.module, t->sql, d->ctx.rules, rc);
+        own_missing(c->sqlite, made.name, made.module, t->sql, c->ctx->rules, rc);
     if (!ask) *rc = weight_lacks(SQLITE_NOMEM);
     if (missing) {
         result = adopt_refuse(
@@ -500,9 +505,9 @@ static enum db_adopt_result adopt_look_if_whole(struct db *d, const struct db_ad
             missing);
         if (spare) result = ADOPT_NOTHING;
     } else if (*rc == SQLITE_OK && sqlite3_stricmp(made.module, "fts5") == 0) {
-        weight_begin_plan(&d->weight);
-        int got = sqlite3_prepare_v2(d->w->sqlite, ask, -1, &s, NULL);
-        const char *said = sqlite3_errmsg(d->w->sqlite);
+        weight_begin_plan(c->weight);
+        int got = sqlite3_prepare_v2(c->sqlite, ask, -1, &s, NULL);
+        const char *said = sqlite3_errmsg(c->sqlite);
         if (got == SQLITE_ERROR && strstr(said, "file format")) {
             result = adopt_refuse(text, "%s", said);
             if (spare) result = ADOPT_NOTHING;
@@ -511,11 +516,11 @@ static enum db_adopt_result adopt_look_if_whole(struct db *d, const struct db_ad
         }
         sqlite3_finalize(s);
         weight_end();
-    } else if (*rc == SQLITE_OK && t->passed && !t->behind && d->ctx.rules >= 9 &&
-               adopt_ask_row(d, t->name, NULL, text) == SQLITE_DONE) {
+    } else if (*rc == SQLITE_OK && t->passed && !t->behind && c->ctx->rules >= 9 &&
+               adopt_ask_row(c, t->name, NULL, text) == SQLITE_DONE) {
         result = adopt_refuse(text, NOT_YET, t->name); /* they were no second ones */
     }
-    d->w->internal = was;
+    c->internal = was;
     sqlite3_free(missing);
     sqlite3_free(ask);
     free(made.name);
@@ -523,45 +528,44 @@ static enum db_adopt_result adopt_look_if_whole(struct db *d, const struct db_ad
     return *rc == SQLITE_OK ? result : ADOPT_REFUSED;
 }
 
-static enum db_adopt_result adopt_make_owed(struct db_adopt *a, struct db *d,
-                                            char text[DB_ADOPT_TEXT], int *rc)
+static enum adopt_result adopt_make_owed(struct adopt *a, struct db_conn *c,
+                                         char text[ADOPT_TEXT], int *rc)
 {
-    enum db_adopt_result result = ADOPT_DONE;
+    enum adopt_result result = ADOPT_DONE;
     bool any = false;
     int64_t version;
     char set[64];
 
     if (!a->first) return result;
-    *rc = dbconn_exec(d->w, "SAVEPOINT adopt");
+    *rc = dbconn_exec(c, "SAVEPOINT adopt");
     if (*rc != SQLITE_OK) return ADOPT_REFUSED;
-    version = dbconn_int(d->w, "PRAGMA schema_version");
-    for (struct db_adopted *t = a->first; t && result == ADOPT_DONE; t = t->next) {
-        result = adopt_make_virtual(d, t, text, rc);
+    version = dbconn_int(c, "PRAGMA schema_version");
+    for (struct adopted *t = a->first; t && result == ADOPT_DONE; t = t->next) {
+        result = adopt_make_virtual(c, t, text, rc);
         version++;
     }
     /* So that every connection reads the schema again.  Only now: each reading takes as long
      * as there are tables. */
     sqlite3_snprintf(sizeof set, set, "PRAGMA schema_version=%lld", (long long)version);
-    if (result == ADOPT_DONE &&
-        (*rc = adopt_exec_on_schema(d->w, set, text)) != SQLITE_OK)
+    if (result == ADOPT_DONE && (*rc = adopt_exec_on_schema(c, set, text)) != SQLITE_OK)
         result = ADOPT_REFUSED;
-    if (result == ADOPT_DONE && !adopt_readable(d->w, text)) result = ADOPT_REFUSED;
-    for (struct db_adopted *t = a->first; t && result == ADOPT_DONE; t = t->next) {
-        if (d->ctx.rules >= 4) result = adopt_look_if_whole(d, t, text, rc);
+    if (result == ADOPT_DONE && !adopt_readable(c, text)) result = ADOPT_REFUSED;
+    for (struct adopted *t = a->first; t && result == ADOPT_DONE; t = t->next) {
+        if (c->ctx->rules >= 4) result = adopt_look_if_whole(c, t, text, rc);
         if (result != ADOPT_NOTHING) continue;
-        result = adopt_leave_out(a, d, t->name, text, rc);
+        result = adopt_leave_out(a, c, t->name, text, rc);
         any = true;
     }
-    if (result == ADOPT_DONE && any) result = adopt_read_without(d, text, rc);
+    if (result == ADOPT_DONE && any) result = adopt_read_without(c, text, rc);
     if (result == ADOPT_REFUSED)
-        dbconn_exec(d->w, "ROLLBACK TO adopt; PRAGMA writable_schema=RESET");
-    int released = dbconn_exec(d->w, "RELEASE adopt");
+        dbconn_exec(c, "ROLLBACK TO adopt; PRAGMA writable_schema=RESET");
+    int released = dbconn_exec(c, "RELEASE adopt");
     if (*rc == SQLITE_OK && released != SQLITE_OK) {
         *rc = released;
         result = ADOPT_REFUSED;
     }
     adopt_drop(a);
-    schema_changed(&d->schema);
+    schema_changed(c->schema);
     return result;
 }
 
@@ -592,47 +596,48 @@ static const char *const insert_words[] = {"insert", "or",   "ignore", "replace"
 static const char *const create_words[] = {"create", "table",  "if",
                                            "not",    "exists", NULL};
 
-static bool adopt_is_there(struct db *d, const char *table)
+static bool adopt_is_there(struct db_conn *c, const char *table)
 {
     /* Only when it reads a table does SQLite see that a ROLLBACK has changed the schema. */
-    (void)dbconn_int(d->w, "SELECT 1 FROM main.sqlite_schema LIMIT 1");
-    return sqlite3_table_column_metadata(d->w->sqlite, "main", table, NULL, NULL, NULL,
-                                         NULL, NULL, NULL) == SQLITE_OK;
+    (void)dbconn_int(c, "SELECT 1 FROM main.sqlite_schema LIMIT 1");
+    return sqlite3_table_column_metadata(c->sqlite, "main", table, NULL, NULL, NULL, NULL,
+                                         NULL, NULL) == SQLITE_OK;
 }
 
-static enum db_adopt_result adopt_make_own_table(struct db *d,
-                                                 const struct db_token *name,
-                                                 char text[DB_ADOPT_TEXT], int *rc)
+static enum adopt_result adopt_make_own_table(struct db_conn *c,
+                                              const struct db_token *name,
+                                              char text[ADOPT_TEXT], int *rc)
 {
-    for (size_t i = 0; i < adopt_count_own_tables(d); i++) {
+    for (size_t i = 0; i < adopt_count_own_tables(c); i++) {
         if (!adopt_token_equals(name, own_tables[i].name)) continue;
         /* Its dump may name it for each table, and the schema is as large. */
-        if (d->ctx.rules >= 9 && adopt_is_there(d, own_tables[i].name)) return ADOPT_DONE;
-        *rc = adopt_exec_on_schema(d->w, own_tables[i].make, text);
-        schema_changed(&d->schema);
+        if (c->ctx->rules >= 9 && adopt_is_there(c, own_tables[i].name))
+            return ADOPT_DONE;
+        *rc = adopt_exec_on_schema(c, own_tables[i].make, text);
+        schema_changed(c->schema);
         return *rc == SQLITE_OK ? ADOPT_DONE : ADOPT_REFUSED;
     }
     return ADOPT_NOTHING;
 }
 
-int db_adopt_missing(struct db *d)
+int adopt_missing(struct db_conn *c)
 {
     static const char missing[] = "no such table: ";
-    const char *said = sqlite3_errmsg(d->w->sqlite);
-    char text[DB_ADOPT_TEXT];
+    const char *said = sqlite3_errmsg(c->sqlite);
+    char text[ADOPT_TEXT];
 
     if (strncmp(said, missing, sizeof missing - 1) != 0) return SQLITE_NOTFOUND;
-    for (size_t i = 0; i < adopt_count_own_tables(d); i++)
+    for (size_t i = 0; i < adopt_count_own_tables(c); i++)
         if (sqlite3_stricmp(said + sizeof missing - 1, own_tables[i].name) == 0)
-            return adopt_exec_on_schema(d->w, own_tables[i].make, text);
+            return adopt_exec_on_schema(c, own_tables[i].make, text);
     return SQLITE_NOTFOUND;
 }
 
 /* The virtual table of that name, if this text has made it. */
-static struct db_adopted *adopt_find_made(const struct db_adopt *a, const char *name,
-                                          size_t len)
+static struct adopted *adopt_find_made(const struct adopt *a, const char *name,
+                                       size_t len)
 {
-    struct db_adopted *t = a->made;
+    struct adopted *t = a->made;
 
     while (t && (strlen(t->name) != len || sqlite3_strnicmp(t->name, name, (int)len)))
         t = t->next;
@@ -640,7 +645,7 @@ static struct db_adopted *adopt_find_made(const struct db_adopt *a, const char *
 }
 
 /* Does SQLite refuse to drop what is behind such a table?  It is as new as that. */
-static bool adopt_is_kept(const struct db_adopt *a, const char *said)
+static bool adopt_is_kept(const struct adopt *a, const char *said)
 {
     static const char before[] = "table ";
     const char *name = said + sizeof before - 1, *last = strrchr(said, '_');
@@ -650,9 +655,9 @@ static bool adopt_is_kept(const struct db_adopt *a, const char *said)
            adopt_find_made(a, name, (size_t)(last - name));
 }
 
-static struct db_adopted *adopt_add(struct db_adopted **to, const char *name, size_t len)
+static struct adopted *adopt_add(struct adopted **to, const char *name, size_t len)
 {
-    struct db_adopted *t = calloc(1, sizeof *t);
+    struct adopted *t = calloc(1, sizeof *t);
 
     if (t) t->name = strndup(name, len);
     if (!t || !t->name) {
@@ -663,7 +668,7 @@ static struct db_adopted *adopt_add(struct db_adopted **to, const char *name, si
     return *to = t;
 }
 
-static bool adopt_has_column(struct db *d, const char *table,
+static bool adopt_has_column(struct db_conn *c, const char *table,
                              const struct db_token *column)
 {
     char *name = sql_token_text(column), *sql = NULL;
@@ -672,7 +677,7 @@ static bool adopt_has_column(struct db *d, const char *table,
         sql = sqlite3_mprintf("SELECT count(*) FROM pragma_table_info(%Q, 'main')"
                               " WHERE name=%Q COLLATE NOCASE",
                               table, name);
-    int64_t n = sql ? dbconn_int(d->w, sql) : -1;
+    int64_t n = sql ? dbconn_int(c, sql) : -1;
     sqlite3_free(sql);
     free(name);
     return n > 0;
@@ -680,7 +685,7 @@ static bool adopt_has_column(struct db *d, const char *table,
 
 /* What is behind the name in a CREATE TABLE: are those the columns of the table that is
  * there?  Versions of a module may have added some. */
-static bool adopt_has_columns(struct db *d, const char *table, const char *sql,
+static bool adopt_has_columns(struct db_conn *c, const char *table, const char *sql,
                               const char *end)
 {
     static const char *const constraints[] = {"constraint", "primary", "unique",
@@ -694,7 +699,7 @@ static bool adopt_has_columns(struct db *d, const char *table, const char *sql,
         if (begins) {
             size_t i = 0;
             while (constraints[i] && !sql_token_is(&t, constraints[i])) i++;
-            if (!constraints[i] && !adopt_has_column(d, table, &t)) return false;
+            if (!constraints[i] && !adopt_has_column(c, table, &t)) return false;
         }
         begins = depth == 1 && sql_token_is(&t, ",");
         depth += sql_token_is(&t, "(") - sql_token_is(&t, ")");
@@ -703,11 +708,10 @@ static bool adopt_has_columns(struct db *d, const char *table, const char *sql,
 }
 
 /* Empty those tables behind t that the text lists. */
-static int adopt_empty_listed(struct db_adopt *a, struct db *d,
-                              const struct db_adopted *t)
+static int adopt_empty_listed(struct adopt *a, struct db_conn *c, const struct adopted *t)
 {
-    struct db_adopted **at = &a->listed, *one;
-    char text[DB_ADOPT_TEXT];
+    struct adopted **at = &a->listed, *one;
+    char text[ADOPT_TEXT];
     int rc = SQLITE_OK;
 
     while (rc == SQLITE_OK && (one = *at)) {
@@ -718,7 +722,7 @@ static int adopt_empty_listed(struct db_adopt *a, struct db *d,
         /* The savepoint has the virtual table write what it still has in memory. */
         char *sql = sqlite3_mprintf(
             "SAVEPOINT adopt;RELEASE adopt;DELETE FROM main.\"%w\"", one->name);
-        rc = sql ? adopt_exec_unprotected(d->w, sql, false, text)
+        rc = sql ? adopt_exec_unprotected(c, sql, false, text)
                  : weight_lacks(SQLITE_NOMEM);
         sqlite3_free(sql);
         *at = one->next;
@@ -730,61 +734,60 @@ static int adopt_empty_listed(struct db_adopt *a, struct db *d,
 
 /* A CREATE TABLE whose name is kept for a module: does it list what that has made, or mean
  * a table of its own?  Without IF NOT EXISTS the virtual table has to be as new. */
-static bool adopt_lists_made(struct db_adopt *a, struct db *d,
+static bool adopt_lists_made(struct adopt *a, struct db_conn *c,
                              const struct db_token *name, const char *columns,
                              const char *end, bool if_missing)
 {
     char *table = sql_token_text(name), *last = table ? strrchr(table, '_') : NULL;
-    struct db_adopted *t =
-        last ? adopt_find_made(a, table, (size_t)(last - table)) : NULL;
-    bool lists = (t || if_missing) && table && adopt_has_columns(d, table, columns, end);
+    struct adopted *t = last ? adopt_find_made(a, table, (size_t)(last - table)) : NULL;
+    bool lists = (t || if_missing) && table && adopt_has_columns(c, table, columns, end);
 
     if (lists && t) lists = adopt_add(&a->listed, table, strlen(table));
-    if (lists && t && t->filled) lists = adopt_empty_listed(a, d, t) == SQLITE_OK;
+    if (lists && t && t->filled) lists = adopt_empty_listed(a, c, t) == SQLITE_OK;
     free(table);
     return lists;
 }
 
-static int adopt_drop_counters(struct db_adopt *a, struct db *d);
+static int adopt_drop_counters(struct adopt *a, struct db_conn *c);
 
 /* So that SQLite says again what it said. */
-static void adopt_fail_again(struct db *d, const char *sql, size_t len)
+static void adopt_fail_again(struct db_conn *c, const char *sql, size_t len)
 {
     sqlite3_stmt *s = NULL;
 
-    sqlite3_prepare_v2(d->w->sqlite, sql, (int)len, &s, NULL);
+    sqlite3_prepare_v2(c->sqlite, sql, (int)len, &s, NULL);
     sqlite3_finalize(s);
 }
 
 /* What SQLite makes by itself is in lists of a schema, too, as in that of .schema.  Some
  * tools drop it before. */
-bool db_adopt_is_there(struct db_adopt *a, struct db *d, const char *sql, size_t len,
+bool adopt_is_needless(struct adopt *a, struct db_conn *c, const char *sql, size_t len,
                        int *rc)
 {
     static const char reserved[] = "object name reserved for internal use: ";
-    const char *said = sqlite3_errmsg(d->w->sqlite), *end = sql + len, *begin = sql;
+    const char *said = sqlite3_errmsg(c->sqlite), *end = sql + len, *begin = sql;
     struct db_token name;
 
     if (strcmp(said, "table sqlite_sequence may not be dropped") == 0) {
-        int got = d->ctx.rules >= 9 ? adopt_drop_counters(a, d) : SQLITE_OK;
+        int got = c->ctx->rules >= 9 ? adopt_drop_counters(a, c) : SQLITE_OK;
         if (got != SQLITE_OK) *rc = got;
-        return d->ctx.rules >= 4 && got == SQLITE_OK;
+        return c->ctx->rules >= 4 && got == SQLITE_OK;
     }
-    if (d->ctx.rules >= 8 && adopt_is_kept(a, said)) return true;
+    if (c->ctx->rules >= 8 && adopt_is_kept(a, said)) return true;
     if (strncmp(said, reserved, sizeof reserved - 1) != 0 ||
         !sql_token(&sql, end, &name) || !sql_token_is(&name, "create") ||
         !adopt_named(&sql, end, create_words, &name))
         return false;
-    for (size_t i = 0; i < adopt_count_own_tables(d); i++)
+    for (size_t i = 0; i < adopt_count_own_tables(c); i++)
         if (adopt_token_equals(&name, own_tables[i].name)) return true;
     if (sqlite3_strnicmp(said + sizeof reserved - 1, "sqlite_", 7) == 0) return false;
     /* Any other name is of a table behind a virtual one.  Before DB_RULES 9 what the
      * statement makes was always taken for what the module has made. */
-    if (d->ctx.rules < 9 ||
-        adopt_lists_made(a, d, &name, sql, end,
+    if (c->ctx->rules < 9 ||
+        adopt_lists_made(a, c, &name, sql, end,
                          sql_contains(begin, (size_t)(name.at - begin), "exists")))
         return true;
-    adopt_fail_again(d, begin, len);
+    adopt_fail_again(c, begin, len);
     return false;
 }
 
@@ -799,12 +802,12 @@ static bool adopt_is_escape(const struct db_token *t)
 
 /* Nothing but values, as in a dump: whatever else there is has no business there.  The names
  * of their columns may come before. */
-static bool adopt_only_values(const struct db *d, const char *sql, const char *end)
+static bool adopt_only_values(const struct db_conn *c, const char *sql, const char *end)
 {
     struct db_token t;
     bool more = sql_token(&sql, end, &t);
 
-    if (more && sql_token_is(&t, "(") && d->ctx.rules >= 4) {
+    if (more && sql_token_is(&t, "(") && c->ctx->rules >= 4) {
         while (more && !sql_token_is(&t, ")")) more = sql_token(&sql, end, &t);
         more = sql_token(&sql, end, &t);
     }
@@ -812,7 +815,7 @@ static bool adopt_only_values(const struct db *d, const char *sql, const char *e
     while (sql_token(&sql, end, &t))
         if (!(t.quoted ? *t.at == '\'' : strchr("(),.+-0123456789", *t.at) != NULL) &&
             !sql_token_is(&t, "x") && !sql_token_is(&t, "null") &&
-            !(d->ctx.rules >= 9 && adopt_is_escape(&t)))
+            !(c->ctx->rules >= 9 && adopt_is_escape(&t)))
             return false;
     return true;
 }
@@ -846,7 +849,7 @@ static char *adopt_emptying(sqlite3 *sqlite, const char *virtual, const char *ta
     return sql;
 }
 
-int db_adopt_made(struct db_adopt *a, const struct db_conn *c)
+int adopt_made(struct adopt *a, const struct db_conn *c)
 {
     return adopt_add(&a->made, c->new_table, strlen(c->new_table))
                ? SQLITE_OK
@@ -856,16 +859,16 @@ int db_adopt_made(struct db_adopt *a, const struct db_conn *c)
 /* The virtual table behind which one of that name would be.  What another text has brought
  * may be in no dump at all, and stays; an entry of an older version did not ask.  NULL:
  * there is none, or *rc says what went wrong. */
-static struct db_adopted *adopt_owner(struct db_adopt *a, const struct db *d,
-                                      const char *table, int *rc)
+static struct adopted *adopt_owner(struct adopt *a, const struct db_conn *c,
+                                   const char *table, int *rc)
 {
     const char *last = strrchr(table, '_');
     size_t len = last ? (size_t)(last - table) : 0;
-    struct db_adopted *t;
+    struct adopted *t;
 
     if (len == 0 || sqlite3_strnicmp(table, "sqlite_", 7) == 0) return NULL;
     t = adopt_find_made(a, table, len);
-    if (t || d->ctx.rules >= 4) return t;
+    if (t || c->ctx->rules >= 4) return t;
     t = adopt_add(&a->made, table, len);
     if (!t) *rc = weight_lacks(SQLITE_NOMEM);
     return t;
@@ -873,49 +876,49 @@ static struct db_adopted *adopt_owner(struct db_adopt *a, const struct db *d,
 
 /* Begin to fill the tables behind a virtual one, unless that has begun.  False: table is
  * none of them, or *rc says what went wrong. */
-static bool adopt_begin_filling(struct db_adopt *a, struct db *d, const char *table,
+static bool adopt_begin_filling(struct adopt *a, struct db_conn *c, const char *table,
                                 int *rc)
 {
-    struct db_adopted *t = adopt_owner(a, d, table, rc);
-    char text[DB_ADOPT_TEXT], *sql;
-    bool was = d->w->internal;
+    struct adopted *t = adopt_owner(a, c, table, rc);
+    char text[ADOPT_TEXT], *sql;
+    bool was = c->internal;
 
     if (!t || t->filled) return t != NULL;
-    if (d->ctx.rules >= 9) {
-        t->had = adopt_ask_row(d, t->name, NULL, text) == SQLITE_ROW;
-        *rc = adopt_empty_listed(a, d, t);
+    if (c->ctx->rules >= 9) {
+        t->had = adopt_ask_row(c, t->name, NULL, text) == SQLITE_ROW;
+        *rc = adopt_empty_listed(a, c, t);
         t->filled = t->written = a->filled = true;
         return *rc == SQLITE_OK;
     }
-    d->w->internal = true;
-    sql = adopt_emptying(d->w->sqlite, t->name, table, rc);
-    d->w->internal = was;
-    if (sql) *rc = adopt_exec_unprotected(d->w, sql, false, text);
+    c->internal = true;
+    sql = adopt_emptying(c->sqlite, t->name, table, rc);
+    c->internal = was;
+    if (sql) *rc = adopt_exec_unprotected(c, sql, false, text);
     sqlite3_free(sql);
     t->filled = a->filled = sql && *rc == SQLITE_OK;
     return t->filled;
 }
 
 /* What is behind virtual tables was filled by a text: is that all, or did it list more? */
-static enum db_adopt_result adopt_look_at_filled(struct db_adopt *a, struct db *d,
-                                                 char text[DB_ADOPT_TEXT])
+static enum adopt_result adopt_look_at_filled(struct adopt *a, struct db_conn *c,
+                                              char text[ADOPT_TEXT])
 {
-    char said[DB_ADOPT_TEXT];
+    char said[ADOPT_TEXT];
     bool any = false;
 
-    if (d->ctx.rules < 9) return ADOPT_DONE;
-    for (struct db_adopted *t = a->made; t; t = t->next) {
+    if (c->ctx->rules < 9) return ADOPT_DONE;
+    for (struct adopted *t = a->made; t; t = t->next) {
         if (!t->filled) continue;
-        if (!any) schema_reload(d->w); /* they know what was there before */
+        if (!any) schema_reload(c); /* they know what was there before */
         any = true;
         t->filled = false;
-        int rc = adopt_ask_row(d, t->name, NULL, said);
+        int rc = adopt_ask_row(c, t->name, NULL, said);
         if (rc == SQLITE_ERROR && strstr(said, "file format")) {
-            sqlite3_snprintf(DB_ADOPT_TEXT, text, "%s: %s", t->name, said);
+            sqlite3_snprintf(ADOPT_TEXT, text, "%s: %s", t->name, said);
             return ADOPT_REFUSED;
         }
         if (rc != SQLITE_DONE || !t->had) continue;
-        t->half = sqlite3_get_autocommit(d->w->sqlite);
+        t->half = sqlite3_get_autocommit(c->sqlite);
         return adopt_refuse(
             text,
             "the virtual table %s has lost its rows to tables that the text "
@@ -925,27 +928,27 @@ static enum db_adopt_result adopt_look_at_filled(struct db_adopt *a, struct db *
     return ADOPT_DONE;
 }
 
-bool db_adopt_row(struct db_adopt *a, struct db *d, const char *sql, size_t len, int *rc)
+bool adopt_row(struct adopt *a, struct db_conn *c, const char *sql, size_t len, int *rc)
 {
     const char *at = sql, *end = sql + len;
-    char text[DB_ADOPT_TEXT], *table, *row;
+    char text[ADOPT_TEXT], *table, *row;
     struct db_token t;
     int got = SQLITE_OK;
     bool begun;
 
     if (!sql_token(&at, end, &t) || !sql_token_is(&t, "insert") ||
-        !adopt_named(&at, end, insert_words, &t) || !adopt_only_values(d, at, end))
+        !adopt_named(&at, end, insert_words, &t) || !adopt_only_values(c, at, end))
         return false;
     table = sql_token_text(&t);
-    begun = table && adopt_begin_filling(a, d, table, &got);
+    begun = table && adopt_begin_filling(a, c, table, &got);
     if (!table) got = weight_lacks(SQLITE_NOMEM);
     free(table);
     if (begun) {
         row = sqlite3_mprintf("%.*s", (int)len, sql);
-        if (d->ctx.rules >= 9) weight_begin(&d->weight, &d->steps);
-        got = row ? adopt_exec_unprotected(d->w, row, false, text)
+        if (c->ctx->rules >= 9) weight_begin(c->weight, c->steps);
+        got = row ? adopt_exec_unprotected(c, row, false, text)
                   : weight_lacks(SQLITE_NOMEM);
-        if (d->ctx.rules >= 9) weight_end();
+        if (c->ctx->rules >= 9) weight_end();
         sqlite3_free(row);
     }
     if (got != SQLITE_OK) *rc = got;
@@ -969,7 +972,8 @@ static char *adopt_table_of(const char *sql, const char *end)
 /* The statements that take a virtual table away with those that it keeps for itself, though
  * its module may not even open it.  NULL: there is none of that name, it does not keep that
  * table (its name may be cut off; NULL: whatever it keeps), or *rc says what went wrong. */
-static char *adopt_dropping(struct db *d, const char *name, const char *table, int *rc)
+static char *adopt_dropping(struct db_conn *c, const char *name, const char *table,
+                            int *rc)
 {
     static const char find[] =
         "SELECT behind.name, made.sql FROM main.sqlite_schema AS made"
@@ -977,11 +981,11 @@ static char *adopt_dropping(struct db *d, const char *name, const char *table, i
         " AND made.rootpage=0 AND made.name=?1 COLLATE NOCASE AND behind.type='table'"
         " AND substr(behind.name, 1, length(?1)+1)=?1||'_' COLLATE NOCASE";
     sqlite3_stmt *s = NULL;
-    bool was = d->w->internal, keeps = !table;
+    bool was = c->internal, keeps = !table;
     char *sql = NULL;
 
-    d->w->internal = true;
-    *rc = sqlite3_prepare_v2(d->w->sqlite, find, -1, &s, NULL);
+    c->internal = true;
+    *rc = sqlite3_prepare_v2(c->sqlite, find, -1, &s, NULL);
     if (*rc == SQLITE_OK) *rc = sqlite3_bind_text(s, 1, name, -1, SQLITE_STATIC);
     while (*rc == SQLITE_OK && (*rc = sqlite3_step(s)) == SQLITE_ROW) {
         const char *behind = (const char *)sqlite3_column_text(s, 0);
@@ -989,7 +993,7 @@ static char *adopt_dropping(struct db *d, const char *name, const char *table, i
         struct db_virtual_text v;
 
         bool read =
-            behind && made && sql_virtual(made, strlen(made), adopt_has_dollar(d), &v);
+            behind && made && sql_virtual(made, strlen(made), adopt_has_dollar(c), &v);
         *rc = read || (behind && made && v.len == 0) ? SQLITE_OK
                                                      : weight_lacks(SQLITE_NOMEM);
         if (!read) continue; /* nobody can say what it keeps */
@@ -1002,7 +1006,7 @@ static char *adopt_dropping(struct db *d, const char *name, const char *table, i
         free(v.module);
     }
     sqlite3_finalize(s);
-    d->w->internal = was;
+    c->internal = was;
     if (*rc == SQLITE_DONE) *rc = SQLITE_OK;
     if (sql && *rc == SQLITE_OK) {
         sql = sqlite3_mprintf("SAVEPOINT adopt;DELETE FROM main.sqlite_schema WHERE"
@@ -1015,54 +1019,54 @@ static char *adopt_dropping(struct db *d, const char *name, const char *table, i
     return NULL;
 }
 
-static int adopt_take_away(struct db *d, const char *name, const char *table,
-                           char names[DB_ADOPT_TEXT])
+static int adopt_take_away(struct db_conn *c, const char *name, const char *table,
+                           char names[ADOPT_TEXT])
 {
-    char text[DB_ADOPT_TEXT];
+    char text[ADOPT_TEXT];
     size_t used = strlen(names);
     int rc;
-    char *sql = adopt_dropping(d, name, table, &rc);
+    char *sql = adopt_dropping(c, name, table, &rc);
 
     if (!sql) return rc;
-    rc = adopt_exec_on_schema(d->w, sql, text);
+    rc = adopt_exec_on_schema(c, sql, text);
     sqlite3_free(sql);
     if (rc == SQLITE_OK)
-        sqlite3_snprintf((int)(DB_ADOPT_TEXT - used), names + used, "%s%s",
-                         used ? ", " : "", name);
+        sqlite3_snprintf((int)(ADOPT_TEXT - used), names + used, "%s%s", used ? ", " : "",
+                         name);
     else
-        dbconn_exec(d->w, "ROLLBACK TO adopt; RELEASE adopt");
-    dbconn_exec(d->w, "PRAGMA writable_schema=RESET");
+        dbconn_exec(c, "ROLLBACK TO adopt; RELEASE adopt");
+    dbconn_exec(c, "PRAGMA writable_schema=RESET");
     return rc;
 }
 
 /* Can its module not open it, or not find what it has noted?  The table whose rows it shows
  * may still come. */
-static bool adopt_is_damaged(struct db *d, const char *name, int *rc)
+static bool adopt_is_damaged(struct db_conn *c, const char *name, int *rc)
 {
-    char text[DB_ADOPT_TEXT];
+    char text[ADOPT_TEXT];
     bool opened;
 
-    *rc = adopt_ask_row(d, name, &opened, text);
+    *rc = adopt_ask_row(c, name, &opened, text);
     return (*rc & 0xff) == SQLITE_CORRUPT || (*rc == SQLITE_ERROR && !opened);
 }
 
-int db_adopt_clear(struct db_adopt *a, struct db *d, const char *piece, const char *end,
-                   char names[DB_ADOPT_TEXT])
+int adopt_clear(struct adopt *a, struct db_conn *c, const char *piece, const char *end,
+                char names[ADOPT_TEXT])
 {
     enum { MOST = 100 }; /* for each the schema is read again */
     int rc = SQLITE_OK, n = 0;
 
     *names = '\0';
-    if (d->ctx.rules < 9 || !a->filled) return SQLITE_OK;
-    schema_reload(d->w); /* they know what was there before */
+    if (c->ctx->rules < 9 || !a->filled) return SQLITE_OK;
+    schema_reload(c); /* they know what was there before */
     char *table = piece ? adopt_table_of(piece, end) : NULL;
-    for (struct db_adopted *t = a->made; t && rc == SQLITE_OK && n < MOST; t = t->next) {
-        if (!t->written || !adopt_is_there(d, t->name)) continue;
-        bool damaged = t->half || adopt_is_damaged(d, t->name, &rc);
-        if (db_whose_fault(d, rc)) break;
+    for (struct adopted *t = a->made; t && rc == SQLITE_OK && n < MOST; t = t->next) {
+        if (!t->written || !adopt_is_there(c, t->name)) continue;
+        bool damaged = t->half || adopt_is_damaged(c, t->name, &rc);
+        if (a->host.whose_fault(c->db, rc)) break;
         rc = SQLITE_OK;
         if (!damaged && !(table && adopt_is_behind(table, t->name))) continue;
-        rc = adopt_take_away(d, t->name, damaged ? NULL : table, names);
+        rc = adopt_take_away(c, t->name, damaged ? NULL : table, names);
         n++;
     }
     free(table);
@@ -1086,7 +1090,7 @@ static bool adopt_has_content(const char *sql, const char *end)
 
 /* Does a dump make a virtual table here whose rows it has only by mistake?  *out is freed by
  * the caller. */
-static bool adopt_is_shown(const struct db *d, const char *sql, const char *end,
+static bool adopt_is_shown(const struct db_conn *c, const char *sql, const char *end,
                            struct db_virtual_text *out)
 {
     const char *rest = adopt_behind(sql, end);
@@ -1094,13 +1098,13 @@ static bool adopt_is_shown(const struct db *d, const char *sql, const char *end,
     struct db_token t;
     char *made;
 
-    if (!adopt_read_virtual(d, sql, (size_t)(rest - sql), out)) return false;
+    if (!adopt_read_virtual(c, sql, (size_t)(rest - sql), out)) return false;
     if (sqlite3_stricmp(out->module, "fts5vocab") == 0 ||
         sqlite3_stricmp(out->module, "fts4aux") == 0) {
         shown = adopt_named(&rest, end, insert_words, &t) &&
                 adopt_token_equals(&t, out->name);
     } else if (sqlite3_stricmp(out->module, "fts4") == 0 &&
-               (d->ctx.rules < 9 || adopt_has_content(sql, rest))) {
+               (c->ctx->rules < 9 || adopt_has_content(sql, rest))) {
         made = sqlite3_mprintf("CREATE TABLE '%q_segdir'(", out->name);
         shown = made && memmem(rest, (size_t)(end - rest), made, strlen(made));
         sqlite3_free(made);
@@ -1111,15 +1115,15 @@ static bool adopt_is_shown(const struct db *d, const char *sql, const char *end,
     return false;
 }
 
-static enum db_adopt_result adopt_note_shown(struct db_adopt *a, const char *sql,
-                                             const char *end,
-                                             struct db_virtual_text *made, int *rc)
+static enum adopt_result adopt_note_shown(struct adopt *a, const char *sql,
+                                          const char *end, struct db_virtual_text *made,
+                                          int *rc)
 {
     size_t len = sql_first(&sql, (size_t)(end - sql));
-    struct db_adopted *t = calloc(1, sizeof *t);
+    struct adopted *t = calloc(1, sizeof *t);
 
     free(made->module);
-    if (t) *t = (struct db_adopted){.name = made->name, .sql = strndup(sql, len)};
+    if (t) *t = (struct adopted){.name = made->name, .sql = strndup(sql, len)};
     if (!t || !t->sql) {
         free(made->name);
         free(t);
@@ -1154,32 +1158,33 @@ static bool adopt_is_row_deleted(const char *sql, const char *end, struct db_tok
 }
 
 /* It may be large, and takes its steps as any DROP TABLE. */
-static int adopt_run_counted(struct db *d, const char *sql)
+static int adopt_run_counted(struct db_conn *c, const char *sql)
 {
-    struct alone alone = adopt_begin_alone(d->w);
-    bool was = d->w->internal;
+    struct alone alone = adopt_begin_alone(c);
+    bool was = c->internal;
     sqlite3_stmt *s = NULL;
 
-    d->w->internal = true;
-    int rc = sqlite3_prepare_v2(d->w->sqlite, sql, -1, &s, NULL);
+    c->internal = true;
+    int rc = sqlite3_prepare_v2(c->sqlite, sql, -1, &s, NULL);
     if (rc == SQLITE_OK) {
-        weight_begin(&d->weight, &d->steps);
-        steps_run(&d->steps, s, UINT64_MAX);
+        weight_begin(c->weight, c->steps);
+        steps_run(c->steps, s, UINT64_MAX);
         rc = sqlite3_step(s);
-        steps_ran(&d->steps);
+        steps_ran(c->steps);
         weight_end();
     }
     sqlite3_finalize(s);
-    d->w->internal = was;
-    adopt_end_alone(d->w, alone);
+    c->internal = was;
+    adopt_end_alone(c, alone);
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
 /* Any other table is not dropped so: then SQLite refuses the statement. */
-static enum db_adopt_result adopt_drop_virtual(struct db *d, const struct db_token *name,
-                                               char text[DB_ADOPT_TEXT], int *rc)
+static enum adopt_result adopt_drop_virtual(struct db_conn *c,
+                                            const struct db_token *name,
+                                            char text[ADOPT_TEXT], int *rc)
 {
-    enum db_adopt_result result = ADOPT_DONE;
+    enum adopt_result result = ADOPT_DONE;
     char *table = sql_token_text(name);
     char *ask =
         sqlite3_mprintf("SELECT rootpage FROM sqlite_schema WHERE type='table' AND"
@@ -1190,12 +1195,12 @@ static enum db_adopt_result adopt_drop_virtual(struct db *d, const struct db_tok
     if (!table || !ask || !sql) {
         *rc = weight_lacks(SQLITE_NOMEM);
         result = ADOPT_REFUSED;
-    } else if (adopt_is_there(d, table)) {
-        if (dbconn_int(d->w, ask) != 0)
+    } else if (adopt_is_there(c, table)) {
+        if (dbconn_int(c, ask) != 0)
             result = ADOPT_NOTHING;
-        else if ((*rc = adopt_run_counted(d, sql)) != SQLITE_OK)
-            result = adopt_refuse(text, "%s", sqlite3_errmsg(d->w->sqlite));
-        schema_changed(&d->schema);
+        else if ((*rc = adopt_run_counted(c, sql)) != SQLITE_OK)
+            result = adopt_refuse(text, "%s", sqlite3_errmsg(c->sqlite));
+        schema_changed(c->schema);
     }
     sqlite3_free(sql);
     sqlite3_free(ask);
@@ -1205,18 +1210,18 @@ static enum db_adopt_result adopt_drop_virtual(struct db *d, const struct db_tok
 
 /* --- transactions ----------------------------------------------------------------------- */
 
-static bool adopt_add_mark(struct db_adopt *a, const struct db *d,
+static bool adopt_add_mark(struct adopt *a, const struct db_conn *c,
                            const struct db_token *name)
 {
-    struct db_adopt_mark *m = calloc(1, sizeof *m);
+    struct adopt_mark *m = calloc(1, sizeof *m);
 
     if (m && name) m->name = sql_token_text(name);
     if (!m || (name && !m->name)) {
         free(m);
         return false;
     }
-    m->outermost = sqlite3_get_autocommit(d->w->sqlite);
-    m->last = a->first ? LIST_ITEM(a->end, struct db_adopted, next) : NULL;
+    m->outermost = sqlite3_get_autocommit(c->sqlite);
+    m->last = a->first ? LIST_ITEM(a->end, struct adopted, next) : NULL;
     m->before = a->marks;
     a->marks = m;
     return true;
@@ -1224,10 +1229,10 @@ static bool adopt_add_mark(struct db_adopt *a, const struct db *d,
 
 /* The savepoint of that name, or without one the beginning of the transaction.  NULL: that was
  * before anything was owed. */
-static struct db_adopt_mark *adopt_find_mark(const struct db_adopt *a,
-                                             const struct db_token *name)
+static struct adopt_mark *adopt_find_mark(const struct adopt *a,
+                                          const struct db_token *name)
 {
-    struct db_adopt_mark *m = a->marks;
+    struct adopt_mark *m = a->marks;
 
     while (m && !(name ? m->name && adopt_token_equals(name, m->name) : m->outermost))
         m = m->before;
@@ -1235,9 +1240,9 @@ static struct db_adopt_mark *adopt_find_mark(const struct db_adopt *a,
 }
 
 /* Keep owed what a statement that begins or ends something leaves of it.  It is still to run. */
-static enum db_adopt_result adopt_follow(struct db_adopt *a, const struct db *d,
-                                         const char *sql, const char *end,
-                                         char text[DB_ADOPT_TEXT], int *rc)
+static enum adopt_result adopt_follow(struct adopt *a, const struct db_conn *c,
+                                      const char *sql, const char *end,
+                                      char text[ADOPT_TEXT], int *rc)
 {
     size_t len = sql_first(&sql, (size_t)(end - sql));
     struct db_token first, name, t;
@@ -1255,11 +1260,11 @@ static enum db_adopt_result adopt_follow(struct db_adopt *a, const struct db *d,
         return ADOPT_NOTHING;
     for (name = first; sql_token(&sql, end, &t); name = t) to |= sql_token_is(&t, "to");
     if (begins || saves) {
-        if (adopt_add_mark(a, d, saves ? &name : NULL)) return ADOPT_NOTHING;
+        if (adopt_add_mark(a, c, saves ? &name : NULL)) return ADOPT_NOTHING;
         *rc = weight_lacks(SQLITE_NOMEM);
         return ADOPT_REFUSED;
     }
-    struct db_adopt_mark *m = adopt_find_mark(a, releases || to ? &name : NULL);
+    struct adopt_mark *m = adopt_find_mark(a, releases || to ? &name : NULL);
 
     if (!releases && m && m->spent)
         return adopt_refuse(text,
@@ -1300,7 +1305,7 @@ static bool adopt_says_on(const struct db_token *t)
 }
 
 /* Would that encoding change nothing, or take temporary tables with it? */
-static bool adopt_keeps_encoding(struct db *d, const char *name)
+static bool adopt_keeps_encoding(struct db_conn *c, const char *name)
 {
     char sql[100];
 
@@ -1308,14 +1313,15 @@ static bool adopt_keeps_encoding(struct db *d, const char *name)
     sqlite3_snprintf(
         sizeof sql, sql,
         "SELECT instr(replace(encoding, '-', ''), '%s') FROM %spragma_encoding", name,
-        d->ctx.rules >= DB_RULES_SCRIPT_EXACT ? "temp." : "");
-    return dbconn_int(d->w, "SELECT count(*) FROM temp.sqlite_schema") != 0 ||
-           dbconn_int(d->w, sql) != 0;
+        c->ctx->rules >= DB_RULES_SCRIPT_EXACT ? "temp." : "");
+    return dbconn_int(c, "SELECT count(*) FROM temp.sqlite_schema") != 0 ||
+           dbconn_int(c, sql) != 0;
 }
 
 /* While there is nothing yet, a dump may say how texts are kept. */
-static enum db_adopt_result adopt_set_encoding(struct db *d, const struct db_token *value,
-                                               char text[DB_ADOPT_TEXT], int *rc)
+static enum adopt_result adopt_set_encoding(const struct adopt *a, struct db_conn *c,
+                                            const struct db_token *value,
+                                            char text[ADOPT_TEXT], int *rc)
 {
     struct why why = {0};
     static const char *const names[] = {"UTF-8",    "UTF8",    "UTF-16le", "UTF16le",
@@ -1323,11 +1329,11 @@ static enum db_adopt_result adopt_set_encoding(struct db *d, const struct db_tok
     size_t i = 0, n = sizeof names / sizeof *names;
 
     while (i < n && !adopt_token_equals(value, names[i])) i++;
-    if (i == n || !sqlite3_get_autocommit(d->w->sqlite) ||
-        dbconn_int(d->w, "SELECT count(*) FROM sqlite_schema") != 0)
+    if (i == n || !sqlite3_get_autocommit(c->sqlite) ||
+        dbconn_int(c, "SELECT count(*) FROM sqlite_schema") != 0)
         return ADOPT_NOTHING; /* it has no effect */
-    if (d->ctx.rules >= 4 && adopt_keeps_encoding(d, names[i | 1])) return ADOPT_NOTHING;
-    if (db_encode_empty(d, names[i], &why) == ERR_OK) return ADOPT_DONE;
+    if (c->ctx->rules >= 4 && adopt_keeps_encoding(c, names[i | 1])) return ADOPT_NOTHING;
+    if (a->host.encode(c->db, names[i], &why) == ERR_OK) return ADOPT_DONE;
     *rc = SQLITE_IOERR;
     return adopt_refuse(text, "%s", why.text);
 }
@@ -1404,32 +1410,32 @@ static bool adopt_tells_counters(const char *next, const char *end)
 }
 
 /* A file that an earlier release has loaded may have a view in their place. */
-static bool adopt_has_counters(struct db *d)
+static bool adopt_has_counters(struct db_conn *c)
 {
-    bool was = d->w->internal;
+    bool was = c->internal;
 
-    d->w->internal = true;
-    bool has = adopt_is_there(d, "sqlite_sequence") &&
-               own_is_ordinary(d->w->sqlite, "sqlite_sequence");
-    d->w->internal = was;
+    c->internal = true;
+    bool has = adopt_is_there(c, "sqlite_sequence") &&
+               own_is_ordinary(c->sqlite, "sqlite_sequence");
+    c->internal = was;
     return has;
 }
 
-static int adopt_give_counters(struct db_adopt *a, struct db *d)
+static int adopt_give_counters(struct adopt *a, struct db_conn *c)
 {
-    char text[DB_ADOPT_TEXT];
+    char text[ADOPT_TEXT];
     /* With the transaction that made their table they are gone. */
-    bool any = a->counters && adopt_is_there(d, "sqlite_sequence");
+    bool any = a->counters && adopt_is_there(c, "sqlite_sequence");
     sqlite3_str *sql = sqlite3_str_new(NULL);
 
     if (any) sqlite3_str_appendall(sql, a->counters);
-    for (struct db_adopted *t = any ? a->emptied : NULL; t; t = t->next)
+    for (struct adopted *t = any ? a->emptied : NULL; t; t = t->next)
         sqlite3_str_appendf(
             sql, "%s%Q%s", t == a->emptied ? " AND column1 COLLATE NOCASE NOT IN (" : ",",
             t->name, t->next ? "" : ")");
     char *give = sqlite3_str_finish(sql);
     int rc = !any                ? SQLITE_OK
-             : give && !a->lacks ? adopt_exec_unprotected(d->w, give, false, text)
+             : give && !a->lacks ? adopt_exec_unprotected(c, give, false, text)
                                  : weight_lacks(SQLITE_NOMEM);
 
     sqlite3_free(give);
@@ -1444,8 +1450,8 @@ static int adopt_give_counters(struct db_adopt *a, struct db *d)
  * the counters go, and those that nobody has told or begun anew come back when the text
  * ends, unless it has deleted from their table.
  */
-static enum db_adopt_result adopt_take_counters(struct db_adopt *a, struct db *d,
-                                                char text[DB_ADOPT_TEXT], int *rc)
+static enum adopt_result adopt_take_counters(struct adopt *a, struct db_conn *c,
+                                             char text[ADOPT_TEXT], int *rc)
 {
     static const char read[] =
         "SELECT 'INSERT INTO sqlite_sequence SELECT * FROM (VALUES'||"
@@ -1453,14 +1459,14 @@ static enum db_adopt_result adopt_take_counters(struct db_adopt *a, struct db *d
         " (SELECT name FROM sqlite_sequence WHERE name NOT NULL) AND column1 IN"
         " (SELECT name FROM sqlite_schema WHERE type=''table'')' FROM sqlite_sequence";
     sqlite3_stmt *s = NULL;
-    bool was = d->w->internal;
+    bool was = c->internal;
 
     a->drops = false;
-    if (d->ctx.rules >= DB_RULES_SCRIPT_EXACT && !adopt_has_counters(d))
+    if (c->ctx->rules >= DB_RULES_SCRIPT_EXACT && !adopt_has_counters(c))
         return adopt_refuse(text, DB_OWN_TAKEN, "sqlite_sequence");
-    *rc = adopt_give_counters(a, d); /* a text may be several dumps */
-    d->w->internal = true;
-    if (*rc == SQLITE_OK) *rc = sqlite3_prepare_v2(d->w->sqlite, read, -1, &s, NULL);
+    *rc = adopt_give_counters(a, c); /* a text may be several dumps */
+    c->internal = true;
+    if (*rc == SQLITE_OK) *rc = sqlite3_prepare_v2(c->sqlite, read, -1, &s, NULL);
     if (*rc == SQLITE_OK && (*rc = sqlite3_step(s)) == SQLITE_ROW) {
         const char *sql = (const char *)sqlite3_column_text(s, 0);
         if (sql) a->counters = sqlite3_mprintf("%s", sql);
@@ -1468,24 +1474,24 @@ static enum db_adopt_result adopt_take_counters(struct db_adopt *a, struct db *d
     }
     sqlite3_finalize(s);
     if (*rc == SQLITE_OK) /* the text's own statement, so it counts */
-        *rc = sqlite3_exec(d->w->sqlite, "DELETE FROM sqlite_sequence", NULL, NULL, NULL);
-    d->w->internal = was;
-    if (*rc != SQLITE_OK) return adopt_refuse(text, "%s", sqlite3_errmsg(d->w->sqlite));
-    d->rows_affected = sqlite3_changes64(d->w->sqlite);
+        *rc = sqlite3_exec(c->sqlite, "DELETE FROM sqlite_sequence", NULL, NULL, NULL);
+    c->internal = was;
+    if (*rc != SQLITE_OK) return adopt_refuse(text, "%s", sqlite3_errmsg(c->sqlite));
+    *a->host.rows_affected = sqlite3_changes64(c->sqlite);
     return ADOPT_DONE;
 }
 
 /* Navicat and Adminer have the table of the counters dropped and made anew, as any other.
  * But some of their dumps then only update it.  So its rows stay until others come, which
  * before DB_RULES 10 they did not. */
-static int adopt_drop_counters(struct db_adopt *a, struct db *d)
+static int adopt_drop_counters(struct adopt *a, struct db_conn *c)
 {
-    char text[DB_ADOPT_TEXT];
+    char text[ADOPT_TEXT];
     int rc = SQLITE_OK;
 
     a->creates = a->brings = a->tells = true; /* so it is a dump */
-    a->drops = d->ctx.rules >= 10;
-    if (!a->drops) (void)adopt_take_counters(a, d, text, &rc);
+    a->drops = c->ctx->rules >= 10;
+    if (!a->drops) (void)adopt_take_counters(a, c, text, &rc);
     return rc;
 }
 
@@ -1500,24 +1506,24 @@ static bool adopt_is_delete(const char **sql, const char *end)
 }
 
 /* Has the table AUTOINCREMENT?  A column may have taken a name of its rows' number. */
-static bool adopt_is_counted(struct db *d, const char *table)
+static bool adopt_is_counted(struct db_conn *c, const char *table)
 {
     static const char *const rowids[] = {"rowid", "_rowid_", "oid"};
     int counted = 0;
 
     for (size_t i = 0; i < sizeof rowids / sizeof *rowids && !counted; i++)
-        (void)sqlite3_table_column_metadata(d->w->sqlite, "main", table, rowids[i], NULL,
+        (void)sqlite3_table_column_metadata(c->sqlite, "main", table, rowids[i], NULL,
                                             NULL, NULL, NULL, &counted);
     return counted;
 }
 
 /* The table that is named there gets no counter back. */
-static void adopt_note_emptied(struct db_adopt *a, struct db *d, const char *sql,
+static void adopt_note_emptied(struct adopt *a, struct db_conn *c, const char *sql,
                                const char *end, bool dropped)
 {
     static const char *const unless[] = {"if", "exists", NULL};
     struct db_token name, dot;
-    struct db_adopted *t = a->emptied;
+    struct adopted *t = a->emptied;
     bool counted = dropped;
 
     if (!adopt_named(&sql, end, unless, &name)) return;
@@ -1525,42 +1531,42 @@ static void adopt_note_emptied(struct db_adopt *a, struct db *d, const char *sql
         !(adopt_token_equals(&name, "main") && sql_token(&sql, end, &name)))
         return;
     char *table = sql_token_text(&name);
-    if (table && !dropped) counted = adopt_is_counted(d, table);
+    if (table && !dropped) counted = adopt_is_counted(c, table);
     for (; table && counted && t && sqlite3_stricmp(t->name, table) != 0; t = t->next)
-        d->steps.used++;
+        c->steps->used++;
     if (!table || (counted && !t && !adopt_add(&a->emptied, table, strlen(table))))
         a->lacks = true;
     free(table);
 }
 
-void db_adopt_ran(struct db_adopt *a, struct db *d, const char *sql, const char *end)
+void adopt_ran(struct adopt *a, struct db_conn *c, const char *sql, const char *end)
 {
     struct db_token first, t;
 
-    if (d->ctx.rules < DB_RULES_SCRIPT_EXACT) return;
+    if (c->ctx->rules < DB_RULES_SCRIPT_EXACT) return;
     enum db_word word = sql_first_word(sql, (size_t)(end - sql));
     if (word == WORD_INSERT) return; /* most are */
     (void)sql_first(&sql, (size_t)(end - sql));
     if (word == WORD_DELETE || word == WORD_WITH) {
         if (!adopt_is_delete(&sql, end)) return;
         a->deletes = true;
-        adopt_note_emptied(a, d, sql, end, false);
+        adopt_note_emptied(a, c, sql, end, false);
     } else if (sql_token(&sql, end, &first) && sql_token(&sql, end, &t)) {
         a->brings |= word == WORD_CREATE &&
                      (sql_token_is(&t, "table") || sql_token_is(&t, "virtual"));
         /* Before they are taken its counter goes with it. */
         if (a->counters && sql_token_is(&first, "drop") && sql_token_is(&t, "table"))
-            adopt_note_emptied(a, d, sql, end, true);
+            adopt_note_emptied(a, c, sql, end, true);
     }
 }
 
-int db_adopt_close(struct db_adopt *a, struct db *d)
+int adopt_close(struct adopt *a, struct db_conn *c)
 {
-    bool brings = d->ctx.rules >= DB_RULES_SCRIPT_EXACT ? a->brings : a->creates;
+    bool brings = c->ctx->rules >= DB_RULES_SCRIPT_EXACT ? a->brings : a->creates;
 
     /* One that brings no table means all counters, and so does one that deletes rows, and
      * tells none. */
-    return brings && (!a->deletes || a->tells) ? adopt_give_counters(a, d) : SQLITE_OK;
+    return brings && (!a->deletes || a->tells) ? adopt_give_counters(a, c) : SQLITE_OK;
 }
 
 /* What comes next is no part of a dump there: the text fills tables that it has emptied, and
@@ -1584,9 +1590,10 @@ static bool adopt_fills_others(const char *next, const char *end)
  * those are removed that come again right behind; the others that are the dump's went
  * with the table that it made anew.
  */
-static enum db_adopt_result
-adopt_make_room_for_counters(const struct db_adopt *a, struct db *d, const char *next,
-                             const char *end, char text[DB_ADOPT_TEXT], int *rc)
+static enum adopt_result adopt_make_room_for_counters(const struct adopt *a,
+                                                      struct db_conn *c, const char *next,
+                                                      const char *end,
+                                                      char text[ADOPT_TEXT], int *rc)
 {
     struct db_token t;
     struct buf sql;
@@ -1610,17 +1617,17 @@ adopt_make_room_for_counters(const struct db_adopt *a, struct db *d, const char 
             any = true;
         }
     }
-    if (!any && d->ctx.rules >= 4 && (a->deletes || adopt_fills_others(next, end))) {
+    if (!any && c->ctx->rules >= 4 && (a->deletes || adopt_fills_others(next, end))) {
         buf_fini(&sql);
         return ADOPT_NOTHING; /* now it may run */
     }
     buf_append_str(&sql, ")");
     buf_append_u8(&sql, 0);
     *rc = buf_error(&sql) ? weight_lacks(SQLITE_NOMEM)
-                          : dbconn_exec(d->w, (const char *)sql.data);
+                          : dbconn_exec(c, (const char *)sql.data);
     buf_fini(&sql);
     return *rc == SQLITE_OK ? ADOPT_DONE
-                            : adopt_refuse(text, "%s", sqlite3_errmsg(d->w->sqlite));
+                            : adopt_refuse(text, "%s", sqlite3_errmsg(c->sqlite));
 }
 
 static bool adopt_is_virtual(const char *sql, const char *end)
@@ -1631,7 +1638,7 @@ static bool adopt_is_virtual(const char *sql, const char *end)
            sql_token(&sql, end, &t) && sql_token_is(&t, "virtual");
 }
 
-bool db_adopt_wants(const struct db_adopt *a, const char *sql, const char *end)
+bool adopt_wants(const struct adopt *a, const char *sql, const char *end)
 {
     struct db_token value;
 
@@ -1643,86 +1650,86 @@ bool db_adopt_wants(const struct db_adopt *a, const char *sql, const char *end)
            adopt_is_sequence(sql, end, DB_RULES, &value) || adopt_is_virtual(sql, end);
 }
 
-enum db_adopt_result db_adopt(struct db_adopt *a, struct db *d, const char **sql,
-                              const char *end, char text[DB_ADOPT_TEXT], int *rc)
+enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sql,
+                             const char *end, char text[ADOPT_TEXT], int *rc)
 {
     const char *at = sql_behind_space(*sql, end), *p = at;
-    enum db_adopt_result result = ADOPT_NOTHING;
+    enum adopt_result result = ADOPT_NOTHING;
     struct db_virtual_text made;
     struct db_token first, name;
 
     *rc = SQLITE_OK;
     *text = '\0';
     if (!a->end) a->end = &a->first;
-    if (d->ctx.rules >= DB_RULES_SCRIPT_EXACT && (a->first || a->marks) &&
-        adopt_follow(a, d, at, end, text, rc) == ADOPT_REFUSED)
+    if (c->ctx->rules >= DB_RULES_SCRIPT_EXACT && (a->first || a->marks) &&
+        adopt_follow(a, c, at, end, text, rc) == ADOPT_REFUSED)
         return ADOPT_REFUSED;
     if (a->drops && adopt_tells_counters(at, end)) {
-        result = adopt_take_counters(a, d, text, rc);
+        result = adopt_take_counters(a, c, text, rc);
         return result == ADOPT_DONE ? ADOPT_NOTHING : result; /* now it may run */
     }
     if (adopt_is_command(at, end)) {
         const char *line = memchr(at, '\n', (size_t)(end - at));
         *sql = line ? line + 1 : end;
         /* It says the encoding when a transaction is open, where we cannot change it. */
-        if (d->ctx.rules >= 8 && adopt_announces_encoding(*sql, end, &name))
-            result = adopt_set_encoding(d, &name, text, rc);
+        if (c->ctx->rules >= 8 && adopt_announces_encoding(*sql, end, &name))
+            result = adopt_set_encoding(a, c, &name, text, rc);
         return result == ADOPT_REFUSED ? result : ADOPT_DONE;
     }
     if (adopt_is_pragma(at, end, "writable_schema", &name)) {
         a->open = adopt_says_on(&name);
-        result = a->open ? ADOPT_DONE : adopt_make_owed(a, d, text, rc);
+        result = a->open ? ADOPT_DONE : adopt_make_owed(a, c, text, rc);
     } else if (adopt_is_pragma(at, end, "encoding", &name)) {
-        result = adopt_set_encoding(d, &name, text, rc);
-    } else if (adopt_is_sequence(at, end, d->ctx.rules, &name)) {
-        result = adopt_make_own_table(d, &name, text, rc);
+        result = adopt_set_encoding(a, c, &name, text, rc);
+    } else if (adopt_is_sequence(at, end, c->ctx->rules, &name)) {
+        result = adopt_make_own_table(c, &name, text, rc);
         const char *next = adopt_behind(at, end);
-        bool all = adopt_means_all(name.at + name.len, end, d->ctx.rules);
+        bool all = adopt_means_all(name.at + name.len, end, c->ctx->rules);
         if (result == ADOPT_DONE &&
-            !(all && (d->ctx.rules >= 9 || (d->ctx.rules >= 3 && a->creates))))
+            !(all && (c->ctx->rules >= 9 || (c->ctx->rules >= 3 && a->creates))))
             return ADOPT_NOTHING; /* now it may run */
         a->tells |= adopt_tells_counters(next, end);
         if (result == ADOPT_DONE)
-            result = d->ctx.rules < 9
-                         ? adopt_make_room_for_counters(a, d, next, end, text, rc)
-                         : adopt_take_counters(a, d, text, rc);
-    } else if (d->ctx.rules >= 4 && adopt_is_shown(d, at, end, &made)) {
+            result = c->ctx->rules < 9
+                         ? adopt_make_room_for_counters(a, c, next, end, text, rc)
+                         : adopt_take_counters(a, c, text, rc);
+    } else if (c->ctx->rules >= 4 && adopt_is_shown(c, at, end, &made)) {
         result = adopt_note_shown(a, at, end, &made, rc);
     } else if ((a->open || a->filled) && sql_token(&p, end, &first)) {
         p = at;
         if (sql_token_is(&first, "rollback")) {
-            if (d->ctx.rules < DB_RULES_SCRIPT_EXACT) adopt_drop(a);
+            if (c->ctx->rules < DB_RULES_SCRIPT_EXACT) adopt_drop(a);
         } else if (sql_token_is(&first, "commit") || sql_token_is(&first, "end")) {
-            result = adopt_make_owed(a, d, text, rc);
-            if (result == ADOPT_DONE) result = adopt_look_at_filled(a, d, text);
+            result = adopt_make_owed(a, c, text, rc);
+            if (result == ADOPT_DONE) result = adopt_look_at_filled(a, c, text);
             if (result == ADOPT_DONE) return ADOPT_NOTHING; /* now it may run */
         } else if (!a->open) {
             return ADOPT_NOTHING;
-        } else if (d->ctx.rules >= 9 && adopt_is_row_deleted(at, end, &name)) {
-            result = adopt_drop_virtual(d, &name, text, rc);
+        } else if (c->ctx->rules >= 9 && adopt_is_row_deleted(at, end, &name)) {
+            result = adopt_drop_virtual(c, &name, text, rc);
         } else if (sql_token_is(&first, "create") &&
                    adopt_named(&p, end, create_words, &name)) {
-            result = adopt_make_own_table(d, &name, text, rc);
+            result = adopt_make_own_table(c, &name, text, rc);
         } else if (sql_token_is(&first, "insert") &&
                    adopt_named(&p, end, insert_words, &name)) {
             if (adopt_token_equals(&name, "sqlite_schema") ||
                 adopt_token_equals(&name, "sqlite_master"))
-                result = adopt_note_virtual(a, d, p, adopt_behind(p, end), text, rc);
+                result = adopt_note_virtual(a, c, p, adopt_behind(p, end), text, rc);
             else
-                result = adopt_pass_row(a, d, &name, text, rc);
+                result = adopt_pass_row(a, c, &name, text, rc);
         }
     }
     if (result == ADOPT_DONE) *sql = adopt_behind(at, end);
     return result;
 }
 
-enum db_adopt_result db_adopt_end(struct db_adopt *a, struct db *d,
-                                  char text[DB_ADOPT_TEXT], int *rc)
+enum adopt_result adopt_end(struct adopt *a, struct db_conn *c, char text[ADOPT_TEXT],
+                            int *rc)
 {
-    enum db_adopt_result result;
+    enum adopt_result result;
 
     *rc = SQLITE_OK;
     *text = '\0';
-    result = adopt_make_owed(a, d, text, rc);
-    return result == ADOPT_DONE ? adopt_look_at_filled(a, d, text) : result;
+    result = adopt_make_owed(a, c, text, rc);
+    return result == ADOPT_DONE ? adopt_look_at_filled(a, c, text) : result;
 }
