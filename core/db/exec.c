@@ -538,7 +538,8 @@ static int exec_hash_unseen(struct run *r, const struct db_prep *p)
         rc = db_effect_table(r->d, "sqlite_stat1");
     if (rc != SQLITE_OK || r->d->ctx.rules < DB_RULES_HASH_REWRITES) return rc;
     if (p->flags & PREP_FILLS_TABLE) return db_effect_schema(r->d, r->c->new_table);
-    if ((p->flags & PREP_ALTER) && (p->flags & PREP_LOOK_AFTER)) /* not a DROP */
+    /* By its word: whether it is looked after, nodes may see differently. */
+    if ((p->flags & PREP_ALTER) && stmt_word(p) == WORD_ALTER)
         return db_effect_schema(r->d, NULL);
     return p->flags & PREP_VACUUM ? db_effect_vacuumed(r->d) : SQLITE_OK;
 }

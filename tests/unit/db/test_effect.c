@@ -141,11 +141,43 @@ static void e6_what_sqlite_writes_anew_by_itself_is_in_the_hash(void **state)
     }
 }
 
+static void e1_the_hash_of_what_is_made_does_not_depend_on_a_restart(void **state)
+{
+    static const char *const made[] = {
+        "CREATE INDEX i ON t(a)",
+        "CREATE VIEW v AS SELECT a FROM t",
+        "CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END",
+        "CREATE TABLE u(a UNIQUE)",
+        "CREATE TABLE u AS SELECT a FROM t",
+        "CREATE VIRTUAL TABLE f USING fts5(a)",
+        "ALTER TABLE t ADD b",
+        "DROP TABLE t"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof made / sizeof *made; i++) {
+        uint64_t hash[2];
+
+        for (int restarts = 0; restarts < 2; restarts++) {
+            struct fixture f;
+
+            fixture_open(&f, false, false);
+            execute(&f, "CREATE TABLE t(a)", "INSERT INTO t VALUES(1)", "ANALYZE", NULL);
+            execute(&f, "DELETE FROM t", NULL);
+            if (restarts) assert_int_equal(db_writer_reopen(f.db, true, NULL), ERR_OK);
+            assert_null(strstr(execute(&f, made[i], NULL), "error"));
+            hash[restarts] = db_effect_hash(f.db, NULL);
+            fixture_close(&f);
+        }
+        if (hash[0] != hash[1]) fail_msg("%s", made[i]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(e6_values_in_memory_are_those_one_is_told),
         cmocka_unit_test(e6_every_value_of_every_row_is_in_the_hash),
+        cmocka_unit_test(e1_the_hash_of_what_is_made_does_not_depend_on_a_restart),
         cmocka_unit_test(e6_what_sqlite_writes_anew_by_itself_is_in_the_hash),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
