@@ -87,7 +87,7 @@ static bool node_keeps_own_data(struct node *n, const struct raft_message *m)
     if (m->type != RAFT_MSG_APPEND && m->type != RAFT_MSG_SNAPSHOT) return false;
     /* Once it is known, it stays so when the leader has forgotten. */
     if (n->has_more_than != m->origin || m->origin == 0)
-        n->has_more_than = raft_has_more(n->raft, m) ? m->origin : 0;
+        node_keep_has_more(n, raft_has_more(n->raft, m) ? m->origin : 0);
     if (n->has_more_than) node_look_for_majority(n);
     return n->has_more_than != 0;
 }

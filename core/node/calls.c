@@ -301,7 +301,8 @@ static void calls_serve_read(struct node *n, struct request_query *c, Rqlite__Le
 static Rqlite__Level calls_resolve_level(const struct node *n, Rqlite__Level level)
 {
     if (level != RQLITE__LEVEL__AUTO) return level;
-    return n->o.non_voter ? RQLITE__LEVEL__NONE : RQLITE__LEVEL__WEAK;
+    return n->o.non_voter && !atomic_load(&n->votes) ? RQLITE__LEVEL__NONE
+                                                     : RQLITE__LEVEL__WEAK;
 }
 
 void node_query(struct node *n, struct request *q)

@@ -162,6 +162,23 @@ enum err node_recall_disowned(struct node *n, bool fresh, struct why *why)
     return ERR_OK;
 }
 
+/* Only until its next snapshot can the leader tell again what this follows from. */
+void node_keep_has_more(struct node *n, uint64_t origin)
+{
+    struct why why;
+
+    if (origin == n->has_more_than) return;
+    n->has_more_than = origin;
+    if (identity_save(n->o.io, n->o.data_dir, HAS_MORE_THAN, origin, &why))
+        logger_warn(n->o.logger, "store", "%s", why.text);
+}
+
+void node_recall_has_more(struct node *n)
+{
+    if (identity_load(n->o.io, n->o.data_dir, HAS_MORE_THAN, &n->has_more_than, NULL))
+        n->has_more_than = 0;
+}
+
 enum err node_set_cluster_id(struct node *n, uint64_t id, struct why *why)
 {
     struct net_identity who = {.cluster_id = id,

@@ -160,6 +160,7 @@ struct node {
     /* The database was empty at the start, and the log ended there; 0 = it was not, or all
      * that is applied now (calls_refuse_unfilled()). */
     _Atomic uint64_t unfilled_to;
+    atomic_bool votes; /* as the configuration says, whatever the flag does */
     atomic_bool failed;
     atomic_bool joining;  /* not ready yet, whatever else is so */
     atomic_bool unsound;  /* the database is not what was agreed: nobody may read it */

@@ -25,7 +25,10 @@
 #include "core/start/settings.h"
 #include "core/transport/peers.h"
 
-enum { PATIENCE = 10 }; /* heartbeat timeouts to wait for a voter's opinion */
+enum {
+    PATIENCE = 10,      /* heartbeat timeouts to wait for a voter's opinion */
+    DATA_DIR_MAX = 3800 /* bytes: the longest name below it still fits a path */
+};
 
 /* All reads together may use four times as much. */
 static uint64_t node_usual_read_memory(void)
@@ -65,8 +68,9 @@ static enum err node_copy_options(struct node *n, const struct node_options *o,
     if (strlen(o->raft_addr) > RAFT_ADDR_MAX)
         return why_set(why, ERR_INVALID, "Raft address is longer than %d bytes",
                        RAFT_ADDR_MAX);
-    if (strlen(o->data_dir) > sizeof n->scratch_dir - 64)
-        return why_set(why, ERR_INVALID, "data directory path is too long");
+    if (strlen(o->data_dir) > DATA_DIR_MAX)
+        return why_set(why, ERR_INVALID, "data directory path is longer than %d bytes",
+                       DATA_DIR_MAX);
     snprintf(n->scratch_dir, sizeof n->scratch_dir, "%.4000s/scratch", o->data_dir);
     if (o->on_disk) restart_database_file(o, n->db_path, sizeof n->db_path);
     return ERR_OK;
@@ -334,6 +338,7 @@ static enum err node_open_once(struct node **out, const struct node_options *o,
     if (!e) node_keep_place(n);
     if (!e) e = node_recall_disowned(n, found.fresh, why);
     if (!e) node_recall_founded(n);
+    if (!e && !found.fresh) node_recall_has_more(n);
     if (!e)
         e = settings_keep(&n->settings, &n->o, n->wal, found.snapshot.index, &since, why);
     if (!e) e = settings_know_log(&n->o, n->wal, found.snapshot.index, why);

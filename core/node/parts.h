@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * What the files that make a node run call of one another; each function is described
- * where it stands.  Node thread, or whoever opens and closes the node.
+ * where it stands.  Node thread, or whoever opens and closes the node, unless it says otherwise.
  */
 #ifndef CORE_NODE_PARTS_H
 #define CORE_NODE_PARTS_H
@@ -31,6 +31,9 @@ void node_correct_own_address(struct node *n);
 void node_keep_place(const struct node *n);
 void node_port_forgotten(void *host);
 void node_recall_founded(struct node *n);
+/* It has more than the leader whose data have that origin; 0: than none.  Over restarts. */
+void node_keep_has_more(struct node *n, uint64_t origin);
+void node_recall_has_more(struct node *n);
 MUST_USE enum err node_recall_disowned(struct node *n, bool fresh, struct why *why);
 
 /* majority.c */

@@ -85,12 +85,24 @@ const char *node_address_of(const struct node *n, const char *id)
     return m ? m->addr : n->peers ? peers_address(n->peers, id) : "";
 }
 
+static void node_publish_vote(struct node *n)
+{
+    const struct raft_member *me = raft_config_find(raft_config(n->raft), n->o.id);
+    bool votes = me && me->voter;
+
+    if (!atomic_exchange(&n->votes, votes) && votes && n->o.non_voter)
+        logger_warn(n->o.logger, "store",
+                    "this node is listed as a voter, and may lead: -raft-non-voter takes "
+                    "its vote only together with -join");
+}
+
 void node_publish_view(struct node *n)
 {
     const struct raft_config *c = raft_config(n->raft);
     const char *id = n->halted ? "" : raft_leader(n->raft);
     struct raft_member *copy = NULL;
 
+    node_publish_vote(n);
     if (c->n > 0) {
         copy = malloc(c->n * sizeof *copy);
         if (copy) memcpy(copy, c->members, c->n * sizeof *copy);

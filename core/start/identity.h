@@ -32,6 +32,8 @@ struct io;
 /* The cluster that this node has founded by itself, until it turns out that it belongs to
  * another (node_disown()). */
 #define FOUNDED_ID "founded-id"
+/* The origin of a leader's data, after a recovery by hand, which lack what this node has. */
+#define HAS_MORE_THAN "has-more-than"
 /* No number, but a sentence: why this node takes no more requests (node_disown()). */
 #define DISOWNED "disowned"
 /* The settings that the log's entries are applied with, as one number, also beside the log,

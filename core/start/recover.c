@@ -367,6 +367,7 @@ enum err recover_with(const struct node_options *o, const struct raft_config *c,
     snprintf(r.db_path, sizeof r.db_path, "%s/recovery.db", r.scratch);
     e = recover(&r, why);
     if (!e) e = identity_forget(o->io, o->data_dir, DISOWNED, why);
+    if (!e) e = identity_forget(o->io, o->data_dir, HAS_MORE_THAN, why);
     applier_free(r.applier);
     db_close(r.db);
     restart_close(&r.found);

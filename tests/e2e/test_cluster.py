@@ -773,6 +773,54 @@ def test_a_recovered_read_only_node_keeps_what_the_voters_lack(cluster):
     assert cluster.wait_same("SELECT name FROM foo") == [["a"], ["b"]]
 
 
+def test_a_recovered_voter_that_came_late_keeps_its_data_over_restarts(cluster):
+    """Also when the leader, after a snapshot, can no longer tell what it began with."""
+    cluster.start(5)
+    for node in cluster[4], cluster[5]:
+        node.wait_ready()
+    make_table(cluster[1])
+    cluster.wait_same("SELECT * FROM foo")
+    late, early = cluster[3], [cluster[4].kill(), cluster[5].kill()]
+    cluster.leader().execute("INSERT INTO foo(name) VALUES('b')")
+    cluster.wait_same("SELECT * FROM foo")
+    for node in cluster.alive():
+        node.kill()
+    cluster.nodes = [late, *early]
+    for node in cluster.nodes:
+        node.flags = ["-raft-timeout", "300ms", "-raft-election-timeout", "300ms", "-raft-leader-lease-timeout", "300ms"]
+        write_peers(node, *[(n.id, addr(n), {}) for n in cluster.nodes])
+    for node in early:
+        node.launch()
+    for node in early:
+        node.wait_ready()
+    late.launch()
+    late.wait_log("may have acknowledged writes that the leader")
+    late.stop()
+    early[0].execute("INSERT INTO foo(name) VALUES('c')", params="?timeout=60s")
+    for node in early:
+        wait_until(lambda: len(node.query("SELECT * FROM foo", params="?level=none")) == 2, "the new row")
+        assert node.post("/snapshot").status in (200, 204)  # one that was sent to it has all
+    late.launch()
+    wait_until(lambda: "keeps its data" in late.log() or "is now Leader" in late.log(), "it to hear the leader")
+    late.wait_log("visit the rqlite console")
+    assert "keeps its data" in late.get("/readyz").text
+    assert late.query("SELECT name FROM foo", params="?level=none") == [["a"], ["b"]]
+
+
+def test_a_voter_that_is_only_told_not_to_vote_says_so_and_reads_as_a_voter(cluster):
+    cluster.start(2)
+    make_table(cluster[1])
+    cluster.wait_same("SELECT * FROM foo")
+    for node in cluster.nodes:
+        node.kill()
+    second = cluster[2]
+    second.flags = ["-raft-non-voter"]
+    second.launch()
+    second.wait_log("is listed as a voter")
+    second.wait_log("visit the rqlite console")
+    assert second.post("/db/query?level=auto&timeout=1s", ["SELECT * FROM foo"]).status == 503
+
+
 def test_a_recovered_read_only_node_that_has_less_follows(cluster):
     cluster.start(1)
     first, reader = cluster[1], cluster.add("-raft-non-voter")

@@ -887,11 +887,11 @@ def test_who_replaces_a_member_that_hangs_takes_its_place(cluster, make_node):
     other.launch("-join", addr(leader), "-join-interval", "200ms", "-join-attempts", "100")
     other.wait_ready()
     leader.execute("INSERT INTO t VALUES(1)")
-    wait_until(lambda: other.query("SELECT x FROM t", params="level=none") == [[1]], "the row on the new node")
+    wait_until(lambda: other.query("SELECT x FROM t", params="?level=none") == [[1]], "the row on the new node")
     os.kill(gone.process.pid, signal.SIGCONT)
     wait_until(lambda: gone.get("/readyz").status == 503, "the one that was replaced to say that it is not ready")
     leader.execute("INSERT INTO t VALUES(2)")
-    wait_until(lambda: other.query("SELECT x FROM t", params="level=none") == [[1], [2]], "the next row on the new node")
+    wait_until(lambda: other.query("SELECT x FROM t", params="?level=none") == [[1], [2]], "the next row on the new node")
 
 
 def test_a_member_that_moved_is_listed_where_it_is_now(cluster):
