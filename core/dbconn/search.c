@@ -312,7 +312,10 @@ static int search_lent_open(struct lent *f)
     int rc = SQLITE_OK;
 
     if (f->call) return SQLITE_OK;
-    if (!f->c->plain) rc = sqlite3_open(":memory:", &f->c->plain);
+    if (!f->c->plain && (rc = sqlite3_open(":memory:", &f->c->plain)) != SQLITE_OK) {
+        sqlite3_close(f->c->plain);
+        f->c->plain = NULL;
+    }
     sqlite3_snprintf(sizeof sql, sql, "SELECT %s(?1, ?2)", f->name);
     if (rc == SQLITE_OK)
         rc = sqlite3_prepare_v3(f->c->plain, sql, -1, SQLITE_PREPARE_PERSISTENT, &f->call,
@@ -352,6 +355,7 @@ static void search_fn_lent(sqlite3_context *ctx, int argc, sqlite3_value **argv)
     } else {
         sqlite3_result_error(ctx, sqlite3_errmsg(f->c->plain), -1);
     }
+    if (!f->call) return; /* a read's time or memory was used up */
     sqlite3_reset(f->call);
     sqlite3_clear_bindings(f->call);
 }

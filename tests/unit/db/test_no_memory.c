@@ -143,6 +143,8 @@ static const char *const statements[] = {
     "json_tree(j.value) AS t, pragma_table_info('t') AS i GROUP BY 1, 2",
     "SELECT printf('%s %d', b, a), replace(b, 'x', 'yy'), strftime('%Y', 'now'), "
     "hex(b), quote(b) FROM t WHERE b GLOB 'x*' OR b LIKE '%y'",
+    /* A reader makes these ready when it first needs them. */
+    "SELECT json_patch('{}', '{\"a\":1}'), unhex('41', '-')",
     "EXPLAIN QUERY PLAN SELECT * FROM t, w, v WHERE t.a = w.n AND v.x = t.id",
     "PRAGMA table_xinfo(t)",
     "CREATE TABLE copy AS SELECT *, sum(a) OVER (ORDER BY id) AS s FROM t",
