@@ -780,6 +780,7 @@ static void exec_pay_for_schema(struct run *r, const char *sql, size_t len,
         !((d->schema.owed & SCHEMA_MORE) && d->schema.virtuals.count > 0))
         return;
     schema_pay(d->w, 1);
+    if (d->ctx.rules >= DB_RULES_WORK_BOUND) d->steps.used += d->schema.connect_steps;
     d->schema.owed = 0;
 }
 

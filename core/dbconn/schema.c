@@ -78,26 +78,38 @@ static enum err schema_add_virtual(struct db_schema *s, const char *name)
  * Virtual tables run statements of their own when they are connected, which SQLite does
  * when one is first named.  So that this is no part of what a client's statement is seen
  * to do, on those nodes where it comes first, they are connected now.
+ *
+ * What they prepare may be made of views and triggers, and take seconds for each table.  So
+ * all together have little more than ordinary ones need.  Who is left out is connected by the
+ * statement that names it, within the limits of that.
  */
 static void schema_connect_virtuals(struct db_conn *c)
 {
+    enum { FREE = 50000, FREE_BYTE = 200, MORE = 20000000 }; /* steps */
+    struct db_schema *schema = c->schema;
     char **rows = NULL;
     int n = 0;
 
-    if (c->schema->virtuals.count == 0) return;
+    if (schema->virtuals.count == 0) return;
     sqlite3_get_table(
         c->sqlite,
-        "SELECT format('SELECT 1 FROM main.\"%w\"', name) FROM sqlite_schema"
-        " WHERE type='table' AND rootpage=0",
+        "SELECT format('SELECT 1 FROM main.\"%w\"', name), length(sql)"
+        " FROM sqlite_schema WHERE type='table' AND rootpage=0 AND sql NOT NULL",
         &rows, &n, NULL, NULL);
     for (int i = 1; i <= n; i++) {
+        uint64_t free = FREE + FREE_BYTE * strtoull(rows[2 * i + 1], NULL, 10);
+        uint64_t left = schema->connect_steps < MORE ? MORE - schema->connect_steps : 0;
         sqlite3_stmt *s = NULL;
-        /* Who needs more than a statement may is refused where one names it. */
+
         if (views_forget) views_forget(c->sqlite);
         weight_begin_plan(c->weight);
-        sqlite3_prepare_v2(c->sqlite, rows[i], -1, &s, NULL);
+        weight_plan_most(c->weight, free + left);
+        sqlite3_prepare_v2(c->sqlite, rows[2 * i], -1, &s, NULL);
         weight_end();
         sqlite3_finalize(s);
+        if (c->weight->plan_steps > free)
+            schema->connect_steps += c->weight->plan_steps - free;
+        schema->unconnected |= c->weight->refused != DB_REFUSED_NOT;
     }
     sqlite3_free_table(rows);
 }
@@ -240,7 +252,8 @@ enum err schema_refresh(struct db_conn *c, struct why *why)
     if (c->schema->reload) schema_reload(c);
     c->schema->reload = false;
     c->schema->computed = c->schema->computing = 0;
-    c->schema->counts = false;
+    c->schema->counts = c->schema->unconnected = false;
+    c->schema->connect_steps = 0;
     schema_free(c->schema);
     c->internal = true;
     rc = sqlite3_prepare_v2(

@@ -30,10 +30,12 @@ struct db_schema {
     size_t computed;  /* largest sql_computed() of a table, */
     size_t computing; /* and sql_computing() */
 #define DB_SCHEMA_UNKNOWN INT64_MAX
-    int64_t used;        /* bytes of memory that it takes, */
-    size_t added;        /* and of text that has come since */
-    bool alone;          /* nothing may share a transaction with it */
-    struct map virtuals; /* virtual tables, by key; owned */
+    int64_t used;           /* bytes of memory that it takes, */
+    size_t added;           /* and of text that has come since */
+    bool alone;             /* nothing may share a transaction with it */
+    struct map virtuals;    /* virtual tables, by key; owned */
+    uint64_t connect_steps; /* that they took to connect, beyond what ordinary ones do */
+    bool unconnected;       /* some would have taken too many */
 };
 
 /* What the write path has to know of the schema; called when it is stale.  Forgets every

@@ -13,6 +13,7 @@
 #include "core/dbconn/conn.h"
 #include "core/dbconn/limits.h"
 #include "core/sql/row_hash.h"
+#include "core/sql/rules.h"
 
 /* Eight bytes at a time; not for hostile keys beyond what the LRU bounds anyway. */
 uint64_t stmt_hash_bytes(const void *data, size_t len)
@@ -277,6 +278,9 @@ static int cache_prepare_paid(struct db_conn *c, const char *sql, size_t len,
         rc = cache_prepare_weighed(c, sql, len, out, tail);
     if (!w->refused && w->plan_steps > cache_steps_free(cache_in_vain(c, rc, word),
                                                         (size_t)(*tail - sql))) {
+        /* It may have connected a virtual table, which the second time takes nothing. */
+        if (c->schema->unconnected && c->ctx->rules >= DB_RULES_WORK_BOUND)
+            c->steps->used += w->plan_steps;
         sqlite3_finalize(*out);
         rc = cache_prepare_weighed(c, sql, len, out, tail);
     }

@@ -99,6 +99,9 @@ enum {
     /* The effect hash has the numbers of rows after a VACUUM, and the texts that SQLite writes
      * into the schema itself. */
     DB_RULES_HASH_REWRITES = 11,
+    /* Who has virtual tables connected anew pays for those that take long.  No large value is
+     * put very deep into JSON. */
+    DB_RULES_WORK_BOUND = 11,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

@@ -11,6 +11,7 @@
  * what a statement does with its values, and nothing that depends on a cache.  Where SQLite
  * stops early, only what it has looked at counts.
  */
+#include "core/sql/rules.h"
 #include "core/sql/weight.h"
 
 enum {
@@ -854,9 +855,34 @@ static void jsonExtractFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
     if (work_on_paths(c, argc, argv, false)) plain_jsonExtractFunc(c, argc, argv);
 }
 
+/* Where a path makes what it names, its value is copied into each level.  Some seconds at most. */
+static bool work_on_depths(sqlite3_context *c, int argc, sqlite3_value **argv)
+{
+    u64 n = 0;
+
+    if (weight_since && !weight_since(DB_RULES_WORK_BOUND)) return true;
+    for (int i = 2; i < argc; i += 2) {
+        const char *path = (const char *)sqlite3_value_text(argv[i - 1]);
+        u64 size = argv[i]->flags & (MEM_Str | MEM_Blob) ? (u64)argv[i]->n : 0;
+
+        for (; path && *path; path++)
+            if (*path == '.' || *path == '[') n += size;
+    }
+    if (n <= (u64)1 << 32) return true;
+    sqlite3_result_error(c, "the value is too large for so deep a path", -1);
+    return false;
+}
+
 static void jsonSetFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
-    if (work_on_paths(c, argc, argv, true)) plain_jsonSetFunc(c, argc, argv);
+    if (work_on_paths(c, argc, argv, true) && work_on_depths(c, argc, argv))
+        plain_jsonSetFunc(c, argc, argv);
+}
+
+/* It would write nothing once for each level. */
+static void jsonPrettyIndent(JsonPretty *p)
+{
+    if (p->szIndent > 0) plain_jsonPrettyIndent(p);
 }
 
 static void jsonReplaceFunc(sqlite3_context *c, int argc, sqlite3_value **argv)

@@ -44,6 +44,7 @@ struct HighlightContext;
 struct IntegrityCk;
 struct JsonEachCursor;
 struct JsonParse;
+struct JsonPretty;
 struct KeyInfo;
 struct MatchInfo;
 struct NameContext;
@@ -165,6 +166,7 @@ static void jsonExtractFunc(struct sqlite3_context *, int, struct sqlite3_value 
 static void jsonSetFunc(struct sqlite3_context *, int, struct sqlite3_value **);
 static void jsonReplaceFunc(struct sqlite3_context *, int, struct sqlite3_value **);
 static void jsonRemoveFunc(struct sqlite3_context *, int, struct sqlite3_value **);
+static void jsonPrettyIndent(struct JsonPretty *);
 static struct Fts5ExprNode *sqlite3Fts5ParseNode(struct Fts5Parse *, int,
                                                  struct Fts5ExprNode *,
                                                  struct Fts5ExprNode *,

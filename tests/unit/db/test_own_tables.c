@@ -425,6 +425,45 @@ static void a1_the_planners_figures_are_small(void **state)
     assert_non_null(strstr(why.text, "sqlite_stat1"));
 }
 
+/* FTS4 finds the columns of its content by preparing a query, and the view can be exchanged. */
+static void
+a1_virtual_tables_are_connected_within_one_bound_and_who_needs_it_pays(void **state)
+{
+    enum { VIEWS = 14, TABLES = 40 };
+    struct fixture f;
+    char sql[200];
+
+    (void)state;
+    if (!row_new) skip();
+    fixture_open(&f, false, false);
+    execute(&f, "CREATE TABLE t(a); CREATE VIEW w0 AS SELECT a FROM t",
+            "CREATE VIEW v AS SELECT 1 AS a", NULL);
+    for (int i = 1; i <= VIEWS; i++) {
+        snprintf(sql, sizeof sql,
+                 "CREATE VIEW w%d AS SELECT a FROM w%d UNION ALL SELECT a FROM w%d", i,
+                 i - 1, i - 1);
+        execute(&f, sql, NULL);
+    }
+    for (int i = 0; i < TABLES; i++) {
+        snprintf(sql, sizeof sql, "CREATE VIRTUAL TABLE f%d USING fts4(content=v)", i);
+        execute(&f, sql, NULL);
+    }
+    execute(&f, "INSERT INTO t VALUES(1)", NULL);
+    assert_int_equal(f.db->schema.connect_steps, 0);
+    snprintf(sql, sizeof sql, "DROP VIEW v; CREATE VIEW v AS SELECT a FROM w%d", VIEWS);
+    execute(&f, sql, NULL);
+
+    assert_non_null(strstr(execute(&f, "INSERT INTO t VALUES(2)", NULL), " n=1"));
+    assert_true(f.db->schema.unconnected);
+    assert_true(f.db->steps.used < 1000); /* it has not changed the schema */
+    execute(&f, "CREATE TABLE u(a); DELETE FROM t", NULL);
+    assert_in_range(f.db->steps.used, 10000000, 30000000);
+    assert_null(
+        strstr(execute(&f, "INSERT INTO f39(docid, a) VALUES(1, 'x')", NULL), "error"));
+    assert_true(f.db->steps.used > 500000);
+    fixture_close(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -432,6 +471,8 @@ int main(void)
         cmocka_unit_test(a_module_says_which_tables_are_behind_its_own),
         cmocka_unit_test(a1_a_file_has_tables_where_modules_read_them),
         cmocka_unit_test(a1_connecting_a_virtual_table_ends),
+        cmocka_unit_test(
+            a1_virtual_tables_are_connected_within_one_bound_and_who_needs_it_pays),
         cmocka_unit_test(a1_a_commit_ends_whatever_a_virtual_table_does_then),
         cmocka_unit_test(a1_no_table_gets_a_name_with_which_the_schema_cannot_be_read),
         cmocka_unit_test(a1_a_table_may_be_called_like_one_that_an_index_would_make),

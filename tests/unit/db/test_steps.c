@@ -1293,6 +1293,24 @@ static void a1_json_is_not_gone_through_for_any_number_of_paths(void **state)
     fixture_close(&f);
 }
 
+/* What a path makes is copied into each level above it. */
+static void a1_no_large_value_is_put_very_deep_into_json(void **state)
+{
+#define PUT(function, depth)                                                             \
+    "SELECT length(" function "('{}', '$'||replace(hex(zeroblob(" depth                  \
+    ")), '00', '.a'), "                                                                  \
+    "hex(zeroblob(5000000)))) > 0"
+    struct fixture f;
+
+    (void)state;
+    if (!row_new) skip();
+    fixture_open(&f, false, false);
+    assert_non_null(strstr(request(&f, PUT("jsonb_set", "990"), NULL), "so deep a path"));
+    assert_non_null(strstr(query(&f, PUT("json_insert", "990"), NULL), "so deep a path"));
+    assert_non_null(strstr(request(&f, PUT("json_set", "9"), NULL), "[1]"));
+    fixture_close(&f);
+}
+
 /* For each page that changes, SQLite asks whether they need what it had. */
 static void a1_savepoints_count(void **state)
 {
@@ -1674,6 +1692,7 @@ int main(void)
         cmocka_unit_test(a1_the_columns_before_one_count),
         cmocka_unit_test(a1_cursors_that_are_open_count),
         cmocka_unit_test(a1_json_is_not_gone_through_for_any_number_of_paths),
+        cmocka_unit_test(a1_no_large_value_is_put_very_deep_into_json),
         cmocka_unit_test(a1_savepoints_count),
         cmocka_unit_test(e1_cursors_count_the_same_on_every_node),
         cmocka_unit_test(e1_savepoints_count_the_same_on_every_node),
