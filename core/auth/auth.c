@@ -170,6 +170,16 @@ static uint32_t auth_granted(const struct auth *a, const char *user, enum outcom
     return auth_users_everybody(a->users) | (u ? u->permissions : 0);
 }
 
+static void auth_set_outcome(const struct auth *a, const char *user, enum outcome o,
+                             struct auth_login *l)
+{
+    const struct auth_user *u = o == RIGHT ? auth_users_find(a->users, user) : NULL;
+
+    l->granted = l->wanted & auth_granted(a, user, o);
+    l->right = o == RIGHT;
+    l->place = u ? u->index : 0;
+}
+
 static struct auth_job *auth_find_job(struct list *jobs, const struct digest *d)
 {
     for (struct list *l = jobs->next; l != jobs; l = l->next) {
@@ -404,9 +414,8 @@ static enum auth_answer auth_try_login(struct auth *a, const char *user,
 
     l->granted = l->wanted & auth_granted(a, user, UNKNOWN);
     if (!auth_guard_admits(a, user, d, o, l)) return AUTH_SLOWED;
-    l->granted = l->wanted & auth_granted(a, user, o);
+    auth_set_outcome(a, user, o, l);
     l->wrong = o == WRONG;
-    l->right = o == RIGHT;
     if (o != UNKNOWN) return AUTH_NOW;
     return auth_join(a, user, password, d, l, out) ? AUTH_LATER : AUTH_BUSY;
 }
@@ -574,12 +583,16 @@ static enum outcome auth_carry_out(struct auth *a, struct auth_job *j,
 static void auth_answer_job(struct auth *a, struct auth_job *j, enum outcome o)
 {
     struct list *l;
-    uint32_t bits = auth_granted(a, j->user, o), missing_ms = 0;
+    uint32_t missing_ms = 0;
 
     list_remove(&j->link); /* nobody joins it any more */
     auth_let_go(j);
-    for (l = j->logins.next; l != &j->logins; l = l->next)
-        auth_guard_learns(a, j, o, LIST_ITEM(l, struct auth_login, link));
+    for (l = j->logins.next; l != &j->logins; l = l->next) {
+        struct auth_login *login = LIST_ITEM(l, struct auth_login, link);
+
+        auth_guard_learns(a, j, o, login);
+        auth_set_outcome(a, j->user, o, login);
+    }
     if (o == WRONG && j->from) guard_cost(&a->guard, j->from, auth_now_ms());
     /* Kinds of hashes differ by a factor; the rest is chance. */
     if (o != RIGHT && j->took_ms < a->slowest_ms / 4 * 3)
@@ -588,9 +601,7 @@ static void auth_answer_job(struct auth *a, struct auth_job *j, enum outcome o)
     while ((l = list_pop_front(&j->logins)) != NULL) {
         struct auth_login *login = LIST_ITEM(l, struct auth_login, link);
 
-        login->granted = login->wanted & bits;
         login->wrong = o != RIGHT;
-        login->right = o == RIGHT;
         if (login->wait_ms < missing_ms) login->wait_ms = missing_ms;
         login->done(login);
     }

@@ -87,6 +87,7 @@ struct auth_login {
     bool busy;        /* as AUTH_BUSY, only later */
     bool wrong;       /* somebody was named, and it is not him */
     bool right;       /* ... and it is: only then does his name mean anything [T1] */
+    size_t place;     /* of who is right: in the file, from 0 */
     uint32_t wait_ms; /* nobody is to be told before so much has passed */
 };
 

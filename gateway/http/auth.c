@@ -83,6 +83,7 @@ static void auth_tell(struct question *q)
     x->granted = q->login.granted;
     x->busy = q->login.busy;
     x->proved = q->login.right;
+    x->user_place = q->login.place;
     x->known = true;
     if (!x->gone) q->then(x, q->arg);
     http_release(x);
@@ -159,6 +160,7 @@ static bool auth_ask_for(struct http_exchange *x, struct question *q, uint32_t w
         if (q->login.wrong) auth_log_refusal(x, AUTH_REPORT_WRONG);
         if (auth_wait(q)) return false;
         x->proved = q->login.right;
+        x->user_place = q->login.place;
         break;
     }
     http_release(x);

@@ -62,8 +62,9 @@ bool http_afford(struct http_exchange *x, uint64_t bytes)
 void http_no_stranger(struct http_exchange *x)
 {
     struct exchange *e = http_exchange_of(x);
+    struct gateway *g = x->thread->gateway;
     struct budget *caller =
-        gateway_caller(x->thread->gateway, x->proved ? x->user : NULL, x->from);
+        x->proved ? gateway_user(g, x->user_place) : gateway_caller(g, x->from);
 
     budget_share_move(&x->memory, caller);
     if (e->conn) budget_share_move(&e->conn->unsent, caller);

@@ -97,6 +97,7 @@ struct http_exchange {
     bool busy, slowed; /* that could not be found out now; was not, after wrong guesses */
     uint32_t granted;  /* of the permissions its route asks for */
     bool proved;       /* the user's password was right */
+    size_t user_place; /* then: his place in the file of users */
     struct share memory; /* covers the next, and an answer */
     uint64_t bytes;      /* of its arena, its body and what http_afford() was told */
     bool poor;           /* the budget did not suffice for them */

@@ -31,7 +31,6 @@
 #include <unistd.h>
 
 #include "core/base/clock.h"
-#include "core/base/fnv.h"
 #include "core/base/logger.h"
 #include "core/base/rand.h"
 #include "gateway/http/app.h"
@@ -691,6 +690,9 @@ static void server_sources_init(struct gateway *g)
         g->callers[i] =
             (struct budget){.whole = &g->budget, .of_rest = GATEWAY_CALLER_OF_REST};
     }
+    for (size_t i = 0; i < GATEWAY_USERS; i++)
+        g->users[i] =
+            (struct budget){.whole = &g->budget, .of_rest = GATEWAY_CALLER_OF_REST};
 }
 
 static size_t server_source_number(const struct gateway *g, uint64_t from)
@@ -705,9 +707,14 @@ struct source *gateway_source(struct gateway *g, uint64_t from)
     return &g->sources[server_source_number(g, from)];
 }
 
-struct budget *gateway_caller(struct gateway *g, const char *user, uint64_t from)
+struct budget *gateway_caller(struct gateway *g, uint64_t from)
 {
-    return &g->callers[server_source_number(g, user ? fnv_text(FNV_BEGIN, user) : from)];
+    return &g->callers[server_source_number(g, from)];
+}
+
+struct budget *gateway_user(struct gateway *g, size_t place)
+{
+    return &g->users[place % GATEWAY_USERS];
 }
 
 bool server_source_enter(struct source *s)

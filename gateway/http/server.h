@@ -61,8 +61,9 @@ struct source {
 };
 
 /* What a user has of the memory once he is let in, and where there are no users whoever
- * asks from one address: at most so many times what he leaves to others. */
-enum { GATEWAY_CALLER_OF_REST = 3 };
+ * asks from one address: at most so many times what he leaves to others.  Users share
+ * that only where there are more than GATEWAY_USERS. */
+enum { GATEWAY_CALLER_OF_REST = 3, GATEWAY_USERS = 4096 };
 
 struct gateway {
     struct gateway_options options; /* limits: defaults are filled in */
@@ -83,6 +84,7 @@ struct gateway {
     struct budget disk;              /* of files they upload */
     struct source sources[GATEWAY_SOURCES]; /* see gateway_source() */
     struct budget callers[GATEWAY_SOURCES]; /* see gateway_caller() */
+    struct budget users[GATEWAY_USERS];     /* see gateway_user() */
     uint64_t source_seed;
     atomic_bool stopping;
 };
@@ -98,8 +100,10 @@ void gateway_release(struct gateway_thread *t);
 
 /* Of an address, as auth_from() has it. */
 struct source *gateway_source(struct gateway *g, uint64_t from);
-/* Of a user; NULL: of an address. */
-struct budget *gateway_caller(struct gateway *g, const char *user, uint64_t from);
+/* Of an address, where there are no users. */
+struct budget *gateway_caller(struct gateway *g, uint64_t from);
+/* Of a user, by his place in their file. */
+struct budget *gateway_user(struct gateway *g, size_t place);
 /* One connection more, even if false: it has too many.  One fewer; s may be NULL. */
 bool server_source_enter(struct source *s);
 void server_source_leave(struct source *s);

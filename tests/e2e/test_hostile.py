@@ -332,6 +332,22 @@ def test_t3_bodies_that_never_end_leave_memory_to_others(shared, logins):
         s.close()
 
 
+def test_t3_no_user_shares_his_memory_with_another_by_chance(node, directory):
+    path = os.path.join(directory, "users.json")
+    names = ["u%d" % i for i in range(1500)]
+    with open(path, "w", encoding="utf-8") as f:
+        json.dump([{"username": name, "password": "x", "perms": ["all"]} for name in names], f)
+    node.login = "u0:x"
+    node.start("-auth", path, "-http-max-memory", str(64 << 20), "-http-stall-timeout", "1h")
+    held = take_all(node, [name + ":x" for name in names[:3]])
+    c = node.connect()
+    for name in names[3:]:
+        node.login = name + ":x"
+        assert node.post("/db/query", ["SELECT 1" + " " * 30000], connection=c).status == 200, name
+    for s in [c, *held]:
+        s.close()
+
+
 @pytest.mark.parametrize("line", [b"GET /readyz", b"GET /db/query?q=SELECT%201", b"POST /snapshot", b"POST /"])
 def test_t3_a_body_that_nobody_wants_takes_no_memory(shared, line):
     before = shared.rss()
