@@ -17,6 +17,10 @@ policy = any
 unique_subject = no
 copy_extensions = copy
 email_in_dn = no
+x509_extensions = issued
+[issued]
+subjectKeyIdentifier = hash
+authorityKeyIdentifier = keyid
 [any]
 commonName = supplied
 """
@@ -46,7 +50,8 @@ def self_signed(directory, name, cn="localhost", sans="DNS:localhost,IP:127.0.0.
     pair = Pair(os.path.join(directory, name))
     extra = ["-addext", "subjectAltName=" + sans] if sans else []
     openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "30",
-            "-keyout", pair.key, "-out", pair.cert, "-subj", "/CN=" + cn, *extra)
+            "-keyout", pair.key, "-out", pair.cert, "-subj", "/CN=" + cn,
+            "-addext", "keyUsage=critical,keyCertSign,digitalSignature", *extra)
     return pair
 
 
@@ -75,6 +80,7 @@ class Authority:
     def context(self, pair=None):
         """For clients that trust us, and show this."""
         context = ssl.create_default_context(cafile=self.cert)
+        context.verify_flags |= ssl.VERIFY_X509_STRICT  # as Python does by itself since 3.13
         if pair:
             context.load_cert_chain(pair.cert, pair.key)
         return context

@@ -166,14 +166,22 @@ class Node:
         return self.process is not None and self.process.poll() is None
 
     def wait_ready(self, timeout=PATIENCE):
+        last = None
+
         def ready():
-            assert self.alive(), "the node has ended: " + self.log()[-3000:]
+            nonlocal last
+            assert self.alive(), "the node has ended"
             try:
-                return self.get("/readyz").status == 200
-            except OSError:
+                last = self.get("/readyz")
+                return last.status == 200
+            except OSError as e:
+                last = e
                 return False
 
-        wait_until(ready, "a ready node; its log: " + self.log()[-3000:], timeout)
+        try:
+            wait_until(ready, "a ready node", timeout)
+        except AssertionError as e:
+            raise AssertionError("%s: %r; its log: %s" % (e, last, self.log()[-3000:])) from None
         return self
 
     def wait_log(self, text, timeout=PATIENCE):
