@@ -478,6 +478,28 @@ for _seed in range(30):
 
 # --- what is in them --------------------------------------------------------------------------------------------------
 
+def checked(c):
+    """What PRAGMA integrity_check says.  Since SQLite 3.44 that opens virtual tables, and fails at one that only its own program
+    can open: then all else is checked, the tables behind it too, in a copy of the pages that does not name it."""
+    try:
+        return c.execute("PRAGMA integrity_check").fetchall()
+    except sqlite3.OperationalError as error:
+        if "tokenizer" not in str(error):
+            raise
+    copy = open_with_everything(":memory:")
+    c.backup(copy)
+    copy.execute("PRAGMA writable_schema=ON")
+    for name, in copy.execute("SELECT name FROM sqlite_master WHERE type='table' AND rootpage=0").fetchall():
+        try:
+            copy.execute('SELECT 1 FROM "%s" LIMIT 0' % name.replace('"', '""'))
+        except sqlite3.OperationalError:
+            copy.execute("DELETE FROM sqlite_master WHERE name=?", (name,))
+    copy.executescript("PRAGMA writable_schema=RESET")
+    rows = copy.execute("PRAGMA integrity_check").fetchall()
+    copy.close()
+    return rows
+
+
 def content(path):
     """Everything that must survive: schema, rows with their numbers, types and bytes, counters, numbers of the header."""
     c = open_with_everything(path)
@@ -510,6 +532,6 @@ def content(path):
         # A text and a blob of the same bytes are told apart by their types.
         types = c.execute(select % (", ".join("typeof(%s)" % quoted(n) for n in columns), quoted(name))).fetchall()
         found["rows of " + name] = sorted(map(repr, zip(got, types)))
-    found["check"] = [text(r[0]) for r in c.execute("PRAGMA integrity_check")]
+    found["check"] = [text(r[0]) for r in checked(c)]
     c.close()
     return found

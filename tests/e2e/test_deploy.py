@@ -163,6 +163,7 @@ def test_the_image_installs_every_library_the_binaries_need():
         for library in needed:
             owner = subprocess.run(["dpkg-query", "-S", "*/" + library], stdout=subprocess.PIPE, text=True,
                                    stderr=subprocess.DEVNULL, check=False).stdout.split(":")[0]
+            owner = owner.removesuffix("t64")  # Debian 13's name of what the image has from Debian 12
             if owner and not owner.startswith("libc6") and not re.search(r"\s%s\s" % re.escape(owner), runtime):
                 missing.add(owner)
     assert not missing

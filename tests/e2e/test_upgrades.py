@@ -7,8 +7,9 @@ import pytest
 import peer as p
 from conftest import ROOT, VARIANT, wait_until
 
-NEWER = ["INSERT INTO t(a) VALUES(concat('only ', 'new'))", "INSERT INTO t(a) SELECT string_agg(value, ',') FROM json_each('[1,2]')",
-         "CREATE TABLE n(id, at TEXT DEFAULT (strftime('%F', 'now')))", "INSERT INTO n(id) VALUES(1)"]
+# With SQLite before 3.50 the first two fail, and the last one writes something else.
+NEWER = ["INSERT INTO t(a) VALUES(unistr('only new'))", "INSERT INTO t(a) SELECT group_concat(value) FROM jsonb_each('[1,2]')",
+         "CREATE TABLE n(id, at TEXT DEFAULT (strftime('%F ', 'now') || (0.1 + 0.2)))", "INSERT INTO n(id) VALUES(1)"]
 
 
 @pytest.fixture(scope="session")
@@ -39,8 +40,8 @@ def test_e7_a_node_with_an_older_sqlite_ends_nobody(cluster, other):
     new = third.program
     third.program = other
     third.start()
-    if sqlite_of(third) == sqlite_of(leader):
-        pytest.skip("the system has the same SQLite")
+    if sqlite_of(third) == sqlite_of(leader) or [int(n) for n in sqlite_of(third).split(".")] >= [3, 50]:
+        pytest.skip("the system's SQLite is the same, or knows what is called newer here")
     leader.wait_log("node %s has SQLite %s (plain), node %s has %s" % (third.id, sqlite_of(third), leader.id, sqlite_of(leader)))
     third.wait_log("node %s has SQLite" % leader.id)
 
