@@ -115,6 +115,21 @@ class Network:
 # --- the process ---------------------------------------------------------------------------------
 
 
+def inode_of(local, remote):
+    """Of the TCP socket between these addresses, by sock_diag(7).  To read /proc/net/tcp takes seconds on a busy machine where
+    other tests have left their connections, and all links would stand still meanwhile."""
+    sock_diag, by_family, request = 4, 20, 1
+    ask = (struct.pack("=BBxxI", socket.AF_INET, socket.IPPROTO_TCP, 0xffffffff) +  # in any state
+           struct.pack("!HH16s16s4x", local[1], remote[1], socket.inet_aton(local[0]), socket.inet_aton(remote[0])) +
+           b"\xff" * 8)  # with any cookie
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, sock_diag) as s:
+        s.send(struct.pack("=IHHII", 16 + len(ask), by_family, request, 0, 0) + ask)
+        answer = s.recv(4096)
+    if struct.unpack_from("=H", answer, 4)[0] != by_family:
+        raise OSError("no such socket")
+    return struct.unpack_from("=I", answer, 16 + 68)[0]
+
+
 class Pipe:
     """One direction of a connection."""
 
@@ -334,14 +349,14 @@ class Proxy:
 
     def owner(self, client):
         """The node that has the other end of this connection."""
-        host, port = client.getpeername()
-        local = "%08X:%04X" % (struct.unpack("<I", socket.inet_aton(host))[0], port)
-        with open("/proc/net/tcp", encoding="ascii") as f:
-            inodes = {"socket:[%s]" % line.split()[9] for line in f if line.split()[1] == local}
+        try:
+            wanted = "socket:[%d]" % inode_of(client.getpeername(), client.getsockname())
+        except OSError:
+            return "?"  # it has left
         for name, pid in self.pids.items():
             fds = "/proc/%d/fd" % pid
             try:
-                if any(os.readlink(os.path.join(fds, fd)) in inodes for fd in os.listdir(fds)):
+                if any(os.readlink(os.path.join(fds, fd)) == wanted for fd in os.listdir(fds)):
                     return name
             except OSError:
                 pass  # it has ended, or the file was closed meanwhile

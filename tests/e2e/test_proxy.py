@@ -1,4 +1,5 @@
 """The breakable network breaks what it is told to break, and nothing else."""
+import os
 import socket
 import struct
 import threading
@@ -6,7 +7,7 @@ import time
 
 import pytest
 
-from proxy import PREFACE, Network
+from proxy import PREFACE, TLS_HANDSHAKE, Network
 
 
 def hello(name, kind=1):
@@ -171,3 +172,15 @@ def test_capture(net, dial):
     a.say(b"more")
     b.hears(b"more")
     assert net.captured() == [("a", "b", "raft", hello("a") + b"more")]
+
+
+def test_who_dials_in_secret_is_known_by_its_process(net):
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(20)
+        port = net.add("b", server.getsockname()[1])
+        net.run_by("a", os.getpid())
+        with socket.create_connection(("127.0.0.1", port)) as a:
+            a.sendall(TLS_HANDSHAKE)
+            with server.accept()[0] as b:
+                End(b).hears(TLS_HANDSHAKE)
+                assert net.counts() == {("a", "b"): 1}
