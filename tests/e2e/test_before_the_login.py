@@ -83,7 +83,9 @@ def test_t3_guessing_is_slowed_down_and_logged_and_locks_nobody_out(node, direct
         while not stop.is_set():
             n += 1
             answers.append(login(node, "%s:guess%d.%d" % (["ann", "nobody%d" % n][i % 2], i, n)))
-    threads = [threading.Thread(target=guess, args=(i,)) for i in range(16)]
+    # Many at once: who waits for each answer is not too fast where a busy machine takes a second for a hash.
+    threads = [threading.Thread(target=lambda i=i: answers.append(login(node, "ann:guess%d" % i))) for i in range(48)]
+    threads += [threading.Thread(target=guess, args=(i,)) for i in range(16)]
     for t in threads:
         t.start()
     try:

@@ -68,6 +68,7 @@ def test_a2_a_node_alone_heals_from_its_snapshot(node):
 def test_a2_a_file_that_is_used_again_after_a_restart_is_checked_as_well(node, disk):
     node.launch(*QUICK, env=disk.env()).wait_ready()
     node.execute(*BIG)
+    snapshot(node)  # a node that stops gives up one that takes long
     node.stop()
     node.launch(env=disk.env()).wait_ready()
     assert "skipping restore" in node.log()

@@ -94,14 +94,19 @@ def test_t3_a_request_counts_until_it_is_done(start, user, method):
             f = c.until(p.PONG, p.END)
             if method == p.SCRIPT:
                 c.s.close()
-            return f[3].decode("utf-8", "replace") if f[0] == p.END else ""
+            return f[3].decode("utf-8", "replace") if f[0] == p.END and f[3] != field(2, "OK") else ""
         callers = []
         answers = [refused() for _ in range(12)]
         assert answers[0] == "" and "too much memory" in answers[-1], answers
         first.until(p.END)
         for c in callers:
             c.s.close()
-    wait_until(lambda: refused() == "", "memory for the next")
+
+    def done():
+        c, _ = login(node, user)
+        with c:
+            return c.ask(p.SERVICE_DATABASE, method, message, **who)[1] == ""
+    wait_until(done, "memory for the next")
 
 
 class Load:
