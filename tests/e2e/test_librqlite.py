@@ -130,12 +130,7 @@ def test_users_and_passwords(node, shared_chinook, directory):
     with open(auth, "w", encoding="ascii") as f:
         f.write('[{"username": "bob", "password": "secret", "perms": ["query"]},'
                 ' {"username": "*", "perms": ["status", "ready"]}]')
-    try:
-        node.start("-auth", auth)
-    except AssertionError as e:
-        if "-auth is not available yet" in str(e):
-            pytest.skip("no -auth yet")
-        raise
+    node.start("-auth", auth)
     bob = {"RQLITE_USER": "bob", "RQLITE_PASSWORD": "secret"}
     assert shared_chinook([node], "query", "SELECT 1", **bob) == ["1", "1"]
     assert shared_chinook([node], "query", "SELECT 1", status=1)[0].startswith("chinook: unauthorized")

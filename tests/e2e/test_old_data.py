@@ -13,6 +13,7 @@ BUILDS = sorted({os.path.basename(f).split("-")[0] for f in glob.glob(os.path.jo
 
 def unpack(name, directory):
     with tarfile.open(os.path.join(HERE, name + ".tar.xz")) as archive:
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # Debian 12 has none
         archive.extractall(directory)
 
 

@@ -70,14 +70,15 @@ class Terminal:
     def __init__(self, program, env):
         self.seen = ""
         try:
-            self.pid, self.fd = pty.fork()
+            self.fd, its = pty.openpty()
         except OSError as e:
             pytest.skip("no terminals here: %s" % e)
-        if self.pid == 0:
-            # A runner in the background may have been started with these ignored, which programs inherit.
-            for number in (signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU, signal.SIGINT, signal.SIGQUIT):
-                signal.signal(number, signal.SIG_DFL)
-            os.execvpe(program[0], program, env)
+        # Not by fork(), as there are threads.  The terminal that a new session opens first becomes its own.
+        files = [(os.POSIX_SPAWN_OPEN, 0, os.ttyname(its), os.O_RDWR, 0), (os.POSIX_SPAWN_DUP2, 0, 1), (os.POSIX_SPAWN_DUP2, 0, 2)]
+        # A runner in the background may have been started with these ignored, which programs inherit.
+        signals = (signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU, signal.SIGINT, signal.SIGQUIT)
+        self.pid = os.posix_spawnp(program[0], program, env, file_actions=files, setsid=True, setsigdef=signals)
+        os.close(its)
 
     def read(self):
         try:
@@ -1273,11 +1274,6 @@ INVOICES = "SELECT count(*) AS n, round(sum(Total), 2) AS total FROM Invoice"
 TRACKS = "SELECT count(*) AS n FROM Track"
 
 
-def skip_if_not_served(out):
-    if "501 Not Implemented" in out:
-        pytest.skip("rqlited does not serve this yet")
-
-
 def assert_chinook(server):
     out = commands(server, ".mode csv", INVOICES, TRACKS)
     assert out == "n,total\n412,2328.6\nn\n3503\n"
@@ -1337,7 +1333,6 @@ def test_restore_of_sql_text(server):
 
 def test_boot_of_a_fresh_node(server):
     out = commands(server, f".boot {shared_data('chinook.sqlite')}")
-    skip_if_not_served(out)
     assert out == "Node booted successfully.\n"
     assert_chinook(server)
 
@@ -1378,7 +1373,6 @@ def test_commands_that_look_at_a_node(server):
     assert "cmdline: [" in commands(server, ".expvar")
     assert commands(server, ".extensions") == ""
     out = commands(server, ".snapshot")
-    skip_if_not_served(out)
     assert out == ""
 
 
