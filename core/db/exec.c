@@ -1187,6 +1187,15 @@ static bool exec_run_many_rows(struct run *r, struct db_binding *b, const char *
     return any;
 }
 
+/* The piece at sql could not be prepared. */
+static void exec_tell_unprepared(struct run *r, int rc, const char *sql, const char *end)
+{
+    if (!*r->said && r->d->ctx.rules >= DB_RULES_UNOPENED_GOES)
+        words_of_drop(r->c, rc, sql, end, r->said);
+    exec_tell_sqlite_failed(r, NULL, rc, false);
+    *r->said = '\0';
+}
+
 /* False: not all of the string was run. */
 static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adopt *owed)
 {
@@ -1232,6 +1241,7 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adop
         r->piece = at;
         if (exec_run_many_rows(r, &b, &at, end)) {
             if (exec_over(r) || r->failed) return false;
+            adopt_ran(owed, r->c, r->piece, at);
             ok = true;
             last = false;
             continue;
@@ -1258,7 +1268,7 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adop
             if (exec_over(r)) return false;
             last = false;
             if (ok) continue;
-            exec_tell_sqlite_failed(r, NULL, rc, false);
+            exec_tell_unprepared(r, rc, at, end);
             if (!exec_over(r)) exec_pay_for_schema(r, at, (size_t)(end - at), NULL);
             return false;
         }

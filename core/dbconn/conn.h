@@ -76,5 +76,9 @@ enum { DB_WORDS_MAX = 600 };
  * p is what was run; NULL: it was not prepared.  Into text, or of SQLite's. */
 const char *words_of_sqlite(struct db_conn *c, const struct db_prep *p, int rc,
                             char text[DB_WORDS_MAX]);
+/* The statement at sql could not be prepared.  If it is a DROP TABLE, the words for that are put
+ * into text: for a virtual table that its module cannot open, with what to do instead. */
+void words_of_drop(struct db_conn *c, int rc, const char *sql, const char *end,
+                   char text[DB_WORDS_MAX]);
 
 #endif

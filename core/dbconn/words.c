@@ -3,9 +3,12 @@
  * words: what a client is told when SQLite fails.
  */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "core/dbconn/conn.h"
+#include "core/sql/rules.h"
+#include "core/sql/text.h"
 
 /* The indexes that the program of the statement opens, as "a, b".  "": it opens none. */
 static void words_list_indexes(struct db_conn *c, sqlite3_stmt *of, char *names,
@@ -114,6 +117,50 @@ static const char *words_name_collations(struct db_conn *c, char text[DB_WORDS_M
     return text;
 }
 
+/* The table of a DROP TABLE [IF EXISTS] [main.]name, for free(); NULL: it is something else. */
+static char *words_dropped_table(const char *sql, const char *end)
+{
+    enum { MOST = 7 }; /* tokens */
+    struct db_token t[MOST + 1];
+    size_t len = sql_first(&sql, (size_t)(end - sql)), n = 0, name = 2;
+
+    end = sql + len;
+    while (n <= MOST && sql_token(&sql, end, &t[n])) n++;
+    if (n < 3 || !sql_token_is(&t[0], "drop") || !sql_token_is(&t[1], "table"))
+        return NULL;
+    if (n > 4 && sql_token_is(&t[2], "if") && sql_token_is(&t[3], "exists")) name = 4;
+    if (n > name + 2 && sql_token_is(&t[name], "main") && sql_token_is(&t[name + 1], "."))
+        name += 2;
+    return n == name + 1 ? sql_token_text(&t[name]) : NULL;
+}
+
+void words_of_drop(struct db_conn *c, int rc, const char *sql, const char *end,
+                   char text[DB_WORDS_MAX])
+{
+    char *table = rc == SQLITE_ERROR || rc == SQLITE_CORRUPT_VTAB
+                      ? words_dropped_table(sql, end)
+                      : NULL;
+    char own[DB_WORDS_MAX], said[DB_WORDS_MAX], ask[400];
+
+    if (!table) return;
+    /* To ask is to lose SQLite's words. */
+    snprintf(said, sizeof said, "%s", words_of_sqlite(c, NULL, rc, own));
+    sqlite3_snprintf(sizeof ask, ask,
+                     "SELECT count(*) FROM main.sqlite_schema WHERE type='table' AND"
+                     " rootpage=0 AND name=%Q COLLATE NOCASE",
+                     table);
+    if (dbconn_int(c, ask) > 0 && !strstr(said, "syntax error"))
+        sqlite3_snprintf(
+            DB_WORDS_MAX, text,
+            "%s; to drop this virtual table without opening it, send to /db/load: "
+            "PRAGMA writable_schema=ON; DELETE FROM sqlite_schema WHERE name=%Q AND "
+            "type='table';",
+            said, table);
+    else
+        snprintf(text, DB_WORDS_MAX, "%s", said);
+    free(table);
+}
+
 const char *words_of_sqlite(struct db_conn *c, const struct db_prep *p, int rc,
                             char text[DB_WORDS_MAX])
 {
@@ -147,7 +194,8 @@ const char *words_of_sqlite(struct db_conn *c, const struct db_prep *p, int rc,
         return "table sqlite_master may not be modified, as a damaged schema would stop "
                "every node: make a new table, copy the rows, drop the old one and rename "
                "the new";
-    if (kind == SQLITE_ERROR && !c->writer && strcmp(words, "no query solution") == 0)
+    if (kind == SQLITE_ERROR && strcmp(words, "no query solution") == 0 &&
+        (!c->writer || c->ctx->rules >= DB_RULES_WRITES_TOLD_MORE))
         return words_name_collations(c, text);
     if (kind == SQLITE_ERROR && !c->writer &&
         strstr(words, "unsafe use of virtual table") == words) {

@@ -40,6 +40,7 @@
  */
 #include "core/script/adopt.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -129,7 +130,7 @@ void adopt_fini(struct adopt *a)
 {
     adopt_forget_marks(a, NULL);
     adopt_drop(a);
-    adopt_free_all(a->emptied);
+    adopt_free_all(a->touched);
     adopt_free_all(a->made);
     adopt_free_all(a->listed);
     sqlite3_free(a->counters);
@@ -190,10 +191,88 @@ static enum adopt_result adopt_refuse(char text[ADOPT_TEXT], const char *why,
     return ADOPT_REFUSED;
 }
 
+#define ONLY_VIRTUAL                                                                     \
+    "only virtual tables can be inserted into sqlite_schema, as the sqlite3 shell "      \
+    "dumps them"
 #define NOT_YET                                                                          \
     "the virtual table %s is there from PRAGMA writable_schema=OFF on: put what it is "  \
     "to "                                                                                \
     "take behind that"
+
+/* --- whole statements --------------------------------------------------------------- */
+
+/* SQLite never reads a statement for which something else is done.  So we have to, up to its
+ * end: where a semicolon is missing, the next one would be lost with it. */
+
+/* Is that word next?  Then *sql is behind it. */
+static bool adopt_take(const char **sql, const char *end, const char *word)
+{
+    const char *at = *sql;
+    struct db_token t;
+
+    if (!sql_token(&at, end, &t) || !sql_token_is(&t, word)) return false;
+    *sql = at;
+    return true;
+}
+
+/* The same for parentheses, with all that is in them. */
+static bool adopt_take_list(const char **sql, const char *end)
+{
+    const char *at = *sql;
+    struct db_token t;
+    size_t depth = 1;
+
+    if (!adopt_take(&at, end, "(")) return false;
+    while (depth > 0) {
+        if (!sql_token(&at, end, &t) || sql_token_is(&t, ";")) return false;
+        if (sql_token_is(&t, "(")) depth++;
+        if (sql_token_is(&t, ")")) depth--;
+    }
+    *sql = at;
+    return true;
+}
+
+static bool adopt_ends(const char *sql, const char *end)
+{
+    struct db_token t;
+
+    return !sql_token(&sql, end, &t) || sql_token_is(&t, ";");
+}
+
+/* CREATE TABLE [IF NOT EXISTS] name(...) [WITHOUT ROWID], and no more. */
+static bool adopt_is_whole_table(const struct db_conn *c, const char *sql,
+                                 const char *end)
+{
+    struct db_token name;
+
+    if (c->ctx->rules < DB_RULES_SCRIPT_WHOLE_STATEMENTS) return true;
+    if (!adopt_take(&sql, end, "create") || !adopt_take(&sql, end, "table")) return false;
+    if (adopt_take(&sql, end, "if") &&
+        !(adopt_take(&sql, end, "not") && adopt_take(&sql, end, "exists")))
+        return false;
+    if (!sql_token(&sql, end, &name) || !adopt_take_list(&sql, end)) return false;
+    if (adopt_take(&sql, end, "without") && !adopt_take(&sql, end, "rowid")) return false;
+    return adopt_ends(sql, end);
+}
+
+/* INSERT [OR ...] INTO name[(...)] VALUES(...), ..., and no more. */
+static bool adopt_is_whole_row(const struct db_conn *c, const char *sql, const char *end)
+{
+    struct db_token t;
+
+    if (c->ctx->rules < DB_RULES_SCRIPT_WHOLE_STATEMENTS) return true;
+    if (!adopt_take(&sql, end, "insert")) return false;
+    if (adopt_take(&sql, end, "or") && !adopt_take(&sql, end, "ignore") &&
+        !adopt_take(&sql, end, "replace") && !adopt_take(&sql, end, "abort"))
+        return false;
+    if (!adopt_take(&sql, end, "into") || !sql_token(&sql, end, &t)) return false;
+    (void)adopt_take_list(&sql, end);
+    if (!adopt_take(&sql, end, "values")) return false;
+    do {
+        if (!adopt_take_list(&sql, end)) return false;
+    } while (adopt_take(&sql, end, ","));
+    return adopt_ends(sql, end);
+}
 
 /* --- virtual tables ----------------------------------------------------------------- */
 
@@ -218,7 +297,7 @@ static bool adopt_schema_row(const char **p, const char *end, struct db_token va
         if (i != 3 && (!values[i].quoted || *values[i].at != '\'')) return false;
     }
     if (!sql_token(p, end, &t) || !sql_token_is(&t, ")")) return false;
-    return !sql_token(p, end, &t) || sql_token_is(&t, ";");
+    return adopt_ends(*p, end);
 }
 
 static bool adopt_token_equals(const struct db_token *t, const char *text)
@@ -228,6 +307,12 @@ static bool adopt_token_equals(const struct db_token *t, const char *text)
 
     free(s);
     return same;
+}
+
+static bool adopt_is_schema(const struct db_token *t)
+{
+    return adopt_token_equals(t, "sqlite_schema") ||
+           adopt_token_equals(t, "sqlite_master");
 }
 
 /* Run what makes a trigger, and undo it if the schema takes too much with it: why. */
@@ -298,8 +383,8 @@ static bool adopt_is_behind(const char *table, const char *virtual)
 /* Dumps of Python and rqlite have the rows of a virtual table twice, and those behind it say
  * all.  A row that comes later is another one, and the table is not there yet. */
 static enum adopt_result adopt_pass_row(struct adopt *a, const struct db_conn *c,
-                                        const struct db_token *into,
-                                        char text[ADOPT_TEXT], int *rc)
+                                        const struct db_token *into, const char *sql,
+                                        const char *end, char text[ADOPT_TEXT], int *rc)
 {
     char *name = sql_token_text(into);
     struct adopted *t = a->first;
@@ -312,6 +397,7 @@ static enum adopt_result adopt_pass_row(struct adopt *a, const struct db_conn *c
         t->behind |= adopt_is_behind(name, t->name);
     free(name);
     if (!t) return ADOPT_NOTHING;
+    if (!adopt_is_whole_row(c, sql, end)) return adopt_refuse(text, NOT_YET, t->name);
     t->passed = true;
     return t->behind && c->ctx->rules >= 9 ? adopt_refuse(text, NOT_YET, t->name)
                                            : ADOPT_DONE;
@@ -342,11 +428,7 @@ static enum adopt_result adopt_note_virtual(struct adopt *a, struct db_conn *c,
     if (row && c->ctx->rules >= 4 && adopt_token_equals(&v[0], "trigger"))
         return adopt_make_trigger(c, &v[4], text, rc);
     if (!row || !adopt_token_equals(&v[0], "table"))
-        return adopt_refuse(
-            text,
-            "only virtual tables can be inserted into sqlite_schema, as the "
-            "sqlite3 shell dumps them%s",
-            "");
+        return adopt_refuse(text, "%s", ONLY_VIRTUAL);
     t = calloc(1, sizeof *t);
     if (t) t->sql = sql_token_text(&v[4]);
     if (!t || !t->sql) {
@@ -776,7 +858,8 @@ bool adopt_is_needless(struct adopt *a, struct db_conn *c, const char *sql, size
     if (c->ctx->rules >= 8 && adopt_is_kept(a, said)) return true;
     if (strncmp(said, reserved, sizeof reserved - 1) != 0 ||
         !sql_token(&sql, end, &name) || !sql_token_is(&name, "create") ||
-        !adopt_named(&sql, end, create_words, &name))
+        !adopt_named(&sql, end, create_words, &name) ||
+        !adopt_is_whole_table(c, begin, end))
         return false;
     for (size_t i = 0; i < adopt_count_own_tables(c); i++)
         if (adopt_token_equals(&name, own_tables[i].name)) return true;
@@ -1136,29 +1219,47 @@ static enum adopt_result adopt_note_shown(struct adopt *a, const char *sql,
     return ADOPT_DONE;
 }
 
-/* DELETE FROM sqlite_schema WHERE name='f' AND type='table': so the shell of APSW has a virtual
- * table dropped that is to come anew.  *name is 'f'. */
-static bool adopt_is_row_deleted(const char *sql, const char *end, struct db_token *name)
+/* Is a virtual table all that has that name? */
+static bool adopt_names_virtual_alone(struct db_conn *c, const struct db_token *name)
 {
-    static const char *const words[] = {"delete", "from", "",     "where", "name", "=",
-                                        "",       "and",  "type", "=",     ""};
-    struct db_token t;
+    char *table = sql_token_text(name), *ask = NULL;
 
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-        if (!sql_token(&sql, end, &t)) return false;
-        if (i == 6) *name = t;
-        if (!(i == 2 ? adopt_token_equals(&t, "sqlite_schema") ||
-                           adopt_token_equals(&t, "sqlite_master")
-              : i == 6  ? t.quoted && *t.at == '\''
-              : i == 10 ? adopt_token_equals(&t, "table")
-                        : sql_token_is(&t, words[i])))
-            return false;
-    }
-    return !sql_token(&sql, end, &t) || sql_token_is(&t, ";");
+    if (table)
+        ask = sqlite3_mprintf(
+            "SELECT min(type='table' AND rootpage=0) FROM main.sqlite_schema"
+            " WHERE name=%Q",
+            table);
+    if (!ask) (void)weight_lacks(SQLITE_NOMEM);
+    bool alone = ask && dbconn_int(c, ask) == 1;
+    sqlite3_free(ask);
+    free(table);
+    return alone;
 }
 
-/* It may be large, and takes its steps as any DROP TABLE. */
-static int adopt_run_counted(struct db_conn *c, const char *sql)
+/* DELETE FROM sqlite_schema WHERE name='f' AND type='table': so the shell of APSW has a virtual
+ * table dropped that is to come anew, and people one whose module is missing, who may leave out
+ * the type.  *name is 'f'. */
+static bool adopt_is_row_deleted(struct db_conn *c, const char *sql, const char *end,
+                                 struct db_token *name)
+{
+    struct db_token t;
+
+    if (!adopt_take(&sql, end, "delete") || !adopt_take(&sql, end, "from") ||
+        !sql_token(&sql, end, &t) || !adopt_is_schema(&t) ||
+        !adopt_take(&sql, end, "where") || !adopt_take(&sql, end, "name") ||
+        !adopt_take(&sql, end, "=") || !sql_token(&sql, end, name) || !name->quoted ||
+        *name->at != '\'')
+        return false;
+    if (adopt_ends(sql, end))
+        return c->ctx->rules >= DB_RULES_UNOPENED_GOES &&
+               adopt_names_virtual_alone(c, name);
+    return adopt_take(&sql, end, "and") && adopt_take(&sql, end, "type") &&
+           adopt_take(&sql, end, "=") && sql_token(&sql, end, &t) &&
+           adopt_token_equals(&t, "table") && adopt_ends(sql, end);
+}
+
+/* It may be large, and takes its steps as any DROP TABLE.  *opened: its module could begin. */
+static int adopt_run_counted(struct db_conn *c, const char *sql, bool *opened)
 {
     struct alone alone = adopt_begin_alone(c);
     bool was = c->internal;
@@ -1166,6 +1267,7 @@ static int adopt_run_counted(struct db_conn *c, const char *sql)
 
     c->internal = true;
     int rc = sqlite3_prepare_v2(c->sqlite, sql, -1, &s, NULL);
+    *opened = rc == SQLITE_OK;
     if (rc == SQLITE_OK) {
         weight_begin(c->weight, c->steps);
         steps_run(c->steps, s, UINT64_MAX);
@@ -1177,6 +1279,48 @@ static int adopt_run_counted(struct db_conn *c, const char *sql)
     c->internal = was;
     adopt_end_alone(c, alone);
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+/* Without its module.  If that is none of SQLite's, nobody can say which tables it kept: they
+ * stay, as ordinary ones. */
+static enum adopt_result adopt_drop_unopened(struct db_conn *c, const char *name,
+                                             char text[ADOPT_TEXT], int *rc)
+{
+    char *sql = adopt_dropping(c, name, NULL, rc);
+
+    if (!sql && *rc == SQLITE_OK)
+        sql = sqlite3_mprintf("DELETE FROM main.sqlite_schema WHERE type='table' AND"
+                              " rootpage=0 AND name=%Q COLLATE NOCASE",
+                              name);
+    if (*rc == SQLITE_OK)
+        *rc = sql ? dbconn_exec(c, "SAVEPOINT unopened") : weight_lacks(SQLITE_NOMEM);
+    if (*rc != SQLITE_OK) {
+        sqlite3_free(sql);
+        return adopt_refuse(text, "%s", sqlite3_errstr(*rc));
+    }
+    *rc = adopt_exec_on_schema(c, sql, text);
+    sqlite3_free(sql);
+    if (*rc == SQLITE_OK) (void)adopt_read_without(c, text, rc);
+    if (*rc != SQLITE_OK)
+        dbconn_exec(c, "ROLLBACK TO unopened; PRAGMA writable_schema=RESET");
+    int released = dbconn_exec(c, "RELEASE unopened");
+    if (*rc != SQLITE_OK) return ADOPT_REFUSED;
+    *rc = released;
+    return *rc == SQLITE_OK ? ADOPT_DONE : adopt_refuse(text, "%s", sqlite3_errstr(*rc));
+}
+
+static enum adopt_result adopt_drop_anyhow(struct db_conn *c, const char *name,
+                                           const char *sql, char text[ADOPT_TEXT],
+                                           int *rc)
+{
+    bool opened;
+
+    *rc = adopt_run_counted(c, sql, &opened);
+    if (*rc == SQLITE_OK) return ADOPT_DONE;
+    if (!opened && (*rc == SQLITE_ERROR || *rc == SQLITE_CORRUPT_VTAB) &&
+        c->ctx->rules >= DB_RULES_UNOPENED_GOES)
+        return adopt_drop_unopened(c, name, text, rc);
+    return adopt_refuse(text, "%s", sqlite3_errmsg(c->sqlite));
 }
 
 /* Any other table is not dropped so: then SQLite refuses the statement. */
@@ -1196,10 +1340,8 @@ static enum adopt_result adopt_drop_virtual(struct db_conn *c,
         *rc = weight_lacks(SQLITE_NOMEM);
         result = ADOPT_REFUSED;
     } else if (adopt_is_there(c, table)) {
-        if (dbconn_int(c, ask) != 0)
-            result = ADOPT_NOTHING;
-        else if ((*rc = adopt_run_counted(c, sql)) != SQLITE_OK)
-            result = adopt_refuse(text, "%s", sqlite3_errmsg(c->sqlite));
+        result = dbconn_int(c, ask) != 0 ? ADOPT_NOTHING
+                                         : adopt_drop_anyhow(c, table, sql, text, rc);
         schema_changed(c->schema);
     }
     sqlite3_free(sql);
@@ -1283,15 +1425,17 @@ static enum adopt_result adopt_follow(struct adopt *a, const struct db_conn *c,
 /* --- the dump ------------------------------------------------------------------------- */
 
 /* PRAGMA name = value. */
-static bool adopt_is_pragma(const char *sql, const char *end, const char *name,
-                            struct db_token *value)
+static bool adopt_is_pragma(const char *sql, const char *end, uint32_t rules,
+                            const char *name, struct db_token *value)
 {
-    struct db_token t;
+    if (!adopt_take(&sql, end, "pragma") || !adopt_take(&sql, end, name)) return false;
+    bool call = adopt_take(&sql, end, "(");
 
-    return sql_token(&sql, end, &t) && sql_token_is(&t, "pragma") &&
-           sql_token(&sql, end, &t) && sql_token_is(&t, name) &&
-           sql_token(&sql, end, &t) && (sql_token_is(&t, "=") || sql_token_is(&t, "(")) &&
-           sql_token(&sql, end, value);
+    if (!(call || adopt_take(&sql, end, "=")) || !sql_token(&sql, end, value))
+        return false;
+    if (rules < DB_RULES_SCRIPT_WHOLE_STATEMENTS) return true;
+    return (value->quoted || isalnum((unsigned char)*value->at)) &&
+           (!call || adopt_take(&sql, end, ")")) && adopt_ends(sql, end);
 }
 
 static bool adopt_says_on(const struct db_token *t)
@@ -1339,7 +1483,7 @@ static enum adopt_result adopt_set_encoding(const struct adopt *a, struct db_con
 }
 
 /* Does PRAGMA encoding stand there, behind nothing but BEGIN and other settings? */
-static bool adopt_announces_encoding(const char *sql, const char *end,
+static bool adopt_announces_encoding(const char *sql, const char *end, uint32_t rules,
                                      struct db_token *value)
 {
     struct db_token t;
@@ -1347,7 +1491,7 @@ static bool adopt_announces_encoding(const char *sql, const char *end,
     for (;; sql = adopt_behind(sql, end)) {
         const char *at = sql;
 
-        if (adopt_is_pragma(sql, end, "encoding", value)) return true;
+        if (adopt_is_pragma(sql, end, rules, "encoding", value)) return true;
         if (!sql_token(&at, end, &t) ||
             !(sql_token_is(&t, "begin") || sql_token_is(&t, "pragma")))
             return false;
@@ -1355,12 +1499,16 @@ static bool adopt_announces_encoding(const char *sql, const char *end,
 }
 
 /* The sqlite3 shell begins what it has recovered with a command to itself. */
-static bool adopt_is_command(const char *sql, const char *end)
+static bool adopt_is_command(const char *sql, const char *end, uint32_t rules)
 {
     static const char command[] = ".dbconfig defensive off";
 
-    return (size_t)(end - sql) >= sizeof command - 1 &&
-           memcmp(sql, command, sizeof command - 1) == 0;
+    if ((size_t)(end - sql) < sizeof command - 1 ||
+        memcmp(sql, command, sizeof command - 1) != 0)
+        return false;
+    if (rules < DB_RULES_SCRIPT_WHOLE_STATEMENTS) return true;
+    const char *line = memchr(sql, '\n', (size_t)(end - sql));
+    return sql_blank(sql + sizeof command - 1, line ? line : end);
 }
 
 /* Is t sqlite_sequence, or main.sqlite_sequence with what follows at sql? */
@@ -1387,11 +1535,22 @@ static bool adopt_is_sequence(const char *sql, const char *end, uint32_t rules,
                       : adopt_names_counters(sql, end, name));
 }
 
+static bool adopt_take_true(const char **sql, const char *end)
+{
+    return adopt_take(sql, end, "1") || adopt_take(sql, end, "true");
+}
+
 /* Does a DELETE that goes on so mean all rows?  Some programs say WHERE 1. */
 static bool adopt_means_all(const char *sql, const char *end, uint32_t rules)
 {
     struct db_token t;
 
+    if (rules >= DB_RULES_SCRIPT_WHOLE_STATEMENTS) {
+        if (!adopt_take(&sql, end, "where")) return adopt_ends(sql, end);
+        return adopt_take_true(&sql, end) &&
+               (!adopt_take(&sql, end, "=") || adopt_take_true(&sql, end)) &&
+               adopt_ends(sql, end);
+    }
     while (sql_token(&sql, end, &t) && !sql_token_is(&t, ";"))
         if (rules < 9 || !(sql_token_is(&t, "where") || sql_token_is(&t, "1") ||
                            sql_token_is(&t, "=") || sql_token_is(&t, "true")))
@@ -1429,9 +1588,9 @@ static int adopt_give_counters(struct adopt *a, struct db_conn *c)
     sqlite3_str *sql = sqlite3_str_new(NULL);
 
     if (any) sqlite3_str_appendall(sql, a->counters);
-    for (struct adopted *t = any ? a->emptied : NULL; t; t = t->next)
+    for (struct adopted *t = any ? a->touched : NULL; t; t = t->next)
         sqlite3_str_appendf(
-            sql, "%s%Q%s", t == a->emptied ? " AND column1 COLLATE NOCASE NOT IN (" : ",",
+            sql, "%s%Q%s", t == a->touched ? " AND column1 COLLATE NOCASE NOT IN (" : ",",
             t->name, t->next ? "" : ")");
     char *give = sqlite3_str_finish(sql);
     int rc = !any                ? SQLITE_OK
@@ -1448,7 +1607,7 @@ static int adopt_give_counters(struct adopt *a, struct db_conn *c)
  * A dump empties all counters and then tells its own.  The database may have tables that the
  * dump knows nothing of, and their next numbers must not be ones that were used before.  So
  * the counters go, and those that nobody has told or begun anew come back when the text
- * ends, unless it has deleted from their table.
+ * ends, unless it has touched their table.
  */
 static enum adopt_result adopt_take_counters(struct adopt *a, struct db_conn *c,
                                              char text[ADOPT_TEXT], int *rc)
@@ -1495,13 +1654,19 @@ static int adopt_drop_counters(struct adopt *a, struct db_conn *c)
     return rc;
 }
 
-/* Is it a DELETE, after what it may begin with?  Then *sql is behind its FROM. */
-static bool adopt_is_delete(const char **sql, const char *end)
+/* Does it write rows, after what it may begin with?  Then *sql is at the name of their table. */
+static bool adopt_is_write(const char **sql, const char *end, bool *deletes)
 {
     struct db_token t;
 
-    while (sql_token(sql, end, &t))
-        if (sql_token_is(&t, "delete")) return sql_token(sql, end, &t);
+    while (sql_token(sql, end, &t) && !sql_token_is(&t, "select")) {
+        *deletes = sql_token_is(&t, "delete");
+        if (*deletes) return adopt_take(sql, end, "from");
+        if (sql_token_is(&t, "into")) return true;
+        if (sql_token_is(&t, "update"))
+            return !adopt_take(sql, end, "or") || sql_token(sql, end, &t);
+        while (adopt_take_list(sql, end)) continue;
+    }
     return false;
 }
 
@@ -1517,46 +1682,69 @@ static bool adopt_is_counted(struct db_conn *c, const char *table)
     return counted;
 }
 
-/* The table that is named there gets no counter back. */
-static void adopt_note_emptied(struct adopt *a, struct db_conn *c, const char *sql,
-                               const char *end, bool dropped)
+/* The table that is named there gets no counter back.  rows: only these were touched, so it can
+ * be asked if it has one. */
+static void adopt_note_touched(struct adopt *a, struct db_conn *c, const char **sql,
+                               const char *end, bool rows)
 {
-    static const char *const unless[] = {"if", "exists", NULL};
-    struct db_token name, dot;
-    struct adopted *t = a->emptied;
-    bool counted = dropped;
+    struct db_token name;
+    struct adopted *t = a->touched;
 
-    if (!adopt_named(&sql, end, unless, &name)) return;
-    if (sql_token(&sql, end, &dot) && sql_token_is(&dot, ".") &&
-        !(adopt_token_equals(&name, "main") && sql_token(&sql, end, &name)))
+    if (!sql_token(sql, end, &name)) return;
+    if (adopt_take(sql, end, ".") &&
+        !(adopt_token_equals(&name, "main") && sql_token(sql, end, &name)))
         return;
     char *table = sql_token_text(&name);
-    if (table && !dropped) counted = adopt_is_counted(c, table);
-    for (; table && counted && t && sqlite3_stricmp(t->name, table) != 0; t = t->next)
+    bool notes = table && (!rows || adopt_is_counted(c, table));
+
+    for (; notes && t && sqlite3_stricmp(t->name, table) != 0; t = t->next)
         c->steps->used++;
-    if (!table || (counted && !t && !adopt_add(&a->emptied, table, strlen(table))))
+    if (!table || (notes && !t && !adopt_add(&a->touched, table, strlen(table))))
         a->lacks = true;
     free(table);
 }
 
+/* Behind CREATE, ALTER or DROP TABLE.  Until the counters are taken, each goes with its table. */
+static void adopt_note_table(struct adopt *a, struct db_conn *c, const char *sql,
+                             const char *end, bool alters)
+{
+    if (!alters && !a->counters &&
+        !sql_contains(sql, (size_t)(end - sql), "autoincrement"))
+        return;
+    if (adopt_take(&sql, end, "if")) {
+        (void)adopt_take(&sql, end, "not");
+        (void)adopt_take(&sql, end, "exists");
+    }
+    adopt_note_touched(a, c, &sql, end, false);
+    if (adopt_take(&sql, end, "rename") && adopt_take(&sql, end, "to"))
+        adopt_note_touched(a, c, &sql, end, false);
+}
+
 void adopt_ran(struct adopt *a, struct db_conn *c, const char *sql, const char *end)
 {
-    struct db_token first, t;
+    struct db_token first;
+    bool deletes;
 
     if (c->ctx->rules < DB_RULES_SCRIPT_EXACT) return;
     enum db_word word = sql_first_word(sql, (size_t)(end - sql));
-    if (word == WORD_INSERT) return; /* most are */
-    (void)sql_first(&sql, (size_t)(end - sql));
-    if (word == WORD_DELETE || word == WORD_WITH) {
-        if (!adopt_is_delete(&sql, end)) return;
-        a->deletes = true;
-        adopt_note_emptied(a, c, sql, end, false);
-    } else if (sql_token(&sql, end, &first) && sql_token(&sql, end, &t)) {
-        a->brings |= word == WORD_CREATE &&
-                     (sql_token_is(&t, "table") || sql_token_is(&t, "virtual"));
-        /* Before they are taken its counter goes with it. */
-        if (a->counters && sql_token_is(&first, "drop") && sql_token_is(&t, "table"))
-            adopt_note_emptied(a, c, sql, end, true);
+    bool table;
+
+    switch (word) {
+    case WORD_INSERT:
+    case WORD_REPLACE:
+    case WORD_UPDATE:
+    case WORD_DELETE:
+    case WORD_WITH:
+        if (!adopt_is_write(&sql, end, &deletes)) return;
+        a->deletes |= deletes;
+        adopt_note_touched(a, c, &sql, end, true);
+        return;
+    default:
+        (void)sql_first(&sql, (size_t)(end - sql));
+        if (!sql_token(&sql, end, &first)) return;
+        table = adopt_take(&sql, end, "table");
+        a->brings |= word == WORD_CREATE && (table || adopt_take(&sql, end, "virtual"));
+        if (table) adopt_note_table(a, c, sql, end, sql_token_is(&first, "alter"));
     }
 }
 
@@ -1640,13 +1828,14 @@ static bool adopt_is_virtual(const char *sql, const char *end)
 
 bool adopt_wants(const struct adopt *a, const char *sql, const char *end)
 {
+    enum { OLDEST = 0 }; /* rules, by which the most was taken for these */
     struct db_token value;
 
     return a->open || a->filled || a->marks ||
            (a->drops && adopt_tells_counters(sql, end)) ||
-           adopt_is_command(sql_behind_space(sql, end), end) ||
-           adopt_is_pragma(sql, end, "writable_schema", &value) ||
-           adopt_is_pragma(sql, end, "encoding", &value) ||
+           adopt_is_command(sql_behind_space(sql, end), end, OLDEST) ||
+           adopt_is_pragma(sql, end, OLDEST, "writable_schema", &value) ||
+           adopt_is_pragma(sql, end, OLDEST, "encoding", &value) ||
            adopt_is_sequence(sql, end, DB_RULES, &value) || adopt_is_virtual(sql, end);
 }
 
@@ -1668,18 +1857,19 @@ enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sq
         result = adopt_take_counters(a, c, text, rc);
         return result == ADOPT_DONE ? ADOPT_NOTHING : result; /* now it may run */
     }
-    if (adopt_is_command(at, end)) {
+    if (adopt_is_command(at, end, c->ctx->rules)) {
         const char *line = memchr(at, '\n', (size_t)(end - at));
         *sql = line ? line + 1 : end;
         /* It says the encoding when a transaction is open, where we cannot change it. */
-        if (c->ctx->rules >= 8 && adopt_announces_encoding(*sql, end, &name))
+        if (c->ctx->rules >= 8 &&
+            adopt_announces_encoding(*sql, end, c->ctx->rules, &name))
             result = adopt_set_encoding(a, c, &name, text, rc);
         return result == ADOPT_REFUSED ? result : ADOPT_DONE;
     }
-    if (adopt_is_pragma(at, end, "writable_schema", &name)) {
+    if (adopt_is_pragma(at, end, c->ctx->rules, "writable_schema", &name)) {
         a->open = adopt_says_on(&name);
         result = a->open ? ADOPT_DONE : adopt_make_owed(a, c, text, rc);
-    } else if (adopt_is_pragma(at, end, "encoding", &name)) {
+    } else if (adopt_is_pragma(at, end, c->ctx->rules, "encoding", &name)) {
         result = adopt_set_encoding(a, c, &name, text, rc);
     } else if (adopt_is_sequence(at, end, c->ctx->rules, &name)) {
         result = adopt_make_own_table(c, &name, text, rc);
@@ -1705,18 +1895,20 @@ enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sq
             if (result == ADOPT_DONE) return ADOPT_NOTHING; /* now it may run */
         } else if (!a->open) {
             return ADOPT_NOTHING;
-        } else if (c->ctx->rules >= 9 && adopt_is_row_deleted(at, end, &name)) {
+        } else if (c->ctx->rules >= 9 && adopt_is_row_deleted(c, at, end, &name)) {
             result = adopt_drop_virtual(c, &name, text, rc);
         } else if (sql_token_is(&first, "create") &&
                    adopt_named(&p, end, create_words, &name)) {
-            result = adopt_make_own_table(c, &name, text, rc);
+            if (adopt_is_whole_table(c, at, end))
+                result = adopt_make_own_table(c, &name, text, rc);
         } else if (sql_token_is(&first, "insert") &&
                    adopt_named(&p, end, insert_words, &name)) {
-            if (adopt_token_equals(&name, "sqlite_schema") ||
-                adopt_token_equals(&name, "sqlite_master"))
+            if (!adopt_is_schema(&name))
+                result = adopt_pass_row(a, c, &name, at, end, text, rc);
+            else if (adopt_is_whole_row(c, at, end))
                 result = adopt_note_virtual(a, c, p, adopt_behind(p, end), text, rc);
             else
-                result = adopt_pass_row(a, c, &name, text, rc);
+                result = adopt_refuse(text, "%s", ONLY_VIRTUAL);
         }
     }
     if (result == ADOPT_DONE) *sql = adopt_behind(at, end);

@@ -30,7 +30,7 @@ struct adopt {
     bool drops;   /* their table was to be dropped, and no row for it has come since */
     bool brings;  /* there was a CREATE TABLE */
     bool lacks;   /* memory, to note what follows: */
-    struct adopted *emptied; /* tables with counters: deleted from, or dropped */
+    struct adopted *touched; /* tables that get no counter back */
     struct adopted *first, **end;
     struct adopt_mark *marks;  /* where it may roll back to, the last first */
     struct adopted *made;      /* virtual tables that the text has created ... */

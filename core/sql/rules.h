@@ -89,9 +89,15 @@ enum {
     /* PRAGMAs and attached databases show nothing of what the connection did before. */
     DB_RULES_NO_HISTORY = 11,
     /* A script that rolls back keeps the virtual tables that it has told before.  It gives
-     * counters back only if it makes tables, and none to one that it empties.  No view is read
-     * for it in the place of a table of SQLite's own. */
+     * counters back only if it makes tables, and none to one that it makes or changes.  No view
+     * is read for it in the place of a table of SQLite's own. */
     DB_RULES_SCRIPT_EXACT = 11,
+    /* Nothing is done in the place of a script's statement that goes on otherwise than in dumps. */
+    DB_RULES_SCRIPT_WHOLE_STATEMENTS = 11,
+    /* A script can take away a virtual table that its module cannot open; DROP TABLE says how. */
+    DB_RULES_UNOPENED_GOES = 11,
+    /* A write is told of a collation that a table lacks, and which ATTACH it may have. */
+    DB_RULES_WRITES_TOLD_MORE = 11,
     /* No VACUUM runs that would miss rows of the schema table. */
     DB_RULES_VACUUM_WHOLE = 11,
     /* For each request of a queued batch changes() and total_changes() count anew. */

@@ -386,6 +386,16 @@ def test_a_dump_leaves_the_counters_of_other_tables_alone(running, directory):
     assert sqlite3.connect(path).execute("SELECT * FROM sqlite_sequence ORDER BY name").fetchall() == [("a", 9), ("c", 7)]
 
 
+def test_a_write_is_told_which_collation_a_table_lacks(shared, directory):
+    def fill(c):
+        c.create_collation("LOCALIZED", lambda a, b: (a > b) - (a < b))
+        c.executescript("CREATE TABLE w(a COLLATE LOCALIZED PRIMARY KEY, b) WITHOUT ROWID; INSERT INTO w VALUES('a', 1); CREATE TABLE t(b);")
+
+    load_file(shared, databases.make(os.path.join(directory, "keyed"), fill))
+    for sql in ("SELECT * FROM w", "INSERT INTO t SELECT b FROM w", "DELETE FROM w WHERE b=1"):
+        assert "LOCALIZED" in shared.post("/db/request", [sql]).results[0]["error"], sql
+
+
 def test_what_a_node_does_not_have_is_named(shared, directory):
     """Only by the statements that need it."""
     def failure(sql):

@@ -1677,6 +1677,127 @@ static void a2_triggers_of_a_list_count_as_others(void **state)
     fixture_close(&f);
 }
 
+static void only_a_table_that_a_script_never_touches_gets_its_counter_back(void **state)
+{
+#define COUNTED(t) "CREATE TABLE " t "(id INTEGER PRIMARY KEY AUTOINCREMENT);"
+    static const struct {
+        const char *text, *counted;
+    } cases[] = {
+        {COUNTED("t") "INSERT INTO t VALUES(9);" ALL, "ab"},
+        {COUNTED(
+             "t") "CREATE TRIGGER g AFTER INSERT ON z BEGIN INSERT INTO t VALUES(9); END;"
+                  "INSERT INTO z VALUES(1);" ALL,
+         "ab"},
+        {COUNTED("t") "INSERT INTO t VALUES(9); ALTER TABLE t RENAME TO u;" ALL, "ab"},
+        {"INSERT OR IGNORE INTO main.\"A\"(id) VALUES(9);" ALL, "b"},
+        {"WITH w(x) AS (SELECT 1) UPDATE OR REPLACE b SET id=1;" ALL, "a"},
+        {"REPLACE INTO b VALUES(1);" ALL, "a"},
+        {ALL "ALTER TABLE a RENAME TO c; CREATE TABLE a(x)", "b"},
+        {"INSERT INTO z SELECT id FROM a;" ALL, "ab"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct fixture f;
+        char sql[400], want[20];
+
+        fixture_open(&f, false, false);
+        load(&f, COUNTED("a")
+                     COUNTED("b") "INSERT INTO a VALUES(1); INSERT INTO b VALUES(2)");
+        snprintf(sql, sizeof sql, "CREATE TABLE z(x);%s", cases[i].text);
+        assert_null(strstr(load(&f, sql), "error"));
+        snprintf(want, sizeof want, "(n) ['%s']", cases[i].counted);
+        assert_text(
+            query(&f,
+                  "SELECT group_concat(name, '' ORDER BY name) AS n FROM sqlite_sequence",
+                  NULL),
+            want);
+        fixture_close(&f);
+    }
+}
+
+static void nothing_is_done_for_a_statement_that_goes_on_otherwise(void **state)
+{
+#define NEXT "\nINSERT INTO a VALUES(2);"
+    static const char *const texts[] = {
+        "DELETE FROM sqlite_sequence WHERE;",
+        "DELETE FROM sqlite_sequence 1 = WHERE true;",
+        "DELETE FROM sqlite_sequence WHERE 1=",
+        "PRAGMA writable_schema=ON" NEXT,
+        "PRAGMA writable_schema=;",
+        "PRAGMA writable_schema(0;",
+        ".dbconfig defensive off INSERT INTO a VALUES(2);",
+        "CREATE TABLE sqlite_stat1(tbl,idx,stat)" NEXT,
+        ON "CREATE TABLE sqlite_stat1(tbl,idx,stat)" NEXT,
+        ON "CREATE NOT TABLE sqlite_stat1(tbl,idx,stat)",
+        ON "INSERT INTO INTO sqlite_master VALUES" F FTS4,
+        ON INTO F "INSERT INTO f VALUES('hello')" NEXT FTS4,
+        "CREATE VIRTUAL TABLE f USING fts5(x); CREATE TABLE f_data(id, block)" NEXT,
+    };
+
+    (void)state;
+    for (size_t i = 0; i < 2 * sizeof texts / sizeof *texts; i++) {
+        struct fixture f;
+        bool old = i % 2;
+
+        fixture_open(&f, false, false);
+        load(&f, COUNTED("a") "INSERT INTO a VALUES(1)");
+        if (old) f.ctx.rules = DB_RULES_SCRIPT_WHOLE_STATEMENTS - 1;
+        if (!strstr(load(&f, texts[i / 2]), "error") != old)
+            fail_msg("%zu: %s", i, fixture_text(&f));
+        if (!old)
+            assert_text(query(&f, "SELECT seq FROM sqlite_sequence", NULL), "(seq) [1]");
+        fixture_close(&f);
+    }
+}
+
+static void a_virtual_table_that_cannot_be_opened_goes_as_its_error_says(void **state)
+{
+    static const struct {
+        const char *made, *left;
+    } cases[] = {
+        {ON INTO
+         "('table','f','f',0,'CREATE VIRTUAL TABLE f USING fts4(x,tokenize=none)');" FTS4,
+         "(n) ['f_mine']"},
+        {ON INTO "('table','f','f',0,'CREATE VIRTUAL TABLE f USING vec0(x)'); CREATE "
+                 "TABLE f_rows(a)",
+         "(n) ['f_mine,f_rows']"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < 2 * sizeof cases / sizeof *cases; i++) {
+        static const char names[] =
+            "SELECT group_concat(name ORDER BY name) AS n FROM sqlite_schema";
+        struct fixture f;
+        char way[200];
+
+        fixture_open(&f, i % 2, false);
+        load(&f, "CREATE TABLE f_mine(a)");
+        assert_null(strstr(load(&f, cases[i / 2].made), "error"));
+        const char *said =
+            strstr(execute(&f, "DROP TABLE IF EXISTS main.f", NULL), "PRAGMA");
+        assert_non_null(said);
+        snprintf(way, sizeof way, "%s",
+                 i % 2 ? said : ON "DELETE FROM sqlite_master WHERE name='f'");
+        assert_non_null(strstr(
+            load(&f, ON "DELETE FROM sqlite_master WHERE name='f_mine'"), "error"));
+        load(&f, "BEGIN;" ON "DELETE FROM sqlite_master WHERE name='f'; ROLLBACK");
+        f.ctx.rules = DB_RULES_UNOPENED_GOES - 1;
+        assert_non_null(strstr(load(&f, way), "error"));
+        f.ctx.rules = DB_RULES;
+        assert_non_null(strstr(query(&f, names, NULL), "'f,"));
+        if (strstr(load(&f, way), "error")) fail_msg("%zu: %s", i, fixture_text(&f));
+        assert_text(query(&f, names, NULL), cases[i / 2].left);
+        assert_non_null(strstr(query(&f, "SELECT * FROM f", NULL), "no such table: f"));
+        assert_text(query(&f, "PRAGMA integrity_check", NULL),
+                    "(integrity_check) ['ok']");
+        assert_text(execute(&f, "DROP TABLE f", NULL), "error: no such table: f");
+        assert_null(
+            strstr(execute(&f, "CREATE VIRTUAL TABLE f USING fts4(x)", NULL), "error"));
+        fixture_close(&f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1722,6 +1843,9 @@ int main(void)
         cmocka_unit_test(the_schema_is_edited_by_nobody),
         cmocka_unit_test(a_table_that_a_script_empties_gets_no_counter_back),
         cmocka_unit_test(a_rollback_takes_only_the_virtual_tables_behind_its_savepoint),
+        cmocka_unit_test(only_a_table_that_a_script_never_touches_gets_its_counter_back),
+        cmocka_unit_test(nothing_is_done_for_a_statement_that_goes_on_otherwise),
+        cmocka_unit_test(a_virtual_table_that_cannot_be_opened_goes_as_its_error_says),
         cmocka_unit_test(no_view_tells_a_script_its_encoding),
         cmocka_unit_test(names_are_read_as_by_the_version_that_made_the_entry),
         cmocka_unit_test(a_view_may_have_any_name_that_no_virtual_table_keeps),
