@@ -157,6 +157,13 @@ static int authorizer_authorize_attach(struct db_conn *c, const char *file)
                          c, "not authorized: VACUUM INTO, as every node would write "
                             "that file; /db/backup?vacuum gives you one");
     c->seen.schema = c->seen.session = true;
+    /* An expression, a temporary database, or one in memory that others could share. */
+    bool no_file =
+        !file || !*file || (strncmp(file, "file:", 5) == 0 && strstr(file, "memory"));
+    if (no_file && (!c->writer || c->ctx->rules >= DB_RULES_WRITES_TOLD_MORE))
+        return authorizer_refuse(
+            c, "not authorized: ATTACH of anything but ':memory:', written just so, "
+               "which a write may have for its request");
     if (!file || strcmp(file, ":memory:") != 0)
         return authorizer_refuse(
             c, "not authorized: ATTACH of a file, as other nodes do not have "

@@ -49,6 +49,9 @@ static void texts_that_refuse_a_request(void **state)
 #define NO_FILES                                                                         \
     "not authorized: ATTACH of a file, as other nodes do not have it; bring its tables " \
     "in as SQL text: sqlite3 FILE .dump"
+#define ONLY_MEMORY                                                                      \
+    "not authorized: ATTACH of anything but ':memory:', written just so, which a write " \
+    "may have for its request"
 #define NO_COPIES                                                                        \
     "error: not authorized: VACUUM INTO, as every node would write that file; "          \
     "/db/backup?vacuum gives you one"
@@ -75,9 +78,9 @@ static const struct {
     {"PRAGMA max_page_count=10",
      DISALLOWED "max_page_count, as nodes would be full at different times"},
     {"ATTACH 'x.db' AS x", NO_FILES},
-    {"ATTACH '' AS x", NO_FILES},
-    {"ATTACH 'file::memory:' AS x", NO_FILES},
-    {"ATTACH ':mem'||'ory:' AS x", NO_FILES},
+    {"ATTACH '' AS x", ONLY_MEMORY},
+    {"ATTACH 'file::memory:' AS x", ONLY_MEMORY},
+    {"ATTACH ':mem'||'ory:' AS x", ONLY_MEMORY},
 };
 
 /* Accepted on either path, and without effect. */
