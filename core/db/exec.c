@@ -1241,7 +1241,7 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adop
         r->piece = at;
         if (exec_run_many_rows(r, &b, &at, end)) {
             if (exec_over(r) || r->failed) return false;
-            adopt_ran(owed, r->c, r->piece, at);
+            adopt_ran(owed, r->c, r->piece, at, true);
             ok = true;
             last = false;
             continue;
@@ -1301,10 +1301,7 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adop
         exec_finish_piece(r, p, at, (size_t)(tail - at));
         if (r->d->ctx.rules >= 9) r->stopped = !ok && own && !exec_in_own_transaction(r);
         if (!comment) exec_see_undone(r, at, tail, flags, was_open);
-        enum db_word word = sql_first_word(at, (size_t)(tail - at));
-        owed->creates |= word == WORD_CREATE;
-        owed->deletes |= word == WORD_DELETE;
-        if (ok && r->req->script) adopt_ran(owed, r->c, at, tail);
+        if (r->req->script) adopt_ran(owed, r->c, at, tail, ok);
         at = tail;
     } while (ok && !last);
     return ok && exec_adopt(r, owed, &at, end);
@@ -1354,7 +1351,7 @@ static void exec_end_script(struct run *r, struct adopt *a)
 
     if (!exec_over(r)) exec_end_left_open(r);
     if (!exec_over(r) && (r->failed || undone)) exec_clear_up(r, a, undone);
-    if (undone || r->undone) *a->left_out = '\0'; /* with all else */
+    if (undone || r->undone) adopt_undone(a);
 }
 
 /* As they were: at once for others, for the request itself when it has ended. */
@@ -1365,11 +1362,13 @@ static void exec_set_back(struct run *r, const struct db_setting *were, size_t n
 
 static void exec_run_string(struct run *r, const struct db_stmt *in)
 {
-    struct adopt owed = {.host = {db_whose_fault, db_encode_empty, &r->d->rows_affected}};
+    struct adopt_host host = {db_whose_fault, db_encode_empty, &r->d->rows_affected};
+    struct adopt owed;
     struct db_setting were[DB_SETTINGS_MAX];
     size_t n_were = db_settings_copy(r->d, were);
     char failure[FAILURE_MAX];
 
+    adopt_init(&owed, host);
     *failure = '\0';
     r->failure = r->req->script ? failure : NULL;
     bool whole = exec_run_pieces(r, in, &owed);
@@ -1379,11 +1378,10 @@ static void exec_run_string(struct run *r, const struct db_stmt *in)
     int rc = exec_over(r) ? SQLITE_OK : adopt_close(&owed, r->c);
     if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
     if (!exec_over(r) && *failure) exec_tell_error(r, false, failure);
-    if (!exec_over(r) && *owed.left_out) exec_tell_request_failed(r, owed.left_out);
+    const char *left_out = adopt_left_out(&owed);
+    if (!exec_over(r) && left_out) exec_tell_request_failed(r, left_out);
     r->failure = NULL;
-    /* The virtual tables may remember what was behind them before. */
-    if (owed.filled) schema_changed(&r->d->schema);
-    adopt_fini(&owed);
+    adopt_fini(&owed, &r->d->schema);
 }
 
 /* Note if rows were changed; changes() and total_changes() know nothing of them any more. */

@@ -126,8 +126,15 @@ static void adopt_forget_marks(struct adopt *a, const struct adopt_mark *stays)
     }
 }
 
-void adopt_fini(struct adopt *a)
+void adopt_init(struct adopt *a, struct adopt_host host)
 {
+    *a = (struct adopt){.host = host};
+}
+
+void adopt_fini(struct adopt *a, struct db_schema *schema)
+{
+    /* The virtual tables may remember what was behind them before. */
+    if (a->filled) schema_changed(schema);
     adopt_forget_marks(a, NULL);
     adopt_drop(a);
     adopt_free_all(a->touched);
@@ -541,6 +548,16 @@ static enum adopt_result adopt_leave_out(struct adopt *a, struct db_conn *c,
     *rc = adopt_exec_on_schema(c, sql, text);
     sqlite3_free(sql);
     return *rc == SQLITE_OK ? ADOPT_DONE : ADOPT_REFUSED;
+}
+
+void adopt_undone(struct adopt *a)
+{
+    *a->left_out = '\0';
+}
+
+const char *adopt_left_out(const struct adopt *a)
+{
+    return *a->left_out ? a->left_out : NULL;
 }
 
 /* So that every connection reads the schema again, in which tables were left out. */
@@ -1720,15 +1737,16 @@ static void adopt_note_table(struct adopt *a, struct db_conn *c, const char *sql
         adopt_note_touched(a, c, &sql, end, false);
 }
 
-void adopt_ran(struct adopt *a, struct db_conn *c, const char *sql, const char *end)
+void adopt_ran(struct adopt *a, struct db_conn *c, const char *sql, const char *end,
+               bool ok)
 {
-    struct db_token first;
-    bool deletes;
-
-    if (c->ctx->rules < DB_RULES_SCRIPT_EXACT) return;
     enum db_word word = sql_first_word(sql, (size_t)(end - sql));
-    bool table;
+    struct db_token first;
+    bool deletes, table;
 
+    a->creates |= word == WORD_CREATE;
+    a->deletes |= word == WORD_DELETE;
+    if (!ok || c->ctx->rules < DB_RULES_SCRIPT_EXACT) return;
     switch (word) {
     case WORD_INSERT:
     case WORD_REPLACE:

@@ -20,7 +20,7 @@ struct adopt_host {
     int64_t *rows_affected; /* what it tells of statements that change nothing */
 };
 
-/* Of one text.  At first all but host is zero. */
+/* Of one text.  Only adopt.c looks into it. */
 struct adopt {
     struct adopt_host host;
     bool open;    /* PRAGMA writable_schema is on */
@@ -44,13 +44,16 @@ enum adopt_result {
     ADOPT_DONE,    /* *sql is behind it */
     ADOPT_REFUSED  /* text says why; SQLite's code, if it was that, is *rc */
 };
-void adopt_fini(struct adopt *a);
+void adopt_init(struct adopt *a, struct adopt_host host);
+/* Tells schema if it has to be read anew for what the text did. */
+void adopt_fini(struct adopt *a, struct db_schema *schema);
 /* Look at the statement at *sql, and do what it says if it is of that kind.  c may
  * have been closed after that (adopt_host.encode). */
 enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sql,
                              const char *end, char text[ADOPT_TEXT], int *rc);
-/* That statement of the text has run. */
-void adopt_ran(struct adopt *a, struct db_conn *c, const char *sql, const char *end);
+/* That statement of the text has run, or has failed to. */
+void adopt_ran(struct adopt *a, struct db_conn *c, const char *sql, const char *end,
+               bool ok);
 /* After an INSERT that could not be prepared: make the table of SQLite's own that it names.
  * SQLITE_NOTFOUND: it was not for want of one. */
 int adopt_missing(struct db_conn *c);
@@ -78,5 +81,9 @@ int adopt_clear(struct adopt *a, struct db_conn *c, const char *piece, const cha
 /* When the text has ended, also if it failed: give back what was taken from other tables.
  * SQLite's code. */
 int adopt_close(struct adopt *a, struct db_conn *c);
+/* The text was taken back, and with all else that it left out virtual tables. */
+void adopt_undone(struct adopt *a);
+/* Which virtual tables were left out, in words that last as long as a; NULL: none. */
+const char *adopt_left_out(const struct adopt *a);
 
 #endif
