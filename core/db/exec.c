@@ -452,7 +452,7 @@ static int exec_step_once(struct run *r, struct db_prep *p)
     uint64_t most = room->temp_most;
     room->temp_most = UINT64_MAX; /* as much as there is anyway */
     r->c->vacuuming = true;
-    if (vacuum_keeps_rowids && r->d->ctx.rules >= 3)
+    if (vacuum_keeps_rowids && r->d->ctx.rules >= DB_RULES_VACUUM_KEEPS_ROWIDS)
         vacuum_keeps_rowids(r->c->sqlite, true);
     int rc = sqlite3_step(p->handle);
     if (vacuum_keeps_rowids) vacuum_keeps_rowids(r->c->sqlite, false);
@@ -481,7 +481,8 @@ static void exec_note_change(struct run *r, const struct db_prep *p, const char 
 
     /* The planner's figures, which are for SQLite alone: it reads them before the next
      * statement that goes by them. */
-    bool figures = d->ctx.rules >= 9 && (p->flags & PREP_DML) && (p->flags & PREP_SCHEMA);
+    bool figures = d->ctx.rules >= DB_RULES_SCHEMA_READ_SELDOM && (p->flags & PREP_DML) &&
+                   (p->flags & PREP_SCHEMA);
     bool adds = (p->flags & PREP_ADDS) && !r->failed && schema_adds_little(len);
     unsigned owed = d->schema.owed;
     const char *at = sql;
@@ -570,7 +571,7 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
     struct db_effect effect = d->effect;
     sqlite3_int64 rowid = sqlite3_last_insert_rowid(r->c->sqlite);
     /* Before DB_RULES 7 all that such a statement did counted as if it were prepared. */
-    bool as_plan = p->flags & PREP_ALTER && d->steps.rules < 7;
+    bool as_plan = p->flags & PREP_ALTER && d->steps.rules < DB_RULES_INDEX_COSTS_STEPS;
     int rc = functions_next(d->w, p);
 
     if (rc != SQLITE_OK) return rc;
@@ -601,7 +602,7 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
     r->lost = exec_batch_lost(r, p, rc, effect.rows) ||
               (r->tries && ((rc & 0xff) == SQLITE_INTERRUPT || d->weight.refused));
     if ((rc & 0xff) == SQLITE_INTERRUPT || d->weight.refused ||
-        ((rc & 0xff) == SQLITE_FULL && d->ctx.rules >= 10)) {
+        ((rc & 0xff) == SQLITE_FULL && d->ctx.rules >= DB_RULES_FULL_SHOWS_NOTHING)) {
         /* Undone as a whole: where exactly it was stopped must not show. */
         if (d->batch) p->slow = true;
         d->effect = effect;
@@ -813,7 +814,7 @@ static bool exec_waits_for_schema(const struct db *d, const char *sql, size_t le
     enum db_word word = sql_first_word(sql, len);
     bool inserts = word == WORD_INSERT || word == WORD_REPLACE;
 
-    if (d->ctx.rules < 9)
+    if (d->ctx.rules < DB_RULES_SCHEMA_READ_SELDOM)
         return (d->schema.stale || d->schema.reload) &&
                (exec_may_be_plain(word) || word == WORD_ALTER) &&
                !(word == WORD_INSERT && exec_adds_figures(sql, len));
@@ -828,7 +829,8 @@ static bool exec_has_to_wait(const struct run *r, const char *sql, size_t len, b
     const struct db_seen *seen = &r->c->seen;
     enum db_word word = sql_first_word(sql, len);
 
-    if (r->d->ctx.rules < 9) return rc == SQLITE_OK && r->d->schema.stale && seen->select;
+    if (r->d->ctx.rules < DB_RULES_SCHEMA_READ_SELDOM)
+        return rc == SQLITE_OK && r->d->schema.stale && seen->select;
     if (known || word == WORD_CREATE) return false;
     return rc == SQLITE_OK ? seen->looks : word == WORD_INSERT || word == WORD_REPLACE;
 }
@@ -877,8 +879,8 @@ static int exec_connect_for_entry(struct run *r, const char *sql, size_t len, bo
     struct db *d = r->d;
     unsigned flags = (*p)->flags;
 
-    if (d->ctx.rules < 9 || !(flags & PREP_VTAB) || r->connected || r->tries ||
-        r->n_pieces == 0)
+    if (d->ctx.rules < DB_RULES_VIRTUAL_SAVES_NOTHING || !(flags & PREP_VTAB) ||
+        r->connected || r->tries || r->n_pieces == 0)
         return SQLITE_OK;
     bool one = r->req->n == 1 && r->n_pieces == 1 && sql_blank(*tail, sql + len);
     if ((one || r->in_request_tx) && (flags & (PREP_DML | PREP_READ)) && !r->again &&
@@ -973,11 +975,11 @@ static bool exec_skip_needless(struct run *r, struct adopt *a, int *rc, const ch
     const struct db_pragma *refused = r->c->seen.refused_pragma;
     const char *closing;
 
-    if (!r->req->script || r->d->ctx.rules < 2) return false;
+    if (!r->req->script || r->d->ctx.rules < DB_RULES_SCRIPT_OWN_TABLES) return false;
     size_t len = sql_statement(*at, (size_t)(end - *at), &closing);
     if (!(*rc == SQLITE_ERROR && adopt_is_needless(a, r->c, *at, len, rc)) &&
         !(*rc == SQLITE_AUTH && refused && refused->rule == PRAGMA_REFUSED &&
-          r->d->ctx.rules >= 8))
+          r->d->ctx.rules >= DB_RULES_SCRIPT_CHECKPOINTS))
         return false;
     *at += len;
     if (*at < end) ++*at;
@@ -992,7 +994,8 @@ static bool exec_adopt_row(struct run *r, struct adopt *a, int *rc, const char *
     const char *sql = *at, *tail;
     struct db_prep *p;
 
-    if (*rc != SQLITE_ERROR || !r->req->script || r->d->ctx.rules < 2 ||
+    if (*rc != SQLITE_ERROR || !r->req->script ||
+        r->d->ctx.rules < DB_RULES_SCRIPT_OWN_TABLES ||
         !strstr(sqlite3_errmsg(r->c->sqlite), " may not be modified"))
         return false;
     exec_share_no_longer(r);
@@ -1022,7 +1025,7 @@ static bool exec_adopt(struct run *r, struct adopt *a, const char **at, const ch
     int rc = SQLITE_OK;
 
     if (!r->req->script || d->ctx.max_steps == 0) return true;
-    if (d->ctx.rules < 4 && sql_marked(*at, end)) return true;
+    if (d->ctx.rules < DB_RULES_SCRIPT_MARKS && sql_marked(*at, end)) return true;
     while (result == ADOPT_DONE && !sql_blank(*at, end) && adopt_wants(a, *at, end)) {
         exec_share_no_longer(r);
         if (exec_over(r)) return false;
@@ -1166,7 +1169,8 @@ static bool exec_run_many_rows(struct run *r, struct db_binding *b, const char *
     struct db_prep *p;
     struct buf part;
 
-    if (!r->req->script || r->d->ctx.rules < 9 || end - sql <= LONG || !parts_count)
+    if (!r->req->script || r->d->ctx.rules < DB_RULES_SCRIPT_MANY_ROWS ||
+        end - sql <= LONG || !parts_count)
         return false;
     size_t len = sql_first(&sql, (size_t)(end - sql));
     if (len <= LONG || dbconn_enforces_keys(r->c) ||
@@ -1202,7 +1206,8 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adop
     /* Steps for what takes none, to see that and to say it; and for each statement, besides
      * its own: a load may have any number of them, which its length says. */
     enum { NOTHING = 20, EACH = 100 };
-    uint64_t each = r->d->ctx.rules >= 8 && !r->req->script ? EACH : 0;
+    uint64_t each =
+        r->d->ctx.rules >= DB_RULES_STATEMENT_COSTS && !r->req->script ? EACH : 0;
     const char *at = in->sql, *end = in->sql + in->sql_len, *tail;
     struct db_binding b;
     char text[DB_BIND_ERR_MAX];
@@ -1214,7 +1219,7 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adop
     r->piece = NULL; /* that of the string before is not in this text */
     r->end = end;
     if (in->sql_len == 0) return true;
-    if (r->d->ctx.rules >= 9 && sql_cut(in->sql, in->sql_len)) {
+    if (r->d->ctx.rules >= DB_RULES_NO_NUL && sql_cut(in->sql, in->sql_len)) {
         exec_tell_failed(r, false, DB_CUT);
         return false;
     }
@@ -1246,7 +1251,7 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adop
             last = false;
             continue;
         }
-        if (r->d->ctx.rules >= 10)
+        if (r->d->ctx.rules >= DB_RULES_PREPARE_WITHIN_BUDGET)
             r->c->steps_left = r->d->steps.limit - r->d->steps.used;
         int rc = exec_prepare_piece(r, at, (size_t)(end - at), at == in->sql, &p, &tail);
         if (!exec_over(r))
@@ -1258,8 +1263,8 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adop
         if (rc != SQLITE_OK) {
             r->d->steps.used +=
                 steps_new(&r->d->steps, r->c->plan_steps + NOTHING + each);
-            if (r->d->ctx.rules >= 10 && r->d->weight.refused == DB_REFUSED_PLAN &&
-                exec_out_of_steps(r)) {
+            if (r->d->ctx.rules >= DB_RULES_PREPARE_WITHIN_BUDGET &&
+                r->d->weight.refused == DB_REFUSED_PLAN && exec_out_of_steps(r)) {
                 exec_tell_out_of_steps(r);
                 return false;
             }
@@ -1299,7 +1304,8 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adop
              own = exec_in_own_transaction(r);
         ok = exec_run_piece(r, p, &b, &used, reads, last);
         exec_finish_piece(r, p, at, (size_t)(tail - at));
-        if (r->d->ctx.rules >= 9) r->stopped = !ok && own && !exec_in_own_transaction(r);
+        if (r->d->ctx.rules >= DB_RULES_FAILED_SETS_ALONE)
+            r->stopped = !ok && own && !exec_in_own_transaction(r);
         if (!comment) exec_see_undone(r, at, tail, flags, was_open);
         if (r->req->script) adopt_ran(owed, r->c, at, tail, ok);
         at = tail;
@@ -1373,7 +1379,8 @@ static void exec_run_string(struct run *r, const struct db_stmt *in)
     r->failure = r->req->script ? failure : NULL;
     bool whole = exec_run_pieces(r, in, &owed);
     /* The PRAGMA that was to set it back may be in what was not run. */
-    if (!whole && !exec_over(r) && r->d->ctx.rules >= 9) exec_set_back(r, were, n_were);
+    if (!whole && !exec_over(r) && r->d->ctx.rules >= DB_RULES_FAILED_SETS_ALONE)
+        exec_set_back(r, were, n_were);
     if (r->req->script) exec_end_script(r, &owed);
     int rc = exec_over(r) ? SQLITE_OK : adopt_close(&owed, r->c);
     if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
@@ -1513,7 +1520,8 @@ static bool exec_looks_shareable(struct run *r)
         }
         if (!p) continue;
         bool may = exec_may_share(r->d, p, p->cached) &&
-                   !((p->flags & PREP_VTAB) && r->d->ctx.rules >= 9);
+                   !((p->flags & PREP_VTAB) &&
+                     r->d->ctx.rules >= DB_RULES_VIRTUAL_SAVES_NOTHING);
         if (!p->cached) stmt_done(r->c, p);
         if (!may) return false;
     }
@@ -1561,18 +1569,22 @@ static void exec_make_checks_again(struct run *r)
  */
 static bool exec_sets_for_itself(const struct run *r)
 {
-    if (r->req->script) return r->d->ctx.rules >= 3 && (r->does_more || r->failed);
-    return r->d->ctx.rules >= 9 && (r->stopped || exec_in_own_transaction(r) ||
-                                    (r->failed && exec_out_of_steps(r)));
+    if (r->req->script)
+        return r->d->ctx.rules >= DB_RULES_SCRIPT_SETS_ALONE &&
+               (r->does_more || r->failed);
+    return r->d->ctx.rules >= DB_RULES_FAILED_SETS_ALONE &&
+           (r->stopped || exec_in_own_transaction(r) ||
+            (r->failed && exec_out_of_steps(r)));
 }
 
 static void exec_run_request(struct run *r, const struct db_context *ctx)
 {
     struct db *d = r->d;
-    bool by_itself = r->req->script && ctx->rules >= 3;
+    bool by_itself = r->req->script && ctx->rules >= DB_RULES_SCRIPT_SETS_ALONE;
     bool keys = (r->req->script || r->req->no_keys) && !by_itself && ctx->max_steps &&
                 dbconn_enforces_keys(r->c);
-    bool checks = r->req->script && !by_itself && ctx->rules && !exec_ignores_checks(r);
+    bool checks = r->req->script && !by_itself && ctx->rules >= DB_RULES_CHECKS_AGAIN &&
+                  !exec_ignores_checks(r);
     struct db_setting were[DB_SETTINGS_MAX];
     size_t n_were = db_settings_copy(d, were);
 
@@ -1658,7 +1670,8 @@ static void exec_run_again(struct run *r, const struct db_context *ctx)
 static enum err exec_forget_refused(struct db *d, const struct db_context *ctx,
                                     struct why *why)
 {
-    if (!d->w->names_refused || ctx->rules >= 9) return ERR_OK;
+    if (!d->w->names_refused || ctx->rules >= DB_RULES_UNREADABLE_IN_NO_WAY)
+        return ERR_OK;
     enum err e = db_commit(d, why);
     return e ? e : db_writer_reopen(d, true, why);
 }

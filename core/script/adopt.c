@@ -87,12 +87,13 @@ static const struct {
 /* To entries of older versions the last was unknown. */
 static size_t adopt_count_own_tables(const struct db_conn *c)
 {
-    return sizeof own_tables / sizeof *own_tables - (c->ctx->rules < 7);
+    return sizeof own_tables / sizeof *own_tables -
+           (c->ctx->rules < DB_RULES_SCRIPT_STAT2);
 }
 
 static bool adopt_has_dollar(const struct db_conn *c)
 {
-    return c->ctx->rules >= 7;
+    return c->ctx->rules >= DB_RULES_DOLLAR_IN_NAMES;
 }
 
 static void adopt_free_all(struct adopted *t)
@@ -155,7 +156,7 @@ static struct alone adopt_begin_alone(struct db_conn *c)
 
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_ENABLE_TRIGGER, -1, &was.triggers);
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &was.keys);
-    if (c->ctx->rules < 10) return was;
+    if (c->ctx->rules < DB_RULES_OUR_SQL_ALONE) return was;
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, NULL);
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_ENABLE_FKEY, 0, NULL);
     return was;
@@ -360,7 +361,7 @@ static enum adopt_result adopt_make_trigger(struct db_conn *c, const struct db_t
         if (*rc == SQLITE_OK && p->flags & PREP_SESSION)
             result = adopt_refuse(
                 text, "a list of a schema has no temporary triggers: %s", sql);
-        else if (*rc == SQLITE_OK && c->ctx->rules >= 10)
+        else if (*rc == SQLITE_OK && c->ctx->rules >= DB_RULES_SCRIPT_SCHEMA_LIMITED)
             *rc = adopt_step_trigger(c, p, &why);
         else if (*rc == SQLITE_OK)
             *rc = sqlite3_step(p->handle);
@@ -406,8 +407,9 @@ static enum adopt_result adopt_pass_row(struct adopt *a, const struct db_conn *c
     if (!t) return ADOPT_NOTHING;
     if (!adopt_is_whole_row(c, sql, end)) return adopt_refuse(text, NOT_YET, t->name);
     t->passed = true;
-    return t->behind && c->ctx->rules >= 9 ? adopt_refuse(text, NOT_YET, t->name)
-                                           : ADOPT_DONE;
+    return t->behind && c->ctx->rules >= DB_RULES_SCRIPT_LOSES_NO_ROW
+               ? adopt_refuse(text, NOT_YET, t->name)
+               : ADOPT_DONE;
 }
 
 /* sql_virtual(); before DB_RULES 10 one IF NOT EXISTS was none. */
@@ -415,7 +417,8 @@ static bool adopt_read_virtual(const struct db_conn *c, const char *sql, size_t 
                                struct db_virtual_text *out)
 {
     if (!sql_virtual(sql, len, adopt_has_dollar(c), out)) return false;
-    if (!out->if_not_exists || c->ctx->rules >= 10) return true;
+    if (!out->if_not_exists || c->ctx->rules >= DB_RULES_SCRIPT_IF_NOT_EXISTS)
+        return true;
     free(out->name);
     free(out->module);
     return false;
@@ -432,7 +435,8 @@ static enum adopt_result adopt_note_virtual(struct adopt *a, struct db_conn *c,
 
     bool row = adopt_schema_row(&sql, end, v) && sql_token_is(&v[3], "0");
 
-    if (row && c->ctx->rules >= 4 && adopt_token_equals(&v[0], "trigger"))
+    if (row && c->ctx->rules >= DB_RULES_SCRIPT_MORE_FORMS &&
+        adopt_token_equals(&v[0], "trigger"))
         return adopt_make_trigger(c, &v[4], text, rc);
     if (!row || !adopt_token_equals(&v[0], "table"))
         return adopt_refuse(text, "%s", ONLY_VIRTUAL);
@@ -444,10 +448,11 @@ static enum adopt_result adopt_note_virtual(struct adopt *a, struct db_conn *c,
         return ADOPT_REFUSED;
     }
     /* What lies behind its first statement is no part of it. */
-    if (c->ctx->rules < 9) t->sql[sql_statement(t->sql, strlen(t->sql), &closing)] = '\0';
+    if (c->ctx->rules < DB_RULES_SCRIPT_SEMICOLONS)
+        t->sql[sql_statement(t->sql, strlen(t->sql), &closing)] = '\0';
     bool ok = adopt_read_virtual(c, t->sql, strlen(t->sql), &made);
     if (ok) {
-        if (c->ctx->rules >= 9) t->sql[made.len] = '\0';
+        if (c->ctx->rules >= DB_RULES_SCRIPT_SEMICOLONS) t->sql[made.len] = '\0';
         t->name = made.name;
         free(made.module);
         ok = adopt_token_equals(&v[1], t->name) && adopt_token_equals(&v[2], t->name) &&
@@ -472,7 +477,8 @@ static bool adopt_readable(struct db_conn *c, char text[ADOPT_TEXT])
     c->internal = true;
     char *taken = own_taken(c->sqlite, c->ctx->rules, &rc);
     c->internal = was;
-    bool fits = c->ctx->rules < 10 || !schema_too_large(c->sqlite);
+    bool fits =
+        c->ctx->rules < DB_RULES_SCRIPT_SCHEMA_LIMITED || !schema_too_large(c->sqlite);
     if (!taken && rc == SQLITE_OK && fits) return true;
     if (!taken && rc == SQLITE_OK)
         sqlite3_snprintf(ADOPT_TEXT, text, "%s", DB_SCHEMA_TOO_LARGE);
@@ -583,7 +589,7 @@ static enum adopt_result adopt_look_if_whole(struct db_conn *c, const struct ado
     enum adopt_result result = ADOPT_DONE;
     struct db_virtual_text made;
     /* With the rows that it was to take itself it cannot. */
-    bool spare = c->ctx->rules >= 9 && (t->behind || !t->passed);
+    bool spare = c->ctx->rules >= DB_RULES_SCRIPT_LEAVES_OUT && (t->behind || !t->passed);
     bool was = c->internal;
     sqlite3_stmt *s = NULL;
 
@@ -615,7 +621,8 @@ static enum adopt_result adopt_look_if_whole(struct db_conn *c, const struct ado
         }
         sqlite3_finalize(s);
         weight_end();
-    } else if (*rc == SQLITE_OK && t->passed && !t->behind && c->ctx->rules >= 9 &&
+    } else if (*rc == SQLITE_OK && t->passed && !t->behind &&
+               c->ctx->rules >= DB_RULES_SCRIPT_LOSES_NO_ROW &&
                adopt_ask_row(c, t->name, NULL, text) == SQLITE_DONE) {
         result = adopt_refuse(text, NOT_YET, t->name); /* they were no second ones */
     }
@@ -650,7 +657,8 @@ static enum adopt_result adopt_make_owed(struct adopt *a, struct db_conn *c,
         result = ADOPT_REFUSED;
     if (result == ADOPT_DONE && !adopt_readable(c, text)) result = ADOPT_REFUSED;
     for (struct adopted *t = a->first; t && result == ADOPT_DONE; t = t->next) {
-        if (c->ctx->rules >= 4) result = adopt_look_if_whole(c, t, text, rc);
+        if (c->ctx->rules >= DB_RULES_SCRIPT_OWN_VIRTUAL)
+            result = adopt_look_if_whole(c, t, text, rc);
         if (result != ADOPT_NOTHING) continue;
         result = adopt_leave_out(a, c, t->name, text, rc);
         any = true;
@@ -710,7 +718,8 @@ static enum adopt_result adopt_make_own_table(struct db_conn *c,
     for (size_t i = 0; i < adopt_count_own_tables(c); i++) {
         if (!adopt_token_equals(name, own_tables[i].name)) continue;
         /* Its dump may name it for each table, and the schema is as large. */
-        if (c->ctx->rules >= 9 && adopt_is_there(c, own_tables[i].name))
+        if (c->ctx->rules >= DB_RULES_SCHEMA_READ_SELDOM &&
+            adopt_is_there(c, own_tables[i].name))
             return ADOPT_DONE;
         *rc = adopt_exec_on_schema(c, own_tables[i].make, text);
         schema_changed(c->schema);
@@ -868,11 +877,14 @@ bool adopt_is_needless(struct adopt *a, struct db_conn *c, const char *sql, size
     struct db_token name;
 
     if (strcmp(said, "table sqlite_sequence may not be dropped") == 0) {
-        int got = c->ctx->rules >= 9 ? adopt_drop_counters(a, c) : SQLITE_OK;
+        int got = c->ctx->rules >= DB_RULES_SCRIPT_ANY_COUNTERS
+                      ? adopt_drop_counters(a, c)
+                      : SQLITE_OK;
         if (got != SQLITE_OK) *rc = got;
-        return c->ctx->rules >= 4 && got == SQLITE_OK;
+        return c->ctx->rules >= DB_RULES_SCRIPT_MORE_FORMS && got == SQLITE_OK;
     }
-    if (c->ctx->rules >= 8 && adopt_is_kept(a, said)) return true;
+    if (c->ctx->rules >= DB_RULES_SCRIPT_DROPS_BEHIND && adopt_is_kept(a, said))
+        return true;
     if (strncmp(said, reserved, sizeof reserved - 1) != 0 ||
         !sql_token(&sql, end, &name) || !sql_token_is(&name, "create") ||
         !adopt_named(&sql, end, create_words, &name) ||
@@ -883,7 +895,7 @@ bool adopt_is_needless(struct adopt *a, struct db_conn *c, const char *sql, size
     if (sqlite3_strnicmp(said + sizeof reserved - 1, "sqlite_", 7) == 0) return false;
     /* Any other name is of a table behind a virtual one.  Before DB_RULES 9 what the
      * statement makes was always taken for what the module has made. */
-    if (c->ctx->rules < 9 ||
+    if (c->ctx->rules < DB_RULES_SCRIPT_LISTS ||
         adopt_lists_made(a, c, &name, sql, end,
                          sql_contains(begin, (size_t)(name.at - begin), "exists")))
         return true;
@@ -907,7 +919,7 @@ static bool adopt_only_values(const struct db_conn *c, const char *sql, const ch
     struct db_token t;
     bool more = sql_token(&sql, end, &t);
 
-    if (more && sql_token_is(&t, "(") && c->ctx->rules >= 4) {
+    if (more && sql_token_is(&t, "(") && c->ctx->rules >= DB_RULES_SCRIPT_MORE_FORMS) {
         while (more && !sql_token_is(&t, ")")) more = sql_token(&sql, end, &t);
         more = sql_token(&sql, end, &t);
     }
@@ -915,7 +927,7 @@ static bool adopt_only_values(const struct db_conn *c, const char *sql, const ch
     while (sql_token(&sql, end, &t))
         if (!(t.quoted ? *t.at == '\'' : strchr("(),.+-0123456789", *t.at) != NULL) &&
             !sql_token_is(&t, "x") && !sql_token_is(&t, "null") &&
-            !(c->ctx->rules >= 9 && adopt_is_escape(&t)))
+            !(c->ctx->rules >= DB_RULES_SCRIPT_LINE_BREAKS && adopt_is_escape(&t)))
             return false;
     return true;
 }
@@ -968,7 +980,7 @@ static struct adopted *adopt_owner(struct adopt *a, const struct db_conn *c,
 
     if (len == 0 || sqlite3_strnicmp(table, "sqlite_", 7) == 0) return NULL;
     t = adopt_find_made(a, table, len);
-    if (t || c->ctx->rules >= 4) return t;
+    if (t || c->ctx->rules >= DB_RULES_SCRIPT_OWN_VIRTUAL) return t;
     t = adopt_add(&a->made, table, len);
     if (!t) *rc = weight_lacks(SQLITE_NOMEM);
     return t;
@@ -984,7 +996,7 @@ static bool adopt_begin_filling(struct adopt *a, struct db_conn *c, const char *
     bool was = c->internal;
 
     if (!t || t->filled) return t != NULL;
-    if (c->ctx->rules >= 9) {
+    if (c->ctx->rules >= DB_RULES_SCRIPT_LISTS) {
         t->had = adopt_ask_row(c, t->name, NULL, text) == SQLITE_ROW;
         *rc = adopt_empty_listed(a, c, t);
         t->filled = t->written = a->filled = true;
@@ -1006,7 +1018,7 @@ static enum adopt_result adopt_look_at_filled(struct adopt *a, struct db_conn *c
     char said[ADOPT_TEXT];
     bool any = false;
 
-    if (c->ctx->rules < 9) return ADOPT_DONE;
+    if (c->ctx->rules < DB_RULES_SCRIPT_LISTS) return ADOPT_DONE;
     for (struct adopted *t = a->made; t; t = t->next) {
         if (!t->filled) continue;
         if (!any) schema_reload(c); /* they know what was there before */
@@ -1045,10 +1057,11 @@ bool adopt_row(struct adopt *a, struct db_conn *c, const char *sql, size_t len, 
     free(table);
     if (begun) {
         row = sqlite3_mprintf("%.*s", (int)len, sql);
-        if (c->ctx->rules >= 9) weight_begin(c->weight, c->steps);
+        if (c->ctx->rules >= DB_RULES_SCRIPT_LINE_BREAKS)
+            weight_begin(c->weight, c->steps);
         got = row ? adopt_exec_unprotected(c, row, false, text)
                   : weight_lacks(SQLITE_NOMEM);
-        if (c->ctx->rules >= 9) weight_end();
+        if (c->ctx->rules >= DB_RULES_SCRIPT_LINE_BREAKS) weight_end();
         sqlite3_free(row);
     }
     if (got != SQLITE_OK) *rc = got;
@@ -1157,7 +1170,7 @@ int adopt_clear(struct adopt *a, struct db_conn *c, const char *piece, const cha
     int rc = SQLITE_OK, n = 0;
 
     *names = '\0';
-    if (c->ctx->rules < 9 || !a->filled) return SQLITE_OK;
+    if (c->ctx->rules < DB_RULES_SCRIPT_LISTS || !a->filled) return SQLITE_OK;
     schema_reload(c); /* they know what was there before */
     char *table = piece ? adopt_table_of(piece, end) : NULL;
     for (struct adopted *t = a->made; t && rc == SQLITE_OK && n < MOST; t = t->next) {
@@ -1204,7 +1217,8 @@ static bool adopt_is_shown(const struct db_conn *c, const char *sql, const char 
         shown = adopt_named(&rest, end, insert_words, &t) &&
                 adopt_token_equals(&t, out->name);
     } else if (sqlite3_stricmp(out->module, "fts4") == 0 &&
-               (c->ctx->rules < 9 || adopt_has_content(sql, rest))) {
+               (c->ctx->rules < DB_RULES_SCRIPT_LOSES_NO_ROW ||
+                adopt_has_content(sql, rest))) {
         made = sqlite3_mprintf("CREATE TABLE '%q_segdir'(", out->name);
         shown = made && memmem(rest, (size_t)(end - rest), made, strlen(made));
         sqlite3_free(made);
@@ -1493,7 +1507,9 @@ static enum adopt_result adopt_set_encoding(const struct adopt *a, struct db_con
     if (i == n || !sqlite3_get_autocommit(c->sqlite) ||
         dbconn_int(c, "SELECT count(*) FROM sqlite_schema") != 0)
         return ADOPT_NOTHING; /* it has no effect */
-    if (c->ctx->rules >= 4 && adopt_keeps_encoding(c, names[i | 1])) return ADOPT_NOTHING;
+    if (c->ctx->rules >= DB_RULES_ENCODING_TAKES_NOTHING &&
+        adopt_keeps_encoding(c, names[i | 1]))
+        return ADOPT_NOTHING;
     if (a->host.encode(c->db, names[i], &why) == ERR_OK) return ADOPT_DONE;
     *rc = SQLITE_IOERR;
     return adopt_refuse(text, "%s", why.text);
@@ -1548,8 +1564,9 @@ static bool adopt_is_sequence(const char *sql, const char *end, uint32_t rules,
     return sql_token(&sql, end, name) && sql_token_is(name, "delete") &&
            sql_token(&sql, end, name) && sql_token_is(name, "from") &&
            sql_token(&sql, end, name) &&
-           (rules < 9 ? adopt_token_equals(name, "sqlite_sequence")
-                      : adopt_names_counters(sql, end, name));
+           (rules < DB_RULES_SCRIPT_ANY_COUNTERS
+                ? adopt_token_equals(name, "sqlite_sequence")
+                : adopt_names_counters(sql, end, name));
 }
 
 static bool adopt_take_true(const char **sql, const char *end)
@@ -1569,8 +1586,9 @@ static bool adopt_means_all(const char *sql, const char *end, uint32_t rules)
                adopt_ends(sql, end);
     }
     while (sql_token(&sql, end, &t) && !sql_token_is(&t, ";"))
-        if (rules < 9 || !(sql_token_is(&t, "where") || sql_token_is(&t, "1") ||
-                           sql_token_is(&t, "=") || sql_token_is(&t, "true")))
+        if (rules < DB_RULES_SCRIPT_ANY_COUNTERS ||
+            !(sql_token_is(&t, "where") || sql_token_is(&t, "1") ||
+              sql_token_is(&t, "=") || sql_token_is(&t, "true")))
             return false;
     return true;
 }
@@ -1666,7 +1684,7 @@ static int adopt_drop_counters(struct adopt *a, struct db_conn *c)
     int rc = SQLITE_OK;
 
     a->creates = a->brings = a->tells = true; /* so it is a dump */
-    a->drops = c->ctx->rules >= 10;
+    a->drops = c->ctx->rules >= DB_RULES_DROPPED_COUNTERS_STAY;
     if (!a->drops) (void)adopt_take_counters(a, c, text, &rc);
     return rc;
 }
@@ -1823,7 +1841,8 @@ static enum adopt_result adopt_make_room_for_counters(const struct adopt *a,
             any = true;
         }
     }
-    if (!any && c->ctx->rules >= 4 && (a->deletes || adopt_fills_others(next, end))) {
+    if (!any && c->ctx->rules >= DB_RULES_SCRIPT_RESETS_COUNTERS &&
+        (a->deletes || adopt_fills_others(next, end))) {
         buf_fini(&sql);
         return ADOPT_NOTHING; /* now it may run */
     }
@@ -1879,7 +1898,7 @@ enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sq
         const char *line = memchr(at, '\n', (size_t)(end - at));
         *sql = line ? line + 1 : end;
         /* It says the encoding when a transaction is open, where we cannot change it. */
-        if (c->ctx->rules >= 8 &&
+        if (c->ctx->rules >= DB_RULES_SCRIPT_RECOVERED_UTF16 &&
             adopt_announces_encoding(*sql, end, c->ctx->rules, &name))
             result = adopt_set_encoding(a, c, &name, text, rc);
         return result == ADOPT_REFUSED ? result : ADOPT_DONE;
@@ -1894,14 +1913,16 @@ enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sq
         const char *next = adopt_behind(at, end);
         bool all = adopt_means_all(name.at + name.len, end, c->ctx->rules);
         if (result == ADOPT_DONE &&
-            !(all && (c->ctx->rules >= 9 || (c->ctx->rules >= 3 && a->creates))))
+            !(all && (c->ctx->rules >= DB_RULES_SCRIPT_ANY_COUNTERS ||
+                      (c->ctx->rules >= DB_RULES_OTHERS_COUNTERS_STAY && a->creates))))
             return ADOPT_NOTHING; /* now it may run */
         a->tells |= adopt_tells_counters(next, end);
         if (result == ADOPT_DONE)
-            result = c->ctx->rules < 9
+            result = c->ctx->rules < DB_RULES_SCRIPT_ANY_COUNTERS
                          ? adopt_make_room_for_counters(a, c, next, end, text, rc)
                          : adopt_take_counters(a, c, text, rc);
-    } else if (c->ctx->rules >= 4 && adopt_is_shown(c, at, end, &made)) {
+    } else if (c->ctx->rules >= DB_RULES_SCRIPT_SHOWN_ROWS &&
+               adopt_is_shown(c, at, end, &made)) {
         result = adopt_note_shown(a, at, end, &made, rc);
     } else if ((a->open || a->filled) && sql_token(&p, end, &first)) {
         p = at;
@@ -1913,7 +1934,8 @@ enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sq
             if (result == ADOPT_DONE) return ADOPT_NOTHING; /* now it may run */
         } else if (!a->open) {
             return ADOPT_NOTHING;
-        } else if (c->ctx->rules >= 9 && adopt_is_row_deleted(c, at, end, &name)) {
+        } else if (c->ctx->rules >= DB_RULES_SCRIPT_DELETES_VIRTUAL &&
+                   adopt_is_row_deleted(c, at, end, &name)) {
             result = adopt_drop_virtual(c, &name, text, rc);
         } else if (sql_token_is(&first, "create") &&
                    adopt_named(&p, end, create_words, &name)) {

@@ -7,43 +7,23 @@
 
 #include <stdint.h>
 
-/* What is new since each number:
+/* What is new since each number, besides what has a name below:
  *
  *  1  - all that a step goes through counts (steps.c)
- *     - a dump that ignores CHECK constraints does so for itself alone
- *  2  - scripts may list SQLite's own tables and fill those behind virtual ones
- *     - of a new table only what is in its generated columns is limited
+ *  2  - of a new table only what is in its generated columns is limited
  *     - a write can look for rows beside values that are larger than its own may be
- *  3  - VACUUM gives no row another number
- *     - what a script sets ends with it
- *  4  - scripts may have rows for virtual tables that show those of others, and U+FEFF
- *       anywhere, but neither rows for what is behind a virtual table of another text nor
- *       half of one
  *  5  - nobody's idempotency keys are forgotten for those of others (remember.h)
  *  6  - common table expressions are limited by the work that they make, as views are, and
  *       not by their number
  *  7  - a long text may have any number of words, as what it takes to read them counts
- *     - scripts may have rows for sqlite_stat2
  *     - a chain of triggers may have 1,000, whose small values count, as all do that are
  *       compared
- *     - an index costs the steps that make it
  *     - an entry ends with the step that is too much
- *  8  - scripts may have PRAGMA wal_checkpoint, drop what is behind a virtual table that
- *       they have made, and come from a recovered database in UTF-16
- *     - full-text search writes nothing that it only has in memory
+ *  8  - full-text search writes nothing that it only has in memory
  *     - values have less memory where little is free, and that of a schema is limited
- *     - each statement costs some steps, more if it has many names to look for, as does a
- *       search in a large B-tree
  *     - no row is changed or deleted by a statement that was given none of its parameters
  *  9  - the parts of a SQLite file follow the rules that they name (command.c)
- *     - no statement runs as far as a NUL
- *     - scripts leave out no table for its name, empty behind a virtual table only what they
- *       list, and leave none that they have filled in part
- *     - they pass over no row that comes once, leave out a virtual table that lacks something
- *       and not all else, and have the row of one deleted that comes anew
- *     - they tell the counters of their tables in any form, may have any number of rows in an
- *       INSERT, a view of any name that no virtual table keeps for itself, semicolons among
- *       the arguments of one, and line breaks in the rows behind it
+ *     - scripts may have a view of any name that no virtual table keeps for itself
  *     - VACUUM keeps tables of any text; PRAGMA optimize does no more than its argument says
  *     - a function counts for each thing that it finds, passes or writes
  *     - so do pages that are checked, or of a table that is dropped; nodes of an R*Tree;
@@ -55,35 +35,114 @@
  *     - no plan follows from a statement before that has changed no schema
  *     - no virtual table is made that would take one of others for its own
  *     - no R*Tree is changed that is higher, or has larger nodes, than SQLite makes them
- *     - what a string sets that then fails ends with its request, and so does a request with
- *       an error that ends its own transaction
- *     - what a virtual table has kept in memory saves nothing
- *     - views and triggers that name tables which no write may read are in no other's way
  *     - indexes are what the extensions that are loaded make of them (renew.c)
  *     - no row is changed or deleted by a statement that was given no value for one of its
  *       names
  *     - an entry says itself whether foreign keys are enforced (db_context.keys)
- * 10  - where a statement was when it had added too much does not show
- *     - scripts bring no larger schema than other writes, and virtual tables that the schema
- *       has with IF NOT EXISTS
- *     - VACUUM gives no row of a file in an old format another number
+ * 10  - VACUUM gives no row of a file in an old format another number
  *     - what we run between two statements shows in no counter (counters.c)
  *     - no row of a long INSERT sees those before it by IN
  *     - what is made is read without the rest of the schema (made.c)
- *     - to prepare a statement takes no more than is left of the entry's budget, of which
- *       expressions that are compared for it take their part
  *     - to change a name takes no longer for each other that the schema has (renames.c)
  *     - of the results of queued writes only a tally is told, and kept (tally.h)
- *     - foreign keys and triggers follow nothing that is done to take a script's rows in, or
- *       away again (adopt.c)
  *     - what is kept of a failed request says if nothing of it stays (once.c)
  *     - nobody knows before which words full-text search looks for in one list (lists.c)
  *     - names that are compared for a statement count, and all that its tables are used by
- *     - a script that drops the table of the counters finds them there until it tells its own
- *     - no schema is read anew to add rows after an index, a view or a trigger
- * 11  - what is named below */
+ *     - no schema is read anew to add rows after an index, a view or a trigger */
 enum { DB_RULES = 11 };
 enum {
+    /* A dump that ignores CHECK constraints does so for itself alone. */
+    DB_RULES_CHECKS_AGAIN = 1,
+
+    /* Scripts may list SQLite's own tables and fill those behind virtual ones. */
+    DB_RULES_SCRIPT_OWN_TABLES = 2,
+
+    /* VACUUM gives no row another number. */
+    DB_RULES_VACUUM_KEEPS_ROWIDS = 3,
+    /* What a script sets ends with it. */
+    DB_RULES_SCRIPT_SETS_ALONE = 3,
+    /* A dump leaves the counters of other tables. */
+    DB_RULES_OTHERS_COUNTERS_STAY = 3,
+
+    /* Scripts may have rows for virtual tables that show those of others. */
+    DB_RULES_SCRIPT_SHOWN_ROWS = 4,
+    /* They may have U+FEFF anywhere. */
+    DB_RULES_SCRIPT_MARKS = 4,
+    /* They have neither rows for what is behind a virtual table of another text nor half
+     * of one. */
+    DB_RULES_SCRIPT_OWN_VIRTUAL = 4,
+    /* They may have a trigger as a row of the schema, drop the table of the counters, and
+     * name the columns of a row behind a virtual table. */
+    DB_RULES_SCRIPT_MORE_FORMS = 4,
+    /* No encoding is set that would change nothing, or take temporary tables with it. */
+    DB_RULES_ENCODING_TAKES_NOTHING = 4,
+    /* A script that is no dump empties the counters as it says. */
+    DB_RULES_SCRIPT_RESETS_COUNTERS = 4,
+
+    /* Scripts may have rows for sqlite_stat2. */
+    DB_RULES_SCRIPT_STAT2 = 7,
+    /* The name of a virtual table may have a $. */
+    DB_RULES_DOLLAR_IN_NAMES = 7,
+    /* An index costs the steps that make it. */
+    DB_RULES_INDEX_COSTS_STEPS = 7,
+
+    /* Scripts may have PRAGMA wal_checkpoint. */
+    DB_RULES_SCRIPT_CHECKPOINTS = 8,
+    /* They may drop what is behind a virtual table that they have made. */
+    DB_RULES_SCRIPT_DROPS_BEHIND = 8,
+    /* They may come from a recovered database in UTF-16. */
+    DB_RULES_SCRIPT_RECOVERED_UTF16 = 8,
+    /* Each statement costs some steps, more if it has many names to look for, as does a
+     * search in a large B-tree. */
+    DB_RULES_STATEMENT_COSTS = 8,
+
+    /* No statement runs as far as a NUL. */
+    DB_RULES_NO_NUL = 9,
+    /* Scripts leave out no table for its name, empty behind a virtual table only what they
+     * list, and leave none that they have filled in part. */
+    DB_RULES_SCRIPT_LISTS = 9,
+    /* They pass over no row that comes once. */
+    DB_RULES_SCRIPT_LOSES_NO_ROW = 9,
+    /* They leave out a virtual table that lacks something, and not all else. */
+    DB_RULES_SCRIPT_LEAVES_OUT = 9,
+    /* They may have the row of a virtual table deleted that comes anew. */
+    DB_RULES_SCRIPT_DELETES_VIRTUAL = 9,
+    /* They tell the counters of their tables in any form. */
+    DB_RULES_SCRIPT_ANY_COUNTERS = 9,
+    /* They may have any number of rows in an INSERT. */
+    DB_RULES_SCRIPT_MANY_ROWS = 9,
+    /* They may have semicolons among the arguments of a virtual table. */
+    DB_RULES_SCRIPT_SEMICOLONS = 9,
+    /* They may have line breaks in the rows behind one, and pay for the functions that
+     * make them. */
+    DB_RULES_SCRIPT_LINE_BREAKS = 9,
+    /* The schema is read anew only for a statement that goes by it, or by the planner's
+     * figures; not for each table of a dump. */
+    DB_RULES_SCHEMA_READ_SELDOM = 9,
+    /* What a string sets that then fails ends with its request, and so does a request with
+     * an error that ends its own transaction. */
+    DB_RULES_FAILED_SETS_ALONE = 9,
+    /* What a virtual table has kept in memory saves nothing. */
+    DB_RULES_VIRTUAL_SAVES_NOTHING = 9,
+    /* Views and triggers that name tables which no write may read are in no other's way. */
+    DB_RULES_UNREADABLE_IN_NO_WAY = 9,
+
+    /* Where a statement was when it had added too much does not show. */
+    DB_RULES_FULL_SHOWS_NOTHING = 10,
+    /* Scripts bring no larger schema than other writes. */
+    DB_RULES_SCRIPT_SCHEMA_LIMITED = 10,
+    /* They may bring virtual tables that the schema has with IF NOT EXISTS. */
+    DB_RULES_SCRIPT_IF_NOT_EXISTS = 10,
+    /* To prepare a statement takes no more than is left of the entry's budget, of which
+     * expressions that are compared for it take their part. */
+    DB_RULES_PREPARE_WITHIN_BUDGET = 10,
+    /* Foreign keys and triggers follow nothing that is done to take a script's rows in, or
+     * away again. */
+    DB_RULES_OUR_SQL_ALONE = 10,
+    /* A script that drops the table of the counters finds them there until it tells its
+     * own. */
+    DB_RULES_DROPPED_COUNTERS_STAY = 10,
+
     /* Nothing stays of a statement that has failed, whoever shares its transaction. */
     DB_RULES_NOTHING_STAYS = 11,
     /* PRAGMAs and attached databases show nothing of what the connection did before. */
