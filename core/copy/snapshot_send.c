@@ -68,6 +68,15 @@ static uint64_t send_source_index(const struct source *o)
     return snapshot_reader_meta(o->reader)->index;
 }
 
+/* The node may have gone over to another cluster since it was taken (core/node/recovered.c). */
+static struct blob *send_describe(const struct source *o)
+{
+    struct snapshot_meta m = *snapshot_reader_meta(o->reader); /* borrows all of it */
+
+    m.cluster_id = atomic_load(o->s->o.cluster_id);
+    return snapshot_meta_encode(&m);
+}
+
 static enum err send_source_new(struct source **out, struct snapshots *s, struct why *why)
 {
     struct source *o = calloc(1, sizeof *o);
@@ -84,7 +93,7 @@ static enum err send_source_new(struct source **out, struct snapshots *s, struct
     o->s = s;
     o->piece_pages = pages ? pages : PIECE_PAGES;
     o->may_deflate = s->o.node->compress_snapshots;
-    o->description = snapshot_meta_encode(snapshot_reader_meta(o->reader));
+    o->description = send_describe(o);
     o->piece = malloc((size_t)o->piece_pages * SNAPSHOT_PAGE);
     if (o->may_deflate) o->squeezed = malloc((size_t)o->piece_pages * SNAPSHOT_PAGE);
     if (o->description == NULL || o->piece == NULL ||

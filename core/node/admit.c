@@ -87,7 +87,7 @@ static bool node_keeps_own_data(struct node *n, const struct raft_message *m)
     if (m->type != RAFT_MSG_APPEND && m->type != RAFT_MSG_SNAPSHOT) return false;
     /* Once it is known, it stays so when the leader has forgotten. */
     if (n->has_more_than != m->origin || m->origin == 0)
-        node_keep_has_more(n, raft_has_more(n->raft, m) ? m->origin : 0);
+        node_keep_has_more(n, node_may_take_over(n, m) ? 0 : m->origin);
     if (n->has_more_than) node_look_for_majority(n);
     return n->has_more_than != 0;
 }
@@ -191,6 +191,7 @@ static void node_on_foreign_hello(void *arg, const struct net_hello *peer)
     struct node *n = arg;
 
     metrics_add(n->o.metrics, METRIC_cluster_num_conn_rejected, 1);
+    node_meet_recovered(n, peer);
     if (n->foreign.told) n->foreign.told(n->foreign.arg, peer);
 }
 

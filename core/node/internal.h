@@ -139,7 +139,11 @@ struct node {
         uint64_t look_ms;
         uint64_t seen, logged, quiet_ms; /* who is behind, as a number; 0 = nobody */
     } rules;
-    uint64_t has_more_than; /* the leader, whose data have this origin; 0 = no */
+    uint64_t has_more_than;     /* the leader, whose data have this origin; 0 = no */
+    struct {                    /* recovered.c */
+        uint64_t before, after; /* RECOVERED_BEFORE, RECOVERED_AFTER; 0 = none */
+        bool said_ahead, copied;
+    } recovered;
     uint64_t leaderless_ms; /* since when; 0 = there is a leader, or no cluster */
     struct {
         void (*told)(void *arg, const struct net_hello *from);

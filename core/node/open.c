@@ -106,7 +106,9 @@ static enum err node_restart(struct node *n, struct restarted *r, struct why *wh
     if (e) return e;
     atomic_store(&n->directory, r->directory);
     if (r->fresh) atomic_store(&n->cluster_id, 0); /* of what was in here before */
-    if (r->snapshot.cluster_id && r->snapshot.cluster_id != n->cluster_id) {
+    node_recall_recovered(n);
+    if (r->snapshot.cluster_id && r->snapshot.cluster_id != n->cluster_id &&
+        !node_has_gone_over(n, &r->snapshot.config)) {
         /* It was recovered by hand since (recover.c), which is complete only now. */
         e = node_set_cluster_id(n, r->snapshot.cluster_id, why);
     } else if (n->cluster_id == 0 && !r->fresh && raft_config(r->raft)->n == 1) {

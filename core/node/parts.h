@@ -36,6 +36,15 @@ void node_keep_has_more(struct node *n, uint64_t origin);
 void node_recall_has_more(struct node *n);
 MUST_USE enum err node_recall_disowned(struct node *n, bool fresh, struct why *why);
 
+/* recovered.c */
+void node_recall_recovered(struct node *n);
+/* Has it gone over to another cluster than its snapshot, of these members, says? */
+bool node_has_gone_over(const struct node *n, const struct raft_config *c);
+/* Somebody of another cluster has called. */
+void node_meet_recovered(struct node *n, const struct net_hello *peer);
+/* m is from a leader.  False: its data must not replace what is here. */
+bool node_may_take_over(struct node *n, const struct raft_message *m);
+
 /* majority.c */
 void node_look_for_majority(struct node *n);
 

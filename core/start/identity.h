@@ -29,6 +29,11 @@ struct io;
 #define DIRECTORY_ID "directory-id"
 /* The cluster that it was before an operator recovered it by hand. */
 #define RECOVERED_FROM "recovered-from"
+/* What that file said at the recovery before: who has missed all since goes on from there. */
+#define RECOVERED_BEFORE "recovered-before"
+/* The recovered cluster in which this node had a leader, but saw no write, when it was
+ * recovered again: who has seen one goes on from there. */
+#define RECOVERED_AFTER "recovered-after"
 /* The cluster that this node has founded by itself, until it turns out that it belongs to
  * another (node_disown()). */
 #define FOUNDED_ID "founded-id"

@@ -36,6 +36,7 @@ struct recovery {
     struct skips skips;
     uint64_t from;       /* the cluster that is recovered */
     uint64_t cluster_id; /* the one that goes on */
+    uint64_t followed;   /* if again: the one that it was in since the last time */
     uint64_t origin, old_last;
     bool again; /* recover_is_done_again() */
     char scratch[4096], db_path[4200];
@@ -93,6 +94,8 @@ static enum err recover_find_cluster(struct recovery *r, struct why *why)
 
     r->again = recover_is_done_again(r);
     if (r->again) e = identity_load(o->io, o->data_dir, RECOVERED_FROM, &r->from, why);
+    if (r->from)
+        r->followed = identity_recovered_cluster(r->from, &r->found.snapshot.config);
     if (!e && r->from == 0)
         e = identity_load(o->io, o->data_dir, CLUSTER_ID, &r->from, why);
     if (!e || e == ERR_CORRUPT) {
@@ -152,6 +155,27 @@ static enum err recover_open_all(struct recovery *r, struct why *why)
     return e;
 }
 
+/* Whether anything was written since the last recovery a node cannot know by itself.  So it
+ * notes from which cluster those go on who have decided otherwise (core/node/recovered.c).
+ * Only who had a leader there is sure to have no more than they. */
+static enum err recover_note_other_way(struct recovery *r, struct why *why)
+{
+    const struct node_options *o = r->o;
+    uint64_t before;
+
+    if (r->again)
+        return r->followed && wal_last(r->found.wal) > r->found.snapshot.index
+                   ? identity_save(o->io, o->data_dir, RECOVERED_AFTER, r->followed, why)
+                   : ERR_OK;
+    if (!identity_load(o->io, o->data_dir, RECOVERED_FROM, &before, NULL) && before &&
+        before != r->from) {
+        enum err e = identity_save(o->io, o->data_dir, RECOVERED_BEFORE, before, why);
+
+        if (e) return e;
+    }
+    return identity_forget(o->io, o->data_dir, RECOVERED_AFTER, why);
+}
+
 /* Everything could be read.  What is of no use to the cluster that goes on is let go only
  * now, so that a node that is refused can still start as it was. */
 static enum err recover_let_go(struct recovery *r, struct why *why)
@@ -166,6 +190,7 @@ static enum err recover_let_go(struct recovery *r, struct why *why)
     }
     /* Those who are given the same configuration come to a new secret. */
     if (!e) e = keyring_forget(o->io, o->data_dir, why);
+    if (!e) e = recover_note_other_way(r, why);
     if (!e) e = identity_save(o->io, o->data_dir, RECOVERED_FROM, r->from, why);
     return e ? e : recover_open_to_any_number(r, why);
 }
@@ -342,6 +367,10 @@ static enum err recover(struct recovery *r, struct why *why)
     e = recover_apply_log(r, last, why);
     applier_forget(r->applier); /* the log ends here: no more will come */
     if (!e) e = recover_let_go(r, why);
+    /* The new snapshot has the index of the old one: after a crash, these entries would pass
+     * for what has happened since.  None of them changes anything. */
+    if (!e && r->again) e = wal_reset(r->found.wal, begin, term, why);
+    if (!e && r->again) e = wal_sync(r->found.wal, why);
     if (!e) e = recover_take_snapshot(r, begin, term, why);
     return e ? e : recover_begin_log(r, begin, term, why);
 }

@@ -13,7 +13,8 @@
  * there, and whoever has other data than the leader gets the leader's snapshot.
  *
  * Until something is written, or the members change, another file makes the same recovery
- * anew: so those who had been given a wrong one, or none, come to one cluster.
+ * anew: so those who had been given a wrong one, or none, come to one cluster.  A node that
+ * has only missed the writes finds that out from the others (core/node/recovered.c).
  *
  * For a cluster that has lost its quorum for good, or all of whose addresses changed:
  * nobody can commit the change, so each node makes it by itself.  Snapshot and whole log

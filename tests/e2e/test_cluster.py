@@ -1,10 +1,12 @@
 """Clusters of processes: forming, joining, membership, handing over, recovery [operations#clusters]."""
+import contextlib
 import json
 import os
 import re
 import shutil
 import signal
 import socket
+import sqlite3
 import subprocess
 import threading
 import time
@@ -753,6 +755,83 @@ def test_a_recovery_may_be_done_again_after_a_node_has_led(cluster):
         assert cluster.wait_same("SELECT name FROM foo") == [["a"], ["b"]]
         for node in cluster.nodes:
             node.stop()
+
+
+@pytest.mark.parametrize("had_a_leader", [True, False])
+def test_who_missed_all_writes_since_a_recovery_is_only_behind_at_the_next(cluster, had_a_leader):
+    """If it had no leader in between, it may also have more: then the other says what it has."""
+    cluster.start(3)
+    first, second, third = cluster.nodes
+    make_table(first)
+    cluster.wait_same("SELECT * FROM foo")
+    for node in cluster.nodes:
+        node.kill()
+        node.flags = ["-raft-timeout", "150ms", "-raft-election-timeout", "150ms", "-raft-leader-lease-timeout", "150ms"]
+    members = [(n.id, addr(n), {"non_voter": n is third}) for n in cluster.nodes]
+    for node in cluster.nodes:
+        write_peers(node, *members)
+    third.launch()
+    third.wait_log("node recovered successfully")
+    if not had_a_leader:
+        third.kill()
+    first.launch()
+    second.launch()
+    for node in cluster.alive():
+        node.wait_ready()
+    if had_a_leader:
+        wait_until(lambda: third.get("/status").json["store"]["raft"]["last_log_index"] > 10**12, "an entry")
+        third.kill()
+    second.execute("INSERT INTO foo(name) VALUES('b')")
+    first.kill()
+    second.kill()
+    cluster.nodes = [second, third]
+    for _ in range(2):
+        recover_all(cluster)
+        if had_a_leader:
+            for node in cluster.nodes:
+                node.wait_ready()
+            assert cluster.wait_same("SELECT name FROM foo") == [["a"], ["b"]]
+        else:
+            second.wait_log("node 2 has what was written since the recovery before this one, and node 3 has none")
+        for node in cluster.nodes:
+            node.kill()
+
+
+def test_a_recovered_voter_puts_its_data_aside_if_the_leader_cannot_compare(cluster):
+    cluster.start(3)
+    late, early = cluster[3], [cluster[1], cluster[2]]
+    make_table(cluster[1])
+    cluster.wait_same("SELECT * FROM foo")
+    for node in early:
+        node.kill()
+        shutil.copytree(node.data, node.data + ".image")
+        node.launch()
+    for node in cluster.nodes:
+        node.wait_ready()
+    cluster.leader().execute("INSERT INTO foo(name) VALUES('b')")
+    cluster.wait_same("SELECT * FROM foo")
+    for node in cluster.nodes:
+        node.kill()
+    for node in early:
+        shutil.rmtree(node.data)
+        os.rename(node.data + ".image", node.data)
+    for node in cluster.nodes:
+        node.flags = ["-raft-timeout", "100ms", "-raft-election-timeout", "100ms", "-raft-leader-lease-timeout", "100ms"]
+        write_peers(node, *[(n.id, addr(n), {}) for n in cluster.nodes])
+    for node in early:
+        node.launch()
+    for node in early:
+        node.wait_ready()
+    early[0].execute("INSERT INTO foo(name) VALUES('c')", params="?timeout=60s")
+    for node in early:
+        wait_until(lambda: len(node.query("SELECT * FROM foo", params="?level=none")) == 2, "the new row")
+        assert node.post("/snapshot").status in (200, 204)
+    late.launch()
+    kept = re.search(r"keeps its own as (\S+):", late.wait_log("keeps its own as")).group(1)
+    with contextlib.closing(sqlite3.connect(kept)) as db:
+        assert db.execute("SELECT name FROM foo").fetchall() == [("a",), ("b",)]
+    late.wait_ready()
+    assert cluster.wait_same("SELECT name FROM foo") == [["a"], ["c"]]
 
 
 def test_a_recovered_read_only_node_keeps_what_the_voters_lack(cluster):

@@ -13,6 +13,7 @@
 #include "core/net/server.h"
 #include "core/apply/command.h"
 #include "core/snapshot/snapshot.h"
+#include "core/start/identity.h"
 #include "core/start/recover.h"
 #include "proto/raft.pb-c.h"
 
@@ -891,6 +892,58 @@ static void a7_a_node_may_be_recovered_any_number_of_times(void **state)
     one_end(&o);
 }
 
+static const struct io_ops *sound_ops;
+static int syncs_left;
+
+static enum err sync_dir_for_a_while(struct io *io, const char *path, struct why *why)
+{
+    return syncs_left-- > 0 ? sound_ops->sync_dir(io, path, why)
+                            : why_set(why, ERR_IO, "cut short");
+}
+
+static void a_recovery_done_again_is_the_same_wherever_it_was_cut_short(void **state)
+{
+    enum err cut = ERR_IO;
+
+    (void)state;
+    for (int syncs = 0; cut; syncs++) {
+        struct node_progress before, after;
+        struct node_options no;
+        struct raft_config c;
+        struct why why = {0};
+        struct io_ops ops;
+        struct io io;
+        struct one o;
+
+        one_begin(&o);
+        one_up(&o);
+        node_progress(o.node, &before);
+        one_down(&o);
+        no = one_options(&o);
+        raft_config_init(&c);
+        assert_int_equal(raft_config_put(&c, "1", "127.0.0.1:4002", true), ERR_OK);
+        if (recover_with(&no, &c, &why)) fail_msg("recover: %s", why.text);
+        one_up(&o);
+        one_down(&o);
+        assert_int_equal(raft_config_put(&c, "2", "127.0.0.1:1", false), ERR_OK);
+        sound_ops = no.io->ops;
+        ops = *sound_ops;
+        ops.sync_dir = sync_dir_for_a_while;
+        io = (struct io){.ops = &ops};
+        no.io = &io;
+        syncs_left = syncs;
+        cut = recover_with(&no, &c, &why);
+        no = one_options(&o);
+        if (recover_with(&no, &c, &why)) fail_msg("recover: %s", why.text);
+        one_up(&o);
+        node_progress(o.node, &after);
+        assert_int_equal(after.cluster_id,
+                         identity_recovered_cluster(before.cluster_id, &c));
+        raft_config_fini(&c);
+        one_end(&o);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -905,6 +958,7 @@ int main(void)
         cmocka_unit_test(an_entry_that_cannot_be_applied_stops_a_node_alone),
         cmocka_unit_test(a_node_recovers_from_a_log_that_ends_within_a_load),
         cmocka_unit_test(a7_a_node_may_be_recovered_any_number_of_times),
+        cmocka_unit_test(a_recovery_done_again_is_the_same_wherever_it_was_cut_short),
         cmocka_unit_test(a_busy_node_stops_and_keeps_what_it_acknowledged),
         cmocka_unit_test(so_it_does_with_its_database_on_disk),
         cmocka_unit_test(a_failed_sync_stops_the_node_and_loses_nothing),
