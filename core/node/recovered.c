@@ -58,10 +58,11 @@ static void recovered_go_over(struct node *n, const struct net_hello *peer)
     if (e)
         logger_warn(n->o.logger, "store", "%s", why.text);
     else
-        logger_info(n->o.logger, "store",
-                    "node %s has more than this node, which has missed what happened since "
-                    "the recovery before: going on with it, as cluster %016" PRIx64,
-                    peer->node_id, peer->cluster_id);
+        logger_info(
+            n->o.logger, "store",
+            "node %s has more than this node, which has missed what happened since "
+            "the recovery before: going on with it, as cluster %016" PRIx64,
+            peer->node_id, peer->cluster_id);
 }
 
 void node_meet_recovered(struct node *n, const struct net_hello *peer)
@@ -76,11 +77,12 @@ void node_meet_recovered(struct node *n, const struct net_hello *peer)
         n->recovered.said_ahead)
         return;
     n->recovered.said_ahead = true;
-    logger_warn(n->o.logger, "store",
-                "node %s has what was written since the recovery before this one, and node "
-                "%s has none of it. If the two go on refusing each other, see \"Two clusters "
-                "after a recovery\" in docs/operations.md",
-                n->o.id, peer->node_id);
+    logger_warn(
+        n->o.logger, "store",
+        "node %s has what was written since the recovery before this one, and node "
+        "%s has none of it. If the two go on refusing each other, see \"Two clusters "
+        "after a recovery\" in docs/operations.md",
+        n->o.id, peer->node_id);
 }
 
 /* --- whose data ---------------------------------------------------------------------- */
@@ -145,10 +147,11 @@ bool node_may_take_over(struct node *n, const struct raft_message *m)
         return false;
     }
     n->recovered.copied = true;
-    logger_warn(n->o.logger, "store",
-                "this node was recovered with other data than the leader, which no longer "
-                "knows whose were more. It takes over the leader's, and keeps its own as %s: "
-                "look there for writes that are missed, then remove it",
-                path);
+    logger_warn(
+        n->o.logger, "store",
+        "this node was recovered with other data than the leader, which no longer "
+        "knows whose were more. It takes over the leader's, and keeps its own as %s: "
+        "look there for writes that are missed, then remove it",
+        path);
     return true;
 }

@@ -3,6 +3,7 @@
  * Nodes that an operator gave the same raft/peers.json, but whose logs ended at different
  * places: they end up equal, whoever had more and whoever is elected (rule A7).
  */
+#include "core/start/identity.h"
 #include "tests/unit/request/nodes.h"
 
 #include "core/membership/recover.h"
@@ -148,15 +149,37 @@ static void a7_nodes_of_all_lengths_end_up_equal(void **state)
 }
 
 /* The two others have gone on with less, and more has happened since. */
-static void a7_who_comes_late_with_more_gets_what_the_others_have(void **state)
+static void a7_who_comes_late_with_more_keeps_it(void **state)
+{
+    char path[200], own[600], theirs[600];
+    struct past p;
+
+    (void)state;
+    past_begin(&p);
+    for (int i = 0; i < 3; i++) recover(&p, i, i);
+    node_up(&p.s->n[0]);
+    node_up(&p.s->n[1]);
+    WAIT_FOR(equal(&p));
+    content(leader_of(p.s), theirs);
+    asked_free(execute_on(leader_of(p.s), "INSERT INTO t VALUES(8)"));
+    node_up(&p.s->n[2]);
+    snprintf(path, sizeof path, "%s/" HAS_MORE_THAN, p.s->n[2].dir);
+    WAIT_FOR(access(path, F_OK) == 0);
+    content(&p.s->n[2], own);
+    assert_true(strlen(own) > strlen(theirs));
+    assert_null(strchr(own, '8'));
+    nodes_free(p.s);
+}
+
+static void a7_who_comes_late_with_less_gets_what_the_others_have(void **state)
 {
     struct past p;
 
     (void)state;
     past_begin(&p);
-    recover(&p, 0, 0);
-    recover(&p, 1, 1);
-    recover(&p, 2, 2);
+    recover(&p, 0, 1);
+    recover(&p, 1, 2);
+    recover(&p, 2, 0);
     node_up(&p.s->n[0]);
     node_up(&p.s->n[1]);
     WAIT_FOR(equal(&p));
@@ -175,7 +198,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a7_nodes_of_all_lengths_end_up_equal),
-        cmocka_unit_test(a7_who_comes_late_with_more_gets_what_the_others_have),
+        cmocka_unit_test(a7_who_comes_late_with_more_keeps_it),
+        cmocka_unit_test(a7_who_comes_late_with_less_gets_what_the_others_have),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
