@@ -8,6 +8,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "cli/terminal/cancel.h"
 #include "cli/shell/commands.h"
@@ -280,6 +282,16 @@ static enum upload files_look_at(FILE *f)
     return what;
 }
 
+/* There may be no directory to write to. */
+static FILE *files_open_in_memory(void)
+{
+    int fd = memfd_create("script", MFD_CLOEXEC);
+    FILE *f = fd < 0 ? NULL : fdopen(fd, "w+");
+
+    if (fd >= 0 && !f) close(fd);
+    return f;
+}
+
 /* What PowerShell's ">" has written is in UTF-16: a file with the same in UTF-8 in place of
  * that, which is closed; NULL after an error. */
 static FILE *files_from_utf16(struct session *s, FILE *f, const char *path)
@@ -287,7 +299,7 @@ static FILE *files_from_utf16(struct session *s, FILE *f, const char *path)
     off_t size = fseeko(f, 0, SEEK_END) == 0 ? ftello(f) : -1;
     char *text = size > 0 ? malloc((size_t)size) : NULL;
     char *out = text ? malloc((size_t)size / 2 * 3) : NULL;
-    FILE *to = out ? tmpfile() : NULL;
+    FILE *to = out ? files_open_in_memory() : NULL;
     const char *why = NULL;
     size_t len = 0;
 
@@ -326,8 +338,8 @@ static FILE *files_open_upload(struct session *s, const char *path)
     return NULL;
 }
 
-/* A person is asked first. */
-static bool files_may_replace_all(const struct session *s, const char *path)
+/* A person is asked first.  What follows in a script was meant for the other database. */
+static bool files_may_replace_all(struct session *s, const char *path)
 {
     char question[600];
 
@@ -336,7 +348,11 @@ static bool files_may_replace_all(const struct session *s, const char *path)
              "%.300s becomes the whole database, and all that is in it now is lost. "
              "Go on? [y/N] ",
              path);
-    return line_confirm(question);
+    if (line_confirm(question)) return true;
+    if (session_is_watched(s)) return false;
+    session_fail(s, "the database stays as it is, as the answer was no");
+    session_stop(s);
+    return false;
 }
 
 /* A program that has the database open, or that was killed, leaves what it wrote last in a

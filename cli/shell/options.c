@@ -339,7 +339,8 @@ static bool options_is_statement(const char *word)
     const char *token = sqltext_token(word, &len);
 
     if (len == 0 || strchr(".;#", *token)) return true;
-    if (!sqltext_starts(token, strlen(token))) return false;
+    if (strpbrk(token, " \t\r\n") && !strpbrk(word, ":@")) return true; /* or a typo */
+    if (!sqltext_starts(token)) return false;
     if (token[len] != '\0') return !strchr("-.:@/", token[len]);
     return sqltext_is_whole(token, len);
 }

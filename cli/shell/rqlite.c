@@ -33,8 +33,10 @@ static void rqlite_print_man(void)
         out,
         "Connects to a node of a cluster, host[:port] or a URL, and runs the statements "
         "given, or those typed, "
-        "or read from standard input. A statement ends with a semicolon; without one "
-        "it ends before a line that begins another. On a terminal a statement that only "
+        "or read from standard input. A statement ends with a semicolon, and what ends "
+        "so is never cut at a line break. Text in which none comes before the input, the "
+        "paste or a command ends it is run line by line if every line is a whole "
+        "statement, and otherwise as one. On a terminal a statement that only "
         "reads runs as soon as it is complete; a write always waits for its semicolon. "
         "As in the sqlite3 shell a line between statements that begins with # is a "
         "comment, "

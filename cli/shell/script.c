@@ -12,6 +12,7 @@
 #include "cli/terminal/cancel.h"
 #include "cli/shell/commands.h"
 #include "cli/shell/session.h"
+#include "cli/terminal/streams.h"
 #include "cli/text/pragma.h"
 #include "cli/words.h"
 #include "core/base/utf8.h"
@@ -48,7 +49,7 @@ void script_drop(struct script *sc)
     buf_clear(&sc->pending);
     buf_clear(&sc->held);
     sqltext_init(&sc->state);
-    sc->incomplete = false;
+    sc->incomplete = sc->waits = false;
 }
 
 /* --- running ---------------------------------------------------------------------- */
@@ -293,6 +294,39 @@ static enum session_sql script_end_transaction(struct script *sc, bool commits)
     return outcome;
 }
 
+/* SQLite could not read it.  What follows may belong to it, or count on a part of it. */
+static void script_stop_at_misread(struct session *s, const char *sql)
+{
+    if (sqltext_may_have_body(sql)) {
+        session_stop(s);
+    } else if (sqltext_may_be_several(sql)) {
+        session_fail(s, "none of these lines was run: if they are several statements, "
+                        "end each with ';'");
+        session_stop(s);
+    }
+}
+
+/* A statement that goes by itself. */
+static enum session_sql script_send(struct script *sc, const char *sql, bool may_go_on)
+{
+    struct session *s = sc->session;
+    bool of_file = s->reading > 0 || (s->errors != stdout && !s->arguments);
+    enum session_sql outcome;
+
+    s->sql_line = of_file ? sc->from : 0;
+    outcome = session_sql(s, sql, may_go_on);
+    s->sql_line = 0;
+    return outcome;
+}
+
+static unsigned script_count_lines(const char *from, const char *to)
+{
+    unsigned n = 0;
+
+    for (; from < to; from++) n += *from == '\n';
+    return n;
+}
+
 /* Run a statement, or keep it for the transaction that it belongs to. */
 static enum session_sql script_run_statement(struct script *sc, const char *sql,
                                              bool may_go_on, bool *prompted)
@@ -337,7 +371,7 @@ static enum session_sql script_run_statement(struct script *sc, const char *sql,
     script_prompt_once(sc, prompted);
     if (turn == TRANSACTION_NONE) {
         transaction_clear(&s->transaction); /* no dump follows the encoding */
-        return session_sql(s, sql, may_go_on);
+        return script_send(sc, sql, may_go_on);
     }
     if (turn != TRANSACTION_NESTED)
         return script_end_transaction(sc, turn == TRANSACTION_COMMIT);
@@ -386,6 +420,7 @@ static const char *script_run_text(struct script *sc, char *text, bool may_go_on
 {
     struct session *s = sc->session;
     char *end = text + strlen(text);
+    const char *counted = text;
     unsigned once = s->once;
     bool failed = false, prompted = false;
 
@@ -408,8 +443,13 @@ static const char *script_run_text(struct script *sc, char *text, bool may_go_on
         while (isspace((unsigned char)*at)) at++;
         token = sqltext_token(at, &len);
         bool left_out = failed && script_is_left_out(sc, at);
-        if (len > 0 && *token != ';' && !left_out)
+        if (len > 0 && *token != ';' && !left_out) {
+            sc->from += script_count_lines(counted, token);
+            counted = token;
+            s->misread = false;
             outcome = script_run_statement(sc, at, may_go_on && next == end, &prompted);
+            if (s->misread) script_stop_at_misread(s, at);
+        }
         if (len > 0 && *token != ';' && left_out) script_leave_out(s, at, strlen(at));
         if (s->transaction.open &&
             (failed ? !left_out
@@ -429,7 +469,9 @@ static void script_run(struct script *sc, bool may_go_on)
     const char *rest;
     char *text;
 
-    while (len > 0 && isspace(sc->pending.data[len - 1])) len--;
+    while (len > 0 && (isspace(sc->pending.data[len - 1]) || /* or a remark behind it */
+                       (len > 1 && memcmp(sc->pending.data + len - 2, "\n#", 2) == 0)))
+        len--;
     text = buf_error(&sc->pending) || len == 0
                ? NULL
                : strndup((const char *)sc->pending.data, len);
@@ -506,6 +548,64 @@ static size_t script_without_break(struct script *sc, const char *line, size_t l
     return len - (sc->breaks == SCRIPT_WINDOWS);
 }
 
+/* What is pending behind its last ';'; NULL if that is no text. */
+static const char *script_unended(struct script *sc)
+{
+    const char *at, *end;
+    struct sqltext state;
+
+    buf_append_u8(&sc->pending, '\0');
+    if (buf_error(&sc->pending)) return NULL;
+    buf_truncate(&sc->pending, sc->pending.len - 1);
+    at = (const char *)sc->pending.data;
+    end = at + sc->pending.len;
+    if (at + strlen(at) < end) return NULL;
+    for (size_t n;; at += n) {
+        sqltext_init(&state);
+        n = sqltext_take(&state, at, (size_t)(end - at));
+        if (state.end != SQLTEXT_DONE) return at;
+    }
+}
+
+static enum sqltext_rows script_rows(struct script *sc)
+{
+    const char *unended = sc->incomplete || sc->waits ? NULL : script_unended(sc);
+
+    return unended ? sqltext_rows(unended) : SQLTEXT_ROWS_NOT;
+}
+
+/* No ';' has come.  If every line is a statement, run all but the last, which stays pending.
+ * Behind one that SQLite can't read, the others may be its rest: only reads go on then. */
+static void script_run_rows(struct script *sc)
+{
+    struct session *s = sc->session;
+    enum sqltext_rows rows = script_rows(sc);
+    const char *row = rows == SQLTEXT_ROWS_NOT ? NULL : script_unended(sc);
+    struct buf all = sc->pending;
+    const char *at = (const char *)all.data;
+    unsigned from = sc->from;
+    bool misread = false;
+
+    if (!row) return;
+    buf_init(&sc->pending, 0);
+    for (; row; at = row) {
+        const char *end = sqltext_row(row, &sc->state);
+
+        row = sqltext_next_row(end);
+        buf_append(&sc->pending, at, (size_t)(end - at));
+        sc->from = from;
+        if (misread && sc->state.kind != SQLTEXT_READS) s->stopped = true;
+        if (!row) break;
+        from += script_count_lines(at, row);
+        s->misread = false;
+        s->rows_follow = true;
+        script_run(sc, false);
+        s->rows_follow = false;
+        misread = misread || s->misread;
+    }
+    buf_fini(&all);
+}
+
 /* The line belongs to the statement that is pending, or to a new one. */
 static void script_add_sql(struct script *sc, const char *line, size_t len)
 {
@@ -519,6 +619,11 @@ static void script_add_sql(struct script *sc, const char *line, size_t len)
         (void)script_without_break(sc, line, len, false);
         return;
     }
+    if (!script_is_pending(sc)) sc->from = sc->lines;
+    if (sqltext_state(&sc->state) == SQLTEXT_MAYBE && sqltext_is_remark(line, len)) {
+        buf_append_str(&sc->pending, "#\n"); /* its words may have a quote or a ';' */
+        return;
+    }
     sqltext_line(&sc->state, line, len);
     buf_append(&sc->pending, line,
                script_without_break(sc, line, len, sc->state.inside != 0));
@@ -527,21 +632,15 @@ static void script_add_sql(struct script *sc, const char *line, size_t len)
     if (state == SQLTEXT_DONE || state == SQLTEXT_BLANK) script_run(sc, false);
 }
 
-static void script_take_sql(struct script *sc, const char *line, size_t len)
-{
-    if (sqltext_state(&sc->state) == SQLTEXT_MAYBE && !sc->incomplete &&
-        !script_holds_write(sc) && sqltext_starts(line, len))
-        script_run(sc, false);
-    script_add_sql(sc, line, len);
-}
-
 void script_pause(struct script *sc)
 {
     if (!script_is_pending(sc) || sqltext_state(&sc->state) != SQLTEXT_MAYBE) return;
-    if (!script_holds_write(sc)) {
+    script_run_rows(sc);
+    if (!script_holds_write(sc) || sc->session->stopped) {
         script_run(sc, true);
         return;
     }
+    sc->waits = true;
     if (!sc->told && !sc->session->quiet)
         puts("A write may go on in the next line: end it with ';', or drop it with "
              "Ctrl-C.");
@@ -553,6 +652,7 @@ static void script_end_held(struct script *sc, bool ends);
 void script_end(struct script *sc)
 {
     if (sc->held.len > 0) script_end_held(sc, true);
+    if (script_is_pending(sc) && !script_holds_write(sc)) script_run_rows(sc);
     if (script_holds_write(sc)) {
         session_fail(sc->session, "not run, as no ';' ended it: %.*s",
                      (int)strcspn((const char *)sc->pending.data, "\n"),
@@ -581,7 +681,9 @@ static void script_run_command(struct script *sc, const char *text)
     unsigned once, outer = s->line;
 
     if (commands_change_nothing(text)) return;
+    if (script_holds_write(sc)) script_run_rows(sc);
     if (!script_holds_write(sc)) script_end(sc);
+    sc->waits = script_is_pending(sc);
     if (sc->prompts) session_prompt(s);
     once = s->once;
     s->keys.went_on = true;
@@ -646,6 +748,17 @@ static void script_look_at_command(struct script *sc, const char *command)
         sc->together |= past_has_temporary(&sc->behind);
 }
 
+/* The script is stopped.  What a person goes on to type must not fall out of his transaction. */
+static void script_doom(struct script *sc)
+{
+    struct session *s = sc->session;
+
+    if (!sc->typed && sc->ends)
+        session_abandon(s);
+    else if (s->transaction.open)
+        s->transaction.doomed = true;
+}
+
 static void script_take_line(struct script *sc, const char *line, size_t len)
 {
     const char *command = script_command_in(sc, line, len);
@@ -654,10 +767,10 @@ static void script_take_line(struct script *sc, const char *line, size_t len)
     if (sc->session->stopped &&
         !sc->looks) { /* by a line that was pasted or held with it */
         script_drop(sc);
-        session_abandon(sc->session);
+        script_doom(sc);
         if (!sqltext_ignorable(line, len)) script_leave_out(sc->session, line, len);
     } else if (!command) {
-        script_take_sql(sc, line, len);
+        script_add_sql(sc, line, len);
     } else if (script_is_farewell(command, false)) {
         script_end(sc);
         sc->over = true;
@@ -674,29 +787,31 @@ static void script_take_line(struct script *sc, const char *line, size_t len)
 static bool script_leaves_at_once(struct script *sc, const char *line, size_t len)
 {
     const char *command = script_command_in(sc, line, len), *sql;
+    struct sqltext state;
     bool harms;
 
     if (sc->looked || sc->looks || sc->session->reading > 0) return false;
     if (!command || !script_is_farewell(command, true)) return false;
-    buf_append_u8(&sc->pending, '\0');
-    if (buf_error(&sc->pending)) return false;
-    sql = (const char *)sc->pending.data;
-    harms = sc->state.kind != SQLTEXT_READS &&
+    sql = script_unended(sc);
+    if (!sql) return false;
+    if (script_rows(sc) != SQLTEXT_ROWS_NOT) /* only the last could be a half */
+        for (const char *row = sql; row; row = sqltext_next_row(sqltext_row(row, &state)))
+            sql = row;
+    harms = sqltext_kind(sql) != SQLTEXT_READS &&
             (sqltext_has(sql, "SELECT") || sqltext_has(sql, "UPDATE") ||
              sqltext_has(sql, "DELETE"));
-    buf_truncate(&sc->pending, sc->pending.len - 1);
     return !harms;
 }
 
 /* Behind a statement without ';': may the line stand within it, and end it just as well?  So may
- * a command, a remark and "end"; the next line tells. */
+ * a command; the next line tells. */
 static bool script_is_doubtful(const struct script *sc, const char *line, size_t len)
 {
     if (sc->by_hand || !script_is_pending(sc) || script_must_go_on(sc)) return false;
     if (strlen(line) < len) return false;
-    return script_command_in(sc, line, len) || sqltext_is_remark(line, len) ||
-           sqltext_may_be_name(line, len) ||
-           (sc->held.len > 0 && sqltext_ignorable(line, len));
+    return script_command_in(sc, line, len) ||
+           (sc->held.len > 0 &&
+            (sqltext_ignorable(line, len) || sqltext_is_remark(line, len)));
 }
 
 /* What was doubtful ends the statement in front of it, or belongs to it. */
@@ -710,7 +825,7 @@ static void script_end_held(struct script *sc, bool ends)
         session_fail(sc->session, "out of memory");
         session_stop(sc->session);
     }
-    if (ends) script_run(sc, false);
+    if (ends) script_end(sc);
     sc->lines = sc->held_from;
     for (size_t i = 0, len; i < held.len; i += len + 1, sc->lines++) {
         const char *line = (const char *)held.data + i;
@@ -735,7 +850,7 @@ void script_line(struct script *sc, const char *line, size_t len)
         if (sc->held.len == 0) sc->held_from = sc->lines;
         buf_append(&sc->held, line, len + 1);
     } else {
-        if (sc->held.len > 0) script_end_held(sc, leaves || sqltext_starts(line, len));
+        if (sc->held.len > 0) script_end_held(sc, leaves || sqltext_starts(line));
         script_take_line(sc, line, len);
     }
     fflush(stdout);
@@ -782,6 +897,18 @@ static ssize_t script_read_line(struct script *sc, char **line, size_t *cap, FIL
     return -1;
 }
 
+/* Who writes a read without ';' to a pipe may wait for the answer. */
+static void script_answer_reads(struct script *sc)
+{
+    enum { QUIET_MS = 250 }; /* who writes a statement line by line is faster */
+
+    if (sc->held.len > 0 || sqltext_state(&sc->state) != SQLTEXT_MAYBE ||
+        sc->state.kind != SQLTEXT_READS || streams_has_more(QUIET_MS))
+        return;
+    if (script_rows(sc) == SQLTEXT_ROWS_READ) script_pause(sc);
+    fflush(stdout);
+}
+
 void script_read(struct script *sc, FILE *f)
 {
     struct session *s = sc->session;
@@ -797,6 +924,7 @@ void script_read(struct script *sc, FILE *f)
             return;
         }
         script_line(sc, line, (size_t)len);
+        if (f == stdin && !sc->looked) script_answer_reads(sc);
     }
     while (s->stopped && !s->told && !ferror(f) && (len = getline(&line, &cap, f)) >= 0)
         if (!sqltext_ignorable(line, (size_t)len)) script_leave_out(s, line, (size_t)len);

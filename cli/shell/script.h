@@ -2,10 +2,10 @@
 /*
  * script: lines become whole statements, which are run.
  *
- * A statement ends with ';'.  Where there is none it ends before a line that begins
- * another or at the end of the input.  So the first line of "DELETE FROM t / WHERE id =
- * 1;" is never run by itself.  What is typed ends with the line, too, but only if it just
- * reads: a write that looks complete may go on all the same, and waits for its ';'.
+ * A statement ends with ';', and what ends so is never cut at a line break.  Only text in which
+ * no ';' comes before the input, the paste or a command ends it is taken line by line, and only
+ * if every line is a statement; otherwise it is one.  Reads are answered as soon as no more input
+ * waits.  A write that is typed may look complete and go on all the same: it waits for its ';'.
  *
  * A command, too, ends such a statement, but only if no more of it comes behind: to the sqlite3
  * shell "DELETE FROM t / .headers on / WHERE id = 1;" is one statement, which is wrong.  Who says
@@ -38,6 +38,8 @@ struct script {
     struct buf held; /* lines behind them that may end the statement, or belong to it */
     unsigned held_from; /* the number of the first */
     bool incomplete;    /* the server said so: more must come */
+    bool waits;         /* what is pending was typed, and waits for its ';' */
+    unsigned from;      /* the number of its first line */
     bool told;          /* that a write which was typed waits for its ';' */
 
     /* What was written on Windows has CR LF for every line break, also for those in

@@ -213,10 +213,15 @@ static void session_show_table(struct session *s, const json_t *result)
 
 void session_show_error(struct session *s, const json_t *error)
 {
+    const char *text = json_is_string(error) ? json_string_value(error) : "";
+
     s->failed = true;
+    s->misread = strstr(text, "syntax error") || strstr(text, "unrecognized token") ||
+                 strstr(text, "incomplete input");
     if (s->errors != stdout) fflush(stdout);
     fputs("Error: ", s->errors);
     shown_put(s->errors, json_string_value(error), json_string_length(error));
+    if (s->sql_line) fprintf(s->errors, " (line %u)", s->sql_line);
     putc('\n', s->errors);
 }
 
@@ -948,7 +953,7 @@ static enum committed session_send_transaction(struct session *s,
 
 bool session_is_watched(const struct session *s)
 {
-    return s->input && s->reading == 0 && !line_has_more(s->input);
+    return s->input && s->reading == 0 && !s->rows_follow && !line_has_more(s->input);
 }
 
 enum session_sql session_commit(struct session *s)
@@ -1297,9 +1302,11 @@ static enum err session_run_typed(struct session *s, struct why *why)
             continue;
         }
         s->cancelled = false;
-        if (!line_is_pasted(s->input)) s->stopped = s->told = false;
+        if (!line_is_pasted(s->input)) s->stopped = false;
+        if (!s->stopped || line_was_entered(s->input)) s->told = false;
         cancel_clear();
         script_line(&script, line, strlen(line));
+        if (s->cancelled || cancel_wished()) line_drop_paste(s->input);
         if (!line_has_more(s->input)) script_pause(&script);
     }
     script_finish(&script);

@@ -55,9 +55,12 @@ struct session {
     bool stopped;    /* the script, as the rest of it may count on what was not run ... */
     bool told;       /* ... which was said */
     int exit_status; /* not 0: .exit has ended all scripts with it */
-    unsigned reading; /* scripts within one another, by .read */
-    bool advised;     /* to take .restore for that script */
-    unsigned line;    /* of the script, while a command in it runs; else 0 */
+    unsigned reading;  /* scripts within one another, by .read */
+    bool advised;      /* to take .restore for that script */
+    bool rows_follow;  /* the running statement, in what was pasted */
+    bool misread;      /* SQLite could not read a statement; for who asks to reset */
+    unsigned sql_line; /* of a file, while a statement of it runs by itself; else 0 */
+    unsigned line;     /* of the script, while a command in it runs; else 0 */
 };
 
 const char *session_consistency_name(enum consistency c);

@@ -16,10 +16,14 @@
 
 #include "cli/terminal/cancel.h"
 #include "cli/terminal/histfile.h"
+#include "core/base/buf.h"
 
 struct line {
-    bool pasting; /* between the marks that a terminal puts around what is pasted */
-    bool pasted;  /* the line read last, behind the one before */
+    bool pasting;     /* between the marks that a terminal puts around what is pasted */
+    bool pasted;      /* the line read last, behind the one before */
+    bool entered;     /* a paste ended within it */
+    struct buf paste; /* the rest of it, taken from the terminal ... */
+    size_t paste_at;  /* ... and given to the editor up to here */
     const char *prompt;
     struct line_words words;
     char *text; /* owned; the line read */
@@ -106,6 +110,10 @@ static int line_next_byte(EditLine *el, unsigned char *out)
         l->unread = -1;
         return 1;
     }
+    if (l->paste_at < l->paste.len) {
+        *out = l->paste.data[l->paste_at++];
+        return cancel_wished() ? -1 : 1;
+    }
     for (;;) {
         struct pollfd fds[2] = {{.fd = STDIN_FILENO, .events = POLLIN},
                                 {.fd = cancel_fd(), .events = POLLIN}};
@@ -122,6 +130,37 @@ static int line_next_byte(EditLine *el, unsigned char *out)
         if (read(STDIN_FILENO, out, 1) > 0) return 1;
         return errno == EINTR ? -1 : 0;
     }
+}
+
+void line_drop_paste(struct line *l)
+{
+    buf_clear(&l->paste);
+    l->paste_at = 0;
+    l->pasting = false;
+}
+
+/* Is the mark of its end the last that was taken of the paste? */
+static bool line_has_whole_paste(const struct line *l)
+{
+    size_t n = strlen(PASTE_MARKS[1]);
+
+    return l->paste.len - l->paste_at >= n &&
+           memcmp(l->paste.data + l->paste.len - n, PASTE_MARKS[1], n) == 0;
+}
+
+/* A line of a paste ends.  Take its rest from the terminal, so that none of it answers a
+ * question, and it is known whether there is any. */
+static void line_take_paste(struct line *l)
+{
+    enum { PATIENCE_MS = 2000 }; /* with a terminal that does not send the mark */
+    struct pollfd in = {.fd = STDIN_FILENO, .events = POLLIN};
+    uint8_t byte;
+
+    while (!line_has_whole_paste(l) && !cancel_wished() && buf_reserve(&l->paste, 1) &&
+           poll(&in, 1, PATIENCE_MS) > 0 && read(STDIN_FILENO, &byte, 1) == 1)
+        buf_append_u8(&l->paste, byte);
+    if (line_has_whole_paste(l) && l->paste.len - l->paste_at == strlen(PASTE_MARKS[1]))
+        line_drop_paste(l);
 }
 
 /* Stands for bytes that are no character, as of a terminal that sends Latin-1: a number
@@ -150,6 +189,8 @@ static int line_on_getc(EditLine *el, wchar_t *out)
         size_t used;
 
         if (got <= 0) return got;
+        if (line_of(el)->pasting && (bytes[n] == '\r' || bytes[n] == '\n'))
+            line_take_paste(line_of(el));
         n++;
         memset(&state, 0, sizeof state);
         used = mbrtowc(out, (char *)bytes, n, &state);
@@ -228,6 +269,7 @@ static unsigned char line_on_paste_end(EditLine *el, wint_t ch)
 {
     (void)ch;
     line_of(el)->pasting = false;
+    line_of(el)->entered = true;
     return CC_NORM;
 }
 
@@ -311,6 +353,7 @@ enum err line_open(struct line **out, const struct line_words *words, struct why
     if (!l) return why_set(why, ERR_NOMEM, "out of memory");
     l->words = *words;
     l->unread = -1;
+    buf_init(&l->paste, 0);
     e = line_open_editor(l, why);
     if (e)
         line_close(l);
@@ -334,6 +377,7 @@ void line_close(struct line *l)
     histfile_fini(&l->kept);
     free(l->histfile_path);
     free(l->text);
+    buf_fini(&l->paste);
     free(l);
 }
 
@@ -368,7 +412,7 @@ static enum line_event line_read_edited(struct line *l)
 
     if (cancel_wished()) {
         cancel_clear();
-        l->pasting = false;
+        line_drop_paste(l);
         el_reset(l->el);
         fputs("^C\n", stdout);
         return LINE_CANCELLED;
@@ -385,12 +429,12 @@ static enum line_event line_read_edited(struct line *l)
 enum line_event line_next(struct line *l, const char *prompt, const char **out)
 {
     enum line_event event;
-    bool inside = l->pasting, waits = line_has_more(l);
     size_t len;
 
     l->prompt = prompt;
+    l->pasted = line_has_more(l); /* a line that begins in a paste belongs to it */
+    l->entered = false;
     event = line_read_edited(l);
-    l->pasted = inside ? l->pasting : waits; /* the mark of its end comes with the next */
     if (event != LINE_READ) return event;
     len = strlen(l->text);
     if (len > 0 && l->text[len - 1] == '\n') l->text[len - 1] = '\0';
@@ -410,6 +454,11 @@ bool line_has_more(const struct line *l)
 bool line_is_pasted(const struct line *l)
 {
     return l->pasted;
+}
+
+bool line_was_entered(const struct line *l)
+{
+    return l->entered;
 }
 
 bool line_confirm(const char *question)

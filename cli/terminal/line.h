@@ -40,6 +40,12 @@ bool line_has_more(const struct line *l);
 /* Was the line read last pasted behind the one before, or typed before that was done? */
 bool line_is_pasted(const struct line *l);
 
+/* Did a paste end within the line read last, so that a person has entered it? */
+bool line_was_entered(const struct line *l);
+
+/* Forget what is left of a paste, as the terminal does at Ctrl-C. */
+void line_drop_paste(struct line *l);
+
 /* Print the prompt and read.  On LINE_READ *out is the line without its newline, valid
  * until the next call. */
 enum line_event line_next(struct line *l, const char *prompt, const char **out);

@@ -59,6 +59,13 @@ static bool streams_may_wait(int fd)
            !S_ISDIR(at.st_mode);
 }
 
+bool streams_has_more(int wait_ms)
+{
+    struct pollfd in = {.fd = STDIN_FILENO, .events = POLLIN};
+
+    return stdin->_IO_read_ptr < stdin->_IO_read_end || poll(&in, 1, wait_ms) != 0;
+}
+
 enum err streams_open(const char *file, struct why *why)
 {
     const cookie_io_functions_t reading = {.read = streams_on_read},

@@ -60,8 +60,9 @@ static const char NAMES[] = "ANALYZE ATTACH BEGIN DETACH END EXPLAIN PRAGMA REIN
                             "RELEASE REPLACE ROLLBACK SAVEPOINT VACUUM WITH";
 /* ... as in front of these. */
 static const char BEHIND_NAMES[] =
-    "AND AS ASC CROSS DESC EXCEPT FROM FULL GROUP HAVING IN INNER INTERSECT IS JOIN LEFT "
-    "LIKE LIMIT NATURAL NOT ON OR ORDER RETURNING RIGHT SET UNION USING WHERE WINDOW";
+    "AND AS ASC CROSS DESC EXCEPT FROM FULL GROUP HAVING IN INDEXED INNER INTERSECT IS "
+    "JOIN LEFT LIKE LIMIT NATURAL NOT ON OR ORDER OUTER RETURNING RIGHT SET UNION USING "
+    "WHERE WINDOW";
 /* After these another word must come, even one that could begin a statement. */
 static const char CONNECTORS[] =
     "ADD ALL AND AS BETWEEN BY COLLATE COLUMN CONSTRAINT DISTINCT DO ELSE ESCAPE EXCEPT "
@@ -113,6 +114,11 @@ static void sqltext_take_word(struct sqltext *s, const char *word, size_t len)
     if (s->words == 1) {
         s->create = sqltext_is_one_of(word, len, "CREATE");
         s->needs_body = sqltext_is_one_of(word, len, "INSERT REPLACE WITH ALTER");
+        /* EXPLAIN ANALYZE is a statement, but not what anybody means by it. */
+        if (s->explain &&
+            !sqltext_is_one_of(word, len,
+                               "SELECT VALUES UPDATE DELETE CREATE DROP PRAGMA"))
+            s->needs_body = true;
     } else if (s->create && sqltext_is_one_of(word, len, "TRIGGER")) {
         s->trigger = true;
         s->cases = 0;
@@ -149,6 +155,7 @@ static void sqltext_take_operator(struct sqltext *s, char c)
     if (c == '(') s->depth++;
     if (c == ')' && s->depth > 0) s->depth--;
     s->needs_next = c && strchr(",=<>+-/%|&~.(", c) != NULL;
+    s->needs_body |= s->explain && s->words == 0;
     s->words += s->words == 0; /* not at the start any more */
 }
 
@@ -227,33 +234,87 @@ enum sqltext_end sqltext_state(const struct sqltext *s)
     return SQLTEXT_MAYBE;
 }
 
-/* How long the word is at the beginning, or the one behind a word there, and where. */
-static size_t sqltext_word_at(const char *line, size_t len, size_t *i)
+bool sqltext_starts(const char *text)
 {
-    size_t n = 0;
+    struct sqltext_word verb = sqltext_next(&text), next;
 
-    *i += sqltext_space_at(line + *i, len - *i);
-    while (*i + n < len && sqltext_is_word(line[*i + n])) n++;
-    return n;
+    if (!sqltext_is_one_of(verb.at, verb.len, STARTERS)) return false;
+    if (!sqltext_is_one_of(verb.at, verb.len, NAMES)) return true;
+    next = sqltext_next(&text);
+    if (next.len == 0 || strchr(";#", *next.at))
+        return sqltext_is_whole(verb.at, verb.len);
+    if (sqltext_is_word(*next.at))
+        return !sqltext_is_one_of(next.at, next.len, BEHIND_NAMES);
+    return strchr("'\"`[", *next.at) != NULL;
 }
 
-bool sqltext_starts(const char *line, size_t len)
+static size_t sqltext_line_length(const char *text)
 {
-    size_t i = 0, n = sqltext_word_at(line, len, &i), next = i + n;
+    size_t n = strcspn(text, "\n");
 
-    if (n == 0 || !sqltext_is_one_of(line + i, n, STARTERS)) return false;
-    if (!sqltext_is_one_of(line + i, n, NAMES)) return true;
-    n = sqltext_word_at(line, len, &next);
-    if (n > 0) return !sqltext_is_one_of(line + next, n, BEHIND_NAMES);
-    return next == len || strchr(";'\"`[-/", line[next]) != NULL; /* or a comment */
+    return n + (text[n] != '\0');
 }
 
-bool sqltext_may_be_name(const char *line, size_t len)
+const char *sqltext_row(const char *text, struct sqltext *s)
 {
-    size_t i = 0, n = sqltext_word_at(line, len, &i), next = i + n;
+    sqltext_init(s);
+    while (*text && sqltext_state(s) != SQLTEXT_MAYBE) {
+        size_t n = sqltext_line_length(text);
 
-    return n > 0 && sqltext_is_one_of(line + i, n, NAMES) &&
-           sqltext_word_at(line, len, &next) == 0 && next == len;
+        sqltext_line(s, text, n);
+        text += n;
+    }
+    return text;
+}
+
+const char *sqltext_next_row(const char *text)
+{
+    for (;;) {
+        size_t len;
+        const char *token = sqltext_token(text, &len);
+
+        if (len == 0) return NULL;
+        if (*token != '#') return token;
+        text = token + sqltext_line_length(token);
+    }
+}
+
+enum sqltext_rows sqltext_rows(const char *text)
+{
+    enum sqltext_rows rows = SQLTEXT_ROWS_READ;
+    struct sqltext s;
+
+    do {
+        text = sqltext_next_row(sqltext_row(text, &s));
+        if (sqltext_state(&s) != SQLTEXT_MAYBE || (text && !sqltext_starts(text)))
+            return SQLTEXT_ROWS_NOT;
+        if (s.kind != SQLTEXT_READS) rows = SQLTEXT_ROWS_ANY;
+    } while (text);
+    return rows;
+}
+
+bool sqltext_may_be_several(const char *sql)
+{
+    struct sqltext s;
+
+    while ((sql = sqltext_next_row(sqltext_row(sql, &s))) != NULL)
+        if (sqltext_starts(sql)) return true;
+    return false;
+}
+
+bool sqltext_may_have_body(const char *sql)
+{
+    struct sqltext_word w = sqltext_next(&sql);
+    bool creates = sqltext_is_one_of(w.at, w.len, "CREATE ALTER");
+
+    if (sqltext_is_one_of(w.at, w.len, "DECLARE DELIMITER DO FOR IF LOOP REPEAT WHILE"))
+        return true;
+    for (; w.len > 0; w = sqltext_next(&sql))
+        if (sqltext_is_one_of(w.at, w.len, "BEGIN $$") ||
+            (creates && sqltext_is_one_of(w.at, w.len,
+                                          "EVENT FUNCTION PROC PROCEDURE RULE TRIGGER")))
+            return true;
+    return false;
 }
 
 bool sqltext_is_whole(const char *word, size_t len)

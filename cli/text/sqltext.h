@@ -2,11 +2,9 @@
 /*
  * sqltext: where statements end, what kind they are, and how text is quoted.  Pure.
  *
- * A script may end its statements with ';' or, as the reference's shell wants it, hold
- * one statement per line without.  The scan knows strings, quoted names, comments,
- * parentheses, CASE and CREATE TRIGGER ... END; for a line that is complete as it stands
- * but has no ';' the first word of the next line decides (so that "DELETE FROM foo" is
- * never sent without its "WHERE id=1").
+ * A statement ends with ';', by the rule of sqlite3_complete(): the scan knows strings, quoted
+ * names, comments and CREATE TRIGGER ... END.  Text without any ';' may hold one statement per
+ * line, as the reference's shell wants it: see sqltext_rows().
  */
 #ifndef CLI_TEXT_SQLTEXT_H
 #define CLI_TEXT_SQLTEXT_H
@@ -20,7 +18,7 @@ enum sqltext_end {
     SQLTEXT_BLANK, /* nothing but white space and comments since the last ';' or the start
                     */
     SQLTEXT_OPEN,  /* the statement must go on */
-    SQLTEXT_MAYBE, /* it may end here: see sqltext_starts() */
+    SQLTEXT_MAYBE, /* it may end here, or go on */
     SQLTEXT_DONE   /* it was ended by ';' */
 };
 
@@ -61,12 +59,30 @@ size_t sqltext_take(struct sqltext *s, const char *text, size_t len);
 
 enum sqltext_end sqltext_state(const struct sqltext *s);
 
-/* Does the line begin a statement?  Some words that do may be names, too, as in "SELECT 1 /
+/* Does the text begin a statement?  Some words that do may be names, too, as in "SELECT 1 /
  * end FROM t", so that what follows them counts. */
-bool sqltext_starts(const char *line, size_t len);
+bool sqltext_starts(const char *text);
 
-/* Is such a word all that is in the line? */
-bool sqltext_may_be_name(const char *line, size_t len);
+/* A row is a line that a statement can end with, and those before it that none can.  Gives the
+ * end of the first, and in *s what it is. */
+const char *sqltext_row(const char *text, struct sqltext *s);
+
+/* Where the next begins, behind comments and remarks; NULL: there is none. */
+const char *sqltext_next_row(const char *text);
+
+/* Is every row of a text without ';' a statement?  The first may begin with any word. */
+enum sqltext_rows {
+    SQLTEXT_ROWS_NOT,  /* no: it must not be cut */
+    SQLTEXT_ROWS_READ, /* yes, and all only read */
+    SQLTEXT_ROWS_ANY
+};
+enum sqltext_rows sqltext_rows(const char *text);
+
+/* Of what SQLite can't read: may a ';' be missing between its lines? */
+bool sqltext_may_be_several(const char *sql);
+
+/* And may it be the head of a trigger, a procedure or the like, whose statements come behind? */
+bool sqltext_may_have_body(const char *sql);
 
 /* Can the word alone be a statement, as VACUUM is and UPDATE is not? */
 bool sqltext_is_whole(const char *word, size_t len);

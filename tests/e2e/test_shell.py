@@ -956,6 +956,7 @@ def test_read_sends_statements_whole(fake, tmp_path):
         "-- a comment\n"
         "INSERT INTO t VALUES(1)\n"
         "INSERT INTO t VALUES(2)\n"
+        ".headers on\n"
         "\n"
         "CREATE TABLE t (\n  a, -- first\n  b\n);\n"
         "INSERT INTO t VALUES('a;\n\n-- b');\n"
@@ -965,7 +966,8 @@ def test_read_sends_statements_whole(fake, tmp_path):
         "SELECT 3"
     )
     server = fake({("POST", "/db/request"): results({"error": "no such table: e"})})
-    assert commands(server, ".read s.sql", cwd=tmp_path) == "Error: no such table: e\n" * 8
+    assert commands(server, ".read s.sql", cwd=tmp_path) == "".join(
+        f"Error: no such table: e (line {n})\n" for n in (2, 3, 6, 10, 13, 15, 19, 20))
     assert [json.loads(r.body)[0] for r in server.requests[1:]] == [
         "INSERT INTO t VALUES(1)",
         "INSERT INTO t VALUES(2)",
@@ -1340,7 +1342,7 @@ def test_boot_of_a_fresh_node(server):
 def test_read_of_a_script(server, tmp_path):
     (tmp_path / "s.sql").write_text(
         "-- people\nCREATE TABLE t (\n  id INTEGER PRIMARY KEY,\n  name TEXT\n);\n"
-        "CREATE TABLE log (name TEXT)\n"
+        "CREATE TABLE log (name TEXT);\n"
         "CREATE TRIGGER tr AFTER INSERT ON t BEGIN\n  INSERT INTO log VALUES (new.name);\nEND;\n"
         "INSERT INTO t(name)\nVALUES ('a;\nb');\n"
         "DELETE FROM t\nWHERE id = 99;\n"

@@ -2,6 +2,7 @@
 import gzip
 import json
 import os
+import select
 import socket
 import sqlite3
 import struct
@@ -456,9 +457,9 @@ def test_statements_and_files_are_run(table, tmp_path):
     address = f"127.0.0.1:{table.http}"
     (tmp_path / "s.sql").write_text(".mode csv\nSELECT 1 AS n;\nSELECT bad;\nINSERT INTO t\nVALUES(4, 4);\n")
     done = shell(address, "-f", tmp_path / "s.sql")
-    assert (done.returncode, done.stdout, done.stderr) == (1, "n\n1\n1 row affected\n", "Error: no such column: bad\n")
+    assert (done.returncode, done.stdout, done.stderr) == (1, "n\n1\n1 row affected\n", "Error: no such column: bad (line 3)\n")
     done = shell(address, "-bail", "-f", tmp_path / "s.sql", "DELETE FROM t")
-    assert (done.returncode, done.stdout, done.stderr) == (1, "n\n1\n", "Error: no such column: bad\n")
+    assert (done.returncode, done.stdout, done.stderr) == (1, "n\n1\n", "Error: no such column: bad (line 3)\n")
     done = shell(address, "DELETE FROM t\nWHERE a=4", ".mode csv", "SELECT count(*) AS n FROM t; SELECT 2 AS m")
     assert (done.returncode, done.stdout) == (0, "1 row affected\nn\n3\nm\n2\n")
     done = shell(address, "BEGIN; DELETE FROM t")
@@ -515,7 +516,7 @@ def test_scripts_end_where_the_sqlite3_shell_ends_them(table, terminal, tmp_path
     t = terminal(table)
     for line in "SELECT bad;", ".bail on", ".mode csv", read:
         t.command(line + "\r")
-    t.expect(r"n\r\n1\r\nError: no such column: bad\r\n[^\n]*\d> ")
+    t.expect(r"n\r\n1\r\nError: no such column: bad \(line 2\)\r\n[^\n]*\d> ")
 
 
 # --- permissions ----------------------------------------------------------------------------------
@@ -870,7 +871,8 @@ def test_a_statement_does_not_end_at_a_nul(table, tmp_path, text):
         assert (done.returncode, table.count()) == (1, 3), done
         assert ("it has a NUL byte" if "BEGIN" in text else "the file is no text") in done.stderr
     assert script(table, "SELECT 1;\n.mode csv\0\nDELETE FROM t;\n")[1].endswith(
-        "ERR! not run, as it has a NUL byte: .mode csv ...\nERR! not run, nor what follows it, as it may need what failed: DELETE FROM t;\n")
+        "ERR! not run, as it has a NUL byte: .mode csv ...\n")
+    assert table.count() == 3
 
 
 # What the sqlite3 shell does in front of DELETE FROM t;, and we can't.
@@ -1347,3 +1349,73 @@ def test_a_dump_leaves_the_counters_of_other_tables(table, tmp_path, sql):
     assert script(table, f".read {tmp_path}/d.sql\n")[0] == 0
     table.execute("INSERT INTO bill(x) VALUES(4)")
     assert table.query("SELECT id FROM bill") == [[4]]
+
+
+# --- where statements and pastes end --------------------------------------------------------------
+
+
+@pytest.mark.parametrize("end", [";", ""])
+def test_no_line_of_a_statement_runs_by_itself(table, end):
+    table.execute("CREATE TABLE u(a)")
+    for text in ["CREATE OR REPLACE TRIGGER g AFTER DELETE ON u\nBEGIN\n DELETE FROM t;\n DELETE FROM t;\nEND",
+                 "CREATE PROCEDURE p()\nBEGIN\nDELETE FROM t\nEND", "IF 1 THEN SELECT 1;\nDELETE FROM t;\nEND IF",
+                 "EXPLAIN ANALYZE\nDELETE FROM t", "IF EXISTS (SELECT 1 FROM u)\n# c\nDELETE FROM t",
+                 "WTIH u AS (SELECT 1)\nDELETE FROM t", "UPDATE t SET b=NULL FROM (SELECT 1)\n release -- c\nWHERE 0"]:
+        _, out = script(table, text + end + "\n")
+        assert table.query("SELECT count(b) FROM t") == [[3]], (text, out)
+
+
+def test_a_read_without_semicolon_is_answered_while_the_pipe_is_open(table):
+    with subprocess.Popen([RQLITE, "-q", *map(str, table.address)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as run:
+        run.stdin.write(".mode csv\n.headers off\nSELECT count(*) FROM t\n")
+        run.stdin.flush()
+        assert select.select([run.stdout], [], [], 20)[0] and run.stdout.readline() == "3\n"
+
+
+def pasted(text):
+    return "\x1b[200~" + text.replace("\n", "\r") + "\x1b[201~"
+
+
+def test_a_line_that_began_in_a_paste_belongs_to_it(table, terminal):
+    t = terminal(table)
+    t.command(pasted(".backup /nosuch/x\nEXPLAIN QUERY PLAN\nDELETE FROM t;"))
+    t.expect("not run, nor what follows it.*EXPLAIN")
+    t.send("\r")
+    t.expect("not run, nor what follows it.*DELETE")
+    t.command(pasted("DELETE FROM t WHERE a=1\nSELECT 40+count(*) FROM t\n"))
+    t.expect(r"\| 42 ")
+
+
+def test_a_typed_transaction_outlives_a_paste_that_fails(table, terminal):
+    t = terminal(table)
+    t.command("BEGIN;\r")
+    t.expect("gathered")
+    t.send(pasted(".import nosuch.csv u\nSELECT 1;\n"))
+    t.expect("not run, nor what follows it")
+    t.expect(r"\(transaction\)> ")
+    t.send("DELETE FROM t;\rROLLBACK;\r")
+    t.expect("Dropped")
+    assert table.count() == 3
+
+
+def test_a_question_is_answered_by_the_person_and_no_ends_the_script(table, terminal, tmp_path):
+    shell(*table.address, f".backup {tmp_path}/b.db")
+    (tmp_path / "s.sql").write_text(f".restore {tmp_path}/b.db\nDELETE FROM t;\n")
+    t = terminal(table)
+    for keys in f".read {tmp_path}/s.sql\r", pasted((tmp_path / "s.sql").read_text()):
+        t.command(keys)
+        t.expect(r"\[y/N\] ")
+        t.send("n\r")
+        t.expect("not run, nor what follows it")
+        assert table.count() == 3
+    t.command(pasted(f".restore {tmp_path}/b.db\n"))
+    t.expect(r"\[y/N\] ")
+    t.send("y\r")
+    t.expect("restored successfully")
+
+
+def test_an_error_in_a_file_names_its_line(table, tmp_path):
+    (tmp_path / "s.sql").write_text("-- a\nSELECT\n1; SELECT 2;\n\nSELECT\nbad;\nSELECT 1\n\nSELECT worse\n")
+    assert shell(*table.address, "-f", tmp_path / "s.sql").stderr == (
+        "Error: no such column: bad (line 5)\nError: no such column: worse (line 9)\n")
+    assert "syntax error" in shell(*table.address, "selct 1").stderr

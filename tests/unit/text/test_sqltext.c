@@ -75,6 +75,8 @@ static void an_open_statement_goes_on(void **state)
         "WITH x AS (SELECT 1)\n",
         "WITH x AS (SELECT 1) INSERT INTO t",
         "EXPLAIN",
+        "EXPLAIN ANALYZE\n",
+        "EXPLAIN (ANALYZE)\n",
         "EXPLAIN QUERY PLAN\n",
         "EXPLAIN INSERT INTO t",
         "ALTER TABLE t",
@@ -187,11 +189,25 @@ static void the_next_line_decides_by_its_first_word(void **state)
 
     (void)state;
     for (size_t i = 0; i < COUNT(rows); i++)
-        assert_int_equal(sqltext_starts(rows[i].line, strlen(rows[i].line)),
-                         rows[i].starts);
-    assert_true(sqltext_may_be_name(" end\n", 5));
-    assert_false(sqltext_may_be_name("end;\n", 5));
-    assert_false(sqltext_may_be_name("select", 6));
+        assert_int_equal(sqltext_starts(rows[i].line), rows[i].starts);
+}
+
+static void text_is_cut_only_where_every_line_is_a_statement(void **state)
+{
+    static const char *const whole[] = {
+        "DELETE FROM t\nWHERE a=1",
+        "DELETE FROM u\nDELETE FROM t\nWHERE a=1",
+        "UPDATE t SET v=1 FROM releases\n release -- c\nWHERE a=1",
+        "UPDATE e SET d = 2 *\n end - start",
+        "CREATE TABLE k AS SELECT 2\n end /* c */ FROM e",
+        "DELETE FROM t\nSELECT (",
+    };
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(whole); i++)
+        if (sqltext_rows(whole[i]) != SQLTEXT_ROWS_NOT) fail_msg("%s", whole[i]);
+    assert_int_equal(sqltext_rows("BEGIN\n#\nDELETE FROM t\n\nEND\n"), SQLTEXT_ROWS_ANY);
+    assert_int_equal(sqltext_rows("SELECT 1\nSELECT 2\n"), SQLTEXT_ROWS_READ);
 }
 
 static void the_verb_tells_the_kind(void **state)
@@ -290,6 +306,7 @@ int main(void)
         cmocka_unit_test(a_trigger_ends_with_its_end),
         cmocka_unit_test(blanks_and_comments_are_nothing),
         cmocka_unit_test(the_next_line_decides_by_its_first_word),
+        cmocka_unit_test(text_is_cut_only_where_every_line_is_a_statement),
         cmocka_unit_test(the_verb_tells_the_kind),
         cmocka_unit_test(a_text_is_taken_by_statements),
         cmocka_unit_test(ignorable_lines),
