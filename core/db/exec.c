@@ -56,6 +56,8 @@ struct run {
     bool failed;         /* some statement did */
     bool defer_fk;       /* the PRAGMA was used: it ends with the request */
     bool session;        /* so do temporary objects, and what was attached */
+    bool defers;         /* that PRAGMA is on, as the request's own statements left it */
+    bool as_committed;   /* the running piece is marked with AS_COMMITTED */
     bool indexes;        /* some may have been dropped or made anew */
     bool touched;        /* the schema; a rollback touches it again */
     bool said_keys;      /* PRAGMA foreign_keys was there, and everybody heard of it */
@@ -366,6 +368,52 @@ static bool exec_may_share(const struct db *d, const struct db_prep *p, bool las
            (last || d->schema.virtuals.count == 0);
 }
 
+/* --- deferred foreign keys ---------------------------------------------------------- */
+
+/* In front of a statement of a transaction that ends at its first error: to foreign keys it
+ * is as if a COMMIT came behind it [http-api#sql].  So the shell runs a script whole or not at
+ * all, and yet takes nothing that a file would refuse. */
+static const char AS_COMMITTED[] = "/*+commit*/";
+
+static bool exec_is_as_committed(const struct run *r, const char *at, const char *end)
+{
+    if (r->d->ctx.rules < DB_RULES_DEFERS_AS_FILE) return false;
+    if (!r->in_request_tx && !r->req->script) return false;
+    while (at < end && (*at == ' ' || *at == '\n')) at++;
+    return (size_t)(end - at) >= sizeof AS_COMMITTED - 1 &&
+           memcmp(at, AS_COMMITTED, sizeof AS_COMMITTED - 1) == 0;
+}
+
+static bool exec_owes_keys(const struct run *r)
+{
+    int owed = 0, unused;
+
+    sqlite3_db_status(r->c->sqlite, SQLITE_DBSTATUS_DEFERRED_FKS, &owed, &unused, 0);
+    return owed != 0;
+}
+
+/* SQLite then counts violations from nothing, too, and has to prepare all anew. */
+static void exec_end_deferring(struct run *r)
+{
+    dbconn_exec(r->c, "PRAGMA defer_foreign_keys=0");
+    stmt_cache_clear(&r->c->cache);
+    r->defers = false;
+}
+
+/* Outside a transaction whatever reads the database ends defer_foreign_keys: so does what we
+ * read between two statements.  It is noted behind each, and said again before the next. */
+static void exec_note_deferring(struct run *r)
+{
+    r->defers = r->d->ctx.rules >= DB_RULES_DEFERS_AS_FILE &&
+                dbconn_int(r->c, "PRAGMA defer_foreign_keys") == 1;
+}
+
+static void exec_go_on_deferring(struct run *r)
+{
+    if (r->defers && sqlite3_get_autocommit(r->c->sqlite))
+        dbconn_exec(r->c, "PRAGMA defer_foreign_keys=1");
+}
+
 /* --- one piece of a string ---------------------------------------------------------- */
 
 /* Step to the end, with the rows for the sink if this is the last piece. */
@@ -627,6 +675,8 @@ static void exec_run_prepared(struct run *r, struct db_prep *p, bool rows, bool 
         r->d->rows_affected = sqlite3_changes64(sqlite);
     if (rc != SQLITE_OK)
         exec_tell_sqlite_failed(r, p, rc, read_side);
+    else if (r->as_committed && exec_owes_keys(r))
+        exec_tell_failed(r, read_side, "FOREIGN KEY constraint failed");
     else if (last && wants_rows)
         exec_tell_rows_end(r);
     else if (last)
@@ -696,6 +746,7 @@ static bool exec_run_piece(struct run *r, struct db_prep *p, const struct db_bin
         exec_tell_failed(r, rows, text);
     } else {
         exec_join_batch(r);
+        exec_go_on_deferring(r);
         if (!plain)
             db_effect_text(r->d, sqlite3_sql(p->handle), strlen(sqlite3_sql(p->handle)));
 
@@ -750,6 +801,7 @@ static void exec_see_settings(struct run *r)
     r->defer_fk |= seen->defer_fk;
     /* SQLite reads the statistics in the order that reverse_unordered_selects says. */
     if (seen->pragma_setting) schema_changed(&r->d->schema);
+    if (seen->defer_fk) exec_note_deferring(r);
 }
 
 /* May it go by what SQLite knows of the schema? */
@@ -855,9 +907,15 @@ static int exec_prepare_known(struct run *r, const char *sql, size_t len, bool w
     if (exec_over(r)) return SQLITE_ERROR;
     bool known = !d->schema.reload;
     int rc = stmt_prepare(r->c, sql, len, whole, out, tail);
+    if (rc != SQLITE_OK && r->c->seen.like_is_held) {
+        /* At a savepoint an R*Tree ends what it keeps running. */
+        schema_reload(r->c);
+        schema_changed(&d->schema);
+        rc = stmt_prepare(r->c, sql, len, whole, out, tail);
+    }
     r->said[0] = '\0';
-    if (rc != SQLITE_OK &&
-        r->c->seen.session_pragma) /* which is asked for its value now */
+    /* These are asked for their value now. */
+    if (rc != SQLITE_OK && (r->c->seen.session_pragma || r->c->seen.defer_fk))
         snprintf(r->said, sizeof r->said, "%s", sqlite3_errmsg(r->c->sqlite));
     exec_see_settings(r);
     if (!exec_has_to_wait(r, sql, len, known, rc)) return rc;
@@ -1096,6 +1154,10 @@ static void exec_finish_piece(struct run *r, struct db_prep *p, const char *sql,
     struct db_prep kept = {.flags = p->flags};
 
     stmt_done(r->c, p);
+    if (r->as_committed && !r->failed && (r->defers || (kept.flags & PREP_CONTROL)))
+        exec_end_deferring(r);
+    else if (r->defers)
+        exec_note_deferring(r);
     if (!(kept.flags & PREP_PLAIN)) exec_note_change(r, &kept, sql, len);
 }
 
@@ -1244,6 +1306,7 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adop
             return true;
         }
         r->piece = at;
+        r->as_committed = exec_is_as_committed(r, at, end);
         if (exec_run_many_rows(r, &b, &at, end)) {
             if (exec_over(r) || r->failed) return false;
             adopt_ran(owed, r->c, r->piece, at, true);
@@ -1406,6 +1469,8 @@ static void exec_run_strings(struct run *r)
     for (size_t i = 0; i < r->req->n && !exec_over(r); i++) {
         if (r->req->stmts[i].first && r->d->ctx.rules >= DB_RULES_QUEUED_COUNT_ALONE)
             exec_count_anew(r->d);
+        if (r->req->stmts[i].first && r->defers && sqlite3_get_autocommit(r->c->sqlite))
+            exec_end_deferring(r);
         exec_run_string(r, &r->req->stmts[i]);
         r->stopped |= r->failed && r->in_request_tx;
         if (r->stopped) return;

@@ -130,16 +130,21 @@ static int authorizer_authorize_pragma(struct db_conn *c, const char *name,
     /* What one client sets for its connection must not change how the writes of others
      * run, on those nodes that have not been started since. */
     if (p->rule == PRAGMA_IGNORED) return SQLITE_IGNORE;
+    bool held = strcmp(p->name, "case_sensitive_like") == 0 &&
+                authorizer_has_running_statement(c->sqlite);
+    if (held && c->writer && c->ctx->rules >= DB_RULES_LIKE_AT_ONCE) {
+        seen->like_is_held = true;
+        seen->refused = "PRAGMA case_sensitive_like can't take effect while a virtual "
+                        "table is in use: say it before the transaction";
+        return SQLITE_DENY;
+    }
     seen->pragma_setting = true;
     if (p->rule == PRAGMA_PER_REQUEST) seen->defer_fk = true;
     if (p->rule == PRAGMA_REPLICATED || p->rule == PRAGMA_REPLICATED_AS_IS) {
         seen->session_pragma = p;
         snprintf(seen->pragma_value, sizeof seen->pragma_value, "%s", value);
     }
-    if (strcmp(p->name, "case_sensitive_like") == 0 &&
-        authorizer_has_running_statement(c->sqlite))
-        return SQLITE_IGNORE;
-    return SQLITE_OK;
+    return held ? SQLITE_IGNORE : SQLITE_OK;
 }
 
 static int authorizer_refuse(struct db_conn *c, const char *why)

@@ -54,6 +54,7 @@ struct db_seen {
     bool defer_fk;
     const struct db_pragma *refused_pragma; /* the error is about it */
     const char *refused;                    /* or is this */
+    bool like_is_held; /* refused, as a statement runs that may use it */
     const struct db_pragma *session_pragma; /* replicated setting, with its value */
     char pragma_value[64];
 };

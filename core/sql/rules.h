@@ -167,6 +167,11 @@ enum {
     /* Who has virtual tables connected anew pays for those that take long.  No large value is
      * put very deep into JSON. */
     DB_RULES_WORK_BOUND = 11,
+    /* defer_foreign_keys lasts as long as it does in a file, and is not handed on to the next
+     * request of a queued batch.  A statement may ask for the check of a COMMIT (exec.c). */
+    DB_RULES_DEFERS_AS_FILE = 11,
+    /* case_sensitive_like takes effect at once, also beside an R*Tree, or fails. */
+    DB_RULES_LIKE_AT_ONCE = 11,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

@@ -416,6 +416,20 @@ static void defer_foreign_keys_ends_with_its_request(void **state)
     assert_int_equal(db_commit(f->db, NULL), ERR_OK);
 }
 
+static void defer_foreign_keys_waits_for_the_next_transaction(void **state)
+{
+    struct fixture *f = *state;
+    f->ctx.rules = DB_RULES_DEFERS_AS_FILE;
+    execute(f, "CREATE TABLE p(id INTEGER PRIMARY KEY)",
+            "CREATE TABLE c(p_id INT REFERENCES p(id))", NULL);
+    execute(f, "PRAGMA defer_foreign_keys=1", "PRAGMA foreign_keys=1", "SELECT 1",
+            "BEGIN", "INSERT INTO c VALUES(1)", "INSERT INTO p VALUES(1)", "COMMIT",
+            NULL);
+    execute(f, "PRAGMA defer_foreign_keys=1", "INSERT INTO p VALUES(2)", "BEGIN",
+            "INSERT INTO c VALUES(3)", "INSERT INTO p VALUES(3)", "COMMIT", NULL);
+    assert_text(request(f, "SELECT sum(p_id) AS n FROM c", NULL), "(n) [1]");
+}
+
 static void foreign_keys_can_be_switched_by_pragma(void **state)
 {
     struct fixture *f = *state;
@@ -858,6 +872,7 @@ int main(void)
         T(raise_rollback_does_not_undo_other_entries),
         T_FK(deferred_foreign_keys_are_checked_where_each_statement_ends),
         T_FK(defer_foreign_keys_ends_with_its_request),
+        T_FK(defer_foreign_keys_waits_for_the_next_transaction),
         T(foreign_keys_can_be_switched_by_pragma),
         T(what_a_text_has_set_ends_with_its_failure),
         T(returning_gives_rows_for_any_dml),
