@@ -159,6 +159,11 @@ static bool script_keep_together(struct script *sc, const char *sql)
         transaction_imply(&s->transaction);
         return true;
     }
+    if (!sc->typed && transaction_defers(sql)) {
+        transaction_imply(&s->transaction);
+        s->transaction.brief = true;
+        return true;
+    }
     if (ties == TRANSACTION_FREE) return true;
     if (ties == TRANSACTION_NUMBERS && sc->typed && sqltext_kind(sql) == SQLTEXT_READS)
         return true; /* who types it knows who else writes */
@@ -259,6 +264,17 @@ static bool script_is_needless(struct session *s, const char *sql)
     return past_drops(&s->past, sql);
 }
 
+/* VACUUM is not left out for defer_foreign_keys alone, which ends there anyway. */
+static bool script_make_way(struct session *s, const char *sql)
+{
+    const struct transaction *t = &s->transaction;
+
+    if (!t->brief || t->temporary || t->inner || !script_only_tidies(sql)) return true;
+    if (session_commit(s) == SESSION_SQL_DONE) return true;
+    session_stop(s);
+    return false;
+}
+
 /* Will it mean to a node what it would to a file?  If not, that is reported. */
 static bool script_admit(struct script *sc, const char *sql)
 {
@@ -266,6 +282,7 @@ static bool script_admit(struct script *sc, const char *sql)
 
     if (s->knows_nofk) {
         if (!s->transaction.open && !script_keep_together(sc, sql)) return false;
+        if (script_opens_schema(sql)) s->transaction.brief = false;
         if (!script_is_present(sc, sql)) return false;
         if (!sc->typed) past_learn(&s->past, sql);
     }
@@ -349,6 +366,7 @@ static enum session_sql script_run_statement(struct script *sc, const char *sql,
         return script_fail_in_doubt(s, sql,
                                     "write BEGIN; COMMIT; ROLLBACK; SAVEPOINT name; "
                                     "RELEASE name; or ROLLBACK TO name;");
+    if (!script_make_way(s, sql)) return SESSION_SQL_FAILED;
     if (script_takes_pragma(s, &pragma, sql) || script_is_needless(s, sql))
         return SESSION_SQL_DONE;
     if (pragma.role != PRAGMA_OF_KEYS && !script_admit(sc, sql))
@@ -367,6 +385,7 @@ static enum session_sql script_run_statement(struct script *sc, const char *sql,
     if (turn == TRANSACTION_BEGUN && sc->typed && !s->quiet)
         puts("Statements are gathered from here on, and run together at COMMIT; ROLLBACK "
              "drops them.");
+    if (transaction_is_due(&s->transaction)) turn = TRANSACTION_COMMIT;
     if (turn == TRANSACTION_BEGUN || turn == TRANSACTION_TAKEN) return SESSION_SQL_DONE;
     script_prompt_once(sc, prompted);
     if (turn == TRANSACTION_NONE) {

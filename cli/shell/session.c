@@ -529,7 +529,30 @@ static bool session_only_writes(char *const *statements, size_t n)
     return true;
 }
 
-/* Errors of transport and 401 are reported here and give false.  The caller ends *reply
+/* The statement at i of the transaction.  Without foreign keys it needs no mark. */
+static void session_append_gathered(const struct session *s, struct buf *out, size_t i)
+{
+    if (s->keys.granted != KEYS_OFF)
+        buf_append_str(out, transaction_mark(&s->transaction, i));
+    buf_append_str(out, s->transaction.statements[i]);
+}
+
+static void session_append_gathered_json(const struct session *s, struct buf *out,
+                                         size_t i)
+{
+    struct buf text;
+
+    buf_init(&text, 0);
+    session_append_gathered(s, &text, i);
+    if (buf_error(&text))
+        out->error = text.error;
+    else
+        json_append_string(out, (const char *)text.data, text.len);
+    buf_fini(&text);
+}
+
+/* With transaction, the statements are those of the session's.
+ * Errors of transport and 401 are reported here and give false.  The caller ends *reply
  * in any case. */
 static bool session_send_statements(struct session *s, char *const *statements, size_t n,
                                     bool transaction, struct client_reply *reply)
@@ -544,7 +567,10 @@ static bool session_send_statements(struct session *s, char *const *statements, 
     buf_init(&body, 0);
     for (size_t i = 0; i < n; i++) {
         buf_append_u8(&body, i == 0 ? '[' : ',');
-        json_append_string(&body, statements[i], strlen(statements[i]));
+        if (transaction)
+            session_append_gathered_json(s, &body, i);
+        else
+            json_append_string(&body, statements[i], strlen(statements[i]));
     }
     buf_append_u8(&body, ']');
     ok = session_send_body(s,
@@ -668,7 +694,7 @@ static void session_show_failed_statement(struct session *s, const json_t *resul
 
     session_show_error(s, session_last_error(results));
     session_fail_with(s, "nothing of the transaction was done, as this failed",
-                      n <= t->n ? t->statements[n - 1] : "");
+                      n <= t->n ? transaction_as_said(t, n - 1) : "");
     session_tell_beginning(s);
 }
 
@@ -859,7 +885,7 @@ static bool session_send_dump(struct session *s, const struct transaction *t,
     for (size_t i = 0; i < t->n; i++) {
         size_t len = strlen(t->statements[i]);
 
-        buf_append(&text, t->statements[i], len);
+        session_append_gathered(s, &text, i);
         buf_append_str(&text,
                        len > 0 && t->statements[i][len - 1] == ';' ? "\n" : "\n;\n");
     }

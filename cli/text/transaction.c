@@ -7,6 +7,8 @@
 #include "cli/text/pragma.h"
 #include "cli/text/sqltext.h"
 
+static const char INNER_END[] = "RELEASE \"the script's\"";
+
 void transaction_init(struct transaction *t)
 {
     *t = (struct transaction){0};
@@ -27,11 +29,12 @@ void transaction_clear(struct transaction *t)
     transaction_init(t);
 }
 
-/* The room doubles whenever it is full, that is when n is a power of two. */
+/* The room doubles whenever it is full, that is when n is a power of two.  Behind its NUL each
+ * text has one more byte, which moves with it: would a file commit there? */
 static enum err transaction_add(char ***list, size_t *n, const char *text, size_t len,
                                 struct why *why)
 {
-    char *copy = strndup(text, len), **grown = *list;
+    char *copy = calloc(len + 2, 1), **grown = *list;
 
     if (copy && (*n & (*n - 1)) == 0)
         grown = realloc(*list, (*n ? 2 * *n : 1) * sizeof(*grown));
@@ -40,13 +43,34 @@ static enum err transaction_add(char ***list, size_t *n, const char *text, size_
         return why_set(why, ERR_NOMEM, "out of memory");
     }
     *list = grown;
-    grown[(*n)++] = copy;
+    grown[(*n)++] = memcpy(copy, text, len);
     return ERR_OK;
 }
 
 static enum err transaction_keep(struct transaction *t, const char *sql, struct why *why)
 {
     return transaction_add(&t->statements, &t->n, sql, strlen(sql), why);
+}
+
+static char *transaction_commits_at(const struct transaction *t, size_t i)
+{
+    return strchr(t->statements[i], '\0') + 1;
+}
+
+/* Behind what was kept last. */
+static void transaction_note_commit(struct transaction *t)
+{
+    if (t->n > 0) *transaction_commits_at(t, t->n - 1) = true;
+}
+
+const char *transaction_mark(const struct transaction *t, size_t i)
+{
+    return *transaction_commits_at(t, i) ? "/*+commit*/" : "";
+}
+
+const char *transaction_as_said(const struct transaction *t, size_t i)
+{
+    return strcmp(t->statements[i], INNER_END) == 0 ? "COMMIT" : t->statements[i];
 }
 
 /* --- what a statement says -------------------------------------------------------- */
@@ -146,6 +170,23 @@ bool transaction_sets(const char *sql)
     const struct pragma p = pragma_read(sql);
 
     return p.role == PRAGMA_OF_MEANING && p.on;
+}
+
+bool transaction_defers(const char *sql)
+{
+    struct sqltext_word name;
+
+    if (!sqltext_skip(&sql, "PRAGMA")) return false;
+    name = sqltext_next(&sql);
+    if (sqltext_skip(&sql, ".")) name = sqltext_next(&sql);
+    return sqltext_is_called(name, "defer_foreign_keys") && !sqltext_is_over(sql);
+}
+
+bool transaction_is_due(const struct transaction *t)
+{
+    return t->brief && !t->temporary && !t->inner && t->n > 0 &&
+           *transaction_commits_at(t, t->n - 1) &&
+           sqltext_kind(t->statements[t->n - 1]) != SQLTEXT_ASKS;
 }
 
 bool transaction_only_sets(const struct transaction *t)
@@ -311,7 +352,22 @@ static enum err transaction_end_inner(struct transaction *t, bool undoes, struct
     t->inner = t->by_savepoint = false;
     transaction_cut(t->savepoints, &t->n_savepoints, 0);
     if (undoes) e = transaction_keep(t, "ROLLBACK TO \"the script's\"", why);
-    return e ? e : transaction_keep(t, "RELEASE \"the script's\"", why);
+    if (!e) e = transaction_keep(t, INNER_END, why);
+    if (!e) transaction_note_commit(t);
+    return e;
+}
+
+/* Outside the script's transactions each statement commits, unless it only sets something.  To
+ * take one too many for that can make a script fail, but lets nothing through. */
+static enum err transaction_take_other(struct transaction *t, const char *sql,
+                                       struct why *why)
+{
+    enum err e = transaction_keep(t, sql, why);
+
+    if (!e && t->implied && !t->inner && !transaction_defers(sql) &&
+        !pragma_read(sql).name)
+        transaction_note_commit(t);
+    return e;
 }
 
 static enum err transaction_take_savepoint(struct transaction *t, const char *sql,
@@ -346,6 +402,7 @@ void transaction_go_on(struct transaction *t)
     transaction_cut(t->savepoints, &t->n_savepoints, 0);
     t->by_savepoint = false;
     t->implied = t->temporary = true;
+    transaction_note_commit(t);
 }
 
 enum err transaction_take(struct transaction *t, const char *sql,
@@ -366,7 +423,7 @@ enum err transaction_take(struct transaction *t, const char *sql,
         (t->implied && (transaction_makes_temporary(sql) || transaction_sets(sql)));
     *turn = begins && t->implied == t->inner ? TRANSACTION_NESTED : TRANSACTION_TAKEN;
     if (*turn == TRANSACTION_NESTED) return ERR_OK;
-    if (says.verb == VERB_OTHER) return transaction_keep(t, sql, why);
+    if (says.verb == VERB_OTHER) return transaction_take_other(t, sql, why);
     if (says.verb >= VERB_SAVEPOINT)
         return transaction_take_savepoint(t, sql, &says, turn, why);
     if (t->implied)

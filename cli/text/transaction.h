@@ -8,7 +8,8 @@
  *
  * TEMP objects and changes() last no longer than a request either.  A script that stands on
  * them is gathered as if BEGIN stood before and COMMIT behind it: the transaction is
- * implied, and its own transactions are savepoints in it.
+ * implied, and its own transactions are savepoints in it.  Where a file would commit, the node
+ * is asked to check deferred foreign keys and to end defer_foreign_keys, as COMMIT does.
  */
 #ifndef CLI_TEXT_TRANSACTION_H
 #define CLI_TEXT_TRANSACTION_H
@@ -31,7 +32,8 @@ struct transaction {
     bool by_savepoint; /* begun by SAVEPOINT, or the inner one is */
     char *encoding;    /* owned: the PRAGMA that came before BEGIN; NULL = none */
     bool implied;      /* begun by nobody */
-    bool inner;        /* within that, by BEGIN or SAVEPOINT ... */
+    bool brief; /* for defer_foreign_keys alone, and so until a file would commit */
+    bool inner; /* within that, by BEGIN or SAVEPOINT ... */
     size_t inner_from; /* ... with the statements from here on */
     bool keyed;        /* it has a statement to which foreign keys matter */
     bool temporary;    /* what it has made there ends with it ... */
@@ -92,6 +94,17 @@ bool transaction_only_sets(const struct transaction *t);
 
 /* Quickly: may a statement in the text need what those before it did or made? */
 bool transaction_may_ask(const char *text);
+
+/* What to send in front of the statement at i: a mark where a file would commit, else "". */
+const char *transaction_mark(const struct transaction *t, size_t i);
+
+/* The statement at i, for people: COMMIT, where a savepoint of ours stands for that. */
+const char *transaction_as_said(const struct transaction *t, size_t i);
+
+/* Is it PRAGMA defer_foreign_keys=..., which is for the transaction that comes next? */
+bool transaction_defers(const char *sql);
+/* Was it implied for that alone, and has had that transaction? */
+bool transaction_is_due(const struct transaction *t);
 
 /* Gather from here on. */
 void transaction_imply(struct transaction *t);

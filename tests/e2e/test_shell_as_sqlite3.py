@@ -16,6 +16,8 @@ pytestmark = pytest.mark.skipif(not RQLITE or not shutil.which("sqlite3"), reaso
 START = """CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE c(p REFERENCES p ON DELETE CASCADE);
 CREATE TABLE t(a CHECK(a<>'bad')); CREATE TABLE arch(a); CREATE TABLE log(n);
 INSERT INTO p VALUES(1),(2); INSERT INTO c VALUES(1),(2); INSERT INTO t VALUES('x'),('X');"""
+DEFERRING = """CREATE TABLE d(p REFERENCES p DEFERRABLE INITIALLY DEFERRED); CREATE TABLE e(p REFERENCES p ON DELETE RESTRICT);
+CREATE TABLE f(p REFERENCES p); CREATE VIRTUAL TABLE r USING rtree(id, a, b); INSERT INTO p VALUES(3); INSERT INTO e VALUES(3);"""
 COUNTING = """CREATE VIEW told AS SELECT n FROM counted; CREATE VIEW counted AS SELECT changes() AS n;
 CREATE TRIGGER g AFTER DELETE ON c BEGIN INSERT INTO arch VALUES('gone'); END;
 CREATE TRIGGER h BEFORE INSERT ON arch WHEN new.a='asks' BEGIN INSERT INTO log VALUES(changes()); END;"""
@@ -23,7 +25,8 @@ SETTINGS = ["recursive_triggers", "legacy_alter_table", "case_sensitive_like", "
 SCHEMA = "SELECT type || ' ' || name || ' ' || coalesce(sql LIKE '%REFERENCES \"p2\"%', 0) FROM main.sqlite_schema ORDER BY 1"
 STATE = [SCHEMA, "SELECT 'version ' || user_version FROM pragma_user_version"] + [
     f"SELECT '{name} ' || quote({column}) FROM main.{name}"
-    for name, column in (("p", "id"), ("p2", "id"), ("c", "p"), ("t", "a"), ("arch", "a"), ("log", "n"))]
+    for name, column in (("p", "id"), ("p2", "id"), ("c", "p"), ("t", "a"), ("arch", "a"), ("log", "n"),
+                         ("d", "p"), ("e", "p"), ("f", "p"), ("r", "id"))]
 
 
 def prefixes_in_sqlite3(start, keys, lines):
@@ -44,7 +47,7 @@ def compare(node, tmp_path, lines, keys, way, start=START):
     status, out = ways(node, tmp_path, "\n".join(lines) + "\n")[way]()
     state = [row[0] for result in node.post("/db/query", STATE).results for row in result.get("values", [])]
     wanted = prefixes_in_sqlite3(start, keys, lines)
-    story = "\n".join([f"by {way}, keys={keys}, counting={start != START}:", *lines, out, f"{state}", f"{wanted[-1]}"])
+    story = "\n".join([f"by {way}, keys={keys}, start={start[len(START):][:16]}:", *lines, out, f"{state}", f"{wanted[-1]}"])
     assert (status == 0 and state == wanted[-1]) or (status == 1 and state in wanted and "rr" in out.lower()), story
     return status
 
@@ -75,6 +78,47 @@ TEMPORARY = ["CREATE TEMP TABLE t(a);", "CREATE TABLE temp.[T](a);", "CREATE TEM
              "ATTACH ':memory:' AS m; CREATE TABLE m.t(a);", "DETACH m;", "INSERT INTO arch SELECT count(*) FROM m.t;"]
 OTHER = ["ALTER TABLE p RENAME TO p2;", "INSERT INTO p2 VALUES(7);", "VACUUM;", "PRAGMA user_version(5);", "PRAGMA synchronous=OFF;",
          "PRAGMA foreign_keys;", "PRAGMA ignore_check_constraints;", ".headers on"]
+
+
+DEFER, NO_LONGER = "PRAGMA defer_foreign_keys=ON;", "PRAGMA defer_foreign_keys=OFF;"
+TIES = ["CREATE TEMP TABLE z(a);", "PRAGMA recursive_triggers=ON;", "SELECT 1;"]
+OWING = [DEFER, DEFER, NO_LONGER, "INSERT INTO d VALUES(9);", "INSERT INTO f VALUES(9);", "REPLACE INTO p VALUES(9);", "REPLACE INTO p VALUES(9);",
+         "DELETE FROM p WHERE id>2;", "INSERT OR IGNORE INTO p VALUES(3);", "DELETE FROM d;", "DELETE FROM f;", "DELETE FROM t WHERE a LIKE 'x';",
+         "INSERT INTO r VALUES(NULL, 1, 2);"]
+LIKE = ["PRAGMA case_sensitive_like=ON;", "PRAGMA case_sensitive_like=OFF;"]  # in no transaction, where an R*Tree is in SQLite's way
+
+
+def deferring_lines(r):
+    lines = [r.choice(TIES)]
+    for _ in range(r.randint(2, 5)):
+        begin, end = r.choice([("BEGIN;", "COMMIT;")] * 2 + [("BEGIN;", "ROLLBACK;"), ("SAVEPOINT s;", "RELEASE s;")])
+        lines += [begin, *r.choices(OWING, k=r.randint(1, 3)), end] if r.random() < 0.4 else [r.choice(OWING + LIKE)]
+    return lines
+
+
+def test_random_scripts_defer_keys_as_in_sqlite3_or_are_refused(server, tmp_path):
+    rounds, seed, done = int(os.environ.get("ROUNDS", 20)), int(os.environ.get("SEED", 1)), 0
+    for n in range(rounds):
+        r = random.Random(f"{seed} {n}")
+        done += compare(server, tmp_path, deferring_lines(r), 1, r.choice(["pipe", "file", "read"]), START + DEFERRING) == 0
+    assert done > rounds / 5, "to refuse all is no art"
+
+
+@pytest.mark.parametrize("tie", TIES[:2])
+@pytest.mark.parametrize("name, status, text", [
+    ("COMMIT checks", 1, f"BEGIN;|{DEFER}|INSERT INTO f VALUES(9);|COMMIT;|{NO_LONGER}"),
+    ("and ends deferring", 1, f"BEGIN;|{DEFER}|COMMIT;|DELETE FROM p WHERE id=3;|INSERT INTO p VALUES(3);"),
+    ("so does a statement by itself", 1, "INSERT INTO d VALUES(9);|INSERT INTO p VALUES(9);"),
+    ("what is mended in time is taken", 0, f"{DEFER}|BEGIN;|INSERT INTO f VALUES(9);|INSERT INTO d VALUES(9);|INSERT INTO p VALUES(9);|COMMIT;"),
+    ("LIKE changes beside an R*Tree", 0, f"INSERT INTO r VALUES(1, 1, 2);|{LIKE[0]}|DELETE FROM t WHERE a LIKE 'x';"),
+])
+def test_one_request_commits_where_a_file_would(server, tmp_path, tie, name, status, text):
+    assert compare(server, tmp_path, [tie, *text.split("|")], 1, "file", START + DEFERRING) == status
+
+
+def test_keys_may_be_deferred_before_begin(server, tmp_path):
+    lines = [DEFER, "BEGIN;", "INSERT INTO f VALUES(9);", "INSERT INTO p VALUES(9);", "COMMIT;", "PRAGMA foreign_keys=OFF;", "DELETE FROM p;"]
+    assert compare(server, tmp_path, lines, 1, "pipe", START + DEFERRING) == 0
 
 
 def some_lines(r, weights, n, depth=0):
