@@ -250,7 +250,7 @@ function parts(statements) {
     if (temporary?.attached) attached.add(temporary.name);
     if (outside && kind === 'savepoint') released = releaseOf(controls, number);
     const begins = outside && (kind === 'begin' || kind === 'savepoint' && released < 0);
-    const alone = outside && /^(?:VACUUM|PRAGMA)$/i.test(firstWord(sql));
+    const alone = outside && /^(?:VACUUM|PRAGMA)$/i.test(firstWord(sql)) && !isQuery(sql);
     if (!part || begins || alone) out.push(part = {first: number, transaction: !begins && !alone, undone: begins, list: []});
     if (begun && kind === 'commit') {
       Object.assign(part, {transaction: true, undone: false});
@@ -339,13 +339,30 @@ function outcomeOf(e, reads, what) {
   return (e instanceof Unanswered && !reads ? new Unanswered(what + ' was carried out') : e).message;
 }
 
+const selection = () => $('sql').value.slice($('sql').selectionStart, $('sql').selectionEnd);
+
+function showWhatRuns() {
+  $('run-what').textContent = selection() ? 'Run selection' : 'Run';
+}
+
+/* As if it were typed over all that is there, so that Ctrl-Z brings that back. */
+function replaceText(sql) {
+  $('sql').focus();
+  $('sql').select();
+  if (!document.execCommand('insertText', false, sql)) {
+    if ($('sql').value.trim()) remember($('sql').value.trim());
+    $('sql').value = sql;
+  }
+  showWhatRuns();
+}
+
 async function run() {
-  const statements = splitStatements($('sql').value);
+  const text = selection() || $('sql').value, statements = splitStatements(text);
   if (running) return;
   if (statements.length === 0) {
     $('results').replaceChildren(); // nobody takes them for the answer to this
     $('outcome').className = 'outcome';
-    $('outcome').textContent = $('sql').value.trim() ? 'There is no statement, only a comment.' : '';
+    $('outcome').textContent = text.trim() ? 'There is no statement, only a comment.' : selection() ? 'Only blanks are selected.' : '';
     return;
   }
   const wanted = $('endpoint').value, reads = wanted === 'query' || wanted === 'request' && statements.every(isQuery);
@@ -369,7 +386,7 @@ async function run() {
   setRunning(controller);
   $('outcome').className = 'outcome';
   $('outcome').textContent = 'Running …';
-  remember($('sql').value.trim());
+  remember(text.trim());
   try {
     for (const name of switchesOf(reads ? [] : todo).keys()) were.set(name, await switchState(name));
     for (const [i, part] of todo.entries()) {
@@ -415,7 +432,7 @@ const Past = {
   },
   show() {
     $('history').replaceChildren(...this.list.map(sql => el('li', {}, el('button', {type: 'button', title: cutText(sql, 1000),
-      onclick: () => { $('sql').value = sql; $('history-menu').open = false; $('sql').focus(); }}, sql.replace(/\s+/g, ' ')))));
+      onclick: () => { $('history-menu').open = false; replaceText(sql); }}, sql.replace(/\s+/g, ' ')))));
     $('history-none').hidden = this.list.length > 0;
     $('history-clear').hidden = this.list.length === 0;
   },
@@ -487,8 +504,8 @@ async function showTable(s) {
 }
 
 function browse(name) {
-  $('sql').value = 'SELECT * FROM ' + quoteName(name) + ' LIMIT 100';
   select('query');
+  replaceText('SELECT * FROM ' + quoteName(name) + ' LIMIT 100');
   run();
 }
 
@@ -726,6 +743,8 @@ function begin() {
   $('sql-form').addEventListener('keydown', e => {
     if (e.key === 'Enter' && (e.ctrlKey || e.metaKey)) { e.preventDefault(); run(); }
   });
+  document.addEventListener('selectionchange', showWhatRuns);
+  for (const type of ['select', 'input', 'keyup', 'mouseup']) $('sql').addEventListener(type, showWhatRuns);
   $('cancel').addEventListener('click', () => running && running.abort());
   $('endpoint').addEventListener('change', () => {
     $('level').disabled = $('endpoint').value === 'execute';

@@ -214,11 +214,47 @@ def test_nothing_is_run_after_what_failed(node, browser):
             (copy + delete, "Nothing was done, as statement 1 failed."),
             (delete + copy + "SELECT 1", "Nothing was done, as statement 2 failed."),
             ("BEGIN; " + copy + delete + "COMMIT;", "Nothing was done, as statement 2 failed."),
-            ("PRAGMA foreign_keys; " + copy + delete, "Nothing from statement 2 on was done, as statement 2 failed."),
+            ("PRAGMA user_version=0; " + copy + delete, "Nothing from statement 2 on was done, as statement 2 failed."),
             ("ATTACH 1 AS a b; " + delete, "Nothing was done, as statement 1 failed.")):
         cards = browser.run(text)
         assert (browser.id("outcome").text, node.one("SELECT count(*) FROM t")) == (outcome, 1)
         assert "error" in cards[-1].text and len(cards) == 1 + text.startswith("PRAGMA")
+
+
+def test_a_pragma_that_only_reads_ends_no_transaction(node, browser):
+    node.start()
+    node.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (1)")
+    browser.open(node)
+    for asks in "table_info(t)", "foreign_keys", "integrity_check", "foreign_key_check", "journal_mode":
+        assert browser.paste("DELETE FROM t; PRAGMA %s; INSERT INTO nope VALUES(1)" % asks) == "Nothing was done, as statement 3 failed."
+    assert node.one("SELECT count(*) FROM t") == 1
+
+
+def test_only_what_is_selected_is_run(node, browser):
+    node.start()
+    node.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (1)")
+    browser.open(node)
+    browser.id("sql").send_keys("DELETE FROM t;\nSELECT 42")
+    browser.id("sql").send_keys(Keys.SHIFT, Keys.HOME)
+    wait_until(lambda: browser.id("run-what").text == "Run selection", "the button to say so")
+    browser.id("run").click()
+    assert (browser.rows(browser.wait("#results > .result")[0])[0][0][0], node.one("SELECT count(*) FROM t")) == ("42", 1)
+    browser.id("sql").send_keys(Keys.END)
+    wait_until(lambda: browser.id("run-what").text == "Run", "the button as before")
+
+
+def test_a_draft_comes_back_after_browse(node, browser):
+    node.start()
+    node.execute("CREATE TABLE t (a)")
+    browser.open(node)
+    browser.id("sql").send_keys("SELECT 'a draft'")
+    browser.id("tab-schema").click()
+    browser.wait("#schema-list button")[0].click()
+    browser.wait("#schema-detail button.primary")[0].click()
+    browser.wait("#results > .result")
+    assert browser.id("sql").get_attribute("value") == 'SELECT * FROM "t" LIMIT 100'
+    browser.id("sql").send_keys(Keys.CONTROL, "z")
+    assert browser.id("sql").get_attribute("value") == "SELECT 'a draft'"
 
 
 def test_nothing_is_run_after_what_failed_behind_a_rollback(node, browser):
