@@ -502,6 +502,7 @@ void node_free(struct node *n)
     readers_free(n->readers);
     turns_fini(&n->backups);
     turns_fini(&n->loads);
+    peers_stop(n->peers);
     net_server_free(n->server); /* tells snapshots that what it receives is gone */
     snapshots_free(n->snapshots);
     snapshot_store_close(n->store);

@@ -41,6 +41,7 @@ struct peers {
     char id[RAFT_ID_MAX + 1];
     struct list list;
     struct repeats repeats;
+    bool stopped; /* peers_stop() */
 };
 
 /* A peer can bring about each of these as often as it likes, and in ever other words. */
@@ -140,6 +141,11 @@ enum err peers_new(struct peers **out, const struct peers_options *o, struct why
     list_init(&ps->list);
     *out = ps;
     return ERR_OK;
+}
+
+void peers_stop(struct peers *ps)
+{
+    if (ps) ps->stopped = true;
 }
 
 void peers_free(struct peers *ps)
@@ -416,6 +422,7 @@ static void peers_step_end(struct net_call *c, enum err e, const char *text)
     net_call_end(c, e, text);
     if (p == NULL || p->from != c) return;
     p->from = NULL;
+    if (ps->stopped) return;
     if (p->addr[0]) {
         (void)!net_channel_set_address(p->channel, p->addr, NULL);
     } else {

@@ -43,6 +43,8 @@ struct peers_options {
 
 MUST_USE enum err peers_new(struct peers **out, const struct peers_options *o,
                             struct why *why);
+/* Before the server goes: a stream that ends then has no event follow.  NULL is allowed. */
+void peers_stop(struct peers *p);
 void peers_free(struct peers *p); /* NULL is allowed */
 
 /* Keep connections to the other members of c, and besides only to nodes that have one to
