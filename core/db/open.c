@@ -72,6 +72,8 @@ int db_extensions_load(const struct db *d, sqlite3 *sqlite, struct why *why)
     }
     sqlite3_db_config(sqlite, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0, NULL);
     if (rc == SQLITE_OK && trust_functions) trust_functions(sqlite);
+    if (rc == SQLITE_OK && (rc = trust_seal(sqlite)) != SQLITE_OK)
+        why_set(why, ERR_INVALID, "load extension: %s", sqlite3_errmsg(sqlite));
     return rc;
 }
 

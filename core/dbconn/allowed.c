@@ -23,7 +23,7 @@
 #include "core/dbconn/conn.h"
 
 /* In alphabetical order, as bsearch() needs them.  fts3_tokenizer() and load_extension()
- * are switched off and say so themselves.  Not here on purpose:
+ * are switched off (core/sql/trust.h) and say so themselves.  Not here on purpose:
  *  fts5_source_id, sqlite_compileoption_get, sqlite_compileoption_used, sqlite_source_id,
  *  sqlite_version                       tell of the library, which an upgrade replaces
  *  sqlite_offset                        where in the file a row is

@@ -11,6 +11,11 @@
  * every connection, right after it was opened. */
 void trust_harden(sqlite3 *sqlite);
 
+/* Switched off or not, fts3_tokenizer() tells and takes pointers if its argument is a bound
+ * parameter.  This takes it away: for every connection that binds values of others, when
+ * the extensions, which register their tokenizers by it, are loaded.  SQLite's code. */
+int trust_seal(sqlite3 *sqlite);
+
 /* sqlite/trust.c: views and triggers may use the functions that this connection has been
  * given.  Not there with the SQLite of the system: then all schemas are trusted. */
 void trust_functions(sqlite3 *sqlite) __attribute__((weak));

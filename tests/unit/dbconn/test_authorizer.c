@@ -373,9 +373,34 @@ static void the_schema_may_name_what_a_write_cannot_read(void **state)
     fixture_close(&f);
 }
 
+/* SQLite trusts whoever binds a parameter, which here is any client. */
+static void t2_no_pointer_comes_or_goes_as_a_parameter(void **state)
+{
+    struct db_param name = {.value = {.type = DB_TEXT, .u.s = {"simple", 6}}};
+    struct db_param pointer = {.value = {.type = DB_BLOB, .u.s = {"AAAAAAAA", 8}}};
+    struct db_stmt s[] = {
+        {.sql = "SELECT fts3_tokenizer(?) AS p", .params = &name, .n_params = 1},
+        {.sql = "SELECT FTS3_tokenizer('simple', ?)", .params = &pointer, .n_params = 1}};
+    struct db_request req = {.stmts = s, .n = 2, .rows = true};
+    static const char want[] = "(p) [null] | read error: fts3tokenize disabled";
+    struct fixture f;
+
+    (void)state;
+    for (size_t i = 0; i < req.n; i++) s[i].sql_len = strlen(s[i].sql);
+    fixture_open(&f, false, false);
+    assert_text(query_request(&f, &req), want);
+    assert_text(apply_request(&f, &req), want);
+    f.ctx.rules = 1;
+    assert_text(apply_request(&f, &req), want);
+    assert_null(
+        strstr(execute(&f, "CREATE VIRTUAL TABLE f USING fts4(a)", NULL), "error"));
+    fixture_close(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(t2_no_pointer_comes_or_goes_as_a_parameter),
         cmocka_unit_test(texts_that_refuse_a_request),
         cmocka_unit_test(settings_without_a_meaning_are_accepted),
         cmocka_unit_test(settings_and_files_are_refused_on_the_write_path),
