@@ -231,7 +231,10 @@ struct request_change { /* of membership, on the leader */
     bool put; /* add or replace, else remove */
     const char *id, *addr;
     bool voter;
-    uint64_t directory;   /* put: its number; 0 = the one that is listed */
+    uint64_t directory; /* put: its number; 0 = the one that is listed */
+    /* The index of the configuration that it was decided on; 0 = any.  If the members have
+     * changed when its turn comes, it ends with ERR_STALE. */
+    uint64_t decided_on;
     uint64_t index, term; /* callee's: of its entry */
 };
 

@@ -279,6 +279,7 @@ static void membership_on_changed(struct request *c)
         break;
     case ERR_EXISTS:
     case ERR_NOT_FOUND:
+    case ERR_STALE:
     case ERR_NOT_LEADER:
     case ERR_NO_LEADER: membership_joining_step(j); break;
     default: membership_joining_end(j, c->why.code, c->why.text);
@@ -326,7 +327,8 @@ static void membership_joining_confirm(struct joining *j)
         membership_joining_end(j, why.code, why.text);
 }
 
-static void membership_joining_change(struct joining *j, bool put, bool voter)
+static void membership_joining_change(struct joining *j, const struct raft_config *c,
+                                      bool put, bool voter)
 {
     const char *id = j->id;
 
@@ -340,6 +342,7 @@ static void membership_joining_change(struct joining *j, bool put, bool voter)
     j->change.addr = j->addr;
     j->change.voter = voter;
     j->change.directory = j->q.directory;
+    j->change.decided_on = c->index;
     j->change.base.settled = membership_on_changed;
     j->changing = true;
     node_change(j->m->o.node, &j->change);
@@ -421,9 +424,9 @@ static void membership_joining_step(struct joining *j)
     case ADMISSION_CONFIRM: membership_joining_confirm(j); break;
     case ADMISSION_ADD:
     case ADMISSION_REPLACE:
-    case ADMISSION_DEMOTE: membership_joining_change(j, true, false); break;
-    case ADMISSION_MOVE: membership_joining_change(j, true, j->step.voter); break;
-    case ADMISSION_REMOVE: membership_joining_change(j, false, false); break;
+    case ADMISSION_DEMOTE: membership_joining_change(j, &c, true, false); break;
+    case ADMISSION_MOVE: membership_joining_change(j, &c, true, j->step.voter); break;
+    case ADMISSION_REMOVE: membership_joining_change(j, &c, false, false); break;
     case ADMISSION_REFUSE_ID:
         snprintf(text, sizeof text, "node ID %s is that of the leader", j->id);
         membership_joining_end(j, ERR_INVALID, text);

@@ -66,7 +66,9 @@ static void promote_changed(struct request *c)
     /* Else it is tried again: a change under way, say, or a leader just elected. */
 }
 
-static void promote(struct wanted *w, const struct raft_member *m)
+/* It may wait behind others, of which one removes or replaces the member. */
+static void promote(struct wanted *w, const struct raft_config *c,
+                    const struct raft_member *m)
 {
     memset(&w->change, 0, sizeof w->change);
     w->change.put = true;
@@ -74,6 +76,7 @@ static void promote(struct wanted *w, const struct raft_member *m)
     snprintf(w->addr, sizeof w->addr, "%s", m->addr);
     w->change.addr = w->addr;
     w->change.voter = true;
+    w->change.decided_on = c->index;
     w->change.base.settled = promote_changed;
     w->changing = true;
     node_change(w->p->node, &w->change);
@@ -115,7 +118,7 @@ static void promote_look_at(void *arg, const struct node_peer *peer)
     else if (promote_knows_of_itself(peer, k->config) &&
              peer->match + NEAR_ENTRIES >= k->last_index &&
              node_may_vote(k->p->node, m->id))
-        promote(w, m);
+        promote(w, k->config, m);
 }
 
 static void promote_drop_strangers(struct promoter *p, const struct raft_config *c)

@@ -656,8 +656,13 @@ static bool calls_begin_change(struct node *n, struct request *c)
                                        .voter = x->voter,
                                        .directory = x->directory};
     uint64_t index = 0;
-    enum err e = member_change_config(n->member, &change, &index, node_now_ms(n));
+    enum err e;
 
+    if (x->decided_on && x->decided_on != raft_config(n->raft)->index) {
+        request_fail(c, ERR_STALE, "the members have changed meanwhile");
+        return true;
+    }
+    e = member_change_config(n->member, &change, &index, node_now_ms(n));
     if (e == ERR_BUSY || e == ERR_NOT_READY || e == ERR_TRANSFER) return false;
     if (e == ERR_NOT_LEADER) {
         calls_not_leader(n, c);

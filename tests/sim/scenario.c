@@ -28,6 +28,7 @@
  *     join N              N asks to be let in, as if started with -join, until it is
  *     add N, remove N, transfer N    somebody asks the leader, and N is not told
  *     invite N            the same by POST /join: N is to vote once it can
+ *     dismiss N           DELETE /remove, which waits for a change that is under way
  *     wait MS
  *     show N              what N thinks
  *     agree               until all members have everything; compares the databases
@@ -381,6 +382,28 @@ static void verb_invite(struct story *s)
     pass(s, 3);
 }
 
+static void dismissed(struct request *q)
+{
+    free(LIST_ITEM(q, struct request_remove, base));
+}
+
+static void verb_dismiss(struct story *s)
+{
+    struct host *leader = sim_leader(s->w), *h = host_named(s, word(s, 1));
+    struct request_remove *q;
+
+    if (leader == NULL || h == NULL) {
+        complain(s, "nobody leads");
+        return;
+    }
+    q = calloc(1, sizeof *q);
+    CHECK(q != NULL);
+    q->id = h->id;
+    q->base.settled = dismissed;
+    node_remove(leader->node, &q->base);
+    pass(s, 3);
+}
+
 static void verb_wait(struct story *s)
 {
     s->w->candidate = NULL;
@@ -438,6 +461,7 @@ static const struct {
     {"agree", verb_agree},        {"join", verb_join},
     {"move", verb_move},          {"recover", verb_recover},
     {"small", verb_small},        {"invite", verb_invite},
+    {"dismiss", verb_dismiss},
 };
 
 static void run_verb(struct story *s, char *text)
