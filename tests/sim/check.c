@@ -480,6 +480,7 @@ void __wrap_raft_step(struct raft *r, const struct raft_event *event,
     struct host *h = host_running(r, NULL, NULL);
 
     __real_raft_step(r, event, fx);
+    if (host_stopping(r)) check_persist(host_stopping(r), fx);
     if (h == NULL) return;
     h->w->stats.changes += event->type == RAFT_CHANGE && fx->refused == ERR_OK;
     check_persist(h, fx);

@@ -100,6 +100,11 @@ struct host *host_find(struct sim *w, const char *id)
     return NULL;
 }
 
+struct host *host_stopping(const struct raft *r)
+{
+    return world->stopping && world->stopping->raft == r ? world->stopping : NULL;
+}
+
 struct host *host_running(const struct raft *r, const struct wal *l,
                           const struct applier *a)
 {
@@ -287,7 +292,8 @@ void host_end(struct host *h, enum host_end how)
         faulty_die(h->disk); /* closing is for the memory's sake only */
     h->up = h->disk_held = false;
     h->noted = how != HOST_POWER;
-    if (how == HOST_STOP && !w->violation[0]) stop(h);
+    if (how == HOST_STOP && !w->violation[0]) stop(w->stopping = h);
+    w->stopping = NULL;
     close_node(h);
     sim_drop_events(w, h);
     metrics_free(h->metrics);

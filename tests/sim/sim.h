@@ -178,6 +178,8 @@ struct host *host_find(struct sim *w, const char *id);
 /* Whose it is, of those that are up; NULL: nobody's. */
 struct host *host_running(const struct raft *r, const struct wal *l,
                           const struct applier *a);
+struct host *
+host_stopping(const struct raft *r); /* the same of one that is stopped now */
 uint64_t host_newest_snapshot(const struct host *h); /* 0: it has none */
 /* It belongs to the cluster as it was before others were recovered by hand. */
 bool host_is_outside(const struct host *h);
@@ -339,6 +341,7 @@ struct sim {
     struct rand clocks, fates, disks, room, settings, recoveries, repeats;
     bool rots; /* disks.c has its way */
     struct host hosts[HOSTS];
+    struct host *stopping; /* is not up any more, but may still write to its log */
     struct event *heap;
     size_t n_heap, cap_heap;
     bool cut[HOSTS][HOSTS], calm, story;
