@@ -18,6 +18,7 @@
 #include "core/start/pages.h"
 #include "core/start/restart.h"
 #include "core/start/settings.h"
+#include "core/apply/blame.h"
 #include "core/apply/command.h"
 #include "core/apply/skip.h"
 
@@ -38,7 +39,8 @@ struct recovery {
     uint64_t cluster_id; /* the one that goes on */
     uint64_t followed;   /* if again: the one that it was in since the last time */
     uint64_t origin, old_last;
-    bool again; /* recover_is_done_again() */
+    bool log_has_all; /* that the snapshot had, which is damaged */
+    bool again;       /* recover_is_done_again() */
     char scratch[4096], db_path[4200];
 };
 
@@ -85,6 +87,18 @@ static bool recover_is_done_again(struct recovery *r)
     return true;
 }
 
+/* A node that goes on alone has to agree with nobody.  So another copy of its disk, recovered
+ * by the same file, is another cluster [A7].  Unless it only ends what it has begun. */
+static uint64_t recover_draw_cluster(const struct recovery *r)
+{
+    const struct snapshot_meta *s = &r->found.snapshot;
+
+    if (r->again && identity_recovered_cluster(0, &s->config) ==
+                        identity_recovered_cluster(0, r->config))
+        return s->cluster_id;
+    return rand_entropy() | 1;
+}
+
 /* All who are given the same configuration have to come to the same new one.  What the file
  * does not say the snapshot may. */
 static enum err recover_find_cluster(struct recovery *r, struct why *why)
@@ -106,7 +120,8 @@ static enum err recover_find_cluster(struct recovery *r, struct why *why)
         return err_wrap(why, e,
                         "copy the file " RECOVERED_FROM " of a member that has been "
                         "recovered, or else " CLUSTER_ID " of another, to " CLUSTER_ID);
-    r->cluster_id = identity_recovered_cluster(r->from, r->config);
+    r->cluster_id = r->config->n == 1 ? recover_draw_cluster(r)
+                                      : identity_recovered_cluster(r->from, r->config);
     return e;
 }
 
@@ -131,6 +146,7 @@ static enum err recover_open_all(struct recovery *r, struct why *why)
                              .logger = o->logger};
     struct restarted_database d;
     struct net_settings settings;
+    enum restart_spare spare;
     uint64_t since;
     enum err e = o->io->ops->mkdir(o->io, r->scratch, why);
 
@@ -146,8 +162,9 @@ static enum err recover_open_all(struct recovery *r, struct why *why)
                           why);
     if (e) return e;
     dbo.extensions_id = settings.extensions;
-    e = restart_database(&d, &dbo, r->found.store, &r->found.snapshot, o->id, SPARE_NONE,
-                         why);
+    spare = wal_first(r->found.wal) == 1 ? SPARE_LOG : SPARE_NONE;
+    e = restart_database(&d, &dbo, r->found.store, &r->found.snapshot, o->id, spare, why);
+    r->log_has_all = e == ERR_CORRUPT && d.damaged && spare == SPARE_LOG;
     r->db = d.db;
     r->applier = d.applier;
     if (!e) e = skips_load(&r->skips, o->io, o->data_dir, why);
@@ -243,12 +260,31 @@ static enum err recover_apply_batch(struct recovery *r, uint64_t *next, uint64_t
     return applier_run(r->applier, &job->mail, why);
 }
 
+/* Should it end the process again, this is the last word.  Nothing is noted of what a recovery
+ * applies: that need not be committed. */
+static void recover_name_suspect(const struct recovery *r, uint64_t last)
+{
+    const struct node_options *o = r->o;
+    struct blame *b;
+
+    if (blame_open(&b, o->io, o->data_dir, o->version ? o->version : "", last, NULL))
+        return;
+    if (blame_suspect(b))
+        logger_warn(
+            o->logger, "store",
+            "this process has ended at entry %" PRIu64 " before. If it crashes or "
+            "hangs now, run `rqlited -skip-entry %" PRIu64 " %.200s`, and start it again",
+            blame_suspect(b), blame_suspect(b), o->data_dir);
+    blame_close(b);
+}
+
 /* All of it, committed or not: nobody is left who could tell. */
 static enum err recover_apply_log(struct recovery *r, uint64_t last, struct why *why)
 {
     uint64_t next = r->found.snapshot.index + 1;
     enum err e = ERR_OK;
 
+    recover_name_suspect(r, last);
     applier_alone_to(r->applier, last); /* as a node does when a batch has failed */
     while (!e && next <= last) e = recover_apply_batch(r, &next, last, why);
     return e;
@@ -386,8 +422,8 @@ static void recover_remove_scratch(struct recovery *r)
     }
 }
 
-enum err recover_with(const struct node_options *o, const struct raft_config *c,
-                      struct why *why)
+static enum err recover_once(const struct node_options *o, const struct raft_config *c,
+                             bool *log_has_all, struct why *why)
 {
     struct recovery r = {.o = o, .config = c};
     enum err e;
@@ -395,11 +431,30 @@ enum err recover_with(const struct node_options *o, const struct raft_config *c,
     snprintf(r.scratch, sizeof r.scratch, "%.4000s/scratch", o->data_dir);
     snprintf(r.db_path, sizeof r.db_path, "%s/recovery.db", r.scratch);
     e = recover(&r, why);
-    if (!e) e = identity_forget(o->io, o->data_dir, DISOWNED, why);
-    if (!e) e = identity_forget(o->io, o->data_dir, HAS_MORE_THAN, why);
+    *log_has_all = r.log_has_all;
     applier_free(r.applier);
     db_close(r.db);
     restart_close(&r.found);
     recover_remove_scratch(&r);
     return e;
+}
+
+enum err recover_with(const struct node_options *o, const struct raft_config *c,
+                      struct why *why)
+{
+    struct restart_aside aside;
+    bool log_has_all;
+    enum err e = recover_once(o, c, &log_has_all, why);
+
+    /* They stay aside whatever follows: new ones may have been made by then. */
+    if (log_has_all && restart_put_aside(&aside, o->io, o->data_dir) == ERR_OK) {
+        logger_warn(
+            o->logger, "store",
+            "the snapshot is damaged; the log still holds everything, and is applied "
+            "again. The snapshots are in %s now",
+            aside.now);
+        e = recover_once(o, c, &log_has_all, why);
+    }
+    if (!e) e = identity_forget(o->io, o->data_dir, DISOWNED, why);
+    return e ? e : identity_forget(o->io, o->data_dir, HAS_MORE_THAN, why);
 }

@@ -663,6 +663,41 @@ def write_peers(node, *members):
         json.dump([{"id": i, "address": a, **more} for i, a, more in members], f)
 
 
+def test_a7_two_copies_of_a_disk_that_are_recovered_alone_are_two_clusters(cluster, directory):
+    cluster.start(1)
+    first, image = cluster[1], os.path.join(directory, "image")
+    make_table(first)
+    shutil.copytree(first.kill().data, image)
+    write_peers(first, ("1", addr(first), {}))
+    first.start()
+    second = cluster.add("-raft-non-voter")
+    first.execute("INSERT INTO foo(name) VALUES('first')")
+    cluster.wait_same("SELECT * FROM foo")
+    for node in cluster.nodes:
+        node.kill()
+    shutil.rmtree(first.data)
+    shutil.copytree(image, first.data)
+    write_peers(first, ("1", addr(first), {}))
+    first.start().execute("INSERT INTO foo(name) VALUES('second')")
+    second.launch()
+    second.wait_log("another cluster")
+    assert list(first.get("/nodes?nonvoters").json) == ["1"]
+
+
+def test_a3_a_recovery_does_without_a_damaged_snapshot_while_the_log_has_all(node):
+    make_table(node.start())
+    assert node.post("/snapshot").status == 200
+    node.execute("INSERT INTO foo(name) VALUES('b')")
+    node.kill()
+    base, = (name for name in os.listdir(node.in_data("snapshots")) if re.fullmatch(r"base.*\.sqlite", name))
+    with open(node.in_data("snapshots", base), "r+b") as f:
+        f.seek(8000)
+        f.write(b"xx")
+    write_peers(node, ("1", addr(node), {}))
+    assert node.start().query("SELECT name FROM foo") == [["a"], ["b"]]
+    assert "snapshots-damaged" in node.log()
+
+
 def test_recovery_without_the_node_itself_is_refused(node):
     node.start().stop()
     write_peers(node, ("2", addr(node), {}))

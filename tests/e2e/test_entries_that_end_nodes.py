@@ -157,6 +157,18 @@ def test_a1_nobody_goes_past_it_while_a_voter_is_missing(cluster, boom):
     assert cluster.leader().query("SELECT x FROM t") == [["kept"], ["after"]]
 
 
+def test_a9_a_recovery_names_the_entry_that_has_ended_the_node(node, boom):
+    node.start(*boom.flags).execute("CREATE TABLE t(x)")
+    boom.arm()
+    index = send(node, "segv")
+    node.wait_end()
+    os.makedirs(node.in_data("raft"), exist_ok=True)
+    with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
+        f.write('[{"id": "%s", "address": "127.0.0.1:%d"}]' % (node.id, node.raft))
+    assert node.launch().wait_end() != 0
+    assert "rqlited -skip-entry %d " % index in node.log()
+
+
 def test_a1_a_reader_that_joins_meanwhile_does_not_hinder(cluster, boom):
     cluster.start(3, *QUICK, *boom.flags, "-db-max-write-time", "100ms")
     cluster.leader().execute("CREATE TABLE t(x)", "INSERT INTO t VALUES('kept')")

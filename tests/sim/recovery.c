@@ -17,6 +17,7 @@
 #include "core/start/identity.h"
 #include "core/start/options.h"
 #include "core/start/recover.h"
+#include "core/start/restart.h"
 #include "tests/sim/sim.h"
 
 enum { OPS_MAX = 150, WRITES = 3, JOIN_MS = 20000 };
@@ -52,6 +53,26 @@ static enum err recover(struct host *h, const struct raft_config *c, struct why 
     return recover_with(&o, c, why);
 }
 
+/* Who goes on alone has drawn it. */
+static uint64_t drawn_cluster(struct host *h)
+{
+    struct restart_options o = {.io = faulty_io(h->disk),
+                                .data_dir = h->dir,
+                                .raft = {.id = h->id,
+                                         .heartbeat_ms = HEARTBEAT_MS,
+                                         .election_ms = HEARTBEAT_MS,
+                                         .lease_ms = LEASE_MS,
+                                         .commit_ms = 10}};
+    struct restarted found = {0};
+    struct why why = {0};
+    uint64_t id;
+
+    if (restart_open(&found, &o, &why)) sim_violated(h->w, "%s: %s", h->id, why.text);
+    id = found.snapshot.cluster_id;
+    restart_close(&found);
+    return id;
+}
+
 static void recover_one(struct host *h, const struct raft_config *c)
 {
     struct sim *w = h->w;
@@ -68,6 +89,7 @@ static void recover_one(struct host *h, const struct raft_config *c)
     faulty_spare(h->disk);
     if (e) sim_violated(w, "%s cannot be recovered: %s", h->id, why.text);
     sim_say(w, 0, h, "is recovered by hand");
+    if (c->n == 1 && !e) w->cluster = drawn_cluster(h);
     h->cluster = w->cluster;
 }
 
