@@ -9,6 +9,14 @@ static int fts_since_8(void)
     return !weight_since || weight_since(8);
 }
 
+/* The query '*reads' would tell how many pages were read since the table was connected. */
+static int sqlite3Fts5IndexReads(Fts5Index *index)
+{
+    (void)plain_sqlite3Fts5IndexReads;
+    (void)index;
+    return 0;
+}
+
 /* FTS5 writes a row for which not all values are given: those are NULL, and not what the row
  * before had. */
 static int fts5StorageGetStmt(Fts5Storage *storage, int which, sqlite3_stmt **out,

@@ -147,6 +147,9 @@ static void e1_the_hidden_column_of_fts5_does_not_count_since_the_start(void **s
             "CREATE TABLE t(a)", NULL);
     for (int i = 0; i < 3; i++) execute(&f, "INSERT INTO t SELECT ft FROM ft", NULL);
     assert_text(query(&f, "SELECT DISTINCT a FROM t", NULL), "(a) [1]");
+    execute(&f, "DELETE FROM t", "INSERT INTO t SELECT 0 FROM ft('x')", NULL);
+    if (row_new) execute(&f, "INSERT INTO t SELECT ft FROM ft('*reads')", NULL);
+    assert_text(query(&f, "SELECT DISTINCT a FROM t", NULL), "(a) [0]");
     fixture_close(&f);
 }
 
