@@ -34,6 +34,9 @@ static const char TOO_MANY_STEPS[] =
 static const char TAKEN_BACK[] =
     "the last transaction was not loaded: it ends in ROLLBACK, as the dump of a damaged "
     "database does; sqlite3 FILE .recover may give more";
+static const char DAMAGED_PART[] =
+    "a part of the text was not loaded: it ends in ROLLBACK, as the dump of a damaged "
+    "database does; sqlite3 FILE .recover may give more";
 #define LEFT_OPEN "transaction not committed, rolled back"
 
 /* Written to the WAL since db_commit(): it is called after so many. */
@@ -78,6 +81,7 @@ struct run {
     int64_t tx_changes;  /* total changes when it began */
     bool committed;      /* the script has ended a transaction so */
     bool undone;         /* the last that was done was taken back by a ROLLBACK */
+    bool damaged;        /* some ROLLBACK has said that it is due to errors */
     bool stopped;        /* an error undid the transaction: what follows is not run */
     const char *text, *piece, *end; /* the running string, and where in it we are */
     unsigned n_pieces;              /* begun so far */
@@ -451,39 +455,27 @@ static void exec_read_schema_again(struct run *r)
     schema_pay(r->d->w, 1);
 }
 
-static int exec_step_analyze(struct run *r)
-{
-    struct db_steps *steps = &r->d->steps;
-    sqlite3_stmt *s = NULL, *was = steps->running;
-
-    r->c->internal = true;
-    int rc = sqlite3_prepare_v2(r->c->sqlite, "ANALYZE", -1, &s, NULL);
-    steps->running = s;
-    if (rc == SQLITE_OK) rc = sqlite3_step(s);
-    steps->running = was;
-    sqlite3_finalize(s);
-    r->c->internal = false;
-    return rc;
-}
-
-/* ANALYZE in place of PRAGMA optimize, which would go by what this connection happened to
- * run. */
 static int exec_step_optimize(struct run *r)
 {
-    int64_t limit = dbconn_int(r->c, "PRAGMA analysis_limit");
-    char back[64];
-
     if (dbconn_int(r->c,
                    "SELECT count(*) FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*'") ==
         0)
         return SQLITE_DONE;
-    snprintf(back, sizeof back, "PRAGMA analysis_limit=%lld", (long long)limit);
     exec_read_schema_again(r);
-    dbconn_exec(r->c, "PRAGMA analysis_limit=400");
-    int rc = exec_step_analyze(r);
-    if (rc != SQLITE_DONE)
-        snprintf(r->said, sizeof r->said, "%s", sqlite3_errmsg(r->c->sqlite));
-    dbconn_exec(r->c, back);
+    return db_optimize(r->d, r->said);
+}
+
+/* Rows that nobody is given.  A script goes through all, as the sqlite3 shell does: a later one
+ * may fail, and PRAGMA incremental_vacuum frees a page for each.  A query among writes ends
+ * with its first, as in rqlite. */
+static int exec_step_unheard(const struct run *r, const struct db_prep *p)
+{
+    bool all = r->d->ctx.rules >= DB_RULES_UNHEARD_ROWS &&
+               (r->req->script || !(p->flags & PREP_READ));
+    int rc;
+
+    do rc = sqlite3_step(p->handle);
+    while (rc == SQLITE_ROW && all);
     return rc;
 }
 
@@ -493,7 +485,7 @@ static int exec_step_once(struct run *r, struct db_prep *p)
     /* To the authorizer CREATE INDEX looks like REINDEX; but it goes through one table. */
     if ((p->flags & PREP_ALL_TABLES) && stmt_word(p) != WORD_CREATE)
         exec_read_schema_again(r);
-    if (!(p->flags & PREP_VACUUM)) return sqlite3_step(p->handle);
+    if (!(p->flags & PREP_VACUUM)) return exec_step_unheard(r, p);
     if (authorizer_refuses_vacuum(r->c)) return SQLITE_AUTH;
 
     struct db_room *room = &r->d->room;
@@ -1139,7 +1131,10 @@ static void exec_see_undone(struct run *r, const char *sql, const char *tail,
     struct db_token t;
 
     if (ends && sql_token(&sql, tail, &t) && sql_token_is(&t, "rollback")) {
-        r->undone = exec_says_errors(tail, r->end) || (r->tx_wrote && !r->committed) ||
+        bool errors = exec_says_errors(tail, r->end);
+
+        r->damaged |= errors && r->d->ctx.rules >= DB_RULES_DAMAGE_IS_TOLD;
+        r->undone = errors || (r->tx_wrote && !r->committed) ||
                     sqlite3_total_changes64(r->c->sqlite) != r->tx_changes;
         return;
     }
@@ -1307,9 +1302,10 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adop
         }
         r->piece = at;
         r->as_committed = exec_is_as_committed(r, at, end);
+        const char *begin = at; /* r->piece goes on with the rows */
         if (exec_run_many_rows(r, &b, &at, end)) {
             if (exec_over(r) || r->failed) return false;
-            adopt_ran(owed, r->c, r->piece, at, true);
+            adopt_ran(owed, r->c, begin, at, true);
             ok = true;
             last = false;
             continue;
@@ -1678,6 +1674,8 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     if (!exec_over(r)) exec_end_left_open(r);
     if (!exec_over(r) && r->req->script && r->undone && !r->failed)
         exec_tell_request_failed(r, TAKEN_BACK);
+    else if (!exec_over(r) && r->req->script && r->damaged && !r->failed)
+        exec_tell_request_failed(r, DAMAGED_PART);
     if (!exec_over(r) && r->defer_fk) dbconn_exec(d->w, "PRAGMA defer_foreign_keys=0");
     if (!exec_over(r) && keys) exec_enforce_keys_again(r);
     if (!exec_over(r) && checks) exec_make_checks_again(r);

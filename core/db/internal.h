@@ -282,6 +282,11 @@ uint64_t db_row_asked(sqlite3 *sqlite, uint64_t hash);
 /* Go on with it by a value, whatever type of number that is kept as. */
 uint64_t db_hash_value(uint64_t h, sqlite3_value *v);
 
+/* --- optimize.c --------------------------------------------------------------------- */
+
+/* SQLITE_DONE; or SQLite's code, perhaps with its words in said. */
+int db_optimize(struct db *d, char said[DB_WORDS_MAX]);
+
 /* --- checkpoint.c, null_sink.c ---------------------------------------------------- */
 
 /* After a commit: make one if the WAL has grown enough. */

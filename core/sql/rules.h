@@ -172,6 +172,12 @@ enum {
     DB_RULES_DEFERS_AS_FILE = 11,
     /* case_sensitive_like takes effect at once, also beside an R*Tree, or fails. */
     DB_RULES_LIKE_AT_ONCE = 11,
+    /* PRAGMA optimize keeps the figures of tables that are about as large as they say. */
+    DB_RULES_OPTIMIZE_KEEPS = 11,
+    /* What writes, and all of a script, runs to its last row, though nobody hears them. */
+    DB_RULES_UNHEARD_ROWS = 11,
+    /* The dump of a damaged database is an error, whatever follows it in the text. */
+    DB_RULES_DAMAGE_IS_TOLD = 11,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

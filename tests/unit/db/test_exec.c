@@ -848,11 +848,71 @@ static void the_first_row_with_the_largest_rowid_may_fail_its_own_statement(void
                 "(x) [1] [2] | (count(*)) [0]");
 }
 
+static void optimize_keeps_figures_that_still_fit(void **state)
+{
+#define ROWS(n)                                                                          \
+    "WITH c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c WHERE i<" n ") SELECT 0 FROM c"
+    static const char ask[] = "SELECT stat FROM sqlite_stat1 ORDER BY idx";
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    execute(&f, "CREATE TABLE t(a); CREATE INDEX a ON t(a); INSERT INTO t " ROWS("1000"),
+            "CREATE TABLE u(a); CREATE INDEX b ON u(a); INSERT INTO u " ROWS("5"),
+            "CREATE TABLE v(a); CREATE INDEX c ON v(a)", "ANALYZE", NULL);
+    assert_text(query(&f, ask, NULL), "(stat) ['1000 1000'] ['5 5']");
+    execute(&f, "INSERT INTO t " ROWS("1000"), "INSERT INTO u " ROWS("45"),
+            "INSERT INTO v " ROWS("3"), "PRAGMA optimize", NULL);
+    assert_text(query(&f, ask, NULL), "(stat) ['1000 1000'] ['50 50'] ['3 3']");
+    fixture_close(&f);
+}
+
+static const char *load(struct fixture *f, const char *sql)
+{
+    struct db_stmt s = {.sql = sql, .sql_len = strlen(sql)};
+
+    return apply_request(f, &(struct db_request){.stmts = &s, .n = 1, .script = true});
+}
+
+static void what_nobody_hears_runs_to_its_last_row_all_the_same(void **state)
+{
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    execute(&f, "CREATE TABLE t(j); PRAGMA auto_vacuum=2; VACUUM",
+            "INSERT INTO t VALUES(zeroblob(100000)); DELETE FROM t",
+            "PRAGMA incremental_vacuum", NULL);
+    assert_text(query(&f, "PRAGMA freelist_count", NULL), "(freelist_count) [0]");
+    execute(&f, "INSERT INTO t VALUES('{}'), ('{bad')", NULL);
+    assert_non_null(
+        strstr(load(&f, "BEGIN; SELECT json(j) FROM t; DROP TABLE t; COMMIT;"),
+               "malformed JSON"));
+    assert_text(query(&f, "SELECT count(*) FROM t", NULL), "(count(*)) [2]");
+    fixture_close(&f);
+}
+
+static void a_damaged_dump_is_told_of_whatever_follows_it(void **state)
+{
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    assert_non_null(
+        strstr(load(&f, "BEGIN; CREATE TABLE a(x);\nROLLBACK; -- due to errors\n"
+                        "BEGIN; CREATE TABLE b(x); COMMIT;"),
+               "FAILED IN PART: a part of the text was not loaded"));
+    fixture_close(&f);
+}
+
 int main(void)
 {
 #define T(name)    cmocka_unit_test_setup_teardown(name, fixture_setup, fixture_teardown)
 #define T_FK(name) cmocka_unit_test_setup_teardown(name, open_memory_fk, fixture_teardown)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(optimize_keeps_figures_that_still_fit),
+        cmocka_unit_test(what_nobody_hears_runs_to_its_last_row_all_the_same),
+        cmocka_unit_test(a_damaged_dump_is_told_of_whatever_follows_it),
         T(the_first_answers_are_an_empty_object_and_an_id),
         T(blank_strings_give_an_empty_object_and_empty_ones_nothing),
         T(statements_without_changes_repeat_the_counters),
