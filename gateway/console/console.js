@@ -238,13 +238,21 @@ function releaseOf(controls, at) {
  * So all are one transaction, but for those that cannot be in one, and for what its author takes back or leaves open: that
  * part is `undone`.  No statement is left out unless controlOf() knows all of it. */
 function parts(statements) {
-  const out = [], controls = statements.map(controlOf), attached = new Set();
+  const out = [], controls = statements.map(controlOf), attached = new Set(), deferring = [];
   let part = null, released = -1;
   statements.forEach((sql, number) => {
     const {kind, name} = controls[number], begun = part?.undone, outside = !begun && number > released;
     if (outside && kind === 'detach' && attached.delete(name)) { // the end of its request does that
       part = null;
       return;
+    }
+    if (outside && defersKeys(sql)) { // it ends with its request, and is meant for the transaction that comes next
+      const next = controls.find((_, i) => i > number && !/^PRAGMA$/i.test(firstWord(statements[i])));
+      if (next?.kind === 'begin' || next?.kind === 'savepoint') {
+        deferring.push({sql, number});
+        part = null;
+        return;
+      }
     }
     const temporary = temporaryOf(sql);
     if (temporary?.attached) attached.add(temporary.name);
@@ -256,7 +264,7 @@ function parts(statements) {
       Object.assign(part, {transaction: true, undone: false});
       if (controls[part.first].kind === 'begin') part.list.shift();
     } else {
-      part.list.push({sql, number});
+      part.list.push({sql, number}, ...kind ? deferring.splice(0) : []);
     }
     if (alone || begun && (kind === 'commit' || kind === 'rollback')) part = null;
   });
@@ -272,7 +280,7 @@ async function sendPart(endpoint, params, part, only, signal) {
   const a = await send(endpoint, params, ['BEGIN', ...texts.slice(replaces ? 1 : 0)], signal);
   if (!replaces) a.results?.shift();
   // The node counts from our BEGIN.
-  a.error &&= a.error.replace(/(?<=rolled back: statement )\d+/, n => part.first + Number(n) - (replaces ? 0 : 1));
+  a.error &&= a.error.replace(/(?<=rolled back: statement )\d+/, n => (part.list[n - (replaces ? 1 : 2)]?.number ?? part.first) + 1);
   return a;
 }
 
@@ -505,6 +513,10 @@ async function showTable(s) {
 
 function browse(name) {
   select('query');
+  if (running) { // its result would stand under the new text
+    $('outcome').textContent = 'Still running … Wait for it, or cancel it, and then browse.';
+    return;
+  }
   replaceText('SELECT * FROM ' + quoteName(name) + ' LIMIT 100');
   run();
 }
@@ -654,7 +666,7 @@ function upload(file, kind) {
     x.onload = () => {
       if (x.status === 401 || x.status === 403) { reject(new NotAllowed()); return; }
       if (x.status !== 200) { reject(new Error((x.responseText.trim() || x.statusText) + ' (' + x.status + ')')); return; }
-      const a = parseExact(x.responseText), error = a.error || ((a.results || [])[0] || {}).error;
+      const a = parseExact(x.responseText), error = a.error || a.results?.find(r => r.error)?.error;
       if (error) reject(new Error(error)); else resolve(a);
     };
     x.onerror = () => reject(new Unanswered('the file was loaded'));

@@ -66,6 +66,9 @@ const READING_PRAGMA = new RegExp('^PRAGMA (?:\\S+ \\. )?(?:(?!(?:optimize|incre
 /* Does a statement only read, whatever else it says?  Then a user who may not write can run it. */
 const isQuery = sql => /^(?:SELECT|VALUES|EXPLAIN)$/.test(verb(sql)) || READING_PRAGMA.test([...tokens(sql)].join(' '));
 
+const defersKeys = sql => /^PRAGMA$/i.test(firstWord(sql)) &&
+  /^PRAGMA (?:\S+ \. )?\W?defer_foreign_keys\W? [=(]/i.test([...tokens(sql)].join(' '));
+
 const bareName = name => name.replace(/^["'`[]|["'`\]]$/g, '').replace(/[A-Z]/g, c => c.toLowerCase());
 
 /* The statements that the console does something about itself, each with all that it may consist of. */

@@ -230,6 +230,17 @@ def test_a_pragma_that_only_reads_ends_no_transaction(node, browser):
     assert node.one("SELECT count(*) FROM t") == 1
 
 
+def test_keys_are_deferred_for_the_transaction_that_comes_next(node, browser):
+    node.start()
+    node.execute("PRAGMA foreign_keys=ON")
+    node.execute("CREATE TABLE p(i INTEGER PRIMARY KEY)", "CREATE TABLE k(p REFERENCES p)")
+    browser.open(node)
+    for n, (begin, end) in enumerate([("BEGIN", "COMMIT"), ("SAVEPOINT a", "RELEASE a"), ("BEGIN", "ROLLBACK")]):
+        said = browser.paste(f"PRAGMA defer_foreign_keys=ON; {begin}; INSERT INTO k VALUES({n}); INSERT INTO p VALUES({n}); {end}")
+        assert " results in " in said
+    assert node.one("SELECT count(*) FROM k") == 2
+
+
 def test_only_what_is_selected_is_run(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (1)")
@@ -646,6 +657,8 @@ def test_a_running_query_can_be_cancelled(node, browser):
         "SELECT count(*) FROM (WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT * FROM c)")
     browser.id("run").click()
     wait_until(lambda: browser.id("cancel").is_displayed(), "the button")
+    browser.driver.execute_script("browse('t')")
+    assert "RECURSIVE" in browser.id("sql").get_attribute("value")  # the result that comes is of this text
     browser.id("cancel").click()
     wait_until(lambda: browser.id("outcome").text == "Cancelled.", "the outcome, without a warning of writes")
     assert browser.id("run").is_enabled()
