@@ -42,7 +42,10 @@ struct import {
     FILE *file;
     const char *table;
     unsigned skip;    /* so many records before the first that counts */
-    bool whole;       /* none is to be skipped */
+    bool whole;       /* nobody said what to skip */
+    bool list;        /* the file is as mode list writes it */
+    struct buf names; /* of the table's columns: see columns_note() */
+    json_t *first;    /* owned: the values of the first row */
     char separator;   /* between values; NUL = not known yet */
     struct buf ahead; /* of the file, what was looked at before it is read ... */
     size_t ahead_at;  /* ... from here on */
@@ -131,6 +134,9 @@ static void import_append_value(struct import *im, bool quoted)
     const char *null_text = im->session->null_text ? im->session->null_text : "NULL";
     const char *text = im->field.data ? (const char *)im->field.data : "";
 
+    if (im->n_rows == 0)
+        json_array_append_new(im->first, json_stringn(text, im->field.len));
+    if (im->list && !im->session->null_text) quoted = true; /* it has no word for NULL */
     if (!quoted && im->field.len == strlen(null_text) &&
         memcmp(text, null_text, im->field.len) == 0)
         buf_append_str(&im->sql, "NULL");
@@ -149,6 +155,7 @@ static size_t import_read_record(struct import *im)
     bool quoted;
 
     im->line = im->next_line;
+    if (im->n_rows == 0) json_array_clear(im->first);
     while (end == FIELD_NEXT) {
         end = import_read_field(im, &quoted);
         if (end == FIELD_NONE && n == 0) return 0;
@@ -345,7 +352,7 @@ static void import_create_table(struct import *im)
 static bool import_count_columns(struct import *im)
 {
     struct buf sql;
-    json_t *rows = NULL;
+    json_t *rows = NULL, *names = json_array();
 
     buf_init(&sql, 0);
     buf_append_str(&sql, "SELECT name FROM pragma_table_info(");
@@ -358,6 +365,10 @@ static bool import_count_columns(struct import *im)
         rows = session_ask(im->session, (const char *)sql.data);
     buf_fini(&sql);
     im->n_columns = json_array_size(rows);
+    for (size_t i = 0; i < im->n_columns; i++)
+        json_array_append(names, json_array_get(json_array_get(rows, i), 0));
+    columns_note(&im->names, names);
+    json_decref(names);
     json_decref(rows);
     return rows != NULL;
 }
@@ -391,6 +402,20 @@ static bool import_is_empty(const struct import *im, size_t n_values)
     return n_values == 1 && im->n_columns > 1 && i == im->field.len;
 }
 
+/* Are the names of columns about to become a row?  This shell writes them unasked, that of
+ * sqlite3 does not.  That is reported. */
+static bool import_meets_names(struct import *im)
+{
+    if (!im->whole || (!columns_are_noted(&im->names, im->first) &&
+                       !columns_are_noted(&im->session->headers, im->first)))
+        return false;
+    session_fail(im->session,
+                 "nothing was imported: line %zu has the names of columns: say "
+                 ".import --skip 1, or --skip 0 if it is a row",
+                 im->line);
+    return true;
+}
+
 /* All rows into the body; false: one of them does not fit, which was reported. */
 static bool import_read_rows(struct import *im)
 {
@@ -406,7 +431,7 @@ static bool import_read_rows(struct import *im)
             continue;
         }
         buf_append_u8(&im->sql, ',');
-        im->n_rows++;
+        if (im->n_rows++ == 0 && import_meets_names(im)) return false;
         if (n != im->n_columns) {
             session_fail(im->session,
                          "nothing was imported: line %zu has %zu values, the table %zu "
@@ -546,14 +571,21 @@ static void import_send_rows(struct import *im, size_t before)
 static void import_file(struct import *im)
 {
     unsigned char mark[3] = {0};
-    size_t n_mark, skipped = 0;
+    size_t n_mark, first_end, skipped = 0;
     bool created;
 
     n_mark = fread(mark, 1, 3, im->file);
     if (memcmp(mark, "\xef\xbb\xbf", 3) != 0) /* a pipe can't be rewound */
         while (n_mark > 0) ungetc(mark[--n_mark], im->file);
-    im->whole = im->skip == 0;
+    if (im->list && !im->separator) im->separator = '|';
     import_mend_line_ends(im);
+    first_end = import_end_of_record(im, 0);
+    if (render_is_border((const char *)im->ahead.data, first_end)) {
+        session_fail(im->session,
+                     "nothing was imported: the file has the boxes of .mode column: "
+                     "write it behind .mode csv");
+        return;
+    }
     for (; im->skip > 0 && im->ahead_at < import_end_of_record(im, im->ahead_at);
          im->skip--)
         skipped = import_skip_record(im);
@@ -570,6 +602,7 @@ static void import_file(struct import *im)
     buf_append_str(&im->sql, "PRAGMA defer_foreign_keys=ON");
     import_end_statement(im);
     if (created) import_create_table(im);
+    im->whole = im->whole && !created;
     if (!import_read_rows(im)) return;
     if (ferror(im->file))
         session_fail(im->session, "the file could not be read");
@@ -606,6 +639,7 @@ static char *import_read_options(struct import *im, char **at)
 
             if (isdigit((unsigned char)*number) && *end == '\0' && skip <= UINT_MAX) {
                 im->skip = (unsigned)skip;
+                im->whole = false;
                 continue;
             }
         }
@@ -615,7 +649,10 @@ static char *import_read_options(struct import *im, char **at)
             im->separator = strcmp(said, "\\t") == 0 ? '\t' : *said;
             if (strlen(said) == 1 || im->separator == '\t') continue;
         }
-        if (strcmp(name, "-csv") == 0) continue;
+        if (strcmp(name, "-csv") == 0) {
+            im->list = false;
+            continue;
+        }
         session_fail(
             im->session,
             "%s: please specify [--csv] [--colsep CHAR] [--skip N], a file in CSV "
@@ -627,7 +664,10 @@ static char *import_read_options(struct import *im, char **at)
 
 void command_import(struct session *s, const char *arg)
 {
-    struct import im = {.session = s, .next_line = 1};
+    struct import im = {.session = s,
+                        .next_line = 1,
+                        .whole = true,
+                        .list = s->style.mode == RENDER_LIST};
     char *copy = strdup(arg), *at = copy,
          *path = copy ? import_read_options(&im, &at) : NULL;
     char words[WORDS_ERRNO_MAX];
@@ -653,7 +693,11 @@ void command_import(struct session *s, const char *arg)
         buf_init(&im.parts, 0);
         buf_init(&im.field, 0);
         buf_init(&im.ahead, 0);
+        buf_init(&im.names, 0);
+        im.first = json_array();
         import_file(&im);
+        json_decref(im.first);
+        buf_fini(&im.names);
         buf_fini(&im.insert);
         buf_fini(&im.sql);
         buf_fini(&im.body);

@@ -68,28 +68,21 @@ static void commands_command_consistency(struct session *s, const char *arg)
 
 static void commands_command_mode(struct session *s, const char *arg)
 {
-    /* Those of the sqlite3 shell that people read, too: nothing depends on their lines. */
-    static const char *const SHOWN[] = {"table", "box", "list", "markdown"};
-
-    if (*arg == '\0') {
+    if (*arg == '\0')
         puts(render_mode_name(s->style.mode));
-        return;
-    }
-    if (render_mode_find(&s->style.mode, arg)) return;
-    for (size_t i = 0; i < sizeof SHOWN / sizeof *SHOWN; i++) {
-        if (strcasecmp(arg, SHOWN[i]) != 0) continue;
-        s->style.mode = RENDER_COLUMN;
-        if (i > 1) printf("There is no mode '%s': 'column' is taken for it.\n", arg);
-        return;
-    }
-    session_fail(s, "invalid mode '%s'. Use 'column', 'csv', 'json', or 'line'", arg);
+    else if (strcasecmp(arg, "table") == 0 || strcasecmp(arg, "box") == 0)
+        s->style.mode = RENDER_COLUMN; /* boxes in the sqlite3 shell, too */
+    else if (!render_mode_find(&s->style.mode, arg))
+        session_fail(s, "invalid mode '%s'. Use 'column', 'csv', 'json', or 'line'", arg);
 }
 
 static void commands_command_headers(struct session *s, const char *arg)
 {
-    bool shown = !s->style.no_headers;
+    bool shown = render_has_headers(&s->style);
 
     commands_toggle(s, arg, &shown);
+    if (*arg == '\0' || s->failed) return;
+    s->style.headers_said = true;
     s->style.no_headers = !shown;
 }
 
@@ -263,7 +256,8 @@ static const struct command {
     {".indexes", "[TABLE]", "Show the statements that made the indexes",
      commands_command_indexes, BEFORE_ALL},
     {".leader", "", "Show the leader of the cluster", command_leader, ANYWHERE},
-    {".mode", "[column|csv|json|line]", "Show or set output mode of query results",
+    {".mode", "[column|csv|json|line]",
+     "Show or set output mode of query results; also list, as in sqlite3",
      commands_command_mode, BEFORE_ROWS},
     {".nodes", "[all]", "Show voting nodes of the cluster, or all nodes", command_nodes,
      ANYWHERE},
@@ -496,6 +490,14 @@ static bool commands_may_stand_here(struct session *s, const struct command *c)
         (c->where == BEFORE_ROWS && !session_owes_rows(s)) ||
         (c->where == BEFORE_ALL && (t->n == 0 || session_is_typed(s))))
         return true;
+    if (t->implied && !t->inner && session_left_set(t)) {
+        session_fail(s,
+                     "%s was not run, as the script is one transaction while a PRAGMA "
+                     "holds for it: "
+                     "put PRAGMA %s=OFF; before the command",
+                     c->name, session_left_set(t));
+        return false;
+    }
     session_fail(
         s, "%s was not run, as %s", c->name,
         t->implied && !t->inner
@@ -508,12 +510,12 @@ static bool commands_may_stand_here(struct session *s, const struct command *c)
 
 /* A script may count on what the command was to do: on another database, a copy, or rows that
  * came in.  Those that stand anywhere ask about nodes, or say themselves when it ends. */
-static bool commands_counts(const struct command *c, const char *name, size_t len,
-                            const char *arg)
+static bool commands_counts(const struct session *s, const struct command *c,
+                            const char *name, size_t len, const char *arg)
 {
     if (c) return c->where != ANYWHERE;
     if (len == 10 && strncasecmp(name, ".separator", len) == 0)
-        return strcmp(arg, ",") != 0;
+        return strcmp(arg, s->style.mode == RENDER_LIST ? "|" : ",") != 0;
     return !commands_is_listed(FOR_SHOW, name, len);
 }
 
@@ -557,7 +559,7 @@ void commands_run(struct session *s, const char *line)
      * rqlite | grep -m1 ready" has to end. */
     if (c && c->where == ANYWHERE && c->run != command_read) (void)session_flush(s);
     if (c && c->where == OUTSIDE) s->past.wrote = s->past.inserted = true;
-    if (s->failed && commands_counts(c, line, len, arg ? arg : "")) session_stop(s);
+    if (s->failed && commands_counts(s, c, line, len, arg ? arg : "")) session_stop(s);
     s->failed = s->failed || failed;
     free(arg);
 }

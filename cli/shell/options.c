@@ -185,7 +185,7 @@ static const char *options_command_for(const char *word)
         {"box", ".mode box"},         {"column", ".mode column"},
         {"csv", ".mode csv"},         {"header", ".headers on"},
         {"json", ".mode json"},       {"line", ".mode line"},
-        {"list", ".mode list"},       {"markdown", ".mode markdown"},
+        {"list", ".mode list"},       {"markdown", ".mode table"},
         {"noheader", ".headers off"}, {"nullvalue", ".nullvalue TEXT"},
         {"table", ".mode table"}};
 

@@ -314,7 +314,7 @@ static enum session_sql script_end_transaction(struct script *sc, bool commits)
 /* SQLite could not read it.  What follows may belong to it, or count on a part of it. */
 static void script_stop_at_misread(struct session *s, const char *sql)
 {
-    if (sqltext_may_have_body(sql)) {
+    if (sqltext_may_have_body(sql) || render_is_border(sql, strcspn(sql, "\n"))) {
         session_stop(s);
     } else if (sqltext_may_be_several(sql)) {
         session_fail(s, "none of these lines was run: if they are several statements, "
@@ -482,6 +482,25 @@ static const char *script_run_text(struct script *sc, char *text, bool may_go_on
     return NULL;
 }
 
+/* Of a paste that is left out: does it leave a transaction open? */
+static void script_pass_over(struct script *sc, char *text)
+{
+    for (char *at = text, *end = at + strlen(at), *next; at < end; at = next) {
+        enum transaction_turn turn;
+        struct sqltext state;
+        char behind;
+
+        sqltext_init(&state);
+        next = at + sqltext_take(&state, at, (size_t)(end - at));
+        behind = *next;
+        *next = '\0';
+        if (!transaction_take(&sc->looked_at, at, &turn, NULL) &&
+            (turn == TRANSACTION_COMMIT || turn == TRANSACTION_ROLLBACK))
+            transaction_clear(&sc->looked_at);
+        *next = behind;
+    }
+}
+
 static void script_run(struct script *sc, bool may_go_on)
 {
     size_t len = sc->pending.len;
@@ -498,6 +517,7 @@ static void script_run(struct script *sc, bool may_go_on)
     script_drop(sc);
     if (text && !sc->looks && session_gives_up(sc->session)) { /* by what ended with it */
         script_leave_out(sc->session, text, len);
+        if (sc->typed) script_pass_over(sc, text);
         free(text);
         return;
     }
@@ -532,12 +552,6 @@ static bool script_must_go_on(const struct script *sc)
 {
     return script_is_pending(sc) &&
            (sc->incomplete || sqltext_state(&sc->state) == SQLTEXT_OPEN);
-}
-
-static bool script_holds_write(const struct script *sc)
-{
-    return sc->by_hand && script_is_pending(sc) &&
-           (sc->state.kind == SQLTEXT_WRITES || sc->state.kind == SQLTEXT_DEFINES);
 }
 
 /* The texts of the first statement, which were read before anything showed that the script
@@ -584,6 +598,20 @@ static const char *script_unended(struct script *sc)
         n = sqltext_take(&state, at, (size_t)(end - at));
         if (state.end != SQLTEXT_DONE) return at;
     }
+}
+
+/* ROLLBACK counts as one where TO and a savepoint may come behind it. */
+static bool script_holds_write(struct script *sc)
+{
+    const char *sql;
+
+    if (!sc->by_hand || !script_is_pending(sc)) return false;
+    if (sc->state.kind != SQLTEXT_TRANSACTS)
+        return sc->state.kind == SQLTEXT_WRITES || sc->state.kind == SQLTEXT_DEFINES;
+    sql = script_unended(sc);
+    return sql && sqltext_skip(&sql, "ROLLBACK") && !sqltext_has(sql, "TO") &&
+           (sc->session->transaction.n_savepoints > 0 ||
+            sqltext_has((const char *)sc->pending.data, "SAVEPOINT"));
 }
 
 static enum sqltext_rows script_rows(struct script *sc)
@@ -651,7 +679,7 @@ static void script_add_sql(struct script *sc, const char *line, size_t len)
     if (state == SQLTEXT_DONE || state == SQLTEXT_BLANK) script_run(sc, false);
 }
 
-void script_pause(struct script *sc)
+static void script_run_complete(struct script *sc)
 {
     if (!script_is_pending(sc) || sqltext_state(&sc->state) != SQLTEXT_MAYBE) return;
     script_run_rows(sc);
@@ -661,9 +689,36 @@ void script_pause(struct script *sc)
     }
     sc->waits = true;
     if (!sc->told && !sc->session->quiet)
-        puts("A write may go on in the next line: end it with ';', or drop it with "
-             "Ctrl-C.");
+        printf(
+            "%s may go on in the next line: end it with ';', or drop it with Ctrl-C.\n",
+            sc->state.kind == SQLTEXT_TRANSACTS ? "ROLLBACK" : "A write");
     sc->told = true;
+}
+
+/* What a person types behind a paste must not fall out of what was begun in it, and left out. */
+static void script_keep_what_was_begun(struct script *sc)
+{
+    struct session *s = sc->session;
+
+    if (sc->looked_at.open && !s->transaction.open) {
+        transaction_clear(&s->transaction);
+        s->transaction = sc->looked_at;
+        s->transaction.doomed = true;
+        transaction_init(&sc->looked_at);
+        puts("What was left out begins a transaction, of which nothing will be done: end "
+             "it with ROLLBACK;");
+    }
+    transaction_clear(&sc->looked_at);
+    if (!s->stopped || !script_is_pending(sc) || sc->waits) return;
+    puts("What was left out ends within a statement: its rest is left out, too, up to "
+         "its end or Ctrl-C.");
+    sc->waits = true;
+}
+
+void script_pause(struct script *sc)
+{
+    script_run_complete(sc);
+    if (sc->typed) script_keep_what_was_begun(sc);
 }
 
 static void script_end_held(struct script *sc, bool ends);
@@ -692,7 +747,7 @@ static void script_commit_implied(struct script *sc)
 }
 
 /* A command comes: run what was gathered for one request, unless the command can stand within
- * it, or that has made what is temporary, which the rest may need. */
+ * it, or that has made what is temporary or left something set, which the rest may need. */
 static void script_run_command(struct script *sc, const char *text)
 {
     struct session *s = sc->session;
@@ -706,7 +761,8 @@ static void script_run_command(struct script *sc, const char *text)
     if (sc->prompts) session_prompt(s);
     once = s->once;
     s->keys.went_on = true;
-    if (!t->temporary && !t->inner && commands_need_commit(s, text))
+    if (!t->inner && commands_need_commit(s, text) &&
+        !(t->temporary && (transaction_has_temporary(t) || session_left_set(t))))
         script_commit_implied(sc);
     s->line = s->reading > 0 ? sc->lines : 0;
     if (!session_gives_up(s))
@@ -785,9 +841,11 @@ static void script_take_line(struct script *sc, const char *line, size_t len)
     if (sc->over || (!sc->looks && sc->session->exit_status != 0)) return;
     if (sc->session->stopped &&
         !sc->looks) { /* by a line that was pasted or held with it */
-        script_drop(sc);
+        if (!sc->typed) script_drop(sc);
         script_doom(sc);
         if (!sqltext_ignorable(line, len)) script_leave_out(sc->session, line, len);
+        if (sc->typed && command) script_run_complete(sc); /* these run nothing now */
+        if (sc->typed && !command) script_add_sql(sc, line, len);
     } else if (!command) {
         script_add_sql(sc, line, len);
     } else if (script_is_farewell(command, false)) {
@@ -890,8 +948,13 @@ static bool script_goes_on_as_text(FILE *f, const char *line, size_t len)
  * Both have a NUL in their first line. */
 static bool script_is_text(struct session *s, FILE *f, const char *line, size_t len)
 {
-    if (!memchr(line, '\0', len) && script_goes_on_as_text(f, line, len)) return true;
-    session_fail(s, strncmp(line, "SQLite format", 13) == 0
+    bool boxes = render_is_border(line, len);
+
+    if (!boxes && !memchr(line, '\0', len) && script_goes_on_as_text(f, line, len))
+        return true;
+    session_fail(s, boxes ? "the file has the boxes of .mode column, so nothing of it "
+                            "was run: write it behind .mode list"
+                    : strncmp(line, "SQLite format", 13) == 0
                         ? "the file is a SQLite database, no script: take .restore"
                         : "the file is no text, so nothing of it was run");
     session_stop(s);

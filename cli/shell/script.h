@@ -50,10 +50,10 @@ struct script {
     bool ends;     /* the transaction that is implied in it or in one that it reads */
     bool looked;   /* ahead: it is known what its statements need */
     bool looks;    /* runs nothing, and finds out about together */
-    struct transaction looked_at;
-    struct past behind; /* and what was before that */
-    unsigned lines;     /* taken so far */
-    bool over;          /* it said .quit */
+    struct transaction looked_at; /* or, of one that is typed, what was left out */
+    struct past behind;           /* and what was before that */
+    unsigned lines;               /* taken so far */
+    bool over;                    /* it said .quit */
 };
 
 void script_init(struct script *sc, struct session *s);

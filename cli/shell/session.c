@@ -12,6 +12,7 @@
 
 #include "cli/terminal/cancel.h"
 #include "cli/shell/commands.h"
+#include "cli/text/columns.h"
 #include "cli/text/json.h"
 #include "cli/terminal/line.h"
 #include "cli/shell/names.h"
@@ -48,11 +49,13 @@ void session_init(struct session *s, struct client *client)
                           .output = stdout,
                           .errors = stdout};
     past_init(&s->past);
+    buf_init(&s->headers, 0);
     s->colour = isatty(STDOUT_FILENO) && (!no_colour || *no_colour == '\0');
 }
 
 void session_fini(struct session *s)
 {
+    buf_fini(&s->headers);
     if (s->output && s->output != stdout) fclose(s->output);
     free(s->output_name);
     free(s->null_text);
@@ -208,6 +211,8 @@ static void session_show_table(struct session *s, const json_t *result)
         session_fail(s, "%s", why.text);
     else
         shown_put(s->output, (const char *)text.data, text.len);
+    if (s->output != stdout && render_has_headers(&s->style))
+        columns_note(&s->headers, json_object_get(result, "columns"));
     buf_fini(&text);
 }
 
@@ -931,8 +936,7 @@ static bool session_is_set_back(const struct transaction *t, size_t i)
     return false;
 }
 
-/* The name of the PRAGMA that would hold for everybody behind it; NULL: there is none. */
-static const char *session_left_set(const struct transaction *t)
+const char *session_left_set(const struct transaction *t)
 {
     for (size_t i = 0; i < t->n; i++)
         if (transaction_sets(t->statements[i]) && !session_is_set_back(t, i))
@@ -1051,6 +1055,7 @@ void session_abandon(struct session *s)
 {
     const struct transaction *t = &s->transaction;
 
+    if (t->implied && t->n == 0) transaction_clear(&s->transaction); /* nothing is lost */
     if (!t->open) return;
     session_fail(s, "nothing of the transaction was done, %s",
                  t->implied && !t->inner ? "as the script ended early"
@@ -1328,7 +1333,8 @@ static enum err session_run_typed(struct session *s, struct why *why)
             continue;
         }
         s->cancelled = false;
-        if (!line_is_pasted(s->input)) s->stopped = false;
+        /* What is pending behind a stop is left out to its end. */
+        if (!line_is_pasted(s->input) && !script_is_pending(&script)) s->stopped = false;
         if (!s->stopped || line_was_entered(s->input)) s->told = false;
         cancel_clear();
         script_line(&script, line, strlen(line));

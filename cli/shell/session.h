@@ -35,8 +35,9 @@ struct session {
     FILE *output;    /* where results go; owned unless it is stdout */
     FILE
         *errors; /* stdout, as in rqlite; stderr for what only we run: arguments and -f */
-    char *output_name; /* owned; NULL = stdout */
-    unsigned once;     /* not 0: output is for one command; another .once counts on */
+    char *output_name;  /* owned; NULL = stdout */
+    unsigned once;      /* not 0: output is for one command; another .once counts on */
+    struct buf headers; /* the lines of names that went to files: see columns_note() */
     bool colour;
     bool quiet;
     bool bail;          /* a script ends at its first error */
@@ -159,6 +160,9 @@ enum session_sql session_rollback(struct session *s, bool typed);
 
 /* Does what was gathered for a transaction have rows to show at its end? */
 bool session_owes_rows(const struct session *s);
+
+/* The name of the PRAGMA that would hold for everybody behind it; NULL: there is none. */
+const char *session_left_set(const struct transaction *t);
 
 /* The input is over: say so if a transaction was still open. */
 void session_abandon(struct session *s);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "cli/text/columns.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -87,4 +88,36 @@ bool columns_define(struct buf *sql, const char *names, size_t n)
     buf_append_u8(sql, ')');
     free(columns);
     return repeated;
+}
+
+/* Between two line breaks, with a NUL behind each name. */
+static void columns_append_line(struct buf *out, const json_t *names)
+{
+    buf_append_u8(out, '\n');
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+
+        for (; name && *name; name++)
+            if (*name != ' ') buf_append_u8(out, (uint8_t)tolower((unsigned char)*name));
+        buf_append_u8(out, '\0');
+    }
+    buf_append_u8(out, '\n');
+}
+
+bool columns_are_noted(const struct buf *known, const json_t *names)
+{
+    struct buf line;
+    bool noted;
+
+    buf_init(&line, 0);
+    columns_append_line(&line, names);
+    noted = known->len > 0 && !buf_error(&line) &&
+            memmem(known->data, known->len, line.data, line.len);
+    buf_fini(&line);
+    return noted;
+}
+
+void columns_note(struct buf *known, const json_t *names)
+{
+    if (!columns_are_noted(known, names)) columns_append_line(known, names);
 }

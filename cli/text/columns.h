@@ -9,6 +9,7 @@
 #ifndef CLI_TEXT_COLUMNS_H
 #define CLI_TEXT_COLUMNS_H
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -17,5 +18,11 @@
 /* Append ("a" TEXT,"b" TEXT).  names: n of them, each ended by a NUL.  True: some were
  * repeated.  A failure is the buf's. */
 bool columns_define(struct buf *sql, const char *names, size_t n);
+
+/* Add a line of names, an array, to those in known, unless it is there. */
+void columns_note(struct buf *known, const json_t *names);
+
+/* Is it there, whatever its case and its blanks? */
+bool columns_are_noted(const struct buf *known, const json_t *names);
 
 #endif

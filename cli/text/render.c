@@ -10,7 +10,8 @@
 
 #include "cli/text/json.h"
 
-static const char *const MODE_NAMES[RENDER_MODES] = {"column", "csv", "json", "line"};
+static const char *const MODE_NAMES[RENDER_MODES] = {"column", "csv", "json", "line",
+                                                     "list"};
 
 const char *render_mode_name(enum render_mode mode)
 {
@@ -25,6 +26,20 @@ bool render_mode_find(enum render_mode *out, const char *name)
         return true;
     }
     return false;
+}
+
+bool render_has_headers(const struct render_style *style)
+{
+    return !style->no_headers && (style->mode != RENDER_LIST || style->headers_said);
+}
+
+bool render_is_border(const char *line, size_t len)
+{
+    size_t n = 0;
+
+    while (len > 0 && isspace((unsigned char)line[len - 1])) len--;
+    while (n < len && (line[n] == '+' || line[n] == '-')) n++;
+    return n == len && n > 3 && memcmp(line, "+--", 3) == 0 && line[n - 1] == '+';
 }
 
 /* --- widths ----------------------------------------------------------------------- */
@@ -519,6 +534,25 @@ static void render_table_line(struct table *t)
     }
 }
 
+/* Mode list, of the sqlite3 shell: nothing is quoted, and names come only with rows. */
+
+static void render_table_list(struct table *t)
+{
+    bool headers = t->n_rows > 0 && render_has_headers(t->style);
+
+    for (size_t r = 0; r < t->n_rows + headers; r++) {
+        for (size_t c = 0; c < t->n_columns; c++) {
+            buf_clear(&t->cell);
+            if (headers && r == 0)
+                buf_append_str(&t->cell, render_column_name(t, c));
+            else
+                render_add_cell(t, r - headers, c, "");
+            buf_append(t->out, t->cell.data, t->cell.len);
+            buf_append_u8(t->out, c + 1 < t->n_columns ? '|' : '\n');
+        }
+    }
+}
+
 enum err render_table(struct buf *out, const struct render_style *style,
                       const json_t *columns, const json_t *values, struct why *why)
 {
@@ -538,6 +572,7 @@ enum err render_table(struct buf *out, const struct render_style *style,
     case RENDER_CSV: render_table_csv(&t); break;
     case RENDER_JSON: render_table_json(&t, scratch); break;
     case RENDER_LINE: render_table_line(&t); break;
+    case RENDER_LIST: render_table_list(&t); break;
     case RENDER_COLUMN:
     case RENDER_MODES: render_table_column(&t, scratch); break;
     }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * render: results as text: the four table modes, and trees.
+ * render: results as text: the modes of tables, and trees.
  */
 #ifndef CLI_TEXT_RENDER_H
 #define CLI_TEXT_RENDER_H
@@ -12,7 +12,14 @@
 #include "core/base/buf.h"
 #include "core/base/err.h"
 
-enum render_mode { RENDER_COLUMN, RENDER_CSV, RENDER_JSON, RENDER_LINE, RENDER_MODES };
+enum render_mode {
+    RENDER_COLUMN,
+    RENDER_CSV,
+    RENDER_JSON,
+    RENDER_LINE,
+    RENDER_LIST,
+    RENDER_MODES
+};
 
 const char *render_mode_name(enum render_mode mode);
 bool render_mode_find(enum render_mode *out, const char *name);
@@ -22,6 +29,7 @@ enum { RENDER_WIDTHS = 100 };
 struct render_style {
     enum render_mode mode;
     bool no_headers;
+    bool headers_said;         /* else mode list has none, as in the sqlite3 shell */
     bool exact;                /* the server tells 1.0 from 1: so does the table */
     const char *null_text;     /* for NULL, but in JSON; NULL = what the mode has */
     int widths[RENDER_WIDTHS]; /* of mode column, at least; below 0: to the right */
@@ -32,6 +40,11 @@ struct render_style {
 MUST_USE enum err render_table(struct buf *out, const struct render_style *style,
                                const json_t *columns, const json_t *values,
                                struct why *why);
+
+bool render_has_headers(const struct render_style *style);
+
+/* Is the line one of those that mode column draws around its rows? */
+bool render_is_border(const char *line, size_t len);
 
 /* Append an object as indented lines. */
 void render_tree(struct buf *out, const json_t *object);

@@ -196,6 +196,13 @@ bool transaction_only_sets(const struct transaction *t)
     return true;
 }
 
+bool transaction_has_temporary(const struct transaction *t)
+{
+    for (size_t i = 0; i < t->n; i++)
+        if (transaction_makes_temporary(t->statements[i])) return true;
+    return false;
+}
+
 bool transaction_may_ask(const char *text)
 {
     return strcasestr(text, "changes") || strcasestr(text, "last_insert_rowid") ||

@@ -92,6 +92,9 @@ bool transaction_sets(const char *sql);
 /* Has it nothing but PRAGMAs, so far? */
 bool transaction_only_sets(const struct transaction *t);
 
+/* Does one of its statements make what is temporary? */
+bool transaction_has_temporary(const struct transaction *t);
+
 /* Quickly: may a statement in the text need what those before it did or made? */
 bool transaction_may_ask(const char *text);
 

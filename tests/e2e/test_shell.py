@@ -620,8 +620,8 @@ def test_toggles(fake):
 
 
 def test_words_of_the_sqlite3_shell_are_taken(fake, terminal):
-    assert commands(fake(), ".header off", ".head", ".mode table", ".mode", ".mode markdown", ".mode") == (
-        "off\ncolumn\nThere is no mode 'markdown': 'column' is taken for it.\ncolumn\n")
+    assert commands(fake(), ".header off", ".head", ".mode table", ".mode", ".mode list", ".mode") == (
+        "off\ncolumn\nlist\n")
     assert "unknown command .remov: did you mean .remove" in commands(fake(), ".remov 1")
     t = terminal(fake())
     for word in ("help", "?"):

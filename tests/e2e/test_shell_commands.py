@@ -17,7 +17,7 @@ def test_commands_take_arguments_and_semicolons(server):
     assert out.splitlines() == [
         "my_pets", "myxpets", "people", "people", "my_pets", "CREATE TABLE people(a)", "CREATE INDEX i ON people(a)",
         "CREATE INDEX i ON people(a)",
-        ".mode [column|csv|json|line]                  Show or set output mode of query results",
+        ".mode [column|csv|json|line]                  Show or set output mode of query results; also list, as in sqlite3",
         ".help [COMMAND]                               Show this message, or what COMMAND does"]
 
 
@@ -192,7 +192,7 @@ def test_repeated_names_of_columns_get_numbers(server, tmp_path, header, names):
 @pytest.mark.parametrize("columns", ["a INTEGER PRIMARY KEY, b", "a INT, b, CHECK(a>0 AND typeof(a)='integer')"])
 def test_an_import_that_fails_at_the_header_says_how_to_skip_it(server, tmp_path, columns):
     server.execute(f"CREATE TABLE t({columns})")
-    (tmp_path / "t.csv").write_text("a,b\n1,2\n3,4\n")
+    (tmp_path / "t.csv").write_text("x,y\n1,2\n3,4\n")
     assert "row 1: " in (out := commands(server, f".import {tmp_path}/t.csv t")) and "say .import --skip 1" in out
     assert commands(server, f".import --skip 1 {tmp_path}/t.csv t") == "2 rows imported\n"
 
@@ -221,7 +221,7 @@ def test_bail_is_a_command_of_scripts(server, tmp_path):
 def test_import_finds_out_what_stands_between_the_values(server, tmp_path, text, how):
     (tmp_path / "rows.csv").write_text(text, newline="")
     assert commands(server, f".import {tmp_path}/rows.csv t") == f"2 rows imported{how}\n"
-    assert commands(server, f".import {tmp_path}/rows.csv t") == f"3 rows imported{how}\n"  # the names are one
+    assert commands(server, f".import --skip 0 {tmp_path}/rows.csv t") == f"3 rows imported{how}\n"  # the names are one
     assert server.query("SELECT a, b FROM t WHERE trim(a)<>'a'") == [["1,5", "x, y"], ["2", "p;q"]] * 2
 
 
@@ -266,7 +266,7 @@ def test_import_keeps_text_that_looks_like_a_blob(server, tmp_path):
     (tmp_path / "a.csv").write_text("a\n" + "".join(f'"{cell}"\n' for cell in cells))
     assert commands(server, f".import {tmp_path}/a.csv t") == f"{len(cells)} rows imported\n"
     server.execute("CREATE TABLE u(a)")
-    assert "imported" in commands(server, f".import {tmp_path}/a.csv u")
+    assert "imported" in commands(server, f".import --skip 0 {tmp_path}/a.csv u")
     for table, header in ("t", []), ("u", ["a"]):
         assert server.query(f"SELECT a, typeof(a) FROM {table}") == [[cell, "text"] for cell in header + cells]
 

@@ -1419,3 +1419,55 @@ def test_an_error_in_a_file_names_its_line(table, tmp_path):
     assert shell(*table.address, "-f", tmp_path / "s.sql").stderr == (
         "Error: no such column: bad (line 5)\nError: no such column: worse (line 9)\n")
     assert "syntax error" in shell(*table.address, "selct 1").stderr
+
+
+def test_mode_list_is_that_of_sqlite3(table, tmp_path):
+    query = "SELECT 1 AS a, NULL AS b, 'NULL' AS c;\n"
+    assert script(table, f".mode list\n{query}.headers on\n{query}SELECT 1 WHERE 0;\n") == (0, "1||NULL\na|b|c\n1||NULL\n")
+    status, out = script(table, f"CREATE TABLE z(a,b,c);\n.mode list\n.once {tmp_path}/f\n{query}.import {tmp_path}/f z\n")
+    assert (status, table.query("SELECT * FROM z")) == (0, [["1", "", "NULL"]]), out
+
+
+@pytest.mark.parametrize("text, said", [
+    (".once @\nSELECT b FROM t;\n.import @ z", "boxes"),
+    (".once @\nSELECT 'INSERT INTO z VALUES(1);';\n.read @", "boxes"),
+    (".mode markdown", "invalid mode"), (".mode list\n.separator ,", ".separator"),
+    (".mode csv\n.once @\nSELECT b FROM t;\n.import @ z", "--skip 1"),
+    (".mode list\n.once @\nSELECT 'V';\n.import @ z", "--skip 1")])
+def test_what_is_no_row_is_not_taken_for_a_copy(table, tmp_path, text, said):
+    status, out = script(table, "CREATE TABLE z(v);\n" + text.replace("@", f"{tmp_path}/f") + "\nDELETE FROM t;\n")
+    assert (status, table.count(), table.query("SELECT count(*) FROM z")) == (1, 3, [[0]]) and said in out, out
+
+
+def test_what_a_stopped_paste_begins_holds_what_is_typed_next(table, terminal):
+    t = terminal(table)
+    for n, (begun, said, end) in enumerate([
+            ("BEGIN;", "begins a transaction", "COMMIT;"), ("SELECT 2; SAVEPOINT x;", "begins a transaction", "RELEASE x;"),
+            ("BEGIN\nSELECT 2\n.tables", "begins a transaction", "ROLLBACK;"), ("BEGIN; COMMIT;\nEXPLAIN", "within a statement", ""),
+            ("CREATE TRIGGER g AFTER INSERT ON t BEGIN", "within a statement", "END;")]):
+        t.command(pasted(f".mode tabs\nSELECT 1;\n{begun}\n"))
+        t.expect(said)
+        for line in "DELETE FROM t;", end, f"SELECT 100*{n + 1}+count(*) FROM t;":
+            t.expect("> ")
+            t.send(line + "\r")
+            t.expect("\n")
+        t.expect(rf"\| {n + 1}03 ")
+
+
+def test_rollback_waits_for_its_savepoint(table, terminal):
+    t = terminal(table)
+    t.command("BEGIN; SAVEPOINT x;\r")
+    t.expect(r"\(transaction\)> ")
+    t.send("ROLLBACK\r")
+    t.expect(r"(?s)ROLLBACK may go on.*\.\.\.> ")
+    t.send("TO x;\rDELETE FROM t;\rROLLBACK;\r")
+    t.expect(r"Dropped.*3 statements")
+    assert table.count() == 3
+
+
+def test_what_is_said_of_a_command_amid_one_request_is_true(table):
+    text = "PRAGMA recursive_triggers=ON;\nINSERT INTO t VALUES(4,4);\n%s.tables\n"
+    assert "put PRAGMA recursive_triggers=OFF; before" in script(table, text % "")[1]
+    assert (script(table, text % "PRAGMA recursive_triggers=OFF;\n")[0], table.count()) == (0, 4)
+    status, out = script(table, "INSERT INTO t VALUES(5,5);\n.tables\nINSERT INTO t VALUES(6,last_insert_rowid());\n")
+    assert (status, table.count()) == (1, 5) and "nothing of" not in out
