@@ -680,7 +680,7 @@ def test_a7_two_copies_of_a_disk_that_are_recovered_alone_are_two_clusters(clust
     write_peers(first, ("1", addr(first), {}))
     first.start().execute("INSERT INTO foo(name) VALUES('second')")
     second.launch()
-    second.wait_log("another cluster")
+    second.wait_log("belongs to cluster")
     assert list(first.get("/nodes?nonvoters").json) == ["1"]
 
 

@@ -160,7 +160,7 @@ def test_a1_nobody_goes_past_it_while_a_voter_is_missing(cluster, boom):
 def test_a9_a_recovery_names_the_entry_that_has_ended_the_node(node, boom):
     node.start(*boom.flags).execute("CREATE TABLE t(x)")
     boom.arm()
-    index = send(node, "segv")
+    index = send(node, "fault")
     node.wait_end()
     os.makedirs(node.in_data("raft"), exist_ok=True)
     with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
