@@ -107,6 +107,11 @@ uint64_t identity_recovered_cluster(uint64_t old, const struct raft_config *c)
     return h != 0 && h != old ? h : h ^ 1;
 }
 
+uint64_t identity_sibling(uint64_t cluster, uint64_t entropy)
+{
+    return (cluster & FRAME_CLUSTER_KIN) | (entropy & ~FRAME_CLUSTER_KIN) | 1;
+}
+
 enum kinship identity_kinship(uint64_t mine, uint64_t directory, uint64_t theirs,
                               uint64_t listed)
 {

@@ -87,18 +87,6 @@ static bool recover_is_done_again(struct recovery *r)
     return true;
 }
 
-/* A node that goes on alone has to agree with nobody.  So another copy of its disk, recovered
- * by the same file, is another cluster [A7].  Unless it only ends what it has begun. */
-static uint64_t recover_draw_cluster(const struct recovery *r)
-{
-    const struct snapshot_meta *s = &r->found.snapshot;
-
-    if (r->again && identity_recovered_cluster(0, &s->config) ==
-                        identity_recovered_cluster(0, r->config))
-        return s->cluster_id;
-    return rand_entropy() | 1;
-}
-
 /* All who are given the same configuration have to come to the same new one.  What the file
  * does not say the snapshot may. */
 static enum err recover_find_cluster(struct recovery *r, struct why *why)
@@ -120,8 +108,11 @@ static enum err recover_find_cluster(struct recovery *r, struct why *why)
         return err_wrap(why, e,
                         "copy the file " RECOVERED_FROM " of a member that has been "
                         "recovered, or else " CLUSTER_ID " of another, to " CLUSTER_ID);
-    r->cluster_id = r->config->n == 1 ? recover_draw_cluster(r)
-                                      : identity_recovered_cluster(r->from, r->config);
+    r->cluster_id = identity_recovered_cluster(r->from, r->config);
+    /* A node that goes on alone has to agree with nobody.  So another copy of its disk,
+     * recovered by the same file, is another cluster [A7]. */
+    if (r->config->n == 1)
+        r->cluster_id = identity_sibling(r->cluster_id, rand_entropy());
     return e;
 }
 
@@ -162,7 +153,10 @@ static enum err recover_open_all(struct recovery *r, struct why *why)
                           why);
     if (e) return e;
     dbo.extensions_id = settings.extensions;
-    spare = wal_first(r->found.wal) == 1 ? SPARE_LOG : SPARE_NONE;
+    spare =
+        wal_first(r->found.wal) == 1 && wal_last(r->found.wal) >= r->found.snapshot.index
+            ? SPARE_LOG
+            : SPARE_NONE;
     e = restart_database(&d, &dbo, r->found.store, &r->found.snapshot, o->id, spare, why);
     r->log_has_all = e == ERR_CORRUPT && d.damaged && spare == SPARE_LOG;
     r->db = d.db;

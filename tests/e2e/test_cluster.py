@@ -1,5 +1,6 @@
 """Clusters of processes: forming, joining, membership, handing over, recovery [operations#clusters]."""
 import contextlib
+import glob
 import json
 import os
 import re
@@ -663,10 +664,14 @@ def write_peers(node, *members):
         json.dump([{"id": i, "address": a, **more} for i, a, more in members], f)
 
 
-def test_a7_two_copies_of_a_disk_that_are_recovered_alone_are_two_clusters(cluster, directory):
+@pytest.mark.parametrize("recovered_before", [False, True])
+def test_a7_two_copies_of_a_disk_that_are_recovered_alone_are_two_clusters(cluster, directory, recovered_before):
     cluster.start(1)
     first, image = cluster[1], os.path.join(directory, "image")
     make_table(first)
+    if recovered_before:
+        write_peers(first.kill(), ("1", addr(first), {}))
+        first.start()
     shutil.copytree(first.kill().data, image)
     write_peers(first, ("1", addr(first), {}))
     first.start()
@@ -680,7 +685,7 @@ def test_a7_two_copies_of_a_disk_that_are_recovered_alone_are_two_clusters(clust
     write_peers(first, ("1", addr(first), {}))
     first.start().execute("INSERT INTO foo(name) VALUES('second')")
     second.launch()
-    second.wait_log("belongs to cluster")
+    second.wait_log("delete no data directory")
     assert list(first.get("/nodes?nonvoters").json) == ["1"]
 
 
@@ -689,13 +694,36 @@ def test_a3_a_recovery_does_without_a_damaged_snapshot_while_the_log_has_all(nod
     assert node.post("/snapshot").status == 200
     node.execute("INSERT INTO foo(name) VALUES('b')")
     node.kill()
-    base, = (name for name in os.listdir(node.in_data("snapshots")) if re.fullmatch(r"base.*\.sqlite", name))
-    with open(node.in_data("snapshots", base), "r+b") as f:
+    base, = glob.glob(node.in_data("snapshots", "base*.sqlite"))
+    with open(base, "r+b") as f:
         f.seek(8000)
         f.write(b"xx")
     write_peers(node, ("1", addr(node), {}))
     assert node.start().query("SELECT name FROM foo") == [["a"], ["b"]]
     assert "snapshots-damaged" in node.log()
+
+
+def test_a3_a_recovery_takes_no_log_for_whole_that_ends_before_the_damaged_snapshot(node, directory):
+    make_table(node.start())
+    for i in range(20):
+        node.execute("INSERT INTO foo(name) VALUES('row %02d')" % i)
+    assert node.post("/snapshot").status == 200
+    node.stop()
+    base, = glob.glob(node.in_data("snapshots", "base*.sqlite"))
+    with open(base, "r+b") as f:
+        f.seek(8000)
+        f.write(b"xx")
+    for segment in glob.glob(node.in_data("wal", "*.seg")):
+        with open(segment, "r+b") as f:
+            at = f.read().find(b"row 10")
+            if at > 0:
+                f.truncate(at)
+    copy = shutil.copytree(node.data, os.path.join(directory, "copy"))  # which does not know how far its log went
+    os.rename(node.data, os.path.join(directory, "original"))
+    os.rename(copy, node.data)
+    write_peers(node, ("1", addr(node), {}))
+    assert node.launch().wait_end() == 1
+    assert "checksum" in node.log() and "still holds everything" not in node.log()
 
 
 def test_recovery_without_the_node_itself_is_refused(node):
