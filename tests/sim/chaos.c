@@ -507,17 +507,43 @@ bool chaos_converge(struct sim *w, uint64_t within_ms)
     return !w->violation[0];
 }
 
+/* Those who are no members, and have a later term than the leader, one bit each. */
+static unsigned outside_and_ahead(struct sim *w, const struct host *leader)
+{
+    unsigned those = 0;
+
+    for (int i = 0; i < HOSTS; i++) {
+        const struct host *h = &w->hosts[i];
+
+        if (h->up && raft_term(h->raft) > raft_term(leader->raft) &&
+            !raft_config_find(raft_config(leader->raft), h->id))
+            those |= 1u << i;
+    }
+    return those;
+}
+
+static bool has_let_in(struct sim *w, const struct host *leader, unsigned those)
+{
+    for (int i = 0; i < HOSTS && leader->up; i++)
+        if (those >> i & 1 && raft_config_find(raft_config(leader->raft), w->hosts[i].id))
+            return true;
+    return false;
+}
+
 /* Whoever was removed, or left behind, does not disturb; and reads are answered. */
 static void demand_stability(struct sim *w)
 {
     struct host *leader = sim_leader(w);
     uint64_t term = raft_term(leader->raft);
+    unsigned ahead = outside_and_ahead(w, leader);
     struct op *o = NULL;
 
     if (w->clients[1] == NULL)
         o = client_begin(w, 1, leader, OP_READ, 0, RQLITE__LEVEL__LINEARIZABLE);
     sim_run_until(w, w->now + STABLE_MS * MS);
     if (w->violation[0]) return;
+    /* Such a one takes nothing from a leader of an earlier term: that costs an election. */
+    if (has_let_in(w, leader, ahead)) return;
     if (!leader->up || raft_role(leader->raft) != RAFT_LEADER ||
         raft_term(leader->raft) != term)
         sim_violated(w, "%s was deposed in term %" PRIu64 " for nothing", leader->id,
