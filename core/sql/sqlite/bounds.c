@@ -37,16 +37,25 @@ static int vdbeColumnFromOverflow(VdbeCursor *c, int column, u32 type, i64 at, u
 }
 
 /* What a virtual table is told when it is made, and whenever a connection first uses it:
- * each letter of tokenchars= is compared with all before it. */
+ * each letter of tokenchars= is compared with all before it, and each name with all others.  To
+ * fts3tokenize all arguments are for its tokenizer. */
 static bool bounds_refuse(sqlite3 *db, const Table *t, char **error)
 {
-    enum { MOST = 10000 };
+    enum { MOST = 10000, ALL_MOST = 200000 };
+    int all_most = sqlite3StrICmp(t->u.vtab.azArg[0], "fts3tokenize") ? ALL_MOST : MOST;
+    size_t all = 0;
 
     for (int i = 3; i < t->u.vtab.nArg; i++) {
-        if (strlen(t->u.vtab.azArg[i]) <= MOST) continue;
+        size_t len = strlen(t->u.vtab.azArg[i]);
+
+        all += len;
+        if (len <= MOST) continue;
         *error =
             sqlite3MPrintf(db, "an argument of a virtual table may have %d bytes", MOST);
         return true;
     }
-    return false;
+    if (all <= (size_t)all_most) return false;
+    *error = sqlite3MPrintf(
+        db, "the arguments of this virtual table may have %d bytes together", all_most);
+    return true;
 }

@@ -910,6 +910,19 @@ static int work_on_places(u64 n)
     return work_on(n * PLACE) ? SQLITE_OK : SQLITE_INTERRUPT;
 }
 
+/* Where the index does not say at which places words stand (detail=), each word of the row is
+ * compared with each phrase. */
+static int sqlite3Fts5ExprPopulatePoslists(Fts5Config *c, Fts5Expr *e,
+                                           Fts5PoslistPopulator *to, int column,
+                                           const char *text, int n)
+{
+    int rc = !weight_since || weight_since(DB_RULES_WORK_BOUND)
+                 ? work_on_places((u64)n / 2 * (u64)e->nPhrase)
+                 : SQLITE_OK;
+
+    return rc ? rc : plain_sqlite3Fts5ExprPopulatePoslists(c, e, to, column, text, n);
+}
+
 static int sqlite3Fts5Tokenize(Fts5Config *c, int flags, const char *text, int n,
                                void *arg,
                                int (*token)(void *, int, const char *, int, int, int))

@@ -32,6 +32,7 @@ struct Fts5ExprNode;
 struct Fts5ExprPhrase;
 struct Fts5ExtensionApi;
 struct Fts5Index;
+struct Fts5PoslistPopulator;
 struct Fts5Iter;
 struct Fts5LookaheadReader;
 struct Fts5Parse;
@@ -167,6 +168,9 @@ static void jsonSetFunc(struct sqlite3_context *, int, struct sqlite3_value **);
 static void jsonReplaceFunc(struct sqlite3_context *, int, struct sqlite3_value **);
 static void jsonRemoveFunc(struct sqlite3_context *, int, struct sqlite3_value **);
 static void jsonPrettyIndent(struct JsonPretty *);
+static int sqlite3Fts5ExprPopulatePoslists(struct Fts5Config *, struct Fts5Expr *,
+                                           struct Fts5PoslistPopulator *, int,
+                                           const char *, int);
 static struct Fts5ExprNode *sqlite3Fts5ParseNode(struct Fts5Parse *, int,
                                                  struct Fts5ExprNode *,
                                                  struct Fts5ExprNode *,

@@ -599,9 +599,52 @@ static void a1_arguments_of_a_virtual_table_have_a_limit(void **state)
     fixture_close(&f);
 }
 
+/* Each letter of them is compared with all before it. */
+static void a1_the_arguments_of_a_virtual_table_are_limited_together(void **state)
+{
+    static const char *const modules[] = {"fts3tokenize(unicode61", "fts4(a"};
+    struct fixture f;
+    struct buf sql;
+
+    (void)state;
+    if (!row_new) skip();
+    fixture_open(&f, false, false);
+    for (int m = 0; m < 2; m++) {
+        buf_init(&sql, 0);
+        buf_printf(&sql, "CREATE VIRTUAL TABLE t USING %s", modules[m]);
+        for (int i = 0; i < (m ? 30 : 2); i++)
+            buf_printf(&sql, ", \"tokenchars=%09000d\"", i);
+        buf_append(&sql, ")", 2);
+        assert_says(execute(&f, (const char *)sql.data, NULL), "bytes together");
+        buf_fini(&sql);
+    }
+    fixture_close(&f);
+}
+
+static void a1_words_that_are_compared_with_each_phrase_count(void **state)
+{
+    struct fixture f;
+
+    (void)state;
+    if (!row_new) skip();
+    fixture_open(&f, false, false);
+    execute(&f, "CREATE VIRTUAL TABLE f USING fts5(a, detail=none); CREATE TABLE o(a)",
+            "INSERT INTO f VALUES('b '||replace(hex(zeroblob(50000)), '00', 'a '))",
+            NULL);
+    execute(
+        &f,
+        "INSERT INTO o SELECT bm25(f) FROM f(replace(hex(zeroblob(1000)), '00', 'c OR ')"
+        "||'b')",
+        NULL);
+    assert_true(f.db->steps.used > 5000000);
+    fixture_close(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a1_the_arguments_of_a_virtual_table_are_limited_together),
+        cmocka_unit_test(a1_words_that_are_compared_with_each_phrase_count),
         cmocka_unit_test(a1_a_value_that_is_written_has_a_limit),
         cmocka_unit_test(a_text_that_is_loaded_is_told_which_row_is_too_large),
         cmocka_unit_test(a_script_may_have_any_number_of_rows_in_an_insert),
