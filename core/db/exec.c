@@ -651,6 +651,25 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
     return rc;
 }
 
+/* How many rows a PRAGMA has that tells of the node differs from one to the next.  So it costs
+ * the same on all, unless it is one of those that go through the data. */
+static int exec_run_steps_alike(struct run *r, struct db_prep *p, bool wants_rows,
+                                bool last)
+{
+    enum { LITTLE = 10000, CHARGED = 500 };
+    struct db_steps *steps = &r->d->steps;
+    uint64_t before = steps->used;
+
+    if (!(p->flags & PREP_OF_NODE) || !(p->flags & PREP_PRAGMA) ||
+        r->d->ctx.rules < DB_RULES_NO_HISTORY)
+        return exec_run_steps(r, p, wants_rows, last);
+    steps->limit += LITTLE;
+    int rc = exec_run_steps(r, p, wants_rows, last);
+    steps->limit -= LITTLE;
+    if (steps->used - before < LITTLE) steps->used = before + CHARGED;
+    return rc;
+}
+
 static void exec_run_prepared(struct run *r, struct db_prep *p, bool rows, bool last)
 {
     bool read_side = rows && (p->flags & PREP_READ);
@@ -658,7 +677,7 @@ static void exec_run_prepared(struct run *r, struct db_prep *p, bool rows, bool 
         read_side || ((p->flags & PREP_DML) && p->n_cols > 0 && !r->req->noparse);
     sqlite3 *sqlite = r->c->sqlite;
     int64_t changes = sqlite3_total_changes64(sqlite);
-    int rc = exec_run_steps(r, p, wants_rows, last);
+    int rc = exec_run_steps_alike(r, p, wants_rows, last);
 
     if (r->lost) return;
     /* A virtual table that is made writes to tables of its own, which counts. */

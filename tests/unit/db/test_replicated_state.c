@@ -249,6 +249,27 @@ static void e1_an_attached_database_sees_no_changes_of_the_entry_before(void **s
     fixture_close(&f);
 }
 
+/* Else an entry would run out of steps on one node, and not on another. */
+static void e1_pragmas_that_tell_of_the_node_cost_the_same_on_all(void **state)
+{
+    uint64_t used[2];
+
+    (void)state;
+    for (int other = 0; other < 2; other++) {
+        struct fixture f;
+
+        fixture_open(&f, other, false);
+        execute(&f, "CREATE TABLE t(a)", "DELETE FROM t", NULL);
+        if (other)
+            execute(&f, "SELECT * FROM json_each('[1]'), pragma_table_info('t')", NULL);
+        request(&f, "PRAGMA module_list", "PRAGMA mmap_size", "PRAGMA database_list",
+                NULL);
+        used[other] = f.db->steps.used;
+        fixture_close(&f);
+    }
+    assert_int_equal(used[0], used[1]);
+}
+
 /* The answer to a write with a key is kept, and compared. */
 static void e1_pragmas_list_tables_as_on_a_node_that_was_just_started(void **state)
 {
@@ -452,6 +473,7 @@ int main(void)
         cmocka_unit_test(e1_text_search_writes_nothing_that_it_only_has_in_memory),
         cmocka_unit_test(e1_what_statements_repeat_does_not_count_since_the_start),
         cmocka_unit_test(e1_an_attached_database_sees_no_changes_of_the_entry_before),
+        cmocka_unit_test(e1_pragmas_that_tell_of_the_node_cost_the_same_on_all),
         cmocka_unit_test(e1_pragmas_list_tables_as_on_a_node_that_was_just_started),
         cmocka_unit_test(e6_rows_of_create_table_as_are_compared),
         cmocka_unit_test(e6_rows_without_rowid_are_compared),
