@@ -861,6 +861,8 @@ static void optimize_keeps_figures_that_still_fit(void **state)
             "CREATE TABLE u(a); CREATE INDEX b ON u(a); INSERT INTO u " ROWS("5"),
             "CREATE TABLE v(a); CREATE INDEX c ON v(a)", "ANALYZE", NULL);
     assert_text(query(&f, ask, NULL), "(stat) ['1000 1000'] ['5 5']");
+    /* Without an index it gets none: for one row SQLite would never make one for a join. */
+    execute(&f, "CREATE TABLE w(a); INSERT INTO w VALUES(1)", NULL);
     execute(&f, "INSERT INTO t " ROWS("1000"), "INSERT INTO u " ROWS("45"),
             "INSERT INTO v " ROWS("3"), "PRAGMA optimize", NULL);
     assert_text(query(&f, ask, NULL), "(stat) ['1000 1000'] ['50 50'] ['3 3']");
