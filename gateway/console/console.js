@@ -170,7 +170,7 @@ function resultCard(result, sql) {
   } else if (!result.error) {
     const none = definesOnly(sql);
     head.append(el('span', {}, plural(none ? 0 : result.rows_affected || 0, 'row') + ' changed'));
-    if (result.last_insert_id && !none) head.append(el('span.muted', {}, 'last insert ID ' + result.last_insert_id));
+    if (result.last_insert_id && result.rows_affected && /^(?:INSERT|REPLACE)$/.test(verb(sql))) head.append(el('span.muted', {}, 'last insert ID ' + result.last_insert_id));
   }
   if (result.time) head.append(el('span.muted', {}, duration(result.time)));
   return card;
@@ -284,12 +284,21 @@ async function sendPart(endpoint, params, part, only, signal) {
   return a;
 }
 
+const nothingFrom = from => from === 0 ? 'Nothing was done' : 'Nothing from statement ' + (from + 1) + ' on was done';
+
+/* An error of a whole request.  Only of some is it sure that nothing was done. */
+function refused(part, error) {
+  if (!/disallowed pragma|constraint failed|rolled back/.test(error)) return error;
+  const first = part.first + 1, last = part.list.at(-1).number + 1;
+  return nothingFrom(part.first) + ', as ' + (last > first ? 'statements ' + first + ' to ' + last : 'statement ' + first) + ' failed: ' + error + '.';
+}
+
 /* What an error among the results of a part means for other statements; empty if nothing. */
 function failure(part, next, results) {
   const failed = results.findIndex(r => r.error);
   if (failed < 0 || !next && (!part.transaction || part.list.at(-1).number === 0)) return '';
   const from = part.transaction ? part.first : next.first, number = part.list[failed].number + 1;
-  return (from === 0 ? 'Nothing was done' : 'Nothing from statement ' + (from + 1) + ' on was done') + ', as statement ' + number + ' failed.';
+  return nothingFrom(from) + ', as statement ' + number + ' failed.';
 }
 
 /* What is set for a while, and no data as user_version is, which may say how far a migration has come. */
@@ -406,7 +415,7 @@ async function run() {
         .filter(([r]) => !failed || !part.transaction || r.error)); // the others were taken back
       all = all.concat(results);
       time += a.time || 0;
-      if (failed || a.error) throw new Error(failed || a.error);
+      if (failed || a.error) throw new Error(failed || refused(part, a.error));
     }
     const took = (performance.now() - begun) / 1000;
     const stays = reads ? '' : await (all.some(r => r.error) ? undo(false).then(text => text && '.' + text) : staysSet(were, todo));

@@ -221,6 +221,16 @@ def test_nothing_is_run_after_what_failed(node, browser):
         assert "error" in cards[-1].text and len(cards) == 1 + text.startswith("PRAGMA")
 
 
+def test_an_error_of_a_whole_request_says_what_was_done(node, browser):
+    node.start()
+    node.execute("CREATE TABLE p(a PRIMARY KEY)", "CREATE TABLE c(a REFERENCES p DEFERRABLE INITIALLY DEFERRED)")
+    browser.open(node)
+    for rest in "PRAGMA journal_mode=DELETE", "BEGIN; DELETE FROM p", "INSERT INTO c VALUES(1); SELECT 1":
+        assert browser.paste("PRAGMA foreign_keys=ON; " + rest).startswith("Nothing from statement 2 on was done")
+    cards = browser.run("INSERT INTO p VALUES(1); UPDATE p SET a=2; DELETE FROM p")
+    assert ["last insert ID" in c.text for c in cards] == [True, False, False]
+
+
 def test_a_pragma_that_only_reads_ends_no_transaction(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (1)")
