@@ -158,7 +158,9 @@ static bool files_is_table(struct session *s, const char *name)
     if (*name == '\0' || strpbrk(name, "./")) return false;
     buf_init(&path, 0);
     buf_init(&sql, 0);
-    buf_append_str(&sql, "SELECT 1 FROM sqlite_master WHERE type='table' AND name LIKE ");
+    buf_append_str(
+        &sql,
+        "SELECT 1 FROM sqlite_master WHERE type IN ('table','view') AND name LIKE ");
     sqltext_quote(&sql, '\'', name, strlen(name));
     buf_append(&sql, "", 1);
     buf_append_str(&path, "db/query?q=");
@@ -411,10 +413,13 @@ void command_boot(struct session *s, const char *arg)
             if (reply.status == 200)
                 puts("Node booted successfully.");
             else
-                session_fail(s, "boot failed, status code: %s, %.*s\n",
+                session_fail(s, "boot failed, status code: %s, %.*s%s\n",
                              words_status(reply.status, words),
                              (int)strcspn((const char *)reply.body.data, "\r\n"),
-                             (const char *)reply.body.data);
+                             (const char *)reply.body.data,
+                             strstr((const char *)reply.body.data, "not leader")
+                                 ? ": a cluster takes the file by .restore"
+                                 : "");
         }
     }
     client_reply_fini(&reply);

@@ -44,6 +44,7 @@ struct import {
     unsigned skip;    /* so many records before the first that counts */
     bool whole;       /* nobody said what to skip */
     bool list;        /* the file is as mode list writes it */
+    bool csv;         /* somebody said so: commas, unless the file names another */
     struct buf names; /* of the table's columns: see columns_note() */
     json_t *first;    /* owned: the values of the first row */
     char separator;   /* between values; NUL = not known yet */
@@ -224,7 +225,7 @@ static bool import_says_separator(const struct import *im, size_t start, size_t 
 {
     const uint8_t *line = im->ahead.data + start;
 
-    return end - start >= 6 && memcmp(line, "sep=", 4) == 0 &&
+    return !im->list && end - start >= 6 && memcmp(line, "sep=", 4) == 0 &&
            (line[5] == '\r' || line[5] == '\n');
 }
 
@@ -279,6 +280,7 @@ static bool import_find_separator(struct import *im, size_t skipped)
     char fitting[sizeof separators];
 
     if (import_says_separator(im, start, end)) (void)import_skip_record(im);
+    if (!im->separator && im->csv) im->separator = ',';
     if (im->separator) return true;
     strcpy(fitting, separators);
     for (const char *s = separators; *s && im->n_columns == 0; s++) {
@@ -651,6 +653,7 @@ static char *import_read_options(struct import *im, char **at)
         }
         if (strcmp(name, "-csv") == 0) {
             im->list = false;
+            im->csv = true;
             continue;
         }
         session_fail(
@@ -667,6 +670,7 @@ void command_import(struct session *s, const char *arg)
     struct import im = {.session = s,
                         .next_line = 1,
                         .whole = true,
+                        .csv = s->style.mode == RENDER_CSV,
                         .list = s->style.mode == RENDER_LIST};
     char *copy = strdup(arg), *at = copy,
          *path = copy ? import_read_options(&im, &at) : NULL;

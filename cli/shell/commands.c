@@ -138,6 +138,8 @@ static void commands_query_schema(struct session *s, const char *select, const c
     struct buf sql;
 
     buf_init(&sql, 0);
+    s->shows_sql =
+        s->style.mode == RENDER_LIST && strncmp(select, "SELECT sql ", 11) == 0;
     buf_append_str(&sql, select);
     if (*pattern) buf_printf(&sql, " AND %s LIKE '", name);
     for (const char *p = pattern; *p; p++) {
@@ -152,6 +154,7 @@ static void commands_query_schema(struct session *s, const char *select, const c
         session_fail(s, "out of memory");
     else
         session_query(s, (const char *)sql.data);
+    s->shows_sql = false;
     buf_fini(&sql);
 }
 

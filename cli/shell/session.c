@@ -200,14 +200,39 @@ json_t *session_get_either(struct session *s, const char *path, const char *othe
 
 /* --- results ---------------------------------------------------------------------- */
 
+/* Do rows go to a file in which a blob cannot be told from text? */
+static bool session_loses_blobs(const struct session *s)
+{
+    return s->output != stdout &&
+           (s->style.mode == RENDER_CSV || s->style.mode == RENDER_LIST);
+}
+
+/* False: a file has not got the values as they are, which was reported. */
+static bool session_check_export(struct session *s, const json_t *result, bool blobs)
+{
+    const char *what = json_object_get(result, "foreign")
+                           ? "text that is not UTF-8 is altered"
+                       : blobs && session_loses_blobs(s) ? "a blob has become text"
+                                                         : NULL;
+
+    if (!what || s->output == stdout) return true;
+    session_fail(
+        s, "%s is no true copy, as %s in it: select hex() of that column, or take .dump",
+        s->output_name, what);
+    session_stop(s);
+    return false;
+}
+
 static void session_show_table(struct session *s, const json_t *result)
 {
+    const json_t *values = json_object_get(result, "values");
     struct buf text;
     struct why why;
 
     buf_init(&text, 0);
-    if (render_table(&text, &s->style, json_object_get(result, "columns"),
-                     json_object_get(result, "values"), &why))
+    if (s->shows_sql ? render_statements(&text, values, &why)
+                     : render_table(&text, &s->style, json_object_get(result, "columns"),
+                                    values, &why))
         session_fail(s, "%s", why.text);
     else
         shown_put(s->output, (const char *)text.data, text.len);
@@ -269,11 +294,13 @@ static bool session_show_result(struct session *s, const json_t *result,
     if (error) {
         session_show_error(s, error);
     } else if (json_object_get(result, "columns") || json_object_get(result, "values")) {
+        bool blobs = json_find_blobs(json_object_get(result, "values"), !s->blob_array);
+
         session_show_table(s, result);
         if (s->timer)
             printf("Run Time: %f seconds\n",
                    json_number_value(json_object_get(result, "time")));
-        return session_flush(s);
+        return session_flush(s) && session_check_export(s, result, blobs);
     } else if (kind != SQLTEXT_TRANSACTS) {
         session_show_written(s, result, kind);
     }
@@ -389,6 +416,8 @@ static const json_t *session_results_of(struct session *s,
         return NULL;
     }
     *json = session_parse_reply(s, reply);
+    json_mark_foreign(json_object_get(*json, "results"), (const char *)reply->body.data,
+                      reply->body.len);
     error = json_object_get(*json, "error");
     if (error) session_fail(s, "%s", json_string_value(error));
     return error ? NULL : json_object_get(*json, "results");
@@ -444,7 +473,8 @@ static void session_append_path(struct session *s, struct buf *out, const char *
         session_append_flag(out, "level=");
         buf_append_str(out, session_consistency_name(s->consistency));
     }
-    if (s->blob_array) session_append_flag(out, "blob_array");
+    if (s->blob_array || (s->style.exact && session_loses_blobs(s)))
+        session_append_flag(out, "blob_array");
     if (s->style.exact) session_append_flag(out, "exact");
 }
 

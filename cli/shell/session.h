@@ -58,6 +58,7 @@ struct session {
     int exit_status; /* not 0: .exit has ended all scripts with it */
     unsigned reading;  /* scripts within one another, by .read */
     bool advised;      /* to take .restore for that script */
+    bool shows_sql;    /* the rows of the running query are statements */
     bool rows_follow;  /* the running statement, in what was pasted */
     bool misread;      /* SQLite could not read a statement; for who asks to reset */
     unsigned sql_line; /* of a file, while a statement of it runs by itself; else 0 */

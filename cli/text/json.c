@@ -99,6 +99,69 @@ enum err json_read(json_t **out, const char *text, size_t len, struct why *why)
     return ERR_OK;
 }
 
+void json_mark_foreign(json_t *results, const char *text, size_t len)
+{
+    size_t depth = 0, n = 0;
+    bool quoted = false;
+
+    for (size_t i = 0; i < len; i++) {
+        if (text[i] == '\\') {
+            if (depth > 1 && len - i >= 6 && memcmp(text + i, "\\ufffd", 6) == 0)
+                json_object_set_new(json_array_get(results, n - 1), "foreign",
+                                    json_true());
+            i++;
+        } else if (text[i] == '"') {
+            quoted = !quoted;
+        } else if (!quoted && text[i] == '{') {
+            n += ++depth == 2;
+        } else if (!quoted && text[i] == '}') {
+            depth--;
+        }
+    }
+}
+
+/* NULL: out of memory. */
+static json_t *json_encode_blob(const json_t *bytes)
+{
+    static const char DIGITS[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    size_t n = json_array_size(bytes);
+    struct buf text;
+
+    buf_init(&text, 0);
+    for (size_t i = 0; i < n; i += 3) {
+        uint32_t bits = 0;
+
+        for (size_t k = 0; k < 3; k++)
+            bits = bits << 8 | (uint8_t)json_integer_value(json_array_get(bytes, i + k));
+        for (size_t k = 0; k < 4; k++)
+            buf_append_u8(&text,
+                          i + k > n ? '=' : (uint8_t)DIGITS[bits >> (18 - 6 * k) & 63]);
+    }
+    json_t *value = buf_error(&text)
+                        ? NULL
+                        : json_stringn(n ? (const char *)text.data : "", text.len);
+    buf_fini(&text);
+    return value;
+}
+
+bool json_find_blobs(json_t *rows, bool encode)
+{
+    bool found = false;
+
+    for (size_t r = 0; r < json_array_size(rows); r++) {
+        json_t *row = json_array_get(rows, r);
+
+        for (size_t c = 0; c < json_array_size(row); c++) {
+            if (!json_is_array(json_array_get(row, c))) continue;
+            found = true;
+            if (encode)
+                json_array_set_new(row, c, json_encode_blob(json_array_get(row, c)));
+        }
+    }
+    return found;
+}
+
 void json_append_string(struct buf *out, const char *s, size_t len)
 {
     buf_append_u8(out, '"');

@@ -24,4 +24,11 @@ void json_append_string(struct buf *out, const char *s, size_t len);
 /* Append a number as the server writes it. */
 void json_append_number(struct buf *out, const json_t *number);
 
+/* Have the rows blobs, as arrays of bytes?  encode: make base64 of them. */
+bool json_find_blobs(json_t *rows, bool encode);
+
+/* Give the key "foreign" to those results of an answer, read from this text, that have text
+ * which is not UTF-8.  A server writes each such byte as an escape, and a true U+FFFD as it is. */
+void json_mark_foreign(json_t *results, const char *text, size_t len);
+
 #endif

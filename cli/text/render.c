@@ -9,6 +9,7 @@
 #include <wchar.h>
 
 #include "cli/text/json.h"
+#include "cli/text/sqltext.h"
 
 static const char *const MODE_NAMES[RENDER_MODES] = {"column", "csv", "json", "line",
                                                      "list"};
@@ -376,6 +377,8 @@ static void render_append_csv_field(struct buf *out, const char *text, size_t le
                                     bool quoted)
 {
     quoted = quoted || (len > 0 && isspace((unsigned char)*text));
+    /* A first line "sep=;" would be taken for no row. */
+    quoted = quoted || (len >= 4 && memcmp(text, "sep=", 4) == 0);
 
     for (size_t i = 0; i < len && !quoted; i++)
         quoted = text[i] && strchr(",\"\r\n", text[i]);
@@ -417,6 +420,27 @@ static void render_table_csv(struct table *t)
         }
         buf_append_u8(t->out, '\n');
     }
+}
+
+enum err render_statements(struct buf *out, const json_t *values, struct why *why)
+{
+    for (size_t i = 0; i < json_array_size(values); i++) {
+        const char *sql = json_string_value(json_array_get(json_array_get(values, i), 0));
+        size_t start = out->len;
+        struct sqltext scan;
+
+        if (!sql) continue; /* an index that SQLite made by itself */
+        buf_printf(out, "%s;", sql);
+        if (buf_error(out)) break;
+        sqltext_init(&scan);
+        sqltext_line(&scan, (const char *)out->data + start, out->len - start);
+        if (sqltext_state(&scan) != SQLTEXT_DONE) { /* it ends in a comment */
+            buf_truncate(out, out->len - 1);
+            buf_append_str(out, scan.inside == '*' ? "*/;" : "\n;");
+        }
+        buf_append_u8(out, '\n');
+    }
+    return buf_error(out) ? why_set(why, buf_error(out), "out of memory") : ERR_OK;
 }
 
 /* Mode json. */

@@ -41,6 +41,10 @@ MUST_USE enum err render_table(struct buf *out, const struct render_style *style
                                const json_t *columns, const json_t *values,
                                struct why *why);
 
+/* Append the first value of each row as a statement, with its ';'. */
+MUST_USE enum err render_statements(struct buf *out, const json_t *values,
+                                    struct why *why);
+
 bool render_has_headers(const struct render_style *style);
 
 /* Is the line one of those that mode column draws around its rows? */

@@ -1471,3 +1471,32 @@ def test_what_is_said_of_a_command_amid_one_request_is_true(table):
     assert (script(table, text % "PRAGMA recursive_triggers=OFF;\n")[0], table.count()) == (0, 4)
     status, out = script(table, "INSERT INTO t VALUES(5,5);\n.tables\nINSERT INTO t VALUES(6,last_insert_rowid());\n")
     assert (status, table.count()) == (1, 5) and "nothing of" not in out
+
+
+@pytest.mark.parametrize("mode, value, written, whole", [
+    ("csv", "CAST(x'41e9' AS TEXT)", "A\ufffd", False), ("json", "CAST(x'e9' AS TEXT)", "\ufffd", False),
+    ("csv", "x'00ff'", "AP8=", False), ("list", "x'41'", "QQ==", False), ("json", "x'00ff'", "AP8=", True),
+    ("csv", "char(65533)||'\\ufffd'", "\ufffd\\ufffd", True)])
+def test_a_file_that_is_no_true_copy_ends_the_script(table, tmp_path, mode, value, written, whole):
+    status, out = script(table, f".mode {mode}\n.once {tmp_path}/f\nSELECT {value} AS v;\nDELETE FROM t;\n")
+    assert (status, table.count(), "hex()" in out) == ((0, 0, False) if whole else (1, 3, True)), out
+    assert written in (tmp_path / "f").read_text()
+
+
+def test_a_schema_in_mode_list_can_be_read_again(table, tmp_path):
+    for sql in "CREATE INDEX i ON t(b) -- x", "CREATE INDEX j ON t(b) /* x", "CREATE TRIGGER g AFTER DELETE ON t BEGIN\nSELECT 1; -- x\nEND":
+        table.execute(sql)
+    status, out = script(table, f".mode list\n.once {tmp_path}/f\n.schema t\nDROP TABLE t;\n.read {tmp_path}/f\n")
+    assert (status, table.query("SELECT count(sql) FROM sqlite_master")) == (0, [[4]]), out
+
+
+def test_what_is_said_to_be_csv_has_commas(server, tmp_path):
+    (tmp_path / "a").write_text("name,size (w;h;d)\nbox,1;2;3\n")
+    status, out = script(server, f".import --csv {tmp_path}/a m\n.mode csv\n.import {tmp_path}/a n\n.headers off\n"
+                                 f".once {tmp_path}/b\nSELECT 'sep=;';\nCREATE TABLE o(v);\n.import {tmp_path}/b o\n")
+    assert server.query("SELECT * FROM m, n, o") == [["box", "1;2;3", "box", "1;2;3", "sep=;"]], out
+
+
+def test_the_name_of_a_view_is_no_file_for_a_dump(table, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    assert script(table, "CREATE VIEW vw AS SELECT 1;\n.dump vw\n")[0] == 1 and not (tmp_path / "vw").exists()
