@@ -288,7 +288,7 @@ const nothingFrom = from => from === 0 ? 'Nothing was done' : 'Nothing from stat
 
 /* An error of a whole request.  Only of some is it sure that nothing was done. */
 function refused(part, error) {
-  if (!/disallowed pragma|constraint failed|rolled back/.test(error)) return error;
+  if (!/disallowed pragma|constraint failed|rolled back|ends with its request/.test(error)) return error;
   const first = part.first + 1, last = part.list.at(-1).number + 1;
   return nothingFrom(part.first) + ', as ' + (last > first ? 'statements ' + first + ' to ' + last : 'statement ' + first) + ' failed: ' + error + '.';
 }
