@@ -480,6 +480,11 @@ void recover_end(struct recovered *r)
         r->closed = true;
     }
     most = r->damage.one ? r->end_unsure > 0 : r->end_unsure / RECORD_HEADER;
+    /* Among what is missing may be a reset, behind which indexes are any higher. */
+    if (r->gap && r->synced.seq == r->seq && r->synced.index > r->end_index + most) {
+        recover_recall(r);
+        most = 0;
+    }
     if (r->gap && r->end_index + most <= r->held_to)
         (void)recover_close_gap(r, r->held_to + 1, 0);
     if (r->gap && r->damage.one && most == 0 && r->end_index == r->index.last)

@@ -113,6 +113,24 @@ def test_a3_a_node_alone_misses_the_end_of_its_log(node):
     assert "known to be synced is damaged: entries from" in node.log()
 
 
+def test_a3_an_emptied_segment_is_missed_also_where_indexes_have_jumped(node):
+    """As they do in a recovery, within a segment whose name still says 1."""
+    node.start(*SNAPSHOTS_ONLY_WHEN_ASKED)
+    node.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    node.kill()
+    with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
+        json.dump([{"id": node.id, "address": "127.0.0.1:%d" % node.raft}], f)
+    node.start()
+    fill(node, 1, 5)
+    node.kill()
+    for segment in glob.glob(node.in_data("wal", "*.seg")):
+        os.truncate(segment, 0)
+    node.launch()
+    wait_until(lambda: not node.alive() or "no entry is lost" in node.log(), "it to judge its log")
+    assert "entries from 1000000000001 on" in node.log()
+    assert node.wait_end() == 1
+
+
 @pytest.mark.parametrize("how", ["zeroed", "cut"])
 def test_a3_nobody_leads_without_what_the_end_of_a_log_had(cluster, how):
     """Two have acknowledged the writes.  One of them has lost them and meets the third, which never had them."""
