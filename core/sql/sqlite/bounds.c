@@ -8,6 +8,7 @@
 
 #include <stdbool.h>
 
+#include "core/sql/rules.h"
 #include "core/sql/weight.h"
 
 #pragma weak weight_reads_all /* as in work.c */
@@ -58,4 +59,33 @@ static bool bounds_refuse(sqlite3 *db, const Table *t, char **error)
     *error = sqlite3MPrintf(
         db, "the arguments of this virtual table may have %d bytes together", all_most);
     return true;
+}
+
+/* The content of a search index may be another one.  Where that would end for want of stack
+ * depends on what the connection has prepared before, so it ends at a number. */
+static bool bounds_too_nested(sqlite3 *db, sqlite3_vtab *t)
+{
+    enum { MOST = 30 };
+
+    if (db->nVdbeExec <= MOST || (weight_since && !weight_since(DB_RULES_WORK_BOUND)))
+        return false;
+    sqlite3_free(t->zErrMsg);
+    t->zErrMsg =
+        sqlite3_mprintf("more than %d search indexes are each other's content", MOST);
+    return true;
+}
+
+static int fts5FilterMethod(sqlite3_vtab_cursor *c, int index, const char *text, int argc,
+                            sqlite3_value **argv)
+{
+    if (bounds_too_nested(((Fts5Table *)c->pVtab)->pConfig->db, c->pVtab))
+        return SQLITE_ERROR;
+    return plain_fts5FilterMethod(c, index, text, argc, argv);
+}
+
+static int fts3FilterMethod(sqlite3_vtab_cursor *c, int index, const char *text, int argc,
+                            sqlite3_value **argv)
+{
+    if (bounds_too_nested(((Fts3Table *)c->pVtab)->db, c->pVtab)) return SQLITE_ERROR;
+    return plain_fts3FilterMethod(c, index, text, argc, argv);
 }

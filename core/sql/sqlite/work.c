@@ -75,6 +75,11 @@ static bool work_since_10(void)
     return !weight_since || weight_since(10);
 }
 
+static bool work_is_bound(void)
+{
+    return !weight_since || weight_since(DB_RULES_WORK_BOUND);
+}
+
 /* --- memory ------------------------------------------------------------------------- */
 
 static void work_copied(size_t n)
@@ -860,7 +865,7 @@ static bool work_on_depths(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
     u64 n = 0;
 
-    if (weight_since && !weight_since(DB_RULES_WORK_BOUND)) return true;
+    if (!work_is_bound()) return true;
     for (int i = 2; i < argc; i += 2) {
         const char *path = (const char *)sqlite3_value_text(argv[i - 1]);
         u64 size = argv[i]->flags & (MEM_Str | MEM_Blob) ? (u64)argv[i]->n : 0;
@@ -899,6 +904,7 @@ static void jsonRemoveFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 
 enum {
     WORDS = 16, /* a text is so many times as much work as its bytes, to take apart */
+    EMPTY = 4,  /* places, for a text or an index that has no word */
     ENTRY = 300 /* to find the next row that has a word */
 };
 /* Nothing ends it when it has begun.  Some seconds. */
@@ -910,15 +916,24 @@ static int work_on_places(u64 n)
     return work_on(n * PLACE) ? SQLITE_OK : SQLITE_INTERRUPT;
 }
 
+/* FTS4 has an index for each prefix=, and may have thousands.  The few of an ordinary table are
+ * free: how often they are written depends on the node. */
+static int sqlite3Fts3PendingTermsFlush(Fts3Table *t)
+{
+    enum { FEW = 32 };
+
+    if (t->nIndex > FEW && work_is_bound())
+        (void)work_on_list((u64)t->nIndex * 2 * EMPTY);
+    return plain_sqlite3Fts3PendingTermsFlush(t);
+}
+
 /* Where the index does not say at which places words stand (detail=), each word of the row is
  * compared with each phrase. */
 static int sqlite3Fts5ExprPopulatePoslists(Fts5Config *c, Fts5Expr *e,
                                            Fts5PoslistPopulator *to, int column,
                                            const char *text, int n)
 {
-    int rc = !weight_since || weight_since(DB_RULES_WORK_BOUND)
-                 ? work_on_places((u64)n / 2 * (u64)e->nPhrase)
-                 : SQLITE_OK;
+    int rc = work_is_bound() ? work_on_places((u64)n / 2 * (u64)e->nPhrase) : SQLITE_OK;
 
     return rc ? rc : plain_sqlite3Fts5ExprPopulatePoslists(c, e, to, column, text, n);
 }
@@ -933,6 +948,8 @@ static int sqlite3Fts5Tokenize(Fts5Config *c, int flags, const char *text, int n
     /* Each word of a row is kept once more for each prefix=. */
     if (flags == FTS5_TOKENIZE_DOCUMENT) copies += (u64)c->nPrefix;
     if (text && !work_on((u64)n * WORDS * copies)) return SQLITE_INTERRUPT;
+    /* A row may have thousands of columns with nothing in them. */
+    if (n == 0 && work_is_bound() && !work_on_list(EMPTY)) return SQLITE_INTERRUPT;
     if (weight_all) weight_all(true); /* each word that is new takes some memory */
     rc = plain_sqlite3Fts5Tokenize(c, flags, text, n, arg, token);
     if (weight_all) weight_all(false);

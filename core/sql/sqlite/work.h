@@ -167,6 +167,11 @@ static void jsonExtractFunc(struct sqlite3_context *, int, struct sqlite3_value 
 static void jsonSetFunc(struct sqlite3_context *, int, struct sqlite3_value **);
 static void jsonReplaceFunc(struct sqlite3_context *, int, struct sqlite3_value **);
 static void jsonRemoveFunc(struct sqlite3_context *, int, struct sqlite3_value **);
+static int fts5FilterMethod(struct sqlite3_vtab_cursor *, int, const char *, int,
+                            struct sqlite3_value **);
+static int fts3FilterMethod(struct sqlite3_vtab_cursor *, int, const char *, int,
+                            struct sqlite3_value **);
+static int sqlite3Fts3PendingTermsFlush(struct Fts3Table *);
 static void jsonPrettyIndent(struct JsonPretty *);
 static int sqlite3Fts5ExprPopulatePoslists(struct Fts5Config *, struct Fts5Expr *,
                                            struct Fts5PoslistPopulator *, int,

@@ -640,9 +640,59 @@ static void a1_words_that_are_compared_with_each_phrase_count(void **state)
     fixture_close(&f);
 }
 
+static void e1_search_indexes_are_each_others_content_up_to_a_number(void **state)
+{
+    static const char *const modules[] = {"fts5", "fts4"};
+    char sql[100];
+    struct fixture f;
+
+    (void)state;
+    if (!row_new) skip();
+    for (int m = 0; m < 2; m++) {
+        fixture_open(&f, false, false);
+        execute(&f, "CREATE TABLE f0(a); INSERT INTO f0 VALUES('x'); CREATE TABLE o(a)",
+                NULL);
+        for (int i = 1; i <= 31; i++) {
+            snprintf(sql, sizeof sql, "CREATE VIRTUAL TABLE f%d USING %s(a, content=f%d)",
+                     i, modules[m], i - 1);
+            execute(&f, sql, NULL);
+        }
+        assert_says(execute(&f, "INSERT INTO o SELECT a FROM f30", NULL), " n=1");
+        assert_says(execute(&f, "INSERT INTO o SELECT a FROM f31", NULL), "error: ");
+        fixture_close(&f);
+    }
+}
+
+static void a1_prefixes_and_empty_columns_of_a_search_index_count(void **state)
+{
+#define TIMES(n) "WITH c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c WHERE x<" n ") "
+    struct fixture f;
+    struct buf sql;
+
+    (void)state;
+    if (!row_new) skip();
+    fixture_open(&f, false, false);
+    buf_init(&sql, 0);
+    buf_append_str(&sql, "CREATE VIRTUAL TABLE four USING fts4(a, prefix='1");
+    for (int i = 0; i < 2000; i++) buf_append_str(&sql, ",1");
+    buf_append_str(&sql,
+                   "'); CREATE VIRTUAL TABLE five USING fts5(content='', columnsize=0");
+    for (int i = 0; i < 1000; i++) buf_printf(&sql, ",c%d", i);
+    buf_append(&sql, ")", 2);
+    execute(&f, (const char *)sql.data, "DELETE FROM four", NULL);
+    execute(&f, TIMES("500") "INSERT INTO four(four) SELECT 'flush' FROM c", NULL);
+    assert_true(f.db->steps.used > 900000);
+    execute(&f, TIMES("2000") "INSERT INTO five(rowid) SELECT x FROM c", NULL);
+    assert_true(f.db->steps.used > 900000);
+    buf_fini(&sql);
+    fixture_close(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(e1_search_indexes_are_each_others_content_up_to_a_number),
+        cmocka_unit_test(a1_prefixes_and_empty_columns_of_a_search_index_count),
         cmocka_unit_test(a1_the_arguments_of_a_virtual_table_are_limited_together),
         cmocka_unit_test(a1_words_that_are_compared_with_each_phrase_count),
         cmocka_unit_test(a1_a_value_that_is_written_has_a_limit),
