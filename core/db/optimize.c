@@ -15,11 +15,13 @@
 enum { CHANGE = 10 };
 
 /* Each table that has an index or figures, and the rows that it had: NULL if there is an index
- * without figures. */
+ * without figures.  A table WITHOUT ROWID is an index of its own name. */
 #define TABLES(figures)                                                                  \
     "WITH figures AS MATERIALIZED (" figures "),"                                        \
     " indexes AS MATERIALIZED (SELECT lower(tbl_name) AS tbl, lower(name) AS idx"        \
-    "  FROM main.sqlite_schema WHERE type='index'),"                                     \
+    "  FROM main.sqlite_schema WHERE type='index' UNION ALL"                             \
+    "  SELECT lower(name), lower(name) FROM main.sqlite_schema AS w WHERE type='table'"  \
+    "  AND rootpage>0 AND EXISTS (SELECT 1 FROM temp.pragma_index_xinfo(w.name))),"      \
     " had AS MATERIALIZED (SELECT tbl, max(n) AS n FROM figures GROUP BY tbl)"           \
     " SELECT name, iif(lower(name) IN (SELECT tbl FROM indexes"                          \
     "  WHERE idx NOT IN (SELECT idx FROM figures WHERE idx NOT NULL)), NULL, n)"         \

@@ -145,7 +145,8 @@ enum {
 
     /* Nothing stays of a statement that has failed, whoever shares its transaction. */
     DB_RULES_NOTHING_STAYS = 11,
-    /* PRAGMAs and attached databases show nothing of what the connection did before. */
+    /* PRAGMAs and attached databases show nothing of what the connection did before, nor
+     * does what a PRAGMA costs. */
     DB_RULES_NO_HISTORY = 11,
     /* A script that rolls back keeps the virtual tables that it has told before.  It gives
      * counters back only if it makes tables, and none to one that it makes or changes.  No view

@@ -866,6 +866,11 @@ static void optimize_keeps_figures_that_still_fit(void **state)
     execute(&f, "INSERT INTO t " ROWS("1000"), "INSERT INTO u " ROWS("45"),
             "INSERT INTO v " ROWS("3"), "PRAGMA optimize", NULL);
     assert_text(query(&f, ask, NULL), "(stat) ['1000 1000'] ['50 50'] ['3 3']");
+    execute(&f,
+            "CREATE TABLE x(a PRIMARY KEY) WITHOUT ROWID; INSERT INTO x VALUES(1), (2)",
+            "PRAGMA optimize", NULL);
+    assert_text(query(&f, "SELECT stat FROM sqlite_stat1 WHERE idx='x'", NULL),
+                "(stat) ['2 1']");
     fixture_close(&f);
 }
 
