@@ -43,9 +43,10 @@ static int vdbeColumnFromOverflow(VdbeCursor *c, int column, u32 type, i64 at, u
 static bool bounds_refuse(sqlite3 *db, const Table *t, char **error)
 {
     enum { MOST = 10000, ALL_MOST = 200000 };
-    int all_most = sqlite3StrICmp(t->u.vtab.azArg[0], "fts3tokenize") ? ALL_MOST : MOST;
     size_t all = 0;
 
+    if (db->mallocFailed) return false; /* arguments may be missing; SQLite gives up */
+    int all_most = sqlite3StrICmp(t->u.vtab.azArg[0], "fts3tokenize") ? ALL_MOST : MOST;
     for (int i = 3; i < t->u.vtab.nArg; i++) {
         size_t len = strlen(t->u.vtab.azArg[i]);
 
