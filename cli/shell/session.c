@@ -207,6 +207,12 @@ static bool session_loses_blobs(const struct session *s)
            (s->style.mode == RENDER_CSV || s->style.mode == RENDER_LIST);
 }
 
+/* Are blobs asked for as arrays only to know them from text? */
+static bool session_looks_for_blobs(const struct session *s)
+{
+    return !s->blob_array && s->style.exact && session_loses_blobs(s);
+}
+
 /* False: a file has not got the values as they are, which was reported. */
 static bool session_check_export(struct session *s, const json_t *result, bool blobs)
 {
@@ -294,7 +300,8 @@ static bool session_show_result(struct session *s, const json_t *result,
     if (error) {
         session_show_error(s, error);
     } else if (json_object_get(result, "columns") || json_object_get(result, "values")) {
-        bool blobs = json_find_blobs(json_object_get(result, "values"), !s->blob_array);
+        bool blobs = json_find_blobs(json_object_get(result, "values"),
+                                     session_looks_for_blobs(s));
 
         session_show_table(s, result);
         if (s->timer)
@@ -473,7 +480,7 @@ static void session_append_path(struct session *s, struct buf *out, const char *
         session_append_flag(out, "level=");
         buf_append_str(out, session_consistency_name(s->consistency));
     }
-    if (s->blob_array || (s->style.exact && session_loses_blobs(s)))
+    if (s->blob_array || session_looks_for_blobs(s))
         session_append_flag(out, "blob_array");
     if (s->style.exact) session_append_flag(out, "exact");
 }
