@@ -76,6 +76,9 @@ def test_t3_guessing_is_slowed_down_and_logged_and_locks_nobody_out(node, direct
     node.login = "ann:secret"
     node.start("-auth", hashed_users(directory, "ann", "bob", "eve"))
     assert login(node, "ann:secret") == login(node, "bob:secret") == 200
+    # By itself: of many at once the log keeps a few lines a second, whichever they are.
+    assert login(node, "ann:guess") == 401
+    node.wait_log("wrong password user=ann client=127.0.0.1:")
     answers, stop = [], threading.Event()
 
     def guess(i):
@@ -100,7 +103,6 @@ def test_t3_guessing_is_slowed_down_and_logged_and_locks_nobody_out(node, direct
     assert set(answers) <= {401, 429, 503} and 429 in answers
     assert answers.count(401) > 0
     log = node.log()
-    assert "wrong password user=ann client=127.0.0.1:" in log
     assert "guess" not in log and log.count("password") < 1000
 
 
