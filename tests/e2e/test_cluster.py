@@ -392,7 +392,7 @@ def test_a_group_that_names_only_the_others_is_told_so(make_node):
     a.wait_log("succeeded notifying all targets")
     wait_until(lambda: "1 have announced themselves here: [2 at %s]; -join lacks this node's own address" % addr(b)
                in a.get("/readyz").text, "/readyz to say what is missing")
-    assert a.wait_end() == 1
+    assert a.wait_end() == b.wait_end() == 1
     assert "boot timeout: -join lacks this node's own address, %s. Start every node with" % addr(a) in a.log().splitlines()[-1]
 
 

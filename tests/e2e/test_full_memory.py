@@ -100,7 +100,14 @@ def test_a4_what_changes_more_than_fits_into_memory_is_applied(make_node, direct
     for node in cluster.nodes:  # who reads goes on with what there is
         threading.Thread(daemon=True, target=node.post, args=("/db/query?level=none&db_timeout=10s", [
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) SELECT count(*) FROM big, n"])).start()
-    assert leader.post("/db/load", database(directory, 150)).status == 200
+    body = database(directory, 150)
+
+    def load():
+        """It may be refused while the leader has not given back what the update took."""
+        answer = leader.post("/db/load", body)
+        assert answer.status == 200 or "out of memory: " in answer.text, answer.text
+        return answer.status == 200
+    wait_until(load, "the load to be taken")
     cluster.wait_same("SELECT count(*) FROM big")
     assert leader.one("SELECT count(*) FROM big") == 150
     assert all("could not apply" not in node.log() for node in cluster.nodes)
