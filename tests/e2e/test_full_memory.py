@@ -103,9 +103,12 @@ def test_a4_what_changes_more_than_fits_into_memory_is_applied(make_node, direct
     body = database(directory, 150)
 
     def load():
-        """It may be refused while the leader has not given back what the update took."""
+        """A node that was short during the update takes writes again only with all of that to spare."""
         answer = leader.post("/db/load", body)
         assert answer.status == 200 or "out of memory: " in answer.text, answer.text
+        if answer.status != 200:
+            for node in cluster.nodes:
+                limit_memory(node, 130 << 20)
         return answer.status == 200
     wait_until(load, "the load to be taken")
     cluster.wait_same("SELECT count(*) FROM big")
