@@ -234,7 +234,7 @@ def spoil_snapshots(node):
     """After a recovery: the log has lost its beginning then, and cannot stand in for them."""
     with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
         json.dump([{"id": node.id, "address": "127.0.0.1:%d" % node.raft}], f)
-    node.start().kill()
+    node.start().stop()  # a kill could leave the note of the members behind the log, and any start brings it up to date
     for path in glob.glob(node.in_data("snapshots", "base*")):
         change(path, os.path.getsize(path) // 2)
 

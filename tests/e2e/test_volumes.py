@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from conftest import SANITIZED, wait_until
-from test_entries_that_end_nodes import boom, stopped, supervise  # noqa: F401 (fixture)
+from test_entries_that_end_nodes import boom  # noqa: F401 (fixture)
 from test_healing import last_index, snapshot
 
 FS_IOC_SHUTDOWN, NOLOGFLUSH = 0x8004587d, 2
@@ -61,8 +61,9 @@ def test_a1_what_was_acknowledged_is_never_left_out(node, boom, volume):  # noqa
     node.execute("INSERT INTO t VALUES(boom('fault'))")
     volume.cut_off_and_attach()
     boom.arm()
-    supervise([node], stopped(index), "a node that has stopped")
-    node.kill()
+    for _ in range(3):  # it crashes twice; then it says so and ends, as it has nobody to wait for
+        status = node.launch().wait_end()
+    assert status == 1 and "could not apply entry %d: it has crashed this process twice" % index in node.log()
     os.unlink(boom.armed)
     os.unlink(node.in_data("applied"))  # have it tried anew
     node.start()
