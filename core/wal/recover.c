@@ -485,6 +485,9 @@ void recover_end(struct recovered *r)
         recover_recall(r);
         most = 0;
     }
+    /* Without a note, a snapshot that is so far ahead is the sign of such a reset. */
+    if (r->gap && r->synced.seq < r->seq && most > 1 && r->end_index + most <= r->held_to)
+        r->end_index = r->held_to;
     if (r->gap && r->end_index + most <= r->held_to)
         (void)recover_close_gap(r, r->held_to + 1, 0);
     if (r->gap && r->damage.one && most == 0 && r->end_index == r->index.last)

@@ -113,7 +113,8 @@ def test_a3_a_node_alone_misses_the_end_of_its_log(node):
     assert "known to be synced is damaged: entries from" in node.log()
 
 
-def test_a3_an_emptied_segment_is_missed_also_where_indexes_have_jumped(node):
+@pytest.mark.parametrize("note", ["kept", "gone"])
+def test_a3_an_emptied_segment_is_missed_also_where_indexes_have_jumped(node, note):
     """As they do in a recovery, within a segment whose name still says 1."""
     node.start(*SNAPSHOTS_ONLY_WHEN_ASKED)
     node.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
@@ -125,6 +126,8 @@ def test_a3_an_emptied_segment_is_missed_also_where_indexes_have_jumped(node):
     node.kill()
     for segment in glob.glob(node.in_data("wal", "*.seg")):
         os.truncate(segment, 0)
+    if note == "gone":
+        os.unlink(node.in_data("wal", "synced"))
     node.launch()
     wait_until(lambda: not node.alive() or "no entry is lost" in node.log(), "it to judge its log")
     assert "entries from 1000000000001 on" in node.log()
