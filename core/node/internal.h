@@ -143,6 +143,8 @@ struct node {
     struct {                    /* recovered.c */
         uint64_t before, after; /* RECOVERED_BEFORE, RECOVERED_AFTER; 0 = none */
         bool said_ahead, copied;
+        struct net *net; /* owned, as the next; of no cluster, so that any answers */
+        struct net_channel *back; /* to the member in whose name somebody has called */
     } recovered;
     uint64_t leaderless_ms; /* since when; 0 = there is a leader, or no cluster */
     struct {

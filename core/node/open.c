@@ -508,6 +508,7 @@ void node_free(struct node *n)
     snapshot_store_close(n->store);
     heal_free(n->heal);
     maintenance_free(n->maintenance);
+    node_close_recovered(n);
     peers_free(n->peers);
     sharing_free(n->sharing);
     net_free(n->net);

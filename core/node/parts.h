@@ -40,6 +40,7 @@ MUST_USE enum err node_recall_disowned(struct node *n, bool fresh, struct why *w
 void node_recall_recovered(struct node *n);
 /* Has it gone over to another cluster than its snapshot, of these members, says? */
 bool node_has_gone_over(const struct node *n, const struct raft_config *c);
+void node_close_recovered(struct node *n);
 /* Somebody of another cluster has called. */
 void node_meet_recovered(struct node *n, const struct net_hello *peer);
 /* m is from a leader.  False: its data must not replace what is here. */

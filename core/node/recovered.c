@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "core/base/io.h"
-#include "core/net/server.h"
+#include "core/net/client.h"
 #include "core/node/parts.h"
 #include "core/snapshot/snapshot.h"
 #include "core/start/identity.h"
@@ -65,14 +65,54 @@ static void recovered_go_over(struct node *n, const struct net_hello *peer)
             peer->node_id, peer->cluster_id);
 }
 
+static bool recovered_may_go_over(const struct node *n, const struct net_hello *peer)
+{
+    return peer->cluster_id != n->cluster_id && recovered_is_untouched(n) &&
+           recovered_leads_to(n->recovered.after, raft_config(n->raft), peer->cluster_id);
+}
+
+static void recovered_on_answer(void *arg, bool up, const struct why *why)
+{
+    struct node *n = arg;
+    const struct net_peer *member = up ? net_channel_peer(n->recovered.back) : NULL;
+
+    (void)why;
+    if (member && recovered_may_go_over(n, &member->hello))
+        recovered_go_over(n, &member->hello);
+    net_channel_free(n->recovered.back);
+    n->recovered.back = NULL;
+}
+
+/* Who calls could be anybody [T1]: it counts what is said at the member's address.  If that
+ * cannot be asked now, the member calls again. */
+static void recovered_call_back(struct node *n, const struct raft_member *m)
+{
+    struct net_options no = {.base = node_base(n), .tls = n->o.tls};
+    struct net_channel_options co = {.address = m->addr,
+                                     .class = NET_CALL,
+                                     .expect_id = m->id,
+                                     .on_state = recovered_on_answer,
+                                     .arg = n};
+
+    if (n->recovered.back) return;
+    if (n->recovered.net == NULL && net_new(&n->recovered.net, &no, NULL)) return;
+    if (net_channel_new(&n->recovered.back, n->recovered.net, &co, NULL)) return;
+    net_channel_connect(n->recovered.back);
+}
+
+void node_close_recovered(struct node *n)
+{
+    net_channel_free(n->recovered.back);
+    net_free(n->recovered.net);
+}
+
 void node_meet_recovered(struct node *n, const struct net_hello *peer)
 {
     const struct raft_config *c = raft_config(n->raft);
+    const struct raft_member *m = raft_config_find(c, peer->node_id);
 
-    if (raft_config_find(c, peer->node_id) == NULL) return;
-    if (recovered_leads_to(n->recovered.after, c, peer->cluster_id) &&
-        recovered_is_untouched(n))
-        recovered_go_over(n, peer);
+    if (m == NULL) return;
+    if (recovered_may_go_over(n, peer)) recovered_call_back(n, m);
     if (!recovered_leads_to(n->recovered.before, c, peer->cluster_id) ||
         n->recovered.said_ahead)
         return;

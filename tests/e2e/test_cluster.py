@@ -14,6 +14,7 @@ import time
 
 import pytest
 
+import peer
 from conftest import free_ports, run, shared_data, wait_until
 
 
@@ -820,6 +821,23 @@ def test_a_recovery_may_be_done_again_after_a_node_has_led(cluster):
             node.stop()
 
 
+def a_stranger_speaks_for(ahead, behind):
+    """T1: only who answers at a member's address is taken for that member."""
+    def said(node, **hello):
+        with peer.Peer(node, peer.hello(**hello)) as p:
+            return p.read()[3]
+
+    for node in ahead, behind:
+        write_peers(node, *[(n.id, addr(n), {}) for n in (ahead, behind)])
+    ahead.launch().wait_log("service listening on " + addr(ahead))
+    theirs = peer.Hello(said(ahead)).cluster
+    ahead.kill()
+    behind.launch().wait_log("service listening on " + addr(behind))
+    said(behind, kind=peer.RAFT, cluster=theirs, name=ahead.id, address=addr(ahead))
+    assert peer.Hello(said(behind)).cluster != theirs
+    behind.kill()
+
+
 @pytest.mark.parametrize("had_a_leader", [True, False])
 def test_who_missed_all_writes_since_a_recovery_is_only_behind_at_the_next(cluster, had_a_leader):
     """If it had no leader in between, it may also have more: then the other says what it has."""
@@ -848,6 +866,8 @@ def test_who_missed_all_writes_since_a_recovery_is_only_behind_at_the_next(clust
     first.kill()
     second.kill()
     cluster.nodes = [second, third]
+    if had_a_leader:
+        a_stranger_speaks_for(second, third)
     for _ in range(2):
         recover_all(cluster)
         if had_a_leader:
