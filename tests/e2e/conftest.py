@@ -28,6 +28,12 @@ RQLITED = os.environ.get("RQLITED") or os.path.join(BIN, "rqlited")
 RQLITE = os.environ.get("RQLITE") or os.path.join(BIN, "rqlite")
 PATIENCE = 120 if SANITIZED else 60  # seconds any condition may take on a busy machine
 
+# One more form of what `make test` proves already, and a costly one.
+IN_SOAK = pytest.mark.skipif(not os.environ.get("SOAK"), reason="make soak runs it (SOAK=1)")
+# In the place of mode, for a costly test to which the place of the database makes little difference.
+ON_DISK_IN_SOAK = pytest.mark.parametrize("mode", [pytest.param([], id="memory"),
+                                                   pytest.param(["-on-disk"], id="disk", marks=IN_SOAK)])
+
 LIBC = ctypes.CDLL(None)
 SANITIZER_SPOKE = re.compile(r"(ERROR: (Address|Leak)Sanitizer|WARNING: ThreadSanitizer|runtime error: )")
 

@@ -19,7 +19,7 @@ import time
 import pytest
 
 import toolbox
-from conftest import PATIENCE, ROOT, SANITIZED, free_ports, wait_until
+from conftest import IN_SOAK, PATIENCE, ROOT, SANITIZED, free_ports, wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "tests", "lib"))
 from bigdb import make_database  # noqa: E402
@@ -139,7 +139,8 @@ def test_a_large_write_costs_nobody_his_office(cluster):
 # --- load, backup, join, restart ---------------------------------------------------------------
 
 
-@pytest.mark.parametrize("way, mode", [("leader", ["-on-disk"]), ("follower", ["-on-disk"]), ("follower", [])])
+@pytest.mark.parametrize("way, mode", [("leader", ["-on-disk"]), pytest.param("follower", ["-on-disk"], marks=IN_SOAK),
+                                       ("follower", [])])
 def test_a_cluster_takes_it_gives_it_back_and_passes_it_on(cluster, big, directory, way, mode):
     path, rows = big
     cluster.start(3, *mode)

@@ -5,7 +5,7 @@ import threading
 
 import pytest
 
-from conftest import SANITIZED, wait_until
+from conftest import IN_SOAK, SANITIZED, wait_until
 from test_healing import QUICK, last_index, store, wait_healed, write
 
 pytestmark = pytest.mark.skipif(SANITIZED, reason="a sanitizer reports the crash")
@@ -169,6 +169,7 @@ def test_a9_a_recovery_names_the_entry_that_has_ended_the_node(node, boom):
     assert "rqlited -skip-entry %d " % index in node.log()
 
 
+@IN_SOAK
 def test_a1_a_reader_that_joins_meanwhile_does_not_hinder(cluster, boom):
     cluster.start(3, *QUICK, *boom.flags, "-db-max-write-time", "100ms")
     cluster.leader().execute("CREATE TABLE t(x)", "INSERT INTO t VALUES('kept')")
@@ -224,7 +225,7 @@ def test_a1_a_long_write_is_applied_however_often_its_node_is_killed(node, mode)
     assert store(node)["skipped_entries"] == []
 
 
-@pytest.mark.parametrize("how, sql", [("endless", ONCE), ("slow", OFTEN)])
+@pytest.mark.parametrize("how, sql", [pytest.param("endless", ONCE, marks=IN_SOAK), ("slow", OFTEN)])
 def test_a1_an_entry_that_never_ends_is_skipped(node, boom, how, sql):
     node.start(*boom.flags, "-db-max-write-time", "100ms")
     node.execute("CREATE TABLE t(x)", "INSERT INTO t VALUES('kept')")

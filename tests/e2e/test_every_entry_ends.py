@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from conftest import run, wait_until
+from conftest import ON_DISK_IN_SOAK, run, wait_until
 
 ENDLESS = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c) SELECT "
 TOO_LONG = {"error": "execute timeout: more steps than -db-max-write-time allows"}
@@ -125,6 +125,7 @@ def doubling(levels):
     return "WITH %s SELECT x FROM c%d" % (", ".join(parts), levels)
 
 
+@ON_DISK_IN_SOAK
 def test_a1_what_is_endless_to_prepare_is_refused(running):
     """No step of the virtual machine is run then."""
     chain = "WITH c0(x) AS (SELECT 1)" + "".join(", c%d(x) AS (SELECT x FROM c%d)" % (i, i - 1) for i in range(1, 20000))

@@ -10,7 +10,7 @@ import time
 import pytest
 
 from chaos import ROUNDS, Cluster
-from conftest import SANITIZED, wait_until
+from conftest import IN_SOAK, SANITIZED, wait_until
 
 pytestmark = pytest.mark.skipif(SANITIZED, reason="a sanitizer's memory is no measure")
 
@@ -61,7 +61,7 @@ def cluster(directory):
     c.close()
 
 
-@pytest.mark.parametrize("how", ["dead", "suspended", "cut off", "slow"])
+@pytest.mark.parametrize("how", ["suspended", *[pytest.param(how, marks=IN_SOAK) for how in ("dead", "cut off", "slow")]])
 def test_a_follower_that_takes_nothing_costs_bounded_memory(cluster, how):
     leader = cluster.wait_leader()
     follower = cluster.followers(leader)[0]
