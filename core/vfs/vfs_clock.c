@@ -9,7 +9,7 @@
  * without a detour.
  *
  * Besides, temporary files go to the scratch directory, what is written is counted
- * (growth.c), and what is read is compared with it (sums.c).
+ * (growth.c), and what is read is compared with it (sums.c, temp_sums.c).
  *
  * And nobody else writes to the database, for no entry would say so, and no other node
  * have it: SQLite takes the lock for that in each transaction, and gives it back only when
@@ -26,6 +26,7 @@
 #include "core/base/io.h"
 #include "core/vfs/vfs.h"
 #include "core/vfs/sums.h"
+#include "core/vfs/temp_sums.h"
 #include "core/sql/rules.h"
 #include "core/sql/weight.h"
 
@@ -60,6 +61,7 @@ struct clock_file {
     bool wal;
     bool writes;              /* it has the write lock */
     uint64_t size;            /* of a temporary file */
+    struct temp_sums temp;    /* the same */
     char name[TEMP_NAME_MAX]; /* the same */
 };
 
@@ -220,12 +222,22 @@ static int vfs_clock_summed_close(sqlite3_file *file)
     return f->base->xClose(file);
 }
 
+static int vfs_clock_temp_read(sqlite3_file *file, void *out, int len, sqlite3_int64 at)
+{
+    struct clock_file *f = vfs_clock_behind(file);
+    int rc = temp_sums_read(&f->temp, out, len, at);
+
+    if (rc == SQLITE_IOERR_DATA) f->room->damaged = true;
+    return rc;
+}
+
 static int vfs_clock_temp_write(sqlite3_file *file, const void *data, int len,
                                 sqlite3_int64 at)
 {
     struct clock_file *f = vfs_clock_behind(file);
     struct db_room *r = f->room;
     uint64_t end = (uint64_t)at + (uint64_t)len;
+    int rc;
 
     if (end > f->size) {
         if (r->temp + end - f->size > r->temp_most) {
@@ -235,7 +247,11 @@ static int vfs_clock_temp_write(sqlite3_file *file, const void *data, int len,
         r->temp += end - f->size;
         f->size = end;
     }
-    return clock_write(file, data, len, at);
+    rc = temp_sums_write(&f->temp, data, len, at);
+    if (rc == SQLITE_IOERR_DATA) r->damaged = true;
+    if (rc == SQLITE_OK) rc = clock_write(file, data, len, at);
+    if (rc != SQLITE_OK) temp_sums_forget(&f->temp, at);
+    return rc;
 }
 
 static int vfs_clock_temp_truncate(sqlite3_file *file, sqlite3_int64 size)
@@ -245,6 +261,7 @@ static int vfs_clock_temp_truncate(sqlite3_file *file, sqlite3_int64 size)
     if ((uint64_t)size < f->size) {
         f->room->temp -= f->size - (uint64_t)size;
         f->size = (uint64_t)size;
+        temp_sums_forget(&f->temp, size);
     }
     return f->base->xTruncate(file, size);
 }
@@ -254,6 +271,7 @@ static int vfs_clock_temp_close(sqlite3_file *file)
     struct clock_file *f = vfs_clock_behind(file);
 
     f->room->temp -= f->size;
+    temp_sums_fini(&f->temp);
     return f->base->xClose(file);
 }
 
@@ -275,6 +293,9 @@ static void vfs_clock_watch(struct clock_file *f, sqlite3_file *file,
         f->methods.xShmUnmap = clock_shm_unmap;
     }
     if (temporary) {
+        f->temp = (struct temp_sums){.file = file, .raw = f->base};
+        f->methods.iVersion = 1; /* or the sorter would map it, and not read */
+        f->methods.xRead = vfs_clock_temp_read;
         f->methods.xTruncate = vfs_clock_temp_truncate;
         f->methods.xClose = vfs_clock_temp_close;
     }

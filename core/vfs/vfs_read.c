@@ -23,6 +23,7 @@
 
 #include "core/base/io.h"
 #include "core/base/process.h"
+#include "core/vfs/temp_sums.h"
 #include "core/vfs/vfs.h"
 #include "core/vfs/sums.h"
 #include "core/sql/allowance.h"
@@ -131,6 +132,7 @@ struct temp_file {
     sqlite3_file file;  /* first */
     sqlite3_file *real; /* behind this struct, and behind that its name */
     sqlite3_int64 size;
+    struct temp_sums sums;
 };
 
 static struct temp_file *vfs_read_temp_of(sqlite3_file *f)
@@ -143,12 +145,14 @@ static void vfs_read_temp_resized(struct temp_file *t, sqlite3_int64 size)
     struct db_allowance *a = allowance_here();
 
     if (a && size < t->size) allowance_give_disk(a, (uint64_t)(t->size - size));
+    if (size < t->size) temp_sums_forget(&t->sums, size);
     t->size = size;
 }
 
 static int vfs_read_temp_close(sqlite3_file *f)
 {
     vfs_read_temp_resized(vfs_read_temp_of(f), 0);
+    temp_sums_fini(&vfs_read_temp_of(f)->sums);
     return vfs_read_temp_of(f)->real->pMethods->xClose(vfs_read_temp_of(f)->real);
 }
 
@@ -157,8 +161,7 @@ static int vfs_read_temp_read(sqlite3_file *f, void *out, int n, sqlite3_int64 a
     struct db_allowance *a = allowance_here();
 
     if (a && allowance_over(a)) return SQLITE_INTERRUPT;
-    return vfs_read_temp_of(f)->real->pMethods->xRead(vfs_read_temp_of(f)->real, out, n,
-                                                      at);
+    return temp_sums_read(&vfs_read_temp_of(f)->sums, out, n, at);
 }
 
 static int vfs_read_temp_write(sqlite3_file *f, const void *data, int n, sqlite3_int64 at)
@@ -166,13 +169,17 @@ static int vfs_read_temp_write(sqlite3_file *f, const void *data, int n, sqlite3
     struct db_allowance *a = allowance_here();
     struct temp_file *t = vfs_read_temp_of(f);
     sqlite3_int64 end = at + n;
+    int rc;
 
     if (a && allowance_over(a)) return SQLITE_INTERRUPT;
     if (end > t->size) {
         if (a && !allowance_take_disk(a, (uint64_t)(end - t->size))) return SQLITE_FULL;
         t->size = end;
     }
-    return t->real->pMethods->xWrite(t->real, data, n, at);
+    rc = temp_sums_write(&t->sums, data, n, at);
+    if (rc == SQLITE_OK) rc = t->real->pMethods->xWrite(t->real, data, n, at);
+    if (rc != SQLITE_OK) temp_sums_forget(&t->sums, at);
+    return rc;
 }
 
 static int vfs_read_temp_truncate(sqlite3_file *f, sqlite3_int64 size)
@@ -261,8 +268,10 @@ static int vfs_read_temp_open(struct read_vfs *v, sqlite3_file *file, int flags,
     rc = v->disk->xOpen(v->disk, name, t->real, flags, out_flags);
     if (rc != SQLITE_OK && io_has_scratch(v->scratch_dir))
         rc = v->disk->xOpen(v->disk, name, t->real, flags, out_flags);
-    if (rc == SQLITE_OK) file->pMethods = &temp_methods;
-    return rc;
+    if (rc != SQLITE_OK) return rc;
+    t->sums = (struct temp_sums){.file = t->real, .raw = t->real->pMethods};
+    file->pMethods = &temp_methods;
+    return SQLITE_OK;
 }
 
 /* --- the VFS ------------------------------------------------------------------------ */
