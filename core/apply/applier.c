@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "core/base/buf.h"
 #include "core/base/crc32c.h"
 #include "core/base/io.h"
 #include "core/base/list.h"
@@ -27,7 +28,11 @@
 
 struct load { /* a SQLite file arriving in chunks */
     uint64_t id;
-    int fd; /* -1 = none under way */
+    bool under_way;
+    int fd;            /* -1: none is, or this node could not keep it */
+    struct why fault;  /* why not; that only matters if the last chunk comes */
+    struct buf sums;   /* as dbfile_apply_replace() takes them */
+    uint32_t page_crc; /* of the page that is not whole yet */
     uint64_t size;
     uint64_t term;   /* of its first chunk: no later leader goes on with it */
     uint64_t age_ns; /* log_time's, at the newest chunk */
@@ -100,12 +105,20 @@ enum err applier_new(struct applier **out, struct db *d, const char *scratch_dir
     return ERR_OK;
 }
 
-static void applier_load_drop(struct applier *a)
+static void applier_load_remove(struct applier *a)
 {
     if (a->load.fd < 0) return;
     close(a->load.fd);
     a->load.fd = -1;
     unlink(a->load_path);
+}
+
+static void applier_load_drop(struct applier *a)
+{
+    if (!a->load.under_way) return;
+    applier_load_remove(a);
+    buf_fini(&a->load.sums);
+    a->load.under_way = false;
     atomic_store(&a->loading, false);
 }
 
@@ -167,22 +180,50 @@ enum err applier_begin_at(struct applier *a, uint64_t index, uint64_t time_ns,
  * may be dropped, for other nodes go on with it. */
 static bool applier_load_given_up(const struct applier *a)
 {
-    return a->load.fd >= 0 &&
+    return a->load.under_way &&
            clocks_log_time_since(a->time.age_ns, a->load.age_ns) > (int64_t)LOAD_IDLE_NS;
 }
 
-static enum err applier_load_begin(struct applier *a, uint64_t id, uint64_t term,
-                                   struct why *why)
+static void applier_load_begin(struct applier *a, uint64_t id, uint64_t term)
 {
     applier_load_drop(a);
+    a->load = (struct load){.id = id, .under_way = true, .term = term};
+    buf_init(&a->load.sums, 0);
     a->load.fd = open(a->load_path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (a->load.fd < 0) return why_errno(why, "create %s", a->load_path);
-    a->load.id = id;
-    a->load.term = term;
-    a->load.size = 0;
-    a->load.crc = 0;
+    if (a->load.fd < 0) (void)why_errno(&a->load.fault, "create %s", a->load_path);
     atomic_store(&a->loading, true);
-    return ERR_OK;
+}
+
+static void applier_load_add(struct applier *a, const uint8_t *data, size_t len)
+{
+    struct load *l = &a->load;
+
+    if (l->fd >= 0 && !io_write_all(l->fd, (int64_t)l->size, data, len)) {
+        (void)why_errno(&l->fault, "write %s", a->load_path);
+        applier_load_remove(a);
+    }
+    l->crc = crc32c(l->crc, data, len);
+    for (size_t at = 0, n; at < len; at += n) {
+        n = DB_PAGE - l->size % DB_PAGE;
+        if (n > len - at) n = len - at;
+        l->page_crc = crc32c(l->page_crc, data + at, n);
+        l->size += n;
+        if (l->size % DB_PAGE != 0) break;
+        buf_append(&l->sums, &l->page_crc, sizeof l->page_crc);
+        l->page_crc = 0;
+    }
+    l->age_ns = a->time.age_ns;
+}
+
+static enum err applier_load_end(struct applier *a, const struct db_context *ctx,
+                                 uint32_t sqlite, struct why *why)
+{
+    const struct load *l = &a->load;
+
+    if (l->fault.code) return why_set(why, l->fault.code, "%s", l->fault.text);
+    if (buf_error(&l->sums)) return why_set(why, ERR_NOMEM, "out of memory");
+    a->replaced = true;
+    return dbfile_apply_replace(a->db, ctx, a->load_path, &l->sums, sqlite, why);
 }
 
 /* A chunk that does not continue the load under way is refused, the same on every node:
@@ -195,20 +236,15 @@ static enum err apply_load(struct applier *a, const struct db_context *ctx,
     enum err e;
 
     if (m->offset == 0) {
-        e = applier_load_begin(a, m->load, ctx->term, why);
-        if (e) return e;
-    } else if (a->load.fd < 0 || a->load.id != m->load || a->load.size != m->offset ||
+        applier_load_begin(a, m->load, ctx->term);
+    } else if (!a->load.under_way || a->load.id != m->load || a->load.size != m->offset ||
                applier_load_given_up(a)) {
         db_apply_nothing(a->db, ctx);
         (void)why_set(refusal, ERR_INVALID,
                       "load interrupted by another one, or by a change of leader");
         return ERR_OK;
     }
-    if (!io_write_all(a->load.fd, (int64_t)a->load.size, m->data.data, m->data.len))
-        return why_errno(why, "write %s", a->load_path);
-    a->load.crc = crc32c(a->load.crc, m->data.data, m->data.len);
-    a->load.size += m->data.len;
-    a->load.age_ns = a->time.age_ns;
+    applier_load_add(a, m->data.data, m->data.len);
     if (!m->last) {
         db_apply_nothing(a->db, ctx);
         return ERR_OK;
@@ -220,8 +256,7 @@ static enum err apply_load(struct applier *a, const struct db_context *ctx,
                       "load does not match its length and checksum");
         return ERR_OK;
     }
-    e = dbfile_apply_replace(a->db, ctx, a->load_path, m->sqlite, why);
-    a->replaced = true;
+    e = applier_load_end(a, ctx, m->sqlite, why);
     applier_load_drop(a);
     return e;
 }
@@ -269,7 +304,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
     enum err e;
 
     /* A new leader's first entry ends what its predecessor left half done. */
-    if (a->load.fd >= 0 && entry->term != a->load.term) applier_load_drop(a);
+    if (a->load.under_way && entry->term != a->load.term) applier_load_drop(a);
     if (entry->type < RAFT_ENTRY_APP || entry->type == COMMAND_QUERY) {
         ctx.time_ns = a->time.now_ns;
         db_apply_nothing(a->db, &ctx);
@@ -296,6 +331,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
     ctx.seed = cmd.seed;
     ctx.max_steps = cmd.limit_steps;
     ctx.max_pages = cmd.limit_pages;
+    ctx.max_changed = cmd.limit_changed;
     ctx.rules = cmd.rules;
     ctx.keys = cmd.keys;
     e = db_go_by_keys(a->db, cmd.keys, why);

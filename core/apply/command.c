@@ -15,7 +15,8 @@ enum {
     TAG_PAGES = 17 << 3 | 5, /* fixed32 */
     TAG_RULES = 18 << 3 | 0, /* varint, here of one byte, as the next */
     TAG_KEYS = 19 << 3 | 0,
-    SEAL_BYTES = 40
+    TAG_CHANGED = 20 << 3 | 5,
+    SEAL_BYTES = 46
 };
 
 /* Parts of a load have always been sealed as all entries are, but nobody looked at the
@@ -46,6 +47,9 @@ void command_seal(struct blob *payload, const struct db_context *c)
     p[37] = 0x80 | (TAG_KEYS & 0x7f);
     p[38] = TAG_KEYS >> 7;
     p[39] = (uint8_t)c->keys;
+    p[40] = 0x80 | (TAG_CHANGED & 0x7f);
+    p[41] = TAG_CHANGED >> 7;
+    put_le32(p + 42, c->max_changed);
     payload->len += SEAL_BYTES;
 }
 
@@ -53,6 +57,11 @@ static enum db_keys command_keys_of(uint32_t keys, uint32_t rules)
 {
     return rules < RULES_OF_KEYS || keys > DB_KEYS_ON ? DB_KEYS_UNTOLD
                                                       : (enum db_keys)keys;
+}
+
+static uint32_t command_changed_of(uint32_t pages, uint32_t rules)
+{
+    return rules < DB_RULES_CHANGES_BOUND ? 0 : pages;
 }
 
 static enum err command_unpack_rest(Rqlite__ExecuteRequest **out, struct arena *a,
@@ -96,6 +105,7 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
         out->seed = m->seed;
         out->limit_steps = m->limit_steps;
         out->limit_pages = m->limit_pages;
+        out->limit_changed = command_changed_of(m->limit_changed, m->rules);
         out->rules = m->rules;
         out->keys = command_keys_of(m->keys, m->rules);
         return ERR_OK;
@@ -111,6 +121,7 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
         out->seed = m->seed;
         out->limit_steps = m->limit_steps;
         out->limit_pages = m->limit_pages;
+        out->limit_changed = command_changed_of(m->limit_changed, m->rules);
         out->rules = m->rules;
         out->keys = command_keys_of(m->keys, m->rules);
         return ERR_OK;

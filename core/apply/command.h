@@ -34,7 +34,7 @@ void command_seal(struct blob *payload, const struct db_context *c);
 struct command {
     enum command_type type;
     uint64_t time_ns, seed, limit_steps;
-    uint32_t limit_pages, rules;
+    uint32_t limit_pages, limit_changed, rules;
     enum db_keys keys;
     struct statements statements; /* of an ExecuteRequest; not in its message */
     union {

@@ -128,8 +128,10 @@ static inline void request_fail(struct request *c, enum err code, const char *te
 struct request_execute {
     struct request base;
     struct blob *request; /* packed ExecuteRequest with REQUEST_SPARE behind it */
-    uint64_t load_bytes;  /* of the database that this is a part of; 0: it is none */
-    bool looked_at;       /* statements_refuse() has passed it */
+    uint64_t
+        load_bytes; /* of the database that this is the first part of; 0: it is none */
+    bool ends_load; /* it has the nodes drop the parts of one that has failed */
+    bool looked_at; /* statements_refuse() has passed it */
 };
 
 struct request_query { /* REQUEST_MIXED, too: then rows is set */

@@ -160,7 +160,7 @@ void db_checkpoint(struct db *d)
     db_guard(d);
     if (d->path) {
         mode = SQLITE_CHECKPOINT_TRUNCATE;
-        least = again = d->wal_valve;
+        least = again = (int)db_growth_frames(d, (uint32_t)d->wal_valve);
     }
     if (d->wal_frames < d->wal_copied) d->wal_copied = 0; /* it has started over */
     if (d->wal_frames - d->wal_copied < least) {

@@ -1305,7 +1305,9 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adop
     }
     do {
         struct db_prep *p;
-        r->n_pieces++;
+        /* Or the WAL would grow with each statement that commits by itself. */
+        if (r->n_pieces++ > 0 && sqlite3_get_autocommit(r->c->sqlite))
+            db_checkpoint(r->d);
         if (steps_given_up(&r->d->steps)) {
             exec_set_fatal(r, SQLITE_INTERRUPT, "apply");
             return false;
@@ -1671,6 +1673,8 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     exec_entry_begin(d, ctx);
     steps_begin(&d->steps, exec_limit_of(ctx, r->req), ctx->rules);
     d->weight.rules = ctx->rules;
+    d->weight.changed = &d->growth.changed;
+    changed_begin(d->weight.changed, ctx->max_changed / 2); /* until it stands alone */
     d->weight.most = weight_most(ctx->max_pages, ctx->rules);
     bool connect = r->req->max_steps && (d->schema.stale || d->schema.virtuals.count > 0);
     if (r->again || connect || r->req->no_keys ||
@@ -1775,7 +1779,8 @@ enum err db_apply(struct db *d, const struct db_context *ctx,
     if (!r.fatal && d->batch && !db_redo_add(&d->redo, ctx, req, d->effect.entry))
         exec_batch_end(&r);
     /* Else the WAL, which may be in memory, would grow with all the entries that wait. */
-    if (!r.fatal && d->room.frames >= COMMIT_FRAMES) r.fatal = db_commit(d, why);
+    if (!r.fatal && d->room.frames >= db_growth_frames(d, COMMIT_FRAMES))
+        r.fatal = db_commit(d, why);
     if (!r.fatal && r.indexes) r.fatal = db_renew_wrong(d, why);
     if (r.fatal) return r.fatal;
     /* Temporary objects would be in the way of others, and no snapshot can hold them. */

@@ -10,7 +10,7 @@
  * To set SQLite's limit for each entry would cost more than many an entry.  So while
  * entries share a transaction, one that was set before counts on; it is half as large,
  * and so never above what the entry itself allows.  What meets it runs again alone, under
- * its own (exec.c).
+ * its own (exec.c).  The same holds for the pages that it may change (changed.h).
  */
 #include <stdio.h>
 
@@ -40,6 +40,12 @@ void db_growth_attached(struct db *d)
         growth_set(d, schema, d->growth.add < IN_MEMORY ? d->growth.add : IN_MEMORY);
 }
 
+uint32_t db_growth_frames(const struct db *d, uint32_t frames)
+{
+    return d->ctx.max_changed && d->ctx.max_changed < frames ? d->ctx.max_changed
+                                                             : frames;
+}
+
 bool db_growth_fits(const struct db *d)
 {
     const struct db_growth *g = &d->growth;
@@ -54,6 +60,7 @@ void db_growth_set(struct db *d, bool exact)
     uint64_t add = exact ? d->ctx.max_pages : d->ctx.max_pages / 2;
     struct db_wal wal;
 
+    if (exact) g->changed.most = d->ctx.max_changed;
     if (d->ctx.max_pages == 0) { /* the entry of an older version */
         if (g->set != GROWTH_ANY) db_growth_lift(d);
         return;
@@ -77,6 +84,15 @@ const char *db_growth_words(const struct db *d, char text[DB_GROWTH_TEXT])
 {
     char size[TEXT_SIZE_MAX];
 
+    if (d->growth.changed.over) {
+        text_size(size, (uint64_t)d->ctx.max_changed * DB_PAGE);
+        snprintf(
+            text, DB_GROWTH_TEXT,
+            "database or disk is full: one write may change %s now, a part of what is "
+            "free; take fewer rows at a time",
+            size);
+        return text;
+    }
     /* SQLite says the same of an AUTOINCREMENT table that has used the largest rowid; but
      * so many new pages do not fit into its cache. */
     if (d->ctx.max_pages == 0 || (!d->room.temp_over && !d->room.written)) return NULL;

@@ -21,6 +21,7 @@
 #include "core/dbconn/bind.h"
 #include "core/dbconn/conn.h"
 #include "core/dbconn/limits.h"
+#include "core/sql/changed.h"
 #include "core/sql/allowance.h"
 #include "core/sql/chance.h"
 #include "core/sql/math.h"
@@ -79,9 +80,12 @@ struct db_growth {
         GROWTH_SHARED, /* half of what an earlier one allowed */
     } set;
     uint64_t add; /* so many pages more than there were then */
+    struct db_changed changed;
 };
 /* Before an entry writes; between transactions. */
 void db_growth_set(struct db *d, bool exact);
+/* Of so many frames in the WAL, as many as the disk has room for. */
+uint32_t db_growth_frames(const struct db *d, uint32_t frames);
 /* May the entry share a transaction with those before it? */
 bool db_growth_fits(const struct db *d);
 void db_growth_attached(struct db *d); /* the same for databases in memory */

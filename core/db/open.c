@@ -466,6 +466,7 @@ void db_close(struct db *d)
     allowance_reads_fini(&d->reads);
     db_changes_fini(&d->changes);
     db_redo_fini(&d->redo);
+    changed_fini(&d->growth.changed);
     sums_fini(&d->sums);
     for (size_t i = 0; i < d->n_extensions; i++) free(d->extensions[i]);
     free(d->extensions);

@@ -15,6 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "core/base/buf.h"
 #include "core/base/err.h"
 #include "core/db/db.h"
 #include "core/db/snapshot.h"
@@ -67,10 +68,11 @@ MUST_USE enum err dbfile_check_half(struct db_reader *r, const char *path,
 /* Replace the whole content by that of the SQLite file at path (page size 4096, checked
  * by dbfile_check() before it was proposed, under the version of SQLite with that number;
  * 0: not known).  Readers go on with the old state until the switch.  Resets
- * last_insert_rowid and changes. */
+ * last_insert_rowid and changes.  sums (may be NULL): the CRC32C that each page had when it
+ * was written, as uint32_t; ERR_CORRUPT if the disk gives back another. */
 MUST_USE enum err dbfile_apply_replace(struct db *d, const struct db_context *ctx,
-                                       const char *path, uint32_t sqlite,
-                                       struct why *why);
+                                       const char *path, const struct buf *sums,
+                                       uint32_t sqlite, struct why *why);
 
 /* --- images ---------------------------------------------------------------------------- */
 

@@ -14,6 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "core/base/buf.h"
+#include "core/base/crc32c.h"
 #include "core/base/bytes.h"
 #include "core/base/clock.h"
 #include "core/base/io.h"
@@ -642,7 +644,17 @@ enum err load_replace_content(struct db *d, const struct db_context *ctx, sqlite
 struct loaded { /* a file with the pages */
     const char *path;
     int fd;
+    const struct buf *sums;
 };
+
+static bool load_is_as_written(const struct loaded *l, uint32_t page, const void *data)
+{
+    uint32_t sum;
+
+    if (l->sums == NULL || page > l->sums->len / sizeof sum) return true;
+    memcpy(&sum, l->sums->data + (page - 1) * sizeof sum, sizeof sum);
+    return sum == crc32c(0, data, PAGE_BYTES);
+}
 
 static enum err load_read_loaded(void *arg, uint32_t first, uint32_t n, void *out,
                                  struct why *why)
@@ -653,27 +665,40 @@ static enum err load_read_loaded(void *arg, uint32_t first, uint32_t n, void *ou
 
     if (got < 0) return why_errno(why, "read %s", l->path);
     if ((size_t)got < len) return why_set(why, ERR_IO, "%s became shorter", l->path);
+    for (uint32_t i = 0; i < n; i++)
+        if (!load_is_as_written(l, first + i, (char *)out + (size_t)i * PAGE_BYTES))
+            return why_set(why, ERR_CORRUPT, "page %u of %s is not what was written",
+                           first + i, l->path);
     return ERR_OK;
 }
 
 enum err dbfile_apply_replace(struct db *d, const struct db_context *ctx,
-                              const char *path, uint32_t sqlite, struct why *why)
+                              const char *path, const struct buf *sums, uint32_t sqlite,
+                              struct why *why)
 {
-    struct loaded l = {path, open(path, O_RDONLY | O_CLOEXEC)};
+    struct loaded l = {path, open(path, O_RDONLY | O_CLOEXEC), sums};
     struct db_pages pages = {.read = load_read_loaded, .arg = &l};
     struct header h = {0};
+    struct why cause = {0};
+    uint8_t first[PAGE_BYTES];
     sqlite3 *from = NULL;
     sqlite3_vfs *vfs = NULL;
-    enum err e =
-        l.fd < 0 ? why_errno(why, "open %s", path) : load_read_header(path, &h, why);
-    int rc = e ? SQLITE_OK : vfs_image_open(&from, &vfs, path);
+    enum err e = l.fd < 0 ? why_errno(why, "open %s", path) : ERR_OK;
+    int rc = SQLITE_OK;
 
+    if (!e && sums && sums->len > 0) e = load_read_loaded(&l, 1, 1, first, why);
+    if (!e) e = load_read_header(path, &h, why);
     /* One that has another shape was checked by an earlier release. */
     if (load_fits(&h)) pages.n = h.pages;
+    if (!e)
+        rc = pages.n > 0 ? vfs_image_open_pages(&from, &vfs, &pages, &cause)
+                         : vfs_image_open(&from, &vfs, path);
     if (rc != SQLITE_OK)
-        e = why_set(why, ERR_IO, "load %s: %s", path,
-                    from ? sqlite3_errmsg(from) : sqlite3_errstr(rc));
-    if (!e) e = load_replace_content(d, ctx, from, &pages, NULL, why);
+        e = why_set(why, cause.code ? cause.code : ERR_IO, "load %s: %s", path,
+                    cause.code ? cause.text
+                    : from     ? sqlite3_errmsg(from)
+                               : sqlite3_errstr(rc));
+    if (!e) e = load_replace_content(d, ctx, from, &pages, &cause, why);
     if (l.fd >= 0) close(l.fd);
     vfs_image_close(from, vfs);
     if (e) return e;

@@ -156,6 +156,14 @@ bool room_is_low(struct room *r)
 /* A number in the place of what was a bool: older versions take any for "full". */
 enum { FULL_DISK = 1, FULL_DATABASE = 2 };
 
+static uint64_t room_here(const struct room *r, enum room_kind kind)
+{
+    return kind == ROOM_CHANGE ? space_to_change(&r->space)
+           : kind == ROOM_LOAD ? space_to_load(&r->space)
+                               : r->space.database.left;
+}
+
+/* Messages have one more than the bytes, so that 0 is what nobody knows. */
 void room_tell(struct room *r, struct raft_message *messages, size_t count)
 {
     const struct space *s = &r->space;
@@ -164,7 +172,9 @@ void room_tell(struct room *r, struct raft_message *messages, size_t count)
 
     for (size_t i = 0; i < count; i++) {
         messages[i].full = !low ? 0 : database ? FULL_DATABASE : FULL_DISK;
-        messages[i].room = s->database.left < UINT64_MAX ? s->database.left + 1 : 0;
+        messages[i].room = room_here(r, ROOM_LEFT) + 1;
+        messages[i].room_to_change = room_here(r, ROOM_CHANGE) + 1;
+        messages[i].room_to_load = room_here(r, ROOM_LOAD) + 1;
     }
 }
 
@@ -177,7 +187,9 @@ void room_heard(struct room *r, const struct raft_message *m)
     if (i == r->n_told)
         snprintf(r->told[r->n_told++].id, sizeof r->told[0].id, "%s", m->from);
     r->told[i].full = m->full;
-    r->told[i].room = m->room;
+    r->told[i].room[ROOM_LEFT] = m->room - 1;
+    r->told[i].room[ROOM_CHANGE] = m->room_to_change - 1;
+    r->told[i].room[ROOM_LOAD] = m->room_to_load - 1;
 }
 
 static bool room_is_voter(const struct room *r, const char *id)
@@ -215,39 +227,45 @@ static bool room_majority_full(const struct room *r, char *text, size_t size)
     return room_too_many(r, full);
 }
 
-/* What is left for the database where it is the least, but for so few voters that a
- * majority can do without them.  *whose: NULL for this node. */
-static uint64_t room_left_to_majority(const struct room *r, const char **whose)
+/* Room of that kind where it is the least, but for so few voters that a majority can do
+ * without them.  *whose: NULL for this node. */
+static uint64_t room_of_majority(const struct room *r, enum room_kind kind,
+                                 const char **whose)
 {
-    uint64_t least = r->space.database.left;
+    uint64_t least = room_here(r, kind);
 
     *whose = NULL;
     for (size_t i = 0; i < r->n_told; i++) {
-        uint64_t room = r->told[i].room;
+        uint64_t room = r->told[i].room[kind];
         size_t without = 0;
 
-        if (room == 0 || room - 1 >= least || !room_is_voter(r, r->told[i].id)) continue;
+        if (room >= least || !room_is_voter(r, r->told[i].id)) continue;
         for (size_t k = 0; k < r->n_told; k++)
-            without += r->told[k].room != 0 && r->told[k].room <= room &&
-                       room_is_voter(r, r->told[k].id);
+            without += r->told[k].room[kind] <= room && room_is_voter(r, r->told[k].id);
         if (!room_too_many(r, without)) continue;
-        least = room - 1;
+        least = room;
         *whose = r->told[i].id;
     }
     return least;
 }
 
-uint32_t room_growth(struct room *r)
+void room_for_entry(struct room *r, struct db_context *c)
 {
     enum { LOOK_MS = 100 };
-    uint64_t now = room_now_ms(r), left;
-    const char *whose;
+    uint64_t now = room_now_ms(r);
 
-    if (r->growth.pages > 0 && now < r->growth.look_ms) return r->growth.pages;
-    r->growth.look_ms = now + LOOK_MS;
-    left = room_left_to_majority(r, &whose);
-    return r->growth.pages =
-               space_growth(left < r->space.free_bytes ? left : r->space.free_bytes);
+    if (r->entry.max_pages == 0 || now >= r->entry.look_ms) {
+        const char *whose;
+        uint64_t left = room_of_majority(r, ROOM_LEFT, &whose),
+                 change = room_of_majority(r, ROOM_CHANGE, &whose);
+
+        r->entry.look_ms = now + LOOK_MS;
+        r->entry.max_pages =
+            space_growth(left < r->space.free_bytes ? left : r->space.free_bytes);
+        r->entry.max_changed = space_changes(change);
+    }
+    c->max_pages = r->entry.max_pages;
+    c->max_changed = r->entry.max_changed;
 }
 
 /* --- another node leads ----------------------------------------------------------- */
@@ -422,7 +440,8 @@ static bool room_refuse_large(const struct room *r, struct request_execute *c)
     uint64_t bytes = room_needs(r, c), most;
     const char *whose;
 
-    if (bytes == 0 || (most = room_left_to_majority(r, &whose)) >= bytes) return false;
+    if (bytes == 0 || (most = room_of_majority(r, ROOM_LEFT, &whose)) >= bytes)
+        return false;
     text_size(left, most);
     text_size(more, bytes);
     snprintf(text, sizeof text, "%s: %s is left on node %s, and this takes %s",
@@ -432,13 +451,34 @@ static bool room_refuse_large(const struct room *r, struct request_execute *c)
     return true;
 }
 
+static bool room_refuse_load(const struct room *r, struct request_execute *c)
+{
+    char size[TEXT_SIZE_MAX], fits[TEXT_SIZE_MAX], text[500];
+    const char *whose;
+    uint64_t most;
+
+    if (c->load_bytes == 0) return false;
+    most = room_of_majority(r, ROOM_LOAD, &whose);
+    if (c->load_bytes <= most) return false;
+    text_size(size, c->load_bytes);
+    text_size(fits, most);
+    snprintf(
+        text, sizeof text,
+        "disk full: the file has %s, and node %s has room to load %s, since a load lies "
+        "on its disk several times for a while",
+        size, whose ? whose : r->o.id, fits);
+    request_fail(&c->base, ERR_NO_SPACE, text);
+    return true;
+}
+
 bool room_refuse(struct room *r, struct request *c)
 {
+    struct request_execute *x = LIST_ITEM(c, struct request_execute, base);
     bool low = room_is_low(r);
     char left[TEXT_SIZE_MAX], text[300];
 
     if (raft_role(r->o.raft) != RAFT_LEADER) return false;
-    if (room_refuse_large(r, LIST_ITEM(c, struct request_execute, base))) return true;
+    if (room_refuse_large(r, x) || room_refuse_load(r, x)) return true;
     if (!room_majority_full(r, text, sizeof text) && !low && !r->displaced.under_way)
         return false;
     if (low) room_hand_over(r);
@@ -462,7 +502,7 @@ bool room_refuse(struct room *r, struct request *c)
         request_fail(c, ERR_NO_SPACE, text);
         return true;
     }
-    if (room_only_deletes(r, LIST_ITEM(c, struct request_execute, base))) return false;
+    if (x->ends_load || room_only_deletes(r, x)) return false;
     if (low) {
         text_size(left, r->space.low ? r->space.free_bytes : r->space.database.left);
         snprintf(text, sizeof text, "%s: %s is left %s",

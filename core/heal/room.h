@@ -29,6 +29,7 @@
 
 struct clock;
 struct db;
+struct db_context;
 struct doc;
 struct logger;
 struct member;
@@ -58,19 +59,26 @@ struct room_options { /* all borrowed */
     void *host;
 };
 
+enum room_kind {              /* bytes */
+                 ROOM_LEFT,   /* for the database */
+                 ROOM_CHANGE, /* space_to_change() */
+                 ROOM_LOAD,   /* space_to_load() */
+                 ROOM_KINDS
+};
+
 struct room {
     struct room_options o;
     struct space space; /* for the log and the database */
     struct {            /* what members say of theirs */
         char id[RAFT_ID_MAX + 1];
-        uint32_t full; /* as in struct raft_message, as the next */
-        uint64_t room;
+        uint32_t full;             /* as in struct raft_message */
+        uint64_t room[ROOM_KINDS]; /* UINT64_MAX: not told */
     } told[RAFT_MEMBERS_MAX];
     size_t n_told;
-    struct { /* what an entry may add */
+    struct { /* what an entry may add and change */
         uint64_t look_ms;
-        uint32_t pages;
-    } growth;
+        uint32_t max_pages, max_changed;
+    } entry;
 
     struct mail mail; /* "the disk is full"; at most one is on its way */
     atomic_bool posted;
@@ -101,8 +109,8 @@ void room_tell(struct room *r, struct raft_message *messages, size_t count);
 /* What another member says of itself. */
 void room_heard(struct room *r, const struct raft_message *m);
 
-/* Pages that an entry may add to the database, for the leader to write into it. */
-uint32_t room_growth(struct room *r);
+/* Pages that an entry may add to the database, and change, for the leader to write into it. */
+void room_for_entry(struct room *r, struct db_context *c);
 
 /* "disk" in the "store" object of /status, if one of the two is so.  Any thread. */
 void room_status(const struct room *r, struct doc *store);

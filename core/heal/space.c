@@ -73,6 +73,16 @@ static void space_set_reserve(struct space *s, uint64_t bytes)
     close(fd);
 }
 
+static bool space_is_beside(const char *dir, const char *db_path)
+{
+    struct stat mine, its;
+    char above[4200];
+
+    snprintf(above, sizeof above, "%s", db_path);
+    return stat(dir, &mine) != 0 || stat(dirname(above), &its) != 0 ||
+           mine.st_dev == its.st_dev;
+}
+
 void space_init(struct space *s, const char *dir, const char *db_path)
 {
     struct statvfs st;
@@ -82,6 +92,7 @@ void space_init(struct space *s, const char *dir, const char *db_path)
     *s = (struct space){.dir = dir, .free_bytes = UINT64_MAX};
     s->database.path = db_path;
     s->database.left = UINT64_MAX;
+    s->database.beside = db_path && space_is_beside(dir, db_path);
     space_reserve_path(s, path);
     if (stat(path, &reserve) != 0 || statvfs(dir, &st) != 0) return;
     s->reserve = (uint64_t)reserve.st_size;
@@ -164,6 +175,7 @@ bool space_low(struct space *s, uint64_t now_ms, bool *changed)
     }
     s->free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
     all = (uint64_t)st.f_blocks * st.f_frsize;
+    s->least = space_low_bytes(all);
     rest = space_not_reserved(s, all);
     s->low = s->free_bytes < rest || space_is_low(was, s->free_bytes - rest, all);
     *changed = s->low != was;
@@ -174,20 +186,21 @@ bool space_low(struct space *s, uint64_t now_ms, bool *changed)
 
 /* --- the database --------------------------------------------------------------------- */
 
-/* What a file of so many bytes may grow by, and of how much in all. */
-static uint64_t space_left_to_file(const char *path, uint64_t bytes, uint64_t *all)
+/* What its file may grow by, and of how much in all. */
+static uint64_t space_left_to_file(struct space *s, uint64_t *all)
 {
-    uint64_t left = UINT64_MAX;
+    uint64_t left = UINT64_MAX, bytes = s->database.bytes;
     struct rlimit limit;
     struct statvfs st;
     char dir[4200];
 
     *all = UINT64_MAX;
-    snprintf(dir, sizeof dir, "%s", path);
+    snprintf(dir, sizeof dir, "%s", s->database.path);
     if (statvfs(dirname(dir), &st) == 0) {
         left = (uint64_t)st.f_bavail * st.f_frsize;
         *all = (uint64_t)st.f_blocks * st.f_frsize;
     }
+    s->database.free = left < UINT64_MAX / 2 ? left : UINT64_MAX / 2;
     if (getrlimit(RLIMIT_FSIZE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY)
         return left;
     bytes = limit.rlim_cur > bytes ? limit.rlim_cur - bytes : 0;
@@ -206,9 +219,7 @@ bool space_database_low(struct space *s, uint64_t now_ms, bool *changed)
 
     *changed = false;
     if (now_ms < s->database.look_ms) return was;
-    left = s->database.path
-               ? space_left_to_file(s->database.path, s->database.bytes, &all)
-               : process_memory_left(&all);
+    left = s->database.path ? space_left_to_file(s, &all) : process_memory_left(&all);
     s->database.left = left;
     s->database.least = s->database.path ? space_low_bytes(all) : space_low_memory(all);
     s->database.low = left != UINT64_MAX &&
@@ -221,17 +232,57 @@ bool space_database_low(struct space *s, uint64_t now_ms, bool *changed)
     return s->database.low;
 }
 
+/* --- one entry ------------------------------------------------------------------------ */
+
+enum { LEAST_PAGES = (4 << 20) / DB_PAGE }; /* small writes are taken unless it is low */
+
 uint32_t space_growth(uint64_t free_bytes)
 {
-    enum {
-        PARTS = 4,
-        LEAST_BYTES = 4 << 20
-    }; /* small writes are taken unless it is low */
-    uint64_t bytes = free_bytes / PARTS, pages = LEAST_BYTES / DB_PAGE;
+    uint64_t bytes = free_bytes / 4, pages = LEAST_PAGES;
 
     /* A power of two: entries with the same limit can share a transaction. */
     while (pages * 2 <= bytes / DB_PAGE && pages * 2 <= UINT32_MAX) pages *= 2;
     return (uint32_t)pages;
+}
+
+uint32_t space_changes(uint64_t bytes)
+{
+    uint64_t pages = bytes / DB_PAGE;
+
+    return pages > UINT32_MAX ? 0 : pages < LEAST_PAGES ? LEAST_PAGES : (uint32_t)pages;
+}
+
+/* A third: as much of earlier entries may be in the WAL, and a VACUUM has its copy. */
+uint64_t space_to_change(const struct space *s)
+{
+    bool reserve = s->database.beside && atomic_load(&s->reserved);
+
+    if (s->database.path == NULL || s->database.left == UINT64_MAX) return UINT64_MAX;
+    return (s->database.free + (reserve ? s->reserve : 0)) / 3;
+}
+
+static uint64_t space_above(uint64_t bytes, uint64_t least)
+{
+    return bytes > least ? bytes - least : 0;
+}
+
+/* A file lies in the log, and beside it, first in the scratch directory and then in a
+ * snapshot.  On disk it also goes through the WAL, into the place of the database. */
+uint64_t space_to_load(const struct space *s)
+{
+    uint64_t free = space_above(s->free_bytes, s->least), most = free / 2, into;
+
+    if (s->free_bytes == UINT64_MAX) return UINT64_MAX;
+    if (s->database.path == NULL || s->database.left == UINT64_MAX) return most;
+    if (s->database.beside) {
+        most = free / 3;
+        into = (free + s->database.bytes) / 4;
+    } else {
+        uint64_t there = space_above(s->database.free, s->database.least);
+
+        into = there < s->database.bytes ? there : (there + s->database.bytes) / 2;
+    }
+    return into < most ? into : most;
 }
 
 /* --- the reserve ---------------------------------------------------------------------- */

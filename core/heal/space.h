@@ -37,6 +37,7 @@ struct space {
     const char *dir; /* borrowed; on the disk that is meant */
     uint64_t look_ms;
     uint64_t free_bytes;     /* UINT64_MAX: not known */
+    uint64_t least;          /* less is low */
     uint64_t snapshot_bytes; /* the next one would take; the owner's to set */
     uint64_t reserve;        /* bytes of the reserve, if it is there */
     bool low;
@@ -48,6 +49,8 @@ struct space {
             unused;     /* it has, and of these nothing is in; the owner's to set */
         uint64_t left;  /* to take; UINT64_MAX: not known */
         uint64_t least; /* less is low */
+        uint64_t free;  /* on its disk, however large a file may be */
+        bool beside;    /* it is on the disk of dir */
         bool low;
     } database;
 };
@@ -66,6 +69,11 @@ bool space_low(struct space *s, uint64_t now_ms, bool *changed);
 /* The same of where the database is. */
 bool space_database_low(struct space *s, uint64_t now_ms, bool *changed);
 
+/* In bytes, as of the latest look; UINT64_MAX: any number.  What one entry may change of a
+ * database on disk, and the largest file that can be loaded. */
+uint64_t space_to_change(const struct space *s);
+uint64_t space_to_load(const struct space *s);
+
 /* The disk is full: is there a reserve?  Then there is room now.  Any thread. */
 bool space_give(struct space *s);
 
@@ -76,5 +84,7 @@ bool space_is_low(bool was_low, uint64_t free_bytes, uint64_t all_bytes);
  * A quarter, since what is added lies in SQLite's WAL as well, and in the next snapshot.
  */
 uint32_t space_growth(uint64_t free_bytes);
+/* Pure: the same of how many it may change, by space_to_change(); 0: any number. */
+uint32_t space_changes(uint64_t bytes);
 
 #endif

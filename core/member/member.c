@@ -665,12 +665,11 @@ static bool member_propose_some(struct member *m, uint64_t now_ms)
     struct raft_event ev = {.type = RAFT_PROPOSE, .now_ms = now_ms};
     struct request *c = m->queue;
     size_t most = member_room_behind(m, now_ms);
-    struct db_context context = {
-        .time_ns = member_entry_time(m, now_ms),
-        .max_steps = m->limit_steps,
-        .max_pages = m->ports->growth ? m->ports->growth(m->host) : 0,
-        .rules = m->ports->rules ? m->ports->rules(m->host) : DB_RULES,
-        .keys = m->keys};
+    struct db_context context = {.time_ns = member_entry_time(m, now_ms),
+                                 .max_steps = m->limit_steps,
+                                 .rules = m->ports->rules ? m->ports->rules(m->host)
+                                                          : DB_RULES,
+                                 .keys = m->keys};
     size_t n = 0;
 
     if (most == 0) {
@@ -678,6 +677,7 @@ static bool member_propose_some(struct member *m, uint64_t now_ms)
         return false;
     }
     if (most > PROPOSE_MAX) most = PROPOSE_MAX;
+    if (m->ports->room) m->ports->room(m->host, &context);
     for (; c != NULL && n < most; c = c->next, n++) {
         types[n] = c->entry_type;
         if (c->entry_type == COMMAND_QUERY) {

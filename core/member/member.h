@@ -50,8 +50,9 @@ struct member_ports {
      * NULL. */
     void (*seal)(void *host, struct raft_message *messages, size_t n);
     uint64_t (*random)(void *host);
-    uint32_t (*growth)(void *host); /* db_context.max_pages; NULL: 0 */
-    uint32_t (*rules)(void *host);  /* db_context.rules; NULL: DB_RULES */
+    /* Set its max_pages and max_changed; may be NULL. */
+    void (*room)(void *host, struct db_context *c);
+    uint32_t (*rules)(void *host); /* db_context.rules; NULL: DB_RULES */
 };
 
 struct member_options {

@@ -179,7 +179,9 @@ struct loading {
     unsigned under_way, allowed;
     struct why why; /* of the first chunk that failed */
     uint64_t raft_index;
-    uint64_t bytes; /* of the whole, if it becomes the database */
+    uint64_t bytes; /* of the whole, if it becomes the database, until the first chunk */
+    bool begun;     /* a chunk has been applied */
+    bool given_up;  /* the next one tells the nodes so */
 };
 
 struct chunk {
@@ -207,6 +209,7 @@ static void loads_chunk_done(struct request *c)
     pthread_mutex_lock(&l->lock);
     loads_adapt(l, took_ns);
     if (c->why.code && !l->why.code) l->why = c->why;
+    l->begun |= !c->why.code;
     l->raft_index = c->raft_index;
     l->under_way--;
     pthread_cond_signal(&l->room);
@@ -229,7 +232,7 @@ static bool loads_propose(struct loading *l, const ProtobufCMessage *m, uint8_t 
         if (!l->why.code) (void)why_set(&l->why, ERR_NOMEM, "out of memory");
     }
     while (l->under_way >= l->allowed) pthread_cond_wait(&l->room, &l->lock);
-    ok = l->why.code == ERR_OK;
+    ok = l->why.code == ERR_OK || (l->given_up && k && k->x.request);
     if (ok) l->under_way++;
     pthread_mutex_unlock(&l->lock);
     if (!ok) {
@@ -242,6 +245,8 @@ static bool loads_propose(struct loading *l, const ProtobufCMessage *m, uint8_t 
     k->x.base.settled = loads_chunk_done;
     k->x.base.sink = sink;
     k->x.load_bytes = l->bytes;
+    k->x.ends_load = l->given_up;
+    l->bytes = 0;
     node_propose(l->node, &k->x, type);
     return true;
 }
@@ -251,9 +256,28 @@ static void loads_loading_init(struct loading *l, struct request_load *c)
     memset(l, 0, sizeof *l);
     l->request = c;
     l->node = c->base.owner;
-    l->allowed = CHUNKS_UNDER_WAY_MIN;
+    l->allowed = 1; /* the first is refused if there is no room for all */
     pthread_mutex_init(&l->lock, NULL);
     pthread_cond_init(&l->room, NULL);
+}
+
+/* Or the nodes would keep what they have, and take no snapshot, until they give up waiting.
+ * A new load that does not match its length ends the one before, for every version. */
+static void loads_give_up(struct loading *l)
+{
+    Rqlite__LoadChunk m = RQLITE__LOAD_CHUNK__INIT;
+
+    m.last = true;
+    m.size = 1;
+    l->given_up = true;
+    (void)loads_propose(l, &m.base, COMMAND_LOAD, NULL);
+}
+
+static void loads_wait_for_all(struct loading *l)
+{
+    pthread_mutex_lock(&l->lock);
+    while (l->under_way > 0) pthread_cond_wait(&l->room, &l->lock);
+    pthread_mutex_unlock(&l->lock);
 }
 
 /* Wait for what is under way, then answer. */
@@ -261,9 +285,13 @@ static void loads_loading_finish(struct loading *l)
 {
     struct request_load *c = l->request;
 
-    pthread_mutex_lock(&l->lock);
-    while (l->under_way > 0) pthread_cond_wait(&l->room, &l->lock);
-    pthread_mutex_unlock(&l->lock);
+    loads_wait_for_all(l);
+    /* Not if another load has ended it, or another leader will. */
+    if (l->begun && (l->why.code == ERR_NO_SPACE || l->why.code == ERR_NOMEM ||
+                     l->why.code == ERR_IO)) {
+        loads_give_up(l);
+        loads_wait_for_all(l);
+    }
     pthread_cond_destroy(&l->room);
     pthread_mutex_destroy(&l->lock);
     c->base.raft_index = l->raft_index;

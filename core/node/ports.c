@@ -124,9 +124,9 @@ static void node_port_clock_wrong(void *host, int64_t ahead_ns)
                 by, ahead_ns < 0 ? "behind" : "ahead of");
 }
 
-static uint32_t node_port_growth(void *host)
+static void node_port_room(void *host, struct db_context *c)
 {
-    return room_growth(&((struct node *)host)->room);
+    room_for_entry(&((struct node *)host)->room, c);
 }
 
 static uint32_t node_port_rules(void *host)
@@ -181,7 +181,7 @@ const struct member_ports node_member_ports = {
     .wall_ns = node_port_wall_ns,
     .clock_wrong = node_port_clock_wrong,
     .random = node_port_random,
-    .growth = node_port_growth,
+    .room = node_port_room,
     .rules = node_port_rules,
 };
 

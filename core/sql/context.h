@@ -21,6 +21,8 @@ struct db_context {
     /* And the database may grow by so many pages, with as much in temporary files, and twice
      * as much in values (weight_most()); 0: as above, and there is no limit. */
     uint32_t max_pages;
+    /* So many of the pages that are there it may change; 0: any number. */
+    uint32_t max_changed;
     /* What it comes to must not change when nodes are upgraded and apply it again: so it
      * says which rules counted when it was made.  0: those of versions without any. */
     uint32_t rules;

@@ -178,6 +178,8 @@ enum {
     DB_RULES_OPTIMIZE_KEEPS = 11,
     /* What writes, and all of a script, runs to its last row, though nobody hears them. */
     DB_RULES_UNHEARD_ROWS = 11,
+    /* An entry changes no more pages than it says (changed.h). */
+    DB_RULES_CHANGES_BOUND = 11,
     /* The dump of a damaged database is an error, whatever follows it in the text. */
     DB_RULES_DAMAGE_IS_TOLD = 11,
 };

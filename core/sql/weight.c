@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/sql/weight.h"
 
+#include <sqlite3.h>
 #include <stddef.h>
 #include <string.h>
 
+#include "core/sql/changed.h"
 #include "core/sql/rules.h"
 #include "core/sql/steps.h"
 #include "core/sql/allowance.h"
@@ -199,6 +201,15 @@ bool weight_pause(bool on)
 void weight_all(bool on)
 {
     if (here) here->all = on && here->steps && here->steps->rules;
+}
+
+int weight_change(uint32_t page, uint32_t pages)
+{
+    enum err e;
+
+    if (!here || !here->changed || here->paused) return SQLITE_OK;
+    e = changed_add(here->changed, page, pages);
+    return !e ? SQLITE_OK : e == ERR_NO_SPACE ? SQLITE_FULL : weight_lacks(SQLITE_NOMEM);
 }
 
 bool weight_since(uint32_t rules)

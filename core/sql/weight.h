@@ -28,6 +28,7 @@
 
 struct sqlite3;
 
+struct db_changed;
 struct db_steps; /* internal.h */
 
 enum db_refusal {
@@ -42,13 +43,14 @@ enum { DB_CACHED_MAIN = 4000, DB_CACHED_TEMPORARY = 480, DB_CACHED_TREES = 8 };
 
 struct db_weight {
     int64_t used;
-    struct db_steps *steps;  /* borrowed: the entry's, to add to */
-    uint64_t little;         /* bytes of weight_little() that do not count yet */
-    uint64_t moved;          /* bytes of weight_moved() */
-    uint32_t rules;          /* of the entry (rules.h) */
-    int64_t most;            /* bytes of its values */
-    uint64_t plan_steps;     /* what it took to prepare it, as if they were steps; */
-    uint64_t plan_most;      /* it is refused with more */
+    struct db_steps *steps;     /* borrowed: the entry's, to add to */
+    struct db_changed *changed; /* borrowed: the same; may be NULL */
+    uint64_t little;            /* bytes of weight_little() that do not count yet */
+    uint64_t moved;             /* bytes of weight_moved() */
+    uint32_t rules;             /* of the entry (rules.h) */
+    int64_t most;               /* bytes of its values */
+    uint64_t plan_steps;        /* what it took to prepare it, as if they were steps; */
+    uint64_t plan_most;         /* it is refused with more */
     uint64_t inner_free;     /* what of that others may still take that it has prepared */
     uint32_t run;            /* marks what was allocated since the latest begin */
     bool preparing;          /* small things count, too */
@@ -108,6 +110,9 @@ uint32_t weight_tree(void);
 /* In the B-tree of that number, or the database (0), which has so many pages, a search has
  * ended at this one.  Counts since DB_RULES 8 if it would have to be read for that. */
 void weight_search(uint32_t tree, uint32_t page, uint32_t pages);
+/* This page of the database, which has so many, is to be written (changed.h).  SQLITE_OK, or
+ * why it must not be. */
+int weight_change(uint32_t page, uint32_t pages);
 /* What follows is no work: not every node has to do it.  Returns what was said before. */
 bool weight_pause(bool on);
 /* What follows allocates many small things, the same on every node: they count, too. */

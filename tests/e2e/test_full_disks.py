@@ -1,12 +1,15 @@
 """Disks that are really full: nothing acknowledged is lost, deleting and a snapshot are the way out, and whoever waits
 for room goes on by himself."""
+import concurrent.futures
 import os
 import random
+import sqlite3
 import subprocess
 
 import pytest
 
-from conftest import Cluster, wait_until
+from conftest import SANITIZED, Cluster, wait_until
+from test_disk_faults import disk, library  # noqa: F401 (fixtures)
 
 SIZE = 80 << 20
 
@@ -159,3 +162,61 @@ def test_a4_a_cluster_goes_on_with_one_full_follower_which_catches_up(make_node,
     cluster.wait_same("SELECT n, length(b) FROM t ORDER BY n")
     full.restart()
     cluster.wait_same("SELECT n, length(b) FROM t ORDER BY n")
+
+
+def database_file(directory, megabytes):
+    path = os.path.join(directory, "file.sqlite")
+    db = sqlite3.connect(path)
+    db.executescript("CREATE TABLE IF NOT EXISTS t (n INTEGER PRIMARY KEY, b); DELETE FROM t;"
+                     "INSERT INTO t(b) VALUES (randomblob(%d)); VACUUM" % (megabytes << 20))
+    db.close()
+    with open(path, "rb") as f:
+        return f.read()
+
+
+def test_a4_a_load_for_which_a_majority_has_no_room_is_not_begun(cluster, small_disk, directory):
+    leader = cluster.add()
+    for name in "23":
+        cluster.nodes.append(small_disk(cluster.make_node(name)).start("-join", "127.0.0.1:%d" % leader.raft))
+    cluster.wait_voters(3)
+    leader = cluster.leader()
+    leader.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
+    cluster.wait_same("SELECT count(*) FROM t")
+    answer = leader.post("/db/load", database_file(directory, 45))
+    assert answer.status != 200 and "disk full" in answer.text, answer
+    assert insert(leader) == ""
+    assert leader.post("/db/load", database_file(directory, 15)).status == 200
+    assert cluster.wait_same("SELECT length(b) FROM t") == [[15 << 20]]
+
+
+@pytest.mark.skipif(SANITIZED, reason="a sanitizer wants to be the first library that is loaded")
+def test_a4_a_load_that_is_refused_half_way_is_in_nobody_s_way(node, small_disk, disk, directory):  # noqa: F811
+    """Somebody else fills the disk while the first part is applied."""
+    small_disk(node).start("-raft-snap", "0", env=disk.env())
+    node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
+    disk.fail("write", "HANG", "/scratch/load.sqlite")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        answer = pool.submit(node.post, "/db/load", database_file(directory, 10))
+        wait_until(lambda: os.path.exists(node.in_data("scratch", "load.sqlite")), "the load to begin")
+        Filler(node).fill()
+        node.wait_log("writes are refused")
+        disk.heal()
+    assert "disk full" in answer.result().text
+    assert node.post("/snapshot").status in (200, 204)
+    assert "could not apply" not in node.log()
+    node.execute("DELETE FROM t")
+
+
+def test_a4_a_write_that_changes_more_than_there_is_room_for_is_refused(make_node, small_disk):
+    node = small_disk(make_node()).start("-on-disk")
+    node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
+    for _ in range(8):
+        node.execute("INSERT INTO t(b) WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 2000) "
+                     "SELECT zeroblob(900) FROM c")
+        assert node.post("/snapshot").status in (200, 204)
+    Filler(node).fill()
+    wait_until(lambda: insert(node).startswith("disk full"), "a refusal")
+    node.restart()  # so that it has looked at the disk as it is now
+    assert "take fewer rows at a time" in node.execute("DELETE FROM t WHERE n % 4 = 0", errors=True)[0]["error"]
+    assert node.execute("DELETE FROM t WHERE n % 4 = 0 AND n <= 1000")[0]["rows_affected"] == 250
+    node.wait_ready()

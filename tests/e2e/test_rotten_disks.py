@@ -213,3 +213,22 @@ def test_e7_a_log_is_not_applied_from_its_beginning_with_other_settings(node):
     rot(path, 20)  # everything is where it was
     node.start()
     assert node.query("SELECT i FROM c") == [[7]]
+
+
+@pytest.mark.skipif(SANITIZED, reason="a sanitizer wants to be the first library that is loaded")
+@pytest.mark.parametrize("what", ["a load", "VACUUM", "CREATE INDEX i ON big(x)"])
+def test_a3_what_a_scratch_file_has_changed_does_not_come_into_the_database(cluster, disk, what):
+    cluster.start(2)
+    bad = cluster.make_node("3").start("-join", "127.0.0.1:%d" % cluster[1].raft, "-raft-non-voter", env=disk.env())
+    cluster.nodes.append(bad)
+    cluster.leader().execute(*BIG)
+    cluster.wait_same("SELECT count(*) FROM big")
+    disk.fail("rot", "EIO", "/scratch/")
+    if what == "a load":
+        assert cluster.leader().post("/db/load", cluster.leader().get("/db/backup").body).status == 200
+    else:
+        cluster.leader().execute(what)
+    bad.wait_log("could not apply entry")
+    disk.heal()
+    write(cluster, "INSERT INTO big VALUES(9000, 1)")
+    wait_until(lambda: ask(bad) == RIGHT + 1, "it to have healed")

@@ -212,6 +212,25 @@ uint32_t space_growth(uint64_t left)
     return left < UINT32_MAX ? (uint32_t)left : UINT32_MAX;
 }
 
+/* Its databases are in memory, and none is loaded. */
+uint64_t space_to_change(const struct space *s)
+{
+    (void)s;
+    return UINT64_MAX;
+}
+
+uint32_t space_changes(uint64_t bytes)
+{
+    (void)bytes;
+    return 0;
+}
+
+uint64_t space_to_load(const struct space *s)
+{
+    (void)s;
+    return UINT64_MAX;
+}
+
 /* --- damage -------------------------------------------------------------------- */
 
 /* What no client sees, but this entry and every later one shows: as if it had had another

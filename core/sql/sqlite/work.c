@@ -34,6 +34,7 @@ enum {
 #pragma weak weight_since
 #pragma weak weight_tree
 #pragma weak weight_search
+#pragma weak weight_change
 struct db_allowance *allowance_here(void); /* not NULL: this is a read */
 #pragma weak allowance_here
 
@@ -413,8 +414,13 @@ int sqlite3PagerWrite(PgHdr *page)
     enum { FEW = 8 };
     u64 n = (u64)page->pPager->nSavepoint;
 
+    /* Only the database itself has a WAL. */
+    int rc = page->pPager->pWal && weight_change
+                 ? weight_change(page->pgno, page->pPager->dbSize)
+                 : SQLITE_OK;
+
     if (n > FEW && work_since_9()) work_on_list(n);
-    return plain_sqlite3PagerWrite(page);
+    return rc == SQLITE_OK ? plain_sqlite3PagerWrite(page) : rc;
 }
 
 static _Thread_local u64 pages; /* that cursors have gone down to */

@@ -51,6 +51,67 @@ static void e2_an_entry_adds_no_more_than_it_may(void **state)
     for (int k = 0; k < 3; k++) fixture_close(&f[k]);
 }
 
+/* Of 3,000 pages.  Each would lie in the WAL, for which the disk has no room. */
+static void a4_an_entry_changes_no_more_than_it_may(void **state)
+{
+    static const struct {
+        const char *sql;
+        bool fits;
+    } writes[] = {
+        {"UPDATE big SET x = lower(x)", false},
+        {"DELETE FROM big WHERE rowid % 3 = 0", false},
+        {"/* nightly */ VACUUM", false},
+        {"UPDATE big SET x = lower(x) WHERE rowid < 2900", true}, /* but not shared */
+        {"UPDATE big SET x = hex(randomblob(600)) WHERE rowid < 3200", false},
+        {"INSERT INTO big SELECT * FROM big LIMIT 6000", true}};
+    struct fixture f[3];
+
+    (void)state;
+    for (int k = 0; k < 3; k++) {
+        fixture_open(&f[k], k == 1, false);
+        execute(&f[k], "CREATE TABLE t(x)", "CREATE TABLE big(x)",
+                "INSERT INTO big " ENDLESS
+                "SELECT hex(randomblob(600)) FROM c LIMIT 9000",
+                NULL);
+        f[k].ctx.max_pages = 8192;
+        f[k].ctx.max_changed = 1024;
+        f[k].commit_late = true;
+    }
+    f[2].db->never_share = true;
+    for (size_t i = 0; i < sizeof writes / sizeof *writes; i++)
+        for (int k = 0; k < 3; k++) {
+            assert_null(strstr(execute(&f[k], "INSERT INTO t VALUES(1)", NULL), "error"));
+            const char *got = execute(&f[k], writes[i].sql, NULL);
+            if (writes[i].fits ? strstr(got, "error") != NULL
+                               : !strstr(got, "one write may change 4.2 MB now"))
+                fail_msg("%s: %s", writes[i].sql, got);
+            assert_true(db_effect_hash(f[0].db, NULL) == db_effect_hash(f[k].db, NULL));
+        }
+    for (int k = 0; k < 3; k++) fixture_close(&f[k]);
+}
+
+static void
+a4_statements_that_commit_by_themselves_do_not_all_lie_in_the_wal(void **state)
+{
+    static const char one[] = "UPDATE t SET x = randomblob(1000000);";
+    char sql[100 * sizeof one] = "";
+    struct fixture f[2];
+
+    (void)state;
+    for (int i = 0; i < 60; i++) strcat(sql, one);
+    for (int k = 0; k < 2; k++) {
+        fixture_open(&f[k], k == 1, false);
+        execute(&f[k], "CREATE TABLE t(x)", "INSERT INTO t VALUES(1)", NULL);
+        f[k].ctx.max_pages = 8192;
+        f[k].ctx.max_changed = 1024;
+        f[k].commit_late = true; /* which would empty it */
+        assert_null(strstr(execute(&f[k], sql, "VACUUM", NULL), "error"));
+        assert_in_range(db_wal_bytes(f[k].db), 0, 10 << 20);
+    }
+    assert_true(db_effect_hash(f[0].db, NULL) == db_effect_hash(f[1].db, NULL));
+    for (int k = 0; k < 2; k++) fixture_close(&f[k]);
+}
+
 /* A node has made an index anew, say, so that its pages are not those of others. */
 static void e6_where_it_had_added_too_much_does_not_show(void **state)
 {
@@ -247,6 +308,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(e2_an_entry_adds_no_more_than_it_may),
+        cmocka_unit_test(a4_an_entry_changes_no_more_than_it_may),
+        cmocka_unit_test(
+            a4_statements_that_commit_by_themselves_do_not_all_lie_in_the_wal),
         cmocka_unit_test(e6_where_it_had_added_too_much_does_not_show),
         cmocka_unit_test(databases_in_memory_count_too),
         cmocka_unit_test(databases_in_memory_have_what_values_may_have),

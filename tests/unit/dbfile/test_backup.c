@@ -609,7 +609,8 @@ static void load(struct fixture *f, const char *path)
     struct why why = {0};
     if (dbfile_check(path, NULL, 0, NULL, NULL, &why) != ERR_OK) fail_msg("%s", why.text);
     f->ctx.index++;
-    if (dbfile_apply_replace(f->db, &f->ctx, path, SQLITE_VERSION_NUMBER, &why) != ERR_OK)
+    if (dbfile_apply_replace(f->db, &f->ctx, path, NULL, SQLITE_VERSION_NUMBER, &why) !=
+        ERR_OK)
         fail_msg("%s", why.text);
     assert_int_equal(db_commit(f->db, &why), ERR_OK);
 }
@@ -678,7 +679,7 @@ static void indexes_that_another_node_checked_are_made_anew(void **state)
         "CREATE TABLE t(a); INSERT INTO t VALUES(1),(2); CREATE INDEX i ON t(a + 1);"
         "PRAGMA writable_schema=ON;" MADE_OTHERWISE("i", "a + 1", "a + 2"));
     f.ctx.index++;
-    assert_int_equal(dbfile_apply_replace(f.db, &f.ctx, backup_path(&f), 0, NULL),
+    assert_int_equal(dbfile_apply_replace(f.db, &f.ctx, backup_path(&f), NULL, 0, NULL),
                      ERR_OK);
     assert_text(query(&f, "PRAGMA integrity_check", NULL), "(integrity_check) ['ok']");
     unlink(backup_path(&f));
@@ -720,7 +721,7 @@ static void an_index_that_does_not_fit_is_named(void **state)
         "CREATE UNIQUE INDEX twice ON t(a); PRAGMA writable_schema=ON;" MADE_OTHERWISE(
             "twice", "(a)", "(b)"));
     f.ctx.index++;
-    assert_int_equal(dbfile_apply_replace(f.db, &f.ctx, backup_path(&f),
+    assert_int_equal(dbfile_apply_replace(f.db, &f.ctx, backup_path(&f), NULL,
                                           (uint32_t)sqlite3_libversion_number(), NULL),
                      ERR_OK);
     assert_text(execute(&f, "DELETE FROM t WHERE a = 1", "DROP INDEX twice",
@@ -830,7 +831,7 @@ static void a_dump_reads_a_table_without_rowid_itself(void **state)
               "VALUES(1,7,8); CREATE INDEX i ON t(v, w); PRAGMA "
               "writable_schema=ON;" MADE_OTHERWISE("i", "v, w", "w, v"));
     f.ctx.index++;
-    assert_int_equal(dbfile_apply_replace(f.db, &f.ctx, backup_path(&f),
+    assert_int_equal(dbfile_apply_replace(f.db, &f.ctx, backup_path(&f), NULL,
                                           (uint32_t)sqlite3_libversion_number(), NULL),
                      ERR_OK);
     char *text = dump(&f, NULL);

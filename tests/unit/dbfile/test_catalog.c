@@ -36,7 +36,7 @@ static void replace(struct fixture *f)
 {
     f->ctx.index++;
     assert_int_equal(
-        dbfile_apply_replace(f->db, &f->ctx, f->path, SQLITE_VERSION_NUMBER, NULL),
+        dbfile_apply_replace(f->db, &f->ctx, f->path, NULL, SQLITE_VERSION_NUMBER, NULL),
         ERR_OK);
     assert_int_equal(db_commit(f->db, NULL), ERR_OK);
 }
