@@ -35,6 +35,35 @@ static size_t sqltext_space_at(const char *text, size_t len)
     }
 }
 
+/* So long is the parameter or word at text, which ends at len or at a NUL.  As in Tcl the name of
+ * a parameter may have "::", and end in parentheses, in which quotes, comments and semicolons
+ * are none. */
+static size_t sqltext_word_at(const char *text, size_t len)
+{
+    bool named = false;
+    size_t n = 0;
+
+    if (*text == '?') {
+        for (n = 1; n < len && isdigit((unsigned char)text[n]);) n++;
+        return n;
+    }
+    if (!*text || !strchr("$@:#", *text)) {
+        while (n < len && sqltext_is_word(text[n])) n++;
+        return n;
+    }
+    for (n = 1; n < len; n++) {
+        if (sqltext_is_word(text[n]))
+            named = true;
+        else if (len - n >= 2 && text[n] == ':' && text[n + 1] == ':')
+            n++;
+        else
+            break;
+    }
+    if (!named || n == len || text[n] != '(') return n;
+    while (n < len && text[n] && text[n] != ')' && !isspace((unsigned char)text[n])) n++;
+    return n + (n < len && text[n] == ')');
+}
+
 void sqltext_init(struct sqltext *s)
 {
     memset(s, 0, sizeof(*s));
@@ -203,8 +232,7 @@ size_t sqltext_take(struct sqltext *s, const char *line, size_t len)
             s->needs_next = false;
             s->words += s->words == 0;
             i = sqltext_skip_inside(s, line, i + 1, len);
-        } else if (sqltext_is_word(c)) {
-            while (i < len && sqltext_is_word(line[i])) i++;
+        } else if ((i += sqltext_word_at(line + i, len - i)) > start) {
             sqltext_take_word(s, line + start, i - start);
         } else {
             sqltext_take_operator(s, c);
@@ -354,9 +382,8 @@ const char *sqltext_token(const char *sql, size_t *len)
 {
     const char *at = sqltext_first_word(sql), *end;
     char close = *at == '[' ? ']' : *at;
-    size_t n = 0;
+    size_t n = sqltext_word_at(at, SIZE_MAX);
 
-    while (sqltext_is_word(at[n])) n++;
     if (n == 0 && *at && strchr("'\"`[", *at)) {
         end = strchr(at + 1, close);
         while (end && close != ']' && end[1] == close) end = strchr(end + 2, close);

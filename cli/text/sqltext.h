@@ -3,8 +3,8 @@
  * sqltext: where statements end, what kind they are, and how text is quoted.  Pure.
  *
  * A statement ends with ';', by the rule of sqlite3_complete(): the scan knows strings, quoted
- * names, comments and CREATE TRIGGER ... END.  Text without any ';' may hold one statement per
- * line, as the reference's shell wants it: see sqltext_rows().
+ * names, comments and CREATE TRIGGER ... END; and parameters, as SQLite itself does.  Text without
+ * any ';' may hold one statement per line, as the reference's shell wants it: see sqltext_rows().
  */
 #ifndef CLI_TEXT_SQLTEXT_H
 #define CLI_TEXT_SQLTEXT_H
@@ -89,7 +89,7 @@ bool sqltext_is_whole(const char *word, size_t len);
 
 enum sqltext_kind sqltext_kind(const char *sql);
 
-/* The word, name in quotes or other sign that comes next, behind white space and
+/* The word, parameter, name in quotes or other sign that comes next, behind white space and
  * comments; *len is 0 at the end. */
 const char *sqltext_token(const char *sql, size_t *len);
 

@@ -1500,3 +1500,12 @@ def test_what_is_said_to_be_csv_has_commas(server, tmp_path):
 def test_the_name_of_a_view_is_no_file_for_a_dump(table, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     assert script(table, "CREATE VIEW vw AS SELECT 1;\n.dump vw\n")[0] == 1 and not (tmp_path / "vw").exists()
+
+
+def test_no_parameter_makes_a_command_of_a_text(server, tmp_path):
+    """The quote in $v(') opens nothing, so the next one does."""
+    written = tmp_path / "written"
+    text = "CREATE TABLE x(a CHECK(0 AND $v(')));\nCREATE TABLE y(a DEFAULT ';\n.output %s\n.tables\n');\n" % written
+    status, _ = script(server, text)
+    assert (written.exists(), status) == (False, 0)
+    assert server.query("SELECT name FROM sqlite_schema") == [["x"], ["y"]]
