@@ -198,7 +198,9 @@ static const char *exec_name_piece(const struct run *r, const char *words,
     enum { SHOWN = 80 };
     const char *sql = r->piece, *lf = r->text;
     unsigned line = 1;
-    size_t len = r->req->script && sql ? sql_first(&sql, (size_t)(r->end - sql)) : 0;
+    size_t len = r->req->script && sql
+                     ? sql_first_by(r->d->ctx.rules, &sql, (size_t)(r->end - sql))
+                     : 0;
     char begin[SHOWN + 1], brief[TEXT_BRIEF_MAX];
 
     if (len == 0) return words;
@@ -789,14 +791,15 @@ static bool exec_may_be_plain(enum db_word w)
 }
 
 /* Is it CREATE TABLE ... AS? */
-static bool exec_fills_table(const char *sql, size_t len)
+static bool exec_fills_table(uint32_t rules, const char *sql, size_t len)
 {
     const char *end = sql + len;
     struct db_token t;
     bool table = false;
 
     if (sql_first_word(sql, len) != WORD_CREATE) return false;
-    while (sql_token(&sql, end, &t) && !sql_token_is(&t, "(") && !sql_token_is(&t, ";")) {
+    while (sql_token_by(rules, &sql, end, &t) && !sql_token_is(&t, "(") &&
+           !sql_token_is(&t, ";")) {
         if (sql_token_is(&t, "as")) return table;
         table |= sql_token_is(&t, "table");
     }
@@ -822,7 +825,7 @@ static bool exec_goes_by_schema(const struct db *d, const char *sql, size_t len)
 
     if (word == WORD_PRAGMA) return d->ctx.rules >= DB_RULES_NO_HISTORY;
     return exec_may_be_plain(word) || word == WORD_ALTER || word == WORD_EXPLAIN ||
-           exec_fills_table(sql, len);
+           exec_fills_table(d->ctx.rules, sql, len);
 }
 
 /*
@@ -1015,9 +1018,10 @@ static int exec_prepare_infinite(struct run *r, int rc, const char *sql, const c
         sql_first_word(sql, (size_t)(end - sql)) != WORD_INSERT ||
         strcmp(sqlite3_errmsg(r->c->sqlite), "no such column: Inf") != 0)
         return rc;
-    const char *stop = sql + sql_statement(sql, (size_t)(end - sql), &closing);
+    const char *stop =
+        sql + sql_statement_by(r->d->ctx.rules, sql, (size_t)(end - sql), &closing);
     buf_init(&text, 0);
-    while (sql_token(&at, stop, &t)) {
+    while (sql_token_by(r->d->ctx.rules, &at, stop, &t)) {
         values |= sql_token_is(&t, "values");
         if (!values || !sql_token_is(&t, "inf")) continue;
         buf_append(&text, copied, (size_t)(t.at - copied));
@@ -1045,7 +1049,7 @@ static bool exec_skip_needless(struct run *r, struct adopt *a, int *rc, const ch
     const char *closing;
 
     if (!r->req->script || r->d->ctx.rules < DB_RULES_SCRIPT_OWN_TABLES) return false;
-    size_t len = sql_statement(*at, (size_t)(end - *at), &closing);
+    size_t len = sql_statement_by(r->d->ctx.rules, *at, (size_t)(end - *at), &closing);
     if (!(*rc == SQLITE_ERROR && adopt_is_needless(a, r->c, *at, len, rc)) &&
         !(*rc == SQLITE_AUTH && refused && refused->rule == PRAGMA_REFUSED &&
           r->d->ctx.rules >= DB_RULES_SCRIPT_CHECKPOINTS))
@@ -1069,7 +1073,7 @@ static bool exec_adopt_row(struct run *r, struct adopt *a, int *rc, const char *
         return false;
     exec_share_no_longer(r);
     if (exec_over(r)) return false;
-    size_t len = sql_first(&sql, (size_t)(end - sql));
+    size_t len = sql_first_by(r->d->ctx.rules, &sql, (size_t)(end - sql));
     if (!adopt_row(a, r->c, sql, len, rc)) {
         /* So that SQLite says again what it said. */
         if (*rc == SQLITE_ERROR &&
@@ -1248,7 +1252,7 @@ static bool exec_run_many_rows(struct run *r, struct db_binding *b, const char *
     if (!r->req->script || r->d->ctx.rules < DB_RULES_SCRIPT_MANY_ROWS ||
         end - sql <= LONG || !parts_count)
         return false;
-    size_t len = sql_first(&sql, (size_t)(end - sql));
+    size_t len = sql_first_by(r->d->ctx.rules, &sql, (size_t)(end - sql));
     if (len <= LONG || dbconn_enforces_keys(r->c) ||
         !many_rows_find(&m, sql, len, r->d->ctx.rules))
         return false;

@@ -12,6 +12,7 @@
 #include "core/dbconn/conn.h"
 #include "core/dbconn/limits.h"
 #include "core/sql/allowance.h"
+#include "core/sql/rules.h"
 
 enum {
     WRITTEN_BYTES = DB_ROW_MOST,
@@ -66,33 +67,35 @@ static bool limits_computes_too_much(const struct db_conn *c, const char *sql, s
     size_t n, before = 0;
 
     if (word != WORD_CREATE && word != WORD_ALTER) return false;
-    len = sql_first(&sql, len);
+    len = sql_first_by(c->ctx->rules, &sql, len);
     /* As for a file (load.c), whose dump has to come back: what computes nothing is free. */
     n = c->ctx->rules >= (word == WORD_CREATE ? 2 : 7)
-            ? sql_computing(sql, len, c->ctx->rules >= 7)
+            ? sql_computing(c->ctx->rules, sql, len)
             : sql_computed(sql, len);
     if (word == WORD_ALTER)
-        before = c->ctx->rules >= 7 ? c->schema->computing : c->schema->computed;
+        before = c->ctx->rules >= DB_RULES_WHOLE_PARAMETERS ? c->schema->computing
+                 : c->ctx->rules >= 7                       ? c->schema->computing_before
+                                                            : c->schema->computed;
     return n > 0 && n + before > DB_COMPUTED_MOST;
 }
 
 /* Now weight.h counts what SQLite makes of it; an older version has refused the entry. */
-static bool limits_names_too_often(const char *sql, size_t len)
+static bool limits_names_too_often(const struct db_conn *c, const char *sql, size_t len)
 {
-    len = sql_first(&sql, len); /* of a dump, not all that is left */
+    len = sql_first_by(c->ctx->rules, &sql, len); /* of a dump, not all that is left */
     return sql_queries(sql, len) > DB_QUERIES_MOST;
 }
 
 const char *limits_refuse(const struct db_conn *c, const char *sql, size_t len)
 {
-    if (c->ctx->rules < 6 && limits_names_too_often(sql, len))
+    if (c->ctx->rules < 6 && limits_names_too_often(c, sql, len))
         return "too many queries: the statement's common table expressions name each "
                "other too often; keep what they have in common in a table";
     if (limits_computes_too_much(c, sql, len))
         return "a table with generated columns may have 8,000 words and signs: compute "
                "some of them in a view";
     if (len <= SHORT_TEXT) return NULL;
-    len = sql_first(&sql, len);
+    len = sql_first_by(c->ctx->rules, &sql, len);
     if (len > TEXT_BYTES)
         return "statement too long: a write may have 130 MiB, larger values as "
                "parameters or in a SQLite file that is loaded";
@@ -102,9 +105,9 @@ const char *limits_refuse(const struct db_conn *c, const char *sql, size_t len)
     return NULL;
 }
 
-const char *limits_long(const char *sql, size_t len)
+const char *limits_long(uint32_t rules, const char *sql, size_t len)
 {
-    return sql_first(&sql, len) > SHORT_TEXT
+    return sql_first_by(rules, &sql, len) > SHORT_TEXT
                ? "statement too complex: use parameters, or several statements"
                : NULL;
 }

@@ -19,7 +19,7 @@ void limits_levels(const struct db_conn *c, sqlite3_stmt *s);
 /* Why the first statement of sql is not even read; NULL: it is. */
 const char *limits_refuse(const struct db_conn *c, const char *sql, size_t len);
 /* Why it took too much to prepare it, if that is for its length; else NULL. */
-const char *limits_long(const char *sql, size_t len);
+const char *limits_long(uint32_t rules, const char *sql, size_t len);
 /* Columns that are computed from others are no table's whose definition has more words
  * and signs. */
 enum { DB_COMPUTED_MOST = 8000 };

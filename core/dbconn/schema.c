@@ -17,6 +17,7 @@
 #include "core/dbconn/limits.h"
 #include "core/sql/own_tables.h"
 #include "core/sql/row_hash.h"
+#include "core/sql/rules.h"
 #include "core/sql/text.h"
 
 struct db_virtual { /* a virtual table */
@@ -215,9 +216,11 @@ static bool schema_take(struct db_schema *s, const char *sql, size_t len, bool t
     s->counts |= sql_contains(sql, len, "changes");
     if (table && len > DB_COMPUTED_MOST / 4) {
         size_t computed = sql_computed(sql, len);
-        size_t computing = sql_computing(sql, len, true);
+        size_t computing = sql_computing(DB_RULES, sql, len);
+        size_t before = sql_computing(DB_RULES_WHOLE_PARAMETERS - 1, sql, len);
         if (computed > s->computed) s->computed = computed;
         if (computing > s->computing) s->computing = computing;
+        if (before > s->computing_before) s->computing_before = before;
     }
     return sql_contains(sql, len, "deferred");
 }
@@ -251,7 +254,7 @@ enum err schema_refresh(struct db_conn *c, struct why *why)
     stmt_cache_clear(&c->cache);
     if (c->schema->reload) schema_reload(c);
     c->schema->reload = false;
-    c->schema->computed = c->schema->computing = 0;
+    c->schema->computed = c->schema->computing = c->schema->computing_before = 0;
     c->schema->counts = c->schema->unconnected = false;
     c->schema->connect_steps = 0;
     schema_free(c->schema);

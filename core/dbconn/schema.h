@@ -28,7 +28,8 @@ struct db_schema {
     bool reload;      /* what SQLite has read of it may not be what it would read now */
     unsigned owed;    /* enum db_schema_owed */
     size_t computed;  /* largest sql_computed() of a table, */
-    size_t computing; /* and sql_computing() */
+    size_t computing; /* and sql_computing(), */
+    size_t computing_before; /* also before DB_RULES_WHOLE_PARAMETERS */
 #define DB_SCHEMA_UNKNOWN INT64_MAX
     int64_t used;           /* bytes of memory that it takes, */
     size_t added;           /* and of text that has come since */

@@ -250,13 +250,13 @@ static bool cache_in_vain(const struct db_conn *c, int rc, enum db_word word)
 }
 
 /* What it takes to read its words, which may need no memory. */
-static uint64_t cache_steps_to_read(const char *at, const char *end)
+static uint64_t cache_steps_to_read(uint32_t rules, const char *at, const char *end)
 {
     enum { WORD = 8 };
     struct db_token t;
     uint64_t n = 0;
 
-    while (sql_token(&at, end, &t)) n += WORD;
+    while (sql_token_by(rules, &at, end, &t)) n += WORD;
     return n;
 }
 
@@ -288,7 +288,7 @@ static int cache_prepare_paid(struct db_conn *c, const char *sql, size_t len,
     c->plan_steps = w->plan_steps <= cache_steps_free(vain, (size_t)(*tail - sql)) ? 0
                     : w->plan_steps <= PLAN_HEAVY ? w->plan_steps / PLAN_LIGHTER
                                                   : w->plan_steps;
-    if (vain) c->plan_steps += cache_steps_to_read(sql, *tail);
+    if (vain) c->plan_steps += cache_steps_to_read(c->ctx->rules, sql, *tail);
     return rc;
 }
 
@@ -352,7 +352,7 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
         c->schema->owed |= SCHEMA_READ;
     }
     if (rc != SQLITE_OK && c->writer && c->weight->refused == DB_REFUSED_PLAN)
-        c->too_long = limits_long(sql, len);
+        c->too_long = limits_long(c->writer ? c->ctx->rules : DB_RULES, sql, len);
     if (rc != SQLITE_OK) return rc;
 
     unsigned flags = cache_classify(c, handle, word, (size_t)(*tail - sql));

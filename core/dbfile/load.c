@@ -441,7 +441,8 @@ static enum err load_check_computed(sqlite3 *sqlite, struct why *why)
     while (!e && rc == SQLITE_OK && sqlite3_step(s) == SQLITE_ROW) {
         const char *sql = (const char *)sqlite3_column_text(s, 1);
 
-        if (!sql || sql_computing(sql, strlen(sql), true) <= DB_COMPUTED_MOST) continue;
+        if (!sql || sql_computing(DB_RULES, sql, strlen(sql)) <= DB_COMPUTED_MOST)
+            continue;
         text_brief(name, (const char *)sqlite3_column_text(s, 0));
         e = why_set(
             why, ERR_INVALID,

@@ -317,7 +317,7 @@ static void reindex_tell_versions(sqlite3 *sqlite, struct logger *logger)
         const char *sql = (const char *)sqlite3_column_text(s, 0);
         struct db_virtual_text v;
 
-        if (!sql || !sql_virtual(sql, strlen(sql), true, &v)) continue;
+        if (!sql || !sql_virtual(DB_RULES, sql, strlen(sql), &v)) continue;
         if (sqlite3_stricmp(v.module, "fts5") == 0)
             reindex_tell_version(sqlite, v.name, logger);
         free(v.name);

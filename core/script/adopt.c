@@ -91,11 +91,6 @@ static size_t adopt_count_own_tables(const struct db_conn *c)
            (c->ctx->rules < DB_RULES_SCRIPT_STAT2);
 }
 
-static bool adopt_has_dollar(const struct db_conn *c)
-{
-    return c->ctx->rules >= DB_RULES_DOLLAR_IN_NAMES;
-}
-
 static void adopt_free_all(struct adopted *t)
 {
     for (struct adopted *next; t; t = next) {
@@ -286,25 +281,28 @@ static bool adopt_is_whole_row(const struct db_conn *c, const char *sql, const c
 
 /* The five values of a row of sqlite_schema.  False: they are not just texts and a
  * number, as dumps have them. */
-static bool adopt_schema_row(const char **p, const char *end, struct db_token values[5])
+static bool adopt_schema_row(uint32_t rules, const char **p, const char *end,
+                             struct db_token values[5])
 {
     struct db_token t;
 
-    if (!sql_token(p, end, &t)) return false;
+    if (!sql_token_by(rules, p, end, &t)) return false;
     if (sql_token_is(&t, "(")) { /* the columns, in the order that they have anyway */
         static const char *const names[] = {"type", ",",        "name", ",",   "tbl_name",
                                             ",",    "rootpage", ",",    "sql", ")"};
         for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-            if (!sql_token(p, end, &t) || !sql_token_is(&t, names[i])) return false;
-        if (!sql_token(p, end, &t)) return false;
+            if (!sql_token_by(rules, p, end, &t) || !sql_token_is(&t, names[i]))
+                return false;
+        if (!sql_token_by(rules, p, end, &t)) return false;
     }
     if (!sql_token_is(&t, "values")) return false;
     for (int i = 0; i < 5; i++) {
-        if (!sql_token(p, end, &t) || !sql_token_is(&t, i ? "," : "(")) return false;
-        if (!sql_token(p, end, &values[i])) return false;
+        if (!sql_token_by(rules, p, end, &t) || !sql_token_is(&t, i ? "," : "("))
+            return false;
+        if (!sql_token_by(rules, p, end, &values[i])) return false;
         if (i != 3 && (!values[i].quoted || *values[i].at != '\'')) return false;
     }
-    if (!sql_token(p, end, &t) || !sql_token_is(&t, ")")) return false;
+    if (!sql_token_by(rules, p, end, &t) || !sql_token_is(&t, ")")) return false;
     return adopt_ends(*p, end);
 }
 
@@ -354,9 +352,9 @@ static enum adopt_result adopt_make_trigger(struct db_conn *c, const struct db_t
         *rc = weight_lacks(SQLITE_NOMEM);
         return ADOPT_REFUSED;
     }
-    size_t len = sql_statement(sql, strlen(sql), &closing);
-    if (sql_token(&at, sql + len, &t) && sql_token_is(&t, "create") &&
-        sql_token(&at, sql + len, &t) && sql_token_is(&t, "trigger")) {
+    size_t len = sql_statement_by(c->ctx->rules, sql, strlen(sql), &closing);
+    if (sql_token_by(c->ctx->rules, &at, sql + len, &t) && sql_token_is(&t, "create") &&
+        sql_token_by(c->ctx->rules, &at, sql + len, &t) && sql_token_is(&t, "trigger")) {
         *rc = stmt_prepare(c, sql, len, false, &p, &tail);
         if (*rc == SQLITE_OK && p->flags & PREP_SESSION)
             result = adopt_refuse(
@@ -416,7 +414,7 @@ static enum adopt_result adopt_pass_row(struct adopt *a, const struct db_conn *c
 static bool adopt_read_virtual(const struct db_conn *c, const char *sql, size_t len,
                                struct db_virtual_text *out)
 {
-    if (!sql_virtual(sql, len, adopt_has_dollar(c), out)) return false;
+    if (!sql_virtual(c->ctx->rules, sql, len, out)) return false;
     if (!out->if_not_exists || c->ctx->rules >= DB_RULES_SCRIPT_IF_NOT_EXISTS)
         return true;
     free(out->name);
@@ -433,7 +431,7 @@ static enum adopt_result adopt_note_virtual(struct adopt *a, struct db_conn *c,
     struct adopted *t;
     const char *closing;
 
-    bool row = adopt_schema_row(&sql, end, v) && sql_token_is(&v[3], "0");
+    bool row = adopt_schema_row(c->ctx->rules, &sql, end, v) && sql_token_is(&v[3], "0");
 
     if (row && c->ctx->rules >= DB_RULES_SCRIPT_MORE_FORMS &&
         adopt_token_equals(&v[0], "trigger"))
@@ -449,7 +447,7 @@ static enum adopt_result adopt_note_virtual(struct adopt *a, struct db_conn *c,
     }
     /* What lies behind its first statement is no part of it. */
     if (c->ctx->rules < DB_RULES_SCRIPT_SEMICOLONS)
-        t->sql[sql_statement(t->sql, strlen(t->sql), &closing)] = '\0';
+        t->sql[sql_statement_by(c->ctx->rules, t->sql, strlen(t->sql), &closing)] = '\0';
     bool ok = adopt_read_virtual(c, t->sql, strlen(t->sql), &made);
     if (ok) {
         if (c->ctx->rules >= DB_RULES_SCRIPT_SEMICOLONS) t->sql[made.len] = '\0';
@@ -678,19 +676,19 @@ static enum adopt_result adopt_make_owed(struct adopt *a, struct db_conn *c,
 
 /* --- statements ------------------------------------------------------------------- */
 
-static const char *adopt_behind(const char *sql, const char *end)
+static const char *adopt_behind(uint32_t rules, const char *sql, const char *end)
 {
     const char *closing;
 
-    sql += sql_statement(sql, (size_t)(end - sql), &closing);
+    sql += sql_statement_by(rules, sql, (size_t)(end - sql), &closing);
     return sql < end ? sql + 1 : end;
 }
 
 /* The name behind INSERT ... INTO or CREATE TABLE ..., as *t; *sql is behind it. */
-static bool adopt_named(const char **sql, const char *end, const char *const *words,
-                        struct db_token *t)
+static bool adopt_named(uint32_t rules, const char **sql, const char *end,
+                        const char *const *words, struct db_token *t)
 {
-    while (sql_token(sql, end, t)) {
+    while (sql_token_by(rules, sql, end, t)) {
         size_t i = 0;
         while (words[i] && !sql_token_is(t, words[i])) i++;
         if (!words[i]) return true;
@@ -802,8 +800,9 @@ static bool adopt_has_columns(struct db_conn *c, const char *table, const char *
     int depth = 1;
     bool begins = true;
 
-    if (!sql_token(&sql, end, &t) || !sql_token_is(&t, "(")) return false;
-    while (depth > 0 && sql_token(&sql, end, &t)) {
+    if (!sql_token_by(c->ctx->rules, &sql, end, &t) || !sql_token_is(&t, "("))
+        return false;
+    while (depth > 0 && sql_token_by(c->ctx->rules, &sql, end, &t)) {
         if (begins) {
             size_t i = 0;
             while (constraints[i] && !sql_token_is(&t, constraints[i])) i++;
@@ -886,8 +885,9 @@ bool adopt_is_needless(struct adopt *a, struct db_conn *c, const char *sql, size
     if (c->ctx->rules >= DB_RULES_SCRIPT_DROPS_BEHIND && adopt_is_kept(a, said))
         return true;
     if (strncmp(said, reserved, sizeof reserved - 1) != 0 ||
-        !sql_token(&sql, end, &name) || !sql_token_is(&name, "create") ||
-        !adopt_named(&sql, end, create_words, &name) ||
+        !sql_token_by(c->ctx->rules, &sql, end, &name) ||
+        !sql_token_is(&name, "create") ||
+        !adopt_named(c->ctx->rules, &sql, end, create_words, &name) ||
         !adopt_is_whole_table(c, begin, end))
         return false;
     for (size_t i = 0; i < adopt_count_own_tables(c); i++)
@@ -917,14 +917,15 @@ static bool adopt_is_escape(const struct db_token *t)
 static bool adopt_only_values(const struct db_conn *c, const char *sql, const char *end)
 {
     struct db_token t;
-    bool more = sql_token(&sql, end, &t);
+    bool more = sql_token_by(c->ctx->rules, &sql, end, &t);
 
     if (more && sql_token_is(&t, "(") && c->ctx->rules >= DB_RULES_SCRIPT_MORE_FORMS) {
-        while (more && !sql_token_is(&t, ")")) more = sql_token(&sql, end, &t);
-        more = sql_token(&sql, end, &t);
+        while (more && !sql_token_is(&t, ")"))
+            more = sql_token_by(c->ctx->rules, &sql, end, &t);
+        more = sql_token_by(c->ctx->rules, &sql, end, &t);
     }
     if (!more || !sql_token_is(&t, "values")) return false;
-    while (sql_token(&sql, end, &t))
+    while (sql_token_by(c->ctx->rules, &sql, end, &t))
         if (!(t.quoted ? *t.at == '\'' : strchr("(),.+-0123456789", *t.at) != NULL) &&
             !sql_token_is(&t, "x") && !sql_token_is(&t, "null") &&
             !(c->ctx->rules >= DB_RULES_SCRIPT_LINE_BREAKS && adopt_is_escape(&t)))
@@ -1048,8 +1049,9 @@ bool adopt_row(struct adopt *a, struct db_conn *c, const char *sql, size_t len, 
     int got = SQLITE_OK;
     bool begun;
 
-    if (!sql_token(&at, end, &t) || !sql_token_is(&t, "insert") ||
-        !adopt_named(&at, end, insert_words, &t) || !adopt_only_values(c, at, end))
+    if (!sql_token_by(c->ctx->rules, &at, end, &t) || !sql_token_is(&t, "insert") ||
+        !adopt_named(c->ctx->rules, &at, end, insert_words, &t) ||
+        !adopt_only_values(c, at, end))
         return false;
     table = sql_token_text(&t);
     begun = table && adopt_begin_filling(a, c, table, &got);
@@ -1071,13 +1073,13 @@ bool adopt_row(struct adopt *a, struct db_conn *c, const char *sql, size_t len, 
 /* --- what a text leaves half done ----------------------------------------------------- */
 
 /* The table that a statement of a dump is about, for free(); NULL: none, or no memory. */
-static char *adopt_table_of(const char *sql, const char *end)
+static char *adopt_table_of(uint32_t rules, const char *sql, const char *end)
 {
     const char *at = sql;
     struct db_token t;
-    bool creates = sql_token(&at, end, &t) && sql_token_is(&t, "create");
+    bool creates = sql_token_by(rules, &at, end, &t) && sql_token_is(&t, "create");
 
-    return adopt_named(&sql, end, creates ? create_words : insert_words, &t)
+    return adopt_named(rules, &sql, end, creates ? create_words : insert_words, &t)
                ? sql_token_text(&t)
                : NULL;
 }
@@ -1105,12 +1107,11 @@ static char *adopt_dropping(struct db_conn *c, const char *name, const char *tab
         const char *made = (const char *)sqlite3_column_text(s, 1);
         struct db_virtual_text v;
 
-        bool read =
-            behind && made && sql_virtual(made, strlen(made), adopt_has_dollar(c), &v);
+        bool read = behind && made && sql_virtual(c->ctx->rules, made, strlen(made), &v);
         *rc = read || (behind && made && v.len == 0) ? SQLITE_OK
                                                      : weight_lacks(SQLITE_NOMEM);
         if (!read) continue; /* nobody can say what it keeps */
-        if (own_keeps(v.module, made, behind + strlen(name)) == OWN_YES) {
+        if (own_keeps(c->ctx->rules, v.module, made, behind + strlen(name)) == OWN_YES) {
             keeps |= table && sqlite3_strnicmp(behind, table, (int)strlen(table)) == 0;
             sql = sqlite3_mprintf("%z;DROP TABLE main.\"%w\"", sql, behind);
             if (!sql) *rc = weight_lacks(SQLITE_NOMEM);
@@ -1172,7 +1173,7 @@ int adopt_clear(struct adopt *a, struct db_conn *c, const char *piece, const cha
     *names = '\0';
     if (c->ctx->rules < DB_RULES_SCRIPT_LISTS || !a->filled) return SQLITE_OK;
     schema_reload(c); /* they know what was there before */
-    char *table = piece ? adopt_table_of(piece, end) : NULL;
+    char *table = piece ? adopt_table_of(c->ctx->rules, piece, end) : NULL;
     for (struct adopted *t = a->made; t && rc == SQLITE_OK && n < MOST; t = t->next) {
         if (!t->written || !adopt_is_there(c, t->name)) continue;
         bool damaged = t->half || adopt_is_damaged(c, t->name, &rc);
@@ -1189,12 +1190,12 @@ int adopt_clear(struct adopt *a, struct db_conn *c, const char *piece, const cha
 /* --- virtual tables that take no rows ------------------------------------------------- */
 
 /* FTS4 with content=. */
-static bool adopt_has_content(const char *sql, const char *end)
+static bool adopt_has_content(uint32_t rules, const char *sql, const char *end)
 {
     struct db_token t;
     bool content = false;
 
-    while (sql_token(&sql, end, &t)) {
+    while (sql_token_by(rules, &sql, end, &t)) {
         if (content && sql_token_is(&t, "=")) return true;
         content = sql_token_is(&t, "content");
     }
@@ -1206,7 +1207,7 @@ static bool adopt_has_content(const char *sql, const char *end)
 static bool adopt_is_shown(const struct db_conn *c, const char *sql, const char *end,
                            struct db_virtual_text *out)
 {
-    const char *rest = adopt_behind(sql, end);
+    const char *rest = adopt_behind(c->ctx->rules, sql, end);
     bool shown = false;
     struct db_token t;
     char *made;
@@ -1214,11 +1215,11 @@ static bool adopt_is_shown(const struct db_conn *c, const char *sql, const char 
     if (!adopt_read_virtual(c, sql, (size_t)(rest - sql), out)) return false;
     if (sqlite3_stricmp(out->module, "fts5vocab") == 0 ||
         sqlite3_stricmp(out->module, "fts4aux") == 0) {
-        shown = adopt_named(&rest, end, insert_words, &t) &&
+        shown = adopt_named(c->ctx->rules, &rest, end, insert_words, &t) &&
                 adopt_token_equals(&t, out->name);
     } else if (sqlite3_stricmp(out->module, "fts4") == 0 &&
                (c->ctx->rules < DB_RULES_SCRIPT_LOSES_NO_ROW ||
-                adopt_has_content(sql, rest))) {
+                adopt_has_content(c->ctx->rules, sql, rest))) {
         made = sqlite3_mprintf("CREATE TABLE '%q_segdir'(", out->name);
         shown = made && memmem(rest, (size_t)(end - rest), made, strlen(made));
         sqlite3_free(made);
@@ -1229,11 +1230,11 @@ static bool adopt_is_shown(const struct db_conn *c, const char *sql, const char 
     return false;
 }
 
-static enum adopt_result adopt_note_shown(struct adopt *a, const char *sql,
-                                          const char *end, struct db_virtual_text *made,
-                                          int *rc)
+static enum adopt_result adopt_note_shown(uint32_t rules, struct adopt *a,
+                                          const char *sql, const char *end,
+                                          struct db_virtual_text *made, int *rc)
 {
-    size_t len = sql_first(&sql, (size_t)(end - sql));
+    size_t len = sql_first_by(rules, &sql, (size_t)(end - sql));
     struct adopted *t = calloc(1, sizeof *t);
 
     free(made->module);
@@ -1276,16 +1277,16 @@ static bool adopt_is_row_deleted(struct db_conn *c, const char *sql, const char 
     struct db_token t;
 
     if (!adopt_take(&sql, end, "delete") || !adopt_take(&sql, end, "from") ||
-        !sql_token(&sql, end, &t) || !adopt_is_schema(&t) ||
+        !sql_token_by(c->ctx->rules, &sql, end, &t) || !adopt_is_schema(&t) ||
         !adopt_take(&sql, end, "where") || !adopt_take(&sql, end, "name") ||
-        !adopt_take(&sql, end, "=") || !sql_token(&sql, end, name) || !name->quoted ||
-        *name->at != '\'')
+        !adopt_take(&sql, end, "=") || !sql_token_by(c->ctx->rules, &sql, end, name) ||
+        !name->quoted || *name->at != '\'')
         return false;
     if (adopt_ends(sql, end))
         return c->ctx->rules >= DB_RULES_UNOPENED_GOES &&
                adopt_names_virtual_alone(c, name);
     return adopt_take(&sql, end, "and") && adopt_take(&sql, end, "type") &&
-           adopt_take(&sql, end, "=") && sql_token(&sql, end, &t) &&
+           adopt_take(&sql, end, "=") && sql_token_by(c->ctx->rules, &sql, end, &t) &&
            adopt_token_equals(&t, "table") && adopt_ends(sql, end);
 }
 
@@ -1417,12 +1418,12 @@ static enum adopt_result adopt_follow(struct adopt *a, const struct db_conn *c,
                                       const char *sql, const char *end,
                                       char text[ADOPT_TEXT], int *rc)
 {
-    size_t len = sql_first(&sql, (size_t)(end - sql));
+    size_t len = sql_first_by(c->ctx->rules, &sql, (size_t)(end - sql));
     struct db_token first, name, t;
     bool to = false;
 
     end = sql + len;
-    if (!sql_token(&sql, end, &first)) return ADOPT_NOTHING;
+    if (!sql_token_by(c->ctx->rules, &sql, end, &first)) return ADOPT_NOTHING;
     bool begins = sql_token_is(&first, "begin"),
          releases = sql_token_is(&first, "release");
     bool saves = sql_token_is(&first, "savepoint");
@@ -1431,7 +1432,8 @@ static enum adopt_result adopt_follow(struct adopt *a, const struct db_conn *c,
         adopt_forget_marks(a, NULL);
     if (!begins && !saves && !releases && !sql_token_is(&first, "rollback"))
         return ADOPT_NOTHING;
-    for (name = first; sql_token(&sql, end, &t); name = t) to |= sql_token_is(&t, "to");
+    for (name = first; sql_token_by(c->ctx->rules, &sql, end, &t); name = t)
+        to |= sql_token_is(&t, "to");
     if (begins || saves) {
         if (adopt_add_mark(a, c, saves ? &name : NULL)) return ADOPT_NOTHING;
         *rc = weight_lacks(SQLITE_NOMEM);
@@ -1462,7 +1464,7 @@ static bool adopt_is_pragma(const char *sql, const char *end, uint32_t rules,
     if (!adopt_take(&sql, end, "pragma") || !adopt_take(&sql, end, name)) return false;
     bool call = adopt_take(&sql, end, "(");
 
-    if (!(call || adopt_take(&sql, end, "=")) || !sql_token(&sql, end, value))
+    if (!(call || adopt_take(&sql, end, "=")) || !sql_token_by(rules, &sql, end, value))
         return false;
     if (rules < DB_RULES_SCRIPT_WHOLE_STATEMENTS) return true;
     return (value->quoted || isalnum((unsigned char)*value->at)) &&
@@ -1521,11 +1523,11 @@ static bool adopt_announces_encoding(const char *sql, const char *end, uint32_t 
 {
     struct db_token t;
 
-    for (;; sql = adopt_behind(sql, end)) {
+    for (;; sql = adopt_behind(rules, sql, end)) {
         const char *at = sql;
 
         if (adopt_is_pragma(sql, end, rules, "encoding", value)) return true;
-        if (!sql_token(&at, end, &t) ||
+        if (!sql_token_by(rules, &at, end, &t) ||
             !(sql_token_is(&t, "begin") || sql_token_is(&t, "pragma")))
             return false;
     }
@@ -1585,7 +1587,7 @@ static bool adopt_means_all(const char *sql, const char *end, uint32_t rules)
                (!adopt_take(&sql, end, "=") || adopt_take_true(&sql, end)) &&
                adopt_ends(sql, end);
     }
-    while (sql_token(&sql, end, &t) && !sql_token_is(&t, ";"))
+    while (sql_token_by(rules, &sql, end, &t) && !sql_token_is(&t, ";"))
         if (rules < DB_RULES_SCRIPT_ANY_COUNTERS ||
             !(sql_token_is(&t, "where") || sql_token_is(&t, "1") ||
               sql_token_is(&t, "=") || sql_token_is(&t, "true")))
@@ -1594,12 +1596,12 @@ static bool adopt_means_all(const char *sql, const char *end, uint32_t rules)
 }
 
 /* Does the text go on to tell counters? */
-static bool adopt_tells_counters(const char *next, const char *end)
+static bool adopt_tells_counters(uint32_t rules, const char *next, const char *end)
 {
     struct db_token t;
 
     (void)sql_first(&next, (size_t)(end - next)); /* some write two semicolons */
-    return adopt_named(&next, end, insert_words, &t) &&
+    return adopt_named(rules, &next, end, insert_words, &t) &&
            adopt_names_counters(next, end, &t);
 }
 
@@ -1690,16 +1692,17 @@ static int adopt_drop_counters(struct adopt *a, struct db_conn *c)
 }
 
 /* Does it write rows, after what it may begin with?  Then *sql is at the name of their table. */
-static bool adopt_is_write(const char **sql, const char *end, bool *deletes)
+static bool adopt_is_write(uint32_t rules, const char **sql, const char *end,
+                           bool *deletes)
 {
     struct db_token t;
 
-    while (sql_token(sql, end, &t) && !sql_token_is(&t, "select")) {
+    while (sql_token_by(rules, sql, end, &t) && !sql_token_is(&t, "select")) {
         *deletes = sql_token_is(&t, "delete");
         if (*deletes) return adopt_take(sql, end, "from");
         if (sql_token_is(&t, "into")) return true;
         if (sql_token_is(&t, "update"))
-            return !adopt_take(sql, end, "or") || sql_token(sql, end, &t);
+            return !adopt_take(sql, end, "or") || sql_token_by(rules, sql, end, &t);
         while (adopt_take_list(sql, end)) continue;
     }
     return false;
@@ -1725,9 +1728,9 @@ static void adopt_note_touched(struct adopt *a, struct db_conn *c, const char **
     struct db_token name;
     struct adopted *t = a->touched;
 
-    if (!sql_token(sql, end, &name)) return;
-    if (adopt_take(sql, end, ".") &&
-        !(adopt_token_equals(&name, "main") && sql_token(sql, end, &name)))
+    if (!sql_token_by(c->ctx->rules, sql, end, &name)) return;
+    if (adopt_take(sql, end, ".") && !(adopt_token_equals(&name, "main") &&
+                                       sql_token_by(c->ctx->rules, sql, end, &name)))
         return;
     char *table = sql_token_text(&name);
     bool notes = table && (!rows || adopt_is_counted(c, table));
@@ -1771,13 +1774,13 @@ void adopt_ran(struct adopt *a, struct db_conn *c, const char *sql, const char *
     case WORD_UPDATE:
     case WORD_DELETE:
     case WORD_WITH:
-        if (!adopt_is_write(&sql, end, &deletes)) return;
+        if (!adopt_is_write(c->ctx->rules, &sql, end, &deletes)) return;
         a->deletes |= deletes;
         adopt_note_touched(a, c, &sql, end, true);
         return;
     default:
         (void)sql_first(&sql, (size_t)(end - sql));
-        if (!sql_token(&sql, end, &first)) return;
+        if (!sql_token_by(c->ctx->rules, &sql, end, &first)) return;
         table = adopt_take(&sql, end, "table");
         a->brings |= word == WORD_CREATE && (table || adopt_take(&sql, end, "virtual"));
         if (table) adopt_note_table(a, c, sql, end, sql_token_is(&first, "alter"));
@@ -1795,9 +1798,9 @@ int adopt_close(struct adopt *a, struct db_conn *c)
 
 /* What comes next is no part of a dump there: the text fills tables that it has emptied, and
  * has them count from one. */
-static bool adopt_fills_others(const char *next, const char *end)
+static bool adopt_fills_others(uint32_t rules, const char *next, const char *end)
 {
-    size_t len = sql_first(&next, (size_t)(end - next));
+    size_t len = sql_first_by(rules, &next, (size_t)(end - next));
 
     switch (sql_first_word(next, len)) {
     case WORD_INSERT:
@@ -1830,11 +1833,11 @@ static enum adopt_result adopt_make_room_for_counters(const struct adopt *a,
 
         (void)sql_first(&next, (size_t)(end - next)); /* some write two semicolons */
         p = next;
-        if (!adopt_named(&p, end, insert_words, &t) ||
+        if (!adopt_named(c->ctx->rules, &p, end, insert_words, &t) ||
             !adopt_token_equals(&t, "sqlite_sequence"))
             break;
-        stop = next = adopt_behind(next, end);
-        while (sql_token(&p, stop, &t)) {
+        stop = next = adopt_behind(c->ctx->rules, next, end);
+        while (sql_token_by(c->ctx->rules, &p, stop, &t)) {
             if (!t.quoted || *t.at != '\'') continue;
             if (any) buf_append_u8(&sql, ',');
             buf_append(&sql, t.at, t.len);
@@ -1842,7 +1845,7 @@ static enum adopt_result adopt_make_room_for_counters(const struct adopt *a,
         }
     }
     if (!any && c->ctx->rules >= DB_RULES_SCRIPT_RESETS_COUNTERS &&
-        (a->deletes || adopt_fills_others(next, end))) {
+        (a->deletes || adopt_fills_others(c->ctx->rules, next, end))) {
         buf_fini(&sql);
         return ADOPT_NOTHING; /* now it may run */
     }
@@ -1869,7 +1872,7 @@ bool adopt_wants(const struct adopt *a, const char *sql, const char *end)
     struct db_token value;
 
     return a->open || a->filled || a->marks ||
-           (a->drops && adopt_tells_counters(sql, end)) ||
+           (a->drops && adopt_tells_counters(DB_RULES, sql, end)) ||
            adopt_is_command(sql_behind_space(sql, end), end, OLDEST) ||
            adopt_is_pragma(sql, end, OLDEST, "writable_schema", &value) ||
            adopt_is_pragma(sql, end, OLDEST, "encoding", &value) ||
@@ -1879,6 +1882,7 @@ bool adopt_wants(const struct adopt *a, const char *sql, const char *end)
 enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sql,
                              const char *end, char text[ADOPT_TEXT], int *rc)
 {
+    const uint32_t rules = c->ctx->rules; /* c may be closed on the way */
     const char *at = sql_behind_space(*sql, end), *p = at;
     enum adopt_result result = ADOPT_NOTHING;
     struct db_virtual_text made;
@@ -1887,71 +1891,71 @@ enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sq
     *rc = SQLITE_OK;
     *text = '\0';
     if (!a->end) a->end = &a->first;
-    if (c->ctx->rules >= DB_RULES_SCRIPT_EXACT && (a->first || a->marks) &&
+    if (rules >= DB_RULES_SCRIPT_EXACT && (a->first || a->marks) &&
         adopt_follow(a, c, at, end, text, rc) == ADOPT_REFUSED)
         return ADOPT_REFUSED;
-    if (a->drops && adopt_tells_counters(at, end)) {
+    if (a->drops && adopt_tells_counters(rules, at, end)) {
         result = adopt_take_counters(a, c, text, rc);
         return result == ADOPT_DONE ? ADOPT_NOTHING : result; /* now it may run */
     }
-    if (adopt_is_command(at, end, c->ctx->rules)) {
+    if (adopt_is_command(at, end, rules)) {
         const char *line = memchr(at, '\n', (size_t)(end - at));
         *sql = line ? line + 1 : end;
         /* It says the encoding when a transaction is open, where we cannot change it. */
-        if (c->ctx->rules >= DB_RULES_SCRIPT_RECOVERED_UTF16 &&
-            adopt_announces_encoding(*sql, end, c->ctx->rules, &name))
+        if (rules >= DB_RULES_SCRIPT_RECOVERED_UTF16 &&
+            adopt_announces_encoding(*sql, end, rules, &name))
             result = adopt_set_encoding(a, c, &name, text, rc);
         return result == ADOPT_REFUSED ? result : ADOPT_DONE;
     }
-    if (adopt_is_pragma(at, end, c->ctx->rules, "writable_schema", &name)) {
+    if (adopt_is_pragma(at, end, rules, "writable_schema", &name)) {
         a->open = adopt_says_on(&name);
         result = a->open ? ADOPT_DONE : adopt_make_owed(a, c, text, rc);
-    } else if (adopt_is_pragma(at, end, c->ctx->rules, "encoding", &name)) {
+    } else if (adopt_is_pragma(at, end, rules, "encoding", &name)) {
         result = adopt_set_encoding(a, c, &name, text, rc);
-    } else if (adopt_is_sequence(at, end, c->ctx->rules, &name)) {
+    } else if (adopt_is_sequence(at, end, rules, &name)) {
         result = adopt_make_own_table(c, &name, text, rc);
-        const char *next = adopt_behind(at, end);
-        bool all = adopt_means_all(name.at + name.len, end, c->ctx->rules);
+        const char *next = adopt_behind(rules, at, end);
+        bool all = adopt_means_all(name.at + name.len, end, rules);
         if (result == ADOPT_DONE &&
-            !(all && (c->ctx->rules >= DB_RULES_SCRIPT_ANY_COUNTERS ||
-                      (c->ctx->rules >= DB_RULES_OTHERS_COUNTERS_STAY && a->creates))))
+            !(all && (rules >= DB_RULES_SCRIPT_ANY_COUNTERS ||
+                      (rules >= DB_RULES_OTHERS_COUNTERS_STAY && a->creates))))
             return ADOPT_NOTHING; /* now it may run */
-        a->tells |= adopt_tells_counters(next, end);
+        a->tells |= adopt_tells_counters(rules, next, end);
         if (result == ADOPT_DONE)
-            result = c->ctx->rules < DB_RULES_SCRIPT_ANY_COUNTERS
+            result = rules < DB_RULES_SCRIPT_ANY_COUNTERS
                          ? adopt_make_room_for_counters(a, c, next, end, text, rc)
                          : adopt_take_counters(a, c, text, rc);
-    } else if (c->ctx->rules >= DB_RULES_SCRIPT_SHOWN_ROWS &&
-               adopt_is_shown(c, at, end, &made)) {
-        result = adopt_note_shown(a, at, end, &made, rc);
-    } else if ((a->open || a->filled) && sql_token(&p, end, &first)) {
+    } else if (rules >= DB_RULES_SCRIPT_SHOWN_ROWS && adopt_is_shown(c, at, end, &made)) {
+        result = adopt_note_shown(rules, a, at, end, &made, rc);
+    } else if ((a->open || a->filled) && sql_token_by(rules, &p, end, &first)) {
         p = at;
         if (sql_token_is(&first, "rollback")) {
-            if (c->ctx->rules < DB_RULES_SCRIPT_EXACT) adopt_drop(a);
+            if (rules < DB_RULES_SCRIPT_EXACT) adopt_drop(a);
         } else if (sql_token_is(&first, "commit") || sql_token_is(&first, "end")) {
             result = adopt_make_owed(a, c, text, rc);
             if (result == ADOPT_DONE) result = adopt_look_at_filled(a, c, text);
             if (result == ADOPT_DONE) return ADOPT_NOTHING; /* now it may run */
         } else if (!a->open) {
             return ADOPT_NOTHING;
-        } else if (c->ctx->rules >= DB_RULES_SCRIPT_DELETES_VIRTUAL &&
+        } else if (rules >= DB_RULES_SCRIPT_DELETES_VIRTUAL &&
                    adopt_is_row_deleted(c, at, end, &name)) {
             result = adopt_drop_virtual(c, &name, text, rc);
         } else if (sql_token_is(&first, "create") &&
-                   adopt_named(&p, end, create_words, &name)) {
+                   adopt_named(rules, &p, end, create_words, &name)) {
             if (adopt_is_whole_table(c, at, end))
                 result = adopt_make_own_table(c, &name, text, rc);
         } else if (sql_token_is(&first, "insert") &&
-                   adopt_named(&p, end, insert_words, &name)) {
+                   adopt_named(rules, &p, end, insert_words, &name)) {
             if (!adopt_is_schema(&name))
                 result = adopt_pass_row(a, c, &name, at, end, text, rc);
             else if (adopt_is_whole_row(c, at, end))
-                result = adopt_note_virtual(a, c, p, adopt_behind(p, end), text, rc);
+                result =
+                    adopt_note_virtual(a, c, p, adopt_behind(rules, p, end), text, rc);
             else
                 result = adopt_refuse(text, "%s", ONLY_VIRTUAL);
         }
     }
-    if (result == ADOPT_DONE) *sql = adopt_behind(at, end);
+    if (result == ADOPT_DONE) *sql = adopt_behind(rules, at, end);
     return result;
 }
 

@@ -14,7 +14,7 @@ static bool rows_skip_row(const char **at, const char *end, uint32_t rules)
     struct db_token t, last = {.at = ""};
     unsigned open = 0;
 
-    for (; sql_token(at, end, &t); last = t) {
+    for (; sql_token_by(rules, at, end, &t); last = t) {
         /* A table that IN names is looked at without SELECT. */
         if (rules >= 10 && sql_token_is(&last, "in") && !sql_token_is(&t, "("))
             return false;
@@ -48,7 +48,8 @@ bool many_rows_find(struct many_rows *m, const char *sql, size_t len, uint32_t r
 
     if (word != WORD_INSERT && word != WORD_REPLACE) return false;
     do {
-        if (!sql_token(&at, end, &t) || sql_token_is(&t, "select")) return false;
+        if (!sql_token_by(rules, &at, end, &t) || sql_token_is(&t, "select"))
+            return false;
     } while (!sql_token_is(&t, "values"));
     *m = (struct many_rows){
         .head = sql, .rows = at, .next = at, .end = end, .rules = rules};

@@ -37,20 +37,20 @@ enum { MODULES = sizeof kept / sizeof *kept };
 
 /* The value of an option that a virtual table was made with.  FTS5 takes the beginning of
  * its name as well, of so many letters at least.  False: it has none. */
-static bool own_has_option(const char *made, const char *option, size_t least,
-                           struct db_token *value)
+static bool own_has_option(uint32_t rules, const char *made, const char *option,
+                           size_t least, struct db_token *value)
 {
     const char *end = made + strlen(made);
     bool begins = false;
     struct db_token t;
 
-    while (sql_token(&made, end, &t)) {
+    while (sql_token_by(rules, &made, end, &t)) {
         const char *next = made;
 
         if (begins && t.len >= least && t.len <= strlen(option) &&
             sqlite3_strnicmp(t.at, option, (int)t.len) == 0 &&
-            sql_token(&next, end, value) && sql_token_is(value, "="))
-            return sql_token(&next, end, value);
+            sql_token_by(rules, &next, end, value) && sql_token_is(value, "="))
+            return sql_token_by(rules, &next, end, value);
         begins = sql_token_is(&t, "(") || sql_token_is(&t, ",");
     }
     return false;
@@ -61,36 +61,37 @@ static bool own_says(const struct db_token *value, char digit)
     return value->at[value->quoted] == digit;
 }
 
-static bool own_has_word(const char *made, const char *word)
+static bool own_has_word(uint32_t rules, const char *made, const char *word)
 {
     const char *end = made + strlen(made);
     struct db_token t;
 
-    while (sql_token(&made, end, &t))
+    while (sql_token_by(rules, &made, end, &t))
         if (sql_token_is(&t, word)) return true;
     return false;
 }
 
-static bool own_fts5_leaves_out(const char *made, const char *suffix)
+static bool own_fts5_leaves_out(uint32_t rules, const char *made, const char *suffix)
 {
     struct db_token value;
 
     if (strcmp(suffix, "_docsize") == 0)
-        return own_has_option(made, "columnsize", 3, &value) && own_says(&value, '0');
+        return own_has_option(rules, made, "columnsize", 3, &value) &&
+               own_says(&value, '0');
     return strcmp(suffix, "_content") == 0 &&
-           own_has_option(made, "content", 1, &value) &&
-           !(own_has_option(made, "contentless_unindexed", 13, &value) &&
-             own_says(&value, '1') && own_has_word(made, "unindexed"));
+           own_has_option(rules, made, "content", 1, &value) &&
+           !(own_has_option(rules, made, "contentless_unindexed", 13, &value) &&
+             own_says(&value, '1') && own_has_word(rules, made, "unindexed"));
 }
 
-static bool own_fts4_leaves_out(const char *made, const char *suffix)
+static bool own_fts4_leaves_out(uint32_t rules, const char *made, const char *suffix)
 {
     const char *option = strcmp(suffix, "_docsize") == 0   ? "matchinfo"
                          : strcmp(suffix, "_content") == 0 ? "content"
                                                            : NULL;
     struct db_token value;
 
-    return option && own_has_option(made, option, strlen(option), &value);
+    return option && own_has_option(rules, made, option, strlen(option), &value);
 }
 
 /* MODULES: it is none of SQLite. */
@@ -102,16 +103,18 @@ static size_t own_find_module(const char *module)
     return i;
 }
 
-enum db_own own_keeps(const char *module, const char *made, const char *suffix)
+enum db_own own_keeps(uint32_t rules, const char *module, const char *made,
+                      const char *suffix)
 {
     size_t i = own_find_module(module);
 
     if (i == MODULES) return OWN_UNKNOWN;
     for (const char *const *s = kept[i].suffixes; *s; s++) {
         if (sqlite3_stricmp(*s, suffix) != 0) continue;
-        bool out = strcmp(kept[i].module, "fts5") == 0   ? own_fts5_leaves_out(made, *s)
-                   : strcmp(kept[i].module, "fts4") == 0 ? own_fts4_leaves_out(made, *s)
-                                                         : false;
+        bool out =
+            strcmp(kept[i].module, "fts5") == 0   ? own_fts5_leaves_out(rules, made, *s)
+            : strcmp(kept[i].module, "fts4") == 0 ? own_fts4_leaves_out(rules, made, *s)
+                                                  : false;
         return out ? OWN_NO : OWN_YES;
     }
     return OWN_NO;
@@ -164,14 +167,14 @@ static bool own_was_needed(const char *module, const char *made, const char *suf
 /* --- what is wrong ---------------------------------------------------------------------- */
 
 /* Is a view, or another virtual table, in the place of what one reads? */
-static bool own_is_read(const char *made, const char *suffix)
+static bool own_is_read(uint32_t rules, const char *made, const char *suffix)
 {
     struct db_virtual_text v;
 
     if (!made) return true; /* it has a name of SQLite's own */
-    if (strcmp(suffix, "_content") == 0 || !sql_virtual(made, strlen(made), true, &v))
+    if (strcmp(suffix, "_content") == 0 || !sql_virtual(rules, made, strlen(made), &v))
         return false;
-    bool keeps = own_keeps(v.module, made, suffix) == OWN_YES;
+    bool keeps = own_keeps(rules, v.module, made, suffix) == OWN_YES;
     free(v.name);
     free(v.module);
     return keeps;
@@ -199,7 +202,7 @@ char *own_taken(sqlite3 *sqlite, uint32_t rules, int *rc)
     if (*rc == SQLITE_OK && rules < 9) *rc = sqlite3_bind_int(s, 1, rules < 7);
     while (*rc == SQLITE_OK && !name && (*rc = sqlite3_step(s)) == SQLITE_ROW) {
         *rc = SQLITE_OK;
-        if (rules >= 9 && !own_is_read((const char *)sqlite3_column_text(s, 1),
+        if (rules >= 9 && !own_is_read(rules, (const char *)sqlite3_column_text(s, 1),
                                        (const char *)sqlite3_column_text(s, 2)))
             continue;
         name = sqlite3_mprintf("%s", sqlite3_column_text(s, 0));
@@ -229,7 +232,7 @@ char *own_missing(sqlite3 *sqlite, const char *name, const char *module, const c
         /* Earlier versions of FTS4 had no such table, and it is made when it is needed. */
         if (strcmp(*s, "_stat") == 0 ||
             !(rules < 9 ? own_was_needed(module, made, *s)
-                        : own_keeps(module, made, *s) == OWN_YES))
+                        : own_keeps(rules, module, made, *s) == OWN_YES))
             continue;
         char *table = sqlite3_mprintf("%s%s", name, *s);
         *rc = table ? own_is_table(sqlite, table) : SQLITE_NOMEM;

@@ -13,7 +13,8 @@
  * "f")?  That is for its module to say, and for what it was made with, which the text in
  * the schema has.  Pure, any thread. */
 enum db_own { OWN_NO, OWN_YES, OWN_UNKNOWN /* it is no module of SQLite */ };
-enum db_own own_keeps(const char *module, const char *made, const char *suffix);
+enum db_own own_keeps(uint32_t rules, const char *module, const char *made,
+                      const char *suffix);
 
 /* The name of something that is no table where SQLite or a module reads one of its own,
  * for sqlite3_free().  NULL: there is none, if *rc is SQLITE_OK.  rules: DB_RULES. */

@@ -182,6 +182,8 @@ enum {
     DB_RULES_CHANGES_BOUND = 11,
     /* The dump of a damaged database is an error, whatever follows it in the text. */
     DB_RULES_DAMAGE_IS_TOLD = 11,
+    /* A parameter is one token to us as it is to SQLite, also $a(';). */
+    DB_RULES_WHOLE_PARAMETERS = 11,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

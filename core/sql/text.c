@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/sql/rules.h"
 #include "core/sql/text.h"
 
 /* White space, words and what else is told apart as SQLite's own tokenizer does it, which
@@ -143,8 +144,44 @@ static const char *text_skip_quoted(const char *p, const char *end, const char *
     return close ? close + 1 : end; /* a doubled quote just opens again */
 }
 
-static bool text_next_token(const char **sql, const char *end, bool dollar,
-                            struct db_token *t)
+/* Past the parameter that begins at p; p itself if none does.  As in Tcl its name may have "::",
+ * and end in parentheses, in which quotes, comments and semicolons are none. */
+static const char *text_skip_parameter(const char *p, const char *end)
+{
+    bool named = false;
+
+    if (*p == '?') {
+        for (p++; p < end && *p >= '0' && *p <= '9';) p++;
+        return p;
+    }
+    if (*p != '$' && *p != '@' && *p != ':' && *p != '#') return p;
+    for (p++; p < end; p++) {
+        if (text_is_word(*p))
+            named = true;
+        else if (end - p >= 2 && p[0] == ':' && p[1] == ':')
+            p++;
+        else
+            break;
+    }
+    if (!named || p == end || *p != '(') return p;
+    while (p < end && *p && *p != ')' && !text_is_space(*p)) p++;
+    return p < end && *p == ')' ? p + 1 : p;
+}
+
+/* Past the parameter, word or sign at p. */
+static const char *text_skip_bare(const char *p, const char *end, uint32_t rules,
+                                  bool dollar)
+{
+    const char *next =
+        rules >= DB_RULES_WHOLE_PARAMETERS ? text_skip_parameter(p, end) : p;
+
+    if (next > p) return next;
+    while (next < end && text_is_letter(*next, dollar)) next++;
+    return next > p ? next : p + 1;
+}
+
+static bool text_next_token(const char **sql, const char *end, uint32_t rules,
+                            bool dollar, struct db_token *t)
 {
     const char *p = text_skip_space(*sql, end), *closing;
 
@@ -159,20 +196,21 @@ static bool text_next_token(const char **sql, const char *end, bool dollar,
         while (next > p && quote != ']' && next < end && *next == quote)
             next = text_skip_quoted(next, end, &closing);
         t->quoted = next > p;
-        if (next == p && text_is_letter(*next, dollar))
-            while (next < end && text_is_letter(*next, dollar)) next++;
-        else if (next == p)
-            next++;
-        p = next;
+        p = t->quoted ? next : text_skip_bare(p, end, rules, dollar);
     }
     t->len = (size_t)(p - t->at);
     *sql = p;
     return t->len > 0;
 }
 
+bool sql_token_by(uint32_t rules, const char **sql, const char *end, struct db_token *t)
+{
+    return text_next_token(sql, end, rules, true, t);
+}
+
 bool sql_token(const char **sql, const char *end, struct db_token *t)
 {
-    return text_next_token(sql, end, true, t);
+    return sql_token_by(DB_RULES, sql, end, t);
 }
 
 bool sql_token_is(const struct db_token *t, const char *word)
@@ -225,7 +263,9 @@ static bool text_is_windows(const char *sql, const char *end)
             p = next;
             continue;
         }
-        if (*p++ != ';' || found) continue;
+        bool ends = *p == ';';
+        p = text_is_mark(p, end) ? p + 3 : text_skip_bare(p, end, DB_RULES, true);
+        if (!ends || found) continue;
         while (p < end && (*p == ' ' || *p == '\t')) p++;
         if (p < end && *p == '\n') return false;
         found = end - p >= 2 && p[0] == '\r' && p[1] == '\n';
@@ -244,7 +284,7 @@ size_t sql_undo_windows(char *sql, size_t len)
 }
 
 /* The rule is that of sqlite3_complete(): CREATE TRIGGER goes on to "; END". */
-size_t sql_statement(const char *sql, size_t len, const char **closing)
+size_t sql_statement_by(uint32_t rules, const char *sql, size_t len, const char **closing)
 {
     const char *end = sql + len, *p = sql;
     int trigger_at = -1; /* where in the statement that word would make it one */
@@ -283,22 +323,30 @@ size_t sql_statement(const char *sql, size_t len, const char **closing)
             trigger = true;
         } else if (after_semicolon && text_take_word(&p, end, "end")) {
             over = true;
-        } else if (text_is_word(*p)) {
-            while (p < end && text_is_word(*p)) p++;
         } else {
-            p++;
+            p = text_skip_bare(p, end, rules, true);
         }
         after_semicolon = false;
     }
     return (size_t)(p - sql);
 }
 
-size_t sql_first(const char **sql, size_t len)
+size_t sql_statement(const char *sql, size_t len, const char **closing)
+{
+    return sql_statement_by(DB_RULES, sql, len, closing);
+}
+
+size_t sql_first_by(uint32_t rules, const char **sql, size_t len)
 {
     const char *end = *sql + len, *closing;
 
     *sql = text_skip_noise(*sql, end);
-    return sql_statement(*sql, (size_t)(end - *sql), &closing);
+    return sql_statement_by(rules, *sql, (size_t)(end - *sql), &closing);
+}
+
+size_t sql_first(const char **sql, size_t len)
+{
+    return sql_first_by(DB_RULES, sql, len);
 }
 
 size_t sql_tokens(const char *sql, size_t len)
@@ -347,15 +395,15 @@ size_t sql_computed(const char *sql, size_t len)
     return 0;
 }
 
-size_t sql_computing(const char *sql, size_t len, bool dollar)
+size_t sql_computing(uint32_t rules, const char *sql, size_t len)
 {
     enum { AROUND = 3 }; /* a name, AS and a comma */
     const char *end = sql + len;
     size_t n = 0, depth = 0;
-    bool as = false;
+    bool as = false, dollar = rules >= DB_RULES_DOLLAR_IN_NAMES;
     struct db_token t;
 
-    while (text_next_token(&sql, end, dollar, &t)) {
+    while (text_next_token(&sql, end, rules, dollar, &t)) {
         bool opens = sql_token_is(&t, "(");
 
         if (depth == 0 && as && opens) n += AROUND;
@@ -593,42 +641,46 @@ bool sql_disallowed(const char *sql, size_t len)
 }
 
 /* Past the parentheses that begin there, if any do. */
-static const char *text_skip_arguments(const char *sql, const char *end)
+static const char *text_skip_arguments(uint32_t rules, const char *sql, const char *end)
 {
     const char *next = sql;
     struct db_token t;
     int depth = 0;
 
     do {
-        if (!sql_token(&next, end, &t)) return depth > 0 ? end : sql;
+        if (!sql_token_by(rules, &next, end, &t)) return depth > 0 ? end : sql;
         depth += sql_token_is(&t, "(") - sql_token_is(&t, ")");
     } while (depth > 0);
     return sql_token_is(&t, ")") ? next : sql;
 }
 
-bool sql_virtual(const char *sql, size_t len, bool dollar, struct db_virtual_text *out)
+bool sql_virtual(uint32_t rules, const char *sql, size_t len, struct db_virtual_text *out)
 {
     static const char *const before[] = {"create", "virtual", "table"};
     static const char *const unless[] = {"not", "exists"};
     const char *begin = sql, *end = sql + len;
+    bool dollar = rules >= DB_RULES_DOLLAR_IN_NAMES;
     struct db_token t, name, module;
 
     *out = (struct db_virtual_text){0};
     for (size_t i = 0; i < sizeof before / sizeof *before; i++)
-        if (!text_next_token(&sql, end, dollar, &t) || !sql_token_is(&t, before[i]))
+        if (!text_next_token(&sql, end, rules, dollar, &t) ||
+            !sql_token_is(&t, before[i]))
             return false;
-    if (!text_next_token(&sql, end, dollar, &name)) return false;
+    if (!text_next_token(&sql, end, rules, dollar, &name)) return false;
     out->if_not_exists = sql_token_is(&name, "if");
     for (size_t i = 0; i < 2 && out->if_not_exists; i++)
-        if (!text_next_token(&sql, end, dollar, &t) || !sql_token_is(&t, unless[i]))
+        if (!text_next_token(&sql, end, rules, dollar, &t) ||
+            !sql_token_is(&t, unless[i]))
             return false;
-    if (out->if_not_exists && !text_next_token(&sql, end, dollar, &name)) return false;
-    if (!text_next_token(&sql, end, dollar, &t) || !sql_token_is(&t, "using") ||
-        !text_next_token(&sql, end, dollar, &module))
+    if (out->if_not_exists && !text_next_token(&sql, end, rules, dollar, &name))
+        return false;
+    if (!text_next_token(&sql, end, rules, dollar, &t) || !sql_token_is(&t, "using") ||
+        !text_next_token(&sql, end, rules, dollar, &module))
         return false;
     out->name = sql_token_text(&name);
     out->module = sql_token_text(&module);
-    out->len = (size_t)(text_skip_arguments(sql, end) - begin);
+    out->len = (size_t)(text_skip_arguments(rules, sql, end) - begin);
     if (out->name && out->module) return true;
     free(out->name);
     free(out->module);

@@ -32,9 +32,8 @@ size_t sql_tokens(const char *sql, size_t len);
 /* The same if it defines a column that is computed, else 0. */
 size_t sql_computed(const char *sql, size_t len);
 /* Words and signs of the computed columns alone, which a table had room for when each was
- * made: never more than sql_computed() counted then.  dollar: "$" is a letter, as since
- * DB_RULES 7, and not a sign by itself. */
-size_t sql_computing(const char *sql, size_t len, bool dollar);
+ * made: never more than sql_computed() counted then. */
+size_t sql_computing(uint32_t rules, const char *sql, size_t len);
 /* How many queries SQLite makes of the statement when it puts each common table
  * expression where its name stands; DB_QUERIES_MOST + 1: more than that, or it cannot be
  * said. */
@@ -52,7 +51,7 @@ bool sql_cut(const char *sql, size_t len);
 bool sql_contains(const char *sql, size_t len,
                   const char *lower); /* ignoring ASCII case */
 
-/* A word, a number, a string or name in quotes, or one other character. */
+/* A word, digits, a parameter, a string or name in quotes, or one other character. */
 struct db_token {
     const char *at;
     size_t len;
@@ -70,6 +69,13 @@ bool sql_token_is(const struct db_token *t, const char *word);
 /* Without its quotes, for free(); NULL when out of memory. */
 char *sql_token_text(const struct db_token *t);
 
+/* The same three for an entry of the log, which reads a text by its own rules (rules.h): to older
+ * ones a parameter is the signs, words and quotes that it seems to be made of. */
+size_t sql_first_by(uint32_t rules, const char **sql, size_t len);
+size_t sql_statement_by(uint32_t rules, const char *sql, size_t len,
+                        const char **closing);
+bool sql_token_by(uint32_t rules, const char **sql, const char *end, struct db_token *t);
+
 /* What a schema says of a virtual table; both names for free(). */
 struct db_virtual_text {
     char *name, *module;
@@ -77,8 +83,9 @@ struct db_virtual_text {
     bool if_not_exists; /* which the schema of a file says only if it was edited */
 };
 /* False: it is no CREATE VIRTUAL TABLE (len is 0), or memory is short, and there is nothing
- * to free.  dollar: as above. */
-bool sql_virtual(const char *sql, size_t len, bool dollar, struct db_virtual_text *out);
+ * to free. */
+bool sql_virtual(uint32_t rules, const char *sql, size_t len,
+                 struct db_virtual_text *out);
 
 /* Does the request contain one of the texts that refuse it as a whole ("disallowed
  * pragma", [http-api#sql])?  Pure, any thread. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "gateway/api/queue.h"
 
-#include <ctype.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -628,18 +627,13 @@ static bool queue_concerns_others(const char *sql)
     static const char *const before_table[] = {"into", ".", NULL};
     const char *end = sql + strlen(sql);
     struct db_token t, last = {0}, before = {0};
-    bool parameter = false; /* $a(...) is one, with quotes that are none */
 
     for (; sql_token(&sql, end, &t); before = last, last = t) {
         if (last.len == 0 && queue_is_among(t, leaves)) return true;
         if (*t.at == ';') return !sql_blank(sql, end);
-        parameter = parameter && t.at == last.at + last.len;
-        if (*t.at == '(' && parameter) return true;
         if (*t.at == '(' && before.len > 0 && queue_is_among(last, asks) &&
             (before.quoted || !queue_is_among(before, before_table)))
             return true;
-        parameter = strchr("$:@#", *t.at) ||
-                    (parameter && (*t.at == '_' || !ispunct((unsigned char)*t.at)));
     }
     return false;
 }

@@ -175,6 +175,14 @@ static void a1_columns_that_are_computed_from_each_other(void **state)
     buf_append_u8(&sql, 0);
     assert_says(execute(&f, (const char *)sql.data, NULL), "may have 8,000 words");
 
+    /* What stands in a parameter hides none of them. */
+    for (const char *c = ";'["; *c; c++) {
+        add = sqlite3_mprintf("CREATE TABLE g(c0 CHECK(0 AND $v(%c))%s", *c,
+                              strchr((const char *)sql.data, ','));
+        assert_says(execute(&f, add, NULL), "may have 8,000 words");
+        sqlite3_free(add);
+    }
+
     /* One after the other. */
     execute(&f, "CREATE TABLE g(c0)", NULL);
     for (int n = 1; n <= 5; n++) {

@@ -91,13 +91,13 @@ static void a_module_says_which_tables_are_behind_its_own(void **state)
         assert_int_equal(sqlite3_open(":memory:", &s), SQLITE_OK);
         if (sqlite3_exec(s, sql, NULL, NULL, NULL) != SQLITE_OK)
             fail_msg("%s: %s", sql, sqlite3_errmsg(s));
-        assert_true(sql_virtual(sql, strlen(sql), true, &v));
+        assert_true(sql_virtual(DB_RULES, sql, strlen(sql), &v));
         for (size_t k = 0; k < sizeof suffixes / sizeof *suffixes; k++) {
             char name[20];
             snprintf(name, sizeof name, "f%s", suffixes[k]);
             bool there = sqlite3_table_column_metadata(s, "main", name, NULL, NULL, NULL,
                                                        NULL, NULL, NULL) == SQLITE_OK;
-            if ((own_keeps(v.module, sql, suffixes[k]) == OWN_YES) != there)
+            if ((own_keeps(DB_RULES, v.module, sql, suffixes[k]) == OWN_YES) != there)
                 fail_msg("%s: %s", sql, name);
         }
         free(v.name);
@@ -105,9 +105,9 @@ static void a_module_says_which_tables_are_behind_its_own(void **state)
         sqlite3_free(sql);
         sqlite3_close(s);
     }
-    assert_int_equal(own_keeps("fts5vocab", "", "_data"), OWN_NO);
-    assert_int_equal(own_keeps("fts4aux", "", "_stat"), OWN_NO);
-    assert_int_equal(own_keeps("theirs", "", "_data"), OWN_UNKNOWN);
+    assert_int_equal(own_keeps(DB_RULES, "fts5vocab", "", "_data"), OWN_NO);
+    assert_int_equal(own_keeps(DB_RULES, "fts4aux", "", "_stat"), OWN_NO);
+    assert_int_equal(own_keeps(DB_RULES, "theirs", "", "_data"), OWN_UNKNOWN);
 }
 
 /* --- what a file brings --------------------------------------------------------------

@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -88,6 +89,9 @@ static void the_first_statement_ends_where_sqlite_ends_it(void **state)
         {"CREATE TRIGGER t AFTER INSERT ON a BEGIN SELECT 1; end$; END^; x", ""},
         {"CREATE TABLE trigger(a)^; END; x", ""},
         {"CREATE TABLE t(a DEFAULT 'it''s;')^;", ""},
+        {"CREATE TABLE t(a CHECK(0 AND $v(;)))^;", ""},
+        {"SELECT @v('), :a::b(/*), #v(--)^;'", ""},
+        {"SELECT a$v(';')^;", ""},
         {"^", ""},
         {"^;", ""},
         {"CREATE TABLE t(a DEFAULT 'open;^", ""},
@@ -106,6 +110,106 @@ static void the_first_statement_ends_where_sqlite_ends_it(void **state)
             fail_msg("%s: %zu, \"%s\"", cases[i].sql, sql_statement(sql, len, &closing),
                      closing);
     }
+}
+
+static uint32_t draw(uint32_t *seed, size_t below)
+{
+    *seed = *seed * 1664525 + 1013904223;
+    return (uint32_t)((*seed >> 8) % below);
+}
+
+/* The node's and the shell's, which have to be the same.  Gives where the first semicolon
+ * outside of parentheses ends, and how many of the parameters of s were no token. */
+static const char *read_tokens(const char *sql, sqlite3_stmt *s, int *missed)
+{
+    const char *at = sql, *shell = sql, *end = sql + strlen(sql);
+    int depth = 0, n = sqlite3_bind_parameter_count(s);
+    bool found[100] = {false};
+    struct db_token t;
+
+    while (sql_token(&at, end, &t)) {
+        struct sqltext_word w = sqltext_next(&shell);
+        char text[400];
+
+        if (w.at != t.at || w.len != t.len) fail_msg("node and shell differ: %s", sql);
+        snprintf(text, sizeof text, "%.*s", (int)t.len, t.at);
+        if (n < 100) found[sqlite3_bind_parameter_index(s, text)] = true;
+        depth += sql_token_is(&t, "(") - sql_token_is(&t, ")");
+        if (depth == 0 && sql_token_is(&t, ";")) break;
+    }
+    *missed = 0;
+    for (int i = 1; i <= n && n < 100; i++)
+        *missed += sqlite3_bind_parameter_name(s, i) && !found[i];
+    return at;
+}
+
+/* Of random texts those that SQLite takes.  Among the arguments of a virtual table any token may
+ * follow any other. */
+static void tokens_end_where_sqlite_ends_them(void **state)
+{
+    static const char *const pieces[] = {
+        "$v(", "@v(", ":v(", "#v(", "$", "@",  ":",  "#",  "::", "?",    "?1", "(",  ")",
+        ")",   ")",   ");",  ";",   "'", "'",  "\"", "`",  "[",  "]",    "--", "/*", "*/",
+        "/",   "*",   "-",   ">",   " ", "\n", "\v", "\r", BOM,  "\xc3", "a",  "x",  "x'",
+        "1",   ".",   "e",   "0x",  "_", ",",  "+",  "\\", "''", "end",  "1e+"};
+    static const char *const forms[][2] = {{"SELECT ", ";"},
+                                           {"CREATE VIRTUAL TABLE v USING m(", ");"}};
+    sqlite3 *sqlite = NULL;
+    uint32_t seed = 1;
+    unsigned taken[2] = {0};
+
+    (void)state;
+    assert_int_equal(sqlite3_open(":memory:", &sqlite), SQLITE_OK);
+    for (unsigned i = 0; i < 100000; i++) {
+        unsigned form = i % 2;
+        const char *tail, *closing;
+        struct db_virtual_text v;
+        struct sqltext scan;
+        sqlite3_stmt *s = NULL;
+        char sql[200];
+        int missed;
+
+        strcpy(sql, forms[form][0]);
+        for (uint32_t n = 1 + draw(&seed, 7); n > 0; n--)
+            strcat(sql, pieces[draw(&seed, sizeof pieces / sizeof *pieces)]);
+        strcat(strcat(sql, forms[form][1]), " more");
+        if (sqlite3_prepare_v2(sqlite, sql, -1, &s, &tail) != SQLITE_OK) continue;
+        size_t len = strlen(sql), first = (size_t)(tail - sql);
+
+        taken[form]++;
+        if ((read_tokens(sql, s, &missed) != tail && *tail) || missed)
+            fail_msg("tokens: %s", sql);
+        sqlite3_finalize(s);
+        if (form == 1) {
+            assert_true(sql_virtual(DB_RULES, sql, len, &v));
+            free(v.name);
+            free(v.module);
+            if (v.len + sql_statement(sql + v.len, len - v.len, &closing) + !!*tail !=
+                first)
+                fail_msg("arguments: %s", sql);
+            continue;
+        }
+        if (sql_statement(sql, len, &closing) + !!*tail != first)
+            fail_msg("node: %s", sql);
+        sqltext_init(&scan);
+        if (sqltext_take(&scan, sql, len) != first) fail_msg("shell: %s", sql);
+    }
+    assert_true(taken[0] > 1000 && taken[1] > 1000);
+    sqlite3_close(sqlite);
+}
+
+static void old_entries_take_a_parameter_apart_as_they_did(void **state)
+{
+    static const char sql[] =
+        "CREATE TABLE t(a CHECK(0 AND $v(')), b AS (a), c DEFAULT ';')";
+    const uint32_t old = DB_RULES_WHOLE_PARAMETERS - 1;
+    const char *closing;
+
+    (void)state;
+    assert_int_equal(sql_statement(sql, strlen(sql), &closing), strlen(sql));
+    assert_int_equal(sql_statement_by(old, sql, strlen(sql), &closing), strlen(sql) - 3);
+    assert_int_equal(sql_computing(DB_RULES, sql, strlen(sql)), 6);
+    assert_int_equal(sql_computing(old, sql, strlen(sql)), 0);
 }
 
 /* WITH c0 AS ..., each of the others naming the one before so often. */
@@ -180,6 +284,7 @@ static void a_text_of_windows_gets_the_line_breaks_it_was_made_from(void **state
         {"BEGIN;\n" VALUE "\nCOMMIT;\r\n", false},
         {"CREATE TABLE t(\r\n a);\n" VALUE "\n", false},
         {"BEGIN;\r\n" VALUE "\r\nINSERT INTO t VALUES('a\nb');\r\n", false},
+        {"SELECT $v(');\r\n" VALUE "\r\n", true},
         {VALUE, false},
         {"SELECT 1;", false},
         {"", false},
@@ -201,6 +306,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(white_space_and_words_are_those_of_sqlite),
         cmocka_unit_test(the_first_statement_ends_where_sqlite_ends_it),
+        cmocka_unit_test(tokens_end_where_sqlite_ends_them),
+        cmocka_unit_test(old_entries_take_a_parameter_apart_as_they_did),
         cmocka_unit_test(table_expressions_that_name_each_other_are_counted),
         cmocka_unit_test(what_a_nul_hides_is_found),
         cmocka_unit_test(a_text_of_windows_gets_the_line_breaks_it_was_made_from),
