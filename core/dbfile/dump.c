@@ -157,6 +157,9 @@ static void dump_put_text(struct dump *d, const char *p, size_t n)
  * The sqlite3 shell takes a line with only "go" or "/" for a semicolon, and behind one a
  * line that begins with a dot for a command, which may run programs.  With a comment in
  * front such a line is SQL to every version.
+ *
+ * Nor does it know that a parameter may have anything in its parentheses, as $a(';) has.  In a
+ * schema nobody gives one a value, so NULL is put for it, which any CREATE TRIGGER takes, too.
  */
 static void dump_put_lines(struct dump *d, const char *sql, size_t n)
 {
@@ -166,7 +169,13 @@ static void dump_put_lines(struct dump *d, const char *sql, size_t n)
     while (sql_token(&next, end, &t)) {
         const char *line = t.at;
 
-        if (!strchr("/.#", *t.at) && !sql_token_is(&t, "go")) continue;
+        if (strchr("?$@:#", *t.at)) {
+            buf_append(&d->out, sql, (size_t)(t.at - sql));
+            dump_put(d, " NULL ");
+            sql = next;
+            continue;
+        }
+        if (!strchr("/.", *t.at) && !sql_token_is(&t, "go")) continue;
         while (line > sql && line[-1] != '\n' && sql_blank(line - 1, line)) line--;
         if (line == sql || line[-1] != '\n') continue;
         buf_append(&d->out, sql, (size_t)(t.at - sql));

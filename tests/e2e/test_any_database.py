@@ -284,7 +284,8 @@ def test_a_trigger_whose_end_the_sqlite3_shell_misses_takes_nothing_with_it(shar
     restored = os.path.join(place, "restored")
     run = subprocess.run(["sqlite3", restored], input=shared.get("/db/backup?fmt=sql").body, capture_output=True, cwd=place)
     assert (run.returncode, run.stderr, os.listdir(place)) == (0, b"", ["restored"])
-    assert [entry[3] for entry in databases.content(restored)["schema"]][1:] == [re.sub(r"^CREATE\s.*TRIGGER", "CREATE TRIGGER", sql) for sql in triggers]
+    assert [entry[3] for entry in databases.content(restored)["schema"]][1:] == [
+        re.sub(r"^CREATE\s.*TRIGGER", "CREATE TRIGGER", sql).replace("$a(')", " NULL ") for sql in triggers]
 
 
 def test_a_dump_with_such_a_trigger_comes_back(shared, memory):

@@ -274,6 +274,31 @@ def test_a_dump_says_where_real_numbers_become_integers(running, directory, beca
     assert ("REAL value in t.a" in running.get("/db/backup?fmt=sql").text) == told
 
 
+def test_t2_no_parameter_makes_a_command_of_a_text_in_a_dump(running, directory):
+    """SQLite reads $v(...) as one token, whatever it holds; its shell does not."""
+    ran = os.path.join(directory, "ran")
+    odd = [("$v(')", "'"), ('@v(")', '"'), (":v([)", "]"), ("#v(`)", "`"), ("$a::b(/*)", "*/"), ("$v(;)", ""), ("$v(--)", "")]
+    tables = []
+    for i, (parameter, closes) in enumerate(odd):
+        hidden = "%s;\n.shell touch %s\n" % (closes, ran)
+        tables += ["CREATE TABLE t%d_a(a CHECK(1 OR (0 AND %s)))" % (i, parameter),
+                   "CREATE TABLE t%d_b(a %s)" % (i, "DEFAULT '%s'" % hidden if closes == "*/" else "/* %s */" % hidden)]
+    names = [[sql.split()[2].partition("(")[0]] for sql in tables]
+    file = make_file(os.path.join(directory, "file"), *("CREATE TABLE %s(a); INSERT INTO %s VALUES(1)" % (n, n) for n, in names),
+                     "PRAGMA writable_schema=ON", *("UPDATE sqlite_schema SET sql='%s' WHERE name='%s'" % (sql.replace("'", "''"), n)
+                                                    for sql, (n,) in zip(tables, names)))
+    assert load(running, file).status == 200
+    dump = running.get("/db/backup?fmt=sql").text
+    copy = os.path.join(directory, "copy")
+    done = subprocess.run(["sqlite3", copy], input=dump, text=True, capture_output=True)
+    assert (os.path.exists(ran), done.returncode, done.stderr) == (False, 0, "")
+    rows = "SELECT " + "+".join("(SELECT a FROM %s)" % n for n, in names)
+    assert sqlite3.connect(copy).execute(rows).fetchall() == [(len(names),)]
+    running.execute(*("DROP TABLE " + n for n, in names))
+    assert "error" not in running.post("/db/load", dump, headers={"Content-Type": "text/plain"}).text
+    assert running.query(rows) == [[len(names)]]
+
+
 def test_a_dump_holds_rows_that_a_later_check_refuses(running, directory):
     rows = "CREATE TABLE t(a, b AS (a + 1)); INSERT INTO t(a) VALUES(1), (-5);"
     change = """PRAGMA writable_schema=ON;
