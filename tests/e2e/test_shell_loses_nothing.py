@@ -1505,7 +1505,7 @@ def test_the_name_of_a_view_is_no_file_for_a_dump(table, tmp_path, monkeypatch):
 def test_no_parameter_makes_a_command_of_a_text(server, tmp_path):
     """The quote in $v(') opens nothing, so the next one does."""
     written = tmp_path / "written"
-    text = "CREATE TABLE x(a CHECK(0 AND $v(')));\nCREATE TABLE y(a DEFAULT ';\n.output %s\n.tables\n');\n" % written
-    status, _ = script(server, text)
-    assert (written.exists(), status) == (False, 0)
-    assert server.query("SELECT name FROM sqlite_schema") == [["x"], ["y"]]
+    text = "CREATE VIRTUAL TABLE x USING fts4(a $v('));\nCREATE TABLE y(a DEFAULT ';\n.output %s\n.tables\n');\n" % written
+    status, said = script(server, text)
+    assert (written.exists(), status) == (False, 0), said
+    assert server.query("SELECT name FROM sqlite_schema WHERE length(name)=1") == [["x"], ["y"]]
