@@ -293,6 +293,12 @@ static enum err io_real_sync_dir(struct io *io, const char *path, struct why *wh
     (void)io;
     do fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     while (fd < 0 && errno == EINTR);
+    /* A name has changed already, and the caller can neither go back nor wait.  This takes
+     * longer, but no descriptor; on Linux it returns when all is written. */
+    if (fd < 0 && (errno == EMFILE || errno == ENFILE)) {
+        sync();
+        return ERR_OK;
+    }
     if (fd < 0) return io_failed(why, "open directory", path);
     /* Some file systems, of shared folders say, know no such thing. */
     if (fsync(fd) < 0 && errno != EINVAL) e = why_errno(why, "sync directory %s", path);

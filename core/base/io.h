@@ -61,6 +61,7 @@ struct io_ops {
     enum err (*rename)(struct io *io, const char *from, const char *to, struct why *why);
     enum err (*unlink)(struct io *io, const char *path,
                        struct why *why); /* a file or an empty directory; ERR_NOT_FOUND */
+    /* Never fails for want of a descriptor. */
     enum err (*sync_dir)(struct io *io, const char *path, struct why *why);
     /* Calls each(name, arg) for every entry but . and .., in any order. */
     enum err (*list)(struct io *io, const char *path,

@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -328,6 +329,20 @@ static void a_listing_leaves_out_dot_and_dot_dot(void **state)
     assert_int_equal(names.n, 2);
 }
 
+static void a_directory_is_synced_without_a_descriptor(void **state)
+{
+    struct rlimit before, none;
+    enum err e;
+
+    (void)state;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
+    none = (struct rlimit){0, before.rlim_max};
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
+    e = io_real()->ops->sync_dir(io_real(), ".", NULL);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
+    assert_int_equal(e, ERR_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -341,6 +356,7 @@ int main(void)
         cmocka_unit_test(directories_are_made_with_their_parents),
         cmocka_unit_test(a_rename_replaces),
         cmocka_unit_test(directories_can_be_synced),
+        cmocka_unit_test(a_directory_is_synced_without_a_descriptor),
         /* The first that notes anything: cmocka catches signals anew for each. */
         cmocka_unit_test(a_note_in_a_file_that_somebody_cuts_does_no_harm),
         cmocka_unit_test(a_note_is_in_the_file_at_once),
