@@ -97,6 +97,15 @@ static void ask_on_done(struct net_request *r, const struct net_result *result)
 
 static const struct net_request_events events = {.on_done = ask_on_done};
 
+/* Both have a key, but this node proves itself only at the address that the other
+ * advertises (keyring.c); and who joins again may have rights by that. */
+static bool ask_is_elsewhere(const struct question *q, const struct net_peer *peer)
+{
+    return q->method == NET_CLUSTER_JOIN && peer->standing == NET_STRANGER &&
+           peer->hello.proof != NET_PROOF_NONE &&
+           strcmp(peer->hello.address, q->addr) != 0;
+}
+
 static void ask_on_state(void *arg, bool up, const struct why *why)
 {
     struct question *q = arg;
@@ -116,7 +125,11 @@ static void ask_on_state(void *arg, bool up, const struct why *why)
         return;
     }
     q->who = net_channel_peer(q->channel)->hello;
-    if (net_request_start(&q->request, q->channel, &o, &failure) != ERR_OK) {
+    if (ask_is_elsewhere(q, net_channel_peer(q->channel))) {
+        snprintf(q->leader_addr, sizeof q->leader_addr, "%s", q->who.address);
+        (void)why_set(&failure, ERR_NOT_LEADER, "not leader");
+        ask_fail(q, &failure);
+    } else if (net_request_start(&q->request, q->channel, &o, &failure) != ERR_OK) {
         q->request = NULL;
         ask_fail(q, &failure);
     }

@@ -470,6 +470,14 @@ static enum err keyring_agree(void *arg, const struct net_hello *peer,
     if (dialled && found) keyring_meet(k, peer);
     out->by = dialled ? keyring_accept_choice(k, peer, m, found)
                       : keyring_choose(k, peer, m, found);
+    /* Who answers there may only pass on what a member elsewhere says, and would pass our
+     * proof on to that one: in clear text the connection would be his then [T1]. */
+    if (dialled && out->by != NET_PROOF_NONE && !found &&
+        strcmp(peer->address, dialled) != 0) {
+        out->by = NET_PROOF_NONE;
+        return why_set(why, ERR_NOT_FOUND, "node %s answers at %s, but its address is %s",
+                       peer->node_id, dialled, peer->address);
+    }
     e = keyring_agree_by(k, peer, m, found, out);
     if (e) return why_set(why, e, "node %s: bad public key", peer->node_id);
     if (out->by != NET_PROOF_NONE) return ERR_OK;
