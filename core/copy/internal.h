@@ -104,6 +104,10 @@ struct snapshots {
     struct list sendings;
     struct source *kept; /* owned; to go on with; NULL = none */
     uint64_t kept_until_ms;
+    bool kept_for_voter;
+    uint64_t pinned_bytes; /* of deltas, when one was first sent to a read-only node since
+                              the last folding; UINT64_MAX: none was */
+    uint64_t fold_first_ms; /* until then, or folding, none is sent to them */
 
     struct incoming *receiving; /* owned; NULL = none */
 };

@@ -14,6 +14,9 @@
  * The files are read and written aside, so a slow disk costs no heartbeat; the streams
  * are of class NET_BULK, so neither does a large one.  Either side gives up when nothing
  * has moved for SNAPSHOTS_STALL_MS, however long the whole takes.
+ *
+ * Nothing is folded while one is sent.  So a read-only node is not taken at its word that
+ * it is still at it, and has to make way when too much has piled up behind it.
  */
 #include "core/copy/internal.h"
 
@@ -34,9 +37,11 @@
 
 enum {
     PIECE_PAGES = 64,
-    KEPT_MS = 60000,    /* for whom a stream broke to, to go on */
-    LOOK_MS = 100,      /* until what could not be sent is tried again */
-    REST_MAX_MS = 10000 /* until a read-only node is sent another one */
+    KEPT_MS = 60000,       /* for whom a stream broke to, to go on */
+    LOOK_MS = 100,         /* until what could not be sent is tried again */
+    REST_MAX_MS = 10000,   /* until a read-only node is sent another one */
+    INSTALL_PER_MS = 1000, /* bytes that it has to put into its database, at least */
+    PILE_BYTES = 64 << 20  /* of deltas, besides twice the database */
 };
 
 /* --- what is sent ------------------------------------------------------------------ */
@@ -66,6 +71,19 @@ static void send_source_free(struct source *o)
 static uint64_t send_source_index(const struct source *o)
 {
     return snapshot_reader_meta(o->reader)->index;
+}
+
+static uint64_t send_source_bytes(const struct source *o)
+{
+    return (uint64_t)snapshot_reader_meta(o->reader)->pages * SNAPSHOT_PAGE;
+}
+
+static uint64_t send_delta_bytes(const struct snapshots *s)
+{
+    struct snapshot_stats st;
+
+    snapshot_stats(s->o.store, &st);
+    return st.delta_bytes;
 }
 
 /* The node may have gone over to another cluster since it was taken (core/node/recovered.c). */
@@ -208,14 +226,25 @@ struct sending {
     struct net_request *request;        /* NULL when over */
     struct source *from;                /* owned */
     const Rqlite__SnapshotChunk *piece; /* to send next; NULL = none is ready */
-    uint64_t progress_ms;
+    uint64_t progress_ms, finished_ms;
     bool header_sent, answered, reading, finished;
     bool over;        /* nothing more is sent */
     bool ending;      /* ... and SEND_END is on its way */
     bool read_failed; /* going on would not help */
+    bool unwelcome;   /* it is not to go on */
     bool ok;
     struct why why; /* of reading */
 };
+
+static const struct raft_member *send_member(const struct sending *x)
+{
+    return raft_config_find(raft_config(x->way.s->o.raft), x->peer);
+}
+
+static bool send_is_to_voter(const struct sending *x)
+{
+    return send_member(x) && send_member(x)->voter;
+}
 
 /* A read-only node can ask again and again: of that each kind of line is told once for a
  * while, and for a snapshot. */
@@ -225,7 +254,7 @@ static void send_log(const struct sending *x, enum logger_level level, const cha
                      ...)
 {
     struct snapshots *s = x->way.s;
-    const struct raft_member *m = raft_config_find(raft_config(s->o.raft), x->peer);
+    const struct raft_member *m = send_member(x);
     char text[1024], more[REPEATS_MORE] = "";
     va_list args;
 
@@ -296,7 +325,7 @@ static void send_has_read(struct sending *x)
         x->read_failed = true;
         send_give_up(x, x->why.text);
     } else if (x->piece == NULL) {
-        x->progress_ms = snapshots_now_ms(x->way.s);
+        x->progress_ms = x->finished_ms = snapshots_now_ms(x->way.s);
         x->finished = true;
         net_request_finish(x->request);
     } else {
@@ -325,6 +354,14 @@ static void send_on_writable(struct net_request *r)
     send_on(net_request_user(r));
 }
 
+/* Is it progress that the receiver says something? */
+static bool send_believes(const struct sending *x)
+{
+    if (!x->answered || send_is_to_voter(x)) return true;
+    return x->finished && snapshots_now_ms(x->way.s) - x->finished_ms <
+                              send_source_bytes(x->from) / INSTALL_PER_MS;
+}
+
 static void send_on_reply(struct net_request *r, const ProtobufCMessage *message)
 {
     struct sending *x = net_request_user(r);
@@ -333,7 +370,8 @@ static void send_on_reply(struct net_request *r, const ProtobufCMessage *message
     struct why why = {0};
 
     if (x->over) return;
-    x->progress_ms = snapshots_now_ms(x->way.s);
+    if (send_believes(x) && (x->answered || !reply->ok))
+        x->progress_ms = snapshots_now_ms(x->way.s);
     if (reply->ok) x->ok = x->finished;
     if (x->answered || reply->ok) return;
     if (!x->header_sent || send_source_go_on(x->from, reply, &why) != ERR_OK) {
@@ -397,6 +435,8 @@ static enum err send_begin(struct snapshots *s, const struct want *w)
         return e;
     }
     list_push_back(&s->sendings, &x->link);
+    if (!send_is_to_voter(x) && s->pinned_bytes == UINT64_MAX)
+        s->pinned_bytes = send_delta_bytes(s);
     send_log(x, LOGGER_INFO, "sending snapshot at index %" PRIu64 " to node %s",
              send_source_index(x->from), x->peer);
     return ERR_OK;
@@ -472,6 +512,8 @@ void snapshots_send_wanted(struct snapshots *s)
             send_want_remove(s, i);
         } else if (now < send_rests_until_ms(s, m)) {
             snapshots_look_at_wanted(s, send_rests_until_ms(s, m));
+        } else if (!m->voter && now < s->fold_first_ms) {
+            snapshots_look_at_wanted(s, now + LOOK_MS);
         } else if (newest < w->min_index) {
             missing = true;
         } else if (!heal_may_spread(o->heal, newest, now)) {
@@ -519,8 +561,9 @@ static void send_end(struct sending *x)
     uint64_t index = send_source_index(x->from);
 
     list_remove(&x->link);
-    if (!x->ok && x->answered && !x->read_failed) {
+    if (!x->ok && x->answered && !x->read_failed && !x->unwelcome) {
         send_drop_kept(s);
+        s->kept_for_voter = send_is_to_voter(x);
         s->kept = x->from;
         s->kept_until_ms = snapshots_now_ms(s) + KEPT_MS;
         x->from = NULL;
@@ -532,6 +575,7 @@ static void send_end(struct sending *x)
         }
     member_snapshot_sent(s->o.member, x->peer, index, x->ok, snapshots_now_ms(s));
     sending_free(x);
+    if (snapshots_now_ms(s) < s->fold_first_ms) s->when.check_ms = snapshots_now_ms(s);
     snapshots_mend(s);
 }
 
@@ -549,12 +593,43 @@ uint64_t snapshots_oldest_sent(const struct snapshots *s)
     return oldest;
 }
 
+/* Has too much piled up since read-only nodes began to keep snapshots from being folded?
+ * Then it is folding's turn, be it one that is slow, or many that take turns. */
+static bool send_is_in_the_way(struct snapshots *s, const struct source *o,
+                               uint64_t now_ms)
+{
+    struct snapshot_stats st;
+
+    if (now_ms < s->fold_first_ms) return true;
+    if (s->pinned_bytes == UINT64_MAX) return false;
+    snapshot_stats(s->o.store, &st);
+    if (st.deltas < SNAPSHOT_FOLD_AT ||
+        st.delta_bytes < s->pinned_bytes + 2 * send_source_bytes(o) + PILE_BYTES)
+        return false;
+    s->pinned_bytes = UINT64_MAX;
+    s->fold_first_ms = now_ms + KEPT_MS;
+    s->when.check_ms = now_ms;
+    return true;
+}
+
+static void send_turn_away(struct sending *x, const char *text)
+{
+    x->unwelcome = true;
+    send_give_up(x, text);
+}
+
 void snapshots_tick_sending(struct snapshots *s, uint64_t now_ms)
 {
+    if (s->kept && !s->kept_for_voter && send_is_in_the_way(s, s->kept, now_ms))
+        send_drop_kept(s);
     if (s->kept && now_ms >= s->kept_until_ms) send_drop_kept(s);
     for (struct list *l = s->sendings.next; l != &s->sendings; l = l->next) {
         struct sending *x = LIST_ITEM(l, struct sending, link);
 
+        if (send_member(x) == NULL)
+            send_turn_away(x, "it is no member any more");
+        else if (!send_is_to_voter(x) && send_is_in_the_way(s, x->from, now_ms))
+            send_turn_away(x, "the database changes faster than it takes the snapshot");
         if (now_ms < x->progress_ms + SNAPSHOTS_STALL_MS) continue;
         if (x->reading)
             x->progress_ms = now_ms; /* the disk's time is not the receiver's */

@@ -508,6 +508,8 @@ enum err snapshots_fold(struct snapshots *s, struct why *why)
     memset(&s->fold, 0, sizeof s->fold);
     s->fold.way = (struct way){.s = s, .go = take_fold_go};
     s->folding = true;
+    s->pinned_bytes = UINT64_MAX;
+    s->fold_first_ms = 0;
     snapshots_way_aside(&s->fold.way, FOLD_WRITE);
     return ERR_OK;
 }

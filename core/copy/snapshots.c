@@ -55,6 +55,7 @@ enum err snapshots_new(struct snapshots **out, const struct snapshots_options *o
     s->last_changed = o->last_changed;
     if (o->node->on_disk) s->marked_ms = snapshots_now_ms(s);
     s->wants_ms = o->damaged ? 0 : UINT64_MAX;
+    s->pinned_bytes = UINT64_MAX;
     atomic_store(&s->damaged, o->damaged);
     list_init(&s->sendings);
     e = snapshot_newest(o->store, &newest);
