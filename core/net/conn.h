@@ -119,6 +119,7 @@ struct conn {
     uint64_t
         source; /* accepted: the address it came from, or the network; not the port */
     uint64_t accepted_ms;
+    uint64_t user;    /* accepted: a hash of who was welcomed on it */
     uint32_t next_id; /* dialer: of the next call */
     struct later later;
 };

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "core/base/bytes.h"
+#include "core/base/fnv.h"
 #include "core/base/pb.h"
 #include "core/net/resolve.h"
 #include "core/net/stream.h"
@@ -19,6 +20,9 @@ enum {
     LISTENERS_MAX = 8,
     BACKLOG = 512,
     MEMBERS_MAX = 1024,    /* connections of voters, or readers, who have three each */
+    READER_CONNS = 16,     /* of one read-only node; beyond, its oldest goes */
+    READERS_LEAST = 64,    /* of all of them, however few descriptors there are */
+    USER_OF_REST = 3,      /* see net_call_welcome() */
     GUEST_CALLS = 8,       /* open at once on a connection */
     CALL_BYTES = 8 << 10,  /* counted for one that is open, whatever it says */
     DECODED_MAX = 1 << 30, /* bytes that a message may take in memory */
@@ -199,7 +203,11 @@ static void server_call_on_part(struct stream *s)
 {
     struct net_call *c = server_call_of(s);
 
+    c->bytes = s->partial.data;
+    c->len = s->partial.len;
     if (c->events && c->events->on_part) c->events->on_part(c);
+    c->bytes = NULL;
+    c->len = 0;
 }
 
 static const struct served *server_find_service(const struct net_server *s,
@@ -379,6 +387,8 @@ static enum err server_on_stream_frame(struct conn *conn, const struct frame *f,
 
 /* --- connections ------------------------------------------------------------------ */
 
+static void server_forget_conn(struct conn *c);
+
 /* Whoever has, or will have, this standing; CONN_GUEST: nothing is proved. */
 static enum conn_place server_place_of(const struct conn *c, enum net_standing standing)
 {
@@ -388,6 +398,15 @@ static enum conn_place server_place_of(const struct conn *c, enum net_standing s
                                     : CONN_GUEST;
 }
 
+/* Those of read-only nodes heed how many descriptors there are, as those of clients do. */
+static unsigned server_most_of(const struct net_server *s, enum conn_place place)
+{
+    unsigned most = 4 * s->net->limits.max_connections;
+
+    if (place == CONN_MEMBER || most > MEMBERS_MAX) return MEMBERS_MAX;
+    return most > READERS_LEAST ? most : READERS_LEAST;
+}
+
 static enum err server_conn_on_hello(struct conn *c, struct why *why)
 {
     struct net_server *s = c->owner;
@@ -395,7 +414,7 @@ static enum err server_conn_on_hello(struct conn *c, struct why *why)
         c, c->agreed.by != NET_PROOF_NONE ? c->agreed.standing : c->peer->standing);
 
     if (place != CONN_GUEST
-            ? s->n[place] >= MEMBERS_MAX
+            ? s->n[place] >= server_most_of(s, place)
             : !s->need_login && s->n[CONN_CLIENT] >= s->net->limits.max_connections)
         return why_set(why, ERR_BUSY, "too many connections");
     return s->o.on_hello ? s->o.on_hello(s->o.arg, &c->peer->hello, why) : ERR_OK;
@@ -411,6 +430,25 @@ static void server_promote(struct conn *c, enum conn_place place)
     conn_move(c, place);
 }
 
+/* One read-only node does not take the place of all others. */
+static void server_limit_reader(struct net_server *s, const struct conn *newest)
+{
+    struct conn *oldest = NULL;
+    unsigned n = 0;
+
+    for (struct list *l = s->conns.next; l != &s->conns; l = l->next) {
+        struct conn *c = LIST_ITEM(l, struct conn, link);
+
+        if (c == newest || c->place != CONN_READER ||
+            strcmp(c->peer->hello.node_id, newest->peer->hello.node_id) != 0)
+            continue;
+        if (n++ == 0) oldest = c;
+    }
+    if (n < READER_CONNS) return;
+    conn_close(oldest, ERR_OK, NULL); /* at once: who lingers has a descriptor */
+    server_forget_conn(oldest);
+}
+
 static void server_conn_on_open(struct conn *c)
 {
     struct net_server *s = c->owner;
@@ -420,6 +458,7 @@ static void server_conn_on_open(struct conn *c)
         server_promote(c, place);
     else if (!s->need_login)
         server_promote(c, CONN_CLIENT);
+    if (place == CONN_READER) server_limit_reader(s, c);
     logger_debug(s->net->logger, "net", "%s connection from %s, node %s at %s, %s",
                  net_class_name(c->class), c->peer->remote, c->peer->hello.node_id,
                  c->peer->hello.address, c->peer->hello.software);
@@ -844,9 +883,16 @@ void net_call_welcome(struct net_call *c)
 {
     struct conn *conn = c->stream.conn;
     const struct net_server *s = conn ? conn->owner : NULL;
+    unsigned most = c->net->limits.max_connections, own = 0;
 
-    if (conn && conn->place == CONN_GUEST &&
-        s->n[CONN_CLIENT] < c->net->limits.max_connections)
+    if (conn == NULL || conn->place != CONN_GUEST || s->n[CONN_CLIENT] >= most) return;
+    conn->user = fnv_text(FNV_BEGIN, c->meta.user ? c->meta.user : "");
+    for (const struct list *l = s->conns.next; l != &s->conns; l = l->next) {
+        const struct conn *other = LIST_ITEM(l, const struct conn, link);
+
+        own += other->place == CONN_CLIENT && other->user == conn->user;
+    }
+    if (own < USER_OF_REST * (most - s->n[CONN_CLIENT]))
         server_promote(conn, CONN_CLIENT);
 }
 

@@ -34,7 +34,8 @@ struct net_call_events {
     /* The next message of the stream; NULL for a raw method.  It lives until this
      * returns, or, if the call was paused in it, until net_call_resume(). */
     void (*on_message)(struct net_call *c, const ProtobufCMessage *message);
-    /* A part of the next message came, and more of it will. */
+    /* A part of the next message came, and more of it will.  net_call_bytes() has what
+     * is there of it. */
     void (*on_part)(struct net_call *c);
     /* The caller has sent its last message. */
     void (*on_end)(struct net_call *c);
@@ -122,7 +123,8 @@ struct arena *net_call_arena(struct net_call *c);
  * unless net_call_keep() was called. */
 const uint8_t *net_call_bytes(const struct net_call *c, size_t *len);
 
-/* The caller has shown that it may do something here. */
+/* The caller has shown that it may do something here.  A user has at most three times as
+ * many connections as he leaves to others: on further ones he stays a guest. */
 void net_call_welcome(struct net_call *c);
 
 /* The message of a method that decodes late; NULL if there is none to be decoded.  False:
