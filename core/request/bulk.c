@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "core/base/io.h"
 #include "core/request/forward.h"
 #include "core/net/client.h"
 
@@ -172,6 +173,7 @@ static void bulk_backup_message(struct net_request *r, const ProtobufCMessage *m
     }
     f->bulk.piece = piece;
     memcpy(piece, m->data.data, m->data.len);
+    f->bulk.job.room = io_room_wanted(f->bulk.offset, m->data.len, m->size);
     net_request_pause(r); /* the next one when this is in the file */
     bulk_submit(f, f->bulk.fd, m->data.len, true, bulk_piece_written);
 }

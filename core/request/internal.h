@@ -25,6 +25,7 @@
 #include "core/base/arena.h"
 #include "core/base/budget.h"
 #include "core/base/clock.h"
+#include "core/base/holds.h"
 #include "core/base/list.h"
 #include "core/base/logger.h"
 #include "core/base/mailbox.h"
@@ -66,6 +67,7 @@ struct router {
     struct event *removed; /* owned; while there is no leader */
     unsigned looks;
     struct list served;     /* answers to other nodes; serve.c */
+    struct list untaken;    /* of them: their callers take no more for now */
     struct list loads;      /* loads of theirs being carried out */
     struct list permits;    /* calls whose callers are not known yet; permit.c */
     struct list transfers;  /* files to and from them; transfer.c */
@@ -73,6 +75,7 @@ struct router {
     struct budget asked;    /* serve.c: what members ask; any thread, as the next */
     struct budget results;  /* on their way to other nodes, and from them */
     struct budget files;    /* transfer.c: on disk, of loads */
+    struct holds holds;     /* files of loads and backups, for other nodes and clients */
     struct event *tick;     /* owned; goes while there are waiting or transfers */
     bool ticking;
     struct evbuffer *packed; /* owned; empty between uses */
@@ -103,6 +106,15 @@ enum {
     ROUTER_LIFE_MS = 3000 /* a long work tells its caller that it goes on */
 };
 void router_tick(struct router *router);
+
+/* How long a caller may take nothing of what there is for him.  He tells in steps of half
+ * a window, which are four times HOLDS_PACE.  A node has a client of its own, whose pace it
+ * sees to, and buffers in between. */
+static inline uint64_t router_patience_ms(const struct router *router,
+                                          const struct net_call *c)
+{
+    return router->o.stall_ms * (net_call_peer(c)->standing == NET_STRANGER ? 4 : 16);
+}
 
 /* Time-out of one exchange with another node. */
 static inline uint64_t router_timeout_ms(const struct request *c)

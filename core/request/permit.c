@@ -4,6 +4,8 @@
 #include <event2/util.h>
 #include <sys/socket.h>
 
+#include "core/base/fnv.h"
+#include "core/base/process.h"
 #include "core/request/internal.h"
 #include "core/request/kinds.h"
 
@@ -217,6 +219,22 @@ static uint64_t permit_from_of(const struct net_call *c)
     if (evutil_parse_sockaddr_port(net_call_peer(c)->remote, (struct sockaddr *)&a, &len))
         return 1; /* all whose address is none */
     return auth_from((struct sockaddr *)&a);
+}
+
+bool permit_hold(struct router *router, struct net_call *c, enum hold_kind kind,
+                 struct hold *out)
+{
+    const char *user = net_call_meta(c)->user;
+    uint64_t who =
+        router->o.auth ? fnv_text(FNV_BEGIN, user ? user : "") : permit_from_of(c);
+    struct why why = {0};
+
+    if (!process_has_files())
+        (void)why_set(&why, ERR_BUSY, "too many files are open");
+    else if (holds_take(&router->holds, out, kind, who, &why) == ERR_OK)
+        return true;
+    net_call_refuse(c, why.code, why.text);
+    return false;
 }
 
 static enum auth_answer permit_ask(struct router *router, struct net_call *c,

@@ -20,6 +20,7 @@
 
 #include "core/ask/request.h"
 #include "core/auth/auth.h"
+#include "core/base/holds.h"
 #include "core/net/server.h"
 
 struct router;
@@ -44,6 +45,12 @@ void permit_anybody(struct router *router, struct net_call *c, permit_run *run);
 bool permit_suffices(enum request_kind kind, uint32_t granted);
 /* It is not.  ERR_UNAUTHORIZED; ERR_NOT_READY: a member's own writes, but it was removed. */
 void permit_refuse(struct net_call *c);
+
+/* A file is about to be kept open for a call that was permitted.  It counts for its user,
+ * through whichever node he comes; where there are no users, for its address.  False: it is
+ * one too many, and the call was refused. */
+MUST_USE bool permit_hold(struct router *router, struct net_call *c, enum hold_kind kind,
+                          struct hold *out);
 
 /* Carry out whatever has waited long enough: who tries many passwords is kept waiting.
  * Are there more?  None when the cluster is stopping. */

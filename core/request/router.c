@@ -218,6 +218,7 @@ enum err router_new(struct router **out)
     list_init(&router->serials);
     list_init(&router->asks);
     list_init(&router->served);
+    list_init(&router->untaken);
     list_init(&router->loads);
     list_init(&router->permits);
     list_init(&router->transfers);
@@ -241,6 +242,7 @@ enum err router_open(struct router *router, const struct router_options *o,
     router->node = o->node;
     router->base = node_base(o->node);
     router->net = node_net(o->node);
+    router->holds.of_users = o->auth != NULL;
     router->results.max = router->asked.max = o->memory_bytes;
     if (o->load_bytes > 0) /* shares grow in steps */
         router->files.max = o->load_bytes + BUDGET_LARGE_STEP;

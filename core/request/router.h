@@ -44,7 +44,7 @@ struct router_options {
 
     uint64_t load_bytes; /* of files for loads on their way from other nodes and clients,
                             together; 0 = what leaves room on the disk */
-    uint64_t stall_ms;   /* how long one may bring nothing; 0 = 60 s */
+    uint64_t stall_ms;   /* in which one has to bring HOLDS_PACE; 0 = 60 s */
     uint64_t memory_bytes; /* for what other members ask, and as many for results on their
                               way to and from other nodes; 0 = no limit */
 

@@ -33,6 +33,7 @@ enum {
     AHEAD_BYTES = 4 * RESULTS_BATCH_BYTES,
     REPEAT_MS = 10000, /* a caller that lost the connection comes back by then */
     LOGGED_BYTES_MAX = 128 << 20, /* of results of what writes */
+    LARGE_PIECE_BYTES = 4 << 20,  /* for so many of one piece there is time once more */
     READ_HERE_BYTES = 16 << 10,   /* of a message: it takes a millisecond at most */
     NS_PER_MS = 1000000,
     NS_PER_S = 1000 * NS_PER_MS
@@ -43,6 +44,7 @@ enum {
 static void serve_answer_free(struct answer *a)
 {
     list_remove(&a->link);
+    list_remove(&a->untaken);
     for (size_t i = 0; i < a->n; i++) blob_unref(a->pieces[i]);
     free(a->pieces);
     budget_share_end(&a->memory);
@@ -136,6 +138,7 @@ static void serve_stop_reading(struct work *w)
 static void serve_detach(struct answer *a, bool for_good)
 {
     a->call = NULL;
+    list_remove(&a->untaken);
     a->left_ms = router_now_ms(a->router);
     if (a->work && (a->entry.session == NULL || for_good))
         serve_stop_reading(a->work);
@@ -144,16 +147,27 @@ static void serve_detach(struct answer *a, bool for_good)
     serve_answer_check(a);
 }
 
+/* There is more than the caller takes: he keeps memory, or a reader and its transaction. */
+static void serve_expect(struct answer *a)
+{
+    struct router *router = a->router;
+
+    if (list_linked(&a->untaken)) return;
+    a->until_ms = router_now_ms(router) + router_patience_ms(router, a->call) *
+                                              (1 + a->last_bytes / LARGE_PIECE_BYTES);
+    list_push_back(&router->untaken, &a->untaken);
+    router_tick(router);
+}
+
 /* Send as much as the caller takes. */
 static void serve_answer_pump(struct answer *a)
 {
     struct blob *b;
 
     while (a->call && (b = serve_next_piece(a)) != NULL) {
-        enum err e;
+        enum err e = net_call_writable(a->call) ? serve_send_piece(a, b) : ERR_BUSY;
 
-        if (!net_call_writable(a->call)) return;
-        e = serve_send_piece(a, b);
+        if (e == ERR_BUSY) serve_expect(a);
         if (e == ERR_BUSY || e == ERR_CANCELLED) return; /* an event follows */
         if (e) {
             struct net_call *c = a->call;
@@ -162,8 +176,11 @@ static void serve_answer_pump(struct answer *a)
             net_call_end(c, e, "the answer cannot be sent");
             return;
         }
+        list_remove(&a->untaken);
+        a->last_bytes = b->len;
         serve_piece_sent(a);
     }
+    list_remove(&a->untaken);
     if (a->call && a->work == NULL) {
         serve_end_call(a);
         serve_answer_check(a);
@@ -329,6 +346,7 @@ static void serve_work_free(struct work *w)
     blob_unref(w->packed);
     budget_share_end(&w->asked);
     budget_share_end(&w->disk);
+    holds_give(&w->hold);
     free(w);
 }
 
@@ -446,6 +464,7 @@ static struct work *serve_work_new(struct router *router, enum request_kind kind
     }
     a->router = w->router = router;
     a->work = w;
+    list_init(&a->untaken);
     list_init(&a->entry.in_session);
     list_init(&a->entry.in_order);
     list_push_back(&router->served, &a->link);
@@ -717,7 +736,7 @@ static void serve_on_query(struct net_call *c, const ProtobufCMessage *message)
 
 static void serve_start_load(struct router *router, struct net_call *c, int fd,
                              uint64_t size, bool script, const struct share *disk,
-                             const struct answers_id *id)
+                             struct hold hold, const struct answers_id *id)
 {
     struct work *w = serve_work_new(router, REQUEST_LOAD, c);
     struct why why = {0};
@@ -726,11 +745,13 @@ static void serve_start_load(struct router *router, struct net_call *c, int fd,
         struct share over = *disk;
 
         budget_share_end(&over);
+        holds_give(&hold);
         close(fd);
         net_call_refuse(c, ERR_NOMEM, "out of memory");
         return;
     }
     w->disk = *disk;
+    w->hold = hold;
     w->u.load.fd = fd;
     if (script && !serve_afford(w, request_script_memory(size), &why)) {
         serve_work_abandon(w);
@@ -747,9 +768,9 @@ static void serve_start_load(struct router *router, struct net_call *c, int fd,
 }
 
 void serve_load(struct router *router, struct net_call *c, int fd, uint64_t size,
-                bool script, const struct share *disk)
+                bool script, const struct share *disk, struct hold hold)
 {
-    serve_start_load(router, c, fd, size, script, disk, NULL);
+    serve_start_load(router, c, fd, size, script, disk, hold, NULL);
 }
 
 static void serve_script(struct net_call *c, const ProtobufCMessage *message,
@@ -759,23 +780,22 @@ static void serve_script(struct net_call *c, const ProtobufCMessage *message,
     struct router *router = net_call_service_arg(c);
     struct answers_id id;
     struct why why = {0};
+    struct hold hold;
     bool has_id;
     int fd;
 
     (void)granted;
     if (!serve_open_here(router, c) || !serve_is_new(router, c, &id, &has_id)) return;
+    if (!permit_hold(router, c, HOLD_LOAD, &hold)) return;
     fd = memfd_create("script", MFD_CLOEXEC);
-    if (fd < 0) {
-        net_call_refuse(c, ERR_IO, "no file for the script");
-        return;
-    }
-    if (!io_write_all(fd, 0, q->sql.data, q->sql.len)) {
-        (void)why_errno(&why, "write the script");
-        close(fd);
+    if (fd < 0 || !io_write_all(fd, 0, q->sql.data, q->sql.len)) {
+        (void)why_errno(&why, "write the script to a file");
+        if (fd >= 0) close(fd);
+        holds_give(&hold);
         net_call_refuse(c, why.code, why.text);
         return;
     }
-    serve_start_load(router, c, fd, q->sql.len, true, &(struct share){0},
+    serve_start_load(router, c, fd, q->sql.len, true, &(struct share){0}, hold,
                      has_id ? &id : NULL);
 }
 
@@ -832,10 +852,27 @@ static void serve_tell_of_loads(struct router *router)
     }
 }
 
+static void serve_end_untaken(struct router *router)
+{
+    uint64_t now = router_now_ms(router);
+
+    for (struct list *l = router->untaken.next, *next; l != &router->untaken; l = next) {
+        struct answer *a = LIST_ITEM(l, struct answer, untaken);
+        struct net_call *c = a->call;
+
+        next = l->next;
+        if (now < a->until_ms) continue;
+        serve_detach(a, true);
+        net_call_end(c, ERR_TIMEOUT, "the results were not taken in time");
+    }
+}
+
 bool serve_tick(struct router *router)
 {
     serve_tell_of_loads(router);
-    return serve_stop_forgotten(router) || !list_empty(&router->loads);
+    serve_end_untaken(router);
+    return serve_stop_forgotten(router) || !list_empty(&router->loads) ||
+           !list_empty(&router->untaken);
 }
 
 void serve_stop(struct router *router)
@@ -858,6 +895,7 @@ void serve_free(struct router *router)
         CHECK(a->work == NULL);
         if (c == NULL) continue;
         a->call = NULL;
+        list_remove(&a->untaken);
         net_call_end(c, ERR_CLOSED, "the node is shutting down");
         serve_answer_check(a);
     }

@@ -24,6 +24,7 @@ struct work {         /* from the start of a request until it is done */
     struct blob *packed;      /* owned; the message, also in u.execute */
     struct share asked;       /* covers the two: they stay when the caller has left */
     struct share disk;        /* covers the file of a load */
+    struct hold hold;         /* and its descriptor */
     struct spool_job reading; /* of the message, as the next two */
     uint32_t granted;         /* to the caller */
     const char *own_keys;     /* the user whose idempotency keys it may name; "" */
@@ -54,6 +55,9 @@ struct answer {       /* until it has been sent, and is kept no more */
     struct work *work;     /* owned; NULL when done */
     struct net_call *call; /* who waits for it; NULL: nobody ... */
     uint64_t left_ms;      /* ... since then */
+    struct list untaken;   /* router->untaken, while the call takes no more ... */
+    uint64_t until_ms;     /* ... which it may until then */
+    size_t last_bytes;     /* of the piece that was sent last */
     struct blob **pieces;  /* owned, and each one reference */
     size_t n, sent;
     struct share memory; /* of router->results, for them */
@@ -62,9 +66,9 @@ struct answer {       /* until it has been sent, and is kept no more */
     bool not_run; /* it certainly had no effect: the caller may go elsewhere */
 };
 
-/* Begin a load that came from another node: the call, the file and its share of the disk
- * pass to it. */
+/* Begin a load that came from another node: the call, the file, its share of the disk
+ * and its hold pass to it. */
 void serve_load(struct router *router, struct net_call *c, int fd, uint64_t size,
-                bool script, const struct share *disk);
+                bool script, const struct share *disk, struct hold hold);
 
 #endif

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "core/base/io.h"
+#include "core/base/process.h"
 #include "core/request/internal.h"
 
 struct spool {
@@ -111,6 +112,8 @@ enum err spool_file(const struct router *router, int *fd, struct why *why)
     const char *dir = node_scratch_dir(router->node);
     char path[4200];
 
+    *fd = -1;
+    if (!process_has_files()) return why_set(why, ERR_BUSY, "too many files are open");
     /* Without a name from the beginning, but one can be given: the check of a loaded file
      * needs one (core/node/loads.c). */
     (void)io_has_scratch(dir); /* else opening will tell */

@@ -6,7 +6,8 @@
  *     backup    router_submit() -> spool -> chunks
  *
  * One piece is in memory at a time, and the spool's thread touches the file.  A transfer
- * has its call until that is over, also when the caller is gone.
+ * has its call until that is over, also when the caller is gone.  There are only so many
+ * (holds.h), and each has to go on at some pace.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +19,8 @@
 #include "core/request/serve.h"
 #include "core/request/spool.h"
 
+#define TOO_LITTLE "nothing more came of the file, or too little"
+
 struct transfer {
     struct list link; /* router->transfers */
     struct router *router;
@@ -26,7 +29,8 @@ struct transfer {
     uint64_t offset;
     uint64_t size;     /* load: as its caller says; 0 = not known */
     struct share disk; /* load: covers the file */
-    uint8_t *piece;    /* owned */
+    struct hold hold;
+    uint8_t *piece; /* owned */
     struct spool_job job;
     bool busy; /* the job or the backup is under way */
     bool gone;
@@ -34,22 +38,30 @@ struct transfer {
     bool loads;
     bool full; /* backup: piece waits for the wire */
     bool script;
-    uint64_t life_ms; /* load: when something came, else when the caller was told */
+    uint64_t life_ms; /* when it last made progress; before a backup is there, when the
+                         caller was told so */
+    uint64_t life_at; /* load: so much had come then */
     struct request_backup backup;
     struct mail mail;
 };
 
 static struct transfer *transfer_new(struct router *router, struct net_call *c,
+                                     enum hold_kind kind,
                                      const struct net_call_events *events)
 {
-    struct transfer *t = calloc(1, sizeof *t);
+    struct transfer *t;
+    struct hold hold;
 
+    if (!permit_hold(router, c, kind, &hold)) return NULL;
+    t = calloc(1, sizeof *t);
     if (t == NULL) {
+        holds_give(&hold);
         net_call_refuse(c, ERR_NOMEM, "out of memory");
         return NULL;
     }
     t->router = router;
     t->call = c;
+    t->hold = hold;
     t->fd = -1;
     t->life_ms = router_now_ms(router);
     list_push_back(&router->transfers, &t->link);
@@ -62,6 +74,7 @@ static void transfer_free(struct transfer *t)
     list_remove(&t->link);
     if (t->fd >= 0) close(t->fd);
     budget_share_end(&t->disk);
+    holds_give(&t->hold);
     free(t->piece);
     free(t);
 }
@@ -79,6 +92,7 @@ static void transfer_on_gone(struct net_call *c)
     struct transfer *t = net_call_user(c);
 
     t->gone = true;
+    atomic_store(&t->backup.base.cancelled, true);
     if (!t->busy) transfer_end_with(t, ERR_CANCELLED, NULL);
 }
 
@@ -119,12 +133,27 @@ static void transfer_all_here(struct transfer *t)
     uint64_t size = t->offset;
     bool script = t->script;
     struct share disk = t->disk;
+    struct hold hold = t->hold;
     int fd = t->fd;
 
     t->fd = -1;
     t->disk = (struct share){0};
+    t->hold = (struct hold){0};
     transfer_free(t);
-    serve_load(router, c, fd, size, script, &disk);
+    serve_load(router, c, fd, size, script, &disk, hold);
+}
+
+/* So much has come in all.  A byte now and then is no progress. */
+static void transfer_has_come(struct transfer *t, uint64_t bytes)
+{
+    if (bytes < t->life_at + HOLDS_PACE) return;
+    t->life_at = bytes;
+    t->life_ms = router_now_ms(t->router);
+}
+
+static bool transfer_is_late(const struct transfer *t)
+{
+    return router_now_ms(t->router) - t->life_ms >= t->router->o.stall_ms;
 }
 
 static void transfer_piece_written(struct spool_job *j)
@@ -133,9 +162,11 @@ static void transfer_piece_written(struct spool_job *j)
 
     if (!transfer_job_is_back(t)) return;
     t->offset += j->len;
-    t->life_ms = router_now_ms(t->router);
+    transfer_has_come(t, t->offset);
     if (t->ended)
         transfer_all_here(t);
+    else if (transfer_is_late(t)) /* who is always busy is not seen by the tick */
+        transfer_end_with(t, ERR_TIMEOUT, TOO_LITTLE);
     else
         net_call_resume(t->call);
 }
@@ -183,8 +214,10 @@ static void transfer_load_end(struct net_call *c)
 static void transfer_load_part(struct net_call *c)
 {
     struct transfer *t = net_call_user(c);
+    size_t len;
 
-    t->life_ms = router_now_ms(t->router);
+    (void)net_call_bytes(c, &len);
+    transfer_has_come(t, t->offset + len);
 }
 
 static const struct net_call_events load_events = {.on_message = transfer_load_message,
@@ -214,7 +247,7 @@ static void transfer_begin_load(struct net_call *c, const ProtobufCMessage *mess
     (void)message;
     (void)granted;
     if (!transfer_leads(router, c)) return;
-    t = transfer_new(router, c, &load_events);
+    t = transfer_new(router, c, HOLD_LOAD, &load_events);
     if (t == NULL) return;
     t->disk.budget = &router->files;
     if (spool_file(router, &t->fd, &why) != ERR_OK) {
@@ -254,6 +287,7 @@ static void transfer_send_piece(struct transfer *t)
         return;
     }
     t->full = false;
+    t->life_ms = router_now_ms(t->router);
     t->offset += t->job.len;
     transfer_read_on(t);
 }
@@ -302,6 +336,10 @@ static void transfer_deliver_backup(struct mail *m, void *node)
     (void)node;
     t->busy = false;
     t->fd = t->backup.fd;
+    t->life_ms = router_now_ms(t->router);
+    if (!why.code)
+        why.code = holds_leave_room(&t->hold, node_scratch_dir(t->router->node),
+                                    t->backup.size, &why);
     if (t->gone) {
         transfer_end_with(t, ERR_CANCELLED, NULL);
     } else if (why.code) { /* a backup has no effect */
@@ -349,7 +387,7 @@ static void transfer_begin_backup(struct net_call *c, const ProtobufCMessage *me
         }
         for (size_t i = 0; i < q->n_tables; i++) tables[i] = q->tables[i];
     }
-    t = transfer_new(router, c, &backup_events);
+    t = transfer_new(router, c, HOLD_BACKUP, &backup_events);
     if (t == NULL) return;
     t->busy = true;
     t->backup.base.kind = REQUEST_BACKUP;
@@ -377,7 +415,6 @@ bool transfers_tick(struct router *router)
 {
     static const Rqlite__Chunk nothing = RQLITE__CHUNK__INIT;
     uint64_t now = router_now_ms(router);
-    bool more = false;
 
     for (struct list *l = router->transfers.next, *next; l != &router->transfers;
          l = next) {
@@ -385,18 +422,21 @@ bool transfers_tick(struct router *router)
 
         next = l->next;
         if (t->loads) {
-            more = true;
-            if (!t->busy && now - t->life_ms >= router->o.stall_ms)
-                transfer_end_with(t, ERR_TIMEOUT, "nothing more came of the file");
+            if (!t->busy && transfer_is_late(t))
+                transfer_end_with(t, ERR_TIMEOUT, TOO_LITTLE);
             continue;
         }
-        if (t->fd >= 0) continue;
-        more = true; /* a backup that is still being made */
+        if (t->fd >= 0) {
+            if (!t->busy && now - t->life_ms >= router_patience_ms(router, t->call))
+                transfer_end_with(t, ERR_TIMEOUT, "the backup was not taken in time");
+            continue;
+        }
+        /* A backup that is still being made. */
         if (t->gone || now - t->life_ms < ROUTER_LIFE_MS) continue;
         t->life_ms = now;
         if (net_call_writable(t->call)) (void)!net_call_send(t->call, &nothing.base);
     }
-    return more;
+    return !list_empty(&router->transfers);
 }
 
 void transfers_free(struct router *router)
