@@ -23,6 +23,13 @@ static void backup_begin(struct http_exchange *x, struct http_stream *s, void *a
     http_respond_file(x, &r, a->file, a->c.backup.size, s);
 }
 
+static enum err backup_leaves_room(const struct api_call *a, uint64_t bytes,
+                                   struct why *why)
+{
+    return holds_leave_room(&a->x->file, a->x->thread->gateway->options.scratch_dir,
+                            bytes, why);
+}
+
 /* On a reader's thread.  What is written at once is not begun before: then a failure has
  * an answer of its own. */
 static void backup_on_copied(struct request_backup *c, uint64_t bytes)
@@ -30,6 +37,7 @@ static void backup_on_copied(struct request_backup *c, uint64_t bytes)
     struct api_call *a = LIST_ITEM(c, struct api_call, c.backup);
 
     if (!a->stream && bytes < c->size) {
+        if (backup_leaves_room(a, 2 * c->size - bytes, NULL)) return; /* the end tells */
         a->file = fcntl(c->fd, F_DUPFD_CLOEXEC, 0);
         if (a->file < 0) return; /* later, or when all is there */
         a->stream = http_stream_new(a->x, 0, backup_begin, a);
@@ -54,9 +62,11 @@ static void backup_end(struct api_call *a)
 
 static void backup_answer(struct api_call *a)
 {
-    const struct request_backup *c = &a->c.backup;
+    struct request_backup *c = &a->c.backup;
     const struct http_response r = {.status = 200, .content_type = a->endpoint->type};
 
+    if (!c->base.why.code && !a->stream && backup_leaves_room(a, c->size, &c->base.why))
+        close(c->fd);
     if (!c->base.why.code)
         atomic_store_explicit(&a->x->thread->gateway->last_backup_ns,
                               clock_wall_ns(clock_real()), memory_order_relaxed);
@@ -118,6 +128,7 @@ void api_backup(struct http_exchange *x, const struct params *p)
     bool vacuum = params_has(p, PARAM_vacuum);
     const char *const *tables = NULL;
     struct api_call *a;
+    struct why why;
 
     if (vacuum && (sql || delete)) {
         http_respond_text(x, 500, "invalid backup format");
@@ -125,6 +136,10 @@ void api_backup(struct http_exchange *x, const struct params *p)
     }
     if (sql && !backup_split_tables(x, params_text(p, PARAM_tables).s, &tables)) {
         http_respond_no_memory(x);
+        return;
+    }
+    if (http_hold_file(x, HOLD_BACKUP, &why)) {
+        http_respond_busy(x, why.text);
         return;
     }
     a = api_call_new(x, p, sql ? &sql_endpoint : &file_endpoint, backup_answer);

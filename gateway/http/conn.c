@@ -698,6 +698,7 @@ void http_conn_close(struct hconn *c, bool reset)
     s->count--;
     budget_share_end(&c->memory);
     budget_share_end(&c->unsent);
+    budget_share_end(&c->login);
     server_source_leave(c->source);
     gateway_connection_closed(s->thread);
 }

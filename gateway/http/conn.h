@@ -106,6 +106,7 @@ struct hconn {
     size_t state_bytes;      /* the protocol's own */
     struct share unsent;     /* covers out while the client does not take it */
     struct source *source;   /* that it counts for; NULL = none */
+    struct share login;      /* counts it for the user who was welcomed on it */
     size_t moved;            /* bytes sent since the last progress */
 
     bool reading, writing; /* its events are on */

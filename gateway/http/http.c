@@ -81,7 +81,23 @@ void http_welcome(struct http_exchange *x)
 {
     struct exchange *e = http_exchange_of(x);
 
-    if (e->conn) http_conn_welcome(e->conn);
+    if (!http_is_guest(x)) return;
+    if (x->proved) {
+        struct budget *his =
+            &x->thread->gateway->logins_of[x->user_place % GATEWAY_USERS];
+
+        if (!budget_take(his, 1, true)) return;
+        e->conn->login = (struct share){his, 1};
+    }
+    http_conn_welcome(e->conn);
+}
+
+enum err http_hold_file(struct http_exchange *x, enum hold_kind kind, struct why *why)
+{
+    struct gateway *g = x->thread->gateway;
+    uint64_t who = x->proved ? x->user_place + 1 : g->options.auth ? 0 : x->from;
+
+    return x->file.holds ? ERR_OK : holds_take(&g->holds, &x->file, kind, who, why);
 }
 
 static bool http_arena_affords(struct arena *a, size_t bytes)
@@ -160,6 +176,7 @@ static void http_exchange_free(struct exchange *e)
     if (e->x.request.body_fd >= 0) close(e->x.request.body_fd);
     budget_share_end(&e->x.memory);
     budget_share_end(&e->x.disk);
+    holds_give(&e->x.file);
     pool->in_use--;
     http_conn_set_cover(e->x.thread->conns);
     if (e->x.counted) atomic_fetch_sub(&e->x.thread->gateway->requests, 1);
@@ -374,11 +391,12 @@ static enum err http_body_to_file(struct exchange *e, const void *data, size_t l
     uint64_t wanted =
         io_room_wanted(r->body_size, len, r->has_content_length ? e->content_length : 0);
     const char *dir = e->x.thread->gateway->options.scratch_dir;
-    enum err err = ERR_OK;
+    enum err err;
 
     if (size > e->x.disk.held && !budget_share_grow(&e->x.disk, size, true))
         return why_set(why, ERR_BUSY, "too many large files are being uploaded");
-    if (r->body_fd < 0) err = scratch_open(&r->body_fd, dir, why);
+    err = http_hold_file(&e->x, HOLD_LOAD, why);
+    if (!err && r->body_fd < 0) err = scratch_open(&r->body_fd, dir, why);
     if (!err && wanted > 0) err = io_ask_room(dir, wanted, why);
     return err ? err : scratch_write(r->body_fd, data, len, why);
 }

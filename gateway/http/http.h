@@ -20,6 +20,7 @@
 #include "core/base/arena.h"
 #include "core/base/buf.h"
 #include "core/base/budget.h"
+#include "core/base/holds.h"
 
 struct gateway_thread;
 struct http_stream;
@@ -103,6 +104,7 @@ struct http_exchange {
     bool poor;           /* the budget did not suffice for them */
     bool too_large;      /* and would not, if there were no other requests */
     struct share disk;   /* covers a body in a file */
+    struct hold file;    /* of that, or of a backup */
     bool counted;        /* in the gateway's requests */
     unsigned holds;      /* http_hold()s not yet released */
 };
@@ -142,12 +144,17 @@ void http_respond_stream(struct http_exchange *x, const struct http_response *r,
 /* So much more is about to be kept for x until it is over.  False: that is too much for
  * the budget.  On x's thread, or by whoever x belongs to meanwhile. */
 bool http_afford(struct http_exchange *x, uint64_t bytes);
+/* A file is about to be kept open for x until it is over.  ERR_BUSY: one too many. */
+MUST_USE enum err http_hold_file(struct http_exchange *x, enum hold_kind kind,
+                                 struct why *why);
 /* The budget did not suffice for so much more. */
 void http_set_poor(struct http_exchange *x, uint64_t bytes);
 /* Who asks may do so: what x keeps, and what is sent to him, is not a stranger's, but his
  * own. */
 void http_no_stranger(struct http_exchange *x);
-/* A guest's connection may be ended to make room for others.  Who is welcome is none. */
+/* A guest's connection may be ended to make room for others.  Who is welcome is none.
+ * But a user's further ones stay so once he has GATEWAY_CALLER_OF_REST times as many as he
+ * leaves to others. */
 bool http_is_guest(struct http_exchange *x);
 void http_welcome(struct http_exchange *x);
 /* An allocation has failed: 500; if it was refused for the budget, 503, or 413 when x is

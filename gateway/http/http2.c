@@ -68,10 +68,14 @@ bool http2_may_begin(const uint8_t *data, size_t len)
     return memcmp(data, preface, len < HTTP2_PREFACE ? len : HTTP2_PREFACE) == 0;
 }
 
-/* All streams of a connection share its line. */
+/* All streams of a connection share its line.  But streams that cost next to nothing do not
+ * let one with a file go on by a few bytes. */
 static void http2_moved(const struct http2 *h, struct exchange *e, size_t bytes)
 {
-    http_conn_moved(e, bytes * h->n_streams);
+    size_t n = h->n_streams;
+
+    if (e->x.file.holds && n > HOLDS_BACKUPS_EACH) n = HOLDS_BACKUPS_EACH;
+    http_conn_moved(e, bytes * n);
 }
 
 /* --- answers ---------------------------------------------------------------------- */

@@ -683,6 +683,7 @@ static void server_sources_init(struct gateway *g)
     g->strangers = (struct budget){.max = g->budget.max / 2, .whole = &g->budget};
     if (g->options.limits.load_bytes > 0) /* shares grow in steps */
         g->disk.max = g->options.limits.load_bytes + BUDGET_LARGE_STEP;
+    g->holds.of_users = g->options.auth != NULL;
     g->source_seed = rand_entropy();
     for (size_t i = 0; i < GATEWAY_SOURCES; i++) {
         g->sources[i].memory = (struct budget){.whole = &g->strangers, .of_rest = 1};
@@ -690,9 +691,13 @@ static void server_sources_init(struct gateway *g)
         g->callers[i] =
             (struct budget){.whole = &g->budget, .of_rest = GATEWAY_CALLER_OF_REST};
     }
-    for (size_t i = 0; i < GATEWAY_USERS; i++)
+    if (most >= 8) g->logins.max = most + most / 7; /* all but its last eighth counts */
+    for (size_t i = 0; i < GATEWAY_USERS; i++) {
         g->users[i] =
             (struct budget){.whole = &g->budget, .of_rest = GATEWAY_CALLER_OF_REST};
+        g->logins_of[i] =
+            (struct budget){.whole = &g->logins, .of_rest = GATEWAY_CALLER_OF_REST};
+    }
 }
 
 static size_t server_source_number(const struct gateway *g, uint64_t from)

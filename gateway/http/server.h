@@ -82,9 +82,12 @@ struct gateway {
     struct budget budget;            /* of memory for clients */
     struct budget strangers;         /* its part for those of whom nothing is known yet */
     struct budget disk;              /* of files they upload */
+    struct holds holds;              /* how many those are, and backups */
     struct source sources[GATEWAY_SOURCES]; /* see gateway_source() */
     struct budget callers[GATEWAY_SOURCES]; /* see gateway_caller() */
     struct budget users[GATEWAY_USERS];     /* see gateway_user() */
+    struct budget logins;                   /* connections on which a user was welcomed */
+    struct budget logins_of[GATEWAY_USERS]; /* its parts, as users */
     uint64_t source_seed;
     atomic_bool stopping;
 };
