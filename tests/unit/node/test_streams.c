@@ -27,7 +27,8 @@ struct sender {
     uint32_t pages;
 
     struct event_base *base;
-    struct keyring *keyring; /* by which it is believed to be a member */
+    struct keyring *keyring;    /* by which it is believed to be a member */
+    struct raft_config members; /* the receiver, where it is dialled */
     struct net *net;
     struct net_channel *channel;
     struct net_request *request; /* NULL when over */
@@ -176,12 +177,9 @@ static void tell_secret(const char *dir)
     fclose(f);
 }
 
-static const struct raft_config *nobody(void *arg)
+static const struct raft_config *members_of(void *arg)
 {
-    static const struct raft_config none;
-
-    (void)arg;
-    return &none;
+    return &((struct sender *)arg)->members;
 }
 
 /* Send pages up to that number; more than there are: to the end. */
@@ -195,7 +193,8 @@ static void stream_begin(struct sender *s, struct one *to, uint32_t upto)
                                  .address = "x:1",
                                  .settings = &settings,
                                  .directory = &directory,
-                                 .members = nobody};
+                                 .members = members_of,
+                                 .arg = s};
     struct net_options no = {
         .identity = {.node_id = "2", .address = "x:1", .software = "test"},
         .settings = settings};
@@ -225,6 +224,7 @@ static void stream_begin(struct sender *s, struct one *to, uint32_t upto)
     assert_int_equal(net_new(&s->net, &no, NULL), ERR_OK);
     snprintf(address, sizeof address, "127.0.0.1:%u",
              net_server_port(node_server(to->node)));
+    assert_int_equal(raft_config_put(&s->members, "1", address, true), ERR_OK);
     co.address = address;
     assert_int_equal(net_channel_new(&s->channel, s->net, &co, NULL), ERR_OK);
     assert_int_equal(net_request_start(&s->request, s->channel, &ro, NULL), ERR_OK);
@@ -236,6 +236,8 @@ static void stream_end(struct sender *s)
     net_channel_free(s->channel);
     net_free(s->net);
     keyring_free(s->keyring);
+    raft_config_fini(&s->members);
+    s->members = (struct raft_config){0};
     event_base_free(s->base);
     s->request = NULL;
 }
