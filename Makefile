@@ -82,12 +82,13 @@ build/sqlite/sqlite3.o: build/sqlite/found.mk build/sqlite/flags tests/lib/build
 build/sqlite/libsqlite3.a: build/sqlite/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^
 
 # --- modules, lowest first: a module may include only those it names here (tests/lib/check-includes) ---
-MODULES        := core/base core/tls core/auth core/raft core/wal core/snapshot core/sql core/vfs core/dbconn core/script core/db core/dbfile \
+MODULES        := core/base core/tls core/auth core/web core/raft core/wal core/snapshot core/sql core/vfs core/dbconn core/script core/db core/dbfile \
                   core/ask core/net core/transport core/apply core/start core/member core/heal core/copy core/node core/membership core/request \
                   gateway/json gateway/http gateway/api core/server cli cli/text cli/terminal cli/shell cli/bench
 DEPS_core/base       :=
 DEPS_core/tls        := core/base
 DEPS_core/auth       := core/base
+DEPS_core/web        := core/base
 DEPS_core/raft       := core/base
 DEPS_core/wal        := core/raft core/base
 DEPS_core/snapshot   := core/raft core/base
@@ -107,7 +108,7 @@ DEPS_core/member     := core/start core/transport core/apply $(LOW)
 DEPS_core/heal       := core/member $(DEPS_core/member)
 DEPS_core/copy       := core/heal $(DEPS_core/heal)
 DEPS_core/node       := core/copy $(DEPS_core/copy)
-DEPS_core/membership := core/node core/auth $(DEPS_core/node)
+DEPS_core/membership := core/node core/auth core/web $(DEPS_core/node)
 DEPS_core/request    := core/membership $(DEPS_core/membership)
 DEPS_gateway/json    := core/db core/script core/dbconn core/vfs core/sql core/base proto
 DEPS_gateway/http    := gateway/json core/auth core/db core/script core/dbconn core/vfs core/sql core/tls core/base proto llhttp
@@ -256,7 +257,7 @@ unit: unit-build ## run the unit tests (T=name)
 SIM_SRC := $(wildcard tests/sim/*.c) tests/lib/faulty_io.c
 # What passes between the parts of a node is looked at on its way.
 SIM_WRAP := -Wl,--wrap=raft_step,--wrap=walworker_run,--wrap=applier_run
-SIM_LIBS := $(foreach m,core/request core/membership core/auth core/node core/copy core/heal core/member core/start core/transport core/apply $(LOW),$(call LIB,$(m))) $(SQLITE_LIB)
+SIM_LIBS := $(foreach m,core/request core/membership core/auth core/web core/node core/copy core/heal core/member core/start core/transport core/apply $(LOW),$(call LIB,$(m))) $(SQLITE_LIB)
 $(BUILD)/tests/sim/sim: $(SIM_SRC:%.c=$(BUILD)/%.o) $(SIM_LIBS)
 	@mkdir -p $(@D)
 	$(call say,LD,$@)$(CC) $(FLAGS) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) $(SIM_WRAP) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(NODE_LIBS)
