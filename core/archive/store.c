@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/archive/store.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/archive/store_kind.h"
+#include "core/base/buf.h"
+#include "core/base/clock.h"
+#include "core/base/io.h"
+#include "core/base/text.h"
+
+enum err store_open(struct store **out, const struct store_options *o,
+                    const atomic_bool *stop, struct why *why)
+{
+    struct store *s;
+    enum err e;
+
+    *out = NULL;
+    if (o->type != STORE_FILE)
+        return why_set(why, ERR_UNSUPPORTED, "unsupported storage type");
+    s = calloc(1, sizeof *s);
+    if (!s) return why_set(why, ERR_NOMEM, "out of memory");
+    *s = (struct store){.kind = &store_directory, .o = o, .stop = stop};
+    e = s->kind->open(s, why);
+    if (e)
+        store_close(s);
+    else
+        *out = s;
+    return e;
+}
+
+void store_close(struct store *s)
+{
+    if (!s) return;
+    s->kind->close(s);
+    free(s);
+}
+
+void store_set_timeout(struct store *s, uint64_t ns)
+{
+    s->until_ns = ns ? clock_mono_ns(clock_real()) + ns : 0;
+}
+
+enum err store_go_on(const struct store *s, struct why *why)
+{
+    if (s->stop && atomic_load(s->stop)) return why_set(why, ERR_CANCELLED, "stopped");
+    if (s->until_ns && clock_mono_ns(clock_real()) >= s->until_ns)
+        return why_set(why, ERR_TIMEOUT, "the time is over");
+    return ERR_OK;
+}
+
+void store_where(const struct store *s, const char *name, char out[STORE_WHERE_MAX])
+{
+    s->kind->where(s, name, out);
+}
+
+/* "." and ".." would lead elsewhere, in a URL as in a directory. */
+static enum err store_check_name(const struct store *s, const char *name, bool whole,
+                                 struct why *why)
+{
+    size_t len = strlen(name);
+    bool good = len <= STORE_NAME_MAX && text_is_plain(name) &&
+                (!whole || (len > 0 && name[len - 1] != '/'));
+    char brief[TEXT_BRIEF_MAX];
+
+    for (const char *p = name; good && *p; p += *p == '/') {
+        size_t n = strcspn(p, "/");
+
+        good = n == 0 || n > 2 || strspn(p, ".") < n || (!whole && !p[n]);
+        p += n;
+    }
+    if (good) return store_go_on(s, why);
+    text_brief(brief, name);
+    return why_set(why, ERR_INVALID, "\"%s\" cannot be the name of an object", brief);
+}
+
+/* --- putting ---------------------------------------------------------------------- */
+
+enum err store_read(const struct store_put *p, uint64_t at, void *out, size_t len,
+                    struct why *why)
+{
+    int64_t got;
+
+    CHECK(at + len <= p->size);
+    if (p->data) {
+        memcpy(out, (const char *)p->data + at, len);
+        return ERR_OK;
+    }
+    got = io_read_all(p->fd, (int64_t)(p->offset + at), out, len);
+    if (got < 0) return why_errno(why, "read what is to be uploaded");
+    if ((size_t)got < len)
+        return why_set(why, ERR_IO, "what is to be uploaded has become shorter");
+    return ERR_OK;
+}
+
+struct comparison {
+    const struct store_put *with;
+    uint64_t at;
+};
+
+static enum err store_compare_piece(void *arg, const void *data, size_t len,
+                                    struct why *why)
+{
+    struct comparison *c = arg;
+    char ours[16 << 10];
+
+    if (len > c->with->size - c->at)
+        return why_set(why, ERR_CORRUPT, "it has more than the %" PRIu64 " bytes sent",
+                       c->with->size);
+    for (size_t done = 0, n; done < len; done += n, c->at += n) {
+        enum err e;
+
+        n = len - done < sizeof ours ? len - done : sizeof ours;
+        e = store_read(c->with, c->at, ours, n, why);
+        if (e) return e;
+        if (memcmp(ours, (const char *)data + done, n) != 0)
+            return why_set(why, ERR_CORRUPT, "it differs from what was sent");
+    }
+    return ERR_OK;
+}
+
+static enum err store_compare(struct store *s, const struct store_put *p, struct why *why)
+{
+    struct comparison c = {.with = p};
+    struct store_sink sink = {store_compare_piece, &c};
+    enum err e = s->kind->get(s, p->name, &sink, why);
+
+    if (e == ERR_NOT_FOUND) return why_set(why, ERR_CORRUPT, "it is not there");
+    if (!e && c.at < p->size)
+        return why_set(why, ERR_CORRUPT, "it has %" PRIu64 " of %" PRIu64 " bytes", c.at,
+                       p->size);
+    return e;
+}
+
+enum err store_put(struct store *s, const struct store_put *p, struct why *why)
+{
+    enum err e = store_check_name(s, p->name, true, why);
+    bool was_there;
+
+    if (!e) e = s->kind->put(s, p, why);
+    was_there = e == ERR_EXISTS;
+    if (e && !was_there) return e;
+    e = store_compare(s, p, why);
+    if (e == ERR_CORRUPT && was_there)
+        return why_set(why, ERR_EXISTS, "%s is there already", p->name);
+    return e ? err_wrap(why, e, "reading the object back") : ERR_OK;
+}
+
+/* --- getting ---------------------------------------------------------------------- */
+
+enum err store_get(struct store *s, const char *name, const struct store_sink *sink,
+                   struct why *why)
+{
+    enum err e = store_check_name(s, name, true, why);
+
+    return e ? e : s->kind->get(s, name, sink, why);
+}
+
+struct filling {
+    int fd;
+    uint64_t size;
+};
+
+static enum err store_take_file(void *arg, const void *data, size_t len, struct why *why)
+{
+    struct filling *f = arg;
+
+    if (!io_write_all(f->fd, (int64_t)f->size, data, len))
+        return why_errno(why, "write what was downloaded");
+    f->size += len;
+    return ERR_OK;
+}
+
+enum err store_get_file(struct store *s, const char *name, int fd, uint64_t *size,
+                        struct why *why)
+{
+    struct filling f = {.fd = fd};
+    enum err e = store_get(s, name, &(struct store_sink){store_take_file, &f}, why);
+
+    if (size) *size = f.size;
+    return e;
+}
+
+static enum err store_take_buf(void *arg, const void *data, size_t len, struct why *why)
+{
+    struct buf *b = arg;
+
+    buf_append(b, data, len);
+    if (!buf_error(b)) return ERR_OK;
+    return why_set(why, buf_error(b), "the object is too large to be held in memory");
+}
+
+enum err store_get_buf(struct store *s, const char *name, struct buf *out,
+                       struct why *why)
+{
+    return store_get(s, name, &(struct store_sink){store_take_buf, out}, why);
+}
+
+/* --- the rest --------------------------------------------------------------------- */
+
+enum err store_id(struct store *s, const char *name, char id[STORE_ID_MAX + 1],
+                  struct why *why)
+{
+    enum err e = store_check_name(s, name, true, why);
+
+    *id = '\0';
+    return e ? e : s->kind->id(s, name, id, why);
+}
+
+enum err store_list(struct store *s, const char *prefix,
+                    const struct store_lister *lister, struct why *why)
+{
+    enum err e = store_check_name(s, prefix, false, why);
+
+    return e ? e : s->kind->list(s, prefix, lister, why);
+}
+
+enum err store_delete(struct store *s, const char *name, struct why *why)
+{
+    enum err e = store_check_name(s, name, true, why);
+
+    if (!e) e = s->kind->remove(s, name, why);
+    return e == ERR_NOT_FOUND ? ERR_OK : e;
+}

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * store: a place for backups: a bucket of S3 or of GCS, or a directory [backups#stores].
+ *
+ * It holds objects by name.  A name is the whole key in the bucket, or a path below the
+ * directory: "backups/db.gz".  An object is there as a whole or not at all.
+ *
+ * Owner: one thread at a time, which may wait: every call blocks, for as long as the other
+ * side gets on.  What may pass is tried three times.  Memory does not depend on the size of
+ * an object.
+ *
+ * Errors of all calls: ERR_CANCELLED soon after the stop flag is set; ERR_TIMEOUT;
+ * ERR_UNAUTHORIZED; ERR_UNREACHABLE (no answer, or "not now"); ERR_INVALID (no such bucket,
+ * a bad name); ERR_IO.  ERR_NOT_FOUND and ERR_EXISTS speak of the object, of nothing else.
+ * No text has a secret in it.
+ */
+#ifndef CORE_ARCHIVE_STORE_H
+#define CORE_ARCHIVE_STORE_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "core/base/err.h"
+
+struct buf;
+struct store; /* opaque */
+
+enum { STORE_NAME_MAX = 1024, STORE_ID_MAX = 64, STORE_WHERE_MAX = 400 };
+
+enum store_type { STORE_S3, STORE_GCS, STORE_FILE };
+
+struct store_options { /* "sub" of a configuration file; no text is NULL */
+    enum store_type type;
+    const char *bucket, *endpoint;                          /* S3, GCS */
+    const char *region, *access_key_id, *secret_access_key; /* S3 */
+    bool force_path_style;
+    const char *ca_file;          /* S3, GCS: whom to trust instead of the system's */
+    uint64_t part_bytes;          /* S3: larger objects go in parts; 0 = 64 MiB */
+    const char *credentials_path; /* GCS */
+    const char *dir;              /* a directory */
+    bool writes;                  /* it is made, and tried */
+};
+
+/* Asks nobody over the network.  o and stop (may be NULL) are borrowed until store_close(). */
+MUST_USE enum err store_open(struct store **out, const struct store_options *o,
+                             const atomic_bool *stop, struct why *why);
+void store_close(struct store *s); /* NULL is allowed */
+
+/* All calls end with ERR_TIMEOUT so long from now; 0 = never. */
+void store_set_timeout(struct store *s, uint64_t ns);
+
+/* For people: "s3://bucket/name", "gs://bucket/name", "dir:/var/backups, file:name". */
+void store_where(const struct store *s, const char *name, char out[STORE_WHERE_MAX]);
+
+struct store_put {
+    const char *name;
+    const void *data; /* size bytes; NULL: they are in fd, from offset */
+    int fd;           /* read by pread(), more than once */
+    uint64_t offset, size;
+    bool if_absent; /* else it replaces what has that name */
+    const char *id; /* kept with it for store_id(); letters and digits.  NULL: none */
+};
+
+/* On ERR_OK it is durable, and has been read back and compared (else ERR_CORRUPT).
+ * ERR_EXISTS: if_absent, and an object with other bytes has that name.  One with the same
+ * bytes is ERR_OK, so a put whose outcome is unknown can be repeated. */
+MUST_USE enum err store_put(struct store *s, const struct store_put *p, struct why *why);
+
+/* Gets the bytes of an object in order, each once.  Its error ends the call. */
+struct store_sink {
+    enum err (*take)(void *arg, const void *data, size_t len, struct why *why);
+    void *arg;
+};
+
+/* ERR_OK only if all of it has come, and of one version.  ERR_NOT_FOUND. */
+MUST_USE enum err store_get(struct store *s, const char *name,
+                            const struct store_sink *sink, struct why *why);
+/* The same into fd, from its beginning; size may be NULL. */
+MUST_USE enum err store_get_file(struct store *s, const char *name, int fd,
+                                 uint64_t *size, struct why *why);
+/* The same behind what is in out, whose limit gives ERR_TOO_BIG. */
+MUST_USE enum err store_get_buf(struct store *s, const char *name, struct buf *out,
+                                struct why *why);
+
+/* The id that was put with it, "" if none; a directory keeps that of the last put which had
+ * one.  ERR_NOT_FOUND. */
+MUST_USE enum err store_id(struct store *s, const char *name, char id[STORE_ID_MAX + 1],
+                           struct why *why);
+
+struct store_lister { /* its error ends the call; it must not call the store */
+    enum err (*each)(void *arg, const char *name, uint64_t size, struct why *why);
+    void *arg;
+};
+
+/* Every object whose name begins with prefix, once, in any order.  None is ERR_OK. */
+MUST_USE enum err store_list(struct store *s, const char *prefix,
+                             const struct store_lister *lister, struct why *why);
+
+/* One that is not there is ERR_OK. */
+MUST_USE enum err store_delete(struct store *s, const char *name, struct why *why);
+
+#endif
