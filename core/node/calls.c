@@ -111,6 +111,7 @@ static void calls_deliver_execute(struct mail *m, void *arg)
     struct why why;
 
     if (room_refuse(&n->room, &c->base)) return;
+    if (c->base.entry_type != COMMAND_LOAD && restoring_refuse(n, &c->base)) return;
     if (c->base.entry_type == COMMAND_EXECUTE &&
         skips_refuse(&n->skips, c->request, &why) != ERR_OK)
         request_fail(&c->base, why.code, why.text);
@@ -283,6 +284,7 @@ static void calls_serve_read(struct node *n, struct request_query *c, Rqlite__Le
         calls_not_leader(n, &c->base);
         return;
     }
+    if (restoring_refuse(n, &c->base)) return;
     if (level == RQLITE__LEVEL__WEAK && !atomic_load(&n->caught_up)) {
         deliver = calls_deliver_ready_read;
     } else if (level == RQLITE__LEVEL__WEAK &&
@@ -532,6 +534,10 @@ static void calls_deliver_ready(struct mail *m, void *arg)
     } else if (atomic_load(&n->turned_away)) {
         r->stage = READY_STORE;
         calls_explain_turned_away(n, &c->why);
+        c->settled(c);
+    } else if (atomic_load(&n->restoring)) {
+        r->stage = READY_STORE;
+        (void)why_set(&c->why, ERR_NOT_READY, NODE_RESTORING);
         c->settled(c);
     } else if (atomic_load(&n->joining) || !node_is_filled(n)) {
         r->stage = READY_STORE;

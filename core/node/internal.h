@@ -168,9 +168,10 @@ struct node {
     _Atomic uint64_t unfilled_to;
     atomic_bool votes; /* as the configuration says, whatever the flag does */
     atomic_bool failed;
-    atomic_bool joining;  /* not ready yet, whatever else is so */
-    atomic_bool unsound;  /* the database is not what was agreed: nobody may read it */
-    atomic_bool disowned; /* node_disown(); unsound, too */
+    atomic_bool joining;   /* not ready yet, whatever else is so */
+    atomic_bool restoring; /* the same: restoring.h */
+    atomic_bool unsound;   /* the database is not what was agreed: nobody may read it */
+    atomic_bool disowned;  /* node_disown(); unsound, too */
     atomic_bool replaced, turned_away; /* raft_is_replaced(), raft_is_turned_away() */
     bool founded;        /* node_bootstrap() has, in this run or before: FOUNDED_ID */
     uint64_t founded_ms; /* when; 0: before this run */
@@ -218,6 +219,12 @@ bool calls_refuse_unfilled(struct node *n, struct request *c);
  * lead, is applied.  Any thread. */
 bool node_is_filled(struct node *n);
 bool calls_refuse_disowned(struct node *n, struct request *c); /* by node_disown() */
+
+/* The same while the database waits for a backup (restoring.h). */
+#define NODE_RESTORING "the database is about to be restored from a backup"
+bool restoring_refuse(struct node *n, struct request *c);
+/* Just before the first part of a load goes into the log. */
+MUST_USE enum err restoring_may_load(struct node *n, struct why *why);
 
 /* Changes of membership that wait, one at a time: try the next, drop what has waited too
  * long.  After each turn, and at the deadline.  Node thread, as the next. */

@@ -19,6 +19,7 @@
 #include "core/dbfile/dbfile.h"
 #include "core/node/elder.h"
 #include "core/node/internal.h"
+#include "core/node/restoring.h"
 #include "core/sql/text.h"
 
 enum { CHUNK_BYTES = 1 << 20, CHUNKS_UNDER_WAY = 16, CHUNKS_UNDER_WAY_MIN = 4 };
@@ -160,7 +161,7 @@ void node_backup(struct node *n, struct request *q)
             loads_backup_resume(&c->base, n);
     } else if (!atomic_load(&n->is_leader)) {
         calls_not_leader(n, &c->base);
-    } else {
+    } else if (!restoring_refuse(n, &c->base)) {
         c->base.resume = loads_backup_resume;
         if (!node_post(n, &c->base.mail, loads_deliver_backup))
             request_fail(&c->base, ERR_NOT_OPEN, "store not open");
@@ -448,6 +449,7 @@ static void loads_load_file(struct loading *l, struct db_reader *r)
     /* The last moment: what is in the log goes on. */
     if (!e && atomic_load(l->request->cancelled))
         e = why_set(&l->why, ERR_CANCELLED, "the client left");
+    if (!e) e = restoring_may_load(l->node, &l->why);
     if (!e) {
         fd = open(path, O_RDONLY | O_CLOEXEC);
         if (fd < 0 || fstat(fd, &st) != 0) (void)why_errno(&l->why, "open %s", path);
@@ -484,7 +486,7 @@ static void loads_refuse_load(struct reader_job *j, const char *why)
     loads_end_turn(n, &n->loads);
 }
 
-void node_load(struct node *n, struct request *q)
+void node_restore(struct node *n, struct request *q)
 {
     struct request_load *c = LIST_ITEM(q, struct request_load, base);
     c->base.owner = n;
@@ -497,6 +499,14 @@ void node_load(struct node *n, struct request *q)
     } else if (!calls_refuse_disowned(n, &c->base)) {
         loads_submit_job(n, &n->loads, &c->base, loads_load_on_reader, loads_refuse_load);
     }
+}
+
+void node_load(struct node *n, struct request *q)
+{
+    if (atomic_load(&n->restoring) && !atomic_load(&n->is_leader))
+        calls_not_leader(n, q);
+    else if (!restoring_refuse(n, q))
+        node_restore(n, q);
 }
 
 /* --- boot ------------------------------------------------------------------------- */

@@ -142,8 +142,8 @@ BOOL("write-queue-tx", write_queue_tx, "", WORKS, "Run each batch in a transacti
 
 HEADING("Change data capture, backups, metrics"),
 TEXT("cdc-config", cdc_config, "", LATER, "Change data capture: URL, 'stdout', or the path of a configuration file. If not set, not enabled"),
-TEXT("auto-backup", auto_backup, "", LATER, "Path to automatic backup configuration file. If not set, not enabled"),
-TEXT("auto-restore", auto_restore, "", LATER, "Path to automatic restore configuration file. If not set, not enabled"),
+TEXT("auto-backup", auto_backup, "", WORKS, "Path to automatic backup configuration file. If not set, not enabled"),
+TEXT("auto-restore", auto_restore, "", WORKS, "Path to automatic restore configuration file. If not set, not enabled"),
 TEXT("otlp-endpoint", otlp_endpoint, "", LATER, "OpenTelemetry collector, host:port. If not set, not enabled"),
 TIME("otlp-interval", otlp_interval_ns, "30s", LATER, "Period between metrics sent to it"),
 BOOL("otlp-insecure", otlp_insecure, "", LATER, "Talk to it without TLS"),
@@ -418,6 +418,9 @@ static enum err options_check_joining(const struct options *o, struct options_en
         if (address_parse(&j, item, len) && options_is_own_address(o, &j))
             return options_refuse(end,
                                   "node cannot join with itself unless bootstrapping");
+    if (!bootstrap && options_any(o->join) && options_any(o->auto_restore))
+        return options_refuse(end,
+                              "auto-restoring cannot be used when joining a cluster");
     if (options_any(o->join_source_ip) &&
         inet_pton(AF_INET, o->join_source_ip, &ip) != 1 &&
         inet_pton(AF_INET6, o->join_source_ip, &ip) != 1)

@@ -481,12 +481,13 @@ static uint32_t server_to_ms(int64_t ns)
     return ms > UINT32_MAX ? UINT32_MAX : (uint32_t)ms;
 }
 
-static void server_on_node_fatal(void *arg, const struct why *why)
+void server_on_fatal(void *arg, const struct why *why)
 {
     struct server *s = arg;
     uint64_t one = 1;
     ssize_t n;
 
+    if (atomic_exchange(&s->failed, true)) return;
     s->fatal = *why;
     n = write(s->fatal_fd, &one, sizeof one);
     CHECK(n == sizeof one); /* the first write to a fresh eventfd */
@@ -667,7 +668,7 @@ enum err server_open_node(struct server *s, struct why *why)
         .io = io_real(),
         .logger = s->logger,
         .metrics = s->metrics,
-        .on_fatal = server_on_node_fatal,
+        .on_fatal = server_on_fatal,
         .on_fatal_arg = s,
         .on_endless = server_on_node_endless,
     };
@@ -779,12 +780,14 @@ bool server_close(struct server *s)
 {
     server_stop_http(s);
     server_close_fd(&s->raft_fd);
-    if (!server_stop_node(s)) {
+    (void)server_stop_chores(s); /* one that waits for the node ends with it */
+    if (!server_stop_node(s) || !server_stop_chores(s)) {
         logger_info(s->logger, "rqlited", "rqlite server stopped");
         return false;
     }
     auth_stop(s->auth); /* nobody waits for a password any more */
     gateway_free(s->gateway);
+    server_free_chores(s);
     router_free(s->router);
     node_free(s->node);
     extensions_close(&s->extensions);

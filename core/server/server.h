@@ -24,8 +24,10 @@ struct logger;
 struct metrics;
 struct node;
 struct options;
+struct restorer;
 struct signals;
 struct tls;
+struct uploader;
 
 struct comeback { /* of a node that was told to join (server_come_back()) */
     bool wanted;
@@ -50,14 +52,17 @@ struct server {
     struct tls *http_tls, *node_tls; /* NULL = clear text */
     struct gateway *gateway;
     struct node *node;
-    struct router *router; /* the node among others */
-    char raft_bound[128];  /* where the Raft port really is */
+    struct router *router;     /* the node among others */
+    struct uploader *uploader; /* NULL without -auto-backup */
+    struct restorer *restorer; /* NULL without -auto-restore */
+    char raft_bound[128];      /* where the Raft port really is */
     struct comeback comeback;
     int raft_fd;  /* holds the Raft port until the node listens on it */
     int fatal_fd; /* readable once the node must not go on */
     bool serving; /* the start is over */
     bool http_stopped;
-    struct why fatal; /* why; written before fatal_fd */
+    atomic_bool failed; /* the first to set it says why */
+    struct why fatal;   /* why; written before fatal_fd */
 };
 
 /* Instead of all that follows, with -skip-entry.  Says on stdout what it has done. */
@@ -70,6 +75,9 @@ MUST_USE enum err server_begin(struct server *s, const struct options *opt,
 
 /* The certificates of both ports. */
 MUST_USE enum err server_load_certificates(struct server *s, struct why *why);
+
+/* The files of -auto-backup and -auto-restore. */
+MUST_USE enum err server_plan_backups(struct server *s, struct why *why);
 
 /* Make, lock and recognise the data directory. */
 MUST_USE enum err server_take_data_dir(struct server *s, struct why *why);
@@ -86,6 +94,9 @@ MUST_USE enum err server_listen_http(struct server *s, struct why *why);
 /* Recover the node from the data directory. */
 MUST_USE enum err server_open_node(struct server *s, struct why *why);
 
+/* With -auto-restore, for a node without data.  This may take long. */
+MUST_USE enum err server_fetch_backup(struct server *s, struct why *why);
+
 /* Start the node's threads, then become part of a cluster: a new one of this node alone
  * or of a group, or an existing one.  This may take long; HTTP is served meanwhile. */
 MUST_USE enum err server_form_cluster(struct server *s, struct why *why);
@@ -94,6 +105,9 @@ MUST_USE enum err server_form_cluster(struct server *s, struct why *why);
  * again.  It may have been taken out for its silence, or have left when it ended.  Returns
  * after one round, with the time until the next call in ms; -1 = none is needed. */
 int server_come_back(struct server *s);
+
+/* What the node does of its own accord: restoring, backing up. */
+MUST_USE enum err server_start_chores(struct server *s, struct why *why);
 
 /* Say that the node is there, then wait for a signal (ERR_OK) or for the node's end. */
 MUST_USE enum err server_run(struct server *s, struct why *why);
@@ -110,6 +124,13 @@ bool server_close(struct server *s);
 
 /* Running requests end, within limits; safe to call twice. */
 void server_stop_http(struct server *s);
+
+/* False: one goes on for now.  Safe to call twice. */
+bool server_stop_chores(struct server *s);
+void server_free_chores(struct server *s);
+
+/* Any thread: the node must not go on.  arg: the server. */
+void server_on_fatal(void *arg, const struct why *why);
 
 /* e, unless a signal came meanwhile: ERR_CANCELLED. */
 MUST_USE enum err server_step_end(struct server *s, enum err e, struct why *why);

@@ -11,11 +11,15 @@
 struct doc;
 struct extensions;
 struct options;
+struct restorer;
+struct uploader;
 
 /* What they are about; nothing changes once open is set. */
 struct status_source {
     const struct options *opt;
     const struct extensions *extensions;
+    struct uploader *uploader; /* may be NULL, as the next */
+    struct restorer *restorer;
     const char *raft_bound; /* where the Raft port really is */
     uint64_t started_wall_ns, started_mono_ns;
     atomic_bool open; /* the node is; some sections are there only then */
@@ -23,7 +27,8 @@ struct status_source {
 
 void status_init(struct status_source *s);
 
-/* source: a struct status_source.  Any thread. */
+/* source: a struct status_source.  Numbers for /metrics go into "figures", if root has that.
+ * Any thread. */
 void status_add(void *source, struct doc *root);
 
 #endif

@@ -69,6 +69,16 @@ static const struct figure figures[] = {
     {"store.figures.reads_queued", "rqlite_sqlite_reads_waiting", PROM_GAUGE, "Reads that wait for a thread."},
     {"store.figures.read_waits", "rqlite_sqlite_read_waits_total", PROM_COUNTER, "Reads that found no idle thread."},
     {"store.figures.read_wait_seconds", "rqlite_sqlite_read_wait_seconds_total", PROM_COUNTER, "How long they waited, in all."},
+
+    {"figures.backup_enabled", "rqlite_backup_enabled", PROM_GAUGE, "1 if the node has -auto-backup; the others of this name are there only then."},
+    {"figures.backup_interval", "rqlite_backup_interval_seconds", PROM_GAUGE, "Time between two automatic backups."},
+    {"figures.backup_success", "rqlite_backup_last_success_timestamp_seconds", PROM_GAUGE, "All that was written before this time is in the backup, as this node knows from when it led; 0 if it never did. Moves on while nothing is written, too. Take the maximum of all nodes."},
+    {"figures.backup_upload", "rqlite_backup_last_upload_timestamp_seconds", PROM_GAUGE, "End of this node's last upload; 0 if there was none."},
+    {"figures.backup_duration", "rqlite_backup_last_duration_seconds", PROM_GAUGE, "How long that took, with copying and reading back."},
+    {"figures.backup_index", "rqlite_backup_last_index", PROM_GAUGE, "Last log entry that this node knows to be in the backup."},
+    {"figures.backup_failures", "rqlite_backup_consecutive_failures", PROM_GAUGE, "Backups that have failed since the last good one; 0 on a node that does not lead."},
+    {"figures.restore_pending", "rqlite_restore_pending", PROM_GAUGE, "1 while the node waits for the backup of -auto-restore to become its database."},
+    {"figures.restore_failed", "rqlite_restore_failed", PROM_GAUGE, "1 if -auto-restore has failed, and the node went on without the backup."},
 };
 
 /* Counters of /debug/vars that operators ask for first, under names of their own, too. */
@@ -83,6 +93,8 @@ static const struct {
     {METRIC_store_num_snapshots, "rqlite_snapshots_total", "Snapshots taken."},
     {METRIC_store_num_snapshots_failed, "rqlite_snapshots_failed_total", "Snapshots that could not be taken."},
     {METRIC_store_num_restores, "rqlite_snapshots_received_total", "Snapshots received from the leader and installed."},
+    {METRIC_uploader_num_uploads_ok, "rqlite_backups_total", "Automatic backups that were uploaded, read back and found equal."},
+    {METRIC_uploader_num_uploads_fail, "rqlite_backups_failed_total", "Automatic backups that have failed."},
     {METRIC_store_leader_changes_observed, "rqlite_raft_leader_changes_total", "Changes of leader that this node has seen."},
 };
 

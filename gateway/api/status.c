@@ -98,6 +98,7 @@ void api_ask_status(struct http_exchange *x, const struct params *p,
     }
     a = api_call_new(x, p, of, then);
     if (!a) return;
+    if (figures) (void)doc_add_object(root, "figures");
     if (o->add_status) o->add_status(o->add_status_arg, root);
     a->c.status.into = root;
     a->c.status.figures = figures;

@@ -501,8 +501,6 @@ static void what_comes_later_is_refused(void **state)
     /* Before anything else is asked for. */
     parse("-disco-mode=dns", "-http-cert=x", "d");
     assert_fatal("-disco-mode is not available yet");
-    parse("-auto-backup=/does/not/exist", "d");
-    assert_fatal("-auto-backup is not available yet");
 }
 
 static void a_flag_at_its_default_or_off_is_fine(void **state)

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/archive/names.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "core/archive/directory.h"
+
+enum { DIGITS = 14 };
+
+static int names_before_last(const char *name)
+{
+    const char *slash = strrchr(name, '/');
+
+    return slash ? (int)(slash + 1 - name) : 0;
+}
+
+enum err names_now(const struct archive_config *c, uint64_t wall_ns,
+                   char name[STORE_NAME_MAX + 1], struct why *why)
+{
+    time_t now = (time_t)(wall_ns / 1000000000);
+    int n = names_before_last(c->name);
+    char stamp[DIGITS + 2] = "";
+    struct tm tm;
+
+    if (c->timestamp) strftime(stamp, sizeof stamp, "%Y%m%d%H%M%S_", gmtime_r(&now, &tm));
+    if (snprintf(name, STORE_NAME_MAX + 1, "%.*s%s%s", n, c->name, stamp, c->name + n) >
+        STORE_NAME_MAX)
+        return why_set(why, ERR_INVALID, "the name of the backup is too long");
+    return ERR_OK;
+}
+
+struct search {
+    const char *plain;
+    char *newest;
+};
+
+static enum err names_look(void *arg, const char *name, uint64_t size, struct why *why)
+{
+    const struct search *s = arg;
+    size_t n = (size_t)names_before_last(s->plain);
+
+    (void)size;
+    (void)why;
+    if (strncmp(name, s->plain, n) == 0 && strspn(name + n, "0123456789") == DIGITS &&
+        name[n + DIGITS] == '_' && strcmp(name + n + DIGITS + 1, s->plain + n) == 0 &&
+        strcmp(name, s->newest) > 0)
+        snprintf(s->newest, STORE_NAME_MAX + 1, "%s", name);
+    return ERR_OK;
+}
+
+enum err names_newest(struct store *s, const struct archive_config *c,
+                      char name[STORE_NAME_MAX + 1], struct why *why)
+{
+    char id[STORE_ID_MAX + 1], prefix[STORE_NAME_MAX + 1];
+    struct search search = {c->name, name};
+    enum err e;
+
+    if (!*c->name) return directory_newest(s, name, id, why);
+    if (!c->timestamp) return names_now(c, 0, name, why);
+    *name = '\0';
+    snprintf(prefix, sizeof prefix, "%.*s2", names_before_last(c->name), c->name);
+    e = store_list(s, prefix, &(struct store_lister){names_look, &search}, why);
+    if (!e && !*name)
+        return why_set(why, ERR_NOT_FOUND, "there is none with a time in its name");
+    return e;
+}

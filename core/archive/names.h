@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: MIT */
+/* names: what full backups are called.  With "timestamp", "backups/db.gz" becomes
+ * "backups/20261121054552_db.gz" [backups#files]. */
+#ifndef CORE_ARCHIVE_NAMES_H
+#define CORE_ARCHIVE_NAMES_H
+
+#include "core/archive/config.h"
+
+/* Of one that is made at this time.  Pure. */
+MUST_USE enum err names_now(const struct archive_config *c, uint64_t wall_ns,
+                            char name[STORE_NAME_MAX + 1], struct why *why);
+
+/* Of the last that was made; may ask the store.  ERR_NOT_FOUND. */
+MUST_USE enum err names_newest(struct store *s, const struct archive_config *c,
+                               char name[STORE_NAME_MAX + 1], struct why *why);
+
+#endif

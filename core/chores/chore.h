@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * chore: a thread for what a running node does of its own accord, and which may wait for
+ * disks and for strangers as long as it likes.  Nothing waits for it, not even the end of the
+ * process.
+ */
+#ifndef CORE_CHORES_CHORE_H
+#define CORE_CHORES_CHORE_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "core/ask/request.h"
+
+struct logger;
+struct metrics;
+struct node;
+
+struct chore {
+    struct node *node; /* borrowed, as the next two */
+    struct logger *logger;
+    struct metrics *metrics;
+    atomic_bool stop; /* for stores, too */
+
+    pthread_mutex_t lock; /* of what follows, and of what its owner shows in /status */
+    pthread_cond_t changed;
+    struct request *asked; /* and not settled yet */
+    void (*run)(void *arg);
+    void *arg;
+    pthread_t thread;
+    bool started, ended;
+};
+
+struct chore_request {
+    union {
+        struct request base;
+        struct request_backup backup;
+        struct request_load load;
+    };
+    struct chore *chore; /* chore_ask()'s */
+};
+
+void chore_init(struct chore *c, struct logger *logger, struct metrics *metrics);
+void chore_fini(struct chore *c); /* once chore_join() has said so */
+
+/* --- its owner's thread ----------------------------------------------------------- */
+
+/* Again after chore_join().  name: static. */
+MUST_USE enum err chore_start(struct chore *c, const char *name, void (*run)(void *arg),
+                              void *arg, struct why *why);
+void chore_stop(struct chore *c); /* returns at once */
+/* False: it has not ended within so long, and nothing that it uses may be freed. */
+bool chore_join(struct chore *c, uint64_t ms);
+
+/* --- the chore's own thread ------------------------------------------------------- */
+
+uint64_t chore_now_ns(void);
+
+/* False: it is to stop. */
+bool chore_sleep(struct chore *c, uint64_t ns);
+
+/* Give r to the node by how(), and wait until it is settled; chore_stop() cancels it. */
+MUST_USE enum err chore_ask(struct chore *c, void (*how)(struct node *, struct request *),
+                            struct chore_request *r, struct why *why);
+
+/* An empty file without a name, in the node's scratch directory. */
+MUST_USE enum err chore_scratch_file(struct chore *c, int *fd, struct why *why);
+
+#endif

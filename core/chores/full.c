@@ -1,0 +1,230 @@
+/* SPDX-License-Identifier: MIT */
+/* full: each backup is a whole SQLite file, as the reference makes and reads them
+ * [backups#backing-up]. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "core/archive/names.h"
+#include "core/archive/packing.h"
+#include "core/base/clock.h"
+#include "core/base/io.h"
+#include "core/base/logger.h"
+#include "core/base/metrics.h"
+#include "core/chores/restorer.h"
+#include "core/chores/uploader.h"
+#include "core/node/node.h"
+#include "core/node/restoring.h"
+
+enum { COPY_RETRIES = 10, COPY_PAUSE_NS = 500000000, APPLIED_LOOK_NS = 5000000 };
+
+struct full {
+    char name[STORE_NAME_MAX + 1]; /* of the object that has the round's index */
+    bool tried;                    /* to upload, in this process */
+};
+
+/* --- the copy --------------------------------------------------------------------- */
+
+/* An entry counts as a change while it is still at work: a copy would lack it. */
+static enum err full_wait_applied(struct chore *c, uint64_t index, struct why *why)
+{
+    struct node_progress p;
+
+    do {
+        node_progress(c->node, &p);
+        if (!p.leader) return why_set(why, ERR_NOTHING, "not leader");
+        if (p.applied_index >= index) return ERR_OK;
+    } while (chore_sleep(c, APPLIED_LOOK_NS));
+    return why_set(why, ERR_CANCELLED, "stopped");
+}
+
+static enum err full_copy(struct uploader_round *r, struct store_put *copy,
+                          struct why *why)
+{
+    enum err e;
+
+    for (int retries = 0;; retries++) {
+        struct chore_request q = {
+            .backup = {.format = r->config->vacuum ? DB_BACKUP_VACUUM : DB_BACKUP_WAL,
+                       .fd = -1}};
+
+        e = chore_ask(r->chore, node_backup, &q, why);
+        copy->fd = q.backup.fd;
+        copy->size = q.backup.size;
+        if (e == ERR_NOT_LEADER || e == ERR_NO_LEADER) return ERR_NOTHING;
+        if ((e != ERR_BUSY && e != ERR_NOT_READY && e != ERR_TIMEOUT) ||
+            retries == COPY_RETRIES || !chore_sleep(r->chore, COPY_PAUSE_NS))
+            break;
+    }
+    metrics_add(r->chore->metrics,
+                e ? METRIC_store_num_provider_provides_fail
+                  : METRIC_store_num_provider_provides,
+                1);
+    return e ? err_wrap(why, e, "copying the database") : ERR_OK;
+}
+
+static enum err full_pack(struct uploader_round *r, struct store_put *copy,
+                          struct why *why)
+{
+    struct packing_file packed = {.dir = node_scratch_dir(r->chore->node),
+                                  .stop = &r->chore->stop};
+    enum err e = chore_scratch_file(r->chore, &packed.fd, why);
+
+    if (e) return e;
+    e = packing_pack(&packed, copy->fd, copy->size, why);
+    close(copy->fd);
+    copy->fd = packed.fd;
+    copy->size = packed.size;
+    return e ? err_wrap(why, e, "compressing the copy") : ERR_OK;
+}
+
+/* --- what the store has ----------------------------------------------------------- */
+
+struct likeness {
+    const struct store_put *copy;
+    uint64_t at;
+};
+
+/* SQLite's header counts how often the file was changed, which differs from node to node. */
+static bool full_is_counter(uint64_t at)
+{
+    return (at >= 24 && at < 28) || (at >= 40 && at < 44) || (at >= 92 && at < 100);
+}
+
+static enum err full_compare(void *arg, const void *data, size_t len, struct why *why)
+{
+    struct likeness *l = arg;
+    const uint8_t *theirs = data;
+    uint8_t ours[16 << 10];
+
+    for (size_t n; len > 0; len -= n, theirs += n, l->at += n) {
+        n = len < sizeof ours ? len : sizeof ours;
+        if (io_read_all(l->copy->fd, (int64_t)l->at, ours, n) != (int64_t)n)
+            return why_set(why, ERR_CONFLICT, "it is longer");
+        for (size_t i = 0; i < n && l->at + i < 100; i++)
+            if (full_is_counter(l->at + i)) ours[i] = theirs[i];
+        if (memcmp(ours, theirs, n) != 0) return why_set(why, ERR_CONFLICT, "it differs");
+    }
+    return ERR_OK;
+}
+
+static void full_id(char id[STORE_ID_MAX + 1], uint64_t index)
+{
+    snprintf(id, STORE_ID_MAX + 1, "%" PRIu64, index);
+}
+
+/* An index does not prove it: a cluster that was restored counts anew, and an upload may have
+ * been found wanting. */
+static bool full_is_there(struct uploader_round *r, struct full *f,
+                          const struct store_put *copy)
+{
+    struct likeness l = {.copy = copy};
+    char id[STORE_ID_MAX + 1];
+    struct why why = {0};
+    bool packed = false;
+    enum err e = store_id(r->store, r->config->name, id, &why);
+
+    if (e && e != ERR_CANCELLED) {
+        logger_info(r->chore->logger, "uploader", "failed to get current ID from %s: %s",
+                    r->where, why.text);
+        metrics_add(r->chore->metrics, METRIC_uploader_num_sum_get_fail, 1);
+    }
+    if (e || strcmp(id, copy->id) != 0) return false;
+    e = names_newest(r->store, r->config, f->name, &why);
+    if (!e)
+        e = packing_get(r->store, f->name, &(struct store_sink){full_compare, &l}, NULL,
+                        &packed, &why);
+    return !e && l.at == copy->size && packed == !r->config->no_compress;
+}
+
+/* Nothing was written.  The object may be gone all the same, or a former leader's slow upload
+ * may have replaced it: ERR_STALE. */
+static enum err full_look(struct uploader_round *r, const struct full *f, struct why *why)
+{
+    char id[STORE_ID_MAX + 1], ours[STORE_ID_MAX + 1];
+    enum err e = store_id(r->store, f->name, id, why);
+
+    full_id(ours, r->index);
+    if (e == ERR_NOT_FOUND || (!e && *id && strcmp(id, ours) != 0)) {
+        logger_warn(r->chore->logger, "uploader",
+                    "the last backup in %s was %s: uploading it again", r->where,
+                    e ? "removed" : "replaced");
+        r->index = 0;
+        return ERR_STALE;
+    }
+    return e ? err_wrap(why, e, "looking for the last backup") : ERR_OK;
+}
+
+/* --- a round ---------------------------------------------------------------------- */
+
+static enum err full_upload(struct uploader_round *r, struct full *f,
+                            struct store_put *copy, struct why *why)
+{
+    char name[STORE_NAME_MAX + 1];
+    enum err e = r->config->no_compress ? ERR_OK : full_pack(r, copy, why);
+
+    if (!e) e = names_now(r->config, clock_wall_ns(clock_real()), name, why);
+    if (e) return e;
+    copy->name = name;
+    e = store_put(r->store, copy, why);
+    copy->name = NULL;
+    if (e) return e;
+    memcpy(f->name, name, sizeof name);
+    r->bytes = copy->size;
+    return ERR_OK;
+}
+
+static enum err full_back_up(struct uploader_round *r, struct full *f, uint64_t index,
+                             struct why *why)
+{
+    char id[STORE_ID_MAX + 1];
+    struct store_put copy = {.fd = -1, .id = id};
+    enum err e = full_wait_applied(r->chore, index, why);
+
+    full_id(id, index);
+    if (!e) e = full_copy(r, &copy, why);
+    if (e) return e;
+    if (!f->tried && full_is_there(r, f, &copy))
+        metrics_add(r->chore->metrics, METRIC_uploader_num_uploads_skipped_id, 1);
+    else
+        e = full_upload(r, f, &copy, why);
+    f->tried = true;
+    close(copy.fd);
+    if (!e) r->index = index;
+    return e;
+}
+
+static enum err full_round(struct uploader_round *r, struct why *why)
+{
+    uint64_t index = node_changed_index(r->chore->node);
+    enum err e = ERR_OK;
+
+    if (!r->own) r->own = calloc(1, sizeof(struct full));
+    if (!r->own) return why_set(why, ERR_NOMEM, "out of memory");
+    metrics_add(r->chore->metrics, METRIC_store_num_provider_checks, 1);
+    if (index > r->index) return full_back_up(r, r->own, index, why);
+    /* A database that nobody has written to never takes the place of a backup. */
+    if (index > 0) e = full_look(r, r->own, why);
+    if (e == ERR_STALE) return full_back_up(r, r->own, index, why);
+    if (!e) metrics_add(r->chore->metrics, METRIC_uploader_num_uploads_skipped, 1);
+    return e;
+}
+
+const struct uploader_mode full_backups = {.round = full_round, .end = free};
+
+/* --- restoring -------------------------------------------------------------------- */
+
+enum err full_fetch(struct restorer_fetch *f, struct why *why)
+{
+    struct packing_file file = {
+        .fd = f->fd, .dir = node_scratch_dir(f->chore->node), .stop = &f->chore->stop};
+    char name[STORE_NAME_MAX + 1];
+    enum err e = names_newest(f->store, f->config, name, why);
+
+    if (e) return e;
+    store_where(f->store, name, f->where);
+    return packing_get(f->store, name, &(struct store_sink){packing_write, &file},
+                       &f->bytes, NULL, why);
+}

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * restoring: a node whose empty database is about to be filled from a backup
+ * [backups#restoring].
+ *
+ * Until then it is not ready, and as the leader it takes no write, which the backup would
+ * undo, and shows no data.  A backup never replaces what somebody has written.
+ */
+#ifndef CORE_NODE_RESTORING_H
+#define CORE_NODE_RESTORING_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct node;
+struct request;
+
+/* Before node_start(): has anything been written, as its snapshot and its log tell?  A load
+ * that did not come to its end is nothing. */
+bool node_holds_data(struct node *n);
+
+/* Set before node_start(); cleared from any thread, but not during node_restore(). */
+void node_set_restoring(struct node *n, bool restoring);
+
+/* As node_load(), while it is set.  ERR_EXISTS: the database is not empty any more. */
+void node_restore(struct node *n, struct request *q);
+
+/* Any thread: the newest entry that may have changed the database; 0 = none ever has.  Readers
+ * see it once it is the applied_index of node_progress(). */
+uint64_t node_changed_index(const struct node *n);
+
+#endif

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: MIT */
+/* server: the steps of -auto-backup and -auto-restore [backups]. */
+#include "core/chores/restorer.h"
+#include "core/chores/uploader.h"
+#include "core/server/options.h"
+#include "core/server/server.h"
+#include "core/server/signals.h"
+
+enum { STOP_MS = 2000 };
+
+enum err server_plan_backups(struct server *s, struct why *why)
+{
+    const struct options *opt = s->opt;
+    enum err e = ERR_OK;
+
+    if (*opt->auto_backup)
+        e = uploader_open(&s->uploader, opt->auto_backup, s->logger, s->metrics, why);
+    if (e) return err_wrap(why, e, "failed to start auto-backups");
+    if (*opt->auto_restore)
+        e = restorer_open(&s->restorer, opt->auto_restore, s->logger, s->metrics, why);
+    if (e) return err_wrap(why, e, "failed to download auto-restore file");
+    s->status.uploader = s->uploader;
+    s->status.restorer = s->restorer;
+    return ERR_OK;
+}
+
+enum err server_fetch_backup(struct server *s, struct why *why)
+{
+    if (!s->restorer) return ERR_OK;
+    return restorer_download(s->restorer, s->node, s->opt->data_dir,
+                             signals_fd(s->signals), why);
+}
+
+enum err server_start_chores(struct server *s, struct why *why)
+{
+    enum err e = ERR_OK;
+
+    if (s->restorer) e = restorer_start(s->restorer, server_on_fatal, s, why);
+    if (!e && s->uploader) e = uploader_start(s->uploader, s->node, why);
+    return e;
+}
+
+bool server_stop_chores(struct server *s)
+{
+    bool ended = restorer_stop(s->restorer, STOP_MS);
+
+    return uploader_stop(s->uploader, STOP_MS) && ended;
+}
+
+void server_free_chores(struct server *s)
+{
+    restorer_free(s->restorer);
+    uploader_free(s->uploader);
+}
