@@ -142,6 +142,7 @@ static enum err config_read_backup(struct archive_config *c, const struct doc *d
         return why_set(why, ERR_INVALID,
                        "invalid interval: \"interval\" is a duration, such as \"5m\"");
     e = fields_bool(&c->vacuum, d, "vacuum", why);
+    if (!e) e = fields_bool(&c->store.no_read_back, d, "no_read_back", why);
     return e ? e : fields_bool(&c->no_compress, d, "no_compress", why);
 }
 

@@ -249,17 +249,20 @@ enum err directory_newest(struct store *s, char name[STORE_NAME_MAX + 1],
     return e;
 }
 
+/* The last that was put may have a time before that name. */
 static enum err directory_id(struct store *s, const char *name, char id[STORE_ID_MAX + 1],
                              struct why *why)
 {
     char last[STORE_NAME_MAX + 1], path[PATH_MAX];
-    enum err e = directory_newest(s, last, id, why);
-    size_t len = strlen(name), has = e ? 0 : strlen(last);
+    bool noted = directory_newest(s, last, id, NULL) == ERR_OK;
+    size_t digits = noted ? strspn(last, "0123456789") : 0;
+    enum err e;
 
-    if (!e) e = directory_path(path, s, last, why);
+    noted = noted && (strcmp(last, name) == 0 ||
+                      (last[digits] == '_' && strcmp(last + digits + 1, name) == 0));
+    e = directory_path(path, s, noted ? last : name, why);
     if (!e && access(path, F_OK) != 0) e = directory_missing(s, path, why);
-    /* With a time before it or without; else it is the id of something else. */
-    if (e || has < len || strcmp(last + has - len, name) != 0) *id = '\0';
+    if (e || !noted) *id = '\0';
     return e;
 }
 

@@ -14,15 +14,15 @@
 enum err store_open(struct store **out, const struct store_options *o,
                     const atomic_bool *stop, struct why *why)
 {
-    struct store *s;
+    static const struct store_kind *const kinds[] = {[STORE_S3] = &store_s3,
+                                                     [STORE_GCS] = &store_gcs,
+                                                     [STORE_FILE] = &store_directory};
+    struct store *s = calloc(1, sizeof *s);
     enum err e;
 
     *out = NULL;
-    if (o->type != STORE_FILE)
-        return why_set(why, ERR_UNSUPPORTED, "unsupported storage type");
-    s = calloc(1, sizeof *s);
     if (!s) return why_set(why, ERR_NOMEM, "out of memory");
-    *s = (struct store){.kind = &store_directory, .o = o, .stop = stop};
+    *s = (struct store){.kind = kinds[o->type], .o = o, .stop = stop};
     e = s->kind->open(s, why);
     if (e)
         store_close(s);
@@ -141,10 +141,13 @@ enum err store_put(struct store *s, const struct store_put *p, struct why *why)
 
     if (!e) e = s->kind->put(s, p, why);
     was_there = e == ERR_EXISTS;
-    if (e && !was_there) return e;
+    if (!was_there && (e || s->o->no_read_back)) return e;
     e = store_compare(s, p, why);
     if (e == ERR_CORRUPT && was_there)
         return why_set(why, ERR_EXISTS, "%s is there already", p->name);
+    if (e == ERR_UNAUTHORIZED)
+        return err_wrap(why, e,
+                        "reading the object back (allow that, or set \"no_read_back\")");
     return e ? err_wrap(why, e, "reading the object back") : ERR_OK;
 }
 

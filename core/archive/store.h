@@ -37,9 +37,10 @@ struct store_options { /* "sub" of a configuration file; no text is NULL */
     const char *region, *access_key_id, *secret_access_key; /* S3 */
     bool force_path_style;
     const char *ca_file;          /* S3, GCS: whom to trust instead of the system's */
-    uint64_t part_bytes;          /* S3: larger objects go in parts; 0 = 64 MiB */
+    uint64_t part_bytes;          /* S3: larger objects go in parts; 0 = 16 MiB */
     const char *credentials_path; /* GCS */
     const char *dir;              /* a directory */
+    bool no_read_back;            /* its keys may only write */
     bool writes;                  /* it is made, and tried */
 };
 
@@ -63,7 +64,7 @@ struct store_put {
     const char *id; /* kept with it for store_id(); letters and digits.  NULL: none */
 };
 
-/* On ERR_OK it is durable, and has been read back and compared (else ERR_CORRUPT).
+/* On ERR_OK it is durable, and has been read back and compared (else ERR_CORRUPT) unless no_read_back.
  * ERR_EXISTS: if_absent, and an object with other bytes has that name.  One with the same
  * bytes is ERR_OK, so a put whose outcome is unknown can be repeated. */
 MUST_USE enum err store_put(struct store *s, const struct store_put *p, struct why *why);

@@ -31,7 +31,7 @@ struct store {
     void *own;               /* the kind's */
 };
 
-extern const struct store_kind store_directory;
+extern const struct store_kind store_directory, store_gcs, store_s3;
 
 /* ERR_CANCELLED, ERR_TIMEOUT. */
 MUST_USE enum err store_go_on(const struct store *s, struct why *why);

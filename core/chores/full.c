@@ -206,7 +206,7 @@ static enum err full_round(struct uploader_round *r, struct why *why)
     metrics_add(r->chore->metrics, METRIC_store_num_provider_checks, 1);
     if (index > r->index) return full_back_up(r, r->own, index, why);
     /* A database that nobody has written to never takes the place of a backup. */
-    if (index > 0) e = full_look(r, r->own, why);
+    if (index > 0 && !r->config->store.no_read_back) e = full_look(r, r->own, why);
     if (e == ERR_STALE) return full_back_up(r, r->own, index, why);
     if (!e) metrics_add(r->chore->metrics, METRIC_uploader_num_uploads_skipped, 1);
     return e;

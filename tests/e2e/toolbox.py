@@ -71,3 +71,16 @@ def node_program(name, source, main):
         _run(["npm", "install", "--no-audit", "--no-fund", "--ignore-scripts"], "npm",
              cwd=os.path.join(directory, "src"))
     return ["node", os.path.join(_once(name, make), "src", main)]
+
+
+def conda_program(name, package):
+    """A program that Debian lacks: the one on the PATH, or else conda-forge's, where there is micromamba."""
+    if shutil.which(name):
+        return shutil.which(name)
+    if shutil.which("micromamba") is None:
+        pytest.skip("there is no %s, nor micromamba to get it" % name)
+
+    def make(directory):
+        _run(["micromamba", "create", "-y", "-q", "-p", os.path.join(directory, "env"), "-c", "conda-forge", package],
+             "conda-forge")
+    return os.path.join(_once(package, make), "env", "bin", name)

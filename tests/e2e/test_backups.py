@@ -1,0 +1,545 @@
+"""-auto-backup and -auto-restore, with S3, GCS and a directory, and with stores that fail [backups].
+
+BACKUP_MB is the size of the large database, OUTAGE_SECONDS how long a store is down at least."""
+import gzip
+import http.client
+import json
+import os
+import re
+import shutil
+import sqlite3
+import ssl
+import subprocess
+import tempfile
+import threading
+import time
+
+import pytest
+
+import buckets
+from certificates import self_signed
+from conftest import PATIENCE, ROOT, SANITIZED, VARIANT, Answer, wait_until
+from proxy import Network
+
+BACKUP_MB = int(os.environ.get("BACKUP_MB", "17"))
+OUTAGE_SECONDS = int(os.environ.get("OUTAGE_SECONDS", "0"))
+QUICK = ["-raft-heartbeat-timeout", "500ms", "-raft-election-timeout", "500ms", "-raft-leader-lease-timeout", "500ms"]
+
+
+def serve(start):
+    path = tempfile.mkdtemp(prefix="rqlite-e2e-")
+    try:
+        server = start(path)
+        yield server
+        server.close()
+    finally:
+        shutil.rmtree(path, ignore_errors=True)
+
+
+@pytest.fixture(scope="module")
+def s3_server():
+    yield from serve(buckets.s3_server)
+
+
+@pytest.fixture(scope="module")
+def gcs_server():
+    yield from serve(buckets.gcs_server)
+
+
+@pytest.fixture
+def s3(s3_server):
+    bucket = buckets.S3(s3_server)
+    yield bucket
+    bucket.close()
+
+
+@pytest.fixture
+def gcs(gcs_server, directory):
+    bucket = buckets.Gcs(gcs_server, directory)
+    yield bucket
+    bucket.close()
+
+
+@pytest.fixture
+def file(directory):
+    return buckets.Directory(directory)
+
+
+@pytest.fixture(params=["s3", "gcs", "file"])
+def store(request):
+    return request.getfixturevalue(request.param)
+
+
+@pytest.fixture(params=["s3", "gcs"])
+def bucket(request):
+    return request.getfixturevalue(request.param)
+
+
+@pytest.fixture
+def network():
+    n = Network()
+    yield n
+    n.close()
+
+
+@pytest.fixture
+def config(directory):
+    """A function that writes a file for either flag."""
+    def write(store, sub=None, **more):
+        fd, path = tempfile.mkstemp(".json", dir=directory)
+        with open(fd, "w", encoding="utf-8") as f:
+            json.dump({"version": 1, "type": store.type, "interval": "100ms", "timeout": "%ds" % (10 * PATIENCE),
+                       "sub": store.sub(**sub or {}), **more}, f)
+        return path
+    return write
+
+
+def counter(node, name, of="uploader"):
+    return node.get("/debug/vars").json[of][name]
+
+
+def wait_count(node, name, more_than=0):
+    wait_until(lambda: counter(node, name) > more_than, name, pause=0.03)
+
+
+def metric(node, name):
+    return float(re.search(r"^rqlite_%s (\S+)$" % name, node.get("/metrics").text, re.M)[1])
+
+
+def wait_backed_up(node, timeout=PATIENCE):
+    """All that was written so far is in the store; its index."""
+    index = node.get("/status").json["store"]["db_applied_index"]
+    try:
+        wait_until(lambda: int(node.get("/status").json["auto_backups"]["last_index"]) >= index, "a backup", timeout, 0.03)
+    except AssertionError as e:
+        raise AssertionError("%s: %s" % (e, node.log()[-2000:])) from None
+    return index
+
+
+def wait_failure(node, text):
+    wait_until(lambda: text in node.get("/status").json["auto_backups"].get("last_error", ""), text, pause=0.03)
+
+
+def fill(node, *values):
+    node.execute("CREATE TABLE IF NOT EXISTS t(v)", *(["INSERT INTO t VALUES(?)", v] for v in values))
+
+
+def values_in(body, directory):
+    with tempfile.NamedTemporaryFile(dir=directory) as f:
+        f.write(gzip.decompress(body) if body[:2] == b"\x1f\x8b" else body)
+        f.flush()
+        db = sqlite3.connect(f.name)
+        try:
+            assert db.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
+            return [v for v, in db.execute("SELECT v FROM t")]
+        finally:
+            db.close()
+
+
+def database(directory, script="CREATE TABLE t(v); INSERT INTO t VALUES('old')", megabytes=0):
+    with tempfile.NamedTemporaryFile(dir=directory) as f:
+        db = sqlite3.connect(f.name)
+        db.executescript("PRAGMA synchronous=OFF;" + script)
+        if megabytes:
+            db.execute("CREATE TABLE large(b)")
+            db.executemany("INSERT INTO large VALUES(zeroblob(?))", [(1 << 20,)] * megabytes)
+        db.commit()
+        db.close()
+        return f.read()
+
+
+def last_words(node, *flags):
+    """Of a node that does not start."""
+    assert node.launch(*flags).wait_end() == 1, node.log()
+    return node.log().splitlines()[-1]
+
+
+def times(n, wanted, fault):
+    """A fault for the first n requests of some kind."""
+    left = [n]
+
+    def answer(q, pass_on):
+        if not wanted(q) or left[0] == 0:
+            return pass_on()
+        left[0] -= 1
+        return fault(q, pass_on)
+    answer.left = left
+    return answer
+
+
+# --- when all goes well --------------------------------------------------------------------------
+
+
+def test_a_bucket_keeps_what_a_store_promises(bucket, config, directory):
+    program = os.path.join(ROOT, "build", VARIANT, "tests", "unit", "archive", "test_store")
+    if not os.path.exists(program):
+        pytest.skip("the unit tests are not built")
+    done = subprocess.run([program], env=dict(os.environ, STORE_CONFIG=config(bucket)), cwd=directory, capture_output=True,
+                          text=True, check=False, timeout=5 * PATIENCE)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_what_is_backed_up_is_restored(store, config, make_node, directory):
+    flags = ["-auto-backup", config(store), "-auto-restore", config(store, continue_on_failure=True)]
+    first = make_node().start(*flags)
+    wait_count(first, "num_uploads_skipped")
+    assert store.get() is None  # nothing was written
+    status = first.get("/status").json["auto_backups"]
+    assert status == {"upload_destination": status["upload_destination"], "upload_interval": "100ms", "last_index": "0",
+                      "last_upload_time": "0001-01-01T00:00:00Z", "last_upload_duration": "0s"}
+    first.wait_log("starting upload to %s every 100ms" % status["upload_destination"])
+    began = int(time.time())
+    fill(first, 1, "two")
+    assert str(wait_backed_up(first)) == store.id()
+    wait_count(first, "num_uploads_ok")
+    assert values_in(store.get(), directory) == [1, "two"]
+    assert gzip.decompress(store.get())[18:20] == b"\2\2"
+    assert counter(first, "last_upload_bytes") == len(store.get())
+    assert metric(first, "backup_enabled") == 1 and metric(first, "backup_last_success_timestamp_seconds") >= began
+
+    first.restart().wait_log("auto-restore requested, but data already exists in %s, skipping" % first.data)
+    wait_count(first, "num_uploads_skipped")
+    assert (counter(first, "num_uploads_skipped_id"), counter(first, "num_uploads_ok")) == (1, 0)
+    store.delete()  # and nothing is written that would make a new one
+    wait_count(first, "num_uploads_ok")
+    first.stop().wait_log("upload service shutting down")
+
+    second = make_node().start("-on-disk", *flags)
+    assert second.query("SELECT v FROM t") == [[1], ["two"]]
+    assert counter(second, "num_auto_restores", "store") == counter(second, "num_downloads_ok", "downloader") == 1
+    assert second.get("/status").json["auto_restore"] == {"state": "restored"}
+    assert not [f for _, _, files in os.walk(second.data) for f in files if "auto-restore" in f]
+    fill(second, 3)
+    second.kill().start()
+    assert second.query("SELECT v FROM t") == [[1], ["two"], [3]]
+
+
+def test_backups_with_a_time_in_their_names_and_the_newest_of_them(file, config, make_node, directory):
+    node = make_node().start("-auto-backup", config(file, timestamp=True, vacuum=True, no_compress=True))
+    assert metric(node, "backup_interval_seconds") == 0.1
+    fill(node, 1)
+    wait_backed_up(node)
+    node.stop()
+    noted = json.loads(file.get("METADATA.json"))
+    name = os.path.basename(noted["name"])
+    assert re.fullmatch(r"20\d{12}_db\.gz", name) and set(noted) == {"id", "timestamp", "name"}
+    assert sorted(os.listdir(file.dir)) == [name, "METADATA.json"] and os.stat(noted["name"]).st_mode & 0o777 == 0o600
+    assert file.get(name)[:20] == b"SQLite format 3\0\x10\0\1\1"
+    with open(os.path.join(file.dir, "20200101000000_db.gz"), "wb") as f:
+        f.write(database(directory))
+    for how in (config(file, {"name": None}), config(file, timestamp=True)):
+        restored = make_node().start("-auto-restore", how)
+        assert restored.one("SELECT v FROM t") == 1
+    assert metric(restored, "backup_enabled") == 0 and "auto_backups" not in restored.get("/status").json
+
+
+def test_the_same_index_of_another_cluster_is_not_the_same_backup(file, config, make_node, directory):
+    for value in ("first", "other"):
+        node = make_node().start("-auto-backup", config(file))
+        fill(node, value)
+        wait_backed_up(node)
+        node.stop()
+        assert values_in(file.get(), directory) == [value]
+
+
+def peak_memory(node):
+    with open("/proc/%d/status" % node.process.pid, encoding="ascii") as f:
+        return int(re.search(r"VmHWM:\s+(\d+) kB", f.read())[1]) << 10
+
+
+def test_a_large_one_goes_in_parts_and_comes_back_though_connections_break(bucket, config, make_node):
+    node = make_node().start("-on-disk")
+    node.execute("CREATE TABLE t(v)")
+    for _ in range(BACKUP_MB):
+        node.execute("INSERT INTO t VALUES(randomblob(1 << 20))")
+    sums = "SELECT count(*), sum(length(v)), group_concat(hex(substr(v, -3))) FROM t"
+    wanted = node.query(sums)
+    cut = times(2, bucket.is_download, lambda q, pass_on: (pass_on(), 1000000))
+    lost = times(1, bucket.is_upload, lambda q, pass_on: pass_on() and None)
+    bucket.fault = lambda q, pass_on: cut(q, lambda: lost(q, pass_on))
+    node.restart("-on-disk", "-auto-backup", config(bucket, {"part_size": 5 << 20}, no_compress=BACKUP_MB < 100))
+    before = peak_memory(node)
+    wait_backed_up(node, 10 * PATIENCE)
+    assert SANITIZED or peak_memory(node) - before < 32 << 20
+    assert counter(node, "num_uploads_fail") == 0 and cut.left == lost.left == [0]
+    assert sum(method == "PUT" for method, _, _ in bucket.seen) > 2
+    assert [h["range"] for _, _, h in bucket.seen if "range" in h] == ["bytes=1000000-", "bytes=2000000-"]
+    node.stop()
+    restored = make_node().launch("-on-disk", "-auto-restore", config(bucket)).wait_ready(10 * PATIENCE)
+    assert restored.query(sums) == wanted
+
+
+def test_a_bucket_is_asked_by_its_own_host_name_and_only_if_its_certificate_is_trusted(s3_server, config, make_node, directory):
+    pair = self_signed(directory, "store", sans="DNS:*.s3.localhost")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(pair.cert, pair.key)
+    s3 = buckets.S3(s3_server, context)
+    s3.put(database(directory))
+    sub = {"endpoint": "s3.localhost:%d" % s3.port, "force_path_style": False}
+    env = {k: v for k, v in os.environ.items() if not k.lower().endswith("_proxy")}
+    node = make_node().launch("-auto-restore", config(s3, sub), env=env)
+    assert node.wait_end() == 1 and "certificate" in node.log().splitlines()[-1]
+    assert node.start("-auto-restore", config(s3, {**sub, "ca_cert_file": pair.cert}), env=env).one("SELECT v FROM t") == "old"
+    s3.close()
+
+
+@pytest.mark.parametrize("source", ["environment", "file", "web identity", "container", "instance"])
+def test_keys_are_found_where_amazons_programs_find_them(source, s3, config, node, directory):
+    def keys(q):
+        if q.method == "POST" and b"RoleArn=arn%3Arole&" in q.body and q.body.endswith(b"WebIdentityToken=proof"):
+            return Answer(200, {}, b"<R><AccessKeyId>lent</AccessKeyId><SecretAccessKey>for now</SecretAccessKey>"
+                                   b"<SessionToken>session</SessionToken></R>")
+        if (q.method, q.path) == ("PUT", "/latest/api/token"):
+            return Answer(200, {}, b"proof")
+        if "proof" not in (q.headers.get("authorization"), q.headers.get("x-aws-ec2-metadata-token")):
+            return Answer(401, {}, b"")
+        return Answer(200, {}, b"role\n" if q.path.endswith("/") else
+                      b'{"AccessKeyId":"lent","SecretAccessKey":"for now","Token":"session"}')
+
+    web, path = buckets.Web(keys), os.path.join(directory, "secret")
+    url = "http://127.0.0.1:%d" % web.port
+    with open(path, "w", encoding="ascii") as f:
+        f.write("proof\n" if source != "file" else "[default]\naws_access_key_id=no\naws_secret_access_key=no\n[ours]\r\n"
+                "aws_access_key_id = lent\r\naws_secret_access_key= for now\naws_session_token=session")
+    env = {"environment": {"AWS_ACCESS_KEY_ID": "lent", "AWS_SECRET_ACCESS_KEY": "for now", "AWS_SESSION_TOKEN": "session"},
+           "file": {"AWS_SHARED_CREDENTIALS_FILE": path, "AWS_PROFILE": "ours"},
+           "web identity": {"AWS_ROLE_ARN": "arn:role", "AWS_WEB_IDENTITY_TOKEN_FILE": path, "AWS_ENDPOINT_URL_STS": url},
+           "container": {"AWS_CONTAINER_CREDENTIALS_FULL_URI": url + "/keys", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": path},
+           "instance": {"AWS_EC2_METADATA_SERVICE_ENDPOINT": url}}[source]
+    s3.keys = {"lent": ("for now", "session")}
+    node.start("-auto-backup", config(s3, {"access_key_id": "", "secret_access_key": ""}),
+               env={**{k: v for k, v in os.environ.items() if not k.startswith("AWS_")}, "HOME": directory, **env})
+    fill(node, 1)
+    wait_backed_up(node)
+    web.close()
+
+
+# --- stores that fail ----------------------------------------------------------------------------
+
+
+def test_a_backup_that_fails_says_so_and_the_next_one_makes_up_for_it(bucket, config, node, directory):
+    node.start("-auto-backup", config(bucket))
+    bucket.fault = times(2, bucket.is_upload, lambda q, pass_on: Answer(503, {}, b""))
+    fill(node, 1)
+    wait_backed_up(node)
+    assert counter(node, "num_uploads_fail") == 0  # it has three tries
+
+    def rotten(q, pass_on):
+        a = pass_on()
+        return Answer(a.status, a.headers, a.body[:-1] + bytes([a.body[-1] ^ 1]))
+
+    faults = [("HTTP 500", bucket.is_upload, lambda q, pass_on: Answer(500, {}, b"\xff\0<junk")),
+              ("reading the object back", bucket.is_upload, lambda q, pass_on: Answer(200, {}, b"{}")),
+              ("differs from what was sent", bucket.is_download, rotten)]
+    for n, (text, wanted, fault) in enumerate(faults, 2):
+        index = metric(node, "backup_last_index")
+        bucket.fault = times(-1, wanted, fault)
+        fill(node, n)
+        wait_failure(node, text)
+        assert metric(node, "backup_consecutive_failures") > 0 and metric(node, "backup_last_index") == index
+        bucket.fault = None
+        wait_backed_up(node)
+        assert values_in(bucket.get(), directory) == list(range(1, n + 1))
+    node.wait_log("failed to upload to ")
+    assert metric(node, "backups_failed_total") >= 3 and metric(node, "backup_consecutive_failures") == 0
+
+
+def test_wrong_keys_are_told_but_not_shown(s3, config, make_node):
+    wrong = config(s3, {"secret_access_key": "$OUR_SECRET"})
+    node = make_node().start("-auto-backup", wrong, env=dict(os.environ, OUR_SECRET="hunter2"))
+    fill(node, 1)
+    wait_failure(node, "HTTP 403: SignatureDoesNotMatch")
+    assert "hunter2" not in node.log() + node.get("/status").text + node.get("/debug/vars").text
+    assert metric(node, "backup_last_upload_timestamp_seconds") == 0
+    assert "InvalidAccessKeyId" in last_words(make_node(), "-auto-restore", config(s3, {"access_key_id": "other"}))
+    assert "NoSuchBucket" in last_words(make_node(), "-auto-restore", config(s3, {"bucket": "other"}))
+
+
+def test_keys_that_may_only_write_need_that_said(s3, config, node, directory):
+    s3.fault = lambda q, pass_on: pass_on() if s3.is_upload(q) else buckets.s3_error(403, "AccessDenied")
+    fill(node.start("-auto-backup", config(s3)), 1)
+    wait_failure(node, 'set "no_read_back"')
+    fill(node.restart("-auto-backup", config(s3, no_read_back=True)), 2)
+    wait_backed_up(node)
+    wait_count(node, "num_uploads_skipped", counter(node, "num_uploads_skipped"))
+    assert counter(node, "num_uploads_fail") == 0 and values_in(s3.get(), directory) == [1, 2]
+
+
+def test_a_token_is_kept_until_it_is_refused(gcs, config, node):
+    node.start("-auto-backup", config(gcs))
+    fill(node, 1)
+    wait_backed_up(node)
+    assert len(gcs.tokens) == 1
+    gcs.known, gcs.tokens = False, []
+    wait_failure(node, "logging in: HTTP 400: Invalid JWT Signature")
+    gcs.known = True
+    fill(node, 2)
+    wait_backed_up(node)
+
+
+def test_a_store_that_is_down_slow_or_silent_holds_up_nobody(s3, config, make_node, network, directory):
+    how = config(s3, {"endpoint": "http://127.0.0.1:%d" % network.add("store", s3.port)})
+    node = make_node().start("-auto-backup", how)
+    network.refuse("*", "store")
+    fill(node, 1)
+    wait_count(node, "num_uploads_fail")
+    success, end = metric(node, "backup_last_success_timestamp_seconds"), time.monotonic() + OUTAGE_SECONDS
+    while time.monotonic() < end:
+        node.execute("UPDATE t SET v = 1")
+        time.sleep(0.1)
+    assert metric(node, "backup_last_success_timestamp_seconds") == success
+    network.slow("*", "store", 20000)
+    wait_backed_up(node)
+    assert values_in(s3.get(), directory) == [1]
+
+    asked, over = threading.Event(), threading.Event()
+    s3.fault = lambda q, pass_on: asked.set() or over.wait() and None
+    assert asked.wait(PATIENCE)
+    fill(node, 2)
+    node.stop()
+    assert 'not done within the "timeout" of 200ms' in last_words(make_node(), "-auto-restore", config(s3, timeout="200ms"))
+    waiting = make_node().launch("-auto-restore", how)
+    waiting.wait_log("initiating download")
+    assert waiting.get("/readyz").status == 503
+    waiting.stop()
+    over.set()
+
+
+def test_parts_of_an_upload_that_failed_are_dropped(s3, config, node):
+    s3.fault = lambda q, pass_on: (Answer(200, {}, buckets.s3_error(200, "InternalError").body)
+                                   if q.method == "POST" and "uploadId" in q.query else pass_on())
+    node.start("-auto-backup", config(s3, {"part_size": 5 << 20}, no_compress=True))
+    node.execute("CREATE TABLE t AS SELECT zeroblob(5 << 20) AS v")
+    wait_failure(node, "InternalError")
+    assert s3.get() is None and any(method == "DELETE" and "uploadId=" in target for method, target, _ in s3.seen)
+
+
+def test_the_next_leader_backs_up_when_one_is_killed_in_the_middle(s3, config, cluster, network, directory):
+    cluster.start(3, *QUICK, "-auto-backup", config(s3, {"endpoint": "http://127.0.0.1:%d" % network.add("store", s3.port)},
+                                                    no_compress=True))
+    fill(cluster.leader(), 1)
+    wait_backed_up(cluster.leader())
+    network.slow("*", "store", 50000)
+    before = network.counts()["?", "store"]
+    cluster.leader().execute("INSERT INTO t VALUES(zeroblob(4 << 20))")
+    wait_until(lambda: network.counts()["?", "store"] > before + 30000, "a part of the upload", pause=0.03)
+    cluster.leader().kill()
+    assert values_in(s3.get(), directory) == [1]
+    network.reset()
+    network.heal()
+    wait_until(lambda: len(s3.get() or "") > 4 << 20, "the next backup", pause=0.1)
+    assert values_in(s3.get(), directory) == [1, bytes(4 << 20)]
+
+
+# --- restores that fail --------------------------------------------------------------------------
+
+
+def test_what_is_no_whole_database_never_makes_a_node_ready(file, config, make_node, directory):
+    good = database(directory, "CREATE TABLE t(v); INSERT INTO t VALUES('old'); CREATE TABLE u AS SELECT zeroblob(9000)")
+    packed = gzip.compress(good)
+    node, how = make_node(), config(file)
+    assert "failed to download auto-restore file: dir:" in last_words(node, "-auto-restore", how)
+    for body, words in [(b"", "not a valid SQLite file: it is empty"),
+                        (gzip.compress(b""), "not a valid SQLite file: it is empty"),
+                        (b"<html>" * 100, "failed to preload auto-restore data"),
+                        (good[:-4096], "it is cut off"),
+                        (packed[:-1], "it is cut off"),
+                        (packed[:-8] + bytes(4) + packed[-4:], "it is damaged"),
+                        (database(directory, "CREATE TABLE t(v); DROP TABLE t"), "without any table"),
+                        (good[:4096] + b"\xff" * 4096 + good[8192:], "failed to auto-restore from")]:
+        file.put(body)
+        assert words in last_words(node)
+    file.put(packed)  # the same data directory is still good for it
+    assert node.start().one("SELECT v FROM t") == "old"
+
+
+def test_a_node_that_goes_on_without_its_backup_says_so(bucket, config, node):
+    node.start("-auto-restore", config(bucket, continue_on_failure=True))
+    assert "HTTP 404" in node.wait_log(", continuing with node startup anyway")
+    assert node.get("/status").json["auto_restore"]["state"] == "failed" and metric(node, "restore_failed") == 1
+    assert counter(node, "num_downloads_fail", "downloader") == 1
+
+
+def test_halves_of_two_backups_are_not_put_together(s3, config, node, directory):
+    def replace(q, pass_on):
+        a = pass_on()
+        s3.put(database(directory, "CREATE TABLE t(v); INSERT INTO t VALUES('new')"))
+        return a, 4096
+
+    s3.put(database(directory))
+    s3.fault = times(1, s3.is_download, replace)
+    assert "replaced during the download" in last_words(node, "-auto-restore", config(s3))
+
+
+def test_bad_files_end_the_start_before_anything_is_made(file, config, node, directory):
+    missing = os.path.join(directory, "missing")
+    assert last_words(node, "-auto-backup", missing).endswith(
+        "failed to start auto-backups: failed to read auto-backup file: open %s: no such file or directory" % missing)
+    assert "failed to parse auto-backup file: invalid interval" in last_words(node, "-auto-backup", config(file, interval=None))
+    assert "/proc/nowhere" in last_words(node, "-auto-backup", config(file, {"dir": "/proc/nowhere"}))
+    assert "private_key" in last_words(node, "-auto-backup", config(
+        file, {"bucket": "b", "credentials_path": config(file, client_email="a", private_key="b")}, type="gcs"))
+    assert "failed to read auto-restore file" in last_words(node, "-auto-restore", missing)
+    assert "cannot be used when joining" in last_words(node, "-auto-restore", config(file), "-join", "127.0.0.1:1")
+    assert not os.path.exists(node.data)
+
+
+# --- restoring a cluster -------------------------------------------------------------------------
+
+
+def launch_group(cluster, *flags):
+    cluster.nodes = [cluster.make_node(str(i)) for i in (1, 2, 3)]
+    for node in cluster.nodes:
+        node.launch(*QUICK, "-bootstrap-expect", "3", "-join", ",".join("127.0.0.1:%d" % n.raft for n in cluster.nodes), *flags)
+
+
+def test_a_restore_undoes_no_write_and_a_node_that_lost_its_disk_brings_back_no_old_data(file, config, cluster, directory):
+    file.put(database(directory, megabytes=4))
+    launch_group(cluster, "-auto-restore", config(file))
+
+    def written():
+        try:
+            a = cluster[1].post("/db/execute", ["CREATE TABLE IF NOT EXISTS early(v)"])
+        except OSError:
+            return False
+        return a.status == 200 and a.json.get("results") and "error" not in a.json["results"][0]
+
+    wait_until(written, "the first write")
+    for node in cluster.nodes:
+        assert node.wait_ready().one("SELECT v FROM t", params="?level=none") == "old"
+    assert sum(counter(n, "num_auto_restores", "store") for n in cluster.nodes) <= 1
+    cluster[1].execute("UPDATE t SET v = 'new'")
+    lost = cluster.follower().stop()
+    shutil.rmtree(lost.data)
+    lost.start().wait_log("not performing auto-restore")
+    assert cluster.wait_same("SELECT v, (SELECT count(*) FROM early) FROM t") == [["new", 0]]
+
+
+def test_a_restore_is_finished_though_who_began_it_is_killed(file, config, cluster, directory):
+    file.put(gzip.compress(database(directory, megabytes=BACKUP_MB), 1))
+    launch_group(cluster, "-auto-restore", config(file))
+
+    def loading():
+        for node in cluster.nodes:
+            try:
+                if "now leader, auto-restoring" in node.log() and (
+                        node.get("/status").json["store"]["raft"]["last_log_index"] > 6):
+                    return node
+            except (OSError, http.client.HTTPException):
+                pass
+        return None
+
+    killed = wait_until(loading, "a restore", 10 * PATIENCE).kill()
+    for node in [*cluster.alive(), killed]:
+        (node.launch() if node is killed else node).wait_ready(10 * PATIENCE)
+        assert node.one("SELECT count(*) FROM large", params="?level=none") == BACKUP_MB
+
+
+@pytest.mark.skipif(not OUTAGE_SECONDS, reason="it waits for ten seconds: make soak")
+def test_a_node_does_not_wait_for_ever_for_a_leader_that_has_no_backup(file, config, cluster, directory):
+    file.put(database(directory))
+    first = cluster.add()
+    late = cluster.make_node("2").launch("-bootstrap-expect", "2", "-auto-restore", config(file),
+                                         "-join", "127.0.0.1:%d" % first.raft)
+    late.wait_log("the leader has restored nothing, and the database is empty")
+    assert late.wait_ready().get("/status").json["auto_restore"] == {"state": "skipped"}
