@@ -41,12 +41,14 @@ struct net_channel {
     bool closed;
     struct why why; /* of that */
     struct lookup *lookup;
+    struct lookup *second; /* of the name again, while its address does not answer */
     struct net_addresses found;
     size_t next_address;
     uint64_t dial_until_ms, opened_ms;
     uint32_t backoff_ms;
-    struct event
-        timer; /* idle: dial now; dialing: the name took too long; back-off is over */
+    /* Idle: dial now.  Dialing: the name took too long, or is to be looked up again.
+     * Back-off is over. */
+    struct event timer;
     struct conn *conn;   /* dialing or open */
     struct list waiting; /* requests without a connection */
     struct later later;
@@ -581,13 +583,58 @@ static void client_try_next_address(struct net_channel *ch, const struct why *la
     client_dial_failed(ch, &why);
 }
 
+/* A node that was made anew, as a pod is, has its name at another address a little later,
+ * and at the old one nobody even refuses.  So the name is watched while that is silent. */
+enum { LOOK_AGAIN_MS = 1000 };
+
+static bool client_is_connecting(const struct net_channel *ch)
+{
+    return ch->state == CHANNEL_DIALING && ch->conn && ch->conn->state == CONN_CONNECTING;
+}
+
+static bool client_has_address(const struct net_addresses *all,
+                               const struct net_address *one)
+{
+    for (size_t i = 0; i < all->n; i++)
+        if (all->a[i].len == one->len && memcmp(&all->a[i].sa, &one->sa, one->len) == 0)
+            return true;
+    return false;
+}
+
+static void client_on_resolved_again(void *arg, const struct net_addresses *found,
+                                     const struct why *why)
+{
+    struct net_channel *ch = arg;
+
+    ch->second = NULL;
+    if (!client_is_connecting(ch)) return;
+    (void)net_arm(&ch->timer, LOOK_AGAIN_MS);
+    if (found->n == 0 || client_has_address(found, &ch->found.a[ch->next_address - 1]))
+        return;
+    conn_close(ch->conn, ERR_OK, NULL);
+    ch->conn = NULL;
+    ch->found = *found;
+    ch->next_address = 0;
+    client_try_next_address(ch, why);
+}
+
+/* Where that cannot be done, the dial has its time-out. */
+static void client_look_again(struct net_channel *ch)
+{
+    struct resolver *resolver;
+
+    if (ch->second == NULL && net_resolver(ch->net, &resolver, NULL) == ERR_OK)
+        (void)!resolver_start(&ch->second, resolver, ch->host, ch->port, ch, NULL,
+                              client_on_resolved_again);
+}
+
 static void client_on_resolved(void *arg, const struct net_addresses *found,
                                const struct why *why)
 {
     struct net_channel *ch = arg;
 
     ch->lookup = NULL;
-    event_del(&ch->timer);
+    (void)net_arm(&ch->timer, LOOK_AGAIN_MS); /* in the place of the lookup's limit */
     ch->found = *found;
     ch->next_address = 0;
     client_try_next_address(ch, why);
@@ -632,6 +679,7 @@ static void client_on_timer(evutil_socket_t fd, short what, void *arg)
         client_dial_failed(ch, &why);
         return;
     }
+    if (client_is_connecting(ch)) client_look_again(ch);
     if (ch->state == CHANNEL_BACKOFF) ch->state = CHANNEL_IDLE;
     if (ch->keep || !list_empty(&ch->waiting)) client_dial(ch);
 }
@@ -690,7 +738,8 @@ static void client_disconnect(struct net_channel *ch, enum err code, const char 
 
     event_del(&ch->timer);
     if (ch->lookup) resolver_cancel(ch->lookup);
-    ch->lookup = NULL;
+    if (ch->second) resolver_cancel(ch->second);
+    ch->lookup = ch->second = NULL;
     ch->conn = NULL;
     ch->state = CHANNEL_IDLE;
     if (c) {
