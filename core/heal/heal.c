@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/doc.h"
 #include "core/base/logger.h"
 #include "core/apply/blame.h"
 #include "core/heal/jury.h"
@@ -45,6 +46,7 @@ struct heal {
     uint64_t hand_over_ms;
     uint32_t attempts;
     uint64_t healed_ms;
+    uint64_t differences; /* times that it had other data than the majority */
 
     uint64_t leader_term, leader_ms; /* the newest leader's, and since when it is known */
     uint64_t place;                  /* a follower's: the leader asks about */
@@ -89,6 +91,14 @@ const char *heal_why(const struct heal *h)
 static bool heal_leads(const struct heal *h)
 {
     return raft_role(h->o.raft) == RAFT_LEADER;
+}
+
+void heal_figures(const struct heal *h, struct doc *into)
+{
+    doc_add_bool(into, "healing", !heal_is_sound(h));
+    doc_add_uint(into, "differences", h->differences);
+    doc_add_bool(into, "split",
+                 h->split_told && heal_leads(h) && h->led_term == raft_term(h->o.raft));
 }
 
 /* Nobody else can lead, or be asked. */
@@ -187,6 +197,7 @@ static void heal_is_wrong(struct heal *h, uint64_t index, uint64_t now_ms)
 {
     snprintf(h->why, sizeof h->why, "has other data than the majority at index %" PRIu64,
              index);
+    h->differences++;
     heal_begin(h, index, now_ms);
 }
 

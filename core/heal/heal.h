@@ -37,6 +37,7 @@
 #include "core/member/member.h"
 
 struct blame;
+struct doc;
 struct heal; /* opaque */
 struct logger;
 struct skips;
@@ -84,6 +85,8 @@ void heal_free(struct heal *h); /* NULL is allowed */
  * sentence about it, of which the subject is this node. */
 bool heal_is_sound(const struct heal *h);
 const char *heal_why(const struct heal *h);
+/* Numbers for /metrics. */
+void heal_figures(const struct heal *h, struct doc *into);
 
 /* Is the state at index what was agreed?  A node heals from its newest snapshot, so no
  * other state may become that.  A majority that is there says so soon.  If under

@@ -128,6 +128,18 @@ static bool room_has_no_room(const struct room *r)
     return r->space.low || r->space.database.low;
 }
 
+void room_figures(const struct room *r, struct doc *into)
+{
+    const struct space *s = &r->space;
+
+    doc_add_bool(into, "full", room_has_no_room(r) || room_awaited(r));
+    doc_add_bool(into, "disk_hangs", room_hangs(r));
+    if (s->look_ms && s->free_bytes != UINT64_MAX)
+        doc_add_uint(into, "disk_free", s->free_bytes);
+    if (s->database.look_ms && s->database.left != UINT64_MAX)
+        doc_add_uint(into, "database_room", s->database.left + s->database.unused);
+}
+
 bool room_is_low(struct room *r)
 {
     struct space *s = &r->space;

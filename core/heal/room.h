@@ -114,6 +114,8 @@ void room_for_entry(struct room *r, struct db_context *c);
 
 /* "disk" in the "store" object of /status, if one of the two is so.  Any thread. */
 void room_status(const struct room *r, struct doc *store);
+/* Numbers for /metrics, as of the latest look: no disk is asked. */
+void room_figures(const struct room *r, struct doc *into);
 
 /* A write that came to the leader.  True: it is not for here to go on with; it has
  * failed, or waits until another node leads. */

@@ -3,6 +3,7 @@
  * figures: numbers for /metrics that have no place in /status.
  */
 #include "core/base/doc.h"
+#include "core/heal/heal.h"
 #include "core/net/net.h"
 #include "core/node/internal.h"
 #include "core/transport/peers.h"
@@ -78,6 +79,8 @@ void figures_from_node(struct node *n, struct doc *store)
                      now_ms > heard_ms ? (double)(now_ms - heard_ms) / 1e3 : 0);
     doc_add_real(d, "apply_lag_seconds", (double)figures_lag_ns(n) / 1e9);
     figures_add_net(n, doc_add_object(d, "net"));
+    heal_figures(n->heal, d);
+    room_figures(&n->room, d);
     readers_stats(n->readers, &rs);
     doc_add_uint(d, "readers", rs.threads);
     doc_add_uint(d, "readers_busy", rs.busy);

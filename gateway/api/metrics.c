@@ -28,6 +28,16 @@ static const struct figure figures[] = {
     {"store.open", "rqlite_store_open", PROM_GAUGE, "1 if the database is open."},
     {"store.ready", "rqlite_store_ready", PROM_GAUGE, "1 if the node knows a leader and, as leader itself, has caught up."},
     {"store.dir_size", "rqlite_data_dir_bytes", PROM_GAUGE, "Size of the data directory."},
+    {"store.figures.disk_free", "rqlite_disk_free_bytes", PROM_GAUGE, "Free space on the disk of the data directory."},
+    {"store.figures.database_room", "rqlite_sqlite_room_bytes", PROM_GAUGE, "What the database can still take where it is, in memory or on disk, its unused pages included."},
+    {"store.figures.full", "rqlite_store_full", PROM_GAUGE, "1 if disk or memory are too full for this node to take writes."},
+    {"store.figures.disk_hangs", "rqlite_disk_stalled", PROM_GAUGE, "1 if a disk does not answer."},
+    {"store.disk_check.damaged", "rqlite_disk_damaged_places_total", PROM_COUNTER, "Damaged places that the regular check of all files has found."},
+
+    {"store.figures.healing", "rqlite_replica_healing", PROM_GAUGE, "1 while the database is made anew, and serves no reads."},
+    {"store.figures.differences", "rqlite_replica_differences_total", PROM_COUNTER, "Times that this node had other data than the majority."},
+    {"store.figures.split", "rqlite_replica_split", PROM_GAUGE, "1 on a leader whose voters differ, with no majority to tell who is right."},
+    {"store.skipped_entries", "rqlite_raft_skipped_entries", PROM_GAUGE, "Entries of the log that were skipped for good."},
 
     {"store.raft.voter", "rqlite_raft_voter", PROM_GAUGE, "1 if the node votes, 0 if it is a read replica or not in a cluster."},
     {"store.figures.leader_known", "rqlite_raft_leader_known", PROM_GAUGE, "1 if the node knows a leader (itself, perhaps)."},

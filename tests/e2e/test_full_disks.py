@@ -80,6 +80,7 @@ def test_a4_a_disk_filled_by_writes_is_freed_by_deleting(make_node, small_disk):
     node.restart()
     assert node.one("SELECT count(*) FROM t") == n
     assert insert(node).startswith("disk full")
+    assert "\nrqlite_store_full 1\n" in node.get("/metrics").text
     node.execute("DELETE FROM t WHERE n >= 10")
     node.execute("VACUUM")
     assert node.post("/snapshot").status in (200, 204)

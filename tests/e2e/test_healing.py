@@ -372,6 +372,7 @@ def test_a2_where_nobody_can_tell_who_is_right_nothing_is_given_up(cluster, tamp
     write(cluster, "UPDATE t SET x = x + 1")
     leader = cluster.leader()
     leader.wait_log("the voters do not have the same data")
+    wait_until(lambda: "\nrqlite_replica_split 1\n" in leader.get("/metrics").text, "the figure that an alert looks at")
     write(cluster, "INSERT INTO t VALUES(501, 0)")
     assert leader.one("SELECT count(*) FROM t") == 102
     wait_until(lambda: bad.query("SELECT count(*) FROM t", params="?level=none") == [[101]], "reads from the other")
