@@ -7,6 +7,7 @@ BUILD    := build/$(VARIANT)
 GEN      := build/gen
 BIN      := $(if $(filter release,$(VARIANT)),build/bin,$(BUILD)/bin)
 PREFIX   ?= /usr/local
+IMAGE    ?= rqlited
 COMMIT   := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
 SHELL    := /bin/bash
 # One short line for each file that is made; V=1 shows the whole commands.
@@ -44,7 +45,7 @@ PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang 'libclang-rt-14-dev|libclang-rt
 # --- SQLite, built in: SQLITE_SRC=DIR takes sqlite3.c and sqlite3.h from there ------------------
 # build/sqlite/found.mk is made by the first build; make then begins anew and finds what it left.
 SQLITE_SRC ?=
-NO_BUILD  := run test deps deps-test deps-console asan tsan soak fuzz clean help format check-includes check-shape check-docs
+NO_BUILD  := run test deps deps-test deps-console deps-packaging image asan tsan soak fuzz clean help format check-includes check-shape check-docs
 ifneq ($(filter-out $(NO_BUILD),$(or $(MAKECMDGOALS),all)),)
 MISSING := $(shell for c in $(firstword $(CC)) pkg-config protoc-c; do command -v $$c >/dev/null || echo $$c; done; \
              pkg-config --exists $(LIBS_PC) || for p in $(LIBS_PC); do pkg-config --exists $$p || echo $$p; done; \
@@ -155,6 +156,8 @@ deps: ; @bash tests/lib/install-packages $(PACKAGES)
 deps-test: ; @bash tests/lib/install-packages $(PACKAGES_TEST)
 deps-console: ## install a browser, so that the console's tests run, too
 	@bash tests/lib/install-packages chromium chromium-driver python3-selenium
+deps-packaging: ## install what the long tests of the image and the Debian packages need
+	@bash tests/lib/install-packages buildah mmdebstrap lintian procps systemd-container
 
 # --- generated code --------------------------------------------------------------------------
 $(GEN)/proto/%.pb-c.c $(GEN)/proto/%.pb-c.h: proto/%.proto
@@ -169,8 +172,8 @@ $(GEN)/llhttp/llhttp.h: /usr/share/include/llhttp/llhttp.h
 GENERATED := $(PROTO_GEN) $(PROTO_GEN:.c=.h) $(LLHTTP_GEN) $(GEN)/version.h $(GEN)/console_files.h
 $(GEN)/version.h: Makefile FORCE
 	@mkdir -p $(GEN)
-	@printf '#define RQ_VERSION "%s"\n#define RQ_COMMIT "%s"\n' "$(VERSION)" "$(COMMIT)" > $@.new
-	@cmp -s $@.new $@ && rm $@.new || mv $@.new $@
+	@text=$$(printf '#define RQ_VERSION "%s"\n#define RQ_COMMIT "%s"' "$(VERSION)" "$(COMMIT)"); \
+	    echo "$$text" | cmp -s - $@ || echo "$$text" > $@
 FORCE:
 # The files of the console, each as an array of bytes.
 $(GEN)/console_files.h: $(wildcard gateway/console/*)
@@ -303,7 +306,7 @@ soak: deps-test ## simulator, fuzzers and crash tests until told to stop
 	@$(MAKE) --no-print-directory all
 	@bash tests/lib/soak
 
-install: all ## install binaries, man pages, documents and the systemd unit (PREFIX, DESTDIR)
+install: all ## install binaries, man pages, documents, bash completion and the systemd unit (PREFIX, DESTDIR)
 	install -d $(DESTDIR)$(PREFIX)/bin $(addprefix $(DESTDIR)$(PREFIX)/share/,man/man1 man/man8 doc/rqlited/docs)
 	install -m 644 docs/*.md $(DESTDIR)$(PREFIX)/share/doc/rqlited/docs
 	install -m 755 $(BINARIES) $(DESTDIR)$(PREFIX)/bin
@@ -314,6 +317,21 @@ install: all ## install binaries, man pages, documents and the systemd unit (PRE
 	sed 's|/usr/bin/rqlited|$(PREFIX)/bin/rqlited|' deploy/systemd/rqlited.service > $(DESTDIR)$(PREFIX)/lib/systemd/system/rqlited.service
 	install -m 644 deploy/systemd/rqlite.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/rqlite.conf
 	install -m 644 deploy/systemd/rqlite.tmpfiles $(DESTDIR)$(PREFIX)/lib/tmpfiles.d/rqlite.conf
+	install -D -m 644 deploy/systemd/rqlited.default $(DESTDIR)$(PREFIX)/share/doc/rqlited/examples/rqlited.default
+	install -d $(DESTDIR)$(PREFIX)/share/bash-completion/completions
+	for program in $(BINARIES); do \
+	    bash deploy/bash/make-completion $$program > $(DESTDIR)$(PREFIX)/share/bash-completion/completions/$${program##*/} || exit; \
+	done
+
+DEB_OUT ?= build/deb
+deb: all ## pack what is built as Debian packages, in build/deb (DEB_VERSION, DEB_MAINTAINER)
+	@rm -rf $(DEB_OUT)/installed
+	@$(MAKE) -s --no-print-directory -o all install PREFIX=/usr DESTDIR=$(DEB_OUT)/installed
+	@bash deploy/debian/make-packages $(DEB_OUT)/installed $(DEB_OUT) $(VERSION)
+	@rm -rf $(DEB_OUT)/installed
+image: ## build the container image with docker, podman or buildah (IMAGE, BUILDER, IMAGE_FLAGS)
+	@BUILDER='$(BUILDER)' SQLITE_SRC='$(SQLITE_SRC)' bash deploy/docker/make-image -t $(IMAGE) \
+	    --build-arg VERSION=$(VERSION) --build-arg COMMIT=$(COMMIT) $(IMAGE_FLAGS)
 
 compile_commands.json: ## for editors
 	@$(MAKE) --always-make --dry-run V=1 all | python3 tests/lib/compile-commands > $@
@@ -322,6 +340,6 @@ clean: ## remove build/
 help: ## this list
 	@grep -hE '^[a-z_. -]+:.*## ' Makefile | sed -E 's/:.*## /\t/' | expand -t 28
 
-.PHONY: all run test deps deps-test deps-console unit unit-build fuzz fuzz-build fuzz-bin asan tsan check check-includes check-shape check-docs format flags bench soak install clean help FORCE
+.PHONY: all run test deps deps-test deps-console deps-packaging deb image unit unit-build fuzz fuzz-build fuzz-bin asan tsan check check-includes check-shape check-docs format flags bench soak install clean help FORCE
 
 -include $(shell find $(BUILD) -name '*.d' 2>/dev/null)

@@ -1,9 +1,37 @@
-# The image: `docker build -f deploy/docker/Dockerfile -t rqlited .` at the top of the tree.
+# The image: `make image`, or `docker build -f deploy/docker/Dockerfile -t rqlited .` at the top of the tree.
+#
+# What changes seldom comes first: the compiler, SQLite, our sources, the commit.  Each is a layer that later builds reuse.
+
+# What a build may or may not come with, in a form that COPY always finds.
+FROM debian:12-slim AS given
+COPY . /context
+ARG COMMIT=
+RUN mkdir -p /context/build/image && echo "${COMMIT:-$(sh /context/deploy/docker/commit /context/.git)}" > /commit
+
 FROM debian:12-slim AS build
-RUN apt-get update && apt-get install -y --no-install-recommends make
 WORKDIR /src
-COPY . .
-RUN make deps && make all && make install DESTDIR=/out PREFIX=/usr
+RUN apt-get update && apt-get install -y --no-install-recommends make
+COPY Makefile ./
+COPY clients/c/build.mk clients/c/
+COPY tests/lib/install-packages tests/lib/
+RUN make deps
+
+COPY tests/lib/get-sqlite tests/lib/patch-sqlite tests/lib/build-sqlite tests/lib/
+COPY core/base/bytes.h core/base/sip.h core/base/
+COPY core/sql/row_hash.h core/sql/rules.h core/sql/weight.h core/sql/
+COPY core/sql/sqlite core/sql/sqlite
+COPY --from=given /context/build/image /sqlite
+# Where `make` warns and goes on with a plain SQLite, this stops: nobody reads the log of an image, and the layer would be kept.
+RUN make build/sqlite/libsqlite3.a CI=1 SQLITE_SRC="$([ ! -e /sqlite/sqlite3.c ] || echo /sqlite)"
+
+COPY cli cli
+COPY core core
+COPY gateway gateway
+COPY proto proto
+# -o: the files of a new checkout are younger than a layer from the cache.
+RUN make -j"$(nproc)" -o build/sqlite/libsqlite3.a build/bin/rqlited build/bin/rqlite build/bin/rqbench
+COPY --from=given /commit /commit
+RUN make -j"$(nproc)" -o build/sqlite/libsqlite3.a build/bin/rqlited build/bin/rqlite build/bin/rqbench COMMIT="$(cat /commit)"
 
 FROM debian:12-slim
 # What the binaries are linked with; wget is for health checks.  tests/e2e/test_deploy.py compares the list with the
@@ -11,15 +39,21 @@ FROM debian:12-slim
 RUN apt-get update \
     && apt-get install -y --no-install-recommends \
         ca-certificates hostname wget \
-        libcrypt1 libcurl4 libedit2 libevent-2.1-7 libevent-openssl-2.1-7 libjansson4 libnghttp2-14 \
-        libprotobuf-c1 libsqlite3-0 libssl3 zlib1g \
+        libcrypt1 libcurl4 libedit2 libevent-2.1-7 libjansson4 libnghttp2-14 libprotobuf-c1 libssl3 zlib1g \
     && rm -rf /var/lib/apt/lists/*
 # The numbers that volumes of existing deployments belong to.
 RUN groupadd -g 1000 rqlite && useradd -u 1000 -g rqlite -d /rqlite -s /usr/sbin/nologin rqlite \
     && mkdir -p /rqlite/file /opt/extensions && chown -R rqlite:rqlite /rqlite
-COPY --from=build /out/usr/bin/rqlited /out/usr/bin/rqlite /out/usr/bin/rqbench /bin/
-COPY deploy/docker/docker-entrypoint.sh /bin/
-USER rqlite
+COPY LICENSE /usr/share/doc/rqlited/copyright
+# /bin is the same directory.
+COPY deploy/docker/docker-entrypoint.sh /usr/bin/
+COPY --from=build /src/build/bin/ /usr/bin/
+ARG VERSION=
+ARG COMMIT=
+LABEL org.opencontainers.image.title=rqlited org.opencontainers.image.licenses=MIT \
+    org.opencontainers.image.version=$VERSION org.opencontainers.image.revision=$COMMIT
+# By number, so that Kubernetes can tell that it is not root.
+USER 1000:1000
 VOLUME /rqlite/file
 EXPOSE 4001 4002
 ENTRYPOINT ["docker-entrypoint.sh"]

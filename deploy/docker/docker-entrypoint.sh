@@ -3,24 +3,25 @@
 #
 #   docker run rqlited                              a node with the defaults below
 #   docker run rqlited -bootstrap-expect 3 -join …  the same, with these flags as well
-#   docker run rqlited rqlite -H db1                any other command, as given
+#   docker run -it rqlited rqlite                   the shell
+#   docker run rqlited rqlited -version             any other command, as given
 #
-# A flag that is given by hand wins over its variable.
+# A flag that is given by hand wins over its variable.  The environment reaches the node as it came: discovery and backups
+# read it, and their configurations may name any variable.  So ours begin with entry_, or live in a subshell.
 
 set -e
 
-data=${DATA_DIR:-/rqlite/file/data}
-extensions_home=${RQLITE_EXTENSIONS_HOME:-/opt/extensions}
+entry_data=${DATA_DIR:-/rqlite/file/data}
 
 # given NAME ARGS...: does one of ARGS set the flag -NAME (also as --NAME, and with =value)?
-given() {
+given() (
     name=$1
     shift
     for word in "$@"; do
-        case $word in "-$name" | "--$name" | "-$name="* | "--$name="*) return 0 ;; esac
+        case $word in "-$name" | "--$name" | "-$name="* | "--$name="*) exit 0 ;; esac
     done
-    return 1
-}
+    exit 1
+)
 
 # port NAME ADDRESS ARGS...: the port of the flag -NAME among ARGS, else that of ADDRESS.
 port() {
@@ -44,7 +45,7 @@ fail() {
 
 # The extension paths that SQLITE_EXTENSIONS (keys) and CUSTOM_SQLITE_EXTENSIONS_PATH stand for.
 extension_paths() {
-    paths=
+    extensions_home=${RQLITE_EXTENSIONS_HOME:-/opt/extensions} paths=
     for key in $(echo "${SQLITE_EXTENSIONS:-}" | tr ',' ' '); do
         [ -f "$extensions_home/$key.zip" ] || fail "SQLite extension $key does not exist"
         paths=${paths:+$paths,}$extensions_home/$key.zip
@@ -62,17 +63,17 @@ advertised() {
     elif [ -n "$2" ] || [ -n "$3" ]; then
         echo "${2:-$(hostname -i | cut -d ' ' -f 1)}:${3:-$4}"
     else
-        echo "$(hostname -f):$4"
+        echo "$(hostname -f 2>/dev/null || hostname):$4"
     fi
 }
 
 case ${1:-run} in
-run | rqlite) # v5 to v8 spelled it "rqlite"; with arguments that is the shell
-    if [ "${1:-run}" = run ] || [ $# -eq 1 ]; then
-        [ $# -eq 0 ] || shift
-    else
+run) [ $# -eq 0 ] || shift ;;
+rqlite) # v5 to v8 started a node by this word.  Nobody types at a node, or pipes statements into it.
+    if [ $# -gt 1 ] || [ -t 0 ] || [ -p /dev/stdin ]; then
         exec "$@"
     fi
+    shift
     ;;
 -*) ;;
 *) exec "$@" ;;
@@ -83,7 +84,10 @@ if [ -n "${KUBERNETES_SERVICE_HOST:-}" ]; then
     START_DELAY=${START_DELAY:-5}
 fi
 if [ "${START_DELAY:-0}" != 0 ]; then
-    sleep "$START_DELAY"
+    # The first process of a container gets only the signals that it has a handler for.
+    trap 'kill $! 2>/dev/null || true; exit 0' INT TERM
+    sleep "$START_DELAY" &
+    wait $!
 fi
 
 if given extensions-path "$@"; then
@@ -91,8 +95,8 @@ if given extensions-path "$@"; then
     [ -z "${CUSTOM_SQLITE_EXTENSIONS_PATH:-}" ] ||
         fail "Setting both -extensions-path and CUSTOM_SQLITE_EXTENSIONS_PATH is not allowed"
 else
-    extensions=$(extension_paths)
-    [ -z "$extensions" ] || set -- "-extensions-path=$extensions" "$@"
+    entry_extensions=$(extension_paths)
+    [ -z "$entry_extensions" ] || set -- "-extensions-path=$entry_extensions" "$@"
 fi
 given http-addr "$@" || set -- "-http-addr=${HTTP_ADDR:-0.0.0.0:4001}" "$@"
 given http-adv-addr "$@" ||
@@ -103,7 +107,7 @@ given raft-adv-addr "$@" ||
     set -- "-raft-adv-addr=$(advertised "${RAFT_ADV_ADDR:-}" "${RAFT_ADV_ADDR_IP:-}" "${RAFT_ADV_ADDR_PORT:-}" \
         "$(port raft-addr "${RAFT_ADDR:-0.0.0.0:4002}" "$@")")" "$@"
 # An old volume has its node's ID, and each new container another host name.
-if [ -n "${NODE_ID:-}" ] || [ ! -s "$data/node-id" ]; then
+if [ -n "${NODE_ID:-}" ] || [ ! -s "$entry_data/node-id" ]; then
     given node-id "$@" || set -- "-node-id=${NODE_ID:-$(hostname)}" "$@"
 fi
 case $(printf %s "${ENABLE_FK:-no}" | tr '[:upper:]' '[:lower:]') in
@@ -111,4 +115,4 @@ case $(printf %s "${ENABLE_FK:-no}" | tr '[:upper:]' '[:lower:]') in
     *) given fk "$@" || set -- -fk "$@" ;;
 esac
 
-exec rqlited "$@" "$data"
+exec rqlited "$@" "$entry_data"
