@@ -278,7 +278,7 @@ static enum err web_set_up(struct web_exchange *x, struct why *why)
 
     curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L); /* a lookup that hangs is left behind */
-    curl_easy_setopt(c, CURLOPT_PATH_AS_IS, 1L);
+    curl_easy_setopt(c, CURLOPT_PATH_AS_IS, (long)!q->sigv4); /* 8.14 refuses both */
     curl_easy_setopt(c, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     curl_easy_setopt(c, CURLOPT_DNS_CACHE_TIMEOUT, 0L);
     curl_easy_setopt(c, CURLOPT_FOLLOWLOCATION, (long)(q->redirects > 0));
