@@ -23,7 +23,6 @@ from proxy import Network
 
 BACKUP_MB = int(os.environ.get("BACKUP_MB", "17"))
 OUTAGE_SECONDS = int(os.environ.get("OUTAGE_SECONDS", "0"))
-QUICK = ["-raft-heartbeat-timeout", "500ms", "-raft-election-timeout", "500ms", "-raft-leader-lease-timeout", "500ms"]
 
 
 def serve(start):
@@ -415,10 +414,10 @@ def test_parts_of_an_upload_that_failed_are_dropped(s3, config, node):
 
 
 def test_the_next_leader_backs_up_when_one_is_killed_in_the_middle(s3, config, cluster, network, directory):
-    cluster.start(3, *QUICK, "-auto-backup", config(s3, {"endpoint": "http://127.0.0.1:%d" % network.add("store", s3.port)},
-                                                    no_compress=True))
+    cluster.start(3, "-auto-backup", config(s3, {"endpoint": "http://127.0.0.1:%d" % network.add("store", s3.port)},
+                                            no_compress=True))
     fill(cluster.leader(), 1)
-    wait_backed_up(cluster.leader())
+    wait_until(s3.get, "the first backup", pause=0.1)
     network.slow("*", "store", 50000)
     before = network.counts()["?", "store"]
     cluster.leader().execute("INSERT INTO t VALUES(zeroblob(4 << 20))")
@@ -490,7 +489,7 @@ def test_bad_files_end_the_start_before_anything_is_made(file, config, node, dir
 def launch_group(cluster, *flags):
     cluster.nodes = [cluster.make_node(str(i)) for i in (1, 2, 3)]
     for node in cluster.nodes:
-        node.launch(*QUICK, "-bootstrap-expect", "3", "-join", ",".join("127.0.0.1:%d" % n.raft for n in cluster.nodes), *flags)
+        node.launch("-bootstrap-expect", "3", "-join", ",".join("127.0.0.1:%d" % n.raft for n in cluster.nodes), *flags)
 
 
 def test_a_restore_undoes_no_write_and_a_node_that_lost_its_disk_brings_back_no_old_data(file, config, cluster, directory):
