@@ -96,6 +96,11 @@ static uint64_t when_log_limit(const struct snapshots *s)
                                   : part;
 }
 
+void snapshots_keep_log(struct snapshots *s)
+{
+    atomic_store(&s->keep_log, true);
+}
+
 /* As many as asked for, unless they are large or the disk is full. */
 static uint64_t when_trailing_that_fits(const struct snapshots *s)
 {
@@ -107,6 +112,7 @@ static uint64_t when_trailing_that_fits(const struct snapshots *s)
 
     wal_stats(o->wal, &log);
     if (o->room->space.low) return 0;
+    if (atomic_load(&s->keep_log) && held > trailing) trailing = held;
     if (log.bytes <= kept) return trailing;
     held = (uint64_t)((double)held * (double)kept / (double)log.bytes);
     return held < trailing ? held : trailing;
@@ -375,7 +381,10 @@ static void when_consider(struct snapshots *s, uint64_t now_ms)
     (void)room_is_low(s->o.room);          /* looks now and then */
     if (!heal_is_sound(s->o.heal)) return; /* there is nothing worth keeping */
     if (when_wal_full(s, now_ms) && !snapshots_busy(s)) {
-        if (when_take(s, FOR_WAL, snapshots_trailing(s->o.node), &why) != ERR_OK)
+        uint64_t trailing = atomic_load(&s->keep_log) ? when_trailing_that_fits(s)
+                                                      : snapshots_trailing(s->o.node);
+
+        if (when_take(s, FOR_WAL, trailing, &why) != ERR_OK)
             s->when.not_before_ms = now_ms + AGAIN_MS;
     }
     if (!snapshots_busy(s) && when_log_too_long(s, now_ms))

@@ -125,6 +125,8 @@ bool snapshots_busy(const struct snapshots *s);
 uint64_t snapshots_next_bytes(const struct snapshots *s);
 /* Entries kept before a snapshot that nobody asked for. */
 uint64_t snapshots_trailing(const struct node_options *o);
+/* From now on more: as many as there is room for.  Any thread. */
+void snapshots_keep_log(struct snapshots *s);
 /* Adds "snapshot_store".  Any thread. */
 void snapshots_status(struct snapshots *s, struct doc *store);
 

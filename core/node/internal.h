@@ -65,6 +65,7 @@ struct node {
     struct loop *loop;                  /* owned; runs the node thread's turns */
     struct mailbox *questions; /* owned; the node thread's, or while that hangs the wal
                                   thread's: see node_ask() */
+    struct mailbox *fetched;   /* owned; past.c's; NULL until that reads the log */
     bool started;
     struct net *net; /* owned, as the next two; node thread; NULL without raft_bind */
     struct net_server *server;

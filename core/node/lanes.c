@@ -36,7 +36,7 @@ static void node_give_back(struct node *n, struct mail *jobs)
 {
     for (struct mail *next; jobs; jobs = next) {
         next = jobs->next;
-        jobs->deliver = node_deliver_wal_done;
+        if (!jobs->deliver) jobs->deliver = node_deliver_wal_done; /* or past.c's */
         if (!loop_post(n->loop, jobs))
             walworker_free_job(LIST_ITEM(jobs, struct wal_job, mail));
     }

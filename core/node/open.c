@@ -18,6 +18,7 @@
 #include "core/node/elder.h"
 #include "core/node/maintenance.h"
 #include "core/node/parts.h"
+#include "core/node/past.h"
 #include "core/node/sharing.h"
 #include "core/start/identity.h"
 #include "core/start/keyring.h"
@@ -521,6 +522,7 @@ void node_free(struct node *n)
     wal_close(n->wal);
     loop_free(n->loop);
     mailbox_free(n->questions);
+    past_free(n);
     lane_free(n->wal_lane);
     lane_free(n->apply_lane);
     free(n->view.members);
