@@ -85,7 +85,7 @@ build/sqlite/libsqlite3.a: build/sqlite/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^
 # --- modules, lowest first: a module may include only those it names here (tests/lib/check-includes) ---
 MODULES        := core/base core/tls core/auth core/web core/raft core/wal core/snapshot core/sql core/vfs core/dbconn core/script core/db core/dbfile \
                   core/ask core/net core/transport core/apply core/start core/member core/heal core/copy core/node core/membership core/request \
-                  core/archive core/chores gateway/json gateway/http gateway/api core/server cli cli/text cli/terminal cli/shell cli/bench
+                  core/archive core/history core/chores gateway/json gateway/http gateway/api core/server cli cli/text cli/terminal cli/shell cli/bench
 DEPS_core/base       :=
 DEPS_core/tls        := core/base
 DEPS_core/auth       := core/base
@@ -112,11 +112,12 @@ DEPS_core/node       := core/copy $(DEPS_core/copy)
 DEPS_core/membership := core/node core/auth core/web $(DEPS_core/node)
 DEPS_core/request    := core/membership $(DEPS_core/membership)
 DEPS_core/archive    := core/web core/tls core/base
-DEPS_core/chores     := core/archive core/request $(DEPS_core/request)
+DEPS_core/history    := core/archive core/web core/start $(DEPS_core/start)
+DEPS_core/chores     := core/history core/archive core/request $(DEPS_core/request)
 DEPS_gateway/json    := core/db core/script core/dbconn core/vfs core/sql core/base proto
 DEPS_gateway/http    := gateway/json core/auth core/db core/script core/dbconn core/vfs core/sql core/tls core/base proto llhttp
 DEPS_gateway/api     := gateway/http gateway/json core/request core/ask core/auth core/db core/script core/dbconn core/vfs core/sql core/tls core/base proto llhttp
-DEPS_core/server     := gateway/api gateway/http gateway/json core/chores core/archive core/request llhttp $(DEPS_core/request)
+DEPS_core/server     := gateway/api gateway/http gateway/json core/chores core/history core/archive core/request llhttp $(DEPS_core/request)
 DEPS_cli             := core/base
 DEPS_cli/text        := core/base
 DEPS_cli/terminal    := cli core/base

@@ -10,7 +10,8 @@
 #include "core/archive/fields.h"
 #include "core/base/buf.h"
 
-enum { TEXT_MAX = 1 << 20, PART_MIN = 5 << 20 };
+enum { TEXT_MAX = 1 << 20, PART_MIN = 5 << 20, INCREMENTAL_NAME_MAX = 780 };
+#define HOUR_NS    INT64_C(3600000000000)
 #define TIMEOUT_NS INT64_C(30000000000)
 
 /* The name behind a "$" at p; returns how many bytes it takes there. */
@@ -163,6 +164,36 @@ static enum err config_read_restore(struct archive_config *c, const struct doc *
     return e ? e : fields_bool(&c->continue_on_failure, d, "continue_on_failure", why);
 }
 
+static enum err config_read_incremental(struct archive_config *c, const struct doc *d,
+                                        enum archive_use use, struct why *why)
+{
+    enum err e = config_need(c->name, "name", why);
+
+    if (!e && strlen(c->name) > INCREMENTAL_NAME_MAX)
+        e = why_set(why, ERR_INVALID, "the name in \"sub\" is too long");
+    if (e) return e;
+    if (use == ARCHIVE_RESTORE) return fields_text(&c->history, d, "history", why);
+    if (c->vacuum || c->timestamp)
+        return why_set(
+            why, ERR_INVALID,
+            "\"vacuum\" and \"timestamp\" are for full backups: leave them out");
+    c->base_interval_ns = 24 * HOUR_NS;
+    c->delta_interval_ns = HOUR_NS;
+    c->keep_for_ns = 7 * 24 * HOUR_NS;
+    c->keep_bases = 2;
+    e = fields_duration(&c->base_interval_ns, d, "base_interval", why);
+    if (!e) e = fields_duration(&c->delta_interval_ns, d, "delta_interval", why);
+    if (!e) e = fields_duration(&c->keep_for_ns, d, "keep_for", why);
+    if (!e) e = fields_count(&c->keep_bases, d, "keep_bases", why);
+    if (!e && (c->base_interval_ns <= 0 || c->delta_interval_ns <= 0 ||
+               c->keep_for_ns < 0 || c->keep_bases == 0))
+        e = why_set(
+            why, ERR_INVALID,
+            "\"base_interval\", \"delta_interval\" and \"keep_bases\" must be more "
+            "than 0, and \"keep_for\" no less");
+    return e;
+}
+
 static enum err config_read_all(struct archive_config *c, const struct doc *d,
                                 enum archive_use use, struct why *why)
 {
@@ -179,8 +210,9 @@ static enum err config_read_all(struct archive_config *c, const struct doc *d,
     e = fields_bool(&c->timestamp, d, "timestamp", why);
     if (!e) e = config_read_store(c, d, why);
     if (e) return e;
-    return use == ARCHIVE_BACKUP ? config_read_backup(c, d, why)
-                                 : config_read_restore(c, d, why);
+    e = use == ARCHIVE_BACKUP ? config_read_backup(c, d, why)
+                              : config_read_restore(c, d, why);
+    return e || c->mode == ARCHIVE_FULL ? e : config_read_incremental(c, d, use, why);
 }
 
 enum err archive_config_parse(struct archive_config *c, const char *text,
@@ -201,7 +233,8 @@ enum err archive_config_parse(struct archive_config *c, const char *text,
                                            .writes = use == ARCHIVE_BACKUP},
                                  .name = "",
                                  .timeout_ns = TIMEOUT_NS,
-                                 .until = ""};
+                                 .until = "",
+                                 .history = ""};
     arena_init(&c->arena, 0);
     buf_init(&expanded, TEXT_MAX);
     config_expand(&expanded, text);

@@ -23,11 +23,14 @@ struct archive_config { /* no text is NULL */
     /* ARCHIVE_BACKUP */
     int64_t interval_ns;
     bool vacuum, no_compress;
+    int64_t base_interval_ns, delta_interval_ns, keep_for_ns; /* ARCHIVE_INCREMENTAL */
+    uint64_t keep_bases;
 
     /* ARCHIVE_RESTORE */
     int64_t timeout_ns;
     bool continue_on_failure;
-    const char *until; /* as it was written, a number in decimal; "" = the newest */
+    const char *until;   /* as it was written, a number in decimal; "" = the newest */
+    const char *history; /* "" = whichever has that moment */
 };
 
 /* "failed to read auto-backup file: ...", "failed to parse auto-restore file: ...".  Also

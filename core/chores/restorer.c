@@ -17,6 +17,7 @@
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
 #include "core/base/text.h"
+#include "core/history/link.h"
 #include "core/node/node.h"
 #include "core/node/restoring.h"
 
@@ -36,6 +37,7 @@ struct restorer {
     struct archive_config config;
     struct restorer_fetch fetch; /* its store and file are owned */
     char path[PATH_MAX];
+    bool given; /* that file, by an operator: it stays unless it is loaded */
     uint64_t size;
     struct why fetched;
     void (*on_fatal)(void *arg, const struct why *why);
@@ -45,23 +47,44 @@ struct restorer {
     struct why failure;
 };
 
-enum err restorer_open(struct restorer **out, const char *path, struct logger *logger,
-                       struct metrics *metrics, struct why *why)
+static struct restorer *restorer_new(struct logger *logger, struct metrics *metrics)
 {
-    struct restorer *r = *out = calloc(1, sizeof *r);
-    enum err e;
+    struct restorer *r = calloc(1, sizeof *r);
 
-    if (!r) return why_set(why, ERR_NOMEM, "out of memory");
+    if (!r) return NULL;
     chore_init(&r->chore, logger, metrics);
     r->fetch = (struct restorer_fetch){
         .chore = &r->chore, .config = &r->config, .path = r->path, .fd = -1};
+    return r;
+}
+
+enum err restorer_open_file(struct restorer **out, const char *path,
+                            struct logger *logger, struct metrics *metrics,
+                            struct why *why)
+{
+    struct restorer *r = *out = restorer_new(logger, metrics);
+
+    if (!r) return why_set(why, ERR_NOMEM, "out of memory");
+    r->given = true;
+    snprintf(r->path, sizeof r->path, "%s", path);
+    snprintf(r->fetch.where, sizeof r->fetch.where, "%s", path);
+    return ERR_OK;
+}
+
+enum err restorer_open(struct restorer **out, const char *path, struct logger *logger,
+                       struct metrics *metrics, struct why *why)
+{
+    struct restorer *r = *out = restorer_new(logger, metrics);
+    struct link_until until;
+    enum err e;
+
+    if (!r) return why_set(why, ERR_NOMEM, "out of memory");
     e = archive_config_read(&r->config, path, ARCHIVE_RESTORE, why);
     if (e) return e;
-    if (r->config.mode != ARCHIVE_FULL)
-        return why_set(why, ERR_UNSUPPORTED, "this version restores full backups only");
-    if (*r->config.until)
+    if (r->config.mode == ARCHIVE_FULL && *r->config.until)
         return why_set(why, ERR_INVALID, "\"until\" needs \"mode\": \"incremental\"");
-    e = store_open(&r->fetch.store, &r->config.store, &r->chore.stop, why);
+    e = link_parse_until(&until, r->config.until, r->config.history, why);
+    if (!e) e = store_open(&r->fetch.store, &r->config.store, &r->chore.stop, why);
     if (!e) store_where(r->fetch.store, r->config.name, r->fetch.where);
     return e;
 }
@@ -71,12 +94,13 @@ static void restorer_drop_file(struct restorer *r)
     if (r->fetch.fd < 0) return;
     close(r->fetch.fd);
     r->fetch.fd = -1;
-    (void)unlink(r->path);
+    if (!r->given) (void)unlink(r->path);
 }
 
 static void restorer_end(struct restorer *r, enum restorer_state state,
                          const struct why *failure)
 {
+    if (state == RESTORED) r->given = false;
     restorer_drop_file(r);
     pthread_mutex_lock(&r->chore.lock);
     r->state = state;
@@ -98,7 +122,7 @@ static enum err restorer_fetch(struct restorer *r, struct why *why)
     f->fd = open(r->path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (f->fd < 0) return why_errno(why, "create %s", r->path);
     store_set_timeout(f->store, (uint64_t)r->config.timeout_ns);
-    e = full_fetch(f, why);
+    e = r->config.mode == ARCHIVE_FULL ? full_fetch(f, why) : incremental_fetch(f, why);
     text_duration(timeout, r->config.timeout_ns);
     if (e == ERR_TIMEOUT && chore_now_ns() - began_ns >= (uint64_t)r->config.timeout_ns)
         (void)err_wrap(why, e, "not done within the \"timeout\" of %s", timeout);
@@ -123,7 +147,7 @@ static enum err restorer_check(struct restorer *r, struct why *why)
     struct stat st;
 
     if (fd < 0) return why_errno(why, "open %s", r->path);
-    close(r->fetch.fd);
+    if (r->fetch.fd >= 0) close(r->fetch.fd);
     r->fetch.fd = fd;
     if (fstat(fd, &st) != 0 || io_read_all(fd, 0, h, sizeof h) < 0)
         return why_errno(why, "read %s", r->path);
@@ -152,6 +176,19 @@ static enum err restorer_give_up(struct restorer *r, bool go_on, struct why *why
     return ERR_OK;
 }
 
+static enum err restorer_preload(struct restorer *r, struct why *why)
+{
+    enum err e = restorer_check(r, why);
+
+    if (!e) {
+        node_set_restoring(r->chore.node, true);
+        return ERR_OK;
+    }
+    metrics_add(r->chore.metrics, METRIC_store_num_auto_restores_failed, 1);
+    (void)err_wrap(why, e, "failed to preload auto-restore data");
+    return restorer_give_up(r, e == ERR_NOTHING && r->config.continue_on_failure, why);
+}
+
 enum err restorer_download(struct restorer *r, struct node *n, const char *data_dir,
                            int cancel_fd, struct why *why)
 {
@@ -169,6 +206,7 @@ enum err restorer_download(struct restorer *r, struct node *n, const char *data_
         restorer_end(r, SKIPPED, NULL);
         return ERR_OK;
     }
+    if (r->given) return restorer_preload(r, why);
     logger_info(c->logger, "rqlited", "auto-restore requested, initiating download");
     e = chore_start(c, "restorer", restorer_run_fetch, r, why);
     if (e) return e;
@@ -185,14 +223,7 @@ enum err restorer_download(struct restorer *r, struct node *n, const char *data_
     metrics_add(c->metrics, METRIC_downloader_num_downloads_ok, 1);
     text_duration(took, (int64_t)(chore_now_ns() - began_ns));
     logger_info(c->logger, "rqlited", "auto-restore file downloaded in %s", took);
-    e = restorer_check(r, why);
-    if (!e) {
-        node_set_restoring(n, true);
-        return ERR_OK;
-    }
-    metrics_add(c->metrics, METRIC_store_num_auto_restores_failed, 1);
-    (void)err_wrap(why, e, "failed to preload auto-restore data");
-    return restorer_give_up(r, e == ERR_NOTHING && r->config.continue_on_failure, why);
+    return restorer_preload(r, why);
 }
 
 /* --- once it runs ----------------------------------------------------------------- */

@@ -20,6 +20,11 @@ MUST_USE enum err restorer_open(struct restorer **out, const char *path,
                                 struct logger *logger, struct metrics *metrics,
                                 struct why *why);
 
+/* Instead: the backup is the SQLite file at path, which is removed once it has been loaded. */
+MUST_USE enum err restorer_open_file(struct restorer **out, const char *path,
+                                     struct logger *logger, struct metrics *metrics,
+                                     struct why *why);
+
 /* Between node_open() and node_start(); blocks.  ERR_CANCELLED once cancel_fd is readable.
  * After another error the node must not start. */
 MUST_USE enum err restorer_download(struct restorer *r, struct node *n,
@@ -49,5 +54,6 @@ struct restorer_fetch {
 };
 
 MUST_USE enum err full_fetch(struct restorer_fetch *f, struct why *why);
+MUST_USE enum err incremental_fetch(struct restorer_fetch *f, struct why *why);
 
 #endif

@@ -12,6 +12,7 @@
 #include "core/node/node.h"
 
 #define PAUSE_MIN_NS UINT64_C(1000000)
+#define URGENT_NS    UINT64_C(250000000)
 #define RETRY_NS     UINT64_C(60000000000) /* a daily backup that fails waits no day */
 
 struct uploader {
@@ -42,9 +43,7 @@ enum err uploader_open(struct uploader **out, const char *path, struct logger *l
         .chore = &u->chore, .config = &u->config, .where = u->where};
     e = archive_config_read(&u->config, path, ARCHIVE_BACKUP, why);
     if (e) return e;
-    if (u->config.mode != ARCHIVE_FULL)
-        return why_set(why, ERR_UNSUPPORTED, "this version makes full backups only");
-    u->mode = &full_backups;
+    u->mode = u->config.mode == ARCHIVE_FULL ? &full_backups : &incremental_backups;
     e = store_open(&u->round.store, &u->config.store, &u->chore.stop, why);
     if (!e) store_where(u->round.store, u->config.name, u->where);
     return e;
@@ -116,15 +115,29 @@ static bool uploader_tick(struct uploader *u)
     return false;
 }
 
+/* Until the next round; one that has failed is not hurried.  False: it is to stop. */
+static bool uploader_wait(struct uploader *u, uint64_t ns, bool good)
+{
+    uint64_t until_ns = chore_now_ns() + ns, now_ns;
+
+    while (good && u->mode->is_urgent && chore_now_ns() + URGENT_NS < until_ns) {
+        if (!chore_sleep(&u->chore, URGENT_NS)) return false;
+        if (u->mode->is_urgent(&u->round)) return true;
+    }
+    now_ns = chore_now_ns();
+    return chore_sleep(&u->chore, until_ns > now_ns + PAUSE_MIN_NS ? until_ns - now_ns
+                                                                   : PAUSE_MIN_NS);
+}
+
 static void uploader_run(void *arg)
 {
     struct uploader *u = arg;
     uint64_t interval = (uint64_t)u->config.interval_ns, first = chore_now_ns();
     uint64_t pause = interval, retry = RETRY_NS;
+    bool good = true;
 
-    while (chore_sleep(&u->chore, pause < PAUSE_MIN_NS ? PAUSE_MIN_NS : pause)) {
-        bool good = uploader_tick(u);
-
+    while (uploader_wait(u, pause, good)) {
+        good = uploader_tick(u);
         pause =
             interval - (chore_now_ns() - first) % interval; /* a slow one skips ticks */
         if (good) {
@@ -142,6 +155,7 @@ enum err uploader_start(struct uploader *u, struct node *n, struct why *why)
     char interval[TEXT_DURATION_MAX];
 
     u->chore.node = n;
+    if (u->mode->start && u->mode->start(&u->round, why)) return why->code;
     text_duration(interval, u->config.interval_ns);
     logger_info(u->chore.logger, "uploader", "starting upload to %s every %s", u->where,
                 interval);

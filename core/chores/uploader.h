@@ -44,12 +44,16 @@ struct uploader_round {
 };
 
 struct uploader_mode {
+    /* On every node, before the first round; may be NULL. */
+    enum err (*start)(struct uploader_round *r, struct why *why);
     /* This node leads, and has applied what was committed before it did.  ERR_OK: the store
      * is up to date.  ERR_NOTHING: nobody can tell, but nothing has failed. */
     enum err (*round)(struct uploader_round *r, struct why *why);
+    /* Between rounds: is the next not to wait for the interval?  May be NULL. */
+    bool (*is_urgent)(struct uploader_round *r);
     void (*end)(void *own);
 };
 
-extern const struct uploader_mode full_backups;
+extern const struct uploader_mode full_backups, incremental_backups;
 
 #endif

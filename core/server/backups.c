@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /* server: the steps of -auto-backup and -auto-restore [backups]. */
+#include <stdio.h>
+#include <unistd.h>
+
 #include "core/chores/restorer.h"
 #include "core/chores/uploader.h"
 #include "core/server/options.h"
+#include "core/server/restore.h"
 #include "core/server/server.h"
 #include "core/server/signals.h"
 
@@ -11,12 +15,16 @@ enum { STOP_MS = 2000 };
 enum err server_plan_backups(struct server *s, struct why *why)
 {
     const struct options *opt = s->opt;
+    char restored[4096];
     enum err e = ERR_OK;
 
     if (*opt->auto_backup)
         e = uploader_open(&s->uploader, opt->auto_backup, s->logger, s->metrics, why);
     if (e) return err_wrap(why, e, "failed to start auto-backups");
-    if (*opt->auto_restore)
+    snprintf(restored, sizeof restored, "%.4000s/" RESTORE_FILE, opt->data_dir);
+    if (access(restored, F_OK) == 0)
+        e = restorer_open_file(&s->restorer, restored, s->logger, s->metrics, why);
+    else if (*opt->auto_restore)
         e = restorer_open(&s->restorer, opt->auto_restore, s->logger, s->metrics, why);
     if (e) return err_wrap(why, e, "failed to download auto-restore file");
     s->status.uploader = s->uploader;

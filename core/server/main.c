@@ -4,6 +4,7 @@
 
 #include "core/base/logger.h"
 #include "core/server/options.h"
+#include "core/server/restore.h"
 #include "core/server/server.h"
 #include "core/server/about.h"
 
@@ -47,6 +48,8 @@ int main(int argc, char **argv)
     bool ended;
     enum err e;
 
+    if (argc > 1 && strcmp(args[1], "restore") == 0)
+        return restore_command(argc - 1, args + 1);
     options_end_init(&end);
     if (options_parse(&opt, argc, args, &end)) return main_say_instead(&end);
 

@@ -577,11 +577,13 @@ static void options_append_usage(struct buf *out)
 
 static void options_append_man(struct buf *out)
 {
-    buf_append_str(out,
-                   ".TH RQLITED 8 \"\" rqlite \"System Administration\"\n"
-                   ".SH NAME\nrqlited \\- distributed relational database server\n"
-                   ".SH SYNOPSIS\n.B rqlited\n[\\fIflags\\fR] \\fIdata\\-directory\\fR\n"
-                   ".SH DESCRIPTION\n");
+    buf_append_str(
+        out, ".TH RQLITED 8 \"\" rqlite \"System Administration\"\n"
+             ".SH NAME\nrqlited \\- distributed relational database server\n"
+             ".SH SYNOPSIS\n.B rqlited\n[\\fIflags\\fR] \\fIdata\\-directory\\fR\n"
+             ".br\n.B rqlited restore\n\\-from \\fIfile\\fR [\\-until \\fItime\\fR] "
+             "\\fIdata\\-directory\\fR\n"
+             ".SH DESCRIPTION\n");
     flags_man_text(out, "rqlited keeps an SQLite database that a Raft cluster "
                         "replicates, and serves it over HTTP. "
                         "The database lives in memory and is rebuilt from the log in the "

@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/server/restore.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "core/archive/config.h"
+#include "core/base/io.h"
+#include "core/base/logger.h"
+#include "core/history/replay.h"
+#include "core/server/extensions.h"
+#include "core/server/flags.h"
+#include "core/start/options.h"
+#include "core/start/settings.h"
+
+struct restore {
+    const char *from, *until, *history, *extensions_path;
+    bool list;
+
+    const char *dir;
+    struct archive_config config;
+    struct store *store; /* owned */
+    struct buf said;
+};
+
+#define FLAG(name, type, field, help)                                                    \
+    {                                                                                    \
+        name, type, offsetof(struct restore, field), "", FLAG_WORKS, help                \
+    }
+static const struct flag rows[] = {
+    FLAG("from", FLAG_STRING, from,
+         "The file of -auto-backup or -auto-restore that names the backup"),
+    FLAG("until", FLAG_STRING, until,
+         "A time, such as 2026-12-17T14:32:00Z, or a Raft index. If not set, as the file "
+         "says, else the newest"),
+    FLAG("history", FLAG_STRING, history, "Which history, if several have that moment"),
+    FLAG("extensions-path", FLAG_STRING, extensions_path,
+         "The SQLite extensions that the cluster had"),
+    FLAG("list", FLAG_BOOL, list, "Show which moments can be restored"),
+};
+static const struct flag_table table = {rows, sizeof rows / sizeof *rows};
+
+static const char usage[] = "Usage: rqlited restore -from FILE [-until TIME] DIR\n"
+                            "       rqlited restore -from FILE -list\n"
+                            "Makes a new data directory from an incremental backup.\n";
+
+static enum err restore_open_store(struct restore *r, struct why *why)
+{
+    struct archive_config *c = &r->config;
+    enum err e = archive_config_read(c, r->from, ARCHIVE_RESTORE, why);
+
+    if (!e && c->mode != ARCHIVE_INCREMENTAL)
+        return why_set(
+            why, ERR_INVALID,
+            "%s does not say \"mode\": \"incremental\". A full backup is a SQLite "
+            "file: give it to -auto-restore or /db/load",
+            r->from);
+    return e ? e : store_open(&r->store, &c->store, NULL, why);
+}
+
+static enum err restore_list(struct restore *r, struct why *why)
+{
+    struct catalog catalog = {0};
+    enum err e = catalog_list(&catalog, r->store, r->config.name, why);
+
+    if (!e && catalog.n == 0)
+        e = why_set(why, ERR_NOT_FOUND, "there is no incremental backup");
+    catalog_describe(&catalog, &r->said);
+    catalog_fini(&catalog);
+    return e;
+}
+
+/* But for what an attempt leaves, and what a new file system has. */
+static void restore_note_file(const char *name, void *used)
+{
+    if (strcmp(name, "lost+found") != 0 && strcmp(name, "extensions") != 0 &&
+        strcmp(name, RESTORE_FILE ".work") != 0)
+        *(bool *)used = true;
+}
+
+static enum err restore_take_directory(const char *dir, struct why *why)
+{
+    struct io *io = io_real();
+    bool used = false;
+    enum err e = io->ops->mkdir(io, dir, why);
+
+    if (!e) e = io_sync_parent(io, dir, why);
+    if (!e) e = io->ops->list(io, dir, restore_note_file, &used, why);
+    if (e || !used) return e;
+    return why_set(why, ERR_EXISTS, "%s is not empty: restore into a new directory", dir);
+}
+
+static enum err restore_into_directory(struct restore *r, struct logger *logger,
+                                       struct why *why)
+{
+    const struct archive_config *c = &r->config;
+    char path[4096], text[REPLAY_TEXT_MAX];
+    struct replay_options o = {
+        .from = {r->store, c->name, 0}, .path = path, .sync = true, .logger = logger};
+    struct node_options node = {.io = io_real()};
+    struct extensions extensions = {0};
+    struct net_settings settings = {0};
+    struct replay_result result;
+    enum err e = link_parse_until(&o.until, *r->until ? r->until : c->until,
+                                  *r->history ? r->history : c->history, why);
+
+    if (!e && snprintf(path, sizeof path, "%s/" RESTORE_FILE, r->dir) > 4000)
+        e = why_set(why, ERR_INVALID, "the name of the directory is too long");
+    if (!e) e = restore_take_directory(r->dir, why);
+    if (!e) e = extensions_open(&extensions, r->dir, r->extensions_path, why);
+    o.extensions = node.extensions = (const char *const *)extensions.paths;
+    o.n_extensions = node.n_extensions = extensions.n;
+    if (!e) e = settings_read(&settings, &node, why);
+    o.extensions_id = settings.extensions;
+    if (!e) e = replay_restore(&result, &o, why);
+    extensions_close(&extensions);
+    if (e) return e;
+    replay_describe(text, &result);
+    buf_printf(&r->said,
+               "Restored %s.\n%s is that database. A node that is started on %s begins a "
+               "new cluster with it.\n",
+               text, path, r->dir);
+    return ERR_OK;
+}
+
+static int restore_run(struct restore *r)
+{
+    char where[STORE_WHERE_MAX];
+    struct logger *logger = NULL;
+    struct why why = {.text = "out of memory"};
+    enum err e = logger_new(&logger, STDERR_FILENO, LOGGER_INFO);
+
+    if (!e) e = restore_open_store(r, &why);
+    if (!e) e = r->list ? restore_list(r, &why) : restore_into_directory(r, logger, &why);
+    logger_free(logger);
+    if (e && r->store) {
+        store_where(r->store, r->config.name, where);
+        fprintf(stderr, "rqlited restore: %s: %s\n", where, why.text);
+    } else if (e) {
+        fprintf(stderr, "rqlited restore: %s\n", why.text);
+    }
+    store_close(r->store);
+    archive_config_fini(&r->config);
+    return e ? 1 : 0;
+}
+
+/* As the flags of a node: 0 for help that was asked for, 2 for a mistake. */
+int restore_command(int argc, const char *const *argv)
+{
+    const char **rest = calloc((size_t)argc, sizeof *rest);
+    bool given[sizeof rows / sizeof *rows] = {0};
+    struct restore r = {0};
+    enum flags_end end;
+    size_t n_rest = 0;
+    int status;
+
+    if (rest == NULL) return 1;
+    buf_init(&r.said, 0);
+    flags_preset(table, &r);
+    end = flags_parse(table, &r, given, argc, argv, rest, &n_rest, &r.said);
+    r.dir = rest[0];
+    if (end == FLAGS_OK && *r.from && n_rest == !r.list &&
+        !(r.list && (*r.until || *r.history))) {
+        status = restore_run(&r);
+    } else {
+        buf_printf(&r.said, "%s%s", r.said.len ? "\n" : "", usage);
+        flags_usage(table, &r.said);
+        status = end == FLAGS_HELP ? 0 : 2;
+    }
+    if (r.said.len > 0) fwrite(r.said.data, 1, r.said.len, status ? stderr : stdout);
+    buf_fini(&r.said);
+    free(rest);
+    return status;
+}
