@@ -40,7 +40,7 @@ CLI_LIBS   = $(call PKG_LIBS,libcurl jansson libedit) -lm
 PACKAGES := build-essential pkg-config libsqlite3-dev libprotobuf-c-dev protobuf-c-compiler libevent-dev \
             libnghttp2-dev 'libllhttp-dev|node-llhttp' libcurl4-openssl-dev libjansson-dev libssl-dev libcrypt-dev zlib1g-dev libedit-dev
 PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev' clang-format python3 python3-pytest python3-venv sqlite3 \
-            nghttp2-client curl git openssl
+            nghttp2-client curl git openssl dnsmasq-base
 
 # --- SQLite, built in: SQLITE_SRC=DIR takes sqlite3.c and sqlite3.h from there ------------------
 # build/sqlite/found.mk is made by the first build; make then begins anew and finds what it left.
@@ -83,13 +83,14 @@ build/sqlite/sqlite3.o: build/sqlite/found.mk build/sqlite/flags tests/lib/build
 build/sqlite/libsqlite3.a: build/sqlite/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^
 
 # --- modules, lowest first: a module may include only those it names here (tests/lib/check-includes) ---
-MODULES        := core/base core/tls core/auth core/web core/raft core/wal core/snapshot core/sql core/vfs core/dbconn core/script core/db core/dbfile \
+MODULES        := core/base core/tls core/auth core/web core/discover core/raft core/wal core/snapshot core/sql core/vfs core/dbconn core/script core/db core/dbfile \
                   core/ask core/net core/transport core/apply core/start core/member core/heal core/copy core/node core/membership core/request \
                   core/archive core/history core/chores gateway/json gateway/http gateway/api core/server cli cli/text cli/terminal cli/shell cli/bench
 DEPS_core/base       :=
 DEPS_core/tls        := core/base
 DEPS_core/auth       := core/base
 DEPS_core/web        := core/base
+DEPS_core/discover   := core/web core/base
 DEPS_core/raft       := core/base
 DEPS_core/wal        := core/raft core/base
 DEPS_core/snapshot   := core/raft core/base
@@ -109,7 +110,7 @@ DEPS_core/member     := core/start core/transport core/apply $(LOW)
 DEPS_core/heal       := core/member $(DEPS_core/member)
 DEPS_core/copy       := core/heal $(DEPS_core/heal)
 DEPS_core/node       := core/copy $(DEPS_core/copy)
-DEPS_core/membership := core/node core/auth core/web $(DEPS_core/node)
+DEPS_core/membership := core/node core/auth core/discover core/web $(DEPS_core/node)
 DEPS_core/request    := core/membership $(DEPS_core/membership)
 DEPS_core/archive    := core/web core/tls core/base
 DEPS_core/history    := core/archive core/web core/start $(DEPS_core/start)
@@ -263,7 +264,7 @@ unit: unit-build ## run the unit tests (T=name)
 SIM_SRC := $(wildcard tests/sim/*.c) tests/lib/faulty_io.c
 # What passes between the parts of a node is looked at on its way.
 SIM_WRAP := -Wl,--wrap=raft_step,--wrap=walworker_run,--wrap=applier_run
-SIM_LIBS := $(foreach m,core/request core/membership core/auth core/web core/node core/copy core/heal core/member core/start core/transport core/apply $(LOW),$(call LIB,$(m))) $(SQLITE_LIB)
+SIM_LIBS := $(foreach m,core/request core/membership core/auth core/discover core/web core/node core/copy core/heal core/member core/start core/transport core/apply $(LOW),$(call LIB,$(m))) $(SQLITE_LIB)
 $(BUILD)/tests/sim/sim: $(SIM_SRC:%.c=$(BUILD)/%.o) $(SIM_LIBS)
 	@mkdir -p $(@D)
 	$(call say,LD,$@)$(CC) $(FLAGS) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) $(SIM_WRAP) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(NODE_LIBS)

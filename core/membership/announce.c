@@ -19,6 +19,7 @@ enum { ROUND_MS = 2000 }; /* that a target may take to hold up the others */
 struct told { /* one target */
     struct announcer *announcer;
     const struct address *target;
+    uint64_t founds; /* what the thread says */
     pthread_t thread;
     bool running;     /* the thread is there, and has to be joined */
     atomic_bool done; /* it has written what follows, and ends */
@@ -39,7 +40,8 @@ struct announcer {
 
 /* --- a thread for each ------------------------------------------------------------ */
 
-static enum err announce_to(struct announcer *a, const struct address *t, struct why *why)
+static enum err announce_to(struct announcer *a, const struct address *t, uint64_t founds,
+                            struct why *why)
 {
     const struct join_options *o = &a->o;
     Rqlite__NotifyRequest q = RQLITE__NOTIFY_REQUEST__INIT;
@@ -56,10 +58,13 @@ static enum err announce_to(struct announcer *a, const struct address *t, struct
     q.id = (char *)o->id; /* packed, not changed */
     q.addr = (char *)o->raft_addr;
     q.directory = mine.directory;
+    q.founds = founds;
     if (!e) e = ask_notify(&o->asker, addr, &q, &who, why);
     if (who.node_id[0])
         gathering_met(a->gathering, who.node_id, who.cluster_id, e == ERR_OK);
-    if (e && e != ERR_CANCELLED && t->http && join_http_notify(o, t, why) == ERR_OK)
+    if (!e) gathering_promised(a->gathering, who.node_id, founds);
+    if (e && e != ERR_CANCELLED && e != ERR_CONFLICT && t->http &&
+        join_http_notify(o, t, why) == ERR_OK)
         e = ERR_OK;
     return e;
 }
@@ -77,14 +82,15 @@ static void *announce_main(void *arg)
     struct told *t = arg;
 
     t->result = (struct why){0};
-    t->result.code = announce_to(t->announcer, t->target, &t->result);
+    t->result.code = announce_to(t->announcer, t->target, t->founds, &t->result);
     atomic_store(&t->done, true);
     announce_signal(t->announcer->done_fd);
     return NULL;
 }
 
-static void announce_start(struct told *t)
+static void announce_start(struct told *t, uint64_t founds)
 {
+    t->founds = founds;
     atomic_store(&t->done, false);
     t->running = pthread_create(&t->thread, NULL, announce_main, t) == 0;
     if (!t->running) (void)why_set(&t->answer, ERR_NOMEM, "cannot start a thread");
@@ -113,7 +119,7 @@ static size_t announce_collect(struct announcer *a)
 
 /* --- rounds ----------------------------------------------------------------------- */
 
-enum err announce_round(struct announcer *a)
+enum err announce_round(struct announcer *a, uint64_t founds)
 {
     struct pollfd fds[] = {{.fd = a->done_fd, .events = POLLIN},
                            {.fd = a->cancel_fd, .events = POLLIN}};
@@ -121,7 +127,7 @@ enum err announce_round(struct announcer *a)
 
     (void)announce_collect(a);
     for (size_t i = 0; i < a->n; i++)
-        if (!a->told[i].running) announce_start(&a->told[i]);
+        if (!a->told[i].running) announce_start(&a->told[i], founds);
     while (announce_collect(a) > 0 && now < end) {
         (void)poll(fds, 2, (int)(end - now));
         if (fds[1].revents) return ERR_CANCELLED;

@@ -22,8 +22,9 @@ MUST_USE enum err announcer_new(struct announcer **out, const struct join_option
 void announcer_free(struct announcer *a);
 
 /* Tell every target that is not still being told, and wait for their answers, but only for a
- * moment.  ERR_CANCELLED. */
-MUST_USE enum err announce_round(struct announcer *a);
+ * moment.  founds: the cluster for which their promise is wanted, 0 = none (gathering.h).
+ * ERR_CANCELLED. */
+MUST_USE enum err announce_round(struct announcer *a, uint64_t founds);
 
 /* How target i has answered: ERR_OK, it knows that we are there. */
 enum err announce_answer(const struct announcer *a, size_t i, struct why *why);

@@ -11,7 +11,11 @@
  *     IDs; when some target does not answer, only after a few rounds;
  *   - the id of the cluster is derived from the set, shown in every hello, and kept: a
  *     node belongs to one cluster only;
- *   - nobody who already belongs to a cluster is counted for a new one.
+ *   - nobody who already belongs to a cluster is counted for a new one;
+ *   - all of the set have promised to help with no other, so sets that share a node are
+ *     never both founded, however little each node sees of the rest;
+ *   - with DNS, nothing is founded while so many addresses are not reached that they could
+ *     be a cluster themselves.
  *
  * Threads: the one that starts the node; it waits.
  */
@@ -20,16 +24,19 @@
 
 #include "core/membership/join.h"
 
+struct discover;
 struct gathering;
 
 struct bootstrap_options {
     const struct join_options *join;
-    struct gathering *gathering; /* membership_gathering() */
-    bool member; /* this node has a configuration: it only waits for a leader */
-    uint64_t timeout_ns;
+    struct gathering *gathering; /* membership_gathering(); NULL for a read replica */
+    struct discover *discover; /* DNS, for more targets than those of join; may be NULL */
+    bool member;         /* this node has a configuration: it only waits for a leader */
+    uint64_t timeout_ns; /* 0 = none */
+    int failed_fd;       /* readable: the node has failed, there is nothing to wait for */
 };
 
-/* ERR_CANCELLED "boot canceled", ERR_TIMEOUT "boot timeout: ...". */
+/* ERR_CANCELLED "boot canceled", ERR_TIMEOUT "boot timeout: ...", ERR_CLOSED for failed_fd. */
 MUST_USE enum err bootstrap_group(const struct bootstrap_options *o, struct why *why);
 
 #endif

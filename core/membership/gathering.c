@@ -21,7 +21,9 @@ struct gathering {
         char id[RAFT_ID_MAX + 1];
         uint64_t cluster_id; /* 0 = they belong to none */
         bool told;           /* in this round, that we are there */
-    } * heard;               /* owned */
+        uint64_t promised;   /* in this round, to help us with this cluster alone */
+        uint64_t founds, founds_ms; /* what we have promised it, and when; 0 = nothing */
+    } * heard;                      /* owned */
     size_t n_heard;
     bool closed;
 };
@@ -155,10 +157,81 @@ void gathering_met(struct gathering *g, const char *id, uint64_t cluster_id, boo
     pthread_mutex_unlock(&g->lock);
 }
 
+enum err gathering_promise(struct gathering *g, const char *id, uint64_t founds,
+                           uint64_t now_ms, struct why *why)
+{
+    enum err e = ERR_OK;
+    struct heard *asker;
+
+    pthread_mutex_lock(&g->lock);
+    asker = gathering_heard_of(g, id);
+    if (asker) asker->founds = 0;
+    if (founds && !asker) e = why_set(why, ERR_CONFLICT, "too many nodes are known");
+    for (size_t i = 0; founds && !e && i < g->n_heard; i++) {
+        const struct heard *h = &g->heard[i];
+
+        if (h->cluster_id && h->cluster_id != founds)
+            e = why_set(why, ERR_CONFLICT, "node %s belongs to a cluster already", h->id);
+        else if (h->founds && h->founds != founds &&
+                 now_ms - h->founds_ms < GATHERING_PROMISE_MS)
+            e = why_set(why, ERR_CONFLICT, "node %s is founding a cluster with others",
+                        h->id);
+    }
+    if (asker && !e) {
+        asker->founds = founds;
+        asker->founds_ms = now_ms;
+    }
+    pthread_mutex_unlock(&g->lock);
+    return e;
+}
+
+void gathering_promised(struct gathering *g, const char *id, uint64_t founds)
+{
+    struct heard *h;
+
+    pthread_mutex_lock(&g->lock);
+    h = gathering_heard_of(g, id);
+    if (h) h->promised = founds;
+    pthread_mutex_unlock(&g->lock);
+}
+
+bool gathering_agreed(struct gathering *g, const struct raft_config *c)
+{
+    uint64_t id = gathering_cluster_id(c);
+    size_t n = 0;
+
+    pthread_mutex_lock(&g->lock);
+    for (size_t i = 0; i < g->n_heard; i++)
+        n += g->heard[i].promised == id && raft_config_find(c, g->heard[i].id);
+    pthread_mutex_unlock(&g->lock);
+    return n == c->n;
+}
+
+/* With the lock held. */
+static bool gathering_has_cluster(const struct gathering *g, uint64_t id)
+{
+    for (size_t i = 0; i < g->n_heard; i++)
+        if (g->heard[i].cluster_id == id) return true;
+    return false;
+}
+
+bool gathering_founded(struct gathering *g, const struct raft_config *c)
+{
+    bool founded;
+
+    pthread_mutex_lock(&g->lock);
+    founded = gathering_has_cluster(g, gathering_cluster_id(c));
+    pthread_mutex_unlock(&g->lock);
+    return founded;
+}
+
 void gathering_next_round(struct gathering *g)
 {
     pthread_mutex_lock(&g->lock);
-    for (size_t i = 0; i < g->n_heard; i++) g->heard[i].told = false;
+    for (size_t i = 0; i < g->n_heard; i++) {
+        g->heard[i].told = false;
+        g->heard[i].promised = 0;
+    }
     pthread_mutex_unlock(&g->lock);
 }
 
@@ -220,7 +293,7 @@ static enum err gathering_check_heard(const struct gathering *g,
         if (!h->told && raft_config_find(c, h->id))
             e = why_set(why, ERR_NOT_READY, "node %s cannot be reached", h->id);
     }
-    return e;
+    return gathering_has_cluster(g, id) ? ERR_OK : e;
 }
 
 enum err gathering_config(struct gathering *g, struct raft_config *out, struct why *why)

@@ -44,6 +44,20 @@ bool gathering_other(struct gathering *g, const char *id, uint64_t directory, ch
  * nothing if it has not announced itself. */
 void gathering_met(struct gathering *g, const char *id, uint64_t cluster_id, bool told);
 
+/* Node id, which has announced itself, is about to found this cluster; 0 = none any more.
+ * ERR_OK promises that no other gets this node's consent until id takes that back, or has been
+ * silent for GATHERING_PROMISE_MS.  Else ERR_CONFLICT. */
+enum { GATHERING_PROMISE_MS = 60000 };
+MUST_USE enum err gathering_promise(struct gathering *g, const char *id, uint64_t founds,
+                                    uint64_t now_ms, struct why *why);
+/* The other way: node id has promised that to this one. */
+void gathering_promised(struct gathering *g, const char *id, uint64_t founds);
+/* Have all of c's done so for c, in this round? */
+bool gathering_agreed(struct gathering *g, const struct raft_config *c);
+
+/* Has somebody founded it?  Then they have all promised him, and need not be asked again. */
+bool gathering_founded(struct gathering *g, const struct raft_config *c);
+
 /* A new round begins: nobody has been told yet. */
 void gathering_next_round(struct gathering *g);
 
@@ -57,8 +71,8 @@ bool gathering_has(struct gathering *g, const char *id);
 int gathering_fd(const struct gathering *g);
 
 /* The first cluster's configuration: the expect smallest IDs, all voters.  ERR_NOT_FOUND
- * if there are not that many.  ERR_NOT_READY if one of them was not told in this round:
- * it may know another set by now, or be back without its data.  ERR_EXISTS if one of
+ * if there are not that many.  ERR_NOT_READY if one of them was not told in this round,
+ * unless somebody has founded just this: it may know another set by now, or be back without its data.  ERR_EXISTS if one of
  * those that are there belongs to another cluster than the one this would make: it has
  * data, or others got ahead with another set. */
 MUST_USE enum err gathering_config(struct gathering *g, struct raft_config *out,

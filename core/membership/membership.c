@@ -613,6 +613,7 @@ struct notify { /* a node that has announced itself, until it is known to be the
     char id[RAFT_ID_MAX + 1], addr[RAFT_ADDR_MAX + 1];
     uint64_t directory;
     uint64_t cluster_id; /* the one it says it belongs to */
+    uint64_t founds;     /* or is about to found */
     struct lookup *lookup;
     struct event *next;            /* owned: what follows on an answer */
     struct confirm *confirm;       /* owned, of the node asked last, */
@@ -684,12 +685,28 @@ static void membership_notify_refuse_id(struct notify *n, const char *other)
     membership_notify_end(n, why.code, why.text);
 }
 
+/* Who belongs to a cluster helps to found no other. */
+static enum err membership_check_founds(struct membership *m, uint64_t founds,
+                                        struct why *why)
+{
+    struct node_progress mine;
+
+    node_progress(m->o.node, &mine);
+    if (founds == 0 || mine.cluster_id == 0 || mine.cluster_id == founds) return ERR_OK;
+    return why_set(why, ERR_CONFLICT, "node %s belongs to a cluster already", m->o.id);
+}
+
 static void membership_notify_keep(struct notify *n)
 {
-    bool kept =
-        gathering_add(n->m->gathering, n->id, n->addr, n->directory, n->cluster_id);
+    struct membership *m = n->m;
+    struct why why = {0};
 
-    membership_notify_end(n, kept ? ERR_OK : ERR_NOMEM, kept ? "" : "out of memory");
+    if (!gathering_add(m->gathering, n->id, n->addr, n->directory, n->cluster_id))
+        (void)why_set(&why, ERR_NOMEM, "out of memory");
+    else if (membership_check_founds(m, n->founds, &why) == ERR_OK)
+        (void)!gathering_promise(m->gathering, n->id, n->founds, node_now_ms(m->o.node),
+                                 &why);
+    membership_notify_end(n, why.code, why.text);
 }
 
 /* A cluster whose nodes cannot reach one another would never have a leader, and its members
@@ -749,7 +766,7 @@ static bool membership_gathers(struct membership *m)
 
 static void membership_begin_notify(struct membership *m, struct net_call *call,
                                     struct request_join *http, const char *id,
-                                    const char *addr, uint64_t directory)
+                                    const char *addr, uint64_t directory, uint64_t founds)
 {
     char host[RESOLVE_HOST_MAX + 1];
     struct why why = {0};
@@ -758,7 +775,8 @@ static void membership_begin_notify(struct membership *m, struct net_call *call,
     enum err e;
 
     if (!membership_gathers(m)) { /* as asked: there is nothing to wait for */
-        membership_end_notify(call, http, ERR_OK, "");
+        e = membership_check_founds(m, founds, &why);
+        membership_end_notify(call, http, e, why.text);
         return;
     }
     n = calloc(1, sizeof *n);
@@ -775,6 +793,7 @@ static void membership_begin_notify(struct membership *m, struct net_call *call,
         n->call = call;
         n->http = http;
         n->directory = directory;
+        n->founds = founds;
         if (call) n->cluster_id = net_call_peer(call)->hello.cluster_id;
         snprintf(n->id, sizeof n->id, "%s", id);
         snprintf(n->addr, sizeof n->addr, "%s", addr);
@@ -791,8 +810,8 @@ static void membership_begin_notify(struct membership *m, struct net_call *call,
 void membership_on_notify(struct membership *m, struct net_call *call,
                           const Rqlite__NotifyRequest *request)
 {
-    membership_begin_notify(m, call, NULL, request->id, request->addr,
-                            request->directory);
+    membership_begin_notify(m, call, NULL, request->id, request->addr, request->directory,
+                            request->founds);
 }
 
 /* --- POST /join and /notify of v5 to v7 ------------------------------------------- */
@@ -819,7 +838,7 @@ static void membership_deliver_http(struct mail *mail, void *node)
     (void)node;
     free(h);
     if (c->notify)
-        membership_begin_notify(m, NULL, c, c->id, c->addr, c->directory);
+        membership_begin_notify(m, NULL, c, c->id, c->addr, c->directory, 0);
     else
         membership_begin_joining(m, NULL, c, &q, key, keyed ? sizeof key : 0);
 }

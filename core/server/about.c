@@ -92,12 +92,19 @@ static void about_put_item(struct buf *out, const char *item, size_t len)
     buf_append(out, item, len);
 }
 
+/* JSON, as -disco-config takes it, that may hold a secret is not shown at all. */
 static char *about_shown(const char *word)
 {
+    const char *json = strchr(word, '{');
     struct buf out;
     size_t n;
 
     buf_init(&out, 0);
+    if (json && (strcasestr(json, "token\"") || strcasestr(json, "password") ||
+                 strcasestr(json, "key_pem"))) {
+        buf_append(&out, word, (size_t)(json - word));
+        word = "***";
+    }
     for (;; word += n + 1) {
         n = strcspn(word, ",");
         about_put_item(&out, word, n);

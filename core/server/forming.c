@@ -15,6 +15,7 @@
 #include "core/base/repeats.h"
 #include "core/base/smallfile.h"
 #include "core/membership/bootstrap.h"
+#include "core/membership/enroll.h"
 #include "core/request/router.h"
 #include "core/membership/join.h"
 #include "core/membership/membership.h"
@@ -130,28 +131,6 @@ static bool forming_settled(struct server *s, bool *member)
     return mine.filled && mine.member && (mine.voter || s->opt->raft_non_voter);
 }
 
-/* The leader has let us in; we are of use when we have the log, and a voter is promoted
- * then.  A leader that was elected meanwhile does not know that one wants to be, and one
- * that cannot reach us may have taken us out: so it is asked again from time to time, unless
- * somebody has removed us. */
-static void forming_catch_up(struct server *s, const struct join_options *o)
-{
-    struct join_options now = join_in_round(o, 0);
-    char via[ADDRESS_URL_MAX];
-    uint64_t asked = forming_now_ms();
-    uint64_t pause = 2;
-    struct why why;
-    bool member;
-
-    while (!forming_settled(s, &member) && join_pause(&o->asker, pause)) {
-        pause = pause * 2 < CATCH_UP_LOOK_MS ? pause * 2 : CATCH_UP_LOOK_MS;
-        if (forming_now_ms() - asked < CATCH_UP_ASK_MS) continue;
-        now.told_ms = forming_now_ms() - s->comeback.told_ms + 1;
-        if (join_round(&now, via, &why) == ERR_NOT_FOUND) break;
-        asked = forming_now_ms();
-    }
-}
-
 /* As the user of -join-as, if its password is known; else anonymously. */
 static void forming_log_in(struct server *s, struct asker *a,
                            char password[AUTH_PASSWORD_MAX + 1])
@@ -225,6 +204,143 @@ static void forming_joiner_fini(struct joiner *j)
     free(j->targets);
 }
 
+/* --- discovery -------------------------------------------------------------------- */
+
+enum err server_open_discovery(struct server *s, struct why *why)
+{
+    const struct options *opt = s->opt;
+    const struct discover_options o = {
+        .mode = opt->disco_mode,
+        .key = opt->disco_key,
+        .config = opt->disco_config,
+        .port = (uint16_t)atoi(strrchr(opt->raft_addr, ':') + 1),
+        .logger = s->logger};
+    enum err e;
+
+    if (!*opt->disco_mode) return ERR_OK;
+    e = discover_open(&s->discover, &o, why);
+    if (e) return err_wrap(why, e, "clustering failure");
+    s->status.discover = s->discover;
+    logger_info(s->logger, "rqlited", "discovery mode: %s", opt->disco_mode);
+    return ERR_OK;
+}
+
+/* Whom discovery names now is asked, too.  That it fails leaves the others. */
+static enum err forming_add_discovered(struct server *s, struct joiner *j,
+                                       struct why *why)
+{
+    const struct discover_wait w = {.cancel_fd = j->o.asker.cancel_fd};
+    const struct discover_found *found;
+    struct address *more;
+    size_t known = j->o.n;
+
+    if (!s->discover || discover_find(s->discover, &w, &found, why)) return ERR_OK;
+    more = realloc(j->targets, (known + found->n + 1) * sizeof *more);
+    if (more == NULL) return why_set(why, ERR_NOMEM, "out of memory");
+    j->o.targets = j->targets = more;
+    for (size_t i = 0; i < found->n; i++) {
+        size_t k = 0;
+
+        while (k < known && strcmp(more[k].at, found->at[i]) != 0) k++;
+        if (k == known &&
+            address_parse(&more[j->o.n], found->at[i], strlen(found->at[i])))
+            j->o.n++;
+    }
+    return ERR_OK;
+}
+
+static bool forming_leads(void *node)
+{
+    return node_is_leader(node);
+}
+
+static struct discover_self forming_self(struct server *s, char *url, size_t cap)
+{
+    struct node_progress mine;
+
+    node_progress(s->node, &mine);
+    snprintf(url, cap, "%s://%s", s->http_tls ? "https" : "http", s->opt->http_adv_addr);
+    return (struct discover_self){.id = s->dir.node_id,
+                                  .api_url = url,
+                                  .raft_addr = s->opt->raft_adv_addr,
+                                  .directory = mine.directory};
+}
+
+static enum err forming_report(struct server *s, bool member, struct why *why)
+{
+    char url[ADDRESS_URL_MAX];
+    struct discover_self self = forming_self(s, url, sizeof url);
+
+    logger_info(s->logger, "rqlited", "%s with discovery service",
+                member ? "preexisting node configuration detected, not registering"
+                       : "no preexisting nodes, registering");
+    return discover_report(s->discover, &self, s->node, why, forming_leads);
+}
+
+/* With Consul or etcd.  A member does not depend on them: it tells those that it knows where
+ * it is now, and server_come_back() does the rest. */
+static enum err forming_enroll(struct server *s, struct joiner *j, bool member,
+                               struct why *why)
+{
+    char url[ADDRESS_URL_MAX];
+    struct discover_self self = forming_self(s, url, sizeof url);
+    struct join_options o = j->o;
+    bool first;
+    enum err e;
+
+    if (member) {
+        o.attempts = 1;
+        o.asker.until_led = true;
+        return forming_join(s, &o, true, why);
+    }
+    notify_send(
+        "READY=1\nSTATUS=looking for the cluster: /readyz and the log say how that "
+        "goes");
+    e = enroll_node(&o, s->discover, &self, &first, why);
+    if (e || !first) return e;
+    logger_info(s->logger, "rqlited",
+                "node registered as leader using discovery service");
+    return forming_found_alone(s, why);
+}
+
+/* --- the start -------------------------------------------------------------------- */
+
+/* One round.  With discovery the targets of o are none, or of the past. */
+static enum err forming_ask_again(struct server *s, const struct join_options *o,
+                                  char via[ADDRESS_URL_MAX], struct why *why)
+{
+    struct joiner j = {.o = *o};
+    enum err e = s->discover ? forming_joiner_init(&j, s, why) : ERR_OK;
+    struct join_options now;
+
+    if (!e) e = forming_add_discovered(s, &j, why);
+    now = join_in_round(&j.o, 0);
+    now.told_ms = forming_now_ms() - s->comeback.told_ms + 1;
+    if (!e) e = join_round(&now, via, why);
+    forming_joiner_fini(&j);
+    return e;
+}
+
+/* The leader has let us in; we are of use when we have the log, and a voter is promoted
+ * then.  A leader that was elected meanwhile does not know that one wants to be, and one
+ * that cannot reach us may have taken us out: so it is asked again from time to time, unless
+ * somebody has removed us. */
+static void forming_catch_up(struct server *s, const struct join_options *o)
+{
+    char via[ADDRESS_URL_MAX];
+    uint64_t asked = forming_now_ms();
+    uint64_t pause = 2;
+    struct why why;
+    bool member;
+
+    while (!forming_settled(s, &member) && join_pause(&o->asker, pause)) {
+        pause = pause * 2 < CATCH_UP_LOOK_MS ? pause * 2 : CATCH_UP_LOOK_MS;
+        if (forming_now_ms() - asked < CATCH_UP_ASK_MS) continue;
+        if (forming_ask_again(s, o, via, &why) == ERR_NOT_FOUND) break;
+        asked = forming_now_ms();
+    }
+}
+
 static enum err forming_form(struct server *s, bool member, struct why *why)
 {
     const struct options *opt = s->opt;
@@ -232,16 +348,21 @@ static enum err forming_form(struct server *s, bool member, struct why *why)
     struct bootstrap_options bo = {
         .join = &j.o,
         .gathering = membership_gathering(router_membership(s->router)),
+        .discover = s->discover,
         .member = member,
         .timeout_ns = (uint64_t)opt->bootstrap_expect_timeout_ns,
+        .failed_fd = s->fatal_fd,
     };
     enum err e = forming_joiner_init(&j, s, why);
 
-    if (!e && opt->bootstrap_expect > 0) {
+    if (!e && discover_is_store(opt->disco_mode)) {
+        e = forming_enroll(s, &j, member, why);
+    } else if (!e && (opt->bootstrap_expect > 0 || s->discover)) {
         /* Whoever starts three services one after the other must get to the second. */
         notify_send("READY=1\nSTATUS=waiting for the other nodes of the cluster: /readyz "
                     "and the log say for which");
         e = bootstrap_group(&bo, why);
+        if (e == ERR_CLOSED) e = why_set(why, ERR_IO, "%s", s->fatal.text);
     } else if (!e) {
         e = forming_join(s, &j.o, member, why);
     }
@@ -294,17 +415,20 @@ enum err server_form_cluster(struct server *s, struct why *why)
 {
     bool member = node_has_peers(s->node);
     bool left = member && forming_has_left(s) && !forming_alone_in_cluster(s, NULL);
-    bool joins = *s->opt->join != '\0' || left, founded;
+    bool joins = *s->opt->join != '\0' || s->discover || left, founded;
+    bool store = discover_is_store(s->opt->disco_mode);
     enum err e;
 
+    /* Others find it under the key: that is how such a cluster begins. */
+    if (store && forming_alone_in_cluster(s, NULL)) joins = false;
     /* A group of one is alone because it was to be. */
     if (joins && s->opt->bootstrap_expect != 1 && forming_alone_in_cluster(s, &founded)) {
         if (founded) return forming_refuse_to_join(s, why);
         /* It is what is left of a cluster, and whoever starts it need not know. */
-        logger_warn(
-            s->logger, "rqlited",
-            "this node is all that its cluster has left, after a recovery or "
-            "because the others were removed: it goes on alone, -join is ignored");
+        logger_warn(s->logger, "rqlited",
+                    "this node is all that its cluster has left, after a recovery or "
+                    "because the others were removed: it goes on alone, %s is ignored",
+                    s->discover ? "-disco-mode" : "-join");
         joins = false;
     }
     if (!left) forming_forget_left(s);
@@ -315,10 +439,13 @@ enum err server_form_cluster(struct server *s, struct why *why)
     if (e) return err_wrap(why, e, "failed to open store");
     router_start(s->router);
     atomic_store(&s->status.open, true);
-    if (joins) {
+    if (store && forming_report(s, member, why)) return why->code;
+    if (joins || s->discover) {
         s->comeback.wanted = !s->opt->raft_remove_shutdown;
         s->comeback.left = left;
         s->comeback.told_ms = forming_now_ms();
+    }
+    if (joins) {
         e = forming_form(s, member, why);
         node_set_joining(s->node, false);
     } else if (!member)
@@ -337,6 +464,7 @@ static enum err forming_ask_back(struct server *s, struct why *why)
     struct joiner j;
     enum err e = forming_joiner_init(&j, s, why);
 
+    if (!e) e = forming_add_discovered(s, &j, why);
     j.o.told_ms = forming_now_ms() - b->told_ms + 1;
     j.o.served = b->served;
     if (j.o.asker.connect_ms == 0 || j.o.asker.connect_ms > COMEBACK_CONNECT_MS)

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "core/base/text.h"
+#include "core/discover/discover.h"
 #include "core/membership/address.h"
 #include "core/server/flags.h"
 
@@ -107,10 +108,10 @@ INT("join-attempts", join_attempts, "5", WORKS, "Number of rounds over the join 
 TIME("join-interval", join_interval_ns, "3s", WORKS, "Pause between rounds"),
 TEXT("join-as", join_as, "", WORKS, "User of the -auth file to join as. If not set, joins anonymously"),
 INT("bootstrap-expect", bootstrap_expect, "", WORKS, "Number of nodes that must be there before a new cluster forms. 0 forms one at once"),
-TIME("bootstrap-expect-timeout", bootstrap_expect_timeout_ns, "120s", WORKS, "Longest wait for them"),
-TEXT("disco-mode", disco_mode, "", LATER, "How to discover other nodes: consul-kv, etcd-kv, dns or dns-srv. If not set, not enabled"),
-TEXT("disco-key", disco_key, "rqlite", LATER, "Key prefix in Consul or etcd"),
-TEXT("disco-config", disco_config, "", LATER, "Discovery configuration: JSON text, or the path of a file with it"),
+TIME("bootstrap-expect-timeout", bootstrap_expect_timeout_ns, "0s", WORKS, "Longest wait for them, after which the node ends. If not set, it waits for ever"),
+TEXT("disco-mode", disco_mode, "", WORKS, "How to discover other nodes: consul-kv, etcd-kv, dns or dns-srv. If not set, not enabled"),
+TEXT("disco-key", disco_key, "rqlite", WORKS, "Key prefix in Consul or etcd"),
+TEXT("disco-config", disco_config, "", WORKS, "Discovery configuration: JSON text, or the path of a file with it"),
 BOOL("raft-non-voter", raft_non_voter, "", WORKS, "Be a read-only node: a replica that never votes or leads"),
 
 HEADING("Raft"),
@@ -407,7 +408,7 @@ static enum err options_check_joining(const struct options *o, struct options_en
 
     if (bootstrap && o->raft_non_voter)
         return options_refuse(end, "bootstrapping only applicable to voting nodes");
-    if (o->bootstrap_expect > 1 && !options_any(o->join))
+    if (o->bootstrap_expect > 1 && !options_any(o->join) && !options_any(o->disco_mode))
         return options_refuse(
             end, "-bootstrap-expect needs -join with the Raft addresses of all "
                  "the nodes, else each would form a cluster of its own");
@@ -426,6 +427,26 @@ static enum err options_check_joining(const struct options *o, struct options_en
         inet_pton(AF_INET6, o->join_source_ip, &ip) != 1)
         return options_refuse(end, "invalid join source IP address: %s",
                               o->join_source_ip);
+    return ERR_OK;
+}
+
+static enum err options_check_discovery(const struct options *o, struct options_end *end)
+{
+    const char *mode = o->disco_mode;
+
+    if (!options_any(mode)) return ERR_OK;
+    if (options_any(o->join))
+        return options_refuse(
+            end, "disco mode cannot be used when also explicitly joining a cluster");
+    if (!discover_is_mode(mode))
+        return options_refuse(
+            end, "disco mode must be one of consul-kv, etcd-kv, dns, or dns-srv");
+    if (discover_is_store(mode) && o->bootstrap_expect > 0)
+        return options_refuse(end, "bootstrapping not applicable when using %s", mode);
+    if (!discover_is_store(mode) && o->bootstrap_expect <= 0 && !o->raft_non_voter)
+        return options_refuse(
+            end, "bootstrap-expect value required when using %s with a voting node",
+            mode);
     return ERR_OK;
 }
 
@@ -519,6 +540,7 @@ static enum err options_check_all(const struct options *o, struct options_end *e
     if (!e) e = options_check_limits(o, end);
     if (!e) e = options_check_raft_addresses(o, end);
     if (!e) e = options_check_joining(o, end);
+    if (!e) e = options_check_discovery(o, end);
     if (!e) e = options_check_logs(o, end);
     if (!e) e = options_check_queue(o, end);
     if (!e) e = options_check_files(o, end);

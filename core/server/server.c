@@ -21,6 +21,7 @@
 #include "core/base/metrics.h"
 #include "core/base/process.h"
 #include "core/base/text.h"
+#include "core/discover/discover.h"
 #include "core/request/router.h"
 #include "core/membership/recover.h"
 #include "core/node/node.h"
@@ -780,6 +781,7 @@ bool server_close(struct server *s)
 {
     server_stop_http(s);
     server_close_fd(&s->raft_fd);
+    discover_stop(s->discover);
     (void)server_stop_chores(s); /* one that waits for the node ends with it */
     if (!server_stop_node(s) || !server_stop_chores(s)) {
         logger_info(s->logger, "rqlited", "rqlite server stopped");
@@ -788,6 +790,7 @@ bool server_close(struct server *s)
     auth_stop(s->auth); /* nobody waits for a password any more */
     gateway_free(s->gateway);
     server_free_chores(s);
+    discover_close(s->discover);
     router_free(s->router);
     node_free(s->node);
     extensions_close(&s->extensions);

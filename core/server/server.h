@@ -18,6 +18,7 @@
 #include "core/server/status.h"
 
 struct auth;
+struct discover;
 struct router;
 struct gateway;
 struct logger;
@@ -47,7 +48,8 @@ struct server {
     struct signals *signals;
     struct datadir dir;
     struct extensions extensions;
-    struct auth *auth; /* NULL without -auth */
+    struct auth *auth;         /* NULL without -auth */
+    struct discover *discover; /* NULL without -disco-mode */
     struct status_source status;
     struct tls *http_tls, *node_tls; /* NULL = clear text */
     struct gateway *gateway;
@@ -79,6 +81,9 @@ MUST_USE enum err server_load_certificates(struct server *s, struct why *why);
 /* The files of -auto-backup and -auto-restore. */
 MUST_USE enum err server_plan_backups(struct server *s, struct why *why);
 
+/* The configuration of -disco-mode, if that is given. */
+MUST_USE enum err server_open_discovery(struct server *s, struct why *why);
+
 /* Make, lock and recognise the data directory. */
 MUST_USE enum err server_take_data_dir(struct server *s, struct why *why);
 
@@ -101,8 +106,8 @@ MUST_USE enum err server_fetch_backup(struct server *s, struct why *why);
  * or of a group, or an existing one.  This may take long; HTTP is served meanwhile. */
 MUST_USE enum err server_form_cluster(struct server *s, struct why *why);
 
-/* While it runs: a node that was started with -join, and has no leader, asks to be let in
- * again.  It may have been taken out for its silence, or have left when it ended.  Returns
+/* While it runs: a node that was started with -join or -disco-mode, and has no leader, asks
+ * to be let in again.  It may have been taken out for its silence, or have left when it ended.  Returns
  * after one round, with the time until the next call in ms; -1 = none is needed. */
 int server_come_back(struct server *s);
 

@@ -16,6 +16,7 @@
 #include "core/base/doc.h"
 #include "core/chores/restorer.h"
 #include "core/chores/uploader.h"
+#include "core/discover/discover.h"
 #include "core/server/extensions.h"
 #include "core/server/options.h"
 #include "core/server/about.h"
@@ -193,6 +194,7 @@ void status_add(void *source, struct doc *root)
     status_add_runtime(root);
     uploader_status(s->uploader, root, doc_get(root, "figures"));
     restorer_status(s->restorer, root, doc_get(root, "figures"));
+    discover_status(s->discover, root);
     if (!atomic_load(&s->open)) return;
     d = doc_add_object(root, "cluster");
     doc_add_text(d, "addr", s->opt->raft_adv_addr);

@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct discover;
 struct doc;
 struct extensions;
 struct options;
@@ -18,6 +19,7 @@ struct uploader;
 struct status_source {
     const struct options *opt;
     const struct extensions *extensions;
+    struct discover *discover; /* NULL without -disco-mode */
     struct uploader *uploader; /* may be NULL, as the next */
     struct restorer *restorer;
     const char *raft_bound; /* where the Raft port really is */

@@ -379,7 +379,7 @@ def test_a_group_that_is_not_complete_gives_up(make_node):
     log = node.log()
     assert "failed to notify all targets: [%s 127.0.0.1:9 127.0.0.1:10] (failed to notify node at 127.0.0.1:9: " % (
         addr(node)) in log
-    assert "waiting for 3 nodes to found a cluster: 1 have announced themselves here: [1 at %s]; not reached: " \
+    assert "waiting to found a cluster: 1 of 3 nodes are here: [1 at %s]; not reached: " \
         "127.0.0.1:9 (" % addr(node) in log
     assert "clustering failure: boot timeout: not all nodes were there in time" in log.splitlines()[-1]
     assert log.count("failed to join via node at 127.0.0.1:9: ") == 1  # and not in each pass
@@ -391,7 +391,7 @@ def test_a_group_that_names_only_the_others_is_told_so(make_node):
     for node, other in ((a, b), (b, a)):
         node.launch("-bootstrap-expect", "2", "-join", addr(other), "-bootstrap-expect-timeout", "6s")
     a.wait_log("succeeded notifying all targets")
-    wait_until(lambda: "1 have announced themselves here: [2 at %s]; -join lacks this node's own address" % addr(b)
+    wait_until(lambda: "1 of 2 nodes are here: [2 at %s]; -join lacks this node's own address" % addr(b)
                in a.get("/readyz").text, "/readyz to say what is missing")
     assert a.wait_end() == b.wait_end() == 1
     assert "boot timeout: -join lacks this node's own address, %s. Start every node with" % addr(a) in a.log().splitlines()[-1]
@@ -445,7 +445,7 @@ def test_a_signal_ends_the_wait_for_a_group(make_node):
     node.launch("-bootstrap-expect", "3", "-join", "%s,127.0.0.1:9,127.0.0.1:10" % addr(node))
     node.wait_log("failed to notify all targets")
     for _ in range(3):  # as long as it waits, whatever it has just tried
-        wait_until(lambda: "leader does not exist: waiting for 3 nodes to found a cluster: 1 have announced themselves here: "
+        wait_until(lambda: "leader does not exist: waiting to found a cluster: 1 of 3 nodes are here: "
                    "[1 at %s]; not reached: 127.0.0.1:9 (" % addr(node) in node.get("/readyz").text,
                    "/readyz to say what it waits for")
     node.process.send_signal(signal.SIGINT)

@@ -371,7 +371,7 @@ static void usage_lists_flags_by_name(void **state)
                      "triggers Raft snapshot (default 8192)\n"));
     assert_non_null(strstr(text, "\n  -fk\n    \tEnable SQLite"));
     assert_non_null(strstr(text, " (default \"localhost:4001\")\n"));
-    assert_non_null(strstr(text, "Longest wait for them (default 2m0s)\n"));
+    assert_non_null(strstr(text, "it waits for ever\n"));
     assert_non_null(strstr(text, "(default 24h0m0s)\n"));
     assert_non_null(strstr(text, "\n  -write-queue-timeout duration\n"));
     assert_non_null(strstr(text, "(default 50ms)\n"));
@@ -496,11 +496,9 @@ static void what_comes_later_is_refused(void **state)
     assert_fatal("-cdc-config is not available yet");
     parse("-otlp-endpoint=h:1", "d");
     assert_fatal("-otlp-endpoint is not available yet");
-    parse("-disco-mode=consul-kv", "d");
-    assert_fatal("-disco-mode is not available yet");
     /* Before anything else is asked for. */
-    parse("-disco-mode=dns", "-http-cert=x", "d");
-    assert_fatal("-disco-mode is not available yet");
+    parse("-cdc-config=stdout", "-http-cert=x", "d");
+    assert_fatal("-cdc-config is not available yet");
 }
 
 static void a_flag_at_its_default_or_off_is_fine(void **state)
@@ -513,6 +511,25 @@ static void a_flag_at_its_default_or_off_is_fine(void **state)
           "-disco-mode=", "d");
     assert_fine();
     parse("-auto-optimize-int=0", "d");
+    assert_fine();
+}
+
+static void discovery_fits_the_other_flags(void **state)
+{
+    (void)state;
+    parse("-disco-mode=dns", "-bootstrap-expect=3", "-join=h:1", "d");
+    assert_fatal("disco mode cannot be used when also explicitly joining a cluster");
+    parse("-disco-mode=etcd-kv", "-bootstrap-expect=3", "d");
+    assert_fatal("bootstrapping not applicable when using etcd-kv");
+    parse("-disco-mode=dns-srv", "d");
+    assert_fatal("bootstrap-expect value required when using dns-srv with a voting node");
+    parse("-disco-mode=mdns", "d");
+    assert_fatal("disco mode must be one of consul-kv, etcd-kv, dns, or dns-srv");
+    parse("-disco-mode=dns", "-bootstrap-expect=3", "d");
+    assert_fine();
+    parse("-disco-mode=dns", "-raft-non-voter", "d");
+    assert_fine();
+    parse("-disco-mode=consul-kv", "-disco-key=k", "-disco-config={}", "d");
     assert_fine();
 }
 
@@ -784,6 +801,7 @@ int main(void)
         cmocka_unit_test(flags_without_effect_are_named),
         cmocka_unit_test(what_comes_later_is_refused),
         cmocka_unit_test(a_flag_at_its_default_or_off_is_fine),
+        cmocka_unit_test(discovery_fits_the_other_flags),
         cmocka_unit_test(the_discovery_service_is_gone),
         cmocka_unit_test(reap_timeouts_must_be_positive),
         cmocka_unit_test(paths_are_checked),
