@@ -23,6 +23,8 @@
 enum {
     DEFAULT_WAIT_MS = 10000,
     READY_WAIT_MS = 1500,
+    SETTLE_MS = 900, /* after a leader is found; probes of Kubernetes wait for a second */
+    SETTLE_LOOK_MS = 5,
     STRONG_WAIT_MS = 300000 /* a strong read comes after whatever is written before it */
 };
 
@@ -515,10 +517,34 @@ static void calls_explain_turned_away(struct node *n, struct why *why)
     pthread_mutex_unlock(&n->lock);
 }
 
-static void calls_deliver_ready(struct mail *m, void *arg)
+static void calls_explain_unfilled(struct node *n, struct why *why)
 {
-    struct node *n = arg;
-    struct request *c = LIST_ITEM(m, struct request, mail);
+    uint64_t applied = applier_index(n->applier), to = atomic_load(&n->first_commit);
+
+    if (raft_commit(n->raft) > to) to = raft_commit(n->raft);
+    if (applied < to)
+        (void)why_set(why, ERR_NOT_READY,
+                      "this node catches up: it has applied %" PRIu64 " of %" PRIu64
+                      " entries",
+                      applied, to);
+    else
+        (void)why_set(why, ERR_NOT_READY, "%s",
+                      atomic_load(&n->joining)
+                          ? "this node is joining its cluster"
+                          : "the leader is new, and has not yet told what is committed");
+}
+
+static bool calls_may_hold_ready(struct node *n, const struct request *c)
+{
+    uint64_t now = node_now_ms(n);
+
+    return atomic_load(&n->open) && node_has_leader(n) && !atomic_load(&n->failed) &&
+           now - n->leader_found_ms < SETTLE_MS &&
+           now - c->since_ms < request_wait_ms(c->timeout_ns, SETTLE_MS);
+}
+
+static void calls_check_ready(struct node *n, struct request *c, bool closing)
+{
     struct request_ready *r = LIST_ITEM(c, struct request_ready, base);
     uint64_t timeout_ms = request_wait_ms(c->timeout_ns, READY_WAIT_MS);
 
@@ -540,7 +566,16 @@ static void calls_deliver_ready(struct mail *m, void *arg)
         (void)why_set(&c->why, ERR_NOT_READY, NODE_RESTORING);
         c->settled(c);
     } else if (atomic_load(&n->joining) || !node_is_filled(n)) {
+        if (!closing && calls_may_hold_ready(n, c)) {
+            c->next = n->readies;
+            n->readies = c;
+            return;
+        }
         r->stage = READY_STORE;
+        if (!r->writes[0]) calls_explain_unfilled(n, &c->why);
+        c->settled(c);
+    } else if (closing) {
+        r->stage = READY_NO_LEADER;
         c->settled(c);
     } else if (r->sync) {
         uint64_t index = raft_commit(n->raft);
@@ -552,6 +587,30 @@ static void calls_deliver_ready(struct mail *m, void *arg)
     } else {
         calls_ready_applied(c, n);
     }
+}
+
+static void calls_deliver_ready(struct mail *m, void *arg)
+{
+    struct request *c = LIST_ITEM(m, struct request, mail);
+
+    c->since_ms = node_now_ms(arg);
+    calls_check_ready(arg, c, false);
+}
+
+void calls_readies(struct node *n, bool closing)
+{
+    struct request *c = n->readies, *next;
+
+    for (n->readies = NULL; c; c = next) {
+        next = c->next;
+        calls_check_ready(n, c, closing);
+    }
+}
+
+/* That it has joined is told by another thread, which wakes nobody. */
+uint64_t calls_readies_deadline_ms(const struct node *n)
+{
+    return n->readies ? node_now_ms(n) + SETTLE_LOOK_MS : UINT64_MAX;
 }
 
 void node_set_joining(struct node *n, bool joining)

@@ -95,8 +95,10 @@ struct node {
     bool halted;             /* removed from the cluster, and told to stop then */
     struct request *changes; /* of membership, waiting for their turn, oldest first */
     bool trying_changes;
-    struct {         /* node_has_dismissed(); node thread */
-        uint64_t id; /* FNV-1a of it; 0: free */
+    struct request *readies;  /* of /readyz, held for a moment: calls_readies() */
+    uint64_t leader_found_ms; /* since when one has been known */
+    struct {                  /* node_has_dismissed(); node thread */
+        uint64_t id;          /* FNV-1a of it; 0: free */
         uint64_t ms;
     } gone[DISMISSED_MAX];
     size_t n_gone;                /* ever: the oldest make room */
@@ -232,6 +234,12 @@ MUST_USE enum err restoring_may_load(struct node *n, struct why *why);
 void calls_changes(struct node *n);
 uint64_t calls_changes_deadline_ms(const struct node *n);
 void calls_changes_fail(struct node *n);
+
+/* Who has just heard of a leader is ready a moment later, and whoever has seen that leader in
+ * /status asks right then: so /readyz waits for that moment.  Look again, after each turn and at
+ * the deadline.  closing: answer them all.  Node thread. */
+void calls_readies(struct node *n, bool closing);
+uint64_t calls_readies_deadline_ms(const struct node *n);
 
 /* Whom somebody has removed is known to the leader, which tells the others, since each may
  * lead next.  Whoever is a member again is forgotten. */

@@ -263,6 +263,7 @@ static void node_set_timer(struct node *n)
     if (maintenance_deadline_ms(n->maintenance) < at)
         at = maintenance_deadline_ms(n->maintenance);
     if (calls_changes_deadline_ms(n) < at) at = calls_changes_deadline_ms(n);
+    if (calls_readies_deadline_ms(n) < at) at = calls_readies_deadline_ms(n);
     if (heal_deadline_ms(n->heal) < at) at = heal_deadline_ms(n->heal);
     if (watch_deadline_ms(&n->watch) < at) at = watch_deadline_ms(&n->watch);
     if (room_deadline_ms(&n->room) < at) at = room_deadline_ms(&n->room);
@@ -369,6 +370,7 @@ void node_after_turn(struct node *n)
         node_run_own_jobs(n);
         node_want_applied(n);
         if (n->changes) calls_changes(n);
+        if (n->readies) calls_readies(n, false);
         heal_tick(n->heal, node_now_ms(n));
         room_hand_over(&n->room);
         elder_keep_rules(n);

@@ -464,6 +464,7 @@ static void node_deliver_stop(struct mail *m, void *node)
     calls_handed_over(n, ERR_CLOSED, "store not open");
     room_handed_over(&n->room, true);
     calls_changes_fail(n);
+    calls_readies(n, true);
 }
 
 /* The order matters.  The node thread feeds the others, so it ends first.  A reader may

@@ -99,6 +99,7 @@ static void node_port_fatal(void *host, const struct why *why)
     calls_handed_over(n, ERR_CLOSED, "store not open");
     room_handed_over(&n->room, true);
     calls_changes_fail(n);
+    calls_readies(n, true);
     if (n->o.on_fatal) n->o.on_fatal(n->o.on_fatal_arg, why);
 }
 

@@ -64,6 +64,7 @@ void node_publish(struct node *n)
 
     if (!known && atomic_load(&n->has_leader))
         atomic_store(&n->leader_lost_ms, node_now_ms(n));
+    if (known && !atomic_load(&n->has_leader)) n->leader_found_ms = node_now_ms(n);
     atomic_store(&n->caught_up, leader && member_caught_up(n->member));
     atomic_store(&n->is_leader, leader);
     atomic_store(&n->lease_end_ms, raft_lease_end_ms(n->raft));
