@@ -108,7 +108,7 @@ INT("join-attempts", join_attempts, "5", WORKS, "Number of rounds over the join 
 TIME("join-interval", join_interval_ns, "3s", WORKS, "Pause between rounds"),
 TEXT("join-as", join_as, "", WORKS, "User of the -auth file to join as. If not set, joins anonymously"),
 INT("bootstrap-expect", bootstrap_expect, "", WORKS, "Number of nodes that must be there before a new cluster forms. 0 forms one at once"),
-TIME("bootstrap-expect-timeout", bootstrap_expect_timeout_ns, "0s", WORKS, "Longest wait for them, after which the node ends. If not set, it waits for ever"),
+TIME("bootstrap-expect-timeout", bootstrap_expect_timeout_ns, "", WORKS, "Longest wait for them, after which the node ends. If not set, it waits for ever"),
 TEXT("disco-mode", disco_mode, "", WORKS, "How to discover other nodes: consul-kv, etcd-kv, dns or dns-srv. If not set, not enabled"),
 TEXT("disco-key", disco_key, "rqlite", WORKS, "Key prefix in Consul or etcd"),
 TEXT("disco-config", disco_config, "", WORKS, "Discovery configuration: JSON text, or the path of a file with it"),
