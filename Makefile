@@ -33,7 +33,7 @@ FLAGS    := -std=c17 -D_GNU_SOURCE -g -fno-omit-frame-pointer -pthread $(OPT_$(V
             -I. -I$(GEN) -I$(GEN)/llhttp $(if $(SQLITE_LIB),-Ibuild/sqlite) $(EXTRA_FLAGS)
 LIBS_PC  := $(if $(SQLITE_LIB),,sqlite3) libprotobuf-c libevent libevent_pthreads libnghttp2 libcurl jansson libssl libcrypto zlib libedit
 PKG_CFLAGS = $(shell pkg-config --cflags $(LIBS_PC) 2>/dev/null)
-PKG_LIBS   = $(shell pkg-config --libs $(1))
+PKG_LIBS   = $(shell pkg-config --libs $(1) 2>/dev/null)
 NODE_LIBS  = $(call PKG_LIBS,$(if $(SQLITE_LIB),,sqlite3) libprotobuf-c libevent libevent_pthreads libnghttp2 jansson libssl libcrypto zlib libcurl) -lcrypt -lm
 CLI_LIBS   = $(call PKG_LIBS,libcurl jansson libedit) -lm
 # The packages of [architecture#dependencies] by their Debian names; `make deps` installs what is missing.

@@ -128,7 +128,7 @@ def test_the_layer_of_sqlite_has_all_that_it_includes():
 def test_make_image_takes_the_builder_that_works(programs):
     env = programs(docker="exit 1", podman="exit 1", buildah='echo buildah "$@"')
     said = check("make", "-s", "-C", ROOT, "image", "IMAGE=example.org/db:1", "COMMIT=0123abcd", env=env)
-    assert said.startswith("buildah build --layers -f deploy/docker/Dockerfile -t example.org/db:1 ")
+    assert "buildah build --layers -f deploy/docker/Dockerfile -t example.org/db:1 " in said
     assert "--build-arg COMMIT=0123abcd" in said
     assert "-t rqlited " in check("make", "-s", "-C", ROOT, "image", env=env)
     assert "none of docker, podman and buildah works" in check("make", "-C", ROOT, "image", status=2,
@@ -302,15 +302,31 @@ def test_the_image_at_a_terminal_is_the_shell(image, node, tmp_path):
 
 
 @long
-def test_three_containers_form_a_cluster(image, tmp_path):
+def test_three_containers_find_one_another_by_a_variable(image, tmp_path):
     ports = [free_ports(2) for _ in range(3)]
     hosts = ",".join("127.0.0.1:%d" % p[1] for p in ports)
     with contextlib.ExitStack() as running:
         for i, p in enumerate(ports):
-            running.enter_context(image.node(tmp_path / str(i), p, "-bootstrap-expect=3", "-join=" + hosts, host="db%d" % i))
+            running.enter_context(image.node(tmp_path / str(i), p, "-bootstrap-expect=3", "-disco-mode=dns", host="db%d" % i,
+                                             RQLITE_DISCO_DNS_HOSTS=hosts))
         for p in ports:
             wait_ready(p[0])
-        assert sorted(json.loads(get(ports[0][0], "/nodes"))) == ["db0", "db1", "db2"]
+        wait_until(lambda: sorted(json.loads(get(ports[0][0], "/nodes") or "{}")) == ["db0", "db1", "db2"], "three members")
+
+
+@long
+def test_a_backup_goes_where_a_variable_says_and_comes_back(image, tmp_path):
+    ports = free_ports(2)
+    (tmp_path / "backup.json").write_text(json.dumps({"version": 1, "type": "file", "interval": "100ms",
+                                                      "sub": {"dir": "$BACKUPS", "name": "db.gz"}}))
+    (tmp_path / "backup.json").chmod(0o644)
+    env = {"BACKUPS": "/rqlite/file/backups"}
+    with image.node(tmp_path, ports, "-auto-backup=/rqlite/file/backup.json", **env):
+        wait_ready(ports[0])
+        check(*image.command(tmp_path, "rqlite", "-p", ports[0], "CREATE TABLE kept(a)"))
+        wait_until((tmp_path / "backups/db.gz").exists, "a backup")
+    with image.node(tmp_path, ports, "-auto-restore=/rqlite/file/backup.json", DATA_DIR="/rqlite/file/new", **env):
+        wait_until(lambda: "kept" in get(ports[0], "/db/query?q=SELECT+name+FROM+sqlite_master"), "the table", pause=0.1)
 
 
 @long

@@ -173,6 +173,11 @@ def test_values_are_offered_by_their_kind(complete):
         assert choices and all(choice in meaning for choice in choices)
 
 
+def test_restore_has_flags_of_its_own(complete):
+    assert complete("rqlited", "res") == ["restore"] and complete("rqlited", "restore", "-u") == ["-until"]
+    assert complete("rqlited", "restore", "-from", "a") == ["a directory", "a file"]
+
+
 def test_completion_knows_which_options_of_the_shell_take_a_value(complete):
     page = check(os.path.join(BIN, "rqlite"), "--man").split(".SH OPTIONS")[1].split(".SH")[0].replace("\\-", "-")
     options = re.findall(r"^\\fB.*?(--[a-z-]+)\\fR( \\fI)?", page, re.M)
