@@ -40,7 +40,7 @@ CLI_LIBS   = $(call PKG_LIBS,libcurl jansson libedit) -lm
 PACKAGES := build-essential pkg-config libsqlite3-dev libprotobuf-c-dev protobuf-c-compiler libevent-dev \
             libnghttp2-dev 'libllhttp-dev|node-llhttp' libcurl4-openssl-dev libjansson-dev libssl-dev libcrypt-dev zlib1g-dev libedit-dev
 PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev' clang-format python3 python3-pytest python3-venv sqlite3 \
-            nghttp2-client curl git openssl dnsmasq-base
+            nghttp2-client curl git openssl dnsmasq-base iproute2
 
 # --- SQLite, built in: SQLITE_SRC=DIR takes sqlite3.c and sqlite3.h from there ------------------
 # build/sqlite/found.mk is made by the first build; make then begins anew and finds what it left.

@@ -1,4 +1,4 @@
-"""What deploy/ holds: the container's entry point, the manifests, the unit."""
+"""What deploy/ holds: the container's entry point, the unit."""
 import os
 import re
 import shutil
@@ -6,8 +6,6 @@ import subprocess
 
 import pytest
 
-import toolbox
-from certificates import Authority
 from conftest import BIN, ROOT, RQLITED, SANITIZED, die_with_us, free_ports, wait_until
 
 DEPLOY = os.path.join(ROOT, "deploy")
@@ -167,47 +165,6 @@ def test_the_image_installs_every_library_the_binaries_need():
             if owner and not owner.startswith("libc6") and not re.search(r"\s%s\s" % re.escape(owner), runtime):
                 missing.add(owner)
     assert missing <= {"libsqlite3-0"}  # a build may fall back on that; the image's does not
-
-
-# --- the manifests ----------------------------------------------------------------------------------
-
-MANIFESTS = sorted(n for n in os.listdir(os.path.join(DEPLOY, "kubernetes")) if n.endswith(".yaml"))
-
-
-@pytest.mark.parametrize("name", MANIFESTS)
-def test_a_manifest_is_valid(name):
-    python = toolbox.python_with("kubernetes", "kubernetes-validate==1.37.0")
-    done = subprocess.run([os.path.join(os.path.dirname(python), "kubernetes-validate"), "--strict",
-                           os.path.join(DEPLOY, "kubernetes", name)], stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True, check=False)
-    assert done.returncode == 0, done.stdout
-
-
-@pytest.mark.parametrize("name", MANIFESTS)
-def test_a_manifests_flags_are_ours_and_its_names_agree(name, directory):
-    with open(os.path.join(DEPLOY, "kubernetes", name), encoding="utf-8") as f:
-        text = f.read()
-    flags = re.findall(r"^\s+- (-[a-z].*)$", text, re.M)
-    assert "-bootstrap-expect=3" in flags
-    done = subprocess.run([RQLITED, *flags, "-version"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          check=False)
-    assert done.returncode == 0 and done.stdout.startswith("rqlited v"), done.stdout
-    service = re.search(r"serviceName: (\S+)", text)[1]
-    assert "name: %s\n" % service in text
-    for host in re.search(r"-join=(\S+)", text)[1].split(","):
-        assert re.fullmatch(r"rqlite-[0-2]\.%s:4002" % service, host)
-
-
-def test_the_certificates_that_a_manifest_asks_for_form_its_cluster(cluster, directory):
-    with open(os.path.join(DEPLOY, "kubernetes", "rqlite-secure.yaml"), encoding="utf-8") as f:
-        text = f.read()
-    names = re.search(r"^# node.crt must be valid for (\*\S+) and for the pods' full names, (\*\S+),$", text, re.M).groups()
-    hosts = re.findall(r"(rqlite-0\.[^:,]*):4002", text)  # as whom a node joins the others
-    assert hosts
-    ca = Authority(directory)
-    pair = ca.issue("node", sans=",".join("DNS:" + n.replace("<namespace>", "default") for n in names))
-    cluster.start(2, "-node-cert", pair.cert, "-node-key", pair.key, "-node-ca-cert", ca.cert, "-node-verify-client",
-                  "-node-verify-server-name", hosts[0])
 
 
 # --- the unit ---------------------------------------------------------------------------------------

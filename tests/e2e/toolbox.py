@@ -84,3 +84,16 @@ def conda_program(name, package):
         _run(["micromamba", "create", "-y", "-q", "-p", os.path.join(directory, "env"), "-c", "conda-forge", package],
              "conda-forge")
     return os.path.join(_once(package, make), "env", "bin", name)
+
+
+def debian_program(name, *packages):
+    """The one on the PATH, or else out of the first of these packages that has it.  That is unpacked, not installed:
+    installing would start a service."""
+    if shutil.which(name):
+        return shutil.which(name)
+
+    def make(directory):
+        script = ('for p; do apt-get download "$p" && dpkg-deb --fsys-tarfile "$p"_*.deb | tar -x ./usr/bin/%s && '
+                  'rm ./*.deb && exit; done; exit 1' % name)
+        _run(["sh", "-c", script, "sh", *packages], "Debian's " + name, cwd=directory)
+    return os.path.join(_once(name, make), "usr", "bin", name)

@@ -1,0 +1,162 @@
+# Alert rules for Prometheus.  A cluster is a job with "rqlite" in its name, in one namespace if there are such.
+# What to do about each stands in docs/operations.md, "Alerts".  critical: now.  warning: today.
+groups:
+  - name: rqlite-cluster
+    rules:
+      - alert: RqliteNodeDown
+        expr: up{job=~".*rqlite.*"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer."
+      - alert: RqliteNoLeader
+        expr: >-
+          count by (namespace, job) (up{job=~".*rqlite.*"})
+          unless on (namespace, job) (rqlite_raft_state{state="Leader"} == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has no leader that answers, so it takes no writes."
+      - alert: RqliteSeveralLeaders
+        expr: sum by (namespace, job) (rqlite_raft_state{state="Leader"}) > 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has {{ $value }} leaders: its nodes are not one cluster."
+      - alert: RqliteLeaderChangesOften
+        expr: max by (namespace, job) (increase(rqlite_raft_leader_changes_total[15m])) > 8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The leader of {{ $labels.job }} changes more often than a rolling restart explains."
+      - alert: RqliteNodeNotReady
+        expr: rqlite_store_ready == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready; its /readyz says why."
+      - alert: RqliteMemberUnreachable
+        expr: min by (namespace, job, peer) (rqlite_raft_peer_connected) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The leader does not reach the member {{ $labels.peer }}."
+      - alert: RqliteMemberLags
+        expr: max by (namespace, job, peer) (rqlite_raft_peer_lag_entries and rqlite_raft_peer_connected == 1) > 5000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The member {{ $labels.peer }} is {{ $value }} entries behind."
+      - alert: RqliteAppliesLate
+        expr: rqlite_raft_apply_lag_seconds > 10 and rqlite_raft_pending_entries > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} applies writes {{ $value | humanizeDuration }} late."
+
+  - name: rqlite-data
+    rules:
+      - alert: RqliteReplicasDiffer
+        expr: rqlite_replica_split == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The voters of {{ $labels.job }} have different data, and no majority can tell who is right."
+      - alert: RqliteReplicaDiffered
+        expr: increase(rqlite_replica_differences_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} had other data than the majority, and heals itself."
+      - alert: RqliteHealingTakesLong
+        expr: rqlite_replica_healing == 1
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot make its database anew; its /readyz says why."
+      - alert: RqliteEntrySkipped
+        expr: delta(rqlite_raft_skipped_entries[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has skipped a write for good."
+      - alert: RqliteBackupTooOld
+        # A node knows only of the backups that it took, and forgets them when it restarts: so the longest memory counts.
+        expr: >-
+          time() - max by (namespace, job) (max_over_time(rqlite_backup_last_success_timestamp_seconds[2d]))
+          > 2 * max by (namespace, job) (rqlite_backup_interval_seconds) + 600
+          and on (namespace, job)
+          time() - min by (namespace, job) (min_over_time(process_start_time_seconds[2d]))
+          > 2 * max by (namespace, job) (rqlite_backup_interval_seconds) + 600
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has missed two backups."
+      - alert: RqliteBackupFails
+        expr: rqlite_backup_consecutive_failures > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Backups fail; the log of {{ $labels.instance }} says why."
+      - alert: RqliteRestoreFailed
+        expr: rqlite_restore_failed == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has gone on without the backup that it was to begin with."
+
+  - name: rqlite-room
+    rules:
+      - alert: RqliteFull
+        expr: rqlite_store_full == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Disk or memory of {{ $labels.instance }} are too full for writes."
+      - alert: RqliteDiskFills
+        expr: >-
+          rqlite_disk_free_bytes < rqlite_sqlite_db_bytes + 100 * 2^20
+          or predict_linear(rqlite_disk_free_bytes[6h], 24 * 3600) < 0 and rqlite_disk_free_bytes < rqlite_data_dir_bytes
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has no room for another copy of the database, or will be full in a day."
+      - alert: RqliteDatabaseOutgrowsItsRoom
+        expr: rqlite_sqlite_room_bytes < rqlite_sqlite_db_bytes / 4
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The database of {{ $labels.instance }} can grow by {{ $value | humanize1024 }}B only."
+      - alert: RqliteDiskDamaged
+        expr: rqlite_disk_damaged_places_total > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has given back something else than was written."
+      - alert: RqliteDiskSlow
+        expr: >-
+          rqlite_disk_stalled == 1
+          or histogram_quantile(0.99, rate(rqlite_wal_sync_duration_seconds_bucket[5m])) > 0.25
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is slow, or does not answer."
+      - alert: RqliteSnapshotsFail
+        expr: increase(rqlite_snapshots_failed_total[30m]) > 2
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot take snapshots, so its log grows."
+
+  - name: rqlite-requests
+    rules:
+      - alert: RqliteSlowQueries
+        expr: >-
+          histogram_quantile(0.99, sum by (namespace, job, endpoint, le)
+          (rate(rqlite_http_request_duration_seconds_bucket{endpoint=~"/db/(query|execute|request)"}[5m]))) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "One in a hundred requests to {{ $labels.endpoint }} takes more than a second."
+      - alert: RqliteRequestsFail
+        expr: >-
+          sum by (namespace, job) (rate(rqlite_http_requests_total{endpoint=~"/db/.*", code="5xx"}[5m]))
+          / sum by (namespace, job) (rate(rqlite_http_requests_total{endpoint=~"/db/.*"}[5m])) > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} fail."

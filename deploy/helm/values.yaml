@@ -1,0 +1,169 @@
+# The names are those of rqlite's chart.  What is different stands in deploy/README.md.
+
+nameOverride: null
+fullnameOverride: null
+commonLabels: {}
+clusterDomain: cluster.local
+
+image:
+  repository: rqlited # build it, and push it to a registry of yours
+  tag: null # the chart's appVersion
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# Voters: 1, 3 or 5.  Raising it restarts no pod.  Before you lower it, read "Scaling" in deploy/README.md.
+replicaCount: 1
+
+# Only to recover from a lost majority: see "Lost quorum" there.  The numbers of the pods that still have their data, such as [2];
+# true is all.
+useStaticPeers: false
+
+networkPolicy:
+  enabled: true # port 4002 only between the pods
+
+serviceAccount: # for a store's credentials; no token of the Kubernetes API is mounted
+  create: false
+  name: ""
+  annotations: {}
+
+serviceMonitor: # for the Prometheus Operator
+  enabled: false
+  interval: 15s
+  labels: {}
+  tlsConfig: {} # with config.tls.client: the CA, and a name in the certificate
+
+podDisruptionBudget: {} # empty: as many may be away as leave a majority, and at least one
+
+ingress:
+  enabled: false
+  ingressClassName: null
+  hosts: []
+  path: /
+  pathType: Prefix
+  annotations: {}
+  extraLabels: {}
+  tls: []
+
+# Nodes without a vote, behind a Service of their own.  They have the values from here down to "config", unless you give the
+# same key here, which then replaces the whole value.  They have an ingress or a podDisruptionBudget only if you give one here.
+readonly:
+  replicaCount: 0
+
+# The database is in memory unless extraArgs has -on-disk: see "Sizing" in docs/operations.md.  Set a memory limit: near it a node
+# refuses writes, and without one it is evicted.
+resources:
+  requests:
+    cpu: 100m
+    memory: 128Mi
+
+persistence:
+  enabled: true # false: a pod's data go with it
+  storageClassName: null
+  size: 10Gi
+  accessModes: [ReadWriteOnce]
+
+service:
+  type: ClusterIP
+  port: null # 80, or 443 with config.tls.client
+  clusterIP: null # not for read-only nodes, nor is the next
+  nodePort: null
+  ipFamilyPolicy: null
+  ipFamilies: []
+  annotations: {}
+
+extraArgs: ["-fk=true"] # -fk must be the same on all nodes
+extraEnv: []
+extraFiles: {} # name: text, in /config/extra; for all nodes
+
+terminationGracePeriodSeconds: 60
+priorityClassName: null
+podLabels: {}
+podAnnotations: {}
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10050
+  runAsGroup: 10050
+  fsGroup: 10050
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+
+# The values from here down to "config" may hold templates.
+updateStrategy:
+  type: RollingUpdate
+nodeSelector: {}
+tolerations: []
+affinity: {}
+topologySpreadConstraints: [] # empty: over machines and zones, as far as there are some
+
+startupProbe:
+  httpGet:
+    scheme: '{{ include "rqlite.scheme" . | upper }}'
+    path: /readyz?noleader
+    port: http
+  periodSeconds: 2
+  timeoutSeconds: 2
+  failureThreshold: 900
+
+readinessProbe:
+  httpGet:
+    scheme: '{{ include "rqlite.scheme" . | upper }}'
+    path: /readyz
+    port: http
+  periodSeconds: 2
+  timeoutSeconds: 2
+
+livenessProbe: {} # if you want one, ask for /readyz?noleader: a restart brings no majority back
+
+config:
+  # With users, a login is needed for all but /readyz.  The chart adds _system_rqlite, as whom nodes join, and with
+  # serviceMonitor _system_metrics.  Changes are taken up without a restart.
+  users: []
+  # - {username: app, password: "…", perms: [query, execute]}
+
+  tls:
+    node: # switching it on or off needs all pods stopped
+      enabled: false
+      secretName: null # of type kubernetes.io/tls; or give cert and key
+      cert: ""
+      key: ""
+      ca: "" # empty: the system's
+      verifyServerName: null # a name in the certificate; needed, since nodes first meet by IP address
+      mutual: false
+      insecureSkipVerify: false
+    client:
+      enabled: false
+      secretName: null
+      cert: ""
+      key: ""
+      ca: ""
+      mutual: false # the kubelet has no certificate: give the probes an exec then, and httpGet: null
+
+  backup: # docs/backups.md
+    storage:
+      accessKeyId: "" # both empty: from the environment
+      secretAccessKey: ""
+      endpoint: null # Amazon
+      forcePathStyle: false
+      bucket: rqlite-bucket
+      region: us-east-1
+      path: backups/rqlite.sqlite.gz
+    autoBackup:
+      enabled: false
+      interval: 1h
+      vacuum: false
+      noCompress: false
+      timestamp: false
+      extra: {} # further keys of the file, such as mode: incremental
+    autoRestore: # only a new cluster does
+      enabled: false
+      timeout: 5m
+      continueOnFailure: false
+      extra: {} # such as until: "2026-12-17T14:32:00Z"

@@ -1,0 +1,7 @@
+# Three voters.  kubectl apply -k deploy/kubernetes/base
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - services.yaml
+  - policies.yaml
+  - statefulset.yaml

@@ -1,0 +1,7 @@
+# Three voters that back themselves up.  Make the Secret that the component names first.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - ../../base
+components:
+  - ../../components/backup-s3

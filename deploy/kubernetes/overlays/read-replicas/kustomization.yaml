@@ -1,0 +1,7 @@
+# Three voters and two nodes without a vote.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - ../../base
+components:
+  - ../../components/read-replicas

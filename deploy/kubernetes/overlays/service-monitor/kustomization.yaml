@@ -1,0 +1,7 @@
+# Three voters that the Prometheus Operator scrapes.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - ../../base
+components:
+  - ../../components/service-monitor

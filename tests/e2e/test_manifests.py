@@ -1,0 +1,109 @@
+"""deploy/kubernetes and deploy/helm: what they make is valid, fits together, and is safe.  test_statefulset.py runs it."""
+import base64
+import functools
+import json
+import os
+import re
+import subprocess
+
+import pytest
+
+import manifests
+from conftest import run
+from manifests import named, of_kind, selects
+
+VARIANTS = {"base": manifests.base,
+            **{name: lambda name=name: manifests.kustomized("overlays/" + name) for name in manifests.OVERLAYS},
+            "chart": manifests.chart,
+            "chart-everything": lambda: manifests.chart("-f", manifests.EVERYTHING),
+            "chart-recovering": lambda: manifests.chart(
+                "--set", "replicaCount=5,useStaticPeers=true,config.tls.client.enabled=true,config.tls.client.cert=c",
+                "--set", "config.tls.client.key=k,fullnameOverride=" + "long" * 20)}
+VALIDATE = """
+import json, sys, kubernetes_validate
+for o in json.load(sys.stdin):
+    kubernetes_validate.validate(o, "1.33", strict=True)
+"""
+
+
+@functools.cache
+def made(variant):
+    return VARIANTS[variant]()
+
+
+@pytest.fixture(params=VARIANTS)
+def objects(request):
+    return made(request.param)
+
+
+@pytest.mark.parametrize("variants", [["base"], manifests.OVERLAYS, [v for v in VARIANTS if v.startswith("chart")]],
+                         ids=["base", "overlays", "chart"])
+def test_they_fit_the_schemas(variants):
+    each_once = {json.dumps(o, sort_keys=True): o for variant in variants for o in made(variant)}.values()
+    manifests.output(manifests.python(), "-c", VALIDATE,
+                     text=json.dumps([o for o in each_once if o["kind"] != "ServiceMonitor"]))  # that is not of Kubernetes
+    assert all(len(o["metadata"]["name"]) <= (52 if o["kind"] == "StatefulSet" else 63) for o in each_once)
+
+
+def test_their_flags_are_ours_and_their_names_agree(objects):
+    for statefulset in of_kind(objects, "StatefulSet"):
+        spec = statefulset["spec"]
+        pod, labels = spec["template"]["spec"], spec["template"]["metadata"]["labels"]
+        container = pod["containers"][0]
+        assert re.fullmatch(r"(registry.example.com/)?rqlited(:.+)?", container["image"])
+        flags = [re.sub(r"\$\(\w+\)", "3", a) for a in container["args"]]
+        assert run(*flags, "-version")[0] == 0
+
+        own = named(objects, "Service", spec["serviceName"])["spec"]
+        assert own["clusterIP"] == "None" and own["publishNotReadyAddresses"] and own["selector"].items() <= labels.items()
+        asked = next(json.loads(a.partition("=")[2])["name"] for a in flags if a.startswith("-disco-config="))
+        voters = next(s for s in of_kind(objects, "StatefulSet") if s["spec"]["serviceName"] == asked)
+        assert "-raft-non-voter" not in voters["spec"]["template"]["spec"]["containers"][0]["args"]
+        assert [s for s in of_kind(objects, "StatefulSet") if selects(s["spec"]["selector"], labels)] == [statefulset]
+
+        volumes = [v["name"] for v in pod.get("volumes", [])] + [c["metadata"]["name"] for c in spec.get("volumeClaimTemplates", [])]
+        assert sorted(volumes) == sorted(m["name"] for m in container["volumeMounts"])
+        for path in re.findall(r"=(/\S+)", " ".join(flags)):
+            assert os.path.dirname(path) in [m["mountPath"] for m in container["volumeMounts"]]
+        for monitor in of_kind(objects, "ServiceMonitor"):  # each pod is scraped once
+            assert [s["spec"] for s in of_kind(objects, "Service") if selects(monitor["spec"]["selector"], s["metadata"]["labels"])
+                    and s["spec"]["selector"].items() <= labels.items()] == [own]
+
+
+def test_no_stranger_reaches_the_raft_port_and_no_pod_the_api(objects):
+    policy = of_kind(objects, "NetworkPolicy")[0]["spec"]
+    raft, = [rule for rule in policy["ingress"] if {"port": 4002} in rule["ports"]]
+    assert not selects(raft["from"][0]["podSelector"], {})
+    for statefulset in of_kind(objects, "StatefulSet"):
+        template = statefulset["spec"]["template"]
+        assert selects(policy["podSelector"], template["metadata"]["labels"])
+        assert selects(raft["from"][0]["podSelector"], template["metadata"]["labels"])
+        assert template["spec"]["automountServiceAccountToken"] is False
+        assert template["spec"]["securityContext"]["runAsNonRoot"]
+
+
+def test_the_base_lists_all_its_files():
+    assert sorted(o["kind"] + o["metadata"]["name"] for o in manifests.kustomized("base")) == sorted(
+        o["kind"] + o["metadata"]["name"] for o in made("base"))
+
+
+def test_the_chart_lets_everybody_probe_beside_what_he_may_do():
+    data = named(made("chart-everything"), "Secret", "db-rqlite")["data"]
+    users = json.loads(base64.b64decode(data["users.json"]))
+    assert [u["perms"] for u in users if u["username"] == "*"] == [["ready", "status"]]
+    assert sorted(u["username"] for u in users) == ["*", "_system_metrics", "_system_rqlite", "you"]
+
+
+def test_more_voters_restart_no_pod():
+    few, many = (named(manifests.chart("--set", "replicaCount=%d" % n), "StatefulSet", "db-rqlite") for n in (3, 5))
+    assert few["spec"]["template"] == many["spec"]["template"]
+
+
+@pytest.mark.parametrize("values,words", [
+    ("config.tls.node.enabled=true,config.tls.node.secretName=s", "verifyServerName"),
+    ("config.tls.client.enabled=true", "needs secretName, or cert and key"),
+    ("config.tls.client.enabled=true,config.tls.client.secretName=s,config.tls.client.mutual=true", "the kubelet cannot")])
+def test_the_chart_refuses_what_cannot_work(values, words):
+    done = subprocess.run([manifests.helm(), "template", "db", manifests.CHART, "--set", values], capture_output=True, text=True,
+                          check=False)
+    assert done.returncode != 0 and words in done.stderr, done.stderr
