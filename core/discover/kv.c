@@ -90,6 +90,7 @@ static bool kv_goes_on(struct kv_link *l, enum err e, size_t *tried, struct why 
 
     if (e == ERR_OK || e == ERR_NOT_FOUND || e == ERR_CANCELLED) return false;
     err_wrap(why, e, "%s at %s", s->kind->name, s->urls[l->url]);
+    if (e == ERR_UNAUTHORIZED) return false; /* the others would say the same */
     l->url = (l->url + 1) % s->n_urls;
     return ++*tried < s->n_urls;
 }

@@ -167,8 +167,13 @@ class TestInNamespaces:
         c.start()
         cluster.wait_members(a, lambda m: m["3"]["addr"] == addr(c) and m["3"]["voter"], "the new address")
 
+    @pytest.mark.skipif(not ROUNDS, reason="for make soak")
+    def test_a_silent_name_server_holds_up_no_member_and_no_end(self, dns, make_node, cluster):
+        cluster.nodes = [machine(make_node, i).launch(*BY_NAME, "-bootstrap-expect", "3") for i in (1, 2, 3)]
+        dns.serve(*a_records("db", *(n.host for n in cluster.nodes)))
+        wait_formed(cluster)
         dns.stop()
-        with socket.socket(type=socket.SOCK_DGRAM) as silent:  # members need no DNS, and nobody waits for it to end
+        with socket.socket(type=socket.SOCK_DGRAM) as silent:
             silent.bind(("127.0.0.53", 53))
             for node in cluster.nodes:
                 node.kill()
@@ -193,11 +198,11 @@ class TestInNamespaces:
             node.launch(*BY_SRV, "-bootstrap-expect", "3")
         wait_says(cluster[1], "30 more in DNS do not answer, and may be a cluster already")
         assert not any(founded(n) for n in cluster.nodes)
-        dns.serve(*hosts, *srv_records(*named, gone[0]))
-        wait_formed(cluster)
         assert "[disco-dnssrv] " in cluster[1].wait_log("skipping a target of _raft._tcp.db: lookup " + long)
         assert {"mode": "dns-srv", "service": "raft", "dns_name:": "_raft._tcp.db.",
                 "last_addresses": [addr(n) for n in cluster.nodes]}.items() <= disco(cluster[1]).items()
+        dns.serve(*hosts, *srv_records(*named, gone[0]))
+        wait_formed(cluster)
 
     @pytest.mark.skipif(not ROUNDS, reason="for make soak")
     @pytest.mark.parametrize("flags", [BY_NAME, BY_SRV], ids=["dns", "dns-srv"])
@@ -239,6 +244,7 @@ def test_two_groups_that_share_a_node_make_one_cluster(make_node, cluster, seed)
     assert len({n.wait_log("cluster bootstrap successful").partition("servers")[2] for n in nodes if founded(n)}) == 1
 
 
+@pytest.mark.skipif(not ROUNDS, reason="for make soak")
 def test_new_nodes_found_nothing_while_the_cluster_is_down(make_node, cluster):
     old, new = cluster.nodes = [make_node("2"), make_node("1")]
     launch(old, [old], expect=1).wait_ready().execute("CREATE TABLE t(v)")

@@ -10,6 +10,7 @@
 #include <poll.h>
 
 #include "core/membership/gathering.h"
+#include "core/membership/sighting.h"
 #include "core/raft/raft.h"
 
 static struct gathering *make(unsigned expect)
@@ -159,9 +160,79 @@ static void nobody_is_added_once_it_is_closed(void **state)
     gathering_free(g);
 }
 
+static void one_cluster_at_a_time_gets_the_promise(void **state)
+{
+    struct gathering *g = make(3);
+
+    (void)state;
+    assert_int_equal(gathering_promise(g, "a", 7, 1000, NULL), ERR_OK);
+    assert_int_equal(gathering_promise(g, "b", 7, 1000, NULL), ERR_OK);
+    assert_int_equal(gathering_promise(g, "c", 8, 1000, NULL), ERR_CONFLICT);
+    assert_int_equal(gathering_promise(g, "a", 0, 1000, NULL), ERR_OK);
+    assert_int_equal(gathering_promise(g, "c", 8, 1000, NULL), ERR_CONFLICT);
+    assert_int_equal(gathering_promise(g, "c", 8, 1000 + GATHERING_PROMISE_MS, NULL),
+                     ERR_OK);
+    gathering_met(g, "c", 8, true); /* what is founded stays, however long it is silent */
+    assert_int_equal(gathering_promise(g, "a", 7, 9 * GATHERING_PROMISE_MS, NULL),
+                     ERR_CONFLICT);
+    gathering_free(g);
+}
+
+static void all_must_promise_in_one_round_unless_it_is_founded(void **state)
+{
+    struct gathering *g = make(2);
+    struct raft_config c;
+    uint64_t id;
+
+    (void)state;
+    assert_true(gathering_add(g, "a", "h:1", 2, 0));
+    assert_true(gathering_add(g, "b", "h:2", 2, 0));
+    tell(g, "ab");
+    assert_int_equal(gathering_config(g, &c, NULL), ERR_OK);
+    id = gathering_cluster_id(&c);
+    gathering_promised(g, "a", id);
+    gathering_promised(g, "b", id + 1);
+    gathering_promised(g, "c", id);
+    assert_false(gathering_agreed(g, &c));
+    gathering_promised(g, "b", id);
+    assert_true(gathering_agreed(g, &c));
+    gathering_next_round(g);
+    assert_false(gathering_agreed(g, &c) || gathering_founded(g, &c));
+    raft_config_fini(&c);
+    gathering_met(g, "b", id, false);
+    assert_int_equal(gathering_config(g, &c, NULL), ERR_OK);
+    assert_true(gathering_founded(g, &c));
+    raft_config_fini(&c);
+    gathering_free(g);
+}
+
+static void addresses_count_for_a_while_and_once_for_both_families(void **state)
+{
+    static const struct discover_found four = {.n = 2, .at = {"1.1.1.1:1", "1.1.1.2:1"}};
+    static const struct discover_found six = {.n = 2, .at = {"[::1]:1", "[::2]:1"}};
+    static struct sightings s;
+    size_t nodes, unreached;
+
+    (void)state;
+    assert_true(sighting_update(&s, &four, 0, 10));
+    assert_true(sighting_update(&s, &six, 5, 10));
+    assert_false(sighting_update(&s, NULL, 10, 10));
+    s.all[0].reached = s.all[1].reached = true;
+    sighting_count(&s, &nodes, &unreached);
+    assert_true(nodes == 2 && unreached == 0);
+    s.all[2].reached = true;
+    sighting_count(&s, &nodes, &unreached);
+    assert_true(nodes == 2 && unreached == 1);
+    assert_true(sighting_update(&s, &six, 11, 10));
+    assert_int_equal(s.n, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_cluster_at_a_time_gets_the_promise),
+        cmocka_unit_test(all_must_promise_in_one_round_unless_it_is_founded),
+        cmocka_unit_test(addresses_count_for_a_while_and_once_for_both_families),
         cmocka_unit_test(it_is_complete_with_as_many_ids_as_expected),
         cmocka_unit_test(the_order_of_arrival_does_not_matter),
         cmocka_unit_test(who_has_a_cluster_is_not_counted_for_another),
