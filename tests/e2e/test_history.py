@@ -1,12 +1,14 @@
 """Incremental backups, and restoring to any moment (docs/backups.md), against a model of what was acknowledged when.
 
 The store is a directory: what differs in S3 and GCS is tested in test_backups.py.  SEED changes writes and moments;
-HISTORY_MB=1000 measures a database of that size.
+HISTORY_MB=1000 measures a database of that size, and HISTORY_KILLS=30 ends so many leaders under load.
 """
 import collections
 import contextlib
 import datetime
 import hashlib
+import http.client
+import itertools
 import json
 import os
 import random
@@ -18,6 +20,7 @@ import sqlite3
 import struct
 import subprocess
 import tempfile
+import threading
 import time
 import zlib
 
@@ -561,7 +564,59 @@ def test_what_cannot_be_restored_is_said(directory, settings, words, status, tex
     assert got == status and text in err
 
 
-# --- a large one -----------------------------------------------------------------------------
+# --- long ones -------------------------------------------------------------------------------
+
+
+@pytest.mark.skipif(not os.environ.get("HISTORY_KILLS"), reason="HISTORY_KILLS asks for it")
+def test_no_moment_is_lost_while_leaders_are_killed_and_suspended_under_load(cluster, directory):
+    backup, rnd = Backup(directory, interval="100ms", delta_interval="700ms", base_interval="10s"), random.Random(SEED)
+    cluster.start(3, *QUICK, "-raft-snap", "50", "-raft-snap-int", "100ms", *backup.flags)
+    model = Model().begin(cluster.leader(), backup, 500000)
+    written, keys, over = [], itertools.count(1000), threading.Event()
+
+    def write():
+        while not over.is_set():
+            k, sent = next(keys), time.time_ns()
+            try:
+                answer = random.choice(cluster.nodes).post(
+                    "/db/execute?raft_index", [["INSERT INTO t VALUES(?, hex(randomblob(40)), 0, 0)", k]], timeout=2)
+                written.append((k, answer.json["raft_index"], sent, time.time_ns()))
+            except (OSError, ValueError, KeyError, http.client.HTTPException):
+                time.sleep(0.01)
+
+    def go_on():
+        n = len(written) + rnd.randrange(20, 400)
+        wait_until(lambda: len(written) > n, "writes")
+
+    writers = [threading.Thread(target=write, daemon=True) for _ in range(3)]
+    for w in writers:
+        w.start()
+    try:
+        for _ in range(int(os.environ["HISTORY_KILLS"])):
+            go_on()
+            old = cluster.leader()
+            if rnd.random() < 0.5:
+                old.kill()
+                go_on()
+                old.start()
+            else:
+                old.process.send_signal(signal.SIGSTOP)
+                n = len(written) + 5
+                wait_until(lambda: len(written) > n, "another leader")
+                old.wake()
+    finally:
+        over.set()
+    for w in writers:
+        w.join()
+    model.steps(cluster.leader(), backup, 1, 1)
+    print("\n%d writes; %s" % (len(written), backup.listing()))
+    assert len(backup.histories()) == 1 and "gap" not in backup.listing()
+    for _, index, _, moment in rnd.sample(written, 25):
+        rows = backup.restore("-until", index)
+        assert all((k in rows) == (i <= index) for k, i, _, _ in written)
+        rows = backup.restore("-until", rfc3339(moment))
+        assert all(k in rows for k, _, _, answered in written if answered <= moment)
+        assert not any(k in rows for k, _, sent, _ in written if sent > moment + 10**6)
 
 
 @pytest.mark.skipif(not os.environ.get("HISTORY_MB"), reason="HISTORY_MB asks for it")
