@@ -222,7 +222,13 @@ static void datadir_remove_entry(const char *name, void *arg)
     char *path = datadir_join_path(job->dir, name);
 
     /* What cannot be removed is in nobody's way. */
-    if (path && job->io->ops->unlink(job->io, path, NULL)) rmdir(path);
+    if (path && job->io->ops->unlink(job->io, path, NULL)) {
+        struct emptying below = {job->io,
+                                 path}; /* a restore that was killed leaves one */
+
+        (void)!job->io->ops->list(job->io, path, datadir_remove_entry, &below, NULL);
+        rmdir(path);
+    }
     free(path);
 }
 

@@ -213,6 +213,20 @@ def test_what_is_backed_up_is_restored(store, config, make_node, directory):
     assert second.query("SELECT v FROM t") == [[1], ["two"], [3]]
 
 
+def test_incremental_ones_are_kept_in_buckets_too(bucket, config, make_node):
+    """All else about them is in test_history.py."""
+    path = config(bucket, mode="incremental")
+    old = make_node().start("-auto-backup", path)
+    fill(old, "in the base")
+    wait_backed_up(old)
+    fill(old, "in an entry")
+    index = wait_backed_up(old)
+    fill(old, "too late")
+    wait_backed_up(old)
+    new = make_node().start("-auto-restore", config(bucket, mode="incremental", until=index))
+    assert new.query("SELECT v FROM t") == [["in the base"], ["in an entry"]]
+
+
 def test_backups_with_a_time_in_their_names_and_the_newest_of_them(file, config, make_node, directory):
     node = make_node().start("-auto-backup", config(file, timestamp=True, vacuum=True, no_compress=True))
     assert metric(node, "backup_interval_seconds") == 0.1

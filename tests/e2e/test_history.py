@@ -27,6 +27,7 @@ import zlib
 import pytest
 
 from conftest import run, wait_until
+from test_entries_that_end_nodes import boom  # noqa: F401 (a fixture)
 
 SEED = int(os.environ.get("SEED") or 1)
 QUICK = ("-raft-timeout", "300ms", "-raft-election-timeout", "300ms", "-raft-leader-lease-timeout", "200ms")
@@ -400,6 +401,16 @@ def test_a_restore_that_comes_to_another_hash_says_so(node, directory):
     forge(backup, links[-2], b"genuine", b"forgery")
     assert re.search(r"entry %d in object \d+ comes to the effect hash .* had SQLite 3\..*until entry %d, the last good"
                      % (index, index - 1), backup.refusal())
+
+
+def test_entries_that_need_an_extension_are_restored_only_with_it(node, directory, boom):
+    backup = Backup(directory)
+    model = Model().begin(node.start(*boom.flags, *backup.flags), backup)
+    model.rows[1] = "fault"
+    model.execute(node, "INSERT INTO t(k, v) VALUES(1, boom('fault'))")
+    backup.wait(model)
+    assert "and other extensions" in backup.refusal()
+    assert backup.restore(*boom.flags) == model.rows
 
 
 def test_a_store_that_is_down_stops_no_write_and_costs_no_moment(node, directory):
