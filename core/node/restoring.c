@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/node/restoring.h"
 
+#include "core/apply/blame.h"
 #include "core/apply/command.h"
 #include "core/node/internal.h"
 
 enum { READ_BYTES = 4 << 20 };
 
+/* One that is given up has a last chunk, too, which does not match its length. */
 static bool restoring_ends_a_load(const struct raft_entry *e)
 {
     struct command c;
@@ -13,27 +15,38 @@ static bool restoring_ends_a_load(const struct raft_entry *e)
     bool ends;
 
     arena_init(&a, 0);
-    ends = command_decode(&c, &a, e->type, e->payload, NULL) || c.u.load->last;
+    ends = command_decode(&c, &a, e->type, e->payload, NULL) ||
+           (c.u.load->last && c.u.load->offset + c.u.load->data.len == c.u.load->size);
     arena_fini(&a);
     return ends;
 }
 
-static enum err restoring_look(const struct raft_entry *e, void *next, struct why *why)
+struct looking {
+    uint64_t next;
+    uint64_t committed; /* a load that ends later may still be taken back */
+};
+
+static enum err restoring_look(const struct raft_entry *e, void *arg, struct why *why)
 {
+    struct looking *l = arg;
+
     (void)why;
-    *(uint64_t *)next = e->index + 1;
+    l->next = e->index + 1;
     if (e->type < RAFT_ENTRY_APP || e->type == COMMAND_QUERY) return ERR_OK;
-    return e->type == COMMAND_LOAD && !restoring_ends_a_load(e) ? ERR_OK : ERR_EXISTS;
+    if (e->type != COMMAND_LOAD) return ERR_EXISTS;
+    return e->index <= l->committed && restoring_ends_a_load(e) ? ERR_EXISTS : ERR_OK;
 }
 
 bool node_holds_data(struct node *n)
 {
-    uint64_t last = wal_last(n->wal), next = wal_first(n->wal);
+    struct looking l = {.next = wal_first(n->wal), .committed = UINT64_MAX};
+    uint64_t last = wal_last(n->wal), term;
     struct why why;
 
+    if (n->blame) blame_last(n->blame, &l.committed, &term);
     if (db_changed_index(n->db) > 0 || n->no_snapshot.code) return true;
-    while (last > 0 && next <= last)
-        if (wal_read(n->wal, next, last, READ_BYTES, restoring_look, &next, &why))
+    while (last > 0 && l.next <= last)
+        if (wal_read(n->wal, l.next, last, READ_BYTES, restoring_look, &l, &why))
             return true; /* what cannot be read is something, too */
     return false;
 }

@@ -16,7 +16,7 @@ struct node;
 struct request;
 
 /* Before node_start(): has anything been written, as its snapshot and its log tell?  A load
- * that did not come to its end is nothing. */
+ * is nothing until it has been applied to its end. */
 bool node_holds_data(struct node *n);
 
 /* Set before node_start(); cleared from any thread, but not during node_restore(). */

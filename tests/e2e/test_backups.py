@@ -548,6 +548,17 @@ def test_a_restore_is_finished_though_who_began_it_is_killed(file, config, clust
         assert node.one("SELECT count(*) FROM large", params="?level=none") == BACKUP_MB
 
 
+def test_a_restore_that_may_still_be_taken_back_is_no_data_yet(file, config, node, directory):
+    """Were it skipped for such a log, this node might lead an empty cluster later, and look well."""
+    file.put(database(directory))
+    node.start("-auto-restore", config(file), "-raft-snap", "0").kill()
+    node.start().wait_log("data already exists")
+    node.kill()
+    os.unlink(node.in_data("applied"))  # as if the end of the load had only been written
+    assert node.start().one("SELECT v FROM t") == "old"
+    assert "initiating download" in node.log() and "auto-restored successfully" not in node.log()
+
+
 @pytest.mark.skipif(not OUTAGE_SECONDS, reason="it waits for ten seconds: make soak")
 def test_a_node_does_not_wait_for_ever_for_a_leader_that_has_no_backup(file, config, cluster, directory):
     file.put(database(directory))
