@@ -561,6 +561,7 @@ static void who_may_have_been_deposed_answers_no_weak_read(void **state)
     (void)state;
     three_begin(&o);
     three_lead(&o);
+    WAIT_FOR(atomic_load(&o.node->caught_up)); /* before that it only waits to be */
     on_node(&o, read_while_stuck, a);
     pthread_mutex_lock(&a->lock);
     assert_int_equal(a->done, 0);
