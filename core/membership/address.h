@@ -13,6 +13,7 @@ enum { ADDRESS_MAX = 261, ADDRESS_USER_MAX = 255, ADDRESS_URL_MAX = 600 };
 
 struct address {
     bool http, https;         /* https: http, too */
+    bool learned;             /* from the list of members: no operator has named it */
     char at[ADDRESS_MAX + 1]; /* host:port */
     char user[ADDRESS_USER_MAX + 1], password[ADDRESS_USER_MAX + 1]; /* "" = none */
 };

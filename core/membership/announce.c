@@ -45,6 +45,7 @@ static enum err announce_to(struct announcer *a, const struct address *t, uint64
 {
     const struct join_options *o = &a->o;
     Rqlite__NotifyRequest q = RQLITE__NOTIFY_REQUEST__INIT;
+    struct asker asker = o->asker;
     struct net_hello who = {0};
     struct node_progress mine;
     char addr[ASK_ADDR_MAX];
@@ -59,7 +60,8 @@ static enum err announce_to(struct announcer *a, const struct address *t, uint64
     q.addr = (char *)o->raft_addr;
     q.directory = mine.directory;
     q.founds = founds;
-    if (!e) e = ask_notify(&o->asker, addr, &q, &who, why);
+    asker.only_to_voters = t->learned;
+    if (!e) e = ask_notify(&asker, addr, &q, &who, why);
     if (who.node_id[0])
         gathering_met(a->gathering, who.node_id, who.cluster_id, e == ERR_OK);
     if (!e) gathering_promised(a->gathering, who.node_id, founds);

@@ -125,6 +125,8 @@ static void ask_on_state(void *arg, bool up, const struct why *why)
         return;
     }
     q->who = net_channel_peer(q->channel)->hello;
+    if (q->a->only_to_voters && net_channel_peer(q->channel)->standing != NET_MEMBER)
+        o.meta.user = o.meta.password = NULL;
     if (ask_is_elsewhere(q, net_channel_peer(q->channel))) {
         snprintf(q->leader_addr, sizeof q->leader_addr, "%s", q->who.address);
         (void)why_set(&failure, ERR_NOT_LEADER, "not leader");

@@ -22,8 +22,9 @@ struct asker { /* who asks, and how long it waits */
     struct node *node;
     uint32_t connect_ms;         /* 0 = ASK_CONNECT_MS */
     const char *user, *password; /* NULL = anonymous */
-    int cancel_fd;               /* readable: give up, ERR_CANCELLED; -1 = never */
-    bool until_led;              /* the same once this node has a leader */
+    bool only_to_voters; /* these go to nobody who has not proved to be one [T1] */
+    int cancel_fd;       /* readable: give up, ERR_CANCELLED; -1 = never */
+    bool until_led;      /* the same once this node has a leader */
 };
 
 /* ERR_NOT_LEADER with the leader's address in leader_addr, ERR_NO_LEADER, and so on. */

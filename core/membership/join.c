@@ -69,13 +69,15 @@ void join_list(const struct join_options *o, char *out, size_t cap)
 }
 
 /* Ask the node at addr, and whom it names, until one leads. */
-static enum err join_through(const struct join_options *o, const char *addr,
-                             struct why *why)
+static enum err join_through(const struct join_options *o, const struct address *t,
+                             const char *addr, struct why *why)
 {
     Rqlite__JoinRequest q = RQLITE__JOIN_REQUEST__INIT;
     char at[ASK_ADDR_MAX], next[ASK_ADDR_MAX];
+    struct asker asker = o->asker;
     struct node_progress mine;
 
+    asker.only_to_voters = t->learned;
     node_progress(o->asker.node, &mine);
     q.id = (char *)o->id; /* packed, not changed */
     q.addr = (char *)o->raft_addr;
@@ -90,7 +92,7 @@ static enum err join_through(const struct join_options *o, const char *addr,
     q.key.len = q.key.data ? NODE_KEY_BYTES : 0;
     snprintf(at, sizeof at, "%s", addr);
     for (int i = 0; i <= REDIRECTS_MAX; i++) {
-        enum err e = ask_join(&o->asker, at, &q, next, why);
+        enum err e = ask_join(&asker, at, &q, next, why);
 
         if (e == ERR_NO_LEADER && strcmp(why->text, "leader not found") != 0)
             return err_wrap(why, e, "no leader");
@@ -118,8 +120,8 @@ static enum err join_target(const struct join_options *o, const struct address *
     struct address as;
     enum err e = join_raft_address(o, t, addr, why);
 
-    if (!e) e = join_through(o, addr, why);
-    if (e == ERR_UNSUPPORTED && !t->http && join_http_serves(o, t, &as)) {
+    if (!e) e = join_through(o, t, addr, why);
+    if (e == ERR_UNSUPPORTED && !t->http && !t->learned && join_http_serves(o, t, &as)) {
         logger_info(o->logger, "cluster-join",
                     "join address %s serves HTTP%s, better give a node's Raft address",
                     t->at, as.https ? "S" : "");

@@ -147,7 +147,7 @@ struct joiner { /* join_options, and what they borrow */
     char password[AUTH_PASSWORD_MAX + 1];
 };
 
-/* The other members that this node knows are asked, too: who is named by -join may have been
+/* The other voters that this node knows are asked, too: who is named by -join may have been
  * removed himself. */
 static enum err forming_add_members(struct server *s, struct joiner *j, struct why *why)
 {
@@ -162,9 +162,9 @@ static enum err forming_add_members(struct server *s, struct joiner *j, struct w
         size_t k = 0;
 
         while (k < j->o.n && (more[k].http || strcmp(more[k].at, m->addr) != 0)) k++;
-        if (k == j->o.n && strcmp(m->id, s->dir.node_id) != 0 &&
+        if (k == j->o.n && m->voter && strcmp(m->id, s->dir.node_id) != 0 &&
             address_parse(&more[k], m->addr, strlen(m->addr)))
-            j->o.n++;
+            more[j->o.n++].learned = true;
     }
     raft_config_fini(&c);
     return more ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");

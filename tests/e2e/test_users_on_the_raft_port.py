@@ -1,6 +1,7 @@
 """Whoever has a login may speak the nodes' own protocol, and gets no more by that than on the HTTP port: no node's thread, no
 memory that is not counted, no disk."""
 import json
+import socket
 
 import pytest
 
@@ -141,3 +142,39 @@ def test_t3_a_load_leaves_room_on_the_disk(start):
     assert "too many large files are being uploaded" in second.refusal()
     assert "nothing more came of the file" in first.refusal()
     assert node.post("/db/load", "CREATE TABLE t(x);").status == 200
+
+
+@pytest.mark.parametrize("whose", ["a voter's", "a read-only node's"])
+def test_t1_the_password_to_join_goes_to_nobody_who_only_has_a_member_s_address(cluster, tmp_path, whose):
+    (tmp_path / "users.json").write_text(json.dumps([{"username": "joiner", "password": "top-secret", "perms": ["all"]},
+                                                     {"username": "*", "perms": ["status", "ready"]}]))
+    flags = ["-auth", str(tmp_path / "users.json"), "-join-as", "joiner"]
+    cluster.add("-auth", flags[1])
+    second = cluster.add(*flags)
+    third = cluster.add(*flags)
+    reader = cluster.add(*flags, "-raft-non-voter")
+    cluster.wait_voters(3, second)
+    wait_until(lambda: reader.id in cluster.members(second), "node 2 to know them all")
+    second.stop()
+    for node in cluster.alive():
+        node.kill()
+    taken = third if whose == "a voter's" else reader
+    with socket.create_server((taken.host, taken.raft)) as port:
+        port.settimeout(0.05)
+        second.launch("-join-interval", "10ms", *second.flags)
+        heard = []
+
+        def listen():
+            try:
+                with Peer(None, s=port.accept()[0]) as c:
+                    his = c.greeted()
+                    if his and his.kind == p.CALLS:
+                        c.send(p.PREFACE + p.frame(p.HELLO, hello(cluster=his.cluster, name=taken.id, node=p.node_part(his, p.NOTHING),
+                                                                  address="%s:%d" % (taken.host, taken.raft))))
+                        heard.append(c.until(p.CALL))
+            except TimeoutError:
+                pass
+            return "failed to join cluster at" in second.log()
+        wait_until(listen, "a round of questions")
+    assert bool(heard) == (taken is third) and "top-secret" not in repr(heard)
+    second.kill()
