@@ -40,6 +40,8 @@ void counters_back(struct db_conn *c, struct db_counted were);
 /* sqlite/parts.c: changes() gives so many from here on, and total_changes() more.  Not there
  * with SQLite as a library of the system. */
 void parts_count(sqlite3 *sqlite, int64_t changes, int64_t more) __attribute__((weak));
-int search_register(struct db_conn *c);
+/* For every connection that computes what a schema says, too: a column, an index, a CHECK.
+ * c may be NULL there. */
+int search_register(sqlite3 *sqlite, struct db_conn *c);
 
 #endif

@@ -290,8 +290,9 @@ static void search_fn_trim(sqlite3_context *ctx, int argc, sqlite3_value **argv)
  * called only if their arguments are not too large, which takes some seconds. */
 static const uint64_t PRODUCT_MAX = UINT64_C(1) << 34; /* of their bytes */
 
-struct lent { /* a function */
-    struct db_conn *c;
+struct lent {        /* a function */
+    sqlite3 **plain; /* that connection: of a db_conn, or own */
+    sqlite3 *own;    /* owned; NULL until used */
     const char *name;
     bool json;          /* its text is taken as it is by json_object() and its like */
     bool counts;        /* what it does (sqlite/work.c) */
@@ -303,6 +304,7 @@ static void search_lent_free(void *arg)
     struct lent *f = arg;
 
     sqlite3_finalize(f->call);
+    sqlite3_close(f->own);
     free(f);
 }
 
@@ -312,13 +314,13 @@ static int search_lent_open(struct lent *f)
     int rc = SQLITE_OK;
 
     if (f->call) return SQLITE_OK;
-    if (!f->c->plain && (rc = sqlite3_open(":memory:", &f->c->plain)) != SQLITE_OK) {
-        sqlite3_close(f->c->plain);
-        f->c->plain = NULL;
+    if (!*f->plain && (rc = sqlite3_open(":memory:", f->plain)) != SQLITE_OK) {
+        sqlite3_close(*f->plain);
+        *f->plain = NULL;
     }
     sqlite3_snprintf(sizeof sql, sql, "SELECT %s(?1, ?2)", f->name);
     if (rc == SQLITE_OK)
-        rc = sqlite3_prepare_v3(f->c->plain, sql, -1, SQLITE_PREPARE_PERSISTENT, &f->call,
+        rc = sqlite3_prepare_v3(*f->plain, sql, -1, SQLITE_PREPARE_PERSISTENT, &f->call,
                                 NULL);
     return rc;
 }
@@ -353,7 +355,7 @@ static void search_fn_lent(sqlite3_context *ctx, int argc, sqlite3_value **argv)
     } else if (rc == SQLITE_INTERRUPT) {
         sqlite3_result_error_code(ctx, rc);
     } else {
-        sqlite3_result_error(ctx, sqlite3_errmsg(f->c->plain), -1);
+        sqlite3_result_error(ctx, sqlite3_errmsg(*f->plain), -1);
     }
     if (!f->call) return; /* a read's time or memory was used up */
     sqlite3_reset(f->call);
@@ -364,21 +366,23 @@ static void search_fn_lent(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 #define SQLITE_RESULT_SUBTYPE 0
 #endif
 
-static int search_lend(struct db_conn *c, const char *name, bool json, bool counts)
+static int search_lend(sqlite3 *sqlite, struct db_conn *c, const char *name, bool json,
+                       bool counts)
 {
     struct lent *f = calloc(1, sizeof *f);
     int rc = SQLITE_OK;
 
     if (!f) return SQLITE_NOMEM;
-    *f = (struct lent){.c = c, .name = name, .json = json, .counts = counts};
+    *f = (struct lent){
+        .plain = c ? &c->plain : &f->own, .name = name, .json = json, .counts = counts};
     /* A write that opened a connection in its middle would draw random numbers that
      * others do not draw (chance.c). */
-    if (c->writer) rc = search_lent_open(f);
+    if (c && c->writer) rc = search_lent_open(f);
     if (rc != SQLITE_OK) {
         search_lent_free(f);
         return rc == SQLITE_ERROR ? SQLITE_OK : rc; /* this SQLite does not have it */
     }
-    return sqlite3_create_function_v2(c->sqlite, name, 2,
+    return sqlite3_create_function_v2(sqlite, name, 2,
                                       SQLITE_UTF8 | SQLITE_DETERMINISTIC |
                                           SQLITE_INNOCUOUS |
                                           (json ? SQLITE_RESULT_SUBTYPE : 0),
@@ -387,7 +391,7 @@ static int search_lend(struct db_conn *c, const char *name, bool json, bool coun
 
 /* --- all of them -------------------------------------------------------------------- */
 
-int search_register(struct db_conn *c)
+int search_register(sqlite3 *sqlite, struct db_conn *c)
 {
     static const struct {
         const char *name;
@@ -409,10 +413,10 @@ int search_register(struct db_conn *c)
 
     for (size_t i = 0; i < sizeof table / sizeof *table && rc == SQLITE_OK; i++)
         rc = sqlite3_create_function_v2(
-            c->sqlite, table[i].name, table[i].n_args,
+            sqlite, table[i].name, table[i].n_args,
             SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS,
             (void *)(intptr_t)table[i].sides, table[i].fn, NULL, NULL, NULL);
     for (size_t i = 0; i < sizeof others / sizeof *others && rc == SQLITE_OK; i++)
-        rc = search_lend(c, others[i].name, others[i].json, others[i].counts);
+        rc = search_lend(sqlite, c, others[i].name, others[i].json, others[i].counts);
     return rc;
 }

@@ -336,6 +336,8 @@ static enum err load_check_structure(sqlite3 *sqlite, bool indexes, bool *untidy
     enum err e;
     int rc;
 
+    if (search_register(sqlite, NULL) != SQLITE_OK)
+        return why_set(why, ERR_NOMEM, "out of memory");
     sqlite3_db_config(sqlite, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 0, NULL);
     sqlite3_exec(sqlite, "PRAGMA ignore_check_constraints=1; PRAGMA cell_size_check=1;",
                  NULL, NULL, NULL);

@@ -266,6 +266,18 @@ static enum err reindex_refuse_equal(sqlite3 *sqlite, const struct index *i,
                    (unsigned long long)found[2], (long long)found[1]);
 }
 
+/* That setting is in no file, so who has made an index with it sets it at each start. */
+static bool reindex_with_other_like(sqlite3 *sqlite, struct index *i)
+{
+    bool made = i->computed &&
+                sqlite3_exec(sqlite, "PRAGMA case_sensitive_like=1", NULL, NULL, NULL) ==
+                    SQLITE_OK &&
+                indexes_make_anew(sqlite, i) == SQLITE_OK;
+
+    (void)sqlite3_exec(sqlite, "PRAGMA case_sensitive_like=0", NULL, NULL, NULL);
+    return made;
+}
+
 /* An index of a file that is loaded. */
 static enum err reindex_mend(sqlite3 *sqlite, struct index *i, struct why *why)
 {
@@ -276,7 +288,9 @@ static enum err reindex_mend(sqlite3 *sqlite, struct index *i, struct why *why)
     text_brief(said, sqlite3_errmsg(sqlite));
     if (!indexes_fail_by_values(rc)) return dbfile_invalid(why, said);
     if ((rc & 0xff) == SQLITE_CONSTRAINT)
-        return reindex_refuse_equal(sqlite, i, said, why);
+        return reindex_with_other_like(sqlite, i)
+                   ? ERR_OK
+                   : reindex_refuse_equal(sqlite, i, said, why);
     i->state = STAYS;
     if (!reindex_lacks_rows(sqlite, i)) return ERR_OK;
     text_brief(name, i->name);
@@ -347,6 +361,7 @@ enum err dbfile_reindex(const char *path, const struct db *d, const char *scratc
         sqlite3_drop_modules(sqlite, NULL); /* they have no indexes */
         rc = math_register(sqlite);
     }
+    if (rc == SQLITE_OK) rc = search_register(sqlite, NULL);
     if (rc == SQLITE_OK)
         rc = sqlite3_create_function_v2(sqlite, "content_sum", -1, SQLITE_UTF8, NULL,
                                         NULL, reindex_sum_step, reindex_sum_end, NULL);

@@ -456,3 +456,25 @@ def test_rows_that_an_extension_makes_equal_are_told(node, directory, extension)
     assert "wrong_indexes" not in node.get("/status").json["store"]["sqlite3"]
     for table in "tu":
         assert node.query("SELECT a FROM %s WHERE a='b'" % table) == [["B"]]
+
+
+SLOW = {  # SQLite's own would take hours for each, in one call
+    "instr": "instr(printf('%.*c', a * 16, 'a'), printf('%.*c', a * 8, 'a') || 'b')",
+    "ltrim": "length(ltrim(printf('%.*c', a * 4, 'a'), printf('%.*c', a * 4, 'b') || 'a'))",
+}
+
+
+@pytest.mark.parametrize("function", SLOW)
+@pytest.mark.parametrize("where", ["ALTER TABLE t ADD COLUMN b INT AS (%s)", "CREATE INDEX i ON t(%s)"])
+def test_a8_what_a_write_has_computed_takes_no_longer_in_a_dump_or_a_load(node, where, function):
+    node.start().execute("CREATE TABLE t(a)", "INSERT INTO t VALUES(1000000)", where % SLOW[function])
+    assert node.get("/db/backup?fmt=sql").status == 200
+    assert node.post("/db/load", node.get("/db/backup").body).status == 200
+
+
+def test_a_unique_index_that_was_made_with_case_sensitive_like_comes_back(node):
+    node.start().execute("CREATE TABLE p(a)", "INSERT INTO p VALUES('a'), ('A')", "PRAGMA case_sensitive_like=1",
+                         "CREATE UNIQUE INDEX i ON p(lower(a)) WHERE a LIKE 'a'")
+    assert node.post("/db/load", node.get("/db/backup").body).status == 200
+    node.execute("PRAGMA case_sensitive_like=1")
+    assert node.query("SELECT a FROM p INDEXED BY i WHERE a LIKE 'a'") == [["a"]]
