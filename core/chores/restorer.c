@@ -25,9 +25,7 @@ enum {
     LOOK_NS = 10000000,
     AGAIN_NS = 500000000,
     AGAIN_TIMES = 20,
-    /* The leader checks the file before a follower sees anything of it. */
-    PATIENCE_S = 10,
-    CHECKED_BYTES_A_SECOND = 5 << 20
+    PATIENCE_S = 2 /* with a leader that does not say that it restores */
 };
 
 enum restorer_state { PENDING, RESTORED, SKIPPED, FAILED };
@@ -189,8 +187,21 @@ static enum err restorer_preload(struct restorer *r, struct why *why)
     return restorer_give_up(r, e == ERR_NOTHING && r->config.continue_on_failure, why);
 }
 
+/* The cluster may be there, and have data: then no backup is needed. */
+static enum err restorer_put_off(struct restorer *r, const struct why *failure)
+{
+    r->fetched = *failure;
+    restorer_drop_file(r);
+    logger_error(
+        r->chore.logger, "rqlited",
+        "%s; this node looks for its cluster, and ends if it is to lead an empty one",
+        failure->text);
+    node_set_restoring(r->chore.node, true);
+    return ERR_OK;
+}
+
 enum err restorer_download(struct restorer *r, struct node *n, const char *data_dir,
-                           int cancel_fd, struct why *why)
+                           bool in_group, int cancel_fd, struct why *why)
 {
     struct pollfd cancel = {.fd = cancel_fd, .events = POLLIN};
     struct chore *c = &r->chore;
@@ -218,6 +229,7 @@ enum err restorer_download(struct restorer *r, struct node *n, const char *data_
         metrics_add(c->metrics, METRIC_downloader_num_downloads_fail, 1);
         (void)why_set(why, r->fetched.code, "failed to download auto-restore file: %s",
                       r->fetched.text);
+        if (in_group && !r->config.continue_on_failure) return restorer_put_off(r, why);
         return restorer_give_up(r, r->config.continue_on_failure, why);
     }
     metrics_add(c->metrics, METRIC_downloader_num_downloads_ok, 1);
@@ -295,7 +307,7 @@ static void restorer_run(void *arg)
 {
     struct restorer *r = arg;
     struct node *n = r->chore.node;
-    uint64_t patience_ns = (PATIENCE_S + r->size / CHECKED_BYTES_A_SECOND) * 1000000000;
+    uint64_t patience_ns = PATIENCE_S * UINT64_C(1000000000);
     uint64_t seen_index = 0, seen_ns = chore_now_ns();
     unsigned tries = 0;
 
@@ -305,13 +317,16 @@ static void restorer_run(void *arg)
 
         node_progress(n, &p);
         if (p.last_index != seen_index || p.applied_index < p.last_index || !p.filled ||
-            !node_has_leader(n))
+            !node_has_leader(n) || node_leader_restores(n))
             seen_ns = chore_now_ns();
         seen_index = p.last_index;
         if (changed > 0) {
             if (p.applied_index >= changed) restorer_skip(r, p.leader, true);
         } else if (p.leader) {
-            if (p.caught_up) restorer_load(r, ++tries == AGAIN_TIMES);
+            if (p.caught_up && r->fetched.code)
+                restorer_finish(r, FAILED, &r->fetched);
+            else if (p.caught_up)
+                restorer_load(r, ++tries == AGAIN_TIMES);
         } else if (chore_now_ns() - seen_ns > patience_ns) {
             restorer_skip(r, false, false);
         }

@@ -26,9 +26,11 @@ MUST_USE enum err restorer_open_file(struct restorer **out, const char *path,
                                      struct why *why);
 
 /* Between node_open() and node_start(); blocks.  ERR_CANCELLED once cancel_fd is readable.
- * After another error the node must not start. */
+ * After another error the node must not start.  in_group: it founds a cluster with others, or
+ * finds one; then a download that fails matters only if it comes to lead an empty one. */
 MUST_USE enum err restorer_download(struct restorer *r, struct node *n,
-                                    const char *data_dir, int cancel_fd, struct why *why);
+                                    const char *data_dir, bool in_group, int cancel_fd,
+                                    struct why *why);
 
 /* Once the node is started.  on_fatal is called on the chore if it must not go on. */
 MUST_USE enum err restorer_start(struct restorer *r,

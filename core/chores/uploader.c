@@ -105,8 +105,9 @@ static bool uploader_tick(struct uploader *u)
     struct why why = {0};
 
     node_progress(u->chore.node, &p);
-    if (!p.leader) uploader_note(u, NULL); /* it is another one's business */
-    if (!p.leader || !p.caught_up) return true;
+    if (!p.leader || p.disowned)
+        uploader_note(u, NULL); /* it is another one's business */
+    if (!p.leader || p.disowned || !p.caught_up) return true;
     u->round.bytes = 0;
     why.code = u->mode->round(&u->round, &why);
     if (!why.code) uploader_succeeded(u, wall_ns, chore_now_ns() - began_ns);

@@ -11,6 +11,7 @@
 #include "core/net/server.h"
 #include "core/node/elder.h"
 #include "core/node/parts.h"
+#include "core/node/restoring.h"
 #include "core/node/sharing.h"
 #include "core/start/identity.h"
 #include "core/start/keyring.h"
@@ -109,6 +110,7 @@ static void node_peer_message(void *arg, const struct net_peer *from,
     room_heard(&n->room, m);
     dismissed_hear(n, m);
     elder_hear_rules(n, m);
+    restoring_hear(n, m);
     member_message(n->member, m, node_now_ms(n));
     loop_settle(n->loop); /* what several have to be written is written once */
 }

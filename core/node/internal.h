@@ -173,8 +173,9 @@ struct node {
     atomic_bool failed;
     atomic_bool joining;   /* not ready yet, whatever else is so */
     atomic_bool restoring; /* the same: restoring.h */
-    atomic_bool unsound;   /* the database is not what was agreed: nobody may read it */
-    atomic_bool disowned;  /* node_disown(); unsound, too */
+    atomic_bool leader_restores;
+    atomic_bool unsound;  /* the database is not what was agreed: nobody may read it */
+    atomic_bool disowned; /* node_disown(); unsound, too */
     atomic_bool replaced, turned_away; /* raft_is_replaced(), raft_is_turned_away() */
     bool founded;        /* node_bootstrap() has, in this run or before: FOUNDED_ID */
     uint64_t founded_ms; /* when; 0: before this run */

@@ -212,6 +212,7 @@ void node_progress(struct node *n, struct node_progress *out)
     out->leader = atomic_load(&n->is_leader);
     out->caught_up = atomic_load(&n->caught_up);
     out->replaced = atomic_load(&n->replaced);
+    out->disowned = atomic_load(&n->disowned);
     out->filled = node_is_filled(n);
     pthread_mutex_lock(&n->lock);
     for (size_t i = 0; i < n->view.n && !out->replaced; i++) {

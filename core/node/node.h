@@ -133,7 +133,8 @@ struct node_progress {
     uint64_t term, commit_index, applied_index, last_index, cluster_id, effect_hash;
     uint64_t directory; /* the number of the data directory */
     bool leader, caught_up;
-    bool filled;        /* it has what was committed when it first heard a leader */
+    bool disowned; /* its cluster is not the one that it belongs to (node_disown()) */
+    bool filled;   /* it has what was committed when it first heard a leader */
     bool member, voter; /* with this directory */
     bool moved;         /* it is listed with another address than it has, or had */
     bool replaced;      /* one of this name is, but with another directory */

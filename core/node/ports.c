@@ -12,6 +12,7 @@
 #include "core/net/server.h"
 #include "core/node/elder.h"
 #include "core/node/parts.h"
+#include "core/node/restoring.h"
 #include "core/node/sharing.h"
 #include "core/transport/peers.h"
 
@@ -153,6 +154,7 @@ static void node_port_seal(void *host, struct raft_message *messages, size_t cou
     room_tell(&n->room, messages, count);
     dismissed_tell(n, messages, count);
     elder_tell_rules(n, messages, count);
+    restoring_tell(n, messages, count);
 }
 
 static void node_port_unreadable(void *host, const struct why *why)

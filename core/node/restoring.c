@@ -56,6 +56,24 @@ void node_set_restoring(struct node *n, bool restoring)
     atomic_store(&n->restoring, restoring);
 }
 
+bool node_leader_restores(const struct node *n)
+{
+    return atomic_load(&n->leader_restores);
+}
+
+void restoring_tell(struct node *n, struct raft_message *messages, size_t count)
+{
+    if (!atomic_load_explicit(&n->restoring, memory_order_relaxed)) return;
+    for (size_t i = 0; i < count; i++)
+        messages[i].restoring = messages[i].type == RAFT_MSG_APPEND;
+}
+
+void restoring_hear(struct node *n, const struct raft_message *m)
+{
+    if (m->type == RAFT_MSG_APPEND && m->term >= raft_term(n->raft))
+        atomic_store_explicit(&n->leader_restores, m->restoring, memory_order_relaxed);
+}
+
 uint64_t node_changed_index(const struct node *n)
 {
     return db_changed_index(n->db);

@@ -10,9 +10,11 @@
 #define CORE_NODE_RESTORING_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct node;
+struct raft_message;
 struct request;
 
 /* Before node_start(): has anything been written, as its snapshot and its log tell?  A load
@@ -21,6 +23,11 @@ bool node_holds_data(struct node *n);
 
 /* Set before node_start(); cleared from any thread, but not during node_restore(). */
 void node_set_restoring(struct node *n, bool restoring);
+
+/* Did the leader have it set, when it last said something?  Any thread. */
+bool node_leader_restores(const struct node *n);
+void restoring_tell(struct node *n, struct raft_message *messages, size_t count);
+void restoring_hear(struct node *n, const struct raft_message *m);
 
 /* As node_load(), while it is set.  ERR_EXISTS: the database is not empty any more. */
 void node_restore(struct node *n, struct request *q);

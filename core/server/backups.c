@@ -34,8 +34,10 @@ enum err server_plan_backups(struct server *s, struct why *why)
 
 enum err server_fetch_backup(struct server *s, struct why *why)
 {
+    bool in_group = s->opt->bootstrap_expect > 1 || *s->opt->disco_mode;
+
     if (!s->restorer) return ERR_OK;
-    return restorer_download(s->restorer, s->node, s->opt->data_dir,
+    return restorer_download(s->restorer, s->node, s->opt->data_dir, in_group,
                              signals_fd(s->signals), why);
 }
 

@@ -94,6 +94,7 @@ bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
     w.listed = m->listed;
     w.asker = m->asker;
     w.full = m->full;
+    w.restoring = m->restoring;
     w.room = m->room;
     w.room_to_change = m->room_to_change;
     w.room_to_load = m->room_to_load;
@@ -267,6 +268,7 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
     out->listed = in->listed;
     out->asker = in->asker;
     out->full = in->full;
+    out->restoring = in->restoring;
     out->room = in->room;
     out->room_to_change = in->room_to_change;
     out->room_to_load = in->room_to_load;

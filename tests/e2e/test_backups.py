@@ -20,6 +20,7 @@ import buckets
 from certificates import self_signed
 from conftest import PATIENCE, ROOT, SANITIZED, VARIANT, Answer, wait_until
 from proxy import Network
+from test_disk_faults import disk, library  # noqa: F401 (fixtures)
 
 BACKUP_MB = int(os.environ.get("BACKUP_MB", "17"))
 OUTAGE_SECONDS = int(os.environ.get("OUTAGE_SECONDS", "0"))
@@ -559,7 +560,52 @@ def test_a_restore_that_may_still_be_taken_back_is_no_data_yet(file, config, nod
     assert "initiating download" in node.log() and "auto-restored successfully" not in node.log()
 
 
-@pytest.mark.skipif(not OUTAGE_SECONDS, reason="it waits for ten seconds: make soak")
+@pytest.mark.skipif(SANITIZED, reason="a sanitizer wants to be the first library that is loaded")
+def test_the_others_wait_as_long_as_the_leader_restores(file, config, cluster, disk, directory):  # noqa: F811
+    file.put(database(directory))
+    flags = ["-auto-restore", config(file), "-bootstrap-expect", "3"]
+    cluster.nodes = [cluster.make_node(name) for name in "123"]
+    flags += ["-join", ",".join("127.0.0.1:%d" % n.raft for n in cluster.nodes)]
+    disk.fail("read", "HANG", "/scratch/load")
+    for node in cluster.nodes:
+        node.launch(*flags, env=disk.env())
+    first = wait_until(lambda: next((n for n in cluster.nodes if "auto-restoring" in n.log()), None), "a restore")
+    time.sleep(3)  # in which nothing is to happen
+    assert all(n.get("/readyz").status == 503 for n in cluster.nodes)
+    first.kill()
+    disk.heal()
+    for node in cluster.alive():
+        assert node.wait_ready().one("SELECT v FROM t", params="?level=none") == "old"
+
+
+def test_a7_a_member_that_has_founded_a_cluster_by_mistake_replaces_no_backup(file, config, node):
+    fill(node.start(), "its own")
+    node.stop()
+    with open(node.in_data("disowned"), "w", encoding="ascii") as f:  # see test_identity.py for how it comes to that
+        f.write("is a member of another cluster")
+    node.launch("-auto-backup", config(file)).wait_log("is now Leader")
+    time.sleep(1)  # ten rounds, in which nothing is to happen
+    assert node.get("/readyz").status == 503 and counter(node, "num_uploads_ok") == 0
+
+
+def test_a_group_needs_its_store_only_while_it_is_empty(file, config, cluster, directory):
+    launch_group(cluster, "-auto-restore", config(file))
+    ended = wait_until(lambda: next((n for n in cluster.nodes if not n.alive()), None), "a leader to end")
+    assert ended.wait_end() == 1 and "failed to download auto-restore file" in ended.log().splitlines()[-1]
+    assert not any("auto-restored" in n.log() or "not performing" in n.log() for n in cluster.nodes)
+    for node in cluster.nodes:
+        if node.process:
+            node.kill()
+        node.flags = node.flags[:-2]
+        node.launch()
+    for node in cluster.nodes:
+        node.wait_ready()
+    cluster.leader().execute("CREATE TABLE t(v)", "INSERT INTO t VALUES('new')")
+    lost = cluster.follower().stop()
+    shutil.rmtree(lost.data)
+    assert lost.start(*lost.flags, "-auto-restore", config(file)).one("SELECT v FROM t", params="?level=none") == "new"
+
+
 def test_a_node_does_not_wait_for_ever_for_a_leader_that_has_no_backup(file, config, cluster, directory):
     file.put(database(directory))
     first = cluster.add()
