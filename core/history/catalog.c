@@ -263,12 +263,14 @@ static void catalog_describe_chain(const struct catalog_chain *h, struct buf *ou
                h->links->history, size, count[LINK_BASE], count[LINK_DELTA],
                count[LINK_LOG]);
     for (const struct link *l = h->links, *first; l < end;) {
-        if (l > h->links || !l->good)
+        if (l > h->links && l->inside)
+            buf_printf(out, "  the clock was set back: near here, restore by index\n");
+        else if (l > h->links || !l->good)
             buf_printf(out, "  gap: %s\n", catalog_gap(gap, h, l));
         while (l < end && !l->good) l++;
         if (l == end) break;
         first = l++;
-        while (l < end && l->inside) l++;
+        while (l < end && l->inside && !link_goes_back(l[-1].time_ns, l->time_ns)) l++;
         buf_printf(out, "  from %s to %s\n", catalog_moment(from, first),
                    catalog_moment(to, l - 1));
     }
@@ -298,6 +300,50 @@ static struct link *catalog_seek(const struct catalog_chain *h,
     return l;
 }
 
+/* A time tells the place only between two objects whose times are in order with all others.
+ * Else one of the clocks was wrong, and nobody knows which [A6].  Returns an object whose time
+ * is less than that of one before it; NULL: there is no doubt.  at: as catalog_seek() says. */
+static const struct link *catalog_doubt(const struct catalog_chain *h,
+                                        const struct link *at, uint64_t time_ns)
+{
+    const struct link *end = h->links + h->n;
+
+    if (at == end) return NULL;
+    for (const struct link *l = at + 1; l < end; l++)
+        if (link_goes_back(at->time_ns, l->time_ns) &&
+            (at > h->links || l->time_ns <= time_ns))
+            return l;
+    for (const struct link *l = at; at->time_ns != time_ns && l-- > h->links;)
+        if (link_goes_back(l->time_ns, at[-1].time_ns)) return l + 1;
+    return NULL;
+}
+
+/* Names each place where the clock has passed that time, the latest first. */
+static enum err catalog_refuse_time(const struct catalog_chain *h,
+                                    const struct link *back, uint64_t time_ns,
+                                    struct why *why)
+{
+    const struct link *last = catalog_last(h);
+    char places[240] = "";
+    size_t n = 0;
+
+    if (last->time_ns < time_ns)
+        n = (size_t)snprintf(places, sizeof places, "after %" PRIu64 ", the last",
+                             last->to);
+    for (const struct link *l = last; l > h->links && n + 60 < sizeof places; l--)
+        if (l[-1].time_ns <= time_ns && time_ns <= l->time_ns)
+            n += (size_t)snprintf(places + n, sizeof places - n,
+                                  "%s%" PRIu64 " to %" PRIu64, n ? ", or " : "", l[-1].to,
+                                  l->to);
+    return why_set(why, ERR_CONFLICT,
+                   "history %016" PRIx64
+                   ": the clock was set back between entries %" PRIu64 " and %" PRIu64
+                   ", so that time does not tell the moment. Restore until an index: by "
+                   "the clock it is %s. "
+                   "See `rqlited restore -list`",
+                   h->links->history, back[-1].to, back->to, places);
+}
+
 /* How well does it suit?  The last has the moment. */
 enum fit { FIT_NOT, FIT_BEGINS_LATER, FIT_ENDS_BEFORE, FIT_SPANS };
 
@@ -305,7 +351,10 @@ static enum fit catalog_fit(const struct catalog_chain *h, const struct link_unt
 {
     if (until->history && until->history != h->links->history) return FIT_NOT;
     if (until->kind == UNTIL_NEWEST) return FIT_ENDS_BEFORE;
-    if (catalog_place(h->links, until) > until->value) return FIT_BEGINS_LATER;
+    if (catalog_place(h->links, until) > until->value)
+        return until->kind == UNTIL_TIME && catalog_doubt(h, h->links, until->value)
+                   ? FIT_SPANS
+                   : FIT_BEGINS_LATER;
     return catalog_seek(h, until) < h->links + h->n ? FIT_SPANS : FIT_ENDS_BEFORE;
 }
 
@@ -357,12 +406,15 @@ enum err catalog_plan(struct catalog_plan *out, const struct catalog *c,
 {
     struct catalog_chain h = {0};
     enum err e = catalog_choose(&h, c, until, why);
+    const struct link *back;
     struct link *l;
     bool at_end;
 
     if (e) return e;
     l = catalog_seek(&h, until);
     if (l == h.links + h.n) return catalog_refuse(&h, l, why);
+    back = until->kind == UNTIL_TIME ? catalog_doubt(&h, l, until->value) : NULL;
+    if (back) return catalog_refuse_time(&h, back, until->value, why);
     /* A log and the image behind it end at the same moment: either will do. */
     at_end = until->kind == UNTIL_NEWEST || catalog_place(l, until) == until->value;
     if (at_end && l < catalog_last(&h) && l[1].whole && l[1].to == l->to) l++;

@@ -52,6 +52,12 @@ void link_name(char out[LINK_NAME_MAX], const struct link *l);
 bool link_parse(struct link *out, const char *name);
 const char *link_kind_name(enum link_kind kind);
 
+/* Was the clock set back between these two times?  Clocks that are a second apart agree. */
+static inline bool link_goes_back(uint64_t first_ns, uint64_t then_ns)
+{
+    return first_ns > then_ns && first_ns - then_ns > UINT64_C(1000000000);
+}
+
 struct link_until { /* where a restore ends */
     enum { UNTIL_NEWEST, UNTIL_TIME, UNTIL_INDEX } kind;
     uint64_t value;   /* ns since 1970, or the last entry */

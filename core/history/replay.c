@@ -50,6 +50,12 @@ struct replay { /* one attempt */
      * copied there, and the entries go on to the next whose hash is. */
     enum { BEFORE_MOMENT, BEHIND_MOMENT, COMPARED } stage;
     bool copied;
+
+    struct {                  /* the times of the writes in the log that has the moment */
+        uint64_t high_ns;     /* the latest before the moment */
+        uint64_t late_ns;     /* of the first behind it; 0 = none yet */
+        uint64_t sure, maybe; /* it lies between these entries; maybe = 0: no doubt */
+    } times;
 };
 
 static enum err replay_go_on(const struct replay *r, struct why *why)
@@ -222,6 +228,52 @@ static enum err replay_at_moment(struct replay *r, struct why *why)
     return replay_copy(r, why);
 }
 
+/* Does a time have to be looked for among the entries of the log that is read? */
+static bool replay_seeks_time(const struct replay *r)
+{
+    return r->o->until.kind == UNTIL_TIME && r->link->time_ns > r->o->until.value;
+}
+
+/* The writes on both sides of the moment must be in order with all others: a clock may go
+ * wrong and be mended between two uploads, and then the names show nothing [A6]. */
+static void replay_note_time(struct replay *r, uint64_t index, uint64_t time_ns)
+{
+    bool late = time_ns > r->o->until.value;
+
+    if (r->times.late_ns) {
+        if (link_goes_back(r->times.late_ns, time_ns) && !(late && r->times.maybe))
+            r->times.maybe = late ? index - 1 : index;
+    } else if (late) {
+        r->times.late_ns = time_ns;
+    } else if (link_goes_back(r->times.high_ns, time_ns)) {
+        r->times.maybe = index;
+    } else {
+        if (time_ns > r->times.high_ns) r->times.high_ns = time_ns;
+        r->times.sure = index;
+        r->times.maybe = 0;
+    }
+}
+
+static void replay_begin_times(struct replay *r)
+{
+    uint64_t write_ns = applier_time_ns(r->applier), link_ns = r->link[-1].time_ns;
+
+    r->times.high_ns = write_ns < link_ns ? write_ns : link_ns;
+    r->times.sure = r->taken;
+}
+
+static enum err replay_end_times(struct replay *r, struct why *why)
+{
+    replay_note_time(r, r->link->to + 1, r->link->time_ns);
+    if (r->times.maybe == 0) return ERR_OK;
+    return why_set(why, ERR_CONFLICT,
+                   "history %016" PRIx64
+                   ": the clock was set back among the entries of object %" PRIu64
+                   ", so that time does not tell the moment. Restore until an index: by "
+                   "the clock it is %" PRIu64 " or %" PRIu64 ", or one between",
+                   r->link->history, r->link->number, r->times.sure, r->times.maybe);
+}
+
 static enum err replay_is_too_late(struct replay *r, const struct object_entry *got,
                                    bool *late, struct why *why)
 {
@@ -231,13 +283,14 @@ static enum err replay_is_too_late(struct replay *r, const struct object_entry *
     enum err result;
 
     *late = until->kind == UNTIL_INDEX && e->index > until->value;
-    if (until->kind != UNTIL_TIME || r->link->time_ns < until->value || got->skipped ||
-        e->type < RAFT_ENTRY_APP || e->type == COMMAND_QUERY)
+    if (!replay_seeks_time(r) || got->skipped || e->type < RAFT_ENTRY_APP ||
+        e->type == COMMAND_QUERY)
         return ERR_OK;
     arena_reset(&r->arena);
     result = command_decode(&c, &r->arena, e->type, e->payload, why);
     if (result) return err_wrap(why, result, "entry %" PRIu64, e->index);
     *late = c.time_ns > until->value;
+    replay_note_time(r, e->index, c.time_ns);
     return ERR_OK;
 }
 
@@ -266,11 +319,11 @@ static enum err replay_on_entry(void *arg, const struct object_entry *got,
 {
     struct replay *r = arg;
     bool late = false;
-    enum err e = ERR_OK;
+    enum err e;
 
     if (got->entry.index <= r->taken) return ERR_OK;
-    if (r->stage == BEFORE_MOMENT) e = replay_is_too_late(r, got, &late, why);
-    if (!e && late) e = replay_at_moment(r, why);
+    e = replay_is_too_late(r, got, &late, why);
+    if (!e && late && r->stage == BEFORE_MOMENT) e = replay_at_moment(r, why);
     return e || r->stage == COMPARED ? e : replay_take(r, got, why);
 }
 
@@ -308,6 +361,7 @@ static enum err replay_log(struct replay *r, struct link *l, struct why *why)
 
     if (e) return e;
     r->link = l;
+    if (replay_seeks_time(r)) replay_begin_times(r);
     catalog_path(path, from->name, l);
     object_reader_init(&reader, l, &sink);
     store_set_timeout(from->store, from->timeout_ns);
@@ -315,6 +369,7 @@ static enum err replay_log(struct replay *r, struct link *l, struct why *why)
     l->damaged = e == ERR_NOT_FOUND;
     if (!e) r->out->bytes += l->size;
     if (!e) e = replay_read_file(&reader, fd, why);
+    if (!e && replay_seeks_time(r)) e = replay_end_times(r, why);
     if (!e) e = replay_apply(r, why);
     r->found_damage = l->damaged = l->damaged || reader.damaged;
     object_reader_fini(&reader);

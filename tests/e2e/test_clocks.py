@@ -1,6 +1,7 @@
 """A6: no clock is believed alone.  One node's clock, even the leader's, neither moves the time of the database nor
 makes answers be forgotten."""
 import os
+import re
 import struct
 import subprocess
 import time
@@ -8,6 +9,7 @@ import time
 import pytest
 
 from conftest import SANITIZED, wait_until
+from test_history import Backup, Model
 
 pytestmark = pytest.mark.skipif(SANITIZED, reason="a sanitizer wants to be the first library that is loaded")
 YEAR = 365 * 24 * 3600
@@ -95,3 +97,26 @@ def test_a6_time_comes_back_and_keys_outlive_the_jump(library, directory, node):
     insert(node, key="before")
     assert node.one("SELECT count(*) FROM t") == 4
     assert insert(node) < 30
+
+
+@pytest.mark.parametrize("ahead", [3600, -7200])
+def test_a6_a_clock_that_was_wrong_between_two_uploads_gives_no_other_moment(library, directory, node, ahead):
+    backup, clock = Backup(directory), Clock(library, os.path.join(directory, "clock"))
+    model = Model().begin(node.start(*backup.flags, env=clock.env()), backup)
+    node.stop().flags = []
+    node.start(env=clock.env())
+    for seconds in (0, 0, ahead, 0, 0):
+        clock.ahead(seconds)
+        model.rows[len(model.rows)] = "x"
+        model.execute(node, "INSERT INTO t(k, v) VALUES(%d, 'x')" % max(model.rows))
+    node.restart(*backup.flags)
+    backup.wait(model)
+    refused = 0
+    for m in model.moments[1:]:
+        said, rows = backup.try_restore("-until", m.time)
+        if rows is None:
+            first, last = map(int, re.search(r"set back among .* it is (\d+) or (\d+)", said).groups())
+            assert first <= m.index <= last
+            rows, refused = backup.restore("-until", m.index), refused + 1
+        assert rows == m.rows
+    assert 0 < refused < 5

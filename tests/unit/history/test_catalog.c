@@ -153,6 +153,50 @@ static void nothing_goes_that_a_moment_which_is_kept_needs(void **state)
     catalog_fini(&c);
 }
 
+/* The clock is wrong by so many seconds for the objects first to last of a history. */
+static void shift(struct catalog *c, uint64_t history, uint64_t first, uint64_t last,
+                  int64_t seconds)
+{
+    for (struct link *l = c->links; l < c->links + c->n; l++)
+        if (l->history == history && l->number >= first && l->number <= last)
+            l->time_ns += (uint64_t)seconds * S;
+}
+
+/* Of the object that has the moment half a second after that one; 0: it is in doubt. */
+static uint64_t number_at(const struct catalog *c, uint64_t second)
+{
+    const struct link_until until = {.kind = UNTIL_TIME, .value = second * S + S / 2};
+    struct catalog_plan p;
+    enum err e = catalog_plan(&p, c, &until, &why);
+
+    assert_true(e == ERR_OK || e == ERR_CONFLICT);
+    return e ? 0 : p.last->number;
+}
+
+static void a6_a_time_around_which_the_clock_was_set_back_is_refused(void **state)
+{
+    struct catalog c = {0};
+    struct buf said;
+
+    (void)state;
+    add(&c, 1, 10000, "blllllll");
+    shift(&c, 1, 4, 5, 3600);
+    assert_int_equal(number_at(&c, 10002), 3);
+    assert_int_equal(number_at(&c, 10004), 0);
+    assert_int_equal(number_at(&c, 10007), 0);
+    assert_non_null(strstr(why.text, "between entries 50 and 60"));
+    assert_non_null(strstr(why.text, "it is 70 to 80, or 30 to 40."));
+    buf_init(&said, 0);
+    catalog_describe(&c, &said);
+    buf_append_u8(&said, 0);
+    assert_non_null(strstr((char *)said.data, "(entry 50)\n  the clock was set back"));
+    buf_fini(&said);
+    shift(&c, 1, 4, 5, -7200);
+    assert_int_equal(number_at(&c, 10003), 0);
+    assert_int_equal(number_at(&c, 10007), 8);
+    catalog_fini(&c);
+}
+
 static void check_plan(const struct catalog_plan *p, const struct link_until *until)
 {
     uint64_t reach = p->image->to;
@@ -211,6 +255,7 @@ int main(void)
         cmocka_unit_test(a_name_is_read_only_as_it_is_written),
         cmocka_unit_test(of_two_that_were_written_side_by_side_none_is_the_newest),
         cmocka_unit_test(nothing_goes_that_a_moment_which_is_kept_needs),
+        cmocka_unit_test(a6_a_time_around_which_the_clock_was_set_back_is_refused),
         cmocka_unit_test(whatever_is_listed_a_plan_leads_to_its_end_without_a_gap),
     };
 
