@@ -21,6 +21,7 @@
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
 #include "core/base/rand.h"
+#include "core/base/text.h"
 #include "core/chores/restorer.h"
 #include "core/chores/uploader.h"
 #include "core/history/changes.h"
@@ -54,6 +55,8 @@ struct incremental {
     uint64_t image_after_ns; /* the last one has failed, for this reason */
     struct why image_failure;
     uint64_t log_bytes; /* past_log_bytes() at the last round */
+    uint64_t end_sum,
+        end_seen_ns; /* the history's last link, and since when it is known */
 
     struct past_mark mark;      /* of this round, as the next */
     struct catalog_chain chain; /* n = 0: a new history begins */
@@ -457,8 +460,23 @@ static enum err incremental_add_image(struct incremental *k, struct why *why)
 struct removal {
     struct incremental *k;
     unsigned n;
+    unsigned unsaid;         /* of one history, and not logged yet */
+    const struct link *last; /* of those */
     struct why why;
 };
+
+static void incremental_say_removed(struct removal *m)
+{
+    char time[TEXT_TIME_MAX];
+
+    if (m->unsaid == 0) return;
+    text_time(time, m->last->time_ns);
+    logger_info(m->k->r->chore->logger, "uploader",
+                "removed %u old objects of history %016" PRIx64
+                ", up to %s (entry %" PRIu64 ")",
+                m->unsaid, m->last->history, time, m->last->to);
+    m->unsaid = 0;
+}
 
 static bool incremental_remove(void *arg, const struct link *l)
 {
@@ -467,17 +485,29 @@ static bool incremental_remove(void *arg, const struct link *l)
 
     catalog_path(path, m->k->r->config->name, l);
     m->why.code = store_delete(m->k->r->store, path, &m->why);
+    if (m->last && m->last->history != l->history) incremental_say_removed(m);
+    if (!m->why.code) {
+        m->last = l;
+        m->unsaid++;
+    }
     return ++m->n < REMOVED_A_ROUND && !m->why.code;
 }
 
 static enum err incremental_expire(struct incremental *k, struct why *why)
 {
     const struct archive_config *c = k->r->config;
-    const struct catalog_keep keep = {(uint64_t)c->keep_for_ns, c->keep_bases};
+    struct catalog_keep keep = {.for_ns = (uint64_t)c->keep_for_ns,
+                                .bases = c->keep_bases};
     struct removal m = {.k = k};
 
+    if (k->end_sum != catalog_last(&k->chain)->sum) {
+        k->end_sum = catalog_last(&k->chain)->sum;
+        k->end_seen_ns = chore_now_ns();
+    }
+    keep.rested_ns = chore_now_ns() - k->end_seen_ns;
     catalog_expire(&k->catalog, &k->chain, &keep, k->mark.time_ns, incremental_remove,
                    &m);
+    incremental_say_removed(&m);
     if (m.n > 0) k->listed_term = 0;
     if (!m.why.code) return ERR_OK;
     return why_set(why, m.why.code,

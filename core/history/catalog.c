@@ -9,11 +9,12 @@
 #include "core/base/buf.h"
 #include "core/base/text.h"
 
+#define HOUR_NS (3600 * UINT64_C(1000000000))
 /* Of two histories that were written side by side, neither is "the newest" until the other
  * has rested so long. */
-#define RIVAL_NS (24 * 3600 * UINT64_C(1000000000))
+#define RIVAL_NS (24 * HOUR_NS)
 
-enum { MOMENT_MAX = TEXT_TIME_MAX + 32, GAP_MAX = 200 };
+enum { MOMENT_MAX = TEXT_TIME_MAX + 32, GAP_MAX = 200, LAPSE_PARTS = 7 };
 
 void catalog_path(char out[STORE_NAME_MAX + 1], const char *name, const struct link *l)
 {
@@ -164,6 +165,40 @@ struct link *catalog_find(const struct catalog_chain *h, uint64_t number)
             high = middle;
     }
     return low < h->n && h->links[low].number == number ? &h->links[low] : NULL;
+}
+
+/* --- time that has passed ----------------------------------------------------------- */
+
+/* A pause between two objects looks just like a clock that jumps ahead [A6].  So the longest
+ * does not count, no other for more than a part of what is to be shown, and a step back takes
+ * back as much. */
+struct lapse {
+    uint64_t wanted_ns;
+    uint64_t ahead_ns, back_ns, longest_ns;
+};
+
+/* The step from the object before l to l. */
+static void catalog_lapse_add(struct lapse *t, const struct link *l)
+{
+    uint64_t from = l[-1].time_ns, to = l->time_ns,
+             step = to > from ? to - from : from - to;
+    uint64_t most =
+        t->wanted_ns / LAPSE_PARTS > HOUR_NS ? t->wanted_ns / LAPSE_PARTS : HOUR_NS;
+
+    if (step > most) step = most;
+    if (to < from) {
+        t->back_ns += step;
+        return;
+    }
+    t->ahead_ns += step;
+    if (step > t->longest_ns) t->longest_ns = step;
+}
+
+static bool catalog_lapse_is_over(const struct lapse *t)
+{
+    uint64_t ahead_ns = t->ahead_ns - t->longest_ns;
+
+    return ahead_ns >= t->back_ns && ahead_ns - t->back_ns >= t->wanted_ns;
 }
 
 /* --- words -------------------------------------------------------------------------- */
@@ -426,9 +461,13 @@ enum err catalog_plan(struct catalog_plan *out, const struct catalog *c,
 
 /* --- forgetting --------------------------------------------------------------------- */
 
-static bool catalog_is_old(const struct link *l, uint64_t age_ns, uint64_t now_ns)
+/* By the clock, and by what has followed it. */
+static bool catalog_is_old(const struct link *l, const struct lapse *since,
+                           uint64_t now_ns)
 {
-    return age_ns == 0 || (l->time_ns < now_ns && now_ns - l->time_ns >= age_ns);
+    return since->wanted_ns == 0 ||
+           (l->time_ns < now_ns && now_ns - l->time_ns >= since->wanted_ns &&
+            catalog_lapse_is_over(since));
 }
 
 /* The base before which nothing is needed; NULL: there are too few, or too young. */
@@ -436,14 +475,16 @@ static const struct link *catalog_oldest_kept(const struct catalog_chain *h,
                                               const struct catalog_keep *keep,
                                               uint64_t now_ns)
 {
+    struct lapse since = {.wanted_ns = keep->for_ns, .ahead_ns = keep->rested_ns};
     uint64_t bases = 0;
 
     for (size_t i = h->n; i-- > 0;) {
         const struct link *l = &h->links[i];
 
         if (l->kind == LINK_BASE && l->whole && ++bases >= keep->bases &&
-            catalog_is_old(l, keep->for_ns, now_ns))
+            catalog_is_old(l, &since, now_ns))
             return l;
+        if (i > 0) catalog_lapse_add(&since, l);
     }
     return NULL;
 }

@@ -66,8 +66,9 @@ MUST_USE enum err catalog_plan(struct catalog_plan *out, const struct catalog *c
 void catalog_describe(const struct catalog *c, struct buf *out);
 
 struct catalog_keep {
-    uint64_t for_ns; /* all moments that are not older; 0: none for their age */
-    uint64_t bases;  /* and all since so many bases, at least 1 */
+    uint64_t for_ns;    /* all moments that are not older; 0: none for their age */
+    uint64_t bases;     /* and all since so many bases, at least 1 */
+    uint64_t rested_ns; /* the history has not grown for so long, by a monotonic clock */
 };
 
 /* Calls drop() for what who writes the history own may remove, the oldest of each history

@@ -540,6 +540,7 @@ def test_what_is_old_goes_by_count_and_by_age(make_node, directory):
     assert len(bases()) == 4
     node.restart("-auto-backup", backup.config(keep_for="1ms", keep_bases=1))
     wait_until(lambda: len(bases()) == 1 and backup.links()[0] == bases()[0] and len(backup.histories()) == 1, "one base")
+    node.wait_log("old objects of history " + foreign)
     assert backup.restore() == model.rows and "gap" not in backup.listing()
 
 

@@ -11,7 +11,8 @@
 #include "core/base/rand.h"
 #include "core/history/catalog.h"
 
-#define S UINT64_C(1000000000)
+#define S   UINT64_C(1000000000)
+#define DAY INT64_C(86400)
 
 static struct why why;
 
@@ -130,8 +131,8 @@ static void assert_dropped(const struct catalog *c, uint64_t for_s, uint64_t bas
 
     buf_init(&dropped, 0);
     assert_true(catalog_next(c, &own));
-    catalog_expire(c, &own, &(struct catalog_keep){for_s * S, bases}, 110 * S, note,
-                   &dropped);
+    catalog_expire(c, &own, &(struct catalog_keep){for_s * S, bases, 3 * S}, 110 * S,
+                   note, &dropped);
     buf_append_u8(&dropped, 0);
     assert_string_equal((char *)dropped.data, expected);
     buf_fini(&dropped);
@@ -197,6 +198,43 @@ static void a6_a_time_around_which_the_clock_was_set_back_is_refused(void **stat
     catalog_fini(&c);
 }
 
+static bool count(void *n, const struct link *l)
+{
+    (void)l;
+    ++*(int *)n;
+    return true;
+}
+
+/* How many objects go, if a week is kept and the clock shows the time of the last? */
+static int expired(const struct catalog *c, uint64_t rested_s)
+{
+    const struct catalog_keep keep = {7 * DAY * S, 2, rested_s * S};
+    struct catalog_chain own = {0};
+    int n = 0;
+
+    assert_true(catalog_next(c, &own));
+    catalog_expire(c, &own, &keep, catalog_last(&own)->time_ns, count, &n);
+    return n;
+}
+
+static void a6_nothing_goes_because_a_clock_has_jumped(void **state)
+{
+    struct catalog c = {0};
+
+    (void)state;
+    add(&c, 1, 100, "bbbbbbbbbbbb");
+    for (uint64_t i = 2; i <= 8; i++) shift(&c, 1, i, 12, DAY);
+    shift(&c, 1, 9, 9, 365 * DAY);
+    shift(&c, 1, 11, 12, 365 * DAY);
+    assert_int_equal(expired(&c, 0), 0);
+    assert_int_equal(expired(&c, 2 * DAY), 2);
+    catalog_fini(&c);
+    add(&c, 1, 100, "bbbbbbbbbbbb"); /* written to once a day */
+    for (uint64_t i = 2; i <= 12; i++) shift(&c, 1, i, 12, DAY);
+    assert_int_equal(expired(&c, 0), 3);
+    catalog_fini(&c);
+}
+
 static void check_plan(const struct catalog_plan *p, const struct link_until *until)
 {
     uint64_t reach = p->image->to;
@@ -256,6 +294,7 @@ int main(void)
         cmocka_unit_test(of_two_that_were_written_side_by_side_none_is_the_newest),
         cmocka_unit_test(nothing_goes_that_a_moment_which_is_kept_needs),
         cmocka_unit_test(a6_a_time_around_which_the_clock_was_set_back_is_refused),
+        cmocka_unit_test(a6_nothing_goes_because_a_clock_has_jumped),
         cmocka_unit_test(whatever_is_listed_a_plan_leads_to_its_end_without_a_gap),
     };
 
