@@ -116,7 +116,7 @@ static bool incremental_is_foreign(struct incremental *k, const struct link *end
     return false;
 }
 
-/* The one that it wrote last in this term; else the cluster's newest. */
+/* The one that it wrote last in this term; else the cluster's newest, by no clock. */
 static void incremental_find_history(struct incremental *k)
 {
     struct catalog_chain best = {0};
@@ -125,7 +125,7 @@ static void incremental_find_history(struct incremental *k)
         if (h.links->history >> 32 != incremental_cluster(k)) continue;
         if (k->history
                 ? h.links->history == k->history
-                : !best.n || catalog_last(&h)->time_ns > catalog_last(&best)->time_ns)
+                : !best.n || catalog_last(&h)->number > catalog_last(&best)->number)
             best = h;
     }
     k->chain = best;
@@ -176,7 +176,8 @@ static struct link incremental_next(struct incremental *k, const struct link *pa
                                     uint64_t to, uint64_t hash, uint64_t time_ns)
 {
     struct link l = {.history = incremental_cluster(k) << 32 | (uint32_t)rand_entropy(),
-                     .number = 1,
+                     .number =
+                         parent ? parent->number + 1 : catalog_first_number(&k->catalog),
                      .time_ns = time_ns,
                      .to = to,
                      .hash = hash,
@@ -186,7 +187,6 @@ static struct link incremental_next(struct incremental *k, const struct link *pa
 
     if (parent == NULL) return l;
     l.history = parent->history;
-    l.number = parent->number + 1;
     l.from = parent->to;
     l.image = parent->kind == LINK_LOG ? parent->image : parent->number;
     l.parent = parent->sum;
@@ -402,7 +402,7 @@ static void incremental_say_image(const struct incremental *k, const struct taki
     logger_info(logger, "uploader",
                 "history %016" PRIx64 " has a new %s, at entry %" PRIu64, l->history,
                 link_kind_name(l->kind), l->to);
-    if (l->number > 1 && l->from < l->to)
+    if (l->image && l->from < l->to)
         logger_warn(
             logger, "uploader",
             "entries %" PRIu64 " to %" PRIu64

@@ -142,6 +142,16 @@ void catalog_judge(struct catalog *c)
     for (struct catalog_chain h = {0}; catalog_next(c, &h);) catalog_judge_chain(&h);
 }
 
+uint64_t catalog_first_number(const struct catalog *c)
+{
+    uint64_t first = 1;
+
+    /* Whoever can write to the store must not use up the numbers. */
+    for (const struct link *l = c->links; l < c->links + c->n; l++)
+        if (l->number >= first && l->number < INT64_MAX / 2) first = l->number + 1;
+    return first;
+}
+
 bool catalog_next(const struct catalog *c, struct catalog_chain *h)
 {
     size_t first = h->links ? (size_t)(h->links - c->links) + h->n : 0, end = first;
@@ -393,6 +403,36 @@ static enum fit catalog_fit(const struct catalog_chain *h, const struct link_unt
     return catalog_seek(h, until) < h->links + h->n ? FIT_SPANS : FIT_ENDS_BEFORE;
 }
 
+/* By their numbers, h began when the other had ended.  That is no proof: of two that are written
+ * side by side, one may count faster. */
+static bool catalog_follows(const struct catalog_chain *h,
+                            const struct catalog_chain *other)
+{
+    return h->links->number > catalog_last(other)->number;
+}
+
+/* It ends in the future, and latest, which does not, has followed it: two witnesses against its
+ * clock. */
+static bool catalog_is_outlived(const struct catalog_chain *h,
+                                const struct catalog_chain *latest,
+                                const struct link_until *until)
+{
+    return until->kind == UNTIL_NEWEST && !until->history && catalog_follows(latest, h) &&
+           link_goes_back(catalog_last(h)->time_ns, until->now_ns) &&
+           !link_goes_back(catalog_last(latest)->time_ns, until->now_ns);
+}
+
+/* Has it gone on for so long after that time that who ended then is no rival? */
+static bool catalog_went_on(const struct catalog_chain *h, uint64_t time_ns)
+{
+    struct lapse since = {.wanted_ns = RIVAL_NS};
+
+    for (const struct link *l = catalog_last(h); l > h->links && l[-1].time_ns >= time_ns;
+         l--)
+        catalog_lapse_add(&since, l);
+    return catalog_lapse_is_over(&since);
+}
+
 static bool catalog_is_rival(const struct catalog_chain *h,
                              const struct catalog_chain *best,
                              const struct link_until *until)
@@ -401,19 +441,23 @@ static bool catalog_is_rival(const struct catalog_chain *h,
 
     if (h->links == best->links || until->history) return false;
     if (until->kind != UNTIL_NEWEST) return catalog_fit(h, until) == FIT_SPANS;
-    return end_ns > best->links->time_ns &&
-           catalog_last(best)->time_ns - end_ns < RIVAL_NS;
+    return catalog_follows(h, best) ||
+           (end_ns > best->links->time_ns && !catalog_went_on(best, end_ns));
 }
 
 static enum err catalog_choose(struct catalog_chain *best, const struct catalog *c,
                                const struct link_until *until, struct why *why)
 {
+    struct catalog_chain latest = {0}; /* by the numbers */
     enum fit most = FIT_NOT;
 
+    for (struct catalog_chain h = {0}; catalog_next(c, &h);)
+        if (!latest.n || h.links->number > latest.links->number) latest = h;
     for (struct catalog_chain h = {0}; catalog_next(c, &h);) {
         enum fit fit = catalog_fit(&h, until);
 
-        if (fit == FIT_NOT || fit < most) continue;
+        if (fit == FIT_NOT || fit < most || catalog_is_outlived(&h, &latest, until))
+            continue;
         if (fit > most || (catalog_last(&h)->time_ns > catalog_last(best)->time_ns) !=
                               (fit == FIT_BEGINS_LATER))
             *best = h;
@@ -426,7 +470,7 @@ static enum err catalog_choose(struct catalog_chain *best, const struct catalog 
                        ": `rqlited restore -list` shows what there is",
                        until->history);
     for (struct catalog_chain h = {0}; catalog_next(c, &h);)
-        if (catalog_is_rival(&h, best, until))
+        if (!catalog_is_outlived(&h, &latest, until) && catalog_is_rival(&h, best, until))
             return why_set(
                 why, ERR_CONFLICT,
                 "histories %016" PRIx64 " and %016" PRIx64

@@ -40,6 +40,10 @@ MUST_USE enum err catalog_add(struct catalog *c, const struct link *l, struct wh
 void catalog_judge(struct catalog *c);
 void catalog_fini(struct catalog *c);
 
+/* For a history that begins now: beyond all that are there, which tells without a clock that
+ * it came after them. */
+uint64_t catalog_first_number(const struct catalog *c);
+
 /* The history after *h, or the first if that is all zero.  False: there is none. */
 bool catalog_next(const struct catalog *c, struct catalog_chain *h);
 

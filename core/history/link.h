@@ -27,7 +27,7 @@ enum { LINK_NAME_MAX = 220 };
 
 struct link {
     uint64_t history; /* its upper half tells of the cluster, the lower one is drawn */
-    uint64_t number;  /* in the history, from 1 */
+    uint64_t number;  /* in the history, from catalog_first_number() */
     /* It ends with all that was acknowledged by then, and with nothing that came later. */
     uint64_t time_ns;
     uint64_t from, to;    /* where its parent ends, and itself */
@@ -62,6 +62,7 @@ struct link_until { /* where a restore ends */
     enum { UNTIL_NEWEST, UNTIL_TIME, UNTIL_INDEX } kind;
     uint64_t value;   /* ns since 1970, or the last entry */
     uint64_t history; /* 0 = whichever has that */
+    uint64_t now_ns;  /* by the clock of who restores; 0 = not known */
 };
 
 /* until: "", a time of RFC 3339, or an index.  history: "", or as names begin.  ERR_INVALID. */

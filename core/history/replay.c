@@ -11,6 +11,7 @@
 #include "core/apply/applier.h"
 #include "core/apply/command.h"
 #include "core/apply/skip.h"
+#include "core/base/clock.h"
 #include "core/base/io.h"
 #include "core/base/lane.h"
 #include "core/base/logger.h"
@@ -449,6 +450,7 @@ struct restore {
 static enum err replay_attempt(struct restore *s, bool *again, struct why *why)
 {
     struct replay *r = calloc(1, sizeof *r);
+    struct link_until until = s->o->until;
     enum err e;
 
     *again = false;
@@ -461,7 +463,8 @@ static enum err replay_attempt(struct restore *s, bool *again, struct why *why)
     snapshot_meta_init(&r->head.meta);
     arena_init(&r->arena, 0);
     replay_remove_work(r); /* of one that was killed */
-    e = catalog_plan(&r->plan, &s->catalog, &s->o->until, why);
+    until.now_ns = clock_wall_ns(clock_real());
+    e = catalog_plan(&r->plan, &s->catalog, &until, why);
     if (!e) e = io_real()->ops->mkdir(io_real(), r->work, why);
     if (!e) e = replay_follow_plan(r, why);
     *again = e && r->found_damage;

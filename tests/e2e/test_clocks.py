@@ -120,3 +120,16 @@ def test_a6_a_clock_that_was_wrong_between_two_uploads_gives_no_other_moment(lib
             rows, refused = backup.restore("-until", m.index), refused + 1
         assert rows == m.rows
     assert 0 < refused < 5
+
+
+def test_a6_the_history_that_followed_one_under_a_fast_clock_is_restored(library, directory, make_node):
+    backup, clock = Backup(directory), Clock(library, os.path.join(directory, "clock"))
+    clock.ahead(YEAR)
+    old = make_node().start(*backup.flags, env=clock.env())
+    Model().begin(old, backup)
+    old.stop()
+    before, new = set(backup.links()), make_node().start("-auto-restore", backup.path, *backup.flags)
+    model = Model({1: "x"})
+    model.execute(new, "INSERT INTO t(k, v) VALUES(1, 'x')")
+    wait_until(lambda: any(link.end >= model.moments[-1].index for link in set(backup.links()) - before), "an upload")
+    assert backup.restore() == model.rows

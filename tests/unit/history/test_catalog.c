@@ -235,6 +235,36 @@ static void a6_nothing_goes_because_a_clock_has_jumped(void **state)
     catalog_fini(&c);
 }
 
+static void a6_a_history_that_ended_under_a_fast_clock_is_not_the_newest(void **state)
+{
+    struct link_until until = {0};
+    struct catalog c = {0};
+    struct catalog_plan p;
+    struct link next = {.history = 2, .time_ns = 200 * S, .to = 10};
+
+    (void)state;
+    add(&c, 1, 100, "blll");
+    shift(&c, 1, 1, 4, 365 * DAY);
+    next.number = catalog_first_number(&c);
+    assert_int_equal(catalog_add(&c, &next, &why), ERR_OK);
+    catalog_judge(&c);
+    assert_int_equal(catalog_plan(&p, &c, &until, &why), ERR_CONFLICT);
+    until.now_ns = 400 * DAY * S;
+    assert_int_equal(catalog_plan(&p, &c, &until, &why), ERR_CONFLICT);
+    until.now_ns = 300 * S;
+    assert_int_equal(catalog_plan(&p, &c, &until, &why), ERR_OK);
+    assert_int_equal(p.last->history, 2);
+    catalog_fini(&c);
+
+    add(&c, 1, 100, "blllllllllll"); /* side by side */
+    add(&c, 2, 101, "b");
+    shift(&c, 1, 4, 12, 365 * DAY);
+    assert_int_equal(catalog_plan(&p, &c, &until, &why), ERR_CONFLICT);
+    for (uint64_t i = 4; i <= 12; i++) shift(&c, 1, i, 12, DAY);
+    assert_int_equal(catalog_plan(&p, &c, &until, &why), ERR_OK);
+    catalog_fini(&c);
+}
+
 static void check_plan(const struct catalog_plan *p, const struct link_until *until)
 {
     uint64_t reach = p->image->to;
@@ -295,6 +325,7 @@ int main(void)
         cmocka_unit_test(nothing_goes_that_a_moment_which_is_kept_needs),
         cmocka_unit_test(a6_a_time_around_which_the_clock_was_set_back_is_refused),
         cmocka_unit_test(a6_nothing_goes_because_a_clock_has_jumped),
+        cmocka_unit_test(a6_a_history_that_ended_under_a_fast_clock_is_not_the_newest),
         cmocka_unit_test(whatever_is_listed_a_plan_leads_to_its_end_without_a_gap),
     };
 
