@@ -7,7 +7,7 @@
 
 #include "core/archive/directory.h"
 
-enum { DIGITS = 14 };
+enum { DIGITS = 14, YEAR_2000 = 946684800 /* only names with a 2 are listed */ };
 
 static int names_before_last(const char *name)
 {
@@ -16,14 +16,36 @@ static int names_before_last(const char *name)
     return slash ? (int)(slash + 1 - name) : 0;
 }
 
-enum err names_now(const struct archive_config *c, uint64_t wall_ns,
+/* Seconds since 1970 by a name; 0: it is none of plain's. */
+static uint64_t names_time(const char *plain, const char *name)
+{
+    size_t n = (size_t)names_before_last(plain);
+    char again[DIGITS + 1];
+    struct tm tm = {0};
+    time_t seconds;
+
+    if (strncmp(name, plain, n) != 0 || strspn(name + n, "0123456789") != DIGITS ||
+        name[n + DIGITS] != '_' || strcmp(name + n + DIGITS + 1, plain + n) != 0 ||
+        !strptime(name + n, "%Y%m%d%H%M%S", &tm))
+        return 0;
+    seconds = timegm(&tm);
+    return seconds > 0 && strftime(again, sizeof again, "%Y%m%d%H%M%S", &tm) == DIGITS &&
+                   memcmp(again, name + n, DIGITS) == 0
+               ? (uint64_t)seconds
+               : 0;
+}
+
+enum err names_now(const struct archive_config *c, uint64_t wall_ns, const char *newest,
                    char name[STORE_NAME_MAX + 1], struct why *why)
 {
-    time_t now = (time_t)(wall_ns / 1000000000);
+    time_t now = (time_t)(wall_ns / 1000000000),
+           last = (time_t)names_time(c->name, newest);
     int n = names_before_last(c->name);
     char stamp[DIGITS + 2] = "";
     struct tm tm;
 
+    if (now <= last) now = last + 1;
+    if (now < YEAR_2000) now = YEAR_2000;
     if (c->timestamp) strftime(stamp, sizeof stamp, "%Y%m%d%H%M%S_", gmtime_r(&now, &tm));
     if (snprintf(name, STORE_NAME_MAX + 1, "%.*s%s%s", n, c->name, stamp, c->name + n) >
         STORE_NAME_MAX)
@@ -39,13 +61,10 @@ struct search {
 static enum err names_look(void *arg, const char *name, uint64_t size, struct why *why)
 {
     const struct search *s = arg;
-    size_t n = (size_t)names_before_last(s->plain);
 
     (void)size;
     (void)why;
-    if (strncmp(name, s->plain, n) == 0 && strspn(name + n, "0123456789") == DIGITS &&
-        name[n + DIGITS] == '_' && strcmp(name + n + DIGITS + 1, s->plain + n) == 0 &&
-        strcmp(name, s->newest) > 0)
+    if (names_time(s->plain, name) && strcmp(name, s->newest) > 0)
         snprintf(s->newest, STORE_NAME_MAX + 1, "%s", name);
     return ERR_OK;
 }
@@ -58,7 +77,7 @@ enum err names_newest(struct store *s, const struct archive_config *c,
     enum err e;
 
     if (!*c->name) return directory_newest(s, name, id, why);
-    if (!c->timestamp) return names_now(c, 0, name, why);
+    if (!c->timestamp) return names_now(c, 0, "", name, why);
     *name = '\0';
     snprintf(prefix, sizeof prefix, "%.*s2", names_before_last(c->name), c->name);
     e = store_list(s, prefix, &(struct store_lister){names_look, &search}, why);

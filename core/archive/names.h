@@ -6,9 +6,11 @@
 
 #include "core/archive/config.h"
 
-/* Of one that is made at this time.  Pure. */
+/* Of one that is made at this time.  Whatever that is, it comes after the name newest,
+ * which may be "".  Pure. */
 MUST_USE enum err names_now(const struct archive_config *c, uint64_t wall_ns,
-                            char name[STORE_NAME_MAX + 1], struct why *why);
+                            const char *newest, char name[STORE_NAME_MAX + 1],
+                            struct why *why);
 
 /* Of the last that was made; may ask the store.  ERR_NOT_FOUND. */
 MUST_USE enum err names_newest(struct store *s, const struct archive_config *c,

@@ -9,13 +9,13 @@
 
 #include "core/archive/names.h"
 #include "core/archive/packing.h"
-#include "core/base/clock.h"
 #include "core/base/io.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
 #include "core/chores/restorer.h"
 #include "core/chores/uploader.h"
 #include "core/node/node.h"
+#include "core/node/past.h"
 #include "core/node/restoring.h"
 
 enum { COPY_RETRIES = 10, COPY_PAUSE_NS = 500000000, APPLIED_LOOK_NS = 5000000 };
@@ -159,13 +159,37 @@ static enum err full_look(struct uploader_round *r, const struct full *f, struct
 
 /* --- a round ---------------------------------------------------------------------- */
 
+/* By the cluster's time, and behind all that are there: a later backup is the newest whatever a
+ * clock has said [A6].  The look comes after the listing, so no former leader passes its
+ * successor. */
+static enum err full_name(struct uploader_round *r, const struct full *f,
+                          char name[STORE_NAME_MAX + 1], struct why *why)
+{
+    char newest[STORE_NAME_MAX + 1] = "";
+    struct past_mark mark = {0};
+    struct why listing = {0};
+
+    if (!r->config->timestamp) return names_now(r->config, 0, "", name, why);
+    if (!r->config->store.no_read_back)
+        listing.code = names_newest(r->store, r->config, newest, &listing);
+    if (listing.code && listing.code != ERR_NOT_FOUND && listing.code != ERR_CANCELLED)
+        logger_warn(r->chore->logger, "uploader",
+                    "cannot see whether %s has a backup with a later time: %s", r->where,
+                    listing.text);
+    for (int retries = 0; past_look(r->chore->node, &mark); retries++)
+        if (retries == COPY_RETRIES || !chore_sleep(r->chore, COPY_PAUSE_NS))
+            return why_set(why, ERR_NOTHING, "not leader");
+    return names_now(r->config, mark.time_ns,
+                     strcmp(newest, f->name) > 0 ? newest : f->name, name, why);
+}
+
 static enum err full_upload(struct uploader_round *r, struct full *f,
                             struct store_put *copy, struct why *why)
 {
     char name[STORE_NAME_MAX + 1];
     enum err e = r->config->no_compress ? ERR_OK : full_pack(r, copy, why);
 
-    if (!e) e = names_now(r->config, clock_wall_ns(clock_real()), name, why);
+    if (!e) e = full_name(r, f, name, why);
     if (e) return e;
     copy->name = name;
     e = store_put(r->store, copy, why);

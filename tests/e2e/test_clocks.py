@@ -1,5 +1,6 @@
 """A6: no clock is believed alone.  One node's clock, even the leader's, neither moves the time of the database nor
 makes answers be forgotten."""
+import json
 import os
 import re
 import struct
@@ -133,3 +134,26 @@ def test_a6_the_history_that_followed_one_under_a_fast_clock_is_restored(library
     model.execute(new, "INSERT INTO t(k, v) VALUES(1, 'x')")
     wait_until(lambda: any(link.end >= model.moments[-1].index for link in set(backup.links()) - before), "an upload")
     assert backup.restore() == model.rows
+
+
+def timestamped(directory):
+    """The configuration, and where the backups go."""
+    path, store = os.path.join(directory, "backup.json"), os.path.join(directory, "store")
+    with open(path, "w", encoding="ascii") as f:
+        json.dump({"type": "file", "interval": "50ms", "timestamp": True, "sub": {"dir": store, "name": "db"}}, f)
+    return path, store
+
+
+def write_and_back_up(node, sql):
+    index = node.post("/db/execute?raft_index", [sql]).json["raft_index"]
+    wait_until(lambda: int(node.get("/status").json["auto_backups"]["last_index"]) >= index, "a backup")
+
+
+def test_a6_a_later_backup_is_the_newest_whatever_the_clock_was(library, directory, node, make_node):
+    (config, _), clock = timestamped(directory), Clock(library, os.path.join(directory, "clock"))
+    clock.ahead(YEAR)
+    write_and_back_up(node.start("-auto-backup", config, env=clock.env()), "CREATE TABLE t(v)")
+    node.stop()
+    clock.ahead(0)
+    write_and_back_up(node.start(env=clock.env()), "INSERT INTO t VALUES(1)")
+    assert make_node("new").start("-auto-restore", config).one("SELECT count(*) FROM t") == 1

@@ -178,13 +178,15 @@ static void the_newest_is_found_by_its_time(void **state)
 
     (void)state;
     assert_gives(names_newest(store, &c, name, &why), ERR_NOT_FOUND);
-    assert_gives(names_now(&c, UINT64_C(1795239952000000000), name, &why), ERR_OK);
+    assert_gives(names_now(&c, UINT64_C(1795239952000000000), "", name, &why), ERR_OK);
     assert_string_equal(name, "t/20261121054552_db.gz");
     assert_gives(put(name, "x", false), ERR_OK);
     assert_gives(put("t/20251121054552_db.gz", "x", false), ERR_OK);
     assert_gives(put("t/20271121054552_other_db.gz", "x", false), ERR_OK);
     assert_gives(names_newest(store, &c, name, &why), ERR_OK);
     assert_string_equal(name, "t/20261121054552_db.gz");
+    assert_gives(names_now(&c, 0, "t/20271231235959_db.gz", name, &why), ERR_OK);
+    assert_string_equal(name, "t/20280101000000_db.gz");
 }
 
 static enum err append(void *arg, const void *data, size_t len, struct why *w)
