@@ -363,7 +363,8 @@ static const struct link *catalog_doubt(const struct catalog_chain *h,
     return NULL;
 }
 
-/* Names each place where the clock has passed that time, the latest first. */
+/* Names each place where the clock has passed that time, or was set back before it could; the
+ * latest first. */
 static enum err catalog_refuse_time(const struct catalog_chain *h,
                                     const struct link *back, uint64_t time_ns,
                                     struct why *why)
@@ -376,7 +377,8 @@ static enum err catalog_refuse_time(const struct catalog_chain *h,
         n = (size_t)snprintf(places, sizeof places, "after %" PRIu64 ", the last",
                              last->to);
     for (const struct link *l = last; l > h->links && n + 60 < sizeof places; l--)
-        if (l[-1].time_ns <= time_ns && time_ns <= l->time_ns)
+        if (l[-1].time_ns <= time_ns &&
+            (time_ns <= l->time_ns || link_goes_back(l[-1].time_ns, l->time_ns)))
             n += (size_t)snprintf(places + n, sizeof places - n,
                                   "%s%" PRIu64 " to %" PRIu64, n ? ", or " : "", l[-1].to,
                                   l->to);

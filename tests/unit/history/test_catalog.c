@@ -194,6 +194,7 @@ static void a6_a_time_around_which_the_clock_was_set_back_is_refused(void **stat
     buf_fini(&said);
     shift(&c, 1, 4, 5, -7200);
     assert_int_equal(number_at(&c, 10003), 0);
+    assert_non_null(strstr(why.text, "it is 50 to 60, or 30 to 40."));
     assert_int_equal(number_at(&c, 10007), 8);
     catalog_fini(&c);
 }
