@@ -200,7 +200,8 @@ struct exchange {
     size_t sent;      /* bytes of the body's memory part */
     bool local_error; /* the fault is on this side: no other host would help */
     struct why why;   /* of that fault */
-    bool half; /* a character that may steer a terminal was cut behind its first byte */
+    char cut[2];      /* the beginning of a character that may steer a terminal */
+    size_t n_cut;
 };
 
 static size_t client_on_read(char *out, size_t size, size_t n, void *arg)
@@ -242,17 +243,21 @@ static int client_on_seek(void *arg, curl_off_t offset, int origin)
 static bool client_put_download(struct exchange *x, const char *data, size_t len)
 {
     FILE *out = x->request->download;
+    struct buf text;
+    bool good;
 
     if (!isatty(fileno(out))) return fwrite(data, 1, len, out) == len;
-    if (x->half && len > 0) {
-        const char whole[] = {'\xc2', *data};
-
-        shown_put(out, whole, sizeof(whole));
-        data++, len--;
+    buf_init(&text, 0);
+    buf_append(&text, x->cut, x->n_cut);
+    buf_append(&text, data, len);
+    good = !buf_error(&text);
+    if (good && text.len > 0) {
+        x->n_cut = shown_unfinished((const char *)text.data, text.len);
+        memcpy(x->cut, text.data + text.len - x->n_cut, x->n_cut);
+        shown_put(out, (const char *)text.data, text.len - x->n_cut);
     }
-    x->half = len > 0 && data[len - 1] == '\xc2';
-    shown_put(out, data, len - x->half);
-    return !ferror(out);
+    buf_fini(&text);
+    return good && !ferror(out);
 }
 
 static size_t client_on_body(char *data, size_t size, size_t n, void *arg)

@@ -8,6 +8,7 @@
 #include <strings.h>
 #include <wchar.h>
 
+#include "cli/text/shown.h"
 #include "cli/text/json.h"
 #include "cli/text/sqltext.h"
 
@@ -74,7 +75,7 @@ size_t render_width(const char *text, size_t len)
     for (size_t i = 0; i < len;) {
         wchar_t c = s[i];
         size_t n = s[i] < 0x80 ? 1 : render_decode_utf8(s + i, len - i, &c);
-        int w = s[i] < 0x80 ? 1 : wcwidth(c);
+        int w = s[i] < 0x80 || shown_is_direction((uint32_t)c) ? 1 : wcwidth(c);
         width +=
             w < 0
                 ? 1

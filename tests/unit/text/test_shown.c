@@ -37,10 +37,22 @@ static void control_characters_become_pictures(void **state)
     expect("\xc2\xa0", 2, "\xc2\xa0");
 }
 
+static void direction_marks_are_replaced(void **state)
+{
+    static const char marks[] = {'\xe2', '\x80', '\xae', '\xe2',
+                                 '\x81', '\xa6', '\xd8', '\x9c'};
+
+    (void)state;
+    expect(marks, sizeof marks, "\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd");
+    expect("\xe2\x80\x8d\xe2\x80", 5, "\xe2\x80\x8d\xe2\x80"); /* a joiner, and a piece */
+    for (size_t n = 0; n <= 3; n++) assert_int_equal(shown_unfinished(marks, n), n % 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(control_characters_become_pictures)};
+        cmocka_unit_test(control_characters_become_pictures),
+        cmocka_unit_test(direction_marks_are_replaced)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
