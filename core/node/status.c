@@ -218,7 +218,7 @@ void status_from_reader(struct node *n, struct doc *store, struct db_reader *r)
         readers_stats(n->readers, &rs);
         ro = (struct db_pool){.max = rs.max == UINT32_MAX ? 0 : rs.max,
                               .open = rs.threads,
-                              .in_use = rs.busy,
+                              .in_use = rs.busy - (rs.busy > 0), /* but for this one */
                               .waits = rs.waits,
                               .waited_ns = rs.waited_ns};
         rw.in_use = atomic_load_explicit(&n->applying_ns, memory_order_relaxed) != 0;

@@ -153,7 +153,7 @@ def test_a_client_that_left_is_in_the_access_log(node, access):
     s = socket.create_connection(("127.0.0.1", node.http))
     sql = (SLOW % 10**12).replace(" ", "+").replace("x+1", "x%2b1")
     s.sendall(b"GET /db/query?q=" + sql.encode() + b" HTTP/1.1\r\nHost: x\r\nX-Request-Id: left\r\n\r\n")
-    wait_until(lambda: node.get("/status").json["store"]["sqlite3"]["conn_pool_stats"]["ro"]["in_use"] > 1,
+    wait_until(lambda: node.get("/status").json["store"]["sqlite3"]["conn_pool_stats"]["ro"]["in_use"] > 0,
                "the read to begin")
     s.setsockopt(1, 13, b"\1\0\0\0\0\0\0\0")  # SO_LINGER: a reset
     s.close()

@@ -178,7 +178,7 @@ def test_status_tells_of_the_connections_to_other_nodes(cluster):
 def test_status_tells_which_readers_are_at_work(node):
     node.start()
     pool = node.get("/status").json["store"]["sqlite3"]["conn_pool_stats"]["ro"]
-    assert pool["in_use"] >= 1  # the one that answers
+    assert pool["in_use"] == 0  # the one that answers does not count
     assert pool["idle"] == pool["open_connections"] - pool["in_use"]
 
 

@@ -44,8 +44,8 @@ def asking(node, sql, more="", n=1):
 
 
 def running(node):
-    """Reads that are being carried out, but for the one that asks."""
-    return node.get("/status?key=store.sqlite3.conn_pool_stats.ro.in_use").json - 1
+    """Reads that are being carried out."""
+    return node.get("/status?key=store.sqlite3.conn_pool_stats.ro.in_use").json
 
 
 def test_a8_an_endless_strong_read_holds_up_no_write(node):
