@@ -6,11 +6,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "core/archive/fields.h"
 #include "core/base/buf.h"
+#include "core/base/logger.h"
 
-enum { TEXT_MAX = 1 << 20, PART_MIN = 5 << 20, INCREMENTAL_NAME_MAX = 780 };
+enum {
+    TEXT_MAX = 1 << 20,
+    PART_MIN = 5 << 20,
+    INCREMENTAL_NAME_MAX = 780,
+    UNKNOWN_MAX = 200
+};
 #define HOUR_NS    INT64_C(3600000000000)
 #define TIMEOUT_NS INT64_C(30000000000)
 
@@ -147,6 +154,19 @@ static enum err config_read_backup(struct archive_config *c, const struct doc *d
     return e ? e : fields_bool(&c->no_compress, d, "no_compress", why);
 }
 
+/* A variable that is not set must not come to mean "the newest". */
+static enum err config_read_choice(const char **out, const struct doc *d, const char *key,
+                                   struct why *why)
+{
+    enum err e = fields_text(out, d, key, why);
+
+    if (e || **out || !fields_get(d, key)) return e;
+    return why_set(
+        why, ERR_INVALID,
+        "\"%s\" is empty: is its variable not set? Leave it out to restore the newest",
+        key);
+}
+
 static enum err config_read_restore(struct archive_config *c, const struct doc *d,
                                     struct why *why)
 {
@@ -159,7 +179,7 @@ static enum err config_read_restore(struct archive_config *c, const struct doc *
     if (until && until->type == DOC_INT)
         c->until = arena_printf(&c->arena, "%" PRId64, until->v.i);
     else
-        e = fields_text(&c->until, d, "until", why);
+        e = config_read_choice(&c->until, d, "until", why);
     if (!c->until) return why_set(why, ERR_NOMEM, "out of memory");
     return e ? e : fields_bool(&c->continue_on_failure, d, "continue_on_failure", why);
 }
@@ -172,7 +192,7 @@ static enum err config_read_incremental(struct archive_config *c, const struct d
     if (!e && strlen(c->name) > INCREMENTAL_NAME_MAX)
         e = why_set(why, ERR_INVALID, "the name in \"sub\" is too long");
     if (e) return e;
-    if (use == ARCHIVE_RESTORE) return fields_text(&c->history, d, "history", why);
+    if (use == ARCHIVE_RESTORE) return config_read_choice(&c->history, d, "history", why);
     if (c->vacuum || c->timestamp)
         return why_set(
             why, ERR_INVALID,
@@ -194,6 +214,39 @@ static enum err config_read_incremental(struct archive_config *c, const struct d
     return e;
 }
 
+static void config_note_unknown(struct archive_config *c, const struct doc *d,
+                                const char *prefix, const char *const *known)
+{
+    for (const struct doc *m = d->v.kids.first; m && c->unknown; m = m->next) {
+        const char *const *k = known;
+
+        while (*k && strcasecmp(*k, m->key) != 0) k++;
+        if (*k == NULL && strlen(c->unknown) < UNKNOWN_MAX)
+            c->unknown = arena_printf(&c->arena, "%s%s\"%s%.40s\"", c->unknown,
+                                      *c->unknown ? ", " : "", prefix, m->key);
+    }
+}
+
+/* Those of both flags and of all stores: one file may serve them all. */
+static enum err config_find_unknown(struct archive_config *c, const struct doc *d,
+                                    struct why *why)
+{
+    /* clang-format off */
+    static const char *const top[] = {
+        "version", "type", "sub", "mode", "timestamp", "interval", "vacuum", "no_compress",
+        "no_read_back", "timeout", "continue_on_failure", "delta_interval", "base_interval",
+        "keep_for", "keep_bases", "until", "history", NULL};
+    static const char *const sub[] = {
+        "bucket", "path", "name", "endpoint", "ca_cert_file", "region", "access_key_id",
+        "secret_access_key", "force_path_style", "part_size", "credentials_path",
+        "project_id", "dir", NULL};
+    /* clang-format on */
+
+    config_note_unknown(c, d, "", top);
+    config_note_unknown(c, fields_get(d, "sub"), "sub.", sub);
+    return c->unknown ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
+}
+
 static enum err config_read_all(struct archive_config *c, const struct doc *d,
                                 enum archive_use use, struct why *why)
 {
@@ -209,6 +262,7 @@ static enum err config_read_all(struct archive_config *c, const struct doc *d,
         return why_set(why, ERR_INVALID, "\"mode\" is \"full\" or \"incremental\"");
     e = fields_bool(&c->timestamp, d, "timestamp", why);
     if (!e) e = config_read_store(c, d, why);
+    if (!e) e = config_find_unknown(c, d, why);
     if (e) return e;
     e = use == ARCHIVE_BACKUP ? config_read_backup(c, d, why)
                               : config_read_restore(c, d, why);
@@ -232,6 +286,7 @@ enum err archive_config_parse(struct archive_config *c, const char *text,
                                            .dir = "",
                                            .writes = use == ARCHIVE_BACKUP},
                                  .name = "",
+                                 .unknown = "",
                                  .timeout_ns = TIMEOUT_NS,
                                  .until = "",
                                  .history = ""};
@@ -263,6 +318,14 @@ enum err archive_config_read(struct archive_config *c, const char *path,
         (void)err_wrap(why, e, "failed to parse %s file", what);
     arena_fini(&a);
     return e;
+}
+
+void archive_config_warn(const struct archive_config *c, const char *path,
+                         struct logger *logger)
+{
+    if (*c->unknown)
+        logger_warn(logger, "rqlited", "%s has unknown keys, which are ignored: %s", path,
+                    c->unknown);
 }
 
 void archive_config_fini(struct archive_config *c)

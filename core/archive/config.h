@@ -10,6 +10,8 @@
 #include "core/archive/store.h"
 #include "core/base/arena.h"
 
+struct logger;
+
 enum archive_use { ARCHIVE_BACKUP, ARCHIVE_RESTORE };
 enum archive_mode { ARCHIVE_FULL, ARCHIVE_INCREMENTAL };
 
@@ -18,7 +20,8 @@ struct archive_config { /* no text is NULL */
     struct store_options store;
     const char *name; /* sub.path, sub.name; "" only to restore from a directory */
     enum archive_mode mode;
-    bool timestamp; /* each backup has a name of its own */
+    bool timestamp;      /* each backup has a name of its own */
+    const char *unknown; /* the keys that mean nothing, for a warning; "" = none */
 
     /* ARCHIVE_BACKUP */
     int64_t interval_ns;
@@ -40,6 +43,9 @@ MUST_USE enum err archive_config_read(struct archive_config *c, const char *path
 /* The same for its text, in which $NAME and ${NAME} are taken from the environment. */
 MUST_USE enum err archive_config_parse(struct archive_config *c, const char *text,
                                        enum archive_use use, struct why *why);
+/* Of keys that are misspelt, perhaps. */
+void archive_config_warn(const struct archive_config *c, const char *path,
+                         struct logger *logger);
 void archive_config_fini(struct archive_config *c); /* all zero is allowed */
 
 #endif

@@ -298,7 +298,11 @@ static enum err directory_walk(struct walk *w, size_t len, unsigned depth,
         if (fstatat(dirfd(d), f->d_name, &st, 0) != 0) {
             if (errno != ENOENT) e = why_errno(why, "stat %s%s", path, f->d_name);
         } else if (S_ISREG(st.st_mode) && strcmp(w->name, METADATA) != 0) {
-            e = w->lister->each(w->lister->arg, w->name, (uint64_t)st.st_size, why);
+            const struct store_object o = {w->name, (uint64_t)st.st_size,
+                                           (uint64_t)st.st_mtim.tv_sec * 1000000000 +
+                                               (uint64_t)st.st_mtim.tv_nsec};
+
+            e = w->lister->each(w->lister->arg, &o, why);
         } else if (S_ISDIR(st.st_mode) && depth < DEPTH_MAX &&
                    strcmp(w->name, "lost+found") != 0) {
             strcpy(w->name + end, "/");

@@ -395,12 +395,14 @@ static enum err gcs_read_page(const struct doc *page, const char *prefix,
         return why_set(why, ERR_INVALID, "the listing does not say how it goes on");
     for (const struct doc *d = items ? items->v.kids.first : NULL; !e && d; d = d->next) {
         const char *name = fields_text_of(d, "name");
+        const struct store_object o = {name,
+                                       strtoull(fields_text_of(d, "size"), NULL, 10),
+                                       store_parse_time(fields_text_of(d, "updated"))};
         size_t len = strlen(name);
 
         if (len > 0 && len <= STORE_NAME_MAX && name[len - 1] != '/' &&
             strncmp(name, prefix, strlen(prefix)) == 0)
-            e = lister->each(lister->arg, name,
-                             strtoull(fields_text_of(d, "size"), NULL, 10), why);
+            e = lister->each(lister->arg, &o, why);
     }
     strcpy(token, next);
     return e;

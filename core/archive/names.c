@@ -53,19 +53,47 @@ enum err names_now(const struct archive_config *c, uint64_t wall_ns, const char 
     return ERR_OK;
 }
 
+static bool names_is_stamp(const char *p)
+{
+    return strspn(p, "0123456789") == DIGITS && p[DIGITS] == '_';
+}
+
+uint64_t names_time_ns(const char *plain, const char *name)
+{
+    return names_time(plain, name) * 1000000000;
+}
+
+void names_prefix(const char *plain, char prefix[STORE_NAME_MAX + 1])
+{
+    snprintf(prefix, STORE_NAME_MAX + 1, "%.*s2", names_before_last(plain), plain);
+}
+
+enum err names_plain(struct store *s, const struct archive_config *c,
+                     char plain[STORE_NAME_MAX + 1], struct why *why)
+{
+    char id[STORE_ID_MAX + 1];
+    enum err e;
+
+    snprintf(plain, STORE_NAME_MAX + 1, "%s", c->name);
+    if (*plain) return ERR_OK;
+    e = directory_newest(s, plain, id, why);
+    if (!e && names_is_stamp(plain))
+        memmove(plain, plain + DIGITS + 1, strlen(plain + DIGITS));
+    return e;
+}
+
 struct search {
     const char *plain;
     char *newest;
 };
 
-static enum err names_look(void *arg, const char *name, uint64_t size, struct why *why)
+static enum err names_look(void *arg, const struct store_object *o, struct why *why)
 {
     const struct search *s = arg;
 
-    (void)size;
     (void)why;
-    if (names_time(s->plain, name) && strcmp(name, s->newest) > 0)
-        snprintf(s->newest, STORE_NAME_MAX + 1, "%s", name);
+    if (names_time_ns(s->plain, o->name) && strcmp(o->name, s->newest) > 0)
+        snprintf(s->newest, STORE_NAME_MAX + 1, "%s", o->name);
     return ERR_OK;
 }
 
@@ -79,7 +107,7 @@ enum err names_newest(struct store *s, const struct archive_config *c,
     if (!*c->name) return directory_newest(s, name, id, why);
     if (!c->timestamp) return names_now(c, 0, "", name, why);
     *name = '\0';
-    snprintf(prefix, sizeof prefix, "%.*s2", names_before_last(c->name), c->name);
+    names_prefix(c->name, prefix);
     e = store_list(s, prefix, &(struct store_lister){names_look, &search}, why);
     if (!e && !*name)
         return why_set(why, ERR_NOT_FOUND, "there is none with a time in its name");

@@ -388,7 +388,7 @@ static enum err s3_read_page(const struct bucket_call *c, const char *prefix,
                              const struct store_lister *lister, char token[TOKEN_MAX],
                              struct why *why)
 {
-    char name[STORE_NAME_MAX + 1], number[24], more[8], next[TOKEN_MAX];
+    char name[STORE_NAME_MAX + 1], number[24], time[40], more[8], next[TOKEN_MAX];
     struct xml page, rest, one;
     enum err e = ERR_OK;
 
@@ -398,9 +398,13 @@ static enum err s3_read_page(const struct bucket_call *c, const char *prefix,
         if (!xml_text(one, "Key", name, sizeof name) ||
             !xml_text(one, "Size", number, sizeof number))
             return why_set(why, ERR_INVALID, "the listing has an object without a name");
+        (void)xml_text(one, "LastModified", time, sizeof time);
         if (*name && name[strlen(name) - 1] != '/' &&
             strncmp(name, prefix, strlen(prefix)) == 0)
-            e = lister->each(lister->arg, name, strtoull(number, NULL, 10), why);
+            e = lister->each(lister->arg,
+                             &(struct store_object){name, strtoull(number, NULL, 10),
+                                                    store_parse_time(time)},
+                             why);
     }
     (void)xml_text(page, "IsTruncated", more, sizeof more);
     (void)xml_text(page, "NextContinuationToken", next, sizeof next);

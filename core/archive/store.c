@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "core/archive/store_kind.h"
 #include "core/base/buf.h"
@@ -210,6 +211,19 @@ enum err store_id(struct store *s, const char *name, char id[STORE_ID_MAX + 1],
 
     *id = '\0';
     return e ? e : s->kind->id(s, name, id, why);
+}
+
+uint64_t store_parse_time(const char *text)
+{
+    struct tm tm = {0};
+    const char *p = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm);
+    uint64_t unit = 1000000000, ns;
+
+    if (p == NULL || tm.tm_year < 70 || tm.tm_year > 600) return 0;
+    ns = (uint64_t)timegm(&tm) * unit;
+    if (*p == '.')
+        while (*++p >= '0' && *p <= '9') ns += (uint64_t)(*p - '0') * (unit /= 10);
+    return ns;
 }
 
 enum err store_list(struct store *s, const char *prefix,

@@ -90,8 +90,14 @@ MUST_USE enum err store_get_buf(struct store *s, const char *name, struct buf *o
 MUST_USE enum err store_id(struct store *s, const char *name, char id[STORE_ID_MAX + 1],
                            struct why *why);
 
+struct store_object {
+    const char *name;
+    uint64_t size;
+    uint64_t time_ns; /* when it was put, by the store's clock; 0 = not told */
+};
+
 struct store_lister { /* its error ends the call; it must not call the store */
-    enum err (*each)(void *arg, const char *name, uint64_t size, struct why *why);
+    enum err (*each)(void *arg, const struct store_object *o, struct why *why);
     void *arg;
 };
 

@@ -36,6 +36,9 @@ extern const struct store_kind store_directory, store_gcs, store_s3;
 /* ERR_CANCELLED, ERR_TIMEOUT. */
 MUST_USE enum err store_go_on(const struct store *s, struct why *why);
 
+/* "2026-12-17T14:32:00.123Z", as listings have it; 0 if it is something else. */
+uint64_t store_parse_time(const char *text);
+
 /* len bytes of what is to be put, from at. */
 MUST_USE enum err store_read(const struct store_put *p, uint64_t at, void *out,
                              size_t len, struct why *why);

@@ -9,6 +9,8 @@
 
 #include "core/archive/names.h"
 #include "core/archive/packing.h"
+#include "core/base/buf.h"
+#include "core/base/crc32c.h"
 #include "core/base/io.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
@@ -23,6 +25,7 @@ enum { COPY_RETRIES = 10, COPY_PAUSE_NS = 500000000, APPLIED_LOOK_NS = 5000000 }
 struct full {
     char name[STORE_NAME_MAX + 1]; /* of the object that has the round's index */
     bool tried;                    /* to upload, in this process */
+    uint64_t owned_term; /* in which the object was found to be this cluster's */
 };
 
 /* --- the copy --------------------------------------------------------------------- */
@@ -157,6 +160,84 @@ static enum err full_look(struct uploader_round *r, const struct full *f, struct
     return e ? err_wrap(why, e, "looking for the last backup") : ERR_OK;
 }
 
+/* --- the backup of another cluster ------------------------------------------------ */
+
+struct aside {
+    struct packing_file file;
+    uint32_t crc;
+};
+
+static enum err full_take_aside(void *arg, const void *data, size_t len, struct why *why)
+{
+    struct aside *a = arg;
+
+    a->crc = crc32c(a->crc, data, len);
+    return packing_write(&a->file, data, len, why);
+}
+
+/* The copy is named after its bytes: however often this is begun, there is one. */
+static enum err full_set_aside(struct uploader_round *r, struct why *why)
+{
+    struct aside a = {
+        .file = {.dir = node_scratch_dir(r->chore->node), .stop = &r->chore->stop}};
+    char name[STORE_NAME_MAX + 1], where[STORE_WHERE_MAX];
+    enum err e = chore_scratch_file(r->chore, &a.file.fd, why);
+
+    if (e) return e;
+    e = store_get(r->store, r->config->name, &(struct store_sink){full_take_aside, &a},
+                  why);
+    if (!e && !restorer_has_loaded(r->restorer, r->where, a.file.size)) {
+        const struct store_put put = {.name = name, .fd = a.file.fd, .size = a.file.size};
+
+        snprintf(name, sizeof name, "%.1000s.replaced-%08" PRIx32, r->config->name,
+                 a.crc);
+        store_where(r->store, name, where);
+        e = store_put(r->store, &put, why);
+        if (!e)
+            logger_warn(
+                r->chore->logger, "uploader",
+                "the backup in %s is not known to be of this cluster: before it is "
+                "replaced, it was set aside as %s",
+                r->where, where);
+    }
+    close(a.file.fd);
+    return e == ERR_NOT_FOUND ? ERR_OK : e;
+}
+
+/* The reference's metadata have only an index, so an object beside the backup tells whose it
+ * is.  An old copy of the disks is the same cluster, but has not come as far. */
+static enum err full_take_over(struct uploader_round *r, struct full *f, struct why *why)
+{
+    char name[STORE_NAME_MAX + 1], ours[20], id[STORE_ID_MAX + 1];
+    struct store_put put = {.name = name, .data = ours};
+    struct node_progress p;
+    struct buf owner;
+    bool owned;
+    enum err e;
+
+    node_progress(r->chore->node, &p);
+    if (r->config->timestamp || r->config->store.no_read_back || f->owned_term == p.term)
+        return ERR_OK;
+    snprintf(name, sizeof name, "%.1000s.owner", r->config->name);
+    put.size = (uint64_t)snprintf(ours, sizeof ours, "%016" PRIx64 "\n", p.cluster_id);
+    buf_init(&owner, 1024);
+    e = store_get_buf(r->store, name, &owner, why);
+    owned = !e && owner.len == put.size && memcmp(owner.data, ours, owner.len) == 0;
+    buf_fini(&owner);
+    /* To keys that may not list, what is missing is forbidden. */
+    if (e && e != ERR_NOT_FOUND && e != ERR_UNAUTHORIZED && e != ERR_TOO_BIG) return e;
+    e = store_id(r->store, r->config->name, id, why);
+    if (e == ERR_NOT_FOUND || e == ERR_UNAUTHORIZED)
+        e = ERR_OK;
+    else if (!e && (!owned || strtoull(id, NULL, 10) > p.last_index))
+        e = full_set_aside(r, why);
+    if (!e && !owned) e = store_put(r->store, &put, why);
+    if (!e) f->owned_term = p.term;
+    return e ? err_wrap(why, e, "keeping what another cluster may have left, in %.100s.*",
+                        r->config->name)
+             : ERR_OK;
+}
+
 /* --- a round ---------------------------------------------------------------------- */
 
 /* By the cluster's time, and behind all that are there: a later backup is the newest whatever a
@@ -189,6 +270,7 @@ static enum err full_upload(struct uploader_round *r, struct full *f,
     char name[STORE_NAME_MAX + 1];
     enum err e = r->config->no_compress ? ERR_OK : full_pack(r, copy, why);
 
+    if (!e) e = full_take_over(r, f, why);
     if (!e) e = full_name(r, f, name, why);
     if (e) return e;
     copy->name = name;
@@ -220,6 +302,18 @@ static enum err full_back_up(struct uploader_round *r, struct full *f, uint64_t 
     return e;
 }
 
+/* A database that nobody has written to never takes the place of a backup.  That is a success
+ * only if the store answers. */
+static enum err full_probe(struct uploader_round *r, struct why *why)
+{
+    char id[STORE_ID_MAX + 1];
+    enum err e = store_id(r->store, r->config->name, id, why);
+
+    if (e == ERR_UNAUTHORIZED)
+        return ERR_NOTHING; /* keys that cannot list, or wrong ones */
+    return e && e != ERR_NOT_FOUND ? err_wrap(why, e, "looking for the store") : ERR_OK;
+}
+
 static enum err full_round(struct uploader_round *r, struct why *why)
 {
     uint64_t index = node_changed_index(r->chore->node);
@@ -229,8 +323,10 @@ static enum err full_round(struct uploader_round *r, struct why *why)
     if (!r->own) return why_set(why, ERR_NOMEM, "out of memory");
     metrics_add(r->chore->metrics, METRIC_store_num_provider_checks, 1);
     if (index > r->index) return full_back_up(r, r->own, index, why);
-    /* A database that nobody has written to never takes the place of a backup. */
-    if (index > 0 && !r->config->store.no_read_back) e = full_look(r, r->own, why);
+    if (index == 0)
+        e = full_probe(r, why);
+    else if (!r->config->store.no_read_back)
+        e = full_look(r, r->own, why);
     if (e == ERR_STALE) return full_back_up(r, r->own, index, why);
     if (!e) metrics_add(r->chore->metrics, METRIC_uploader_num_uploads_skipped, 1);
     return e;

@@ -597,6 +597,7 @@ enum err incremental_fetch(struct restorer_fetch *f, struct why *why)
     const struct node_options *node = past_options(f->chore->node);
     const struct archive_config *c = f->config;
     struct replay_options o = {.from = {f->store, c->name, (uint64_t)c->timeout_ns},
+                               .until_is_kept = true,
                                .path = f->path,
                                .extensions = node->extensions,
                                .n_extensions = node->n_extensions,
@@ -609,6 +610,7 @@ enum err incremental_fetch(struct restorer_fetch *f, struct why *why)
 
     if (!e) e = replay_restore(&result, &o, why);
     f->bytes = result.bytes;
+    f->mistaken = result.outdated;
     if (e) return e;
     replay_describe(text, &result);
     logger_info(o.logger, "restore", "the backup is %s", text);

@@ -17,6 +17,7 @@
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
 #include "core/base/text.h"
+#include "core/history/kinds.h"
 #include "core/history/link.h"
 #include "core/node/node.h"
 #include "core/node/restoring.h"
@@ -79,6 +80,7 @@ enum err restorer_open(struct restorer **out, const char *path, struct logger *l
     if (!r) return why_set(why, ERR_NOMEM, "out of memory");
     e = archive_config_read(&r->config, path, ARCHIVE_RESTORE, why);
     if (e) return e;
+    archive_config_warn(&r->config, path, logger);
     if (r->config.mode == ARCHIVE_FULL && *r->config.until)
         return why_set(why, ERR_INVALID, "\"until\" needs \"mode\": \"incremental\"");
     e = link_parse_until(&until, r->config.until, r->config.history, why);
@@ -119,6 +121,11 @@ static enum err restorer_fetch(struct restorer *r, struct why *why)
     snprintf(r->path, sizeof r->path, "%.4000s/auto-restore.sqlite", dir);
     f->fd = open(r->path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (f->fd < 0) return why_errno(why, "create %s", r->path);
+    if (!*r->config.until && !*r->config.history &&
+        (e = kinds_check(f->store, &r->config, r->chore.logger, why))) {
+        f->mistaken = true;
+        return err_wrap(why, e, "%s", f->where);
+    }
     store_set_timeout(f->store, (uint64_t)r->config.timeout_ns);
     e = r->config.mode == ARCHIVE_FULL ? full_fetch(f, why) : incremental_fetch(f, why);
     text_duration(timeout, r->config.timeout_ns);
@@ -207,6 +214,7 @@ enum err restorer_download(struct restorer *r, struct node *n, const char *data_
     struct chore *c = &r->chore;
     uint64_t began_ns = chore_now_ns();
     char took[TEXT_DURATION_MAX];
+    bool go_on;
     enum err e;
 
     c->node = n;
@@ -229,8 +237,9 @@ enum err restorer_download(struct restorer *r, struct node *n, const char *data_
         metrics_add(c->metrics, METRIC_downloader_num_downloads_fail, 1);
         (void)why_set(why, r->fetched.code, "failed to download auto-restore file: %s",
                       r->fetched.text);
-        if (in_group && !r->config.continue_on_failure) return restorer_put_off(r, why);
-        return restorer_give_up(r, r->config.continue_on_failure, why);
+        go_on = r->config.continue_on_failure && !r->fetch.mistaken;
+        return in_group && !go_on ? restorer_put_off(r, why)
+                                  : restorer_give_up(r, go_on, why);
     }
     metrics_add(c->metrics, METRIC_downloader_num_downloads_ok, 1);
     text_duration(took, (int64_t)(chore_now_ns() - began_ns));
@@ -290,57 +299,92 @@ static void restorer_load(struct restorer *r, bool last_try)
     }
 }
 
-static void restorer_skip(struct restorer *r, bool leads, bool has_data)
+static void restorer_skip(struct restorer *r, bool leads)
 {
-    struct logger *l = r->chore.logger;
-
-    logger_info(l, "store", "%s, not performing auto-restore",
+    logger_info(r->chore.logger, "store", "%s, not performing auto-restore",
                 leads ? "the cluster has data" : "different node became leader");
-    if (!has_data)
-        logger_warn(l, "store",
-                    "the leader has restored nothing, and the database is empty: give "
-                    "-auto-restore to every node, and see the leader's log");
+    if (r->given)
+        logger_warn(
+            r->chore.logger, "store",
+            "%s is left as it is: if the cluster's data are others, give it to /db/load",
+            r->path);
     restorer_finish(r, SKIPPED, NULL);
 }
 
+/* It does not end the node: the cluster serves already, or would lose a voter. */
+static void restorer_stay_empty(struct restorer *r)
+{
+    struct why why;
+
+    (void)why_set(
+        &why, ERR_NOTHING, "%s",
+        r->state == PENDING
+            ? "the leader has restored nothing, and the database is empty: give "
+              "-auto-restore to every node, and see the leader's log"
+            : "the restore was skipped for requests in the log, but the database "
+              "is empty: load the backup, or begin with new data directories");
+    logger_error(r->chore.logger, "store", "%s", why.text);
+    metrics_add(r->chore.metrics, METRIC_store_num_auto_restores_failed, 1);
+    restorer_end(r, FAILED, &why);
+    node_set_restoring(r->chore.node, false);
+}
+
+/* Also if it was skipped at the start: what the log holds shows only once that is applied. */
 static void restorer_run(void *arg)
 {
     struct restorer *r = arg;
     struct node *n = r->chore.node;
     uint64_t patience_ns = PATIENCE_S * UINT64_C(1000000000);
     uint64_t seen_index = 0, seen_ns = chore_now_ns();
+    const enum restorer_state began = r->state;
     unsigned tries = 0;
 
     do {
-        uint64_t changed = node_changed_index(n);
         struct node_progress p;
+        uint64_t changed;
 
         node_progress(n, &p);
+        changed = node_changed_index(n);
         if (p.last_index != seen_index || p.applied_index < p.last_index || !p.filled ||
             !node_has_leader(n) || node_leader_restores(n))
             seen_ns = chore_now_ns();
         seen_index = p.last_index;
         if (changed > 0) {
-            if (p.applied_index >= changed) restorer_skip(r, p.leader, true);
+            if (began == SKIPPED) return;
+            if (p.applied_index >= changed) restorer_skip(r, p.leader);
         } else if (p.leader) {
-            if (p.caught_up && r->fetched.code)
+            if (p.caught_up && began == SKIPPED)
+                restorer_stay_empty(r);
+            else if (p.caught_up && r->fetched.code)
                 restorer_finish(r, FAILED, &r->fetched);
             else if (p.caught_up)
                 restorer_load(r, ++tries == AGAIN_TIMES);
         } else if (chore_now_ns() - seen_ns > patience_ns) {
-            restorer_skip(r, false, false);
+            restorer_stay_empty(r);
         }
-    } while (r->state == PENDING && chore_sleep(&r->chore, LOOK_NS));
+    } while (r->state == began && chore_sleep(&r->chore, LOOK_NS));
 }
 
 enum err restorer_start(struct restorer *r,
                         void (*on_fatal)(void *arg, const struct why *why), void *arg,
                         struct why *why)
 {
-    if (r->state != PENDING) return ERR_OK;
+    if (r->state == FAILED) return ERR_OK;
     r->on_fatal = on_fatal;
     r->on_fatal_arg = arg;
     return chore_start(&r->chore, "restorer", restorer_run, r, why);
+}
+
+bool restorer_has_loaded(struct restorer *r, const char *where, uint64_t bytes)
+{
+    bool restored;
+
+    if (!r) return false;
+    pthread_mutex_lock(&r->chore.lock);
+    restored = r->state == RESTORED;
+    pthread_mutex_unlock(&r->chore.lock);
+    return restored && r->config.mode == ARCHIVE_FULL && r->fetch.bytes == bytes &&
+           strcmp(r->fetch.where, where) == 0;
 }
 
 bool restorer_stop(struct restorer *r, uint64_t ms)

@@ -43,6 +43,7 @@ enum err uploader_open(struct uploader **out, const char *path, struct logger *l
         .chore = &u->chore, .config = &u->config, .where = u->where};
     e = archive_config_read(&u->config, path, ARCHIVE_BACKUP, why);
     if (e) return e;
+    archive_config_warn(&u->config, path, logger);
     u->mode = u->config.mode == ARCHIVE_FULL ? &full_backups : &incremental_backups;
     e = store_open(&u->round.store, &u->config.store, &u->chore.stop, why);
     if (!e) store_where(u->round.store, u->config.name, u->where);
@@ -151,11 +152,13 @@ static void uploader_run(void *arg)
     logger_info(u->chore.logger, "uploader", "upload service shutting down");
 }
 
-enum err uploader_start(struct uploader *u, struct node *n, struct why *why)
+enum err uploader_start(struct uploader *u, struct node *n, struct restorer *restorer,
+                        struct why *why)
 {
     char interval[TEXT_DURATION_MAX];
 
     u->chore.node = n;
+    u->round.restorer = restorer;
     if (u->mode->start && u->mode->start(&u->round, why)) return why->code;
     text_duration(interval, u->config.interval_ns);
     logger_info(u->chore.logger, "uploader", "starting upload to %s every %s", u->where,

@@ -13,14 +13,16 @@
 #include "core/chores/chore.h"
 
 struct doc;
+struct restorer;
 struct uploader; /* opaque */
 
 /* Reads the file and opens the store.  Also after an error the caller owns *out. */
 MUST_USE enum err uploader_open(struct uploader **out, const char *path,
                                 struct logger *logger, struct metrics *metrics,
                                 struct why *why);
-/* Once the node is started. */
-MUST_USE enum err uploader_start(struct uploader *u, struct node *n, struct why *why);
+/* Once the node is started.  restorer (may be NULL) is borrowed until uploader_stop(). */
+MUST_USE enum err uploader_start(struct uploader *u, struct node *n,
+                                 struct restorer *restorer, struct why *why);
 /* Before node_stop(), and after it again if that was false: as chore_join().  NULL is
  * allowed, here and in the next two. */
 bool uploader_stop(struct uploader *u, uint64_t ms);
@@ -35,6 +37,7 @@ void uploader_status(struct uploader *u, struct doc *root, struct doc *figures);
 struct uploader_round {
     struct chore *chore;
     struct store *store;
+    struct restorer *restorer;
     const struct archive_config *config;
     const char *where; /* for the log */
     void *own;         /* the mode's, from one round to the next; NULL at first */

@@ -54,16 +54,16 @@ struct listing {
     char prefix[STORE_NAME_MAX + 1];
 };
 
-static enum err catalog_listed(void *arg, const char *name, uint64_t size,
-                               struct why *why)
+static enum err catalog_listed(void *arg, const struct store_object *o, struct why *why)
 {
+    const char *name = o->name;
     struct listing *listing = arg;
     size_t len = strlen(listing->prefix);
     struct link l;
 
     if (strncmp(name, listing->prefix, len) != 0 || !link_parse(&l, name + len))
         return ERR_OK;
-    l.size = size;
+    l.size = o->size;
     return catalog_add(listing->catalog, &l, why);
 }
 

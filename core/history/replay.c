@@ -447,6 +447,37 @@ struct restore {
     struct why why;
 };
 
+/* A cluster that was restored to the moment has begun a history of its own.  To go back to the
+ * moment once more would drop all that was written since. */
+static enum err replay_check_until(struct restore *s, const struct catalog_plan *plan,
+                                   struct why *why)
+{
+    const struct link *later = NULL;
+    char time[TEXT_TIME_MAX];
+
+    if (s->o->until.kind == UNTIL_NEWEST) return ERR_OK;
+    for (struct catalog_chain h = {0}; catalog_next(&s->catalog, &h);)
+        if (h.links != plan->chain.links && h.links->time_ns > plan->last->time_ns &&
+            (!later || catalog_last(&h)->time_ns > later->time_ns))
+            later = catalog_last(&h);
+    if (later == NULL) return ERR_OK;
+    text_time(time, later->time_ns);
+    if (s->o->until.history || !s->o->until_is_kept) {
+        logger_warn(s->o->logger, "restore",
+                    "history %016" PRIx64 " began after that moment, and goes on to %s: "
+                    "nothing of it is restored. If \"until\" is left from an earlier "
+                    "restore, remove it and restore again",
+                    later->history, time);
+        return ERR_OK;
+    }
+    s->out->outdated = true;
+    return why_set(why, ERR_CONFLICT,
+                   "history %016" PRIx64 " began after \"until\", and goes on to %s. If "
+                   "\"until\" is left from an earlier restore, remove it. To go back all "
+                   "the same, add \"history\": \"%016" PRIx64 "\"",
+                   later->history, time, plan->last->history);
+}
+
 static enum err replay_attempt(struct restore *s, bool *again, struct why *why)
 {
     struct replay *r = calloc(1, sizeof *r);
@@ -465,6 +496,7 @@ static enum err replay_attempt(struct restore *s, bool *again, struct why *why)
     replay_remove_work(r); /* of one that was killed */
     until.now_ns = clock_wall_ns(clock_real());
     e = catalog_plan(&r->plan, &s->catalog, &until, why);
+    if (!e) e = replay_check_until(s, &r->plan, why);
     if (!e) e = io_real()->ops->mkdir(io_real(), r->work, why);
     if (!e) e = replay_follow_plan(r, why);
     *again = e && r->found_damage;

@@ -15,6 +15,8 @@ struct logger;
 struct replay_options {
     struct images_source from;
     struct link_until until;
+    bool
+        until_is_kept; /* in a file, where it may have been left from an earlier restore */
     const char
         *path; /* of the result, which replaces what is there; <path>.work is used */
     const char *const *extensions; /* as struct db_options, with the next two */
@@ -30,7 +32,8 @@ struct replay_result {
     uint64_t write_ns; /* when the last write in it was made */
     uint64_t entries;  /* that were applied */
     uint64_t bytes;    /* downloaded; also after an error */
-    bool compared;     /* its effect hash; false: the cluster had none */
+    bool outdated; /* the error is that until_is_kept, and a later history has begun */
+    bool compared; /* its effect hash; false: the cluster had none */
 };
 
 /* An error leaves nothing behind, and path as it was.  Those of catalog_plan() and of stores;

@@ -5,12 +5,35 @@
 
 #include "core/chores/restorer.h"
 #include "core/chores/uploader.h"
+#include "core/node/restoring.h"
 #include "core/server/options.h"
 #include "core/server/restore.h"
 #include "core/server/server.h"
 #include "core/server/signals.h"
 
 enum { STOP_MS = 2000 };
+
+static bool server_has_restored_file(const struct options *opt, char path[4096])
+{
+    snprintf(path, 4096, "%.4000s/" RESTORE_FILE, opt->data_dir);
+    return access(path, F_OK) == 0;
+}
+
+/* Only a leader loads its file, and in a group another node may come to lead. */
+static enum err server_check_alone(struct server *s, struct why *why)
+{
+    const struct options *opt = s->opt;
+    char restored[4096];
+
+    if (opt->bootstrap_expect == 1 || (!*opt->join && !*opt->disco_mode) ||
+        !server_has_restored_file(opt, restored) || node_holds_data(s->node))
+        return ERR_OK;
+    return why_set(why, ERR_INVALID,
+                   "%.200s is loaded only if this node begins the cluster. Start it once "
+                   "without -join, -bootstrap-expect and -disco-mode, and let the others "
+                   "join it. Or remove the file, and give -auto-restore to all nodes",
+                   restored);
+}
 
 enum err server_plan_backups(struct server *s, struct why *why)
 {
@@ -21,8 +44,7 @@ enum err server_plan_backups(struct server *s, struct why *why)
     if (*opt->auto_backup)
         e = uploader_open(&s->uploader, opt->auto_backup, s->logger, s->metrics, why);
     if (e) return err_wrap(why, e, "failed to start auto-backups");
-    snprintf(restored, sizeof restored, "%.4000s/" RESTORE_FILE, opt->data_dir);
-    if (access(restored, F_OK) == 0)
+    if (server_has_restored_file(opt, restored))
         e = restorer_open_file(&s->restorer, restored, s->logger, s->metrics, why);
     else if (*opt->auto_restore)
         e = restorer_open(&s->restorer, opt->auto_restore, s->logger, s->metrics, why);
@@ -37,6 +59,7 @@ enum err server_fetch_backup(struct server *s, struct why *why)
     bool in_group = s->opt->bootstrap_expect > 1 || *s->opt->disco_mode;
 
     if (!s->restorer) return ERR_OK;
+    if (server_check_alone(s, why)) return why->code;
     return restorer_download(s->restorer, s->node, s->opt->data_dir, in_group,
                              signals_fd(s->signals), why);
 }
@@ -46,7 +69,7 @@ enum err server_start_chores(struct server *s, struct why *why)
     enum err e = ERR_OK;
 
     if (s->restorer) e = restorer_start(s->restorer, server_on_fatal, s, why);
-    if (!e && s->uploader) e = uploader_start(s->uploader, s->node, why);
+    if (!e && s->uploader) e = uploader_start(s->uploader, s->node, s->restorer, why);
     return e;
 }
 

@@ -10,6 +10,7 @@
 #include "core/archive/config.h"
 #include "core/base/io.h"
 #include "core/base/logger.h"
+#include "core/history/kinds.h"
 #include "core/history/replay.h"
 #include "core/server/extensions.h"
 #include "core/server/flags.h"
@@ -98,8 +99,11 @@ static enum err restore_into_directory(struct restore *r, struct logger *logger,
 {
     const struct archive_config *c = &r->config;
     char path[4096], text[REPLAY_TEXT_MAX];
-    struct replay_options o = {
-        .from = {r->store, c->name, 0}, .path = path, .sync = true, .logger = logger};
+    struct replay_options o = {.from = {r->store, c->name, 0},
+                               .until_is_kept = !*r->until,
+                               .path = path,
+                               .sync = true,
+                               .logger = logger};
     struct node_options node = {.io = io_real()};
     struct extensions extensions = {0};
     struct net_settings settings = {0};
@@ -109,6 +113,8 @@ static enum err restore_into_directory(struct restore *r, struct logger *logger,
 
     if (!e && snprintf(path, sizeof path, "%s/" RESTORE_FILE, r->dir) > 4000)
         e = why_set(why, ERR_INVALID, "the name of the directory is too long");
+    if (!e && o.until.kind == UNTIL_NEWEST && !o.until.history)
+        e = kinds_check(r->store, c, logger, why);
     if (!e) e = restore_take_directory(r->dir, why);
     if (!e) e = extensions_open(&extensions, r->dir, r->extensions_path, why);
     o.extensions = node.extensions = (const char *const *)extensions.paths;
@@ -119,10 +125,11 @@ static enum err restore_into_directory(struct restore *r, struct logger *logger,
     extensions_close(&extensions);
     if (e) return e;
     replay_describe(text, &result);
-    buf_printf(&r->said,
-               "Restored %s.\n%s is that database. A node that is started on %s begins a "
-               "new cluster with it.\n",
-               text, path, r->dir);
+    buf_printf(
+        &r->said,
+        "Restored %s.\n%s is that database. A node that is started alone on %s begins a "
+        "new cluster with it, which others can then join.\n",
+        text, path, r->dir);
     return ERR_OK;
 }
 
@@ -134,6 +141,7 @@ static int restore_run(struct restore *r)
     enum err e = logger_new(&logger, STDERR_FILENO, LOGGER_INFO);
 
     if (!e) e = restore_open_store(r, &why);
+    if (!e) archive_config_warn(&r->config, r->from, logger);
     if (!e) e = r->list ? restore_list(r, &why) : restore_into_directory(r, logger, &why);
     logger_free(logger);
     if (e && r->store) {
@@ -162,7 +170,14 @@ int restore_command(int argc, const char *const *argv)
     flags_preset(table, &r);
     end = flags_parse(table, &r, given, argc, argv, rest, &n_rest, &r.said);
     r.dir = rest[0];
-    if (end == FLAGS_OK && *r.from && n_rest == !r.list &&
+    for (size_t i = 0; end == FLAGS_OK && i < sizeof rows / sizeof *rows; i++) {
+        const char *const *text = (const void *)((const char *)&r + rows[i].offset);
+
+        if (given[i] && (text == &r.until || text == &r.history) && !**text)
+            buf_printf(&r.said, "-%s is empty: leave it out to restore the newest\n",
+                       rows[i].name);
+    }
+    if (end == FLAGS_OK && r.said.len == 0 && *r.from && n_rest == !r.list &&
         !(r.list && (*r.until || *r.history))) {
         status = restore_run(&r);
     } else {

@@ -5,6 +5,7 @@ double (below).  Without it that is minio where it can be had, else the double. 
 Only minio and seaweedfs check signatures themselves, so the front does it for all.
 """
 import base64
+import datetime
 import hashlib
 import hmac
 import html
@@ -148,7 +149,8 @@ class S3Double:
             return Answer(200, {}, b"".join(b"<Upload>" for u in self.uploads.values() if u[0] is objects))
         after = base64.b64decode(q.query.get("continuation-token", "")).decode()
         names = sorted(n for n in objects if n.startswith(q.query.get("prefix", "")) and n > after)
-        page = "".join("<Contents><Key>%s</Key><Size>%d</Size></Contents>" % (html.escape(n), len(objects[n][0]))
+        page = "".join("<Contents><Key>%s</Key><Size>%d</Size><LastModified>%s</LastModified></Contents>"
+                       % (html.escape(n), len(objects[n][0]), objects[n][1]["put-at"])
                        for n in names[:4])
         if names[4:]:
             page += "<IsTruncated>true</IsTruncated><NextContinuationToken>%s</NextContinuationToken>" % (
@@ -174,7 +176,7 @@ class S3Double:
         if q.method in ("PUT", "POST"):
             if "if-none-match" in q.headers and name in objects:
                 return s3_error(412, "PreconditionFailed")
-            objects[name] = (body, {**meta, **tag})
+            objects[name] = (body, {**meta, **tag, "put-at": datetime.datetime.now(datetime.timezone.utc).isoformat()})
             return Answer(200, tag, b"")
         if q.method == "DELETE":
             objects.pop(name, None)

@@ -256,6 +256,95 @@ def test_the_same_index_of_another_cluster_is_not_the_same_backup(file, config, 
         assert values_in(file.get(), directory) == [value]
 
 
+def set_aside(node):
+    return re.findall(r"it was set aside as .*(\.replaced-[0-9a-f]{8})", node.log())
+
+
+def test_a_new_cluster_sets_the_backup_of_another_aside_once(store, config, make_node, directory):
+    good = gzip.compress(database(directory))
+    store.put(good)
+    node = make_node().start("-auto-backup", config(store))
+    fill(node, 1)
+    node.wait_log("it was set aside as")
+    wait_backed_up(node)
+    suffix, = set_aside(node)
+    assert store.get(store.name + suffix) == good and values_in(store.get(), directory) == [1]
+    fill(node.restart(), 2)
+    wait_backed_up(node)
+    node.stop()
+    assert set(set_aside(node)) <= {suffix}
+    restored = make_node().start("-auto-backup", config(store), "-auto-restore", config(store))
+    fill(restored, 3)
+    wait_backed_up(restored)
+    restored.stop()
+    assert set_aside(restored) == [] and values_in(store.get(), directory) == [1, 2, 3]
+
+
+def test_a_backup_that_cannot_be_set_aside_stays(s3, config, node, directory):
+    s3.put(database(directory))
+    s3.fault = lambda q, pass_on: buckets.s3_error(403, "AccessDenied") if ".replaced-" in q.path else pass_on()
+    fill(node.start("-auto-backup", config(s3)), 1)
+    wait_failure(node, "keeping what another cluster may have left")
+    assert values_in(s3.get(), directory) == ["old"]
+
+
+def test_a_group_that_begins_anew_with_the_same_names_is_another_cluster(file, config, cluster, directory):
+    launch_group(cluster, "-auto-backup", config(file))
+    for value in ("precious", "other"):
+        for node in cluster.nodes:
+            node.wait_ready()
+        for _ in range(0 if value == "precious" else 9):  # so that the index does not tell them apart
+            fill(cluster.leader())
+        fill(cluster.leader(), value)
+        wait_until(lambda: file.get() and value in values_in(file.get(), directory), "a backup", pause=0.03)
+        for node in cluster.nodes:
+            shutil.rmtree(node.kill().data)
+        for node in cluster.nodes if value == "precious" else ():
+            node.launch()
+    assert [values_in(file.get(n), directory) for n in os.listdir(file.dir) if ".replaced-" in n] == [["precious"]]
+
+
+@pytest.mark.parametrize("kind,words", [({"timestamp": True}, '"timestamp": true'), ({"mode": "incremental"}, '"mode": "incremental"')])
+def test_an_old_backup_beside_a_newer_one_of_another_kind_is_refused(store, kind, words, config, make_node, directory):
+    store.put(database(directory))
+    node = make_node().start("-auto-backup", config(store, **kind))
+    fill(node, "new")
+    wait_backed_up(node)
+    node.stop()
+    new = make_node()
+    assert "To restore it, set " + words in last_words(new, "-auto-restore", config(store, continue_on_failure=True))
+    assert new.start("-auto-restore", config(store, **kind)).one("SELECT v FROM t") == "new"
+    if store.type == "file":
+        os.utime(store.path, (time.time() + 60,) * 2)
+        assert "To restore it, leave out" in last_words(make_node(), "-auto-restore", config(store, **kind))
+
+
+def test_an_old_backup_is_restored_by_its_whole_name_and_by_keys_that_cannot_list(s3, config, make_node, directory):
+    s3.put(database(directory))
+    s3.name = "a b+c/20200101000000_db.gz"
+    s3.put(database(directory))
+    assert make_node().start("-auto-restore", config(s3)).one("SELECT v FROM t") == "old"
+    s3.fault = lambda q, pass_on: buckets.s3_error(403, "AccessDenied") if "list-type" in q.query else pass_on()
+    node = make_node().start("-auto-restore", config(s3, {"path": buckets.S3.name}, untill="x"))
+    assert node.one("SELECT v FROM t") == "old"
+    node.wait_log("cannot tell whether there is a newer backup")
+    node.wait_log('unknown keys, which are ignored: "untill"')
+
+
+def test_an_empty_database_is_not_backed_up_to_a_store_that_does_not_answer(s3, config, node):
+    s3.fault = lambda q, pass_on: Answer(500, {}, b"")
+    wait_failure(node.start("-auto-backup", config(s3)), "HTTP 500")
+    assert metric(node, "backup_last_success_timestamp_seconds") == 0
+
+
+def test_a_restore_that_is_skipped_for_a_log_without_effect_has_failed(file, config, node, directory):
+    file.put(database(directory))
+    node.start("-raft-snap", "0").post("/db/execute", ["INSERT INTO t VALUES(1)"])
+    node.kill().start("-auto-restore", config(file))
+    wait_until(lambda: metric(node, "restore_failed") == 1, "a failure", pause=0.03)
+    assert "the database is empty" in node.get("/status").json["auto_restore"]["error"]
+
+
 def peak_memory(node):
     with open("/proc/%d/status" % node.process.pid, encoding="ascii") as f:
         return int(re.search(r"VmHWM:\s+(\d+) kB", f.read())[1]) << 10
@@ -268,8 +357,8 @@ def test_a_large_one_goes_in_parts_and_comes_back_though_connections_break(bucke
         node.execute("INSERT INTO t VALUES(randomblob(1 << 20))")
     sums = "SELECT count(*), sum(length(v)), group_concat(hex(substr(v, -3))) FROM t"
     wanted = node.query(sums)
-    cut = times(2, bucket.is_download, lambda q, pass_on: (pass_on(), 1000000))
-    lost = times(1, bucket.is_upload, lambda q, pass_on: pass_on() and None)
+    cut = times(2, lambda q: bucket.is_download(q) and ".owner" not in q.path, lambda q, pass_on: (pass_on(), 1000000))
+    lost = times(1, lambda q: bucket.is_upload(q) and len(q.body) > 1000, lambda q, pass_on: pass_on() and None)
     bucket.fault = lambda q, pass_on: cut(q, lambda: lost(q, pass_on))
     node.restart("-on-disk", "-auto-backup", config(bucket, {"part_size": 5 << 20}, no_compress=BACKUP_MB < 100))
     before = peak_memory(node)
@@ -612,4 +701,4 @@ def test_a_node_does_not_wait_for_ever_for_a_leader_that_has_no_backup(file, con
     late = cluster.make_node("2").launch("-bootstrap-expect", "2", "-auto-restore", config(file),
                                          "-join", "127.0.0.1:%d" % first.raft)
     late.wait_log("the leader has restored nothing, and the database is empty")
-    assert late.wait_ready().get("/status").json["auto_restore"] == {"state": "skipped"}
+    assert late.wait_ready().get("/status").json["auto_restore"]["state"] == "failed" and metric(late, "restore_failed") == 1

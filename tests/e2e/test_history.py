@@ -477,6 +477,9 @@ def test_a_restored_cluster_backs_up_to_the_same_place(make_node, directory):
     assert kept < set(backup.links()) and backup.restore() == after.rows
     for m in before.moments[4], after.moments[2]:
         assert backup.restore("-until", m.time) == m.rows
+    again = make_node().launch("-auto-restore", backup.config(until=moment.time, continue_on_failure=True))
+    assert again.wait_end() == 1 and 'add "history": "%s"' % first in again.log()
+    assert "nothing of it is restored" in backup.try_restore("-until", moment.time)[0]
     index = before.moments[-2].index
     assert "may both be meant" in backup.refusal("-until", index)
     third = make_node().start("-auto-restore", backup.config(until=index, history=first))
@@ -493,6 +496,9 @@ def test_a_node_begins_with_the_directory_that_was_restored(make_node, directory
     status, _, err = run("restore", "-from", backup.path, old.data)
     assert status == 1 and "is not empty" in err
     assert run("restore", "-from", backup.path, "-until", model.moments[2].time, new.data)[0] == 0
+    for flags in ("-join", "127.0.0.1:1"), ("-bootstrap-expect", "3", "-disco-mode", "dns"):  # another node might lead
+        assert new.launch(*flags).wait_end() == 1 and "Start it once without" in new.log().splitlines()[-1]
+    new.flags = []
     assert dict(new.start().query("SELECT k, v FROM t")) == model.moments[2].rows
     new.execute("DELETE FROM t")
     assert not os.path.exists(new.in_data("restored.sqlite")) and new.restart().query("SELECT * FROM t") == []
@@ -566,6 +572,10 @@ def test_neither_passwords_nor_the_secret_nor_addresses_reach_the_store(cluster,
 @pytest.mark.parametrize("settings, words, status, text", [
     ({}, ("-until", "14:32", "x"), 1, "a time with its zone"),
     ({}, ("-until", "2026-02-30T00:00:00Z", "x"), 1, "a time with its zone"),
+    ({}, ("-until", "", "x"), 2, "-until is empty"),
+    ({"until": "$NOT_SET"}, ("x",), 1, '"until" is empty'),
+    ({"history": ""}, ("x",), 1, '"history" is empty'),
+    ({"untill": "7"}, ("-list",), 1, 'are ignored: "untill"'),
     ({}, ("-list",), 1, "there is no incremental backup"),
     ({"mode": "full"}, ("-list",), 1, 'does not say "mode": "incremental"'),
     ({}, (), 2, "Usage: rqlited restore"),

@@ -112,11 +112,11 @@ static void an_id_is_kept(void **state)
     assert_string_equal(id, "42");
 }
 
-static enum err note(void *arg, const char *name, uint64_t size, struct why *w)
+static enum err note(void *arg, const struct store_object *o, struct why *w)
 {
     (void)w;
-    assert_int_equal(size, strlen(name));
-    buf_printf(arg, "|%s|", name);
+    assert_int_equal(o->size, strlen(o->name));
+    buf_printf(arg, "|%s|", o->name);
     return ERR_OK;
 }
 
