@@ -7,7 +7,7 @@ clusterDomain: cluster.local
 
 image:
   repository: rqlited # build it, and push it to a registry of yours
-  tag: null # the chart's appVersion
+  tag: null # the chart's appVersion; in quotes, as all texts that look like numbers
   pullPolicy: IfNotPresent
   pullSecrets: []
 
@@ -71,7 +71,7 @@ service:
   ipFamilies: []
   annotations: {}
 
-extraArgs: ["-fk=true"] # -fk must be the same on all nodes
+extraArgs: [] # foreign keys are on unless this has -fk=false; that must be the same on all nodes
 extraEnv: []
 extraFiles: {} # name: text, in /config/extra; for all nodes
 
@@ -155,6 +155,7 @@ config:
       bucket: rqlite-bucket
       region: us-east-1
       path: backups/rqlite.sqlite.gz
+    # Set timestamp: true, or extra: {mode: incremental}.  Else each backup replaces the only one, also after a mistake.
     autoBackup:
       enabled: false
       interval: 1h
@@ -162,8 +163,8 @@ config:
       noCompress: false
       timestamp: false
       extra: {} # further keys of the file, such as mode: incremental
-    autoRestore: # only a new cluster does
+    autoRestore: # only a new cluster does; it has timestamp, mode and the store of autoBackup
       enabled: false
       timeout: 5m
       continueOnFailure: false
-      extra: {} # such as until: "2026-12-17T14:32:00Z"
+      extra: {} # such as until: "2026-12-17T14:32:00Z"; remove that after the restore

@@ -107,3 +107,36 @@ def test_the_chart_refuses_what_cannot_work(values, words):
     done = subprocess.run([manifests.helm(), "template", "db", manifests.CHART, "--set", values], capture_output=True, text=True,
                           check=False)
     assert done.returncode != 0 and words in done.stderr, done.stderr
+
+
+def chart_file(name, values):
+    return json.loads(base64.b64decode(named(manifests.chart("--set", values), "Secret", "db-rqlite")["data"][name]))
+
+
+@pytest.mark.parametrize("values,kind", [
+    ("autoBackup.timestamp=true", (True, None)), ("autoBackup.extra.mode=incremental", (False, "incremental")),
+    ("autoBackup.timestamp=true,config.backup.autoRestore.extra.timestamp=false", (False, None))])
+def test_the_chart_restores_the_kind_that_it_backs_up(values, kind):
+    restore = chart_file("restore.json", "config.backup.autoRestore.enabled=true,config.backup." + values)
+    assert (restore["timestamp"], restore.get("mode")) == kind
+
+
+def test_the_component_keeps_more_than_one_backup():
+    files, = (m["data"] for m in of_kind(made("backup-s3"), "ConfigMap") if "backup.json" in m["data"])
+    assert [json.loads(text)["mode"] for text in files.values()] == ["incremental"] * 2
+
+
+@pytest.mark.parametrize("args,fk", [("-on-disk", "-fk=true"), ("-fk=false", "-fk=false")])
+def test_other_flags_leave_foreign_keys_as_they_are_on_all_nodes(args, fk):
+    objects = manifests.chart("--set", "extraArgs={%s},readonly.replicaCount=1,readonly.extraArgs={-on-disk}" % args)
+    assert [[a for a in s["spec"]["template"]["spec"]["containers"][0]["args"] if a.startswith("-fk")]
+            for s in of_kind(objects, "StatefulSet")] == [[fk], [fk]]
+
+
+def test_a_text_that_became_a_number_is_a_text_again_or_refused():
+    assert {"username": "7", "password": "123456"} in chart_file("users.json", "config.users[0].username=7,config.users[0].password=123456")
+    for values in ("image: {tag: 1.10}", "config: {users: [{username: a, password: 123456}]}", "extraArgs: [-raft-snap, 1000000]",
+                   "config: {backup: {storage: {secretAccessKey: 12345678}}}"):
+        done = subprocess.run([manifests.helm(), "template", "db", manifests.CHART, "-f", "-"], input=values, capture_output=True,
+                              text=True, check=False)
+        assert done.returncode != 0 and "put it in quotes" in done.stderr, done.stderr

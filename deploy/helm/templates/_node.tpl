@@ -3,9 +3,11 @@
 {{- $files := dict }}
 {{- $s := .Values.config.backup.storage }}
 {{- $sub := dict "access_key_id" "$RQLITE_S3_KEY_ID" "secret_access_key" "$RQLITE_S3_KEY" "endpoint" ($s.endpoint | default "")
-      "force_path_style" $s.forcePathStyle "region" $s.region "bucket" (toString $s.bucket) "path" $s.path }}
+      "force_path_style" $s.forcePathStyle "region" (toString ($s.region | default "")) "bucket" (toString $s.bucket) "path" (toString ($s.path | default "")) }}
 {{- $common := dict "version" 1 "type" "s3" "sub" $sub }}
+{{- $kind := dict }}{{/* a restore looks for what a backup makes, also while that is off */}}
 {{- with .Values.config.backup.autoBackup }}
+  {{- $kind = mergeOverwrite (dict "timestamp" .timestamp) (deepCopy (pick (.extra | default dict) "timestamp" "mode" "type" "sub")) }}
   {{- if .enabled }}
     {{- $own := dict "interval" .interval "vacuum" .vacuum "no_compress" .noCompress "timestamp" .timestamp }}
     {{- $_ := set $files "backup.json" (mergeOverwrite $own (deepCopy $common) (.extra | default dict) | toJson) }}
@@ -14,10 +16,33 @@
 {{- with .Values.config.backup.autoRestore }}
   {{- if .enabled }}
     {{- $own := dict "timeout" .timeout "continue_on_failure" .continueOnFailure }}
-    {{- $_ := set $files "restore.json" (mergeOverwrite $own (deepCopy $common) (.extra | default dict) | toJson) }}
+    {{- $_ := set $files "restore.json" (mergeOverwrite $own (deepCopy $common) $kind (.extra | default dict) | toJson) }}
   {{- end }}
 {{- end }}
 {{- toJson $files }}
+{{- end }}
+
+{{/* YAML has made 1.1 of 1.10, and true of yes, before a template sees it.  A whole number of --set is still as it was given. */}}
+{{- define "rqlite.checkTexts" -}}
+{{- $texts := dict "image.tag" .Values.image.tag "config.tls.node.verifyServerName" .Values.config.tls.node.verifyServerName }}
+{{- range $key, $value := omit .Values.config.backup.storage "forcePathStyle" }}
+  {{- $_ := set $texts (printf "config.backup.storage.%s" $key) $value }}
+{{- end }}
+{{- range $i, $user := .Values.config.users }}
+  {{- range $key, $value := pick $user "username" "password" }}
+    {{- $_ := set $texts (printf "config.users[%d].%s" $i $key) $value }}
+  {{- end }}
+{{- end }}
+{{- range $key, $args := dict "extraArgs" .Values.extraArgs "readonly.extraArgs" .Values.readonly.extraArgs }}
+  {{- range $i, $value := $args }}
+    {{- $_ := set $texts (printf "%s[%d]" $key $i) (kindIs "int64" $value | ternary 0.5 $value) }}{{/* these pass through JSON */}}
+  {{- end }}
+{{- end }}
+{{- range $key, $value := $texts }}
+  {{- if or (kindIs "float64" $value) (kindIs "bool" $value) }}
+    {{- fail (printf "%s must be a text: put it in quotes, or use --set-string" $key) }}
+  {{- end }}
+{{- end }}
 {{- end }}
 
 {{/* The flags for a certificate: (side in the values, prefix of the flags, values). */}}
@@ -70,6 +95,13 @@
 {{- fail "config.tls.node.verifyServerName must be a name in the nodes' certificate: they first meet by IP address" }}
 {{- end }}
 {{- end }}
+{{- end }}
+{{- $fk := "-fk=true" }}{{/* the same on all nodes, whatever else extraArgs has */}}
+{{- range concat ($top.Values.extraArgs | default list) ($pool.v.extraArgs | default list) }}
+  {{- if regexMatch "^--?fk(=|$)" (toString .) }}{{ $fk = . }}{{ end }}
+{{- end }}
+{{- if not (has $fk ($pool.v.extraArgs | default list)) }}
+- {{ quote $fk }}
 {{- end }}
 {{- range $pool.v.extraArgs }}
 - {{ quote . }}

@@ -1,3 +1,4 @@
+{{- include "rqlite.checkTexts" . }}
 {{- $name := include "rqlite.fullname" . }}
 {{- $config := .Values.config }}
 {{- $count := int .Values.replicaCount }}
@@ -44,7 +45,11 @@ data:
     {{- if eq (toString .username) "*" }}
       {{- $everybody = concat $everybody (.perms | default list) | uniq }}
     {{- else }}
-      {{- $users = append $users . }}
+      {{- $user := deepCopy . }}
+      {{- range $key, $value := pick . "username" "password" }}
+        {{- if kindIs "int64" $value }}{{ $_ := set $user $key (toString $value) }}{{ end }}
+      {{- end }}
+      {{- $users = append $users $user }}
     {{- end }}
   {{- end }}
   {{- $_ := set $files "users.json" (append $users (dict "username" "*" "perms" $everybody) | toJson) }}

@@ -1,7 +1,7 @@
 # Values as somebody has them for rqlite's chart, with all that can be switched on.
 replicaCount: 3
 commonLabels: {team: db}
-image: {repository: registry.example.com/rqlited, tag: 1.5, pullSecrets: [plain, {name: named}]}
+image: {repository: registry.example.com/rqlited, tag: "1.5", pullSecrets: [plain, {name: named}]}
 serviceAccount: {create: true, annotations: {role: backup}}
 serviceMonitor: {enabled: true, labels: {release: prometheus}, tlsConfig: {serverName: db-rqlite}}
 priorityClassName: high

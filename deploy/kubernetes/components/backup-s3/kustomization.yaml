@@ -1,4 +1,5 @@
-# The leader uploads a backup every five minutes.  Make the Secret first:
+# The leader uploads what has changed every five minutes, and any moment of the last week can be restored.  The keys must be able
+# to list and to delete.  Make the Secret first:
 #
 #   kubectl create secret generic rqlite-s3 --from-literal=S3_BUCKET=… --from-literal=S3_REGION=us-east-1 \
 #       --from-literal=S3_ACCESS_KEY_ID=… --from-literal=S3_SECRET_ACCESS_KEY=…
