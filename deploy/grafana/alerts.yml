@@ -9,6 +9,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer."
+      - alert: RqliteTargetsGone
+        # Without targets no other rule has anything to look at.
+        expr: >-
+          count by (namespace, job) (max_over_time(up{job=~".*rqlite.*"}[6h]))
+          unless count by (namespace, job) (up{job=~".*rqlite.*"})
+          or absent(max_over_time(up{job=~".*rqlite.*"}[6h]))
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Prometheus finds no node of {{ or $labels.job "any cluster" }} to ask.'
       - alert: RqliteNoLeader
         expr: >-
           count by (namespace, job) (up{job=~".*rqlite.*"})

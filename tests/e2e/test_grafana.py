@@ -170,3 +170,16 @@ def test_each_other_rule_fires_at_what_it_is_for(directory):
         "SeveralLeaders", "LeaderChangesOften", "MemberLags", "AppliesLate", "ReplicasDiffer", "HealingTakesLong", "EntrySkipped",
         "BackupFails", "RestoreFailed", "Full", "DiskFills", "DatabaseOutgrowsItsRoom", "DiskDamaged", "DiskSlow", "SnapshotsFail",
         "SlowQueries", "RequestsFail"))
+
+
+def test_a_cluster_whose_targets_vanish_is_missed(directory):
+    def up(job, values):
+        return {"series": 'up{job="%s",instance="1"}' % job, "values": values}
+    holds(directory, [up("other", "1x%d" % MINUTES)], *firing("TargetsGone"))
+    holds(directory, [up("rqlite-a", "1x5 stale"), up("rqlite-b", "1x%d" % MINUTES)],
+          'ALERTS{alertname="RqliteTargetsGone", job="rqlite-a"}', 'absent(ALERTS{alertname="RqliteTargetsGone", job!="rqlite-a"})')
+
+
+def test_no_backup_at_all_is_not_green():
+    panel, = (p for p in json.loads(read("deploy", "grafana", "dashboard.json"))["panels"] if p["title"] == "Not backed up for")
+    assert panel["fieldConfig"]["defaults"]["thresholds"]["steps"][0] == {"color": "red", "value": None}  # that of no value
