@@ -673,7 +673,8 @@ def test_t3_strangers_pin_little_memory(node):
             c.call(p.SERVICE_DATABASE, p.EXECUTE, bytes(15000), p.MESSAGE_HERE | p.MORE)
         c.call(p.SERVICE_DATABASE, p.EXECUTE, bytes(1000000), p.MESSAGE_HERE | p.MORE)
         peers.append(c)
-    with Peer(node, hello()) as c:
+    # From their address he might be thinned out with them, before his call is read.
+    with Peer(node, hello(), s=socket.create_connection((node.host, node.raft), PATIENCE, ("127.0.0.2", 0))) as c:
         assert c.ask(*WISHES["read"], user="admin", password="admin")[1] == ""
     assert node.rss() - before < 48 << 20
     for c in peers:
