@@ -25,7 +25,8 @@ enum { COPY_RETRIES = 10, COPY_PAUSE_NS = 500000000, APPLIED_LOOK_NS = 5000000 }
 struct full {
     char name[STORE_NAME_MAX + 1]; /* of the object that has the round's index */
     bool tried;                    /* to upload, in this process */
-    uint64_t owned_term; /* in which the object was found to be this cluster's */
+    uint64_t owned_term;  /* in which the object was found to be this cluster's */
+    uint64_t barred_term; /* in which the keys were good for no object beside it */
 };
 
 /* --- the copy --------------------------------------------------------------------- */
@@ -212,7 +213,7 @@ static enum err full_take_over(struct uploader_round *r, struct full *f, struct 
     struct store_put put = {.name = name, .data = ours};
     struct node_progress p;
     struct buf owner;
-    bool owned;
+    bool owned, barred;
     enum err e;
 
     node_progress(r->chore->node, &p);
@@ -223,6 +224,7 @@ static enum err full_take_over(struct uploader_round *r, struct full *f, struct 
     buf_init(&owner, 1024);
     e = store_get_buf(r->store, name, &owner, why);
     owned = !e && owner.len == put.size && memcmp(owner.data, ours, owner.len) == 0;
+    barred = e == ERR_UNAUTHORIZED;
     buf_fini(&owner);
     /* To keys that may not list, what is missing is forbidden. */
     if (e && e != ERR_NOT_FOUND && e != ERR_UNAUTHORIZED && e != ERR_TOO_BIG) return e;
@@ -233,6 +235,9 @@ static enum err full_take_over(struct uploader_round *r, struct full *f, struct 
         e = full_set_aside(r, why);
     if (!e && !owned) e = store_put(r->store, &put, why);
     if (!e) f->owned_term = p.term;
+    /* Keys that were made for the reference may be good for the one object alone. */
+    f->barred_term = barred && e == ERR_UNAUTHORIZED ? p.term : 0;
+    if (f->barred_term) return ERR_OK;
     return e ? err_wrap(why, e, "keeping what another cluster may have left, in %.100s.*",
                         r->config->name)
              : ERR_OK;
@@ -277,6 +282,14 @@ static enum err full_upload(struct uploader_round *r, struct full *f,
     e = store_put(r->store, copy, why);
     copy->name = NULL;
     if (e) return e;
+    if (f->barred_term && f->owned_term != f->barred_term) {
+        logger_warn(
+            r->chore->logger, "uploader",
+            "the keys are good for %s alone, so another cluster's backup there is "
+            "replaced without a copy: let them read and write %.100s.*, too",
+            r->where, r->config->name);
+        f->owned_term = f->barred_term;
+    }
     memcpy(f->name, name, sizeof name);
     r->bytes = copy->size;
     return ERR_OK;

@@ -259,7 +259,7 @@ static void restorer_finish(struct restorer *r, enum restorer_state state,
 
     metrics_add(r->chore.metrics, counters[state], 1);
     restorer_end(r, state, failure);
-    if (state == FAILED && !r->config.continue_on_failure)
+    if (state == FAILED && (!r->config.continue_on_failure || r->fetch.mistaken))
         r->on_fatal(r->on_fatal_arg, failure); /* and it never was ready */
     else
         node_set_restoring(r->chore.node, false);

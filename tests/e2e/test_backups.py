@@ -288,6 +288,14 @@ def test_a_backup_that_cannot_be_set_aside_stays(s3, config, node, directory):
     assert values_in(s3.get(), directory) == ["old"]
 
 
+def test_keys_for_the_one_object_alone_go_on_working(s3, config, node, directory):
+    s3.put(database(directory))
+    s3.fault = lambda q, pass_on: buckets.s3_error(403, "AccessDenied") if re.search(r"\.(replaced-|owner)", q.path) else pass_on()
+    fill(node.start("-auto-backup", config(s3)), 1)
+    wait_backed_up(node)
+    assert values_in(s3.get(), directory) == [1] and "is replaced without a copy" in node.log()
+
+
 def test_a_group_that_begins_anew_with_the_same_names_is_another_cluster(file, config, cluster, directory):
     launch_group(cluster, "-auto-backup", config(file))
     for value in ("precious", "other"):
