@@ -478,3 +478,17 @@ def test_a_unique_index_that_was_made_with_case_sensitive_like_comes_back(node):
     assert node.post("/db/load", node.get("/db/backup").body).status == 200
     node.execute("PRAGMA case_sensitive_like=1")
     assert node.query("SELECT a FROM p INDEXED BY i WHERE a LIKE 'a'") == [["a"]]
+
+
+def test_a1_a_search_index_of_very_many_levels_ends_no_node(node, directory):
+    """SQLite has a call of a function for each."""
+    file = make_file(os.path.join(directory, "file"), "CREATE VIRTUAL TABLE f USING fts5(a)", "INSERT INTO f(f, rank) VALUES('pgsz', 64)",
+                     "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 300) INSERT INTO f SELECT 'a' FROM c")
+    db, levels = sqlite3.connect(file), 400000
+    (segment, page), = db.execute("SELECT segid, pgno >> 1 FROM f_idx WHERE pgno & 1").fetchall()
+    db.executemany("REPLACE INTO f_data VALUES(?, ?)",
+                   (((segment << 37) + (1 << 36) + (i << 31) + page, bytes([i < levels - 1, page, 1, 0])) for i in range(levels)))
+    db.commit()
+    db.close()
+    assert load(node.start(), file).status == 200
+    assert "error" in node.post("/db/query", ["SELECT count(*) FROM f('a') WHERE rowid >= 200"]).results[0]

@@ -171,6 +171,9 @@ static int fts5FilterMethod(struct sqlite3_vtab_cursor *, int, const char *, int
                             struct sqlite3_value **);
 static int fts3FilterMethod(struct sqlite3_vtab_cursor *, int, const char *, int,
                             struct sqlite3_value **);
+static int searches_filter(struct sqlite3_vtab_cursor *, int, const char *, int,
+                           struct sqlite3_value **);
+static int searches_next(struct sqlite3_vtab_cursor *);
 static int sqlite3Fts3PendingTermsFlush(struct Fts3Table *);
 static void jsonPrettyIndent(struct JsonPretty *);
 static int sqlite3Fts5ExprPopulatePoslists(struct Fts5Config *, struct Fts5Expr *,

@@ -477,6 +477,37 @@ static void a1_so_do_the_rows_that_they_are_to_change(void **state)
     fixture_close(&f);
 }
 
+/* A page for each word in each segment. */
+static void a1_so_does_what_a_search_keeps(void **state)
+{
+    struct fixture f;
+    (void)state;
+    if (!row_new) skip();
+    fixture_open(&f, false, false);
+    f.ctx.max_pages = 1000; /* so that 64 MiB are too much */
+    execute(&f, "CREATE VIRTUAL TABLE f USING fts5(a)",
+            "CREATE VIRTUAL TABLE g USING fts4(a)", "CREATE TABLE o(a)", NULL);
+    for (int i = 0; i < 3; i++)
+        execute(&f, "INSERT INTO f VALUES(replace(hex(zeroblob(15000)), '0', 'a '))",
+                "INSERT INTO g VALUES(replace(hex(zeroblob(450)), '0', 'a '))", NULL);
+    assert_says(execute(&f,
+                        "INSERT INTO o SELECT count(*) FROM f WHERE f MATCH "
+                        "replace(hex(zeroblob(4000)), '0', 'a+') || 'a'",
+                        NULL),
+                "MiB at a time");
+    assert_says(execute(&f,
+                        "INSERT INTO o SELECT count(*) FROM g WHERE g MATCH "
+                        "'\"' || replace(hex(zeroblob(15000)), '0', 'a ') || '\"'",
+                        NULL),
+                "MiB at a time");
+    assert_says(execute(&f,
+                        "INSERT INTO o SELECT a FROM f('a+a') UNION ALL "
+                        "SELECT a FROM g WHERE g MATCH 'a'",
+                        NULL),
+                "n=6");
+    fixture_close(&f);
+}
+
 /* SQLite keeps up to 2 MB of each in memory. */
 static void a1_so_do_the_pages_of_temporary_trees(void **state)
 {
@@ -711,6 +742,7 @@ int main(void)
         cmocka_unit_test(a1_small_values_of_many_triggers_count),
         cmocka_unit_test(a1_cursors_of_many_triggers_count),
         cmocka_unit_test(a1_so_do_the_rows_that_they_are_to_change),
+        cmocka_unit_test(a1_so_does_what_a_search_keeps),
         cmocka_unit_test(a1_so_do_the_pages_of_temporary_trees),
         cmocka_unit_test(a1_like_counts_what_it_works),
         cmocka_unit_test(the_text_of_the_largest_value_fits),
