@@ -296,6 +296,13 @@ static void node_open_blame(struct node *n)
                     blame_culprit(n->blame) ? "is not tried again"
                                             : "is tried once more");
     blame_last(n->blame, &index, &term);
+    if (index > raft_last_index(n->raft) && raft_last_index(n->raft) > 0)
+        logger_error(
+            n->o.logger, "store",
+            "entry %" PRIu64 " was applied here, but the log ends with entry %" PRIu64
+            ": acknowledged writes are missing, unless other nodes have them. Were "
+            "older files put back? See \"Damaged data\" in docs/operations.md",
+            index, raft_last_index(n->raft));
     raft_restore_committed(n->raft, index, term);
 }
 

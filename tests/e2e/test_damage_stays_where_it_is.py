@@ -212,6 +212,15 @@ def test_a3_a_single_node_says_what_is_lost_and_goes_on_when_told_to(node, row):
     assert rows(node) == list(range(1, row + 2))
 
 
+def test_a3_a_log_that_was_put_back_is_told_of(node):
+    node.start(*SNAPSHOTS_ONLY_WHEN_ASKED).execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    shutil.copytree(node.kill().in_data("wal"), node.data + ".wal")
+    fill(node.start(), 1, 5)
+    shutil.rmtree(node.kill().in_data("wal"))
+    os.rename(node.data + ".wal", node.in_data("wal"))
+    assert "acknowledged writes are missing" in node.start().log()
+
+
 def contents(node):
     """Every file and directory, but for two notes: how far the log is synced, and which process has the database."""
     found = {}
