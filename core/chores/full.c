@@ -25,8 +25,11 @@ enum { COPY_RETRIES = 10, COPY_PAUSE_NS = 500000000, APPLIED_LOOK_NS = 5000000 }
 struct full {
     char name[STORE_NAME_MAX + 1]; /* of the object that has the round's index */
     bool tried;                    /* to upload, in this process */
-    uint64_t owned_term;  /* in which the object was found to be this cluster's */
-    uint64_t barred_term; /* in which the keys were good for no object beside it */
+    bool barred, said_barred;      /* the keys are good for no object beside it */
+    struct {                       /* when this process began, until it has uploaded */
+        uint64_t index;            /* the log ended there; UINT64_MAX: it has */
+        char id[STORE_ID_MAX + 1]; /* the backup's; "": not known */
+    } began;
 };
 
 /* --- the copy --------------------------------------------------------------------- */
@@ -177,7 +180,7 @@ static enum err full_take_aside(void *arg, const void *data, size_t len, struct 
 }
 
 /* The copy is named after its bytes: however often this is begun, there is one. */
-static enum err full_set_aside(struct uploader_round *r, struct why *why)
+static enum err full_set_aside(struct uploader_round *r, const char *id, struct why *why)
 {
     struct aside a = {
         .file = {.dir = node_scratch_dir(r->chore->node), .stop = &r->chore->stop}};
@@ -187,7 +190,7 @@ static enum err full_set_aside(struct uploader_round *r, struct why *why)
     if (e) return e;
     e = store_get(r->store, r->config->name, &(struct store_sink){full_take_aside, &a},
                   why);
-    if (!e && !restorer_has_loaded(r->restorer, r->where, a.file.size)) {
+    if (!e && !restorer_has_loaded(r->restorer, r->where, id, a.file.size)) {
         const struct store_put put = {.name = name, .fd = a.file.fd, .size = a.file.size};
 
         snprintf(name, sizeof name, "%.1000s.replaced-%08" PRIx32, r->config->name,
@@ -205,8 +208,32 @@ static enum err full_set_aside(struct uploader_round *r, struct why *why)
     return e == ERR_NOT_FOUND ? ERR_OK : e;
 }
 
+static bool full_replaces(const struct uploader_round *r)
+{
+    return !r->config->timestamp && !r->config->store.no_read_back;
+}
+
+static void full_look_first(struct uploader_round *r)
+{
+    struct full *f = r->own;
+
+    if (full_replaces(r) && store_id(r->store, r->config->name, f->began.id, NULL))
+        f->began.id[0] = '\0';
+}
+
+/* An old copy of the disks is the same cluster, but had not come as far as its backup when it
+ * was started, however much it has written since. */
+static bool full_is_of_lost_past(const struct full *f, const char *id,
+                                 uint64_t last_index)
+{
+    uint64_t index = strtoull(id, NULL, 10);
+
+    return index > last_index ||
+           (index > f->began.index && (!f->began.id[0] || strcmp(id, f->began.id) == 0));
+}
+
 /* The reference's metadata have only an index, so an object beside the backup tells whose it
- * is.  An old copy of the disks is the same cluster, but has not come as far. */
+ * is.  That is asked each time: another cluster may be running, too. */
 static enum err full_take_over(struct uploader_round *r, struct full *f, struct why *why)
 {
     char name[STORE_NAME_MAX + 1], ours[20], id[STORE_ID_MAX + 1];
@@ -217,8 +244,7 @@ static enum err full_take_over(struct uploader_round *r, struct full *f, struct 
     enum err e;
 
     node_progress(r->chore->node, &p);
-    if (r->config->timestamp || r->config->store.no_read_back || f->owned_term == p.term)
-        return ERR_OK;
+    if (!full_replaces(r)) return ERR_OK;
     snprintf(name, sizeof name, "%.1000s.owner", r->config->name);
     put.size = (uint64_t)snprintf(ours, sizeof ours, "%016" PRIx64 "\n", p.cluster_id);
     buf_init(&owner, 1024);
@@ -231,13 +257,13 @@ static enum err full_take_over(struct uploader_round *r, struct full *f, struct 
     e = store_id(r->store, r->config->name, id, why);
     if (e == ERR_NOT_FOUND || e == ERR_UNAUTHORIZED)
         e = ERR_OK;
-    else if (!e && (!owned || strtoull(id, NULL, 10) > p.last_index))
-        e = full_set_aside(r, why);
+    else if (!e && (!owned || full_is_of_lost_past(f, id, p.last_index)) &&
+             !(barred && f->said_barred))
+        e = full_set_aside(r, id, why);
     if (!e && !owned) e = store_put(r->store, &put, why);
-    if (!e) f->owned_term = p.term;
     /* Keys that were made for the reference may be good for the one object alone. */
-    f->barred_term = barred && e == ERR_UNAUTHORIZED ? p.term : 0;
-    if (f->barred_term) return ERR_OK;
+    f->barred = barred && e == ERR_UNAUTHORIZED;
+    if (f->barred) return ERR_OK;
     return e ? err_wrap(why, e, "keeping what another cluster may have left, in %.100s.*",
                         r->config->name)
              : ERR_OK;
@@ -282,14 +308,15 @@ static enum err full_upload(struct uploader_round *r, struct full *f,
     e = store_put(r->store, copy, why);
     copy->name = NULL;
     if (e) return e;
-    if (f->barred_term && f->owned_term != f->barred_term) {
+    if (f->barred && !f->said_barred) {
         logger_warn(
             r->chore->logger, "uploader",
             "the keys are good for %s alone, so another cluster's backup there is "
             "replaced without a copy: let them read and write %.100s.*, too",
             r->where, r->config->name);
-        f->owned_term = f->barred_term;
     }
+    f->said_barred = f->barred;
+    f->began.index = UINT64_MAX;
     memcpy(f->name, name, sizeof name);
     r->bytes = copy->size;
     return ERR_OK;
@@ -332,8 +359,6 @@ static enum err full_round(struct uploader_round *r, struct why *why)
     uint64_t index = node_changed_index(r->chore->node);
     enum err e = ERR_OK;
 
-    if (!r->own) r->own = calloc(1, sizeof(struct full));
-    if (!r->own) return why_set(why, ERR_NOMEM, "out of memory");
     metrics_add(r->chore->metrics, METRIC_store_num_provider_checks, 1);
     if (index > r->index) return full_back_up(r, r->own, index, why);
     if (index == 0)
@@ -345,7 +370,19 @@ static enum err full_round(struct uploader_round *r, struct why *why)
     return e;
 }
 
-const struct uploader_mode full_backups = {.round = full_round, .end = free};
+static enum err full_start(struct uploader_round *r, struct why *why)
+{
+    struct full *f = r->own = calloc(1, sizeof *f);
+    struct node_progress p;
+
+    if (f == NULL) return why_set(why, ERR_NOMEM, "out of memory");
+    node_progress(r->chore->node, &p);
+    f->began.index = p.last_index;
+    return ERR_OK;
+}
+
+const struct uploader_mode full_backups = {
+    .start = full_start, .look_first = full_look_first, .round = full_round, .end = free};
 
 /* --- restoring -------------------------------------------------------------------- */
 
@@ -358,6 +395,8 @@ enum err full_fetch(struct restorer_fetch *f, struct why *why)
 
     if (e) return e;
     store_where(f->store, name, f->where);
-    return packing_get(f->store, name, &(struct store_sink){packing_write, &file},
-                       &f->bytes, NULL, why);
+    e = packing_get(f->store, name, &(struct store_sink){packing_write, &file}, &f->bytes,
+                    NULL, why);
+    if (!e && store_id(f->store, name, f->id, NULL)) f->id[0] = '\0';
+    return e;
 }

@@ -375,7 +375,8 @@ enum err restorer_start(struct restorer *r,
     return chore_start(&r->chore, "restorer", restorer_run, r, why);
 }
 
-bool restorer_has_loaded(struct restorer *r, const char *where, uint64_t bytes)
+bool restorer_has_loaded(struct restorer *r, const char *where, const char *id,
+                         uint64_t bytes)
 {
     bool restored;
 
@@ -384,7 +385,7 @@ bool restorer_has_loaded(struct restorer *r, const char *where, uint64_t bytes)
     restored = r->state == RESTORED;
     pthread_mutex_unlock(&r->chore.lock);
     return restored && r->config.mode == ARCHIVE_FULL && r->fetch.bytes == bytes &&
-           strcmp(r->fetch.where, where) == 0;
+           strcmp(r->fetch.where, where) == 0 && strcmp(r->fetch.id, id) == 0;
 }
 
 bool restorer_stop(struct restorer *r, uint64_t ms)

@@ -138,6 +138,7 @@ static void uploader_run(void *arg)
     uint64_t pause = interval, retry = RETRY_NS;
     bool good = true;
 
+    if (u->mode->look_first) u->mode->look_first(&u->round);
     while (uploader_wait(u, pause, good)) {
         good = uploader_tick(u);
         pause =

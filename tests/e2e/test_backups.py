@@ -7,6 +7,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import sqlite3
 import ssl
 import subprocess
@@ -278,6 +279,47 @@ def test_a_new_cluster_sets_the_backup_of_another_aside_once(store, config, make
     wait_backed_up(restored)
     restored.stop()
     assert set_aside(restored) == [] and values_in(store.get(), directory) == [1, 2, 3]
+
+
+def kept(store, directory, *nodes):
+    """The rows of each backup that they have set aside."""
+    return [values_in(store.get(store.name + suffix), directory) for node in nodes for suffix in set_aside(node)]
+
+
+def test_an_old_copy_of_the_disk_sets_the_backup_aside_however_much_it_has_written(file, config, node, directory):
+    fill(node.start(), "old")
+    shutil.copytree(node.stop().data, node.data + ".old")
+    fill(node.start("-auto-backup", config(file)), "precious")
+    wait_backed_up(node)
+    shutil.rmtree(node.stop().data)
+    os.rename(node.data + ".old", node.data)
+    node.start("-auto-backup", config(file, interval="2s"))
+    for n in range(10):
+        fill(node, n)
+    wait_backed_up(node)
+    assert kept(file, directory, node) == [["old", "precious"]]
+
+
+def test_two_clusters_on_one_path_lose_no_backup(file, config, make_node, directory):
+    """The second is restored from the first, whose next backup has as many bytes."""
+    first = make_node().start("-auto-backup", config(file, no_compress=True))
+    fill(first, 1)
+    wait_backed_up(first)
+    second = make_node().start("-auto-backup", config(file, no_compress=True, interval="1s"), "-auto-restore", config(file))
+    second.process.send_signal(signal.SIGSTOP)
+    fill(first, 2)
+    wait_backed_up(first)
+    first.stop()
+    second.wake()
+    second.wait_log("it was set aside as")
+    wait_until(lambda: values_in(file.get(), directory) == [1], "its own backup")
+    assert [1, 2] in kept(file, directory, second)
+    second.process.send_signal(signal.SIGSTOP)
+    fill(first.start(), 3)
+    wait_backed_up(first)
+    first.stop()
+    second.wake()
+    wait_until(lambda: [1, 2, 3] in kept(file, directory, second), "the other's backup to be kept")
 
 
 def test_a_backup_that_cannot_be_set_aside_stays(s3, config, node, directory):
