@@ -31,6 +31,28 @@ static FILE *files_open_file(struct session *s, const char *path, const char *mo
     return f;
 }
 
+enum { FILES_NAME_MAX = 4200 };
+
+/* A program that has the database open, or that was killed, leaves what it wrote last in a
+ * second file.  SQLite goes by the file's real name, and by the first byte of a journal. */
+static bool files_find_journal(const char *path, char name[FILES_NAME_MAX])
+{
+    static const char *const ENDS[] = {"-wal", "-journal"};
+    char *real = realpath(path, NULL);
+    bool found = false;
+
+    for (int i = 0; i < 2 && !found; i++) {
+        snprintf(name, FILES_NAME_MAX, "%s%s", real ? real : path, ENDS[i]);
+        FILE *f = fopen(name, "re");
+        int first = f ? getc(f) : EOF;
+
+        found = first != EOF && first != '\0';
+        if (f) fclose(f);
+    }
+    free(real);
+    return found;
+}
+
 /* --- downloads -------------------------------------------------------------------- */
 
 /* Without a leader a node still gives what it has itself. */
@@ -75,10 +97,18 @@ static void files_download(struct session *s, const char *request_path,
 
 void command_backup(struct session *s, const char *arg)
 {
-    if (*arg)
-        files_download(s, "db/backup", arg, "backup file written successfully");
-    else
+    char name[FILES_NAME_MAX];
+
+    if (*arg == '\0')
         session_fail(s, "please specify an output file for the backup");
+    else if (files_find_journal(arg, name))
+        session_fail(
+            s,
+            "no backup was written, as SQLite would mix %s into it: take another "
+            "name, or close what has %s open and remove both files",
+            name, arg);
+    else
+        files_download(s, "db/backup", arg, "backup file written successfully");
 }
 
 #define SPACES " \t\r\n\v\f"
@@ -357,29 +387,16 @@ static bool files_may_replace_all(struct session *s, const char *path)
     return false;
 }
 
-/* A program that has the database open, or that was killed, leaves what it wrote last in a
- * second file.  SQLite goes by the file's real name, and by the first byte of a journal. */
 static bool files_is_whole(struct session *s, const char *path)
 {
-    static const char *const ENDS[] = {"-wal", "-journal"};
-    char *real = realpath(path, NULL), name[4200];
-    bool whole = true;
+    char name[FILES_NAME_MAX];
 
-    for (int i = 0; i < 2 && whole; i++) {
-        snprintf(name, sizeof(name), "%s%s", real ? real : path, ENDS[i]);
-        FILE *f = fopen(name, "re");
-        int first = f ? getc(f) : EOF;
-
-        whole = first == EOF || first == '\0';
-        if (f) fclose(f);
-    }
-    if (!whole)
-        session_fail(s,
-                     "%s is only a part of the database, the rest is in %s: make a whole "
-                     "copy with sqlite3 %s \".backup copy.db\", and take that",
-                     path, name, path);
-    free(real);
-    return whole;
+    if (!files_find_journal(path, name)) return true;
+    session_fail(s,
+                 "%s is only a part of the database, the rest is in %s: make a whole "
+                 "copy with sqlite3 %s \".backup copy.db\", and take that",
+                 path, name, path);
+    return false;
 }
 
 static void files_fail_compressed(struct session *s, const char *path)

@@ -1509,3 +1509,14 @@ def test_no_parameter_makes_a_command_of_a_text(server, tmp_path):
     status, said = script(server, text)
     assert (written.exists(), status) == (False, 0), said
     assert server.query("SELECT name FROM sqlite_schema WHERE length(name)=1") == [["x"], ["y"]]
+
+
+@pytest.mark.parametrize("end", ["-wal", "-journal"])
+def test_no_backup_is_put_beside_the_journal_of_another_file(table, tmp_path, end):
+    old, journal = tmp_path / "b.db", tmp_path / ("b.db" + end)
+    old.write_bytes(b"old")
+    journal.write_bytes(b"7 pages")
+    status, out = script(table, f".backup {old}\nDELETE FROM t;\n")
+    assert (status, table.count(), old.read_bytes()) == (1, 3, b"old") and f"b.db{end} into it: take another name" in out
+    journal.write_bytes(b"")  # as a reader leaves it
+    assert script(table, f".backup {old}\n")[0] == 0
