@@ -14,6 +14,8 @@
 #define PAUSE_MIN_NS UINT64_C(1000000)
 #define URGENT_NS    UINT64_C(250000000)
 #define RETRY_NS     UINT64_C(60000000000) /* a daily backup that fails waits no day */
+#define FIRST_NS                                                                         \
+    UINT64_C(300000000000) /* nor does that of a node that is restarted daily */
 
 struct uploader {
     struct chore chore;
@@ -131,13 +133,24 @@ static bool uploader_wait(struct uploader *u, uint64_t ns, bool good)
                                                                    : PAUSE_MIN_NS);
 }
 
+static uint64_t uploader_first_pause_ns(const struct uploader *u)
+{
+    uint64_t interval = (uint64_t)u->config.interval_ns;
+
+    return interval < FIRST_NS ? interval : FIRST_NS;
+}
+
 static void uploader_run(void *arg)
 {
     struct uploader *u = arg;
     uint64_t interval = (uint64_t)u->config.interval_ns, first = chore_now_ns();
-    uint64_t pause = interval, retry = RETRY_NS;
+    uint64_t pause = uploader_first_pause_ns(u), retry = RETRY_NS;
+    char text[TEXT_DURATION_MAX];
     bool good = true;
 
+    text_duration(text, (int64_t)pause);
+    if (pause < interval)
+        logger_info(u->chore.logger, "uploader", "the first round is in %s", text);
     if (u->mode->look_first) u->mode->look_first(&u->round);
     while (uploader_wait(u, pause, good)) {
         good = uploader_tick(u);

@@ -752,3 +752,8 @@ def test_a_node_does_not_wait_for_ever_for_a_leader_that_has_no_backup(file, con
                                          "-join", "127.0.0.1:%d" % first.raft)
     late.wait_log("the leader has restored nothing, and the database is empty")
     assert late.wait_ready().get("/status").json["auto_restore"]["state"] == "failed" and metric(late, "restore_failed") == 1
+
+
+def test_the_first_round_does_not_wait_for_a_long_interval(node, file, config):
+    node.start("-auto-backup", config(file, interval="24h"))
+    node.wait_log("the first round is in 5m0s")
