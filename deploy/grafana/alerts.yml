@@ -89,11 +89,12 @@ groups:
           summary: "{{ $labels.instance }} has skipped a write for good."
       - alert: RqliteBackupTooOld
         # A node knows only of the backups that it took, and forgets them when it restarts: so the longest memory counts.
+        # The 30 days, and Prometheus' retention, have to be more than two intervals.
         expr: >-
-          time() - max by (namespace, job) (max_over_time(rqlite_backup_last_success_timestamp_seconds[2d]))
+          time() - max by (namespace, job) (max_over_time(rqlite_backup_last_success_timestamp_seconds[30d]))
           > 2 * max by (namespace, job) (rqlite_backup_interval_seconds) + 600
           and on (namespace, job)
-          time() - min by (namespace, job) (min_over_time(process_start_time_seconds[2d]))
+          time() - min by (namespace, job) (min_over_time(process_start_time_seconds[30d]))
           > 2 * max by (namespace, job) (rqlite_backup_interval_seconds) + 600
         for: 5m
         labels: {severity: critical}

@@ -183,3 +183,19 @@ def test_a_cluster_whose_targets_vanish_is_missed(directory):
 def test_no_backup_at_all_is_not_green():
     panel, = (p for p in json.loads(read("deploy", "grafana", "dashboard.json"))["panels"] if p["title"] == "Not backed up for")
     assert panel["fieldConfig"]["defaults"]["thresholds"]["steps"][0] == {"color": "red", "value": None}  # that of no value
+
+
+def test_restarts_do_not_hide_that_rare_backups_are_missed(directory):
+    """One in three days is wanted, none is taken, and the node is restarted every other day."""
+    def row(name, values):
+        return {"series": name + '{job="rqlite",instance="1"}', "values": values}
+    rows = [row("rqlite_backup_last_success_timestamp_seconds", "0x2304"), row("rqlite_backup_interval_seconds", "259200x2304"),
+            row("process_start_time_seconds", " ".join("%dx575" % (day * 86400) for day in range(0, 8, 2)))]
+    tests = [{"expr": "count(%s)" % firing("BackupTooOld")[0], "eval_time": when, "exp_samples": [{"labels": "{}", "value": 1}] * n}
+             for when, n in (("5d", 0), ("7d", 1))]
+    path = os.path.join(directory, "promtool.yml")
+    with open(path, "w", encoding="utf-8") as f:
+        json.dump({"rule_files": [ALERTS], "evaluation_interval": "6h",
+                   "tests": [{"interval": "5m", "input_series": rows, "promql_expr_test": tests}]}, f)
+    status, said = promtool("test", "rules", path)
+    assert status == 0, said
