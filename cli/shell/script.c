@@ -323,6 +323,17 @@ static void script_stop_at_misread(struct session *s, const char *sql)
     }
 }
 
+/* Who types a PRAGMA may think that it is for his connection, as with a file. */
+static void script_warn_of_setting(const char *sql, bool gathered)
+{
+    const struct pragma p = pragma_read(sql);
+
+    if (p.role != PRAGMA_OF_MEANING && (p.role != PRAGMA_OF_KEYS || gathered)) return;
+    fflush(stdout);
+    fprintf(stderr, "Warning: PRAGMA %s=%s holds for everybody from %s on\n", p.name,
+            p.on ? "ON" : "OFF", gathered ? "COMMIT" : "now");
+}
+
 /* A statement that goes by itself. */
 static enum session_sql script_send(struct script *sc, const char *sql, bool may_go_on)
 {
@@ -333,6 +344,7 @@ static enum session_sql script_send(struct script *sc, const char *sql, bool may
     s->sql_line = of_file ? sc->from : 0;
     outcome = session_sql(s, sql, may_go_on);
     s->sql_line = 0;
+    if (sc->typed && outcome == SESSION_SQL_DONE) script_warn_of_setting(sql, false);
     return outcome;
 }
 
@@ -385,6 +397,7 @@ static enum session_sql script_run_statement(struct script *sc, const char *sql,
     if (turn == TRANSACTION_BEGUN && sc->typed && !s->quiet)
         puts("Statements are gathered from here on, and run together at COMMIT; ROLLBACK "
              "drops them.");
+    if (turn == TRANSACTION_TAKEN && sc->typed) script_warn_of_setting(sql, true);
     if (transaction_is_due(&s->transaction)) turn = TRANSACTION_COMMIT;
     if (turn == TRANSACTION_BEGUN || turn == TRANSACTION_TAKEN) return SESSION_SQL_DONE;
     script_prompt_once(sc, prompted);

@@ -1520,3 +1520,13 @@ def test_no_backup_is_put_beside_the_journal_of_another_file(table, tmp_path, en
     assert (status, table.count(), old.read_bytes()) == (1, 3, b"old") and f"b.db{end} into it: take another name" in out
     journal.write_bytes(b"")  # as a reader leaves it
     assert script(table, f".backup {old}\n")[0] == 0
+
+
+def test_who_types_a_setting_is_told_that_it_holds_for_everybody(table, terminal):
+    t = terminal(table)
+    t.command("PRAGMA foreign_keys=0;\r")
+    t.expect("PRAGMA foreign_keys=OFF holds for everybody from now on")
+    t.command("BEGIN; PRAGMA ignore_check_constraints=ON; COMMIT;\r")
+    t.expect("PRAGMA ignore_check_constraints=ON holds for everybody from COMMIT on")
+    wait_until(lambda: table.query("PRAGMA ignore_check_constraints") == [[1]], "the setting")
+    assert shell(*table.address, stdin="PRAGMA foreign_keys=OFF;\n").stderr == ""
