@@ -57,7 +57,8 @@ static enum err restore_open_store(struct restore *r, struct why *why)
         return why_set(
             why, ERR_INVALID,
             "%s does not say \"mode\": \"incremental\". A full backup is a SQLite "
-            "file: give it to -auto-restore or /db/load",
+            "file in gzip: give it to -auto-restore, or unpack it with gunzip for "
+            "/db/load",
             r->from);
     return e ? e : store_open(&r->store, &c->store, NULL, why);
 }

@@ -578,6 +578,7 @@ def test_neither_passwords_nor_the_secret_nor_addresses_reach_the_store(cluster,
     ({"untill": "7"}, ("-list",), 1, 'are ignored: "untill"'),
     ({}, ("-list",), 1, "there is no incremental backup"),
     ({"mode": "full"}, ("-list",), 1, 'does not say "mode": "incremental"'),
+    ({"mode": "full"}, ("x",), 1, "unpack it with gunzip for /db/load"),
     ({}, (), 2, "Usage: rqlited restore"),
 ])
 def test_what_cannot_be_restored_is_said(directory, settings, words, status, text):
