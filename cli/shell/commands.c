@@ -488,9 +488,12 @@ bool commands_need_commit(struct session *s, const char *line)
 static bool commands_may_stand_here(struct session *s, const struct command *c)
 {
     const struct transaction *t = &s->transaction;
+    /* That rows can't be written would be known only when COMMIT has deleted them. */
+    bool too_late =
+        (c->run == command_once || c->run == command_output) && (!t->implied || t->inner);
 
     if (!t->open || c->where == ANYWHERE ||
-        (c->where == BEFORE_ROWS && !session_owes_rows(s)) ||
+        (c->where == BEFORE_ROWS && !session_owes_rows(s) && !too_late) ||
         (c->where == BEFORE_ALL && (t->n == 0 || session_is_typed(s))))
         return true;
     if (t->implied && !t->inner && session_left_set(t)) {

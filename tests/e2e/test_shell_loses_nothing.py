@@ -107,6 +107,8 @@ def test_a_script_hears_what_it_read_before_its_rollback(table):
     ".output a.csv\nSELECT a FROM t;\n.output",
     ".output a.csv\nDELETE FROM t RETURNING a;\n.output",
     ".once a.csv\nSELECT a FROM t;\n.once b.csv\nSELECT b FROM t;",
+    ".once /dev/full\nSELECT a FROM t;",
+    ".output /dev/full\nSELECT a FROM t;",
     "SELECT a FROM t;\n.mode json",
     ".restore empty.sql",
     "DELETE FROM t;\n.backup copy.db",
@@ -123,9 +125,9 @@ def test_a_command_that_a_transaction_comes_too_late_for_ends_the_script(table, 
 
 
 def test_a_transaction_writes_its_rows_where_they_belong(table, tmp_path):
-    text = ".mode csv\n.headers off\nBEGIN;\n.once a.csv\nSELECT a FROM t;\nDELETE FROM t;\nSELECT 7;\nCOMMIT;\nSELECT 8;\n"
+    text = ".mode csv\n.headers off\nCREATE TEMP TABLE k(a);\n.once a.csv\nSELECT a FROM t;\nDELETE FROM t;\nSELECT 7;\nSELECT 8;\n"
     done = shell("-q", *table.address, stdin=text, cwd=tmp_path)
-    assert (done.returncode, done.stdout) == (0, "3 rows affected\n7\n8\n")
+    assert (done.returncode, done.stdout) == (0, "0 row affected\n3 rows affected\n7\n8\n")
     assert (tmp_path / "a.csv").read_text() == "1\n2\n3\n"
 
 
