@@ -128,7 +128,9 @@ static struct says transaction_read_statement(const char *sql)
 bool transaction_is_known(const char *sql)
 {
     const struct says says = transaction_read_statement(sql);
+    const char *at = sql;
 
+    if (sqltext_skip(&at, "START") && sqltext_skip(&at, "TRANSACTION")) return false;
     /* The shell sets savepoints of its own. */
     return says.exact && !sqltext_is_called(says.name, "the script's") &&
            !sqltext_is_called(says.name, "the shell's");

@@ -1532,3 +1532,9 @@ def test_who_types_a_setting_is_told_that_it_holds_for_everybody(table, terminal
     t.expect("PRAGMA ignore_check_constraints=ON holds for everybody from COMMIT on")
     wait_until(lambda: table.query("PRAGMA ignore_check_constraints") == [[1]], "the setting")
     assert shell(*table.address, stdin="PRAGMA foreign_keys=OFF;\n").stderr == ""
+
+
+def test_the_begin_of_other_databases_ends_a_script(table):
+    status, out = script(table, "START TRANSACTION;\nDELETE FROM t;\nROLLBACK;\n")
+    assert (status, table.count()) == (1, 3) and "write BEGIN;" in out
+    assert (script(table, "BEGN;\nDELETE FROM t;\nROLLBACK;\n", "--bail")[0], table.count()) == (1, 3)
