@@ -488,6 +488,7 @@ function listSchema() {
 
 async function showTable(s) {
   for (const b of $('schema-list').querySelectorAll('button')) b.setAttribute('aria-current', b.dataset.name === s.name);
+  $('schema-detail').replaceChildren(); // what follows fails for a broken view
   const [columns, keys, indexes] = await Promise.all([
     rowsOf('SELECT name, type, "notnull", dflt_value, pk, hidden FROM pragma_table_xinfo(?)', s.name),
     rowsOf('SELECT "from", "table", "to", on_update, on_delete FROM pragma_foreign_key_list(?)', s.name),
@@ -676,7 +677,8 @@ function upload(file, kind) {
       if (x.status === 401 || x.status === 403) { reject(new NotAllowed()); return; }
       if (x.status !== 200) { reject(new Error((x.responseText.trim() || x.statusText) + ' (' + x.status + ')')); return; }
       const a = parseExact(x.responseText), error = a.error || a.results?.find(r => r.error)?.error;
-      if (error) reject(new Error(error)); else resolve(a);
+      const stays = kind === 'sql' && !a.error ? '. What ran before this stays, unless it was in a transaction that the text had not yet committed.' : '';
+      if (error) reject(new Error(error + stays)); else resolve(a);
     };
     x.onerror = () => reject(new Unanswered('the file was loaded'));
     x.send(file);

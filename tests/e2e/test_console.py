@@ -546,6 +546,17 @@ def test_schema_tells_of_columns_indexes_and_keys(node, browser):
     assert [b.text.split("\n")[0] for b in browser.all("#schema-list button")] == ["v"]
 
 
+def test_a_broken_view_does_not_show_the_table_before_it(node, browser):
+    node.start()
+    node.execute("CREATE TABLE p (a)", "CREATE TABLE gone (a)", "CREATE VIEW v AS SELECT * FROM gone", "DROP TABLE gone")
+    browser.open(node, "schema")
+    browser.wait("#schema-list button", 2)[0].click()
+    browser.wait("#schema-detail table")
+    browser.all("#schema-list button")[1].click()
+    wait_until(lambda: "no such table" in browser.all("body")[0].text, "the error")
+    assert browser.id("schema-detail").text == ""
+
+
 def test_schema_knows_which_keys_take_null(node, browser):
     node.start()
     browser.open(node)
@@ -621,6 +632,7 @@ def test_a_restore_asks_first(node, browser, directory):
     wait_until(lambda: browser.id("confirm-text").is_displayed(), "the question")
     browser.all("#confirm button[value=yes]")[0].click()
     wait_until(lambda: "syntax error" in browser.id("restore-outcome").text, "the error")
+    assert "What ran before this stays" in browser.id("restore-outcome").text
 
 
 def test_the_keyboard_is_enough_and_colours_stay(node, browser):
