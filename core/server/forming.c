@@ -487,7 +487,7 @@ static void forming_ask_back_now(struct server *s)
     b->refused = e == ERR_NOT_FOUND;
     if (b->refused) logger_warn(s->logger, "rqlited", "%s", why.text);
     snprintf(text, sizeof text, "%s%.450s",
-             b->refused ? "" : "this node asks to be let in again: ", why.text);
+             b->refused ? "" : "this node looks for a leader: ", why.text);
     node_waits_for(s->node, text);
 }
 
