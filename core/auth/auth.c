@@ -215,11 +215,6 @@ static struct auth_job *auth_job_new(const char *user, const char *password,
     return NULL;
 }
 
-static uint64_t auth_now_ms(void)
-{
-    return clock_mono_ns(clock_real()) / 1000000;
-}
-
 /* A number that nobody outside can choose, for an auth_from(); 0 stays. */
 static uint64_t auth_address_of(const struct auth *a, uint64_t from)
 {
@@ -248,7 +243,7 @@ static bool auth_enqueue(struct auth *a, struct auth_job *j, struct auth_job **o
 {
     struct list *at = a->waiting.prev;
 
-    j->turn = j->from ? guard_costs(&a->guard, j->from, auth_now_ms()) : 0;
+    j->turn = j->from ? guard_costs(&a->guard, j->from, clock_real_ms()) : 0;
     for (struct list *l = a->waiting.next; l != &a->waiting; l = l->next) {
         const struct auth_job *other = LIST_ITEM(l, struct auth_job, link);
 
@@ -371,7 +366,7 @@ static bool auth_guard_admits(struct auth *a, const char *user, const struct dig
                               enum outcome o, struct auth_login *l)
 {
     struct guard *g = &a->guard;
-    uint64_t now = auth_now_ms(), login = auth_name_of(d, l->from), who;
+    uint64_t now = clock_real_ms(), login = auth_name_of(d, l->from), who;
 
     if (l->from == 0) return true;
     if (o == RIGHT && (!guard_is_on(g, now) || guard_was(g, login, GUARD_RIGHT))) {
@@ -390,7 +385,7 @@ static bool auth_guard_admits(struct auth *a, const char *user, const struct dig
 static void auth_guard_learns(struct auth *a, const struct auth_job *j, enum outcome o,
                               const struct auth_login *l)
 {
-    uint64_t now = auth_now_ms(), login = auth_name_of(&j->digest, l->from);
+    uint64_t now = clock_real_ms(), login = auth_name_of(&j->digest, l->from);
 
     if (l->from == 0 || o == UNKNOWN) return;
     if (o == RIGHT)
@@ -451,7 +446,7 @@ enum auth_answer auth_ask(struct auth *a, const char *user, const char *password
 /* Under the lock.  False: there have been enough lines in this second. */
 static bool auth_may_report(struct auth *a, unsigned *left_out)
 {
-    uint64_t second = auth_now_ms() / 1000;
+    uint64_t second = clock_real_ms() / 1000;
 
     if (second != a->reports.second) a->reports.lines = 0;
     a->reports.second = second;
@@ -593,7 +588,7 @@ static void auth_answer_job(struct auth *a, struct auth_job *j, enum outcome o)
         auth_guard_learns(a, j, o, login);
         auth_set_outcome(a, j->user, o, login);
     }
-    if (o == WRONG && j->from) guard_cost(&a->guard, j->from, auth_now_ms());
+    if (o == WRONG && j->from) guard_cost(&a->guard, j->from, clock_real_ms());
     /* Kinds of hashes differ by a factor; the rest is chance. */
     if (o != RIGHT && j->took_ms < a->slowest_ms / 4 * 3)
         missing_ms = a->slowest_ms - j->took_ms;
@@ -753,7 +748,6 @@ enum err auth_open(struct auth **out, const char *path, struct logger *logger,
                    struct why *why)
 {
     struct auth *a = calloc(1, sizeof *a);
-    pthread_condattr_t attr;
     enum err e;
 
     *out = NULL;
@@ -768,10 +762,7 @@ enum err auth_open(struct auth **out, const char *path, struct logger *logger,
     list_init(&a->hashing);
     pthread_mutex_init(&a->lock, NULL);
     pthread_cond_init(&a->work, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&a->look, &attr);
-    pthread_condattr_destroy(&attr);
+    clock_cond_init(&a->look);
     a->path = strdup(path);
     e = a->path ? auth_take(a, why) : why_set(why, ERR_NOMEM, "out of memory");
     if (!e) e = auth_start_threads(a, why);

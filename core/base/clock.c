@@ -35,3 +35,13 @@ uint64_t clock_coarse_ms(void)
 {
     return clock_now_ns(CLOCK_MONOTONIC_COARSE) / 1000000;
 }
+
+void clock_cond_init(pthread_cond_t *cond)
+{
+    pthread_condattr_t attr;
+
+    pthread_condattr_init(&attr);
+    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+    pthread_cond_init(cond, &attr);
+    pthread_condattr_destroy(&attr);
+}

@@ -6,6 +6,7 @@
 #ifndef CORE_BASE_CLOCK_H
 #define CORE_BASE_CLOCK_H
 
+#include <pthread.h>
 #include <stdint.h>
 
 struct clock {
@@ -28,5 +29,14 @@ static inline uint64_t clock_wall_ns(const struct clock *c)
 {
     return c->wall_ns(c);
 }
+
+/* Of clock_real(), for who needs no other. */
+static inline uint64_t clock_real_ms(void)
+{
+    return clock_mono_ns(clock_real()) / 1000000;
+}
+
+/* As pthread_cond_init(), for waits until a time of CLOCK_MONOTONIC. */
+void clock_cond_init(pthread_cond_t *cond);
 
 #endif

@@ -10,6 +10,7 @@
  * read is needed while signals is 0, and a write that comes late is found by the next
  * take.
  */
+#include "core/base/clock.h"
 #include "core/base/mailbox.h"
 
 #include <errno.h>
@@ -36,7 +37,6 @@ struct mailbox {
 enum err mailbox_new(struct mailbox **out, size_t capacity, bool use_fd, struct why *why)
 {
     struct mailbox *b = calloc(1, sizeof *b);
-    pthread_condattr_t attr;
 
     *out = NULL;
     if (!b) return why_set(why, ERR_NOMEM, "out of memory for a mailbox");
@@ -48,10 +48,7 @@ enum err mailbox_new(struct mailbox **out, size_t capacity, bool use_fd, struct 
         return e;
     }
     pthread_mutex_init(&b->mutex, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&b->wake, &attr);
-    pthread_condattr_destroy(&attr);
+    clock_cond_init(&b->wake);
     *out = b;
     return ERR_OK;
 }

@@ -16,14 +16,9 @@
 
 void chore_init(struct chore *c, struct logger *logger, struct metrics *metrics)
 {
-    pthread_condattr_t attr;
-
     *c = (struct chore){.logger = logger, .metrics = metrics};
     pthread_mutex_init(&c->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&c->changed, &attr);
-    pthread_condattr_destroy(&attr);
+    clock_cond_init(&c->changed);
 }
 
 void chore_fini(struct chore *c)

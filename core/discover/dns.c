@@ -40,11 +40,6 @@ struct dns_lookup {
     uint64_t done_ms;
 };
 
-static uint64_t dns_now_ms(void)
-{
-    return clock_mono_ns(clock_real()) / 1000000;
-}
-
 static void dns_take_name(char *out, size_t cap, struct config *c, const char *key)
 {
     const char *name = config_text(c, c->root, key, NULL);
@@ -223,7 +218,7 @@ static void *dns_main(void *arg)
 
     if (rc != 0) dns_explain(&l->answer.why, q->name, rc);
     if (*q->service) dns_ask_srv(l);
-    l->done_ms = dns_now_ms();
+    l->done_ms = clock_real_ms();
     atomic_store(&l->done, true);
     (void)eventfd_write(l->fd, 1);
     dns_abandon(l);
@@ -253,14 +248,14 @@ static enum err dns_wait(struct dns_lookup *l, const struct discover_wait *w,
 {
     struct pollfd fds[] = {{.fd = l->fd, .events = POLLIN},
                            {.fd = w->cancel_fd, .events = POLLIN}};
-    uint64_t end = dns_now_ms() + WAIT_MS;
+    uint64_t end = clock_real_ms() + WAIT_MS;
 
     for (;;) {
         (void)poll(fds, 2, LOOK_MS);
         if (atomic_load(&l->done)) return ERR_OK;
         if (fds[1].revents || (w->needless && w->needless(w->arg)))
             return why_set(why, ERR_CANCELLED, "canceled");
-        if (dns_now_ms() >= end)
+        if (clock_real_ms() >= end)
             return why_set(why, ERR_TIMEOUT,
                            "lookup %s: the name server has not answered yet",
                            *l->query.service ? l->query.srv : l->query.name);
@@ -278,7 +273,7 @@ void dns_find(struct dns_lookup **pending, const struct dns_query *q,
         dns_take_hosts(out, hosts);
         return;
     }
-    if (l && atomic_load(&l->done) && dns_now_ms() - l->done_ms > FRESH_MS) {
+    if (l && atomic_load(&l->done) && clock_real_ms() - l->done_ms > FRESH_MS) {
         dns_abandon(l);
         l = NULL;
     }

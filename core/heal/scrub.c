@@ -225,7 +225,6 @@ void scrub_free(struct scrub *s)
 enum err scrub_start(struct scrub **out, const struct scrub_options *o, struct why *why)
 {
     struct scrub *s;
-    pthread_condattr_t attr;
 
     *out = NULL;
     if (o->period_ns == 0) return ERR_OK;
@@ -233,10 +232,7 @@ enum err scrub_start(struct scrub **out, const struct scrub_options *o, struct w
     if (s == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     s->o = *o;
     pthread_mutex_init(&s->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&s->wake, &attr);
-    pthread_condattr_destroy(&attr);
+    clock_cond_init(&s->wake);
     if (pthread_create(&s->thread, NULL, scrub_main, s) != 0) {
         scrub_free(s);
         return why_set(why, ERR_NOMEM, "cannot start the thread that checks the disk");

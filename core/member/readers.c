@@ -549,7 +549,6 @@ enum err readers_start(struct readers **out, struct db *d,
                        struct why *why)
 {
     struct readers *r = calloc(1, sizeof *r);
-    pthread_condattr_t attr;
 
     if (r == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     r->db = d;
@@ -565,12 +564,9 @@ enum err readers_start(struct readers **out, struct db *d,
     r->own.end = &r->own.first;
     r->jobs.end = &r->jobs.first;
     pthread_mutex_init(&r->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&r->work, &attr);
-    pthread_cond_init(&r->ended, &attr);
-    pthread_cond_init(&r->starve, &attr);
-    pthread_condattr_destroy(&attr);
+    clock_cond_init(&r->work);
+    clock_cond_init(&r->ended);
+    clock_cond_init(&r->starve);
     pthread_mutex_lock(&r->lock);
     for (unsigned i = 0; i < o->threads; i++) {
         if (!readers_spawn(r)) {

@@ -51,23 +51,18 @@ struct group {
         missing[LIST_ROOM]; /* targets that were not reached in the last round, and why */
 };
 
-static uint64_t bootstrap_now_ms(void)
-{
-    return clock_mono_ns(clock_real()) / 1000000;
-}
-
 /* Wait for the next pass, or until a leader or enough nodes are known.  False:
  * cancelled, or the node has failed. */
 static bool bootstrap_pause_until_pass(struct group *g, uint64_t ms)
 {
-    uint64_t end = bootstrap_now_ms() + ms;
+    uint64_t end = clock_real_ms() + ms;
     struct pollfd fds[] = {
         {.fd = g->join->asker.cancel_fd, .events = POLLIN},
         {.fd = g->woken || !g->o->gathering ? -1 : gathering_fd(g->o->gathering),
          .events = POLLIN},
         {.fd = g->o->failed_fd, .events = POLLIN}};
 
-    for (uint64_t now = bootstrap_now_ms(); now < end; now = bootstrap_now_ms()) {
+    for (uint64_t now = clock_real_ms(); now < end; now = clock_real_ms()) {
         (void)poll(fds, 3, end - now < LOOK_MS ? (int)(end - now) : LOOK_MS);
         if (fds[0].revents || fds[2].revents) return false;
         if (fds[1].revents) g->woken = true;
@@ -125,7 +120,7 @@ static enum err bootstrap_look_up(struct group *g, struct why *why)
     else
         g->nameless = found->nameless;
     /* Who only joins needs one node that is there, and would wait for each that is gone. */
-    if (!sighting_update(g->seen, e ? NULL : found, bootstrap_now_ms(),
+    if (!sighting_update(g->seen, e ? NULL : found, clock_real_ms(),
                          bootstrap_gathers(g) ? SIGHTING_KEEP_MS : 0))
         return ERR_OK;
     return bootstrap_set_targets(g, why);
@@ -186,7 +181,7 @@ static void bootstrap_tell_missing(struct group *g, bool last)
     node_waits_for(g->join->asker.node, text);
     if (last)
         logger_warn(g->join->logger, "cluster-bootstrap", "%s", text);
-    else if (bootstrap_now_ms() - g->begun_ms >= TELL_MS)
+    else if (clock_real_ms() - g->begun_ms >= TELL_MS)
         join_say(g->join, LOGGER_WARN, "cluster-bootstrap", "%s", text);
     else if (here != g->counted)
         logger_info(g->join->logger, "cluster-bootstrap", "%s", text);
@@ -400,7 +395,7 @@ static enum err bootstrap_run_passes(struct group *g, struct why *why)
                        ? why_set(why, ERR_CLOSED, "the node has failed")
                        : why_set(why, ERR_CANCELLED, "boot canceled");
         if (bootstrap_led(g)) return ERR_OK;
-        if (bootstrap_now_ms() >= g->end_ms) return bootstrap_give_up(g, why);
+        if (clock_real_ms() >= g->end_ms) return bootstrap_give_up(g, why);
         if (g->seen && bootstrap_look_up(g, why)) return why->code;
         *g->join = bootstrap_in_pass(g, pass++);
         g->join->asker.until_led = g->o->member; /* that is all it waits for */
@@ -412,7 +407,7 @@ static enum err bootstrap_run_passes(struct group *g, struct why *why)
 enum err bootstrap_group(const struct bootstrap_options *o, struct why *why)
 {
     struct join_options join = *o->join;
-    struct group g = {.o = o, .all = join, .join = &join, .begun_ms = bootstrap_now_ms()};
+    struct group g = {.o = o, .all = join, .join = &join, .begun_ms = clock_real_ms()};
     enum err e;
 
     rand_init(&g.rand, rand_entropy());

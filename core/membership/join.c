@@ -22,11 +22,6 @@ enum {
     DOUBLINGS = 10
 };
 
-static uint64_t join_now_ms(void)
-{
-    return clock_mono_ns(clock_real()) / 1000000;
-}
-
 void join_say(const struct join_options *o, enum logger_level level,
               const char *component, const char *fmt, ...)
 {
@@ -37,18 +32,18 @@ void join_say(const struct join_options *o, enum logger_level level,
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
     if (o->said &&
-        !repeats_tell(o->said, 0, fnv_text(FNV_BEGIN, text), join_now_ms(), more))
+        !repeats_tell(o->said, 0, fnv_text(FNV_BEGIN, text), clock_real_ms(), more))
         return;
     logger_log(o->logger, level, component, "%s%s", text, more);
 }
 
 bool join_pause(const struct asker *a, uint64_t ms)
 {
-    uint64_t end = join_now_ms() + ms;
+    uint64_t end = clock_real_ms() + ms;
     struct pollfd fd = {.fd = a->cancel_fd, .events = POLLIN};
 
     for (;;) {
-        uint64_t now = join_now_ms();
+        uint64_t now = clock_real_ms();
 
         if (fd.revents) return false;
         if (now >= end) return true;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "core/apply/blame.h"
+#include "core/base/clock.h"
 #include "core/base/io.h"
 #include "core/base/process.h"
 #include "core/base/text.h"
@@ -313,7 +314,6 @@ static enum err node_open_once(struct node **out, const struct node_options *o,
     struct node *n = calloc(1, sizeof *n);
     struct member_options mo = {.ports = &node_member_ports};
     struct restarted found = {0};
-    pthread_condattr_t attr;
     uint64_t cluster_id = 0, since = 0;
     enum err e;
 
@@ -321,10 +321,7 @@ static enum err node_open_once(struct node **out, const struct node_options *o,
     pthread_mutex_init(&n->lock, NULL);
     turns_init(&n->backups);
     turns_init(&n->loads);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&n->lock_changed, &attr);
-    pthread_condattr_destroy(&attr);
+    clock_cond_init(&n->lock_changed);
     e = node_copy_options(n, o, why);
     if (e) goto fail;
     rand_init(&n->rand, rand_entropy());

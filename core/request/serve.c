@@ -21,6 +21,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "core/base/clock.h"
 #include "core/base/fnv.h"
 #include "core/base/io.h"
 #include "core/base/pb.h"
@@ -455,7 +456,6 @@ static struct work *serve_work_new(struct router *router, enum request_kind kind
 {
     struct work *w = calloc(1, sizeof *w);
     struct answer *a = calloc(1, sizeof *a);
-    pthread_condattr_t attr;
 
     if (w == NULL || a == NULL) {
         free(w);
@@ -482,10 +482,7 @@ static struct work *serve_work_new(struct router *router, enum request_kind kind
     w->writer.out.may_hold = serve_may_hold;
     w->memory.budget = &router->results;
     pthread_mutex_init(&w->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&w->room, &attr);
-    pthread_condattr_destroy(&attr);
+    clock_cond_init(&w->room);
     return w;
 }
 

@@ -41,11 +41,6 @@ enum {
     COMEBACK_CONNECT_MS = 2000 /* a signal is seen meanwhile, a failure is not */
 };
 
-static uint64_t forming_now_ms(void)
-{
-    return clock_mono_ns(clock_real()) / 1000000;
-}
-
 static uint32_t forming_connect_ms(const struct options *o)
 {
     int64_t ms = o->cluster_connect_timeout_ns / 1000000;
@@ -315,7 +310,7 @@ static enum err forming_ask_again(struct server *s, const struct join_options *o
 
     if (!e) e = forming_add_discovered(s, &j, why);
     now = join_in_round(&j.o, 0);
-    now.told_ms = forming_now_ms() - s->comeback.told_ms + 1;
+    now.told_ms = clock_real_ms() - s->comeback.told_ms + 1;
     if (!e) e = join_round(&now, via, why);
     forming_joiner_fini(&j);
     return e;
@@ -328,16 +323,16 @@ static enum err forming_ask_again(struct server *s, const struct join_options *o
 static void forming_catch_up(struct server *s, const struct join_options *o)
 {
     char via[ADDRESS_URL_MAX];
-    uint64_t asked = forming_now_ms();
+    uint64_t asked = clock_real_ms();
     uint64_t pause = 2;
     struct why why;
     bool member;
 
     while (!forming_settled(s, &member) && join_pause(&o->asker, pause)) {
         pause = pause * 2 < CATCH_UP_LOOK_MS ? pause * 2 : CATCH_UP_LOOK_MS;
-        if (forming_now_ms() - asked < CATCH_UP_ASK_MS) continue;
+        if (clock_real_ms() - asked < CATCH_UP_ASK_MS) continue;
         if (forming_ask_again(s, o, via, &why) == ERR_NOT_FOUND) break;
-        asked = forming_now_ms();
+        asked = clock_real_ms();
     }
 }
 
@@ -443,7 +438,7 @@ enum err server_form_cluster(struct server *s, struct why *why)
     if (joins || s->discover) {
         s->comeback.wanted = !s->opt->raft_remove_shutdown;
         s->comeback.left = left;
-        s->comeback.told_ms = forming_now_ms();
+        s->comeback.told_ms = clock_real_ms();
     }
     if (joins) {
         e = forming_form(s, member, why);
@@ -465,7 +460,7 @@ static enum err forming_ask_back(struct server *s, struct why *why)
     enum err e = forming_joiner_init(&j, s, why);
 
     if (!e) e = forming_add_discovered(s, &j, why);
-    j.o.told_ms = forming_now_ms() - b->told_ms + 1;
+    j.o.told_ms = clock_real_ms() - b->told_ms + 1;
     j.o.served = b->served;
     if (j.o.asker.connect_ms == 0 || j.o.asker.connect_ms > COMEBACK_CONNECT_MS)
         j.o.asker.connect_ms = COMEBACK_CONNECT_MS;
@@ -495,7 +490,7 @@ int server_come_back(struct server *s)
 {
     int64_t first_ms = s->opt->join_interval_ns / 1000000;
     struct comeback *b = &s->comeback;
-    uint64_t now = forming_now_ms();
+    uint64_t now = clock_real_ms();
     bool led = node_has_leader(s->node), asks;
 
     if (!b->wanted) return -1;
@@ -521,7 +516,7 @@ int server_come_back(struct server *s)
         forming_ask_back_now(s);
         b->pause_ms =
             b->pause_ms < COMEBACK_MAX_MS / 2 ? b->pause_ms * 2 : COMEBACK_MAX_MS;
-        b->next_ms = forming_now_ms() + b->pause_ms;
+        b->next_ms = clock_real_ms() + b->pause_ms;
     }
     return b->pause_ms < COMEBACK_LOOK_MS ? (int)b->pause_ms : COMEBACK_LOOK_MS;
 }
@@ -582,8 +577,8 @@ static void forming_step_down(struct server *s)
         logger_warn(s->logger, "rqlited", "failed to step down: %s",
                     step.c.base.why.text);
     else /* the new leader may need our vote */
-        for (uint64_t end = forming_now_ms() + NEW_LEADER_MS;
-             !node_has_leader(s->node) && forming_now_ms() < end;)
+        for (uint64_t end = clock_real_ms() + NEW_LEADER_MS;
+             !node_has_leader(s->node) && clock_real_ms() < end;)
             (void)poll(NULL, 0, 5);
 }
 
@@ -611,10 +606,10 @@ static enum err forming_remove_here(struct server *s, struct why *why)
 
 static bool forming_wait_for_leader(struct server *s, char *id, char *addr)
 {
-    uint64_t end = forming_now_ms() + LEADER_MS;
+    uint64_t end = clock_real_ms() + LEADER_MS;
 
     while (!node_leader(s->node, id, RAFT_ID_MAX + 1, addr, RAFT_ADDR_MAX + 1)) {
-        if (forming_now_ms() >= end) return false;
+        if (clock_real_ms() >= end) return false;
         (void)poll(NULL, 0, 20);
     }
     return true;
@@ -647,7 +642,7 @@ static enum err forming_remove_once(struct server *s, struct why *why)
  * at: a node that is removed need not hear of it. */
 static enum err forming_remove_self(struct server *s, struct why *why)
 {
-    uint64_t begun = forming_now_ms();
+    uint64_t begun = clock_real_ms();
     enum err e = ERR_OK;
 
     logger_info(s->logger, "rqlited",
@@ -656,7 +651,7 @@ static enum err forming_remove_self(struct server *s, struct why *why)
         if (i > 0) (void)poll(NULL, 0, REMOVE_PAUSE_MS);
         e = forming_remove_once(s, why);
         if (e == ERR_OK || e == ERR_NO_MAJORITY || e == ERR_INVALID ||
-            forming_now_ms() - begun > LEAVE_MS)
+            clock_real_ms() - begun > LEAVE_MS)
             break;
     }
     /* The others need it to come back, or it is the last one. */

@@ -37,11 +37,6 @@ static const char *signals_signal_name(int number)
     return number == SIGINT ? "interrupt" : "terminated";
 }
 
-static uint64_t signals_now_ms(void)
-{
-    return clock_mono_ns(clock_real()) / 1000000;
-}
-
 static void signals_raise_fd(int fd)
 {
     uint64_t one = 1;
@@ -56,7 +51,7 @@ static int signals_patience_ms(const struct signals *s, uint64_t first_ms)
     uint64_t waited;
 
     if (first_ms == 0 || atomic_load(&s->started)) return -1;
-    waited = signals_now_ms() - first_ms;
+    waited = clock_real_ms() - first_ms;
     return waited >= START_GRACE_MS ? 0 : (int)(START_GRACE_MS - waited);
 }
 
@@ -92,10 +87,10 @@ static void *signals_thread(void *arg)
             continue;
         }
         if (first_ms == 0) {
-            first_ms = signals_now_ms();
+            first_ms = clock_real_ms();
             atomic_store(&s->received, true);
             signals_raise_fd(s->stop_fd);
-        } else if (signals_now_ms() - first_ms > IMPATIENT_MS) {
+        } else if (clock_real_ms() - first_ms > IMPATIENT_MS) {
             logger_warn(s->logger, "rqlited", "second signal, exiting at once");
             _exit(1);
         }

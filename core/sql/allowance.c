@@ -257,13 +257,8 @@ bool allowance_reads_fit(const struct db_reads *r, uint64_t bytes)
 
 void allowance_init(struct db_allowance *a, struct db_reads *all)
 {
-    pthread_condattr_t attr;
-
     *a = (struct db_allowance){.all = all};
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&a->turn, &attr);
-    pthread_condattr_destroy(&attr);
+    clock_cond_init(&a->turn);
     pthread_mutex_lock(&all->lock);
     list_push_back(&all->readers, &a->link);
     pthread_mutex_unlock(&all->lock);

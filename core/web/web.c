@@ -47,11 +47,6 @@ void web_free(struct web *w)
     free(w);
 }
 
-static uint64_t web_now_ms(void)
-{
-    return clock_mono_ns(clock_real()) / 1000000;
-}
-
 static bool web_given(const char *text)
 {
     return text && *text;
@@ -67,7 +62,7 @@ static size_t web_on_header(char *line, size_t size, size_t n, void *arg)
     const char *colon = memchr(line, ':', n), *end = line + n, *value;
 
     (void)size; /* always 1 */
-    x->moved_ms = web_now_ms();
+    x->moved_ms = clock_real_ms();
     if (n >= 5 && memcmp(line, "HTTP/", 5) == 0) {
         buf_clear(b);
         return n;
@@ -133,7 +128,7 @@ static int web_on_progress(void *arg, curl_off_t to_get, curl_off_t got,
 
     (void)to_get;
     (void)to_send;
-    if (moved != x->moved) x->moved_ms = web_now_ms();
+    if (moved != x->moved) x->moved_ms = clock_real_ms();
     x->moved = moved;
     return 0;
 }
@@ -147,7 +142,7 @@ static int web_on_connected(void *arg, char *peer, char *own, int peer_port, int
     (void)own;
     (void)peer_port;
     (void)own_port;
-    x->moved_ms = web_now_ms();
+    x->moved_ms = clock_real_ms();
     return CURL_PREREQFUNC_OK;
 }
 
@@ -347,7 +342,7 @@ static enum err web_perform(CURLM *multi, struct web_exchange *x, struct why *wh
         if (stop.revents || (q->stop && atomic_load(q->stop)))
             return why_set(why, ERR_CANCELLED, "canceled");
         rc = curl_multi_perform(multi, &running);
-        if (running && x->moved_ms && web_now_ms() - x->moved_ms > stall_ms)
+        if (running && x->moved_ms && clock_real_ms() - x->moved_ms > stall_ms)
             return why_set(why, ERR_TIMEOUT, "no byte came or went for %" PRIu32 " ms",
                            stall_ms);
         if (rc == CURLM_OK && running)
