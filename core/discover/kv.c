@@ -6,6 +6,7 @@
 
 #include "core/base/text.h"
 #include "core/discover/internal.h"
+#include "core/tls/sign.h"
 
 enum { ANSWER_MAX = 64 << 10 };
 
@@ -14,16 +15,7 @@ static const char BASE64[] =
 
 void kv_base64(struct buf *out, const char *text)
 {
-    const uint8_t *p = (const uint8_t *)text;
-
-    for (size_t left = strlen(text), n; left > 0; left -= n, p += n) {
-        uint32_t bits = 0;
-
-        n = left < 3 ? left : 3;
-        for (size_t i = 0; i < n; i++) bits |= (uint32_t)p[i] << (16 - 8 * i);
-        for (size_t i = 0; i < 4; i++)
-            buf_append_u8(out, i <= n ? BASE64[bits >> (18 - 6 * i) & 63] : '=');
-    }
+    sign_base64(out, text, strlen(text), false);
     buf_append_u8(out, '\0');
 }
 
