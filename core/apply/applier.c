@@ -60,8 +60,7 @@ struct applier {
         alone_to; /* entries up to here are committed one by one, to find which fails */
     _Atomic uint64_t distrusts; /* times the database was not trusted any more */
     _Atomic uint64_t restored;  /* distrusts, as it was for the newest restore */
-    atomic_bool loading;
-    struct divergence effects; /* written by the apply thread */
+    struct divergence effects;  /* written by the apply thread */
 };
 
 struct apply_job *apply_job_new(size_t cap)
@@ -119,7 +118,6 @@ static void applier_load_drop(struct applier *a)
     applier_load_remove(a);
     buf_fini(&a->load.sums);
     a->load.under_way = false;
-    atomic_store(&a->loading, false);
 }
 
 void applier_free(struct applier *a)
@@ -191,7 +189,6 @@ static void applier_load_begin(struct applier *a, uint64_t id, uint64_t term)
     buf_init(&a->load.sums, 0);
     a->load.fd = open(a->load_path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (a->load.fd < 0) (void)why_errno(&a->load.fault, "create %s", a->load_path);
-    atomic_store(&a->loading, true);
 }
 
 static void applier_load_add(struct applier *a, const uint8_t *data, size_t len)
@@ -390,7 +387,7 @@ static enum err applier_capture(struct applier *a, struct apply_capture *c,
     if (applier_load_given_up(a))
         applier_load_drop(a); /* its next chunk is refused, dropped or not */
     if (c->lost) db_capture_lost(a->db);
-    if (atomic_load(&a->loading))
+    if (a->load.under_way)
         c->why.code = why_set(&c->why, ERR_BUSY, "load in progress");
     else
         c->why.code = db_capture_begin(a->db, &c->state, &c->changed, &c->why);
