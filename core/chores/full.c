@@ -243,8 +243,8 @@ static enum err full_take_over(struct uploader_round *r, struct full *f, struct 
     bool owned, barred;
     enum err e;
 
-    node_progress(r->chore->node, &p);
     if (!full_replaces(r)) return ERR_OK;
+    node_progress(r->chore->node, &p);
     snprintf(name, sizeof name, "%.1000s.owner", r->config->name);
     put.size = (uint64_t)snprintf(ours, sizeof ours, "%016" PRIx64 "\n", p.cluster_id);
     buf_init(&owner, 1024);

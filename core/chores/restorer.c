@@ -26,7 +26,7 @@ enum {
     LOOK_NS = 10000000,
     AGAIN_NS = 500000000,
     AGAIN_TIMES = 20,
-    PATIENCE_S = 2 /* with a leader that does not say that it restores */
+    PATIENCE_NS = 2000000000 /* with a leader that does not say that it restores */
 };
 
 enum restorer_state { PENDING, RESTORED, SKIPPED, FAILED };
@@ -334,7 +334,6 @@ static void restorer_run(void *arg)
 {
     struct restorer *r = arg;
     struct node *n = r->chore.node;
-    uint64_t patience_ns = PATIENCE_S * UINT64_C(1000000000);
     uint64_t seen_index = 0, seen_ns = chore_now_ns();
     const enum restorer_state began = r->state;
     unsigned tries = 0;
@@ -359,7 +358,7 @@ static void restorer_run(void *arg)
                 restorer_finish(r, FAILED, &r->fetched);
             else if (p.caught_up)
                 restorer_load(r, ++tries == AGAIN_TIMES);
-        } else if (chore_now_ns() - seen_ns > patience_ns) {
+        } else if (chore_now_ns() - seen_ns > PATIENCE_NS) {
             restorer_stay_empty(r);
         }
     } while (r->state == began && chore_sleep(&r->chore, LOOK_NS));

@@ -59,11 +59,12 @@ struct room_options { /* all borrowed */
     void *host;
 };
 
-enum room_kind {              /* bytes */
-                 ROOM_LEFT,   /* for the database */
-                 ROOM_CHANGE, /* space_to_change() */
-                 ROOM_LOAD,   /* space_to_load() */
-                 ROOM_KINDS
+/* In bytes. */
+enum room_kind {
+    ROOM_LEFT,   /* for the database */
+    ROOM_CHANGE, /* space_to_change() */
+    ROOM_LOAD,   /* space_to_load() */
+    ROOM_KINDS
 };
 
 struct room {
