@@ -365,6 +365,18 @@ bool io_has_scratch(const char *dir)
     return mkdir(dir, 0750) == 0 || errno == EEXIST;
 }
 
+enum err io_scratch_file(int *fd, const char *dir, struct why *why)
+{
+    char path[4200];
+
+    (void)io_has_scratch(dir); /* else creating will tell */
+    snprintf(path, sizeof path, "%.4100s/file-XXXXXX", dir);
+    *fd = mkostemp(path, O_CLOEXEC);
+    if (*fd < 0) return why_errno(why, "create a file in %s", dir);
+    (void)unlink(path);
+    return ERR_OK;
+}
+
 enum err io_ask_room(const char *dir, uint64_t bytes, struct why *why)
 {
     char left[TEXT_SIZE_MAX];

@@ -82,6 +82,8 @@ MUST_USE enum err io_sync_parent(struct io *io, const char *path, struct why *wh
 /* Is dir, for scratch files, there?  Somebody may have removed it, since nothing in it
  * counts: then it is made again. */
 bool io_has_scratch(const char *dir);
+/* An empty file without a name there. */
+MUST_USE enum err io_scratch_file(int *fd, const char *dir, struct why *why);
 
 /* Somebody's file grows by len: for how many bytes has it to be asked now whether there is
  * room?  0: for none, it was asked a few megabytes before.  whole: what the file is said to

@@ -1,15 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/chores/chore.h"
 
-#include <fcntl.h>
-#include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "core/base/clock.h"
-#include "core/base/io.h"
 #include "core/base/lane.h"
 #include "core/base/list.h"
 #include "core/node/node.h"
@@ -133,17 +127,4 @@ enum err chore_ask(struct chore *c, void (*how)(struct node *, struct request *)
     while (c->asked) pthread_cond_wait(&c->changed, &c->lock);
     pthread_mutex_unlock(&c->lock);
     return q->why.code ? why_set(why, q->why.code, "%s", q->why.text) : ERR_OK;
-}
-
-enum err chore_scratch_file(struct chore *c, int *fd, struct why *why)
-{
-    const char *dir = node_scratch_dir(c->node);
-    char path[PATH_MAX];
-
-    (void)io_has_scratch(dir); /* else opening will tell */
-    snprintf(path, sizeof path, "%.4000s/chore-XXXXXX", dir);
-    *fd = mkostemp(path, O_CLOEXEC);
-    if (*fd < 0) return why_errno(why, "create a file in %s", dir);
-    (void)unlink(path);
-    return ERR_OK;
 }

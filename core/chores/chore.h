@@ -66,7 +66,4 @@ bool chore_sleep(struct chore *c, uint64_t ns);
 MUST_USE enum err chore_ask(struct chore *c, void (*how)(struct node *, struct request *),
                             struct chore_request *r, struct why *why);
 
-/* An empty file without a name, in the node's scratch directory. */
-MUST_USE enum err chore_scratch_file(struct chore *c, int *fd, struct why *why);
-
 #endif

@@ -77,7 +77,7 @@ static enum err full_pack(struct uploader_round *r, struct store_put *copy,
 {
     struct packing_file packed = {.dir = node_scratch_dir(r->chore->node),
                                   .stop = &r->chore->stop};
-    enum err e = chore_scratch_file(r->chore, &packed.fd, why);
+    enum err e = io_scratch_file(&packed.fd, packed.dir, why);
 
     if (e) return e;
     e = packing_pack(&packed, copy->fd, copy->size, why);
@@ -185,7 +185,7 @@ static enum err full_set_aside(struct uploader_round *r, const char *id, struct 
     struct aside a = {
         .file = {.dir = node_scratch_dir(r->chore->node), .stop = &r->chore->stop}};
     char name[STORE_NAME_MAX + 1], where[STORE_WHERE_MAX];
-    enum err e = chore_scratch_file(r->chore, &a.file.fd, why);
+    enum err e = io_scratch_file(&a.file.fd, a.file.dir, why);
 
     if (e) return e;
     e = store_get(r->store, r->config->name, &(struct store_sink){full_take_aside, &a},

@@ -69,18 +69,6 @@ static void object_own_name(char out[LINK_NAME_MAX], const struct link *l)
 
 /* --- writing ------------------------------------------------------------------------ */
 
-enum err object_scratch(int *fd, const char *dir, struct why *why)
-{
-    char path[4200];
-
-    (void)io_has_scratch(dir); /* else creating will tell */
-    snprintf(path, sizeof path, "%.4100s/history-XXXXXX", dir);
-    *fd = mkostemp(path, O_CLOEXEC);
-    if (*fd < 0) return why_errno(why, "create a file in %s", dir);
-    unlink(path);
-    return ERR_OK;
-}
-
 static enum err object_write(struct object_writer *w, const void *data, size_t len,
                              struct why *why)
 {
@@ -180,7 +168,7 @@ enum err object_begin(struct object_writer *w, const struct link *l,
     w->link.size = 0;
     buf_init(&w->block, BLOCK_MAX);
     buf_init(&w->packed, 0);
-    e = object_scratch(&w->fd, dir, why);
+    e = io_scratch_file(&w->fd, dir, why);
     if (!e) e = object_write(w, magic, sizeof magic, why);
     return e ? e : object_put_head(w, head, why);
 }

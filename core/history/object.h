@@ -55,9 +55,6 @@ MUST_USE enum err object_put_entry(struct object_writer *w, const struct object_
 MUST_USE enum err object_end(struct object_writer *w, struct why *why);
 void object_writer_fini(struct object_writer *w); /* all zero is allowed */
 
-/* A file in dir that is gone when it is closed. */
-MUST_USE enum err object_scratch(int *fd, const char *dir, struct why *why);
-
 /* --- reading ------------------------------------------------------------------------ */
 
 /* The error of each ends the reading.  Nothing that they get is sure before

@@ -358,7 +358,7 @@ static enum err replay_log(struct replay *r, struct link *l, struct why *why)
     char path[STORE_NAME_MAX + 1];
     struct object_reader reader;
     int fd;
-    enum err e = object_scratch(&fd, r->work, why);
+    enum err e = io_scratch_file(&fd, r->work, why);
 
     if (e) return e;
     r->link = l;
