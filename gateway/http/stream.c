@@ -101,7 +101,6 @@ struct http_stream *http_stream_new(struct http_exchange *x, uint64_t stall_ms,
                                     void *arg)
 {
     struct http_stream *s = calloc(1, sizeof *s);
-    pthread_condattr_t attr;
 
     if (!s) return NULL;
     s->x = x;
@@ -114,10 +113,7 @@ struct http_stream *http_stream_new(struct http_exchange *x, uint64_t stall_ms,
     s->memory.budget = x->memory.budget;
     s->hungry = s->writer = s->reader = true;
     pthread_mutex_init(&s->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&s->room, &attr);
-    pthread_condattr_destroy(&attr);
+    clock_cond_init(&s->room);
     return s;
 }
 
