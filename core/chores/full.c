@@ -28,7 +28,8 @@ struct full {
     bool barred, said_barred;      /* the keys are good for no object beside it */
     struct {                       /* when this process began, until it has uploaded */
         uint64_t index;            /* the log ended there; UINT64_MAX: it has */
-        char id[STORE_ID_MAX + 1]; /* the backup's; "": not known */
+        char id[STORE_ID_MAX + 1]; /* the backup's; "": there was none, */
+        bool known;                /* unless the store could not be asked */
     } began;
 };
 
@@ -216,9 +217,12 @@ static bool full_replaces(const struct uploader_round *r)
 static void full_look_first(struct uploader_round *r)
 {
     struct full *f = r->own;
+    enum err e;
 
-    if (full_replaces(r) && store_id(r->store, r->config->name, f->began.id, NULL))
-        f->began.id[0] = '\0';
+    if (!full_replaces(r)) return;
+    e = store_id(r->store, r->config->name, f->began.id, NULL);
+    if (e) f->began.id[0] = '\0';
+    f->began.known = !e || e == ERR_NOT_FOUND;
 }
 
 /* An old copy of the disks is the same cluster, but had not come as far as its backup when it
@@ -229,7 +233,7 @@ static bool full_is_of_lost_past(const struct full *f, const char *id,
     uint64_t index = strtoull(id, NULL, 10);
 
     return index > last_index ||
-           (index > f->began.index && (!f->began.id[0] || strcmp(id, f->began.id) == 0));
+           (index > f->began.index && (!f->began.known || strcmp(id, f->began.id) == 0));
 }
 
 /* The reference's metadata have only an index, so an object beside the backup tells whose it

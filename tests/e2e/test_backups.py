@@ -300,6 +300,20 @@ def test_an_old_copy_of_the_disk_sets_the_backup_aside_however_much_it_has_writt
     assert kept(file, directory, node) == [["old", "precious"]]
 
 
+def test_a_cluster_does_not_take_its_own_backup_for_another_s_when_the_leader_changes(file, config, cluster):
+    cluster.start(3, "-auto-backup", config(file))
+    for node in cluster.nodes:
+        node.wait_log("starting upload to")
+    for n in range(3):
+        if n == 2:
+            cluster.leader().stop()
+        leader = cluster.leader()
+        fill(leader, *range(5))
+        index = leader.get("/status").json["store"]["db_applied_index"]
+        wait_until(lambda: any(metric(node, "backup_last_index") >= index for node in cluster.alive()), "a backup", pause=0.03)
+    assert [set_aside(node) for node in cluster.nodes] == [[], [], []]
+
+
 def test_two_clusters_on_one_path_lose_no_backup(file, config, make_node, directory):
     """The second is restored from the first, whose next backup has as many bytes."""
     first = make_node().start("-auto-backup", config(file, no_compress=True))
