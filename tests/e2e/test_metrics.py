@@ -177,8 +177,12 @@ def test_status_tells_of_the_connections_to_other_nodes(cluster):
 
 def test_status_tells_which_readers_are_at_work(node):
     node.start()
-    pool = node.get("/status").json["store"]["sqlite3"]["conn_pool_stats"]["ro"]
-    assert pool["in_use"] == 0  # the one that answers does not count
+
+    def at_rest():  # who has answered the request before may not be done yet
+        pool = node.get("/status").json["store"]["sqlite3"]["conn_pool_stats"]["ro"]
+        return pool["in_use"] == 0 and pool  # the one that answers does not count
+
+    pool = wait_until(at_rest, "no reader to be in use")
     assert pool["idle"] == pool["open_connections"] - pool["in_use"]
 
 
