@@ -2,9 +2,11 @@
 /*
  * node: what others ask of a node that runs, apart from requests (calls.c).
  */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "core/apply/blame.h"
 #include "core/node/parts.h"
 #include "core/node/sharing.h"
 #include "core/start/identity.h"
@@ -81,8 +83,17 @@ enum err node_bootstrap_as(struct node *n, const struct raft_config *c,
 enum err node_bootstrap(struct node *n, struct why *why)
 {
     struct raft_config c;
+    uint64_t applied, term;
     enum err e;
 
+    blame_last(n->blame, &applied, &term);
+    if (applied > 0)
+        return why_set(why, ERR_CORRUPT,
+                       "entries up to %" PRIu64
+                       " were applied in %s, but its log and its "
+                       "snapshots are gone: put them back, or start with -join if other "
+                       "nodes have the data. A new cluster needs an empty directory",
+                       applied, n->o.data_dir);
     raft_config_init(&c);
     e = raft_config_put(&c, n->o.id, n->o.raft_addr, true);
     (void)raft_config_set_directory(&c, n->o.id, atomic_load(&n->directory));

@@ -190,7 +190,7 @@ void node_waits_for(struct node *n, const char *text);
 MUST_USE enum err node_start(struct node *n, struct why *why);
 
 /* Make a new single-node cluster of this node.  Blocks until the configuration is in the
- * log.  ERR_EXISTS if there is one. */
+ * log.  ERR_EXISTS if there is one; ERR_CORRUPT if there was one, which is lost. */
 MUST_USE enum err node_bootstrap(struct node *n, struct why *why);
 
 /* Block until a leader is known and, on the leader, everything committed before is

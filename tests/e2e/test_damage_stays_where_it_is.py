@@ -221,6 +221,21 @@ def test_a3_a_log_that_was_put_back_is_told_of(node):
     assert "acknowledged writes are missing" in node.start().log()
 
 
+def test_a3_a_node_that_has_lost_log_and_snapshots_founds_no_empty_cluster(node):
+    node.start().execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    node.stop()
+    for name in "wal", "snapshots":
+        os.rename(node.in_data(name), node.data + "." + name)
+    for _ in range(2):
+        assert node.launch().wait_end() == 1
+        assert "its log and its snapshots are gone" in node.log()
+    for name in "wal", "snapshots":
+        shutil.rmtree(node.in_data(name), ignore_errors=True)
+        os.rename(node.data + "." + name, node.in_data(name))
+    fill(node.start(), 1, 3)
+    assert rows(node) == [1, 2, 3]
+
+
 def contents(node):
     """Every file and directory, but for two notes: how far the log is synced, and which process has the database."""
     found = {}
