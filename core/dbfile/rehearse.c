@@ -254,10 +254,10 @@ static struct db_rehearsal *rehearse_begin_as_before(const struct db_rehearsal *
     if (sqlite3_prepare_v2(
             r->sqlite,
             "SELECT cid, hidden, (SELECT group_concat(format('\"%w\"', name))"
-            " FROM pragma_table_xinfo(?1) WHERE hidden=0 AND cid<x.cid),"
+            " FROM temp.pragma_table_xinfo(?1) WHERE hidden=0 AND cid<x.cid),"
             " strict, \"notnull\", type NOT IN ('', iif(strict, 'ANY', 'BLOB'))"
-            " FROM pragma_table_xinfo(?1) x, (SELECT max(strict) AS strict"
-            " FROM pragma_table_list) ORDER BY cid DESC",
+            " FROM temp.pragma_table_xinfo(?1) x, (SELECT max(strict) AS strict"
+            " FROM temp.pragma_table_list) ORDER BY cid DESC",
             -1, &s, NULL) == SQLITE_OK)
         sqlite3_bind_text(s, 1, r->table, -1, SQLITE_STATIC);
     while (s && sqlite3_step(s) == SQLITE_ROW) {

@@ -780,8 +780,9 @@ static bool adopt_has_column(struct db_conn *c, const char *table,
     char *name = sql_token_text(column), *sql = NULL;
 
     if (name)
-        sql = sqlite3_mprintf("SELECT count(*) FROM pragma_table_info(%Q, 'main')"
+        sql = sqlite3_mprintf("SELECT count(*) FROM %spragma_table_info(%Q, 'main')"
                               " WHERE name=%Q COLLATE NOCASE",
+                              c->ctx->rules >= DB_RULES_SCRIPT_EXACT ? "temp." : "",
                               table, name);
     int64_t n = sql ? dbconn_int(c, sql) : -1;
     sqlite3_free(sql);

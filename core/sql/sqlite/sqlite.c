@@ -21,6 +21,8 @@
 
 #include "core/sql/sqlite/work.c"
 
+#include "core/sql/sqlite/temp.c"
+
 #include "core/sql/sqlite/searches.c"
 
 #include "core/sql/sqlite/lists.c"

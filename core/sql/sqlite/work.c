@@ -491,10 +491,22 @@ int sqlite3Reprepare(Vdbe *p)
 /* They take a time that may grow with the product of text and pattern. */
 static const u64 LIKE_MOST = 8000000000;
 static _Thread_local u64 like_work; /* that does not count yet */
-static _Thread_local bool likes;    /* or else the patterns are SQLite's own */
+static _Thread_local enum {
+    LIKE_FREE, /* the patterns are SQLite's own */
+    LIKE_GUESSED,
+    LIKE_COUNTED
+} likes;
+enum { LIKE_CALL = 8, LIKE_LETTER = 3 };
 
-/* How far do they look alike?  A [set] counts as if it had the letter. */
-static u64 work_of_match(const u8 *p, const u8 *text, const struct compareInfo *info)
+static void work_on_match(const struct work_match *m)
+{
+    if (likes == LIKE_COUNTED)
+        like_work += LIKE_LETTER * (u64)(*m->pattern_at - m->pattern) +
+                     (u64)(*m->text_at - m->text);
+}
+
+/* For older entries: how far do they look alike?  A [set] counts as if it had the letter. */
+static u64 work_guess_match(const u8 *p, const u8 *text, const struct compareInfo *info)
 {
     const u8 *begin = p;
 
@@ -516,10 +528,12 @@ static u64 work_of_match(const u8 *p, const u8 *text, const struct compareInfo *
 static int patternCompare(const u8 *pattern, const u8 *text,
                           const struct compareInfo *info, u32 other)
 {
-    enum { CALL = 8, LETTER = 3, MUCH = 64 << 10 };
+    enum { MUCH = 64 << 10 };
 
-    if (!likes) return plain_patternCompare(pattern, text, info, other);
-    like_work += CALL + LETTER * work_of_match(pattern, text, info);
+    if (likes == LIKE_FREE) return plain_patternCompare(pattern, text, info, other);
+    like_work += LIKE_CALL;
+    if (likes == LIKE_GUESSED)
+        like_work += LIKE_LETTER * work_guess_match(pattern, text, info);
     if (like_work >= MUCH) {
         u64 work = like_work;
 
@@ -541,10 +555,10 @@ static void likeFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
         return;
     }
     like_work = 0;
-    likes = work_since_7();
-    if (!likes && product > OLD_FREE) work_on(2 * product);
+    likes = work_is_bound() ? LIKE_COUNTED : work_since_7() ? LIKE_GUESSED : LIKE_FREE;
+    if (likes == LIKE_FREE && product > OLD_FREE) work_on(2 * product);
     plain_likeFunc(c, argc, argv);
-    likes = false;
+    likes = LIKE_FREE;
     work_on(like_work);
 }
 
@@ -1125,9 +1139,10 @@ static int fts5SnippetScore(const Fts5ExtensionApi *api, Fts5Context *c, int siz
                             unsigned char *seen, int column, int at, int words,
                             int *score, int *adjusted)
 {
+    enum { LOOK = 4 }; /* places */
     int n, rc = api->xInstCount(c, &n);
 
-    if (rc == SQLITE_OK) rc = work_on_places((u64)n);
+    if (rc == SQLITE_OK) rc = work_on_places((u64)n * (work_is_bound() ? LOOK : 1));
     return rc ? rc
               : plain_fts5SnippetScore(api, c, size, seen, column, at, words, score,
                                        adjusted);

@@ -290,6 +290,17 @@ static _Thread_local unsigned long long work_passed;
         if ((n) > 32) work_on_header(n);                                                 \
     } while (0)
 
+/* Where a comparison with a pattern began, and the variables that say where it is. */
+struct work_match {
+    const unsigned char *pattern, *text, *const *pattern_at, *const *text_at;
+};
+static void work_on_match(const struct work_match *);
+
+/* Counts when the function returns, wherever that is. */
+#define WORK_OF_MATCH(p, t)                                                              \
+    const struct work_match work_match                                                   \
+        __attribute__((cleanup(work_on_match))) = {p, t, &p, &t}
+
 /* Each function that a statement calls is called here. */
 #define work_call(c)                                                                     \
     do {                                                                                 \

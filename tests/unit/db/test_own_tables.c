@@ -59,6 +59,31 @@ static void a1_names_of_our_own_sql_are_free_for_all(void **state)
     fixture_close(&f);
 }
 
+/* Our own SQL would read it, without a budget. */
+static void a1_nothing_temporary_stands_for_a_pragma(void **state)
+{
+    static const char *const tries[] = {
+        "CREATE TEMP TABLE pragma_index_xinfo(a)",
+        "CREATE TABLE temp.\"PRAGMA_index_list\" AS SELECT 1",
+        "CREATE TEMP VIEW pragma_table_info AS SELECT 1",
+        "CREATE VIRTUAL TABLE temp.pragma_index_xinfo USING fts5(coll, key)",
+        "CREATE TEMP TABLE x(a); ALTER TABLE x RENAME TO [pragma_table_xinfo]",
+    };
+    struct fixture f;
+
+    (void)state;
+    if (!row_new) skip(); /* the system's SQLite */
+    fixture_open(&f, false, false);
+    for (size_t i = 0; i < sizeof tries / sizeof *tries; i++)
+        if (!strstr(execute(&f, tries[i], NULL), "cannot be called"))
+            fail_msg("%s: %s", tries[i], fixture_text(&f));
+    assert_null(
+        strstr(execute(&f, "CREATE TEMP TABLE pragma_notes(a)", "CREATE TABLE x(a)",
+                       "ALTER TABLE x RENAME TO pragma_table_info", NULL),
+               "error"));
+    fixture_close(&f);
+}
+
 static void a_module_says_which_tables_are_behind_its_own(void **state)
 {
     static const char *const suffixes[] = {"_config", "_content",  "_data",   "_docsize",
@@ -468,6 +493,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a1_names_of_our_own_sql_are_free_for_all),
+        cmocka_unit_test(a1_nothing_temporary_stands_for_a_pragma),
         cmocka_unit_test(a_module_says_which_tables_are_behind_its_own),
         cmocka_unit_test(a1_a_file_has_tables_where_modules_read_them),
         cmocka_unit_test(a1_connecting_a_virtual_table_ends),

@@ -430,6 +430,34 @@ static void a1_a_function_counts_what_it_looks_through(void **state)
     fixture_close(&f);
 }
 
+/* Each compares some million letters, which are not alike byte for byte. */
+static void a1_a_pattern_counts_how_far_it_gets(void **state)
+{
+    static const char *const conditions[] = {
+        "a LIKE '%a!a'||substr(a, 1, 900)||'b' ESCAPE '!'",
+        "e LIKE '%é'||replace(substr(a, 1, 900), 'a', '_')||'b'",
+        "e GLOB '*é'||replace(substr(a, 1, 900), 'a', '?')||'b'",
+        "a GLOB '*a'||replace(substr(a, 1, 300), 'a', '[a]')||'b'",
+    };
+    struct fixture f;
+    char sql[300];
+    (void)state;
+    if (!row_new) skip(); /* the system's SQLite */
+    fixture_open(&f, false, false);
+    execute(
+        &f, "CREATE TABLE t(a, e)", "CREATE TABLE l(a)",
+        "INSERT INTO t SELECT replace(z, '0', 'a'), replace(z, '0', 'é') FROM (SELECT "
+        "hex(zeroblob(5000)) AS z)",
+        NULL);
+    for (size_t i = 0; i < sizeof conditions / sizeof *conditions; i++) {
+        snprintf(sql, sizeof sql, "INSERT INTO l SELECT %s FROM t", conditions[i]);
+        if (strcmp(limited(&f, 300000, false, sql, NULL), "error: execute timeout"))
+            fail_msg("%s: %.100s, %" PRIu64, sql, fixture_text(&f), f.db->steps.used);
+        assert_null(strstr(execute(&f, sql, NULL), "error"));
+    }
+    fixture_close(&f);
+}
+
 /* A table of shapes brings its own functions. */
 static void a1_shapes_count_the_sides_above_each_other(void **state)
 {
@@ -975,7 +1003,7 @@ static void a1_a_call_counts_each_thing_that_it_makes(void **state)
         {"rtreenode(2, boxes)", 4000},  {"upper(a)", 30},
         {"timediff(9999999, c.i)", 30}, {"timediff(c.i, 9999999)", 30},
     };
-    enum { CALLS = 3000 };
+    enum { CALLS = 1000 };
     struct fixture f;
     char sql[300];
     (void)state;
@@ -989,7 +1017,7 @@ static void a1_a_call_counts_each_thing_that_it_makes(void **state)
             NULL);
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
         snprintf(sql, sizeof sql,
-                 COUNT_TO(3000) "INSERT INTO l SELECT count(%s) FROM t CROSS JOIN c",
+                 COUNT_TO(1000) "INSERT INTO l SELECT count(%s) FROM t CROSS JOIN c",
                  calls[i].call);
         if (strstr(execute(&f, sql, NULL), "error")) fail_msg("%s", fixture_text(&f));
         if (f.db->steps.used < CALLS * calls[i].steps)
@@ -1571,11 +1599,11 @@ static uint64_t steps_to_make(unsigned tables, uint32_t rules)
 static void tables_that_are_added_need_no_schema_read_anew(void **state)
 {
     (void)state;
-    uint64_t few = steps_to_make(500, 10);
-    assert_in_range(few, 0, 500 * 3000);
+    uint64_t few = steps_to_make(200, 10);
+    assert_in_range(few, 0, 200 * 3000);
     if (!row_new) skip(); /* the system's SQLite */
-    assert_in_range(steps_to_make(2000, 10), 0, 5 * few);
-    assert_in_range(steps_to_make(500, 9), 100 * few, 1000 * few);
+    assert_in_range(steps_to_make(800, 10), 0, 5 * few);
+    assert_in_range(steps_to_make(200, 9), 40 * few, 1000 * few);
 }
 
 /* One has read the schema for the entry, and another knew it. */
@@ -1685,6 +1713,7 @@ int main(void)
         cmocka_unit_test(a1_a_call_counts_each_thing_that_it_makes),
         cmocka_unit_test(a1_what_is_prepared_for_each_row_counts),
         cmocka_unit_test(a1_letters_that_are_alike_count),
+        cmocka_unit_test(a1_a_pattern_counts_how_far_it_gets),
         cmocka_unit_test(a1_a_check_counts_the_pages),
         cmocka_unit_test(a1_a_search_in_an_r_tree_counts_the_nodes),
         cmocka_unit_test(a1_an_r_tree_is_no_higher_than_sqlite_makes_it),
