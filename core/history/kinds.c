@@ -27,6 +27,12 @@ static void kinds_note(struct survey *v, enum kind kind, const char *name,
     v->newest[kind].time_ns = time_ns;
 }
 
+static uint64_t kinds_within_second(uint64_t ns, uint64_t second_ns)
+{
+    if (ns < second_ns) return second_ns;
+    return ns - second_ns < 1000000000 ? ns : second_ns + 999999999;
+}
+
 /* A time in a name is still true in a copy of the store; the store's only adds a fraction. */
 static enum err kinds_look(void *arg, const struct store_object *o, struct why *why)
 {
@@ -39,7 +45,7 @@ static enum err kinds_look(void *arg, const struct store_object *o, struct why *
     if (strcmp(o->name, v->plain) == 0)
         kinds_note(v, PLAIN, o->name, o->time_ns);
     else if (ns)
-        kinds_note(v, STAMPED, o->name, o->time_ns - ns < 1000000000 ? o->time_ns : ns);
+        kinds_note(v, STAMPED, o->name, kinds_within_second(o->time_ns, ns));
     else if (strncmp(o->name, v->history, n) == 0 && link_parse(&l, o->name + n))
         kinds_note(v, INCREMENTAL, v->history, l.time_ns);
     return ERR_OK;
