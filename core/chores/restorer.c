@@ -339,8 +339,8 @@ static void restorer_run(void *arg)
     unsigned tries = 0;
 
     do {
+        uint64_t changed, now_ns = chore_now_ns(); /* what is seen next is no older */
         struct node_progress p;
-        uint64_t changed;
 
         node_progress(n, &p);
         changed = node_changed_index(n);
@@ -358,7 +358,7 @@ static void restorer_run(void *arg)
                 restorer_finish(r, FAILED, &r->fetched);
             else if (p.caught_up)
                 restorer_load(r, ++tries == AGAIN_TIMES);
-        } else if (chore_now_ns() - seen_ns > PATIENCE_NS) {
+        } else if (now_ns > seen_ns + PATIENCE_NS) {
             restorer_stay_empty(r);
         }
     } while (r->state == began && chore_sleep(&r->chore, LOOK_NS));
