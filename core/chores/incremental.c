@@ -102,7 +102,8 @@ static uint64_t incremental_cluster(const struct incremental *k)
     return (rand_mix(k->mark.cluster_id) | UINT64_C(1) << 32) >> 32;
 }
 
-/* An old copy of the disks is the same cluster, with another past. */
+/* An old copy of the disks is the same cluster, with another past.  So a history goes on only
+ * where its end is known to be ours. */
 static bool incremental_is_foreign(struct incremental *k, const struct link *end)
 {
     uint64_t hash = past_hash_at(k->node, end->to);
@@ -112,7 +113,8 @@ static bool incremental_is_foreign(struct incremental *k, const struct link *end
     if (end->sum == k->vouched_sum) return false;
     print = incremental_print(k, end->to);
     if (print && end->print && print != end->print) return true;
-    if ((hash && end->hash) || (print && end->print)) k->vouched_sum = end->sum;
+    if (!(hash && end->hash) && !(print && end->print)) return true;
+    k->vouched_sum = end->sum;
     return false;
 }
 
@@ -161,8 +163,10 @@ static enum err incremental_begin(struct incremental *k, struct why *why)
     if (k->chain.n && incremental_is_foreign(k, catalog_last(&k->chain))) {
         if (!k->image_after_ns)
             logger_warn(k->r->chore->logger, "uploader",
-                        "history %016" PRIx64 " in %s has entries that this cluster has "
-                        "not: was an old copy of its disks started? A new one begins",
+                        "history %016" PRIx64
+                        " in %s ends with an entry that this node does "
+                        "not know: it has left the log, or an old copy of the disks was "
+                        "started. A new one begins",
                         k->chain.links->history, k->r->where);
         k->chain = (struct catalog_chain){0};
     }

@@ -133,7 +133,7 @@ class Model:
             return answer.status == 200 and "error" not in answer.json and answer
         answer = wait_until(done, "a write")
         assert not any("error" in r for r in answer.results), answer
-        index = answer.json.get("raft_index") or int(node.get("/status").json["store"]["raft"]["applied_index"])
+        index = answer.json.get("raft_index") or node.get("/status").json["store"]["db_applied_index"]
         self.moments.append(Moment(index, rfc3339(time.time_ns()), dict(self.rows)))
 
     def execute(self, node, *statements):
@@ -255,8 +255,8 @@ def test_a_moment_whose_hash_the_node_had_forgotten_is_compared_all_the_same(nod
 
 def test_leaders_go_on_where_the_last_one_stopped(cluster, directory):
     backup = Backup(directory, delta_interval="50ms")
+    model = Model().begin(cluster.add(*QUICK, *backup.flags), backup, 2000000)  # alone: two leaders might make a first base each
     cluster.start(3, *QUICK, *backup.flags)
-    model = Model().begin(cluster.leader(), backup, 2000000)
     bases = backup.links("base")
     for how in ("kill", "suspend", "step down"):
         old = cluster.leader()
@@ -504,7 +504,7 @@ def test_a_node_begins_with_the_directory_that_was_restored(make_node, directory
     assert not os.path.exists(new.in_data("restored.sqlite")) and new.restart().query("SELECT * FROM t") == []
 
 
-@pytest.mark.parametrize("how", ["peers.json", "an old copy of the disk"])
+@pytest.mark.parametrize("how", ["peers.json", "an old copy of the disk", "one whose log has gone on"])
 def test_a_cluster_with_another_past_begins_another_history(node, directory, how):
     backup, image = Backup(directory), os.path.join(directory, "image")
     before = Model().begin(node.start(*backup.flags), backup)
@@ -520,6 +520,8 @@ def test_a_cluster_with_another_past_begins_another_history(node, directory, how
         write_file(node.in_data("raft", "peers.json"), b'[{"id": "1", "address": "127.0.0.1:%d"}]' % node.raft)
     node.flags = []
     after.write(node.start(), 8)  # beyond the end of the history, by other entries
+    if how == "one whose log has gone on":
+        snapshot_without_log(node)
     node.restart(*backup.flags)
     wait_until(lambda: len(backup.histories()) == 2, "another history")
     after.steps(node, backup, 1)
