@@ -14,6 +14,7 @@
 #include "core/base/io.h"
 #include "core/base/list.h"
 #include "core/base/logger.h"
+#include "core/db/uploads.h"
 #include "core/dbfile/dbfile.h"
 #include "core/apply/blame.h"
 #include "core/apply/clocks.h"
@@ -307,6 +308,8 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
         db_apply_nothing(a->db, &ctx);
         if (entry->type == RAFT_ENTRY_CONFIG)
             db_effect_comparable(a->db, raft_config_has_directories(entry->payload));
+        if (entry->type == COMMAND_QUERY && entry->payload)
+            uploads_take(a->db, entry->payload->data, entry->payload->len);
         return ERR_OK;
     }
     if (skips_has(a->skips, entry->index, entry->term)) {

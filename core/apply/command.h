@@ -22,9 +22,9 @@
 
 enum command_type {
     COMMAND_EXECUTE = RAFT_ENTRY_APP, /* ExecuteRequest */
-    COMMAND_QUERY,                    /* no payload: marks the place of a strong read */
-    COMMAND_SCRIPT,                   /* ScriptRequest */
-    COMMAND_LOAD                      /* LoadChunk */
+    COMMAND_QUERY,  /* changes no data: the place of a strong read, or db/uploads.h */
+    COMMAND_SCRIPT, /* ScriptRequest */
+    COMMAND_LOAD    /* LoadChunk */
 };
 
 /* Append the context to a payload with REQUEST_SPARE bytes of room that nobody else holds

@@ -97,6 +97,27 @@ static void directory_where(const struct store *s, const char *name,
     snprintf(out, STORE_WHERE_MAX, "dir:%s, file:%s", s->o->dir, name);
 }
 
+static enum err directory_version(struct store *s, const char *name,
+                                  char out[STORE_VERSION_MAX], struct why *why)
+{
+    char path[PATH_MAX];
+    enum err e = directory_path(path, s, name, why);
+    struct stat st;
+    int fd;
+
+    if (e) return e;
+    fd = open(path,
+              O_RDONLY | O_CLOEXEC | O_NONBLOCK); /* or NFS tells what it remembers */
+    if (fd < 0) return directory_missing(s, path, why);
+    if (fstat(fd, &st) != 0)
+        e = why_errno(why, "stat %s", path);
+    else
+        snprintf(out, STORE_VERSION_MAX, "%ju-%jd-%jd.%ld", (uintmax_t)st.st_ino,
+                 (intmax_t)st.st_size, (intmax_t)st.st_mtim.tv_sec, st.st_mtim.tv_nsec);
+    close(fd);
+    return e;
+}
+
 /* --- putting ---------------------------------------------------------------------- */
 
 static enum err directory_fill(struct store *s, const struct store_put *p, int fd,
@@ -153,6 +174,18 @@ static enum err directory_name(const char *temp, const char *path, bool if_absen
     return io_sync_parent(io_real(), path, why);
 }
 
+/* No rename has such a condition: this is asked just before it. */
+static enum err directory_expect(struct store *s, const struct store_put *p,
+                                 struct why *why)
+{
+    char version[STORE_VERSION_MAX];
+    enum err e = directory_version(s, p->name, version, why);
+
+    if (!e && strcmp(version, p->if_version) != 0)
+        return why_set(why, ERR_EXISTS, "%s is there already", p->name);
+    return e == ERR_NOT_FOUND ? ERR_OK : e;
+}
+
 static enum err directory_write(struct store *s, const struct store_put *p,
                                 char path[PATH_MAX], struct why *why)
 {
@@ -165,6 +198,7 @@ static enum err directory_write(struct store *s, const struct store_put *p,
     e = directory_fill(s, p, fd, path, why);
     if (close(fd) != 0 && !e) e = why_errno(why, "close %s", path);
     if (!e) e = directory_make_parents(s, path, why);
+    if (!e && p->if_version) e = directory_expect(s, p, why);
     if (!e) e = directory_name(temp, path, p->if_absent, why);
     if (e) (void)unlink(temp);
     return e;
@@ -348,6 +382,7 @@ const struct store_kind store_directory = {
     .put = directory_put,
     .get = directory_get,
     .id = directory_id,
+    .version = directory_version,
     .list = directory_list,
     .remove = directory_remove,
 };

@@ -220,6 +220,20 @@ static enum err gcs_id(struct store *store, const char *name, char id[STORE_ID_M
     return gcs_outcome(&c, e, why);
 }
 
+static enum err gcs_version(struct store *store, const char *name,
+                            char out[STORE_VERSION_MAX], struct why *why)
+{
+    struct gcs *g = store->own;
+    struct bucket_call c;
+    enum err e;
+
+    gcs_call(g, &c, "GET", name, "");
+    e = bucket_ask(&g->b, &c, why);
+    snprintf(out, STORE_VERSION_MAX, "%s",
+             e ? "" : fields_text_of(gcs_answer(&c), "generation"));
+    return gcs_outcome(&c, e, why);
+}
+
 static enum err gcs_get(struct store *store, const char *name,
                         const struct store_sink *sink, struct why *why)
 {
@@ -357,21 +371,25 @@ static enum err gcs_put(struct store *store, const struct store_put *p, struct w
 {
     bool large = p->size > BUCKET_PART_BYTES;
     struct gcs *g = store->own;
-    char id[STORE_ID_MAX + 1];
+    const char *wanted = p->if_absent ? "0" : p->if_version;
+    char version[STORE_VERSION_MAX];
     struct bucket_call c;
     const char *json;
     enum err e;
 
-    if (p->if_absent) { /* saves sending it, and emulators overlook the condition */
-        e = gcs_id(store, p->name, id, why);
-        if (!e) return why_set(why, ERR_EXISTS, "%s is there already", p->name);
-        if (e != ERR_NOT_FOUND) return e;
+    if (wanted) { /* saves sending it, and emulators overlook the condition */
+        e = gcs_version(store, p->name, version, why);
+        if (!e && strcmp(version, wanted) != 0)
+            return why_set(why, ERR_EXISTS, "%s is there already", p->name);
+        if (e && e != ERR_NOT_FOUND && e != ERR_UNAUTHORIZED) return e;
     }
     bucket_call_init(&c, "POST");
     c.q.url =
         bucket_text(&c, "%s/upload/storage/v1/b/%s/o?uploadType=%s%s", g->b.endpoint,
                     store->o->bucket, large ? "resumable" : "multipart",
-                    p->if_absent ? "&ifGenerationMatch=0" : "");
+                    wanted ? bucket_text(&c, "&ifGenerationMatch=%s",
+                                         bucket_escaped(&c, wanted, NULL))
+                           : "");
     e = gcs_describe(g, &c, p, &json, why);
     if (!e) e = (large ? gcs_put_parts : gcs_put_at_once)(g, &c, p, json, why);
     bucket_call_fini(&c);
@@ -438,6 +456,7 @@ const struct store_kind store_gcs = {
     .put = gcs_put,
     .get = gcs_get,
     .id = gcs_id,
+    .version = gcs_version,
     .list = gcs_list,
     .remove = gcs_remove,
 };

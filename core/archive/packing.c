@@ -8,6 +8,7 @@
 #include <zlib.h>
 
 #include "core/archive/store_kind.h"
+#include "core/base/crc32c.h"
 #include "core/base/io.h"
 
 enum { GZIP_WINDOW = 15 + 16, PIECE = STORE_PIECE_BYTES };
@@ -63,6 +64,7 @@ struct unpacking {
     const struct store *store;
     const struct store_sink *sink;
     uint64_t bytes;
+    uint32_t crc;
     uint8_t first[3];
     bool packed, whole; /* whole: a member of the file has just ended */
     z_stream z;
@@ -101,6 +103,7 @@ static enum err packing_take(void *arg, const void *data, size_t len, struct why
     const uint8_t *p = data;
     enum err e = ERR_OK;
 
+    u->crc = crc32c(u->crc, data, len);
     for (; len > 0 && u->bytes < sizeof u->first; len--) {
         u->first[u->bytes++] = *p++;
         if (u->bytes < sizeof u->first) continue;
@@ -112,7 +115,7 @@ static enum err packing_take(void *arg, const void *data, size_t len, struct why
 }
 
 enum err packing_get(struct store *s, const char *name, const struct store_sink *sink,
-                     uint64_t *bytes, bool *packed, struct why *why)
+                     struct packing_object *out, struct why *why)
 {
     struct unpacking *u = calloc(1, sizeof *u);
     enum err e;
@@ -128,8 +131,7 @@ enum err packing_get(struct store *s, const char *name, const struct store_sink 
         e = sink->take(sink->arg, u->first, (size_t)u->bytes, why);
     if (!e && u->packed && !u->whole)
         e = why_set(why, ERR_CORRUPT, "it is cut off: gzip: unexpected end of file");
-    if (bytes) *bytes = u->bytes;
-    if (packed) *packed = u->packed;
+    if (out) *out = (struct packing_object){u->bytes, u->crc, u->packed};
     inflateEnd(&u->z);
     free(u);
     return e;

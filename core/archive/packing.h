@@ -21,10 +21,16 @@ MUST_USE enum err packing_write(void *file, const void *data, size_t len,
 MUST_USE enum err packing_pack(struct packing_file *to, int fd, uint64_t size,
                                struct why *why);
 
+struct packing_object { /* as it is in the store */
+    uint64_t bytes;
+    uint32_t crc32c;
+    bool packed;
+};
+
 /* As store_get(); an object in gzip is unpacked, and must be whole and have the right checksum
- * (ERR_CORRUPT).  bytes, of the object, and packed may be NULL. */
+ * (ERR_CORRUPT).  out may be NULL. */
 MUST_USE enum err packing_get(struct store *s, const char *name,
-                              const struct store_sink *sink, uint64_t *bytes,
-                              bool *packed, struct why *why);
+                              const struct store_sink *sink, struct packing_object *out,
+                              struct why *why);
 
 #endif

@@ -25,7 +25,7 @@ struct s3 {
     const char *region, *sigv4;
     const char *base; /* the bucket's URL, without a final "/" */
     struct aws_keys keys;
-    bool no_conditions; /* it has refused If-None-Match */
+    bool no_conditions; /* it has refused If-Match or If-None-Match */
 };
 
 static struct xml s3_answer(const struct bucket_call *c)
@@ -174,8 +174,8 @@ static void s3_where(const struct store *store, const char *name,
 
 /* --- objects ---------------------------------------------------------------------- */
 
-static enum err s3_id(struct store *store, const char *name, char id[STORE_ID_MAX + 1],
-                      struct why *why)
+static enum err s3_head(struct store *store, const char *name, const char *header,
+                        char *out, size_t size, struct why *why)
 {
     struct s3 *s = store->own;
     struct bucket_call c;
@@ -184,10 +184,22 @@ static enum err s3_id(struct store *store, const char *name, char id[STORE_ID_MA
 
     s3_call(s, &c, "HEAD", name);
     e = bucket_ask(&s->b, &c, why);
-    found = e ? NULL : web_header(&c.a, ID_HEADER);
-    snprintf(id, STORE_ID_MAX + 1, "%s", found ? found : "");
+    found = e ? NULL : web_header(&c.a, header);
+    snprintf(out, size, "%s", found && text_is_plain(found) ? found : "");
     bucket_call_fini(&c);
     return e;
+}
+
+static enum err s3_id(struct store *store, const char *name, char id[STORE_ID_MAX + 1],
+                      struct why *why)
+{
+    return s3_head(store, name, ID_HEADER, id, STORE_ID_MAX + 1, why);
+}
+
+static enum err s3_version(struct store *store, const char *name,
+                           char out[STORE_VERSION_MAX], struct why *why)
+{
+    return s3_head(store, name, "ETag", out, STORE_VERSION_MAX, why);
 }
 
 static enum err s3_get(struct store *store, const char *name,
@@ -218,9 +230,10 @@ static enum err s3_remove(struct store *store, const char *name, struct why *why
 /* --- putting ---------------------------------------------------------------------- */
 
 /* With its sums, so that what is damaged on the way replaces nothing.  A bucket whose objects
- * are locked insists on MD5. */
+ * are locked insists on MD5.  ends: the put whose condition counts now, or NULL. */
 static enum err s3_send(struct s3 *s, struct bucket_call *c, const struct store_put *p,
-                        uint64_t at, uint64_t len, bool if_absent, struct why *why)
+                        uint64_t at, uint64_t len, const struct store_put *ends,
+                        struct why *why)
 {
     struct bucket_pieces pieces = {
         .store = s->b.store, .of = p, .at = at, .end = at + len};
@@ -238,8 +251,10 @@ static enum err s3_send(struct s3 *s, struct bucket_call *c, const struct store_
         bucket_header(c, bucket_text(c, "Content-MD5: %s", bucket_keep(c, &md5)));
     }
     bucket_send(c, "", p, at, len, "");
-    if (!if_absent || s->no_conditions) return bucket_ask(&s->b, c, why);
-    bucket_header(c, "If-None-Match: *");
+    if (!ends || (!ends->if_absent && !ends->if_version) || s->no_conditions)
+        return bucket_ask(&s->b, c, why);
+    bucket_header(c, ends->if_absent ? "If-None-Match: *"
+                                     : bucket_text(c, "If-Match: %s", ends->if_version));
     e = bucket_ask(&s->b, c, why);
     if (c->a.status != 501) return e;
     s->no_conditions = true;
@@ -294,7 +309,7 @@ static enum err s3_put_part(struct parts *u, unsigned number, uint64_t at, uint6
 
     snprintf(before, sizeof before, "partNumber=%u&", number);
     s3_call_parts(u, &c, "PUT", before);
-    e = s3_send(u->s, &c, u->of, at, len, false, why);
+    e = s3_send(u->s, &c, u->of, at, len, NULL, why);
     tag = e ? NULL : web_header(&c.a, "ETag");
     if (tag && strlen(tag) < 256 && !strpbrk(tag, "<>&"))
         buf_printf(&u->list, "<Part><PartNumber>%u</PartNumber><ETag>%s</ETag></Part>",
@@ -316,7 +331,7 @@ static enum err s3_join_parts(struct parts *u, struct why *why)
     list = (struct store_put){.data = u->list.data, .size = u->list.len};
     s3_call_parts(u, &c, "POST", "");
     bucket_header(&c, "Content-Type: application/xml");
-    e = s3_send(u->s, &c, &list, 0, list.size, u->of->if_absent, why);
+    e = s3_send(u->s, &c, &list, 0, list.size, u->of, why);
     /* The answer to an earlier try may have been lost.  Reading it back will tell. */
     if (e && s3_says(&c, "NoSuchUpload") && !u->s->b.store->o->no_read_back) e = ERR_OK;
     bucket_call_fini(&c);
@@ -363,20 +378,22 @@ static enum err s3_put(struct store *store, const struct store_put *p, struct wh
 {
     uint64_t part = store->o->part_bytes ? store->o->part_bytes : BUCKET_PART_BYTES;
     struct s3 *s = store->own;
-    char id[STORE_ID_MAX + 1];
+    char version[STORE_VERSION_MAX];
     struct bucket_call c;
     enum err e;
 
-    if (p->if_absent) { /* some stores overlook the condition */
-        e = s3_id(store, p->name, id, why);
-        if (!e) return why_set(why, ERR_EXISTS, "%s is there already", p->name);
+    if (p->if_absent || p->if_version) { /* some stores overlook the condition */
+        e = s3_version(store, p->name, version, why);
+        if (!e && (p->if_absent || strcmp(version, p->if_version) != 0))
+            return why_set(why, ERR_EXISTS, "%s is there already", p->name);
         /* Who may not list is not told that an object is missing. */
-        if (e != ERR_NOT_FOUND && e != ERR_UNAUTHORIZED && e != ERR_INVALID) return e;
+        if (e && e != ERR_NOT_FOUND && e != ERR_UNAUTHORIZED && e != ERR_INVALID)
+            return e;
     }
     if (p->size > part) return s3_put_parts(s, p, part, why);
     s3_call(s, &c, "PUT", p->name);
     s3_describe(&c, p);
-    e = s3_send(s, &c, p, 0, p->size, p->if_absent, why);
+    e = s3_send(s, &c, p, 0, p->size, p, why);
     bucket_call_fini(&c);
     return e;
 }
@@ -446,6 +463,7 @@ const struct store_kind store_s3 = {
     .put = s3_put,
     .get = s3_get,
     .id = s3_id,
+    .version = s3_version,
     .list = s3_list,
     .remove = s3_remove,
 };

@@ -135,21 +135,69 @@ static enum err store_compare(struct store *s, const struct store_put *p, struct
     return e;
 }
 
-enum err store_put(struct store *s, const struct store_put *p, struct why *why)
+/* e: what came of sending it.  made: NULL, or the version of what is then found to be ours. */
+static enum err store_read_back(struct store *s, const struct store_put *p, enum err e,
+                                char *made, struct why *why)
 {
-    enum err e = store_check_name(s, p->name, true, why);
-    bool was_there;
+    bool was_there = e == ERR_EXISTS;
 
-    if (!e) e = s->kind->put(s, p, why);
-    was_there = e == ERR_EXISTS;
     if (!was_there && (e || s->o->no_read_back)) return e;
-    e = store_compare(s, p, why);
+    e = made ? s->kind->version(s, p->name, made, why) : ERR_OK;
+    if (!e || e == ERR_NOT_FOUND) e = store_compare(s, p, why);
     if (e == ERR_CORRUPT && was_there)
         return why_set(why, ERR_EXISTS, "%s is there already", p->name);
     if (e == ERR_UNAUTHORIZED)
         return err_wrap(why, e,
                         "reading the object back (allow that, or set \"no_read_back\")");
     return e ? err_wrap(why, e, "reading the object back") : ERR_OK;
+}
+
+enum err store_put(struct store *s, const struct store_put *p, struct why *why)
+{
+    enum err e = store_check_name(s, p->name, true, why);
+
+    return e ? e : store_read_back(s, p, s->kind->put(s, p, why), NULL, why);
+}
+
+enum err store_version(struct store *s, const char *name, char version[STORE_VERSION_MAX],
+                       struct why *why)
+{
+    enum err e = store_check_name(s, name, true, why);
+
+    *version = '\0';
+    return e ? e : s->kind->version(s, name, version, why);
+}
+
+/* Some stores call a condition invalid, and some take none for met. */
+static bool store_refused_in_vain(struct store *s, const char *name, const char *version,
+                                  enum err refusal)
+{
+    char now[STORE_VERSION_MAX];
+    enum err e;
+
+    if (refusal != ERR_EXISTS && refusal != ERR_INVALID) return false;
+    e = store_version(s, name, now, NULL);
+    if (*version) return !e && strcmp(now, version) == 0;
+    return e == ERR_NOT_FOUND || (e == ERR_UNAUTHORIZED && refusal == ERR_INVALID);
+}
+
+enum err store_replace(struct store *s, const struct store_put *p, const char *version,
+                       char made[STORE_VERSION_MAX], struct why *why)
+{
+    struct store_put guarded = *p;
+    enum err e = store_check_name(s, p->name, true, why);
+
+    *made = '\0';
+    if (e) return e;
+    if (s->no_conditions) version = NULL;
+    guarded.if_absent = version && !*version;
+    guarded.if_version = version && *version ? version : NULL;
+    e = s->kind->put(s, &guarded, why);
+    if (version && store_refused_in_vain(s, p->name, version, e)) {
+        e = s->kind->put(s, p, why);
+        s->no_conditions = !e;
+    }
+    return store_read_back(s, p, e, made, why);
 }
 
 /* --- getting ---------------------------------------------------------------------- */

@@ -28,6 +28,7 @@ struct buf;
 struct store; /* opaque */
 
 enum { STORE_NAME_MAX = 1024, STORE_ID_MAX = 64, STORE_WHERE_MAX = 400 };
+enum { STORE_VERSION_MAX = 200 };
 
 enum store_type { STORE_S3, STORE_GCS, STORE_FILE };
 
@@ -60,7 +61,8 @@ struct store_put {
     const void *data; /* size bytes; NULL: they are in fd, from offset */
     int fd;           /* read by pread(), more than once */
     uint64_t offset, size;
-    bool if_absent; /* else it replaces what has that name */
+    bool if_absent;         /* else it replaces what has that name */
+    const char *if_version; /* store_replace()'s */
     const char *id; /* kept with it for store_id(); letters and digits.  NULL: none */
 };
 
@@ -68,6 +70,18 @@ struct store_put {
  * ERR_EXISTS: if_absent, and an object with other bytes has that name.  One with the same
  * bytes is ERR_OK, so a put whose outcome is unknown can be repeated. */
 MUST_USE enum err store_put(struct store *s, const struct store_put *p, struct why *why);
+
+/* What tells this object from others that had or will have its name; "" if the store does not
+ * say, or on an error.  ERR_NOT_FOUND. */
+MUST_USE enum err store_version(struct store *s, const char *name,
+                                char version[STORE_VERSION_MAX], struct why *why);
+
+/* As store_put(), if what has the name is still of that version ("": nothing; NULL: anything),
+ * else ERR_EXISTS.  A store that knows no conditions is trusted to have it.  made: the version
+ * of what was put; "" with no_read_back. */
+MUST_USE enum err store_replace(struct store *s, const struct store_put *p,
+                                const char *version, char made[STORE_VERSION_MAX],
+                                struct why *why);
 
 /* Gets the bytes of an object in order, each once.  Its error ends the call. */
 struct store_sink {

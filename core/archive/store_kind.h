@@ -18,6 +18,8 @@ struct store_kind { /* each as in store.h */
                     struct why *why);
     enum err (*id)(struct store *s, const char *name, char id[STORE_ID_MAX + 1],
                    struct why *why);
+    enum err (*version)(struct store *s, const char *name, char out[STORE_VERSION_MAX],
+                        struct why *why);
     enum err (*list)(struct store *s, const char *prefix,
                      const struct store_lister *lister, struct why *why);
     enum err (*remove)(struct store *s, const char *name, struct why *why);
@@ -28,6 +30,7 @@ struct store {
     const struct store_options *o;
     const atomic_bool *stop; /* may be NULL */
     uint64_t until_ns;       /* 0 = no end */
+    bool no_conditions;      /* it has refused one that was met */
     void *own;               /* the kind's */
 };
 

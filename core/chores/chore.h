@@ -38,6 +38,7 @@ struct chore_request {
         struct request base;
         struct request_backup backup;
         struct request_load load;
+        struct request_query query;
         struct request_snapshot snapshot;
     };
     struct chore *chore; /* chore_ask()'s */

@@ -9,29 +9,34 @@
 
 #include "core/archive/names.h"
 #include "core/archive/packing.h"
-#include "core/base/buf.h"
 #include "core/base/crc32c.h"
 #include "core/base/io.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
 #include "core/chores/restorer.h"
 #include "core/chores/uploader.h"
+#include "core/db/uploads.h"
 #include "core/node/node.h"
 #include "core/node/past.h"
 #include "core/node/restoring.h"
 
 enum { COPY_RETRIES = 10, COPY_PAUSE_NS = 500000000, APPLIED_LOOK_NS = 5000000 };
 
-struct full {
-    char name[STORE_NAME_MAX + 1]; /* of the object that has the round's index */
-    bool tried;                    /* to upload, in this process */
-    bool barred, said_barred;      /* the keys are good for no object beside it */
-    struct {                       /* when this process began, until it has uploaded */
-        uint64_t index;            /* the log ended there; UINT64_MAX: it has */
-        char id[STORE_ID_MAX + 1]; /* the backup's; "": there was none, */
-        bool known;                /* unless the store could not be asked */
-    } began;
+struct full_object {
+    char version[STORE_VERSION_MAX]; /* "" = not told */
+    uint64_t sum;                    /* of its bytes */
 };
+
+struct full {
+    char name[STORE_NAME_MAX + 1]; /* of the object that has the round's index, */
+    struct full_object last;       /* and which that is */
+    bool tried;                    /* to upload, in this process */
+};
+
+static uint64_t full_sum(uint64_t size, uint32_t crc)
+{
+    return size << 32 | crc;
+}
 
 /* --- the copy --------------------------------------------------------------------- */
 
@@ -88,6 +93,23 @@ static enum err full_pack(struct uploader_round *r, struct store_put *copy,
     return e ? err_wrap(why, e, "compressing the copy") : ERR_OK;
 }
 
+static enum err full_sum_copy(struct uploader_round *r, const struct store_put *copy,
+                              uint64_t *sum, struct why *why)
+{
+    uint8_t piece[64 << 10];
+    uint32_t crc = 0;
+
+    for (uint64_t at = 0, n; at < copy->size; at += n) {
+        n = copy->size - at < sizeof piece ? copy->size - at : sizeof piece;
+        if (atomic_load(&r->chore->stop)) return why_set(why, ERR_CANCELLED, "stopped");
+        if (io_read_all(copy->fd, (int64_t)at, piece, n) != (int64_t)n)
+            return why_set(why, ERR_IO, "the copy of the database cannot be read");
+        crc = crc32c(crc, piece, n);
+    }
+    *sum = full_sum(copy->size, crc);
+    return ERR_OK;
+}
+
 /* --- what the store has ----------------------------------------------------------- */
 
 struct likeness {
@@ -118,20 +140,16 @@ static enum err full_compare(void *arg, const void *data, size_t len, struct why
     return ERR_OK;
 }
 
-static void full_id(char id[STORE_ID_MAX + 1], uint64_t index)
-{
-    snprintf(id, STORE_ID_MAX + 1, "%" PRIu64, index);
-}
-
 /* An index does not prove it: a cluster that was restored counts anew, and an upload may have
  * been found wanting. */
 static bool full_is_there(struct uploader_round *r, struct full *f,
                           const struct store_put *copy)
 {
     struct likeness l = {.copy = copy};
-    char id[STORE_ID_MAX + 1];
+    char id[STORE_ID_MAX + 1], name[STORE_NAME_MAX + 1];
+    struct packing_object got = {0};
+    struct full_object there;
     struct why why = {0};
-    bool packed = false;
     enum err e = store_id(r->store, r->config->name, id, &why);
 
     if (e && e != ERR_CANCELLED) {
@@ -140,22 +158,26 @@ static bool full_is_there(struct uploader_round *r, struct full *f,
         metrics_add(r->chore->metrics, METRIC_uploader_num_sum_get_fail, 1);
     }
     if (e || strcmp(id, copy->id) != 0) return false;
-    e = names_newest(r->store, r->config, f->name, &why);
+    e = names_newest(r->store, r->config, name, &why);
+    if (!e) e = store_version(r->store, name, there.version, &why);
     if (!e)
-        e = packing_get(r->store, f->name, &(struct store_sink){full_compare, &l}, NULL,
-                        &packed, &why);
-    return !e && l.at == copy->size && packed == !r->config->no_compress;
+        e = packing_get(r->store, name, &(struct store_sink){full_compare, &l}, &got,
+                        &why);
+    if (e || l.at != copy->size || got.packed == r->config->no_compress) return false;
+    there.sum = full_sum(got.bytes, got.crc32c);
+    memcpy(f->name, name, sizeof name);
+    f->last = there;
+    return true;
 }
 
-/* Nothing was written.  The object may be gone all the same, or a former leader's slow upload
- * may have replaced it: ERR_STALE. */
+/* Nothing was written.  The object may be gone all the same, or somebody may have replaced it:
+ * ERR_STALE. */
 static enum err full_look(struct uploader_round *r, const struct full *f, struct why *why)
 {
-    char id[STORE_ID_MAX + 1], ours[STORE_ID_MAX + 1];
-    enum err e = store_id(r->store, f->name, id, why);
+    char version[STORE_VERSION_MAX];
+    enum err e = store_version(r->store, f->name, version, why);
 
-    full_id(ours, r->index);
-    if (e == ERR_NOT_FOUND || (!e && *id && strcmp(id, ours) != 0)) {
+    if (e == ERR_NOT_FOUND || (!e && strcmp(version, f->last.version) != 0)) {
         logger_warn(r->chore->logger, "uploader",
                     "the last backup in %s was %s: uploading it again", r->where,
                     e ? "removed" : "replaced");
@@ -166,6 +188,43 @@ static enum err full_look(struct uploader_round *r, const struct full *f, struct
 }
 
 /* --- the backup of another cluster ------------------------------------------------ */
+
+static bool full_replaces(const struct uploader_round *r)
+{
+    return !r->config->timestamp && !r->config->store.no_read_back;
+}
+
+/* An object goes without a copy only if its bytes are known to be of this cluster's own past.
+ * No index and no name of a cluster shows that: an old copy of the disks has the same. */
+static bool full_is_ours(struct uploader_round *r, const struct full *f, uint64_t sum)
+{
+    struct uploads known;
+
+    past_uploads(r->chore->node, &known);
+    return sum == f->last.sum || sum == restorer_loaded_sum(r->restorer) ||
+           uploads_has(&known, sum);
+}
+
+/* Before the upload: whoever leads next knows the object, whether that has come about or not. */
+static enum err full_announce(struct uploader_round *r, uint64_t there, uint64_t next,
+                              struct why *why)
+{
+    struct chore_request q = {.query = {.request = NULL}};
+    uint8_t bytes[UPLOADS_BYTES];
+    struct uploads known;
+    enum err e;
+
+    past_uploads(r->chore->node, &known);
+    uploads_add(&known, there);
+    uploads_add(&known, next);
+    uploads_encode(bytes, &known);
+    q.query.write.request = blob_copy(bytes, sizeof bytes);
+    if (!q.query.write.request) return why_set(why, ERR_NOMEM, "out of memory");
+    e = chore_ask(r->chore, past_tell_uploads, &q, why);
+    blob_unref(q.query.write.request);
+    /* A log that does not get on is no reason to have no backup. */
+    return !e || e == ERR_TIMEOUT ? ERR_OK : ERR_NOTHING;
+}
 
 struct aside {
     struct packing_file file;
@@ -181,96 +240,75 @@ static enum err full_take_aside(void *arg, const void *data, size_t len, struct 
 }
 
 /* The copy is named after its bytes: however often this is begun, there is one. */
-static enum err full_set_aside(struct uploader_round *r, const char *id, struct why *why)
+static enum err full_set_aside(struct uploader_round *r, const struct aside *a,
+                               struct why *why)
+{
+    char name[STORE_NAME_MAX + 1], where[STORE_WHERE_MAX], version[STORE_VERSION_MAX];
+    const struct store_put put = {.name = name, .fd = a->file.fd, .size = a->file.size};
+    enum err e;
+
+    snprintf(name, sizeof name, "%.1000s.replaced-%08" PRIx32, r->config->name, a->crc);
+    store_where(r->store, name, where);
+    e = store_put(r->store, &put, why);
+    if (!e)
+        logger_warn(r->chore->logger, "uploader",
+                    "the backup in %s is not known to be of this cluster: before it is "
+                    "replaced, it was set aside as %s",
+                    r->where, where);
+    /* Keys that were made for the reference may be good for the one object alone. */
+    if (e != ERR_UNAUTHORIZED ||
+        store_version(r->store, name, version, NULL) != ERR_UNAUTHORIZED ||
+        store_version(r->store, r->config->name, version, NULL))
+        return e;
+    logger_warn(r->chore->logger, "uploader",
+                "the keys are good for %s alone, so what may be another cluster's backup "
+                "there is "
+                "replaced without a copy: let them read and write %.100s.*, too",
+                r->where, r->config->name);
+    return ERR_OK;
+}
+
+/* See to it that what is there may be replaced.  Its sum is 0 unless it is ours.
+ * ERR_NOT_FOUND: nothing is. */
+static enum err full_take_over(struct uploader_round *r, const struct full *f,
+                               struct full_object *there, struct why *why)
 {
     struct aside a = {
         .file = {.dir = node_scratch_dir(r->chore->node), .stop = &r->chore->stop}};
-    char name[STORE_NAME_MAX + 1], where[STORE_WHERE_MAX];
-    enum err e = io_scratch_file(&a.file.fd, a.file.dir, why);
+    enum err e = store_version(r->store, r->config->name, there->version, why);
 
+    /* To keys that may not list, what is missing is forbidden. */
+    if (e) return e == ERR_UNAUTHORIZED ? ERR_NOT_FOUND : e;
+    if (*there->version && strcmp(there->version, f->last.version) == 0) {
+        there->sum = f->last.sum;
+        return ERR_OK;
+    }
+    e = io_scratch_file(&a.file.fd, a.file.dir, why);
     if (e) return e;
     e = store_get(r->store, r->config->name, &(struct store_sink){full_take_aside, &a},
                   why);
-    if (!e && !restorer_has_loaded(r->restorer, r->where, id, a.file.size)) {
-        const struct store_put put = {.name = name, .fd = a.file.fd, .size = a.file.size};
-
-        snprintf(name, sizeof name, "%.1000s.replaced-%08" PRIx32, r->config->name,
-                 a.crc);
-        store_where(r->store, name, where);
-        e = store_put(r->store, &put, why);
-        if (!e)
-            logger_warn(
-                r->chore->logger, "uploader",
-                "the backup in %s is not known to be of this cluster: before it is "
-                "replaced, it was set aside as %s",
-                r->where, where);
-    }
+    if (!e && full_is_ours(r, f, full_sum(a.file.size, a.crc)))
+        there->sum = full_sum(a.file.size, a.crc);
+    else if (!e)
+        e = full_set_aside(r, &a, why);
     close(a.file.fd);
-    return e == ERR_NOT_FOUND ? ERR_OK : e;
+    return e;
 }
 
-static bool full_replaces(const struct uploader_round *r)
+/* *version: as store_replace() takes it; it may point into there. */
+static enum err full_make_way(struct uploader_round *r, const struct full *f,
+                              struct full_object *there, const char **version,
+                              struct why *why)
 {
-    return !r->config->timestamp && !r->config->store.no_read_back;
-}
-
-static void full_look_first(struct uploader_round *r)
-{
-    struct full *f = r->own;
     enum err e;
 
-    if (!full_replaces(r)) return;
-    e = store_id(r->store, r->config->name, f->began.id, NULL);
-    if (e) f->began.id[0] = '\0';
-    f->began.known = !e || e == ERR_NOT_FOUND;
-}
-
-/* An old copy of the disks is the same cluster, but had not come as far as its backup when it
- * was started, however much it has written since. */
-static bool full_is_of_lost_past(const struct full *f, const char *id,
-                                 uint64_t last_index)
-{
-    uint64_t index = strtoull(id, NULL, 10);
-
-    return index > last_index ||
-           (index > f->began.index && (!f->began.known || strcmp(id, f->began.id) == 0));
-}
-
-/* The reference's metadata have only an index, so an object beside the backup tells whose it
- * is.  That is asked each time: another cluster may be running, too. */
-static enum err full_take_over(struct uploader_round *r, struct full *f, struct why *why)
-{
-    char name[STORE_NAME_MAX + 1], ours[20], id[STORE_ID_MAX + 1];
-    struct store_put put = {.name = name, .data = ours};
-    struct node_progress p;
-    struct buf owner;
-    bool owned, barred;
-    enum err e;
-
+    *version = r->config->store.no_read_back ? NULL : "";
     if (!full_replaces(r)) return ERR_OK;
-    node_progress(r->chore->node, &p);
-    snprintf(name, sizeof name, "%.1000s.owner", r->config->name);
-    put.size = (uint64_t)snprintf(ours, sizeof ours, "%016" PRIx64 "\n", p.cluster_id);
-    buf_init(&owner, 1024);
-    e = store_get_buf(r->store, name, &owner, why);
-    owned = !e && owner.len == put.size && memcmp(owner.data, ours, owner.len) == 0;
-    barred = e == ERR_UNAUTHORIZED;
-    buf_fini(&owner);
-    /* To keys that may not list, what is missing is forbidden. */
-    if (e && e != ERR_NOT_FOUND && e != ERR_UNAUTHORIZED && e != ERR_TOO_BIG) return e;
-    e = store_id(r->store, r->config->name, id, why);
-    if (e == ERR_NOT_FOUND || e == ERR_UNAUTHORIZED)
-        e = ERR_OK;
-    else if (!e && (!owned || full_is_of_lost_past(f, id, p.last_index)) &&
-             !(barred && f->said_barred))
-        e = full_set_aside(r, id, why);
-    if (!e && !owned) e = store_put(r->store, &put, why);
-    /* Keys that were made for the reference may be good for the one object alone. */
-    f->barred = barred && e == ERR_UNAUTHORIZED;
-    if (f->barred) return ERR_OK;
-    return e ? err_wrap(why, e, "keeping what another cluster may have left, in %.100s.*",
-                        r->config->name)
-             : ERR_OK;
+    e = full_take_over(r, f, there, why);
+    if (!e) *version = *there->version ? there->version : NULL;
+    if (!e || e == ERR_NOT_FOUND) return ERR_OK;
+    return err_wrap(why, e, "keeping what another cluster may have left, in %.100s.*",
+                    r->config->name);
 }
 
 /* --- a round ---------------------------------------------------------------------- */
@@ -302,26 +340,25 @@ static enum err full_name(struct uploader_round *r, const struct full *f,
 static enum err full_upload(struct uploader_round *r, struct full *f,
                             struct store_put *copy, struct why *why)
 {
+    struct full_object there = {.sum = 0}, made = {.sum = 0};
     char name[STORE_NAME_MAX + 1];
+    const char *version = NULL;
     enum err e = r->config->no_compress ? ERR_OK : full_pack(r, copy, why);
 
-    if (!e) e = full_take_over(r, f, why);
+    if (!e) e = full_make_way(r, f, &there, &version, why);
+    if (!e && full_replaces(r)) {
+        e = full_sum_copy(r, copy, &made.sum, why);
+        if (!e) e = full_announce(r, there.sum, made.sum, why);
+    }
     if (!e) e = full_name(r, f, name, why);
     if (e) return e;
     copy->name = name;
-    e = store_put(r->store, copy, why);
+    e = store_replace(r->store, copy, version, made.version, why);
     copy->name = NULL;
+    if (e == ERR_EXISTS) return err_wrap(why, e, "somebody else has just uploaded");
     if (e) return e;
-    if (f->barred && !f->said_barred) {
-        logger_warn(
-            r->chore->logger, "uploader",
-            "the keys are good for %s alone, so another cluster's backup there is "
-            "replaced without a copy: let them read and write %.100s.*, too",
-            r->where, r->config->name);
-    }
-    f->said_barred = f->barred;
-    f->began.index = UINT64_MAX;
     memcpy(f->name, name, sizeof name);
+    f->last = made;
     r->bytes = copy->size;
     return ERR_OK;
 }
@@ -333,7 +370,7 @@ static enum err full_back_up(struct uploader_round *r, struct full *f, uint64_t 
     struct store_put copy = {.fd = -1, .id = id};
     enum err e = full_wait_applied(r->chore, index, why);
 
-    full_id(id, index);
+    snprintf(id, sizeof id, "%" PRIu64, index);
     if (!e) e = full_copy(r, &copy, why);
     if (e) return e;
     if (!f->tried && full_is_there(r, f, &copy))
@@ -376,17 +413,12 @@ static enum err full_round(struct uploader_round *r, struct why *why)
 
 static enum err full_start(struct uploader_round *r, struct why *why)
 {
-    struct full *f = r->own = calloc(1, sizeof *f);
-    struct node_progress p;
-
-    if (f == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-    node_progress(r->chore->node, &p);
-    f->began.index = p.last_index;
-    return ERR_OK;
+    r->own = calloc(1, sizeof(struct full));
+    return r->own ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
 }
 
 const struct uploader_mode full_backups = {
-    .start = full_start, .look_first = full_look_first, .round = full_round, .end = free};
+    .start = full_start, .round = full_round, .end = free};
 
 /* --- restoring -------------------------------------------------------------------- */
 
@@ -394,13 +426,15 @@ enum err full_fetch(struct restorer_fetch *f, struct why *why)
 {
     struct packing_file file = {
         .fd = f->fd, .dir = node_scratch_dir(f->chore->node), .stop = &f->chore->stop};
+    struct packing_object got = {0};
     char name[STORE_NAME_MAX + 1];
     enum err e = names_newest(f->store, f->config, name, why);
 
     if (e) return e;
     store_where(f->store, name, f->where);
-    e = packing_get(f->store, name, &(struct store_sink){packing_write, &file}, &f->bytes,
-                    NULL, why);
-    if (!e && store_id(f->store, name, f->id, NULL)) f->id[0] = '\0';
+    e = packing_get(f->store, name, &(struct store_sink){packing_write, &file}, &got,
+                    why);
+    f->bytes = got.bytes;
+    f->sum = full_sum(got.bytes, got.crc32c);
     return e;
 }

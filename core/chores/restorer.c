@@ -374,17 +374,15 @@ enum err restorer_start(struct restorer *r,
     return chore_start(&r->chore, "restorer", restorer_run, r, why);
 }
 
-bool restorer_has_loaded(struct restorer *r, const char *where, const char *id,
-                         uint64_t bytes)
+uint64_t restorer_loaded_sum(struct restorer *r)
 {
     bool restored;
 
-    if (!r) return false;
+    if (!r) return 0;
     pthread_mutex_lock(&r->chore.lock);
     restored = r->state == RESTORED;
     pthread_mutex_unlock(&r->chore.lock);
-    return restored && r->config.mode == ARCHIVE_FULL && r->fetch.bytes == bytes &&
-           strcmp(r->fetch.where, where) == 0 && strcmp(r->fetch.id, id) == 0;
+    return restored ? r->fetch.sum : 0;
 }
 
 bool restorer_stop(struct restorer *r, uint64_t ms)

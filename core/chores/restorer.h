@@ -37,10 +37,8 @@ MUST_USE enum err restorer_start(struct restorer *r,
                                  void (*on_fatal)(void *arg, const struct why *why),
                                  void *arg, struct why *why);
 
-/* Any thread: has this node loaded the object that is there, with that ID and so many bytes?  NULL is
- * allowed. */
-bool restorer_has_loaded(struct restorer *r, const char *where, const char *id,
-                         uint64_t bytes);
+/* Any thread: the sum of the full backup that this node has loaded; 0 = none.  NULL is allowed. */
+uint64_t restorer_loaded_sum(struct restorer *r);
 
 /* As uploader_stop(), uploader_free() and uploader_status(); "auto_restore". */
 bool restorer_stop(struct restorer *r, uint64_t ms);
@@ -58,7 +56,7 @@ struct restorer_fetch {
 
     bool mistaken;  /* the error is the file's, and "continue_on_failure" no excuse */
     uint64_t bytes; /* downloaded */
-    char id[STORE_ID_MAX + 1];   /* of a full backup; "" = none */
+    uint64_t sum;   /* of a full backup, as in db/uploads.h; 0 = none */
     char where[STORE_WHERE_MAX]; /* for the log; the mode may know better */
 };
 

@@ -151,7 +151,6 @@ static void uploader_run(void *arg)
     text_duration(text, (int64_t)pause);
     if (pause < interval)
         logger_info(u->chore.logger, "uploader", "the first round is in %s", text);
-    if (u->mode->look_first) u->mode->look_first(&u->round);
     while (uploader_wait(u, pause, good)) {
         good = uploader_tick(u);
         pause =

@@ -49,8 +49,6 @@ struct uploader_round {
 struct uploader_mode {
     /* On every node, before the first round; may be NULL. */
     enum err (*start)(struct uploader_round *r, struct why *why);
-    /* The same, but on the chore, so that it may ask the store. */
-    void (*look_first)(struct uploader_round *r);
     /* This node leads, and has applied what was committed before it did.  ERR_OK: the store
      * is up to date.  ERR_NOTHING: nobody can tell, but nothing has failed. */
     enum err (*round)(struct uploader_round *r, struct why *why);

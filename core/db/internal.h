@@ -18,6 +18,7 @@
 #include "core/base/map.h"
 #include "core/base/rand.h"
 #include "core/db/snapshot.h"
+#include "core/db/uploads.h"
 #include "core/dbconn/bind.h"
 #include "core/dbconn/conn.h"
 #include "core/dbconn/limits.h"
@@ -195,6 +196,8 @@ struct db {
     /* What outlives a request on the write connection. */
     int64_t rows_affected; /* what statements without changes repeat [http-api#results] */
     struct db_settings settings;
+
+    _Atomic uint64_t uploads[UPLOADS_KEPT];
 
     struct db_context ctx; /* of the entry being applied */
     struct db_functions fn;

@@ -8,6 +8,7 @@
  *   rows         8    rows_affected; older versions do not write it, nor look here
  *   sqlite       4    number of the version that computed what is in the indexes; the same
  *   extensions   8    db_options.extensions_id then; the same
+ *   uploads      33   as in uploads.c, if there are any, and there is room; the same
  */
 #include "core/db/snapshot.h"
 
@@ -23,6 +24,7 @@ enum { PIN_TRIES = 10000 }; /* each fails if a commit falls into some microsecon
 static enum err snapshot_state_save(struct db *d, struct db_state *out, struct why *why)
 {
     uint8_t *p = out->bytes + STATE_HEAD, *end = out->bytes + DB_STATE_MAX;
+    struct uploads uploads;
 
     out->bytes[0] = STATE_VERSION;
     put_le64(out->bytes + 1, (uint64_t)sqlite3_last_insert_rowid(d->w->sqlite));
@@ -46,6 +48,11 @@ static enum err snapshot_state_save(struct db *d, struct db_state *out, struct w
     put_le32(p + 8, d->indexes_by);
     put_le64(p + 12, d->indexes_with);
     p += 20;
+    uploads_of(d, &uploads);
+    if (uploads.sums[0] && end - p >= UPLOADS_BYTES) {
+        uploads_encode(p, &uploads);
+        p += UPLOADS_BYTES;
+    }
     out->len = (uint32_t)(p - out->bytes);
     return ERR_OK;
 }
@@ -67,6 +74,7 @@ static enum err snapshot_state_take(struct db *d, const struct db_state *in,
     const uint8_t *p = in->bytes + STATE_HEAD, *end = in->bytes + in->len;
 
     db_settings_clear(d);
+    uploads_take(d, (const uint8_t[UPLOADS_BYTES]){0}, UPLOADS_BYTES);
     d->rows_affected = 0;
     d->indexes_by = in->index == 0 ? (uint32_t)sqlite3_libversion_number() : 0;
     d->indexes_with = in->index == 0 ? d->extensions_id : DB_EXTENSIONS_UNTOLD;
@@ -89,6 +97,7 @@ static enum err snapshot_state_take(struct db *d, const struct db_state *in,
     if (end - p >= 8) d->rows_affected = (int64_t)get_le64(p);
     if (end - p >= 12) d->indexes_by = get_le32(p + 8);
     if (end - p >= 20) d->indexes_with = get_le64(p + 12);
+    if (end - p > 20) uploads_take(d, p + 20, (size_t)(end - p - 20));
     return ERR_OK;
 }
 

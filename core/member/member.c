@@ -681,7 +681,10 @@ static bool member_propose_some(struct member *m, uint64_t now_ms)
     for (; c != NULL && n < most; c = c->next, n++) {
         types[n] = c->entry_type;
         if (c->entry_type == COMMAND_QUERY) {
-            payloads[n] = NULL;
+            const struct request_query *q = LIST_ITEM(c, struct request_query, base);
+
+            /* One that reads nothing has something to tell all nodes. */
+            payloads[n] = q->request ? NULL : blob_ref(q->write.request);
             lens[n] = 0;
             continue;
         }

@@ -4,9 +4,11 @@
 #include <inttypes.h>
 
 #include "core/copy/snapshots.h"
+#include "core/db/uploads.h"
 #include "core/node/parts.h"
 
 enum { FETCH_BYTES = 256 << 10 /* writes wait behind a fetch */, STOP_LOOK_MS = 50 };
+enum { TELL_WAIT_MS = 10000 };
 
 struct looking {
     struct mail mail;
@@ -64,6 +66,35 @@ enum err past_confirm(struct node *n, const struct past_mark *m)
     struct looking l = {.mail.deliver = past_deliver_confirm, .mark = *m};
 
     return loop_call(n->loop, &l.mail) ? l.result : ERR_NOT_LEADER;
+}
+
+/* --- full backups ------------------------------------------------------------------- */
+
+void past_uploads(const struct node *n, struct uploads *out)
+{
+    uploads_of(n->db, out);
+}
+
+static void past_on_told(struct request *q, void *node)
+{
+    (void)node;
+    q->settled(q);
+}
+
+static void past_deliver_uploads(struct mail *m, void *node)
+{
+    struct node *n = node;
+
+    member_propose_query(n->member, LIST_ITEM(m, struct request_query, base.mail),
+                         TELL_WAIT_MS, node_now_ms(n));
+}
+
+void past_tell_uploads(struct node *n, struct request *q)
+{
+    q->owner = n;
+    q->resume = past_on_told;
+    if (!node_post(n, &q->mail, past_deliver_uploads))
+        request_fail(q, ERR_NOT_OPEN, "store not open");
 }
 
 /* --- the log ------------------------------------------------------------------------ */

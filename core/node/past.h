@@ -18,7 +18,9 @@ struct net_settings;
 struct node;
 struct node_options;
 struct raft_entry;
+struct request;
 struct snapshot_store;
+struct uploads;
 
 struct past_mark {
     uint64_t
@@ -51,6 +53,12 @@ MUST_USE enum err past_read(struct node *n, uint64_t from, uint64_t to,
                             const struct past_reader *reader, struct why *why);
 /* 0: not known any more. */
 uint64_t past_hash_at(const struct node *n, uint64_t index);
+
+/* The full backups that were made on the way here. */
+void past_uploads(const struct node *n, struct uploads *out);
+/* Tell all nodes of others.  q: a request_query, with uploads_encode()'s bytes in write.request
+ * and no other input.  It ends as a strong read does. */
+void past_tell_uploads(struct node *n, struct request *q);
 
 /* From now on snapshots leave as much of the log as there is room for. */
 void past_keep_log(struct node *n);

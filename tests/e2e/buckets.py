@@ -174,7 +174,8 @@ class S3Double:
                 return Answer(204, {}, b"")
             body = b"".join(parts[t] for t in re.findall(b"<ETag>(.*?)</ETag>", body))
         if q.method in ("PUT", "POST"):
-            if "if-none-match" in q.headers and name in objects:
+            has = objects[name][1]["ETag"] if name in objects else None
+            if "if-none-match" in q.headers and has or q.headers.get("if-match", has) != has:
                 return s3_error(412, "PreconditionFailed")
             objects[name] = (body, {**meta, **tag, "put-at": datetime.datetime.now(datetime.timezone.utc).isoformat()})
             return Answer(200, tag, b"")

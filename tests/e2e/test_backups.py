@@ -7,7 +7,6 @@ import json
 import os
 import re
 import shutil
-import signal
 import sqlite3
 import ssl
 import subprocess
@@ -121,8 +120,20 @@ def wait_failure(node, text):
     wait_until(lambda: text in node.get("/status").json["auto_backups"].get("last_error", ""), text, pause=0.03)
 
 
+def write(node, *statements):
+    """Once, whatever election comes between; its index."""
+    key = {"Idempotency-Key": os.urandom(8).hex()}
+
+    def taken():
+        a = node.post("/db/execute?raft_index", list(statements), headers=key)
+        return a.status == 200 and "error" not in a.json and a
+    answer = wait_until(taken, "a write to be taken")
+    assert not any("error" in r for r in answer.results), answer
+    return answer.json["raft_index"]
+
+
 def fill(node, *values):
-    node.execute("CREATE TABLE IF NOT EXISTS t(v)", *(["INSERT INTO t VALUES(?)", v] for v in values))
+    return write(node, "CREATE TABLE IF NOT EXISTS t(v)", *(["INSERT INTO t VALUES(?)", v] for v in values))
 
 
 def values_in(body, directory):
@@ -196,7 +207,8 @@ def test_what_is_backed_up_is_restored(store, config, make_node, directory):
     assert values_in(store.get(), directory) == [1, "two"]
     assert gzip.decompress(store.get())[18:20] == b"\2\2"
     assert counter(first, "last_upload_bytes") == len(store.get())
-    assert metric(first, "backup_enabled") == 1 and metric(first, "backup_last_success_timestamp_seconds") >= began
+    assert metric(first, "backup_enabled") == 1
+    wait_until(lambda: metric(first, "backup_last_success_timestamp_seconds") >= began, "a round that began since", pause=0.03)
 
     first.restart().wait_log("auto-restore requested, but data already exists in %s, skipping" % first.data)
     wait_count(first, "num_uploads_skipped")
@@ -273,7 +285,7 @@ def test_a_new_cluster_sets_the_backup_of_another_aside_once(store, config, make
     fill(node.restart(), 2)
     wait_backed_up(node)
     node.stop()
-    assert set(set_aside(node)) <= {suffix}
+    assert set_aside(node) == []
     restored = make_node().start("-auto-backup", config(store), "-auto-restore", config(store))
     fill(restored, 3)
     wait_backed_up(restored)
@@ -287,17 +299,31 @@ def kept(store, directory, *nodes):
 
 
 def test_an_old_copy_of_the_disk_sets_the_backup_aside_however_much_it_has_written(file, config, node, directory):
-    fill(node.start(), "old")
+    flags = ["-auto-backup", config(file)]
+    fill(node.start(*flags), "old")
+    wait_backed_up(node)
     shutil.copytree(node.stop().data, node.data + ".old")
-    fill(node.start("-auto-backup", config(file)), "precious")
+    fill(node.start(), "precious")
     wait_backed_up(node)
     shutil.rmtree(node.stop().data)
     os.rename(node.data + ".old", node.data)
-    node.start("-auto-backup", config(file, interval="2s"))
+    node.flags = []
+    node.start()
     for n in range(10):
         fill(node, n)
-    wait_backed_up(node)
+    wait_backed_up(node.restart(*flags))
     assert kept(file, directory, node) == [["old", "precious"]]
+
+
+def test_a_node_knows_its_own_backup_when_the_log_has_gone_on(file, config, node):
+    flags = ["-auto-backup", config(file)]
+    fill(node.start(*flags), 1)
+    wait_backed_up(node)
+    node.kill().flags = []
+    fill(node.start(), 2)
+    assert node.post("/snapshot?trailing_logs=1").status == 200
+    wait_backed_up(node.kill().start(*flags))
+    assert set_aside(node) == []
 
 
 def test_a_cluster_does_not_take_its_own_backup_for_another_s_when_the_leader_changes(file, config, cluster):
@@ -307,38 +333,54 @@ def test_a_cluster_does_not_take_its_own_backup_for_another_s_when_the_leader_ch
     for n in range(3):
         if n == 2:
             cluster.leader().stop()
-        leader = cluster.leader()
-        fill(leader, *range(5))
-        index = leader.get("/status").json["store"]["db_applied_index"]
+        index = fill(cluster.leader(), *range(5))
         wait_until(lambda: any(metric(node, "backup_last_index") >= index for node in cluster.alive()), "a backup", pause=0.03)
     assert [set_aside(node) for node in cluster.nodes] == [[], [], []]
 
 
 def test_two_clusters_on_one_path_lose_no_backup(file, config, make_node, directory):
-    """The second is restored from the first, whose next backup has as many bytes."""
-    first = make_node().start("-auto-backup", config(file, no_compress=True))
-    fill(first, 1)
-    wait_backed_up(first)
-    second = make_node().start("-auto-backup", config(file, no_compress=True, interval="1s"), "-auto-restore", config(file))
-    second.process.send_signal(signal.SIGSTOP)
-    fill(first, 2)
-    wait_backed_up(first)
-    first.stop()
-    second.wake()
-    second.wait_log("it was set aside as")
-    wait_until(lambda: values_in(file.get(), directory) == [1], "its own backup")
-    assert [1, 2] in kept(file, directory, second)
-    second.process.send_signal(signal.SIGSTOP)
-    fill(first.start(), 3)
-    wait_backed_up(first)
-    first.stop()
-    second.wake()
-    wait_until(lambda: [1, 2, 3] in kept(file, directory, second), "the other's backup to be kept")
+    """Neither index nor size tells theirs apart."""
+    first, second = (make_node().start("-auto-backup", config(file, no_compress=True)) for _ in range(2))
+    assert fill(first, 1) == fill(second, 2)
+    wait_until(lambda: [2] in kept(file, directory, first) and [1] in kept(file, directory, second), "each to keep the other's",
+               pause=0.03)
+
+
+def test_what_has_taken_the_place_of_the_restored_backup_is_set_aside(s3, config, node, directory):
+    s3.put(database(directory))
+    other = database(directory, "CREATE TABLE t(v); INSERT INTO t VALUES('new')")  # as many bytes
+    s3.fault = times(1, s3.is_download, lambda q, pass_on: (pass_on(), s3.put(other))[0])
+    wait_backed_up(node.start("-auto-restore", config(s3), "-auto-backup", config(s3)))
+    assert kept(s3, directory, node) == [["new"]] and values_in(s3.get(), directory) == ["old"]
+
+
+def test_a_backup_that_comes_during_the_upload_is_set_aside(s3, config, node, directory):
+    node.start("-auto-backup", config(s3))
+    for value in ("where there was none", "over its own"):
+        other = database(directory, "CREATE TABLE t(v); INSERT INTO t VALUES('%s')" % value)
+        s3.fault = times(1, lambda q: s3.is_upload(q) and q.path.endswith(s3.name),
+                         lambda q, pass_on, other=other: s3.put(other) or pass_on())
+        fill(node, 1)
+        wait_backed_up(node)
+        assert [value] in kept(s3, directory, node)
+
+
+@pytest.mark.parametrize("status", [400, 412, 501])
+def test_a_store_that_refuses_all_conditions_gets_its_backups(status, s3, config, node, directory):
+    s3.fault = lambda q, pass_on: (buckets.s3_error(status, "No") if {"if-match", "if-none-match"} & set(q.headers)
+                                   else pass_on())
+    node.flags = ["-auto-backup", config(s3)]
+    for n in (1, 2):
+        fill(node.start(), n)
+        wait_backed_up(node)
+        assert counter(node, "num_uploads_fail") == 0
+        node.stop()
+    assert values_in(s3.get(), directory) == [1, 2]
 
 
 def test_a_backup_that_cannot_be_set_aside_stays(s3, config, node, directory):
     s3.put(database(directory))
-    s3.fault = lambda q, pass_on: buckets.s3_error(403, "AccessDenied") if ".replaced-" in q.path else pass_on()
+    s3.fault = times(-1, lambda q: s3.is_upload(q) and ".replaced-" in q.path, lambda *_: buckets.s3_error(403, "AccessDenied"))
     fill(node.start("-auto-backup", config(s3)), 1)
     wait_failure(node, "keeping what another cluster may have left")
     assert values_in(s3.get(), directory) == ["old"]
@@ -346,7 +388,7 @@ def test_a_backup_that_cannot_be_set_aside_stays(s3, config, node, directory):
 
 def test_keys_for_the_one_object_alone_go_on_working(s3, config, node, directory):
     s3.put(database(directory))
-    s3.fault = lambda q, pass_on: buckets.s3_error(403, "AccessDenied") if re.search(r"\.(replaced-|owner)", q.path) else pass_on()
+    s3.fault = lambda q, pass_on: buckets.s3_error(403, "AccessDenied") if ".replaced-" in q.path else pass_on()
     fill(node.start("-auto-backup", config(s3)), 1)
     wait_backed_up(node)
     assert values_in(s3.get(), directory) == [1] and "is replaced without a copy" in node.log()
@@ -357,8 +399,6 @@ def test_a_group_that_begins_anew_with_the_same_names_is_another_cluster(file, c
     for value in ("precious", "other"):
         for node in cluster.nodes:
             node.wait_ready()
-        for _ in range(0 if value == "precious" else 9):  # so that the index does not tell them apart
-            fill(cluster.leader())
         fill(cluster.leader(), value)
         wait_until(lambda: file.get() and value in values_in(file.get(), directory), "a backup", pause=0.03)
         for node in cluster.nodes:
@@ -381,6 +421,14 @@ def test_an_old_backup_beside_a_newer_one_of_another_kind_is_refused(store, kind
     if store.type == "file":
         os.utime(store.path, (time.time() + 60,) * 2)
         assert "To restore it, leave out" in last_words(make_node(), "-auto-restore", config(store, **kind))
+
+
+def test_a_backup_is_not_older_for_having_arrived_after_the_second_in_its_name(file, config, node, directory):
+    for name, at in (("db.gz", 0.5), ("20200101000000_db.gz", 1.2)):
+        file.path = os.path.join(file.dir, name)
+        file.put(database(directory))
+        os.utime(file.path, (1577836800 + at,) * 2)
+    assert 'set "timestamp": true' in last_words(node, "-auto-restore", config(file))
 
 
 def test_an_old_backup_is_restored_by_its_whole_name_and_by_keys_that_cannot_list(s3, config, make_node, directory):
@@ -421,7 +469,7 @@ def test_a_large_one_goes_in_parts_and_comes_back_though_connections_break(bucke
         node.execute("INSERT INTO t VALUES(randomblob(1 << 20))")
     sums = "SELECT count(*), sum(length(v)), group_concat(hex(substr(v, -3))) FROM t"
     wanted = node.query(sums)
-    cut = times(2, lambda q: bucket.is_download(q) and ".owner" not in q.path, lambda q, pass_on: (pass_on(), 1000000))
+    cut = times(2, bucket.is_download, lambda q, pass_on: (pass_on(), 1000000))
     lost = times(1, lambda q: bucket.is_upload(q) and len(q.body) > 1000, lambda q, pass_on: pass_on() and None)
     bucket.fault = lambda q, pass_on: cut(q, lambda: lost(q, pass_on))
     node.restart("-on-disk", "-auto-backup", config(bucket, {"part_size": 5 << 20}, no_compress=BACKUP_MB < 100))
@@ -588,7 +636,7 @@ def test_the_next_leader_backs_up_when_one_is_killed_in_the_middle(s3, config, c
     wait_until(s3.get, "the first backup", pause=0.1)
     network.slow("*", "store", 50000)
     before = network.counts()["?", "store"]
-    cluster.leader().execute("INSERT INTO t VALUES(zeroblob(4 << 20))")
+    write(cluster.leader(), "INSERT INTO t VALUES(zeroblob(4 << 20))")
     wait_until(lambda: network.counts()["?", "store"] > before + 30000, "a part of the upload", pause=0.03)
     cluster.leader().kill()
     assert values_in(s3.get(), directory) == [1]
@@ -675,11 +723,13 @@ def test_a_restore_undoes_no_write_and_a_node_that_lost_its_disk_brings_back_no_
     for node in cluster.nodes:
         assert node.wait_ready().one("SELECT v FROM t", params="?level=none") == "old"
     assert sum(counter(n, "num_auto_restores", "store") for n in cluster.nodes) <= 1
-    cluster[1].execute("UPDATE t SET v = 'new'")
+    write(cluster[1], "UPDATE t SET v = 'new'")
     lost = cluster.follower().stop()
     shutil.rmtree(lost.data)
     lost.start().wait_log("not performing auto-restore")
-    assert cluster.wait_same("SELECT v, (SELECT count(*) FROM early) FROM t") == [["new", 0]]
+    for node in cluster.nodes:
+        wait_until(lambda n=node: n.query("SELECT v, (SELECT count(*) FROM early) FROM t", params="?level=none") == [["new", 0]],
+                   "both writes on node " + node.id)
 
 
 def test_a_restore_is_finished_though_who_began_it_is_killed(file, config, cluster, directory):
@@ -721,7 +771,7 @@ def test_the_others_wait_as_long_as_the_leader_restores(file, config, cluster, d
     flags += ["-join", ",".join("127.0.0.1:%d" % n.raft for n in cluster.nodes)]
     disk.fail("read", "HANG", "/scratch/load")
     for node in cluster.nodes:
-        node.launch(*flags, env=disk.env())
+        node.launch(*flags, env=disk.env()).wait_log("initiating download")
     first = wait_until(lambda: next((n for n in cluster.nodes if "auto-restoring" in n.log()), None), "a restore")
     time.sleep(3)  # in which nothing is to happen
     assert all(n.get("/readyz").status == 503 for n in cluster.nodes)
@@ -753,7 +803,7 @@ def test_a_group_needs_its_store_only_while_it_is_empty(file, config, cluster, d
         node.launch()
     for node in cluster.nodes:
         node.wait_ready()
-    cluster.leader().execute("CREATE TABLE t(v)", "INSERT INTO t VALUES('new')")
+    fill(cluster.leader(), "new")
     lost = cluster.follower().stop()
     shutil.rmtree(lost.data)
     assert lost.start(*lost.flags, "-auto-restore", config(file)).one("SELECT v FROM t", params="?level=none") == "new"

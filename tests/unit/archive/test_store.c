@@ -85,6 +85,26 @@ static void an_object_is_replaced_only_if_that_is_wanted(void **state)
     assert_holds("a/one", "");
 }
 
+static void only_the_version_that_was_seen_is_replaced(void **state)
+{
+    char first[STORE_VERSION_MAX], second[STORE_VERSION_MAX], none[STORE_VERSION_MAX];
+    struct store_put p = {.name = "seen", .data = "one", .size = 3};
+
+    (void)state;
+    assert_gives(store_version(store, p.name, none, &why), ERR_NOT_FOUND);
+    assert_gives(store_replace(store, &p, "", first, &why), ERR_OK);
+    p.data = "two";
+    assert_gives(store_replace(store, &p, "", none, &why), ERR_EXISTS);
+    assert_gives(store_replace(store, &p, first, second, &why), ERR_OK);
+    assert_gives(store_replace(store, &p, first, second, &why), ERR_OK); /* repeated */
+    assert_string_not_equal(first, second);
+    p.data = "six";
+    assert_gives(store_replace(store, &p, first, none, &why), ERR_EXISTS);
+    assert_holds(p.name, "two");
+    assert_gives(store_version(store, p.name, first, &why), ERR_OK);
+    assert_string_equal(first, second);
+}
+
 static void what_is_missing_is_told_apart(void **state)
 {
     char id[STORE_ID_MAX + 1];
@@ -200,8 +220,7 @@ static enum err unpacked(const struct store_put *p, struct buf *into)
 {
     buf_clear(into);
     assert_gives(store_put(store, p, &why), ERR_OK);
-    return packing_get(store, p->name, &(struct store_sink){append, into}, NULL, NULL,
-                       &why);
+    return packing_get(store, p->name, &(struct store_sink){append, into}, NULL, &why);
 }
 
 static void what_is_packed_comes_back_whole_or_not_at_all(void **state)
@@ -242,6 +261,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_object_is_replaced_only_if_that_is_wanted),
+        cmocka_unit_test(only_the_version_that_was_seen_is_replaced),
         cmocka_unit_test(what_is_missing_is_told_apart),
         cmocka_unit_test(an_id_is_kept),
         cmocka_unit_test(any_name_is_listed_by_its_beginning),
