@@ -504,7 +504,7 @@ def test_a_node_begins_with_the_directory_that_was_restored(make_node, directory
     assert not os.path.exists(new.in_data("restored.sqlite")) and new.restart().query("SELECT * FROM t") == []
 
 
-@pytest.mark.parametrize("how", ["peers.json", "an old copy of the disk", "one whose log has gone on"])
+@pytest.mark.parametrize("how", ["peers.json", "an old copy of the disk"])
 def test_a_cluster_with_another_past_begins_another_history(node, directory, how):
     backup, image = Backup(directory), os.path.join(directory, "image")
     before = Model().begin(node.start(*backup.flags), backup)
@@ -520,14 +520,33 @@ def test_a_cluster_with_another_past_begins_another_history(node, directory, how
         write_file(node.in_data("raft", "peers.json"), b'[{"id": "1", "address": "127.0.0.1:%d"}]' % node.raft)
     node.flags = []
     after.write(node.start(), 8)  # beyond the end of the history, by other entries
-    if how == "one whose log has gone on":
-        snapshot_without_log(node)
     node.restart(*backup.flags)
     wait_until(lambda: len(backup.histories()) == 2, "another history")
     after.steps(node, backup, 1)
     assert backup.restore() == after.rows
     for m in before.moments[-2], after.moments[-2]:
         assert backup.restore("-until", m.time) == m.rows
+
+
+def test_a_leader_that_cannot_tell_whose_a_history_is_adds_nothing_to_it(cluster, directory):
+    """It has its data by a snapshot, and that is of an old copy of the disk."""
+    backup, image = Backup(directory), os.path.join(directory, "image")
+    first = cluster.add(*backup.flags)
+    before = Model().begin(first, backup)
+    shutil.copytree(first.stop().data, image)
+    before.steps(first.start(), backup, 1)
+    shutil.rmtree(first.stop().data)
+    os.rename(image, first.data)
+    first.flags, after, (history,), links = [], Model(), backup.histories(), backup.links()
+    after.write(first.start(), 8)
+    snapshot_without_log(first)
+    second = cluster.add(*backup.flags)
+
+    def uploads():
+        first.post("/leader", {"id": second.id})
+        return backup.links() != links
+    wait_until(uploads, "an upload", pause=0.1)
+    assert [link for link in backup.links() if link.history == history] == links
 
 
 def test_what_is_old_goes_by_count_and_by_age(make_node, directory):
