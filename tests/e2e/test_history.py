@@ -30,7 +30,8 @@ from conftest import run, wait_until
 from test_entries_that_end_nodes import boom  # noqa: F401 (a fixture)
 
 SEED = int(os.environ.get("SEED") or 1)
-QUICK = ("-raft-timeout", "300ms", "-raft-election-timeout", "300ms", "-raft-leader-lease-timeout", "200ms")
+QUICK = ("-raft-timeout", "300ms", "-raft-election-timeout", "300ms", "-raft-leader-lease-timeout", "200ms",
+         "-join-interval", "200ms", "-join-attempts", "300")  # with such timeouts there is often no leader to join
 Moment = collections.namedtuple("Moment", "index time rows")
 Link = collections.namedtuple("Link", "name history number begin end kind")
 
