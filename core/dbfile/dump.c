@@ -249,7 +249,16 @@ static void dump_put_schema(struct dump *d, const char *sql)
     dump_put(d, ";\n");
 }
 
-/* As quote() has it, but for the infinities, of which it makes no SQL. */
+/* Most versions of SQLite round more than once when they read a number.  So digits that are
+ * nearly halfway to the next one may become that. */
+static bool dump_is_safe(const char *digits, double r)
+{
+    long double read = strtold(digits, NULL), slack = read * 0x1p-58L;
+
+    return (double)(read - slack) == r && (double)(read + slack) == r;
+}
+
+/* As quote() has it, where any version reads that back as it was. */
 static void dump_put_real(struct dump *d, double r)
 {
     char text[64];
@@ -260,7 +269,18 @@ static void dump_put_real(struct dump *d, double r)
     }
     sqlite3_snprintf(sizeof text, text, "%s%!.15g", r == 0 && signbit(r) ? "-" : "", r);
     /* SQLite's own digits behind the 15th differ from version to version. */
-    if (strtod(text, NULL) != r) snprintf(text, sizeof text, "%.17g", r);
+    for (int n = 17; n <= 18 && !dump_is_safe(text, r); n++)
+        snprintf(text, sizeof text, "%.*g", n, r);
+    /* Whatever the digits, 3.50 misses numbers that it has to scale by 1e100, and 3.40 the
+     * smallest; but none a large power of ten.  A product with a power of two is exact. */
+    if (r != 0 && (fabs(r) < 1e-80 || (fabs(r) >= 1e100 && !strstr(text, "1.0e+")))) {
+        double factor = fabs(r) < 1 ? 0x1p-250 : 0x1p300;
+
+        dump_put_real(d, r / factor);
+        dump_put(d, "*");
+        dump_put_real(d, factor);
+        return;
+    }
     dump_put(d, text);
     if (!strpbrk(text, ".e")) dump_put(d, ".0"); /* or it comes back as an integer */
 }

@@ -4,6 +4,7 @@ import random
 import re
 import shutil
 import sqlite3
+import struct
 import subprocess
 import tempfile
 
@@ -556,3 +557,33 @@ def test_the_shell_reads_restores_and_dumps(running, directory):
             assert running.query("SELECT x FROM f WHERE f MATCH 'hello'") == [["hello"]]
             assert running.query("SELECT a FROM k") == [["it's;\n.quit\n"]]
             shell(again)
+
+
+def test_reals_come_back_bit_for_bit(shared, memory):
+    """SQLite 3.40 rounds twice when it reads a number, and three times below 1e-290; 3.50 misses many beyond 1e100."""
+    dice, n = random.Random(1), int(os.environ.get("REALS", 2000))
+    values = [48.855518, 92.049709, 130.500197, 0.0, -0.0, 1.7976931348623157e308, 2.2250738585072014e-308]
+    values += [2.0 ** e for e in range(-1074, 1024)] + [float(f"1e{e}") for e in range(-323, 309)]
+    for _ in range(n):
+        values += [struct.unpack("<d", struct.pack("<Q", bits))[0]
+                   for bits in (dice.randrange(0x7ff << 52), dice.getrandbits(dice.randint(1, 59)) | 1 << 63)]
+        values += [round(dice.uniform(-200, 200), 6), float(f"{dice.randrange(10 ** 15)}e{dice.randint(-330, 290)}")]
+
+    def read(name):
+        c = sqlite3.connect(os.path.join(memory, name))
+        got = [a.hex() for a, in c.execute("SELECT a FROM t")]
+        c.close()
+        return len(got), [(a.hex(), b) for a, b in zip(values, got) if a.hex() != b][:5]
+
+    c = sqlite3.connect(os.path.join(memory, "file"))
+    with c:
+        c.execute("CREATE TABLE t(a)")
+        c.executemany("INSERT INTO t VALUES(?)", [(a,) for a in values])
+    c.close()
+    load_file(shared, os.path.join(memory, "file"))
+    dump = shared.get("/db/backup?fmt=sql").body
+    in_shell(memory, dump)
+    empty(shared, memory)
+    load_text(shared, dump)
+    written(shared, memory)
+    assert read("restored") == read("backup") == (len(values), [])

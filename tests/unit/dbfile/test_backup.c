@@ -158,19 +158,20 @@ static void values_of_every_kind_survive(void **state)
             "INSERT INTO t VALUES(0.1,'abc',1e-7,CAST(x'610062' AS TEXT),zeroblob(3))",
             "INSERT INTO t VALUES(9e999,-9e999,0.1+0.2,'123456789',5e-324)",
             "INSERT INTO t VALUES(12345678901234568.0,1,1,1,1)", NULL);
-    assert_dump(
-        &f, NULL,
-        HEAD
-        "CREATE TABLE t(a, b INTEGER, c REAL, d TEXT, e BLOB);\n"
-        "INSERT INTO \"t\" VALUES('',-9223372036854775808,1.0e+300,'quote '' and "
-        "\"double\" and ; semicolon',X'');\n"
-        "INSERT INTO \"t\" "
-        "VALUES(0.1,'abc',1.0e-07,replace('a\\0b','\\0',char(0)),X'000000');\n"
-        "INSERT INTO \"t\" "
-        "VALUES(9.0e+999,-9.0e+999,0.30000000000000004,'123456789',4.94065645841247e-324)"
-        ";\n"
-        "INSERT INTO \"t\" VALUES(12345678901234568.0,1,1.0,'1',1);\n"
-        "COMMIT;\n");
+    assert_dump(&f, NULL,
+                HEAD
+                "CREATE TABLE t(a, b INTEGER, c REAL, d TEXT, e BLOB);\n"
+                "INSERT INTO \"t\" VALUES('',-9223372036854775808,1.0e+300,'quote '' and "
+                "\"double\" and ; semicolon',X'');\n"
+                "INSERT INTO \"t\" "
+                "VALUES(0.1,'abc',1.0e-07,replace('a\\0b','\\0',char(0)),X'000000');\n"
+                "INSERT INTO \"t\" "
+                "VALUES(9.0e+999,-9.0e+999,0.30000000000000004,'123456789',"
+                "5.2939559203393771e-23*5.5271478752604446e-76*5.5271478752604446e-76*"
+                "5.5271478752604446e-76*5.5271478752604446e-76)"
+                ";\n"
+                "INSERT INTO \"t\" VALUES(12345678901234568.0,1,1.0,'1',1);\n"
+                "COMMIT;\n");
     assert_round_trip(&f);
     fixture_close(&f);
 }
