@@ -29,7 +29,8 @@
  * What lies behind says all, and with the right numbers of the rows.  The module has made
  * these tables, so a CREATE TABLE with their columns is passed over.  But it means a new
  * one: the first row for any of them empties those that the text lists so, and no other.
- * That is only done behind a virtual table that the same text has made.
+ * That is only done behind a virtual table that the same text has made, and the rows that the
+ * text gave that one have to come again: else it was no dump, and is refused.
  *
  * A text without BEGIN may fail when only some of these tables are filled.  What is left of
  * the virtual table could then often be neither read nor dropped, so that goes, too.
@@ -46,6 +47,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/list.h"
+#include "core/base/sip.h"
 #include "core/dbconn/limits.h"
 #include "core/sql/own_tables.h"
 #include "core/sql/rules.h"
@@ -60,6 +62,11 @@ struct adopted { /* a virtual table that is owed */
     bool half;        /* but not all */
     bool behind;      /* there were rows for tables behind it, */
     bool passed;      /* and before them some for itself, which were passed over */
+    bool dropped;     /* the text has a DROP TABLE for one behind it; */
+    bool unasked; /* or not, and lists one with IF NOT EXISTS, which empties nothing; */
+    size_t n_listed;         /* so many it lists */
+    uint64_t held;           /* of a table that was emptied: see adopt_sum_up() */
+    struct adopted *emptied; /* owned: those behind it that have to get that again */
 };
 
 /* A BEGIN or a SAVEPOINT.  What is owed is in no transaction, so a ROLLBACK has to be followed. */
@@ -95,6 +102,7 @@ static void adopt_free_all(struct adopted *t)
 {
     for (struct adopted *next; t; t = next) {
         next = t->next;
+        adopt_free_all(t->emptied);
         free(t->name);
         free(t->sql);
         free(t);
@@ -751,14 +759,18 @@ static struct adopted *adopt_find_made(const struct adopt *a, const char *name,
 }
 
 /* Does SQLite refuse to drop what is behind such a table?  It is as new as that. */
-static bool adopt_is_kept(const struct adopt *a, const char *said)
+static bool adopt_passes_drop(struct adopt *a, const char *said)
 {
     static const char before[] = "table ";
     const char *name = said + sizeof before - 1, *last = strrchr(said, '_');
 
-    return strncmp(said, before, sizeof before - 1) == 0 && last > name &&
-           strstr(last, " may not be dropped") &&
-           adopt_find_made(a, name, (size_t)(last - name));
+    if (strncmp(said, before, sizeof before - 1) != 0 || !last || last <= name ||
+        !strstr(last, " may not be dropped"))
+        return false;
+    struct adopted *t = adopt_find_made(a, name, (size_t)(last - name));
+
+    if (t) t->dropped = true;
+    return t != NULL;
 }
 
 static struct adopted *adopt_add(struct adopted **to, const char *name, size_t len)
@@ -815,8 +827,64 @@ static bool adopt_has_columns(struct db_conn *c, const char *table, const char *
     return depth == 0; /* else the text was cut off there */
 }
 
+/* The values that a row of f_content or f_rowid has of its user, in columns that begin with that
+ * letter; without any, its number.  Full-text search numbers the rows of a dump anew. */
+static uint64_t adopt_hash_row(sqlite3_stmt *s, char letter)
+{
+    uint64_t hash = 0;
+
+    for (int i = 1; i < sqlite3_column_count(s); i++) {
+        const char *name = sqlite3_column_name(s, i);
+
+        if (!name || *name != letter) continue;
+        const void *value = sqlite3_column_text(s, i);
+        size_t len = (size_t)sqlite3_column_bytes(s, i);
+        hash = sip_hash(hash, value ? value : "", len) | 1;
+    }
+    return hash ? hash : sip_hash((uint64_t)sqlite3_column_int64(s, 0), "", 0);
+}
+
+/* What a table behind a virtual one holds, as far as it is the same whether the module has
+ * written it or a dump: all values where the rows are kept, and of an index that it has any.
+ * 0: nothing, or nothing can be said. */
+static uint64_t adopt_sum_up(struct db_conn *c, const char *table)
+{
+    const char *kind = strrchr(table, '_');
+    char letter = sqlite3_stricmp(kind, "_content") == 0 ? 'c'
+                  : sqlite3_stricmp(kind, "_rowid") == 0 ? 'a'
+                                                         : '\0';
+    bool was = c->internal;
+    sqlite3_stmt *s = NULL;
+    uint64_t sum = 0;
+
+    if (!letter && sqlite3_stricmp(kind, "_segdir") && sqlite3_stricmp(kind, "_data") &&
+        sqlite3_stricmp(kind, "_node"))
+        return 0;
+    char *ask =
+        sqlite3_mprintf("SELECT * FROM main.\"%w\"%s", table, letter ? "" : " LIMIT 1");
+    int rc = ask ? SQLITE_OK : SQLITE_NOMEM;
+
+    c->internal = true;
+    if (ask && own_is_ordinary(c->sqlite, table))
+        rc = sqlite3_prepare_v2(c->sqlite, ask, -1, &s, NULL);
+    if (s) {
+        weight_begin(c->weight, c->steps);
+        steps_run(c->steps, s, UINT64_MAX);
+        while ((rc = sqlite3_step(s)) == SQLITE_ROW)
+            sum += letter ? adopt_hash_row(s, letter) : 1;
+        steps_ran(c->steps);
+        weight_end();
+    } else if (rc == SQLITE_NOMEM) {
+        (void)weight_lacks(rc);
+    }
+    sqlite3_finalize(s);
+    c->internal = was;
+    sqlite3_free(ask);
+    return sum;
+}
+
 /* Empty those tables behind t that the text lists. */
-static int adopt_empty_listed(struct adopt *a, struct db_conn *c, const struct adopted *t)
+static int adopt_empty_listed(struct adopt *a, struct db_conn *c, struct adopted *t)
 {
     struct adopted **at = &a->listed, *one;
     char text[ADOPT_TEXT];
@@ -827,15 +895,18 @@ static int adopt_empty_listed(struct adopt *a, struct db_conn *c, const struct a
             at = &one->next;
             continue;
         }
+        char *sql = sqlite3_mprintf("DELETE FROM main.\"%w\"", one->name);
+
         /* The savepoint has the virtual table write what it still has in memory. */
-        char *sql = sqlite3_mprintf(
-            "SAVEPOINT adopt;RELEASE adopt;DELETE FROM main.\"%w\"", one->name);
-        rc = sql ? adopt_exec_unprotected(c, sql, false, text)
+        rc = sql ? adopt_exec_unprotected(c, "SAVEPOINT adopt;RELEASE adopt", false, text)
                  : weight_lacks(SQLITE_NOMEM);
+        if (rc == SQLITE_OK && t->had && c->ctx->rules >= DB_RULES_SCRIPT_ROWS_COME_AGAIN)
+            one->held = adopt_sum_up(c, one->name);
+        if (rc == SQLITE_OK) rc = adopt_exec_unprotected(c, sql, false, text);
         sqlite3_free(sql);
         *at = one->next;
-        one->next = NULL;
-        adopt_free_all(one);
+        one->next = t->emptied;
+        t->emptied = one;
     }
     return rc;
 }
@@ -851,6 +922,10 @@ static bool adopt_lists_made(struct adopt *a, struct db_conn *c,
     bool lists = (t || if_missing) && table && adopt_has_columns(c, table, columns, end);
 
     if (lists && t) lists = adopt_add(&a->listed, table, strlen(table));
+    if (lists && t) {
+        t->n_listed++;
+        t->unasked |= if_missing && !t->dropped;
+    }
     if (lists && t && t->filled) lists = adopt_empty_listed(a, c, t) == SQLITE_OK;
     free(table);
     return lists;
@@ -883,7 +958,7 @@ bool adopt_is_needless(struct adopt *a, struct db_conn *c, const char *sql, size
         if (got != SQLITE_OK) *rc = got;
         return c->ctx->rules >= DB_RULES_SCRIPT_MORE_FORMS && got == SQLITE_OK;
     }
-    if (c->ctx->rules >= DB_RULES_SCRIPT_DROPS_BEHIND && adopt_is_kept(a, said))
+    if (c->ctx->rules >= DB_RULES_SCRIPT_DROPS_BEHIND && adopt_passes_drop(a, said))
         return true;
     if (strncmp(said, reserved, sizeof reserved - 1) != 0 ||
         !sql_token_by(c->ctx->rules, &sql, end, &name) ||
@@ -1013,6 +1088,40 @@ static bool adopt_begin_filling(struct adopt *a, struct db_conn *c, const char *
     return t->filled;
 }
 
+static char *adopt_dropping(struct db_conn *c, const char *name, const char *table,
+                            size_t *n_kept, int *rc);
+
+/* Has what was emptied behind t come again?  It is asked once.  IF NOT EXISTS means a new table
+ * only in a dump, which lists all. */
+static bool adopt_is_refilled(struct db_conn *c, struct adopted *t)
+{
+    bool same = true;
+    size_t n_kept = 0;
+    int rc;
+
+    if (!t->emptied || c->ctx->rules < DB_RULES_SCRIPT_ROWS_COME_AGAIN) return true;
+    if (t->had && adopt_is_there(c, t->name)) {
+        if (t->unasked) sqlite3_free(adopt_dropping(c, t->name, NULL, &n_kept, &rc));
+        same = t->n_listed >= n_kept;
+        for (const struct adopted *one = t->emptied; one && same; one = one->next)
+            same = !one->held || one->held == adopt_sum_up(c, one->name);
+    }
+    adopt_free_all(t->emptied);
+    t->emptied = NULL;
+    return same;
+}
+
+static enum adopt_result adopt_refuse_lost(struct db_conn *c, struct adopted *t,
+                                           char text[ADOPT_TEXT])
+{
+    t->half = sqlite3_get_autocommit(c->sqlite);
+    return adopt_refuse(text,
+                        "the virtual table %s has lost its rows to tables that the text "
+                        "lists and does not fill with them: is the dump whole? If it is "
+                        "none, leave out CREATE TABLE for what the module makes",
+                        t->name);
+}
+
 /* What is behind virtual tables was filled by a text: is that all, or did it list more? */
 static enum adopt_result adopt_look_at_filled(struct adopt *a, struct db_conn *c,
                                               char text[ADOPT_TEXT])
@@ -1031,13 +1140,8 @@ static enum adopt_result adopt_look_at_filled(struct adopt *a, struct db_conn *c
             sqlite3_snprintf(ADOPT_TEXT, text, "%s: %s", t->name, said);
             return ADOPT_REFUSED;
         }
-        if (rc != SQLITE_DONE || !t->had) continue;
-        t->half = sqlite3_get_autocommit(c->sqlite);
-        return adopt_refuse(
-            text,
-            "the virtual table %s has lost its rows to tables that the text "
-            "lists and does not fill: is the dump whole?",
-            t->name);
+        if ((rc == SQLITE_DONE && t->had) || !adopt_is_refilled(c, t))
+            return adopt_refuse_lost(c, t, text);
     }
     return ADOPT_DONE;
 }
@@ -1087,9 +1191,10 @@ static char *adopt_table_of(uint32_t rules, const char *sql, const char *end)
 
 /* The statements that take a virtual table away with those that it keeps for itself, though
  * its module may not even open it.  NULL: there is none of that name, it does not keep that
- * table (its name may be cut off; NULL: whatever it keeps), or *rc says what went wrong. */
+ * table (its name may be cut off; NULL: whatever it keeps), or *rc says what went wrong.
+ * *n_kept (may be NULL) grows by the number of those tables. */
 static char *adopt_dropping(struct db_conn *c, const char *name, const char *table,
-                            int *rc)
+                            size_t *n_kept, int *rc)
 {
     static const char find[] =
         "SELECT behind.name, made.sql FROM main.sqlite_schema AS made"
@@ -1113,6 +1218,7 @@ static char *adopt_dropping(struct db_conn *c, const char *name, const char *tab
                                                      : weight_lacks(SQLITE_NOMEM);
         if (!read) continue; /* nobody can say what it keeps */
         if (own_keeps(c->ctx->rules, v.module, made, behind + strlen(name)) == OWN_YES) {
+            if (n_kept) ++*n_kept;
             keeps |= table && sqlite3_strnicmp(behind, table, (int)strlen(table)) == 0;
             sql = sqlite3_mprintf("%z;DROP TABLE main.\"%w\"", sql, behind);
             if (!sql) *rc = weight_lacks(SQLITE_NOMEM);
@@ -1140,7 +1246,7 @@ static int adopt_take_away(struct db_conn *c, const char *name, const char *tabl
     char text[ADOPT_TEXT];
     size_t used = strlen(names);
     int rc;
-    char *sql = adopt_dropping(c, name, table, &rc);
+    char *sql = adopt_dropping(c, name, table, NULL, &rc);
 
     if (!sql) return rc;
     rc = adopt_exec_on_schema(c, sql, text);
@@ -1319,7 +1425,7 @@ static int adopt_run_counted(struct db_conn *c, const char *sql, bool *opened)
 static enum adopt_result adopt_drop_unopened(struct db_conn *c, const char *name,
                                              char text[ADOPT_TEXT], int *rc)
 {
-    char *sql = adopt_dropping(c, name, NULL, rc);
+    char *sql = adopt_dropping(c, name, NULL, NULL, rc);
 
     if (!sql && *rc == SQLITE_OK)
         sql = sqlite3_mprintf("DELETE FROM main.sqlite_schema WHERE type='table' AND"
@@ -1709,6 +1815,30 @@ static bool adopt_is_write(uint32_t rules, const char **sql, const char *end,
     return false;
 }
 
+/* A statement that changes or renames a virtual table ends the filling of those behind it. */
+static enum adopt_result adopt_look_before_use(struct adopt *a, struct db_conn *c,
+                                               const char *sql, const char *end,
+                                               char text[ADOPT_TEXT])
+{
+    struct db_token name;
+    bool deletes;
+    size_t len = sql_first(&sql, (size_t)(end - sql));
+
+    end = sql + len;
+    if (!(adopt_take(&sql, end, "alter")
+              ? adopt_take(&sql, end, "table")
+              : adopt_is_write(DB_RULES, &sql, end, &deletes)) ||
+        !sql_token(&sql, end, &name) ||
+        (adopt_take(&sql, end, ".") && !sql_token(&sql, end, &name)))
+        return ADOPT_NOTHING;
+    char *table = sql_token_text(&name);
+    struct adopted *t = table ? adopt_find_made(a, table, strlen(table)) : NULL;
+
+    if (!table) (void)weight_lacks(SQLITE_NOMEM);
+    free(table);
+    return t && !adopt_is_refilled(c, t) ? adopt_refuse_lost(c, t, text) : ADOPT_NOTHING;
+}
+
 /* Has the table AUTOINCREMENT?  A column may have taken a name of its rows' number. */
 static bool adopt_is_counted(struct db_conn *c, const char *table)
 {
@@ -1777,6 +1907,11 @@ void adopt_ran(struct adopt *a, struct db_conn *c, const char *sql, const char *
     case WORD_WITH:
         if (!adopt_is_write(c->ctx->rules, &sql, end, &deletes)) return;
         a->deletes |= deletes;
+        if (a->resets && !deletes) { /* it may still tell some */
+            const char *at = sql;
+            a->resets =
+                !(sql_token(&at, end, &first) && adopt_names_counters(at, end, &first));
+        }
         adopt_note_touched(a, c, &sql, end, true);
         return;
     default:
@@ -1792,9 +1927,10 @@ int adopt_close(struct adopt *a, struct db_conn *c)
 {
     bool brings = c->ctx->rules >= DB_RULES_SCRIPT_EXACT ? a->brings : a->creates;
 
-    /* One that brings no table means all counters, and so does one that deletes rows, and
-     * tells none. */
-    return brings && (!a->deletes || a->tells) ? adopt_give_counters(a, c) : SQLITE_OK;
+    /* One that brings no table means all counters.  So does one that tells none, if it deletes
+     * rows, or says it otherwise than dumps do. */
+    return brings && (a->tells || !(a->deletes || a->resets)) ? adopt_give_counters(a, c)
+                                                              : SQLITE_OK;
 }
 
 /* What comes next is no part of a dump there: the text fills tables that it has emptied, and
@@ -1895,6 +2031,9 @@ enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sq
     if (rules >= DB_RULES_SCRIPT_EXACT && (a->first || a->marks) &&
         adopt_follow(a, c, at, end, text, rc) == ADOPT_REFUSED)
         return ADOPT_REFUSED;
+    if (rules >= DB_RULES_SCRIPT_ROWS_COME_AGAIN && a->filled &&
+        adopt_look_before_use(a, c, at, end, text) == ADOPT_REFUSED)
+        return ADOPT_REFUSED;
     if (a->drops && adopt_tells_counters(rules, at, end)) {
         result = adopt_take_counters(a, c, text, rc);
         return result == ADOPT_DONE ? ADOPT_NOTHING : result; /* now it may run */
@@ -1922,6 +2061,8 @@ enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sq
                       (rules >= DB_RULES_OTHERS_COUNTERS_STAY && a->creates))))
             return ADOPT_NOTHING; /* now it may run */
         a->tells |= adopt_tells_counters(rules, next, end);
+        a->resets |= rules >= DB_RULES_SCRIPT_RESETS_ALONE && !a->open &&
+                     sqlite3_get_autocommit(c->sqlite);
         if (result == ADOPT_DONE)
             result = rules < DB_RULES_SCRIPT_ANY_COUNTERS
                          ? adopt_make_room_for_counters(a, c, next, end, text, rc)

@@ -27,6 +27,7 @@ struct adopt {
     bool creates; /* there was a CREATE: the text brings tables */
     bool deletes; /* there was a DELETE: it is no dump */
     bool tells;   /* and then counters of AUTOINCREMENT */
+    bool resets;  /* they were emptied outside a transaction, which no dump does */
     bool drops;   /* their table was to be dropped, and no row for it has come since */
     bool brings;  /* there was a CREATE TABLE */
     bool lacks;   /* memory, to note what follows: */

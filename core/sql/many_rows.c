@@ -2,6 +2,7 @@
 #include "core/sql/many_rows.h"
 
 #include "core/base/buf.h"
+#include "core/sql/rules.h"
 #include "core/sql/text.h"
 
 /* And the rest of a row.  Every node has to take the same parts: random() goes by them. */
@@ -17,6 +18,10 @@ static bool rows_skip_row(const char **at, const char *end, uint32_t rules)
     for (; sql_token_by(rules, at, end, &t); last = t) {
         /* A table that IN names is looked at without SELECT. */
         if (rules >= 10 && sql_token_is(&last, "in") && !sql_token_is(&t, "("))
+            return false;
+        /* A function in quotes may be any, and rtreecheck() reads tables. */
+        if (rules >= DB_RULES_ROWS_CALL_NOTHING_HIDDEN && sql_token_is(&t, "(") &&
+            (last.quoted || sql_token_is(&last, "rtreecheck")))
             return false;
         if (sql_token_is(&t, "("))
             open++;

@@ -186,6 +186,12 @@ enum {
     DB_RULES_DAMAGE_IS_TOLD = 11,
     /* A parameter is one token to us as it is to SQLite, also $a(';). */
     DB_RULES_WHOLE_PARAMETERS = 11,
+    /* What a script empties behind a virtual table has to come again. */
+    DB_RULES_SCRIPT_ROWS_COME_AGAIN = 11,
+    /* A script that empties the counters outside a transaction, and tells none, means all. */
+    DB_RULES_SCRIPT_RESETS_ALONE = 11,
+    /* No long INSERT is run in parts that calls a function in quotes, or one that reads tables. */
+    DB_RULES_ROWS_CALL_NOTHING_HIDDEN = 11,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

@@ -270,14 +270,18 @@ static void counters_of_tables_that_a_dump_does_not_bring_stay(void **state)
              "INSERT INTO \"sqlite_sequence\" VALUES('old',9); COMMIT;");
     assert_text(query(&f, "SELECT * FROM sqlite_sequence ORDER BY name", NULL),
                 "(name, seq) ['old', 9] ['orders', 41] ['u', 5]");
-    load(&f, "CREATE TABLE w(id INTEGER PRIMARY KEY AUTOINCREMENT);"
-             "DELETE FROM \"sqlite_sequence\"");
-    load(&f, "CREATE TABLE w1(a); DELETE FROM main.sqlite_sequence");
+    load(&f, "BEGIN; CREATE TABLE w(id INTEGER PRIMARY KEY AUTOINCREMENT);"
+             "DELETE FROM \"sqlite_sequence\"; COMMIT");
+    load(&f, "BEGIN; CREATE TABLE w1(a); DELETE FROM main.sqlite_sequence; COMMIT");
     load(&f, "CREATE TABLE w2(a); DELETE FROM \"main\".'sqlite_sequence' WHERE 1=1;"
              "INSERT INTO main.sqlite_sequence VALUES('u',6)");
     assert_text(execute(&f, "INSERT INTO orders VALUES(NULL)", NULL), "id=42 n=1");
     /* Who brings no table means all. */
     load(&f, "DELETE FROM orders; DELETE FROM sqlite_sequence;");
+    assert_text(execute(&f, "INSERT INTO orders VALUES(NULL)", NULL), "id=1 n=1");
+    /* So does who tells none, outside a transaction. */
+    execute(&f, "DELETE FROM orders", NULL);
+    load(&f, "CREATE TABLE w3(a); DELETE FROM sqlite_sequence");
     assert_text(execute(&f, "INSERT INTO orders VALUES(NULL)", NULL), "id=1 n=1");
     f.ctx.rules = 2;
     load(&f, "CREATE TABLE x(a); DELETE FROM orders; DELETE FROM sqlite_sequence;");
@@ -594,6 +598,57 @@ static void half_of_what_is_behind_a_virtual_table_is_refused(void **state)
         }
 }
 
+/* It is no dump, and SQLite would have kept them. */
+static void rows_that_do_not_come_again_are_not_lost_in_silence(void **state)
+{
+#define N4      "CREATE VIRTUAL TABLE n USING fts4(a); INSERT INTO n VALUES('one');"
+#define CONTENT "n_content(docid INTEGER PRIMARY KEY, c0a); INSERT INTO n_content VALUES"
+    static const struct {
+        const char *text;
+        bool lost;
+    } cases[] = {
+        {N4 "CREATE TABLE IF NOT EXISTS " CONTENT "(9,'nine');", true},
+        {N4 "CREATE TABLE " CONTENT "(9,'nine'),(10,'ten');", true},
+        {N4 "CREATE TABLE " CONTENT "(9,'nine'); INSERT INTO n VALUES('x');", true},
+        {N4 "CREATE TABLE " CONTENT "(9,'nine'); ALTER TABLE n RENAME TO m;", true},
+        {N4 "CREATE TABLE n_segdir(level, idx); INSERT INTO n_stat VALUES(5,5);", true},
+        {N4 "CREATE TABLE IF NOT EXISTS n_docsize(docid, size);"
+            "INSERT INTO n_docsize VALUES(9,X'01');",
+         true},
+        {"CREATE VIRTUAL TABLE n USING rtree(i,a,b); INSERT INTO n VALUES(1,2,3);"
+         "CREATE TABLE n_rowid(rowid, nodeno); INSERT INTO n_rowid VALUES(2,1);",
+         true},
+        {N4 "CREATE TABLE " CONTENT "(1,'one'); INSERT INTO main.n VALUES('two');",
+         false},
+        {N4 "CREATE TABLE IF NOT EXISTS " CONTENT "(1,'one');"
+            "CREATE TABLE IF NOT EXISTS n_docsize(docid); CREATE TABLE IF NOT EXISTS "
+            "n_stat(id);"
+            "CREATE TABLE IF NOT EXISTS n_segments(blockid); CREATE TABLE IF NOT EXISTS "
+            "n_segdir(idx);"
+            "INSERT INTO n_segdir VALUES(0,0,0,0,'0 9',X'00036f6e6503010200');",
+         false},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < 2 * sizeof cases / sizeof *cases; i++) {
+        struct fixture f;
+        char sql[800];
+
+        fixture_open(&f, false, false);
+        snprintf(sql, sizeof sql, "%s%s%s", i % 2 ? "BEGIN;" : "", cases[i / 2].text,
+                 i % 2 ? "COMMIT;" : "");
+        if (!strstr(load(&f, sql), cases[i / 2].lost ? "has lost its rows" : "error") ==
+            cases[i / 2].lost)
+            fail_msg("%s: %s", sql, fixture_text(&f));
+        if (cases[i / 2].lost)
+            assert_text(query(&f, "SELECT name FROM sqlite_schema", NULL), "(name:TEXT)");
+        else
+            assert_text(query(&f, "SELECT a FROM n WHERE n MATCH 'one'", NULL),
+                        "(a) ['one']");
+        fixture_close(&f);
+    }
+}
+
 /* As rqlite dumps all tables, but for BEGIN and COMMIT.  Into ends where each statement ends;
  * how many there are. */
 static size_t dump_plainly(struct fixture *f, struct buf *text, size_t ends[100])
@@ -795,7 +850,9 @@ static void a_text_that_fails_gives_counters_back(void **state)
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE orders(id INTEGER PRIMARY KEY AUTOINCREMENT)",
             "INSERT INTO orders VALUES(41)", "DELETE FROM orders", NULL);
-    load(&f, "CREATE TABLE z(a); DELETE FROM sqlite_sequence; BEGIN; nonsense");
+    load(
+        &f,
+        "BEGIN; CREATE TABLE z(a); DELETE FROM sqlite_sequence; COMMIT; BEGIN; nonsense");
     assert_text(execute(&f, "INSERT INTO orders VALUES(NULL)", NULL), "id=42 n=1");
     fixture_close(&f);
     /* Unless their table is gone, too. */
@@ -885,7 +942,7 @@ static void a_dump_tells_the_counters_of_its_tables(void **state)
          "VALUES('a\nb',9);"
          "CREATE TABLE \"a\nb\"(id INTEGER PRIMARY KEY AUTOINCREMENT, n);",
          10},
-        {SEQ, 2},
+        {"SAVEPOINT s;" SEQ "RELEASE s;", 2},
     };
 
     (void)state;
@@ -933,6 +990,12 @@ static void such_rows_may_name_their_columns(void **state)
         "BEGIN; CREATE TABLE mine(a); CREATE VIRTUAL TABLE IF NOT EXISTS s USING FTS3(a);"
         "INSERT INTO s (a) VALUES ('x'); CREATE TABLE IF NOT EXISTS 's_content'(docid "
         "INTEGER PRIMARY KEY, 'c0a'); INSERT INTO s_content (docid, c0a) VALUES (5, 'x');"
+        "CREATE TABLE IF NOT EXISTS 's_segments'(blockid INTEGER PRIMARY KEY, block "
+        "BLOB);"
+        "CREATE TABLE IF NOT EXISTS 's_segdir'(level, idx, start_block, leaves_end_block,"
+        "end_block, root); INSERT INTO s_segdir (level, idx, start_block, "
+        "leaves_end_block,"
+        "end_block, root) VALUES (0, 0, 0, 0, '0 7', X'00017803050200');"
         "COMMIT;");
     if (strstr(said, "error")) fail_msg("%s", said);
     assert_text(query(&f, "SELECT docid, a FROM s", NULL), "(docid:, a) [5, 'x']");
@@ -1704,7 +1767,7 @@ static void only_a_table_that_a_script_never_touches_gets_its_counter_back(void 
         fixture_open(&f, false, false);
         load(&f, COUNTED("a")
                      COUNTED("b") "INSERT INTO a VALUES(1); INSERT INTO b VALUES(2)");
-        snprintf(sql, sizeof sql, "CREATE TABLE z(x);%s", cases[i].text);
+        snprintf(sql, sizeof sql, "BEGIN; CREATE TABLE z(x);%s; COMMIT", cases[i].text);
         assert_null(strstr(load(&f, sql), "error"));
         snprintf(want, sizeof want, "(n) ['%s']", cases[i].counted);
         assert_text(
@@ -1818,6 +1881,7 @@ int main(void)
         cmocka_unit_test(a_table_is_never_left_out_for_its_name),
         cmocka_unit_test(rows_behind_a_virtual_table_empty_no_other_table),
         cmocka_unit_test(half_of_what_is_behind_a_virtual_table_is_refused),
+        cmocka_unit_test(rows_that_do_not_come_again_are_not_lost_in_silence),
         cmocka_unit_test(a_text_cut_off_leaves_no_half_of_a_virtual_table),
         cmocka_unit_test(only_what_is_half_done_goes_with_a_text_that_fails),
         cmocka_unit_test(counters_may_come_as_a_table_that_is_made_anew),

@@ -122,6 +122,34 @@ static void a_script_may_have_any_number_of_rows_in_an_insert(void **state)
     fixture_close(&f);
 }
 
+/* Where there is a trigger, SQLite computes all rows first. */
+static void no_row_of_a_long_insert_sees_others_by_a_function_in_quotes(void **state)
+{
+    static const char *const names[] = {"last_insert_rowid", "\"last_insert_rowid\"",
+                                        "[LAST_insert_rowid] ", "`total_changes`/**/"};
+    struct buf sql;
+
+    (void)state;
+    buf_init(&sql, 0);
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        struct fixture f;
+
+        fixture_open(&f, false, false);
+        buf_clear(&sql);
+        buf_append_str(&sql,
+                       "CREATE TABLE t(a, b); CREATE TRIGGER g AFTER INSERT ON t BEGIN "
+                       "SELECT 1; END; INSERT INTO t VALUES");
+        for (int row = 0; row < 120; row++)
+            buf_printf(&sql, "%s(%s(), '%10000s')", row ? "," : "", names[i], "");
+        buf_append_u8(&sql, 0);
+        run_script(&f, &sql);
+        assert_says(query(&f, "SELECT count(*), count(DISTINCT a) FROM t", NULL),
+                    "[120, 1]");
+        fixture_close(&f);
+    }
+    buf_fini(&sql);
+}
+
 /* It is run in parts; but SQL sees one statement. */
 static void a_long_insert_counts_and_fails_as_a_whole(void **state)
 {
@@ -730,6 +758,7 @@ int main(void)
         cmocka_unit_test(a_text_that_is_loaded_is_told_which_row_is_too_large),
         cmocka_unit_test(a_script_may_have_any_number_of_rows_in_an_insert),
         cmocka_unit_test(a_long_insert_counts_and_fails_as_a_whole),
+        cmocka_unit_test(no_row_of_a_long_insert_sees_others_by_a_function_in_quotes),
         cmocka_unit_test(who_loads_a_long_text_is_told_where_it_fails),
         cmocka_unit_test(larger_ones_that_are_there_can_be_read_and_removed),
         cmocka_unit_test(a1_many_values_at_a_time_have_one_too_and_cost_nobody_else),
