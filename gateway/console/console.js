@@ -153,6 +153,13 @@ const Once = {
 /* Where a statement writes no rows, the node repeats the count of the last one that did. */
 const definesOnly = sql => /^(?:CREATE|DROP|ALTER|ANALYZE|REINDEX|VACUUM|ATTACH|DETACH|PRAGMA)$/i.test(firstWord(sql));
 
+function saveCsv(result, head) {
+  const lost = csvLoses(result.values);
+  download('result.csv', new Blob([toCsv(result.columns, result.values)], {type: 'text/csv'}));
+  if (lost && !head.parentNode.querySelector('p[role=status]'))
+    head.after(el('p.error', {role: 'status'}, 'The file may be no true copy: ' + lost + '. A backup keeps every value.'));
+}
+
 function resultCard(result, sql) {
   const head = el('header', {}, el('code', {title: sql}, cutText(sql.replace(/\s+/g, ' '), 300)));
   const card = el('section.card.result', {'aria-label': 'Result'}, head);
@@ -164,8 +171,7 @@ function resultCard(result, sql) {
     const n = (result.values || []).length;
     head.append(el('span', {}, plural(n, 'row')));
     if (n > 0)
-      head.append(el('button.link', {type: 'button',
-        onclick: () => download('result.csv', new Blob([toCsv(result.columns, result.values)], {type: 'text/csv'}))}, 'CSV'));
+      head.append(el('button.link', {type: 'button', onclick: () => saveCsv(result, head)}, 'CSV'));
     card.append(...dataTable(result));
   } else if (!result.error) {
     const none = definesOnly(sql);

@@ -234,13 +234,20 @@ function parseExact(text) {
   return withDigits(JSON.parse(marked + text.slice(done)));
 }
 
-/* Values as CSV (RFC 4180). */
+/* Values as CSV (RFC 4180), as the shell writes them and .import reads them: NULL without quotes is no text. */
 function toCsv(columns, rows) {
   const field = v => {
-    const s = v === null ? '' : Array.isArray(v) ? hex(v) : String(v);
-    return /[",\r\n]/.test(s) ? '"' + s.replaceAll('"', '""') + '"' : s;
+    if (v === null) return 'NULL';
+    const s = Array.isArray(v) ? hex(v) : String(v);
+    return /[",\r\n]|^NULL$|^sep=|^\s/.test(s) ? '"' + s.replaceAll('"', '""') + '"' : s;
   };
   return [columns, ...rows].map(r => r.map(field).join(',')).join('\r\n') + '\r\n';
+}
+
+/* What such a file does not keep of these rows; '': it keeps all. */
+function csvLoses(rows) {
+  if (rows.some(r => r.some(Array.isArray))) return 'blobs have become text in it, as hex() gives them';
+  return rows.some(r => r.some(v => typeof v === 'string' && v.includes('\ufffd'))) ? 'text that is not UTF-8 has U+FFFD in it' : '';
 }
 
 function hex(bytes) {

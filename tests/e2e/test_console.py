@@ -55,6 +55,10 @@ def by_console(expression, value):
     return json.loads(done.stdout)
 
 
+def test_csv_has_null_as_the_shell_reads_it():
+    assert by_console("toCsv(['a'], it)", [[None], ["NULL"], [""], ["sep=;"]]) == 'a\r\nNULL\r\n"NULL"\r\n\r\n"sep=;"\r\n'
+
+
 def test_a_trigger_stays_whole():
     """What it would do one day must not be run now."""
     triggers = ["CREATE TRIGGER r AFTER INSERT ON t BEGIN SELECT 1%s; DELETE FROM t;%sEND" % ends
@@ -203,6 +207,7 @@ def test_values_are_shown_as_they_are_stored(node, browser):
     wait_until(lambda: os.path.exists(path), "the file")
     with open(path, encoding="utf-8") as f:
         assert f.read().split() == ["d,b,r,x", "garbage,7,1.0,00ff", "2024-01-02,0,9e999,-9e999"]
+    assert "blobs have become text" in card.text
 
 
 def test_nothing_is_run_after_what_failed(node, browser):
