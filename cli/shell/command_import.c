@@ -15,6 +15,7 @@
  */
 #include <ctype.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -46,6 +47,7 @@ struct import {
     bool list;        /* the file is as mode list writes it */
     bool csv;         /* somebody said so: commas, unless the file names another */
     struct buf names; /* of the table's columns: see columns_note() */
+    json_t *columns;  /* owned: their names and types */
     json_t *first;    /* owned: the values of the first row */
     char separator;   /* between values; NUL = not known yet */
     struct buf ahead; /* of the file, what was looked at before it is read ... */
@@ -357,7 +359,7 @@ static bool import_count_columns(struct import *im)
     json_t *rows = NULL, *names = json_array();
 
     buf_init(&sql, 0);
-    buf_append_str(&sql, "SELECT name FROM pragma_table_info(");
+    buf_append_str(&sql, "SELECT name, upper(type) FROM pragma_table_info(");
     sqltext_quote(&sql, '\'', im->table, strlen(im->table));
     buf_append_str(&sql, ")");
     buf_append(&sql, "", 1);
@@ -371,7 +373,7 @@ static bool import_count_columns(struct import *im)
         json_array_append(names, json_array_get(json_array_get(rows, i), 0));
     columns_note(&im->names, names);
     json_decref(names);
-    json_decref(rows);
+    im->columns = rows;
     return rows != NULL;
 }
 
@@ -404,15 +406,61 @@ static bool import_is_empty(const struct import *im, size_t n_values)
     return n_values == 1 && im->n_columns > 1 && i == im->field.len;
 }
 
+/* Has the first row only words, and one of them where numbers belong? */
+static bool import_has_words_for_numbers(const struct import *im)
+{
+    const char *null_text = im->session->null_text ? im->session->null_text : "NULL";
+    bool misplaced = false;
+
+    for (size_t i = 0; i < json_array_size(im->first); i++) {
+        const char *text = json_string_value(json_array_get(im->first, i));
+        const char *type =
+            json_string_value(json_array_get(json_array_get(im->columns, i), 1));
+
+        if (!text || !type || strcmp(text, null_text) == 0) return false;
+        text += strspn(text, " ");
+        if (!*text || strchr("+-.0123456789", *text)) return false;
+        misplaced |= strstr(type, "INT") || strstr(type, "REAL") ||
+                     strstr(type, "FLOA") || strstr(type, "DOUB") ||
+                     strstr(type, "NUMERIC") || strstr(type, "DECIMAL");
+    }
+    return misplaced;
+}
+
+/* Is each value of the first row the name of a column, of whichever table it was copied from? */
+static bool import_has_names_of_others(struct import *im)
+{
+    json_t *rows = session_ask(im->session,
+                               "SELECT DISTINCT c.name FROM sqlite_master AS t, "
+                               "pragma_table_info(t.name) AS c WHERE t.type='table' AND "
+                               "t.rootpage>0 AND t.name NOT LIKE 'sqlite%'");
+    bool found = true;
+
+    for (size_t i = 0; i < json_array_size(im->first) && found; i++) {
+        const char *text = json_string_value(json_array_get(im->first, i));
+
+        found = false;
+        for (size_t k = 0; text && k < json_array_size(rows) && !found; k++) {
+            const char *name =
+                json_string_value(json_array_get(json_array_get(rows, k), 0));
+            found = name && strcmp(name, text) == 0;
+        }
+    }
+    json_decref(rows);
+    return found;
+}
+
 /* Are the names of columns about to become a row?  This shell writes them unasked, that of
  * sqlite3 does not.  That is reported. */
 static bool import_meets_names(struct import *im)
 {
-    if (!im->whole || (!columns_are_noted(&im->names, im->first) &&
-                       !columns_are_noted(&im->session->headers, im->first)))
+    if (!im->whole ||
+        (!columns_are_noted(&im->names, im->first) &&
+         !columns_are_noted(&im->session->headers, im->first) &&
+         !import_has_words_for_numbers(im) && !import_has_names_of_others(im)))
         return false;
     session_fail(im->session,
-                 "nothing was imported: line %zu has the names of columns: say "
+                 "nothing was imported: line %zu seems to have the names of columns: say "
                  ".import --skip 1, or --skip 0 if it is a row",
                  im->line);
     return true;
@@ -538,9 +586,68 @@ static const char *import_advise_skip(const struct import *im, size_t row,
                                           : "";
 }
 
+/* The first value of what is asked about the table, whose name in these quotes ends the query. */
+static int64_t import_ask(struct import *im, const char *query, char quote)
+{
+    struct buf sql;
+    json_t *rows = NULL;
+
+    buf_init(&sql, 0);
+    buf_append_str(&sql, query);
+    sqltext_quote(&sql, quote, im->table, strlen(im->table));
+    buf_append_u8(&sql, '\0');
+    if (!buf_error(&sql)) rows = session_ask(im->session, (const char *)sql.data);
+    int64_t n = json_integer_value(json_array_get(json_array_get(rows, 0), 0));
+    json_decref(rows);
+    buf_fini(&sql);
+    return n;
+}
+
+/* What the number of rows that an INSERT has changed does not tell. */
+enum target { TARGET_PLAIN, TARGET_VIEW /* it is 0 */, TARGET_REPLACES };
+
+static const char COUNT[] = "SELECT count(*) FROM ";
+
+/* A constraint or a trigger may skip rows without an error, or put them in the place of others.
+ * had: the rows of a table that replaces, before. */
+static void import_tell_stored(struct import *im, const json_t *results, size_t before,
+                               enum target target, int64_t had)
+{
+    size_t stored = target == TARGET_VIEW ? im->n_rows : 0;
+
+    for (size_t i = before; target != TARGET_VIEW && i < json_array_size(results); i++)
+        stored += (size_t)json_integer_value(
+            json_object_get(json_array_get(results, i), "rows_affected"));
+    printf("%zu row%s imported%s%s\n", stored, stored == 1 ? "" : "s",
+           im->separator == ';'    ? "; semicolons stand between the values"
+           : im->separator == '\t' ? "; tabs stand between the values"
+                                   : "",
+           im->renamed ? "; columns of the same name got numbers: see .schema" : "");
+    if (stored < im->n_rows)
+        session_warn(
+            "%zu of the file's %zu rows not stored: the table ignores them, by ON "
+            "CONFLICT or a trigger",
+            im->n_rows - stored, im->n_rows);
+    if (target != TARGET_REPLACES) return;
+    int64_t more = import_ask(im, COUNT, '"') - had;
+    if (more < (int64_t)stored)
+        session_warn("the table has grown by only %" PRId64
+                     ": by ON CONFLICT REPLACE rows "
+                     "take the place of others",
+                     more);
+}
+
 /* So many statements stand before those with rows. */
 static void import_send_rows(struct import *im, size_t before)
 {
+    static const char WHAT[] =
+        "SELECT CASE WHEN type='view' THEN 1 WHEN sql LIKE '%CONFLICT%REPLACE%' THEN 2 "
+        "END "
+        "FROM sqlite_master WHERE type IN ('table','view') AND name COLLATE NOCASE=";
+    enum target target = json_array_size(im->columns) > 0 /* else it is new */
+                             ? (enum target)import_ask(im, WHAT, '\'')
+                             : TARGET_PLAIN;
+    int64_t had = target == TARGET_REPLACES ? import_ask(im, COUNT, '"') : 0;
     json_t *json = import_send_body(im);
     size_t n, again, row = 0;
     const char *error = import_find_error(json, &n);
@@ -562,11 +669,7 @@ static void import_send_rows(struct import *im, size_t before)
     else if (error)
         session_fail(im->session, "nothing was imported: %s", error);
     else if (json)
-        printf("%zu row%s imported%s%s\n", im->n_rows, im->n_rows == 1 ? "" : "s",
-               im->separator == ';'    ? "; semicolons stand between the values"
-               : im->separator == '\t' ? "; tabs stand between the values"
-                                       : "",
-               im->renamed ? "; columns of the same name got numbers: see .schema" : "");
+        import_tell_stored(im, json_object_get(json, "results"), before, target, had);
     json_decref(json);
 }
 
@@ -701,6 +804,7 @@ void command_import(struct session *s, const char *arg)
         im.first = json_array();
         import_file(&im);
         json_decref(im.first);
+        json_decref(im.columns);
         buf_fini(&im.names);
         buf_fini(&im.insert);
         buf_fini(&im.sql);

@@ -13,6 +13,7 @@
 #include "cli/shell/commands.h"
 #include "cli/shell/session.h"
 #include "cli/terminal/streams.h"
+#include "cli/text/dumped.h"
 #include "cli/text/pragma.h"
 #include "cli/words.h"
 #include "core/base/utf8.h"
@@ -116,6 +117,9 @@ static void script_look_at(struct script *sc, const char *sql)
     struct transaction *t = &sc->looked_at;
     enum transaction_turn turn;
 
+    /* A dump without its transaction: only a load leaves other tables their counters. */
+    sc->together |= sc->emptied && dumped_tells_counter(sql);
+    sc->emptied |= !t->open && dumped_empties_counters(sql);
     if (!t->open && past_drops(&sc->behind, sql)) return;
     sc->together |= past_asks(&sc->behind, t, sql) != TRANSACTION_FREE ||
                     past_ties(&sc->behind, t, sql) != TRANSACTION_FREE;
@@ -329,9 +333,8 @@ static void script_warn_of_setting(const char *sql, bool gathered)
     const struct pragma p = pragma_read(sql);
 
     if (p.role != PRAGMA_OF_MEANING && (p.role != PRAGMA_OF_KEYS || gathered)) return;
-    fflush(stdout);
-    fprintf(stderr, "Warning: PRAGMA %s=%s holds for everybody from %s on\n", p.name,
-            p.on ? "ON" : "OFF", gathered ? "COMMIT" : "now");
+    session_warn("PRAGMA %s=%s holds for everybody from %s on", p.name,
+                 p.on ? "ON" : "OFF", gathered ? "COMMIT" : "now");
 }
 
 /* A statement that goes by itself. */
@@ -402,8 +405,10 @@ static enum session_sql script_run_statement(struct script *sc, const char *sql,
     if (turn == TRANSACTION_BEGUN || turn == TRANSACTION_TAKEN) return SESSION_SQL_DONE;
     script_prompt_once(sc, prompted);
     if (turn == TRANSACTION_NONE) {
-        transaction_clear(&s->transaction); /* no dump follows the encoding */
-        return script_send(sc, sql, may_go_on);
+        bool encoded = session_set_encoding(s);
+
+        transaction_clear(&s->transaction);
+        return encoded ? script_send(sc, sql, may_go_on) : SESSION_SQL_FAILED;
     }
     if (turn != TRANSACTION_NESTED)
         return script_end_transaction(sc, turn == TRANSACTION_COMMIT);
@@ -1059,7 +1064,7 @@ void script_look(struct script *sc, FILE *f)
     if (at < 0) return; /* a pipe */
     script_init(&ahead, sc->session);
     while (!may_ask && getline(&line, &cap, f) >= 0) {
-        may_ask = transaction_may_ask(line);
+        may_ask = transaction_may_ask(line) || strcasestr(line, "sqlite_sequence");
         writes = writes || script_may_write(line);
     }
     if (!past->knows_tables && sc->session->knows_nofk && (may_ask || writes))

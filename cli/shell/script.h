@@ -50,6 +50,7 @@ struct script {
     bool ends;     /* the transaction that is implied in it or in one that it reads */
     bool looked;   /* ahead: it is known what its statements need */
     bool looks;    /* runs nothing, and finds out about together */
+    bool emptied;  /* the counters, outside a transaction, by what it looked at */
     struct transaction looked_at; /* or, of one that is typed, what was left out */
     struct past behind;           /* and what was before that */
     unsigned lines;               /* taken so far */

@@ -8,11 +8,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/terminal/cancel.h"
 #include "cli/shell/commands.h"
 #include "cli/text/columns.h"
+#include "cli/text/dumped.h"
 #include "cli/text/json.h"
 #include "cli/terminal/line.h"
 #include "cli/shell/names.h"
@@ -85,6 +87,18 @@ void session_fail(struct session *s, const char *fmt, ...)
         free(text);
     }
     putc('\n', s->errors);
+}
+
+void session_warn(const char *fmt, ...)
+{
+    va_list args;
+
+    fflush(stdout);
+    fputs("Warning: ", stderr);
+    va_start(args, fmt);
+    vfprintf(stderr, fmt, args);
+    va_end(args);
+    putc('\n', stderr);
 }
 
 /* What was to be shown is lost: a script may be about to delete it. */
@@ -200,10 +214,16 @@ json_t *session_get_either(struct session *s, const char *path, const char *othe
 
 /* --- results ---------------------------------------------------------------------- */
 
-/* Do rows go to a file in which a blob cannot be told from text? */
+/* Do rows go to a file or a program, and not to a person? */
+static bool session_exports(const struct session *s)
+{
+    return s->output != stdout || !isatty(STDOUT_FILENO);
+}
+
+/* And can a blob not be told from text there? */
 static bool session_loses_blobs(const struct session *s)
 {
-    return s->output != stdout &&
+    return session_exports(s) &&
            (s->style.mode == RENDER_CSV || s->style.mode == RENDER_LIST);
 }
 
@@ -213,18 +233,26 @@ static bool session_looks_for_blobs(const struct session *s)
     return !s->blob_array && s->style.exact && session_loses_blobs(s);
 }
 
-/* False: a file has not got the values as they are, which was reported. */
+/* False: a file has not got the values as they are, which was reported.  Who reads a pipe may
+ * want them so, and is only warned. */
 static bool session_check_export(struct session *s, const json_t *result, bool blobs)
 {
+#define NO_COPY                                                                          \
+    "%s is no true copy, as %s in it: select hex() of that column, or take .dump"
+    struct stat st;
     const char *what = json_object_get(result, "foreign")
                            ? "text that is not UTF-8 is altered"
                        : blobs && session_loses_blobs(s) ? "a blob has become text"
                                                          : NULL;
 
-    if (!what || s->output == stdout) return true;
-    session_fail(
-        s, "%s is no true copy, as %s in it: select hex() of that column, or take .dump",
-        s->output_name, what);
+    if (!what || !session_exports(s)) return true;
+    if (s->output == stdout && (fstat(STDOUT_FILENO, &st) != 0 || !S_ISREG(st.st_mode))) {
+        if (!s->warned) session_warn(NO_COPY, "the output", what);
+        s->warned = true;
+        return true;
+    }
+    if (s->output == stdout) s->errors = stderr; /* not into the file */
+    session_fail(s, NO_COPY, s->output == stdout ? "the output" : s->output_name, what);
     session_stop(s);
     return false;
 }
@@ -530,7 +558,8 @@ static bool session_sets_for_reads(char *const *statements, size_t n)
     return reads && sets;
 }
 
-enum { LARGE_BODY = 1 << 20 };
+/* Some ten thousand rows that refer to later ones take SQLite a minute. */
+enum { LARGE_BODY = 64 << 10 };
 
 static bool session_send_body(struct session *s, const char *path, const struct buf *body,
                               bool transaction, enum client_effect effect,
@@ -803,114 +832,6 @@ static enum committed session_show_committed(struct session *s,
     return outcome;
 }
 
-/* INSERT ... VALUES(Inf): the sqlite3 shell's word for an infinite number, which is no
- * SQL. */
-static bool session_inserts_infinite(const char *sql)
-{
-    size_t len;
-    const char *token = sqltext_token(sql, &len);
-    bool values = false;
-
-    if (!strstr(sql, "Inf") || !sqltext_is(token, len, "INSERT")) return false;
-    while (len > 0 && !(values && sqltext_is(token, len, "Inf"))) {
-        values |= sqltext_is(token, len, "VALUES");
-        token = sqltext_token(token + len, &len);
-    }
-    return len > 0;
-}
-
-/* The name that comes next, without its quotes, and *at behind it. */
-static const char *session_take_name(const char **at, size_t *len)
-{
-    const char *name = sqltext_token(*at, len);
-
-    *at = name + *len;
-    if (*len < 2 || !strchr("'\"`[", *name)) return name;
-    *len -= 2;
-    return name + 1;
-}
-
-/* Does a name go on as those of the tables that full-text search and R-trees make? */
-static bool session_ends_as_behind(const char *rest, size_t len)
-{
-    static const char *const ends[] = {"_data",   "_idx",      "_content", "_docsize",
-                                       "_config", "_segments", "_segdir",  "_stat",
-                                       "_node",   "_parent",   "_rowid"};
-
-    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++)
-        if (strlen(ends[i]) == len && strncasecmp(rest, ends[i], len) == 0) return true;
-    return false;
-}
-
-/* Dumps of rqlite and of tools make the tables behind a virtual one, too: CREATE VIRTUAL
- * TABLE f, then CREATE TABLE 'f_data', which some drop before. */
-static bool session_makes_behind(const struct transaction *t)
-{
-    const char *virtual = NULL, *name;
-    size_t len = 0, n;
-
-    for (size_t i = 0; i < t->n; i++) {
-        const char *at = t->statements[i];
-
-        if (!sqltext_skip(&at, "CREATE") && !sqltext_skip(&at, "DROP")) continue;
-        bool makes = sqltext_skip(&at, "VIRTUAL");
-        if (!sqltext_skip(&at, "TABLE")) continue;
-        if (sqltext_skip(&at, "IF")) {
-            (void)sqltext_skip(&at, "NOT");
-            (void)sqltext_skip(&at, "EXISTS");
-        }
-        name = session_take_name(&at, &n);
-        if (makes)
-            virtual = name, len = n;
-        else if (virtual && n > len && strncasecmp(name, virtual, len) == 0 &&
-                 session_ends_as_behind(name + len, n - len))
-            return true;
-    }
-    return false;
-}
-
-/* DELETE FROM sqlite_sequence, where a file has a table with AUTOINCREMENT.  Some say WHERE 1. */
-static bool session_empties_counters(const char *sql)
-{
-    const char *at = sql, *name;
-    size_t len;
-
-    if (!sqltext_skip(&at, "DELETE") || !sqltext_skip(&at, "FROM")) return false;
-    name = session_take_name(&at, &len);
-    if (sqltext_is(name, len, "main") && sqltext_skip(&at, "."))
-        name = session_take_name(&at, &len);
-    if (!sqltext_is(name, len, "sqlite_sequence")) return false;
-    if (sqltext_skip(&at, "WHERE") && !sqltext_skip(&at, "true"))
-        while (sqltext_skip(&at, "1") || sqltext_skip(&at, "=")) continue;
-    (void)sqltext_skip(&at, ";");
-    sqltext_token(at, &len);
-    return len == 0;
-}
-
-/* Is the transaction a dump, in which some tables are described and not created, counters
- * are set that may not be there, or rows are taken unseen? */
-static bool session_is_dump(const struct transaction *t)
-{
-    bool creates = false, counts = false;
-
-    if (t->encoding || session_makes_behind(t)) return true;
-    if (transaction_only_sets(t)) return false; /* that is meant for everybody */
-    for (size_t i = 0; i < t->n; i++) {
-        size_t len;
-        const char *token = sqltext_token(t->statements[i], &len);
-
-        if (session_inserts_infinite(t->statements[i])) return true;
-        counts |= session_empties_counters(token);
-        creates |= sqltext_is(token, len, "CREATE");
-        if (transaction_sets(token)) return true;
-        if (sqltext_skip(&token, "PRAGMA") &&
-            (sqltext_skip(&token, "writable_schema") ||
-             sqltext_skip(&token, "ignore_check_constraints")))
-            return true;
-    }
-    return creates && counts;
-}
-
 /* Only a load understands all of it; it answers without rows. */
 static bool session_send_dump(struct session *s, const struct transaction *t,
                               struct client_reply *reply)
@@ -940,6 +861,29 @@ static bool session_send_dump(struct session *s, const struct transaction *t,
     }
     buf_fini(&text);
     return ok;
+}
+
+bool session_set_encoding(struct session *s)
+{
+    const struct transaction *t = &s->transaction;
+    const struct transaction alone = {.encoding = t->encoding};
+    struct client_reply reply = {0};
+    const json_t *results = NULL;
+    json_t *json = NULL;
+
+    if (!t->encoding || !s->knows_nofk) return true;
+    json_t *any = session_ask(s, "SELECT 1 FROM sqlite_schema LIMIT 1");
+    bool done = json_array_size(any) > 0; /* it has no effect */
+
+    if (any && !done && session_send_dump(s, &alone, &reply))
+        results = session_results_of(s, &reply, &json);
+    if (session_last_error(results)) session_show_error(s, session_last_error(results));
+    done = done || (results && !session_last_error(results));
+    if (!done) session_stop(s);
+    json_decref(any);
+    json_decref(json);
+    client_reply_fini(&reply);
+    return done;
 }
 
 /* Who repeats it must know what to look for. */
@@ -985,7 +929,7 @@ static enum committed session_send_transaction(struct session *s,
                                                struct client_reply *reply)
 {
     struct transaction *t = &s->transaction;
-    bool dump = session_is_dump(t), rows = dump && session_owes_rows(s);
+    bool dump = dumped_needs_load(t), rows = dump && session_owes_rows(s);
     const char *set;
 
     if (rows && t->encoding) {

@@ -58,6 +58,7 @@ struct session {
     int exit_status; /* not 0: .exit has ended all scripts with it */
     unsigned reading;  /* scripts within one another, by .read */
     bool advised;      /* to take .restore for that script */
+    bool warned;       /* that a pipe has not got values as they are */
     bool shows_sql;    /* the rows of the running query are statements */
     bool rows_follow;  /* the running statement, in what was pasted */
     bool misread;      /* SQLite could not read a statement; for who asks to reset */
@@ -90,6 +91,9 @@ enum session_end session_run_words(struct session *s, char *const *texts, size_t
 
 /* Print "ERR! ...". */
 void session_fail(struct session *s, const char *fmt, ...) PRINTF_LIKE(2, 3);
+
+/* Print "Warning: ..." to standard error; nothing has failed. */
+void session_warn(const char *fmt, ...) PRINTF_LIKE(1, 2);
 
 /* "Error: ...", as the server words it. */
 void session_show_error(struct session *s, const json_t *error);
@@ -158,6 +162,10 @@ enum session_sql session_commit(struct session *s);
 /* ... or nothing.  A script is told first what it would have done: that may be all it is
  * for. */
 enum session_sql session_rollback(struct session *s, bool typed);
+
+/* No transaction has followed PRAGMA encoding: have an empty database take it by itself.  False:
+ * that failed, and was reported. */
+bool session_set_encoding(struct session *s);
 
 /* Does what was gathered for a transaction have rows to show at its end? */
 bool session_owes_rows(const struct session *s);

@@ -423,6 +423,48 @@ static void render_table_csv(struct table *t)
     }
 }
 
+/* Has its line nothing but white space before it? */
+static bool render_begins_line(const char *from, const char *token)
+{
+    while (token > from && token[-1] != '\n' && isspace((unsigned char)token[-1]))
+        token--;
+    return token > from && token[-1] == '\n';
+}
+
+/*
+ * As dumps have it, for the sqlite3 shell may read it.  That takes a line with "go" or "/" for a
+ * semicolon, and behind one a line with a dot for a command; with a comment in front they are SQL.
+ * It knows neither what a parameter may have in it, which is NULL in a schema, nor all white space
+ * before TRIGGER.  What is behind the first ';' it would run, as SQLite never has: false if
+ * something was left out there.
+ */
+static bool render_append_statement(struct buf *out, const char *sql)
+{
+    const char *at = sql, *token, *end;
+    struct sqltext scan;
+    size_t len;
+
+    sqltext_init(&scan);
+    end = sql + sqltext_take(&scan, sql, strlen(sql));
+    if (sqltext_state(&scan) == SQLTEXT_DONE) end--;
+    if (sqltext_skip(&at, "CREATE") && sqltext_skip(&at, "TRIGGER"))
+        buf_append_str(out, "CREATE TRIGGER");
+    else
+        at = sql;
+    for (; token = sqltext_token(at, &len), len > 0 && token < end; at = token + len) {
+        buf_append(out, at, (size_t)(token - at));
+        if ((strchr("/.", *token) || sqltext_is(token, len, "go")) &&
+            render_begins_line(at, token))
+            buf_append_str(out, "/**/");
+        if (strchr("?$@:#", *token))
+            buf_append_str(out, " NULL ");
+        else
+            buf_append(out, token, len);
+    }
+    if (at < end) buf_append(out, at, (size_t)(end - at));
+    return sqltext_is_over(end);
+}
+
 enum err render_statements(struct buf *out, const json_t *values, struct why *why)
 {
     for (size_t i = 0; i < json_array_size(values); i++) {
@@ -431,7 +473,8 @@ enum err render_statements(struct buf *out, const json_t *values, struct why *wh
         struct sqltext scan;
 
         if (!sql) continue; /* an index that SQLite made by itself */
-        buf_printf(out, "%s;", sql);
+        bool whole = render_append_statement(out, sql);
+        buf_append_u8(out, ';');
         if (buf_error(out)) break;
         sqltext_init(&scan);
         sqltext_line(&scan, (const char *)out->data + start, out->len - start);
@@ -439,6 +482,7 @@ enum err render_statements(struct buf *out, const json_t *values, struct why *wh
             buf_truncate(out, out->len - 1);
             buf_append_str(out, scan.inside == '*' ? "*/;" : "\n;");
         }
+        if (!whole) buf_append_str(out, " -- cut off at a ';' within it: take .dump");
         buf_append_u8(out, '\n');
     }
     return buf_error(out) ? why_set(why, buf_error(out), "out of memory") : ERR_OK;

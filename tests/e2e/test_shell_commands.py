@@ -166,7 +166,8 @@ def test_import_takes_a_value_full_of_quotes(server, tmp_path):
 def test_an_import_takes_little_more_than_its_file(fake, tmp_path):
     """The server keeps the request in memory."""
     (tmp_path / "a.csv").write_text("a,b,c,d,e,f,g,h,i,j\n" + "10,20,30,40,50,60,70,80,90,100\n" * 20000)
-    server = fake({("GET", "/db/query?level=weak&q=SELECT%20name%20FROM%20pragma_table_info%28%27t%27%29"): results({"columns": ["name"], "types": ["text"]}),
+    server = fake({("GET", "/db/query?level=weak&q=SELECT%20name%2C%20upper%28type%29%20FROM%20pragma_table_info%28%27t%27%29"):
+                   results({"columns": ["name"], "types": ["text"]}),
                    ("POST", "/db/execute?transaction"): (413, "request body too large")})
     assert commands(server, f".import {tmp_path}/a.csv t") == (
         "ERR! nothing was imported: the file is too large for one request: import it in parts, or load a SQLite file with "
@@ -189,11 +190,12 @@ def test_repeated_names_of_columns_get_numbers(server, tmp_path, header, names):
     assert server.query("SELECT group_concat(name, ' ') FROM pragma_table_info('t')") == [[names]]
 
 
-@pytest.mark.parametrize("columns", ["a INTEGER PRIMARY KEY, b", "a INT, b, CHECK(a>0 AND typeof(a)='integer')"])
+@pytest.mark.parametrize("columns", ["a INTEGER PRIMARY KEY, b", "a, b, CHECK(a IN ('1', '3'))"])
 def test_an_import_that_fails_at_the_header_says_how_to_skip_it(server, tmp_path, columns):
     server.execute(f"CREATE TABLE t({columns})")
     (tmp_path / "t.csv").write_text("x,y\n1,2\n3,4\n")
-    assert "row 1: " in (out := commands(server, f".import {tmp_path}/t.csv t")) and "say .import --skip 1" in out
+    out = commands(server, f".import {tmp_path}/t.csv t")
+    assert ("row 1: " if "CHECK" in columns else "line 1 ") in out and "say .import --skip 1" in out
     assert commands(server, f".import --skip 1 {tmp_path}/t.csv t") == "2 rows imported\n"
 
 

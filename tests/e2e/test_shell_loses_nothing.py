@@ -3,6 +3,7 @@ import gzip
 import json
 import os
 import select
+import shutil
 import socket
 import sqlite3
 import struct
@@ -1538,3 +1539,73 @@ def test_the_begin_of_other_databases_ends_a_script(table):
     status, out = script(table, "START TRANSACTION;\nDELETE FROM t;\nROLLBACK;\n")
     assert (status, table.count()) == (1, 3) and "write BEGIN;" in out
     assert (script(table, "BEGN;\nDELETE FROM t;\nROLLBACK;\n", "--bail")[0], table.count()) == (1, 3)
+
+
+# --- .read and .restore, and what leaves the shell -------------------------------------------------
+
+
+@pytest.mark.parametrize("command", [".read", ".restore"])
+def test_read_and_restore_agree_on_encoding_and_counters(server, tmp_path, command):
+    def run(text, ask):
+        (tmp_path / "f").write_text(text)
+        status, out = script(server, f"{command} {tmp_path}/f\n")
+        assert status == 0, out
+        return server.query(ask)
+
+    assert run("PRAGMA encoding='utf-16le';\nPRAGMA user_version=3;\nCREATE TABLE a(id INTEGER PRIMARY KEY AUTOINCREMENT);\n"
+               "INSERT INTO a VALUES(9);\n", "SELECT * FROM pragma_encoding, pragma_user_version") == [["UTF-16le", 3]]
+    assert run("PRAGMA encoding='utf-16be';\nDELETE FROM a;\n", "PRAGMA encoding") == [["UTF-16le"]]
+    counters = "SELECT group_concat(name || seq) FROM (SELECT * FROM sqlite_sequence ORDER BY name)"
+    assert run("CREATE TABLE b(id INTEGER PRIMARY KEY AUTOINCREMENT);\nDELETE FROM sqlite_sequence;\n"
+               "INSERT INTO sqlite_sequence VALUES('b',4);\n", counters) == [["a9,b4"]]
+    assert run("CREATE TABLE n(x);\nDELETE FROM sqlite_sequence;\n", counters) == [[None]]
+
+
+def test_an_insert_of_many_rows_takes_as_long_as_it_takes(fake):
+    server = fake({("POST", "/db/request"): results({"rows_affected": 20000})})
+    commands(server, "INSERT INTO t VALUES" + ",".join(f"({i},{i + 1})" for i in range(20000)) + ";")
+    assert [r.db_timeout for r in server.requests if r.method == "POST"] == [None]
+
+
+@pytest.mark.parametrize("value", ["x'00ff'", "CAST(x'e9' AS TEXT)"])
+def test_output_that_is_no_true_copy_is_told_wherever_it_goes(table, tmp_path, value):
+    text = f".mode csv\nSELECT {value} AS v;\nDELETE FROM t;\n"
+    with open(tmp_path / "f", "w") as f:
+        done = subprocess.run([RQLITE, "-q", *map(str, table.address)], input=text, stdout=f, stderr=subprocess.PIPE, text=True)
+    assert (done.returncode, table.count(), "no true copy" in done.stderr) == (1, 3, True), done.stderr
+    assert len((tmp_path / "f").read_text().splitlines()) == 2
+    done = shell("-q", *table.address, stdin=text)  # a pipe
+    assert (done.returncode, done.stderr.startswith("Warning: the output is no true copy")) == (0, True), done.stderr
+
+
+@pytest.mark.parametrize("columns, text", [("n, c", "b,a\nx,1\n"), ("n TEXT, c REAL", "what,price\nx,1\n")])
+def test_names_that_are_not_the_tables_own_become_no_row(table, tmp_path, columns, text):
+    table.execute(f"CREATE TABLE u({columns})")
+    (tmp_path / "f").write_text(text)
+    status, out = script(table, f".import {tmp_path}/f u\n")
+    assert (status, "--skip 1" in out, table.query("SELECT count(*) FROM u")) == (1, True, [[0]]), out
+    assert script(table, f".import --skip 0 {tmp_path}/f u\n") == (0, "2 rows imported\n")
+
+
+def test_import_counts_the_rows_that_are_stored(server, tmp_path):
+    (tmp_path / "f").write_text("7,x\n7,y\n9,w\n")
+    server.execute("CREATE TABLE i(id PRIMARY KEY ON CONFLICT IGNORE, v)", "CREATE TABLE r(id PRIMARY KEY ON CONFLICT REPLACE, v)",
+                   "CREATE TABLE p(id, v)", "CREATE VIEW w AS SELECT * FROM p",
+                   "CREATE TRIGGER g INSTEAD OF INSERT ON w BEGIN INSERT INTO p VALUES(new.id, new.v); END")
+    for name, n, said in ("i", 2, "1 of the file's 3 rows not stored"), ("R", 3, "grown by only 2"), ("w", 3, ""), ("p", 3, ""):
+        done = shell("-q", *server.address, f".import {tmp_path}/f {name}")
+        assert (done.stdout, said in done.stderr, bool(done.stderr)) == (f"{n} rows imported\n", True, bool(said)), done.stderr
+
+
+@pytest.mark.skipif(not shutil.which("sqlite3"), reason="needs sqlite3")
+def test_no_line_of_a_schema_is_a_command_to_sqlite3(server, tmp_path):
+    c = sqlite3.connect(tmp_path / "in.db")
+    c.executescript("CREATE TABLE t(a, go); CREATE VIEW v AS SELECT 1\n/\n.5 AS x, t.a FROM t;"
+                    "CREATE VIEW w AS SELECT 1 FROM t AS\ngo\nWHERE\ngo\n.a; CREATE TABLE z(a); PRAGMA writable_schema=ON;"
+                    "UPDATE sqlite_master SET sql=sql || ';\n.once ran\nSELECT 1; DROP TABLE t' WHERE name='z'")
+    c.close()
+    assert script(server, f".restore {tmp_path}/in.db\n")[0] == 0
+    out = script(server, ".mode list\n.schema\n")[1]
+    done = subprocess.run(["sqlite3", "out.db"], input=out + "SELECT count(*) FROM sqlite_master, (SELECT count(*) FROM v, w);",
+                          capture_output=True, text=True, cwd=tmp_path)
+    assert (done.stdout, done.stderr, (tmp_path / "ran").exists(), out.count("cut off")) == ("4\n", "", False, 1), out
