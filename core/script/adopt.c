@@ -900,7 +900,7 @@ static int adopt_empty_listed(struct adopt *a, struct db_conn *c, struct adopted
         /* The savepoint has the virtual table write what it still has in memory. */
         rc = sql ? adopt_exec_unprotected(c, "SAVEPOINT adopt;RELEASE adopt", false, text)
                  : weight_lacks(SQLITE_NOMEM);
-        if (rc == SQLITE_OK && t->had && c->ctx->rules >= DB_RULES_SCRIPT_ROWS_COME_AGAIN)
+        if (rc == SQLITE_OK && c->ctx->rules >= DB_RULES_SCRIPT_ROWS_COME_AGAIN)
             one->held = adopt_sum_up(c, one->name);
         if (rc == SQLITE_OK) rc = adopt_exec_unprotected(c, sql, false, text);
         sqlite3_free(sql);
@@ -1040,6 +1040,17 @@ static char *adopt_emptying(sqlite3 *sqlite, const char *virtual, const char *ta
 
 int adopt_made(struct adopt *a, const struct db_conn *c)
 {
+    /* What was listed for an earlier one of that name has gone with it. */
+    for (struct adopted **at = &a->listed, *one;
+         c->ctx->rules >= DB_RULES_SCRIPT_ROWS_COME_AGAIN && (one = *at);) {
+        if (!adopt_is_behind(one->name, c->new_table)) {
+            at = &one->next;
+            continue;
+        }
+        *at = one->next;
+        one->next = NULL;
+        adopt_free_all(one);
+    }
     return adopt_add(&a->made, c->new_table, strlen(c->new_table))
                ? SQLITE_OK
                : weight_lacks(SQLITE_NOMEM);
@@ -1095,12 +1106,14 @@ static char *adopt_dropping(struct db_conn *c, const char *name, const char *tab
  * only in a dump, which lists all. */
 static bool adopt_is_refilled(struct db_conn *c, struct adopted *t)
 {
-    bool same = true;
+    bool same = true, had = t->had;
     size_t n_kept = 0;
     int rc;
 
     if (!t->emptied || c->ctx->rules < DB_RULES_SCRIPT_ROWS_COME_AGAIN) return true;
-    if (t->had && adopt_is_there(c, t->name)) {
+    for (const struct adopted *one = t->emptied; one; one = one->next)
+        had |= one->held != 0;
+    if (had && adopt_is_there(c, t->name)) {
         if (t->unasked) sqlite3_free(adopt_dropping(c, t->name, NULL, &n_kept, &rc));
         same = t->n_listed >= n_kept;
         for (const struct adopted *one = t->emptied; one && same; one = one->next)

@@ -611,6 +611,17 @@ static void rows_that_do_not_come_again_are_not_lost_in_silence(void **state)
         {N4 "CREATE TABLE " CONTENT "(9,'nine'),(10,'ten');", true},
         {N4 "CREATE TABLE " CONTENT "(9,'nine'); INSERT INTO n VALUES('x');", true},
         {N4 "CREATE TABLE " CONTENT "(9,'nine'); ALTER TABLE n RENAME TO m;", true},
+        {"CREATE VIRTUAL TABLE n USING fts4(a); INSERT INTO n_content VALUES(9,'x');"
+         "CREATE TABLE IF NOT EXISTS " CONTENT "(10,'y');",
+         true},
+        {"CREATE VIRTUAL TABLE n USING fts4(a, content=''); INSERT INTO n(docid, a) "
+         "VALUES(1,'x');"
+         "CREATE TABLE IF NOT EXISTS n_segdir(idx); INSERT INTO n_segdir "
+         "VALUES(5,0,0,0,0,0);",
+         true},
+        {N4 "CREATE TABLE n_segdir(idx); DROP TABLE n;" N4
+            "INSERT INTO n_stat VALUES(5,5);",
+         false},
         {N4 "CREATE TABLE n_segdir(level, idx); INSERT INTO n_stat VALUES(5,5);", true},
         {N4 "CREATE TABLE IF NOT EXISTS n_docsize(docid, size);"
             "INSERT INTO n_docsize VALUES(9,X'01');",
