@@ -28,7 +28,6 @@
 #include "cli/text/shown.h"
 #include "cli/text/sqltext.h"
 #include "cli/words.h"
-#include "core/base/text.h"
 #include "core/base/utf8.h"
 
 enum { PART_BYTES = 64 * 1024 }; /* a statement that has so many gets no more rows */
@@ -119,17 +118,23 @@ static enum field_end import_read_field(struct import *im, bool *quoted)
     return c == im->separator ? FIELD_NEXT : FIELD_LAST;
 }
 
-/* A NUL would end the statement. */
-static void import_append_as_blob(struct buf *out, const char *text, size_t len)
+/* A NUL would end the statement, and a blob be read in the database's encoding.  So something
+ * stands for it that the text does not have. */
+static void import_append_with_nul(struct buf *out, const char *text, size_t len)
 {
-    char hex[3];
+    char mark[24] = "\\0";
 
-    buf_append_str(out, "CAST(x'");
+    for (unsigned i = 0; memmem(text, len, mark, strlen(mark)); i++)
+        snprintf(mark, sizeof mark, "\\0%u.", i);
+    buf_append_str(out, "replace('");
     for (size_t i = 0; i < len; i++) {
-        text_hex(hex, text + i, 1);
-        buf_append(out, hex, 2);
+        if (text[i] == '\0')
+            buf_append_str(out, mark);
+        else
+            buf_append_u8(out, (uint8_t)text[i]);
+        if (text[i] == '\'') buf_append_u8(out, '\'');
     }
-    buf_append_str(out, "' AS TEXT)");
+    buf_printf(out, "','%s',char(0))", mark);
 }
 
 static void import_append_value(struct import *im, bool quoted)
@@ -144,7 +149,7 @@ static void import_append_value(struct import *im, bool quoted)
         memcmp(text, null_text, im->field.len) == 0)
         buf_append_str(&im->sql, "NULL");
     else if (memchr(text, '\0', im->field.len))
-        import_append_as_blob(&im->sql, text, im->field.len);
+        import_append_with_nul(&im->sql, text, im->field.len);
     else
         sqltext_quote(&im->sql, '\'', text, im->field.len);
 }

@@ -380,6 +380,8 @@ static void render_append_csv_field(struct buf *out, const char *text, size_t le
     quoted = quoted || (len > 0 && isspace((unsigned char)*text));
     /* A first line "sep=;" would be taken for no row. */
     quoted = quoted || (len >= 4 && memcmp(text, "sep=", 4) == 0);
+    /* And U+FEFF at the beginning of a file for no part of a value. */
+    quoted = quoted || (len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0);
 
     for (size_t i = 0; i < len && !quoted; i++)
         quoted = text[i] && strchr(",\"\r\n", text[i]);

@@ -1609,3 +1609,11 @@ def test_no_line_of_a_schema_is_a_command_to_sqlite3(server, tmp_path):
     done = subprocess.run(["sqlite3", "out.db"], input=out + "SELECT count(*) FROM sqlite_master, (SELECT count(*) FROM v, w);",
                           capture_output=True, text=True, cwd=tmp_path)
     assert (done.stdout, done.stderr, (tmp_path / "ran").exists(), out.count("cut off")) == ("4\n", "", False, 1), out
+
+
+def test_odd_texts_go_round_in_csv_whatever_the_encoding(server, tmp_path):
+    status, out = script(server, "PRAGMA encoding='utf-16le';\nCREATE TABLE t(a);\nCREATE TABLE u(a);\n"
+                                 "INSERT INTO t VALUES(char(65279)||'z'), ('it''s'||char(0)||'\\0'), (NULL), ('NULL'), ('');\n"
+                                 f".mode csv\n.headers off\n.once {tmp_path}/f\nSELECT * FROM t;\n.import {tmp_path}/f u\n")
+    ask = "SELECT typeof(a), hex(a) FROM "
+    assert (status, server.query(ask + "u")) == (0, server.query(ask + "t")), out
