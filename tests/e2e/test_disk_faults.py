@@ -358,8 +358,9 @@ def test_a4_a_leader_without_room_lets_one_with_room_lead(make_node, library, di
     disks[second.id].fail("space", "ENOSPC", second.data)  # no majority has room: nobody else could do better
     wait_until(lambda: "error" in second.post("/db/execute", ["INSERT INTO t(b) VALUES (1)"]).json, "a refusal")
     assert cluster.leader() is second
-    disks[first.id].heal()
     disks[second.id].heal()
+    second.wait_log("writes are taken again")  # if it heard of the other's room before it has seen its own, it would hand over
+    disks[first.id].heal()
     wait_until(lambda: "error" not in second.post("/db/execute", ["DELETE FROM t WHERE n = 1"]).json, "a delete")
     assert cluster.wait_same("SELECT count(*) FROM t")[0][0] >= written - 1
     assert sum(n.log().count("which is to lead") for n in cluster.nodes) == 1
