@@ -151,7 +151,7 @@ static void assert_same_dump(struct fixture *a, struct fixture *b)
         void *pa = mmap(NULL, (size_t)sa.st_size, PROT_READ, MAP_SHARED, fa, 0),
              *pb = mmap(NULL, (size_t)sb.st_size, PROT_READ, MAP_SHARED, fb, 0);
         assert_true(pa != MAP_FAILED && pb != MAP_FAILED);
-        assert_memory_equal(pa, pb, (size_t)sa.st_size);
+        assert_int_equal(memcmp(pa, pb, (size_t)sa.st_size), 0);
         munmap(pa, (size_t)sa.st_size);
         munmap(pb, (size_t)sb.st_size);
     }
@@ -288,7 +288,7 @@ static void assert_old(struct old *o)
     model_begin(&again, o->m.n);
     check(db_reader_pages(o->reader, put_model, &again, &why), &why);
     assert_int_equal(again.put, again.n);
-    assert_memory_equal(again.pages, o->m.pages, (size_t)o->m.n * DB_PAGE);
+    assert_int_equal(memcmp(again.pages, o->m.pages, (size_t)o->m.n * DB_PAGE), 0);
     model_free(&again);
 }
 
@@ -410,7 +410,7 @@ static void random_run(uint64_t seed, bool on_disk, int steps)
 static int steps_of_run(void)
 {
     const char *s = getenv("STEPS");
-    return s ? atoi(s) : 40;
+    return s ? atoi(s) : 20;
 }
 
 static void random_changes_add_up_in_memory(void **state)

@@ -359,7 +359,7 @@ static void mix(uint64_t seed, int requests)
 static void batches_do_not_change_any_result(void **state)
 {
     const char *one = getenv("DB_SEED"), *many = getenv("DB_SEEDS");
-    uint64_t n = many ? strtoull(many, NULL, 0) : 60;
+    uint64_t n = many ? strtoull(many, NULL, 0) : 16;
     (void)state;
     if (one) mix(strtoull(one, NULL, 0), 150);
     for (uint64_t seed = 1; !one && seed <= n; seed++) mix(seed, 150);

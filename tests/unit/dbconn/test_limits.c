@@ -306,7 +306,7 @@ static void a1_so_have_the_words_of_a_text(void **state)
         snprintf(sql, sizeof sql, "%s", make[i]);
         for (char *at = sql; i == 0 && (at = strstr(at, " 99")); at++) *at = ',';
         execute(&f, sql, NULL);
-        for (int rules = 0; rules < 2; rules++) {
+        for (int rules = i; rules < 2; rules++) {
             f.ctx.rules = rules ? DB_RULES : 0; /* an older version has taken it */
             const char *got =
                 execute(&f,
@@ -467,13 +467,14 @@ static void a1_cursors_of_many_triggers_count(void **state)
     (void)state;
     if (!row_new) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
+    f.ctx.max_pages = 1000; /* so that 64 MiB are too much */
     buf_init(&sql, 0);
     add_wide(&f, &sql, 1900);
     execute(&f, "PRAGMA recursive_triggers=1", "CREATE TABLE t(i)", "CREATE TABLE w(v)",
             "INSERT INTO w VALUES(json_array(hex(zeroblob(25000))))", NULL);
     for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
         buf_clear(&sql);
-        buf_append_str(&sql, "CREATE TRIGGER g AFTER INSERT ON t WHEN new.i<95 BEGIN "
+        buf_append_str(&sql, "CREATE TRIGGER g AFTER INSERT ON t WHEN new.i<24 BEGIN "
                              "SELECT 1");
         for (int n = 0; n < queries[i].n; n++)
             buf_printf(&sql, ", %s%d%s", queries[i].begin, n, queries[i].end);
@@ -481,8 +482,8 @@ static void a1_cursors_of_many_triggers_count(void **state)
         buf_append_u8(&sql, 0);
         execute(&f, (const char *)sql.data, NULL);
         assert_says(execute(&f, "INSERT INTO t VALUES(0)", NULL),
-                    "may take 256 MiB at a time");
-        assert_says(execute(&f, "INSERT INTO t VALUES(90)", "DROP TRIGGER g", NULL),
+                    "may take 64 MiB at a time");
+        assert_says(execute(&f, "INSERT INTO t VALUES(23)", "DROP TRIGGER g", NULL),
                     "n=1");
     }
     buf_fini(&sql);

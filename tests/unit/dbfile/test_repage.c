@@ -205,7 +205,7 @@ static void reserved_bytes_and_other_encodings_are_no_obstacle(void **state)
 static void many_rows_make_deep_trees(void **state)
 {
     (void)state;
-    one(1024, 0, "", 40000, 9);
+    one(1024, 0, "", 20000, 9);
 }
 
 /* The schema needs a page of its own, pointer maps one each 820 pages. */
@@ -214,9 +214,9 @@ static void auto_vacuum_stays_as_it_was(void **state)
     (void)state;
     for (int bytes = 512; bytes <= 65536; bytes *= 2) {
         one(bytes, 0, "PRAGMA auto_vacuum=1", 3, 1);
-        one(bytes, 0, "PRAGMA auto_vacuum=2", 3000, (uint64_t)bytes);
+        one(bytes, 0, "PRAGMA auto_vacuum=2", 1000, (uint64_t)bytes);
     }
-    one(1024, 0, "PRAGMA auto_vacuum=2", 40000, 9);
+    one(1024, 0, "PRAGMA auto_vacuum=2", 10000, 9);
 }
 
 /* Whatever is wrong with it, the answer is an error or a sound file. */

@@ -695,11 +695,11 @@ static void a_large_answer_reaches_a_slow_reader(void **state)
     rig_send(r, fd,
              "GET /big HTTP/1.1\r\n" HOST "\r\nGET /next HTTP/1.1\r\n" HOST "\r\n");
     skip_head(r, fd);
-    for (uint64_t at = 0; at < seen.file_size; at++) {
-        char c;
+    for (uint64_t at = 0; at < seen.file_size; at += 256) {
+        char piece[257] = "";
 
-        assert_int_equal(rig_recv(r, fd, &c, 1), 1);
-        if (c != 'b') fail_msg("byte %zu differs", (size_t)at);
+        assert_int_equal(rig_recv(r, fd, piece, 256), 256);
+        if (strspn(piece, "b") != 256) fail_msg("bytes from %zu on differ", (size_t)at);
     }
     rig_expect(r, fd, answer("GET /next", ""));
     close(fd);

@@ -305,7 +305,9 @@ static void a8_not_any_number_of_reads_is_out_of_the_way(void **state)
         readers_submit(r, &endless[i].job);
     }
     submit(r, &late, NULL);
-    assert_false(ends(&late));
+    while (threads(r) < ENDLESS) usleep(1000);
+    usleep(500000); /* many times lost_ms */
+    assert_false(atomic_load(&late.done));
     assert_int_equal(threads(r), ENDLESS);
     atomic_store(&go, true);
     for (int i = 0; i < ENDLESS; i++) assert_true(ends(&endless[i]));
