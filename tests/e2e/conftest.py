@@ -12,6 +12,7 @@ import re
 import shutil
 import signal
 import socket
+import struct
 import subprocess
 import tempfile
 import time
@@ -27,6 +28,7 @@ BIN = os.path.join(ROOT, "build", *([] if VARIANT == "release" else [VARIANT]), 
 RQLITED = os.environ.get("RQLITED") or os.path.join(BIN, "rqlited")
 RQLITE = os.environ.get("RQLITE") or os.path.join(BIN, "rqlite")
 PATIENCE = 120 if SANITIZED else 60  # seconds any condition may take on a busy machine
+REAL_SYNCS = bool(os.environ.get("REAL_SYNCS"))  # see spare_the_disk()
 
 # One more form of what `make test` proves already, and a costly one.
 IN_SOAK = pytest.mark.skipif(not os.environ.get("SOAK"), reason="make soak runs it (SOAK=1)")
@@ -34,20 +36,29 @@ IN_SOAK = pytest.mark.skipif(not os.environ.get("SOAK"), reason="make soak runs 
 ON_DISK_IN_SOAK = pytest.mark.parametrize("mode", [pytest.param([], id="memory"),
                                                    pytest.param(["-on-disk"], id="disk", marks=IN_SOAK)])
 
+# The timeouts of a node whose test names none.  CALM: nobody is deposed because a busy machine let it wait for two seconds.
+CALM = ["-raft-heartbeat-timeout", "4s", "-raft-election-timeout", "4s", "-raft-leader-lease-timeout", "4s"]
+# The defaults, with the longest lease that they allow: for the files that would wait for too many elections.
+BRISK = ["-raft-leader-lease-timeout", "1s"]
+BRISK_FILES = ("test_backups", "test_cluster", "test_coming_back", "test_damage_stays_where_it_is", "test_discovery_by_dns",
+               "test_discovery_by_key", "test_history", "test_identity", "test_metrics")
+NAMES_A_TIMEOUT = re.compile(r"--?raft-(heartbeat-|election-|leader-lease-)?timeout")
+
 LIBC = ctypes.CDLL(None)
 SANITIZER_SPOKE = re.compile(r"(ERROR: (Address|Leak)Sanitizer|WARNING: ThreadSanitizer|runtime error: )")
 
 
-def wait_until(test, what, timeout=PATIENCE, pause=0.005):
-    """The first true value of test()."""
-    end = time.monotonic() + timeout
+def wait_until(test, what, timeout=PATIENCE, pause=None):
+    """The first true value of test().  Without a pause, it is asked the less often the longer it has taken."""
+    start = time.monotonic()
     while True:
+        waited = time.monotonic() - start  # before it is asked: so it is asked once more after the time is up
         value = test()
         if value:
             return value
-        if time.monotonic() > end:
+        if waited > timeout:
             raise AssertionError("waited %d s for %s" % (timeout, what))
-        time.sleep(pause)
+        time.sleep(min(0.005 + waited / 8, 0.1) if pause is None else pause)
 
 
 def free_ports(n):
@@ -101,6 +112,31 @@ def die_with_us():
     signal.signal(signal.SIGHUP, signal.SIG_DFL)
 
 
+def _sync_filter():
+    """For seccomp(2): fsync() and fdatasync() succeed at once.  None where their numbers are not known."""
+    known = {"x86_64": (0xc000003e, 74, 75), "aarch64": (0xc00000b7, 82, 83)}.get(os.uname().machine)
+    if not known:
+        return None
+    load, equal, answer, allow, succeed = 0x20, 0x15, 0x06, 0x7fff0000, 0x50000
+    steps = [(load, 0, 0, 4), (equal, 0, 3, known[0]), (load, 0, 0, 0), (equal, 2, 0, known[1]), (equal, 1, 0, known[2]),
+             (answer, 0, 0, allow), (answer, 0, 0, succeed)]
+    _sync_filter.held = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+    return struct.pack("HP", len(steps), ctypes.addressof(_sync_filter.held))
+
+
+SYNC_FILTER = _sync_filter()
+
+
+def spare_the_disk():
+    """In a child before exec: it does not wait for the disk.  That may take seconds where other tests write gigabytes, and a
+    node rightly takes it for a disk that hangs: it is not ready, and lets another lead.  What is written outlives a kill all
+    the same; the power is cut in the simulator only.  Where this is not allowed, syncs stay what they are."""
+    if SYNC_FILTER:
+        if os.geteuid() != 0:
+            LIBC.prctl(38, *map(ctypes.c_ulong, (1, 0, 0, 0)))  # PR_SET_NO_NEW_PRIVS
+        LIBC.prctl(22, ctypes.c_ulong(2), SYNC_FILTER)  # PR_SET_SECCOMP, SECCOMP_MODE_FILTER
+
+
 def basic(login):
     """The value of an Authorization header."""
     return "Basic " + base64.b64encode(login.encode("utf-8")).decode("ascii")
@@ -125,12 +161,19 @@ class Answer:
         assert self.status == 200, (self.status, self.body[:500])
         return self.json["results"]
 
+    @property
+    def outcome(self):
+        """The results; None if there are none, as while nobody leads."""
+        return self.json.get("results") if self.status == 200 and "error" not in self.json else None
+
     def __repr__(self):
         return "<%d %r>" % (self.status, self.body[:300])
 
 
 class Node:
     """One rqlited process and its data directory."""
+
+    timeouts = CALM
 
     def __init__(self, directory, node_id="1"):
         self.data = os.path.join(directory, "data")
@@ -142,6 +185,7 @@ class Node:
         self.flags = []
         self.context = None  # of TLS, if that is what the HTTP port speaks
         self.login = None  # "user:password" of every request that has no Authorization of its own
+        self.syncs = REAL_SYNCS  # it waits for the disk
         self.process = None
         self.starts = 0
         open(self.log_path, "wb").close()
@@ -149,6 +193,8 @@ class Node:
     # --- the process --------------------------------------------------------------------------
 
     def command(self, *flags):
+        if not any(NAMES_A_TIMEOUT.match(str(flag)) for flag in flags):
+            flags = (*self.timeouts, *flags)
         return [self.program, "-node-id", self.id, "-http-addr", "%s:%d" % (self.host, self.http),
                 "-raft-addr", "%s:%d" % (self.host, self.raft), *flags, self.data]
 
@@ -160,9 +206,14 @@ class Node:
         with open(self.log_path, "ab") as log:
             self.log_start = log.tell()
             self.process = subprocess.Popen(command or self.command(*self.flags), stdin=subprocess.DEVNULL,
-                                            stdout=subprocess.DEVNULL, stderr=log, env=env, preexec_fn=die_with_us)
+                                            stdout=subprocess.DEVNULL, stderr=log, env=env, preexec_fn=self.prepare)
         self.starts += 1
         return self
+
+    def prepare(self):
+        die_with_us()
+        if not self.syncs:
+            spare_the_disk()
 
     def start(self, *flags, **more):
         self.launch(*flags, **more)
@@ -290,6 +341,13 @@ class Node:
         assert errors or not any("error" in r for r in results), results
         return results
 
+    def write(self, *statements):
+        """As execute(), where an election may come between: it is sent until its outcome is known, and done once."""
+        key = {"Idempotency-Key": os.urandom(8).hex()}
+        results = wait_until(lambda: self.post("/db/execute", list(statements), headers=key).outcome, "a write to be taken")
+        assert not any("error" in r for r in results), results
+        return results
+
     def query(self, sql, *args, params="", **more):
         """The rows of one query by POST."""
         statement = [sql, *args] if args else sql
@@ -307,6 +365,22 @@ class Node:
         rows = self.query(sql, *args, **more)
         assert len(rows) == 1 and len(rows[0]) == 1, rows
         return rows[0][0]
+
+    def wait_rows(self, sql, rows):
+        """Until this very node has them."""
+        def has():
+            results = self.post("/db/query?level=none", [sql]).outcome
+            return results and results[0].get("values", []) == rows
+        wait_until(has, "equal rows on node " + self.id)
+
+    def wait_readyz(self, text):
+        """Until /readyz says so, which may be later than the log."""
+        def says():
+            try:
+                return text in self.get("/readyz").text
+            except ConnectionError:
+                return False
+        wait_until(says, "/readyz to say %r" % text)
 
     def raw(self, data, timeout=PATIENCE, half_close=False):
         """Send bytes as they are; everything that comes back until the node closes or times out."""
@@ -335,6 +409,17 @@ def read_all(s):
             got += piece
     except (ConnectionResetError, socket.timeout):
         return got
+
+
+@pytest.fixture(scope="module", autouse=True)
+def timeouts_of_the_file(request):
+    Node.timeouts = BRISK if request.module.__name__ in BRISK_FILES else CALM
+
+
+@pytest.fixture
+def brisk(monkeypatch):
+    """For a test that loses its leader while clients wait: a follower holds their requests for three seconds only."""
+    monkeypatch.setattr(Node, "timeouts", BRISK)
 
 
 @pytest.fixture
@@ -426,11 +511,11 @@ class Cluster:
 
     def wait_same(self, sql, *nodes):
         """The rows of a query once all nodes, each for itself, give the same; those of the leader."""
-        want = self.leader().query(sql)
+        result, = wait_until(lambda: self.leader().post("/db/query", [sql]).outcome, "the leader's rows")
+        assert "error" not in result, result
         for node in nodes or self.alive():
-            wait_until(lambda n=node: n.post("/db/query?level=none", [sql]).results[0].get("values", []) == want,
-                       "equal rows on node " + node.id)
-        return want
+            node.wait_rows(sql, result.get("values", []))
+        return result.get("values", [])
 
     def wait_secret(self):
         """All know the same one, and believe nobody without it any more."""

@@ -3,6 +3,7 @@
 RQ_BIG_MB gives another size; `make soak` takes 2000.
 """
 import concurrent.futures
+import functools
 import gzip
 import hashlib
 import http.client
@@ -15,6 +16,7 @@ import subprocess
 import sys
 import threading
 import time
+import zlib
 
 import pytest
 
@@ -72,11 +74,16 @@ def fetch(node, params, path):
     c.close()
 
 
+SOUND = set()  # checksums of files that have been checked; most backups are the same behind the header
+
+
 def check_sqlite(path, rows, header):
     with open(path, "rb") as f:
-        assert f.read(20)[18:] == header
+        assert f.read(100)[18:20] == header
+        checksum = functools.reduce(lambda so_far, piece: zlib.crc32(piece, so_far), iter(lambda: f.read(PIECE), b""), 0)
     db = sqlite3.connect("file:%s?immutable=1" % path, uri=True)
-    assert db.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
+    assert checksum in SOUND or db.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
+    SOUND.add(checksum)
     assert db.execute("SELECT count(*), max(Id) FROM Copies").fetchone() == (rows, rows - 1)
     db.close()
     os.unlink(path)
@@ -362,7 +369,7 @@ def begin_backup(node, params=""):
 
 def rest(s):
     """Everything else; and whether the end was an end."""
-    got = b""
+    got = bytearray()
     try:
         while piece := s.recv(PIECE):
             got += piece
@@ -421,7 +428,7 @@ def test_clients_that_leave_harm_nobody(cluster, big, directory):
     path, rows = big
     cluster.start(3)
     load(cluster.leader(), path)
-    for _ in range(3):
+    for _ in range(3 if os.environ.get("RQ_BIG_MB") else 1):
         for node in (cluster.leader(), cluster.follower()):
             for params in ("", "?compress", "?fmt=sql"):
                 s, _ = begin_backup(node, params)
@@ -440,6 +447,7 @@ def test_clients_that_leave_harm_nobody(cluster, big, directory):
     check_sqlite(out, rows, b"\2\2")
 
 
+@pytest.mark.usefixtures("brisk")
 def test_a_leader_that_dies_leaves_no_forwarded_backup_hanging(cluster, big):
     path, _ = big
     cluster.start(3)

@@ -76,6 +76,7 @@ def test_a_client_fills_and_reads_chinook(program, tables, make_node, directory)
     assert node.one("SELECT count(*) FROM Track") == len(tables["Track"]["rows"])
 
 
+@pytest.mark.usefixtures("brisk")
 def test_a_client_goes_on_through_a_failover(program, make_node, directory):
     cluster = Cluster(make_node)
     for _ in range(3):

@@ -15,7 +15,7 @@ import time
 import pytest
 
 import peer
-from conftest import free_ports, run, shared_data, wait_until
+from conftest import PATIENCE, free_ports, run, shared_data, wait_until
 
 
 def counter(node, name, group="store"):
@@ -31,7 +31,7 @@ def url(node, scheme="http"):
 
 
 def make_table(node):
-    node.execute("CREATE TABLE foo (id INTEGER PRIMARY KEY, name TEXT)", "INSERT INTO foo(name) VALUES('a')")
+    node.write("CREATE TABLE foo (id INTEGER PRIMARY KEY, name TEXT)", "INSERT INTO foo(name) VALUES('a')")
 
 
 # --- joining ---------------------------------------------------------------------------------
@@ -789,7 +789,7 @@ def lose_all_but_a_write(cluster, behind):
     make_table(cluster[1])
     cluster.wait_same("SELECT * FROM foo")
     behind.kill()
-    cluster.leader().execute("INSERT INTO foo(name) VALUES('b')")
+    cluster.leader().write("INSERT INTO foo(name) VALUES('b')")
     cluster.wait_same("SELECT * FROM foo")
     for node in cluster.alive():
         node.kill()
@@ -860,9 +860,9 @@ def test_who_missed_all_writes_since_a_recovery_is_only_behind_at_the_next(clust
     for node in cluster.alive():
         node.wait_ready()
     if had_a_leader:
-        wait_until(lambda: third.get("/status").json["store"]["raft"]["last_log_index"] > 10**12, "an entry")
+        wait_until(lambda: third.get("/status").json["store"]["raft"]["applied_index"] > 10**12, "an entry")
         third.kill()
-    second.execute("INSERT INTO foo(name) VALUES('b')")
+    second.write("INSERT INTO foo(name) VALUES('b')")
     first.kill()
     second.kill()
     cluster.nodes = [second, third]
@@ -880,6 +880,13 @@ def test_who_missed_all_writes_since_a_recovery_is_only_behind_at_the_next(clust
             node.kill()
 
 
+def write_and_snapshot(nodes):
+    nodes[0].write("INSERT INTO foo(name) VALUES('c')")
+    for node in nodes:
+        node.wait_rows("SELECT name FROM foo", [["a"], ["c"]])
+        wait_until(lambda: node.post("/snapshot").status in (200, 204), "a snapshot")  # one that was sent to it has all
+
+
 def test_a_recovered_voter_puts_its_data_aside_if_the_leader_cannot_compare(cluster):
     cluster.start(3)
     late, early = cluster[3], [cluster[1], cluster[2]]
@@ -891,7 +898,7 @@ def test_a_recovered_voter_puts_its_data_aside_if_the_leader_cannot_compare(clus
         node.launch()
     for node in cluster.nodes:
         node.wait_ready()
-    cluster.leader().execute("INSERT INTO foo(name) VALUES('b')")
+    cluster.leader().write("INSERT INTO foo(name) VALUES('b')")
     cluster.wait_same("SELECT * FROM foo")
     for node in cluster.nodes:
         node.kill()
@@ -905,10 +912,7 @@ def test_a_recovered_voter_puts_its_data_aside_if_the_leader_cannot_compare(clus
         node.launch()
     for node in early:
         node.wait_ready()
-    early[0].execute("INSERT INTO foo(name) VALUES('c')", params="?timeout=60s")
-    for node in early:
-        wait_until(lambda: len(node.query("SELECT * FROM foo", params="?level=none")) == 2, "the new row")
-        assert node.post("/snapshot").status in (200, 204)
+    write_and_snapshot(early)
     late.launch()
     kept = re.search(r"keeps its own as (\S+):", late.wait_log("keeps its own as")).group(1)
     with contextlib.closing(sqlite3.connect(kept)) as db:
@@ -924,8 +928,8 @@ def test_a_recovered_read_only_node_keeps_what_the_voters_lack(cluster):
     cluster.nodes = [second, reader]
     recover_all(cluster, ("2", addr(second), {}), ("4", addr(reader), {"non_voter": True}))
     reader.wait_log("may have acknowledged writes that the leader")
-    assert "keeps its data" in reader.get("/readyz").text
-    assert reader.query("SELECT name FROM foo", params="?level=none") == [["a"], ["b"]]
+    reader.wait_readyz("keeps its data")
+    reader.wait_rows("SELECT name FROM foo", [["a"], ["b"]])
     assert reader.get("/db/backup?noleader").status == 200
     for node in cluster.nodes:  # the way out that it names
         node.stop()
@@ -943,7 +947,7 @@ def test_a_recovered_voter_that_came_late_keeps_its_data_over_restarts(cluster):
     make_table(cluster[1])
     cluster.wait_same("SELECT * FROM foo")
     late, early = cluster[3], [cluster[4].kill(), cluster[5].kill()]
-    cluster.leader().execute("INSERT INTO foo(name) VALUES('b')")
+    cluster.leader().write("INSERT INTO foo(name) VALUES('b')")
     cluster.wait_same("SELECT * FROM foo")
     for node in cluster.alive():
         node.kill()
@@ -958,15 +962,11 @@ def test_a_recovered_voter_that_came_late_keeps_its_data_over_restarts(cluster):
     late.launch()
     late.wait_log("may have acknowledged writes that the leader")
     late.stop()
-    early[0].execute("INSERT INTO foo(name) VALUES('c')", params="?timeout=60s")
-    for node in early:
-        wait_until(lambda: len(node.query("SELECT * FROM foo", params="?level=none")) == 2, "the new row")
-        assert node.post("/snapshot").status in (200, 204)  # one that was sent to it has all
+    write_and_snapshot(early)
     late.launch()
     wait_until(lambda: "keeps its data" in late.log() or "is now Leader" in late.log(), "it to hear the leader")
-    late.wait_log("visit the rqlite console")
-    assert "keeps its data" in late.get("/readyz").text
-    assert late.query("SELECT name FROM foo", params="?level=none") == [["a"], ["b"]]
+    late.wait_readyz("keeps its data")
+    late.wait_rows("SELECT name FROM foo", [["a"], ["b"]])
 
 
 def test_a_voter_that_is_only_told_not_to_vote_says_so_and_reads_as_a_voter(cluster):
@@ -1131,10 +1131,11 @@ def test_flags_that_contradict_each_other_are_refused():
 
 
 def test_a_request_to_a_follower_waits_for_the_successor_of_a_dead_leader(cluster):
-    cluster.start(3)
-    cluster[1].execute("CREATE TABLE t (n)")
-    follower = cluster.follower()
-    cluster.leader().kill()
+    # It waits for three seconds: room for some elections in which nobody wins.
+    cluster.start(3, "-raft-timeout", "400ms", "-raft-election-timeout", "400ms", "-raft-leader-lease-timeout", "400ms")
+    cluster[1].write("CREATE TABLE t (n)")
+    leader = cluster.leader().kill()
+    follower = next(n for n in cluster.nodes if n is not leader)
     # Nobody has noticed yet: the leader cannot be dialled, so the write was certainly not run and goes to the next one.
     assert follower.execute("INSERT INTO t VALUES (1)") == [{"last_insert_id": 1, "rows_affected": 1}]
     assert follower.query("SELECT n FROM t") == [[1]]
@@ -1147,5 +1148,5 @@ def test_the_cluster_of_the_readme_is_whole_when_it_is_shown(node, directory):
     ports = dict(zip(range(4001, 4007), [node.http, node.raft, *free_ports(4)]))
     block = re.sub(r"localhost:(\d+)", lambda m: "127.0.0.1:%d" % ports[int(m[1])], block)
     block = block.replace("build/bin/rqlited", os.path.abspath(node.command()[0]))
-    done = subprocess.run(["timeout", "30", "bash", "-c", block + "kill $(jobs -p); wait"], cwd=directory, capture_output=True, check=False)
+    done = subprocess.run(["timeout", str(PATIENCE), "bash", "-c", block + "kill $(jobs -p); wait"], cwd=directory, capture_output=True, check=False)
     assert sorted(re.findall(r'"id": "(\d)"', done.stdout.decode())) == ["1", "2", "3"], done.stderr

@@ -156,5 +156,6 @@ def test_who_has_lost_its_disk_is_ready_when_it_has_all_and_votes(cluster):
 
 def test_a_voter_without_a_majority_does_not_say_that_it_is_out(cluster):
     first, second = cluster.start(2, "-join-interval", "100ms").nodes
+    cluster.wait_voters(2, second)
     first.kill()
     wait_until(lambda: "this node looks for a leader: " in second.get("/db/backup").text, "the reason", pause=0.05)

@@ -105,6 +105,7 @@ SNAPSHOTS = ["-raft-snap", "20", "-raft-snap-int", "20ms"]  # all the time
 def test_acknowledged_writes_survive_kill_exactly_once(node, mode):
     rand = random.Random("%d %s" % (SEED, mode))
     print("SEED=%d" % SEED)  # shown when the test fails
+    node.syncs = True  # so that some kills come in the middle of one
     node.start(*mode)
     node.execute("CREATE TABLE log(id INTEGER PRIMARY KEY, client TEXT, n INTEGER, filler TEXT)")
     story = Story()

@@ -5,7 +5,7 @@ import threading
 
 import pytest
 
-from conftest import IN_SOAK, SANITIZED, wait_until
+from conftest import IN_SOAK, ON_DISK_IN_SOAK, SANITIZED, wait_until
 from test_healing import QUICK, last_index, store, wait_healed, write
 
 pytestmark = pytest.mark.skipif(SANITIZED, reason="a sanitizer reports the crash")
@@ -16,6 +16,7 @@ BOOM = """#include <sqlite3ext.h>
 #include <time.h>
 #include <unistd.h>
 SQLITE_EXTENSION_INIT1
+static const char armed[] = "%s";
 static int deeper(volatile char *from)
 { volatile char here[4096]; here[0] = *from; return deeper(here) + here[0]; }
 static void boom(sqlite3_context *c, int n, sqlite3_value **v)
@@ -24,7 +25,9 @@ static void boom(sqlite3_context *c, int n, sqlite3_value **v)
     volatile char zero = 0;
     (void)n;
     sqlite3_result_text(c, how, -1, SQLITE_TRANSIENT);
-    if (access("%s", F_OK) != 0) return;
+    if (access(armed, F_OK) != 0) return;
+    if (!strcmp(how, "held")) { while (access(armed, F_OK) == 0) usleep(20000); return; }
+    if (!strcmp(how, "nap")) { usleep(1000); return; }
     if (!strcmp(how, "abort")) abort();
     if (!strcmp(how, "deep")) deeper(&zero);
     while (!strcmp(how, "endless")) zero++;
@@ -39,7 +42,7 @@ int sqlite3_boom_init(sqlite3 *db, char **e, const sqlite3_api_routines *api)
 
 
 class Boom:
-    """An SQL function that ends the process while it is armed."""
+    """An SQL function that ends the process, or holds it up, while it is armed."""
 
     def __init__(self, directory):
         self.armed = os.path.join(directory, "armed")
@@ -52,6 +55,9 @@ class Boom:
 
     def arm(self):
         open(self.armed, "wb").close()
+
+    def disarm(self):
+        os.unlink(self.armed)
 
 
 @pytest.fixture
@@ -121,10 +127,10 @@ def test_a1_a_single_node_goes_past_an_entry_that_crashes_it(node, boom, mode, h
     assert node.query("SELECT x FROM t") == [["kept"], ["after"]]
 
 
-@pytest.mark.parametrize("how", ["fault", "endless"])
+@pytest.mark.parametrize("how", ["fault", pytest.param("endless", marks=IN_SOAK)])
 def test_a1_a_cluster_goes_past_an_entry_that_ends_every_node(cluster, boom, how):
     cluster.start(3, *QUICK, *boom.flags, "-db-max-write-time", "100ms")
-    cluster.leader().execute("CREATE TABLE t(x)", "INSERT INTO t VALUES('kept')")
+    cluster.leader().write("CREATE TABLE t(x)", "INSERT INTO t VALUES('kept')")
     boom.arm()
     index = send(cluster.leader(), how)
     supervise(cluster.nodes, skipped(index), "nodes that have gone past it")
@@ -142,7 +148,7 @@ def test_a1_a_cluster_goes_past_an_entry_that_ends_every_node(cluster, boom, how
 
 def test_a1_nobody_goes_past_it_while_a_voter_is_missing(cluster, boom):
     cluster.start(3, *QUICK, *boom.flags)
-    cluster.leader().execute("CREATE TABLE t(x)", "INSERT INTO t VALUES('kept')")
+    cluster.leader().write("CREATE TABLE t(x)", "INSERT INTO t VALUES('kept')")
     missing = cluster.follower()
     missing.kill()
     rest = [n for n in cluster.nodes if n is not missing]
@@ -172,7 +178,7 @@ def test_a9_a_recovery_names_the_entry_that_has_ended_the_node(node, boom):
 @IN_SOAK
 def test_a1_a_reader_that_joins_meanwhile_does_not_hinder(cluster, boom):
     cluster.start(3, *QUICK, *boom.flags, "-db-max-write-time", "100ms")
-    cluster.leader().execute("CREATE TABLE t(x)", "INSERT INTO t VALUES('kept')")
+    cluster.leader().write("CREATE TABLE t(x)", "INSERT INTO t VALUES('kept')")
     boom.arm()
     index = send(cluster.leader(), "endless")
     voters = list(cluster.nodes)
@@ -185,7 +191,7 @@ def test_a1_a_reader_that_joins_meanwhile_does_not_hinder(cluster, boom):
 
 def test_a1_what_was_acknowledged_is_never_left_out(cluster, boom):
     cluster.start(3, *QUICK, *boom.flags)
-    cluster.leader().execute("CREATE TABLE t(x)")
+    cluster.leader().write("CREATE TABLE t(x)")
     index = last_index(cluster.leader()) + 1
     cluster.leader().execute("INSERT INTO t VALUES(boom('fault'))")
     cluster.wait_same("SELECT x FROM t")
@@ -197,7 +203,7 @@ def test_a1_what_was_acknowledged_is_never_left_out(cluster, boom):
     for node in cluster.nodes:
         said = node.get("/readyz").text
         assert "this node has applied it before" in said and "skip-entry" not in said
-    os.unlink(boom.armed)
+    boom.disarm()
     for node in cluster.nodes:
         node.kill()
         os.unlink(node.in_data("applied"))  # have it tried anew
@@ -209,6 +215,7 @@ def test_a1_what_was_acknowledged_is_never_left_out(cluster, boom):
     assert cluster.leader().query("SELECT x FROM t") == [["fault"], ["after"]]
 
 
+@ON_DISK_IN_SOAK
 def test_a1_a_long_write_is_applied_however_often_its_node_is_killed(node, mode):
     node.start(*mode)
     node.execute("CREATE TABLE t(x)")

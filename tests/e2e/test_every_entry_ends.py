@@ -4,7 +4,8 @@ import os
 
 import pytest
 
-from conftest import ON_DISK_IN_SOAK, run, wait_until
+from conftest import IN_SOAK, ON_DISK_IN_SOAK, run, wait_until
+from test_entries_that_end_nodes import Boom
 
 ENDLESS = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c) SELECT "
 TOO_LONG = {"error": "execute timeout: more steps than -db-max-write-time allows"}
@@ -41,20 +42,21 @@ def test_a1_an_endless_write_ends_on_every_node_and_is_not_repeated(cluster):
         assert node.query("SELECT x, count(*) FROM t GROUP BY x ORDER BY x") == [["after", 3], ["kept", 1]]
 
 
-def test_a_write_that_holds_up_all_others_is_told_of(node):
-    node.start()
+def test_a_write_that_holds_up_all_others_is_told_of(node, directory):
+    boom = Boom(directory)
+    node.start(*boom.flags)
+    boom.arm()
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        for seconds in (20, 60, 180, 300):  # a fast machine takes fewer for so many steps
-            write = pool.submit(node.post, "/db/execute?db_timeout=%ds" % seconds, [ENDLESS + "count(*) FROM c"], timeout=300)
-            told = wait_until(lambda w=write: node.get("/status").json["store"].get("applying") or w.done() and "not told of",
-                              "the write to be told of", timeout=300, pause=0.2)
+        write = pool.submit(node.post, "/db/execute", ["SELECT boom('held')"], timeout=300)
+        try:
+            told = wait_until(lambda: node.get("/status").json["store"].get("applying"), "the write to be told of")
             lag = next(float(line.split()[1]) for line in node.get("/metrics").text.splitlines()
                        if line.startswith("rqlite_raft_apply_lag_seconds "))
             reads = node.get("/readyz"), node.get("/readyz?sync&timeout=100ms"), node.query("SELECT 1", params="?level=none")
-            if not write.done():
-                break
-        assert lag >= 4 and told["what"].startswith("a write of 1 statement: WITH RECURSIVE c(i)"), (lag, told)
-        assert "all writes wait for entry %d, which has been running for" % told["index"] in node.log()
+        finally:
+            boom.disarm()
+        assert lag >= 4 and told["what"].startswith("a write of 1 statement: SELECT boom("), (lag, told)
+        node.wait_log("all writes wait for entry %d, which has been running for" % told["index"])
         assert [r.status for r in reads[:2]] == [200, 503] and "[+]sync " in reads[1].text and reads[2] == [[1]], reads
         assert "[+]store ok: all writes wait for entry %d, which has been" % told["index"] in reads[0].text, reads[0].text
         write.result()
@@ -100,12 +102,13 @@ def test_e4_used_up_rowids_are_the_statements_fault(cluster):
 
 
 @pytest.mark.skipif(os.environ.get("VARIANT", "release") != "release", reason="sanitizers want all addresses")
-def test_a1_no_entry_fills_the_memory_of_its_nodes(cluster):
-    for _ in range(3):
+@pytest.mark.parametrize("nodes", [1, pytest.param(3, marks=IN_SOAK)])
+def test_a1_no_entry_fills_the_memory_of_its_nodes(cluster, nodes):
+    for _ in range(nodes):
         node = cluster.add("-raft-snap-int", "100ms", launch=True)
         node.kill()
         node.launch(command=["prlimit", "--as=1500000000", *node.command(*node.flags)]).wait_ready()
-    cluster.wait_voters(3)
+    cluster.wait_voters(nodes)
     leader = cluster.leader()
     leader.execute("CREATE TABLE t(x)")
     for sql in ("INSERT INTO t " + ENDLESS + "randomblob(1000000) FROM c",
@@ -156,6 +159,7 @@ def test_statements_of_a_script_are_looked_at_one_by_one(node):
     assert node.one("SELECT count(DISTINCT a) FROM t") == 3000
 
 
+@ON_DISK_IN_SOAK
 def test_a1_a_node_stops_in_the_middle_of_an_entry(node, mode):
     node.start("-db-max-write-time", "100h", *mode)
     node.execute("CREATE TABLE t(x)", "INSERT INTO t VALUES(1)")
@@ -172,9 +176,10 @@ def test_a1_a_node_stops_in_the_middle_of_an_entry(node, mode):
     assert node.query("SELECT x FROM t") == [[1]]
 
 
-def test_a1_statements_that_are_nested_without_end_are_refused_by_every_node(cluster):
+@pytest.mark.parametrize("nodes", [1, pytest.param(3, marks=IN_SOAK)])
+def test_a1_statements_that_are_nested_without_end_are_refused_by_every_node(cluster, nodes):
     """While SQLite prepares them it calls itself for each level, until the stack ends, and the process with it."""
-    cluster.start(3)
+    cluster.start(nodes)
     levels = 300
     chains = ["CREATE TABLE v0(a)", "CREATE TABLE t(a)", "INSERT INTO v0 VALUES(1)"]
     for i in range(1, levels):

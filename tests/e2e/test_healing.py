@@ -57,9 +57,9 @@ def tamper(tmp_path_factory):
 
 def begin(cluster, n=3, rows=100, flags=QUICK):
     cluster.start(n, *flags)
-    cluster.leader().execute("CREATE TABLE t(id INTEGER PRIMARY KEY, x INTEGER)",
-                             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i < %d) "
-                             "INSERT INTO t SELECT i, 0 FROM n" % rows)
+    cluster.leader().write("CREATE TABLE t(id INTEGER PRIMARY KEY, x INTEGER)",
+                           "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i < %d) "
+                           "INSERT INTO t SELECT i, 0 FROM n" % rows)
     cluster.wait_same("SELECT count(*) FROM t")
 
 

@@ -333,7 +333,7 @@ def test_a5_a_directory_that_is_no_copy_keeps_its_vote_elsewhere(cluster, upgrad
         second.start()
         # Who moves again before it has heard that it is listed there looks like a copy.
         wait_until(lambda: cluster.members(second)[second.id]["addr"] == addr(second), "its new address to be listed")
-        second.execute("INSERT INTO t VALUES(1)")
+        second.write("INSERT INTO t VALUES(1)")
 
 
 def test_a5_an_old_copy_elsewhere_says_what_it_waits_for(cluster, make_node):

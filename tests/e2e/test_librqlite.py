@@ -151,6 +151,7 @@ def rest_of(process):
     return lines
 
 
+@pytest.mark.usefixtures("brisk")
 def test_the_leader_is_killed_under_writes(cluster, shared_chinook):
     total = 600
     cluster.start(3)
@@ -172,6 +173,7 @@ def test_the_leader_is_killed_under_writes(cluster, shared_chinook):
     assert {i for i in said if said[i] == "sold"} <= set(stored)
 
 
+@pytest.mark.usefixtures("brisk")
 def test_the_leader_is_killed_under_an_event_loop(cluster, shared_chinook):
     cluster.start(3)
     shared_chinook(cluster.nodes, "load", shared_data("chinook.sql"))

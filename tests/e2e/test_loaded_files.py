@@ -9,7 +9,7 @@ import unicodedata
 
 import pytest
 
-from conftest import ON_DISK_IN_SOAK
+from conftest import IN_SOAK, ON_DISK_IN_SOAK
 
 
 def make_file(path, *statements, encoding="UTF-8", page_size=4096):
@@ -202,7 +202,8 @@ def test_a_dump_may_be_in_any_encoding_that_windows_writes(running, encoding):
 
 
 @pytest.mark.parametrize("encoding, unit, times", [
-    ("UTF-8", "'x'", 68000000), ("UTF-16le", "char(120, 13)", 14000000), ("UTF-16be", "char(20013)", 23000000)])
+    pytest.param("UTF-8", "'x'", 68000000, marks=IN_SOAK), ("UTF-16le", "char(120, 13)", 14000000),
+    pytest.param("UTF-16be", "char(20013)", 23000000, marks=IN_SOAK)])
 @ON_DISK_IN_SOAK
 def test_a_dump_says_which_rows_only_a_file_brings_back(running, directory, encoding, unit, times):
     rows = "CREATE TABLE t(id INTEGER PRIMARY KEY, a); INSERT INTO t VALUES(1, 'small'), (2, replace(hex(zeroblob(%d)), '00', %s));" % (times, unit)
@@ -217,7 +218,9 @@ def test_a_dump_says_which_rows_only_a_file_brings_back(running, directory, enco
     assert running.query("SELECT name FROM sqlite_schema") == []
 
 
-@pytest.mark.parametrize("encoding, line, times", [("UTF-8", "char(120, 13, 10)", 22000000), ("UTF-8", "char(13, 0)", 33000000), ("UTF-16le", "char(120, 13, 10)", 8700000)])
+@pytest.mark.parametrize("encoding, line, times", [
+    pytest.param("UTF-8", "char(120, 13, 10)", 22000000, marks=IN_SOAK), ("UTF-8", "char(13, 0)", 33000000),
+    pytest.param("UTF-16le", "char(120, 13, 10)", 8700000, marks=IN_SOAK)])
 @ON_DISK_IN_SOAK
 def test_the_largest_texts_come_back_whatever_their_lines_end_with(running, directory, encoding, line, times):
     file = make_file(os.path.join(directory, "file"), "CREATE TABLE t(a); INSERT INTO t VALUES(replace(hex(zeroblob(%d)), '00', %s))" % (times, line),

@@ -119,6 +119,7 @@ def test_a_key_is_known_to_every_node_and_to_the_next_leader(cluster):
         answer = execute(node, "k", "INSERT INTO t(v) VALUES ('b')")
         assert answer.status == 422, answer
     leader.kill()
+    cluster.leader()
     assert execute(follower, "k", "INSERT INTO t(v) VALUES ('a')", params="?raft_index").json == first.json
     assert rows(follower) == [[1, "a"]]
 

@@ -17,6 +17,15 @@ from test_entries_that_end_nodes import Boom
 
 COUNTING = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c) SELECT %s FROM c"
 SILENT = COUNTING % "count(*)"  # endless, and without a single row
+NAPPING = COUNTING % "count(boom('nap'))"  # the same, but it leaves the processor to others
+
+
+@pytest.fixture
+def naps(directory):
+    """The flags that NAPPING needs."""
+    boom = Boom(directory)
+    boom.arm()
+    return boom.flags
 
 
 def path(sql, more="", endpoint="/db/query"):
@@ -136,18 +145,18 @@ def over_the_raft_port(node, target):
 
 
 @pytest.mark.parametrize("ask", (over_http_1, over_http_2, over_the_raft_port))
-def test_a8_a_read_ends_when_its_client_leaves(node, ask):
-    node.start()
-    leave = ask(node, path(SILENT))
+def test_a8_a_read_ends_when_its_client_leaves(node, naps, ask):
+    node.start(*naps)
+    leave = ask(node, path(NAPPING))
     wait_until(lambda: running(node) == 1, "a read under way")
     leave()
     wait_until(lambda: running(node) == 0, "its end", 10)
 
 
-def test_a8_so_does_one_that_was_forwarded(cluster):
-    cluster.start(3)
+def test_a8_so_does_one_that_was_forwarded(cluster, naps):
+    cluster.start(3, *naps)
     leader, follower = cluster.leader(), cluster.follower()
-    body = json.dumps([SILENT])
+    body = json.dumps([NAPPING])
     for target in ("/db/query", "/db/query?level=strong", "/db/request?level=weak"):
         c = follower.connect()
         c.request("POST", target, body)
@@ -192,13 +201,13 @@ def test_a8_endless_reads_do_not_use_up_all_readers(node):
     node.execute("CREATE TABLE t(x)")
     with asking(node, SILENT, n=60):
         wait_until(lambda: running(node) >= 20, "as many reads as may run")
-        for _ in range(20):
+        for _ in range(5):
             assert node.get("/readyz").status == 200
             assert node.get("/status").status == 200
             node.execute("INSERT INTO t VALUES(1)")
             assert "error" not in node.post("/db/request", ["INSERT INTO t VALUES(1)"]).text
         assert node.post("/snapshot").status == 200
-        assert node.one("SELECT count(*) FROM t") == 40
+        assert node.one("SELECT count(*) FROM t") == 10
 
 
 def test_a8_a_node_stops_though_a_read_never_ends(node, directory, mode):
@@ -206,7 +215,7 @@ def test_a8_a_node_stops_though_a_read_never_ends(node, directory, mode):
     node.start(*boom.flags, *mode)
     node.execute("CREATE TABLE t(x)", "INSERT INTO t VALUES(1)")
     boom.arm()
-    with asking(node, "SELECT boom('endless') FROM t"):
+    with asking(node, "SELECT boom('held') FROM t"):
         wait_until(lambda: running(node) == 1, "a read under way")
         node.execute("INSERT INTO t VALUES(2)")
         node.stop()

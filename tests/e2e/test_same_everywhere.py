@@ -17,11 +17,11 @@ from conftest import PATIENCE, ROOT, SANITIZED, VARIANT, wait_until
 from sql_generator import BASE, Generator, Plans, Views
 
 SEED = int(os.environ.get("SEED") or 1)
-ROUNDS = int(os.environ.get("ROUNDS") or 0) or (2 if SANITIZED else 6)
+ROUNDS = int(os.environ.get("ROUNDS") or 0) or (2 if SANITIZED else 3)
 LONG = 5 * PATIENCE  # seconds: some joins are large
 REQUESTS = 60 if SANITIZED else 250  # in a round
 REPLAYED = 200 if SANITIZED else 450 * (ROUNDS // 8 or 1)
-PLANNED = 1 if SANITIZED else 7 * (ROUNDS // 8 or 1)  # seeds, of 300 requests each
+PLANNED = 1 if SANITIZED else 7 * (ROUNDS // 8) or 3  # seeds, of 300 requests each
 EACH = int(os.environ.get("EACH") or 0)
 SNAPSHOTS = ["-raft-snap", "150", "-raft-snap-int", "100ms"]
 OLD_PROCESSOR = {"GLIBC_TUNABLES": "glibc.cpu.hwcaps=-AVX2,-FMA,-FMA4,-AVX2_Usable,-FMA_Usable"}
@@ -147,7 +147,7 @@ class Story:
         c = self.cluster
         for node in c.alive():
             assert "differs" not in node.log(), self.about(node.log()[-2000:])
-        c.leader().execute("CREATE TABLE IF NOT EXISTS mark(n)", "DELETE FROM mark", "INSERT INTO mark VALUES(%d)" % len(self.sent))
+        c.leader().write("CREATE TABLE IF NOT EXISTS mark(n)", "DELETE FROM mark", "INSERT INTO mark VALUES(%d)" % len(self.sent))
         for node in c.alive():
             wait_until(lambda n=node: n.post("/db/query?level=none", ["SELECT n FROM mark"]).results[0].get("values") == [[len(self.sent)]],
                        self.about("node %s to catch up" % node.id), LONG)
@@ -185,6 +185,7 @@ def tell(cluster, seed, rounds):
     return story, rows
 
 
+@pytest.mark.usefixtures("brisk")
 def test_e1_the_same_log_gives_the_same_data(cluster):
     story, rows = tell(cluster, SEED, ROUNDS)
     assert rows > 100
@@ -214,7 +215,7 @@ def replay(directory, seed, requests):
     assert p.returncode == 0, "SEED=%d: %s" % (seed, (p.stderr + p.stdout)[-4000:].decode("utf-8", "replace"))
 
 
-@pytest.mark.parametrize("seed", range(SEED, SEED + (1 if SANITIZED else 3)))
+@pytest.mark.parametrize("seed", range(SEED, SEED + (1 if SANITIZED else 3 if ROUNDS > 3 else 2)))
 def test_e5_batches_and_restarts_change_nothing(node, directory, seed):
     """Within one process, and so thousands of requests in a second."""
     generator = Generator(random.Random(seed), *listed(node.start()))

@@ -9,16 +9,18 @@ import urllib.parse
 import pytest
 
 from conftest import SANITIZED, wait_until
+from test_entries_that_end_nodes import Boom
 
-ROWS = 300000 if SANITIZED else 3000000
+ROWS = 40000 if SANITIZED else 400000
+WIDE = "row number " * 20  # so many of them are more than MEMORY
 MEMORY = 64 << 20
 ENDLESS = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c) SELECT i, 'row number '||i FROM c"
 SILENT = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c) SELECT max(i) FROM c"
 
 
-def rows(n=ROWS):
+def rows(n, text="row number "):
     return ("WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c WHERE i<%d) "
-            "SELECT i, 'row number '||i AS t FROM c" % n)
+            "SELECT i, '%s'||i AS t FROM c" % (n, text))
 
 
 def path(sql, more=""):
@@ -60,16 +62,16 @@ def read_watched(node, target, watched=None, **more):
 def expected_length(n=ROWS):
     digits = sum(len(str(10 ** k)) * (min(n, 10 ** (k + 1) - 1) - 10 ** k + 1) for k in range(len(str(n))))
     head = len('{"results":[{"columns":["i","t"],"types":["integer","text"],"values":[') + len("]}]}")
-    return head + 2 * digits + n * len('[,"row number "],') - 1
+    return head + 2 * digits + n * len('[,"%s"],' % WIDE) - 1
 
 
 @pytest.mark.parametrize("more", ["&level=none", "&level=weak", "&level=linearizable"])
 def test_a_large_result_costs_little_memory(node, more):
     node.start("-on-disk")
     node.query("SELECT 1", params="?level=linearizable")  # the first one of a term goes through the log
-    length, last, answer = read_watched(node, path(rows(), more))
+    length, last, answer = read_watched(node, path(rows(ROWS, WIDE), more))
     assert length == expected_length()
-    assert last.endswith(b'[%d,"row number %d"]]}]}' % (ROWS, ROWS))
+    assert last.endswith(b'[%d,"%s%d"]]}]}' % (ROWS, WIDE.encode(), ROWS))
     assert answer.headers["Content-Length"] is None
     assert answer.headers["X-Rqlite-Served-By"] == "127.0.0.1:%d" % node.http
     assert node.one("SELECT 1") == 1
@@ -114,10 +116,10 @@ def test_a_small_answer_has_its_length(node):
 def test_a_follower_passes_rows_on(cluster):
     cluster.start(3)
     leader, follower = cluster.leader(), cluster.follower()
-    length, last, answer = read_watched(follower, path(rows()), [leader, follower])
+    length, last, answer = read_watched(follower, path(rows(ROWS, WIDE)), [leader, follower])
     assert length == expected_length() and last.endswith(b"]]}]}")
     assert answer.headers["X-Rqlite-Served-By"] == "127.0.0.1:%d" % leader.raft
-    length, _, _ = read_watched(follower, "/db/request", [leader, follower], method="POST", body=json.dumps([rows()]))
+    length, _, _ = read_watched(follower, "/db/request", [leader, follower], method="POST", body=json.dumps([rows(ROWS, WIDE)]))
     assert length == expected_length()
     assert follower.post("/db/request", ["CREATE TABLE t(x)", "INSERT INTO t VALUES(1) RETURNING x"]).status == 200
 
@@ -236,6 +238,7 @@ def test_a_client_that_reads_too_slowly_is_told(node):
     c.close()
 
 
+@pytest.mark.usefixtures("brisk")
 def test_a_leader_that_dies_is_an_error_behind_the_rows(cluster):
     cluster.start(3)
     leader, follower = cluster.leader(), cluster.follower()
@@ -296,16 +299,19 @@ def test_sql_text_to_load_counts_as_what_it_takes(node):
         assert alone.status == 413 and "this request alone takes more memory" in alone.text
 
 
-def test_what_a_follower_has_given_up_counts_on_the_leader(cluster):
+def test_what_a_follower_has_given_up_counts_on_the_leader(cluster, directory):
     """There it waits on: here for a write that takes long."""
-    cluster.start(2, "-http-max-memory", str(8 << 20), "-db-max-write-time", "10s")
+    boom = Boom(directory)
+    boom.arm()
+    cluster.start(2, "-http-max-memory", str(8 << 20), *boom.flags)
     leader, follower = cluster.leader(), cluster.follower()
     leader.execute("CREATE TABLE t(x)")
     big = json.dumps(["INSERT INTO t VALUES ('%s')" % ("x" * (1 << 20))])
-    with begin(leader, "/db/execute", json.dumps([SILENT]).encode()) as s:
+    with begin(leader, "/db/execute", json.dumps(["SELECT boom('held')"]).encode()) as s:
         wait_until(lambda: leader.get("/status?key=store.fsm_index").json
                    < leader.get("/status?key=store.raft.last_log_index").json, "the long write")
         answers = [follower.post("/db/execute?timeout=100ms", big).text for _ in range(10)]
+        boom.disarm()
         # Those that the leader keeps waiting before its log are dropped once nobody waits for them.
         assert all("in time" in a or "clients take too much memory" in a for a in answers), answers
         assert s.recv(1)

@@ -90,9 +90,7 @@ def test_a_slow_reader_gets_it_all(https):
     with wrapped(https, https.context) as s:
         s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)  # far less than there is to send
         s.sendall(b"GET /db/query?q=SELECT+a+FROM+t HTTP/1.0\r\n\r\n")
-        got = b""
-        while piece := s.recv(3000):
-            got += piece
+        got = b"".join(iter(lambda: s.recv(3000), b""))
     assert got.count(b"0") >= 8000000 and got.endswith(b"]]}]}")
 
 

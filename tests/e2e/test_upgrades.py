@@ -181,8 +181,11 @@ def test_e7_a_read_only_node_lowers_no_rules(cluster):
     assert rules(first)["too_old"] == "2"
     later = cluster.add()
     cluster.wait_voters(2)
-    first.post("/leader")
-    wait_until(lambda: cluster.leader() is later, "the other voter to lead")
+
+    def handed_over():
+        first.post("/leader?wait")
+        return cluster.leader() is later
+    wait_until(handed_over, "the other voter to lead")
     assert changes(later)
 
 

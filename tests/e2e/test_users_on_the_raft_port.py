@@ -8,9 +8,9 @@ import pytest
 import peer as p
 from conftest import SANITIZED, wait_until
 from peer import Peer, field, hello, statements
+from test_entries_that_end_nodes import Boom
 
 SELECT = statements("SELECT 1")
-ENDLESS = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c) SELECT count(*) FROM c"
 
 
 @pytest.fixture
@@ -76,15 +76,17 @@ def peak(node):
 
 
 @pytest.mark.parametrize("user,method", [("execute", p.EXECUTE), ("load", p.SCRIPT)])
-def test_t3_a_request_counts_until_it_is_done(start, user, method):
+def test_t3_a_request_counts_until_it_is_done(start, directory, user, method):
     """A script also when its caller has left; a write that has not begun leaves with him."""
-    node = start("-http-max-memory", str(40 << 20), "-db-max-write-time", "10s")
+    boom, held = Boom(directory), "CREATE TABLE h AS SELECT boom('held')"
+    node = start("-http-max-memory", str(40 << 20), *boom.flags)
+    boom.arm()
     comment = "-- %s\nCREATE TABLE IF NOT EXISTS t(x);" % ("x" * 5000000)
-    endless, message = ((statements(ENDLESS), statements(comment)) if method == p.EXECUTE
-                        else (field(1, ENDLESS), field(1, comment)))
+    long, message = [statements(sql) if method == p.EXECUTE else field(1, sql) for sql in (held, comment)]
     first, who = login(node, user)
     with first:
-        first.call(p.SERVICE_DATABASE, method, endless, **who)
+        first.call(p.SERVICE_DATABASE, method, long, **who)
+        wait_until(lambda: node.get("/status?key=store.sqlite3.conn_pool_stats.rw.in_use").json, "the first to begin")
 
         def refused():
             """The refusal comes at once, an answer when the first one is through."""
@@ -98,6 +100,7 @@ def test_t3_a_request_counts_until_it_is_done(start, user, method):
             return f[3].decode("utf-8", "replace") if f[0] == p.END and f[3] != field(2, "OK") else ""
         callers = []
         answers = [refused() for _ in range(12)]
+        boom.disarm()
         assert answers[0] == "" and "too much memory" in answers[-1], answers
         first.until(p.END)
         for c in callers:

@@ -80,7 +80,7 @@ def test_t3_a_user_has_only_so_many_files_on_the_raft_port(start, user, method, 
     with c:
         for _ in range(100):
             c.call(p.SERVICE_DATABASE, method, message, how, **who)
-        ends = ends_so_far(c)
+        ends = [end_of(c) for _ in range(100 - most)] + ends_so_far(c)
         assert len(ends) == 100 - most and all(b"too many" in end for end in ends)
         with Peer(node, hello(p.BULK)) as other:
             other.call(p.SERVICE_DATABASE, method, message, how, user="all", password="all")
@@ -122,8 +122,8 @@ def test_t3_a_byte_now_and_then_keeps_no_load(start, more):
     ("backup", p.BACKUP, b""),
     ("query", p.QUERY, statements("SELECT zeroblob(100000) FROM (VALUES(1), (2), (3))")),
     ("query", p.QUERY, statements(ENDLESS.replace("count(*)", "i")))], ids=["backup", "results", "read"])
-def test_t3_what_is_not_taken_on_the_raft_port_ends(start, user, method, message):
-    c, who = login(fill(start("-http-stall-timeout", "200ms")), user)
+def test_t3_what_is_not_taken_on_the_raft_port_ends(start, auth, user, method, message):
+    c, who = login(fill(start()).restart(*auth, "-http-stall-timeout", "200ms"), user)  # not for our own request
     c.call(p.SERVICE_DATABASE, method, message, **who)
     assert b"not taken in time" in end_of(c)
 
@@ -169,6 +169,13 @@ def test_a9_a_node_without_descriptors_waits(node, mode, left):
     assert node.one("SELECT b FROM t") == 9
 
 
+def wait_bound_key(node):
+    def look():
+        keys = reader_keys(node) if os.path.exists(node.in_data("cluster-secret")) else {}
+        return max(keys, default=1) > 1 and max(keys.items())
+    return wait_until(look, "the key of a read-only node")
+
+
 class Reader:
     """Stands in for a read-only node that asks for snapshots, takes none, and says that it is still at it."""
 
@@ -176,7 +183,7 @@ class Reader:
         self.leader = fill(start(), 5000000)
         self.node = start("-raft-non-voter", "-join", "127.0.0.1:%d" % self.leader.raft, "-join-as", "join-read-only",
                           node_id="2")
-        self.bound, self.key = max(reader_keys(self.node).items())
+        self.bound, self.key = wait_bound_key(self.node)
         self.node.kill()
 
     def dial(self, kind):
@@ -232,9 +239,8 @@ def test_t3_a_read_only_node_does_not_keep_snapshots_from_being_folded(start, wh
         leader.execute("UPDATE t SET b = randomblob(5000000)")
         leader.post("/snapshot")
     assert reader.over.wait(30 + PATIENCE)
-    if "nothing was taken" not in leader.log():  # on a busy machine that may come first
-        leader.wait_log(why)
-        assert leader.post("/reap").status == 200
+    wait_until(lambda: why in leader.log() or "nothing was taken" in leader.log(), "the reason")  # first, on a busy machine
+    wait_until(lambda: leader.post("/reap").status == 200, "the snapshots to be folded")
 
 
 def test_t1_who_answers_at_a_join_address_gets_no_proof_to_pass_on(cluster):

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from conftest import PATIENCE, RQLITE, wait_until
+from conftest import IN_SOAK, PATIENCE, RQLITE, wait_until
 
 TABLE = "CREATE TABLE t(n INTEGER PRIMARY KEY, v)"
 
@@ -44,7 +44,8 @@ LARGE = ("INSERT INTO s WITH RECURSIVE r(i) AS (SELECT 1 UNION ALL SELECT i + 1 
          " RETURNING hex(zeroblob(50000))")
 
 
-@pytest.mark.parametrize("leader", ["stays", "hands over", "is killed"])
+@pytest.mark.parametrize("leader", [pytest.param("stays", marks=IN_SOAK), "hands over", "is killed"])
+@pytest.mark.usefixtures("brisk")
 def test_a10_what_is_queued_behind_a_slow_write_is_written_once(cluster, leader):
     """Also if the results of that, or of all together, are larger than nodes send or keep."""
     cluster.start(3, "-write-queue-timeout", "300ms", "-db-max-write-time", "2s")
