@@ -37,7 +37,6 @@ class Member(Node):
         super().__init__(directory, node_id)
         self.advertised = network.add(node_id, self.raft)
         self.paused = False
-        self.syncs = True  # these stories hold however long that takes
 
     def command(self, *flags):
         return super().command("-raft-adv-addr", "127.0.0.1:%d" % self.advertised, *flags)

@@ -28,7 +28,6 @@ BIN = os.path.join(ROOT, "build", *([] if VARIANT == "release" else [VARIANT]), 
 RQLITED = os.environ.get("RQLITED") or os.path.join(BIN, "rqlited")
 RQLITE = os.environ.get("RQLITE") or os.path.join(BIN, "rqlite")
 PATIENCE = 120 if SANITIZED else 60  # seconds any condition may take on a busy machine
-REAL_SYNCS = bool(os.environ.get("REAL_SYNCS"))  # see spare_the_disk()
 
 # One more form of what `make test` proves already, and a costly one.
 IN_SOAK = pytest.mark.skipif(not os.environ.get("SOAK"), reason="make soak runs it (SOAK=1)")
@@ -130,7 +129,7 @@ SYNC_FILTER = _sync_filter()
 def spare_the_disk():
     """In a child before exec: it does not wait for the disk.  That may take seconds where other tests write gigabytes, and a
     node rightly takes it for a disk that hangs: it is not ready, and lets another lead.  What is written outlives a kill all
-    the same; the power is cut in the simulator only.  Where this is not allowed, syncs stay what they are."""
+    the same; who cuts a disk off sets Node.syncs.  Where this is not allowed, syncs stay what they are."""
     if SYNC_FILTER:
         if os.geteuid() != 0:
             LIBC.prctl(38, *map(ctypes.c_ulong, (1, 0, 0, 0)))  # PR_SET_NO_NEW_PRIVS
@@ -174,6 +173,7 @@ class Node:
     """One rqlited process and its data directory."""
 
     timeouts = CALM
+    syncs = bool(os.environ.get("REAL_SYNCS"))  # it waits for the disk; see spare_the_disk()
 
     def __init__(self, directory, node_id="1"):
         self.data = os.path.join(directory, "data")
@@ -185,7 +185,6 @@ class Node:
         self.flags = []
         self.context = None  # of TLS, if that is what the HTTP port speaks
         self.login = None  # "user:password" of every request that has no Authorization of its own
-        self.syncs = REAL_SYNCS  # it waits for the disk
         self.process = None
         self.starts = 0
         open(self.log_path, "wb").close()

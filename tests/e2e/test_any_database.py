@@ -203,6 +203,7 @@ def test_a_dump_is_the_same_on_all_nodes(cluster, directory):
         leader = cluster.leader()
 
 
+@pytest.mark.usefixtures("brisk")
 def test_half_a_dump_leaves_no_half_of_an_index(cluster, directory):
     """Without BEGIN what ran before an error stays, on all nodes and when they start again: but only what can be used, dropped and dumped."""
     cluster.start(3)
@@ -221,10 +222,10 @@ def test_half_a_dump_leaves_no_half_of_an_index(cluster, directory):
             for node in cluster.nodes:
                 node.wait_ready()
         text = cluster.leader().get("/db/backup?fmt=sql").body
-        cluster.leader().execute(*("DROP TABLE " + name for name in stays))
+        cluster.leader().write(*("DROP TABLE " + name for name in stays))
         assert cluster.wait_same("SELECT name FROM sqlite_schema") == []
         load_text(cluster.leader(), text)
-        cluster.leader().execute(*("DROP TABLE " + name for name in stays))
+        cluster.leader().write(*("DROP TABLE " + name for name in stays))
 
 
 def random_schema(random):

@@ -18,11 +18,12 @@ import time
 import pytest
 
 from chaos import ELECTION, ROUNDS, SEED, SNAPSHOTS, Cluster, Load
-from conftest import PATIENCE, wait_until
+from conftest import PATIENCE, Node, wait_until
 
 
 @pytest.fixture
-def make_cluster(directory):
+def make_cluster(directory, monkeypatch):
+    monkeypatch.setattr(Node, "syncs", True)  # these stories hold however long the disk takes
     clusters = []
 
     def make(n, *flags):

@@ -159,12 +159,13 @@ def test_statements_of_a_script_are_looked_at_one_by_one(node):
     assert node.one("SELECT count(DISTINCT a) FROM t") == 3000
 
 
-@ON_DISK_IN_SOAK
-def test_a1_a_node_stops_in_the_middle_of_an_entry(node, mode):
-    node.start("-db-max-write-time", "100h", *mode)
+def test_a1_a_node_stops_in_the_middle_of_an_entry(node, directory, mode):
+    boom = Boom(directory)
+    boom.arm()
+    node.start("-db-max-write-time", "100h", *boom.flags, *mode)
     node.execute("CREATE TABLE t(x)", "INSERT INTO t VALUES(1)")
     client = node.connect()
-    client.request("POST", "/db/execute", '["INSERT INTO t %si FROM c"]' % ENDLESS)
+    client.request("POST", "/db/execute", '''["INSERT INTO t %sboom('nap') FROM c"]''' % ENDLESS)
     index = wait_until(lambda: node.get("/status?key=store").json["raft"]["last_log_index"] > 3 and
                        node.get("/status?key=store.sqlite3.conn_pool_stats.rw.in_use").json == 1 and
                        node.get("/status?key=store.raft.last_log_index").json, "an endless entry")

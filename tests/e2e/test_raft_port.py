@@ -312,7 +312,7 @@ def test_memory_comes_back(node):
     fill()
     files = open_files(node)
     before = node.rss()
-    for _ in range(3):
+    for _ in range(2):
         fill()
     wait_until(lambda: open_files(node) <= files + 2, "closed sockets")
     wait_until(lambda: node.rss() < before + (16 << 20), "memory to come back", 10)

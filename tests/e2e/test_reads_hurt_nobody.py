@@ -196,18 +196,18 @@ def test_a8_a_load_ends_when_its_client_leaves(cluster, directory):
     assert leader.one("SELECT count(*) FROM mine") == 0
 
 
-def test_a8_endless_reads_do_not_use_up_all_readers(node):
-    node.start("-db-max-ro-conns", "20")
+def test_a8_endless_reads_do_not_use_up_all_readers(node, naps):
+    node.start("-db-max-ro-conns", "20", *naps)
     node.execute("CREATE TABLE t(x)")
-    with asking(node, SILENT, n=60):
+    with asking(node, NAPPING, n=60):
         wait_until(lambda: running(node) >= 20, "as many reads as may run")
-        for _ in range(5):
+        for _ in range(20):
             assert node.get("/readyz").status == 200
             assert node.get("/status").status == 200
             node.execute("INSERT INTO t VALUES(1)")
             assert "error" not in node.post("/db/request", ["INSERT INTO t VALUES(1)"]).text
         assert node.post("/snapshot").status == 200
-        assert node.one("SELECT count(*) FROM t") == 10
+        assert node.one("SELECT count(*) FROM t") == 40
 
 
 def test_a8_a_node_stops_though_a_read_never_ends(node, directory, mode):

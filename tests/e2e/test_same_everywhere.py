@@ -13,7 +13,7 @@ import time
 
 import pytest
 
-from conftest import PATIENCE, ROOT, SANITIZED, VARIANT, wait_until
+from conftest import IN_SOAK, PATIENCE, ROOT, SANITIZED, VARIANT, wait_until
 from sql_generator import BASE, Generator, Plans, Views
 
 SEED = int(os.environ.get("SEED") or 1)
@@ -215,7 +215,7 @@ def replay(directory, seed, requests):
     assert p.returncode == 0, "SEED=%d: %s" % (seed, (p.stderr + p.stdout)[-4000:].decode("utf-8", "replace"))
 
 
-@pytest.mark.parametrize("seed", range(SEED, SEED + (1 if SANITIZED else 3 if ROUNDS > 3 else 2)))
+@pytest.mark.parametrize("seed", [pytest.param(SEED, marks=IN_SOAK), *range(SEED + 1, SEED + (2 if SANITIZED else 3))])
 def test_e5_batches_and_restarts_change_nothing(node, directory, seed):
     """Within one process, and so thousands of requests in a second."""
     generator = Generator(random.Random(seed), *listed(node.start()))

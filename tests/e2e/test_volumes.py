@@ -20,6 +20,7 @@ class Volume:
 
     def __init__(self, node, image):
         self.node, self.image = node, image
+        node.syncs = True
         os.makedirs(node.data)
         with open(image, "wb") as f:
             f.truncate(400 << 20)
