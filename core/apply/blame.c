@@ -47,6 +47,7 @@ struct blame {
     struct io_file *file;
     struct note note; /* as it was found */
     struct last found, last;
+    atomic_bool forgotten;  /* last is of another cluster */
     _Atomic uint32_t times; /* note.times, until the entry has been applied */
     _Atomic uint64_t applied, index, term;
     char stack[STACK_BYTES];
@@ -184,6 +185,10 @@ static void blame_acquit(struct blame *b)
 void blame_applied(struct blame *b, uint64_t index, uint64_t term)
 {
     if (b == NULL) return;
+    if (atomic_load_explicit(&b->forgotten, memory_order_relaxed)) {
+        atomic_store(&b->forgotten, false);
+        b->last.index = 0;
+    }
     if (term && index > b->last.index) {
         b->last = (struct last){index, term, ~(index ^ term)};
         (void)!b->io->ops->note(b->file, sizeof(struct record), &b->last, sizeof b->last,
@@ -201,6 +206,17 @@ void blame_last(const struct blame *b, uint64_t *index, uint64_t *term)
 {
     *index = b ? b->found.index : 0;
     *term = b ? b->found.term : 0;
+}
+
+enum err blame_forget_last(struct blame *b, struct why *why)
+{
+    const struct last none = {.opposite = ~UINT64_C(0)};
+    enum err e;
+
+    if (b == NULL) return ERR_OK;
+    atomic_store(&b->forgotten, true);
+    e = b->io->ops->note(b->file, sizeof(struct record), &none, sizeof none, why);
+    return e ? e : b->io->ops->sync(b->file, why);
 }
 
 void blame_look(struct io *io, const char *data_dir, uint64_t *index, uint64_t *term)

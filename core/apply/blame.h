@@ -19,6 +19,7 @@
  *
  * Beside that lies the newest entry that certainly was applied here, and so is committed:
  * up to there a node may apply its log when it starts, whether there is a leader or not.
+ * And a log that ends before it has lost acknowledged writes.
  *
  * Owner: the apply thread, unless said otherwise.  NULL blames nobody.
  */
@@ -49,7 +50,10 @@ void blame_applied(struct blame *b, uint64_t index, uint64_t term);
 /* The newest entry of which an earlier run said so; 0, 0: not known. */
 void blame_last(const struct blame *b, uint64_t *index, uint64_t *term);
 
-/* The same of a data directory that no node has open. */
+/* That entry is none of the cluster in which the node goes on.  Any thread. */
+MUST_USE enum err blame_forget_last(struct blame *b, struct why *why);
+
+/* blame_last() of a data directory that no node has open. */
 void blame_look(struct io *io, const char *data_dir, uint64_t *index, uint64_t *term);
 
 /* The entry it is at never ends, so this process will.  Any thread. */

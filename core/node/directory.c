@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/apply/blame.h"
 #include "core/base/smallfile.h"
 #include "core/net/server.h"
 #include "core/node/parts.h"
@@ -185,8 +186,9 @@ enum err node_set_cluster_id(struct node *n, uint64_t id, struct why *why)
                                .node_id = n->o.id,
                                .address = n->o.raft_addr,
                                .software = n->o.version};
-    enum err e = identity_save(n->o.io, n->o.data_dir, CLUSTER_ID, id, why);
+    enum err e = blame_forget_last(n->blame, why);
 
+    if (!e) e = identity_save(n->o.io, n->o.data_dir, CLUSTER_ID, id, why);
     if (!e && n->net) e = net_set_identity(n->net, &who, why);
     if (!e) n->cluster_id = id;
     return e;

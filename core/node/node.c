@@ -74,15 +74,6 @@ enum err node_bootstrap_as(struct node *n, const struct raft_config *c,
                           .config = c,
                           .cluster_id = cluster_id,
                           .any_id = rand_entropy() | 1};
-    enum err e = loop_call(n->loop, &b.mail) ? b.result : ERR_CLOSED;
-
-    if (e) return why_set(why, e, "bootstrap: %s", err_name(e));
-    return ERR_OK;
-}
-
-enum err node_bootstrap(struct node *n, struct why *why)
-{
-    struct raft_config c;
     uint64_t applied, term;
     enum err e;
 
@@ -91,9 +82,19 @@ enum err node_bootstrap(struct node *n, struct why *why)
         return why_set(why, ERR_CORRUPT,
                        "entries up to %" PRIu64
                        " were applied in %s, but its log and its "
-                       "snapshots are gone: put them back, or start with -join if other "
+                       "snapshots are gone: put them back, or let it join if other "
                        "nodes have the data. A new cluster needs an empty directory",
                        applied, n->o.data_dir);
+    e = loop_call(n->loop, &b.mail) ? b.result : ERR_CLOSED;
+    if (e) return why_set(why, e, "bootstrap: %s", err_name(e));
+    return ERR_OK;
+}
+
+enum err node_bootstrap(struct node *n, struct why *why)
+{
+    struct raft_config c;
+    enum err e;
+
     raft_config_init(&c);
     e = raft_config_put(&c, n->o.id, n->o.raft_addr, true);
     (void)raft_config_set_directory(&c, n->o.id, atomic_load(&n->directory));

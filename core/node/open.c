@@ -280,12 +280,13 @@ static void node_begin_watch(struct node *n)
 }
 
 /* Without room for so small a file the node does without it. */
-static void node_open_blame(struct node *n, uint64_t snapshot)
+static void node_open_blame(struct node *n)
 {
-    uint64_t index, term, last = raft_last_index(n->raft);
+    uint64_t index, term;
     struct why why;
 
-    if (blame_open(&n->blame, n->o.io, n->o.data_dir, n->o.version, last, &why))
+    if (blame_open(&n->blame, n->o.io, n->o.data_dir, n->o.version,
+                   raft_last_index(n->raft), &why))
         logger_warn(n->o.logger, "store",
                     "an entry that ends this process will not be noticed: %s", why.text);
     else if (blame_suspect(n->blame))
@@ -296,13 +297,6 @@ static void node_open_blame(struct node *n, uint64_t snapshot)
                     blame_culprit(n->blame) ? "is not tried again"
                                             : "is tried once more");
     blame_last(n->blame, &index, &term);
-    if (index > last && index > snapshot && last > 0)
-        logger_error(
-            n->o.logger, "store",
-            "entry %" PRIu64 " was applied here, but the log ends with entry %" PRIu64
-            ": acknowledged writes are missing, unless other nodes have them. Were "
-            "older files put back? See \"Damaged data\" in docs/operations.md",
-            index, last);
     raft_restore_committed(n->raft, index, term);
 }
 
@@ -350,7 +344,7 @@ static enum err node_open_once(struct node **out, const struct node_options *o,
     if (!e) e = settings_know_log(&n->o, n->wal, found.snapshot.index, why);
     if (e) goto fail;
     raft_restore_withheld(n->raft, since);
-    node_open_blame(n, found.snapshot.index);
+    node_open_blame(n);
     e = node_open_database(n, &found.snapshot, why);
     if (!e && found.snapshot.index == 0)
         atomic_store(&n->unfilled_to, raft_commit(n->raft) ? raft_commit(n->raft)

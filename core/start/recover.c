@@ -145,7 +145,8 @@ static enum err recover_open_all(struct recovery *r, struct why *why)
     if (e == ERR_NOT_FOUND)
         return why_set(why, e,
                        "refused to recover cluster with no initial state, this is "
-                       "probably an operator error");
+                       "probably an operator error. If log and snapshots are lost, load "
+                       "db.sqlite or a backup into a node with an empty directory");
     if (!e) e = recover_find_cluster(r, why);
     if (!e) e = settings_read(&settings, o, why);
     if (!e)
@@ -187,6 +188,20 @@ static enum err recover_note_other_way(struct recovery *r, struct why *why)
     return identity_forget(o->io, o->data_dir, RECOVERED_AFTER, why);
 }
 
+/* The new log may end before what was applied here, and has lost nothing by that. */
+static enum err recover_forget_applied(const struct recovery *r, struct why *why)
+{
+    const struct node_options *o = r->o;
+    struct blame *b;
+    enum err e = blame_open(&b, o->io, o->data_dir, o->version ? o->version : "",
+                            wal_last(r->found.wal), why);
+
+    if (e) return e;
+    e = blame_forget_last(b, why);
+    blame_close(b);
+    return e;
+}
+
 /* Everything could be read.  What is of no use to the cluster that goes on is let go only
  * now, so that a node that is refused can still start as it was. */
 static enum err recover_let_go(struct recovery *r, struct why *why)
@@ -199,6 +214,7 @@ static enum err recover_let_go(struct recovery *r, struct why *why)
         restart_database_file(o, file, sizeof file);
         e = restart_keep_file(file, o->logger, "it may have what the log has lost", why);
     }
+    if (!e) e = recover_forget_applied(r, why);
     /* Those who are given the same configuration come to a new secret. */
     if (!e) e = keyring_forget(o->io, o->data_dir, why);
     if (!e) e = recover_note_other_way(r, why);

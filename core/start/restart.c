@@ -12,6 +12,7 @@
 #include "core/base/logger.h"
 #include "core/base/rand.h"
 #include "core/base/text.h"
+#include "core/apply/blame.h"
 #include "core/apply/command.h"
 #include "core/dbfile/dbfile.h"
 #include "core/start/identity.h"
@@ -142,6 +143,26 @@ static enum err restart_become_stranger(const struct restarted *out,
     return e;
 }
 
+static enum err restart_refuse_loss(const char *cause, uint64_t from, struct why *why)
+{
+    return why_set(
+        why, ERR_CORRUPT,
+        "%.250s: entries from %" PRIu64
+        " on are lost.  Restore the data directory from a backup, or go on "
+        "without them (db.sqlite, if there is one, may still have them, and is "
+        "kept then): docs/operations.md, \"Damaged data\"",
+        cause, from);
+}
+
+static void restart_log_loss(const struct restart_options *o, const char *cause,
+                             uint64_t from)
+{
+    logger_warn(o->logger, "store",
+                "%s: entries from %" PRIu64
+                " on are lost here; the other members of the cluster have them",
+                cause, from);
+}
+
 /* The log has lost entries that no snapshot here holds.  Others bring them back.  A node
  * that has nobody does nothing without being told. */
 static enum err restart_miss_entries(struct restarted *out,
@@ -161,13 +182,7 @@ static enum err restart_miss_entries(struct restarted *out,
     found->config = NULL;
     if (e == ERR_CORRUPT) e = ERR_OK;
     if (!e && !restart_others_vote(out, &newest, found->vote, o->raft.id)) {
-        e = why_set(
-            why, ERR_CORRUPT,
-            "%.250s: entries from %" PRIu64
-            " on are lost.  Restore the data directory from a backup, or go on "
-            "without them (db.sqlite, if there is one, may still have them, and is "
-            "kept then): docs/operations.md, \"Damaged data\"",
-            cause.text, from);
+        e = restart_refuse_loss(cause.text, from, why);
     } else if (!e) {
         wo->loss = WAL_LOSS_OWED;
         if (!found->used) e = restart_become_stranger(out, o, wo, why);
@@ -177,13 +192,47 @@ static enum err restart_miss_entries(struct restarted *out,
         if (!e)
             e = raft_restore_owed(out->raft, found->owed_index, found->owed_term, &newest,
                                   why);
-        logger_warn(o->logger, "store",
-                    "%s: entries from %" PRIu64
-                    " on are lost here; the other members of the cluster have them",
-                    cause.text, from);
+        restart_log_loss(o, cause.text, from);
     }
     raft_config_fini(&newest);
     return e;
+}
+
+/* Is the first entry behind the second in the order by which logs are compared? */
+static bool restart_is_later(uint64_t index, uint64_t term, uint64_t other_index,
+                             uint64_t other_term)
+{
+    return term != other_term ? term > other_term : index > other_index;
+}
+
+/* A log that is sound may be an older one, which somebody has put back: it lacks what was
+ * applied here.  That is a loss like any other.  Who has no log at all is no member. */
+static enum err restart_miss_applied(struct restarted *out,
+                                     const struct restart_options *o,
+                                     const struct wal_found *found, struct why *why)
+{
+    const struct raft_config *c = raft_config(out->raft);
+    uint64_t index, term, last = raft_last_index(out->raft);
+    char cause[160];
+
+    blame_look(o->io, o->data_dir, &index, &term);
+    if (c->n == 0 || index <= out->snapshot.index ||
+        !restart_is_later(index, term, last, raft_last_term(out->raft)))
+        return ERR_OK;
+    out->lossy = true;
+    if (o->accept_loss ||
+        !restart_is_later(index, term, found->owed_index, found->owed_term))
+        return ERR_OK;
+    snprintf(cause, sizeof cause,
+             "entry %" PRIu64
+             " was applied here, but is not in the log (were older files "
+             "put back?)",
+             index);
+    last = last < index ? last + 1 : index;
+    if (!restart_others_vote(out, c, "", o->raft.id))
+        return restart_refuse_loss(cause, last, why);
+    restart_log_loss(o, cause, last);
+    return raft_restore_owed(out->raft, index, term, NULL, why);
 }
 
 /* Nobody has done so yet if an older version wrote the log. */
@@ -235,6 +284,7 @@ static enum err restart_open_log(struct restarted *out, const struct restart_opt
             e = raft_restore_owed(out->raft, found.owed_index, found.owed_term, NULL,
                                   why);
     }
+    if (!e) e = restart_miss_applied(out, o, &found, why);
     if (!e) restart_keep_members(out);
     if (!e) e = restart_open_identity(out, o, dir, &found, why);
     if (e) return err_wrap(why, e, "open log in %s", dir);

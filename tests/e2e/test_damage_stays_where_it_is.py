@@ -10,7 +10,7 @@ import sqlite3
 
 import pytest
 
-from conftest import wait_until
+from conftest import PATIENCE, wait_until
 
 SNAPSHOTS_ONLY_WHEN_ASKED = ["-raft-snap", "0"]
 
@@ -212,23 +212,57 @@ def test_a3_a_single_node_says_what_is_lost_and_goes_on_when_told_to(node, row):
     assert rows(node) == list(range(1, row + 2))
 
 
-def test_a3_a_log_that_was_put_back_is_told_of(node):
-    node.start(*SNAPSHOTS_ONLY_WHEN_ASKED).execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+def put_back_log(node):
+    shutil.rmtree(node.in_data("wal"))
+    os.rename(node.data + ".wal", node.in_data("wal"))
+
+
+def test_a3_a_node_alone_does_not_go_on_with_a_log_that_was_put_back(node):
+    node.start("-on-disk", *SNAPSHOTS_ONLY_WHEN_ASKED).execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
     shutil.copytree(node.kill().in_data("wal"), node.data + ".wal")
     fill(node.start(), 1, 5)
-    shutil.rmtree(node.kill().in_data("wal"))
-    os.rename(node.data + ".wal", node.in_data("wal"))
-    assert "acknowledged writes are missing" in node.start().log()
+    put_back_log(node.kill())
+    assert node.launch().wait_end() == 1
+    assert "was applied here, but is not in the log" in node.log()
+    with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
+        json.dump([{"id": node.id, "address": "127.0.0.1:%d" % node.raft}], f)
+    assert rows(node.start()) == []
+    with contextlib.closing(sqlite3.connect(node.in_data("db.sqlite-found"))) as found:
+        assert found.execute("SELECT count(*) FROM t").fetchone() == (5,)
+    assert rows(node.restart()) == []
 
 
-def test_a3_a_node_that_has_lost_log_and_snapshots_founds_no_empty_cluster(node):
-    node.start().execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+def test_a3_a_log_that_was_put_back_makes_no_majority_without_what_it_lacks(cluster):
+    a, b, c = cluster.start(3, *SNAPSHOTS_ONLY_WHEN_ASKED).nodes
+    a.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    cluster.wait_same("SELECT count(*) FROM t")
+    c.kill()
+    shutil.copytree(b.kill().in_data("wal"), b.data + ".wal")
+    b.start()
+    fill(cluster.leader(), 1, 5)
+    cluster.wait_same("SELECT count(*) FROM t")
+    a.kill()
+    put_back_log(b.kill())
+    c.launch()
+    b.launch().wait_log("was applied here, but is not in the log")
+    with pytest.raises(AssertionError, match="a ready node"):
+        b.wait_ready(timeout=4)
+    a.start()
+    cluster.leader()
+    assert cluster.wait_same("SELECT count(*) FROM t") == [[5]]
+
+
+@pytest.mark.parametrize("group", [False, True], ids=["alone", "group of one"])
+def test_a3_a_node_that_has_lost_log_and_snapshots_founds_no_empty_cluster(node, group):
+    flags = ["-bootstrap-expect", "1", "-join", "127.0.0.1:%d" % node.raft] if group else []
+    node.start(*flags).execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
     node.stop()
     for name in "wal", "snapshots":
         os.rename(node.in_data(name), node.data + "." + name)
     for _ in range(2):
-        assert node.launch().wait_end() == 1
-        assert "its log and its snapshots are gone" in node.log()
+        node.launch().wait_log("cluster bootstrap failed" if group else "its log and its snapshots are gone")
+        assert group or node.process.wait(PATIENCE) == 1
+        node.kill()
     for name in "wal", "snapshots":
         shutil.rmtree(node.in_data(name), ignore_errors=True)
         os.rename(node.data + "." + name, node.in_data(name))
@@ -334,6 +368,7 @@ def test_a3_a_database_file_is_kept_when_all_else_is_gone(node, after):
     fill(node, 1, 10)
     node.kill()
     shutil.rmtree(node.in_data("wal"))
+    os.remove(node.in_data("applied"))
     node.start(*after)
     assert found(node) == list(range(1, 11))
 
