@@ -577,7 +577,7 @@ static int exec_hash_unseen(struct run *r, const struct db_prep *p)
 
     if (p->flags & PREP_FILLS_TABLE) rc = db_effect_table(r->d, r->c->new_table);
     if ((p->flags & (PREP_ALL_TABLES | PREP_OPTIMIZE)) &&
-        dbconn_int(r->c, "SELECT 1 FROM sqlite_schema WHERE name='sqlite_stat1'") == 1)
+        schema_ask(r->c, "SELECT 1 FROM sqlite_schema WHERE name='sqlite_stat1'") == 1)
         rc = db_effect_table(r->d, "sqlite_stat1");
     if (rc != SQLITE_OK || r->d->ctx.rules < DB_RULES_HASH_REWRITES) return rc;
     if (p->flags & PREP_FILLS_TABLE) return db_effect_schema(r->d, r->c->new_table);
@@ -1103,6 +1103,10 @@ static bool exec_adopt(struct run *r, struct adopt *a, const char **at, const ch
         exec_share_no_longer(r);
         if (exec_over(r)) return false;
         const char *was = r->piece = *at;
+        if (d->ctx.rules >= DB_RULES_OWN_LOOKS_COUNT && exec_out_of_steps(r)) {
+            exec_tell_out_of_steps(r);
+            return false;
+        }
         result = adopt_next(a, r->c, at, end, text, &rc);
         r->c = d->w; /* it may have been opened anew */
         if (d->growth.set == GROWTH_ANY) db_growth_set(d, true);

@@ -183,6 +183,7 @@ bool authorizer_refuses_vacuum(struct db_conn *c)
     bool was = c->internal;
 
     if (c->ctx->rules < DB_RULES_VACUUM_WHOLE) return false;
+    schema_pay_for_look(c);
     c->internal = true;
     bool misread = own_misread(c->sqlite);
     c->internal = was;

@@ -134,19 +134,18 @@ void schema_changed(struct db_schema *s)
 }
 
 /*
- * What SQLite does to read the schema, in steps.  By its text, and not by how long it took
- * or what it uses, which nodes see differently.
+ * What it takes to go through the schema, in steps: so many for each row, and for each KiB.  By
+ * its text, and not by how long it took or what it uses, which nodes see differently.
  */
-static uint64_t schema_steps_to_read(struct db_conn *c)
+static uint64_t schema_steps(struct db_conn *c, int each, int kib)
 {
-    enum { EACH = 80, BYTE = 3 };
     uint64_t steps = 0;
 
     for (int i = 0; sqlite3_db_name(c->sqlite, i); i++) {
         char *sql = sqlite3_mprintf(
-            "SELECT %d*count(*)+%d*coalesce(sum(length(CAST(sql AS BLOB))), 0) "
+            "SELECT %d*count(*)+%d*coalesce(sum(length(CAST(sql AS BLOB))), 0)/1024 "
             "FROM \"%w\".sqlite_schema",
-            EACH, BYTE, sqlite3_db_name(c->sqlite, i));
+            each, kib, sqlite3_db_name(c->sqlite, i));
         int64_t n = sql ? dbconn_int(c, sql) : 0;
 
         sqlite3_free(sql);
@@ -157,7 +156,23 @@ static uint64_t schema_steps_to_read(struct db_conn *c)
 
 void schema_pay(struct db_conn *c, unsigned times)
 {
-    if (c->ctx->rules >= 9) c->steps->used += times * schema_steps_to_read(c);
+    enum { EACH = 80, KIB = 3 << 10 };
+
+    if (c->ctx->rules >= 9) c->steps->used += times * schema_steps(c, EACH, KIB);
+}
+
+void schema_pay_for_look(struct db_conn *c)
+{
+    enum { EACH = 12, KIB = 32, ASKING = 200 };
+
+    if (c->writer && c->ctx->rules >= DB_RULES_OWN_LOOKS_COUNT)
+        c->steps->used += ASKING + schema_steps(c, EACH, KIB);
+}
+
+int64_t schema_ask(struct db_conn *c, const char *sql)
+{
+    schema_pay_for_look(c);
+    return dbconn_int(c, sql);
 }
 
 /* Every connection keeps so much for itself. */

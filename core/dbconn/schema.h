@@ -49,6 +49,11 @@ void schema_reload(struct db_conn *c);
 void schema_changed(struct db_schema *s);
 /* The entry pays for reading it so many times, as large as it is: since DB_RULES 9. */
 void schema_pay(struct db_conn *c, unsigned times);
+/* It pays for SQL of ours that goes through the rows of sqlite_schema.  Only where every node
+ * does that.  Nothing on a reader. */
+void schema_pay_for_look(struct db_conn *c);
+/* dbconn_int() of such SQL, which is paid for so. */
+int64_t schema_ask(struct db_conn *c, const char *sql);
 /* That text has made a table, index, view or trigger, and done nothing else.  False: all has
  * to be found out again. */
 bool schema_add(struct db_conn *c, const char *sql, size_t len);

@@ -15,6 +15,7 @@ static void words_list_indexes(struct db_conn *c, sqlite3_stmt *of, char *names,
                                size_t size)
 {
     enum { OPCODE = 1, ROOT = 3, DATABASE = 4 }; /* columns of EXPLAIN */
+    int looks = 32;                              /* at most */
     char *sql = sqlite3_mprintf("EXPLAIN %s", sqlite3_sql(of));
     sqlite3_stmt *program = NULL, *find = NULL;
     bool was = c->internal;
@@ -28,12 +29,14 @@ static void words_list_indexes(struct db_conn *c, sqlite3_stmt *of, char *names,
                            " WHERE type = 'index' AND rootpage = ?1"
                            " AND instr(', ' || ?2 || ', ', ', ' || name || ', ') = 0",
                            -1, &find, NULL) == SQLITE_OK)
-        while (sqlite3_step(program) == SQLITE_ROW && used < size) {
+        while (sqlite3_step(program) == SQLITE_ROW && used < size && looks > 0) {
             const char *opcode = (const char *)sqlite3_column_text(program, OPCODE);
 
             if (!opcode || !strstr(opcode, "Open") ||
                 sqlite3_column_int(program, DATABASE) != 0)
                 continue;
+            looks--;
+            schema_pay_for_look(c);
             sqlite3_bind_int(find, 1, sqlite3_column_int(program, ROOT));
             sqlite3_bind_text(find, 2, names, -1, SQLITE_TRANSIENT);
             if (sqlite3_step(find) == SQLITE_ROW)
@@ -65,7 +68,7 @@ static bool words_name_owner(struct db_conn *c, const char *words,
                      "SELECT count(*) FROM sqlite_schema WHERE type='table' AND"
                      " rootpage=0 AND name=%Q COLLATE NOCASE",
                      owner);
-    if (dbconn_int(c, ask) <= 0) return false;
+    if (schema_ask(c, ask) <= 0) return false;
     if (makes)
         snprintf(text, DB_WORDS_MAX,
                  "%s, as %s is a virtual table, which keeps one of that name for itself: "
@@ -94,13 +97,17 @@ static bool words_has_collation(struct db_conn *c, const char *name)
 static const char *words_name_collations(struct db_conn *c, char text[DB_WORDS_MAX])
 {
     static const char ask[] =
-        "SELECT x.coll, group_concat(DISTINCT t.name) FROM sqlite_schema AS t"
-        " JOIN temp.pragma_index_xinfo(t.name) AS x WHERE t.type='table' AND x.key"
-        " GROUP BY x.coll COLLATE NOCASE";
+        "SELECT coll, group_concat(DISTINCT name) FROM ("
+        " SELECT substr(x.coll, 1, 200) AS coll, substr(t.name, 1, 200) AS name"
+        " FROM sqlite_schema AS t JOIN temp.pragma_index_xinfo(t.name) AS x"
+        " WHERE t.type='table' AND x.key"
+        " AND x.coll COLLATE NOCASE NOT IN ('BINARY', 'NOCASE', 'RTRIM') LIMIT 100)"
+        " GROUP BY coll COLLATE NOCASE";
     size_t used = (size_t)snprintf(text, DB_WORDS_MAX, "no query solution");
     sqlite3_stmt *s = NULL;
     bool was = c->internal;
 
+    if (c->writer) schema_pay(c, 2); /* a PRAGMA for each table */
     c->internal = true;
     (void)sqlite3_prepare_v2(c->sqlite, ask, -1, &s, NULL);
     while (s && used < DB_WORDS_MAX && sqlite3_step(s) == SQLITE_ROW) {
@@ -149,7 +156,7 @@ void words_of_drop(struct db_conn *c, int rc, const char *sql, const char *end,
                      "SELECT count(*) FROM main.sqlite_schema WHERE type='table' AND"
                      " rootpage=0 AND name=%Q COLLATE NOCASE",
                      table);
-    if (dbconn_int(c, ask) > 0 && !strstr(said, "syntax error"))
+    if (schema_ask(c, ask) > 0 && !strstr(said, "syntax error"))
         sqlite3_snprintf(
             DB_WORDS_MAX, text,
             "%s; to drop this virtual table without opening it, send to /db/load: "

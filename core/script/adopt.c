@@ -502,7 +502,7 @@ static enum adopt_result adopt_make_virtual(struct db_conn *c, const struct adop
     char *sql = sqlite3_mprintf("SELECT count(*) FROM sqlite_schema WHERE type IN "
                                 "('table','view') AND name=%Q COLLATE NOCASE",
                                 t->name);
-    int64_t there = sql ? dbconn_int(c, sql) : -1;
+    int64_t there = sql ? schema_ask(c, sql) : -1;
 
     sqlite3_free(sql);
     if (there > 0) return adopt_refuse(text, "table %s already exists", t->name);
@@ -864,6 +864,7 @@ static uint64_t adopt_sum_up(struct db_conn *c, const char *table)
         sqlite3_mprintf("SELECT * FROM main.\"%w\"%s", table, letter ? "" : " LIMIT 1");
     int rc = ask ? SQLITE_OK : SQLITE_NOMEM;
 
+    schema_pay_for_look(c);
     c->internal = true;
     if (ask && own_is_ordinary(c->sqlite, table))
         rc = sqlite3_prepare_v2(c->sqlite, ask, -1, &s, NULL);
@@ -1218,6 +1219,7 @@ static char *adopt_dropping(struct db_conn *c, const char *name, const char *tab
     bool was = c->internal, keeps = !table;
     char *sql = NULL;
 
+    schema_pay_for_look(c);
     c->internal = true;
     *rc = sqlite3_prepare_v2(c->sqlite, find, -1, &s, NULL);
     if (*rc == SQLITE_OK) *rc = sqlite3_bind_text(s, 1, name, -1, SQLITE_STATIC);
@@ -1382,7 +1384,7 @@ static bool adopt_names_virtual_alone(struct db_conn *c, const struct db_token *
             " WHERE name=%Q",
             table);
     if (!ask) (void)weight_lacks(SQLITE_NOMEM);
-    bool alone = ask && dbconn_int(c, ask) == 1;
+    bool alone = ask && schema_ask(c, ask) == 1;
     sqlite3_free(ask);
     free(table);
     return alone;
@@ -1492,7 +1494,7 @@ static enum adopt_result adopt_drop_virtual(struct db_conn *c,
         *rc = weight_lacks(SQLITE_NOMEM);
         result = ADOPT_REFUSED;
     } else if (adopt_is_there(c, table)) {
-        result = dbconn_int(c, ask) != 0 ? ADOPT_NOTHING
+        result = schema_ask(c, ask) != 0 ? ADOPT_NOTHING
                                          : adopt_drop_anyhow(c, table, sql, text, rc);
         schema_changed(c->schema);
     }
@@ -1627,7 +1629,7 @@ static enum adopt_result adopt_set_encoding(const struct adopt *a, struct db_con
 
     while (i < n && !adopt_token_equals(value, names[i])) i++;
     if (i == n || !sqlite3_get_autocommit(c->sqlite) ||
-        dbconn_int(c, "SELECT count(*) FROM sqlite_schema") != 0)
+        schema_ask(c, "SELECT count(*) FROM sqlite_schema") != 0)
         return ADOPT_NOTHING; /* it has no effect */
     if (c->ctx->rules >= DB_RULES_ENCODING_TAKES_NOTHING &&
         adopt_keeps_encoding(c, names[i | 1]))
@@ -1730,6 +1732,7 @@ static bool adopt_has_counters(struct db_conn *c)
 {
     bool was = c->internal;
 
+    schema_pay_for_look(c);
     c->internal = true;
     bool has = adopt_is_there(c, "sqlite_sequence") &&
                own_is_ordinary(c->sqlite, "sqlite_sequence");

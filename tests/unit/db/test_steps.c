@@ -458,6 +458,46 @@ static void a1_a_pattern_counts_how_far_it_gets(void **state)
     fixture_close(&f);
 }
 
+/* Each goes through the schema, to say more of its error or to find a virtual table. */
+static void a1_what_we_look_up_for_a_statement_counts(void **state)
+{
+    static const struct {
+        const char *sql;
+        bool script;
+    } tries[] = {
+        {"DELETE FROM t0 INDEXED BY few", false},
+        {"DROP TABLE nothing_at_all", false},
+        {"DELETE FROM f_data", false},
+        {"PRAGMA writable_schema=ON; DELETE FROM sqlite_schema WHERE name='t1'", true},
+    };
+    enum { TABLES = 300, LEAST = 10 * TABLES };
+    struct fixture f;
+    struct buf schema;
+    (void)state;
+    fixture_open(&f, false, false);
+    buf_init(&schema, 0);
+    for (int i = 0; i < TABLES; i++) buf_printf(&schema, "CREATE TABLE t%d(a);", i);
+    buf_append_str(&schema, "CREATE INDEX few ON t0(a) WHERE a>5;"
+                            "CREATE VIRTUAL TABLE f USING fts5(a)");
+    buf_append_u8(&schema, 0);
+    assert_null(strstr(execute(&f, (const char *)schema.data, NULL), "error"));
+    buf_fini(&schema);
+    for (size_t i = 0; i < sizeof tries / sizeof *tries; i++) {
+        const char *sql = tries[i].sql;
+
+        f.ctx.max_steps = DB_MAX_STEPS;
+        if (tries[i].script)
+            assert_int_equal(
+                db_apply_script(f.db, &f.ctx, sql, strlen(sql), &f.sink.base, NULL),
+                ERR_OK);
+        else
+            execute(&f, sql, NULL);
+        if (f.db->steps.used < LEAST)
+            fail_msg("%s: %" PRIu64 " steps", sql, f.db->steps.used);
+    }
+    fixture_close(&f);
+}
+
 /* A table of shapes brings its own functions. */
 static void a1_shapes_count_the_sides_above_each_other(void **state)
 {
@@ -1713,6 +1753,7 @@ int main(void)
         cmocka_unit_test(a1_a_call_counts_each_thing_that_it_makes),
         cmocka_unit_test(a1_what_is_prepared_for_each_row_counts),
         cmocka_unit_test(a1_letters_that_are_alike_count),
+        cmocka_unit_test(a1_what_we_look_up_for_a_statement_counts),
         cmocka_unit_test(a1_a_pattern_counts_how_far_it_gets),
         cmocka_unit_test(a1_a_check_counts_the_pages),
         cmocka_unit_test(a1_a_search_in_an_r_tree_counts_the_nodes),
