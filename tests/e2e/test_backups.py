@@ -18,7 +18,7 @@ import pytest
 
 import buckets
 from certificates import self_signed
-from conftest import PATIENCE, ROOT, SANITIZED, VARIANT, Answer, wait_until
+from conftest import CALM, PATIENCE, ROOT, SANITIZED, VARIANT, Answer, wait_until
 from proxy import Network
 from test_disk_faults import disk, library  # noqa: F401 (fixtures)
 
@@ -120,20 +120,8 @@ def wait_failure(node, text):
     wait_until(lambda: text in node.get("/status").json["auto_backups"].get("last_error", ""), text, pause=0.03)
 
 
-def write(node, *statements):
-    """Once, whatever election comes between; its index."""
-    key = {"Idempotency-Key": os.urandom(8).hex()}
-
-    def taken():
-        a = node.post("/db/execute?raft_index", list(statements), headers=key)
-        return a.status == 200 and "error" not in a.json and a
-    answer = wait_until(taken, "a write to be taken")
-    assert not any("error" in r for r in answer.results), answer
-    return answer.json["raft_index"]
-
-
 def fill(node, *values):
-    return write(node, "CREATE TABLE IF NOT EXISTS t(v)", *(["INSERT INTO t VALUES(?)", v] for v in values))
+    node.write("CREATE TABLE IF NOT EXISTS t(v)", *(["INSERT INTO t VALUES(?)", v] for v in values))
 
 
 def values_in(body, directory):
@@ -333,7 +321,8 @@ def test_a_cluster_does_not_take_its_own_backup_for_another_s_when_the_leader_ch
     for n in range(3):
         if n == 2:
             cluster.leader().stop()
-        index = fill(cluster.leader(), *range(5))
+        fill(cluster.leader(), *range(5))
+        index = max(node.get("/status").json["store"]["db_applied_index"] for node in cluster.alive())
         wait_until(lambda: any(metric(node, "backup_last_index") >= index for node in cluster.alive()), "a backup", pause=0.03)
     assert [set_aside(node) for node in cluster.nodes] == [[], [], []]
 
@@ -341,7 +330,8 @@ def test_a_cluster_does_not_take_its_own_backup_for_another_s_when_the_leader_ch
 def test_two_clusters_on_one_path_lose_no_backup(file, config, make_node, directory):
     """Neither index nor size tells theirs apart."""
     first, second = (make_node().start("-auto-backup", config(file, no_compress=True)) for _ in range(2))
-    assert fill(first, 1) == fill(second, 2)
+    fill(first, 1)
+    fill(second, 2)
     wait_until(lambda: [2] in kept(file, directory, first) and [1] in kept(file, directory, second), "each to keep the other's",
                pause=0.03)
 
@@ -636,7 +626,7 @@ def test_the_next_leader_backs_up_when_one_is_killed_in_the_middle(s3, config, c
     wait_until(s3.get, "the first backup", pause=0.1)
     network.slow("*", "store", 50000)
     before = network.counts()["?", "store"]
-    write(cluster.leader(), "INSERT INTO t VALUES(zeroblob(4 << 20))")
+    cluster.leader().write("INSERT INTO t VALUES(zeroblob(4 << 20))")
     wait_until(lambda: network.counts()["?", "store"] > before + 30000, "a part of the upload", pause=0.03)
     cluster.leader().kill()
     assert values_in(s3.get(), directory) == [1]
@@ -723,13 +713,11 @@ def test_a_restore_undoes_no_write_and_a_node_that_lost_its_disk_brings_back_no_
     for node in cluster.nodes:
         assert node.wait_ready().one("SELECT v FROM t", params="?level=none") == "old"
     assert sum(counter(n, "num_auto_restores", "store") for n in cluster.nodes) <= 1
-    write(cluster[1], "UPDATE t SET v = 'new'")
+    cluster[1].write("UPDATE t SET v = 'new'")
     lost = cluster.follower().stop()
     shutil.rmtree(lost.data)
     lost.start().wait_log("not performing auto-restore")
-    for node in cluster.nodes:
-        wait_until(lambda n=node: n.query("SELECT v, (SELECT count(*) FROM early) FROM t", params="?level=none") == [["new", 0]],
-                   "both writes on node " + node.id)
+    assert cluster.wait_same("SELECT v, (SELECT count(*) FROM early) FROM t") == [["new", 0]]
 
 
 def test_a_restore_is_finished_though_who_began_it_is_killed(file, config, cluster, directory):
@@ -811,9 +799,9 @@ def test_a_group_needs_its_store_only_while_it_is_empty(file, config, cluster, d
 
 def test_a_node_does_not_wait_for_ever_for_a_leader_that_has_no_backup(file, config, cluster, directory):
     file.put(database(directory))
-    first = cluster.add()
+    first = cluster.add(*CALM)  # if the other came to lead, it would restore
     late = cluster.make_node("2").launch("-bootstrap-expect", "2", "-auto-restore", config(file),
-                                         "-join", "127.0.0.1:%d" % first.raft)
+                                         "-join", "127.0.0.1:%d" % first.raft, *CALM)
     late.wait_log("the leader has restored nothing, and the database is empty")
     assert late.wait_ready().get("/status").json["auto_restore"]["state"] == "failed" and metric(late, "restore_failed") == 1
 

@@ -157,7 +157,8 @@ class TestInNamespaces:
             return any(founded(n) for n in cluster.nodes)
         wait_until(change, "somebody to found it")
         dns.serve(*a_records("db", a.host, b.host))
-        wait_formed(cluster).execute("CREATE TABLE t(v)")
+        wait_formed(cluster)
+        cluster.leader().write("CREATE TABLE t(v)")
         assert {"mode": "dns", "name": "db", "port": 4002}.items() <= disco(a).items()
 
         replica = machine(make_node, 4).start(*BY_NAME, "-raft-non-voter")

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from certificates import Authority
-from conftest import basic, run, wait_until
+from conftest import CALM, basic, run, wait_until
 from key_stores import SECRET, Consul, ConsulDouble, Etcd
 from test_discovery_by_dns import ROUNDS, addr, disco, wait_formed, wait_says
 
@@ -27,9 +27,12 @@ def make_store(directory):
         store.stop()
 
 
-def wait_reported(store, node):
-    value = {"id": node.id, "api_addr": "http://%s:%d" % (node.host, node.http), "addr": addr(node)}
-    wait_until(lambda: store.get(store.key) == value, "the key to name node " + node.id, pause=0.05)
+def wait_reported(store, leader):
+    """Until the key names the node that leader() gives, which may be another one each time; that node."""
+    def named():
+        node = leader()
+        return store.get(store.key) == {"id": node.id, "api_addr": "http://%s:%d" % (node.host, node.http), "addr": addr(node)} and node
+    return wait_until(named, "the key to name the leader", pause=0.05)
 
 
 @pytest.mark.parametrize("kind", [Etcd] + ([ConsulDouble, Consul] if ROUNDS else []))
@@ -40,13 +43,16 @@ def test_the_life_of_a_cluster(make_store, make_node, cluster, kind):
     wait_says(replica, "no voter has registered with the discovery service yet")
     assert disco(replica)["last_contact"] == "0001-01-01T00:00:00Z"
     cluster.nodes = [make_node(str(i + 1)).launch(*store.flags()) for i in range(3)]
-    leader = wait_formed(cluster)
+    wait_formed(cluster)
     assert sum(FIRST in n.log() for n in cluster.nodes) == 1
-    wait_reported(store, leader)
-    leader.wait_log("updated Leader API address to http://127.0.0.1:%d due to leadership change" % leader.http)
+
+    def has_said():  # the first one's key is there before its first report
+        node = wait_reported(store, cluster.leader)
+        return "updated Leader API address to http://127.0.0.1:%d due to leadership change" % node.http in node.log() and node
+    leader = wait_until(has_said, "a report")
     assert {"mode": store.mode, "key": store.key, "register_interval": 3 * 10**9, "report_interval": 10**10
             }.items() <= disco(leader).items() and disco(leader)["last_contact"] > "2"
-    leader.execute("CREATE TABLE t(v)")
+    cluster.leader().write("CREATE TABLE t(v)")
     replica.wait_ready().stop()
 
     # The key names a node that has lost its disk: that one founds nothing.
@@ -55,7 +61,8 @@ def test_the_life_of_a_cluster(make_store, make_node, cluster, kind):
     leader.data += "-new"
     leader.start()
     assert FIRST not in leader.log() and leader.query("SELECT count(*) FROM t", params="?level=none") == [[0]]
-    wait_reported(store, wait_formed(cluster))
+    wait_formed(cluster)
+    wait_reported(store, cluster.leader)
 
     # Members do without the store, even one with a new address.
     store.stop()
@@ -67,26 +74,27 @@ def test_the_life_of_a_cluster(make_store, make_node, cluster, kind):
     wait_until(lambda: any("failed to update discovery service with Leader details" in n.log() for n in cluster.alive()),
                "a warning")
     store.start()
-    wait_until(lambda: store.get(store.key)["id"] == cluster.leader().id, "the key to name the leader", pause=0.1)
+    wait_reported(store, cluster.leader)
 
 
 @pytest.mark.parametrize("kind", [Etcd, ConsulDouble] + ([Consul] if ROUNDS else []))
-def test_tls_and_logins(make_store, make_node, directory, kind):
+def test_tls_and_logins(make_store, make_node, cluster, directory, kind):
     store = make_store(kind, Authority(directory))
     store.start()
-    a, b = make_node("1"), make_node("2")
+    a, b = cluster.nodes = [make_node("1"), make_node("2")]
     a.launch(*store.flags(**store.wrong_login))
     b.launch(*store.flags(**store.distrust()))
     wait_says(a, "in -disco-config")
     wait_says(b, "certificate subject name")
     assert disco(a)["num_lookups_failed"] > 0 and "HTTP status 40" in disco(a)["last_error"]
     for node in a, b:
-        node.stop(status=1).start(*store.flags())
-    wait_reported(store, a)
+        node.stop(status=1).start(*store.flags(), *CALM)
+    cluster.wait_voters(2)
+    wait_reported(store, lambda: a)
     store.forget_logins()
     for node in b, a:
         assert a.post("/leader?wait", {"id": node.id}).status == 200
-        wait_reported(store, node)
+        wait_reported(store, lambda n=node: n)
     for text in a.log(), a.get("/status").text, a.get("/debug/vars").text, a.get("/debug/pprof/cmdline").text:
         assert SECRET not in text
 

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from conftest import ROOT, wait_until
+from conftest import CALM, ROOT, wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "tests", "lib"))
 from prom import Bad, Page  # noqa: E402
@@ -17,6 +17,11 @@ def scrape(node):
     r = node.get("/metrics")
     assert (r.status, r.headers["Content-Type"]) == (200, TYPE)
     return Page(r.text)
+
+
+def scrape_when(node, test, what):
+    """Much is counted only after its answer has gone out."""
+    return wait_until(lambda: next(filter(test, [scrape(node)]), None), what)
 
 
 def test_the_parser_refuses_what_is_wrong():
@@ -37,8 +42,9 @@ def test_a_page_is_sound_and_tells_of_all_parts(running):
     running.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (1), (2)")
     running.query("SELECT * FROM t")
     running.post("/db/query", ["SELECT * FROM nosuch"])
-    p = scrape(running)
-    assert p.get("rqlite_sqlite_query_errors_total") == 1
+    p = scrape_when(running, lambda p: p.get("rqlite_sqlite_query_errors_total") == 1 and
+                    p.get("rqlite_apply_duration_seconds_count") and
+                    p.get("rqlite_wal_syncs_total") == p.get("rqlite_wal_sync_duration_seconds_count"), "all to be counted")
     one = ["rqlite_store_open", "rqlite_store_ready", "rqlite_raft_voter", "rqlite_raft_leader_known"]
     assert [p.get(n) for n in one] == [1, 1, 1, 1]
     assert p.total("rqlite_build_info") == 1
@@ -54,7 +60,6 @@ def test_a_page_is_sound_and_tells_of_all_parts(running):
     for name in ["rqlite_raft_other_voters", "rqlite_raft_pending_entries", "rqlite_raft_last_snapshot_index",
                  "rqlite_sqlite_wal_bytes", "rqlite_snapshots_total", "rqlite_snapshot_store_bytes"]:
         assert p.get(name) >= 0, name
-    assert p.get("rqlite_wal_syncs_total") == p.get("rqlite_wal_sync_duration_seconds_count")
     status = running.get("/status").json
     assert abs(p.get("process_start_time_seconds") - os.stat("/proc/%d" % status["os"]["pid"]).st_ctime) < 60
 
@@ -93,16 +98,11 @@ def test_requests_are_counted_when_they_are_over(node):
     node.get("/nope")
     node.get("/status?timeout=x")
     node.ask("HEAD", "/metrics")
-    p = scrape(node)
-    assert p.get(name, endpoint="/db/execute", method="POST", code="2xx") == 3
-    assert p.get(name, endpoint="/db/execute", method="GET", code="4xx") == 1
-    assert p.get(name, endpoint="/db/query", method="POST", code="2xx") == 1
-    assert p.get(name, endpoint="/db/query", method="GET", code="2xx") == 1
-    assert p.get(name, endpoint="other", method="GET", code="4xx") == 1
-    assert p.get(name, endpoint="/status", method="GET", code="4xx") == 1
-    assert p.get(name, endpoint="/metrics", method="HEAD", code="2xx") == 1
-    assert p.get("rqlite_http_request_duration_seconds_count", endpoint="/db/execute") == 4
-    assert p.get("rqlite_http_sent_bytes_total", endpoint="/db/query") > 0
+    wanted = {("/db/execute", "POST", "2xx"): 3, ("/db/execute", "GET", "4xx"): 1, ("/db/query", "POST", "2xx"): 1,
+              ("/db/query", "GET", "2xx"): 1, ("other", "GET", "4xx"): 1, ("/status", "GET", "4xx"): 1, ("/metrics", "HEAD", "2xx"): 1}
+    p = scrape_when(node, lambda p: all(p.get(name, endpoint=e, method=m, code=c) == n for (e, m, c), n in wanted.items()) and
+                    p.get("rqlite_http_request_duration_seconds_count", endpoint="/db/execute") == 4 and
+                    p.get("rqlite_http_sent_bytes_total", endpoint="/db/query"), "each to be counted")
     assert p.total(name) > before.total(name)
 
 
@@ -111,7 +111,7 @@ def test_requests_whose_client_left_are_counted(node):
     s = socket.create_connection(("127.0.0.1", node.http))
     sql = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT count(*) FROM c"
     s.sendall(b"GET /db/query?q=" + sql.replace(" ", "+").replace("+1", "%2b1").encode() + b" HTTP/1.1\r\nHost: x\r\n\r\n")
-    wait_until(lambda: scrape(node).get("rqlite_sqlite_readers_in_use"), "the read to begin")
+    scrape_when(node, lambda p: p.get("rqlite_vars_http_queries_total") and p.get("rqlite_sqlite_readers_in_use"), "the read to begin")
     s.setsockopt(1, 13, b"\1\0\0\0\0\0\0\0")  # SO_LINGER: a reset
     s.close()
     wait_until(lambda: scrape(node).get("rqlite_http_requests_total", endpoint="/db/query", method="GET", code="gone") == 1,
@@ -127,15 +127,15 @@ def test_other_methods_and_paths_are_refused(node):
 
 
 def test_what_a_label_holds_cannot_break_the_page(cluster):
-    cluster.start(1)
+    cluster.start(1, *CALM)
     name = 'a"b\\c'
     other = cluster.make_node(name)
-    other.start("-join", "127.0.0.1:%d" % cluster[1].raft)
+    other.start("-join", "127.0.0.1:%d" % cluster[1].raft, *CALM)
     wait_until(lambda: scrape(cluster[1]).get("rqlite_raft_peer_connected", peer=name) == 1, "the peer")
 
 
 def test_a_leader_tells_how_far_its_peers_are(cluster):
-    cluster.start(3)
+    cluster.start(3, *CALM)
     leader = cluster.leader()
     others = [n for n in cluster.alive() if n is not leader]
     leader.execute("CREATE TABLE t (a)")
@@ -168,11 +168,11 @@ def test_a_leader_tells_how_far_its_peers_are(cluster):
 
 
 def test_status_tells_of_the_connections_to_other_nodes(cluster):
-    cluster.start(2)
+    cluster.start(2, *CALM)
     follower = cluster.follower()
     follower.query("SELECT 1")
-    pools = follower.get("/status?key=http.cluster.conn_pool_stats").json
-    assert pools["127.0.0.1:%d" % cluster.leader().raft] == {"idle": 1, "max_open_connections": 2, "open_connections": 1}
+    wait_until(lambda: follower.get("/status?key=http.cluster.conn_pool_stats").json["127.0.0.1:%d" % cluster.leader().raft] ==
+               {"idle": 1, "max_open_connections": 2, "open_connections": 1}, "one connection, at rest")
 
 
 def test_status_tells_which_readers_are_at_work(node):
@@ -192,7 +192,7 @@ def test_status_tells_of_the_last_backup(node):
     assert node.get("/db/backup?vacuum&fmt=sql").status == 500
     assert "last_backup_time" not in node.get("/status").json
     assert node.get("/db/backup").status == 200
-    assert node.get("/status").json["last_backup_time"] >= node.get("/status").json["node"]["start_time"]
+    assert wait_until(lambda: node.get("/status").json.get("last_backup_time"), "its time") >= node.get("/status").json["node"]["start_time"]
 
 
 def test_the_threads_are_listed_with_their_states(node):
@@ -210,7 +210,6 @@ def test_snapshots_are_counted_and_timed(node):
     node.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (1)")
     assert scrape(node).get("rqlite_snapshot_duration_seconds_count") == 0
     assert node.post("/snapshot").status == 200
-    p = scrape(node)
-    assert p.get("rqlite_snapshots_total") == p.get("rqlite_snapshot_duration_seconds_count") == 1
+    p = scrape_when(node, lambda p: p.get("rqlite_snapshots_total") == p.get("rqlite_snapshot_duration_seconds_count") == 1 and
+                    p.get("rqlite_raft_last_snapshot_index"), "the snapshot to be counted")
     assert p.get("rqlite_snapshot_store_bytes") > 0 and p.get("rqlite_snapshot_store_snapshots") == 1
-    assert p.get("rqlite_raft_last_snapshot_index") > 0

@@ -36,8 +36,9 @@ def scale_down(kube, statefulset, replicas):
     """As deploy/README.md says: the members go first, then their pods."""
     first = kube[statefulset + "-0"]
     for pod in sorted((p for p in kube.pods.values() if p.set == statefulset and p.ordinal >= replicas), key=lambda p: -p.ordinal):
-        def removed(pod=pod):  # an election on a busy machine may come between
-            return first.run("rqlite", ".remove " + pod.name).returncode == 0
+        def removed(pod=pod):  # an election on a busy machine may come between, and take the answer with it
+            done = first.run("rqlite", ".remove " + pod.name)
+            return done.returncode == 0 or "no node has the ID " + pod.name in done.stdout + done.stderr
         wait_until(removed, "the removal of " + pod.name, pause=0.2)
     kube.scale(statefulset, replicas)
     wait_members(kube, replicas)
