@@ -378,8 +378,12 @@ static void when_consider(struct snapshots *s, uint64_t now_ms)
 {
     struct why why = {0};
 
-    (void)room_is_low(s->o.room);          /* looks now and then */
-    if (!heal_is_sound(s->o.heal)) return; /* there is nothing worth keeping */
+    (void)room_is_low(s->o.room); /* looks now and then */
+    if (!heal_is_sound(s->o.heal)) {
+        /* There is nothing worth keeping; but a time that has passed wakes us at once. */
+        if (now_ms >= s->when.check_ms) snapshots_plan_check(s, now_ms);
+        return;
+    }
     if (when_wal_full(s, now_ms) && !snapshots_busy(s)) {
         uint64_t trailing = atomic_load(&s->keep_log) ? when_trailing_that_fits(s)
                                                       : snapshots_trailing(s->o.node);

@@ -2,6 +2,7 @@
 import os
 import subprocess
 import threading
+import time
 
 import pytest
 
@@ -105,6 +106,16 @@ def supervise(nodes, test, what):
         raise AssertionError("%s: %s" % (e, "\n".join("--- node %s\n%s" % (n.id, n.log()[-2500:]) for n in nodes))) from None
 
 
+def is_idle(node):
+    """For a second."""
+    def ticks():
+        with open("/proc/%d/stat" % node.process.pid, encoding="ascii") as f:
+            return sum(map(int, f.read().rpartition(")")[2].split()[11:13]))
+    before = ticks()
+    time.sleep(1)
+    return ticks() - before < os.sysconf("SC_CLK_TCK") / 10
+
+
 def skipped(index):
     return lambda node: store(node)["skipped_entries"] == [index] and node.get("/readyz").status == 200
 
@@ -147,7 +158,7 @@ def test_a1_a_cluster_goes_past_an_entry_that_ends_every_node(cluster, boom, how
 
 
 def test_a1_nobody_goes_past_it_while_a_voter_is_missing(cluster, boom):
-    cluster.start(3, *QUICK, *boom.flags)
+    cluster.start(3, *QUICK, *boom.flags, "-raft-snap-int", "100ms")
     cluster.leader().write("CREATE TABLE t(x)", "INSERT INTO t VALUES('kept')")
     missing = cluster.follower()
     missing.kill()
@@ -155,6 +166,7 @@ def test_a1_nobody_goes_past_it_while_a_voter_is_missing(cluster, boom):
     boom.arm()
     index = send(cluster.leader(), "fault")
     supervise(rest, stopped(index), "nodes that have stopped")
+    wait_until(lambda: is_idle(rest[0]), "it to wait without working")  # though a look for a snapshot is due
     assert all(store(n)["skipped_entries"] == [] for n in rest)
     assert all("rqlited -skip-entry %d %s`" % (index, n.data) in n.get("/readyz").text for n in rest)
     supervise(cluster.nodes, skipped(index), "nodes that have gone past it")
