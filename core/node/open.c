@@ -105,6 +105,7 @@ static enum err node_restart(struct node *n, struct restarted *r, struct why *wh
         e = restart_keep_file(file, n->o.logger, "the log that it was made from is gone",
                               why);
     }
+    if (!e) e = restart_keep_lost(r, &n->o, why);
     if (e) return e;
     atomic_store(&n->directory, r->directory);
     if (r->fresh) atomic_store(&n->cluster_id, 0); /* of what was in here before */

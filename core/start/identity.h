@@ -39,6 +39,8 @@ struct io;
 #define FOUNDED_ID "founded-id"
 /* The origin of a leader's data, after a recovery by hand, which lack what this node has. */
 #define HAS_MORE_THAN "has-more-than"
+/* The entry, lost from the log, for which the database file has been put aside. */
+#define KEPT_FOR "kept-for"
 /* No number, but a sentence: why this node takes no more requests (node_disown()). */
 #define DISOWNED "disowned"
 /* The settings that the log's entries are applied with, as one number, also beside the log,

@@ -188,18 +188,20 @@ static enum err recover_note_other_way(struct recovery *r, struct why *why)
     return identity_forget(o->io, o->data_dir, RECOVERED_AFTER, why);
 }
 
-/* The new log may end before what was applied here, and has lost nothing by that. */
-static enum err recover_forget_applied(const struct recovery *r, struct why *why)
+/* The new log may end before what was applied here, and owes nothing for that. */
+static enum err recover_accept_loss(const struct recovery *r, struct why *why)
 {
     const struct node_options *o = r->o;
     struct blame *b;
-    enum err e = blame_open(&b, o->io, o->data_dir, o->version ? o->version : "",
-                            wal_last(r->found.wal), why);
+    enum err e = restart_keep_lost(&r->found, o, why);
 
+    if (!e)
+        e = blame_open(&b, o->io, o->data_dir, o->version ? o->version : "",
+                       wal_last(r->found.wal), why);
     if (e) return e;
     e = blame_forget_last(b, why);
     blame_close(b);
-    return e;
+    return e ? e : identity_forget(o->io, o->data_dir, KEPT_FOR, why);
 }
 
 /* Everything could be read.  What is of no use to the cluster that goes on is let go only
@@ -207,14 +209,8 @@ static enum err recover_forget_applied(const struct recovery *r, struct why *why
 static enum err recover_let_go(struct recovery *r, struct why *why)
 {
     const struct node_options *o = r->o;
-    char file[4200];
-    enum err e = ERR_OK;
+    enum err e = recover_accept_loss(r, why);
 
-    if (r->found.lossy) {
-        restart_database_file(o, file, sizeof file);
-        e = restart_keep_file(file, o->logger, "it may have what the log has lost", why);
-    }
-    if (!e) e = recover_forget_applied(r, why);
     /* Those who are given the same configuration come to a new secret. */
     if (!e) e = keyring_forget(o->io, o->data_dir, why);
     if (!e) e = recover_note_other_way(r, why);
@@ -400,10 +396,14 @@ static enum err recover(struct recovery *r, struct why *why)
     enum err e = recover_open_all(r, why);
 
     if (e) return e;
-    /* Was it cut short after that, so that the log is still the old one? */
+    /* Was it cut short after that, so that the log is still the old one?  Or all that
+     * came after it is lost. */
     if (r->found.snapshot.cluster_id == r->cluster_id &&
-        wal_last(r->found.wal) <= r->found.snapshot.index)
+        wal_last(r->found.wal) <= r->found.snapshot.index) {
+        e = recover_accept_loss(r, why);
+        if (e) return e;
         return recover_begin_log(r, r->found.snapshot.index, r->found.snapshot.term, why);
+    }
     raft_step(r->found.raft, &tick, &fx); /* decides whether log and snapshot agree */
     last = fx.reset_log || r->again ? r->found.snapshot.index
                                     : raft_last_index(r->found.raft);

@@ -147,10 +147,10 @@ static enum err restart_refuse_loss(const char *cause, uint64_t from, struct why
 {
     return why_set(
         why, ERR_CORRUPT,
-        "%.250s: entries from %" PRIu64
-        " on are lost.  Restore the data directory from a backup, or go on "
-        "without them (db.sqlite, if there is one, may still have them, and is "
-        "kept then): docs/operations.md, \"Damaged data\"",
+        "%.220s: entries from %" PRIu64
+        " on are lost.  If other nodes have them, let this one join with an empty "
+        "directory.  Else restore it from a backup, or go on without them (db.sqlite may "
+        "still have them, and is kept): docs/operations.md, \"Damaged data\"",
         cause, from);
 }
 
@@ -159,8 +159,64 @@ static void restart_log_loss(const struct restart_options *o, const char *cause,
 {
     logger_warn(o->logger, "store",
                 "%s: entries from %" PRIu64
-                " on are lost here; the other members of the cluster have them",
+                " on are lost here; this node waits for a member that has them",
                 cause, from);
+}
+
+/* Is the first entry behind the second in the order by which logs are compared? */
+static bool restart_is_later(uint64_t index, uint64_t term, uint64_t other_index,
+                             uint64_t other_term)
+{
+    return term != other_term ? term > other_term : index > other_index;
+}
+
+/* A log that is sound may be an older one, which somebody has put back: it lacks what was
+ * applied here, and the votes since.  That is a loss like any other, and noted in *found.  c: the
+ * members, as far as they are known; who knows none is no member. */
+static enum err restart_miss_applied(struct restarted *out,
+                                     const struct restart_options *o,
+                                     struct wal_found *found, const struct raft_config *c,
+                                     struct why *why)
+{
+    uint64_t index, term, from = raft_last_index(out->raft) + 1;
+    char cause[160];
+
+    blame_look(o->io, o->data_dir, &index, &term);
+    if (c->n == 0 || index <= out->snapshot.index ||
+        !restart_is_later(index, term, from - 1, raft_last_term(out->raft)))
+        return ERR_OK;
+    out->lacks_applied = index;
+    if (o->accept_loss ||
+        !restart_is_later(index, term, found->owed_index, found->owed_term))
+        return ERR_OK;
+    snprintf(cause, sizeof cause,
+             "entry %" PRIu64
+             " was applied here, but is not in the log (were older files "
+             "put back?)",
+             index);
+    if (from > index) from = index;
+    if (!restart_others_vote(out, c, found->vote, o->raft.id))
+        return restart_refuse_loss(cause, from, why);
+    restart_log_loss(o, cause, from);
+    found->owed_index = index;
+    found->owed_term = term;
+    found->vote[0] = '\0';
+    return wal_forsake_votes(out->wal, term, &found->term, why);
+}
+
+/* Term, vote, and the entries that the node owes.  newest: as of raft_restore_owed(). */
+static enum err restart_restore_duties(struct restarted *out,
+                                       const struct restart_options *o,
+                                       struct wal_found *found,
+                                       const struct raft_config *newest, struct why *why)
+{
+    const struct raft_config *c =
+        newest && newest->n > 0 ? newest : raft_config(out->raft);
+    enum err e = restart_miss_applied(out, o, found, c, why);
+
+    if (!e) e = raft_restore_hard(out->raft, found->term, found->vote, why);
+    if (e) return e;
+    return raft_restore_owed(out->raft, found->owed_index, found->owed_term, newest, why);
 }
 
 /* The log has lost entries that no snapshot here holds.  Others bring them back.  A node
@@ -188,51 +244,11 @@ static enum err restart_miss_entries(struct restarted *out,
         if (!found->used) e = restart_become_stranger(out, o, wo, why);
         if (!e) e = wal_open(&out->wal, wo, found, restart_replay_entry, out->raft, why);
         blob_unref(found->config);
-        if (!e) e = raft_restore_hard(out->raft, found->term, found->vote, why);
-        if (!e)
-            e = raft_restore_owed(out->raft, found->owed_index, found->owed_term, &newest,
-                                  why);
+        if (!e) e = restart_restore_duties(out, o, found, &newest, why);
         restart_log_loss(o, cause.text, from);
     }
     raft_config_fini(&newest);
     return e;
-}
-
-/* Is the first entry behind the second in the order by which logs are compared? */
-static bool restart_is_later(uint64_t index, uint64_t term, uint64_t other_index,
-                             uint64_t other_term)
-{
-    return term != other_term ? term > other_term : index > other_index;
-}
-
-/* A log that is sound may be an older one, which somebody has put back: it lacks what was
- * applied here.  That is a loss like any other.  Who has no log at all is no member. */
-static enum err restart_miss_applied(struct restarted *out,
-                                     const struct restart_options *o,
-                                     const struct wal_found *found, struct why *why)
-{
-    const struct raft_config *c = raft_config(out->raft);
-    uint64_t index, term, last = raft_last_index(out->raft);
-    char cause[160];
-
-    blame_look(o->io, o->data_dir, &index, &term);
-    if (c->n == 0 || index <= out->snapshot.index ||
-        !restart_is_later(index, term, last, raft_last_term(out->raft)))
-        return ERR_OK;
-    out->lossy = true;
-    if (o->accept_loss ||
-        !restart_is_later(index, term, found->owed_index, found->owed_term))
-        return ERR_OK;
-    snprintf(cause, sizeof cause,
-             "entry %" PRIu64
-             " was applied here, but is not in the log (were older files "
-             "put back?)",
-             index);
-    last = last < index ? last + 1 : index;
-    if (!restart_others_vote(out, c, "", o->raft.id))
-        return restart_refuse_loss(cause, last, why);
-    restart_log_loss(o, cause, last);
-    return raft_restore_owed(out->raft, index, term, NULL, why);
 }
 
 /* Nobody has done so yet if an older version wrote the log. */
@@ -279,12 +295,8 @@ static enum err restart_open_log(struct restarted *out, const struct restart_opt
     } else {
         out->lossy = found.lost_from > 0;
         blob_unref(found.config);
-        if (!e) e = raft_restore_hard(out->raft, found.term, found.vote, why);
-        if (!e)
-            e = raft_restore_owed(out->raft, found.owed_index, found.owed_term, NULL,
-                                  why);
+        if (!e) e = restart_restore_duties(out, o, &found, NULL, why);
     }
-    if (!e) e = restart_miss_applied(out, o, &found, why);
     if (!e) restart_keep_members(out);
     if (!e) e = restart_open_identity(out, o, dir, &found, why);
     if (e) return err_wrap(why, e, "open log in %s", dir);
@@ -428,6 +440,23 @@ enum err restart_keep_file(const char *path, struct logger *logger, const char *
                     "%s: %s, so it was renamed to %s. To have its data, load a copy that "
                     "sqlite3 makes (.backup) with /db/load; else remove it",
                     path, cause, kept);
+    return e;
+}
+
+enum err restart_keep_lost(const struct restarted *r, const struct node_options *o,
+                           struct why *why)
+{
+    uint64_t kept = 0;
+    char file[4200];
+    enum err e;
+
+    if (!r->lossy && r->lacks_applied == 0) return ERR_OK;
+    (void)!identity_load(o->io, o->data_dir, KEPT_FOR, &kept, NULL);
+    if (kept != 0 && kept == r->lacks_applied) return ERR_OK; /* made anew since */
+    restart_database_file(o, file, sizeof file);
+    e = restart_keep_file(file, o->logger, "it may have what the log has lost", why);
+    if (!e && r->lacks_applied) /* at worst one more is kept */
+        (void)!identity_save(o->io, o->data_dir, KEPT_FOR, r->lacks_applied, NULL);
     return e;
 }
 

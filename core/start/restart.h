@@ -36,7 +36,9 @@ struct restarted { /* all owned by the caller, who may take them one by one */
     struct raft *raft;  /* before its first step */
     uint64_t directory; /* the number of the data directory, which raft knows */
     bool fresh;         /* drawn just now, for an empty one */
-    bool lossy;         /* accept_loss: entries are lost that nobody will bring back */
+    uint64_t
+        lacks_applied; /* the last entry that was applied here, if the log lacks it */
+    bool lossy;        /* accept_loss: entries are lost that nobody will bring back */
 };
 
 /* Damage costs nothing if the snapshot has what the log lacks, or if other voters have
@@ -67,6 +69,10 @@ void restart_database_file(const struct node_options *o, char *out, size_t size)
  * another name, and say so.  cause: why it is not used. */
 MUST_USE enum err restart_keep_file(const char *path, struct logger *logger,
                                     const char *cause, struct why *why);
+
+/* The same if the log has lost entries that the file may have: once for each loss. */
+MUST_USE enum err restart_keep_lost(const struct restarted *r,
+                                    const struct node_options *o, struct why *why);
 
 struct restarted_database { /* both owned by the caller, also after an error */
     struct db *db;

@@ -1092,6 +1092,16 @@ static void wal_leap(struct wal *w, uint64_t held_term)
     memset(w->vote, 0, sizeof w->vote);
 }
 
+enum err wal_forsake_votes(struct wal *w, uint64_t known, uint64_t *term, struct why *why)
+{
+    enum err e;
+
+    wal_leap(w, known);
+    *term = w->term;
+    e = wal_save_hard(w, w->term, "", why);
+    return e ? e : wal_sync(w, why);
+}
+
 static void wal_note_config(const struct record *r, void *arg)
 {
     struct wal_found *found = arg;

@@ -131,6 +131,11 @@ MUST_USE enum err wal_append(struct wal *w, const struct raft_entry *entries, si
 MUST_USE enum err wal_save_hard(struct wal *w, uint64_t term, const char *vote,
                                 struct why *why);
 
+/* Term and vote are older than the node's, which has known that term: go on in *term, beyond any
+ * that it can have voted in.  Synced. */
+MUST_USE enum err wal_forsake_votes(struct wal *w, uint64_t known, uint64_t *term,
+                                    struct why *why);
+
 /* Entries >= from are gone (a conflict with the leader's log). */
 MUST_USE enum err wal_truncate_from(struct wal *w, uint64_t from, struct why *why);
 

@@ -149,7 +149,7 @@ def test_a3_nobody_leads_without_what_the_end_of_a_log_had(cluster, how):
     lose_end(victim, how)
     victim.launch()
     late.launch()
-    victim.wait_log("the other members of the cluster have them")
+    victim.wait_log("waits for a member that has them")
     other.launch()
     for node in cluster.nodes:
         node.wait_ready()
@@ -166,7 +166,7 @@ def test_a3_an_empty_log_founds_no_cluster_that_others_follow(cluster):
         node.kill()
     blank(cluster[1])
     cluster[1].launch()
-    cluster[1].wait_log("the other members of the cluster have them")
+    cluster[1].wait_log("waits for a member that has them")
     for node in cluster.nodes[1:]:
         node.launch()
     for node in cluster.nodes:
@@ -227,29 +227,56 @@ def test_a3_a_node_alone_does_not_go_on_with_a_log_that_was_put_back(node):
     with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
         json.dump([{"id": node.id, "address": "127.0.0.1:%d" % node.raft}], f)
     assert rows(node.start()) == []
-    with contextlib.closing(sqlite3.connect(node.in_data("db.sqlite-found"))) as found:
-        assert found.execute("SELECT count(*) FROM t").fetchone() == (5,)
+    assert found(node) == [1, 2, 3, 4, 5]
     assert rows(node.restart()) == []
 
 
 def test_a3_a_log_that_was_put_back_makes_no_majority_without_what_it_lacks(cluster):
-    a, b, c = cluster.start(3, *SNAPSHOTS_ONLY_WHEN_ASKED).nodes
-    a.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    a, b, c = cluster.start(3, "-on-disk", *SNAPSHOTS_ONLY_WHEN_ASKED).nodes
+    a.write("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
     cluster.wait_same("SELECT count(*) FROM t")
     c.kill()
     shutil.copytree(b.kill().in_data("wal"), b.data + ".wal")
-    b.start()
-    fill(cluster.leader(), 1, 5)
-    cluster.wait_same("SELECT count(*) FROM t")
+    b.start().write(*("INSERT INTO t(n) VALUES(%d)" % n for n in range(1, 6)))
+    b.wait_rows("SELECT count(*) FROM t", [[5]])
+    term = b.get("/status").json["store"]["raft"]["term"]
     a.kill()
     put_back_log(b.kill())
     c.launch()
     b.launch().wait_log("was applied here, but is not in the log")
     with pytest.raises(AssertionError, match="a ready node"):
         b.wait_ready(timeout=4)
+    assert b.get("/status").json["store"]["raft"]["term"] > term  # it follows no leader of the past
+    b.kill().launch().wait_log("was applied here, but is not in the log")
     a.start()
     cluster.leader()
     assert cluster.wait_same("SELECT count(*) FROM t") == [[5]]
+    assert found(b) == [1, 2, 3, 4, 5]
+    assert not os.path.exists(b.in_data("db.sqlite-found-2"))
+
+
+def test_a3_a_recovery_can_be_repeated_when_the_logs_are_lost_again(cluster):
+    def recover():
+        for node in cluster.nodes:
+            with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
+                json.dump([{"id": n.id, "address": "127.0.0.1:%d" % n.raft} for n in cluster.nodes], f)
+        for node in cluster.nodes:
+            node.launch()
+        for node in cluster.nodes:
+            node.wait_ready()
+
+    cluster.start(2, "-on-disk", *SNAPSHOTS_ONLY_WHEN_ASKED)[1].write("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    cluster.wait_same("SELECT count(*) FROM t")
+    for node in cluster.nodes:
+        node.kill()
+    recover()
+    cluster[1].write("INSERT INTO t(n) VALUES(1)")
+    cluster.wait_same("SELECT count(*) FROM t")
+    for node in cluster.nodes:
+        shutil.rmtree(node.kill().in_data("wal"))
+    recover()
+    assert cluster.wait_same("SELECT count(*) FROM t") == [[0]]
+    assert [found(node) for node in cluster.nodes] == [[1], [1]]
 
 
 @pytest.mark.parametrize("group", [False, True], ids=["alone", "group of one"])
@@ -427,7 +454,7 @@ def test_a3_what_one_member_has_lost_it_gets_from_the_others(cluster, who, row):
     others = [n for n in cluster.nodes if n is not victim]
     fill(cluster.leader(), 61, 65)
     victim.start()
-    victim.wait_log("the other members of the cluster have them")
+    victim.wait_log("waits for a member that has them")
     assert len(cluster.wait_same("SELECT * FROM t")) == 65
     # It counts again: without it there would be no majority.
     cluster.wait_voters(3)
@@ -464,7 +491,7 @@ def test_a3_a_member_that_has_lost_the_end_of_its_log_deposes_nobody(cluster, ho
     victim.kill()
     lose_end(victim, how)
     victim.start()
-    victim.wait_log("the other members of the cluster have them")
+    victim.wait_log("waits for a member that has them")
     fill(leader, 6, 7)
     assert len(cluster.wait_same("SELECT * FROM t")) == 7
     # A busy machine may have an election, but no leap over a thousand terms.

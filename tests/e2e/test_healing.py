@@ -230,7 +230,7 @@ def test_a3_a_node_that_has_lost_its_log_knows_that_it_had_one(cluster):
         if name.endswith(".seg"):
             os.unlink(bad.in_data("wal", name))
     write(cluster, "INSERT INTO t VALUES(1)")
-    bad.launch().wait_log("the other members of the cluster have them")
+    bad.launch().wait_log("waits for a member that has them")
     wait_healed(cluster, *cluster.nodes)
 
 
