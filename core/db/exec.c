@@ -27,7 +27,6 @@
 #include "core/script/adopt.h"
 #include "core/sql/many_rows.h"
 
-static const char NO_TRANSACTION[] = "cannot commit - no transaction is active";
 static const char TIMED_OUT[] = DB_TIMED_OUT;
 static const char TOO_MANY_STEPS[] =
     DB_TIMED_OUT ": more steps than -db-max-write-time allows";
@@ -754,7 +753,7 @@ static bool exec_run_piece(struct run *r, struct db_prep *p, const struct db_bin
     }
     r->failed = false;
     if (r->in_request_tx && (p->flags & PREP_END)) {
-        exec_tell_failed(r, false, NO_TRANSACTION);
+        exec_tell_failed(r, false, DB_NO_TRANSACTION);
     } else if (!bind_params(r->c, p, b, used, text)) {
         exec_tell_failed(r, rows, text);
     } else {

@@ -319,6 +319,8 @@ bool db_sink_columns(struct db_prep *p, bool qualify, struct row_sink *sink);
 #define DB_BEGUN_ALONE                                                                   \
     "a transaction ends with its request: send BEGIN, its statements and COMMIT "        \
     "together"
+/* To COMMIT, END and ROLLBACK in a request that is one transaction. */
+#define DB_NO_TRANSACTION "cannot commit - no transaction is active"
 /* For sql_cut(). */
 #define DB_CUT                                                                           \
     "the statement has a NUL character, behind which SQLite reads nothing: give text "   \

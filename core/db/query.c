@@ -189,6 +189,10 @@ static bool query_run_piece(struct query *q, struct db_prep *p,
         query_fail_text(q, true, REFUSED);
         return false;
     }
+    if (q->req->transaction && (p->flags & PREP_END)) { /* as on the write path */
+        query_fail_text(q, !q->req->rows, DB_NO_TRANSACTION);
+        return false;
+    }
     if (!bind_params(q->c, p, b, used, text)) {
         query_fail_text(q, true, text);
         return false;

@@ -94,6 +94,8 @@ def test_a_transaction_cannot_be_ended_from_within(ready, end):
     got = results(ready, "/db/execute?transaction", "INSERT INTO foo(name) VALUES('a')", end, "INSERT INTO foo(name) VALUES('b')")
     assert got == [{"last_insert_id": 1, "rows_affected": 1}, {"error": "cannot commit - no transaction is active"}]
     assert ready.query("SELECT * FROM foo") == []
+    for path in "/db/request?transaction", "/db/request?transaction&level=strong", "/db/query?transaction":
+        assert results(ready, path, end) == got[1:], path
 
 
 def test_a_transaction_left_open_is_rolled_back_and_reported(ready):
