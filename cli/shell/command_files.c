@@ -239,7 +239,7 @@ void command_dump(struct session *s, const char *arg)
 static bool files_set_output(struct session *s, const char *arg)
 {
     FILE *f = stdout;
-    char *name = NULL;
+    char *name = NULL, words[WORDS_ERRNO_MAX];
     struct why why;
 
     if (replace_check(arg, &why)) {
@@ -255,11 +255,15 @@ static bool files_set_output(struct session *s, const char *arg)
         }
         if (!name) return false;
     }
-    if (s->output != stdout) fclose(s->output);
+    if (s->output != stdout && fclose(s->output) != 0) { /* NFS tells only now */
+        session_fail(s, "write %s: %s", s->output_name, words_errno(errno, words));
+        session_stop(s);
+    }
     free(s->output_name);
     s->output = f;
     s->output_name = name;
     s->once = 0;
+    s->once_owed = 0;
     return true;
 }
 

@@ -182,10 +182,13 @@ static const char *import_name_separator(char separator)
     return separator == ';' ? "semicolons" : separator == '\t' ? "tabs" : "commas";
 }
 
-/* Is what comes behind c in quotes?  They begin with the value, or are doubled. */
-static bool import_is_quoted(bool quoted, int before, int c)
+/* Is what comes behind c in quotes?  They begin with the value, or are doubled.  While the
+ * separator is not known, that is a guess. */
+static bool import_is_quoted(char separator, bool quoted, int before, int c)
 {
-    bool begins = before == '"' || before == '\r' || strchr(separators, before);
+    bool begins =
+        strchr("\"\r", before) ||
+        (separator ? before == (uint8_t)separator : strchr(separators, before) != NULL);
 
     return c == '"' ? !quoted && begins : quoted;
 }
@@ -203,7 +206,7 @@ static size_t import_end_of_record(struct import *im, size_t start)
             if (c != EOF) buf_append_u8(&im->ahead, (uint8_t)c);
             if (i == im->ahead.len) return i; /* or there is too little memory */
         }
-        quoted = import_is_quoted(quoted, before, im->ahead.data[i]);
+        quoted = import_is_quoted(im->separator, quoted, before, im->ahead.data[i]);
         before = im->ahead.data[i];
         if (before == '\n' && !quoted) return i + 1;
     }
@@ -221,7 +224,7 @@ static void import_mend_line_ends(struct import *im)
     for (size_t i = 0; i < end; i++) {
         int c = im->ahead.data[i];
 
-        quoted = import_is_quoted(quoted, before, c);
+        quoted = import_is_quoted(im->separator, quoted, before, c);
         if (c == '\r' && !quoted) im->ahead.data[i] = '\n';
         before = c;
     }
@@ -236,16 +239,37 @@ static bool import_says_separator(const struct import *im, size_t start, size_t 
            (line[5] == '\r' || line[5] == '\n');
 }
 
-/* Go on behind the next record.  Gives where it began. */
+/* Go on behind the next record, as it seems.  Gives where it began. */
 static size_t import_skip_record(struct import *im)
 {
     size_t start = im->ahead_at, end = import_end_of_record(im, start);
 
     if (import_says_separator(im, start, end) && !im->separator)
         im->separator = (char)im->ahead.data[start + 4];
-    for (size_t i = start; i < end; i++) im->next_line += im->ahead.data[i] == '\n';
     im->ahead_at = end;
     return start;
+}
+
+/* Now that the separator is known: from the beginning, and read as all records are.  Quotes that
+ * go wrong are let be only within one line, where they take no row with them. */
+static void import_skip_exactly(struct import *im)
+{
+    enum field_end end = FIELD_LAST;
+    bool quoted;
+
+    im->ahead_at = 0;
+    import_mend_line_ends(im);
+    for (; im->skip > 0 && end != FIELD_NONE && im->open_line == 0; im->skip--) {
+        do end = import_read_field(im, &quoted);
+        while (end == FIELD_NEXT);
+        if (im->open_line != im->next_line ||
+            (im->ahead_at == im->ahead.len && feof(im->file)))
+            continue;
+        for (int c = 0; c != '\n' && c != EOF;) c = import_next_byte(im);
+        im->next_line++;
+        im->open_line = 0;
+    }
+    im->foreign_line = 0;
 }
 
 /* How many values has the record, if that is what stands between them? */
@@ -256,8 +280,9 @@ static size_t import_count_values(const struct import *im, size_t start, size_t 
     size_t n = 1;
 
     for (size_t i = start; i < end; i++) {
-        quoted = import_is_quoted(quoted, i > start ? im->ahead.data[i - 1] : '\0',
-                                  im->ahead.data[i]);
+        quoted =
+            import_is_quoted(separator, quoted, i > start ? im->ahead.data[i - 1] : '\0',
+                             im->ahead.data[i]);
         n += !quoted && im->ahead.data[i] == (uint8_t)separator;
     }
     return n;
@@ -286,7 +311,10 @@ static bool import_find_separator(struct import *im, size_t skipped)
            n_values = im->n_columns;
     char fitting[sizeof separators];
 
-    if (import_says_separator(im, start, end)) (void)import_skip_record(im);
+    if (import_says_separator(im, start, end)) {
+        (void)import_skip_record(im);
+        im->skip += im->skip < UINT_MAX;
+    }
     if (!im->separator && im->csv) im->separator = ',';
     if (im->separator) return true;
     strcpy(fitting, separators);
@@ -696,14 +724,15 @@ static void import_file(struct import *im)
                      "write it behind .mode csv");
         return;
     }
-    for (; im->skip > 0 && im->ahead_at < import_end_of_record(im, im->ahead_at);
-         im->skip--)
+    for (unsigned i = 0;
+         i < im->skip && im->ahead_at < import_end_of_record(im, im->ahead_at); i++)
         skipped = import_skip_record(im);
     if (!import_count_columns(im)) return;
     created = im->n_columns == 0;
     if (!import_find_separator(im, skipped)) return;
-    if (created && import_end_of_record(im, im->ahead_at) == im->ahead_at &&
-        !ferror(im->file)) {
+    import_skip_exactly(im);
+    if (created && im->open_line == 0 &&
+        import_end_of_record(im, im->ahead_at) == im->ahead_at && !ferror(im->file)) {
         session_fail(im->session, "nothing was imported: the file is empty, and names no "
                                   "columns for a new table");
         return;

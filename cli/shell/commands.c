@@ -488,7 +488,8 @@ bool commands_need_commit(struct session *s, const char *line)
 static bool commands_may_stand_here(struct session *s, const struct command *c)
 {
     const struct transaction *t = &s->transaction;
-    /* That rows can't be written would be known only when COMMIT has deleted them. */
+    /* That rows can't be written would be known only when COMMIT has deleted them.  Of an
+     * implied transaction they are written first (exports.h). */
     bool too_late =
         (c->run == command_once || c->run == command_output) && (!t->implied || t->inner);
 
@@ -496,12 +497,12 @@ static bool commands_may_stand_here(struct session *s, const struct command *c)
         (c->where == BEFORE_ROWS && !session_owes_rows(s) && !too_late) ||
         (c->where == BEFORE_ALL && (t->n == 0 || session_is_typed(s))))
         return true;
-    if (t->implied && !t->inner && session_left_set(t)) {
+    if (t->implied && !t->inner && transaction_left_set(t)) {
         session_fail(s,
                      "%s was not run, as the script is one transaction while a PRAGMA "
                      "holds for it: "
                      "put PRAGMA %s=OFF; before the command",
-                     c->name, session_left_set(t));
+                     c->name, transaction_left_set(t));
         return false;
     }
     session_fail(
@@ -559,7 +560,8 @@ void commands_run(struct session *s, const char *line)
         commands_fail_unknown(s, line, len);
     else if (commands_has_surplus(c, line + len))
         session_fail(s, "one word too many: please specify %s %s", c->name, c->arg);
-    else if (commands_may_stand_here(s, c))
+    else if (commands_may_stand_here(s, c) &&
+             (c->where != OUTSIDE || session_may_send(s, c->name)))
         c->run(s, arg);
     /* Nobody waits for what a node has to say of itself: "while sleep 1; do echo .ready; done |
      * rqlite | grep -m1 ready" has to end. */

@@ -459,6 +459,7 @@ static const char *script_run_text(struct script *sc, char *text, bool may_go_on
     char *end = text + strlen(text);
     const char *counted = text;
     unsigned once = s->once;
+    size_t owed = 0; /* results, by what is gathered here */
     bool failed = false, prompted = false;
 
     for (char *at = text, *next; at < end && !s->cancelled; at = next) {
@@ -486,6 +487,8 @@ static const char *script_run_text(struct script *sc, char *text, bool may_go_on
             s->misread = false;
             outcome = script_run_statement(sc, at, may_go_on && next == end, &prompted);
             if (s->misread) script_stop_at_misread(s, at);
+            owed += once && outcome == SESSION_SQL_DONE && transaction_gives_rows(at);
+            if (!s->transaction.open) owed = 0;
         }
         if (len > 0 && *token != ';' && left_out) script_leave_out(s, at, strlen(at));
         if (s->transaction.open &&
@@ -496,7 +499,9 @@ static const char *script_run_text(struct script *sc, char *text, bool may_go_on
         *next = behind;
         if (outcome == SESSION_SQL_INCOMPLETE) return at;
     }
-    if (prompted) commands_end_once(s, once);
+    if (s->once && s->once_owed == 0) s->once_owed = owed;
+    if (prompted && !(s->once_owed > 0 && session_owes_rows(s)))
+        commands_end_once(s, once);
     return NULL;
 }
 
@@ -777,10 +782,10 @@ static void script_run_command(struct script *sc, const char *text)
     if (!script_holds_write(sc)) script_end(sc);
     sc->waits = script_is_pending(sc);
     if (sc->prompts) session_prompt(s);
-    once = s->once;
+    once = s->once_owed > 0 ? 0 : s->once; /* that ends with its rows */
     s->keys.went_on = true;
     if (!t->inner && commands_need_commit(s, text) &&
-        !(t->temporary && (transaction_has_temporary(t) || session_left_set(t))))
+        !(t->temporary && (transaction_has_temporary(t) || transaction_left_set(t))))
         script_commit_implied(sc);
     s->line = s->reading > 0 ? sc->lines : 0;
     if (!session_gives_up(s))

@@ -15,10 +15,12 @@
 #include "cli/shell/commands.h"
 #include "cli/text/columns.h"
 #include "cli/text/dumped.h"
+#include "cli/text/exports.h"
 #include "cli/text/json.h"
 #include "cli/terminal/line.h"
 #include "cli/shell/names.h"
 #include "cli/text/pragma.h"
+#include "cli/text/refused.h"
 #include "cli/text/shown.h"
 #include "cli/shell/script.h"
 #include "cli/text/sqltext.h"
@@ -220,6 +222,17 @@ static bool session_exports(const struct session *s)
     return s->output != stdout || !isatty(STDOUT_FILENO);
 }
 
+static enum exports_to session_exports_to(FILE *f)
+{
+    struct stat st, null;
+
+    if (isatty(fileno(f)) ||
+        (fstat(fileno(f), &st) == 0 && S_ISCHR(st.st_mode) &&
+         stat("/dev/null", &null) == 0 && st.st_rdev == null.st_rdev))
+        return EXPORTS_NOWHERE;
+    return f == stdout ? EXPORTS_STREAM : EXPORTS_FILE;
+}
+
 /* And can a blob not be told from text there? */
 static bool session_loses_blobs(const struct session *s)
 {
@@ -234,7 +247,7 @@ static bool session_looks_for_blobs(const struct session *s)
 }
 
 /* False: a file has not got the values as they are, which was reported.  Who reads a pipe may
- * want them so, and is only warned. */
+ * want them so, and is only warned: see session_may_send(). */
 static bool session_check_export(struct session *s, const json_t *result, bool blobs)
 {
 #define NO_COPY                                                                          \
@@ -264,12 +277,16 @@ static void session_show_table(struct session *s, const json_t *result)
     struct why why;
 
     buf_init(&text, 0);
-    if (s->shows_sql ? render_statements(&text, values, &why)
+    enum err e = s->shows_sql
+                     ? render_statements(&text, values, &why)
                      : render_table(&text, &s->style, json_object_get(result, "columns"),
-                                    values, &why))
+                                    values, &why);
+    if (e) {
         session_fail(s, "%s", why.text);
-    else
+        session_stop(s);
+    } else {
         shown_put(s->output, (const char *)text.data, text.len);
+    }
     if (s->output != stdout && render_has_headers(&s->style))
         columns_note(&s->headers, json_object_get(result, "columns"));
     buf_fini(&text);
@@ -356,64 +373,6 @@ static bool session_is_incomplete(const json_t *results)
     return error && strcmp(error, "incomplete input") == 0;
 }
 
-/* A table that only the sqlite3 shell has. */
-static bool session_is_of_sqlite3(const char *name)
-{
-    static const char *const NAMES[] = {
-        "generate_series", "fsdir",    "dbstat",      "sqlite_dbpage", "sqlite_dbdata",
-        "sqlite_dbptr",    "bytecode", "tables_used", "sqlite_stmt",   "sqlite_memstat",
-        "completion",      "zipfile",  "pragma_",     "vfsstat",       "wholenumber"};
-
-    name += strncmp(name, "main.", 5) == 0 ? 5 : 0;
-    for (size_t i = 0; i < sizeof NAMES / sizeof *NAMES; i++)
-        if (strncasecmp(name, NAMES[i], strlen(NAMES[i])) == 0) return true;
-    return false;
-}
-
-/* Would the sqlite3 shell have run the statement?  Then the rest of its script counts on
- * that.  After errors that it gives, too, it goes on, and so do we; any other may be of this
- * node alone: its limits, what it forbids, what it has not. */
-static bool session_is_refused(const json_t *error)
-{
-    static const char *const BOTH[] = {/* at the beginning, or anywhere behind a space */
-                                       "constraint failed",
-                                       "syntax error",
-                                       "incomplete input",
-                                       "unrecognized token",
-                                       "no such column",
-                                       "no such index",
-                                       "no such view",
-                                       "no such trigger",
-                                       "no such savepoint",
-                                       "already exists",
-                                       "there is already",
-                                       "values were supplied",
-                                       "values for",
-                                       "has no column named",
-                                       "datatype mismatch",
-                                       "ambiguous column name",
-                                       "duplicate column name",
-                                       "misuse of aggregate",
-                                       "no tables specified",
-                                       "because it is a view",
-                                       "foreign key mismatch",
-                                       "malformed JSON",
-                                       "integer overflow",
-                                       "to delete table",
-                                       "to delete view",
-                                       "object name reserved for internal use"};
-    const char *text = json_string_value(error), *at;
-
-    if (!text) return false;
-    if (strncmp(text, "no such table: ", 15) == 0)
-        return session_is_of_sqlite3(text + 15);
-    for (size_t i = 0; i < sizeof BOTH / sizeof *BOTH; i++) {
-        at = strstr(text, BOTH[i]);
-        if (at && (at == text || at[-1] == ' ')) return false;
-    }
-    return true;
-}
-
 /* Are these words those of a trigger, which it says with RAISE()?  So does the sqlite3 shell. */
 static bool session_is_raised(struct session *s, const json_t *error)
 {
@@ -476,7 +435,7 @@ static enum session_sql session_show_reply(struct session *s,
         {
             if (!session_show_result(s, result, kind)) outcome = SESSION_SQL_FAILED;
         }
-    if (!results || (session_is_refused(session_last_error(results)) &&
+    if (!results || (refused_by_node(json_string_value(session_last_error(results))) &&
                      !session_is_raised(s, session_last_error(results))))
         session_stop(s);
     json_decref(json);
@@ -523,21 +482,11 @@ static void session_append_time_limit(const struct session *s, struct buf *out)
     buf_printf(out, "%" PRIu64 "ms", ms);
 }
 
-/* Does it have more to answer than how many rows it wrote? */
-static bool session_gives_rows(const char *sql)
-{
-    enum sqltext_kind kind = sqltext_kind(sql);
-
-    if (kind == SQLTEXT_ASKS) return !strchr(sql, '=') && !pragma_read(sql).name;
-    return kind == SQLTEXT_READS ||
-           (kind == SQLTEXT_WRITES && sqltext_has(sql, "RETURNING"));
-}
-
 static bool session_only_reads(char *const *statements, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         if (sqltext_kind(statements[i]) == SQLTEXT_WRITES ||
-            !session_gives_rows(statements[i]))
+            !transaction_gives_rows(statements[i]))
             return false;
     return true;
 }
@@ -678,22 +627,6 @@ static void session_advise_restore(struct session *s, const struct client_reply 
                     "made, and take .restore, which knows them");
 }
 
-enum session_sql session_sql(struct session *s, const char *sql, bool may_go_on)
-{
-    enum session_sql outcome = SESSION_SQL_FAILED;
-    char *const statement = (char *)(uintptr_t)sql; /* only read */
-    struct client_reply reply = {0};
-
-    if (session_send_statements(s, &statement, 1, false, &reply))
-        outcome = session_show_reply(s, &reply, sqltext_kind(sql), may_go_on);
-    else
-        session_stop(s);
-    if (outcome == SESSION_SQL_FAILED) session_advise_restore(s, &reply);
-    if (outcome == SESSION_SQL_DONE) past_add(&s->past, &statement, 1);
-    client_reply_fini(&reply);
-    return outcome;
-}
-
 /* These words, and how a statement begins. */
 static void session_fail_with(struct session *s, const char *words, const char *sql)
 {
@@ -701,6 +634,32 @@ static void session_fail_with(struct session *s, const char *words, const char *
 
     session_fail(s, "%s: %.*s%s", words, len > 200 ? 200 : (int)len, sql,
                  len > 200 || sql[len] ? " ..." : "");
+}
+
+bool session_may_send(struct session *s, const char *sql)
+{
+    if (!s->warned || !exports_is_write(sql) || !session_exports_to(stdout)) return true;
+    if (!s->arguments && s->reading == 0 && isatty(STDIN_FILENO)) return true;
+    s->errors = stderr;
+    session_fail_with(s, "not run, as the output before it is no true copy", sql);
+    return false;
+}
+
+enum session_sql session_sql(struct session *s, const char *sql, bool may_go_on)
+{
+    enum session_sql outcome = SESSION_SQL_FAILED;
+    char *const statement = (char *)(uintptr_t)sql; /* only read */
+    struct client_reply reply = {0};
+
+    if (session_may_send(s, sql) &&
+        session_send_statements(s, &statement, 1, false, &reply))
+        outcome = session_show_reply(s, &reply, sqltext_kind(sql), may_go_on);
+    else
+        session_stop(s);
+    if (outcome == SESSION_SQL_FAILED) session_advise_restore(s, &reply);
+    if (outcome == SESSION_SQL_DONE) past_add(&s->past, &statement, 1);
+    client_reply_fini(&reply);
+    return outcome;
 }
 
 enum { CHECK_MS = 2000 }; /* who types does not wait for long */
@@ -818,7 +777,9 @@ static enum committed session_show_committed(struct session *s,
         {
             (void)session_show_result(
                 s, result, i < t->n ? sqltext_kind(t->statements[i]) : SQLTEXT_OTHER);
-            if (json_object_get(result, "columns")) commands_end_once(s, s->once);
+            if (json_object_get(result, "columns") && s->once_owed > 0 &&
+                --s->once_owed == 0)
+                commands_end_once(s, s->once);
         }
         outcome = COMMITTED;
     } else if (json && !session_is_doubtful(reply)) {
@@ -903,28 +864,6 @@ static void session_advise_to_look(struct session *s)
             t->statements[i - 1]);
 }
 
-/* Does a later statement set back what this one sets? */
-static bool session_is_set_back(const struct transaction *t, size_t i)
-{
-    const char *name = pragma_read(t->statements[i]).name;
-
-    for (i++; i < t->n; i++) {
-        const struct pragma other = pragma_read(t->statements[i]);
-
-        if (other.name == name && other.role == PRAGMA_OF_MEANING && !other.on)
-            return true;
-    }
-    return false;
-}
-
-const char *session_left_set(const struct transaction *t)
-{
-    for (size_t i = 0; i < t->n; i++)
-        if (transaction_sets(t->statements[i]) && !session_is_set_back(t, i))
-            return pragma_read(t->statements[i]).name;
-    return NULL;
-}
-
 static enum committed session_send_transaction(struct session *s,
                                                struct client_reply *reply)
 {
@@ -932,19 +871,17 @@ static enum committed session_send_transaction(struct session *s,
     bool dump = dumped_needs_load(t), rows = dump && session_owes_rows(s);
     const char *set;
 
+    for (size_t i = 0; i < t->n; i++)
+        if (!session_may_send(s, t->statements[i])) return COMMITTED_NOTHING;
     if (rows && t->encoding) {
         session_fail(s,
                      "not run, as a dump that brings its encoding can't show rows: ask "
                      "for them behind its COMMIT");
         return COMMITTED_NOTHING;
     }
-    if (rows && t->implied && (set = session_left_set(t)) &&
+    if (rows && t->implied && (set = transaction_left_set(t)) &&
         !session_sets_for_reads(t->statements, t->n)) {
-        session_fail(s,
-                     "not run, as a script that sets what its statements mean can't show "
-                     "rows of them, and PRAGMA %s would hold for everybody: put PRAGMA "
-                     "%s=OFF; at the end",
-                     set, set);
+        session_fail(s, "not run, as " EXPORTS_LEFT_SET, set, set);
         return COMMITTED_NOTHING;
     }
     if (rows || !dump)
@@ -967,7 +904,7 @@ bool session_is_watched(const struct session *s)
     return s->input && s->reading == 0 && !s->rows_follow && !line_has_more(s->input);
 }
 
-enum session_sql session_commit(struct session *s)
+static enum session_sql session_commit_part(struct session *s)
 {
     struct transaction *t = &s->transaction;
     enum committed outcome = COMMITTED;
@@ -998,12 +935,40 @@ enum session_sql session_commit(struct session *s)
     return SESSION_SQL_LEFT_OUT;
 }
 
+enum session_sql session_commit(struct session *s)
+{
+    struct transaction *t = &s->transaction;
+    enum session_sql outcome = SESSION_SQL_DONE;
+    struct exports parts;
+    struct why why;
+    enum err e =
+        exports_plan(&parts, t, &s->past, session_exports_to(s->output),
+                     session_exports_to(s->once_owed == 1 ? stdout : s->output), &why);
+
+    while (!e && !(e = exports_take(&parts, t, &s->past, &why))) {
+        outcome = session_commit_part(s);
+        if (!exports_next(&parts)) break;
+        if (outcome == SESSION_SQL_DONE && !session_gives_up(s)) continue;
+        session_fail_with(s, "not run, nor what follows it, as it may need what failed",
+                          exports_next(&parts));
+        s->told = true;
+        outcome = SESSION_SQL_FAILED;
+        break;
+    }
+    if (e) {
+        session_fail(s, "not run, as %s", why.text);
+        session_abandon(s);
+    }
+    exports_fini(&parts);
+    return e ? SESSION_SQL_FAILED : outcome;
+}
+
 bool session_owes_rows(const struct session *s)
 {
     const struct transaction *t = &s->transaction;
 
     for (size_t i = 0; i < t->n; i++)
-        if (session_gives_rows(t->statements[i])) return true;
+        if (transaction_gives_rows(t->statements[i])) return true;
     return false;
 }
 

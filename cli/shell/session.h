@@ -37,6 +37,7 @@ struct session {
         *errors; /* stdout, as in rqlite; stderr for what only we run: arguments and -f */
     char *output_name;  /* owned; NULL = stdout */
     unsigned once;      /* not 0: output is for one command; another .once counts on */
+    size_t once_owed;   /* its line was gathered, and so many results are still to come */
     struct buf headers; /* the lines of names that went to files: see columns_note() */
     bool colour;
     bool quiet;
@@ -146,6 +147,10 @@ enum session_sql {
 };
 enum session_sql session_sql(struct session *s, const char *sql, bool may_go_on);
 
+/* Not a write of a script, nor a command that loads, behind rows that a pipe has got altered:
+ * it may delete them.  That is reported. */
+bool session_may_send(struct session *s, const char *sql);
+
 /* Is it SQL, as far as the server can tell before it is run?  If not, that is shown, or
  * given back as by session_sql(). */
 enum session_sql session_check(struct session *s, const char *sql, bool may_go_on);
@@ -156,7 +161,7 @@ bool session_is_watched(const struct session *s);
 
 /* End the transaction that was gathered: carry out all of it or nothing.  When
  * nothing was done and a person sees it, it stays open, unless something stands behind a
- * statement that failed ... */
+ * statement that failed.  One that is implied may go in parts (exports.h) ... */
 enum session_sql session_commit(struct session *s);
 
 /* ... or nothing.  A script is told first what it would have done: that may be all it is
@@ -169,9 +174,6 @@ bool session_set_encoding(struct session *s);
 
 /* Does what was gathered for a transaction have rows to show at its end? */
 bool session_owes_rows(const struct session *s);
-
-/* The name of the PRAGMA that would hold for everybody behind it; NULL: there is none. */
-const char *session_left_set(const struct transaction *t);
 
 /* The input is over: say so if a transaction was still open. */
 void session_abandon(struct session *s);

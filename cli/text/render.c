@@ -411,9 +411,10 @@ static void render_table_csv(struct table *t)
         for (size_t c = 0; c < t->n_columns; c++) {
             const struct buf *cell = render_table_cell(t, r, c, null_text);
             const json_t *value = render_table_at(t, r, c);
-            /* Text that reads like NULL is no NULL. */
-            bool alike = json_is_string(value) && cell->len == strlen(null_text) &&
-                         strcmp(json_string_value(value), null_text) == 0;
+            /* What reads like NULL is no NULL. */
+            bool alike =
+                cell->len == strlen(null_text) &&
+                (cell->len == 0 || memcmp(cell->data, null_text, cell->len) == 0);
             if (c > 0) buf_append_u8(t->out, ',');
             if (json_is_string(value) || (value && !json_is_null(value)))
                 render_append_csv_field(t->out, (const char *)cell->data, cell->len,

@@ -246,6 +246,31 @@ void temporary_follow(struct temporaries *all, char *const *statements, size_t n
     free(undone);
 }
 
+/* INSERT, UPDATE or DELETE of a temporary table, where no trigger may write others. */
+static bool temporary_is_written(const struct temporaries *all, const char *at)
+{
+    for (size_t i = 0; i < all->n; i++)
+        if (all->things[i].kind == KIND_TRIGGER) return false;
+    if (all->unknown || sqltext_skip(&at, "WITH")) return false;
+    (void)sqltext_next(&at);
+    if (sqltext_skip(&at, "OR")) (void)sqltext_next(&at);
+    if (!sqltext_skip(&at, "INTO")) (void)sqltext_skip(&at, "FROM");
+    return temporary_find(all, KIND_TABLE, temporary_take_path(&at)) != NULL;
+}
+
+bool temporary_takes(struct temporaries *all, char *sql)
+{
+    const char *at = sql;
+    size_t n = all->n;
+
+    if (sqltext_kind(sql) == SQLTEXT_WRITES) return temporary_is_written(all, sql);
+    bool alters = sqltext_skip(&at, "ALTER") && sqltext_skip(&at, "TABLE");
+    bool ours = alters && temporary_find(all, KIND_TABLE, temporary_take_path(&at));
+
+    temporary_follow(all, &sql, 1);
+    return alters ? ours : all->n != n;
+}
+
 bool temporary_is_needed(const struct temporaries *all, const char *sql)
 {
     enum sqltext_kind kind = sqltext_kind(sql);

@@ -26,6 +26,9 @@ void temporary_clear(struct temporaries *all);
 /* These were carried out in one request, each without an error. */
 void temporary_follow(struct temporaries *all, char *const *statements, size_t n);
 
+/* The same for one.  Does it surely change nothing but what is temporary? */
+bool temporary_takes(struct temporaries *all, char *sql);
+
 void temporary_note_attached(struct temporaries *all, struct sqltext_word name);
 
 /* Does the statement drop or detach one, and nothing else?  Then that is taken out. */

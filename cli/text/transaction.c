@@ -68,6 +68,15 @@ const char *transaction_mark(const struct transaction *t, size_t i)
     return *transaction_commits_at(t, i) ? "/*+commit*/" : "";
 }
 
+enum err transaction_copy(struct transaction *t, const struct transaction *from, size_t i,
+                          struct why *why)
+{
+    enum err e = transaction_keep(t, from->statements[i], why);
+
+    if (!e && *transaction_commits_at(from, i)) transaction_note_commit(t);
+    return e;
+}
+
 const char *transaction_as_said(const struct transaction *t, size_t i)
 {
     return strcmp(t->statements[i], INNER_END) == 0 ? "COMMIT" : t->statements[i];
@@ -172,6 +181,37 @@ bool transaction_sets(const char *sql)
     const struct pragma p = pragma_read(sql);
 
     return p.role == PRAGMA_OF_MEANING && p.on;
+}
+
+bool transaction_gives_rows(const char *sql)
+{
+    enum sqltext_kind kind = sqltext_kind(sql);
+
+    if (kind == SQLTEXT_ASKS) return !strchr(sql, '=') && !pragma_read(sql).name;
+    return kind == SQLTEXT_READS ||
+           (kind == SQLTEXT_WRITES && sqltext_has(sql, "RETURNING"));
+}
+
+/* Does a later statement set back what this one sets? */
+static bool transaction_is_set_back(const struct transaction *t, size_t i)
+{
+    const char *name = pragma_read(t->statements[i]).name;
+
+    for (i++; i < t->n; i++) {
+        const struct pragma other = pragma_read(t->statements[i]);
+
+        if (other.name == name && other.role == PRAGMA_OF_MEANING && !other.on)
+            return true;
+    }
+    return false;
+}
+
+const char *transaction_left_set(const struct transaction *t)
+{
+    for (size_t i = 0; i < t->n; i++)
+        if (transaction_sets(t->statements[i]) && !transaction_is_set_back(t, i))
+            return pragma_read(t->statements[i]).name;
+    return NULL;
 }
 
 bool transaction_defers(const char *sql)

@@ -89,6 +89,10 @@ unsigned transaction_questions(const char *sql, bool *later);
 
 /* Does it set what statements mean, which a file would have for itself, and a cluster for all? */
 bool transaction_sets(const char *sql);
+/* The name of the PRAGMA that would hold for everybody behind it; NULL: there is none. */
+const char *transaction_left_set(const struct transaction *t);
+/* Does it have more to answer than how many rows it wrote? */
+bool transaction_gives_rows(const char *sql);
 /* Has it nothing but PRAGMAs, so far? */
 bool transaction_only_sets(const struct transaction *t);
 
@@ -108,6 +112,10 @@ const char *transaction_as_said(const struct transaction *t, size_t i);
 bool transaction_defers(const char *sql);
 /* Was it implied for that alone, and has had that transaction? */
 bool transaction_is_due(const struct transaction *t);
+
+/* Keep the statement at i of another, with its mark. */
+MUST_USE enum err transaction_copy(struct transaction *t, const struct transaction *from,
+                                   size_t i, struct why *why);
 
 /* Gather from here on. */
 void transaction_imply(struct transaction *t);

@@ -1575,7 +1575,75 @@ def test_output_that_is_no_true_copy_is_told_wherever_it_goes(table, tmp_path, v
     assert (done.returncode, table.count(), "no true copy" in done.stderr) == (1, 3, True), done.stderr
     assert len((tmp_path / "f").read_text().splitlines()) == 2
     done = shell("-q", *table.address, stdin=text)  # a pipe
+    assert (done.returncode, table.count(), done.stderr.startswith("Warning: the output is no true copy")) == (1, 3, True), done.stderr
+    done = shell("-q", *table.address, stdin=text.replace("DELETE", "SELECT a"))
     assert (done.returncode, done.stderr.startswith("Warning: the output is no true copy")) == (0, True), done.stderr
+
+
+def test_no_write_is_sent_before_the_export_in_front_of_it_is_written(table, tmp_path):
+    """However the shell comes to gather them."""
+    def run(text, to):
+        (tmp_path / "s.sql").write_text(".mode csv\n.headers off\n" + text.replace("@", f".once {to}\n" if to else ""))
+        with open("/dev/null" if to else "/dev/full", "w") as out:
+            return subprocess.run([RQLITE, "-q", *map(str, table.address), "-f", "s.sql"], stdout=out, stderr=subprocess.PIPE, text=True, cwd=tmp_path)
+
+    table.execute("CREATE TABLE log(n)")
+    (tmp_path / "delete.sql").write_text("DELETE FROM t;\n")
+    for text in ("@SELECT b FROM t;\nDELETE FROM t;\nSELECT changes();\n",
+                 "@SELECT b FROM t;\nBEGIN;\nDELETE FROM t;\nCOMMIT;\nSELECT total_changes();\n",
+                 "@SELECT b FROM t;\nDELETE FROM t;\nINSERT INTO log VALUES(1);\nSELECT last_insert_rowid();\n",
+                 "INSERT INTO log VALUES(1);\n@SELECT b FROM t;\nSELECT changes();\nDELETE FROM t;\n",
+                 "CREATE TEMP TABLE x AS SELECT b FROM t;\n@SELECT b FROM x;\nDELETE FROM t;\nDROP TABLE x;\nCREATE TEMP TABLE x(a);\n",
+                 "PRAGMA case_sensitive_like=ON;\n@SELECT b FROM t;\nDELETE FROM t WHERE 'a' NOT LIKE 'A';\nPRAGMA case_sensitive_like=OFF;\n",
+                 "CREATE TEMP TABLE x(a);\n@SELECT b FROM t;\n.read delete.sql\n",
+                 "@SELECT b FROM t;\nCREATE TEMP TABLE x AS SELECT a FROM t;\nDELETE FROM t WHERE a IN x;\nSELECT changes();\n"):
+        for lost, to in (text, "/dev/full"), (text, None), (text.replace("SELECT b", "SELECT CAST(x'e9' AS TEXT) AS b"), "f"):
+            done = run(lost, to)
+            assert (done.returncode, table.count()) == (1, 3), (lost, to, done.stderr)
+        assert table.query("SELECT 'a' LIKE 'A'") == [[1]]
+        done = run(text, "f")
+        assert (done.returncode, table.count(), sorted((tmp_path / "f").read_text().split())) == (0, 0, list("xyz")), (text, done.stderr)
+        table.execute("INSERT INTO t VALUES(1,'x'),(2,'y'),(3,'z')")
+    table.execute("DELETE FROM log")
+    for tie, text in (("what is temporary", "CREATE TEMP TABLE x AS SELECT a FROM t;\n@SELECT b FROM t;\nDELETE FROM t WHERE a IN x;\n"),
+                      ("changes()", "@SELECT b FROM t;\nDELETE FROM t WHERE changes();\n"),
+                      ("last_insert_rowid()", "@SELECT b FROM t;\nDELETE FROM t;\nSELECT last_insert_rowid();\n")):
+        done = run(text.replace("@", "INSERT INTO log VALUES(1);\n@"), "f")
+        assert f"not run, as {tie} ties a write to the rows before it" in done.stderr
+        assert (done.returncode, table.count(), table.query("SELECT count(*) FROM log")) == (1, 3, [[0]])
+    # What only changes temporary tables deletes nothing.
+    done = run("CREATE TEMP TABLE x(a);\n@SELECT b FROM t;\nINSERT INTO x VALUES(1);\nDELETE FROM x;\nDROP TABLE x;\n", "f")
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("text, files", [
+    (".once a\nSELECT 1;\n.once b\nSELECT 2;\nSELECT changes();\n", ["1\n", "2\n"]),
+    (".once a\nSELECT 1; SELECT 2;\nSELECT changes();\n", ["1\n2\n"]),
+    (".once a\nBEGIN; SELECT 1; SELECT 2; COMMIT;\nSELECT 3;\n", ["1\n2\n"]),
+    ("CREATE TEMP TABLE x(a);\n.once a\nSELECT 1;\n.bail on\nSELECT 2;\n", ["1\n"]),
+    (".once a\nBEGIN; CREATE TEMP TABLE x AS SELECT 1; SELECT * FROM x; COMMIT;\nSELECT * FROM x;\n", ["1\n"])])
+def test_the_file_of_once_gets_its_rows_however_late_they_come(server, tmp_path, text, files):
+    text = ".mode list\n" + text
+    (tmp_path / "s.sql").write_text(text)
+    for args, stdin in (["-f", "s.sql"], ""), ([], text):
+        done = shell("-q", *server.address, *args, stdin=stdin, cwd=tmp_path)
+        assert [(tmp_path / name).read_text() for name in "ab"[:len(files)]] == files, done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("options, text, rows", [
+    ("", 'a,b;"\n4,4\n5,5\n', 2), ("--csv", 'a,b;"\r4,4\r5,5\r', 2), ("--colsep |", 'a|"b,"\n4|4\n5|5\n', 2),
+    ("--colsep ;", 'a;x,"y\n4;4\n5;"5"\n6;6\n', 3), ("", '"Report" of May\n4;4\n', 1), ("", '"a\nb",c\n4,4\n', 1),
+    ("--csv", '"a,b\n4,4\n5,5\n', None), ("", '"a,b\n4,4\n5,"5"\n6,6\n', None), ("", '"a,b\r4,4\r', None)])
+def test_no_row_is_skipped_with_the_names(table, tmp_path, options, text, rows):
+    (tmp_path / "f").write_bytes(text.encode())
+    status, out = script(table, f".import {options} --skip 1 {tmp_path}/f t\n")
+    assert (status, table.count(), "line 1 begins a value in quotes" in out) == (rows is None, 3 + (rows or 0), rows is None), out
+
+
+def test_a_number_that_reads_like_null_comes_back(table, tmp_path):
+    table.execute("CREATE TABLE u(a INT, b INT)")
+    status, out = script(table, f".mode csv\n.nullvalue -1\n.once {tmp_path}/f\nSELECT -1, NULL;\n.import --skip 1 {tmp_path}/f u\n")
+    assert (status, table.query("SELECT * FROM u")) == (0, [[-1, None]]), out
 
 
 @pytest.mark.parametrize("columns, text", [("n, c", "b,a\nx,1\n"), ("n TEXT, c REAL", "what,price\nx,1\n")])
