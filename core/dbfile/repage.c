@@ -51,6 +51,7 @@ enum {
     TABLE_LOCAL_MAX = PAGE - 35,
     INDEX_LOCAL_MAX = (PAGE - 12) * 64 / 255 - 23,
 
+    CELL_MIN = 3, /* beside its payload: the length, and the pointer to it */
     CELL_MAX = PAGE,
     RECORD_MAX = 256 << 20, /* of one that is held in memory */
     CHILDREN_MAX = 256      /* of a page of row numbers: at most 15 bytes each */
@@ -61,7 +62,8 @@ enum {
 struct source {
     int fd;
     uint32_t page_bytes, usable, pages;
-    uint64_t reads_left;            /* more than there are pages: they form a circle */
+    uint64_t reads_left; /* more than there are pages: they form a circle */
+    uint64_t bytes_left; /* of records; more than the file has: they lie in each other */
     struct db_allowance *allowance; /* borrowed */
 };
 
@@ -127,7 +129,8 @@ static enum err repage_source_payload(struct source *s, const uint8_t *p,
     enum err e = ERR_OK;
 
     buf_clear(b);
-    if (len > (uint64_t)s->pages * s->page_bytes) return repage_damaged(why);
+    if (len > s->bytes_left || s->bytes_left - len < CELL_MIN) return repage_damaged(why);
+    s->bytes_left -= len + CELL_MIN;
     if (len > RECORD_MAX)
         return why_set(why, ERR_TOO_BIG,
                        "a row of the file has %llu bytes; run PRAGMA page_size=4096 and "
@@ -865,6 +868,7 @@ enum err dbfile_repage(int from_fd, uint32_t page_bytes, uint32_t reserved,
         .pages = pages,
         /* Roots are read twice, the schema, too, and page 1 more often. */
         .reads_left = 2 * (uint64_t)pages + 8,
+        .bytes_left = 2 * (uint64_t)pages * page_bytes,
         .allowance = a};
     struct target to = {.fd = to_fd, .last = 1, .root = 1};
     struct schema *s = calloc(1, sizeof *s);

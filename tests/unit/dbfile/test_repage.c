@@ -258,6 +258,40 @@ static void damage_is_refused(void **state)
     unlink(copy);
 }
 
+/* A page whose cells are all the same one.  SQLite's check says so only behind a hundred
+ * faults of the list of free pages, which do no harm. */
+static void no_more_is_written_than_the_file_has(void **state)
+{
+    enum { SIZE = 8192, CELLS = 1000, FREE = 200 };
+    static uint8_t pages[3][SIZE];
+    char path[100];
+    struct why why = {0};
+    sqlite3 *s;
+    int fd;
+
+    (void)state;
+    snprintf(path, sizeof path, "%s/file", dir);
+    s = open_file(path);
+    run(s,
+        "PRAGMA page_size=8192; CREATE TABLE t(a); INSERT INTO t VALUES(zeroblob(4000))");
+    sqlite3_close(s);
+    fd = open(path, O_RDWR | O_CLOEXEC);
+    assert_int_equal(pread(fd, pages, 2 * SIZE, 0), 2 * SIZE);
+    pages[0][31] = pages[0][35] = 3; /* pages; the first free one */
+    pages[0][39] = FREE + 1;
+    pages[1][3] = CELLS >> 8;
+    pages[1][4] = CELLS & 0xff;
+    for (int i = 1; i < CELLS; i++) memcpy(&pages[1][8 + 2 * i], &pages[1][8], 2);
+    pages[2][7] = FREE;
+    memset(&pages[2][8], 1, 4 * FREE);
+    assert_int_equal(pwrite(fd, pages, sizeof pages, 0), sizeof pages);
+    assert_int_equal(dbfile_check(path, NULL, 0, NULL, NULL, &why), ERR_INVALID);
+    assert_non_null(strstr(why.text, "its pages are damaged"));
+    assert_int_equal(lseek(fd, 0, SEEK_END), sizeof pages);
+    close(fd);
+    unlink(path);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -266,6 +300,7 @@ int main(void)
         cmocka_unit_test(many_rows_make_deep_trees),
         cmocka_unit_test(auto_vacuum_stays_as_it_was),
         cmocka_unit_test(damage_is_refused),
+        cmocka_unit_test(no_more_is_written_than_the_file_has),
     };
     return cmocka_run_group_tests(tests, make_dir, remove_dir);
 }
