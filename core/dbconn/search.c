@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "core/dbconn/conn.h"
+#include "core/sql/rules.h"
 
 struct span {
     const uint8_t *p;
@@ -289,6 +290,8 @@ static void search_fn_trim(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 /* These stay SQLite's own, on a connection where nobody has replaced them; but they are
  * called only if their arguments are not too large, which takes some seconds. */
 static const uint64_t PRODUCT_MAX = UINT64_C(1) << 34; /* of their bytes */
+/* For one that nothing interrupts: a second. */
+static const uint64_t PRODUCT_MAX_UNSEEN = UINT64_C(1) << 30;
 
 struct lent {        /* a function */
     sqlite3 **plain; /* that connection: of a db_conn, or own */
@@ -333,7 +336,9 @@ static void search_fn_lent(sqlite3_context *ctx, int argc, sqlite3_value **argv)
     char text[80];
     int rc;
 
-    if (product > PRODUCT_MAX) {
+    if (product > (f->counts || !weight_since(DB_RULES_WORK_BOUND)
+                       ? PRODUCT_MAX
+                       : PRODUCT_MAX_UNSEEN)) {
         sqlite3_snprintf(sizeof text, text, "the arguments are too large for %s()",
                          f->name);
         sqlite3_result_error(ctx, text, -1);

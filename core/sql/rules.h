@@ -169,7 +169,8 @@ enum {
      * put very deep into JSON.  Words that are compared with each phrase count, as do empty
      * columns and the prefixes of a search index; few of those may be in each other.  What a
      * search keeps is a part of its memory.  LIKE, GLOB and snippet() count all that
-     * they do.  No temporary table has the name of a PRAGMA's. */
+     * they do.  No temporary table has the name of a PRAGMA's.  No trigger writes behind a virtual
+     * table, and few writes to such are within each other. */
     DB_RULES_WORK_BOUND = 11,
     /* defer_foreign_keys lasts as long as it does in a file, and is not handed on to the next
      * request of a queued batch.  A statement may ask for the check of a COMMIT (exec.c). */

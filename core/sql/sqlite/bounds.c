@@ -62,24 +62,34 @@ static bool bounds_refuse(sqlite3 *db, const Table *t, char **error)
     return true;
 }
 
-/* The content of a search index may be another one.  Where that would end for want of stack
+/* The content of a search index may be another one; and a foreign key to a table behind one may
+ * lead to a trigger that writes to it again.  Where that would end for want of stack
  * depends on what the connection has prepared before, so it ends at a number. */
-static bool bounds_too_nested(sqlite3 *db, sqlite3_vtab *t)
+static bool bounds_too_nested(sqlite3 *db, sqlite3_vtab *t, const char *what)
 {
     enum { MOST = 30 };
 
     if (db->nVdbeExec <= MOST || (weight_since && !weight_since(DB_RULES_WORK_BOUND)))
         return false;
     sqlite3_free(t->zErrMsg);
-    t->zErrMsg =
-        sqlite3_mprintf("more than %d search indexes are each other's content", MOST);
+    t->zErrMsg = sqlite3_mprintf("more than %d %s", MOST, what);
     return true;
 }
+
+static int bounds_update(sqlite3 *db, sqlite3_vtab *t, int argc, sqlite3_value **argv,
+                         sqlite3_int64 *rowid)
+{
+    if (bounds_too_nested(db, t, "writes to virtual tables are within each other"))
+        return SQLITE_ERROR;
+    return t->pModule->xUpdate(t, argc, argv, rowid);
+}
+
+static const char CONTENTS[] = "search indexes are each other's content";
 
 static int fts5FilterMethod(sqlite3_vtab_cursor *c, int index, const char *text, int argc,
                             sqlite3_value **argv)
 {
-    if (bounds_too_nested(((Fts5Table *)c->pVtab)->pConfig->db, c->pVtab))
+    if (bounds_too_nested(((Fts5Table *)c->pVtab)->pConfig->db, c->pVtab, CONTENTS))
         return SQLITE_ERROR;
     return plain_fts5FilterMethod(c, index, text, argc, argv);
 }
@@ -87,6 +97,7 @@ static int fts5FilterMethod(sqlite3_vtab_cursor *c, int index, const char *text,
 static int fts3FilterMethod(sqlite3_vtab_cursor *c, int index, const char *text, int argc,
                             sqlite3_value **argv)
 {
-    if (bounds_too_nested(((Fts3Table *)c->pVtab)->db, c->pVtab)) return SQLITE_ERROR;
+    if (bounds_too_nested(((Fts3Table *)c->pVtab)->db, c->pVtab, CONTENTS))
+        return SQLITE_ERROR;
     return plain_fts3FilterMethod(c, index, text, argc, argv);
 }

@@ -76,3 +76,15 @@ void sqlite3MarkAllShadowTablesOf(sqlite3 *db, Table *t)
             other->tabFlags &= ~(u32)TF_Shadow;
     }
 }
+
+/* SQLite lets the statements of a virtual table write there, and so a trigger, too, that one of
+ * them sets off through a foreign key. */
+int sqlite3IsReadOnly(Parse *p, Table *t, Trigger *trigger)
+{
+    if (!p->pTriggerTab || !(t->tabFlags & TF_Shadow) ||
+        !(p->db->flags & SQLITE_Defensive) ||
+        (weight_since && !weight_since(DB_RULES_WORK_BOUND)))
+        return plain_sqlite3IsReadOnly(p, t, trigger);
+    sqlite3ErrorMsg(p, "table %s may not be modified", t->zName);
+    return 1;
+}

@@ -173,6 +173,8 @@ static int fts3FilterMethod(struct sqlite3_vtab_cursor *, int, const char *, int
                             struct sqlite3_value **);
 static int searches_filter(struct sqlite3_vtab_cursor *, int, const char *, int,
                            struct sqlite3_value **);
+static int bounds_update(struct sqlite3 *, struct sqlite3_vtab *, int,
+                         struct sqlite3_value **, long long *);
 static int searches_next(struct sqlite3_vtab_cursor *);
 static int sqlite3Fts3PendingTermsFlush(struct Fts3Table *);
 static void jsonPrettyIndent(struct JsonPretty *);

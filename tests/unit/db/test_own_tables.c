@@ -84,6 +84,40 @@ static void a1_nothing_temporary_stands_for_a_pragma(void **state)
     fixture_close(&f);
 }
 
+static void a1_a_foreign_key_is_no_way_behind_a_virtual_table(void **state)
+{
+    static const char *const sql[] = {
+        "PRAGMA foreign_keys=ON",
+        "CREATE TABLE k(x REFERENCES f_content(id) ON DELETE CASCADE)",
+        "CREATE TRIGGER t AFTER DELETE ON k BEGIN UPDATE f_content SET c0='forged'; END",
+        "CREATE VIRTUAL TABLE f USING fts5(a)",
+        "INSERT INTO f VALUES('one'), ('two'); INSERT INTO k VALUES(1)",
+        "CREATE VIRTUAL TABLE g USING fts5(a, content='')",
+        "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c WHERE i<50) "
+        "INSERT INTO g(rowid, a) SELECT i, 'a' FROM c",
+        "CREATE TABLE l(x INTEGER PRIMARY KEY REFERENCES g_docsize(id) ON DELETE "
+        "CASCADE)",
+        "INSERT INTO l SELECT id FROM g_docsize",
+        "CREATE TRIGGER u AFTER DELETE ON l BEGIN INSERT INTO g(g) VALUES('delete-all'); "
+        "END",
+        NULL,
+    };
+    struct fixture f;
+
+    (void)state;
+    if (!row_new) skip(); /* the system's SQLite */
+    fixture_open(&f, false, false);
+    run_all(&f, sql);
+    assert_non_null(strstr(execute(&f, "DELETE FROM f WHERE rowid=1", NULL), "error"));
+    assert_non_null(
+        strstr(execute(&f, "INSERT INTO g(g) VALUES('delete-all')", NULL), "error"));
+    assert_null(strstr(execute(&f, "DROP TRIGGER t", "DELETE FROM f WHERE rowid=1", NULL),
+                       "error"));
+    assert_text(query(&f, "SELECT a FROM f", "SELECT count(*) AS n FROM k", NULL),
+                "(a) ['two'] | (n) [0]");
+    fixture_close(&f);
+}
+
 static void a_module_says_which_tables_are_behind_its_own(void **state)
 {
     static const char *const suffixes[] = {"_config", "_content",  "_data",   "_docsize",
@@ -494,6 +528,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a1_names_of_our_own_sql_are_free_for_all),
         cmocka_unit_test(a1_nothing_temporary_stands_for_a_pragma),
+        cmocka_unit_test(a1_a_foreign_key_is_no_way_behind_a_virtual_table),
         cmocka_unit_test(a_module_says_which_tables_are_behind_its_own),
         cmocka_unit_test(a1_a_file_has_tables_where_modules_read_them),
         cmocka_unit_test(a1_connecting_a_virtual_table_ends),

@@ -82,6 +82,9 @@ static void they_do_what_sqlite_does(void **state)
     same(f, usual, "json_array(json_patch('[1]', '{\"a\":[1,2]}'))");
     same(f, usual, "unhex('61-62', '-')");
     same(f, usual, "unhex('61-62', '+')");
+    assert_non_null(strstr(
+        query(f, "SELECT unhex(printf('%.40000c', 'z'), printf('%.40000cz', 'y'))", NULL),
+        "too large"));
     same(f, usual,
          "geopoly_overlap('[[0,0],[2,0],[2,2],[0,0]]', "
          "'[[1,0],[3,0],[3,2],[1,0]]')");
