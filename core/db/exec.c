@@ -1120,6 +1120,8 @@ static bool exec_adopt(struct run *r, struct adopt *a, const char **at, const ch
     if (result != ADOPT_REFUSED) return true;
     if (db_whose_fault(d, rc))
         exec_set_fatal(r, rc, "apply");
+    else if (d->ctx.rules >= DB_RULES_SCRIPT_PROVES && rc == SQLITE_INTERRUPT)
+        exec_tell_out_of_steps(r);
     else
         exec_tell_failed(r, false, text);
     return false;
@@ -1243,8 +1245,8 @@ static void exec_run_parts(struct run *r, struct many_rows *m, struct buf *part,
  * enforced: rows may need those behind them.  False: it is none, or something else has to be
  * done first.
  */
-static bool exec_run_many_rows(struct run *r, struct db_binding *b, const char **at,
-                               const char *end)
+static bool exec_run_many_rows(struct run *r, struct adopt *a, struct db_binding *b,
+                               const char **at, const char *end)
 {
     enum { LONG = 1000000 }; /* bytes */
     const char *sql = *at;
@@ -1263,14 +1265,15 @@ static bool exec_run_many_rows(struct run *r, struct db_binding *b, const char *
     if (exec_over(r)) return false;
     buf_init(&part, 0);
     bool any = many_rows_take(&m, &part) && exec_prepare_rows(r, &part, &p) == SQLITE_OK;
+    bool later = any && adopt_puts_off(a, r->c, sql, sql + len, p->flags);
     if (any) stmt_done(r->c, p);
-    if (any && exec_begin_savepoint(r)) {
+    if (any && !later && exec_begin_savepoint(r)) {
         exec_run_parts(r, &m, &part, b);
         r->open_before = !sqlite3_get_autocommit(r->c->sqlite);
         r->undone = false;
     }
     buf_fini(&part);
-    if (any) *at = sql + len < end ? sql + len + 1 : end;
+    if (any && !later) *at = sql + len < end ? sql + len + 1 : end;
     return any;
 }
 
@@ -1331,7 +1334,7 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adop
         r->piece = at;
         r->as_committed = exec_is_as_committed(r, at, end);
         const char *begin = at; /* r->piece goes on with the rows */
-        if (exec_run_many_rows(r, &b, &at, end)) {
+        if (exec_run_many_rows(r, owed, &b, &at, end)) {
             if (exec_over(r) || r->failed) return false;
             adopt_ran(owed, r->c, begin, at, true);
             ok = true;
@@ -1370,6 +1373,12 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adop
             stmt_done(r->c, p);
             exec_tell_out_of_steps(r);
             return false;
+        }
+        if (r->req->script && adopt_puts_off(owed, r->c, at, tail, p->flags)) {
+            stmt_done(r->c, p);
+            ok = true;
+            last = false;
+            continue;
         }
         reads = reads && (p->flags & PREP_READ);
         /* A read: its parameters are missed, as on the read path. */

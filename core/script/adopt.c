@@ -38,6 +38,15 @@
  * Some virtual tables take no such rows, since they show those of other tables: lists of
  * the words in a full-text index, and FTS4 with content=.  They are made as for the dumps
  * above, when all others are there, and their rows are left out.
+ *
+ * All this guesses what a text means, and a wrong guess must not lose anything in silence.
+ * So what a text gives a virtual table is followed, whatever becomes of it:
+ *
+ *   - Rows as a dump has them (values, and no number) that were passed over, or emptied
+ *     away, have to be rows that the table has when those behind it are complete.
+ *   - What it has got in any other way, by triggers too, has to be there again then.
+ *   - Its module forgets what it knew before it is used again.
+ *   - If it was written both ways, its module has to find it sound in the end.
  */
 #include "core/script/adopt.h"
 
@@ -49,6 +58,7 @@
 #include "core/base/list.h"
 #include "core/base/sip.h"
 #include "core/dbconn/limits.h"
+#include "core/script/proof.h"
 #include "core/sql/own_tables.h"
 #include "core/sql/rules.h"
 #include "core/sql/text.h"
@@ -67,6 +77,20 @@ struct adopted { /* a virtual table that is owed */
     size_t n_listed;         /* so many it lists */
     uint64_t held;           /* of a table that was emptied: see adopt_sum_up() */
     struct adopted *emptied; /* owned: those behind it that have to get that again */
+
+    const char *rows,
+        *rows_end;  /* in the text: from its first row as in dumps to its last */
+    bool told;      /* it was written in another way, */
+    bool triggered; /* or may have been, by a trigger; */
+    bool unsummed;  /* and that since ... */
+    uint64_t sum;   /* ... adopt_sum_held() said this, */
+    bool numbers;   /* with the numbers of the rows */
+    bool mixed; /* it was written so among the rows of a dump, which no sum tells apart */
+    bool used;  /* it was written after those behind it */
+    bool unchecked; /* it was written both ways since its module found it sound */
+    bool checked;   /* which it was asked at a COMMIT */
+    enum { DUE_NOT, DUE_USE, DUE_RENAME, DUE_ROW } due; /* what was put off for it */
+    enum proof_kind kind; /* known from its first DUE_ROW on */
 };
 
 /* A BEGIN or a SAVEPOINT.  What is owed is in no transaction, so a ROLLBACK has to be followed. */
@@ -394,6 +418,18 @@ static bool adopt_is_behind(const char *table, const char *virtual)
            !strchr(table + len + 1, '_');
 }
 
+static const char *adopt_dumped_values(const struct db_conn *c, const char *table,
+                                       const char *sql, const char *end);
+static const char *adopt_behind(uint32_t rules, const char *sql, const char *end);
+static enum adopt_result adopt_prove_passed(struct db_conn *c, struct adopted *t,
+                                            char text[ADOPT_TEXT], int *rc);
+
+static void adopt_note_row(struct adopted *t, const char *sql, const char *end)
+{
+    if (!t->rows) t->rows = sql;
+    t->rows_end = end;
+}
+
 /* Dumps of Python and rqlite have the rows of a virtual table twice, and those behind it say
  * all.  A row that comes later is another one, and the table is not there yet. */
 static enum adopt_result adopt_pass_row(struct adopt *a, const struct db_conn *c,
@@ -413,6 +449,12 @@ static enum adopt_result adopt_pass_row(struct adopt *a, const struct db_conn *c
     if (!t) return ADOPT_NOTHING;
     if (!adopt_is_whole_row(c, sql, end)) return adopt_refuse(text, NOT_YET, t->name);
     t->passed = true;
+    if (c->ctx->rules >= DB_RULES_SCRIPT_PROVES) {
+        end = adopt_behind(c->ctx->rules, sql, end);
+        if (!adopt_dumped_values(c, t->name, sql, end))
+            return adopt_refuse(text, NOT_YET, t->name);
+        adopt_note_row(t, sql, end);
+    }
     return t->behind && c->ctx->rules >= DB_RULES_SCRIPT_LOSES_NO_ROW
                ? adopt_refuse(text, NOT_YET, t->name)
                : ADOPT_DONE;
@@ -665,6 +707,7 @@ static enum adopt_result adopt_make_owed(struct adopt *a, struct db_conn *c,
     for (struct adopted *t = a->first; t && result == ADOPT_DONE; t = t->next) {
         if (c->ctx->rules >= DB_RULES_SCRIPT_OWN_VIRTUAL)
             result = adopt_look_if_whole(c, t, text, rc);
+        if (result == ADOPT_DONE && t->rows) result = adopt_prove_passed(c, t, text, rc);
         if (result != ADOPT_NOTHING) continue;
         result = adopt_leave_out(a, c, t->name, text, rc);
         any = true;
@@ -844,6 +887,14 @@ static uint64_t adopt_hash_row(sqlite3_stmt *s, char letter)
     return hash ? hash : sip_hash((uint64_t)sqlite3_column_int64(s, 0), "", 0);
 }
 
+static bool adopt_is_index(const char *table)
+{
+    const char *kind = strrchr(table, '_');
+
+    return sqlite3_stricmp(kind, "_segdir") == 0 || sqlite3_stricmp(kind, "_data") == 0 ||
+           sqlite3_stricmp(kind, "_node") == 0;
+}
+
 /* What a table behind a virtual one holds, as far as it is the same whether the module has
  * written it or a dump: all values where the rows are kept, and of an index that it has any.
  * 0: nothing, or nothing can be said. */
@@ -857,11 +908,12 @@ static uint64_t adopt_sum_up(struct db_conn *c, const char *table)
     sqlite3_stmt *s = NULL;
     uint64_t sum = 0;
 
-    if (!letter && sqlite3_stricmp(kind, "_segdir") && sqlite3_stricmp(kind, "_data") &&
-        sqlite3_stricmp(kind, "_node"))
-        return 0;
-    char *ask =
-        sqlite3_mprintf("SELECT * FROM main.\"%w\"%s", table, letter ? "" : " LIMIT 1");
+    if (sqlite3_stricmp(kind, "_config") == 0) letter = 'v'; /* what its user has set */
+    if (!letter && !adopt_is_index(table)) return 0;
+    char *ask = sqlite3_mprintf("SELECT * FROM main.\"%w\"%s", table,
+                                letter == 'v' ? " WHERE k<>'version'"
+                                : letter      ? ""
+                                              : " LIMIT 1");
     int rc = ask ? SQLITE_OK : SQLITE_NOMEM;
 
     schema_pay_for_look(c);
@@ -1010,6 +1062,174 @@ static bool adopt_only_values(const struct db_conn *c, const char *sql, const ch
     return true;
 }
 
+/* Where VALUES stands, if the statement is a row for that virtual table as a dump has it: no
+ * command to its module, and without a number.  Else NULL. */
+static const char *adopt_dumped_values(const struct db_conn *c, const char *table,
+                                       const char *sql, const char *end)
+{
+    const char *const hidden[] = {table, "rowid", "_rowid_", "oid", "docid"};
+    struct db_token t;
+
+    (void)sql_first(&sql, (size_t)(end - sql));
+    const char *at = sql;
+    if (!adopt_named(c->ctx->rules, &at, end, insert_words, &t) ||
+        !adopt_token_equals(&t, table))
+        return NULL;
+    end = sql + sql_first(&sql, (size_t)(end - sql));
+    if (!adopt_is_whole_row(c, sql, end) || !adopt_only_values(c, at, end)) return NULL;
+    const char *values = at;
+    (void)adopt_take_list(&values, end);
+    while (sql_token(&at, values, &t))
+        for (size_t i = 0; i < sizeof hidden / sizeof *hidden; i++)
+            if (adopt_token_equals(&t, hidden[i])) return NULL;
+    return values;
+}
+
+/* --- that nothing is lost ------------------------------------------------------------- */
+
+#define TRIGGERS_LAST                                                                    \
+    "triggers have written to the virtual table %s, and the text brings what is behind " \
+    "it, too: put CREATE TRIGGER behind the rows, as .dump does"
+
+#define NO_NUMBER                                                                        \
+    "the virtual table %s takes no row without its docid, and the text has none for "    \
+    "the "                                                                               \
+    "tables behind it: is the dump whole?"
+
+/* Is it an answer about the table, and not the end of the entry's budget, or of the node? */
+static bool adopt_is_answer(int rc)
+{
+    return rc == SQLITE_OK || rc == SQLITE_ERROR || rc == SQLITE_CORRUPT_VTAB;
+}
+
+static enum adopt_result adopt_refuse_unproven(struct db_conn *c, struct adopted *t,
+                                               const char *why, char text[ADOPT_TEXT],
+                                               int *rc)
+{
+    t->half = sqlite3_get_autocommit(c->sqlite);
+    if (adopt_is_answer(*rc)) {
+        *rc = SQLITE_OK;
+        return adopt_refuse(text, why, t->name);
+    }
+    sqlite3_snprintf(ADOPT_TEXT, text, "the virtual table %s cannot be checked: %s",
+                     t->name, sqlite3_errstr(*rc));
+    return ADOPT_REFUSED;
+}
+
+/* Has t those rows that the text has for it as a dump would?  More may have come since, to the
+ * table whose texts it shows. */
+static bool adopt_has_rows(struct db_conn *c, const struct adopted *t, int *rc)
+{
+    uint64_t given = 0;
+    bool are = false;
+
+    *rc = SQLITE_OK;
+    for (const char *at = t->rows; at < t->rows_end && *rc == SQLITE_OK;) {
+        const char *next = adopt_behind(c->ctx->rules, at, t->rows_end);
+        const char *values = adopt_dumped_values(c, t->name, at, next);
+
+        c->steps->used += 1 + (uint64_t)(next - at) / 8;
+        if (c->steps->used > c->steps->limit)
+            *rc = SQLITE_INTERRUPT;
+        else if (values)
+            *rc = proof_add_values(c, values, next, &given);
+        at = next;
+    }
+    if (*rc == SQLITE_OK) *rc = proof_find_rows(c, t->name, given, &are);
+    return are;
+}
+
+static enum adopt_result adopt_prove_sound(struct db_conn *c, struct adopted *t,
+                                           char text[ADOPT_TEXT], int *rc)
+{
+    enum proof_kind kind;
+
+    t->unchecked = false;
+    *rc = proof_find_kind(c, t->name, &kind);
+    if (*rc == SQLITE_OK) *rc = proof_check(c, t->name, kind, t->triggered);
+    if (*rc == SQLITE_OK) return ADOPT_DONE;
+    return adopt_refuse_unproven(
+        c, t,
+        t->triggered
+            ? TRIGGERS_LAST
+            : "the virtual table %s is not sound with what the text has put behind "
+              "it: is the dump whole? Leave out the tables behind it, or have a "
+              "full-text index made anew by 'rebuild' before the COMMIT",
+        text, rc);
+}
+
+/* Rows for t were passed over, and now it is there. */
+static enum adopt_result adopt_prove_passed(struct db_conn *c, struct adopted *t,
+                                            char text[ADOPT_TEXT], int *rc)
+{
+    enum proof_kind kind;
+    bool opened = false;
+
+    if (adopt_has_rows(c, t, rc)) return adopt_prove_sound(c, t, text, rc);
+    if (adopt_is_answer(*rc)) *rc = proof_find_kind(c, t->name, &kind);
+    if (*rc == SQLITE_OK) *rc = adopt_ask_row(c, t->name, &opened, text);
+    if (*rc == SQLITE_ROW || *rc == SQLITE_DONE) *rc = SQLITE_OK;
+    /* A list of words takes no rows.  Nor does one whose module or tokenizer is missing, of
+     * which the tables behind it are all that can be kept. */
+    if (!adopt_is_answer(*rc) || !(opened ? kind == PROOF_OTHER : t->behind))
+        return adopt_refuse_unproven(c, t, NOT_YET, text, rc);
+    *rc = SQLITE_OK;
+    return ADOPT_DONE;
+}
+
+/* What t holds: its rows, or its words where it keeps no texts. */
+static int adopt_sum_held(struct db_conn *c, const struct adopted *t, uint64_t *sum)
+{
+    enum proof_kind kind;
+    int rc = proof_find_kind(c, t->name, &kind);
+
+    *sum = 0;
+    if (rc != SQLITE_OK || kind == PROOF_OTHER) return rc;
+    return kind == PROOF_TREE || kind == PROOF_TEXTS
+               ? proof_sum_rows(c, t->name, t->numbers, sum)
+               : proof_sum_words(c, t->name, kind, sum);
+}
+
+/* Before the rows of a dump come: what t has got until then. */
+static int adopt_note_held(struct db_conn *c, struct adopted *t)
+{
+    t->unsummed = false;
+    t->numbers = t->told; /* a trigger may give others than it gave */
+    int rc = adopt_sum_held(c, t, &t->sum);
+
+    t->mixed |= rc != SQLITE_OK;
+    return adopt_is_answer(rc) ? SQLITE_OK : rc;
+}
+
+/* Its index was emptied: is all there again that the text had given t? */
+static bool adopt_has_all(struct db_conn *c, const struct adopted *t, int *rc)
+{
+    uint64_t sum = 0;
+
+    if (t->mixed || (t->rows && !adopt_has_rows(c, t, rc))) return false;
+    if (t->sum) *rc = adopt_sum_held(c, t, &sum);
+    return *rc == SQLITE_OK && sum == t->sum;
+}
+
+/* Before the first of some rows for the tables behind t. */
+static int adopt_note_filling(struct db_conn *c, struct adopted *t, const char *table)
+{
+    enum proof_kind kind;
+    /* The savepoint has the virtual table write what it still has in memory. */
+    int rc = dbconn_exec(c, "SAVEPOINT adopt;RELEASE adopt");
+
+    t->checked = false;
+    t->unchecked |= t->rows || t->told || t->triggered;
+    if (rc != SQLITE_OK || !t->unsummed) return rc;
+    if (!t->rows && !t->used) return adopt_note_held(c, t);
+    t->mixed = true;
+    rc = proof_find_kind(c, t->name, &kind);
+    /* It was written when it had half of its index, and has no texts to be checked by. */
+    t->half |= t->used && (kind == PROOF_FTS4_INDEX || kind == PROOF_FTS5_INDEX) &&
+               sqlite3_stricmp(strrchr(table, '_'), "_config") != 0;
+    return rc;
+}
+
 /* The statements that empty all tables behind that virtual one; NULL: table is none of
  * them. */
 static char *adopt_emptying(sqlite3 *sqlite, const char *virtual, const char *table,
@@ -1084,7 +1304,9 @@ static bool adopt_begin_filling(struct adopt *a, struct db_conn *c, const char *
     char text[ADOPT_TEXT], *sql;
     bool was = c->internal;
 
+    a->stale |= t && c->ctx->rules >= DB_RULES_SCRIPT_PROVES;
     if (!t || t->filled) return t != NULL;
+    if (a->stale && (*rc = adopt_note_filling(c, t, table)) != SQLITE_OK) return false;
     if (c->ctx->rules >= DB_RULES_SCRIPT_LISTS) {
         t->had = adopt_ask_row(c, t->name, NULL, text) == SQLITE_ROW;
         *rc = adopt_empty_listed(a, c, t);
@@ -1105,59 +1327,89 @@ static char *adopt_dropping(struct db_conn *c, const char *name, const char *tab
 
 /* Has what was emptied behind t come again?  It is asked once.  IF NOT EXISTS means a new table
  * only in a dump, which lists all. */
-static bool adopt_is_refilled(struct db_conn *c, struct adopted *t)
+static bool adopt_is_refilled(struct db_conn *c, struct adopted *t, int *rc)
 {
-    bool same = true, had = t->had;
+    bool same = true, had = t->had, index = false;
     size_t n_kept = 0;
-    int rc;
 
     if (!t->emptied || c->ctx->rules < DB_RULES_SCRIPT_ROWS_COME_AGAIN) return true;
-    for (const struct adopted *one = t->emptied; one; one = one->next)
+    for (const struct adopted *one = t->emptied; one; one = one->next) {
         had |= one->held != 0;
+        index |= one->held && adopt_is_index(one->name);
+    }
     if (had && adopt_is_there(c, t->name)) {
-        if (t->unasked) sqlite3_free(adopt_dropping(c, t->name, NULL, &n_kept, &rc));
-        same = t->n_listed >= n_kept;
+        if (t->unasked) sqlite3_free(adopt_dropping(c, t->name, NULL, &n_kept, rc));
+        same = *rc == SQLITE_OK && t->n_listed >= n_kept &&
+               (!index || adopt_has_all(c, t, rc));
+        /* That has seen to the rows, which triggers may have given it once more. */
         for (const struct adopted *one = t->emptied; one && same; one = one->next)
-            same = !one->held || one->held == adopt_sum_up(c, one->name);
+            same = !one->held ||
+                   (index && sqlite3_stricmp(strrchr(one->name, '_'), "_content") == 0) ||
+                   one->held == adopt_sum_up(c, one->name);
     }
     adopt_free_all(t->emptied);
     t->emptied = NULL;
     return same;
 }
 
-static enum adopt_result adopt_refuse_lost(struct db_conn *c, struct adopted *t,
-                                           char text[ADOPT_TEXT])
+/* The modules know what was behind their tables before, and would write it back. */
+static void adopt_connect_anew(struct adopt *a, struct db_conn *c)
 {
-    t->half = sqlite3_get_autocommit(c->sqlite);
-    return adopt_refuse(text,
-                        "the virtual table %s has lost its rows to tables that the text "
-                        "lists and does not fill with them: is the dump whole? If it is "
-                        "none, leave out CREATE TABLE for what the module makes",
-                        t->name);
+    schema_reload(c);
+    if (!a->stale) return;
+    a->stale = false;
+    schema_pay(c, 1);
+    schema_changed(c->schema);
 }
 
-/* What is behind virtual tables was filled by a text: is that all, or did it list more? */
-static enum adopt_result adopt_look_at_filled(struct adopt *a, struct db_conn *c,
-                                              char text[ADOPT_TEXT])
+/* What is behind t was filled by the text: is that all, or did it list more? */
+static enum adopt_result adopt_end_filling(struct db_conn *c, struct adopted *t,
+                                           char text[ADOPT_TEXT], int *rc)
 {
     char said[ADOPT_TEXT];
+    int got = adopt_ask_row(c, t->name, NULL, said);
+
+    t->filled = false;
+    if (got == SQLITE_ERROR && strstr(said, "file format")) {
+        sqlite3_snprintf(ADOPT_TEXT, text, "%s: %s", t->name, said);
+        return ADOPT_REFUSED;
+    }
+    bool passed = t->passed;
+
+    t->passed = false;
+    if (!t->half && !(got == SQLITE_DONE && t->had) && adopt_is_refilled(c, t, rc) &&
+        (!passed || adopt_has_rows(c, t, rc)))
+        return ADOPT_DONE;
+    return adopt_refuse_unproven(
+        c, t,
+        t->triggered ? TRIGGERS_LAST
+                     : "the virtual table %s has lost its rows to tables that the text "
+                       "lists and does not fill with them: is the dump whole? If it is "
+                       "none, leave out CREATE TABLE for what the module makes",
+        text, rc);
+}
+
+/* At a COMMIT, or at the end (last).  A text may have any number of the first, so there only
+ * those tables are checked that were filled in it. */
+static enum adopt_result adopt_look_at_filled(struct adopt *a, struct db_conn *c,
+                                              bool last, char text[ADOPT_TEXT], int *rc)
+{
+    enum adopt_result result = ADOPT_DONE;
     bool any = false;
 
     if (c->ctx->rules < DB_RULES_SCRIPT_LISTS) return ADOPT_DONE;
-    for (struct adopted *t = a->made; t; t = t->next) {
-        if (!t->filled) continue;
-        if (!any) schema_reload(c); /* they know what was there before */
+    for (struct adopted *t = a->made; t && result == ADOPT_DONE; t = t->next) {
+        bool checks = t->unchecked && (last || !t->checked);
+
+        if (t->passed && !t->written) return adopt_refuse(text, NO_NUMBER, t->name);
+        if (!t->filled && !checks) continue;
+        if (!any) adopt_connect_anew(a, c);
         any = true;
-        t->filled = false;
-        int rc = adopt_ask_row(c, t->name, NULL, said);
-        if (rc == SQLITE_ERROR && strstr(said, "file format")) {
-            sqlite3_snprintf(ADOPT_TEXT, text, "%s: %s", t->name, said);
-            return ADOPT_REFUSED;
-        }
-        if ((rc == SQLITE_DONE && t->had) || !adopt_is_refilled(c, t))
-            return adopt_refuse_lost(c, t, text);
+        if (t->filled) result = adopt_end_filling(c, t, text, rc);
+        t->checked |= checks;
+        if (checks && result == ADOPT_DONE) result = adopt_prove_sound(c, t, text, rc);
     }
-    return ADOPT_DONE;
+    return result;
 }
 
 bool adopt_row(struct adopt *a, struct db_conn *c, const char *sql, size_t len, int *rc)
@@ -1324,9 +1576,33 @@ static bool adopt_has_content(uint32_t rules, const char *sql, const char *end)
     return false;
 }
 
+/* Are its columns those of a table that is not there yet?  Then it cannot be made. */
+static bool adopt_lacks_columns(struct db_conn *c, const char *sql, const char *end)
+{
+    struct db_token t, before = {0};
+    int columns = 1;
+    bool lacks = false;
+
+    while (sql_token(&sql, end, &t)) {
+        bool is = sql_token_is(&t, "=");
+
+        columns += sql_token_is(&t, ",") - is;
+        if (is && before.at && sql_token_is(&before, "content") &&
+            sql_token(&sql, end, &t)) {
+            char *table = sql_token_text(&t);
+
+            if (!table) (void)weight_lacks(SQLITE_NOMEM);
+            lacks = table && *table && !adopt_is_there(c, table);
+            free(table);
+        }
+        before = t;
+    }
+    return lacks && columns <= 0;
+}
+
 /* Does a dump make a virtual table here whose rows it has only by mistake?  *out is freed by
  * the caller. */
-static bool adopt_is_shown(const struct db_conn *c, const char *sql, const char *end,
+static bool adopt_is_shown(struct db_conn *c, const char *sql, const char *end,
                            struct db_virtual_text *out)
 {
     const char *rest = adopt_behind(c->ctx->rules, sql, end);
@@ -1342,8 +1618,12 @@ static bool adopt_is_shown(const struct db_conn *c, const char *sql, const char 
     } else if (sqlite3_stricmp(out->module, "fts4") == 0 &&
                (c->ctx->rules < DB_RULES_SCRIPT_LOSES_NO_ROW ||
                 adopt_has_content(c->ctx->rules, sql, rest))) {
+        /* Only where SQLite would fail: such a table takes no row without a number. */
+        shown = c->ctx->rules < DB_RULES_SCRIPT_PROVES ||
+                adopt_dumped_values(c, out->name, rest, end) ||
+                adopt_lacks_columns(c, sql, rest);
         made = sqlite3_mprintf("CREATE TABLE '%q_segdir'(", out->name);
-        shown = made && memmem(rest, (size_t)(end - rest), made, strlen(made));
+        shown = shown && made && memmem(rest, (size_t)(end - rest), made, strlen(made));
         sqlite3_free(made);
     }
     if (shown) return true;
@@ -1831,28 +2111,120 @@ static bool adopt_is_write(uint32_t rules, const char **sql, const char *end,
     return false;
 }
 
-/* A statement that changes or renames a virtual table ends the filling of those behind it. */
-static enum adopt_result adopt_look_before_use(struct adopt *a, struct db_conn *c,
-                                               const char *sql, const char *end,
-                                               char text[ADOPT_TEXT])
+/* The virtual table of this text that the statement writes to, or renames. */
+static struct adopted *adopt_find_written(const struct adopt *a, const char *sql,
+                                          const char *end, bool *alters)
 {
     struct db_token name;
     bool deletes;
-    size_t len = sql_first(&sql, (size_t)(end - sql));
 
-    end = sql + len;
-    if (!(adopt_take(&sql, end, "alter")
-              ? adopt_take(&sql, end, "table")
-              : adopt_is_write(DB_RULES, &sql, end, &deletes)) ||
+    (void)sql_first(&sql, (size_t)(end - sql));
+    *alters = adopt_take(&sql, end, "alter");
+    if (!(*alters ? adopt_take(&sql, end, "table")
+                  : adopt_is_write(DB_RULES, &sql, end, &deletes)) ||
         !sql_token(&sql, end, &name) ||
         (adopt_take(&sql, end, ".") && !sql_token(&sql, end, &name)))
-        return ADOPT_NOTHING;
+        return NULL;
     char *table = sql_token_text(&name);
     struct adopted *t = table ? adopt_find_made(a, table, strlen(table)) : NULL;
 
     if (!table) (void)weight_lacks(SQLITE_NOMEM);
     free(table);
-    return t && !adopt_is_refilled(c, t) ? adopt_refuse_lost(c, t, text) : ADOPT_NOTHING;
+    return t;
+}
+
+/* t is written, and not by a row of a dump. */
+static void adopt_note_use(struct adopted *t)
+{
+    t->unsummed = true;
+    t->used = t->written;
+    t->unchecked |= t->written;
+}
+
+/*
+ * A statement that changes or renames a virtual table ends the filling of those behind it.
+ * SQLite has told if its triggers write to some virtual table; that may be any.
+ */
+bool adopt_puts_off(struct adopt *a, struct db_conn *c, const char *sql, const char *end,
+                    unsigned flags)
+{
+    bool alters = false;
+
+    if (!a->made || c->ctx->rules < DB_RULES_SCRIPT_PROVES) return false;
+    struct adopted *t =
+        flags & (PREP_DML | PREP_ALTER) ? adopt_find_written(a, sql, end, &alters) : NULL;
+    bool dumped = t && !t->written && adopt_dumped_values(c, t->name, sql, end);
+    bool triggers = !t && c->seen.vtab_write && !c->seen.virtual;
+
+    a->due = a->stale && !dumped && (flags & (PREP_VTAB | PREP_FILLS_TABLE));
+    if (t) {
+        if (alters && (t->filled || t->unchecked || (t->passed && !t->written)))
+            t->due = DUE_RENAME;
+        else if (t->filled)
+            t->due = DUE_USE;
+        else if (dumped && t->n_listed && (!t->rows || t->kind == PROOF_FTS4_INDEX))
+            t->due = DUE_ROW;
+        a->due |= t->due != DUE_NOT;
+    }
+    for (struct adopted *one = triggers ? a->made : NULL; one; one = one->next) {
+        c->steps->used++;
+        if (!one->filled) continue;
+        one->due = DUE_USE;
+        a->due = one->triggered = true;
+    }
+    if (a->due) return true;
+    if (dumped) {
+        adopt_note_row(t, sql, end);
+    } else if (t && !alters) {
+        t->told = true;
+        adopt_note_use(t);
+    }
+    for (t = triggers ? a->made : NULL; t; t = t->next) {
+        t->triggered = true;
+        adopt_note_use(t);
+    }
+    return false;
+}
+
+/* A row as in dumps, of a text that lists what is behind t.  FTS4 with content= would refuse
+ * it, so there it is passed over. */
+static enum adopt_result adopt_meet_row(struct adopt *a, struct db_conn *c,
+                                        struct adopted *t, const char **sql,
+                                        const char *end, char text[ADOPT_TEXT], int *rc)
+{
+    const char *next = adopt_behind(c->ctx->rules, *sql, end);
+
+    if (!t->rows) *rc = proof_find_kind(c, t->name, &t->kind);
+    if (!t->rows && t->unsummed && *rc == SQLITE_OK) *rc = adopt_note_held(c, t);
+    if (*rc != SQLITE_OK) return adopt_refuse(text, "%s", sqlite3_errstr(*rc));
+    adopt_note_row(t, *sql, next);
+    if (t->kind != PROOF_FTS4_INDEX) return ADOPT_NOTHING;
+    t->passed = a->filled = true; /* so that a COMMIT is looked at */
+    *sql = next;
+    return ADOPT_DONE;
+}
+
+/* What the statement at *sql was put off for. */
+static enum adopt_result adopt_do_due(struct adopt *a, struct db_conn *c,
+                                      const char **sql, const char *end,
+                                      char text[ADOPT_TEXT], int *rc)
+{
+    enum adopt_result result = ADOPT_DONE;
+
+    a->due = false;
+    if (a->stale) adopt_connect_anew(a, c);
+    for (struct adopted *t = a->made; t && result == ADOPT_DONE; t = t->next) {
+        int due = t->due;
+
+        t->due = DUE_NOT;
+        if (due == DUE_NOT) continue;
+        if (due == DUE_ROW) return adopt_meet_row(a, c, t, sql, end, text, rc);
+        if (t->passed && !t->written) return adopt_refuse(text, NO_NUMBER, t->name);
+        if (t->filled) result = adopt_end_filling(c, t, text, rc);
+        if (result == ADOPT_DONE && due == DUE_RENAME && t->unchecked)
+            result = adopt_prove_sound(c, t, text, rc);
+    }
+    return result == ADOPT_DONE ? ADOPT_NOTHING : result; /* now it may run */
 }
 
 /* Has the table AUTOINCREMENT?  A column may have taken a name of its rows' number. */
@@ -2024,7 +2396,7 @@ bool adopt_wants(const struct adopt *a, const char *sql, const char *end)
     enum { OLDEST = 0 }; /* rules, by which the most was taken for these */
     struct db_token value;
 
-    return a->open || a->filled || a->marks ||
+    return a->open || a->filled || a->marks || a->due ||
            (a->drops && adopt_tells_counters(DB_RULES, sql, end)) ||
            adopt_is_command(sql_behind_space(sql, end), end, OLDEST) ||
            adopt_is_pragma(sql, end, OLDEST, "writable_schema", &value) ||
@@ -2044,11 +2416,10 @@ enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sq
     *rc = SQLITE_OK;
     *text = '\0';
     if (!a->end) a->end = &a->first;
+    if (a->due) /* all else was seen to before it was put off */
+        return adopt_do_due(a, c, sql, end, text, rc);
     if (rules >= DB_RULES_SCRIPT_EXACT && (a->first || a->marks) &&
         adopt_follow(a, c, at, end, text, rc) == ADOPT_REFUSED)
-        return ADOPT_REFUSED;
-    if (rules >= DB_RULES_SCRIPT_ROWS_COME_AGAIN && a->filled &&
-        adopt_look_before_use(a, c, at, end, text) == ADOPT_REFUSED)
         return ADOPT_REFUSED;
     if (a->drops && adopt_tells_counters(rules, at, end)) {
         result = adopt_take_counters(a, c, text, rc);
@@ -2091,7 +2462,8 @@ enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sq
             if (rules < DB_RULES_SCRIPT_EXACT) adopt_drop(a);
         } else if (sql_token_is(&first, "commit") || sql_token_is(&first, "end")) {
             result = adopt_make_owed(a, c, text, rc);
-            if (result == ADOPT_DONE) result = adopt_look_at_filled(a, c, text);
+            if (result == ADOPT_DONE)
+                result = adopt_look_at_filled(a, c, false, text, rc);
             if (result == ADOPT_DONE) return ADOPT_NOTHING; /* now it may run */
         } else if (!a->open) {
             return ADOPT_NOTHING;
@@ -2125,5 +2497,5 @@ enum adopt_result adopt_end(struct adopt *a, struct db_conn *c, char text[ADOPT_
     *rc = SQLITE_OK;
     *text = '\0';
     result = adopt_make_owed(a, c, text, rc);
-    return result == ADOPT_DONE ? adopt_look_at_filled(a, c, text) : result;
+    return result == ADOPT_DONE ? adopt_look_at_filled(a, c, true, text, rc) : result;
 }

@@ -37,6 +37,8 @@ struct adopt {
     struct adopted *made;      /* virtual tables that the text has created ... */
     bool filled;               /* ... and filled those behind one of them ... */
     struct adopted *listed;    /* ... of which these are to be emptied first */
+    bool stale;                /* their modules may remember what was there before */
+    bool due;                  /* something is to be done before the next statement */
     char *counters;            /* owned; SQL that has them as they were; or NULL */
     char left_out[ADOPT_TEXT]; /* which virtual tables, in words; "" = none */
 };
@@ -68,6 +70,10 @@ int adopt_made(struct adopt *a, const struct db_conn *c);
 /* After an INSERT that could not be prepared: is it a row of a table behind a virtual one?
  * Then it was put there, unless *rc says why not. */
 bool adopt_row(struct adopt *a, struct db_conn *c, const char *sql, size_t len, int *rc);
+/* That statement was prepared last, with these flags, and is to run.  True: not yet; it has to
+ * go through adopt_next() and be prepared again. */
+bool adopt_puts_off(struct adopt *a, struct db_conn *c, const char *sql, const char *end,
+                    unsigned flags);
 /* Would adopt_next() do something?  Then nothing else may share the transaction. */
 bool adopt_wants(const struct adopt *a, const char *sql, const char *end);
 /* At the end: make the tables that are still owed. */

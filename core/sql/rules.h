@@ -191,6 +191,9 @@ enum {
     DB_RULES_WHOLE_PARAMETERS = 11,
     /* What a script empties behind a virtual table has to come again. */
     DB_RULES_SCRIPT_ROWS_COME_AGAIN = 11,
+    /* It passes over no row that the virtual table does not have in the end, and leaves none
+     * unsound that it has written both through its module and behind it. */
+    DB_RULES_SCRIPT_PROVES = 11,
     /* A script that empties the counters outside a transaction, and tells none, means all. */
     DB_RULES_SCRIPT_RESETS_ALONE = 11,
     /* No long INSERT is run in parts that calls a function in quotes, or one that reads tables. */

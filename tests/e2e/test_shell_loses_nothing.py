@@ -687,7 +687,9 @@ def test_dumps_of_the_sqlite3_shell_are_read(server, tmp_path):
 def test_dumps_of_rqlite_with_a_search_table_are_read(server, tmp_path):
     (tmp_path / "d.sql").write_text(
         "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE VIRTUAL TABLE f USING fts4(x);\nINSERT INTO \"f\" VALUES('hello');\n"
-        "CREATE TABLE 'f_content'(docid INTEGER PRIMARY KEY, 'c0x');\nINSERT INTO \"f_content\" VALUES(7,'hello');\nCOMMIT;\n")
+        "CREATE TABLE 'f_content'(docid INTEGER PRIMARY KEY, 'c0x');\nINSERT INTO \"f_content\" VALUES(7,'hello');\n"
+        "CREATE TABLE 'f_segdir'(level, idx, start_block, leaves_end_block, end_block, root);\n"
+        "INSERT INTO \"f_segdir\" VALUES(0,0,0,0,'0 11',X'000568656c6c6f03070200');\nCOMMIT;\n")
     status, out = script(server, f".read {tmp_path}/d.sql\n")
     assert (status, server.query("SELECT docid, x FROM f")) == (0, [[7, "hello"]]), out
 

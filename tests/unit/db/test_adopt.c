@@ -488,7 +488,7 @@ static void dumps_of_rqlite_fill_what_is_behind_a_virtual_table(void **state)
     assert_text(query(&f, "SELECT docid, x FROM f", NULL), "(docid:, x) [1, 'hello']");
     assert_non_null(strstr(load(&f, behind), "f_content, as f is a virtual table"));
     execute(&f, "DROP TABLE f", NULL);
-    char *both = sqlite3_mprintf("%s%s", made, behind);
+    char *both = sqlite3_mprintf("%s%sINSERT INTO f(f) VALUES('rebuild')", made, behind);
     const char *said = load(&f, both);
     sqlite3_free(both);
     if (strstr(said, "error")) fail_msg("%s", said);
@@ -656,6 +656,107 @@ static void rows_that_do_not_come_again_are_not_lost_in_silence(void **state)
         else
             assert_text(query(&f, "SELECT a FROM n WHERE n MATCH 'one'", NULL),
                         "(a) ['one']");
+        fixture_close(&f);
+    }
+}
+
+/* A list of the schema, and rows for what is behind an index in which 1 has 'x' and 2 'x y'. */
+#define LIST5(arguments)                                                                 \
+    "CREATE VIRTUAL TABLE f USING fts5(" arguments ");"                                  \
+    "CREATE TABLE IF NOT EXISTS 'f_data'(id, block);"                                    \
+    "CREATE TABLE IF NOT EXISTS 'f_idx'(segid, term, pgno);"                             \
+    "CREATE TABLE IF NOT EXISTS 'f_docsize'(id, sz);"                                    \
+    "CREATE TABLE IF NOT EXISTS 'f_config'(k, v);"
+#define OWN5 LIST5("a") "CREATE TABLE IF NOT EXISTS 'f_content'(id, c0);"
+#define INDEX5                                                                           \
+    "INSERT INTO f_data VALUES"                                                          \
+    "(1,X'0203'),"                                                                       \
+    "(10,X'000000000101010001010101'),"                                                  \
+    "(137438953473,X'000000130230780102020102020101790202030409');"                      \
+    "INSERT INTO f_idx VALUES(1,X'',2);"                                                 \
+    "INSERT INTO f_docsize VALUES(1,X'01'),(2,X'02');"                                   \
+    "INSERT INTO f_config VALUES('version',4);"
+#define TEXTS5 "INSERT INTO f_content VALUES(1,'x'),(2,'x y');"
+#define ROWS5  "INSERT INTO f VALUES('x');INSERT INTO f VALUES('x y');"
+#define T      "CREATE TABLE t(a);"
+#define T_ROWS "INSERT INTO t VALUES('x'),('x y');"
+#define T_TRIGGER                                                                        \
+    "CREATE TRIGGER g AFTER INSERT ON t BEGIN "                                          \
+    "INSERT INTO f(rowid,a) VALUES(new.rowid,new.a); END;"
+#define LIST4(arguments) "CREATE VIRTUAL TABLE f USING fts4(" arguments ");"
+#define INDEX4                                                                           \
+    "INSERT INTO f_segdir VALUES(0,0,0,0,'0 17',X'0001780601020001020000017903020300');"
+#define BEHIND4                                                                          \
+    "CREATE TABLE 'f_segments'(blockid INTEGER PRIMARY KEY, block BLOB);"                \
+    "CREATE TABLE 'f_segdir'(level INTEGER,idx INTEGER,start_block INTEGER,"             \
+    "leaves_end_block INTEGER,end_block INTEGER,root BLOB,PRIMARY KEY(level, idx));"     \
+    "CREATE TABLE 'f_docsize'(docid INTEGER PRIMARY KEY, size BLOB);"                    \
+    "CREATE TABLE 'f_stat'(id INTEGER PRIMARY KEY, value BLOB);"
+
+static void what_a_text_gives_a_virtual_table_is_there_or_it_fails(void **state)
+{
+    static const struct {
+        const char *text, *found, *error;
+    } cases[] = {
+        /* Its module forgets what was behind it. */
+        {OWN5 ROWS5 INDEX5 TEXTS5 "INSERT INTO f VALUES('x z');", "1,2,3", NULL},
+        {OWN5 ROWS5 INDEX5 TEXTS5 "DELETE FROM f WHERE rowid=1;", "2", NULL},
+        {OWN5 ROWS5 INDEX5 TEXTS5 "INSERT INTO f(f) VALUES('optimize');", "1,2", NULL},
+        {T OWN5 T_TRIGGER T_ROWS ROWS5 INDEX5 TEXTS5 "INSERT INTO t VALUES('x');",
+         "1,2,3", NULL},
+        {T LIST5("a,content=t") T_TRIGGER T_ROWS ROWS5 INDEX5, "1,2", NULL},
+        {T LIST5("a,content=t") T_TRIGGER INDEX5 T_ROWS, NULL,
+         "put CREATE TRIGGER behind"},
+        /* What was emptied comes again. */
+        {LIST5("a,content=''") "INSERT INTO f(rowid,a) VALUES(9,'z');" INDEX5, NULL,
+         "has lost its rows"},
+        {T T_ROWS LIST5("a,content=t") "INSERT INTO f VALUES('z');" ROWS5 INDEX5, NULL,
+         "has lost its rows"},
+        {OWN5 "INSERT INTO f(f,rank) VALUES('automerge',7);" ROWS5 INDEX5 TEXTS5, NULL,
+         "has lost its rows"},
+        {OWN5 "INSERT INTO f VALUES('z');" INDEX5 "INSERT INTO f_content VALUES(1,'z');",
+         NULL, "is not sound"},
+        /* A list of the schema is no dump. */
+        {LIST4("a,content=''") BEHIND4 "INSERT INTO f(docid,a) VALUES(1,'x');", "1",
+         NULL},
+        {T LIST4("a,content=t") BEHIND4 T_ROWS "INSERT INTO f(f) VALUES('rebuild');",
+         "1,2", NULL},
+        {T LIST4("a,content=t") "-- CREATE TABLE 'f_segdir'(level);\n" T_TRIGGER T_ROWS,
+         "1,2", NULL},
+        /* What is passed over comes again. */
+        {T LIST4("a,content=t") BEHIND4 T_ROWS ROWS5 INDEX4 "INSERT INTO t VALUES('z');",
+         "1,2", NULL},
+        {T LIST4("a,content=t") BEHIND4 T_ROWS ROWS5, NULL, "takes no row without"},
+        {T LIST4("a,content=t") BEHIND4 T_ROWS "INSERT INTO f VALUES('z');" ROWS5 INDEX4,
+         NULL, "has lost its rows"},
+        {LIST4("content=t") BEHIND4 T T_ROWS "INSERT INTO f(f) VALUES('rebuild');", NULL,
+         "put what it is to take behind that"},
+        {ON INTO F "INSERT INTO f VALUES('hello'),('other');" FTS4, NULL,
+         "put what it is to take behind that"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < 2 * sizeof cases / sizeof *cases; i++) {
+        const char *error = cases[i / 2].error;
+        struct fixture f;
+        char sql[2000], want[40];
+
+        fixture_open(&f, false, false);
+        snprintf(sql, sizeof sql, "%s%s%s", i % 2 ? "BEGIN;" : "", cases[i / 2].text,
+                 i % 2 ? "COMMIT;" : "");
+        if (!strstr(load(&f, sql), error ? error : "error") != !error)
+            fail_msg("%zu: %s", i / 2, fixture_text(&f));
+        if (!error) {
+            snprintf(want, sizeof want, "(found) ['%s']", cases[i / 2].found);
+            assert_text(
+                query(&f, "SELECT group_concat(rowid) AS found FROM f WHERE f MATCH 'x'",
+                      NULL),
+                want);
+        }
+        if (!error && !strstr(sql, "fts4"))
+            assert_null(
+                strstr(execute(&f, "INSERT INTO f(f) VALUES('integrity-check')", NULL),
+                       "error"));
         fixture_close(&f);
     }
 }
@@ -1893,6 +1994,7 @@ int main(void)
         cmocka_unit_test(rows_behind_a_virtual_table_empty_no_other_table),
         cmocka_unit_test(half_of_what_is_behind_a_virtual_table_is_refused),
         cmocka_unit_test(rows_that_do_not_come_again_are_not_lost_in_silence),
+        cmocka_unit_test(what_a_text_gives_a_virtual_table_is_there_or_it_fails),
         cmocka_unit_test(a_text_cut_off_leaves_no_half_of_a_virtual_table),
         cmocka_unit_test(only_what_is_half_done_goes_with_a_text_that_fails),
         cmocka_unit_test(counters_may_come_as_a_table_that_is_made_anew),

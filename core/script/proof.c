@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/script/proof.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/base/sip.h"
+#include "core/sql/own_tables.h"
+#include "core/sql/text.h"
+
+/* Dumps do not have all digits of a real number. */
+static uint64_t proof_hash_row(sqlite3_stmt *s)
+{
+    uint64_t hash = 0;
+
+    for (int i = 0; i < sqlite3_column_count(s); i++) {
+        char number[40];
+
+        if (sqlite3_column_type(s, i) == SQLITE_FLOAT) {
+            sqlite3_snprintf(sizeof number, number, "%.9g", sqlite3_column_double(s, i));
+            hash = sip_hash(hash, number, strlen(number));
+            continue;
+        }
+        const void *value = sqlite3_column_text(s, i);
+        hash = sip_hash(hash + !value, value ? value : "",
+                        (size_t)sqlite3_column_bytes(s, i));
+    }
+    return hash;
+}
+
+/* Run sql, which is freed, within the limits of any statement.  Its rows are added to *sum,
+ * until that is *enough (may be NULL). */
+static int proof_run_until(struct db_conn *c, char *sql, uint64_t *sum,
+                           const uint64_t *enough)
+{
+    enum { BYTES_PER_STEP = 16 };
+    sqlite3_stmt *s = NULL;
+
+    if (!sql) return weight_lacks(SQLITE_NOMEM);
+    struct db_counted were = counters_note(c);
+    sqlite3_int64 rowid = sqlite3_last_insert_rowid(c->sqlite);
+
+    weight_begin_plan(c->weight);
+    int rc = sqlite3_prepare_v2(c->sqlite, sql, -1, &s, NULL);
+    weight_end();
+    c->steps->used += c->weight->plan_steps;
+    if (rc == SQLITE_OK) {
+        weight_begin(c->weight, c->steps);
+        steps_run(c->steps, s, UINT64_MAX);
+        while (!(enough && *sum == *enough) && (rc = sqlite3_step(s)) == SQLITE_ROW) {
+            uint64_t bytes = 0;
+
+            *sum += proof_hash_row(s);
+            for (int i = 0; i < sqlite3_column_count(s); i++)
+                bytes += (uint64_t)sqlite3_column_bytes(s, i) + BYTES_PER_STEP;
+            if (steps_add(c->steps, bytes / BYTES_PER_STEP)) continue;
+            rc = SQLITE_INTERRUPT;
+            break;
+        }
+        steps_ran(c->steps);
+        weight_end();
+    }
+    sqlite3_finalize(s);
+    sqlite3_free(sql);
+    counters_back(c, were);
+    sqlite3_set_last_insert_rowid(c->sqlite, rowid);
+    return rc == SQLITE_DONE || rc == SQLITE_ROW ? SQLITE_OK : rc;
+}
+
+static int proof_run(struct db_conn *c, char *sql, uint64_t *sum)
+{
+    return proof_run_until(c, sql, sum, NULL);
+}
+
+static enum proof_kind proof_kind_of(uint32_t rules, const char *module, const char *made)
+{
+    if (own_keeps(rules, module, made, "_node") == OWN_YES) return PROOF_TREE;
+    if (sqlite3_stricmp(module, "fts5") == 0)
+        /* With content='' it may keep columns that are not indexed. */
+        return own_keeps(rules, module, made, "_content") == OWN_YES &&
+                       !sql_contains(made, strlen(made), "contentless_unindexed")
+                   ? PROOF_TEXTS
+                   : PROOF_FTS5_INDEX;
+    if (own_keeps(rules, module, made, "_content") == OWN_YES) return PROOF_TEXTS;
+    return sqlite3_stricmp(module, "fts4") == 0 ? PROOF_FTS4_INDEX : PROOF_OTHER;
+}
+
+int proof_find_kind(struct db_conn *c, const char *table, enum proof_kind *kind)
+{
+    static const char find[] = "SELECT sql FROM main.sqlite_schema WHERE type='table' AND"
+                               " rootpage=0 AND name=?1 COLLATE NOCASE AND sql NOT NULL";
+    sqlite3_stmt *s = NULL;
+
+    *kind = PROOF_OTHER;
+    schema_pay_for_look(c);
+    int rc = sqlite3_prepare_v2(c->sqlite, find, -1, &s, NULL);
+    if (rc == SQLITE_OK) rc = sqlite3_bind_text(s, 1, table, -1, SQLITE_STATIC);
+    if (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW) {
+        const char *made = (const char *)sqlite3_column_text(s, 0);
+        struct db_virtual_text v;
+        bool read = made && sql_virtual(c->ctx->rules, made, strlen(made), &v);
+
+        rc = read || (made && v.len == 0) ? SQLITE_OK : weight_lacks(SQLITE_NOMEM);
+        if (read) {
+            *kind = proof_kind_of(c->ctx->rules, v.module, made);
+            free(v.name);
+            free(v.module);
+        }
+    }
+    sqlite3_finalize(s);
+    return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+int proof_add_values(struct db_conn *c, const char *sql, const char *end, uint64_t *sum)
+{
+    return proof_run(c, sqlite3_mprintf("%.*s", (int)(end - sql), sql), sum);
+}
+
+int proof_sum_rows(struct db_conn *c, const char *table, bool numbers, uint64_t *sum)
+{
+    *sum = 0;
+    return proof_run(
+        c,
+        sqlite3_mprintf("SELECT %s* FROM main.\"%w\"", numbers ? "_rowid_," : "", table),
+        sum);
+}
+
+int proof_find_rows(struct db_conn *c, const char *table, uint64_t sum, bool *are)
+{
+    uint64_t there = 0;
+    int rc = proof_run_until(c, sqlite3_mprintf("SELECT * FROM main.\"%w\"", table),
+                             &there, &sum);
+
+    *are = rc == SQLITE_OK && there == sum;
+    return rc;
+}
+
+/* Only another virtual table tells them, which is made for so long. */
+int proof_sum_words(struct db_conn *c, const char *table, enum proof_kind kind,
+                    uint64_t *sum)
+{
+#define WORDS "main.\"words of an index, for a moment\""
+    bool fts5 = kind == PROOF_FTS5_INDEX;
+    uint64_t sizes = 0;
+    int rc = dbconn_exec(c, "SAVEPOINT proof");
+
+    *sum = 0;
+    if (rc != SQLITE_OK) return rc;
+    char *make =
+        sqlite3_mprintf("CREATE VIRTUAL TABLE " WORDS " USING %s(\"%w\"%s)",
+                        fts5 ? "fts5vocab" : "fts4aux", table, fts5 ? ",instance" : "");
+    rc = make ? dbconn_exec(c, make) : weight_lacks(SQLITE_NOMEM);
+    sqlite3_free(make);
+    if (rc == SQLITE_OK) rc = proof_run(c, sqlite3_mprintf("SELECT * FROM " WORDS), sum);
+    int undone = dbconn_exec(c, "ROLLBACK TO proof; RELEASE proof");
+    schema_pay(c, 1);
+    schema_changed(c->schema);
+    if (rc == SQLITE_OK) rc = undone;
+    if (rc != SQLITE_OK || fts5 || !*sum) return rc;
+    /* FTS4 tells the numbers of the rows only there, if it has that table. */
+    rc = proof_run(c, sqlite3_mprintf("SELECT docid FROM main.\"%w_docsize\"", table),
+                   &sizes);
+    *sum += sizes;
+    return rc == SQLITE_ERROR ? SQLITE_OK : rc;
+}
+
+static int proof_check_tree(struct db_conn *c, const char *table)
+{
+    bool was = c->internal;
+    uint64_t said = 0;
+
+    c->internal = true;
+    int rc = proof_run(c, sqlite3_mprintf("PRAGMA main.integrity_check(\"%w\")", table),
+                       &said);
+    c->internal = was;
+    return rc == SQLITE_OK && said != sip_hash(0, "ok", 2) ? SQLITE_CORRUPT_VTAB : rc;
+}
+
+int proof_check(struct db_conn *c, const char *table, enum proof_kind kind, bool current)
+{
+    bool with_texts = kind == PROOF_FTS5_INDEX && current;
+    uint64_t unused = 0;
+    int rc = SQLITE_OK;
+
+    if (kind == PROOF_TREE) return proof_check_tree(c, table);
+    if (kind == PROOF_OTHER) return rc;
+    if (kind != PROOF_FTS4_INDEX || current)
+        rc = proof_run(c,
+                       sqlite3_mprintf("INSERT INTO main.\"%w\"(\"%w\"%s) "
+                                       "VALUES('integrity-check'%s)",
+                                       table, table, with_texts ? ",rank" : "",
+                                       with_texts ? ",1" : ""),
+                       &unused);
+    /* FTS4 checks no index but by its texts.  At least it has to be readable. */
+    if (kind == PROOF_FTS4_INDEX && (!current || rc == SQLITE_ERROR))
+        rc = proof_sum_words(c, table, kind, &unused);
+    /* Its tokenizer or its texts are not here, and the dump is not to be lost for that. */
+    return rc == SQLITE_ERROR ? SQLITE_OK : rc;
+}
