@@ -28,8 +28,9 @@ bool exports_is_write(const char *sql)
 
 static bool exports_count(const char *sql, enum exports_to to)
 {
-    return to == EXPORTS_FILE || (to == EXPORTS_STREAM && (sqltext_has(sql, "FROM") ||
-                                                           sqltext_has(sql, "RETURNING")));
+    return to == EXPORTS_FILE ||
+           (to == EXPORTS_STREAM &&
+            (sqltext_has(sql, "FROM") || sqltext_has(sql, "RETURNING")));
 }
 
 /* A part ends behind its last export, and behind the reads that come next: they may ask for what
@@ -39,7 +40,7 @@ static bool exports_find_parts(unsigned char *roles, const struct transaction *t
                                enum exports_to others)
 {
     struct temporaries made = {0};
-    size_t end = 0; /* behind the part, if a write comes; 0: no rows are owed */
+    size_t end = 0;   /* behind the part, if a write comes; 0: no rows are owed */
     size_t begun = 0; /* where a file would have committed last */
     bool exported = false, reads = true, several = false;
 
@@ -105,10 +106,10 @@ static enum err exports_check_parts(unsigned char *roles, const struct transacti
             return exports_refuse(roles, t, from, "what is temporary",
                                   "take a table that lasts", why);
         if (ties != TRANSACTION_FREE)
-            return exports_refuse(
-                roles, t, from,
-                ties == TRANSACTION_COUNTS ? "changes()" : "last_insert_rowid()",
-                "ask for the rows before or behind all writes", why);
+            return exports_refuse(roles, t, from,
+                                  ties == TRANSACTION_COUNTS ? "changes()"
+                                                             : "last_insert_rowid()",
+                                  "ask for the rows before or behind all writes", why);
         outside = *transaction_mark(t, i) || (outside && !transaction_begins(sql));
         part.n++;
         if (!(roles[i] & ROLE_ENDS_PART)) continue;
@@ -132,7 +133,8 @@ enum err exports_plan(struct exports *x, struct transaction *t, const struct pas
     x->roles = calloc(t->n + 1, 1);
     undone = calloc(t->n + 1, sizeof *undone);
     x->set = calloc(t->n + 1, sizeof *x->set);
-    if (x->roles && x->set && undone && transaction_find_undone(undone, t->statements, t->n))
+    if (x->roles && x->set && undone &&
+        transaction_find_undone(undone, t->statements, t->n))
         several = exports_find_parts(x->roles, t, undone, first, others);
     else
         e = why_set(why, ERR_NOMEM, "out of memory");
@@ -185,7 +187,8 @@ static enum err exports_say_settings(const struct exports *x, struct transaction
     return e;
 }
 
-enum err exports_take(struct exports *x, struct transaction *t, struct past *over, struct why *why)
+enum err exports_take(struct exports *x, struct transaction *t, struct past *over,
+                      struct why *why)
 {
     enum err e = ERR_OK;
 

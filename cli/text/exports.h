@@ -19,7 +19,7 @@
 /* Where rows go. */
 enum exports_to {
     EXPORTS_NOWHERE, /* to a person, or to /dev/null */
-    EXPORTS_STREAM,  /* to standard output: only those of tables count, not SELECT 'done' */
+    EXPORTS_STREAM, /* to standard output: only those of tables count, not SELECT 'done' */
     EXPORTS_FILE
 };
 
@@ -27,12 +27,14 @@ struct exports {
     struct transaction whole; /* taken over if there are parts */
     unsigned char *roles;     /* owned; of each statement */
     size_t next;              /* where the next part begins */
-    const char **set; /* owned, not the names: the PRAGMAs that are on there */
+    const char **set;         /* owned, not the names: the PRAGMAs that are on there */
     size_t n_set;
 };
 
 /* With the name of the PRAGMA, twice. */
-#define EXPORTS_LEFT_SET "a script that sets what its statements mean can't show rows of them, and PRAGMA %s would hold for everybody: put PRAGMA %s=OFF; at the end"
+#define EXPORTS_LEFT_SET                                                                 \
+    "a script that sets what its statements mean can't show rows of them, and PRAGMA "   \
+    "%s would hold for everybody: put PRAGMA %s=OFF; at the end"
 
 /* Find the parts of t, whose first rows go to one place and all others to another; known has
  * learned of the tables.  If there are several, t is left empty.  ERR_INVALID: a write can't be
@@ -45,7 +47,8 @@ MUST_USE enum err exports_plan(struct exports *x, struct transaction *t,
 const char *exports_next(const struct exports *x);
 
 /* Put that part, if any, into t, which is empty; over has the parts before it. */
-MUST_USE enum err exports_take(struct exports *x, struct transaction *t, struct past *over, struct why *why);
+MUST_USE enum err exports_take(struct exports *x, struct transaction *t,
+                               struct past *over, struct why *why);
 
 void exports_fini(struct exports *x);
 

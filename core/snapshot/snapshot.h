@@ -84,7 +84,7 @@ MUST_USE enum err snapshot_meta_decode(struct snapshot_meta *m, const void *data
 
 /* --- the store ---------------------------------------------------------------------- */
 
-/* Open dir, made if absent: read the manifest, remove what a crash left, check that every
+/* Open dir, made if absent: read the manifest, check that every
  * file that is listed has its length.  If one has not, or is missing, the store opens all
  * the same, so that it can tell what it held and get another: reading is ERR_CORRUPT
  * then. ERR_CORRUPT, for the manifest itself, and ERR_IO name the file and what can be
@@ -93,6 +93,10 @@ MUST_USE enum err snapshot_meta_decode(struct snapshot_meta *m, const void *data
 MUST_USE enum err snapshot_store_open(struct snapshot_store **out, struct io *io,
                                       const char *dir, struct logger *logger,
                                       struct why *why);
+/* Remove the files that the manifest does not list: a crash has left them, unless the manifest
+ * is an older one that was put back.  So only when the log is known to fit it, and before any
+ * other use. */
+void snapshot_store_tidy(struct snapshot_store *s);
 /* NULL is allowed.  After every reader and writer of it. */
 void snapshot_store_close(struct snapshot_store *s);
 

@@ -520,15 +520,20 @@ static enum err store_start_empty(struct snapshot_store *s, const struct scan *s
     return e ? e : io_sync_parent(s->io, s->dir, why);
 }
 
-static void store_remove_leftovers(struct snapshot_store *s, const struct scan *sc)
+void snapshot_store_tidy(struct snapshot_store *s)
 {
-    for (size_t i = 0; i < sc->n; i++) {
-        const char *name = sc->found[i].name;
+    struct scan sc = {0};
 
-        if (sc->found[i].kind == KIND_OLD || store_has_name(s->state, name)) continue;
+    if (s->damage.code) return; /* what it does not list may be all there is */
+    (void)!s->io->ops->list(s->io, s->dir, store_scan_name, &sc, NULL);
+    for (size_t i = 0; i < sc.n; i++) {
+        const char *name = sc.found[i].name;
+
+        if (sc.found[i].kind == KIND_OLD || store_has_name(s->state, name)) continue;
         logger_debug(s->logger, "snapshot-store", "removed %s, left by a crash", name);
         store_unlink(s, name);
     }
+    free(sc.found);
 }
 
 static enum err store_open_dir(struct snapshot_store *s, struct scan *sc, struct why *why)
@@ -547,7 +552,6 @@ static enum err store_open_dir(struct snapshot_store *s, struct scan *sc, struct
     /* The manifest may have got its name just before the process died: what it does not
      * list may be needed again until that is durable. */
     if (!e && bytes != NULL) e = s->io->ops->sync_dir(s->io, s->dir, why);
-    if (!e) store_remove_leftovers(s, sc);
     if (!e) incoming_look(s);
     return e;
 }

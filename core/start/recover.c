@@ -143,10 +143,11 @@ static enum err recover_open_all(struct recovery *r, struct why *why)
 
     if (!e) e = restart_open(&r->found, &ro, why);
     if (e == ERR_NOT_FOUND)
-        return why_set(why, e,
-                       "refused to recover cluster with no initial state, this is "
-                       "probably an operator error. If log and snapshots are lost, load "
-                       "db.sqlite or a backup into a node with an empty directory");
+        return why_set(
+            why, e,
+            "refused to recover cluster with no initial state, this is "
+            "probably an operator error. If log and snapshots are lost, load "
+            "db.sqlite-found, db.sqlite or a backup into a node with an empty directory");
     if (!e) e = recover_find_cluster(r, why);
     if (!e) e = settings_read(&settings, o, why);
     if (!e)

@@ -214,6 +214,10 @@ static enum err restart_restore_duties(struct restarted *out,
         newest && newest->n > 0 ? newest : raft_config(out->raft);
     enum err e = restart_miss_applied(out, o, found, c, why);
 
+    if (!e && found->term < out->snapshot.term) { /* then, too, the log is an older one */
+        found->vote[0] = '\0';
+        e = wal_forsake_votes(out->wal, out->snapshot.term, &found->term, why);
+    }
     if (!e) e = raft_restore_hard(out->raft, found->term, found->vote, why);
     if (e) return e;
     return raft_restore_owed(out->raft, found->owed_index, found->owed_term, newest, why);
@@ -330,7 +334,11 @@ static enum err restart_open_both(struct restarted *out, const struct restart_op
     snapshot_stats(out->store, &st);
     logger_info(o->logger, "store", "%zu preexisting snapshots present", st.snapshots);
     identity_log_dir(dir, o->data_dir);
-    return restart_open_log(out, o, dir, why);
+    e = restart_open_log(out, o, dir, why);
+    /* It may have failed for want of room. */
+    if (e ? e == ERR_NO_SPACE : !out->lacks_applied && !out->lossy)
+        snapshot_store_tidy(out->store);
+    return e;
 }
 
 enum err restart_put_aside(struct restart_aside *a, struct io *io, const char *data_dir)

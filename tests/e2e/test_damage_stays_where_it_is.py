@@ -231,6 +231,34 @@ def test_a3_a_node_alone_does_not_go_on_with_a_log_that_was_put_back(node):
     assert rows(node.restart()) == []
 
 
+def test_a3_a_log_that_is_older_than_the_snapshot_takes_no_term_back(node):
+    node.start().execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    shutil.copytree(node.kill().in_data("wal"), node.data + ".wal")
+    for n in 1, 2:
+        fill(node.start(), n, n)
+        assert node.post("/snapshot").status == 200
+        node.kill()
+    put_back_log(node)
+    fill(node.start(), 3, 3)
+    assert rows(node.kill().start()) == [1, 2, 3]
+
+
+def test_a3_an_older_manifest_costs_no_snapshot(node):
+    node.start().execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    assert node.post("/snapshot").status == 200
+    fill(node, 1, 3)
+    manifest = node.kill().in_data("snapshots", "manifest")
+    shutil.copyfile(manifest, node.data + ".old")
+    with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as f:  # then the log has it no longer
+        json.dump([{"id": node.id, "address": "127.0.0.1:%d" % node.raft}], f)
+    node.start().kill()
+    shutil.copyfile(manifest, node.data + ".new")
+    shutil.copyfile(node.data + ".old", manifest)
+    assert node.launch().wait_end() == 1
+    shutil.copyfile(node.data + ".new", manifest)
+    assert rows(node.start()) == [1, 2, 3]
+
+
 def test_a3_a_log_that_was_put_back_makes_no_majority_without_what_it_lacks(cluster):
     a, b, c = cluster.start(3, "-on-disk", *SNAPSHOTS_ONLY_WHEN_ASKED).nodes
     a.write("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")

@@ -123,7 +123,9 @@ static enum err do_reopen(struct life *l)
 {
     snapshot_store_close(l->store);
     l->store = NULL;
-    return snapshot_store_open(&l->store, faulty_io(l->disk), "d", NULL, &l->why);
+    enum err e = snapshot_store_open(&l->store, faulty_io(l->disk), "d", NULL, &l->why);
+    if (!e) snapshot_store_tidy(l->store);
+    return e;
 }
 
 static enum err take(struct life *l, const struct step *s)

@@ -36,7 +36,9 @@ struct fixture {
 static enum err open_store(struct fixture *f)
 {
     memset(&f->why, 0, sizeof f->why);
-    return snapshot_store_open(&f->store, faulty_io(f->disk), "d", NULL, &f->why);
+    enum err e = snapshot_store_open(&f->store, faulty_io(f->disk), "d", NULL, &f->why);
+    if (!e) snapshot_store_tidy(f->store);
+    return e;
 }
 
 /* A base of 9 pages and a delta with pages 2, 5 and 8, closed. */

@@ -56,6 +56,7 @@ static void reopen(struct fixture *f)
     snapshot_store_close(f->store);
     f->store = NULL;
     OK(snapshot_store_open(&f->store, faulty_io(f->disk), "d", NULL, &f->why));
+    snapshot_store_tidy(f->store);
     check(f);
 }
 
