@@ -170,7 +170,8 @@ enum {
      * columns and the prefixes of a search index; few of those may be in each other.  What a
      * search keeps is a part of its memory.  LIKE, GLOB and snippet() count all that
      * they do.  No temporary table has the name of a PRAGMA's.  No trigger writes behind a virtual
-     * table, and few writes to such are within each other. */
+     * table, and few writes to such are within each other.  A plan that is made
+     * of the values of parameters counts. */
     DB_RULES_WORK_BOUND = 11,
     /* defer_foreign_keys lasts as long as it does in a file, and is not handed on to the next
      * request of a queued batch.  A statement may ask for the check of a COMMIT (exec.c). */

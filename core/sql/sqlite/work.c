@@ -475,14 +475,17 @@ AS_PLAN(renameQuotefixFunc, plain_renameQuotefixFunc)
 AS_PLAN(renameTableTest, plain_renameTableTest)
 AS_PLAN(dropColumnFunc, plain_dropColumnFunc)
 
-/* Whether a statement that ran before has to be prepared again depends on the cache. */
+/* Whether a statement that ran before has to be prepared again depends on the cache.  Not so
+ * where its plan goes by its parameters: that is made for each run, and of their values. */
 int sqlite3Reprepare(Vdbe *p)
 {
     int rc;
 
-    if (weight_pause) weight_pause(true);
+    if (!weight_pause || (p->expmask && work_is_bound()))
+        return plain_sqlite3Reprepare(p);
+    weight_pause(true);
     rc = plain_sqlite3Reprepare(p);
-    if (weight_pause) weight_pause(false);
+    weight_pause(false);
     return rc;
 }
 

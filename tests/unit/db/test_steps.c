@@ -498,6 +498,38 @@ static void a1_what_we_look_up_for_a_statement_counts(void **state)
     fixture_close(&f);
 }
 
+/* SQLite makes it when the statement runs, with a copy of the value for each term. */
+static void a1_a_plan_that_goes_by_parameters_counts(void **state)
+{
+    enum { TERMS = 500, LETTERS = 60000 };
+    static char pattern[LETTERS + 1];
+    struct db_param param = {.value = {.type = DB_TEXT, .u.s = {pattern, LETTERS + 1}}};
+    struct db_stmt stmt = {.params = &param, .n_params = 1};
+    struct db_request req = {.stmts = &stmt, .n = 1};
+    struct fixture f;
+    struct buf sql;
+    uint64_t first;
+    (void)state;
+    if (!row_new) skip(); /* the system's SQLite */
+    memset(pattern, 'y', LETTERS);
+    pattern[LETTERS] = '*';
+    buf_init(&sql, 0);
+    buf_append_str(&sql, "DELETE FROM t WHERE 1");
+    for (int i = 0; i < TERMS; i++) buf_append_str(&sql, " AND a GLOB ?1");
+    buf_append_u8(&sql, 0);
+    stmt.sql = (const char *)sql.data;
+    stmt.sql_len = sql.len - 1;
+    fixture_open(&f, false, false);
+    execute(&f, "CREATE TABLE t(a TEXT)", NULL);
+    assert_null(strstr(apply_request(&f, &req), "error"));
+    first = f.db->steps.used;
+    assert_true(first > TERMS * LETTERS / 100);
+    apply_request(&f, &req);
+    assert_int_equal(f.db->steps.used, first);
+    buf_fini(&sql);
+    fixture_close(&f);
+}
+
 /* A table of shapes brings its own functions. */
 static void a1_shapes_count_the_sides_above_each_other(void **state)
 {
@@ -1753,6 +1785,7 @@ int main(void)
         cmocka_unit_test(a1_a_call_counts_each_thing_that_it_makes),
         cmocka_unit_test(a1_what_is_prepared_for_each_row_counts),
         cmocka_unit_test(a1_letters_that_are_alike_count),
+        cmocka_unit_test(a1_a_plan_that_goes_by_parameters_counts),
         cmocka_unit_test(a1_what_we_look_up_for_a_statement_counts),
         cmocka_unit_test(a1_a_pattern_counts_how_far_it_gets),
         cmocka_unit_test(a1_a_check_counts_the_pages),
