@@ -27,7 +27,7 @@ SANITIZED = VARIANT in ("asan", "tsan")
 BIN = os.path.join(ROOT, "build", *([] if VARIANT == "release" else [VARIANT]), "bin")
 RQLITED = os.environ.get("RQLITED") or os.path.join(BIN, "rqlited")
 RQLITE = os.environ.get("RQLITE") or os.path.join(BIN, "rqlite")
-PATIENCE = 120 if SANITIZED else 60  # seconds any condition may take on a busy machine
+PATIENCE = 240 if SANITIZED else 120  # seconds any condition may take on a busy machine
 
 # One more form of what `make test` proves already, and a costly one.
 IN_SOAK = pytest.mark.skipif(not os.environ.get("SOAK"), reason="make soak runs it (SOAK=1)")

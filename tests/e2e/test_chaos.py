@@ -336,7 +336,7 @@ def test_churn(make_cluster, rand):
         if way in ("restart", "kill"):
             extra.stop() if way == "restart" else extra.kill()
             load.wait_acked(5)
-            extra.start()
+            extra.start().wait_log("HTTP API available")  # it has asked to join, which would undo a removal
         if way == "remove dead":
             extra.kill()
         asked = rand.choice(base)

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from conftest import IN_SOAK, ON_DISK_IN_SOAK, SANITIZED, wait_until
+from conftest import IN_SOAK, ON_DISK_IN_SOAK, PATIENCE, SANITIZED, wait_until
 from test_healing import QUICK, last_index, store, wait_healed, write
 
 pytestmark = pytest.mark.skipif(SANITIZED, reason="a sanitizer reports the crash")
@@ -264,6 +264,6 @@ def test_a1_an_entry_that_was_applied_before_may_take_longer(node, boom):
     node.execute("CREATE TABLE t(x)", "INSERT INTO t VALUES(boom('late'))")
     node.kill()
     boom.arm()
-    node.start()
+    node.launch().wait_ready(4 * PATIENCE)  # for eight seconds of a processor
     assert "does not end" not in node.log()
     assert node.query("SELECT x FROM t") == [["late"]]
