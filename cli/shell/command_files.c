@@ -18,6 +18,7 @@
 #include "cli/shell/replace.h"
 #include "cli/shell/session.h"
 #include "cli/shell/script.h"
+#include "cli/text/leftover.h"
 #include "cli/words.h"
 #include "core/base/text.h"
 
@@ -222,6 +223,9 @@ void command_dump(struct session *s, const char *arg)
         session_fail(s, "out of memory");
     else if (*file == '\0' || strcmp(file, "stdout") == 0)
         files_download_to_output(s, (const char *)path.data, *file ? stdout : s->output);
+    else if (s->output != stdout && !strchr(file, '/') && !strstr(file, ".sql"))
+        session_fail(s, "the first word names a file, also behind .output: say .dump "
+                        "alone, or .dump ./FILE TABLE,TABLE");
     else if (files_is_table(s, file))
         session_fail(
             s,
@@ -531,8 +535,9 @@ void command_restore(struct session *s, const char *arg)
             s, "a dump may turn foreign keys off for everybody, and the server does "
                "not tell this user how they are set: that takes the permission "
                "status or query");
-    else if (f && (what != UPLOAD_SQLITE ||
-                   (files_is_whole(s, arg) && files_may_replace_all(s, arg)))) {
+    else if (f && (what == UPLOAD_SQLITE
+                       ? files_is_whole(s, arg) && files_may_replace_all(s, arg)
+                       : !s->knows_nofk || !leftover_in(f) || session_may_lose(s))) {
         bool sqlite = what == UPLOAD_SQLITE;
         const char *pragma = sqlite ? "" : files_keys_behind(s);
         request.body =
@@ -556,6 +561,8 @@ static void files_read_script(struct session *s, FILE *f)
     script_init(&script, s);
     script_look(&script, f);
     script_read(&script, f);
+    script.ends |=
+        s->typed && s->reading == 1 && s->transaction.implied; /* by its COMMIT */
     if (!session_gives_up(s))
         script_finish(&script);
     else if (script.ends)

@@ -33,6 +33,12 @@ static bool script_is_outermost(const struct script *sc)
     return sc->session->reading == (sc->session->typed ? 1 : 0);
 }
 
+/* Can no statement come behind it, either typed or as an argument? */
+static bool script_is_last(const struct script *sc)
+{
+    return sc->session->reading == 0 && !sc->session->typed && !sc->session->goes_on;
+}
+
 void script_fini(struct script *sc)
 {
     if (!sc->looks && script_is_outermost(sc)) {
@@ -198,7 +204,7 @@ static bool script_may_be_needed(const struct script *sc)
     const struct transaction *t = &sc->session->transaction;
 
     return sc->session->knows_nofk && !t->doomed && !t->told &&
-           !(sc->looked && script_is_outermost(sc)) && past_outlives(t->statements, t->n);
+           !(sc->looked && script_is_last(sc)) && past_outlives(t->statements, t->n);
 }
 
 /* What a script has set holds for the rest of it, too, even behind ROLLBACK. */
@@ -764,9 +770,13 @@ void script_end(struct script *sc)
 static void script_commit_implied(struct script *sc)
 {
     struct session *s = sc->session;
+    const struct transaction *t = &s->transaction;
 
-    if (!sc->ends || !s->transaction.implied || session_gives_up(s)) return;
-    if (session_commit(s) == SESSION_SQL_FAILED) s->stopped = true;
+    if (!sc->ends || !t->implied || session_gives_up(s)) return;
+    if (!script_is_last(sc) && past_outlives(t->statements, t->n) && !session_may_lose(s))
+        session_abandon(s);
+    else if (session_commit(s) == SESSION_SQL_FAILED)
+        s->stopped = true;
 }
 
 /* A command comes: run what was gathered for one request, unless the command can stand within
@@ -842,8 +852,8 @@ static int script_status_of(const char *farewell)
 static void script_look_at_command(struct script *sc, const char *command)
 {
     script_end(sc);
-    if (strncasecmp(command, ".read", 5) == 0) /* that may need anything */
-        sc->together |= past_has_temporary(&sc->behind);
+    if (strncasecmp(command, ".read", 5) == 0 || strncasecmp(command, ".rest", 5) == 0)
+        sc->together |= past_has_temporary(&sc->behind); /* a file may need anything */
 }
 
 /* The script is stopped.  What a person goes on to type must not fall out of his transaction. */

@@ -248,10 +248,12 @@ static bool session_looks_for_blobs(const struct session *s)
 
 /* False: a file has not got the values as they are, which was reported.  Who reads a pipe may
  * want them so, and is only warned: see session_may_send(). */
-static bool session_check_export(struct session *s, const json_t *result, bool blobs)
+static bool session_check_export(struct session *s, const json_t *result, bool blobs,
+                                 bool wrote)
 {
-#define NO_COPY                                                                          \
-    "%s is no true copy, as %s in it: select hex() of that column, or take .dump"
+#define NO_COPY "%s is no true copy, as %s in it: %s"
+    const char *advice = wrote ? "that does not undo the write; next time return hex()"
+                               : "select hex() of that column, or take .dump";
     struct stat st;
     const char *what = json_object_get(result, "foreign")
                            ? "text that is not UTF-8 is altered"
@@ -260,12 +262,13 @@ static bool session_check_export(struct session *s, const json_t *result, bool b
 
     if (!what || !session_exports(s)) return true;
     if (s->output == stdout && (fstat(STDOUT_FILENO, &st) != 0 || !S_ISREG(st.st_mode))) {
-        if (!s->warned) session_warn(NO_COPY, "the output", what);
+        if (!s->warned) session_warn(NO_COPY, "the output", what, advice);
         s->warned = true;
         return true;
     }
     if (s->output == stdout) s->errors = stderr; /* not into the file */
-    session_fail(s, NO_COPY, s->output == stdout ? "the output" : s->output_name, what);
+    session_fail(s, NO_COPY, s->output == stdout ? "the output" : s->output_name, what,
+                 advice);
     session_stop(s);
     return false;
 }
@@ -352,7 +355,8 @@ static bool session_show_result(struct session *s, const json_t *result,
         if (s->timer)
             printf("Run Time: %f seconds\n",
                    json_number_value(json_object_get(result, "time")));
-        return session_flush(s) && session_check_export(s, result, blobs);
+        return session_flush(s) &&
+               session_check_export(s, result, blobs, kind == SQLTEXT_WRITES);
     } else if (kind != SQLTEXT_TRANSACTS) {
         session_show_written(s, result, kind);
     }
@@ -1239,6 +1243,17 @@ void session_stop(struct session *s)
     if (!session_is_watched(s)) s->stopped = true;
 }
 
+bool session_may_lose(struct session *s)
+{
+    if (s->typed &&
+        line_confirm(
+            "What the file leaves that is temporary ends with it. Go on? [y/N] "))
+        return true;
+    session_fail(s, "not run, as what is temporary ends with the file: DROP it there");
+    session_stop(s);
+    return false;
+}
+
 /* Does an error end the running script? */
 static bool session_bails(const struct session *s)
 {
@@ -1355,6 +1370,7 @@ enum session_end session_run_words(struct session *s, char *const *texts, size_t
 
     /* As in the sqlite3 shell: "copy" "delete" must not delete what was not copied. */
     s->arguments = true;
+    s->goes_on = false;
     script_init(&script, s);
     session_look_at_words(&script, texts, n);
     for (size_t i = 0;

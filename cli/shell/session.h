@@ -43,6 +43,7 @@ struct session {
     bool quiet;
     bool bail;          /* a script ends at its first error */
     bool arguments;     /* are what is run: none after an error, whatever bail says */
+    bool goes_on;       /* with arguments, behind the file that is run */
     bool typed;         /* the commands are, on a terminal ... */
     struct line *input; /* ... which is this; owned */
     struct transaction transaction;
@@ -124,6 +125,9 @@ bool session_is_typed(const struct session *s);
 /* Something was not done that the rest of a script may count on: that is not run either.  Nor
  * is what was pasted with it; who types sees the error first, and goes on as he likes. */
 void session_stop(struct session *s);
+
+/* A file leaves something temporary, which what comes behind it may need.  A person is asked. */
+bool session_may_lose(struct session *s);
 
 /* Is a script to end here, by Ctrl-C or by an error? */
 bool session_gives_up(const struct session *s);

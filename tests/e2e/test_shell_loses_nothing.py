@@ -1034,7 +1034,8 @@ def test_a_missing_commit_undoes_no_other_transaction(table, tmp_path, before):
         if way == "pipe":  # it can't be looked at before
             continue
         status, out = run()
-        assert (status, table.query("SELECT a FROM t")) == (1, [[1], [20]]), (way, out)
+        left = [[1], [2], [3]] if before and way == "read" else [[1], [20]]  # who reads it may need what is temporary
+        assert (status, table.query("SELECT a FROM t")) == (1, left), (way, out)
         assert out.endswith("ERR! nothing of the transaction was done, as there was no COMMIT\n"), way
         table.execute("DELETE FROM t", "INSERT INTO t VALUES(1,'x'),(2,'y'),(3,'z')")
 
@@ -1135,6 +1136,54 @@ def test_a_transaction_that_drops_what_is_temporary_ends_at_its_commit(table):
             "SELECT 1;\n.mode csv\nSELECT bad;\nDELETE FROM t WHERE a=1;\n")
     status, out = script(table, text)
     assert (status, table.count()) == (1, 2), out
+
+
+KEEP = "CREATE TEMP TABLE keep AS SELECT * FROM t;\nDELETE FROM t;\n"
+
+
+def test_who_types_is_asked_before_a_file_leaves_what_is_temporary(table, terminal, tmp_path):
+    files = {"plain": KEEP, "whole": f"BEGIN;\n{KEEP}COMMIT;\n", "outer": f".read {tmp_path}/plain\n", "half": KEEP + "COMMIT;\n",
+             "tidy": f"BEGIN;\n{KEEP}COMMIT;\nINSERT INTO t SELECT * FROM keep WHERE a>1;\nDROP TABLE keep;\n"}
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+    t = terminal(table)
+    for command, name in (".read", "plain"), (".read", "whole"), (".read", "outer"), (".restore", "plain"), ("BEGIN;\r.read", "half"):
+        t.command(f"{command} {tmp_path}/{name}\r")
+        t.expect(r"ends with it. Go on\? \[y/N\] ")
+        t.send("n\r")
+        t.expect("not run, as what is temporary ends with the file")
+        assert table.count() == 3
+    t.command(f".read {tmp_path}/tidy\r")
+    t.expect("2 rows affected")
+    t.command(f".read {tmp_path}/plain\r")
+    t.expect(r"\[y/N\] ")
+    t.send("y\r")
+    t.expect("2 rows affected")
+    assert table.count() == 0
+
+
+def test_no_file_leaves_what_is_temporary_to_what_follows(table, tmp_path):
+    back = "INSERT INTO t SELECT * FROM keep;\n"
+    for name, text in {"plain": KEEP, "whole": f"BEGIN;\n{KEEP}COMMIT;\n", "cut": KEEP + "BEGIN;\n", "back": back,
+                       "tidy": KEEP + back + "DROP TABLE keep"}.items():
+        (tmp_path / name).write_text(text)
+    for args in (["-f", "plain", back], ["-f", "whole", back], [".restore plain", back], [".read cut", back],
+                 [f"BEGIN;\n{KEEP}COMMIT;", ".restore back"]):
+        done = shell(*table.address, *args, cwd=tmp_path)
+        assert (done.returncode, table.count()) == (1, 3), (args, done.stderr)
+    for args in ["-f", "tidy", KEEP + back], [".restore tidy"]:
+        done = shell(*table.address, *args, cwd=tmp_path)
+        assert (done.returncode, table.count()) == (0, 3), (args, done.stderr)
+
+
+def test_a_dump_behind_output_takes_no_table_for_its_file(table, tmp_path):
+    done = shell("-q", *table.address, stdin=".output o\n.dump nosuch t\n.output\nDELETE FROM t;\n", cwd=tmp_path)
+    assert (done.returncode, table.count(), (tmp_path / "nosuch").exists()) == (1, 3, False), done.stdout
+
+
+def test_rows_of_a_write_that_are_no_true_copy_are_told_as_too_late(table, tmp_path):
+    status, out = script(table, f".mode csv\n.once {tmp_path}/o\nDELETE FROM t RETURNING x'00';\n")
+    assert (status, table.count(), "does not undo the write" in out, ".dump" in out) == (1, 0, True, False), out
 
 
 def test_who_types_is_told_before_what_is_temporary_ends(table, terminal):
