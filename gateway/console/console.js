@@ -176,7 +176,7 @@ function resultCard(result, sql) {
   } else if (!result.error) {
     const none = definesOnly(sql);
     head.append(el('span', {}, plural(none ? 0 : result.rows_affected || 0, 'row') + ' changed'));
-    if (result.last_insert_id && result.rows_affected && /^(?:INSERT|REPLACE)$/.test(verb(sql))) head.append(el('span.muted', {}, 'last insert ID ' + result.last_insert_id));
+    if (result.last_insert_id && result.rows_affected && inserts(sql)) head.append(el('span.muted', {}, 'last insert ID ' + result.last_insert_id));
   }
   if (result.time) head.append(el('span.muted', {}, duration(result.time)));
   return card;
@@ -248,7 +248,8 @@ function parts(statements) {
   let part = null, released = -1;
   statements.forEach((sql, number) => {
     const {kind, name} = controls[number], begun = part?.undone, outside = !begun && number > released;
-    if (outside && kind === 'detach' && attached.delete(name)) { // the end of its request does that
+    if (outside && kind === 'detach' && attached.delete('database ' + name)) { // the end of its request does that
+      (out.at(-1).detaches ||= []).push({sql, number});
       part = null;
       return;
     }
@@ -260,8 +261,7 @@ function parts(statements) {
         return;
       }
     }
-    const temporary = temporaryOf(sql);
-    if (temporary?.attached) attached.add(temporary.name);
+    if (/^ATTACH$/i.test(firstWord(sql))) attached.add(temporaryOf(sql).makes);
     if (outside && kind === 'savepoint') released = releaseOf(controls, number);
     const begins = outside && (kind === 'begin' || kind === 'savepoint' && released < 0);
     const alone = outside && /^(?:VACUUM|PRAGMA)$/i.test(firstWord(sql)) && !isQuery(sql);

@@ -106,23 +106,42 @@ function whyUnclear(statements) {
   return '';
 }
 
-/* What a statement makes that ends with its request: TEMP, attached, or in a schema that is; null if nothing. */
+const OF_THING = new RegExp('^(CREATE|DROP|ALTER) (TEMP |TEMPORARY )?(?:VIRTUAL )?(TABLE|VIEW|TRIGGER) (?:IF (?:NOT )?EXISTS )?' +
+  '(?:' + SQL_NAME + ' \\. )?' + SQL_NAME + '(?: RENAME TO ' + SQL_NAME + ')?', 'i');
+
+/* What a statement does to things that end with their request: {makes, ends}, each as "table name" or not there.  What is in an
+ * attached database goes with that, and an index with its table. */
 function temporaryOf(sql) {
-  const words = [];
-  for (const t of tokens(sql)) {
-    if (words.length === 0 && !/^(?:CREATE|ATTACH)$/i.test(t)) return null;
-    words.push(t);
-    if (words.length === 12) break;
+  if (!/^(?:CREATE|DROP|ALTER|ATTACH|DETACH)$/i.test(firstWord(sql))) return {};
+  const words = [...tokens(sql)], database = 'database ' + bareName(words.at(-1));
+  if (/^ATTACH$/i.test(words[0])) return {makes: database};
+  if (/^DETACH$/i.test(words[0])) return {ends: database};
+  const [, word, temp, kind, schema, name, to] = OF_THING.exec(words.slice(0, 12).join(' ')) || [];
+  if (!word || schema && bareName(schema) !== 'temp') return {};
+  const thing = called => kind.toLowerCase() + ' ' + bareName(called);
+  if (/^CREATE$/i.test(word)) return temp || schema ? {makes: thing(name)} : {};
+  return /^DROP$/i.test(word) ? {ends: thing(name)} : to ? {ends: thing(name), makes: thing(to)} : {};
+}
+
+/* The first temporary thing that a part makes and does not end; undefined if none. */
+function leftBy(part) {
+  const left = new Set(), ever = new Set();
+  for (const {sql} of [...part.list, ...part.detaches || []]) {
+    const {makes, ends} = temporaryOf(sql);
+    if (controlOf(sql).kind === 'rollbackTo') ever.forEach(thing => left.add(thing)); // it may take a DROP back
+    if (ends && !left.delete(ends) || !makes) continue;
+    left.add(makes);
+    ever.add(makes);
   }
-  if (/^ATTACH$/i.test(words[0])) return {name: bareName(words.at(-1)), attached: true};
-  const temp = /^TEMP(?:ORARY)?$/i.test(words[1]);
-  const what = words.findIndex(w => /^(?:TABLE|INDEX|VIEW|TRIGGER)$/i.test(w));
-  const at = what + (/^IF$/i.test(words[what + 1]) ? 4 : 1), schema = words[at + 1] === '.';
-  if (what < 0 || !words[at] || !(temp || schema && bareName(words[at]) !== 'main')) return null;
-  return {name: bareName(words[at + (schema ? 2 : 0)] || ''), trigger: /^TRIGGER$/i.test(words[what])};
+  return [...left][0];
 }
 
 const WRITING = /^(?:INSERT|REPLACE|UPDATE|DELETE)$/;
+
+/* Is the last insert ID that of the statement?  An upsert that only updates leaves that of another. */
+const inserts = sql => /^(?:INSERT|REPLACE)$/.test(verb(sql)) &&
+  ![...tokens(sql)].some((t, i, all) => /^DO$/i.test(t) && /^UPDATE$/i.test(all[i + 1]));
+
 const ASKING = /\b(?:changes|total_changes|last_insert_rowid)\b/i;
 
 /* The function by which a statement asks what another has done; empty if none. */
@@ -142,12 +161,13 @@ function viewOf(sql) {
 }
 
 /* Parts are requests.  Why must none of them be sent?  Empty, unless a statement needs what ends with a request before its
- * own, or what is made has no use in its own, as for a later run. */
+ * own, or something temporary is left, which a later request or run might count on. */
 function whyApart(parts) {
-  const made = new Map(); // by name: {number, part, used, trigger}
   const asking = new Map(); // views: what they ask whenever they are used
-  let deletes = -1;
-  for (const [i, part] of parts.entries()) {
+  for (const part of parts) {
+    const left = leftBy(part);
+    if (left) return 'the ' + left + ' is temporary, and ends with its request. Run all that needs it together, and ' +
+      (left.startsWith('database ') ? 'DETACH' : 'DROP') + ' it at the end, without PRAGMA, VACUUM, DETACH, BEGIN or COMMIT in between.';
     let wrote = false, inserted = false;
     for (const {sql, number} of part.list) {
       const word = verb(sql), writes = WRITING.test(word), view = viewOf(sql);
@@ -156,26 +176,10 @@ function whyApart(parts) {
       if (view && question) asking.set(view, question);
       if (asks) return 'statement ' + (number + 1) + ' asks for ' + asks + '(), which knows of no other request: run it together ' +
         'with the write before it, and without PRAGMA, VACUUM, DETACH or COMMIT between them.';
-      if (/^(?:DELETE|DROP|UPDATE|REPLACE)$/.test(word)) deletes = number;
-      if (made.size > 0) {
-        const names = new Set(Array.from(tokens(sql), bareName));
-        for (const [name, m] of made) {
-          if (!names.has(name) && !(m.trigger && writes)) continue;
-          if (m.part !== i) return 'statement ' + (number + 1) + ' needs ' + name + ', which is temporary and ends with its request: ' +
-            'PRAGMA, VACUUM, DETACH, BEGIN and COMMIT have to stand before statement ' + (m.number + 1) + ' or behind all that needs it.';
-          m.used = Math.max(m.used, number);
-          if (word === 'DROP' && names.has(name)) made.delete(name);
-        }
-      }
-      const temporary = temporaryOf(sql);
-      if (temporary) made.set(temporary.name, {number, part: i, used: temporary.attached ? Infinity : -1, trigger: temporary.trigger});
       wrote ||= writes;
       inserted ||= /^(?:INSERT|REPLACE)$/.test(word);
     }
   }
-  for (const [name, m] of made)
-    if (m.used < deletes || m.used < 0) return name + ' is temporary, and would be gone before the next run: run all that needs it ' +
-      'together, and DROP it at the end.';
   return '';
 }
 

@@ -80,6 +80,18 @@ def test_who_asks_what_was_changed_is_in_one_request_with_that():
     assert by_console(apart, [["UPDATE t SET a=1; " + ask] for ask in asks]) == [False, False, True, True, False]
 
 
+def test_what_is_temporary_has_to_be_dropped():
+    refused = "it.map(text => !!whyApart([{list: splitStatements(text).map((sql, number) => ({sql, number}))}]))"
+    table, attach = "CREATE TEMP TABLE b AS SELECT * FROM t; DELETE FROM t; ", "ATTACH ':memory:' AS m; CREATE TABLE m.b(a); "
+    trigger = "CREATE TEMPORARY TRIGGER b BEFORE DELETE ON t BEGIN SELECT 1; END; DELETE FROM t; "
+    left = [table + rest for rest in ("SELECT * FROM b", "UPDATE t SET b=1", "DROP TABLE main.b", "DROP VIEW IF EXISTS b", "EXPLAIN DROP TABLE b",
+                                      "ALTER TABLE b RENAME TO c; DROP TABLE IF EXISTS b", "SAVEPOINT s; DROP TABLE b; ROLLBACK TO s; RELEASE s")]
+    left += [attach + "DROP TABLE m.b", trigger + "DROP TABLE b", "CREATE VIRTUAL TABLE IF NOT EXISTS 'temp'.b USING fts5(a); SELECT * FROM b"]
+    ended = [table + 'CREATE INDEX temp.i ON b(a); drop table if exists TEMP."B"', table + "ALTER TABLE b RENAME TO [c d]; DROP TABLE `c d`",
+             attach + "DETACH DATABASE m", trigger + "DROP TRIGGER b", "CREATE TABLE temp(a); ALTER TABLE temp RENAME TO b"]
+    assert by_console(refused, left + ended) == [True] * len(left) + [False] * len(ended)
+
+
 def test_long_texts_are_read():
     """A write whose answer could not be read would seem to have failed."""
     for text in ("a" * 10_000_000, "'\"\\\n" * 2_000_000):
@@ -220,7 +232,7 @@ def test_nothing_is_run_after_what_failed(node, browser):
             (delete + copy + "SELECT 1", "Nothing was done, as statement 2 failed."),
             ("BEGIN; " + copy + delete + "COMMIT;", "Nothing was done, as statement 2 failed."),
             ("PRAGMA user_version=0; " + copy + delete, "Nothing from statement 2 on was done, as statement 2 failed."),
-            ("ATTACH 1 AS a b; " + delete, "Nothing was done, as statement 1 failed.")):
+            ("ATTACH 1 AS a b; " + delete + "DETACH b", "Nothing was done, as statement 1 failed.")):
         cards = browser.run(text)
         assert (browser.id("outcome").text, node.one("SELECT count(*) FROM t")) == (outcome, 1)
         assert "error" in cards[-1].text and len(cards) == 1 + text.startswith("PRAGMA")
@@ -234,6 +246,8 @@ def test_an_error_of_a_whole_request_says_what_was_done(node, browser):
         assert browser.paste("PRAGMA foreign_keys=ON; " + rest).startswith("Nothing from statement 2 on was done")
     cards = browser.run("INSERT INTO p VALUES(1); UPDATE p SET a=2; DELETE FROM p")
     assert ["last insert ID" in c.text for c in cards] == [True, False, False]
+    cards = browser.run("INSERT INTO p VALUES('DO UPDATE'); INSERT INTO p VALUES('DO UPDATE') ON CONFLICT DO UPDATE SET a=3")
+    assert ["last insert ID" in c.text for c in cards] == [True, False]
 
 
 def test_a_pragma_that_only_reads_ends_no_transaction(node, browser):
@@ -391,7 +405,7 @@ def test_what_ends_with_a_request_is_not_needed_by_the_next(node, browser):
         browser.id("sql").send_keys(text, Keys.CONTROL, Keys.ENTER)
         wait_until(lambda: browser.id("outcome").text.startswith("Nothing was run: "), text)
         assert node.query("SELECT a FROM t") == [[1]]
-    for text in (keep + back, "ATTACH ':memory:' AS m; CREATE TABLE m.keep AS SELECT * FROM t; DELETE FROM t; " + back + "; DETACH m",
+    for text in (keep + back + "; DROP TABLE keep", "ATTACH ':memory:' AS m; CREATE TABLE m.keep AS SELECT * FROM t; DELETE FROM t; " + back + "; DETACH m",
                  "UPDATE t SET a=1; INSERT INTO t SELECT 2 WHERE changes()=0"):
         browser.run(text)
         assert (browser.id("outcome").get_attribute("class"), node.query("SELECT a FROM t")) == ("outcome", [[1]]), text
@@ -426,7 +440,7 @@ def test_savepoints_end_as_in_sqlite(node, browser):
             ("SAVEPOINT a; SAVEPOINT b; INSERT INTO t VALUES (2); RELEASE b; ROLLBACK; INSERT INTO t VALUES (3)", [1, 3]),
             ("SAVEPOINT a; INSERT INTO t VALUES (2)", [1]),
             ("SAVEPOINT a; DELETE FROM t; PRAGMA foreign_keys; ROLLBACK TO SAVEPOINT a; RELEASE \"A\"", [1]),
-            ("CREATE TEMP TABLE x AS SELECT 2 AS a; SAVEPOINT a; INSERT INTO t SELECT a FROM x; RELEASE a; INSERT INTO t SELECT a FROM x", [1, 2, 2]),
+            ("CREATE TEMP TABLE x AS SELECT 2 AS a; SAVEPOINT a; INSERT INTO t SELECT a FROM x; RELEASE a; INSERT INTO t SELECT a FROM x; DROP TABLE x", [1, 2, 2]),
             ("SAVEPOINT a; DELETE FROM t; BEGIN; COMMIT", [1])):
         node.execute("DELETE FROM t", "INSERT INTO t VALUES (1)")
         browser.run(text)
