@@ -397,7 +397,7 @@ def test_what_ends_with_a_request_is_not_needed_by_the_next(node, browser):
     keep, back = "CREATE TEMP TABLE keep AS SELECT * FROM t; DELETE FROM t; ", "INSERT INTO t SELECT * FROM keep"
     for text in (keep + "VACUUM; " + back, keep + "PRAGMA user_version=2; " + back, keep + "BEGIN; " + back + "; COMMIT", keep,
                  "BEGIN; " + keep + "COMMIT; " + back, "CREATE TEMP TRIGGER r AFTER DELETE ON t BEGIN SELECT 1; END; VACUUM; DELETE FROM t",
-                 "UPDATE t SET a=1; PRAGMA user_version; INSERT INTO t SELECT 2 WHERE changes()=0", "INSERT INTO t SELECT 2 WHERE changes()=0",
+                 "UPDATE t SET a=1; PRAGMA user_version=2; INSERT INTO t SELECT 2 WHERE changes()=0", "INSERT INTO t SELECT 2 WHERE changes()=0",
                  "UPDATE t SET a=1; VACUUM; CREATE TABLE u AS SELECT \"changes\"()", "UPDATE t SET a=1; INSERT INTO t SELECT last_insert_rowid()",
                  "CREATE VIEW v AS SELECT changes(); UPDATE t SET a=1; VACUUM; INSERT INTO t SELECT * FROM v"):
         browser.driver.execute_script("document.getElementById('outcome').textContent = ''")
