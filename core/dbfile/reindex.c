@@ -22,6 +22,9 @@
  * stays as it is, if it has all rows.  A file whose index cannot be right, since rows are
  * equal in it that must not be, is refused: queries would go by the index and miss some of
  * them.
+ *
+ * Full-text indexes come last (script/digits.h).  Their texts may be those of a view, which then
+ * runs on such a connection, too.  No trigger does.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -32,6 +35,7 @@
 #include "core/base/text.h"
 #include "core/db/indexes.h"
 #include "core/dbfile/internal.h"
+#include "core/script/digits.h"
 
 enum { CACHE_PARTS = 16, CACHE_KIB = 16000 }; /* of the memory that may be used */
 
@@ -340,14 +344,99 @@ static void reindex_tell_versions(sqlite3 *sqlite, struct logger *logger)
     sqlite3_finalize(s);
 }
 
-enum err dbfile_reindex(const char *path, const struct db *d, const char *scratch_dir,
-                        struct db_allowance *a, struct logger *logger, struct why *why)
+/* --- full-text indexes -------------------------------------------------------------- */
+
+struct searched {
+    sqlite3 *sqlite;
+    struct db_allowance *allowance;
+    int64_t looks, left; /* of the progress handler: for each query, and for this one */
+};
+
+static int reindex_search_progress(void *arg)
 {
-    struct indexes in = {0};
-    sqlite3 *sqlite = NULL;
-    sqlite3_vfs *vfs = NULL;
+    struct searched *f = arg;
+
+    return allowance_over(f->allowance) || f->left-- <= 0;
+}
+
+/* A view may have no end, and the file is not to be refused for that: a query gets steps by
+ * the size of the file.  What it has read to its end is left to the allowance. */
+static int reindex_run_for_digits(void *arg, char *sql,
+                                  uint64_t (*wanted)(sqlite3_stmt *s), bool *any)
+{
+    struct searched *f = arg;
+    sqlite3_stmt *s = NULL;
+    int rc = sql ? sqlite3_prepare_v2(f->sqlite, sql, -1, &s, NULL) : SQLITE_NOMEM;
+
+    *any = false;
+    f->left = sqlite3_stmt_readonly(s) ? f->looks : INT64_MAX;
+    while (rc == SQLITE_OK && !*any && (rc = sqlite3_step(s)) == SQLITE_ROW) {
+        *any = wanted(s);
+        rc = SQLITE_OK;
+    }
+    f->left = INT64_MAX;
+    sqlite3_finalize(s);
+    sqlite3_free(sql);
+    return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+static enum err reindex_searches(sqlite3 *sqlite, struct db_allowance *a,
+                                 struct logger *logger, struct why *why)
+{
+    enum { LOOKS_LEAST = 5000, BYTES_PER_LOOK = 50 };
+    static const char next[] =
+        "SELECT rowid, name, sql FROM main.sqlite_schema WHERE rowid>?1"
+        " AND type='table' AND rootpage=0 AND name NOT NULL AND sql NOT NULL ORDER BY "
+        "rowid";
+    struct searched f = {sqlite, a, LOOKS_LEAST, INT64_MAX};
+    const struct digits_host host = {sqlite, &f, reindex_run_for_digits};
+    uint64_t pages = 0, page_bytes = 0;
+    sqlite3_int64 last = INT64_MIN;
+    sqlite3_stmt *s = NULL;
+
+    sqlite3_extended_result_codes(sqlite, 1);
+    sqlite3_db_config(sqlite, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, NULL);
+    sqlite3_db_config(sqlite, SQLITE_DBCONFIG_ENABLE_FKEY, 0, NULL);
+    if (reindex_ask(sqlite, sqlite3_mprintf("PRAGMA page_count"), &pages, 1) &&
+        reindex_ask(sqlite, sqlite3_mprintf("PRAGMA page_size"), &page_bytes, 1))
+        f.looks += (int64_t)(pages * page_bytes / BYTES_PER_LOOK);
+    sqlite3_progress_handler(sqlite, 1000, reindex_search_progress, &f);
+    int rc = sqlite3_prepare_v2(sqlite, next, -1, &s, NULL);
+    while (rc == SQLITE_OK && (rc = sqlite3_bind_int64(s, 1, last)) == SQLITE_OK &&
+           (rc = sqlite3_step(s)) == SQLITE_ROW) {
+        char *name = sqlite3_mprintf("%s", sqlite3_column_text(s, 1));
+        char *made = sqlite3_mprintf("%s", sqlite3_column_text(s, 2));
+        enum digits_found found = DIGITS_FIT;
+
+        last = sqlite3_column_int64(s, 0);
+        sqlite3_reset(s); /* or nothing would be committed */
+        rc = name && made ? digits_mend(&host, DB_RULES, name, made, &found)
+                          : SQLITE_NOMEM;
+        if (!a->over && (rc == SQLITE_INTERRUPT || indexes_fail_by_values(rc) ||
+                         (rc & 0xff) == SQLITE_CORRUPT)) {
+            found = DIGITS_IN_DOUBT;
+            rc = SQLITE_OK;
+        }
+        if (rc == SQLITE_OK) digits_report(found, name, logger);
+        sqlite3_free(name);
+        sqlite3_free(made);
+    }
+    sqlite3_finalize(s);
+    sqlite3_progress_handler(sqlite, 0, NULL, NULL);
+    return rc == SQLITE_DONE ? ERR_OK : dbfile_invalid(why, sqlite3_errstr(rc));
+}
+
+/* --- the file ----------------------------------------------------------------------- */
+
+/* modules: those that stay; NULL: none.  It is to be closed also after an error. */
+static enum err reindex_open(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
+                             const struct db *d, const char *scratch_dir,
+                             struct db_allowance *a, const char **modules,
+                             struct why *why)
+{
     char sql[64];
-    int rc = vfs_image_mend(&sqlite, &vfs, path, scratch_dir);
+    int rc = vfs_image_mend(out, vfs, path, scratch_dir);
+    sqlite3 *sqlite = *out;
     enum err e = ERR_OK;
 
     snprintf(sql, sizeof sql, "PRAGMA synchronous=OFF; PRAGMA cache_size=-%" PRIu64,
@@ -358,7 +447,7 @@ enum err dbfile_reindex(const char *path, const struct db *d, const char *scratc
     }
     if (rc == SQLITE_OK) {
         sqlite3_progress_handler(sqlite, 1000, dbfile_progress, a);
-        sqlite3_drop_modules(sqlite, NULL); /* they have no indexes */
+        sqlite3_drop_modules(sqlite, modules);
         rc = math_register(sqlite);
     }
     if (rc == SQLITE_OK) rc = search_register(sqlite, NULL);
@@ -369,10 +458,22 @@ enum err dbfile_reindex(const char *path, const struct db *d, const char *scratc
         rc = sqlite3_create_function_v2(sqlite, "any_twice", -1, SQLITE_UTF8, NULL, NULL,
                                         reindex_twice_step, reindex_twice_end, NULL);
     if (rc == SQLITE_OK) rc = sqlite3_exec(sqlite, sql, NULL, NULL, NULL);
-    if (rc == SQLITE_OK) rc = indexes_read(sqlite, &in);
-    if (rc == SQLITE_OK) reindex_compare_all(sqlite, &in);
     if (!e && rc != SQLITE_OK)
         e = dbfile_invalid(why, sqlite ? sqlite3_errmsg(sqlite) : "out of memory");
+    return e;
+}
+
+enum err dbfile_reindex(const char *path, const struct db *d, const char *scratch_dir,
+                        struct db_allowance *a, struct logger *logger, struct why *why)
+{
+    struct indexes in = {0};
+    sqlite3 *sqlite = NULL;
+    sqlite3_vfs *vfs = NULL;
+    enum err e = reindex_open(&sqlite, &vfs, path, d, scratch_dir, a, NULL, why);
+
+    if (!e && indexes_read(sqlite, &in) != SQLITE_OK)
+        e = dbfile_invalid(why, sqlite3_errmsg(sqlite));
+    if (!e) reindex_compare_all(sqlite, &in);
     for (size_t i = 0; i < in.n && !e && !a->over; i++)
         if (in.all[i].state != FITS) e = reindex_mend(sqlite, &in.all[i], why);
     if (!e) reindex_tell_versions(sqlite, logger);
@@ -380,6 +481,14 @@ enum err dbfile_reindex(const char *path, const struct db *d, const char *scratc
     if (!e) indexes_report(&in, DOES_NOT_FIT, "did not fit their tables", logger);
     if (!e) indexes_report(&in, MAY_NOT_FIT, "depend on SQLite's version", logger);
     indexes_fini(&in);
+    vfs_image_close(sqlite, vfs);
+    if (e) return e;
+
+    const char *modules[] = {"fts3", "fts4", "fts5", "json_each", "json_tree", NULL};
+    sqlite = NULL;
+    vfs = NULL;
+    e = reindex_open(&sqlite, &vfs, path, d, scratch_dir, a, modules, why);
+    if (!e) e = reindex_searches(sqlite, a, logger, why);
     vfs_image_close(sqlite, vfs);
     return e;
 }

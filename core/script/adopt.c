@@ -89,6 +89,7 @@ struct adopted { /* a virtual table that is owed */
     bool used;  /* it was written after those behind it */
     bool unchecked; /* it was written both ways since its module found it sound */
     bool checked;   /* which it was asked at a COMMIT */
+    bool rebuilt;   /* it is owed, and the text goes on to have it made anew */
     enum { DUE_NOT, DUE_USE, DUE_RENAME, DUE_ROW } due; /* what was put off for it */
     enum proof_kind kind; /* known from its first DUE_ROW on */
 };
@@ -424,6 +425,10 @@ static const char *adopt_behind(uint32_t rules, const char *sql, const char *end
 static enum adopt_result adopt_prove_passed(struct db_conn *c, struct adopted *t,
                                             char text[ADOPT_TEXT], int *rc);
 
+static enum adopt_result adopt_mend_digits(const struct adopt *a, struct db_conn *c,
+                                           struct adopted *t, char text[ADOPT_TEXT],
+                                           int *rc);
+
 static void adopt_note_row(struct adopted *t, const char *sql, const char *end)
 {
     if (!t->rows) t->rows = sql;
@@ -707,6 +712,8 @@ static enum adopt_result adopt_make_owed(struct adopt *a, struct db_conn *c,
     for (struct adopted *t = a->first; t && result == ADOPT_DONE; t = t->next) {
         if (c->ctx->rules >= DB_RULES_SCRIPT_OWN_VIRTUAL)
             result = adopt_look_if_whole(c, t, text, rc);
+        if (result == ADOPT_DONE && !t->rebuilt)
+            result = adopt_mend_digits(a, c, t, text, rc);
         if (result == ADOPT_DONE && t->rows) result = adopt_prove_passed(c, t, text, rc);
         if (result != ADOPT_NOTHING) continue;
         result = adopt_leave_out(a, c, t->name, text, rc);
@@ -1158,6 +1165,60 @@ static enum adopt_result adopt_prove_sound(struct db_conn *c, struct adopted *t,
         text, rc);
 }
 
+/* The tables behind t are complete, and may come from an older SQLite. */
+static enum adopt_result adopt_mend_digits(const struct adopt *a, struct db_conn *c,
+                                           struct adopted *t, char text[ADOPT_TEXT],
+                                           int *rc)
+{
+    enum digits_found found;
+
+    if (c->ctx->rules < DB_RULES_SCRIPT_MENDS_DIGITS) return ADOPT_DONE;
+    *rc = proof_mend_digits(c, t->name, &found);
+    if (*rc != SQLITE_OK)
+        return adopt_refuse_unproven(
+            c, t,
+            "the search index %s has real numbers of another version of SQLite, and "
+            "cannot be made anew: leave out the tables behind it",
+            text, rc);
+    digits_report(found, t->name, a->host.logger);
+    return ADOPT_DONE;
+}
+
+/* INSERT INTO f(f) VALUES('rebuild'): *name is f. */
+static bool adopt_is_rebuild(const char *sql, const char *end, struct db_token *name)
+{
+    struct db_token column, value;
+
+    return adopt_take(&sql, end, "insert") && adopt_take(&sql, end, "into") &&
+           sql_token(&sql, end, name) && adopt_take(&sql, end, "(") &&
+           sql_token(&sql, end, &column) && adopt_take(&sql, end, ")") &&
+           adopt_take(&sql, end, "values") && adopt_take(&sql, end, "(") &&
+           sql_token(&sql, end, &value) && adopt_token_equals(&value, "rebuild") &&
+           adopt_take(&sql, end, ")") && adopt_ends(sql, end);
+}
+
+/* What is owed need not be sound yet, if the text has it made anew before its COMMIT. */
+static void adopt_foresee_rebuilds(struct adopt *a, struct db_conn *c, const char *sql,
+                                   const char *end)
+{
+    if (!a->first || c->ctx->rules < DB_RULES_SCRIPT_PROVES ||
+        sqlite3_get_autocommit(c->sqlite))
+        return;
+    while (sql < end && c->steps->used <= c->steps->limit) {
+        const char *next = adopt_behind(c->ctx->rules, sql, end);
+        struct db_token name;
+
+        c->steps->used += 1 + (uint64_t)(next - sql) / 8;
+        if (adopt_take(&sql, next, "commit") || adopt_take(&sql, next, "end")) return;
+        for (struct adopted *t = adopt_is_rebuild(sql, next, &name) ? a->first : NULL; t;
+             t = t->next) {
+            c->steps->used++;
+            t->rebuilt |= adopt_token_equals(&name, t->name);
+        }
+        sql = next;
+    }
+}
+
 /* Rows for t were passed over, and now it is there. */
 static enum adopt_result adopt_prove_passed(struct db_conn *c, struct adopted *t,
                                             char text[ADOPT_TEXT], int *rc)
@@ -1165,7 +1226,8 @@ static enum adopt_result adopt_prove_passed(struct db_conn *c, struct adopted *t
     enum proof_kind kind;
     bool opened = false;
 
-    if (adopt_has_rows(c, t, rc)) return adopt_prove_sound(c, t, text, rc);
+    if (adopt_has_rows(c, t, rc))
+        return t->rebuilt ? ADOPT_DONE : adopt_prove_sound(c, t, text, rc);
     if (adopt_is_answer(*rc)) *rc = proof_find_kind(c, t->name, &kind);
     if (*rc == SQLITE_OK) *rc = adopt_ask_row(c, t->name, &opened, text);
     if (*rc == SQLITE_ROW || *rc == SQLITE_DONE) *rc = SQLITE_OK;
@@ -1363,8 +1425,9 @@ static void adopt_connect_anew(struct adopt *a, struct db_conn *c)
 }
 
 /* What is behind t was filled by the text: is that all, or did it list more? */
-static enum adopt_result adopt_end_filling(struct db_conn *c, struct adopted *t,
-                                           char text[ADOPT_TEXT], int *rc)
+static enum adopt_result adopt_end_filling(const struct adopt *a, struct db_conn *c,
+                                           struct adopted *t, char text[ADOPT_TEXT],
+                                           int *rc)
 {
     char said[ADOPT_TEXT];
     int got = adopt_ask_row(c, t->name, NULL, said);
@@ -1377,6 +1440,8 @@ static enum adopt_result adopt_end_filling(struct db_conn *c, struct adopted *t,
     bool passed = t->passed;
 
     t->passed = false;
+    if (!t->half && adopt_mend_digits(a, c, t, text, rc) != ADOPT_DONE)
+        return ADOPT_REFUSED;
     if (!t->half && !(got == SQLITE_DONE && t->had) && adopt_is_refilled(c, t, rc) &&
         (!passed || adopt_has_rows(c, t, rc)))
         return ADOPT_DONE;
@@ -1405,7 +1470,7 @@ static enum adopt_result adopt_look_at_filled(struct adopt *a, struct db_conn *c
         if (!t->filled && !checks) continue;
         if (!any) adopt_connect_anew(a, c);
         any = true;
-        if (t->filled) result = adopt_end_filling(c, t, text, rc);
+        if (t->filled) result = adopt_end_filling(a, c, t, text, rc);
         t->checked |= checks;
         if (checks && result == ADOPT_DONE) result = adopt_prove_sound(c, t, text, rc);
     }
@@ -2220,7 +2285,7 @@ static enum adopt_result adopt_do_due(struct adopt *a, struct db_conn *c,
         if (due == DUE_NOT) continue;
         if (due == DUE_ROW) return adopt_meet_row(a, c, t, sql, end, text, rc);
         if (t->passed && !t->written) return adopt_refuse(text, NO_NUMBER, t->name);
-        if (t->filled) result = adopt_end_filling(c, t, text, rc);
+        if (t->filled) result = adopt_end_filling(a, c, t, text, rc);
         if (result == ADOPT_DONE && due == DUE_RENAME && t->unchecked)
             result = adopt_prove_sound(c, t, text, rc);
     }
@@ -2436,6 +2501,7 @@ enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sq
     }
     if (adopt_is_pragma(at, end, rules, "writable_schema", &name)) {
         a->open = adopt_says_on(&name);
+        if (!a->open) adopt_foresee_rebuilds(a, c, at, end);
         result = a->open ? ADOPT_DONE : adopt_make_owed(a, c, text, rc);
     } else if (adopt_is_pragma(at, end, rules, "encoding", &name)) {
         result = adopt_set_encoding(a, c, &name, text, rc);

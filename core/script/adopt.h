@@ -10,6 +10,8 @@
 
 #include "core/dbconn/conn.h"
 
+struct logger;
+
 enum { ADOPT_TEXT = 600 };
 
 /* What the database of the connection does for it. */
@@ -18,6 +20,7 @@ struct adopt_host {
     /* Empty as it is, it keeps texts in that encoding.  Opens its connection anew. */
     enum err (*encode)(struct db *d, const char *encoding, struct why *why);
     int64_t *rows_affected; /* what it tells of statements that change nothing */
+    struct logger *logger;
 };
 
 /* Of one text.  Only adopt.c looks into it. */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/script/proof.h"
 
+#include <float.h>
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,7 +10,15 @@
 #include "core/sql/own_tables.h"
 #include "core/sql/text.h"
 
-/* Dumps do not have all digits of a real number. */
+/* Old dumps have only 15 digits of a real number.  Those of an R*Tree are floats, which often
+ * lie just between two such, so that it matters who has rounded them. */
+static double proof_unround(double x)
+{
+    double near = fabs(x) <= FLT_MAX ? (double)(float)x : x;
+
+    return fabs(near - x) <= fabs(x) * 1e-14 ? near : x;
+}
+
 static uint64_t proof_hash_row(sqlite3_stmt *s)
 {
     uint64_t hash = 0;
@@ -17,7 +27,8 @@ static uint64_t proof_hash_row(sqlite3_stmt *s)
         char number[40];
 
         if (sqlite3_column_type(s, i) == SQLITE_FLOAT) {
-            sqlite3_snprintf(sizeof number, number, "%.9g", sqlite3_column_double(s, i));
+            sqlite3_snprintf(sizeof number, number, "%.15g",
+                             proof_unround(sqlite3_column_double(s, i)));
             hash = sip_hash(hash, number, strlen(number));
             continue;
         }
@@ -28,9 +39,10 @@ static uint64_t proof_hash_row(sqlite3_stmt *s)
     return hash;
 }
 
-/* Run sql, which is freed, within the limits of any statement.  Its rows are added to *sum,
- * until that is *enough (may be NULL). */
-static int proof_run_until(struct db_conn *c, char *sql, uint64_t *sum,
+/* Run sql, which is freed, within the limits of any statement.  What of_row makes of its rows is
+ * added to *sum, until that is *enough (may be NULL). */
+static int proof_run_until(struct db_conn *c, char *sql,
+                           uint64_t (*of_row)(sqlite3_stmt *s), uint64_t *sum,
                            const uint64_t *enough)
 {
     enum { BYTES_PER_STEP = 16 };
@@ -50,7 +62,7 @@ static int proof_run_until(struct db_conn *c, char *sql, uint64_t *sum,
         while (!(enough && *sum == *enough) && (rc = sqlite3_step(s)) == SQLITE_ROW) {
             uint64_t bytes = 0;
 
-            *sum += proof_hash_row(s);
+            *sum += of_row(s);
             for (int i = 0; i < sqlite3_column_count(s); i++)
                 bytes += (uint64_t)sqlite3_column_bytes(s, i) + BYTES_PER_STEP;
             if (steps_add(c->steps, bytes / BYTES_PER_STEP)) continue;
@@ -69,7 +81,7 @@ static int proof_run_until(struct db_conn *c, char *sql, uint64_t *sum,
 
 static int proof_run(struct db_conn *c, char *sql, uint64_t *sum)
 {
-    return proof_run_until(c, sql, sum, NULL);
+    return proof_run_until(c, sql, proof_hash_row, sum, NULL);
 }
 
 static enum proof_kind proof_kind_of(uint32_t rules, const char *module, const char *made)
@@ -85,17 +97,25 @@ static enum proof_kind proof_kind_of(uint32_t rules, const char *module, const c
     return sqlite3_stricmp(module, "fts4") == 0 ? PROOF_FTS4_INDEX : PROOF_OTHER;
 }
 
-int proof_find_kind(struct db_conn *c, const char *table, enum proof_kind *kind)
+/* SQLITE_ROW: *s has the text that has made that virtual table.  It is to be finalized. */
+static int proof_find_made(struct db_conn *c, const char *table, sqlite3_stmt **s)
 {
     static const char find[] = "SELECT sql FROM main.sqlite_schema WHERE type='table' AND"
                                " rootpage=0 AND name=?1 COLLATE NOCASE AND sql NOT NULL";
+
+    schema_pay_for_look(c);
+    int rc = sqlite3_prepare_v2(c->sqlite, find, -1, s, NULL);
+    if (rc == SQLITE_OK) rc = sqlite3_bind_text(*s, 1, table, -1, SQLITE_STATIC);
+    return rc == SQLITE_OK ? sqlite3_step(*s) : rc;
+}
+
+int proof_find_kind(struct db_conn *c, const char *table, enum proof_kind *kind)
+{
     sqlite3_stmt *s = NULL;
+    int rc = proof_find_made(c, table, &s);
 
     *kind = PROOF_OTHER;
-    schema_pay_for_look(c);
-    int rc = sqlite3_prepare_v2(c->sqlite, find, -1, &s, NULL);
-    if (rc == SQLITE_OK) rc = sqlite3_bind_text(s, 1, table, -1, SQLITE_STATIC);
-    if (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW) {
+    if (rc == SQLITE_ROW) {
         const char *made = (const char *)sqlite3_column_text(s, 0);
         struct db_virtual_text v;
         bool read = made && sql_virtual(c->ctx->rules, made, strlen(made), &v);
@@ -129,7 +149,7 @@ int proof_find_rows(struct db_conn *c, const char *table, uint64_t sum, bool *ar
 {
     uint64_t there = 0;
     int rc = proof_run_until(c, sqlite3_mprintf("SELECT * FROM main.\"%w\"", table),
-                             &there, &sum);
+                             proof_hash_row, &there, &sum);
 
     *are = rc == SQLITE_OK && there == sum;
     return rc;
@@ -196,4 +216,33 @@ int proof_check(struct db_conn *c, const char *table, enum proof_kind kind, bool
         rc = proof_sum_words(c, table, kind, &unused);
     /* Its tokenizer or its texts are not here, and the dump is not to be lost for that. */
     return rc == SQLITE_ERROR ? SQLITE_OK : rc;
+}
+
+static int proof_run_for_digits(void *c, char *sql, uint64_t (*wanted)(sqlite3_stmt *s),
+                                bool *any)
+{
+    const uint64_t one = 1;
+    uint64_t n = 0;
+    int rc = proof_run_until(c, sql, wanted, &n, &one);
+
+    *any = n > 0;
+    return rc;
+}
+
+int proof_mend_digits(struct db_conn *c, const char *table, enum digits_found *found)
+{
+    const struct digits_host host = {c->sqlite, c, proof_run_for_digits};
+    sqlite3_stmt *s = NULL;
+    int rc = proof_find_made(c, table, &s);
+    char *made =
+        rc == SQLITE_ROW ? sqlite3_mprintf("%s", sqlite3_column_text(s, 0)) : NULL;
+
+    sqlite3_finalize(s);
+    *found = DIGITS_FIT;
+    if (rc != SQLITE_ROW) return rc == SQLITE_DONE ? SQLITE_OK : rc;
+    rc = made ? digits_mend(&host, c->ctx->rules, table, made, found) : SQLITE_NOMEM;
+    if (!made) return weight_lacks(rc);
+    sqlite3_free(made);
+    /* The savepoint has the virtual table write what it still has in memory. */
+    return *found == DIGITS_MENDED ? dbconn_exec(c, "SAVEPOINT proof;RELEASE proof") : rc;
 }

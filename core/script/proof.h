@@ -13,6 +13,7 @@
 #define CORE_SCRIPT_PROOF_H
 
 #include "core/dbconn/conn.h"
+#include "core/script/digits.h"
 
 enum proof_kind {
     PROOF_OTHER, /* also: there is no such virtual table */
@@ -35,5 +36,7 @@ int proof_sum_words(struct db_conn *c, const char *table, enum proof_kind kind,
 /* SQLITE_CORRUPT_VTAB: it is not sound.  current: an index has to agree with the texts of
  * another table, which is otherwise its user's business. */
 int proof_check(struct db_conn *c, const char *table, enum proof_kind kind, bool current);
+/* digits_mend() */
+int proof_mend_digits(struct db_conn *c, const char *table, enum digits_found *found);
 
 #endif

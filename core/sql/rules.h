@@ -195,6 +195,8 @@ enum {
     /* It passes over no row that the virtual table does not have in the end, and leaves none
      * unsound that it has written both through its module and behind it. */
     DB_RULES_SCRIPT_PROVES = 11,
+    /* A full-text index that it brings is made anew if it has real numbers with other digits. */
+    DB_RULES_SCRIPT_MENDS_DIGITS = 11,
     /* A script that empties the counters outside a transaction, and tells none, means all. */
     DB_RULES_SCRIPT_RESETS_ALONE = 11,
     /* No long INSERT is run in parts that calls a function in quotes, or one that reads tables. */

@@ -11,7 +11,7 @@ import tempfile
 import pytest
 
 import databases
-from conftest import RQLITE, Node
+from conftest import RQLITE, Node, wait_until
 
 TEXT = {"Content-Type": "text/plain"}
 FILE = {"Content-Type": "application/octet-stream"}
@@ -438,6 +438,94 @@ def test_a_refusal_says_what_is_damaged(shared, directory):
     assert answer.status == 400 and "schema (v)" in answer.text, answer
     answer = shared.post("/db/load", good.replace(b"CREATE VIEW v AS SELECT 1", b"create-VIEW v AS SELECT 1"), headers=FILE)
     assert answer.status == 400 and "schema (v)" in answer.text, answer
+
+
+def with_old_digits(memory, module, more=""):
+    """An index as an older SQLite has made it, whatever ours here is: 0.1 + 0.2 is 0.3 in it."""
+    own = "content" not in module
+    return databases.make(os.path.join(memory, "old"), lambda c: c.executescript(
+        "CREATE TABLE d(t, p); INSERT INTO d VALUES('a', '0.3'), ('b', 2); CREATE VIEW v AS SELECT rowid AS id, * FROM d;"
+        "CREATE VIRTUAL TABLE f USING %s; INSERT INTO f(rowid, t, p) SELECT rowid, * FROM d;" % module
+        + "UPDATE %s = 0.1 + 0.2 WHERE rowid = 1;" % ("d SET p" if not own else "f_content SET c1" + "p" * ("5" not in module))
+        + more))
+
+
+def forms_of(path):
+    """The file, and what .dump, Python and rqlite make of it."""
+    c = sqlite3.connect(path)
+    tables = c.execute("SELECT name, sql FROM sqlite_master WHERE type = 'table' ORDER BY name").fetchall()
+
+    def rows(name):
+        columns = ", ".join('quote("%s")' % x[1] for x in c.execute("PRAGMA table_info(%s)" % name))
+        return "".join("INSERT INTO %s VALUES(%s);\n" % (name, ",".join(r)) for r in c.execute("SELECT %s FROM %s" % (columns, name)))
+
+    def text(made, rows_of_f, last):
+        return "BEGIN; %s; %s %s COMMIT;" % (view, "".join(
+            "%s;\n%s" % ((made, rows_of_f) if name == "f" else (sql, rows(name))) for name, sql in tables), last)
+
+    view, = c.execute("SELECT sql FROM sqlite_master WHERE name = 'v'").fetchone()
+    made = dict(tables)["f"]
+    told = "PRAGMA writable_schema=ON; INSERT INTO sqlite_master VALUES('table','f','f',0,'%s')" % made
+    off = "PRAGMA writable_schema=OFF;"
+    with open(path, "rb") as f:
+        forms = {"file": f.read(), "shell": text(told, "", off), "python": text(told, rows("f"), off), "rqlite": text(made, rows("f"), "")}
+    c.close()
+    return forms
+
+
+def load_form(node, memory, form):
+    empty(node, memory)
+    before = len(node.log())
+    answer = node.post("/db/load", form, headers=FILE if isinstance(form, bytes) else TEXT)
+    assert answer.status == 200 and "error" not in answer.text, answer
+    return before
+
+
+def skip_with_old_digits(node):
+    if node.query("SELECT CAST(0.1 + 0.2 AS TEXT)") == [["0.3"]]:
+        pytest.skip("built with the system's SQLite, which writes 15 digits")
+
+
+@pytest.mark.parametrize("module", ["fts5(t, p)", "fts4(t, p)", "fts3(t, p)", "fts5(t, p, content=d)", "fts4(t, p, content=d)",
+                                    "fts5(t, p, content=v, content_rowid=id)"])
+def test_a_search_index_with_the_digits_of_an_older_sqlite_is_made_anew(shared, memory, module):
+    skip_with_old_digits(shared)
+    for name, form in forms_of(with_old_digits(memory, module)).items():
+        before = load_form(shared, memory, form)
+        wait_until(lambda: "made the search index f anew" in shared.log()[before:], "a line for " + name)
+        assert shared.query("SELECT rowid FROM f WHERE f MATCH '30000000000000004 OR b'") == [[1], [2]], name
+        assert shared.query("SELECT rowid FROM f WHERE f MATCH '3'") == [], name
+
+
+def test_a_search_index_of_only_some_rows_stays(shared, memory):
+    skip_with_old_digits(shared)
+    forms = forms_of(with_old_digits(memory, "fts5(t, p, content=d)", "INSERT INTO d VALUES('secret', 1)"))
+    for name, form in forms.items():
+        before = load_form(shared, memory, form)
+        wait_until(lambda: "the search index f stays as it is" in shared.log()[before:], "a line for " + name)
+        assert shared.query("SELECT rowid FROM f('secret OR b')") == [[2]], name
+
+
+def test_a_search_index_over_an_endless_view_does_not_hold_up_its_file(shared, memory):
+    load_file(shared, with_old_digits(memory, "fts5(t, p, content=v, content_rowid=id)", """DROP VIEW v; CREATE VIEW v AS
+        WITH RECURSIVE n(id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n) SELECT id, 1 AS t, 2 AS p FROM n WHERE id < 0"""))
+    assert shared.query("SELECT rowid FROM f('b')") == [[2]]
+
+
+def test_a_damaged_search_index_loads_with_a_rebuild_before_the_commit(shared, memory):
+    forms = forms_of(with_old_digits(memory, "fts5(t, p)", "UPDATE f_content SET c1 = 'other'"))
+    for name in "python", "rqlite":
+        empty(shared, memory)
+        assert "is not sound" in shared.post("/db/load", forms[name], headers=TEXT).text, name
+        load_form(shared, memory, forms[name].replace("COMMIT;", "INSERT INTO f(f) VALUES('rebuild'); COMMIT;"))
+        assert shared.query("SELECT rowid FROM f('other')") == [[1], [2]], name
+
+
+def test_a_row_that_differs_in_a_late_digit_is_not_passed_over(shared, memory):
+    text = forms_of(with_old_digits(memory, "fts5(t, p UNINDEXED)", "UPDATE f_content SET c1 = 1700000000.25"))["python"]
+    load_form(shared, memory, text)
+    empty(shared, memory)
+    assert "virtual table f" in shared.post("/db/load", text.replace("1700000000.25", "1700000000.75", 1), headers=TEXT).text
 
 
 def rename_index(now, then, how):

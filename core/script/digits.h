@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * digits: a full-text index has the words of a real number as text.  That had 15 digits in
+ * older versions of SQLite, and has 17 now.  So an index that comes from one does not fit its
+ * texts here: a write does not find the words that it is to remove.
+ *
+ * Such an index is made anew, where nothing else changes by that.  One that keeps its texts has
+ * them all.  One that has them elsewhere may be meant to cover only some, so it has to fit them
+ * exactly when numbers are written as they were.
+ *
+ * Owner: whoever has the connection.  An int is SQLite's code.
+ */
+#ifndef CORE_SCRIPT_DIGITS_H
+#define CORE_SCRIPT_DIGITS_H
+
+#include <sqlite3.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct logger;
+
+enum digits_found { DIGITS_FIT, DIGITS_MENDED, DIGITS_IN_DOUBT };
+
+struct digits_host {
+    sqlite3 *sqlite;
+    void *arg;
+    /* Run sql, which is freed and may be NULL, within the host's limits, until a row is
+     * wanted: then *any. */
+    int (*run)(void *arg, char *sql, uint64_t (*wanted)(sqlite3_stmt *s), bool *any);
+};
+
+/* Of the virtual table that was made so.  One that is no full-text index, or cannot be read
+ * here, stays as it is. */
+int digits_mend(const struct digits_host *host, uint32_t rules, const char *table,
+                const char *made, enum digits_found *found);
+void digits_report(enum digits_found found, const char *table, struct logger *logger);
+
+#endif
