@@ -17,6 +17,7 @@ enum {
     STEPS_PER_PLAN = 1000,
     STEPS_PER_SEARCH = 100, /* that reads a page, and writes another to make room */
     INNER_PLAN = 1 << 20,   /* bytes; less than that is small */
+    SMALL_PLAN = 10000,     /* steps; an ordinary statement takes fewer */
     PLAN_LIGHTER = 4,       /* as small pieces are soon allocated */
     LITTLE = 256 << 10,     /* bytes; an ordinary statement stays below it */
 };
@@ -145,6 +146,27 @@ void weight_outer(const struct db_inner_plan *before)
     } else if (took > PLAN_STEPS_FREE) {
         weight_add_steps(took);
     }
+}
+
+bool weight_inner_again(const struct db_inner_plan *before)
+{
+    if (here->plan_steps - before->steps <= SMALL_PLAN && !here->refused) return false;
+    here->plan_steps = before->steps;
+    here->used = before->used;
+    here->refused = DB_REFUSED_NOT;
+    return true;
+}
+
+void weight_outer_exact(const struct db_inner_plan *before)
+{
+    uint64_t took = here->plan_steps - before->steps;
+
+    here->used = before->used;
+    here->run = before->run;
+    here->plan_steps = before->steps;
+    here->preparing = false;
+    if (took > SMALL_PLAN)
+        weight_add_steps(took > PLAN_STEPS_FREE ? took : took / PLAN_LIGHTER);
 }
 
 bool weight_work(uint64_t bytes)

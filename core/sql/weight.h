@@ -88,6 +88,11 @@ struct db_inner_plan {
 };
 bool weight_inner(struct db_inner_plan *before);
 void weight_outer(const struct db_inner_plan *before);
+/* For a plan that every node makes.  SQLite keeps some of what it works out first, so only the
+ * second time is the same on all.  True: it was not small, and is counted anew from here.  Ended by
+ * weight_outer_exact(). */
+bool weight_inner_again(const struct db_inner_plan *before);
+void weight_outer_exact(const struct db_inner_plan *before);
 /* What the entry has to pay for that: nothing for what is small, as it may take a little
  * more on a connection that was opened just now. */
 uint64_t weight_plan_steps(const struct db_weight *w);

@@ -31,6 +31,8 @@ enum {
 #pragma weak weight_all
 #pragma weak weight_inner
 #pragma weak weight_outer
+#pragma weak weight_inner_again
+#pragma weak weight_outer_exact
 #pragma weak weight_since
 #pragma weak weight_tree
 #pragma weak weight_search
@@ -479,10 +481,19 @@ AS_PLAN(dropColumnFunc, plain_dropColumnFunc)
  * where its plan goes by its parameters: that is made for each run, and of their values. */
 int sqlite3Reprepare(Vdbe *p)
 {
+    struct db_inner_plan plan;
     int rc;
 
-    if (!weight_pause || (p->expmask && work_is_bound()))
-        return plain_sqlite3Reprepare(p);
+    if (!weight_pause) return plain_sqlite3Reprepare(p);
+    if (p->expmask && work_is_bound() && weight_inner(&plan)) {
+        rc = plain_sqlite3Reprepare(p);
+        if (weight_inner_again(&plan)) {
+            sqlite3OomClear(p->db);
+            rc = plain_sqlite3Reprepare(p);
+        }
+        weight_outer_exact(&plan);
+        return rc;
+    }
     weight_pause(true);
     rc = plain_sqlite3Reprepare(p);
     weight_pause(false);

@@ -530,6 +530,45 @@ static void a1_a_plan_that_goes_by_parameters_counts(void **state)
     fixture_close(&f);
 }
 
+/* Only the value leads to these indexes, of which SQLite keeps something at their first use. */
+static void e1_such_a_plan_counts_the_same_on_every_node(void **state)
+{
+    enum { TABLES = 40, TERMS = 60 };
+    struct db_param two = {.value = {.type = DB_INTEGER, .u.i = 2}};
+    struct db_stmt stmt = {.params = &two, .n_params = 1};
+    struct db_request req = {.stmts = &stmt, .n = 1};
+    struct fixture f;
+    struct buf sql;
+    char make[100];
+    uint64_t cold;
+    (void)state;
+    if (!row_new) skip(); /* the system's SQLite */
+    fixture_open(&f, false, false);
+    execute(&f, "CREATE TABLE o(c)", NULL);
+    buf_init(&sql, 0);
+    buf_append_str(&sql, "INSERT INTO o SELECT 0");
+    for (int t = 0; t < TABLES; t++) {
+        snprintf(make, sizeof make,
+                 "CREATE TABLE t%d(a, b, c); CREATE INDEX i%d ON t%d(a) WHERE b=2", t, t,
+                 t);
+        execute(&f, make, NULL);
+        buf_printf(&sql, " UNION ALL SELECT c FROM t%d WHERE a='x' AND b=?1 AND c IN (0",
+                   t);
+        for (int i = 0; i < TERMS; i++) buf_printf(&sql, ", a+%d", i);
+        buf_append_str(&sql, ")");
+    }
+    buf_append_u8(&sql, 0);
+    stmt.sql = (const char *)sql.data;
+    stmt.sql_len = sql.len - 1;
+    assert_int_equal(db_writer_reopen(f.db, true, NULL), ERR_OK);
+    assert_null(strstr(apply_request(&f, &req), "error"));
+    cold = f.db->steps.used;
+    apply_request(&f, &req);
+    assert_int_equal(f.db->steps.used, cold);
+    buf_fini(&sql);
+    fixture_close(&f);
+}
+
 /* A table of shapes brings its own functions. */
 static void a1_shapes_count_the_sides_above_each_other(void **state)
 {
@@ -1785,6 +1824,7 @@ int main(void)
         cmocka_unit_test(a1_a_call_counts_each_thing_that_it_makes),
         cmocka_unit_test(a1_what_is_prepared_for_each_row_counts),
         cmocka_unit_test(a1_letters_that_are_alike_count),
+        cmocka_unit_test(e1_such_a_plan_counts_the_same_on_every_node),
         cmocka_unit_test(a1_a_plan_that_goes_by_parameters_counts),
         cmocka_unit_test(a1_what_we_look_up_for_a_statement_counts),
         cmocka_unit_test(a1_a_pattern_counts_how_far_it_gets),
