@@ -415,6 +415,8 @@ static void render_table_csv(struct table *t)
             bool alike =
                 cell->len == strlen(null_text) &&
                 (cell->len == 0 || memcmp(cell->data, null_text, cell->len) == 0);
+            alike |=
+                cell->len == 4 && memcmp(cell->data, "NULL", 4) == 0; /* to .import */
             if (c > 0) buf_append_u8(t->out, ',');
             if (json_is_string(value) || (value && !json_is_null(value)))
                 render_append_csv_field(t->out, (const char *)cell->data, cell->len,

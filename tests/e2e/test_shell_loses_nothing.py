@@ -1165,15 +1165,23 @@ def test_who_types_is_asked_before_a_file_leaves_what_is_temporary(table, termin
 def test_no_file_leaves_what_is_temporary_to_what_follows(table, tmp_path):
     back = "INSERT INTO t SELECT * FROM keep;\n"
     for name, text in {"plain": KEEP, "whole": f"BEGIN;\n{KEEP}COMMIT;\n", "cut": KEEP + "BEGIN;\n", "back": back,
+                       "recovered": ".dbconfig defensive off\n" + KEEP,
+                       "undone": KEEP + "SAVEPOINT s; DROP TABLE keep; ROLLBACK TO s; RELEASE s;\n",
                        "tidy": KEEP + back + "DROP TABLE keep"}.items():
         (tmp_path / name).write_text(text)
     for args in (["-f", "plain", back], ["-f", "whole", back], [".restore plain", back], [".read cut", back],
+                 [".restore undone", back], [".restore recovered", back],
                  [f"BEGIN;\n{KEEP}COMMIT;", ".restore back"]):
         done = shell(*table.address, *args, cwd=tmp_path)
         assert (done.returncode, table.count()) == (1, 3), (args, done.stderr)
     for args in ["-f", "tidy", KEEP + back], [".restore tidy"]:
         done = shell(*table.address, *args, cwd=tmp_path)
         assert (done.returncode, table.count()) == (0, 3), (args, done.stderr)
+
+
+def test_the_text_null_is_quoted_whatever_stands_for_null(table, tmp_path):
+    script(table, f".mode csv\n.headers off\n.nullvalue -\n.once {tmp_path}/o\nSELECT 'NULL', NULL;\n")
+    assert (tmp_path / "o").read_text() == '"NULL",-\n'
 
 
 def test_a_dump_behind_output_takes_no_table_for_its_file(table, tmp_path):
