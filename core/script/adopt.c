@@ -1184,6 +1184,14 @@ static enum adopt_result adopt_mend_digits(const struct adopt *a, struct db_conn
     return ADOPT_DONE;
 }
 
+static bool adopt_are_one_name(const struct db_token *a, const struct db_token *b)
+{
+    size_t in_a = a->quoted, in_b = b->quoted, len = a->len - 2 * in_a;
+
+    return a->len >= 2 * in_a && b->len == len + 2 * in_b &&
+           sqlite3_strnicmp(a->at + in_a, b->at + in_b, (int)len) == 0;
+}
+
 /* INSERT INTO f(f) VALUES('rebuild'): *name is f. */
 static bool adopt_is_rebuild(const char *sql, const char *end, struct db_token *name)
 {
@@ -1191,10 +1199,11 @@ static bool adopt_is_rebuild(const char *sql, const char *end, struct db_token *
 
     return adopt_take(&sql, end, "insert") && adopt_take(&sql, end, "into") &&
            sql_token(&sql, end, name) && adopt_take(&sql, end, "(") &&
-           sql_token(&sql, end, &column) && adopt_take(&sql, end, ")") &&
-           adopt_take(&sql, end, "values") && adopt_take(&sql, end, "(") &&
-           sql_token(&sql, end, &value) && adopt_token_equals(&value, "rebuild") &&
-           adopt_take(&sql, end, ")") && adopt_ends(sql, end);
+           sql_token(&sql, end, &column) && adopt_are_one_name(name, &column) &&
+           adopt_take(&sql, end, ")") && adopt_take(&sql, end, "values") &&
+           adopt_take(&sql, end, "(") && sql_token(&sql, end, &value) &&
+           adopt_token_equals(&value, "rebuild") && adopt_take(&sql, end, ")") &&
+           adopt_ends(sql, end);
 }
 
 /* What is owed need not be sound yet, if the text has it made anew before its COMMIT. */

@@ -8,12 +8,35 @@
 #include "core/sql/own_tables.h"
 #include "core/sql/text.h"
 
-/* 1: the row has a number that was written otherwise. */
+/* A view or a computed column may have put a number into a text.  Then it has more than 15
+ * digits. */
+static bool digits_are_many(const unsigned char *text)
+{
+    int n = 0;
+    bool point = false;
+
+    for (; text && *text; text++) {
+        if (*text >= '0' && *text <= '9') {
+            if (++n > 15 && point) return true;
+        } else if (*text == '.') {
+            point = true;
+        } else {
+            n = 0;
+            point = false;
+        }
+    }
+    return false;
+}
+
+/* 1: the row has a number that was written otherwise, or may have. */
 static uint64_t digits_differ(sqlite3_stmt *s)
 {
     for (int i = 0; i < sqlite3_column_count(s); i++) {
         char then[40];
 
+        if (sqlite3_column_type(s, i) == SQLITE_TEXT &&
+            digits_are_many(sqlite3_column_text(s, i)))
+            return 1;
         if (sqlite3_column_type(s, i) != SQLITE_FLOAT) continue;
         sqlite3_snprintf(sizeof then, then, "%!.15g", sqlite3_column_double(s, i));
         const char *now = (const char *)sqlite3_column_text(s, i);

@@ -497,6 +497,23 @@ def test_a_search_index_with_the_digits_of_an_older_sqlite_is_made_anew(shared, 
         assert shared.query("SELECT rowid FROM f WHERE f MATCH '3'") == [], name
 
 
+def test_so_is_one_over_a_view_that_makes_texts_of_them(shared, memory):
+    skip_with_old_digits(shared)
+    path = with_old_digits(memory, "fts5(t, p, content=v, content_rowid=id)",
+                           "DROP VIEW v; CREATE VIEW v AS SELECT rowid AS id, t, p || '' AS p FROM d")
+    forms = forms_of(path)
+    for name in "file", "shell":
+        load_form(shared, memory, forms[name])
+        assert shared.query("SELECT rowid FROM f('30000000000000004 OR b')") == [[1], [2]], name
+
+
+def test_a_row_with_the_word_rebuild_is_no_command(shared, memory):
+    skip_with_old_digits(shared)
+    text = forms_of(with_old_digits(memory, "fts5(t, p)"))["shell"]
+    load_form(shared, memory, text.replace("COMMIT;", "INSERT INTO f(t) VALUES('rebuild'); COMMIT;"))
+    assert shared.query("SELECT rowid FROM f('30000000000000004')") == [[1]]
+
+
 def test_a_search_index_of_only_some_rows_stays(shared, memory):
     skip_with_old_digits(shared)
     forms = forms_of(with_old_digits(memory, "fts5(t, p, content=d)", "INSERT INTO d VALUES('secret', 1)"))
