@@ -15,7 +15,7 @@
 #include "cli/shell/commands.h"
 #include "cli/text/json.h"
 #include "cli/terminal/line.h"
-#include "cli/shell/replace.h"
+#include "cli/replace.h"
 #include "cli/shell/session.h"
 #include "cli/shell/script.h"
 #include "cli/text/leftover.h"
@@ -81,7 +81,9 @@ static void files_download(struct session *s, const char *request_path,
         session_fail(s, "%s", why.text);
         return;
     }
+    FILE *told = file.is_stdout ? stderr : stdout;
     request.download = file.file;
+    request.streams = file.scratch == NULL;
     if (!session_send(s, &request, &reply)) {
         replace_abort(&file);
     } else if (reply.status != 200) {
@@ -91,7 +93,7 @@ static void files_download(struct session *s, const char *request_path,
     } else if (replace_commit(&file, &why)) {
         session_fail(s, "%s", why.text);
     } else {
-        puts(done);
+        fprintf(told, "%s\n", done);
     }
     client_reply_fini(&reply);
 }

@@ -338,6 +338,7 @@ static bool options_is_statement(const char *word)
     size_t len;
     const char *token = sqltext_token(word, &len);
 
+    if (*word == '\0') return false; /* an address in a variable that is not set */
     if (len == 0 || strchr(".;#", *token)) return true;
     if (strpbrk(token, " \t\r\n") && !strpbrk(word, ":@")) return true; /* or a typo */
     if (!sqltext_starts(token)) return false;

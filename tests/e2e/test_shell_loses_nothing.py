@@ -1184,6 +1184,21 @@ def test_the_text_null_is_quoted_whatever_stands_for_null(table, tmp_path):
     assert (tmp_path / "o").read_text() == '"NULL",-\n'
 
 
+def test_a_file_that_is_being_written_is_not_replaced(table, tmp_path):
+    done = shell(*table.address, ".output o.sql", "SELECT 'before'", ".dump o.sql", "SELECT 'behind'", cwd=tmp_path)
+    text = (tmp_path / "o.sql").read_text()
+    assert done.returncode == 0 and text.index("before") < text.index("CREATE TABLE") < text.index("behind")
+    (tmp_path / "out").symlink_to("/proc/self/fd/1")
+    assert shell(*table.address, ".dump ./out", cwd=tmp_path).stdout.endswith("COMMIT;\n")
+
+
+def test_no_link_is_replaced_and_no_address_guessed(table, tmp_path):
+    (tmp_path / "l.db").symlink_to("unmounted/l.db")
+    assert shell(*table.address, ".backup l.db", "DELETE FROM t", cwd=tmp_path).returncode == 1
+    assert shell(*table.address, "", "DELETE FROM t").returncode != 0
+    assert (tmp_path / "l.db").is_symlink() and table.count() == 3
+
+
 def test_a_dump_behind_output_takes_no_table_for_its_file(table, tmp_path):
     done = shell("-q", *table.address, stdin=".output o\n.dump nosuch t\n.output\nDELETE FROM t;\n", cwd=tmp_path)
     assert (done.returncode, table.count(), (tmp_path / "nosuch").exists()) == (1, 3, False), done.stdout

@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/shell/replace.h"
+#include "cli/replace.h"
 
 static const char PATH[] = "replace-under-test";
 

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-#include "cli/shell/replace.h"
+#include "cli/replace.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/words.h"
+#include "core/base/io.h"
 
 static enum err replace_failed(const char *what, const char *path, struct why *why)
 {
@@ -41,6 +43,19 @@ enum err replace_check(const char *path, struct why *why)
         path);
 }
 
+/* The descriptor by which this process writes to that file already; -1: none. */
+static int replace_find_open(const struct stat *file)
+{
+    enum { FEW = 64 }; /* a shell has fewer */
+    struct stat st;
+
+    for (int fd = STDOUT_FILENO; fd < FEW; fd++)
+        if (fstat(fd, &st) == 0 && st.st_dev == file->st_dev &&
+            st.st_ino == file->st_ino && (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY)
+            return fd;
+    return -1;
+}
+
 enum err replace_open(struct replace *r, const char *path, struct why *why)
 {
     struct stat st;
@@ -52,7 +67,16 @@ enum err replace_open(struct replace *r, const char *path, struct why *why)
     r->target = realpath(path, NULL);
     if (!r->target) r->target = strdup(path);
     if (!r->target) return why_set(why, ERR_NOMEM, "out of memory");
-    if (stat(path, &st) == 0 && !S_ISREG(st.st_mode)) {
+    bool there = stat(path, &st) == 0;
+    if (!there && lstat(path, &st) == 0) {
+        e = why_set(why, ERR_IO,
+                    "%s is a link that leads to no file: name the file itself", path);
+    } else if (there && (fd = replace_find_open(&st)) >= 0) {
+        fflush(NULL);
+        r->is_stdout = fd == STDOUT_FILENO;
+        r->file = fdopen(dup(fd), "w");
+        if (!r->file) e = replace_failed("open", path, why);
+    } else if (there && !S_ISREG(st.st_mode)) {
         r->file = fopen(path, "we");
         if (!r->file) e = replace_failed("open", path, why);
     } else if (asprintf(&r->scratch, "%s.XXXXXX", r->target) < 0) {
@@ -81,6 +105,7 @@ enum err replace_commit(struct replace *r, struct why *why)
         replace_abort(r);
         return e;
     }
+    if (r->scratch) (void)!io_sync_parent(io_real(), r->target, NULL);
     fclose(r->file);
     replace_forget(r);
     return ERR_OK;

@@ -2,11 +2,12 @@
 /*
  * replace: a file that appears whole or not at all: written under another name in the
  * same directory, then renamed.  What is no regular file (a terminal, a pipe) is written
- * directly.
+ * directly, and what this process has open for writing is added to.
  */
-#ifndef CLI_SHELL_REPLACE_H
-#define CLI_SHELL_REPLACE_H
+#ifndef CLI_REPLACE_H
+#define CLI_REPLACE_H
 
+#include <stdbool.h>
 #include <stdio.h>
 
 #include "core/base/err.h"
@@ -15,6 +16,7 @@ struct replace {
     FILE *file;    /* owned; write here */
     char *target;  /* owned; symbolic links followed */
     char *scratch; /* owned; NULL = file is the target */
+    bool is_stdout;
 };
 
 /* Is it the name of a file, and not what other programs take for standard output, an option
