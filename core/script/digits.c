@@ -5,8 +5,13 @@
 #include <string.h>
 
 #include "core/base/logger.h"
+#include "core/base/sip.h"
 #include "core/sql/own_tables.h"
 #include "core/sql/text.h"
+
+enum { THEN = 15 }; /* digits */
+
+static _Thread_local uint64_t digits_read; /* a hash of what digits_differ() has seen */
 
 /* A view or a computed column may have put a number into a text.  Then it has more than 15
  * digits. */
@@ -17,7 +22,7 @@ static bool digits_are_many(const unsigned char *text)
 
     for (; text && *text; text++) {
         if (*text >= '0' && *text <= '9') {
-            if (++n > 15 && point) return true;
+            if (++n > THEN && point) return true;
         } else if (*text == '.') {
             point = true;
         } else {
@@ -34,10 +39,15 @@ static uint64_t digits_differ(sqlite3_stmt *s)
     for (int i = 0; i < sqlite3_column_count(s); i++) {
         char then[40];
 
-        if (sqlite3_column_type(s, i) == SQLITE_TEXT &&
-            digits_are_many(sqlite3_column_text(s, i)))
-            return 1;
-        if (sqlite3_column_type(s, i) != SQLITE_FLOAT) continue;
+        if (sqlite3_column_type(s, i) != SQLITE_FLOAT) {
+            const unsigned char *text = sqlite3_column_text(s, i);
+
+            if (digits_are_many(text)) return 1;
+            if (text)
+                digits_read =
+                    sip_hash(digits_read, text, (size_t)sqlite3_column_bytes(s, i));
+            continue;
+        }
         sqlite3_snprintf(sizeof then, then, "%!.15g", sqlite3_column_double(s, i));
         const char *now = (const char *)sqlite3_column_text(s, i);
         if (now && strcmp(now, then) != 0) return 1;
@@ -58,19 +68,48 @@ static int digits_command(const struct digits_host *host, const char *table,
                      digits_differ, &any);
 }
 
+/* Have numbers written with so many digits.  Returns how many they had. */
+static int digits_set(const struct digits_host *host, int digits)
+{
+    int before = digits;
+
+#ifdef SQLITE_DBCONFIG_FP_DIGITS
+    sqlite3_db_config(host->sqlite, SQLITE_DBCONFIG_FP_DIGITS, 0, &before);
+    sqlite3_db_config(host->sqlite, SQLITE_DBCONFIG_FP_DIGITS, digits, NULL);
+#else
+    (void)host;
+#endif
+    return before;
+}
+
 static int digits_check_as_then(const struct digits_host *host, const char *table,
                                 bool fts5)
 {
-#ifdef SQLITE_DBCONFIG_FP_DIGITS
-    int now = 0;
-
-    sqlite3_db_config(host->sqlite, SQLITE_DBCONFIG_FP_DIGITS, 0, &now);
-    sqlite3_db_config(host->sqlite, SQLITE_DBCONFIG_FP_DIGITS, 15, NULL);
-#endif
+    int now = digits_set(host, THEN);
     int rc = digits_command(host, table, "integrity-check", fts5);
-#ifdef SQLITE_DBCONFIG_FP_DIGITS
-    sqlite3_db_config(host->sqlite, SQLITE_DBCONFIG_FP_DIGITS, now, NULL);
-#endif
+
+    digits_set(host, now);
+    return rc;
+}
+
+/* *any: the texts may have been others.  What is not kept by the index may be computed in any
+ * way, so it is read as it was, too. */
+static int digits_look(const struct digits_host *host, const char *table, bool keeps,
+                       bool *any)
+{
+    static const char all[] = "SELECT * FROM main.\"%w\"";
+    uint64_t as_now;
+    int now, rc;
+
+    digits_read = 0;
+    rc = host->run(host->arg, sqlite3_mprintf(all, table), digits_differ, any);
+    if (rc != SQLITE_OK || *any || keeps) return rc;
+    as_now = digits_read;
+    digits_read = 0;
+    now = digits_set(host, THEN);
+    rc = host->run(host->arg, sqlite3_mprintf(all, table), digits_differ, any);
+    digits_set(host, now);
+    *any |= digits_read != as_now;
     return rc;
 }
 
@@ -99,8 +138,7 @@ int digits_mend(const struct digits_host *host, uint32_t rules, const char *tabl
     free(v.name);
     free(v.module);
     if (!fts) return SQLITE_OK;
-    int rc = host->run(host->arg, sqlite3_mprintf("SELECT * FROM main.\"%w\"", table),
-                       digits_differ, &any);
+    int rc = digits_look(host, table, keeps, &any);
     if (rc != SQLITE_OK || !any) return digits_is_unreadable(rc) ? SQLITE_OK : rc;
     rc = digits_command(host, table, "integrity-check", fts5);
     if (rc == SQLITE_OK) return rc;

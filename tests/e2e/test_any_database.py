@@ -497,10 +497,11 @@ def test_a_search_index_with_the_digits_of_an_older_sqlite_is_made_anew(shared, 
         assert shared.query("SELECT rowid FROM f WHERE f MATCH '3'") == [], name
 
 
-def test_so_is_one_over_a_view_that_makes_texts_of_them(shared, memory):
+@pytest.mark.parametrize("text", ["p || ''", "replace(p, '.', ',')"])
+def test_so_is_one_over_a_view_that_makes_texts_of_them(shared, memory, text):
     skip_with_old_digits(shared)
     path = with_old_digits(memory, "fts5(t, p, content=v, content_rowid=id)",
-                           "DROP VIEW v; CREATE VIEW v AS SELECT rowid AS id, t, p || '' AS p FROM d")
+                           "DROP VIEW v; CREATE VIEW v AS SELECT rowid AS id, t, %s AS p FROM d" % text)
     forms = forms_of(path)
     for name in "file", "shell":
         load_form(shared, memory, forms[name])
