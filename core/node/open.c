@@ -86,6 +86,7 @@ static enum err node_restart(struct node *n, struct restarted *r, struct why *wh
         .data_dir = n->o.data_dir,
         .segment_bytes = n->o.sizes.segment_bytes ? n->o.sizes.segment_bytes
                                                   : space_segment_bytes(n->o.data_dir),
+        .non_voter = n->o.non_voter,
         .prepare_in_background = n->o.sizes.segment_bytes == 0,
         .raft = {.id = n->o.id,
                  .seed = rand_entropy(),

@@ -159,7 +159,8 @@ static void restart_log_loss(const struct restart_options *o, const char *cause,
 {
     logger_warn(o->logger, "store",
                 "%s: entries from %" PRIu64
-                " on are lost here; this node waits for a member that has them",
+                " on are lost here; this node waits for a member that has them. If none "
+                "has, see \"When a majority is lost\" in docs/operations.md",
                 cause, from);
 }
 
@@ -279,6 +280,7 @@ static enum err restart_open_log(struct restarted *out, const struct restart_opt
                              .plain_type = COMMAND_LOAD, /* deflating would take longer
                                                             than all the rest of a load */
                              .prepare_in_background = o->prepare_in_background,
+                             .never_votes = o->non_voter,
                              .held_to = snap->index,
                              .held_term = snap->term,
                              .loss =

@@ -25,6 +25,7 @@ struct restart_options {
     const char *data_dir;  /* the log is <data_dir>/wal, the store <data_dir>/snapshots */
     uint64_t segment_bytes; /* of the log; 0 = its default */
     bool prepare_in_background;
+    bool non_voter;
     bool accept_loss; /* an operator wants to go on with what there is */
     struct raft_options raft;
 };

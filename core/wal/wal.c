@@ -53,6 +53,7 @@ struct window {           /* the piece of a segment that was read last */
 struct wal {
     struct io *io;
     struct logger *logger;
+    bool never_votes;
     struct metrics *metrics; /* NULL: syncs are not timed */
     const struct clock *clock;
     char *dir;            /* owned */
@@ -1088,7 +1089,7 @@ static void wal_leap(struct wal *w, uint64_t held_term)
 
     if (w->term < last) w->term = last;
     if (w->term < held_term) w->term = held_term;
-    w->term += TERM_LEAP;
+    if (!w->never_votes) w->term += TERM_LEAP;
     memset(w->vote, 0, sizeof w->vote);
 }
 
@@ -1272,6 +1273,7 @@ enum err wal_open(struct wal **out, const struct wal_options *o, struct wal_foun
     if (w == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     w->io = o->io;
     w->logger = o->logger;
+    w->never_votes = o->never_votes;
     w->compress_above = o->compress_above;
     w->plain_type = o->plain_type;
     w->segment_bytes = o->segment_bytes == 0

@@ -70,6 +70,8 @@ struct wal_options {
     enum wal_loss loss;
     /* Nobody counts any more what a log voted for that is missing. */
     bool voteless;
+    /* Of a read-only node, whose term must not leap: no leader would follow it there. */
+    bool never_votes;
 };
 
 struct wal_found { /* for a directory never used: all zero but first, which is 1 */

@@ -243,6 +243,26 @@ def test_a3_a_log_that_is_older_than_the_snapshot_takes_no_term_back(node):
     assert rows(node.kill().start()) == [1, 2, 3]
 
 
+@pytest.mark.parametrize("how", ["segments gone", "put back"])
+def test_a3_a_read_only_node_that_has_lost_entries_follows_again(cluster, how):
+    leader = cluster.add()
+    leader.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    replica = cluster.add("-raft-non-voter")
+    shutil.copytree(replica.kill().in_data("wal"), replica.data + ".wal")
+    replica.start()
+    fill(leader, 1, 3)
+    replica.wait_rows("SELECT count(*) FROM t", [[3]])
+    replica.kill()
+    if how == "put back":
+        put_back_log(replica)
+    else:
+        for path in segments(replica):
+            os.remove(path)
+    replica.start()
+    fill(leader, 4, 4)
+    replica.wait_rows("SELECT count(*) FROM t", [[4]])
+
+
 def test_a3_an_older_manifest_costs_no_snapshot(node):
     node.start().execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
     assert node.post("/snapshot").status == 200
