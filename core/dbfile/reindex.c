@@ -283,12 +283,22 @@ static bool reindex_with_other_like(sqlite3 *sqlite, struct index *i)
 }
 
 /* An index of a file that is loaded. */
+static enum err reindex_refuse_growth(struct why *why)
+{
+    return why_set(
+        why, ERR_INVALID,
+        "invalid SQLite data: its indexes, made anew, do not fit into twice its size, or "
+        "the disk is full. Run REINDEX, and 'rebuild' for search indexes, where the "
+        "file comes from");
+}
+
 static enum err reindex_mend(sqlite3 *sqlite, struct index *i, struct why *why)
 {
     char said[TEXT_BRIEF_MAX], name[TEXT_BRIEF_MAX];
     int rc = indexes_make_anew(sqlite, i);
 
     if (rc == SQLITE_OK) return ERR_OK;
+    if (rc == SQLITE_FULL) return reindex_refuse_growth(why);
     text_brief(said, sqlite3_errmsg(sqlite));
     if (!indexes_fail_by_values(rc)) return dbfile_invalid(why, said);
     if ((rc & 0xff) == SQLITE_CONSTRAINT)
@@ -423,10 +433,25 @@ static enum err reindex_searches(sqlite3 *sqlite, struct db_allowance *a,
     }
     sqlite3_finalize(s);
     sqlite3_progress_handler(sqlite, 0, NULL, NULL);
+    if (rc == SQLITE_FULL) return reindex_refuse_growth(why);
     return rc == SQLITE_DONE ? ERR_OK : dbfile_invalid(why, sqlite3_errstr(rc));
 }
 
 /* --- the file ----------------------------------------------------------------------- */
+
+/* An index that is made anew is about as large as it was.  One that the file has left nearly
+ * empty could fill the disk. */
+static void reindex_limit_growth(sqlite3 *sqlite)
+{
+    enum { TIMES = 2, MORE = (4 << 20) / DB_PAGE };
+    uint64_t pages = 0;
+
+    (void)reindex_ask(sqlite, sqlite3_mprintf("PRAGMA page_count"), &pages, 1);
+    (void)reindex_ask(sqlite,
+                      sqlite3_mprintf("PRAGMA max_page_count=%llu",
+                                      (unsigned long long)(TIMES * pages + MORE)),
+                      &pages, 1);
+}
 
 /* modules: those that stay; NULL: none.  It is to be closed also after an error. */
 static enum err reindex_open(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
@@ -458,6 +483,7 @@ static enum err reindex_open(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
         rc = sqlite3_create_function_v2(sqlite, "any_twice", -1, SQLITE_UTF8, NULL, NULL,
                                         reindex_twice_step, reindex_twice_end, NULL);
     if (rc == SQLITE_OK) rc = sqlite3_exec(sqlite, sql, NULL, NULL, NULL);
+    if (rc == SQLITE_OK) reindex_limit_growth(sqlite);
     if (!e && rc != SQLITE_OK)
         e = dbfile_invalid(why, sqlite ? sqlite3_errmsg(sqlite) : "out of memory");
     return e;

@@ -546,6 +546,15 @@ def test_a_row_that_differs_in_a_late_digit_is_not_passed_over(shared, memory):
     assert "virtual table f" in shared.post("/db/load", text.replace("1700000000.25", "1700000000.75", 1), headers=TEXT).text
 
 
+def test_a_file_does_not_grow_without_bound_by_its_indexes(shared, memory):
+    path = databases.make(os.path.join(memory, "grows"), lambda c: c.executescript(
+        "CREATE TABLE t(a); INSERT INTO t VALUES(1), (2), (3), (4), (5); CREATE INDEX i ON t(zeroblob(1+0*a));"
+        "PRAGMA writable_schema=ON; UPDATE sqlite_master SET sql=replace(sql, '(1+', '(2000000+')"))
+    with open(path, "rb") as f:
+        answer = shared.post("/db/load", f.read(), headers=FILE)
+    assert answer.status == 400 and "twice its size" in answer.text, answer
+
+
 def rename_index(now, then, how):
     """Let SQLite take an index for another one than that which it has filled."""
     return "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET name='%s', sql='CREATE %s' WHERE name='%s'" % (then, how.replace("'", "''"), now)
