@@ -56,6 +56,31 @@ static int replace_find_open(const struct stat *file)
     return -1;
 }
 
+bool replace_is_stdout(const char *path)
+{
+    struct stat st;
+
+    return stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
+           replace_find_open(&st) == STDOUT_FILENO;
+}
+
+/* A new file in its place would take away what else goes there, and behind an old backup
+ * nobody would find the new one. */
+static enum err replace_share(struct replace *r, int fd, const char *path,
+                              struct why *why)
+{
+    struct stat st;
+
+    fflush(NULL);
+    r->is_stdout = fd == STDOUT_FILENO;
+    if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && (!r->is_stdout || st.st_size > 0))
+        return why_set(
+            why, ERR_INVALID,
+            "%s is open for other output: name another file, or say .dump stdout", path);
+    r->file = fdopen(dup(fd), "w");
+    return r->file ? ERR_OK : replace_failed("open", path, why);
+}
+
 enum err replace_open(struct replace *r, const char *path, struct why *why)
 {
     struct stat st;
@@ -72,10 +97,7 @@ enum err replace_open(struct replace *r, const char *path, struct why *why)
         e = why_set(why, ERR_IO,
                     "%s is a link that leads to no file: name the file itself", path);
     } else if (there && (fd = replace_find_open(&st)) >= 0) {
-        fflush(NULL);
-        r->is_stdout = fd == STDOUT_FILENO;
-        r->file = fdopen(dup(fd), "w");
-        if (!r->file) e = replace_failed("open", path, why);
+        e = replace_share(r, fd, path, why);
     } else if (there && !S_ISREG(st.st_mode)) {
         r->file = fopen(path, "we");
         if (!r->file) e = replace_failed("open", path, why);

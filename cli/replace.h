@@ -2,7 +2,7 @@
 /*
  * replace: a file that appears whole or not at all: written under another name in the
  * same directory, then renamed.  What is no regular file (a terminal, a pipe) is written
- * directly, and what this process has open for writing is added to.
+ * directly, as is standard output while it is empty.  Any other file that is open for writing is refused.
  */
 #ifndef CLI_REPLACE_H
 #define CLI_REPLACE_H
@@ -22,6 +22,9 @@ struct replace {
 /* Is it the name of a file, and not what other programs take for standard output, an option
  * or a command?  ERR_INVALID: it is not. */
 MUST_USE enum err replace_check(const char *path, struct why *why);
+
+/* Is it the file that standard output goes to? */
+bool replace_is_stdout(const char *path);
 
 /* On ERR_OK end it with replace_commit() or replace_abort(). */
 MUST_USE enum err replace_open(struct replace *r, const char *path, struct why *why);

@@ -252,7 +252,7 @@ static bool files_set_output(struct session *s, const char *arg)
         session_fail(s, "%s", why.text);
         return false;
     }
-    if (*arg && strcmp(arg, "stdout") != 0) {
+    if (*arg && strcmp(arg, "stdout") != 0 && !replace_is_stdout(arg)) {
         f = files_open_file(s, arg, "we");
         name = f ? strdup(arg) : NULL;
         if (f && !name) {

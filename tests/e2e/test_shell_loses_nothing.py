@@ -1185,9 +1185,14 @@ def test_the_text_null_is_quoted_whatever_stands_for_null(table, tmp_path):
 
 
 def test_a_file_that_is_being_written_is_not_replaced(table, tmp_path):
-    done = shell(*table.address, ".output o.sql", "SELECT 'before'", ".dump o.sql", "SELECT 'behind'", cwd=tmp_path)
-    text = (tmp_path / "o.sql").read_text()
-    assert done.returncode == 0 and text.index("before") < text.index("CREATE TABLE") < text.index("behind")
+    done = shell(*table.address, ".output o.sql", "SELECT 'before'", ".dump o.sql", "DELETE FROM t", cwd=tmp_path)
+    assert (done.returncode, table.count(), "before" in (tmp_path / "o.sql").read_text()) == (1, 3, True)
+    for line, status in ("'.backup old' 9>>old", 1), ("'.backup old' >>old", 1), ("'.once old' 'SELECT 1' >>old", 0):
+        (tmp_path / "old").write_text("old\n")
+        done = subprocess.run(["bash", "-c", '"$@" ' + line, "-", RQLITE, *map(str, table.address)], cwd=tmp_path,
+                              capture_output=True, check=False)
+        text = (tmp_path / "old").read_bytes()
+        assert (done.returncode, text.startswith(b"old"), b"SQLite format" in text) == (status, True, False), line
     (tmp_path / "out").symlink_to("/proc/self/fd/1")
     assert shell(*table.address, ".dump ./out", cwd=tmp_path).stdout.endswith("COMMIT;\n")
 
