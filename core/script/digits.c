@@ -23,7 +23,7 @@ static bool digits_are_many(const unsigned char *text)
     for (; text && *text; text++) {
         if (*text >= '0' && *text <= '9') {
             if (++n > THEN && point) return true;
-        } else if (*text == '.') {
+        } else if (*text == '.' || *text == ',') {
             point = true;
         } else {
             n = 0;
