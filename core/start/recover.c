@@ -24,7 +24,6 @@
 
 /* Nodes of one cluster are never so far from each other. */
 #define INDEX_STEP UINT64_C(1000000000000)
-#define TERM_STEP  UINT64_C(1000000)
 
 enum { BATCH_BYTES = 4 << 20, BATCH_ENTRIES = 4096 };
 

@@ -213,8 +213,13 @@ static enum err restart_restore_duties(struct restarted *out,
 {
     const struct raft_config *c =
         newest && newest->n > 0 ? newest : raft_config(out->raft);
-    enum err e = restart_miss_applied(out, o, found, c, why);
+    enum err e;
 
+    /* What was owed to a cluster that an operator has given up is forgiven. */
+    if (out->snapshot.config.origin &&
+        found->owed_term / TERM_STEP < found->term / TERM_STEP)
+        found->owed_index = found->owed_term = 0;
+    e = restart_miss_applied(out, o, found, c, why);
     if (!e && found->term < out->snapshot.term) { /* then, too, the log is an older one */
         found->vote[0] = '\0';
         e = wal_forsake_votes(out->wal, out->snapshot.term, &found->term, why);

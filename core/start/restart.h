@@ -19,6 +19,9 @@ struct io;
 struct logger;
 struct node_options;
 
+/* A recovery by hand goes on in a later one of such spans of terms than any node had. */
+#define TERM_STEP UINT64_C(1000000)
+
 struct restart_options {
     struct io *io;
     struct logger *logger; /* may be NULL */

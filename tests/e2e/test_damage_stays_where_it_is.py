@@ -263,6 +263,21 @@ def test_a3_a_read_only_node_that_has_lost_entries_follows_again(cluster, how):
     replica.wait_rows("SELECT count(*) FROM t", [[4]])
 
 
+def test_a3_a_recovery_forgives_a_log_that_was_found_gone_before(cluster):
+    node, other = cluster.start(2).nodes
+    node.write("CREATE TABLE t(n INTEGER PRIMARY KEY, x)", "INSERT INTO t(n) VALUES(1)")
+    node.wait_rows("SELECT n FROM t", [[1]])
+    assert node.post("/snapshot").status == 200
+    other.kill()
+    for path in segments(node.kill()):
+        os.remove(path)
+    node.launch().wait_log("service listening on 127.0.0.1:%d" % node.raft)
+    with open(node.kill().in_data("raft", "peers.json"), "w", encoding="ascii") as f:
+        json.dump([{"id": node.id, "address": "127.0.0.1:%d" % node.raft}], f)
+    fill(node.start(), 2, 2)
+    assert rows(node) == [1, 2]
+
+
 def test_a3_an_older_manifest_costs_no_snapshot(node):
     node.start().execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
     assert node.post("/snapshot").status == 200
