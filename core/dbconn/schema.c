@@ -209,7 +209,9 @@ int schema_look(struct db_conn *c, bool altered, bool grows, const char **why)
     c->internal = true;
     /* Of something new it is asked where the schema may be large, which nodes may see
      * differently; and that does not change those figures. */
-    *why = !(grows && !altered) && own_too_large(c->sqlite) ? DB_OWN_TOO_LARGE : NULL;
+    *why = !(grows && !altered) && own_too_large(c->sqlite, c->ctx->rules)
+               ? DB_OWN_TOO_LARGE
+               : NULL;
     c->internal = was;
     if (*why || !(altered || grows)) return SQLITE_OK;
     schema_reload(c);

@@ -405,8 +405,6 @@ static enum err reindex_searches(sqlite3 *sqlite, struct db_allowance *a,
     sqlite3_stmt *s = NULL;
 
     sqlite3_extended_result_codes(sqlite, 1);
-    sqlite3_db_config(sqlite, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, NULL);
-    sqlite3_db_config(sqlite, SQLITE_DBCONFIG_ENABLE_FKEY, 0, NULL);
     if (reindex_ask(sqlite, sqlite3_mprintf("PRAGMA page_count"), &pages, 1) &&
         reindex_ask(sqlite, sqlite3_mprintf("PRAGMA page_size"), &page_bytes, 1))
         f.looks += (int64_t)(pages * page_bytes / BYTES_PER_LOOK);
@@ -473,6 +471,8 @@ static enum err reindex_open(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
     if (rc == SQLITE_OK) {
         sqlite3_progress_handler(sqlite, 1000, dbfile_progress, a);
         sqlite3_drop_modules(sqlite, modules);
+        sqlite3_db_config(sqlite, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, NULL);
+        sqlite3_db_config(sqlite, SQLITE_DBCONFIG_ENABLE_FKEY, 0, NULL);
         rc = math_register(sqlite);
     }
     if (rc == SQLITE_OK) rc = search_register(sqlite, NULL);

@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/sql/rules.h"
 #include "core/sql/text.h"
 
 static const struct {
@@ -278,12 +279,17 @@ bool own_misread(sqlite3 *sqlite)
 }
 
 /* SQLite reads only an ordinary table.  Anything else would run here without a limit. */
-bool own_too_large(sqlite3 *sqlite)
+bool own_too_large(sqlite3 *sqlite, uint32_t rules)
 {
-    static const char sql[] =
-        "SELECT (SELECT total(length(CAST(tbl AS BLOB))+length(CAST(idx AS BLOB))+"
-        "length(CAST(stat AS BLOB))) FROM main.sqlite_stat1) -"
-        "(SELECT total(length(sql)) FROM main.sqlite_master)";
+#define BEYOND_SCHEMA(size)                                                              \
+    "SELECT (SELECT " size " FROM main.sqlite_stat1) -"                                  \
+    "(SELECT total(length(sql)) FROM main.sqlite_master)"
+#define BYTES(column) "length(CAST(" column " AS BLOB))"
+    const char *sql =
+        rules >= DB_RULES_FIGURES_WITH_NULL
+            ? BEYOND_SCHEMA("total(" BYTES("tbl") ")+total(" BYTES(
+                  "idx") ")+total(" BYTES("stat") ")")
+            : BEYOND_SCHEMA("total(" BYTES("tbl") "+" BYTES("idx") "+" BYTES("stat") ")");
     sqlite3_stmt *s = NULL;
     bool too_large = own_is_ordinary(sqlite, "sqlite_stat1") &&
                      sqlite3_prepare_v2(sqlite, sql, -1, &s, NULL) == SQLITE_OK &&

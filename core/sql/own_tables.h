@@ -32,7 +32,7 @@ bool own_is_ordinary(sqlite3 *sqlite, const char *name);
  * file that an earlier release has loaded can have brought them (dbfile/catalog.c). */
 bool own_misread(sqlite3 *sqlite);
 /* Is there more in sqlite_stat1 than should be read with each schema? */
-bool own_too_large(sqlite3 *sqlite);
+bool own_too_large(sqlite3 *sqlite, uint32_t rules);
 #define DB_OWN_TOO_LARGE                                                                 \
     "sqlite_stat1 is for the planner's figures: it may have 1 MiB more than the schema"
 

@@ -188,6 +188,8 @@ enum {
     DB_RULES_DAMAGE_IS_TOLD = 11,
     /* What we look up in the schema for a statement, or for its error, counts. */
     DB_RULES_OWN_LOOKS_COUNT = 11,
+    /* The planner's figures are limited in rows with a NULL, too. */
+    DB_RULES_FIGURES_WITH_NULL = 11,
     /* A parameter is one token to us as it is to SQLite, also $a(';). */
     DB_RULES_WHOLE_PARAMETERS = 11,
     /* What a script empties behind a virtual table has to come again. */

@@ -546,6 +546,19 @@ def test_a_row_that_differs_in_a_late_digit_is_not_passed_over(shared, memory):
     assert "virtual table f" in shared.post("/db/load", text.replace("1700000000.25", "1700000000.75", 1), headers=TEXT).text
 
 
+def test_no_trigger_of_a_file_runs_while_it_is_checked(shared, memory):
+    load_file(shared, databases.make(os.path.join(memory, "triggers"), lambda c: c.executescript(
+        "CREATE VIRTUAL TABLE f USING fts5(a); CREATE TABLE t(a); DELETE FROM f_config;"
+        "CREATE TRIGGER g AFTER INSERT ON f_config BEGIN INSERT INTO t VALUES(1); END")))
+    assert shared.query("SELECT count(*) FROM t") == [[0]]
+
+
+def test_the_planners_figures_are_limited_beside_a_null_too(shared, memory):
+    empty(shared, memory)
+    shared.execute("CREATE TABLE t(a)", "ANALYZE")
+    assert "error" in shared.execute("INSERT INTO sqlite_stat1 VALUES('t', NULL, hex(zeroblob(1000000)))", errors=True)[0]
+
+
 def test_a_file_does_not_grow_without_bound_by_its_indexes(shared, memory):
     path = databases.make(os.path.join(memory, "grows"), lambda c: c.executescript(
         "CREATE TABLE t(a); INSERT INTO t VALUES(1), (2), (3), (4), (5); CREATE INDEX i ON t(zeroblob(1+0*a));"
