@@ -178,7 +178,7 @@ static void a_style_changes_what_is_shown(void **state)
     assert_styled(
         &(struct render_style){
             .mode = RENDER_CSV, .no_headers = true, .exact = true, .null_text = ""},
-        rows, ",NULL\n1.0,\"\"\n1,-\n2.5,a\n");
+        rows, ",\"NULL\"\n1.0,\"\"\n1,-\n2.5,a\n");
     assert_styled(&(struct render_style){.mode = RENDER_COLUMN,
                                          .null_text = "-",
                                          .no_headers = true,
