@@ -180,7 +180,7 @@ class Cluster:
                 node.process.terminate()
         for node in self.nodes:
             try:
-                node.clean_up()
+                node.clean_up(told=True)
             except AssertionError as e:
                 failures.append("node %s: %s" % (node.id, e))
         self.network.close()

@@ -285,12 +285,14 @@ class Node:
             if f.read().rpartition(")")[2].split()[0] == "T":
                 self.process.send_signal(signal.SIGCONT)
 
-    def clean_up(self):
+    def clean_up(self, told=False):
+        """told: it has had its signal, and a second one would end it at once."""
         if self.alive():
-            self.wake()
-            self.process.terminate()
+            if not told:
+                self.wake()
+                self.process.terminate()
             try:
-                status = self.wait_end(20)
+                status = self.wait_end(60)
             except subprocess.TimeoutExpired:
                 self.process.kill()
                 self.wait_end()

@@ -24,7 +24,7 @@ def test_commands_take_arguments_and_semicolons(server):
 def test_null_and_its_name_are_told_apart(server):
     query = "SELECT NULL AS a, 'NULL' AS b, '' AS c"
     assert commands(server, ".mode csv", query) == 'a,b,c\nNULL,"NULL",\n'
-    assert commands(server, ".mode csv", ".nullvalue ''", query) == 'a,b,c\n,NULL,""\n'
+    assert commands(server, ".mode csv", ".nullvalue ''", query) == 'a,b,c\n,"NULL",""\n'
     assert "| -" in commands(server, ".nullvalue -", query)
 
 
