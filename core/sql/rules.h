@@ -49,7 +49,7 @@
  *     - nobody knows before which words full-text search looks for in one list (lists.c)
  *     - names that are compared for a statement count, and all that its tables are used by
  *     - no schema is read anew to add rows after an index, a view or a trigger */
-enum { DB_RULES = 11 };
+enum { DB_RULES = 12 };
 enum {
     /* A dump that ignores CHECK constraints does so for itself alone. */
     DB_RULES_CHECKS_AGAIN = 1,
@@ -203,6 +203,12 @@ enum {
     DB_RULES_SCRIPT_RESETS_ALONE = 11,
     /* No long INSERT is run in parts that calls a function in quotes, or one that reads tables. */
     DB_RULES_ROWS_CALL_NOTHING_HIDDEN = 11,
+
+    /* The planner's figures count whenever they are read with the schema, and so does each
+     * attempt at a plan that is refused. */
+    DB_RULES_FIGURES_COUNT = 12,
+    /* A script's proof knows what was rolled back. */
+    DB_RULES_SCRIPT_PROOF_FOLLOWS = 12,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };
