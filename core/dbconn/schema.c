@@ -154,11 +154,31 @@ static uint64_t schema_steps(struct db_conn *c, int each, int kib)
     return steps;
 }
 
+/* The same for the planner's figures, which SQLite reads with the schema. */
+static uint64_t schema_figures_steps(struct db_conn *c)
+{
+    enum { EACH = 20, KIB = 1 << 10 };
+    bool was = c->internal;
+    uint64_t steps = 0;
+
+    if (c->ctx->rules < DB_RULES_FIGURES_COUNT) return 0;
+    c->internal = true;
+    for (int i = 0; sqlite3_db_name(c->sqlite, i); i++) {
+        struct own_size size =
+            own_figures(c->sqlite, sqlite3_db_name(c->sqlite, i), c->ctx->rules);
+
+        steps += EACH * size.rows + KIB * size.bytes / 1024;
+    }
+    c->internal = was;
+    return steps;
+}
+
 void schema_pay(struct db_conn *c, unsigned times)
 {
     enum { EACH = 80, KIB = 3 << 10 };
 
-    if (c->ctx->rules >= 9) c->steps->used += times * schema_steps(c, EACH, KIB);
+    if (c->ctx->rules >= 9)
+        c->steps->used += times * (schema_steps(c, EACH, KIB) + schema_figures_steps(c));
 }
 
 void schema_pay_for_look(struct db_conn *c)
@@ -204,15 +224,19 @@ static void schema_measure(struct db_conn *c)
 
 int schema_look(struct db_conn *c, bool altered, bool grows, const char **why)
 {
+    enum { EACH = 6, KIB = 16 }; /* steps */
+    struct own_size read = {0};
     bool was = c->internal;
 
     c->internal = true;
     /* Of something new it is asked where the schema may be large, which nodes may see
      * differently; and that does not change those figures. */
-    *why = !(grows && !altered) && own_too_large(c->sqlite, c->ctx->rules)
+    *why = !(grows && !altered) && own_too_large(c->sqlite, c->ctx->rules, &read)
                ? DB_OWN_TOO_LARGE
                : NULL;
     c->internal = was;
+    if (c->ctx->rules >= DB_RULES_FIGURES_COUNT && !grows)
+        c->steps->used += EACH * read.rows + KIB * read.bytes / 1024;
     if (*why || !(altered || grows)) return SQLITE_OK;
     schema_reload(c);
     int rc = dbconn_exec(c, "SELECT 1 FROM sqlite_schema");

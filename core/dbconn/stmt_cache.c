@@ -272,9 +272,9 @@ static int cache_prepare_paid(struct db_conn *c, const char *sql, size_t len,
 {
     enum { TRIES = 100 }; /* no statement has needed more than a few */
     const struct db_weight *w = c->weight;
-    int rc = cache_prepare_weighed(c, sql, len, out, tail);
+    int rc = cache_prepare_weighed(c, sql, len, out, tail), tries = 0;
 
-    for (int i = 0; i < TRIES && rc != SQLITE_OK && w->refused && w->used > 0; i++)
+    for (; tries < TRIES && rc != SQLITE_OK && w->refused && w->used > 0; tries++)
         rc = cache_prepare_weighed(c, sql, len, out, tail);
     if (!w->refused && w->plan_steps > cache_steps_free(cache_in_vain(c, rc, word),
                                                         (size_t)(*tail - sql))) {
@@ -288,6 +288,8 @@ static int cache_prepare_paid(struct db_conn *c, const char *sql, size_t len,
     c->plan_steps = w->plan_steps <= cache_steps_free(vain, (size_t)(*tail - sql)) ? 0
                     : w->plan_steps <= PLAN_HEAVY ? w->plan_steps / PLAN_LIGHTER
                                                   : w->plan_steps;
+    /* So many it takes only where they lead nowhere, and then on every node. */
+    if (tries == TRIES && c->ctx->rules >= DB_RULES_FIGURES_COUNT) c->plan_steps *= TRIES;
     if (vain) c->plan_steps += cache_steps_to_read(c->ctx->rules, sql, *tail);
     return rc;
 }

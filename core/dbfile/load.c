@@ -487,7 +487,7 @@ static enum err load_check_own_tables(sqlite3 *sqlite, struct why *why)
         e = why_set(why, ERR_INVALID, "invalid SQLite data: " DB_OWN_TAKEN, name);
     else if (rc != SQLITE_OK)
         e = load_invalid(why);
-    else if (own_too_large(sqlite, DB_RULES))
+    else if (own_too_large(sqlite, DB_RULES, NULL))
         e = why_set(why, ERR_INVALID, "invalid SQLite data: " DB_OWN_TOO_LARGE);
     sqlite3_free(name);
     return e;

@@ -278,24 +278,51 @@ bool own_misread(sqlite3 *sqlite)
     return any;
 }
 
-/* SQLite reads only an ordinary table.  Anything else would run here without a limit. */
-bool own_too_large(sqlite3 *sqlite, uint32_t rules)
+/* Rows and bytes, as the query gives them. */
+static struct own_size own_size_by(sqlite3 *sqlite, const char *sql)
 {
-#define BEYOND_SCHEMA(size)                                                              \
-    "SELECT (SELECT " size " FROM main.sqlite_stat1) -"                                  \
-    "(SELECT total(length(sql)) FROM main.sqlite_master)"
-#define BYTES(column) "length(CAST(" column " AS BLOB))"
-    const char *sql =
-        rules >= DB_RULES_FIGURES_WITH_NULL
-            ? BEYOND_SCHEMA("total(" BYTES("tbl") ")+total(" BYTES(
-                  "idx") ")+total(" BYTES("stat") ")")
-            : BEYOND_SCHEMA("total(" BYTES("tbl") "+" BYTES("idx") "+" BYTES("stat") ")");
+    struct own_size size = {0};
     sqlite3_stmt *s = NULL;
-    bool too_large = own_is_ordinary(sqlite, "sqlite_stat1") &&
-                     sqlite3_prepare_v2(sqlite, sql, -1, &s, NULL) == SQLITE_OK &&
-                     sqlite3_step(s) == SQLITE_ROW &&
-                     sqlite3_column_int64(s, 0) > STATISTICS_MOST;
 
+    if (sql && sqlite3_prepare_v2(sqlite, sql, -1, &s, NULL) == SQLITE_OK &&
+        sqlite3_step(s) == SQLITE_ROW)
+        size = (struct own_size){(uint64_t)sqlite3_column_int64(s, 0),
+                                 (uint64_t)sqlite3_column_int64(s, 1)};
     sqlite3_finalize(s);
-    return too_large;
+    return size;
+}
+
+struct own_size own_figures(sqlite3 *sqlite, const char *db, uint32_t rules)
+{
+#define BYTES(column) "length(CAST(" column " AS BLOB))"
+    const char *bytes =
+        rules >= DB_RULES_FIGURES_WITH_NULL
+            ? "total(" BYTES("tbl") ")+total(" BYTES("idx") ")+total(" BYTES("stat") ")"
+            : "total(" BYTES("tbl") "+" BYTES("idx") "+" BYTES("stat") ")";
+
+    /* SQLite reads only an ordinary table.  Anything else would run here without a limit; but
+     * only a file can bring that. */
+    if (strcmp(db, "main") == 0 && !own_is_ordinary(sqlite, "sqlite_stat1"))
+        return (struct own_size){0};
+    char *sql =
+        sqlite3_mprintf("SELECT count(*), %s FROM \"%w\".sqlite_stat1", bytes, db);
+    struct own_size size = own_size_by(sqlite, sql);
+
+    sqlite3_free(sql);
+    return size;
+}
+
+bool own_too_large(sqlite3 *sqlite, uint32_t rules, struct own_size *read)
+{
+    struct own_size figures = own_figures(sqlite, "main", rules), schema = {0};
+
+    if (rules >= DB_RULES_FIGURES_COUNT)
+        figures.bytes += figures.rows; /* empty ones, too */
+    if (figures.bytes > STATISTICS_MOST || read)
+        schema = own_size_by(
+            sqlite, "SELECT count(*), total(length(sql)) FROM main.sqlite_master");
+    if (read)
+        *read =
+            (struct own_size){figures.rows + schema.rows, figures.bytes + schema.bytes};
+    return figures.bytes > STATISTICS_MOST + schema.bytes;
 }

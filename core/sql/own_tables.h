@@ -31,8 +31,13 @@ bool own_is_ordinary(sqlite3 *sqlite, const char *name);
 /* Has the schema table rows that SQLite reads, but that VACUUM and a dump would miss?  Only a
  * file that an earlier release has loaded can have brought them (dbfile/catalog.c). */
 bool own_misread(sqlite3 *sqlite);
-/* Is there more in sqlite_stat1 than should be read with each schema? */
-bool own_too_large(sqlite3 *sqlite, uint32_t rules);
+struct own_size {
+    uint64_t rows, bytes;
+};
+/* Of sqlite_stat1 in that database, which SQLite reads with each schema. */
+struct own_size own_figures(sqlite3 *sqlite, const char *db, uint32_t rules);
+/* Is that of main too much?  *read, unless NULL: what was gone through to see. */
+bool own_too_large(sqlite3 *sqlite, uint32_t rules, struct own_size *read);
 #define DB_OWN_TOO_LARGE                                                                 \
     "sqlite_stat1 is for the planner's figures: it may have 1 MiB more than the schema"
 

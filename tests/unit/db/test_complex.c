@@ -68,6 +68,31 @@ static void a2_a_plan_that_a_running_statement_needs(void **state)
     fixture_close(&f);
 }
 
+/* An R*Tree prepares its statements when it is connected, which fails here however often
+ * it is tried. */
+static void a1_each_attempt_at_a_plan_is_paid_for(void **state)
+{
+    enum { BUDGET = 20000 };
+    struct fixture f;
+    uint64_t used[2];
+
+    (void)state;
+    if (!row_new) skip(); /* the system's SQLite */
+    open_one(&f);
+    each(&f, 22, "CREATE VIEW v%d AS SELECT (SELECT a FROM v%d)+(SELECT a FROM v%d) a");
+    execute(&f, "PRAGMA foreign_keys=ON", "CREATE VIRTUAL TABLE r USING rtree(id, a, b)",
+            "CREATE TABLE c(k REFERENCES r_rowid(rowid) ON DELETE CASCADE)",
+            "CREATE TRIGGER g AFTER DELETE ON c BEGIN SELECT a FROM v14; END", NULL);
+    f.ctx.max_steps = BUDGET;
+    for (int old = 0; old < 2; old++) {
+        f.ctx.rules = DB_RULES_FIGURES_COUNT - (uint32_t)old;
+        assert_says(execute(&f, "INSERT INTO r VALUES(1, 1, 2)", NULL), "error");
+        used[old] = f.db->steps.used;
+    }
+    assert_in_range(used[0], 50 * used[1], 200 * used[1]);
+    fixture_close(&f);
+}
+
 static void a2_views_that_double_on_each_level(void **state)
 {
     struct fixture f;
@@ -950,6 +975,7 @@ static void *run_all(void *arg)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a2_a_plan_that_a_running_statement_needs),
+        cmocka_unit_test(a1_each_attempt_at_a_plan_is_paid_for),
         cmocka_unit_test(a2_views_that_double_on_each_level),
         cmocka_unit_test(a2_common_table_expressions_that_double_on_each_level),
         cmocka_unit_test(a2_expressions_that_double_on_each_level),

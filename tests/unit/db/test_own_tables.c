@@ -475,6 +475,12 @@ static void a1_the_planners_figures_are_small(void **state)
     assert_text(execute(&f, grow, NULL), "error: " DB_OWN_TOO_LARGE);
     assert_text(execute(&f, "BEGIN", grow, "COMMIT", NULL),
                 "id=1 n=1 | error: " DB_OWN_TOO_LARGE " | id=1 n=1");
+    assert_text(
+        execute(&f,
+                "WITH c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c LIMIT 1100000)"
+                "INSERT INTO sqlite_stat1 SELECT NULL, NULL, NULL FROM c",
+                NULL),
+        "error: " DB_OWN_TOO_LARGE);
     execute(&f, "INSERT INTO sqlite_stat1 VALUES('t', 'none', '1 1')", NULL);
     assert_text(query(&f, "SELECT idx, stat FROM sqlite_stat1", NULL),
                 "(idx, stat) ['i', '1 1'] ['none', '1 1']");

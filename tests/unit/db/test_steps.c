@@ -1681,6 +1681,45 @@ static void a1_reading_the_schema_counts_the_same_on_every_node(void **state)
     for (int n = 0; n < 2; n++) fixture_close(&f[n]);
 }
 
+/* SQLite reads them with the schema, and we go through them after each change. */
+static void a1_the_planners_figures_count_the_same_on_every_node(void **state)
+{
+    static const char *const fills[] = {
+        "INSERT INTO sqlite_stat1 VALUES('k', 'j', hex(zeroblob(400000)))",
+        COUNT_TO(40000) "INSERT INTO sqlite_stat1 SELECT NULL, NULL, NULL FROM c"};
+    static const struct {
+        const char *sql;
+        uint64_t least;
+    } writes[] = {{"SAVEPOINT s; CREATE TABLE n(a); ROLLBACK TO s; RELEASE s", 700000},
+                  {"INSERT INTO sqlite_stat1 VALUES('k', 'n', '1')", 12000}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof fills / sizeof *fills; i++) {
+        struct fixture f;
+
+        fixture_open(&f, false, false);
+        execute(&f, "CREATE TABLE k(a); CREATE INDEX j ON k(a); ANALYZE", fills[i], NULL);
+        for (size_t k = 0; k < sizeof writes / sizeof *writes; k++) {
+            uint64_t used[2];
+
+            for (int n = 0; n < 2; n++) {
+                if (n == 1) assert_int_equal(db_writer_reopen(f.db, true, NULL), ERR_OK);
+                assert_null(strstr(execute(&f, writes[k].sql, NULL), "error"));
+                used[n] = f.db->steps.used;
+                execute(&f, "DELETE FROM sqlite_stat1 WHERE idx='n'", NULL);
+            }
+            assert_int_equal(used[0], used[1]);
+            assert_in_range(used[0], writes[k].least, 10 * 700000);
+            f.ctx.rules = DB_RULES_FIGURES_COUNT - 1; /* such entries are in logs */
+            execute(&f, writes[k].sql, NULL);
+            assert_in_range(f.db->steps.used, 0, 5000);
+            f.ctx.rules = DB_RULES;
+            execute(&f, "DELETE FROM sqlite_stat1 WHERE idx='n'", NULL);
+        }
+        fixture_close(&f);
+    }
+}
+
 static uint64_t steps_to_make(unsigned tables, uint32_t rules)
 {
     struct fixture f;
@@ -1843,6 +1882,7 @@ int main(void)
         cmocka_unit_test(a1_what_is_prepared_in_vain_counts),
         cmocka_unit_test(a1_a_table_that_is_dropped_counts_its_pages),
         cmocka_unit_test(a1_reading_the_schema_counts_the_same_on_every_node),
+        cmocka_unit_test(a1_the_planners_figures_count_the_same_on_every_node),
         cmocka_unit_test(tables_that_are_added_need_no_schema_read_anew),
         cmocka_unit_test(e1_what_is_added_counts_the_same_on_every_node),
         cmocka_unit_test(who_gives_up_ends_between_statements),
