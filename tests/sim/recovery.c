@@ -86,6 +86,8 @@ static void recover_one(struct host *h, const struct raft_config *c)
         faulty_crash(h->disk, &w->recoveries, chance(w, 2) ? 512 : 4096);
         w->stats.crashes++;
     }
+    if (faulty_dead(h->disk)) /* at its last step, which had nothing to do */
+        faulty_crash(h->disk, &w->recoveries, 512);
     faulty_spare(h->disk);
     if (e) sim_violated(w, "%s cannot be recovered: %s", h->id, why.text);
     sim_say(w, 0, h, "is recovered by hand");
