@@ -419,8 +419,10 @@ static enum err applier_restore(struct applier *a, struct apply_restore *r,
     if (e) return err_wrap(why, e, "restore snapshot at %" PRIu64, r->state.index);
     divergence_forget(&a->effects);
     e = applier_begin_at(a, r->state.index, r->time_ns, r->extra, why);
-    if (!e) atomic_store(&a->restored, r->trust);
-    return e;
+    if (e) return e;
+    blame_applied(a->blame, r->state.index, r->term);
+    atomic_store(&a->restored, r->trust);
+    return ERR_OK;
 }
 
 void apply_job_fail(struct apply_job *j, const struct why *why)

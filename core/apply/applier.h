@@ -47,7 +47,7 @@ struct apply_capture {
 struct apply_restore {
     struct db_pages from;
     struct db_state state;
-    uint64_t time_ns;
+    uint64_t term, time_ns;
     struct blob *extra; /* borrowed; NULL = none */
     uint64_t trust;     /* applier_trust() when the job was posted */
     /* On the apply thread, once it is so; d is NULL if it failed. */

@@ -45,7 +45,8 @@ struct last { /* behind it; files of older versions end before */
 struct blame {
     struct io *io;
     struct io_file *file;
-    struct note note; /* as it was found */
+    struct io_file *witness; /* may be NULL */
+    struct note note;        /* as it was found */
     struct last found, last;
     atomic_bool forgotten;  /* last is of another cluster */
     _Atomic uint32_t times; /* note.times, until the entry has been applied */
@@ -70,13 +71,13 @@ static enum err blame_write_note(const struct blame *b, struct note *n, struct w
     return b->io->ops->write(b->file, offsetof(struct record, note), n, sizeof *n, why);
 }
 
-static struct last blame_read_last(struct io *io, struct io_file *file)
+static struct last blame_read_last(struct io *io, struct io_file *file, uint64_t at)
 {
     struct last l;
     size_t got;
 
-    if (io->ops->read(file, sizeof(struct record), &l, sizeof l, &got, NULL) ||
-        got < sizeof l || l.opposite != ~(l.index ^ l.term))
+    if (io->ops->read(file, at, &l, sizeof l, &got, NULL) || got < sizeof l ||
+        l.opposite != ~(l.index ^ l.term))
         l = (struct last){.opposite = ~UINT64_C(0)};
     return l;
 }
@@ -98,7 +99,7 @@ static enum err blame_begin(struct blame *b, const char *version, uint64_t last,
     enum err e = b->io->ops->read(b->file, 0, &r, sizeof r, &got, why);
 
     if (e) return e;
-    b->found = b->last = blame_read_last(b->io, b->file);
+    b->found = b->last = blame_read_last(b->io, b->file, sizeof r);
     b->io->ops->mount_id(b->file, mount);
     if (got < sizeof r || !blame_is_sound(&r)) r = (struct record){0};
     /* The newest may be lost with what the kernel had not written yet.  But who ended at an
@@ -147,6 +148,22 @@ enum err blame_open(struct blame **out, struct io *io, const char *data_dir,
     return e;
 }
 
+enum err blame_add_witness(struct blame *b, const char *path, struct why *why)
+{
+    const struct last none = {.opposite = ~UINT64_C(0)};
+    struct io_file *file = NULL;
+    enum err e;
+
+    if (b == NULL) return ERR_OK;
+    e = b->io->ops->open(b->io, &file, path, IO_CREATE, why);
+    if (!e) e = b->io->ops->write(file, 0, &none, sizeof none, why);
+    if (e)
+        b->io->ops->close(file);
+    else
+        b->witness = file;
+    return e;
+}
+
 /* This thread's, which applies. */
 static _Thread_local struct blame *here;
 
@@ -157,6 +174,7 @@ void blame_close(struct blame *b)
         (void)sigaltstack(&(stack_t){.ss_flags = SS_DISABLE}, NULL);
         here = NULL;
     }
+    b->io->ops->close(b->witness);
     b->io->ops->close(b->file);
     free(b);
 }
@@ -184,13 +202,17 @@ static void blame_acquit(struct blame *b)
 
 void blame_applied(struct blame *b, uint64_t index, uint64_t term)
 {
+    const struct last now = {index, term, ~(index ^ term)};
+
     if (b == NULL) return;
+    if (b->witness && term)
+        (void)!b->io->ops->note(b->witness, 0, &now, sizeof now, NULL);
     if (atomic_load_explicit(&b->forgotten, memory_order_relaxed)) {
         atomic_store(&b->forgotten, false);
         b->last.index = 0;
     }
     if (term && index > b->last.index) {
-        b->last = (struct last){index, term, ~(index ^ term)};
+        b->last = now;
         (void)!b->io->ops->note(b->file, sizeof(struct record), &b->last, sizeof b->last,
                                 NULL);
     }
@@ -219,19 +241,31 @@ enum err blame_forget_last(struct blame *b, struct why *why)
     return e ? e : b->io->ops->sync(b->file, why);
 }
 
-void blame_look(struct io *io, const char *data_dir, uint64_t *index, uint64_t *term)
+static void blame_look_in(struct io *io, const char *path, uint64_t at, uint64_t *index,
+                          uint64_t *term)
 {
     struct last l = {0};
     struct io_file *file;
-    char path[4200];
 
-    blame_name_file(path, data_dir);
     if (io->ops->open(io, &file, path, IO_READ, NULL) == ERR_OK) {
-        l = blame_read_last(io, file);
+        l = blame_read_last(io, file, at);
         io->ops->close(file);
     }
     *index = l.index;
     *term = l.term;
+}
+
+void blame_look(struct io *io, const char *data_dir, uint64_t *index, uint64_t *term)
+{
+    char path[4200];
+
+    blame_name_file(path, data_dir);
+    blame_look_in(io, path, sizeof(struct record), index, term);
+}
+
+void blame_ask_witness(struct io *io, const char *path, uint64_t *index, uint64_t *term)
+{
+    blame_look_in(io, path, 0, index, term);
 }
 
 uint64_t blame_suspect(const struct blame *b)

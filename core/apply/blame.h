@@ -44,8 +44,8 @@ void blame_close(struct blame *b);
 void blame_watch(struct blame *b);
 /* It is at this entry now; 0, 0: at none. */
 void blame_at(struct blame *b, uint64_t index, uint64_t term);
-/* Everything up to index has been applied, and may be told of.  term: 0 if that is known
- * from a snapshot alone. */
+/* Everything up to index has been applied, and may be told of.  term: 0 if it is not
+ * known. */
 void blame_applied(struct blame *b, uint64_t index, uint64_t term);
 /* The newest entry of which an earlier run said so; 0, 0: not known. */
 void blame_last(const struct blame *b, uint64_t *index, uint64_t *term);
@@ -55,6 +55,12 @@ MUST_USE enum err blame_forget_last(struct blame *b, struct why *why);
 
 /* blame_last() of a data directory that no node has open. */
 void blame_look(struct io *io, const char *data_dir, uint64_t *index, uint64_t *term);
+
+/* Before the threads start: blame_applied() is also to be noted in a file at path, which does
+ * not go back in time with the data directory. */
+MUST_USE enum err blame_add_witness(struct blame *b, const char *path, struct why *why);
+/* What was noted there last; 0, 0: nothing. */
+void blame_ask_witness(struct io *io, const char *path, uint64_t *index, uint64_t *term);
 
 /* The entry it is at never ends, so this process will.  Any thread. */
 void blame_endless(const struct blame *b);

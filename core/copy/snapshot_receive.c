@@ -326,6 +326,7 @@ static struct apply_job *receive_restore(struct incoming *x, struct apply_job *j
 {
     if (x->reader) x->restore.from = pages_of(x->reader);
     pages_state(&x->restore.state, &x->meta);
+    x->restore.term = x->meta.term;
     x->restore.time_ns = x->meta.time_ns;
     x->restore.extra = x->meta.extra;
     x->restore.done = receive_restored;

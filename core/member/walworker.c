@@ -177,9 +177,11 @@ static void walworker_keep_members(struct wal *w, const struct mail *jobs)
 {
     const struct blob *newest = NULL;
 
-    for (const struct mail *m = jobs; m; m = m->next)
-        if (LIST_ITEM(m, const struct wal_job, mail)->members)
-            newest = LIST_ITEM(m, const struct wal_job, mail)->members;
+    for (const struct mail *m = jobs; m; m = m->next) {
+        const struct wal_job *j = LIST_ITEM(m, const struct wal_job, mail);
+
+        if (j->members && !j->waits) newest = j->members;
+    }
     if (newest) wal_keep_members(w, newest);
 }
 
@@ -203,7 +205,7 @@ enum err walworker_run(struct wal *w, struct mail *jobs, struct why *why)
         e = ERR_OK;
     }
     if (!e && dirty && !mutation_made(NODE_MUT_SKIP_SYNC)) e = wal_sync(w, &local);
-    if (!e && !full) walworker_keep_members(w, jobs);
+    if (!e) walworker_keep_members(w, jobs);
     if (walworker_is_to_wait(e)) { /* so nothing of all this is durable */
         for (struct mail *m = jobs; m; m = m->next)
             LIST_ITEM(m, struct wal_job, mail)->waits = true;

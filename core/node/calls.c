@@ -534,6 +534,22 @@ static void calls_explain_unfilled(struct node *n, struct why *why)
                           : "the leader is new, and has not yet told what is committed");
 }
 
+/* Who restarts one node after the other must not go on to the next yet. */
+static bool calls_awaits_vote(const struct node *n)
+{
+    return node_wants_to_vote(n) && !atomic_load(&n->votes);
+}
+
+static void calls_explain_no_vote(struct node *n, struct why *why)
+{
+    pthread_mutex_lock(&n->lock);
+    (void)why_set(why, ERR_NOT_READY,
+                  "this node has no vote yet, and asks the leader for it (a read-only "
+                  "node needs -raft-non-voter)%s%.300s",
+                  n->waits_for[0] ? ": " : "", n->waits_for);
+    pthread_mutex_unlock(&n->lock);
+}
+
 static bool calls_may_hold_ready(struct node *n, const struct request *c)
 {
     uint64_t now = node_now_ms(n);
@@ -573,6 +589,10 @@ static void calls_check_ready(struct node *n, struct request *c, bool closing)
         }
         r->stage = READY_STORE;
         if (!r->writes[0]) calls_explain_unfilled(n, &c->why);
+        c->settled(c);
+    } else if (calls_awaits_vote(n)) {
+        r->stage = READY_STORE;
+        calls_explain_no_vote(n, &c->why);
         c->settled(c);
     } else if (closing) {
         r->stage = READY_NO_LEADER;

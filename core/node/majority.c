@@ -8,7 +8,10 @@
 #include "core/node/parts.h"
 #include "core/transport/peers.h"
 
-enum { LEADERLESS_MS = 5000 }; /* until it is said who is missing */
+enum {
+    LEADERLESS_MS = 5000, /* until it is said who is missing */
+    ELECTIONS = 5         /* that may fail for no lasting reason */
+};
 
 /* Is who goes by this name where the member is listed? */
 static bool node_is_at_home(const struct node *n, const struct raft_member *m)
@@ -105,6 +108,33 @@ static bool node_is_leaderless(struct node *n)
     return n->leaderless_ms && now - n->leaderless_ms >= LEADERLESS_MS;
 }
 
+/* Enough voters answer, and there is no leader.  After a recovery they wait for all. */
+static void node_say_unelected(const struct node *n, char *out, size_t size)
+{
+    const struct raft_config *c = raft_config(n->raft);
+    const struct raft_member *me = raft_config_find(c, n->o.id);
+    uint64_t patience_ms = ELECTIONS * ((uint64_t)n->o.heartbeat_ms + n->o.election_ms);
+
+    if (node_now_ms(n) - n->leaderless_ms < patience_ms) return;
+    if (raft_owes(n->raft))
+        snprintf(
+            out, size,
+            "node %s has lost entries of its log, and votes for nobody who may lack "
+            "them. If the others have a leader, move its data directory aside and "
+            "start it with -join. Else start all voters; if they elect nobody, those "
+            "that have their logs need raft/peers.json: see \"When a majority is "
+            "lost\" in docs/operations.md",
+            n->o.id);
+    else if (me && me->voter && !(c->old_last && c->index == raft_last_index(n->raft)))
+        snprintf(
+            out, size,
+            "enough voters answer, but elect nobody. Start all voters, and ask their "
+            "/readyz. If some have lost entries of their logs, the others need "
+            "raft/peers.json: keep the data directory of node %s, and see \"When a "
+            "majority is lost\" in docs/operations.md",
+            n->o.id);
+}
+
 /* When so many voters have come back without their data that the others are no majority,
  * nobody will lead any more: whoever looks after the cluster has to hear it, here and
  * from those who ask to join, and what is left must not be thrown away.  Those who do not
@@ -151,6 +181,8 @@ void node_look_for_majority(struct node *n)
                  missing, raft_config_voters(raft_config(n->raft)), names, n->o.id);
     else if (node_is_leaderless(n) && node_missing_voters(n, true, names, sizeof names))
         node_say_out_of_reach(n, names, why, sizeof why);
+    else if (node_is_leaderless(n))
+        node_say_unelected(n, why, sizeof why);
     if (strcmp(why, n->no_majority) == 0) return;
     pthread_mutex_lock(&n->lock);
     memcpy(n->no_majority, why, sizeof why);

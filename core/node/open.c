@@ -78,15 +78,46 @@ static enum err node_copy_options(struct node *n, const struct node_options *o,
     return ERR_OK;
 }
 
+static bool node_was_read_only(const struct node *n)
+{
+    uint64_t noted;
+
+    return identity_load(n->o.io, n->o.data_dir, READ_ONLY, &noted, NULL) || noted;
+}
+
+/* The flag gives or takes a vote only when the node is told to join.  That a member is listed
+ * without one says nothing: it may be on its way to it. */
+static void node_settle_role(struct node *n, const struct restarted *r,
+                             bool was_read_only)
+{
+    const struct raft_member *me = raft_config_find(raft_config(r->raft), n->o.id);
+    bool read_only = n->o.non_voter;
+    struct why why;
+
+    if (n->o.keeps_role) {
+        read_only = me && !me->voter && (read_only || was_read_only);
+        if (read_only && !n->o.non_voter)
+            logger_info(
+                n->o.logger, "store",
+                "this node stays read-only: only with -join does it ask for a vote");
+        n->o.non_voter |= read_only;
+    }
+    if (read_only == was_read_only) return;
+    if (read_only ? identity_save(n->o.io, n->o.data_dir, READ_ONLY, 1, &why)
+                  : identity_forget(n->o.io, n->o.data_dir, READ_ONLY, &why))
+        logger_warn(n->o.logger, "store", "%s", why.text);
+}
+
 static enum err node_restart(struct node *n, struct restarted *r, struct why *why)
 {
+    const bool was_read_only = node_was_read_only(n);
     struct restart_options ro = {
         .io = n->o.io,
         .logger = n->o.logger,
         .data_dir = n->o.data_dir,
         .segment_bytes = n->o.sizes.segment_bytes ? n->o.sizes.segment_bytes
                                                   : space_segment_bytes(n->o.data_dir),
-        .non_voter = n->o.non_voter,
+        .non_voter = n->o.non_voter || was_read_only,
         .prepare_in_background = n->o.sizes.segment_bytes == 0,
         .raft = {.id = n->o.id,
                  .seed = rand_entropy(),
@@ -108,6 +139,7 @@ static enum err node_restart(struct node *n, struct restarted *r, struct why *wh
     }
     if (!e) e = restart_keep_lost(r, &n->o, why);
     if (e) return e;
+    node_settle_role(n, r, was_read_only);
     atomic_store(&n->directory, r->directory);
     if (r->fresh) atomic_store(&n->cluster_id, 0); /* of what was in here before */
     node_recall_recovered(n);
@@ -285,6 +317,7 @@ static void node_begin_watch(struct node *n)
 static void node_open_blame(struct node *n)
 {
     uint64_t index, term;
+    char witness[4200];
     struct why why;
 
     if (blame_open(&n->blame, n->o.io, n->o.data_dir, n->o.version,
@@ -298,6 +331,10 @@ static void node_open_blame(struct node *n)
                     blame_suspect(n->blame),
                     blame_culprit(n->blame) ? "is not tried again"
                                             : "is tried once more");
+    if (restart_witness_file(&n->o, witness, sizeof witness) &&
+        blame_add_witness(n->blame, witness, &why))
+        logger_warn(n->o.logger, "store", "cannot note how far the database file is: %s",
+                    why.text);
     blame_last(n->blame, &index, &term);
     raft_restore_committed(n->raft, index, term);
 }

@@ -123,7 +123,10 @@ bool raft_has_more(const struct raft *r, const struct raft_message *m)
     uint64_t term;
 
     if (m->type != RAFT_MSG_APPEND && m->type != RAFT_MSG_SNAPSHOT) return false;
-    if (!member_is_recovered(r) || !member_of_other_origin(r, m->origin)) return false;
+    if (!member_of_other_origin(r, m->origin)) return false;
+    /* Files from before the recovery were put back, which it may never have seen. */
+    if (member_config(r)->origin == 0 && member_config(r)->n > 0) return true;
+    if (!member_is_recovered(r)) return false;
     if (m->origin_term == 0) return !member_votes(r);
     term = entries_term(&r->log, r->log.last);
     if (term != m->origin_term) return term > m->origin_term;

@@ -211,6 +211,8 @@ static void raft_on_event(struct raft *r, const struct raft_event *e)
 static bool raft_lead_may_commit(const struct raft *r, uint64_t index)
 {
     if (index <= r->commit) return false;
+    /* Our disk must tell by which majorities we have counted, should it lose the log. */
+    if (member_config(r)->index > r->durable) return false;
     /* By counting only entries of the own term; older ones commit with them (3.6.2). */
     return entries_term(&r->log, index) == r->term ||
            raft_mutated(RAFT_MUT_COMMIT_OLD_TERM);

@@ -192,10 +192,6 @@ enum err raft_restore_owed(struct raft *r, uint64_t index, uint64_t term,
                            const struct raft_config *config, struct why *why)
 {
     CHECK(!r->hard_later && !r->started);
-    /* What was owed to a cluster that an operator has given up is forgiven, and what lies
-     * before the snapshot is in it. */
-    if (r->configs.at[0].origin && index > 0 && index < r->configs.at[0].index)
-        index = term = 0;
     r->owed_index = index;
     r->owed_term = term;
     if (!config || config->n == 0) return ERR_OK;

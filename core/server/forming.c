@@ -123,7 +123,7 @@ static bool forming_settled(struct server *s, bool *member)
 
     node_progress(s->node, &mine);
     *member = mine.member;
-    return mine.filled && mine.member && (mine.voter || s->opt->raft_non_voter);
+    return mine.filled && mine.member && (mine.voter || !node_wants_to_vote(s->node));
 }
 
 /* As the user of -join-as, if its password is known; else anonymously. */
@@ -173,7 +173,7 @@ static enum err forming_joiner_init(struct joiner *j, struct server *s, struct w
     *j = (struct joiner){
         .o = {.id = s->dir.node_id,
               .raft_addr = opt->raft_adv_addr,
-              .voter = !opt->raft_non_voter,
+              .voter = node_wants_to_vote(s->node),
               .attempts = opt->join_attempts > 0 ? (unsigned)opt->join_attempts : 0,
               .interval_ns =
                   opt->join_interval_ns > 0 ? (uint64_t)opt->join_interval_ns : 0,

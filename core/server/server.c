@@ -633,6 +633,7 @@ enum err server_open_node(struct server *s, struct why *why)
         .connect_ms = server_to_ms(opt->cluster_connect_timeout_ns),
         .client_bytes = opt->http_max_memory ? opt->http_max_memory : UINT64_MAX,
         .non_voter = opt->raft_non_voter,
+        .keeps_role = !*opt->join && !*opt->disco_mode,
         .shutdown_on_remove = opt->raft_remove_shutdown,
         .reap_ns = opt->raft_reap_node_timeout_ns,
         .reap_read_only_ns = opt->raft_reap_read_only_node_timeout_ns,

@@ -97,6 +97,11 @@ MUST_USE enum err snapshot_store_open(struct snapshot_store **out, struct io *io
  * is an older one that was put back.  So only when the log is known to fit it, and before any
  * other use. */
 void snapshot_store_tidy(struct snapshot_store *s);
+/* Is one of those of an index behind this one, and behind the newest snapshot? */
+bool snapshot_store_has_later(struct snapshot_store *s, uint64_t index);
+/* All its files, listed or not, to the directory to, durably.  Before any other use. */
+MUST_USE enum err snapshot_store_copy(struct snapshot_store *s, const char *to,
+                                      struct why *why);
 /* NULL is allowed.  After every reader and writer of it. */
 void snapshot_store_close(struct snapshot_store *s);
 

@@ -536,6 +536,83 @@ void snapshot_store_tidy(struct snapshot_store *s)
     free(sc.found);
 }
 
+bool snapshot_store_has_later(struct snapshot_store *s, uint64_t index)
+{
+    struct scan sc = {0};
+    bool later = false;
+
+    if (index < s->state->meta.index) index = s->state->meta.index;
+    (void)!s->io->ops->list(s->io, s->dir, store_scan_name, &sc, NULL);
+    for (size_t i = 0; i < sc.n && !later; i++) {
+        const char *name = sc.found[i].name;
+        uint64_t term, of;
+
+        if (strncmp(name, "base-", 5) == 0) name += 5;
+        later = sc.found[i].kind == KIND_DATA && meta_id_parse(name, &term, &of) &&
+                of > index;
+    }
+    free(sc.found);
+    return later;
+}
+
+static enum err store_copy_bytes(struct io *io, struct io_file *in, struct io_file *out,
+                                 struct why *why)
+{
+    enum { PIECE = 1 << 20 };
+    void *piece = malloc(PIECE);
+    size_t got = PIECE;
+    enum err e =
+        piece ? io->ops->truncate(out, 0, why) : why_set(why, ERR_NOMEM, "out of memory");
+
+    for (uint64_t at = 0; !e && got == PIECE; at += got) {
+        e = io->ops->read(in, at, piece, PIECE, &got, why);
+        if (!e && got > 0) e = io->ops->write(out, at, piece, got, why);
+    }
+    free(piece);
+    return e ? e : io->ops->sync(out, why);
+}
+
+/* A copy that is there already stays: its original may have been changed since. */
+static enum err store_copy_file(struct snapshot_store *s, const char *name,
+                                const char *dir, struct why *why)
+{
+    const struct io_ops *ops = s->io->ops;
+    char from[PATH_BYTES], part[PATH_BYTES], to[PATH_BYTES];
+    struct io_file *in = NULL, *out = NULL;
+    enum err e;
+
+    store_path(s, from, name);
+    snprintf(part, sizeof part, "%s/part", dir);
+    snprintf(to, sizeof to, "%s/%s", dir, name);
+    e = ops->open(s->io, &out, to, IO_READ, why);
+    if (e == ERR_NOT_FOUND) {
+        e = ops->open(s->io, &in, from, IO_READ, why);
+        if (!e) e = ops->open(s->io, &out, part, IO_CREATE, why);
+        if (!e) e = store_copy_bytes(s->io, in, out, why);
+        if (!e) e = ops->rename(s->io, part, to, why);
+    }
+    ops->close(in);
+    ops->close(out);
+    if (e) (void)!ops->unlink(s->io, part, NULL);
+    return e;
+}
+
+enum err snapshot_store_copy(struct snapshot_store *s, const char *to, struct why *why)
+{
+    struct scan sc = {0};
+    enum err e = s->io->ops->mkdir(s->io, to, why);
+
+    if (!e) e = s->io->ops->list(s->io, s->dir, store_scan_name, &sc, why);
+    if (!e && sc.failed) e = why_set(why, ERR_NOMEM, "out of memory");
+    for (size_t i = 0; i < sc.n && !e; i++)
+        if (sc.found[i].kind == KIND_DATA)
+            e = store_copy_file(s, sc.found[i].name, to, why);
+    free(sc.found);
+    if (!e) e = store_copy_file(s, MANIFEST, to, why);
+    if (!e) e = s->io->ops->sync_dir(s->io, to, why);
+    return e ? e : io_sync_parent(s->io, to, why);
+}
+
 static enum err store_open_dir(struct snapshot_store *s, struct scan *sc, struct why *why)
 {
     uint8_t *bytes = NULL;

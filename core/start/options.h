@@ -37,6 +37,7 @@ struct node_options {
     bool https;            /* the HTTP port speaks TLS */
     const char *version;
     bool non_voter;
+    bool keeps_role; /* it is not told to join: if it was read-only, it stays so */
 
     bool on_disk;
     const char *on_disk_path; /* NULL: <data_dir>/db.sqlite */

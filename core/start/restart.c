@@ -18,6 +18,7 @@
 #include "core/start/identity.h"
 #include "core/start/options.h"
 #include "core/start/pages.h"
+#include "core/wal/members.h"
 
 enum { COMPRESS_ABOVE = 64 << 10 }; /* bytes of a payload */
 
@@ -205,20 +206,39 @@ static enum err restart_miss_applied(struct restarted *out,
     return wal_forsake_votes(out->wal, term, &found->term, why);
 }
 
-/* Term, vote, and the entries that the node owes.  newest: as of raft_restore_owed(). */
+/* What was owed to a cluster that an operator has given up is forgiven. */
+static void restart_forgive(const struct restarted *out, struct wal_found *found)
+{
+    const struct raft_config *c = &out->snapshot.config;
+
+    if (c->origin && (found->owed_term / TERM_STEP < found->term / TERM_STEP ||
+                      (found->owed_index > 0 && found->owed_index < c->index)))
+        found->owed_index = found->owed_term = 0;
+}
+
+/* Has nothing come back yet of what an earlier start found lost? */
+static bool restart_still_lacks_all(const struct restarted *out,
+                                    const struct wal_found *found)
+{
+    return found->last < found->first &&
+           restart_is_later(found->owed_index, found->owed_term, out->snapshot.index,
+                            out->snapshot.term);
+}
+
+/* Term, vote, and the entries that the node owes.  newest: the members, as far as they are
+ * known without the log's entries; they count if those are lost. */
 static enum err restart_restore_duties(struct restarted *out,
                                        const struct restart_options *o,
                                        struct wal_found *found,
                                        const struct raft_config *newest, struct why *why)
 {
-    const struct raft_config *c =
-        newest && newest->n > 0 ? newest : raft_config(out->raft);
+    const struct raft_config *c;
     enum err e;
 
-    /* What was owed to a cluster that an operator has given up is forgiven. */
-    if (out->snapshot.config.origin &&
-        found->owed_term / TERM_STEP < found->term / TERM_STEP)
-        found->owed_index = found->owed_term = 0;
+    restart_forgive(out, found);
+    if (o->accept_loss || !(found->lost_from || restart_still_lacks_all(out, found)))
+        newest = NULL;
+    c = newest && newest->n > 0 ? newest : raft_config(out->raft);
     e = restart_miss_applied(out, o, found, c, why);
     if (!e && found->term < out->snapshot.term) { /* then, too, the log is an older one */
         found->vote[0] = '\0';
@@ -273,6 +293,26 @@ static void restart_keep_members(const struct restarted *out)
 
 /* --- the log ------------------------------------------------------------------------ */
 
+/* *kept: the members that are noted beside the log, or none.  A node that they list as a
+ * voter has voted, whatever its flags say; one that they do not may have been promoted
+ * without hearing of it, unless it has never asked for that. */
+static enum err restart_recall_members(struct raft_config *kept, struct wal_options *wo,
+                                       const struct restart_options *o, struct why *why)
+{
+    const struct raft_member *me;
+    struct blob *payload;
+    enum err e = members_load(&payload, o->io, wo->dir, NULL);
+
+    raft_config_init(kept);
+    if (payload) e = raft_config_decode(kept, payload->data, payload->len, NULL);
+    blob_unref(payload);
+    if (e == ERR_NOMEM) return why_set(why, e, "out of memory");
+    me = raft_config_find(kept, o->raft.id);
+    wo->never_votes = o->non_voter && !(me && me->voter);
+    wo->one_of_two = me && me->voter && raft_config_voters(kept) == 2;
+    return ERR_OK;
+}
+
 static enum err restart_open_log(struct restarted *out, const struct restart_options *o,
                                  const char *dir, struct why *why)
 {
@@ -285,7 +325,6 @@ static enum err restart_open_log(struct restarted *out, const struct restart_opt
                              .plain_type = COMMAND_LOAD, /* deflating would take longer
                                                             than all the rest of a load */
                              .prepare_in_background = o->prepare_in_background,
-                             .never_votes = o->non_voter,
                              .held_to = snap->index,
                              .held_term = snap->term,
                              .loss =
@@ -295,8 +334,10 @@ static enum err restart_open_log(struct restarted *out, const struct restart_opt
                                      .snapshot_term = snap->term,
                                      .config = snap->index ? &snap->config : NULL};
     struct wal_found found = {0};
+    struct raft_config kept;
     enum err e = raft_new(&out->raft, &o->raft, &restored, why);
 
+    if (!e) e = restart_recall_members(&kept, &wo, o, why);
     if (e) return err_wrap(why, e, "open log in %s", dir);
     /* A log that ends before the snapshot, or holds another history there, was about to
      * be dropped when the node stopped: raft does that in its first step. */
@@ -306,8 +347,9 @@ static enum err restart_open_log(struct restarted *out, const struct restart_opt
     } else {
         out->lossy = found.lost_from > 0;
         blob_unref(found.config);
-        if (!e) e = restart_restore_duties(out, o, &found, NULL, why);
+        if (!e) e = restart_restore_duties(out, o, &found, &kept, why);
     }
+    raft_config_fini(&kept);
     if (!e) restart_keep_members(out);
     if (!e) e = restart_open_identity(out, o, dir, &found, why);
     if (e) return err_wrap(why, e, "open log in %s", dir);
@@ -327,6 +369,41 @@ static enum err restart_open_store(struct restarted *out, const struct restart_o
     return ERR_OK;
 }
 
+/* What the manifest does not list goes, unless it may have more than manifest and log.  Where
+ * no other node can have sent that, or will bring it back, a copy is kept of it and of the
+ * files that it builds on: those are soon replaced. */
+static enum err restart_tidy_store(struct restarted *out, const struct restart_options *o,
+                                   struct why *why)
+{
+    const struct raft_config *c = raft_config(out->raft);
+    const struct raft_member *me = raft_config_find(c, o->raft.id);
+    bool alone = me && me->voter && raft_config_voters(c) == 1;
+    char dir[IDENTITY_DIR_MAX];
+    enum err e;
+
+    if ((o->accept_loss || alone) &&
+        snapshot_store_has_later(out->store, wal_last(out->wal))) {
+        snprintf(dir, sizeof dir, "%.4000s/snapshots-found", o->data_dir);
+        e = snapshot_store_copy(out->store, dir, why);
+        if (e) {
+            err_wrap(why, e,
+                     "files in snapshots/ are newer than its manifest and the log, and "
+                     "cannot be kept (make room, or move the newest elsewhere)");
+            if (!o->accept_loss) logger_warn(o->logger, "store", "%s", why->text);
+            return o->accept_loss ? e : ERR_OK;
+        }
+        logger_warn(o->logger, "store",
+                    "some snapshot files are newer than the manifest and the log (were "
+                    "older files put back?): all are copied to %s. Remove that if no "
+                    "data are missed",
+                    dir);
+    } else if (out->lacks_applied || out->lossy) {
+        return ERR_OK;
+    }
+    snapshot_store_tidy(out->store);
+    return ERR_OK;
+}
+
 static enum err restart_open_both(struct restarted *out, const struct restart_options *o,
                                   struct why *why)
 {
@@ -342,10 +419,8 @@ static enum err restart_open_both(struct restarted *out, const struct restart_op
     logger_info(o->logger, "store", "%zu preexisting snapshots present", st.snapshots);
     identity_log_dir(dir, o->data_dir);
     e = restart_open_log(out, o, dir, why);
-    /* It may have failed for want of room. */
-    if (e ? e == ERR_NO_SPACE : !out->lacks_applied && !out->lossy)
-        snapshot_store_tidy(out->store);
-    return e;
+    if (e == ERR_NO_SPACE) snapshot_store_tidy(out->store); /* for the next start */
+    return e ? e : restart_tidy_store(out, o, why);
 }
 
 enum err restart_put_aside(struct restart_aside *a, struct io *io, const char *data_dir)
@@ -458,14 +533,41 @@ enum err restart_keep_file(const char *path, struct logger *logger, const char *
     return e;
 }
 
+bool restart_witness_file(const struct node_options *o, char *out, size_t size)
+{
+    if (!o->on_disk || o->on_disk_path == NULL) return false;
+    snprintf(out, size, "%.4096s-applied", o->on_disk_path);
+    return true;
+}
+
+/* All of the data directory may be an old image, which knows of no loss.  A database that
+ * lies elsewhere was not put back with it. */
+static enum err restart_keep_newer(const struct restarted *r,
+                                   const struct node_options *o, struct why *why)
+{
+    uint64_t index, term;
+    char witness[4200];
+    enum err e = ERR_OK;
+
+    if (!restart_witness_file(o, witness, sizeof witness)) return ERR_OK;
+    blame_ask_witness(o->io, witness, &index, &term);
+    if (index > r->snapshot.index && raft_term_of(r->raft, index) != term)
+        e = restart_keep_file(o->on_disk_path, o->logger,
+                              "it has entries that the log lacks (was an older data "
+                              "directory put back?)",
+                              why);
+    if (!e) (void)!o->io->ops->unlink(o->io, witness, NULL);
+    return e;
+}
+
 enum err restart_keep_lost(const struct restarted *r, const struct node_options *o,
                            struct why *why)
 {
     uint64_t kept = 0;
     char file[4200];
-    enum err e;
+    enum err e = restart_keep_newer(r, o, why);
 
-    if (!r->lossy && r->lacks_applied == 0) return ERR_OK;
+    if (e || (!r->lossy && r->lacks_applied == 0)) return e;
     (void)!identity_load(o->io, o->data_dir, KEPT_FOR, &kept, NULL);
     if (kept != 0 && kept == r->lacks_applied) return ERR_OK; /* made anew since */
     restart_database_file(o, file, sizeof file);

@@ -28,7 +28,7 @@ struct restart_options {
     const char *data_dir;  /* the log is <data_dir>/wal, the store <data_dir>/snapshots */
     uint64_t segment_bytes; /* of the log; 0 = its default */
     bool prepare_in_background;
-    bool non_voter;
+    bool non_voter;   /* it has not asked for a vote */
     bool accept_loss; /* an operator wants to go on with what there is */
     struct raft_options raft;
 };
@@ -68,6 +68,10 @@ void restart_put_back(const struct restart_aside *a);
 
 /* Where the database file is, or was while the database was on disk. */
 void restart_database_file(const struct node_options *o, char *out, size_t size);
+
+/* Where it is noted how far a database file is that has a path of its own
+ * (blame_add_witness()); false: it has none. */
+bool restart_witness_file(const struct node_options *o, char *out, size_t size);
 
 /* The database file at path, if there is one, may hold what nothing else does: give it
  * another name, and say so.  cause: why it is not used. */

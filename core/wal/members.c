@@ -70,3 +70,14 @@ enum err members_save(struct io *io, const char *dir, const struct blob *config,
     blob_unref(all);
     return e;
 }
+
+void members_spoil(struct io *io, const char *dir)
+{
+    char path[PATH_BYTES];
+    struct io_file *f;
+
+    snprintf(path, sizeof path, "%s/members", dir);
+    if (io->ops->open(io, &f, path, IO_WRITE, NULL)) return;
+    if (io->ops->truncate(f, 0, NULL) == ERR_OK) (void)!io->ops->sync(f, NULL);
+    io->ops->close(f);
+}

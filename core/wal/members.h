@@ -26,4 +26,7 @@ MUST_USE enum err members_load(struct blob **out, struct io *io, const char *dir
 MUST_USE enum err members_save(struct io *io, const char *dir, const struct blob *config,
                                struct why *why);
 
+/* What is there is out of date: from now on it counts as damaged.  That takes no room. */
+void members_spoil(struct io *io, const char *dir);
+
 #endif

@@ -495,10 +495,14 @@ void wal_keep_members(struct wal *w, const struct blob *config)
     if (w->members && w->members->len == config->len &&
         memcmp(w->members->data, config->data, config->len) == 0)
         return;
-    if (members_save(w->io, w->dir, config, &why) == ERR_OK) {
-        blob_unref(w->members);
+    blob_unref(w->members);
+    w->members = NULL;
+    /* The note is never older than the list: wal_knows_enough(). */
+    if (synced_keep(&w->synced, w->io, &why) == ERR_OK &&
+        members_save(w->io, w->dir, config, &why) == ERR_OK) {
         w->members = blob_copy(config->data, config->len);
     } else {
+        members_spoil(w->io, w->dir);
         logger_warn(w->logger, "wal", "cannot note who the members are: %s", why.text);
     }
 }
@@ -513,7 +517,8 @@ static void wal_note_synced(struct wal *w)
                            .vote_known = true};
 
     memcpy(to.vote, w->vote, sizeof to.vote);
-    if (w->given_up) {
+    if (w->given_up || w->owed_term > to.term ||
+        (w->owed_term == to.term && w->owed_index > to.index)) {
         to.index = w->owed_index;
         to.term = w->owed_term;
     }
@@ -1165,6 +1170,18 @@ static enum err wal_recover(struct wal *w, const struct wal_options *o,
     return e;
 }
 
+/* The log may have gone further than the note says, if the power has failed.  But of two
+ * voters nothing was committed since without the other one, and whoever else has an entry
+ * that far and of that term, which is the last that this node knew, got it from the same
+ * leader, with all before it. */
+static bool wal_knows_enough(const struct wal *w, const struct wal_options *o)
+{
+    const struct synced_to *to = &w->synced.to;
+
+    return o->one_of_two && to->index > 0 && to->term == to->vote_term &&
+           to->term >= o->held_term && to->index >= o->held_to;
+}
+
 /* There is a snapshot, a list of members or a note, so there was a log. */
 static enum err wal_miss_log(struct wal *w, const struct wal_options *o,
                              struct wal_found *found, struct why *why)
@@ -1180,7 +1197,10 @@ static enum err wal_miss_log(struct wal *w, const struct wal_options *o,
     }
     if (w->term < w->synced.to.vote_term) w->term = w->synced.to.vote_term;
     wal_leap(w, o->held_term);
-    if (o->loss == WAL_LOSS_OWED) w->owed_term = w->term;
+    if (o->loss != WAL_LOSS_OWED) return ERR_OK;
+    /* Or nobody knows how much is owed: then a new leader's first entry has to pay. */
+    w->owed_index = wal_knows_enough(w, o) ? w->synced.to.index : 0;
+    w->owed_term = w->owed_index ? w->synced.to.term : w->term;
     return ERR_OK;
 }
 

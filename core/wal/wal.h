@@ -72,6 +72,8 @@ struct wal_options {
     bool voteless;
     /* Of a read-only node, whose term must not leap: no leader would follow it there. */
     bool never_votes;
+    /* The members that were kept have two voters, and this node is one. */
+    bool one_of_two;
 };
 
 struct wal_found { /* for a directory never used: all zero but first, which is 1 */
@@ -151,8 +153,8 @@ MUST_USE enum err wal_reset(struct wal *w, uint64_t index, uint64_t term,
 MUST_USE enum err wal_drop_before(struct wal *w, uint64_t index, struct why *why);
 
 /* Keep a copy of the newest configuration where damage to the log does not reach it, for
- * wal_found.config.  Does nothing if it is there already; what goes wrong is logged, and
- * the next call tries again. */
+ * wal_found.config.  Does nothing if it is there already; what goes wrong is logged, leaves
+ * no older copy, and the next call tries again.  With nothing unsynced. */
 void wal_keep_members(struct wal *w, const struct blob *config);
 
 /* Make everything recorded so far durable: one write, one fdatasync. */

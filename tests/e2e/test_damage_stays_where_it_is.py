@@ -1,6 +1,7 @@
 """Rule A3: what a snapshot covers is not needed from the log; what the log cannot give, others do; a node that has
 nobody says what is lost, and goes on only when it is told to."""
 import contextlib
+import filecmp
 import glob
 import json
 import os
@@ -243,7 +244,7 @@ def test_a3_a_log_that_is_older_than_the_snapshot_takes_no_term_back(node):
     assert rows(node.kill().start()) == [1, 2, 3]
 
 
-@pytest.mark.parametrize("how", ["segments gone", "put back"])
+@pytest.mark.parametrize("how", ["segments gone", "put back", "no flags"])
 def test_a3_a_read_only_node_that_has_lost_entries_follows_again(cluster, how):
     leader = cluster.add()
     leader.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
@@ -258,9 +259,129 @@ def test_a3_a_read_only_node_that_has_lost_entries_follows_again(cluster, how):
     else:
         for path in segments(replica):
             os.remove(path)
+    if how == "no flags":
+        replica.flags = []
     replica.start()
     fill(leader, 4, 4)
     replica.wait_rows("SELECT count(*) FROM t", [[4]])
+    if how == "no flags":
+        assert "this node stays read-only" in replica.log()
+        assert not cluster.members()[replica.id]["voter"]
+        replica.kill().start("-join", "127.0.0.1:%d" % leader.raft)
+        assert cluster.members(replica)[replica.id]["voter"]  # not ready before
+
+
+def test_a3_of_two_voters_one_may_lose_all_segments(cluster, brisk):
+    other, node = cluster.start(2, *SNAPSHOTS_ONLY_WHEN_ASKED).nodes
+    other.write("CREATE TABLE t(n INTEGER PRIMARY KEY, x)", "INSERT INTO t(n) VALUES(1)")
+    node.wait_rows("SELECT n FROM t", [[1]])
+    other.kill()
+    lose_segments(node.kill())
+    node.flags = []
+    node.launch().wait_log("service listening on 127.0.0.1:%d" % node.raft)
+    node.kill().launch()  # it still knows its cluster, and what it owes
+    other.launch()
+    node.wait_ready().write("INSERT INTO t(n) VALUES(2)")
+    assert cluster.wait_same("SELECT n FROM t") == [[1], [2]]
+
+
+def test_a3_voters_that_cannot_elect_for_a_lost_log_say_what_to_do(cluster):
+    timeouts = [x for t in ("heartbeat", "election", "leader-lease") for x in ("-raft-%s-timeout" % t, "500ms")]
+    other, node = cluster.add(*timeouts), cluster.add(*timeouts)
+    cluster.wait_voters(2)
+    lose_segments(node.kill())
+    os.remove(node.in_data("wal", "synced"))
+    node.launch()
+    for who, text in (node, "node 2 has lost entries of its log"), (other, "enough voters answer, but elect nobody"):
+        who.wait_log(text)
+        who.wait_readyz("raft/peers.json")
+
+
+def test_a5_a_voter_with_an_old_disk_is_not_ready_before_it_has_its_vote(cluster):
+    cluster.start(3)
+    node = cluster.follower()
+    shutil.move(node.kill().data, node.data + ".old")
+    node.start("-join", "127.0.0.1:%d" % cluster.leader().raft)
+    cluster.wait_voters(3)
+    shutil.rmtree(node.kill().data)
+    os.rename(node.data + ".old", node.data)
+    assert cluster.members(node.start())[node.id]["voter"]
+
+
+def recover_alone(node):
+    with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
+        json.dump([{"id": node.id, "address": "127.0.0.1:%d" % node.raft}], f)
+    return node.start()
+
+
+def test_a3_a_recovery_keeps_snapshots_that_an_older_manifest_does_not_list(node):
+    node.start().execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    assert node.post("/snapshot").status == 200
+    shutil.copytree(node.kill().in_data("wal"), node.data + ".wal")
+    shutil.copyfile(node.in_data("snapshots", "manifest"), node.data + ".old")
+    fill(node.start(), 1, 3)
+    assert node.post("/snapshot").status == 200
+    put_back_log(node.kill())
+    shutil.copyfile(node.data + ".old", node.in_data("snapshots", "manifest"))
+    shutil.copytree(node.in_data("snapshots"), node.data + ".snapshots")
+    assert rows(recover_alone(node).restart()) == []
+    names = os.listdir(node.data + ".snapshots")
+    assert filecmp.cmpfiles(node.data + ".snapshots", node.in_data("snapshots-found"), names, False)[0] == names
+
+
+@pytest.mark.parametrize("end", ["kill", "stop"])
+def test_a3_an_old_image_of_the_data_directory_costs_no_database_that_lies_elsewhere(node, end):
+    path = node.data + ".sqlite"
+    node.start("-on-disk", "-on-disk-path", path).execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    getattr(node, end)()
+    shutil.copytree(node.data, node.data + ".image")
+    fill(node.start(), 1, 3)
+    getattr(node, end)()
+    assert not os.path.exists(path + "-found")
+    shutil.rmtree(node.data)
+    os.rename(node.data + ".image", node.data)
+    assert rows(node.start()) == []
+    assert found(node, path + "-found") == [1, 2, 3]
+    node.kill().start()
+    assert not os.path.exists(path + "-found-2")
+
+
+def test_a3_a_voter_keeps_a_log_from_before_a_recovery(cluster):
+    nodes = cluster.start(3, *SNAPSHOTS_ONLY_WHEN_ASKED).nodes
+    node = nodes[1]
+    node.write("CREATE TABLE t(n INTEGER PRIMARY KEY, x)", "INSERT INTO t VALUES(1, 'the last copy')")
+    cluster.wait_same("SELECT n FROM t")
+    for n in nodes:
+        with open(n.kill().in_data("raft", "peers.json"), "w", encoding="ascii") as f:
+            json.dump([{"id": m.id, "address": "127.0.0.1:%d" % m.raft} for m in nodes], f)
+    shutil.copytree(node.in_data("wal"), node.data + ".wal")
+    for n in nodes:
+        n.launch()
+    node.wait_ready()
+    put_back_log(node.kill())
+    shutil.rmtree(node.in_data("snapshots"))
+    node.launch().wait_log("so it keeps its data, and does not follow")
+    assert recover_alone(node.kill()).query("SELECT x FROM t") == [["the last copy"]]
+
+
+def test_a3_an_installed_snapshot_is_missed_when_older_files_are_put_back(cluster):
+    leader = cluster.add()
+    leader.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    recover_alone(leader.kill())  # from now on a new member needs a snapshot
+    node = cluster.add("-raft-non-voter").kill()
+    for name in "wal", "snapshots":
+        shutil.copytree(node.in_data(name), node.data + "." + name)
+    shutil.rmtree(node.in_data("snapshots"))
+    fill(leader, 1, 3)
+    assert leader.post("/snapshot").status == 200
+    node.flags = ["-raft-non-voter"]
+    node.start().wait_rows("SELECT count(*) FROM t", [[3]])
+    leader.kill()
+    put_back_log(node.kill())
+    shutil.rmtree(node.in_data("snapshots"))
+    os.rename(node.data + ".snapshots", node.in_data("snapshots"))
+    node.launch().wait_log("service listening on 127.0.0.1:%d" % node.raft)
+    assert "was applied here, but is not in the log" in node.log()
 
 
 def test_a3_a_recovery_forgives_a_log_that_was_found_gone_before(cluster):
