@@ -41,7 +41,7 @@ struct io;
 #define HAS_MORE_THAN "has-more-than"
 /* The entry, lost from the log, for which the database file has been put aside. */
 #define KEPT_FOR "kept-for"
-/* Not 0: the node has joined as a read-only one, and has not been a voter since. */
+/* Not 0: the node has joined, or was recovered, as a read-only one, and has not been a voter since. */
 #define READ_ONLY "read-only"
 /* No number, but a sentence: why this node takes no more requests (node_disown()). */
 #define DISOWNED "disowned"

@@ -209,8 +209,10 @@ static enum err recover_accept_loss(const struct recovery *r, struct why *why)
 static enum err recover_let_go(struct recovery *r, struct why *why)
 {
     const struct node_options *o = r->o;
+    const struct raft_member *me = raft_config_find(r->config, o->id);
     enum err e = recover_accept_loss(r, why);
 
+    if (!e && me && !me->voter) e = identity_save(o->io, o->data_dir, READ_ONLY, 1, why);
     /* Those who are given the same configuration come to a new secret. */
     if (!e) e = keyring_forget(o->io, o->data_dir, why);
     if (!e) e = recover_note_other_way(r, why);
