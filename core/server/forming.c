@@ -336,6 +336,17 @@ static void forming_catch_up(struct server *s, const struct join_options *o)
     }
 }
 
+/* What forming_form() comes to if a signal ends it before a leader is known; NULL: no failure. */
+static const char *forming_canceled(const struct server *s, bool member)
+{
+    if (discover_is_store(s->opt->disco_mode))
+        return member ? NULL : "clustering failure: join operation canceled";
+    if (s->opt->bootstrap_expect > 0 || s->discover)
+        return "clustering failure: boot canceled";
+    return member ? NULL
+                  : "clustering failure: failed to join cluster: join operation canceled";
+}
+
 static enum err forming_form(struct server *s, bool member, struct why *why)
 {
     const struct options *opt = s->opt;
@@ -361,6 +372,7 @@ static enum err forming_form(struct server *s, bool member, struct why *why)
     } else if (!e) {
         e = forming_join(s, &j.o, member, why);
     }
+    if (!e) signals_set_failure(s->signals, NULL);
     if (!e && !member) forming_catch_up(s, &j.o);
     forming_joiner_fini(&j);
     return e;
@@ -426,6 +438,7 @@ enum err server_form_cluster(struct server *s, struct why *why)
                     s->discover ? "-disco-mode" : "-join");
         joins = false;
     }
+    if (joins) signals_set_failure(s->signals, forming_canceled(s, member));
     if (!left) forming_forget_left(s);
     e = original_look(s->node, s->dir.node_id, s->opt->raft_adv_addr, s->node_tls, why);
     if (e) return e;

@@ -6,6 +6,7 @@
 #include "core/server/options.h"
 #include "core/server/restore.h"
 #include "core/server/server.h"
+#include "core/server/signals.h"
 #include "core/server/about.h"
 
 static void main_put(int fd, const void *text, size_t len)
@@ -73,6 +74,7 @@ int main(int argc, char **argv)
     if (!e) e = server_run(&server, &why); /* until SIGTERM */
     if (!e) e = server_leave(&server, &why);
     if (e == ERR_CANCELLED) e = ERR_OK; /* a signal during the start */
+    signals_set_failure(server.signals, e ? why.text : NULL);
     ended = server_close(&server); /* the reverse order; safe on a half-open server */
     if (e)
         main_log_fatal(why.text,

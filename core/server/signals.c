@@ -27,7 +27,8 @@ struct signals {
     int stop_fd;   /* readable once a signal has arrived */
     int quit_fd;   /* ends our thread */
     atomic_bool started, received;
-    void *hangup_arg; /* set before the next, which is NULL until then */
+    const char *_Atomic failure; /* borrowed; NULL: to end now is none */
+    void *hangup_arg;            /* set before the next, which is NULL until then */
     void (*_Atomic on_hangup)(void *arg);
 };
 
@@ -62,6 +63,16 @@ static void signals_hang_up(struct signals *s)
     if (on_hangup) on_hangup(s->hangup_arg);
 }
 
+/* In place of the main thread, and as that would: nothing that was acknowledged needs more. */
+static void signals_end_start(struct signals *s)
+{
+    const char *failure = atomic_load(&s->failure);
+
+    logger_info(s->logger, "rqlited", "the start has not ended, exiting at once");
+    if (failure) logger_error(s->logger, "rqlited", "%s", failure);
+    _exit(failure ? 1 : 0);
+}
+
 static void *signals_thread(void *arg)
 {
     struct signals *s = arg;
@@ -73,10 +84,8 @@ static void *signals_thread(void *arg)
         struct signalfd_siginfo info;
         int patience = signals_patience_ms(s, first_ms);
 
-        if (poll(fds, 2, patience) == 0 && !atomic_load(&s->started)) {
-            logger_info(s->logger, "rqlited", "the start has not ended, exiting at once");
-            _exit(0); /* as asked: nothing that was acknowledged needs more */
-        }
+        if (poll(fds, 2, patience) == 0 && !atomic_load(&s->started))
+            signals_end_start(s);
         if (fds[1].revents) return NULL;
         if (!fds[0].revents || read(s->signal_fd, &info, sizeof info) != sizeof info)
             continue;
@@ -151,6 +160,11 @@ void signals_on_hangup(struct signals *s, void (*on_hangup)(void *arg), void *ar
 {
     s->hangup_arg = arg;
     atomic_store(&s->on_hangup, on_hangup);
+}
+
+void signals_set_failure(struct signals *s, const char *text)
+{
+    if (s) atomic_store(&s->failure, text);
 }
 
 void signals_started(struct signals *s)

@@ -26,6 +26,11 @@ void signals_close(struct signals *s); /* NULL is allowed */
 /* What to do on SIGHUP, on the signals' thread; once. */
 void signals_on_hangup(struct signals *s, void (*on_hangup)(void *arg), void *arg);
 
+/* What it means if the start ends now: status 1 with text as the last line, or 0 for NULL, as
+ * at first.  So neither depends on whether the main thread gets there in time.  text has to
+ * stay as it is until signals_close().  s may be NULL. */
+void signals_set_failure(struct signals *s, const char *text);
+
 /* The start is over: from now on a first signal has as long as the shutdown takes. */
 void signals_started(struct signals *s);
 

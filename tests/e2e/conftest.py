@@ -264,8 +264,6 @@ class Node:
         """End in order; the exit status is checked."""
         self.process.send_signal(sig)
         got = self.wait_end()
-        if sig == signal.SIGTERM and "the start has not ended, exiting at once" in self.log():
-            status = 0  # it had a second to say that the start has failed, which a busy machine may take
         assert got == status, "exit status %d: %s" % (got, self.log()[-3000:])
         return self
 

@@ -189,8 +189,7 @@ def test_a_node_that_is_joining_serves_http_and_obeys_signals(make_node):
     assert node.get("/nodes").json == {}
     assert node.post("/db/execute", ["CREATE TABLE x (id)"]).status == 503
     node.stop(status=1)  # and not after an hour
-    assert ("clustering failure: failed to join cluster: join operation canceled" in node.log()
-            or "the start has not ended, exiting at once" in node.log())  # it has a second for that
+    assert "clustering failure: failed to join cluster: join operation canceled" in node.log()
 
 
 def test_a_lone_node_is_not_to_join_others(cluster):

@@ -13,7 +13,7 @@ import urllib.parse
 
 import pytest
 
-from conftest import PATIENCE, RQLITED, free_ports, wait_until
+from conftest import LIBC, PATIENCE, RQLITED, free_ports, wait_until
 
 ENDLESS = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT count(*) FROM c"
 
@@ -558,6 +558,26 @@ def test_a_second_signal_ends_at_once(node):
     time.sleep(1.1)  # what is tested is a time
     node.stop(signal.SIGINT, status=1)  # 0 is for those who had their grace
     thread.join()
+
+
+def test_a_join_that_is_slow_to_end_ends_as_any_other(node):
+    """Its main thread alone is held up, as a debugger would do it."""
+    node.launch("-join", "127.0.0.1:9", "-join-interval", "1h")
+    node.wait_log("before retry")
+    pid = node.process.pid
+
+    def sleeps():  # and so has the log's lock no more
+        with open("/proc/%d/stat" % pid, encoding="ascii") as f:
+            return f.read().rpartition(")")[2].split()[0] == "S"
+
+    wait_until(sleeps, "the pause")
+    for seize_then_interrupt in 0x4206, 0x4207:
+        if LIBC.ptrace(seize_then_interrupt, pid, None, None) != 0:
+            pytest.skip("ptrace is not allowed")
+    os.waitpid(pid, 0)
+    node.stop(status=1)
+    before, last = node.log().splitlines()[-2:]
+    assert "exiting at once" in before and last.endswith(" clustering failure: failed to join cluster: join operation canceled")
 
 
 def test_a_signal_during_the_start_ends_it(node):
