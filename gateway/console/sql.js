@@ -37,11 +37,14 @@ function splitStatements(text) {
   return out;
 }
 
-/* The tokens of a statement but for white space and comments. */
+/* The tokens of a statement but for white space and comments.  Here what has doubled quotes is one. */
 function* tokens(sql) {
   const all = new RegExp(SQL_TOKEN);
-  for (let m; all.lastIndex < sql.length && (m = all.exec(sql));)
-    if (!SQL_NOTHING.test(m[0])) yield m[0];
+  for (let m; all.lastIndex < sql.length && (m = all.exec(sql));) {
+    if (SQL_NOTHING.test(m[0])) continue;
+    if ('\'"`'.includes(m[0][0])) while (sql[all.lastIndex] === m[0][0]) all.exec(sql);
+    yield sql.slice(m.index, all.lastIndex);
+  }
 }
 
 const firstWord = sql => tokens(sql).next().value || '';
@@ -69,10 +72,14 @@ const isQuery = sql => /^(?:SELECT|VALUES|EXPLAIN)$/.test(verb(sql)) || READING_
 const defersKeys = sql => /^PRAGMA$/i.test(firstWord(sql)) &&
   /^PRAGMA (?:\S+ \. )?\W?defer_foreign_keys\W? [=(]/i.test([...tokens(sql)].join(' '));
 
-const bareName = name => name.replace(/^["'`[]|["'`\]]$/g, '').replace(/[A-Z]/g, c => c.toLowerCase());
+/* A name as SQLite compares it: without its quotes, in small letters. */
+function bareName(name) {
+  const bare = /^["'`]/.test(name) ? name.slice(1, -1).replaceAll(name[0] + name[0], name[0]) : name.replace(/^\[|\]$/g, '');
+  return bare.replace(/[A-Z]/g, c => c.toLowerCase());
+}
 
 /* The statements that the console does something about itself, each with all that it may consist of. */
-const SQL_NAME = /([a-z_\x80-\uffff][\w$\x80-\uffff]*|'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\])/.source;
+const SQL_NAME = /([a-z_\x80-\uffff][\w$\x80-\uffff]*|(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\])/.source;
 const CONTROLS = Object.entries({
   begin: 'BEGIN(?: DEFERRED| IMMEDIATE| EXCLUSIVE)?(?: TRANSACTION)?',
   commit: '(?:COMMIT|END)(?: TRANSACTION)?',
@@ -151,13 +158,15 @@ function askingOf(sql) {
   return bareName(all.find((t, i) => !t.startsWith("'") && ASKING.test(t) && all[i + 1] === '(' && all[i + 2] === ')') || '');
 }
 
-const MAKING_ROWS = /^CREATE (?:TEMP |TEMPORARY )?TABLE (?:IF NOT EXISTS )?\S+ (?:\. \S+ )?AS /i;
+const NEW_NAME = '(?:IF NOT EXISTS )?(?:' + SQL_NAME + ' \\. )?' + SQL_NAME;
+const MAKING_ROWS = new RegExp('^CREATE (?:TEMP |TEMPORARY )?TABLE ' + NEW_NAME + ' AS ', 'i');
+const MAKING_VIEW = new RegExp('^CREATE (?:TEMP |TEMPORARY )?VIEW ' + NEW_NAME + ' ', 'i');
 const makesRows = sql => MAKING_ROWS.test([...tokens(sql)].slice(0, 12).join(' '));
 
 /* The view that a statement makes, in small letters; empty if none. */
 function viewOf(sql) {
-  const m = /^CREATE (?:TEMP |TEMPORARY )?VIEW (?:IF NOT EXISTS )?(?:\S+ \. )?(\S+) /i.exec([...tokens(sql)].slice(0, 12).join(' '));
-  return m ? bareName(m[1]) : '';
+  const m = MAKING_VIEW.exec([...tokens(sql)].slice(0, 12).join(' '));
+  return m ? bareName(m[2]) : '';
 }
 
 /* Parts are requests.  Why must none of them be sent?  Empty, unless a statement needs what ends with a request before its

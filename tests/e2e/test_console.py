@@ -78,6 +78,9 @@ def test_who_asks_what_was_changed_is_in_one_request_with_that():
     assert by_console(apart, [[view, write, ask] for ask in asks]) == [True] * 5
     assert by_console(apart, [[view, write + ask] for ask in asks] + [[write, view]]) == [False] * 6
     assert by_console(apart, [["UPDATE t SET a=1; " + ask] for ask in asks]) == [False, False, True, True, False]
+    for name in '"a b"', '"a""b"':
+        assert by_console(apart, [[write, "CREATE TABLE %s AS SELECT changes()" % name],
+                                  ["CREATE VIEW %s AS SELECT changes()" % name, "INSERT INTO u SELECT * FROM " + name]]) == [True] * 2
 
 
 def test_what_is_temporary_has_to_be_dropped():
@@ -89,6 +92,10 @@ def test_what_is_temporary_has_to_be_dropped():
     left += [attach + "DROP TABLE m.b", trigger + "DROP TABLE b", "CREATE VIRTUAL TABLE IF NOT EXISTS 'temp'.b USING fts5(a); SELECT * FROM b"]
     ended = [table + 'CREATE INDEX temp.i ON b(a); drop table if exists TEMP."B"', table + "ALTER TABLE b RENAME TO [c d]; DROP TABLE `c d`",
              attach + "DETACH DATABASE m", trigger + "DROP TRIGGER b", "CREATE TABLE temp(a); ALTER TABLE temp RENAME TO b"]
+    odd = 'CREATE TEMP TABLE "a""b"(x); '
+    left += [odd + "DROP TABLE IF EXISTS a", odd + 'DROP TABLE IF EXISTS "a""c"', odd + 'DROP TABLE IF EXISTS [a""b]',
+             "ATTACH '' AS 'a''b'; DETACH b", 'CREATE TEMP TABLE a(x); DROP TABLE IF EXISTS "a""b"']
+    ended += [odd + 'DROP TABLE [a"b]', odd + """ALTER TABLE 'A"b' RENAME TO `c``d`; DROP TABLE "c`d\"""", "ATTACH '' AS 'a''b'; DETACH [a'b]"]
     assert by_console(refused, left + ended) == [True] * len(left) + [False] * len(ended)
 
 
@@ -132,6 +139,7 @@ class Browser:
         options.add_experimental_option("prefs", {"download.default_directory": downloads})
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
         self.downloads = downloads
+        self.expected = ()
         self.driver = webdriver.Chrome(options=options, service=Service(DRIVER))
 
     def open(self, node, tab="", login=""):
@@ -167,8 +175,13 @@ class Browser:
         return [[(c.text, c.get_attribute("class")) for c in self.all("td:not(.row-number):not(.rest)", r)]
                 for r in self.all("tbody tr", card)]
 
+    def expect(self, *words):
+        """Errors with all these words are none until the test's end: the page goes on asking by itself."""
+        self.expected = words
+
     def errors(self):
-        return [e for e in self.driver.get_log("browser") if e["level"] == "SEVERE"]
+        return [e for e in self.driver.get_log("browser")
+                if e["level"] == "SEVERE" and not (self.expected and all(w in e["message"] for w in self.expected))]
 
 
 @pytest.fixture(scope="module")
@@ -186,11 +199,11 @@ def one_browser():
 def browser(one_browser):
     b = one_browser
     b.driver.set_window_size(*SIZE)
+    b.expect()
     yield b
-    errors = b.errors()
     b.driver.execute_script("localStorage.clear()")  # another node may have this port
-    b.driver.get("about:blank")
-    assert errors == []
+    b.driver.get("about:blank")  # first: nothing of this page may be left for the next test
+    assert b.errors() == []
 
 
 def test_queries_show_every_kind_of_value(node, browser):
@@ -608,7 +621,7 @@ def test_nodes_and_status(cluster, browser):
     rows = wait_until(lambda: len(browser.all("#nodes tbody tr")) == 2 and "Leader" not in browser.id("nodes").text
                       and browser.id("nodes").text, "nodes without a leader")
     assert "known to the leader" not in rows
-    assert all("readyz" in e["message"] and "503" in e["message"] for e in browser.errors())
+    browser.expect("readyz", "503")
 
 
 def test_a_backup_is_downloaded(node, browser):
@@ -746,7 +759,7 @@ def test_a_write_whose_answer_is_lost_may_have_been_carried_out(node, browser, d
     wait_until(lambda: browser.id("confirm-text").is_displayed(), "the question")
     browser.all("#confirm button[value=yes]")[0].click()
     wait_until(lambda: "nobody knows whether the file was loaded" in browser.id("restore-outcome").text, "the outcome")
-    assert all("ERR_" in e["message"] for e in browser.errors())
+    browser.expect("ERR_")
 
 
 def test_what_only_reads_is_known(node, browser):
@@ -786,7 +799,7 @@ def test_what_fails_is_what_one_sees(node, browser):
     browser.id("tab-backup").click()
     browser.all("#backup-form button")[0].click()
     wait_until(lambda: "cannot be reached" in browser.id("alert").text, "the failure")
-    assert all("ERR_" in e["message"] for e in browser.errors())
+    browser.expect("ERR_")
 
 
 def start_with_user(node, directory, name, *perms):
@@ -814,7 +827,7 @@ def test_who_may_only_read_can_read(node, browser, directory):
     assert "Not allowed" in browser.id("outcome").text
     [card] = browser.run("selec * from t")
     assert "syntax error" in card.text
-    assert all("403" in e["message"] for e in browser.errors())
+    browser.expect("403")
 
 
 def test_who_may_only_write_can_write(node, browser, directory):
@@ -822,7 +835,7 @@ def test_who_may_only_write_can_write(node, browser, directory):
     browser.open(node, login="eve:secret@")
     browser.run("CREATE TABLE t(x); INSERT INTO t VALUES(1)")
     assert "2 results" in browser.id("outcome").text
-    assert all("403" in e["message"] for e in browser.errors())
+    browser.expect("403")
 
 
 def test_who_may_not_see_the_status_is_told_so_once(node, browser, directory):
@@ -842,4 +855,4 @@ def test_who_may_not_see_the_status_is_told_so_once(node, browser, directory):
             "return performance.getEntriesByType('resource').filter(e => e.name.endsWith('/status')).length") == 1
     finally:
         browser.driver.execute_cdp_cmd("Page.removeScriptToEvaluateOnNewDocument", script)
-    assert [e for e in browser.errors() if "403" not in e["message"]] == []
+    browser.expect("403")
