@@ -53,6 +53,7 @@ enum err packing_pack(struct packing_file *to, int fd, uint64_t size, struct why
         z.avail_out = PIECE;
         rc = deflate(&z, at == size ? Z_FINISH : Z_NO_FLUSH);
         CHECK(rc != Z_STREAM_ERROR);
+        to->crc32c = crc32c(to->crc32c, in + PIECE, PIECE - z.avail_out);
         e = packing_write(to, in + PIECE, PIECE - z.avail_out, why);
     }
     deflateEnd(&z);

@@ -11,6 +11,7 @@ struct
     const char *dir;         /* where it is */
     const atomic_bool *stop; /* may be NULL */
     uint64_t size;
+    uint32_t crc32c; /* of all that packing_pack() has put there */
 };
 
 /* For a struct store_sink; file: a struct packing_file. */

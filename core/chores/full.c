@@ -78,7 +78,7 @@ static enum err full_copy(struct uploader_round *r, struct store_put *copy,
     return e ? err_wrap(why, e, "copying the database") : ERR_OK;
 }
 
-static enum err full_pack(struct uploader_round *r, struct store_put *copy,
+static enum err full_pack(struct uploader_round *r, struct store_put *copy, uint64_t *sum,
                           struct why *why)
 {
     struct packing_file packed = {.dir = node_scratch_dir(r->chore->node),
@@ -90,9 +90,11 @@ static enum err full_pack(struct uploader_round *r, struct store_put *copy,
     close(copy->fd);
     copy->fd = packed.fd;
     copy->size = packed.size;
+    *sum = full_sum(packed.size, packed.crc32c);
     return e ? err_wrap(why, e, "compressing the copy") : ERR_OK;
 }
 
+/* Of one that is not packed. */
 static enum err full_sum_copy(struct uploader_round *r, const struct store_put *copy,
                               uint64_t *sum, struct why *why)
 {
@@ -343,11 +345,11 @@ static enum err full_upload(struct uploader_round *r, struct full *f,
     struct full_object there = {.sum = 0}, made = {.sum = 0};
     char name[STORE_NAME_MAX + 1];
     const char *version = NULL;
-    enum err e = r->config->no_compress ? ERR_OK : full_pack(r, copy, why);
+    enum err e = r->config->no_compress ? ERR_OK : full_pack(r, copy, &made.sum, why);
 
     if (!e) e = full_make_way(r, f, &there, &version, why);
     if (!e && full_replaces(r)) {
-        e = full_sum_copy(r, copy, &made.sum, why);
+        if (r->config->no_compress) e = full_sum_copy(r, copy, &made.sum, why);
         if (!e) e = full_announce(r, there.sum, made.sum, why);
     }
     if (!e) e = full_name(r, f, name, why);

@@ -16,6 +16,7 @@
 #include "core/archive/names.h"
 #include "core/archive/packing.h"
 #include "core/base/buf.h"
+#include "core/base/crc32c.h"
 #include "core/base/io.h"
 #include "core/base/rand.h"
 
@@ -242,6 +243,8 @@ static void what_is_packed_comes_back_whole_or_not_at_all(void **state)
     assert_gives(unpacked(&p, &b), ERR_OK);
     assert_int_equal(b.len, sizeof plain);
     assert_memory_equal(b.data, plain, sizeof plain);
+    assert_int_equal(io_read_all(packed.fd, 0, b.data, p.size), p.size);
+    assert_int_equal(packed.crc32c, crc32c(0, b.data, p.size));
     p.size--;
     assert_gives(unpacked(&p, &b), ERR_CORRUPT);
 
