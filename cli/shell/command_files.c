@@ -225,6 +225,8 @@ void command_dump(struct session *s, const char *arg)
         session_fail(s, "out of memory");
     else if (*file == '\0' || strcmp(file, "stdout") == 0)
         files_download_to_output(s, (const char *)path.data, *file ? stdout : s->output);
+    else if (strcmp(file, "stderr") == 0)
+        files_download_to_output(s, (const char *)path.data, stderr);
     else if (s->output != stdout && !strchr(file, '/') && !strstr(file, ".sql"))
         session_fail(s, "the first word names a file, also behind .output: say .dump "
                         "alone, or .dump ./FILE TABLE,TABLE");
@@ -241,6 +243,21 @@ void command_dump(struct session *s, const char *arg)
     free(copy);
 }
 
+/* Standard error goes on where it is, and stays open when this is closed. */
+static FILE *files_open_output(struct session *s, const char *path)
+{
+    char words[WORDS_ERRNO_MAX];
+    FILE *f;
+    int fd;
+
+    if (strcmp(path, "stderr") != 0) return files_open_file(s, path, "we");
+    fd = dup(STDERR_FILENO);
+    f = fd < 0 ? NULL : fdopen(fd, "w");
+    if (!f) session_fail(s, "open %s: %s", path, words_errno(errno, words));
+    if (!f && fd >= 0) close(fd);
+    return f;
+}
+
 /* False: the file can't be opened, which was reported. */
 static bool files_set_output(struct session *s, const char *arg)
 {
@@ -252,8 +269,14 @@ static bool files_set_output(struct session *s, const char *arg)
         session_fail(s, "%s", why.text);
         return false;
     }
+    if (strcmp(arg, "off") == 0) { /* the sqlite3 shell then shows nothing */
+        session_fail(s,
+                     "off is no file: .output /dev/null shows no rows, .output shows "
+                     "them again, and .output ./off writes them to a file of that name");
+        return false;
+    }
     if (*arg && strcmp(arg, "stdout") != 0 && !replace_is_stdout(arg)) {
-        f = files_open_file(s, arg, "we");
+        f = files_open_output(s, arg);
         name = f ? strdup(arg) : NULL;
         if (f && !name) {
             session_fail(s, "out of memory");
@@ -275,12 +298,7 @@ static bool files_set_output(struct session *s, const char *arg)
 
 void command_output(struct session *s, const char *arg)
 {
-    if (strcmp(arg, "off") == 0) /* the sqlite3 shell then shows nothing */
-        session_fail(s,
-                     "off is no file: .output /dev/null shows no rows, .output shows "
-                     "them again, and .output ./off writes them to a file of that name");
-    else
-        (void)files_set_output(s, arg);
+    (void)files_set_output(s, arg);
 }
 
 void command_once(struct session *s, const char *arg)

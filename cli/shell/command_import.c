@@ -460,27 +460,41 @@ static bool import_has_words_for_numbers(const struct import *im)
     return misplaced;
 }
 
+/* Only tables are opened whose text has the name: up to a quote, which may be doubled there. */
+static bool import_is_a_column(struct session *s, const char *name)
+{
+    enum { LONGEST = 1000 }; /* that is taken for a name: it goes into a URL */
+    json_t *rows = NULL;
+    struct buf sql;
+
+    if (!name || strlen(name) > LONGEST) return false;
+    buf_init(&sql, 0);
+    buf_append_str(&sql,
+                   "SELECT 1 FROM sqlite_master AS t, pragma_table_info(t.name) AS c "
+                   "WHERE t.type='table' AND t.rootpage>0 AND t.name NOT LIKE "
+                   "'sqlite%' AND instr(t.sql,");
+    sqltext_quote(&sql, '\'', name, strcspn(name, "'\"`"));
+    buf_append_str(&sql, ") AND c.name=");
+    sqltext_quote(&sql, '\'', name, strlen(name));
+    buf_append(&sql, " LIMIT 1", sizeof " LIMIT 1");
+    if (buf_error(&sql))
+        session_fail(s, "out of memory");
+    else
+        rows = session_ask(s, (const char *)sql.data);
+    bool found = json_array_size(rows) > 0;
+    json_decref(rows);
+    buf_fini(&sql);
+    return found;
+}
+
 /* Is each value of the first row the name of a column, of whichever table it was copied from? */
 static bool import_has_names_of_others(struct import *im)
 {
-    json_t *rows = session_ask(im->session,
-                               "SELECT DISTINCT c.name FROM sqlite_master AS t, "
-                               "pragma_table_info(t.name) AS c WHERE t.type='table' AND "
-                               "t.rootpage>0 AND t.name NOT LIKE 'sqlite%'");
-    bool found = true;
-
-    for (size_t i = 0; i < json_array_size(im->first) && found; i++) {
-        const char *text = json_string_value(json_array_get(im->first, i));
-
-        found = false;
-        for (size_t k = 0; text && k < json_array_size(rows) && !found; k++) {
-            const char *name =
-                json_string_value(json_array_get(json_array_get(rows, k), 0));
-            found = name && strcmp(name, text) == 0;
-        }
-    }
-    json_decref(rows);
-    return found;
+    for (size_t i = 0; i < json_array_size(im->first); i++)
+        if (!import_is_a_column(im->session,
+                                json_string_value(json_array_get(im->first, i))))
+            return false;
+    return true;
 }
 
 /* Are the names of columns about to become a row?  This shell writes them unasked, that of

@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "cli/man.h"
+#include "cli/replace.h"
 #include "cli/shell/session.h"
 
 /* --- settings --------------------------------------------------------------------- */
@@ -461,11 +462,13 @@ char *commands_word(char **arg)
     return word;
 }
 
-/* Without a ';' at the end, and without quotes that enclose all of it. */
-static char *commands_clean_argument(const struct command *c, const char *arg)
+/* Without a ';' at the end, and without quotes that enclose all of it.  *one: it is so
+ * enclosed, or no more than a word. */
+static char *commands_clean_argument(const struct command *c, const char *arg, bool *one)
 {
     size_t len;
 
+    *one = true;
     if (c && strncmp(c->arg, "[main] ", 7) == 0 && strncmp(arg, "main ", 5) == 0)
         arg += 5 + strspn(arg + 5, " \t");
     len = strlen(arg);
@@ -475,6 +478,7 @@ static char *commands_clean_argument(const struct command *c, const char *arg)
     if (len > 1 && (*arg == '"' || *arg == '\'') &&
         memchr(arg + 1, *arg, len - 1) == arg + len - 1)
         return strndup(arg + 1, len - 2);
+    *one = strcspn(arg, " \t\r\n") >= len && *arg != '"' && *arg != '\'';
     return strndup(arg, len);
 }
 
@@ -526,7 +530,16 @@ static bool commands_counts(const struct session *s, const struct command *c,
     return !commands_is_listed(FOR_SHOW, name, len);
 }
 
-/* Is there more than the one name that it takes?  Names of files have spaces all the same. */
+/* Would further words make a file that nobody meant?  One that is to be read is just not
+ * found, and an option or a pipe has its own answer. */
+static bool commands_makes_file(const struct command *c, const char *arg)
+{
+    return (c->run == command_backup || c->run == command_once ||
+            c->run == command_output || c->run == command_sysdump) &&
+           replace_check(arg, NULL) == ERR_OK;
+}
+
+/* Is there more than the one name of a table that it takes? */
 static bool commands_has_surplus(const struct command *c, const char *args)
 {
     const char *takes = strrchr(c->arg, '[');
@@ -550,8 +563,8 @@ void commands_run(struct session *s, const char *line)
 {
     size_t len = commands_name_length(line);
     const struct command *c = commands_find_meant(line, len);
-    char *arg = commands_clean_argument(c, line + len + strspn(line + len, " \t"));
-    bool failed = s->failed;
+    bool failed = s->failed, one;
+    char *arg = commands_clean_argument(c, line + len + strspn(line + len, " \t"), &one);
 
     s->failed = false;
     if (!arg)
@@ -560,6 +573,11 @@ void commands_run(struct session *s, const char *line)
         commands_fail_unknown(s, line, len);
     else if (commands_has_surplus(c, line + len))
         session_fail(s, "one word too many: please specify %s %s", c->name, c->arg);
+    else if (!one && commands_makes_file(c, arg))
+        session_fail(s,
+                     "please specify %s %s, and no more: a name with spaces needs quotes "
+                     "around it",
+                     c->name, c->arg);
     else if (commands_may_stand_here(s, c) &&
              (c->where != OUTSIDE || session_may_send(s, c->name)))
         c->run(s, arg);

@@ -121,9 +121,36 @@ def test_neither_a_dash_nor_a_command_is_taken_for_a_file(server, tmp_path):
     assert list(tmp_path.iterdir()) == []
 
 
+def test_further_words_make_no_file(server, tmp_path):
+    for words in ("x -- y", "x.db extra", "main x y", "'x y' z", "x; SELECT 1", "'x"):
+        names = (".backup", ".output", ".once", ".sysdump")
+        out = each(server, *(f"{name} {words}" for name in names), cwd=tmp_path)
+        assert out.count("and no more: a name with spaces needs quotes") == len(names), out
+    assert "off is no file" in each(server, ".once off", cwd=tmp_path)
+    server.execute("CREATE TABLE t(a)")
+    done = shell("-q", *server.address, stdin=".backup x.db -- first\nDROP TABLE t;\n", cwd=tmp_path)
+    assert (done.returncode, server.query("SELECT name FROM sqlite_master")) == (1, [["t"]])
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_stderr_is_no_file(server, tmp_path):
+    server.execute("CREATE TABLE t(a)")
+    done = shell("-q", *server.address, ".mode list", ".output stderr", "SELECT 1", ".output", "SELECT 2", ".once stderr", "SELECT 3",
+                 "SELECT 4", ".dump stderr", cwd=tmp_path)
+    assert (done.returncode, done.stdout, done.stderr[:4]) == (0, "2\n4\n", "1\n3\n") and "CREATE TABLE t" in done.stderr
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_import_knows_the_names_of_other_tables_however_they_are_quoted(server, tmp_path):
+    server.execute('CREATE TABLE v("it\'s", "a""b")', "CREATE TABLE w(`c``d`)", "CREATE TABLE z(x,y,z)")
+    for first, said in ('it\'s,"a""b",c`d', "--skip 1"), ("it's,a,c`d", "1 row imported"), ("it's,,%s" % ("w" * 2000), "1 row imported"):
+        (tmp_path / "f").write_text(first + "\n")
+        assert said in each(server, ".import --csv f z", cwd=tmp_path)
+
+
 def test_files_and_tables_are_named_as_in_the_sqlite3_shell(server, tmp_path):
     server.execute('CREATE TABLE "my table"(a)', "CREATE TABLE t(a)")
-    commands(server, ".backup main b.db", ".backup main 'b c.db'", ".backup d e.db", ".dump x.sql 'my table'", '.dump "y z.sql" "my table", "t"',
+    commands(server, ".backup main b.db", ".backup main 'b c.db'", ".backup 'd e.db' ;", ".dump x.sql 'my table'", '.dump "y z.sql" "my table", "t"',
              ".dump 'all of it.sql'", cwd=tmp_path)
     assert sorted(path.name for path in tmp_path.iterdir()) == ["all of it.sql", "b c.db", "b.db", "d e.db", "x.sql", "y z.sql"]
     assert [(tmp_path / name).read_text().count("CREATE TABLE") for name in ("x.sql", "y z.sql", "all of it.sql")] == [1, 2, 2]
