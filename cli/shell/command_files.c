@@ -500,6 +500,8 @@ static void files_show_restored(struct session *s, const struct client_reply *re
                    (int64_t)json_integer_value(json_object_get(result, "rows_affected")));
         puts("Database restored successfully.");
     }
+    const char *warning = json_string_value(json_object_get(json, "warning"));
+    if (warning) session_warn("%s", warning);
     json_decref(json);
 }
 

@@ -271,6 +271,16 @@ static void results_write_tally(struct row_sink *s, const struct row_tally *t)
     (void)results_end_event(w, results_put_number(p, WIRE_TAG(4, WIRE_VARINT), late));
 }
 
+static void results_write_warned(struct row_sink *s, const char *text, size_t len)
+{
+    struct results_writer *w = results_writer_of(s);
+    uint8_t *p = w->stopped ? NULL : results_begin_message(w, HEADS_MAX + len);
+
+    if (p)
+        (void)results_end_event(w,
+                                results_put_bytes(p, WIRE_TAG(7, WIRE_BYTES), text, len));
+}
+
 static const struct row_sink_ops writer_ops = {.columns = results_write_columns,
                                                .row = results_write_row,
                                                .rows_end = results_write_rows_end,
@@ -278,7 +288,8 @@ static const struct row_sink_ops writer_ops = {.columns = results_write_columns,
                                                .failed = results_write_failed,
                                                .request_failed =
                                                    results_write_request_failed,
-                                               .tally = results_write_tally};
+                                               .tally = results_write_tally,
+                                               .warned = results_write_warned};
 
 void results_writer_init(struct results_writer *w,
                          bool (*on_full)(struct results_writer *w))
@@ -636,6 +647,9 @@ enum err results_read(struct results_reader *r, const void *message, size_t len,
             if (r->final && r->sink) r->sink->pace = SINK_PAUSES;
         } else if (results_is(&f, 6, WIRE_VARINT)) {
             r->undone = f.value != 0;
+        } else if (results_is(&f, 7, WIRE_BYTES) && !r->muted && r->sink->ops->warned) {
+            r->sink->ops->warned(r->sink, (const char *)f.bytes.p,
+                                 results_length(f.bytes));
         }
     }
     return ERR_OK;

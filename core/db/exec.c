@@ -1482,7 +1482,9 @@ static void exec_run_string(struct run *r, const struct db_stmt *in)
     int rc = exec_over(r) ? SQLITE_OK : adopt_close(&owed, r->c);
     if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
     if (!exec_over(r) && *failure) exec_tell_error(r, false, failure);
-    const char *left_out = adopt_left_out(&owed);
+    const char *left_out = adopt_left_out(&owed), *warning = adopt_warning(&owed);
+    struct row_sink *s = warning && !exec_over(r) ? exec_hearer(r) : NULL;
+    if (s && s->ops->warned) s->ops->warned(s, warning, strlen(warning));
     if (!exec_over(r) && left_out) exec_tell_request_failed(r, left_out);
     r->failure = NULL;
     adopt_fini(&owed, &r->d->schema);

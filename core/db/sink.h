@@ -56,6 +56,9 @@ struct row_sink_ops {
     /* Instead of all other calls but request_failed, for queued writes.  NULL: it does not
      * come. */
     void (*tally)(struct row_sink *s, const struct row_tally *t);
+    /* Once at most, between results: a load has worked, but its client should know this.
+     * NULL: nobody is told. */
+    void (*warned)(struct row_sink *s, const char *text, size_t len);
 };
 
 enum sink_pace {

@@ -45,15 +45,18 @@ void backup_tell(struct db_reader *r,
 
 /* --- load ------------------------------------------------------------------------------ */
 
+enum { DB_WARNING_MAX = 600 };
+
 /* Is this a whole SQLite database: header, length, page size, quick_check?  ERR_INVALID
  * "invalid SQLite data" otherwise, nothing is changed.  A page size other than 4096 is
  * rewritten in place to 4096, and indexes that may be wrong are made anew, which the
  * logger (may be NULL) is told, with the extensions of r's database (NULL: without any).
  * Uses no more than that much memory (0 = no limit).  ERR_CANCELLED soon after cancelled
- * (may be NULL) is set.  The reader's thread. */
+ * (may be NULL) is set.  What the client should know is added to warning (may be NULL), a text
+ * of DB_WARNING_MAX bytes.  The reader's thread. */
 MUST_USE enum err dbfile_check(const char *path, const struct db_reader *r,
                                uint64_t memory, const atomic_bool *cancelled,
-                               struct logger *logger, struct why *why);
+                               struct logger *logger, char *warning, struct why *why);
 
 /* Does the node's own database file, without its WAL, hold together (integrity_check)?
  * ERR_CORRUPT if not.  Nothing is changed.  That does not tell that it has what was written

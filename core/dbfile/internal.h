@@ -105,11 +105,15 @@ bool dbfile_can_reuse_at(const struct db_options *o, const char *mount,
 enum err dbfile_invalid(struct why *why, const char *words);
 /* reindex.c: for sqlite3_progress_handler(): must the work on a file end?  Its allowance. */
 int dbfile_progress(void *allowance);
+/* reindex.c: what runs on that connection ends when a is over, also amid few steps that take
+ * long.  Until it is called with NULL, which has to be before the connection is closed. */
+void dbfile_watch(sqlite3 *sqlite, struct db_allowance *a);
 
 /* reindex.c: make those indexes of the file anew that do not fit its tables, or might
- * not; with the extensions of d, which may be NULL. */
+ * not; with the extensions of d, which may be NULL.  warning: as of dbfile_check(). */
 enum err dbfile_reindex(const char *path, const struct db *d, const char *scratch_dir,
-                        struct db_allowance *a, struct logger *logger, struct why *why);
+                        struct db_allowance *a, struct logger *logger, char *warning,
+                        struct why *why);
 
 /* reindex.c: what stands behind FROM where the rows of a table are read from itself, not from
  * an index that has all of them; for sqlite3_free().  NULL: SQLite cannot tell. */

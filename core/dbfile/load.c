@@ -531,7 +531,7 @@ static enum err load_check(const char *path, struct db_allowance *a, bool *odd,
     enum err e = ERR_OK;
 
     if (vfs_image_open(&sqlite, &vfs, path) != SQLITE_OK) e = load_invalid(why);
-    if (!e) sqlite3_progress_handler(sqlite, 1000, dbfile_progress, a);
+    if (!e) dbfile_watch(sqlite, a);
     if (!e) e = load_check_schema(sqlite, why);
     if (!e && schema_too_large(sqlite))
         e = why_set(why, ERR_INVALID, "invalid SQLite data: " DB_SCHEMA_TOO_LARGE);
@@ -542,12 +542,13 @@ static enum err load_check(const char *path, struct db_allowance *a, bool *odd,
         if (!e) e = load_check_own_tables(sqlite, why);
         if (!e) e = load_check_structure(sqlite, false, untidy, why);
     }
+    dbfile_watch(NULL, a);
     vfs_image_close(sqlite, vfs);
     return e;
 }
 
 enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memory,
-                      const atomic_bool *cancelled, struct logger *logger,
+                      const atomic_bool *cancelled, struct logger *logger, char *warning,
                       struct why *why)
 {
     const struct db_stop stop = {.cancelled = cancelled};
@@ -576,7 +577,7 @@ enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memo
     if (!e && (untidy || !load_fits(&h))) e = load_convert(path, &h, &a, why);
     /* Of many lines that tell of no loss only the first were seen. */
     if (!e && untidy) e = load_check(path, &a, NULL, NULL, why);
-    if (!e) e = dbfile_reindex(path, r ? r->db : NULL, dir, &a, logger, why);
+    if (!e) e = dbfile_reindex(path, r ? r->db : NULL, dir, &a, logger, warning, why);
     if (e && a.over) e = load_over_allowance(&a, why);
     allowance_end(&a);
     allowance_leave(before);

@@ -52,6 +52,12 @@ int dbfile_progress(void *allowance)
     return allowance_over(allowance);
 }
 
+void dbfile_watch(sqlite3 *sqlite, struct db_allowance *a)
+{
+    a->sqlite = sqlite;
+    if (sqlite) sqlite3_progress_handler(sqlite, 1000, dbfile_progress, a);
+}
+
 /* --- do they fit? ------------------------------------------------------------------- */
 
 /* content_sum(column, ...): the same for the same rows in any order. */
@@ -270,41 +276,28 @@ static enum err reindex_refuse_equal(sqlite3 *sqlite, const struct index *i,
                    (unsigned long long)found[2], (long long)found[1]);
 }
 
-/* That setting is in no file, so who has made an index with it sets it at each start. */
-static bool reindex_with_other_like(sqlite3 *sqlite, struct index *i)
-{
-    bool made = i->computed &&
-                sqlite3_exec(sqlite, "PRAGMA case_sensitive_like=1", NULL, NULL, NULL) ==
-                    SQLITE_OK &&
-                indexes_make_anew(sqlite, i) == SQLITE_OK;
-
-    (void)sqlite3_exec(sqlite, "PRAGMA case_sensitive_like=0", NULL, NULL, NULL);
-    return made;
-}
-
-/* An index of a file that is loaded. */
 static enum err reindex_refuse_growth(struct why *why)
 {
     return why_set(
         why, ERR_INVALID,
         "invalid SQLite data: its indexes, made anew, do not fit into twice its size, or "
-        "the disk is full. Run REINDEX, and 'rebuild' for search indexes, where the "
-        "file comes from");
+        "the disk is full. Run REINDEX where the file comes from");
 }
 
-static enum err reindex_mend(sqlite3 *sqlite, struct index *i, struct why *why)
+/* *too_many: it is refused for the rows that would be in it. */
+static enum err reindex_mend(sqlite3 *sqlite, struct index *i, bool *too_many,
+                             struct why *why)
 {
     char said[TEXT_BRIEF_MAX], name[TEXT_BRIEF_MAX];
     int rc = indexes_make_anew(sqlite, i);
 
     if (rc == SQLITE_OK) return ERR_OK;
+    *too_many = rc == SQLITE_FULL || (i->computed && (rc & 0xff) == SQLITE_CONSTRAINT);
     if (rc == SQLITE_FULL) return reindex_refuse_growth(why);
     text_brief(said, sqlite3_errmsg(sqlite));
     if (!indexes_fail_by_values(rc)) return dbfile_invalid(why, said);
     if ((rc & 0xff) == SQLITE_CONSTRAINT)
-        return reindex_with_other_like(sqlite, i)
-                   ? ERR_OK
-                   : reindex_refuse_equal(sqlite, i, said, why);
+        return reindex_refuse_equal(sqlite, i, said, why);
     i->state = STAYS;
     if (!reindex_lacks_rows(sqlite, i)) return ERR_OK;
     text_brief(name, i->name);
@@ -313,6 +306,41 @@ static enum err reindex_mend(sqlite3 *sqlite, struct index *i, struct why *why)
                    "anew here (%.200s). Run REINDEX where the file comes from, or, if "
                    "only another program can use it, DROP INDEX",
                    name, said);
+}
+
+static enum err reindex_mend_each(sqlite3 *sqlite, struct indexes *in,
+                                  const struct db_allowance *a, bool *too_many,
+                                  struct why *why)
+{
+    enum err e = ERR_OK;
+
+    for (size_t i = 0; i < in->n && !e && !a->over; i++)
+        if (in->all[i].state != FITS)
+            e = reindex_mend(sqlite, &in->all[i], too_many, why);
+    return e;
+}
+
+/* case_sensitive_like is in no file, so who has made indexes with it sets it at each start.  It
+ * holds for all of them. */
+static enum err reindex_mend_all(sqlite3 *sqlite, struct indexes *in,
+                                 const struct db_allowance *a, struct logger *logger,
+                                 char *warning, struct why *why)
+{
+    static const char needs[] = "the file's indexes are right only with PRAGMA "
+                                "case_sensitive_like=ON: send that before anything else";
+    struct why first = {0}, second = {0};
+    bool too_many = false;
+    enum err e = reindex_mend_each(sqlite, in, a, &too_many, &first);
+
+    if (!e) return e;
+    if (!too_many ||
+        sqlite3_exec(sqlite, "PRAGMA case_sensitive_like=1", NULL, NULL, NULL) !=
+            SQLITE_OK ||
+        reindex_mend_each(sqlite, in, a, &too_many, &second) != ERR_OK || a->over)
+        return why_set(why, e, "%s", second.code ? second.text : first.text);
+    logger_warn(logger, "load", "%s", needs);
+    if (warning) snprintf(warning, DB_WARNING_MAX, "%s", needs);
+    return ERR_OK;
 }
 
 /* An index for full-text search that does not say its version can't be searched, made anew or
@@ -333,8 +361,10 @@ static void reindex_tell_version(sqlite3 *sqlite, const char *name, struct logge
     sqlite3_free(sql);
 }
 
-static void reindex_tell_versions(sqlite3 *sqlite, struct logger *logger)
+/* False: the file has no full-text index. */
+static bool reindex_tell_versions(sqlite3 *sqlite, struct logger *logger)
 {
+    bool any = false;
     sqlite3_stmt *s = NULL;
     int rc = sqlite3_prepare_v2(
         sqlite, "SELECT sql FROM sqlite_schema WHERE type='table' AND rootpage=0", -1, &s,
@@ -346,12 +376,13 @@ static void reindex_tell_versions(sqlite3 *sqlite, struct logger *logger)
         struct db_virtual_text v;
 
         if (!sql || !sql_virtual(DB_RULES, sql, strlen(sql), &v)) continue;
+        any |= sqlite3_strnicmp(v.module, "fts", 3) == 0;
         if (sqlite3_stricmp(v.module, "fts5") == 0)
             reindex_tell_version(sqlite, v.name, logger);
         free(v.name);
         free(v.module);
     }
-    sqlite3_finalize(s);
+    return sqlite3_finalize(s) != SQLITE_OK || rc != SQLITE_OK || any;
 }
 
 /* --- full-text indexes -------------------------------------------------------------- */
@@ -390,8 +421,15 @@ static int reindex_run_for_digits(void *arg, char *sql,
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
+static int reindex_exec_for_digits(void *arg, const char *sql)
+{
+    const struct searched *f = arg;
+
+    return sqlite3_exec(f->sqlite, sql, NULL, NULL, NULL);
+}
+
 static enum err reindex_searches(sqlite3 *sqlite, struct db_allowance *a,
-                                 struct logger *logger, struct why *why)
+                                 struct logger *logger, char *warning, struct why *why)
 {
     enum { LOOKS_LEAST = 5000, BYTES_PER_LOOK = 50 };
     static const char next[] =
@@ -399,7 +437,8 @@ static enum err reindex_searches(sqlite3 *sqlite, struct db_allowance *a,
         " AND type='table' AND rootpage=0 AND name NOT NULL AND sql NOT NULL ORDER BY "
         "rowid";
     struct searched f = {sqlite, a, LOOKS_LEAST, INT64_MAX};
-    const struct digits_host host = {sqlite, &f, reindex_run_for_digits};
+    const struct digits_host host = {sqlite, &f, reindex_run_for_digits,
+                                     reindex_exec_for_digits};
     uint64_t pages = 0, page_bytes = 0;
     sqlite3_int64 last = INT64_MIN;
     sqlite3_stmt *s = NULL;
@@ -420,18 +459,18 @@ static enum err reindex_searches(sqlite3 *sqlite, struct db_allowance *a,
         sqlite3_reset(s); /* or nothing would be committed */
         rc = name && made ? digits_mend(&host, DB_RULES, name, made, &found)
                           : SQLITE_NOMEM;
-        if (!a->over && (rc == SQLITE_INTERRUPT || indexes_fail_by_values(rc) ||
-                         (rc & 0xff) == SQLITE_CORRUPT)) {
+        if (!a->over && sqlite3_get_autocommit(sqlite) &&
+            (rc == SQLITE_INTERRUPT || rc == SQLITE_FULL || indexes_fail_by_values(rc) ||
+             (rc & 0xff) == SQLITE_CORRUPT)) {
             found = DIGITS_IN_DOUBT;
             rc = SQLITE_OK;
         }
-        if (rc == SQLITE_OK) digits_report(found, name, logger);
+        if (rc == SQLITE_OK) digits_report(found, name, logger, warning, DB_WARNING_MAX);
         sqlite3_free(name);
         sqlite3_free(made);
     }
     sqlite3_finalize(s);
     sqlite3_progress_handler(sqlite, 0, NULL, NULL);
-    if (rc == SQLITE_FULL) return reindex_refuse_growth(why);
     return rc == SQLITE_DONE ? ERR_OK : dbfile_invalid(why, sqlite3_errstr(rc));
 }
 
@@ -469,7 +508,7 @@ static enum err reindex_open(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
         if (rc != SQLITE_OK) e = ERR_INVALID;
     }
     if (rc == SQLITE_OK) {
-        sqlite3_progress_handler(sqlite, 1000, dbfile_progress, a);
+        dbfile_watch(sqlite, a);
         sqlite3_drop_modules(sqlite, modules);
         sqlite3_db_config(sqlite, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, NULL);
         sqlite3_db_config(sqlite, SQLITE_DBCONFIG_ENABLE_FKEY, 0, NULL);
@@ -490,7 +529,8 @@ static enum err reindex_open(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
 }
 
 enum err dbfile_reindex(const char *path, const struct db *d, const char *scratch_dir,
-                        struct db_allowance *a, struct logger *logger, struct why *why)
+                        struct db_allowance *a, struct logger *logger, char *warning,
+                        struct why *why)
 {
     struct indexes in = {0};
     sqlite3 *sqlite = NULL;
@@ -500,21 +540,25 @@ enum err dbfile_reindex(const char *path, const struct db *d, const char *scratc
     if (!e && indexes_read(sqlite, &in) != SQLITE_OK)
         e = dbfile_invalid(why, sqlite3_errmsg(sqlite));
     if (!e) reindex_compare_all(sqlite, &in);
-    for (size_t i = 0; i < in.n && !e && !a->over; i++)
-        if (in.all[i].state != FITS) e = reindex_mend(sqlite, &in.all[i], why);
-    if (!e) reindex_tell_versions(sqlite, logger);
+    if (!e) e = reindex_mend_all(sqlite, &in, a, logger, warning, why);
+    bool searches = !e && reindex_tell_versions(sqlite, logger);
     if (!e && a->over) e = ERR_INVALID; /* the caller says why */
     if (!e) indexes_report(&in, DOES_NOT_FIT, "did not fit their tables", logger);
     if (!e) indexes_report(&in, MAY_NOT_FIT, "depend on SQLite's version", logger);
     indexes_fini(&in);
+    dbfile_watch(NULL, a);
     vfs_image_close(sqlite, vfs);
-    if (e) return e;
+    if (e || !searches) return e;
 
-    const char *modules[] = {"fts3", "fts4", "fts5", "json_each", "json_tree", NULL};
+    const char *modules[] = {"fts3",       "fts4",       "fts4aux",   "fts5",
+                             "fts5vocab",  "geopoly",    "json_each", "json_tree",
+                             "jsonb_each", "jsonb_tree", "rtree",     "rtree_i32",
+                             NULL};
     sqlite = NULL;
     vfs = NULL;
     e = reindex_open(&sqlite, &vfs, path, d, scratch_dir, a, modules, why);
-    if (!e) e = reindex_searches(sqlite, a, logger, why);
+    if (!e) e = reindex_searches(sqlite, a, logger, warning, why);
+    dbfile_watch(NULL, a);
     vfs_image_close(sqlite, vfs);
     return e;
 }

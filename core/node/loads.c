@@ -435,7 +435,8 @@ static enum err loads_name_file(int fd, uint64_t size, const char *path, struct 
 
 static void loads_load_file(struct loading *l, struct db_reader *r)
 {
-    char path[4200], side[4300];
+    char path[4200], side[4300], warning[DB_WARNING_MAX] = "";
+    struct row_sink *sink = l->request->base.sink;
     struct stat st;
     int fd = -1;
     enum err e;
@@ -445,7 +446,7 @@ static void loads_load_file(struct loading *l, struct db_reader *r)
     if (!e) e = dbfile_check_half(r, path, &l->why);
     if (!e)
         e = dbfile_check(path, r, l->node->o.read_memory, l->request->cancelled,
-                         l->node->o.logger, &l->why);
+                         l->node->o.logger, warning, &l->why);
     /* The last moment: what is in the log goes on. */
     if (!e && atomic_load(l->request->cancelled))
         e = why_set(&l->why, ERR_CANCELLED, "the client left");
@@ -454,6 +455,8 @@ static void loads_load_file(struct loading *l, struct db_reader *r)
         fd = open(path, O_RDONLY | O_CLOEXEC);
         if (fd < 0 || fstat(fd, &st) != 0) (void)why_errno(&l->why, "open %s", path);
     }
+    if (!l->why.code && *warning && sink && sink->ops->warned)
+        sink->ops->warned(sink, warning, strlen(warning));
     if (!l->why.code) loads_load_chunks(l, fd, (uint64_t)st.st_size);
     if (fd >= 0) close(fd);
     unlink(path);

@@ -56,7 +56,6 @@
 
 #include "core/base/buf.h"
 #include "core/base/list.h"
-#include "core/base/sip.h"
 #include "core/dbconn/limits.h"
 #include "core/script/proof.h"
 #include "core/sql/own_tables.h"
@@ -75,7 +74,7 @@ struct adopted { /* a virtual table that is owed */
     bool dropped;     /* the text has a DROP TABLE for one behind it; */
     bool unasked; /* or not, and lists one with IF NOT EXISTS, which empties nothing; */
     size_t n_listed;         /* so many it lists */
-    uint64_t held;           /* of a table that was emptied: see adopt_sum_up() */
+    uint64_t held;           /* of a table that was emptied: see proof_sum_behind() */
     struct adopted *emptied; /* owned: those behind it that have to get that again */
 
     const char *rows,
@@ -425,7 +424,7 @@ static const char *adopt_behind(uint32_t rules, const char *sql, const char *end
 static enum adopt_result adopt_prove_passed(struct db_conn *c, struct adopted *t,
                                             char text[ADOPT_TEXT], int *rc);
 
-static enum adopt_result adopt_mend_digits(const struct adopt *a, struct db_conn *c,
+static enum adopt_result adopt_mend_digits(struct adopt *a, struct db_conn *c,
                                            struct adopted *t, char text[ADOPT_TEXT],
                                            int *rc);
 
@@ -611,12 +610,17 @@ static enum adopt_result adopt_leave_out(struct adopt *a, struct db_conn *c,
 
 void adopt_undone(struct adopt *a)
 {
-    *a->left_out = '\0';
+    *a->left_out = *a->warning = '\0';
 }
 
 const char *adopt_left_out(const struct adopt *a)
 {
     return *a->left_out ? a->left_out : NULL;
+}
+
+const char *adopt_warning(const struct adopt *a)
+{
+    return *a->warning ? a->warning : NULL;
 }
 
 /* So that every connection reads the schema again, in which tables were left out. */
@@ -877,72 +881,6 @@ static bool adopt_has_columns(struct db_conn *c, const char *table, const char *
     return depth == 0; /* else the text was cut off there */
 }
 
-/* The values that a row of f_content or f_rowid has of its user, in columns that begin with that
- * letter; without any, its number.  Full-text search numbers the rows of a dump anew. */
-static uint64_t adopt_hash_row(sqlite3_stmt *s, char letter)
-{
-    uint64_t hash = 0;
-
-    for (int i = 1; i < sqlite3_column_count(s); i++) {
-        const char *name = sqlite3_column_name(s, i);
-
-        if (!name || *name != letter) continue;
-        const void *value = sqlite3_column_text(s, i);
-        size_t len = (size_t)sqlite3_column_bytes(s, i);
-        hash = sip_hash(hash, value ? value : "", len) | 1;
-    }
-    return hash ? hash : sip_hash((uint64_t)sqlite3_column_int64(s, 0), "", 0);
-}
-
-static bool adopt_is_index(const char *table)
-{
-    const char *kind = strrchr(table, '_');
-
-    return sqlite3_stricmp(kind, "_segdir") == 0 || sqlite3_stricmp(kind, "_data") == 0 ||
-           sqlite3_stricmp(kind, "_node") == 0;
-}
-
-/* What a table behind a virtual one holds, as far as it is the same whether the module has
- * written it or a dump: all values where the rows are kept, and of an index that it has any.
- * 0: nothing, or nothing can be said. */
-static uint64_t adopt_sum_up(struct db_conn *c, const char *table)
-{
-    const char *kind = strrchr(table, '_');
-    char letter = sqlite3_stricmp(kind, "_content") == 0 ? 'c'
-                  : sqlite3_stricmp(kind, "_rowid") == 0 ? 'a'
-                                                         : '\0';
-    bool was = c->internal;
-    sqlite3_stmt *s = NULL;
-    uint64_t sum = 0;
-
-    if (sqlite3_stricmp(kind, "_config") == 0) letter = 'v'; /* what its user has set */
-    if (!letter && !adopt_is_index(table)) return 0;
-    char *ask = sqlite3_mprintf("SELECT * FROM main.\"%w\"%s", table,
-                                letter == 'v' ? " WHERE k<>'version'"
-                                : letter      ? ""
-                                              : " LIMIT 1");
-    int rc = ask ? SQLITE_OK : SQLITE_NOMEM;
-
-    schema_pay_for_look(c);
-    c->internal = true;
-    if (ask && own_is_ordinary(c->sqlite, table))
-        rc = sqlite3_prepare_v2(c->sqlite, ask, -1, &s, NULL);
-    if (s) {
-        weight_begin(c->weight, c->steps);
-        steps_run(c->steps, s, UINT64_MAX);
-        while ((rc = sqlite3_step(s)) == SQLITE_ROW)
-            sum += letter ? adopt_hash_row(s, letter) : 1;
-        steps_ran(c->steps);
-        weight_end();
-    } else if (rc == SQLITE_NOMEM) {
-        (void)weight_lacks(rc);
-    }
-    sqlite3_finalize(s);
-    c->internal = was;
-    sqlite3_free(ask);
-    return sum;
-}
-
 /* Empty those tables behind t that the text lists. */
 static int adopt_empty_listed(struct adopt *a, struct db_conn *c, struct adopted *t)
 {
@@ -961,7 +899,7 @@ static int adopt_empty_listed(struct adopt *a, struct db_conn *c, struct adopted
         rc = sql ? adopt_exec_unprotected(c, "SAVEPOINT adopt;RELEASE adopt", false, text)
                  : weight_lacks(SQLITE_NOMEM);
         if (rc == SQLITE_OK && c->ctx->rules >= DB_RULES_SCRIPT_ROWS_COME_AGAIN)
-            one->held = adopt_sum_up(c, one->name);
+            rc = proof_sum_behind(c, one->name, &one->held);
         if (rc == SQLITE_OK) rc = adopt_exec_unprotected(c, sql, false, text);
         sqlite3_free(sql);
         *at = one->next;
@@ -1166,7 +1104,7 @@ static enum adopt_result adopt_prove_sound(struct db_conn *c, struct adopted *t,
 }
 
 /* The tables behind t are complete, and may come from an older SQLite. */
-static enum adopt_result adopt_mend_digits(const struct adopt *a, struct db_conn *c,
+static enum adopt_result adopt_mend_digits(struct adopt *a, struct db_conn *c,
                                            struct adopted *t, char text[ADOPT_TEXT],
                                            int *rc)
 {
@@ -1180,7 +1118,7 @@ static enum adopt_result adopt_mend_digits(const struct adopt *a, struct db_conn
             "the search index %s has real numbers of another version of SQLite, and "
             "cannot be made anew: leave out the tables behind it",
             text, rc);
-    digits_report(found, t->name, a->host.logger);
+    digits_report(found, t->name, a->host.logger, a->warning, sizeof a->warning);
     return ADOPT_DONE;
 }
 
@@ -1206,10 +1144,22 @@ static bool adopt_is_rebuild(const char *sql, const char *end, struct db_token *
            adopt_ends(sql, end);
 }
 
-/* What is owed need not be sound yet, if the text has it made anew before its COMMIT. */
+/* May a name mean another table behind that statement, or the transaction be over? */
+static bool adopt_ends_foresight(const char *sql, const char *end)
+{
+    return adopt_take(&sql, end, "release") || adopt_take(&sql, end, "alter") ||
+           (adopt_take(&sql, end, "drop") && adopt_take(&sql, end, "table")) ||
+           (adopt_take(&sql, end, "create") &&
+            sql_contains(sql, (size_t)(end - sql), "temp"));
+}
+
+/* What is owed need not be sound yet, if the text has it made anew before its COMMIT, and no
+ * ROLLBACK comes between these. */
 static void adopt_foresee_rebuilds(struct adopt *a, struct db_conn *c, const char *sql,
                                    const char *end)
 {
+    bool follows = c->ctx->rules >= DB_RULES_SCRIPT_PROOF_FOLLOWS, sees = true;
+
     if (!a->first || c->ctx->rules < DB_RULES_SCRIPT_PROVES ||
         sqlite3_get_autocommit(c->sqlite))
         return;
@@ -1219,11 +1169,14 @@ static void adopt_foresee_rebuilds(struct adopt *a, struct db_conn *c, const cha
 
         c->steps->used += 1 + (uint64_t)(next - sql) / 8;
         if (adopt_take(&sql, next, "commit") || adopt_take(&sql, next, "end")) return;
-        for (struct adopted *t = adopt_is_rebuild(sql, next, &name) ? a->first : NULL; t;
-             t = t->next) {
+        bool undoes = follows && adopt_take(&sql, next, "rollback");
+        bool rebuilds = sees && adopt_is_rebuild(sql, next, &name);
+
+        for (struct adopted *t = undoes || rebuilds ? a->first : NULL; t; t = t->next) {
             c->steps->used++;
-            t->rebuilt |= adopt_token_equals(&name, t->name);
+            t->rebuilt = !undoes && (t->rebuilt || adopt_token_equals(&name, t->name));
         }
+        if (follows && adopt_ends_foresight(sql, next)) sees = false;
         sql = next;
     }
 }
@@ -1402,11 +1355,12 @@ static bool adopt_is_refilled(struct db_conn *c, struct adopted *t, int *rc)
 {
     bool same = true, had = t->had, index = false;
     size_t n_kept = 0;
+    uint64_t sum;
 
     if (!t->emptied || c->ctx->rules < DB_RULES_SCRIPT_ROWS_COME_AGAIN) return true;
     for (const struct adopted *one = t->emptied; one; one = one->next) {
         had |= one->held != 0;
-        index |= one->held && adopt_is_index(one->name);
+        index |= one->held && proof_is_index(one->name);
     }
     if (had && adopt_is_there(c, t->name)) {
         if (t->unasked) sqlite3_free(adopt_dropping(c, t->name, NULL, &n_kept, rc));
@@ -1416,7 +1370,8 @@ static bool adopt_is_refilled(struct db_conn *c, struct adopted *t, int *rc)
         for (const struct adopted *one = t->emptied; one && same; one = one->next)
             same = !one->held ||
                    (index && sqlite3_stricmp(strrchr(one->name, '_'), "_content") == 0) ||
-                   one->held == adopt_sum_up(c, one->name);
+                   ((*rc = proof_sum_behind(c, one->name, &sum)) == SQLITE_OK &&
+                    one->held == sum);
     }
     adopt_free_all(t->emptied);
     t->emptied = NULL;
@@ -1434,7 +1389,7 @@ static void adopt_connect_anew(struct adopt *a, struct db_conn *c)
 }
 
 /* What is behind t was filled by the text: is that all, or did it list more? */
-static enum adopt_result adopt_end_filling(const struct adopt *a, struct db_conn *c,
+static enum adopt_result adopt_end_filling(struct adopt *a, struct db_conn *c,
                                            struct adopted *t, char text[ADOPT_TEXT],
                                            int *rc)
 {

@@ -44,6 +44,7 @@ struct adopt {
     bool due;                  /* something is to be done before the next statement */
     char *counters;            /* owned; SQL that has them as they were; or NULL */
     char left_out[ADOPT_TEXT]; /* which virtual tables, in words; "" = none */
+    char warning[ADOPT_TEXT];  /* the same for search indexes that stay in doubt */
 };
 enum adopt_result {
     ADOPT_NOTHING, /* an ordinary statement, to be run */
@@ -95,5 +96,7 @@ int adopt_close(struct adopt *a, struct db_conn *c);
 void adopt_undone(struct adopt *a);
 /* Which virtual tables were left out, in words that last as long as a; NULL: none. */
 const char *adopt_left_out(const struct adopt *a);
+/* The same for what has worked, but the client should know. */
+const char *adopt_warning(const struct adopt *a);
 
 #endif

@@ -5,8 +5,9 @@
  * texts here: a write does not find the words that it is to remove.
  *
  * Such an index is made anew, where nothing else changes by that.  One that keeps its texts has
- * them all.  One that has them elsewhere may be meant to cover only some, so it has to fit them
- * exactly when numbers are written as they were.
+ * them all.  One that has them elsewhere may be meant to cover only some.  So it has to fit them
+ * exactly when numbers are written as they were.  SQLite cannot write all so any more: then it is
+ * made anew on trial, and that stays if no word has changed but those of the numbers.
  *
  * Owner: whoever has the connection.  An int is SQLite's code.
  */
@@ -15,6 +16,7 @@
 
 #include <sqlite3.h>
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct logger;
@@ -27,12 +29,18 @@ struct digits_host {
     /* Run sql, which is freed and may be NULL, within the host's limits, until a row is
      * wanted: then *any. */
     int (*run)(void *arg, char *sql, uint64_t (*wanted)(sqlite3_stmt *s), bool *any);
+    int (*exec)(void *arg, const char *sql); /* savepoints, and what changes the schema */
 };
+
+/* Does the virtual table that was made so, by that module, keep all of its texts? */
+bool digits_keeps_texts(uint32_t rules, const char *module, const char *made);
 
 /* Of the virtual table that was made so.  One that is no full-text index, or cannot be read
  * here, stays as it is. */
 int digits_mend(const struct digits_host *host, uint32_t rules, const char *table,
                 const char *made, enum digits_found *found);
-void digits_report(enum digits_found found, const char *table, struct logger *logger);
+/* What stays in doubt is also added to warning (may be NULL), a text of size bytes. */
+void digits_report(enum digits_found found, const char *table, struct logger *logger,
+                   char *warning, size_t size);
 
 #endif

@@ -8,6 +8,7 @@
 
 #include "core/base/sip.h"
 #include "core/sql/own_tables.h"
+#include "core/sql/rules.h"
 #include "core/sql/text.h"
 
 /* Old dumps have only 15 digits of a real number.  Those of an R*Tree are floats, which often
@@ -39,13 +40,38 @@ static uint64_t proof_hash_row(sqlite3_stmt *s)
     return hash;
 }
 
+/* weighs: the bytes of the rows take steps, too. */
+static int proof_step(struct db_conn *c, sqlite3_stmt *s, bool weighs,
+                      uint64_t (*of_row)(sqlite3_stmt *s), uint64_t *sum,
+                      const uint64_t *enough)
+{
+    enum { BYTES_PER_STEP = 16 };
+    int rc = SQLITE_OK;
+
+    weight_begin(c->weight, c->steps);
+    steps_run(c->steps, s, UINT64_MAX);
+    while (!(enough && *sum == *enough) && (rc = sqlite3_step(s)) == SQLITE_ROW) {
+        uint64_t bytes = 0;
+
+        *sum += of_row(s);
+        if (!weighs) continue;
+        for (int i = 0; i < sqlite3_column_count(s); i++)
+            bytes += (uint64_t)sqlite3_column_bytes(s, i) + BYTES_PER_STEP;
+        if (steps_add(c->steps, bytes / BYTES_PER_STEP)) continue;
+        rc = SQLITE_INTERRUPT;
+        break;
+    }
+    steps_ran(c->steps);
+    weight_end();
+    return rc == SQLITE_DONE || rc == SQLITE_ROW ? SQLITE_OK : rc;
+}
+
 /* Run sql, which is freed, within the limits of any statement.  What of_row makes of its rows is
  * added to *sum, until that is *enough (may be NULL). */
 static int proof_run_until(struct db_conn *c, char *sql,
                            uint64_t (*of_row)(sqlite3_stmt *s), uint64_t *sum,
                            const uint64_t *enough)
 {
-    enum { BYTES_PER_STEP = 16 };
     sqlite3_stmt *s = NULL;
 
     if (!sql) return weight_lacks(SQLITE_NOMEM);
@@ -56,27 +82,12 @@ static int proof_run_until(struct db_conn *c, char *sql,
     int rc = sqlite3_prepare_v2(c->sqlite, sql, -1, &s, NULL);
     weight_end();
     c->steps->used += c->weight->plan_steps;
-    if (rc == SQLITE_OK) {
-        weight_begin(c->weight, c->steps);
-        steps_run(c->steps, s, UINT64_MAX);
-        while (!(enough && *sum == *enough) && (rc = sqlite3_step(s)) == SQLITE_ROW) {
-            uint64_t bytes = 0;
-
-            *sum += of_row(s);
-            for (int i = 0; i < sqlite3_column_count(s); i++)
-                bytes += (uint64_t)sqlite3_column_bytes(s, i) + BYTES_PER_STEP;
-            if (steps_add(c->steps, bytes / BYTES_PER_STEP)) continue;
-            rc = SQLITE_INTERRUPT;
-            break;
-        }
-        steps_ran(c->steps);
-        weight_end();
-    }
+    if (rc == SQLITE_OK) rc = proof_step(c, s, true, of_row, sum, enough);
     sqlite3_finalize(s);
     sqlite3_free(sql);
     counters_back(c, were);
     sqlite3_set_last_insert_rowid(c->sqlite, rowid);
-    return rc == SQLITE_DONE || rc == SQLITE_ROW ? SQLITE_OK : rc;
+    return rc;
 }
 
 static int proof_run(struct db_conn *c, char *sql, uint64_t *sum)
@@ -87,13 +98,8 @@ static int proof_run(struct db_conn *c, char *sql, uint64_t *sum)
 static enum proof_kind proof_kind_of(uint32_t rules, const char *module, const char *made)
 {
     if (own_keeps(rules, module, made, "_node") == OWN_YES) return PROOF_TREE;
-    if (sqlite3_stricmp(module, "fts5") == 0)
-        /* With content='' it may keep columns that are not indexed. */
-        return own_keeps(rules, module, made, "_content") == OWN_YES &&
-                       !sql_contains(made, strlen(made), "contentless_unindexed")
-                   ? PROOF_TEXTS
-                   : PROOF_FTS5_INDEX;
-    if (own_keeps(rules, module, made, "_content") == OWN_YES) return PROOF_TEXTS;
+    if (digits_keeps_texts(rules, module, made)) return PROOF_TEXTS;
+    if (sqlite3_stricmp(module, "fts5") == 0) return PROOF_FTS5_INDEX;
     return sqlite3_stricmp(module, "fts4") == 0 ? PROOF_FTS4_INDEX : PROOF_OTHER;
 }
 
@@ -153,6 +159,86 @@ int proof_find_rows(struct db_conn *c, const char *table, uint64_t sum, bool *ar
 
     *are = rc == SQLITE_OK && there == sum;
     return rc;
+}
+
+/* The values that a row of f_content or f_rowid has of its user, in columns that begin with that
+ * letter; without any, its number.  Full-text search numbers the rows of a dump anew. */
+static uint64_t proof_hash_own(sqlite3_stmt *s, char letter)
+{
+    uint64_t hash = 0;
+
+    for (int i = 1; i < sqlite3_column_count(s); i++) {
+        const char *name = sqlite3_column_name(s, i);
+
+        if (!name || *name != letter) continue;
+        const void *value = sqlite3_column_text(s, i);
+        size_t len = (size_t)sqlite3_column_bytes(s, i);
+        hash = sip_hash(hash, value ? value : "", len) | 1;
+    }
+    return hash ? hash : sip_hash((uint64_t)sqlite3_column_int64(s, 0), "", 0);
+}
+
+static uint64_t proof_hash_content(sqlite3_stmt *s)
+{
+    return proof_hash_own(s, 'c');
+}
+
+static uint64_t proof_hash_rowid(sqlite3_stmt *s)
+{
+    return proof_hash_own(s, 'a');
+}
+
+static uint64_t proof_hash_config(sqlite3_stmt *s)
+{
+    return proof_hash_own(s, 'v');
+}
+
+static uint64_t proof_count(sqlite3_stmt *s)
+{
+    (void)s;
+    return 1;
+}
+
+bool proof_is_index(const char *table)
+{
+    const char *kind = strrchr(table, '_');
+
+    return sqlite3_stricmp(kind, "_segdir") == 0 || sqlite3_stricmp(kind, "_data") == 0 ||
+           sqlite3_stricmp(kind, "_node") == 0;
+}
+
+int proof_sum_behind(struct db_conn *c, const char *table, uint64_t *sum)
+{
+    const char *kind = strrchr(table, '_');
+    uint64_t (*of_row)(sqlite3_stmt * s) =
+        sqlite3_stricmp(kind, "_content") == 0 ? proof_hash_content
+        : sqlite3_stricmp(kind, "_rowid") == 0 ? proof_hash_rowid
+        : sqlite3_stricmp(kind, "_config") == 0
+            ? proof_hash_config /* what its user has set */
+            : proof_count;
+    bool was = c->internal;
+    sqlite3_stmt *s = NULL;
+
+    *sum = 0;
+    if (of_row == proof_count && !proof_is_index(table)) return SQLITE_OK;
+    char *ask = sqlite3_mprintf("SELECT * FROM main.\"%w\"%s", table,
+                                of_row == proof_hash_config ? " WHERE k<>'version'"
+                                : of_row == proof_count     ? " LIMIT 1"
+                                                            : "");
+    int rc = ask ? SQLITE_OK : SQLITE_NOMEM;
+
+    schema_pay_for_look(c);
+    c->internal = true;
+    if (ask && own_is_ordinary(c->sqlite, table))
+        rc = sqlite3_prepare_v2(c->sqlite, ask, -1, &s, NULL);
+    if (s)
+        rc = proof_step(c, s, false, of_row, sum, NULL);
+    else if (rc == SQLITE_NOMEM)
+        (void)weight_lacks(rc);
+    sqlite3_finalize(s);
+    c->internal = was;
+    sqlite3_free(ask);
+    return c->ctx->rules >= DB_RULES_SCRIPT_PROOF_FOLLOWS ? rc : SQLITE_OK;
 }
 
 /* Only another virtual table tells them, which is made for so long. */
@@ -229,9 +315,20 @@ static int proof_run_for_digits(void *c, char *sql, uint64_t (*wanted)(sqlite3_s
     return rc;
 }
 
+static int proof_exec_for_digits(void *arg, const char *sql)
+{
+    struct db_conn *c = arg;
+    int rc = dbconn_exec(c, sql);
+
+    schema_pay(c, 1);
+    schema_changed(c->schema);
+    return rc;
+}
+
 int proof_mend_digits(struct db_conn *c, const char *table, enum digits_found *found)
 {
-    const struct digits_host host = {c->sqlite, c, proof_run_for_digits};
+    const struct digits_host host = {c->sqlite, c, proof_run_for_digits,
+                                     proof_exec_for_digits};
     sqlite3_stmt *s = NULL;
     int rc = proof_find_made(c, table, &s);
     char *made =

@@ -30,6 +30,12 @@ int proof_add_values(struct db_conn *c, const char *sql, const char *end, uint64
 int proof_sum_rows(struct db_conn *c, const char *table, bool numbers, uint64_t *sum);
 /* *are: the first rows of the table, or all, have that sum. */
 int proof_find_rows(struct db_conn *c, const char *table, uint64_t sum, bool *are);
+/* Of a table behind a virtual one: is it that of an index? */
+bool proof_is_index(const char *table);
+/* What such a table holds, as far as it is the same whether the module has written it or a
+ * dump: all values where the rows are kept, and of an index that it has any.  0 also where
+ * nothing can be said.  Before DB_RULES 12 it never failed. */
+int proof_sum_behind(struct db_conn *c, const char *table, uint64_t *sum);
 /* The words of a full-text index, and where they stand. */
 int proof_sum_words(struct db_conn *c, const char *table, enum proof_kind kind,
                     uint64_t *sum);

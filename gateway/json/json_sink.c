@@ -533,6 +533,14 @@ static void sink_on_request_failed(struct row_sink *sink, bool undone, const cha
     buf_append(&s->error, text, len);
 }
 
+static void sink_on_warned(struct row_sink *sink, const char *text, size_t len)
+{
+    struct json_sink *s = sink_of(sink);
+
+    buf_clear(&s->warning);
+    buf_append(&s->warning, text, len);
+}
+
 static bool sink_on_room_asked(struct row_sink *sink, void (*on_room)(void *arg),
                                void *arg)
 {
@@ -560,12 +568,14 @@ void json_sink_init(struct json_sink *s, const struct params *p)
                                             .written = sink_on_written,
                                             .failed = sink_on_failed,
                                             .request_failed = sink_on_request_failed,
+                                            .warned = sink_on_warned,
                                             .room = sink_on_room_asked};
 
     *s = (struct json_sink){.sink.ops = &ops};
     buf_init(&s->body, BODY_MAX);
     s->body.may_hold = sink_may_hold;
     buf_init(&s->error, 0);
+    buf_init(&s->warning, 0);
     arena_init(&s->arena, 0);
     json_init(&s->json, &s->body, params_has(p, PARAM_pretty));
     s->timings = params_has(p, PARAM_timings);
@@ -579,6 +589,7 @@ void json_sink_fini(struct json_sink *s)
 {
     buf_fini(&s->body);
     buf_fini(&s->error);
+    buf_fini(&s->warning);
     arena_fini(&s->arena);
 }
 
@@ -629,6 +640,10 @@ enum err json_sink_finish(struct json_sink *s, const struct json_envelope *e,
     if (error_len > 0) {
         json_key(j, "error");
         json_put_string(j->out, error, error_len);
+    }
+    if (s->warning.len > 0) {
+        json_key(j, "warning");
+        json_put_string(j->out, (const char *)s->warning.data, s->warning.len);
     }
     if (s->timings && e->elapsed_ns > 0) {
         json_key(j, "time");

@@ -473,11 +473,12 @@ def forms_of(path):
     return forms
 
 
-def load_form(node, memory, form):
+def load_form(node, memory, form, warns=False):
     empty(node, memory)
     before = len(node.log())
     answer = node.post("/db/load", form, headers=FILE if isinstance(form, bytes) else TEXT)
     assert answer.status == 200 and "error" not in answer.text, answer
+    assert ("'rebuild': f" in answer.json.get("warning", "")) == warns, answer
     return before
 
 
@@ -508,6 +509,68 @@ def test_so_is_one_over_a_view_that_makes_texts_of_them(shared, memory, text):
         assert shared.query("SELECT rowid FROM f('30000000000000004 OR b')") == [[1], [2]], name
 
 
+def over_a_view(memory, module, number, text, indexed, more=""):
+    """The view makes that text of the number p; the index has got another."""
+    return forms_of(databases.make(os.path.join(memory, "old"), lambda c: c.executescript(
+        "CREATE TABLE d(t, p); INSERT INTO d VALUES('a 7', %s), ('b', 2); %s;"
+        "CREATE VIEW v AS SELECT rowid AS id, rowid AS rowid, t, %s AS p FROM d; CREATE VIRTUAL TABLE f USING %s(t, p, content=v%s);"
+        "INSERT INTO f(rowid, t, p) VALUES(1, %s), (2, 'b', (SELECT p FROM v WHERE id = 2))"
+        % (number, more, text, module, ", content_rowid=id" * (module == "fts5"), indexed))))
+
+
+@pytest.mark.parametrize("module", ["fts4", "fts5"])
+@pytest.mark.parametrize("number, text, indexed, word", [
+    ("0.1 + 0.2", "json_array(p)", "'[0.3]'", "30000000000000004"), ("0.1 + 0.2", "quote(p)", "'3.00000000000000044408e-01'", "30000000000000004"),
+    ("676.9134521484375", "p", "'676.913452148437'", "9134521484375"), ("676.9134521484375", "p", "'676.913452148438'", "9134521484375")])
+def test_so_is_one_whose_numbers_sqlite_cannot_write_as_they_were(shared, memory, module, number, text, indexed, word):
+    skip_with_old_digits(shared)
+    forms = over_a_view(memory, module, number, text, "'a 7', " + indexed)
+    for name in "file", "shell":
+        load_form(shared, memory, forms[name])
+        assert shared.query("SELECT rowid FROM f WHERE f MATCH '%s OR b'" % word) == [[1], [2]], name
+
+
+@pytest.mark.parametrize("module", ["fts4", "fts5"])
+@pytest.mark.parametrize("text, indexed", [
+    ("json_array(p)", "'a 8', '[0.333333333333333]'"), ("json_array(p)", "'a', '[0.333333333333333]'"), ("json_array(p)", "'a 7', NULL"),
+    ("p", "'a 7', '0.33'"), ("substr(json_array(p), 12)", "'a 7', '3333333]'")])
+def test_one_that_differs_otherwise_stays_and_the_client_is_told(shared, memory, module, text, indexed):
+    skip_with_old_digits(shared)
+    forms = over_a_view(memory, module, "1.0 / 3", text, indexed)
+    for name in "file", "shell":
+        load_form(shared, memory, forms[name], warns=True)
+        assert shared.query("SELECT rowid FROM f WHERE f MATCH '33333333* OR b'") == [[1]] * ("333333333333333]" in indexed) + [[2]], name
+        assert shared.query("SELECT rowid FROM f WHERE f MATCH '3333333333333333*'") == [], name
+
+
+@pytest.mark.parametrize("module", ["fts4", "fts5"])
+def test_one_over_an_rtree_is_looked_at_too(shared, memory, module):
+    skip_with_old_digits(shared)
+    load_form(shared, memory, over_a_view(
+        memory, module, "0", "(SELECT x FROM r WHERE r.id = d.rowid)", "'a 7', '0.100000001490116'",
+        "CREATE VIRTUAL TABLE r USING rtree(id, w, x); INSERT INTO r VALUES(1, 0, 0.1), (2, 0, 2)")["file"], warns=module == "fts5")
+    assert shared.query("SELECT rowid FROM f WHERE f MATCH '100000001490116'") == [[1]] * (module == "fts5")
+
+
+def test_the_warning_of_a_load_comes_through_a_follower_and_the_shell(cluster, memory):
+    cluster.start(2)
+    skip_with_old_digits(cluster.leader())
+    path = with_old_digits(memory, "fts5(t, p, content=d)", "INSERT INTO d VALUES('secret', 1)")
+    follower = cluster.follower()
+    load_form(follower, memory, forms_of(path)["shell"], warns=True)
+    done = subprocess.run([RQLITE, "%s:%d" % (follower.host, follower.http), ".restore " + path], capture_output=True, text=True, stdin=subprocess.DEVNULL)
+    assert done.returncode == 0 and "'rebuild': f" in done.stderr, done
+
+
+@pytest.mark.parametrize("how", ["SAVEPOINT s; %s; ROLLBACK TO s", "CREATE TEMP TABLE f(f); %s",
+                                 "ALTER TABLE f RENAME TO g; CREATE VIRTUAL TABLE f USING fts5(t); %s"])
+def test_a_rebuild_that_does_not_reach_the_index_excuses_nothing(shared, memory, how):
+    text = forms_of(with_old_digits(memory, "fts5(t, p)", "UPDATE f_content SET c1 = 'other'"))["python"]
+    empty(shared, memory)
+    text = text.replace("COMMIT;", how % "INSERT INTO f(f) VALUES('rebuild')" + "; COMMIT;")
+    assert "is not sound" in shared.post("/db/load", text, headers=TEXT).text
+
+
 def test_a_row_with_the_word_rebuild_is_no_command(shared, memory):
     skip_with_old_digits(shared)
     text = forms_of(with_old_digits(memory, "fts5(t, p)"))["shell"]
@@ -519,7 +582,7 @@ def test_a_search_index_of_only_some_rows_stays(shared, memory):
     skip_with_old_digits(shared)
     forms = forms_of(with_old_digits(memory, "fts5(t, p, content=d)", "INSERT INTO d VALUES('secret', 1)"))
     for name, form in forms.items():
-        before = load_form(shared, memory, form)
+        before = load_form(shared, memory, form, warns=True)
         wait_until(lambda: "the search index f stays as it is" in shared.log()[before:], "a line for " + name)
         assert shared.query("SELECT rowid FROM f('secret OR b')") == [[2]], name
 
@@ -566,6 +629,16 @@ def test_a_file_does_not_grow_without_bound_by_its_indexes(shared, memory):
     with open(path, "rb") as f:
         answer = shared.post("/db/load", f.read(), headers=FILE)
     assert answer.status == 400 and "twice its size" in answer.text, answer
+
+
+def test_indexes_that_are_small_only_with_case_sensitive_like_load(shared, memory):
+    path = databases.make(os.path.join(memory, "like"), lambda c: c.executescript(
+        "CREATE TABLE t(a, b);" + "".join("CREATE INDEX i%d ON t(b) WHERE a LIKE 'X%%';" % i for i in range(8)) +
+        "PRAGMA case_sensitive_like=ON; INSERT INTO t VALUES('x', zeroblob(1000000)), ('X', 1)"))
+    with open(path, "rb") as f:
+        answer = shared.post("/db/load", f.read(), headers=FILE)
+    assert answer.status == 200 and "case_sensitive_like=ON" in answer.json["warning"], answer
+    assert shared.query("SELECT count(*) FROM dbstat WHERE name LIKE 'i_'") == [[8]]
 
 
 def rename_index(now, then, how):

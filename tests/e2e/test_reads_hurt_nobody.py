@@ -2,6 +2,7 @@
 import contextlib
 import json
 import os
+import select
 import socket
 import sqlite3
 import struct
@@ -194,6 +195,23 @@ def test_a8_a_load_ends_when_its_client_leaves(cluster, directory):
         hang_up(c)
         wait_until(lambda: running(leader) == 0, "its end", 10)
     assert leader.one("SELECT count(*) FROM mine") == 0
+
+
+def test_a8_so_does_one_whose_few_steps_take_long(node, directory):
+    node.start()
+    if node.query("SELECT CAST(0.1 + 0.2 AS TEXT)") == [["0.3"]]:
+        pytest.skip("built with the system's SQLite, which does not end amid a step")
+    c = sqlite3.connect(os.path.join(directory, "heavy"))
+    c.executescript("CREATE TABLE t(a, b); INSERT INTO t VALUES(printf('%.*c', 12000000, 'a'), printf('%%%.*cb', 900, 'a'));"
+                    "CREATE INDEX i ON t(a = b); PRAGMA writable_schema=ON; UPDATE sqlite_master SET sql=replace(sql, '=', 'LIKE')")
+    c.close()
+    c = node.connect()
+    with open(os.path.join(directory, "heavy"), "rb") as f:
+        c.request("POST", "/db/load", f.read())
+    wait_until(lambda: running(node) == 1, "a load under way")
+    assert not select.select([c.sock], [], [], 0.3)[0]
+    hang_up(c)
+    wait_until(lambda: running(node) == 0, "its end", 10)
 
 
 def test_a8_endless_reads_do_not_use_up_all_readers(node, naps):

@@ -184,7 +184,7 @@ static enum err check(const char *const *sql, struct why *why)
         if (sqlite3_exec(s, *sql, NULL, NULL, NULL) != SQLITE_OK)
             fail_msg("%s: %s", *sql, sqlite3_errmsg(s));
     sqlite3_close(s);
-    enum err e = dbfile_check(path, NULL, 0, NULL, NULL, why);
+    enum err e = dbfile_check(path, NULL, 0, NULL, NULL, NULL, why);
     unlink(path);
     return e;
 }
