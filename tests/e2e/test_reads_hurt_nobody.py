@@ -202,14 +202,16 @@ def test_a8_so_does_one_whose_few_steps_take_long(node, directory):
     if node.query("SELECT CAST(0.1 + 0.2 AS TEXT)") == [["0.3"]]:
         pytest.skip("built with the system's SQLite, which does not end amid a step")
     c = sqlite3.connect(os.path.join(directory, "heavy"))
-    c.executescript("CREATE TABLE t(a, b); INSERT INTO t VALUES(printf('%.*c', 12000000, 'a'), printf('%%%.*cb', 900, 'a'));"
-                    "CREATE INDEX i ON t(a = b); PRAGMA writable_schema=ON; UPDATE sqlite_master SET sql=replace(sql, '=', 'LIKE')")
+    c.execute("CREATE TABLE t(a, b)")
+    c.execute("INSERT INTO t VALUES(?, ?)", ("a" * 2000000, "%" + "a" * 900 + "b"))
+    c.executescript("CREATE INDEX i ON t(%s); PRAGMA writable_schema=ON; UPDATE sqlite_master SET sql=replace(sql, '=', 'LIKE')"
+                    % "+".join(["(a = b)"] * 30))
     c.close()
     c = node.connect()
     with open(os.path.join(directory, "heavy"), "rb") as f:
         c.request("POST", "/db/load", f.read())
     wait_until(lambda: running(node) == 1, "a load under way")
-    assert not select.select([c.sock], [], [], 0.3)[0]
+    assert not select.select([c.sock], [], [], 0.3)[0], c.getresponse().read()
     hang_up(c)
     wait_until(lambda: running(node) == 0, "its end", 10)
 
