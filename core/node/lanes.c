@@ -267,6 +267,7 @@ static void node_set_timer(struct node *n)
     if (heal_deadline_ms(n->heal) < at) at = heal_deadline_ms(n->heal);
     if (watch_deadline_ms(&n->watch) < at) at = watch_deadline_ms(&n->watch);
     if (room_deadline_ms(&n->room) < at) at = room_deadline_ms(&n->room);
+    if (node_majority_deadline_ms(n) < at) at = node_majority_deadline_ms(n);
     if (n->sharing && sharing_deadline_ms(n->sharing) < at)
         at = sharing_deadline_ms(n->sharing);
 
@@ -388,7 +389,8 @@ void node_after_turn(struct node *n)
     room_tell_hanging(&n->room);
     watch_entry(&n->watch, room_awaited(&n->room) || n->room.tells_hanging,
                 node_now_ms(n));
-    if (!raft_leader(n->raft)[0] || n->no_majority[0]) node_look_for_majority(n);
+    if (!raft_leader(n->raft)[0] || n->no_majority[0] || n->leaderless_ms)
+        node_look_for_majority(n);
     snapshots_tick(n->snapshots, node_now_ms(n));
     maintenance_consider(n->maintenance, node_now_ms(n));
     if (n->sharing) sharing_tick(n->sharing, node_now_ms(n));

@@ -10,7 +10,8 @@
 
 enum {
     LEADERLESS_MS = 5000, /* until it is said who is missing */
-    ELECTIONS = 5         /* that may fail for no lasting reason */
+    LOOK_MS = 1000,
+    ELECTIONS = 5 /* that may fail for no lasting reason */
 };
 
 /* Is who goes by this name where the member is listed? */
@@ -143,8 +144,10 @@ void node_look_for_majority(struct node *n)
 {
     char names[300] = "", why[sizeof n->no_majority] = "";
     size_t missing;
+    bool leaderless;
 
     if (n->peers == NULL) return;
+    leaderless = node_is_leaderless(n);
     if (raft_leader(n->raft)[0] || atomic_load(&n->joining)) {
         atomic_store(&n->removed, false);
         n->other_addr[0] = '\0';
@@ -179,9 +182,9 @@ void node_look_for_majority(struct node *n)
                  "majority. Keep the data directory of node %s, it may be all there is, "
                  "and see \"When a majority is lost\" in docs/operations.md",
                  missing, raft_config_voters(raft_config(n->raft)), names, n->o.id);
-    else if (node_is_leaderless(n) && node_missing_voters(n, true, names, sizeof names))
+    else if (leaderless && node_missing_voters(n, true, names, sizeof names))
         node_say_out_of_reach(n, names, why, sizeof why);
-    else if (node_is_leaderless(n))
+    else if (leaderless)
         node_say_unelected(n, why, sizeof why);
     if (strcmp(why, n->no_majority) == 0) return;
     pthread_mutex_lock(&n->lock);
@@ -190,6 +193,12 @@ void node_look_for_majority(struct node *n)
     if (why[0])
         logger_log(n->o.logger, missing || n->has_more_than ? LOGGER_ERROR : LOGGER_WARN,
                    "store", "%s", why);
+}
+
+/* Voters that may not campaign send nothing, and have no other timer. */
+uint64_t node_majority_deadline_ms(const struct node *n)
+{
+    return n->leaderless_ms && !n->no_majority[0] ? node_now_ms(n) + LOOK_MS : UINT64_MAX;
 }
 
 void node_was_removed(struct node *n)

@@ -48,6 +48,7 @@ bool node_may_take_over(struct node *n, const struct raft_message *m);
 
 /* majority.c */
 void node_look_for_majority(struct node *n);
+uint64_t node_majority_deadline_ms(const struct node *n); /* for the next look */
 
 /* admit.c */
 MUST_USE enum err node_open_net(struct node *n, struct why *why);
