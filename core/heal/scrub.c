@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
@@ -25,8 +24,7 @@
 enum {
     BYTES_PER_MS = 4096, /* 4 MB/s */
     PIECE_PAGES = 256,
-    IOPRIO_IDLE = 3 << 13, /* ioprio_set(2) */
-    NICEST = 19
+    IOPRIO_IDLE = 3 << 13 /* ioprio_set(2) */
 };
 
 struct scrub {
@@ -46,10 +44,10 @@ struct scrub {
 
 /* --- slowly ----------------------------------------------------------------------- */
 
+/* At the disk only.  It needs little of a processor, and a node that ends waits for it. */
 static void scrub_become_last(void)
 {
     (void)syscall(SYS_ioprio_set, 1, 0, IOPRIO_IDLE); /* 1, 0: this thread */
-    (void)setpriority(PRIO_PROCESS, (id_t)syscall(SYS_gettid), NICEST);
 }
 
 /* False: it is to end. */
