@@ -150,13 +150,15 @@ enum err blame_open(struct blame **out, struct io *io, const char *data_dir,
 
 enum err blame_add_witness(struct blame *b, const char *path, struct why *why)
 {
-    const struct last none = {.opposite = ~UINT64_C(0)};
     struct io_file *file = NULL;
+    struct last was;
     enum err e;
 
     if (b == NULL) return ERR_OK;
     e = b->io->ops->open(b->io, &file, path, IO_CREATE, why);
-    if (!e) e = b->io->ops->write(file, 0, &none, sizeof none, why);
+    if (!e) was = blame_read_last(b->io, file, 0);
+    if (!e)
+        e = b->io->ops->write(file, 0, &was, sizeof was, why); /* so that it has room */
     if (e)
         b->io->ops->close(file);
     else

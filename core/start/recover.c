@@ -80,6 +80,8 @@ static bool recover_is_done_again(struct recovery *r)
     struct snapshot_meta *s = &r->found.snapshot;
 
     if (s->config.old_last == 0 || s->config.index != s->index) return false;
+    if (r->found.lacks_applied > s->index)
+        return false; /* what is gone may have been writes */
     for (uint64_t at = s->index + 1; at <= wal_last(r->found.wal); at++)
         if (wal_read(r->found.wal, at, at, 1, recover_changes_nothing, &s->config, NULL))
             return false;

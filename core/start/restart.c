@@ -547,15 +547,16 @@ static enum err restart_keep_newer(const struct restarted *r,
 {
     uint64_t index, term;
     char witness[4200];
-    enum err e = ERR_OK;
+    enum err e;
 
     if (!restart_witness_file(o, witness, sizeof witness)) return ERR_OK;
     blame_ask_witness(o->io, witness, &index, &term);
-    if (index > r->snapshot.index && raft_term_of(r->raft, index) != term)
-        e = restart_keep_file(o->on_disk_path, o->logger,
-                              "it has entries that the log lacks (was an older data "
-                              "directory put back?)",
-                              why);
+    /* It goes on saying so, also through a run that applies nothing. */
+    if (index <= r->snapshot.index || raft_term_of(r->raft, index) == term) return ERR_OK;
+    e = restart_keep_file(o->on_disk_path, o->logger,
+                          "it has entries that the log lacks (was an older data "
+                          "directory put back?)",
+                          why);
     if (!e) (void)!o->io->ops->unlink(o->io, witness, NULL);
     return e;
 }

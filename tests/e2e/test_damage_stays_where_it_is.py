@@ -346,6 +346,39 @@ def test_a3_an_old_image_of_the_data_directory_costs_no_database_that_lies_elsew
     assert not os.path.exists(path + "-found-2")
 
 
+def test_a3_nor_after_a_start_that_has_applied_nothing(cluster):
+    node = cluster.add("-on-disk", "-on-disk-path", cluster.make_node("db").data + ".sqlite")
+    path, other = node.flags[-1], cluster.add()
+    node.write("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    shutil.copytree(node.kill().data, node.data + ".image")
+    fill(node.start(), 1, 3)
+    cluster.wait_same("SELECT n FROM t")
+    other.kill()
+    node.stop()
+    node.launch().wait_readyz("leader")  # alone it has no majority
+    node.stop()
+    shutil.rmtree(node.data)
+    os.rename(node.data + ".image", node.data)
+    node.launch().wait_log("entries that the log lacks")
+    assert found(node, path + "-found") == [1, 2, 3]
+
+
+def test_a3_a_second_recovery_is_a_new_one_also_for_who_has_lost_the_log_since_the_first(cluster):
+    nodes = cluster.start(2, *SNAPSHOTS_ONLY_WHEN_ASKED).nodes
+    nodes[0].write("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    for time in 1, 2:
+        cluster.wait_same("SELECT n FROM t")
+        for n in nodes:
+            with open(n.kill().in_data("raft", "peers.json"), "w", encoding="ascii") as f:
+                json.dump([{"id": m.id, "address": "127.0.0.1:%d" % m.raft} for m in nodes], f)
+        for segment in glob.glob(nodes[1].in_data("wal", "*.seg")) if time == 2 else ():
+            os.unlink(segment)
+        for n in nodes:
+            n.launch()
+        nodes[0].wait_ready().write("INSERT INTO t VALUES(%d, 0)" % time)
+    assert cluster.wait_same("SELECT n FROM t") == [[1], [2]]
+
+
 def test_a3_a_voter_keeps_a_log_from_before_a_recovery(cluster):
     nodes = cluster.start(3, *SNAPSHOTS_ONLY_WHEN_ASKED).nodes
     node = nodes[1]
