@@ -194,7 +194,7 @@ static bool files_is_table(struct session *s, const char *name)
     buf_append_str(
         &sql,
         "SELECT 1 FROM sqlite_master WHERE type IN ('table','view') AND name LIKE ");
-    sqltext_quote(&sql, '\'', name, strlen(name));
+    sqltext_quote(&sql, '\'', name, strcspn(name, ",")); /* the first of several */
     buf_append(&sql, "", 1);
     buf_append_str(&path, "db/query?q=");
     if (!buf_error(&sql)) client_append_escaped(&path, (const char *)sql.data);

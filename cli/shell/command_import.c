@@ -666,7 +666,8 @@ static void import_tell_stored(struct import *im, const json_t *results, size_t 
         stored += (size_t)json_integer_value(
             json_object_get(json_array_get(results, i), "rows_affected"));
     printf("%zu row%s imported%s%s\n", stored, stored == 1 ? "" : "s",
-           im->separator == ';'    ? "; semicolons stand between the values"
+           im->n_columns == 1      ? "" /* nothing stands between */
+           : im->separator == ';'  ? "; semicolons stand between the values"
            : im->separator == '\t' ? "; tabs stand between the values"
                                    : "",
            im->renamed ? "; columns of the same name got numbers: see .schema" : "");

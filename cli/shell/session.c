@@ -69,11 +69,23 @@ void session_fini(struct session *s)
 
 /* --- answers ---------------------------------------------------------------------- */
 
+/* What a server says, or a file, may have anything in it. */
+static void session_put_line(FILE *to, const char *fmt, va_list args) PRINTF_LIKE(2, 0);
+static void session_put_line(FILE *to, const char *fmt, va_list args)
+{
+    char *text;
+    int n = vasprintf(&text, fmt, args);
+
+    if (n >= 0) {
+        shown_put(to, text, (size_t)n);
+        free(text);
+    }
+    putc('\n', to);
+}
+
 void session_fail(struct session *s, const char *fmt, ...)
 {
     va_list args;
-    char *text;
-    int n;
 
     s->failed = true;
     if (s->transaction.open && !session_is_watched(s)) s->transaction.doomed = true;
@@ -82,13 +94,8 @@ void session_fail(struct session *s, const char *fmt, ...)
           s->errors);
     if (s->line) fprintf(s->errors, "line %u: ", s->line);
     va_start(args, fmt);
-    n = vasprintf(&text, fmt, args);
+    session_put_line(s->errors, fmt, args);
     va_end(args);
-    if (n >= 0) {
-        shown_put(s->errors, text, (size_t)n);
-        free(text);
-    }
-    putc('\n', s->errors);
 }
 
 void session_warn(const char *fmt, ...)
@@ -98,9 +105,8 @@ void session_warn(const char *fmt, ...)
     fflush(stdout);
     fputs("Warning: ", stderr);
     va_start(args, fmt);
-    vfprintf(stderr, fmt, args);
+    session_put_line(stderr, fmt, args);
     va_end(args);
-    putc('\n', stderr);
 }
 
 /* What was to be shown is lost: a script may be about to delete it. */
@@ -439,8 +445,10 @@ static enum session_sql session_show_reply(struct session *s,
         {
             if (!session_show_result(s, result, kind)) outcome = SESSION_SQL_FAILED;
         }
-    if (!results || (refused_by_node(json_string_value(session_last_error(results))) &&
-                     !session_is_raised(s, session_last_error(results))))
+    /* To the sqlite3 shell, too, a paste is one input, which ends at its first error. */
+    if (!results || (outcome == SESSION_SQL_FAILED && session_is_typed(s)) ||
+        (refused_by_node(json_string_value(session_last_error(results))) &&
+         !session_is_raised(s, session_last_error(results))))
         session_stop(s);
     json_decref(json);
     return outcome;

@@ -1458,6 +1458,14 @@ def pasted(text):
     return "\x1b[200~" + text.replace("\n", "\r") + "\x1b[201~"
 
 
+@pytest.mark.parametrize("wrong", ["INSERT INTO nosuch SELECT * FROM t;", "CREATE TABLE t(a);", "BEGN;"])
+def test_a_paste_ends_at_its_first_error(table, terminal, wrong):
+    t = terminal(table)
+    t.command(pasted(wrong + "\nDELETE FROM t;\n"))
+    t.expect("not run, nor what follows it.*DELETE")
+    assert table.count() == 3
+
+
 def test_a_line_that_began_in_a_paste_belongs_to_it(table, terminal):
     t = terminal(table)
     t.command(pasted(".backup /nosuch/x\nEXPLAIN QUERY PLAN\nDELETE FROM t;"))
