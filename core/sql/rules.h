@@ -207,6 +207,9 @@ enum {
     /* The planner's figures count whenever they are read with the schema, and so does each
      * attempt at a plan that is refused. */
     DB_RULES_FIGURES_COUNT = 12,
+    /* So do the bytes that are sorted, the levels by which JSON is indented, and the numbers
+     * that are looked at for a search index. */
+    DB_RULES_SORTS_COUNT = 12,
     /* A script's proof knows what was rolled back. */
     DB_RULES_SCRIPT_PROOF_FOLLOWS = 12,
 };

@@ -11,6 +11,7 @@
  */
 #pragma weak weight_value
 #pragma weak weight_all
+#pragma weak weight_little
 #pragma weak weight_since
 
 /* p: where SQLite has allocated the value.  False: there are too many. */
@@ -79,7 +80,12 @@ int sqlite3VdbeSorterInit(sqlite3 *db, int fields, VdbeCursor *c)
 
 int sqlite3VdbeSorterWrite(const VdbeCursor *c, Mem *row)
 {
+    enum { TIMES = 4 }; /* it may be written to a file, and read and merged again */
     sqlite3 *db = c->uc.pSorter->db;
+
+    if (weight_since && weight_since(DB_RULES_SORTS_COUNT) &&
+        !weight_little(TIMES * (u64)row->n))
+        return SQLITE_INTERRUPT;
     bool begun = levels_begin(db);
     int rc = plain_sqlite3VdbeSorterWrite(c, row);
 

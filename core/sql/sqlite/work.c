@@ -921,7 +921,10 @@ static void jsonSetFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 /* It would write nothing once for each level. */
 static void jsonPrettyIndent(JsonPretty *p)
 {
-    if (p->szIndent > 0) plain_jsonPrettyIndent(p);
+    if (p->szIndent == 0) return;
+    if (weight_since && weight_since(DB_RULES_SORTS_COUNT))
+        (void)work_on_list(p->nIndent);
+    plain_jsonPrettyIndent(p);
 }
 
 static void jsonReplaceFunc(sqlite3_context *c, int argc, sqlite3_value **argv)

@@ -1552,6 +1552,34 @@ static void e1_savepoints_count_the_same_on_every_node(void **state)
 }
 
 /* Each value that is passed on the way to one takes longer than its only byte says. */
+static uint64_t steps_by(uint32_t rules, const char *sql)
+{
+    struct fixture f;
+
+    fixture_open(&f, false, false);
+    f.ctx.rules = rules;
+    execute(&f, "CREATE TABLE l(a)", NULL);
+    if (strstr(execute(&f, sql, NULL), "error")) fail_msg("%s", fixture_text(&f));
+    uint64_t used = f.db->steps.used;
+    fixture_close(&f);
+    return used;
+}
+
+static void a1_what_is_sorted_or_indented_counts(void **state)
+{
+    static const char *const writes[] = {
+        COUNT_TO(300) "SELECT i, printf('%.20000c', 'x') FROM c ORDER BY -i",
+        COUNT_TO(
+            20) "INSERT INTO l SELECT count(json_pretty(printf('%.900c%d%.900c', '[', i,"
+                " ']'), ' ')) FROM c"};
+
+    (void)state;
+    if (!row_new) skip();
+    for (size_t i = 0; i < sizeof writes / sizeof *writes; i++)
+        assert_in_range(steps_by(DB_RULES, writes[i]),
+                        2 * steps_by(DB_RULES_SORTS_COUNT - 1, writes[i]), UINT32_MAX);
+}
+
 static void a1_json_counts_what_it_passes(void **state)
 {
     static const char *const calls[] = {
@@ -1878,6 +1906,7 @@ int main(void)
         cmocka_unit_test(a1_savepoints_count),
         cmocka_unit_test(e1_cursors_count_the_same_on_every_node),
         cmocka_unit_test(e1_savepoints_count_the_same_on_every_node),
+        cmocka_unit_test(a1_what_is_sorted_or_indented_counts),
         cmocka_unit_test(a1_json_counts_what_it_passes),
         cmocka_unit_test(a1_what_is_prepared_in_vain_counts),
         cmocka_unit_test(a1_a_table_that_is_dropped_counts_its_pages),
