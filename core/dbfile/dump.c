@@ -1153,6 +1153,10 @@ enum err dbfile_dump(struct db_conn *c, const char *const *tables, int fd,
     dump_put_hint(&d);
     dump_put(&d, "PRAGMA foreign_keys=OFF;\n");
     if (dump_all(&d)) dump_put_encoding(&d);
+    /* Indexes and constraints go by it. */
+    if (dbconn_int(c, "SELECT 'a' NOT LIKE 'A' AND EXISTS (SELECT 1 FROM sqlite_schema"
+                      " WHERE instr(lower(sql), 'like'))") == 1)
+        dump_put(&d, "PRAGMA case_sensitive_like=ON;\n");
     dump_put(&d, "BEGIN TRANSACTION;\n");
     if (dump_all(&d)) dump_put_number(&d, "user_version");
     if (dump_all(&d)) dump_put_number(&d, "application_id");

@@ -320,6 +320,73 @@ static enum err reindex_mend_each(sqlite3 *sqlite, struct indexes *in,
     return e;
 }
 
+static bool reindex_count_entries(sqlite3 *sqlite, const struct index *i, uint64_t *n)
+{
+    return reindex_ask(
+        sqlite,
+        sqlite3_mprintf("SELECT total(ncell) FROM temp.dbstat WHERE name=%Q", i->name), n,
+        1);
+}
+
+/* SQLite's own check does not see the rows that an index on some has too many. */
+static bool reindex_has_other_size(sqlite3 *sqlite, struct index *i)
+{
+    uint64_t before, after;
+
+    if (!reindex_count_entries(sqlite, i, &before) ||
+        sqlite3_exec(sqlite, "BEGIN", NULL, NULL, NULL) != SQLITE_OK)
+        return false;
+    bool same = indexes_make_anew(sqlite, i) == SQLITE_OK &&
+                reindex_count_entries(sqlite, i, &after) && after == before;
+    sqlite3_exec(sqlite, "ROLLBACK", NULL, NULL, NULL);
+    return !same;
+}
+
+/* What is wrong with the indexes that may not fit, of tables that have a LIKE somewhere. */
+static uint64_t reindex_count_faults(sqlite3 *sqlite, const struct indexes *in)
+{
+    static const char likes[] =
+        "SELECT 1 FROM sqlite_schema WHERE tbl_name=%Q COLLATE NOCASE"
+        " AND instr(lower(sql), 'like')";
+    static const char check[] = "SELECT count(*) FROM temp.pragma_integrity_check(%Q)"
+                                " WHERE integrity_check <> 'ok'";
+    const char *table = NULL;
+    uint64_t all = 0, n;
+    bool has_like = false;
+
+    for (struct index *i = in->all; i < in->all + in->n; i++) {
+        if (i->state == FITS) continue;
+        if (!table || strcmp(table, i->table) != 0) {
+            table = i->table;
+            has_like = reindex_ask(sqlite, sqlite3_mprintf(likes, table), &n, 1);
+            if (has_like && reindex_ask(sqlite, sqlite3_mprintf(check, table), &n, 1))
+                all += n;
+        }
+        all += has_like && i->computed && reindex_has_other_size(sqlite, i);
+    }
+    return all;
+}
+
+static bool reindex_heed_case(sqlite3 *sqlite, bool on)
+{
+    return sqlite3_exec(sqlite,
+                        on ? "PRAGMA case_sensitive_like=1"
+                           : "PRAGMA case_sensitive_like=0",
+                        NULL, NULL, NULL) == SQLITE_OK;
+}
+
+/* Do they show that they were made with case_sensitive_like?  Then it stays on. */
+static bool reindex_shows_case(sqlite3 *sqlite, const struct indexes *in)
+{
+    uint64_t without;
+
+    sqlite3_exec(sqlite, "PRAGMA ignore_check_constraints=1", NULL, NULL, NULL);
+    without = reindex_count_faults(sqlite, in);
+    if (without == 0 || !reindex_heed_case(sqlite, true)) return false;
+    return reindex_count_faults(sqlite, in) < without ||
+           !reindex_heed_case(sqlite, false);
+}
+
 /* case_sensitive_like is in no file, so who has made indexes with it sets it at each start.  It
  * holds for all of them. */
 static enum err reindex_mend_all(sqlite3 *sqlite, struct indexes *in,
@@ -329,14 +396,12 @@ static enum err reindex_mend_all(sqlite3 *sqlite, struct indexes *in,
     static const char needs[] = "the file's indexes are right only with PRAGMA "
                                 "case_sensitive_like=ON: send that before anything else";
     struct why first = {0}, second = {0};
-    bool too_many = false;
+    bool too_many = false, shown = reindex_shows_case(sqlite, in);
     enum err e = reindex_mend_each(sqlite, in, a, &too_many, &first);
 
-    if (!e) return e;
-    if (!too_many ||
-        sqlite3_exec(sqlite, "PRAGMA case_sensitive_like=1", NULL, NULL, NULL) !=
-            SQLITE_OK ||
-        reindex_mend_each(sqlite, in, a, &too_many, &second) != ERR_OK || a->over)
+    if (!e && !shown) return e;
+    if (e && (shown || !too_many || !reindex_heed_case(sqlite, true) ||
+              reindex_mend_each(sqlite, in, a, &too_many, &second) != ERR_OK || a->over))
         return why_set(why, e, "%s", second.code ? second.text : first.text);
     logger_warn(logger, "load", "%s", needs);
     if (warning) snprintf(warning, DB_WARNING_MAX, "%s", needs);
@@ -490,7 +555,7 @@ static void reindex_limit_growth(sqlite3 *sqlite)
                       &pages, 1);
 }
 
-/* modules: those that stay; NULL: none.  It is to be closed also after an error. */
+/* modules: those that stay.  It is to be closed also after an error. */
 static enum err reindex_open(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
                              const struct db *d, const char *scratch_dir,
                              struct db_allowance *a, const char **modules,
@@ -535,7 +600,8 @@ enum err dbfile_reindex(const char *path, const struct db *d, const char *scratc
     struct indexes in = {0};
     sqlite3 *sqlite = NULL;
     sqlite3_vfs *vfs = NULL;
-    enum err e = reindex_open(&sqlite, &vfs, path, d, scratch_dir, a, NULL, why);
+    enum err e = reindex_open(&sqlite, &vfs, path, d, scratch_dir, a,
+                              (const char *[]){"dbstat", NULL}, why);
 
     if (!e && indexes_read(sqlite, &in) != SQLITE_OK)
         e = dbfile_invalid(why, sqlite3_errmsg(sqlite));

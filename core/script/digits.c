@@ -8,12 +8,17 @@
 
 #include "core/base/logger.h"
 #include "core/base/sip.h"
+#include "core/base/text.h"
 #include "core/sql/own_tables.h"
 #include "core/sql/rules.h"
 #include "core/sql/text.h"
 #include "core/sql/weight.h"
 
-enum { THEN = 15 }; /* digits */
+enum {
+    THEN = 15, /* digits */
+    WRITING =
+        4 << 10 /* bytes, as weight_work() counts: as much work is it to write a number */
+};
 
 static _Thread_local uint64_t digits_read; /* a hash of what digits_differ() has seen */
 
@@ -52,6 +57,7 @@ static uint64_t digits_differ(sqlite3_stmt *s)
                     sip_hash(digits_read, text, (size_t)sqlite3_column_bytes(s, i));
             continue;
         }
+        if (weight_since(DB_RULES_SORTS_COUNT)) (void)weight_work(WRITING);
         sqlite3_snprintf(sizeof then, then, "%!.15g", sqlite3_column_double(s, i));
         const char *now = (const char *)sqlite3_column_text(s, i);
         if (now && strcmp(now, then) != 0) return 1;
@@ -191,6 +197,7 @@ static void digits_note_text(const char *text)
         if (text[len] == 'e' && (text[len + 1] == '+' || text[len + 1] == '-'))
             len += 2 + strspn(text + len + 2, FIGURES);
         if (len >= sizeof now) continue;
+        if (!weight_work(4 * WRITING)) return; /* its statement is interrupted */
         memcpy(now, text, len);
         now[whole] = '.';
         now[len] = '\0';
@@ -389,12 +396,14 @@ void digits_report(enum digits_found found, const char *table, struct logger *lo
     if (found == DIGITS_IN_DOUBT && warning) {
         size_t len = strlen(warning);
         bool more = strstr(warning, doubt) != NULL;
+        char name[TEXT_BRIEF_MAX];
 
+        text_brief(name, table);
         sqlite3_snprintf((int)(size - len), warning + len, "%s%s%.100s",
                          more  ? ", "
                          : len ? "; "
                                : "",
-                         more ? "" : doubt, table);
+                         more ? "" : doubt, name);
     }
     if (found == DIGITS_MENDED)
         logger_info(logger, "load",

@@ -641,6 +641,47 @@ def test_indexes_that_are_small_only_with_case_sensitive_like_load(shared, memor
     assert shared.query("SELECT count(*) FROM dbstat WHERE name LIKE 'i_'") == [[8]]
 
 
+@pytest.mark.parametrize("index", ["INDEX i ON t(a) WHERE a NOT LIKE 'a%'", "INDEX i ON t(a LIKE 'a%', a)",
+                                   "UNIQUE INDEX i ON t(lower(a)) WHERE a LIKE 'a%'"])
+@pytest.mark.parametrize("setting", ["ON", "OFF"])
+def test_an_index_keeps_the_like_that_it_was_made_with(node, index, setting):
+    pragma = "PRAGMA case_sensitive_like=" + setting
+    node.start().execute(pragma, "CREATE TABLE t(a)", "CREATE " + index, "INSERT INTO t VALUES('Ab'), ('b')",
+                         "INSERT OR IGNORE INTO t VALUES('ab')")
+    file, dump = node.get("/db/backup").body, node.get("/db/backup?fmt=sql").body
+    answer = node.post("/db/load", file, headers=FILE)
+    assert ("case_sensitive_like=ON" in answer.json.get("warning", "")) == (setting == "ON"), answer
+    node.execute(pragma)
+    assert node.query("PRAGMA integrity_check") == [["ok"]]
+    node.execute("DROP TABLE t", "PRAGMA case_sensitive_like=OFF")
+    assert "error" not in node.post("/db/load", dump, headers={"Content-Type": "text/plain"}).text
+    node.execute(pragma)
+    assert node.query("PRAGMA integrity_check") == [["ok"]]
+
+
+def search_over(view, name="f"):
+    """An empty search index, whose texts a view has."""
+    return lambda c: c.executescript(
+        "CREATE TABLE t(id INTEGER PRIMARY KEY); WITH c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c LIMIT 300) INSERT INTO t SELECT i FROM c;"
+        "CREATE VIEW v AS SELECT id, %s AS a FROM t; CREATE VIRTUAL TABLE \"%s\" USING fts5(a, content=v, content_rowid=id)" % (view, name))
+
+
+def test_a1_the_numbers_that_are_looked_at_for_a_search_index_count(node, memory):
+    node.start("-db-max-write-time", "200ms")
+    for words, ends in (("1.234567890123456 " + "x" * 4000, False), ("1.234567890123456e-300 " * 170, True)):
+        path = databases.make(os.path.join(memory, "many%d" % ends), search_over("'%s'" % words))
+        load_file(node, path)
+        dump = node.get("/db/backup?fmt=sql").body
+        node.execute("DROP TABLE f", "DROP VIEW v", "DROP TABLE t")
+        assert ("execute timeout" in node.post("/db/load", dump, headers={"Content-Type": "text/plain"}).text) == ends
+
+
+def test_a_warning_brings_no_control_character_to_the_terminal(shared, memory):
+    path = databases.make(os.path.join(memory, "escape"), search_over("'1.234567890123456789'", "f\x1b[2J"))
+    shell = subprocess.run([RQLITE, "-p", str(shared.http)], input=".restore %s\n" % path, capture_output=True, text=True, check=False)
+    assert "Warning" in shell.stderr and "\x1b" not in shell.stderr + shell.stdout, shell
+
+
 def rename_index(now, then, how):
     """Let SQLite take an index for another one than that which it has filled."""
     return "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET name='%s', sql='CREATE %s' WHERE name='%s'" % (then, how.replace("'", "''"), now)
