@@ -210,6 +210,8 @@ enum {
     /* So do the bytes that are sorted, the levels by which JSON is indented, and the numbers
      * that are looked at for a search index. */
     DB_RULES_SORTS_COUNT = 12,
+    /* And the tables that a PRAGMA goes through, and the values of a wide row. */
+    DB_RULES_WALKS_COUNT = 12,
     /* A script's proof knows what was rolled back. */
     DB_RULES_SCRIPT_PROOF_FOLLOWS = 12,
 };

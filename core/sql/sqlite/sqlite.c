@@ -48,3 +48,5 @@
 #include "core/sql/sqlite/checks.c"
 
 #include "core/sql/sqlite/made.c"
+
+#include "core/sql/sqlite/pragma.c"

@@ -312,6 +312,13 @@ static void work_on_header(int columns)
     if (work_since_9()) work_on_list((u64)columns);
 }
 
+static void work_on_values(int n)
+{
+    enum { VALUE = 2 }; /* places */
+
+    if (!weight_since || weight_since(DB_RULES_WALKS_COUNT)) work_on_list((u64)n * VALUE);
+}
+
 /* For integrity_check and quick_check, which go through a tree in one step. */
 static int checkRef(IntegrityCk *check, Pgno page)
 {

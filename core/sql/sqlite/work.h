@@ -282,6 +282,7 @@ static int vacuum_makes(const char *sql);
 static void work_on_arguments(const struct sqlite3_context *);
 static void work_on_small(const struct sqlite3_context *);
 static void work_on_header(int columns);
+static void work_on_values(int n);
 
 /* Values of JSON that the function at hand has passed. */
 static _Thread_local unsigned long long work_passed;
@@ -291,6 +292,9 @@ static _Thread_local unsigned long long work_passed;
     do {                                                                                 \
         if ((n) > 32) work_on_header(n);                                                 \
     } while (0)
+
+/* The same for the values that one step handles. */
+#define work_wide(n) ((n) > 32 ? work_on_values(n) : (void)0)
 
 /* Where a comparison with a pattern began, and the variables that say where it is. */
 struct work_match {

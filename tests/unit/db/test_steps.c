@@ -1551,14 +1551,13 @@ static void e1_savepoints_count_the_same_on_every_node(void **state)
     for (int i = 0; i < 2; i++) fixture_close(&f[i]);
 }
 
-/* Each value that is passed on the way to one takes longer than its only byte says. */
-static uint64_t steps_by(uint32_t rules, const char *sql)
+static uint64_t steps_by(uint32_t rules, const char *schema, const char *sql)
 {
     struct fixture f;
 
     fixture_open(&f, false, false);
     f.ctx.rules = rules;
-    execute(&f, "CREATE TABLE l(a)", NULL);
+    execute(&f, "CREATE TABLE l(a)", schema, NULL);
     if (strstr(execute(&f, sql, NULL), "error")) fail_msg("%s", fixture_text(&f));
     uint64_t used = f.db->steps.used;
     fixture_close(&f);
@@ -1576,10 +1575,43 @@ static void a1_what_is_sorted_or_indented_counts(void **state)
     (void)state;
     if (!row_new) skip();
     for (size_t i = 0; i < sizeof writes / sizeof *writes; i++)
-        assert_in_range(steps_by(DB_RULES, writes[i]),
-                        2 * steps_by(DB_RULES_SORTS_COUNT - 1, writes[i]), UINT32_MAX);
+        assert_in_range(steps_by(DB_RULES, NULL, writes[i]),
+                        2 * steps_by(DB_RULES_SORTS_COUNT - 1, NULL, writes[i]),
+                        UINT32_MAX);
 }
 
+static void a1_tables_and_columns_that_are_passed_count(void **state)
+{
+    static const struct {
+        const char *begin, *name, *behind, *end, *write;
+    } cases[] = {
+        {"", "CREATE TABLE t", "(a);", "",
+         "INSERT INTO l SELECT count(*) FROM c CROSS JOIN pragma_table_list(i)"},
+        {"", "CREATE TABLE t", "(a);", "",
+         "INSERT INTO l SELECT count((SELECT i FROM pragma_foreign_key_check)) FROM c"},
+        {"CREATE TABLE k(a", ", c", "", ")", "REPLACE INTO k(rowid) SELECT 1 FROM c"},
+        {"CREATE TABLE k(a ANY CHECK(0)", ", c", " ANY", ") STRICT",
+         "INSERT OR IGNORE INTO k(a) SELECT 1 FROM c"},
+        {"CREATE VIRTUAL TABLE k USING fts5(a", ", c", "", ")",
+         "INSERT INTO k(k) SELECT 'integrity-check' FROM c"}};
+
+    (void)state;
+    if (!row_new) skip();
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char schema[32 << 10], write[300];
+        int n = sprintf(schema, "%s", cases[i].begin);
+
+        for (int k = 0; k < 1000; k++)
+            n += sprintf(schema + n, "%s%d%s", cases[i].name, k, cases[i].behind);
+        strcpy(schema + n, cases[i].end);
+        snprintf(write, sizeof write, "%s%s", COUNT_TO(5000), cases[i].write);
+        assert_in_range(steps_by(DB_RULES, schema, write),
+                        2 * steps_by(DB_RULES_WALKS_COUNT - 1, schema, write),
+                        UINT32_MAX);
+    }
+}
+
+/* Each value that is passed on the way to one takes longer than its only byte says. */
 static void a1_json_counts_what_it_passes(void **state)
 {
     static const char *const calls[] = {
@@ -1907,6 +1939,7 @@ int main(void)
         cmocka_unit_test(e1_cursors_count_the_same_on_every_node),
         cmocka_unit_test(e1_savepoints_count_the_same_on_every_node),
         cmocka_unit_test(a1_what_is_sorted_or_indented_counts),
+        cmocka_unit_test(a1_tables_and_columns_that_are_passed_count),
         cmocka_unit_test(a1_json_counts_what_it_passes),
         cmocka_unit_test(a1_what_is_prepared_in_vain_counts),
         cmocka_unit_test(a1_a_table_that_is_dropped_counts_its_pages),

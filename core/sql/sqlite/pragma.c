@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * pragma: a PRAGMA that goes through all tables counts for each of them.
+ *
+ * It does so while it is prepared, and allocates nothing for the tables that it passes over.  As
+ * a table-valued function it is prepared again for each row of a join.
+ *
+ * The function stands in the place of SQLite's own, as those of work.c.
+ */
+
+/* In bytes of work.  table_list looks for a view or virtual table whose columns it does not know,
+ * and begins anew after each: with one that stays unknown, once for every table. */
+static u64 pragma_walk(const Schema *schema, bool lists)
+{
+    enum { TABLE = 128, LETTER = 4 };
+    u64 tables = (u64)sqliteHashCount(&schema->tblHash), work = tables * TABLE;
+    bool unknown = false;
+
+    for (HashElem *e = sqliteHashFirst(&schema->tblHash); e; e = sqliteHashNext(e)) {
+        const Table *t = sqliteHashData(e);
+
+        work += strlen(t->zName) * LETTER;
+        unknown |= t->nCol == 0;
+    }
+    return work + (lists && unknown ? tables * tables * PLACE : 0);
+}
+
+/* NULL: SQLite does not know it. */
+static const PragmaName *pragma_named(sqlite3 *db, const Token *name)
+{
+    char *text = sqlite3NameFromToken(db, name);
+    const PragmaName *p = text ? pragmaLocate(text) : NULL;
+
+    sqlite3DbFree(db, text);
+    return p;
+}
+
+void sqlite3Pragma(Parse *parse, Token *first, Token *second, Token *value, int minus)
+{
+    sqlite3 *db = parse->db;
+
+    plain_sqlite3Pragma(parse, first, second, value, minus);
+    if (parse->nErr || !weight_since || !weight_since(DB_RULES_WALKS_COUNT)) return;
+    const PragmaName *p = pragma_named(db, second && second->n > 0 ? second : first);
+    bool lists = p && p->ePragTyp == PragTyp_TABLE_LIST;
+
+    if (!p || !(lists || p->ePragTyp == PragTyp_INTEGRITY_CHECK ||
+                p->ePragTyp == PragTyp_OPTIMIZE ||
+                (p->ePragTyp == PragTyp_FOREIGN_KEY_CHECK && !value)))
+        return;
+    for (int i = 0; i < db->nDb; i++)
+        if (db->aDb[i].pSchema) work_on(pragma_walk(db->aDb[i].pSchema, lists));
+}
