@@ -1462,6 +1462,21 @@ static void exec_set_back(struct run *r, const struct db_setting *were, size_t n
     r->session |= db_settings_back(r->d, were, n);
 }
 
+/* What the client should know of a text that has worked; NULL: nothing. */
+static const char *exec_warning_of(const struct run *r, const struct db_stmt *in,
+                                   const struct adopt *a)
+{
+    static const char line[] = DB_DUMP_HEEDS_CASE;
+
+    if (adopt_warning(a) || !r->req->script) return adopt_warning(a);
+    if (in->sql_len < sizeof line - 1 || memcmp(in->sql, line, sizeof line - 1) != 0 ||
+        db_settings_heed_case(r->d))
+        return NULL;
+    return "the dump was made with PRAGMA case_sensitive_like=ON, and is loaded without: "
+           "to have its indexes and computed columns as they were, send that PRAGMA "
+           "first";
+}
+
 static void exec_run_string(struct run *r, const struct db_stmt *in)
 {
     struct adopt_host host = {db_whose_fault, db_encode_empty, &r->d->rows_affected,
@@ -1482,7 +1497,8 @@ static void exec_run_string(struct run *r, const struct db_stmt *in)
     int rc = exec_over(r) ? SQLITE_OK : adopt_close(&owed, r->c);
     if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
     if (!exec_over(r) && *failure) exec_tell_error(r, false, failure);
-    const char *left_out = adopt_left_out(&owed), *warning = adopt_warning(&owed);
+    const char *left_out = adopt_left_out(&owed),
+               *warning = exec_warning_of(r, in, &owed);
     struct row_sink *s = warning && !exec_over(r) ? exec_hearer(r) : NULL;
     if (s && s->ops->warned) s->ops->warned(s, warning, strlen(warning));
     if (!exec_over(r) && left_out) exec_tell_request_failed(r, left_out);

@@ -6,6 +6,7 @@
  * too: so who asks, by PRAGMA or by LIKE, hears what writes go by.
  */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "core/db/internal.h"
@@ -35,6 +36,17 @@ void db_settings_clear(struct db *d)
     s->n = 0;
     pthread_mutex_unlock(&s->lock);
     atomic_fetch_add(&d->replaced, 1);
+}
+
+bool db_settings_heed_case(const struct db *d)
+{
+    for (const struct db_setting *s = d->settings.set;
+         s < d->settings.set + d->settings.n; s++)
+        if (strcmp(s->pragma->name, "case_sensitive_like") == 0)
+            return atoi(s->value) != 0 || !sqlite3_stricmp(s->value, "on") ||
+                   !sqlite3_stricmp(s->value, "yes") ||
+                   !sqlite3_stricmp(s->value, "true");
+    return false;
 }
 
 size_t db_settings_copy(const struct db *d, struct db_setting *out)

@@ -1110,6 +1110,26 @@ static void dump_put_hint(struct dump *d)
                     "'.dbconfig defensive off' FILE\n");
 }
 
+/* Indexes and constraints go by case_sensitive_like.  The PRAGMA itself would make many versions
+ * of SQLite refuse them, and would hold for what follows the dump. */
+static void dump_put_case(struct dump *d)
+{
+    sqlite3_stmt *s = dump_prepare(
+        d, "SELECT tbl_name, sql FROM sqlite_schema WHERE type IN ('table', 'index')");
+    bool any = false;
+
+    while (!any && s && sqlite3_step(s) == SQLITE_ROW) {
+        const char *sql = (const char *)sqlite3_column_text(s, 1);
+        struct db_token t;
+
+        if (!sql || !dump_wanted(d, (const char *)sqlite3_column_text(s, 0))) continue;
+        for (const char *end = sql + strlen(sql); !any && sql_token(&sql, end, &t);)
+            any = sql_token_is(&t, "like");
+    }
+    sqlite3_finalize(s);
+    if (any) dump_put(d, DB_DUMP_HEEDS_CASE);
+}
+
 /* A number that programs keep in the file's header. */
 static void dump_put_number(struct dump *d, const char *pragma)
 {
@@ -1150,13 +1170,10 @@ enum err dbfile_dump(struct db_conn *c, const char *const *tables, int fd,
     sqlite3_collation_needed(sqlite, &stand_ins, load_stand_in_collation);
     sqlite3_exec(sqlite, "BEGIN", NULL, NULL, NULL);
     dump_choose_tables(&d, tables);
+    if (dbconn_int(c, "SELECT 'a' NOT LIKE 'A'") == 1) dump_put_case(&d);
     dump_put_hint(&d);
     dump_put(&d, "PRAGMA foreign_keys=OFF;\n");
     if (dump_all(&d)) dump_put_encoding(&d);
-    /* Indexes and constraints go by it. */
-    if (dbconn_int(c, "SELECT 'a' NOT LIKE 'A' AND EXISTS (SELECT 1 FROM sqlite_schema"
-                      " WHERE instr(lower(sql), 'like'))") == 1)
-        dump_put(&d, "PRAGMA case_sensitive_like=ON;\n");
     dump_put(&d, "BEGIN TRANSACTION;\n");
     if (dump_all(&d)) dump_put_number(&d, "user_version");
     if (dump_all(&d)) dump_put_number(&d, "application_id");

@@ -51,6 +51,10 @@ bool sql_cut(const char *sql, size_t len);
 bool sql_contains(const char *sql, size_t len,
                   const char *lower); /* ignoring ASCII case */
 
+/* The first line of a dump whose tables or indexes go by that PRAGMA. */
+#define DB_DUMP_HEEDS_CASE                                                               \
+    "-- Made with PRAGMA case_sensitive_like=ON, which its tables and indexes go by.\n"
+
 /* A word, digits, a parameter, a string or name in quotes, or one other character. */
 struct db_token {
     const char *at;

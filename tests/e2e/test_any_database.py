@@ -654,9 +654,22 @@ def test_an_index_keeps_the_like_that_it_was_made_with(node, index, setting):
     node.execute(pragma)
     assert node.query("PRAGMA integrity_check") == [["ok"]]
     node.execute("DROP TABLE t", "PRAGMA case_sensitive_like=OFF")
-    assert "error" not in node.post("/db/load", dump, headers={"Content-Type": "text/plain"}).text
-    node.execute(pragma)
+    answer = node.post("/db/load", dump, headers={"Content-Type": "text/plain"})
+    assert ("case_sensitive_like=ON" in answer.json.get("warning", "")) == (setting == "ON"), answer
     assert node.query("PRAGMA integrity_check") == [["ok"]]
+    node.execute("DROP TABLE IF EXISTS t", pragma)
+    answer = node.post("/db/load", dump, headers={"Content-Type": "text/plain"})
+    assert "error" not in answer.text and "warning" not in answer.json, answer
+    assert node.query("PRAGMA integrity_check") == [["ok"]]
+
+
+def test_a_dump_leaves_the_like_of_other_programs_alone(node):
+    node.start().execute("PRAGMA case_sensitive_like=ON", "CREATE TABLE t(likes)")
+    assert b"case_sensitive_like" not in node.get("/db/backup?fmt=sql").body
+    node.execute("CREATE TABLE u(a, b AS (a LIKE 'a%'))", "INSERT INTO u VALUES('abc')")
+    other = sqlite3.connect(":memory:")
+    other.executescript(node.get("/db/backup?fmt=sql").text)
+    assert other.execute("SELECT b, 'a' LIKE 'A' FROM u").fetchall() == [(1, 1)]
 
 
 def search_over(view, name="f"):
