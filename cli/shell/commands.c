@@ -524,7 +524,7 @@ static bool commands_may_stand_here(struct session *s, const struct command *c)
 static bool commands_counts(const struct session *s, const struct command *c,
                             const char *name, size_t len, const char *arg)
 {
-    if (c) return c->where != ANYWHERE;
+    if (c) return c->where != ANYWHERE || (c->run == command_read && session_is_typed(s));
     if (len == 10 && strncasecmp(name, ".separator", len) == 0)
         return strcmp(arg, s->style.mode == RENDER_LIST ? "|" : ",") != 0;
     return !commands_is_listed(FOR_SHOW, name, len);

@@ -343,6 +343,38 @@ static void script_warn_of_setting(const char *sql, bool gathered)
                  p.on ? "ON" : "OFF", gathered ? "COMMIT" : "now");
 }
 
+/* What the paste has set of that name; NULL: nothing. */
+static struct pragma *script_find_setting(struct script *sc, const struct pragma *p)
+{
+    for (size_t i = 0; i < sc->n_set; i++)
+        if (sc->set[i].name == p->name && sc->set[i].role == p->role) return &sc->set[i];
+    return NULL;
+}
+
+static void script_note_setting(struct script *sc, const char *sql)
+{
+    const struct pragma p = pragma_read(sql);
+    struct pragma *noted = script_find_setting(sc, &p);
+
+    if (noted && noted->on != p.on) /* it is set back */
+        *noted = sc->set[--sc->n_set];
+    else if (!noted && (p.role == PRAGMA_OF_KEYS || p.role == PRAGMA_OF_MEANING) &&
+             sc->n_set < PRAGMA_SWITCHES)
+        sc->set[sc->n_set++] = p;
+}
+
+/* Of a statement that is left out.  What a paste has set for a while must not stay for others. */
+static void script_set_back(struct script *sc, const char *sql)
+{
+    const struct pragma p = pragma_read(sql), *noted = script_find_setting(sc, &p);
+
+    if (!noted || noted->on == p.on || !session_set(sc->session, p.name, p.on)) return;
+    script_note_setting(sc, sql);
+    session_warn(
+        "PRAGMA %s=%s was run all the same, as it sets back what holds for everybody",
+        p.name, p.on ? "ON" : "OFF");
+}
+
 /* A statement that goes by itself. */
 static enum session_sql script_send(struct script *sc, const char *sql, bool may_go_on)
 {
@@ -353,7 +385,10 @@ static enum session_sql script_send(struct script *sc, const char *sql, bool may
     s->sql_line = of_file ? sc->from : 0;
     outcome = session_sql(s, sql, may_go_on);
     s->sql_line = 0;
-    if (sc->typed && outcome == SESSION_SQL_DONE) script_warn_of_setting(sql, false);
+    if (sc->typed && outcome == SESSION_SQL_DONE) {
+        script_warn_of_setting(sql, false);
+        script_note_setting(sc, sql);
+    }
     return outcome;
 }
 
@@ -424,10 +459,11 @@ static enum session_sql script_run_statement(struct script *sc, const char *sql,
 
 /* What is to be run behind an error in its line: nothing, except that a transaction which
  * begins there must not leave its statements to stand alone.  One that is typed stays open
- * as it was. */
-static bool script_is_left_out(const struct script *sc, const char *sql)
+ * as it was, if it was open at the error. */
+static bool script_is_left_out(const struct script *sc, const char *sql, bool was_open)
 {
-    return sc->session->transaction.open ? sc->typed : !transaction_begins(sql);
+    return sc->session->transaction.open ? sc->typed && was_open
+                                         : !transaction_begins(sql);
 }
 
 /* ROLLBACK; -- due to errors: so ends what the sqlite3 shell makes of a damaged file. */
@@ -455,6 +491,8 @@ static void script_leave_out(struct session *s, const char *text, size_t len)
                  ferror(stdout) ? "nobody took the output before it"
                                 : "it may need what failed",
                  line > 200 ? 200 : (int)line, text);
+    if (session_is_typed(s) && s->output_name && !s->once)
+        session_warn("results still go to %s: .output ends that", s->output_name);
 }
 
 /* Run the statements of text, which is written to.  Gives the last if the server finds
@@ -466,7 +504,7 @@ static const char *script_run_text(struct script *sc, char *text, bool may_go_on
     const char *counted = text;
     unsigned once = s->once;
     size_t owed = 0; /* results, by what is gathered here */
-    bool failed = false, prompted = false;
+    bool failed = false, was_open = false, prompted = false;
 
     for (char *at = text, *next; at < end && !s->cancelled; at = next) {
         enum session_sql outcome = SESSION_SQL_DONE;
@@ -486,7 +524,7 @@ static const char *script_run_text(struct script *sc, char *text, bool may_go_on
         *next = '\0';
         while (isspace((unsigned char)*at)) at++;
         token = sqltext_token(at, &len);
-        bool left_out = failed && script_is_left_out(sc, at);
+        bool left_out = failed && script_is_left_out(sc, at, was_open);
         if (len > 0 && *token != ';' && !left_out) {
             sc->from += script_count_lines(counted, token);
             counted = token;
@@ -496,11 +534,15 @@ static const char *script_run_text(struct script *sc, char *text, bool may_go_on
             owed += once && outcome == SESSION_SQL_DONE && transaction_gives_rows(at);
             if (!s->transaction.open) owed = 0;
         }
-        if (len > 0 && *token != ';' && left_out) script_leave_out(s, at, strlen(at));
+        if (len > 0 && *token != ';' && left_out) {
+            script_leave_out(s, at, strlen(at));
+            script_set_back(sc, at);
+        }
         if (s->transaction.open &&
             (failed ? !left_out
                     : outcome == SESSION_SQL_FAILED && !session_is_watched(s)))
             s->transaction.doomed = true;
+        if (!failed) was_open = s->transaction.open;
         failed = failed || outcome != SESSION_SQL_DONE || s->stopped;
         *next = behind;
         if (outcome == SESSION_SQL_INCOMPLETE) return at;
@@ -523,6 +565,7 @@ static void script_pass_over(struct script *sc, char *text)
         next = at + sqltext_take(&state, at, (size_t)(end - at));
         behind = *next;
         *next = '\0';
+        script_set_back(sc, at);
         if (!transaction_take(&sc->looked_at, at, &turn, NULL) &&
             (turn == TRANSACTION_COMMIT || turn == TRANSACTION_ROLLBACK))
             transaction_clear(&sc->looked_at);

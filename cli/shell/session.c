@@ -1125,14 +1125,14 @@ static bool session_enforces_keys(const json_t *status)
     return words && strcmp(words, "enabled") == 0;
 }
 
-bool session_set_keys(struct session *s, bool on)
+bool session_set(struct session *s, const char *name, bool on)
 {
-    static char set[] = "PRAGMA foreign_keys=ON", drop[] = "PRAGMA foreign_keys=OFF";
-    char *const statement = on ? set : drop;
+    char text[64], *const statement = text;
     struct client_reply reply = {0};
     const json_t *results = NULL;
     json_t *json = NULL;
 
+    snprintf(text, sizeof text, "PRAGMA %s=%s", name, on ? "ON" : "OFF");
     if (session_send_statements(s, &statement, 1, false, &reply))
         results = session_results_of(s, &reply, &json);
     bool done = results && !session_last_error(results);
@@ -1141,6 +1141,11 @@ bool session_set_keys(struct session *s, bool on)
     json_decref(json);
     client_reply_fini(&reply);
     return done;
+}
+
+bool session_set_keys(struct session *s, bool on)
+{
+    return session_set(s, "foreign_keys", on);
 }
 
 /* --- the run ---------------------------------------------------------------------- */
@@ -1303,7 +1308,10 @@ static enum err session_run_typed(struct session *s, struct why *why)
         }
         s->cancelled = false;
         /* What is pending behind a stop is left out to its end. */
-        if (!line_is_pasted(s->input) && !script_is_pending(&script)) s->stopped = false;
+        if (!line_is_pasted(s->input) && !script_is_pending(&script)) {
+            s->stopped = false;
+            script.n_set = 0;
+        }
         if (!s->stopped || line_was_entered(s->input)) s->told = false;
         cancel_clear();
         script_line(&script, line, strlen(line));

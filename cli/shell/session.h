@@ -132,8 +132,9 @@ bool session_may_lose(struct session *s);
 /* Is a script to end here, by Ctrl-C or by an error? */
 bool session_gives_up(const struct session *s);
 
-/* Set for everybody whether foreign keys are enforced.  False: that failed, and was reported. */
-bool session_set_keys(struct session *s, bool on);
+/* Set the PRAGMA of that name for everybody.  False: that failed, and was reported. */
+bool session_set(struct session *s, const char *name, bool on);
+bool session_set_keys(struct session *s, bool on); /* foreign_keys */
 
 /* Are they, now?  KEYS_AS_THEY_ARE: the server does not tell. */
 enum keys_wish session_ask_for_keys(struct session *s);

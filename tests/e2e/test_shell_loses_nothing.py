@@ -1466,6 +1466,35 @@ def test_a_paste_ends_at_its_first_error(table, terminal, wrong):
     assert table.count() == 3
 
 
+def test_a_paste_ends_at_a_script_that_fails(table, terminal, tmp_path):
+    (tmp_path / "m.sql").write_text("INSERT INTO nosuch SELECT * FROM t;\n")
+    t = terminal(table)
+    t.command(pasted(f".output {tmp_path}/out\n.read {tmp_path}/m.sql\nDELETE FROM t;\n.output\n"))
+    t.expect("not run, nor what follows it.*DELETE")
+    t.expect("results still go to")
+    assert table.count() == 3
+
+
+@pytest.mark.parametrize("between", ["\nDROP TABLE nosuch;\n", " DROP TABLE nosuch; ", "\nBEGIN;\nDROP TABLE nosuch;\nCOMMIT;\n"])
+def test_a_paste_that_fails_sets_back_what_it_has_set(table, terminal, between):
+    t = terminal(table)
+    t.command("PRAGMA foreign_keys=ON;\r")
+    t.expect("everybody")
+    t.command(pasted(f"PRAGMA foreign_keys=OFF;{between}PRAGMA recursive_triggers=ON; PRAGMA foreign_keys=ON;\n"))
+    t.expect("foreign_keys=ON was run all the same")
+    t = terminal(table)
+    t.command("SELECT 40 + 2 * foreign_keys + recursive_triggers FROM pragma_foreign_keys, pragma_recursive_triggers;\r")
+    t.expect(r"\| 42 ")
+
+
+def test_a_transaction_behind_an_error_ends_with_its_line(table, terminal):
+    t = terminal(table)
+    t.command("INSERT INTO nosuch VALUES(1); BEGIN; DELETE FROM t; COMMIT;\r")
+    t.expect("no such table")
+    t.command("SELECT 39 + count(*) FROM t;\r")
+    t.expect(r"\| 42 ")
+
+
 def test_a_line_that_began_in_a_paste_belongs_to_it(table, terminal):
     t = terminal(table)
     t.command(pasted(".backup /nosuch/x\nEXPLAIN QUERY PLAN\nDELETE FROM t;"))
