@@ -50,3 +50,5 @@
 #include "core/sql/sqlite/made.c"
 
 #include "core/sql/sqlite/pragma.c"
+
+#include "core/sql/sqlite/doclists.c"

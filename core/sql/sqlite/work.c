@@ -78,6 +78,11 @@ static bool work_since_10(void)
     return !weight_since || weight_since(10);
 }
 
+static bool work_since_12(void)
+{
+    return !weight_since || weight_since(DB_RULES_WALKS_COUNT);
+}
+
 static bool work_is_bound(void)
 {
     return !weight_since || weight_since(DB_RULES_WORK_BOUND);
@@ -316,7 +321,17 @@ static void work_on_values(int n)
 {
     enum { VALUE = 2 }; /* places */
 
-    if (!weight_since || weight_since(DB_RULES_WALKS_COUNT)) work_on_list((u64)n * VALUE);
+    if (work_since_12()) work_on_list((u64)n * VALUE);
+}
+
+/* Each of the words behind a date; 'utc' tries several times. */
+static int parseModifier(sqlite3_context *c, const char *text, int n, DateTime *date,
+                         int at)
+{
+    enum { MODIFIER = 24 }; /* places */
+
+    if (work_since_12()) work_on_list(MODIFIER);
+    return plain_parseModifier(c, text, n, date, at);
 }
 
 /* For integrity_check and quick_check, which go through a tree in one step. */

@@ -16,6 +16,7 @@ struct BtShared;
 struct Btree;
 struct BtreePayload;
 struct CollSeq;
+struct DateTime;
 struct Expr;
 struct ExprList;
 struct Fts3Cursor;
@@ -137,6 +138,11 @@ static void geopolyJsonFunc(struct sqlite3_context *, int, struct sqlite3_value 
 static void geopolySvgFunc(struct sqlite3_context *, int, struct sqlite3_value **);
 static void rtreenode(struct sqlite3_context *, int, struct sqlite3_value **);
 static void strftimeFunc(struct sqlite3_context *, int, struct sqlite3_value **);
+static int parseModifier(struct sqlite3_context *, const char *, int, struct DateTime *,
+                         int);
+static void fts3ReadNextPos(char **, long long *);
+static void fts3PoslistCopy(char **, char **);
+static void fts3ColumnlistCopy(char **, char **);
 static void timediffFunc(struct sqlite3_context *, int, struct sqlite3_value **);
 static void printfFunc(struct sqlite3_context *, int, struct sqlite3_value **);
 static struct RenameToken *renameTokenFind(struct Parse *, struct RenameCtx *,

@@ -1611,6 +1611,24 @@ static void a1_tables_and_columns_that_are_passed_count(void **state)
     }
 }
 
+static void a1_rows_that_a_search_passes_count(void **state)
+{
+    static const char schema[] =
+        "CREATE VIRTUAL TABLE f USING fts4(a); CREATE VIRTUAL TABLE v USING "
+        "fts4aux(f);" COUNT_TO(5000) "INSERT INTO f SELECT 'a b c' FROM c";
+    static const char *const writes[] = {
+        COUNT_TO(50) "INSERT INTO l SELECT count(*) FROM c CROSS JOIN f WHERE f MATCH "
+                     "'\"c a\"'||substr(i, 99)",
+        COUNT_TO(50) "INSERT INTO l SELECT sum(documents) FROM c CROSS JOIN v"};
+
+    (void)state;
+    if (!row_new) skip();
+    for (size_t i = 0; i < sizeof writes / sizeof *writes; i++)
+        assert_in_range(steps_by(DB_RULES, schema, writes[i]),
+                        3 * steps_by(DB_RULES_WALKS_COUNT - 1, schema, writes[i]),
+                        UINT32_MAX);
+}
+
 /* Each value that is passed on the way to one takes longer than its only byte says. */
 static void a1_json_counts_what_it_passes(void **state)
 {
@@ -1940,6 +1958,7 @@ int main(void)
         cmocka_unit_test(e1_savepoints_count_the_same_on_every_node),
         cmocka_unit_test(a1_what_is_sorted_or_indented_counts),
         cmocka_unit_test(a1_tables_and_columns_that_are_passed_count),
+        cmocka_unit_test(a1_rows_that_a_search_passes_count),
         cmocka_unit_test(a1_json_counts_what_it_passes),
         cmocka_unit_test(a1_what_is_prepared_in_vain_counts),
         cmocka_unit_test(a1_a_table_that_is_dropped_counts_its_pages),
