@@ -60,6 +60,8 @@ struct applier {
     uint64_t
         alone_to; /* entries up to here are committed one by one, to find which fails */
     _Atomic uint64_t distrusts; /* times the database was not trusted any more */
+    atomic_bool keeps_copy;     /* at the next restore ... */
+    char copy[4200];            /* ... there; set once */
     _Atomic uint64_t restored;  /* distrusts, as it was for the newest restore */
     struct divergence effects;  /* written by the apply thread */
 };
@@ -403,12 +405,31 @@ static enum err applier_capture(struct applier *a, struct apply_capture *c,
     return c->run(c, a->db, why);
 }
 
+static void applier_write_copy(struct applier *a)
+{
+    struct why why = {0};
+
+    if (!atomic_exchange(&a->keeps_copy, false) || access(a->copy, F_OK) == 0) return;
+    if (dbfile_keep_copy(a->db, a->copy, &why))
+        logger_warn(a->logger, "store", "cannot keep a copy of this node's data: %s",
+                    why.text);
+    else
+        logger_warn(a->logger, "store",
+                    "the only voter has other data than this node, perhaps since older "
+                    "files were put back "
+                    "there. This node takes over the voter's, and keeps its own as %s: "
+                    "look there for writes "
+                    "that are missed, then remove it",
+                    a->copy);
+}
+
 static enum err applier_restore(struct applier *a, struct apply_restore *r,
                                 struct why *why)
 {
     enum err e;
 
     applier_load_drop(a);
+    applier_write_copy(a);
     if (applier_is_trusted(a))
         e = dbfile_restore(a->db, &r->from, &r->state, why);
     else { /* which needs nothing of what is there */
@@ -611,6 +632,12 @@ uint64_t applier_hash_at(const struct applier *a, uint64_t index)
 void applier_distrust(struct applier *a)
 {
     atomic_fetch_add(&a->distrusts, 1);
+}
+
+void applier_keep_copy(struct applier *a, const char *data_dir)
+{
+    if (!*a->copy) snprintf(a->copy, sizeof a->copy, "%.4100s/outvoted.sqlite", data_dir);
+    atomic_store(&a->keeps_copy, true);
 }
 
 uint64_t applier_trust(const struct applier *a)

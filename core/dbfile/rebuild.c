@@ -181,3 +181,27 @@ bool dbfile_drop_kept(const struct db *d)
     }
     return any;
 }
+
+enum err dbfile_keep_copy(const struct db *d, const char *path, struct why *why)
+{
+    char part[4300];
+    sqlite3 *to = NULL;
+    sqlite3_backup *b = NULL;
+    int rc;
+
+    snprintf(part, sizeof part, "%.4200s.part", path);
+    unlink(part);
+    rc = d->w ? sqlite3_open(part, &to) : SQLITE_CANTOPEN;
+    if (rc == SQLITE_OK)
+        rc = sqlite3_exec(to, "PRAGMA journal_mode=OFF; PRAGMA synchronous=FULL", NULL,
+                          NULL, NULL);
+    if (rc == SQLITE_OK) b = sqlite3_backup_init(to, "main", d->w->sqlite, "main");
+    if (rc == SQLITE_OK) rc = b ? sqlite3_backup_step(b, -1) : sqlite3_errcode(to);
+    sqlite3_backup_finish(b);
+    sqlite3_close(to);
+    if (rc == SQLITE_DONE && rename(part, path) == 0)
+        return io_sync_parent(io_real(), path, why);
+    unlink(part);
+    return why_set(why, ERR_IO, "write %.200s: %s", path,
+                   rc == SQLITE_DONE ? strerror(errno) : sqlite3_errstr(rc));
+}

@@ -198,6 +198,9 @@ static void heal_is_wrong(struct heal *h, uint64_t index, uint64_t now_ms)
     snprintf(h->why, sizeof h->why, "has other data than the majority at index %" PRIu64,
              index);
     h->differences++;
+    /* That majority is one node's word against another's. */
+    if (!heal_is_alone(h) && raft_config_voters(raft_config(h->o.raft)) == 1)
+        applier_keep_copy(h->o.applier, h->o.data_dir);
     heal_begin(h, index, now_ms);
 }
 

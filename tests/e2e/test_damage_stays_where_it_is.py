@@ -346,6 +346,26 @@ def test_a3_an_old_image_of_the_data_directory_costs_no_database_that_lies_elsew
     assert not os.path.exists(path + "-found-2")
 
 
+@pytest.mark.parametrize("flags, runs", [((), True), (("-on-disk",), False)])
+def test_a3_an_old_image_of_the_only_voter_costs_no_replica_its_data(cluster, flags, runs):
+    voter = cluster.add()
+    replica = cluster.add("-raft-non-voter", *flags)
+    voter.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    shutil.copytree(voter.kill().data, voter.data + ".image")
+    fill(voter.start(), 1, 5)
+    replica.wait_rows("SELECT count(*) FROM t", [[5]])
+    voter.kill()
+    if not runs:
+        replica.kill()
+    shutil.rmtree(voter.data)
+    os.rename(voter.data + ".image", voter.data)
+    fill(voter.start(), 11, 12)
+    if not runs:
+        replica.launch()
+    wait_until(lambda: "outvoted.sqlite: look there" in replica.log(), "the replica to keep its data")
+    assert found(replica, replica.in_data("outvoted.sqlite")) == [1, 2, 3, 4, 5]
+
+
 def test_a3_nor_after_a_start_that_has_applied_nothing(cluster):
     node = cluster.add("-on-disk", "-on-disk-path", cluster.make_node("db").data + ".sqlite")
     path, other = node.flags[-1], cluster.add()
