@@ -217,4 +217,7 @@ void db_sqlite_name(char *out, size_t size);
 /* NULL, or that SQLite lacks core/sql/sqlite and what follows, for people. */
 const char *db_sqlite_warning(void);
 
+/* Has a write set PRAGMA case_sensitive_like?  Any thread. */
+bool db_heeds_case(struct db *d);
+
 #endif

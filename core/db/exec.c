@@ -63,25 +63,27 @@ struct run {
     bool indexes;        /* some may have been dropped or made anew */
     bool touched;        /* the schema; a rollback touches it again */
     bool said_keys;      /* PRAGMA foreign_keys was there, and everybody heard of it */
-    bool keeps_keys;     /* what was run last has set them, for what follows */
-    bool keeps_checks;   /* or ignore_check_constraints */
-    bool does_more;      /* there was more than PRAGMAs that set something */
-    bool in_request_tx;  /* req->transaction: COMMIT and ROLLBACK are refused */
-    bool shared_tx;      /* that transaction is a savepoint in the batch */
-    bool again;          /* the batch in which it ran before was lost */
-    bool joined;         /* the entry has done something in the batch */
-    bool alone;          /* the entry shares no transaction */
-    uint64_t commits;    /* the database's before that */
-    bool lost;           /* the batch is: its entries have to run again */
-    bool connected;      /* its virtual tables were, for this entry */
-    bool tries;          /* they were not: it may use half of what it may, or is lost */
-    bool open_before;    /* an explicit transaction was open before this piece */
-    bool tx_wrote;       /* it has changed more than rows */
-    int64_t tx_changes;  /* total changes when it began */
-    bool committed;      /* the script has ended a transaction so */
-    bool undone;         /* the last that was done was taken back by a ROLLBACK */
-    bool damaged;        /* some ROLLBACK has said that it is due to errors */
-    bool stopped;        /* an error undid the transaction: what follows is not run */
+    bool heeded_case,
+        turned_case;    /* case_sensitive_like before a script, and within it */
+    bool keeps_keys;    /* what was run last has set them, for what follows */
+    bool keeps_checks;  /* or ignore_check_constraints */
+    bool does_more;     /* there was more than PRAGMAs that set something */
+    bool in_request_tx; /* req->transaction: COMMIT and ROLLBACK are refused */
+    bool shared_tx;     /* that transaction is a savepoint in the batch */
+    bool again;         /* the batch in which it ran before was lost */
+    bool joined;        /* the entry has done something in the batch */
+    bool alone;         /* the entry shares no transaction */
+    uint64_t commits;   /* the database's before that */
+    bool lost;          /* the batch is: its entries have to run again */
+    bool connected;     /* its virtual tables were, for this entry */
+    bool tries;         /* they were not: it may use half of what it may, or is lost */
+    bool open_before;   /* an explicit transaction was open before this piece */
+    bool tx_wrote;      /* it has changed more than rows */
+    int64_t tx_changes; /* total changes when it began */
+    bool committed;     /* the script has ended a transaction so */
+    bool undone;        /* the last that was done was taken back by a ROLLBACK */
+    bool damaged;       /* some ROLLBACK has said that it is due to errors */
+    bool stopped;       /* an error undid the transaction: what follows is not run */
     const char *text, *piece, *end; /* the running string, and where in it we are */
     unsigned n_pieces;              /* begun so far */
     unsigned at_fault; /* the first that failed in the open transaction; 0: none */
@@ -1135,6 +1137,7 @@ static void exec_see_keys(struct run *r, const struct db_prep *p)
 
     r->does_more |= p->handle && !((p->flags & PREP_PRAGMA) && set);
     r->said_keys |= said;
+    r->turned_case |= set && db_heeds_case(r->d) != r->heeded_case;
     r->keeps_checks = set && strcmp(set->name, "ignore_check_constraints") == 0;
     r->keeps_keys = said && sqlite3_get_autocommit(r->c->sqlite);
 }
@@ -1463,18 +1466,26 @@ static void exec_set_back(struct run *r, const struct db_setting *were, size_t n
 }
 
 /* What the client should know of a text that has worked; NULL: nothing. */
-static const char *exec_warning_of(const struct run *r, const struct db_stmt *in,
+static const char *exec_warning_of(struct run *r, const struct db_stmt *in,
                                    const struct adopt *a)
 {
     static const char line[] = DB_DUMP_HEEDS_CASE;
+    size_t head = sizeof line + 3; /* a mark of UTF-8 may come first */
 
-    if (adopt_warning(a) || !r->req->script) return adopt_warning(a);
-    if (in->sql_len < sizeof line - 1 || memcmp(in->sql, line, sizeof line - 1) != 0 ||
-        db_settings_heed_case(r->d))
-        return NULL;
-    return "the dump was made with PRAGMA case_sensitive_like=ON, and is loaded without: "
-           "to have its indexes and computed columns as they were, send that PRAGMA "
-           "first";
+    if (adopt_warning(a) || !r->req->script || exec_over(r)) return adopt_warning(a);
+    if (r->turned_case && r->does_more &&
+        r->d->ctx.rules >= DB_RULES_SCRIPT_TELLS_OF_CASE &&
+        schema_ask(r->c, "SELECT EXISTS (" DB_TABLES_WITH_LIKE ")") == 1)
+        return "PRAGMA case_sensitive_like has ended with the text, but tables or "
+               "indexes "
+               "go by it: send that PRAGMA by itself before anything else, or REINDEX";
+    if (!r->heeded_case &&
+        memmem(in->sql, in->sql_len < head ? in->sql_len : head, line, sizeof line - 1))
+        return "the dump was made with PRAGMA case_sensitive_like=ON, and is loaded "
+               "without: "
+               "to have its indexes and computed columns as they were, send that PRAGMA "
+               "first";
+    return NULL;
 }
 
 static void exec_run_string(struct run *r, const struct db_stmt *in)
@@ -1489,6 +1500,7 @@ static void exec_run_string(struct run *r, const struct db_stmt *in)
     adopt_init(&owed, host);
     *failure = '\0';
     r->failure = r->req->script ? failure : NULL;
+    r->heeded_case = r->req->script && db_heeds_case(r->d);
     bool whole = exec_run_pieces(r, in, &owed);
     /* The PRAGMA that was to set it back may be in what was not run. */
     if (!whole && !exec_over(r) && r->d->ctx.rules >= DB_RULES_FAILED_SETS_ALONE)

@@ -252,7 +252,6 @@ enum err db_writer_reopen(struct db *d, bool keep, struct why *why);
 
 void db_settings_put(struct db *d, const struct db_pragma *pragma, const char *value);
 void db_settings_clear(struct db *d);
-bool db_settings_heed_case(const struct db *d); /* is case_sensitive_like on? */
 size_t db_settings_copy(const struct db *d, struct db_setting *out); /* DB_SETTINGS_MAX */
 /* Have those that there were, for connections that are opened from now on.  False: they are
  * the same anyway. */

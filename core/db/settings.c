@@ -38,15 +38,23 @@ void db_settings_clear(struct db *d)
     atomic_fetch_add(&d->replaced, 1);
 }
 
-bool db_settings_heed_case(const struct db *d)
+static bool settings_is_on(const char *value)
 {
-    for (const struct db_setting *s = d->settings.set;
-         s < d->settings.set + d->settings.n; s++)
-        if (strcmp(s->pragma->name, "case_sensitive_like") == 0)
-            return atoi(s->value) != 0 || !sqlite3_stricmp(s->value, "on") ||
-                   !sqlite3_stricmp(s->value, "yes") ||
-                   !sqlite3_stricmp(s->value, "true");
-    return false;
+    return atoi(value) != 0 || !sqlite3_stricmp(value, "on") ||
+           !sqlite3_stricmp(value, "yes") || !sqlite3_stricmp(value, "true");
+}
+
+bool db_heeds_case(struct db *d)
+{
+    struct db_settings *s = &d->settings;
+    bool on = false;
+
+    pthread_mutex_lock(&s->lock);
+    for (size_t i = 0; i < s->n; i++)
+        if (strcmp(s->set[i].pragma->name, "case_sensitive_like") == 0)
+            on = settings_is_on(s->set[i].value);
+    pthread_mutex_unlock(&s->lock);
+    return on;
 }
 
 size_t db_settings_copy(const struct db *d, struct db_setting *out)

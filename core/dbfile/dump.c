@@ -1114,20 +1114,13 @@ static void dump_put_hint(struct dump *d)
  * of SQLite refuse them, and would hold for what follows the dump. */
 static void dump_put_case(struct dump *d)
 {
-    sqlite3_stmt *s = dump_prepare(
-        d, "SELECT tbl_name, sql FROM sqlite_schema WHERE type IN ('table', 'index')");
+    sqlite3_stmt *s = dump_prepare(d, DB_TABLES_WITH_LIKE);
     bool any = false;
 
-    while (!any && s && sqlite3_step(s) == SQLITE_ROW) {
-        const char *sql = (const char *)sqlite3_column_text(s, 1);
-        struct db_token t;
-
-        if (!sql || !dump_wanted(d, (const char *)sqlite3_column_text(s, 0))) continue;
-        for (const char *end = sql + strlen(sql); !any && sql_token(&sql, end, &t);)
-            any = sql_token_is(&t, "like");
-    }
+    while (!any && s && sqlite3_step(s) == SQLITE_ROW)
+        any = dump_wanted(d, (const char *)sqlite3_column_text(s, 0));
     sqlite3_finalize(s);
-    if (any) dump_put(d, DB_DUMP_HEEDS_CASE);
+    if (any) dump_put(d, DB_DUMP_HEEDS_CASE "\n");
 }
 
 /* A number that programs keep in the file's header. */

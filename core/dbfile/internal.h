@@ -111,7 +111,7 @@ void dbfile_watch(sqlite3 *sqlite, struct db_allowance *a);
 
 /* reindex.c: make those indexes of the file anew that do not fit its tables, or might
  * not; with the extensions of d, which may be NULL.  warning: as of dbfile_check(). */
-enum err dbfile_reindex(const char *path, const struct db *d, const char *scratch_dir,
+enum err dbfile_reindex(const char *path, struct db *d, const char *scratch_dir,
                         struct db_allowance *a, struct logger *logger, char *warning,
                         struct why *why);
 

@@ -408,6 +408,19 @@ static enum err reindex_mend_all(sqlite3 *sqlite, struct indexes *in,
     return ERR_OK;
 }
 
+/* Nothing in a file shows by which LIKE its columns are computed or checked. */
+static void reindex_tell_of_case(sqlite3 *sqlite, struct db *d, char *warning)
+{
+    uint64_t n;
+
+    if (db_heeds_case(d) &&
+        reindex_ask(sqlite, sqlite3_mprintf("SELECT 1 FROM (%s)", DB_TABLES_WITH_LIKE),
+                    &n, 1))
+        snprintf(warning, DB_WARNING_MAX,
+                 "PRAGMA case_sensitive_like=ON ends with the load: if the file's tables "
+                 "were made with it, send it again before anything else");
+}
+
 /* An index for full-text search that does not say its version can't be searched, made anew or
  * dropped; and nobody but FTS5 may write there.  What deletes securely has a later one. */
 static void reindex_tell_version(sqlite3 *sqlite, const char *name, struct logger *logger)
@@ -593,7 +606,7 @@ static enum err reindex_open(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
     return e;
 }
 
-enum err dbfile_reindex(const char *path, const struct db *d, const char *scratch_dir,
+enum err dbfile_reindex(const char *path, struct db *d, const char *scratch_dir,
                         struct db_allowance *a, struct logger *logger, char *warning,
                         struct why *why)
 {
@@ -607,6 +620,7 @@ enum err dbfile_reindex(const char *path, const struct db *d, const char *scratc
         e = dbfile_invalid(why, sqlite3_errmsg(sqlite));
     if (!e) reindex_compare_all(sqlite, &in);
     if (!e) e = reindex_mend_all(sqlite, &in, a, logger, warning, why);
+    if (!e && d && warning && !*warning) reindex_tell_of_case(sqlite, d, warning);
     bool searches = !e && reindex_tell_versions(sqlite, logger);
     if (!e && a->over) e = ERR_INVALID; /* the caller says why */
     if (!e) indexes_report(&in, DOES_NOT_FIT, "did not fit their tables", logger);

@@ -210,8 +210,11 @@ enum {
     /* So do the bytes that are sorted, the levels by which JSON is indented, and the numbers
      * that are looked at for a search index. */
     DB_RULES_SORTS_COUNT = 12,
-    /* And the tables that a PRAGMA goes through, and the values of a wide row. */
+    /* And the tables that a PRAGMA goes through, the values of a wide row, the rows that
+     * FTS3 passes, and the modifiers of a date. */
     DB_RULES_WALKS_COUNT = 12,
+    /* A script that sets case_sensitive_like for itself has the schema looked at. */
+    DB_RULES_SCRIPT_TELLS_OF_CASE = 12,
     /* A script's proof knows what was rolled back. */
     DB_RULES_SCRIPT_PROOF_FOLLOWS = 12,
 };

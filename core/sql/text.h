@@ -53,7 +53,11 @@ bool sql_contains(const char *sql, size_t len,
 
 /* The first line of a dump whose tables or indexes go by that PRAGMA. */
 #define DB_DUMP_HEEDS_CASE                                                               \
-    "-- Made with PRAGMA case_sensitive_like=ON, which its tables and indexes go by.\n"
+    "-- Made with PRAGMA case_sensitive_like=ON, which its tables and indexes go by."
+/* Finds the names of the tables that do so, or may. */
+#define DB_TABLES_WITH_LIKE                                                              \
+    "SELECT tbl_name FROM sqlite_schema WHERE type IN ('table', 'index') AND "           \
+    "lower(sql) GLOB '*[^a-z0-9_]like[^a-z0-9_]*'"
 
 /* A word, digits, a parameter, a string or name in quotes, or one other character. */
 struct db_token {

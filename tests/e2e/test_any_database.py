@@ -663,6 +663,23 @@ def test_an_index_keeps_the_like_that_it_was_made_with(node, index, setting):
     assert node.query("PRAGMA integrity_check") == [["ok"]]
 
 
+def test_no_load_changes_like_without_a_word(node):
+    def warning(body, headers={"Content-Type": "text/plain"}):
+        return node.post("/db/load", body, headers=headers).json.get("warning", "")
+
+    script = b"PRAGMA case_sensitive_like=ON; CREATE TABLE IF NOT EXISTS t(a, b AS (a LIKE 'a%'));"
+    node.start()
+    assert not warning(b"PRAGMA case_sensitive_like=ON; CREATE TABLE u(likes);")
+    assert "has ended with the text" in warning(script)
+    node.execute("PRAGMA case_sensitive_like=ON")
+    assert not warning(script)
+    file, dump = node.get("/db/backup").body, node.get("/db/backup?fmt=sql&tables=t").body
+    assert "ends with the load" in warning(file, FILE)
+    assert not warning(file, FILE)
+    node.execute("DROP TABLE t")
+    assert "loaded without" in warning(b"\xef\xbb\xbf" + dump)
+
+
 def test_a_dump_leaves_the_like_of_other_programs_alone(node):
     node.start().execute("PRAGMA case_sensitive_like=ON", "CREATE TABLE t(likes)")
     assert b"case_sensitive_like" not in node.get("/db/backup?fmt=sql").body
