@@ -85,7 +85,7 @@ build/sqlite/libsqlite3.a: build/sqlite/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^
 # --- modules, lowest first: a module may include only those it names here (tests/lib/check-includes) ---
 MODULES        := core/base core/tls core/auth core/web core/discover core/raft core/wal core/snapshot core/sql core/vfs core/dbconn core/script core/db core/dbfile \
                   core/ask core/net core/transport core/apply core/start core/member core/heal core/copy core/node core/membership core/request \
-                  core/archive core/history core/chores gateway/json gateway/http gateway/api core/server cli cli/text cli/terminal cli/shell cli/bench
+                  core/archive core/history core/chores gateway/json gateway/http gateway/api core/server cli cli/text cli/terminal cli/client cli/shell cli/bench
 DEPS_core/base       :=
 DEPS_core/tls        := core/base
 DEPS_core/auth       := core/base
@@ -122,7 +122,8 @@ DEPS_core/server     := gateway/api gateway/http gateway/json core/chores core/h
 DEPS_cli             := core/base
 DEPS_cli/text        := core/base
 DEPS_cli/terminal    := cli core/base
-DEPS_cli/shell       := cli cli/text cli/terminal core/base
+DEPS_cli/client      := cli cli/text cli/terminal core/base
+DEPS_cli/shell       := cli cli/text cli/terminal cli/client core/base
 DEPS_cli/bench       := cli core/base
 
 PROTO_GEN := $(patsubst proto/%.proto,$(GEN)/proto/%.pb-c.c,$(wildcard proto/*.proto))

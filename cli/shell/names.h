@@ -5,7 +5,7 @@
 #ifndef CLI_SHELL_NAMES_H
 #define CLI_SHELL_NAMES_H
 
-#include "cli/shell/client.h"
+#include "cli/client/client.h"
 
 struct names {
     struct client *client; /* borrowed */

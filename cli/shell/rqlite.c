@@ -13,7 +13,7 @@
 
 #include "cli/man.h"
 #include "cli/terminal/cancel.h"
-#include "cli/shell/client.h"
+#include "cli/client/client.h"
 #include "cli/shell/commands.h"
 #include "cli/terminal/line.h"
 #include "cli/shell/options.h"

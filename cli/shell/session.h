@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-#include "cli/shell/client.h"
+#include "cli/client/client.h"
 #include "cli/shell/keys.h"
 #include "cli/text/past.h"
 #include "cli/text/render.h"

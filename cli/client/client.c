@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "cli/shell/client.h"
+#include "cli/client/client.h"
 
 #include <curl/curl.h>
 #include <errno.h>
