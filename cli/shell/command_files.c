@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/terminal/cancel.h"
@@ -212,6 +213,19 @@ static bool files_is_table(struct session *s, const char *name)
     return found;
 }
 
+static bool files_is_database(const char *path)
+{
+    static const char BEGINS[] = "SQLite format 3";
+    char head[sizeof BEGINS];
+    struct stat st;
+    FILE *f = stat(path, &st) == 0 && S_ISREG(st.st_mode) ? fopen(path, "re") : NULL;
+    bool is = f && fread(head, sizeof head, 1, f) == 1 &&
+              memcmp(head, BEGINS, sizeof head) == 0;
+
+    if (f) fclose(f);
+    return is;
+}
+
 void command_dump(struct session *s, const char *arg)
 {
     char *copy = strdup(arg), *at = copy, *file = copy ? commands_word(&at) : NULL;
@@ -236,6 +250,12 @@ void command_dump(struct session *s, const char *arg)
             "%s is a table, and the first word names a file: .dump stdout %s shows "
             "the table, .dump ./%s writes all to a file of that name",
             file, file, file);
+    else if (files_is_database(file))
+        session_fail(
+            s,
+            "%s is a SQLite database, and the first word names the file that is written: "
+            "choose another name, or remove it first",
+            file);
     else
         files_download(s, (const char *)path.data, file,
                        "SQL text file written successfully");

@@ -343,38 +343,6 @@ static void script_warn_of_setting(const char *sql, bool gathered)
                  p.on ? "ON" : "OFF", gathered ? "COMMIT" : "now");
 }
 
-/* What the paste has set of that name; NULL: nothing. */
-static struct pragma *script_find_setting(struct script *sc, const struct pragma *p)
-{
-    for (size_t i = 0; i < sc->n_set; i++)
-        if (sc->set[i].name == p->name && sc->set[i].role == p->role) return &sc->set[i];
-    return NULL;
-}
-
-static void script_note_setting(struct script *sc, const char *sql)
-{
-    const struct pragma p = pragma_read(sql);
-    struct pragma *noted = script_find_setting(sc, &p);
-
-    if (noted && noted->on != p.on) /* it is set back */
-        *noted = sc->set[--sc->n_set];
-    else if (!noted && (p.role == PRAGMA_OF_KEYS || p.role == PRAGMA_OF_MEANING) &&
-             sc->n_set < PRAGMA_SWITCHES)
-        sc->set[sc->n_set++] = p;
-}
-
-/* Of a statement that is left out.  What a paste has set for a while must not stay for others. */
-static void script_set_back(struct script *sc, const char *sql)
-{
-    const struct pragma p = pragma_read(sql), *noted = script_find_setting(sc, &p);
-
-    if (!noted || noted->on == p.on || !session_set(sc->session, p.name, p.on)) return;
-    script_note_setting(sc, sql);
-    session_warn(
-        "PRAGMA %s=%s was run all the same, as it sets back what holds for everybody",
-        p.name, p.on ? "ON" : "OFF");
-}
-
 /* A statement that goes by itself. */
 static enum session_sql script_send(struct script *sc, const char *sql, bool may_go_on)
 {
@@ -385,10 +353,7 @@ static enum session_sql script_send(struct script *sc, const char *sql, bool may
     s->sql_line = of_file ? sc->from : 0;
     outcome = session_sql(s, sql, may_go_on);
     s->sql_line = 0;
-    if (sc->typed && outcome == SESSION_SQL_DONE) {
-        script_warn_of_setting(sql, false);
-        script_note_setting(sc, sql);
-    }
+    if (sc->typed && outcome == SESSION_SQL_DONE) script_warn_of_setting(sql, false);
     return outcome;
 }
 
@@ -431,6 +396,7 @@ static enum session_sql script_run_statement(struct script *sc, const char *sql,
         enum session_sql checked = session_check(s, sql, may_go_on);
         if (checked != SESSION_SQL_DONE) return checked;
     }
+    if (sc->typed) pasted_note(&sc->pasted, s, sql);
     if (s->transaction.refused && sqltext_skip(&at, "BEGIN"))
         (void)session_rollback(s, true);
     if (transaction_take(&s->transaction, sql, &turn, &why)) {
@@ -536,7 +502,7 @@ static const char *script_run_text(struct script *sc, char *text, bool may_go_on
         }
         if (len > 0 && *token != ';' && left_out) {
             script_leave_out(s, at, strlen(at));
-            script_set_back(sc, at);
+            pasted_leave_out(&sc->pasted, sc->session, at);
         }
         if (s->transaction.open &&
             (failed ? !left_out
@@ -565,7 +531,7 @@ static void script_pass_over(struct script *sc, char *text)
         next = at + sqltext_take(&state, at, (size_t)(end - at));
         behind = *next;
         *next = '\0';
-        script_set_back(sc, at);
+        pasted_leave_out(&sc->pasted, sc->session, at);
         if (!transaction_take(&sc->looked_at, at, &turn, NULL) &&
             (turn == TRANSACTION_COMMIT || turn == TRANSACTION_ROLLBACK))
             transaction_clear(&sc->looked_at);
@@ -993,12 +959,27 @@ static void script_end_held(struct script *sc, bool ends)
     buf_fini(&held);
 }
 
+/* The first line of a server's dump may say what it needs. */
+static void script_mind_case(struct session *s, const char *line)
+{
+    static const char SAYS[] = "-- Made with PRAGMA case_sensitive_like=ON,";
+    bool on;
+
+    if (strncmp(sqltext_unmarked(line), SAYS, sizeof SAYS - 1) == 0 &&
+        session_ask_switch(s, "case_sensitive_like", &on) && !on)
+        session_warn(
+            "the dump was made with PRAGMA case_sensitive_like=ON, and is read without: "
+            "to have "
+            "its indexes and computed columns as they were, send that PRAGMA first");
+}
+
 void script_line(struct script *sc, const char *line, size_t len)
 {
     bool doubtful = script_is_doubtful(sc, line, len);
     bool leaves = doubtful && script_leaves_at_once(sc, line, len);
 
     sc->lines++;
+    if (!sc->looks) script_mind_case(sc->session, line);
     if (doubtful && !leaves) {
         if (sc->held.len == 0) sc->held_from = sc->lines;
         buf_append(&sc->held, line, len + 1);

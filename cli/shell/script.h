@@ -21,8 +21,8 @@
 #include <stddef.h>
 #include <stdio.h>
 
+#include "cli/shell/pasted.h"
 #include "cli/text/past.h"
-#include "cli/text/pragma.h"
 #include "cli/text/sqltext.h"
 #include "cli/text/transaction.h"
 #include "core/base/buf.h"
@@ -42,9 +42,7 @@ struct script {
     bool waits;         /* what is pending was typed, and waits for its ';' */
     unsigned from;      /* the number of its first line */
     bool told;          /* that a write which was typed waits for its ';' */
-    struct pragma
-        set[PRAGMA_SWITCHES]; /* for everybody, by the paste that is being run */
-    size_t n_set;
+    struct pasted pasted;
 
     /* What was written on Windows has CR LF for every line break, also for those in
      * values, and means LF, as the sqlite3 shell reads it. */

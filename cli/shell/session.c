@@ -1179,26 +1179,39 @@ static bool session_read_status(struct session *s, const struct client_reply *re
 }
 
 /* Not everybody may see the status, and a proxy may keep it from all.  Whoever answers this
- * says in the head what it can, and in the body whether it enforces foreign keys. */
-enum keys_wish session_ask_for_keys(struct session *s)
+ * says in the head what it can, and in the body whether the switch is on. */
+bool session_ask_switch(struct session *s, const char *name, bool *on)
 {
-    const struct client_request request = {.method = "GET",
-                                           .path = "db/query?q=PRAGMA%20foreign_keys"};
+    char path[80];
+    const struct client_request request = {.method = "GET", .path = path};
     struct client_reply reply;
     json_t *json = NULL;
 
+    if (strcmp(name, "case_sensitive_like") == 0) /* which tells nothing */
+        snprintf(path, sizeof path, "%s", "db/query?q=SELECT%20'a'%20NOT%20LIKE%20'A'");
+    else
+        snprintf(path, sizeof path, "db/query?q=PRAGMA%%20%s", name);
     if (!client_send(s->client, &request, &reply, NULL)) {
         if (!s->knows_nofk) session_read_features(s, &reply);
         (void)!json_read(&json, (const char *)reply.body.data, reply.body.len, NULL);
     }
     const json_t *result = json_array_get(json_object_get(json, "results"), 0);
     const json_t *row = json_array_get(json_object_get(result, "values"), 0);
-    enum keys_wish are = !row ? KEYS_AS_THEY_ARE
-                         : json_integer_value(json_array_get(row, 0)) == 1 ? KEYS_ON
-                                                                           : KEYS_OFF;
+    bool told = row != NULL;
+
+    *on = json_integer_value(json_array_get(row, 0)) == 1;
     json_decref(json);
     client_reply_fini(&reply);
-    return are;
+    return told;
+}
+
+enum keys_wish session_ask_for_keys(struct session *s)
+{
+    bool on;
+
+    return !session_ask_switch(s, "foreign_keys", &on) ? KEYS_AS_THEY_ARE
+           : on                                        ? KEYS_ON
+                                                       : KEYS_OFF;
 }
 
 static void session_learn_about_server(struct session *s,
@@ -1284,6 +1297,13 @@ static const char *const *session_ask_names(void *names)
     return names_ask(names);
 }
 
+static void session_cancel_paste(struct script *sc)
+{
+    line_drop_paste(sc->session->input);
+    cancel_clear();
+    pasted_cancel(&sc->pasted, sc->session);
+}
+
 /* What a person types. */
 static enum err session_run_typed(struct session *s, struct why *why)
 {
@@ -1302,7 +1322,9 @@ static enum err session_run_typed(struct session *s, struct why *why)
         event = line_next(
             s->input, session_prompt_for_typing(&script, prompt, sizeof prompt), &line);
         if (event == LINE_END) break;
-        if (event == LINE_CANCELLED) {
+        if (event == LINE_CANCELLED || (line_is_pasted(s->input) && cancel_wished())) {
+            if (line_is_pasted(s->input) || script_is_pending(&script))
+                session_cancel_paste(&script);
             script_drop(&script);
             continue;
         }
@@ -1310,12 +1332,15 @@ static enum err session_run_typed(struct session *s, struct why *why)
         /* What is pending behind a stop is left out to its end. */
         if (!line_is_pasted(s->input) && !script_is_pending(&script)) {
             s->stopped = false;
-            script.n_set = 0;
+            script.pasted.n = 0;
         }
         if (!s->stopped || line_was_entered(s->input)) s->told = false;
-        cancel_clear();
+        if (!line_is_pasted(s->input)) cancel_clear();
         script_line(&script, line, strlen(line));
-        if (s->cancelled || cancel_wished()) line_drop_paste(s->input);
+        if (s->cancelled || cancel_wished()) {
+            s->cancelled = true;
+            session_cancel_paste(&script);
+        }
         if (!line_has_more(s->input)) script_pause(&script);
     }
     script_finish(&script);

@@ -136,7 +136,10 @@ bool session_gives_up(const struct session *s);
 bool session_set(struct session *s, const char *name, bool on);
 bool session_set_keys(struct session *s, bool on); /* foreign_keys */
 
-/* Are they, now?  KEYS_AS_THEY_ARE: the server does not tell. */
+/* Is the switch of that name on?  False: the server does not tell. */
+bool session_ask_switch(struct session *s, const char *name, bool *on);
+
+/* The same for foreign keys.  KEYS_AS_THEY_ARE: the server does not tell. */
 enum keys_wish session_ask_for_keys(struct session *s);
 
 /* Print the prompt, where nobody types at it but somebody may read it. */

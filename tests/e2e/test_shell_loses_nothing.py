@@ -2,6 +2,7 @@
 import gzip
 import json
 import os
+import re
 import select
 import shutil
 import socket
@@ -1475,16 +1476,49 @@ def test_a_paste_ends_at_a_script_that_fails(table, terminal, tmp_path):
     assert table.count() == 3
 
 
-@pytest.mark.parametrize("between", ["\nDROP TABLE nosuch;\n", " DROP TABLE nosuch; ", "\nBEGIN;\nDROP TABLE nosuch;\nCOMMIT;\n"])
-def test_a_paste_that_fails_sets_back_what_it_has_set(table, terminal, between):
+def keys_and_triggers(t):
+    t.command("SELECT 40 + 2 * foreign_keys + recursive_triggers FROM pragma_foreign_keys, pragma_recursive_triggers;\r")
+    t.expect(r"\| 42 ")
+
+
+@pytest.mark.parametrize("text", ["0\n!\n1", "0 ! 1", "0\nBEGIN;\n!\nCOMMIT;\n1", "1\n!\n0\n1", "1\n0\n!\n1", "1\n!\n0"])
+def test_a_paste_that_fails_sets_back_what_it_has_set(table, terminal, text):
+    text = re.sub("[01]", r"PRAGMA foreign_keys=\g<0>;", text).replace("!", "DROP TABLE nosuch; PRAGMA recursive_triggers=ON;")
     t = terminal(table)
     t.command("PRAGMA foreign_keys=ON;\r")
     t.expect("everybody")
-    t.command(pasted(f"PRAGMA foreign_keys=OFF;{between}PRAGMA recursive_triggers=ON; PRAGMA foreign_keys=ON;\n"))
-    t.expect("foreign_keys=ON was run all the same")
+    t.command(pasted(text + "\n-- the end\n"))
+    t.expect("the end")
+    t.expect("> ")
+    keys_and_triggers(terminal(table))
+
+
+def test_a_paste_that_is_interrupted_sets_back_what_it_has_set(table, terminal):
     t = terminal(table)
-    t.command("SELECT 40 + 2 * foreign_keys + recursive_triggers FROM pragma_foreign_keys, pragma_recursive_triggers;\r")
-    t.expect(r"\| 42 ")
+    t.command("PRAGMA foreign_keys=ON;\r")
+    t.expect("everybody")
+    t.command(pasted("PRAGMA foreign_keys=OFF;\nWITH c(i) AS (VALUES(1) UNION ALL SELECT i FROM c) SELECT count(*) FROM c;\n"
+                     "PRAGMA foreign_keys=ON;\n"))
+    t.expect("OFF holds for everybody")
+    t.expect("WITH")
+    t.send("\x03")
+    t.expect("set back to ON")
+    keys_and_triggers(terminal(table))
+
+
+def test_a_dump_is_not_written_over_a_database(table, terminal, tmp_path):
+    t = terminal(table)
+    t.command(f".backup {tmp_path}/b.db\r")
+    t.expect("success")
+    t.command(f".dump {tmp_path}/b.db\r")
+    t.expect("is a SQLite database")
+
+
+def test_a_dump_that_is_read_tells_of_its_like(table, terminal, tmp_path):
+    t = terminal(table)
+    t.command(pasted(f"PRAGMA case_sensitive_like=ON;\nCREATE TABLE w(a CHECK(a LIKE 'a%'));\n.dump {tmp_path}/w.sql w\n"
+                     f"PRAGMA case_sensitive_like=OFF;\nDROP TABLE w;\n.read {tmp_path}/w.sql\n"))
+    t.expect("is read without")
 
 
 def test_a_transaction_behind_an_error_ends_with_its_line(table, terminal):

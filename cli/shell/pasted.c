@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: MIT */
+#include "cli/shell/pasted.h"
+
+#include "cli/shell/session.h"
+
+/* NULL: the paste has said nothing of it, or it is no switch. */
+static struct pasted_switch *pasted_find(struct pasted *p, const struct pragma *said)
+{
+    for (struct pasted_switch *w = p->all; w < p->all + p->n; w++)
+        if (w->before.name == said->name && w->before.role == said->role) return w;
+    return NULL;
+}
+
+void pasted_note(struct pasted *p, struct session *s, const char *sql)
+{
+    const struct pragma said = pragma_read(sql);
+    struct pasted_switch *w = pasted_find(p, &said);
+
+    if (said.role != PRAGMA_OF_KEYS && said.role != PRAGMA_OF_MEANING) return;
+    if (!w && p->n == PRAGMA_SWITCHES) return;
+    if (!w) {
+        w = &p->all[p->n++];
+        *w = (struct pasted_switch){.before = said};
+        if (!s->knows_nofk || !session_ask_switch(s, said.name, &w->before.on))
+            w->before.on = !said.on;
+    }
+    /* What is gathered may never be run. */
+    w->turned = said.on != w->before.on || (w->turned && s->transaction.open);
+}
+
+static void pasted_set_back(struct pasted_switch *w, struct session *s)
+{
+    if (!w->turned || !session_set(s, w->before.name, w->before.on)) return;
+    w->turned = false;
+    session_warn("PRAGMA %s is set back to %s, as it holds for everybody", w->before.name,
+                 w->before.on ? "ON" : "OFF");
+}
+
+void pasted_leave_out(struct pasted *p, struct session *s, const char *sql)
+{
+    const struct pragma said = pragma_read(sql);
+    struct pasted_switch *w = pasted_find(p, &said);
+
+    if (w && said.on == w->before.on) pasted_set_back(w, s);
+}
+
+void pasted_cancel(struct pasted *p, struct session *s)
+{
+    for (size_t i = 0; i < p->n; i++) pasted_set_back(&p->all[i], s);
+}
