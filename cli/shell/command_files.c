@@ -21,6 +21,7 @@
 #include "cli/shell/script.h"
 #include "cli/text/leftover.h"
 #include "cli/words.h"
+#include "core/base/remarks.h"
 #include "core/base/text.h"
 
 /* Opens a file, or says why not. */
@@ -213,17 +214,45 @@ static bool files_is_table(struct session *s, const char *name)
     return found;
 }
 
-static bool files_is_database(const char *path)
+/* NULL: it is no regular file that can be read. */
+static FILE *files_open_regular(const char *path)
+{
+    struct stat st;
+
+    return stat(path, &st) == 0 && S_ISREG(st.st_mode) ? fopen(path, "re") : NULL;
+}
+
+static void files_write_dump(struct session *s, const char *request_path,
+                             const char *path)
+{
+    FILE *f = NULL;
+    char line[256];
+    bool lacks = false;
+
+    files_download(s, request_path, path, "SQL text file written successfully");
+    if (!s->failed) f = files_open_regular(path);
+    while (f && !lacks && fgets(line, sizeof line, f))
+        lacks = strncmp(line, REMARK_ROW, sizeof REMARK_ROW - 1) == 0;
+    if (f) fclose(f);
+    if (lacks) session_warn("%s", REMARK_ROW_WARNING);
+}
+
+/* A slip must not put text in the place of a database.  False: that was reported. */
+static bool files_may_take_text(struct session *s, const char *path)
 {
     static const char BEGINS[] = "SQLite format 3";
     char head[sizeof BEGINS];
-    struct stat st;
-    FILE *f = stat(path, &st) == 0 && S_ISREG(st.st_mode) ? fopen(path, "re") : NULL;
+    FILE *f = files_open_regular(path);
     bool is = f && fread(head, sizeof head, 1, f) == 1 &&
               memcmp(head, BEGINS, sizeof head) == 0;
 
     if (f) fclose(f);
-    return is;
+    if (is)
+        session_fail(s,
+                     "%s is a SQLite database, and would be written over: choose another "
+                     "name, or remove it first",
+                     path);
+    return !is;
 }
 
 void command_dump(struct session *s, const char *arg)
@@ -250,15 +279,8 @@ void command_dump(struct session *s, const char *arg)
             "%s is a table, and the first word names a file: .dump stdout %s shows "
             "the table, .dump ./%s writes all to a file of that name",
             file, file, file);
-    else if (files_is_database(file))
-        session_fail(
-            s,
-            "%s is a SQLite database, and the first word names the file that is written: "
-            "choose another name, or remove it first",
-            file);
-    else
-        files_download(s, (const char *)path.data, file,
-                       "SQL text file written successfully");
+    else if (files_may_take_text(s, file))
+        files_write_dump(s, (const char *)path.data, file);
     buf_fini(&path);
     free(copy);
 }
@@ -270,7 +292,8 @@ static FILE *files_open_output(struct session *s, const char *path)
     FILE *f;
     int fd;
 
-    if (strcmp(path, "stderr") != 0) return files_open_file(s, path, "we");
+    if (strcmp(path, "stderr") != 0)
+        return files_may_take_text(s, path) ? files_open_file(s, path, "we") : NULL;
     fd = dup(STDERR_FILENO);
     f = fd < 0 ? NULL : fdopen(fd, "w");
     if (!f) session_fail(s, "open %s: %s", path, words_errno(errno, words));
@@ -671,7 +694,7 @@ void command_sysdump(struct session *s, const char *arg)
 
     if (*arg == '\0')
         session_fail(s, "please specify an output file for the sysdump");
-    else
+    else if (files_may_take_text(s, arg))
         nodes = session_get_json(s, "nodes");
     if (!nodes) return;
     if (replace_open(&file, arg, &why)) {

@@ -44,6 +44,16 @@ void pasted_leave_out(struct pasted *p, struct session *s, const char *sql)
     if (w && said.on == w->before.on) pasted_set_back(w, s);
 }
 
+void pasted_end(const struct pasted *p)
+{
+    for (const struct pasted_switch *w = p->all; w < p->all + p->n; w++)
+        if (w->turned)
+            session_warn("the paste has left PRAGMA %s=%s for everybody: PRAGMA %s=%s "
+                         "sets it back",
+                         w->before.name, w->before.on ? "OFF" : "ON", w->before.name,
+                         w->before.on ? "ON" : "OFF");
+}
+
 void pasted_cancel(struct pasted *p, struct session *s)
 {
     for (size_t i = 0; i < p->n; i++) pasted_set_back(&p->all[i], s);

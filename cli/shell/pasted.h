@@ -29,6 +29,9 @@ void pasted_note(struct pasted *p, struct session *s, const char *sql);
 /* That one is left out.  If it would have set something back, that is done, and said. */
 void pasted_leave_out(struct pasted *p, struct session *s, const char *sql);
 
+/* Its last line has been run.  What stays set is said once more, as a long one has hidden that. */
+void pasted_end(const struct pasted *p);
+
 /* The rest of the paste is dropped unseen: all is set back, and that is said. */
 void pasted_cancel(struct pasted *p, struct session *s);
 

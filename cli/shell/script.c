@@ -16,6 +16,7 @@
 #include "cli/text/dumped.h"
 #include "cli/text/pragma.h"
 #include "cli/words.h"
+#include "core/base/remarks.h"
 #include "core/base/utf8.h"
 
 void script_init(struct script *sc, struct session *s)
@@ -959,18 +960,16 @@ static void script_end_held(struct script *sc, bool ends)
     buf_fini(&held);
 }
 
-/* The first line of a server's dump may say what it needs. */
-static void script_mind_case(struct session *s, const char *line)
+static void script_mind_remark(struct script *sc, const char *line)
 {
-    static const char SAYS[] = "-- Made with PRAGMA case_sensitive_like=ON,";
     bool on;
 
-    if (strncmp(sqltext_unmarked(line), SAYS, sizeof SAYS - 1) == 0 &&
-        session_ask_switch(s, "case_sensitive_like", &on) && !on)
-        session_warn(
-            "the dump was made with PRAGMA case_sensitive_like=ON, and is read without: "
-            "to have "
-            "its indexes and computed columns as they were, send that PRAGMA first");
+    if (strncmp(sqltext_unmarked(line), REMARK_CASE, sizeof REMARK_CASE - 1) == 0 &&
+        session_ask_switch(sc->session, "case_sensitive_like", &on) && !on)
+        session_warn("%s", REMARK_CASE_WARNING);
+    if (sc->lacks_rows || strncmp(line, REMARK_ROW, sizeof REMARK_ROW - 1) != 0) return;
+    sc->lacks_rows = true;
+    session_warn("%s", REMARK_ROW_WARNING);
 }
 
 void script_line(struct script *sc, const char *line, size_t len)
@@ -979,7 +978,7 @@ void script_line(struct script *sc, const char *line, size_t len)
     bool leaves = doubtful && script_leaves_at_once(sc, line, len);
 
     sc->lines++;
-    if (!sc->looks) script_mind_case(sc->session, line);
+    if (!sc->looks) script_mind_remark(sc, line);
     if (doubtful && !leaves) {
         if (sc->held.len == 0) sc->held_from = sc->lines;
         buf_append(&sc->held, line, len + 1);

@@ -42,6 +42,7 @@ struct script {
     bool waits;         /* what is pending was typed, and waits for its ';' */
     unsigned from;      /* the number of its first line */
     bool told;          /* that a write which was typed waits for its ';' */
+    bool lacks_rows;    /* it is a dump that says so, and that was told */
     struct pasted pasted;
 
     /* What was written on Windows has CR LF for every line break, also for those in

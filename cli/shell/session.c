@@ -1341,7 +1341,9 @@ static enum err session_run_typed(struct session *s, struct why *why)
             s->cancelled = true;
             session_cancel_paste(&script);
         }
-        if (!line_has_more(s->input)) script_pause(&script);
+        if (line_has_more(s->input)) continue;
+        script_pause(&script);
+        if (line_is_pasted(s->input)) pasted_end(&script.pasted);
     }
     script_finish(&script);
     script_fini(&script);

@@ -22,6 +22,7 @@
 #include "core/base/clock.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
+#include "core/base/remarks.h"
 #include "core/base/text.h"
 #include "core/db/internal.h"
 #include "core/script/adopt.h"
@@ -1469,10 +1470,13 @@ static void exec_set_back(struct run *r, const struct db_setting *were, size_t n
 static const char *exec_warning_of(struct run *r, const struct db_stmt *in,
                                    const struct adopt *a)
 {
-    static const char line[] = DB_DUMP_HEEDS_CASE;
+    static const char line[] = REMARK_CASE, row[] = "\n" REMARK_ROW;
     size_t head = sizeof line + 3; /* a mark of UTF-8 may come first */
 
     if (adopt_warning(a) || !r->req->script || exec_over(r)) return adopt_warning(a);
+    const char *lacks =
+        memmem(in->sql, in->sql_len, row, sizeof row - 1) ? REMARK_ROW_WARNING : NULL;
+
     if (r->turned_case && r->does_more &&
         r->d->ctx.rules >= DB_RULES_SCRIPT_TELLS_OF_CASE &&
         schema_ask(r->c, "SELECT EXISTS (" DB_TABLES_WITH_LIKE ")") == 1)
@@ -1481,11 +1485,8 @@ static const char *exec_warning_of(struct run *r, const struct db_stmt *in,
                "go by it: send that PRAGMA by itself before anything else, or REINDEX";
     if (!r->heeded_case &&
         memmem(in->sql, in->sql_len < head ? in->sql_len : head, line, sizeof line - 1))
-        return "the dump was made with PRAGMA case_sensitive_like=ON, and is loaded "
-               "without: "
-               "to have its indexes and computed columns as they were, send that PRAGMA "
-               "first";
-    return NULL;
+        return lacks ? REMARK_ROW_WARNING "; " REMARK_CASE_WARNING : REMARK_CASE_WARNING;
+    return lacks;
 }
 
 static void exec_run_string(struct run *r, const struct db_stmt *in)

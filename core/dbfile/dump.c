@@ -20,6 +20,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/io.h"
+#include "core/base/remarks.h"
 #include "core/base/text.h"
 #include "core/dbfile/internal.h"
 #include "core/sql/own_tables.h"
@@ -677,8 +678,7 @@ static void dump_put_refused(struct dump *d, size_t begin, const char *why)
     }
     memcpy(row, d->out.data + begin, n);
     buf_truncate(&d->out, begin);
-    buf_printf(&d->out, "-- Left out, as the table does not take the row by now: %s\n-- ",
-               why);
+    buf_printf(&d->out, REMARK_ROW "%s\n-- ", why);
     for (size_t i = 0; i < n; i++) {
         buf_append_u8(&d->out, (uint8_t)row[i]);
         if (row[i] == '\n' && i + 1 < n) dump_put(d, "-- ");
@@ -1120,7 +1120,7 @@ static void dump_put_case(struct dump *d)
     while (!any && s && sqlite3_step(s) == SQLITE_ROW)
         any = dump_wanted(d, (const char *)sqlite3_column_text(s, 0));
     sqlite3_finalize(s);
-    if (any) dump_put(d, DB_DUMP_HEEDS_CASE "\n");
+    if (any) dump_put(d, REMARK_CASE "\n");
 }
 
 /* A number that programs keep in the file's header. */

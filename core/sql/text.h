@@ -51,10 +51,7 @@ bool sql_cut(const char *sql, size_t len);
 bool sql_contains(const char *sql, size_t len,
                   const char *lower); /* ignoring ASCII case */
 
-/* The first line of a dump whose tables or indexes go by that PRAGMA. */
-#define DB_DUMP_HEEDS_CASE                                                               \
-    "-- Made with PRAGMA case_sensitive_like=ON, which its tables and indexes go by."
-/* Finds the names of the tables that do so, or may. */
+/* Finds the names of the tables that go by PRAGMA case_sensitive_like, or may. */
 #define DB_TABLES_WITH_LIKE                                                              \
     "SELECT tbl_name FROM sqlite_schema WHERE type IN ('table', 'index') AND "           \
     "lower(sql) GLOB '*[^a-z0-9_]like[^a-z0-9_]*'"

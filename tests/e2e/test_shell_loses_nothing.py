@@ -1493,6 +1493,12 @@ def test_a_paste_that_fails_sets_back_what_it_has_set(table, terminal, text):
     keys_and_triggers(terminal(table))
 
 
+def test_a_paste_says_at_its_end_what_it_has_left_set(table, terminal):
+    t = terminal(table)
+    t.command(pasted("PRAGMA recursive_triggers=ON;\nBEGIN;\nCREATE TABLE w(a);\nCOMMIT;\n"))
+    t.expect("has left PRAGMA recursive_triggers=ON")
+
+
 def test_a_paste_that_is_interrupted_sets_back_what_it_has_set(table, terminal):
     t = terminal(table)
     t.command("PRAGMA foreign_keys=ON;\r")
@@ -1510,15 +1516,31 @@ def test_a_dump_is_not_written_over_a_database(table, terminal, tmp_path):
     t = terminal(table)
     t.command(f".backup {tmp_path}/b.db\r")
     t.expect("success")
-    t.command(f".dump {tmp_path}/b.db\r")
-    t.expect("is a SQLite database")
+    for command in ".dump", ".output", ".once", ".sysdump":
+        t.command(f"{command} {tmp_path}/b.db\r")
+        t.expect("is a SQLite database")
+
+
+def test_rows_that_a_dump_leaves_out_are_told(table, terminal, tmp_path):
+    made = sqlite3.connect(tmp_path / "n.db")
+    made.executescript("CREATE TABLE n(a); INSERT INTO n VALUES(NULL), (2); PRAGMA writable_schema=1;"
+                       "UPDATE sqlite_master SET sql='CREATE TABLE n(a NOT NULL)'")
+    made.close()
+    t = terminal(table)
+    t.command(f".restore {tmp_path}/n.db\r")
+    t.expect("y/N")
+    t.send("y\r")
+    t.expect("success")
+    for before, command in ("SELECT 1", ".dump"), ("DROP TABLE n", ".read"), ("DROP TABLE n", ".restore"):
+        t.command(pasted(f"{before};\n{command} {tmp_path}/n.sql\n"))
+        t.expect("has rows only as comments")
 
 
 def test_a_dump_that_is_read_tells_of_its_like(table, terminal, tmp_path):
     t = terminal(table)
     t.command(pasted(f"PRAGMA case_sensitive_like=ON;\nCREATE TABLE w(a CHECK(a LIKE 'a%'));\n.dump {tmp_path}/w.sql w\n"
                      f"PRAGMA case_sensitive_like=OFF;\nDROP TABLE w;\n.read {tmp_path}/w.sql\n"))
-    t.expect("is read without")
+    t.expect("is loaded without")
 
 
 def test_a_transaction_behind_an_error_ends_with_its_line(table, terminal):
