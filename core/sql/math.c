@@ -19,6 +19,7 @@
 #include <stddef.h>
 
 #include "core/sql/math.h"
+#include "core/sql/rules.h"
 #include "core/sql/weight.h"
 
 #if LDBL_MANT_DIG == 113
@@ -129,6 +130,15 @@ static bool math_number(sqlite3_value *v, double *out)
     return type == SQLITE_INTEGER || type == SQLITE_FLOAT;
 }
 
+/* Whether 113 bits are needed depends on the machine, so each call counts as if they often were. */
+static void math_count(const struct function *f)
+{
+    enum { OF_ONE = 1024, OF_TWO = 4096 }; /* bytes of work */
+
+    if (f && f->two == math_mod_of) return;
+    if (weight_since(DB_RULES_WALKS_COUNT)) weight_little(f && f->one ? OF_ONE : OF_TWO);
+}
+
 static void math_call(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     const struct function *f = sqlite3_user_data(ctx);
@@ -136,6 +146,7 @@ static void math_call(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 
     if (!math_number(argv[0], &x) || (argc > 1 && !math_number(argv[1], &y))) return;
     if (f->logarithm && x <= 0) return;
+    math_count(f);
     sqlite3_result_double(ctx, f->two ? f->two(x, y) : f->one(x));
 }
 
@@ -147,6 +158,7 @@ static void math_log_to_base(sqlite3_context *ctx, int argc, sqlite3_value **arg
     (void)argc;
     if (!math_number(argv[0], &base) || !math_number(argv[1], &x) || base <= 0 || x <= 0)
         return;
+    math_count(NULL);
     base = log_of(base);
     if (base > 0) sqlite3_result_double(ctx, log_of(x) / base);
 }

@@ -211,7 +211,8 @@ enum {
      * that are looked at for a search index. */
     DB_RULES_SORTS_COUNT = 12,
     /* And the tables that a PRAGMA goes through, the values of a wide row, the rows that
-     * FTS3 passes, and the modifiers of a date. */
+     * FTS3 passes, the modifiers of a date, sin() and its like, and the columns that are
+     * passed for a foreign key. */
     DB_RULES_WALKS_COUNT = 12,
     /* A script that sets case_sensitive_like for itself has the schema looked at. */
     DB_RULES_SCRIPT_TELLS_OF_CASE = 12,

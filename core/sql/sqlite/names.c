@@ -251,6 +251,33 @@ int sqlite3ColumnIndex(Table *t, const char *name)
     return names_passed(names_like(n, name)) && at < t->nCol ? at : -1;
 }
 
+/* Where nothing counts: a name that was looked for before is found at once. */
+static int names_recall_column(Table *t, const char *name)
+{
+    static _Thread_local u16 seen[4096]; /* guesses, of whatever table */
+    u16 *guess = &seen[strHash(name) >> 20];
+    int at = *guess;
+
+    if (at >= t->nCol || sqlite3StrICmp(t->aCol[at].zCnName, name) != 0)
+        at = plain_sqlite3ColumnIndex(t, name);
+    if (at >= 0) *guess = (u16)at;
+    return at;
+}
+
+/* For a foreign key of the table that is being made: SQLite would compare the name with every
+ * column's, also whenever it reads the schema.  Without one, *at is behind the last. */
+static bool names_key_column(Parse *parse, const char *name, int *at)
+{
+    enum { HASHES = 4 }; /* are as much as a place */
+    Table *t = parse->pNewTable;
+    bool counts = !parse->db->init.busy && work_since_12();
+    int found = counts ? sqlite3ColumnIndex(t, name) : names_recall_column(t, name);
+
+    if (counts && found > 0 && !work_on_list((u64)found / HASHES)) found = -1;
+    *at = found < 0 ? t->nCol : found;
+    return found >= 0;
+}
+
 /* USING, and UPDATE OF in a trigger, where a name may stand any number of times. */
 int sqlite3IdListIndex(IdList *list, const char *name)
 {

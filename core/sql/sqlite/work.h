@@ -289,6 +289,7 @@ static void work_on_arguments(const struct sqlite3_context *);
 static void work_on_small(const struct sqlite3_context *);
 static void work_on_header(int columns);
 static void work_on_values(int n);
+static _Bool names_key_column(struct Parse *, const char *name, int *at);
 
 /* Values of JSON that the function at hand has passed. */
 static _Thread_local unsigned long long work_passed;

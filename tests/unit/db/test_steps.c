@@ -1564,9 +1564,10 @@ static uint64_t steps_by(uint32_t rules, const char *schema, const char *sql)
     return used;
 }
 
-static void a1_what_is_sorted_or_indented_counts(void **state)
+static void a1_what_is_computed_sorted_or_indented_counts(void **state)
 {
     static const char *const writes[] = {
+        COUNT_TO(5000) "INSERT INTO l SELECT sum(pow(i, 1.5) + sin(i)) FROM c",
         COUNT_TO(300) "SELECT i, printf('%.20000c', 'x') FROM c ORDER BY -i",
         COUNT_TO(
             20) "INSERT INTO l SELECT count(json_pretty(printf('%.900c%d%.900c', '[', i,"
@@ -1609,6 +1610,23 @@ static void a1_tables_and_columns_that_are_passed_count(void **state)
                         2 * steps_by(DB_RULES_WALKS_COUNT - 1, schema, write),
                         UINT32_MAX);
     }
+}
+
+static void a1_columns_that_a_foreign_key_passes_count(void **state)
+{
+    static char sql[400 << 10];
+    int n = sprintf(sql, "CREATE TABLE t(a");
+
+    (void)state;
+    if (!row_new) skip();
+    for (int i = 0; i < 1999; i++) /* to SQLite they all have one hash */
+        n += sprintf(sql + n, ",c%04d%04d", i, 9999 - i);
+    for (int i = 0; i < 10000; i++)
+        n += sprintf(sql + n, "%sc19988001%s", i % 1000 ? "," : ",FOREIGN KEY(",
+                     i % 1000 == 999 ? ") REFERENCES p" : "");
+    strcpy(sql + n, ")");
+    assert_in_range(steps_by(DB_RULES, NULL, sql),
+                    steps_by(DB_RULES_WALKS_COUNT - 1, NULL, sql) + 2000000, UINT32_MAX);
 }
 
 static void a1_rows_that_a_search_passes_count(void **state)
@@ -1956,9 +1974,10 @@ int main(void)
         cmocka_unit_test(a1_savepoints_count),
         cmocka_unit_test(e1_cursors_count_the_same_on_every_node),
         cmocka_unit_test(e1_savepoints_count_the_same_on_every_node),
-        cmocka_unit_test(a1_what_is_sorted_or_indented_counts),
+        cmocka_unit_test(a1_what_is_computed_sorted_or_indented_counts),
         cmocka_unit_test(a1_tables_and_columns_that_are_passed_count),
         cmocka_unit_test(a1_rows_that_a_search_passes_count),
+        cmocka_unit_test(a1_columns_that_a_foreign_key_passes_count),
         cmocka_unit_test(a1_json_counts_what_it_passes),
         cmocka_unit_test(a1_what_is_prepared_in_vain_counts),
         cmocka_unit_test(a1_a_table_that_is_dropped_counts_its_pages),
