@@ -393,3 +393,44 @@ enum err io_ask_room(const char *dir, uint64_t bytes, struct why *why)
                    "disk full: %s is left, too little for this file and the node itself",
                    left);
 }
+
+static enum err io_copy_bytes(struct io *io, struct io_file *in, struct io_file *out,
+                              struct why *why)
+{
+    enum { PIECE = 1 << 20 };
+    void *piece = malloc(PIECE);
+    size_t got = PIECE;
+    enum err e =
+        piece ? io->ops->truncate(out, 0, why) : why_set(why, ERR_NOMEM, "out of memory");
+
+    for (uint64_t at = 0; !e && got == PIECE; at += got) {
+        e = io->ops->read(in, at, piece, PIECE, &got, why);
+        if (!e && got > 0) e = io->ops->write(out, at, piece, got, why);
+    }
+    free(piece);
+    return e ? e : io->ops->sync(out, why);
+}
+
+enum err io_copy_file(struct io *io, const char *from_dir, const char *name,
+                      const char *dir, struct why *why)
+{
+    const struct io_ops *ops = io->ops;
+    char from[PATH_MAX], part[PATH_MAX], to[PATH_MAX];
+    struct io_file *in = NULL, *out = NULL;
+    enum err e;
+
+    snprintf(from, sizeof from, "%s/%s", from_dir, name);
+    snprintf(part, sizeof part, "%s/part", dir);
+    snprintf(to, sizeof to, "%s/%s", dir, name);
+    e = ops->open(io, &out, to, IO_READ, why);
+    if (e == ERR_NOT_FOUND) {
+        e = ops->open(io, &in, from, IO_READ, why);
+        if (!e) e = ops->open(io, &out, part, IO_CREATE, why);
+        if (!e) e = io_copy_bytes(io, in, out, why);
+        if (!e) e = ops->rename(io, part, to, why);
+    }
+    ops->close(in);
+    ops->close(out);
+    if (e) (void)!ops->unlink(io, part, NULL);
+    return e;
+}

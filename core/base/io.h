@@ -79,6 +79,11 @@ struct io *io_real(void);
 /* The name of a new file or directory must be durable, too. */
 MUST_USE enum err io_sync_parent(struct io *io, const char *path, struct why *why);
 
+/* From one directory into another, which the caller syncs; whole or not at all.  A copy that is there
+ * already stays: its original may have been changed since. */
+MUST_USE enum err io_copy_file(struct io *io, const char *from_dir, const char *name,
+                               const char *dir, struct why *why);
+
 /* Is dir, for scratch files, there?  Somebody may have removed it, since nothing in it
  * counts: then it is made again. */
 bool io_has_scratch(const char *dir);

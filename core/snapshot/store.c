@@ -555,48 +555,6 @@ bool snapshot_store_has_later(struct snapshot_store *s, uint64_t index)
     return later;
 }
 
-static enum err store_copy_bytes(struct io *io, struct io_file *in, struct io_file *out,
-                                 struct why *why)
-{
-    enum { PIECE = 1 << 20 };
-    void *piece = malloc(PIECE);
-    size_t got = PIECE;
-    enum err e =
-        piece ? io->ops->truncate(out, 0, why) : why_set(why, ERR_NOMEM, "out of memory");
-
-    for (uint64_t at = 0; !e && got == PIECE; at += got) {
-        e = io->ops->read(in, at, piece, PIECE, &got, why);
-        if (!e && got > 0) e = io->ops->write(out, at, piece, got, why);
-    }
-    free(piece);
-    return e ? e : io->ops->sync(out, why);
-}
-
-/* A copy that is there already stays: its original may have been changed since. */
-static enum err store_copy_file(struct snapshot_store *s, const char *name,
-                                const char *dir, struct why *why)
-{
-    const struct io_ops *ops = s->io->ops;
-    char from[PATH_BYTES], part[PATH_BYTES], to[PATH_BYTES];
-    struct io_file *in = NULL, *out = NULL;
-    enum err e;
-
-    store_path(s, from, name);
-    snprintf(part, sizeof part, "%s/part", dir);
-    snprintf(to, sizeof to, "%s/%s", dir, name);
-    e = ops->open(s->io, &out, to, IO_READ, why);
-    if (e == ERR_NOT_FOUND) {
-        e = ops->open(s->io, &in, from, IO_READ, why);
-        if (!e) e = ops->open(s->io, &out, part, IO_CREATE, why);
-        if (!e) e = store_copy_bytes(s->io, in, out, why);
-        if (!e) e = ops->rename(s->io, part, to, why);
-    }
-    ops->close(in);
-    ops->close(out);
-    if (e) (void)!ops->unlink(s->io, part, NULL);
-    return e;
-}
-
 enum err snapshot_store_copy(struct snapshot_store *s, const char *to, struct why *why)
 {
     struct scan sc = {0};
@@ -606,9 +564,9 @@ enum err snapshot_store_copy(struct snapshot_store *s, const char *to, struct wh
     if (!e && sc.failed) e = why_set(why, ERR_NOMEM, "out of memory");
     for (size_t i = 0; i < sc.n && !e; i++)
         if (sc.found[i].kind == KIND_DATA)
-            e = store_copy_file(s, sc.found[i].name, to, why);
+            e = io_copy_file(s->io, s->dir, sc.found[i].name, to, why);
     free(sc.found);
-    if (!e) e = store_copy_file(s, MANIFEST, to, why);
+    if (!e) e = io_copy_file(s->io, s->dir, MANIFEST, to, why);
     if (!e) e = s->io->ops->sync_dir(s->io, to, why);
     return e ? e : io_sync_parent(s->io, to, why);
 }

@@ -313,6 +313,42 @@ static enum err restart_recall_members(struct raft_config *kept, struct wal_opti
     return ERR_OK;
 }
 
+struct log_copy {
+    struct io *io;
+    const char *from;
+    char to[IDENTITY_DIR_MAX];
+    struct why why;
+};
+
+static void restart_copy_segment(const char *name, void *arg)
+{
+    struct log_copy *c = arg;
+
+    if (!c->why.code && strstr(name, ".seg"))
+        c->why.code = io_copy_file(c->io, c->from, name, c->to, &c->why);
+}
+
+/* A recovery goes on with what stands before the damage, and then drops the log.  What stands
+ * behind it may be nowhere else. */
+static void restart_keep_log(const struct restart_options *o, const char *dir,
+                             uint64_t from)
+{
+    struct log_copy c = {.io = o->io, .from = dir};
+    enum err e;
+
+    snprintf(c.to, sizeof c.to, "%.4000s/wal-found", o->data_dir);
+    e = o->io->ops->mkdir(o->io, c.to, &c.why);
+    if (!e) e = o->io->ops->list(o->io, dir, restart_copy_segment, &c, &c.why);
+    if (!e && !c.why.code) e = o->io->ops->sync_dir(o->io, c.to, &c.why);
+    if (!e && !c.why.code) e = io_sync_parent(o->io, c.to, &c.why);
+    logger_warn(o->logger, "store",
+                "the log is damaged: entries from %" PRIu64
+                " on are lost here, and writes that were "
+                "acknowledged may be among them. What is left of it %s: %s",
+                from, e || c.why.code ? "cannot be kept" : "is kept",
+                e || c.why.code ? c.why.text : c.to);
+}
+
 static enum err restart_open_log(struct restarted *out, const struct restart_options *o,
                                  const char *dir, struct why *why)
 {
@@ -346,6 +382,7 @@ static enum err restart_open_log(struct restarted *out, const struct restart_opt
         e = restart_miss_entries(out, o, &wo, &found, why);
     } else {
         out->lossy = found.lost_from > 0;
+        if (!e && out->lossy) restart_keep_log(o, dir, found.lost_from);
         blob_unref(found.config);
         if (!e) e = restart_restore_duties(out, o, &found, &kept, why);
     }

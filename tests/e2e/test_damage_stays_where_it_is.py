@@ -208,6 +208,8 @@ def test_a3_a_single_node_says_what_is_lost_and_goes_on_when_told_to(node, row):
         json.dump([{"id": node.id, "address": "127.0.0.1:%d" % node.raft}], f)
     node.start()
     assert rows(node) == list(range(1, row))
+    assert "acknowledged may be among them. What is left of it is kept" in node.log()
+    assert open(node.in_data("wal-found", os.path.basename(path)), "rb").read() == before
     fill(node, row, row + 1)
     node.restart()
     assert rows(node) == list(range(1, row + 2))
