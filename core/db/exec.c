@@ -64,27 +64,27 @@ struct run {
     bool indexes;        /* some may have been dropped or made anew */
     bool touched;        /* the schema; a rollback touches it again */
     bool said_keys;      /* PRAGMA foreign_keys was there, and everybody heard of it */
-    bool heeded_case,
-        turned_case;    /* case_sensitive_like before a script, and within it */
-    bool keeps_keys;    /* what was run last has set them, for what follows */
-    bool keeps_checks;  /* or ignore_check_constraints */
-    bool does_more;     /* there was more than PRAGMAs that set something */
-    bool in_request_tx; /* req->transaction: COMMIT and ROLLBACK are refused */
-    bool shared_tx;     /* that transaction is a savepoint in the batch */
-    bool again;         /* the batch in which it ran before was lost */
-    bool joined;        /* the entry has done something in the batch */
-    bool alone;         /* the entry shares no transaction */
-    uint64_t commits;   /* the database's before that */
-    bool lost;          /* the batch is: its entries have to run again */
-    bool connected;     /* its virtual tables were, for this entry */
-    bool tries;         /* they were not: it may use half of what it may, or is lost */
-    bool open_before;   /* an explicit transaction was open before this piece */
-    bool tx_wrote;      /* it has changed more than rows */
-    int64_t tx_changes; /* total changes when it began */
-    bool committed;     /* the script has ended a transaction so */
-    bool undone;        /* the last that was done was taken back by a ROLLBACK */
-    bool damaged;       /* some ROLLBACK has said that it is due to errors */
-    bool stopped;       /* an error undid the transaction: what follows is not run */
+    bool heeded_case;    /* case_sensitive_like was on before the script ... */
+    bool turned_case;    /* ... and otherwise somewhere in it */
+    bool keeps_keys;     /* what was run last has set them, for what follows */
+    bool keeps_checks;   /* or ignore_check_constraints */
+    bool does_more;      /* there was more than PRAGMAs that set something */
+    bool in_request_tx;  /* req->transaction: COMMIT and ROLLBACK are refused */
+    bool shared_tx;      /* that transaction is a savepoint in the batch */
+    bool again;          /* the batch in which it ran before was lost */
+    bool joined;         /* the entry has done something in the batch */
+    bool alone;          /* the entry shares no transaction */
+    uint64_t commits;    /* the database's before that */
+    bool lost;           /* the batch is: its entries have to run again */
+    bool connected;      /* its virtual tables were, for this entry */
+    bool tries;          /* they were not: it may use half of what it may, or is lost */
+    bool open_before;    /* an explicit transaction was open before this piece */
+    bool tx_wrote;       /* it has changed more than rows */
+    int64_t tx_changes;  /* total changes when it began */
+    bool committed;      /* the script has ended a transaction so */
+    bool undone;         /* the last that was done was taken back by a ROLLBACK */
+    bool damaged;        /* some ROLLBACK has said that it is due to errors */
+    bool stopped;        /* an error undid the transaction: what follows is not run */
     const char *text, *piece, *end; /* the running string, and where in it we are */
     unsigned n_pieces;              /* begun so far */
     unsigned at_fault; /* the first that failed in the open transaction; 0: none */
@@ -1481,8 +1481,8 @@ static const char *exec_warning_of(struct run *r, const struct db_stmt *in,
         r->d->ctx.rules >= DB_RULES_SCRIPT_TELLS_OF_CASE &&
         schema_ask(r->c, "SELECT EXISTS (" DB_TABLES_WITH_LIKE ")") == 1)
         return "PRAGMA case_sensitive_like has ended with the text, but tables or "
-               "indexes "
-               "go by it: send that PRAGMA by itself before anything else, or REINDEX";
+               "indexes go by it: send that PRAGMA by itself before anything else, or "
+               "REINDEX";
     if (!r->heeded_case &&
         memmem(in->sql, in->sql_len < head ? in->sql_len : head, line, sizeof line - 1))
         return lacks ? REMARK_ROW_WARNING "; " REMARK_CASE_WARNING : REMARK_CASE_WARNING;
