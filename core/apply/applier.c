@@ -409,8 +409,12 @@ static void applier_write_copy(struct applier *a)
 {
     struct why why = {0};
 
-    if (!atomic_exchange(&a->keeps_copy, false) || access(a->copy, F_OK) == 0) return;
-    if (dbfile_keep_copy(a->db, a->copy, &why))
+    if (!atomic_exchange(&a->keeps_copy, false)) return;
+    if (access(a->copy, F_OK) == 0)
+        logger_warn(a->logger, "store",
+                    "no copy of this node's data is kept, as %s is there already",
+                    a->copy);
+    else if (dbfile_keep_copy(a->db, a->copy, &why))
         logger_warn(a->logger, "store", "cannot keep a copy of this node's data: %s",
                     why.text);
     else

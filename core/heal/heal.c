@@ -193,14 +193,19 @@ static void heal_begin(struct heal *h, uint64_t index, uint64_t now_ms)
                                      "snapshot and log");
 }
 
+/* A majority of one voter is one node's word against another's. */
+static void heal_keep_copy(struct heal *h)
+{
+    if (!heal_is_alone(h) && raft_config_voters(raft_config(h->o.raft)) == 1)
+        applier_keep_copy(h->o.applier, h->o.data_dir);
+}
+
 static void heal_is_wrong(struct heal *h, uint64_t index, uint64_t now_ms)
 {
     snprintf(h->why, sizeof h->why, "has other data than the majority at index %" PRIu64,
              index);
     h->differences++;
-    /* That majority is one node's word against another's. */
-    if (!heal_is_alone(h) && raft_config_voters(raft_config(h->o.raft)) == 1)
-        applier_keep_copy(h->o.applier, h->o.data_dir);
+    heal_keep_copy(h);
     heal_begin(h, index, now_ms);
 }
 
@@ -613,6 +618,7 @@ void heal_superseded(struct heal *h, uint64_t now_ms)
             "was recovered with other data than the leader (its log had ended at %" PRIu64
             "), whose data count",
             raft_config(h->o.raft)->old_last);
+    if (raft_is_forked(h->o.raft)) heal_keep_copy(h);
     h->has_reread = true; /* what is here is sound, but of no use */
     heal_begin(h, raft_commit(h->o.raft), now_ms);
 }

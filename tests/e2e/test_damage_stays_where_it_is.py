@@ -348,8 +348,8 @@ def test_a3_an_old_image_of_the_data_directory_costs_no_database_that_lies_elsew
     assert not os.path.exists(path + "-found-2")
 
 
-@pytest.mark.parametrize("flags, runs", [((), True), (("-on-disk",), False)])
-def test_a3_an_old_image_of_the_only_voter_costs_no_replica_its_data(cluster, flags, runs):
+@pytest.mark.parametrize("flags, runs, starts", [((), True, 1), (("-on-disk",), False, 1), ((), False, 2)])
+def test_a3_an_old_image_of_the_only_voter_costs_no_replica_its_data(cluster, flags, runs, starts):
     voter = cluster.add()
     replica = cluster.add("-raft-non-voter", *flags)
     voter.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
@@ -361,6 +361,8 @@ def test_a3_an_old_image_of_the_only_voter_costs_no_replica_its_data(cluster, fl
         replica.kill()
     shutil.rmtree(voter.data)
     os.rename(voter.data + ".image", voter.data)
+    for _ in range(starts - 1):  # then its term is a later one
+        voter.start().kill()
     fill(voter.start(), 11, 12)
     if not runs:
         replica.launch()
