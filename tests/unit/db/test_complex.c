@@ -52,7 +52,8 @@ static void a2_a_plan_that_a_running_statement_needs(void **state)
     char *at = large + sprintf(large, "CREATE VIEW v0 AS SELECT 1");
     struct fixture f;
     (void)state;
-    if (!row_new) skip(); /* the system's SQLite */
+    if (!getenv("SOAK")) skip(); /* it takes ten seconds */
+    if (!row_new) skip();        /* the system's SQLite */
     open_one(&f);
     execute(&f, "DROP TABLE v0", NULL);
     memset(text, 'A', sizeof text - 1);
@@ -139,10 +140,11 @@ static char *expressions(const char *begin, int n)
 static void a2_common_table_expressions_that_double_on_each_level(void **state)
 {
     struct fixture f;
+    (void)state;
+    if (!getenv("SOAK")) skip(); /* it takes ten seconds */
+    if (!row_new) skip();        /* the system's SQLite */
     char *view = expressions("CREATE VIEW v AS", 15);
     char *insert = expressions("INSERT INTO t", 40);
-    (void)state;
-    if (!row_new) skip(); /* the system's SQLite */
     open_one(&f);
     f.db->reads.time_ns = 110000000;
     assert_text(execute(&f, view, NULL), "id=1 n=1");

@@ -1062,7 +1062,8 @@ static void a1_a_search_in_a_large_tree_counts(void **state)
     struct fixture f[2];
     char text[400];
     (void)state;
-    if (!row_new) skip(); /* the system's SQLite */
+    if (!getenv("SOAK")) skip(); /* it takes ten seconds */
+    if (!row_new) skip();        /* the system's SQLite */
     for (int n = 0; n < 2; n++) {
         fixture_open(&f[n], n == 1, false);
         execute(&f[n], "CREATE TABLE keys(rising, mixed)",
