@@ -192,16 +192,21 @@ def test_the_leader_is_killed_under_an_event_loop(cluster, shared_chinook):
     assert stocked <= count <= stocked + failed
 
 
+def sell_while_the_leader_stops(cluster, chinook, **settings):
+    """The write that is on its way when the node closes the connection is in doubt, as the library's README says."""
+    selling = chinook.start(cluster.nodes, "sell", "400", **settings)
+    lines = [selling.stdout.readline() for _ in range(100)]
+    cluster.leader().stop()  # in order: another takes over
+    lines += rest_of(selling)
+    unsold = [line for line in lines if line.split()[1] != "sold"]
+    assert [line.split()[1] for line in unsold] in ([], ["unknown"]), unsold
+    assert len(lines) == 400
+
+
 def test_a_leader_that_stops_in_order_costs_no_write(cluster, shared_chinook):
     cluster.start(3)
     shared_chinook(cluster.nodes, "load", shared_data("chinook.sql"))
-    selling = shared_chinook.start(cluster.nodes, "sell", "400")
-    lines = [selling.stdout.readline() for _ in range(100)]
-    cluster.leader().stop()
-    lines += rest_of(selling)
-    assert [line for line in lines if line.split()[1] == "failed"] == []
-    assert sum(line.split()[1] == "unknown" for line in lines) <= 1
-    assert len(lines) == 400
+    sell_while_the_leader_stops(cluster, shared_chinook)
 
 
 # --- TLS ----------------------------------------------------------------------------------------------
@@ -224,12 +229,7 @@ def test_a_cluster_with_mutual_tls(cluster, directory, chinook):
     client = client_of(ca)
     chinook(followers, "load", shared_data("chinook.sql"), **client)
     assert chinook(followers, "top", **client)[1:] == TOP
-    process = chinook.start(cluster.nodes, "sell", "300", **client)
-    for _ in range(50):
-        process.stdout.readline()
-    cluster.leader().stop()  # in order: another takes over
-    lines = rest_of(process)
-    assert all(" sold " in line for line in lines), lines
+    sell_while_the_leader_stops(cluster, chinook, **client)
     assert chinook(cluster.alive(), "stock", "50", **client) == ["50 stocked, 0 failed"]
 
 
