@@ -424,6 +424,36 @@ static void exec_go_on_deferring(struct run *r)
 
 /* --- one piece of a string ---------------------------------------------------------- */
 
+/* A name may have megabytes, which the statement has from the schema for nothing.  So texts
+ * that are told count, also on nodes where nobody hears them.  A sink goes through them
+ * several times, letter by letter. */
+static void exec_count_told(struct run *r, uint64_t bytes)
+{
+    enum { FREE = 4096, BYTES_PER_STEP = 4 };
+
+    if (r->d->ctx.rules >= DB_RULES_ANSWERS_COUNT)
+        (void)steps_add(&r->d->steps, bytes / FREE * (FREE / BYTES_PER_STEP));
+}
+
+static uint64_t exec_length(const char *text)
+{
+    return text ? strlen(text) : 0;
+}
+
+static bool exec_tell_columns(struct run *r, struct db_prep *p)
+{
+    bool qualify = r->req->qualify_columns && (p->flags & PREP_READ);
+    const struct row_column *cols = stmt_columns(p);
+    uint64_t bytes = 0;
+
+    if (!cols) return false;
+    for (int i = 0; i < p->n_cols; i++)
+        bytes += strlen(cols[i].name) + exec_length(cols[i].declared) +
+                 (qualify ? exec_length(sqlite3_column_table_name(p->handle, i)) : 0);
+    exec_count_told(r, bytes);
+    return db_sink_columns(p, qualify, exec_hearer(r));
+}
+
 /* Step to the end, with the rows for the sink if this is the last piece. */
 static int exec_step_rows(struct run *r, struct db_prep *p, bool last)
 {
@@ -431,9 +461,7 @@ static int exec_step_rows(struct run *r, struct db_prep *p, bool last)
 
     if (rc != SQLITE_ROW && rc != SQLITE_DONE) return rc;
     if (r->sink != &db_null_sink) r->sink->of_node = p->flags & PREP_OF_NODE;
-    if (last && !db_sink_columns(p, r->req->qualify_columns && (p->flags & PREP_READ),
-                                 exec_hearer(r)))
-        return SQLITE_NOMEM;
+    if (last && !exec_tell_columns(r, p)) return SQLITE_NOMEM;
     while (rc == SQLITE_ROW) {
         /* Also where nobody hears: it can take memory, which every node has to count. */
         const struct db_value *row = last ? db_row_values(r->c, p) : NULL;
@@ -643,6 +671,7 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
     }
     steps_ran(&d->steps);
     if (db_whose_fault(d, rc)) return rc;
+    exec_count_told(r, strlen(sqlite3_errmsg(r->c->sqlite)));
     r->lost = exec_batch_lost(r, p, rc, effect.rows) ||
               (r->tries && ((rc & 0xff) == SQLITE_INTERRUPT || d->weight.refused));
     if ((rc & 0xff) == SQLITE_INTERRUPT || d->weight.refused ||

@@ -1569,6 +1569,7 @@ static void a1_what_is_computed_sorted_or_indented_counts(void **state)
 {
     static const char *const writes[] = {
         COUNT_TO(5000) "INSERT INTO l SELECT sum(pow(i, 1.5) + sin(i)) FROM c",
+        COUNT_TO(5000) "INSERT INTO l SELECT count(date(i, 'utc', 'utc', 'utc')) FROM c",
         COUNT_TO(300) "SELECT i, printf('%.20000c', 'x') FROM c ORDER BY -i",
         COUNT_TO(
             20) "INSERT INTO l SELECT count(json_pretty(printf('%.900c%d%.900c', '[', i,"
@@ -1610,6 +1611,31 @@ static void a1_tables_and_columns_that_are_passed_count(void **state)
         assert_in_range(steps_by(DB_RULES, schema, write),
                         2 * steps_by(DB_RULES_WALKS_COUNT - 1, schema, write),
                         UINT32_MAX);
+    }
+}
+
+/* Only one node has somebody to tell them to, and spends the time. */
+static void a1_names_in_an_answer_count(void **state)
+{
+    static const struct {
+        const char *begin, *end, *write;
+    } cases[] = {{"CREATE TABLE t(", ")", "INSERT INTO t VALUES(1) RETURNING *"},
+                 {"CREATE TABLE t(a ", ")", "INSERT INTO t VALUES(1) RETURNING a"},
+                 {"CREATE TABLE t(", " NOT NULL)", "INSERT INTO t VALUES(NULL)"}};
+    enum { NAME = 400000 };
+    static char name[NAME + 1], schema[NAME + 100];
+
+    (void)state;
+    memset(name, 'x', NAME);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct fixture f;
+
+        fixture_open(&f, false, false);
+        snprintf(schema, sizeof schema, "%s%s%s", cases[i].begin, name, cases[i].end);
+        execute(&f, schema, NULL);
+        execute(&f, cases[i].write, NULL);
+        assert_in_range(f.db->steps.used, NAME / 5, UINT32_MAX);
+        fixture_close(&f);
     }
 }
 
@@ -1978,6 +2004,7 @@ int main(void)
         cmocka_unit_test(a1_what_is_computed_sorted_or_indented_counts),
         cmocka_unit_test(a1_tables_and_columns_that_are_passed_count),
         cmocka_unit_test(a1_rows_that_a_search_passes_count),
+        cmocka_unit_test(a1_names_in_an_answer_count),
         cmocka_unit_test(a1_columns_that_a_foreign_key_passes_count),
         cmocka_unit_test(a1_json_counts_what_it_passes),
         cmocka_unit_test(a1_what_is_prepared_in_vain_counts),
