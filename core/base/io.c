@@ -411,26 +411,60 @@ static enum err io_copy_bytes(struct io *io, struct io_file *in, struct io_file 
     return e ? e : io->ops->sync(out, why);
 }
 
+/* ERR_NOT_FOUND: there is nothing at path.  ERR_EXISTS: something else than in. */
+static enum err io_compare(struct io *io, struct io_file *in, const char *path,
+                           struct why *why)
+{
+    enum { PIECE = 16 << 10 };
+    char ours[PIECE], theirs[PIECE];
+    size_t got = PIECE, len;
+    struct io_file *other = NULL;
+    enum err e = io->ops->open(io, &other, path, IO_READ, why);
+
+    for (uint64_t at = 0; !e && got == PIECE; at += got) {
+        e = io->ops->read(in, at, ours, PIECE, &got, why);
+        if (!e) e = io->ops->read(other, at, theirs, PIECE, &len, why);
+        if (!e && (len != got || memcmp(ours, theirs, got) != 0)) e = ERR_EXISTS;
+    }
+    io->ops->close(other);
+    return e;
+}
+
+void io_numbered(char *out, size_t size, const char *path, unsigned n)
+{
+    if (n > 1)
+        snprintf(out, size, "%s-%u", path, n);
+    else
+        snprintf(out, size, "%s", path);
+}
+
 enum err io_copy_file(struct io *io, const char *from_dir, const char *name,
                       const char *dir, struct why *why)
 {
     const struct io_ops *ops = io->ops;
-    char from[PATH_MAX], part[PATH_MAX], to[PATH_MAX];
+    char from[PATH_MAX], part[PATH_MAX], first[PATH_MAX], to[PATH_MAX + 16];
     struct io_file *in = NULL, *out = NULL;
+    struct why local = {0};
+    unsigned n = 0;
     enum err e;
 
     snprintf(from, sizeof from, "%s/%s", from_dir, name);
     snprintf(part, sizeof part, "%s/part", dir);
-    snprintf(to, sizeof to, "%s/%s", dir, name);
-    e = ops->open(io, &out, to, IO_READ, why);
+    snprintf(first, sizeof first, "%s/%s", dir, name);
+    e = ops->open(io, &in, from, IO_READ, why);
+    if (e) return e;
+    do {
+        io_numbered(to, sizeof to, first, ++n);
+        e = io_compare(io, in, to, &local);
+    } while (e == ERR_EXISTS);
     if (e == ERR_NOT_FOUND) {
-        e = ops->open(io, &in, from, IO_READ, why);
-        if (!e) e = ops->open(io, &out, part, IO_CREATE, why);
-        if (!e) e = io_copy_bytes(io, in, out, why);
-        if (!e) e = ops->rename(io, part, to, why);
+        e = ops->open(io, &out, part, IO_CREATE, &local);
+        if (!e) e = io_copy_bytes(io, in, out, &local);
+        if (!e) e = ops->rename(io, part, to, &local);
     }
     ops->close(in);
     ops->close(out);
     if (e) (void)!ops->unlink(io, part, NULL);
+    if (e && why) *why = local;
     return e;
 }

@@ -79,8 +79,11 @@ struct io *io_real(void);
 /* The name of a new file or directory must be durable, too. */
 MUST_USE enum err io_sync_parent(struct io *io, const char *path, struct why *why);
 
+/* The name under which a file is kept for people, for the nth time from 1 on: path, path-2, ... */
+void io_numbered(char *out, size_t size, const char *path, unsigned n);
+
 /* From one directory into another, which the caller syncs; whole or not at all.  A copy that is there
- * already stays: its original may have been changed since. */
+ * already stays.  If it has other bytes, the new one gets the next number. */
 MUST_USE enum err io_copy_file(struct io *io, const char *from_dir, const char *name,
                                const char *dir, struct why *why);
 

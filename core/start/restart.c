@@ -323,15 +323,17 @@ struct log_copy {
 static void restart_copy_segment(const char *name, void *arg)
 {
     struct log_copy *c = arg;
+    struct why why = {0};
 
-    if (!c->why.code && strstr(name, ".seg"))
-        c->why.code = io_copy_file(c->io, c->from, name, c->to, &c->why);
+    if (c->why.code == ERR_NO_SPACE || !strstr(name, ".seg")) return;
+    why.code = io_copy_file(c->io, c->from, name, c->to, &why);
+    if (why.code) c->why = why;
 }
 
 /* A recovery goes on with what stands before the damage, and then drops the log.  What stands
- * behind it may be nowhere else. */
-static void restart_keep_log(const struct restart_options *o, const char *dir,
-                             uint64_t from)
+ * behind it may be nowhere else.  Room can be made for it; what cannot be read is lost anyway. */
+static enum err restart_keep_log(const struct restart_options *o, const char *dir,
+                                 uint64_t from, struct why *why)
 {
     struct log_copy c = {.io = o->io, .from = dir};
     enum err e;
@@ -339,14 +341,20 @@ static void restart_keep_log(const struct restart_options *o, const char *dir,
     snprintf(c.to, sizeof c.to, "%.4000s/wal-found", o->data_dir);
     e = o->io->ops->mkdir(o->io, c.to, &c.why);
     if (!e) e = o->io->ops->list(o->io, dir, restart_copy_segment, &c, &c.why);
-    if (!e && !c.why.code) e = o->io->ops->sync_dir(o->io, c.to, &c.why);
-    if (!e && !c.why.code) e = io_sync_parent(o->io, c.to, &c.why);
+    if (!e) e = o->io->ops->sync_dir(o->io, c.to, &c.why);
+    if (!e) e = io_sync_parent(o->io, c.to, &c.why);
+    if (e || c.why.code == ERR_NO_SPACE)
+        return why_set(why, e ? e : c.why.code,
+                       "it is damaged, and no copy of it can be kept before the recovery "
+                       "drops it: %.250s. Make room, and start again",
+                       c.why.text);
     logger_warn(o->logger, "store",
                 "the log is damaged: entries from %" PRIu64
                 " on are lost here, and writes that were "
                 "acknowledged may be among them. What is left of it %s: %s",
-                from, e || c.why.code ? "cannot be kept" : "is kept",
-                e || c.why.code ? c.why.text : c.to);
+                from, c.why.code ? "is kept only in part" : "is kept",
+                c.why.code ? c.why.text : c.to);
+    return ERR_OK;
 }
 
 static enum err restart_open_log(struct restarted *out, const struct restart_options *o,
@@ -382,7 +390,7 @@ static enum err restart_open_log(struct restarted *out, const struct restart_opt
         e = restart_miss_entries(out, o, &wo, &found, why);
     } else {
         out->lossy = found.lost_from > 0;
-        if (!e && out->lossy) restart_keep_log(o, dir, found.lost_from);
+        if (!e && out->lossy) e = restart_keep_log(o, dir, found.lost_from, why);
         blob_unref(found.config);
         if (!e) e = restart_restore_duties(out, o, &found, &kept, why);
     }
