@@ -405,26 +405,32 @@ static enum err applier_capture(struct applier *a, struct apply_capture *c,
     return c->run(c, a->db, why);
 }
 
-static void applier_write_copy(struct applier *a)
+/* It may be the last copy of writes, so nothing replaces it before this has worked.  A
+ * database that cannot be read has nothing to keep. */
+static enum err applier_write_copy(struct applier *a, struct why *why)
 {
-    struct why why = {0};
+    char path[sizeof a->copy + 16];
+    unsigned n = 0;
+    enum err e;
 
-    if (!atomic_exchange(&a->keeps_copy, false)) return;
-    if (access(a->copy, F_OK) == 0)
-        logger_warn(a->logger, "store",
-                    "no copy of this node's data is kept, as %s is there already",
-                    a->copy);
-    else if (dbfile_keep_copy(a->db, a->copy, &why))
+    if (!atomic_load(&a->keeps_copy)) return ERR_OK;
+    do io_numbered(path, sizeof path, a->copy, ++n);
+    while (access(path, F_OK) == 0);
+    e = dbfile_keep_copy(a->db, path, why);
+    if (e && e != ERR_CORRUPT)
+        return err_wrap(why, e, "keep a copy of data that the only voter may have lost");
+    atomic_store(&a->keeps_copy, false);
+    if (e)
         logger_warn(a->logger, "store", "cannot keep a copy of this node's data: %s",
-                    why.text);
+                    why->text);
     else
         logger_warn(a->logger, "store",
                     "the only voter has other data than this node, perhaps since older "
-                    "files were put back "
-                    "there. This node takes over the voter's, and keeps its own as %s: "
-                    "look there for writes "
-                    "that are missed, then remove it",
-                    a->copy);
+                    "files were put back there. This node takes over the voter's, and "
+                    "keeps its own as %s: look there for writes that are missed, then "
+                    "remove it",
+                    path);
+    return ERR_OK;
 }
 
 static enum err applier_restore(struct applier *a, struct apply_restore *r,
@@ -433,7 +439,8 @@ static enum err applier_restore(struct applier *a, struct apply_restore *r,
     enum err e;
 
     applier_load_drop(a);
-    applier_write_copy(a);
+    e = applier_write_copy(a, why);
+    if (e) return e;
     if (applier_is_trusted(a))
         e = dbfile_restore(a->db, &r->from, &r->state, why);
     else { /* which needs nothing of what is there */
@@ -640,8 +647,9 @@ void applier_distrust(struct applier *a)
 
 void applier_keep_copy(struct applier *a, const char *data_dir)
 {
-    if (!*a->copy) snprintf(a->copy, sizeof a->copy, "%.4100s/outvoted.sqlite", data_dir);
-    atomic_store(&a->keeps_copy, true);
+    if (data_dir && !*a->copy)
+        snprintf(a->copy, sizeof a->copy, "%.4100s/outvoted.sqlite", data_dir);
+    atomic_store(&a->keeps_copy, data_dir != NULL);
 }
 
 uint64_t applier_trust(const struct applier *a)

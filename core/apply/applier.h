@@ -98,7 +98,8 @@ MUST_USE enum err applier_run(struct applier *a, struct mail *jobs, struct why *
  * before does not change that. */
 void applier_distrust(struct applier *a);
 /* Before that: what it holds may be right all the same.  It is written to a file in that
- * directory before it is replaced, unless there is one already.  Always by the same thread. */
+ * directory before it is replaced; a restore fails as long as that does.  NULL takes that back.
+ * Always by the same thread. */
 void applier_keep_copy(struct applier *a, const char *data_dir);
 uint64_t applier_trust(const struct applier *a);
 bool applier_is_trusted(const struct applier *a);

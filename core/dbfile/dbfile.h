@@ -92,7 +92,8 @@ MUST_USE enum err dbfile_rebuild(struct db *d, const struct db_pages *from,
 bool dbfile_keep(const struct db *d);
 bool dbfile_drop_kept(const struct db *d); /* false: there was none */
 
-/* Apply thread: the content as a SQLite file at path, whole or not at all.  Needs no reader. */
+/* Apply thread: the content as a SQLite file at path, whole or not at all.  Needs no reader.
+ * ERR_CORRUPT: it cannot be read; any other error is the copy's. */
 MUST_USE enum err dbfile_keep_copy(const struct db *d, const char *path, struct why *why);
 
 /* While readers are open, of other programs, too: become that image.  They go on with the

@@ -182,6 +182,14 @@ bool dbfile_drop_kept(const struct db *d)
     return any;
 }
 
+static enum err rebuild_copy_error(const struct db *d, int rc)
+{
+    if (d->w == NULL || rc == SQLITE_CORRUPT || rc == SQLITE_NOTADB ||
+        rc == SQLITE_IOERR_READ || rc == SQLITE_IOERR_DATA)
+        return ERR_CORRUPT;
+    return rc == SQLITE_FULL ? ERR_NO_SPACE : rc == SQLITE_NOMEM ? ERR_NOMEM : ERR_IO;
+}
+
 enum err dbfile_keep_copy(const struct db *d, const char *path, struct why *why)
 {
     char part[4300];
@@ -202,6 +210,6 @@ enum err dbfile_keep_copy(const struct db *d, const char *path, struct why *why)
     if (rc == SQLITE_DONE && rename(part, path) == 0)
         return io_sync_parent(io_real(), path, why);
     unlink(part);
-    return why_set(why, ERR_IO, "write %.200s: %s", path,
+    return why_set(why, rebuild_copy_error(d, rc), "write %.200s: %s", path,
                    rc == SQLITE_DONE ? strerror(errno) : sqlite3_errstr(rc));
 }

@@ -35,6 +35,7 @@ struct heal {
     bool under_way;    /* REREADING: it has begun */
     bool doubted_only; /* nobody says that this node is wrong: it may go on leading */
     bool has_reread; /* since a majority agreed with it, own snapshot and log were used */
+    bool copied;     /* and a copy of its data was asked for */
     bool may_keep;   /* there may be an old database file */
     uint64_t vouched_to; /* a majority has the same up to here */
     uint64_t until;      /* what is wrong is not after this entry */
@@ -137,7 +138,8 @@ static void heal_try_soon(struct heal *h, const struct why *why, uint64_t now_ms
 /* What there is now is good, as far as anybody can tell. */
 static void heal_confirmed(struct heal *h)
 {
-    h->has_reread = false;
+    if (h->copied) applier_keep_copy(h->o.applier, NULL);
+    h->has_reread = h->copied = false;
     h->until = 0;
     if (h->may_keep) applier_drop_kept(h->o.applier);
     h->may_keep = false;
@@ -193,11 +195,14 @@ static void heal_begin(struct heal *h, uint64_t index, uint64_t now_ms)
                                      "snapshot and log");
 }
 
-/* A majority of one voter is one node's word against another's. */
+/* A majority of one voter is one node's word against another's.  What is made anew of the
+ * same data needs no second copy. */
 static void heal_keep_copy(struct heal *h)
 {
-    if (!heal_is_alone(h) && raft_config_voters(raft_config(h->o.raft)) == 1)
-        applier_keep_copy(h->o.applier, h->o.data_dir);
+    if (h->copied || heal_is_alone(h) || raft_config_voters(raft_config(h->o.raft)) != 1)
+        return;
+    applier_keep_copy(h->o.applier, h->o.data_dir);
+    h->copied = true;
 }
 
 static void heal_is_wrong(struct heal *h, uint64_t index, uint64_t now_ms)
@@ -427,8 +432,18 @@ void heal_seal(struct heal *h, struct raft_message *messages, size_t n, uint64_t
     }
 }
 
+/* The only voter has gone back in time, and may have nothing but a snapshot to give. */
+static void heal_hear_past(struct heal *h, const struct raft_message *m)
+{
+    const struct raft_member *from = raft_config_find(raft_config(h->o.raft), m->from);
+
+    if (from && from->voter) heal_keep_copy(h);
+}
+
 void heal_heard(struct heal *h, const struct raft_message *m, uint64_t now_ms)
 {
+    if (m->type == RAFT_MSG_APPEND && m->term < raft_term(h->o.raft))
+        heal_hear_past(h, m);
     if (m->term != raft_term(h->o.raft)) return;
     if (m->type == RAFT_MSG_APPEND && !heal_leads(h)) {
         h->place = m->hash_index;

@@ -15,6 +15,7 @@
 #include "core/node/sharing.h"
 #include "core/start/identity.h"
 #include "core/start/keyring.h"
+#include "core/start/restart.h"
 #include "core/transport/peers.h"
 
 static enum err node_check_peer(void *arg, const struct net_peer *peer,
@@ -55,10 +56,21 @@ static bool node_is_answer(const struct raft_message *m)
 }
 
 /* A read-only node answers; it neither leads nor campaigns.  That somebody else leads by
- * now we hear from those who vote. */
-static bool node_may_say(const struct node *n, const struct raft_message *m)
+ * now we hear from those who vote.  But an old copy of the only voter has nobody else to tell it
+ * which terms it has led.  That costs it a moment, so it is believed a few times in a run. */
+static bool node_may_say(struct node *n, const struct raft_message *m)
 {
-    return node_is_answer(m) && m->term <= raft_term(n->raft);
+    enum { TIMES = 3 };
+    uint64_t term = raft_term(n->raft);
+
+    if (!node_is_answer(m)) return false;
+    if (m->term <= term) return true;
+    if (raft_role(n->raft) != RAFT_LEADER ||
+        raft_config_voters(raft_config(n->raft)) != 1 ||
+        m->term - term > TERM_STEP / 10 || n->terms_believed == TIMES)
+        return false;
+    n->terms_believed++;
+    return true;
 }
 
 /* A leader knows who stands for a member now.  Whoever did so before may still be there.

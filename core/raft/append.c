@@ -158,6 +158,7 @@ static bool append_forgotten(const struct raft *r, const struct raft_message *m)
 static uint64_t append_term_at_commit(const struct raft *r, const struct raft_message *m)
 {
     if (m->prev_index == r->commit) return m->prev_term;
+    if (m->term_start && m->term_start <= r->commit) return m->term;
     if (m->prev_index > r->commit || r->commit - m->prev_index > m->n_entries) return 0;
     return m->entries[r->commit - m->prev_index - 1].term;
 }
@@ -191,7 +192,10 @@ static void append_superseded(struct raft *r, const struct raft_message *m)
     r->fx->superseded = true;
     if (r->log.last > r->commit) append_cut(r, r->commit + 1);
     reply = append_reply(r, &r->after, m, false);
-    if (reply) reply->conflict_index = 1;
+    if (reply == NULL) return;
+    reply->conflict_index = 1;
+    /* Its snapshot has to reach as far: see replicate_outgrow(). */
+    if (raft_is_forked(r) && m->commit < r->commit) reply->match = r->commit;
 }
 
 void append_on_message(struct raft *r, const struct raft_message *m)

@@ -29,6 +29,8 @@ enum { TIMES_WAIVED = 5 };
  * longer for the next one: twice as long each time. */
 enum { GROWTH_MAX = 3 };
 
+enum { LEAP_MAX = 1000 }; /* terms */
+
 static void election_wind_timer(struct raft *r, uint32_t base_ms)
 {
     uint32_t failed = r->unled > 1 ? r->unled - 1 : 0;
@@ -166,9 +168,19 @@ static void election_pre_campaign(struct raft *r)
     election_ask(r, &r->now, RAFT_MSG_PRE_VOTE, r->term + 1, false);
 }
 
+/* Nobody keeps an old copy of the only voter from leading a term a second time, with other
+ * entries.  Its read-only nodes know those from their own by the term alone (append.c), so it
+ * leaves some out by chance. */
+static uint64_t election_next_term(struct raft *r)
+{
+    bool unchecked = member_alone(r) && member_config(r)->n > 1;
+
+    return r->term + 1 + (unchecked ? rand_below(&r->rand, LEAP_MAX) : 0);
+}
+
 void election_campaign(struct raft *r, bool transfer)
 {
-    election_adopt_term(r, r->term + 1);
+    election_adopt_term(r, election_next_term(r));
     raft_copy_id(r->vote, r->id);
     r->role = RAFT_CANDIDATE;
     election_set_leader(r, "");

@@ -184,6 +184,7 @@ struct raft_message {
     uint64_t read;    /* position of the newest read waiting for confirmation; echoed */
     uint64_t sent_ms; /* sender's clock, echoed: contact is measured from sending */
     uint32_t heartbeat_ms;      /* the leader's; 0 = from an older version */
+    uint64_t term_start;        /* its first entry in this term; 0 likewise */
     struct raft_entry *entries; /* borrowed until the next raft_step() of the sender; each
                                    payload may be referenced to keep it longer */
     size_t n_entries;

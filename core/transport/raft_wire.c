@@ -81,6 +81,7 @@ bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
     w.read = m->read;
     w.sent_ms = m->sent_ms;
     w.heartbeat_ms = m->heartbeat_ms;
+    w.term_start = m->term_start;
     w.hash_index = m->hash_index;
     w.hash = m->hash;
     w.accepted = m->accepted;
@@ -255,6 +256,7 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
     out->read = in->read;
     out->sent_ms = in->sent_ms;
     out->heartbeat_ms = in->heartbeat_ms;
+    out->term_start = in->term_start;
     out->hash_index = in->hash_index;
     out->hash = in->hash;
     out->accepted = in->accepted;

@@ -27,7 +27,8 @@ SANITIZED = VARIANT in ("asan", "tsan")
 BIN = os.path.join(ROOT, "build", *([] if VARIANT == "release" else [VARIANT]), "bin")
 RQLITED = os.environ.get("RQLITED") or os.path.join(BIN, "rqlited")
 RQLITE = os.environ.get("RQLITE") or os.path.join(BIN, "rqlite")
-PATIENCE = 240 if SANITIZED else 120  # seconds any condition may take on a busy machine
+# Seconds that any condition may take on a busy machine.  Who works on a test that fails sets fewer.
+PATIENCE = int(os.environ.get("PATIENCE") or (240 if SANITIZED else 120))
 
 # One more form of what `make test` proves already, and a costly one.
 IN_SOAK = pytest.mark.skipif(not os.environ.get("SOAK"), reason="make soak runs it (SOAK=1)")

@@ -204,12 +204,15 @@ def test_a3_a_single_node_says_what_is_lost_and_goes_on_when_told_to(node, row):
     said = node.log().splitlines()[-1]
     assert path in said and "offset " in said and "entries from " in said and "Damaged data" in said, said
     assert open(path, "rb").read() == before
-    with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
-        json.dump([{"id": node.id, "address": "127.0.0.1:%d" % node.raft}], f)
-    node.start()
-    assert rows(node) == list(range(1, row))
+    kept = node.in_data("wal-found", os.path.basename(path))
+    if row == 30:
+        os.mkdir(node.in_data("wal-found"))
+        with open(kept, "w", encoding="ascii") as f:
+            f.write("of another time")
+        kept += "-2"
+    assert rows(recover_alone(node)) == list(range(1, row))
     assert "acknowledged may be among them. What is left of it is kept" in node.log()
-    assert open(node.in_data("wal-found", os.path.basename(path)), "rb").read() == before
+    assert open(kept, "rb").read() == before
     fill(node, row, row + 1)
     node.restart()
     assert rows(node) == list(range(1, row + 2))
@@ -348,26 +351,73 @@ def test_a3_an_old_image_of_the_data_directory_costs_no_database_that_lies_elsew
     assert not os.path.exists(path + "-found-2")
 
 
-@pytest.mark.parametrize("flags, runs, starts", [((), True, 1), (("-on-disk",), False, 1), ((), False, 2)])
-def test_a3_an_old_image_of_the_only_voter_costs_no_replica_its_data(cluster, flags, runs, starts):
+def term_of(node):
+    return node.get("/status").json["store"]["raft"]["last_log_term"]
+
+
+def put_back_image(node):
+    shutil.rmtree(node.kill().data)
+    shutil.copytree(node.data + ".image", node.data)
+    return node
+
+
+def outlive_an_image(cluster, *flags, terms=0):
+    """A voter that is put back to before rows 1 to 5, and has yet to start, and its replica, which has them."""
     voter = cluster.add()
     replica = cluster.add("-raft-non-voter", *flags)
     voter.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
     shutil.copytree(voter.kill().data, voter.data + ".image")
-    fill(voter.start(), 1, 5)
+    while term_of(voter.start()) < terms:
+        voter.kill()
+    fill(voter, 1, 5)
     replica.wait_rows("SELECT count(*) FROM t", [[5]])
-    voter.kill()
+    return put_back_image(voter), replica
+
+
+def kept_by(replica, name="outvoted.sqlite"):
+    wait_until(lambda: name + ": look there" in replica.log(), "the replica to keep its data")
+    return found(replica, replica.in_data(name))
+
+
+@pytest.mark.parametrize("flags, runs, starts", [((), True, 1), (("-on-disk",), False, 1), ((), False, 2)])
+def test_a3_an_old_image_of_the_only_voter_costs_no_replica_its_data(cluster, flags, runs, starts):
+    voter, replica = outlive_an_image(cluster, *flags)
     if not runs:
         replica.kill()
-    shutil.rmtree(voter.data)
-    os.rename(voter.data + ".image", voter.data)
-    for _ in range(starts - 1):  # then its term is a later one
+    for _ in range(starts - 1):
         voter.start().kill()
     fill(voter.start(), 11, 12)
     if not runs:
         replica.launch()
-    wait_until(lambda: "outvoted.sqlite: look there" in replica.log(), "the replica to keep its data")
-    assert found(replica, replica.in_data("outvoted.sqlite")) == [1, 2, 3, 4, 5]
+    assert kept_by(replica) == [1, 2, 3, 4, 5]
+    replica.wait_rows("SELECT n FROM t", [[11], [12]])
+    assert len(glob.glob(replica.in_data("outvoted*"))) == 1
+
+
+@pytest.mark.parametrize("terms", [0, 1010], ids=["any term", "an earlier term"])
+def test_a3_nor_if_the_voter_has_only_a_snapshot_to_give(cluster, terms):
+    voter, replica = outlive_an_image(cluster, terms=terms)
+    theirs = term_of(replica)
+    replica.kill()
+    while term_of(voter.start()) == theirs:  # once in a thousand times, and nobody can tell
+        put_back_image(voter)
+    with open(replica.in_data("outvoted.sqlite"), "w", encoding="ascii") as f:
+        f.write("of another time")
+    fill(voter, 11, 40)
+    assert voter.post("/snapshot?trailing_logs=1").status == 200
+    replica.launch()
+    assert kept_by(replica, "outvoted.sqlite-2") == [1, 2, 3, 4, 5]
+    replica.wait_rows("SELECT count(*) FROM t", [[30]])
+
+
+def test_a3_a_replica_that_cannot_write_its_copy_keeps_its_data(cluster):
+    voter, replica = outlive_an_image(cluster)
+    os.mkdir(replica.in_data("outvoted.sqlite.part"))
+    fill(voter.start(), 11, 12)
+    replica.wait_log("keep a copy of data that the only voter may have lost")
+    os.rmdir(replica.in_data("outvoted.sqlite.part"))
+    assert kept_by(replica) == [1, 2, 3, 4, 5]
+    replica.wait_rows("SELECT n FROM t", [[11], [12]])
 
 
 def test_a3_nor_after_a_start_that_has_applied_nothing(cluster):
