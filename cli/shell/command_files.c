@@ -100,6 +100,29 @@ static void files_download(struct session *s, const char *request_path,
     client_reply_fini(&reply);
 }
 
+/* NULL: it is no regular file that can be read. */
+static FILE *files_open_regular(const char *path)
+{
+    struct stat st;
+
+    return stat(path, &st) == 0 && S_ISREG(st.st_mode) ? fopen(path, "re") : NULL;
+}
+
+enum files_content { HOLDS_NOTHING, HOLDS_DATABASE, HOLDS_OTHER };
+
+static enum files_content files_content_of(const char *path)
+{
+    static const char BEGINS[] = "SQLite format 3";
+    char head[sizeof BEGINS];
+    FILE *f = replace_is_stdout(path) ? NULL : files_open_regular(path);
+    size_t len = f ? fread(head, 1, sizeof head, f) : 0;
+
+    if (f) fclose(f);
+    if (len == 0) return HOLDS_NOTHING;
+    return len == sizeof head && memcmp(head, BEGINS, len) == 0 ? HOLDS_DATABASE
+                                                                : HOLDS_OTHER;
+}
+
 void command_backup(struct session *s, const char *arg)
 {
     char name[FILES_NAME_MAX];
@@ -112,6 +135,11 @@ void command_backup(struct session *s, const char *arg)
             "no backup was written, as SQLite would mix %s into it: take another "
             "name, or close what has %s open and remove both files",
             name, arg);
+    else if (files_content_of(arg) == HOLDS_OTHER)
+        session_fail(s,
+                     "%s is no SQLite database, and would be written over: choose another "
+                     "name, or remove it first",
+                     arg);
     else
         files_download(s, "db/backup", arg, "backup file written successfully");
 }
@@ -214,14 +242,6 @@ static bool files_is_table(struct session *s, const char *name)
     return found;
 }
 
-/* NULL: it is no regular file that can be read. */
-static FILE *files_open_regular(const char *path)
-{
-    struct stat st;
-
-    return stat(path, &st) == 0 && S_ISREG(st.st_mode) ? fopen(path, "re") : NULL;
-}
-
 static void files_write_dump(struct session *s, const char *request_path,
                              const char *path)
 {
@@ -240,13 +260,8 @@ static void files_write_dump(struct session *s, const char *request_path,
 /* A slip must not put text in the place of a database.  False: that was reported. */
 static bool files_may_take_text(struct session *s, const char *path)
 {
-    static const char BEGINS[] = "SQLite format 3";
-    char head[sizeof BEGINS];
-    FILE *f = files_open_regular(path);
-    bool is = f && fread(head, sizeof head, 1, f) == 1 &&
-              memcmp(head, BEGINS, sizeof head) == 0;
+    bool is = files_content_of(path) == HOLDS_DATABASE;
 
-    if (f) fclose(f);
     if (is)
         session_fail(s,
                      "%s is a SQLite database, and would be written over: choose another "

@@ -784,20 +784,20 @@ def test_orders(fake):
 
 def test_backup_replaces_a_file_only_when_all_is_there(fake, tmp_path):
     path = tmp_path / "b.db"
-    path.write_text("old and longer than the new one")
+    path.write_text("SQLite format 3\0old and longer than the new one")
     server = fake({("GET", "/db/backup"): (503, "leader not found\n")})
     out = commands(server, f".backup {path}")
     assert out == ("ERR! server responded with 503 Service Unavailable: leader not found\n"
                    "ERR! what this node has, perhaps without the latest writes, can be had all the same: "
                    f"curl -o FILE 'http://{server.name}/db/backup?noleader'\n")
     server.answers[("GET", "/a/db/backup?fmt=sql")] = (503, "leader not found\n")
-    out = commands(server, f".dump {path}", args=("-P", "a", "-u", "eve:s"))
+    out = commands(server, f".dump {path}.sql", args=("-P", "a", "-u", "eve:s"))
     assert f"curl -u NAME -o FILE 'http://{server.name}/a/db/backup?fmt=sql&noleader'\n" in out
     server.answers[("GET", "/db/backup")] = (400, "no such table: x\n")
     assert commands(server, f".backup {path}") == "ERR! server responded with 400 Bad Request: no such table: x\n"
     server.answers[("GET", "/db/backup")] = (200, b"part", {"Content-Length": "100"})
     assert commands(server, f".backup {path}").startswith(f"ERR! no answer from {server.name}: ")  # and libcurl's words
-    assert path.read_text() == "old and longer than the new one"
+    assert path.read_text() == "SQLite format 3\0old and longer than the new one"
     server.answers[("GET", "/db/backup")] = (200, b"new\0one")
     assert commands(server, f".backup {path}") == "backup file written successfully\n"
     assert path.read_bytes() == b"new\0one"

@@ -1521,6 +1521,12 @@ def test_a_dump_is_not_written_over_a_database(table, terminal, tmp_path):
         t.expect("is a SQLite database")
 
 
+def test_nor_a_backup_over_a_script(table, tmp_path):
+    (tmp_path / "mig.sql").write_text("SELECT 1;")
+    status, out = script(table, f".backup {tmp_path}/mig.sql\n")
+    assert (status, (tmp_path / "mig.sql").read_text()) == (1, "SELECT 1;") and "is no SQLite database" in out
+
+
 def test_rows_that_a_dump_leaves_out_are_told(table, terminal, tmp_path):
     made = sqlite3.connect(tmp_path / "n.db")
     made.executescript("CREATE TABLE n(a); INSERT INTO n VALUES(NULL), (2); PRAGMA writable_schema=1;"
@@ -1689,10 +1695,10 @@ def test_no_parameter_makes_a_command_of_a_text(server, tmp_path):
 @pytest.mark.parametrize("end", ["-wal", "-journal"])
 def test_no_backup_is_put_beside_the_journal_of_another_file(table, tmp_path, end):
     old, journal = tmp_path / "b.db", tmp_path / ("b.db" + end)
-    old.write_bytes(b"old")
+    old.write_bytes(b"SQLite format 3\0")
     journal.write_bytes(b"7 pages")
     status, out = script(table, f".backup {old}\nDELETE FROM t;\n")
-    assert (status, table.count(), old.read_bytes()) == (1, 3, b"old") and f"b.db{end} into it: take another name" in out
+    assert (status, table.count(), old.read_bytes()) == (1, 3, b"SQLite format 3\0") and f"b.db{end} into it: take another name" in out
     journal.write_bytes(b"")  # as a reader leaves it
     assert script(table, f".backup {old}\n")[0] == 0
 
