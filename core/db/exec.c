@@ -37,6 +37,9 @@ static const char TAKEN_BACK[] =
 static const char DAMAGED_PART[] =
     "a part of the text was not loaded: it ends in ROLLBACK, as the dump of a damaged "
     "database does; sqlite3 FILE .recover may give more";
+static const char CASE_HAS_ENDED[] =
+    "PRAGMA case_sensitive_like has ended with the text, but tables or indexes go by it: "
+    "send that PRAGMA by itself before anything else, or REINDEX";
 #define LEFT_OPEN "transaction not committed, rolled back"
 
 /* Written to the WAL since db_commit(): it is called after so many. */
@@ -1495,27 +1498,37 @@ static void exec_set_back(struct run *r, const struct db_setting *were, size_t n
     r->session |= db_settings_back(r->d, were, n);
 }
 
-/* What the client should know of a text that has worked; NULL: nothing. */
-static const char *exec_warning_of(struct run *r, const struct db_stmt *in,
-                                   const struct adopt *a)
+static void exec_add_warning(struct buf *all, const char *text)
+{
+    if (text) buf_printf(all, "%s%s", all->len ? "; " : "", text);
+}
+
+/* What the client should know of a text that has worked. */
+static void exec_tell_warnings(struct run *r, const struct db_stmt *in,
+                               const struct adopt *a)
 {
     static const char line[] = REMARK_CASE, row[] = "\n" REMARK_ROW;
     size_t head = sizeof line + 3; /* a mark of UTF-8 may come first */
+    bool script = r->req->script;
+    struct buf all;
 
-    if (adopt_warning(a) || !r->req->script || exec_over(r)) return adopt_warning(a);
-    const char *lacks =
-        memmem(in->sql, in->sql_len, row, sizeof row - 1) ? REMARK_ROW_WARNING : NULL;
-
-    if (r->turned_case && r->does_more &&
+    if (exec_over(r) || !(script || adopt_warning(a))) return;
+    buf_init(&all, 0);
+    exec_add_warning(&all, adopt_warning(a));
+    if (script && memmem(in->sql, in->sql_len, row, sizeof row - 1))
+        exec_add_warning(&all, REMARK_ROW_WARNING);
+    if (script && r->turned_case && r->does_more &&
         r->d->ctx.rules >= DB_RULES_SCRIPT_TELLS_OF_CASE &&
         schema_ask(r->c, "SELECT EXISTS (" DB_TABLES_WITH_LIKE ")") == 1)
-        return "PRAGMA case_sensitive_like has ended with the text, but tables or "
-               "indexes go by it: send that PRAGMA by itself before anything else, or "
-               "REINDEX";
-    if (!r->heeded_case &&
-        memmem(in->sql, in->sql_len < head ? in->sql_len : head, line, sizeof line - 1))
-        return lacks ? REMARK_ROW_WARNING "; " REMARK_CASE_WARNING : REMARK_CASE_WARNING;
-    return lacks;
+        exec_add_warning(&all, CASE_HAS_ENDED);
+    else if (script && !r->heeded_case &&
+             memmem(in->sql, in->sql_len < head ? in->sql_len : head, line,
+                    sizeof line - 1))
+        exec_add_warning(&all, REMARK_CASE_WARNING);
+    struct row_sink *s = all.len && !exec_over(r) ? exec_hearer(r) : NULL;
+    if (s && s->ops->warned && !buf_error(&all))
+        s->ops->warned(s, (const char *)all.data, all.len);
+    buf_fini(&all);
 }
 
 static void exec_run_string(struct run *r, const struct db_stmt *in)
@@ -1539,10 +1552,8 @@ static void exec_run_string(struct run *r, const struct db_stmt *in)
     int rc = exec_over(r) ? SQLITE_OK : adopt_close(&owed, r->c);
     if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
     if (!exec_over(r) && *failure) exec_tell_error(r, false, failure);
-    const char *left_out = adopt_left_out(&owed),
-               *warning = exec_warning_of(r, in, &owed);
-    struct row_sink *s = warning && !exec_over(r) ? exec_hearer(r) : NULL;
-    if (s && s->ops->warned) s->ops->warned(s, warning, strlen(warning));
+    const char *left_out = adopt_left_out(&owed);
+    exec_tell_warnings(r, in, &owed);
     if (!exec_over(r) && left_out) exec_tell_request_failed(r, left_out);
     r->failure = NULL;
     adopt_fini(&owed, &r->d->schema);

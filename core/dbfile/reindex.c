@@ -346,8 +346,7 @@ static bool reindex_has_other_size(sqlite3 *sqlite, struct index *i)
 static uint64_t reindex_count_faults(sqlite3 *sqlite, const struct indexes *in)
 {
     static const char likes[] =
-        "SELECT 1 FROM sqlite_schema WHERE tbl_name=%Q COLLATE NOCASE"
-        " AND instr(lower(sql), 'like')";
+        "SELECT 1 FROM (" DB_TABLES_WITH_LIKE ") WHERE tbl_name=%Q COLLATE NOCASE";
     static const char check[] = "SELECT count(*) FROM temp.pragma_integrity_check(%Q)"
                                 " WHERE integrity_check <> 'ok'";
     const char *table = NULL;
