@@ -21,6 +21,10 @@
 
 static const uint64_t K1 = 0xa0761d6478bd642f, K2 = 0xe7037ed1a0b428db;
 
+enum {
+    SHORT_NAME = 256
+}; /* bytes; a longer one counts for each row that it is hashed for */
+
 uint64_t db_hash_value(uint64_t h, sqlite3_value *v)
 {
     int type = sqlite3_value_type(v);
@@ -61,8 +65,10 @@ void db_effect_hook(void *arg, sqlite3 *sqlite, int op, const char *schema,
 
     (void)schema;
     if (d->w->vacuuming) return; /* the same rows, elsewhere */
+    size_t len = strlen(table);
+    if (len > SHORT_NAME && weight_since(DB_RULES_NAMES_COUNT)) weight_work(2 * len);
     uint64_t h = row_hash_mum(e->entry ^ (uint64_t)old_rowid,
-                              row_bytes(table, strlen(table)) ^ (uint64_t)op);
+                              row_bytes(table, len) ^ (uint64_t)op);
     h = row_hash_mum(h ^ (uint64_t)new_rowid, K2);
     if (op != SQLITE_DELETE) {
         if (!row_new || !row_new(sqlite, &h)) h = db_row_asked(sqlite, h);

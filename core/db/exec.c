@@ -223,6 +223,17 @@ static bool exec_out_of_steps(const struct run *r)
     return r->d->steps.used >= r->d->steps.limit;
 }
 
+/* A name may have megabytes, which the statement has from the schema for nothing.  So texts
+ * that are told count, also on nodes where nobody hears them.  A sink goes through them
+ * several times, letter by letter. */
+static void exec_count_told(struct run *r, uint64_t bytes)
+{
+    enum { FREE = 4096, BYTES_PER_STEP = 4 };
+
+    if (r->d->ctx.rules >= DB_RULES_NAMES_COUNT)
+        (void)steps_add(&r->d->steps, bytes / FREE * (FREE / BYTES_PER_STEP));
+}
+
 static void exec_tell_error(struct run *r, bool read_side, const char *text)
 {
     struct row_sink *s = exec_hearer(r);
@@ -234,6 +245,7 @@ static void exec_tell_error(struct run *r, bool read_side, const char *text)
 static void exec_tell_failed(struct run *r, bool read_side, const char *text)
 {
     char placed[PLACED_MAX];
+    size_t len = strlen(text);
 
     exec_count_failed(r);
     if (r->at_fault == 0 && !sqlite3_get_autocommit(r->c->sqlite)) {
@@ -245,6 +257,7 @@ static void exec_tell_failed(struct run *r, bool read_side, const char *text)
         sqlite3_snprintf(FAILURE_MAX, r->failure, "%s", text);
     else
         exec_tell_error(r, read_side, text);
+    exec_count_told(r, len);
 }
 
 static const char *exec_why_out_of_steps(const struct run *r)
@@ -426,17 +439,6 @@ static void exec_go_on_deferring(struct run *r)
 }
 
 /* --- one piece of a string ---------------------------------------------------------- */
-
-/* A name may have megabytes, which the statement has from the schema for nothing.  So texts
- * that are told count, also on nodes where nobody hears them.  A sink goes through them
- * several times, letter by letter. */
-static void exec_count_told(struct run *r, uint64_t bytes)
-{
-    enum { FREE = 4096, BYTES_PER_STEP = 4 };
-
-    if (r->d->ctx.rules >= DB_RULES_ANSWERS_COUNT)
-        (void)steps_add(&r->d->steps, bytes / FREE * (FREE / BYTES_PER_STEP));
-}
 
 static uint64_t exec_length(const char *text)
 {
@@ -674,7 +676,6 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
     }
     steps_ran(&d->steps);
     if (db_whose_fault(d, rc)) return rc;
-    exec_count_told(r, strlen(sqlite3_errmsg(r->c->sqlite)));
     r->lost = exec_batch_lost(r, p, rc, effect.rows) ||
               (r->tries && ((rc & 0xff) == SQLITE_INTERRUPT || d->weight.refused));
     if ((rc & 0xff) == SQLITE_INTERRUPT || d->weight.refused ||

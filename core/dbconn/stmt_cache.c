@@ -260,6 +260,23 @@ static uint64_t cache_steps_to_read(uint32_t rules, const char *at, const char *
     return n;
 }
 
+/* Long names and texts of the schema are copied and quoted, twice, into memory that is fresh
+ * from the system.  Those of the statement itself are paid for by its length. */
+static uint64_t cache_steps_for_large(const struct db_conn *c, size_t len)
+{
+    enum { COPIES = 8, BYTES_PER_STEP = 6 };
+    uint64_t own = COPIES * (uint64_t)len, large = c->weight->plan_large;
+
+    if (c->ctx->rules < DB_RULES_NAMES_COUNT || large <= own) return 0;
+    return (large - own) / BYTES_PER_STEP;
+}
+
+static bool cache_has_to_pay(const struct db_conn *c, bool vain, size_t len)
+{
+    return c->weight->plan_steps + cache_steps_for_large(c, len) >
+           cache_steps_free(vain, len);
+}
+
 /*
  * What the entry has to pay for it must follow from the text and the schema alone.  But
  * SQLite keeps some things that it works out where they are needed first, such as what a
@@ -276,8 +293,8 @@ static int cache_prepare_paid(struct db_conn *c, const char *sql, size_t len,
 
     for (; tries < TRIES && rc != SQLITE_OK && w->refused && w->used > 0; tries++)
         rc = cache_prepare_weighed(c, sql, len, out, tail);
-    if (!w->refused && w->plan_steps > cache_steps_free(cache_in_vain(c, rc, word),
-                                                        (size_t)(*tail - sql))) {
+    if (!w->refused &&
+        cache_has_to_pay(c, cache_in_vain(c, rc, word), (size_t)(*tail - sql))) {
         /* It may have connected a virtual table, which the second time takes nothing. */
         if (c->schema->unconnected && c->ctx->rules >= DB_RULES_WORK_BOUND)
             c->steps->used += w->plan_steps;
@@ -285,9 +302,9 @@ static int cache_prepare_paid(struct db_conn *c, const char *sql, size_t len,
         rc = cache_prepare_weighed(c, sql, len, out, tail);
     }
     bool vain = cache_in_vain(c, rc, word);
-    c->plan_steps = w->plan_steps <= cache_steps_free(vain, (size_t)(*tail - sql)) ? 0
-                    : w->plan_steps <= PLAN_HEAVY ? w->plan_steps / PLAN_LIGHTER
-                                                  : w->plan_steps;
+    if (cache_has_to_pay(c, vain, (size_t)(*tail - sql)))
+        c->plan_steps = w->plan_steps / (w->plan_steps <= PLAN_HEAVY ? PLAN_LIGHTER : 1) +
+                        cache_steps_for_large(c, (size_t)(*tail - sql));
     /* So many it takes only where they lead nowhere, and then on every node. */
     if (tries == TRIES && c->ctx->rules >= DB_RULES_FIGURES_COUNT) c->plan_steps *= TRIES;
     if (vain) c->plan_steps += cache_steps_to_read(c->ctx->rules, sql, *tail);

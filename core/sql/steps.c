@@ -66,6 +66,7 @@ bool steps_given_up(struct db_steps *s)
 {
     enum { LONG_MS = 1000 };
 
+    atomic_store_explicit(&s->seen, s->used, memory_order_relaxed);
     s->given_up = atomic_load_explicit(&s->closing, memory_order_relaxed) &&
                   (s->used >= STEPS_LONG || clock_coarse_ms() - s->begun_ms >= LONG_MS);
     return s->given_up;
@@ -73,7 +74,6 @@ bool steps_given_up(struct db_steps *s)
 
 static bool steps_over(struct db_steps *s)
 {
-    atomic_store_explicit(&s->seen, s->used, memory_order_relaxed);
     return steps_given_up(s) || s->used >= s->stop;
 }
 

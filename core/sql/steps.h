@@ -34,7 +34,7 @@ void steps_begin(struct db_steps *s, uint64_t limit, uint32_t rules);
 void steps_run(struct db_steps *s, sqlite3_stmt *running, uint64_t most);
 void steps_ran(struct db_steps *s);
 /* Is the entry to be left half done, as the process ends?  To be asked between statements,
- * too: there may be a million short ones. */
+ * too: there may be a million short ones.  It also shows other threads that it goes on. */
 bool steps_given_up(struct db_steps *s);
 /* What the running statement does in one step, and is worth n.  False: it is interrupted.
  */

@@ -17,6 +17,7 @@ enum {
     STEPS_PER_PLAN = 1000,
     STEPS_PER_SEARCH = 100, /* that reads a page, and writes another to make room */
     INNER_PLAN = 1 << 20,   /* bytes; less than that is small */
+    PLAN_LARGE = 8 << 10,   /* bytes of one piece */
     SMALL_PLAN = 10000,     /* steps; an ordinary statement takes fewer */
     PLAN_LIGHTER = 4,       /* as small pieces are soon allocated */
     LITTLE = 256 << 10,     /* bytes; an ordinary statement stays below it */
@@ -44,7 +45,7 @@ void weight_begin(struct db_weight *w, struct db_steps *steps)
 {
     w->used = 0;
     w->little = w->moved = 0;
-    w->plan_steps = 0;
+    w->plan_steps = w->plan_large = 0;
     w->plan_most = PLAN_STEPS_MOST;
     w->inner_free = PLAN_STEPS_FREE;
     w->steps = steps;
@@ -266,6 +267,8 @@ bool weight_take(int64_t n, int64_t old, uint32_t *mark)
     /* What only grows is seldom copied: SQLite lets a long text grow by a few bytes at a
      * time. */
     if (n > old) weight_add_steps((uint64_t)(n - old) / BYTES_PER_STEP);
+    if (here->preparing && n >= PLAN_LARGE && n > old)
+        here->plan_large += (uint64_t)(n - old);
     if (here->preparing) weight_add_steps(STEPS_PER_PIECE);
     if (!weight_goes_on()) return false;
     here->used += n;

@@ -50,6 +50,7 @@ struct db_weight {
     uint32_t rules;             /* of the entry (rules.h) */
     int64_t most;               /* bytes of its values */
     uint64_t plan_steps;        /* what it took to prepare it, as if they were steps; */
+    uint64_t plan_large;        /* bytes of the large pieces among that; */
     uint64_t plan_most;         /* it is refused with more */
     uint64_t inner_free;     /* what of that others may still take that it has prepared */
     uint32_t run;            /* marks what was allocated since the latest begin */

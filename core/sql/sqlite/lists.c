@@ -30,13 +30,16 @@ uint64_t lists_count_passed(void)
     return lists_passed;
 }
 
-/* Upper and lower case are alike. */
+/* Upper and lower case are alike.  A long name counts for all that is done to find it: two
+ * hashes and a comparison, letter by letter. */
 static u32 lists_hash(const char *name)
 {
+    enum { LETTER = 8 };
     u64 h = chance_own ? chance_own() : 0;
     u8 part[64];
-    size_t n;
+    size_t n = strlen(name);
 
+    if (n > WORK_LONG && work_since_12()) work_on(n * LETTER);
     do {
         for (n = 0; n < sizeof part && name[n]; n++)
             part[n] = sqlite3UpperToLower[(u8)name[n]];

@@ -1565,11 +1565,13 @@ static uint64_t steps_by(uint32_t rules, const char *schema, const char *sql)
     return used;
 }
 
+#define DAYS ", '+1 day', '+1 day', '+1 day', '+1 day', '+1 day', '+1 day', '+1 day'"
+
 static void a1_what_is_computed_sorted_or_indented_counts(void **state)
 {
     static const char *const writes[] = {
         COUNT_TO(5000) "INSERT INTO l SELECT sum(pow(i, 1.5) + sin(i)) FROM c",
-        COUNT_TO(5000) "INSERT INTO l SELECT count(date(i, 'utc', 'utc', 'utc')) FROM c",
+        COUNT_TO(5000) "INSERT INTO l SELECT count(date(i" DAYS DAYS DAYS ")) FROM c",
         COUNT_TO(300) "SELECT i, printf('%.20000c', 'x') FROM c ORDER BY -i",
         COUNT_TO(
             20) "INSERT INTO l SELECT count(json_pretty(printf('%.900c%d%.900c', '[', i,"
@@ -1621,7 +1623,10 @@ static void a1_names_in_an_answer_count(void **state)
         const char *begin, *end, *write;
     } cases[] = {{"CREATE TABLE t(", ")", "INSERT INTO t VALUES(1) RETURNING *"},
                  {"CREATE TABLE t(a ", ")", "INSERT INTO t VALUES(1) RETURNING a"},
-                 {"CREATE TABLE t(", " NOT NULL)", "INSERT INTO t VALUES(NULL)"}};
+                 {"CREATE TABLE t(", " NOT NULL)", "INSERT INTO t VALUES(NULL)"},
+                 {"CREATE VIEW v AS SELECT * FROM ", "", "SELECT * FROM v"},
+                 {"CREATE TABLE t(a); CREATE UNIQUE INDEX ", " ON t(a+1)",
+                  "INSERT INTO t VALUES(1)"}};
     enum { NAME = 400000 };
     static char name[NAME + 1], schema[NAME + 100];
 
@@ -1637,6 +1642,18 @@ static void a1_names_in_an_answer_count(void **state)
         assert_in_range(f.db->steps.used, NAME / 5, UINT32_MAX);
         fixture_close(&f);
     }
+}
+
+static void a1_the_name_of_a_table_counts_for_each_row(void **state)
+{
+    static char name[20001], schema[20100], write[20200];
+
+    (void)state;
+    memset(name, 'x', sizeof name - 1);
+    snprintf(schema, sizeof schema, "CREATE TABLE %s(a)", name);
+    snprintf(write, sizeof write, COUNT_TO(2000) "INSERT INTO %s SELECT i FROM c", name);
+    assert_in_range(steps_by(DB_RULES, schema, write),
+                    5 * steps_by(DB_RULES_NAMES_COUNT - 1, schema, write), UINT32_MAX);
 }
 
 static void a1_columns_that_a_foreign_key_passes_count(void **state)
@@ -2005,6 +2022,7 @@ int main(void)
         cmocka_unit_test(a1_tables_and_columns_that_are_passed_count),
         cmocka_unit_test(a1_rows_that_a_search_passes_count),
         cmocka_unit_test(a1_names_in_an_answer_count),
+        cmocka_unit_test(a1_the_name_of_a_table_counts_for_each_row),
         cmocka_unit_test(a1_columns_that_a_foreign_key_passes_count),
         cmocka_unit_test(a1_json_counts_what_it_passes),
         cmocka_unit_test(a1_what_is_prepared_in_vain_counts),
