@@ -136,10 +136,11 @@ void command_backup(struct session *s, const char *arg)
             "name, or close what has %s open and remove both files",
             name, arg);
     else if (files_content_of(arg) == HOLDS_OTHER)
-        session_fail(s,
-                     "%s is no SQLite database, and would be written over: choose another "
-                     "name, or remove it first",
-                     arg);
+        session_fail(
+            s,
+            "%s is no SQLite database, and would be written over: choose another "
+            "name, or remove it first",
+            arg);
     else
         files_download(s, "db/backup", arg, "backup file written successfully");
 }

@@ -418,18 +418,19 @@ static enum err applier_write_copy(struct applier *a, struct why *why)
     while (access(path, F_OK) == 0);
     e = dbfile_keep_copy(a->db, path, why);
     if (e && e != ERR_CORRUPT)
-        return err_wrap(why, e, "keep a copy of data that the only voter may have lost");
+        return err_wrap(why, e, "keep a copy of data that the leader may have lost");
     atomic_store(&a->keeps_copy, false);
     if (e)
         logger_warn(a->logger, "store", "cannot keep a copy of this node's data: %s",
                     why->text);
     else
-        logger_warn(a->logger, "store",
-                    "the only voter has other data than this node, perhaps since older "
-                    "files were put back there. This node takes over the voter's, and "
-                    "keeps its own as %s: look there for writes that are missed, then "
-                    "remove it",
-                    path);
+        logger_warn(
+            a->logger, "store",
+            "the leader has other data than this node, perhaps since older "
+            "files were put back somewhere. This node takes over the leader's, and "
+            "keeps its own as %s: look there for writes that are missed, then "
+            "remove it",
+            path);
     return ERR_OK;
 }
 

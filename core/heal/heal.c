@@ -108,6 +108,7 @@ static bool heal_is_alone(const struct heal *h)
     const struct raft_config *c = raft_config(h->o.raft);
     const struct raft_member *me = raft_config_find(c, h->o.id);
 
+    if (raft_is_forked(h->o.raft)) return false; /* somebody else does lead */
     return c->n == 0 || (me && me->voter && raft_config_voters(c) == 1);
 }
 
@@ -195,12 +196,17 @@ static void heal_begin(struct heal *h, uint64_t index, uint64_t now_ms)
                                      "snapshot and log");
 }
 
-/* A majority of one voter is one node's word against another's.  What is made anew of the
- * same data needs no second copy. */
+/* Then its majority is one node's word against another's. */
+static bool heal_follows_only_voter(const struct heal *h)
+{
+    return !heal_is_alone(h) && raft_config_voters(raft_config(h->o.raft)) == 1;
+}
+
+/* What is here may be right all the same.  What is made anew of the same data needs no second
+ * copy. */
 static void heal_keep_copy(struct heal *h)
 {
-    if (h->copied || heal_is_alone(h) || raft_config_voters(raft_config(h->o.raft)) != 1)
-        return;
+    if (h->copied) return;
     applier_keep_copy(h->o.applier, h->o.data_dir);
     h->copied = true;
 }
@@ -210,7 +216,7 @@ static void heal_is_wrong(struct heal *h, uint64_t index, uint64_t now_ms)
     snprintf(h->why, sizeof h->why, "has other data than the majority at index %" PRIu64,
              index);
     h->differences++;
-    heal_keep_copy(h);
+    if (heal_follows_only_voter(h)) heal_keep_copy(h);
     heal_begin(h, index, now_ms);
 }
 
@@ -437,7 +443,7 @@ static void heal_hear_past(struct heal *h, const struct raft_message *m)
 {
     const struct raft_member *from = raft_config_find(raft_config(h->o.raft), m->from);
 
-    if (from && from->voter) heal_keep_copy(h);
+    if (from && from->voter && heal_follows_only_voter(h)) heal_keep_copy(h);
 }
 
 void heal_heard(struct heal *h, const struct raft_message *m, uint64_t now_ms)
@@ -621,12 +627,12 @@ void heal_superseded(struct heal *h, uint64_t now_ms)
 {
     if (h->state == ASKING) return;
     if (raft_is_forked(h->o.raft))
-        snprintf(h->why, sizeof h->why,
-                 "has entries up to %" PRIu64
-                 " that were acknowledged, but the majority has forgotten some of them: "
-                 "old copies of disks must have been put back there. What the leader has "
-                 "counts",
-                 raft_commit(h->o.raft));
+        snprintf(
+            h->why, sizeof h->why,
+            "has entries up to %" PRIu64
+            " that were acknowledged, but the leader has others: old copies of disks "
+            "must have been put back, here or there. What the leader has counts",
+            raft_commit(h->o.raft));
     else
         snprintf(
             h->why, sizeof h->why,

@@ -26,14 +26,15 @@ enum { ADMISSION_READERS_MAX = 100 };
 
 struct admission_request {
     const char *id, *addr;
-    bool voter;         /* wants to be one */
-    uint64_t directory; /* 0: told by somebody who does not know it (POST /join) */
-    bool again;         /* only as the member that it is, */
-    bool dismissed;     /* and not once it was removed: somebody may have decided that */
-    bool proved;        /* who asks has the key of the member of that name */
-    bool may_remove;    /* whoever asks has that permission */
-    bool confirmed;     /* the node at addr has said that it is this one */
-    bool heard;         /* the member of that name is up */
+    bool voter;            /* wants to be one */
+    uint64_t directory;    /* 0: told by somebody who does not know it (POST /join) */
+    uint64_t config_index; /* the newest that it knows to be committed; 0: none */
+    bool again;            /* only as the member that it is, */
+    bool dismissed;  /* and not once it was removed: somebody may have decided that */
+    bool proved;     /* who asks has the key of the member of that name */
+    bool may_remove; /* whoever asks has that permission */
+    bool confirmed;  /* the node at addr has said that it is this one */
+    bool heard;      /* the member of that name is up */
 };
 
 enum admission {
@@ -48,6 +49,7 @@ enum admission {
     ADMISSION_REFUSE_ADDR, /* the leader itself is at this address */
     ADMISSION_REFUSE_TAKEN, /* another node has this ID, and is up */
     ADMISSION_REFUSE_MANY,  /* no more read-only nodes: room is left for voters */
+    ADMISSION_REFUSE_AHEAD, /* it knows of later members than the leader, an old copy */
     ADMISSION_REFUSE_GONE,  /* asked "again", and is that member no more for good */
     ADMISSION_REFUSE_RIGHT  /* changing the member named needs the permission to remove */
 };

@@ -78,6 +78,7 @@ static enum err join_through(const struct join_options *o, const struct address 
     q.addr = (char *)o->raft_addr;
     q.voter = o->voter;
     q.last_index = mine.last_index;
+    q.config_index = mine.config_index;
     q.cluster_id = mine.cluster_id;
     q.directory = mine.directory;
     q.again = o->told_ms > 0;

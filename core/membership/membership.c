@@ -450,6 +450,14 @@ static void membership_joining_step(struct joining *j)
                  j->id, raft_config_find(&c, j->id)->addr);
         membership_joining_end(j, ERR_EXISTS, text);
         break;
+    case ADMISSION_REFUSE_AHEAD:
+        snprintf(text, sizeof text,
+                 "node %s has later members and data than node %s, which must be an old "
+                 "copy: keep the former's directory, and see \"An old image\" in "
+                 "docs/operations.md",
+                 j->id, j->m->o.id);
+        membership_joining_end(j, ERR_INVALID, text);
+        break;
     case ADMISSION_REFUSE_GONE:
         snprintf(text, sizeof text,
                  "node %s at %s is no member any more: restart it with -join", j->id,
@@ -596,6 +604,7 @@ void membership_on_join(struct membership *m, struct net_call *call,
                                   .addr = request->addr,
                                   .voter = request->voter,
                                   .directory = request->directory,
+                                  .config_index = request->config_index,
                                   .again = request->again,
                                   .dismissed = membership_is_dismissed(m, call, request),
                                   .may_remove = may_remove};

@@ -217,6 +217,7 @@ void node_progress(struct node *n, struct node_progress *out)
     memset(out, 0, sizeof *out);
     out->term = atomic_load(&n->term);
     out->commit_index = atomic_load(&n->commit);
+    out->config_index = atomic_load(&n->committed_config);
     out->last_index = atomic_load(&n->last_index);
     out->cluster_id = atomic_load(&n->cluster_id);
     out->directory = atomic_load(&n->directory);

@@ -131,7 +131,8 @@ MUST_USE enum err node_members(struct node *n, struct raft_config *out);
 /* Any thread: progress as this node knows it. */
 struct node_progress {
     uint64_t term, commit_index, applied_index, last_index, cluster_id, effect_hash;
-    uint64_t directory; /* the number of the data directory */
+    uint64_t directory;    /* the number of the data directory */
+    uint64_t config_index; /* of the configuration at commit_index */
     bool leader, caught_up;
     bool disowned; /* its cluster is not the one that it belongs to (node_disown()) */
     bool filled;   /* it has what was committed when it first heard a leader */

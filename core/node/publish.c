@@ -59,6 +59,7 @@ static void node_note_first_commit(struct node *n)
 
 void node_publish(struct node *n)
 {
+    const struct raft_config *committed = raft_config_at(n->raft, raft_commit(n->raft));
     bool leader = raft_role(n->raft) == RAFT_LEADER,
          known = !n->halted && raft_leader(n->raft)[0] != '\0';
 
@@ -72,6 +73,7 @@ void node_publish(struct node *n)
     if (known && !leader) atomic_store(&n->dismissed, false);
     atomic_store(&n->term, raft_term(n->raft));
     atomic_store(&n->commit, raft_commit(n->raft));
+    atomic_store(&n->committed_config, committed ? committed->index : 0);
     atomic_store(&n->last_index, raft_last_index(n->raft));
     node_note_first_commit(n);
     node_publish_standing(n);

@@ -414,10 +414,49 @@ def test_a3_a_replica_that_cannot_write_its_copy_keeps_its_data(cluster):
     voter, replica = outlive_an_image(cluster)
     os.mkdir(replica.in_data("outvoted.sqlite.part"))
     fill(voter.start(), 11, 12)
-    replica.wait_log("keep a copy of data that the only voter may have lost")
+    replica.wait_log("keep a copy of data that the leader may have lost")
     os.rmdir(replica.in_data("outvoted.sqlite.part"))
     assert kept_by(replica) == [1, 2, 3, 4, 5]
     replica.wait_rows("SELECT n FROM t", [[11], [12]])
+
+
+def test_a5_nor_if_the_image_is_from_before_the_replica_has_joined(cluster):
+    voter = cluster.add()
+    voter.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    shutil.copytree(voter.kill().data, voter.data + ".image")
+    voter.start()
+    replica = cluster.add("-raft-non-voter")
+    fill(voter, 1, 5)
+    replica.wait_rows("SELECT count(*) FROM t", [[5]])
+    replica.stop()
+    fill(put_back_image(voter).start(), 11, 40)
+    replica.launch().wait_log("has later members and data than node 1")
+    assert list(cluster.members(voter)) == [voter.id]
+    replica.wait_rows("SELECT count(*) FROM t", [[5]])
+
+
+@pytest.mark.parametrize("with_replica", [False, True])
+def test_a5_an_image_from_when_a_voter_was_alone_takes_no_others_back(cluster, brisk, with_replica):
+    first = cluster.add()
+    first.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    wait_until(lambda: os.path.exists(first.in_data("cluster-secret")), "the secret, by which the others know it")
+    if with_replica:  # then it leaves out terms
+        cluster.add("-raft-non-voter").kill()
+    shutil.copytree(first.kill().data, first.data + ".image")
+    first.start()
+    others = [cluster.add(), cluster.add()]
+    wait_until(lambda: sum(m["voter"] for m in cluster.members(first).values()) == 3, "three voters")
+    fill(first, 1, 5)
+    for n in others:
+        n.wait_rows("SELECT count(*) FROM t", [[5]])
+    for n in others:
+        n.kill()
+    fill(put_back_image(first).start(), 11, 40)
+    for n in others:
+        n.launch()
+    first.wait_rows("SELECT n FROM t", [[1], [2], [3], [4], [5]])
+    assert kept_by(first) == list(range(11, 41))
+    assert all(rows(n) == [1, 2, 3, 4, 5] for n in others)
 
 
 def test_a3_nor_after_a_start_that_has_applied_nothing(cluster):

@@ -235,7 +235,7 @@ def test_no_node_shows_a_mixture_of_two_histories(cluster, mode):
     first.flags = mode
     first.launch()
     # The majority has forgotten its write, or has other data if even index and term are the same.
-    first.wait_log("the majority")
+    wait_until(lambda: re.search("the leader has others|other data than the majority", first.log()), "the node to notice")
     first.wait_ready()
     assert first.query("SELECT x FROM t", params="?level=none") == [["new"]]
     first.execute("INSERT INTO t VALUES('newer')")

@@ -94,6 +94,18 @@ static void t5_read_only_nodes_leave_room_for_voters(void **state)
     assert_int_equal(next("4", "a:4", true, NEW, CONFIRMED).what, ADMISSION_ADD);
 }
 
+static void a5_an_old_copy_lets_nobody_in_who_knows_later_members(void **state)
+{
+    struct admission_request q = {
+        .id = "4", .addr = "a:4", .directory = NEW, .confirmed = true, .config_index = 7};
+
+    (void)state;
+    config.index = 6;
+    assert_int_equal(admission_next(&config, "1", &q).what, ADMISSION_REFUSE_AHEAD);
+    config.index = 8; /* it was removed */
+    assert_int_equal(admission_next(&config, "1", &q).what, ADMISSION_ADD);
+}
+
 static void a_member_that_is_up_keeps_its_name(void **state)
 {
     const int may = MAY_REMOVE | CONFIRMED;
@@ -274,6 +286,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(a_stranger_is_added),
         T(t5_read_only_nodes_leave_room_for_voters),
+        T(a5_an_old_copy_lets_nobody_in_who_knows_later_members),
         T(a_member_that_is_up_keeps_its_name),
         T(a_member_as_it_is_changes_nothing),
         T(t5_a_member_changes_itself_without_more_rights),
