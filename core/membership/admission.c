@@ -84,7 +84,7 @@ struct admission_step admission_next(const struct raft_config *c, const char *le
         return admission_step_of(ADMISSION_REFUSE_TAKEN, m);
     /* Who was removed knows less than the leader.  This one would give up what it has for
      * data from before its time. */
-    if (m == NULL && q->config_index > c->index)
+    if (m == NULL && (q->forked || q->config_index > c->index))
         return (struct admission_step){.what = ADMISSION_REFUSE_AHEAD};
     if (q->again && !itself && (m ? m != there : q->dismissed))
         return (struct admission_step){.what = ADMISSION_REFUSE_GONE};

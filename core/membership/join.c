@@ -79,6 +79,8 @@ static enum err join_through(const struct join_options *o, const struct address 
     q.voter = o->voter;
     q.last_index = mine.last_index;
     q.config_index = mine.config_index;
+    q.commit_index = mine.commit_index;
+    q.commit_term = mine.commit_term;
     q.cluster_id = mine.cluster_id;
     q.directory = mine.directory;
     q.again = o->told_ms > 0;

@@ -600,14 +600,18 @@ static bool membership_is_dismissed(const struct membership *m, struct net_call 
 void membership_on_join(struct membership *m, struct net_call *call,
                         const Rqlite__JoinRequest *request, bool may_remove)
 {
-    struct admission_request q = {.id = request->id,
-                                  .addr = request->addr,
-                                  .voter = request->voter,
-                                  .directory = request->directory,
-                                  .config_index = request->config_index,
-                                  .again = request->again,
-                                  .dismissed = membership_is_dismissed(m, call, request),
-                                  .may_remove = may_remove};
+    struct admission_request q = {
+        .id = request->id,
+        .addr = request->addr,
+        .voter = request->voter,
+        .directory = request->directory,
+        .config_index = request->config_index,
+        .forked =
+            node_is_leader(m->o.node) &&
+            node_lacks_entry(m->o.node, request->commit_index, request->commit_term),
+        .again = request->again,
+        .dismissed = membership_is_dismissed(m, call, request),
+        .may_remove = may_remove};
 
     membership_begin_joining(m, call, NULL, &q, request->key.data, request->key.len);
 }

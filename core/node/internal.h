@@ -159,7 +159,7 @@ struct node {
     /* Published by the node thread, read by any. */
     atomic_bool open, is_leader, has_leader, caught_up;
     _Atomic uint64_t term, strong_read_term, commit, last_contact_ms, last_index;
-    _Atomic uint64_t committed_config;
+    _Atomic uint64_t committed_config, commit_term;
     _Atomic uint64_t in_touch_ms, lease_end_ms; /* as raft has them */
     /* So new are the data: all that the leader had committed at data_ms is here, and at
      * said.ms, once said.commit has been applied.  0 = never. */

@@ -217,6 +217,7 @@ void node_progress(struct node *n, struct node_progress *out)
     memset(out, 0, sizeof *out);
     out->term = atomic_load(&n->term);
     out->commit_index = atomic_load(&n->commit);
+    out->commit_term = atomic_load(&n->commit_term);
     out->config_index = atomic_load(&n->committed_config);
     out->last_index = atomic_load(&n->last_index);
     out->cluster_id = atomic_load(&n->cluster_id);
@@ -236,6 +237,13 @@ void node_progress(struct node *n, struct node_progress *out)
                      raft_is_heir(n->view.members[i].directory, out->directory);
     }
     pthread_mutex_unlock(&n->lock);
+}
+
+bool node_lacks_entry(const struct node *n, uint64_t index, uint64_t term)
+{
+    uint64_t ours = raft_term_of(n->raft, index);
+
+    return index > raft_last_index(n->raft) || (term && ours && ours != term);
 }
 
 void node_each_peer(struct node *n, void (*each)(void *arg, const struct node_peer *p),

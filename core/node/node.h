@@ -133,6 +133,7 @@ struct node_progress {
     uint64_t term, commit_index, applied_index, last_index, cluster_id, effect_hash;
     uint64_t directory;    /* the number of the data directory */
     uint64_t config_index; /* of the configuration at commit_index */
+    uint64_t commit_term;  /* of the entry there */
     bool leader, caught_up;
     bool disowned; /* its cluster is not the one that it belongs to (node_disown()) */
     bool filled;   /* it has what was committed when it first heard a leader */
@@ -161,6 +162,10 @@ struct node_peer {
     uint64_t match;     /* its log agrees up to here, on its disk */
     uint64_t silent_ms; /* since it was heard; UINT64_MAX = never in this term */
 };
+/* On the leader: is it certain that its history does not have this entry, which somebody knows
+ * to be committed?  Node thread. */
+bool node_lacks_entry(const struct node *n, uint64_t index, uint64_t term);
+
 /* On the leader, every other member; elsewhere none.  Node thread. */
 void node_each_peer(struct node *n, void (*each)(void *arg, const struct node_peer *p),
                     void *arg);

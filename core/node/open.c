@@ -110,6 +110,7 @@ static void node_settle_role(struct node *n, const struct restarted *r,
 
 static enum err node_restart(struct node *n, struct restarted *r, struct why *why)
 {
+    enum { TERM_LEAP = 1000 };
     const bool was_read_only = node_was_read_only(n);
     struct restart_options ro = {
         .io = n->o.io,
@@ -128,7 +129,8 @@ static enum err node_restart(struct node *n, struct restarted *r, struct why *wh
                  .max_append_bytes = n->o.sizes.append_bytes,
                  .max_inflight_bytes = n->o.sizes.inflight_bytes,
                  .max_uncommitted_bytes = n->o.sizes.uncommitted_bytes,
-                 .cache_bytes = n->o.sizes.cache_bytes}};
+                 .cache_bytes = n->o.sizes.cache_bytes,
+                 .term_leap = n->o.sizes.term_leap ? n->o.sizes.term_leap : TERM_LEAP}};
     char file[4200];
     enum err e = restart_open(r, &ro, why);
 

@@ -73,6 +73,7 @@ void node_publish(struct node *n)
     if (known && !leader) atomic_store(&n->dismissed, false);
     atomic_store(&n->term, raft_term(n->raft));
     atomic_store(&n->commit, raft_commit(n->raft));
+    atomic_store(&n->commit_term, raft_term_of(n->raft, raft_commit(n->raft)));
     atomic_store(&n->committed_config, committed ? committed->index : 0);
     atomic_store(&n->last_index, raft_last_index(n->raft));
     node_note_first_commit(n);

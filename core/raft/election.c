@@ -29,8 +29,6 @@ enum { TIMES_WAIVED = 5 };
  * longer for the next one: twice as long each time. */
 enum { GROWTH_MAX = 3 };
 
-enum { LEAP_MAX = 1000 }; /* terms */
-
 static void election_wind_timer(struct raft *r, uint32_t base_ms)
 {
     uint32_t failed = r->unled > 1 ? r->unled - 1 : 0;
@@ -169,13 +167,13 @@ static void election_pre_campaign(struct raft *r)
 }
 
 /* Nobody keeps an old copy of the only voter from leading a term a second time, with other
- * entries.  Its read-only nodes know those from their own by the term alone (append.c), so it
- * leaves some out by chance. */
+ * entries.  Those who have joined know these from their own by the term alone (append.c), so it
+ * leaves some out by chance, once it has led. */
 static uint64_t election_next_term(struct raft *r)
 {
-    bool unchecked = member_alone(r) && member_config(r)->n > 1;
+    bool unchecked = r->o.term_leap > 1 && member_alone(r) && r->log.last > 1;
 
-    return r->term + 1 + (unchecked ? rand_below(&r->rand, LEAP_MAX) : 0);
+    return r->term + 1 + (unchecked ? rand_below(&r->rand, r->o.term_leap) : 0);
 }
 
 void election_campaign(struct raft *r, bool transfer)

@@ -128,6 +128,9 @@ static bool raft_message_from_leader(struct raft *r, const struct raft_message *
     } else if (r->role == RAFT_LEADER ||
                (r->leader[0] && strcmp(r->leader, m->from) != 0)) {
         trace(r, TRACE_NONSENSE, m->from, m->type, m->term); /* two leaders in one term */
+        /* Only old copies of disks come to that.  In the next term there is one again. */
+        if (r->role == RAFT_LEADER && member_alone(r))
+            election_follow(r, r->term + 1, "");
         return false;
     }
     member_told(r, m);

@@ -450,6 +450,7 @@ enum err server_form_cluster(struct server *s, struct why *why)
     if (store && forming_report(s, member, why)) return why->code;
     if (joins || s->discover) {
         s->comeback.wanted = !s->opt->raft_remove_shutdown;
+        node_set_returning(s->node, s->comeback.wanted);
         s->comeback.left = left;
         s->comeback.told_ms = clock_real_ms();
     }

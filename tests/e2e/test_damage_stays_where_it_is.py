@@ -435,27 +435,29 @@ def test_a5_nor_if_the_image_is_from_before_the_replica_has_joined(cluster):
     replica.wait_rows("SELECT count(*) FROM t", [[5]])
 
 
-@pytest.mark.parametrize("with_replica", [False, True])
-def test_a5_an_image_from_when_a_voter_was_alone_takes_no_others_back(cluster, brisk, with_replica):
+@pytest.mark.parametrize("last, joined", [(40, False), (11, False), (40, True)], ids=["ahead", "behind", "joined by another"])
+def test_a5_an_image_from_when_a_voter_was_alone_takes_no_others_back(cluster, brisk, last, joined):
     first = cluster.add()
     first.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
     wait_until(lambda: os.path.exists(first.in_data("cluster-secret")), "the secret, by which the others know it")
-    if with_replica:  # then it leaves out terms
-        cluster.add("-raft-non-voter").kill()
     shutil.copytree(first.kill().data, first.data + ".image")
-    first.start()
+    theirs = term_of(first.start())
     others = [cluster.add(), cluster.add()]
-    wait_until(lambda: sum(m["voter"] for m in cluster.members(first).values()) == 3, "three voters")
+    cluster.wait_voters(3)
     fill(first, 1, 5)
     for n in others:
         n.wait_rows("SELECT count(*) FROM t", [[5]])
     for n in others:
         n.kill()
-    fill(put_back_image(first).start(), 11, 40)
+    while term_of(put_back_image(first).start()) == theirs:  # once in a thousand times
+        pass
+    fill(first, 11, last)
+    if joined:
+        cluster.add("-raft-non-voter").kill()
     for n in others:
         n.launch()
     first.wait_rows("SELECT n FROM t", [[1], [2], [3], [4], [5]])
-    assert kept_by(first) == list(range(11, 41))
+    assert kept_by(first) == list(range(11, last + 1))
     assert all(rows(n) == [1, 2, 3, 4, 5] for n in others)
 
 

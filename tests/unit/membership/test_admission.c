@@ -104,6 +104,8 @@ static void a5_an_old_copy_lets_nobody_in_who_knows_later_members(void **state)
     assert_int_equal(admission_next(&config, "1", &q).what, ADMISSION_REFUSE_AHEAD);
     config.index = 8; /* it was removed */
     assert_int_equal(admission_next(&config, "1", &q).what, ADMISSION_ADD);
+    q.forked = true; /* or another has joined the copy */
+    assert_int_equal(admission_next(&config, "1", &q).what, ADMISSION_REFUSE_AHEAD);
 }
 
 static void a_member_that_is_up_keeps_its_name(void **state)

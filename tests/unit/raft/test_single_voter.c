@@ -72,6 +72,19 @@ static void lead_alone(struct machine *m)
     assert_int_equal(raft_commit(m->r), 2);
 }
 
+/* It is an old copy then, and the other leads a majority. */
+static void who_meets_a_leader_of_its_own_term_goes_on_to_the_next(void **state)
+{
+    struct raft_message other = message(RAFT_MSG_APPEND, "b", "a", 2);
+    struct machine m;
+
+    (void)state;
+    lead_alone(&m);
+    machine_receive(&m, &other);
+    assert_true(raft_term(m.r) > 2);
+    machine_close(&m);
+}
+
 static void bootstrap_is_refused_when_there_is_a_log(void **state)
 {
     struct machine m;
@@ -433,6 +446,7 @@ int main(void)
         cmocka_unit_test(a_node_without_configuration_waits),
         cmocka_unit_test(bootstrap_is_entry_one_and_campaigns_at_once),
         cmocka_unit_test(the_own_vote_counts_only_when_it_is_on_disk),
+        cmocka_unit_test(who_meets_a_leader_of_its_own_term_goes_on_to_the_next),
         cmocka_unit_test(bootstrap_is_refused_when_there_is_a_log),
         cmocka_unit_test(nothing_is_applied_before_it_is_synced),
         cmocka_unit_test(a_later_ticket_covers_earlier_ones),
