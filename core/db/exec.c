@@ -448,9 +448,12 @@ static uint64_t exec_length(const char *text)
 static bool exec_tell_columns(struct run *r, struct db_prep *p)
 {
     bool qualify = r->req->qualify_columns && (p->flags & PREP_READ);
+    /* Only a statement that was not in the cache asks SQLite for them. */
+    bool paused = weight_pause(r->d->ctx.rules >= DB_RULES_NAMES_COUNT);
     const struct row_column *cols = stmt_columns(p);
     uint64_t bytes = 0;
 
+    weight_pause(paused);
     if (!cols) return false;
     for (int i = 0; i < p->n_cols; i++)
         bytes += strlen(cols[i].name) + exec_length(cols[i].declared) +

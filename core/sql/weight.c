@@ -188,6 +188,13 @@ bool weight_little(uint64_t bytes)
     return weight_add_work(much);
 }
 
+bool weight_name(uint64_t bytes)
+{
+    if (!here) return bytes == 0 || allowance_work(bytes);
+    if (!here->preparing || here->rules < DB_RULES_NAMES_COUNT) return true;
+    return weight_add_work(bytes);
+}
+
 bool weight_moved(uint64_t bytes)
 {
     if (here && here->rules < 6 && (here->moved += bytes) < MOVED_FREE) return true;

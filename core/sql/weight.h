@@ -108,6 +108,8 @@ bool weight_work(uint64_t bytes);
 /* The same for what is often done, and never takes long by itself: it counts as soon as
  * there is much of it. */
 bool weight_little(uint64_t bytes);
+/* The same for names and types, which count only while a statement is prepared. */
+bool weight_name(uint64_t bytes);
 /* The same for queries that become parts of others, which has counted since DB_RULES 6:
  * what an older version has acknowledged may take some minutes. */
 bool weight_moved(uint64_t bytes);

@@ -12,10 +12,12 @@
 bool allowance_stack_left(void); /* allowance.h */
 #pragma weak allowance_stack_left
 
-/* False: the statement has failed, as if there were no memory. */
+/* False: the statement has failed, as if there were no memory; also for what it has taken so
+ * far (letters.c). */
 static bool deep_goes_on(const Parse *parse)
 {
-    if (!parse || !allowance_stack_left || allowance_stack_left()) return true;
+    if (!parse || !allowance_stack_left) return true;
+    if (allowance_stack_left() && (!weight_name || weight_name(0))) return true;
     sqlite3OomFault(parse->db);
     return false;
 }

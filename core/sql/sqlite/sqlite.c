@@ -39,6 +39,8 @@
 
 #include "core/sql/sqlite/names.c"
 
+#include "core/sql/sqlite/letters.c"
+
 #include "core/sql/sqlite/renames.c"
 
 #include "core/sql/sqlite/deep.c"

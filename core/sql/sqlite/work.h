@@ -282,6 +282,16 @@ static inline int work_compare(const void *a, const void *b, size_t n)
     return n > WORK_LONG ? work_compare_long(a, b, n) : memcmp(a, b, n);
 }
 
+static void letters_measured(size_t n);
+
+static inline size_t work_length(const char *text)
+{
+    size_t n = strlen(text);
+
+    if (n > WORK_LONG) letters_measured(n);
+    return n;
+}
+
 static int work_since_7(void);
 static _Bool work_since_9(void);
 static int vacuum_makes(const char *sql);
@@ -326,5 +336,6 @@ static void work_on_match(const struct work_match *);
 #define memcpy(to, from, n)  work_copy(to, from, n)
 #define memmove(to, from, n) work_move(to, from, n)
 #define memcmp(a, b, n)      work_compare(a, b, n)
+#define strlen(text)         work_length(text)
 
 #endif

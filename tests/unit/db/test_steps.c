@@ -1644,6 +1644,24 @@ static void a1_names_in_an_answer_count(void **state)
     }
 }
 
+/* SQLite reads it for each comparison that it prepares. */
+static void a1_the_type_of_a_column_counts_for_each_use(void **state)
+{
+    static char schema[100100], write[20000];
+    int n = sprintf(schema, "CREATE TABLE t(a ");
+
+    (void)state;
+    if (!row_new) skip();
+    memset(schema + n, 'x', 100000);
+    strcpy(schema + n + 100000, " COLLATE NOCASE)");
+    n = sprintf(write, "INSERT INTO l SELECT CASE a");
+    for (int i = 0; i < 1000; i++) n += sprintf(write + n, " WHEN %d THEN 1", i);
+    strcpy(write + n, " END FROM t");
+    assert_in_range(steps_by(DB_RULES, schema, write),
+                    steps_by(DB_RULES_NAMES_COUNT - 1, schema, write) + 2000000,
+                    UINT32_MAX);
+}
+
 static void a1_the_name_of_a_table_counts_for_each_row(void **state)
 {
     static char name[20001], schema[20100], write[20200];
@@ -2022,6 +2040,7 @@ int main(void)
         cmocka_unit_test(a1_tables_and_columns_that_are_passed_count),
         cmocka_unit_test(a1_rows_that_a_search_passes_count),
         cmocka_unit_test(a1_names_in_an_answer_count),
+        cmocka_unit_test(a1_the_type_of_a_column_counts_for_each_use),
         cmocka_unit_test(a1_the_name_of_a_table_counts_for_each_row),
         cmocka_unit_test(a1_columns_that_a_foreign_key_passes_count),
         cmocka_unit_test(a1_json_counts_what_it_passes),
