@@ -169,6 +169,8 @@ static void what_is_hardly_meant_is_told(void **state)
          "entry 2 has no \"username\""},
         {"[{\"username\":\"a\"},{\"username\":\"a\"}]",
          "entry 2 takes the place of an earlier one of the same name"},
+        {"[{\"username\":\"a\",\"pasword\":\"b\"}]",
+         "entry 1 has no \"password\", but a member of another name"},
         {"[{\"username\":\"*\",\"perms\":[\"all\"]},{\"username\":\"*\"}]",
          "entry 2 takes the place of an earlier one of the same name"},
     };
