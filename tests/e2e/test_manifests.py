@@ -101,6 +101,9 @@ def test_more_voters_restart_no_pod():
 
 @pytest.mark.parametrize("values,words", [
     ("config.tls.node.enabled=true,config.tls.node.secretName=s", "verifyServerName"),
+    ("config.backup.autobackup.enabled=true", "there is no config.backup.autobackup"),
+    ("config.backup.autoBackup.enable=true", "there is no config.backup.autoBackup.enable"),
+    ("replicaCount=3,useStaticPeers={7}", "names pod 7"),
     ("config.tls.client.enabled=true", "needs secretName, or cert and key"),
     ("config.tls.client.enabled=true,config.tls.client.secretName=s,config.tls.client.mutual=true", "the kubelet cannot")])
 def test_the_chart_refuses_what_cannot_work(values, words):

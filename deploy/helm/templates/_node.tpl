@@ -45,6 +45,19 @@
 {{- end }}
 {{- end }}
 
+{{/* A slip here would mean no backup, without a word. */}}
+{{- define "rqlite.checkBackupKeys" -}}
+{{- $unknown := dict
+  "config.backup" (omit . "storage" "autoBackup" "autoRestore")
+  "config.backup.autoBackup" (omit .autoBackup "enabled" "interval" "vacuum" "noCompress" "timestamp" "extra")
+  "config.backup.autoRestore" (omit .autoRestore "enabled" "timeout" "continueOnFailure" "extra") }}
+{{- range $place, $values := $unknown }}
+  {{- range $key, $_ := $values }}
+    {{- fail (printf "there is no %s.%s: see values.yaml, and mind upper and lower case" $place $key) }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
 {{/* The flags for a certificate: (side in the values, prefix of the flags, values). */}}
 {{- define "rqlite.tlsArgs" -}}
 {{- $side := index . 0 }}{{ $flag := index . 1 }}{{ $tls := index . 2 }}

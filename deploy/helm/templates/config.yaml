@@ -1,4 +1,5 @@
 {{- include "rqlite.checkTexts" . }}
+{{- include "rqlite.checkBackupKeys" .Values.config.backup }}
 {{- $name := include "rqlite.fullname" . }}
 {{- $config := .Values.config }}
 {{- $count := int .Values.replicaCount }}
@@ -14,6 +15,9 @@ data:
   {{- if .Values.useStaticPeers }}
   {{- $peers := list }}
   {{- range kindIs "slice" .Values.useStaticPeers | ternary .Values.useStaticPeers (until $count) }}
+    {{- if ge (int .) $count }}
+      {{- fail (printf "useStaticPeers names pod %d, but replicaCount is %d: pods are counted from 0" (int .) $count) }}
+    {{- end }}
     {{- $id := printf "%s-%d" $name (int .) }}
     {{- $address := printf "%s.%s-headless.%s.svc.%s:4002" $id $name $.Release.Namespace $.Values.clusterDomain }}
     {{- $peers = append $peers (dict "id" $id "address" $address) }}
