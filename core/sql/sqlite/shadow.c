@@ -12,6 +12,9 @@
 
 #include <stdbool.h>
 
+int weight_lacks(int rc); /* weight.h */
+#pragma weak weight_lacks
+
 static bool shadow_fts4_says(const Table *t, const char *option)
 {
     size_t n = strlen(option);
@@ -64,17 +67,47 @@ int sqlite3IsShadowTableOf(sqlite3 *db, Table *t, const char *name)
     return 1;
 }
 
+static void shadow_mark(sqlite3 *db, Table *t, const char *suffix)
+{
+    /* Not by SQLite's allocator, which would count it. */
+    size_t size = strlen(t->zName) + strlen(suffix) + 2;
+    char *name = malloc(size);
+    Table *other;
+
+    if (name == NULL) {
+        if (weight_lacks) weight_lacks(SQLITE_NOMEM);
+        sqlite3OomFault(db);
+        return;
+    }
+    snprintf(name, size, "%s_%s", t->zName, suffix);
+    other = sqlite3HashFind(&t->pSchema->tblHash, name);
+    free(name);
+    if (!other || !IsOrdinaryTable(other) ||
+        !plain_sqlite3IsShadowTableOf(db, t, other->zName))
+        return;
+    if (sqlite3IsShadowTableOf(db, t, other->zName))
+        other->tabFlags |= TF_Shadow;
+    else
+        other->tabFlags &= ~(u32)TF_Shadow;
+}
+
+/* SQLite goes through all tables for each virtual one, whenever the schema is read: minutes
+ * for some thousands.  Those of its own modules are found by their names. */
 void sqlite3MarkAllShadowTablesOf(sqlite3 *db, Table *t)
 {
-    plain_sqlite3MarkAllShadowTablesOf(db, t);
-    for (HashElem *e = sqliteHashFirst(&t->pSchema->tblHash); e; e = sqliteHashNext(e)) {
-        Table *other = sqliteHashData(e);
+    static const char *const suffixes[] = {"config", "content",  "data",   "docsize",
+                                           "idx",    "node",     "parent", "rowid",
+                                           "segdir", "segments", "stat"};
+    const Module *m = sqlite3HashFind(&db->aModule, t->u.vtab.azArg[0]);
+    int (*owns)(const char *) =
+        m && m->pModule->iVersion >= 3 ? m->pModule->xShadowName : NULL;
 
-        if ((other->tabFlags & TF_Shadow) &&
-            plain_sqlite3IsShadowTableOf(db, t, other->zName) &&
-            !sqlite3IsShadowTableOf(db, t, other->zName))
-            other->tabFlags &= ~(u32)TF_Shadow;
+    if (owns != fts3ShadowName && owns != fts5ShadowName && owns != rtreeShadowName) {
+        plain_sqlite3MarkAllShadowTablesOf(db, t);
+        return;
     }
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++)
+        if (owns(suffixes[i])) shadow_mark(db, t, suffixes[i]);
 }
 
 /* SQLite lets the statements of a virtual table write there, and so a trigger, too, that one of

@@ -107,11 +107,37 @@ static void a1_so_are_tables(void **state)
     fixture_close(&f);
 }
 
+/* Whenever the schema is read, each of them looks for the tables that it keeps. */
+static void a1_so_is_what_belongs_to_a_virtual_table(void **state)
+{
+    enum { TABLES = 100, FEW = 300 };
+    struct fixture f;
+    uint64_t passed;
+
+    (void)state;
+    if (!lists_count_passed) skip();
+    fixture_open(&f, false, false);
+    for (int i = 0; i < TABLES; i++) {
+        char sql[80];
+
+        snprintf(sql, sizeof sql, "CREATE VIRTUAL TABLE r%d USING rtree(i, a, b)", i);
+        execute(&f, sql, NULL);
+    }
+    passed = lists_count_passed();
+    schema_reload(f.db->w);
+    dbconn_exec(f.db->w, "SELECT 1 FROM sqlite_schema");
+    assert_in_range((lists_count_passed() - passed) / TABLES, 1, FEW);
+    assert_non_null(
+        strstr(execute(&f, "DELETE FROM r7_node", NULL), "may not be modified"));
+    fixture_close(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a1_words_of_one_hash_are_found_as_soon_as_others),
         cmocka_unit_test(a1_so_are_tables),
+        cmocka_unit_test(a1_so_is_what_belongs_to_a_virtual_table),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
