@@ -169,9 +169,8 @@ static enum err users_read_user(struct auth_users *all, struct auth_user *u,
     e = users_read_text(entry, "username", AUTH_USER_MAX, &u->name, why);
     if (!e) e = users_read_text(entry, "password", AUTH_PASSWORD_MAX, &u->password, why);
     if (!e) e = users_read_permissions(all, u->index, entry, &u->permissions, why);
-    if (!e && u->name && !u->password &&
-        json_object_size(entry) > 1u + !!users_member(entry, "perms"))
-        users_doubt(all, u->index, "has no \"password\", but a member of another name");
+    if (!e && u->name && strcmp(u->name, "*") != 0 && !u->password)
+        users_doubt(all, u->index, "has no \"password\"");
     return e ? e : users_check_hash(u, why);
 }
 

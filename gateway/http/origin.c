@@ -220,7 +220,9 @@ enum err origin_check(const struct http_request *r, const struct origin_rules *r
 
     if (matters && !origin_is_same_origin(site, origin, &to) &&
         !origin_allows_page(rules->allowed, origin)) {
-        if (origin.n == 0) origin = (struct span){"ORIGIN", 6};
+        /* Any page can say "null", from a frame of its own. */
+        if (origin.n == 0 || (origin.n == 4 && memcmp(origin.s, "null", 4) == 0))
+            origin = (struct span){"ORIGIN", 6};
         return why_set(why, ERR_UNAUTHORIZED,
                        "refused, since a page of another origin asks for it: start the "
                        "node with -http-allow-origin %.*s if that page may",

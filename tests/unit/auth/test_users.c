@@ -165,12 +165,12 @@ static void what_is_hardly_meant_is_told(void **state)
          "join, join-read-only, join-read-replica, remove, execute, query, status, "
          "ready, "
          "backup, load, snapshot, leader-ops, ui"},
-        {"[{\"username\":\"a\"},{\"user\":\"b\",\"pass\":\"c\"}]",
+        {"[{\"username\":\"*\"},{\"user\":\"b\",\"pass\":\"c\"}]",
          "entry 2 has no \"username\""},
-        {"[{\"username\":\"a\"},{\"username\":\"a\"}]",
+        {"[{\"username\":\"a\",\"password\":\"p\"},{\"username\":\"a\",\"password\":"
+         "\"p\"}]",
          "entry 2 takes the place of an earlier one of the same name"},
-        {"[{\"username\":\"a\",\"pasword\":\"b\"}]",
-         "entry 1 has no \"password\", but a member of another name"},
+        {"[{\"username\":\"a\",\"pasword\":\"b\"}]", "entry 1 has no \"password\""},
         {"[{\"username\":\"*\",\"perms\":[\"all\"]},{\"username\":\"*\"}]",
          "entry 2 takes the place of an earlier one of the same name"},
     };
