@@ -103,7 +103,10 @@ def test_more_voters_restart_no_pod():
     ("config.tls.node.enabled=true,config.tls.node.secretName=s", "verifyServerName"),
     ("config.backup.autobackup.enabled=true", "there is no config.backup.autobackup"),
     ("config.backup.autoBackup.enable=true", "there is no config.backup.autoBackup.enable"),
+    ("config.backup.storage.endPoint=x", "there is no config.backup.storage.endPoint"),
+    ("config.backups.autoBackup.enabled=true", "there is no config.backups"),
     ("replicaCount=3,useStaticPeers={7}", "names pod 7"),
+    ("replicaCount=3,useStaticPeers={db-rqlite-2}", "names pod db-rqlite-2"),
     ("config.tls.client.enabled=true", "needs secretName, or cert and key"),
     ("config.tls.client.enabled=true,config.tls.client.secretName=s,config.tls.client.mutual=true", "the kubelet cannot")])
 def test_the_chart_refuses_what_cannot_work(values, words):

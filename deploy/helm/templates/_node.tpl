@@ -48,9 +48,11 @@
 {{/* A slip here would mean no backup, without a word. */}}
 {{- define "rqlite.checkBackupKeys" -}}
 {{- $unknown := dict
-  "config.backup" (omit . "storage" "autoBackup" "autoRestore")
-  "config.backup.autoBackup" (omit .autoBackup "enabled" "interval" "vacuum" "noCompress" "timestamp" "extra")
-  "config.backup.autoRestore" (omit .autoRestore "enabled" "timeout" "continueOnFailure" "extra") }}
+  "config" (omit . "users" "tls" "backup")
+  "config.backup" (omit .backup "storage" "autoBackup" "autoRestore")
+  "config.backup.storage" (omit .backup.storage "type" "accessKeyId" "secretAccessKey" "endpoint" "forcePathStyle" "bucket" "region" "path")
+  "config.backup.autoBackup" (omit .backup.autoBackup "enabled" "interval" "vacuum" "noCompress" "timestamp" "extra")
+  "config.backup.autoRestore" (omit .backup.autoRestore "enabled" "timeout" "continueOnFailure" "extra") }}
 {{- range $place, $values := $unknown }}
   {{- range $key, $_ := $values }}
     {{- fail (printf "there is no %s.%s: see values.yaml, and mind upper and lower case" $place $key) }}

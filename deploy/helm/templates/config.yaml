@@ -1,5 +1,5 @@
 {{- include "rqlite.checkTexts" . }}
-{{- include "rqlite.checkBackupKeys" .Values.config.backup }}
+{{- include "rqlite.checkBackupKeys" .Values.config }}
 {{- $name := include "rqlite.fullname" . }}
 {{- $config := .Values.config }}
 {{- $count := int .Values.replicaCount }}
@@ -15,14 +15,14 @@ data:
   {{- if .Values.useStaticPeers }}
   {{- $peers := list }}
   {{- range kindIs "slice" .Values.useStaticPeers | ternary .Values.useStaticPeers (until $count) }}
-    {{- if ge (int .) $count }}
-      {{- fail (printf "useStaticPeers names pod %d, but replicaCount is %d: pods are counted from 0" (int .) $count) }}
+    {{- if or (not (regexMatch "^[0-9]+$" (toString .))) (ge (int .) $count) }}
+      {{- fail (printf "useStaticPeers names pod %v, but the numbers of the pods are 0 to %d" . (sub $count 1)) }}
     {{- end }}
     {{- $id := printf "%s-%d" $name (int .) }}
     {{- $address := printf "%s.%s-headless.%s.svc.%s:4002" $id $name $.Release.Namespace $.Values.clusterDomain }}
     {{- $peers = append $peers (dict "id" $id "address" $address) }}
   {{- end }}
-  peers.json: {{ toJson $peers | quote }}
+  peers.json: {{ uniq $peers | toJson | quote }}
   {{- /* Names this recovery, so that each volume goes through it once. */}}
   {{- $before := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-peers" $name) | default dict }}
   recovery: {{ dig "data" "recovery" (toString .Release.Revision) $before | quote }}
