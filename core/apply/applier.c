@@ -59,11 +59,11 @@ struct applier {
     atomic_bool failed_sure;
     uint64_t
         alone_to; /* entries up to here are committed one by one, to find which fails */
-    _Atomic uint64_t distrusts; /* times the database was not trusted any more */
-    atomic_bool keeps_copy;     /* at the next restore ... */
-    char copy[4200];            /* ... there; set once */
-    _Atomic uint64_t restored;  /* distrusts, as it was for the newest restore */
-    struct divergence effects;  /* written by the apply thread */
+    _Atomic uint64_t distrusts;      /* times the database was not trusted any more */
+    _Atomic(enum applier_copy) copy; /* at the next restore ... */
+    char copy_dir[4100];             /* ... there; set once */
+    _Atomic uint64_t restored;       /* distrusts, as it was for the newest restore */
+    struct divergence effects;       /* written by the apply thread */
 };
 
 struct apply_job *apply_job_new(size_t cap)
@@ -405,33 +405,59 @@ static enum err applier_capture(struct applier *a, struct apply_capture *c,
     return c->run(c, a->db, why);
 }
 
+static void applier_copy_in_doubt(struct applier *a)
+{
+    char path[sizeof a->copy_dir + 20];
+    struct why why = {0};
+
+    snprintf(path, sizeof path, "%s/rejoined.sqlite", a->copy_dir);
+    if (dbfile_keep_copy(a->db, path, &why))
+        logger_warn(a->logger, "store", "cannot keep a copy of this node's data: %s",
+                    why.text);
+    else
+        logger_warn(
+            a->logger, "store",
+            "this node was a member, and the leader's log is too short to show that "
+            "it has the same history. In case it comes from an old copy of a disk, "
+            "this node's data are kept as %s: remove it if no writes are missed",
+            path);
+}
+
 /* It may be the last copy of writes, so nothing replaces it before this has worked.  A
  * database that cannot be read has nothing to keep. */
-static enum err applier_write_copy(struct applier *a, struct why *why)
+static enum err applier_copy_outvoted(struct applier *a, struct why *why)
 {
-    char path[sizeof a->copy + 16];
+    char first[sizeof a->copy_dir + 20], path[sizeof first + 16];
     unsigned n = 0;
     enum err e;
 
-    if (!atomic_load(&a->keeps_copy)) return ERR_OK;
-    do io_numbered(path, sizeof path, a->copy, ++n);
+    snprintf(first, sizeof first, "%s/outvoted.sqlite", a->copy_dir);
+    do io_numbered(path, sizeof path, first, ++n);
     while (access(path, F_OK) == 0);
     e = dbfile_keep_copy(a->db, path, why);
     if (e && e != ERR_CORRUPT)
         return err_wrap(why, e, "keep a copy of data that the leader may have lost");
-    atomic_store(&a->keeps_copy, false);
     if (e)
         logger_warn(a->logger, "store", "cannot keep a copy of this node's data: %s",
                     why->text);
     else
         logger_warn(
             a->logger, "store",
-            "the leader has other data than this node, perhaps since older "
-            "files were put back somewhere. This node takes over the leader's, and "
-            "keeps its own as %s: look there for writes that are missed, then "
-            "remove it",
+            "the leader has other data than this node, perhaps since older files "
+            "were put back somewhere. This node takes over the leader's, and keeps "
+            "its own as %s: look there for writes that are missed, then remove it",
             path);
     return ERR_OK;
+}
+
+static enum err applier_write_copy(struct applier *a, struct why *why)
+{
+    enum applier_copy kind = atomic_load(&a->copy);
+    enum err e = kind == COPY_OUTVOTED ? applier_copy_outvoted(a, why) : ERR_OK;
+
+    if (kind == COPY_IN_DOUBT) applier_copy_in_doubt(a);
+    if (!e) atomic_compare_exchange_strong(&a->copy, &kind, COPY_NONE);
+    return e;
 }
 
 static enum err applier_restore(struct applier *a, struct apply_restore *r,
@@ -646,11 +672,10 @@ void applier_distrust(struct applier *a)
     atomic_fetch_add(&a->distrusts, 1);
 }
 
-void applier_keep_copy(struct applier *a, const char *data_dir)
+void applier_keep_copy(struct applier *a, const char *data_dir, enum applier_copy kind)
 {
-    if (data_dir && !*a->copy)
-        snprintf(a->copy, sizeof a->copy, "%.4100s/outvoted.sqlite", data_dir);
-    atomic_store(&a->keeps_copy, data_dir != NULL);
+    if (!*a->copy_dir) snprintf(a->copy_dir, sizeof a->copy_dir, "%.4000s", data_dir);
+    atomic_store(&a->copy, kind);
 }
 
 uint64_t applier_trust(const struct applier *a)

@@ -98,9 +98,13 @@ MUST_USE enum err applier_run(struct applier *a, struct mail *jobs, struct why *
  * before does not change that. */
 void applier_distrust(struct applier *a);
 /* Before that: what it holds may be right all the same.  It is written to a file in that
- * directory before it is replaced; a restore fails as long as that does.  NULL takes that back.
- * Always by the same thread. */
-void applier_keep_copy(struct applier *a, const char *data_dir);
+ * directory before it is replaced next.  Always by the same thread. */
+enum applier_copy {
+    COPY_NONE,
+    COPY_IN_DOUBT, /* in the place of the one before, and only if it can be */
+    COPY_OUTVOTED  /* beside those before; a restore fails as long as that does */
+};
+void applier_keep_copy(struct applier *a, const char *data_dir, enum applier_copy kind);
 uint64_t applier_trust(const struct applier *a);
 bool applier_is_trusted(const struct applier *a);
 /* The entry that it is at; 0: none.  Any thread. */

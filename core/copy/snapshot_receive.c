@@ -365,6 +365,8 @@ static void receive_install(struct incoming *x)
         return;
     }
     receive_reply(x);
+    if (x->meta.index > raft_commit(s->o.raft))
+        heal_snapshot_comes(s->o.heal, &x->meta.config);
     if (member_snapshot_installed(s->o.member, x->meta.index, x->meta.term,
                                   &x->meta.config, receive_restore(x, job),
                                   snapshots_now_ms(s)))

@@ -139,7 +139,7 @@ static void heal_try_soon(struct heal *h, const struct why *why, uint64_t now_ms
 /* What there is now is good, as far as anybody can tell. */
 static void heal_confirmed(struct heal *h)
 {
-    if (h->copied) applier_keep_copy(h->o.applier, NULL);
+    if (h->copied) applier_keep_copy(h->o.applier, h->o.data_dir, COPY_NONE);
     h->has_reread = h->copied = false;
     h->until = 0;
     if (h->may_keep) applier_drop_kept(h->o.applier);
@@ -207,7 +207,7 @@ static bool heal_follows_only_voter(const struct heal *h)
 static void heal_keep_copy(struct heal *h)
 {
     if (h->copied) return;
-    applier_keep_copy(h->o.applier, h->o.data_dir);
+    applier_keep_copy(h->o.applier, h->o.data_dir, COPY_OUTVOTED);
     h->copied = true;
 }
 
@@ -642,6 +642,21 @@ void heal_superseded(struct heal *h, uint64_t now_ms)
     if (raft_is_forked(h->o.raft)) heal_keep_copy(h);
     h->has_reread = true; /* what is here is sound, but of no use */
     heal_begin(h, raft_commit(h->o.raft), now_ms);
+}
+
+/* Who was removed, or has lost its vote, cannot tell that from a leader which has never known
+ * of either.  And the only voter has never had another leader. */
+void heal_snapshot_comes(struct heal *h, const struct raft_config *theirs)
+{
+    const struct raft_config *c = raft_config_at(h->o.raft, raft_commit(h->o.raft));
+    const struct raft_member *was = c ? raft_config_find(c, h->o.id) : NULL,
+                             *is = raft_config_find(theirs, h->o.id);
+
+    if (h->copied || was == NULL || !applier_is_trusted(h->o.applier)) return;
+    if (heal_is_alone(h))
+        heal_keep_copy(h);
+    else if (is == NULL || (was->voter && !is->voter))
+        applier_keep_copy(h->o.applier, h->o.data_dir, COPY_IN_DOUBT);
 }
 
 void heal_reread(struct heal *h, const struct why *why, uint64_t now_ms)

@@ -118,6 +118,8 @@ void heal_damaged(struct heal *h, const char *what, uint64_t now_ms);
 /* The leader has other data than this node, since both were recovered by hand or old
  * copies of disks were put back elsewhere: this one gets the leader's. */
 void heal_superseded(struct heal *h, uint64_t now_ms);
+/* The leader's snapshot, with these members, is about to become the state of the database. */
+void heal_snapshot_comes(struct heal *h, const struct raft_config *theirs);
 /* The newest snapshot can be read, and will be the state of the database; or why not. */
 void heal_reread(struct heal *h, const struct why *why, uint64_t now_ms);
 /* One that was received or reread is the state of the database now. */

@@ -50,7 +50,7 @@ enum admission {
     ADMISSION_REFUSE_ADDR, /* the leader itself is at this address */
     ADMISSION_REFUSE_TAKEN, /* another node has this ID, and is up */
     ADMISSION_REFUSE_MANY,  /* no more read-only nodes: room is left for voters */
-    ADMISSION_REFUSE_AHEAD, /* it knows of later members than the leader, an old copy */
+    ADMISSION_REFUSE_AHEAD, /* it has committed members or entries that the leader lacks */
     ADMISSION_REFUSE_GONE,  /* asked "again", and is that member no more for good */
     ADMISSION_REFUSE_RIGHT  /* changing the member named needs the permission to remove */
 };

@@ -401,7 +401,7 @@ static bool membership_has_proved(const struct joining *j, const struct raft_con
 static void membership_joining_step(struct joining *j)
 {
     struct raft_config c;
-    char text[RAFT_ID_MAX + RAFT_ADDR_MAX + 160];
+    char text[RAFT_ID_MAX + RAFT_ADDR_MAX + 200];
 
     if (membership_another_changes(j)) {
         membership_joining_retry(j);
@@ -452,9 +452,10 @@ static void membership_joining_step(struct joining *j)
         break;
     case ADMISSION_REFUSE_AHEAD:
         snprintf(text, sizeof text,
-                 "node %s has later members and data than node %s, which must be an old "
-                 "copy: keep the former's directory, and see \"An old image\" in "
-                 "docs/operations.md",
+                 "node %s has members and data that node %s lacks: one of them goes on "
+                 "from an old "
+                 "copy of a disk. Keep both data directories, and see \"An old image\" "
+                 "in docs/operations.md",
                  j->id, j->m->o.id);
         membership_joining_end(j, ERR_INVALID, text);
         break;

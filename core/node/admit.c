@@ -98,6 +98,10 @@ static bool node_has_an_heir(const struct node *n, const struct raft_message *m)
 static bool node_keeps_own_data(struct node *n, const struct raft_message *m)
 {
     if (m->type != RAFT_MSG_APPEND && m->type != RAFT_MSG_SNAPSHOT) return false;
+    if (raft_is_of_the_past(n->raft, m)) {
+        node_met_other_history(n, m->from);
+        return true;
+    }
     /* Once it is known, it stays so when the leader has forgotten. */
     if (n->has_more_than != m->origin || m->origin == 0)
         node_keep_has_more(n, node_may_take_over(n, m) ? 0 : m->origin);

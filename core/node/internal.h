@@ -142,7 +142,8 @@ struct node {
         uint64_t look_ms;
         uint64_t seen, logged, quiet_ms; /* who is behind, as a number; 0 = nobody */
     } rules;
-    unsigned terms_believed;    /* of read-only nodes (admit.c) */
+    unsigned terms_believed;             /* of read-only nodes (admit.c) */
+    char other_history[RAFT_ID_MAX + 1]; /* node_met_other_history() */
     uint64_t has_more_than;     /* the leader, whose data have this origin; 0 = no */
     struct {                    /* recovered.c */
         uint64_t before, after; /* RECOVERED_BEFORE, RECOVERED_AFTER; 0 = none */

@@ -152,6 +152,7 @@ void node_look_for_majority(struct node *n)
         atomic_store(&n->removed, false);
         n->other_addr[0] = '\0';
     }
+    if (raft_leader(n->raft)[0]) n->other_history[0] = '\0';
     missing = node_missing_voters(n, false, names, sizeof names);
     if (n->has_more_than)
         snprintf(
@@ -161,6 +162,13 @@ void node_look_for_majority(struct node *n)
             "not delete %.200s, and see \"A node that has more than the leader\" in "
             "docs/operations.md",
             n->o.id, n->o.data_dir);
+    else if (n->other_history[0])
+        snprintf(
+            why, sizeof why,
+            "node %s has members and data that node %.100s lacks, and does not follow "
+            "it: one of them goes on from an old copy of a disk. Keep both data "
+            "directories, and see \"An old image\" in docs/operations.md",
+            n->o.id, n->other_history);
     else if (atomic_load(&n->removed))
         snprintf(why, sizeof why, "%s", atomic_load(&n->returning) ? "" : NODE_REMOVED);
     else if (n->other_addr[0] && strcmp(n->other_addr, n->o.raft_addr) == 0)
@@ -220,6 +228,12 @@ bool node_is_dismissed(const struct node *n)
 void node_was_replaced(struct node *n, const char *addr)
 {
     snprintf(n->other_addr, sizeof n->other_addr, "%s", addr);
+    node_look_for_majority(n);
+}
+
+void node_met_other_history(struct node *n, const char *id)
+{
+    snprintf(n->other_history, sizeof n->other_history, "%s", id);
     node_look_for_majority(n);
 }
 

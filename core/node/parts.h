@@ -48,6 +48,8 @@ bool node_may_take_over(struct node *n, const struct raft_message *m);
 
 /* majority.c */
 void node_look_for_majority(struct node *n);
+/* That node leads, and is not followed: raft_is_of_the_past(). */
+void node_met_other_history(struct node *n, const char *id);
 uint64_t node_majority_deadline_ms(const struct node *n); /* for the next look */
 
 /* admit.c */

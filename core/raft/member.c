@@ -133,6 +133,15 @@ bool raft_has_more(const struct raft *r, const struct raft_message *m)
     return member_config(r)->old_last > m->origin_last;
 }
 
+bool raft_is_of_the_past(const struct raft *r, const struct raft_message *m)
+{
+    const struct raft_config *committed = raft_config_at(r, r->commit);
+
+    if (m->type != RAFT_MSG_APPEND && m->type != RAFT_MSG_SNAPSHOT) return false;
+    return committed && m->term >= r->term && m->origin == committed->origin &&
+           m->alone_config != 0 && m->alone_config < committed->index;
+}
+
 bool member_may_ask(const struct raft *r)
 {
     return member_may_campaign(r) || member_has_moved(r);

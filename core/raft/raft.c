@@ -60,6 +60,7 @@ struct raft_message *raft_post(struct raft *r, struct raft_outbox *box,
     if (r->role != RAFT_LEADER) return m;
     m->heartbeat_ms = r->o.heartbeat_ms;
     m->term_start = r->noop;
+    if (member_alone(r)) m->alone_config = member_config(r)->index;
     m->origin_last = r->configs.at[0].old_last;
     if (m->origin_last) m->origin_term = entries_term(&r->log, r->configs.at[0].index);
     return m;

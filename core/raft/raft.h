@@ -185,6 +185,7 @@ struct raft_message {
     uint64_t sent_ms; /* sender's clock, echoed: contact is measured from sending */
     uint32_t heartbeat_ms;      /* the leader's; 0 = from an older version */
     uint64_t term_start;        /* its first entry in this term; 0 likewise */
+    uint64_t alone_config;      /* index of the one in which it alone votes, or 0 */
     struct raft_entry *entries; /* borrowed until the next raft_step() of the sender; each
                                    payload may be referenced to keep it longer */
     size_t n_entries;
@@ -477,6 +478,9 @@ bool raft_may_restore(const struct raft *r, uint64_t index, const struct raft_co
  * hear of m: it would give up what may have been acknowledged.  If the leader cannot tell
  * what it began with, that is assumed of a node without a vote, which nobody has asked. */
 bool raft_has_more(const struct raft *r, const struct raft_message *m);
+/* Is it from an only voter that lacks members which were committed here?  Then it is an old
+ * copy, and has asked none of those who vote now.  It is not heard. */
+bool raft_is_of_the_past(const struct raft *r, const struct raft_message *m);
 
 /* Does m come from a leader of our term or a later one, or from a candidate whose log is as
  * long as ours?  Then it knows every configuration that was committed here. */

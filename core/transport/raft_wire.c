@@ -82,6 +82,7 @@ bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
     w.sent_ms = m->sent_ms;
     w.heartbeat_ms = m->heartbeat_ms;
     w.term_start = m->term_start;
+    w.alone_config = m->alone_config;
     w.hash_index = m->hash_index;
     w.hash = m->hash;
     w.accepted = m->accepted;
@@ -257,6 +258,7 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
     out->sent_ms = in->sent_ms;
     out->heartbeat_ms = in->heartbeat_ms;
     out->term_start = in->term_start;
+    out->alone_config = in->alone_config;
     out->hash_index = in->hash_index;
     out->hash = in->hash;
     out->accepted = in->accepted;

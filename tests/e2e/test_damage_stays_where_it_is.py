@@ -430,7 +430,7 @@ def test_a5_nor_if_the_image_is_from_before_the_replica_has_joined(cluster):
     replica.wait_rows("SELECT count(*) FROM t", [[5]])
     replica.stop()
     fill(put_back_image(voter).start(), 11, 40)
-    replica.launch().wait_log("has later members and data than node 1")
+    replica.launch().wait_log("has members and data that node 1 lacks")
     assert list(cluster.members(voter)) == [voter.id]
     replica.wait_rows("SELECT count(*) FROM t", [[5]])
 
@@ -459,6 +459,47 @@ def test_a5_an_image_from_when_a_voter_was_alone_takes_no_others_back(cluster, b
     first.wait_rows("SELECT n FROM t", [[1], [2], [3], [4], [5]])
     assert kept_by(first) == list(range(11, last + 1))
     assert all(rows(n) == [1, 2, 3, 4, 5] for n in others)
+
+
+def test_a5_nor_those_that_had_no_vote_in_it(cluster, brisk):
+    first = cluster.add()
+    first.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    others = [cluster.add("-raft-non-voter").stop() for _ in range(2)]
+    shutil.copytree(first.kill().data, first.data + ".image")
+    first.start()
+    for n in others:
+        n.flags.remove("-raft-non-voter")
+        n.start()
+    cluster.wait_voters(3)
+    fill(first, 1, 5)
+    for n in others:
+        n.wait_rows("SELECT count(*) FROM t", [[5]])
+    for n in others:
+        n.kill()
+    fill(put_back_image(first).start(), 11, 40)
+    assert first.post("/snapshot?trailing_logs=1").status == 200
+    for n in others:
+        n.launch()
+    assert kept_by(first) == list(range(11, 41))
+    assert cluster.wait_same("SELECT n FROM t") == [[1], [2], [3], [4], [5]]
+
+
+def test_a5_who_is_let_in_again_by_a_snapshot_alone_keeps_a_copy(cluster):
+    """Nobody can tell this leader from one that has removed the node."""
+    first = cluster.add()
+    first.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    shutil.copytree(first.kill().data, first.data + ".image")
+    first.start()
+    other = cluster.add()
+    cluster.wait_voters(2)
+    fill(first, 1, 5)
+    other.wait_rows("SELECT count(*) FROM t", [[5]])
+    other.kill()
+    fill(put_back_image(first).start(), 11, 40)
+    cluster.add("-raft-non-voter").kill()
+    assert first.kill().start().post("/snapshot?trailing_logs=1").status == 200
+    other.launch().wait_log("rejoined.sqlite: remove it")
+    assert found(other, other.in_data("rejoined.sqlite")) == [1, 2, 3, 4, 5]
 
 
 def test_a3_nor_after_a_start_that_has_applied_nothing(cluster):

@@ -51,6 +51,7 @@ static struct raft_message full_message(enum raft_message_type type)
                              .sent_ms = 7,
                              .heartbeat_ms = 24,
                              .term_start = 50,
+                             .alone_config = 51,
                              .hash_index = 8,
                              .hash = UINT64_MAX - 1,
                              .accepted = true,
@@ -87,7 +88,7 @@ static void same_message(const struct raft_message *a, const struct raft_message
     SAME(transfer), SAME(asker), SAME(prev_index), SAME(prev_term), SAME(commit),
         SAME(read);
     SAME(sent_ms), SAME(hash_index), SAME(hash), SAME(accepted), SAME(match);
-    SAME(match_term), SAME(heartbeat_ms), SAME(term_start);
+    SAME(match_term), SAME(heartbeat_ms), SAME(term_start), SAME(alone_config);
     SAME(conflict_term), SAME(conflict_index), SAME(snap_index), SAME(snap_term);
     SAME(agreed_index), SAME(agreed_hash), SAME(doubted), SAME(wanted), SAME(stopped);
     SAME(skip), SAME(full), SAME(room), SAME(n_entries);
