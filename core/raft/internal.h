@@ -149,6 +149,7 @@ struct progress {
     uint64_t read_sent;   /* ... and been asked for */
     uint64_t sent_ms;     /* when it was last sent something */
     uint64_t commit_sent; /* newest commit index it was told */
+    bool lost;            /* its connection was, since it answered last */
     bool waiting;         /* PROBE: the probe is not answered yet */
     bool bare;            /* PROBE: no entries with the probe, agreement is doubtful */
     bool loading;         /* PIPELINE: entries are being read from disk for it */

@@ -307,7 +307,7 @@ static enum err member_apply_change(struct raft_config *c, const struct raft_eve
 static enum err member_check_majority(struct raft *r, const struct raft_config *next,
                                       const char *changed)
 {
-    size_t voters = raft_config_voters(next), answer = 0;
+    size_t voters = raft_config_voters(next), answer = 0, lost = 0;
     size_t before = raft_config_voters(member_config(r));
     bool needed = voters > before || strcmp(changed, r->id) == 0;
 
@@ -318,9 +318,13 @@ static enum err member_check_majority(struct raft *r, const struct raft_config *
     for (size_t i = 0; i < next->n; i++) {
         const struct progress *p = progress_find(r, next->members[i].id);
 
-        if (next->members[i].voter) answer += p == NULL || progress_answers(r, p);
+        if (!next->members[i].voter || (p && !progress_answers(r, p))) continue;
+        answer++;
+        lost += p && p->lost;
     }
-    if (!needed || answer > voters / 2) return ERR_OK;
+    if (!needed || answer - lost > voters / 2) return ERR_OK;
+    if (answer > voters / 2)
+        return ERR_NOT_READY; /* soon it is known whether they are gone */
     return r->now_ms - r->since_ms <= r->o.heartbeat_ms ? ERR_NOT_READY : ERR_NO_MAJORITY;
 }
 

@@ -227,6 +227,7 @@ void replicate_on_reply(struct raft *r, struct progress *p, const struct raft_me
         return;
     }
     p->directory = m->directory;
+    p->lost = false;
     if (m->sent_ms > p->contact_ms) p->contact_ms = m->sent_ms;
     if (m->read > p->read) p->read = m->read;
     if (replicate_is_forked(r, m))
@@ -245,6 +246,7 @@ void replicate_on_peer_lost(struct raft *r, const char *peer)
 
     if (!p) return;
     trace(r, TRACE_PEER_LOST, peer, p->match, p->next);
+    p->lost = true;
     if (p->mode == PROGRESS_SNAPSHOT) return; /* streamed over a connection of its own */
     progress_probe(r, p, p->next, true);
     p->waiting =

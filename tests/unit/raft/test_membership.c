@@ -201,6 +201,24 @@ static void a_vote_that_is_needed_is_not_taken(void **state)
     machine_close(&m);
 }
 
+static void nor_on_the_word_of_one_whose_connection_has_just_broken(void **state)
+{
+    struct raft_event lost = {.type = RAFT_PEER_LOST, .u.peer = "c"};
+    struct machine m;
+
+    (void)state;
+    lead_ready(&m, "a b c");
+    machine_ack(&m, "b", 2);
+    machine_ack(&m, "c", 2);
+    machine_step(&m, &lost);
+    machine_remove(&m, "b");
+    assert_int_equal(m.fx.refused, ERR_NOT_READY);
+    machine_ack(&m, "c", 2);
+    machine_remove(&m, "b");
+    assert_int_equal(m.fx.refused, ERR_OK);
+    machine_close(&m);
+}
+
 /* c is down.  With a vote for d, who has gone silent, too, nothing would commit any more. */
 static void a_vote_that_leaves_no_majority_is_not_given(void **state)
 {
@@ -469,6 +487,7 @@ int main(void)
         cmocka_unit_test(removing_all_others_leaves_a_quorum_of_one),
         cmocka_unit_test(a_leader_that_removes_itself_leads_until_that_commits),
         cmocka_unit_test(a_vote_that_is_needed_is_not_taken),
+        cmocka_unit_test(nor_on_the_word_of_one_whose_connection_has_just_broken),
         cmocka_unit_test(a_vote_that_leaves_no_majority_is_not_given),
         cmocka_unit_test(truncation_reverts_a_change),
         cmocka_unit_test(an_outgoing_voter_stands_until_its_removal_commits),
