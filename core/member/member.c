@@ -2,6 +2,7 @@
 #include "core/member/member.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -1030,7 +1031,9 @@ void member_halt(struct member *m)
 void member_stop(struct member *m, enum err code, const char *text)
 {
     struct request *lists[3] = {m->queue, m->reads, m->waiting};
+    char unknown[400];
 
+    snprintf(unknown, sizeof unknown, "%.360s: the outcome is unknown", text);
     m->stopped = true;
     m->queue = m->reads = m->waiting = NULL;
     m->queue_end = &m->queue;
@@ -1045,7 +1048,7 @@ void member_stop(struct member *m, enum err code, const char *text)
         struct request *c = p->request;
 
         member_ring_pop(m);
-        member_fail_request(c, code == ERR_CLOSED ? ERR_LEADERSHIP_LOST : code, text);
+        member_fail_request(c, code == ERR_CLOSED ? ERR_LEADERSHIP_LOST : code, unknown);
     }
 }
 

@@ -91,7 +91,7 @@ def test_a_log_that_cannot_be_written_ends_the_node_and_loses_nothing(node, disk
     node.execute("INSERT INTO t VALUES (-1, 1)")
     disk.fail(operation, code, "/wal/")
     n, answer = insert_until_refused(node)
-    assert answer == "gone" or says in answer or "store not open" in answer, answer
+    assert answer == "gone" or (says in answer and "the outcome is unknown" in answer) or "store not open" in answer, answer
     assert node.wait_end() == 1
     line = next(line for line in node.log().splitlines() if "node stops serving" in line)
     assert "/wal" in line and says in line
