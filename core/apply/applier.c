@@ -59,11 +59,9 @@ struct applier {
     atomic_bool failed_sure;
     uint64_t
         alone_to; /* entries up to here are committed one by one, to find which fails */
-    _Atomic uint64_t distrusts;      /* times the database was not trusted any more */
-    _Atomic(enum applier_copy) copy; /* at the next restore ... */
-    char copy_dir[4100];             /* ... there; set once */
-    _Atomic uint64_t restored;       /* distrusts, as it was for the newest restore */
-    struct divergence effects;       /* written by the apply thread */
+    _Atomic uint64_t distrusts; /* times the database was not trusted any more */
+    _Atomic uint64_t restored;  /* distrusts, as it was for the newest restore */
+    struct divergence effects;  /* written by the apply thread */
 };
 
 struct apply_job *apply_job_new(size_t cap)
@@ -405,59 +403,36 @@ static enum err applier_capture(struct applier *a, struct apply_capture *c,
     return c->run(c, a->db, why);
 }
 
-static void applier_copy_in_doubt(struct applier *a)
+/* A database that cannot be read has nothing to keep.  Of copies in doubt, which may come
+ * again and again, the first ones stay, and the newest. */
+static enum err applier_copy(struct applier *a, struct apply_copy *c)
 {
-    char path[sizeof a->copy_dir + 20];
-    struct why why = {0};
-
-    snprintf(path, sizeof path, "%s/rejoined.sqlite", a->copy_dir);
-    if (dbfile_keep_copy(a->db, path, &why))
-        logger_warn(a->logger, "store", "cannot keep a copy of this node's data: %s",
-                    why.text);
-    else
-        logger_warn(
-            a->logger, "store",
-            "this node was a member, and the leader's log is too short to show that "
-            "it has the same history. In case it comes from an old copy of a disk, "
-            "this node's data are kept as %s: remove it if no writes are missed",
-            path);
-}
-
-/* It may be the last copy of writes, so nothing replaces it before this has worked.  A
- * database that cannot be read has nothing to keep. */
-static enum err applier_copy_outvoted(struct applier *a, struct why *why)
-{
-    char first[sizeof a->copy_dir + 20], path[sizeof first + 16];
+    enum { IN_DOUBT_MAX = 3 };
+    char first[4200], path[sizeof first + 16];
     unsigned n = 0;
     enum err e;
 
-    snprintf(first, sizeof first, "%s/outvoted.sqlite", a->copy_dir);
+    snprintf(first, sizeof first, "%.4000s/%s.sqlite", c->dir,
+             c->sure ? "outvoted" : "rejoined");
     do io_numbered(path, sizeof path, first, ++n);
-    while (access(path, F_OK) == 0);
-    e = dbfile_keep_copy(a->db, path, why);
-    if (e && e != ERR_CORRUPT)
-        return err_wrap(why, e, "keep a copy of data that the leader may have lost");
+    while (access(path, F_OK) == 0 && (c->sure || n < IN_DOUBT_MAX));
+    e = dbfile_keep_copy(a->db, path, &c->why);
+    if (e && e != ERR_CORRUPT && c->sure)
+        return err_wrap(&c->why, e, "keep a copy of data that the leader may have lost");
     if (e)
         logger_warn(a->logger, "store", "cannot keep a copy of this node's data: %s",
-                    why->text);
+                    c->why.text);
     else
         logger_warn(
             a->logger, "store",
-            "the leader has other data than this node, perhaps since older files "
-            "were put back somewhere. This node takes over the leader's, and keeps "
-            "its own as %s: look there for writes that are missed, then remove it",
+            "%s. This node takes over the leader's data, and keeps its own as %s: "
+            "look there for writes that are missed, then remove it",
+            c->sure ? "the leader has another history, perhaps since older files "
+                      "were put back somewhere"
+                    : "the leader's log is too short to show that it has the history "
+                      "in which this node was a member",
             path);
     return ERR_OK;
-}
-
-static enum err applier_write_copy(struct applier *a, struct why *why)
-{
-    enum applier_copy kind = atomic_load(&a->copy);
-    enum err e = kind == COPY_OUTVOTED ? applier_copy_outvoted(a, why) : ERR_OK;
-
-    if (kind == COPY_IN_DOUBT) applier_copy_in_doubt(a);
-    if (!e) atomic_compare_exchange_strong(&a->copy, &kind, COPY_NONE);
-    return e;
 }
 
 static enum err applier_restore(struct applier *a, struct apply_restore *r,
@@ -466,8 +441,6 @@ static enum err applier_restore(struct applier *a, struct apply_restore *r,
     enum err e;
 
     applier_load_drop(a);
-    e = applier_write_copy(a, why);
-    if (e) return e;
     if (applier_is_trusted(a))
         e = dbfile_restore(a->db, &r->from, &r->state, why);
     else { /* which needs nothing of what is there */
@@ -503,6 +476,10 @@ void apply_job_fail(struct apply_job *j, const struct why *why)
         (void)!j->capture->run(j->capture, NULL, NULL);
     }
     if (j->restore) j->restore->done(j->restore, NULL);
+    if (j->copy) {
+        j->copy->why = *why;
+        j->copy->done(j->copy);
+    }
     apply_job_free(j);
 }
 
@@ -582,6 +559,10 @@ static enum err applier_run_other(struct applier *a, struct apply_job *j, struct
 
     j->capture = NULL; /* told once, also if it fails */
     if (c) e = applier_capture(a, c, why);
+    if (j->copy) {
+        j->copy->why.code = applier_copy(a, j->copy);
+        j->copy->done(j->copy);
+    }
     if (j->restore) {
         if (!mutation_made(NODE_MUT_NOT_RESTORED))
             e = applier_restore(a, j->restore, why);
@@ -670,12 +651,6 @@ uint64_t applier_hash_at(const struct applier *a, uint64_t index)
 void applier_distrust(struct applier *a)
 {
     atomic_fetch_add(&a->distrusts, 1);
-}
-
-void applier_keep_copy(struct applier *a, const char *data_dir, enum applier_copy kind)
-{
-    if (!*a->copy_dir) snprintf(a->copy_dir, sizeof a->copy_dir, "%.4000s", data_dir);
-    atomic_store(&a->copy, kind);
 }
 
 uint64_t applier_trust(const struct applier *a)

@@ -54,12 +54,22 @@ struct apply_restore {
     void (*done)(struct apply_restore *r, struct db *d);
 };
 
+/* Write the database to a file for people, before it is replaced: it may have writes that
+ * nobody else has. */
+struct apply_copy {
+    const char *dir; /* borrowed */
+    bool sure; /* that they differ from the leader's; else a failure is only logged */
+    struct why why;                     /* the result */
+    void (*done)(struct apply_copy *c); /* on the apply thread, once */
+};
+
 /* A run of consecutive entries, or one of the above.  Made by apply_job_new(), ended by
  * apply_job_free(). */
 struct apply_job {
     struct mail mail;
     struct apply_capture *capture; /* with n = 0 */
     struct apply_restore *restore; /* with n = 0 */
+    struct apply_copy *copy;       /* with n = 0 */
     size_t n, cap;
     struct apply_item items[];
 };
@@ -97,14 +107,6 @@ MUST_USE enum err applier_run(struct applier *a, struct mail *jobs, struct why *
 /* Any thread: what the database holds is not what was agreed.  A restore that was posted
  * before does not change that. */
 void applier_distrust(struct applier *a);
-/* Before that: what it holds may be right all the same.  It is written to a file in that
- * directory before it is replaced next.  Always by the same thread. */
-enum applier_copy {
-    COPY_NONE,
-    COPY_IN_DOUBT, /* in the place of the one before, and only if it can be */
-    COPY_OUTVOTED  /* beside those before; a restore fails as long as that does */
-};
-void applier_keep_copy(struct applier *a, const char *data_dir, enum applier_copy kind);
 uint64_t applier_trust(const struct applier *a);
 bool applier_is_trusted(const struct applier *a);
 /* The entry that it is at; 0: none.  Any thread. */

@@ -26,6 +26,7 @@ enum {
 enum receive_step {
     RECEIVE_MESSAGE,
     RECEIVE_ANSWER,
+    RECEIVE_COPIED,
     RECEIVE_COMMIT,
     RECEIVE_INSTALL,
     RECEIVE_REREAD,
@@ -42,6 +43,7 @@ struct incoming {
     struct snapshot_meta meta;
     uint32_t have;     /* pages that are here */
     uint8_t *inflated; /* owned */
+    struct apply_copy copy;
     struct apply_restore restore;
     uint64_t heard_ms, told_ms;
     bool answered; /* the header */
@@ -221,6 +223,45 @@ static void receive_on_message(struct net_call *c, const ProtobufCMessage *messa
     snapshots_way_aside(&x->way, RECEIVE_MESSAGE);
 }
 
+/* Apply thread. */
+static void receive_on_copy(struct apply_copy *c)
+{
+    (void)snapshots_way_home(&LIST_ITEM(c, struct incoming, copy)->way, RECEIVE_COPIED);
+}
+
+static void receive_copied(struct incoming *x)
+{
+    if (x->copy.why.code) {
+        receive_refuse(x, x->copy.why.code, x->copy.why.text);
+        return;
+    }
+    heal_copied(x->way.s->o.heal);
+    snapshots_way_aside(&x->way, RECEIVE_COMMIT);
+}
+
+/* Once it is in the store, the next start knows nothing else.  So what may be the last copy of
+ * writes is kept before that. */
+static void receive_make_way(struct incoming *x)
+{
+    const struct snapshots_options *o = &x->way.s->o;
+    enum heal_copy kind = heal_copy_before(o->heal, &x->meta.config);
+    struct apply_job *job;
+
+    if (kind == HEAL_COPY_NONE) {
+        snapshots_way_aside(&x->way, RECEIVE_COMMIT);
+    } else if (kind == HEAL_COPY_LATER) {
+        receive_refuse(x, ERR_BUSY, "this node applies its own log first");
+    } else if ((job = apply_job_new(0)) == NULL) {
+        receive_refuse(x, ERR_NOMEM, "out of memory");
+    } else {
+        x->copy = (struct apply_copy){.dir = o->node->data_dir,
+                                      .sure = kind == HEAL_COPY_SURE,
+                                      .done = receive_on_copy};
+        job->copy = &x->copy;
+        member_pin(o->member, job);
+    }
+}
+
 static void receive_on_end(struct net_call *c)
 {
     struct incoming *x = net_call_user(c);
@@ -231,7 +272,7 @@ static void receive_on_end(struct net_call *c)
     }
     x->complete = true;
     x->told_ms = snapshots_now_ms(x->way.s);
-    snapshots_way_aside(&x->way, RECEIVE_COMMIT);
+    receive_make_way(x);
 }
 
 static void receive_on_gone(struct net_call *c)
@@ -365,8 +406,6 @@ static void receive_install(struct incoming *x)
         return;
     }
     receive_reply(x);
-    if (x->meta.index > raft_commit(s->o.raft))
-        heal_snapshot_comes(s->o.heal, &x->meta.config);
     if (member_snapshot_installed(s->o.member, x->meta.index, x->meta.term,
                                   &x->meta.config, receive_restore(x, job),
                                   snapshots_now_ms(s)))
@@ -424,6 +463,7 @@ static void receive_go(struct way *w)
     case RECEIVE_ANSWER: /* node thread; then comes the next message, or receive_on_end() */
         receive_next(x);
         break;
+    case RECEIVE_COPIED: /* node thread; seldom */ receive_copied(x); break;
     case RECEIVE_COMMIT: /* aside: syncing a large file must not hold up the node thread */
         receive_commit(x);
         (void)snapshots_way_home(w, RECEIVE_INSTALL);

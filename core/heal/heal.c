@@ -35,7 +35,9 @@ struct heal {
     bool under_way;    /* REREADING: it has begun */
     bool doubted_only; /* nobody says that this node is wrong: it may go on leading */
     bool has_reread; /* since a majority agreed with it, own snapshot and log were used */
-    bool copied;     /* and a copy of its data was asked for */
+    bool outvoted;   /* what is here may be right all the same ... */
+    bool copied;     /* ... and has been written to a file */
+    bool left;       /* heal_has_left() */
     bool may_keep;   /* there may be an old database file */
     uint64_t vouched_to; /* a majority has the same up to here */
     uint64_t until;      /* what is wrong is not after this entry */
@@ -139,8 +141,7 @@ static void heal_try_soon(struct heal *h, const struct why *why, uint64_t now_ms
 /* What there is now is good, as far as anybody can tell. */
 static void heal_confirmed(struct heal *h)
 {
-    if (h->copied) applier_keep_copy(h->o.applier, h->o.data_dir, COPY_NONE);
-    h->has_reread = h->copied = false;
+    h->has_reread = h->outvoted = h->copied = false;
     h->until = 0;
     if (h->may_keep) applier_drop_kept(h->o.applier);
     h->may_keep = false;
@@ -202,21 +203,12 @@ static bool heal_follows_only_voter(const struct heal *h)
     return !heal_is_alone(h) && raft_config_voters(raft_config(h->o.raft)) == 1;
 }
 
-/* What is here may be right all the same.  What is made anew of the same data needs no second
- * copy. */
-static void heal_keep_copy(struct heal *h)
-{
-    if (h->copied) return;
-    applier_keep_copy(h->o.applier, h->o.data_dir, COPY_OUTVOTED);
-    h->copied = true;
-}
-
 static void heal_is_wrong(struct heal *h, uint64_t index, uint64_t now_ms)
 {
     snprintf(h->why, sizeof h->why, "has other data than the majority at index %" PRIu64,
              index);
     h->differences++;
-    if (heal_follows_only_voter(h)) heal_keep_copy(h);
+    if (heal_follows_only_voter(h)) h->outvoted = true;
     heal_begin(h, index, now_ms);
 }
 
@@ -443,7 +435,7 @@ static void heal_hear_past(struct heal *h, const struct raft_message *m)
 {
     const struct raft_member *from = raft_config_find(raft_config(h->o.raft), m->from);
 
-    if (from && from->voter && heal_follows_only_voter(h)) heal_keep_copy(h);
+    if (from && from->voter && heal_follows_only_voter(h)) h->outvoted = true;
 }
 
 void heal_heard(struct heal *h, const struct raft_message *m, uint64_t now_ms)
@@ -623,9 +615,18 @@ void heal_damaged(struct heal *h, const char *what, uint64_t now_ms)
     heal_begin(h, applier_index(h->o.applier), now_ms);
 }
 
+/* Has it entries of its own yet to apply, as after a start? */
+static bool heal_is_replaying(const struct heal *h)
+{
+    return applier_is_trusted(h->o.applier) &&
+           applier_index(h->o.applier) < raft_commit(h->o.raft);
+}
+
 void heal_superseded(struct heal *h, uint64_t now_ms)
 {
     if (h->state == ASKING) return;
+    /* They are to be in the copy.  Each message of the leader brings us here again. */
+    if (raft_is_forked(h->o.raft) && heal_is_replaying(h)) return;
     if (raft_is_forked(h->o.raft))
         snprintf(
             h->why, sizeof h->why,
@@ -639,24 +640,43 @@ void heal_superseded(struct heal *h, uint64_t now_ms)
             "was recovered with other data than the leader (its log had ended at %" PRIu64
             "), whose data count",
             raft_config(h->o.raft)->old_last);
-    if (raft_is_forked(h->o.raft)) heal_keep_copy(h);
+    if (raft_is_forked(h->o.raft)) h->outvoted = true;
     h->has_reread = true; /* what is here is sound, but of no use */
     heal_begin(h, raft_commit(h->o.raft), now_ms);
 }
 
 /* Who was removed, or has lost its vote, cannot tell that from a leader which has never known
  * of either.  And the only voter has never had another leader. */
-void heal_snapshot_comes(struct heal *h, const struct raft_config *theirs)
+static enum heal_copy heal_copy_wanted(const struct heal *h,
+                                       const struct raft_config *theirs)
 {
     const struct raft_config *c = raft_config_at(h->o.raft, raft_commit(h->o.raft));
     const struct raft_member *was = c ? raft_config_find(c, h->o.id) : NULL,
                              *is = raft_config_find(theirs, h->o.id);
 
-    if (h->copied || was == NULL || !applier_is_trusted(h->o.applier)) return;
-    if (heal_is_alone(h))
-        heal_keep_copy(h);
-    else if (is == NULL || (was->voter && !is->voter))
-        applier_keep_copy(h->o.applier, h->o.data_dir, COPY_IN_DOUBT);
+    if (h->copied) return HEAL_COPY_NONE;
+    if (h->outvoted || raft_is_forked(h->o.raft)) return HEAL_COPY_SURE;
+    if (was == NULL || !applier_is_trusted(h->o.applier)) return HEAL_COPY_NONE;
+    if (heal_is_alone(h)) return HEAL_COPY_SURE;
+    return !h->left && (is == NULL || (was->voter && !is->voter)) ? HEAL_COPY_IN_DOUBT
+                                                                  : HEAL_COPY_NONE;
+}
+
+enum heal_copy heal_copy_before(const struct heal *h, const struct raft_config *theirs)
+{
+    enum heal_copy kind = heal_copy_wanted(h, theirs);
+
+    return kind != HEAL_COPY_NONE && heal_is_replaying(h) ? HEAL_COPY_LATER : kind;
+}
+
+void heal_copied(struct heal *h)
+{
+    h->copied = true;
+}
+
+void heal_has_left(struct heal *h)
+{
+    h->left = true;
 }
 
 void heal_reread(struct heal *h, const struct why *why, uint64_t now_ms)

@@ -118,8 +118,18 @@ void heal_damaged(struct heal *h, const char *what, uint64_t now_ms);
 /* The leader has other data than this node, since both were recovered by hand or old
  * copies of disks were put back elsewhere: this one gets the leader's. */
 void heal_superseded(struct heal *h, uint64_t now_ms);
-/* The leader's snapshot, with these members, is about to become the state of the database. */
-void heal_snapshot_comes(struct heal *h, const struct raft_config *theirs);
+/* The leader's snapshot, with these members, is about to take the place of all that is here.
+ * Is the database to be written to a file first (struct apply_copy)? */
+enum heal_copy {
+    HEAL_COPY_NONE,
+    HEAL_COPY_IN_DOUBT,
+    HEAL_COPY_SURE,
+    HEAL_COPY_LATER /* it has yet to apply its own entries: refuse the snapshot for now */
+};
+enum heal_copy heal_copy_before(const struct heal *h, const struct raft_config *theirs);
+void heal_copied(struct heal *h);
+/* It has had itself removed, so there is no doubt why the leader's members lack it. */
+void heal_has_left(struct heal *h);
 /* The newest snapshot can be read, and will be the state of the database; or why not. */
 void heal_reread(struct heal *h, const struct why *why, uint64_t now_ms);
 /* One that was received or reread is the state of the database now. */

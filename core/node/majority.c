@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/heal/heal.h"
 #include "core/node/parts.h"
 #include "core/transport/peers.h"
 
@@ -213,6 +214,11 @@ void node_was_removed(struct node *n)
 {
     atomic_store(&n->removed, true);
     node_look_for_majority(n);
+}
+
+void node_has_left(struct node *n)
+{
+    heal_has_left(n->heal);
 }
 
 void node_set_returning(struct node *n, bool returning)

@@ -94,6 +94,8 @@ MUST_USE enum err node_move(struct node *n, struct why *why);
 #define NODE_REMOVED                                                                     \
     "this node was removed from the cluster. To bring it back, restart it with -join"
 void node_was_removed(struct node *n);
+/* Before it starts: it had itself removed when it ended last. */
+void node_has_left(struct node *n);
 /* Any thread: it asks by itself to be let in again, so that nobody has to restart it; what
  * node_waits_for() was told says how that goes. */
 void node_set_returning(struct node *n, bool returning);

@@ -439,7 +439,10 @@ enum err server_form_cluster(struct server *s, struct why *why)
         joins = false;
     }
     if (joins) signals_set_failure(s->signals, forming_canceled(s, member));
-    if (!left) forming_forget_left(s);
+    if (left)
+        node_has_left(s->node);
+    else
+        forming_forget_left(s);
     e = original_look(s->node, s->dir.node_id, s->opt->raft_adv_addr, s->node_tls, why);
     if (e) return e;
     node_set_joining(s->node, joins && !member);

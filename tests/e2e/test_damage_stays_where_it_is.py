@@ -361,7 +361,7 @@ def put_back_image(node):
     return node
 
 
-def outlive_an_image(cluster, *flags, terms=0):
+def outlive_an_image(cluster, *flags, terms=0, slow=False):
     """A voter that is put back to before rows 1 to 5, and has yet to start, and its replica, which has them."""
     voter = cluster.add()
     replica = cluster.add("-raft-non-voter", *flags)
@@ -369,6 +369,8 @@ def outlive_an_image(cluster, *flags, terms=0):
     shutil.copytree(voter.kill().data, voter.data + ".image")
     while term_of(voter.start()) < terms:
         voter.kill()
+    for _ in range(200 * slow):  # to be applied again at the replica's start
+        voter.execute("WITH c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c LIMIT 10000) DELETE FROM t WHERE n=(SELECT max(i) FROM c) OR 0 IN c")
     fill(voter, 1, 5)
     replica.wait_rows("SELECT count(*) FROM t", [[5]])
     return put_back_image(voter), replica
@@ -410,13 +412,20 @@ def test_a3_nor_if_the_voter_has_only_a_snapshot_to_give(cluster, terms):
     replica.wait_rows("SELECT count(*) FROM t", [[30]])
 
 
+def test_a3_the_copy_has_all_of_a_long_log(cluster):
+    voter, replica = outlive_an_image(cluster, slow=True)
+    replica.kill()
+    fill(voter.start(), 11, 12)
+    assert kept_by(replica.launch()) == [1, 2, 3, 4, 5]
+
+
 def test_a3_a_replica_that_cannot_write_its_copy_keeps_its_data(cluster):
     voter, replica = outlive_an_image(cluster)
     os.mkdir(replica.in_data("outvoted.sqlite.part"))
     fill(voter.start(), 11, 12)
     replica.wait_log("keep a copy of data that the leader may have lost")
-    os.rmdir(replica.in_data("outvoted.sqlite.part"))
-    assert kept_by(replica) == [1, 2, 3, 4, 5]
+    os.rmdir(replica.kill().in_data("outvoted.sqlite.part"))  # nothing was replaced so far
+    assert kept_by(replica.launch()) == [1, 2, 3, 4, 5]
     replica.wait_rows("SELECT n FROM t", [[11], [12]])
 
 
@@ -498,8 +507,7 @@ def test_a5_who_is_let_in_again_by_a_snapshot_alone_keeps_a_copy(cluster):
     fill(put_back_image(first).start(), 11, 40)
     cluster.add("-raft-non-voter").kill()
     assert first.kill().start().post("/snapshot?trailing_logs=1").status == 200
-    other.launch().wait_log("rejoined.sqlite: remove it")
-    assert found(other, other.in_data("rejoined.sqlite")) == [1, 2, 3, 4, 5]
+    assert kept_by(other.launch(), "rejoined.sqlite") == [1, 2, 3, 4, 5]
 
 
 def test_a3_nor_after_a_start_that_has_applied_nothing(cluster):
