@@ -193,6 +193,10 @@ static bool query_run_piece(struct query *q, struct db_prep *p,
         query_fail_text(q, !q->req->rows, DB_NO_TRANSACTION);
         return false;
     }
+    if (b->named && !allowance_work(bind_work(b, p))) {
+        query_fail_sqlite(q, p, SQLITE_INTERRUPT, true);
+        return false;
+    }
     if (!bind_params(q->c, p, b, used, text)) {
         query_fail_text(q, true, text);
         return false;

@@ -7,6 +7,7 @@
  * without a copy: they outlive the step.
  */
 #include <locale.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 
 #include "core/dbconn/bind.h"
 #include "core/dbconn/conn.h"
+#include "core/sql/rules.h"
 
 static bool bind_is_named(const struct db_param *p)
 {
@@ -118,6 +120,18 @@ static bool bind_is_about_old_rows(const struct db_prep *p)
     return word == WORD_UPDATE || word == WORD_DELETE || word == WORD_WITH;
 }
 
+enum { FREE = 4096, BYTES_PER_STEP = 8 };
+
+/* Each name is copied, and looked for in three spellings among those of the statement. */
+uint64_t bind_work(const struct db_binding *b, const struct db_prep *p)
+{
+    enum { NAME = 16, COMPARED = 3 };
+    uint64_t among = p->n_params <= MANY ? (uint64_t)p->n_params : 0;
+
+    if (!b->named || p->n_params == 0) return 0;
+    return b->named_bytes + b->in->n_params * (NAME + COMPARED * among);
+}
+
 bool bind_params(struct db_conn *c, struct db_prep *p, const struct db_binding *b,
                  size_t *used, char text[DB_BIND_ERR_MAX])
 {
@@ -148,6 +162,8 @@ bool bind_params(struct db_conn *c, struct db_prep *p, const struct db_binding *
         sqlite3_clear_bindings(p->handle);
         /* Every statement of a string looks through all that have names. */
         if (n > MANY && c->writer) c->steps->used += steps_new(c->steps, n);
+        if (c->writer && c->ctx->rules >= DB_RULES_NAMES_COUNT)
+            c->steps->used += bind_work(b, p) / FREE * (FREE / BYTES_PER_STEP);
         rc = whole && !given ? weight_lacks(SQLITE_NOMEM)
                              : bind_by_name(p->handle, b->in, first, want, given);
         forgotten =
@@ -176,18 +192,23 @@ static uint32_t bind_first_rune(const char *s)
     return r;
 }
 
+static locale_t utf8; /* kept to the end; 0: the system has none */
+
+static void bind_find_locale(void)
+{
+    utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
+}
+
 static bool bind_begins_with_letter(const char *name)
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
     unsigned char c = (unsigned char)name[0];
     if (c < 0x80) return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 
     uint32_t r = bind_first_rune(name);
     if (r == 0xfffd) return false;
-    locale_t utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
-    if (!utf8) return true;
-    bool letter = iswalpha_l((wint_t)r, utf8) != 0;
-    freelocale(utf8);
-    return letter;
+    pthread_once(&once, bind_find_locale);
+    return !utf8 || iswalpha_l((wint_t)r, utf8) != 0;
 }
 
 bool bind_init(struct db_binding *b, const struct db_stmt *in, bool read_path,
@@ -199,6 +220,8 @@ bool bind_init(struct db_binding *b, const struct db_stmt *in, bool read_path,
         const struct db_param *p = &in->params[i];
         if (!bind_is_named(p)) continue;
         b->named = true;
+        b->named_bytes += strlen(p->name);
+        if (p->value.type == DB_TEXT) b->named_bytes += p->value.u.s.n / 4;
         if (bind_begins_with_letter(p->name)) continue;
         snprintf(text, DB_BIND_ERR_MAX, "name \"%.256s\" does not begin with a letter",
                  p->name);

@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "core/sql/stmt.h"
 
@@ -15,9 +16,11 @@ struct db_prep;
 
 struct db_binding {
     const struct db_stmt *in;
-    bool named;     /* some entry has a name */
-    bool read_path; /* the error counts what is left of the list */
-    bool checked;   /* a statement without any entries is checked, too */
+    bool named; /* some entry has a name */
+    uint64_t
+        named_bytes; /* of those, and a part of their texts, which may be converted */
+    bool read_path;  /* the error counts what is left of the list */
+    bool checked;    /* a statement without any entries is checked, too */
 };
 enum { DB_BIND_ERR_MAX = 320 };
 /*
@@ -27,6 +30,8 @@ enum { DB_BIND_ERR_MAX = 320 };
  */
 bool bind_params(struct db_conn *c, struct db_prep *p, const struct db_binding *b,
                  size_t *used, char text[DB_BIND_ERR_MAX]);
+/* What that takes, as so many bytes to go through (weight.h).  A write pays for it there. */
+uint64_t bind_work(const struct db_binding *b, const struct db_prep *p);
 /* False: a name does not begin with a letter. */
 bool bind_init(struct db_binding *b, const struct db_stmt *in, bool read_path,
                bool limited, char text[DB_BIND_ERR_MAX]);

@@ -62,9 +62,11 @@ void router_tick(struct router *router)
 
 void router_unknown(struct why *why)
 {
+    static const char unknown[] = ": the outcome is unknown";
     char text[sizeof why->text];
 
-    snprintf(text, sizeof text, "%.440s: the outcome is unknown", why->text);
+    snprintf(text, sizeof text, "%.440s%s", why->text,
+             strstr(why->text, unknown) ? "" : unknown);
     (void)why_set(why, ERR_LEADERSHIP_LOST, "%s", text);
 }
 

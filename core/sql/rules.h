@@ -215,7 +215,7 @@ enum {
      * passed for a foreign key. */
     DB_RULES_WALKS_COUNT = 12,
     /* And long names: of a result's columns and types, in an error, of a changed row's table,
-     * and those that a plan takes from the schema. */
+     * of parameters, and those that a plan takes from the schema. */
     DB_RULES_NAMES_COUNT = 12,
     /* A script that sets case_sensitive_like for itself has the schema looked at. */
     DB_RULES_SCRIPT_TELLS_OF_CASE = 12,

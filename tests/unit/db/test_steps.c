@@ -1662,6 +1662,27 @@ static void a1_the_type_of_a_column_counts_for_each_use(void **state)
                     UINT32_MAX);
 }
 
+/* Each statement of a text looks at all of them. */
+static void a1_the_names_of_parameters_count(void **state)
+{
+    enum { NAME = 400000 };
+    static const char sql[] = "DELETE FROM t WHERE ?; DELETE FROM t WHERE ?";
+    static char name[NAME + 1];
+    struct db_param params[] = {{.name = name}, {.name = NULL}};
+    struct db_stmt stmt = {
+        .sql = sql, .sql_len = sizeof sql - 1, .params = params, .n_params = 2};
+    struct db_request req = {.stmts = &stmt, .n = 1};
+    struct fixture f;
+
+    (void)state;
+    memset(name, 'z', NAME);
+    fixture_open(&f, false, false);
+    execute(&f, "CREATE TABLE t(a)", NULL);
+    assert_null(strstr(apply_request(&f, &req), "error"));
+    assert_in_range(f.db->steps.used, 2 * NAME / 10, UINT32_MAX);
+    fixture_close(&f);
+}
+
 static void a1_the_name_of_a_table_counts_for_each_row(void **state)
 {
     static char name[20001], schema[20100], write[20200];
@@ -2040,6 +2061,7 @@ int main(void)
         cmocka_unit_test(a1_tables_and_columns_that_are_passed_count),
         cmocka_unit_test(a1_rows_that_a_search_passes_count),
         cmocka_unit_test(a1_names_in_an_answer_count),
+        cmocka_unit_test(a1_the_names_of_parameters_count),
         cmocka_unit_test(a1_the_type_of_a_column_counts_for_each_use),
         cmocka_unit_test(a1_the_name_of_a_table_counts_for_each_row),
         cmocka_unit_test(a1_columns_that_a_foreign_key_passes_count),
