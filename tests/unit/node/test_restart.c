@@ -35,6 +35,13 @@ static void must_snapshot(struct one *o)
     assert_int_equal(ask_snapshot(o), ERR_OK);
 }
 
+/* Nothing is marked before files' times can tell it apart (snapshot_take.c). */
+static void must_snapshot_and_mark(struct one *o)
+{
+    usleep(60000);
+    must_snapshot(o);
+}
+
 static void write_rows(struct one *o, const char *table, int n)
 {
     char sql[200];
@@ -216,9 +223,7 @@ static void write_and_die(struct one *o)
 static void snapshot_write_and_die(struct one *o)
 {
     write_rows(o, "t", ROWS);
-    usleep(
-        60000); /* nothing is marked before files' times can tell it apart (snapshot_take.c) */
-    must_snapshot(o);
+    must_snapshot_and_mark(o);
     write_rows(o, "t", ROWS);
 }
 
@@ -967,7 +972,7 @@ static void a_rotten_file_replaces_no_damaged_snapshot(void **state)
 static void write_a_delta_and_more(struct one *o)
 {
     must_execute(o, "INSERT INTO v VALUES('later')");
-    must_snapshot(o);
+    must_snapshot_and_mark(o);
     must_execute(o, "INSERT INTO v VALUES('in the WAL')");
 }
 
