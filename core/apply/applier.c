@@ -413,7 +413,7 @@ static enum err applier_copy(struct applier *a, struct apply_copy *c)
     enum err e;
 
     snprintf(first, sizeof first, "%.4000s/%s.sqlite", c->dir,
-             c->sure ? "outvoted" : "rejoined");
+             c->sure ? "outvoted" : "replaced");
     do io_numbered(path, sizeof path, first, ++n);
     while (access(path, F_OK) == 0 && (c->sure || n < IN_DOUBT_MAX));
     e = dbfile_keep_copy(a->db, path, &c->why);
@@ -429,8 +429,7 @@ static enum err applier_copy(struct applier *a, struct apply_copy *c)
             "look there for writes that are missed, then remove it",
             c->sure ? "the leader has another history, perhaps since older files "
                       "were put back somewhere"
-                    : "the leader's log is too short to show that it has the history "
-                      "in which this node was a member",
+                    : "nothing shows that the leader has all that this node has",
             path);
     return ERR_OK;
 }

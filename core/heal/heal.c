@@ -35,6 +35,7 @@ struct heal {
     bool under_way;    /* REREADING: it has begun */
     bool doubted_only; /* nobody says that this node is wrong: it may go on leading */
     bool has_reread; /* since a majority agreed with it, own snapshot and log were used */
+    bool differs;    /* from the majority, since one last agreed with it */
     bool outvoted;   /* what is here may be right all the same ... */
     bool copied;     /* ... and has been written to a file */
     bool left;       /* heal_has_left() */
@@ -141,7 +142,7 @@ static void heal_try_soon(struct heal *h, const struct why *why, uint64_t now_ms
 /* What there is now is good, as far as anybody can tell. */
 static void heal_confirmed(struct heal *h)
 {
-    h->has_reread = h->outvoted = h->copied = false;
+    h->has_reread = h->differs = h->outvoted = h->copied = false;
     h->until = 0;
     if (h->may_keep) applier_drop_kept(h->o.applier);
     h->may_keep = false;
@@ -208,6 +209,7 @@ static void heal_is_wrong(struct heal *h, uint64_t index, uint64_t now_ms)
     snprintf(h->why, sizeof h->why, "has other data than the majority at index %" PRIu64,
              index);
     h->differences++;
+    h->differs = true;
     if (heal_follows_only_voter(h)) h->outvoted = true;
     heal_begin(h, index, now_ms);
 }
@@ -656,6 +658,8 @@ static enum heal_copy heal_copy_wanted(const struct heal *h,
 
     if (h->copied) return HEAL_COPY_NONE;
     if (h->outvoted || raft_is_forked(h->o.raft)) return HEAL_COPY_SURE;
+    /* Mostly by its own fault.  But a majority may have gone back to old copies. */
+    if (h->differs) return HEAL_COPY_IN_DOUBT;
     if (was == NULL || !applier_is_trusted(h->o.applier)) return HEAL_COPY_NONE;
     if (heal_is_alone(h)) return HEAL_COPY_SURE;
     return !h->left && (is == NULL || (was->voter && !is->voter)) ? HEAL_COPY_IN_DOUBT

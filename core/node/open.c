@@ -337,7 +337,10 @@ static void node_open_blame(struct node *n)
         blame_add_witness(n->blame, witness, &why))
         logger_warn(n->o.logger, "store", "cannot note how far the database file is: %s",
                     why.text);
-    blame_last(n->blame, &index, &term);
+    if (n->blame)
+        blame_last(n->blame, &index, &term);
+    else
+        blame_look(n->o.io, n->o.data_dir, &index, &term);
     raft_restore_committed(n->raft, index, term);
 }
 

@@ -507,7 +507,7 @@ def test_a5_who_is_let_in_again_by_a_snapshot_alone_keeps_a_copy(cluster):
     fill(put_back_image(first).start(), 11, 40)
     cluster.add("-raft-non-voter").kill()
     assert first.kill().start().post("/snapshot?trailing_logs=1").status == 200
-    assert kept_by(other.launch(), "rejoined.sqlite") == [1, 2, 3, 4, 5]
+    assert kept_by(other.launch(), "replaced.sqlite") == [1, 2, 3, 4, 5]
 
 
 def test_a3_nor_after_a_start_that_has_applied_nothing(cluster):

@@ -1,10 +1,12 @@
 """A member is who it is by its data directory, and a node belongs to the cluster that let it in (rules A5, A7, T5)."""
+import contextlib
 import json
 import os
 import re
 import shutil
 import signal
 import socket
+import sqlite3
 import threading
 
 import pytest
@@ -208,6 +210,39 @@ def test_a5_the_other_voter_of_two_lost_its_disk(cluster):
     wait_until(lambda: "back without their data" not in first.get("/readyz").text, "/readyz to forget it")
 
 
+def kept_by(node):
+    """Which file it is depends on whether the two histories have the same terms."""
+    path, = (p for p in map(node.in_data, ("outvoted.sqlite", "replaced.sqlite")) if os.path.exists(p))
+    with contextlib.closing(sqlite3.connect(path)) as copy:
+        return [x for x, in copy.execute("SELECT x FROM t")]
+
+
+@pytest.mark.usefixtures("brisk")
+def test_who_has_more_than_a_majority_of_old_copies_keeps_it(cluster):
+    *old, last = cluster.start(3).nodes
+    last.write("CREATE TABLE t(x)")
+    cluster.wait_same("SELECT x FROM t")
+    for n in cluster.nodes:
+        n.kill().flags = []
+    for n in old:
+        shutil.copytree(n.data, n.data + "-copy")
+    for n in cluster.nodes:
+        n.launch()
+    last.wait_ready().write("INSERT INTO t VALUES('forgotten')")
+    last.wait_rows("SELECT x FROM t", [["forgotten"]])
+    for n in cluster.nodes:
+        n.kill()
+    for n in old:
+        lose_disk(n)
+        os.rename(n.data + "-copy", n.data)
+        n.launch()
+    for _ in range(5):
+        old[0].wait_ready().write("INSERT INTO t VALUES('new')")
+    last.launch().wait_log("look there for writes that are missed")
+    assert "forgotten" in kept_by(last)
+    last.wait_rows("SELECT DISTINCT x FROM t", [["new"]])
+
+
 @pytest.mark.parametrize("mode", [[], ["-on-disk"]])
 def test_no_node_shows_a_mixture_of_two_histories(cluster, mode):
     """An old copy of a disk is put back while nobody is there who could tell what it lacks."""
@@ -238,6 +273,7 @@ def test_no_node_shows_a_mixture_of_two_histories(cluster, mode):
     wait_until(lambda: re.search("the leader has others|other data than the majority", first.log()), "the node to notice")
     first.wait_ready()
     assert first.query("SELECT x FROM t", params="?level=none") == [["new"]]
+    assert "forgotten" in kept_by(first)
     first.execute("INSERT INTO t VALUES('newer')")
     assert cluster.wait_same("SELECT x FROM t") == [["new"], ["newer"]]
 
