@@ -432,12 +432,19 @@ void heal_seal(struct heal *h, struct raft_message *messages, size_t n, uint64_t
     }
 }
 
-/* The only voter has gone back in time, and may have nothing but a snapshot to give. */
+/* A leader of an earlier term is mostly one that has yet to hear of a later one.  Not if it is the
+ * only voter, or has committed other entries than this node: then it has gone back in time.  It may
+ * lead again, and have nothing but a snapshot to give. */
 static void heal_hear_past(struct heal *h, const struct raft_message *m)
 {
     const struct raft_member *from = raft_config_find(raft_config(h->o.raft), m->from);
+    bool both = m->term_start && m->term_start <= m->commit &&
+                m->term_start <= raft_commit(h->o.raft) &&
+                m->origin == raft_config(h->o.raft)->origin;
+    uint64_t ours = both ? raft_term_of(h->o.raft, m->term_start) : 0;
 
-    if (from && from->voter && heal_follows_only_voter(h)) h->outvoted = true;
+    if ((ours && ours != m->term) || (from && from->voter && heal_follows_only_voter(h)))
+        h->outvoted = true;
 }
 
 void heal_heard(struct heal *h, const struct raft_message *m, uint64_t now_ms)

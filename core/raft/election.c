@@ -166,19 +166,25 @@ static void election_pre_campaign(struct raft *r)
     election_ask(r, &r->now, RAFT_MSG_PRE_VOTE, r->term + 1, false);
 }
 
-/* Nobody keeps an old copy of the only voter from leading a term a second time, with other
- * entries.  Those who have joined know these from their own by the term alone (append.c), so it
- * leaves some out by chance, once it has led. */
+/* Where old copies of disks are put back, a term may be led a second time, with other entries;
+ * and logs are told apart by their terms alone (append.c).  So who may be such a copy leaves
+ * some out by chance: the only voter always, others at their first campaign after a start.  Those
+ * leave out far fewer than a voter passes over whose log has lost its votes (wal.c). */
 static uint64_t election_next_term(struct raft *r)
 {
-    bool unchecked = r->o.term_leap > 1 && member_alone(r) && r->log.last > 1;
+    enum { AMONG_OTHERS = 100 };
+    uint32_t most = r->o.term_leap;
 
-    return r->term + 1 + (unchecked ? rand_below(&r->rand, r->o.term_leap) : 0);
+    if (!member_alone(r) && most > AMONG_OTHERS) most = AMONG_OTHERS;
+    if (most <= 1 || r->log.last <= 1 || (r->campaigned && !member_alone(r)))
+        return r->term + 1;
+    return r->term + 1 + rand_below(&r->rand, most);
 }
 
 void election_campaign(struct raft *r, bool transfer)
 {
     election_adopt_term(r, election_next_term(r));
+    r->campaigned = true;
     raft_copy_id(r->vote, r->id);
     r->role = RAFT_CANDIDATE;
     election_set_leader(r, "");

@@ -254,6 +254,7 @@ struct raft {
     uint64_t timer_ms;    /* not leader: campaign at this time; UINT64_MAX = never */
     uint64_t commit;      /* <= log.last, always */
     uint64_t apply_to;    /* committed and durable here; never falls */
+    bool campaigned;      /* since it was started */
     bool reluctant;       /* to lead */
     uint32_t waived;      /* times it has let others campaign first */
 

@@ -416,7 +416,7 @@ struct raft_options {
     size_t max_inflight_bytes;    /* per peer.  0 = 4 MiB */
     size_t max_uncommitted_bytes; /* proposals beyond are ERR_BUSY.  0 = 64 MiB */
     size_t cache_bytes; /* newest entries kept in memory for followers.  0 = 8 MiB */
-    uint32_t term_leap; /* the only voter leaves out fewer terms than this, by chance */
+    uint32_t term_leap; /* a campaign may leave out fewer terms than this, by chance */
 };
 
 /* What was found on disk.  All zero and an empty config for a new node. */

@@ -75,7 +75,8 @@ static void check_campaign(struct host *h, uint64_t term)
         bool granted = false;
 
         for (size_t i = 0; i < h->n_grants && i < GRANTS; i++)
-            granted |= h->grants[i].term == term && h->grants[i].from == from;
+            granted |= term - h->grants[i].term < sim_term_leap(h->w) &&
+                       h->grants[i].from == from;
         grants += granted && m && m->voter;
     }
     if (grants <= raft_config_voters(c) / 2)

@@ -162,7 +162,7 @@ static enum err open_node(struct host *h, struct why *why)
                   .inflight_bytes = c.inflight_bytes,
                   .uncommitted_bytes = c.uncommitted_bytes,
                   .cache_bytes = c.cache_bytes,
-                  .term_leap = w->story ? 1 : 4,
+                  .term_leap = sim_term_leap(w),
                   .piece_pages = c.piece_pages},
         .clock = &h->clock,
         .io = faulty_io(h->disk),

@@ -441,4 +441,10 @@ bool chaos_converge(struct sim *w, uint64_t within_ms);
 size_t scenario_run_all(const char *root, const char *dir, const char *match, bool update,
                         size_t *n);
 
+/* A campaign leaves out fewer terms than this; in a story none, for it is read by people. */
+static inline uint32_t sim_term_leap(const struct sim *w)
+{
+    return w->story ? 1 : 4;
+}
+
 #endif

@@ -42,6 +42,39 @@ static void a_follower_waits_one_to_two_timeouts(void **state)
     machine_close(&m);
 }
 
+/* b leads in the term that a is in, and hands over.  By how much does the term grow? */
+static uint64_t take_over_from_b(struct machine *m, uint64_t term)
+{
+    struct raft_entry e = {.index = 2, .term = 2, .type = RAFT_ENTRY_NOOP};
+    struct raft_message msg = message(RAFT_MSG_APPEND, "b", "a", term);
+
+    msg.prev_index = msg.prev_term = 1;
+    msg.entries = &e;
+    msg.n_entries = 1;
+    machine_receive(m, &msg);
+    machine_sync(m);
+    msg = message(RAFT_MSG_TIMEOUT_NOW, "b", "a", term);
+    machine_receive(m, &msg);
+    assert_int_equal(raft_role(m->r), RAFT_CANDIDATE);
+    return raft_term(m->r) - term;
+}
+
+/* Its disk may be an old copy, which has led or voted in the next term before. */
+static void a5_the_first_campaign_after_a_start_leaves_out_terms(void **state)
+{
+    struct raft_options o = machine_options("a");
+    struct machine m;
+
+    (void)state;
+    o.term_leap = 1000;
+    o.seed = 2; /* one in a hundred leaves out none */
+    machine_open_with(&m, &o, NULL);
+    machine_bootstrap(&m, "a b c");
+    assert_in_range(take_over_from_b(&m, 2), 2, 100);
+    assert_int_equal(take_over_from_b(&m, 200), 1);
+    machine_close(&m);
+}
+
 static void be_reluctant(struct machine *m, bool reluctant)
 {
     struct raft_event e = {.type = RAFT_RELUCTANT, .u.reluctant = reluctant};
@@ -613,6 +646,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_follower_waits_one_to_two_timeouts),
+        cmocka_unit_test(a5_the_first_campaign_after_a_start_leaves_out_terms),
         cmocka_unit_test(who_should_not_lead_lets_others_campaign_first),
         cmocka_unit_test(a_pre_vote_changes_no_term),
         cmocka_unit_test(a_candidate_asks_only_after_its_own_vote_is_on_disk),
