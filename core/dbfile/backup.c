@@ -17,10 +17,7 @@
 #include "core/base/io.h"
 #include "core/dbfile/internal.h"
 
-enum {
-    VERSIONS_AT = 18, /* in the header: 1,1 or, for a database in WAL mode, 2,2 */
-    PROGRESS_OPS = 1000
-};
+enum { VERSIONS_AT = 18 }; /* in the header: 1,1 or, for a database in WAL mode, 2,2 */
 
 static enum err backup_sqlite_why(sqlite3 *sqlite, int rc, struct why *why)
 {
@@ -164,10 +161,11 @@ static enum err backup_from(const char *copy, struct db_reader *r,
 
     if (!e) e = db_conn_open_copy(&c, r->db, copy, vfs, why);
     if (!e) {
-        sqlite3_progress_handler(c->sqlite, PROGRESS_OPS, dbfile_progress, &r->allowance);
+        dbfile_watch(c->sqlite, &r->allowance);
         e = format == DB_BACKUP_SQL ? backup_dump_to(c, tables, path, why)
                                     : backup_vacuum_to(c, path, why);
     }
+    r->allowance.sqlite = r->conn->sqlite;
     db_conn_close(c);
     vfs_read_free(vfs);
     return e;

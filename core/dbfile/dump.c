@@ -634,6 +634,8 @@ static int dump_age(struct dump *d, sqlite3_stmt *s, const struct columns *c, bo
 {
     *why = dump_forbidden_null(d, s, c);
     if (*why) return -1;
+    if (!d->error && allowance_here() && allowance_over(allowance_here()))
+        d->error = why_set(d->why, ERR_CANCELLED, "dump: interrupted");
     return d->rehearsal && !large ? rehearse_row(d->rehearsal, s, why) : 0;
 }
 

@@ -160,6 +160,8 @@ static bool rehearse_takes(struct db_rehearsal *r, sqlite3_stmt *row)
 {
     int rc = SQLITE_OK, n = sqlite3_bind_parameter_count(r->insert);
 
+    if (allowance_here())
+        allowance_here()->sqlite = r->sqlite; /* to be ended amid a step */
     for (int i = 0; i < n && rc == SQLITE_OK; i++)
         rc = sqlite3_bind_value(r->insert, i + 1, sqlite3_column_value(row, i));
     if (rc == SQLITE_OK) (void)sqlite3_step(r->insert);
@@ -365,10 +367,8 @@ static bool rehearse_has_defaults(const struct db_rehearsal *b, sqlite3_stmt *ro
     return true;
 }
 
-int rehearse_row(struct db_rehearsal *r, sqlite3_stmt *row, const char **why)
+static int rehearse_find_age(struct db_rehearsal *r, sqlite3_stmt *row, const char **why)
 {
-    *why = NULL;
-    if (!r->insert) return 0;
     bool ok = rehearse_takes(r, row);
     rehearse_clear(r);
     if (ok) return 0;
@@ -391,6 +391,25 @@ int rehearse_row(struct db_rehearsal *r, sqlite3_stmt *row, const char **why)
         if (ok && rehearse_has_defaults(b, row)) return i;
     }
     return -1;
+}
+
+/* Computed columns are anybody's SQL.  They get little more memory than a write would: a row
+ * that needs more is dumped as any other. */
+int rehearse_row(struct db_rehearsal *r, sqlite3_stmt *row, const char **why)
+{
+    struct db_allowance *a = allowance_here();
+    sqlite3 *watched = a ? a->sqlite : NULL;
+    int age;
+
+    *why = NULL;
+    if (!r->insert) return 0;
+    if (a) a->ceiling = a->used + DB_WEIGHT_MOST + DB_ROW_MOST;
+    age = rehearse_find_age(r, row, why);
+    if (a) {
+        a->ceiling = 0;
+        a->sqlite = watched;
+    }
+    return age;
 }
 
 const struct db_table_before *rehearse_before(const struct db_rehearsal *r, int i)

@@ -110,6 +110,7 @@ static bool allowance_grant(struct db_allowance *a, int64_t bytes)
 
 static bool allowance_take(struct db_allowance *a, int64_t more)
 {
+    if (a->ceiling && a->used + more > a->ceiling) return false;
     return a->used + more <= a->granted || allowance_grant(a, a->used + more);
 }
 

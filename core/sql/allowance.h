@@ -69,6 +69,7 @@ struct db_allowance {
     struct list link; /* in all->readers */
     int64_t used;     /* memory, by the connection and what it runs */
     int64_t granted;  /* of all->memory_used; used may grow up to this without asking */
+    int64_t ceiling;  /* of used, also where there are no other limits; 0: none */
     uint32_t pieces;  /* allocated so far */
     uint64_t worked;  /* bytes gone through since the latest look at the time */
     struct sqlite3 *sqlite; /* borrowed: the connection, to interrupt; or NULL */

@@ -1,7 +1,9 @@
 """No read can hurt others: it ends, it fits into memory and on the disk, and nobody waits for it for long."""
 import contextlib
+import glob
 import json
 import os
+import re
 import select
 import socket
 import sqlite3
@@ -13,7 +15,7 @@ import pytest
 
 import frames
 import test_raft_port as port
-from conftest import wait_until
+from conftest import SANITIZED, wait_until
 from test_entries_that_end_nodes import Boom
 
 COUNTING = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c) SELECT %s FROM c"
@@ -170,6 +172,26 @@ def test_a8_so_does_one_that_was_forwarded(cluster, naps):
         wait_until(lambda: running(leader) == 1, "a read under way")
         follower.kill()
         wait_until(lambda: running(leader) == 0, "its end", 20)
+
+
+def test_a8_so_does_a_dump_of_rows_that_take_long_to_compute(node):
+    node.start().execute("CREATE TABLE u(a)", "WITH c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c LIMIT 10000) INSERT INTO u SELECT i FROM c",
+                         "ALTER TABLE u ADD b AS (%s)" % "+".join(["length(hex(zeroblob(30000000+a)))"] * 2))
+    c = node.connect()
+    c.request("GET", "/db/backup?fmt=sql")
+    wait_until(lambda: glob.glob(node.in_data("scratch", "copy-*")), "a dump under way")
+    hang_up(c)
+    wait_until(lambda: not glob.glob(node.in_data("scratch", "copy-*")), "its end")
+    node.stop()
+
+
+@pytest.mark.skipif(SANITIZED, reason="a sanitizer keeps what is freed")
+def test_a8_a_dump_has_little_memory_for_computed_columns(node):
+    node.start().execute("CREATE TABLE u(a)", "INSERT INTO u VALUES(1)",
+                         *("ALTER TABLE u ADD b%d AS (printf('%%.*c', 60000000+a+%d, 'x'))" % (i, i) for i in range(30)))
+    assert "VALUES(1);" in node.get("/db/backup?fmt=sql").text
+    with open("/proc/%d/status" % node.process.pid, encoding="ascii") as f:
+        assert int(re.search(r"VmHWM:\s+(\d+)", f.read()).group(1)) < 900 << 10  # kB; all at once would be twice that
 
 
 def slow_to_check(directory):
