@@ -21,9 +21,8 @@
 
 static const uint64_t K1 = 0xa0761d6478bd642f, K2 = 0xe7037ed1a0b428db;
 
-enum {
-    SHORT_NAME = 256
-}; /* bytes; a longer one counts for each row that it is hashed for */
+/* Bytes; a longer one counts for each row that it is hashed for. */
+enum { SHORT_NAME = 256 };
 
 uint64_t db_hash_value(uint64_t h, sqlite3_value *v)
 {

@@ -16,11 +16,10 @@ struct db_prep;
 
 struct db_binding {
     const struct db_stmt *in;
-    bool named; /* some entry has a name */
-    uint64_t
-        named_bytes; /* of those, and a part of their texts, which may be converted */
-    bool read_path;  /* the error counts what is left of the list */
-    bool checked;    /* a statement without any entries is checked, too */
+    bool named;           /* some entry has a name */
+    uint64_t named_bytes; /* of the names, and in part of their texts */
+    bool read_path;       /* the error counts what is left of the list */
+    bool checked;         /* a statement without any entries is checked, too */
 };
 enum { DB_BIND_ERR_MAX = 320 };
 /*
