@@ -294,6 +294,11 @@ static bool election_log_is_current(const struct raft *r, const struct raft_mess
         last = r->owed_index;
         last_term = r->owed_term;
     }
+    /* A later term comes behind all that was committed, unless an old copy of a disk has made
+     * two histories.  That leader could commit nothing, and so bring us no snapshot. */
+    if (m->last_index < r->commit && !member_is_recovered(r) &&
+        !member_of_other_origin(r, m->origin))
+        return false;
     if (m->last_term != last_term) return m->last_term > last_term;
     return m->last_index >= last;
 }

@@ -75,6 +75,29 @@ static void a5_the_first_campaign_after_a_start_leaves_out_terms(void **state)
     machine_close(&m);
 }
 
+static void a5_no_vote_for_a_later_term_that_ends_before_what_is_committed(void **state)
+{
+    struct raft_entry e[] = {{.index = 2, .term = 2, .type = RAFT_ENTRY_NOOP},
+                             {.index = 3, .term = 2, .type = RAFT_ENTRY_NOOP}};
+    struct raft_message msg = message(RAFT_MSG_APPEND, "b", "a", 2);
+    struct machine m;
+
+    (void)state;
+    open_three(&m);
+    msg.prev_index = msg.prev_term = 1;
+    msg.entries = e;
+    msg.n_entries = 2;
+    msg.commit = 3;
+    machine_receive(&m, &msg);
+    machine_sync(&m);
+    machine_tick(&m, 2 * HEARTBEAT_MS);
+    ask_vote(&m, RAFT_MSG_PRE_VOTE, "c", 9, 2, 8);
+    assert_false(sent_now(&m, RAFT_MSG_PRE_VOTE_REPLY, "c")->granted);
+    ask_vote(&m, RAFT_MSG_PRE_VOTE, "c", 9, 4, 8);
+    assert_true(sent_now(&m, RAFT_MSG_PRE_VOTE_REPLY, "c")->granted);
+    machine_close(&m);
+}
+
 static void be_reluctant(struct machine *m, bool reluctant)
 {
     struct raft_event e = {.type = RAFT_RELUCTANT, .u.reluctant = reluctant};
@@ -646,6 +669,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_follower_waits_one_to_two_timeouts),
+        cmocka_unit_test(a5_no_vote_for_a_later_term_that_ends_before_what_is_committed),
         cmocka_unit_test(a5_the_first_campaign_after_a_start_leaves_out_terms),
         cmocka_unit_test(who_should_not_lead_lets_others_campaign_first),
         cmocka_unit_test(a_pre_vote_changes_no_term),
