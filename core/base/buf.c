@@ -43,12 +43,13 @@ static void buf_grow(struct buf *b, size_t n)
     if (cap < CAP_MIN) cap = CAP_MIN;
     if (cap < need) cap = need;
     if (b->limit > 0 && cap > b->limit) cap = b->limit;
-    if (b->may_hold && !b->may_hold(b, cap)) {
-        cap = need;
-        if (!b->may_hold(b, cap)) {
+    /* With less to spare, but some: else each of many small appends would ask again. */
+    while (b->may_hold && !b->may_hold(b, cap)) {
+        if (cap == need) {
             b->error = ERR_TOO_BIG;
             return;
         }
+        cap = need + (cap - need) / 16;
     }
     data = realloc(b->data, cap);
     if (!data) {

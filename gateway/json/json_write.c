@@ -259,7 +259,7 @@ void json_put_base64(struct buf *out, const void *data, size_t n)
 void json_put_blob_array(struct json *j, const uint8_t *data, size_t n)
 {
     json_open(j, '[');
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < n && !buf_error(j->out); i++) {
         json_item(j);
         json_put_uint(j->out, data[i]);
     }

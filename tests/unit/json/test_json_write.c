@@ -172,6 +172,21 @@ static void blobs_are_base64_or_arrays(void **state)
     assert_string_equal(text(), "[]");
 }
 
+/* A row may have ten billion bytes, which are one value many times. */
+static void a8_an_array_ends_where_its_buffer_is_full(void **state)
+{
+    static const uint8_t bytes[100];
+    struct buf small;
+    struct json j;
+
+    (void)state;
+    buf_init(&small, sizeof bytes);
+    json_init(&j, &small, false);
+    json_put_blob_array(&j, bytes, SIZE_MAX / 2);
+    assert_int_equal(buf_error(&small), ERR_TOO_BIG);
+    buf_fini(&small);
+}
+
 static void structure(struct json *j)
 {
     json_open(j, '{');
@@ -230,6 +245,7 @@ int main(void)
         cmocka_unit_test(durations_are_seconds),
         cmocka_unit_test(blobs_are_base64_or_arrays),
         cmocka_unit_test(commas_and_lines_are_in_place),
+        cmocka_unit_test(a8_an_array_ends_where_its_buffer_is_full),
     };
     return cmocka_run_group_tests(tests, begin, end);
 }
