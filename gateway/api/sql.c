@@ -3,42 +3,62 @@
  * as it is, or why it is no SQL. */
 #include <string.h>
 
+#include "core/base/list.h"
 #include "gateway/api/api.h"
 
 static const struct api_endpoint endpoint = {API_OTHER, "sql", API_JSON};
 
+/* It may be twelve times as large as the request, and counts until it has been sent. */
+struct sql_body {
+    struct buf buf;
+    struct share *memory; /* the exchange's ... */
+    uint64_t held;        /* ... and what that covered before */
+};
+
+static bool sql_may_hold(struct buf *b, size_t bytes)
+{
+    struct sql_body *body = LIST_ITEM(b, struct sql_body, buf);
+
+    return bytes <= BUDGET_SMALL || budget_share_cover(body->memory, body->held + bytes);
+}
+
 static void sql_answer(struct api_call *a)
 {
     const struct request_analyze *c = &a->c.analyze;
-    struct buf body;
+    struct sql_body body = {.memory = &a->x->memory, .held = a->x->memory.held};
     struct json j;
 
     if (c->base.why.code) {
         errors_respond_failed(a->x, a->params, a->endpoint, &c->base);
         return;
     }
-    buf_init(&body, 0);
-    json_init(&j, &body, params_has(a->params, PARAM_pretty));
+    buf_init(&body.buf, 0);
+    body.buf.may_hold = sql_may_hold;
+    json_init(&j, &body.buf, params_has(a->params, PARAM_pretty));
     json_open(&j, '{');
     json_key(&j, "results");
     json_open(&j, '[');
-    for (size_t i = 0; i < c->n; i++) {
+    for (size_t i = 0; i < c->n && !buf_error(&body.buf); i++) {
         json_item(&j);
         json_open(&j, '{');
         json_key(&j, "original");
-        json_put_cstring(&body, c->sql[i]);
+        json_put_cstring(&body.buf, c->sql[i]);
         json_key(&j, c->errors[i][0] ? "error" : "rewritten");
-        json_put_cstring(&body, c->errors[i][0] ? c->errors[i] : c->sql[i]);
+        json_put_cstring(&body.buf, c->errors[i][0] ? c->errors[i] : c->sql[i]);
         json_close(&j, '}');
     }
     json_close(&j, ']');
     if (params_has(a->params, PARAM_timings)) {
         json_key(&j, "time");
-        json_put_seconds(&body, api_elapsed_ns(a->x));
+        json_put_seconds(&body.buf, api_elapsed_ns(a->x));
     }
     json_close(&j, '}');
-    api_respond_json(a->x, API_JSON, &body);
-    buf_fini(&body);
+    if (buf_error(&body.buf) == ERR_TOO_BIG) http_set_poor(a->x, body.buf.cap);
+    if (buf_error(&body.buf))
+        http_respond_no_memory(a->x);
+    else
+        api_respond_json(a->x, API_JSON, &body.buf);
+    buf_fini(&body.buf);
 }
 
 void api_sql(struct http_exchange *x, const struct params *p)

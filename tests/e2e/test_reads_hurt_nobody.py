@@ -194,6 +194,13 @@ def test_a8_a_dump_has_little_memory_for_computed_columns(node):
         assert int(re.search(r"VmHWM:\s+(\d+)", f.read()).group(1)) < 900 << 10  # kB; all at once would be twice that
 
 
+def test_a8_the_echo_of_a_statement_counts_as_an_answer(node):
+    node.start("-http-max-memory", "100000000")
+    assert node.post("/db/sql", ["SELECT 1 --" + "<" * 100000]).status == 200
+    answer = node.post("/db/sql", ["SELECT 1 --" + "<" * 10000000])
+    assert answer.status in (413, 503) and "memory" in answer.text, answer.status
+
+
 def slow_to_check(directory):
     """A SQLite file of a few pages whose check takes minutes: a column has to be computed for it."""
     path_ = os.path.join(directory, "slow.sqlite")
