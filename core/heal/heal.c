@@ -649,6 +649,8 @@ void heal_superseded(struct heal *h, uint64_t now_ms)
             "was recovered with other data than the leader (its log had ended at %" PRIu64
             "), whose data count",
             raft_config(h->o.raft)->old_last);
+    /* After a recovery it mostly has less than the leader; not if there were two histories. */
+    h->differs = true;
     if (raft_is_forked(h->o.raft)) h->outvoted = true;
     h->has_reread = true; /* what is here is sound, but of no use */
     heal_begin(h, raft_commit(h->o.raft), now_ms);

@@ -236,11 +236,29 @@ def test_who_has_more_than_a_majority_of_old_copies_keeps_it(cluster):
         lose_disk(n)
         os.rename(n.data + "-copy", n.data)
         n.launch()
-    for _ in range(5):
+    for _ in range(10):
         old[0].wait_ready().write("INSERT INTO t VALUES('new')")
     last.launch().wait_log("look there for writes that are missed")
     assert "forgotten" in kept_by(last)
     last.wait_rows("SELECT DISTINCT x FROM t", [["new"]])
+
+
+@pytest.mark.usefixtures("brisk")
+def test_who_is_recovered_with_other_data_than_the_leader_keeps_them(cluster):
+    behind, ahead, third = cluster.start(3).nodes
+    ahead.write("CREATE TABLE t(x)", "INSERT INTO t VALUES('both')")
+    cluster.wait_same("SELECT x FROM t")
+    behind.kill()
+    ahead.write("INSERT INTO t VALUES('one')")
+    ahead.wait_rows("SELECT count(*) FROM t", [[2]])
+    third.kill()
+    for n in ahead.kill(), behind:
+        with open(n.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
+            json.dump([{"id": m.id, "address": addr(m)} for m in (ahead, behind)], f)
+        n.launch()
+    behind.wait_log("look there for writes that are missed")
+    assert kept_by(behind) == ["both"]
+    cluster.nodes = [behind, ahead]
 
 
 @pytest.mark.parametrize("mode", [[], ["-on-disk"]])
@@ -267,6 +285,8 @@ def test_no_node_shows_a_mixture_of_two_histories(cluster, mode):
     for node in (second, third):
         node.wait_ready()
     third.execute("INSERT INTO t VALUES('new')")
+    for _ in range(10):  # so that nobody votes for node 1, whichever has drawn the later term
+        third.execute("DELETE FROM t WHERE 0")
     first.flags = mode
     first.launch()
     # The majority has forgotten its write, or has other data if even index and term are the same.
@@ -661,7 +681,7 @@ def test_a5_a_former_directory_that_nobody_can_let_in_says_so(cluster):
     first.launch()
     for node in first, second:
         node.wait_log("nobody answers for node 1 at %s (another data directory is there), 3 at " % addr(first))
-        assert "another data directory is there" in node.get("/readyz").text
+        node.wait_readyz("another data directory is there")  # not while they dial each other again
     assert not cluster.members(second)["1"]["reachable"]
     third.start()
     cluster.wait_voters(3)
