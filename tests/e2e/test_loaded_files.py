@@ -1,5 +1,6 @@
 """T2: whoever may load a file may fill the database with it, and nothing else: no SQL that its maker has put into the
 schema runs in loading, checking, dumping or restoring.  And a file of any shape stays what it was."""
+import contextlib
 import gzip
 import os
 import random
@@ -495,3 +496,67 @@ def test_a1_a_search_index_of_very_many_levels_ends_no_node(node, directory):
     db.close()
     assert load(node.start(), file).status == 200
     assert "error" in node.post("/db/query", ["SELECT count(*) FROM f('a') WHERE rowid >= 200"]).results[0]
+
+
+def search_index(seed, options="", page=64, rows=60):
+    rand = random.Random(seed)
+    c = sqlite3.connect(":memory:", isolation_level=None)
+    c.executescript("CREATE VIRTUAL TABLE b USING fts5(x, prefix=2%s); INSERT INTO b(b, rank) VALUES('pgsz', %d)" % (options, page))
+    for i in range(rows):
+        words = (rand.choice(["aa", "ab", "abc", "b", "cc%d" % i, "d" * rand.randrange(1, 50)]) for _ in range(rand.choice([1, 20, 200])))
+        c.execute("INSERT INTO b(rowid, x) VALUES(?, ?)", (i * rand.choice([1, 1000003]) * 64 + i, " ".join(words)))
+    return c, rand
+
+
+def load_from(node, c, directory):
+    path = os.path.join(directory, "index.db")
+    with contextlib.closing(sqlite3.connect(path)) as copy:
+        c.backup(copy)
+    with open(path, "rb") as f:
+        return node.post("/db/load", f.read())
+
+
+SECURE = "INSERT INTO b(b, rank) VALUES('secure-delete', 1)"
+
+
+def needs_secure_delete(node):
+    if node.query("SELECT CAST(0.1 + 0.2 AS TEXT)") == [["0.3"]]:
+        pytest.skip("built with the system's SQLite")
+
+
+@pytest.mark.parametrize("detail", ["full", "column", "none"])
+def test_rows_are_cut_out_of_a_sound_search_index(node, directory, detail):
+    needs_secure_delete(node.start())
+    for seed in range(int(os.environ.get("INDEXES", 3))):
+        c, rand = search_index(seed, ", detail=" + detail, [32, 64, 1000][seed % 3])
+        load_from(node, c, directory)
+        node.execute("DELETE FROM b WHERE rowid % 11 = 0", SECURE, "UPDATE b SET x = 'aa e' WHERE rowid % 5 = 1",
+                     *("DELETE FROM b WHERE rowid %% 7 = %d" % i for i in rand.sample(range(7), 7)),
+                     "INSERT INTO b(b) VALUES('integrity-check')")
+
+
+def test_nothing_is_written_beyond_a_page_of_a_damaged_one(node, directory):
+    """The list of terms at the end of each page steps backwards, so that SQLite would write a longer one."""
+    needs_secure_delete(node.start())
+    c, _ = search_index(1, page=1000)
+    for number, page in c.execute("SELECT id, block FROM b_data WHERE id > 10").fetchall():
+        if int.from_bytes(page[2:4], "big") < len(page):
+            c.execute("UPDATE b_data SET block = ? WHERE id = ?", (page + b"\x87\xff\xff\xff\x7f" * 200, number))
+    assert load_from(node, c, directory).status == 200
+    answer = node.post("/db/execute", [SECURE, "DELETE FROM b"])
+    assert "corrupt" in answer.text or "malformed" in answer.text, answer
+    node.restart()
+
+
+def test_nor_is_a_term_moved_whose_length_is_beyond_the_page(node, directory):
+    needs_secure_delete(node.start())
+    c = sqlite3.connect(":memory:", isolation_level=None)
+    c.executescript("CREATE VIRTUAL TABLE b USING fts5(x); INSERT INTO b(rowid, x) VALUES(1, 'a'), (2, 'bbbbbbbbbbbbbbbb')")
+    (number, page), = c.execute("SELECT id, block FROM b_data WHERE id > 10")
+    damaged = page.replace(b"\x10" + b"b" * 8, b"\xff" * 9)  # 2 ** 64 - 1
+    assert damaged != page
+    c.execute("UPDATE b_data SET block = ? WHERE id = ?", (damaged, number))
+    assert load_from(node, c, directory).status == 200
+    answer = node.post("/db/execute", [SECURE, "DELETE FROM b WHERE rowid = 1"])
+    assert "corrupt" in answer.text or "malformed" in answer.text, answer
+    node.restart()

@@ -2,7 +2,7 @@
 /*
  * fts: what full-text search writes does not depend on what it has in memory, which is gone
  * where the node was started since: its own tables would differ, or their changes
- * (effect.c).
+ * (effect.c).  Nor does it write beyond a page that came in a damaged file.
  */
 static int fts_since_8(void)
 {
@@ -65,4 +65,65 @@ static int fts3InitVtab(int creates, sqlite3 *db, void *arg, int argc,
         if (taken) return SQLITE_ERROR;
     }
     return plain_fts3InitVtab(creates, db, arg, argc, argv, out, error);
+}
+
+/* --- pages that are changed in their place ------------------------------------------- */
+
+/* The list at its end names the places of its terms, one behind the other.  Each but the first
+ * begins with so many bytes of the one before, and the rest of it lies in the page. */
+static bool fts_leaf_is_in_order(const Fts5Data *leaf)
+{
+    i64 term = 0, end = 4; /* of the one before */
+    u64 length = 0;
+    int at = leaf->szLeaf;
+
+    if (leaf->szLeaf < 4 || leaf->szLeaf > leaf->nn) return false;
+    while (at < leaf->nn) {
+        bool first = term == 0;
+        u64 prefix = 0, suffix;
+        u32 further;
+
+        at += fts5GetVarint32(&leaf->p[at], further);
+        term += further;
+        if (term < end || term >= leaf->szLeaf) return false;
+        end = term + (first ? 0 : fts5GetVarint(&leaf->p[term], &prefix));
+        end += fts5GetVarint(&leaf->p[end], &suffix);
+        if (prefix > length || end > leaf->szLeaf || suffix > (u64)(leaf->szLeaf - end))
+            return false;
+        end += (i64)suffix;
+        length = prefix + suffix;
+    }
+    return at == leaf->nn;
+}
+
+/* SQLite walks from the first row of the list to the one that it is at, and trusts the sizes on
+ * the way. */
+static bool fts_row_can_be_reached(const Fts5Index *p, const Fts5SegIter *row)
+{
+    const Fts5Data *leaf = row->pLeaf;
+    i64 at = row->iLeafPgno == row->iTermLeafPgno ? row->iTermLeafOffset
+                                                  : fts5GetU16(&leaf->p[0]);
+
+    if (at < 4 || at >= row->iLeafOffset || row->iLeafOffset > leaf->szLeaf) return false;
+    if (p->pConfig->eDetail == FTS5_DETAIL_NONE) return true; /* it has none */
+    while (at < row->iLeafOffset) {
+        u64 rowid;
+        u32 size;
+
+        at += fts5GetVarint(&leaf->p[at], &rowid);
+        at += fts5GetVarint32(&leaf->p[at], size);
+        if (at == row->iLeafOffset) return (int)(size / 2) == row->nPos;
+        at += size / 2;
+    }
+    return false;
+}
+
+/* With 'secure-delete' a row is cut out of its page.  Of one from a damaged file SQLite would
+ * write beyond the end. */
+static void fts5DoSecureDelete(Fts5Index *p, Fts5SegIter *row)
+{
+    if (fts_leaf_is_in_order(row->pLeaf) && fts_row_can_be_reached(p, row))
+        plain_fts5DoSecureDelete(p, row);
+    else
+        FTS5_CORRUPT_IDX(p);
 }

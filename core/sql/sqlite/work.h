@@ -196,6 +196,7 @@ static struct Fts5Colset *sqlite3Fts5ParseColset(struct Fts5Parse *, struct Fts5
 
 struct FKey;
 struct Fts5Hash;
+struct Fts5SegIter;
 struct Hash;
 struct HashElem;
 struct Index;
@@ -208,6 +209,7 @@ struct RtreeNode;
 struct sqlite3;
 struct sqlite3_vtab;
 struct sqlite3_vtab_cursor;
+static void fts5DoSecureDelete(struct Fts5Index *, struct Fts5SegIter *);
 static int sqlite3Fts5HashWrite(struct Fts5Hash *, long long, int, int, char,
                                 const char *, int);
 static int sqlite3Fts5HashQuery(struct Fts5Hash *, int, const char *, int, void **,
