@@ -444,6 +444,16 @@ def test_a5_nor_if_the_image_is_from_before_the_replica_has_joined(cluster):
     replica.wait_rows("SELECT count(*) FROM t", [[5]])
 
 
+def end_with_five_rows(cluster, first, others):
+    """The others vote, have rows 1 to 5, and are down."""
+    cluster.wait_voters(1 + len(others))
+    fill(first, 1, 5)
+    for n in others:
+        n.wait_rows("SELECT count(*) FROM t", [[5]])
+    for n in others:
+        n.kill()
+
+
 @pytest.mark.parametrize("last, joined", [(40, False), (11, False), (40, True)], ids=["ahead", "behind", "joined by another"])
 def test_a5_an_image_from_when_a_voter_was_alone_takes_no_others_back(cluster, brisk, last, joined):
     first = cluster.add()
@@ -452,12 +462,7 @@ def test_a5_an_image_from_when_a_voter_was_alone_takes_no_others_back(cluster, b
     shutil.copytree(first.kill().data, first.data + ".image")
     theirs = term_of(first.start())
     others = [cluster.add(), cluster.add()]
-    cluster.wait_voters(3)
-    fill(first, 1, 5)
-    for n in others:
-        n.wait_rows("SELECT count(*) FROM t", [[5]])
-    for n in others:
-        n.kill()
+    end_with_five_rows(cluster, first, others)
     while term_of(put_back_image(first).start()) == theirs:  # once in a thousand times
         pass
     fill(first, 11, last)
@@ -479,12 +484,7 @@ def test_a5_nor_those_that_had_no_vote_in_it(cluster, brisk):
     for n in others:
         n.flags.remove("-raft-non-voter")
         n.start()
-    cluster.wait_voters(3)
-    fill(first, 1, 5)
-    for n in others:
-        n.wait_rows("SELECT count(*) FROM t", [[5]])
-    for n in others:
-        n.kill()
+    end_with_five_rows(cluster, first, others)
     fill(put_back_image(first).start(), 11, 40)
     assert first.post("/snapshot?trailing_logs=1").status == 200
     for n in others:
@@ -500,10 +500,7 @@ def test_a5_who_is_let_in_again_by_a_snapshot_alone_keeps_a_copy(cluster):
     shutil.copytree(first.kill().data, first.data + ".image")
     first.start()
     other = cluster.add()
-    cluster.wait_voters(2)
-    fill(first, 1, 5)
-    other.wait_rows("SELECT count(*) FROM t", [[5]])
-    other.kill()
+    end_with_five_rows(cluster, first, [other])
     fill(put_back_image(first).start(), 11, 40)
     cluster.add("-raft-non-voter").kill()
     assert first.kill().start().post("/snapshot?trailing_logs=1").status == 200
