@@ -1538,7 +1538,7 @@ static void exec_tell_warnings(struct run *r, const struct db_stmt *in,
 static void exec_run_string(struct run *r, const struct db_stmt *in)
 {
     struct adopt_host host = {db_whose_fault, db_encode_empty, &r->d->rows_affected,
-                              r->d->logger};
+                              &r->d->steps, r->d->logger};
     struct adopt owed;
     struct db_setting were[DB_SETTINGS_MAX];
     size_t n_were = db_settings_copy(r->d, were);

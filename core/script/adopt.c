@@ -133,17 +133,6 @@ static void adopt_free_all(struct adopted *t)
     }
 }
 
-static void adopt_drop(struct adopt *a)
-{
-    adopt_free_all(a->first);
-    a->first = NULL;
-    a->end = &a->first;
-    for (struct adopt_mark *m = a->marks; m; m = m->before) {
-        m->spent |= m->last != NULL;
-        m->last = NULL;
-    }
-}
-
 /* Those that came after that one; NULL: all. */
 static void adopt_forget_marks(struct adopt *a, const struct adopt_mark *stays)
 {
@@ -151,6 +140,43 @@ static void adopt_forget_marks(struct adopt *a, const struct adopt_mark *stays)
         a->marks = m->before;
         free(m->name);
         free(m);
+    }
+}
+
+/* A text may have any number of tables and savepoints, with names of any length, and each of its
+ * statements may have us go through all.  name: of one that is passed; NULL: it has none. */
+static void adopt_count_noted(const struct adopt *a, const char *name)
+{
+    enum { BYTES_PER_STEP = 64 };
+    struct db_steps *steps = a->host.steps;
+
+    if (steps->rules >= DB_RULES_SCRIPT_NOTES_COUNT)
+        steps->used += 1 + (name ? strlen(name) / BYTES_PER_STEP : 0);
+}
+
+/* Before something is done for one more of them.  ADOPT_REFUSED: the entry ends here. */
+static enum adopt_result adopt_turn_to(const struct adopt *a, const struct adopted *t,
+                                       int *rc)
+{
+    struct db_steps *steps = a->host.steps;
+
+    adopt_count_noted(a, t->name);
+    if (!steps_given_up(steps) &&
+        (steps->rules < DB_RULES_SCRIPT_NOTES_COUNT || steps->used < steps->limit))
+        return ADOPT_DONE;
+    *rc = SQLITE_INTERRUPT;
+    return ADOPT_REFUSED;
+}
+
+static void adopt_drop(struct adopt *a)
+{
+    adopt_free_all(a->first);
+    a->first = NULL;
+    a->end = &a->first;
+    for (struct adopt_mark *m = a->marks; m; m = m->before) {
+        adopt_count_noted(a, NULL);
+        m->spent |= m->last != NULL;
+        m->last = NULL;
     }
 }
 
@@ -447,8 +473,10 @@ static enum adopt_result adopt_pass_row(struct adopt *a, const struct db_conn *c
         *rc = weight_lacks(SQLITE_NOMEM);
         return ADOPT_REFUSED;
     }
-    for (; t && sqlite3_stricmp(name, t->name) != 0; t = t->next)
+    for (; t && sqlite3_stricmp(name, t->name) != 0; t = t->next) {
+        adopt_count_noted(a, t->name);
         t->behind |= adopt_is_behind(name, t->name);
+    }
     free(name);
     if (!t) return ADOPT_NOTHING;
     if (!adopt_is_whole_row(c, sql, end)) return adopt_refuse(text, NOT_YET, t->name);
@@ -603,6 +631,7 @@ static enum adopt_result adopt_leave_out(struct adopt *a, struct db_conn *c,
     if (advice) *advice = '\0';
     sqlite3_snprintf((int)(sizeof a->left_out - len), a->left_out + len, "%s%s (%s)",
                      len ? ", " : begin, name, text);
+    if (c->ctx->rules >= DB_RULES_SCRIPT_NOTES_COUNT) schema_pay_for_look(c);
     *rc = adopt_exec_on_schema(c, sql, text);
     sqlite3_free(sql);
     return *rc == SQLITE_OK ? ADOPT_DONE : ADOPT_REFUSED;
@@ -704,7 +733,8 @@ static enum adopt_result adopt_make_owed(struct adopt *a, struct db_conn *c,
     if (*rc != SQLITE_OK) return ADOPT_REFUSED;
     version = dbconn_int(c, "PRAGMA schema_version");
     for (struct adopted *t = a->first; t && result == ADOPT_DONE; t = t->next) {
-        result = adopt_make_virtual(c, t, text, rc);
+        result = adopt_turn_to(a, t, rc);
+        if (result == ADOPT_DONE) result = adopt_make_virtual(c, t, text, rc);
         version++;
     }
     /* So that every connection reads the schema again.  Only now: each reading takes as long
@@ -714,7 +744,8 @@ static enum adopt_result adopt_make_owed(struct adopt *a, struct db_conn *c,
         result = ADOPT_REFUSED;
     if (result == ADOPT_DONE && !adopt_readable(c, text)) result = ADOPT_REFUSED;
     for (struct adopted *t = a->first; t && result == ADOPT_DONE; t = t->next) {
-        if (c->ctx->rules >= DB_RULES_SCRIPT_OWN_VIRTUAL)
+        result = adopt_turn_to(a, t, rc);
+        if (result == ADOPT_DONE && c->ctx->rules >= DB_RULES_SCRIPT_OWN_VIRTUAL)
             result = adopt_look_if_whole(c, t, text, rc);
         if (result == ADOPT_DONE && !t->rebuilt)
             result = adopt_mend_digits(a, c, t, text, rc);
@@ -807,8 +838,10 @@ static struct adopted *adopt_find_made(const struct adopt *a, const char *name,
 {
     struct adopted *t = a->made;
 
-    while (t && (strlen(t->name) != len || sqlite3_strnicmp(t->name, name, (int)len)))
+    while (t && (strlen(t->name) != len || sqlite3_strnicmp(t->name, name, (int)len))) {
+        adopt_count_noted(a, t->name);
         t = t->next;
+    }
     return t;
 }
 
@@ -889,6 +922,7 @@ static int adopt_empty_listed(struct adopt *a, struct db_conn *c, struct adopted
     int rc = SQLITE_OK;
 
     while (rc == SQLITE_OK && (one = *at)) {
+        adopt_count_noted(a, t->name);
         if (!adopt_is_behind(one->name, t->name)) {
             at = &one->next;
             continue;
@@ -1174,6 +1208,7 @@ static void adopt_foresee_rebuilds(struct adopt *a, struct db_conn *c, const cha
 
         for (struct adopted *t = undoes || rebuilds ? a->first : NULL; t; t = t->next) {
             c->steps->used++;
+            adopt_count_noted(a, t->name);
             t->rebuilt = !undoes && (t->rebuilt || adopt_token_equals(&name, t->name));
         }
         if (follows && adopt_ends_foresight(sql, next)) sees = false;
@@ -1288,6 +1323,7 @@ int adopt_made(struct adopt *a, const struct db_conn *c)
     /* What was listed for an earlier one of that name has gone with it. */
     for (struct adopted **at = &a->listed, *one;
          c->ctx->rules >= DB_RULES_SCRIPT_ROWS_COME_AGAIN && (one = *at);) {
+        adopt_count_noted(a, c->new_table);
         if (!adopt_is_behind(one->name, c->new_table)) {
             at = &one->next;
             continue;
@@ -1338,6 +1374,7 @@ static bool adopt_begin_filling(struct adopt *a, struct db_conn *c, const char *
         return *rc == SQLITE_OK;
     }
     c->internal = true;
+    if (c->ctx->rules >= DB_RULES_SCRIPT_NOTES_COUNT) schema_pay_for_look(c);
     sql = adopt_emptying(c->sqlite, t->name, table, rc);
     c->internal = was;
     if (sql) *rc = adopt_exec_unprotected(c, sql, false, text);
@@ -1430,6 +1467,7 @@ static enum adopt_result adopt_look_at_filled(struct adopt *a, struct db_conn *c
     for (struct adopted *t = a->made; t && result == ADOPT_DONE; t = t->next) {
         bool checks = t->unchecked && (last || !t->checked);
 
+        if (adopt_turn_to(a, t, rc) != ADOPT_DONE) return ADOPT_REFUSED;
         if (t->passed && !t->written) return adopt_refuse(text, NO_NUMBER, t->name);
         if (!t->filled && !checks) continue;
         if (!any) adopt_connect_anew(a, c);
@@ -1579,6 +1617,7 @@ int adopt_clear(struct adopt *a, struct db_conn *c, const char *piece, const cha
     char *table = piece ? adopt_table_of(c->ctx->rules, piece, end) : NULL;
     for (struct adopted *t = a->made; t && rc == SQLITE_OK && n < MOST; t = t->next) {
         if (!t->written || !adopt_is_there(c, t->name)) continue;
+        (void)steps_given_up(c->steps); /* others see that it goes on */
         bool damaged = t->half || adopt_is_damaged(c, t->name, &rc);
         if (a->host.whose_fault(c->db, rc)) break;
         rc = SQLITE_OK;
@@ -1838,9 +1877,14 @@ static struct adopt_mark *adopt_find_mark(const struct adopt *a,
                                           const struct db_token *name)
 {
     struct adopt_mark *m = a->marks;
+    char *wanted = name ? sql_token_text(name) : NULL;
 
-    while (m && !(name ? m->name && adopt_token_equals(name, m->name) : m->outermost))
+    while (m && !(name ? m->name && wanted && sqlite3_stricmp(wanted, m->name) == 0
+                       : m->outermost)) {
+        adopt_count_noted(a, m->name);
         m = m->before;
+    }
+    free(wanted);
     return m;
 }
 
@@ -2245,6 +2289,7 @@ static enum adopt_result adopt_do_due(struct adopt *a, struct db_conn *c,
     for (struct adopted *t = a->made; t && result == ADOPT_DONE; t = t->next) {
         int due = t->due;
 
+        if (adopt_turn_to(a, t, rc) != ADOPT_DONE) return ADOPT_REFUSED;
         t->due = DUE_NOT;
         if (due == DUE_NOT) continue;
         if (due == DUE_ROW) return adopt_meet_row(a, c, t, sql, end, text, rc);
@@ -2283,8 +2328,10 @@ static void adopt_note_touched(struct adopt *a, struct db_conn *c, const char **
     char *table = sql_token_text(&name);
     bool notes = table && (!rows || adopt_is_counted(c, table));
 
-    for (; notes && t && sqlite3_stricmp(t->name, table) != 0; t = t->next)
+    for (; notes && t && sqlite3_stricmp(t->name, table) != 0; t = t->next) {
         c->steps->used++;
+        adopt_count_noted(a, t->name);
+    }
     if (!table || (notes && !t && !adopt_add(&a->touched, table, strlen(table))))
         a->lacks = true;
     free(table);

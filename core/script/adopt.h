@@ -20,6 +20,7 @@ struct adopt_host {
     /* Empty as it is, it keeps texts in that encoding.  Opens its connection anew. */
     enum err (*encode)(struct db *d, const char *encoding, struct why *why);
     int64_t *rows_affected; /* what it tells of statements that change nothing */
+    struct db_steps *steps; /* of the entry */
     struct logger *logger;
 };
 

@@ -49,7 +49,7 @@
  *     - nobody knows before which words full-text search looks for in one list (lists.c)
  *     - names that are compared for a statement count, and all that its tables are used by
  *     - no schema is read anew to add rows after an index, a view or a trigger */
-enum { DB_RULES = 12 };
+enum { DB_RULES = 13 };
 enum {
     /* A dump that ignores CHECK constraints does so for itself alone. */
     DB_RULES_CHECKS_AGAIN = 1,
@@ -221,6 +221,10 @@ enum {
     DB_RULES_SCRIPT_TELLS_OF_CASE = 12,
     /* A script's proof knows what was rolled back. */
     DB_RULES_SCRIPT_PROOF_FOLLOWS = 12,
+
+    /* What is noted of a script's tables and savepoints counts whenever it is gone through, and
+     * the budget may end between two tables. */
+    DB_RULES_SCRIPT_NOTES_COUNT = 13,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

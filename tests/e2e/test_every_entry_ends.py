@@ -203,3 +203,20 @@ def test_a1_statements_that_are_nested_without_end_are_refused_by_every_node(clu
         node.wait_ready()
         assert node.query("SELECT a FROM t") == [[2]]
     wait_until(lambda: all_equal(cluster), "equal nodes")
+
+
+def noted(n):
+    return "PRAGMA writable_schema=ON;" + "".join(
+        f"INSERT INTO sqlite_schema VALUES('table','f{i}','f{i}',0,'CREATE VIRTUAL TABLE f{i} USING nope(a)');\n"
+        for i in range(n))
+
+
+@pytest.mark.parametrize("script", [
+    lambda: noted(60000),
+    lambda: noted(20000) + "INSERT INTO t VALUES(1);" * 20000,
+], ids=["tables", "rows past them"])
+def test_a1_what_is_noted_of_a_script_counts(node, script):
+    node.start("-db-max-write-time", "200ms").execute("CREATE TABLE t(a)")
+    assert "more steps than -db-max-write-time" in node.post("/db/load", script(), headers={"Content-Type": "text/plain"}).text
+    assert node.query("SELECT name FROM sqlite_schema WHERE name > 'f0'") == [["t"]]
+    assert "starts anew" not in node.log()
