@@ -569,6 +569,14 @@ void http_respond(struct http_exchange *x, const struct http_response *r,
         http_respond_text(x, 500, err_name(e));
         return;
     }
+    /* It is kept until the client takes it.  What tells of a change has to be said anyway. */
+    if (body && r->status == 200 && !http_may_change(&x->request) &&
+        !budget_share_cover(&x->memory, body->len)) {
+        http_set_poor(x, body->len);
+        buf_fini(body);
+        http_respond_no_memory(x);
+        return;
+    }
     if (body && body->len > 0) {
         size_t len;
 
