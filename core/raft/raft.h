@@ -452,6 +452,10 @@ MUST_USE enum err raft_restore_hard(struct raft *r, uint64_t term, const char *v
 MUST_USE enum err raft_restore_owed(struct raft *r, uint64_t index, uint64_t term,
                                     const struct raft_config *config, struct why *why);
 
+/* Once all entries are restored: does the log end before the snapshot, or contradict it?  Then
+ * the first step drops it. */
+bool raft_log_is_older(const struct raft *r);
+
 /* After that: this entry is known to be committed, if the log has it still. */
 void raft_restore_committed(struct raft *r, uint64_t index, uint64_t term);
 

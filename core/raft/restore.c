@@ -209,7 +209,7 @@ void raft_restore_withheld(struct raft *r, uint64_t index)
 /* A crash between a snapshot's installation and the new start of the log leaves an old
  * log, which ends before the snapshot or contradicts it.  One without entries cannot say
  * where it would go on. */
-static bool restore_log_is_older(const struct raft *r)
+bool raft_log_is_older(const struct raft *r)
 {
     const struct raft_log *l = &r->log;
     uint64_t at_snapshot = l->base_term;
@@ -226,7 +226,7 @@ static bool restore_log_is_older(const struct raft *r)
 void raft_restore_committed(struct raft *r, uint64_t index, uint64_t term)
 {
     CHECK(!r->hard_later && !r->started);
-    if (restore_log_is_older(r) || index > r->log.last || index <= r->commit) return;
+    if (raft_log_is_older(r) || index > r->log.last || index <= r->commit) return;
     if (entries_term(&r->log, index) == term) r->commit = index;
 }
 
@@ -235,7 +235,7 @@ void restore_finish(struct raft *r)
     struct raft_log *l = &r->log;
 
     r->durable = l->last;
-    if (!restore_log_is_older(r)) return;
+    if (!raft_log_is_older(r)) return;
     trace(r, TRACE_RESET, "", l->snap_index, l->snap_term);
     member_truncated(r, l->snap_index + 1);
     entries_reset(l, l->snap_index, l->snap_term);

@@ -964,3 +964,62 @@ def test_a_member_that_moved_is_listed_where_it_is_now(cluster):
         node.start()
         other = next(n for n in cluster.nodes if n is not node)
         cluster.wait_members(other, lambda m, n=node: m[n.id]["addr"] == addr(n) and m[n.id]["reachable"], "the new address")
+
+
+# --- snapshots that are not the log's --------------------------------------------------------
+
+
+def write_and_snapshot(node, *values):
+    for value in values:
+        node.write("CREATE TABLE IF NOT EXISTS t(x)", ["INSERT INTO t VALUES(?)", value])
+    assert node.post("/snapshot").status == 200
+
+
+def swap_snapshots(node, other):
+    """Its own are in other afterwards."""
+    for old, new in ((node.in_data("snapshots"), other + "-"), (other, node.in_data("snapshots")), (other + "-", other)):
+        os.rename(old, new)
+
+
+def test_a7_snapshots_of_another_cluster_are_not_taken(make_node, mode):
+    mine, other = make_node().start(*mode), make_node().start(*mode)
+    write_and_snapshot(other, "other")
+    write_and_snapshot(mine, "a", "b", "c")
+    mine.write("INSERT INTO t VALUES('d')")
+    mine.kill()
+    swap_snapshots(mine, other.kill().in_data("snapshots"))
+    assert mine.launch().wait_end() == 1
+    assert re.search("snapshots is of cluster .* Put this node's own snapshots/ back", mine.log())
+    swap_snapshots(mine, other.in_data("snapshots"))
+    assert mine.start().query("SELECT x FROM t") == [["a"], ["b"], ["c"], ["d"]]
+
+
+@pytest.mark.parametrize("theirs", [1, 8], ids=["within the log", "behind it"])
+def test_an_only_voter_drops_no_log_for_the_snapshot_of_a_copy(node, directory, theirs):
+    image, snapshots = os.path.join(directory, "image"), os.path.join(directory, "snapshots")
+    node.start().write("CREATE TABLE t(x)")
+    shutil.copytree(node.kill().data, image)
+    node.start().kill()  # once more than the copy, and so in a later term, or by chance in the same
+    write_and_snapshot(node.start(), *["copy"] * theirs)
+    term = node.get("/status?key=store.raft.term").json
+    os.rename(node.kill().in_data("snapshots"), snapshots)
+    while True:
+        shutil.rmtree(node.data)
+        shutil.copytree(image, node.data)
+        if node.start().get("/status?key=store.raft.term").json != term:
+            break
+        node.kill()
+    for value in range(5):
+        node.write(["INSERT INTO t VALUES(?)", value])
+    swap_snapshots(node.kill(), snapshots)
+    assert node.launch().wait_end() == 1
+    assert "does not lead to the snapshot" in node.log()
+    swap_snapshots(node, snapshots)
+    assert node.start().one("SELECT sum(x) FROM t") == 10
+
+    swap_snapshots(node.kill(), snapshots)
+    os.makedirs(node.in_data("raft"), exist_ok=True)
+    with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
+        json.dump([{"id": node.id, "address": addr(node)}], f)
+    assert node.start().query("SELECT x FROM t") == [["copy"]] * theirs
+    assert os.listdir(node.in_data("wal-found"))
