@@ -267,6 +267,7 @@ static void node_set_timer(struct node *n)
     if (heal_deadline_ms(n->heal) < at) at = heal_deadline_ms(n->heal);
     if (watch_deadline_ms(&n->watch) < at) at = watch_deadline_ms(&n->watch);
     if (room_deadline_ms(&n->room) < at) at = room_deadline_ms(&n->room);
+    if (n->at_wal == 0 && n->room.files_ms < at) at = n->room.files_ms;
     if (node_majority_deadline_ms(n) < at) at = node_majority_deadline_ms(n);
     if (n->sharing && sharing_deadline_ms(n->sharing) < at)
         at = sharing_deadline_ms(n->sharing);
