@@ -14,6 +14,7 @@
 #include "core/base/metrics.h"
 #include "core/heal/heal.h"
 #include "core/net/server.h"
+#include "core/start/belong.h"
 #include "core/start/pages.h"
 #include "core/transport/deflate.h"
 #include "proto/raft.pb-c.h"
@@ -305,9 +306,14 @@ void snapshots_on_install(struct snapshots *s, struct net_call *c)
 
 static void receive_commit(struct incoming *x)
 {
+    const struct node_options *node = x->way.s->o.node;
     struct snapshot_store *store = x->way.s->o.store;
 
-    x->why.code = snapshot_commit(x->writer, &x->why);
+    x->why.code = belong_announce(node->io, node->data_dir, x->meta.index, &x->why);
+    if (x->why.code)
+        snapshot_abort(x->writer);
+    else
+        x->why.code = snapshot_commit(x->writer, &x->why);
     x->writer = NULL;
     if (x->why.code == ERR_OK) {
         x->committed = true;

@@ -10,6 +10,7 @@
 #include "core/base/smallfile.h"
 #include "core/net/server.h"
 #include "core/node/parts.h"
+#include "core/start/belong.h"
 #include "core/start/identity.h"
 
 /* A sole voter whose address changed corrects it in the configuration: nobody else can
@@ -188,7 +189,7 @@ enum err node_set_cluster_id(struct node *n, uint64_t id, struct why *why)
                                .software = n->o.version};
     enum err e = blame_forget_last(n->blame, why);
 
-    if (!e) e = identity_save(n->o.io, n->o.data_dir, CLUSTER_ID, id, why);
+    if (!e) e = belong_to(n->o.io, n->o.data_dir, id, why);
     if (!e && n->net) e = net_set_identity(n->net, &who, why);
     if (!e) n->cluster_id = id;
     return e;

@@ -23,8 +23,8 @@
 
 struct io;
 
-/* The files, each with one number, below the data directory; DIRECTORY_ID beside the log.
- */
+/* The files, each with one number, below the data directory; DIRECTORY_ID beside the log,
+ * CLUSTER_ID in both places. */
 #define CLUSTER_ID   "cluster-id"
 #define DIRECTORY_ID "directory-id"
 /* The cluster that it was before an operator recovered it by hand. */
@@ -51,6 +51,8 @@ struct io;
 #define SETTINGS_SINCE "settings-since"
 /* The newest rules for entries that all members knew when they were last reached (elder.h). */
 #define RULES_KNOWN "rules-known"
+/* Beside the log: the index of the newest snapshot that it need not lead to (belong.h). */
+#define ANNOUNCED "announced"
 /* By what the log's directory is told from a copy of it. */
 #define PLACE_ID "place-id"
 

@@ -12,6 +12,7 @@
 #include "core/base/list.h"
 #include "core/base/logger.h"
 #include "core/base/rand.h"
+#include "core/start/belong.h"
 #include "core/start/identity.h"
 #include "core/start/keyring.h"
 #include "core/start/options.h"
@@ -89,7 +90,7 @@ static bool recover_is_done_again(struct recovery *r)
 }
 
 /* All who are given the same configuration have to come to the same new one.  What the file
- * does not say the snapshot may. */
+ * does not say the snapshot may, or the log. */
 static enum err recover_find_cluster(struct recovery *r, struct why *why)
 {
     const struct node_options *o = r->o;
@@ -103,6 +104,7 @@ static enum err recover_find_cluster(struct recovery *r, struct why *why)
         e = identity_load(o->io, o->data_dir, CLUSTER_ID, &r->from, why);
     if (!e || e == ERR_CORRUPT) {
         if (r->from == 0 || e) r->from = r->found.snapshot.cluster_id;
+        if (r->from == 0) r->from = belong_cluster_of_log(o->io, o->data_dir);
         if (r->from != 0 || r->config->n == 1) e = ERR_OK;
     }
     if (e == ERR_CORRUPT)
@@ -421,6 +423,7 @@ static enum err recover(struct recovery *r, struct why *why)
      * for what has happened since.  None of them changes anything. */
     if (!e && r->again) e = wal_reset(r->found.wal, begin, term, why);
     if (!e && r->again) e = wal_sync(r->found.wal, why);
+    if (!e) e = belong_announce(r->o->io, r->o->data_dir, begin, why);
     if (!e) e = recover_take_snapshot(r, begin, term, why);
     return e ? e : recover_begin_log(r, begin, term, why);
 }

@@ -15,6 +15,7 @@
 #include "core/apply/blame.h"
 #include "core/apply/command.h"
 #include "core/dbfile/dbfile.h"
+#include "core/start/belong.h"
 #include "core/start/identity.h"
 #include "core/start/options.h"
 #include "core/start/pages.h"
@@ -291,69 +292,6 @@ static void restart_keep_members(const struct restarted *out)
     blob_unref(members);
 }
 
-/* --- snapshots that are not the log's ------------------------------------------------- */
-
-/* The log would be applied to the data of strangers.  A recovery by hand gives a cluster
- * another number, but one of the same kin.  A snapshot that lists this very log is its own,
- * whatever a small file says. */
-static enum err restart_refuse_foreign(const struct restarted *out,
-                                       const struct restart_options *o,
-                                       const char *log_dir, struct why *why)
-{
-    const struct snapshot_meta *snap = &out->snapshot;
-    const struct raft_member *me = raft_config_find(&snap->config, o->raft.id);
-    uint64_t cluster, directory;
-    bool bare;
-
-    if (snap->cluster_id == 0 ||
-        identity_look(o->io, o->data_dir, CLUSTER_ID, &cluster, &bare, NULL) ||
-        cluster == 0 || identity_are_kin(cluster, snap->cluster_id) ||
-        identity_look(o->io, log_dir, DIRECTORY_ID, &directory, &bare, NULL))
-        return ERR_OK;
-    if (me && me->directory && raft_same_directory(me->directory, directory))
-        return ERR_OK;
-    return why_set(why, ERR_INVALID,
-                   "%.150s/snapshots is of cluster %016" PRIx64
-                   ", and this node of %016" PRIx64
-                   ". Nothing was changed. Put this node's own snapshots/ back; to have "
-                   "the other data, load a backup of them (/db/load)",
-                   o->data_dir, snap->cluster_id, cluster);
-}
-
-/* A log that does not lead to the snapshot is dropped: a crash has left it, after a leader had
- * sent that.  But nobody sends one to the only voter, and nobody else may have its log.  That is
- * of no use only if all that was applied here is in the snapshot, as after damage. */
-static bool restart_is_other_history(const struct restarted *out,
-                                     const struct restart_options *o,
-                                     const struct wal_found *found,
-                                     const struct raft_config *kept)
-{
-    const struct snapshot_meta *snap = &out->snapshot;
-    bool recovers = o->accept_loss && snap->config.old_last != 0; /* it was cut short */
-    uint64_t applied, term;
-
-    if (found->last < found->first || recovers || !raft_log_is_older(out->raft) ||
-        restart_others_vote(out, kept, found->vote, o->raft.id) ||
-        restart_others_vote(out, &snap->config, "", o->raft.id))
-        return false;
-    if (found->last >= snap->index) return true;
-    blame_look(o->io, o->data_dir, &applied, &term);
-    return applied == snap->index ? term != snap->term
-                                  : applied != 0 && applied < snap->index;
-}
-
-static enum err restart_refuse_other_history(const struct restarted *out,
-                                             const struct wal_found *found,
-                                             struct why *why)
-{
-    return why_set(why, ERR_INVALID,
-                   "it ends at entry %" PRIu64 " and does not lead to the snapshot of "
-                   "entry %" PRIu64 ": they are of different times or copies, and writes "
-                   "may be missing. Put back what belongs together, or go on with the "
-                   "snapshot alone: docs/operations.md, \"Damaged data\"",
-                   found->last, out->snapshot.index);
-}
-
 /* --- the log ------------------------------------------------------------------------ */
 
 /* *kept: the members that are noted beside the log, or none.  A node that they list as a
@@ -420,6 +358,19 @@ static enum err restart_keep_log(const struct restart_options *o, const char *di
     return ERR_OK;
 }
 
+/* An operator who accepts the loss goes on with the snapshot, and with what of the log follows
+ * it. */
+static enum err restart_hold_together(const struct restarted *out,
+                                      const struct restart_options *o,
+                                      struct wal_found *found, struct why *why)
+{
+    enum err e = belong_together(out, o, found, why);
+
+    if (!e || !o->accept_loss) return e;
+    if (raft_log_is_older(out->raft)) found->lost_from = found->first;
+    return ERR_OK;
+}
+
 static enum err restart_open_log(struct restarted *out, const struct restart_options *o,
                                  const char *dir, struct why *why)
 {
@@ -452,12 +403,10 @@ static enum err restart_open_log(struct restarted *out, const struct restart_opt
     if (e == ERR_CORRUPT && found.lost_from > 0) {
         e = restart_miss_entries(out, o, &wo, &found, why);
     } else {
-        bool other = !e && restart_is_other_history(out, o, &found, &kept);
-
-        if (other && !o->accept_loss) e = restart_refuse_other_history(out, &found, why);
-        out->lossy = other || found.lost_from > 0;
-        if (!e && out->lossy)
-            e = restart_keep_log(o, dir, other ? found.first : found.lost_from, why);
+        if (!e) e = belong_log_to_cluster(o, &found, why);
+        if (!e) e = restart_hold_together(out, o, &found, why);
+        out->lossy = found.lost_from > 0;
+        if (!e && out->lossy) e = restart_keep_log(o, dir, found.lost_from, why);
         blob_unref(found.config);
         if (!e) e = restart_restore_duties(out, o, &found, &kept, why);
     }
@@ -530,7 +479,7 @@ static enum err restart_open_both(struct restarted *out, const struct restart_op
     snapshot_stats(out->store, &st);
     logger_info(o->logger, "store", "%zu preexisting snapshots present", st.snapshots);
     identity_log_dir(dir, o->data_dir);
-    e = restart_refuse_foreign(out, o, dir, why);
+    e = belong_snapshot_to_cluster(out, o, why);
     if (!e) e = restart_open_log(out, o, dir, why);
     if (e == ERR_NO_SPACE) snapshot_store_tidy(out->store); /* for the next start */
     return e ? e : restart_tidy_store(out, o, why);

@@ -120,6 +120,7 @@ def test_a_recovery_draws_no_number_that_others_would_not_know(node):
     node.kill()
     path = node.in_data("cluster-id")
     put(path, b"")
+    put(node.in_data("wal", "cluster-id"), b"")
     me, other = ({"id": i, "address": "127.0.0.1:%d" % port} for i, port in ((node.id, node.raft), ("2", 1)))
     for members in [me, other], [me]:
         with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
@@ -130,3 +131,13 @@ def test_a_recovery_draws_no_number_that_others_would_not_know(node):
             assert "or else cluster-id of another, to cluster-id: %s is damaged" % path in node.log()
     node.start()
     assert node.query("SELECT * FROM c") == ROW
+
+
+def test_a_recovery_takes_the_number_of_its_cluster_from_the_log(node):
+    fill(node.start())
+    before = text_of(node.kill().in_data("cluster-id"))
+    put(node.in_data("cluster-id"), b"")
+    with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
+        json.dump([{"id": node.id, "address": "127.0.0.1:%d" % node.raft}], f)
+    assert node.start().query("SELECT * FROM c") == ROW
+    assert text_of(node.in_data("recovered-from")) == before

@@ -1,0 +1,122 @@
+"""Parts of a data directory that do not belong together are refused, and nothing is lost by trying
+[operations#damaged-data]."""
+import json
+import os
+import shutil
+
+import pytest
+
+
+def write(node, *values):
+    for value in values:
+        node.write("CREATE TABLE IF NOT EXISTS t(x)", ["INSERT INTO t VALUES(?)", value])
+    return node
+
+
+def snapshot(node):
+    assert node.post("/snapshot").status == 200
+    return node
+
+
+def values(node):
+    return [x for x, in node.query("SELECT x FROM t")]
+
+
+def term(node):
+    return node.get("/status?key=store.raft.term").json
+
+
+def swap(one, other):
+    for old, new in ((one, other + "-"), (other, one), (other + "-", other)):
+        os.rename(old, new)
+
+
+def refused(node, part, other, words):
+    """It does not start with that part of the data directory other; then it has its own again."""
+    swap(node.in_data(part), os.path.join(other, part))
+    assert node.launch().wait_end() == 1
+    assert words in node.log(), node.log()
+    swap(node.in_data(part), os.path.join(other, part))
+
+
+def fork(nodes, go_on):
+    """Copies of the nodes go on by themselves, in a far later term.  Where each then lies."""
+    for node in nodes:
+        shutil.copytree(node.kill().data, node.data + "-own")
+    go_on()
+    for node in nodes:
+        os.rename(node.kill().data, node.data + "-copy")
+        os.rename(node.data + "-own", node.data)
+    return [node.data + "-copy" for node in nodes]
+
+
+def restart_until_later(node):
+    """Later than one start of the original can come."""
+    before = term(node.start())
+    while term(node) <= before + 1001:
+        node.kill().start()
+    return node
+
+
+@pytest.mark.parametrize("part, snapshots", [("snapshots", True), ("wal", True), ("wal", False)])
+def test_a7_no_part_of_another_cluster_is_taken(make_node, mode, part, snapshots):
+    mine, other = write(make_node().start(*mode), 1, 2), write(make_node().start(*mode), 0)
+    if snapshots:
+        snapshot(mine)
+        snapshot(other)
+    write(other, 0, 0, 0, 0).kill()
+    refused(write(mine, 3).kill(), part, other.data, "of cluster")
+    assert values(mine.start()) == [1, 2, 3]
+
+
+@pytest.mark.parametrize("theirs", [1, 40], ids=["within the log", "behind it"])
+@pytest.mark.parametrize("applied", [True, False], ids=["applied", "no such file"])
+def test_no_log_is_dropped_for_the_snapshot_of_a_copy(node, theirs, applied):
+    copy, = fork([write(node.start(), 1)], lambda: snapshot(write(restart_until_later(node), *[0] * theirs)))
+    write(node.start(), *range(2, 30)).kill()
+    if not applied:
+        os.unlink(node.in_data("applied"))
+    refused(node, "snapshots", copy, "does not lead to the snapshot")
+    assert values(node.start()) == list(range(1, 30))
+
+
+def test_who_accepts_the_loss_goes_on_with_the_snapshot_and_keeps_the_log(node):
+    copy, = fork([write(node.start(), 1)], lambda: snapshot(write(restart_until_later(node), 0, 0, 0)))
+    swap(write(node.start(), 2).kill().in_data("snapshots"), os.path.join(copy, "snapshots"))
+    os.makedirs(node.in_data("raft"), exist_ok=True)
+    with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
+        json.dump([{"id": node.id, "address": "127.0.0.1:%d" % node.raft}], f)
+    assert values(node.start()) == [1, 0, 0, 0]
+    assert os.listdir(node.in_data("wal-found"))
+
+
+@pytest.mark.parametrize("snapshots", [True, False])
+def test_the_log_of_a_copy_does_not_pass_by_its_later_term(node, snapshots):
+    copy, = fork([write(node.start(), 1)], lambda: write(restart_until_later(node), 0))
+    write(node.start(), *range(2, 30))
+    write(snapshot(node) if snapshots else node, 30).kill()
+    refused(node, "wal", copy, "the log has gone on without it")
+    assert values(node.start()) == list(range(1, 31))
+
+
+def test_a2_one_member_with_the_snapshot_of_a_copy_takes_nobody_with_it(cluster, brisk):
+    def start():
+        for node in cluster.nodes:
+            node.launch()
+        for node in cluster.nodes:
+            node.wait_ready()
+        return cluster.leader()
+
+    def go_on():
+        write(start(), *[0] * 30)
+        cluster.wait_same("SELECT x FROM t")
+        snapshot(cluster[3])
+
+    write(cluster.start(3)[1], 1)
+    cluster.wait_same("SELECT x FROM t")
+    copies = fork(cluster.nodes, go_on)
+    write(start(), 2)
+    cluster.wait_same("SELECT x FROM t")
+    refused(cluster[3].kill(), "snapshots", copies[2], "does not lead to the snapshot")
+    cluster[3].start()
+    assert cluster.wait_same("SELECT x FROM t") == [[1], [2]]
