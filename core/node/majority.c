@@ -170,6 +170,14 @@ void node_look_for_majority(struct node *n)
             "it: one of them goes on from an old copy of a disk. Keep both data "
             "directories, and see \"An old image\" in docs/operations.md",
             n->o.id, n->other_history);
+    else if (leaderless && raft_shunned(n->raft)[0])
+        snprintf(
+            why, sizeof why,
+            "node %s has acknowledged writes that node %s lacks, which has others: one "
+            "of them goes on from a copy of a disk, and no majority tells which. Start "
+            "all voters. Else keep both data directories, and see \"Two histories\" in "
+            "docs/operations.md",
+            n->o.id, raft_shunned(n->raft));
     else if (atomic_load(&n->removed))
         snprintf(why, sizeof why, "%s", atomic_load(&n->returning) ? "" : NODE_REMOVED);
     else if (n->other_addr[0] && strcmp(n->other_addr, n->o.raft_addr) == 0)

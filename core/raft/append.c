@@ -165,17 +165,29 @@ static uint64_t append_term_at_commit(const struct raft *r, const struct raft_me
 
 /* A leader without what was committed: that cannot be, unless old copies of disks were
  * put back and nobody was left who could tell [operations#when-a-majority-is-lost].  There
- * are two histories then.  The leader's goes on, and ours must not go on with its
- * entries.  Of data of another origin nothing was committed here. */
+ * are two histories then, and ours must not go on with its entries.  Its goes on once a
+ * majority follows it: to be elected a later term is enough, and proves nothing.  Of data of another origin nothing was committed here. */
 static void append_look_for_fork(struct raft *r, const struct raft_message *m)
 {
     uint64_t theirs = append_term_at_commit(r, m);
 
     if (r->commit == 0 || theirs == 0 || theirs == entries_term(&r->log, r->commit))
         return;
-    if (r->forked_term != r->term)
-        trace(r, TRACE_FORKED, m->from, r->commit, entries_term(&r->log, r->commit));
+    if (r->forked_term == r->term) return;
+    trace(r, TRACE_FORKED, m->from, r->commit, entries_term(&r->log, r->commit));
     r->forked_term = r->term;
+    raft_copy_id(r->shunned, m->from);
+}
+
+/* Such a leader gets no answer until it has committed an entry of its own term without us.  If
+ * it cannot, its lease ends, and those who have our history elect one of them. */
+static bool append_shuns(struct raft *r, const struct raft_message *m)
+{
+    if (!r->shunned[0]) return false;
+    if (m->commit >= m->term_start) r->shunned[0] = '\0';
+    if (!r->shunned[0] || r->forked_term != r->term) return false;
+    election_follow(r, r->term, "");
+    return true;
 }
 
 bool append_is_superseded(const struct raft *r, uint64_t origin)
@@ -202,6 +214,7 @@ void append_on_message(struct raft *r, const struct raft_message *m)
 {
     uint64_t match = m->prev_index + m->n_entries;
 
+    if (append_shuns(r, m)) return;
     election_on_leader(r, m);
     if (append_forgotten(r, m) && !raft_mutated(RAFT_MUT_FORGETFUL)) {
         trace(r, TRACE_FORGOTTEN, m->from, m->last_index, r->log.last);
@@ -212,6 +225,7 @@ void append_on_message(struct raft *r, const struct raft_message *m)
     r->heard_commit = m->commit;
     r->heard_commit_ms = r->in_touch_ms;
     if (!member_of_other_origin(r, m->origin)) append_look_for_fork(r, m);
+    if (append_shuns(r, m)) return;
     if (append_is_superseded(r, m->origin)) {
         append_superseded(r, m);
         return;

@@ -234,6 +234,7 @@ static void election_lead(struct raft *r)
     r->since_ms = r->now_ms;
     r->unled = 0;
     r->noop = r->log.last + 1;
+    r->shunned[0] = '\0';
     r->listed = 0; /* nobody has a newer configuration */
     r->uncommitted_bytes = 0;
     r->read_position = r->read_round = r->read_confirmed = 0;
@@ -299,6 +300,7 @@ static bool election_log_is_current(const struct raft *r, const struct raft_mess
     if (m->last_index < r->commit && !member_is_recovered(r) &&
         !member_of_other_origin(r, m->origin))
         return false;
+    if (r->shunned[0] && m->last_term == r->forked_term) return false;
     if (m->last_term != last_term) return m->last_term > last_term;
     return m->last_index >= last;
 }

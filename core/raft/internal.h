@@ -241,6 +241,7 @@ struct raft {
     uint64_t heard_commit, heard_commit_ms; /* what it had committed then, and when */
     bool foreign_log;     /* what was found on disk goes on from other data */
     uint64_t forked_term; /* its leader lacks what was committed here; 0 = none did */
+    char shunned[RAFT_ID_MAX + 1]; /* that leader, as raft_shunned() has it */
     uint64_t listed; /* our directory, as others have it (member_told()); 0 = not told */
     enum raft_role role;
     char leader[RAFT_ID_MAX + 1]; /* "" = not known */

@@ -407,7 +407,12 @@ void raft_set_directory(struct raft *r, uint64_t directory)
 
 bool raft_is_forked(const struct raft *r)
 {
-    return r->forked_term == r->term && r->term != 0;
+    return r->forked_term == r->term && r->term != 0 && !r->shunned[0];
+}
+
+const char *raft_shunned(const struct raft *r)
+{
+    return r->shunned;
 }
 
 enum raft_role raft_role(const struct raft *r)

@@ -502,6 +502,9 @@ bool raft_is_turned_away(const struct raft *r);
 /* Does this term's leader lack what was committed here?  Only if old copies of disks were
  * put back, and a majority has forgotten it. */
 bool raft_is_forked(const struct raft *r);
+/* Who was elected with such a log, but has shown no majority that follows it, and nobody else has
+ * since; "" = nobody.  It is neither followed nor voted for. */
+const char *raft_shunned(const struct raft *r);
 
 enum raft_role raft_role(const struct raft *r);
 const char *

@@ -181,6 +181,7 @@ void snapshot_on_installed(struct raft *r, const struct raft_event *e)
         r->fx->reset_index = index;
         r->fx->reset_term = term;
         r->forked_term = 0;
+        r->shunned[0] = '\0';
         if (!member_reset(r, c)) return;
     }
     trace(r, TRACE_SNAPSHOT_INSTALLED, "", index, term);

@@ -9,15 +9,15 @@
 #define SEE "docs/operations.md, \"Damaged data\""
 
 /* What a file says that is in the data directory, or beside its log; 0: nothing. */
-static uint64_t belong_number(struct io *io, const char *data_dir, bool of_log, const char *name)
+static uint64_t belong_number(struct io *io, const char *data_dir, bool of_log,
+                              const char *name)
 {
     char dir[IDENTITY_DIR_MAX];
     uint64_t id;
     bool bare;
 
     identity_log_dir(dir, data_dir);
-    return identity_look(io, of_log ? dir : data_dir, name, &id, &bare, NULL) ? 0
-                                                                                    : id;
+    return identity_look(io, of_log ? dir : data_dir, name, &id, &bare, NULL) ? 0 : id;
 }
 
 static enum err belong_note(struct io *io, const char *data_dir, const char *name,
@@ -89,16 +89,18 @@ enum err belong_together(const struct restarted *r, const struct restart_options
                          const struct wal_found *found, struct why *why)
 {
     const struct snapshot_meta *snap = &r->snapshot;
-    uint64_t applied, term;
+    uint64_t applied, term, in_log;
     bool has_applied, of_snapshot;
 
     if (found->last < found->first ||
-        (snap->index > 0 && belong_number(o->io, o->data_dir, true, ANNOUNCED) >= snap->index))
+        (snap->index > 0 &&
+         belong_number(o->io, o->data_dir, true, ANNOUNCED) >= snap->index))
         return ERR_OK;
     blame_look(o->io, o->data_dir, &applied, &term);
-    has_applied = term != 0 && raft_term_of(r->raft, applied) == term;
+    in_log = raft_term_of(r->raft, applied);
+    has_applied = term != 0 && in_log == term;
     /* A log goes on in a later term only with all that was committed before. */
-    if (applied > snap->index && term != 0 && !has_applied &&
+    if ((applied > snap->index || in_log != 0) && term != 0 && !has_applied &&
         raft_last_term(r->raft) > term)
         return why_set(
             why, ERR_INVALID,

@@ -6,6 +6,8 @@ import shutil
 
 import pytest
 
+QUICK = ["-raft-heartbeat-timeout", "500ms", "-raft-election-timeout", "500ms", "-raft-leader-lease-timeout", "500ms"]
+
 
 def write(node, *values):
     for value in values:
@@ -99,7 +101,15 @@ def test_the_log_of_a_copy_does_not_pass_by_its_later_term(node, snapshots):
     assert values(node.start()) == list(range(1, 31))
 
 
-def test_a2_one_member_with_the_snapshot_of_a_copy_takes_nobody_with_it(cluster, brisk):
+def test_log_and_snapshots_of_a_copy_are_told_by_what_was_applied(node):
+    copy, = fork([write(node.start(), 1)], lambda: write(snapshot(write(restart_until_later(node), *[0] * 9)), 0))
+    swap(write(node.start(), 2).kill().in_data("snapshots"), os.path.join(copy, "snapshots"))
+    refused(node, "wal", copy, "the log has gone on without it")
+
+
+@pytest.fixture
+def parted(cluster):
+    """Three voters that have 1 and 2, and are stopped.  Where their copies lie, which have other rows, and a later term."""
     def start():
         for node in cluster.nodes:
             node.launch()
@@ -108,15 +118,34 @@ def test_a2_one_member_with_the_snapshot_of_a_copy_takes_nobody_with_it(cluster,
         return cluster.leader()
 
     def go_on():
-        write(start(), *[0] * 30)
+        before = term(start())
+        while term(cluster.leader()) <= before + 300:  # more than three nodes leap at their first campaigns
+            for node in cluster.nodes:
+                node.kill()
+            start()
+        write(cluster.leader(), *[0] * 30)
         cluster.wait_same("SELECT x FROM t")
         snapshot(cluster[3])
 
-    write(cluster.start(3)[1], 1)
+    write(cluster.start(3, *QUICK)[1], 1)
     cluster.wait_same("SELECT x FROM t")
+    for node in cluster.nodes:
+        node.flags = QUICK
     copies = fork(cluster.nodes, go_on)
     write(start(), 2)
     cluster.wait_same("SELECT x FROM t")
-    refused(cluster[3].kill(), "snapshots", copies[2], "does not lead to the snapshot")
-    cluster[3].start()
-    assert cluster.wait_same("SELECT x FROM t") == [[1], [2]]
+    for node in cluster.nodes:
+        node.kill()
+    return copies
+
+
+def test_a2_a_member_that_is_a_copy_takes_nobody_with_it(cluster, parted):
+    first, second, third = cluster.nodes
+    refused(third, "snapshots", parted[2], "does not lead to the snapshot")
+    swap(third.data, parted[2])
+    first.launch()
+    third.launch()  # only it can be elected
+    first.wait_readyz("has acknowledged writes that node 3 lacks")
+    write(second.start(), 3)
+    assert cluster.wait_same("SELECT x FROM t") == [[1], [2], [3]]
+    assert os.path.exists(third.in_data("outvoted.sqlite")) and not os.path.exists(first.in_data("outvoted.sqlite"))
