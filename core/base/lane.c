@@ -37,7 +37,7 @@ static void *lane_main(void *arg)
     int wait_ms;
 
     here = l;
-    wait_ms = l->o.begin(l->o.owner);
+    wait_ms = l->o.begin ? l->o.begin(l->o.owner) : LANE_NO_MATTER;
     for (;;) {
         struct mail *mail = mailbox_wait(l->box, wait_ms);
 

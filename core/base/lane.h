@@ -27,8 +27,8 @@ struct lane_options {
      * now.  NULL: nothing has, but as many ms have passed as the last turn returned.
      * LANE_NO_MATTER: wait for mail. */
     int (*turn)(void *owner, struct mail *mail);
-    int (*begin)(
-        void *owner); /* before the first turn, on that thread; returns the same */
+    /* Before the first turn, on that thread; returns the same.  May be NULL. */
+    int (*begin)(void *owner);
     void *owner;
 };
 

@@ -5,10 +5,13 @@
 #include <string.h>
 
 #include "core/base/clock.h"
+#include "core/base/list.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
 #include "core/request/router.h"
 #include "core/sql/text.h"
+#include "gateway/api/route.h"
+#include "gateway/http/aside.h"
 #include "gateway/http/auth.h"
 #include "gateway/http/stream.h"
 
@@ -334,34 +337,79 @@ static bool api_is_bare_sql(const char *body, size_t len)
     return false;
 }
 
+struct reading { /* of a body */
+    struct aside aside;
+    const struct params *params;
+    bool plain;
+    struct json_statements statements; /* the result, or else */
+    struct why why;
+};
+
+static void api_parse(struct aside *a)
+{
+    struct reading *r = LIST_ITEM(a, struct reading, aside);
+    struct buf *body = &a->x->request.body;
+    struct arena *arena = &a->x->arena;
+    enum err e;
+
+    if (r->plain && api_is_plain_text(&a->x->request)) {
+        buf_append_u8(body, 0); /* the SQL's final NUL */
+        e = buf_error(body);
+        if (e)
+            why_set(&r->why, e, "out of memory");
+        else
+            e = json_statement_of_text(&r->statements, (char *)body->data, body->len - 1,
+                                       arena, &r->why);
+    } else if (api_is_bare_sql((const char *)body->data, body->len)) {
+        e = why_set(
+            &r->why, ERR_INVALID,
+            "invalid JSON body: it has to be a list of statements, as [\"SELECT 1\"]%s",
+            r->plain ? ", or SQL with Content-Type: text/plain" : "");
+    } else {
+        e = json_read_statements(&r->statements, (char *)body->data, body->len, arena,
+                                 &r->why);
+    }
+    r->why.code = e;
+}
+
+static void api_on_parsed(struct aside *a)
+{
+    struct http_exchange *x = a->x;
+    struct reading *r = LIST_ITEM(a, struct reading, aside);
+
+    x->handler_state = r;
+    route_find(x->request.path, x->request.path_len)->handler(x, r->params);
+}
+
 bool api_read_statements(struct http_exchange *x, const struct params *p,
                          const struct api_endpoint *endpoint, bool plain,
                          struct json_statements *out)
 {
-    struct buf *body = &x->request.body;
-    struct why why;
-    enum err e;
+    enum { HERE_BYTES = 1 << 20 }; /* take some milliseconds */
+    struct reading here, *r = x->handler_state;
 
-    if (plain && api_is_plain_text(&x->request)) {
-        buf_append_u8(body, 0); /* the SQL's final NUL */
-        e = buf_error(body);
-        why_set(&why, e, "out of memory");
-        if (!e)
-            e = json_statement_of_text(out, (char *)body->data, body->len - 1, &x->arena,
-                                       &why);
-    } else if (api_is_bare_sql((const char *)body->data, body->len)) {
-        e = why_set(
-            &why, ERR_INVALID,
-            "invalid JSON body: it has to be a list of statements, as [\"SELECT 1\"]%s",
-            plain ? ", or SQL with Content-Type: text/plain" : "");
-    } else {
-        e = json_read_statements(out, (char *)body->data, body->len, &x->arena, &why);
+    x->handler_state = NULL;
+    if (r == NULL) {
+        r = x->request.body.len <= HERE_BYTES ? &here : arena_alloc(&x->arena, sizeof *r);
+        if (r == NULL) {
+            http_respond_no_memory(x);
+            return false;
+        }
+        r->aside = (struct aside){.x = x, .work = api_parse, .then = api_on_parsed};
+        r->params = p;
+        r->plain = plain;
+        if (r != &here) {
+            aside_submit(&r->aside);
+            return false;
+        }
+        api_parse(&r->aside);
     }
-    if (e == ERR_NOMEM)
+    *out = r->statements;
+    if (r->why.code == ERR_NOMEM)
         http_respond_no_memory(x);
-    else if (e)
-        api_refuse(x, p, endpoint, e == ERR_INVALID ? 400 : 500, why.text);
-    return !e;
+    else if (r->why.code)
+        api_refuse(x, p, endpoint, r->why.code == ERR_INVALID ? 400 : 500, r->why.text);
+    return r->why.code == ERR_OK;
 }
 
 bool api_disallowed(struct http_exchange *x, const struct params *p,

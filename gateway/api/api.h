@@ -90,7 +90,8 @@ void api_refuse(struct http_exchange *x, const struct params *p,
                 const struct api_endpoint *endpoint, int status, const char *text);
 
 /* The statements of a body [http-api#statements]; plain: text/plain counts as one.
- * False: x is refused, as api_refuse() has it. */
+ * False: x is refused, as api_refuse() has it.  Or the body is large, and read aside: then the
+ * handler is called once more, so it must not have done anything yet. */
 bool api_read_statements(struct http_exchange *x, const struct params *p,
                          const struct api_endpoint *endpoint, bool plain,
                          struct json_statements *out);

@@ -31,9 +31,11 @@
 #include <unistd.h>
 
 #include "core/base/clock.h"
+#include "core/base/lane.h"
 #include "core/base/logger.h"
 #include "core/base/rand.h"
 #include "gateway/http/app.h"
+#include "gateway/http/aside.h"
 #include "gateway/http/auth.h"
 #include "core/base/process.h"
 #include "gateway/http/conn.h"
@@ -737,6 +739,8 @@ void server_source_leave(struct source *s)
 /* Everything but the end of threads that run. */
 static void server_destroy(struct gateway *g, bool queue)
 {
+    lane_stop(g->aside);
+    lane_free(g->aside);
     if (queue) gateway_queue_free(g);
     server_listener_close(g->listener);
     free(g->listener);
@@ -785,6 +789,7 @@ enum err gateway_start(struct gateway **out, const struct gateway_options *o,
         return e;
     }
     e = gateway_queue_start(g, why);
+    if (!e) e = aside_start(&g->aside, why);
     for (unsigned i = 0; !e && i < g->n_threads; i++)
         e = server_thread_run(&g->threads[i], why);
     if (e) {

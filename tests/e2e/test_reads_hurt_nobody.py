@@ -287,3 +287,18 @@ def test_large_values_count_before_they_are_written(cluster):
                 assert "too much memory" in text or "results are too large" in text, text[:200]
         assert node.one(small) == 5000000
         assert node.rss() - before[0] < 150 << 20 and leader.rss() - before[1] < 150 << 20
+
+
+def test_a8_a_large_body_is_not_read_by_a_thread_that_others_need(node):
+    def cpu_aside():
+        for task in glob.glob("/proc/%d/task/*/stat" % node.process.pid):
+            with contextlib.suppress(OSError), open(task, encoding="ascii") as f:
+                name, _, rest = f.read().rpartition(")")
+                if name.endswith("http-aside"):
+                    return sum(map(int, rest.split()[11:13]))
+        return 0
+
+    node.start()
+    assert node.post("/db/query", b'[["SELECT ?",' + b"1e-300," * 1000000 + b"1]]").results[0]["values"] == [[1e-300]]
+    assert cpu_aside() > 0
+    assert node.post("/db/execute", b'["SELECT 1",' + b" " * 2000000 + b"x]").status == 400
