@@ -80,7 +80,7 @@ TEXT("http-ca-cert", http_ca_cert, "", WORKS, "Path to X.509 CA certificate that
 BOOL("http-verify-client", http_verify_client, "", WORKS, "Require a verified certificate of HTTPS clients (mutual TLS)"),
 TEXT("http-verify-common-name", http_verify_common_name, "", WORKS, "Common name a client certificate must have. Needs -http-verify-client"),
 UINT("http-max-header-bytes", http_max_header_bytes, "1052672", WORKS, "Largest header block of a request, in bytes"),
-UINT("http-max-body-bytes", http_max_body_bytes, "268435456", WORKS, "Largest body of a request, in bytes. For loads and boots see -http-max-load-bytes"),
+UINT("http-max-body-bytes", http_max_body_bytes, "268435456", WORKS, "Largest body of a request with statements, in bytes; others may have 65536. For loads and boots see -http-max-load-bytes"),
 UINT("http-max-load-bytes", http_max_load_bytes, "", WORKS, "Bytes that files being uploaded for a load or a boot may take on disk together. If not set, as many as leave room there"),
 UINT("http-max-conns", http_max_conns, "", WORKS, "Connections served at once. One more ends the oldest that has not been let in to anything, or else waits. If not set, as many as open files and half of -http-max-memory allow"),
 UINT("http-max-requests", http_max_requests, "20000", WORKS, "Requests to the database worked on at once; others are answered 503. 0 means no limit"),

@@ -377,6 +377,7 @@ static void api_on_parsed(struct aside *a)
     struct http_exchange *x = a->x;
     struct reading *r = LIST_ITEM(a, struct reading, aside);
 
+    if (x->gone) return;
     x->handler_state = r;
     route_find(x->request.path, x->request.path_len)->handler(x, r->params);
 }

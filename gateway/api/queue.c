@@ -638,8 +638,12 @@ static bool queue_concerns_others(const char *sql)
     return false;
 }
 
-static bool queue_may_concern_others(const struct json_statements *statements)
+/* Of so many bytes.  What is large gains nothing by company, and would take long to look through. */
+static bool queue_may_concern_others(const struct json_statements *statements, size_t len)
 {
+    enum { LARGE = 1 << 20 };
+
+    if (len > LARGE) return true;
     for (size_t i = 0; i < statements->n; i++)
         if (queue_concerns_others(statements->list[i]->sql)) return true;
     return false;
@@ -674,9 +678,10 @@ static struct entry *queue_entry_new(struct http_exchange *x, const struct param
         budget_share_end(&memory);
         return NULL;
     }
-    *e = (struct entry){.statements = statements->n,
-                        .memory = memory,
-                        .alone = has_options || queue_may_concern_others(statements)};
+    *e =
+        (struct entry){.statements = statements->n,
+                       .memory = memory,
+                       .alone = has_options || queue_may_concern_others(statements, len)};
     list_init(&e->link);
     e->mail.deliver = queue_take;
     e->len = len;

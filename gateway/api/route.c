@@ -258,19 +258,29 @@ struct admission { /* in the exchange's arena */
     bool now; /* gateway_admit() has not returned */
 };
 
+/* What has neither statements nor a file has a few names, which jansson makes a tree of on this
+ * thread: seventy times their size, and counted nowhere [T3]. */
+static uint64_t route_body_max(const struct route *r, const struct gateway_options *o)
+{
+    enum { NAMES_BYTES = 64 << 10 };
+
+    if (r->body == HTTP_BODY_FILE)
+        return o->limits.load_bytes ? o->limits.load_bytes : UINT64_MAX;
+    return route_is_work(r) || o->limits.body_bytes < NAMES_BYTES ? o->limits.body_bytes
+                                                                  : NAMES_BYTES;
+}
+
 static void route_admit(struct http_exchange *x, void *arg)
 {
     struct admission *a = arg;
     const struct gateway_options *o = &x->thread->gateway->options;
-    uint64_t load_max = o->limits.load_bytes ? o->limits.load_bytes : UINT64_MAX;
 
     if (route_is_allowed(x, a->route) && route_has_method(x, a->route)) {
         enum http_body_kind kind = route_body_of(x, a->route);
 
         route_let_in(x, a->route);
         if (kind != HTTP_BODY_NONE)
-            *a->rule = (struct http_body_rule){
-                kind, kind == HTTP_BODY_FILE ? load_max : o->limits.body_bytes};
+            *a->rule = (struct http_body_rule){kind, route_body_max(a->route, o)};
     }
     if (!a->now) http_admitted(x);
 }

@@ -5,60 +5,84 @@
 
 #include "core/base/list.h"
 #include "gateway/api/api.h"
+#include "gateway/http/aside.h"
 
 static const struct api_endpoint endpoint = {API_OTHER, "sql", API_JSON};
 
 /* It may be twelve times as large as the request, and counts until it has been sent. */
-struct sql_body {
+struct sql_body { /* in the exchange's arena */
+    struct aside aside;
+    const struct api_call *call;
     struct buf buf;
-    struct share *memory; /* the exchange's ... */
-    uint64_t held;        /* ... and what that covered before */
+    uint64_t held; /* what the exchange's share covered before */
 };
 
 static bool sql_may_hold(struct buf *b, size_t bytes)
 {
     struct sql_body *body = LIST_ITEM(b, struct sql_body, buf);
 
-    return bytes <= BUDGET_SMALL || budget_share_cover(body->memory, body->held + bytes);
+    return bytes <= BUDGET_SMALL ||
+           budget_share_cover(&body->aside.x->memory, body->held + bytes);
 }
 
-static void sql_answer(struct api_call *a)
+static void sql_write(struct aside *aside)
 {
+    struct sql_body *body = LIST_ITEM(aside, struct sql_body, aside);
+    const struct api_call *a = body->call;
     const struct request_analyze *c = &a->c.analyze;
-    struct sql_body body = {.memory = &a->x->memory, .held = a->x->memory.held};
     struct json j;
 
-    if (c->base.why.code) {
-        errors_respond_failed(a->x, a->params, a->endpoint, &c->base);
-        return;
-    }
-    buf_init(&body.buf, 0);
-    body.buf.may_hold = sql_may_hold;
-    json_init(&j, &body.buf, params_has(a->params, PARAM_pretty));
+    buf_init(&body->buf, 0);
+    body->buf.may_hold = sql_may_hold;
+    json_init(&j, &body->buf, params_has(a->params, PARAM_pretty));
     json_open(&j, '{');
     json_key(&j, "results");
     json_open(&j, '[');
-    for (size_t i = 0; i < c->n && !buf_error(&body.buf); i++) {
+    for (size_t i = 0; i < c->n && !buf_error(&body->buf); i++) {
         json_item(&j);
         json_open(&j, '{');
         json_key(&j, "original");
-        json_put_cstring(&body.buf, c->sql[i]);
+        json_put_cstring(&body->buf, c->sql[i]);
         json_key(&j, c->errors[i][0] ? "error" : "rewritten");
-        json_put_cstring(&body.buf, c->errors[i][0] ? c->errors[i] : c->sql[i]);
+        json_put_cstring(&body->buf, c->errors[i][0] ? c->errors[i] : c->sql[i]);
         json_close(&j, '}');
     }
     json_close(&j, ']');
     if (params_has(a->params, PARAM_timings)) {
         json_key(&j, "time");
-        json_put_seconds(&body.buf, api_elapsed_ns(a->x));
+        json_put_seconds(&body->buf, api_elapsed_ns(a->x));
     }
     json_close(&j, '}');
-    if (buf_error(&body.buf) == ERR_TOO_BIG) http_set_poor(a->x, body.buf.cap);
-    if (buf_error(&body.buf))
-        http_respond_no_memory(a->x);
+}
+
+static void sql_respond(struct aside *aside)
+{
+    struct buf *body = &LIST_ITEM(aside, struct sql_body, aside)->buf;
+
+    if (buf_error(body) == ERR_TOO_BIG) http_set_poor(aside->x, body->cap);
+    if (buf_error(body))
+        http_respond_no_memory(aside->x);
     else
-        api_respond_json(a->x, API_JSON, &body.buf);
-    buf_fini(&body.buf);
+        api_respond_json(aside->x, API_JSON, body);
+    buf_fini(body);
+}
+
+static void sql_answer(struct api_call *a)
+{
+    struct http_exchange *x = a->x;
+    struct sql_body *body = arena_alloc(&x->arena, sizeof *body);
+
+    if (a->c.base.why.code) {
+        errors_respond_failed(x, a->params, a->endpoint, &a->c.base);
+    } else if (body == NULL) {
+        http_respond_no_memory(x);
+    } else {
+        *body =
+            (struct sql_body){.aside = {.x = x, .work = sql_write, .then = sql_respond},
+                              .call = a,
+                              .held = x->memory.held};
+        aside_submit(&body->aside);
+    }
 }
 
 void api_sql(struct http_exchange *x, const struct params *p)

@@ -11,7 +11,7 @@ static void aside_deliver(struct mail *m, void *thread)
     struct http_exchange *x = a->x;
 
     (void)thread;
-    if (!x->gone) a->then(a);
+    a->then(a);
     http_release(x);
 }
 

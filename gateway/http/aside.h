@@ -15,7 +15,7 @@ struct aside { /* in the exchange's arena */
     struct mail mail;
     struct http_exchange *x;
     void (*work)(struct aside *a); /* on that thread; x belongs to it meanwhile */
-    void (*then)(struct aside *a); /* on x's again, unless its client has left */
+    void (*then)(struct aside *a); /* on x's again, also if its client has left */
 };
 
 /* Its thread runs.  Ended by lane_stop() and lane_free(), when no exchange is left. */

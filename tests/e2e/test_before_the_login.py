@@ -292,3 +292,10 @@ def test_t3_answers_that_nobody_takes_are_counted(node):
     for c in held:
         c.s.close()
     wait_until(lambda: node.get("/metrics").status == 200, "it to be given back")
+
+
+@pytest.mark.parametrize("method, path", [("POST", "/join"), ("POST", "/notify"), ("DELETE", "/remove"), ("POST", "/leader")])
+def test_t3_a_body_of_names_is_small(node, method, path):
+    node.start()
+    assert node.raw(b"%s %s HTTP/1.1\r\nHost: x\r\nContent-Length: 65537\r\n\r\n" % (method.encode(), path.encode()),
+                    half_close=True).startswith(b"HTTP/1.1 413")
