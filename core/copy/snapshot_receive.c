@@ -200,6 +200,13 @@ static bool receive_answer(struct incoming *x)
     return net_call_send(x->call, &reply.base) == ERR_OK;
 }
 
+static bool receive_is_shunned(const struct incoming *x)
+{
+    return !x->answered &&
+           raft_shuns_snapshot(x->way.s->o.raft, net_call_peer(x->call)->hello.node_id,
+                               &x->meta.terms, x->meta.index, &x->meta.config);
+}
+
 static void receive_next(struct incoming *x)
 {
     x->busy = false;
@@ -208,6 +215,10 @@ static void receive_next(struct incoming *x)
         receive_leave(x);
     else if (x->why.code)
         receive_refuse(x, x->why.code, x->why.text);
+    else if (receive_is_shunned(x))
+        receive_refuse(
+            x, ERR_CONFLICT,
+            "it lacks writes that were acknowledged here, and no majority follows it");
     else if (!receive_answer(x))
         receive_refuse(x, ERR_BUSY, "cannot answer");
     else

@@ -341,6 +341,20 @@ static void take_go(struct way *w)
     }
 }
 
+/* Not while some member could not read that. */
+static void take_note_terms(struct take *t)
+{
+    const struct snapshots_options *o = &t->way.s->o;
+    struct snapshot_meta newest;
+
+    if (*o->rules < DB_RULES_SNAPSHOTS_HAVE_TERMS) return;
+    if (snapshot_newest(o->store, &newest) == ERR_OK) {
+        if (newest.index == raft_snapshot_index(o->raft)) t->meta.terms = newest.terms;
+        snapshot_meta_fini(&newest);
+    }
+    raft_add_terms(o->raft, &t->meta.terms, t->meta.index);
+}
+
 /* What it will stand for. */
 static enum err take_describe(struct take *t, struct why *why)
 {
@@ -360,6 +374,7 @@ static enum err take_describe(struct take *t, struct why *why)
     e = raft_config_copy(&t->meta.config, c);
     if (e) return why_set(why, e, "out of memory");
     t->meta.config.index = c->index;
+    take_note_terms(t);
     return ERR_OK;
 }
 

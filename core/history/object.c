@@ -149,7 +149,7 @@ static enum err object_put_head(struct object_writer *w, const struct object_hea
         struct blob *meta;
 
         raft_config_init(&bare.config);
-        bare.cluster_id = 0;
+        bare.cluster_id = bare.terms.n = 0;
         meta = snapshot_meta_encode(&bare);
         if (meta == NULL) return object_no_memory(why);
         buf_append(&w->block, meta->data, meta->len);

@@ -258,6 +258,7 @@ static enum err node_new_snapshots(struct node *n, uint64_t last_changed, struct
                                   .peers = n->peers,
                                   .rand = &n->rand,
                                   .cluster_id = &n->cluster_id,
+                                  .rules = &n->rules.known,
                                   .last_changed = last_changed,
                                   .damaged = n->damaged_snapshot};
 

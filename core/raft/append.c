@@ -167,16 +167,15 @@ static uint64_t append_term_at_commit(const struct raft *r, const struct raft_me
  * put back and nobody was left who could tell [operations#when-a-majority-is-lost].  There
  * are two histories then, and ours must not go on with its entries.  Its goes on once a
  * majority follows it: to be elected a later term is enough, and proves nothing.  Of data of another origin nothing was committed here. */
-static void append_look_for_fork(struct raft *r, const struct raft_message *m)
+void append_look_for_fork(struct raft *r, const char *leader, uint64_t theirs)
 {
-    uint64_t theirs = append_term_at_commit(r, m);
-
     if (r->commit == 0 || theirs == 0 || theirs == entries_term(&r->log, r->commit))
         return;
     if (r->forked_term == r->term) return;
-    trace(r, TRACE_FORKED, m->from, r->commit, entries_term(&r->log, r->commit));
+    trace(r, TRACE_FORKED, leader, r->commit, entries_term(&r->log, r->commit));
     r->forked_term = r->term;
-    raft_copy_id(r->shunned, m->from);
+    /* Who takes itself for the only voter would lead again at once, and depose the others' leader. */
+    raft_copy_id(r->shunned, member_alone(r) ? "" : leader);
 }
 
 /* Such a leader gets no answer until it has committed an entry of its own term without us.  If
@@ -224,7 +223,8 @@ void append_on_message(struct raft *r, const struct raft_message *m)
     r->heard_origin = m->origin;
     r->heard_commit = m->commit;
     r->heard_commit_ms = r->in_touch_ms;
-    if (!member_of_other_origin(r, m->origin)) append_look_for_fork(r, m);
+    if (!member_of_other_origin(r, m->origin))
+        append_look_for_fork(r, m->from, append_term_at_commit(r, m));
     if (append_shuns(r, m)) return;
     if (append_is_superseded(r, m->origin)) {
         append_superseded(r, m);

@@ -64,10 +64,6 @@ static inline bool raft_mutated(enum raft_mutations m)
 
 /* --- the log (entries.c) ------------------------------------------------------------ */
 
-struct raft_run { /* consecutive entries of one term */
-    uint64_t first, term;
-};
-
 /*
  *      dropped     only on disk      cached
  *    |---------|-----------------|-----------|
@@ -366,6 +362,8 @@ void append_refuse_stale(struct raft *r, const struct raft_message *m);
 void append_on_part(struct raft *r, const char *peer);
 /* The leader, whose data are of that origin, has others than we: a snapshot of it takes
  * the place of all that is here. */
+/* theirs: the term of what the leader has where our commit index is; 0: not known. */
+void append_look_for_fork(struct raft *r, const char *leader, uint64_t theirs);
 bool append_is_superseded(const struct raft *r, uint64_t origin);
 
 void snapshot_wanted(struct raft *r,

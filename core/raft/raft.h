@@ -102,6 +102,18 @@ struct raft_config {
     uint64_t origin, old_last;
 };
 
+struct raft_run { /* consecutive entries of one term */
+    uint64_t first, term;
+};
+
+/* Of the entries that a snapshot stands for, as far back as there is room.  So it can be told
+ * from one of another history, as a log can. */
+enum { RAFT_TERMS_MAX = 128 };
+struct raft_terms {
+    uint32_t n;
+    struct raft_run at[RAFT_TERMS_MAX]; /* in order; the last ends with the snapshot */
+};
+
 void raft_config_init(struct raft_config *c);
 void raft_config_fini(struct raft_config *c);
 /* to has been initialised; what it held is replaced, or kept on ERR_NOMEM. */
@@ -502,6 +514,12 @@ bool raft_is_turned_away(const struct raft *r);
 /* Does this term's leader lack what was committed here?  Only if old copies of disks were
  * put back, and a majority has forgotten it. */
 bool raft_is_forked(const struct raft *r);
+/* Those of the newest snapshot become those of one at index. */
+void raft_add_terms(const struct raft *r, struct raft_terms *t, uint64_t index);
+/* That leader sends a snapshot with these, of this index and configuration.  True: it has to be
+ * refused, as its sender is shunned. */
+bool raft_shuns_snapshot(struct raft *r, const char *leader, const struct raft_terms *t,
+                         uint64_t index, const struct raft_config *c);
 /* Who was elected with such a log, but has shown no majority that follows it, and nobody else has
  * since; "" = nobody.  It is neither followed nor voted for. */
 const char *raft_shunned(const struct raft *r);

@@ -97,6 +97,7 @@ static void snapshot_reply(struct raft *r, const char *to, uint64_t sent_ms,
 
 void snapshot_on_offer(struct raft *r, const struct raft_message *m)
 {
+    if (r->shunned[0] && r->forked_term == r->term) return;
     election_on_leader(r, m);
     if (m->snap_index <= r->commit && !append_is_superseded(r, m->origin)) {
         snapshot_reply(r, m->from, m->sent_ms, m->read);
@@ -109,7 +110,29 @@ void snapshot_on_offer(struct raft *r, const struct raft_message *m)
     r->fx->offered.term = m->snap_term;
 }
 
+bool raft_shuns_snapshot(struct raft *r, const char *leader, const struct raft_terms *t,
+                         uint64_t index, const struct raft_config *c)
+{
+    uint64_t theirs = 0;
+
+    if (r->role == RAFT_LEADER || member_of_other_origin(r, c->origin)) return false;
+    for (uint32_t i = 0; i < t->n && t->at[i].first <= r->commit && r->commit <= index;
+         i++)
+        theirs = t->at[i].term;
+    append_look_for_fork(r, leader, theirs);
+    return r->shunned[0] && r->forked_term == r->term;
+}
+
 /* --- our own ------------------------------------------------------------------------ */
+
+void raft_add_terms(const struct raft *r, struct raft_terms *t, uint64_t index)
+{
+    for (size_t i = 0; i < r->log.n_runs && r->log.runs[i].first <= index; i++) {
+        if (t->n > 0 && r->log.runs[i].term <= t->at[t->n - 1].term) continue;
+        if (t->n == RAFT_TERMS_MAX) memmove(t->at, t->at + 1, --t->n * sizeof *t->at);
+        t->at[t->n++] = r->log.runs[i];
+    }
+}
 
 static void snapshot_drop_upto(struct raft *r, uint64_t base)
 {

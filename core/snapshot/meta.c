@@ -8,6 +8,7 @@
  *       state length 4, then the state
  *       1 if there is an extra, else 0; its length 4, then the extra
  *       config length 4, then the config as raft encodes it, then its index 8
+ *       since version 3: the number of terms 4, then of each its first index 8, and itself 8
  *       crc32c of all above 4
  */
 #include <inttypes.h>
@@ -22,8 +23,9 @@
 
 static const char magic[8] = {'R', 'Q', 'S', 'N', 'M', 'E', 'T', 'A'};
 
-/* Version 1 was written by a build that counted other things into its effect hash. */
-enum { META_VERSION = 2 };
+/* Version 1 was written by a build that counted other things into its effect hash.
+ * Without terms it is version 2. */
+enum { META_VERSION = 3 };
 
 void snapshot_meta_init(struct snapshot_meta *m)
 {
@@ -124,7 +126,7 @@ static void meta_encode(struct buf *b, const struct snapshot_meta *m,
     size_t id_len = strnlen(m->id, sizeof m->id - 1);
 
     buf_append(b, magic, sizeof magic);
-    meta_add32(b, META_VERSION);
+    meta_add32(b, META_VERSION - (m->terms.n == 0));
     meta_add64(b, m->index);
     meta_add64(b, m->term);
     meta_add64(b, m->time_ns);
@@ -142,6 +144,11 @@ static void meta_encode(struct buf *b, const struct snapshot_meta *m,
     meta_add32(b, config->len);
     buf_append(b, config->data, config->len);
     meta_add64(b, m->config.index);
+    if (m->terms.n > 0) meta_add32(b, m->terms.n);
+    for (uint32_t i = 0; i < m->terms.n; i++) {
+        meta_add64(b, m->terms.at[i].first);
+        meta_add64(b, m->terms.at[i].term);
+    }
     if (!buf_error(b)) meta_add32(b, crc32c(0, b->data, b->len));
 }
 
@@ -196,7 +203,18 @@ static bool meta_read_fields(struct snapshot_meta *m, struct reader *r,
     *config_len = read_le32(r);
     *config = read_bytes(r, *config_len);
     m->config.index = read_le64(r);
-    return !r->failed && reader_left(r) == 0;
+    return !r->failed;
+}
+
+static bool meta_read_terms(struct raft_terms *t, struct reader *r)
+{
+    t->n = read_le32(r);
+    if (t->n == 0 || t->n > RAFT_TERMS_MAX) return false;
+    for (uint32_t i = 0; i < t->n; i++) {
+        t->at[i].first = read_le64(r);
+        t->at[i].term = read_le64(r);
+    }
+    return !r->failed;
 }
 
 enum err snapshot_meta_decode(struct snapshot_meta *m, const void *data, size_t len,
@@ -219,7 +237,9 @@ enum err snapshot_meta_decode(struct snapshot_meta *m, const void *data, size_t 
     snapshot_meta_init(&got);
     reader_init(&r, bytes + sizeof magic + 4, len - sizeof magic - 8);
     if (get_le32(bytes + 8) == 0 ||
-        !meta_read_fields(&got, &r, &config, &config_len, &extra, &extra_len))
+        !meta_read_fields(&got, &r, &config, &config_len, &extra, &extra_len) ||
+        (get_le32(bytes + 8) >= 3 && !meta_read_terms(&got.terms, &r)) ||
+        reader_left(&r) > 0)
         return why_set(why, ERR_CORRUPT, "the snapshot's description is malformed");
     if (get_le32(bytes + 8) == 1) got.effect_hash = 0;
     if (extra != NULL) {

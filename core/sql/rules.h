@@ -225,6 +225,8 @@ enum {
     /* What is noted of a script's tables and savepoints counts whenever it is gone through, and
      * the budget may end between two tables. */
     DB_RULES_SCRIPT_NOTES_COUNT = 13,
+    /* Who knows these can read a snapshot that tells the terms of its entries. */
+    DB_RULES_SNAPSHOTS_HAVE_TERMS = 13,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

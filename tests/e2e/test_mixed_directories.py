@@ -6,6 +6,8 @@ import shutil
 
 import pytest
 
+from conftest import wait_until
+
 QUICK = ["-raft-heartbeat-timeout", "500ms", "-raft-election-timeout", "500ms", "-raft-leader-lease-timeout", "500ms"]
 
 
@@ -15,8 +17,8 @@ def write(node, *values):
     return node
 
 
-def snapshot(node):
-    assert node.post("/snapshot").status == 200
+def snapshot(node, params=""):
+    assert node.post("/snapshot" + params).status == 200
     return node
 
 
@@ -107,8 +109,8 @@ def test_log_and_snapshots_of_a_copy_are_told_by_what_was_applied(node):
     refused(node, "wal", copy, "the log has gone on without it")
 
 
-@pytest.fixture
-def parted(cluster):
+@pytest.fixture(params=["", "?trailing_logs=1"], ids=["whole log", "snapshot alone"])
+def parted(cluster, request):
     """Three voters that have 1 and 2, and are stopped.  Where their copies lie, which have other rows, and a later term."""
     def start():
         for node in cluster.nodes:
@@ -123,9 +125,11 @@ def parted(cluster):
             for node in cluster.nodes:
                 node.kill()
             start()
+        for _ in range(6 if request.param else 0):  # the log is let go by whole files
+            cluster.leader().write(["SELECT ?", os.urandom(4000000).hex()])
         write(cluster.leader(), *[0] * 30)
         cluster.wait_same("SELECT x FROM t")
-        snapshot(cluster[3])
+        snapshot(cluster[3], request.param)
 
     write(cluster.start(3, *QUICK)[1], 1)
     cluster.wait_same("SELECT x FROM t")
@@ -139,13 +143,34 @@ def parted(cluster):
     return copies
 
 
-def test_a2_a_member_that_is_a_copy_takes_nobody_with_it(cluster, parted):
+def test_a2_a_member_that_is_a_copy_takes_nobody_with_it(cluster, parted, request):
     first, second, third = cluster.nodes
-    refused(third, "snapshots", parted[2], "does not lead to the snapshot")
     swap(third.data, parted[2])
     first.launch()
     third.launch()  # only it can be elected
     first.wait_readyz("has acknowledged writes that node 3 lacks")
+    if "alone" in request.node.name:
+        first.wait_log("lacks writes that were acknowledged here")
     write(second.start(), 3)
     assert cluster.wait_same("SELECT x FROM t") == [[1], [2], [3]]
     assert os.path.exists(third.in_data("outvoted.sqlite")) and not os.path.exists(first.in_data("outvoted.sqlite"))
+
+
+def test_a2_an_image_of_the_only_voter_deposes_no_leader_again_and_again(cluster):
+    image = write(cluster.add(*QUICK), 1)
+    wait_until(lambda: os.path.exists(image.in_data("cluster-secret")), "its secret")
+    shutil.copytree(image.kill().data, image.data + "-image")
+    image.start()
+    others = cluster.start(3, *QUICK).nodes[1:]
+    write(others[0], 2)
+    cluster.wait_same("SELECT x FROM t")
+    swap(image.kill().data, image.data + "-image")
+    for node in others:
+        node.kill().flags = QUICK
+    write(image.start(), *[0] * 40).kill()
+    for node in others:
+        node.launch()
+    write(others[0].wait_ready(), 3)
+    image.launch().wait_log("look there for writes that are missed")
+    assert cluster.wait_same("SELECT x FROM t") == [[1], [2], [3]]
+    assert image.log().count("is now Leader") <= 6, image.log()
