@@ -542,7 +542,7 @@ static void a_description_survives_its_encoding(void **state)
         b->data[n] ^= 0x10;
         assert_true(same_meta(&back, &i)); /* untouched */
     }
-    b->data[8] = 3;
+    b->data[8] = 4;
     assert_int_equal(snapshot_meta_decode(&back, b->data, b->len, NULL), ERR_UNSUPPORTED);
     blob_unref(b);
     snapshot_meta_fini(&m);
