@@ -5,8 +5,8 @@
  * Against those who make us work for nothing: a stream that is reset early, by the client
  * or by us for a fault of its own, costs it from an allowance (rapid reset,
  * CVE-2023-44487 and CVE-2025-8671), header lists are counted while they are decoded,
- * each and all together, and a block that never ends is cut (HPACK and CONTINUATION
- * bombs), and nghttp2 itself bounds the answers to PING and SETTINGS.  All that it
+ * each, all together and against their bytes on the wire, and a block that never ends is
+ * cut (HPACK and CONTINUATION bombs), and nghttp2 itself bounds the answers to PING and SETTINGS.  All that it
  * allocates counts as the connection's.
  */
 #include "gateway/http/http2.h"
@@ -34,9 +34,14 @@ enum {
     RESETS_BURST = 500,      /* streams a client may reset at once ... */
     RESETS_PER_S = 33,       /* ... and in the long run */
     SETTINGS_MAX = 6 * 64,   /* bytes of HTTP2-Settings */
-    BLOCK_FACTOR = 2,    /* a header block on the wire, against the limit of its list */
-    LISTS_FACTOR = 2,    /* all lists of a connection, against that */
-    FIELD_OVERHEAD = 32, /* RFC 9113, 6.5.2 */
+    BLOCK_FACTOR = 2, /* a header block on the wire, against the limit of its list */
+    LISTS_FACTOR = 2, /* all lists of a connection, against that */
+    /* A list is larger than its block by what the tables of HPACK hold, twice over, and by
+     * a factor that the shortest fields reach.  Only who names a field again and again gets
+     * further. */
+    TABLES_BYTES = 16 * 1024,
+    DECODED_FACTOR = 12,
+    FIELD_OVERHEAD = 32,     /* RFC 9113, 6.5.2 */
     RESPONSE_FIELDS = 10 + 8 /* ours, two of them with authentication, and a handler's */
 };
 
@@ -282,7 +287,9 @@ static int http2_on_header(nghttp2_session *session, const nghttp2_frame *frame,
 
     (void)flags;
     h->list_bytes += size;
-    if (h->list_bytes > BLOCK_FACTOR * max) return NGHTTP2_ERR_CALLBACK_FAILURE;
+    if (h->list_bytes > BLOCK_FACTOR * max ||
+        h->list_bytes > TABLES_BYTES + DECODED_FACTOR * frame->hd.length)
+        return NGHTTP2_ERR_CALLBACK_FAILURE;
     if (!e || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
         return 0; /* refused, or a trailer */
     e->headers_size += size;

@@ -124,26 +124,15 @@ def test_a_refusal_that_waits_does_not_hold_up_the_end(guarded):
     assert set(results) <= {401, 429}
 
 
-def bombs(node, streams):
-    """A connection whose few bytes stand for a megabyte of headers in each stream."""
-    c = frames.Client(node.http)
+@pytest.mark.parametrize("times, served", [(3, True), (250, False)])
+def test_t3_a_few_bytes_of_headers_do_not_stand_for_megabytes(guarded, times, served):
+    """Neither of memory nor of work: the first such list ends the connection."""
     big = b"\x40" + frames.text("x") + frames.text("y" * 4000)  # kept in the table of HPACK; \xbe refers to it
-    head = b"".join(frames.field(n, v) for n, v in [(":method", "POST"), (":scheme", "http"), (":path", "/db/load"),
-                                                    (":authority", "x")])
-    for i in range(streams):
-        c.send(frames.frame(frames.HEADERS, frames.END_HEADERS, 2 * i + 1, head + (b"" if i else big) + b"\xbe" * 250))
-    c.send(frames.frame(frames.PING, 0, 0, b"12345678"))
-    c.until(lambda kind, *_: kind == frames.PING)  # it has looked at all of them
-    return c
-
-
-def test_t3_a_few_bytes_of_headers_do_not_pin_megabytes(guarded):
-    before = guarded.rss()
-    held = [bombs(guarded, 128) for _ in range(8)]  # a gigabyte
-    assert guarded.rss() - before < 100 << 20
+    with frames.Client(guarded.http) as c:
+        for stream, more in [(1, big), (3, b"\xbe" * times)]:
+            c.send(frames.frame(frames.HEADERS, frames.END_STREAM | frames.END_HEADERS, stream, frames.request() + more))
+        assert bool(c.until(lambda kind, _, stream, *__: (kind, stream) == (frames.HEADERS, 3))[1]) == served
     assert guarded.post("/db/execute", ["SELECT 1"]).status == 200
-    for c in held:
-        c.s.close()
 
 
 @pytest.mark.parametrize("addresses", [1, 20])
