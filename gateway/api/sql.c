@@ -32,7 +32,6 @@ static void sql_write(struct aside *aside)
     const struct request_analyze *c = &a->c.analyze;
     struct json j;
 
-    buf_init(&body->buf, 0);
     body->buf.may_hold = sql_may_hold;
     json_init(&j, &body->buf, params_has(a->params, PARAM_pretty));
     json_open(&j, '{');
@@ -69,6 +68,7 @@ static void sql_respond(struct aside *aside)
 
 static void sql_answer(struct api_call *a)
 {
+    enum { HERE_BYTES = 256 * 1024 }; /* take some milliseconds */
     struct http_exchange *x = a->x;
     struct sql_body *body = arena_alloc(&x->arena, sizeof *body);
 
@@ -81,7 +81,13 @@ static void sql_answer(struct api_call *a)
             (struct sql_body){.aside = {.x = x, .work = sql_write, .then = sql_respond},
                               .call = a,
                               .held = x->memory.held};
-        aside_submit(&body->aside);
+        buf_init(&body->buf, 0);
+        if (x->bytes > HERE_BYTES) {
+            aside_submit(&body->aside);
+            return;
+        }
+        sql_write(&body->aside);
+        sql_respond(&body->aside);
     }
 }
 

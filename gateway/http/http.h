@@ -13,6 +13,7 @@
 #ifndef GATEWAY_HTTP_HTTP_H
 #define GATEWAY_HTTP_HTTP_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -90,7 +91,8 @@ struct http_exchange {
         struct http_exchange *x); /* may be NULL; the client left before the answer */
     const char *request_id; /* in logs, and sent back; NULL = it has none (observe.h) */
     uint8_t endpoint;       /* for observe.c */
-    bool gone, answered;
+    atomic_bool gone;       /* work that is done aside looks at it, too */
+    bool answered;
     bool own_page;               /* no page of others asks: known before the body */
     bool has_credentials;        /* the next two are set; auth.c's */
     const char *user, *password; /* NULL = none */

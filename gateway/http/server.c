@@ -739,8 +739,7 @@ void server_source_leave(struct source *s)
 /* Everything but the end of threads that run. */
 static void server_destroy(struct gateway *g, bool queue)
 {
-    lane_stop(g->aside);
-    lane_free(g->aside);
+    aside_end(g->aside);
     if (queue) gateway_queue_free(g);
     server_listener_close(g->listener);
     free(g->listener);

@@ -75,7 +75,7 @@ struct gateway {
     unsigned n_threads;
     struct queue *queue;       /* owned; of writes, see gateway_queue_start() */
     struct listener *listener; /* owned */
-    struct lane *aside;        /* owned; see aside.h */
+    struct asides *aside;      /* owned; see aside.h */
     struct mailbox *answers;   /* owned; what threads tell the one that stops them */
     atomic_size_t connections; /* of all threads */
     _Atomic uint64_t last_backup_ns; /* wall clock; 0 = none since the start */

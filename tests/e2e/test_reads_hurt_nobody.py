@@ -302,3 +302,18 @@ def test_a8_a_large_body_is_not_read_by_a_thread_that_others_need(node):
     assert node.post("/db/query", b'[["SELECT ?",' + b"1e-300," * 1000000 + b"1]]").results[0]["values"] == [[1e-300]]
     assert cpu_aside() > 0
     assert node.post("/db/execute", b'["SELECT 1",' + b" " * 2000000 + b"x]").status == 400
+
+
+def test_a8_clients_take_turns_with_large_bodies(node):
+    node.start()
+    body = b'[["SELECT ?",' + b"1e-300," * 1000000 + b"1]]"
+    many = [socket.create_connection(("127.0.0.1", node.http), 60, ("127.0.0.2", 0)) for _ in range(8)]
+    head = b"POST /db/query HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n" % len(body)
+    for piece in head + body[:-1], body[-1:]:  # so all are complete at once
+        for s in many:
+            s.sendall(piece)
+    assert node.post("/db/query", b'["SELECT 1"' + b" " * 1100000 + b"]").status == 200
+    answered = select.select(many, [], [], 0)[0]
+    for s in many:
+        s.close()
+    assert len(answered) < len(many)
