@@ -43,6 +43,11 @@ static void node_port_changed(void *host, const struct raft_effects *fx)
     struct node *n = host;
 
     if (fx->leader_changed) node_log_leader(n);
+    if (fx->truncate_from)
+        logger_info(n->o.logger, "raft",
+                    "this node gives up entries from %llu on: the leader has others, and "
+                    "they were not known to be committed",
+                    (unsigned long long)fx->truncate_from);
     if (fx->config_changed) dismissed_forget(n);
     node_publish(n);
     if (fx->leader_changed || fx->config_changed) {
