@@ -54,3 +54,5 @@
 #include "core/sql/sqlite/pragma.c"
 
 #include "core/sql/sqlite/doclists.c"
+
+#include "core/sql/sqlite/program.c"

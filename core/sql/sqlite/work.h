@@ -303,6 +303,14 @@ static void work_on_header(int columns);
 static void work_on_values(int n);
 static _Bool names_key_column(struct Parse *, const char *name, int *at);
 
+/* program.c */
+struct Vdbe;
+struct VdbeCursor;
+struct VdbeOp;
+static _Thread_local struct program_ids *program_chooser;
+static int program_rowid(struct Vdbe *, const struct VdbeOp *, struct VdbeCursor *,
+                         long long *id);
+
 /* Values of JSON that the function at hand has passed. */
 static _Thread_local unsigned long long work_passed;
 
