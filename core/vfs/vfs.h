@@ -68,6 +68,9 @@ int vfs_image_open_pages(sqlite3 **out, sqlite3_vfs **vfs, const struct db_pages
 /* The same, to write to it.  Temporary files go to scratch_dir. */
 int vfs_image_mend(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
                    const char *scratch_dir);
+/* Only the VFS, for a connection that changes the pages in its cache and never writes them.
+ * from->n may be another for each of its transactions.  Ended by vfs_image_close(NULL, ...). */
+int vfs_image_private(sqlite3_vfs **vfs, const struct db_pages *from, struct why *why);
 void vfs_image_close(sqlite3 *sqlite, sqlite3_vfs *vfs);
 
 #endif

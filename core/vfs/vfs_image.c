@@ -27,6 +27,7 @@ struct image_vfs {
     const struct db_pages *from; /* NULL: a file */
     struct why *why;             /* why a page could not be had */
     sqlite3_vfs *mending;        /* owned; with temporary files; NULL: it only reads */
+    bool private;                /* vfs_image_private() */
 };
 
 struct image_file {
@@ -88,12 +89,29 @@ static int image_read_pages(struct image_file *f, uint8_t *to, int amount,
     return got;
 }
 
+/* Each from where it is now, which may be another state than the time before. */
+static int image_read_page(struct image_file *f, uint8_t *to, int amount,
+                           sqlite3_int64 offset)
+{
+    const struct db_pages *from = f->owner->from;
+    int in_page = (int)(offset % DB_PAGE);
+    uint8_t *whole = amount == DB_PAGE ? to : f->ahead;
+
+    if (offset / DB_PAGE >= from->n) return 0;
+    if (in_page + amount > DB_PAGE ||
+        from->read(from->arg, (uint32_t)(offset / DB_PAGE) + 1, 1, whole, f->owner->why))
+        return -1;
+    if (whole != to) memcpy(to, whole + in_page, (size_t)amount);
+    return amount;
+}
+
 static int image_read(sqlite3_file *file, void *out, int amount, sqlite3_int64 offset)
 {
     struct image_file *f = image_of(file);
     uint8_t *to = out;
-    int got = f->fd >= 0 ? (int)io_read_all(f->fd, offset, to, (size_t)amount)
-                         : image_read_pages(f, to, amount, offset);
+    int got = f->fd >= 0          ? (int)io_read_all(f->fd, offset, to, (size_t)amount)
+              : f->owner->private ? image_read_page(f, to, amount, offset)
+                                  : image_read_pages(f, to, amount, offset);
 
     if (got < 0) return SQLITE_IOERR_READ;
     if (got < amount) memset(to + got, 0, (size_t)amount - (size_t)got);
@@ -160,9 +178,14 @@ static int image_sector_size(sqlite3_file *f)
     return 4096;
 }
 
+static bool image_takes_changes(const struct image_vfs *v)
+{
+    return v->mending || v->private;
+}
+
 static int image_characteristics(sqlite3_file *f)
 {
-    return image_of(f)->owner->mending ? 0 : SQLITE_IOCAP_IMMUTABLE;
+    return image_takes_changes(image_of(f)->owner) ? 0 : SQLITE_IOCAP_IMMUTABLE;
 }
 
 static const sqlite3_io_methods image_methods = {
@@ -198,13 +221,14 @@ static int image_open(sqlite3_vfs *v, const char *name, sqlite3_file *file, int 
     f->fd = -1;
     if (!name || !(flags & SQLITE_OPEN_MAIN_DB)) return SQLITE_CANTOPEN;
     if (f->owner->from)
-        f->ahead = malloc((size_t)AHEAD_PAGES * DB_PAGE);
+        f->ahead = malloc((size_t)(f->owner->private ? 1 : AHEAD_PAGES) * DB_PAGE);
     else
         f->fd = open(name, (f->owner->mending ? O_RDWR : O_RDONLY) | O_CLOEXEC);
     if (f->fd < 0 && !f->ahead) return f->owner->from ? SQLITE_NOMEM : SQLITE_CANTOPEN;
     f->base.pMethods = &image_methods;
     if (out_flags)
-        *out_flags = f->owner->mending ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY;
+        *out_flags =
+            image_takes_changes(f->owner) ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY;
     return SQLITE_OK;
 }
 
@@ -249,13 +273,10 @@ static int image_last_error(sqlite3_vfs *v, int n, char *out)
     return 0;
 }
 
-static int image_open_image(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
-                            const struct db_pages *from, const char *scratch_dir,
-                            struct why *why)
+static int image_register(sqlite3_vfs **vfs, const struct db_pages *from, struct why *why)
 {
     struct image_vfs *v = calloc(1, sizeof *v);
 
-    *out = NULL;
     *vfs = NULL;
     if (!v) return SQLITE_NOMEM;
     snprintf(v->name, sizeof v->name, "rq-image-%p", (void *)v);
@@ -287,6 +308,26 @@ static int image_open_image(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
         return rc;
     }
     *vfs = &v->vfs;
+    return SQLITE_OK;
+}
+
+int vfs_image_private(sqlite3_vfs **vfs, const struct db_pages *from, struct why *why)
+{
+    int rc = image_register(vfs, from, why);
+
+    if (rc == SQLITE_OK) ((struct image_vfs *)(*vfs)->pAppData)->private = true;
+    return rc;
+}
+
+static int image_open_image(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
+                            const struct db_pages *from, const char *scratch_dir,
+                            struct why *why)
+{
+    int rc = image_register(vfs, from, why);
+
+    *out = NULL;
+    if (rc != SQLITE_OK) return rc;
+    struct image_vfs *v = (*vfs)->pAppData;
     if (scratch_dir && vfs_read_new(&v->mending, &v->vfs, NULL, scratch_dir, why))
         return SQLITE_NOMEM;
     rc = sqlite3_open_v2(path, out,

@@ -36,7 +36,9 @@ enum {
     AT_COPIED = 24,
     AT_NUMBERS = 34,
     FIRST_BLOCK = 4062,
-    BLOCK = 4096
+    BLOCK = 4096,
+    SLOTS = 8192, /* of a hash table */
+    HASH_FACTOR = 383
 };
 
 static enum err wal_index_damaged(struct why *why)
@@ -62,16 +64,22 @@ static volatile uint32_t *wal_index_region(sqlite3_file *file, uint32_t n)
     return p;
 }
 
+enum err wal_index_files(sqlite3 *sqlite, struct db_wal *out, struct why *why)
+{
+    memset(out, 0, sizeof *out);
+    out->main = wal_index_file_of(sqlite, SQLITE_FCNTL_FILE_POINTER);
+    out->file = wal_index_file_of(sqlite, SQLITE_FCNTL_JOURNAL_POINTER);
+    return out->main && out->file ? ERR_OK : wal_index_damaged(why);
+}
+
 enum err wal_index_look(sqlite3 *sqlite, struct db_wal *out, struct why *why)
 {
     const volatile uint32_t *head;
     uint32_t h[HEADER_WORDS];
     sqlite3_int64 size;
 
-    memset(out, 0, sizeof *out);
-    out->main = wal_index_file_of(sqlite, SQLITE_FCNTL_FILE_POINTER);
-    out->file = wal_index_file_of(sqlite, SQLITE_FCNTL_JOURNAL_POINTER);
-    if (!out->main || !out->file || !(head = wal_index_region(out->main, 0)))
+    if (wal_index_files(sqlite, out, why) != ERR_OK ||
+        !(head = wal_index_region(out->main, 0)))
         return wal_index_damaged(why);
     for (size_t i = 0; i < HEADER_WORDS; i++) h[i] = head[i];
     if (h[AT_VERSION] != WAL_VERSION) return wal_index_damaged(why);
@@ -88,6 +96,34 @@ enum err wal_index_look(sqlite3 *sqlite, struct db_wal *out, struct why *why)
     return ERR_OK;
 }
 
+static uint32_t wal_index_block_of(uint32_t frame)
+{
+    return frame <= FIRST_BLOCK ? 0 : 1 + (frame - FIRST_BLOCK - 1) / BLOCK;
+}
+
+/* Slots of later frames come and go meanwhile, behind those that we look for. */
+enum err wal_index_find(const struct db_wal *w, uint32_t page, uint32_t last,
+                        uint32_t *frame, struct why *why)
+{
+    *frame = 0;
+    for (uint32_t n = last ? wal_index_block_of(last) + 1 : 0; n-- > 0 && !*frame;) {
+        const volatile uint32_t *numbers = wal_index_region(w->main, n);
+        uint32_t before = n ? FIRST_BLOCK + (n - 1) * BLOCK : 0, key = page * HASH_FACTOR;
+
+        if (!numbers) return wal_index_damaged(why);
+        const volatile uint16_t *slots = (const volatile uint16_t *)(numbers + BLOCK);
+        if (n == 0) numbers += AT_NUMBERS;
+        for (uint32_t i = 0, at; i < SLOTS; i++) {
+            at = __atomic_load_n(&slots[(key + i) % SLOTS], __ATOMIC_RELAXED);
+            if (at == 0) break;
+            if (at > BLOCK) return wal_index_damaged(why);
+            if (before + at <= last && before + at > *frame && numbers[at - 1] == page)
+                *frame = before + at;
+        }
+    }
+    return ERR_OK;
+}
+
 enum err wal_index_each(const struct db_wal *w, uint32_t after, db_wal_frame *each,
                         void *arg, struct why *why)
 {
@@ -95,7 +131,7 @@ enum err wal_index_each(const struct db_wal *w, uint32_t after, db_wal_frame *ea
 
     while (frame <= w->frames) {
         bool first = frame <= FIRST_BLOCK;
-        uint32_t block = first ? 0 : 1 + (frame - FIRST_BLOCK - 1) / BLOCK,
+        uint32_t block = wal_index_block_of(frame),
                  at = first ? frame - 1 : (frame - FIRST_BLOCK - 1) % BLOCK,
                  n = first ? FIRST_BLOCK : BLOCK;
         const volatile uint32_t *numbers = wal_index_region(w->main, block);
@@ -213,6 +249,15 @@ static enum err wal_index_read_at(sqlite3_file *f, void *out, size_t len, uint64
                    "read %s for a snapshot: %s", whole ? "WAL" : "database",
                    rc == SQLITE_IOERR_DATA ? "it is not what was written"
                                            : sqlite3_errstr(rc));
+}
+
+enum err wal_index_read(const struct db_wal *w, uint32_t page, uint32_t frame,
+                        uint8_t *out, struct why *why)
+{
+    uint64_t at = frame ? wal_index_bytes_of(frame) : (uint64_t)page * DB_PAGE;
+
+    return wal_index_read_at(frame ? w->file : w->main, out, DB_PAGE, at - DB_PAGE,
+                             frame != 0, why);
 }
 
 enum err wal_index_image_read(struct db_image *im, uint32_t first, uint32_t n,

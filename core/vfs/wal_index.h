@@ -29,6 +29,16 @@ typedef void db_wal_frame(void *arg, uint32_t page, uint32_t frame);
 MUST_USE enum err wal_index_each(const struct db_wal *w, uint32_t after,
                                  db_wal_frame *each, void *arg, struct why *why);
 
+/* Only main and file of out, for the next two.  While others write, too, but not during a
+ * checkpoint, nor where the WAL may start over. */
+MUST_USE enum err wal_index_files(sqlite3 *sqlite, struct db_wal *out, struct why *why);
+/* The newest frame up to last that holds the page; 0: none does. */
+MUST_USE enum err wal_index_find(const struct db_wal *w, uint32_t page, uint32_t last,
+                                 uint32_t *frame, struct why *why);
+/* The page from that frame, or (0) from the main file. */
+MUST_USE enum err wal_index_read(const struct db_wal *w, uint32_t page, uint32_t frame,
+                                 uint8_t *out, struct why *why);
+
 /* Keep everybody from reading and writing.  False, with nothing locked, if somebody does,
  * or if there is something in the WAL. */
 bool wal_index_lock(sqlite3 *sqlite, struct db_wal *out);
