@@ -120,6 +120,7 @@ const char *err_name(enum err code)
     case ERR_UNSUPPORTED: return "unsupported";
     case ERR_SQL: return "SQL error";
     case ERR_CONFLICT: return "conflict";
+    case ERR_ABORTED: return "aborted";
     case ERR_NO_MAJORITY: return "no majority would be left";
     case ERR_COUNT: break;
     }

@@ -43,6 +43,7 @@ enum err {
     ERR_SQL,         /* SQLite's own message is in the text */
     ERR_CONFLICT,    /* what was asked for contradicts what was asked for before */
     ERR_NO_MAJORITY, /* the change would leave too few voters that answer */
+    ERR_ABORTED,     /* a transaction has ended without any effect: begin it again */
     ERR_COUNT
 };
 

@@ -70,6 +70,57 @@ void db_unguard(struct db *d)
     d->guarding = false;
 }
 
+/* --- views, which are in nobody's way ----------------------------------------------- */
+
+static struct view_label checkpoint_label(const struct db *d)
+{
+    return (struct view_label){.index = d->effect.index,
+                               .schemas = atomic_load(&d->schemas),
+                               .replaced = atomic_load(&d->replaced),
+                               .keys = d->keys};
+}
+
+/* Without the guard another program may copy the WAL back at any time. */
+static struct db_wal checkpoint_look(const struct db *d)
+{
+    struct db_wal wal;
+
+    if (!d->w || (d->path && !d->guarding) || wal_index_look(d->w->sqlite, &wal, NULL))
+        return (struct db_wal){0};
+    return wal;
+}
+
+void db_publish(struct db *d)
+{
+    struct db_wal wal = checkpoint_look(d);
+
+    if (!wal.main)
+        views_lose(d->views, VIEW_UNREADABLE);
+    else if (!d->replacing)
+        views_publish(d->views, &wal, checkpoint_label(d));
+}
+
+void db_keep_views(struct db *d)
+{
+    struct db_wal wal = checkpoint_look(d);
+
+    views_before_checkpoint(d->views, &wal);
+}
+
+void db_kept_views(struct db *d)
+{
+    struct db_wal wal = checkpoint_look(d);
+
+    views_after_checkpoint(d->views, &wal, checkpoint_label(d));
+}
+
+void db_replacing(struct db *d)
+{
+    d->replacing = true;
+    tables_take(&d->tables, NULL, 0);
+    views_lose(d->views, VIEW_REPLACED);
+}
+
 /* --- readers in the way ------------------------------------------------------------- */
 
 /* So large it may become for their sake.  In memory, as large as what they may use. */
@@ -108,6 +159,7 @@ static int checkpoint(struct db *d, int mode)
     db_changes_look(d, &wal);
     /* SQLite forgets that a statement was interrupted only when another one begins. */
     (void)dbconn_exec(d->w, "SELECT 1");
+    db_keep_views(d);
     db_unguard(d);
     if (mode != SQLITE_CHECKPOINT_PASSIVE)
         sqlite3_busy_timeout(d->w->sqlite, db_wal_bytes(d) < 2 * checkpoint_most_bytes(d)
@@ -116,6 +168,7 @@ static int checkpoint(struct db *d, int mode)
     int rc = sqlite3_wal_checkpoint_v2(d->w->sqlite, "main", mode, &frames, &copied);
     if (mode != SQLITE_CHECKPOINT_PASSIVE) sqlite3_busy_timeout(d->w->sqlite, BUSY_MS);
     db_guard(d);
+    db_kept_views(d);
     metrics_add(d->metrics, METRIC_db_checkpoints, 1);
     if ((rc & 0xff) == SQLITE_BUSY) {
         metrics_add(d->metrics, METRIC_db_checkpoint_busy_errors, 1);

@@ -24,6 +24,7 @@
 #include "core/sql/rules.h"
 #include "core/sql/stmt.h"
 #include "core/sql/stop.h"
+#include "core/sql/told.h"
 
 struct arena;
 struct db;
@@ -44,9 +45,23 @@ struct db_request {
     bool limited;         /* a db_timeout was given */
     bool no_keys;         /* foreign keys are not enforced in it, as in a dump */
     bool script;          /* of db_apply_script() */
-    uint64_t max_steps;   /* write path: the client's limit of VM steps; 0 = none */
-    uint64_t timeout_ns;  /* read path: real time; 0 = none */
+    bool reads_only;      /* write path: what would write fails, as on the read path */
+    /* It is the COMMIT of a transaction of several requests, and has transaction set; or NULL. */
+    const struct db_told *told;
+    uint64_t max_steps;  /* write path: the client's limit of VM steps; 0 = none */
+    uint64_t timeout_ns; /* read path: real time; 0 = none */
 };
+
+/* One that says only how (enum db_how) its statements are run. */
+static inline struct db_request db_request_by(unsigned how)
+{
+    return (struct db_request){.transaction = true,
+                               .rows = how & HOW_ROWS,
+                               .noparse = how & HOW_NOPARSE,
+                               .qualify_columns = how & HOW_QUALIFY,
+                               .limited = how & HOW_LIMITED,
+                               .reads_only = how & HOW_READS_ONLY};
+}
 
 /* --- opening ------------------------------------------------------------------------ */
 
@@ -104,6 +119,9 @@ MUST_USE enum err db_go_by_keys(struct db *d, enum db_keys keys, struct why *why
 MUST_USE enum err db_apply(struct db *d, const struct db_context *ctx,
                            const struct db_request *req, struct row_sink *sink,
                            struct why *why);
+
+/* Of the latest request that had told.  After a conflict, what the sink has heard is void. */
+enum db_verdict db_verdict(const struct db *d);
 
 /* Entries with SQL text of /db/load: one string, any number of statements
  * [http-api#load]. */

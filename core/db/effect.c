@@ -66,8 +66,8 @@ void db_effect_hook(void *arg, sqlite3 *sqlite, int op, const char *schema,
     if (d->w->vacuuming) return; /* the same rows, elsewhere */
     size_t len = strlen(table);
     if (len > SHORT_NAME && weight_since(DB_RULES_NAMES_COUNT)) weight_work(2 * len);
-    uint64_t h = row_hash_mum(e->entry ^ (uint64_t)old_rowid,
-                              row_bytes(table, len) ^ (uint64_t)op);
+    uint64_t number = row_bytes(table, len); /* tables_number() */
+    uint64_t h = row_hash_mum(e->entry ^ (uint64_t)old_rowid, number ^ (uint64_t)op);
     h = row_hash_mum(h ^ (uint64_t)new_rowid, K2);
     if (op != SQLITE_DELETE) {
         if (!row_new || !row_new(sqlite, &h)) h = db_row_asked(sqlite, h);
@@ -75,6 +75,9 @@ void db_effect_hook(void *arg, sqlite3 *sqlite, int op, const char *schema,
         /* Rows of WITHOUT ROWID tables all have 0: only their values tell them apart. */
         h = effect_hash_row(h, sqlite, sqlite3_preupdate_old);
     }
+    if (op != SQLITE_UPDATE)
+        tables_note_row(&d->tables, number, op == SQLITE_INSERT, new_rowid, d->ctx.index);
+    e->tables |= tables_bit(number);
     e->rows++;
     e->entry = h;
 }
@@ -82,6 +85,7 @@ void db_effect_hook(void *arg, sqlite3 *sqlite, int op, const char *schema,
 void db_effect_begin(struct db *d)
 {
     d->effect.entry = K1;
+    d->effect.tables = 0;
     d->effect.rows = d->ctx.index; /* chance.c goes by it, in every entry otherwise */
 }
 
@@ -247,4 +251,6 @@ void db_effect_end(struct db *d)
     struct db_effect *e = &d->effect;
     effect_roll(e, e->entry, K2 ^ d->ctx.index);
     e->index = d->ctx.index;
+    tables_end(&d->tables, e->tables, e->index);
+    d->replacing = false;
 }

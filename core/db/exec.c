@@ -57,37 +57,38 @@ struct run {
     struct db_conn *c;
     const struct db_request *req;
     struct row_sink *sink;
-    size_t calls, heard; /* of the sink; the first so many it has had before */
-    uint64_t started_ns; /* the running string; 0: nobody asks */
-    bool failed;         /* some statement did */
-    bool defer_fk;       /* the PRAGMA was used: it ends with the request */
-    bool session;        /* so do temporary objects, and what was attached */
-    bool defers;         /* that PRAGMA is on, as the request's own statements left it */
-    bool as_committed;   /* the running piece is marked with AS_COMMITTED */
-    bool indexes;        /* some may have been dropped or made anew */
-    bool touched;        /* the schema; a rollback touches it again */
-    bool said_keys;      /* PRAGMA foreign_keys was there, and everybody heard of it */
-    bool heeded_case;    /* case_sensitive_like was on before the script ... */
-    bool turned_case;    /* ... and otherwise somewhere in it */
-    bool keeps_keys;     /* what was run last has set them, for what follows */
-    bool keeps_checks;   /* or ignore_check_constraints */
-    bool does_more;      /* there was more than PRAGMAs that set something */
-    bool in_request_tx;  /* req->transaction: COMMIT and ROLLBACK are refused */
-    bool shared_tx;      /* that transaction is a savepoint in the batch */
-    bool again;          /* the batch in which it ran before was lost */
-    bool joined;         /* the entry has done something in the batch */
-    bool alone;          /* the entry shares no transaction */
-    uint64_t commits;    /* the database's before that */
-    bool lost;           /* the batch is: its entries have to run again */
-    bool connected;      /* its virtual tables were, for this entry */
-    bool tries;          /* they were not: it may use half of what it may, or is lost */
-    bool open_before;    /* an explicit transaction was open before this piece */
-    bool tx_wrote;       /* it has changed more than rows */
-    int64_t tx_changes;  /* total changes when it began */
-    bool committed;      /* the script has ended a transaction so */
-    bool undone;         /* the last that was done was taken back by a ROLLBACK */
-    bool damaged;        /* some ROLLBACK has said that it is due to errors */
-    bool stopped;        /* an error undid the transaction: what follows is not run */
+    struct db_stepper *step; /* the running string is one; or NULL */
+    size_t calls, heard;     /* of the sink; the first so many it has had before */
+    uint64_t started_ns;     /* the running string; 0: nobody asks */
+    bool failed;             /* some statement did */
+    bool defer_fk;           /* the PRAGMA was used: it ends with the request */
+    bool session;            /* so do temporary objects, and what was attached */
+    bool defers;        /* that PRAGMA is on, as the request's own statements left it */
+    bool as_committed;  /* the running piece is marked with AS_COMMITTED */
+    bool indexes;       /* some may have been dropped or made anew */
+    bool touched;       /* the schema; a rollback touches it again */
+    bool said_keys;     /* PRAGMA foreign_keys was there, and everybody heard of it */
+    bool heeded_case;   /* case_sensitive_like was on before the script ... */
+    bool turned_case;   /* ... and otherwise somewhere in it */
+    bool keeps_keys;    /* what was run last has set them, for what follows */
+    bool keeps_checks;  /* or ignore_check_constraints */
+    bool does_more;     /* there was more than PRAGMAs that set something */
+    bool in_request_tx; /* req->transaction: COMMIT and ROLLBACK are refused */
+    bool shared_tx;     /* that transaction is a savepoint in the batch */
+    bool again;         /* the batch in which it ran before was lost */
+    bool joined;        /* the entry has done something in the batch */
+    bool alone;         /* the entry shares no transaction */
+    uint64_t commits;   /* the database's before that */
+    bool lost;          /* the batch is: its entries have to run again */
+    bool connected;     /* its virtual tables were, for this entry */
+    bool tries;         /* they were not: it may use half of what it may, or is lost */
+    bool open_before;   /* an explicit transaction was open before this piece */
+    bool tx_wrote;      /* it has changed more than rows */
+    int64_t tx_changes; /* total changes when it began */
+    bool committed;     /* the script has ended a transaction so */
+    bool undone;        /* the last that was done was taken back by a ROLLBACK */
+    bool damaged;       /* some ROLLBACK has said that it is due to errors */
+    bool stopped;       /* an error undid the transaction: what follows is not run */
     const char *text, *piece, *end; /* the running string, and where in it we are */
     unsigned n_pieces;              /* begun so far */
     unsigned at_fault; /* the first that failed in the open transaction; 0: none */
@@ -124,6 +125,7 @@ static void exec_schema_touched(struct run *r)
 {
     r->touched = true;
     schema_changed(&r->d->schema);
+    tables_forget_ids(&r->d->tables);
     atomic_fetch_add(&r->d->schemas, 1);
 }
 
@@ -239,7 +241,7 @@ static void exec_tell_error(struct run *r, bool read_side, const char *text)
     struct row_sink *s = exec_hearer(r);
 
     s->late = exec_out_of_steps(r);
-    db_sink_error(s, read_side, text);
+    db_sink_error(s, read_side || r->req->reads_only, text);
 }
 
 static void exec_tell_failed(struct run *r, bool read_side, const char *text)
@@ -311,10 +313,12 @@ static void exec_tell_sqlite_failed(struct run *r, const struct db_prep *p, int 
         return;
     }
     db_effect_mix(d, (uint64_t)rc);
+    if (r->step) r->step->rc = rc;
     if (r->touched && sqlite3_get_autocommit(r->c->sqlite)) exec_schema_touched(r);
     if ((rc & 0xff) == SQLITE_INTERRUPT && exec_out_of_steps(r))
         words = exec_why_out_of_steps(r);
     if ((rc & 0xff) == SQLITE_FULL) words = db_growth_words(d, text);
+    if (!words && d->steps.also) words = allowance_words(d->steps.also, text);
     if (!words) words = limits_words(d->w, rc, text);
     if (!words && *r->said) words = r->said;
     if (!words) words = words_of_sqlite(r->c, p, rc, text);
@@ -406,14 +410,6 @@ static bool exec_is_as_committed(const struct run *r, const char *at, const char
     while (at < end && (*at == ' ' || *at == '\n')) at++;
     return (size_t)(end - at) >= sizeof AS_COMMITTED - 1 &&
            memcmp(at, AS_COMMITTED, sizeof AS_COMMITTED - 1) == 0;
-}
-
-static bool exec_owes_keys(const struct run *r)
-{
-    int owed = 0, unused;
-
-    sqlite3_db_status(r->c->sqlite, SQLITE_DBSTATUS_DEFERRED_FKS, &owed, &unused, 0);
-    return owed != 0;
 }
 
 /* SQLite then counts violations from nothing, too, and has to prepare all anew. */
@@ -726,7 +722,7 @@ static void exec_run_prepared(struct run *r, struct db_prep *p, bool rows, bool 
         r->d->rows_affected = sqlite3_changes64(sqlite);
     if (rc != SQLITE_OK)
         exec_tell_sqlite_failed(r, p, rc, read_side);
-    else if (r->as_committed && exec_owes_keys(r))
+    else if (r->as_committed && dbconn_owes_keys(r->c))
         exec_tell_failed(r, read_side, "FOREIGN KEY constraint failed");
     else if (last && wants_rows)
         exec_tell_rows_end(r);
@@ -793,11 +789,14 @@ static bool exec_run_piece(struct run *r, struct db_prep *p, const struct db_bin
     r->failed = false;
     if (r->in_request_tx && (p->flags & PREP_END)) {
         exec_tell_failed(r, false, DB_NO_TRANSACTION);
+    } else if (r->req->reads_only && !(p->flags & PREP_READ)) {
+        exec_tell_failed(r, true, DB_READS_ONLY);
     } else if (!bind_params(r->c, p, b, used, text)) {
         exec_tell_failed(r, rows, text);
     } else {
         exec_join_batch(r);
         exec_go_on_deferring(r);
+        if (r->step) step_see(r->step, p);
         if (!plain)
             db_effect_text(r->d, sqlite3_sql(p->handle), strlen(sqlite3_sql(p->handle)));
 
@@ -1221,6 +1220,8 @@ static void exec_finish_piece(struct run *r, struct db_prep *p, const char *sql,
         exec_end_deferring(r);
     else if (r->defers)
         exec_note_deferring(r);
+    if (!(kept.flags & (PREP_PLAIN | PREP_CONTROL)))
+        r->d->effect.tables |= DB_TABLES_OTHER;
     if (!(kept.flags & PREP_PLAIN)) exec_note_change(r, &kept, sql, len);
 }
 
@@ -1320,6 +1321,7 @@ static bool exec_run_many_rows(struct run *r, struct adopt *a, struct db_binding
 /* The piece at sql could not be prepared. */
 static void exec_tell_unprepared(struct run *r, int rc, const char *sql, const char *end)
 {
+    r->d->effect.tables |= DB_TABLES_OTHER; /* a PRAGMA may have set something */
     if (!*r->said && r->d->ctx.rules >= DB_RULES_UNOPENED_GOES)
         words_of_drop(r->c, rc, sql, end, r->said);
     exec_tell_sqlite_failed(r, NULL, rc, false);
@@ -1573,9 +1575,94 @@ static void exec_count_anew(struct db *d)
     d->fn.base_changes = total;
 }
 
+/* --- req->told ---------------------------------------------------------------------- */
+
+/* Its error ends nothing, as its client has heard of it and gone on. */
+static void exec_run_step(struct run *r, const struct db_stmt *in, struct db_stepper *s)
+{
+    const struct db_request one = step_begin(s, r->d, in), *req = r->req;
+    struct row_sink *sink = r->sink;
+    size_t calls = r->calls, heard = r->heard;
+
+    r->req = &one;
+    r->sink = &s->sink;
+    r->step = s;
+    r->heard = 0;
+    exec_run_string(r, in);
+    step_end(s);
+    r->req = req;
+    r->sink = sink;
+    r->step = NULL;
+    r->calls = calls;
+    r->heard = heard;
+    r->failed = false;
+}
+
+/* False: not all that the client was told holds. */
+static bool exec_run_told(struct run *r, const struct db_told *told)
+{
+    struct db *d = r->d;
+
+    sqlite3_set_last_insert_rowid(r->c->sqlite, 0);
+    d->rows_affected = 0;
+    d->verdict = VERDICT_UNDONE;
+    for (size_t i = 0; i < told->n; i++) {
+        struct db_stepper s = {.step = &told->steps[i]};
+
+        if (s.step->tables && !(s.step->tables & told->changed)) continue;
+        exec_run_step(r, &r->req->stmts[i], &s);
+        if (exec_over(r)) return false;
+        if (s.digest == s.step->digest && !sqlite3_get_autocommit(r->c->sqlite)) continue;
+        /* With half of its limits that proves nothing. */
+        d->verdict = step_verdict(&s);
+        r->lost = d->verdict == VERDICT_TOO_LARGE && (r->tries || d->batch);
+        r->failed = true;
+        return false;
+    }
+    if (told->begins) exec_tell_written(r, 0, 0);
+    return true;
+}
+
+/* The result of its COMMIT. */
+static void exec_tell_committed(struct run *r)
+{
+    if (!r->req->told || r->failed || exec_over(r)) return;
+    r->d->verdict = VERDICT_COMMITTED;
+    exec_tell_written(r, 0, 0);
+}
+
+enum err db_run_step(struct db *d, const struct db_stmt *in, struct db_stepper *s,
+                     bool *touched, struct why *why)
+{
+    struct run r = {.d = d,
+                    .c = d->w,
+                    .started_ns = clock_mono_ns(d->clock),
+                    .touched = *touched,
+                    .in_request_tx = true,
+                    .alone = true,
+                    .connected = true,
+                    .open_before = true,
+                    .why = why};
+
+    d->schema.owed = 0;
+    exec_run_step(&r, in, s);
+    *touched = r.touched;
+    return r.fatal;
+}
+
+enum db_verdict db_verdict(const struct db *d)
+{
+    return d->verdict;
+}
+
+/* --- all of them -------------------------------------------------------------------- */
+
 static void exec_run_strings(struct run *r)
 {
-    for (size_t i = 0; i < r->req->n && !exec_over(r); i++) {
+    const struct db_told *told = r->req->told;
+
+    if (told && !exec_run_told(r, told)) return;
+    for (size_t i = told ? told->n : 0; i < r->req->n && !exec_over(r); i++) {
         if (r->req->stmts[i].first && r->d->ctx.rules >= DB_RULES_QUEUED_COUNT_ALONE)
             exec_count_anew(r->d);
         if (r->req->stmts[i].first && r->defers && sqlite3_get_autocommit(r->c->sqlite))
@@ -1600,11 +1687,16 @@ static void exec_run_own_transaction(struct run *r)
     if (exec_over(r)) return;
     if (!r->failed) {
         rc = exec_step_end(r, r->d->commit);
+        if (rc == SQLITE_OK) exec_tell_committed(r);
         if (rc == SQLITE_OK || r->lost) return;
         if (db_whose_fault(r->d, rc)) {
             exec_set_fatal(r, rc, "commit");
             return;
         }
+        /* No key was missing when its client said COMMIT. */
+        if (r->req->told && r->req->told->n == r->req->n &&
+            (rc & 0xff) == SQLITE_CONSTRAINT)
+            r->d->verdict = VERDICT_CONFLICT;
         db_effect_mix(r->d, (uint64_t)rc);
         exec_tell_request_failed(r, (rc & 0xff) == SQLITE_INTERRUPT
                                         ? exec_why_out_of_steps(r)
@@ -1630,6 +1722,7 @@ static void exec_run_shared_transaction(struct run *r)
     if (r->failed) rc = exec_step_control(d->rollback_to);
     if (rc == SQLITE_OK) rc = exec_step_control(d->release);
     if (rc != SQLITE_OK) exec_set_fatal(r, rc, "end savepoint");
+    exec_tell_committed(r);
 }
 
 /* --- entries ------------------------------------------------------------------------ */
@@ -1763,6 +1856,8 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     size_t n_were = db_settings_copy(d, were);
 
     exec_entry_begin(d, ctx);
+    r->c->interactive = r->req->told != NULL;
+    if (r->req->script) d->effect.tables = DB_TABLES_OTHER;
     steps_begin(&d->steps, exec_limit_of(ctx, r->req), ctx->rules);
     d->weight.rules = ctx->rules;
     d->weight.changed = &d->growth.changed;
@@ -1785,6 +1880,7 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
         exec_run_own_transaction(r);
     else
         exec_run_shared_transaction(r);
+    if (r->req->told) db_effect_mix(d, d->verdict);
     bool back = !exec_over(r) && exec_sets_for_itself(r);
     if (!exec_over(r)) exec_end_left_open(r);
     if (!exec_over(r) && r->req->script && r->undone && !r->failed)
@@ -1854,8 +1950,9 @@ static enum err exec_forget_refused(struct db *d, const struct db_context *ctx,
     return e ? e : db_writer_reopen(d, true, why);
 }
 
-enum err db_apply(struct db *d, const struct db_context *ctx,
-                  const struct db_request *req, struct row_sink *sink, struct why *why)
+static enum err exec_apply(struct db *d, const struct db_context *ctx,
+                           const struct db_request *req, struct row_sink *sink,
+                           struct why *why)
 {
     enum err e = exec_forget_refused(d, ctx, why);
 
@@ -1879,11 +1976,34 @@ enum err db_apply(struct db *d, const struct db_context *ctx,
     return r.session ? db_writer_reopen(d, true, why) : ERR_OK;
 }
 
+enum err db_apply(struct db *d, const struct db_context *ctx,
+                  const struct db_request *req, struct row_sink *sink, struct why *why)
+{
+    tables_begin(&d->tables, ctx);
+    if (!req->told) return exec_apply(d, ctx, req, sink, why);
+
+    struct db_request with = *req;
+    struct db_told told = *req->told;
+
+    for (size_t i = 0; i < told.n && !program_choose_ids; i++)
+        if (told.steps[i].n_ids > 0)
+            return why_set(why, ERR_UNSUPPORTED,
+                           "entry %" PRIu64 " gives rows their ids, which plain SQLite "
+                           "cannot: see \"Plain SQLite\" in operations.md",
+                           ctx->index);
+    told.changed =
+        tables_since(&d->tables, told.base); /* once: it may have to run again */
+    with.told = &told;
+    return exec_apply(d, ctx, &with, sink, why);
+}
+
 enum err db_apply_script(struct db *d, const struct db_context *ctx, const char *sql,
                          size_t len, struct row_sink *sink, struct why *why)
 {
     struct db_stmt stmt = {.sql = sql, .sql_len = len};
     struct db_request req = {.stmts = &stmt, .n = 1, .script = true};
+
+    views_lose(d->views, VIEW_REPLACED);
     return db_apply(d, ctx, &req, sink, why);
 }
 
@@ -1905,6 +2025,7 @@ enum err db_commit(struct db *d, struct why *why)
     if (d->new_figures) atomic_fetch_add(&d->replaced, 1);
     d->new_figures = false;
     if (!r.fatal) db_checkpoint(d);
+    if (!r.fatal) db_publish(d);
     return r.fatal;
 }
 

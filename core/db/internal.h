@@ -18,6 +18,8 @@
 #include "core/base/map.h"
 #include "core/base/rand.h"
 #include "core/db/snapshot.h"
+#include "core/db/step.h"
+#include "core/db/tables.h"
 #include "core/db/uploads.h"
 #include "core/dbconn/bind.h"
 #include "core/dbconn/conn.h"
@@ -34,6 +36,7 @@
 #include "core/sql/weight.h"
 #include "core/vfs/sums.h"
 #include "core/vfs/vfs.h"
+#include "core/vfs/views.h"
 #include "core/vfs/wal_index.h"
 
 struct clock;
@@ -134,8 +137,9 @@ struct db_settings {      /* changed by the apply thread alone */
 struct db_effect {
     uint64_t hash; /* of all entries up to index */
     uint64_t index;
-    uint64_t entry; /* of the entry being applied */
-    uint64_t rows;  /* changed by the entry; begins at its index */
+    uint64_t entry;  /* of the entry being applied */
+    uint64_t rows;   /* changed by the entry; begins at its index */
+    uint64_t tables; /* in which they are, and DB_TABLES_OTHER */
 };
 
 struct db {
@@ -169,7 +173,8 @@ struct db {
     /* The shared transaction [http-api#sql]. */
     bool batch;       /* it is open */
     bool new_figures; /* the planner's, for readers to read after db_commit() */
-    sqlite3_stmt *begin, *commit, *savepoint, *release, *rollback_to; /* owned */
+    sqlite3_stmt *begin, *commit, *rollback, *savepoint, *release,
+        *rollback_to; /* owned */
     struct db_redo redo;
     bool never_share; /* nothing may share one: for tests, which compare */
     struct db_schema schema;
@@ -217,6 +222,12 @@ struct db {
     struct db_room room;          /* vfs_write's */
     struct db_sums_home sums;     /* both VFSs' */
     struct db_growth growth;
+
+    /* For transactions of several requests. */
+    struct views *views; /* owned; NULL: it is the private database of one (private.h) */
+    bool replacing;      /* the content is being replaced: there is no state to be seen */
+    struct db_tables tables;
+    enum db_verdict verdict;
 };
 
 struct db_reader {
@@ -242,6 +253,10 @@ enum err db_conn_open(struct db_conn **out, struct db *d, bool writer, struct wh
 /* A reader's, but of a copy of the database in that file. */
 enum err db_conn_open_copy(struct db_conn **out, struct db *d, const char *path,
                            const sqlite3_vfs *vfs, struct why *why);
+/* One without files, with the settings of another, over a vfs_image_private() that outlives it.
+ * Ended by db_close(). */
+enum err db_open_private(struct db **out, struct db *like, bool keys, sqlite3_vfs *image,
+                         struct why *why);
 void db_conn_close(struct db_conn *c); /* NULL is allowed */
 /* Close and open the write connection: temporary objects and settings are gone,
  * replicated PRAGMAs come back if keep. */
@@ -289,6 +304,13 @@ uint64_t db_row_asked(sqlite3 *sqlite, uint64_t hash);
 /* Go on with it by a value, whatever type of number that is kept as. */
 uint64_t db_hash_value(uint64_t h, sqlite3_value *v);
 
+/* --- exec.c ------------------------------------------------------------------------- */
+
+/* A statement in the open transaction of a private database, as s says.  *touched: it has changed
+ * the schema, or one before it has.  An error: the transaction cannot go on. */
+enum err db_run_step(struct db *d, const struct db_stmt *in, struct db_stepper *s,
+                     bool *touched, struct why *why);
+
 /* --- optimize.c --------------------------------------------------------------------- */
 
 /* SQLITE_DONE; or SQLite's code, perhaps with its words in said. */
@@ -302,6 +324,13 @@ void db_checkpoint(struct db *d);
 bool db_wal_empty(struct db *d);
 /* Publish the size of the WAL. */
 void db_wal_count(struct db *d);
+/* Between transactions: who opens a view from now on sees what there is. */
+void db_publish(struct db *d);
+/* Around whatever may copy the WAL back. */
+void db_keep_views(struct db *d);
+void db_kept_views(struct db *d);
+/* The content will be replaced, by the end of the entry or by db_state_load(). */
+void db_replacing(struct db *d);
 /* Keep other programs from making checkpoints; until the write connection is closed. */
 void db_guard(struct db *d);
 void db_unguard(struct db *d);
@@ -318,9 +347,11 @@ bool db_sink_columns(struct db_prep *p, bool qualify, struct row_sink *sink);
 /* To a request that ends within a transaction of its own that did nothing. */
 #define DB_BEGUN_ALONE                                                                   \
     "a transaction ends with its request: send BEGIN, its statements and COMMIT "        \
-    "together"
+    "together, or keep it open with ?tx"
 /* To COMMIT, END and ROLLBACK in a request that is one transaction. */
 #define DB_NO_TRANSACTION "cannot commit - no transaction is active"
+/* To what would write in a request that may not. */
+#define DB_READS_ONLY "attempt to change database via query operation"
 /* For sql_cut(). */
 #define DB_CUT                                                                           \
     "the statement has a NUL character, behind which SQLite reads nothing: give text "   \

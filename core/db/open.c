@@ -85,15 +85,19 @@ static int open_prepare_control(struct db_conn *c, const char *sql, sqlite3_stmt
 static int open_setup_writer(struct db_conn *c)
 {
     struct db *d = c->db;
+    /* What a private database changes stays in its cache. */
     int rc = sqlite3_exec(c->sqlite,
-                          "PRAGMA page_size=4096;"
-                          "PRAGMA journal_mode=WAL;"
-                          "PRAGMA synchronous=OFF;"
-                          "PRAGMA secure_delete=OFF;"
-                          "PRAGMA cache_size=-16000;",
+                          d->views ? "PRAGMA page_size=4096; PRAGMA journal_mode=WAL;"
+                                     "PRAGMA cache_size=-16000;"
+                                   : "PRAGMA journal_mode=MEMORY; PRAGMA cache_spill=OFF;"
+                                     "PRAGMA cache_size=-256;",
+                          NULL, NULL, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_exec(c->sqlite, "PRAGMA synchronous=OFF; PRAGMA secure_delete=OFF",
                           NULL, NULL, NULL);
     if (rc == SQLITE_OK) rc = open_prepare_control(c, "BEGIN", &d->begin);
     if (rc == SQLITE_OK) rc = open_prepare_control(c, "COMMIT", &d->commit);
+    if (rc == SQLITE_OK) rc = open_prepare_control(c, "ROLLBACK", &d->rollback);
     if (rc == SQLITE_OK) rc = open_prepare_control(c, "SAVEPOINT request", &d->savepoint);
     if (rc == SQLITE_OK) rc = open_prepare_control(c, "RELEASE request", &d->release);
     if (rc == SQLITE_OK)
@@ -240,9 +244,9 @@ void db_conn_close(struct db_conn *c)
     if (!c) return;
     if (c->writer) {
         if (c == c->db->w) db_unguard(c->db);
-        sqlite3_stmt **control[] = {&c->db->begin,       &c->db->commit,
-                                    &c->db->savepoint,   &c->db->release,
-                                    &c->db->rollback_to, &c->count_nothing};
+        sqlite3_stmt **control[] = {
+            &c->db->begin,   &c->db->commit,      &c->db->rollback, &c->db->savepoint,
+            &c->db->release, &c->db->rollback_to, &c->count_nothing};
         for (size_t i = 0; i < sizeof control / sizeof *control; i++) {
             sqlite3_finalize(*control[i]);
             *control[i] = NULL;
@@ -262,6 +266,7 @@ enum err db_writer_reopen(struct db *d, bool keep, struct why *why)
 
     d->left = (struct db_wal){0};
     if (d->w) db_changes_look(d, &d->left);
+    if (d->path) db_keep_views(d); /* others may make a checkpoint meanwhile */
     db_conn_close(d->w);
     d->w = NULL;
     d->batch = false;
@@ -270,8 +275,9 @@ enum err db_writer_reopen(struct db *d, bool keep, struct why *why)
     d->schema.used = DB_SCHEMA_UNKNOWN;
     if (!keep) db_settings_clear(d);
     enum err e = db_conn_open(&d->w, d, true, why);
+    if (!e) db_guard(d);
+    if (d->path) db_kept_views(d);
     if (e) return e;
-    db_guard(d);
     d->fn.base_changes = 0;
     if (!keep) {
         d->rows_affected = 0;
@@ -383,18 +389,12 @@ static enum err open_look_at_size(struct db *d, uint32_t pages, struct why *why)
     return e;
 }
 
-/* state NULL: a new one. */
-static enum err open_db(struct db **out, const struct db_options *o,
-                        const struct db_state *state, struct why *why)
+/* NULL when out of memory. */
+static struct db *open_new(const struct db_options *o)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    uint64_t begun_ns = clock_mono_ns(clock_real());
     struct db *d = calloc(1, sizeof *d);
-    enum err e;
 
-    *out = NULL;
-    pthread_once(&once, open_configure_sqlite);
-    if (!d) return why_set(why, ERR_NOMEM, "open database: out of memory");
+    if (!d) return NULL;
     map_init(&d->schema.virtuals, rand_entropy());
     allowance_reads_init(&d->reads);
     db_changes_init(&d->changes);
@@ -405,7 +405,24 @@ static enum err open_db(struct db **out, const struct db_options *o,
     pthread_mutex_init(&d->wrong.lock, NULL);
     d->schema.stale = true;
     d->schema.used = DB_SCHEMA_UNKNOWN;
+    return d;
+}
+
+/* state NULL: a new one. */
+static enum err open_db(struct db **out, const struct db_options *o,
+                        const struct db_state *state, struct why *why)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    uint64_t begun_ns = clock_mono_ns(clock_real());
+    struct db *d = open_new(o);
+    enum err e;
+
+    *out = NULL;
+    pthread_once(&once, open_configure_sqlite);
+    if (!d) return why_set(why, ERR_NOMEM, "open database: out of memory");
     e = open_copy_options(d, o, why);
+    if (!e && !(d->views = views_new()))
+        e = why_set(why, ERR_NOMEM, "open database: out of memory");
     if (!e && d->path && !state) e = open_fresh_file(d->path, why);
     if (!e) e = open_vfs(d, why);
     if (!e) e = db_conn_open(&d->w, d, true, why);
@@ -420,6 +437,7 @@ static enum err open_db(struct db **out, const struct db_options *o,
     d->indexes_by = (uint32_t)sqlite3_libversion_number();
     d->indexes_with = d->extensions_id;
     db_effect_comparable(d, true);
+    db_publish(d);
     *out = d;
     return ERR_OK;
 }
@@ -447,6 +465,44 @@ enum err db_open_existing(struct db **out, const struct db_options *o,
     return ERR_OK;
 }
 
+/* To set auto_vacuum may write; the pages say what it is. */
+static void open_copy_settings(struct db *d, struct db *like)
+{
+    pthread_mutex_lock(&like->settings.lock);
+    for (size_t i = 0; i < like->settings.n; i++)
+        if (strcmp(like->settings.set[i].pragma->name, "auto_vacuum") != 0)
+            d->settings.set[d->settings.n++] = like->settings.set[i];
+    pthread_mutex_unlock(&like->settings.lock);
+}
+
+enum err db_open_private(struct db **out, struct db *like, bool keys, sqlite3_vfs *image,
+                         struct why *why)
+{
+    const struct db_options o = {.scratch_dir = like->scratch_dir,
+                                 .foreign_keys = keys,
+                                 .extensions = (const char *const *)like->extensions,
+                                 .n_extensions = like->n_extensions,
+                                 .logger = like->logger};
+    struct db *d = open_new(&o);
+    enum err e;
+
+    *out = NULL;
+    if (!d) return why_set(why, ERR_NOMEM, "open database: out of memory");
+    open_copy_settings(d, like);
+    d->ctx.rules = DB_RULES;
+    e = open_copy_options(d, &o, why);
+    if (!e) e = vfs_read_new(&d->vfs_read, image, NULL, d->scratch_dir, why);
+    if (!e)
+        e = vfs_clock_new(&d->vfs_write, d->vfs_read, &d->write_time_ns, NULL, NULL, NULL,
+                          why);
+    if (!e) e = db_conn_open(&d->w, d, true, why);
+    if (e)
+        db_close(d);
+    else
+        *out = d;
+    return e;
+}
+
 unsigned db_disk_call(const struct db *d)
 {
     unsigned call = atomic_load_explicit(&d->room.call, memory_order_relaxed);
@@ -462,6 +518,7 @@ void db_close(struct db *d)
     vfs_clock_free(d->vfs_write);
     vfs_read_free(d->vfs_read);
     vfs_mem_free(d->mem);
+    views_free(d->views);
     schema_free(&d->schema);
     allowance_reads_fini(&d->reads);
     db_changes_fini(&d->changes);

@@ -13,8 +13,6 @@
 #include "core/base/process.h"
 #include "core/db/internal.h"
 
-static const char REFUSED[] = "attempt to change database via query operation";
-
 enum { PROGRESS_OPS = 1000 };
 
 /* --- rows --------------------------------------------------------------------------- */
@@ -186,7 +184,7 @@ static bool query_run_piece(struct query *q, struct db_prep *p,
         return true;
     }
     if (!(p->flags & PREP_READ)) {
-        query_fail_text(q, true, REFUSED);
+        query_fail_text(q, true, DB_READS_ONLY);
         return false;
     }
     if (q->req->transaction && (p->flags & PREP_END)) { /* as on the write path */

@@ -57,18 +57,32 @@ static void redo_copy_statement(struct arena *a, struct db_stmt *out,
     out->first = in->first;
 }
 
+static const struct db_told *redo_copy_told(struct arena *a, const struct db_told *in)
+{
+    struct db_told *out = arena_dup(a, in, sizeof *in);
+    struct db_step *steps = in->n ? arena_dup(a, in->steps, in->n * sizeof *steps) : NULL;
+
+    for (size_t i = 0; steps && i < in->n; i++)
+        if (steps[i].n_ids > 0)
+            steps[i].ids = arena_dup(a, steps[i].ids, steps[i].n_ids * sizeof(int64_t));
+    if (out) out->steps = steps;
+    return out;
+}
+
 bool db_redo_add(struct db_redo *o, const struct db_context *ctx,
                  const struct db_request *req, uint64_t effect)
 {
     struct arena *a = &o->arena;
     struct db_redone *r = arena_alloc(a, sizeof *r);
     struct db_stmt *stmts = arena_alloc(a, req->n * sizeof *stmts);
+    const struct db_told *told = req->told ? redo_copy_told(a, req->told) : NULL;
 
     for (size_t i = 0; i < req->n && !arena_failed(a); i++)
         redo_copy_statement(a, &stmts[i], &req->stmts[i]);
     if (arena_failed(a)) return false;
     *r = (struct db_redone){.ctx = *ctx, .req = *req, .effect = effect};
     r->req.stmts = stmts;
+    r->req.told = told;
     *o->end = r;
     o->end = &r->next;
     return true;

@@ -9,6 +9,7 @@
  *   sqlite       4    number of the version that computed what is in the indexes; the same
  *   extensions   8    db_options.extensions_id then; the same
  *   uploads      33   as in uploads.c, if there are any, and there is room; the same
+ *   tables       512  as in tables.c, if they are known; then uploads are there in any case
  */
 #include "core/db/snapshot.h"
 
@@ -19,11 +20,12 @@
 #include "core/db/internal.h"
 
 enum { STATE_VERSION = 1, STATE_HEAD = 10 };
-enum { PIN_TRIES = 10000 }; /* each fails if a commit falls into some microseconds */
+enum { STATE_OLD_MAX = 512 }; /* no more can versions read that know no tables */
+enum { PIN_TRIES = 10000 };   /* each fails if a commit falls into some microseconds */
 
 static enum err snapshot_state_save(struct db *d, struct db_state *out, struct why *why)
 {
-    uint8_t *p = out->bytes + STATE_HEAD, *end = out->bytes + DB_STATE_MAX;
+    uint8_t *p = out->bytes + STATE_HEAD, *end = out->bytes + STATE_OLD_MAX;
     struct uploads uploads;
 
     out->bytes[0] = STATE_VERSION;
@@ -49,9 +51,13 @@ static enum err snapshot_state_save(struct db *d, struct db_state *out, struct w
     put_le64(p + 12, d->indexes_with);
     p += 20;
     uploads_of(d, &uploads);
-    if (uploads.sums[0] && end - p >= UPLOADS_BYTES) {
+    if (d->tables.known || (uploads.sums[0] && end - p >= UPLOADS_BYTES)) {
         uploads_encode(p, &uploads);
         p += UPLOADS_BYTES;
+    }
+    if (d->tables.known) {
+        tables_encode(&d->tables, p);
+        p += TABLES_BYTES;
     }
     out->len = (uint32_t)(p - out->bytes);
     return ERR_OK;
@@ -75,6 +81,7 @@ static enum err snapshot_state_take(struct db *d, const struct db_state *in,
 
     db_settings_clear(d);
     uploads_take(d, (const uint8_t[UPLOADS_BYTES]){0}, UPLOADS_BYTES);
+    tables_take(&d->tables, NULL, 0);
     d->rows_affected = 0;
     d->indexes_by = in->index == 0 ? (uint32_t)sqlite3_libversion_number() : 0;
     d->indexes_with = in->index == 0 ? d->extensions_id : DB_EXTENSIONS_UNTOLD;
@@ -98,6 +105,9 @@ static enum err snapshot_state_take(struct db *d, const struct db_state *in,
     if (end - p >= 12) d->indexes_by = get_le32(p + 8);
     if (end - p >= 20) d->indexes_with = get_le64(p + 12);
     if (end - p > 20) uploads_take(d, p + 20, (size_t)(end - p - 20));
+    if (end - p > 20 + UPLOADS_BYTES)
+        tables_take(&d->tables, p + 20 + UPLOADS_BYTES,
+                    (size_t)(end - p - 20 - UPLOADS_BYTES));
     return ERR_OK;
 }
 
@@ -114,6 +124,8 @@ enum err db_state_load(struct db *d, const struct db_state *in, struct why *why)
     d->effect.index = in->index;
     atomic_store_explicit(&d->changed_index, in->changed_index, memory_order_relaxed);
     db_changes_none(d);
+    d->replacing = false;
+    db_publish(d);
     return ERR_OK;
 }
 

@@ -14,7 +14,7 @@
 #include "core/db/db.h"
 #include "core/vfs/pages.h"
 
-enum { DB_STATE_MAX = 512 };
+enum { DB_STATE_MAX = 1088 };
 
 struct db_state {
     uint64_t index; /* of the last entry applied */

@@ -218,6 +218,24 @@ static bool authorizer_see_new_table(struct db_conn *c, const char *name,
     return *seen = c->new_table != NULL;
 }
 
+/* What is not in the database's pages can be neither kept from others nor taken back. */
+static const char *authorizer_why_not_interactive(int action, const char *a,
+                                                  const char *b, const char *schema)
+{
+    const struct db_pragma *p =
+        action == SQLITE_PRAGMA && a && b ? authorizer_find_pragma(a) : NULL;
+
+    if (p && (p->rule == PRAGMA_REPLICATED || p->rule == PRAGMA_REPLICATED_AS_IS))
+        return "not authorized: this PRAGMA sets something for everybody; send it "
+               "outside the transaction";
+    if (action == SQLITE_ATTACH)
+        return "not authorized: ATTACH in a transaction of several requests";
+    if (action == SQLITE_INSERT && schema && strcmp(schema, "temp") == 0)
+        return "not authorized: TEMP in a transaction of several requests; make an "
+               "ordinary table, and drop it before COMMIT";
+    return NULL;
+}
+
 int authorizer_decide(void *conn, int action, const char *a, const char *b,
                       const char *schema, const char *trigger)
 {
@@ -225,6 +243,9 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
     struct db_seen *seen = &c->seen;
 
     if (c->internal) return SQLITE_OK;
+    const char *why =
+        c->interactive ? authorizer_why_not_interactive(action, a, b, schema) : NULL;
+    if (why) return authorizer_refuse(c, why);
     seen->looks |= trigger != NULL; /* or a view */
     switch (action) {
     case SQLITE_READ:

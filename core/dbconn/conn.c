@@ -6,6 +6,14 @@
 
 #include "core/dbconn/conn.h"
 
+bool dbconn_owes_keys(const struct db_conn *c)
+{
+    int owed = 0, unused;
+
+    sqlite3_db_status(c->sqlite, SQLITE_DBSTATUS_DEFERRED_FKS, &owed, &unused, 0);
+    return owed != 0;
+}
+
 enum err dbconn_why(struct db_conn *c, int rc, struct why *why, const char *what)
 {
     const char *text = c && c->sqlite ? sqlite3_errmsg(c->sqlite) : sqlite3_errstr(rc);

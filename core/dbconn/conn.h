@@ -39,6 +39,7 @@ struct db_conn {
     bool internal;      /* our own statements: the authorizer lets them pass */
     bool dirty;         /* settings were changed by a request: open it anew (readers) */
     bool names_refused; /* it has connected a table that nobody may read (allowed.c) */
+    bool interactive;   /* what it runs is part of a transaction of several requests */
     struct db_seen seen;
     const char *too_long; /* why the latest text was not prepared; or NULL */
     uint64_t plan_steps;  /* to be paid for preparing it, or trying to; */
@@ -69,6 +70,8 @@ int dbconn_exec(struct db_conn *c, const char *sql);
 int64_t dbconn_int(struct db_conn *c, const char *sql);
 /* Are foreign keys enforced now? */
 bool dbconn_enforces_keys(const struct db_conn *c);
+/* Has the open transaction broken some that are deferred? */
+bool dbconn_owes_keys(const struct db_conn *c);
 enum err dbconn_why(struct db_conn *c, int rc, struct why *why, const char *what);
 
 enum { DB_WORDS_MAX = 600 };

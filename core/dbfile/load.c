@@ -630,6 +630,7 @@ enum err load_replace_content(struct db *d, const struct db_context *ctx, sqlite
     bool done = false;
 
     if (e) return e;
+    db_replacing(d);
     d->ctx = *ctx;
     db_effect_begin(d);
     stmt_cache_clear(&d->w->cache);

@@ -141,6 +141,7 @@ enum err dbfile_rebuild(struct db *d, const struct db_pages *from,
         .n = from->n, .read = rebuild_read_some, .arg = &from};
     enum err e;
 
+    db_replacing(d);
     db_conn_close(d->w);
     d->w = NULL;
     db_redo_clear(&d->redo); /* of a transaction that ended with it */

@@ -48,6 +48,7 @@ static struct meaning status_meaning_of(enum err e)
     case ERR_CONFLICT: return (struct meaning){"CONFLICT", NET_STATUS_INVALID_ARGUMENT};
     case ERR_NO_MAJORITY:
         return (struct meaning){"NO_MAJORITY", NET_STATUS_FAILED_PRECONDITION};
+    case ERR_ABORTED: return (struct meaning){"ABORTED", NET_STATUS_ABORTED};
     case ERR_COUNT: break;
     }
     return (struct meaning){"UNKNOWN", NET_STATUS_UNKNOWN};

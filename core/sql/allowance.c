@@ -30,7 +30,7 @@ enum {
 
 static const uint64_t NS_PER_MS = 1000000, NS_PER_S = 1000000000, LONG_NS = 100000000,
                       TURN_NS = 10000000, LOOK_NS = 100000000, LOST_NS = 3000000000;
-static const int64_t MEMORY_STEP = 1 << 20;
+static const int64_t MEMORY_STEP = 1 << 20, SMALL_STEP = 64 << 10;
 static const uint64_t DISK_STEP = 16 << 20, DISK_ALONE = 256 << 20;
 
 static _Thread_local struct db_allowance *here;
@@ -77,9 +77,11 @@ struct db_allowance *allowance_here(void)
 
 /* --- memory ------------------------------------------------------------------------- */
 
-static int64_t allowance_in_steps(int64_t bytes)
+static int64_t allowance_in_steps(const struct db_allowance *a, int64_t bytes)
 {
-    return bytes <= 0 ? 0 : (bytes + MEMORY_STEP - 1) / MEMORY_STEP * MEMORY_STEP;
+    int64_t step = a->all->many ? SMALL_STEP : MEMORY_STEP;
+
+    return bytes <= 0 ? 0 : (bytes + step - 1) / step * step;
 }
 
 static void allowance_set_granted(struct db_allowance *a, int64_t bytes)
@@ -91,8 +93,8 @@ static void allowance_set_granted(struct db_allowance *a, int64_t bytes)
 /* Let used grow to bytes, which is more than was granted. */
 static bool allowance_grant(struct db_allowance *a, int64_t bytes)
 {
-    uint64_t most = a->all->memory, want = (uint64_t)allowance_in_steps(bytes), used,
-             left;
+    uint64_t most = a->all->memory, want = (uint64_t)allowance_in_steps(a, bytes);
+    uint64_t own = a->all->many ? 0 : most / OWN_PARTS, used, left;
 
     if (most > 0 && a->began_ns && (uint64_t)bytes > most) {
         a->over = DB_OVER_MEMORY;
@@ -100,7 +102,7 @@ static bool allowance_grant(struct db_allowance *a, int64_t bytes)
     }
     used = atomic_load(&a->all->memory_used) + want - (uint64_t)a->granted;
     left = used < SHARES * most ? SHARES * most - used : 0;
-    if (most > 0 && a->began_ns && want > left && (uint64_t)bytes > most / OWN_PARTS) {
+    if (most > 0 && a->began_ns && want > left && (uint64_t)bytes > own) {
         a->over = DB_OVER_ALL_MEMORY;
         return false;
     }
@@ -112,6 +114,13 @@ static bool allowance_take(struct db_allowance *a, int64_t more)
 {
     if (a->ceiling && a->used + more > a->ceiling) return false;
     return a->used + more <= a->granted || allowance_grant(a, a->used + more);
+}
+
+bool allowance_count(struct db_allowance *a, int64_t bytes)
+{
+    if (bytes > 0 && !allowance_take(a, bytes)) return false;
+    a->used += bytes;
+    return true;
 }
 
 /* In front of what SQLite gets, so that it hears the same size on every node: it goes by
@@ -269,7 +278,7 @@ void allowance_init(struct db_allowance *a, struct db_reads *all)
 static void allowance_give_back(struct db_allowance *a, int64_t keeps)
 {
     if (keeps >= a->granted) return;
-    process_join_memory();
+    if (a->granted - keeps >= MEMORY_STEP) process_join_memory();
     atomic_fetch_add(&a->all->freed, (uint64_t)(a->granted - keeps));
     allowance_set_granted(a, keeps);
 }
@@ -400,7 +409,7 @@ void allowance_end(struct db_allowance *a)
     a->began_ns = a->awaited_ns = 0;
     a->lost = false;
     a->stop = (struct db_stop){0};
-    allowance_give_back(a, allowance_in_steps(a->used));
+    allowance_give_back(a, allowance_in_steps(a, a->used));
 }
 
 bool allowance_goes_on(struct db_allowance *a)

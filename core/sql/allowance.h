@@ -32,7 +32,9 @@ struct sqlite3_file;
 
 struct db_reads { /* of one database: the limits, and what all reads use together */
     uint64_t time_ns, memory; /* most that one may use; 0 = no limit */
-    char *scratch_dir;        /* borrowed; where temporary files are */
+    bool
+        many; /* they are hundreds: memory is given in small steps, and none is set aside */
+    char *scratch_dir; /* borrowed; where temporary files are */
     _Atomic uint64_t memory_used, files_used;
     _Atomic uint64_t freed;  /* by reads that ended; see db_reads_freed() */
     _Atomic uint64_t old_ns; /* reads that began before this keep the WAL from its end */
@@ -126,6 +128,9 @@ struct db_allowance *allowance_here(void);
 void allowance_begin(struct db_allowance *a, const struct db_stop *stop,
                      uint64_t timeout_ns);
 void allowance_end(struct db_allowance *a);
+
+/* Memory of others than SQLite counts, too, or (negative) no more.  False: too much. */
+bool allowance_count(struct db_allowance *a, int64_t bytes);
 
 /* Before each statement: may it begin? */
 bool allowance_goes_on(struct db_allowance *a);

@@ -227,6 +227,8 @@ enum {
     DB_RULES_SCRIPT_NOTES_COUNT = 13,
     /* Who knows these can read a snapshot that tells the terms of its entries. */
     DB_RULES_SNAPSHOTS_HAVE_TERMS = 13,
+    /* And apply the entry of a transaction, for which it is kept when tables were changed. */
+    DB_RULES_TRANSACTIONS = 13,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

@@ -20,6 +20,7 @@
 #include <stddef.h>
 
 #include "core/base/clock.h"
+#include "core/sql/allowance.h"
 #include "core/sql/rules.h"
 #include "core/sql/weight.h"
 
@@ -74,7 +75,8 @@ bool steps_given_up(struct db_steps *s)
 
 static bool steps_over(struct db_steps *s)
 {
-    return steps_given_up(s) || s->used >= s->stop;
+    return steps_given_up(s) || s->used >= s->stop ||
+           (s->also && allowance_over(s->also));
 }
 
 bool steps_add(struct db_steps *s, uint64_t n)
@@ -99,6 +101,7 @@ int steps_hook(void *steps)
 
     if (!s->running) return !weight_plans(STEP_BLOCK); /* one is being prepared */
     s->used += STEP_BLOCK;
+    if (s->also) (void)allowance_over_or_waits(s->also);
     /* The last call may come after the statement has ended, and has been committed. */
     return steps_over(s) && sqlite3_stmt_busy(s->running);
 }

@@ -17,6 +17,8 @@
 
 enum { STEP_BLOCK = 1000, STEPS_LONG = 20000000 /* a second's worth */ };
 
+struct db_allowance;
+
 struct db_steps {
     uint64_t used, limit;  /* by the entry */
     _Atomic uint64_t most; /* limit, for other threads */
@@ -28,6 +30,8 @@ struct db_steps {
     sqlite3_stmt *running; /* NULL: nothing is counted */
     atomic_bool closing;   /* db_give_up() */
     bool given_up;         /* for that, the statement was ended */
+    struct db_allowance
+        *also; /* borrowed: it is no entry, and ends as a read does; or NULL */
 };
 void steps_begin(struct db_steps *s, uint64_t limit, uint32_t rules);
 /* Around a run of a statement, which may use most and what is left of the limit. */

@@ -1091,6 +1091,7 @@ static void indexes_of_another_sqlite_are_made_anew(void **state)
 
         fixture_open(&f, false, false);
         spoil_index(&f);
+        f.db->tables.known = false; /* or they would be the end of the state */
         whole(f.db, &m, &st);
         if (known)
             st.bytes[st.len - 12] ^= 1;
@@ -1158,6 +1159,7 @@ static void indexes_of_other_extensions_are_made_anew(void **state)
                         " sql='CREATE INDEX i ON t(v COLLATE NOCASE)' WHERE name='i';"
                         "PRAGMA writable_schema=RESET"),
             SQLITE_OK);
+        f.db->tables.known = false; /* or they would be the end of the state */
         whole(f.db, &m, &st);
         if (i == UNTOLD) st.len -= 8;
         fixture_open(&g, false, false);

@@ -250,7 +250,7 @@ static void a_transaction_left_open_is_rolled_back_and_reported(void **state)
 {
 #define ALONE                                                                            \
     ": a transaction ends with its request: send BEGIN, its statements and COMMIT "      \
-    "together"
+    "together, or keep it open with ?tx"
     struct fixture *f = *state;
     execute(f, FOO, NULL);
     assert_text(execute(f, "BEGIN", NULL), "{} | FAILED" ALONE);

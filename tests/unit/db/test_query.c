@@ -24,7 +24,7 @@ static void a_transaction_left_open_is_reported(void **state)
     for (size_t i = 0; i < 3; i++)
         assert_text(query(f, begins[i], NULL),
                     "() | FAILED: a transaction ends with its request: send BEGIN, its "
-                    "statements and COMMIT together");
+                    "statements and COMMIT together, or keep it open with ?tx");
     assert_text(query(f, "SAVEPOINT a", "SELECT 1", "RELEASE a", NULL),
                 "() | (1) [1] | ()");
 }

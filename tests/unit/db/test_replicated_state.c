@@ -220,6 +220,7 @@ static void e1_what_statements_repeat_does_not_count_since_the_start(void **stat
     (void)state;
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE t(a)", "INSERT INTO t VALUES(1), (2)", NULL);
+    f.db->tables.known = false; /* or they would be the end of the state */
     assert_int_equal(db_capture_begin(f.db, &st, &changed, &why), ERR_OK);
     assert_text(execute(&f, "DROP TABLE IF EXISTS x", NULL), "id=2 n=2");
     if (db_writer_reopen(f.db, true, &why) != ERR_OK) fail_msg("%s", why.text);

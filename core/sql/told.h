@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * told: what the client of a transaction was told before its COMMIT, and what becomes of that
+ * [architecture#transactions].
+ */
+#ifndef CORE_SQL_TOLD_H
+#define CORE_SQL_TOLD_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum db_how { /* a statement is run, as struct db_request has it; in the log */
+              HOW_ROWS = 1,
+              HOW_NOPARSE = 2,
+              HOW_QUALIFY = 4,
+              HOW_LIMITED = 8,
+              HOW_READS_ONLY = 16
+};
+
+/* Sets of tables are masks: each table has one of the bits, by its name.  This one stands for
+ * whatever is not a row of a table. */
+#define DB_TABLES_OTHER UINT64_C(1)
+#define DB_TABLES_ALL   UINT64_MAX
+enum { DB_TABLES_BITS = 64 };
+
+struct db_step { /* one statement that has run */
+    unsigned how;
+    uint64_t time_ns, seed; /* as in struct db_context */
+    uint64_t digest;        /* of its results */
+    uint64_t tables;    /* it need not run again if these are unchanged; 0: it has to */
+    const int64_t *ids; /* that its new rows got */
+    size_t n_ids;
+};
+
+struct db_told {
+    const struct db_step *steps; /* of the first statements of a request */
+    size_t n;
+    uint64_t base;    /* the last entry that they saw */
+    bool begins;      /* BEGIN came together with COMMIT, and wants its result */
+    uint64_t changed; /* db_apply()'s: tables since base */
+};
+
+enum db_verdict { /* in snapshots */
+                  VERDICT_COMMITTED,
+                  VERDICT_UNDONE, /* by an error of what came with COMMIT, which was told */
+                  VERDICT_CONFLICT,
+                  VERDICT_ID_TAKEN, /* a conflict, too */
+                  VERDICT_TOO_LARGE,
+                  VERDICT_LOST, /* somebody asked for it before it came, if it ever does */
+                  VERDICT_UNKNOWN /* the same, or it came so long ago that nobody knows */
+};
+
+#endif
