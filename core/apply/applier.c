@@ -278,6 +278,26 @@ static enum err apply_once(struct applier *a, const struct db_context *ctx,
     return ERR_OK;
 }
 
+static enum err apply_transaction(struct applier *a, const struct db_context *ctx,
+                                  const struct command *cmd, struct row_sink *sink,
+                                  struct request *request, struct why *why)
+{
+    const Rqlite__TransactionEntry *m = cmd->u.transaction;
+    struct db_request req = db_request_by(m->how);
+    struct once_outcome out;
+    enum err e;
+
+    req.stmts = cmd->statements.stmts;
+    req.n = cmd->statements.n;
+    req.told = &cmd->told;
+    req.max_steps = m->max_steps;
+    e = once_commit(a->once, a->db, ctx, a->time.age_ns, &req, m, sink, &out, why);
+    if (e || request == NULL) return e;
+    request->raft_index = out.index;
+    LIST_ITEM(request, struct request_execute, base)->verdict = out.verdict;
+    return ERR_OK;
+}
+
 /* Not even decoded: that may be what does not work. */
 static void apply_skipped(struct applier *a, struct db_context *ctx,
                           struct request *request)
@@ -354,6 +374,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
         if (m->once_key.len > 0) return apply_once(a, &ctx, &req, m, sink, request, why);
         return db_apply(a->db, &ctx, &req, sink, why);
     }
+    case COMMAND_TRANSACTION: return apply_transaction(a, &ctx, &cmd, sink, request, why);
     case COMMAND_SCRIPT: {
         const ProtobufCBinaryData *text = &cmd.u.script->sql;
         const char *sql =

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "core/apply/remember.h"
 #include "core/base/bytes.h"
 #include "core/base/pb.h"
 
@@ -83,6 +84,47 @@ enum err command_head(const Rqlite__ExecuteRequest **out, struct arena *a,
     return e;
 }
 
+static enum err command_decode_transaction(struct command *out, struct arena *a,
+                                           const void *data, size_t len, struct why *why)
+{
+    Rqlite__TransactionEntry *m = NULL;
+    enum err e = statements_read(&out->statements, a, data, len, why);
+
+    if (!e)
+        e = pb_unpack(&m, &rqlite__transaction_entry__descriptor, a, out->statements.rest,
+                      out->statements.rest_len, why);
+    if (e) return e;
+    if (m->n_steps > out->statements.n || m->once_key.len == 0 ||
+        m->once_key.len > REMEMBER_KEY_MAX || m->rules < DB_RULES_TRANSACTIONS)
+        return why_set(why, ERR_CORRUPT,
+                       "decode rqlite.TransactionEntry: malformed message");
+
+    struct db_step *steps = arena_calloc(a, m->n_steps + 1, sizeof *steps);
+    if (steps == NULL) return why_set(why, ERR_NOMEM, "out of memory");
+    for (size_t i = 0; i < m->n_steps; i++) {
+        const Rqlite__Step *s = m->steps[i];
+
+        steps[i] = (struct db_step){.how = s->how,
+                                    .time_ns = s->time_ns,
+                                    .seed = s->seed,
+                                    .digest = s->digest,
+                                    .tables = s->tables,
+                                    .ids = s->ids,
+                                    .n_ids = s->n_ids};
+    }
+    out->told = (struct db_told){
+        .steps = steps, .n = m->n_steps, .base = m->base_index, .begins = m->begins};
+    out->u.transaction = m;
+    out->time_ns = m->time_ns;
+    out->seed = m->seed;
+    out->limit_steps = m->limit_steps;
+    out->limit_pages = m->limit_pages;
+    out->limit_changed = m->limit_changed;
+    out->rules = m->rules;
+    out->keys = command_keys_of(m->keys, m->rules);
+    return ERR_OK;
+}
+
 enum err command_decode(struct command *out, struct arena *a, uint8_t type,
                         const struct blob *payload, struct why *why)
 {
@@ -111,6 +153,7 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
         return ERR_OK;
     }
     case COMMAND_QUERY: return ERR_OK;
+    case COMMAND_TRANSACTION: return command_decode_transaction(out, a, data, len, why);
     case COMMAND_SCRIPT: {
         Rqlite__ScriptRequest *m = NULL;
 
@@ -247,7 +290,9 @@ void command_describe(struct buf *said, struct arena *a, const struct raft_entry
     }
     switch (c.type) {
     case COMMAND_EXECUTE:
-        buf_printf(said, "a write of %zu statement%s: ", c.statements.n,
+    case COMMAND_TRANSACTION:
+        buf_printf(said, "a %s of %zu statement%s: ",
+                   c.type == COMMAND_EXECUTE ? "write" : "transaction", c.statements.n,
                    c.statements.n == 1 ? "" : "s");
         if (c.statements.n > 0)
             command_add_sql(said, c.statements.stmts[0].sql,

@@ -22,9 +22,10 @@
 
 enum command_type {
     COMMAND_EXECUTE = RAFT_ENTRY_APP, /* ExecuteRequest */
-    COMMAND_QUERY,  /* changes no data: the place of a strong read, or db/uploads.h */
-    COMMAND_SCRIPT, /* ScriptRequest */
-    COMMAND_LOAD    /* LoadChunk */
+    COMMAND_QUERY,      /* changes no data: the place of a strong read, or db/uploads.h */
+    COMMAND_SCRIPT,     /* ScriptRequest */
+    COMMAND_LOAD,       /* LoadChunk */
+    COMMAND_TRANSACTION /* TransactionEntry */
 };
 
 /* Append the context to a payload with REQUEST_SPARE bytes of room that nobody else holds
@@ -36,11 +37,14 @@ struct command {
     uint64_t time_ns, seed, limit_steps;
     uint32_t limit_pages, limit_changed, rules;
     enum db_keys keys;
-    struct statements statements; /* of an ExecuteRequest; not in its message */
+    struct statements
+        statements; /* of an ExecuteRequest or a TransactionEntry; not in its message */
+    struct db_told told; /* of the latter */
     union {
         const Rqlite__ExecuteRequest *execute;
         const Rqlite__ScriptRequest *script;
         const Rqlite__LoadChunk *load;
+        const Rqlite__TransactionEntry *transaction;
     } u;
 };
 

@@ -31,7 +31,8 @@ struct once; /* opaque */
 
 struct once_outcome {
     uint64_t index; /* of the entry that ran the request: the first one with this key */
-    struct why refusal; /* ERR_CONFLICT: the key stands for another request */
+    struct why refusal;      /* ERR_CONFLICT: the key stands for another request */
+    enum db_verdict verdict; /* instead, of once_commit() */
 };
 
 MUST_USE enum err once_new(struct once **out);
@@ -44,6 +45,13 @@ MUST_USE enum err once_apply(struct once *o, struct db *d, const struct db_conte
                              uint64_t age_ns, const struct db_request *req,
                              const Rqlite__ExecuteRequest *m, struct row_sink *sink,
                              struct once_outcome *out, struct why *why);
+
+/* The same for the COMMIT of a transaction, or the question what has become of one.  If nothing
+ * has, that is kept: so a COMMIT that comes late changes nothing. */
+MUST_USE enum err once_commit(struct once *o, struct db *d, const struct db_context *ctx,
+                              uint64_t age_ns, const struct db_request *req,
+                              const Rqlite__TransactionEntry *m, struct row_sink *sink,
+                              struct once_outcome *out, struct why *why);
 
 /* The table as bytes, for a snapshot (*out NULL: it is empty); and from one. */
 MUST_USE enum err once_save(const struct once *o, uint64_t age_ns, struct blob **out);

@@ -2,7 +2,8 @@
 /*
  * The bytes, little endian:
  *
- *   version 2    1
+ *   version      1    2; or 3, which says next
+ *   forgot to    8    if that is not 0
  *   per answer:  index 8, age 8, print 16, key length 2, answer length 4, key, answer
  *                (an answer that was not kept has the length NOT_KEPT and no bytes)
  *
@@ -19,7 +20,7 @@
 #include "core/apply/clocks.h"
 #include "core/base/rand.h"
 
-enum { VERSION = 2, HEAD = 1, RECORD = 38, NOT_KEPT = REMEMBER_ANSWER_MAX + 1 };
+enum { VERSION = 3, HEAD = 9, RECORD = 38, NOT_KEPT = REMEMBER_ANSWER_MAX + 1 };
 
 struct item {
     struct list link;     /* the oldest first */
@@ -44,6 +45,7 @@ struct remember {
     struct map by_key, owner_by_name;
     struct list order, owners;
     size_t n, bytes; /* as encoded */
+    uint64_t forgot_to;
 };
 
 static size_t remember_answer_bytes(size_t len)
@@ -122,10 +124,18 @@ static void remember_forget_answer(struct remember *r, struct item *it)
     it->len = NOT_KEPT;
 }
 
+static bool remember_is_of_transaction(const struct item *it)
+{
+    return it->key_len > 1 && it->key[0] == KEY_TRANSACTION &&
+           it->key[it->key_len - 1] == KEY_TRANSACTION;
+}
+
 static void remember_forget_item(struct remember *r, struct item *it)
 {
     struct owner *o = it->owner;
 
+    if (remember_is_of_transaction(it) && it->index > r->forgot_to)
+        r->forgot_to = it->index;
     remember_forget_answer(r, it);
     (void)map_remove(&r->by_key, it->key, it->key_len);
     list_remove(&it->link);
@@ -203,6 +213,7 @@ static void remember_make_room(struct remember *r)
 static void remember_forget_all(struct remember *r)
 {
     for (struct item *it; (it = remember_oldest(r)) != NULL;) remember_forget_item(r, it);
+    r->forgot_to = 0;
 }
 
 void remember_free(struct remember *r)
@@ -306,6 +317,11 @@ size_t remember_count(const struct remember *r)
     return r->n;
 }
 
+uint64_t remember_forgot_to(const struct remember *r)
+{
+    return r->forgot_to;
+}
+
 /* --- bytes ------------------------------------------------------------------------ */
 
 enum err remember_encode(const struct remember *r, uint64_t age_ns, struct blob **out)
@@ -314,11 +330,15 @@ enum err remember_encode(const struct remember *r, uint64_t age_ns, struct blob 
     uint8_t *p;
 
     *out = NULL;
-    if (r->n == 0) return ERR_OK;
+    if (r->n == 0 && r->forgot_to == 0) return ERR_OK;
     b = blob_new(HEAD + r->bytes);
     if (b == NULL) return ERR_NOMEM;
     p = b->data;
-    *p++ = VERSION;
+    *p++ = r->forgot_to ? VERSION : VERSION - 1; /* which older versions can read */
+    if (r->forgot_to) {
+        put_le64(p, r->forgot_to);
+        p += 8;
+    }
     for (const struct list *l = r->order.next; l != &r->order; l = l->next) {
         const struct item *it = LIST_ITEM(l, const struct item, link);
         size_t n = remember_answer_bytes(it->len);
@@ -334,7 +354,7 @@ enum err remember_encode(const struct remember *r, uint64_t age_ns, struct blob 
         if (n > 0) memcpy(p, it->answer, n);
         p += n;
     }
-    b->len = (uint32_t)(HEAD + r->bytes);
+    b->len = (uint32_t)(p - b->data);
     *out = b;
     return ERR_OK;
 }
@@ -379,6 +399,9 @@ enum err remember_decode(struct remember *r, const struct blob *b, uint64_t age_
     if (version == 0 || version > VERSION)
         return why_set(why, ERR_UNSUPPORTED,
                        "the snapshot's remembered answers are of a later version");
+    if (version > 2) r->forgot_to = read_le64(&in);
+    if (version > 2 && r->forgot_to == 0)
+        e = why_set(why, ERR_CORRUPT, "the snapshot's remembered answers are damaged");
     while (reader_left(&in) > 0 && e == ERR_OK)
         e = remember_decode_one(r, &in, version, age_ns, why);
     if (e) remember_forget_all(r);

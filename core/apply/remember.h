@@ -59,6 +59,8 @@ MUST_USE enum err remember_put(struct remember *r, const void *key, size_t key_l
 void remember_forget(struct remember *r, const void *key, size_t len);
 
 size_t remember_count(const struct remember *r);
+/* The newest entry whose KEY_TRANSACTION is not known any more; 0: none. */
+uint64_t remember_forgot_to(const struct remember *r);
 
 /* All of it as bytes at age_ns, the oldest first, with a version in front; NULL with
  * ERR_OK when there is nothing. */

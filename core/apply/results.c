@@ -3,7 +3,7 @@
  * The messages, as protobuf encodes them (wire.h):
  *
  *     Results  1: Event ...   2: done   3: raft_index   5: final, before the events
- *              6: undone, before a request_failed
+ *              6: undone, before a request_failed   7: warning   8: tx
  *     Event    1: Columns   2: Row   3: rows_end_ns   4: Written   5: Failed
  *              6: request_failed   7: Tally                   (one of them)
  *     Columns  1: Column ...            Column   1: name  2: declared  3: has_declared
@@ -303,6 +303,18 @@ void results_writer_init(struct results_writer *w,
 void results_writer_fini(struct results_writer *w)
 {
     buf_fini(&w->out);
+}
+
+void results_writer_name(struct results_writer *w, const char *tx)
+{
+    size_t len = strlen(tx);
+    uint8_t *p = buf_reserve(&w->out, HEADS_MAX + len);
+
+    if (p == NULL)
+        results_stop(w, buf_error(&w->out));
+    else
+        buf_advance(&w->out,
+                    (size_t)(results_put_bytes(p, WIRE_TAG(8, WIRE_BYTES), tx, len) - p));
 }
 
 void results_writer_end(struct results_writer *w, uint64_t raft_index)
@@ -607,6 +619,16 @@ static enum err results_read_event(struct results_reader *r, struct span in,
     }
 }
 
+static bool results_read_name(struct results_reader *r, struct span name)
+{
+    size_t len = results_length(name);
+
+    if (len >= sizeof r->tx) return false;
+    memcpy(r->tx, name.p, len);
+    r->tx[len] = '\0';
+    return strspn(r->tx, "0123456789abcdef-.") == len;
+}
+
 void results_reader_init(struct results_reader *r, struct row_sink *sink)
 {
     memset(r, 0, sizeof *r);
@@ -647,6 +669,8 @@ enum err results_read(struct results_reader *r, const void *message, size_t len,
             if (r->final && r->sink) r->sink->pace = SINK_PAUSES;
         } else if (results_is(&f, 6, WIRE_VARINT)) {
             r->undone = f.value != 0;
+        } else if (results_is(&f, 8, WIRE_BYTES)) {
+            if (!results_read_name(r, f.bytes)) return results_malformed(why);
         } else if (results_is(&f, 7, WIRE_BYTES) && !r->muted && r->sink->ops->warned) {
             r->sink->ops->warned(r->sink, (const char *)f.bytes.p,
                                  results_length(f.bytes));

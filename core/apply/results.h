@@ -18,6 +18,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "core/ask/request.h"
 #include "core/base/arena.h"
 #include "core/base/buf.h"
 #include "core/base/err.h"
@@ -48,6 +49,8 @@ void results_writer_init(struct results_writer *w,
                          bool (*on_full)(struct results_writer *w));
 void results_writer_fini(struct results_writer *w);
 
+/* Before the next: the transaction is open, and has this name now. */
+void results_writer_name(struct results_writer *w, const char *tx);
 /* Mark what is in out as the last message. */
 void results_writer_end(struct results_writer *w, uint64_t raft_index);
 
@@ -66,6 +69,7 @@ struct results_reader {
     bool final;  /* what came is not taken back: the sink was told to pause at will */
     bool done;   /* the last message came */
     uint64_t raft_index;
+    char tx[REQUEST_TX_MAX]; /* results_writer_name(); printable */
 };
 
 void results_reader_init(struct results_reader *r, struct row_sink *sink);

@@ -30,6 +30,8 @@ enum {
     REQUEST_SPARE =
         48, /* bytes to leave behind a packed request for the leader's context fields */
     REQUEST_ADDR_MAX = 300,
+    REQUEST_TX_ID = 32,  /* hex digits, with which the name of a transaction begins */
+    REQUEST_TX_MAX = 80, /* all of it, and a NUL */
     REQUEST_ENTRY_MAX =
         240 << 20, /* bytes of a request for the log: with what is around it,
                                    it has to fit into one message to another node */
@@ -55,11 +57,12 @@ static inline uint64_t request_wait_ms(int64_t timeout_ns, uint64_t otherwise)
 
 struct router;
 
-enum request_kind {                  /* each a row of request_kinds[] (kinds.h) */
-                    REQUEST_EXECUTE, /* POST /db/execute; a batch of queued writes */
-                    REQUEST_QUERY,   /* /db/query */
-                    REQUEST_MIXED,   /* /db/request: reads, or writes */
-                    REQUEST_ANALYZE, /* /db/sql */
+enum request_kind {                   /* each a row of request_kinds[] (kinds.h) */
+                    REQUEST_EXECUTE,  /* POST /db/execute; a batch of queued writes */
+                    REQUEST_QUERY,    /* /db/query */
+                    REQUEST_MIXED,    /* /db/request: reads, or writes */
+                    REQUEST_TRANSACT, /* any of these three with ?tx */
+                    REQUEST_ANALYZE,  /* /db/sql */
                     REQUEST_LOAD,
                     REQUEST_BOOT,
                     REQUEST_BACKUP,
@@ -132,15 +135,18 @@ struct request_execute {
         load_bytes; /* of the database that this is the first part of; 0: it is none */
     bool ends_load; /* it has the nodes drop the parts of one that has failed */
     bool looked_at; /* statements_refuse() has passed it */
+    enum db_verdict verdict; /* result, if it is a TransactionEntry instead */
 };
 
-struct request_query { /* REQUEST_MIXED, too: then rows is set */
+struct request_query { /* REQUEST_MIXED, too: then rows is set; and REQUEST_TRANSACT */
     struct request base;
     Rqlite__QueryRequest *request;
     struct arena *arena; /* the request's; the callee may allocate from it until done */
     bool writes;         /* callee's: so it has turned out, before the sink hears of it */
     struct request_execute
-        write; /* callee's, when it turns out to write or goes through the log */
+        write;         /* callee's, when it turns out to write or goes through the log */
+    void *transaction; /* callee's, of REQUEST_TRANSACT as the next */
+    char tx[REQUEST_TX_MAX]; /* result: its name from now on; "" = it has ended */
 };
 
 struct request_analyze { /* /db/sql */

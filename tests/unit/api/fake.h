@@ -313,6 +313,9 @@ void router_submit(struct router *router, struct request *q)
     case REQUEST_MIXED:
         fake_ask(f, "request", LIST_ITEM(q, struct request_query, base));
         return;
+    case REQUEST_TRANSACT:
+        fake_ask(f, "transact", LIST_ITEM(q, struct request_query, base));
+        return;
     case REQUEST_KINDS: break;
     }
     fail_msg("no such request");
