@@ -84,7 +84,7 @@ build/sqlite/libsqlite3.a: build/sqlite/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^
 
 # --- modules, lowest first: a module may include only those it names here (tests/lib/check-includes) ---
 MODULES        := core/base core/tls core/auth core/web core/discover core/raft core/wal core/snapshot core/sql core/vfs core/dbconn core/script core/db core/dbfile \
-                  core/ask core/net core/transport core/apply core/start core/member core/heal core/copy core/node core/membership core/request \
+                  core/ask core/net core/transport core/apply core/transaction core/start core/member core/heal core/copy core/node core/membership core/request \
                   core/archive core/history core/chores gateway/json gateway/http gateway/api core/server cli cli/text cli/terminal cli/client cli/shell cli/bench
 DEPS_core/base       :=
 DEPS_core/tls        := core/base
@@ -105,11 +105,12 @@ DEPS_core/net        := core/tls core/base proto
 LOW                  := core/raft core/wal core/snapshot core/ask core/dbfile core/db core/script core/dbconn core/vfs core/sql core/net core/tls core/base proto
 DEPS_core/transport  := core/net core/tls core/db core/script core/dbconn core/vfs core/sql core/raft core/base proto
 DEPS_core/apply      := core/ask core/dbfile core/db core/script core/dbconn core/vfs core/sql core/raft core/base proto
+DEPS_core/transaction := core/apply $(DEPS_core/apply)
 DEPS_core/start      := core/apply $(LOW)
 DEPS_core/member     := core/start core/transport core/apply $(LOW)
 DEPS_core/heal       := core/member $(DEPS_core/member)
 DEPS_core/copy       := core/heal $(DEPS_core/heal)
-DEPS_core/node       := core/copy $(DEPS_core/copy)
+DEPS_core/node       := core/transaction core/copy $(DEPS_core/copy)
 DEPS_core/membership := core/node core/auth core/discover core/web $(DEPS_core/node)
 DEPS_core/request    := core/membership $(DEPS_core/membership)
 DEPS_core/archive    := core/web core/tls core/base
@@ -265,7 +266,7 @@ unit: unit-build ## run the unit tests (T=name)
 SIM_SRC := $(wildcard tests/sim/*.c) tests/lib/faulty_io.c
 # What passes between the parts of a node is looked at on its way.
 SIM_WRAP := -Wl,--wrap=raft_step,--wrap=walworker_run,--wrap=applier_run
-SIM_LIBS := $(foreach m,core/request core/membership core/auth core/discover core/web core/node core/copy core/heal core/member core/start core/transport core/apply $(LOW),$(call LIB,$(m))) $(SQLITE_LIB)
+SIM_LIBS := $(foreach m,core/request core/membership core/auth core/discover core/web core/node core/transaction core/copy core/heal core/member core/start core/transport core/apply $(LOW),$(call LIB,$(m))) $(SQLITE_LIB)
 $(BUILD)/tests/sim/sim: $(SIM_SRC:%.c=$(BUILD)/%.o) $(SIM_LIBS)
 	@mkdir -p $(@D)
 	$(call say,LD,$@)$(CC) $(FLAGS) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) $(SIM_WRAP) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(NODE_LIBS)

@@ -478,6 +478,14 @@ static uint64_t member_entry_time(struct member *m, uint64_t now_ms)
     return time_ns;
 }
 
+int64_t member_clock_error_ns(const struct member *m, uint64_t now_ms)
+{
+    uint64_t wall_ns = m->ports->wall_ns(m->host);
+    int64_t ahead_ns;
+
+    return (int64_t)(clocks_now(&m->clocks, wall_ns, now_ms, &ahead_ns) - wall_ns);
+}
+
 static void member_carry_out(struct member *m, const struct raft_effects *fx)
 {
     m->raft_deadline_ms = m->halted || m->failed ? UINT64_MAX : fx->deadline_ms;

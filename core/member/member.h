@@ -71,6 +71,9 @@ MUST_USE enum err member_new(struct member **out, struct raft *r,
 /* Every waiting call has been failed before (member_stop()). */
 void member_free(struct member *m); /* NULL is allowed */
 
+/* What to add to this node's clock for the time that an entry would get. */
+int64_t member_clock_error_ns(const struct member *m, uint64_t now_ms);
+
 /* Queue a proposal; member_flush() takes all that are queued into the log in one step. */
 void member_propose(struct member *m, struct request_execute *c, uint8_t type,
                     uint64_t now_ms);

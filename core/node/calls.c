@@ -114,7 +114,9 @@ static void calls_deliver_execute(struct mail *m, void *arg)
 
     if (room_refuse(&n->room, &c->base)) return;
     if (c->base.entry_type != COMMAND_LOAD && restoring_refuse(n, &c->base)) return;
-    if (c->base.entry_type == COMMAND_EXECUTE &&
+    if (c->base.entry_type == COMMAND_TRANSACTION && transact_refuse(n, &c->base)) return;
+    if ((c->base.entry_type == COMMAND_EXECUTE ||
+         c->base.entry_type == COMMAND_TRANSACTION) &&
         skips_refuse(&n->skips, c->request, &why) != ERR_OK)
         request_fail(&c->base, why.code, why.text);
     else
@@ -168,9 +170,8 @@ void calls_submit(struct node *n, struct request *c, enum reader_kind kind,
     readers_submit(n->readers, &c->job);
 }
 
-/* False: c has been refused. */
-static bool calls_view_query(struct db_request *out, struct request_query *c,
-                             const struct db_reader *r)
+bool calls_view_query(struct db_request *out, struct request_query *c,
+                      const struct db_reader *r)
 {
     struct why why = {0};
 
@@ -182,8 +183,7 @@ static bool calls_view_query(struct db_request *out, struct request_query *c,
     return false;
 }
 
-/* When a reader has to leave c for others. */
-static struct db_stop calls_stop_of(const struct request *c)
+struct db_stop calls_stop_of(const struct request *c)
 {
     return (struct db_stop){.cancelled = &c->cancelled,
                             .in_the_way = c->job.in_the_way,
@@ -207,7 +207,8 @@ static void calls_read_now(struct reader_job *j, struct db_reader *r)
 /* Member's resume: what the read had to wait for has been applied. */
 static void calls_resume_read(struct request *c, void *owner)
 {
-    calls_submit(owner, c, READER_READ, calls_read_now);
+    calls_submit(owner, c, READER_READ,
+                 c->kind == REQUEST_TRANSACT ? transact_on_reader : calls_read_now);
 }
 
 static void calls_deliver_ready_read(struct mail *m, void *arg)
@@ -315,6 +316,24 @@ void node_query(struct node *n, struct request *q)
     if (calls_refuse_closed(n, &c->base)) return;
     calls_begin(n, &c->base);
     calls_serve_read(n, c, calls_resolve_level(n, c->request->level), NULL);
+}
+
+/* Only what opens one asks how new the state is. */
+void node_transact(struct node *n, struct request *q)
+{
+    struct request_query *c = calls_query_of(q);
+    bool asks_quorum =
+        c->request->tx_opens && (c->request->level == RQLITE__LEVEL__LINEARIZABLE ||
+                                 c->request->level == RQLITE__LEVEL__STRONG);
+
+    if (calls_refuse_closed(n, q)) return;
+    calls_begin(n, q);
+    c->writes = true;
+    if (c->request->tx_opens || !atomic_load(&n->is_leader))
+        calls_serve_read(
+            n, c, asks_quorum ? RQLITE__LEVEL__LINEARIZABLE : RQLITE__LEVEL__WEAK, NULL);
+    else
+        calls_resume_read(q, n);
 }
 
 /* --- /db/request: reads or writes, which only a look at the database tells -------- */

@@ -57,6 +57,18 @@ uint32_t elder_rules(const struct node *n)
     return least;
 }
 
+bool elder_has_plain_sqlite(const struct node *n)
+{
+    const struct raft_config *c = raft_config(n->raft);
+
+    for (size_t i = 0; i < c->n && n->peers; i++) {
+        const char *its = peers_sqlite(n->peers, c->members[i].id);
+
+        if (its && strstr(its, "plain")) return true;
+    }
+    return db_sqlite_warning() != NULL;
+}
+
 void elder_tell_rules(const struct node *n, struct raft_message *messages, size_t count)
 {
     if (raft_role(n->raft) != RAFT_LEADER) return;

@@ -19,6 +19,7 @@
 #ifndef CORE_NODE_ELDER_H
 #define CORE_NODE_ELDER_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -30,6 +31,8 @@ struct raft_message;
 uint32_t elder_number(const char *sqlite);
 /* For the next entries. */
 uint32_t elder_rules(const struct node *n);
+/* Has a member no core/sql/sqlite, as far as this node has heard? */
+bool elder_has_plain_sqlite(const struct node *n);
 void elder_tell_rules(const struct node *n, struct raft_message *messages, size_t count);
 void elder_hear_rules(struct node *n, const struct raft_message *m);
 /* Add "rules" to "store". */

@@ -40,6 +40,7 @@ struct scrub;
 struct sharing;
 struct snapshot_store;
 struct snapshots;
+struct transactions;
 
 enum { DISMISSED_MAX = 32 };
 
@@ -134,6 +135,15 @@ struct node {
     } damaged;
     struct scrub *scrub; /* owned; NULL = nobody looks for that */
 
+    struct {                      /* transact.c */
+        struct transactions *all; /* owned; any thread */
+        uint64_t look_ms; /* when the node thread publishes the next three again */
+        atomic_bool known, tells_ids; /* to all members; as in transactions_now */
+        _Atomic int64_t clock_ns;     /* member_clock_error_ns() */
+        struct reader_job sweep;
+        atomic_bool sweeps; /* that job is under way */
+    } tx;
+
     uint64_t elder_ms; /* when elder.c looks again */
     struct {
         uint32_t known; /* to all members, when they were last reached */
@@ -213,6 +223,11 @@ uint64_t node_data_ms(const struct node *n);
 /* Have a reader's thread do something for it. */
 void calls_submit(struct node *n, struct request *c, enum reader_kind kind,
                   void (*run)(struct reader_job *j, struct db_reader *r));
+/* On that thread: when it has to leave c for others; and c as the database takes it.  False: c has
+ * been refused. */
+struct db_stop calls_stop_of(const struct request *c);
+bool calls_view_query(struct db_request *out, struct request_query *c,
+                      const struct db_reader *r);
 /* Fail the request of a job that has waited too long; why: for what. */
 void calls_refuse_late(struct reader_job *j, const char *why);
 /* Fail a request, because another node leads, or nobody. */
@@ -254,6 +269,13 @@ void dismissed_forget(struct node *n);
 
 /* A transfer of leadership has ended: answer who waits for it.  Node thread. */
 void calls_handed_over(struct node *n, enum err code, const char *text);
+
+/* Transactions of several requests: once the database is open; the job of a REQUEST_TRANSACT. */
+MUST_USE enum err transact_open(struct node *n, struct why *why);
+void transact_on_reader(struct reader_job *j, struct db_reader *r);
+/* Node thread: in each turn; and before a COMMIT goes into the log (true: it has failed). */
+void transact_tick(struct node *n, uint64_t now_ms);
+bool transact_refuse(struct node *n, struct request *c);
 
 /* Post a proposal that the node makes itself (chunks of a load). */
 void node_propose(struct node *n, struct request_execute *c, uint8_t type);

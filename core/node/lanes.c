@@ -394,6 +394,7 @@ void node_after_turn(struct node *n)
         node_look_for_majority(n);
     snapshots_tick(n->snapshots, node_now_ms(n));
     maintenance_consider(n->maintenance, node_now_ms(n));
+    transact_tick(n, node_now_ms(n));
     if (n->sharing) sharing_tick(n->sharing, node_now_ms(n));
     node_set_timer(n);
 }

@@ -216,6 +216,7 @@ void node_free(struct node *n); /* NULL is allowed; stops first */
 void node_execute(struct node *n, struct request *q);
 void node_query(struct node *n, struct request *q);
 void node_request(struct node *n, struct request *q);
+void node_transact(struct node *n, struct request *q);
 void node_analyze(struct node *n, struct request *q);
 void node_load(struct node *n, struct request *q);
 /* Fill a cluster of one with a SQLite file: through the log, then a snapshot.  ERR_STALE

@@ -26,6 +26,7 @@
 #include "core/start/restart.h"
 #include "core/start/settings.h"
 #include "core/transport/peers.h"
+#include "core/transaction/transactions.h"
 
 enum {
     PATIENCE = 10,      /* heartbeat timeouts to wait for a voter's opinion */
@@ -399,6 +400,7 @@ static enum err node_open_once(struct node **out, const struct node_options *o,
     mo.limit_steps = request_max_steps(o->write_time_ns);
     mo.foreign_keys = o->foreign_keys;
     mo.metrics = o->metrics;
+    if (!e) e = transact_open(n, why);
     if (!e) e = member_new(&n->member, n->raft, &mo, why);
     node_begin_room(n);
     if (!e) e = node_new_heal(n, why);
@@ -560,6 +562,7 @@ void node_free(struct node *n)
     member_free(n->member);
     raft_free(n->raft);
     applier_free(n->applier);
+    transactions_free(n->tx.all);
     db_close(n->db);
     blame_close(n->blame);
     wal_close(n->wal);

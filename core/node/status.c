@@ -17,6 +17,7 @@
 #include "core/start/restart.h"
 #include "core/heal/scrub.h"
 #include "core/copy/snapshots.h"
+#include "core/transaction/transactions.h"
 
 static uint64_t status_dir_size(const char *path, int depth)
 {
@@ -135,6 +136,7 @@ void status_from_node(struct node *n, struct doc *store)
     doc_add_bool(store, "open", true);
     room_status(&n->room, store);
     elder_status(n, store);
+    transactions_status(n->tx.all, store);
     doc_add_bool(store, "ready",
                  heal_is_sound(n->heal) && leader[0] != '\0' &&
                      (raft_role(n->raft) != RAFT_LEADER || member_caught_up(n->member)));

@@ -156,6 +156,9 @@ void forward_finish(struct forward *f, enum err code, const char *text)
     }
     snprintf(c->served_by, sizeof c->served_by, "%s", f->leader.addr);
     c->raft_index = f->results.raft_index;
+    if (c->kind == REQUEST_TRANSACT)
+        memcpy(LIST_ITEM(c, struct request_query, base)->tx, f->results.tx,
+               REQUEST_TX_MAX);
     c->why = (struct why){0};
     forward_free(f);
     router_end(c);

@@ -322,6 +322,8 @@ static void serve_work_done(struct request *c)
     struct work *w = LIST_ITEM(c, struct work, u.base);
 
     if (c->why.code == ERR_OK && !w->writer.error) {
+        if (c->kind == REQUEST_TRANSACT && w->u.query.tx[0])
+            results_writer_name(&w->writer, w->u.query.tx);
         results_writer_end(&w->writer, c->raft_index);
         if (!w->writer.error) (void)serve_hand_over(w, true);
     }
@@ -373,6 +375,8 @@ static void serve_set_outcome(struct answer *a, const struct work *w)
     } else if (w->writer.error) { /* it was carried out: say so */
         a->code = w->writer.error;
         a->text = strdup(serve_words_of(a->code));
+        /* Of a transaction, too big would mean that nothing was done. */
+        if (w->u.base.kind == REQUEST_TRANSACT) a->code = ERR_NOMEM;
     }
 }
 
@@ -578,6 +582,15 @@ static enum err serve_read_execute(struct work *w, struct why *why)
     return e ? e : serve_refuse_key(w, &m->once_key, why);
 }
 
+/* Whose permissions it needs. */
+static enum request_kind serve_kind_like(const struct work *w,
+                                         const Rqlite__QueryRequest *m)
+{
+    if (w->u.base.kind != REQUEST_TRANSACT)
+        return m->rows ? REQUEST_MIXED : REQUEST_QUERY;
+    return !m->tx_writes ? REQUEST_QUERY : m->rows ? REQUEST_MIXED : REQUEST_EXECUTE;
+}
+
 static enum err serve_read_query(struct work *w, struct why *why)
 {
     Rqlite__QueryRequest *m = NULL;
@@ -585,7 +598,7 @@ static enum err serve_read_query(struct work *w, struct why *why)
                            w->packed->data, w->packed->len, why);
 
     w->u.query.request = m;
-    if (!e && !permit_suffices(m->rows ? REQUEST_MIXED : REQUEST_QUERY, w->granted))
+    if (!e && !permit_suffices(serve_kind_like(w, m), w->granted))
         e = serve_unauthorized(why);
     return e ? e : serve_refuse_key(w, &m->once_key, why);
 }
@@ -634,7 +647,8 @@ static void serve_start(struct spool_job *j)
         blob_unref(w->packed);
         w->packed = NULL;
         w->u.query.arena = &w->arena;
-        if (rows) w->u.base.kind = REQUEST_MIXED;
+        w->u.base.user = w->own_keys;
+        if (rows && w->u.base.kind == REQUEST_QUERY) w->u.base.kind = REQUEST_MIXED;
         metrics_add(router->o.metrics,
                     rows ? METRIC_cluster_num_request_req : METRIC_cluster_num_query_req,
                     1);
@@ -731,6 +745,20 @@ static void serve_on_query(struct net_call *c, const ProtobufCMessage *message)
                 serve_query);
 }
 
+static void serve_transact(struct net_call *c, const ProtobufCMessage *message,
+                           uint32_t granted)
+{
+    (void)message;
+    serve(c, REQUEST_TRANSACT, granted);
+}
+
+static void serve_on_transact(struct net_call *c, const ProtobufCMessage *message)
+{
+    (void)message;
+    permit_then(net_call_service_arg(c), c, request_kinds[REQUEST_TRANSACT].needs,
+                serve_transact);
+}
+
 static void serve_start_load(struct router *router, struct net_call *c, int fd,
                              uint64_t size, bool script, const struct share *disk,
                              struct hold hold, const struct answers_id *id)
@@ -811,6 +839,7 @@ const struct net_method serve_methods[NET_DATABASE_METHODS] = {
     [NET_DATABASE_SCRIPT] = {.on_call = serve_on_script, .late = true},
     [NET_DATABASE_LOAD] = {.on_call = transfer_on_load},
     [NET_DATABASE_BACKUP] = {.on_call = transfer_on_backup, .late = true},
+    [NET_DATABASE_TRANSACT] = {.on_call = serve_on_transact, .raw = true},
 };
 
 /* --- while it lasts, and the end -------------------------------------------------- */

@@ -57,6 +57,9 @@ INT("db-max-ro-conns", db_max_ro_conns, "256", WORKS, "Maximum number of reads t
 TIME("db-max-read-time", db_max_read_time_ns, "10m", WORKS, "Longest time a read may take; db_timeout can only shorten it"),
 UINT("db-max-read-memory", db_max_read_memory, "", WORKS, "Bytes of memory one read may use, and 16 times as many in temporary files; all reads together may use four times that. If not set, 268435456, or a sixteenth of the machine's memory if that is less"),
 TIME("db-max-write-time", db_max_write_time_ns, "5m", WORKS, "Longest time a write may take, as 20,000 SQLite VM steps per millisecond; db_timeout can only shorten it. The leader's counts"),
+INT("tx-max-open", tx_max_open, "256", WORKS, "Maximum number of transactions (?tx) that are open at once"),
+TIME("tx-idle-timeout", tx_idle_timeout_ns, "5m", WORKS, "An open transaction that gets no request for so long is lost"),
+UINT("tx-max-memory", tx_max_memory, "268435456", WORKS, "Bytes of memory for all open transactions and the old pages that they see; one may change a quarter of that. When it runs short the oldest are lost"),
 TIME("auto-vacuum-int", auto_vacuum_int_ns, "", WORKS, "Period between automatic VACUUMs. If not set, not enabled"),
 TIME("auto-optimize-int", auto_optimize_int_ns, "24h", WORKS, "Period between automatic 'PRAGMA optimize'. 0 disables it"),
 TIME("disk-check-int", disk_check_int_ns, "24h", WORKS, "Period between checks of all files for what the disk has damaged, the first at the start, by 4 MB/s. 0 disables them"),
@@ -292,6 +295,8 @@ static bool options_begins_with_http(const char *s)
     return strncasecmp(s, "http", 4) == 0;
 }
 
+enum { TX_OPEN_MAX = 10000, TX_MEMORY_MIN = 8 << 20 };
+
 static enum err options_check_extensions(const struct options *o, struct options_end *end)
 {
     const char *list = o->extensions_path, *item;
@@ -520,6 +525,12 @@ static enum err options_check_limits(const struct options *o, struct options_end
     if (o->db_max_read_memory > 0 && o->db_max_read_memory < READ_MEMORY_MIN)
         return options_refuse(end, "-db-max-read-memory must be at least %d",
                               READ_MEMORY_MIN);
+    if (o->tx_max_open < 1 || o->tx_max_open > TX_OPEN_MAX)
+        return options_refuse(end, "-tx-max-open must be from 1 to %d", TX_OPEN_MAX);
+    if (o->tx_idle_timeout_ns < MS)
+        return options_refuse(end, "-tx-idle-timeout must be at least 1ms");
+    if (o->tx_max_memory < TX_MEMORY_MIN)
+        return options_refuse(end, "-tx-max-memory must be at least %d", TX_MEMORY_MIN);
     return ERR_OK;
 }
 

@@ -50,6 +50,8 @@ struct node_options {
     uint64_t read_time_ns; /* most that one read may take; 0 = no limit */
     int64_t write_time_ns; /* and one write, as request_max_steps() counts; 0 = 5 min */
     uint64_t read_memory;  /* and use; 0 = what suits the machine */
+    unsigned tx_max_open;  /* as in transactions_options, as the next */
+    uint64_t tx_idle_ms, tx_max_memory;
 
     uint32_t heartbeat_ms, election_ms, lease_ms, commit_ms, apply_timeout_ms;
     uint64_t snapshot_entries;                /* -raft-snap */

@@ -211,6 +211,10 @@ void api_answer_results(struct api_call *a, uint64_t raft_index)
 
     if (params_has(a->params, PARAM_raft_index) && !a->sink.request_failed)
         envelope.raft_index = raft_index;
+    if (c->kind == REQUEST_TRANSACT && a->c.query.tx[0]) {
+        envelope.tx = a->c.query.tx;
+        r.headers[r.n_headers++] = (struct http_header){API_TX, envelope.tx};
+    }
     if (a->stream) {
         api_end_stream(a, &envelope);
         return;

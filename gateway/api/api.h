@@ -26,6 +26,7 @@
 #define API_JSON "application/json; charset=utf-8"
 #define API_TEXT "text/plain; charset=utf-8"
 #define API_PROM "text/plain; version=0.0.4; charset=utf-8"
+#define API_TX   "Rqlite-Tx" /* the header that does what ?tx does */
 
 struct api_call {
     struct http_exchange *x;
@@ -103,6 +104,13 @@ bool api_disallowed(struct http_exchange *x, const struct params *p,
 
 /* What the parameters of a write say of how it is run. */
 void api_execute_options(Rqlite__ExecuteRequest *message, const struct params *p);
+
+/* query.c.  Is x part of a transaction of several requests [http-api#transactions-of-several-requests]?  Then have its
+ * statements run there; writes, rows: as its endpoint allows. */
+bool api_in_transaction(const struct http_exchange *x, const struct params *p);
+void api_transact(struct http_exchange *x, const struct params *p,
+                  const struct api_endpoint *endpoint,
+                  const struct json_statements *statements, bool writes, bool rows);
 
 /* Idempotency-Key: the fields that a write of these statements carries, all zero if the
  * request has none; rows: it came by /db/request.  False: x is answered (400, out of

@@ -70,6 +70,18 @@ static int errors_status_of(enum err code, enum api_family family)
     }
 }
 
+/* Of a request with ?tx, where it says what has become of the transaction; else 0. */
+static int errors_status_in_transaction(enum err code)
+{
+    switch (code) {
+    case ERR_ABORTED: return 409;
+    case ERR_TOO_BIG: return 413;
+    case ERR_INVALID: return 400;
+    case ERR_UNSUPPORTED: return 501;
+    default: return 0;
+    }
+}
+
 /* What is told of a request with statements where its results would be, as a top-level
  * error: all but what the HTTP status says better. */
 static bool errors_is_top_level(enum err code, enum api_family family)
@@ -88,6 +100,10 @@ void errors_respond_failed(struct http_exchange *x, const struct params *p,
 
     if (c->redirect && code == ERR_NOT_LEADER && c->leader_url[0]) {
         errors_redirect(x, endpoint, c);
+        return;
+    }
+    if (c->kind == REQUEST_TRANSACT && errors_status_in_transaction(code)) {
+        http_respond_text(x, errors_status_in_transaction(code), cause);
         return;
     }
     if (code == ERR_BUSY &&

@@ -28,6 +28,10 @@ void api_execute(struct http_exchange *x, const struct params *p)
     struct api_once once;
     struct api_call *a;
 
+    if (params_has(p, PARAM_queue) && api_in_transaction(x, p)) {
+        http_respond_text(x, 400, "queue cannot be used with tx");
+        return;
+    }
     if (params_has(p, PARAM_queue)) {
         if (!api_refuse_once(x, "queue")) queue_request(x, p);
         return;
@@ -40,6 +44,10 @@ void api_execute(struct http_exchange *x, const struct params *p)
     metrics_add(api_metrics(x), METRIC_http_execute_stmts_rx,
                 (int64_t)statements.received);
     if (api_disallowed(x, p, &endpoint, &statements)) return;
+    if (api_in_transaction(x, p)) {
+        api_transact(x, p, &endpoint, &statements, true, false);
+        return;
+    }
 
     message.statements = statements.list;
     message.n_statements = statements.n;

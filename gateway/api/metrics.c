@@ -59,6 +59,13 @@ static const struct figure figures[] = {
     {"store.snapshot_store.dir_size", "rqlite_snapshot_store_bytes", PROM_GAUGE, "Size of the snapshot store."},
     {"store.snapshot_store.snapshots", "rqlite_snapshot_store_snapshots", PROM_GAUGE, "Snapshots in the store."},
 
+    {"store.transactions.open", "rqlite_transactions_open", PROM_GAUGE, "Transactions of several requests that are open on this node."},
+    {"store.transactions.memory", "rqlite_transactions_memory_bytes", PROM_GAUGE, "What they take of -tx-max-memory."},
+    {"store.transactions.begun", "rqlite_transactions_begun_total", PROM_COUNTER, "Those that have begun here."},
+    {"store.transactions.committed", "rqlite_transactions_committed_total", PROM_COUNTER, "Those that were committed."},
+    {"store.transactions.conflicts", "rqlite_transactions_conflicts_total", PROM_COUNTER, "Those whose COMMIT met a conflict."},
+    {"store.transactions.rolled_back", "rqlite_transactions_rolled_back_total", PROM_COUNTER, "Those that were rolled back, by their client or by an error that came with COMMIT."},
+    {"store.transactions.lost", "rqlite_transactions_lost_total", PROM_COUNTER, "Those that were idle, too old or too large, or whose leader lost office."},
     {"store.sqlite3.db_size", "rqlite_sqlite_db_bytes", PROM_GAUGE, "Size of the SQLite database."},
     {"store.sqlite3.wal_size", "rqlite_sqlite_wal_bytes", PROM_GAUGE, "Size of SQLite's own WAL."},
     {"store.sqlite3.mem_stats.freelist_count", "rqlite_sqlite_free_pages", PROM_GAUGE, "Unused pages in the SQLite database."},

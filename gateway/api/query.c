@@ -1,8 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /* GET and POST /db/query, POST /db/request [http-api#statements]: a request that may
- * write differs from one that may not in one field and in whom it is given to. */
+ * write differs from one that may not in one field and in whom it is given to.  So does
+ * one that is part of a transaction, also if it came by /db/execute. */
+#include <inttypes.h>
+#include <string.h>
+
 #include "core/base/metrics.h"
+#include "core/base/rand.h"
 #include "gateway/api/api.h"
+#include "gateway/http/auth.h"
 
 static const struct api_endpoint query_endpoint = {API_DATA, "query", API_JSON};
 static const struct api_endpoint request_endpoint = {API_DATA, "Request", API_JSON};
@@ -46,6 +52,53 @@ static struct api_call *query_prepare(struct http_exchange *x, const struct para
     return a;
 }
 
+bool api_in_transaction(const struct http_exchange *x, const struct params *p)
+{
+    return params_has(p, PARAM_tx) || http_header(&x->request, API_TX);
+}
+
+/* True: x is answered. */
+static bool query_refuse_in_transaction(struct http_exchange *x, const struct params *p)
+{
+    if (api_refuse_once(x, "tx: a transaction's requests can be repeated as they are"))
+        return true;
+    if (params_has(p, PARAM_nofk))
+        http_respond_text(x, 400, "nofk cannot be used with tx");
+    else if (!auth_is_doubtful(x))
+        return false;
+    else if (!auth_refuse_unseen(x)) /* with the right password it would be another's */
+        http_respond_text(x, 401, "a transaction needs the right password, or none");
+    return true;
+}
+
+/* A new one gets its id here, so that the request is known again if it has to be sent twice. */
+void api_transact(struct http_exchange *x, const struct params *p,
+                  const struct api_endpoint *endpoint,
+                  const struct json_statements *statements, bool writes, bool rows)
+{
+    const char *name = params_has(p, PARAM_tx) ? params_text(p, PARAM_tx).s
+                                               : http_header(&x->request, API_TX);
+    bool opens = *name == '\0' || strcmp(name, "new") == 0;
+    struct api_call *a;
+
+    if (query_refuse_in_transaction(x, p)) return;
+    if (opens)
+        name = arena_printf(&x->arena, "%016" PRIx64 "%016" PRIx64, rand_entropy(),
+                            rand_entropy());
+    if (!name) {
+        http_respond_no_memory(x);
+        return;
+    }
+    a = query_prepare(x, p, endpoint, statements);
+    if (!a) return;
+    a->c.query.request->tx = (char *)(uintptr_t)name;
+    a->c.query.request->tx_opens = opens;
+    a->c.query.request->tx_writes = writes;
+    a->c.query.request->rows = rows;
+    a->c.base.once = true;
+    api_submit(a, REQUEST_TRANSACT);
+}
+
 void api_query(struct http_exchange *x, const struct params *p)
 {
     struct json_statements statements = {0};
@@ -69,6 +122,10 @@ void api_query(struct http_exchange *x, const struct params *p)
     }
     metrics_add(api_metrics(x), METRIC_http_query_stmts_rx, (int64_t)statements.received);
     if (api_disallowed(x, p, &query_endpoint, &statements)) return;
+    if (api_in_transaction(x, p)) {
+        api_transact(x, p, &query_endpoint, &statements, false, false);
+        return;
+    }
     a = query_prepare(x, p, &query_endpoint, &statements);
     if (a) api_submit(a, REQUEST_QUERY);
 }
@@ -87,6 +144,10 @@ void api_request(struct http_exchange *x, const struct params *p)
     metrics_add(api_metrics(x), METRIC_http_request_stmts_rx,
                 (int64_t)statements.received);
     if (api_disallowed(x, p, &request_endpoint, &statements)) return;
+    if (api_in_transaction(x, p)) {
+        api_transact(x, p, &request_endpoint, &statements, true, true);
+        return;
+    }
     if (!api_once(x, p, &statements, true, &once)) return;
     a = query_prepare(x, p, &request_endpoint, &statements);
     if (!a) return;

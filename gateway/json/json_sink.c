@@ -657,6 +657,10 @@ enum err json_sink_finish(struct json_sink *s, const struct json_envelope *e,
         json_key(j, "raft_index");
         json_put_uint(j->out, e->raft_index);
     }
+    if (e->tx) {
+        json_key(j, "tx");
+        json_put_cstring(j->out, e->tx);
+    }
     json_close(j, '}');
     if (buf_error(&s->error) || buf_error(&s->body))
         return why_set(why, ERR_NOMEM, "out of memory%s",

@@ -88,6 +88,7 @@ struct json_envelope {
     uint64_t elapsed_ns;      /* only with timings */
     uint64_t sequence_number; /* 0 = none */
     uint64_t raft_index;      /* 0 = none */
+    const char *tx;           /* NULL = none */
 };
 
 /* Finish the body, or what of it has not left.  An error is one for the whole answer:

@@ -1,0 +1,344 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * table: the transactions by their names, who has each, and which have to end for others.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/base/doc.h"
+#include "core/base/rand.h"
+#include "core/base/sip.h"
+#include "core/base/text.h"
+#include "core/transaction/internal.h"
+
+enum {
+    OVER_MAX = 1024,
+    OVER_ANSWER_MAX = 4096, /* bytes */
+    WAITING_MAX = 64,       /* requests, for one transaction */
+    NS_PER_MS = 1000000
+};
+
+static struct transaction *table_at(struct list *l)
+{
+    return LIST_ITEM(l, struct transaction, link);
+}
+
+uint64_t table_draw(struct transactions *ts)
+{
+    uint64_t n = atomic_fetch_add(&ts->drawn, 1);
+
+    return sip_hash(ts->secret, &n, sizeof n);
+}
+
+/* --- ends --------------------------------------------------------------------------- */
+
+void table_end(struct transaction *t, enum tx_state state)
+{
+    t->state = state;
+    private_end(t->db);
+    t->db = NULL;
+    buf_fini(&t->record);
+    buf_init(&t->record, 0);
+    if (state != TX_SENT) ids_fini(&t->ids, false);
+}
+
+void table_lose(struct transaction *t, const char *why)
+{
+    atomic_fetch_add(&t->all->counts[TX_LOSSES], 1);
+    t->lost = strdup(why);
+    table_end(t, TX_LOST);
+}
+
+static bool table_is_due(const struct transaction *t, const struct transactions_now *now,
+                         struct why *why)
+{
+    char time[TEXT_DURATION_MAX];
+    uint64_t idle_ms = t->all->o.idle_ms;
+
+    if (t->term != now->term)
+        return why_set(why, ERR_ABORTED, "its leader has lost office");
+    if (now->ms < t->used_ms + idle_ms) return t->db && private_look(t->db, why);
+    text_duration(time, (int64_t)idle_ms * NS_PER_MS);
+    return why_set(why, ERR_ABORTED, "it was idle for %s (-tx-idle-timeout)", time);
+}
+
+void table_look_at(struct transaction *t, const struct transactions_now *now)
+{
+    struct why why;
+
+    if (t->state == TX_OPEN && table_is_due(t, now, &why)) table_lose(t, why.text);
+}
+
+/* Under the lock. */
+static void table_forget(struct transaction *t)
+{
+    (void)map_remove(&t->all->by_id, t->id, REQUEST_TX_ID);
+    list_remove(&t->link);
+    table_end(t, TX_ENDED);
+    blob_unref(t->answer);
+    free(t->lost);
+    free(t);
+}
+
+/* Under the lock. */
+static void table_move_over(struct transaction *t)
+{
+    struct transactions *ts = t->all;
+
+    if (t->answer && (t->state != TX_ENDED || t->answer->len > OVER_ANSWER_MAX)) {
+        blob_unref(t->answer);
+        t->answer = NULL;
+    }
+    list_remove(&t->link);
+    list_push_back(&ts->over, &t->link);
+    if (t->is_over) return;
+    t->is_over = true;
+    ts->n_open--;
+    ts->n_over++;
+    while (ts->n_over > OVER_MAX && !table_at(ts->over.next)->busy) {
+        table_forget(table_at(ts->over.next));
+        ts->n_over--;
+    }
+}
+
+void table_give(struct transaction *t)
+{
+    struct transactions *ts = t->all;
+
+    pthread_mutex_lock(&ts->lock);
+    struct request *waiting = t->waiting;
+    t->waiting = NULL;
+    t->n_waiting = 0;
+    t->busy = false;
+    t->used_ms = ts->o.now_ms(ts->o.host);
+    if (t->state != TX_OPEN) {
+        table_move_over(t);
+    } else if (!t->db) {
+        ts->n_open--;
+        table_forget(t);
+    }
+    pthread_mutex_unlock(&ts->lock);
+    for (struct request *next; waiting; waiting = next) {
+        next = waiting->next;
+        ts->o.again(ts->o.host, LIST_ITEM(waiting, struct request_query, base));
+    }
+}
+
+/* --- room for others ---------------------------------------------------------------- */
+
+/* Under the lock, which is left meanwhile: to end one may take long. */
+static void table_push_out(struct transaction *t, const char *why)
+{
+    struct transactions *ts = t->all;
+
+    t->busy = true;
+    pthread_mutex_unlock(&ts->lock);
+    table_lose(t, why);
+    table_give(t);
+    pthread_mutex_lock(&ts->lock);
+}
+
+/* The oldest of a user who has more than half of all, if that is not the one who asks. */
+static struct transaction *table_oldest_of_greedy(struct transactions *ts,
+                                                  const char *asks)
+{
+    const char *user = NULL;
+    struct transaction *oldest = NULL;
+    size_t n = 0;
+
+    for (struct list *l = ts->open.next; l != &ts->open;
+         l = l->next) { /* Boyer and Moore's vote */
+        if (n == 0) user = table_at(l)->user;
+        n = strcmp(table_at(l)->user, user) == 0 ? n + 1 : n - 1;
+    }
+    if (n == 0 || strcmp(user, asks) == 0) return NULL;
+    n = 0;
+    for (struct list *l = ts->open.prev; l != &ts->open; l = l->prev) {
+        if (strcmp(table_at(l)->user, user) != 0) continue;
+        n++;
+        if (!table_at(l)->busy) oldest = table_at(l);
+    }
+    return n > ts->n_open / 2 && n > 1 ? oldest : NULL;
+}
+
+/* The oldest of those that rest and take no less than the average of them. */
+static struct transaction *table_oldest_of_large(struct transactions *ts)
+{
+    uint64_t bytes = 0, n = 0;
+
+    for (struct list *l = ts->open.next; l != &ts->open; l = l->next)
+        if (!table_at(l)->busy) bytes += private_bytes(table_at(l)->db), n++;
+    for (struct list *l = ts->open.next; l != &ts->open; l = l->next)
+        if (!table_at(l)->busy && private_bytes(table_at(l)->db) * n >= bytes)
+            return table_at(l);
+    return NULL;
+}
+
+static bool table_lacks_memory(const struct transactions *ts)
+{
+    return private_all_bytes(ts->privates) > ts->o.max_memory / 4 * 3;
+}
+
+static void table_make_room(struct transactions *ts)
+{
+    while (table_lacks_memory(ts)) {
+        private_all_sweep(ts->privates, true);
+        pthread_mutex_lock(&ts->lock);
+        struct transaction *t = table_lacks_memory(ts) ? table_oldest_of_large(ts) : NULL;
+        if (t)
+            table_push_out(t,
+                           "it is too old: newer ones needed its part of -tx-max-memory");
+        pthread_mutex_unlock(&ts->lock);
+        if (!t) return;
+    }
+}
+
+void transactions_sweep(struct transactions *ts, const struct transactions_now *now)
+{
+    struct why why;
+
+    pthread_mutex_lock(&ts->lock);
+    for (struct list *l = ts->open.next; l != &ts->open; l = l->next) {
+        struct transaction *t = table_at(l);
+
+        /* One of a later term has begun while this sweep waited. */
+        if (t->busy || t->used_ms > now->ms || !table_is_due(t, now, &why)) continue;
+        table_push_out(t, why.text);
+        l = &ts->open;
+    }
+    pthread_mutex_unlock(&ts->lock);
+    private_all_sweep(ts->privates, false);
+}
+
+/* --- taking one --------------------------------------------------------------------- */
+
+/* Under the lock, as the next. */
+static enum err table_add(struct transaction **out, struct transactions *ts,
+                          const char *id, const char *user,
+                          const struct transactions_now *now, struct why *why)
+{
+    struct transaction *t;
+
+    if (ts->n_open >= ts->o.max_open)
+        return why_set(why, ERR_BUSY, "too many open transactions: %u (-tx-max-open)",
+                       ts->o.max_open);
+    t = calloc(1, sizeof *t + strlen(user) + 1);
+    if (t) memcpy(t->id, id, REQUEST_TX_ID);
+    if (!t || map_put(&ts->by_id, t->id, REQUEST_TX_ID, t, NULL) != ERR_OK) {
+        free(t);
+        return why_set(why, ERR_NOMEM, "out of memory");
+    }
+    strcpy(t->user, user);
+    t->all = ts;
+    t->term = now->term;
+    t->used_ms = now->ms;
+    t->busy = true;
+    ids_init(&t->ids, &ts->ids);
+    buf_init(&t->record, 0);
+    list_push_back(&ts->open, &t->link);
+    ts->n_open++;
+    *out = t;
+    return ERR_OK;
+}
+
+static enum err table_wait(struct transaction *t, struct request *c, struct why *why)
+{
+    struct request **end = &t->waiting;
+
+    if (t->n_waiting == WAITING_MAX)
+        return why_set(
+            why, ERR_BUSY,
+            "too many requests wait for this transaction: send one after the other");
+    while (*end) end = &(*end)->next;
+    c->next = NULL;
+    *end = c;
+    t->n_waiting++;
+    return ERR_OK;
+}
+
+enum err table_take(struct transaction **out, struct transactions *ts,
+                    const struct order *o, struct request_query *c,
+                    const struct transactions_now *now, struct why *why)
+{
+    const char *user = c->base.user ? c->base.user : "";
+    struct transaction *t;
+    enum err e = ERR_OK;
+
+    *out = NULL;
+    if (o->end == ORDER_GOES_ON) table_make_room(ts);
+    pthread_mutex_lock(&ts->lock);
+    if (o->opens && ts->n_open >= ts->o.max_open &&
+        (t = table_oldest_of_greedy(ts, user)))
+        table_push_out(
+            t, "its user had more than half of -tx-max-open, and another needed one");
+    t = map_get(&ts->by_id, o->id, REQUEST_TX_ID);
+    if (!t && o->opens) {
+        e = table_add(out, ts, o->id, user, now, why);
+    } else if (!t) {
+        e = ERR_NOT_FOUND;
+    } else if (strcmp(t->user, user) != 0) {
+        e = why_set(why, ERR_UNAUTHORIZED, "the transaction is another user's");
+    } else if (t->busy) {
+        e = table_wait(t, &c->base, why);
+    } else {
+        t->busy = true;
+        *out = t;
+    }
+    pthread_mutex_unlock(&ts->lock);
+    return e;
+}
+
+/* --- all of them -------------------------------------------------------------------- */
+
+enum err transactions_new(struct transactions **out, const struct transactions_options *o,
+                          struct why *why)
+{
+    struct transactions *ts = *out = calloc(1, sizeof *ts);
+
+    if (!ts) return why_set(why, ERR_NOMEM, "out of memory");
+    ts->o = *o;
+    if (o->max_open == 0) ts->o.max_open = 256;
+    if (o->idle_ms == 0) ts->o.idle_ms = 5 * 60 * 1000;
+    if (o->max_memory == 0) ts->o.max_memory = 256 << 20;
+    ts->secret = rand_entropy();
+    ids_all_init(&ts->ids);
+    pthread_mutex_init(&ts->lock, NULL);
+    map_init(&ts->by_id, rand_entropy());
+    list_init(&ts->open);
+    list_init(&ts->over);
+    ts->privates = private_all_new(o->db, ts->o.max_memory);
+    return ts->privates ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
+}
+
+void transactions_free(struct transactions *ts)
+{
+    if (!ts) return;
+    while (!list_empty(&ts->open)) table_forget(table_at(ts->open.next));
+    while (!list_empty(&ts->over)) table_forget(table_at(ts->over.next));
+    private_all_free(ts->privates);
+    map_fini(&ts->by_id);
+    pthread_mutex_destroy(&ts->lock);
+    ids_all_fini(&ts->ids);
+    free(ts);
+}
+
+bool transactions_keep_memory(const struct transactions *ts)
+{
+    return private_all_bytes(ts->privates) > 0;
+}
+
+void transactions_status(struct transactions *ts, struct doc *store)
+{
+    static const char *const names[TX_COUNTS] = {"begun", "committed", "conflicts",
+                                                 "rolled_back", "lost"};
+    struct doc *d = doc_add_object(store, "transactions");
+
+    pthread_mutex_lock(&ts->lock);
+    doc_add_uint(d, "open", ts->n_open);
+    pthread_mutex_unlock(&ts->lock);
+    doc_add_uint(d, "max_open", ts->o.max_open);
+    doc_add_uint(d, "memory", private_all_bytes(ts->privates));
+    doc_add_uint(d, "max_memory", ts->o.max_memory);
+    for (size_t i = 0; i < TX_COUNTS; i++)
+        doc_add_uint(d, names[i], atomic_load(&ts->counts[i]));
+}

@@ -1,0 +1,329 @@
+"""Transactions of several requests [http-api#transactions-of-several-requests]."""
+import json
+import os
+import threading
+
+import pytest
+
+from conftest import basic, wait_until
+
+TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, v)"
+COUNT = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) "
+FOR_EVER = COUNT % -1 + "SELECT count(*) FROM n"
+
+
+class Tx:
+    """It is opened by its first request."""
+
+    def __init__(self, node, **more):
+        self.node, self.name, self.more = node, "", more
+
+    def send(self, *statements, path="request", params=""):
+        answer = self.node.post("/db/%s?tx=%s%s" % (path, self.name, params), list(statements), **self.more)
+        self.open = answer.status == 200 and "tx" in answer.json
+        if self.open:
+            self.name = answer.json["tx"]
+            assert answer.headers["Rqlite-Tx"] == self.name
+        return answer
+
+    def run(self, *statements, **more):
+        results = self.send(*statements, **more).results
+        assert not any("error" in r for r in results), results
+        return results
+
+    def rows(self, sql):
+        return self.run(sql)[0].get("values", [])
+
+    def error(self, *statements, **more):
+        return self.send(*statements, **more).results[-1]["error"]
+
+    def refused(self, status, text, *statements, **more):
+        answer = self.send(*statements or ["COMMIT"], **more)
+        assert answer.status == status and answer.text.startswith(text), answer
+        return answer.text
+
+    def commit(self, *statements):
+        assert self.run(*statements, "COMMIT")[-1] == {} and not self.open
+
+
+def begin(node, *statements, **more):
+    tx = Tx(node, **more)
+    tx.run("BEGIN", *statements)
+    return tx
+
+
+def figures(node):
+    return node.get("/status").json["store"]["transactions"]
+
+
+@pytest.fixture
+def db(node):
+    node.start("-fk").execute(TABLE, "INSERT INTO t VALUES(1, 10), (2, 20)")
+    return node
+
+
+def test_nobody_sees_it_before_commit_and_rollback_leaves_nothing(db):
+    tx = begin(db, "DELETE FROM t")
+    assert tx.rows("SELECT count(*) FROM t") == [[0]] and db.one("SELECT count(*) FROM t") == 2
+    assert tx.run("ROLLBACK") == [{}] and not tx.open
+    tx.refused(409, "transaction lost", "DELETE FROM t")
+    tx = begin(db, "UPDATE t SET v = v + 1")
+    assert db.one("SELECT sum(v) FROM t") == 30
+    tx.commit()
+    assert db.one("SELECT sum(v) FROM t") == 32
+    assert {k: v for k, v in figures(db).items() if "m" != k[0]} == dict(
+        open=0, begun=2, committed=1, conflicts=0, rolled_back=1, lost=0)
+    assert "rqlite_transactions_committed_total 1" in db.get("/metrics").text
+
+
+@pytest.mark.parametrize("told, other, conflict", [
+    ("SELECT v FROM t WHERE id = 1", "UPDATE t SET v = 0 WHERE id = 1", True),
+    ("SELECT v FROM t WHERE id = 1", "UPDATE t SET v = 0 WHERE id = 2", False),
+    ("SELECT count(*) FROM t WHERE v > 15", "INSERT INTO t(v) VALUES(16)", True),
+    ("SELECT a.id FROM t a JOIN u USING(id)", "INSERT INTO u VALUES(1)", True),
+    ("SELECT * FROM seen", "INSERT INTO u VALUES(1)", True),
+    ("SELECT * FROM t", "ALTER TABLE t ADD w", True),
+    ("SELECT id FROM t", "ALTER TABLE t ADD w", False),
+    ("SELECT 'a' LIKE 'A'", "PRAGMA case_sensitive_like=1", True),
+    ("SELECT seq FROM sqlite_sequence", "INSERT INTO u DEFAULT VALUES", True),
+    ("UPDATE t SET v = v + 1 WHERE id = 1", "UPDATE t SET v = v + 1 WHERE id = 1", False),
+    ("UPDATE t SET v = v + 1 WHERE id = 1 RETURNING v", "UPDATE t SET v = v + 1 WHERE id = 1", True),
+    ("DELETE FROM t WHERE v > 15", "INSERT INTO t(v) VALUES(16)", True),
+    ("INSERT INTO t VALUES(3, 0)", "INSERT INTO t VALUES(3, 1)", True),
+    ("INSERT INTO t VALUES(1, 0)", "DELETE FROM t WHERE id = 1", True),  # it was told of an error
+    ("INSERT INTO t VALUES(1, 0)", "DELETE FROM t WHERE id = 2", False),
+    ("INSERT OR ROLLBACK INTO t VALUES(3, 0)", "INSERT INTO t VALUES(3, 1)", True),
+    ("INSERT INTO child VALUES(2)", "DELETE FROM t WHERE id = 2", True),
+    ("UPDATE t SET v = (SELECT count(*) FROM u); SELECT v FROM t", "INSERT INTO u VALUES(1)", True),
+    ("SELECT random(), unixepoch('subsec'), hex(randomblob(9))", "ALTER TABLE t ADD w", False),
+    ("PRAGMA database_list", "ALTER TABLE t ADD w", False),
+])
+def test_commit_succeeds_only_if_all_that_was_told_holds(db, told, other, conflict):
+    db.execute("CREATE TABLE u(id INTEGER PRIMARY KEY AUTOINCREMENT)", "CREATE VIEW seen AS SELECT * FROM u",
+               "CREATE TABLE done(a)", "CREATE TABLE child(t REFERENCES t DEFERRABLE INITIALLY DEFERRED)")
+    tx = begin(db)
+    tx.send(*told.split(";"))
+    tx.run("INSERT INTO done VALUES(1)")
+    db.execute(other)
+    if conflict:
+        assert tx.refused(409, "transaction conflict") == tx.refused(409, "transaction conflict")
+    else:
+        tx.commit()
+    assert db.one("SELECT count(*) FROM done") == (not conflict)
+
+
+def test_one_that_only_reads_always_commits_and_needs_no_entry(db):
+    tx = begin(db, "SELECT * FROM t")
+    db.execute("DELETE FROM t")
+    last = db.get("/status").json["store"]["raft"]["last_log_index"]
+    for _ in range(2):
+        assert tx.run("SELECT count(*) FROM t", "COMMIT")[0]["values"] == [[2]] and not tx.open
+    assert db.get("/status").json["store"]["raft"]["last_log_index"] == last
+
+
+def test_what_comes_with_commit_runs_once_and_its_error_undoes_all(db):
+    tx = begin(db, "INSERT INTO t VALUES(3, 0)")
+    db.execute("UPDATE t SET v = 11 WHERE id = 1")
+    for _ in range(2):
+        assert tx.run("UPDATE t SET v = v + 1 WHERE id = 1 RETURNING v", "COMMIT")[0]["values"] == [[12]]
+    tx = begin(db, "DELETE FROM t WHERE id = 2")
+    assert "UNIQUE" in tx.error("INSERT INTO t VALUES(1, 0)", "DELETE FROM t", "COMMIT") and not tx.open
+    assert db.query("SELECT * FROM t") == [[1, 12], [2, 20], [3, 0]]
+    assert Tx(db).run("BEGIN IMMEDIATE", "DELETE FROM t", "END TRANSACTION;") == [{}, {"rows_affected": 3}, {}]
+
+
+def test_what_it_was_told_is_what_is_stored_also_after_a_restart(running):
+    running.execute("CREATE TABLE r(id INTEGER PRIMARY KEY, a DEFAULT (random()), b DEFAULT (unixepoch('subsec')), c)")
+    tx = begin(running, "INSERT INTO r(c) VALUES(randomblob(8)), (changes())", "SAVEPOINT s", "DROP TABLE r", "ROLLBACK TO s",
+               "CREATE VIRTUAL TABLE f USING fts5(x)", "INSERT INTO f VALUES('one two')", "ALTER TABLE r RENAME TO q",
+               "INSERT INTO q(c) VALUES(total_changes() || last_insert_rowid())")
+    assert tx.rows("SELECT rowid FROM f('two')") == [[1]]
+    told = tx.rows("SELECT * FROM q")
+    running.execute("CREATE TABLE other(a)")
+    tx.commit()
+    assert running.query("SELECT * FROM q") == told
+    running.kill()
+    running.start(*running.flags)
+    assert running.query("SELECT * FROM q") == told
+    tx.commit()
+
+
+@pytest.mark.parametrize("counted", ["", "AUTOINCREMENT"])
+def test_ids_are_kept_as_told(db, counted):
+    db.execute("CREATE TABLE p(id INTEGER PRIMARY KEY %s, who)" % counted, "CREATE TABLE log(id)",
+               "CREATE TRIGGER noted AFTER INSERT ON p BEGIN INSERT INTO log VALUES(NEW.id); END")
+    begin(db, "INSERT INTO p(who) VALUES(0)").run("ROLLBACK")
+    all_open = [begin(db) for _ in range(5)]
+    db.execute("INSERT INTO p(who) VALUES('plain')")
+    ids = [tx.run(["INSERT INTO p(who) VALUES(?)", i])[0]["last_insert_id"] for i, tx in enumerate(all_open)]
+    assert ids == [2, 3, 4, 5, 6]
+    for i in 3, 0, 4, 2, 1:
+        all_open[i].commit()
+    assert db.query("SELECT * FROM p JOIN log USING(id) ORDER BY id") == [[1, "plain"]] + [[n, i] for i, n in enumerate(ids)]
+
+
+def test_after_a_plain_write_took_an_id_room_is_left(db):
+    for room in False, True:
+        tx = begin(db, "INSERT INTO t(v) VALUES('told')")
+        db.execute("INSERT INTO t(v) VALUES('plain')")
+        assert (tx.send("COMMIT").status == 200) == room
+    assert db.query("SELECT id, v FROM t WHERE id > 2") == [[3, "plain"], [4, "plain"], [103, "told"]]
+
+
+def test_a_read_whose_tables_are_unchanged_is_not_run_again(node):
+    """It would not fit into one write together with the other.  A snapshot knows which they are, too."""
+    node.start("-db-max-write-time", "100ms").execute(TABLE, "CREATE TABLE u(a)", "INSERT INTO t VALUES(1, 1)")
+    long = COUNT % 70000 + "SELECT count(*) FROM n, t"
+    first, second = (begin(node, long, long, "INSERT INTO u(rowid) VALUES(%d)" % i) for i in (1, 2))
+    node.execute("INSERT INTO u(rowid) VALUES(3)")
+    assert node.post("/snapshot").status == 200
+    first.commit()
+    node.execute("UPDATE t SET v = 2")
+    second.refused(413, "transaction too large")
+    node.kill()
+    assert node.start(*node.flags).query("SELECT rowid FROM u") == [[1], [3]]
+
+
+def test_it_sees_one_state_whatever_others_do(running):
+    fill = COUNT % 3000 + "INSERT INTO t SELECT i, printf('%.900c', 'a') FROM n"
+    running.execute(TABLE, fill)
+    seen = []
+    for i, change in enumerate(["UPDATE t SET v = replace(v, 'a', 'b')", "UPDATE t SET v = 'c' || v WHERE id % 3", "DELETE FROM t WHERE id > 9",
+                                "VACUUM", "CREATE TEMP TABLE x(a)", "DELETE FROM t", fill, "DELETE FROM t WHERE id % 2"]):
+        seen.append((begin(running), running.query("SELECT count(*), sum(length(v)), min(v), max(v) FROM t")))
+        running.execute(change)
+        if i % 2:
+            running.post("/snapshot")
+    for tx, rows in seen[::2] + seen[1::2]:
+        assert tx.rows("SELECT count(*), sum(length(v)), min(v), max(v) FROM t") == rows
+        assert tx.rows("PRAGMA integrity_check") == [["ok"]]
+        tx.commit()
+        running.execute("UPDATE t SET v = v || 'd'")
+        running.post("/snapshot")
+    wait_until(lambda: figures(running)["memory"] == 0, "its memory to be freed")
+
+
+def test_a_request_that_is_sent_again_is_not_run_again(db):
+    tx = begin(db)
+    before, add = tx.name, "UPDATE t SET v = v + 1 WHERE id = 1 RETURNING v"
+    answers = []
+    threads = [threading.Thread(target=lambda: answers.append(db.post("/db/request?tx=" + before, [add]).json)) for _ in range(8)]
+    [t.start() for t in threads], [t.join() for t in threads]
+    assert answers == answers[:1] * 8 and answers[0]["results"][0]["values"] == [[11]]
+    tx.refused(422, "the transaction has gone on", "DELETE FROM t")
+    tx.refused(422, "the transaction has gone on")
+    tx.name = before.split(".")[0]
+    assert tx.rows(add) == [[12]]
+    assert db.post("/db/execute", ["COMMIT"], headers={"Rqlite-Tx": tx.name}).results == [{}]
+    tx.refused(409, "transaction lost: its COMMIT came before", "ROLLBACK")
+    assert db.one("SELECT v FROM t WHERE id = 1") == 12
+
+
+def test_errors_leave_it_open(db):
+    db.execute("CREATE TABLE child(t REFERENCES t DEFERRABLE INITIALLY DEFERRED)")
+    tx = begin(db, "INSERT INTO child VALUES(3)")
+    assert "syntax" in tx.error("nonsense")
+    assert tx.error("BEGIN") == "cannot start a transaction within a transaction"
+    assert tx.error("COMMIT") == "FOREIGN KEY constraint failed" and tx.open
+    assert tx.error("DELETE FROM t", path="query") == "attempt to change database via query operation"
+    assert "UNIQUE" in tx.error("DELETE FROM t WHERE id = 2", "INSERT INTO t VALUES(1, 0)", params="&transaction")
+    assert tx.error(FOR_EVER, params="&db_timeout=10ms") == "query timeout"
+    for sql in ("CREATE TEMP TABLE x(a)", "CREATE TABLE temp.x(a)", "CREATE TEMP TRIGGER x AFTER DELETE ON t BEGIN SELECT 1; END",
+                "CREATE VIRTUAL TABLE temp.x USING fts5(a)", "ATTACH ':memory:' AS m", "PRAGMA recursive_triggers=1"):
+        assert "not authorized" in tx.error(sql), sql
+    assert "within a transaction" in tx.error("VACUUM")
+    for statements in ["COMMIT", "DELETE FROM t"], ["DELETE FROM t; COMMIT"], ["ROLLBACK; DELETE FROM t"]:
+        assert "has to be the last statement" in tx.refused(400, "", *statements)
+    tx.refused(400, "queue cannot", "DELETE FROM t", path="execute", params="&queue")
+    tx.refused(400, "nofk cannot", "DELETE FROM t", params="&nofk")
+    assert db.post("/db/execute?tx", ["DELETE FROM t"], headers={"Idempotency-Key": "k"}).status == 400
+    tx.run("CREATE TRIGGER x AFTER DELETE ON t BEGIN SELECT 1; END", "INSERT INTO t VALUES(3, 30)")
+    tx.commit()
+    assert db.one("SELECT sum(v) FROM t") == 60 and db.one("PRAGMA recursive_triggers") == 0
+
+
+@pytest.mark.parametrize("sql, params, why", [
+    ("INSERT OR ROLLBACK INTO t VALUES(1, 0)", "", "a statement has rolled it back: UNIQUE"),
+    ("UPDATE t SET v = (%s)" % FOR_EVER, "&db_timeout=10ms", "query timeout")])
+def test_no_statement_runs_outside_of_one_that_is_lost(db, sql, params, why):
+    tx = begin(db, "DELETE FROM t WHERE id = 2")
+    tx.refused(409, "transaction lost: " + why, sql, "DELETE FROM t", params=params)
+    tx.refused(409, "transaction lost: " + why, "DELETE FROM t")
+    tx.refused(409, "transaction lost: " + why, "DELETE FROM t", "COMMIT")
+    assert tx.run("ROLLBACK") == [{}]
+    for tx.name in "nonsense", "0" * 32 + "-1.1", "0" * 32 + "-" + "9" * 30:
+        tx.refused(409, "transaction lost", "DELETE FROM t")
+        tx.refused(409, "transaction lost", "DELETE FROM t", "COMMIT")
+    assert db.one("SELECT count(*) FROM t") == 2
+
+
+def test_a_load_loses_those_that_are_open(running):
+    running.execute(TABLE)
+    for body, kind in (running.get("/db/backup").body, "application/octet-stream"), ("CREATE TABLE u(a);", "text/plain"):
+        tx = begin(running, "INSERT INTO t(v) VALUES(1)")
+        assert running.post("/db/load", body, headers={"Content-Type": kind}).status == 200
+        tx.refused(409, "transaction lost: the database was loaded anew")
+    begin(running, "INSERT INTO u VALUES(1)").commit()
+    assert running.one("SELECT count(*) FROM t") == 0
+
+
+def test_an_idle_one_is_lost(node):
+    node.start("-tx-idle-timeout", "1ms").execute(TABLE)
+    tx = begin(node, "INSERT INTO t(v) VALUES(1)")
+    wait_until(lambda: figures(node)["open"] == 0, "it to be lost")
+    tx.refused(409, "transaction lost: it was idle")
+
+
+def test_memory_is_bounded(node):
+    node.start("-tx-max-memory", str(16 << 20)).execute(TABLE, COUNT % 3000 + "INSERT INTO t SELECT i, zeroblob(4000) FROM n")
+    begin(node).refused(413, "transaction too large", "UPDATE t SET v = randomblob(4000)")
+    begin(node).refused(413, "transaction too large", *[["SELECT length(?)", "x" * 500000]] * 10)
+    old = begin(node)
+    node.execute("UPDATE t SET v = randomblob(4000)")
+    old.refused(409, "transaction lost: it is too old", "SELECT 1")
+    many = [begin(node, "UPDATE t SET v = 0 WHERE id <= 60") for _ in range(30)]
+    assert figures(node)["memory"] <= 16 << 20
+    many[0].refused(409, "transaction lost: it is too old")
+    many[-1].commit()
+
+
+def test_users_keep_to_their_rights_and_their_own(cluster, directory):
+    users = os.path.join(directory, "users.json")
+    with open(users, "w", encoding="ascii") as f:
+        json.dump([{"username": name, "password": "p", "perms": [perm]}
+                   for name, perm in [("a", "all"), ("q", "query"), ("e", "execute")]] +
+                  [{"username": "*", "perms": ["status", "ready"]}], f)
+    cluster.start(2, "-auth", users, "-join-as", "a", "-tx-max-open", "3")
+    a, q, e = ({"headers": {"Authorization": basic(name + ":p")}} for name in "aqe")
+    node = cluster.follower()
+    node.execute(TABLE, **a)
+    writer, reader = Tx(node, **e), Tx(node, **q)
+    assert "values" not in writer.run("INSERT INTO t(v) VALUES(1)", "SELECT * FROM t", path="execute")[1]
+    assert "attempt to change" in reader.error("INSERT INTO t(v) VALUES(1)", "COMMIT", path="query")
+    assert Tx(node, **q).send("SELECT 1").status == Tx(node, **e).send("SELECT 1", path="query").status == 401
+    assert node.post("/db/request?tx=" + writer.name, ["COMMIT"], **a).status == 401
+    assert writer.run("COMMIT", path="execute") == [{}]
+    greedy = [begin(node, **a) for _ in range(3)]
+    assert Tx(node, **a).refused(503, "too many open transactions", "BEGIN")
+    assert Tx(node, **q).run("SELECT v FROM t", path="query")[0]["values"] == [[1]]
+    greedy[0].refused(409, "transaction lost: its user had more than half")
+
+
+def test_through_any_node_and_beyond_its_leader(brisk, cluster):
+    cluster.start(3)
+    old = cluster.leader()
+    others = [n for n in cluster.nodes if n is not old]
+    old.write(TABLE)
+    done, left = (begin(n, "INSERT INTO t(v) VALUES(random())") for n in others)
+    done.node = old
+    told = done.rows("SELECT * FROM t")
+    assert others[0].post("/db/request?redirect&tx=" + done.name, ["COMMIT"]).status == 301
+    done.commit()
+    old.kill()
+    cluster.leader()
+    for done.node in others:
+        assert wait_until(lambda: done.send("COMMIT").outcome, "the same answer") == [{}]
+        left.node = done.node
+        left.refused(409, "transaction lost", "SELECT 1")
+        left.refused(409, "transaction lost")
+    assert cluster.wait_same("SELECT * FROM t") == told
