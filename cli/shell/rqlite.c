@@ -50,8 +50,8 @@ static void rqlite_print_man(void)
         "on a copy that was not made; so does what was pasted.");
     man_text(
         out,
-        "Errors go to standard output, as in rqlite, but to standard error if statements "
-        "are given as arguments or with -f. The exit status is 1 when the options are "
+        "Errors go to standard error, unless both input and output are a terminal. "
+        "The exit status is 1 when the options are "
         "wrong, no node could be reached, or something in a script failed, otherwise 0; "
         "or what .exit says.");
     man_section(out, "TRANSACTIONS");
@@ -196,7 +196,8 @@ int main(int argc, char **argv)
     session_init(&session, NULL);
     session.quiet = o.quiet || *o.file || o.n_statements > 0;
     session.bail = o.bail;
-    if (*o.file || o.n_statements > 0) session.errors = stderr;
+    session.of_file = *o.file != '\0';
+    if (o.n_statements > 0 || !line_is_terminal()) session.errors = stderr;
     if (!e) e = cancel_init(&why);
     if (!e) e = rqlite_connect_as(&client, &o, &why);
     session.client = client;

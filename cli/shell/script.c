@@ -348,7 +348,7 @@ static void script_warn_of_setting(const char *sql, bool gathered)
 static enum session_sql script_send(struct script *sc, const char *sql, bool may_go_on)
 {
     struct session *s = sc->session;
-    bool of_file = s->reading > 0 || (s->errors != stdout && !s->arguments);
+    bool of_file = s->reading > 0 || (s->of_file && !s->arguments);
     enum session_sql outcome;
 
     s->sql_line = of_file ? sc->from : 0;

@@ -33,8 +33,7 @@ struct session {
     struct render_style style;
     char *null_text; /* owned; of the style */
     FILE *output;    /* where results go; owned unless it is stdout */
-    FILE
-        *errors; /* stdout, as in rqlite; stderr for what only we run: arguments and -f */
+    FILE *errors;    /* stdout where a person types and reads, else stderr */
     char *output_name;  /* owned; NULL = stdout */
     unsigned once;      /* not 0: output is for one command; another .once counts on */
     size_t once_owed;   /* its line was gathered, and so many results are still to come */
@@ -43,6 +42,7 @@ struct session {
     bool quiet;
     bool bail;          /* a script ends at its first error */
     bool arguments;     /* are what is run: none after an error, whatever bail says */
+    bool of_file;       /* the script is that of -f */
     bool goes_on;       /* with arguments, behind the file that is run */
     bool typed;         /* the commands are, on a terminal ... */
     struct line *input; /* ... which is this; owned */

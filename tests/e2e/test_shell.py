@@ -39,12 +39,13 @@ def environment(tmp_home=None, **extra):
     return env
 
 
-def shell(*args, stdin="", env=None, cwd=None):
+def shell(*args, stdin="", env=None, cwd=None, stderr=subprocess.PIPE):
     """Runs the shell on a script; gives what subprocess.run() gives."""
     return subprocess.run(
         [RQLITE, *map(str, args)],
         input=stdin,
-        capture_output=True,
+        stdout=subprocess.PIPE,
+        stderr=stderr,
         text=True,
         timeout=PATIENCE,
         env=env or environment(),
@@ -53,9 +54,9 @@ def shell(*args, stdin="", env=None, cwd=None):
 
 
 def commands(server, *lines, args=(), cwd=None):
-    """Output of commands without welcome and prompts."""
-    done = shell("-q", *server.address, *args, stdin="\n".join(lines) + "\n", cwd=cwd)
-    assert done.returncode in (0, 1), done.stderr  # 1: something failed, and is in the output
+    """Output and errors of commands, without welcome and prompts."""
+    done = shell("-q", *server.address, *args, stdin="\n".join(lines) + "\n", cwd=cwd, stderr=subprocess.STDOUT)
+    assert done.returncode in (0, 1), done.stdout  # 1: something failed, and is in the output
     return done.stdout
 
 
@@ -876,8 +877,7 @@ def test_half_a_dump_is_not_followed_by_another(fake):
     assert (done.returncode, done.stdout, done.stderr) == (0, "some text\n", "")
 
 
-def test_errors_do_not_end_up_in_what_an_argument_prints(fake, tmp_path):
-    """What comes by standard input has them on standard output, where rqlite's users look for them."""
+def test_errors_do_not_end_up_in_what_a_script_prints(fake, tmp_path):
     (tmp_path / "s.sql").write_text("SELECT bad;\n")
     server = fake({("POST", "/db/request"): results({"error": "no such column: bad"}), ("GET", "/db/backup?fmt=sql"): (503, "leader not found")})
     for args, words in (["SELECT bad"], "no such column"), (["-f", tmp_path / "s.sql"], "no such column"), ([".dump"], "leader not found"):
@@ -885,7 +885,8 @@ def test_errors_do_not_end_up_in_what_an_argument_prints(fake, tmp_path):
         assert (done.returncode, done.stdout) == (1, "") and words in done.stderr
     done = shell("-p", free_port(), ".dump")
     assert done.stdout == "" and "connection refused" in done.stderr
-    assert commands(server, "SELECT bad") == "Error: no such column: bad\n"
+    done = shell("-q", *server.address, stdin="SELECT bad;\n.nosuch\n")
+    assert (done.stdout, done.stderr) == ("", "Error: no such column: bad\nERR! unknown command .nosuch: see .help\n")
 
 
 def test_exit_gives_its_number(server, tmp_path):

@@ -39,7 +39,7 @@ def table(server):
 
 def script(server, text, *args):
     """The status and what is printed."""
-    done = shell("-q", *server.address, *args, stdin=text)
+    done = shell("-q", *server.address, *args, stdin=text, stderr=subprocess.STDOUT)
     return done.returncode, done.stdout
 
 
