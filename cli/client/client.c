@@ -319,6 +319,7 @@ static bool client_may_repeat(const struct client *c,
                               const struct client_request *request)
 {
     return strcmp(request->method, "GET") == 0 || request->effect == CLIENT_READS ||
+           request->effect == CLIENT_NAMED ||
            (request->effect == CLIENT_WRITES_ONCE && c->knows_keys);
 }
 
@@ -615,7 +616,7 @@ enum err client_send(struct client *c, const struct client_request *request,
     /* A later try may have been answered, by a node that knows nothing of the first. */
     reply->doubtful =
         fate && request->effect != CLIENT_READS && strcmp(request->method, "GET") != 0;
-    if (e == ERR_CANCELLED && reply->doubtful)
+    if (e == ERR_CANCELLED && reply->doubtful && request->effect != CLIENT_NAMED)
         return why_set(
             why, e,
             "request canceled, but it may have been carried out all the same; if "

@@ -47,6 +47,7 @@ struct client_body {
 enum client_effect {                     /* of what is not a GET */
                      CLIENT_WRITES,      /* may do something twice if it is sent twice */
                      CLIENT_WRITES_ONCE, /* has a key, by which a server can tell */
+                     CLIENT_NAMED,       /* the name of its transaction does the same */
                      CLIENT_READS
 };
 

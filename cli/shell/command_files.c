@@ -649,6 +649,7 @@ static void files_read_script(struct session *s, FILE *f)
     else if (script.ends)
         session_abandon(s);
     if (cancel_wished()) s->cancelled = true;
+    if (s->cancelled) live_doom(&s->live); /* it has a part of the file */
     script_fini(&script);
 }
 

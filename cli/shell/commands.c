@@ -51,9 +51,19 @@ static void commands_command_forcewrites(struct session *s, const char *arg)
     commands_toggle(s, arg, &s->force_writes);
 }
 
+static void commands_command_gather(struct session *s, const char *arg)
+{
+    commands_toggle(s, arg, &s->gathers);
+}
+
 static void commands_command_timer(struct session *s, const char *arg)
 {
+    if (*arg == '\0' && s->times_writes) {
+        puts("writes only");
+        return;
+    }
     commands_toggle(s, arg, &s->timer);
+    s->times_writes = s->times_writes && s->failed;
 }
 
 static void commands_command_consistency(struct session *s, const char *arg)
@@ -126,7 +136,7 @@ static void commands_command_show(struct session *s, const char *arg)
     printf("  forcewrites: %s\n", s->force_writes ? "on" : "off");
     printf("  mode: %s\n", render_mode_name(s->style.mode));
     printf("  output: %s\n", s->output_name ? s->output_name : "stdout");
-    printf("  timer: %s\n", s->timer ? "on" : "off");
+    printf("  timer: %s\n", s->timer ? "on" : s->times_writes ? "writes only" : "off");
 }
 
 /* --- the schema ------------------------------------------------------------------- */
@@ -249,6 +259,10 @@ static const struct command {
     {".forcewrites", "[on|off]",
      "Show setting, or set sending of all statements as writes",
      commands_command_forcewrites, BEFORE_ROWS},
+    {".gather", "[on|off]",
+     "Show setting, or set whether a typed transaction is sent whole at COMMIT, as that "
+     "of a script",
+     commands_command_gather, ANYWHERE},
     {".headers", "[on|off]", "Show setting, or set display of column names",
      commands_command_headers, BEFORE_ROWS},
     {".help", "[COMMAND]", "Show this message, or what COMMAND does",
@@ -295,7 +309,9 @@ static const struct command {
      ANYWHERE},
     {".tables", "[PATTERN]", "Show names of tables, all or those like PATTERN",
      commands_command_tables, BEFORE_ALL},
-    {".timer", "[on|off]", "Show setting, or set display of statement times",
+    {".timer", "[on|off]",
+     "Show setting, or set display of statement times; at a terminal writes have them "
+     "until it is set off",
      commands_command_timer, BEFORE_ROWS},
     {".width", "[NUMBER...]", "Set least widths of columns; below 0: to the right",
      commands_command_width, BEFORE_ROWS},
@@ -497,6 +513,13 @@ static bool commands_may_stand_here(struct session *s, const struct command *c)
     bool too_late =
         (c->run == command_once || c->run == command_output) && (!t->implied || t->inner);
 
+    if (s->live.state != LIVE_NONE && c->where == OUTSIDE) {
+        session_fail(s,
+                     "%s was not run, as it can't be a part of the transaction: put it "
+                     "before BEGIN or behind COMMIT",
+                     c->name);
+        return false;
+    }
     if (!t->open || c->where == ANYWHERE ||
         (c->where == BEFORE_ROWS && !session_owes_rows(s) && !too_late) ||
         (c->where == BEFORE_ALL && (t->n == 0 || session_is_typed(s))))

@@ -57,7 +57,27 @@ static void rqlite_print_man(void)
     man_section(out, "TRANSACTIONS");
     man_text(
         out,
-        "What stands between BEGIN and COMMIT, or between SAVEPOINT and its RELEASE, "
+        "BEGIN or SAVEPOINT at a terminal opens a transaction at the server, and the "
+        "prompt "
+        "ends in *>. Each statement runs at once and sees those before it, as do "
+        ".tables, "
+        ".schema and what .read runs; others, and .backup and .dump, see nothing of it "
+        "before COMMIT. Nobody waits for it, also behind BEGIN IMMEDIATE. A statement "
+        "that "
+        "fails leaves it open. .import, .restore and .boot are refused within it, and "
+        "leaving the shell rolls it back.");
+    man_text(
+        out,
+        "The prompt ends in !> when it is lost, when COMMIT has met a conflict, or when "
+        "something failed amid what was pasted or read: nothing of it is done, and no "
+        "statement is run until ROLLBACK. It ends in ?> when COMMIT got no answer: "
+        "another "
+        "COMMIT asks what has become of it, and never does it twice.");
+    man_text(
+        out,
+        "In a script, behind .gather on (which temporary tables and PRAGMAs that set "
+        "something need), and where the server is too old for that, "
+        "what stands between BEGIN and COMMIT, or between SAVEPOINT and its RELEASE, "
         "is gathered and sent as one request at the end, which does all of it or "
         "nothing. So a SELECT within it answers at COMMIT, and a command that would come "
         "too late or too early for that is refused. ROLLBACK drops what was gathered; a "

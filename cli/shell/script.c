@@ -366,6 +366,16 @@ static unsigned script_count_lines(const char *from, const char *to)
     return n;
 }
 
+/* Is it for the server to hold the transaction that the statement begins?  Not one of which
+ * nothing is to be done, nor one that needs what was said of foreign keys before. */
+static bool script_begins_live(const struct script *sc, const char *sql)
+{
+    const struct session *s = sc->session;
+
+    return sc->by_hand && !sc->behind_error && !s->transaction.open &&
+           s->keys.said == 0 && transaction_begins(sql);
+}
+
 /* Run a statement, or keep it for the transaction that it belongs to. */
 static enum session_sql script_run_statement(struct script *sc, const char *sql,
                                              bool may_go_on, bool *prompted)
@@ -388,6 +398,12 @@ static enum session_sql script_run_statement(struct script *sc, const char *sql,
         return script_fail_in_doubt(s, sql,
                                     "write BEGIN; COMMIT; ROLLBACK; SAVEPOINT name; "
                                     "RELEASE name; or ROLLBACK TO name;");
+    if (s->live.state != LIVE_NONE) {
+        script_prompt_once(sc, prompted);
+        return live_sql(s, sql, may_go_on);
+    }
+    if (script_begins_live(sc, sql) && !live_begin(s, sql)) return SESSION_SQL_FAILED;
+    if (s->live.state != LIVE_NONE) return SESSION_SQL_DONE;
     if (!script_make_way(s, sql)) return SESSION_SQL_FAILED;
     if (script_takes_pragma(s, &pragma, sql) || script_is_needless(s, sql))
         return SESSION_SQL_DONE;
@@ -429,6 +445,7 @@ static enum session_sql script_run_statement(struct script *sc, const char *sql,
  * as it was, if it was open at the error. */
 static bool script_is_left_out(const struct script *sc, const char *sql, bool was_open)
 {
+    if (sc->session->live.state != LIVE_NONE) return true;
     return sc->session->transaction.open ? sc->typed && was_open
                                          : !transaction_begins(sql);
 }
@@ -496,6 +513,7 @@ static const char *script_run_text(struct script *sc, char *text, bool may_go_on
             sc->from += script_count_lines(counted, token);
             counted = token;
             s->misread = false;
+            sc->behind_error = failed;
             outcome = script_run_statement(sc, at, may_go_on && next == end, &prompted);
             if (s->misread) script_stop_at_misread(s, at);
             owed += once && outcome == SESSION_SQL_DONE && transaction_gives_rows(at);
@@ -650,6 +668,7 @@ static bool script_holds_write(struct script *sc)
     sql = script_unended(sc);
     return sql && sqltext_skip(&sql, "ROLLBACK") && !sqltext_has(sql, "TO") &&
            (sc->session->transaction.n_savepoints > 0 ||
+            sc->session->live.shape.n_savepoints > 0 ||
             sqltext_has((const char *)sc->pending.data, "SAVEPOINT"));
 }
 
@@ -739,7 +758,7 @@ static void script_keep_what_was_begun(struct script *sc)
 {
     struct session *s = sc->session;
 
-    if (sc->looked_at.open && !s->transaction.open) {
+    if (sc->looked_at.open && !s->transaction.open && s->live.state == LIVE_NONE) {
         transaction_clear(&s->transaction);
         s->transaction = sc->looked_at;
         s->transaction.doomed = true;
@@ -748,6 +767,8 @@ static void script_keep_what_was_begun(struct script *sc)
              "it with ROLLBACK;");
     }
     transaction_clear(&sc->looked_at);
+    if (s->stopped && s->told && s->live.state == LIVE_FAILED)
+        puts("Nothing of the transaction will be done: end it with ROLLBACK;");
     if (!s->stopped || !script_is_pending(sc) || sc->waits) return;
     puts("What was left out ends within a statement: its rest is left out, too, up to "
          "its end or Ctrl-C.");
@@ -871,6 +892,7 @@ static void script_doom(struct script *sc)
 {
     struct session *s = sc->session;
 
+    live_doom(&s->live);
     if (!sc->typed && sc->ends)
         session_abandon(s);
     else if (s->transaction.open)

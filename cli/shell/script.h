@@ -11,8 +11,8 @@
  * shell "DELETE FROM t / .headers on / WHERE id = 1;" is one statement, which is wrong.  Who says
  * "quit" to a pipe need not write more, unless half of the statement could do harm.
  *
- * Statements within a transaction are gathered (transaction.h).  When one fails, what
- * follows it on the same line is not run.
+ * Statements within a transaction are gathered (transaction.h), unless a person has begun it
+ * (live.h).  When one fails, what follows it on the same line is not run.
  */
 #ifndef CLI_SHELL_SCRIPT_H
 #define CLI_SHELL_SCRIPT_H
@@ -43,6 +43,7 @@ struct script {
     unsigned from;      /* the number of its first line */
     bool told;          /* that a write which was typed waits for its ';' */
     bool lacks_rows;    /* it is a dump that says so, and that was told */
+    bool behind_error;  /* in the line of the statement at hand */
     struct pasted pasted;
 
     /* What was written on Windows has CR LF for every line break, also for those in

@@ -89,6 +89,7 @@ void session_fail(struct session *s, const char *fmt, ...)
 
     s->failed = true;
     if (s->transaction.open && !session_is_watched(s)) s->transaction.doomed = true;
+    if (!session_is_watched(s)) live_doom(&s->live);
     if (s->errors != stdout) fflush(stdout); /* both may go to one place */
     fputs(s->colour && isatty(fileno(s->errors)) ? "\033[31mERR!\033[0m " : "ERR! ",
           s->errors);
@@ -131,7 +132,7 @@ static bool session_send_any(struct session *s, const struct client_request *req
     return false;
 }
 
-static void session_fail_unauthorized(struct session *s)
+void session_fail_unauthorized(struct session *s)
 {
     if (client_has_user(s->client))
         session_fail(s, "unauthorized: the password is wrong, or the user may not do "
@@ -322,10 +323,12 @@ static void session_show_written(struct session *s, const json_t *result,
     bool none = kind == SQLTEXT_DEFINES || kind == SQLTEXT_ASKS;
     int64_t rows = json_integer_value(json_object_get(result, "rows_affected"));
     int64_t id = json_integer_value(json_object_get(result, "last_insert_id"));
+    const json_t *time = json_object_get(result, "time");
 
     if (none) rows = 0;
     printf("%" PRId64 " row%s affected", rows, rows > 1 ? "s" : "");
-    if (s->timer) printf(" (%f sec)", json_number_value(json_object_get(result, "time")));
+    if (s->timer || (s->times_writes && time))
+        printf(" (%f sec)", json_number_value(time));
     putchar('\n');
     if (s->changes && !none) printf("last insert ID: %" PRId64 "\n", id);
 }
@@ -427,10 +430,8 @@ static const json_t *session_results_of(struct session *s,
     return error ? NULL : json_object_get(*json, "results");
 }
 
-/* What came back for one statement. */
-static enum session_sql session_show_reply(struct session *s,
-                                           const struct client_reply *reply,
-                                           enum sqltext_kind kind, bool may_go_on)
+enum session_sql session_show_reply(struct session *s, const struct client_reply *reply,
+                                    enum sqltext_kind kind, bool may_go_on)
 {
     json_t *json, *result;
     const json_t *results = session_results_of(s, reply, &json);
@@ -462,19 +463,15 @@ static void session_append_flag(struct buf *path, const char *flag)
 
 void session_prompt(struct session *s)
 {
-    if (!s->quiet) printf("%s> ", client_host(s->client));
+    if (!s->quiet) printf("%s%s> ", client_host(s->client), live_sign(&s->live));
 }
 
 /* --- statements ------------------------------------------------------------------- */
 
-/* Below path, with the settings of the session. */
-static void session_append_path(struct session *s, struct buf *out, const char *path,
-                                bool transaction)
+void session_append_settings(const struct session *s, struct buf *out, bool may_write)
 {
-    buf_append_str(out, path);
-    if (transaction) session_append_flag(out, "transaction");
     if (s->keys.granted == KEYS_OFF) session_append_flag(out, "nofk");
-    if (s->timer) session_append_flag(out, "timings");
+    if (s->timer || (s->times_writes && may_write)) session_append_flag(out, "timings");
     if (s->consistency != CONSISTENCY_WEAK) {
         session_append_flag(out, "level=");
         buf_append_str(out, session_consistency_name(s->consistency));
@@ -534,7 +531,9 @@ static bool session_send_body(struct session *s, const char *path, const struct 
     buf_init(&whole, 0);
     /* So much takes as long as it takes; Ctrl-C is there. */
     request.no_timeout = body->len > LARGE_BODY || s->transaction.implied;
-    session_append_path(s, &whole, path, transaction);
+    buf_append_str(&whole, path);
+    if (transaction) session_append_flag(&whole, "transaction");
+    session_append_settings(s, &whole, effect != CLIENT_READS);
     if (effect != CLIENT_READS && !request.no_timeout)
         session_append_time_limit(s, &whole);
     buf_append(&whole, "", 1);
@@ -1051,6 +1050,10 @@ void session_query(struct session *s, const char *sql)
 {
     struct client_reply reply;
 
+    if (s->live.state != LIVE_NONE) {
+        (void)live_sql(s, sql, false);
+        return;
+    }
     if (session_send_query(s, sql, &reply))
         (void)session_show_reply(s, &reply, SQLTEXT_READS, false);
     client_reply_fini(&reply);
@@ -1255,7 +1258,7 @@ static const char *session_prompt_for_typing(const struct script *sc, char *out,
     if (s->quiet || !sc->typed) return "";
     if (script_is_pending(sc)) return "   ...> ";
     snprintf(out, size, "%.270s%s> ", client_host(s->client),
-             s->transaction.open ? " (transaction)" : "");
+             s->transaction.open ? " (transaction)" : live_sign(&s->live));
     return out;
 }
 
@@ -1266,7 +1269,9 @@ bool session_is_typed(const struct session *s)
 
 void session_stop(struct session *s)
 {
-    if (!session_is_watched(s)) s->stopped = true;
+    if (session_is_watched(s)) return;
+    s->stopped = true;
+    live_doom(&s->live);
 }
 
 bool session_may_lose(struct session *s)
@@ -1299,6 +1304,7 @@ static const char *const *session_ask_names(void *names)
 
 static void session_cancel_paste(struct script *sc)
 {
+    if (line_is_pasted(sc->session->input)) live_doom(&sc->session->live);
     line_drop_paste(sc->session->input);
     cancel_clear();
     pasted_cancel(&sc->pasted, sc->session);
@@ -1348,6 +1354,7 @@ static enum err session_run_typed(struct session *s, struct why *why)
     script_finish(&script);
     script_fini(&script);
     session_abandon(s);
+    live_end(s);
     if (!s->quiet) puts("bye~");
     line_close(s->input);
     s->input = NULL;
@@ -1364,6 +1371,7 @@ static enum session_end session_end_script(struct script *sc)
     if (!session_gives_up(s)) script_finish(sc);
     session_abandon(s);
     interrupted = s->cancelled || cancel_wished();
+    live_end(s);
     script_fini(sc);
     return interrupted ? SESSION_INTERRUPTED : s->failed ? SESSION_FAILED : SESSION_ENDED;
 }
@@ -1374,6 +1382,7 @@ enum err session_run(struct session *s, enum session_end *how, struct why *why)
 
     *how = SESSION_ENDED;
     s->typed = line_is_terminal();
+    s->times_writes = s->typed;
     if (s->typed) return session_run_typed(s, why);
     script_init(&script, s);
     script.prompts = true;

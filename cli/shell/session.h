@@ -11,8 +11,10 @@
 
 #include "cli/client/client.h"
 #include "cli/shell/keys.h"
+#include "cli/shell/live.h"
 #include "cli/text/past.h"
 #include "cli/text/render.h"
+#include "cli/text/sqltext.h"
 #include "cli/text/transaction.h"
 
 enum consistency {
@@ -29,11 +31,12 @@ struct line;
 struct session {
     struct client *client; /* borrowed */
     bool changes, blob_array, force_writes, timer;
+    bool times_writes; /* without the timer: for a person, until he sets that */
     enum consistency consistency;
     struct render_style style;
-    char *null_text; /* owned; of the style */
-    FILE *output;    /* where results go; owned unless it is stdout */
-    FILE *errors;    /* stdout where a person types and reads, else stderr */
+    char *null_text;    /* owned; of the style */
+    FILE *output;       /* where results go; owned unless it is stdout */
+    FILE *errors;       /* stdout where a person types and reads, else stderr */
     char *output_name;  /* owned; NULL = stdout */
     unsigned once;      /* not 0: output is for one command; another .once counts on */
     size_t once_owed;   /* its line was gathered, and so many results are still to come */
@@ -46,6 +49,8 @@ struct session {
     bool goes_on;       /* with arguments, behind the file that is run */
     bool typed;         /* the commands are, on a terminal ... */
     struct line *input; /* ... which is this; owned */
+    struct live live;
+    bool gathers; /* typed transactions, too */
     struct transaction transaction;
     struct past past;   /* what was run before that */
     bool enforces_keys; /* the server, foreign keys, when the session began */
@@ -103,6 +108,12 @@ void session_show_error(struct session *s, const json_t *error);
 /* "ERR! server responded with 503 Service Unavailable: ..." and the body. */
 void session_fail_status(struct session *s, const struct client_reply *reply);
 
+/* 401, with what to do about it. */
+void session_fail_unauthorized(struct session *s);
+
+/* Add to a path the parameters that the settings ask for. */
+void session_append_settings(const struct session *s, struct buf *path, bool may_write);
+
 /* Send; an error of transport and 401 are reported here and give false.  The caller ends
  * *reply in any case. */
 bool session_send(struct session *s, const struct client_request *request,
@@ -154,6 +165,13 @@ enum session_sql {
     SESSION_SQL_INCOMPLETE
 };
 enum session_sql session_sql(struct session *s, const char *sql, bool may_go_on);
+
+/* The same within the transaction that is live; in live.c. */
+enum session_sql live_sql(struct session *s, const char *sql, bool may_go_on);
+
+/* Show what came back for one statement. */
+enum session_sql session_show_reply(struct session *s, const struct client_reply *reply,
+                                    enum sqltext_kind kind, bool may_go_on);
 
 /* Not a write of a script, nor a command that loads, behind rows that a pipe has got altered:
  * it may delete them.  That is reported. */

@@ -482,6 +482,18 @@ enum err transaction_take(struct transaction *t, const char *sql,
     return ERR_OK;
 }
 
+enum transaction_turn transaction_turn_within(const struct transaction *t,
+                                              const char *sql)
+{
+    const struct says says = transaction_read_statement(sql);
+    bool releases_all = says.verb == VERB_RELEASE && t->by_savepoint &&
+                        transaction_find_savepoint(t, &says) == 0;
+
+    if (says.verb == VERB_BEGIN) return TRANSACTION_NESTED;
+    if (says.verb == VERB_COMMIT || releases_all) return TRANSACTION_COMMIT;
+    return says.verb == VERB_ROLLBACK ? TRANSACTION_ROLLBACK : TRANSACTION_TAKEN;
+}
+
 void transaction_drop_inner(struct transaction *t)
 {
     transaction_cut(t->statements, &t->n, t->inner_from);

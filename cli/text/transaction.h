@@ -2,7 +2,7 @@
 /*
  * transaction: what a user says between BEGIN and COMMIT, gathered.  Pure.
  *
- * A transaction can't last longer than a request, so the shell keeps the statements and
+ * For a script, and where the server holds no transaction open, the shell keeps the statements and
  * sends them together at the end, as one request that is carried out whole or not at all.
  * SAVEPOINT begins one, too, which then ends with its RELEASE.
  *
@@ -60,6 +60,10 @@ bool transaction_is_known(const char *sql);
 /* Take one statement; one that is not known is ERR_INVALID, and changes nothing. */
 MUST_USE enum err transaction_take(struct transaction *t, const char *sql,
                                    enum transaction_turn *turn, struct why *why);
+
+/* What the statement would be to one that is open and not implied; nothing is taken. */
+enum transaction_turn transaction_turn_within(const struct transaction *t,
+                                              const char *sql);
 
 /* Mark those that a ROLLBACK TO among them takes back; undone comes with n times false.  False: there
  * is too little memory. */

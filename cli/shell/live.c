@@ -1,0 +1,229 @@
+/* SPDX-License-Identifier: MIT */
+#include "cli/shell/live.h"
+
+#include <string.h>
+
+#include "cli/shell/session.h"
+#include "cli/terminal/cancel.h"
+#include "cli/text/pragma.h"
+#include "cli/text/sqltext.h"
+
+void live_doom(struct live *l)
+{
+    if (l->state == LIVE_OPEN) l->state = LIVE_FAILED;
+}
+
+const char *live_sign(const struct live *l)
+{
+    static const char *const SIGNS[] = {
+        [LIVE_NONE] = "", [LIVE_OPEN] = "*", [LIVE_FAILED] = "!", [LIVE_DOUBTFUL] = "?"};
+
+    return SIGNS[l->state];
+}
+
+static void live_close(struct live *l)
+{
+    transaction_clear(&l->shape);
+    *l = (struct live){0};
+}
+
+static enum tx_outcome live_send(struct session *s, const char *sql, bool commits,
+                                 struct client_reply *reply, struct why *why)
+{
+    enum tx_outcome outcome = TX_REFUSED;
+    struct buf flags;
+
+    buf_init(&flags, 0);
+    buf_append_u8(&flags, '?');
+    session_append_settings(s, &flags, true);
+    buf_append_u8(&flags, '\0');
+    *reply = (struct client_reply){0};
+    if (buf_error(&flags)) {
+        why_set(why, ERR_NOMEM, "out of memory");
+    } else {
+        const struct tx_request request = {sql, (const char *)flags.data + 1, commits};
+
+        outcome = tx_send(&s->live.tx, s->client, &request, reply, why);
+    }
+    if (cancel_wished()) s->cancelled = true;
+    buf_fini(&flags);
+    return outcome;
+}
+
+/* Why a request has no results. */
+static void live_report(struct session *s, const struct client_reply *reply,
+                        const struct why *why)
+{
+    const char *text = reply->body.len > 0 ? (const char *)reply->body.data : "";
+
+    if (reply->status == 0)
+        session_fail(s, "%s", why->text);
+    else if (reply->status == 401)
+        session_fail_unauthorized(s);
+    else if (reply->status == 409)
+        session_fail(s, "%.*s", (int)strcspn(text, "\r\n"), text);
+    else
+        (void)session_show_reply(s, reply, SQLTEXT_TRANSACTS, false);
+}
+
+static enum session_sql live_fail(struct session *s)
+{
+    s->live.state = LIVE_FAILED;
+    session_fail(s, "nothing of the transaction is done, and nothing is run until you "
+                    "say ROLLBACK");
+    session_stop(s);
+    return SESSION_SQL_FAILED;
+}
+
+static enum session_sql live_doubt(struct session *s)
+{
+    s->live.state = LIVE_DOUBTFUL;
+    session_fail(s, "the transaction was done as a whole or not at all: COMMIT asks "
+                    "again which, ROLLBACK stops asking");
+    session_stop(s);
+    return SESSION_SQL_FAILED;
+}
+
+/* It was answered, and the server holds it no more. */
+static enum session_sql live_show_end(struct session *s, const struct client_reply *reply,
+                                      enum sqltext_kind kind, bool commits)
+{
+    bool doubted = s->live.state == LIVE_DOUBTFUL;
+
+    if (session_show_reply(s, reply, kind, false) != SESSION_SQL_DONE || !commits)
+        return live_fail(s);
+    if (doubted) puts("The transaction was committed.");
+    s->past.wrote = s->past.inserted = true;
+    live_close(&s->live);
+    return SESSION_SQL_DONE;
+}
+
+static enum session_sql live_run(struct session *s, const char *sql, bool commits,
+                                 bool may_go_on)
+{
+    enum session_sql shown = SESSION_SQL_FAILED;
+    struct client_reply reply;
+    struct why why;
+    enum tx_outcome outcome = live_send(s, sql, commits, &reply, &why);
+
+    if (outcome == TX_REFUSED && s->live.state == LIVE_DOUBTFUL) outcome = TX_UNKNOWN;
+    if (outcome != TX_OPEN && outcome != TX_OVER) live_report(s, &reply, &why);
+    switch (outcome) {
+    case TX_OPEN:
+        s->live.state = LIVE_OPEN;
+        shown = session_show_reply(s, &reply, sqltext_kind(sql), may_go_on);
+        break;
+    case TX_OVER: shown = live_show_end(s, &reply, sqltext_kind(sql), commits); break;
+    case TX_REFUSED: break;
+    case TX_LOST: shown = live_fail(s); break;
+    case TX_UNKNOWN: shown = commits ? live_doubt(s) : live_fail(s); break;
+    }
+    client_reply_fini(&reply);
+    return shown;
+}
+
+/* No ROLLBACK can take back a COMMIT that has arrived, and none is sent to race with it. */
+static void live_roll_back(struct session *s)
+{
+    if (s->live.state == LIVE_DOUBTFUL)
+        session_warn(
+            "the transaction may have been committed: look before you repeat it");
+    else
+        tx_drop(&s->live.tx, s->client);
+    live_close(&s->live);
+}
+
+/* Is it of what only a single request can have? */
+static bool live_needs_gathering(const char *sql)
+{
+    return transaction_ties(sql) == TRANSACTION_TEMPORARY ||
+           pragma_read(sql).role == PRAGMA_OF_MEANING;
+}
+
+/* BEGIN, a savepoint or what else has been done is to be remembered. */
+static bool live_note(struct session *s, const char *sql)
+{
+    enum transaction_turn turn;
+    struct why why;
+
+    if (!transaction_take(&s->live.shape, sql, &turn, &why)) return true;
+    session_fail(s, "%s", why.text);
+    (void)live_fail(s);
+    return false;
+}
+
+static enum session_sql live_take(struct session *s, const char *sql,
+                                  enum transaction_turn turn, bool may_go_on)
+{
+    enum session_sql outcome = SESSION_SQL_FAILED;
+
+    if (turn == TRANSACTION_COMMIT) return live_run(s, "COMMIT", true, false);
+    if (turn == TRANSACTION_NESTED)
+        session_fail(s, "a transaction is open already: end it with COMMIT or ROLLBACK");
+    else if (live_needs_gathering(sql))
+        session_fail(s, "not run, as it takes a transaction that is one request: say "
+                        "ROLLBACK and .gather on, and begin again");
+    else if (session_may_send(s, sql))
+        outcome = live_run(s, sql, false, may_go_on);
+    if (outcome == SESSION_SQL_DONE && sqltext_kind(sql) == SQLTEXT_TRANSACTS &&
+        !live_note(s, sql))
+        outcome = SESSION_SQL_FAILED;
+    return outcome;
+}
+
+enum session_sql live_sql(struct session *s, const char *sql, bool may_go_on)
+{
+    struct live *l = &s->live;
+    enum transaction_turn turn = transaction_turn_within(&l->shape, sql);
+    enum session_sql outcome;
+
+    if (turn == TRANSACTION_ROLLBACK) {
+        live_roll_back(s);
+        return SESSION_SQL_DONE;
+    }
+    if (l->state == LIVE_FAILED) return live_fail(s);
+    if (l->state == LIVE_DOUBTFUL && turn != TRANSACTION_COMMIT) return live_doubt(s);
+    outcome = live_take(s, sql, turn, may_go_on);
+    if (outcome != SESSION_SQL_FAILED) return outcome;
+    session_stop(s);
+    if (l->state == LIVE_OPEN && !s->quiet) puts("The transaction goes on without that.");
+    return outcome;
+}
+
+bool live_begin(struct session *s, const char *sql)
+{
+    struct client_reply reply;
+    struct why why;
+    const char *at = sql;
+    enum tx_outcome outcome;
+
+    /* Where rqlite hears a BEGIN, it may keep the transaction open for everybody. */
+    if (s->gathers || !s->style.exact) return true;
+    outcome = live_send(s, "BEGIN", false, &reply, &why);
+    bool old = outcome == TX_OVER || reply.status == 501 || reply.status == 404;
+
+    if (!old && outcome != TX_OPEN) live_report(s, &reply, &why);
+    client_reply_fini(&reply);
+    if (old) {
+        live_close(&s->live);
+        return true;
+    }
+    s->live.state = LIVE_OPEN;
+    if (!live_note(s, sql)) return false;
+    if (outcome == TX_OPEN && (sqltext_skip(&at, "BEGIN") ||
+                               live_run(s, sql, false, false) == SESSION_SQL_DONE))
+        return true;
+    (void)live_fail(s);
+    return false;
+}
+
+void live_end(struct session *s)
+{
+    enum live_state state = s->live.state;
+
+    if (state == LIVE_NONE) return;
+    cancel_clear();
+    live_roll_back(s);
+    if (state != LIVE_DOUBTFUL)
+        session_fail(s, "the transaction was rolled back, as there was no COMMIT");
+}
