@@ -9,14 +9,16 @@
 #include <unistd.h>
 
 #include "cli/terminal/cancel.h"
+#include "cli/text/progress.h"
 #include "cli/text/shown.h"
 #include "cli/words.h"
+#include "core/base/clock.h"
 #include "core/base/logger.h"
 #include "core/base/rand.h"
 #include "core/base/text.h"
 #include "version.h"
 
-enum { MOST_REDIRECTS = 21 };
+enum { MOST_REDIRECTS = 21, PROGRESS_EVERY_MS = 250 };
 
 struct client {
     char *scheme, *prefix, *ca_cert, *client_cert, *client_key, *credentials; /* owned */
@@ -421,19 +423,55 @@ static void client_set_common(struct exchange *x)
     client_set_proxy(c);
 }
 
+static void client_show_progress(const struct client *c,
+                                 const struct client_request *request,
+                                 uint64_t elapsed_ms)
+{
+    struct progress p = {.elapsed_ms = elapsed_ms, .sends = !request->download};
+    curl_off_t done = 0, total = 0;
+    char words[PROGRESS_MAX];
+
+    curl_easy_getinfo(c->easy,
+                      p.sends ? CURLINFO_SIZE_UPLOAD_T : CURLINFO_SIZE_DOWNLOAD_T, &done);
+    curl_easy_getinfo(c->easy,
+                      p.sends ? CURLINFO_CONTENT_LENGTH_UPLOAD_T
+                              : CURLINFO_CONTENT_LENGTH_DOWNLOAD_T,
+                      &total);
+    p.done_bytes = (uint64_t)done;
+    p.guessed = total <= 0;
+    p.total_bytes = p.guessed ? request->guessed_bytes : (uint64_t)total;
+    progress_words(words, &p);
+    fprintf(stderr, "\r%s\033[K", words);
+}
+
+/* Not amid what is downloaded to the terminal. */
+static bool client_shows_progress(const struct client_request *request)
+{
+    return request->shows_progress && isatty(STDERR_FILENO) &&
+           !(request->download && isatty(fileno(request->download)));
+}
+
 /* Run what is set up until it is done or Ctrl-C is pressed. */
-static enum err client_perform(struct client *c, CURLcode *result, struct why *why)
+static enum err client_perform(struct client *c, const struct client_request *request,
+                               CURLcode *result, struct why *why)
 {
     struct curl_waitfd cancel = {.fd = cancel_fd(), .events = CURL_WAIT_POLLIN};
     unsigned n_cancel = cancel.fd >= 0;
     CURLMcode code = curl_multi_add_handle(c->multi, c->easy);
     int running = 1, queued;
+    bool shows = client_shows_progress(request);
+    uint64_t began_ms = clock_coarse_ms(), shown_ms = began_ms;
 
     while (!code && !cancel_wished()) {
         code = curl_multi_perform(c->multi, &running);
         if (code || running == 0) break;
-        code = curl_multi_poll(c->multi, n_cancel ? &cancel : NULL, n_cancel, 1000, NULL);
+        code = curl_multi_poll(c->multi, n_cancel ? &cancel : NULL, n_cancel,
+                               PROGRESS_EVERY_MS, NULL);
+        if (!shows || clock_coarse_ms() - shown_ms < PROGRESS_EVERY_MS) continue;
+        shown_ms = clock_coarse_ms();
+        client_show_progress(c, request, shown_ms - began_ms);
     }
+    if (shown_ms != began_ms) fputs("\r\033[K", stderr);
     if (!code && running == 0) {
         CURLMsg *message = curl_multi_info_read(c->multi, &queued);
         *result = message ? message->data.result : CURLE_OK;
@@ -524,7 +562,7 @@ static enum err client_send_to(struct client *c, const char *url,
     curl_easy_reset(c->easy);
     client_set_common(&x);
     e = client_set_request(&x, url, &headers, why);
-    if (!e) e = client_perform(c, &code, why);
+    if (!e) e = client_perform(c, request, &code, why);
     if (!e && code) e = client_explain(&x, code, why);
     if (e) {
         curl_easy_getinfo(c->easy, CURLINFO_REQUEST_SIZE, &sent);

@@ -63,8 +63,10 @@ struct client_request {
     bool
         streams; /* it can't be emptied: when something has come, no other host is asked */
     bool no_timeout;
-    bool tells;          /* reply.doubtful counts: libcurl repeats nothing by itself */
-    uint64_t timeout_ms; /* instead of the client's; 0 = that one */
+    bool shows_progress;    /* of its file, on standard error if that is a terminal */
+    uint64_t guessed_bytes; /* of a download whose answer does not tell; 0 = no guess */
+    bool tells;             /* reply.doubtful counts: libcurl repeats nothing by itself */
+    uint64_t timeout_ms;    /* instead of the client's; 0 = that one */
 };
 
 struct client_reply {

@@ -71,6 +71,40 @@ static void files_advise_noleader(struct session *s, const char *request_path)
         client_prefix(c), request_path, strchr(request_path, '?') ? '&' : '?');
 }
 
+/* What reads a pipe may write to the terminal itself, where progress would be in its way. */
+static bool files_is_regular(FILE *f)
+{
+    struct stat st;
+
+    return fstat(fileno(f), &st) == 0 && S_ISREG(st.st_mode);
+}
+
+/* A node tells the size of neither dump nor backup before it has made them: that of the database
+ * is near enough for a person who waits.  0: nobody does, or it can't be had. */
+static uint64_t files_guess_bytes(struct session *s, const char *request_path)
+{
+    const struct client_request request = {
+        .method = "GET",
+        .path = "db/"
+                "query?level=none&q=SELECT+page_count*page_size+FROM+pragma_page_count,"
+                "pragma_page_size",
+        .timeout_ms = 1000};
+    struct client_reply reply;
+    json_t *json = NULL;
+
+    if (!s->style.exact || !isatty(STDERR_FILENO) || strstr(request_path, "tables="))
+        return 0;
+    if (!client_send(s->client, &request, &reply, NULL))
+        (void)!json_read(&json, (const char *)reply.body.data, reply.body.len, NULL);
+    const json_t *result = json_array_get(json_object_get(json, "results"), 0);
+    const json_t *row = json_array_get(json_object_get(result, "values"), 0);
+    uint64_t bytes = (uint64_t)json_integer_value(json_array_get(row, 0));
+
+    json_decref(json);
+    client_reply_fini(&reply);
+    return bytes;
+}
+
 static void files_download(struct session *s, const char *request_path,
                            const char *file_path, const char *done)
 {
@@ -85,6 +119,8 @@ static void files_download(struct session *s, const char *request_path,
     }
     FILE *told = file.is_stdout ? stderr : stdout;
     request.download = file.file;
+    request.shows_progress = !file.is_stdout || files_is_regular(stdout);
+    request.guessed_bytes = files_guess_bytes(s, request_path);
     request.streams = file.scratch == NULL;
     if (!session_send(s, &request, &reply)) {
         replace_abort(&file);
@@ -199,8 +235,13 @@ static void files_append_tables(struct buf *out, char *list)
 static void files_download_to_output(struct session *s, const char *request_path,
                                      FILE *out)
 {
-    const struct client_request request = {
-        .method = "GET", .path = request_path, .download = out, .streams = true};
+    const struct client_request request = {.method = "GET",
+                                           .path = request_path,
+                                           .download = out,
+                                           .streams = true,
+                                           .shows_progress = files_is_regular(out),
+                                           .guessed_bytes =
+                                               files_guess_bytes(s, request_path)};
     struct client_reply reply = {0};
 
     if (session_send_ok(s, &request, &reply))
@@ -494,7 +535,7 @@ static void files_fail_compressed(struct session *s, const char *path)
 void command_boot(struct session *s, const char *arg)
 {
     struct client_request request = {
-        .method = "POST", .path = "boot", .no_timeout = true};
+        .method = "POST", .path = "boot", .no_timeout = true, .shows_progress = true};
     struct client_reply reply = {0};
     char words[WORDS_STATUS_MAX];
     enum upload what;
@@ -595,7 +636,7 @@ static const char *files_keys_behind(const struct session *s)
 void command_restore(struct session *s, const char *arg)
 {
     struct client_request request = {
-        .method = "POST", .path = "db/load", .no_timeout = true};
+        .method = "POST", .path = "db/load", .no_timeout = true, .shows_progress = true};
     struct client_reply reply = {0};
     enum upload what = UPLOAD_NOTHING;
     FILE *f = NULL;

@@ -77,14 +77,32 @@ static void commands_command_consistency(struct session *s, const char *arg)
             arg);
 }
 
+#define COMMANDS_MODES "box|column|csv|html|insert|json|line|list|markdown|table"
+
+/* Only insert has a word behind it: the name of its table. */
 static void commands_command_mode(struct session *s, const char *arg)
 {
-    if (*arg == '\0')
+    char *copy = strdup(arg), *at = copy;
+    const char *name = copy ? commands_word(&at) : "",
+               *table = copy ? commands_word(&at) : "";
+    char *kept = strdup(*table ? table : "table");
+    enum render_mode mode;
+
+    if (!copy || !kept) {
+        session_fail(s, "out of memory");
+    } else if (*name == '\0') {
         puts(render_mode_name(s->style.mode));
-    else if (strcasecmp(arg, "table") == 0 || strcasecmp(arg, "box") == 0)
-        s->style.mode = RENDER_COLUMN; /* boxes in the sqlite3 shell, too */
-    else if (!render_mode_find(&s->style.mode, arg))
-        session_fail(s, "invalid mode '%s'. Use 'column', 'csv', 'json', or 'line'", arg);
+    } else if (!render_mode_find(&mode, name) || at[strspn(at, " \t")] ||
+               (*table && mode != RENDER_INSERT)) {
+        session_fail(s, "invalid mode '%s'. Use " COMMANDS_MODES, arg);
+    } else {
+        s->style.mode = mode;
+        free(s->table_name);
+        s->style.table_name = s->table_name = kept;
+        kept = NULL;
+    }
+    free(kept);
+    free(copy);
 }
 
 static void commands_command_headers(struct session *s, const char *arg)
@@ -274,8 +292,8 @@ static const struct command {
     {".indexes", "[TABLE]", "Show the statements that made the indexes",
      commands_command_indexes, BEFORE_ALL},
     {".leader", "", "Show the leader of the cluster", command_leader, ANYWHERE},
-    {".mode", "[column|csv|json|line]",
-     "Show or set output mode of query results; also list, as in sqlite3",
+    {".mode", "[" COMMANDS_MODES "]",
+     "Show or set output mode of query results; behind insert may stand its table",
      commands_command_mode, BEFORE_ROWS},
     {".nodes", "[all]", "Show voting nodes of the cluster, or all nodes", command_nodes,
      ANYWHERE},
@@ -619,6 +637,13 @@ const char *const *commands_words(void)
 
     for (size_t i = 0; i < COMMAND_COUNT; i++) words[i] = COMMANDS[i].name;
     return words;
+}
+
+const char *commands_syntax(const char *line)
+{
+    const struct command *c = commands_find_meant(line, commands_name_length(line));
+
+    return c ? c->arg : "";
 }
 
 void commands_man(FILE *out)

@@ -32,6 +32,9 @@ char *commands_word(char **arg);
 /* The names, sorted, ended by NULL.  Static. */
 const char *const *commands_words(void);
 
+/* What the command takes that the line begins with, as .help shows it; "" if it is none. */
+const char *commands_syntax(const char *line);
+
 /* The commands part of the manual page. */
 void commands_man(FILE *out);
 

@@ -181,13 +181,18 @@ static enum err options_set_folded(struct options *o, const char *letters,
 /* The command that does what an option of the sqlite3 shell does; NULL: it is none. */
 static const char *options_command_for(const char *word)
 {
-    static const char *const SAME[][2] = {
-        {"box", ".mode box"},         {"column", ".mode column"},
-        {"csv", ".mode csv"},         {"header", ".headers on"},
-        {"json", ".mode json"},       {"line", ".mode line"},
-        {"list", ".mode list"},       {"markdown", ".mode table"},
-        {"noheader", ".headers off"}, {"nullvalue", ".nullvalue TEXT"},
-        {"table", ".mode table"}};
+    static const char *const SAME[][2] = {{"box", ".mode box"},
+                                          {"column", ".mode column"},
+                                          {"csv", ".mode csv"},
+                                          {"header", ".headers on"},
+                                          {"html", ".mode html"},
+                                          {"json", ".mode json"},
+                                          {"line", ".mode line"},
+                                          {"list", ".mode list"},
+                                          {"markdown", ".mode markdown"},
+                                          {"noheader", ".headers off"},
+                                          {"nullvalue", ".nullvalue TEXT"},
+                                          {"table", ".mode table"}};
 
     word += word[1] == '-' ? 2 : 1;
     for (size_t i = 0; i < sizeof(SAME) / sizeof(*SAME); i++)

@@ -92,7 +92,12 @@ static void rqlite_print_man(void)
     man_section(out, "OPTIONS");
     options_man(out);
     man_section(out, "COMMANDS");
-    man_text(out, "Every line that does not begin with one of these is sent as SQL.");
+    man_text(
+        out,
+        "Every line that does not begin with one of these is sent as SQL. Tab completes "
+        "commands and what they take (files, modes, tables), and in SQL keywords, "
+        "functions, tables and columns. .backup, .dump, .restore and .boot show on a "
+        "terminal how far they are, how fast, and how long it will take.");
     commands_man(out);
     man_section(out, "ENVIRONMENT");
     man_item(

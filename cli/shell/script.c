@@ -1030,11 +1030,12 @@ static bool script_is_text(struct session *s, FILE *f, const char *line, size_t 
 
     if (!boxes && !memchr(line, '\0', len) && script_goes_on_as_text(f, line, len))
         return true;
-    session_fail(s, boxes ? "the file has the boxes of .mode column, so nothing of it "
-                            "was run: write it behind .mode list"
-                    : strncmp(line, "SQLite format", 13) == 0
-                        ? "the file is a SQLite database, no script: take .restore"
-                        : "the file is no text, so nothing of it was run");
+    session_fail(
+        s, boxes ? "the file has the boxes of a .mode that draws them, so nothing of it "
+                   "was run: write it behind .mode list"
+           : strncmp(line, "SQLite format", 13) == 0
+               ? "the file is a SQLite database, no script: take .restore"
+               : "the file is no text, so nothing of it was run");
     session_stop(s);
     return false;
 }

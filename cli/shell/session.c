@@ -13,12 +13,13 @@
 
 #include "cli/terminal/cancel.h"
 #include "cli/shell/commands.h"
+#include "cli/shell/complete.h"
 #include "cli/text/columns.h"
 #include "cli/text/dumped.h"
 #include "cli/text/exports.h"
 #include "cli/text/json.h"
 #include "cli/terminal/line.h"
-#include "cli/shell/names.h"
+#include "cli/client/names.h"
 #include "cli/text/pragma.h"
 #include "cli/text/refused.h"
 #include "cli/text/shown.h"
@@ -63,6 +64,7 @@ void session_fini(struct session *s)
     if (s->output && s->output != stdout) fclose(s->output);
     free(s->output_name);
     free(s->null_text);
+    free(s->table_name);
     transaction_clear(&s->transaction);
     past_fini(&s->past);
 }
@@ -476,7 +478,7 @@ void session_append_settings(const struct session *s, struct buf *out, bool may_
         session_append_flag(out, "level=");
         buf_append_str(out, session_consistency_name(s->consistency));
     }
-    if (s->blob_array || session_looks_for_blobs(s))
+    if (s->blob_array || s->style.mode == RENDER_INSERT || session_looks_for_blobs(s))
         session_append_flag(out, "blob_array");
     if (s->style.exact) session_append_flag(out, "exact");
 }
@@ -1297,11 +1299,6 @@ bool session_gives_up(const struct session *s)
            (s->failed && session_bails(s));
 }
 
-static const char *const *session_ask_names(void *names)
-{
-    return names_ask(names);
-}
-
 static void session_cancel_paste(struct script *sc)
 {
     if (line_is_pasted(sc->session->input)) live_doom(&sc->session->live);
@@ -1318,7 +1315,7 @@ static enum err session_run_typed(struct session *s, struct why *why)
     const char *line;
     char prompt[300];
     struct names names = {.client = s->client};
-    const struct line_words words = {commands_words(), session_ask_names, &names};
+    const struct line_words words = {complete_line, &names};
     enum err e = line_open(&s->input, &words, why);
 
     if (e) return e;

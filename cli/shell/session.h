@@ -34,10 +34,10 @@ struct session {
     bool times_writes; /* without the timer: for a person, until he sets that */
     enum consistency consistency;
     struct render_style style;
-    char *null_text;    /* owned; of the style */
-    FILE *output;       /* where results go; owned unless it is stdout */
-    FILE *errors;       /* stdout where a person types and reads, else stderr */
-    char *output_name;  /* owned; NULL = stdout */
+    char *null_text, *table_name; /* owned; of the style */
+    FILE *output;                 /* where results go; owned unless it is stdout */
+    FILE *errors;                 /* stdout where a person types and reads, else stderr */
+    char *output_name;            /* owned; NULL = stdout */
     unsigned once;      /* not 0: output is for one command; another .once counts on */
     size_t once_owed;   /* its line was gathered, and so many results are still to come */
     struct buf headers; /* the lines of names that went to files: see columns_note() */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "cli/terminal/line.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <histedit.h>
 #include <poll.h>
@@ -10,7 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <termios.h>
 #include <unistd.h>
 
@@ -203,59 +201,43 @@ static int line_on_getc(EditLine *el, wchar_t *out)
     return 1;
 }
 
-static bool line_is_name(char c)
+/* As far as it is certain; where nothing is, show what it may be. */
+static unsigned char line_take_choice(EditLine *el, const struct choice *choice)
 {
-    return isalnum((unsigned char)c) || c == '_' || (unsigned char)c >= 0x80;
-}
+    size_t len;
+    const char *certain = choice_rest(choice, &len);
+    char *rest = len > 0 ? strndup(certain, len) : NULL;
+    bool inserted = rest && el_insertstr(el, rest) == 0;
 
-/* Where there are several, and nothing is certain. */
-static void line_show_choice(const char *const *words, const char *typed, size_t len)
-{
-    int room = 100; /* of names */
-
+    free(rest);
+    if (len > 0 || choice->n < 2) return inserted ? CC_REFRESH : CC_ERROR;
     putchar('\n');
-    for (const char *const *w = words; *w && room > 0; w++)
-        if (strncasecmp(*w, typed, len) == 0 && room-- > 0) printf("%s  ", *w);
-    puts(room > 0 ? "" : "...");
+    choice_show(choice, stdout);
     fflush(stdout);
+    return CC_REDISPLAY;
 }
 
-/* Tab: complete a command or a name as far as it is certain. */
+/* Tab. */
 static unsigned char line_on_complete(EditLine *el, wint_t ch)
 {
     const LineInfo *info = el_line(el);
     const struct line_words *known = &line_of(el)->words;
-    const char *typed = info->cursor, *found = NULL;
-    const char *const *words = known->commands;
-    size_t len, common = 0;
-    unsigned matches = 0;
-    char rest[256];
+    struct choice choice;
+    unsigned char done;
+    char *before;
 
     (void)ch;
     /* One that was pasted belongs to the text. */
     if (line_has_more(line_of(el)))
         return el_insertstr(el, "\t") == 0 ? CC_REFRESH : CC_ERROR;
-    while (typed > info->buffer && line_is_name(typed[-1])) typed--;
-    if (typed == info->buffer + 1 && *info->buffer == '.') typed--;
-    len = (size_t)(info->cursor - typed);
-    if (len == 0) return CC_ERROR;
-    if (*typed != '.') words = known->names(known->arg);
-    for (const char *const *w = words; *w; w++) {
-        if (strncasecmp(*w, typed, len) != 0) continue;
-        if (matches++ == 0) {
-            found = *w;
-            common = strlen(*w);
-        }
-        while (strncasecmp(found, *w, common) != 0) common--;
-    }
-    while (found && ((unsigned char)found[common] & 0xc0) == 0x80) common--;
-    if (matches > 1 && common <= len) {
-        line_show_choice(words, typed, len);
-        return CC_REDISPLAY;
-    }
-    if (matches == 0 || common <= len || common - len >= sizeof(rest)) return CC_ERROR;
-    snprintf(rest, sizeof(rest), "%.*s", (int)(common - len), found + len);
-    return el_insertstr(el, rest) == 0 ? CC_REFRESH : CC_ERROR;
+    before = strndup(info->buffer, (size_t)(info->cursor - info->buffer));
+    if (!before) return CC_ERROR;
+    choice_init(&choice);
+    known->offer(&choice, before, known->arg);
+    done = line_take_choice(el, &choice);
+    choice_fini(&choice);
+    free(before);
+    return done;
 }
 
 static unsigned char line_on_paste_begin(EditLine *el, wint_t ch)

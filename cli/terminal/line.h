@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "cli/terminal/choice.h"
 #include "core/base/err.h"
 
 struct line; /* opaque */
@@ -18,10 +19,9 @@ enum line_event {
     LINE_END
 };
 
-/* What Tab completes; lists are ended by NULL and borrowed. */
+/* What Tab completes. */
 struct line_words {
-    const char *const *commands;            /* at the start of a line, with their dot */
-    const char *const *(*names)(void *arg); /* elsewhere; asked for at each Tab */
+    void (*offer)(struct choice *c, const char *before_cursor, void *arg);
     void *arg;
 };
 

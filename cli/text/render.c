@@ -11,9 +11,11 @@
 #include "cli/text/shown.h"
 #include "cli/text/json.h"
 #include "cli/text/sqltext.h"
+#include "cli/text/vocabulary.h"
 
-static const char *const MODE_NAMES[RENDER_MODES] = {"column", "csv", "json", "line",
-                                                     "list"};
+static const char *const MODE_NAMES[RENDER_MODES] = {"column", "csv", "json",  "line",
+                                                     "list",   "box", "table", "markdown",
+                                                     "insert", "html"};
 
 const char *render_mode_name(enum render_mode mode)
 {
@@ -32,7 +34,10 @@ bool render_mode_find(enum render_mode *out, const char *name)
 
 bool render_has_headers(const struct render_style *style)
 {
-    return !style->no_headers && (style->mode != RENDER_LIST || style->headers_said);
+    bool on_demand = style->mode == RENDER_LIST || style->mode == RENDER_INSERT ||
+                     style->mode == RENDER_HTML;
+
+    return !style->no_headers && (!on_demand || style->headers_said);
 }
 
 bool render_is_border(const char *line, size_t len)
@@ -40,6 +45,10 @@ bool render_is_border(const char *line, size_t len)
     size_t n = 0;
 
     while (len > 0 && isspace((unsigned char)line[len - 1])) len--;
+    if (len > 6 && (memcmp(line, "┌─", 6) == 0 || memcmp(line, "<TR><T", 6) == 0))
+        return true;
+    if (len > 4 && memcmp(line, "| ", 2) == 0 && memcmp(line + len - 2, " |", 2) == 0)
+        return true;
     while (n < len && (line[n] == '+' || line[n] == '-')) n++;
     return n == len && n > 3 && memcmp(line, "+--", 3) == 0 && line[n - 1] == '+';
 }
@@ -190,12 +199,24 @@ void render_tree(struct buf *out, const json_t *object)
 
 /* --- tables ----------------------------------------------------------------------- */
 
+struct frame {
+    const char *dash, *bar;
+    const char *top[3], *middle[3], *bottom[3]; /* left, between, right; NULL = no line */
+};
+
+static const struct frame ASCII = {
+    "-", "|", {"+", "+", "+"}, {"+", "+", "+"}, {"+", "+", "+"}};
+static const struct frame BOX = {
+    "─", "│", {"┌", "┬", "┐"}, {"├", "┼", "┤"}, {"└", "┴", "┘"}};
+static const struct frame MARKDOWN = {"-", "|", {NULL}, {"|", "|", "|"}, {NULL}};
+
 struct table {
     struct buf *out;
     const struct render_style *style;
     const json_t *columns, *values;
     size_t n_columns, n_rows;
-    struct buf cell; /* the text of the cell at hand */
+    const struct frame *frame; /* of the modes that draw one */
+    struct buf cell;           /* the text of the cell at hand */
 };
 
 static const json_t *render_table_at(const struct table *t, size_t row, size_t column)
@@ -244,7 +265,8 @@ static const struct buf *render_table_cell(struct table *t, size_t row, size_t c
     return &t->cell;
 }
 
-/* Mode column: a text of several lines takes as many, within its column. */
+/* Modes column, box, table and markdown: a text of several lines takes as many, within its
+ * column. */
 
 enum { TAB_WIDTH = 8 };
 
@@ -291,13 +313,16 @@ static void render_widen(struct shown_column *column, const char *text, size_t l
     }
 }
 
-static void render_append_border(struct table *t, const struct shown_column *columns)
+static void render_append_border(struct table *t, const struct shown_column *columns,
+                                 const char *const corners[3])
 {
+    if (!corners[0]) return;
     for (size_t c = 0; c < t->n_columns; c++) {
-        buf_append_u8(t->out, '+');
-        for (size_t i = 0; i < columns[c].width + 2; i++) buf_append_u8(t->out, '-');
+        buf_append_str(t->out, corners[c > 0]);
+        for (size_t i = 0; i < columns[c].width + 2; i++)
+            buf_append_str(t->out, t->frame->dash);
     }
-    buf_append_str(t->out, "+\n");
+    buf_printf(t->out, "%s\n", corners[2]);
 }
 
 static int render_wanted_width(const struct table *t, size_t column)
@@ -306,19 +331,21 @@ static int render_wanted_width(const struct table *t, size_t column)
 }
 
 static void render_append_padded(struct table *t, const char *text, size_t len,
-                                 size_t width, size_t column)
+                                 size_t width, size_t column, bool centred)
 {
     size_t spaces = width - render_put_line(NULL, text, len);
-    bool right = render_wanted_width(t, column) < 0;
+    size_t before = centred                              ? spaces / 2
+                    : render_wanted_width(t, column) < 0 ? spaces
+                                                         : 0;
 
-    buf_append_str(t->out, "| ");
-    if (right) render_append_spaces(t->out, spaces);
+    buf_append_str(t->out, t->frame->bar);
+    render_append_spaces(t->out, before + 1);
     (void)render_put_line(t->out, text, len);
-    render_append_spaces(t->out, (right ? 0 : spaces) + 1);
+    render_append_spaces(t->out, spaces - before + 1);
 }
 
-/* The texts in t->cell, and a border below. */
-static void render_append_row(struct table *t, struct shown_column *columns)
+/* The texts in t->cell. */
+static void render_append_row(struct table *t, struct shown_column *columns, bool centred)
 {
     const char *texts = (const char *)t->cell.data;
     bool more = !buf_error(&t->cell);
@@ -330,45 +357,88 @@ static void render_append_row(struct table *t, struct shown_column *columns)
             const char *text = k->at < k->end ? texts + k->at : "";
             size_t len = render_line_length(text, k->end - k->at);
 
-            render_append_padded(t, text, len, k->width, c);
+            render_append_padded(t, text, len, k->width, c, centred);
             k->at += len;
             if (k->at < k->end) k->at++; /* '\n' */
             more |= k->at < k->end;
         }
-        buf_append_str(t->out, "|\n");
+        buf_printf(t->out, "%s\n", t->frame->bar);
     }
-    render_append_border(t, columns);
 }
 
+/* Each of the signs as what stands at its place in instead. */
+static void render_append_escaped(struct buf *out, const struct buf *text,
+                                  const char *signs, const char *const *instead)
+{
+    for (size_t i = 0; i < text->len; i++) {
+        const char *sign = text->data[i] ? strchr(signs, text->data[i]) : NULL;
+
+        if (sign)
+            buf_append_str(out, instead[sign - signs]);
+        else
+            buf_append_u8(out, text->data[i]);
+    }
+}
+
+/* In Markdown a bar would end the cell, and a line break the table. */
+static void render_escape_markdown(struct buf *cell, size_t from)
+{
+    static const char *const INSTEAD[] = {"\\|", "<br>", ""};
+    struct buf plain;
+
+    if (cell->len == from) return;
+    buf_init(&plain, 0);
+    buf_append(&plain, cell->data + from, cell->len - from);
+    buf_truncate(cell, from);
+    render_append_escaped(cell, &plain, "|\n\r", INSTEAD);
+    if (buf_error(&plain)) cell->error = plain.error;
+    buf_fini(&plain);
+}
+
+/* Into t->cell: the names for row 0, else the row before that number. */
+static void render_take_row(struct table *t, struct shown_column *columns, size_t row)
+{
+    buf_clear(&t->cell);
+    for (size_t c = 0; c < t->n_columns; c++) {
+        columns[c].at = t->cell.len;
+        if (row == 0)
+            buf_append_str(&t->cell, render_column_name(t, c));
+        else
+            render_add_cell(t, row - 1, c,
+                            t->style->mode == RENDER_COLUMN ? "<nil>" : "");
+        if (t->frame == &MARKDOWN) render_escape_markdown(&t->cell, columns[c].at);
+        columns[c].end = t->cell.len;
+    }
+}
+
+/* Ours has a line below each row.  Those of the sqlite3 shell have that only where some row takes
+ * several lines, have the names in the middle, and show nothing without rows. */
 static void render_table_column(struct table *t, struct shown_column *columns)
 {
-    bool headers = !t->style->no_headers;
+    bool ours = t->style->mode == RENDER_COLUMN, lined = ours;
+    size_t first = t->style->no_headers && t->frame != &MARKDOWN;
 
-    for (size_t c = 0; c < t->n_columns; c++) {
+    if (!ours && t->n_rows == 0) return;
+    for (size_t c = 0; c < t->n_columns; c++)
         columns[c].width = (size_t)abs(render_wanted_width(t, c));
-        if (headers)
-            render_widen(&columns[c], render_column_name(t, c),
-                         strlen(render_column_name(t, c)));
-    }
-    for (size_t r = 0; r < t->n_rows; r++) {
-        for (size_t c = 0; c < t->n_columns; c++) {
-            const struct buf *cell = render_table_cell(t, r, c, "<nil>");
-            render_widen(&columns[c], (const char *)cell->data, cell->len);
-        }
+    for (size_t r = first; r <= t->n_rows; r++) {
+        render_take_row(t, columns, r);
+        if (buf_error(&t->cell)) return;
+        if (t->cell.len == 0) continue;
+        lined = lined || memchr(t->cell.data, '\n', t->cell.len);
+        for (size_t c = 0; c < t->n_columns; c++)
+            render_widen(&columns[c], (const char *)t->cell.data + columns[c].at,
+                         columns[c].end - columns[c].at);
     }
 
-    render_append_border(t, columns);
-    for (size_t r = 0; r < t->n_rows + headers; r++) {
-        buf_clear(&t->cell);
-        for (size_t c = 0; c < t->n_columns; c++) {
-            columns[c].at = t->cell.len;
-            if (headers && r == 0)
-                buf_append_str(&t->cell, render_column_name(t, c));
-            else
-                render_add_cell(t, r - headers, c, "<nil>");
-            columns[c].end = t->cell.len;
-        }
-        render_append_row(t, columns);
+    render_append_border(t, columns, t->frame->top);
+    for (size_t r = first; r <= t->n_rows; r++) {
+        render_take_row(t, columns, r);
+        render_append_row(t, columns, r == 0 && !ours);
+        if (r == t->n_rows)
+            render_append_border(t, columns, t->frame->bottom);
+        else if (r == 0 || lined)
+            render_append_border(t, columns, t->frame->middle);
     }
 }
 
@@ -627,6 +697,112 @@ static void render_table_list(struct table *t)
     }
 }
 
+/* Mode insert. */
+
+/* A CR would not outlive a script with the line breaks of Windows: a mark that the text does not
+ * have stands for it. */
+static void render_append_quoted(struct buf *out, const char *text, size_t len)
+{
+    bool has_cr = memchr(text, '\r', len) != NULL;
+    char mark[32] = "{cr}";
+
+    for (size_t n = 1; has_cr && memmem(text, len, mark, strlen(mark)); n++)
+        snprintf(mark, sizeof mark, "{cr%zu}", n);
+    buf_append_str(out, has_cr ? "replace('" : "'");
+    for (size_t i = 0; i < len; i++) {
+        if (text[i] == '\'') buf_append_u8(out, '\'');
+        if (text[i] == '\r')
+            buf_append_str(out, mark);
+        else
+            buf_append_u8(out, (uint8_t)text[i]);
+    }
+    buf_append_u8(out, '\'');
+    if (has_cr) buf_printf(out, ",'%s',char(13))", mark);
+}
+
+static void render_append_literal(const struct table *t, const json_t *value)
+{
+    if (json_is_string(value)) {
+        const char *at = json_string_value(value), *end = at + json_string_length(value);
+
+        for (;; at++) {
+            render_append_quoted(t->out, at, strlen(at));
+            at += strlen(at);
+            if (at == end) break;
+            buf_append_str(t->out, "||char(0)||");
+        }
+    } else if (json_is_array(value)) {
+        buf_append_str(t->out, "X'");
+        for (size_t i = 0; i < json_array_size(value); i++)
+            buf_printf(t->out, "%02x",
+                       (unsigned)json_integer_value(json_array_get(value, i)));
+        buf_append_u8(t->out, '\'');
+    } else if (json_is_number(value)) {
+        render_append_number(t, t->out, value);
+    } else {
+        render_value(t->out, value, "NULL");
+    }
+}
+
+/* In quotes, unless it is a plain word that SQL has no use for. */
+static void render_append_name(struct buf *out, const char *name)
+{
+    bool plain = *name && !isdigit((unsigned char)*name);
+
+    for (const char *at = name; *at; at++)
+        plain &= isalnum((unsigned char)*at) || *at == '_';
+    for (const char *word = VOCABULARY_KEYWORDS; *word; word += strcspn(word, " ") + 1)
+        plain &= !sqltext_is(word, strcspn(word, " "), name);
+    if (plain)
+        buf_append_str(out, name);
+    else
+        sqltext_quote(out, '"', name, strlen(name));
+}
+
+static void render_table_insert(struct table *t)
+{
+    buf_append_str(&t->cell, "INSERT INTO ");
+    render_append_name(&t->cell, t->style->table_name);
+    for (size_t c = 0; c < t->n_columns && render_has_headers(t->style); c++) {
+        buf_append_u8(&t->cell, c == 0 ? '(' : ',');
+        render_append_name(&t->cell, render_column_name(t, c));
+        if (c + 1 == t->n_columns) buf_append_u8(&t->cell, ')');
+    }
+    for (size_t r = 0; r < t->n_rows; r++) {
+        buf_append(t->out, t->cell.data, t->cell.len);
+        for (size_t c = 0; c < t->n_columns; c++) {
+            buf_append_str(t->out, c == 0 ? " VALUES(" : ",");
+            render_append_literal(t, render_table_at(t, r, c));
+        }
+        buf_append_str(t->out, ");\n");
+    }
+}
+
+/* Mode html: the rows of a table, without <TABLE>. */
+
+static void render_table_html(struct table *t)
+{
+    static const char *const ENTITIES[] = {"&lt;", "&gt;", "&amp;", "&quot;", "&#39;"};
+    bool headers = t->n_rows > 0 && render_has_headers(t->style);
+
+    for (size_t r = 0; r < t->n_rows + headers; r++) {
+        const char *tag = headers && r == 0 ? "TH" : "TD";
+
+        buf_append_str(t->out, "<TR>");
+        for (size_t c = 0; c < t->n_columns; c++) {
+            buf_clear(&t->cell);
+            if (headers && r == 0)
+                buf_append_str(&t->cell, render_column_name(t, c));
+            else
+                render_add_cell(t, r - headers, c, "");
+            buf_printf(t->out, "<%s>", tag);
+            render_append_escaped(t->out, &t->cell, "<>&\"'", ENTITIES);
+            buf_printf(t->out, "</%s>\n", tag);
+        }
+        buf_append_str(t->out, "</TR>\n");
+    }
+}
+
 enum err render_table(struct buf *out, const struct render_style *style,
                       const json_t *columns, const json_t *values, struct why *why)
 {
@@ -636,6 +812,9 @@ enum err render_table(struct buf *out, const struct render_style *style,
 
     t.n_columns = json_array_size(columns);
     t.n_rows = json_array_size(values);
+    t.frame = style->mode == RENDER_BOX        ? &BOX
+              : style->mode == RENDER_MARKDOWN ? &MARKDOWN
+                                               : &ASCII;
     if (t.n_columns == 0) return ERR_OK;
     scratch =
         calloc(t.n_columns, style->mode == RENDER_JSON ? sizeof(struct json_column)
@@ -647,6 +826,11 @@ enum err render_table(struct buf *out, const struct render_style *style,
     case RENDER_JSON: render_table_json(&t, scratch); break;
     case RENDER_LINE: render_table_line(&t); break;
     case RENDER_LIST: render_table_list(&t); break;
+    case RENDER_INSERT: render_table_insert(&t); break;
+    case RENDER_HTML: render_table_html(&t); break;
+    case RENDER_BOX:
+    case RENDER_TABLE:
+    case RENDER_MARKDOWN:
     case RENDER_COLUMN:
     case RENDER_MODES: render_table_column(&t, scratch); break;
     }

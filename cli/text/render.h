@@ -17,7 +17,12 @@ enum render_mode {
     RENDER_CSV,
     RENDER_JSON,
     RENDER_LINE,
-    RENDER_LIST,
+    RENDER_LIST, /* this and the following are those of the sqlite3 shell */
+    RENDER_BOX,
+    RENDER_TABLE,
+    RENDER_MARKDOWN,
+    RENDER_INSERT, /* wants blobs as arrays */
+    RENDER_HTML,
     RENDER_MODES
 };
 
@@ -29,10 +34,11 @@ enum { RENDER_WIDTHS = 100 };
 struct render_style {
     enum render_mode mode;
     bool no_headers;
-    bool headers_said;         /* else mode list has none, as in the sqlite3 shell */
-    bool exact;                /* the server tells 1.0 from 1: so does the table */
+    bool headers_said; /* else list, insert and html have none, as in the sqlite3 shell */
+    bool exact;        /* the server tells 1.0 from 1: so does the table */
     const char *null_text;     /* for NULL, but in JSON; NULL = what the mode has */
-    int widths[RENDER_WIDTHS]; /* of mode column, at least; below 0: to the right */
+    const char *table_name;    /* of mode insert */
+    int widths[RENDER_WIDTHS]; /* of columns, at least; below 0: to the right */
 };
 
 /* Append the table of one result: columns is an array of names, values an array of rows,
@@ -47,7 +53,7 @@ MUST_USE enum err render_statements(struct buf *out, const json_t *values,
 
 bool render_has_headers(const struct render_style *style);
 
-/* Is the line one of those that mode column draws around its rows? */
+/* Is the line one with which a mode begins that draws around its rows? */
 bool render_is_border(const char *line, size_t len);
 
 /* Append an object as indented lines. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "cli/shell/names.h"
+#include "cli/client/names.h"
 
 #include <ctype.h>
 #include <stdlib.h>

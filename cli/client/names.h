@@ -2,8 +2,8 @@
 /*
  * names: tables, views and columns of the database, for Tab to complete.
  */
-#ifndef CLI_SHELL_NAMES_H
-#define CLI_SHELL_NAMES_H
+#ifndef CLI_CLIENT_NAMES_H
+#define CLI_CLIENT_NAMES_H
 
 #include "cli/client/client.h"
 
