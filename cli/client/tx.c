@@ -46,7 +46,8 @@ static void tx_post(const struct tx *tx, struct client *c, const char *endpoint,
 }
 
 /* An answer with status 200. */
-static enum tx_outcome tx_read_answer(struct tx *tx, const struct client_reply *reply)
+static enum tx_outcome tx_read_answer(struct tx *tx, const struct client_reply *reply,
+                                      bool commits)
 {
     enum tx_outcome outcome = TX_UNKNOWN;
     json_t *json = NULL;
@@ -54,24 +55,25 @@ static enum tx_outcome tx_read_answer(struct tx *tx, const struct client_reply *
     if (json_read(&json, (const char *)reply->body.data, reply->body.len, NULL))
         return outcome;
     const char *name = json_string_value(json_object_get(json, "tx"));
+    bool failed = json_object_get(json, "error") || !json_object_get(json, "results");
 
-    if (name && *name && strlen(name) < sizeof tx->name) {
+    if (name && *name && strlen(name) < sizeof tx->name && !(commits && failed)) {
         memcpy(tx->name, name, strlen(name) + 1);
         outcome = TX_OPEN;
-    } else if (!name && json_object_get(json, "results") &&
-               !json_object_get(json, "error")) {
+    } else if (!name && (!failed || !*tx->name)) { /* an older server refuses a BEGIN */
         outcome = TX_OVER;
     }
     json_decref(json);
     return outcome;
 }
 
-static enum tx_outcome tx_judge(struct tx *tx, const struct client_reply *reply)
+static enum tx_outcome tx_judge(struct tx *tx, const struct client_reply *reply,
+                                bool commits)
 {
     int status = reply->status;
     const char *text = reply->body.len > 0 ? (const char *)reply->body.data : "";
 
-    if (status == 200) return tx_read_answer(tx, reply);
+    if (status == 200) return tx_read_answer(tx, reply, commits);
     if ((status == 409 || status == 413) && strncmp(text, "transaction ", 12) == 0)
         return TX_LOST;
     if (reply->doubtful || (status == 503 && *text == '{')) return TX_UNKNOWN;
@@ -89,7 +91,7 @@ static enum tx_outcome tx_try(struct tx *tx, struct client *c,
         if (reply->status == 200) tx->endpoint = endpoint;
         if (tx->endpoint || (reply->status != 401 && reply->status != 403) ||
             i + 1 == sizeof ENDPOINTS / sizeof *ENDPOINTS)
-            return tx_judge(tx, reply);
+            return tx_judge(tx, reply, request->commits);
         client_reply_fini(reply);
     }
 }
@@ -128,7 +130,7 @@ void tx_drop(struct tx *tx, struct client *c)
         struct client_reply reply;
 
         tx_post(tx, c, tx->endpoint, &ROLLBACK, DROP_MS, &reply, NULL);
-        open = tx_judge(tx, &reply) == TX_OPEN;
+        open = tx_judge(tx, &reply, false) == TX_OPEN;
         client_reply_fini(&reply);
     }
     *tx = (struct tx){0};

@@ -125,12 +125,14 @@ class Terminal:
 
 
 class Request:
-    def __init__(self, handler, body):
+    def __init__(self, handler, body, typed):
         self.method = handler.command
         # Every write has one; it is kept apart, so that tests need not repeat it.
         limit = re.search(r"[?&]db_timeout=(\w+)$", handler.path)
         self.db_timeout = limit and limit[1]
         self.path = handler.path[:limit.start()] if limit else handler.path
+        if typed:  # as has every write at a terminal this
+            self.path = re.sub(r"\?timings$|(?<=\?)timings&|&timings", "", self.path)
         self.headers = handler.headers
         self.body = body
 
@@ -142,6 +144,7 @@ class Fake:
     def __init__(self, answers, version="v10.2.7", tls=None):
         fake = self
         self.requests = []
+        self.typed_at = False
         self.answers = {("GET", "/status"): (200, "{}")}
         self.answers.update(answers)
 
@@ -153,7 +156,7 @@ class Fake:
                     body = self.read_chunks()
                 else:
                     body = self.rfile.read(int(self.headers.get("Content-Length") or 0))
-                request = Request(self, body)
+                request = Request(self, body, fake.typed_at)
                 fake.requests.append(request)
                 answer = fake.answers.get((request.method, request.path), (404, ""))
                 if callable(answer):
@@ -294,7 +297,7 @@ def test_on_a_terminal_the_man_page_is_shown(terminal, fake, tmp_path):
 def test_a_missing_certificate_file_exits_1():
     done = shell("-s", "https", "-c", "/nope")
     assert done.returncode == 1
-    assert done.stdout == "ERR! open /nope: no such file or directory\n"
+    assert done.stderr == "ERR! open /nope: no such file or directory\n"
 
 
 # --- connecting -----------------------------------------------------------------------------------
@@ -329,11 +332,11 @@ def test_no_connection_exits_1():
     port, other = free_port(), free_port()
     done = shell("-p", port)
     assert (done.returncode, done.stdout, done.stderr) == (
-        1, f"ERR! no answer from 127.0.0.1:{port}: connection refused\n", "")
+        1, "", f"ERR! no answer from 127.0.0.1:{port}: connection refused\n")
     done = shell("-p", port, "-a", f"127.0.0.1:{other}")
     assert done.returncode == 1
-    assert done.stdout == "ERR! no host available to perform the request\n"
-    first, _, last = done.stderr.splitlines()
+    first, _, last, error = done.stderr.splitlines()
+    assert error == "ERR! no host available to perform the request"
     stamp = r"\[client\] \d{4}/\d\d/\d\d \d\d:\d\d:\d\d "
     assert re.fullmatch(
         stamp
@@ -354,7 +357,7 @@ def test_another_web_server_is_not_taken_for_rqlited(fake):
     server = fake({("GET", "/status"): page, ("GET", "/db/query?q=PRAGMA%20foreign_keys"): page, ("POST", "/db/request"): page}, version=None)
     done = shell(*server.address, stdin="SELECT 1;\n")
     assert f"Connected to http://{server.name}, which does not answer as rqlited does\n" in done.stdout
-    assert "ERR! server responded with 404 Not Found and a web page: is it rqlited?\n" in done.stdout and "much text" not in done.stdout
+    assert "ERR! server responded with 404 Not Found and a web page: is it rqlited?\n" in done.stderr and "much text" not in done.stderr
 
 
 def test_fail_over_keeps_the_answer_and_moves_the_prompt(fake):
@@ -419,7 +422,7 @@ def test_user_agent(fake):
 def test_a_slow_answer_times_out(fake):
     server = fake({("POST", "/db/request"): lambda request: time.sleep(3) or results({})})
     done = shell("-q", *server.address, "-t", "200ms", stdin="SELECT 1\n")
-    assert done.stdout == f"ERR! no answer from {server.name}: request timed out\n"
+    assert done.stderr == f"ERR! no answer from {server.name}: request timed out\n"
 
 
 # --- TLS ------------------------------------------------------------------------------------------
@@ -453,7 +456,7 @@ def test_certificates_are_verified_unless_told_otherwise(fake, tls, certificate)
     server = fake(tls=tls)
     done = shell(*server.address, "-s", "https")
     assert done.returncode == 1
-    assert "certificate" in done.stdout
+    assert "certificate" in done.stderr
     for args in (["-i"], ["-c", certificate[0]]):
         done = shell(*server.address, "-s", "https", *args)
         assert done.returncode == 0, done.stderr
@@ -464,7 +467,7 @@ def test_a_certificate_for_another_name_says_what_to_do(fake, tls, certificate):
     server = fake(tls=tls)
     done = shell("-H", "localhost", *server.address, "-s", "https", "-c", certificate[0])
     assert done.returncode == 1
-    assert "connect by a name that is in the certificate, such as -H localhost" in done.stdout
+    assert "connect by a name that is in the certificate, such as -H localhost" in done.stderr
 
 
 def test_mutual_tls(fake, tls, certificate):
@@ -594,7 +597,7 @@ def test_numbers_are_shown_as_the_server_wrote_them(fake):
         "[100000000000000000000],[-0],[9223372036854775807],[1e-7],[true],[null],[[0,255]]]}]}"
     )
     server = fake({("POST", "/db/request"): (200, text)})
-    assert commands(server, ".mode csv", "S").split("\n") == [
+    assert shell("-q", *server.address, stdin=".mode csv\nS\n").stdout.split("\n") == [
         "a",
         "9007199254740993",
         "1.5",
@@ -622,7 +625,7 @@ def test_toggles(fake):
 
 def test_words_of_the_sqlite3_shell_are_taken(fake, terminal):
     assert commands(fake(), ".header off", ".head", ".mode table", ".mode", ".mode list", ".mode") == (
-        "off\ncolumn\nlist\n")
+        "off\ntable\nlist\n")
     assert "unknown command .remov: did you mean .remove" in commands(fake(), ".remov 1")
     t = terminal(fake())
     for word in ("help", "?"):
@@ -638,7 +641,7 @@ def test_consistency_and_mode(fake):
         "ERR! invalid consistency 'foo'. Use 'none', 'weak', 'linearizable', or 'strong'\n"
     )
     out = commands(server, ".mode", ".mode line", ".mode", ".mode bad")
-    assert out == "column\nline\nERR! invalid mode 'bad'. Use 'column', 'csv', 'json', or 'line'\n"
+    assert out == "column\nline\nERR! invalid mode 'bad'. Use box|column|csv|html|insert|json|line|list|markdown|table\n"
 
 
 def test_show(fake, tmp_path):
@@ -656,7 +659,7 @@ def test_help_lists_the_commands_in_columns(fake):
         lines[5] == ".consistency [none|weak|linearizable|strong]  Show or set read consistency level"
     )
     assert lines == sorted(lines)
-    assert len(lines) == 36
+    assert len(lines) == 37
 
 
 def test_table_commands_use_query(fake):
@@ -1018,6 +1021,7 @@ def terminal(fake, tmp_path):
     open_ones = []
 
     def make(server, *args, program=None, **extra):
+        server.typed_at = True
         env = environment(tmp_path, TERM="xterm", LC_ALL="C.UTF-8", **extra)
         open_ones.append(Terminal(program or [RQLITE, *map(str, server.address), *args], env))
         return open_ones[-1]
@@ -1156,7 +1160,7 @@ def test_ctrl_c_ends_a_script(fake, tmp_path):
     process = subprocess.Popen(
         [RQLITE, "-q", *map(str, server.address)],
         stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
         text=True,
         env=environment(),
     )
@@ -1164,7 +1168,7 @@ def test_ctrl_c_ends_a_script(fake, tmp_path):
     process.stdin.flush()
     assert started.wait(PATIENCE)
     process.send_signal(signal.SIGINT)
-    out, _ = process.communicate(timeout=PATIENCE)
+    _, out = process.communicate(timeout=PATIENCE)
     release.set()
     assert (process.returncode, out) == (130, "ERR! request canceled\n")
     assert list(tmp_path.iterdir()) == []

@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from test_shell import RQLITE, fake, server, shell, terminal  # noqa: F401
-from test_shell_loses_nothing import script, table, typed, ways  # noqa: F401
+from test_shell_loses_nothing import gathering, script, table, typed, ways  # noqa: F401
 
 pytestmark = pytest.mark.skipif(not RQLITE or not shutil.which("sqlite3"), reason="needs rqlite and sqlite3")
 
@@ -187,7 +187,7 @@ def test_a_script_that_switches_keys_both_ways_leaves_them_as_they_were(server, 
 
 
 def test_a_mistyped_rollback_leaves_a_typed_transaction_open(table, terminal):
-    t = terminal(table)
+    t = gathering(terminal(table))
     t.command("BEGIN;\r")
     t.expect(r"\(transaction\)> ")
     t.send("ROLLBACK TRAN;\r")
@@ -200,7 +200,7 @@ def test_a_mistyped_rollback_leaves_a_typed_transaction_open(table, terminal):
 
 
 def test_a_typed_transaction_is_dropped_where_more_stands_behind_what_failed(table, terminal):
-    t = terminal(table)
+    t = gathering(terminal(table))
     t.command("BEGIN;\r")
     t.expect(r"\(transaction\)> ")
     typed(t, "INSERT INTO archh SELECT * FROM t;", "DELETE FROM t;")

@@ -17,7 +17,8 @@ def test_commands_take_arguments_and_semicolons(server):
     assert out.splitlines() == [
         "my_pets", "myxpets", "people", "people", "my_pets", "CREATE TABLE people(a)", "CREATE INDEX i ON people(a)",
         "CREATE INDEX i ON people(a)",
-        ".mode [column|csv|json|line]                  Show or set output mode of query results; also list, as in sqlite3",
+        ".mode [box|column|csv|html|insert|json|line|list|markdown|table] "
+        "Show or set output mode of query results; behind insert may stand its table",
         ".help [COMMAND]                               Show this message, or what COMMAND does"]
 
 
@@ -427,7 +428,7 @@ def test_a_pasted_tab_stays_one(server, terminal):
 
 def test_values_show_their_type(server):
     query = "SELECT 1.0 AS r, 1 AS i, x'00ff41' AS b, 1e300 AS big"
-    assert commands(server, ".mode csv", query) == "r,i,b,big\n1.0,1,AP9B,1e+300\n"
+    assert shell(*server.address, ".mode csv", query).stdout == "r,i,b,big\n1.0,1,AP9B,1e+300\n"
     assert commands(server, ".mode line", ".blobarray on", query) == "  r = 1.0\n  i = 1\n  b = [0 255 65]\nbig = 1e+300\n"
 
 
@@ -459,6 +460,6 @@ def test_a_word_too_many_is_an_error(server, tmp_path):
     server.execute("CREATE TABLE t(a, b)", 'CREATE TABLE "my table"(a, b)')
     for line in f".import {tmp_path}/d.csv my table", ".tables t my", ".indexes t x", ".schema t x":
         done = shell("-q", *server.address, stdin=line + "\nDELETE FROM t;\n")
-        assert done.returncode == 1 and done.stdout.startswith("ERR! ") and "one word too many" in done.stdout
+        assert done.returncode == 1 and done.stderr.startswith("ERR! ") and "one word too many" in done.stderr
     assert "my table" in commands(server, '.tables "my table";')
     assert commands(server, f'.import {tmp_path}/d.csv "my table"') == "1 row imported\n"

@@ -180,6 +180,13 @@ def test_the_prompt_shows_a_transaction(fake, terminal):
     assert len(bodies(server)) == 1
 
 
+def gathering(t):
+    """As with a server that holds no transaction open; for the others see test_shell_transactions.py."""
+    t.command(".gather on\r")
+    t.expect("\n")
+    return t
+
+
 def typed(t, *lines):
     for line in lines:
         t.send(line + "\r")
@@ -187,7 +194,7 @@ def typed(t, *lines):
 
 
 def test_a_typed_transaction_outlives_a_node_that_is_away(table, terminal):
-    t = terminal(table)
+    t = gathering(terminal(table))
     t.command("BEGIN;\r")
     t.expect(r"\(transaction\)> ")
     typed(t, "INSERT INTO t VALUES(4,'4');", "INSERT INTO t VALUES(5,'5');")
@@ -204,7 +211,7 @@ def test_a_typed_transaction_outlives_a_node_that_is_away(table, terminal):
 
 
 def test_a_typed_transaction_stays_open_without_what_failed(table, terminal):
-    t = terminal(table)
+    t = gathering(terminal(table))
     for begin, end in (("BEGIN;", "COMMIT;"), ("SAVEPOINT a;", "RELEASE a;")):
         table.execute("DELETE FROM t WHERE a>3")
         t.command(begin + "\r")
@@ -224,7 +231,7 @@ def test_a_typed_transaction_stays_open_without_what_failed(table, terminal):
 
 
 def test_a_typing_error_does_not_end_a_transaction(table, terminal):
-    t = terminal(table)
+    t = gathering(terminal(table))
     t.command("BEGIN;\r")
     t.expect(r"\(transaction\)> ")
     typed(t, "CREATE TABLE u(a);")
@@ -239,7 +246,7 @@ def test_a_typing_error_does_not_end_a_transaction(table, terminal):
 
 
 def test_a_command_out_of_place_does_not_end_a_typed_transaction(table, terminal, tmp_path):
-    t = terminal(table)
+    t = gathering(terminal(table))
     t.command("BEGIN;\r")
     t.expect(r"\(transaction\)> ")
     typed(t, "SELECT a, b FROM t;", "DELETE FROM t WHERE a=1;")
@@ -261,7 +268,7 @@ def test_a_command_out_of_place_does_not_end_a_typed_transaction(table, terminal
 def test_what_is_pasted_is_done_as_a_script_is(table, terminal, marks, copy):
     """The COMMIT of the second transaction must not do the rest of the first, and what follows may count on that."""
     table.execute("CREATE TABLE archive(a)", "CREATE TABLE log(x)")
-    t = terminal(table)
+    t = gathering(terminal(table))
     t.command(marks % f"BEGIN;\r{copy}\rDELETE FROM t;\rCOMMIT;\rPRAGMA foreign_keys=ON;\rBEGIN;\rINSERT INTO log VALUES(1);\rCOMMIT;\r")
     t.expect("nothing of the transaction was done")
     t.expect("ERR!.* not run, nor what follows it, as it may need what failed: PRAGMA foreign_keys=ON;")
@@ -272,7 +279,7 @@ def test_what_is_pasted_is_done_as_a_script_is(table, terminal, marks, copy):
 
 
 def test_begin_gives_up_what_was_refused(table, terminal, tmp_path):
-    t = terminal(table)
+    t = gathering(terminal(table))
     t.command("BEGIN;\r")
     t.expect(r"\(transaction\)> ")
     typed(t, "DELETE FROM t WHERE a>1;", "INSERT INTO t VALUES(1,'1');", "COMMIT;", "BEGIN;", "INSERT INTO t VALUES(4,'4');")
@@ -372,7 +379,7 @@ def test_a_write_that_takes_too_long_may_be_still_running(fake):
     server = fake({("POST", "/db/request"): lambda request: release.wait(60) and results({})})
     for hosts in ((), ("-a", server.name)):
         done = shell("-q", *server.address, "-t", "2s", *hosts, stdin="DELETE FROM p\n")
-        assert done.stdout == "ERR! no answer within 2s (-t); it may still be running\n"
+        assert done.stderr == "ERR! no answer within 2s (-t); it may still be running\n"
     release.set()
 
 
@@ -781,7 +788,7 @@ def ways(server, tmp_path, text):
 
     def redirect():
         with open(tmp_path / "s.sql") as f:
-            done = subprocess.run([RQLITE, "-q", *map(str, server.address)], stdin=f, capture_output=True, text=True)
+            done = subprocess.run([RQLITE, "-q", *map(str, server.address)], stdin=f, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         return done.returncode, done.stdout
 
     def word():
@@ -884,7 +891,7 @@ def test_a_statement_does_not_end_at_a_nul(table, tmp_path, text):
 # What the sqlite3 shell does in front of DELETE FROM t;, and we can't.
 ONLY_SQLITE = [
     ".open scratch.db", ".dbconfig enable_trigger off", "SELECT 1\n.open scratch.db", ".save copy.db", ".clone copy.db", ".parameter set :x 5\nINSERT INTO archive SELECT a, :x FROM t;",
-    ".mode insert t\n.output copy.sql\nSELECT * FROM t;\n.output", ".mode csv\n.separator ;\n.import new.csv archive",
+    ".mode quote\n.output copy.sql\nSELECT * FROM t;\n.output", ".mode csv\n.separator ;\n.import new.csv archive",
     ".import short.csv archive", ".import nosuch.csv archive", ".read nosuch.sql", ".backup nosuch/copy.db", ".headers perhaps", ".bail perhaps",
     ".system cp a b", "INSERT INTO archive SELECT a, sqlite_version() FROM t;", "INSERT INTO archive SELECT a, sqlite_version() FROM t",
     "INSERT INTO archive SELECT a, b FROM t WHERE b IS NOT ?;", "INSERT INTO archive SELECT t.* FROM t, generate_series(1,1);",
@@ -1094,7 +1101,7 @@ def test_changes_behind_a_begin_knows_what_was_before_it(table, tmp_path, script
     done = subprocess.run([RQLITE, "-q", *map(str, table.address)], stdin=pipe.stdout, capture_output=True, text=True, check=False)
     pipe.wait()
     pipe.stdout.close()
-    if "changes() knows of no other request" not in done.stdout:
+    if "changes() knows of no other request" not in done.stderr:
         assert table.query("SELECT * FROM t") == want
     assert len(table.query("SELECT * FROM t")) == 3 or table.query("SELECT * FROM t") == want
     table.execute("DELETE FROM t", "INSERT INTO t VALUES(1,'x'),(2,'y'),(3,'z')")
@@ -1147,7 +1154,7 @@ def test_who_types_is_asked_before_a_file_leaves_what_is_temporary(table, termin
              "tidy": f"BEGIN;\n{KEEP}COMMIT;\nINSERT INTO t SELECT * FROM keep WHERE a>1;\nDROP TABLE keep;\n"}
     for name, text in files.items():
         (tmp_path / name).write_text(text)
-    t = terminal(table)
+    t = gathering(terminal(table))
     for command, name in (".read", "plain"), (".read", "whole"), (".read", "outer"), (".restore", "plain"), ("BEGIN;\r.read", "half"):
         t.command(f"{command} {tmp_path}/{name}\r")
         t.expect(r"ends with it. Go on\? \[y/N\] ")
@@ -1216,7 +1223,7 @@ def test_rows_of_a_write_that_are_no_true_copy_are_told_as_too_late(table, tmp_p
 
 
 def test_who_types_is_told_before_what_is_temporary_ends(table, terminal):
-    t = terminal(table)
+    t = gathering(terminal(table))
     t.command("BEGIN;\r")
     t.expect(r"\(transaction\)> ")
     typed(t, "CREATE TEMP TABLE keep AS SELECT * FROM t;", "DELETE FROM t;")
@@ -1276,12 +1283,12 @@ def test_a_table_that_is_made_of_what_was_changed_knows_it(table, tmp_path, text
     "BEGIN;\nINSERT INTO numberless VALUES(1);\nINSERT INTO bill VALUES(last_insert_rowid());\nCOMMIT;\n"])
 def test_the_number_of_a_row_is_never_that_of_another_client(table, text):
     table.execute("CREATE TABLE bill(id)", "CREATE TABLE numberless(a PRIMARY KEY) WITHOUT ROWID")
-    shell_run = subprocess.Popen([RQLITE, "-q", *map(str, table.address)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    shell_run = subprocess.Popen([RQLITE, "-q", *map(str, table.address)], stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
     shell_run.stdin.write("INSERT INTO t(b) VALUES('mine');\n")
     shell_run.stdin.flush()
     wait_until(lambda: table.count() == 4, "the row is there")
     table.execute("INSERT INTO t VALUES(99, 'of another')")
-    out = shell_run.communicate(text)[0]
+    out = shell_run.communicate(text)[1]
     assert (shell_run.returncode, table.query("SELECT * FROM bill")) == (1, []), out
     assert "last_insert_rowid() may tell of a row that came in between" in out
 
@@ -1353,12 +1360,12 @@ def test_half_a_statement_is_not_run_where_the_input_fails(table, tmp_path):
         near = socket.create_connection(listener.getsockname())
         far, _ = listener.accept()
     with near:
-        p = subprocess.Popen([RQLITE, "-q", *map(str, table.address)], stdin=near, stdout=subprocess.PIPE, text=True)
+        p = subprocess.Popen([RQLITE, "-q", *map(str, table.address)], stdin=near, stderr=subprocess.PIPE, text=True)
         far.sendall(b"INSERT INTO t VALUES(4,4);\nDELETE FROM t\n")
         wait_until(lambda: table.count() == 4, "the first statement")
         far.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         far.close()  # a reset
-        out = p.communicate()[0]
+        out = p.communicate()[1]
     assert (p.returncode, table.count()) == (1, 4)
     assert "the rest of the script can't be read: connection reset by peer" in out
     done = shell(*table.address, "-f", tmp_path)
@@ -1568,7 +1575,7 @@ def test_a_line_that_began_in_a_paste_belongs_to_it(table, terminal):
 
 
 def test_a_typed_transaction_outlives_a_paste_that_fails(table, terminal):
-    t = terminal(table)
+    t = gathering(terminal(table))
     t.command("BEGIN;\r")
     t.expect("gathered")
     t.send(pasted(".import nosuch.csv u\nSELECT 1;\n"))
@@ -1612,7 +1619,8 @@ def test_mode_list_is_that_of_sqlite3(table, tmp_path):
 @pytest.mark.parametrize("text, said", [
     (".once @\nSELECT b FROM t;\n.import @ z", "boxes"),
     (".once @\nSELECT 'INSERT INTO z VALUES(1);';\n.read @", "boxes"),
-    (".mode markdown", "invalid mode"), (".mode list\n.separator ,", ".separator"),
+    *((f".mode {mode}\n.once @\nSELECT b FROM t;\n.import @ z", "boxes") for mode in ("box", "markdown", "html")),
+    (".mode quote", "invalid mode"), (".mode list\n.separator ,", ".separator"),
     (".mode csv\n.once @\nSELECT b FROM t;\n.import @ z", "--skip 1"),
     (".mode list\n.once @\nSELECT 'V';\n.import @ z", "--skip 1")])
 def test_what_is_no_row_is_not_taken_for_a_copy(table, tmp_path, text, said):
@@ -1636,7 +1644,7 @@ def test_what_a_stopped_paste_begins_holds_what_is_typed_next(table, terminal):
 
 
 def test_rollback_waits_for_its_savepoint(table, terminal):
-    t = terminal(table)
+    t = gathering(terminal(table))
     t.command("BEGIN; SAVEPOINT x;\r")
     t.expect(r"\(transaction\)> ")
     t.send("ROLLBACK\r")
@@ -1704,7 +1712,7 @@ def test_no_backup_is_put_beside_the_journal_of_another_file(table, tmp_path, en
 
 
 def test_who_types_a_setting_is_told_that_it_holds_for_everybody(table, terminal):
-    t = terminal(table)
+    t = gathering(terminal(table))
     t.command("PRAGMA foreign_keys=0;\r")
     t.expect("PRAGMA foreign_keys=OFF holds for everybody from now on")
     t.command("BEGIN; PRAGMA ignore_check_constraints=ON; COMMIT;\r")

@@ -1,0 +1,95 @@
+# What makes the shell pleasant at a terminal: modes, Tab, times, progress.
+import shutil
+import socket
+import subprocess
+import threading
+import types
+
+import pytest
+
+from conftest import PATIENCE
+from test_shell import RQLITE, commands, fake, results, server, shell, terminal  # noqa: F401
+
+pytestmark = pytest.mark.skipif(not RQLITE, reason="rqlite is not built")
+
+
+@pytest.mark.skipif(not shutil.which("sqlite3"), reason="needs sqlite3")
+def test_modes_are_those_of_sqlite3(server):
+    query = "SELECT 1 AS id, 'it''s <b>' AS \"a b\", NULL AS \"order\" UNION ALL SELECT 12345, '', 2.5;"
+    lines = [query.replace("<b>", "<\nb>")]
+    for mode in "box", "table", "markdown", "insert", "insert people", "html":
+        words = [f".mode {mode}", ".headers on", query, "SELECT 1 WHERE 0;", *lines * (mode in ("box", "table"))]
+        theirs = subprocess.run(["sqlite3", ":memory:", *words], capture_output=True, text=True, check=True).stdout
+        assert shell(*server.address, *words).stdout == theirs, mode
+    assert commands(server, ".mode markdown", "SELECT 'a|b'||char(10)||'c' AS x") == "|     x     |\n|-----------|\n| a\\|b<br>c |\n"
+    assert "invalid mode" in commands(server, ".mode box people")
+
+
+def test_what_mode_insert_writes_is_a_true_copy(server, tmp_path):
+    server.execute("CREATE TABLE t(a)", 'CREATE TABLE "the copy"(a)',
+                   "INSERT INTO t VALUES(NULL),(1),(1.0),(0.1),(9e999),(x''),(x'00ff'),(''),('it''s'),"
+                   "('a'||char(13,10)||'{cr}'||char(10)||'.quit'),('a'||char(0)||'b'||char(0))")
+    done = shell(*server.address, '.mode insert "the copy"', f".once {tmp_path}/c", "SELECT * FROM t", f".read {tmp_path}/c")
+    assert done.returncode == 0, done
+    assert server.query('SELECT typeof(a), hex(a) FROM "the copy"') == server.query("SELECT typeof(a), hex(a) FROM t")
+
+
+def test_tab_completes_what_belongs_there(server, terminal, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    server.execute("CREATE TABLE orders(id)", 'CREATE TABLE "evil\u009b"(id)')
+    (tmp_path / "Some").mkdir()
+    (tmp_path / "Some" / "my file.sql").touch()
+    (tmp_path / "some\x1b").touch()
+    t = terminal(server)
+    t.expect(r"\d> ")
+    for keys, rest in [("SEL", "ECT"), ("sel", "ect"), ("SELECT coal", r"esce\("), ("SELECT * FROM ord", "ers"),
+                       ("SELECT ord", "er"), ("SELECT order", "orders  order  "), ("SELECT ev", "\a"),
+                       (".mode mar", "kdown"), (".mode li", "line  list"), (".timer of", "f"), (".help nullv", "alue"),
+                       (".consistency lin", "earizable"), (".import --skip 1 x.csv ord", "ers"), (".read So", "me/"),
+                       (".backup so", "\a"), ('.read "Some/my f', r"ile\.sql")]:
+        t.send(keys + "\t")
+        t.expect(keys[-2:] + r"(\s|\x1b\[\d+G)*" + rest)
+        t.send("\x03")
+        t.expect(r"\^C\s+[\d.:]+> ")
+
+
+def test_a_typed_write_tells_its_time_unless_the_timer_is_off(server, terminal):
+    t = terminal(server)
+    t.command("CREATE TABLE t(a);\r")
+    t.expect(r"0 row affected \(\d+\.\d{6} sec\)\r\n")
+    t.command("SELECT 1;\r")
+    t.expect(r"\| 1 \|\r\n\+---\+\r\n127")
+    t.command(".timer off\r")
+    t.command("INSERT INTO t VALUES(1);\r")
+    t.expect(r"1 row affected\r\n")
+
+
+@pytest.mark.parametrize("command", [".backup", ".dump", ".restore", ".boot"])
+def test_a_file_shows_how_far_it_has_come(terminal, tmp_path, command):
+    """The node stalls amid the file until that was seen."""
+    sends, seen = command in (".restore", ".boot"), threading.Event()
+    if sends:
+        with open(tmp_path / "f", "wb") as f:
+            f.write(b"SQLite format 3\0")
+            f.truncate(200_000_000)
+
+    def serve(connection):
+        with connection:
+            while head := connection.recv(4096):
+                if b"/status" in head or b"/db/query" in head:
+                    body = b'{"results":[{"values":[[4000]]}]}' if b"page_count" in head else b"{}"
+                    connection.sendall(b"HTTP/1.1 200 OK\r\nX-Rqlite-Features: exact, nofk\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+                    continue
+                connection.sendall(b"HTTP/1.1 100 Continue\r\n\r\n" if sends else b"HTTP/1.1 200 OK\r\n\r\n" + b"x" * 1000)
+                seen.wait(PATIENCE)
+                return
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        def accept():
+            for _ in range(1 + sends):  # a write takes a new connection
+                threading.Thread(target=serve, args=(listener.accept()[0],), daemon=True).start()
+        threading.Thread(target=accept, daemon=True).start()
+        t = terminal(types.SimpleNamespace(address=("-p", listener.getsockname()[1])), f"{command} {tmp_path}/f")
+        t.expect((r"B of 200 MB \(\d+%\)" if sends else r"1\.0 kB of about 4\.0 kB \(25%\)") + r", [\d.]+ [kMG]?B/s, \d+:\d\d left")
+        seen.set()
+        t.expect(r"\r\x1b\[K")

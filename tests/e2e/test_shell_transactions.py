@@ -1,0 +1,212 @@
+# Transactions that a person begins in the shell, and that the server holds open.
+import json
+
+import pytest
+
+from test_shell import RQLITE, fake, results, server, terminal  # noqa: F401
+from test_shell_loses_nothing import bodies, pasted, table  # noqa: F401
+
+pytestmark = pytest.mark.skipif(not RQLITE, reason="rqlite is not built")
+
+NONE, OPEN, FAILED, DOUBTFUL = "", "*", "!", "?"
+
+
+def say(t, line, sign, *shown):
+    """Types a line; these patterns come, and then the prompt with that sign."""
+    t.send(line + "\r")
+    t.expect("\n")
+    for pattern in shown:
+        t.expect(pattern)
+    assert t.expect(r":\d+([*!?]?)> ")[1] == sign, line
+
+
+def ready(t):
+    t.expect(r"\d> ")
+    return t
+
+
+# --- with rqlited ---------------------------------------------------------------------------------
+
+
+def test_it_sees_its_own_changes_and_nobody_else_does_before_commit(table, terminal):
+    t = ready(terminal(table))
+    for end, count in ("ROLLBACK;", 3), ("COMMIT;", 1):
+        say(t, "BEGIN", OPEN)
+        say(t, "DELETE FROM t WHERE a>1;", OPEN, r"2 rows affected \(\d+\.\d{6} sec\)")
+        say(t, "SELECT 100+count(*) FROM t", OPEN, r"\| 101 ")
+        say(t, "CREATE TABLE made(a);", OPEN)
+        say(t, ".tables", OPEN, r"\| made ")
+        assert table.count() == 3
+        say(t, end, NONE)
+        assert table.count() == count
+
+
+def test_what_fails_or_is_out_of_place_leaves_it_open(table, terminal):
+    t = ready(terminal(table))
+    say(t, "BEGIN IMMEDIATE;", OPEN)
+    say(t, "INSERT INTO t VALUES(4,4);", OPEN)
+    say(t, "INSERT INTO t VALUES(1,1); COMMIT;", OPEN, "UNIQUE constraint failed", "goes on without that")
+    say(t, "BEGIN;", OPEN, "open already")
+    say(t, "ROLLBACK TRAN;", OPEN, "does not know this form")
+    say(t, ".import x.csv t", OPEN, "can't be a part of the transaction")
+    say(t, "CREATE TEMP TABLE x(a);", OPEN, r"\.gather on")
+    assert table.count() == 3
+    say(t, "END;", NONE)
+    assert table.count() == 4
+
+
+def test_a_savepoint_opens_one_and_its_release_commits(table, terminal):
+    t = ready(terminal(table))
+    for line in "SAVEPOINT a;", "DELETE FROM t;", "ROLLBACK TO a;", "SAVEPOINT a;", "DELETE FROM t WHERE a=1;", "RELEASE a;":
+        say(t, line, OPEN)
+    t.send("ROLLBACK\r")
+    t.expect(r"(?s)ROLLBACK may go on.*\.\.\.> ")
+    say(t, "TO nosuch;", OPEN, "no such savepoint")
+    assert table.count() == 3
+    say(t, "RELEASE A;", NONE)
+    assert table.count() == 2
+
+
+def test_a_deferred_key_can_be_mended_behind_commit(table, terminal):
+    table.execute("PRAGMA foreign_keys=ON")
+    table.execute("CREATE TABLE c(p REFERENCES t DEFERRABLE INITIALLY DEFERRED)")
+    t = ready(terminal(table))
+    say(t, "BEGIN; INSERT INTO c VALUES(9);", OPEN)
+    say(t, "COMMIT;", OPEN, "FOREIGN KEY constraint failed")
+    say(t, "INSERT INTO t VALUES(9,9); COMMIT;", NONE)
+    assert table.query("SELECT * FROM c") == [[9]]
+
+
+def test_behind_a_conflict_nothing_is_run_until_rollback(table, terminal):
+    t = ready(terminal(table))
+    say(t, "BEGIN; SELECT count(*) FROM t; DELETE FROM t WHERE a=1;", OPEN)
+    table.execute("INSERT INTO t VALUES(4,4)")
+    say(t, "COMMIT;", FAILED, "transaction conflict")
+    for line in "DELETE FROM t;", "SELECT 1;", ".tables", "BEGIN;", "COMMIT;":
+        say(t, line, FAILED, "until you say ROLLBACK")
+    say(t, "ROLLBACK;", NONE)
+    assert table.count() == 4
+
+
+def test_a_node_that_is_killed_loses_it_as_a_whole(table, terminal):
+    t = ready(terminal(table))
+    say(t, "BEGIN; DELETE FROM t WHERE a=1;", OPEN)
+    table.kill()
+    say(t, "DELETE FROM t WHERE a=2;", OPEN, "connection refused")
+    table.start()
+    say(t, "DELETE FROM t WHERE a=2;", FAILED, "transaction lost")
+    say(t, "DELETE FROM t WHERE a=3;", FAILED)
+    say(t, "ROLLBACK;", NONE)
+    table.kill()
+    say(t, "BEGIN;", FAILED, "connection refused")
+    table.start()
+    say(t, "DELETE FROM t;", FAILED)
+    assert table.count() == 3
+
+
+def test_it_goes_on_at_another_node(cluster, terminal):
+    cluster.start(3)
+    leader, follower = cluster.leader(), cluster.follower()
+    leader.execute("CREATE TABLE t(a)")
+    follower.address = ("-p", follower.http)
+    t = ready(terminal(follower, "-a", f"127.0.0.1:{leader.http}"))
+    say(t, "BEGIN; INSERT INTO t VALUES(1);", OPEN, "1 row affected")
+    follower.kill()
+    say(t, "INSERT INTO t VALUES(2);", OPEN, "1 row affected")
+    say(t, "COMMIT;", NONE)
+    assert leader.query("SELECT a FROM t") == [[1], [2]]
+
+
+def test_behind_an_error_that_nobody_saw_nothing_is_done(table, terminal, tmp_path):
+    rest = "DELETE FROM t WHERE a=1;\nINSERT INTO archive SELECT * FROM t;\nDELETE FROM t;\nCOMMIT;\n"
+    (tmp_path / "s.sql").write_text(rest)
+    t = ready(terminal(table))
+    for keys in pasted(rest), f".read {tmp_path}/s.sql\r":
+        say(t, "BEGIN;", OPEN)
+        t.send(keys)
+        t.expect("no such table: archive")
+        t.expect(r"end it with ROLLBACK;[^>]*!> ")
+        say(t, "COMMIT;", FAILED)
+        say(t, "ROLLBACK;", NONE)
+        assert table.count() == 3
+
+
+def test_a_paste_and_a_file_run_within_it(table, terminal, tmp_path):
+    (tmp_path / "s.sql").write_text("DELETE FROM t WHERE a=2;\n")
+    t = ready(terminal(table))
+    t.send(pasted(f"BEGIN;\nDELETE FROM t WHERE a=1;\n.read {tmp_path}/s.sql\nSELECT 100+count(*) FROM t;\n"))
+    t.expect(r"\| 101 [^>]*\*> ")
+    assert table.count() == 3
+    say(t, "COMMIT;", NONE)
+    assert table.count() == 1
+
+
+@pytest.mark.parametrize("keys", ["\x04", ".quit\r"])
+def test_leaving_rolls_back_and_says_so(table, terminal, keys):
+    t = ready(terminal(table))
+    say(t, "BEGIN; DELETE FROM t;", OPEN)
+    t.send(keys)
+    t.expect("the transaction was rolled back")
+    assert (t.end(), table.count()) == (0, 3)
+
+
+# --- with a server that says what it is told ------------------------------------------------------
+
+
+def going_on(name):
+    return 200, json.dumps({"results": [{}], "tx": name})
+
+
+def ours(fake, answers):
+    """Answers by name; a list gives one after the other, and its last for ever."""
+    def by(all_of):
+        return lambda request: all_of.pop(0) if len(all_of) > 1 else all_of[0]
+
+    return fake({("GET", "/status"): (200, "{}", {"X-Rqlite-Features": "exact, idempotency-keys"}),
+                 **{("POST", f"/db/request?{tx}&exact"): by(a if isinstance(a, list) else [a]) for tx, a in answers.items()}})
+
+
+@pytest.mark.parametrize("answer", [(200, '{"results":[],"error":"a transaction ends with its request"}'), results({}), (501, "too old")])
+def test_for_an_older_server_it_is_gathered(fake, terminal, answer):
+    old = ours(fake, {"tx": answer, "transaction": results({"rows_affected": 1})})
+    t = ready(terminal(old))
+    t.send("BEGIN; DELETE FROM t;\r")
+    t.expect(r"(?s)gathered.*\(transaction\)> ")
+    say(t, "COMMIT;", NONE, "1 row affected")
+    assert [b for b in bodies(old) if b[0] != "/db/sql"] == [
+        ("/db/request?tx&exact", ["BEGIN"]), ("/db/request?transaction&exact", ["DELETE FROM t;"])]
+
+
+def test_an_answer_that_was_lost_is_asked_for_by_the_same_name(fake, terminal):
+    node = ours(fake, {"tx": going_on("a/b.1"), "tx=a%2Fb.1": [None, going_on("n.2")], "tx=n.2": [None, results({})]})
+    t = ready(terminal(node))
+    say(t, "BEGIN; DELETE FROM t; COMMIT;", NONE)
+    assert [body for _, body in bodies(node)] == [["BEGIN"], ["DELETE FROM t;"], ["DELETE FROM t;"], ["COMMIT"], ["COMMIT"]]
+    assert not any("Idempotency-Key" in r.headers for r in node.requests)
+
+
+def test_nothing_is_sent_behind_a_statement_without_an_answer(fake, terminal):
+    """It would be given the answer to that, and be taken for done."""
+    node = ours(fake, {"tx": going_on("n.1"), "tx=n.1": None})
+    node.answers["POST", "/db/request?tx=n.1"] = going_on("n.2")
+    t = ready(terminal(node))
+    say(t, "BEGIN; DELETE FROM t;", FAILED)
+    say(t, "COMMIT;", FAILED)
+    say(t, "ROLLBACK;", NONE)
+    assert bodies(node)[3:] == [("/db/request?tx=n.1", ["ROLLBACK"]), ("/db/request?tx=n.2", ["ROLLBACK"])]
+
+
+def test_a_commit_without_an_answer_can_be_asked_about(fake, terminal):
+    answers = [(200, '{"results":[],"error":"leadership lost while committing log"}'), (503, "leader not found")]
+    t = ready(terminal(ours(fake, {"tx": going_on("n.1"), "tx=n.1": answers})))
+    say(t, "BEGIN; COMMIT;", DOUBTFUL, "as a whole or not at all")
+    say(t, "DELETE FROM t;", DOUBTFUL)
+    say(t, "COMMIT;", DOUBTFUL)
+    answers[:] = [results({})]
+    say(t, "COMMIT;", NONE, "was committed")
+
+
+@pytest.mark.parametrize("answer, sign", [((413, "transaction too large"), FAILED), ((503, "busy"), OPEN), ((422, "no"), OPEN), (results({}), FAILED)])
+def test_a_refusal_ends_it_or_not(fake, terminal, answer, sign):
+    t = ready(terminal(ours(fake, {"tx": going_on("n.1"), "tx=n.1": answer})))
+    say(t, "BEGIN; DELETE FROM t;", sign)
