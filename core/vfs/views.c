@@ -78,17 +78,20 @@ static struct view *views_at(struct list *l)
     return LIST_ITEM(l, struct view, link);
 }
 
-/* Mostly it is the newest view that does, or none. */
+static bool views_sees(const struct view *v, uint32_t page, uint64_t from, uint64_t until)
+{
+    return v->clock >= from && v->clock < until && v->pages >= page;
+}
+
+/* Mostly it is the oldest view that does, the newest, or none. */
 static bool views_want(const struct views *vs, uint32_t page, uint64_t from,
                        uint64_t until)
 {
     if (vs->n_open == 0 || views_at(vs->open.next)->clock >= until) return false;
-    for (struct list *l = vs->open.prev; l != &vs->open; l = l->prev) {
-        const struct view *v = views_at(l);
-
-        if (v->clock < from) break;
-        if (v->clock < until && v->pages >= page) return true;
-    }
+    if (views_sees(views_at(vs->open.next), page, from, until)) return true;
+    for (struct list *l = vs->open.prev; l != &vs->open && views_at(l)->clock >= from;
+         l = l->prev)
+        if (views_sees(views_at(l), page, from, until)) return true;
     return false;
 }
 

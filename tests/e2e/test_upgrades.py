@@ -152,10 +152,13 @@ def test_e7_entries_follow_the_newest_rules_that_all_members_know(cluster):
     cluster.start(3)
     leader, third = cluster.leader(), cluster.follower()
     leader.execute(MADE)
+    name = wait_until(lambda: (a := leader.post("/db/execute?tx", ["DROP TABLE t"])).outcome and a.json["tx"], "a transaction")
     third.kill()
     greet_as_old(third, leader)
     assert not changes(leader)
     assert rules(leader)["held_back_by"] == third.id
+    assert leader.post("/db/execute?tx=" + name, ["COMMIT"]).status == 501
+    wait_until(lambda: leader.post("/db/query?tx", ["ROLLBACK"]).status == 501, "no transaction to begin")
     third.start()  # upgraded
     wait_until(lambda: changes(leader), "the newest rules")
     assert all(n.alive() for n in cluster.nodes)

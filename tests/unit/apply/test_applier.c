@@ -386,6 +386,59 @@ static void a_restored_snapshot_shows_its_index_and_hash_together(void **state)
     assert_true(s.hash == 0xabcdef);
 }
 
+static enum err commit(struct fixture *f, Rqlite__TransactionEntry m, const char *key,
+                       enum db_verdict *verdict)
+{
+    struct request_execute c = {0};
+    struct why why = {0};
+
+    m.once_key = (ProtobufCBinaryData){strlen(key), (uint8_t *)(uintptr_t)key};
+    f->rules = DB_RULES;
+    enum err e =
+        apply(f, COMMAND_TRANSACTION, pb_pack(&m.base, REQUEST_SPARE), &c.base, &why);
+    *verdict = c.verdict;
+    return e;
+}
+
+static enum db_verdict verdict_of(struct fixture *f, const char *key, bool asks,
+                                  uint64_t base)
+{
+    Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
+    enum db_verdict verdict;
+
+    m.asks = asks;
+    m.base_index = base;
+    assert_int_equal(commit(f, m, key, &verdict), ERR_OK);
+    return verdict;
+}
+
+static void a_transaction_is_lost_for_good_and_only_if_that_is_sure(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_int_equal(verdict_of(f, "\xff-1-\xff", false, 0), VERDICT_COMMITTED);
+    assert_int_equal(verdict_of(f, "\xff-1-\xff", true, 0), VERDICT_COMMITTED);
+    assert_int_equal(verdict_of(f, "\xff-2-\xff", true, 0), VERDICT_LOST);
+    assert_int_equal(verdict_of(f, "\xff-2-\xff", false, 0), VERDICT_LOST);
+    for (int i = 0; i < 25 * 60; i++) {
+        f->time_ns += MINUTE_NS;
+        write_something(f);
+    }
+    assert_int_equal(verdict_of(f, "\xff-1-\xff", true, 0), VERDICT_UNKNOWN);
+    assert_int_equal(verdict_of(f, "\xff-3-\xff", true, 4), VERDICT_LOST);
+}
+
+static void a_transaction_with_a_step_too_many_is_not_applied(void **state)
+{
+    Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
+    Rqlite__Step step = RQLITE__STEP__INIT, *steps = &step;
+    enum db_verdict verdict;
+
+    m.steps = &steps;
+    m.n_steps = 1;
+    assert_int_equal(commit(*state, m, "key", &verdict), ERR_CORRUPT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -410,6 +463,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(entries_that_are_to_be_alone_lose_no_batch, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(an_entry_that_follows_newer_rules_is_not_applied,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            a_transaction_is_lost_for_good_and_only_if_that_is_sure, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_transaction_with_a_step_too_many_is_not_applied,
                                         setup, teardown),
     };
 

@@ -335,6 +335,35 @@ static void nobody_names_the_key_of_a_nodes_upkeep(void **state)
     }
 }
 
+static void it_is_known_up_to_where_transactions_were_forgotten(void **state)
+{
+    struct remember *r = *state;
+    struct remembered found;
+    struct blob *b;
+
+    put(r,
+        "\xff"
+        "a\xff",
+        6, "", 0);
+    put(r,
+        "\xff"
+        "of a user",
+        8, "", 0);
+    assert_int_equal(remember_encode(r, 8, &b), ERR_OK);
+    assert_int_equal(b->data[0], 2); /* older versions can read it */
+    blob_unref(b);
+    assert_false(remember_find(r, "x", 1, 9 + REMEMBER_LIFETIME_NS, &found));
+    assert_int_equal(remember_forgot_to(r), 7);
+    assert_int_equal(remember_encode(r, 0, &b), ERR_OK);
+    assert_int_equal(remember_decode(r, NULL, 0, NULL), ERR_OK);
+    assert_int_equal(remember_forgot_to(r), 0);
+    assert_int_equal(remember_decode(r, b, 0, NULL), ERR_OK);
+    assert_int_equal(remember_forgot_to(r), 7);
+    b->len--;
+    assert_int_equal(remember_decode(r, b, 0, NULL), ERR_CORRUPT);
+    blob_unref(b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -357,6 +386,8 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
             bytes_say_how_old_an_answer_is_whatever_it_is_counted_from, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            it_is_known_up_to_where_transactions_were_forgotten, setup, teardown),
         cmocka_unit_test_setup_teardown(damaged_bytes_are_refused, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
