@@ -703,34 +703,36 @@ static void render_table_list(struct table *t)
  * have stands for it. */
 static void render_append_quoted(struct buf *out, const char *text, size_t len)
 {
-    bool has_cr = memchr(text, '\r', len) != NULL;
-    char mark[32] = "{cr}";
+    struct {
+        char is, mark[32];
+        bool found;
+    } odd[] = {{.is = '\r', .mark = "{cr}"}, {.is = '\0', .mark = "{nul}"}};
 
-    for (size_t n = 1; has_cr && memmem(text, len, mark, strlen(mark)); n++)
-        snprintf(mark, sizeof mark, "{cr%zu}", n);
-    buf_append_str(out, has_cr ? "replace('" : "'");
+    for (size_t k = 0; k < 2; k++) {
+        char *mark = odd[k].mark;
+
+        odd[k].found = memchr(text, odd[k].is, len) != NULL;
+        for (size_t n = 1; odd[k].found && memmem(text, len, mark, strlen(mark)); n++)
+            snprintf(mark, sizeof odd[k].mark, "{%s%zu}", k ? "nul" : "cr", n);
+        if (odd[k].found) buf_append_str(out, "replace(");
+    }
+    buf_append_u8(out, '\'');
     for (size_t i = 0; i < len; i++) {
         if (text[i] == '\'') buf_append_u8(out, '\'');
-        if (text[i] == '\r')
-            buf_append_str(out, mark);
+        if (text[i] == odd[0].is || text[i] == odd[1].is)
+            buf_append_str(out, odd[text[i] == odd[1].is].mark);
         else
             buf_append_u8(out, (uint8_t)text[i]);
     }
     buf_append_u8(out, '\'');
-    if (has_cr) buf_printf(out, ",'%s',char(13))", mark);
+    for (size_t k = 0; k < 2; k++)
+        if (odd[k].found) buf_printf(out, ",'%s',char(%d))", odd[k].mark, odd[k].is);
 }
 
 static void render_append_literal(const struct table *t, const json_t *value)
 {
     if (json_is_string(value)) {
-        const char *at = json_string_value(value), *end = at + json_string_length(value);
-
-        for (;; at++) {
-            render_append_quoted(t->out, at, strlen(at));
-            at += strlen(at);
-            if (at == end) break;
-            buf_append_str(t->out, "||char(0)||");
-        }
+        render_append_quoted(t->out, json_string_value(value), json_string_length(value));
     } else if (json_is_array(value)) {
         buf_append_str(t->out, "X'");
         for (size_t i = 0; i < json_array_size(value); i++)

@@ -28,7 +28,7 @@ def test_modes_are_those_of_sqlite3(server):
 def test_what_mode_insert_writes_is_a_true_copy(server, tmp_path):
     server.execute("CREATE TABLE t(a)", 'CREATE TABLE "the copy"(a)',
                    "INSERT INTO t VALUES(NULL),(1),(1.0),(0.1),(9e999),(x''),(x'00ff'),(''),('it''s'),"
-                   "('a'||char(13,10)||'{cr}'||char(10)||'.quit'),('a'||char(0)||'b'||char(0))")
+                   "('a'||char(13,10)||'{cr}'||char(10)||'.quit'),('a'||char(0)||'b'||char(0)),(replace(hex(zeroblob(600)),'00',char(0,13)||'{nul}'))")
     done = shell(*server.address, '.mode insert "the copy"', f".once {tmp_path}/c", "SELECT * FROM t", f".read {tmp_path}/c")
     assert done.returncode == 0, done
     assert server.query('SELECT typeof(a), hex(a) FROM "the copy"') == server.query("SELECT typeof(a), hex(a) FROM t")
