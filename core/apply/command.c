@@ -112,8 +112,11 @@ static enum err command_decode_transaction(struct command *out, struct arena *a,
                                     .ids = s->ids,
                                     .n_ids = s->n_ids};
     }
-    out->told = (struct db_told){
-        .steps = steps, .n = m->n_steps, .base = m->base_index, .begins = m->begins};
+    out->told = (struct db_told){.steps = steps,
+                                 .n = m->n_steps,
+                                 .base = m->base_index,
+                                 .settings = m->settings,
+                                 .begins = m->begins};
     out->u.transaction = m;
     out->time_ns = m->time_ns;
     out->seed = m->seed;

@@ -1605,7 +1605,10 @@ static bool exec_run_told(struct run *r, const struct db_told *told)
 
     sqlite3_set_last_insert_rowid(r->c->sqlite, 0);
     d->rows_affected = 0;
-    d->verdict = VERDICT_UNDONE;
+    /* With other foreign keys, say, DROP TABLE would tell the same and delete other rows. */
+    r->failed = told->settings && told->settings != db_settings_print(d);
+    d->verdict = r->failed ? VERDICT_CONFLICT : VERDICT_UNDONE;
+    if (r->failed) return false;
     for (size_t i = 0; i < told->n; i++) {
         struct db_stepper s = {.step = &told->steps[i]};
 

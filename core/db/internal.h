@@ -268,6 +268,8 @@ enum err db_writer_reopen(struct db *d, bool keep, struct why *why);
 void db_settings_put(struct db *d, const struct db_pragma *pragma, const char *value);
 void db_settings_clear(struct db *d);
 size_t db_settings_copy(const struct db *d, struct db_setting *out); /* DB_SETTINGS_MAX */
+/* Tells them, with -fk, from others that statements would go by; never 0. */
+uint64_t db_settings_print(const struct db *d);
 /* Have those that there were, for connections that are opened from now on.  False: they are
  * the same anyway. */
 bool db_settings_back(struct db *d, const struct db_setting *were, size_t n);

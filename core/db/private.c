@@ -290,6 +290,11 @@ uint64_t private_base(const struct db_private *p)
     return p->view.label.index;
 }
 
+uint64_t private_settings(const struct db_private *p)
+{
+    return db_settings_print(p->db);
+}
+
 uint64_t private_bytes(const struct db_private *p)
 {
     return (uint64_t)p->allowance.granted;

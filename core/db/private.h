@@ -51,7 +51,8 @@ MUST_USE enum err private_count(struct db_private *p, uint64_t bytes, struct why
 /* ERR_ABORTED if the state that it sees is gone. */
 MUST_USE enum err private_look(const struct db_private *p, struct why *why);
 
-uint64_t private_base(const struct db_private *p); /* the last entry that it sees */
+uint64_t private_base(const struct db_private *p);     /* the last entry that it sees */
+uint64_t private_settings(const struct db_private *p); /* for db_told */
 uint64_t private_bytes(const struct db_private *p);
 bool private_has_written(const struct db_private *p);
 bool private_owes_keys(

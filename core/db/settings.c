@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/fnv.h"
 #include "core/db/internal.h"
 
 void db_settings_put(struct db *d, const struct db_pragma *pragma, const char *value)
@@ -61,6 +62,20 @@ size_t db_settings_copy(const struct db *d, struct db_setting *out)
 {
     memcpy(out, d->settings.set, d->settings.n * sizeof *out);
     return d->settings.n;
+}
+
+uint64_t db_settings_print(const struct db *d)
+{
+    const struct db_settings *s = &d->settings;
+    uint64_t print = dbconn_enforces_keys(d->w);
+
+    for (size_t i = 0; i < s->n; i++) {
+        const char *name = s->set[i].pragma->name, *value = s->set[i].value;
+
+        if (strcmp(name, "foreign_keys") != 0 && strcmp(name, "auto_vacuum") != 0)
+            print += fnv_text(fnv_text(FNV_BEGIN, name), value);
+    }
+    return print << 1 | 1;
 }
 
 bool db_settings_back(struct db *d, const struct db_setting *were, size_t n)

@@ -255,10 +255,11 @@ static void allowed_refuse_call(sqlite3_context *ctx, int argc, sqlite3_value **
 
 static int allowed_replace_function(sqlite3 *sqlite, const char *name, int n_args)
 {
-    char *text = sqlite3_mprintf("%s() cannot be used in a write, as nodes may answer "
-                                 "differently: ask for it with a query, and pass the "
-                                 "answer as a parameter",
-                                 name);
+    char *text =
+        sqlite3_mprintf("%s() cannot be used in a write, as nodes may answer "
+                        "differently: ask for it with a query without tx, and pass the "
+                        "answer as a parameter",
+                        name);
     if (!text) return SQLITE_NOMEM;
     return sqlite3_create_function_v2(sqlite, name, n_args,
                                       SQLITE_UTF8 | SQLITE_INNOCUOUS, text,

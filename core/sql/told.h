@@ -36,9 +36,10 @@ struct db_step { /* one statement that has run */
 struct db_told {
     const struct db_step *steps; /* of the first statements of a request */
     size_t n;
-    uint64_t base;    /* the last entry that they saw */
-    bool begins;      /* BEGIN came together with COMMIT, and wants its result */
-    uint64_t changed; /* db_apply()'s: tables since base */
+    uint64_t base;     /* the last entry that they saw */
+    uint64_t settings; /* db_settings_print() under which it began; 0: just now */
+    bool begins;       /* BEGIN came together with COMMIT, and wants its result */
+    uint64_t changed;  /* db_apply()'s: tables since base */
 };
 
 enum db_verdict { /* in snapshots */

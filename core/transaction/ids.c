@@ -70,7 +70,8 @@ static struct table *ids_use(struct ids *ids, uint64_t number)
 static int64_t ids_next(const struct ids *ids, struct table *t, int64_t own,
                         int64_t highest)
 {
-    bool crowded = ids->now_ms < ids->all->crowded_until[t->number % IDS_CROWDED];
+    const struct ids_crowded *c = &ids->all->crowded[t->number % IDS_CROWDED];
+    bool crowded = c->table == t->number && ids->now_ms < c->until_ms;
     int64_t below = own - 1;
 
     if (highest > below) below = highest;
@@ -120,7 +121,9 @@ void ids_fini(struct ids *ids, bool taken)
     for (size_t i = 0; i < ids_n_tables(ids); i++) {
         struct table *t = ids_table_at(ids, i);
 
-        if (taken) all->crowded_until[t->number % IDS_CROWDED] = ids->now_ms + CROWDED_MS;
+        if (taken)
+            all->crowded[t->number % IDS_CROWDED] =
+                (struct ids_crowded){t->number, ids->now_ms + CROWDED_MS};
         if (t->last == ids) t->last = NULL;
         if (--t->users > 0) continue;
         (void)map_remove(&all->tables, &t->number, sizeof t->number);

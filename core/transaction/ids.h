@@ -4,7 +4,7 @@
  * and all but the first would conflict.  So each is told ids that no other has, and keeps them at
  * COMMIT.  A transaction that is alone gets what SQLite would give it.
  *
- * Writes outside of transactions know nothing of that, and may take an id that was told.  After
+ * Writes outside of transactions, and those that come with COMMIT, know nothing of that, and may take an id that was told.  After
  * such a conflict, room is left for them in that table for a while.
  *
  * Any thread; one at a time for each struct ids.
@@ -23,8 +23,10 @@ enum { IDS_CROWDED = 64 };
 
 struct ids_all {
     pthread_mutex_t lock;
-    struct map tables;                   /* that open transactions have ids in */
-    uint64_t crowded_until[IDS_CROWDED]; /* ms; by a table's number */
+    struct map tables; /* that open transactions have ids in */
+    struct ids_crowded {
+        uint64_t table, until_ms;
+    } crowded[IDS_CROWDED]; /* by a table's number */
 };
 
 struct ids { /* of one transaction */

@@ -42,8 +42,9 @@ static size_t record_key(uint8_t *key, const char *user, const char *id)
     return 3 + len + REQUEST_TX_ID;
 }
 
-struct blob *record_entry(const struct buf *record, const struct order *o,
-                          const Rqlite__QueryRequest *q, const char *user)
+struct blob *record_entry(const struct buf *record, uint64_t settings,
+                          const struct order *o, const Rqlite__QueryRequest *q,
+                          const char *user)
 {
     Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
     uint8_t key[3 + USER_MAX + REQUEST_TX_ID];
@@ -54,6 +55,7 @@ struct blob *record_entry(const struct buf *record, const struct order *o,
     m.base_index = o->base;
     m.asks = record == NULL;
     m.begins = o->begins;
+    m.settings = o->opens ? 0 : settings;
     if (record && o->n > 0) {
         m.statements = q->statements + o->first;
         m.n_statements = o->n;

@@ -14,7 +14,8 @@ uint64_t record_add(struct buf *record, Rqlite__Statement *s, const struct db_st
 
 /* The payload for o, a COMMIT of that user (NULL: none), with REQUEST_SPARE behind it.  record
  * NULL: it only asks what has become of the transaction.  NULL when out of memory. */
-struct blob *record_entry(const struct buf *record, const struct order *o,
-                          const Rqlite__QueryRequest *q, const char *user);
+struct blob *record_entry(const struct buf *record, uint64_t settings,
+                          const struct order *o, const Rqlite__QueryRequest *q,
+                          const char *user);
 
 #endif

@@ -99,7 +99,9 @@ static void serve_entry_settled(struct request *w)
 static void serve_propose(struct transactions *ts, struct transaction *t,
                           struct request_query *c, const struct order *o)
 {
-    struct blob *entry = record_entry(t ? &t->record : NULL, o, c->request, c->base.user);
+    struct blob *entry =
+        record_entry(t ? &t->record : NULL, t ? private_settings(t->db) : 0, o,
+                     c->request, c->base.user);
 
     if (t) table_end(t, TX_SENT);
     c->transaction = t;

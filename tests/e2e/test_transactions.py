@@ -85,6 +85,9 @@ def test_nobody_sees_it_before_commit_and_rollback_leaves_nothing(db):
     ("SELECT * FROM t", "ALTER TABLE t ADD w", True),
     ("SELECT id FROM t", "ALTER TABLE t ADD w", False),
     ("SELECT 'a' LIKE 'A'", "PRAGMA case_sensitive_like=1", True),
+    ("INSERT INTO child VALUES(2);DELETE FROM child", "PRAGMA foreign_keys=OFF", True),  # though it is told the same
+    ("ALTER TABLE t RENAME TO t2", "PRAGMA legacy_alter_table=ON", True),
+    ("DELETE FROM t", "PRAGMA foreign_keys=ON", False),
     ("SELECT seq FROM sqlite_sequence", "INSERT INTO u DEFAULT VALUES", True),
     ("UPDATE t SET v = v + 1 WHERE id = 1", "UPDATE t SET v = v + 1 WHERE id = 1", False),
     ("UPDATE t SET v = v + 1 WHERE id = 1 RETURNING v", "UPDATE t SET v = v + 1 WHERE id = 1", True),
@@ -168,6 +171,8 @@ def test_after_a_plain_write_took_an_id_room_is_left(db):
         db.execute("INSERT INTO t(v) VALUES('plain')")
         assert (tx.send("COMMIT").status == 200) == room
     assert db.query("SELECT id, v FROM t WHERE id > 2") == [[3, "plain"], [4, "plain"], [103, "told"]]
+    tx = begin(db, *["CREATE TABLE u%d(a)" % i for i in range(200)])
+    assert {r["last_insert_id"] for r in tx.run(*["INSERT INTO u%d VALUES(0)" % i for i in range(200)])} == {1}
 
 
 def test_a_read_whose_tables_are_unchanged_is_not_run_again(node):
