@@ -98,7 +98,7 @@ static enum err once_keep(struct once *o, const struct db_context *ctx,
     return e ? why_set(why, e, "keep an answer: out of memory") : ERR_OK;
 }
 
-/* answer has its age and its print; that of a transaction is the verdict. */
+/* answer has its age and its print; that of a transaction gets the verdict in front. */
 static enum err once_run_and_keep(struct once *o, struct db *d,
                                   const struct db_context *ctx, struct remembered answer,
                                   const struct db_request *req,
@@ -171,6 +171,29 @@ enum err once_apply(struct once *o, struct db *d, const struct db_context *ctx,
     return once_tell_again(&known, sink, why);
 }
 
+/* To the repeat of a COMMIT that was committed or undone.  That much is known even if its results
+ * are not. */
+static enum err once_commit_again(const struct remembered *known, uint64_t print,
+                                  struct row_sink *sink, struct once_outcome *out,
+                                  struct why *why)
+{
+    bool undone = out->verdict == VERDICT_UNDONE;
+    const char *text =
+        undone ? "the transaction was rolled back by an error at its COMMIT; there was "
+                 "no room to keep which"
+               : "the transaction was committed; there was no room to keep its results";
+
+    if (print && print != get_le64(known->print + SERIAL))
+        out->verdict = VERDICT_OTHER;
+    else if (known->len <= REMEMBER_ANSWER_MAX)
+        return once_tell_again(known, sink, why);
+    else if (sink && !undone && !print)
+        sink->ops->written(sink, 0, 0, 0);
+    else if (sink)
+        sink->ops->request_failed(sink, undone, text, strlen(text));
+    return ERR_OK;
+}
+
 enum err once_commit(struct once *o, struct db *d, const struct db_context *ctx,
                      uint64_t age_ns, const struct db_request *req,
                      const Rqlite__TransactionEntry *m, struct row_sink *sink,
@@ -183,6 +206,7 @@ enum err once_commit(struct once *o, struct db *d, const struct db_context *ctx,
 
     out->index = known.index;
     if (!found && !m->asks) {
+        put_le64(known.print + SERIAL, m->print);
         e = once_run_and_keep(o, d, ctx, known, req, key, sink, why);
         out->verdict = db_verdict(d);
         return e;
@@ -197,7 +221,7 @@ enum err once_commit(struct once *o, struct db *d, const struct db_context *ctx,
     out->verdict = known.print[0] < VERDICT_UNKNOWN ? (enum db_verdict)known.print[0]
                                                     : VERDICT_UNKNOWN;
     if (out->verdict != VERDICT_COMMITTED && out->verdict != VERDICT_UNDONE) return e;
-    return once_tell_again(&known, sink, why);
+    return once_commit_again(&known, m->print, sink, out, why);
 }
 
 enum err once_save(const struct once *o, uint64_t age_ns, struct blob **out)

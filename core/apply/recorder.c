@@ -106,8 +106,8 @@ void recorder_fini(struct recorder *r)
 enum err recorder_tell_again(const uint8_t *kept, size_t len, struct row_sink *sink,
                              struct why *why)
 {
-    static const char gone[] =
-        "the request was carried out before; there was no room to keep its results";
+    static const char gone[] = "the request was carried out before; there was no room to "
+                               "keep its results, nor whether they were errors";
     struct results_reader reader;
     enum err e;
 

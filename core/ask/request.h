@@ -31,7 +31,7 @@ enum {
         48, /* bytes to leave behind a packed request for the leader's context fields */
     REQUEST_ADDR_MAX = 300,
     REQUEST_TX_ID = 32,  /* hex digits, with which the name of a transaction begins */
-    REQUEST_TX_MAX = 80, /* all of it, and a NUL */
+    REQUEST_TX_MAX = 88, /* all of it, and a NUL */
     REQUEST_ENTRY_MAX =
         240 << 20, /* bytes of a request for the log: with what is around it,
                                    it has to fit into one message to another node */
@@ -145,6 +145,7 @@ struct request_query { /* REQUEST_MIXED, too: then rows is set; and REQUEST_TRAN
     bool writes;         /* callee's: so it has turned out, before the sink hears of it */
     struct request_execute
         write;         /* callee's, when it turns out to write or goes through the log */
+    uint64_t from;     /* where there are no users: auth_from() of the client; else 0 */
     void *transaction; /* callee's, of REQUEST_TRANSACT as the next */
     char tx[REQUEST_TX_MAX]; /* result: its name from now on; "" = it has ended */
 };

@@ -182,7 +182,7 @@ static enum err private_judge(struct db_private *p, const struct db_stepper *s,
 /* --- a transaction ------------------------------------------------------------------ */
 
 enum err private_begin(struct db_private **out, struct db_privates *all,
-                       struct db_reader *r, struct why *why)
+                       struct db_reader *r, _Atomic uint64_t *owner, struct why *why)
 {
     struct db_private *p = private_take(all);
     enum err e;
@@ -195,6 +195,7 @@ enum err private_begin(struct db_private **out, struct db_privates *all,
                        "no transaction can begin while the database is loaded");
     }
     p->pages.n = p->view.pages;
+    allowance_own(&p->allowance, owner);
     e = private_use_reader(p, r, why);
 
     struct db_allowance *before = allowance_enter(&p->allowance);
@@ -214,6 +215,24 @@ enum err private_begin(struct db_private **out, struct db_privates *all,
     return e;
 }
 
+/* True: the allowance has begun.  Else the statement has failed. */
+static bool private_has_time(struct db_private *p, struct private_run *run)
+{
+    struct db_allowance *a = &p->allowance;
+    char text[DB_ALLOWANCE_TEXT];
+    bool first = run->began_ns == 0;
+
+    allowance_begin(a, run->stop, run->timeout_ns);
+    if (first) run->began_ns = a->began_ns;
+    allowance_began(a, run->began_ns);
+    if (first || !allowance_over(a)) return true;
+    db_sink_error(run->sink, true, allowance_words(a, text));
+    allowance_end(a);
+    run->failed = true;
+    run->counts = false;
+    return false;
+}
+
 enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_step *step,
                      struct private_run *run, struct why *why)
 {
@@ -225,8 +244,9 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     if (private_use_reader(p, run->reader, why) || private_look(p, why))
         return ERR_ABORTED;
 
+    if (!private_has_time(p, run)) return ERR_OK;
+
     struct db_allowance *before = allowance_enter(&p->allowance);
-    allowance_begin(&p->allowance, run->stop, run->timeout_ns);
     d->ctx.max_steps = run->max_steps ? run->max_steps : DB_MAX_STEPS;
     steps_begin(&d->steps, d->ctx.max_steps, d->ctx.rules);
     d->weight.rules = d->ctx.rules;
@@ -275,6 +295,7 @@ void private_end(struct db_private *p)
     bool again = private_roll_back(p);
 
     views_close(all->db->views, &p->view);
+    allowance_own(&p->allowance, NULL);
     if (!again) {
         private_free(p);
         return;

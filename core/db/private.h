@@ -24,16 +24,19 @@ uint64_t private_all_bytes(const struct db_privates *all);
 /* Free what nobody has needed since the last call; with hurry, what nobody needs now. */
 void private_all_sweep(struct db_privates *all, bool hurry);
 
-/* A transaction on the newest state.  ERR_BUSY: there is none now, or no memory. */
+/* A transaction on the newest state.  Its memory is added to *owner, which those of one user share: they
+ * may take three quarters of all.  ERR_BUSY: there is no state now, or no memory. */
 MUST_USE enum err private_begin(struct db_private **out, struct db_privates *all,
-                                struct db_reader *r, struct why *why);
+                                struct db_reader *r, _Atomic uint64_t *owner,
+                                struct why *why);
 void private_end(struct db_private *p); /* NULL is allowed */
 
 struct private_run {
     struct db_reader *reader;
     const struct db_stop *stop;
-    uint64_t timeout_ns;         /* the client's; 0 = none */
-    uint64_t max_steps;          /* as in db_context */
+    uint64_t timeout_ns; /* the client's; 0 = none */
+    uint64_t began_ns;   /* the time counts from here; 0: from now, and it is set */
+    uint64_t max_steps;  /* as in db_context */
     struct program_ids *chooser; /* of the ids of new rows; may be NULL */
     struct row_sink *sink;
 

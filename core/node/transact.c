@@ -22,6 +22,7 @@ static struct transactions_now transact_now(struct node *n)
     return (struct transactions_now){.term = atomic_load(&n->is_leader) ? term : 0,
                                      .ms = node_now_ms(n),
                                      .time_ns = time_ns,
+                                     .cluster = (uint32_t)atomic_load(&n->cluster_id),
                                      .tells_ids = atomic_load(&n->tx.tells_ids)};
 }
 

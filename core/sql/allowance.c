@@ -87,7 +87,21 @@ static int64_t allowance_in_steps(const struct db_allowance *a, int64_t bytes)
 static void allowance_set_granted(struct db_allowance *a, int64_t bytes)
 {
     atomic_fetch_add(&a->all->memory_used, (uint64_t)(bytes - a->granted));
+    if (a->owner) atomic_fetch_add(a->owner, (uint64_t)(bytes - a->granted));
     a->granted = bytes;
+}
+
+void allowance_own(struct db_allowance *a, _Atomic uint64_t *owner)
+{
+    if (a->owner) atomic_fetch_sub(a->owner, (uint64_t)a->granted);
+    a->owner = owner;
+    if (a->owner) atomic_fetch_add(a->owner, (uint64_t)a->granted);
+}
+
+static bool allowance_owner_may_have(const struct db_allowance *a, uint64_t bytes)
+{
+    return !a->owner || atomic_load(a->owner) + bytes - (uint64_t)a->granted <=
+                            (SHARES - 1) * a->all->memory;
 }
 
 /* Let used grow to bytes, which is more than was granted. */
@@ -102,7 +116,8 @@ static bool allowance_grant(struct db_allowance *a, int64_t bytes)
     }
     used = atomic_load(&a->all->memory_used) + want - (uint64_t)a->granted;
     left = used < SHARES * most ? SHARES * most - used : 0;
-    if (most > 0 && a->began_ns && want > left && (uint64_t)bytes > own) {
+    if (most > 0 && a->began_ns &&
+        ((want > left && (uint64_t)bytes > own) || !allowance_owner_may_have(a, want))) {
         a->over = DB_OVER_ALL_MEMORY;
         return false;
     }
@@ -355,6 +370,12 @@ void allowance_begin(struct db_allowance *a, const struct db_stop *stop,
     if (!a->timeout) timeout_ns = most;
     a->deadline_ns = timeout_ns ? a->began_ns + timeout_ns : 0;
     a->over = DB_OVER_NOT;
+}
+
+void allowance_began(struct db_allowance *a, uint64_t began_ns)
+{
+    if (a->deadline_ns) a->deadline_ns -= a->began_ns - began_ns;
+    a->began_ns = began_ns;
 }
 
 /* Under the lock, as the next two. */

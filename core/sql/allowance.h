@@ -71,9 +71,11 @@ struct db_allowance {
     struct list link; /* in all->readers */
     int64_t used;     /* memory, by the connection and what it runs */
     int64_t granted;  /* of all->memory_used; used may grow up to this without asking */
-    int64_t ceiling;  /* of used, also where there are no other limits; 0: none */
-    uint32_t pieces;  /* allocated so far */
-    uint64_t worked;  /* bytes gone through since the latest look at the time */
+    _Atomic uint64_t
+        *owner;      /* granted counts there, too, with others of its user; or NULL */
+    int64_t ceiling; /* of used, also where there are no other limits; 0: none */
+    uint32_t pieces; /* allocated so far */
+    uint64_t worked; /* bytes gone through since the latest look at the time */
     struct sqlite3 *sqlite; /* borrowed: the connection, to interrupt; or NULL */
     uint64_t files;         /* bytes in temporary files */
     uint64_t counted;       /* of them, in all->files_used */
@@ -127,8 +129,12 @@ struct db_allowance *allowance_here(void);
 /* A request begins, with its db_timeout (0 = none); it ends. */
 void allowance_begin(struct db_allowance *a, const struct db_stop *stop,
                      uint64_t timeout_ns);
+/* After that: it is the part of a request that began earlier. */
+void allowance_began(struct db_allowance *a, uint64_t began_ns);
 void allowance_end(struct db_allowance *a);
 
+/* From now on its memory is that owner's (NULL: nobody's), who may have three times what one may. */
+void allowance_own(struct db_allowance *a, _Atomic uint64_t *owner);
 /* Memory of others than SQLite counts, too, or (negative) no more.  False: too much. */
 bool allowance_count(struct db_allowance *a, int64_t bytes);
 

@@ -49,7 +49,8 @@ enum db_verdict { /* in snapshots */
                   VERDICT_ID_TAKEN, /* a conflict, too */
                   VERDICT_TOO_LARGE,
                   VERDICT_LOST, /* somebody asked for it before it came, if it ever does */
-                  VERDICT_UNKNOWN /* the same, or it came so long ago that nobody knows */
+                  VERDICT_UNKNOWN, /* the same, or it came so long ago that nobody knows */
+                  VERDICT_OTHER /* never kept: it has ended by a COMMIT with other statements */
 };
 
 #endif

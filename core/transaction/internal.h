@@ -19,14 +19,21 @@ enum tx_state {
 
 enum tx_count { TX_BEGUN, TX_COMMITS, TX_CONFLICTS, TX_ROLLBACKS, TX_LOSSES, TX_COUNTS };
 
+struct owner { /* a user, or else an address; as long as one of his is open */
+    struct list link;
+    uint64_t key;
+    size_t n_open;
+    _Atomic uint64_t bytes;
+};
+
 struct transaction {
     struct transactions *all;
     char id[REQUEST_TX_ID + 1];
     uint64_t term;
 
     /* Under the lock. */
-    struct list link;        /* in open, */
-    bool is_over;            /* or in over */
+    struct list link;        /* in open or in over */
+    struct owner *owner;     /* NULL: it is in over */
     bool busy;               /* a request has it, and all that is below */
     struct request *waiting; /* for that, the oldest first */
     unsigned n_waiting;
@@ -57,6 +64,7 @@ struct transactions {
     struct map by_id;
     struct list open; /* the oldest first */
     struct list over; /* likewise: for a while, so that a client can be told why */
+    struct list owners;
     size_t n_open, n_over;
 };
 

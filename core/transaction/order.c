@@ -11,9 +11,11 @@
 
 /* --- names -------------------------------------------------------------------------- */
 
-void order_name(char out[REQUEST_TX_MAX], const char *id, uint64_t base, uint64_t number)
+void order_name(char out[REQUEST_TX_MAX], const char *id, uint64_t base, uint32_t cluster,
+                uint64_t number)
 {
-    snprintf(out, REQUEST_TX_MAX, "%.32s-%" PRIu64 ".%" PRIu64, id, base, number);
+    snprintf(out, REQUEST_TX_MAX, "%.32s-%" PRIu64 "-%" PRIu32 ".%" PRIu64, id, base,
+             cluster, number);
 }
 
 /* That sign, and a number behind it. */
@@ -35,7 +37,9 @@ static bool order_read_name(struct order *o, const char *name)
     memcpy(o->id, name, REQUEST_TX_ID);
     name += REQUEST_TX_ID;
     if (o->opens) return *name == '\0';
-    if (!order_take_number(&name, '-', &o->base)) return false;
+    if (!order_take_number(&name, '-', &o->base) ||
+        !order_take_number(&name, '-', &o->cluster))
+        return false;
     o->numbered = order_take_number(&name, '.', &o->number);
     return *name == '\0';
 }

@@ -3,8 +3,8 @@
  * order: what a request with ?tx asks for [http-api#transactions-of-several-requests]: which transaction it means, and
  * whether it begins or ends it.  Pure; any thread.
  *
- * A name is ID-BASE.NUMBER: 32 hex digits of chance, the last entry that the transaction sees, and
- * how many answers there have been.  Clients take it as it is, or leave out ".NUMBER".
+ * A name is ID-BASE-CLUSTER.NUMBER: 32 hex digits of chance, the last entry that the transaction sees,
+ * a part of the number of its cluster, and how many answers there have been.  Clients take it as it is, or leave out ".NUMBER".
  */
 #ifndef CORE_TRANSACTION_ORDER_H
 #define CORE_TRANSACTION_ORDER_H
@@ -17,7 +17,7 @@ enum order_end { ORDER_GOES_ON, ORDER_COMMIT, ORDER_ROLLBACK };
 
 struct order {
     char id[REQUEST_TX_ID + 1]; /* "": it opens, and has not chosen one */
-    uint64_t base, number;
+    uint64_t base, cluster, number;
     bool opens, numbered;
     bool begins; /* its first statement is BEGIN */
     enum order_end end;
@@ -31,6 +31,7 @@ struct order {
 MUST_USE enum err order_read(struct order *out, const Rqlite__QueryRequest *q,
                              const struct db_request *req, struct why *why);
 
-void order_name(char out[REQUEST_TX_MAX], const char *id, uint64_t base, uint64_t number);
+void order_name(char out[REQUEST_TX_MAX], const char *id, uint64_t base, uint32_t cluster,
+                uint64_t number);
 
 #endif

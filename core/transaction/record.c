@@ -55,6 +55,7 @@ struct blob *record_entry(const struct buf *record, uint64_t settings,
     m.base_index = o->base;
     m.asks = record == NULL;
     m.begins = o->begins;
+    m.print = o->n > 0 ? o->print | 1 : 0;
     m.settings = o->opens ? 0 : settings;
     if (record && o->n > 0) {
         m.statements = q->statements + o->first;

@@ -64,6 +64,12 @@ static enum err serve_explain(enum db_verdict verdict, struct why *why)
                        ORDER_LOST
                        "nothing of it was done, and this leader does not have it; "
                        "run it again from its beginning");
+    case VERDICT_OTHER:
+        return why_set(
+            why, ERR_CONFLICT,
+            "the transaction has gone on: it has ended by a COMMIT with other "
+            "statements, "
+            "and these were not run; send COMMIT alone to hear what became of it");
     case VERDICT_UNKNOWN: break;
     }
     return why_set(
@@ -146,6 +152,7 @@ static enum err serve_own_step(struct visit *v, const char *sql)
 
     m.sql = (char *)(uintptr_t)sql;
     v->run.sink = NULL;
+    v->run.began_ns = 0; /* also when the request's time is over */
     e = serve_step(v, &m, &in, 0);
     v->run.sink = sink;
     if (!e && v->run.failed) e = why_set(v->why, ERR_ABORTED, "%s has failed", sql);
@@ -232,6 +239,10 @@ static enum err serve_wants_entry(struct visit *v, bool *yes)
 
     *yes = false;
     if (v->o.end != ORDER_COMMIT) return ERR_OK;
+    if (private_has_written(v->t->db) && (v->o.how & HOW_READS_ONLY))
+        return why_set(
+            v->why, ERR_INVALID,
+            "the transaction has written: send its COMMIT to /db/execute or /db/request");
     if (private_has_written(v->t->db)) {
         *yes = v->o.n > 0 || !private_owes_keys(v->t->db);
         return ERR_OK;
@@ -280,7 +291,8 @@ static enum err serve_visit(struct visit *v, bool *entry)
     struct transaction *t = v->t;
     enum err e = ERR_OK;
 
-    *entry = t->state == TX_SENT && v->o.end == ORDER_COMMIT;
+    *entry =
+        t->state == TX_SENT && v->o.end == ORDER_COMMIT && !(v->o.how & HOW_READS_ONLY);
     table_look_at(t, v->now);
     if (*entry) return ERR_OK;
     if (serve_is_repeat(v))
@@ -295,7 +307,8 @@ static enum err serve_visit(struct visit *v, bool *entry)
             "the transaction has gone on since it had this name: give the \"tx\" of "
             "the last answer, repeat the request whose answer was lost, or ROLLBACK");
     if (!t->db) {
-        e = private_begin(&t->db, t->all->privates, v->run.reader, v->why);
+        e = private_begin(&t->db, t->all->privates, v->run.reader, &t->owner->bytes,
+                          v->why);
         if (e) return e;
         t->base = private_base(t->db);
         serve_count(t->all, TX_BEGUN);
@@ -305,16 +318,21 @@ static enum err serve_visit(struct visit *v, bool *entry)
     return e || *entry ? e : serve_and_keep(v);
 }
 
+/* The data of another cluster may be here, by a backup; what it has answered is not. */
 static void serve_unknown(struct transactions *ts, struct request_query *c,
-                          const struct order *o)
+                          const struct order *o, uint32_t cluster)
 {
-    if (o->end == ORDER_COMMIT)
-        serve_propose(ts, NULL, c, o);
-    else
+    if (o->end != ORDER_COMMIT || (o->how & HOW_READS_ONLY))
         request_fail(&c->base, ERR_ABORTED,
                      ORDER_LOST
                      "this leader does not have it: it was open on another, or "
                      "has ended long ago");
+    else if (o->cluster != cluster)
+        request_fail(&c->base, ERR_LEADERSHIP_LOST,
+                     "the transaction is of another cluster: the outcome is unknown; "
+                     "look at the data");
+    else
+        serve_propose(ts, NULL, c, o);
 }
 
 void transactions_serve(struct transactions *ts, struct request_query *c,
@@ -338,7 +356,7 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
                  table_draw(ts));
     if (!e) e = table_take(&v.t, ts, &v.o, c, now, v.why);
     if (e == ERR_NOT_FOUND)
-        serve_unknown(ts, c, &v.o);
+        serve_unknown(ts, c, &v.o, now->cluster);
     else if (e)
         c->base.settled(&c->base);
     if (!v.t) return;
@@ -349,7 +367,8 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
         serve_propose(ts, v.t, c, &v.o);
         return;
     }
-    if (!e && v.t->state == TX_OPEN) order_name(c->tx, v.t->id, v.t->base, v.t->answers);
+    if (!e && v.t->state == TX_OPEN)
+        order_name(c->tx, v.t->id, v.t->base, now->cluster, v.t->answers);
     if (e && v.t->answers == 0 && v.t->db)
         table_lose(v.t, v.why->text); /* nobody has its name */
     table_give(v.t);

@@ -30,6 +30,45 @@ uint64_t table_draw(struct transactions *ts)
     return sip_hash(ts->secret, &n, sizeof n);
 }
 
+/* --- owners; under the lock ---------------------------------------------------------- */
+
+static struct owner *table_owner_at(struct list *l)
+{
+    return LIST_ITEM(l, struct owner, link);
+}
+
+static struct owner *table_find_owner(struct transactions *ts, uint64_t key)
+{
+    for (struct list *l = ts->owners.next; l != &ts->owners; l = l->next)
+        if (table_owner_at(l)->key == key) return table_owner_at(l);
+    return NULL;
+}
+
+/* It counts as open.  False: out of memory. */
+static bool table_own(struct transaction *t, uint64_t key)
+{
+    t->owner = table_find_owner(t->all, key);
+    if (!t->owner) {
+        t->owner = calloc(1, sizeof *t->owner);
+        if (!t->owner) return false;
+        t->owner->key = key;
+        list_push_back(&t->all->owners, &t->owner->link);
+    }
+    t->owner->n_open++;
+    t->all->n_open++;
+    return true;
+}
+
+static void table_disown(struct transaction *t)
+{
+    t->all->n_open--;
+    if (--t->owner->n_open == 0) {
+        list_remove(&t->owner->link);
+        free(t->owner);
+    }
+    t->owner = NULL;
+}
+
 /* --- ends --------------------------------------------------------------------------- */
 
 void table_end(struct transaction *t, enum tx_state state)
@@ -75,6 +114,7 @@ static void table_forget(struct transaction *t)
     (void)map_remove(&t->all->by_id, t->id, REQUEST_TX_ID);
     list_remove(&t->link);
     table_end(t, TX_ENDED);
+    if (t->owner) table_disown(t);
     blob_unref(t->answer);
     free(t->lost);
     free(t);
@@ -91,9 +131,8 @@ static void table_move_over(struct transaction *t)
     }
     list_remove(&t->link);
     list_push_back(&ts->over, &t->link);
-    if (t->is_over) return;
-    t->is_over = true;
-    ts->n_open--;
+    if (!t->owner) return;
+    table_disown(t);
     ts->n_over++;
     while (ts->n_over > OVER_MAX && !table_at(ts->over.next)->busy) {
         table_forget(table_at(ts->over.next));
@@ -114,7 +153,6 @@ void table_give(struct transaction *t)
     if (t->state != TX_OPEN) {
         table_move_over(t);
     } else if (!t->db) {
-        ts->n_open--;
         table_forget(t);
     }
     pthread_mutex_unlock(&ts->lock);
@@ -138,53 +176,69 @@ static void table_push_out(struct transaction *t, const char *why)
     pthread_mutex_lock(&ts->lock);
 }
 
-/* The oldest of a user who has more than half of all, if that is not the one who asks. */
-static struct transaction *table_oldest_of_greedy(struct transactions *ts,
-                                                  const char *asks)
+static uint64_t table_count_of(const struct owner *o)
 {
-    const char *user = NULL;
-    struct transaction *oldest = NULL;
-    size_t n = 0;
-
-    for (struct list *l = ts->open.next; l != &ts->open;
-         l = l->next) { /* Boyer and Moore's vote */
-        if (n == 0) user = table_at(l)->user;
-        n = strcmp(table_at(l)->user, user) == 0 ? n + 1 : n - 1;
-    }
-    if (n == 0 || strcmp(user, asks) == 0) return NULL;
-    n = 0;
-    for (struct list *l = ts->open.prev; l != &ts->open; l = l->prev) {
-        if (strcmp(table_at(l)->user, user) != 0) continue;
-        n++;
-        if (!table_at(l)->busy) oldest = table_at(l);
-    }
-    return n > ts->n_open / 2 && n > 1 ? oldest : NULL;
+    return o->n_open;
 }
 
-/* The oldest of those that rest and take no less than the average of them. */
-static struct transaction *table_oldest_of_large(struct transactions *ts)
+static uint64_t table_bytes_of(const struct owner *o)
 {
-    uint64_t bytes = 0, n = 0;
+    return atomic_load(&o->bytes);
+}
 
-    for (struct list *l = ts->open.next; l != &ts->open; l = l->next)
-        if (!table_at(l)->busy) bytes += private_bytes(table_at(l)->db), n++;
-    for (struct list *l = ts->open.next; l != &ts->open; l = l->next)
-        if (!table_at(l)->busy && private_bytes(table_at(l)->db) * n >= bytes)
-            return table_at(l);
+/* Under the lock, as the next.  NULL: none is open. */
+static struct owner *table_greatest(struct transactions *ts,
+                                    uint64_t (*share)(const struct owner *))
+{
+    struct owner *most = NULL;
+
+    for (struct list *l = ts->owners.next; l != &ts->owners; l = l->next)
+        if (!most || share(table_owner_at(l)) > share(most)) most = table_owner_at(l);
+    return most;
+}
+
+/* Of those of his that rest, and take at least so much. */
+static struct transaction *table_oldest_of(struct transactions *ts, const struct owner *o,
+                                           uint64_t bytes)
+{
+    for (struct list *l = ts->open.next; l != &ts->open; l = l->next) {
+        struct transaction *t = table_at(l);
+
+        if (t->owner == o && !t->busy && private_bytes(t->db) >= bytes) return t;
+    }
     return NULL;
+}
+
+/* Under the lock, which may be left meanwhile.  Nobody loses one for somebody who has as many. */
+static void table_make_place(struct transactions *ts, uint64_t key)
+{
+    const struct owner *mine = table_find_owner(ts, key),
+                       *most = table_greatest(ts, table_count_of);
+    struct transaction *t = most->n_open > (mine ? mine->n_open : 0) + 1
+                                ? table_oldest_of(ts, most, 0)
+                                : NULL;
+
+    if (t)
+        table_push_out(t,
+                       "its user had the most of -tx-max-open, and another needed one");
 }
 
 static bool table_lacks_memory(const struct transactions *ts)
 {
-    return private_all_bytes(ts->privates) > ts->o.max_memory / 4 * 3;
+    return private_all_bytes(ts->privates) > ts->o.max_memory / 8 * 5;
 }
 
+/* Only who has the most loses some, and not those that are small beside his others. */
 static void table_make_room(struct transactions *ts)
 {
     while (table_lacks_memory(ts)) {
+        struct transaction *t = NULL;
+
         private_all_sweep(ts->privates, true);
         pthread_mutex_lock(&ts->lock);
-        struct transaction *t = table_lacks_memory(ts) ? table_oldest_of_large(ts) : NULL;
+        const struct owner *most = table_greatest(ts, table_bytes_of);
+        if (most && table_lacks_memory(ts))
+            t = table_oldest_of(ts, most, table_bytes_of(most) / most->n_open);
         if (t)
             table_push_out(t,
                            "it is too old: newer ones needed its part of -tx-max-memory");
@@ -214,7 +268,7 @@ void transactions_sweep(struct transactions *ts, const struct transactions_now *
 
 /* Under the lock, as the next. */
 static enum err table_add(struct transaction **out, struct transactions *ts,
-                          const char *id, const char *user,
+                          const char *id, const char *user, uint64_t key,
                           const struct transactions_now *now, struct why *why)
 {
     struct transaction *t;
@@ -236,7 +290,10 @@ static enum err table_add(struct transaction **out, struct transactions *ts,
     ids_init(&t->ids, &ts->ids);
     buf_init(&t->record, 0);
     list_push_back(&ts->open, &t->link);
-    ts->n_open++;
+    if (!table_own(t, key)) {
+        table_forget(t);
+        return why_set(why, ERR_NOMEM, "out of memory");
+    }
     *out = t;
     return ERR_OK;
 }
@@ -261,19 +318,17 @@ enum err table_take(struct transaction **out, struct transactions *ts,
                     const struct transactions_now *now, struct why *why)
 {
     const char *user = c->base.user ? c->base.user : "";
+    uint64_t key = c->from ? c->from : sip_hash(ts->secret + 1, user, strlen(user));
     struct transaction *t;
     enum err e = ERR_OK;
 
     *out = NULL;
     if (o->end == ORDER_GOES_ON) table_make_room(ts);
     pthread_mutex_lock(&ts->lock);
-    if (o->opens && ts->n_open >= ts->o.max_open &&
-        (t = table_oldest_of_greedy(ts, user)))
-        table_push_out(
-            t, "its user had more than half of -tx-max-open, and another needed one");
+    if (o->opens && ts->n_open >= ts->o.max_open) table_make_place(ts, key);
     t = map_get(&ts->by_id, o->id, REQUEST_TX_ID);
     if (!t && o->opens) {
-        e = table_add(out, ts, o->id, user, now, why);
+        e = table_add(out, ts, o->id, user, key, now, why);
     } else if (!t) {
         e = ERR_NOT_FOUND;
     } else if (strcmp(t->user, user) != 0) {
@@ -306,6 +361,7 @@ enum err transactions_new(struct transactions **out, const struct transactions_o
     map_init(&ts->by_id, rand_entropy());
     list_init(&ts->open);
     list_init(&ts->over);
+    list_init(&ts->owners);
     ts->privates = private_all_new(o->db, ts->o.max_memory);
     return ts->privates ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
 }

@@ -34,6 +34,7 @@ struct transactions_now {
     uint64_t term;    /* in which this node leads; 0: it does not */
     uint64_t ms;      /* node_now_ms() */
     uint64_t time_ns; /* as an entry would have it */
+    uint32_t cluster; /* a part of its number */
     bool tells_ids;   /* every member can give rows the ids that were told */
 };
 

@@ -95,6 +95,7 @@ void api_transact(struct http_exchange *x, const struct params *p,
     a->c.query.request->tx_opens = opens;
     a->c.query.request->tx_writes = writes;
     a->c.query.request->rows = rows;
+    a->c.query.from = x->thread->gateway->options.auth ? 0 : x->from;
     a->c.base.once = true;
     api_submit(a, REQUEST_TRANSACT);
 }

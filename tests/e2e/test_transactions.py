@@ -1,4 +1,5 @@
 """Transactions of several requests [http-api#transactions-of-several-requests]."""
+import http.client
 import json
 import os
 import threading
@@ -236,6 +237,8 @@ def test_errors_leave_it_open(db):
     for sql in ("CREATE TEMP TABLE x(a)", "CREATE TABLE temp.x(a)", "CREATE TEMP TRIGGER x AFTER DELETE ON t BEGIN SELECT 1; END",
                 "CREATE VIRTUAL TABLE temp.x USING fts5(a)", "ATTACH ':memory:' AS m", "PRAGMA recursive_triggers=1"):
         assert "not authorized" in tx.error(sql), sql
+    assert [r["error"] for r in tx.send(FOR_EVER, "SELECT 1", params="&db_timeout=10ms").results] == ["query timeout"] * 2
+    tx.refused(400, "the transaction has written", "COMMIT", path="query")
     assert "within a transaction" in tx.error("VACUUM")
     for statements in ["COMMIT", "DELETE FROM t"], ["DELETE FROM t; COMMIT"], ["ROLLBACK; DELETE FROM t"]:
         assert "has to be the last statement" in tx.refused(400, "", *statements)
@@ -256,7 +259,7 @@ def test_no_statement_runs_outside_of_one_that_is_lost(db, sql, params, why):
     tx.refused(409, "transaction lost: " + why, "DELETE FROM t")
     tx.refused(409, "transaction lost: " + why, "DELETE FROM t", "COMMIT")
     assert tx.run("ROLLBACK") == [{}]
-    for tx.name in "nonsense", "0" * 32 + "-1.1", "0" * 32 + "-" + "9" * 30:
+    for tx.name in "nonsense", "0" * 32 + tx.name[32:], "0" * 32 + "-" + "9" * 30:
         tx.refused(409, "transaction lost", "DELETE FROM t")
         tx.refused(409, "transaction lost", "DELETE FROM t", "COMMIT")
     assert db.one("SELECT count(*) FROM t") == 2
@@ -292,6 +295,32 @@ def test_memory_is_bounded(node):
     many[-1].commit()
 
 
+def test_who_takes_much_loses_his_own(node):
+    node.start("-tx-max-memory", str(16 << 20), "-tx-max-open", "12").execute(TABLE)
+    modest = begin(node, ["SELECT length(?)", "x" * 1500000])
+    other = http.client.HTTPConnection("127.0.0.1", node.http, source_address=("127.0.0.2", 0))
+    for size in [1000000] * 12 + [1] * 12:
+        Tx(node, connection=other).send(["SELECT length(?)", "x" * size])
+    other.close()
+    assert figures(node)["open"] == 12 and figures(node)["lost"] > 0
+    begin(node).commit()
+    modest.commit()
+
+
+def test_a_repeated_commit_says_what_is_so(db, make_node):
+    many = COUNT % 20000 + "INSERT INTO t(v) SELECT i FROM n RETURNING id"
+    undone, done = begin(db), begin(db)
+    assert "UNIQUE" in undone.error(many, "INSERT INTO t VALUES(1, 0)", "COMMIT")
+    assert "was rolled back" in undone.send(many, "INSERT INTO t VALUES(1, 0)", "COMMIT").json["error"]
+    done.commit(many)
+    assert "was committed" in done.send(many, "COMMIT").json["error"]
+    done.refused(422, "the transaction has gone on", "DELETE FROM t", "COMMIT")
+    done.commit()
+    done.node = make_node().start()
+    assert "the outcome is unknown" in done.send("COMMIT").json["error"]
+    assert db.one("SELECT count(*) FROM t") == 20002
+
+
 def test_users_keep_to_their_rights_and_their_own(cluster, directory):
     users = os.path.join(directory, "users.json")
     with open(users, "w", encoding="ascii") as f:
@@ -311,7 +340,11 @@ def test_users_keep_to_their_rights_and_their_own(cluster, directory):
     greedy = [begin(node, **a) for _ in range(3)]
     assert Tx(node, **a).refused(503, "too many open transactions", "BEGIN")
     assert Tx(node, **q).run("SELECT v FROM t", path="query")[0]["values"] == [[1]]
-    greedy[0].refused(409, "transaction lost: its user had more than half")
+    greedy[0].refused(409, "transaction lost: its user had the most")
+    last = cluster.leader().get("/status").json["store"]["raft"]["last_log_index"]
+    reader.name = "0" * 32 + writer.name[32:]
+    reader.refused(409, "transaction lost", "COMMIT", path="query")
+    assert cluster.leader().get("/status").json["store"]["raft"]["last_log_index"] == last
 
 
 def test_through_any_node_and_beyond_its_leader(brisk, cluster):

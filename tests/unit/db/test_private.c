@@ -131,7 +131,8 @@ static void step(struct fixture *f, struct open *t)
     struct why why = {0};
 
     if (!t->db)
-        assert_int_equal(private_begin(&t->db, f->privates, f->reader, &why), ERR_OK);
+        assert_int_equal(private_begin(&t->db, f->privates, f->reader, NULL, &why),
+                         ERR_OK);
     t->stmts[t->n] = any(f);
     t->steps[t->n] = (struct db_step){.how = HOW_ROWS, .seed = rand_u64(&f->rand)};
     if (private_run(t->db, &t->stmts[t->n], &t->steps[t->n], &run, &why) == ERR_OK) {
