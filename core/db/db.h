@@ -46,6 +46,7 @@ struct db_request {
     bool no_keys;         /* foreign keys are not enforced in it, as in a dump */
     bool script;          /* of db_apply_script() */
     bool reads_only;      /* write path: what would write fails, as on the read path */
+    bool whole; /* write path: nothing stays of DML that fails, whatever OR FAIL says */
     /* It is the COMMIT of a transaction of several requests, and has transaction set; or NULL. */
     const struct db_told *told;
     uint64_t max_steps;  /* write path: the client's limit of VM steps; 0 = none */
@@ -60,6 +61,7 @@ static inline struct db_request db_request_by(unsigned how)
                                .noparse = how & HOW_NOPARSE,
                                .qualify_columns = how & HOW_QUALIFY,
                                .limited = how & HOW_LIMITED,
+                               .whole = how & HOW_WHOLE,
                                .reads_only = how & HOW_READS_ONLY};
 }
 

@@ -800,7 +800,7 @@ static bool exec_run_piece(struct run *r, struct db_prep *p, const struct db_bin
         if (!plain)
             db_effect_text(r->d, sqlite3_sql(p->handle), strlen(sqlite3_sql(p->handle)));
 
-        if (!r->fatal && (p->flags & PREP_LOOK_AFTER))
+        if (!r->fatal && (p->flags & (PREP_LOOK_AFTER | (r->req->whole ? PREP_DML : 0))))
             exec_run_behind_savepoint(r, p, rows, last);
         else if (!r->fatal)
             exec_run_prepared(r, p, rows, last);

@@ -159,7 +159,8 @@ static enum err serve_own_step(struct visit *v, const char *sql)
     return e;
 }
 
-/* With ?transaction they stand or fall together.  One statement does so by itself. */
+/* With ?transaction they stand or fall together.  One statement needs no SAVEPOINT of SQL for that, with
+ * which its entry could share no transaction with others. */
 static bool serve_needs_savepoint(const struct visit *v)
 {
     return v->req->transaction && v->o.end == ORDER_GOES_ON &&
@@ -172,10 +173,11 @@ static enum err serve_statements(struct visit *v)
     bool savepoint = serve_needs_savepoint(v), stopped = false;
     bool stops =
         v->o.end == ORDER_COMMIT || (v->req->transaction && !(v->o.how & HOW_READS_ONLY));
+    unsigned how = v->o.how | (stops && !savepoint ? HOW_WHOLE : 0u);
     enum err e = savepoint ? serve_own_step(v, "SAVEPOINT rqlite_request") : ERR_OK;
 
     for (size_t i = v->o.first; i < v->o.first + v->o.n && !e && !stopped; i++) {
-        e = serve_step(v, v->c->request->statements[i], &v->req->stmts[i], v->o.how);
+        e = serve_step(v, v->c->request->statements[i], &v->req->stmts[i], how);
         stopped = stops && v->run.failed;
     }
     if (!e && savepoint && stopped) e = serve_own_step(v, "ROLLBACK TO rqlite_request");

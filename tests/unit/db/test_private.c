@@ -134,7 +134,8 @@ static void step(struct fixture *f, struct open *t)
         assert_int_equal(private_begin(&t->db, f->privates, f->reader, NULL, &why),
                          ERR_OK);
     t->stmts[t->n] = any(f);
-    t->steps[t->n] = (struct db_step){.how = HOW_ROWS, .seed = rand_u64(&f->rand)};
+    t->steps[t->n] = (struct db_step){.how = HOW_ROWS | (t->n % 2 ? HOW_WHOLE : 0u),
+                                      .seed = rand_u64(&f->rand)};
     if (private_run(t->db, &t->stmts[t->n], &t->steps[t->n], &run, &why) == ERR_OK) {
         t->n += run.counts;
         return;
