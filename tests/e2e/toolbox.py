@@ -3,6 +3,7 @@
 A test whose tools cannot be had (no toolchain, no registry) is skipped with a message.
 """
 import fcntl
+import glob
 import os
 import shutil
 import subprocess
@@ -46,6 +47,14 @@ def python_with(name, *requirements):
         _run([os.path.join(directory, "bin", "python"), "-m", "pip", "install", "-q", "--disable-pip-version-check",
               *requirements], "PyPI")
     return os.path.join(_once(name, make), "bin", "python")
+
+
+def python_source(name, python, requirement):
+    """The archive of a package's sources on PyPI, fetched by the pip of an interpreter from python_with()."""
+    def make(directory):
+        _run([python, "-m", "pip", "download", "-q", "--disable-pip-version-check", "--no-deps", "--no-binary",
+              requirement.partition("==")[0], "-d", directory, requirement], "PyPI")
+    return glob.glob(os.path.join(_once(name, make), "*.tar.gz"))[0]
 
 
 def go_program(name, source):

@@ -1,0 +1,225 @@
+# SPDX-License-Identifier: MIT
+"""pyrqlite with transactions: a DB-API module whose commit() and rollback() do what they say.
+
+The first statement opens a transaction, and each request carries the name that the last answer gave
+[http-api#transactions].  The number in that name makes it harmless that pyrqlite sends requests again by itself.
+"""
+import http.client
+import json
+import random
+import re
+import time
+
+from pyrqlite import connections, cursors
+from pyrqlite.dbapi2 import *  # the rest of a DB-API module is pyrqlite's
+from pyrqlite.exceptions import IntegrityError, OperationalError
+
+_JSON = {"Content-Type": "application/json"}
+_COMMENT = re.compile(r"--[^\n]*|/\*.*?(?:\*/|$)", re.S)
+_CONTROL = re.compile(r"[\s;]*(BEGIN|COMMIT|END|ROLLBACK)\b(?!.*\bTO\b)[^;]*[\s;]*", re.I | re.S)
+
+
+class TryAgain(OperationalError):
+    """Nothing of the transaction was done.  Run all of it again, its reads too."""
+
+
+class TransactionConflict(TryAgain):
+    """What it has read or written was changed by another before its COMMIT."""
+
+
+class TransactionLost(TryAgain):
+    """Its leader has gone or cannot be reached, or it has idled too long."""
+
+
+class CommitUnknown(OperationalError):
+    """It may have been committed.  commit_again(name), on a connection to any node, tells."""
+
+    def __init__(self, text, name=None):
+        super().__init__(text)
+        self.name = name
+
+
+class _NoAnswer(OperationalError):
+    """The cluster has not said what became of a request."""
+
+
+class _Ended(OperationalError):
+    """The transaction is gone, and would meet the same end if it were run again."""
+
+
+def _refusal(status, text):
+    if text.startswith("transaction conflict"):
+        return TransactionConflict(text)
+    if text.startswith(("transaction too large", "transaction lost: a statement has rolled it back")):
+        return _Ended(text)
+    if text.startswith("transaction lost"):
+        return TransactionLost(text)
+    return (_NoAnswer if status in (502, 503, 504) else OperationalError)("HTTP %d: %s" % (status, text))
+
+
+def _raise_first_error(answer):
+    for result in answer.get("results", ()):
+        if "error" in result:
+            raise (IntegrityError if "constraint failed" in result["error"] else OperationalError)(result["error"])
+
+
+class Cursor(cursors.Cursor):
+    def execute(self, operation, *args, **more):
+        control = _CONTROL.fullmatch(_COMMENT.sub(" ", operation))
+        if not control:
+            return super().execute(operation, *args, **more)
+        db = self.connection
+        {"BEGIN": db.begin, "COMMIT": db.commit, "END": db.commit, "ROLLBACK": db.rollback}[control[1].upper()]()
+        self.description, self.rowcount, self.rownumber, self._rows = None, -1, 0, []
+        return self
+
+    def _request(self, method, uri, body=None, headers=None):
+        if body == "[]":  # executemany() without rows
+            return {"results": []}
+        answer = self.connection._run(method, uri, body, headers or {})
+        _raise_first_error(answer)  # pyrqlite's executemany() would only log it
+        return answer
+
+
+class Connection(connections.Connection):
+    """Takes pyrqlite's arguments, and two more.
+
+    autocommit: each statement stands alone, unless begin() was called.
+    commit_timeout: for so many seconds a COMMIT that got no answer is sent again.
+    """
+
+    _name = None  # what the next request carries; "new" until the first answer; None outside of a transaction
+    _failure = None  # why the transaction cannot go on
+    _wrote = False
+
+    def __init__(self, *args, autocommit=False, commit_timeout=30.0, **more):
+        super().__init__(*args, **more)
+        self.autocommit, self.commit_timeout = autocommit, commit_timeout
+
+    @property
+    def in_transaction(self):
+        return self._name is not None
+
+    def cursor(self, factory=Cursor):
+        return super().cursor(factory)
+
+    def begin(self):
+        if self.in_transaction:
+            raise OperationalError("cannot start a transaction within a transaction")
+        self._name = "new"
+
+    def commit(self):
+        """Ends the transaction also when it raises: SQLAlchemy gives such a connection to the next user as it is."""
+        try:
+            if self._failure:
+                raise self._failure
+            if self._name not in (None, "new"):
+                answer = self._commit_until_answered()
+                self._name = answer.get("tx")  # a deferred foreign key leaves it open
+                _raise_first_error(answer)
+        except (TryAgain, CommitUnknown):
+            if not self._failure:
+                self._name = None  # it is gone, or may yet be committed
+            raise
+        finally:
+            self.rollback()
+
+    def commit_again(self, name):
+        """After a CommitUnknown: returns if that transaction is committed, and raises as commit() does."""
+        self.begin()
+        self._name, self._wrote = name, True
+        self.commit()
+
+    def rollback(self):
+        """Never fails: what the cluster does not hear of, it drops after -tx-idle-timeout."""
+        try:
+            if self._name not in (None, "new"):
+                self._end("ROLLBACK", self._name.rpartition(".")[0])  # the number may be behind
+        except OperationalError:
+            pass
+        finally:
+            self._name, self._failure, self._wrote = None, None, False
+
+    def close(self):
+        self.rollback()
+        super().close()
+
+    def ping(self, reconnect=True):
+        """Opens no transaction, and does not disturb one."""
+        self._ask("GET", "/db/query?q=SELECT+1", None, {})
+
+    def _ask(self, method, uri, body, headers):
+        try:
+            response = self._fetch_response(method, uri, body=body, headers=headers)
+            text = response.read().decode("utf-8")
+        except (OSError, http.client.HTTPException) as e:
+            self._connection.close()
+            raise _NoAnswer("no answer from %s:%s: %s" % (self.host, self.port, e)) from e
+        if response.status != 200:
+            raise _refusal(response.status, text.strip())
+        answer = json.loads(text)
+        if "error" in answer:
+            raise (OperationalError if answer["error"] == "disallowed pragma" else _NoAnswer)(answer["error"])
+        return answer
+
+    def _run(self, method, uri, body, headers):
+        """Once the transaction has failed nothing is sent until it is ended: its second half must not run alone."""
+        if self._failure:
+            raise self._failure
+        if not self.in_transaction:
+            if self.autocommit:
+                return self._ask(method, uri, body, headers)
+            self.begin()
+        try:
+            answer = self._ask(method, uri, body, {**headers, "Rqlite-Tx": self._name})
+        except _NoAnswer as e:
+            self._failure = TransactionLost("transaction lost: %s" % e)
+            raise self._failure from e
+        except (TryAgain, _Ended) as e:
+            self._failure = e
+            raise
+        except OperationalError:  # refused, and so the transaction is as it was
+            raise
+        except BaseException:  # as KeyboardInterrupt: nobody knows whether the statement has run
+            self._connection.close()
+            self._failure = _Ended("transaction lost: a statement was interrupted")
+            raise
+        if "tx" not in answer:
+            self._failure = _Ended("the server knows no transactions, and has run the statement by itself")
+            raise self._failure
+        self._name = answer["tx"]
+        self._wrote |= method == "POST"
+        return answer
+
+    def _end(self, word, name):
+        """One that has only read ends by a query, which is all that its user may be permitted."""
+        if self._wrote:
+            return self._ask("POST", "/db/execute", json.dumps([word]), {**_JSON, "Rqlite-Tx": name})
+        return self._ask("GET", "/db/query?q=" + word, None, {"Rqlite-Tx": name})
+
+    def _commit_until_answered(self):
+        deadline = time.monotonic() + self.commit_timeout
+        while True:
+            try:
+                return self._end("COMMIT", self._name)
+            except (TryAgain, _Ended):
+                raise
+            except OperationalError as e:  # no other refusal tells what became of a COMMIT that was sent before
+                if not isinstance(e, _NoAnswer) or time.monotonic() >= deadline:
+                    raise CommitUnknown("transaction %s may have been committed: %s" % (self._name, e), self._name) from e
+            time.sleep(0.1)
+
+
+connect = Connection
+
+
+def retry(work, attempts=10):
+    """What work() returns.  It runs one whole transaction, and is called again after a TryAgain, also SQLAlchemy's."""
+    for attempt in range(attempts - 1):
+        try:
+            return work()
+        except Exception as e:  # pylint: disable=broad-except
+            if not isinstance(getattr(e, "orig", e), TryAgain):
+                raise
+        time.sleep(random.uniform(0, min(2.0, 0.02 * 2 ** attempt)))  # at random, or the same two meet again
+    return work()

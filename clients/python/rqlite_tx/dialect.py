@@ -1,0 +1,39 @@
+# SPDX-License-Identifier: MIT
+"""sqlalchemy-rqlite over rqlite_tx: the URL rqlite+tx://host:4001/."""
+from sqlalchemy import pool, util
+from sqlalchemy.dialects import registry
+from sqlalchemy_rqlite.pyrqlite import SQLiteDialect_rqlite
+
+import rqlite_tx
+
+
+class Dialect(SQLiteDialect_rqlite):
+    driver = "tx"
+    supports_statement_cache = True
+
+    @classmethod
+    def import_dbapi(cls):
+        return rqlite_tx
+
+    @classmethod
+    def get_pool_class(cls, url):
+        """With sqlalchemy-rqlite's, all sessions of a thread would share one connection, and so one transaction."""
+        return pool.QueuePool
+
+    def create_connect_args(self, url):
+        args, options = super().create_connect_args(url)
+        util.coerce_kw_type(options, "commit_timeout", float)
+        return args, dict(options, port=url.port or 4001)
+
+    def get_isolation_level_values(self, dbapi_connection):
+        return ["SERIALIZABLE", "AUTOCOMMIT"]
+
+    def get_isolation_level(self, dbapi_connection):
+        return "AUTOCOMMIT" if dbapi_connection.autocommit else "SERIALIZABLE"
+
+    def set_isolation_level(self, dbapi_connection, level):
+        dbapi_connection.autocommit = level == "AUTOCOMMIT"
+
+
+# For those who have copied the package; pip makes it known by pyproject.toml.
+registry.register("rqlite.tx", __name__, "Dialect")

@@ -1,0 +1,205 @@
+"""Sessions of SQLAlchemy and connections of pyrqlite, through clients/python.  For test_clients.py:
+
+    with_transactions.py HOST:PORT
+
+It prints "restart" and waits for a line when it wants the node started anew."""
+import sys
+
+from sqlalchemy import create_engine, exc, select, text
+from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
+
+import rqlite_tx
+import rqlite_tx.dialect
+
+HOST, PORT = sys.argv[1].split(":")
+ENGINE = create_engine("rqlite+tx://%s/" % sys.argv[1], pool_pre_ping=True)
+
+
+class Base(DeclarativeBase):
+    pass
+
+
+class Account(Base):
+    __tablename__ = "account"
+    id: Mapped[int] = mapped_column(primary_key=True)
+    name: Mapped[str] = mapped_column(unique=True)
+    balance: Mapped[int] = mapped_column(default=100)
+
+
+def connect(**more):
+    return rqlite_tx.connect(host=HOST, port=int(PORT), **more)
+
+
+def committed(column="balance"):
+    return dict(map(tuple, connect(autocommit=True).execute("SELECT name, %s FROM account" % column)))
+
+
+def ann(session):
+    return session.scalars(select(Account).filter_by(name="ann")).one()
+
+
+def raises(kind, call, *args):
+    try:
+        call(*args)
+    except (exc.DBAPIError, rqlite_tx.Error) as e:
+        e = getattr(e, "orig", e)
+        assert isinstance(e, kind), repr(e)
+        return e
+    raise AssertionError("no " + kind.__name__)
+
+
+def others_see_a_session_when_it_commits():
+    with Session(ENGINE) as s:
+        ann(s).balance = 60
+        s.add(Account(name="bob"))
+        assert s.scalar(select(Account.balance).order_by("balance")) == 60
+        assert committed() == {"ann": 100}
+        s.commit()
+    assert committed() == {"ann": 60, "bob": 100}
+
+
+def rollback_and_close_leave_nothing():
+    for end in (Session.rollback, Session.close):
+        s = Session(ENGINE)
+        s.delete(ann(s))
+        s.flush()
+        end(s)
+        s.commit()
+        assert committed() == {"ann": 100}
+
+
+def a_savepoint_undoes_only_its_part():
+    with Session(ENGINE) as s, s.begin():
+        s.add(Account(name="bob"))
+
+        def add(*names):
+            with s.begin_nested():
+                s.add_all(Account(name=name) for name in names)
+        raises(rqlite_tx.IntegrityError, add, "cid", "ann")
+        add("dee")
+    assert set(committed()) == {"ann", "bob", "dee"}
+
+
+def concurrent_sessions_keep_the_ids_they_were_told():
+    told = committed("id")
+    sessions = [Session(ENGINE) for _ in range(3)]
+    for name in range(9):
+        account = Account(name="n%d" % name)
+        sessions[name % 3].add(account)
+        sessions[name % 3].flush()
+        told[account.name] = account.id
+    for s in reversed(sessions):
+        s.commit()
+    assert committed("id") == told
+
+
+def a_conflict_does_nothing_and_retry_runs_it_again():
+    seen = []
+
+    def withdraw():
+        with Session(ENGINE) as s, s.begin():
+            account = ann(s)
+            seen.append(account.balance)
+            s.add(Account(name="saw %d" % account.balance))
+            if len(seen) <= 2:
+                with Session(ENGINE) as other, other.begin():
+                    ann(other).balance -= 1
+            account.balance -= 10
+    raises(rqlite_tx.TransactionConflict, withdraw)
+    assert committed() == {"ann": 99}
+    rqlite_tx.retry(withdraw)
+    assert seen == [100, 99, 98]
+    assert committed() == {"ann": 88, "saw 98": 100}
+
+
+def nothing_of_a_lost_transaction_runs_alone():
+    with Session(ENGINE) as s, Session(ENGINE) as committing:
+        ann(s).balance = 0
+        s.flush()
+        committing.add(Account(name="cid"))
+        committing.flush()
+        print("restart", flush=True)
+        sys.stdin.readline()
+        for _ in range(2):
+            raises(rqlite_tx.TransactionLost, s.execute, text("DELETE FROM account"))
+        raises(rqlite_tx.TransactionLost, s.commit)
+        raises(rqlite_tx.TransactionLost, committing.commit)
+        s.rollback()
+        s.add(Account(name="bob"))
+        s.commit()
+    assert committed() == {"ann": 100, "bob": 100}
+
+
+def a_refused_commit_leaves_nothing_in_the_pool():
+    db = connect(autocommit=True)
+    db.execute("CREATE TABLE card (owner REFERENCES account DEFERRABLE INITIALLY DEFERRED)")
+    with ENGINE.connect() as c:
+        raw = c.connection.dbapi_connection
+        c.execute(text("INSERT INTO card VALUES (-1)"))
+        raises(rqlite_tx.IntegrityError, c.commit)
+    assert not raw.in_transaction
+
+
+def lose_answers(db, n):
+    """The next n requests arrive, and their answers do not."""
+    fetch, left = db._fetch_response, [n]
+
+    def lossy(*args, **more):
+        response = fetch(*args, **more)
+        left[0] -= 1
+        if left[0] >= 0:
+            raise ConnectionResetError()
+        return response
+    db._fetch_response = lossy
+
+
+def an_answer_that_is_lost_does_nothing_twice():
+    db = connect()
+    withdraw = "UPDATE account SET balance = balance - 10"
+    db.execute(withdraw)
+    lose_answers(db, 1)
+    raises(rqlite_tx.TransactionLost, db.execute, withdraw)
+    db.rollback()
+    db.execute(withdraw)
+    lose_answers(db, 2)
+    db.execute("/* as db.commit() */ commit;")
+    assert committed() == {"ann": 90}
+    db.execute(withdraw)
+    db.commit_timeout = 0
+    lose_answers(db, 1)
+    unknown = raises(rqlite_tx.CommitUnknown, db.commit)
+    db.commit_again(unknown.name)
+    assert committed() == {"ann": 80}
+
+
+def executemany_is_whole_or_raises():
+    db = connect()
+    insert = "INSERT INTO account (name, balance) VALUES (?, 1)"
+    db.cursor().executemany(insert, [])
+    db.cursor().executemany(insert, [["bob"], ["cid"]])
+    raises(rqlite_tx.IntegrityError, db.cursor().executemany, insert, [["dee"], ["ann"]])
+    db.commit()
+    assert set(committed()) == {"ann", "bob", "cid"}
+
+
+def one_that_only_reads_sees_one_state():
+    db = connect()
+    assert db.execute("SELECT balance FROM account").fetchone()[0] == 100
+    connect(autocommit=True).execute("UPDATE account SET balance = 1")
+    assert db.execute("SELECT balance FROM account").fetchone()[0] == 100
+    db.commit()
+    assert db.execute("SELECT balance FROM account").fetchone()[0] == 1
+    db.close()
+
+
+if __name__ == "__main__":
+    for test in (others_see_a_session_when_it_commits, rollback_and_close_leave_nothing, a_savepoint_undoes_only_its_part,
+                 concurrent_sessions_keep_the_ids_they_were_told, a_conflict_does_nothing_and_retry_runs_it_again,
+                 nothing_of_a_lost_transaction_runs_alone, an_answer_that_is_lost_does_nothing_twice,
+                 executemany_is_whole_or_raises, one_that_only_reads_sees_one_state,
+                 a_refused_commit_leaves_nothing_in_the_pool):
+        Base.metadata.drop_all(ENGINE)
+        Base.metadata.create_all(ENGINE)
+        with Session(ENGINE) as first, first.begin():
+            first.add(Account(name="ann"))
+        test()
