@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "clients/c/internal.h"
@@ -32,6 +33,7 @@ void answer_feed(struct answer *a, const Rqlite__Results *m)
     a->message = m;
     a->at = 0;
     if (m->done) a->done = true;
+    if (m->done) snprintf(a->tx, sizeof a->tx, "%s", m->tx);
     if (m->undone) a->undone = true;
     if (m->raft_index) a->raft_index = m->raft_index;
 }

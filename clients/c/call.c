@@ -8,6 +8,8 @@ enum {
     PAUSE_MIN_MS = 10, /* before the second attempt and those after it, twice as long
                           each time */
     PAUSE_MAX_MS = 320,
+    /* So many leaders in a row do not fall under one COMMIT: nobody remembers it. */
+    UNHEARD_MAX = 8,
     /* Of a call id's second half (core/request/answers.h). */
     ID_SERIAL_SHIFT = 24,
     ID_REPEAT_SHIFT = 23,
@@ -52,6 +54,8 @@ void call_end(struct rqlite_call *c, enum rqlite_code code, bool unknown,
     error.unknown = unknown;
     c->over = true;
     c->error = error;
+    if (c->tx) transaction_on_end(c->tx, c);
+    c->tx = NULL;
     call_detach(c);
     call_wake(c);
 }
@@ -184,13 +188,45 @@ static void call_attempt_failed(struct rqlite_call *c, const struct net_result *
     call_place_later(c);
 }
 
+/* Of a transaction: the same again does no harm, on whichever node. */
+static void call_tx_attempt_failed(struct rqlite_call *c, const struct net_result *r)
+{
+    enum err e = r->why.code;
+    bool lost = !net_channel_up(c->node->channel);
+    bool again = lost || call_transient(e) ||
+                 (e == ERR_LEADERSHIP_LOST && ++c->unheard < UNHEARD_MAX);
+
+    client_set_error(&c->last, code_of(e), "%s", r->why.text);
+    if (lost && c->last.code == RQLITE_FAILED) c->last.code = RQLITE_UNREACHABLE;
+    if (e == ERR_ABORTED || (e == ERR_TOO_BIG && !r->not_run && !lost)) {
+        call_end(c, c->last.code, false, c->last.text); /* the verdict */
+        return;
+    }
+    if (c->commits && !r->not_run && call_leaves_open(e)) c->doubt = true;
+    if (!again) {
+        call_end(c, c->last.code, c->doubt, c->last.text);
+        return;
+    }
+    if (e != ERR_BUSY) nodes_failed(c->node);
+    if (c->begun && !c->may_resume) { /* what was given out cannot be taken back */
+        call_end(c, c->commits ? RQLITE_UNKNOWN : RQLITE_ABORTED, c->commits,
+                 c->commits ? "the answer to COMMIT broke off: the outcome is unknown"
+                            : "transaction lost: an answer broke off");
+        return;
+    }
+    answer_again(&c->answer);
+    call_place_later(c);
+}
+
 static void call_on_done(struct net_request *r, const struct net_result *result)
 {
     struct rqlite_call *c = net_request_user(r);
 
     c->request = NULL;
     c->answer.message = NULL;
-    if (result->why.code != ERR_OK)
+    if (result->why.code != ERR_OK && c->kind == CALL_TRANSACT)
+        call_tx_attempt_failed(c, result);
+    else if (result->why.code != ERR_OK)
         call_attempt_failed(c, result);
     else if (!c->answer.done || c->answer.open)
         call_end(c, RQLITE_PROTOCOL, c->writes_data, "answer without an end");
@@ -206,8 +242,9 @@ static void call_on_message(struct net_request *r, const ProtobufCMessage *messa
     if (m->status && m->status->code != 0) {
         enum err e =
             net_err_of(m->status->code, m->status->reason, strlen(m->status->reason));
+        bool open = c->writes_data && (call_leaves_open(e) || (c->commits && c->doubt));
 
-        call_end(c, code_of(e), c->writes_data && call_leaves_open(e), m->status->text);
+        call_end(c, code_of(e), open && e != ERR_ABORTED, m->status->text);
         return;
     }
     answer_feed(&c->answer, m);
@@ -244,7 +281,8 @@ static enum err call_start(struct rqlite_call *c, struct node *n, uint64_t left_
 {
     static const unsigned methods[] = {[CALL_EXECUTE] = NET_DATABASE_EXECUTE,
                                        [CALL_QUERY] = NET_DATABASE_QUERY,
-                                       [CALL_SCRIPT] = NET_DATABASE_SCRIPT};
+                                       [CALL_SCRIPT] = NET_DATABASE_SCRIPT,
+                                       [CALL_TRANSACT] = NET_DATABASE_TRANSACT};
     static const struct net_request_events events = {.on_message = call_on_message,
                                                      .on_done = call_on_done};
     struct net_request_options o = {
@@ -261,7 +299,7 @@ static enum err call_start(struct rqlite_call *c, struct node *n, uint64_t left_
         e = why_set(why, ERR_NOMEM, "out of memory");
     } else {
         c->node = n;
-        if (c->writes_data) call_put_id(c, n, o.meta.call_id);
+        if (c->writes_data && c->kind != CALL_TRANSACT) call_put_id(c, n, o.meta.call_id);
         e = net_request_start(&c->request, n->channel, &o, why);
     }
     if (o.packed) evbuffer_free(o.packed);
@@ -271,7 +309,8 @@ static enum err call_start(struct rqlite_call *c, struct node *n, uint64_t left_
 void call_place(struct rqlite_call *c)
 {
     uint64_t now = client_now_ns(), left = 0;
-    struct node *n = c->doubt ? c->node : nodes_pick(c->db, c->any_node);
+    bool bound = c->doubt && c->kind != CALL_TRANSACT;
+    struct node *n = bound ? c->node : nodes_pick(c->db, c->any_node);
     struct why why = {0};
     enum err e;
 
@@ -314,6 +353,8 @@ enum rqlite_code call_take(struct rqlite_call *c, struct rqlite_event *out)
         if (c->answer.message) {
             enum rqlite_code code = answer_next(&c->answer, out, &c->error);
 
+            if (code == RQLITE_OK && out->kind == RQLITE_ERROR && c->tx)
+                transaction_on_error(c->tx, out->text);
             if (code == RQLITE_OK) return code;
             if (code != RQLITE_AGAIN)
                 call_fail_answer(c, code);
@@ -368,6 +409,9 @@ struct rqlite_call *call_new(struct rqlite *db, enum call_kind kind, struct blob
 
 void call_free(struct rqlite_call *c)
 {
+    if (c->tx)
+        call_end(c, RQLITE_CANCELLED, c->doubt || c->request,
+                 "a call of it was freed before RQLITE_DONE");
     call_detach(c);
     list_remove(&c->ready);
     list_remove(&c->all);

@@ -29,14 +29,20 @@ enum rqlite_code client_set_error(struct rqlite_error *error, enum rqlite_code c
     return code;
 }
 
+enum rqlite_code client_cannot_wait(struct rqlite_error *error)
+{
+    return client_set_error(error, RQLITE_INVALID,
+                            "nothing waits from within on_ready()");
+}
+
 enum rqlite_code code_of(enum err e)
 {
     switch (e) {
     case ERR_OK: return RQLITE_OK;
     case ERR_NOMEM: return RQLITE_NOMEM;
     case ERR_CORRUPT: return RQLITE_PROTOCOL;
+    case ERR_ABORTED: return RQLITE_ABORTED;
     case ERR_INVALID:
-    case ERR_ABORTED:
     case ERR_CONFLICT: return RQLITE_INVALID;
     case ERR_TOO_BIG: return RQLITE_TOO_BIG;
     case ERR_BUSY: return RQLITE_BUSY;
@@ -86,6 +92,7 @@ const char *rqlite_code_text(enum rqlite_code code)
     case RQLITE_UNSUPPORTED: return "not supported by the server";
     case RQLITE_PROTOCOL: return "malformed answer";
     case RQLITE_UNKNOWN: return "the outcome is unknown";
+    case RQLITE_ABORTED: return "the transaction has to be run again";
     }
     return "unknown code";
 }
@@ -168,6 +175,7 @@ enum rqlite_code rqlite_open(struct rqlite **out, const struct rqlite_options *o
     list_init(&db->calls);
     list_init(&db->waiting);
     list_init(&db->ready);
+    list_init(&db->transactions);
     code = loop_open(db, error);
     if (!code) code = client_keep_options(db, options, error);
     if (!code) code = client_open_tls(db, options, error);
@@ -186,6 +194,7 @@ void rqlite_close(struct rqlite *db)
     if (db == NULL) return;
     while (!list_empty(&db->calls))
         call_free(LIST_ITEM(db->calls.next, struct rqlite_call, all));
+    transaction_end_all(db);
     nodes_fini(db);
     /* What was cancelled is told to the servers, as far as that needs no waiting. */
     if (db->net) loop_turn(db, false);
@@ -203,26 +212,32 @@ const char *rqlite_leader(const struct rqlite *db)
 
 /* --- calls ------------------------------------------------------------------------ */
 
-static enum rqlite_code client_start(struct rqlite_call **out, struct rqlite *db,
-                                     enum call_kind kind, struct blob *packed,
-                                     const struct rqlite_request *r,
-                                     struct rqlite_error *error)
+enum rqlite_code client_new_call(struct rqlite_call **out, struct rqlite *db,
+                                 enum call_kind kind, struct blob *packed,
+                                 const struct rqlite_request *r,
+                                 struct rqlite_error *error)
 {
-    struct rqlite_call *c;
-
     if (list_empty(&db->calls)) {
         loop_forget_interrupt(db); /* it was meant for others */
         /* See what was closed while nobody looked, before something is sent there. */
         if (!db->telling) loop_turn(db, false);
     }
-    c = call_new(db, kind, packed, r);
-    if (c == NULL) {
-        blob_unref(packed);
-        return client_set_error(error, RQLITE_NOMEM, "out of memory for a call");
-    }
-    call_place(c);
+    *out = call_new(db, kind, packed, r);
+    if (*out) return RQLITE_OK;
+    blob_unref(packed);
+    return client_set_error(error, RQLITE_NOMEM, "out of memory for a call");
+}
+
+static enum rqlite_code client_start(struct rqlite_call **out, struct rqlite *db,
+                                     enum call_kind kind, struct blob *packed,
+                                     const struct rqlite_request *r,
+                                     struct rqlite_error *error)
+{
+    enum rqlite_code code = client_new_call(out, db, kind, packed, r, error);
+
+    if (code) return code;
+    call_place(*out);
     loop_changed(db);
-    *out = c;
     return RQLITE_OK;
 }
 
@@ -260,8 +275,7 @@ enum rqlite_code rqlite_script(struct rqlite_call **out, struct rqlite *db,
     return code ? code : client_start(out, db, CALL_SCRIPT, packed, request, error);
 }
 
-/* Tell those whose calls have something for them. */
-static void client_tell(struct rqlite *db)
+void client_tell(struct rqlite *db)
 {
     struct list mine, *l;
 
@@ -333,20 +347,12 @@ void rqlite_free(struct rqlite_call *call)
 
 /* --- one write -------------------------------------------------------------------- */
 
-enum rqlite_code rqlite_write(struct rqlite *db, struct rqlite_written *out,
-                              const char *sql, const struct rqlite_param *params,
-                              size_t n_params, struct rqlite_error *error)
+enum rqlite_code client_finish(struct rqlite_call *call, struct rqlite_written *out,
+                               struct rqlite_error *error)
 {
-    struct rqlite_statement s = {.sql = sql, .params = params, .n_params = n_params};
-    struct rqlite_request r = {.statements = &s, .n_statements = 1};
+    enum rqlite_code code, sql_code = client_set_error(error, RQLITE_OK, "%s", "");
     struct rqlite_event e;
-    struct rqlite_call *call;
-    enum rqlite_code code, sql_code = RQLITE_OK;
 
-    if (out) *out = (struct rqlite_written){0};
-    (void)client_set_error(error, RQLITE_OK, "%s", "");
-    code = rqlite_execute(&call, db, &r, error);
-    if (code) return code;
     while ((code = rqlite_next(call, &e)) == RQLITE_OK) {
         if (e.kind == RQLITE_ERROR)
             sql_code = client_set_error(error, RQLITE_SQL, "%s", e.text);
@@ -359,6 +365,20 @@ enum rqlite_code rqlite_write(struct rqlite *db, struct rqlite_written *out,
         *error = call->error;
     rqlite_free(call);
     return code;
+}
+
+enum rqlite_code rqlite_write(struct rqlite *db, struct rqlite_written *out,
+                              const char *sql, const struct rqlite_param *params,
+                              size_t n_params, struct rqlite_error *error)
+{
+    struct rqlite_statement s = {.sql = sql, .params = params, .n_params = n_params};
+    struct rqlite_request r = {.statements = &s, .n_statements = 1};
+    struct rqlite_call *call;
+    enum rqlite_code code;
+
+    if (out) *out = (struct rqlite_written){0};
+    code = rqlite_execute(&call, db, &r, error);
+    return code ? code : client_finish(call, out, error);
 }
 
 /* --- event loops ------------------------------------------------------------------ */

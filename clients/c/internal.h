@@ -4,6 +4,7 @@
  *
  *   client.c    opening, closing, what the public functions do to calls
  *   call.c      one call: attempts, repeats, its end
+ *   transaction.c  several calls that are one transaction
  *   nodes.c     the nodes, and which of them calls go to
  *   loop.c      the private event loop, and the descriptor that stands for it
  *   request.c   statements -> messages (pure)
@@ -19,7 +20,8 @@
  *
  * Writes carry an id (core/request/answers.h has the other side): session and serial.
  * Each node has its own session with us, because each keeps its own answers, and a repeat
- * only goes to the node that had the first try: elsewhere it could overtake that.
+ * only goes to the node that had the first try: elsewhere it could overtake that.  Calls of a
+ * transaction need no id, and go to whoever leads: its name tells a repeat.
  *
  * Owner: the thread that has the client.  Nothing locks.
  */
@@ -39,7 +41,7 @@
 #include "core/tls/tls.h"
 #include "proto/command.pb-c.h"
 
-enum { NODE_ADDRESS_MAX = FRAME_ADDR_MAX, NODES_MAX = 64 };
+enum { NODE_ADDRESS_MAX = FRAME_ADDR_MAX, NODES_MAX = 64, TX_NAME_MAX = 128 };
 
 /* --- events out of messages (answer.c) -------------------------------------------- */
 
@@ -53,6 +55,7 @@ struct answer {
     bool done;      /* the last message came */
     bool undone;    /* it failed, and nothing that it did stays */
     uint64_t raft_index;
+    char tx[TX_NAME_MAX]; /* name of the transaction that stays open; or "" */
 
     struct arena names; /* columns and what they point to */
     struct rqlite_column *columns;
@@ -74,10 +77,19 @@ enum rqlite_code answer_next(struct answer *a, struct rqlite_event *out,
 
 /* --- messages out of statements (request.c) --------------------------------------- */
 
-enum call_kind { CALL_EXECUTE, CALL_QUERY, CALL_SCRIPT };
+enum call_kind { CALL_EXECUTE, CALL_QUERY, CALL_SCRIPT, CALL_TRANSACT };
+
+struct request_tx { /* what makes a request one of a transaction */
+    const char *name;
+    bool opens, writes;
+    const char *end; /* a statement to put last, which may be the only one; NULL: none */
+};
 
 enum rqlite_code request_pack(struct blob **out, enum call_kind kind,
                               const struct rqlite_request *r, struct rqlite_error *error);
+enum rqlite_code request_pack_tx(struct blob **out, const struct request_tx *tx,
+                                 const struct rqlite_request *r,
+                                 struct rqlite_error *error);
 enum rqlite_code request_pack_script(struct blob **out, const char *sql, size_t len,
                                      struct rqlite_error *error);
 
@@ -137,6 +149,11 @@ struct rqlite_call {
     uint32_t pause_ms;
     struct rqlite_error last; /* how the last attempt failed */
 
+    struct rqlite_tx *tx; /* to be told of its end; NULL: none, or it has been */
+    bool commits;
+    bool may_resume;  /* a repeat gives the same answer, whoever leads */
+    unsigned unheard; /* how often a leader has said that it does not know the outcome */
+
     struct answer answer;
     bool begun;  /* a part of the answer has come */
     bool hungry; /* on_ready() is wanted */
@@ -152,6 +169,15 @@ void call_place(struct rqlite_call *c);
 void call_end(struct rqlite_call *c, enum rqlite_code code, bool unknown,
               const char *text);
 enum rqlite_code call_take(struct rqlite_call *c, struct rqlite_event *out);
+
+/* --- transactions (transaction.c) -------------------------------------------------- */
+
+/* A statement of its call has failed. */
+void transaction_on_error(struct rqlite_tx *tx, const char *text);
+/* Its call is over; c->error may be changed. */
+void transaction_on_end(struct rqlite_tx *tx, struct rqlite_call *c);
+/* Roll back and free all that are left.  Every call is gone, before and after. */
+void transaction_end_all(struct rqlite *db);
 
 /* --- the client ------------------------------------------------------------------- */
 
@@ -180,9 +206,10 @@ struct rqlite {
         char text[256]; /* how the last probe failed */
     } find;
 
-    struct list calls, waiting, ready;
-    bool telling;       /* within on_ready() */
-    struct loop_fd *fd; /* loop.c; NULL until rqlite_fd() */
+    struct list calls, waiting, ready, transactions;
+    uint64_t interrupts; /* seen so far */
+    bool telling;        /* within on_ready() */
+    struct loop_fd *fd;  /* loop.c; NULL until rqlite_fd() */
 };
 
 static inline uint64_t client_now_ns(void)
@@ -194,6 +221,19 @@ static inline uint64_t client_now_ns(void)
 enum rqlite_code client_set_error(struct rqlite_error *error, enum rqlite_code code,
                                   const char *fmt, ...) PRINTF_LIKE(3, 4);
 enum rqlite_code code_of(enum err e);
+/* RQLITE_INVALID, for who would wait from within on_ready(). */
+enum rqlite_code client_cannot_wait(struct rqlite_error *error);
+
+/* A call that is not placed yet.  It takes the reference to packed, also when it fails. */
+enum rqlite_code client_new_call(struct rqlite_call **out, struct rqlite *db,
+                                 enum call_kind kind, struct blob *packed,
+                                 const struct rqlite_request *r,
+                                 struct rqlite_error *error);
+/* Wait for its end and free it.  A statement that fails is RQLITE_SQL.  out may be NULL. */
+enum rqlite_code client_finish(struct rqlite_call *call, struct rqlite_written *out,
+                               struct rqlite_error *error);
+/* Tell those whose calls have something for them. */
+void client_tell(struct rqlite *db);
 
 /* --- the loop (loop.c) ------------------------------------------------------------ */
 

@@ -190,6 +190,7 @@ void loop_forget_interrupt(struct rqlite *db)
 
     /* Nothing in it: it has been read already. */
     if (read(db->interrupt_fd, &n, sizeof n) < 0) return;
+    db->interrupts++;
 }
 
 static void loop_on_interrupt(evutil_socket_t fd, short what, void *arg)

@@ -141,44 +141,110 @@ static Rqlite__Level request_level_of(enum rqlite_level level)
     return RQLITE__LEVEL__WEAK;
 }
 
-static enum rqlite_code request_pack_query(struct blob **out,
+static enum rqlite_code request_pack_query(struct blob **out, const struct request_tx *tx,
                                            const struct rqlite_request *r,
-                                           Rqlite__Statement **statements,
+                                           Rqlite__Statement **statements, size_t n,
                                            struct rqlite_error *error)
 {
     Rqlite__QueryRequest m = RQLITE__QUERY_REQUEST__INIT;
 
     m.statements = statements;
-    m.n_statements = r->n_statements;
+    m.n_statements = n;
     m.transaction = r->transaction;
     m.level = request_level_of(r->level);
     m.freshness_ns = request_ns_of(r->freshness_ms);
     m.freshness_strict = r->freshness_strict;
     m.linearizable_timeout_ns = request_ns_of(r->linearizable_timeout_ms);
     m.db_timeout_ns = request_ns_of(r->db_timeout_ms);
+    if (tx) {
+        m.tx = (char *)(uintptr_t)tx->name;
+        m.tx_opens = tx->opens;
+        m.tx_writes = m.rows = tx->writes;
+        if (!tx->opens || r->level != RQLITE_LINEARIZABLE) m.level = RQLITE__LEVEL__WEAK;
+    }
     return request_pack_message(out, &m.base, error);
 }
 
-enum rqlite_code request_pack(struct blob **out, enum call_kind kind,
-                              const struct rqlite_request *r, struct rqlite_error *error)
+/* r has been checked; tx may be NULL. */
+static enum rqlite_code request_pack_checked(struct blob **out, enum call_kind kind,
+                                             const struct request_tx *tx,
+                                             const struct rqlite_request *r,
+                                             struct rqlite_error *error)
 {
+    const struct rqlite_statement end = {.sql = tx ? tx->end : NULL};
+    size_t n = r->n_statements + (end.sql != NULL);
     Rqlite__Statement *statements, **pointers;
-    enum rqlite_code code = check(r, error);
+    enum rqlite_code code;
     struct arena a;
 
-    if (code) return code;
     arena_init(&a, 0);
-    statements = request_messages(&a, r->n_statements, sizeof *statements, &pointers);
-    for (size_t i = 0; statements && i < r->n_statements; i++)
-        request_pack_statement(&statements[i], &r->statements[i], &a);
+    statements = request_messages(&a, n, sizeof *statements, &pointers);
+    for (size_t i = 0; statements && i < n; i++)
+        request_pack_statement(&statements[i],
+                               i < r->n_statements ? &r->statements[i] : &end, &a);
     if (arena_failed(&a))
         code = client_set_error(error, RQLITE_NOMEM, "out of memory for a request");
     else if (kind == CALL_EXECUTE)
         code = request_pack_execute(out, r, pointers, error);
     else
-        code = request_pack_query(out, r, pointers, error);
+        code = request_pack_query(out, tx, r, pointers, n, error);
     arena_fini(&a);
     return code;
+}
+
+enum rqlite_code request_pack(struct blob **out, enum call_kind kind,
+                              const struct rqlite_request *r, struct rqlite_error *error)
+{
+    enum rqlite_code code = check(r, error);
+
+    return code ? code : request_pack_checked(out, kind, NULL, r, error);
+}
+
+/* Past what SQLite passes over before a statement. */
+static const char *request_first_word(const char *sql)
+{
+    for (;;) {
+        const char *end;
+
+        sql += strspn(sql, " \t\n\v\f\r;");
+        if (strncmp(sql, "\xef\xbb\xbf", 3) == 0)
+            sql += 3;
+        else if (strncmp(sql, "--", 2) == 0)
+            sql += strcspn(sql, "\n");
+        else if (strncmp(sql, "/*", 2) == 0 && (end = strstr(sql + 2, "*/")))
+            sql = end + 2;
+        else
+            return sql;
+    }
+}
+
+/* By hand, since the program's locale may have other ideas of a capital i. */
+static bool request_begins_with(const char *sql, const char *word)
+{
+    while (*word && (*sql | 0x20) == *word) sql++, word++;
+    return *word == '\0';
+}
+
+enum rqlite_code request_pack_tx(struct blob **out, const struct request_tx *tx,
+                                 const struct rqlite_request *r,
+                                 struct rqlite_error *error)
+{
+    static const struct rqlite_request none;
+    enum rqlite_code code;
+    const char *last;
+
+    if (tx->end && (r == NULL || r->n_statements == 0))
+        return request_pack_checked(out, CALL_TRANSACT, tx, r ? r : &none, error);
+    code = check(r, error);
+    if (code) return code;
+    /* The server would commit, and we would take an answer that is lost for "nothing was done".
+     * Anywhere but here it refuses the word itself. */
+    last = request_first_word(r->statements[r->n_statements - 1].sql);
+    if (request_begins_with(last, "commit") || request_begins_with(last, "end"))
+        return client_set_error(
+            error, RQLITE_INVALID,
+            "a transaction is committed by rqlite_commit(), not by SQL");
+    return request_pack_checked(out, CALL_TRANSACT, tx, r, error);
 }
 
 enum rqlite_code request_pack_script(struct blob **out, const char *sql, size_t len,

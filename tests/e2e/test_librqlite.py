@@ -209,6 +209,94 @@ def test_a_leader_that_stops_in_order_costs_no_write(cluster, shared_chinook):
     sell_while_the_leader_stops(cluster, shared_chinook)
 
 
+# --- transactions -------------------------------------------------------------------------------------
+
+
+@pytest.fixture(scope="module")
+def transact(tree):
+    """A function that starts clients/transact.c on some nodes, and gives one that tells it a line."""
+    program, started = str(tree / "transact"), []
+    check("cc", "-Wall", "-Werror", *SANITIZE.split(), "-I%s/usr/include" % tree, "-o", program,
+          os.path.join(ROOT, "tests/e2e/clients/transact.c"), "-L%s/usr/lib" % tree, "-lrqlite",
+          "-Wl,-rpath,%s/usr/lib" % tree)
+
+    def start(*nodes):
+        p = subprocess.Popen([program, ",".join("127.0.0.1:%d" % n.raft for n in nodes)], stdin=subprocess.PIPE,
+                             stdout=subprocess.PIPE, text=True, bufsize=1)
+        started.append(p)
+
+        def tell(line):
+            p.stdin.write(line + "\n")
+            return p.stdout.readline().strip()
+        return tell
+
+    yield start
+    for p in started:
+        p.communicate(timeout=PATIENCE)
+    assert [p.returncode for p in started] == [0] * len(started)
+
+
+COUNTER = ["CREATE TABLE counter(n INTEGER UNIQUE)", "INSERT INTO counter VALUES(0)"]
+ABORTED = "the transaction has to be run again: transaction "
+
+
+def test_a_transaction_is_all_or_nothing(node, transact):
+    node.start()
+    node.write(*COUNTER)
+    tell = transact(node)
+    for end, n in (("rollback", 0), ("commit", 1)):
+        assert tell("write UPDATE counter SET n = n + 1") == "success"
+        assert tell("read SELECT n FROM counter") == "1 success"
+        assert "UNIQUE" in tell("write INSERT INTO counter VALUES(1)")
+        assert "attempt to change database" in tell("read DELETE FROM counter")
+        assert node.one("SELECT n FROM counter") == 0
+        assert tell(end) == "success"
+        assert node.one("SELECT n FROM counter") == n
+    assert [tell("last UPDATE counter SET n = 5"), tell("commit")] == ["success"] * 2
+    assert tell("write UPDATE counter SET n = 6") == "success"
+    assert "UNIQUE" in tell("last INSERT INTO counter VALUES(6)")
+    assert tell("commit").startswith(ABORTED + "lost: UNIQUE")
+    assert node.one("SELECT n FROM counter") == 5
+
+
+def test_a_commit_that_owes_a_foreign_key_leaves_it_open(node, transact):
+    node.start("-fk")
+    node.write(*COUNTER, "CREATE TABLE child(n REFERENCES counter(n) DEFERRABLE INITIALLY DEFERRED)")
+    tell = transact(node)
+    assert tell("write INSERT INTO child VALUES(7)") == "success"
+    assert tell("commit") == "the statement failed: FOREIGN KEY constraint failed"
+    assert [tell("write INSERT INTO counter VALUES(7)"), tell("commit")] == ["success"] * 2
+    assert node.one("SELECT n FROM child") == 7
+
+
+def test_conflicts_are_told_and_the_helper_gets_over_them(node, transact):
+    node.start()
+    node.write(*COUNTER)
+    tell = transact(node)
+    assert tell("read SELECT n FROM counter") == "0 success"
+    assert tell("write UPDATE counter SET n = 1") == "success"
+    node.write("UPDATE counter SET n = 10")
+    assert tell("commit").startswith(ABORTED + "conflict")
+    assert tell("rollback") == "success"
+    assert tell("count 3") == "4 success"
+    assert node.one("SELECT n FROM counter") == 10 + 3 * 100 + 1
+
+
+@pytest.mark.usefixtures("brisk")
+def test_a_transaction_is_lost_with_its_leader(cluster, transact):
+    cluster.start(3)
+    cluster.leader().write(*COUNTER)
+    goes_on, commits = transact(*cluster.nodes), transact(*cluster.nodes)
+    for tell in (goes_on, commits):
+        assert tell("write INSERT INTO counter VALUES(1)") == "success"
+    cluster.leader().kill()
+    assert commits("commit").startswith(ABORTED + "lost")
+    for line in ("write INSERT INTO counter VALUES(2)", "write INSERT INTO counter VALUES(3)", "commit"):
+        assert goes_on(line).startswith(ABORTED + "lost")
+    assert [goes_on(x) for x in ("rollback", "write INSERT INTO counter VALUES(4)", "commit")] == ["success"] * 3
+    assert cluster.wait_same("SELECT n FROM counter ORDER BY n") == [[0], [4]]
+
+
 # --- TLS ----------------------------------------------------------------------------------------------
 
 

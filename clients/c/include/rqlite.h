@@ -26,6 +26,9 @@
  * the node that had it is asked for the answer, under the same call id; if that node
  * cannot tell, the call fails and its error says `unknown`.
  *
+ * Several calls become one transaction with rqlite_begin(), or rqlite_transact(), which also
+ * runs it again when it has met another: see "transactions" below.
+ *
  * A call's answer is taken event by event, so that a large one costs little memory: what
  * is not taken stays with the server.  rqlite_next() waits for the next event; programs
  * with an event loop use rqlite_try_next(), rqlite_fd() and rqlite_process() instead.
@@ -62,6 +65,7 @@ extern "C" {
 
 struct rqlite;      /* a client of one cluster; opaque */
 struct rqlite_call; /* a request and its answer; opaque */
+struct rqlite_tx;   /* a transaction of several calls; opaque */
 
 /* --- errors ----------------------------------------------------------------------- */
 
@@ -73,7 +77,7 @@ enum rqlite_code {
     RQLITE_NOMEM,        /* out of memory, here or there */
     RQLITE_INVALID,      /* wrong use; the text says what */
     RQLITE_TOO_BIG,      /* over a limit; the text says which */
-    RQLITE_SQL,          /* a statement failed: SQLite's own text; rqlite_write() only */
+    RQLITE_SQL,          /* a statement that was waited for failed: SQLite's own text */
     RQLITE_FAILED,       /* the server could not carry it out; the text is its own */
     RQLITE_BUSY,         /* the server is overloaded; try later */
     RQLITE_TIMEOUT,      /* the call's time is up */
@@ -84,7 +88,9 @@ enum rqlite_code {
     RQLITE_UNAUTHORIZED, /* user and password do not suffice */
     RQLITE_UNSUPPORTED,  /* the server is too old for that */
     RQLITE_PROTOCOL,     /* the server sent what it must not */
-    RQLITE_UNKNOWN       /* a write whose outcome nobody knows */
+    RQLITE_UNKNOWN,      /* a write whose outcome nobody knows */
+    RQLITE_ABORTED /* a transaction met a conflict, or is lost: nothing of it was done;
+                            roll back, and run it again from its beginning */
 };
 
 struct rqlite_error {
@@ -203,7 +209,8 @@ RQLITE_API enum rqlite_code rqlite_open(struct rqlite **out,
                                         const struct rqlite_options *options,
                                         struct rqlite_error *error);
 
-/* Cancel what is under way, free every call that is left, and the client.  NULL is
+/* Cancel what is under way, free every call that is left, and the client.  Transactions
+ * that are left are rolled back and freed, which may wait for a second.  NULL is
  * allowed.  Not from within on_ready(). */
 RQLITE_API void rqlite_close(struct rqlite *db);
 
@@ -340,6 +347,96 @@ RQLITE_API enum rqlite_code rqlite_write(struct rqlite *db, struct rqlite_writte
                                          const char *sql,
                                          const struct rqlite_param *params,
                                          size_t n_params, struct rqlite_error *error);
+
+/* --- transactions ----------------------------------------------------------------- */
+
+/*
+ * A transaction sees one state of the database and its own changes.  Nobody waits for it and it
+ * waits for nobody: its COMMIT succeeds only if all that it was told still holds, and then it is
+ * as if it had run alone at that moment.  Else nothing of it is done: RQLITE_ABORTED.
+ *
+ * Only calls that are started with the transaction are in it; the client's others go on beside
+ * it, and a client may have many.  It has one call at a time, which has to be taken until
+ * RQLITE_DONE.  A statement that fails leaves it open, as in SQLite.  But a call that fails as a
+ * whole, or is cancelled or freed before its end, loses it; so does the loss of its leader, and
+ * idling for -tx-idle-timeout.  A lost transaction refuses everything with RQLITE_ABORTED until
+ * rqlite_rollback(): no later statement runs outside it.
+ *
+ * A call whose answer is lost on the way is sent again, and not run twice.  A COMMIT is asked
+ * again of whichever node leads, until its time is up; only then its error says `unknown`.
+ */
+
+/* Make a transaction.  Nothing is sent: it begins with its first call, whose level may be
+ * RQLITE_LINEARIZABLE; all others mean RQLITE_WEAK, and later calls' are ignored.  On RQLITE_OK
+ * the caller owns *out until rqlite_commit() succeeds, or rqlite_rollback().  RQLITE_NOMEM. */
+RQLITE_API enum rqlite_code rqlite_begin(struct rqlite_tx **out, struct rqlite *db,
+                                         struct rqlite_error *error);
+
+/* As rqlite_execute(), rqlite_query() and rqlite_write(), but within tx.  `transaction` in a
+ * request makes a savepoint of it.  COMMIT and END are no statements here: RQLITE_INVALID. */
+RQLITE_API enum rqlite_code rqlite_tx_execute(struct rqlite_call **out,
+                                              struct rqlite_tx *tx,
+                                              const struct rqlite_request *request,
+                                              struct rqlite_error *error);
+RQLITE_API enum rqlite_code rqlite_tx_query(struct rqlite_call **out,
+                                            struct rqlite_tx *tx,
+                                            const struct rqlite_request *request,
+                                            struct rqlite_error *error);
+RQLITE_API enum rqlite_code rqlite_tx_write(struct rqlite_tx *tx,
+                                            struct rqlite_written *out, const char *sql,
+                                            const struct rqlite_param *params,
+                                            size_t n_params, struct rqlite_error *error);
+
+/*
+ * Commit, and wait for it.  RQLITE_OK: it is committed, and tx is freed.  After anything else tx
+ * is still the caller's, who ends it with rqlite_rollback():
+ *
+ *     RQLITE_ABORTED   a conflict, or it was lost
+ *     RQLITE_SQL       a deferred foreign key is violated; it is still open, as in SQLite
+ *     error->unknown   no leader answered in time.  Call this again, for up to 24 hours, to
+ *                      hear what became of it; a rollback does not undo it
+ *
+ * From within on_ready() it does not wait: RQLITE_INVALID, unless there is nothing to wait for.
+ */
+RQLITE_API enum rqlite_code rqlite_commit(struct rqlite_tx *tx,
+                                          struct rqlite_error *error);
+
+/* Start the COMMIT as a call: for event loops, and to send the last statements with it, which
+ * saves a round trip.  These run once, at the moment of the commit, so they cannot conflict; the
+ * first of them that fails undoes all.  request may be NULL, or without statements.  COMMIT has
+ * the result after theirs: RQLITE_DONE without an RQLITE_ERROR before it says that tx is
+ * committed.  tx is not freed: rqlite_commit() then does that at once. */
+RQLITE_API enum rqlite_code rqlite_tx_commit(struct rqlite_call **out,
+                                             struct rqlite_tx *tx,
+                                             const struct rqlite_request *request,
+                                             struct rqlite_error *error);
+
+/* Give tx up, unless it is committed, and free it; a call of it that is under way is cancelled,
+ * and stays the caller's.  It cannot fail: what is not committed is never done.  Waits at most a
+ * second for the leader to hear of it, from within on_ready() not at all.  NULL is allowed. */
+RQLITE_API void rqlite_rollback(struct rqlite_tx *tx);
+
+struct rqlite_retry {
+    int attempts; /* the first included [20] */
+    /* The pause after an attempt is random: after the first up to pause_ms [2], then up to
+     * twice as long each time, but never over pause_max_ms [500]. */
+    int64_t pause_ms, pause_max_ms;
+};
+
+/* What a transaction does.  RQLITE_OK or RQLITE_DONE: commit it; anything else: give it up, and
+ * *error (never NULL) may say why.  It may run several times, so it should do nothing outside tx
+ * that cannot be done twice.  It may commit by itself; tx is freed for it in any case. */
+typedef enum rqlite_code (*rqlite_tx_body)(struct rqlite_tx *tx, void *arg,
+                                           struct rqlite_error *error);
+
+/* Begin, run body, commit; and all that again after a conflict or a lost transaction.
+ * RQLITE_ABORTED: the attempts are used up.  Any other failure, of body or of a call, ends it at
+ * once, and nothing was done unless error says `unknown`.  rqlite_interrupt() ends the pauses,
+ * too.  retry and error may be NULL.  From within on_ready(): RQLITE_INVALID. */
+RQLITE_API enum rqlite_code rqlite_transact(struct rqlite *db,
+                                            const struct rqlite_retry *retry,
+                                            struct rqlite_error *error, void *arg,
+                                            rqlite_tx_body body);
 
 /* --- event loops ------------------------------------------------------------------ */
 

@@ -13,6 +13,8 @@
  *     forget            the connection breaks, and the repeat finds nothing known
  *     refuse            refused once: another node leads
  *     garbage           a row without columns
+ *
+ * In a transaction the same, and COMMIT does what fake.commits says.
  */
 #ifndef TESTS_UNIT_CLIENT_FAKE_H
 #define TESTS_UNIT_CLIENT_FAKE_H
@@ -66,6 +68,13 @@ struct fake {
     uint64_t ids[FAKE_IDS][2];   /* of writes, as they came */
     bool refused;
     int64_t lost; /* answer of "lose" */
+
+    /* What becomes of each COMMIT, in turn: c conflict, l its leader does not know, b the
+     * connection breaks, v and nobody listens any more, h no answer; then they succeed. */
+    const char *_Atomic commits;
+    char tx[80];    /* the name in the last call */
+    int tx_answers; /* of the transaction that was opened last */
+    atomic_int opens, asked, rollbacks;
 
     atomic_int calls, applied, infos, gone, repeats;
     atomic_size_t rows_sent, n_ids;
@@ -310,6 +319,58 @@ static inline void fake_query(struct net_call *c, const ProtobufCMessage *messag
     fake_statements(c, m->statements, m->n_statements);
 }
 
+/* False: it has no result. */
+static inline bool fake_commit(struct fake *f, struct net_call *c)
+{
+    char fate = f->commits && *f->commits ? *f->commits : '\0';
+
+    if (fate) f->commits = f->commits + 1;
+    atomic_fetch_add(&f->asked, 1);
+    if (fate == '\0') {
+        fake_written(c, 0);
+    } else if (fate == 'c') {
+        net_call_end(c, ERR_ABORTED, "transaction conflict");
+    } else if (fate == 'l') {
+        net_call_end(c, ERR_LEADERSHIP_LOST, "leadership lost");
+    } else {
+        net_call_listen(c, &fake_call_events, NULL);
+        f->vanish = fate == 'v';
+        if (fate != 'h') fake_break(f);
+    }
+    return fate == '\0';
+}
+
+static inline void fake_transact(struct net_call *c, const ProtobufCMessage *message)
+{
+    const Rqlite__QueryRequest *q = (const void *)message;
+    struct fake *f = net_call_service_arg(c);
+    Rqlite__Results m = RQLITE__RESULTS__INIT;
+    bool repeat = strcmp(f->tx, q->tx) == 0, ends = false;
+    char name[80];
+
+    snprintf(f->tx, sizeof f->tx, "%s", q->tx);
+    atomic_fetch_add(&f->calls, 1);
+    if (q->tx_opens && !repeat) {
+        atomic_fetch_add(&f->opens, 1);
+        f->tx_answers = 0;
+    }
+    for (size_t i = 0; i < q->n_statements; i++) {
+        const Rqlite__Statement *s = q->statements[i];
+        bool commits = strcmp(s->sql, "COMMIT") == 0;
+
+        ends = commits || strcmp(s->sql, "ROLLBACK") == 0;
+        if (ends && !commits)
+            atomic_fetch_add(&f->rollbacks, 1);
+        else if (!(commits ? fake_commit(f, c) : fake_obey(f, c, s, repeat)))
+            return;
+    }
+    snprintf(name, sizeof name, "%.32s-5.%d", q->tx, ++f->tx_answers);
+    m.done = true;
+    if (!ends) m.tx = name;
+    assert_int_equal(net_call_send(c, &m.base), ERR_OK);
+    net_call_end(c, ERR_OK, NULL);
+}
+
 static inline void fake_script(struct net_call *c, const ProtobufCMessage *message)
 {
     const Rqlite__ScriptRequest *m = (const void *)message;
@@ -334,6 +395,7 @@ static const struct net_method fake_database[NET_DATABASE_METHODS] = {
     [NET_DATABASE_EXECUTE] = {.on_call = fake_execute},
     [NET_DATABASE_QUERY] = {.on_call = fake_query},
     [NET_DATABASE_SCRIPT] = {.on_call = fake_script},
+    [NET_DATABASE_TRANSACT] = {.on_call = fake_transact},
 };
 static const struct net_method fake_cluster[NET_CLUSTER_METHODS] = {
     [NET_CLUSTER_INFO] = {.on_call = fake_info},
