@@ -16,6 +16,8 @@
 #include "cli/bench/stats.h"
 #include "core/base/err.h"
 
+struct bench_series;
+
 struct bench {
     const char *url;  /* "http://localhost:4001/db/execute?transaction" */
     const char *addr; /* its "localhost:4001" */
@@ -28,9 +30,12 @@ struct bench {
     uint64_t duration_ns;
     uint64_t progress; /* print a line every so many requests; 0 = none */
     unsigned conns;
+    /* Sent in place of body, and counted as one request; NULL: none.  Raw sockets only. */
+    const struct bench_series *series;
 
     /* filled by a run */
-    uint64_t started; /* requests sent so far */
+    uint64_t started;   /* requests sent so far */
+    uint64_t conflicts; /* transactions of a series that ended so; not in stats */
     uint64_t begin_ns, end_ns;
     struct bench_stats stats;
 };

@@ -34,8 +34,14 @@ static const struct flag {
     {"o", FLAG_STRING, FIELD(once), "", "One-shot statement to execute first"},
     {"p", FLAG_STRING, FIELD(path), "/db/execute", "Endpoint to use"},
     {"q", FLAG_BOOL, FIELD(queued), NULL, "Use queued writes"},
+    {"raw", FLAG_BOOL, FIELD(raw), NULL,
+     "Use raw sockets for one connection, as for several"},
     {"s", FLAG_BOOL, FIELD(tls), NULL, "Use https"},
     {"t", FLAG_STRING, FIELD(transport), "http", "Transport to use"},
+    {"think", FLAG_DURATION, FIELD(think_ns), "0s",
+     "Time between the requests of a transaction of -tx"},
+    {"tx", FLAG_BOOL, FIELD(series), NULL,
+     "Run all statements as one transaction, a request each"},
     {"u", FLAG_STRING, FIELD(user), "", "Credentials, in the form username:password"},
     {"x", FLAG_BOOL, FIELD(transaction), NULL, "Use a transaction for each request"},
 #undef FIELD
@@ -151,6 +157,15 @@ static enum err options_check(const struct bench_options *o, struct why *why)
                        "-b must be at least 1; -n, -m and -d not negative");
     if (o->conns < 1 || o->conns > 10000)
         return why_set(why, ERR_INVALID, "-c must be between 1 and 10000");
+    if (o->series && (o->queued || o->transaction || o->batch > 1))
+        return why_set(why, ERR_INVALID, "-tx does not go with -b, -q or -x");
+    if (o->tls && (o->series || o->raw))
+        return why_set(why, ERR_INVALID, "-tx and -raw do not go with -s");
+    if (o->series && o->n_statements > BENCH_STATEMENTS_MAX)
+        return why_set(why, ERR_INVALID, "-tx takes at most %d statements",
+                       BENCH_STATEMENTS_MAX);
+    if (o->think_ns < 0 || (o->think_ns > 0 && !o->series))
+        return why_set(why, ERR_INVALID, "-think needs -tx, and must not be negative");
     return ERR_OK;
 }
 
@@ -171,6 +186,8 @@ enum err bench_options_parse(struct bench_options *o, int argc, char **argv,
             if (i > 1 && strcmp(argv[i], "https") == 0 && strcmp(argv[i - 1], "-s") == 0)
                 continue;
             if (!o->statement) o->statement = argv[i];
+            if (o->n_statements++ < BENCH_STATEMENTS_MAX)
+                o->statements[o->n_statements - 1] = argv[i];
         } else if (strcmp(argv[i], "--") == 0) {
             only_words = true;
         } else {
@@ -232,6 +249,16 @@ void bench_options_man(FILE *out)
         "With one connection requests are sent strictly one after another, and the "
         "total is the sum of their times; with more connections it is the time that "
         "passed. The first request that fails ends the run with exit status 1.");
+    man_section(out, "TRANSACTIONS");
+    man_text(out, "With -tx every connection runs transactions (?tx), by /db/request "
+                  "unless -p names "
+                  "another endpoint than /db/execute. Each statement is a request, and "
+                  "COMMIT goes with "
+                  "the last, unless the last is COMMIT itself. {conn} in a statement is "
+                  "the connection's "
+                  "number, from 1. What -n, -m and -l count is whole transactions; those "
+                  "that end in a "
+                  "conflict are counted apart, and not tried again.");
     man_section(out, "OPTIONS");
     for (size_t i = 0; i < FLAG_COUNT; i++) {
         char term[16], text[160];

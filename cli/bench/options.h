@@ -14,6 +14,8 @@
 
 #include "core/base/err.h"
 
+enum { BENCH_STATEMENTS_MAX = 16 };
+
 struct bench_options {
     const char *addr;      /* -a */
     int64_t requests;      /* -n */
@@ -25,12 +27,18 @@ struct bench_options {
     const char *once;      /* -o; "" = none */
     const char *transport; /* -t */
     const char *user;      /* -u; "" = no credentials */
+    int64_t think_ns;      /* -think */
+    bool series;           /* -tx */
+    bool raw;              /* -raw */
     bool transaction;      /* -x */
     bool queued;           /* -q */
     bool latency;          /* -l */
     bool tls;              /* -s */
     bool help, man;        /* -h, -man: print and do nothing else */
     const char *statement; /* NULL = none given */
+    /* It and those behind it, for -tx; of too many only the number. */
+    const char *statements[BENCH_STATEMENTS_MAX];
+    unsigned n_statements;
 };
 
 /* Fill *o from the words after argv[0]; its strings are borrowed from argv.  ERR_INVALID

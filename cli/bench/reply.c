@@ -50,6 +50,13 @@ static enum err reply_read_length(struct head *h, const char *p, const char *end
     return ERR_OK;
 }
 
+static void reply_read_tx(struct bench_reply *r, const char *p, const char *end)
+{
+    while (p < end && (*p == ' ' || *p == '\t')) p++;
+    r->tx = p;
+    r->tx_len = (size_t)(end - p);
+}
+
 static enum err reply_read_head(struct head *h, struct bench_reply *r, const char *data,
                                 size_t len, struct why *why)
 {
@@ -69,6 +76,8 @@ static enum err reply_read_head(struct head *h, struct bench_reply *r, const cha
         r->status = r->status * 10 + (data[i] - '0');
     }
     r->close = data[7] == '0';
+    r->tx = NULL;
+    r->tx_len = 0;
 
     line = (const char *)memchr(data, '\n', h->len) + 1;
     for (; !e && line < blank; line = end + 2) {
@@ -82,6 +91,8 @@ static enum err reply_read_head(struct head *h, struct bench_reply *r, const cha
             h->chunked = reply_value_has(colon + 1, end, "chunked");
         else if (reply_name_is(line, colon, "connection"))
             r->close = reply_value_has(colon + 1, end, "close");
+        else if (reply_name_is(line, colon, "rqlite-tx"))
+            reply_read_tx(r, colon + 1, end);
     }
     return e;
 }

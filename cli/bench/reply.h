@@ -15,8 +15,10 @@ struct bench_reply {
     int status;
     const char *body; /* in the buffer; chunks are moved together there */
     size_t body_len;
-    size_t used; /* bytes of the buffer that the response took */
-    bool close;  /* the server ends the connection after it */
+    size_t used;    /* bytes of the buffer that the response took */
+    const char *tx; /* header Rqlite-Tx, in the buffer; NULL: none */
+    size_t tx_len;
+    bool close; /* the server ends the connection after it */
 };
 
 /* One response of data, which may be changed.  ERR_NOTHING when more bytes are needed

@@ -2,41 +2,24 @@
 /*
  * rqbench: sends one statement to a node many times and says how long that took.
  */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli/bench/bench.h"
 #include "cli/bench/options.h"
+#include "cli/bench/series.h"
 #include "cli/man.h"
 #include "core/base/buf.h"
 #include "core/base/text.h"
 
-/* A JSON array that holds the statement n times.  A statement that begins with a bracket,
- * which no SQL does, is JSON already: one with parameters, ["INSERT INTO t VALUES(?)",1].
- */
-static void rqbench_append_string(struct buf *out, const char *text)
-{
-    buf_append_u8(out, '"');
-    for (const char *p = text; *p; p++) {
-        if (*p == '"' || *p == '\\')
-            buf_printf(out, "\\%c", *p);
-        else if ((unsigned char)*p < 0x20)
-            buf_printf(out, "\\u%04x", (unsigned)*p);
-        else
-            buf_append_u8(out, (uint8_t)*p);
-    }
-    buf_append_u8(out, '"');
-}
-
+/* A JSON array that holds the statement n times. */
 static void rqbench_append_body(struct buf *out, const char *statement, int64_t n)
 {
     for (int64_t i = 0; i < n; i++) {
         buf_append_u8(out, i == 0 ? '[' : ',');
-        if (*statement == '[')
-            buf_append_str(out, statement);
-        else
-            rqbench_append_string(out, statement);
+        bench_series_append_statement(out, statement, 0);
     }
     buf_append_u8(out, ']');
 }
@@ -128,13 +111,21 @@ static void rqbench_print_latency(const struct bench_stats *s)
 
 static void rqbench_print_totals(const struct bench_options *o, const struct bench *b)
 {
-    uint64_t total_ns = b->conns > 1 ? b->end_ns - b->begin_ns : b->stats.sum_ns;
+    uint64_t total_ns =
+        b->conns > 1 || o->series ? b->end_ns - b->begin_ns : b->stats.sum_ns;
     double seconds = (double)total_ns / 1e9;
     double rate = total_ns > 0 ? (double)b->stats.count / seconds : 0;
     char text[TEXT_DURATION_MAX];
 
     text_duration(text, (int64_t)total_ns);
     printf("Total duration: %s\n", text);
+    if (o->series) {
+        printf("Transactions/sec: %.2f\n", rate);
+        printf("Transactions: %" PRIu64 "\nConflicts: %" PRIu64 "\n", b->stats.count,
+               b->conflicts);
+        if (o->latency) rqbench_print_latency(&b->stats);
+        return;
+    }
     printf("Requests/sec: %.2f\n", rate);
     printf("Statements/sec: %.2f\n", rate * (double)o->batch);
     if (o->duration_ns > 0)
@@ -145,6 +136,7 @@ static void rqbench_print_totals(const struct bench_options *o, const struct ben
 static enum err rqbench_run(const struct bench_options *o, struct bench *b,
                             struct why *why)
 {
+    bool raw = o->raw || o->series || (b->conns > 1 && !o->tls);
     char text[TEXT_DURATION_MAX];
     uint64_t wait_ns;
     enum err e;
@@ -152,7 +144,7 @@ static enum err rqbench_run(const struct bench_options *o, struct bench *b,
     if (o->queued) puts("using queued write tester");
     printf("Test target: %s\n", b->url);
     fflush(stdout);
-    e = b->conns > 1 && !o->tls ? bench_epoll_run(b, why) : bench_curl_run(b, why);
+    e = raw ? bench_epoll_run(b, why) : bench_curl_run(b, why);
     if (e || !o->queued) return e;
 
     e = rqbench_send_once(o, o->path, "queue&wait", o->statement, o->batch, false,
@@ -167,6 +159,10 @@ static enum err rqbench_run(const struct bench_options *o, struct bench *b,
 static enum err rqbench_test(const struct bench_options *o)
 {
     const char *query = o->queued ? "queue" : o->transaction ? "transaction" : "";
+    const char *path =
+        o->series && strcmp(o->path, "/db/execute") == 0 ? "/db/request" : o->path;
+    const struct bench_series series = {o->statements, o->n_statements,
+                                        (uint64_t)o->think_ns};
     struct why why = {0};
     struct request request = {0};
     struct bench *b = malloc(sizeof(*b));
@@ -178,7 +174,7 @@ static enum err rqbench_test(const struct bench_options *o)
     if (e) {
         printf("failed to execute oneshot: %s\n", why.text);
     } else {
-        e = b ? rqbench_request_init(&request, o, o->path, query, o->statement, o->batch,
+        e = b ? rqbench_request_init(&request, o, path, query, o->statement, o->batch,
                                      &why)
               : why_set(&why, ERR_NOMEM, "out of memory");
         if (!e) {
@@ -188,6 +184,7 @@ static enum err rqbench_test(const struct bench_options *o)
             b->duration_ns = (uint64_t)o->duration_ns;
             b->progress = (uint64_t)o->progress;
             b->conns = (unsigned)o->conns;
+            b->series = o->series ? &series : NULL;
             e = rqbench_run(o, b, &why);
         }
         if (e)

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Measure the machine's limits and one node in the same run, and print the share.
 
-    make bench                       everything: one node in both modes, then three nodes; about three minutes
+    make bench                       everything: one node in both modes, then three nodes; about four minutes
     make bench ARGS="--only insert"  workloads whose name holds the word
+    make bench ARGS="--only transactions --mode memory"     those of several requests, beside plain writes; half a minute
     make bench ARGS="--seconds 10 --mode memory"
     make bench ARGS="--mode big"     a database of 500 MB (--megabytes 2000) beside copying its file, see big.py
 
@@ -124,13 +125,15 @@ def sqlite_rate():
     return n / (time.monotonic() - begun)
 
 
-def load(node, path, conns, seconds, statement, batch=1, queued=False):
+def load(node, path, conns, seconds, statement, batch=1, queued=False, raw=False):
     """requests/s, processor microseconds of the node per request, bytes written per request"""
     cpu, written = node.cpu(), node.written()
     cmd = [os.path.join(BIN, "rqbench"), "-a", "127.0.0.1:%d" % node.http, "-p", path, "-c", str(conns),
            "-d", "%gs" % seconds, "-b", str(batch)]
     if queued:
         cmd.append("-q")
+    if raw:
+        cmd.append("-raw")
     out = subprocess.run(cmd + [statement], capture_output=True, text=True)
     m = re.search(r"Requests/sec: ([\d.]+)", out.stdout)
     if out.returncode != 0 or not m:
@@ -138,6 +141,54 @@ def load(node, path, conns, seconds, statement, batch=1, queued=False):
     rate = float(m.group(1))
     n = rate * seconds
     return rate, (node.cpu() - cpu) * 1e6 / n, (node.written() - written) / n
+
+
+def transact(node, conns, seconds, *statements, think="0s"):
+    """commits/s, and the share of conflicts, of transactions that have a request for each statement"""
+    out = subprocess.run([os.path.join(BIN, "rqbench"), "-a", "127.0.0.1:%d" % node.http, "-c", str(conns),
+                          "-d", "%gs" % seconds, "-tx", "-think", think, *statements], capture_output=True, text=True)
+    m = re.search(r"Transactions/sec: ([\d.]+)\nTransactions: (\d+)\nConflicts: (\d+)", out.stdout)
+    if out.returncode != 0 or not m:
+        sys.exit("rqbench failed: %s%s" % (out.stdout, out.stderr))
+    return float(m[1]), int(m[3]) / (int(m[2]) + int(m[3]))
+
+
+def run_transactions(node, seconds, report):
+    """Transactions of several requests (?tx).  What is compared takes turns, so that noise meets both sides."""
+    turns, accounts = 4, 100000
+    node.post("/db/execute", [
+        "CREATE TABLE account(id INTEGER PRIMARY KEY, balance INTEGER, name TEXT)",
+        "CREATE TABLE orders(id INTEGER PRIMARY KEY, name TEXT)",
+        "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d) "
+        "INSERT INTO account SELECT i, 0, printf('%%100d', i) FROM n" % accounts])
+    read = "SELECT balance FROM account WHERE id = {conn}000"  # each client has its own
+    write = "UPDATE account SET balance = balance + 1 WHERE id = {conn}000"
+
+    plain = both = 0
+    for _ in range(turns):
+        plain += load(node, "/db/execute", 1, seconds / turns, write.format(conn=1), raw=True)[0] / turns
+        both += transact(node, 1, seconds / turns, read, write)[0] / turns
+    report.add("transaction in two round trips, 1 connection", "%.2f plain writes" % (plain / both),
+               "<= 2.5 plain writes", "%.0f/s, plain %.0f/s" % (both, plain))
+
+    scattered = "UPDATE account SET balance = balance + 1 WHERE id = (SELECT abs(random() %% %d) + 1)" % accounts
+    alone = beside = 0
+    for _ in range(turns):
+        alone += load(node, "/db/execute", 64, seconds / turns, scattered)[0] / turns
+        name = node.post("/db/request?tx", [read.format(conn=1), "INSERT INTO orders(name) VALUES('left')"])["tx"]
+        beside += load(node, "/db/execute", 64, seconds / turns, scattered)[0] / turns
+        node.post("/db/request?tx=" + name, [read.format(conn=2), "ROLLBACK"])  # fails unless it was open throughout
+    report.add("UPDATE beside a forgotten transaction, 64 conn.", "%.1f %% slower" % (100 - 100 * beside / alone), "< 5 %",
+               "%.0f/s, without it %.0f/s" % (beside, alone))
+
+    rate, conflicts = transact(node, 64, seconds, read, write, "COMMIT", think="500us")
+    report.add("read, write, COMMIT: 64 clients think 0.5 ms", "%.0f/s" % rate, ">= 5,000/s",
+               "%.2f %% conflicts, plain %.0f/s" % (100 * conflicts, alone))
+
+    # COMMIT comes by itself, so each has been told its id while the others are open.
+    rate, conflicts = transact(node, 64, seconds, "INSERT INTO orders(name) VALUES('fiona')", "COMMIT", think="500us")
+    report.add("64 open transactions insert into one table", "%.2f %% conflicts" % (100 * conflicts), "< 1 %",
+               "%.0f/s" % rate)
 
 
 class Report:
@@ -205,6 +256,11 @@ def run(base, mode, opts, report, sync_rate):
                    "%.2f x sync rate" % (rate / sync_rate))
     report.add("resident memory after the run", "%.1f MB" % node.rss_mb(), "bounded")
     node.stop()
+    if want("transactions"):
+        shutil.rmtree(node.data)
+        node.start()
+        run_transactions(node, s, report)
+        node.stop()
     if want("replay"):
         shutil.rmtree(node.data)
         node.start()

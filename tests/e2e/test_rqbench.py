@@ -4,6 +4,7 @@ import itertools
 import json
 import os
 import re
+import socket
 import subprocess
 import threading
 
@@ -199,3 +200,32 @@ def test_with_a_real_node(node, conns):
     output("-a", f"127.0.0.1:{node.http}", "-n", 50, "-c", conns, "-q", "INSERT INTO foo DEFAULT VALUES")
     # The marker that is waited for holds the statement once more.
     assert node.one("SELECT count(*) FROM foo") == 101
+
+
+@pytest.mark.parametrize("more", [[], ["COMMIT"], ["COMMIT", "-think", "1ms"]])
+def test_transactions(node, more):
+    node.start()
+    node.write("CREATE TABLE t(conn)")
+    where = ["-a", "127.0.0.1:%d" % node.http, "-tx"]
+    out = output(*where, "-c", 3, "-n", 20, "SELECT 1", "INSERT INTO t VALUES({conn})", *more)
+    assert out.endswith("Transactions: 20\nConflicts: 0\n")
+    assert node.one("SELECT count(*) || ' ' || count(DISTINCT conn) || ' ' || max(conn) FROM t") == "20 3 3"
+    out = output(*where, "-c", 8, "-n", 40, "SELECT count(*) FROM t", "INSERT INTO t VALUES(0)", *more)
+    done, conflicts = map(int, re.search(r"Transactions: (\d+)\nConflicts: (\d+)", out).groups())
+    assert (done + conflicts, node.one("SELECT count(*) FROM t")) == (40, 20 + done)
+    assert "no such table: nowhere" in bench(*where, "SELECT * FROM nowhere", "SELECT 1", *more).stdout
+
+
+def test_a_conflict_is_counted_and_a_lost_transaction_ends_the_run():
+    def run(text):
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            def answer():
+                with server.accept()[0] as c:
+                    c.recv(4096)
+                    c.sendall(b"HTTP/1.1 409 Conflict\r\nContent-Length: %d\r\n\r\n%s" % (len(text), text))
+                    c.recv(1)
+            threading.Thread(target=answer, daemon=True).start()
+            return bench("-a", "127.0.0.1:%d" % server.getsockname()[1], "-tx", "-n", 1, "SQL")
+
+    assert run(b"transaction conflict: x").stdout.endswith("Transactions: 0\nConflicts: 1\n")
+    assert "failed to run test: received 409: transaction lost: x" in run(b"transaction lost: x\n").stdout
