@@ -23,8 +23,11 @@ static const struct file files[] = {
     FILE_OF("", "text/html; charset=utf-8", console_index_html),
     FILE_OF("static/console.css", "text/css; charset=utf-8", console_console_css),
     FILE_OF("static/console.js", "text/javascript; charset=utf-8", console_console_js),
+    FILE_OF("static/editor.js", "text/javascript; charset=utf-8", console_editor_js),
     FILE_OF("static/sql.js", "text/javascript; charset=utf-8", console_sql_js),
     FILE_OF("static/theme.js", "text/javascript; charset=utf-8", console_theme_js),
+    FILE_OF("static/transaction.js", "text/javascript; charset=utf-8",
+            console_transaction_js),
     FILE_OF("static/icon.svg", "image/svg+xml", console_icon_svg),
 };
 #undef FILE_OF

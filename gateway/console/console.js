@@ -53,7 +53,7 @@ const unanswered = e => { throw e.name === 'AbortError' ? e : new Unanswered(); 
 async function request(path, {headers, ...options} = {}) {
   const r = await fetch(NODE + path, {cache: 'no-store', headers: {...BY_PAGE, ...headers}, ...options}).catch(unanswered);
   if (r.status === 401 || r.status === 403) throw new NotAllowed();
-  if (!r.ok) throw new Error(((await r.text().catch(unanswered)).trim() || r.statusText) + ' (' + r.status + ')');
+  if (!r.ok) throw new Refused((await r.text().catch(unanswered)).trim() || r.statusText, r.status);
   return r;
 }
 
@@ -64,10 +64,19 @@ class NotAllowed extends Error {
   constructor() { super('Not allowed: this needs another user or permission.'); }
 }
 
+class Refused extends Error {
+  constructor(text, status) {
+    super(text + ' (' + status + ')');
+    this.status = status;
+  }
+}
+
+const postStatements = (endpoint, params, statements, signal, headers) => askJson('db/' + endpoint + '?' + params.join('&'), {
+  method: 'POST', headers: {'Content-Type': 'application/json', ...headers}, body: JSON.stringify(statements), signal});
+
 /* Rows of one query on this node, for the console's own use. */
 async function rowsOf(sql, ...args) {
-  const a = await askJson('db/query?level=none', {
-    method: 'POST', headers: {'Content-Type': 'application/json'}, body: JSON.stringify([[sql, ...args]])});
+  const a = await postStatements('query', ['level=none'], [[sql, ...args]]);
   const result = a.results[0] || {};
   if (a.error || result.error) throw new Error(a.error || result.error);
   return result.values || [];
@@ -150,6 +159,9 @@ const Once = {
   next() { return {'Idempotency-Key': this.key, 'Idempotency-Serial': String(++this.serial)}; },
 };
 
+const postOnce = (endpoint, params, statements, signal) =>
+  postStatements(endpoint, params, statements, signal, endpoint === 'query' ? {} : Once.next());
+
 /* Where a statement writes no rows, the node repeats the count of the last one that did. */
 const definesOnly = sql => /^(?:CREATE|DROP|ALTER|ANALYZE|REINDEX|VACUUM|ATTACH|DETACH|PRAGMA)$/i.test(firstWord(sql));
 
@@ -160,31 +172,48 @@ function saveCsv(result, head) {
     head.after(el('p.error', {role: 'status'}, 'The file may be no true copy: ' + lost + '. A backup keeps every value.'));
 }
 
-function resultCard(result, sql) {
+/* Not by navigator.clipboard, which a page that came by plain HTTP does not have. */
+function copyJson(result, button) {
+  const fill = e => {
+    e.clipboardData.setData('text/plain', toJson(result.columns, result.values));
+    e.preventDefault();
+  };
+  document.addEventListener('copy', fill);
+  button.textContent = document.execCommand('copy') ? 'Copied' : 'The browser refuses to copy';
+  document.removeEventListener('copy', fill);
+  setTimeout(() => { button.textContent = 'Copy as JSON'; }, 2000);
+}
+
+/* place: of the statement among several, from 1; 0 if it is the only one. */
+function resultCard(result, sql, place) {
   const head = el('header', {}, el('code', {title: sql}, cutText(sql.replace(/\s+/g, ' '), 300)));
   const card = el('section.card.result', {'aria-label': 'Result'}, head);
   if (result.error) {
-    head.append(el('span.badge.bad', {}, 'error'));
+    head.append(el('span.badge.bad', {}, place ? 'error in statement ' + place : 'error'));
     card.append(el('p.error', {}, result.error));
   }
   if (result.columns) {
     const n = (result.values || []).length;
     head.append(el('span', {}, plural(n, 'row')));
     if (n > 0)
-      head.append(el('button.link', {type: 'button', onclick: () => saveCsv(result, head)}, 'CSV'));
+      head.append(el('button.link', {type: 'button', onclick: () => saveCsv(result, head)}, 'CSV'),
+        el('button.link', {type: 'button', 'aria-live': 'polite', onclick: e => copyJson(result, e.target)}, 'Copy as JSON'));
     card.append(...dataTable(result));
   } else if (!result.error) {
     const none = definesOnly(sql);
-    head.append(el('span', {}, plural(none ? 0 : result.rows_affected || 0, 'row') + ' changed'));
+    head.append(el('span', {}, controlOf(sql).kind ? 'done' : plural(none ? 0 : result.rows_affected || 0, 'row') + ' changed'));
     if (result.last_insert_id && result.rows_affected && inserts(sql)) head.append(el('span.muted', {}, 'last insert ID ' + result.last_insert_id));
   }
   if (result.time) head.append(el('span.muted', {}, duration(result.time)));
   return card;
 }
 
-/* Results with their statements, behind those that are there.  Where not all are seen at once errors are the first. */
-function showResults(results) {
-  if (results.length > RESULTS_SHOWN) results.sort(([a], [b]) => !!b.error - !!a.error);
+/* Results with their statements, behind the earlier ones of the run.  But errors come before all others. */
+function showResults(earlier, results) {
+  if (results.some(([r]) => r.error)) {
+    results = earlier.concat(results).sort(([a], [b]) => !!b.error - !!a.error);
+    $('results').replaceChildren();
+  }
   const place = el('span', {hidden: true});
   $('results').append(place);
   $('results').append(inPieces(results.length, RESULTS_SHOWN, 'result', (from, to) =>
@@ -195,7 +224,7 @@ let running = null;
 
 function setRunning(controller) {
   running = controller;
-  $('run').disabled = controller !== null;
+  for (const id of ['run', 'tx-commit', 'tx-rollback']) $(id).disabled = controller !== null;
   $('cancel').hidden = controller === null;
 }
 
@@ -209,10 +238,8 @@ const MISTYPED = /syntax error$|^unrecognized token|^incomplete input|^no such /
 
 /* db/request is for those who may read and write.  Who may only write can still run what has no rows to show, and who may
  * only read whatever reads: that shows when it is run, as does what nobody could run. */
-async function send(endpoint, params, statements, signal) {
-  const to = e => askJson('db/' + e + '?' + params.join('&'), {
-    method: 'POST', headers: {'Content-Type': 'application/json', ...(e === 'query' ? {} : Once.next())},
-    body: JSON.stringify(statements), signal});
+async function send(endpoint, params, statements, signal, post = postOnce) {
+  const to = e => post(e, params, statements, signal);
   try {
     return await to(endpoint);
   } catch (e) {
@@ -221,6 +248,7 @@ async function send(endpoint, params, statements, signal) {
     const written = mayRead ? null : await to('execute').catch(refusal => { if (!(refusal instanceof NotAllowed)) throw refusal; });
     if (written) return written;
     const a = await to('query'), errors = (a.results || []).filter(r => r.error);
+    if (!a.error && statements.every(sql => controlOf(sql).kind)) return a; // a reader has transactions, too
     if (a.error || !errors.every(r => MISTYPED.test(r.error)) || !mayRead && errors.length === 0) throw e;
     return a;
   }
@@ -242,11 +270,12 @@ function releaseOf(controls, at) {
 
 /* What is sent together.  Nothing may stay of what follows a statement that failed: what was not copied must not be deleted.
  * So all are one transaction, but for those that cannot be in one, and for what its author takes back or leaves open: that
- * part is `undone`.  No statement is left out unless controlOf() knows all of it. */
-function parts(statements) {
+ * part is `undone`.  No statement is left out unless controlOf() knows all of it, or it comes before `from`. */
+function parts(statements, from) {
   const out = [], controls = statements.map(controlOf), attached = new Set(), deferring = [];
   let part = null, released = -1;
   statements.forEach((sql, number) => {
+    if (number < from) return;
     const {kind, name} = controls[number], begun = part?.undone, outside = !begun && number > released;
     if (outside && kind === 'detach' && attached.delete('database ' + name)) { // the end of its request does that
       (out.at(-1).detaches ||= []).push({sql, number});
@@ -277,9 +306,21 @@ function parts(statements) {
   return out.filter(p => p.list.length > 0);
 }
 
+/* All requests of a run.  What belongs to a transaction that is open before it, or stays open after it, is `within` that. */
+function plan(statements, reads) {
+  const all = statements.map((sql, number) => ({sql, number})), kindAt = ({sql}) => controlOf(sql).kind;
+  const from = Transaction.state === 'none' ? 0 : all.findIndex(s => endsTransaction(kindAt(s))) + 1 || all.length;
+  const rest = parts(statements, from), last = rest.at(-1);
+  const opens = last?.undone && kindAt(last.list[0]) === 'begin' && kindAt(last.list.at(-1)) !== 'rollback';
+  if (reads && from === 0 && !opens) return [{first: 0, transaction: false, list: all}];
+  const opened = opens ? rest.pop().list : [];
+  return [...partsWithin(all.slice(0, from)), ...rest, ...partsWithin(opened)];
+}
+
 /* The answer for a part, with a result for each statement that was run.  One that is to be undone stands behind a BEGIN of
  * ours: should its author's fail, all else would commit by itself. */
 async function sendPart(endpoint, params, part, only, signal) {
+  if (part.within) return Transaction.sendPart(endpoint, params, part, signal);
   const texts = part.list.map(s => s.sql);
   if (!part.undone) return send(endpoint, part.transaction && !only ? [...params, 'transaction'] : params, texts, signal);
   const replaces = controlOf(texts[0]).kind === 'begin';
@@ -327,7 +368,8 @@ async function switchState(name) {
 }
 
 /* The last statement of some parts that sets each, by name. */
-const switchesOf = some => new Map(some.flatMap(p => p.list.map(s => [settingOf(s.sql), s.sql])).filter(([name]) => name));
+const switchesOf = some => new Map(some.filter(p => !p.within)
+  .flatMap(p => p.list.map(s => [settingOf(s.sql), s.sql])).filter(([name]) => name));
 
 /* What to say of those that are otherwise than they were before the parts were run. */
 async function staysSet(were, done) {
@@ -375,12 +417,38 @@ function replaceText(sql) {
   if (!document.execCommand('insertText', false, sql)) {
     if ($('sql').value.trim()) remember($('sql').value.trim());
     $('sql').value = sql;
+    Editor.paint();
   }
   showWhatRuns();
 }
 
-async function run() {
-  const text = selection() || $('sql').value, statements = splitStatements(text);
+/* Only some choices mean something together. */
+function showChoices() {
+  $('level').disabled = $('endpoint').value === 'execute';
+  $('limit').disabled = $('endpoint').value === 'query';
+  $('freshness-label').hidden = $('level').disabled || $('level').value !== 'none';
+  $('strict-label').hidden = $('freshness-label').hidden || !$('freshness').value;
+}
+
+function chosenParams(endpoint, reads) {
+  const params = ['timings', 'blob_array', 'exact'];
+  if (endpoint !== 'execute') params.push('level=' + $('level').value);
+  if (!$('freshness-label').hidden && $('freshness').value) params.push('freshness=' + $('freshness').value);
+  if (!$('strict-label').hidden && $('strict').checked) params.push('freshness_strict');
+  // A write holds up all others, and goes on when nobody waits for it any more.
+  if (!reads && $('limit').value) params.push('db_timeout=' + $('limit').value);
+  return params;
+}
+
+/* Why must nothing of a run be sent?  Empty if it may. */
+function whyRefused(statements, todo, reads) {
+  if (reads && !todo.some(p => p.within)) return '';
+  return whyUnclear(statements) || Transaction.whyNot(statements[0]) || whyApart(todo.filter(p => !p.within));
+}
+
+/* Run what the editor has, or what a button stands for. */
+async function run(button = '') {
+  const text = button || selection() || $('sql').value, statements = splitStatements(text);
   if (running) return;
   if (statements.length === 0) {
     $('results').replaceChildren(); // nobody takes them for the answer to this
@@ -389,13 +457,8 @@ async function run() {
     return;
   }
   const wanted = $('endpoint').value, reads = wanted === 'query' || wanted === 'request' && statements.every(isQuery);
-  const endpoint = reads ? 'query' : wanted;
-  const params = ['timings', 'blob_array', 'exact'];
-  if (endpoint !== 'execute') params.push('level=' + $('level').value);
-  // A write holds up all others, and goes on when nobody waits for it any more.
-  if (!reads && $('limit').value) params.push('db_timeout=' + $('limit').value);
-  const todo = reads ? [{first: 0, transaction: false, list: statements.map((sql, number) => ({sql, number}))}] : parts(statements);
-  const refusal = reads ? '' : whyUnclear(statements) || whyApart(todo);
+  const endpoint = reads ? 'query' : wanted, params = chosenParams(endpoint, reads);
+  const todo = plan(statements, reads), refusal = whyRefused(statements, todo, reads);
   if (refusal) {
     $('results').replaceChildren();
     $('outcome').className = 'outcome error';
@@ -404,12 +467,12 @@ async function run() {
   }
   const controller = new AbortController();
   const begun = performance.now(), were = new Map();
-  let all = [], time = 0, begunParts = 0;
+  let all = [], shown = [], time = 0, begunParts = 0;
   const undo = unsure => setBack(were, todo.slice(0, begunParts), todo.slice(begunParts), unsure, sql => send(endpoint, params, [sql]));
   setRunning(controller);
   $('outcome').className = 'outcome';
   $('outcome').textContent = 'Running …';
-  remember(text.trim());
+  if (!button) remember(text.trim());
   try {
     for (const name of switchesOf(reads ? [] : todo).keys()) were.set(name, await switchState(name));
     for (const [i, part] of todo.entries()) {
@@ -417,8 +480,10 @@ async function run() {
       const a = await sendPart(endpoint, params, part, statements.length === 1, controller.signal);
       const results = a.results || [], failed = failure(part, todo[i + 1], results);
       if (all.length === 0) $('results').replaceChildren(); // they are of what ran before
-      showResults(results.map((r, n) => [r, part.list[n].sql])
-        .filter(([r]) => !failed || !part.transaction || r.error)); // the others were taken back
+      const kept = results.map((r, n) => [r, part.list[n].sql, statements.length > 1 ? part.list[n].number + 1 : 0])
+        .filter(([r]) => !failed || !part.transaction || r.error); // the others were taken back
+      showResults(shown, kept);
+      shown = shown.concat(kept);
       all = all.concat(results);
       time += a.time || 0;
       if (failed || a.error) throw new Error(failed || refused(part, a.error));
@@ -426,6 +491,7 @@ async function run() {
     const took = (performance.now() - begun) / 1000;
     const stays = reads ? '' : await (all.some(r => r.error) ? undo(false).then(text => text && '.' + text) : staysSet(were, todo));
     if (all.length === 0) $('results').replaceChildren();
+    if (all.some(r => r.error)) $('outcome').className = 'outcome error';
     $('outcome').textContent = summary(all) + ' in ' + duration(time || took) +
       (took > 2 * (time || took) + 0.05 ? ', ' + duration(took) + ' with the network' : '') + stays;
   } catch (e) {
@@ -436,20 +502,39 @@ async function run() {
   } finally {
     setRunning(null);
   }
+  // As the leader has it: this node may not have applied the change yet.
+  if (all.length > 0 && statements.some(sql => definesOnly(sql) || controlOf(sql).kind === 'commit')) Editor.learn('weak');
+}
+
+/* --- the first visit ------------------------------------------------------------------------ */
+
+const EXAMPLE = `CREATE TABLE people (id INTEGER PRIMARY KEY, name TEXT, born INTEGER);
+INSERT INTO people (name, born) VALUES ('Ada Lovelace', 1815), ('Alan Turing', 1912);
+SELECT * FROM people ORDER BY born;`;
+
+/* Until something has been run in this browser.  A database that is in use is only read. */
+function showExample() {
+  const [table] = Editor.names.tables.values();
+  $('example-sql').textContent = table ? 'SELECT * FROM ' + asWritten(table.name) + ' LIMIT 10;' : EXAMPLE;
+  $('example').hidden = Past.known;
 }
 
 /* --- history: in the browser only ---------------------------------------------------------- */
 
 const Past = {
   list: [],
+  known: false, // there is a history, if only one that was cleared
   load() {
     try {
-      const kept = JSON.parse(localStorage.getItem('rqlite-history') || '[]');
+      const kept = JSON.parse(localStorage.getItem('rqlite-history'));
+      this.known = kept !== null;
       if (Array.isArray(kept)) this.list = kept.filter(s => typeof s === 'string').slice(0, HISTORY_MAX);
     } catch { /* none */ }
     this.show();
   },
   save() {
+    this.known = true;
+    showExample();
     try { localStorage.setItem('rqlite-history', JSON.stringify(this.list)); } catch { /* full, or private */ }
     this.show();
   },
@@ -694,6 +779,7 @@ function upload(file, kind) {
 async function restore() {
   const file = $('restore-file').files[0], out = $('restore-outcome');
   if (!file) return;
+  if (Transaction.state !== 'none') throw new Error('End the transaction first: a file is loaded outside it, for good.');
   const kind = await fileKind(file);
   $('confirm-text').textContent = kind === 'sqlite'
     ? file.name + ' becomes the whole database, on every node. All that is in it now is lost.'
@@ -775,14 +861,19 @@ function begin() {
   document.addEventListener('selectionchange', showWhatRuns);
   for (const type of ['select', 'input', 'keyup', 'mouseup']) $('sql').addEventListener(type, showWhatRuns);
   $('cancel').addEventListener('click', () => running && running.abort());
-  $('endpoint').addEventListener('change', () => {
-    $('level').disabled = $('endpoint').value === 'execute';
-    $('limit').disabled = $('endpoint').value === 'query';
-  });
+  $('sql-form').addEventListener('change', showChoices);
+  showChoices();
   $('history-clear').addEventListener('click', () => { Past.list = []; Past.save(); });
   document.addEventListener('click', e => { if (!$('history-menu').contains(e.target)) $('history-menu').open = false; });
   document.addEventListener('keydown', e => { if (e.key === 'Escape') $('history-menu').open = false; });
   Past.load();
+  Editor.begin();
+  $('example-take').addEventListener('click', () => replaceText($('example-sql').textContent));
+
+  $('tx-commit').addEventListener('click', () => { select('query'); run('COMMIT'); });
+  $('tx-rollback').addEventListener('click', () => { select('query'); run('ROLLBACK'); });
+  window.addEventListener('beforeunload', e => { if (['open', 'unsure'].includes(Transaction.state)) e.preventDefault(); });
+  window.addEventListener('pagehide', () => Transaction.leave());
 
   $('schema-filter').addEventListener('input', listSchema);
   $('schema-refresh').addEventListener('click', () => guarded(loadSchema));

@@ -196,6 +196,8 @@ function quoteName(name) {
   return '"' + name.replaceAll('"', '""') + '"';
 }
 
+const quoteText = text => "'" + text.replaceAll("'", "''") + "'";
+
 /* A number that JavaScript would show otherwise stays as it was written: 9223372036854775807, 1.0, and 9e999 for infinity. */
 class Digits {
   constructor(text) { this.text = text; }
@@ -265,4 +267,103 @@ function csvLoses(rows) {
 
 function hex(bytes) {
   return bytes.map(b => b.toString(16).padStart(2, '0')).join('');
+}
+
+/* Rows as a JSON array of objects, with numbers as they were written.  A name that comes again gets a number: id, id:1. */
+function toJson(columns, rows) {
+  const keys = new Set();
+  for (const column of columns) {
+    let key = column;
+    for (let n = 1; keys.has(key); n++) key = column + ':' + n;
+    keys.add(key);
+  }
+  const heads = Array.from(keys, key => JSON.stringify(key) + ': ');
+  const object = row => '  {' + row.map((v, i) => heads[i] + (v instanceof Digits ? v.text : JSON.stringify(v))).join(', ') + '}';
+  return '[\n' + rows.map(object).join(',\n') + '\n]\n';
+}
+
+/* --- what the words of a text are, and what they may become --------------------------------- */
+
+/* https://sqlite.org/lang_keywords.html.  The usual ones are first, and so they are offered. */
+const KEYWORDS = new Set(`SELECT FROM WHERE INSERT INTO VALUES UPDATE SET DELETE CREATE TABLE ORDER GROUP BY LIMIT JOIN LEFT AND NOT
+  NULL BEGIN COMMIT ROLLBACK PRIMARY KEY DISTINCT ABORT ACTION ADD AFTER ALL ALTER ALWAYS ANALYZE AS ASC ATTACH AUTOINCREMENT BEFORE
+  BETWEEN CASCADE CASE CAST CHECK COLLATE COLUMN CONFLICT CONSTRAINT CROSS CURRENT CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP
+  DATABASE DEFAULT DEFERRABLE DEFERRED DESC DETACH DO DROP EACH ELSE END ESCAPE EXCEPT EXCLUDE EXCLUSIVE EXISTS EXPLAIN FAIL FILTER
+  FIRST FOLLOWING FOR FOREIGN FULL GENERATED GLOB GROUPS HAVING IF IGNORE IMMEDIATE IN INDEX INDEXED INITIALLY INNER INSTEAD
+  INTERSECT IS ISNULL LAST LIKE MATCH MATERIALIZED NATURAL NO NOTHING NOTNULL NULLS OF OFFSET ON OR OTHERS OUTER OVER PARTITION PLAN
+  PRAGMA PRECEDING QUERY RAISE RANGE RECURSIVE REFERENCES REGEXP REINDEX RELEASE RENAME REPLACE RESTRICT RETURNING RIGHT ROW ROWS
+  SAVEPOINT TEMP TEMPORARY THEN TIES TO TRANSACTION TRIGGER UNBOUNDED UNION UNIQUE USING VACUUM VIEW VIRTUAL WHEN WINDOW WITH
+  WITHOUT`.split(/\s+/));
+const SQL_WORD = /^[a-z_\x80-\uffff][\w$\x80-\uffff]*$/i;
+const isName = token => SQL_WORD.test(token) || /^["`[]/.test(token);
+const nameKey = name => bareName(quoteName(name));
+const asWritten = name => SQL_WORD.test(name) && !KEYWORDS.has(name.toUpperCase()) ? name : quoteName(name);
+
+/* A schema to look names up in, from [[table, columns], ...] and the names of functions. */
+function namesOf(tables, functions) {
+  return {
+    tables: new Map(tables.map(([name, columns]) => [nameKey(name), {name, columns}])),
+    columns: new Set(tables.flatMap(([, columns]) => columns.map(nameKey))),
+    functions: new Set(functions.filter(name => SQL_WORD.test(name))),
+  };
+}
+
+/* All of a text in pieces: tokens, white space and comments.  A number is one, and so is what has doubled quotes. */
+function pieces(text) {
+  const all = new RegExp(SQL_TOKEN), number = /0x[\da-f_]+|\d[\d_]*(?:\.\d*)?(?:e[+-]?\d+)?/iy, out = [];
+  for (let at = 0; at < text.length; at = all.lastIndex) {
+    number.lastIndex = at;
+    if (number.test(text)) all.lastIndex = number.lastIndex; else all.exec(text);
+    if ('\'"`'.includes(text[at])) while (text[all.lastIndex] === text[at]) all.exec(text);
+    out.push(text.slice(at, all.lastIndex));
+  }
+  return out;
+}
+
+function kindOf(piece, next, names) {
+  if (/^(?:--|\/\*)/.test(piece)) return 'comment';
+  if (/^['\d]/.test(piece)) return 'literal';
+  if (!isName(piece)) return '';
+  const name = bareName(piece);
+  if (next === '(' && names.functions.has(name) && !names.tables.has(name)) return 'function';
+  if (KEYWORDS.has(piece.toUpperCase())) return 'keyword';
+  return names.tables.has(name) ? 'table' : names.columns.has(name) ? 'column' : '';
+}
+
+/* [[piece, kind], ...].  A name that the schema does not have is of no kind, which shows a mistake before it is run. */
+const colours = (text, names) => pieces(text).map((piece, i, all) => [piece, kindOf(piece, all[i + 1], names)]);
+
+/* The tables that the tokens of a statement name, by their names and aliases. */
+function tablesOf(words, names) {
+  const out = new Map();
+  words.forEach((word, i) => {
+    const table = isName(word) && names.tables.get(bareName(word));
+    if (!table) return;
+    const alias = words[/^AS$/i.test(words[i + 1]) ? i + 2 : i + 1] || '';
+    out.set(bareName(word), table);
+    if (isName(alias) && !KEYWORDS.has(alias.toUpperCase())) out.set(bareName(alias), table);
+  });
+  return out;
+}
+
+/* What the word that ends at a place may become: {from, choices: [{text, kind}]}, the likeliest first. */
+function completions(text, at, names) {
+  const before = pieces(text.slice(0, at)), last = before.at(-1) || '';
+  if (/^(?:['"`[\d$@:#]|--|\/\*)/.test(last) || /^[\w$\x80-\uffff]/.test(text.slice(at))) return {from: at, choices: []};
+  const typed = SQL_WORD.test(last) ? before.pop() : '';
+  const left = before.slice(before.lastIndexOf(';') + 1).filter(piece => !SQL_NOTHING.test(piece));
+  const right = [...tokens(text.slice(at)), ';'], used = tablesOf([...left, ',', ...right.slice(0, right.indexOf(';'))], names);
+  const starting = (kind, all, write) => [...new Set(all)]
+    .filter(name => name.toLowerCase().startsWith(typed.toLowerCase())).map(name => ({text: write(name), kind}));
+  const columns = of => starting('column', [...of].flatMap(table => table?.columns || []), asWritten);
+  const tables = starting('table', Array.from(names.tables.values(), table => table.name), asWritten);
+  const keywords = starting('keyword', KEYWORDS, word => /[a-z]/.test(typed) ? word.toLowerCase() : word);
+  let choices;
+  if (left.length === 0) choices = keywords;
+  else if (left.at(-1) === '.') choices = columns([used.get(bareName(left.at(-2) || ''))]);
+  else if (/^(?:FROM|JOIN|INTO|UPDATE|TABLE|VIEW)$/i.test(left.at(-1))) choices = tables;
+  else choices = [...columns((used.size > 0 ? used : names.tables).values()), ...keywords, ...tables,
+    ...starting('function', names.functions, name => name + '(')];
+  // A word that is complete needs none, and the arrows stay with the text.
+  return {from: at - typed.length, choices: choices.some(choice => choice.text === typed) ? [] : choices};
 }

@@ -24,6 +24,7 @@ except ImportError:
 CHROMIUM, DRIVER = shutil.which("chromium"), shutil.which("chromedriver")
 FILES = {"": "text/html; charset=utf-8", "static/console.css": "text/css; charset=utf-8",
          "static/console.js": "text/javascript; charset=utf-8", "static/sql.js": "text/javascript; charset=utf-8",
+         "static/editor.js": "text/javascript; charset=utf-8", "static/transaction.js": "text/javascript; charset=utf-8",
          "static/theme.js": "text/javascript; charset=utf-8", "static/icon.svg": "image/svg+xml"}
 
 
@@ -122,7 +123,28 @@ def test_a_large_blob_costs_little_beside_other_values():
     assert value == [5_000_001, "1.0"] and exact < 5 * plain, (plain, exact)
 
 
+NAMES = "namesOf([['people', ['id', 'name', 'order']], ['pet shop', ['nick']]], ['count', 'nullif', '->'])"
+
+
+def test_what_is_offered_fits_the_place():
+    offered = {"sel|": ["select"], "SELECT * FROM pe|": ["people", '"pet shop"'], "SELECT p.| FROM people AS p": ["id", "name", '"order"'],
+               'SELECT s.n| FROM people, "pet shop" s': ["nick"], "SELECT NA| FROM people": ["name", "NATURAL"], "SELECT ni|": ["nick"],
+               'SELECT * FROM "pet shop"; SELECT ni| FROM people': [], "SELECT cou|": ["count("], "SELECT 'pe|": [], "-- pe|": [],
+               "SELECT * FROM pe|ople": [], "SELECT * FROM people|": [], "SELECT 1.|": [], "SELECT nope.|": []}
+    ask = "it.map(t => completions(t.replace('|', ''), t.indexOf('|'), %s).choices.map(c => c.text))" % NAMES
+    assert dict(zip(offered, by_console(ask, list(offered)))) == offered
+
+
+def test_only_names_of_the_schema_are_coloured():
+    text = "select count(ID), nmae, 'it''s', 1.5e3 FROM [pet shop] -- people\n\"open"
+    pieces = by_console("colours(it, %s)" % NAMES, text)
+    assert "".join(piece for piece, _ in pieces) == text
+    assert [p for p in pieces if p[1]] == [["select", "keyword"], ["count", "function"], ["ID", "column"], ["'it''s'", "literal"],
+                                           ["1.5e3", "literal"], ["FROM", "keyword"], ["[pet shop]", "table"], ["-- people", "comment"]]
+
+
 SIZE = (1280, 860)
+OPEN, LOST, UNSURE = "Transaction open.", "Transaction lost.", "Outcome unknown."
 
 
 class Browser:
@@ -169,6 +191,20 @@ class Browser:
         """The outcome of a text, however it came about."""
         return self.driver.execute_async_script("""$('sql').value = arguments[0];
             run().then(() => arguments[1]($('outcome').textContent))""", sql)
+
+    def transaction(self):
+        """What the bar says of it; empty if there is none."""
+        return self.id("tx-title").text
+
+    def press(self, button):
+        """The outcome of a button of that bar."""
+        self.id(button).click()
+        wait_until(lambda: self.id("run").is_enabled(), "an outcome")
+        return self.id("outcome").text
+
+    def value(self, sql):
+        self.paste(sql)
+        return self.rows(self.all("#results > .result")[-1])[0][0][0]
 
     def rows(self, card):
         """Texts of the cells, and their classes."""
@@ -248,14 +284,14 @@ def test_nothing_is_run_after_what_failed(node, browser):
             ("ATTACH 1 AS a b; " + delete + "DETACH b", "Nothing was done, as statement 1 failed.")):
         cards = browser.run(text)
         assert (browser.id("outcome").text, node.one("SELECT count(*) FROM t")) == (outcome, 1)
-        assert "error" in cards[-1].text and len(cards) == 1 + text.startswith("PRAGMA")
+        assert "error in statement" in cards[0].text and len(cards) == 1 + text.startswith("PRAGMA")
 
 
 def test_an_error_of_a_whole_request_says_what_was_done(node, browser):
     node.start()
     node.execute("CREATE TABLE p(a PRIMARY KEY)", "CREATE TABLE c(a REFERENCES p DEFERRABLE INITIALLY DEFERRED)")
     browser.open(node)
-    for rest in "PRAGMA journal_mode=DELETE", "BEGIN; DELETE FROM p", "INSERT INTO c VALUES(1); SELECT 1":
+    for rest in "PRAGMA journal_mode=DELETE", "SAVEPOINT s; DELETE FROM p", "INSERT INTO c VALUES(1); SELECT 1":
         assert browser.paste("PRAGMA foreign_keys=ON; " + rest).startswith("Nothing from statement 2 on was done")
     cards = browser.run("INSERT INTO p VALUES(1); UPDATE p SET a=2; DELETE FROM p")
     assert ["last insert ID" in c.text for c in cards] == [True, False, False]
@@ -326,10 +362,10 @@ def test_nothing_is_run_after_what_ended_its_transaction(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a UNIQUE)", "INSERT INTO t VALUES (1)")
     browser.open(node)
-    for end in ("ROLLBACK", "ROLLBACK; SELECT 1", "SELECT 1"):
+    for end in ("ROLLBACK", "ROLLBACK; SELECT 1"):
         cards = browser.run("BEGIN; INSERT OR ROLLBACK INTO t VALUES (1); DELETE FROM t; " + end)
         assert (len(cards), node.one("SELECT count(*) FROM t")) == (2, 1)
-        assert "UNIQUE constraint failed" in cards[1].text
+        assert "UNIQUE constraint failed" in cards[0].text
 
 
 def test_no_statement_is_taken_for_what_it_only_begins_as(node, browser):
@@ -358,9 +394,9 @@ def test_nothing_stays_behind_a_beginning_or_an_end_that_failed(node, browser):
                  "ATTACH ':memory:' AS m; CREATE TABLE m.k (a); DETACH m; INSERT INTO k SELECT * FROM t; DELETE FROM t",
                  "SAVEPOINT \u00e4; SAVEPOINT \u00c4; DELETE FROM t; ROLLBACK TO \u00e4; RELEASE \u00c4; DELETE FROM t"):
         outcome = browser.paste(text)
+        browser.paste("ROLLBACK")
         assert node.query("SELECT a FROM t") == [[1]], (text, outcome)
-    for begin in ("BEGIN", "SAVEPOINT s"):
-        assert "rolled back: statement 4: " in browser.paste("SELECT 1; %s; DELETE FROM t; nope" % begin)
+    assert "rolled back: statement 4: " in browser.paste("SELECT 1; SAVEPOINT s; DELETE FROM t; nope")
 
 
 def test_there_may_be_more_results_than_a_call_has_arguments(node, browser):
@@ -827,6 +863,10 @@ def test_who_may_only_read_can_read(node, browser, directory):
     assert "Not allowed" in browser.id("outcome").text
     [card] = browser.run("selec * from t")
     assert "syntax error" in card.text
+    browser.paste("BEGIN")
+    assert "Not allowed" in browser.paste("CREATE TABLE t(x)")
+    assert (browser.value("SELECT 7"), browser.transaction()) == ("7", OPEN)
+    assert browser.paste("COMMIT").startswith("1 result") and browser.transaction() == ""
     browser.expect("403")
 
 
@@ -856,3 +896,149 @@ def test_who_may_not_see_the_status_is_told_so_once(node, browser, directory):
     finally:
         browser.driver.execute_cdp_cmd("Page.removeScriptToEvaluateOnNewDocument", script)
     browser.expect("403")
+
+
+def test_what_failed_among_several_is_shown_first(node, browser):
+    node.start()
+    browser.open(node)
+    browser.paste("SELECT 1; SELECT 2; SELECT nope; SELECT 4")
+    assert [c.text for c in browser.all("#results code")] == ["SELECT nope", "SELECT 1", "SELECT 2", "SELECT 4"]
+    assert "error in statement 3" in browser.all("#results > .result")[0].text
+    assert "error" in browser.id("outcome").get_attribute("class")
+
+
+def test_names_are_completed_as_the_schema_changes(node, browser):
+    node.start()
+    node.execute("CREATE TABLE gone (a)", "CREATE VIEW broken AS SELECT * FROM gone", "DROP TABLE gone")
+    browser.open(node)
+    browser.run("CREATE TABLE people (name, nation)")
+    browser.wait("#sql-colours .column", 2)
+    sql = browser.id("sql")
+    sql.clear()
+    sql.send_keys("SEL", Keys.TAB, " * FROM pe", Keys.TAB, " p WHERE p.na")
+    assert [c.text for c in browser.all("#sql-choices span")] == ["name", "nation"]
+    sql.send_keys(Keys.DOWN, Keys.ENTER, " = na", Keys.ENTER)  # which takes nothing that was not chosen
+    assert sql.get_attribute("value") == "SELECT * FROM people p WHERE p.nation = na\n"
+    assert not browser.id("sql-choices").is_displayed()
+    assert [c.text for c in browser.all("#sql-colours .table, #sql-colours .column")] == ["people", "nation"]
+
+
+def test_the_first_visit_has_an_example(node, browser):
+    node.start()
+    browser.open(node)
+    wait_until(lambda: browser.id("example").is_displayed(), "the example")
+    browser.id("example-take").click()
+    browser.id("run").click()
+    assert "Ada Lovelace" in browser.wait("#results > .result", 3)[2].text
+    assert not browser.id("example").is_displayed()
+    browser.driver.execute_script("localStorage.clear()")
+    browser.driver.refresh()
+    wait_until(lambda: browser.id("example-sql").text == "SELECT * FROM people LIMIT 10;", "an example that only reads")
+
+
+def test_rows_are_copied_as_json(node, browser):
+    node.start()
+    browser.open(node)
+    browser.paste("""SELECT 9223372036854775807 AS a, 1.0 AS a, 'x"' AS s, NULL AS n, x'00ff' AS b""")
+    browser.all("#results header button")[1].click()
+    browser.id("sql").clear()
+    browser.id("sql").send_keys(Keys.CONTROL, "v")
+    copied = wait_until(lambda: browser.id("sql").get_attribute("value"), "what was copied")
+    assert json.loads(copied, parse_float=str) == [{"a": 9223372036854775807, "a:1": "1.0", "s": 'x"', "n": None, "b": [0, 255]}]
+
+
+def test_freshness_goes_with_level_none_only(node, browser):
+    node.start()
+    browser.open(node)
+
+    def asked():
+        assert browser.value("SELECT 1") == "1"
+        return browser.driver.execute_script("return window.asked")
+    browser.driver.execute_script("""const real = fetch;
+        window.fetch = (url, options) => { if (url.includes('timings')) window.asked = url; return real(url, options); }""")
+    assert not browser.id("freshness").is_displayed()
+    browser.id("level").send_keys("none")
+    browser.all("#freshness option")[1].click()
+    browser.id("strict").click()
+    assert asked().endswith("level=none&freshness=1s&freshness_strict")
+    browser.all("#level option")[0].click()
+    assert asked().endswith("level=weak")
+
+
+@pytest.fixture
+def begun(node, browser):
+    """The console in a transaction that has deleted the only row of t."""
+    node.start()
+    node.execute("CREATE TABLE t (a UNIQUE)", "INSERT INTO t VALUES (1)")
+    browser.open(node)
+    assert browser.transaction() == ""
+    browser.paste("BEGIN")
+    browser.paste("DELETE FROM t")
+    assert browser.transaction() == OPEN
+    return browser
+
+
+def test_begin_delete_rollback_one_by_one_leave_everything(node, begun):
+    assert (begun.value("SELECT count(*) FROM t"), node.one("SELECT count(*) FROM t")) == ("0", 1)
+    begun.paste("ROLLBACK")
+    assert (begun.transaction(), begun.value("SELECT count(*) FROM t")) == ("", "1")
+    for button, left in ("tx-rollback", 1), ("tx-commit", 0):
+        begun.paste("BEGIN IMMEDIATE; DELETE FROM t")
+        assert begun.press(button).startswith("1 result")
+        assert (begun.transaction(), node.one("SELECT count(*) FROM t")) == ("", left)
+
+
+def test_an_error_leaves_the_transaction_open_and_stops_the_text(node, begun):
+    assert begun.paste("INSERT INTO t VALUES (2); nope; COMMIT") == "Nothing was done, as statement 2 failed."
+    assert begun.paste("BEGIN; INSERT INTO t VALUES (2)") == "Nothing was done, as statement 1 failed."
+    assert begun.paste("COMMIT now").startswith("Nothing was run: ")
+    begun.paste("INSERT INTO t VALUES (3); SAVEPOINT s; INSERT INTO t VALUES (4)")
+    begun.paste("ROLLBACK TO s; INSERT INTO t VALUES (5)")
+    assert (begun.transaction(), node.query("SELECT a FROM t")) == (OPEN, [[1]])
+    begun.paste("END; INSERT INTO t VALUES (6); BEGIN; DELETE FROM t")
+    assert (begun.transaction(), node.query("SELECT a FROM t")) == (OPEN, [[3], [5], [6]])
+
+
+def test_a_conflict_ends_the_transaction(node, begun):
+    node.execute("INSERT INTO t VALUES (2)")
+    assert begun.paste("COMMIT; DELETE FROM t").startswith("transaction conflict")
+    assert (begun.transaction(), node.one("SELECT count(*) FROM t")) == ("", 2)
+    begun.expect("409")
+
+
+def test_a_lost_transaction_refuses_everything_until_rollback(node, begun):
+    assert begun.paste("INSERT OR ROLLBACK INTO t VALUES (2), (2); DELETE FROM t").startswith("transaction lost")
+    for text in "DELETE FROM t", "SELECT 1", "COMMIT", "BEGIN", "DELETE FROM t; ROLLBACK":
+        assert (begun.paste(text), begun.transaction()) == ("Nothing was run: the transaction is lost. ROLLBACK ends it.", LOST)
+    assert (begun.value("ROLLBACK; SELECT count(*) FROM t"), begun.transaction()) == ("1", "")
+    begun.expect("409")
+
+
+def test_without_its_node_a_transaction_is_lost_and_none_begins(node, begun):
+    node.kill()
+    for text in "SELECT 1", "BEGIN":
+        assert (begun.paste(text), begun.transaction()) == ("The node cannot be reached.", LOST)
+        begun.press("tx-rollback")
+        assert begun.transaction() == ""
+    begun.expect("ERR_")
+
+
+def test_a_commit_without_an_answer_is_asked_again(node, begun):
+    begun.paste("INSERT INTO t VALUES (random())")
+    begun.driver.execute_script("""const real = fetch;
+        window.fetch = async (url, options) => {
+            const answer = await real(url, options);
+            if (options.body !== '["COMMIT"]') return answer;
+            window.fetch = real;
+            throw new TypeError();
+        }""")
+    assert "nobody knows" in begun.press("tx-commit") and begun.transaction() == UNSURE
+    assert begun.paste("DELETE FROM t").startswith("Nothing was run: ")
+    assert begun.press("tx-commit").startswith("1 result")
+    assert (begun.transaction(), node.one("SELECT count(*) FROM t WHERE a <> 1")) == ("", 1)
+
+
+def test_leaving_the_page_rolls_back(node, begun):
+    begun.driver.refresh()
+    wait_until(lambda: node.get("/status").json["store"]["transactions"]["open"] == 0, "the end of the transaction")
+    assert (begun.transaction(), node.one("SELECT count(*) FROM t")) == ("", 1)
