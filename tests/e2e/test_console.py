@@ -972,7 +972,7 @@ def begun(node, browser):
     node.execute("CREATE TABLE t (a UNIQUE)", "INSERT INTO t VALUES (1)")
     browser.open(node)
     assert browser.transaction() == ""
-    browser.paste("BEGIN")
+    browser.run("BEGIN")  # typed: only a page that somebody has touched may ask before it is left
     browser.paste("DELETE FROM t")
     assert browser.transaction() == OPEN
     return browser
