@@ -357,6 +357,12 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
         snprintf(v.o.id, sizeof v.o.id, "%016" PRIx64 "%016" PRIx64, table_draw(ts),
                  table_draw(ts));
     if (!e) e = table_take(&v.t, ts, &v.o, c, now, v.why);
+    /* A late copy of its first request has opened another, whose answers its client never saw. */
+    if (v.t && !v.o.opens && v.o.base != v.t->base) {
+        table_give(v.t);
+        v.t = NULL;
+        e = ERR_NOT_FOUND;
+    }
     if (e == ERR_NOT_FOUND)
         serve_unknown(ts, c, &v.o, now->cluster);
     else if (e)
