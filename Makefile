@@ -265,14 +265,14 @@ unit: unit-build ## run the unit tests (T=name)
 # --- the simulator -----------------------------------------------------------------------------
 SIM_SRC := $(wildcard tests/sim/*.c) tests/lib/faulty_io.c
 # What passes between the parts of a node is looked at on its way.
-SIM_WRAP := -Wl,--wrap=raft_step,--wrap=walworker_run,--wrap=applier_run
+SIM_WRAP := -Wl,--wrap=raft_step,--wrap=walworker_run,--wrap=applier_run,--wrap=node_propose
 SIM_LIBS := $(foreach m,core/request core/membership core/auth core/discover core/web core/node core/transaction core/copy core/heal core/member core/start core/transport core/apply $(LOW),$(call LIB,$(m))) $(SQLITE_LIB)
 $(BUILD)/tests/sim/sim: $(SIM_SRC:%.c=$(BUILD)/%.o) $(SIM_LIBS)
 	@mkdir -p $(@D)
 	$(call say,LD,$@)$(CC) $(FLAGS) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) $(SIM_WRAP) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(NODE_LIBS)
 
 # The same around code that makes mistakes on purpose, to see that they are noticed.
-MUTANT_SRC := tests/sim/mutants.c $(wildcard core/raft/*.c) core/apply/applier.c core/heal/heal.c core/copy/snapshot_take.c core/start/identity.c $(addprefix core/member/,walworker.c member.c)
+MUTANT_SRC := tests/sim/mutants.c $(wildcard core/raft/*.c) core/apply/applier.c core/apply/once.c core/db/exec.c core/heal/heal.c core/copy/snapshot_take.c core/start/identity.c $(addprefix core/member/,walworker.c member.c)
 $(BUILD)/mutants/%.o: FLAGS += -DRAFT_MUTATIONS
 $(BUILD)/mutants/%.o: %.c | $(GENERATED)
 	@mkdir -p $(@D)

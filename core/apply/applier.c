@@ -14,12 +14,12 @@
 #include "core/base/io.h"
 #include "core/base/list.h"
 #include "core/base/logger.h"
+#include "core/base/mutation.h"
 #include "core/db/uploads.h"
 #include "core/dbfile/dbfile.h"
 #include "core/apply/blame.h"
 #include "core/apply/clocks.h"
 #include "core/apply/command.h"
-#include "core/apply/mutation.h"
 #include "core/apply/once.h"
 #include "core/apply/skip.h"
 

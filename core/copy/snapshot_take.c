@@ -10,7 +10,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "core/apply/mutation.h"
+#include "core/base/mutation.h"
 #include "core/dbfile/dbfile.h"
 #include "core/heal/heal.h"
 #include "core/heal/room.h"

@@ -22,6 +22,7 @@
 #include "core/base/clock.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
+#include "core/base/mutation.h"
 #include "core/base/remarks.h"
 #include "core/base/text.h"
 #include "core/db/internal.h"
@@ -1615,6 +1616,7 @@ static bool exec_run_told(struct run *r, const struct db_told *told)
         if (s.step->tables && !(s.step->tables & told->changed)) continue;
         exec_run_step(r, &r->req->stmts[i], &s);
         if (exec_over(r)) return false;
+        if (mutation_made(NODE_MUT_DIGEST_IGNORED)) s.digest = s.step->digest;
         if (s.digest == s.step->digest && !sqlite3_get_autocommit(r->c->sqlite)) continue;
         /* With half of its limits that proves nothing. */
         d->verdict = step_verdict(&s);

@@ -8,9 +8,9 @@
 
 #include "core/base/doc.h"
 #include "core/base/logger.h"
+#include "core/base/mutation.h"
 #include "core/apply/blame.h"
 #include "core/heal/jury.h"
-#include "core/apply/mutation.h"
 #include "core/apply/skip.h"
 #include "core/heal/standstill.h"
 #include "core/snapshot/snapshot.h"

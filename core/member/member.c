@@ -8,9 +8,9 @@
 
 #include "core/base/list.h"
 #include "core/base/metrics.h"
+#include "core/base/mutation.h"
 #include "core/apply/clocks.h"
 #include "core/apply/command.h"
-#include "core/apply/mutation.h"
 
 enum {
     PROPOSE_MAX = 1024, /* entries taken into the log by one step */

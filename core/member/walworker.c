@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "core/base/list.h"
-#include "core/apply/mutation.h"
+#include "core/base/mutation.h"
 
 #ifdef RAFT_MUTATIONS
 enum node_mutations node_mutant;

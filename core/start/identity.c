@@ -4,10 +4,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "core/apply/mutation.h"
 #include "core/base/blob.h"
 #include "core/base/fnv.h"
 #include "core/base/io.h"
+#include "core/base/mutation.h"
 #include "core/base/smallfile.h"
 #include "core/net/frame.h"
 #include "core/raft/raft.h"

@@ -372,6 +372,7 @@ static void on_chaos(struct sim *w, struct event *e)
     losses_chaos(w);
     disks_chaos(w);
     settings_chaos(w);
+    transactions_chaos(w);
     sim_post(w, 500 + sim_below(w, 8 * MS), *e);
 }
 
@@ -446,6 +447,7 @@ static void check_dumps(struct sim *w)
         if (disks_is_hurt(h)) sim_violated(w, "%s is still hurt", h->id);
         if (client_dump(h) != dump)
             sim_violated(w, "%s has another database than %s", h->id, leader->id);
+        transactions_check_end(h);
     }
     w->digest = sim_mix(w->digest, dump);
     client_check_end(w, leader);
@@ -573,6 +575,7 @@ bool chaos_run(struct sim *w, const char *root, uint64_t seed, uint32_t nodes,
     w->max_steps = steps;
     if (!w->plain) settings_init(w);
     disks_init(w);
+    transactions_init(w);
     if (nodes) {
         w->c.voters = nodes;
         w->c.non_voters = 0;

@@ -380,6 +380,12 @@ static const char *const setup_sql[] = {
     "CREATE TABLE IF NOT EXISTS parents(id INTEGER PRIMARY KEY)",
     "CREATE TABLE IF NOT EXISTS children(id REFERENCES parents ON DELETE CASCADE)"};
 
+/* For transactions.c.  Without rowids: an id that is told would make all of them conflict. */
+static const char cells_sql[] =
+    "CREATE TABLE IF NOT EXISTS ledger(place PRIMARY KEY, tx) WITHOUT ROWID;"
+    "CREATE TABLE IF NOT EXISTS cells0(cell PRIMARY KEY, tx) WITHOUT ROWID;"
+    "CREATE TABLE IF NOT EXISTS cells1(cell PRIMARY KEY, tx) WITHOUT ROWID";
+
 /* Leaves a row behind where -fk is not set. */
 static const char *const family_sql[] = {"INSERT INTO parents VALUES(?)",
                                          "INSERT INTO children VALUES(?)",
@@ -467,6 +473,8 @@ static void ask_write(struct asked *a, struct op *o)
         add_wrong(a, &x, o);
     else
         add_append(a, &x, o);
+    if (o->kind == OP_SETUP && a->w->c.transactions)
+        x.statements[x.n_statements++] = statement(&a->arena, cells_sql, 0);
     if (o->kind == OP_COUNT) {
         Rqlite__Statement *s =
             statement(&a->arena, "UPDATE counters SET n = n + 1 WHERE key = ?", 1);

@@ -288,6 +288,7 @@ void host_end(struct host *h, enum host_end how)
     struct sim *w = h->w;
     bool was_up = h->up;
 
+    transactions_release(h);
     if (was_up) net_host_ends(h, how == HOST_POWER);
     if (how != HOST_STOP && !faulty_dead(h->disk))
         faulty_die(h->disk); /* closing is for the memory's sake only */

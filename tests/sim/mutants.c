@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "core/apply/mutation.h"
+#include "core/base/mutation.h"
 #include "core/raft/internal.h"
 
 static const struct mutant mutants[] = {
@@ -32,6 +32,8 @@ static const struct mutant mutants[] = {
     {"time-forgotten", RAFT_MUT_NONE, NODE_MUT_TIME_FORGOTTEN, 18, false},
     {"read-too-early", RAFT_MUT_NONE, NODE_MUT_READ_TOO_EARLY, 53, false},
     {"any-cluster", RAFT_MUT_NONE, NODE_MUT_ANY_CLUSTER, 6, false},
+    {"digest-ignored", RAFT_MUT_NONE, NODE_MUT_DIGEST_IGNORED, 9, false},
+    {"lost-not-stored", RAFT_MUT_NONE, NODE_MUT_LOST_NOT_STORED, 114, false},
 };
 
 const struct mutant *mutant_at(size_t i)

@@ -15,6 +15,7 @@
  *     joins.c      how hosts ask to be let in; core/membership decides
  *     requests.c   what else a node is asked
  *     client.c     what clients ask, and what they may believe afterwards
+ *     transactions.c  the same of those with transactions of several requests
  *     check.c      what must hold after every step
  *     losses.c     disks that are lost, or set back
  *     disks.c      disks that lose what was on them, or are full
@@ -59,6 +60,7 @@ enum {
 struct sim;
 struct host;
 struct op;
+struct tx;
 
 /* --- world.c ------------------------------------------------------------------- */
 
@@ -137,6 +139,10 @@ struct host {
     bool disk_held;             /* by a story: what the wal lane is given stays there */
     bool is_leader;             /* as other threads see it */
     size_t errands;             /* that it has not answered yet: requests.c */
+    struct {                    /* on its way to the log: transactions.c */
+        struct request_execute *commit; /* NULL: none is */
+        uint64_t term, until;
+    } held;
 
     struct clock clock;
     int64_t clock_offset_us, clock_ppm, wall_offset_us;
@@ -274,6 +280,15 @@ void client_free(struct sim *w);
 /* Everything in the database, as one number. */
 uint64_t client_dump(struct host *h);
 
+/* --- transactions.c ------------------------------------------------------------ */
+
+void transactions_init(struct sim *w); /* once the run has its character */
+void transactions_chaos(struct sim *w);
+void transactions_release(struct host *h); /* its node is about to end */
+/* On a host that has everything, after client_dump(): is it what everybody was told? */
+void transactions_check_end(struct host *h);
+void transactions_forget(struct sim *w);
+
 /* --- check.c ------------------------------------------------------------------- */
 
 struct known { /* an entry that once was in some log */
@@ -325,20 +340,21 @@ struct character { /* of a run */
     bool full;         /* disks are, now and then */
     uint32_t wrong;    /* per mille: of writes that no node can carry out */
     uint32_t repeat;   /* per mille: of writes that are sent twice */
+    bool transactions; /* some clients have them */
 };
 
 struct sim_stats {
     uint64_t steps, elections, commits, writes, reads, unknown, taken, deltas, folds,
         resumed, installs, changes, transfers, crashes, kills, disk_deaths, disk_errors,
         restarts, torn, messages, hurts, losses, set_back, rotten, full, wrong, recovered,
-        repeated, otherwise;
+        repeated, otherwise, tx_commits, tx_aborts, tx_repeats;
 };
 
 struct sim {
     uint64_t seed, now, order, digest;
     struct rand rand;
     /* Of their own, so that what a seed does else stays as it is. */
-    struct rand clocks, fates, disks, room, settings, recoveries, repeats;
+    struct rand clocks, fates, disks, room, settings, recoveries, repeats, transacts;
     bool rots; /* disks.c has its way */
     struct host hosts[HOSTS];
     struct host *stopping; /* is not up any more, but may still write to its log */
@@ -361,6 +377,8 @@ struct sim {
     struct op *clients[CLIENTS]; /* what each waits for */
     bool set_up;
     struct seen seen[KEYS];
+    struct tx **txs; /* owned; txs[id - 1] */
+    size_t n_txs, open_txs;
 
     struct slot *slots; /* by index */
     size_t cap_slots;

@@ -187,6 +187,7 @@ void sim_init(struct sim *w, uint64_t seed, const char *root)
     rand_init(&w->settings, ~seed * 5);
     rand_init(&w->recoveries, ~seed * 7);
     rand_init(&w->repeats, ~seed * 11);
+    rand_init(&w->transacts, ~seed * 23);
     rand_init(&chance, ~seed * 13);
     snprintf(w->root, sizeof w->root, "%s", root);
     w->cluster = FIRST_CLUSTER;
@@ -200,6 +201,7 @@ void sim_free(struct sim *w)
     sim_drop_events(w, NULL);
     for (int i = 0; i < HOSTS; i++) host_free(&w->hosts[i]);
     client_free(w);
+    transactions_forget(w);
     check_free(w);
     raft_config_fini(&w->founders);
     free(w->heap);

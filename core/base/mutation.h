@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * mutation: mistakes this module makes on purpose, as core/raft/internal.h has its own.
+ * mutation: mistakes a node makes on purpose, as core/raft/internal.h has its own.
  *
  * The simulator is also built with RAFT_MUTATIONS (tests/sim/sim-mutants), and shows that
  * it notices each of them.  In every other build mutation_made() is the constant false.
  */
-#ifndef CORE_APPLY_MUTATION_H
-#define CORE_APPLY_MUTATION_H
+#ifndef CORE_BASE_MUTATION_H
+#define CORE_BASE_MUTATION_H
 
 #include <stdbool.h>
 
@@ -27,7 +27,9 @@ enum node_mutations {
     NODE_MUT_KEYS_FORGOTTEN,      /* a snapshot brings no answers to repeated requests */
     NODE_MUT_TIME_FORGOTTEN,      /* nor the time that the log had come to */
     NODE_MUT_READ_TOO_EARLY,      /* reads wait for the entry before theirs */
-    NODE_MUT_ANY_CLUSTER          /* whoever calls is of this node's cluster */
+    NODE_MUT_ANY_CLUSTER,         /* whoever calls is of this node's cluster */
+    NODE_MUT_DIGEST_IGNORED,      /* a COMMIT holds whatever its client was told */
+    NODE_MUT_LOST_NOT_STORED      /* "transaction lost" is said, and forgotten */
 };
 
 #ifdef RAFT_MUTATIONS

@@ -1,0 +1,434 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Clients with transactions of several requests, and what they may believe afterwards.
+ *
+ * Each reads a cell, then another, and most write their own number into a third.  Those
+ * also take the next place in a ledger, which so shows the order of the log.  A model of
+ * the cells goes through the ledger: each must have read what the model has at its place,
+ * and whoever is not in it, one of the model's states.  Who was told "committed" is in the
+ * ledger, once; who was told "conflict" or "lost" is not, and never will be.
+ *
+ * A request is sent until it is answered, to anybody, and copies of it come late.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/apply/command.h"
+#include "core/request/router.h"
+#include "tests/sim/sim.h"
+
+enum {
+    CELLS = 6,
+    AT_ONCE = 4,
+    TRIES = 30,
+    AGAIN_US = 250 * MS,
+    LATE_US = 2000 * MS,
+    HELD_US = 3000 * MS,
+    LOOK_US = 10 * MS
+};
+enum step { STEP_OPEN, STEP_SECOND, STEP_COMMIT, STEPS };
+
+struct tx {
+    uint64_t id;           /* place in sim.txs, from 1 */
+    int reads[2], writes;  /* cells; writes -1: none */
+    enum step writes_with; /* its second request, or COMMIT */
+    enum step step;        /* whose answer it waits for; STEPS: none's */
+    int tries;
+    char names[STEPS][REQUEST_TX_MAX];
+    uint64_t read[2];
+    int n_read;
+    bool committed, aborted; /* so it was told, by any answer to its COMMIT */
+    size_t place;            /* in the ledger that is being checked, from 1; 0 = none */
+};
+
+struct rows { /* the first value of each */
+    struct row_sink sink;
+    uint64_t *values; /* owned */
+    size_t n;
+    char failed[200];
+};
+
+struct call { /* while a host has it */
+    struct request_query q;
+    Rqlite__QueryRequest query;
+    struct arena arena;
+    struct rows rows;
+    struct host *host;
+    struct tx *tx;
+    enum step step;
+};
+
+static uint64_t below(struct sim *w, uint64_t n)
+{
+    return rand_below(&w->transacts, n);
+}
+
+void transactions_init(struct sim *w)
+{
+    /* By the seed itself, so that the others do what they did before there were any. */
+    w->c.transactions = !w->plain && w->seed % 5 == 4;
+}
+
+/* --- the sink ------------------------------------------------------------------ */
+
+static void rows_columns(struct row_sink *s, const struct row_column *cols, size_t n)
+{
+    (void)s;
+    (void)cols;
+    (void)n;
+}
+
+static bool rows_row(struct row_sink *s, const struct db_value *v, size_t n)
+{
+    struct rows *r = LIST_ITEM(s, struct rows, sink);
+
+    (void)n;
+    r->values = realloc(r->values, (r->n + 1) * sizeof *r->values);
+    CHECK(r->values != NULL);
+    r->values[r->n++] = v[0].type == DB_INTEGER ? (uint64_t)v[0].u.i : 0;
+    return true;
+}
+
+static void rows_end(struct row_sink *s, uint64_t elapsed_ns)
+{
+    (void)s;
+    (void)elapsed_ns;
+}
+
+static void rows_written(struct row_sink *s, int64_t id, int64_t rows, uint64_t ns)
+{
+    (void)s;
+    (void)id;
+    (void)rows;
+    (void)ns;
+}
+
+static void rows_failed(struct row_sink *s, bool read_side, const char *text, size_t len)
+{
+    struct rows *r = LIST_ITEM(s, struct rows, sink);
+
+    (void)read_side;
+    snprintf(r->failed, sizeof r->failed, "%.*s", (int)len, text);
+}
+
+static const struct row_sink_ops rows_ops = {.columns = rows_columns,
+                                             .row = rows_row,
+                                             .rows_end = rows_end,
+                                             .written = rows_written,
+                                             .failed = rows_failed,
+                                             .request_failed = rows_failed};
+
+/* --- answers ------------------------------------------------------------------- */
+
+static void go_to(struct sim *w, struct tx *t, enum step step);
+
+/* Whichever copy it is an answer to, and however late: they are all true. */
+static void commit_answered(struct sim *w, const struct call *c)
+{
+    struct tx *t = c->tx;
+    enum err code = c->q.base.why.code;
+    bool first = t->step == STEP_COMMIT;
+
+    if (code == ERR_CONFLICT || (!code && (c->rows.failed[0] || c->q.tx[0])))
+        sim_violated(w, "COMMIT of transaction %" PRIu64 " fails on %s: %s%s", t->id,
+                     c->host->id, c->q.base.why.text, c->rows.failed);
+    if (code != ERR_OK && code != ERR_ABORTED) return;
+    t->committed |= code == ERR_OK;
+    t->aborted |= code == ERR_ABORTED;
+    if (t->writes >= 0 && t->committed && t->aborted)
+        sim_violated(w, "transaction %" PRIu64 " is told that it has committed, and not",
+                     t->id);
+    if (!first) return;
+    w->stats.tx_commits += t->committed;
+    w->stats.tx_aborts += t->aborted;
+    go_to(w, t, STEPS);
+}
+
+static void read_answered(struct sim *w, const struct call *c)
+{
+    struct tx *t = c->tx;
+    enum err code = c->q.base.why.code;
+
+    if (t->step != c->step) return;
+    /* A deposed leader may not have the tables yet. */
+    if (code == ERR_ABORTED || (!code && c->rows.failed[0] && c->step == STEP_OPEN)) {
+        w->stats.tx_aborts++;
+        go_to(w, t, STEPS);
+    } else if (!code && (c->rows.failed[0] || c->rows.n != 1 || !c->q.tx[0])) {
+        sim_violated(w, "transaction %" PRIu64 " reads %zu rows on %s: %s", t->id,
+                     c->rows.n, c->host->id, c->rows.failed);
+    } else if (!code) {
+        t->read[t->n_read++] = c->rows.values[0];
+        memcpy(t->names[c->step + 1], c->q.tx, REQUEST_TX_MAX);
+        go_to(w, t, c->step + 1);
+    }
+}
+
+static void call_done(struct request *q)
+{
+    struct call *c = LIST_ITEM(q, struct call, q.base);
+    struct host *h = c->host;
+
+    if (h->up && !faulty_dead(h->disk) && (h->w->calm || below(h->w, 10))) {
+        sim_say(h->w, 1, h, "answers request %d of transaction %" PRIu64 ": %s", c->step,
+                c->tx->id,
+                q->why.code  ? q->why.text
+                : c->q.tx[0] ? c->q.tx
+                             : "done");
+        (c->step == STEP_COMMIT ? commit_answered : read_answered)(h->w, c);
+    }
+    free(c->rows.values);
+    arena_fini(&c->arena);
+    free(c);
+}
+
+/* --- requests ------------------------------------------------------------------ */
+
+static void call_add(struct call *c, char *sql)
+{
+    Rqlite__Statement *s = arena_alloc(&c->arena, sizeof *s);
+
+    rqlite__statement__init(s);
+    s->sql = sql;
+    c->query.statements[c->query.n_statements++] = s;
+}
+
+/* Two tables, for a read is not run again while its own is unchanged. */
+static char *cell_sql(struct arena *a, int cell)
+{
+    return arena_printf(a, "SELECT (SELECT tx FROM cells%d WHERE cell = %d)", cell % 2,
+                        cell);
+}
+
+static void call_fill(struct call *c)
+{
+    const struct tx *t = c->tx;
+    struct arena *a = &c->arena;
+
+    rqlite__query_request__init(&c->query);
+    c->query.statements = arena_calloc(a, 3, sizeof *c->query.statements);
+    c->query.tx = arena_strdup(a, t->names[c->step]);
+    c->query.tx_opens = c->step == STEP_OPEN;
+    c->query.tx_writes = c->query.rows = true;
+    if (c->step != STEP_COMMIT) call_add(c, cell_sql(a, t->reads[c->step]));
+    if (t->writes >= 0 && c->step == t->writes_with) {
+        call_add(c, arena_printf(a, "REPLACE INTO cells%d VALUES(%d, %" PRIu64 ")",
+                                 t->writes % 2, t->writes, t->id));
+        call_add(c, arena_printf(a,
+                                 "INSERT INTO ledger SELECT ifnull(max(place), 0) + 1, "
+                                 "%" PRIu64 " FROM ledger",
+                                 t->id));
+    }
+    if (c->step == STEP_COMMIT) call_add(c, arena_strdup(a, "COMMIT"));
+}
+
+static struct host *some_host(struct sim *w)
+{
+    struct host *h = sim_leader(w);
+
+    for (int i = 0; i < HOSTS && (!h || !h->up || below(w, 3) == 0); i++)
+        h = &w->hosts[below(w, HOSTS)];
+    return h;
+}
+
+static void arrive(struct sim *w, struct event *e)
+{
+    struct host *h = some_host(w);
+    struct call *c;
+
+    if (!h->up || faulty_dead(h->disk) || h->paused_until > w->now) return;
+    c = calloc(1, sizeof *c);
+    CHECK(c != NULL);
+    arena_init(&c->arena, 0);
+    c->host = h;
+    c->tx = e->arg;
+    c->step = (enum step)e->number;
+    c->rows.sink.ops = &rows_ops;
+    call_fill(c);
+    c->q.request = &c->query;
+    c->q.arena = &c->arena;
+    c->q.base.kind = REQUEST_TRANSACT;
+    c->q.base.sink = &c->rows.sink;
+    c->q.base.done = call_done;
+    c->q.base.once = true;
+    c->q.base.retries = (int)below(w, 3);
+    router_submit(h->router, &c->q.base);
+}
+
+static void insist(struct sim *w, struct event *e)
+{
+    struct tx *t = e->arg;
+    const struct event copy = {.run = arrive, .arg = t, .number = e->number};
+
+    if (t->step != e->number) return;
+    if (t->tries++ == TRIES) {
+        go_to(w, t, STEPS);
+        return;
+    }
+    w->stats.tx_repeats += t->step == STEP_COMMIT && t->tries > 1;
+    sim_post(w, 50 + below(w, w->c.delay_us + 1), copy);
+    if (!w->calm && below(w, 3) == 0)
+        sim_post(w, below(w, below(w, 2) ? LATE_US : AGAIN_US), copy);
+    sim_post(w, AGAIN_US, *e);
+}
+
+static void go_to(struct sim *w, struct tx *t, enum step step)
+{
+    t->step = step;
+    t->tries = 0;
+    if (step == STEPS)
+        w->open_txs--;
+    else
+        sim_post(w, below(w, 30 * MS),
+                 (struct event){.run = insist, .arg = t, .number = step});
+}
+
+void transactions_chaos(struct sim *w)
+{
+    struct tx *t;
+
+    if (!w->c.transactions || !w->set_up || w->open_txs == AT_ONCE) return;
+    t = calloc(1, sizeof *t);
+    w->txs = realloc(w->txs, (w->n_txs + 1) * sizeof(struct tx *));
+    CHECK(t != NULL && w->txs != NULL);
+    w->txs[w->n_txs++] = t;
+    w->open_txs++;
+    t->id = w->n_txs;
+    t->reads[0] = (int)below(w, CELLS);
+    t->reads[1] = (int)below(w, CELLS);
+    t->writes = below(w, 5) ? (int)below(w, CELLS) : -1;
+    t->writes_with = below(w, 2) ? STEP_SECOND : STEP_COMMIT;
+    snprintf(t->names[STEP_OPEN], REQUEST_TX_MAX, "%032" PRIx64, t->id);
+    go_to(w, t, STEP_OPEN);
+}
+
+/* --- a COMMIT that is late within its node --------------------------------------- */
+
+/* A reader's thread may be held up for any time after it has found its transaction open,
+ * and before it proposes the entry.  The worst moment to go on is when its node leads again:
+ * another leader may have said "lost" in between. */
+
+void __real_node_propose(struct node *n, struct request_execute *c, uint8_t type);
+void __wrap_node_propose(struct node *n, struct request_execute *c, uint8_t type);
+
+void transactions_release(struct host *h)
+{
+    struct request_execute *c = h->held.commit;
+
+    h->held.commit = NULL;
+    if (c) __real_node_propose(h->node, c, COMMAND_TRANSACTION);
+}
+
+static void look_at_held(struct sim *w, struct event *e)
+{
+    struct host *h = e->host;
+
+    if (w->calm || w->now > h->held.until ||
+        (h->is_leader && raft_term(h->raft) > h->held.term))
+        transactions_release(h);
+    else
+        host_post(h, LOOK_US, look_at_held, NULL, NULL);
+}
+
+void __wrap_node_propose(struct node *n, struct request_execute *c, uint8_t type)
+{
+    struct host *h =
+        type == COMMAND_TRANSACTION ? host_running(n->raft, NULL, NULL) : NULL;
+
+    if (!h || h->w->calm || h->held.commit || below(h->w, 5)) {
+        __real_node_propose(n, c, type);
+        return;
+    }
+    sim_say(h->w, 1, h, "is held up before it proposes a COMMIT");
+    h->held.commit = c;
+    h->held.term = raft_term(h->raft);
+    h->held.until = h->w->now + below(h->w, HELD_US);
+    host_post(h, LOOK_US, look_at_held, NULL, NULL);
+}
+
+/* --- the end ------------------------------------------------------------------- */
+
+/* The caller frees its values. */
+static struct rows rows_of(struct host *h, const char *sql)
+{
+    struct db_stmt stmt = {.sql = sql, .sql_len = strlen(sql)};
+    struct db_request req = {.stmts = &stmt, .n = 1};
+    struct rows r = {.sink.ops = &rows_ops};
+    struct why why = {0};
+
+    if (db_reader_query(h->reader, &req, NULL, &r.sink, &why) != ERR_OK || r.failed[0])
+        sim_violated(h->w, "%s at the end: %s%s", h->id, why.text, r.failed);
+    return r;
+}
+
+static bool has_read(const struct tx *t, const uint64_t *cells)
+{
+    for (int i = 0; i < t->n_read; i++)
+        if (t->read[i] != cells[t->reads[i]]) return false;
+    return true;
+}
+
+/* Leaves in cells what the ledger comes to. */
+static void check_ledger(struct sim *w, const struct rows *ledger, uint64_t *cells)
+{
+    for (size_t i = 0; i < w->n_txs; i++) w->txs[i]->place = 0;
+    for (size_t i = 0; i < ledger->n && !w->violation[0]; i++) {
+        uint64_t id = ledger->values[i];
+        struct tx *t = id > 0 && id <= w->n_txs ? w->txs[id - 1] : NULL;
+        const char *wrong = !t || t->writes < 0 || t->n_read < 2 ? "never said COMMIT"
+                            : t->place                           ? "did so before"
+                            : t->aborted          ? "was told that it has not"
+                            : !has_read(t, cells) ? "was told what did not hold then"
+                                                  : NULL;
+
+        if (wrong) {
+            sim_violated(w, "transaction %" PRIu64 " has committed, but %s", id, wrong);
+            return;
+        }
+        t->place = i + 1;
+        cells[t->writes] = id;
+    }
+}
+
+static void check_not_in_ledger(struct sim *w, const struct rows *ledger,
+                                const struct tx *t)
+{
+    uint64_t cells[CELLS] = {0};
+
+    if (t->committed && t->writes >= 0)
+        sim_violated(w, "committed transaction %" PRIu64 " is lost", t->id);
+    for (size_t i = 0; i < ledger->n && !has_read(t, cells); i++)
+        cells[w->txs[ledger->values[i] - 1]->writes] = ledger->values[i];
+    if (!has_read(t, cells))
+        sim_violated(w, "transaction %" PRIu64 " has read a state that never was", t->id);
+}
+
+void transactions_check_end(struct host *h)
+{
+    struct sim *w = h->w;
+    uint64_t cells[CELLS] = {0};
+    struct rows ledger;
+    struct arena a;
+
+    if (w->n_txs == 0 || w->violation[0]) return;
+    ledger = rows_of(h, "SELECT tx FROM ledger ORDER BY place");
+    check_ledger(w, &ledger, cells);
+    for (size_t i = 0; i < w->n_txs && !w->violation[0]; i++)
+        if (w->txs[i]->place == 0) check_not_in_ledger(w, &ledger, w->txs[i]);
+    free(ledger.values);
+    arena_init(&a, 0);
+    for (int cell = 0; cell < CELLS && !w->violation[0]; cell++) {
+        struct rows r = rows_of(h, cell_sql(&a, cell));
+
+        if (r.n != 1 || r.values[0] != cells[cell])
+            sim_violated(w, "cell %d on %s is not what the ledger says", cell, h->id);
+        free(r.values);
+    }
+    arena_fini(&a);
+}
+
+void transactions_forget(struct sim *w)
+{
+    for (size_t i = 0; i < w->n_txs; i++) free(w->txs[i]);
+    free(w->txs);
+}
