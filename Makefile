@@ -265,7 +265,7 @@ unit: unit-build ## run the unit tests (T=name)
 # --- the simulator -----------------------------------------------------------------------------
 SIM_SRC := $(wildcard tests/sim/*.c) tests/lib/faulty_io.c
 # What passes between the parts of a node is looked at on its way.
-SIM_WRAP := -Wl,--wrap=raft_step,--wrap=walworker_run,--wrap=applier_run,--wrap=node_propose
+SIM_WRAP := -Wl,--wrap=raft_step,--wrap=walworker_run,--wrap=applier_run,--wrap=node_propose,--wrap=views_new,--wrap=transactions_new
 SIM_LIBS := $(foreach m,core/request core/membership core/auth core/discover core/web core/node core/transaction core/copy core/heal core/member core/start core/transport core/apply $(LOW),$(call LIB,$(m))) $(SQLITE_LIB)
 $(BUILD)/tests/sim/sim: $(SIM_SRC:%.c=$(BUILD)/%.o) $(SIM_LIBS)
 	@mkdir -p $(@D)

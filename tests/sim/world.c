@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/transaction/transactions.h"
 #include "tests/sim/sim.h"
 
 uint64_t sim_below(struct sim *w, uint64_t n)
@@ -29,6 +30,34 @@ static struct rand chance;
 uint64_t rand_entropy(void)
 {
     return rand_u64(&chance);
+}
+
+/* What these two draw for their tables is put back: it decides nothing, but would move the
+ * election timers of every recorded story and every seed that is known to find something. */
+struct views *__real_views_new(void);
+struct views *__wrap_views_new(void);
+enum err __real_transactions_new(struct transactions **out,
+                                 const struct transactions_options *o, struct why *why);
+enum err __wrap_transactions_new(struct transactions **out,
+                                 const struct transactions_options *o, struct why *why);
+
+struct views *__wrap_views_new(void)
+{
+    const struct rand before = chance;
+    struct views *vs = __real_views_new();
+
+    chance = before;
+    return vs;
+}
+
+enum err __wrap_transactions_new(struct transactions **out,
+                                 const struct transactions_options *o, struct why *why)
+{
+    const struct rand before = chance;
+    enum err e = __real_transactions_new(out, o, why);
+
+    chance = before;
+    return e;
 }
 
 /* --- the transcript ------------------------------------------------------------ */
