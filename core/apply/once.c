@@ -217,7 +217,8 @@ enum err once_commit(struct once *o, struct db *d, const struct db_context *ctx,
         bool sure = remember_forgot_to(o->answers) <= m->base_index;
 
         known.print[0] = sure ? VERDICT_LOST : VERDICT_UNKNOWN;
-        if (!mutation_made(NODE_MUT_LOST_NOT_STORED)) e = once_keep(o, ctx, key, &known, why);
+        if (!mutation_made(NODE_MUT_LOST_NOT_STORED))
+            e = once_keep(o, ctx, key, &known, why);
     }
     out->verdict = known.print[0] < VERDICT_UNKNOWN ? (enum db_verdict)known.print[0]
                                                     : VERDICT_UNKNOWN;

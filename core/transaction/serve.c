@@ -14,8 +14,6 @@
 #include "core/transaction/internal.h"
 #include "core/transaction/record.h"
 
-#define TOO_LARGE "transaction too large: "
-
 struct visit { /* of a request, on a reader's thread */
     struct transaction *t;
     struct request_query *c;
@@ -56,7 +54,7 @@ static enum err serve_explain(enum db_verdict verdict, struct why *why)
             "nothing of it was done, so run it again from its beginning");
     case VERDICT_TOO_LARGE:
         return why_set(why, ERR_TOO_BIG,
-                       TOO_LARGE
+                       "transaction too large: "
                        "at COMMIT it is one write, and takes more time or room than "
                        "one may; nothing of it was done, so make several of it");
     case VERDICT_LOST:
