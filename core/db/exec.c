@@ -1703,9 +1703,13 @@ static void exec_run_own_transaction(struct run *r)
             (rc & 0xff) == SQLITE_CONSTRAINT)
             r->d->verdict = VERDICT_CONFLICT;
         db_effect_mix(r->d, (uint64_t)rc);
-        exec_tell_request_failed(r, (rc & 0xff) == SQLITE_INTERRUPT
-                                        ? exec_why_out_of_steps(r)
-                                        : sqlite3_errmsg(r->c->sqlite));
+        const char *words = (rc & 0xff) == SQLITE_INTERRUPT
+                                ? exec_why_out_of_steps(r)
+                                : sqlite3_errmsg(r->c->sqlite);
+        if (r->req->told) /* there COMMIT is a statement */
+            exec_tell_error(r, false, words);
+        else
+            exec_tell_request_failed(r, words);
     }
     if (!sqlite3_get_autocommit(r->c->sqlite)) dbconn_exec(r->c, "ROLLBACK");
     if (r->touched) exec_schema_touched(r);

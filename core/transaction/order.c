@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/transaction/order.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -46,7 +47,15 @@ static bool order_read_name(struct order *o, const char *name)
 
 /* --- statements --------------------------------------------------------------------- */
 
-enum word { OTHER, BEGIN, COMMIT, ROLLBACK };
+/* Of the statements in a string the one counts that is last here. */
+enum word {
+    QUERY,
+    OTHER,
+    SAVEPOINT /* RELEASE and ROLLBACK TO, too */,
+    BEGIN,
+    COMMIT,
+    ROLLBACK
+};
 
 static bool order_next(const char **sql, const char *end, struct db_token *t)
 {
@@ -55,33 +64,63 @@ static bool order_next(const char **sql, const char *end, struct db_token *t)
     return false;
 }
 
-/* Of one statement.  What SQLite would not take for one of the three is left for it to refuse. */
-static enum word order_word_of(const char *sql, const char *end)
+static bool order_is_name(const struct db_token *t)
+{
+    unsigned char c = (unsigned char)*t->at;
+
+    return t->quoted || isalpha(c) || c == '_' || c >= 0x80;
+}
+
+/* Behind WITH: does nothing write? */
+static bool order_only_selects(const char *sql, const char *end)
+{
+    for (struct db_token t; sql_token(&sql, end, &t);)
+        if (sql_token_is(&t, "into") || sql_token_is(&t, "update") ||
+            sql_token_is(&t, "delete"))
+            return false;
+    return true;
+}
+
+/* Behind the word that begins or ends a transaction.  What SQLite would not take for that is left
+ * for it to refuse. */
+static enum word order_rest_of(enum word word, const char *sql, const char *end)
 {
     struct db_token t;
-    enum word word = OTHER;
 
-    if (!order_next(&sql, end, &t)) return OTHER;
-    if (sql_token_is(&t, "begin")) word = BEGIN;
-    if (sql_token_is(&t, "commit") || sql_token_is(&t, "end")) word = COMMIT;
-    if (sql_token_is(&t, "rollback")) word = ROLLBACK;
-    if (word == OTHER) return OTHER;
     order_next(&sql, end, &t);
     if (word == BEGIN && (sql_token_is(&t, "deferred") || sql_token_is(&t, "immediate") ||
                           sql_token_is(&t, "exclusive")))
         order_next(&sql, end, &t);
     /* A name may follow, which means nothing. */
     if (sql_token_is(&t, "transaction") && order_next(&sql, end, &t) &&
-        !sql_token_is(&t, "to"))
+        order_is_name(&t) && !sql_token_is(&t, "to"))
         order_next(&sql, end, &t);
-    return t.len == 0 ? word : OTHER;
+    return t.len == 0                                   ? word
+           : word == ROLLBACK && sql_token_is(&t, "to") ? SAVEPOINT
+                                                        : OTHER;
+}
+
+/* Of one statement. */
+static enum word order_word_of(const char *sql, const char *end)
+{
+    struct db_token t;
+
+    if (!order_next(&sql, end, &t) || sql_token_is(&t, "select") ||
+        sql_token_is(&t, "values"))
+        return QUERY;
+    if (sql_token_is(&t, "with")) return order_only_selects(sql, end) ? QUERY : OTHER;
+    if (sql_token_is(&t, "savepoint") || sql_token_is(&t, "release")) return SAVEPOINT;
+    if (sql_token_is(&t, "begin")) return order_rest_of(BEGIN, sql, end);
+    if (sql_token_is(&t, "commit") || sql_token_is(&t, "end"))
+        return order_rest_of(COMMIT, sql, end);
+    return sql_token_is(&t, "rollback") ? order_rest_of(ROLLBACK, sql, end) : OTHER;
 }
 
 /* Of a string, which may have several statements; *alone: it has one. */
 static enum word order_look(const struct db_stmt *s, bool *alone)
 {
     const char *at = s->sql, *end = at + s->sql_len, *closing;
-    enum word found = OTHER;
+    enum word found = QUERY;
     unsigned pieces = 0;
 
     while (at < end) {
@@ -101,6 +140,9 @@ static enum word order_look(const struct db_stmt *s, bool *alone)
 static enum err order_read_ends(struct order *o, const struct db_request *req,
                                 struct why *why)
 {
+    bool several = false, savepoints = false;
+
+    o->queries = true;
     for (size_t i = 0; i < req->n; i++) {
         bool alone;
         enum word word = order_look(&req->stmts[i], &alone);
@@ -110,7 +152,9 @@ static enum err order_read_ends(struct order *o, const struct db_request *req,
                            "BEGIN has to be a string by itself, or left out: ?tx begins "
                            "the transaction");
         if (word == BEGIN && i == 0 && o->opens) o->begins = true;
-        o->several |= !alone;
+        several |= !alone;
+        savepoints |= word == SAVEPOINT || (!alone && word == BEGIN);
+        o->queries &= word == QUERY || (alone && word >= BEGIN);
         if (word < COMMIT) continue;
         if (i + 1 < req->n || !alone)
             return why_set(why, ERR_INVALID,
@@ -120,7 +164,13 @@ static enum err order_read_ends(struct order *o, const struct db_request *req,
     }
     o->first = o->begins;
     o->n = req->n - o->first - (o->end != ORDER_GOES_ON);
-    o->several |= o->n > 1;
+    o->savepoint = req->transaction && o->end == ORDER_GOES_ON &&
+                   !(o->how & HOW_READS_ONLY) && (several || o->n > 1);
+    if (o->savepoint && savepoints)
+        return why_set(
+            why, ERR_INVALID,
+            "with transaction the request is a savepoint itself: send SAVEPOINT, RELEASE "
+            "and ROLLBACK TO without it, or alone");
     return ERR_OK;
 }
 
@@ -154,6 +204,7 @@ enum err order_read(struct order *out, const Rqlite__QueryRequest *q,
     out->how = (q->rows || !q->tx_writes ? HOW_ROWS : 0u) |
                (q->noparse ? HOW_NOPARSE : 0u) | (q->qualify_columns ? HOW_QUALIFY : 0u) |
                (req->limited ? HOW_LIMITED : 0u) | (q->tx_writes ? 0u : HOW_READS_ONLY);
-    out->print = order_print_of(req, out->how & (HOW_ROWS | HOW_READS_ONLY));
+    out->print = order_print_of(req, (out->how & (HOW_ROWS | HOW_READS_ONLY)) |
+                                         (q->transaction ? HOW_WHOLE : 0u));
     return order_read_ends(out, req, why);
 }

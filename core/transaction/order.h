@@ -22,9 +22,12 @@ struct order {
     bool begins; /* its first statement is BEGIN */
     enum order_end end;
     size_t first, n; /* the strings between them */
-    bool several;    /* have more than one statement */
-    unsigned how;    /* enum db_how */
-    uint64_t print;  /* tells it from other requests */
+    bool queries;    /* are SELECTs, by their words */
+    /* They stand or fall together.  A single one needs no SAVEPOINT of SQL for that (HOW_WHOLE), with
+     * which its entry could share no transaction with others. */
+    bool savepoint;
+    unsigned how;   /* enum db_how */
+    uint64_t print; /* tells it from other requests */
 };
 
 /* ERR_ABORTED: no transaction has such a name.  ERR_INVALID: an end is not the last. */

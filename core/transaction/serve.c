@@ -157,18 +157,10 @@ static enum err serve_own_step(struct visit *v, const char *sql)
     return e;
 }
 
-/* With ?transaction they stand or fall together.  One statement needs no SAVEPOINT of SQL for that, with
- * which its entry could share no transaction with others. */
-static bool serve_needs_savepoint(const struct visit *v)
-{
-    return v->req->transaction && v->o.end == ORDER_GOES_ON &&
-           !(v->o.how & HOW_READS_ONLY) && v->o.several;
-}
-
 /* v->run.failed says in the end whether they were stopped by an error. */
 static enum err serve_statements(struct visit *v)
 {
-    bool savepoint = serve_needs_savepoint(v), stopped = false;
+    bool savepoint = v->o.savepoint, stopped = false;
     bool stops =
         v->o.end == ORDER_COMMIT || (v->req->transaction && !(v->o.how & HOW_READS_ONLY));
     unsigned how = v->o.how | (stops && !savepoint ? HOW_WHOLE : 0u);
@@ -234,7 +226,7 @@ static enum err serve_and_keep(struct visit *v)
 static enum err serve_wants_entry(struct visit *v, bool *yes)
 {
     struct db_request rest = *v->req;
-    bool reads = v->o.n == 0 || (v->o.how & HOW_READS_ONLY);
+    bool reads = v->o.queries || (v->o.how & HOW_READS_ONLY);
     enum err e = ERR_OK;
 
     *yes = false;

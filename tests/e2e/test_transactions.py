@@ -118,7 +118,7 @@ def test_commit_succeeds_only_if_all_that_was_told_holds(db, told, other, confli
 
 def test_one_that_only_reads_always_commits_and_needs_no_entry(db):
     tx = begin(db, "SELECT * FROM t")
-    db.execute("DELETE FROM t")
+    db.execute("DROP TABLE t")
     last = db.get("/status").json["store"]["raft"]["last_log_index"]
     for _ in range(2):
         assert tx.run("SELECT count(*) FROM t", "COMMIT")[0]["values"] == [[2]] and not tx.open
@@ -133,6 +133,8 @@ def test_what_comes_with_commit_runs_once_and_its_error_undoes_all(db):
     tx = begin(db, "DELETE FROM t WHERE id = 2")
     assert "UNIQUE" in tx.error("INSERT INTO t VALUES(1, 0)", "DELETE FROM t", "COMMIT") and not tx.open
     assert db.query("SELECT * FROM t") == [[1, 12], [2, 20], [3, 0]]
+    db.execute("CREATE TABLE child(t REFERENCES t DEFERRABLE INITIALLY DEFERRED)")
+    assert begin(db).error("INSERT INTO child VALUES(9)", "COMMIT") == "FOREIGN KEY constraint failed"
     assert Tx(db).run("BEGIN IMMEDIATE", "DELETE FROM t", "END TRANSACTION;") == [{}, {"rows_affected": 3}, {}]
 
 
@@ -218,6 +220,7 @@ def test_a_request_that_is_sent_again_is_not_run_again(db):
     assert answers == answers[:1] * 8 and answers[0]["results"][0]["values"] == [[11]]
     tx.refused(422, "the transaction has gone on", "DELETE FROM t")
     tx.refused(422, "the transaction has gone on")
+    tx.refused(422, "the transaction has gone on", add, params="&transaction")
     tx.name = before.split(".")[0]
     assert tx.rows(add) == [[12]]
     assert db.post("/db/execute", ["COMMIT"], headers={"Rqlite-Tx": tx.name}).results == [{}]
@@ -243,6 +246,9 @@ def test_errors_leave_it_open(db):
     assert "within a transaction" in tx.error("VACUUM")
     for statements in ["COMMIT", "DELETE FROM t"], ["DELETE FROM t; COMMIT"], ["ROLLBACK; DELETE FROM t"]:
         assert "has to be the last statement" in tx.refused(400, "", *statements)
+    for sql in "SAVEPOINT a", "RELEASE a", "ROLLBACK TRANSACTION TO a":
+        tx.refused(400, "with transaction the request is a savepoint", "DELETE FROM t", sql, params="&transaction")
+    assert "syntax" in tx.error("COMMIT TRANSACTION (")
     tx.refused(400, "queue cannot", "DELETE FROM t", path="execute", params="&queue")
     tx.refused(400, "nofk cannot", "DELETE FROM t", params="&nofk")
     assert db.post("/db/execute?tx", ["DELETE FROM t"], headers={"Idempotency-Key": "k"}).status == 400

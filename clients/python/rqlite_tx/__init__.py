@@ -16,7 +16,7 @@ from pyrqlite.exceptions import IntegrityError, OperationalError
 
 _JSON = {"Content-Type": "application/json"}
 _COMMENT = re.compile(r"--[^\n]*|/\*.*?(?:\*/|$)", re.S)
-_CONTROL = re.compile(r"[\s;]*(BEGIN|COMMIT|END|ROLLBACK)\b(?!.*\bTO\b)[^;]*[\s;]*", re.I | re.S)
+_CONTROL = re.compile(r"[\s;]*(?:(BEGIN)(?:\s+(?:DEFERRED|IMMEDIATE|EXCLUSIVE))?|(COMMIT|END|ROLLBACK))(?:\s+TRANSACTION)?[\s;]*", re.I)
 
 
 class TryAgain(OperationalError):
@@ -69,7 +69,7 @@ class Cursor(cursors.Cursor):
         if not control:
             return super().execute(operation, *args, **more)
         db = self.connection
-        {"BEGIN": db.begin, "COMMIT": db.commit, "END": db.commit, "ROLLBACK": db.rollback}[control[1].upper()]()
+        {"BEGIN": db.begin, "COMMIT": db.commit, "END": db.commit, "ROLLBACK": db.rollback}[control[control.lastindex].upper()]()
         self.description, self.rowcount, self.rownumber, self._rows = None, -1, 0, []
         return self
 
