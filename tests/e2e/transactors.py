@@ -59,7 +59,7 @@ class Transactor(threading.Thread):
         super().__init__(daemon=True, name=name)
         self.work, self.kind = work, kind
         self.rand = random.Random("%d %s" % (SEED, name))
-        self.tx, self.n, self.wrong = "new", 0, None
+        self.tx, self.n, self.node, self.wrong = "new", 0, None, None
         self.counts = collections.Counter()
 
     def run(self):
@@ -80,10 +80,14 @@ class Transactor(threading.Thread):
         while not self.work.abandoned.is_set():
             luck = self.rand.random() if self.tx != "new" else 1
             hung_up |= luck < 0.04
-            answer = send(self.rand.choice(self.work.cluster.nodes), self.tx, statements, hang_up=luck < 0.04)
+            if self.node is None or self.rand.random() < 0.05:  # mostly it stays with who has answered
+                self.node = self.rand.choice(self.work.cluster.up() or self.work.cluster.nodes)
+            answer = send(self.node, self.tx, statements, hang_up=luck < 0.04)
             if answer and luck >= 0.1:
                 return answer, unheard, hung_up
             unheard = unheard or answer
+            if not answer and luck >= 0.04 or statements[-1] == "COMMIT":
+                self.node = None
             self.counts["COMMIT again" if statements[-1] == "COMMIT" else "again"] += 1
             self.work.abandoned.wait(0 if luck < 0.1 else 0.02)
         raise Ended("abandoned")
