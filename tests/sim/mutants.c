@@ -33,7 +33,7 @@ static const struct mutant mutants[] = {
     {"read-too-early", RAFT_MUT_NONE, NODE_MUT_READ_TOO_EARLY, 53, false},
     {"any-cluster", RAFT_MUT_NONE, NODE_MUT_ANY_CLUSTER, 6, false},
     {"digest-ignored", RAFT_MUT_NONE, NODE_MUT_DIGEST_IGNORED, 9, false},
-    {"lost-not-stored", RAFT_MUT_NONE, NODE_MUT_LOST_NOT_STORED, 114, false},
+    {"lost-not-stored", RAFT_MUT_NONE, NODE_MUT_LOST_NOT_STORED, 54, false},
 };
 
 const struct mutant *mutant_at(size_t i)

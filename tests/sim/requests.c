@@ -91,6 +91,15 @@ static void step_down(struct host *h)
     node_step_down(h->node, &e->u.base);
 }
 
+void requests_hand_over(struct host *h, const struct host *to)
+{
+    struct errand *e = begin(h, "let another lead");
+
+    e->u.step_down.id = to ? to->id : NULL;
+    node_step_down(h->node, &e->u.base);
+    lanes_look(h->node->loop);
+}
+
 void requests_remove(struct host *h, const struct host *member)
 {
     struct errand *e = begin(h, "remove a member");

@@ -330,6 +330,15 @@ static void look_at_held(struct sim *w, struct event *e)
         host_post(h, LOOK_US, look_at_held, NULL, NULL);
 }
 
+/* Luck alone seldom brings that about.  e->arg: who is to lead, NULL = anybody else. */
+static void hand_over(struct sim *w, struct event *e)
+{
+    struct host *leader = sim_leader(w);
+
+    if (!w->calm && leader && leader != e->arg && leader->paused_until <= w->now)
+        requests_hand_over(leader, e->arg);
+}
+
 void __wrap_node_propose(struct node *n, struct request_execute *c, uint8_t type)
 {
     struct host *h =
@@ -342,8 +351,12 @@ void __wrap_node_propose(struct node *n, struct request_execute *c, uint8_t type
     sim_say(h->w, 1, h, "is held up before it proposes a COMMIT");
     h->held.commit = c;
     h->held.term = raft_term(h->raft);
-    h->held.until = h->w->now + below(h->w, HELD_US);
+    h->held.until = h->w->now + HELD_US;
     host_post(h, LOOK_US, look_at_held, NULL, NULL);
+    if (below(h->w, 2)) return;
+    host_post(h, 0, hand_over, NULL, NULL);
+    for (uint64_t us = 2 * AGAIN_US; us < HELD_US; us += 2 * AGAIN_US)
+        host_post(h, us, hand_over, NULL, h);
 }
 
 /* --- the end ------------------------------------------------------------------- */
