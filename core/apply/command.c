@@ -108,6 +108,7 @@ static enum err command_decode_transaction(struct command *out, struct arena *a,
                                     .time_ns = s->time_ns,
                                     .seed = s->seed,
                                     .digest = s->digest,
+                                    .used = s->used,
                                     .tables = s->tables,
                                     .ids = s->ids,
                                     .n_ids = s->n_ids};

@@ -265,7 +265,10 @@ static void exec_tell_failed(struct run *r, bool read_side, const char *text)
 
 static const char *exec_why_out_of_steps(const struct run *r)
 {
-    return r->d->steps.limit == r->req->max_steps ? TIMED_OUT : TOO_MANY_STEPS;
+    bool clients =
+        r->req->told ? r->req->max_steps > 0 : r->d->steps.limit == r->req->max_steps;
+
+    return clients ? TIMED_OUT : TOO_MANY_STEPS;
 }
 
 static void exec_tell_out_of_steps(struct run *r)
@@ -1599,6 +1602,37 @@ static void exec_run_step(struct run *r, const struct db_stmt *in, struct db_ste
     r->failed = false;
 }
 
+static void exec_limit_to(struct db_steps *steps, uint64_t more)
+{
+    if (steps->used < steps->limit && more < steps->limit - steps->used)
+        steps->limit = steps->used + more;
+}
+
+/* A statement that takes far longer than it did has met other data; and everybody waits for it now.
+ * VERDICT_UNDONE: it has come to the same. */
+static enum db_verdict exec_run_again_as_told(struct run *r, const struct db_stmt *in,
+                                              const struct db_step *step)
+{
+    enum { TIMES = 4 };
+    struct db_steps *steps = &r->d->steps;
+    struct db_stepper s = {.step = step};
+    uint64_t limit = steps->limit,
+             more = STEPS_LONG + TIMES * (step->used < limit ? step->used : limit);
+    bool tried = r->tries;
+
+    exec_limit_to(steps, tried ? more / 2 : more);
+    exec_run_step(r, in, &s);
+    if (mutation_made(NODE_MUT_DIGEST_IGNORED)) s.digest = step->digest;
+    bool spent = exec_out_of_steps(r);
+    steps->limit = r->tries == tried ? limit : limit / 2;
+    if (!spent && s.digest == step->digest && !sqlite3_get_autocommit(r->c->sqlite))
+        return VERDICT_UNDONE;
+    enum db_verdict verdict = step_verdict(&s);
+    /* With half of its limits that proves nothing. */
+    r->lost |= (spent || verdict == VERDICT_TOO_LARGE) && (r->tries || r->d->batch);
+    return verdict;
+}
+
 /* False: not all that the client was told holds. */
 static bool exec_run_told(struct run *r, const struct db_told *told)
 {
@@ -1607,23 +1641,14 @@ static bool exec_run_told(struct run *r, const struct db_told *told)
     sqlite3_set_last_insert_rowid(r->c->sqlite, 0);
     d->rows_affected = 0;
     /* With other foreign keys, say, DROP TABLE would tell the same and delete other rows. */
-    r->failed = told->settings && told->settings != db_settings_print(d);
-    d->verdict = r->failed ? VERDICT_CONFLICT : VERDICT_UNDONE;
-    if (r->failed) return false;
-    for (size_t i = 0; i < told->n; i++) {
-        struct db_stepper s = {.step = &told->steps[i]};
-
-        if (s.step->tables && !(s.step->tables & told->changed)) continue;
-        exec_run_step(r, &r->req->stmts[i], &s);
-        if (exec_over(r)) return false;
-        if (mutation_made(NODE_MUT_DIGEST_IGNORED)) s.digest = s.step->digest;
-        if (s.digest == s.step->digest && !sqlite3_get_autocommit(r->c->sqlite)) continue;
-        /* With half of its limits that proves nothing. */
-        d->verdict = step_verdict(&s);
-        r->lost = d->verdict == VERDICT_TOO_LARGE && (r->tries || d->batch);
-        r->failed = true;
-        return false;
-    }
+    bool same = !told->settings || told->settings == db_settings_print(d);
+    d->verdict = same ? VERDICT_UNDONE : VERDICT_CONFLICT;
+    for (size_t i = 0; i < told->n && d->verdict == VERDICT_UNDONE && !exec_over(r); i++)
+        if (!told->steps[i].tables || (told->steps[i].tables & told->changed))
+            d->verdict = exec_run_again_as_told(r, &r->req->stmts[i], &told->steps[i]);
+    r->failed = d->verdict != VERDICT_UNDONE;
+    if (r->failed || exec_over(r)) return false;
+    if (r->req->max_steps) exec_limit_to(&d->steps, r->req->max_steps);
     if (told->begins) exec_tell_written(r, 0, 0);
     return true;
 }
@@ -1649,7 +1674,6 @@ enum err db_run_step(struct db *d, const struct db_stmt *in, struct db_stepper *
                     .open_before = true,
                     .why = why};
 
-    d->schema.owed = 0;
     exec_run_step(&r, in, s);
     *touched = r.touched;
     return r.fatal;
@@ -1769,7 +1793,8 @@ static void exec_count(const struct db *d, const struct db_request *req)
 static uint64_t exec_limit_of(const struct db_context *ctx, const struct db_request *req)
 {
     uint64_t most = ctx->max_steps ? ctx->max_steps : DB_MAX_STEPS;
-    return req->max_steps && req->max_steps < most ? req->max_steps : most;
+    /* Of a COMMIT the client's is for what comes with it. */
+    return req->max_steps && req->max_steps < most && !req->told ? req->max_steps : most;
 }
 
 /*
@@ -1866,7 +1891,7 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
 
     exec_entry_begin(d, ctx);
     r->c->interactive = r->req->told != NULL;
-    if (r->req->script) d->effect.tables = DB_TABLES_OTHER;
+    d->effect.tables = DB_TABLES_ANY | (r->req->script ? DB_TABLES_OTHER : 0);
     steps_begin(&d->steps, exec_limit_of(ctx, r->req), ctx->rules);
     d->weight.rules = ctx->rules;
     d->weight.changed = &d->growth.changed;

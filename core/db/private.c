@@ -112,6 +112,7 @@ static enum err private_begin_in(struct db *d, struct why *why)
     if (rc != SQLITE_DONE) return dbconn_why(d->w, rc, why, "begin");
     sqlite3_set_last_insert_rowid(d->w->sqlite, 0);
     d->rows_affected = 0;
+    d->schema.owed = 0;
     d->fn.base_changes = sqlite3_total_changes64(d->w->sqlite);
     return ERR_OK;
 }
@@ -259,6 +260,7 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     p->spoilt |= e != ERR_OK;
     run->failed = s.failed;
     step->digest = s.digest;
+    step->used = d->steps.used;
     /* What it has written may depend on any table. */
     step->tables = s.tables && had_written ? DB_TABLES_ALL : s.tables;
     return e;

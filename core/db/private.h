@@ -44,7 +44,7 @@ struct private_run {
     bool counts; /* and it has to run again at COMMIT: not a read whose time was up */
 };
 
-/* Run a statement with how, time_ns and seed of step, and set its digest and tables.  After an
+/* Run a statement with how, time_ns and seed of step, and set its digest, used and tables.  After an
  * error the transaction can only end: ERR_ABORTED, ERR_TOO_BIG, and the words are a reason. */
 MUST_USE enum err private_run(struct db_private *p, const struct db_stmt *in,
                               struct db_step *step, struct private_run *run,

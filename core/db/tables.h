@@ -31,7 +31,7 @@ struct db_tables {
 uint64_t tables_number(const char *name);
 static inline uint64_t tables_bit(uint64_t table)
 {
-    return UINT64_C(2) << table % (DB_TABLES_BITS - 1);
+    return UINT64_C(4) << table % (DB_TABLES_BITS - 2);
 }
 
 /* Before an entry with statements, and after every entry. */

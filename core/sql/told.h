@@ -22,13 +22,16 @@ enum db_how { /* a statement is run, as struct db_request has it; in the log */
 /* Sets of tables are masks: each table has one of the bits, by its name.  This one stands for
  * whatever is not a row of a table. */
 #define DB_TABLES_OTHER UINT64_C(1)
-#define DB_TABLES_ALL   UINT64_MAX
+/* And this for any statement at all: SQLite changes sqlite_sequence without a word. */
+#define DB_TABLES_ANY UINT64_C(2)
+#define DB_TABLES_ALL UINT64_MAX
 enum { DB_TABLES_BITS = 64 };
 
 struct db_step { /* one statement that has run */
     unsigned how;
     uint64_t time_ns, seed; /* as in struct db_context */
     uint64_t digest;        /* of its results */
+    uint64_t used;          /* steps of SQLite */
     uint64_t tables;    /* it need not run again if these are unchanged; 0: it has to */
     const int64_t *ids; /* that its new rows got */
     size_t n_ids;

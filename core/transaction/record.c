@@ -16,6 +16,7 @@ uint64_t record_add(struct buf *record, Rqlite__Statement *s, const struct db_st
     one.time_ns = step->time_ns;
     one.seed = step->seed;
     one.digest = step->digest;
+    one.used = step->used;
     one.tables = step->tables;
     one.ids = (int64_t *)(uintptr_t)step->ids;
     one.n_ids = step->n_ids;

@@ -81,8 +81,8 @@ def test_nobody_sees_it_before_commit_and_rollback_leaves_nothing(db):
     ("SELECT v FROM t WHERE id = 1", "UPDATE t SET v = 0 WHERE id = 1", True),
     ("SELECT v FROM t WHERE id = 1", "UPDATE t SET v = 0 WHERE id = 2", False),
     ("SELECT count(*) FROM t WHERE v > 15", "INSERT INTO t(v) VALUES(16)", True),
-    ("SELECT a.id FROM t a JOIN u USING(id)", "INSERT INTO u VALUES(1)", True),
-    ("SELECT * FROM seen", "INSERT INTO u VALUES(1)", True),
+    ("SELECT a.id FROM t a JOIN u USING(id)", "INSERT INTO u(id) VALUES(1)", True),
+    ("SELECT * FROM seen", "INSERT INTO u(id) VALUES(1)", True),
     ("SELECT * FROM t", "ALTER TABLE t ADD w", True),
     ("SELECT id FROM t", "ALTER TABLE t ADD w", False),
     ("SELECT 'a' LIKE 'A'", "PRAGMA case_sensitive_like=1", True),
@@ -90,6 +90,8 @@ def test_nobody_sees_it_before_commit_and_rollback_leaves_nothing(db):
     ("ALTER TABLE t RENAME TO t2", "PRAGMA legacy_alter_table=ON", True),
     ("DELETE FROM t", "PRAGMA foreign_keys=ON", False),
     ("SELECT seq FROM sqlite_sequence", "INSERT INTO u DEFAULT VALUES", True),
+    ("SELECT seq FROM sqlite_sequence", "INSERT OR IGNORE INTO u(a) VALUES(0)", True),  # which changes no row
+    (COUNT % -1 + "SELECT count(*) FROM (SELECT i FROM n LIMIT (SELECT max(v) FROM t))", "UPDATE t SET v = 1e15", True),
     ("UPDATE t SET v = v + 1 WHERE id = 1", "UPDATE t SET v = v + 1 WHERE id = 1", False),
     ("UPDATE t SET v = v + 1 WHERE id = 1 RETURNING v", "UPDATE t SET v = v + 1 WHERE id = 1", True),
     ("DELETE FROM t WHERE v > 15", "INSERT INTO t(v) VALUES(16)", True),
@@ -98,12 +100,12 @@ def test_nobody_sees_it_before_commit_and_rollback_leaves_nothing(db):
     ("INSERT INTO t VALUES(1, 0)", "DELETE FROM t WHERE id = 2", False),
     ("INSERT OR ROLLBACK INTO t VALUES(3, 0)", "INSERT INTO t VALUES(3, 1)", True),
     ("INSERT INTO child VALUES(2)", "DELETE FROM t WHERE id = 2", True),
-    ("UPDATE t SET v = (SELECT count(*) FROM u); SELECT v FROM t", "INSERT INTO u VALUES(1)", True),
+    ("UPDATE t SET v = (SELECT count(*) FROM u); SELECT v FROM t", "INSERT INTO u(id) VALUES(1)", True),
     ("SELECT random(), unixepoch('subsec'), hex(randomblob(9))", "ALTER TABLE t ADD w", False),
     ("PRAGMA database_list", "ALTER TABLE t ADD w", False),
 ])
 def test_commit_succeeds_only_if_all_that_was_told_holds(db, told, other, conflict):
-    db.execute("CREATE TABLE u(id INTEGER PRIMARY KEY AUTOINCREMENT)", "CREATE VIEW seen AS SELECT * FROM u",
+    db.execute("CREATE TABLE u(id INTEGER PRIMARY KEY AUTOINCREMENT, a UNIQUE)", "INSERT INTO u VALUES(9, 0)", "CREATE VIEW seen AS SELECT * FROM u",
                "CREATE TABLE done(a)", "CREATE TABLE child(t REFERENCES t DEFERRABLE INITIALLY DEFERRED)")
     tx = begin(db)
     tx.send(*told.split(";"))
@@ -136,6 +138,13 @@ def test_what_comes_with_commit_runs_once_and_its_error_undoes_all(db):
     db.execute("CREATE TABLE child(t REFERENCES t DEFERRABLE INITIALLY DEFERRED)")
     assert begin(db).error("INSERT INTO child VALUES(9)", "COMMIT") == "FOREIGN KEY constraint failed"
     assert Tx(db).run("BEGIN IMMEDIATE", "DELETE FROM t", "END TRANSACTION;") == [{}, {"rows_affected": 3}, {}]
+
+
+def test_the_timeout_of_a_commit_is_for_what_comes_with_it(db):
+    long = "INSERT INTO t(v) " + COUNT % 50000 + "SELECT count(*) FROM n"
+    begin(db, long).run("DELETE FROM t WHERE id = 1", "COMMIT", params="&db_timeout=10ms")
+    assert begin(db).error(long, "COMMIT", params="&db_timeout=10ms") == "execute timeout"
+    assert db.query("SELECT v FROM t") == [[20], [50000]]
 
 
 def test_what_it_was_told_is_what_is_stored_also_after_a_restart(running):
