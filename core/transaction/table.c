@@ -209,18 +209,23 @@ static struct transaction *table_oldest_of(struct transactions *ts, const struct
     return NULL;
 }
 
-/* Under the lock, which may be left meanwhile.  Nobody loses one for somebody who has as many. */
-static void table_make_place(struct transactions *ts, uint64_t key)
+/* Under the lock, which may be left meanwhile: may that owner open one more?  Nobody loses one for
+ * somebody who has as many.  Who keeps all of his busy loses none, but others get some places more. */
+static bool table_make_place(struct transactions *ts, uint64_t key)
 {
+    size_t max = ts->o.max_open;
+
+    if (ts->n_open < max) return true;
+
     const struct owner *mine = table_find_owner(ts, key),
                        *most = table_greatest(ts, table_count_of);
-    struct transaction *t = most->n_open > (mine ? mine->n_open : 0) + 1
-                                ? table_oldest_of(ts, most, 0)
-                                : NULL;
+    if (most->n_open <= (mine ? mine->n_open : 0) + 1) return false;
 
+    struct transaction *t = table_oldest_of(ts, most, 0);
     if (t)
         table_push_out(t,
                        "its user had the most of -tx-max-open, and another needed one");
+    return ts->n_open <= max + max / 4;
 }
 
 static bool table_lacks_memory(const struct transactions *ts)
@@ -273,9 +278,6 @@ static enum err table_add(struct transaction **out, struct transactions *ts,
 {
     struct transaction *t;
 
-    if (ts->n_open >= ts->o.max_open)
-        return why_set(why, ERR_BUSY, "too many open transactions: %u (-tx-max-open)",
-                       ts->o.max_open);
     t = calloc(1, sizeof *t + strlen(user) + 1);
     if (t) memcpy(t->id, id, REQUEST_TX_ID);
     if (!t || map_put(&ts->by_id, t->id, REQUEST_TX_ID, t, NULL) != ERR_OK) {
@@ -325,9 +327,13 @@ enum err table_take(struct transaction **out, struct transactions *ts,
     *out = NULL;
     if (o->end == ORDER_GOES_ON) table_make_room(ts);
     pthread_mutex_lock(&ts->lock);
-    if (o->opens && ts->n_open >= ts->o.max_open) table_make_place(ts, key);
+    bool place = o->opens &&
+                 (map_get(&ts->by_id, o->id, REQUEST_TX_ID) || table_make_place(ts, key));
     t = map_get(&ts->by_id, o->id, REQUEST_TX_ID);
-    if (!t && o->opens) {
+    if (!t && o->opens && !place) {
+        e = why_set(why, ERR_BUSY, "too many open transactions: %u (-tx-max-open)",
+                    ts->o.max_open);
+    } else if (!t && o->opens) {
         e = table_add(out, ts, o->id, user, key, now, why);
     } else if (!t) {
         e = ERR_NOT_FOUND;

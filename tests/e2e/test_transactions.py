@@ -323,6 +323,26 @@ def test_who_takes_much_loses_his_own(node):
     modest.commit()
 
 
+def test_who_keeps_all_of_his_busy_locks_nobody_out(node):
+    node.start("-tx-max-open", "2")
+    others = [http.client.HTTPConnection("127.0.0.1", node.http, source_address=("127.0.0.2", 0)) for _ in range(2)]
+    for other in others:
+        other.request("POST", "/db/query?tx", json.dumps([FOR_EVER]))
+    wait_until(lambda: figures(node)["open"] == 2, "both to run")
+    begin(node).commit()
+    for other in others:
+        other.close()
+
+
+def test_zeros_that_find_no_memory_end_no_node(node):
+    node.start("-tx-max-memory", str(32 << 20)).execute(TABLE, "CREATE INDEX i ON t(v)")
+    for size in range(1500000, 4000000, 100000):
+        assert Tx(node).send("INSERT INTO t(v) VALUES(zeroblob(%d))" % size, "ROLLBACK").status in (200, 413)
+    node.execute(*["CREATE INDEX i%d ON t(v)" % i for i in range(3)])
+    assert "error" in node.execute("INSERT INTO t(v) VALUES(zeroblob(60000000))", errors=True)[0]
+    assert node.one("SELECT count(*) FROM t") == 0
+
+
 def test_a_repeated_commit_says_what_is_so(db, make_node):
     many = COUNT % 20000 + "INSERT INTO t(v) SELECT i FROM n RETURNING id"
     undone, done = begin(db), begin(db)
