@@ -268,6 +268,29 @@ function releaseOf(controls, at) {
   return -1;
 }
 
+/* What the author of a text has in mind, whether or not it can be run.  leavesOpen: a transaction, behind its last statement.
+ * lacksBegin: why that must not be run, if it counts on one that nothing has begun. */
+function intentOf(statements) {
+  const controls = statements.map(controlOf);
+  let open = Transaction.state !== 'none', released = -1, savepoint = 0, stray = '';
+  for (const [number, sql] of statements.entries()) {
+    const {kind} = controls[number];
+    if (endsTransaction(kind)) {
+      if (!open) stray ||= 'statement ' + (number + 1) + ' has no transaction to ' + (kind === 'commit' ? 'commit' : 'roll back') + '. Run BEGIN first.';
+      open = false;
+      savepoint = 0;
+    } else if (!open && number > released && /^SAVEPOINT$/i.test(firstWord(sql))) {
+      released = releaseOf(controls, number);
+      open = released < 0;
+      if (open) savepoint = number + 1;
+    } else if (number > released) {
+      open ||= meansBegin(sql);
+    }
+  }
+  const unreleased = savepoint ? 'the SAVEPOINT of statement ' + savepoint + ' opens no transaction. Roll back, and run BEGIN first.' : '';
+  return {leavesOpen: open, lacksBegin: stray || unreleased};
+}
+
 /* What is sent together.  Nothing may stay of what follows a statement that failed: what was not copied must not be deleted.
  * So all are one transaction, but for those that cannot be in one, and for what its author takes back or leaves open: that
  * part is `undone`.  No statement is left out unless controlOf() knows all of it, or it comes before `from`. */
@@ -326,8 +349,6 @@ async function sendPart(endpoint, params, part, only, signal) {
   const replaces = controlOf(texts[0]).kind === 'begin';
   const a = await send(endpoint, params, ['BEGIN', ...texts.slice(replaces ? 1 : 0)], signal);
   if (!replaces) a.results?.shift();
-  // The node counts from our BEGIN.
-  a.error &&= a.error.replace(/(?<=rolled back: statement )\d+/, n => (part.list[n - (replaces ? 1 : 2)]?.number ?? part.first) + 1);
   return a;
 }
 
@@ -441,9 +462,9 @@ function chosenParams(endpoint, reads) {
 }
 
 /* Why must nothing of a run be sent?  Empty if it may. */
-function whyRefused(statements, todo, reads) {
-  if (reads && !todo.some(p => p.within)) return '';
-  return whyUnclear(statements) || Transaction.whyNot(statements[0]) || whyApart(todo.filter(p => !p.within));
+function whyRefused(statements, todo, reads, {lacksBegin}) {
+  if (reads && !todo.some(p => p.within)) return lacksBegin;
+  return whyUnclear(statements) || Transaction.whyNot(statements[0]) || lacksBegin || whyApart(todo.filter(p => !p.within));
 }
 
 /* Run what the editor has, or what a button stands for. */
@@ -458,11 +479,12 @@ async function run(button = '') {
   }
   const wanted = $('endpoint').value, reads = wanted === 'query' || wanted === 'request' && statements.every(isQuery);
   const endpoint = reads ? 'query' : wanted, params = chosenParams(endpoint, reads);
-  const todo = plan(statements, reads), refusal = whyRefused(statements, todo, reads);
+  const todo = plan(statements, reads), intent = intentOf(statements), refusal = whyRefused(statements, todo, reads, intent);
   if (refusal) {
     $('results').replaceChildren();
     $('outcome').className = 'outcome error';
     $('outcome').textContent = 'Nothing was run: ' + refusal;
+    if (intent.leavesOpen) Transaction.expectOpen();
     return;
   }
   const controller = new AbortController();
@@ -500,6 +522,7 @@ async function run(button = '') {
     if (all.length === 0) $('results').replaceChildren();
     if (!reads) $('outcome').append(await undo(e instanceof Unanswered || e.name === 'AbortError'));
   } finally {
+    if (intent.leavesOpen) Transaction.expectOpen();
     setRunning(null);
   }
   // As the leader has it: this node may not have applied the change yet.

@@ -104,6 +104,9 @@ function controlOf(sql) {
   return {usage};
 }
 
+/* Is it meant for a BEGIN, be it mistyped or of another dialect? */
+const meansBegin = sql => /^(?:BEG|B[EGIN]{3}|START$)/i.test(firstWord(sql));
+
 /* Why must none of the statements be sent?  Empty, unless there is no telling where a transaction begins or ends. */
 function whyUnclear(statements) {
   for (const [number, sql] of statements.entries()) {

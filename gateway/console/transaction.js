@@ -1,6 +1,7 @@
 /* The transaction that stays open from one run to the next [console#transactions].
  *
  *     none --BEGIN--> open --COMMIT, ROLLBACK--> none
+ *     none --a text was to leave one open, and has not--> lost
  *                     open --the node has given it up, or a statement has no answer--> lost --ROLLBACK--> none
  *                     open --COMMIT has no answer--> unsure --COMMIT again, ROLLBACK--> none
  *
@@ -68,7 +69,11 @@ const Transaction = {
     return new Error(why);
   },
 
-  /* One that could not begin is lost, too: its author may go on without looking. */
+  /* After a text that was to leave one open.  One that has not begun is lost, too: its author may go on without looking. */
+  expectOpen() {
+    if (this.state === 'none') this.become('lost', 'it has not begun');
+  },
+
   async begin(params, signal) {
     const a = await this.send('request', params, ['BEGIN'], signal).catch(e => { throw this.lose(e); });
     if (!this.name) throw this.lose(new Error('The node has opened no transaction.'));

@@ -291,7 +291,7 @@ def test_an_error_of_a_whole_request_says_what_was_done(node, browser):
     node.start()
     node.execute("CREATE TABLE p(a PRIMARY KEY)", "CREATE TABLE c(a REFERENCES p DEFERRABLE INITIALLY DEFERRED)")
     browser.open(node)
-    for rest in "PRAGMA journal_mode=DELETE", "SAVEPOINT s; DELETE FROM p", "INSERT INTO c VALUES(1); SELECT 1":
+    for rest in "PRAGMA journal_mode=DELETE", "INSERT INTO c VALUES(1); SELECT 1":
         assert browser.paste("PRAGMA foreign_keys=ON; " + rest).startswith("Nothing from statement 2 on was done")
     cards = browser.run("INSERT INTO p VALUES(1); UPDATE p SET a=2; DELETE FROM p")
     assert ["last insert ID" in c.text for c in cards] == [True, False, False]
@@ -379,6 +379,7 @@ def test_no_statement_is_taken_for_what_it_only_begins_as(node, browser):
                  "BEGIN; SAVEPOINT s; ROLLBACK s;" + delete + "COMMIT", "SAVEPOINT s;" + delete + "RELEASE x s"):
         assert browser.paste(text).startswith("Nothing was run: statement "), text
         assert node.query("SELECT count(*) FROM t UNION ALL SELECT count(*) FROM arch") == [[1], [0]], text
+        browser.paste("ROLLBACK")
     browser.paste("SELECT 1")
     assert browser.paste("begin /* c */ immediate transaction; end transaction").startswith("0 results")
     assert browser.all("#results > .result") == []
@@ -396,7 +397,8 @@ def test_nothing_stays_behind_a_beginning_or_an_end_that_failed(node, browser):
         outcome = browser.paste(text)
         browser.paste("ROLLBACK")
         assert node.query("SELECT a FROM t") == [[1]], (text, outcome)
-    assert "rolled back: statement 4: " in browser.paste("SELECT 1; SAVEPOINT s; DELETE FROM t; nope")
+    browser.paste("SELECT 1; SAVEPOINT s; DELETE FROM t; nope; ROLLBACK")
+    assert "error in statement 4" in browser.all("#results > .result")[0].text
 
 
 def test_there_may_be_more_results_than_a_call_has_arguments(node, browser):
@@ -492,8 +494,9 @@ def test_savepoints_end_as_in_sqlite(node, browser):
             ("CREATE TEMP TABLE x AS SELECT 2 AS a; SAVEPOINT a; INSERT INTO t SELECT a FROM x; RELEASE a; INSERT INTO t SELECT a FROM x; DROP TABLE x", [1, 2, 2]),
             ("SAVEPOINT a; DELETE FROM t; BEGIN; COMMIT", [1])):
         node.execute("DELETE FROM t", "INSERT INTO t VALUES (1)")
-        browser.run(text)
-        assert [a for a, in node.query("SELECT a FROM t")] == left, (text, browser.id("outcome").text)
+        outcome = browser.paste(text)
+        assert [a for a, in node.query("SELECT a FROM t")] == left, (text, outcome)
+        browser.paste("ROLLBACK")
     for copy in ("INSERT INTO archiv SELECT * FROM t; DELETE FROM t", "DELETE FROM t; INSERT INTO archiv SELECT * FROM t"):
         browser.run("SAVEPOINT a; " + copy + "; COMMIT")
         assert "Nothing was done" in browser.id("outcome").text and node.query("SELECT a FROM t") == [[1]]
@@ -1012,6 +1015,50 @@ def test_a_lost_transaction_refuses_everything_until_rollback(node, begun):
         assert (begun.paste(text), begun.transaction()) == ("Nothing was run: the transaction is lost. ROLLBACK ends it.", LOST)
     assert (begun.value("ROLLBACK; SELECT count(*) FROM t"), begun.transaction()) == ("1", "")
     begun.expect("409")
+
+
+def test_a_transaction_that_was_to_begin_and_has_not_is_lost(node, begun):
+    node.execute("INSERT INTO t VALUES (2)")
+    for text in ("COMMIT; BEGIN", "BEGIN TRANSACTON", "START TRANSACTION", "begn", "selct 1; BEGIN", "SAVEPOINT a", "SAVEPOINT",
+                 "SAVEPOINT a; SAVEPOINT b; RELEASE b", "BEGIN; nope; COMMIT; BEGIN", "COMMIT; BEGIN", "CREATE TEMP TABLE x (a); BEGIN"):
+        begun.paste(text)
+        assert (begun.paste("DELETE FROM t"), begun.transaction()) == ("Nothing was run: the transaction is lost. ROLLBACK ends it.", LOST), text
+        begun.paste("ROLLBACK")
+    for text in "nope", "BEGIN TRANSACTON; COMMIT", "BEGIN; nope; ROLLBACK", "SAVEPOINT a; nope; RELEASE a":
+        begun.paste(text)
+        assert begun.transaction() == "", text
+    assert node.one("SELECT count(*) FROM t") == 2
+    begun.expect("409")
+
+
+def test_what_needs_a_transaction_asks_for_begin(node, begun):
+    begun.paste("ROLLBACK")
+    for text, why in (("DELETE FROM t; ROLLBACK", "statement 2 has no transaction to roll back. Run"),
+                      ("SELECT 1; ROLLBACK; DELETE FROM t", "statement 2 has no transaction to roll back. Run"),
+                      ("BEGIN; DELETE FROM t; COMMIT; END", "statement 4 has no transaction to commit. Run"),
+                      ("SAVEPOINT a", "the SAVEPOINT of statement 1 opens no transaction. Roll back, and run")):
+        assert (begun.paste(text), node.one("SELECT count(*) FROM t")) == ("Nothing was run: %s BEGIN first." % why, 1)
+
+
+def test_savepoints_and_commit_are_sent_as_the_node_takes_them(node, begun):
+    """The former not among others that stand or fall together, the latter not as a query."""
+    assert begun.paste("""SAVEPOINT a; SAVEPOINT b; INSERT INTO t VALUES (2); ROLLBACK TO b; RELEASE a; INSERT INTO t VALUES (3);
+        CREATE TRIGGER r AFTER DELETE ON t BEGIN SELECT 1; END""").startswith("7 results in")
+    begun.driver.execute_script("$('endpoint').value = 'query'")
+    assert begun.paste("SELECT 1; COMMIT").startswith("2 results in")
+    assert (begun.transaction(), node.query("SELECT a FROM t")) == ("", [[3]])
+
+
+def test_commit_and_roll_back_stay_side_by_side(begun):
+    try:
+        for width in range(320, 521, 20):
+            begun.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride",
+                                         {"width": width, "height": 800, "deviceScaleFactor": 1, "mobile": False})
+            commit, back = begun.id("tx-commit").rect, begun.id("tx-rollback").rect
+            assert abs(commit["y"] - back["y"]) < 5 and back["x"] + back["width"] <= width, width
+    finally:
+        begun.driver.execute_cdp_cmd("Emulation.clearDeviceMetricsOverride", {})
+    begun.paste("ROLLBACK")
 
 
 def test_without_its_node_a_transaction_is_lost_and_none_begins(node, begun):
