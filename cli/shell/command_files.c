@@ -159,6 +159,14 @@ static enum files_content files_content_of(const char *path)
                                                                 : HOLDS_OTHER;
 }
 
+static void files_warn_of_transaction(const struct session *s, const char *what)
+{
+    if (s->live.state != LIVE_NONE || (s->transaction.open && s->transaction.n > 0))
+        session_warn(
+            "the %s has only what is committed, and nothing of the open transaction",
+            what);
+}
+
 void command_backup(struct session *s, const char *arg)
 {
     char name[FILES_NAME_MAX];
@@ -179,6 +187,7 @@ void command_backup(struct session *s, const char *arg)
             arg);
     else
         files_download(s, "db/backup", arg, "backup file written successfully");
+    files_warn_of_transaction(s, "backup");
 }
 
 #define SPACES " \t\r\n\v\f"
@@ -338,6 +347,7 @@ void command_dump(struct session *s, const char *arg)
             file, file, file);
     else if (files_may_take_text(s, file))
         files_write_dump(s, (const char *)path.data, file);
+    files_warn_of_transaction(s, "dump");
     buf_fini(&path);
     free(copy);
 }

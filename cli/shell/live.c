@@ -69,8 +69,10 @@ static void live_report(struct session *s, const struct client_reply *reply,
 static enum session_sql live_fail(struct session *s)
 {
     s->live.state = LIVE_FAILED;
-    session_fail(s, "nothing of the transaction is done, and nothing is run until you "
-                    "say ROLLBACK");
+    session_fail(s, "%s, and nothing is run until you say ROLLBACK%s",
+                 s->live.unbegun ? "no transaction was begun"
+                                 : "nothing of the transaction is done",
+                 s->live.unbegun ? " or BEGIN" : "");
     session_stop(s);
     return SESSION_SQL_FAILED;
 }
@@ -186,8 +188,23 @@ enum session_sql live_sql(struct session *s, const char *sql, bool may_go_on)
     outcome = live_take(s, sql, turn, may_go_on);
     if (outcome != SESSION_SQL_FAILED) return outcome;
     session_stop(s);
-    if (l->state == LIVE_OPEN && !s->quiet) puts("The transaction goes on without that.");
+    if (l->state == LIVE_OPEN && turn == TRANSACTION_COMMIT)
+        session_fail(s, "the transaction is not committed, and still open: say COMMIT "
+                        "again when that is mended, or ROLLBACK");
+    else if (l->state == LIVE_OPEN && !s->quiet)
+        puts("The transaction goes on without that.");
     return outcome;
+}
+
+void live_fail_to_begin(struct session *s)
+{
+    s->live.unbegun = true;
+    (void)live_fail(s);
+}
+
+void live_forget_unbegun(struct session *s)
+{
+    if (s->live.unbegun) live_roll_back(s);
 }
 
 bool live_begin(struct session *s, const char *sql)
@@ -213,7 +230,7 @@ bool live_begin(struct session *s, const char *sql)
     if (outcome == TX_OPEN && (sqltext_skip(&at, "BEGIN") ||
                                live_run(s, sql, false, false) == SESSION_SQL_DONE))
         return true;
-    (void)live_fail(s);
+    live_fail_to_begin(s);
     return false;
 }
 

@@ -12,6 +12,8 @@
  *      +----------- FAILED
  *         ROLLBACK
  *
+ * A BEGIN that fails leads to FAILED at once, which a right one leaves, too.
+ *
  * Whatever became of it, no statement that was meant for it runs outside it.
  */
 #ifndef CLI_SHELL_LIVE_H
@@ -28,6 +30,7 @@ enum live_state { LIVE_NONE, LIVE_OPEN, LIVE_FAILED, LIVE_DOUBTFUL };
 
 struct live { /* begins with zeros */
     enum live_state state;
+    bool unbegun; /* FAILED, as its BEGIN has */
     struct tx tx;
     struct transaction shape; /* its savepoints: which RELEASE commits? */
 };
@@ -41,6 +44,12 @@ const char *live_sign(const struct live *l);
 /* Open one by this BEGIN or SAVEPOINT.  It stays LIVE_NONE where the server holds none, and
  * nothing was run then.  False: it has failed, which was reported. */
 bool live_begin(struct session *s, const char *sql);
+
+/* What was to begin one has failed: say so, and run nothing of what was meant for it. */
+void live_fail_to_begin(struct session *s);
+
+/* Another BEGIN has come: forget one that has failed. */
+void live_forget_unbegun(struct session *s);
 
 /* The person leaves: roll back, and say so. */
 void live_end(struct session *s);

@@ -69,8 +69,12 @@ static void rqlite_print_man(void)
     man_text(
         out,
         "The prompt ends in !> when it is lost, when COMMIT has met a conflict, or when "
-        "something failed amid what was pasted or read: nothing of it is done, and no "
-        "statement is run until ROLLBACK. It ends in ?> when COMMIT got no answer: "
+        "something failed amid a line, or what was pasted or read: nothing of it is "
+        "done, "
+        "and no statement is run until ROLLBACK. So it does behind a BEGIN that failed "
+        "or "
+        "was mistyped, where a right one will do, too. It ends in ?> when COMMIT got no "
+        "answer: "
         "another "
         "COMMIT asks what has become of it, and never does it twice.");
     man_text(

@@ -247,6 +247,21 @@ static enum session_sql script_fail_in_doubt(struct session *s, const char *sql,
     return session_is_watched(s) ? SESSION_SQL_LEFT_OUT : SESSION_SQL_FAILED;
 }
 
+/* Who has mistyped BEGIN may type on without a look at the answer. */
+static enum session_sql script_fail_as_unknown(struct script *sc, const char *sql)
+{
+    struct session *s = sc->session;
+    enum session_sql outcome =
+        script_fail_in_doubt(s, sql,
+                             "write BEGIN; COMMIT; ROLLBACK; SAVEPOINT name; "
+                             "RELEASE name; or ROLLBACK TO name;");
+
+    if (sc->typed && transaction_was_to_begin(sql) && !s->transaction.open &&
+        (s->live.state == LIVE_NONE || s->live.unbegun))
+        live_fail_to_begin(s);
+    return outcome;
+}
+
 /* Does the shell see to this PRAGMA of a script, so that it is not to be sent? */
 static bool script_takes_pragma(struct session *s, const struct pragma *p,
                                 const char *sql)
@@ -394,10 +409,8 @@ static enum session_sql script_run_statement(struct script *sc, const char *sql,
     if (pragma.role == PRAGMA_DOUBTFUL)
         return script_fail_in_doubt(
             s, sql, "write PRAGMA name=value; and ON or OFF for a switch");
-    if (!transaction_is_known(sql))
-        return script_fail_in_doubt(s, sql,
-                                    "write BEGIN; COMMIT; ROLLBACK; SAVEPOINT name; "
-                                    "RELEASE name; or ROLLBACK TO name;");
+    if (!transaction_is_known(sql)) return script_fail_as_unknown(sc, sql);
+    if (sc->typed && transaction_begins(sql)) live_forget_unbegun(s);
     if (s->live.state != LIVE_NONE) {
         script_prompt_once(sc, prompted);
         return live_sql(s, sql, may_go_on);
@@ -441,13 +454,29 @@ static enum session_sql script_run_statement(struct script *sc, const char *sql,
 }
 
 /* What is to be run behind an error in its line: nothing, except that a transaction which
- * begins there must not leave its statements to stand alone.  One that is typed stays open
- * as it was, if it was open at the error. */
+ * begins there must not leave its statements to stand alone. */
 static bool script_is_left_out(const struct script *sc, const char *sql, bool was_open)
 {
     if (sc->session->live.state != LIVE_NONE) return true;
     return sc->session->transaction.open ? sc->typed && was_open
-                                         : !transaction_begins(sql);
+                                         : !transaction_was_to_begin(sql);
+}
+
+/* Is it of a typed transaction, with more behind it in its line?  That was written before its
+ * error could be seen, as the rest of a paste is. */
+static bool script_is_typed_ahead(const struct script *sc, const char *sql, bool last)
+{
+    const struct session *s = sc->session;
+
+    return sc->typed && !last &&
+           (s->live.state != LIVE_NONE || s->transaction.open ||
+            transaction_was_to_begin(sql));
+}
+
+static bool script_has_statement(const char *text)
+{
+    while (sqltext_skip(&text, ";")) continue;
+    return sqltext_next(&text).len > 0;
 }
 
 /* ROLLBACK; -- due to errors: so ends what the sqlite3 shell makes of a damaged file. */
@@ -489,6 +518,7 @@ static const char *script_run_text(struct script *sc, char *text, bool may_go_on
     unsigned once = s->once;
     size_t owed = 0; /* results, by what is gathered here */
     bool failed = false, was_open = false, prompted = false;
+    const bool more_follows = s->more_follows;
 
     for (char *at = text, *next; at < end && !s->cancelled; at = next) {
         enum session_sql outcome = SESSION_SQL_DONE;
@@ -504,10 +534,13 @@ static const char *script_run_text(struct script *sc, char *text, bool may_go_on
                          "the last transaction was not loaded: it ends in ROLLBACK, as "
                          "the dump of a damaged database does; sqlite3 FILE .recover "
                          "may give more");
+        bool last = !script_has_statement(next);
         behind = *next;
         *next = '\0';
         while (isspace((unsigned char)*at)) at++;
         token = sqltext_token(at, &len);
+        bool ahead = script_is_typed_ahead(sc, at, last);
+        s->more_follows = more_follows || ahead;
         bool left_out = failed && script_is_left_out(sc, at, was_open);
         if (len > 0 && *token != ';' && !left_out) {
             sc->from += script_count_lines(counted, token);
@@ -516,6 +549,7 @@ static const char *script_run_text(struct script *sc, char *text, bool may_go_on
             sc->behind_error = failed;
             outcome = script_run_statement(sc, at, may_go_on && next == end, &prompted);
             if (s->misread) script_stop_at_misread(s, at);
+            if (ahead && outcome != SESSION_SQL_DONE) session_stop(s);
             owed += once && outcome == SESSION_SQL_DONE && transaction_gives_rows(at);
             if (!s->transaction.open) owed = 0;
         }
@@ -530,6 +564,7 @@ static const char *script_run_text(struct script *sc, char *text, bool may_go_on
         if (!failed) was_open = s->transaction.open;
         failed = failed || outcome != SESSION_SQL_DONE || s->stopped;
         *next = behind;
+        s->more_follows = more_follows;
         if (outcome == SESSION_SQL_INCOMPLETE) return at;
     }
     if (s->once && s->once_owed == 0) s->once_owed = owed;
@@ -551,7 +586,8 @@ static void script_pass_over(struct script *sc, char *text)
         behind = *next;
         *next = '\0';
         pasted_leave_out(&sc->pasted, sc->session, at);
-        if (!transaction_take(&sc->looked_at, at, &turn, NULL) &&
+        bool slip = !transaction_is_known(at) && transaction_was_to_begin(at);
+        if (!transaction_take(&sc->looked_at, slip ? "BEGIN" : at, &turn, NULL) &&
             (turn == TRANSACTION_COMMIT || turn == TRANSACTION_ROLLBACK))
             transaction_clear(&sc->looked_at);
         *next = behind;
@@ -703,9 +739,9 @@ static void script_run_rows(struct script *sc)
         if (!row) break;
         from += script_count_lines(at, row);
         s->misread = false;
-        s->rows_follow = true;
+        s->more_follows = true;
         script_run(sc, false);
-        s->rows_follow = false;
+        s->more_follows = false;
         misread = misread || s->misread;
     }
     buf_fini(&all);

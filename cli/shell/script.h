@@ -12,7 +12,8 @@
  * "quit" to a pipe need not write more, unless half of the statement could do harm.
  *
  * Statements within a transaction are gathered (transaction.h), unless a person has begun it
- * (live.h).  When one fails, what follows it on the same line is not run.
+ * (live.h).  When one fails, what follows it on the same line is not run, and nothing of a
+ * transaction is done that has lost statements so.
  */
 #ifndef CLI_SHELL_SCRIPT_H
 #define CLI_SHELL_SCRIPT_H

@@ -914,7 +914,7 @@ static enum committed session_send_transaction(struct session *s,
 
 bool session_is_watched(const struct session *s)
 {
-    return s->input && s->reading == 0 && !s->rows_follow && !line_has_more(s->input);
+    return s->input && s->reading == 0 && !s->more_follows && !line_has_more(s->input);
 }
 
 static enum session_sql session_commit_part(struct session *s)

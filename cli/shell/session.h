@@ -67,7 +67,7 @@ struct session {
     bool advised;      /* to take .restore for that script */
     bool warned;       /* that a pipe has not got values as they are */
     bool shows_sql;    /* the rows of the running query are statements */
-    bool rows_follow;  /* the running statement, in what was pasted */
+    bool more_follows; /* the running statement, in what was pasted or typed with it */
     bool misread;      /* SQLite could not read a statement; for who asks to reset */
     unsigned sql_line; /* of a file, while a statement of it runs by itself; else 0 */
     unsigned line;     /* of the script, while a command in it runs; else 0 */

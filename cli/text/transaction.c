@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "cli/text/transaction.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -134,12 +135,36 @@ static struct says transaction_read_statement(const char *sql)
     return says;
 }
 
+/* The word, but for one letter that is missing, too many or wrong, or two that are swapped. */
+static bool transaction_resembles(struct sqltext_word w, const char *word)
+{
+    size_t len = strlen(word);
+
+    while (w.len > 0 && len > 0 && toupper((unsigned char)*w.at) == *word)
+        w.at++, w.len--, word++, len--;
+    while (w.len > 0 && len > 0 &&
+           toupper((unsigned char)w.at[w.len - 1]) == word[len - 1])
+        w.len--, len--;
+    if (w.len == 2 && len == 2)
+        return toupper((unsigned char)w.at[0]) == word[1] &&
+               toupper((unsigned char)w.at[1]) == word[0];
+    return w.len <= 1 && len <= 1;
+}
+
+bool transaction_was_to_begin(const char *sql)
+{
+    const struct sqltext_word first = sqltext_next(&sql);
+
+    return transaction_resembles(first, "BEGIN") ||
+           transaction_resembles(first, "START") ||
+           transaction_resembles(first, "SAVEPOINT");
+}
+
 bool transaction_is_known(const char *sql)
 {
     const struct says says = transaction_read_statement(sql);
-    const char *at = sql;
 
-    if (sqltext_skip(&at, "START") && sqltext_skip(&at, "TRANSACTION")) return false;
+    if (says.verb == VERB_OTHER && transaction_was_to_begin(sql)) return false;
     /* The shell sets savepoints of its own. */
     return says.exact && !sqltext_is_called(says.name, "the script's") &&
            !sqltext_is_called(says.name, "the shell's");

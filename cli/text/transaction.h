@@ -54,6 +54,9 @@ enum transaction_turn {
     TRANSACTION_ROLLBACK
 };
 
+/* Was it evidently to begin a transaction, in a right form or not: BEGIN WORK, START, BEGN? */
+bool transaction_was_to_begin(const char *sql);
+
 /* False: it begins as BEGIN, ROLLBACK and the like do, but has no form that we know. */
 bool transaction_is_known(const char *sql);
 

@@ -1724,7 +1724,7 @@ def test_who_types_a_setting_is_told_that_it_holds_for_everybody(table, terminal
 def test_the_begin_of_other_databases_ends_a_script(table):
     status, out = script(table, "START TRANSACTION;\nDELETE FROM t;\nROLLBACK;\n")
     assert (status, table.count()) == (1, 3) and "write BEGIN;" in out
-    assert (script(table, "BEGN;\nDELETE FROM t;\nROLLBACK;\n", "--bail")[0], table.count()) == (1, 3)
+    assert (script(table, "BEGN;\nDELETE FROM t;\nROLLBACK;\n")[0], table.count()) == (1, 3)
 
 
 # --- .read and .restore, and what leaves the shell -------------------------------------------------

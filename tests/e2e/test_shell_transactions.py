@@ -45,7 +45,7 @@ def test_what_fails_or_is_out_of_place_leaves_it_open(table, terminal):
     t = ready(terminal(table))
     say(t, "BEGIN IMMEDIATE;", OPEN)
     say(t, "INSERT INTO t VALUES(4,4);", OPEN)
-    say(t, "INSERT INTO t VALUES(1,1); COMMIT;", OPEN, "UNIQUE constraint failed", "goes on without that")
+    say(t, "INSERT INTO t VALUES(1,1); ; -- x", OPEN, "UNIQUE constraint failed", "goes on without that")
     say(t, "BEGIN;", OPEN, "open already")
     say(t, "ROLLBACK TRAN;", OPEN, "does not know this form")
     say(t, ".import x.csv t", OPEN, "can't be a part of the transaction")
@@ -72,7 +72,7 @@ def test_a_deferred_key_can_be_mended_behind_commit(table, terminal):
     table.execute("CREATE TABLE c(p REFERENCES t DEFERRABLE INITIALLY DEFERRED)")
     t = ready(terminal(table))
     say(t, "BEGIN; INSERT INTO c VALUES(9);", OPEN)
-    say(t, "COMMIT;", OPEN, "FOREIGN KEY constraint failed")
+    say(t, "COMMIT;", OPEN, "FOREIGN KEY constraint failed", "not committed, and still open")
     say(t, "INSERT INTO t VALUES(9,9); COMMIT;", NONE)
     assert table.query("SELECT * FROM c") == [[9]]
 
@@ -129,6 +129,45 @@ def test_behind_an_error_that_nobody_saw_nothing_is_done(table, terminal, tmp_pa
         say(t, "COMMIT;", FAILED)
         say(t, "ROLLBACK;", NONE)
         assert table.count() == 3
+
+
+def test_an_error_amid_a_line_is_as_one_amid_a_paste(table, terminal):
+    t = ready(terminal(table))
+    for rest in "DELETE FROM t WHERE a=2;", "ROLLBACK;", "COMMIT;":
+        say(t, f"BEGIN; DELETE FROM t WHERE a=1; SELECT nope; {rest}", FAILED,
+            "no such column", f"not run, nor what follows it.*{rest}", "end it with ROLLBACK")
+        say(t, "COMMIT;", FAILED)
+        say(t, "ROLLBACK;", NONE)
+    say(t, ".gather on", NONE)
+    t.send("BEGIN; DELETE FROM t WHERE a=1; SELEC 1; DELETE FROM t WHERE a=2;\r")
+    t.expect(r"(?s)not run, nor what follows it.*a=2;.*\(transaction\)> ")
+    say(t, "COMMIT;", NONE, "ERR!")
+    assert table.count() == 3
+
+
+def test_behind_a_begin_that_failed_nothing_is_run(table, terminal):
+    t = ready(terminal(table))
+    for line in ("BEGIN WORK;", "BEGIN IMEDIATE;", "START TRANSACTION;", "begn;", "BEIGN;", "SAVEPOINT a b;",
+                 "BEGIN WORK; DELETE FROM t;", "SELECT nope; START TRANSACTION;"):
+        say(t, line, FAILED, "no transaction was begun")
+        say(t, "DELETE FROM t;", FAILED, "until you say ROLLBACK or BEGIN")
+        say(t, "ROLLBACK;", NONE)
+    t.send(pasted("SELECT nope;\nBEGIN WORK;\n"))
+    t.expect(r"(?s)left out begins a transaction.*\(transaction\)> ")
+    say(t, "ROLLBACK;", NONE)
+    assert table.count() == 3
+    say(t, "BEGIN WORK;", FAILED)
+    say(t, "BEGIN; DELETE FROM t WHERE a=1;", OPEN)
+    say(t, "BEGIN WORK;", OPEN)
+    say(t, "COMMIT;", NONE)
+    assert table.count() == 2
+
+
+def test_a_copy_says_that_it_has_nothing_of_it(table, terminal, tmp_path):
+    t = ready(terminal(table))
+    say(t, "BEGIN; DELETE FROM t;", OPEN)
+    for line in ".dump", f".dump {tmp_path}/d.sql", f".backup {tmp_path}/b.db":
+        say(t, line, OPEN, "Warning: the (dump|backup) has only what is committed")
 
 
 def test_a_paste_and_a_file_run_within_it(table, terminal, tmp_path):
