@@ -217,7 +217,7 @@ def test_a_typed_transaction_stays_open_without_what_failed(table, terminal):
         t.command(begin + "\r")
         t.expect(r"\(transaction\)> ")
         typed(t, "INSERT INTO t VALUES(4,'4');", "INSERT INTO t VALUES(5,'5');", "INSERT INTO t VALUES(1,'1');")
-        t.send(end + " DELETE FROM t;\r")  # nothing runs behind an error
+        t.send(end + "\r")
         t.expect("UNIQUE constraint failed")
         t.expect(r"nothing of the transaction was done, as this failed: INSERT INTO t VALUES\(1,'1'\);")
         t.expect("still open, without what failed")
@@ -235,7 +235,7 @@ def test_a_typing_error_does_not_end_a_transaction(table, terminal):
     t.command("BEGIN;\r")
     t.expect(r"\(transaction\)> ")
     typed(t, "CREATE TABLE u(a);")
-    t.send("inser into u values(1); COMMIT;\r")
+    t.send("inser into u values(1);\r")
     t.expect('near "inser": syntax error')
     t.expect("The transaction goes on without that")
     t.expect(r"\(transaction\)> ")

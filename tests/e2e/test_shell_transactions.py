@@ -142,6 +142,7 @@ def test_an_error_amid_a_line_is_as_one_amid_a_paste(table, terminal):
     t.send("BEGIN; DELETE FROM t WHERE a=1; SELEC 1; DELETE FROM t WHERE a=2;\r")
     t.expect(r"(?s)not run, nor what follows it.*a=2;.*\(transaction\)> ")
     say(t, "COMMIT;", NONE, "ERR!")
+    say(t, "BEGIN; INSERT INTO t VALUES(1,1); COMMIT; DELETE FROM t;", NONE, "UNIQUE", "not run, nor what follows it.*DELETE")
     assert table.count() == 3
 
 
