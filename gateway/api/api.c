@@ -425,7 +425,9 @@ bool api_disallowed(struct http_exchange *x, const struct params *p,
         const char *sql = statements->list[i]->sql;
 
         if (sql_disallowed(sql, strlen(sql))) {
-            api_refuse(x, p, endpoint, 200, "disallowed pragma");
+            /* A 200 without "tx" would say that the transaction has ended. */
+            api_refuse(x, p, endpoint, api_in_transaction(x, p) ? 400 : 200,
+                       "disallowed pragma");
             return true;
         }
     }

@@ -259,6 +259,7 @@ def test_errors_leave_it_open(db):
         tx.refused(400, "with transaction the request is a savepoint", "DELETE FROM t", sql, params="&transaction")
     assert "syntax" in tx.error("COMMIT TRANSACTION (")
     tx.refused(400, "queue cannot", "DELETE FROM t", path="execute", params="&queue")
+    tx.refused(400, "disallowed pragma", "PRAGMA synchronous=NORMAL")
     tx.refused(400, "nofk cannot", "DELETE FROM t", params="&nofk")
     assert db.post("/db/execute?tx", ["DELETE FROM t"], headers={"Idempotency-Key": "k"}).status == 400
     tx.run("CREATE TRIGGER x AFTER DELETE ON t BEGIN SELECT 1; END", "INSERT INTO t VALUES(3, 30)")
