@@ -365,6 +365,11 @@ uint64_t private_all_bytes(const struct db_privates *all)
     return atomic_load(&all->limits.memory_used);
 }
 
+bool private_all_shed(struct db_privates *all, uint64_t bytes)
+{
+    return views_shed(all->db->views, bytes);
+}
+
 void private_all_sweep(struct db_privates *all, bool hurry)
 {
     struct list unused;

@@ -21,6 +21,8 @@ struct program_ids;
 struct db_privates *private_all_new(struct db *d, uint64_t memory);
 void private_all_free(struct db_privates *all); /* all have ended; NULL is allowed */
 uint64_t private_all_bytes(const struct db_privates *all);
+/* If old pages take more than that, the oldest transactions see none any more.  False: they do not. */
+bool private_all_shed(struct db_privates *all, uint64_t bytes);
 /* Free what nobody has needed since the last call; with hurry, what nobody needs now. */
 void private_all_sweep(struct db_privates *all, bool hurry);
 

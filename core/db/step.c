@@ -32,8 +32,12 @@ static void step_columns(struct row_sink *sink, const struct row_column *cols, s
 {
     struct db_stepper *s = step_of(sink);
 
-    for (size_t i = 0; i < n && !sink->of_node; i++)
-        step_add(s, HEARD_COLUMNS, cols[i].name, strlen(cols[i].name));
+    for (size_t i = 0; i < n && !sink->of_node; i++) {
+        const struct row_column *c = &cols[i];
+
+        step_add(s, HEARD_COLUMNS, c->name, strlen(c->name));
+        if (c->declared) step_add(s, HEARD_COLUMNS, c->declared, strlen(c->declared));
+    }
     if (s->to) s->to->ops->columns(s->to, cols, n);
 }
 

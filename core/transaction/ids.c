@@ -8,6 +8,8 @@
 #include "core/base/rand.h"
 
 enum { ROOM = 100, CROWDED_MS = 60000 };
+/* Ids that are so far ahead follow one that somebody has named, and may never be committed. */
+enum { FAR = 1000000 };
 static const int64_t HIGHEST = INT64_MAX / 2; /* beyond it SQLite has its own ways */
 
 struct table {
@@ -74,7 +76,8 @@ static int64_t ids_next(const struct ids *ids, struct table *t, int64_t own,
     bool crowded = c->table == t->number && ids->now_ms < c->until_ms;
     int64_t below = own - 1;
 
-    if (highest > below) below = highest;
+    if (highest > below && highest - below < FAR) below = highest;
+    if (t->top - below >= FAR) t->top = 0;
     if (t->shared && t->top > below) below = t->top;
     if (below > HIGHEST) return own;
     below += crowded && t->last != ids ? ROOM : 1;

@@ -233,13 +233,16 @@ static bool table_lacks_memory(const struct transactions *ts)
     return private_all_bytes(ts->privates) > ts->o.max_memory / 8 * 5;
 }
 
-/* Only who has the most loses some, and not those that are small beside his others. */
+/* Old pages go first, but for a few.  Then only who has the most loses some, and not those that are small beside his others. */
 static void table_make_room(struct transactions *ts)
 {
     while (table_lacks_memory(ts)) {
         struct transaction *t = NULL;
 
         private_all_sweep(ts->privates, true);
+        if (table_lacks_memory(ts) &&
+            private_all_shed(ts->privates, ts->o.max_memory / 8))
+            continue;
         pthread_mutex_lock(&ts->lock);
         const struct owner *most = table_greatest(ts, table_bytes_of);
         if (most && table_lacks_memory(ts))

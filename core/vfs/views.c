@@ -158,6 +158,17 @@ static void views_lose_all(struct views *vs, enum view_loss why)
     vs->has_now = false;
 }
 
+static bool views_shed_locked(struct views *vs, uint64_t bytes)
+{
+    if (vs->bytes <= bytes || vs->n_open == 0) return false;
+
+    uint64_t oldest = views_at(vs->open.next)->clock;
+    while (vs->n_open > 0 && views_at(vs->open.next)->clock == oldest)
+        views_lose_oldest(vs, VIEW_TOO_OLD);
+    views_drop_unwanted(vs);
+    return true;
+}
+
 static bool views_put_aside(struct views *vs, const struct db_wal *w, uint32_t page,
                             uint32_t frame, uint64_t from, uint64_t until)
 {
@@ -200,13 +211,7 @@ static void views_keep(void *arg, uint32_t page, uint32_t frame)
     if (!found || (views_want(vs, page, from, until) &&
                    !views_put_aside(vs, p->w, page, before, from, until)))
         views_lose_all(vs, VIEW_UNREADABLE);
-    while (vs->bytes > vs->most && vs->n_open > 0) {
-        uint64_t oldest = views_at(vs->open.next)->clock;
-
-        while (vs->n_open > 0 && views_at(vs->open.next)->clock == oldest)
-            views_lose_oldest(vs, VIEW_TOO_OLD);
-        views_drop_unwanted(vs);
-    }
+    while (views_shed_locked(vs, vs->most)) continue;
 }
 
 static void views_keep_all(struct views *vs, const struct db_wal *w)
@@ -354,13 +359,20 @@ enum err views_read(struct views *vs, const struct view *v, const struct db_wal 
     return ERR_OK;
 }
 
-void views_sweep(struct views *vs)
+bool views_shed(struct views *vs, uint64_t bytes)
 {
     pthread_rwlock_wrlock(&vs->files);
     pthread_mutex_lock(&vs->lock);
     views_drop_unwanted(vs);
+    bool shed = views_shed_locked(vs, bytes);
     pthread_mutex_unlock(&vs->lock);
     pthread_rwlock_unlock(&vs->files);
+    return shed;
+}
+
+void views_sweep(struct views *vs)
+{
+    (void)views_shed(vs, UINT64_MAX);
 }
 
 void views_free(struct views *vs)

@@ -62,6 +62,8 @@ void views_close(struct views *vs, struct view *v);
 MUST_USE enum err views_read(struct views *vs, const struct view *v,
                              const struct db_wal *files, uint32_t page, uint8_t *out,
                              struct why *why);
+/* If more than so many bytes are put aside, the oldest views are lost.  False: there are not. */
+bool views_shed(struct views *vs, uint64_t bytes);
 /* Free what no open view needs any more.  Checkpoints do that, too. */
 void views_sweep(struct views *vs);
 

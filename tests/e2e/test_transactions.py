@@ -2,6 +2,8 @@
 import http.client
 import json
 import os
+import socket
+import struct
 import threading
 
 import pytest
@@ -84,6 +86,7 @@ def test_nobody_sees_it_before_commit_and_rollback_leaves_nothing(db):
     ("SELECT a.id FROM t a JOIN u USING(id)", "INSERT INTO u(id) VALUES(1)", True),
     ("SELECT * FROM seen", "INSERT INTO u(id) VALUES(1)", True),
     ("SELECT * FROM t", "ALTER TABLE t ADD w", True),
+    ("SELECT * FROM child", "DROP TABLE child; CREATE TABLE child(t BOOLEAN)", True),
     ("SELECT id FROM t", "ALTER TABLE t ADD w", False),
     ("SELECT 'a' LIKE 'A'", "PRAGMA case_sensitive_like=1", True),
     ("INSERT INTO child VALUES(2);DELETE FROM child", "PRAGMA foreign_keys=OFF", True),  # though it is told the same
@@ -312,6 +315,22 @@ def test_memory_is_bounded(node):
     many[-1].commit()
 
 
+def test_who_keeps_old_pages_goes_before_one_that_is_new(node):
+    node.start("-tx-max-memory", str(16 << 20)).execute(TABLE, COUNT % 1900 + "INSERT INTO t SELECT i, zeroblob(4000) FROM n")
+    old = begin(node)
+    node.execute("UPDATE t SET v = randomblob(4000)")
+    new = begin(node, "UPDATE t SET v = zeroblob(4000) WHERE id <= 300")
+    new.run("SELECT 1")
+    new.commit()
+    old.refused(409, "transaction lost: it is too old")
+
+
+def test_an_id_that_was_never_committed_moves_nobody_elses(db):
+    tx = begin(db, "INSERT INTO t(v) VALUES(0)")
+    begin(db, "INSERT INTO t VALUES(4000000000000000000, 0)", "INSERT INTO t(v) VALUES(0)").run("ROLLBACK")
+    assert tx.run("INSERT INTO t(v) VALUES(0)")[0]["last_insert_id"] == 4
+
+
 def test_who_takes_much_loses_his_own(node):
     node.start("-tx-max-memory", str(16 << 20), "-tx-max-open", "12").execute(TABLE)
     modest = begin(node, ["SELECT length(?)", "x" * 1500000])
@@ -331,7 +350,8 @@ def test_who_keeps_all_of_his_busy_locks_nobody_out(node):
         other.request("POST", "/db/query?tx", json.dumps([FOR_EVER]))
     wait_until(lambda: figures(node)["open"] == 2, "both to run")
     begin(node).commit()
-    for other in others:
+    for other in others:  # a reset, which ends its read at once
+        other.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         other.close()
 
 
