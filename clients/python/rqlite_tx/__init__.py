@@ -4,18 +4,20 @@
 The first statement opens a transaction, and each request carries the name that the last answer gave
 [http-api#transactions].  The number in that name makes it harmless that pyrqlite sends requests again by itself.
 """
+import base64
 import http.client
 import json
 import random
 import re
 import time
 
-from pyrqlite import connections, cursors
+from pyrqlite import connections, cursors, extensions
 from pyrqlite.dbapi2 import *  # the rest of a DB-API module is pyrqlite's
 from pyrqlite.exceptions import IntegrityError, OperationalError
 
 _JSON = {"Content-Type": "application/json"}
 _COMMENT = re.compile(r"--[^\n]*|/\*.*?(?:\*/|$)", re.S)
+_TOKEN = re.compile(_COMMENT.pattern + r"""|('[^']*'|"[^"]*"|`[^`]*`|\[[^]]*]|\w+|[(),])""", re.S)
 _CONTROL = re.compile(r"[\s;]*(?:(BEGIN)(?:\s+(?:DEFERRED|IMMEDIATE|EXCLUSIVE))?|(COMMIT|END|ROLLBACK))(?:\s+TRANSACTION)?[\s;]*", re.I)
 
 
@@ -63,21 +65,65 @@ def _raise_first_error(answer):
             raise (IntegrityError if "constraint failed" in result["error"] else OperationalError)(result["error"])
 
 
+def _verb(sql):
+    """The word that says what a statement does: the first behind its comments and the tables of its WITH."""
+    tokens = (match[1].upper() for match in _TOKEN.finditer(sql) if match[1])
+    first = next(tokens, "")
+    if first != "WITH":
+        return first
+    depth, before = 0, first
+    for token in tokens:
+        if depth == 0 and before == ")" and token not in (",", "AS"):
+            return token
+        depth += (token == "(") - (token == ")")
+        before = token
+    return first
+
+
+def _tell_text_from_blobs(result, db):
+    """pyrqlite takes any text for base64 in a column of a type that it does not know, as JSON or TIME.
+
+    Here blobs have come as arrays.  Each value is left in the form from which pyrqlite makes the right one.
+    """
+    for i, (name, declared) in enumerate(zip(result.get("columns", ()), result.get("types", ()))):
+        convert = extensions._convert_to_python(name, declared, db.parse_decltypes, db.parse_colnames)
+        wants_base64 = getattr(convert, "func", None) is extensions._decode_base64_converter
+        if convert is extensions._conditional_string_decode_base64:
+            result["types"][i] = "text"  # which it leaves alone
+        for row in result.get("values") or ():
+            if isinstance(row[i], list):
+                row[i] = bytes(row[i])
+            if wants_base64 and row[i] is not None:
+                row[i] = base64.b64encode(row[i] if isinstance(row[i], bytes) else str(row[i]).encode("utf-8"))
+
+
 class Cursor(cursors.Cursor):
+    _is_pragma = False  # of the statement that is being sent
+
     def execute(self, operation, *args, **more):
         control = _CONTROL.fullmatch(_COMMENT.sub(" ", operation))
         if not control:
+            self._is_pragma = _verb(operation) == "PRAGMA"
             return super().execute(operation, *args, **more)
         db = self.connection
         {"BEGIN": db.begin, "COMMIT": db.commit, "END": db.commit, "ROLLBACK": db.rollback}[control[control.lastindex].upper()]()
         self.description, self.rowcount, self.rownumber, self._rows = None, -1, 0, []
         return self
 
+    def _get_sql_command(self, sql_str):
+        """pyrqlite asks for the rows of what this calls a SELECT."""
+        verb = _verb(sql_str)
+        return "SELECT" if verb in ("VALUES", "EXPLAIN") else verb
+
     def _request(self, method, uri, body=None, headers=None):
         if body == "[]":  # executemany() without rows
             return {"results": []}
-        answer = self.connection._run(method, uri, body, headers or {})
+        db = self.connection
+        alone = self._is_pragma and method == "GET" and not db.in_transaction  # as in sqlite3, it opens none
+        answer = (db._ask if alone else db._run)(method, uri + "&blob_array", body, headers or {})
         _raise_first_error(answer)  # pyrqlite's executemany() would only log it
+        for result in answer.get("results", ()):
+            _tell_text_from_blobs(result, db)
         return answer
 
 

@@ -25,6 +25,16 @@ class Dialect(SQLiteDialect_rqlite):
         util.coerce_kw_type(options, "commit_timeout", float)
         return args, dict(options, port=url.port or 4001)
 
+    def _get_server_version_info(self, connection):
+        """SQLite's, by which reflection goes.  A transaction may not call sqlite_version()."""
+        try:
+            answer = connection.connection.dbapi_connection._ask("GET", "/db/query?level=none&q=SELECT+sqlite_version()", None, {})
+        except rqlite_tx.OperationalError as e:
+            if str(e).startswith(("HTTP 401", "HTTP 403")):
+                return None  # a user who may only write connects all the same, and cannot reflect anyway
+            raise
+        return tuple(map(int, answer["results"][0]["values"][0][0].split(".")))
+
     def get_isolation_level_values(self, dbapi_connection):
         return ["SERIALIZABLE", "AUTOCOMMIT"]
 

@@ -3,9 +3,10 @@
     with_transactions.py HOST:PORT
 
 It prints "restart" and waits for a line when it wants the node started anew."""
+import datetime
 import sys
 
-from sqlalchemy import create_engine, exc, select, text
+from sqlalchemy import JSON, Column, LargeBinary, MetaData, Table, Time, create_engine, exc, select, text
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 import rqlite_tx
@@ -192,12 +193,73 @@ def one_that_only_reads_sees_one_state():
     db.close()
 
 
+def tables_are_reflected():
+    found = MetaData()
+    found.reflect(ENGINE)
+    assert found.tables["account"].columns.keys() == ["id", "name", "balance"]
+
+
+def text_and_blobs_come_back_whatever_the_type():
+    table = Table("kinds", MetaData(), Column("j", JSON), Column("t", Time), Column("b", LargeBinary))
+    rows = [({"a": [1, "é"]}, datetime.time(1, 2, 3), b"\xff\0"), ("abcd", None, b""), (5, None, None)]
+    with ENGINE.connect() as c:
+        table.create(c)
+        c.execute(table.insert().values(rows))
+        assert c.execute(table.select()).all() == rows
+    db = connect(detect_types=rqlite_tx.PARSE_DECLTYPES)
+    rqlite_tx.register_converter("wrapped", lambda value: [value])
+    db.execute("CREATE TABLE kinds (u UUID, w WRAPPED)")
+    db.execute("INSERT INTO kinds VALUES ('abcd', 'abcd'), (x'ff', x'ff')")
+    found = list(map(tuple, db.execute("SELECT * FROM kinds")))
+    assert found == [("abcd", [b"abcd"]), (b"\xff", [b"\xff"])], found
+    db.close()
+
+
+def a_pragma_neither_opens_nor_ends_a_transaction():
+    db = connect()
+    db.execute("/* first */ PRAGMA foreign_keys=ON")
+    raises(rqlite_tx.OperationalError, db.execute, "PRAGMA journal_mode=WAL")
+    assert not db.in_transaction
+    db.execute("ALTER TABLE account ADD note")
+    assert len(db.execute("PRAGMA table_info(account)").fetchall()) == 4
+    for sql in ("PRAGMA synchronous=NORMAL", "PRAGMA journal_mode=WAL"):
+        assert "disallowed pragma" in str(raises(rqlite_tx.OperationalError, db.execute, sql))
+    db.execute("UPDATE account SET note = 1")
+    db.commit()
+    assert committed("note") == {"ann": 1}
+
+
+def a_query_gives_its_rows_however_it_begins():
+    db = connect()
+    for sql in ("WITH n AS (SELECT 1) SELECT * FROM n", "/* c */ SELECT 1", "-- it's\nselect(1)", "VALUES (1)",
+                "with recursive replace(a) as (select ')'), \"(\" as materialized (select (1)) /* ) */ select * from \"(\""):
+        assert list(map(tuple, db.execute(sql))) == [(1,)], sql
+    assert db.execute("EXPLAIN QUERY PLAN SELECT * FROM account").fetchall()
+    assert db.execute("WITH n(a) AS (SELECT 7) UPDATE account SET balance = (SELECT a FROM n)").rowcount == 1
+    assert db.execute("/* c */ INSERT INTO account VALUES (50, 'bob', 1)").lastrowid == 50
+    db.commit()
+    assert committed() == {"ann": 7, "bob": 1}
+
+
+def what_only_begins_like_an_end_is_an_error():
+    db = connect()
+    db.execute("UPDATE account SET balance = 1")
+    for sql in ("COMMIT\nINSERT INTO account VALUES (50, 'bob', 1)", "END IF", "ROLLBACK sp1"):
+        raises(rqlite_tx.OperationalError, db.execute, sql)
+        assert db.execute("SELECT sum(balance) FROM account").fetchone()[0] == 1, sql
+        assert committed() == {"ann": 100}, sql
+    db.commit()
+    assert committed() == {"ann": 1}
+
+
 if __name__ == "__main__":
     for test in (others_see_a_session_when_it_commits, rollback_and_close_leave_nothing, a_savepoint_undoes_only_its_part,
                  concurrent_sessions_keep_the_ids_they_were_told, a_conflict_does_nothing_and_retry_runs_it_again,
                  nothing_of_a_lost_transaction_runs_alone, an_answer_that_is_lost_does_nothing_twice,
                  executemany_is_whole_or_raises, one_that_only_reads_sees_one_state,
-                 a_refused_commit_leaves_nothing_in_the_pool):
+                 tables_are_reflected, text_and_blobs_come_back_whatever_the_type,
+                 a_pragma_neither_opens_nor_ends_a_transaction, a_query_gives_its_rows_however_it_begins,
+                 what_only_begins_like_an_end_is_an_error, a_refused_commit_leaves_nothing_in_the_pool):
         Base.metadata.drop_all(ENGINE)
         Base.metadata.create_all(ENGINE)
         with Session(ENGINE) as first, first.begin():
