@@ -1002,8 +1002,9 @@ def test_a_recovery_may_be_done_again(cluster, slip):
     first, second = cluster.nodes = cluster.nodes[:2]
     right = [(n.id, addr(n), {}) for n in cluster.nodes]
     if slip == "a damaged cluster-id":
-        with open(second.in_data("cluster-id"), "r+b") as f:
-            f.write(b"xyz")
+        for where in ".", "wal":  # either would tell the other
+            with open(second.in_data(where, "cluster-id"), "r+b") as f:
+                f.write(b"xyz")
     else:
         write_peers(first, right[0], ("2", "127.0.0.1:1", {}) if slip == "a wrong address" else right[1])
         first.launch()

@@ -494,7 +494,7 @@ def test_a5_nor_those_that_had_no_vote_in_it(cluster, brisk):
 
 
 def test_a5_who_is_let_in_again_by_a_snapshot_alone_keeps_a_copy(cluster):
-    """Nobody can tell this leader from one that has removed the node."""
+    """Only the terms in its snapshot, if that has any, tell this leader from one that has removed the node."""
     first = cluster.add()
     first.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
     shutil.copytree(first.kill().data, first.data + ".image")
@@ -504,7 +504,8 @@ def test_a5_who_is_let_in_again_by_a_snapshot_alone_keeps_a_copy(cluster):
     fill(put_back_image(first).start(), 11, 40)
     cluster.add("-raft-non-voter").kill()
     assert first.kill().start().post("/snapshot?trailing_logs=1").status == 200
-    assert kept_by(other.launch(), "replaced.sqlite") == [1, 2, 3, 4, 5]
+    other.launch().wait_log(": look there")
+    assert kept_by(other, "outvoted.sqlite" if "outvoted.sqlite" in other.log() else "replaced.sqlite") == [1, 2, 3, 4, 5]
 
 
 def test_a3_nor_after_a_start_that_has_applied_nothing(cluster):
