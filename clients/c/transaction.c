@@ -34,6 +34,7 @@ struct rqlite_tx {
     enum transaction_state state;
     char name[TX_NAME_MAX];   /* until an answer gives one: 32 digits of chance */
     bool named;               /* by an answer */
+    bool wrote;               /* some call may have: so its COMMIT is a write, too */
     bool held;                /* the leader may have it open */
     bool lent;                /* to the body of rqlite_transact(), which frees it */
     struct rqlite_call *call; /* under way; NULL: none */
@@ -110,7 +111,7 @@ static enum rqlite_code transaction_start(struct rqlite_call **out, struct rqlit
 {
     struct request_tx how = {.name = tx->name,
                              .opens = !tx->named,
-                             .writes = writes,
+                             .writes = writes || (commits && tx->wrote),
                              .end = commits ? "COMMIT" : NULL};
     enum rqlite_code code = transaction_admit(tx, commits && !writes, error);
     struct blob *packed = NULL;
@@ -132,6 +133,7 @@ static enum rqlite_code transaction_start(struct rqlite_call **out, struct rqlit
     if (c->doubt) c->last = tx->fate;
     if (commits && !c->doubt) tx->commit = blob_ref(packed);
     tx->held = true;
+    tx->wrote |= writes;
     tx->fate = (struct rqlite_error){0};
     call_place(c);
     loop_changed(tx->db);
