@@ -251,10 +251,10 @@ static enum session_sql script_fail_in_doubt(struct session *s, const char *sql,
 static enum session_sql script_fail_as_unknown(struct script *sc, const char *sql)
 {
     struct session *s = sc->session;
-    enum session_sql outcome =
-        script_fail_in_doubt(s, sql,
-                             "write BEGIN; COMMIT; ROLLBACK; SAVEPOINT name; "
-                             "RELEASE name; or ROLLBACK TO name;");
+    enum session_sql outcome = script_fail_in_doubt(
+        s, sql,
+        "write BEGIN; COMMIT; ROLLBACK; SAVEPOINT name; "
+        "RELEASE name; or ROLLBACK TO name; with a semicolon before it");
 
     if (sc->typed && transaction_was_to_begin(sql) && !s->transaction.open &&
         (s->live.state == LIVE_NONE || s->live.unbegun))

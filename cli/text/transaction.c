@@ -151,13 +151,36 @@ static bool transaction_resembles(struct sqltext_word w, const char *word)
     return w.len <= 1 && len <= 1;
 }
 
+/* Is its last line a BEGIN, in front of which a semicolon is missing?  SQLite takes that for a
+ * name, as it may be where a list or a clause has not ended. */
+static bool transaction_swallows_begin(const char *sql)
+{
+    const char *line = sql + strlen(sql), *at = sql;
+    struct sqltext_word before = {0}, w;
+
+    while (line > sql && isspace((unsigned char)line[-1])) line--;
+    while (line > sql && line[-1] != '\n') line--;
+    const struct says says = transaction_read_statement(line);
+    if (says.verb != VERB_BEGIN || !says.exact) return false;
+    while ((w = sqltext_next(&at)).len > 0 && w.at < line) before = w;
+    return w.len > 0 && before.len > 0 && !strchr(",.", *before.at) &&
+           !sqltext_is(before.at, before.len, "BY") &&
+           !sqltext_is(before.at, before.len, "AS");
+}
+
+/* What is copied from a web page has spaces and signs that SQLite takes for letters. */
 bool transaction_was_to_begin(const char *sql)
 {
-    const struct sqltext_word first = sqltext_next(&sql);
+    const char *at = sql;
+    struct sqltext_word first = sqltext_next(&at);
+    size_t len = 0;
 
+    while (first.len > 0 && (unsigned char)*first.at >= 0x80) first.at++, first.len--;
+    while (len < first.len && (unsigned char)first.at[len] < 0x80) len++;
+    first.len = len;
     return transaction_resembles(first, "BEGIN") ||
            transaction_resembles(first, "START") ||
-           transaction_resembles(first, "SAVEPOINT");
+           transaction_resembles(first, "SAVEPOINT") || transaction_swallows_begin(sql);
 }
 
 bool transaction_is_known(const char *sql)

@@ -54,7 +54,7 @@ enum transaction_turn {
     TRANSACTION_ROLLBACK
 };
 
-/* Was it evidently to begin a transaction, in a right form or not: BEGIN WORK, START, BEGN? */
+/* Was it evidently to begin a transaction, in a right form or not: BEGIN WORK, START, BEGN, or behind a missing semicolon? */
 bool transaction_was_to_begin(const char *sql);
 
 /* False: it begins as BEGIN, ROLLBACK and the like do, but has no form that we know. */

@@ -105,11 +105,19 @@ function controlOf(sql) {
 }
 
 /* Is it meant for a BEGIN, be it mistyped or of another dialect? */
-const meansBegin = sql => /^(?:BEG|B[EGIN]{3}|START$)/i.test(firstWord(sql));
+const meansBegin = sql => /^[\x80-\uffff]*(?:BEG|B[EGIN]{3}|START$)/i.test(firstWord(sql)) || swallowsBegin(sql);
+
+/* Is its last line a BEGIN, in front of which a semicolon is missing?  SQLite would take it for a name. */
+function swallowsBegin(sql) {
+  if (!/\n[ \t]*BEGIN;?$/i.test(sql.trimEnd())) return false;
+  const words = [...tokens(sql)];
+  return words.length > 1 && /^BEGIN$/i.test(words.at(-1)) && !/^(?:[,.]|BY|AS)$/i.test(words.at(-2));
+}
 
 /* Why must none of the statements be sent?  Empty, unless there is no telling where a transaction begins or ends. */
 function whyUnclear(statements) {
   for (const [number, sql] of statements.entries()) {
+    if (swallowsBegin(sql)) return 'statement ' + (number + 1) + ' lacks its semicolon before BEGIN.';
     const {usage} = controlOf(sql);
     if (usage) return 'statement ' + (number + 1) + ' is not understood. Write ' + usage + ' with nothing else before the semicolon.';
   }

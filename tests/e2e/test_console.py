@@ -1019,7 +1019,7 @@ def test_a_lost_transaction_refuses_everything_until_rollback(node, begun):
 
 def test_a_transaction_that_was_to_begin_and_has_not_is_lost(node, begun):
     node.execute("INSERT INTO t VALUES (2)")
-    for text in ("COMMIT; BEGIN", "BEGIN TRANSACTON", "START TRANSACTION", "begn", "selct 1; BEGIN", "SAVEPOINT a", "SAVEPOINT",
+    for text in ("COMMIT; BEGIN", "BEGIN TRANSACTON", "START TRANSACTION", "begn", "selct 1; BEGIN", "select 1\nBEGIN;", "\u200bBEGIN", "SAVEPOINT a", "SAVEPOINT",
                  "SAVEPOINT a; SAVEPOINT b; RELEASE b", "BEGIN; nope; COMMIT; BEGIN", "COMMIT; BEGIN", "CREATE TEMP TABLE x (a); BEGIN"):
         begun.paste(text)
         assert (begun.paste("DELETE FROM t"), begun.transaction()) == ("Nothing was run: the transaction is lost. ROLLBACK ends it.", LOST), text

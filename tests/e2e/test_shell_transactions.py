@@ -3,7 +3,7 @@ import json
 
 import pytest
 
-from test_shell import RQLITE, fake, results, server, terminal  # noqa: F401
+from test_shell import RQLITE, fake, results, server, shell, terminal  # noqa: F401
 from test_shell_loses_nothing import bodies, pasted, table  # noqa: F401
 
 pytestmark = pytest.mark.skipif(not RQLITE, reason="rqlite is not built")
@@ -149,7 +149,7 @@ def test_an_error_amid_a_line_is_as_one_amid_a_paste(table, terminal):
 def test_behind_a_begin_that_failed_nothing_is_run(table, terminal):
     t = ready(terminal(table))
     for line in ("BEGIN WORK;", "BEGIN IMEDIATE;", "START TRANSACTION;", "begn;", "BEIGN;", "SAVEPOINT a b;",
-                 "BEGIN WORK; DELETE FROM t;", "SELECT nope; START TRANSACTION;"):
+                 "BEGIN WORK; DELETE FROM t;", "SELECT nope; START TRANSACTION;", "BEGIN\u00a0TRANSACTION;", "\u200bBEGIN;"):
         say(t, line, FAILED, "no transaction was begun")
         say(t, "DELETE FROM t;", FAILED, "until you say ROLLBACK or BEGIN")
         say(t, "ROLLBACK;", NONE)
@@ -162,6 +162,12 @@ def test_behind_a_begin_that_failed_nothing_is_run(table, terminal):
     say(t, "BEGIN WORK;", OPEN)
     say(t, "COMMIT;", NONE)
     assert table.count() == 2
+
+
+def test_a_missing_semicolon_swallows_no_begin(table):
+    assert shell(*table.address, stdin="SELECT * FROM t\nBEGIN;\nDELETE FROM t;\nROLLBACK;\n").returncode != 0
+    assert table.count() == 3
+    assert shell(*table.address, stdin="SELECT a AS begin FROM t ORDER BY\nbegin;\nSELECT '\nBEGIN;\n';\n").returncode == 0
 
 
 def test_a_copy_says_that_it_has_nothing_of_it(table, terminal, tmp_path):
