@@ -233,25 +233,32 @@ static bool table_lacks_memory(const struct transactions *ts)
     return private_all_bytes(ts->privates) > ts->o.max_memory / 8 * 5;
 }
 
-/* Old pages go first, but for a few.  Then only who has the most loses some, and not those that are small beside his others. */
+/* Who has the most loses one, but not one that is small beside his others.  False: all are busy. */
+static bool table_take_from_greatest(struct transactions *ts)
+{
+    pthread_mutex_lock(&ts->lock);
+    const struct owner *most = table_greatest(ts, table_bytes_of);
+    struct transaction *t =
+        most ? table_oldest_of(ts, most, table_bytes_of(most) / most->n_open) : NULL;
+    if (t)
+        table_push_out(t, "it is too old: newer ones needed its part of -tx-max-memory");
+    pthread_mutex_unlock(&ts->lock);
+    return t != NULL;
+}
+
+/* Old pages count as one more user's.  If the greatest has nothing to give they go, but for a few. */
 static void table_make_room(struct transactions *ts)
 {
     while (table_lacks_memory(ts)) {
-        struct transaction *t = NULL;
-
         private_all_sweep(ts->privates, true);
-        if (table_lacks_memory(ts) &&
-            private_all_shed(ts->privates, ts->o.max_memory / 8))
-            continue;
         pthread_mutex_lock(&ts->lock);
         const struct owner *most = table_greatest(ts, table_bytes_of);
-        if (most && table_lacks_memory(ts))
-            t = table_oldest_of(ts, most, table_bytes_of(most) / most->n_open);
-        if (t)
-            table_push_out(t,
-                           "it is too old: newer ones needed its part of -tx-max-memory");
+        uint64_t bytes = most ? table_bytes_of(most) : 0;
         pthread_mutex_unlock(&ts->lock);
-        if (!t) return;
+        if (!table_lacks_memory(ts) ||
+            !(private_all_shed(ts->privates, bytes) || table_take_from_greatest(ts) ||
+              private_all_shed(ts->privates, ts->o.max_memory / 8)))
+            return;
     }
 }
 

@@ -333,7 +333,10 @@ def test_an_id_that_was_never_committed_moves_nobody_elses(db):
 
 def test_who_takes_much_loses_his_own(node):
     node.start("-tx-max-memory", str(16 << 20), "-tx-max-open", "12").execute(TABLE)
+    node.execute(COUNT % 600 + "INSERT INTO t SELECT i, zeroblob(4000) FROM n")
     modest = begin(node, ["SELECT length(?)", "x" * 1500000])
+    node.execute("UPDATE t SET v = randomblob(4000)")
+    node.post("/snapshot")  # its old pages are put aside
     other = http.client.HTTPConnection("127.0.0.1", node.http, source_address=("127.0.0.2", 0))
     for size in [1000000] * 12 + [1] * 12:
         Tx(node, connection=other).send(["SELECT length(?)", "x" * size])
