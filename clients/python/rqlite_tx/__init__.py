@@ -19,6 +19,7 @@ _JSON = {"Content-Type": "application/json"}
 _COMMENT = re.compile(r"--[^\n]*|/\*.*?(?:\*/|$)", re.S)
 _TOKEN = re.compile(_COMMENT.pattern + r"""|('[^']*'|"[^"]*"|`[^`]*`|\[[^]]*]|\w+|[(),])""", re.S)
 _CONTROL = re.compile(r"[\s;]*(?:(BEGIN)(?:\s+(?:DEFERRED|IMMEDIATE|EXCLUSIVE))?|(COMMIT|END|ROLLBACK))(?:\s+TRANSACTION)?[\s;]*", re.I)
+_ENDS = re.compile(r"[\s;]*(?:COMMIT|END|ROLLBACK(?!\s+(?:TRANSACTION\s+)?TO\b))\b", re.I)
 
 
 class TryAgain(OperationalError):
@@ -101,7 +102,10 @@ class Cursor(cursors.Cursor):
     _is_pragma = False  # of the statement that is being sent
 
     def execute(self, operation, *args, **more):
-        control = _CONTROL.fullmatch(_COMMENT.sub(" ", operation))
+        bare = _COMMENT.sub(" ", operation).replace("\ufeff", " ")
+        control = _CONTROL.fullmatch(bare)
+        if not control and _ENDS.match(bare):  # the server might take it for the end, and we would not know
+            raise OperationalError("write COMMIT or ROLLBACK with nothing behind it: " + operation[:100])
         if not control:
             self._is_pragma = _verb(operation) == "PRAGMA"
             return super().execute(operation, *args, **more)
