@@ -116,16 +116,28 @@ static enum word order_word_of(const char *sql, const char *end)
     return sql_token_is(&t, "rollback") ? order_rest_of(ROLLBACK, sql, end) : OTHER;
 }
 
+/* Where the statement at sql ends: a trigger has others inside, also one that is explained. */
+static const char *order_end_of(const char *sql, const char *end)
+{
+    const char *closing, *behind = sql;
+    struct db_token t;
+
+    while (sql_token(&behind, end, &t) &&
+           (sql_token_is(&t, "explain") || sql_token_is(&t, "query") ||
+            sql_token_is(&t, "plan")))
+        sql = behind;
+    return sql + sql_statement(sql, (size_t)(end - sql), &closing);
+}
+
 /* Of a string, which may have several statements; *alone: it has one. */
 static enum word order_look(const struct db_stmt *s, bool *alone)
 {
-    const char *at = s->sql, *end = at + s->sql_len, *closing;
+    const char *at = s->sql, *end = at + s->sql_len;
     enum word found = QUERY;
     unsigned pieces = 0;
 
     while (at < end) {
-        const char *stop = at + sql_statement(at, (size_t)(end - at), &closing),
-                   *look = at;
+        const char *stop = order_end_of(at, end), *look = at;
         struct db_token t;
         enum word word = order_word_of(at, stop);
 

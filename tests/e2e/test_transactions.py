@@ -265,6 +265,7 @@ def test_errors_leave_it_open(db):
     tx.refused(400, "disallowed pragma", "PRAGMA synchronous=NORMAL")
     tx.refused(400, "nofk cannot", "DELETE FROM t", params="&nofk")
     assert db.post("/db/execute?tx", ["DELETE FROM t"], headers={"Idempotency-Key": "k"}).status == 400
+    tx.run("EXPLAIN QUERY PLAN CREATE TRIGGER x AFTER DELETE ON t BEGIN SELECT 1; END")
     tx.run("CREATE TRIGGER x AFTER DELETE ON t BEGIN SELECT 1; END", "INSERT INTO t VALUES(3, 30)")
     tx.commit()
     assert db.one("SELECT sum(v) FROM t") == 60 and db.one("PRAGMA recursive_triggers") == 0
