@@ -19,7 +19,7 @@ _JSON = {"Content-Type": "application/json"}
 _COMMENT = re.compile(r"--[^\n]*|/\*.*?(?:\*/|$)", re.S)
 _TOKEN = re.compile(_COMMENT.pattern + r"""|('[^']*'|"[^"]*"|`[^`]*`|\[[^]]*]|\w+|[(),])""", re.S)
 _CONTROL = re.compile(r"[\s;]*(?:(BEGIN)(?:\s+(?:DEFERRED|IMMEDIATE|EXCLUSIVE))?|(COMMIT|END|ROLLBACK))(?:\s+TRANSACTION)?[\s;]*", re.I)
-_ENDS = re.compile(r"[\s;]*(?:COMMIT|END|ROLLBACK(?!\s+(?:TRANSACTION\s+)?TO\b))\b", re.I)
+_ENDS = re.compile(r"[\s;]*(?:COMMIT|END|ROLLBACK(?!\s+(?:TRANSACTION\s+(?:\w+\s+)??)?TO\b))\b", re.I)
 
 
 class TryAgain(OperationalError):
@@ -98,21 +98,33 @@ def _tell_text_from_blobs(result, db):
                 row[i] = base64.b64encode(row[i] if isinstance(row[i], bytes) else str(row[i]).encode("utf-8"))
 
 
+def _bare(sql):
+    return _COMMENT.sub(" ", sql).replace("\ufeff", " ")
+
+
+def _refuse_end(sql):
+    """The server might take it for the end of the transaction, and we would not know."""
+    if _ENDS.match(_bare(sql)):
+        raise OperationalError("give COMMIT or ROLLBACK to execute(), with nothing behind it: " + sql[:100])
+
+
 class Cursor(cursors.Cursor):
     _is_pragma = False  # of the statement that is being sent
 
     def execute(self, operation, *args, **more):
-        bare = _COMMENT.sub(" ", operation).replace("\ufeff", " ")
-        control = _CONTROL.fullmatch(bare)
-        if not control and _ENDS.match(bare):  # the server might take it for the end, and we would not know
-            raise OperationalError("write COMMIT or ROLLBACK with nothing behind it: " + operation[:100])
+        control = _CONTROL.fullmatch(_bare(operation))
         if not control:
+            _refuse_end(operation)
             self._is_pragma = _verb(operation) == "PRAGMA"
             return super().execute(operation, *args, **more)
         db = self.connection
         {"BEGIN": db.begin, "COMMIT": db.commit, "END": db.commit, "ROLLBACK": db.rollback}[control[control.lastindex].upper()]()
         self.description, self.rowcount, self.rownumber, self._rows = None, -1, 0, []
         return self
+
+    def executemany(self, operation, *args, **more):
+        _refuse_end(operation)
+        return super().executemany(operation, *args, **more)
 
     def _get_sql_command(self, sql_str):
         """pyrqlite asks for the rows of what this calls a SELECT."""

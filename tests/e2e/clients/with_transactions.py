@@ -246,6 +246,7 @@ def what_only_begins_like_an_end_is_an_error():
     db.execute("UPDATE account SET balance = 1")
     for sql in ("COMMIT\nINSERT INTO account VALUES (50, 'bob', 1)", "END IF", "ROLLBACK sp1", "COMMIT TRANSACTION x", "\ufeffROLLBACK TRANSACTION x"):
         raises(rqlite_tx.OperationalError, db.execute, sql)
+        raises(rqlite_tx.OperationalError, db.cursor().executemany, "COMMIT", [()])
         assert db.execute("SELECT sum(balance) FROM account").fetchone()[0] == 1, sql
         assert committed() == {"ann": 100}, sql
     db.commit()
