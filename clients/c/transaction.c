@@ -234,7 +234,7 @@ static struct rqlite_call *transaction_give_up(struct rqlite_tx *tx)
 {
     const struct rqlite_request r = {.timeout_ms = ROLLBACK_MS,
                                      .on_ready = transaction_on_rollback_ready};
-    char name[TX_NAME_MAX + 2];
+    char name[TX_NAME_MAX + 4];
     const struct request_tx how = {.name = name, .end = "ROLLBACK"};
     struct rqlite_call *c;
     struct blob *packed;
@@ -246,8 +246,8 @@ static struct rqlite_call *transaction_give_up(struct rqlite_tx *tx)
     }
     if (!tx->held) return NULL;
     tx->held = false;
-    /* The number behind the digits matters to COMMIT alone (core/transaction/order.h). */
-    snprintf(name, sizeof name, "%s%s", tx->name, tx->named ? "" : "-0");
+    /* To give up, the id is enough (core/transaction/order.h). */
+    snprintf(name, sizeof name, "%s%s", tx->name, tx->named ? "" : "-0-0");
     if (request_pack_tx(&packed, &how, &r, NULL) ||
         client_new_call(&c, tx->db, CALL_TRANSACT, packed, &r, NULL))
         return NULL;

@@ -5,6 +5,7 @@
  *
  * A name is ID-BASE-CLUSTER.NUMBER: 32 hex digits of chance, the last entry that the transaction sees,
  * a part of the number of its cluster, and how many answers there have been.  Clients take it as it is, or leave out ".NUMBER".
+ * Who has chosen the id, and has heard no name, says ROLLBACK to ID-0-0.
  */
 #ifndef CORE_TRANSACTION_ORDER_H
 #define CORE_TRANSACTION_ORDER_H

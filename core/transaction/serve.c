@@ -348,7 +348,8 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
                  table_draw(ts));
     if (!e) e = table_take(&v.t, ts, &v.o, c, now, v.why);
     /* A late copy of its first request has opened another, whose answers its client never saw. */
-    if (v.t && !v.o.opens && v.o.base != v.t->base) {
+    if (v.t && !v.o.opens && v.o.base != v.t->base &&
+        !(v.o.base == 0 && v.o.end == ORDER_ROLLBACK && v.o.n == 0)) {
         table_give(v.t);
         v.t = NULL;
         e = ERR_NOT_FOUND;

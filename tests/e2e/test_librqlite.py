@@ -259,6 +259,12 @@ def test_a_transaction_is_all_or_nothing(node, transact):
     assert node.one("SELECT n FROM counter") == 5
 
 
+def test_one_whose_name_was_never_read_is_rolled_back_too(node, transact):
+    tell = transact(node.start())
+    assert [tell("peek SELECT 1 UNION SELECT 2"), tell("rollback")] == ["success"] * 2
+    wait_until(lambda: node.get("/status").json["store"]["transactions"]["open"] == 0, "its end")
+
+
 def test_a_commit_that_owes_a_foreign_key_leaves_it_open(node, transact):
     node.start("-fk")
     node.write(*COUNTER, "CREATE TABLE child(n REFERENCES counter(n) DEFERRABLE INITIALLY DEFERRED)")

@@ -71,6 +71,15 @@ int main(int argc, char **argv)
         } else if (strncmp(line, "rollback", 8) == 0) {
             rqlite_rollback(tx);
             tx = NULL;
+        } else if (strncmp(line, "peek", 4) == 0) { /* at the beginning of its answer */
+            struct rqlite_statement s = {.sql = rest};
+            struct rqlite_request r = {.statements = &s, .n_statements = 1};
+            struct rqlite_event e;
+            struct rqlite_call *call;
+
+            if (rqlite_tx_query(&call, tx, &r, &error)) return 1;
+            (void)rqlite_next(call, &e);
+            rqlite_free(call);
         } else if (strncmp(line, "count", 5) == 0) {
             rqlite_transact(db, NULL, &error, &c, count);
             n = c.runs;
