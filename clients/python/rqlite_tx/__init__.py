@@ -6,6 +6,7 @@ The first statement opens a transaction, and each request carries the name that 
 """
 import base64
 import http.client
+import itertools
 import json
 import random
 import re
@@ -102,29 +103,40 @@ def _bare(sql):
     return _COMMENT.sub(" ", sql).replace("\ufeff", " ")
 
 
-def _refuse_end(sql):
-    """The server might take it for the end of the transaction, and we would not know."""
-    if _ENDS.match(_bare(sql)):
-        raise OperationalError("give COMMIT or ROLLBACK to execute(), with nothing behind it: " + sql[:100])
-
-
 class Cursor(cursors.Cursor):
     _is_pragma = False  # of the statement that is being sent
 
     def execute(self, operation, *args, **more):
-        control = _CONTROL.fullmatch(_bare(operation))
+        db, control = self.connection, _CONTROL.fullmatch(_bare(operation))
         if not control:
-            _refuse_end(operation)
+            self._refuse_control(operation)
             self._is_pragma = _verb(operation) == "PRAGMA"
-            return super().execute(operation, *args, **more)
-        db = self.connection
+            super().execute(operation, *args, **more)
+            if self.description:  # pyrqlite counts none for UPDATE ... RETURNING
+                self.rowcount = len(self._rows)
+            return self
         {"BEGIN": db.begin, "COMMIT": db.commit, "END": db.commit, "ROLLBACK": db.rollback}[control[control.lastindex].upper()]()
         self.description, self.rowcount, self.rownumber, self._rows = None, -1, 0, []
         return self
 
     def executemany(self, operation, *args, **more):
-        _refuse_end(operation)
+        self._refuse_control(operation)
         return super().executemany(operation, *args, **more)
+
+    def fetchmany(self, size=None):
+        """pyrqlite goes by rowcount, which after an UPDATE counts rows that are not there."""
+        return list(itertools.islice(iter(self.fetchone, None), self.arraysize if size is None else size))
+
+    def fetchall(self):
+        return list(iter(self.fetchone, None))
+
+    def _refuse_control(self, sql):
+        """What would end a transaction without our knowing, or seem to begin one."""
+        db = self.connection
+        if _ENDS.match(_bare(sql)):
+            raise OperationalError("give COMMIT or ROLLBACK to execute(), with nothing behind it: " + sql[:100])
+        if db.autocommit and not db.in_transaction and _verb(sql) in ("SAVEPOINT", "BEGIN"):
+            raise OperationalError("this opens no transaction here: call begin() first, or execute a plain BEGIN: " + sql[:100])
 
     def _get_sql_command(self, sql_str):
         """pyrqlite asks for the rows of what this calls a SELECT."""

@@ -253,6 +253,24 @@ def what_only_begins_like_an_end_is_an_error():
     assert committed() == {"ann": 1}
 
 
+def writes_give_the_rows_that_they_have():
+    db = connect()
+    done = db.execute("UPDATE account SET balance = 5 RETURNING balance")
+    assert (done.rowcount, [row[0] for row in done.fetchall()]) == (1, [5])
+    done = db.execute("UPDATE account SET balance = 6")
+    assert (done.rowcount, done.fetchmany(), done.fetchall()) == (1, [], [])
+    db.rollback()
+
+
+def with_autocommit_a_savepoint_needs_a_begin():
+    db = connect()
+    db.autocommit = True
+    raises(rqlite_tx.OperationalError, db.execute, "SAVEPOINT s")
+    for sql in "BEGIN", "SAVEPOINT s", "DELETE FROM account", "ROLLBACK TO s", "COMMIT":
+        db.execute(sql)
+    assert committed() == {"ann": 100}
+
+
 if __name__ == "__main__":
     for test in (others_see_a_session_when_it_commits, rollback_and_close_leave_nothing, a_savepoint_undoes_only_its_part,
                  concurrent_sessions_keep_the_ids_they_were_told, a_conflict_does_nothing_and_retry_runs_it_again,
@@ -260,6 +278,7 @@ if __name__ == "__main__":
                  executemany_is_whole_or_raises, one_that_only_reads_sees_one_state,
                  tables_are_reflected, text_and_blobs_come_back_whatever_the_type,
                  a_pragma_neither_opens_nor_ends_a_transaction, a_query_gives_its_rows_however_it_begins,
+                 writes_give_the_rows_that_they_have, with_autocommit_a_savepoint_needs_a_begin,
                  what_only_begins_like_an_end_is_an_error, a_refused_commit_leaves_nothing_in_the_pool):
         Base.metadata.drop_all(ENGINE)
         Base.metadata.create_all(ENGINE)
