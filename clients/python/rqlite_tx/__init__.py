@@ -14,11 +14,12 @@ import time
 
 from pyrqlite import connections, cursors, extensions
 from pyrqlite.dbapi2 import *  # the rest of a DB-API module is pyrqlite's
-from pyrqlite.exceptions import IntegrityError, OperationalError
+from pyrqlite.exceptions import IntegrityError, OperationalError, ProgrammingError
 
 _JSON = {"Content-Type": "application/json"}
 _COMMENT = re.compile(r"--[^\n]*|/\*.*?(?:\*/|$)", re.S)
 _TOKEN = re.compile(_COMMENT.pattern + r"""|('[^']*'|"[^"]*"|`[^`]*`|\[[^]]*]|\w+|[(),])""", re.S)
+_PARAMETER = re.compile(_COMMENT.pattern + r"""|'[^']*'|"[^"]*"|`[^`]*`|\[[^]]*]|(\?\d*|:\w+)""", re.S)
 _CONTROL = re.compile(r"[\s;]*(?:(BEGIN)(?:\s+(?:DEFERRED|IMMEDIATE|EXCLUSIVE))?|(COMMIT|END|ROLLBACK))(?:\s+TRANSACTION)?[\s;]*", re.I)
 _ENDS = re.compile(r"[\s;]*(?:COMMIT|END|ROLLBACK(?!\s+(?:TRANSACTION\s+(?:\w+\s+)??)?TO\b))\b", re.I)
 
@@ -90,7 +91,9 @@ def _tell_text_from_blobs(result, db):
     for i, (name, declared) in enumerate(zip(result.get("columns", ()), result.get("types", ()))):
         convert = extensions._convert_to_python(name, declared, db.parse_decltypes, db.parse_colnames)
         wants_base64 = getattr(convert, "func", None) is extensions._decode_base64_converter
-        if convert is extensions._conditional_string_decode_base64:
+        kinds = {type(row[i]) for row in result.get("values") or ()} - {type(None)}
+        would_cut = {"integer": kinds - {int}, "real": kinds - {int, float}}.get(declared)  # that may be the first row's
+        if would_cut or convert is extensions._conditional_string_decode_base64:
             result["types"][i] = "text"  # which it leaves alone
         for row in result.get("values") or ():
             if isinstance(row[i], list):
@@ -129,6 +132,30 @@ class Cursor(cursors.Cursor):
 
     def fetchall(self):
         return list(iter(self.fetchone, None))
+
+    def __iter__(self):
+        return iter(self.fetchone, None)
+
+    def _substitute_params(self, operation, parameters):
+        """In one pass, and apart from their neighbours: pyrqlite's finds names in values, and makes a comment of a-? with -1."""
+        named, used = isinstance(parameters, dict), []
+
+        def literal(match):
+            mark = match[1]
+            if not mark:
+                return match[0]
+            if named != (mark[0] == ":"):
+                raise ProgrammingError("give a dict for :names and a sequence for ?: " + operation[:100])
+            key = mark[1:] if named else int(mark[1:] or max(used, default=-1) + 2) - 1
+            if not (key in parameters if named else 0 <= key < len(parameters or ())):
+                raise ProgrammingError("no value for parameter %s: %s" % (mark, operation[:100]))
+            used[:] = [] if named else [max([key, *used])]
+            return " %s " % extensions._adapt_from_python(parameters[key])
+
+        sql = _PARAMETER.sub(literal, operation)
+        if not named and len(parameters or ()) != max(used, default=-1) + 1:
+            raise ProgrammingError("more values than parameters: " + operation[:100])
+        return sql
 
     def _refuse_control(self, sql):
         """What would end a transaction without our knowing, or seem to begin one."""

@@ -262,6 +262,17 @@ def writes_give_the_rows_that_they_have():
     db.rollback()
 
 
+def values_are_never_taken_for_sql_nor_cut():
+    db = connect()
+    assert list(db.execute("SELECT :a AS x, :b AS y", {"a": ":b", "b": "||(SELECT 42)||"}).fetchone()) == [":b", "||(SELECT 42)||"]
+    assert list(db.execute("SELECT 1-? AS x, 'why? :no' AS y, ?1 AS z, ? AS w -- ?", (-40, 2)).fetchone()) == [41, "why? :no", -40, 2]
+    for wrong in (), (1, 2), {"a": 1}, None:
+        raises(rqlite_tx.ProgrammingError, db.execute, "SELECT ?", wrong)
+    assert [row[0] for row in db.execute("SELECT 1 AS x UNION ALL SELECT 2.5 UNION ALL SELECT 'a'")] == [1, 2.5, "a"]
+    assert list(db.execute("UPDATE account SET balance = 6")) == []
+    db.rollback()
+
+
 def with_autocommit_a_savepoint_needs_a_begin():
     db = connect()
     db.autocommit = True
@@ -279,6 +290,7 @@ if __name__ == "__main__":
                  tables_are_reflected, text_and_blobs_come_back_whatever_the_type,
                  a_pragma_neither_opens_nor_ends_a_transaction, a_query_gives_its_rows_however_it_begins,
                  writes_give_the_rows_that_they_have, with_autocommit_a_savepoint_needs_a_begin,
+                 values_are_never_taken_for_sql_nor_cut,
                  what_only_begins_like_an_end_is_an_error, a_refused_commit_leaves_nothing_in_the_pool):
         Base.metadata.drop_all(ENGINE)
         Base.metadata.create_all(ENGINE)
