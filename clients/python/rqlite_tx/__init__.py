@@ -4,7 +4,6 @@
 The first statement opens a transaction, and each request carries the name that the last answer gave
 [http-api#transactions].  The number in that name makes it harmless that pyrqlite sends requests again by itself.
 """
-import base64
 import http.client
 import itertools
 import json
@@ -12,14 +11,16 @@ import random
 import re
 import time
 
-from pyrqlite import connections, cursors, extensions
+from pyrqlite import connections, cursors
 from pyrqlite.dbapi2 import *  # the rest of a DB-API module is pyrqlite's
-from pyrqlite.exceptions import IntegrityError, OperationalError, ProgrammingError
+from pyrqlite.exceptions import IntegrityError, OperationalError
+from pyrqlite.row import Row
+
+from . import values
+from .values import register_converter  # instead of pyrqlite's
 
 _JSON = {"Content-Type": "application/json"}
-_COMMENT = re.compile(r"--[^\n]*|/\*.*?(?:\*/|$)", re.S)
-_TOKEN = re.compile(_COMMENT.pattern + r"""|('[^']*'|"[^"]*"|`[^`]*`|\[[^]]*]|\w+|[(),])""", re.S)
-_PARAMETER = re.compile(_COMMENT.pattern + r"""|'[^']*'|"[^"]*"|`[^`]*`|\[[^]]*]|(\?\d*|:\w+)""", re.S)
+_TOKEN = re.compile(r"%s|(%s|\w+|[(),])" % (values.COMMENT.pattern, values.QUOTED), re.S)
 _CONTROL = re.compile(r"[\s;]*(?:(BEGIN)(?:\s+(?:DEFERRED|IMMEDIATE|EXCLUSIVE))?|(COMMIT|END|ROLLBACK))(?:\s+TRANSACTION)?[\s;]*", re.I)
 _ENDS = re.compile(r"[\s;]*(?:COMMIT|END|ROLLBACK(?!\s+(?:TRANSACTION\s+(?:\w+\s+)??)?TO\b))\b", re.I)
 
@@ -83,103 +84,71 @@ def _verb(sql):
     return first
 
 
-def _tell_text_from_blobs(result, db):
-    """pyrqlite takes any text for base64 in a column of a type that it does not know, as JSON or TIME.
-
-    Here blobs have come as arrays.  Each value is left in the form from which pyrqlite makes the right one.
-    """
-    for i, (name, declared) in enumerate(zip(result.get("columns", ()), result.get("types", ()))):
-        convert = extensions._convert_to_python(name, declared, db.parse_decltypes, db.parse_colnames)
-        wants_base64 = getattr(convert, "func", None) is extensions._decode_base64_converter
-        kinds = {type(row[i]) for row in result.get("values") or ()} - {type(None)}
-        would_cut = {"integer": kinds - {int}, "real": kinds - {int, float}}.get(declared)  # that may be the first row's
-        if would_cut or convert is extensions._conditional_string_decode_base64:
-            result["types"][i] = "text"  # which it leaves alone
-        for row in result.get("values") or ():
-            if isinstance(row[i], list):
-                row[i] = bytes(row[i])
-            if wants_base64 and row[i] is not None:
-                row[i] = base64.b64encode(row[i] if isinstance(row[i], bytes) else str(row[i]).encode("utf-8"))
+def _for_writes(queue, wait):
+    return "/db/execute?transaction&" + "queue&" * bool(queue) + "wait&" * bool(wait)
 
 
 def _bare(sql):
-    return _COMMENT.sub(" ", sql).replace("\ufeff", " ")
+    return values.COMMENT.sub(" ", sql).replace("\ufeff", " ")
 
 
 class Cursor(cursors.Cursor):
-    _is_pragma = False  # of the statement that is being sent
-
-    def execute(self, operation, *args, **more):
-        db, control = self.connection, _CONTROL.fullmatch(_bare(operation))
-        if not control:
-            self._refuse_control(operation)
-            self._is_pragma = _verb(operation) == "PRAGMA"
-            super().execute(operation, *args, **more)
-            if self.description:  # pyrqlite counts none for UPDATE ... RETURNING
-                self.rowcount = len(self._rows)
-            return self
-        {"BEGIN": db.begin, "COMMIT": db.commit, "END": db.commit, "ROLLBACK": db.rollback}[control[control.lastindex].upper()]()
+    def execute(self, operation, parameters=None, queue=False, wait=False, consistency=None):
+        db, control, verb = self.connection, _CONTROL.fullmatch(_bare(operation)), _verb(operation)
         self.description, self.rowcount, self.rownumber, self._rows = None, -1, 0, []
+        if control:
+            {"BEGIN": db.begin, "COMMIT": db.commit, "END": db.commit, "ROLLBACK": db.rollback}[control[control.lastindex].upper()]()
+        elif verb in ("SELECT", "VALUES", "EXPLAIN", "PRAGMA"):
+            self._send(verb, "/db/query?" + ("level=%s&" % consistency if consistency else ""), operation, [parameters])
+        elif verb:
+            self._send(verb, _for_writes(queue, wait), operation, [parameters])
         return self
 
-    def executemany(self, operation, *args, **more):
-        self._refuse_control(operation)
-        return super().executemany(operation, *args, **more)
+    def executemany(self, operation, seq_of_parameters=(), queue=False, wait=False):
+        self.description, self.rowcount, self.rownumber, self._rows = None, 0, 0, []
+        self._send(_verb(operation), _for_writes(queue, wait), operation, seq_of_parameters)
+        return self
 
     def fetchmany(self, size=None):
         """pyrqlite goes by rowcount, which after an UPDATE counts rows that are not there."""
-        return list(itertools.islice(iter(self.fetchone, None), self.arraysize if size is None else size))
+        return list(itertools.islice(self, self.arraysize if size is None else size))
 
     def fetchall(self):
-        return list(iter(self.fetchone, None))
+        return list(self)
 
     def __iter__(self):
-        return iter(self.fetchone, None)
+        while (row := self.fetchone()) is not None:
+            yield row
 
-    def _substitute_params(self, operation, parameters):
-        """In one pass, and apart from their neighbours: pyrqlite's finds names in values, and makes a comment of a-? with -1."""
-        named, used = isinstance(parameters, dict), []
-
-        def literal(match):
-            mark = match[1]
-            if not mark:
-                return match[0]
-            if named != (mark[0] == ":"):
-                raise ProgrammingError("give a dict for :names and a sequence for ?: " + operation[:100])
-            key = mark[1:] if named else int(mark[1:] or max(used, default=-1) + 2) - 1
-            if not (key in parameters if named else 0 <= key < len(parameters or ())):
-                raise ProgrammingError("no value for parameter %s: %s" % (mark, operation[:100]))
-            used[:] = [] if named else [max([key, *used])]
-            return " %s " % extensions._adapt_from_python(parameters[key])
-
-        sql = _PARAMETER.sub(literal, operation)
-        if not named and len(parameters or ()) != max(used, default=-1) + 1:
-            raise ProgrammingError("more values than parameters: " + operation[:100])
-        return sql
-
-    def _refuse_control(self, sql):
-        """What would end a transaction without our knowing, or seem to begin one."""
+    def _send(self, verb, uri, sql, all_parameters):
         db = self.connection
-        if _ENDS.match(_bare(sql)):
+        if _ENDS.match(_bare(sql)):  # the server might take it for the end, and we would not know
             raise OperationalError("give COMMIT or ROLLBACK to execute(), with nothing behind it: " + sql[:100])
-        if db.autocommit and not db.in_transaction and _verb(sql) in ("SAVEPOINT", "BEGIN"):
+        if db.autocommit and not db.in_transaction and verb in ("SAVEPOINT", "BEGIN"):
             raise OperationalError("this opens no transaction here: call begin() first, or execute a plain BEGIN: " + sql[:100])
+        statements = [values.statement(sql, parameters) for parameters in all_parameters]
+        if not statements:
+            return
+        alone = verb == "PRAGMA" and not db.in_transaction  # as in sqlite3, it opens none
+        answer = (db._ask if alone else db._run)("POST", uri + "exact&blob_array", json.dumps(statements), _JSON)
+        _raise_first_error(answer)
+        self._take(verb, answer.get("results", ()))
 
-    def _get_sql_command(self, sql_str):
-        """pyrqlite asks for the rows of what this calls a SELECT."""
-        verb = _verb(sql_str)
-        return "SELECT" if verb in ("VALUES", "EXPLAIN") else verb
-
-    def _request(self, method, uri, body=None, headers=None):
-        if body == "[]":  # executemany() without rows
-            return {"results": []}
+    def _take(self, verb, results):
         db = self.connection
-        alone = self._is_pragma and method == "GET" and not db.in_transaction  # as in sqlite3, it opens none
-        answer = (db._ask if alone else db._run)(method, uri + "&blob_array", body, headers or {})
-        _raise_first_error(answer)  # pyrqlite's executemany() would only log it
-        for result in answer.get("results", ()):
-            _tell_text_from_blobs(result, db)
-        return answer
+        for result in results:
+            columns = [values.column(name, declared, db.parse_colnames, db.parse_decltypes)
+                       for name, declared in zip(result.get("columns", ()), result.get("types", ()))]
+            if columns:
+                self.description = tuple((name, None, None, None, None, None, None) for name, _ in columns)
+            self._rows += [Row([(name, value_of(value)) for (name, value_of), value in zip(columns, row)])
+                           for row in result.get("values", ())]
+            if verb in ("INSERT", "REPLACE") and not columns:
+                self.lastrowid = result.get("last_insert_id", 0)
+        if self.description:
+            self.rowcount = len(self._rows)
+        elif verb in ("INSERT", "REPLACE", "UPDATE", "DELETE"):
+            self.rowcount = sum(result.get("rows_affected", 0) for result in results)
 
 
 class Connection(connections.Connection):
@@ -289,7 +258,7 @@ class Connection(connections.Connection):
             self._failure = _Ended("the server knows no transactions, and has run the statement by itself")
             raise self._failure
         self._name = answer["tx"]
-        self._wrote |= method == "POST"
+        self._wrote |= uri.startswith("/db/execute")
         return answer
 
     def _end(self, word, name):

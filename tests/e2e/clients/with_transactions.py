@@ -6,7 +6,7 @@ It prints "restart" and waits for a line when it wants the node started anew."""
 import datetime
 import sys
 
-from sqlalchemy import JSON, Column, LargeBinary, MetaData, Table, Time, create_engine, exc, select, text
+from sqlalchemy import JSON, Column, Date, LargeBinary, MetaData, Table, Time, create_engine, exc, select, text
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 import rqlite_tx
@@ -200,8 +200,9 @@ def tables_are_reflected():
 
 
 def text_and_blobs_come_back_whatever_the_type():
-    table = Table("kinds", MetaData(), Column("j", JSON), Column("t", Time), Column("b", LargeBinary))
-    rows = [({"a": [1, "é"]}, datetime.time(1, 2, 3), b"\xff\0"), ("abcd", None, b""), (5, None, None)]
+    table = Table("kinds", MetaData(), Column("j", JSON), Column("t", Time), Column("b", LargeBinary), Column("d", Date))
+    rows = [({"a": [1, "é"]}, datetime.time(1, 2, 3), b"\xff\0", datetime.date(2020, 1, 2)), ("abcd", None, b"", None),
+            (5, None, None, None)]
     with ENGINE.connect() as c:
         table.create(c)
         c.execute(table.insert().values(rows))
@@ -270,6 +271,11 @@ def values_are_never_taken_for_sql_nor_cut():
         raises(rqlite_tx.ProgrammingError, db.execute, "SELECT ?", wrong)
     assert [row[0] for row in db.execute("SELECT 1 AS x UNION ALL SELECT 2.5 UNION ALL SELECT 'a'")] == [1, 2.5, "a"]
     assert list(db.execute("UPDATE account SET balance = 6")) == []
+    db.execute("CREATE TABLE odd (a DATETIME, b BOOLEAN)")
+    for value in "31.12.2020", "", "x'00'", " X''", "a\0b", b"", b"\xff", -1, 2.5, float("inf"), float("-inf"), None:
+        done = db.execute("INSERT INTO odd VALUES (@v, $v)", {"v": value})
+        assert done.rowcount == 1
+        assert list(db.execute("SELECT * FROM odd WHERE rowid = ?; -- c", (done.lastrowid,)).fetchone()) == [value] * 2, value
     db.rollback()
 
 
