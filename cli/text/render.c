@@ -265,6 +265,16 @@ static const struct buf *render_table_cell(struct table *t, size_t row, size_t c
     return &t->cell;
 }
 
+/* Of a table whose row 0 has the names, and whose rows of values count from 1. */
+static void render_add_name_or_cell(struct table *t, size_t row, size_t column,
+                                    const char *null_text)
+{
+    if (row == 0)
+        buf_append_str(&t->cell, render_column_name(t, column));
+    else
+        render_add_cell(t, row - 1, column, null_text);
+}
+
 /* Modes column, box, table and markdown: a text of several lines takes as many, within its
  * column. */
 
@@ -401,11 +411,8 @@ static void render_take_row(struct table *t, struct shown_column *columns, size_
     buf_clear(&t->cell);
     for (size_t c = 0; c < t->n_columns; c++) {
         columns[c].at = t->cell.len;
-        if (row == 0)
-            buf_append_str(&t->cell, render_column_name(t, c));
-        else
-            render_add_cell(t, row - 1, c,
-                            t->style->mode == RENDER_COLUMN ? "<nil>" : "");
+        render_add_name_or_cell(t, row, c,
+                                t->style->mode == RENDER_COLUMN ? "<nil>" : "");
         if (t->frame == &MARKDOWN) render_escape_markdown(&t->cell, columns[c].at);
         columns[c].end = t->cell.len;
     }
@@ -684,13 +691,10 @@ static void render_table_list(struct table *t)
 {
     bool headers = t->n_rows > 0 && render_has_headers(t->style);
 
-    for (size_t r = 0; r < t->n_rows + headers; r++) {
+    for (size_t r = headers ? 0 : 1; r <= t->n_rows; r++) {
         for (size_t c = 0; c < t->n_columns; c++) {
             buf_clear(&t->cell);
-            if (headers && r == 0)
-                buf_append_str(&t->cell, render_column_name(t, c));
-            else
-                render_add_cell(t, r - headers, c, "");
+            render_add_name_or_cell(t, r, c, "");
             buf_append(t->out, t->cell.data, t->cell.len);
             buf_append_u8(t->out, c + 1 < t->n_columns ? '|' : '\n');
         }
@@ -787,16 +791,13 @@ static void render_table_html(struct table *t)
     static const char *const ENTITIES[] = {"&lt;", "&gt;", "&amp;", "&quot;", "&#39;"};
     bool headers = t->n_rows > 0 && render_has_headers(t->style);
 
-    for (size_t r = 0; r < t->n_rows + headers; r++) {
-        const char *tag = headers && r == 0 ? "TH" : "TD";
+    for (size_t r = headers ? 0 : 1; r <= t->n_rows; r++) {
+        const char *tag = r == 0 ? "TH" : "TD";
 
         buf_append_str(t->out, "<TR>");
         for (size_t c = 0; c < t->n_columns; c++) {
             buf_clear(&t->cell);
-            if (headers && r == 0)
-                buf_append_str(&t->cell, render_column_name(t, c));
-            else
-                render_add_cell(t, r - headers, c, "");
+            render_add_name_or_cell(t, r, c, "");
             buf_printf(t->out, "<%s>", tag);
             render_append_escaped(t->out, &t->cell, "<>&\"'", ENTITIES);
             buf_printf(t->out, "</%s>\n", tag);
