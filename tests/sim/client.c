@@ -47,13 +47,6 @@ static struct asked *of_sink(struct row_sink *s)
 
 /* --- the sink ------------------------------------------------------------------ */
 
-static void sink_columns(struct row_sink *s, const struct row_column *cols, size_t n)
-{
-    (void)s;
-    (void)cols;
-    (void)n;
-}
-
 static bool sink_row(struct row_sink *s, const struct db_value *v, size_t n)
 {
     struct asked *a = of_sink(s);
@@ -68,20 +61,6 @@ static bool sink_row(struct row_sink *s, const struct db_value *v, size_t n)
     return true;
 }
 
-static void sink_rows_end(struct row_sink *s, uint64_t elapsed_ns)
-{
-    (void)s;
-    (void)elapsed_ns;
-}
-
-static void sink_written(struct row_sink *s, int64_t id, int64_t rows, uint64_t ns)
-{
-    (void)s;
-    (void)id;
-    (void)rows;
-    (void)ns;
-}
-
 static void sink_failed(struct row_sink *s, bool read_side, const char *text, size_t len)
 {
     struct asked *a = of_sink(s);
@@ -91,10 +70,10 @@ static void sink_failed(struct row_sink *s, bool read_side, const char *text, si
     snprintf(a->text, sizeof a->text, "%.*s", (int)len, text);
 }
 
-static const struct row_sink_ops sink_ops = {.columns = sink_columns,
+static const struct row_sink_ops sink_ops = {.columns = null_columns,
                                              .row = sink_row,
-                                             .rows_end = sink_rows_end,
-                                             .written = sink_written,
+                                             .rows_end = null_rows_end,
+                                             .written = null_written,
                                              .failed = sink_failed,
                                              .request_failed = sink_failed};
 
@@ -677,10 +656,10 @@ static void digest_failed(struct row_sink *s, bool read_side, const char *text,
     snprintf(d->failed, sizeof d->failed, "%.*s", (int)len, text);
 }
 
-static const struct row_sink_ops digest_ops = {.columns = sink_columns,
+static const struct row_sink_ops digest_ops = {.columns = null_columns,
                                                .row = digest_row,
-                                               .rows_end = sink_rows_end,
-                                               .written = sink_written,
+                                               .rows_end = null_rows_end,
+                                               .written = null_written,
                                                .failed = digest_failed,
                                                .request_failed = digest_failed};
 

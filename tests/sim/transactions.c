@@ -71,13 +71,6 @@ void transactions_init(struct sim *w)
 
 /* --- the sink ------------------------------------------------------------------ */
 
-static void rows_columns(struct row_sink *s, const struct row_column *cols, size_t n)
-{
-    (void)s;
-    (void)cols;
-    (void)n;
-}
-
 static bool rows_row(struct row_sink *s, const struct db_value *v, size_t n)
 {
     struct rows *r = LIST_ITEM(s, struct rows, sink);
@@ -89,20 +82,6 @@ static bool rows_row(struct row_sink *s, const struct db_value *v, size_t n)
     return true;
 }
 
-static void rows_end(struct row_sink *s, uint64_t elapsed_ns)
-{
-    (void)s;
-    (void)elapsed_ns;
-}
-
-static void rows_written(struct row_sink *s, int64_t id, int64_t rows, uint64_t ns)
-{
-    (void)s;
-    (void)id;
-    (void)rows;
-    (void)ns;
-}
-
 static void rows_failed(struct row_sink *s, bool read_side, const char *text, size_t len)
 {
     struct rows *r = LIST_ITEM(s, struct rows, sink);
@@ -111,10 +90,10 @@ static void rows_failed(struct row_sink *s, bool read_side, const char *text, si
     snprintf(r->failed, sizeof r->failed, "%.*s", (int)len, text);
 }
 
-static const struct row_sink_ops rows_ops = {.columns = rows_columns,
+static const struct row_sink_ops rows_ops = {.columns = null_columns,
                                              .row = rows_row,
-                                             .rows_end = rows_end,
-                                             .written = rows_written,
+                                             .rows_end = null_rows_end,
+                                             .written = null_written,
                                              .failed = rows_failed,
                                              .request_failed = rows_failed};
 
