@@ -496,7 +496,7 @@ static void conn_opened(struct conn *c)
 static enum err conn_refuse_cluster(const struct net_hello *h,
                                     const struct net_hello *mine, struct why *why)
 {
-    bool kin = ((h->cluster_id ^ mine->cluster_id) & FRAME_CLUSTER_KIN) == 0;
+    bool kin = frame_are_kin(h->cluster_id, mine->cluster_id);
 
     return why_set(
         why, ERR_INVALID,

@@ -125,6 +125,11 @@ struct net_settings { /* of a node; what they are good for is in core/start/sett
  * was recovered by hand (core/start/recover.c). */
 #define FRAME_CLUSTER_KIN (~(uint64_t)0 << 40)
 
+static inline bool frame_are_kin(uint64_t cluster, uint64_t other)
+{
+    return ((cluster ^ other) & FRAME_CLUSTER_KIN) == 0;
+}
+
 struct net_hello {
     uint16_t version_min, version_max; /* of the protocol */
     enum net_class class;              /* the dialer's wish, repeated by the other side */

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "core/apply/blame.h"
+#include "core/net/frame.h"
 #include "core/start/identity.h"
 
 #define SEE "docs/operations.md, \"Damaged data\""
@@ -32,7 +33,7 @@ static enum err belong_note(struct io *io, const char *data_dir, const char *nam
 /* A recovery by hand gives a cluster another number, but one of the same kin. */
 static bool belong_are_strangers(uint64_t cluster, uint64_t other)
 {
-    return cluster != 0 && other != 0 && !identity_are_kin(cluster, other);
+    return cluster != 0 && other != 0 && !frame_are_kin(cluster, other);
 }
 
 uint64_t belong_cluster_of_log(struct io *io, const char *data_dir)

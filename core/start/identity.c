@@ -107,11 +107,6 @@ uint64_t identity_recovered_cluster(uint64_t old, const struct raft_config *c)
     return h != 0 && h != old ? h : h ^ 1;
 }
 
-bool identity_are_kin(uint64_t cluster, uint64_t other)
-{
-    return ((cluster ^ other) & FRAME_CLUSTER_KIN) == 0;
-}
-
 uint64_t identity_sibling(uint64_t cluster, uint64_t entropy)
 {
     return (cluster & FRAME_CLUSTER_KIN) | (entropy & ~FRAME_CLUSTER_KIN) | 1;

@@ -90,8 +90,6 @@ bool identity_whose(struct io *io, const char *data_dir, const char *addr,
  * became, can say what has happened.
  */
 uint64_t identity_recovered_cluster(uint64_t old, const struct raft_config *c);
-/* Have they the same highest bits?  Pure. */
-bool identity_are_kin(uint64_t cluster, uint64_t other);
 /* Another one with the same highest bits.  Pure. */
 uint64_t identity_sibling(uint64_t cluster, uint64_t entropy);
 
