@@ -166,7 +166,8 @@ static uint64_t append_term_at_commit(const struct raft *r, const struct raft_me
 /* A leader without what was committed: that cannot be, unless old copies of disks were
  * put back and nobody was left who could tell [operations#when-a-majority-is-lost].  There
  * are two histories then, and ours must not go on with its entries.  Its goes on once a
- * majority follows it: to be elected a later term is enough, and proves nothing.  Of data of another origin nothing was committed here. */
+ * majority follows it: to be elected a later term is enough, and proves nothing.
+ * Of data of another origin nothing was committed here. */
 void append_look_for_fork(struct raft *r, const char *leader, uint64_t theirs)
 {
     if (r->commit == 0 || theirs == 0 || theirs == entries_term(&r->log, r->commit))
@@ -178,13 +179,17 @@ void append_look_for_fork(struct raft *r, const char *leader, uint64_t theirs)
     raft_copy_id(r->shunned, member_alone(r) ? "" : leader);
 }
 
+bool append_leader_is_shunned(const struct raft *r)
+{
+    return r->shunned[0] && r->forked_term == r->term;
+}
+
 /* Such a leader gets no answer until it has committed an entry of its own term without us.  If
  * it cannot, its lease ends, and those who have our history elect one of them. */
 static bool append_shuns(struct raft *r, const struct raft_message *m)
 {
-    if (!r->shunned[0]) return false;
     if (m->commit >= m->term_start) r->shunned[0] = '\0';
-    if (!r->shunned[0] || r->forked_term != r->term) return false;
+    if (!append_leader_is_shunned(r)) return false;
     election_follow(r, r->term, "");
     return true;
 }

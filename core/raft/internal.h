@@ -360,10 +360,12 @@ bool append_message_valid(const struct raft_message *m);
 void append_on_message(struct raft *r, const struct raft_message *m);
 void append_refuse_stale(struct raft *r, const struct raft_message *m);
 void append_on_part(struct raft *r, const char *peer);
-/* The leader, whose data are of that origin, has others than we: a snapshot of it takes
- * the place of all that is here. */
 /* theirs: the term of what the leader has where our commit index is; 0: not known. */
 void append_look_for_fork(struct raft *r, const char *leader, uint64_t theirs);
+/* This term's leader has another history, and no majority is known to follow it yet. */
+bool append_leader_is_shunned(const struct raft *r);
+/* The leader, whose data are of that origin, has others than we: a snapshot of it takes
+ * the place of all that is here. */
 bool append_is_superseded(const struct raft *r, uint64_t origin);
 
 void snapshot_wanted(struct raft *r,

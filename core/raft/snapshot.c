@@ -97,7 +97,7 @@ static void snapshot_reply(struct raft *r, const char *to, uint64_t sent_ms,
 
 void snapshot_on_offer(struct raft *r, const struct raft_message *m)
 {
-    if (r->shunned[0] && r->forked_term == r->term) return;
+    if (append_leader_is_shunned(r)) return;
     election_on_leader(r, m);
     if (m->snap_index <= r->commit && !append_is_superseded(r, m->origin)) {
         snapshot_reply(r, m->from, m->sent_ms, m->read);
@@ -120,7 +120,7 @@ bool raft_shuns_snapshot(struct raft *r, const char *leader, const struct raft_t
          i++)
         theirs = t->at[i].term;
     append_look_for_fork(r, leader, theirs);
-    return r->shunned[0] && r->forked_term == r->term;
+    return append_leader_is_shunned(r);
 }
 
 /* --- our own ------------------------------------------------------------------------ */
