@@ -139,7 +139,7 @@ struct db_effect {
     uint64_t index;
     uint64_t entry;  /* of the entry being applied */
     uint64_t rows;   /* changed by the entry; begins at its index */
-    uint64_t tables; /* in which they are, and DB_TABLES_OTHER */
+    uint64_t tables; /* in which they are; DB_TABLES_ANY, DB_TABLES_OTHER */
 };
 
 struct db {

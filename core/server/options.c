@@ -59,7 +59,7 @@ UINT("db-max-read-memory", db_max_read_memory, "", WORKS, "Bytes of memory one r
 TIME("db-max-write-time", db_max_write_time_ns, "5m", WORKS, "Longest time a write may take, as 20,000 SQLite VM steps per millisecond; db_timeout can only shorten it. The leader's counts"),
 INT("tx-max-open", tx_max_open, "256", WORKS, "Maximum number of transactions (?tx) that are open at once"),
 TIME("tx-idle-timeout", tx_idle_timeout_ns, "5m", WORKS, "An open transaction that gets no request for so long is lost"),
-UINT("tx-max-memory", tx_max_memory, "268435456", WORKS, "Bytes of memory for all open transactions and the old pages that they see; one may change a quarter of that. When it runs short the oldest are lost"),
+UINT("tx-max-memory", tx_max_memory, "268435456", WORKS, "Bytes of memory for all open transactions and the old pages that they see; one may change a quarter of that. When it runs short, the user who has the most loses his oldest"),
 TIME("auto-vacuum-int", auto_vacuum_int_ns, "", WORKS, "Period between automatic VACUUMs. If not set, not enabled"),
 TIME("auto-optimize-int", auto_optimize_int_ns, "24h", WORKS, "Period between automatic 'PRAGMA optimize'. 0 disables it"),
 TIME("disk-check-int", disk_check_int_ns, "24h", WORKS, "Period between checks of all files for what the disk has damaged, the first at the start, by 4 MB/s. 0 disables them"),

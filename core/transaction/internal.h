@@ -69,7 +69,8 @@ struct transactions {
 };
 
 /* The transaction that o means, or a new one; the caller has it until table_give().  NULL without
- * an error: c waits for it, and is not the caller's any more.  ERR_NOT_FOUND; ERR_BUSY, ERR_NOMEM. */
+ * an error: c waits for it, and is not the caller's any more.  ERR_NOT_FOUND,
+ * ERR_UNAUTHORIZED (it is another user's); ERR_BUSY, ERR_NOMEM. */
 MUST_USE enum err table_take(struct transaction **out, struct transactions *ts,
                              const struct order *o, struct request_query *c,
                              const struct transactions_now *now, struct why *why);

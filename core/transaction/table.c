@@ -339,6 +339,7 @@ enum err table_take(struct transaction **out, struct transactions *ts,
     pthread_mutex_lock(&ts->lock);
     bool place = o->opens &&
                  (map_get(&ts->by_id, o->id, REQUEST_TX_ID) || table_make_place(ts, key));
+    /* Again: to make a place, the lock may have been let go. */
     t = map_get(&ts->by_id, o->id, REQUEST_TX_ID);
     if (!t && o->opens && !place) {
         e = why_set(why, ERR_BUSY, "too many open transactions: %u (-tx-max-open)",

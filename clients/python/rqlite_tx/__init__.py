@@ -2,7 +2,8 @@
 """pyrqlite with transactions: a DB-API module whose commit() and rollback() do what they say.
 
 The first statement opens a transaction, and each request carries the name that the last answer gave
-[http-api#transactions].  The number in that name makes it harmless that pyrqlite sends requests again by itself.
+[http-api#transactions-of-several-requests].  The number in that name makes it harmless that pyrqlite sends requests again
+by itself.
 """
 import http.client
 import itertools
