@@ -85,8 +85,9 @@ def _verb(sql):
     return first
 
 
-def _for_writes(queue, wait):
-    return "/db/execute?transaction&" + "queue&" * bool(queue) + "wait&" * bool(wait)
+def _for_writes(whole, queue, wait):
+    """whole: not for one statement, or INSERT OR FAIL would keep nothing, and VACUUM could not run."""
+    return "/db/execute?" + "transaction&" * whole + "queue&" * bool(queue) + "wait&" * bool(wait)
 
 
 def _bare(sql):
@@ -102,12 +103,12 @@ class Cursor(cursors.Cursor):
         elif verb in ("SELECT", "VALUES", "EXPLAIN", "PRAGMA"):
             self._send(verb, "/db/query?" + ("level=%s&" % consistency if consistency else ""), operation, [parameters])
         elif verb:
-            self._send(verb, _for_writes(queue, wait), operation, [parameters])
+            self._send(verb, _for_writes(values.has_several(operation), queue, wait), operation, [parameters])
         return self
 
     def executemany(self, operation, seq_of_parameters=(), queue=False, wait=False):
         self.description, self.rowcount, self.rownumber, self._rows = None, 0, 0, []
-        self._send(_verb(operation), _for_writes(queue, wait), operation, seq_of_parameters)
+        self._send(_verb(operation), _for_writes(True, queue, wait), operation, seq_of_parameters)
         return self
 
     def fetchmany(self, size=None):
@@ -131,7 +132,9 @@ class Cursor(cursors.Cursor):
         if not statements:
             return
         alone = verb == "PRAGMA" and not db.in_transaction  # as in sqlite3, it opens none
-        answer = (db._ask if alone else db._run)("POST", uri + "exact&blob_array", json.dumps(statements), _JSON)
+        # A lone surrogate raises here, as in sqlite3: the server would make U+FFFD of it, which may match another row.
+        body = json.dumps(statements, ensure_ascii=False).encode("utf-8")
+        answer = (db._ask if alone else db._run)("POST", uri + "exact&blob_array", body, _JSON)
         _raise_first_error(answer)
         self._take(verb, answer.get("results", ()))
 

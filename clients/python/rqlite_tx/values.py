@@ -43,6 +43,16 @@ def _bound(value):
     raise ProgrammingError("a parameter of type %s is not supported" % type(value).__name__)
 
 
+def has_several(sql):
+    """Does anything stand behind a semicolon?"""
+    ended = False
+    for match in _PIECE.finditer(sql):
+        if ended and not match["nothing"]:
+            return True
+        ended = ended or match[0].lstrip().startswith(";")
+    return False
+
+
 def statement(sql, parameters):
     """For the body of a request.  What stands behind the last word is left out, as it would hide the rows."""
     named, pieces, values, highest, last = isinstance(parameters, dict), [], [], 0, 0

@@ -3,6 +3,7 @@
     with_transactions.py HOST:PORT
 
 It prints "restart" and waits for a line when it wants the node started anew."""
+import contextlib
 import datetime
 import sys
 
@@ -279,6 +280,26 @@ def values_are_never_taken_for_sql_nor_cut():
     db.rollback()
 
 
+def text_that_is_no_unicode_matches_no_other():
+    db = connect()
+    db.execute("UPDATE account SET name = '\ufffd'")
+    for args in ("DELETE FROM account WHERE name = ?", ["\udc80"]), ("DELETE FROM account WHERE name = '\ud800'",):
+        with contextlib.suppress(UnicodeEncodeError):
+            db.execute(*args)
+            raise AssertionError("it was sent: %a" % (args,))
+    db.commit()
+    assert committed() == {"\ufffd": 100}
+
+
+def one_statement_fails_as_in_sqlite_and_several_as_a_whole():
+    for db in connect(), connect(autocommit=True):
+        raises(rqlite_tx.IntegrityError, db.execute, "INSERT OR FAIL INTO account VALUES (50, ';', 1), (51, 'ann', 1); -- ;")
+        raises(rqlite_tx.IntegrityError, db.execute, "DELETE FROM account WHERE id = 50; INSERT INTO account VALUES (51, 'ann', 1)")
+        assert db.execute("DELETE FROM account WHERE id = 50").rowcount == 1
+        db.commit()
+    db.execute("VACUUM")
+
+
 def with_autocommit_a_savepoint_needs_a_begin():
     db = connect()
     db.autocommit = True
@@ -296,7 +317,8 @@ if __name__ == "__main__":
                  tables_are_reflected, text_and_blobs_come_back_whatever_the_type,
                  a_pragma_neither_opens_nor_ends_a_transaction, a_query_gives_its_rows_however_it_begins,
                  writes_give_the_rows_that_they_have, with_autocommit_a_savepoint_needs_a_begin,
-                 values_are_never_taken_for_sql_nor_cut,
+                 values_are_never_taken_for_sql_nor_cut, text_that_is_no_unicode_matches_no_other,
+                 one_statement_fails_as_in_sqlite_and_several_as_a_whole,
                  what_only_begins_like_an_end_is_an_error, a_refused_commit_leaves_nothing_in_the_pool):
         Base.metadata.drop_all(ENGINE)
         Base.metadata.create_all(ENGINE)
