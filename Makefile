@@ -272,7 +272,7 @@ $(BUILD)/tests/sim/sim: $(SIM_SRC:%.c=$(BUILD)/%.o) $(SIM_LIBS)
 	$(call say,LD,$@)$(CC) $(FLAGS) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) $(SIM_WRAP) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(NODE_LIBS)
 
 # The same around code that makes mistakes on purpose, to see that they are noticed.
-MUTANT_SRC := tests/sim/mutants.c $(wildcard core/raft/*.c) core/apply/applier.c core/apply/once.c core/db/exec.c core/heal/heal.c core/copy/snapshot_take.c core/start/identity.c $(addprefix core/member/,walworker.c member.c)
+MUTANT_SRC := tests/sim/mutants.c $(wildcard core/raft/*.c) core/apply/applier.c core/apply/once.c core/db/exec.c core/db/step.c core/heal/heal.c core/copy/snapshot_take.c core/start/identity.c $(addprefix core/member/,walworker.c member.c)
 $(BUILD)/mutants/%.o: FLAGS += -DRAFT_MUTATIONS
 $(BUILD)/mutants/%.o: %.c | $(GENERATED)
 	@mkdir -p $(@D)

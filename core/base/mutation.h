@@ -29,7 +29,9 @@ enum node_mutations {
     NODE_MUT_READ_TOO_EARLY,      /* reads wait for the entry before theirs */
     NODE_MUT_ANY_CLUSTER,         /* whoever calls is of this node's cluster */
     NODE_MUT_DIGEST_IGNORED,      /* a COMMIT holds whatever its client was told */
-    NODE_MUT_LOST_NOT_STORED      /* "transaction lost" is said, and forgotten */
+    NODE_MUT_FAILED_PASSED_OVER,  /* a read that has failed is not run again at COMMIT */
+    NODE_MUT_IDS_NOT_CHECKED, /* rows get other ids there than their client was told */
+    NODE_MUT_LOST_NOT_STORED  /* "transaction lost" is said, and forgotten */
 };
 
 #ifdef RAFT_MUTATIONS

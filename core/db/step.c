@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/base/mutation.h"
 #include "core/base/sip.h"
 #include "core/db/internal.h"
 
@@ -75,7 +76,8 @@ static void step_written(struct row_sink *sink, int64_t id, int64_t rows,
 {
     struct db_stepper *s = step_of(sink);
 
-    step_add_number(s, HEARD_WRITTEN, (uint64_t)id);
+    if (!mutation_made(NODE_MUT_IDS_NOT_CHECKED))
+        step_add_number(s, HEARD_WRITTEN, (uint64_t)id);
     step_add_number(s, HEARD_WRITTEN, (uint64_t)rows);
     if (s->to) s->to->ops->written(s->to, id, rows, elapsed_ns);
 }
@@ -85,7 +87,7 @@ static void step_failed(struct row_sink *sink, bool read_side, const char *text,
 {
     struct db_stepper *s = step_of(sink);
 
-    s->tables = 0;
+    s->tables = mutation_made(NODE_MUT_FAILED_PASSED_OVER) ? DB_TABLES_OTHER : 0;
     snprintf(s->said, sizeof s->said, "%.*s", (int)len, text);
     s->failed = true;
     step_add_number(s, HEARD_FAILED, (uint64_t)s->rc << 32 | s->n_pieces);
@@ -105,6 +107,7 @@ static int64_t step_choose(struct program_ids *ids, const char *table, int64_t o
     struct db_stepper *s = LIST_ITEM(ids, struct db_stepper, told);
 
     (void)table;
+    if (mutation_made(NODE_MUT_IDS_NOT_CHECKED)) return own;
     return s->n_ids < s->step->n_ids ? s->step->ids[s->n_ids++] : own;
 }
 

@@ -359,8 +359,10 @@ static const char *const setup_sql[] = {
     "CREATE TABLE IF NOT EXISTS parents(id INTEGER PRIMARY KEY)",
     "CREATE TABLE IF NOT EXISTS children(id REFERENCES parents ON DELETE CASCADE)"};
 
-/* For transactions.c.  Without rowids: an id that is told would make all of them conflict. */
+/* For transactions.c.  Most are without rowids: an id that the SQL chooses, and that is told,
+ * would make all of them conflict. */
 static const char cells_sql[] =
+    "CREATE TABLE IF NOT EXISTS tickets(id INTEGER PRIMARY KEY, tx);"
     "CREATE TABLE IF NOT EXISTS ledger(place PRIMARY KEY, tx) WITHOUT ROWID;"
     "CREATE TABLE IF NOT EXISTS cells0(cell PRIMARY KEY, tx) WITHOUT ROWID;"
     "CREATE TABLE IF NOT EXISTS cells1(cell PRIMARY KEY, tx) WITHOUT ROWID";

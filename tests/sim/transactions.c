@@ -8,6 +8,9 @@
  * and whoever is not in it, one of the model's states.  Who was told "committed" is in the
  * ledger, once; who was told "conflict" or "lost" is not, and never will be.
  *
+ * For some the second read fails if the cell is odd, which tells them as much.  And who writes
+ * draws a ticket, a row that keeps the id that it was told.
+ *
  * A request is sent until it is answered, to anybody, and copies of it come late.
  */
 #include <stdlib.h>
@@ -37,6 +40,7 @@ struct tx {
     char names[STEPS][REQUEST_TX_MAX];
     uint64_t read[2];
     int n_read;
+    int64_t ticket;          /* 0: it was told none before its COMMIT */
     bool committed, aborted; /* so it was told, by any answer to its COMMIT */
     size_t place;            /* in the ledger that is being checked, from 1; 0 = none */
 };
@@ -45,6 +49,7 @@ struct rows { /* the first value of each */
     struct row_sink sink;
     uint64_t *values; /* owned */
     size_t n;
+    int64_t id; /* of the last write */
     char failed[200];
 };
 
@@ -61,6 +66,12 @@ struct call { /* while a host has it */
 static uint64_t below(struct sim *w, uint64_t n)
 {
     return rand_below(&w->transacts, n);
+}
+
+/* Of that cell it only learns whether it is odd. */
+static bool probes(const struct tx *t, int read)
+{
+    return read == STEP_SECOND && t->id % 3 == 0;
 }
 
 void transactions_init(struct sim *w)
@@ -82,6 +93,13 @@ static bool rows_row(struct row_sink *s, const struct db_value *v, size_t n)
     return true;
 }
 
+static void rows_written(struct row_sink *s, int64_t id, int64_t rows, uint64_t ns)
+{
+    (void)rows;
+    (void)ns;
+    LIST_ITEM(s, struct rows, sink)->id = id;
+}
+
 static void rows_failed(struct row_sink *s, bool read_side, const char *text, size_t len)
 {
     struct rows *r = LIST_ITEM(s, struct rows, sink);
@@ -93,7 +111,7 @@ static void rows_failed(struct row_sink *s, bool read_side, const char *text, si
 static const struct row_sink_ops rows_ops = {.columns = null_columns,
                                              .row = rows_row,
                                              .rows_end = null_rows_end,
-                                             .written = null_written,
+                                             .written = rows_written,
                                              .failed = rows_failed,
                                              .request_failed = rows_failed};
 
@@ -127,17 +145,20 @@ static void read_answered(struct sim *w, const struct call *c)
 {
     struct tx *t = c->tx;
     enum err code = c->q.base.why.code;
+    bool odd = probes(t, c->step) && strstr(c->rows.failed, "overflow");
 
     if (t->step != c->step) return;
     /* A deposed leader may not have the tables yet. */
     if (code == ERR_ABORTED || (!code && c->rows.failed[0] && c->step == STEP_OPEN)) {
         w->stats.tx_aborts++;
         go_to(w, t, STEPS);
-    } else if (!code && (c->rows.failed[0] || c->rows.n != 1 || !c->q.tx[0])) {
+    } else if (!code &&
+               ((!odd && (c->rows.failed[0] || c->rows.n != 1)) || !c->q.tx[0])) {
         sim_violated(w, "transaction %" PRIu64 " reads %zu rows on %s: %s", t->id,
                      c->rows.n, c->host->id, c->rows.failed);
     } else if (!code) {
-        t->read[t->n_read++] = c->rows.values[0];
+        t->read[t->n_read++] = odd ? 1 : c->rows.values[0];
+        t->ticket = c->rows.id;
         memcpy(t->names[c->step + 1], c->q.tx, REQUEST_TX_MAX);
         go_to(w, t, c->step + 1);
     }
@@ -179,17 +200,26 @@ static char *cell_sql(struct arena *a, int cell)
                         cell);
 }
 
+static char *read_sql(struct arena *a, const struct tx *t, int read)
+{
+    char *sql = cell_sql(a, t->reads[read]);
+
+    if (!probes(t, read)) return sql;
+    return arena_printf(a, "SELECT 0 * abs(-9223372036854775807 - ifnull((%s), 0) %% 2)",
+                        sql);
+}
+
 static void call_fill(struct call *c)
 {
     const struct tx *t = c->tx;
     struct arena *a = &c->arena;
 
     rqlite__query_request__init(&c->query);
-    c->query.statements = arena_calloc(a, 3, sizeof *c->query.statements);
+    c->query.statements = arena_calloc(a, 4, sizeof *c->query.statements);
     c->query.tx = arena_strdup(a, t->names[c->step]);
     c->query.tx_opens = c->step == STEP_OPEN;
     c->query.tx_writes = c->query.rows = true;
-    if (c->step != STEP_COMMIT) call_add(c, cell_sql(a, t->reads[c->step]));
+    if (c->step != STEP_COMMIT) call_add(c, read_sql(a, t, c->step));
     if (t->writes >= 0 && c->step == t->writes_with) {
         call_add(c, arena_printf(a, "REPLACE INTO cells%d VALUES(%d, %" PRIu64 ")",
                                  t->writes % 2, t->writes, t->id));
@@ -197,6 +227,8 @@ static void call_fill(struct call *c)
                                  "INSERT INTO ledger SELECT ifnull(max(place), 0) + 1, "
                                  "%" PRIu64 " FROM ledger",
                                  t->id));
+        call_add(c,
+                 arena_printf(a, "INSERT INTO tickets(tx) VALUES(%" PRIu64 ")", t->id));
     }
     if (c->step == STEP_COMMIT) call_add(c, arena_strdup(a, "COMMIT"));
 }
@@ -356,7 +388,8 @@ static struct rows rows_of(struct host *h, const char *sql)
 static bool has_read(const struct tx *t, const uint64_t *cells)
 {
     for (int i = 0; i < t->n_read; i++)
-        if (t->read[i] != cells[t->reads[i]]) return false;
+        if (t->read[i] != (probes(t, i) ? cells[t->reads[i]] % 2 : cells[t->reads[i]]))
+            return false;
     return true;
 }
 
@@ -395,6 +428,18 @@ static void check_not_in_ledger(struct sim *w, const struct rows *ledger,
         sim_violated(w, "transaction %" PRIu64 " has read a state that never was", t->id);
 }
 
+static void check_ticket(struct host *h, struct arena *a, const struct tx *t)
+{
+    struct rows r =
+        rows_of(h, arena_printf(a, "SELECT id FROM tickets WHERE tx = %" PRIu64, t->id));
+
+    if (r.n != 1 || r.values[0] != (uint64_t)t->ticket)
+        sim_violated(h->w,
+                     "the row of transaction %" PRIu64 " has not the id that it was told",
+                     t->id);
+    free(r.values);
+}
+
 void transactions_check_end(struct host *h)
 {
     struct sim *w = h->w;
@@ -416,6 +461,8 @@ void transactions_check_end(struct host *h)
             sim_violated(w, "cell %d on %s is not what the ledger says", cell, h->id);
         free(r.values);
     }
+    for (size_t i = 0; i < w->n_txs && !w->violation[0]; i++)
+        if (w->txs[i]->place && w->txs[i]->ticket) check_ticket(h, &a, w->txs[i]);
     arena_fini(&a);
 }
 
