@@ -2,6 +2,8 @@
 /*
  * text: what can be told from SQL text alone, without SQLite.  Pure; any thread.
  */
+#include <limits.h>
+#include <sqlite3.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -219,6 +221,20 @@ bool sql_token_is(const struct db_token *t, const char *word)
 
     if (t->len == 1 && !text_is_word(*p)) return *p == *word && word[1] == '\0';
     return !t->quoted && text_take_word(&p, end, word) && p == end;
+}
+
+bool sql_token_is_name(const struct db_token *t)
+{
+    const char *end = t->at + t->len;
+    char quote = *t->at == '[' ? ']' : *t->at;
+    size_t quotes = 0;
+
+    if (!t->quoted)
+        return text_is_word(*t->at) && !(*t->at >= '0' && *t->at <= '9') &&
+               *t->at != '$' && t->len <= INT_MAX &&
+               !sqlite3_keyword_check(t->at, (int)t->len);
+    for (const char *p = t->at + 1; p < end; p++) quotes += *p == quote;
+    return quotes % 2 == 1;
 }
 
 char *sql_token_text(const struct db_token *t)

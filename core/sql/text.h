@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * text: what can be told from SQL text alone, without SQLite.  Pure; any thread.
+ * text: what can be told from SQL text alone, without a database.  Pure; any thread.
  */
 #ifndef CORE_SQL_TEXT_H
 #define CORE_SQL_TEXT_H
@@ -71,6 +71,8 @@ bool sql_marked(const char *sql, const char *end);
 bool sql_token(const char **sql, const char *end, struct db_token *t);
 /* Is it this word (lower case, without quotes) or this character? */
 bool sql_token_is(const struct db_token *t, const char *word);
+/* Is it a name wherever one may stand: in quotes that end, or a word that is no keyword? */
+bool sql_token_is_name(const struct db_token *t);
 /* Without its quotes, for free(); NULL when out of memory. */
 char *sql_token_text(const struct db_token *t);
 

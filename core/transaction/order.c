@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/transaction/order.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -64,13 +63,6 @@ static bool order_next(const char **sql, const char *end, struct db_token *t)
     return false;
 }
 
-static bool order_is_name(const struct db_token *t)
-{
-    unsigned char c = (unsigned char)*t->at;
-
-    return t->quoted || isalpha(c) || c == '_' || c >= 0x80;
-}
-
 /* Behind WITH: does nothing write? */
 static bool order_only_selects(const char *sql, const char *end)
 {
@@ -93,7 +85,7 @@ static enum word order_rest_of(enum word word, const char *sql, const char *end)
         order_next(&sql, end, &t);
     /* A name may follow, which means nothing. */
     if (sql_token_is(&t, "transaction") && order_next(&sql, end, &t) &&
-        order_is_name(&t) && !sql_token_is(&t, "to"))
+        sql_token_is_name(&t))
         order_next(&sql, end, &t);
     return t.len == 0                                   ? word
            : word == ROLLBACK && sql_token_is(&t, "to") ? SAVEPOINT

@@ -260,7 +260,8 @@ def test_errors_leave_it_open(db):
         assert "has to be the last statement" in tx.refused(400, "", *statements)
     for sql in "SAVEPOINT a", "RELEASE a", "ROLLBACK TRANSACTION TO a":
         tx.refused(400, "with transaction the request is a savepoint", "DELETE FROM t", sql, params="&transaction")
-    assert "syntax" in tx.error("COMMIT TRANSACTION (")
+    for no_name in "(", "select", "'abc", "[abc", '"a""':
+        assert tx.error("COMMIT TRANSACTION " + no_name), no_name
     tx.refused(400, "queue cannot", "DELETE FROM t", path="execute", params="&queue")
     tx.refused(400, "disallowed pragma", "PRAGMA synchronous=NORMAL")
     tx.refused(400, "nofk cannot", "DELETE FROM t", params="&nofk")
