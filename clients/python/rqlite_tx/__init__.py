@@ -2,14 +2,15 @@
 """pyrqlite with transactions: a DB-API module whose commit() and rollback() do what they say.
 
 The first statement opens a transaction, and each request carries the name that the last answer gave
-[http-api#transactions-of-several-requests].  The number in that name makes it harmless that pyrqlite sends requests again
-by itself.
+[http-api#transactions-of-several-requests].  The number in that name makes it harmless to send a request again.  One without a
+name is sent once.
 """
 import http.client
 import itertools
 import json
 import random
 import re
+import selectors
 import time
 
 from pyrqlite import connections, cursors
@@ -20,6 +21,7 @@ from pyrqlite.row import Row
 from . import values
 from .values import register_converter  # instead of pyrqlite's
 
+_REPEATS = 9
 _JSON = {"Content-Type": "application/json"}
 _TOKEN = re.compile(r"%s|(%s|\w+|[(),])" % (values.COMMENT.pattern, values.QUOTED), re.S)
 _CONTROL = re.compile(r"[\s;]*(?:(BEGIN)(?:\s+(?:DEFERRED|IMMEDIATE|EXCLUSIVE))?|(COMMIT|END|ROLLBACK))(?:\s+TRANSACTION)?[\s;]*", re.I)
@@ -54,11 +56,19 @@ class _Ended(OperationalError):
     """The transaction is gone, and would meet the same end if it were run again."""
 
 
+class _EndedByConstraint(_Ended, IntegrityError):
+    """It said ON CONFLICT ROLLBACK."""
+
+
+def _is_of_integrity(text):
+    return "constraint failed" in text or text.endswith("datatype mismatch")
+
+
 def _refusal(status, text):
     if text.startswith("transaction conflict"):
         return TransactionConflict(text)
     if text.startswith(("transaction too large", "transaction lost: a statement has rolled it back")):
-        return _Ended(text)
+        return (_EndedByConstraint if _is_of_integrity(text) else _Ended)(text)
     if text.startswith("transaction lost"):
         return TransactionLost(text)
     return (_NoAnswer if status in (502, 503, 504) else OperationalError)("HTTP %d: %s" % (status, text))
@@ -67,7 +77,7 @@ def _refusal(status, text):
 def _raise_first_error(answer):
     for result in answer.get("results", ()):
         if "error" in result:
-            raise (IntegrityError if "constraint failed" in result["error"] else OperationalError)(result["error"])
+            raise (IntegrityError if _is_of_integrity(result["error"]) else OperationalError)(result["error"])
 
 
 def _verb(sql):
@@ -88,6 +98,13 @@ def _verb(sql):
 def _for_writes(whole, queue, wait):
     """whole: not for one statement, or INSERT OR FAIL would keep nothing, and VACUUM could not run."""
     return "/db/execute?" + "transaction&" * whole + "queue&" * bool(queue) + "wait&" * bool(wait)
+
+
+def _has_ended(sock):
+    """Of a connection on which nothing is expected."""
+    with selectors.DefaultSelector() as selector:
+        selector.register(sock, selectors.EVENT_READ)
+        return bool(selector.select(0))
 
 
 def _bare(sql):
@@ -131,7 +148,8 @@ class Cursor(cursors.Cursor):
         statements = [values.statement(sql, parameters) for parameters in all_parameters]
         if not statements:
             return
-        alone = verb == "PRAGMA" and not db.in_transaction  # as in sqlite3, it opens none
+        # As in sqlite3 a PRAGMA opens no transaction, but for the one that is meant for it.
+        alone = verb == "PRAGMA" and not db.in_transaction and "defer_foreign_keys" not in sql.lower()
         # A lone surrogate raises here, as in sqlite3: the server would make U+FFFD of it, which may match another row.
         body = json.dumps(statements, ensure_ascii=False).encode("utf-8")
         answer = (db._ask if alone else db._run)("POST", uri + "exact&blob_array", body, _JSON)
@@ -147,8 +165,8 @@ class Cursor(cursors.Cursor):
                 self.description = tuple((name, None, None, None, None, None, None) for name, _ in columns)
             self._rows += [Row([(name, value_of(value)) for (name, value_of), value in zip(columns, row)])
                            for row in result.get("values", ())]
-            if verb in ("INSERT", "REPLACE") and not columns:
-                self.lastrowid = result.get("last_insert_id", 0)
+            if verb in ("INSERT", "REPLACE"):  # with rows the server tells none
+                self.lastrowid = None if columns else result.get("last_insert_id", 0)
         if self.description:
             self.rowcount = len(self._rows)
         elif verb in ("INSERT", "REPLACE", "UPDATE", "DELETE"):
@@ -221,6 +239,22 @@ class Connection(connections.Connection):
     def ping(self, reconnect=True):
         """Opens no transaction, and does not disturb one."""
         self._ask("GET", "/db/query?q=SELECT+1", None, {})
+
+    def _retry_request(self, method, uri, body=None, headers=()):
+        """In place of pyrqlite's, which sends anything ten times, and so may have it done ten times."""
+        headers = {**self._headers, **dict(headers)}
+        repeats = _REPEATS if headers.get("Rqlite-Tx", "new") != "new" else 0
+        while True:
+            if self._connection.sock and _has_ended(self._connection.sock):
+                self._connection.close()
+            try:
+                self._connection.request(method, uri, body=body, headers=headers)
+                return self._connection.getresponse()
+            except (OSError, http.client.HTTPException):
+                if repeats == 0:
+                    raise
+            repeats -= 1
+            self._connection.close()
 
     def _ask(self, method, uri, body, headers):
         try:

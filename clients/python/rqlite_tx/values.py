@@ -13,7 +13,8 @@ from pyrqlite.exceptions import ProgrammingError
 
 COMMENT = re.compile(r"--[^\n]*|/\*.*?(?:\*/|$)", re.S)
 QUOTED = r"""'[^']*'|"[^"]*"|`[^`]*`|\[[^]]*]"""
-_PIECE = re.compile(r"(?P<nothing>%s|[\s;]+)|(?P<mark>\?\d*|[:@$]\w+)|%s|[\w$]+|." % (COMMENT.pattern, QUOTED), re.S)
+_WORD = r"[\w$\x80-\U0010ffff]+"  # to SQLite all beyond ASCII is a letter
+_PIECE = re.compile(r"(?P<nothing>%s|[\s;\ufeff]+)|(?P<mark>\?\d*|[:@$]%s)|%s|%s|." % (COMMENT.pattern, _WORD, QUOTED, _WORD), re.S | re.A)
 
 _converters = {"DATE": lambda b: datetime.date.fromisoformat(b.decode()),
                "TIMESTAMP": lambda b: datetime.datetime.fromisoformat(b.decode())}

@@ -5,6 +5,7 @@
 It prints "restart" and waits for a line when it wants the node started anew."""
 import contextlib
 import datetime
+import json
 import sys
 
 from sqlalchemy import JSON, Column, Date, LargeBinary, MetaData, Table, Time, create_engine, exc, select, text
@@ -300,6 +301,39 @@ def one_statement_fails_as_in_sqlite_and_several_as_a_whole():
     db.execute("VACUUM")
 
 
+def what_has_no_name_is_sent_once():
+    for autocommit in True, False:
+        db, sent = connect(autocommit=autocommit), []
+        hear = db._connection.getresponse
+
+        def lose_the_answer():
+            sent.append(hear().read())
+            raise ConnectionResetError
+
+        db._connection.getresponse = lose_the_answer
+        db._init_connection = lambda: db._connection
+        raises(rqlite_tx.OperationalError, db.execute, "UPDATE account SET balance = balance + 1")
+        assert len(sent) == 1 and committed() == {"ann": 101}
+    connect()._end("ROLLBACK", json.loads(sent[0])["tx"])
+
+
+def keys_can_be_deferred_by_the_first_statement():
+    db = connect()
+    db.execute("CREATE TABLE card(owner REFERENCES account)")
+    db.commit()
+    for sql in "PRAGMA defer_foreign_keys=ON", "INSERT INTO card VALUES (7)", "INSERT INTO account VALUES (7, 'bob', 1)", "DROP TABLE card":
+        db.execute(sql)
+    db.commit()
+
+
+def names_and_errors_are_as_in_sqlite3():
+    db = connect()
+    assert tuple(db.execute("SELECT :a€ AS x, :नाम AS y", {"a": 1, "a€": 2, "नाम": 3}).fetchone()) == (2, 3)
+    raises(rqlite_tx.IntegrityError, db.execute, "INSERT INTO account VALUES ('one', 'bob', 1)")
+    raises(rqlite_tx.IntegrityError, db.execute, "INSERT OR ROLLBACK INTO account VALUES (7, 'ann', 1)")
+    db.rollback()
+
+
 def with_autocommit_a_savepoint_needs_a_begin():
     db = connect()
     db.autocommit = True
@@ -318,7 +352,8 @@ if __name__ == "__main__":
                  a_pragma_neither_opens_nor_ends_a_transaction, a_query_gives_its_rows_however_it_begins,
                  writes_give_the_rows_that_they_have, with_autocommit_a_savepoint_needs_a_begin,
                  values_are_never_taken_for_sql_nor_cut, text_that_is_no_unicode_matches_no_other,
-                 one_statement_fails_as_in_sqlite_and_several_as_a_whole,
+                 one_statement_fails_as_in_sqlite_and_several_as_a_whole, what_has_no_name_is_sent_once,
+                 keys_can_be_deferred_by_the_first_statement, names_and_errors_are_as_in_sqlite3,
                  what_only_begins_like_an_end_is_an_error, a_refused_commit_leaves_nothing_in_the_pool):
         Base.metadata.drop_all(ENGINE)
         Base.metadata.create_all(ENGINE)
