@@ -154,6 +154,7 @@ struct request_analyze { /* /db/sql */
     struct request base;
     const char *const *sql;
     size_t n;
+    uint64_t timeout_ns;               /* db_timeout; 0 = none */
     char (*errors)[DB_SYNTAX_ERR_MAX]; /* n of them, the caller's; "" = fine */
 };
 

@@ -215,10 +215,11 @@ MUST_USE enum err db_reader_is_read_only(struct db_reader *r,
                                          struct why *why);
 
 /* /db/sql: for each of n texts SQLite's message if it is no SQL, into errors (empty if it
- * is; unknown names are no error). */
+ * is; unknown names are no error).  timeout_ns: as in a db_request. */
 enum { DB_SYNTAX_ERR_MAX = 256 };
 MUST_USE enum err db_reader_check_syntax(struct db_reader *r, const char *const *sql,
-                                         size_t n, const struct db_stop *stop,
+                                         size_t n, uint64_t timeout_ns,
+                                         const struct db_stop *stop,
                                          char (*errors)[DB_SYNTAX_ERR_MAX],
                                          struct why *why);
 

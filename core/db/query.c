@@ -473,7 +473,7 @@ enum err db_reader_is_read_only(struct db_reader *r, const struct db_request *re
 
     *yes = db_reader_refresh(r, NULL) == ERR_OK;
     if (!*yes) return ERR_OK;
-    before = query_begin(r, stop, 0);
+    before = query_begin(r, stop, req->timeout_ns);
     for (size_t i = 0; i < req->n && *yes && !e; i++) {
         *yes = query_reads_only(r->conn, &req->stmts[i]);
         e = query_may_go_on(r, why);
@@ -510,14 +510,14 @@ static void query_check_syntax(struct db_conn *c, const char *sql, const char *e
 }
 
 enum err db_reader_check_syntax(struct db_reader *r, const char *const *sql, size_t n,
-                                const struct db_stop *stop,
+                                uint64_t timeout_ns, const struct db_stop *stop,
                                 char (*errors)[DB_SYNTAX_ERR_MAX], struct why *why)
 {
     struct db_allowance *before;
     enum err e = db_reader_refresh(r, why);
 
     if (e) return e;
-    before = query_begin(r, stop, 0);
+    before = query_begin(r, stop, timeout_ns);
     for (size_t i = 0; i < n && !e; i++) {
         errors[i][0] = '\0';
         query_check_syntax(r->conn, sql[i], sql[i] + strlen(sql[i]), errors[i],

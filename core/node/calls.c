@@ -423,7 +423,8 @@ static void calls_analyze_on_reader(struct reader_job *j, struct db_reader *r)
     }
     const struct db_stop stop = calls_stop_of(&c->base);
 
-    (void)!db_reader_check_syntax(r, c->sql, c->n, &stop, c->errors, &c->base.why);
+    (void)!db_reader_check_syntax(r, c->sql, c->n, c->timeout_ns, &stop, c->errors,
+                                  &c->base.why);
     c->base.settled(&c->base);
 }
 

@@ -129,6 +129,7 @@ void api_sql(struct http_exchange *x, const struct params *p)
     if (!a) return;
     a->c.analyze.sql = sql;
     a->c.analyze.n = statements.n;
+    a->c.analyze.timeout_ns = p->db_timeout_ns > 0 ? (uint64_t)p->db_timeout_ns : 0;
     a->c.analyze.errors = errors;
     api_submit(a, REQUEST_ANALYZE);
 }

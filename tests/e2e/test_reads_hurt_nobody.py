@@ -201,6 +201,11 @@ def test_a8_the_echo_of_a_statement_counts_as_an_answer(node):
     assert answer.status in (413, 503) and "memory" in answer.text, answer.status
 
 
+def test_a8_statements_that_are_only_looked_at_have_their_time_limit(node):
+    answer = node.start().post("/db/sql?db_timeout=1us", ["SELECT 1"] * 20000)
+    assert "query timeout" in answer.text, answer.text[:200]
+
+
 def slow_to_check(directory):
     """A SQLite file of a few pages whose check takes minutes: a column has to be computed for it."""
     path_ = os.path.join(directory, "slow.sqlite")

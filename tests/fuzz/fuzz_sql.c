@@ -81,7 +81,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct db_request req = {
         .stmts = &s, .n = 1, .limited = true, .max_steps = 50000, .timeout_ns = 20000000};
     bool disallowed = sql_disallowed(sql, size);
-    (void)!db_reader_check_syntax(r, (const char *const[]){sql}, 1, NULL, &err, &why);
+    (void)!db_reader_check_syntax(r, (const char *const[]){sql}, 1, 0, NULL, &err, &why);
     (void)!db_reader_is_read_only(r, &req, NULL, &reads, &why);
     must(db_reader_query(r, &req, NULL, &sink, &why), &why);
     for (int i = 0; i < 3 && !disallowed; i++) {

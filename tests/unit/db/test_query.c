@@ -220,7 +220,7 @@ static void a_full_text_table_that_has_grown_is_whole(void **state)
 static const char *syntax(struct fixture *f, const char *sql)
 {
     static char err[DB_SYNTAX_ERR_MAX];
-    assert_int_equal(db_reader_check_syntax(f->reader, &sql, 1, NULL, &err, NULL),
+    assert_int_equal(db_reader_check_syntax(f->reader, &sql, 1, 0, NULL, &err, NULL),
                      ERR_OK);
     return err;
 }
@@ -239,14 +239,14 @@ static void a8_who_has_left_has_no_statements_looked_at(void **state)
     struct why why;
     bool yes;
 
-    assert_int_equal(db_reader_check_syntax(f->reader, sql, MANY, &stop, errors, &why),
+    assert_int_equal(db_reader_check_syntax(f->reader, sql, MANY, 0, &stop, errors, &why),
                      ERR_TIMEOUT);
     assert_string_equal(why.text, "interrupted");
     assert_string_equal(errors[2], "");
     assert_int_equal(db_reader_is_read_only(f->reader, &req, &stop, &yes, &why),
                      ERR_TIMEOUT);
     gone = false;
-    assert_int_equal(db_reader_check_syntax(f->reader, sql, MANY, &stop, errors, &why),
+    assert_int_equal(db_reader_check_syntax(f->reader, sql, MANY, 0, &stop, errors, &why),
                      ERR_OK);
     assert_string_not_equal(errors[2], "");
 }
