@@ -45,6 +45,45 @@ static enum err datadir_refuse_foreign(const char *dir, struct why *why)
         dir);
 }
 
+/* Any of these may be lost. */
+static bool datadir_is_used(const char *dir)
+{
+    return datadir_exists_in(dir, "wal") || datadir_exists_in(dir, "snapshots") ||
+           datadir_exists_in(dir, "cluster-id");
+}
+
+static void datadir_count_entry(const char *name, void *count)
+{
+    (void)name;
+    ++*(size_t *)count;
+}
+
+/* Each start empties these.  Where no node has ever been started, what is in them is somebody's. */
+static enum err datadir_refuse_occupied(const char *dir, struct why *why)
+{
+    static const char *const emptied[] = {"scratch", "extensions"};
+    struct io *io = io_real();
+
+    if (datadir_exists_in(dir, "lock") || datadir_exists_in(dir, "format") ||
+        datadir_exists_in(dir, "cluster-id"))
+        return ERR_OK;
+    for (size_t i = 0; i < sizeof emptied / sizeof *emptied; i++) {
+        char *path = datadir_join_path(dir, emptied[i]);
+        size_t count = 0;
+
+        if (!path) return why_set(why, ERR_NOMEM, "out of memory");
+        (void)!io->ops->list(io, path, datadir_count_entry, &count, NULL);
+        free(path);
+        if (count > 0)
+            return why_set(
+                why, ERR_INVALID,
+                "%s holds no node, but has files in %s/, which a node empties at "
+                "each start: give it a directory of its own, or move them away",
+                dir, emptied[i]);
+    }
+    return ERR_OK;
+}
+
 static enum err datadir_take_lock(struct datadir *d, struct why *why)
 {
     char *path = datadir_join_path(d->path, "lock");
@@ -341,13 +380,6 @@ static enum err datadir_make_raft_dir(const struct datadir *d, struct why *why)
     return e;
 }
 
-/* Any of these may be lost. */
-static bool datadir_is_used(const char *dir)
-{
-    return datadir_exists_in(dir, "wal") || datadir_exists_in(dir, "snapshots") ||
-           datadir_exists_in(dir, "cluster-id");
-}
-
 /* --- opening ---------------------------------------------------------------------- */
 
 enum err datadir_open(struct datadir *d, const char *path, struct why *why)
@@ -360,6 +392,7 @@ enum err datadir_open(struct datadir *d, const char *path, struct why *why)
     e = io->ops->mkdir(io, path, why);
     if (e) return err_wrap(why, e, "failed to create data directory %s", path);
     e = datadir_refuse_foreign(path, why);
+    if (!e) e = datadir_refuse_occupied(path, why);
     if (!e) e = datadir_read_format(d, why);
     if (!e) e = datadir_take_lock(d, why);
     if (!e) e = datadir_prepare_scratch(d, why);
@@ -377,26 +410,4 @@ void datadir_close(struct datadir *d)
     free(d->scratch);
     free(d->path);
     *d = (struct datadir){.lock_fd = -1};
-}
-
-/* --- database files left behind --------------------------------------------------- */
-
-enum err datadir_remove_old_database(const struct datadir *d, bool *removed,
-                                     struct why *why)
-{
-    static const char *const names[] = {"db.sqlite", "db.sqlite-wal", "db.sqlite-shm"};
-    struct io *io = io_real();
-
-    *removed = false;
-    if (!d->preexists) return ERR_OK; /* then it is not ours */
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        char *path = datadir_join_path(d->path, names[i]);
-        enum err e = path ? io->ops->unlink(io, path, why)
-                          : why_set(why, ERR_NOMEM, "out of memory");
-
-        free(path);
-        if (e && e != ERR_NOT_FOUND) return e;
-        if (!e) *removed = true;
-    }
-    return ERR_OK;
 }

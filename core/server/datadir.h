@@ -56,9 +56,4 @@ MUST_USE enum err datadir_check_database(const struct datadir *d, const char *pa
 MUST_USE enum err datadir_take_database(struct datadir *d, const char *path,
                                         struct why *why);
 
-/* For a node in memory: remove the database file that an earlier run on disk left here.
- * *removed tells whether there was one. */
-MUST_USE enum err datadir_remove_old_database(const struct datadir *d, bool *removed,
-                                              struct why *why);
-
 #endif

@@ -29,6 +29,7 @@
 #include "core/server/options.h"
 #include "core/server/signals.h"
 #include "core/server/about.h"
+#include "core/start/restart.h"
 #include "core/start/skip_entry.h"
 #include "core/tls/tls.h"
 #include "gateway/http/gateway.h"
@@ -554,19 +555,16 @@ static enum err server_take_database_file(struct server *s, struct why *why)
     return e;
 }
 
-/* One that is not kept up any more must not be taken for the truth.  Once the node is
- * open: a start that is refused changes nothing. */
-static enum err server_drop_old_database(struct server *s, struct why *why)
+/* One that is not kept up must not be taken for the truth; but somebody may have put it there.
+ * Once the node is open: a start that is refused changes nothing. */
+static enum err server_put_old_database_aside(struct server *s, struct why *why)
 {
-    bool removed = false;
-    enum err e =
-        s->opt->on_disk ? ERR_OK : datadir_remove_old_database(&s->dir, &removed, why);
+    char path[4096];
 
-    if (removed)
-        logger_info(s->logger, "store",
-                    "removed %s/db.sqlite, since the database is in memory now",
-                    s->opt->data_dir);
-    return e;
+    if (s->opt->on_disk) return ERR_OK;
+    snprintf(path, sizeof path, "%.4000s/db.sqlite", s->opt->data_dir);
+    return restart_keep_file(path, s->logger,
+                             "without -on-disk it is neither read nor kept up", why);
 }
 
 static void server_log_extensions(struct server *s)
@@ -693,7 +691,7 @@ enum err server_open_node(struct server *s, struct why *why)
     e = recover_if_asked(&o, why);
     if (!e) e = node_open(&s->node, &o, why);
     if (!e) e = datadir_keep_id(&s->dir, why);
-    if (!e) e = server_drop_old_database(s, why);
+    if (!e) e = server_put_old_database_aside(s, why);
     if (e) return err_wrap(why, e, "failed to open store");
     server_close_fd(&s->raft_fd); /* the node has its own */
     server_log_extensions(s);

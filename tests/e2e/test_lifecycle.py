@@ -213,9 +213,24 @@ def test_a_database_file_of_someone_else_is_not_overwritten(node):
         before = f.read()
     assert "move it away" in log_fatal(node, "-on-disk")
     node.flags = []
-    node.start().stop()
-    with open(node.in_data("db.sqlite"), "rb") as f:
+    assert "renamed to " + node.in_data("db.sqlite-found") in node.start().log()
+    node.restart()
+    with open(node.in_data("db.sqlite-found"), "rb") as f:
         assert f.read() == before
+
+
+@pytest.mark.parametrize("name", ["scratch", "extensions"])
+@pytest.mark.parametrize("linked", [False, True])
+def test_a_directory_of_someone_else_is_not_emptied(node, directory, name, linked):
+    theirs = os.path.join(directory, "theirs") if linked else node.in_data(name)
+    os.makedirs(node.data)
+    os.mkdir(theirs)
+    if linked:
+        os.symlink(theirs, node.in_data(name))
+    open(os.path.join(theirs, "precious"), "wb").close()
+    for _ in range(2):
+        assert "give it a directory of its own" in log_fatal(node)
+    assert os.listdir(theirs) == ["precious"]
 
 
 # --- ports ---------------------------------------------------------------------------------------
@@ -335,7 +350,7 @@ def test_data_follows_from_mode_to_mode(node):
     node.start()
     assert node.one("SELECT count(*) FROM foo") == 4
     assert not os.path.exists(node.in_data("db.sqlite"))
-    assert "removed %s" % node.in_data("db.sqlite") in node.log()
+    assert "renamed to " + node.in_data("db.sqlite-found") in node.log()
 
 
 def test_the_database_file_may_be_lost_or_spoilt(node):
