@@ -1415,6 +1415,7 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adop
         }
         r->d->steps.used +=
             steps_new(&r->d->steps, p->plan_steps + (p->handle ? each : NOTHING));
+        if (each) r->d->steps.used += stmt_setup_steps(p, r->d->ctx.rules);
         if (exec_out_of_steps(r)) {
             stmt_done(r->c, p);
             exec_tell_out_of_steps(r);

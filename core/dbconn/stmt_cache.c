@@ -163,6 +163,7 @@ static unsigned cache_classify(struct db_conn *c, sqlite3_stmt *s, enum db_word 
 
     if (seen->table && seen->select) f |= PREP_FILLS_TABLE;
     if (cache_only_adds(c, f)) f |= PREP_ADDS;
+    if (seen->virtual) f |= PREP_MAKES_VTAB;
     if (seen->counts) f |= PREP_COUNTS;
     if (seen->looks) f |= PREP_LOOKS;
 
@@ -435,4 +436,14 @@ enum db_word stmt_word(const struct db_prep *p)
     const char *sql = sqlite3_sql(p->handle);
 
     return sql_first_word(sql, strlen(sql));
+}
+
+uint64_t stmt_setup_steps(const struct db_prep *p, uint32_t rules)
+{
+    if ((p->flags & PREP_PLAIN) || rules < DB_RULES_SETTING_UP_COUNTS) return 0;
+    if (p->flags & PREP_VACUUM) return 1500;
+    if (p->flags & PREP_OPTIMIZE) return 2500;
+    if (p->flags & PREP_MAKES_VTAB) return 8000;
+    if (p->flags & (PREP_ALL_TABLES | PREP_SESSION)) return 500;
+    return p->flags & PREP_PRAGMA ? 200 : 0;
 }

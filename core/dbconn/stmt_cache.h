@@ -37,7 +37,8 @@ enum db_prep_flag {
     PREP_OF_NODE = 1 << 16,     /* its rows may differ from node to node */
     PREP_ADDS = 1 << 17,        /* makes something in main, and does nothing else */
     PREP_GROWS = 1 << 18,       /* the schema may take too much memory after it */
-    PREP_LOOKS = 1 << 19        /* finds rows, by a plan */
+    PREP_LOOKS = 1 << 19,       /* finds rows, by a plan */
+    PREP_MAKES_VTAB = 1 << 20   /* CREATE VIRTUAL TABLE */
 };
 
 /* A prepared statement: in the cache, or loose (one of several in a string, or not worth
@@ -92,5 +93,9 @@ void stmt_cache_clear(struct db_stmt_cache *k);
 const struct row_column *stmt_columns(struct db_prep *p);
 
 uint64_t stmt_hash_bytes(const void *data, size_t len);
+
+/* What running it takes besides its steps, as so many of them: a file or a module is set up, or
+ * all statements have to be prepared again. */
+uint64_t stmt_setup_steps(const struct db_prep *p, uint32_t rules);
 
 #endif

@@ -49,7 +49,7 @@
  *     - nobody knows before which words full-text search looks for in one list (lists.c)
  *     - names that are compared for a statement count, and all that its tables are used by
  *     - no schema is read anew to add rows after an index, a view or a trigger */
-enum { DB_RULES = 13 };
+enum { DB_RULES = 14 };
 enum {
     /* A dump that ignores CHECK constraints does so for itself alone. */
     DB_RULES_CHECKS_AGAIN = 1,
@@ -229,6 +229,9 @@ enum {
     DB_RULES_SNAPSHOTS_HAVE_TERMS = 13,
     /* And apply the entry of a transaction, for which it is kept when tables were changed. */
     DB_RULES_TRANSACTIONS = 13,
+
+    /* So does what SQLite does around some statements, however little they find to do. */
+    DB_RULES_SETTING_UP_COUNTS = 14,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

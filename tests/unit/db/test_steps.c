@@ -1585,6 +1585,19 @@ static void a1_what_is_computed_sorted_or_indented_counts(void **state)
                         UINT32_MAX);
 }
 
+static void a1_what_is_set_up_for_a_statement_counts(void **state)
+{
+    static const char *const writes[] = {
+        "VACUUM", "ANALYZE", "PRAGMA optimize", "PRAGMA foreign_keys=1",
+        "CREATE VIRTUAL TABLE f USING fts5(a); DROP TABLE f"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof writes / sizeof *writes; i++)
+        assert_in_range(steps_by(DB_RULES, NULL, writes[i]),
+                        200 + steps_by(DB_RULES_SETTING_UP_COUNTS - 1, NULL, writes[i]),
+                        UINT32_MAX);
+}
+
 static void a1_tables_and_columns_that_are_passed_count(void **state)
 {
     static const struct {
@@ -2058,6 +2071,7 @@ int main(void)
         cmocka_unit_test(e1_cursors_count_the_same_on_every_node),
         cmocka_unit_test(e1_savepoints_count_the_same_on_every_node),
         cmocka_unit_test(a1_what_is_computed_sorted_or_indented_counts),
+        cmocka_unit_test(a1_what_is_set_up_for_a_statement_counts),
         cmocka_unit_test(a1_tables_and_columns_that_are_passed_count),
         cmocka_unit_test(a1_rows_that_a_search_passes_count),
         cmocka_unit_test(a1_names_in_an_answer_count),
