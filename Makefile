@@ -77,13 +77,13 @@ build/sqlite/flags: build/sqlite/found.mk FORCE
 	@echo '$(SQLITE_FLAGS)' | cmp -s - $@ || echo '$(SQLITE_FLAGS)' > $@
 # What was built without our additions does not pass under CI=1.
 build/sqlite/sqlite3.o: build/sqlite/found.mk build/sqlite/flags tests/lib/build-sqlite tests/lib/patch-sqlite \
-    $(wildcard core/sql/sqlite/*) core/sql/program.h core/sql/row_hash.h core/sql/weight.h core/base/sip.h core/base/bytes.h \
+    $(wildcard core/sql/sqlite/*) core/sql/program.h core/sql/tapped.h core/sql/stmt.h core/sql/row_hash.h core/sql/weight.h core/base/sip.h core/base/bytes.h \
     $(if $(and $(CI),$(wildcard build/sqlite/plain)),FORCE)
 	$(call say,CC,sqlite3.c (takes the longest))CI='$(CI)' bash tests/lib/build-sqlite build/sqlite $(SQLITE_CC)
 build/sqlite/libsqlite3.a: build/sqlite/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^
 
 # --- modules, lowest first: a module may include only those it names here (tests/lib/check-includes) ---
-MODULES        := core/base core/tls core/auth core/web core/discover core/raft core/wal core/snapshot core/sql core/vfs core/dbconn core/script core/db core/dbfile \
+MODULES        := core/base core/tls core/auth core/web core/discover core/raft core/wal core/snapshot core/sql core/vfs core/dbconn core/script core/feed core/tap core/db core/dbfile \
                   core/ask core/net core/transport core/apply core/transaction core/start core/member core/heal core/copy core/node core/membership core/request \
                   core/archive core/history core/chores gateway/json gateway/http gateway/api core/server cli cli/text cli/terminal cli/client cli/shell cli/bench
 DEPS_core/base       :=
@@ -98,13 +98,15 @@ DEPS_core/sql        := core/base
 DEPS_core/vfs        := core/sql core/base
 DEPS_core/dbconn     := core/sql core/base
 DEPS_core/script     := core/dbconn core/sql core/base
-DEPS_core/db         := core/script core/dbconn core/vfs core/sql core/base
-DEPS_core/dbfile     := core/db core/script core/dbconn core/vfs core/sql core/base
-DEPS_core/ask        := core/dbfile core/db core/script core/dbconn core/vfs core/sql core/base proto
+DEPS_core/feed       := core/sql core/base
+DEPS_core/tap        := core/feed core/dbconn core/sql core/base
+DEPS_core/db         := core/tap core/feed core/script core/dbconn core/vfs core/sql core/base
+DEPS_core/dbfile     := core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/base
+DEPS_core/ask        := core/dbfile core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/base proto
 DEPS_core/net        := core/tls core/base proto
-LOW                  := core/raft core/wal core/snapshot core/ask core/dbfile core/db core/script core/dbconn core/vfs core/sql core/net core/tls core/base proto
-DEPS_core/transport  := core/net core/tls core/db core/script core/dbconn core/vfs core/sql core/raft core/base proto
-DEPS_core/apply      := core/ask core/dbfile core/db core/script core/dbconn core/vfs core/sql core/raft core/base proto
+LOW                  := core/raft core/wal core/snapshot core/ask core/dbfile core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/net core/tls core/base proto
+DEPS_core/transport  := core/net core/tls core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/raft core/base proto
+DEPS_core/apply      := core/ask core/dbfile core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/raft core/base proto
 DEPS_core/transaction := core/apply $(DEPS_core/apply)
 DEPS_core/start      := core/apply $(LOW)
 DEPS_core/member     := core/start core/transport core/apply $(LOW)
@@ -116,9 +118,9 @@ DEPS_core/request    := core/membership $(DEPS_core/membership)
 DEPS_core/archive    := core/web core/tls core/base
 DEPS_core/history    := core/archive core/web core/start $(DEPS_core/start)
 DEPS_core/chores     := core/history core/archive core/request $(DEPS_core/request)
-DEPS_gateway/json    := core/db core/script core/dbconn core/vfs core/sql core/base proto
-DEPS_gateway/http    := gateway/json core/auth core/db core/script core/dbconn core/vfs core/sql core/tls core/base proto llhttp
-DEPS_gateway/api     := gateway/http gateway/json core/request core/ask core/auth core/db core/script core/dbconn core/vfs core/sql core/tls core/base proto llhttp
+DEPS_gateway/json    := core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/base proto
+DEPS_gateway/http    := gateway/json core/auth core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/tls core/base proto llhttp
+DEPS_gateway/api     := gateway/http gateway/json core/request core/ask core/auth core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/tls core/base proto llhttp
 DEPS_core/server     := gateway/api gateway/http gateway/json core/chores core/history core/archive core/request llhttp $(DEPS_core/request)
 DEPS_cli             := core/base
 DEPS_cli/text        := core/base
@@ -237,6 +239,7 @@ UNIT_BIN := $(UNIT_SRC:%.c=$(BUILD)/%)
 UNIT_OF_json    := gateway/json
 # Connections are tested with a database, and that by what becomes of it as a file, too.
 UNIT_OF_db      := core/dbfile
+UNIT_OF_tap     := core/dbfile
 UNIT_OF_dbconn  := core/dbfile
 # Of gateway/http the handlers are a part (app.h).
 UNIT_OF_http    := gateway/api

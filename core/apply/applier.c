@@ -15,8 +15,10 @@
 #include "core/base/list.h"
 #include "core/base/logger.h"
 #include "core/base/mutation.h"
+#include "core/db/delivered.h"
 #include "core/db/uploads.h"
 #include "core/dbfile/dbfile.h"
+#include "core/feed/feed.h"
 #include "core/apply/blame.h"
 #include "core/apply/clocks.h"
 #include "core/apply/command.h"
@@ -45,6 +47,7 @@ struct applier {
     struct logger *logger;
     struct skips *skips; /* borrowed; NULL = none */
     struct blame *blame; /* borrowed */
+    struct feed *feed;   /* borrowed; NULL = none */
     struct arena arena;  /* one entry's decoded message */
     char load_path[4096];
     struct load load;
@@ -153,6 +156,14 @@ void applier_blame(struct applier *a, struct blame *b)
     a->alone_to = blame_suspect(b);
 }
 
+enum err applier_feed(struct applier *a, struct feed *f, struct why *why)
+{
+    a->feed = f;
+    if (applier_is_trusted(a))
+        feed_begin_at(f, applier_index(a), db_effect_hash(a->db, NULL));
+    return feed_keeps(f) ? db_tap(a->db, f, why) : ERR_OK;
+}
+
 void applier_alone_to(struct applier *a, uint64_t index)
 {
     a->alone_to = index;
@@ -170,6 +181,7 @@ enum err applier_begin_at(struct applier *a, uint64_t index, uint64_t time_ns,
     db_renew_indexes(a->db);
     a->time = (struct log_time){.now_ns = time_ns, .age_ns = time_ns};
     atomic_store_explicit(&a->time_ns, time_ns, memory_order_relaxed);
+    if (a->feed) feed_begin_at(a->feed, index, db_effect_hash(a->db, NULL));
     applier_publish(a, index, 0);
     divergence_record(&a->effects, index, db_effect_hash(a->db, NULL));
     return ERR_OK;
@@ -328,8 +340,10 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
         db_apply_nothing(a->db, &ctx);
         if (entry->type == RAFT_ENTRY_CONFIG)
             db_effect_comparable(a->db, raft_config_has_directories(entry->payload));
-        if (entry->type == COMMAND_QUERY && entry->payload)
+        if (entry->type == COMMAND_QUERY && entry->payload) {
             uploads_take(a->db, entry->payload->data, entry->payload->len);
+            delivered_take(a->db, entry->payload->data, entry->payload->len);
+        }
         return ERR_OK;
     }
     if (skips_has(a->skips, entry->index, entry->term)) {
@@ -418,6 +432,7 @@ static enum err applier_capture(struct applier *a, struct apply_capture *c,
     if (c->why.code == ERR_OK && once_save(a->once, a->time.age_ns, &c->extra) != ERR_OK)
         c->why.code = why_set(&c->why, ERR_NOMEM, "out of memory");
     if (c->why.code) return c->run(c, NULL, why);
+    if (a->feed) feed_mark(a->feed, c->state.effect_hash);
     c->time_ns = a->time.now_ns;
     c->replaced = a->replaced;
     a->replaced = false;
@@ -538,6 +553,8 @@ static enum err applier_run_entries(struct applier *a, struct mail *jobs,
     atomic_store_explicit(&a->at, 0, memory_order_relaxed);
     blame_at(a->blame, 0, 0);
     if (e == ERR_OK) {
+        if (a->feed)
+            feed_publish(a->feed, index, db_tables_since(a->db, applier_index(a)));
         applier_publish(a, index, term);
     } else {
         atomic_store(&a->failed_sure, index <= a->alone_to);

@@ -20,6 +20,7 @@
 
 struct applier;
 struct blame;
+struct feed;
 struct logger;
 struct skips;
 
@@ -90,7 +91,10 @@ void applier_free(struct applier *a); /* NULL is allowed */
 void applier_skip(struct applier *a, struct skips *s);
 /* The same: who is told what is applied, and knows what must not be.  Borrowed. */
 void applier_blame(struct applier *a, struct blame *b);
-/* The same: entries up to there share no transaction.  For who has no second try. */
+/* The same, after applier_begin_at(): who is told what entries change.  Borrowed; it outlives the
+ * database.  ERR_NOMEM. */
+MUST_USE enum err applier_feed(struct applier *a, struct feed *f, struct why *why);
+/* Before the first run: entries up to there share no transaction.  For who has no second try. */
 void applier_alone_to(struct applier *a, uint64_t index);
 /* Before the first run: the database is that of a snapshot at index, made at time_ns,
  * with this state beside it (once.h; NULL = none).  ERR_CORRUPT, ERR_UNSUPPORTED,

@@ -20,36 +20,11 @@
 #include "core/base/bytes.h"
 #include "core/base/clock.h"
 #include "core/base/list.h"
-#include "core/base/wire.h"
+#include "core/sql/packed.h"
 
 enum { HEADS_MAX = 64 /* tags and lengths around one thing */ };
 
 /* --- writing ---------------------------------------------------------------------- */
-
-static size_t results_bytes_size(size_t len)
-{
-    return 1 + wire_varint_size(len) + len;
-}
-
-/* Tag and length; the bytes follow. */
-static uint8_t *results_put_head(uint8_t *p, uint8_t tag, size_t len)
-{
-    *p++ = tag;
-    return wire_put_varint(p, len);
-}
-
-static uint8_t *results_put_bytes(uint8_t *p, uint8_t tag, const void *data, size_t len)
-{
-    p = results_put_head(p, tag, len);
-    if (len > 0) memcpy(p, data, len);
-    return p + len;
-}
-
-static uint8_t *results_put_number(uint8_t *p, uint8_t tag, uint64_t v)
-{
-    *p++ = tag;
-    return wire_put_varint(p, v);
-}
 
 static struct results_writer *results_writer_of(struct row_sink *s)
 {
@@ -70,7 +45,7 @@ static uint8_t *results_begin_message(struct results_writer *w, size_t len)
     if (p == NULL)
         results_stop(w, buf_error(&w->out));
     else if (w->out.len == 0 && w->sink.pace != SINK_KEEPS)
-        p = results_put_number(p, WIRE_TAG(5, WIRE_VARINT), 1);
+        p = wire_put_number(p, WIRE_TAG(5, WIRE_VARINT), 1);
     return p;
 }
 
@@ -78,7 +53,7 @@ static uint8_t *results_begin_message(struct results_writer *w, size_t len)
  * any more.  Where the content goes. */
 static uint8_t *results_begin_event(struct results_writer *w, unsigned number, size_t len)
 {
-    size_t inner = results_bytes_size(len);
+    size_t inner = wire_bytes_size(len);
     uint8_t *p;
 
     if (w->stopped) return NULL;
@@ -88,8 +63,8 @@ static uint8_t *results_begin_event(struct results_writer *w, unsigned number, s
     }
     p = results_begin_message(w, inner + HEADS_MAX);
     if (p == NULL) return NULL;
-    p = results_put_head(p, WIRE_TAG(1, WIRE_BYTES), inner);
-    return results_put_head(p, WIRE_TAG(number, WIRE_BYTES), len);
+    p = wire_put_number(p, WIRE_TAG(1, WIRE_BYTES), inner);
+    return wire_put_number(p, WIRE_TAG(number, WIRE_BYTES), len);
 }
 
 static bool results_end_event(struct results_writer *w, const uint8_t *end)
@@ -119,9 +94,9 @@ static bool results_end_row(struct results_writer *w, const uint8_t *end)
 
 static size_t results_column_size(const struct row_column *c)
 {
-    size_t n = results_bytes_size(strlen(c->name));
+    size_t n = wire_bytes_size(strlen(c->name));
 
-    return c->declared ? n + results_bytes_size(strlen(c->declared)) + 2 : n;
+    return c->declared ? n + wire_bytes_size(strlen(c->declared)) + 2 : n;
 }
 
 static void results_write_columns(struct row_sink *s, const struct row_column *cols,
@@ -131,54 +106,19 @@ static void results_write_columns(struct row_sink *s, const struct row_column *c
     size_t len = 0;
     uint8_t *p;
 
-    for (size_t i = 0; i < n; i++)
-        len += results_bytes_size(results_column_size(&cols[i]));
+    for (size_t i = 0; i < n; i++) len += wire_bytes_size(results_column_size(&cols[i]));
     p = results_begin_event(w, 1, len);
     if (p == NULL) return;
     for (size_t i = 0; i < n; i++) {
-        p = results_put_head(p, WIRE_TAG(1, WIRE_BYTES), results_column_size(&cols[i]));
-        p = results_put_bytes(p, WIRE_TAG(1, WIRE_BYTES), cols[i].name,
-                              strlen(cols[i].name));
+        p = wire_put_number(p, WIRE_TAG(1, WIRE_BYTES), results_column_size(&cols[i]));
+        p = wire_put_bytes(p, WIRE_TAG(1, WIRE_BYTES), cols[i].name,
+                           strlen(cols[i].name));
         if (cols[i].declared == NULL) continue;
-        p = results_put_bytes(p, WIRE_TAG(2, WIRE_BYTES), cols[i].declared,
-                              strlen(cols[i].declared));
-        p = results_put_number(p, WIRE_TAG(3, WIRE_VARINT), 1);
+        p = wire_put_bytes(p, WIRE_TAG(2, WIRE_BYTES), cols[i].declared,
+                           strlen(cols[i].declared));
+        p = wire_put_number(p, WIRE_TAG(3, WIRE_VARINT), 1);
     }
     (void)results_end_event(w, p);
-}
-
-static size_t results_value_size(const struct db_value *v)
-{
-    switch (v->type) {
-    case DB_NULL: return 0;
-    case DB_INTEGER: return 1 + wire_varint_size(wire_zigzag(v->u.i));
-    case DB_REAL: return 1 + 8;
-    case DB_TEXT:
-    case DB_BLOB: return results_bytes_size(v->u.s.n);
-    }
-    return 0;
-}
-
-static uint8_t *results_put_value(uint8_t *p, const struct db_value *v)
-{
-    uint64_t bits;
-
-    p = results_put_head(p, WIRE_TAG(1, WIRE_BYTES), results_value_size(v));
-    switch (v->type) {
-    case DB_NULL: break;
-    case DB_INTEGER:
-        return results_put_number(p, WIRE_TAG(1, WIRE_VARINT), wire_zigzag(v->u.i));
-    case DB_REAL:
-        memcpy(&bits, &v->u.r, sizeof bits);
-        *p++ = WIRE_TAG(2, WIRE_FIXED64);
-        put_le64(p, bits);
-        return p + 8;
-    case DB_TEXT:
-        return results_put_bytes(p, WIRE_TAG(3, WIRE_BYTES), v->u.s.p, v->u.s.n);
-    case DB_BLOB:
-        return results_put_bytes(p, WIRE_TAG(4, WIRE_BYTES), v->u.s.p, v->u.s.n);
-    }
-    return p;
 }
 
 static bool results_write_row(struct row_sink *s, const struct db_value *values, size_t n)
@@ -187,11 +127,10 @@ static bool results_write_row(struct row_sink *s, const struct db_value *values,
     size_t len = 0;
     uint8_t *p;
 
-    for (size_t i = 0; i < n; i++)
-        len += results_bytes_size(results_value_size(&values[i]));
+    for (size_t i = 0; i < n; i++) len += wire_bytes_size(packed_size(&values[i]));
     p = results_begin_event(w, 2, len);
     if (p == NULL) return false;
-    for (size_t i = 0; i < n; i++) p = results_put_value(p, &values[i]);
+    for (size_t i = 0; i < n; i++) p = packed_put(p, 1, &values[i]);
     return results_end_row(w, p);
 }
 
@@ -203,9 +142,8 @@ static void results_write_rows_end(struct row_sink *s, uint64_t elapsed_ns)
     if (w->stopped) return;
     p = results_begin_message(w, HEADS_MAX);
     if (p == NULL) return;
-    p = results_put_head(p, WIRE_TAG(1, WIRE_BYTES), 1 + wire_varint_size(elapsed_ns));
-    (void)results_end_event(w,
-                            results_put_number(p, WIRE_TAG(3, WIRE_VARINT), elapsed_ns));
+    p = wire_put_number(p, WIRE_TAG(1, WIRE_BYTES), 1 + wire_varint_size(elapsed_ns));
+    (void)results_end_event(w, wire_put_number(p, WIRE_TAG(3, WIRE_VARINT), elapsed_ns));
 }
 
 static void results_write_written(struct row_sink *s, int64_t last_insert_id,
@@ -218,22 +156,20 @@ static void results_write_written(struct row_sink *s, int64_t last_insert_id,
                                          wire_varint_size(elapsed_ns));
 
     if (p == NULL) return;
-    p = results_put_number(p, WIRE_TAG(1, WIRE_VARINT), id);
-    p = results_put_number(p, WIRE_TAG(2, WIRE_VARINT), rows);
-    (void)results_end_event(w,
-                            results_put_number(p, WIRE_TAG(3, WIRE_VARINT), elapsed_ns));
+    p = wire_put_number(p, WIRE_TAG(1, WIRE_VARINT), id);
+    p = wire_put_number(p, WIRE_TAG(2, WIRE_VARINT), rows);
+    (void)results_end_event(w, wire_put_number(p, WIRE_TAG(3, WIRE_VARINT), elapsed_ns));
 }
 
 static void results_write_failed(struct row_sink *s, bool read_side, const char *text,
                                  size_t len)
 {
     struct results_writer *w = results_writer_of(s);
-    uint8_t *p = results_begin_event(w, 5, results_bytes_size(len) + 2);
+    uint8_t *p = results_begin_event(w, 5, wire_bytes_size(len) + 2);
 
     if (p == NULL) return;
-    p = results_put_bytes(p, WIRE_TAG(1, WIRE_BYTES), text, len);
-    (void)results_end_event(w,
-                            results_put_number(p, WIRE_TAG(2, WIRE_VARINT), read_side));
+    p = wire_put_bytes(p, WIRE_TAG(1, WIRE_BYTES), text, len);
+    (void)results_end_event(w, wire_put_number(p, WIRE_TAG(2, WIRE_VARINT), read_side));
 }
 
 static void results_write_request_failed(struct row_sink *s, bool undone,
@@ -243,7 +179,7 @@ static void results_write_request_failed(struct row_sink *s, bool undone,
     uint8_t *p;
 
     if (undone && !w->stopped && (p = results_begin_message(w, HEADS_MAX)))
-        (void)results_end_event(w, results_put_number(p, WIRE_TAG(6, WIRE_VARINT), 1));
+        (void)results_end_event(w, wire_put_number(p, WIRE_TAG(6, WIRE_VARINT), 1));
     p = results_begin_event(w, 6, len);
     if (p == NULL) return;
     memcpy(p, text, len);
@@ -259,16 +195,16 @@ static void results_write_tally(struct row_sink *s, const struct row_tally *t)
 {
     uint64_t failed = results_at_most(t->failed), done = results_at_most(t->done),
              late = results_at_most(t->late);
-    size_t len = 3 + wire_varint_size(failed) + results_bytes_size(t->len) +
+    size_t len = 3 + wire_varint_size(failed) + wire_bytes_size(t->len) +
                  wire_varint_size(done) + wire_varint_size(late);
     struct results_writer *w = results_writer_of(s);
     uint8_t *p = results_begin_event(w, 7, len);
 
     if (p == NULL) return;
-    p = results_put_number(p, WIRE_TAG(1, WIRE_VARINT), failed);
-    p = results_put_bytes(p, WIRE_TAG(2, WIRE_BYTES), t->text, t->len);
-    p = results_put_number(p, WIRE_TAG(3, WIRE_VARINT), done);
-    (void)results_end_event(w, results_put_number(p, WIRE_TAG(4, WIRE_VARINT), late));
+    p = wire_put_number(p, WIRE_TAG(1, WIRE_VARINT), failed);
+    p = wire_put_bytes(p, WIRE_TAG(2, WIRE_BYTES), t->text, t->len);
+    p = wire_put_number(p, WIRE_TAG(3, WIRE_VARINT), done);
+    (void)results_end_event(w, wire_put_number(p, WIRE_TAG(4, WIRE_VARINT), late));
 }
 
 static void results_write_warned(struct row_sink *s, const char *text, size_t len)
@@ -277,8 +213,7 @@ static void results_write_warned(struct row_sink *s, const char *text, size_t le
     uint8_t *p = w->stopped ? NULL : results_begin_message(w, HEADS_MAX + len);
 
     if (p)
-        (void)results_end_event(w,
-                                results_put_bytes(p, WIRE_TAG(7, WIRE_BYTES), text, len));
+        (void)results_end_event(w, wire_put_bytes(p, WIRE_TAG(7, WIRE_BYTES), text, len));
 }
 
 static const struct row_sink_ops writer_ops = {.columns = results_write_columns,
@@ -314,7 +249,7 @@ void results_writer_name(struct results_writer *w, const char *tx)
         results_stop(w, buf_error(&w->out));
     else
         buf_advance(&w->out,
-                    (size_t)(results_put_bytes(p, WIRE_TAG(8, WIRE_BYTES), tx, len) - p));
+                    (size_t)(wire_put_bytes(p, WIRE_TAG(8, WIRE_BYTES), tx, len) - p));
 }
 
 void results_writer_end(struct results_writer *w, uint64_t raft_index)
@@ -325,8 +260,8 @@ void results_writer_end(struct results_writer *w, uint64_t raft_index)
         results_stop(w, buf_error(&w->out));
         return;
     }
-    end = results_put_number(p, WIRE_TAG(2, WIRE_VARINT), 1);
-    if (raft_index) end = results_put_number(end, WIRE_TAG(3, WIRE_VARINT), raft_index);
+    end = wire_put_number(p, WIRE_TAG(2, WIRE_VARINT), 1);
+    if (raft_index) end = wire_put_number(end, WIRE_TAG(3, WIRE_VARINT), raft_index);
     buf_advance(&w->out, (size_t)(end - p));
 }
 

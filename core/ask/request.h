@@ -191,6 +191,7 @@ struct request_backup { /* GET /db/backup */
     struct request base;
     enum db_backup_format format;
     const char *const *tables; /* NULL-terminated, may be NULL */
+    bool placed; /* with no_leader: it has just the entries up to raft_index */
     int fd; /* result: an unlinked scratch file with the backup; the caller closes it */
     uint64_t size;
     /* NULL, or called before done(), on any thread, as it is written: so much of fd, of

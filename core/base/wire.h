@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 enum wire_type {
     WIRE_VARINT = 0,  /* sint64: zigzagged */
@@ -33,6 +34,26 @@ static inline uint8_t *wire_put_varint(uint8_t *to, uint64_t v)
     for (; v >= 0x80; v >>= 7) *to++ = (uint8_t)(v | 0x80);
     *to++ = (uint8_t)v;
     return to;
+}
+
+/* A field with a number; or the tag and the length of one whose bytes follow. */
+static inline uint8_t *wire_put_number(uint8_t *to, uint8_t tag, uint64_t v)
+{
+    *to++ = tag;
+    return wire_put_varint(to, v);
+}
+
+static inline size_t wire_bytes_size(size_t len)
+{
+    return 1 + wire_varint_size(len) + len;
+}
+
+static inline uint8_t *wire_put_bytes(uint8_t *to, uint8_t tag, const void *data,
+                                      size_t len)
+{
+    to = wire_put_number(to, tag, len);
+    if (len > 0) memcpy(to, data, len);
+    return to + len;
 }
 
 /* *p is behind it then.  False: there is none, or only a part. */

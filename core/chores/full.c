@@ -222,7 +222,7 @@ static enum err full_announce(struct uploader_round *r, uint64_t there, uint64_t
     uploads_encode(bytes, &known);
     q.query.write.request = blob_copy(bytes, sizeof bytes);
     if (!q.query.write.request) return why_set(why, ERR_NOMEM, "out of memory");
-    e = chore_ask(r->chore, past_tell_uploads, &q, why);
+    e = chore_ask(r->chore, past_tell, &q, why);
     blob_unref(q.query.write.request);
     /* A log that does not get on is no reason to have no backup. */
     return !e || e == ERR_TIMEOUT ? ERR_OK : ERR_NOTHING;

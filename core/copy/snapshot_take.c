@@ -12,6 +12,7 @@
 
 #include "core/base/mutation.h"
 #include "core/dbfile/dbfile.h"
+#include "core/feed/feed.h"
 #include "core/heal/heal.h"
 #include "core/heal/room.h"
 #include "core/start/pages.h"
@@ -207,6 +208,7 @@ static void take_write(struct take *t)
 {
     enum err e = ERR_OK;
 
+    feed_sync(t->way.s->o.feed); /* the log will not tell these changes again */
     if (t->whole) {
         e = snapshot_begin_base(t->way.s->o.store, &t->writer, &t->meta, take_wall_ms(t),
                                 &t->why);

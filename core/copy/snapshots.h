@@ -74,6 +74,7 @@ struct snapshots_options { /* the parts of the node; all borrowed */
     struct wal *wal;
     struct db *db;
     struct applier *applier;
+    struct feed *feed;
     struct member *member;
     struct room *room;
     struct heal *heal;

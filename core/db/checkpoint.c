@@ -90,10 +90,16 @@ static struct db_wal checkpoint_look(const struct db *d)
     return wal;
 }
 
+void db_note_whole(struct db *d)
+{
+    atomic_store(&d->whole_before, d->replacing ? 0 : d->effect.index + 1);
+}
+
 void db_publish(struct db *d)
 {
     struct db_wal wal = checkpoint_look(d);
 
+    db_note_whole(d);
     if (!wal.main)
         views_lose(d->views, VIEW_UNREADABLE);
     else if (!d->replacing)
@@ -117,6 +123,7 @@ void db_kept_views(struct db *d)
 void db_replacing(struct db *d)
 {
     d->replacing = true;
+    db_note_whole(d);
     tables_take(&d->tables, NULL, 0);
     views_lose(d->views, VIEW_REPLACED);
 }

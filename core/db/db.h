@@ -30,6 +30,7 @@ struct arena;
 struct db;
 struct db_reader;
 struct doc;
+struct feed;
 struct logger;
 struct metrics;
 
@@ -103,6 +104,12 @@ uint64_t db_reads_freed(struct db *d);
 unsigned db_disk_call(const struct db *d);
 
 /* --- the write path: apply thread only ---------------------------------------------- */
+
+/* Once, if tap_is_possible(): what entries change is added to f, which outlives d.  The caller
+ * publishes it, after db_commit(). */
+MUST_USE enum err db_tap(struct db *d, struct feed *f, struct why *why);
+/* The tables that entries behind this one may have changed, as in core/sql/told.h. */
+uint64_t db_tables_since(const struct db *d, uint64_t index);
 
 /* Before each entry that writes: these are its db_context.keys. */
 MUST_USE enum err db_go_by_keys(struct db *d, enum db_keys keys, struct why *why);

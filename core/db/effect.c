@@ -62,7 +62,6 @@ void db_effect_hook(void *arg, sqlite3 *sqlite, int op, const char *schema,
     struct db *d = arg;
     struct db_effect *e = &d->effect;
 
-    (void)schema;
     if (d->w->vacuuming) return; /* the same rows, elsewhere */
     size_t len = strlen(table);
     if (len > SHORT_NAME && weight_since(DB_RULES_NAMES_COUNT)) weight_work(2 * len);
@@ -80,6 +79,7 @@ void db_effect_hook(void *arg, sqlite3 *sqlite, int op, const char *schema,
     e->tables |= tables_bit(number);
     e->rows++;
     e->entry = h;
+    tap_row(d->tap, op, schema, table, old_rowid, new_rowid);
 }
 
 void db_effect_begin(struct db *d)

@@ -472,7 +472,8 @@ static int exec_step_rows(struct run *r, struct db_prep *p, bool last)
     if (last && !exec_tell_columns(r, p)) return SQLITE_NOMEM;
     while (rc == SQLITE_ROW) {
         /* Also where nobody hears: it can take memory, which every node has to count. */
-        const struct db_value *row = last ? db_row_values(r->c, p) : NULL;
+        const struct db_value *row =
+            last ? dbconn_row(r->c, p->handle, (size_t)p->n_cols) : NULL;
         if (last && !row) return SQLITE_NOMEM;
         if (last && r->sink != &db_null_sink) {
             struct row_sink *s = exec_hearer(r);
@@ -717,8 +718,11 @@ static void exec_run_prepared(struct run *r, struct db_prep *p, bool rows, bool 
         read_side || ((p->flags & PREP_DML) && p->n_cols > 0 && !r->req->noparse);
     sqlite3 *sqlite = r->c->sqlite;
     int64_t changes = sqlite3_total_changes64(sqlite);
-    int rc = exec_run_steps_alike(r, p, wants_rows, last);
 
+    tap_statement(r->d->tap, sqlite3_sql(p->handle),
+                  p->flags & PREP_FILLS_TABLE ? r->c->new_table : NULL);
+    int rc = exec_run_steps_alike(r, p, wants_rows, last);
+    tap_statement_end(r->d->tap, rc != SQLITE_OK, r->d->batch && !r->shared_tx);
     if (r->lost) return;
     /* A virtual table that is made writes to tables of its own, which counts. */
     if ((p->flags & PREP_DML) ||
@@ -1776,6 +1780,7 @@ static void exec_entry_end(struct db *d)
     atomic_store_explicit(&d->steps_since, db_steps_since(d) + d->steps.used,
                           memory_order_relaxed);
     db_effect_end(d);
+    if (!d->batch) db_note_whole(d);
 }
 
 static void exec_count(const struct db *d, const struct db_request *req)
@@ -1891,6 +1896,7 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     size_t n_were = db_settings_copy(d, were);
 
     exec_entry_begin(d, ctx);
+    tap_entry(d->tap, ctx, r->req->script);
     r->c->interactive = r->req->told != NULL;
     d->effect.tables = DB_TABLES_ANY | (r->req->script ? DB_TABLES_OTHER : 0);
     steps_begin(&d->steps, exec_limit_of(ctx, r->req), ctx->rules);
@@ -2068,6 +2074,11 @@ uint64_t db_effect_hash(const struct db *d, uint64_t *index)
 {
     if (index) *index = d->effect.index;
     return d->effect.hash;
+}
+
+uint64_t db_tables_since(const struct db *d, uint64_t index)
+{
+    return tables_since(&d->tables, index);
 }
 
 uint64_t db_changed_index(const struct db *d)

@@ -34,6 +34,7 @@
 #include "core/sql/text.h"
 #include "core/sql/trust.h"
 #include "core/sql/weight.h"
+#include "core/tap/tap.h"
 #include "core/vfs/sums.h"
 #include "core/vfs/vfs.h"
 #include "core/vfs/views.h"
@@ -202,7 +203,7 @@ struct db {
     int64_t rows_affected; /* what statements without changes repeat [http-api#results] */
     struct db_settings settings;
 
-    _Atomic uint64_t uploads[UPLOADS_KEPT];
+    _Atomic uint64_t uploads[UPLOADS_KEPT], delivered;
 
     struct db_context ctx; /* of the entry being applied */
     struct db_functions fn;
@@ -222,10 +223,14 @@ struct db {
     struct db_room room;          /* vfs_write's */
     struct db_sums_home sums;     /* both VFSs' */
     struct db_growth growth;
+    struct tap *tap; /* owned; may be NULL */
+    /* What is committed is just what the entries before this one have done; 0: part of another is, too. */
+    _Atomic uint64_t whole_before;
 
     /* For transactions of several requests. */
-    struct views *views; /* owned; NULL: it is the private database of one (private.h) */
-    bool replacing;      /* the content is being replaced: there is no state to be seen */
+    struct views
+        *views; /* owned; NULL: it is the private database of one (core/transaction) */
+    bool replacing; /* the content is being replaced: there is no state to be seen */
     struct db_tables tables;
     enum db_verdict verdict;
 };
@@ -237,9 +242,11 @@ struct db_reader {
     unsigned replaced; /* as db's was then: another content may be encoded otherwise */
     unsigned schemas;  /* as db's were when the latest read began */
     bool pinned;       /* in a transaction, which image is of */
+    uint64_t before;   /* then: it sees just the entries before this one; 0 = not known */
     struct db_image image;                                       /* owned */
     void (*on_copied)(void *arg, uint64_t bytes, uint64_t size); /* or NULL */
     void *on_copied_arg;
+    uint64_t *place; /* backup_place() */
 };
 
 /* What dbfile_rebuild() writes, before it takes the database's name. */
@@ -328,6 +335,8 @@ bool db_wal_empty(struct db *d);
 void db_wal_count(struct db *d);
 /* Between transactions: who opens a view from now on sees what there is. */
 void db_publish(struct db *d);
+/* The same for readers that ask which entries they see. */
+void db_note_whole(struct db *d);
 /* Around whatever may copy the WAL back. */
 void db_keep_views(struct db *d);
 void db_kept_views(struct db *d);
@@ -342,8 +351,6 @@ extern struct row_sink db_null_sink; /* never written to */
 
 /* Open the connection anew if a client has changed its settings. */
 enum err db_reader_refresh(struct db_reader *r, struct why *why);
-/* Values of the present row into c->values; NULL when out of memory. */
-const struct db_value *db_row_values(struct db_conn *c, struct db_prep *p);
 /* False: out of memory. */
 bool db_sink_columns(struct db_prep *p, bool qualify, struct row_sink *sink);
 /* To a request that ends within a transaction of its own that did nothing. */

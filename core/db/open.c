@@ -56,6 +56,12 @@ static int open_on_wal_commit(void *arg, sqlite3 *sqlite, const char *schema, in
     return SQLITE_OK;
 }
 
+static int open_before_commit(void *arg)
+{
+    atomic_store(&((struct db *)arg)->whole_before, 0);
+    return 0;
+}
+
 int db_extensions_load(const struct db *d, sqlite3 *sqlite, struct why *why)
 {
     char *text = NULL;
@@ -106,6 +112,8 @@ static int open_setup_writer(struct db_conn *c)
 
     sqlite3_wal_hook(c->sqlite, open_on_wal_commit, d); /* and no automatic checkpoints */
     sqlite3_preupdate_hook(c->sqlite, db_effect_hook, d);
+    sqlite3_commit_hook(c->sqlite, open_before_commit, d);
+    tap_attach(d->tap, c);
     sqlite3_progress_handler(c->sqlite, STEP_BLOCK, steps_hook, &d->steps);
     /* From now on nobody else can write (vfs_clock.c). */
     rc = sqlite3_exec(c->sqlite, "BEGIN IMMEDIATE; COMMIT", NULL, NULL, NULL);
@@ -286,6 +294,14 @@ enum err db_writer_reopen(struct db *d, bool keep, struct why *why)
     sqlite3_set_last_insert_rowid(d->w->sqlite, rowid);
     d->schema.reload = true; /* under these settings */
     return ERR_OK;
+}
+
+enum err db_tap(struct db *d, struct feed *f, struct why *why)
+{
+    d->tap = tap_new(f);
+    tap_attach(d->tap, d->w);
+    db_note_whole(d);
+    return d->tap ? ERR_OK : why_set(why, ERR_NOMEM, "open database: out of memory");
 }
 
 enum err db_go_by_keys(struct db *d, enum db_keys keys, struct why *why)
@@ -515,6 +531,7 @@ void db_close(struct db *d)
     if (!d) return;
     CHECK(atomic_load(&d->n_readers) == 0);
     db_conn_close(d->w);
+    tap_free(d->tap);
     vfs_clock_free(d->vfs_write);
     vfs_read_free(d->vfs_read);
     vfs_mem_free(d->mem);

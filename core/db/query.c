@@ -17,44 +17,6 @@ enum { PROGRESS_OPS = 1000 };
 
 /* --- rows --------------------------------------------------------------------------- */
 
-const struct db_value *db_row_values(struct db_conn *c, struct db_prep *p)
-{
-    sqlite3_stmt *s = p->handle;
-    size_t n = (size_t)p->n_cols;
-
-    if (n > c->values_cap) {
-        struct db_value *grown = realloc(c->values, n * sizeof *grown);
-        if (!grown) return weight_lacks(SQLITE_NOMEM), NULL;
-        c->values = grown;
-        c->values_cap = n;
-    }
-    for (size_t i = 0; i < n; i++) {
-        struct db_value *v = &c->values[i];
-        sqlite3_value *from = sqlite3_column_value(s, (int)i);
-        switch (sqlite3_value_type(from)) {
-        case SQLITE_INTEGER:
-            v->type = DB_INTEGER;
-            v->u.i = sqlite3_value_int64(from);
-            break;
-        case SQLITE_FLOAT:
-            v->type = DB_REAL;
-            v->u.r = sqlite3_value_double(from);
-            break;
-        case SQLITE_TEXT: /* read as a blob: no copy to put a NUL behind it */
-        case SQLITE_BLOB:
-            v->type = sqlite3_value_type(from) == SQLITE_TEXT ? DB_TEXT : DB_BLOB;
-            if (v->type == DB_TEXT && sqlite3_value_encoding(from) != SQLITE_UTF8)
-                (void)sqlite3_value_text(from); /* translates it in its place */
-            v->u.s.p = sqlite3_value_blob(from);
-            v->u.s.n = (size_t)sqlite3_value_bytes(from);
-            if (!v->u.s.p) v->u.s.p = "";
-            break;
-        default: v->type = DB_NULL; break;
-        }
-    }
-    return c->values;
-}
-
 /* "table.column" where the table is known, in one allocation behind the array; NULL when
  * out of memory. */
 static struct row_column *query_qualified(struct db_prep *p,
@@ -155,7 +117,7 @@ static bool query_run_rows(struct query *q, struct db_prep *p, bool last)
     }
     while (rc == SQLITE_ROW) {
         if (last) {
-            const struct db_value *row = db_row_values(q->c, p);
+            const struct db_value *row = dbconn_row(q->c, p->handle, (size_t)p->n_cols);
             if (!row) {
                 query_fail_text(q, true, sqlite3_errstr(SQLITE_NOMEM));
                 return false;

@@ -156,6 +156,7 @@ void db_renew_indexes(struct db *d)
     struct indexes in = {0};
 
     renew_set_wrong(d, "");
+    db_note_whole(d);
     if (d->indexes_by == (uint32_t)sqlite3_libversion_number() &&
         !renew_has_other_extensions(d))
         return;
@@ -171,6 +172,7 @@ void db_renew_indexes(struct db *d)
                     sqlite3_errmsg(sqlite));
     }
     indexes_fini(&in);
+    db_note_whole(d);
 }
 
 enum err db_renew_untold(struct db *d, struct why *why)

@@ -10,6 +10,7 @@
  *   extensions   8    db_options.extensions_id then; the same
  *   uploads      33   as in uploads.c, if there are any, and there is room; the same
  *   tables       512  as in tables.c, if they are known; then uploads are there in any case
+ *   delivered    9    as in delivered.c, behind tables, if anything is; older versions do not look here
  */
 #include "core/db/snapshot.h"
 
@@ -17,6 +18,7 @@
 #include <string.h>
 
 #include "core/base/bytes.h"
+#include "core/db/delivered.h"
 #include "core/db/internal.h"
 
 enum { STATE_VERSION = 1, STATE_HEAD = 10 };
@@ -59,6 +61,10 @@ static enum err snapshot_state_save(struct db *d, struct db_state *out, struct w
         tables_encode(&d->tables, p);
         p += TABLES_BYTES;
     }
+    if (d->tables.known && delivered_of(d)) {
+        delivered_encode(p, delivered_of(d));
+        p += DELIVERED_BYTES;
+    }
     out->len = (uint32_t)(p - out->bytes);
     return ERR_OK;
 }
@@ -82,6 +88,7 @@ static enum err snapshot_state_take(struct db *d, const struct db_state *in,
     db_settings_clear(d);
     uploads_take(d, (const uint8_t[UPLOADS_BYTES]){0}, UPLOADS_BYTES);
     tables_take(&d->tables, NULL, 0);
+    atomic_store(&d->delivered, 0);
     d->rows_affected = 0;
     d->indexes_by = in->index == 0 ? (uint32_t)sqlite3_libversion_number() : 0;
     d->indexes_with = in->index == 0 ? d->extensions_id : DB_EXTENSIONS_UNTOLD;
@@ -108,6 +115,8 @@ static enum err snapshot_state_take(struct db *d, const struct db_state *in,
     if (end - p > 20 + UPLOADS_BYTES)
         tables_take(&d->tables, p + 20 + UPLOADS_BYTES,
                     (size_t)(end - p - 20 - UPLOADS_BYTES));
+    if (end - p >= 20 + UPLOADS_BYTES + TABLES_BYTES + DELIVERED_BYTES)
+        delivered_take(d, p + 20 + UPLOADS_BYTES + TABLES_BYTES, DELIVERED_BYTES);
     return ERR_OK;
 }
 
@@ -166,6 +175,7 @@ enum err db_reader_pin(struct db_reader *r, struct why *why)
     do {
         before = now;
         db_reader_unpin(r);
+        r->before = atomic_load(&r->db->whole_before);
         int rc = dbconn_exec(r->conn, "BEGIN; SELECT 1 FROM sqlite_schema LIMIT 1;");
         if (rc != SQLITE_OK) return dbconn_why(r->conn, rc, why, "snapshot");
         e = wal_index_look(r->conn->sqlite, &now, why);
@@ -173,6 +183,7 @@ enum err db_reader_pin(struct db_reader *r, struct why *why)
     } while (!snapshot_same_state(&before, &now) && --tries > 0);
     if (tries == 0)
         return why_set(why, ERR_BUSY, "the database changes all the time, try again");
+    if (r->before != atomic_load(&r->db->whole_before)) r->before = 0;
     e = wal_index_image_of(&r->image, &now, why);
     r->pinned = !e;
     return e;

@@ -68,6 +68,8 @@ struct db_conn {
 int dbconn_exec(struct db_conn *c, const char *sql);
 /* First column of the first row as integer; -1 on an error. */
 int64_t dbconn_int(struct db_conn *c, const char *sql);
+/* The first n values of the present row, into c->values; NULL when out of memory. */
+const struct db_value *dbconn_row(struct db_conn *c, sqlite3_stmt *s, size_t n);
 /* Are foreign keys enforced now? */
 bool dbconn_enforces_keys(const struct db_conn *c);
 /* Has the open transaction broken some that are deferred? */

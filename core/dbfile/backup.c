@@ -12,6 +12,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "core/base/io.h"
@@ -68,6 +69,23 @@ static enum err backup_put_pages(void *arg, uint32_t first, uint32_t n, const vo
     return e;
 }
 
+static enum err backup_pin(struct db_reader *r, struct why *why)
+{
+    enum { TRIES = 10000 }; /* of a millisecond */
+    enum err e = db_reader_pin(r, why);
+
+    for (int i = 0; !e && r->place && !r->before; i++) {
+        db_reader_unpin(r);
+        if (i == TRIES || allowance_over(&r->allowance))
+            return why_set(why, ERR_BUSY,
+                           "a long write is half done; try again when it has ended");
+        (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+        e = db_reader_pin(r, why);
+    }
+    if (!e && r->place) *r->place = r->before - 1;
+    return e;
+}
+
 /* As they are in the main file and the WAL: several times as fast as SQLite's backup API,
  * which takes them one by one through two caches. */
 static enum err backup_copy_pages(struct db_reader *r, const char *path, uint8_t version,
@@ -78,7 +96,7 @@ static enum err backup_copy_pages(struct db_reader *r, const char *path, uint8_t
     enum err e = ops->open(io_real(), &c.file, path, IO_CREATE, why);
 
     if (e) return e;
-    e = db_reader_pin(r, why);
+    e = backup_pin(r, why);
     if (!e) e = db_reader_pages(r, backup_put_pages, &c, why);
     db_reader_unpin(r);
     ops->close(c.file);
@@ -139,13 +157,15 @@ static enum err backup_vacuum_to(struct db_conn *c, const char *path, struct why
     return e;
 }
 
+/* rows_of: the index for DB_BACKUP_ROWS; NULL for SQL text. */
 static enum err backup_dump_to(struct db_conn *c, const char *const *tables,
-                               const char *path, struct why *why)
+                               const uint64_t *rows_of, const char *path, struct why *why)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0) return why_errno(why, "backup: open %s", path);
     c->internal = true;
-    enum err e = dbfile_dump(c, tables, fd, why);
+    enum err e = rows_of ? dbfile_rows(c, tables, *rows_of, fd, why)
+                         : dbfile_dump(c, tables, fd, why);
     if (close(fd) != 0 && !e) e = why_errno(why, "backup: close %s", path);
     return e;
 }
@@ -162,8 +182,10 @@ static enum err backup_from(const char *copy, struct db_reader *r,
     if (!e) e = db_conn_open_copy(&c, r->db, copy, vfs, why);
     if (!e) {
         dbfile_watch(c->sqlite, &r->allowance);
-        e = format == DB_BACKUP_SQL ? backup_dump_to(c, tables, path, why)
-                                    : backup_vacuum_to(c, path, why);
+        e = format == DB_BACKUP_VACUUM
+                ? backup_vacuum_to(c, path, why)
+                : backup_dump_to(c, tables, format == DB_BACKUP_ROWS ? r->place : NULL,
+                                 path, why);
     }
     r->allowance.sqlite = r->conn->sqlite;
     db_conn_close(c);
@@ -202,7 +224,7 @@ static enum err backup_with_room(struct db_reader *r, enum db_backup_format form
     uint64_t size = (uint64_t)dbconn_int(r->conn, "PRAGMA page_count") *
                     (uint64_t)dbconn_int(r->conn, "PRAGMA page_size");
     r->conn->internal = false;
-    if (format == DB_BACKUP_VACUUM || format == DB_BACKUP_SQL) size *= 2;
+    if (format != DB_BACKUP_WAL && format != DB_BACKUP_DELETE) size *= 2;
     enum err e =
         io_ask_room(d->scratch_dir, atomic_fetch_add(&d->backing_up, size) + size, why);
     if (!e) e = backup(r, format, tables, path, why);
@@ -215,6 +237,11 @@ void backup_tell(struct db_reader *r,
 {
     r->on_copied = r->db->path ? NULL : on_copied;
     r->on_copied_arg = arg;
+}
+
+void backup_place(struct db_reader *r, uint64_t *index)
+{
+    r->place = index;
 }
 
 void backup_heed(struct db_reader *r, const atomic_bool *cancelled)

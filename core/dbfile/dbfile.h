@@ -26,17 +26,21 @@ enum db_backup_format {
     DB_BACKUP_WAL,
     DB_BACKUP_DELETE,
     DB_BACKUP_VACUUM,
-    DB_BACKUP_SQL
+    DB_BACKUP_SQL,
+    DB_BACKUP_ROWS /* as records of the feed (rows.c); it has to be placed */
 };
 
 /* Write a consistent copy into the file at path (empty, for reading and writing).  The two
  * bytes at 18 are 2,2 for WAL, 1,1 else.  tables (NULL-terminated, may be NULL) limits SQL
- * text.  ERR_NO_SPACE: before the disk is so full that the node could write no more. */
+ * text and rows.  ERR_NO_SPACE: before the disk is so full that the node could write no more. */
 MUST_USE enum err dbfile_backup(struct db_reader *r, enum db_backup_format format,
                                 const char *const *tables, const char *path,
                                 struct why *why);
 /* The next backups of r end once this is set, with an error; NULL: they don't.  Borrowed. */
 void backup_heed(struct db_reader *r, const atomic_bool *cancelled);
+/* They are of the state exactly behind some entry, whose index is put there; ERR_BUSY if one entry
+ * goes on committing for long.  NULL: any committed state will do.  Borrowed. */
+void backup_place(struct db_reader *r, uint64_t *index);
 /* While they are written, tell how many bytes of how many can be read from the file, if
  * that will hardly fail any more: not of a database on disk, which may be damaged, nor of
  * one that is vacuumed or becomes text.  NULL: don't. */

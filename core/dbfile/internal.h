@@ -7,6 +7,12 @@
 #include "core/db/internal.h"
 #include "core/dbfile/dbfile.h"
 
+/* --- rows.c ----------------------------------------------------------------------- */
+
+/* Of a connection to a copy that nobody writes, into fd; each record has that index. */
+enum err dbfile_rows(struct db_conn *c, const char *const *tables, uint64_t index, int fd,
+                     struct why *why);
+
 /* --- dump.c ----------------------------------------------------------------------- */
 
 /* Everything as SQL text into fd, in one read transaction; c is in none. */

@@ -703,6 +703,8 @@ enum err dbfile_apply_replace(struct db *d, const struct db_context *ctx,
                     cause.code ? cause.text
                     : from     ? sqlite3_errmsg(from)
                                : sqlite3_errstr(rc));
+    if (!e) e = db_commit(d, why);
+    tap_replace(d->tap, ctx);
     if (!e) e = load_replace_content(d, ctx, from, &pages, &cause, why);
     if (l.fd >= 0) close(l.fd);
     vfs_image_close(from, vfs);

@@ -112,6 +112,15 @@ uint64_t space_segment_bytes(const char *dir)
     return bytes < SEGMENT_BYTES_LEAST ? SEGMENT_BYTES_LEAST : bytes;
 }
 
+uint64_t space_for_changes(const char *dir)
+{
+    struct statvfs st;
+
+    return statvfs(dir, &st) == 0 && st.f_blocks > 0
+               ? (uint64_t)st.f_blocks * st.f_frsize / 4
+               : UINT64_MAX;
+}
+
 bool space_is_low(bool was_low, uint64_t free_bytes, uint64_t all_bytes)
 {
     return space_is_below(was_low, free_bytes, space_low_bytes(all_bytes));

@@ -62,6 +62,8 @@ void space_init(struct space *s, const char *dir, const char *db_path);
 /* How large segments of the log may be there: several must fit into what counts as low.
  */
 uint64_t space_segment_bytes(const char *dir);
+/* The most that the feed may take there: a quarter of the disk. */
+uint64_t space_for_changes(const char *dir);
 
 /* Too little?  *changed: since the last call it has become so, or ended. */
 bool space_low(struct space *s, uint64_t now_ms, bool *changed);

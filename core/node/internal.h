@@ -54,6 +54,7 @@ struct node {
     struct wal *wal; /* owned; wal thread, or the node thread while that one is idle */
     struct db *db;   /* owned; apply thread */
     struct applier *applier; /* owned; apply thread */
+    struct feed *feed;       /* owned; any thread reads it */
     struct skips skips;      /* entries that are not applied here */
     struct blame *blame;     /* owned; NULL: its file cannot be written */
     struct readers *readers; /* owned; any thread submits */

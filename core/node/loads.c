@@ -95,7 +95,9 @@ static void loads_make_backup(struct node *n, struct request_backup *c,
     loads_scratch_path(n, path, sizeof path, "backup");
     backup_heed(r, &c->base.cancelled);
     backup_tell(r, c->on_copied ? loads_on_copied : NULL, &copying);
+    backup_place(r, c->placed ? &c->base.raft_index : NULL);
     e = dbfile_backup(r, c->format, c->tables, path, &c->base.why);
+    backup_place(r, NULL);
     backup_tell(r, NULL, NULL);
     backup_heed(r, NULL);
     if (!e && c->fd < 0) {

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "core/apply/blame.h"
 #include "core/base/clock.h"
@@ -13,6 +14,7 @@
 #include "core/base/process.h"
 #include "core/base/text.h"
 #include "core/copy/snapshots.h"
+#include "core/feed/feed.h"
 #include "core/heal/heal.h"
 #include "core/heal/scrub.h"
 #include "core/net/server.h"
@@ -25,6 +27,7 @@
 #include "core/start/keyring.h"
 #include "core/start/restart.h"
 #include "core/start/settings.h"
+#include "core/tap/tap.h"
 #include "core/transport/peers.h"
 #include "core/transaction/transactions.h"
 
@@ -225,6 +228,21 @@ static enum err node_open_database(struct node *n, const struct snapshot_meta *m
     return ERR_OK;
 }
 
+static enum err node_open_feed(struct node *n, struct why *why)
+{
+    const uint64_t most = tap_is_possible() ? space_for_changes(n->o.data_dir) : 0;
+    char dir[4096];
+    struct feed_options o = {.io = n->o.io,
+                             .logger = n->o.logger,
+                             .dir = dir,
+                             .bytes = MIN(n->o.changes_bytes, most / 8),
+                             .owed_bytes = MIN(n->o.owed_bytes, most)};
+
+    snprintf(dir, sizeof dir, "%.4000s/changes", n->o.data_dir);
+    enum err e = feed_open(&n->feed, &o, why);
+    return e ? e : applier_feed(n->applier, n->feed, why);
+}
+
 static enum err node_new_heal(struct node *n, struct why *why)
 {
     struct heal_options o = {.id = n->o.id,
@@ -251,6 +269,7 @@ static enum err node_new_snapshots(struct node *n, uint64_t last_changed, struct
                                   .wal = n->wal,
                                   .db = n->db,
                                   .applier = n->applier,
+                                  .feed = n->feed,
                                   .member = n->member,
                                   .room = &n->room,
                                   .heal = n->heal,
@@ -392,6 +411,7 @@ static enum err node_open_once(struct node **out, const struct node_options *o,
     raft_restore_withheld(n->raft, since);
     node_open_blame(n);
     e = node_open_database(n, &found.snapshot, why);
+    if (!e) e = node_open_feed(n, why);
     if (!e && found.snapshot.index == 0)
         atomic_store(&n->unfilled_to, raft_commit(n->raft) ? raft_commit(n->raft)
                                                            : raft_last_index(n->raft));
@@ -564,6 +584,7 @@ void node_free(struct node *n)
     applier_free(n->applier);
     transactions_free(n->tx.all);
     db_close(n->db);
+    feed_close(n->feed);
     blame_close(n->blame);
     wal_close(n->wal);
     loop_free(n->loop);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "core/copy/snapshots.h"
+#include "core/db/delivered.h"
 #include "core/db/uploads.h"
 #include "core/node/parts.h"
 
@@ -68,11 +69,16 @@ enum err past_confirm(struct node *n, const struct past_mark *m)
     return loop_call(n->loop, &l.mail) ? l.result : ERR_NOT_LEADER;
 }
 
-/* --- full backups ------------------------------------------------------------------- */
+/* --- what is elsewhere -------------------------------------------------------------- */
 
 void past_uploads(const struct node *n, struct uploads *out)
 {
     uploads_of(n->db, out);
+}
+
+uint64_t past_delivered(const struct node *n)
+{
+    return delivered_of(n->db);
 }
 
 static void past_on_told(struct request *q, void *node)
@@ -81,7 +87,7 @@ static void past_on_told(struct request *q, void *node)
     q->settled(q);
 }
 
-static void past_deliver_uploads(struct mail *m, void *node)
+static void past_deliver_told(struct mail *m, void *node)
 {
     struct node *n = node;
 
@@ -89,11 +95,11 @@ static void past_deliver_uploads(struct mail *m, void *node)
                          TELL_WAIT_MS, node_now_ms(n));
 }
 
-void past_tell_uploads(struct node *n, struct request *q)
+void past_tell(struct node *n, struct request *q)
 {
     q->owner = n;
     q->resume = past_on_told;
-    if (!node_post(n, &q->mail, past_deliver_uploads))
+    if (!node_post(n, &q->mail, past_deliver_told))
         request_fail(q, ERR_NOT_OPEN, "store not open");
 }
 
@@ -183,6 +189,17 @@ uint64_t past_log_bytes(const struct node *n)
 
     wal_stats(n->wal, &log);
     return log.written_bytes;
+}
+
+bool past_is_beyond(const struct node *n, uint64_t index)
+{
+    return atomic_load(&n->is_leader) && node_now_ms(n) < atomic_load(&n->lease_end_ms) &&
+           index > atomic_load(&n->last_index) && index > applier_index(n->applier);
+}
+
+struct feed *past_feed(struct node *n)
+{
+    return n->feed;
 }
 
 struct snapshot_store *past_snapshots(struct node *n)

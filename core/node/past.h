@@ -14,6 +14,7 @@
 
 #include "core/base/err.h"
 
+struct feed;
 struct net_settings;
 struct node;
 struct node_options;
@@ -56,9 +57,14 @@ uint64_t past_hash_at(const struct node *n, uint64_t index);
 
 /* The full backups that were made on the way here. */
 void past_uploads(const struct node *n, struct uploads *out);
-/* Tell all nodes of others.  q: a request_query, with uploads_encode()'s bytes in write.request
- * and no other input.  It ends as a strong read does. */
-void past_tell_uploads(struct node *n, struct request *q);
+/* And how far its changes were delivered. */
+uint64_t past_delivered(const struct node *n);
+/* Tell all nodes more of one of the two.  q: a request_query, with the bytes of uploads_encode() or
+ * delivered_encode() in write.request, and no other input.  It ends as a strong read does. */
+void past_tell(struct node *n, struct request *q);
+
+/* Any thread: does this node lead for certain, and its log end before that entry? */
+bool past_is_beyond(const struct node *n, uint64_t index);
 
 /* From now on snapshots leave as much of the log as there is room for. */
 void past_keep_log(struct node *n);
@@ -66,6 +72,7 @@ void past_keep_log(struct node *n);
 uint64_t past_log_bytes(const struct node *n);
 
 /* These never change while it is open. */
+struct feed *past_feed(struct node *n);
 struct snapshot_store *past_snapshots(struct node *n);
 const struct net_settings *past_settings(const struct node *n);
 const struct node_options *past_options(const struct node *n);

@@ -207,6 +207,7 @@ enum err forward_backup(struct forward *f, struct net_request_options *o, struct
     case DB_BACKUP_DELETE: m.format = RQLITE__BACKUP_REQUEST__FORMAT__DELETE; break;
     case DB_BACKUP_VACUUM: m.format = RQLITE__BACKUP_REQUEST__FORMAT__VACUUM; break;
     case DB_BACKUP_SQL: m.format = RQLITE__BACKUP_REQUEST__FORMAT__SQL; break;
+    case DB_BACKUP_ROWS: return why_set(why, ERR_INVALID, "each node gives its own rows");
     }
     router_tick(f->router); /* for the time-out */
     m.tables = (char **)c->tables;

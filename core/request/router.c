@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/base/rand.h"
+#include "core/node/past.h"
 #include "core/request/internal.h"
 #include "core/request/next.h"
 #include "core/request/permit.h"
@@ -163,6 +164,16 @@ bool router_has_leader(struct router *router, struct why *why)
     (void)why_set(why, ERR_NO_LEADER, "leader not found");
     if (open) node_explain_no_leader(router->node, why);
     return false;
+}
+
+struct feed *router_feed(struct router *router)
+{
+    return atomic_load(&router->open) ? past_feed(router->node) : NULL;
+}
+
+bool router_is_beyond(struct router *router, uint64_t index)
+{
+    return atomic_load(&router->open) && past_is_beyond(router->node, index);
 }
 
 /* --- opening and closing ---------------------------------------------------------- */

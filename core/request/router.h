@@ -18,6 +18,7 @@
 
 struct auth;
 struct clock;
+struct feed;
 struct router; /* opaque */
 struct logger;
 struct membership;
@@ -93,5 +94,11 @@ void router_submit(struct router *router, struct request *q);
 /* Is a leader known right now (queued writes ask before they are taken)?  If not, why says
  * so.  Does not block. */
 bool router_has_leader(struct router *router, struct why *why);
+
+/* What this node has applied, for who follows it; NULL until router_start().  It lives as long as
+ * the node. */
+struct feed *router_feed(struct router *router);
+/* Is it certain that the log has no entry of that index yet?  Only a leader can tell. */
+bool router_is_beyond(struct router *router, uint64_t index);
 
 #endif

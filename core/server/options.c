@@ -145,6 +145,7 @@ TIME("write-queue-timeout", write_queue_timeout_ns, "50ms", WORKS, "Age of the o
 BOOL("write-queue-tx", write_queue_tx, "", WORKS, "Run each batch in a transaction"),
 
 HEADING("Change data capture, backups, metrics"),
+UINT("changes-max-size", changes_max_size, "67108864", WORKS, "Bytes of the latest changes that are kept on disk for /db/changes, but no more than a 32nd of the disk. 0 keeps none, and turns that endpoint off"),
 TEXT("cdc-config", cdc_config, "", LATER, "Change data capture: URL, 'stdout', or the path of a configuration file. If not set, not enabled"),
 TEXT("auto-backup", auto_backup, "", WORKS, "Path to automatic backup configuration file. If not set, not enabled"),
 TEXT("auto-restore", auto_restore, "", WORKS, "Path to automatic restore configuration file. If not set, not enabled"),

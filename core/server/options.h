@@ -85,6 +85,7 @@ struct options {
     bool write_queue_tx;
 
     /* change data capture, backups, metrics */
+    uint64_t changes_max_size;
     const char *cdc_config, *auto_backup, *auto_restore;
     const char *otlp_endpoint, *otlp_ca_cert, *otlp_cert, *otlp_key;
     int64_t otlp_interval_ns;

@@ -220,6 +220,14 @@ void weight_search(uint32_t tree, uint32_t page, uint32_t pages)
     weight_add_steps(STEPS_PER_SEARCH);
 }
 
+struct db_weight *weight_swap(struct db_weight *w)
+{
+    struct db_weight *was = here;
+
+    here = w;
+    return was;
+}
+
 bool weight_pause(bool on)
 {
     bool was = here && here->paused;

@@ -80,6 +80,8 @@ void weight_begin_plan(struct db_weight *w);
 /* It is refused with so many steps, too, if they are fewer than any other may have. */
 void weight_plan_most(struct db_weight *w, uint64_t steps);
 void weight_end(void);
+/* The thread counts into w from here on; NULL: nowhere.  Returns where it did. */
+struct db_weight *weight_swap(struct db_weight *w);
 /* A statement that runs has another one prepared, or a schema rewritten: that counts like
  * preparing it.  False: it does already, or nobody counts.  Ended by weight_outer(). */
 struct db_inner_plan {

@@ -16,7 +16,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/map.h"
-#include "core/db/private.h"
+#include "core/transaction/private.h"
 #include "core/sql/program.h"
 
 enum { IDS_CROWDED = 64 };

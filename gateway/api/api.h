@@ -27,6 +27,8 @@
 #define API_TEXT "text/plain; charset=utf-8"
 #define API_PROM "text/plain; version=0.0.4; charset=utf-8"
 #define API_TX   "Rqlite-Tx" /* the header that does what ?tx does */
+#define API_INDEX                                                                        \
+    "X-Rqlite-Index" /* the entry behind which a backup is, or a stream begins */
 
 struct api_call {
     struct http_exchange *x;
@@ -102,6 +104,9 @@ bool api_disallowed(struct http_exchange *x, const struct params *p,
                     const struct api_endpoint *endpoint,
                     const struct json_statements *statements);
 
+/* backup.c.  "a, b,," -> {"a", "b", NULL}; NULL for all tables.  False when out of memory. */
+bool api_split_tables(struct http_exchange *x, const char *list, const char *const **out);
+
 /* What the parameters of a write say of how it is run. */
 void api_execute_options(Rqlite__ExecuteRequest *message, const struct params *p);
 
@@ -147,6 +152,6 @@ typedef void api_handler(struct http_exchange *x, const struct params *p);
 api_handler api_execute, api_query, api_request, api_sql, api_load, api_backup, api_boot,
     api_nodes, api_leader, api_ready, api_remove, api_snapshot, api_reap, api_status,
     api_vars, api_pprof, api_prom, api_licenses, api_root, api_console, api_join,
-    api_notify;
+    api_notify, api_changes;
 
 #endif

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* GET /db/backup [http-api#backup]. */
 #include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
@@ -63,8 +65,13 @@ static void backup_end(struct api_call *a)
 static void backup_answer(struct api_call *a)
 {
     struct request_backup *c = &a->c.backup;
-    const struct http_response r = {.status = 200, .content_type = a->endpoint->type};
+    char index[24];
+    const struct http_response r = {.status = 200,
+                                    .content_type = a->endpoint->type,
+                                    .headers = {{API_INDEX, index}},
+                                    .n_headers = c->placed};
 
+    snprintf(index, sizeof index, "%" PRIu64, c->base.raft_index);
     if (!c->base.why.code && !a->stream && backup_leaves_room(a, c->size, &c->base.why))
         close(c->fd);
     if (!c->base.why.code)
@@ -97,9 +104,7 @@ static const char *backup_take_name(const char *s, char *to)
     return s;
 }
 
-/* "a, b,," -> {"a", "b", NULL}; NULL for all tables.  False when out of memory. */
-static bool backup_split_tables(struct http_exchange *x, const char *list,
-                                const char *const **out)
+bool api_split_tables(struct http_exchange *x, const char *list, const char *const **out)
 {
     size_t n = 0, most = 1;
     char *name = arena_strdup(&x->arena, list);
@@ -134,7 +139,7 @@ void api_backup(struct http_exchange *x, const struct params *p)
         http_respond_text(x, 500, "invalid backup format");
         return;
     }
-    if (sql && !backup_split_tables(x, params_text(p, PARAM_tables).s, &tables)) {
+    if (sql && !api_split_tables(x, params_text(p, PARAM_tables).s, &tables)) {
         http_respond_no_memory(x);
         return;
     }
@@ -150,6 +155,9 @@ void api_backup(struct http_exchange *x, const struct params *p)
                                   : DB_BACKUP_WAL;
     a->c.backup.tables = tables;
     a->c.backup.fd = -1;
-    if (!params_has(p, PARAM_compress)) a->c.backup.on_copied = backup_on_copied;
+    a->c.backup.placed = params_has(p, PARAM_raft_index);
+    a->c.base.no_leader |= a->c.backup.placed;
+    if (!params_has(p, PARAM_compress) && !a->c.backup.placed)
+        a->c.backup.on_copied = backup_on_copied;
     api_submit(a, REQUEST_BACKUP);
 }

@@ -759,7 +759,7 @@ void queue_status(struct gateway *g, struct doc *into)
 
 /* --- life --- */
 
-enum err gateway_queue_start(struct gateway *g, struct why *why)
+enum err queue_start(struct gateway *g, struct why *why)
 {
     struct queue *q = calloc(1, sizeof *q);
     struct gateway_options *o = &g->options;
@@ -782,7 +782,7 @@ enum err gateway_queue_start(struct gateway *g, struct why *why)
     return e ? why_set(why, e, "make the timers of the write queue") : ERR_OK;
 }
 
-void gateway_queue_stop(struct gateway *g)
+void queue_stop(struct gateway *g)
 {
     struct queue *q = g->queue;
 
@@ -802,7 +802,7 @@ static void queue_free_entries(struct list *entries)
         queue_entry_free(LIST_ITEM(link, struct entry, link));
 }
 
-void gateway_queue_free(struct gateway *g)
+void queue_free(struct gateway *g)
 {
     struct queue *q = g->queue;
 

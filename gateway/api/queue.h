@@ -15,8 +15,6 @@
  *
  * When -write-queue-capacity requests wait, further ones get their answer only when there
  * is room.
- *
- * gateway_queue_start(), _stop() and _free() of app.h are here, too.
  */
 #ifndef GATEWAY_API_QUEUE_H
 #define GATEWAY_API_QUEUE_H
@@ -31,5 +29,10 @@ void queue_request(struct http_exchange *x, const struct params *p);
 
 /* The object http.queue of /status. */
 void queue_status(struct gateway *g, struct doc *into);
+
+/* As gateway_app_start() and the two behind it. */
+MUST_USE enum err queue_start(struct gateway *g, struct why *why);
+void queue_stop(struct gateway *g);
+void queue_free(struct gateway *g);
 
 #endif

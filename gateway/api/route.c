@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "core/base/list.h"
+#include "gateway/api/events.h"
+#include "gateway/api/queue.h"
 #include "gateway/http/app.h"
 #include "gateway/http/observe.h"
 #include "gateway/http/origin.h"
@@ -23,6 +25,8 @@ static const struct route routes[] = {
      HTTP_BODY_FILE,   NULL,     METRIC_http_loads, api_load},
     {"/db/sql",        ROUTE_PREFIX, ROUTE_GET | ROUTE_POST, AUTH_QUERY, false,
      HTTP_BODY_MEMORY, API_JSON, METRIC_http_sql_analyze, api_sql},
+    {"/db/changes",    ROUTE_EXACT,  ROUTE_GET,              AUTH_QUERY, false,
+     HTTP_BODY_NONE,   NULL,     ROUTE_NO_METRIC, api_changes},
     {"/boot",          ROUTE_EXACT,  ROUTE_POST,             AUTH_LOAD, false,
      HTTP_BODY_FILE,   NULL,     METRIC_http_boot, api_boot},
     {"/snapshot",      ROUTE_EXACT,  ROUTE_POST,             AUTH_SNAPSHOT, false,
@@ -298,4 +302,25 @@ bool gateway_admit(struct http_exchange *x, struct http_body_rule *rule)
     auth_then(x, route_wanted(r), route_admit, a);
     a->now = false;
     return x->known;
+}
+
+/* --- life -------------------------------------------------------------------------- */
+
+enum err gateway_app_start(struct gateway *g, struct why *why)
+{
+    enum err e = queue_start(g, why);
+
+    return e ? e : events_start(g, why);
+}
+
+void gateway_app_stop(struct gateway *g)
+{
+    queue_stop(g);
+    events_stop(g);
+}
+
+void gateway_app_free(struct gateway *g)
+{
+    events_free(g);
+    queue_free(g);
 }

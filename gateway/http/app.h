@@ -24,12 +24,12 @@ void gateway_dispatch(struct http_exchange *x);
  * http_admitted() will be called, unless x is gone by then. */
 bool gateway_admit(struct http_exchange *x, struct http_body_rule *rule);
 
-/* The write queue.  start: the threads exist but do not run yet, so timers and mail may be
+/* What handlers keep between requests.  start: the threads exist but do not run yet, so timers and mail may be
  * set up for any.  stop: on thread 0, while all threads still run: whatever waits for a later
  * time starts now, and so does what still comes; must not block.  free: no thread runs
  * any more; also after a failed start. */
-MUST_USE enum err gateway_queue_start(struct gateway *g, struct why *why);
-void gateway_queue_stop(struct gateway *g);
-void gateway_queue_free(struct gateway *g);
+MUST_USE enum err gateway_app_start(struct gateway *g, struct why *why);
+void gateway_app_stop(struct gateway *g);
+void gateway_app_free(struct gateway *g);
 
 #endif

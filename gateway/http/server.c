@@ -532,7 +532,7 @@ static void server_obey(struct mail *m, void *taker)
     if (n->order == ORDER_DRAIN) {
         if (t->index == 0) {
             server_listener_close(t->gateway->listener);
-            gateway_queue_stop(t->gateway);
+            gateway_app_stop(t->gateway);
         }
         http_conn_set_drain(t->conns);
         auth_hurry(t);
@@ -740,7 +740,7 @@ void server_source_leave(struct source *s)
 static void server_destroy(struct gateway *g, bool queue)
 {
     aside_end(g->aside);
-    if (queue) gateway_queue_free(g);
+    if (queue) gateway_app_free(g);
     server_listener_close(g->listener);
     free(g->listener);
     g->listener = NULL;
@@ -787,7 +787,7 @@ enum err gateway_start(struct gateway **out, const struct gateway_options *o,
         server_destroy(g, false);
         return e;
     }
-    e = gateway_queue_start(g, why);
+    e = gateway_app_start(g, why);
     if (!e) e = aside_start(&g->aside, why);
     for (unsigned i = 0; !e && i < g->n_threads; i++)
         e = server_thread_run(&g->threads[i], why);

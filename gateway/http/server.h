@@ -6,12 +6,12 @@
  * nothing here locks.  Work comes back to a thread as mail: a call's done() runs on any
  * thread and does no more than gateway_post(t, &c->mail) to the exchange's thread.
  *
- * Life: gateway_start() makes all threads, calls gateway_queue_start(), then lets the
- * threads run. gateway_stop() stops accepting, has gateway_queue_stop() called on thread 0,
+ * Life: gateway_start() makes all threads, calls gateway_app_start(), then lets the
+ * threads run. gateway_stop() stops accepting, has gateway_app_stop() called on thread 0,
  * waits until no request is in flight and nothing is held (at most its grace), then
  * closes every connection; the threads go on delivering mail, so calls that are still
  * under way may end in their own time.  gateway_free() waits for the last hold, ends the
- * threads and calls gateway_queue_free().
+ * threads and calls gateway_app_free().
  */
 #ifndef GATEWAY_HTTP_SERVER_H
 #define GATEWAY_HTTP_SERVER_H
@@ -28,11 +28,12 @@
 #include "gateway/http/gateway.h"
 #include "gateway/http/http.h"
 
-struct hconn_set;  /* gateway/http/conn.h: the connections of one thread */
-struct event_base; /* libevent's */
-struct queue;      /* gateway/api/queue.c */
-struct observe;    /* gateway/http/observe.h */
-struct listener;   /* gateway/http/server.c, both */
+struct hconn_set;   /* gateway/http/conn.h: the connections of one thread */
+struct event_base;  /* libevent's */
+struct queue;       /* gateway/api/queue.c */
+struct events_hubs; /* gateway/api/events.c */
+struct observe;     /* gateway/http/observe.h */
+struct listener;    /* gateway/http/server.c, both */
 struct worker;
 
 struct gateway_thread {
@@ -73,11 +74,12 @@ struct gateway {
     uint64_t started_ns;            /* wall clock */
     struct gateway_thread *threads; /* owned */
     unsigned n_threads;
-    struct queue *queue;       /* owned; of writes, see gateway_queue_start() */
-    struct listener *listener; /* owned */
-    struct asides *aside;      /* owned; see aside.h */
-    struct mailbox *answers;   /* owned; what threads tell the one that stops them */
-    atomic_size_t connections; /* of all threads */
+    struct queue *queue;        /* owned; of writes, see gateway_app_start() */
+    struct events_hubs *events; /* owned; of answers without an end, likewise */
+    struct listener *listener;  /* owned */
+    struct asides *aside;       /* owned; see aside.h */
+    struct mailbox *answers;    /* owned; what threads tell the one that stops them */
+    atomic_size_t connections;  /* of all threads */
     _Atomic uint64_t last_backup_ns; /* wall clock; 0 = none since the start */
     atomic_size_t requests;          /* exchanges whose handlers are limited (route.c) */
     struct budget budget;            /* of memory for clients */

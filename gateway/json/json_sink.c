@@ -245,19 +245,6 @@ static void sink_fail_result(struct json_sink *s, bool read_side, const char *te
     s->open = false;
 }
 
-/* The short form leaves the point out.  Infinity is a number too large for a double, as
- * in the dumps of the sqlite3 shell. */
-static void sink_write_exact_real(struct buf *out, double v)
-{
-    size_t start = out->len;
-
-    if (!json_put_real(out, v))
-        buf_append_str(out, v > 0 ? JSON_INFINITY : "-" JSON_INFINITY);
-    else if (!buf_error(out) && !memchr(out->data + start, '.', out->len - start) &&
-             !memchr(out->data + start, 'e', out->len - start))
-        buf_append_str(out, ".0");
-}
-
 /* JSON has no word for it.  A read may fail for that, but not a write that is done. */
 static void sink_write_infinite(struct json_sink *s, double v)
 {
@@ -291,7 +278,7 @@ static void sink_write_value(struct json_sink *s, const struct json_column *c,
         return;
     case DB_REAL:
         if (s->exact)
-            sink_write_exact_real(out, v->u.r);
+            json_put_exact_real(out, v->u.r);
         else if (!json_put_real(out, v->u.r))
             sink_write_infinite(s, v->u.r);
         return;

@@ -217,6 +217,19 @@ bool json_put_real(struct buf *out, double v)
     return n > 0;
 }
 
+/* The short form leaves the point out.  Infinity is a number too large for a double, as
+ * in the dumps of the sqlite3 shell. */
+void json_put_exact_real(struct buf *out, double v)
+{
+    size_t start = out->len;
+
+    if (!json_put_real(out, v))
+        buf_append_str(out, v > 0 ? JSON_INFINITY : "-" JSON_INFINITY);
+    else if (!buf_error(out) && !memchr(out->data + start, '.', out->len - start) &&
+             !memchr(out->data + start, 'e', out->len - start))
+        buf_append_str(out, ".0");
+}
+
 void json_put_seconds(struct buf *out, uint64_t ns)
 {
     (void)json_put_real(out,

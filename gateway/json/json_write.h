@@ -42,6 +42,7 @@ void json_put_cstring(struct buf *out, const char *text);
 void json_put_int(struct buf *out, int64_t v);
 void json_put_uint(struct buf *out, uint64_t v);
 bool json_put_real(struct buf *out, double v); /* false: infinite, nothing was written */
+void json_put_exact_real(struct buf *out, double v); /* never like an integer */
 void json_put_seconds(struct buf *out, uint64_t ns);
 void json_put_bool(struct buf *out, bool v);
 void json_put_base64(struct buf *out, const void *data, size_t n);

@@ -119,18 +119,18 @@ static void admit_all(void)
     http_conn_set_leave(thread.conns);
 }
 
-enum err gateway_queue_start(struct gateway *g, struct why *why)
+enum err gateway_app_start(struct gateway *g, struct why *why)
 {
     (void)g, (void)why;
     return ERR_OK;
 }
 
-void gateway_queue_stop(struct gateway *g)
+void gateway_app_stop(struct gateway *g)
 {
     (void)g;
 }
 
-void gateway_queue_free(struct gateway *g)
+void gateway_app_free(struct gateway *g)
 {
     (void)g;
 }

@@ -56,3 +56,5 @@
 #include "core/sql/sqlite/doclists.c"
 
 #include "core/sql/sqlite/program.c"
+
+#include "core/sql/sqlite/tapped.c"

@@ -199,18 +199,18 @@ static inline void rig_admit(struct hconn_set *s, bool yes)
     http_conn_set_leave(s);
 }
 
-enum err gateway_queue_start(struct gateway *g, struct why *why)
+enum err gateway_app_start(struct gateway *g, struct why *why)
 {
     (void)g, (void)why;
     return ERR_OK;
 }
 
-void gateway_queue_stop(struct gateway *g)
+void gateway_app_stop(struct gateway *g)
 {
     (void)g;
 }
 
-void gateway_queue_free(struct gateway *g)
+void gateway_app_free(struct gateway *g)
 {
     (void)g;
 }

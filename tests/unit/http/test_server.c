@@ -120,20 +120,20 @@ bool gateway_admit(struct http_exchange *x, struct http_body_rule *rule)
     return true;
 }
 
-enum err gateway_queue_start(struct gateway *g, struct why *why)
+enum err gateway_app_start(struct gateway *g, struct why *why)
 {
     if (strcmp(g->options.version, "fail") == 0)
         return why_set(why, ERR_INVALID, "as asked");
     return ERR_OK;
 }
 
-void gateway_queue_stop(struct gateway *g)
+void gateway_app_stop(struct gateway *g)
 {
     (void)g;
     atomic_fetch_add(&api_stops, 1);
 }
 
-void gateway_queue_free(struct gateway *g)
+void gateway_app_free(struct gateway *g)
 {
     (void)g;
     atomic_fetch_add(&api_frees, 1);

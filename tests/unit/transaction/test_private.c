@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "core/db/internal.h"
-#include "core/db/private.h"
+#include "core/transaction/private.h"
 
 enum { LEADER, BATCHES, ALONE, NODES, OPEN = 4, STEPS = 6, MAX_STEPS = 400000 };
 

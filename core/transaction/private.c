@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "core/db/private.h"
+#include "core/transaction/private.h"
 
 #include <stdlib.h>
 

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * events: an answer without an end, as server-sent events
+ * (https://html.spec.whatwg.org/multipage/server-sent-events.html).
+ *
+ * Its handler is given turns, in each of which it sends a little, and says when it wants the next.
+ * All that a thread has take turns with each other and with its requests [A8].  Here are the
+ * heartbeats, too, and the end: when the client leaves, the node stops, or has lost its cluster.
+ *
+ * Owner: the exchange's gateway thread.
+ */
+#ifndef GATEWAY_API_EVENTS_H
+#define GATEWAY_API_EVENTS_H
+
+#include "core/base/list.h"
+#include "core/base/mailbox.h"
+#include "gateway/http/http.h"
+
+#define EVENTS_TYPE "text/event-stream"
+
+struct events;
+struct gateway;
+
+struct events_ops {
+    /* The client has room for more. */
+    void (*turn)(struct events *e);
+    /* Whole lines for a heartbeat, besides its comment.  May be NULL. */
+    void (*beat)(struct events *e, struct buf *out);
+    /* The last call, and never from within another. */
+    void (*end)(struct events *e);
+};
+
+struct events { /* in the exchange's arena; events.c's but for x */
+    struct http_exchange *x;
+    const struct events_ops *ops;
+    struct http_stream *stream;
+    struct list link,
+        queued; /* in all of its thread; in those that wait for a turn, or for news */
+    struct mail last;
+    uint64_t index;
+    bool quiet;  /* nothing was sent since the last heartbeat */
+    bool within; /* an event has been sent in part */
+    bool ends, whole;
+};
+
+/* Is there room for one more?  False: x is answered. */
+bool events_admit(struct http_exchange *x);
+
+/* Answer x, with that index in a header, and give e its first turn.  In any case ops->end() follows. */
+void events_begin(struct events *e, struct http_exchange *x, const struct events_ops *ops,
+                  uint64_t index);
+
+/* The bytes move out of text; they may end within an event.  If it has an error, e ends. */
+void events_send(struct events *e, struct buf *text);
+
+/* Another turn: soon; or when the feed has more than that news. */
+void events_again(struct events *e);
+void events_await(struct events *e, uint64_t news);
+
+/* End it, with an event "error" that says why.  Within another event the connection is broken instead. */
+void events_fail(struct events *e, const char *why);
+
+/* As gateway_app_start() and the two behind it. */
+MUST_USE enum err events_start(struct gateway *g, struct why *why);
+void events_stop(struct gateway *g);
+void events_free(struct gateway *g);
+
+#endif
