@@ -59,8 +59,11 @@ void clocks_config(struct clocks *c, const struct raft_config *config, const cha
         const struct raft_member *m = &config->members[i];
         const struct clock_heard *h = clocks_find(c, m->id);
 
-        if (m->voter && h && strcmp(m->id, self) != 0) ahead[n++] = h->ahead_ns;
+        if (!m->voter || h == NULL || strcmp(m->id, self) == 0) continue;
+        ahead[n++] = h->ahead_ns;
+        c->only = 1 + (size_t)(h - c->heard);
     }
+    if (n != 1) c->only = 0;
     qsort(ahead, n, sizeof ahead[0], clocks_compare);
     c->lo_ns = n < 2 ? INT64_MIN : ahead[n / 2 - 1];
     c->hi_ns = n < 2 ? INT64_MAX : ahead[(n + 1) / 2];
@@ -80,7 +83,7 @@ void clocks_note(struct clocks *c, const struct raft_config *config, const char 
     if (h) h->shown_ns = wall_ns;
     if (h == NULL) {
         if (raft_config_find(config, id) == NULL) return;
-        if (c->n >= RAFT_MEMBERS_MAX) c->n = 0; /* members long gone */
+        if (c->n >= RAFT_MEMBERS_MAX) c->n = c->only = 0; /* members long gone */
         h = realloc(c->heard, (c->n + 1) * sizeof *h);
         if (h == NULL) return;
         c->heard = h;
@@ -107,6 +110,20 @@ uint64_t clocks_now(const struct clocks *c, uint64_t wall_ns, uint64_t now_ms,
     else if (c->hi_ns != INT64_MAX && own > c->hi_ns + NEAR_NS)
         *ahead_ns = own - c->hi_ns;
     return (uint64_t)(mono + own - *ahead_ns);
+}
+
+const char *clocks_dispute(const struct clocks *c, uint64_t wall_ns, uint64_t now_ms,
+                           int64_t *ahead_ns)
+{
+    const struct clock_heard *h = c->only ? &c->heard[c->only - 1] : NULL;
+    uint64_t by;
+
+    *ahead_ns = 0;
+    if (h == NULL) return NULL;
+    by = wall_ns - now_ms * (uint64_t)NS_PER_MS - (uint64_t)h->ahead_ns;
+    if (by <= HOLD_NS || -by <= HOLD_NS || by == -by) return NULL;
+    *ahead_ns = (int64_t)by;
+    return h->id;
 }
 
 static uint64_t clocks_pause_of(uint64_t ns)

@@ -5,7 +5,7 @@
  * Two halves.  A leader writes its own clock's time into its entries as long as that lies
  * between the clocks in the middle of all voters', which come with every Raft message;
  * else the nearest of these.  So one wrong clock of three changes nothing; of two nodes
- * nobody can tell which is wrong, and the leader's counts.
+ * nobody can tell which is wrong, and the leader's counts, and both say so.
  *
  * And whoever applies the entries follows their time by a rule that depends on them
  * alone: it may come back from a jump, and what ages by it does not age by the jump.
@@ -32,6 +32,7 @@ struct clocks {
     } * heard;             /* owned */
     size_t n;
     int64_t lo_ns, hi_ns; /* the clocks in the middle, ahead of our monotonic one */
+    size_t only; /* 1 + its place in heard, if no other voter's is known; else 0 */
 };
 
 void clocks_init(struct clocks *c);
@@ -49,6 +50,11 @@ void clocks_config(struct clocks *c, const struct raft_config *config, const cha
  * was wrong, 0 if it counts. */
 uint64_t clocks_now(const struct clocks *c, uint64_t wall_ns, uint64_t now_ms,
                     int64_t *ahead_ns);
+
+/* The voter whose clock is far from ours, while no third is known that could tell which is right;
+ * ours is *ahead_ns ahead of it.  NULL: there is none.  It lives until the next clocks_note(). */
+const char *clocks_dispute(const struct clocks *c, uint64_t wall_ns, uint64_t now_ms,
+                           int64_t *ahead_ns);
 
 /* --- the log's half --------------------------------------------------------------- */
 

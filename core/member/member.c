@@ -70,6 +70,10 @@ struct member {
     uint64_t raft_deadline_ms;
     struct clocks clocks;
     bool clock_wrong; /* ours, as the host was told */
+    struct {          /* of two clocks */
+        uint64_t look_ms;
+        bool seen, told; /* at the last look; to the host */
+    } dispute;
     bool stopped, failed, halted;
 };
 
@@ -797,12 +801,32 @@ static void member_step(struct member *m, const struct raft_event *ev)
     member_turn(m, ev, &fx);
 }
 
+/* It has to be seen twice: a message that was held up makes a clock look late. */
+static void member_compare_clocks(struct member *m, uint64_t now_ms)
+{
+    enum { LOOK_MS = 1000 };
+    const char *id;
+    int64_t ahead_ns;
+    bool seen;
+
+    if (now_ms < m->dispute.look_ms || m->ports->clock_disputed == NULL) return;
+    m->dispute.look_ms = now_ms + LOOK_MS;
+    id = clocks_dispute(&m->clocks, m->ports->wall_ns(m->host), now_ms, &ahead_ns);
+    seen = id != NULL;
+    if (seen == m->dispute.seen && seen != m->dispute.told) {
+        m->dispute.told = seen;
+        m->ports->clock_disputed(m->host, id, ahead_ns);
+    }
+    m->dispute.seen = seen;
+}
+
 void member_message(struct member *m, const struct raft_message *msg, uint64_t now_ms)
 {
     struct raft_event ev = {.type = RAFT_MESSAGE, .now_ms = now_ms, .u.message = msg};
 
     clocks_note(&m->clocks, raft_config(m->raft), raft_id(m->raft), msg->from,
                 msg->wall_ns, now_ms);
+    member_compare_clocks(m, now_ms);
     member_step(m, &ev);
 }
 

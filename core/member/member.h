@@ -39,6 +39,9 @@ struct member_ports {
     /* This leader's clock is so far from the others' that it does not count any more; 0:
      * it does again.  May be NULL. */
     void (*clock_wrong)(void *host, int64_t ahead_ns);
+    /* This node's clock is so far from that voter's, and no third is known; id NULL: that is
+     * over.  May be NULL. */
+    void (*clock_disputed)(void *host, const char *id, int64_t ahead_ns);
     /* raft_effects.forgotten: give raft another directory before this returns, or call
      * member_fail(). */
     void (*forgotten)(void *host);

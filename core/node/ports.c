@@ -131,6 +131,22 @@ static void node_port_clock_wrong(void *host, int64_t ahead_ns)
                 by, ahead_ns < 0 ? "behind" : "ahead of");
 }
 
+static void node_port_clock_disputed(void *host, const char *id, int64_t ahead_ns)
+{
+    struct node *n = host;
+    char by[TEXT_DURATION_MAX];
+
+    if (id == NULL) {
+        logger_info(n->o.logger, "store", "the clocks agree again, or a third decides");
+        return;
+    }
+    text_duration(by, ahead_ns < 0 ? -ahead_ns : ahead_ns);
+    logger_warn(n->o.logger, "store",
+                "the clock here is %s %s that of node %s, and no third is known here. "
+                "Of two, the leader's time is written; set right the one that is wrong",
+                by, ahead_ns < 0 ? "behind" : "ahead of", id);
+}
+
 static void node_port_room(void *host, struct db_context *c)
 {
     room_for_entry(&((struct node *)host)->room, c);
@@ -188,6 +204,7 @@ const struct member_ports node_member_ports = {
     .seal = node_port_seal,
     .wall_ns = node_port_wall_ns,
     .clock_wrong = node_port_clock_wrong,
+    .clock_disputed = node_port_clock_disputed,
     .random = node_port_random,
     .room = node_port_room,
     .rules = node_port_rules,

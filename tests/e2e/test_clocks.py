@@ -78,6 +78,17 @@ def test_a6_a_leader_with_a_wrong_clock_writes_the_time_of_the_others(cluster, c
     cluster.wait_same("SELECT * FROM t")
 
 
+def test_a6_two_clocks_that_disagree_are_both_told_of(cluster, clocks, brisk):
+    """The third voter is down, and has not been heard since the start."""
+    for node in cluster.nodes:
+        node.kill()
+    clocks[0].ahead(9 * YEAR)
+    for node, clock in zip(cluster.nodes[:2], clocks):
+        node.launch(env=clock.env())
+    cluster[1].wait_log("ahead of that of node 2, and no third is known")
+    cluster[2].wait_log("behind that of node 1, and no third is known")
+
+
 def test_a6_time_comes_back_and_keys_outlive_the_jump(library, directory, node):
     """A single node has no other clock to ask; but what it wrote under a wrong one does no harm afterwards."""
     clock = Clock(library, os.path.join(directory, "clock"))
