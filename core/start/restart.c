@@ -276,7 +276,7 @@ static enum err restart_miss_entries(struct restarted *out,
         if (!e) e = wal_open(&out->wal, wo, found, restart_replay_entry, out->raft, why);
         blob_unref(found->config);
         if (!e) e = restart_restore_duties(out, o, found, &newest, why);
-        restart_log_loss(o, cause.text, from);
+        if (e || found->lost_from) restart_log_loss(o, cause.text, from);
     }
     raft_config_fini(&newest);
     return e;

@@ -44,6 +44,7 @@ static void recover_damaged(struct recovered *r, uint64_t offset, uint64_t bytes
 {
     recover_note_damage(r, offset, what);
     r->end_unsure += bytes;
+    r->sure_term = 0;
     r->damage.one = one && !r->gap;
     if (!r->gap) r->damage.vote_lost = r->vote_lost;
     r->gap = r->vote_lost = true;
@@ -56,6 +57,12 @@ static void recover_met_end(struct recovered *r, uint64_t index, uint64_t term)
     if (term > 0) r->end_term = term;
     r->end_unsure = 0;
     r->damage.one = false;
+}
+
+static void recover_be_sure(struct recovered *r, uint64_t index, uint64_t term)
+{
+    r->sure_index = index;
+    r->sure_term = term;
 }
 
 /* Is the last entry that can be read the one of that index and term?  Then nothing before
@@ -112,7 +119,8 @@ static enum err recover_replay_entry(struct recovered *r, const struct record *r
             r->gap = false;
     }
     recover_met_end(r, rec->index, rec->term);
-    if (r->met) r->met(rec, r->arg);
+    if (r->met) r->met(rec, rec->index == r->sure_index + 1 ? r->sure_term : 0, r->arg);
+    recover_be_sure(r, rec->index, rec->term);
     if (r->gap && !recover_close_gap(r, rec->index, 0)) return ERR_OK;
     return index_add(&r->index, rec->term, r->seq, offset);
 }
@@ -130,6 +138,7 @@ static void recover_replay_truncation(struct recovered *r, const struct record *
     if (r->gap && r->damage.one && kept)
         r->gap = false; /* the bad record was taken back with the others */
     recover_met_end(r, rec->index - 1, rec->term);
+    recover_be_sure(r, rec->index - 1, rec->term);
     if (r->gap)
         (void)recover_close_gap(r, rec->index, rec->term);
     else
@@ -143,6 +152,7 @@ static void recover_replay_reset(struct recovered *r, const struct record *rec,
     char what[100];
 
     recover_met_end(r, rec->index, rec->term);
+    recover_be_sure(r, rec->index, rec->term);
     if (recover_close_gap(r, rec->index + 1, rec->term) || r->gap) return;
     snprintf(what, sizeof what,
              "the log goes on after a snapshot of entry %" PRIu64 ", which is missing",
@@ -399,6 +409,7 @@ static void recover_begin_segment(struct recovered *r, const struct segment_plac
     r->end = r->batch = SEGMENT_HEADER;
     r->junk = 0;
     r->closed = at->bad != NULL;
+    recover_be_sure(r, h->first - 1, at->bad || h->loose ? 0 : h->before_term);
     if (at->bad) { /* its name tells the most of it */
         r->damaged++;
         r->vote_lost = true;

@@ -31,8 +31,9 @@ struct recovered { /* the log as the segments scanned so far tell it */
     /* To be set after recovered_init(). */
     uint64_t held_to;        /* a snapshot holds the entries up to here */
     struct synced_to synced; /* so much was there once, at least */
-    /* Called for every entry that can be read, wherever it stands; may be NULL. */
-    void (*met)(const struct record *r, void *arg);
+    /* Called for every entry that can be read, wherever it stands; may be NULL.
+     * before_term: of the entry before it; 0 if that is not known, as behind damage. */
+    void (*met)(const struct record *r, uint64_t before_term, void *arg);
     void *arg;
 
     struct log_index index;
@@ -60,6 +61,8 @@ struct recovered { /* the log as the segments scanned so far tell it */
     /* Where the log ended, as far as that can be told, whatever is missing in it. */
     uint64_t end_index, end_term;
     uint64_t end_unsure; /* damaged bytes since, which may have held entries */
+    /* The same for certain, with no damage since; else term 0. */
+    uint64_t sure_index, sure_term;
 };
 
 void recovered_init(struct recovered *r);

@@ -15,6 +15,7 @@
 #include "core/base/metrics.h"
 #include "core/wal/index.h"
 #include "core/wal/members.h"
+#include "core/wal/pile.h"
 #include "core/wal/prepare.h"
 #include "core/wal/recover.h"
 #include "core/wal/segment.h"
@@ -68,6 +69,8 @@ struct wal {
     bool vote_new;                  /* and not yet kept beside the log */
     uint64_t owed_index, owed_term; /* as in wal_found; each segment's header has it */
     bool given_up; /* what the files hold is not used, but not yet void either */
+    bool has_pile, has_new_pile; /* their files were there at the opening */
+    bool pile_refused;
 
     struct kept *kept; /* owned; oldest first, the active one last */
     size_t n_kept, cap_kept;
@@ -777,6 +780,8 @@ static void wal_on_name(const char *name, void *arg)
     struct kept k = {0};
 
     if (strcmp(name, PREPARE_NAME) == 0) l->leftover = true;
+    if (strcmp(name, PILE_NAME) == 0) l->w->has_pile = true;
+    if (strcmp(name, PILE_NAME_NEW) == 0) l->w->has_new_pile = true;
     if (!segment_name_parse(name, &k.first, &k.seq)) return;
     if (!l->e) l->e = wal_kept_add(l->w, &k, NULL);
 }
@@ -1085,6 +1090,88 @@ static enum err wal_settle_loss(struct wal *w, const struct wal_options *o,
     return e;
 }
 
+/* --- what has been pieced together ------------------------------------------------ */
+
+void wal_wants_pieces(const struct wal *w, uint64_t *index, uint64_t *term)
+{
+    bool wants = !w->pile_refused && w->owed_index > w->index.last &&
+                 w->owed_term >= index_term(&w->index, w->index.last) &&
+                 w->owed_term <= w->term;
+
+    *index = wants ? w->owed_index : 0;
+    *term = wants ? w->owed_term : 0;
+}
+
+/* append: else they are only tried, before the old ones are given up. */
+static enum err wal_read_pile(struct wal *w, struct pile *pile, size_t n, bool append,
+                              struct why *why)
+{
+    enum err e = ERR_OK;
+
+    for (size_t i = 0; i < n && !e; i++) {
+        struct raft_entry entry = {0};
+        struct record r;
+
+        e = pile_read(pile, i, &r, why);
+        if (!e) e = wal_entry_of_record(&entry, &r, why);
+        if (!e && append) e = wal_append(w, &entry, 1, why);
+        blob_unref(entry.payload);
+    }
+    return e;
+}
+
+/* The log may have changed since the pile was kept, and may have some of it already. */
+static enum err wal_append_pile(struct wal *w, struct pile **pile,
+                                struct wal_found *found, struct why *why)
+{
+    struct piece_span span = {.after_index = w->index.last,
+                              .after_term = index_term(&w->index, w->index.last)};
+    struct why cause = {.text = "they are not all that the log lacks"};
+    struct piece_gap gap;
+    size_t n;
+    enum err e = pile_load(pile, w->io, w->dir, &cause);
+
+    wal_wants_pieces(w, &span.last_index, &span.last_term);
+    if (span.last_index == 0) return ERR_OK;
+    n = (size_t)(span.last_index - span.after_index);
+    if (!e) e = pile_chain(*pile, &span, &gap);
+    if (!e) e = wal_read_pile(w, *pile, n, false, &cause);
+    if (e == ERR_NOMEM) return why_set(why, e, "out of memory");
+    if (e) {
+        logger_warn(w->logger, "wal",
+                    "the entries that were pieced together are of no use: %s",
+                    cause.text);
+        w->pile_refused = true;
+        return ERR_OK;
+    }
+    /* In a sync of its own: entries that a crash tears would seem to be more of what is lost. */
+    if (w->given_up) e = wal_void_old(w, why);
+    if (!e) e = wal_sync(w, why);
+    if (!e) e = wal_read_pile(w, *pile, n, true, why);
+    if (!e) e = wal_sync(w, why);
+    if (e) return err_wrap(why, e, "take up the entries in %s/" PILE_NAME, w->dir);
+    logger_info(w->logger, "wal", "the log is whole again, up to entry %" PRIu64,
+                span.last_index);
+    found->lost_from = 0;
+    return ERR_OK;
+}
+
+static enum err wal_take_up_pile(struct wal *w, struct wal_found *found, struct why *why)
+{
+    struct pile *pile = NULL;
+    enum err e;
+
+    if (w->has_new_pile && pile_begin(&pile, w->io, w->dir, NULL) == ERR_OK)
+        pile_discard(pile);
+    if (!w->has_pile) return ERR_OK;
+    e = wal_append_pile(w, &pile, found, why);
+    if (e)
+        pile_close(pile);
+    else
+        pile_discard(pile);
+    return e;
+}
+
 /* --- all of it -------------------------------------------------------------------- */
 
 /* A vote may be among what is damaged, in a term that is not known either. */
@@ -1108,10 +1195,11 @@ enum err wal_forsake_votes(struct wal *w, uint64_t known, uint64_t *term, struct
     return e ? e : wal_sync(w, why);
 }
 
-static void wal_note_config(const struct record *r, void *arg)
+static void wal_note_config(const struct record *r, uint64_t before_term, void *arg)
 {
     struct wal_found *found = arg;
 
+    (void)before_term;
     if (r->type != RAFT_ENTRY_CONFIG || r->kind != RECORD_ENTRY) return;
     blob_unref(found->config);
     found->config = blob_copy(r->payload, r->len);
@@ -1271,6 +1359,8 @@ static enum err wal_open_dir(struct wal *w, const struct wal_options *o,
     if (e) return e;
     (void)!wal_is_there(w, NULL);
     wal_begin_noting(w, found->lost_from > 0);
+    e = wal_take_up_pile(w, found, why);
+    if (e) return e;
 
     found->term = w->term;
     memcpy(found->vote, w->vote, sizeof found->vote);

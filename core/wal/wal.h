@@ -115,6 +115,9 @@ struct wal_found { /* for a directory never used: all zero but first, which is 1
  * too.  If that is lost as well, the term goes on beyond any that this node can have voted
  * in.
  *
+ * If entries are owed, and a pile has been kept that has them all (pile.h), they are appended and
+ * synced first: then nothing is lost any more.
+ *
  * On ERR_OK the caller owns *out and ends it with wal_close().
  */
 MUST_USE enum err
@@ -175,6 +178,10 @@ MUST_USE enum err wal_read(struct wal *w, uint64_t from, uint64_t to, size_t max
 /* After wal_read() has failed because something is damaged: so far, from the entry that
  * was asked for on, nothing can be read.  0: it was another error. */
 uint64_t wal_damaged_to(const struct wal *w);
+
+/* The entry up to which a pile would have to reach for the next wal_open().  0: nothing is owed,
+ * or nobody knows how much, or the last pile was of no use, and so another might be. */
+void wal_wants_pieces(const struct wal *w, uint64_t *index, uint64_t *term);
 
 /* First entry held (last + 1 when empty), last one, synced or not; 0 if there never was
  * one. */
