@@ -162,7 +162,9 @@ static void scrub_check_log(struct scrub *s)
         e = wal_look(s->o.io, dir, &seq, &last, scrub_after_piece, s, &why);
     if (e != ERR_NOT_FOUND && scrub_is_damage(e))
         scrub_found(s, &s->damage.log, &why,
-                    "a snapshot is taken, so that nobody needs it");
+                    s->o.ports->lacks_entries(s->o.host)
+                        ? "what is lost has to come from other members"
+                        : "a snapshot is taken, so that nobody needs it");
 }
 
 /* Damage is told by the database itself, as to anybody who reads it. */

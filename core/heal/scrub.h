@@ -35,6 +35,8 @@ struct scrub_ports {
     /* A snapshot is damaged, or the log is: another snapshot is to take its place.  Node
      * thread. */
     void (*replace)(void *host, bool snapshot);
+    /* Has the log lost entries that no snapshot of this node can hold?  Any thread. */
+    bool (*lacks_entries)(void *host);
 };
 
 struct scrub_options {

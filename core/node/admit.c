@@ -8,6 +8,7 @@
 
 #include "core/copy/snapshots.h"
 #include "core/heal/heal.h"
+#include "core/heal/salvage.h"
 #include "core/net/server.h"
 #include "core/node/elder.h"
 #include "core/node/parts.h"
@@ -187,11 +188,19 @@ static void node_on_take_key(struct net_call *c, const ProtobufCMessage *message
     sharing_on_take_key(n->sharing, c, message);
 }
 
+static void node_on_pieces(struct net_call *c, const ProtobufCMessage *message)
+{
+    struct node *n = net_call_service_arg(c);
+
+    salvage_on_pieces(n->salvage, c, message);
+}
+
 static const struct net_method raft_methods[NET_RAFT_METHODS] = {
     [NET_RAFT_STEP] = {.on_call = node_on_step, .raw = true},
     [NET_RAFT_INSTALL_SNAPSHOT] = {.on_call = node_on_install},
     [NET_RAFT_KEY] = {.on_call = node_on_key},
     [NET_RAFT_TAKE_KEY] = {.on_call = node_on_take_key},
+    [NET_RAFT_PIECES] = {.on_call = node_on_pieces},
 };
 
 static enum err node_on_hello(void *arg, const struct net_hello *peer, struct why *why)

@@ -68,6 +68,22 @@ bool calls_refuse_unsound(struct node *n, struct request *c)
     return true;
 }
 
+static bool calls_has_caught_up(struct node *n)
+{
+    uint64_t first = atomic_load(&n->first_commit);
+
+    if (atomic_load(&n->is_leader)) return atomic_load(&n->caught_up);
+    return first > 0 && applier_index(n->applier) >= first;
+}
+
+bool node_lacks_entries(struct node *n)
+{
+    if (!atomic_load_explicit(&n->lost_entries, memory_order_relaxed)) return false;
+    if (!calls_has_caught_up(n)) return true;
+    atomic_store(&n->lost_entries, false);
+    return false;
+}
+
 /* What a new leader does not keep of the log was never committed. */
 static bool calls_is_unfilled(struct node *n)
 {
@@ -85,6 +101,12 @@ bool calls_refuse_unfilled(struct node *n, struct request *c)
     if (atomic_load_explicit(&n->joining, memory_order_relaxed)) {
         request_fail(c, ERR_NOT_READY,
                      "this node is joining its cluster, and has not got all data yet");
+        return true;
+    }
+    if (node_lacks_entries(n)) {
+        request_fail(c, ERR_NOT_READY,
+                     "this node has lost entries of its log, and has no data to show "
+                     "until it has them again");
         return true;
     }
     if (!calls_is_unfilled(n)) return false;
@@ -521,10 +543,8 @@ static void calls_ready_applied(struct request *c, void *owner)
 
 bool node_is_filled(struct node *n)
 {
-    uint64_t first = atomic_load(&n->first_commit);
-
-    if (atomic_load(&n->is_leader)) return atomic_load(&n->caught_up);
-    return first > 0 && applier_index(n->applier) >= first && !calls_is_unfilled(n);
+    return calls_has_caught_up(n) &&
+           (atomic_load(&n->is_leader) || !calls_is_unfilled(n));
 }
 
 static void calls_explain_turned_away(struct node *n, struct why *why)

@@ -36,6 +36,7 @@ struct maintenance;
 struct heal;
 struct net_server;
 struct peers;
+struct salvage;
 struct scrub;
 struct sharing;
 struct snapshot_store;
@@ -75,8 +76,10 @@ struct node {
     void (*on_leader)(void *arg); /* node_on_leader() */
     void *on_leader_arg;
     struct net_settings settings;
-    struct keyring *keyring; /* owned, as the next; node thread; NULL without raft_bind */
+    struct keyring
+        *keyring; /* owned, as the next two; node thread; NULL without raft_bind */
     struct sharing *sharing;
+    struct salvage *salvage;
     struct snapshot_store *store; /* owned; any thread */
     struct snapshots *snapshots;  /* owned; node thread */
     struct heal *heal;            /* owned; node thread */
@@ -183,7 +186,8 @@ struct node {
     /* The database was empty at the start, and the log ended there; 0 = it was not, or all
      * that is applied now (calls_refuse_unfilled()). */
     _Atomic uint64_t unfilled_to;
-    atomic_bool votes; /* as the configuration says, whatever the flag does */
+    atomic_bool lost_entries; /* its log had at the start: node_lacks_entries() */
+    atomic_bool votes;        /* as the configuration says, whatever the flag does */
     atomic_bool failed;
     atomic_bool joining;   /* not ready yet, whatever else is so */
     atomic_bool restoring; /* the same: restoring.h */
@@ -241,6 +245,8 @@ bool calls_refuse_unfilled(struct node *n, struct request *c);
 /* What the leader had committed when this node first heard it, or this node when it began to
  * lead, is applied.  Any thread. */
 bool node_is_filled(struct node *n);
+/* Its log had lost entries at the start, and no leader has made up for that yet.  Any thread. */
+bool node_lacks_entries(struct node *n);
 bool calls_refuse_disowned(struct node *n, struct request *c); /* by node_disown() */
 
 /* The same while the database waits for a backup (restoring.h). */

@@ -8,6 +8,7 @@
 #include "core/apply/blame.h"
 #include "core/copy/snapshots.h"
 #include "core/heal/heal.h"
+#include "core/heal/salvage.h"
 #include "core/node/elder.h"
 #include "core/node/maintenance.h"
 #include "core/node/parts.h"
@@ -269,6 +270,7 @@ static void node_set_timer(struct node *n)
     if (room_deadline_ms(&n->room) < at) at = room_deadline_ms(&n->room);
     if (n->at_wal == 0 && n->room.files_ms < at) at = n->room.files_ms;
     if (node_majority_deadline_ms(n) < at) at = node_majority_deadline_ms(n);
+    if (salvage_deadline_ms(n->salvage) < at) at = salvage_deadline_ms(n->salvage);
     if (n->sharing && sharing_deadline_ms(n->sharing) < at)
         at = sharing_deadline_ms(n->sharing);
 
@@ -390,6 +392,7 @@ void node_after_turn(struct node *n)
     room_tell_hanging(&n->room);
     watch_entry(&n->watch, room_awaited(&n->room) || n->room.tells_hanging,
                 node_now_ms(n));
+    salvage_tick(n->salvage, node_now_ms(n));
     if (!raft_leader(n->raft)[0] || n->no_majority[0] || n->leaderless_ms)
         node_look_for_majority(n);
     snapshots_tick(n->snapshots, node_now_ms(n));

@@ -2,10 +2,12 @@
 /*
  * majority: why this node has no leader, in words for whoever looks after it.
  */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "core/heal/heal.h"
+#include "core/heal/salvage.h"
 #include "core/node/parts.h"
 #include "core/transport/peers.h"
 
@@ -14,6 +16,12 @@ enum {
     LOOK_MS = 1000,
     ELECTIONS = 5 /* that may fail for no lasting reason */
 };
+
+/* A damaged log may have more than a whole one. */
+#define NAME_ALL                                                                         \
+    "every node that still has a data directory, damaged or not, needs a "               \
+    "raft/peers.json that names them all: see \"When a majority is lost\" in "           \
+    "docs/operations.md"
 
 /* Is who goes by this name where the member is listed? */
 static bool node_is_at_home(const struct node *n, const struct raft_member *m)
@@ -116,25 +124,25 @@ static void node_say_unelected(const struct node *n, char *out, size_t size)
     const struct raft_config *c = raft_config(n->raft);
     const struct raft_member *me = raft_config_find(c, n->o.id);
     uint64_t patience_ms = ELECTIONS * ((uint64_t)n->o.heartbeat_ms + n->o.election_ms);
+    char which[80] = "";
 
     if (node_now_ms(n) - n->leaderless_ms < patience_ms) return;
+    if (salvage_missing(n->salvage))
+        snprintf(which, sizeof which, " No voter that answers has entry %" PRIu64 ".",
+                 salvage_missing(n->salvage));
     if (raft_owes(n->raft))
         snprintf(
             out, size,
             "node %s has lost entries of its log, and votes for nobody who may lack "
-            "them. If the others have a leader, move its data directory aside and "
-            "start it with -join. Else start all voters; if they elect nobody, those "
-            "that have their logs need raft/peers.json: see \"When a majority is "
-            "lost\" in docs/operations.md",
-            n->o.id);
+            "them.%s If the others have a leader, move its data directory aside and "
+            "start it with -join. Else start all voters; if they elect nobody, " NAME_ALL,
+            n->o.id, which);
     else if (me && me->voter && !(c->old_last && c->index == raft_last_index(n->raft)))
         snprintf(
             out, size,
             "enough voters answer, but elect nobody. Start all voters, and ask their "
-            "/readyz. If some have lost entries of their logs, the others need "
-            "raft/peers.json: keep the data directory of node %s, and see \"When a "
-            "majority is lost\" in docs/operations.md",
-            n->o.id);
+            "/readyz. If some have lost entries of their logs that nobody "
+            "has, " NAME_ALL);
 }
 
 /* When so many voters have come back without their data that the others are no majority,

@@ -16,6 +16,7 @@
 #include "core/copy/snapshots.h"
 #include "core/feed/feed.h"
 #include "core/heal/heal.h"
+#include "core/heal/salvage.h"
 #include "core/heal/scrub.h"
 #include "core/net/server.h"
 #include "core/node/elder.h"
@@ -336,6 +337,26 @@ static void node_begin_watch(struct node *n)
                               .blame = n->blame};
 }
 
+static enum err node_new_salvage(struct node *n, struct why *why)
+{
+    struct salvage_options o = {.data_dir = n->o.data_dir,
+                                .raft = n->raft,
+                                .wal = n->wal,
+                                .net = n->net,
+                                .peers = n->peers,
+                                .io = n->o.io,
+                                .logger = n->o.logger,
+                                .patience_ms =
+                                    n->o.heartbeat_ms + 2ull * n->o.election_ms,
+                                .loop = n->loop,
+                                .readers = &n->readers,
+                                .start_anew = n->o.on_endless,
+                                .arg = n->o.on_fatal_arg,
+                                .open = &n->open};
+
+    return salvage_new(&n->salvage, &o, why);
+}
+
 /* Without room for so small a file the node does without it. */
 static void node_open_blame(struct node *n)
 {
@@ -409,6 +430,7 @@ static enum err node_open_once(struct node **out, const struct node_options *o,
     if (!e) e = settings_know_log(&n->o, n->wal, found.snapshot.index, why);
     if (e) goto fail;
     raft_restore_withheld(n->raft, since);
+    atomic_store(&n->lost_entries, raft_owes(n->raft));
     node_open_blame(n);
     e = node_open_database(n, &found.snapshot, why);
     if (!e) e = node_open_feed(n, why);
@@ -431,6 +453,7 @@ static enum err node_open_once(struct node **out, const struct node_options *o,
     if (e) goto fail;
     if (n->o.raft_bind) {
         e = node_open_net(n, why);
+        if (!e) e = node_new_salvage(n, why);
         if (e) goto fail;
     }
     e = node_new_snapshots(n, found.snapshot.changed_index, why);
@@ -477,7 +500,13 @@ static void node_scrub_replace(void *host, bool snapshot)
     snapshots_replace(((struct node *)host)->snapshots, snapshot);
 }
 
+static bool node_scrub_lacks_entries(void *host)
+{
+    return node_lacks_entries(host);
+}
+
 static const struct scrub_ports scrub_ports = {.back = node_port_back,
+                                               .lacks_entries = node_scrub_lacks_entries,
                                                .replace = node_scrub_replace};
 
 static enum err node_start_scrub(struct node *n, struct why *why)
@@ -573,6 +602,7 @@ void node_free(struct node *n)
     snapshots_free(n->snapshots);
     snapshot_store_close(n->store);
     heal_free(n->heal);
+    salvage_free(n->salvage);
     maintenance_free(n->maintenance);
     node_close_recovered(n);
     peers_free(n->peers);

@@ -5,6 +5,7 @@
  * Who may call what on the Raft port:
  *
  *     Raft, all of it                      members that have proved it (core/node)
+ *     Raft.Pieces                          of these, those that vote (core/heal/salvage.h)
  *     Cluster.Info                         anybody: who is here, who leads, and where
  *     everything else                      the user whose password is with the call, or,
  *                                          without, "*", if that has the permission

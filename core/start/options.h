@@ -76,8 +76,9 @@ struct node_options {
      * answering.  The process should end. */
     void (*on_fatal)(void *arg, const struct why *why);
     void *on_fatal_arg;
-    /* What is being applied never ends, nor does its thread: start the process anew, at
-     * once.  NULL: it is left to it. */
+    /* What is being applied never ends, nor does its thread; or a lost log has been pieced
+     * together (salvage.h): start the process anew, at once.  NULL: the first is left to
+     * itself, the second is not tried. */
     void (*on_endless)(void *arg);
 };
 

@@ -299,7 +299,7 @@ def test_a3_voters_that_cannot_elect_for_a_lost_log_say_what_to_do(cluster):
     node.launch()
     for who, text in (node, "node 2 has lost entries of its log"), (other, "enough voters answer, but elect nobody"):
         who.wait_log(text)
-        who.wait_readyz("raft/peers.json")
+        who.wait_readyz("damaged or not, needs a raft/peers.json that names them all")
 
 
 def test_a5_a_voter_with_an_old_disk_is_not_ready_before_it_has_its_vote(cluster):
