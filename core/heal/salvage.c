@@ -62,8 +62,8 @@ struct salvage {
     enum salvage_state state;
     uint64_t at_ms;   /* when waiting ends; UINT64_MAX: there is nothing to wait for */
     uint64_t missing; /* salvage_missing() */
-    struct piece_gap asked; /* for that, */
-    size_t next;            /* and the member to be asked next, by its place */
+    struct piece_gap asked;      /* for that, */
+    size_t next;                 /* and the member to be asked next, by its place */
     struct net_channel *channel; /* owned; to the one before it */
     struct net_request *request;
     enum err told; /* the last failure that was logged */
@@ -123,7 +123,7 @@ void salvage_on_pieces(struct salvage *s, struct net_call *c,
     struct offering *f = s->offerings;
 
     if (net_call_peer(c)->standing != NET_MEMBER) {
-        net_call_refuse(c, ERR_UNAUTHORIZED, "entries are given to members that vote");
+        net_call_refuse(c, ERR_UNAUTHORIZED, "only members that vote are given entries");
         return;
     }
     while (f < s->offerings + OFFERS && f->call) f++;
@@ -326,11 +326,12 @@ static void salvage_go_on(struct salvage *s, uint64_t now_ms)
 {
     if (s->complete) {
         if (!atomic_load(s->o.open)) return;
-        logger_warn(s->o.logger, "store",
-                    "entries %" PRIu64 " to %" PRIu64
-                    " have been pieced together from the logs of the voters; this process "
-                    "starts anew with them",
-                    s->span.after_index + 1, s->span.last_index);
+        logger_warn(
+            s->o.logger, "store",
+            "entries %" PRIu64 " to %" PRIu64
+            " have been pieced together from the logs of the voters; this process "
+            "starts anew with them",
+            s->span.after_index + 1, s->span.last_index);
         s->o.start_anew(s->o.arg);
     } else if (s->failure.code) {
         if (s->told != s->failure.code)

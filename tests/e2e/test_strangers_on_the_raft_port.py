@@ -116,6 +116,7 @@ WISHES = {
     "remove": (p.SERVICE_CLUSTER, p.REMOVE, field(1, "2")),
     "step down": (p.SERVICE_CLUSTER, p.STEP_DOWN, b""),
     "secret": (p.SERVICE_RAFT, p.KEY, field(1, bytes(31) + b"\x09")),
+    "entries": (p.SERVICE_RAFT, p.PIECES, field(1, 1) + field(2, 99)),
 }
 
 
@@ -327,6 +328,7 @@ def test_t1_a_read_only_node_neither_leads_nor_writes(cluster, node):
         with c:
             assert "nauthorized" in c.ask(*WISHES["write"], flags=p.OWN_AUTHORITY)[1]
             assert "members that vote" in c.ask(p.SERVICE_RAFT, p.INSTALL_SNAPSHOT)[1]
+            assert "members that vote" in c.ask(*WISHES["entries"])[1]
         for proof in (p.SECRET, p.READER):  # under a voter's name
             with say(target, voter if target is node else node, p.CALLS, proof) as c:
                 assert c.greeted()

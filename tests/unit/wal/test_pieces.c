@@ -128,8 +128,8 @@ static void gather(struct pile *pile, struct faulty *from)
     buf_init(&b, 0);
     do {
         buf_clear(&b);
-        assert_int_equal(pile_offer(faulty_io(from), "d", 1, 99, 3 * BYTES, &at, &b, NULL),
-                         ERR_OK);
+        assert_int_equal(
+            pile_offer(faulty_io(from), "d", 1, 99, 3 * BYTES, &at, &b, NULL), ERR_OK);
         assert_in_range(b.len, 0, 5 * BYTES);
         assert_int_equal(pile_add(pile, b.data, b.len, 1, 99, NULL), ERR_OK);
     } while (at.seq != 0);
