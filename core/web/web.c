@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/web/web.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -274,7 +275,9 @@ static enum err web_set_up(struct web_exchange *x, struct why *why)
     curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L); /* a lookup that hangs is left behind */
     curl_easy_setopt(c, CURLOPT_PATH_AS_IS, (long)!q->sigv4); /* 8.14 refuses both */
-    curl_easy_setopt(c, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    curl_easy_setopt(c, CURLOPT_HTTP_VERSION,
+                     q->http2 ? (long)CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE
+                              : (long)CURL_HTTP_VERSION_1_1);
     curl_easy_setopt(c, CURLOPT_DNS_CACHE_TIMEOUT, 0L);
     curl_easy_setopt(c, CURLOPT_FOLLOWLOCATION, (long)(q->redirects > 0));
     curl_easy_setopt(c, CURLOPT_POSTREDIR, (long)CURL_REDIR_POST_ALL);
@@ -322,7 +325,8 @@ static enum err web_outcome(struct web_exchange *x, CURLcode rc, struct why *why
     case CURLE_SSL_CACERT_BADFILE: return why_set(why, ERR_INVALID, "%s", text);
     default:
         if (strstr(text, "wrong version number")) /* OpenSSL's words for clear text */
-            text = "it does not speak TLS: use http, not https";
+            text = x->q->http2 ? "it does not speak TLS" /* gRPC has no URLs */
+                               : "it does not speak TLS: use http, not https";
         return why_set(why, ERR_UNREACHABLE, "%s", text);
     }
 }
@@ -411,4 +415,19 @@ void web_escape(struct buf *out, const char *text, const char *keep)
         else
             buf_printf(out, "%%%02X", *p);
     }
+}
+
+void web_unescape(char *text)
+{
+    char *out = text;
+
+    for (const char *p = text; *p; p++) {
+        bool escaped =
+            *p == '%' && isxdigit((unsigned char)p[1]) && isxdigit((unsigned char)p[2]);
+        long byte = escaped ? strtol((char[]){p[1], p[2], '\0'}, NULL, 16) : 0;
+
+        *out++ = byte ? (char)byte : *p;
+        if (byte) p += 2;
+    }
+    *out = '\0';
 }

@@ -43,6 +43,7 @@ struct web_request {    /* all is borrowed for the call; what is zero has its de
     unsigned redirects; /* so many are followed, with the same method and body */
     bool proxy; /* https_proxy, http_proxy and no_proxy of the environment count */
     const char *source_ip; /* NULL = any */
+    bool http2; /* offered by TLS, taken for granted in clear text; else HTTP/1.1 */
 
     /* The body has body_bytes: at body, or from read(), which puts from 1 to cap of them
      * at out, and their number in *n.  It is asked for each byte once. */
@@ -85,10 +86,12 @@ MUST_USE enum err web_call(struct web *w, const struct web_request *q,
                            struct web_answer *a, struct why *why);
 void web_answer_fini(struct web_answer *a);
 
-/* The value of the first header of this name, in any case, or NULL; it lives as long as a. */
+/* The value of the first header or trailer of this name, in any case, or NULL; it lives as long as a. */
 const char *web_header(const struct web_answer *a, const char *name);
 
 /* Append text as a part of a URL: all but letters, digits, "-._~" and those of keep as %XX. */
 void web_escape(struct buf *out, const char *text, const char *keep);
+/* The other way, in place.  %00, and a "%" without two hex digits, stay as they are. */
+void web_unescape(char *text);
 
 #endif
