@@ -62,6 +62,7 @@ int main(int argc, char **argv)
     e = server_begin(&server, &opt, args, &why);
     if (!e) e = server_load_certificates(&server, &why);
     if (!e) e = server_plan_backups(&server, &why);
+    if (!e) e = server_plan_telemetry(&server, &why);
     if (!e) e = server_open_discovery(&server, &why);
     if (!e) e = server_take_data_dir(&server, &why);
     if (!e) e = server_listen_peers(&server, &why);
@@ -71,6 +72,7 @@ int main(int argc, char **argv)
     if (!e) e = server_fetch_backup(&server, &why);
     if (!e) e = server_form_cluster(&server, &why);
     if (!e) e = server_start_chores(&server, &why);
+    if (!e) e = server_start_telemetry(&server, &why);
     if (!e) e = server_run(&server, &why); /* until SIGTERM */
     if (!e) e = server_leave(&server, &why);
     if (e == ERR_CANCELLED) e = ERR_OK; /* a signal during the start */

@@ -149,13 +149,13 @@ UINT("changes-max-size", changes_max_size, "67108864", WORKS, "Bytes of the late
 TEXT("cdc-config", cdc_config, "", LATER, "Change data capture: URL, 'stdout', or the path of a configuration file. If not set, not enabled"),
 TEXT("auto-backup", auto_backup, "", WORKS, "Path to automatic backup configuration file. If not set, not enabled"),
 TEXT("auto-restore", auto_restore, "", WORKS, "Path to automatic restore configuration file. If not set, not enabled"),
-TEXT("otlp-endpoint", otlp_endpoint, "", LATER, "OpenTelemetry collector, host:port. If not set, not enabled"),
-TIME("otlp-interval", otlp_interval_ns, "30s", LATER, "Period between metrics sent to it"),
-BOOL("otlp-insecure", otlp_insecure, "", LATER, "Talk to it without TLS"),
-BOOL("otlp-no-verify", otlp_no_verify, "", LATER, "Skip the check of its certificate"),
-TEXT("otlp-ca-cert", otlp_ca_cert, "", LATER, "Path to X.509 CA certificate that its certificate must be signed by"),
-TEXT("otlp-cert", otlp_cert, "", LATER, "Path to X.509 certificate shown to it"),
-TEXT("otlp-key", otlp_key, "", LATER, "Path to X.509 private key of that certificate"),
+TEXT("otlp-endpoint", otlp_endpoint, "", WORKS, "OpenTelemetry collector that gets metrics by OTLP/gRPC, host:port. If not set, not enabled"),
+TIME("otlp-interval", otlp_interval_ns, "30s", WORKS, "Period between metrics sent to the collector"),
+BOOL("otlp-insecure", otlp_insecure, "", WORKS, "Talk to the collector without TLS"),
+BOOL("otlp-no-verify", otlp_no_verify, "", WORKS, "Skip the check of the collector's certificate"),
+TEXT("otlp-ca-cert", otlp_ca_cert, "", WORKS, "Path to X.509 CA certificate that the collector's must be signed by. If not set, those of the system"),
+TEXT("otlp-cert", otlp_cert, "", WORKS, "Path to X.509 certificate shown to the collector"),
+TEXT("otlp-key", otlp_key, "", WORKS, "Path to X.509 private key of that certificate"),
 
 HEADING("Legacy"),
 TIME("raft-timeout", raft_timeout_ns, "1s", WORKS, "Legacy: same as -raft-heartbeat-timeout, which wins if both are given"),
@@ -456,6 +456,33 @@ static enum err options_check_discovery(const struct options *o, struct options_
     return ERR_OK;
 }
 
+static enum err options_check_otlp(const struct options *o, struct options_end *end)
+{
+    const char *to = o->otlp_endpoint;
+    struct host_port hp;
+    bool tls =
+        o->otlp_no_verify || options_any(o->otlp_ca_cert) || options_any(o->otlp_cert);
+
+    if (options_any(o->otlp_cert) != options_any(o->otlp_key))
+        return options_refuse(
+            end, "either both -otlp-cert and -otlp-key must be set, or neither");
+    if (!options_any(to) && (tls || o->otlp_insecure))
+        return options_refuse(end, "OTLP options require -otlp-endpoint");
+    if (!options_any(to)) return ERR_OK;
+    if (strstr(to, "://"))
+        return options_refuse(end, "-otlp-endpoint must not include a protocol scheme");
+    /* It becomes a part of a URL, where these would mean something else. */
+    if (!options_split_host_port(to, &hp) || !options_is_port(hp.port) ||
+        strpbrk(to, "/?#@ "))
+        return options_refuse(end, "-otlp-endpoint is not a valid address");
+    if (o->otlp_interval_ns <= 0)
+        return options_refuse(end, "-otlp-interval must be greater than zero");
+    if (o->otlp_insecure && tls)
+        return options_refuse(
+            end, "-otlp-insecure cannot be used with other OTLP TLS options");
+    return ERR_OK;
+}
+
 static enum err options_check_queue(const struct options *o, struct options_end *end)
 {
     if (o->write_queue_capacity < 1)
@@ -480,6 +507,9 @@ static enum err options_check_files(const struct options *o, struct options_end 
         {"node-cert", o->node_cert},
         {"node-key", o->node_key},
         {"node-ca-cert", o->node_ca_cert},
+        {"otlp-ca-cert", o->otlp_ca_cert},
+        {"otlp-cert", o->otlp_cert},
+        {"otlp-key", o->otlp_key},
     };
 
     for (size_t i = 0; i < sizeof files / sizeof *files; i++)
@@ -552,6 +582,7 @@ static enum err options_check_all(const struct options *o, struct options_end *e
     if (!e) e = options_check_limits(o, end);
     if (!e) e = options_check_raft_addresses(o, end);
     if (!e) e = options_check_joining(o, end);
+    if (!e) e = options_check_otlp(o, end);
     if (!e) e = options_check_discovery(o, end);
     if (!e) e = options_check_logs(o, end);
     if (!e) e = options_check_queue(o, end);

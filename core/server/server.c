@@ -21,6 +21,7 @@
 #include "core/base/metrics.h"
 #include "core/base/process.h"
 #include "core/base/text.h"
+#include "core/chores/otlp.h"
 #include "core/discover/discover.h"
 #include "core/request/router.h"
 #include "core/membership/recover.h"
@@ -782,17 +783,21 @@ static bool server_stop_node(struct server *s)
  */
 bool server_close(struct server *s)
 {
+    bool ended;
+
     server_stop_http(s);
     server_close_fd(&s->raft_fd);
     discover_stop(s->discover);
     (void)server_stop_chores(s); /* one that waits for the node ends with it */
-    if (!server_stop_node(s) || !server_stop_chores(s)) {
+    ended = server_stop_node(s) && server_stop_chores(s);
+    if (!otlp_stop(s->otlp) || !ended) { /* last, when all has been counted */
         logger_info(s->logger, "rqlited", "rqlite server stopped");
         return false;
     }
     auth_stop(s->auth); /* nobody waits for a password any more */
     gateway_free(s->gateway);
     server_free_chores(s);
+    otlp_free(s->otlp);
     discover_close(s->discover);
     router_free(s->router);
     node_free(s->node);

@@ -25,6 +25,7 @@ struct logger;
 struct metrics;
 struct node;
 struct options;
+struct otlp;
 struct restorer;
 struct signals;
 struct tls;
@@ -57,6 +58,7 @@ struct server {
     struct router *router;     /* the node among others */
     struct uploader *uploader; /* NULL without -auto-backup */
     struct restorer *restorer; /* NULL without -auto-restore */
+    struct otlp *otlp;         /* NULL without -otlp-endpoint */
     char raft_bound[128];      /* where the Raft port really is */
     struct comeback comeback;
     int raft_fd;  /* holds the Raft port until the node listens on it */
@@ -80,6 +82,9 @@ MUST_USE enum err server_load_certificates(struct server *s, struct why *why);
 
 /* The files of -auto-backup and -auto-restore. */
 MUST_USE enum err server_plan_backups(struct server *s, struct why *why);
+
+/* The files of -otlp-endpoint, if that is given. */
+MUST_USE enum err server_plan_telemetry(struct server *s, struct why *why);
 
 /* The configuration of -disco-mode, if that is given. */
 MUST_USE enum err server_open_discovery(struct server *s, struct why *why);
@@ -113,6 +118,9 @@ int server_come_back(struct server *s);
 
 /* What the node does of its own accord: restoring, backing up. */
 MUST_USE enum err server_start_chores(struct server *s, struct why *why);
+
+/* From now on metrics go to -otlp-endpoint; the last ones in server_close(). */
+MUST_USE enum err server_start_telemetry(struct server *s, struct why *why);
 
 /* Say that the node is there, then wait for a signal (ERR_OK) or for the node's end. */
 MUST_USE enum err server_run(struct server *s, struct why *why);

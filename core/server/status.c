@@ -14,6 +14,7 @@
 
 #include "core/base/clock.h"
 #include "core/base/doc.h"
+#include "core/chores/otlp.h"
 #include "core/chores/restorer.h"
 #include "core/chores/uploader.h"
 #include "core/discover/discover.h"
@@ -195,6 +196,7 @@ void status_add(void *source, struct doc *root)
     uploader_status(s->uploader, root, doc_get(root, "figures"));
     restorer_status(s->restorer, root, doc_get(root, "figures"));
     discover_status(s->discover, root);
+    otlp_status(s->otlp, root);
     if (!atomic_load(&s->open)) return;
     d = doc_add_object(root, "cluster");
     doc_add_text(d, "addr", s->opt->raft_adv_addr);

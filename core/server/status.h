@@ -12,6 +12,7 @@ struct discover;
 struct doc;
 struct extensions;
 struct options;
+struct otlp;
 struct restorer;
 struct uploader;
 
@@ -22,6 +23,7 @@ struct status_source {
     struct discover *discover; /* NULL without -disco-mode */
     struct uploader *uploader; /* may be NULL, as the next */
     struct restorer *restorer;
+    struct otlp *otlp;      /* NULL without -otlp-endpoint */
     const char *raft_bound; /* where the Raft port really is */
     uint64_t started_wall_ns, started_mono_ns;
     atomic_bool open; /* the node is; some sections are there only then */

@@ -494,8 +494,6 @@ static void what_comes_later_is_refused(void **state)
     (void)state;
     parse("-cdc-config=stdout", "d");
     assert_fatal("-cdc-config is not available yet");
-    parse("-otlp-endpoint=h:1", "d");
-    assert_fatal("-otlp-endpoint is not available yet");
     /* Before anything else is asked for. */
     parse("-cdc-config=stdout", "-http-cert=x", "d");
     assert_fatal("-cdc-config is not available yet");
@@ -511,6 +509,34 @@ static void a_flag_at_its_default_or_off_is_fine(void **state)
           "-disco-mode=", "d");
     assert_fine();
     parse("-auto-optimize-int=0", "d");
+    assert_fine();
+}
+
+static void otlp_is_checked(void **state)
+{
+    static const char *const bad[] = {
+        "h", "h:", "h:grpc", "h:65536", "::1:1", "h:1/v1/metrics", "h/x:1", "me@h:1"};
+
+    (void)state;
+    parse("-otlp-cert=x", "d");
+    assert_fatal("either both -otlp-cert and -otlp-key must be set, or neither");
+    parse("-otlp-insecure", "d");
+    assert_fatal("OTLP options require -otlp-endpoint");
+    parse("-otlp-ca-cert=x", "d");
+    assert_fatal("OTLP options require -otlp-endpoint");
+    parse("-otlp-endpoint=http://h:1", "d");
+    assert_fatal("-otlp-endpoint must not include a protocol scheme");
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
+        parse("-otlp-endpoint", bad[i], "d");
+        assert_fatal("-otlp-endpoint is not a valid address");
+    }
+    parse("-otlp-endpoint=h:1", "-otlp-interval=0", "d");
+    assert_fatal("-otlp-interval must be greater than zero");
+    parse("-otlp-endpoint=h:1", "-otlp-insecure", "-otlp-no-verify", "d");
+    assert_fatal("-otlp-insecure cannot be used with other OTLP TLS options");
+    parse("-otlp-endpoint=h:1", "-otlp-ca-cert=/no/such", "d");
+    assert_fatal("/no/such does not exist (-otlp-ca-cert)");
+    parse("-otlp-endpoint=[::1]:4317", "-otlp-insecure", "d");
     assert_fine();
 }
 
@@ -801,6 +827,7 @@ int main(void)
         cmocka_unit_test(flags_without_effect_are_named),
         cmocka_unit_test(what_comes_later_is_refused),
         cmocka_unit_test(a_flag_at_its_default_or_off_is_fine),
+        cmocka_unit_test(otlp_is_checked),
         cmocka_unit_test(discovery_fits_the_other_flags),
         cmocka_unit_test(the_discovery_service_is_gone),
         cmocka_unit_test(reap_timeouts_must_be_positive),
