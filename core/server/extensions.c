@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,7 @@
 
 #include "core/base/io.h"
 #include "core/server/flags.h"
+#include "core/server/unpack.h"
 
 static enum err extensions_out_of_memory(struct why *why)
 {
@@ -28,7 +30,7 @@ static void extensions_remove_entry(const char *name, void *arg)
     free(path);
 }
 
-/* Take note of a copy; false if a file of that name is there already. */
+/* Take note of a copy, unless one of that name is there already. */
 static enum err extensions_add_path(struct extensions *x, const char *path,
                                     struct why *why)
 {
@@ -45,52 +47,141 @@ static enum err extensions_add_path(struct extensions *x, const char *path,
     return ERR_OK;
 }
 
-/* zip or gzip by their first bytes. */
-static bool extensions_is_archive(int fd)
+/* --- copies ----------------------------------------------------------------------- */
+
+/* An empty file of that name among the copies; the caller closes *fd. */
+static enum err extensions_create(struct extensions *x, const char *name, int *fd,
+                                  struct why *why)
 {
-    unsigned char head[4] = {0};
-
-    if (pread(fd, head, sizeof head, 0) < 2) return false;
-    return memcmp(head, "PK\3\4", 4) == 0 || memcmp(head, "\x1f\x8b", 2) == 0;
-}
-
-static enum err extensions_copy_bytes(int from, int to, const char *path, struct why *why)
-{
-    ssize_t n;
-
-    while ((n = sendfile(to, from, NULL, 1 << 20)) != 0)
-        if (n < 0 && errno != EINTR) return why_errno(why, "copy %s", path);
-    return ERR_OK;
-}
-
-static enum err extensions_copy_file(struct extensions *x, const char *from,
-                                     struct why *why)
-{
-    const char *slash = strrchr(from, '/');
-    int in = open(from, O_RDONLY | O_CLOEXEC), out = -1;
-    char *path = NULL;
+    char *path;
     enum err e;
 
-    if (in < 0) return why_errno(why, "open %s", from);
-    if (extensions_is_archive(in)) {
-        e = why_set(why, ERR_UNSUPPORTED, "archives are not available yet: %s", from);
-    } else if (asprintf(&path, "%s/%s", x->dir, slash ? slash + 1 : from) < 0) {
-        path = NULL;
-        e = extensions_out_of_memory(why);
-    } else {
-        out = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0750);
-        e = out < 0 ? why_errno(why, "create %s", path)
-                    : extensions_copy_bytes(in, out, from, why);
+    if (asprintf(&path, "%s/%s", x->dir, name) < 0) return extensions_out_of_memory(why);
+    e = extensions_add_path(x, path, why);
+    if (!e) {
+        *fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0750);
+        if (*fd < 0) e = why_errno(why, "create %s", path);
     }
-    if (!e) e = extensions_add_path(x, path, why);
-    close(in);
-    if (out >= 0) close(out);
     free(path);
     return e;
 }
 
-static enum err extensions_copy_directory(struct extensions *x, const char *from,
-                                          struct why *why)
+static enum err extensions_copy_bytes(struct extensions *x, int from, const char *path,
+                                      struct why *why)
+{
+    const char *slash = strrchr(path, '/');
+    ssize_t n;
+    int to = -1;
+    enum err e = extensions_create(x, slash ? slash + 1 : path, &to, why);
+
+    if (e) return e;
+    while (!e && (n = sendfile(to, from, NULL, 1 << 20)) != 0)
+        if (n < 0 && errno != EINTR) e = why_errno(why, "copy %s", path);
+    close(to);
+    return e;
+}
+
+static enum err extensions_unpack_file(struct extensions *x, struct unpack *from,
+                                       const char *name, struct why *why)
+{
+    char block[1 << 14];
+    size_t got;
+    int to = -1;
+    enum err e = extensions_create(x, name, &to, why);
+
+    if (e) return e;
+    while (!e && !(e = unpack_read(from, block, sizeof block, &got, why)) && got > 0)
+        for (size_t done = 0; !e && done < got;) {
+            ssize_t n = write(to, block + done, got - done);
+
+            if (n >= 0)
+                done += (size_t)n;
+            else if (errno != EINTR)
+                e = why_errno(why, "write %s/%s", x->dir, name);
+        }
+    close(to);
+    return e;
+}
+
+/* ERR_NOTHING if it is no archive. */
+static enum err extensions_unpack(struct extensions *x, int from, const char *path,
+                                  struct why *why)
+{
+    struct unpack *u;
+    const char *name;
+    enum err e = unpack_open(&u, from, why);
+
+    if (e == ERR_NOTHING) return e;
+    while (!e && !(e = unpack_next(u, &name, why)) && name)
+        e = extensions_unpack_file(x, u, name, why);
+    unpack_close(u);
+    return e ? err_wrap(why, e, "%s", path) : ERR_OK;
+}
+
+static enum err extensions_copy(struct extensions *x, const char *path, bool is_item,
+                                struct why *why)
+{
+    int from = open(path, O_RDONLY | O_CLOEXEC);
+    enum err e;
+
+    if (from < 0) return why_errno(why, "open %s", path);
+    e = is_item ? extensions_unpack(x, from, path, why) : ERR_NOTHING;
+    if (e == ERR_NOTHING) e = extensions_copy_bytes(x, from, path, why);
+    close(from);
+    return e;
+}
+
+/* --- what the emptying would take away -------------------------------------------- */
+
+static bool extensions_is(const struct stat *dir, const char *path)
+{
+    struct stat st;
+
+    return stat(path, &st) == 0 && st.st_dev == dir->st_dev && st.st_ino == dir->st_ino;
+}
+
+/* Does the way to path lead through dir, by whatever name?  Links are followed one by one, as
+ * one that lies in dir would be deleted even if its file does not. */
+static bool extensions_leads_through(const struct stat *dir, const char *path, int links)
+{
+    char way[2 * PATH_MAX];
+
+    if (links == 0 || strlen(path) >= PATH_MAX) return false; /* nor can it be opened */
+    if (*path != '/' && extensions_is(dir, ".")) return true;
+    for (size_t at = 0, len; path[at]; at += len + (path[at + len] == '/')) {
+        char *target = way + PATH_MAX;
+
+        len = strcspn(path + at, "/");
+        snprintf(way, PATH_MAX, "%.*s", (int)(at + len), path);
+        if (extensions_is(dir, way)) return true;
+        ssize_t n = readlink(way, target, PATH_MAX - 1);
+        if (n <= 0) continue;
+        target[n] = '\0';
+        if (*target != '/') target = memcpy(target - at, path, at);
+        if (extensions_leads_through(dir, target, links - 1)) return true;
+    }
+    return false;
+}
+
+static enum err extensions_refuse_own(struct extensions *x, const char *path,
+                                      struct why *why)
+{
+    struct stat dir;
+
+    if (stat(x->dir, &dir) != 0 || !extensions_leads_through(&dir, path, 40))
+        return ERR_OK;
+    return why_set(why, ERR_INVALID,
+                   "%s lies in %s, which each start empties: keep it somewhere else",
+                   path, x->dir);
+}
+
+/* --- the list --------------------------------------------------------------------- */
+
+/* It is gone through twice: nothing is deleted before all of it has been looked at. */
+enum extensions_pass { EXTENSIONS_CHECK, EXTENSIONS_COPY };
+
+static enum err extensions_pass_directory(struct extensions *x, enum extensions_pass pass,
+                                          const char *from, struct why *why)
 {
     DIR *dir = opendir(from);
     struct dirent *entry;
@@ -107,27 +198,42 @@ static enum err extensions_copy_directory(struct extensions *x, const char *from
             break;
         }
         if (stat(path, &st) == 0 && S_ISREG(st.st_mode))
-            e = extensions_copy_file(x, path, why);
+            e = pass == EXTENSIONS_CHECK ? extensions_refuse_own(x, path, why)
+                                         : extensions_copy(x, path, false, why);
         free(path);
     }
     closedir(dir);
     return e;
 }
 
-static enum err extensions_copy_item(struct extensions *x, const char *item, size_t len,
-                                     struct why *why)
+static enum err extensions_pass_item(struct extensions *x, enum extensions_pass pass,
+                                     const char *path, struct why *why)
 {
-    char *path = strndup(item, len);
     struct stat st;
     enum err e;
 
-    if (!path) return extensions_out_of_memory(why);
-    if (stat(path, &st) != 0)
-        e = why_errno(why, "%s", path);
-    else
-        e = S_ISDIR(st.st_mode) ? extensions_copy_directory(x, path, why)
-                                : extensions_copy_file(x, path, why);
-    free(path);
+    if (stat(path, &st) != 0) return why_errno(why, "%s", path);
+    if (pass == EXTENSIONS_CHECK && (e = extensions_refuse_own(x, path, why))) return e;
+    if (S_ISDIR(st.st_mode)) return extensions_pass_directory(x, pass, path, why);
+    if (!S_ISREG(st.st_mode))
+        return why_set(why, ERR_INVALID, "%s is neither a file nor a directory", path);
+    return pass == EXTENSIONS_COPY ? extensions_copy(x, path, true, why) : ERR_OK;
+}
+
+static enum err extensions_pass_list(struct extensions *x, enum extensions_pass pass,
+                                     const char *list, struct why *why)
+{
+    const char *item;
+    size_t len;
+    enum err e = ERR_OK;
+
+    while (!e && flags_next_item(&list, &item, &len)) {
+        if (len == 0) continue;
+        char *path = strndup(item, len);
+        e = path ? extensions_pass_item(x, pass, path, why)
+                 : extensions_out_of_memory(why);
+        free(path);
+    }
     return e;
 }
 
@@ -140,8 +246,6 @@ enum err extensions_open(struct extensions *x, const char *data_dir, const char 
                          struct why *why)
 {
     struct io *io = io_real();
-    const char *item;
-    size_t len;
     enum err e;
 
     *x = (struct extensions){0};
@@ -150,10 +254,10 @@ enum err extensions_open(struct extensions *x, const char *data_dir, const char 
         return extensions_out_of_memory(why);
     }
     if (!*list && access(x->dir, F_OK) != 0) return ERR_OK;
-    e = io->ops->mkdir(io, x->dir, why);
+    e = extensions_pass_list(x, EXTENSIONS_CHECK, list, why);
+    if (!e) e = io->ops->mkdir(io, x->dir, why);
     if (!e) e = io->ops->list(io, x->dir, extensions_remove_entry, x->dir, why);
-    while (!e && flags_next_item(&list, &item, &len))
-        if (len > 0) e = extensions_copy_item(x, item, len, why);
+    if (!e) e = extensions_pass_list(x, EXTENSIONS_COPY, list, why);
     if (!e && x->n > 0) qsort(x->paths, x->n, sizeof *x->paths, extensions_by_text);
     return e;
 }

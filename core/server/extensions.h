@@ -16,8 +16,9 @@ struct extensions {
     size_t n;
 };
 
-/* Empty dir, then copy what the comma list names: files, and directories' regular files
- * that do not start with a dot.  A later name overwrites an earlier one.
+/* Empty dir, then copy what the comma list names: files, directories' regular files that
+ * do not start with a dot, and the files of archives (unpack.h).  A later name overwrites an
+ * earlier one.  What lies in dir itself is ERR_INVALID, and nothing has been deleted then.
  * extensions_close() is safe whatever came back. */
 MUST_USE enum err extensions_open(struct extensions *x, const char *data_dir,
                                   const char *list, struct why *why);

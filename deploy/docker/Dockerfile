@@ -10,7 +10,7 @@ RUN mkdir -p /context/build/image && echo "${COMMIT:-$(sh /context/deploy/docker
 
 FROM debian:12-slim AS build
 WORKDIR /src
-RUN apt-get update && apt-get install -y --no-install-recommends make
+RUN apt-get update && apt-get install -y --no-install-recommends make zip
 COPY Makefile ./
 COPY clients/c/build.mk clients/c/
 COPY tests/lib/install-packages tests/lib/
@@ -23,6 +23,8 @@ COPY core/sql/sqlite core/sql/sqlite
 COPY --from=given /context/build/image /sqlite
 # Where `make` warns and goes on with a plain SQLite, this stops: nobody reads the log of an image, and the layer would be kept.
 RUN make build/sqlite/libsqlite3.a CI=1 SQLITE_SRC="$([ ! -e /sqlite/sqlite3.c ] || echo /sqlite)"
+COPY deploy/docker/make-extensions deploy/docker/
+RUN bash deploy/docker/make-extensions build/sqlite /extensions
 
 COPY cli cli
 COPY core core
@@ -34,19 +36,20 @@ COPY --from=given /commit /commit
 RUN make -j"$(nproc)" -o build/sqlite/libsqlite3.a build/bin/rqlited build/bin/rqlite build/bin/rqbench COMMIT="$(cat /commit)"
 
 FROM debian:12-slim
-# What the binaries are linked with; wget is for health checks.  tests/e2e/test_deploy.py compares the list with the
-# binaries.
+# What the binaries are linked with, and libarchive, which the node loads to unpack extensions; wget is for health checks.
+# tests/e2e/test_deploy.py compares the list with the binaries.
 RUN apt-get update \
     && apt-get install -y --no-install-recommends \
         ca-certificates hostname wget \
-        libcrypt1 libcurl4 libedit2 libevent-2.1-7 libjansson4 libnghttp2-14 libprotobuf-c1 libssl3 zlib1g \
+        libarchive13 libcrypt1 libcurl4 libedit2 libevent-2.1-7 libjansson4 libnghttp2-14 libprotobuf-c1 libssl3 zlib1g \
     && rm -rf /var/lib/apt/lists/*
 # The numbers that volumes of existing deployments belong to.
 RUN groupadd -g 1000 rqlite && useradd -u 1000 -g rqlite -d /rqlite -s /usr/sbin/nologin rqlite \
-    && mkdir -p /rqlite/file /opt/extensions && chown -R rqlite:rqlite /rqlite
+    && mkdir -p /rqlite/file && chown -R rqlite:rqlite /rqlite
 COPY LICENSE /usr/share/doc/rqlited/copyright
 # /bin is the same directory.
 COPY deploy/docker/docker-entrypoint.sh /usr/bin/
+COPY --from=build /extensions /opt/extensions
 COPY --from=build /src/build/bin/ /usr/bin/
 ARG VERSION=
 ARG COMMIT=

@@ -12,6 +12,7 @@ import select
 import shutil
 import signal
 import subprocess
+import urllib.parse
 import urllib.request
 
 import pytest
@@ -19,6 +20,7 @@ import pytest
 import new_debian
 from conftest import PATIENCE, ROOT, die_with_us, free_ports, wait_until
 from new_debian import check
+from test_extensions import MISC
 
 DOCKER = os.path.join(ROOT, "deploy", "docker")
 ENTRYPOINT = ["/bin/sh", os.path.join(DOCKER, "docker-entrypoint.sh")]
@@ -312,6 +314,18 @@ def test_three_containers_find_one_another_by_a_variable(image, tmp_path):
         for p in ports:
             wait_ready(p[0])
         wait_until(lambda: sorted(json.loads(get(ports[0][0], "/nodes") or "{}")) == ["db0", "db1", "db2"], "three members")
+
+
+@long
+def test_a_variable_loads_the_extensions_that_the_image_brings(image, tmp_path):
+    ports = free_ports(2)
+    assert os.listdir(image.root + "/opt/extensions") == ["misc.zip"]
+    with image.node(tmp_path, ports, SQLITE_EXTENSIONS="misc"):
+        wait_ready(ports[0])
+        assert json.loads(get(ports[0], "/status?key=extensions"))["names"] == sorted(MISC)
+        for expression, value in MISC.values():
+            answer = json.loads(get(ports[0], "/db/query?q=" + urllib.parse.quote("SELECT " + expression)))
+            assert answer["results"][0]["values"] == [[value]]
 
 
 @long
