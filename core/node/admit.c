@@ -13,7 +13,7 @@
 #include "core/node/elder.h"
 #include "core/node/parts.h"
 #include "core/node/restoring.h"
-#include "core/node/sharing.h"
+#include "core/member/sharing.h"
 #include "core/start/identity.h"
 #include "core/start/keyring.h"
 #include "core/start/restart.h"
@@ -282,7 +282,9 @@ enum err node_open_net(struct node *n, struct why *why)
     if (!e) e = net_server_new(&n->server, n->net, &so, why);
     po.net = n->net;
     if (!e) e = peers_new(&n->peers, &po, why);
-    if (!e) e = sharing_new(&n->sharing, n, why);
+    const struct sharing_options parts = {n->o.id,    n->raft, n->member,  n->peers,
+                                          n->keyring, n->loop, n->o.clock, n->o.logger};
+    if (!e) e = sharing_new(&n->sharing, &parts, why);
     if (!e) e = net_server_add(n->server, &net_service_raft, raft_methods, n);
     if (!e) e = node_listen_for_peers(n, why);
     if (!e) e = peers_set(n->peers, raft_config(n->raft), false);

@@ -12,7 +12,7 @@
 #include "core/node/elder.h"
 #include "core/node/maintenance.h"
 #include "core/node/parts.h"
-#include "core/node/sharing.h"
+#include "core/member/sharing.h"
 #include "core/transport/peers.h"
 
 enum {

@@ -8,7 +8,7 @@
 
 #include "core/apply/blame.h"
 #include "core/node/parts.h"
-#include "core/node/sharing.h"
+#include "core/member/sharing.h"
 #include "core/start/identity.h"
 #include "core/start/keyring.h"
 

@@ -23,7 +23,7 @@
 #include "core/node/maintenance.h"
 #include "core/node/parts.h"
 #include "core/node/past.h"
-#include "core/node/sharing.h"
+#include "core/member/sharing.h"
 #include "core/start/identity.h"
 #include "core/start/keyring.h"
 #include "core/start/restart.h"

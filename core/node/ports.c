@@ -13,7 +13,7 @@
 #include "core/node/elder.h"
 #include "core/node/parts.h"
 #include "core/node/restoring.h"
-#include "core/node/sharing.h"
+#include "core/member/sharing.h"
 #include "core/transport/peers.h"
 
 static void node_port_send(void *host, const struct raft_message *messages, size_t count)

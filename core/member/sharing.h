@@ -12,16 +12,27 @@
  *
  * Owner: the node thread.
  */
-#ifndef CORE_NODE_SHARING_H
-#define CORE_NODE_SHARING_H
+#ifndef CORE_MEMBER_SHARING_H
+#define CORE_MEMBER_SHARING_H
 
 #include "core/base/err.h"
 #include "core/net/server.h"
 
-struct node;
 struct sharing; /* opaque */
 
-MUST_USE enum err sharing_new(struct sharing **out, struct node *n, struct why *why);
+struct sharing_options { /* all borrowed */
+    const char *id;
+    struct raft *raft;
+    struct member *member;
+    struct peers *peers;
+    struct keyring *keyring;
+    struct loop *loop;
+    const struct clock *clock;
+    struct logger *logger;
+};
+
+MUST_USE enum err sharing_new(struct sharing **out, const struct sharing_options *o,
+                              struct why *why);
 void sharing_free(struct sharing *s); /* NULL is allowed */
 
 /* The leader or the configuration is another one: is there something to be done? */

@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-#include "core/node/sharing.h"
+#include "core/member/sharing.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/clock.h"
+#include "core/base/logger.h"
+#include "core/member/member.h"
 #include "core/net/client.h"
+#include "core/net/loop.h"
 #include "core/net/server.h"
-#include "core/node/internal.h"
 #include "core/start/keyring.h"
 #include "core/transport/peers.h"
 #include "proto/raft.pb-c.h"
@@ -19,7 +22,7 @@ enum {
 };
 
 struct sharing {
-    struct node *n;
+    struct sharing_options o;
     uint64_t at_ms; /* when to look; UINT64_MAX: nothing is missing, or under way */
     unsigned look_ms;
     struct net_request *request; /* to a member that may have it; NULL = none */
@@ -34,7 +37,7 @@ struct sharing {
 
 static void sharing_look_again(struct sharing *s)
 {
-    s->at_ms = node_now_ms(s->n) + s->look_ms;
+    s->at_ms = clock_mono_ns(s->o.clock) / 1000000 + s->look_ms;
     if (s->look_ms < LOOK_MAX_MS) s->look_ms *= 2;
 }
 
@@ -42,7 +45,7 @@ static void sharing_look_again(struct sharing *s)
 static void sharing_look_soon(struct sharing *s)
 {
     s->at_ms = 0;
-    loop_settle(s->n->loop);
+    loop_settle(s->o.loop);
 }
 
 void sharing_consider(struct sharing *s)
@@ -65,17 +68,17 @@ static void sharing_on_answer(struct net_request *r, const struct net_result *re
     if (!why.code)
         why.code = sharing_take(s, reply->secret.data, reply->secret.len, &why);
     if (why.code)
-        logger_debug(s->n->o.logger, "store", "no secret from node %s: %s", s->asked,
+        logger_debug(s->o.logger, "store", "no secret from node %s: %s", s->asked,
                      why.text);
     else if (s->redial) /* it was news */
-        logger_info(s->n->o.logger, "store", "node %s has told the cluster's secret",
+        logger_info(s->o.logger, "store", "node %s has told the cluster's secret",
                     s->asked);
-    if (!why.code && strcmp(s->asked, raft_leader(s->n->raft)) == 0) s->asks = false;
-    if (why.code && raft_role(s->n->raft) == RAFT_LEADER)
+    if (!why.code && strcmp(s->asked, raft_leader(s->o.raft)) == 0) s->asks = false;
+    if (why.code && raft_role(s->o.raft) == RAFT_LEADER)
         s->at_ms = 0; /* there may be others */
     else if (s->at_ms == UINT64_MAX)
         sharing_look_again(s);
-    loop_settle(s->n->loop);
+    loop_settle(s->o.loop);
 }
 
 static const struct net_request_events events = {.on_done = sharing_on_answer};
@@ -90,10 +93,10 @@ static bool sharing_ask(struct sharing *s, const char *id)
                                     .meta.timeout_ns = ANSWER_MS * UINT64_C(1000000),
                                     .events = &events,
                                     .user = s};
-    struct net_channel *ch = peers_channel(s->n->peers, id);
+    struct net_channel *ch = peers_channel(s->o.peers, id);
 
     if (ch == NULL || !net_channel_up(ch)) return false;
-    q.key.data = (uint8_t *)keyring_public(s->n->keyring); /* packed, not changed */
+    q.key.data = (uint8_t *)keyring_public(s->o.keyring); /* packed, not changed */
     q.key.len = FRAME_PROOF_BYTES;
     snprintf(s->asked, sizeof s->asked, "%s", id);
     if (net_request_start(&s->request, ch, &o, NULL) == ERR_OK) return true;
@@ -107,7 +110,7 @@ static bool sharing_ask_next(struct sharing *s)
 {
     const char *id;
 
-    while (s->n->peers && (id = peers_id(s->n->peers, s->next++)) != NULL)
+    while (s->o.peers && (id = peers_id(s->o.peers, s->next++)) != NULL)
         if (sharing_ask(s, id)) return true;
     s->next = 0;
     return false;
@@ -119,22 +122,22 @@ static void sharing_ask_or_draw(struct sharing *s)
     struct why why = {0};
 
     if (sharing_ask_next(s)) return;
-    if (keyring_draw(s->n->keyring, &why))
-        logger_error(s->n->o.logger, "store", "%s", why.text);
+    if (keyring_draw(s->o.keyring, &why))
+        logger_error(s->o.logger, "store", "%s", why.text);
 }
 
 /* Whom a new secret is not owed to is believed by nobody; and who was removed by an entry
  * that comes to nothing is a member as before. */
-static bool sharing_members_are_final(const struct node *n)
+static bool sharing_members_are_final(const struct sharing_options *o)
 {
-    return raft_config(n->raft)->index <= raft_commit(n->raft);
+    return raft_config(o->raft)->index <= raft_commit(o->raft);
 }
 
 /* NULL: there is none, it is this node, or it has not answered yet. */
-static const struct net_peer *sharing_leader_met(const struct node *n)
+static const struct net_peer *sharing_leader_met(const struct sharing_options *o)
 {
     struct net_channel *ch =
-        n->peers ? peers_channel(n->peers, raft_leader(n->raft)) : NULL;
+        o->peers ? peers_channel(o->peers, raft_leader(o->raft)) : NULL;
 
     return ch ? net_channel_peer(ch) : NULL;
 }
@@ -142,12 +145,12 @@ static const struct net_peer *sharing_leader_met(const struct node *n)
 /* A leader may be heard before it has answered: what this node lacks is only known then. */
 static bool sharing_has_to_meet_leader(const struct sharing *s)
 {
-    const struct node *n = s->n;
-    const char *leader = raft_leader(n->raft);
+    const struct sharing_options *o = &s->o;
+    const char *leader = raft_leader(o->raft);
 
-    return leader[0] && strcmp(leader, n->o.id) != 0 && sharing_leader_met(n) == NULL &&
-           (keyring_level(n->keyring) == KEYRING_READER ||
-            keyring_may_change(n->keyring));
+    return leader[0] && strcmp(leader, o->id) != 0 && sharing_leader_met(o) == NULL &&
+           (keyring_level(o->keyring) == KEYRING_READER ||
+            keyring_may_change(o->keyring));
 }
 
 /* Does this node know less than it is due?  A reader may have become a voter without having
@@ -156,36 +159,36 @@ static bool sharing_has_to_meet_leader(const struct sharing *s)
  * one leads, or might. */
 static bool sharing_lacks(const struct sharing *s)
 {
-    const struct node *n = s->n;
-    const struct raft_member *me = raft_config_find(raft_config(n->raft), n->o.id);
-    const struct net_peer *leader = sharing_leader_met(n);
+    const struct sharing_options *o = &s->o;
+    const struct raft_member *me = raft_config_find(raft_config(o->raft), o->id);
+    const struct net_peer *leader = sharing_leader_met(o);
 
-    if (keyring_level(n->keyring) == KEYRING_READER && s->asks) return true;
+    if (keyring_level(o->keyring) == KEYRING_READER && s->asks) return true;
     if (me == NULL) return false;
-    if (keyring_level(n->keyring) == KEYRING_NOTHING) return true;
-    if (keyring_level(n->keyring) == KEYRING_READER)
+    if (keyring_level(o->keyring) == KEYRING_NOTHING) return true;
+    if (keyring_level(o->keyring) == KEYRING_READER)
         return me->voter || (leader && leader->hello.bound && me->directory &&
-                             !keyring_is_bound(n->keyring, me->directory));
+                             !keyring_is_bound(o->keyring, me->directory));
     /* Two have drawn one, neither knowing of the other: the leader's counts.  Only an
      * answer says which that is: in a hello it may show a former one, which we know, too. */
-    return keyring_may_change(n->keyring) && leader && s->asks;
+    return keyring_may_change(o->keyring) && leader && s->asks;
 }
 
 void sharing_tick(struct sharing *s, uint64_t now_ms)
 {
-    const char *leader = raft_leader(s->n->raft);
+    const char *leader = raft_leader(s->o.raft);
 
     if (now_ms < s->at_ms) return;
     s->at_ms = UINT64_MAX;
-    if (s->redial && s->n->peers) peers_redial(s->n->peers);
+    if (s->redial && s->o.peers) peers_redial(s->o.peers);
     s->redial = false;
     if (s->request == NULL && sharing_lacks(s)) {
         /* A reader that is to vote: without its vote there may be no leader. */
-        if (leader[0] == '\0' && keyring_level(s->n->keyring) == KEYRING_READER)
+        if (leader[0] == '\0' && keyring_level(s->o.keyring) == KEYRING_READER)
             (void)sharing_ask_next(s);
-        else if (strcmp(leader, s->n->o.id) != 0)
+        else if (strcmp(leader, s->o.id) != 0)
             (void)!sharing_ask(s, leader);
-        else if (member_caught_up(s->n->member) && sharing_members_are_final(s->n))
+        else if (member_caught_up(s->o.member) && sharing_members_are_final(&s->o))
             sharing_ask_or_draw(s);
     }
     if (s->request == NULL && (sharing_lacks(s) || sharing_has_to_meet_leader(s)))
@@ -199,10 +202,10 @@ uint64_t sharing_deadline_ms(const struct sharing *s)
 
 enum err sharing_take(struct sharing *s, const void *sealed, size_t len, struct why *why)
 {
-    const struct keyring *k = s->n->keyring;
+    const struct keyring *k = s->o.keyring;
     enum keyring_level level = keyring_level(k);
     uint64_t secret = keyring_secret_id(k);
-    enum err e = keyring_take(s->n->keyring, sealed, len, why);
+    enum err e = keyring_take(s->o.keyring, sealed, len, why);
 
     if (keyring_level(k) > level || keyring_secret_id(k) != secret) {
         s->redial = true; /* not within what a connection calls */
@@ -231,7 +234,7 @@ void sharing_on_key(struct sharing *s, struct net_call *c,
     const Rqlite__KeyRequest *q = (const void *)message;
     const struct net_peer *peer = net_call_peer(c);
     const struct raft_member *m =
-        raft_config_find(raft_config(s->n->raft), peer->hello.node_id);
+        raft_config_find(raft_config(s->o.raft), peer->hello.node_id);
     Rqlite__KeyReply reply = RQLITE__KEY_REPLY__INIT;
     enum err e;
 
@@ -241,13 +244,13 @@ void sharing_on_key(struct sharing *s, struct net_call *c,
         return;
     }
     if ((sharing_is_lesser(peer, m) || sharing_is_proved_by_name(peer)) &&
-        !keyring_found(s->n->keyring, m->id, q->key.data, q->key.len)) {
+        !keyring_found(s->o.keyring, m->id, q->key.data, q->key.len)) {
         net_call_refuse(c, ERR_NOT_READY,
                         "a member with such a key is told another once it was found at "
                         "its address");
         return;
     }
-    e = keyring_give(s->n->keyring, m->id, m->voter, peer->hello.bound != 0, q->key.data,
+    e = keyring_give(s->o.keyring, m->id, m->voter, peer->hello.bound != 0, q->key.data,
                      q->key.len, &reply.secret.data, &reply.secret.len);
     if (e)
         net_call_refuse(c, e, "the cluster's secret is not known here");
@@ -265,7 +268,7 @@ static void sharing_on_told(struct net_request *r, const struct net_result *resu
     s->telling = NULL;
     s->told_in_vain = result->why.code == ERR_UNSUPPORTED;
     if (result->why.code)
-        logger_debug(s->n->o.logger, "store", "node %s does not take the secret: %s",
+        logger_debug(s->o.logger, "store", "node %s does not take the secret: %s",
                      s->told, result->why.text);
 }
 
@@ -282,11 +285,11 @@ static void sharing_tell(struct sharing *s, const struct raft_member *m)
                                     .meta.timeout_ns = ANSWER_MS * UINT64_C(1000000),
                                     .events = &told_events,
                                     .user = s};
-    struct net_channel *ch = peers_channel(s->n->peers, m->id);
+    struct net_channel *ch = peers_channel(s->o.peers, m->id);
     const struct net_peer *there = ch ? net_channel_peer(ch) : NULL;
 
     if (there == NULL || strcmp(net_channel_address(ch), m->addr) != 0) return;
-    if (keyring_give(s->n->keyring, m->id, true, true, there->hello.key,
+    if (keyring_give(s->o.keyring, m->id, true, true, there->hello.key,
                      sizeof there->hello.key, &q.secret.data, &q.secret.len) != ERR_OK)
         return;
     snprintf(s->told, sizeof s->told, "%s", m->id);
@@ -297,9 +300,9 @@ static void sharing_tell(struct sharing *s, const struct raft_member *m)
 
 bool sharing_may_vote(struct sharing *s, const char *id)
 {
-    const struct raft_member *m = raft_config_find(raft_config(s->n->raft), id);
+    const struct raft_member *m = raft_config_find(raft_config(s->o.raft), id);
 
-    if (!peers_reads_only(s->n->peers, id)) return true;
+    if (!peers_reads_only(s->o.peers, id)) return true;
     if (s->told_in_vain && strcmp(s->told, id) == 0) return true;
     if (s->telling == NULL && m) sharing_tell(s, m);
     return false;
@@ -323,13 +326,14 @@ void sharing_on_take_key(struct sharing *s, struct net_call *c,
 
 /* ---------------------------------------------------------------------------------- */
 
-enum err sharing_new(struct sharing **out, struct node *n, struct why *why)
+enum err sharing_new(struct sharing **out, const struct sharing_options *o,
+                     struct why *why)
 {
     struct sharing *s = calloc(1, sizeof *s);
 
     *out = NULL;
     if (s == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-    s->n = n;
+    s->o = *o;
     s->look_ms = LOOK_MS;
     s->asks = true; /* much may have happened meanwhile */
     *out = s;
