@@ -31,15 +31,15 @@ OPT_cov     := -O0 --coverage
 SQLITE_LIB = $(if $(wildcard build/sqlite/sqlite3.c),build/sqlite/libsqlite3.a)
 FLAGS    := -std=c17 -D_GNU_SOURCE -g -fno-omit-frame-pointer -pthread $(OPT_$(VARIANT)) \
             -I. -I$(GEN) -I$(GEN)/llhttp $(if $(SQLITE_LIB),-Ibuild/sqlite) $(EXTRA_FLAGS)
-LIBS_PC  := $(if $(SQLITE_LIB),,sqlite3) libprotobuf-c libevent libevent_pthreads libnghttp2 libcurl jansson libssl libcrypto zlib libedit libarchive
+LIBS_PC  := $(if $(SQLITE_LIB),,sqlite3) libprotobuf-c libevent libevent_pthreads libnghttp2 libcurl jansson libssl libcrypto zlib libedit libarchive libpcre2-8
 PKG_CFLAGS = $(shell pkg-config --cflags $(LIBS_PC) 2>/dev/null)
 PKG_LIBS   = $(shell pkg-config --libs $(1) 2>/dev/null)
-NODE_LIBS  = $(call PKG_LIBS,$(if $(SQLITE_LIB),,sqlite3) libprotobuf-c libevent libevent_pthreads libnghttp2 jansson libssl libcrypto zlib libcurl) -lcrypt -lm
+NODE_LIBS  = $(call PKG_LIBS,$(if $(SQLITE_LIB),,sqlite3) libprotobuf-c libevent libevent_pthreads libnghttp2 jansson libssl libcrypto zlib libcurl libpcre2-8) -lcrypt -lm
 CLI_LIBS   = $(call PKG_LIBS,libcurl jansson libedit) -lm
 # The packages of [architecture#dependencies] by their Debian names; `make deps` installs what is missing.
 PACKAGES := build-essential pkg-config libsqlite3-dev libprotobuf-c-dev protobuf-c-compiler libevent-dev \
             libnghttp2-dev 'libllhttp-dev|node-llhttp' libcurl4-openssl-dev libjansson-dev libssl-dev libcrypt-dev zlib1g-dev libedit-dev \
-            libarchive-dev
+            libarchive-dev libpcre2-dev
 PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev' clang-format python3 python3-pytest python3-venv sqlite3 \
             nghttp2-client curl git zip openssl dnsmasq-base iproute2
 
@@ -86,7 +86,7 @@ build/sqlite/libsqlite3.a: build/sqlite/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^
 # --- modules, lowest first: a module may include only those it names here (tests/lib/check-includes) ---
 MODULES        := core/base core/tls core/auth core/web core/discover core/raft core/wal core/snapshot core/sql core/vfs core/dbconn core/script core/feed core/tap core/db core/dbfile \
                   core/ask core/net core/transport core/apply core/transaction core/start core/member core/heal core/copy core/node core/membership core/request \
-                  core/archive core/history core/chores gateway/json gateway/http gateway/api core/server cli cli/text cli/terminal cli/client cli/shell cli/bench
+                  core/archive core/history core/chores gateway/json gateway/http gateway/api gateway/cdc core/server cli cli/text cli/terminal cli/client cli/shell cli/bench
 DEPS_core/base       :=
 DEPS_core/tls        := core/base
 DEPS_core/auth       := core/base
@@ -122,7 +122,8 @@ DEPS_core/chores     := core/history core/archive core/request $(DEPS_core/reque
 DEPS_gateway/json    := core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/base proto
 DEPS_gateway/http    := gateway/json core/auth core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/tls core/base proto llhttp
 DEPS_gateway/api     := gateway/http gateway/json core/request core/ask core/auth core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/tls core/base proto llhttp
-DEPS_core/server     := gateway/api gateway/http gateway/json core/chores core/history core/archive core/request llhttp $(DEPS_core/request)
+DEPS_gateway/cdc     := gateway/json core/chores $(DEPS_core/chores)
+DEPS_core/server     := gateway/cdc gateway/api gateway/http gateway/json core/chores core/history core/archive core/request llhttp $(DEPS_core/request)
 DEPS_cli             := core/base
 DEPS_cli/text        := core/base
 DEPS_cli/terminal    := cli core/base
@@ -245,6 +246,7 @@ UNIT_OF_dbconn  := core/dbfile
 # Of gateway/http the handlers are a part (app.h).
 UNIT_OF_http    := gateway/api
 UNIT_OF_api     := gateway/api
+UNIT_OF_cdc     := gateway/cdc
 UNIT_OF_text    := cli/text
 UNIT_OF_terminal := cli/terminal
 UNIT_OF_shell   := cli/shell

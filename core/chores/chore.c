@@ -99,6 +99,26 @@ bool chore_sleep(struct chore *c, uint64_t ns)
     return !atomic_load(&c->stop);
 }
 
+void chore_doze(struct chore *c, uint64_t ns)
+{
+    struct timespec until = chore_from_now(ns);
+
+    pthread_mutex_lock(&c->lock);
+    while (!c->woken && !atomic_load(&c->stop) &&
+           !pthread_cond_timedwait(&c->changed, &c->lock, &until))
+        continue;
+    c->woken = false;
+    pthread_mutex_unlock(&c->lock);
+}
+
+void chore_wake(struct chore *c)
+{
+    pthread_mutex_lock(&c->lock);
+    c->woken = true;
+    pthread_cond_broadcast(&c->changed);
+    pthread_mutex_unlock(&c->lock);
+}
+
 static void chore_on_settled(struct request *q)
 {
     struct chore *c = LIST_ITEM(q, struct chore_request, base)->chore;

@@ -30,7 +30,7 @@ struct chore {
     void (*run)(void *arg);
     void *arg;
     pthread_t thread;
-    bool started, ended;
+    bool started, ended, woken;
 };
 
 struct chore_request {
@@ -62,6 +62,9 @@ uint64_t chore_now_ns(void);
 
 /* False: it is to stop. */
 bool chore_sleep(struct chore *c, uint64_t ns);
+/* As long, or until any thread has called chore_wake(), also before. */
+void chore_doze(struct chore *c, uint64_t ns);
+void chore_wake(struct chore *c);
 
 /* Give r to the node by how(), and wait until it is settled; chore_stop() cancels it. */
 MUST_USE enum err chore_ask(struct chore *c, void (*how)(struct node *, struct request *),

@@ -497,8 +497,11 @@ void feed_delivered(struct feed *f, uint64_t index)
 void feed_state(struct feed *f, struct feed_state *out)
 {
     pthread_mutex_lock(&f->lock);
-    *out = (struct feed_state){
-        .begun = f->begun, .floor = f->floor, .index = f->index, .news = f->news};
+    *out = (struct feed_state){.begun = f->begun,
+                               .floor = f->floor,
+                               .index = f->index,
+                               .moved_at = f->moved_at,
+                               .news = f->news};
     if (f->begun) out->bytes = f->published - feed_part(f, 0)->base;
     pthread_mutex_unlock(&f->lock);
 }

@@ -185,8 +185,8 @@ void status_from_node(struct node *n, struct doc *store)
     doc_add_int(d, "observed",
                 metrics_get(n->o.metrics, METRIC_store_leader_changes_observed));
     d = doc_add_object(store, "cdc");
-    doc_add_bool(d, "enabled", false);
-    doc_add_bool(d, "registered", false);
+    doc_add_bool(d, "enabled", n->o.owed_bytes > 0);
+    doc_add_bool(d, "registered", n->o.owed_bytes > 0);
     d = doc_add_object(store, "request_marshaler");
     doc_add_int(d, "compression_batch", 0);
     doc_add_int(d, "compression_size", 64 << 10);

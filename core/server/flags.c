@@ -137,33 +137,6 @@ union value {
     uint64_t u;
 };
 
-static bool flags_equal(const struct flag *f, const void *a, const void *b)
-{
-    switch (f->type) {
-    case FLAG_BOOL: return *(const bool *)a == *(const bool *)b;
-    case FLAG_STRING:
-        return strcmp(*(const char *const *)a, *(const char *const *)b) == 0;
-    case FLAG_INT:
-    case FLAG_DURATION: return *(const int64_t *)a == *(const int64_t *)b;
-    case FLAG_UINT: return *(const uint64_t *)a == *(const uint64_t *)b;
-    case FLAG_HEADING: break;
-    }
-    return true;
-}
-
-bool flags_is_idle(const struct flag *f, const void *target)
-{
-    struct flag alone = *f;
-    union value v;
-
-    alone.offset = 0;
-    flags_set_preset(&alone, &v);
-    if (flags_equal(f, flags_field(f, target), &v)) return true;
-    alone.preset = "";
-    flags_set_preset(&alone, &v);
-    return flags_equal(f, flags_field(f, target), &v);
-}
-
 bool flags_next_item(const char **list, const char **item, size_t *len)
 {
     static const char blanks[] = " \t\n\v\f\r";
@@ -319,11 +292,6 @@ static size_t flags_format_preset(const struct flag *f, char *out, size_t cap)
     return (size_t)n;
 }
 
-static const char *flags_state_note(const struct flag *f)
-{
-    return f->state == FLAG_LATER ? " (not available yet)" : "";
-}
-
 static int flags_by_name(const void *a, const void *b)
 {
     return strcmp((*(const struct flag *const *)a)->name,
@@ -346,8 +314,7 @@ void flags_usage(struct flag_table t, struct buf *out)
         const struct flag *f = sorted[i];
         const char *word = flags_type_word(f->type);
 
-        buf_printf(out, "  -%s%s%s\n    \t%s%s", f->name, *word ? " " : "", word, f->help,
-                   flags_state_note(f));
+        buf_printf(out, "  -%s%s%s\n    \t%s", f->name, *word ? " " : "", word, f->help);
         if (flags_format_preset(f, preset, sizeof preset))
             buf_printf(out, " (default %s)", preset);
         buf_append_u8(out, '\n');
@@ -388,7 +355,6 @@ void flags_man(struct flag_table t, struct buf *out)
         if (*word) buf_printf(out, " \" \" \\fI%s\\fR", word);
         buf_append_u8(out, '\n');
         flags_man_text(out, f->help);
-        buf_append_str(out, flags_state_note(f));
         if (flags_format_preset(f, preset, sizeof preset)) {
             buf_append_str(out, " (default ");
             flags_man_text(out, preset);
@@ -426,6 +392,6 @@ void flags_markdown(struct flag_table t, struct buf *out)
             buf_printf(out, "`%s`", preset);
         buf_append_str(out, " | ");
         flags_append_cell(out, f->help);
-        buf_printf(out, "%s |\n", flags_state_note(f));
+        buf_append_str(out, " |\n");
     }
 }

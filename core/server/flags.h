@@ -26,7 +26,6 @@ enum flag_type {
 
 enum flag_state {
     FLAG_WORKS,
-    FLAG_LATER,     /* refused unless it asks for what is so without it */
     FLAG_NO_EFFECT, /* accepted, and the log says that it does nothing */
     FLAG_GONE       /* refused: what it asked for no longer exists anywhere */
 };
@@ -62,9 +61,6 @@ void flags_preset(struct flag_table t, void *target);
 enum flags_end flags_parse(struct flag_table t, void *target, bool *given, int argc,
                            const char *const *argv, const char **rest, size_t *n_rest,
                            struct buf *text);
-
-/* Is the field at its preset, or does it hold "", 0 or false? */
-bool flags_is_idle(const struct flag *f, const void *target);
 
 /* The next item of a comma list at *list, without the blanks around it; false at the end.
  */

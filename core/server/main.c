@@ -62,6 +62,7 @@ int main(int argc, char **argv)
     e = server_begin(&server, &opt, args, &why);
     if (!e) e = server_load_certificates(&server, &why);
     if (!e) e = server_plan_backups(&server, &why);
+    if (!e) e = server_plan_capture(&server, &why);
     if (!e) e = server_plan_telemetry(&server, &why);
     if (!e) e = server_open_discovery(&server, &why);
     if (!e) e = server_take_data_dir(&server, &why);

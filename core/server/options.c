@@ -41,7 +41,6 @@
         name, FLAG_DURATION, AT(field), preset, state, help                              \
     }
 #define WORKS     FLAG_WORKS
-#define LATER     FLAG_LATER
 #define NO_EFFECT FLAG_NO_EFFECT
 #define GONE      FLAG_GONE
 
@@ -146,7 +145,7 @@ BOOL("write-queue-tx", write_queue_tx, "", WORKS, "Run each batch in a transacti
 
 HEADING("Change data capture, backups, metrics"),
 UINT("changes-max-size", changes_max_size, "67108864", WORKS, "Bytes of the latest changes that are kept on disk for /db/changes, but no more than a 32nd of the disk. 0 keeps none, and turns that endpoint off"),
-TEXT("cdc-config", cdc_config, "", LATER, "Change data capture: URL, 'stdout', or the path of a configuration file. If not set, not enabled"),
+TEXT("cdc-config", cdc_config, "", WORKS, "Change data capture: URL, 'stdout', or the path of a configuration file. If not set, not enabled"),
 TEXT("auto-backup", auto_backup, "", WORKS, "Path to automatic backup configuration file. If not set, not enabled"),
 TEXT("auto-restore", auto_restore, "", WORKS, "Path to automatic restore configuration file. If not set, not enabled"),
 TEXT("otlp-endpoint", otlp_endpoint, "", WORKS, "OpenTelemetry collector that gets metrics by OTLP/gRPC, host:port. If not set, not enabled"),
@@ -531,8 +530,6 @@ static enum err options_check_states(const struct options *o, struct options_end
                 "-%s is no longer supported, its discovery service is gone; use "
                 "-disco-mode instead",
                 f->name);
-        if (f->state == FLAG_LATER && !flags_is_idle(f, o))
-            return options_refuse(end, "-%s is not available yet", f->name);
     }
     return ERR_OK;
 }
@@ -582,6 +579,8 @@ static enum err options_check_all(const struct options *o, struct options_end *e
     if (!e) e = options_check_limits(o, end);
     if (!e) e = options_check_raft_addresses(o, end);
     if (!e) e = options_check_joining(o, end);
+    if (!e && options_any(o->cdc_config) && o->raft_non_voter)
+        e = options_refuse(end, "CDC cannot be enabled on non-voting nodes");
     if (!e) e = options_check_otlp(o, end);
     if (!e) e = options_check_discovery(o, end);
     if (!e) e = options_check_logs(o, end);

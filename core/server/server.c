@@ -33,6 +33,7 @@
 #include "core/start/restart.h"
 #include "core/start/skip_entry.h"
 #include "core/tls/tls.h"
+#include "gateway/cdc/cdc.h"
 #include "gateway/http/gateway.h"
 
 enum {
@@ -653,6 +654,7 @@ enum err server_open_node(struct server *s, struct why *why)
         .tx_idle_ms = (uint64_t)opt->tx_idle_timeout_ns / 1000000,
         .tx_max_memory = opt->tx_max_memory,
         .changes_bytes = opt->changes_max_size,
+        .owed_bytes = cdc_queue_bytes(s->cdc),
         .heartbeat_ms = server_to_ms(opt->raft_heartbeat_timeout_ns),
         .election_ms = server_to_ms(opt->raft_election_timeout_ns),
         .lease_ms = server_to_ms(opt->raft_leader_lease_timeout_ns),

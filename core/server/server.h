@@ -18,6 +18,7 @@
 #include "core/server/status.h"
 
 struct auth;
+struct cdc;
 struct discover;
 struct router;
 struct gateway;
@@ -58,6 +59,7 @@ struct server {
     struct router *router;     /* the node among others */
     struct uploader *uploader; /* NULL without -auto-backup */
     struct restorer *restorer; /* NULL without -auto-restore */
+    struct cdc *cdc;           /* NULL without -cdc-config */
     struct otlp *otlp;         /* NULL without -otlp-endpoint */
     char raft_bound[128];      /* where the Raft port really is */
     struct comeback comeback;
@@ -82,6 +84,9 @@ MUST_USE enum err server_load_certificates(struct server *s, struct why *why);
 
 /* The files of -auto-backup and -auto-restore. */
 MUST_USE enum err server_plan_backups(struct server *s, struct why *why);
+
+/* That of -cdc-config. */
+MUST_USE enum err server_plan_capture(struct server *s, struct why *why);
 
 /* The files of -otlp-endpoint, if that is given. */
 MUST_USE enum err server_plan_telemetry(struct server *s, struct why *why);
@@ -116,7 +121,7 @@ MUST_USE enum err server_form_cluster(struct server *s, struct why *why);
  * after one round, with the time until the next call in ms; -1 = none is needed. */
 int server_come_back(struct server *s);
 
-/* What the node does of its own accord: restoring, backing up. */
+/* What the node does of its own accord: restoring, backing up, sending changes. */
 MUST_USE enum err server_start_chores(struct server *s, struct why *why);
 
 /* From now on metrics go to -otlp-endpoint; the last ones in server_close(). */

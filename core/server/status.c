@@ -21,6 +21,7 @@
 #include "core/server/extensions.h"
 #include "core/server/options.h"
 #include "core/server/about.h"
+#include "gateway/cdc/cdc.h"
 
 void status_init(struct status_source *s)
 {
@@ -197,6 +198,7 @@ void status_add(void *source, struct doc *root)
     restorer_status(s->restorer, root, doc_get(root, "figures"));
     discover_status(s->discover, root);
     otlp_status(s->otlp, root);
+    cdc_status(s->cdc, root);
     if (!atomic_load(&s->open)) return;
     d = doc_add_object(root, "cluster");
     doc_add_text(d, "addr", s->opt->raft_adv_addr);

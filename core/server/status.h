@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct cdc;
 struct discover;
 struct doc;
 struct extensions;
@@ -23,6 +24,7 @@ struct status_source {
     struct discover *discover; /* NULL without -disco-mode */
     struct uploader *uploader; /* may be NULL, as the next */
     struct restorer *restorer;
+    struct cdc *cdc;        /* NULL without -cdc-config */
     struct otlp *otlp;      /* NULL without -otlp-endpoint */
     const char *raft_bound; /* where the Raft port really is */
     uint64_t started_wall_ns, started_mono_ns;

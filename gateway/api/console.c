@@ -74,6 +74,7 @@ static const char licences[] =
     "https://github.com/akheron/jansson\n"
     "OpenSSL            Apache 2.0                    https://www.openssl.org\n"
     "zlib               zlib                          https://zlib.net\n"
+    "PCRE2              BSD 3-clause                  https://www.pcre.org\n"
     "libarchive         BSD 2-clause                  https://libarchive.org\n"
     "libxcrypt          LGPL 2.1                      "
     "https://github.com/besser82/libxcrypt\n"

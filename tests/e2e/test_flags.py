@@ -83,8 +83,8 @@ def test_two_data_directories():
     assert_fatal(run("d1", "-on-disk", "d2"), "arguments after data directory (d1) are not accepted ([d2])")
 
 
-def test_a_flag_of_a_later_release_is_refused():
-    assert_fatal(run("-cdc-config", "stdout", "d"), "-cdc-config is not available yet")
+def test_a_read_only_node_sends_no_changes():
+    assert_fatal(run("-cdc-config", "stdout", "-raft-non-voter", "-join", "h:1", "d"), "CDC cannot be enabled on non-voting nodes")
 
 
 def test_checks_leave_nothing_behind(directory):

@@ -156,7 +156,7 @@ def complete(unpacked, tmp_path):
 
 def test_every_flag_that_does_something_is_offered(complete):
     rows = re.findall(r"^\| `(-\S+)` \|(.*)", check(os.path.join(BIN, "rqlited"), "-flags-markdown"), re.M)
-    working = sorted(flag for flag, row in rows if not re.search("Legacy:|without effect|not available yet", row))
+    working = sorted(flag for flag, row in rows if not re.search("Legacy:|without effect", row))
     assert "-http-addr" in working and complete("rqlited", "-") == working
     assert complete("rqlite", "--ba") == ["--bail"] and complete("rqbench", "-m") == ["-m", "-man"]
 

@@ -489,16 +489,6 @@ static void flags_without_effect_are_named(void **state)
 
 /* --- availability ----------------------------------------------------------------- */
 
-static void what_comes_later_is_refused(void **state)
-{
-    (void)state;
-    parse("-cdc-config=stdout", "d");
-    assert_fatal("-cdc-config is not available yet");
-    /* Before anything else is asked for. */
-    parse("-cdc-config=stdout", "-http-cert=x", "d");
-    assert_fatal("-cdc-config is not available yet");
-}
-
 static void a_flag_at_its_default_or_off_is_fine(void **state)
 {
     (void)state;
@@ -825,7 +815,6 @@ int main(void)
         cmocka_unit_test(zero_means_the_library_default),
         cmocka_unit_test(the_old_name_of_the_heartbeat_gives_way),
         cmocka_unit_test(flags_without_effect_are_named),
-        cmocka_unit_test(what_comes_later_is_refused),
         cmocka_unit_test(a_flag_at_its_default_or_off_is_fine),
         cmocka_unit_test(otlp_is_checked),
         cmocka_unit_test(discovery_fits_the_other_flags),

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* server: the steps of -auto-backup and -auto-restore [backups]. */
+/* server: the steps of -auto-backup, -auto-restore [backups] and -cdc-config [changes]. */
 #include <stdio.h>
 #include <unistd.h>
 
@@ -10,6 +10,8 @@
 #include "core/server/restore.h"
 #include "core/server/server.h"
 #include "core/server/signals.h"
+#include "core/tap/tap.h"
+#include "gateway/cdc/cdc.h"
 
 enum { STOP_MS = 2000 };
 
@@ -54,6 +56,18 @@ enum err server_plan_backups(struct server *s, struct why *why)
     return ERR_OK;
 }
 
+enum err server_plan_capture(struct server *s, struct why *why)
+{
+    if (!*s->opt->cdc_config) return ERR_OK;
+    enum err e = tap_is_possible()
+                     ? cdc_open(&s->cdc, s->opt->cdc_config, s->logger, s->metrics, why)
+                     : why_set(why, ERR_UNSUPPORTED,
+                               "this build has a plain SQLite, which tells no changes");
+
+    s->status.cdc = s->cdc;
+    return e ? err_wrap(why, e, "failed to create CDC Service") : ERR_OK;
+}
+
 enum err server_fetch_backup(struct server *s, struct why *why)
 {
     bool in_group = s->opt->bootstrap_expect > 1 || *s->opt->disco_mode;
@@ -70,6 +84,7 @@ enum err server_start_chores(struct server *s, struct why *why)
 
     if (s->restorer) e = restorer_start(s->restorer, server_on_fatal, s, why);
     if (!e && s->uploader) e = uploader_start(s->uploader, s->node, s->restorer, why);
+    if (!e && s->cdc) e = cdc_start(s->cdc, s->node, s->router, why);
     return e;
 }
 
@@ -77,6 +92,7 @@ bool server_stop_chores(struct server *s)
 {
     bool ended = restorer_stop(s->restorer, STOP_MS);
 
+    ended &= cdc_stop(s->cdc, STOP_MS);
     return uploader_stop(s->uploader, STOP_MS) && ended;
 }
 
@@ -84,4 +100,5 @@ void server_free_chores(struct server *s)
 {
     restorer_free(s->restorer);
     uploader_free(s->uploader);
+    cdc_free(s->cdc);
 }

@@ -1,0 +1,316 @@
+"""-cdc-config: the leader sends what has changed to an endpoint, at least once [changes#change-data-capture]."""
+import base64
+import http.server
+import json
+import os
+import ssl
+import subprocess
+import threading
+import time
+
+import pytest
+
+from certificates import Authority
+from conftest import PATIENCE, die_with_us, run, wait_until
+
+QUICK = {"max_batch_delay": "1ms", "high_watermark_interval": "10ms", "transmit_min_backoff": "10ms"}
+
+
+class Endpoint(http.server.ThreadingHTTPServer):
+    """Takes a batch if answer(path) is 200 or 202; that may also be (status, location), or None for a broken connection."""
+
+    daemon_threads = True
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
+        def do_POST(self):  # pylint: disable=invalid-name
+            length = int(self.headers["Content-Length"])
+            body = self.rfile.read(length)
+            answer = self.server.answer(self.path) if len(body) == length else None
+            self.server.asked.append(self.headers)
+            if answer is None:
+                self.close_connection = True
+                return
+            status, location = answer if isinstance(answer, tuple) else (answer, "")
+            if status in (200, 202):
+                self.server.bodies.append(body)
+            self.wfile.write(b"HTTP/1.1 %d -\r\nLocation: %s\r\nContent-Length: 0\r\n\r\n" % (status, location.encode()))
+
+        def log_message(self, *_):
+            pass
+
+    def __init__(self, tls=None):
+        super().__init__(("127.0.0.1", 0), self.Handler)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
+        self.url = "%s://127.0.0.1:%d/hook" % ("https" if tls else "http", self.server_port)
+        self.answer, self.asked, self.bodies = lambda path: 200, [], []
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+
+    def handle_error(self, *_):
+        pass  # a node was killed
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+    def says(self, answer):
+        self.answer = lambda path: answer
+
+    def groups(self):
+        """Without doubles, as the documents tell to drop them."""
+        last, groups = (0, 0), []
+        for group in (g for body in list(self.bodies) for g in json.loads(body)["payload"]):
+            if (group["index"], group.get("position", 0)) > last:
+                last = group["index"], group.get("position", 0)
+                groups.append(group)
+        return groups
+
+    def wait_index(self, index):
+        wait_until(lambda: self.bodies and json.loads(self.bodies[-1])["payload"][-1]["index"] >= index, "entry %d at the endpoint" % index)
+        return self.groups()
+
+    def ids(self):
+        return [e["new_row_id"] for g in self.groups() for e in g["events"]]
+
+
+@pytest.fixture
+def endpoint():
+    with Endpoint() as e:
+        yield e
+
+
+def configured(directory, url, **more):
+    path = os.path.join(directory, "cdc.json")
+    with open(path, "w", encoding="utf-8") as f:
+        json.dump({"endpoint": url, **QUICK, **more}, f)
+    return "-cdc-config", path
+
+
+def write(node, *statements, params=""):
+    answer = node.post("/db/execute?raft_index" + params, list(statements))
+    assert not any("error" in r for r in answer.results), answer
+    return answer.json["raft_index"]
+
+
+def status(node):
+    return node.get("/status").json["cdc"]
+
+
+def counter(node, name, group="cdc.service"):
+    return node.get("/debug/vars").json[group][name]
+
+
+def wait_marked(node, index):
+    """On a follower, or by its log."""
+    wait_until(lambda: status(node)["highwater_mark"] >= index, "the mark at %d" % index)
+
+
+# --- what is sent ----------------------------------------------------------------------------
+
+
+def test_a_batch_has_the_form_of_the_reference(node, directory, endpoint):
+    node.start(*configured(directory, endpoint.url.replace("//", "//ann:s%40cret@"), service_id="svc"))
+    node.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, n, b)", "CREATE TABLE w(k PRIMARY KEY, v) WITHOUT ROWID")
+    endpoint.wait_index(write(node, "INSERT INTO t VALUES(1, 'c', x'00ff'), (2, 'b', NULL)"))
+    index = write(node, "UPDATE t SET id = 9 WHERE id = 2", "DELETE FROM t WHERE id = 1", "INSERT INTO w VALUES('k', 1.0)", params="&transaction")
+    group = endpoint.wait_index(index)[-1]
+    assert endpoint.bodies[-1].decode() == (
+        '{"service_id":"svc","node_id":"1","payload":[{"index":%d,"commit_timestamp":%d,"events":['
+        '{"op":"UPDATE","table":"t","new_row_id":9,"old_row_id":2,"before":{"b":null,"id":2,"n":"b"},"after":{"b":null,"id":9,"n":"b"}},'
+        '{"op":"DELETE","table":"t","old_row_id":1,"before":{"b":"AP8=","id":1,"n":"c"}},'
+        '{"op":"INSERT","table":"w","after":{"k":"k","v":1}}]}]}' % (index, group["commit_timestamp"]))
+    assert abs(group["commit_timestamp"] / 1000 - time.time()) < 3600
+    assert endpoint.asked[-1]["Content-Type"] == "application/json"
+    assert base64.b64decode(endpoint.asked[-1]["Authorization"].split()[1]) == b"ann:s@cret"
+    wait_marked(node, index)
+    assert status(node) == {"dir": node.in_data("changes"), "fifo": {"has_next": False, "length": 0}, "highwater_mark": index,
+                            "is_leader": True, "node_id": "1", "service_id": "svc", "sink": endpoint.url}
+    assert node.get("/status").json["store"]["cdc"] == {"enabled": True, "registered": True}
+    assert counter(node, "num_events_tx_ok") == 5
+    assert "service started with ID svc, node ID 1" in node.log() and "now leader, starting CDC" in node.log()
+    assert "cret" not in node.log() + node.get("/status").text + node.get("/debug/vars").text
+
+
+def test_each_commit_is_a_group_and_nothing_undone_is_sent(node, directory, endpoint):
+    node.start(*configured(directory, endpoint.url, max_batch_size=2, row_ids_only=True))
+    node.execute("CREATE TABLE t(id INTEGER PRIMARY KEY)")
+    node.post("/db/execute", ["INSERT INTO t VALUES(1)", "INSERT INTO t VALUES(7), (1)", "BEGIN; DELETE FROM t; ROLLBACK",
+                              "INSERT INTO t VALUES(2); INSERT INTO t VALUES(3)", "BEGIN", "INSERT INTO t VALUES(4)",
+                              "INSERT INTO t VALUES(5)", "COMMIT", "INSERT INTO t VALUES(6)"])
+    assert node.post("/db/load", "INSERT INTO t VALUES(8);").status == 200
+    groups = endpoint.wait_index(write(node, "INSERT INTO t VALUES(9)"))
+    assert [(g.get("position"), [e["new_row_id"] for e in g["events"]]) for g in groups] == [
+        (None, [1]), (1, [2]), (2, [3]), (3, [4, 5]), (4, [6]), (None, [9])]
+    assert len({g["index"] for g in groups}) == 2 and groups[0]["events"] == [{"op": "INSERT", "table": "t", "new_row_id": 1}]
+    assert max(len(json.loads(b)["payload"]) for b in endpoint.bodies) == 2
+
+
+def test_a_batch_waits_to_be_full(node, directory, endpoint):
+    node.start(*configured(directory, endpoint.url, max_batch_size=3, max_batch_delay=3600 * 10 ** 9)).execute("CREATE TABLE t(a)")
+    endpoint.wait_index([write(node, "INSERT INTO t VALUES(1)") for _ in range(7)][5])
+    assert [len(json.loads(b)["payload"]) for b in endpoint.bodies] == [3, 3] and status(node)["fifo"]["has_next"]
+
+
+def test_tables_are_chosen_and_the_schema_is_sent_if_wanted(node, directory, endpoint):
+    node.start(*configured(directory, endpoint.url, table_filter="^us(er)?s$|é.$", schema_changes=True, exact_values=True))
+    for table in "users", "users2", "cafés", "Users_":
+        write(node, "CREATE TABLE %s(a, b)" % table, "INSERT INTO %s VALUES(2.0, x'01')" % table)
+    node.post("/db/load", "DELETE FROM users;")
+    events = [e for g in endpoint.wait_index(write(node, "ALTER TABLE users ADD c")) for e in g["events"]]
+    assert [e.get("table", e["op"]) for e in events] == ["DDL", "users", "DDL", "DDL", "cafés", "DDL", "LOAD", "DDL"]
+    assert b'{"a":2.0,"b":[1]}' in b"".join(endpoint.bodies)
+    wait_marked(node, write(node, "DELETE FROM users2"))  # though nothing is sent
+
+
+def test_standard_output_gets_a_line_for_each_batch(node):
+    with subprocess.Popen(node.command("-cdc-config", "STDOUT"), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
+                          preexec_fn=die_with_us) as node.process:
+        node.wait_ready().execute("CREATE TABLE t(a)", "INSERT INTO t VALUES('x\ny')")
+        line = next(line for line in node.process.stdout if line.startswith(b"{"))
+        assert json.loads(line)["payload"][0]["events"][0]["after"] == {"a": "x\ny"} and status(node)["sink"] == "stdout"
+        node.stop()
+
+
+def test_a_large_commit_is_not_held_in_memory(node, directory, endpoint):
+    node.start("-on-disk", *configured(directory, endpoint.url, transmit_timeout="%ds" % PATIENCE)).execute("CREATE TABLE t(a)")
+    endpoint.answer = lambda path: (307, "/moved") if path == "/hook" else 200
+    index = write(node, "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 2000) INSERT INTO t SELECT zeroblob(9000) FROM c")
+    assert len(endpoint.wait_index(index)[0]["events"]) == 2000 and len(endpoint.bodies[0]) > 24e6
+
+
+# --- an endpoint that fails ------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("answer, said", [(500, "status 500"), (204, "status 204"), (None, "error sending HTTP request"),
+                                          ((307, "/hook"), "error sending HTTP request"), ("slow", "error sending HTTP request")])
+def test_a_batch_is_sent_until_it_is_taken(node, directory, endpoint, answer, said):
+    taken = threading.Event()
+    endpoint.answer = (lambda path: taken.wait(PATIENCE) and None) if answer == "slow" else lambda path: answer
+    node.start(*configured(directory, endpoint.url, transmit_timeout="200ms" if answer == "slow" else "60s",
+                           transmit_retry_policy="ExponentialRetryPolicy", transmit_max_backoff="40ms"))
+    node.execute("CREATE TABLE t(a)")
+    index = [write(node, "INSERT INTO t VALUES(1)") for _ in range(30)][-1]
+    wait_until(lambda: counter(node, "retries") >= 2, "attempts")
+    assert said in status(node)["last_error"] and node.log().count(said) == 1
+    endpoint.says(202)
+    taken.set()
+    endpoint.wait_index(index)
+    assert endpoint.ids() == list(range(1, 31))
+    wait_until(lambda: "last_error" not in status(node), "no error")
+
+
+def test_with_a_limit_of_attempts_a_batch_is_dropped(node, directory, endpoint):
+    endpoint.says(503)
+    node.start(*configured(directory, endpoint.url, transmit_max_retries=3)).execute("CREATE TABLE t(a)", "INSERT INTO t VALUES(1)")
+    wait_until(lambda: counter(node, "dropped_failed_to_send") == 1, "a batch that is dropped")
+    assert len(endpoint.asked) == 3 and "after 3 retries, last error: HTTP request failed with status 503" in node.log()
+    endpoint.says(200)
+    endpoint.wait_index(write(node, "INSERT INTO t VALUES(2)"))
+    assert endpoint.ids() == [2]
+
+
+def test_what_waits_outlives_snapshots_and_restarts_and_what_was_taken_stays_so(node, mode, directory, endpoint):
+    node.start("-changes-max-size=1", *configured(directory, endpoint.url), *["-on-disk"] * (mode == "disk")).execute("CREATE TABLE t(a)")
+    index = write(node, "INSERT INTO t VALUES(1)")
+    wait_until(lambda: node.get("/status").json["store"]["raft"]["applied_index"] > index and status(node)["highwater_mark"] == index, "the mark")
+    endpoint.says(500)
+    for end in node.kill, node.stop, node.kill:
+        write(node, "INSERT INTO t VALUES(zeroblob(200000))")
+        assert node.post("/snapshot?trailing_logs=1").status == 200
+        index = write(node, "INSERT INTO t VALUES(1)")
+        end()
+        node.start()
+    endpoint.says(200)
+    endpoint.wait_index(index)
+    assert endpoint.ids() == list(range(1, 8)) and not any("gap" in g for g in endpoint.groups())
+    wait_until(lambda: write(node, "UPDATE t SET a = 2 WHERE rowid = 1") and len(os.listdir(node.in_data("changes"))) == 1, "room again")
+
+
+def test_beyond_its_limit_the_oldest_is_given_up_and_the_endpoint_is_told(node, directory, endpoint):
+    endpoint.says(500)
+    node.start("-changes-max-size=0", *configured(directory, endpoint.url, max_queue_size=1 << 20)).execute("CREATE TABLE t(a)")
+    indexes = [write(node, "INSERT INTO t VALUES(zeroblob(100000))") for _ in range(40)]
+    node.wait_log("has given up the changes of entries")
+    assert sum(os.path.getsize(node.in_data("changes", f)) for f in os.listdir(node.in_data("changes"))) <= 1 << 20
+    endpoint.says(200)
+    groups = endpoint.wait_index(indexes[-1])
+    gap, = (g for g in groups if "gap" in g)
+    assert gap["events"] == [] and gap["index"] == gap["gap"]["to"] < indexes[-5]
+    assert [g["index"] for g in groups if g is not gap] == [i for i in indexes if not gap["gap"]["from"] <= i <= gap["gap"]["to"]]
+    assert counter(node, "dropped_cdc_events", "db") == 1
+
+
+def test_tls_is_as_the_file_says(node, directory):
+    ca = Authority(directory, "ca")
+    theirs, ours = ca.issue("theirs", sans="DNS:hook.example"), ca.issue("ours")
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(theirs.cert, theirs.key)
+    tls.load_verify_locations(ca.cert)
+    tls.verify_mode = ssl.CERT_REQUIRED
+    mine = {"cert_file": ours.cert, "key_file": ours.key}
+    with Endpoint(tls) as endpoint:
+        node.start(*configured(directory, endpoint.url, tls={"ca_cert_file": ca.cert, **mine})).execute("CREATE TABLE t(a)", "INSERT INTO t VALUES(1)")
+        node.wait_log("error sending HTTP request")
+        assert not endpoint.bodies
+        for more in {"ca_cert_file": ca.cert, "server_name": "hook.example"}, {"insecure_skip_verify": True}:
+            node.restart(*configured(directory, endpoint.url, tls={**mine, **more}))
+            endpoint.wait_index(write(node, "INSERT INTO t VALUES(1)"))
+        assert endpoint.ids() == [1, 2, 3]
+
+
+# --- clusters --------------------------------------------------------------------------------
+
+
+def test_the_next_leader_goes_on_at_the_mark(cluster, directory, endpoint, brisk):
+    leader = cluster.start(3, *configured(directory, endpoint.url)).leader()
+    leader.execute("CREATE TABLE t(a)")
+    marked = write(leader, "INSERT INTO t VALUES(1)")
+    for node in cluster.nodes:
+        wait_marked(node, marked)
+    endpoint.says(500)
+    index = write(leader, "INSERT INTO t VALUES(2)")
+    leader.kill()
+    del endpoint.bodies[:]
+    endpoint.says(200)
+    endpoint.wait_index(index)
+    assert endpoint.ids() == [2] and json.loads(endpoint.bodies[-1])["node_id"] != leader.id
+
+
+def test_a_leader_that_was_sent_a_snapshot_has_older_changes_from_others(cluster, directory, endpoint):
+    flags = configured(directory, endpoint.url, max_batch_size=50)
+    leader = cluster.start(2, *flags).leader()
+    leader.execute("CREATE TABLE t(a)")
+    endpoint.wait_index(write(leader, "INSERT INTO t VALUES(1)"))
+    endpoint.says(500)
+    for _ in range(10):
+        write(leader, *["INSERT INTO t VALUES(zeroblob(9000))"] * 20)
+    assert leader.post("/snapshot?trailing_logs=1").status == 200
+    new = cluster.add(*flags)
+    cluster.wait_voters(3)
+    wait_until(lambda: leader.post("/leader?wait", {"id": new.id}) and cluster.leader() is new, "the new node to lead")
+    assert new.get("/db/changes?since=4").status == 410
+    index = write(new, "INSERT INTO t VALUES(1)")
+    endpoint.says(200)
+    assert not any("gap" in g for g in endpoint.wait_index(index)) and endpoint.ids() == list(range(1, 203))
+
+
+# --- the configuration -----------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("keys, said", [
+    ({"endpoint": "ftp://x"}, 'cdc: unsupported scheme "ftp"'), ({"endpoint": ""}, "endpoint must be"), ({"endpoint": "http://"}, "no host"),
+    ({"max_batch_size": "3"}, "max_batch_size"), ({"max_batch_delay": "soon"}, "max_batch_delay"), ({"transmit_retry_policy": 2}, "linear"),
+    ({"tls": {"ca_cert_file": "/nowhere"}}, "/nowhere"), ({"tls": 1}, "tls"),
+    *(({"table_filter": p}, 'invalid regexp "%s": ' % p) for p in ("(", r"a\v", r"(a)\1", "a(?=b)", "a++", r"[\b]", "a{,2}", "(*ANY)", r"\h", "(?x)a"))])
+def test_a_wrong_configuration_ends_the_start(directory, keys, said):
+    code, _, log = run(*configured(directory, "stdout", **keys), os.path.join(directory, "data"))
+    assert code == 1 and "failed to create CDC Service: failed to create CDC config: " in log and said in log, log
+    assert not os.path.exists(os.path.join(directory, "data"))
+
+
+def test_what_is_odd_but_right_is_taken(node, directory):
+    node.start(*configured(directory, "stdout", table_filter=r"(?i)(?P<n>[]+(?[:alpha:]\d]+?)\Q(?=\E\pL\x41\z", max_batch_size=-1,
+                           transmit_timeout=0, transmit_max_retries=None, transmit_retry_policy=1, max_batch_sise=3))
+    assert 'the key "max_batch_sise" is not known' in node.log() and node.log().count("is not known") == 1
