@@ -3,6 +3,7 @@ import base64
 import http.server
 import json
 import os
+import random
 import ssl
 import subprocess
 import threading
@@ -12,6 +13,7 @@ import pytest
 
 from certificates import Authority
 from conftest import PATIENCE, die_with_us, run, wait_until
+from followers import WHOLE, Copy, Stream, Writer
 
 QUICK = {"max_batch_delay": "1ms", "high_watermark_interval": "10ms", "transmit_min_backoff": "10ms"}
 
@@ -294,6 +296,59 @@ def test_a_leader_that_was_sent_a_snapshot_has_older_changes_from_others(cluster
     index = write(new, "INSERT INTO t VALUES(1)")
     endpoint.says(200)
     assert not any("gap" in g for g in endpoint.wait_index(index)) and endpoint.ids() == list(range(1, 203))
+
+
+class Consumer:
+    """Makes a Copy of what an endpoint takes.  Only after a load it asks for the rows there are."""
+
+    def __init__(self, cluster, endpoint):
+        self.cluster, self.endpoint, self.copy = cluster, endpoint, Copy()
+        self.last, self.changes = (0, 0), 0
+
+    def take_rows(self, at_least):
+        with Stream(self.cluster.leader(), WHOLE + "&snapshot=1") as s:
+            index = s.status == 200 and self.copy.take_rows(s)
+        self.last = (index or 0, float("inf"))
+        return self.last[0] >= at_least
+
+    def catch_up(self):
+        while self.endpoint.bodies:
+            for group in json.loads(self.endpoint.bodies.pop(0))["payload"]:
+                assert "gap" not in group
+                if (group["index"], group.get("position", 0)) <= self.last:
+                    continue
+                self.last, rows = (group["index"], group.get("position", 0)), self.copy.rows
+                if self.copy.apply(group):
+                    self.changes += self.copy.rows - rows
+                else:
+                    wait_until(lambda g=group: self.take_rows(g["index"]), "the rows behind a load")
+        return self.last[0]
+
+
+def test_a_copy_is_equal_through_kills_of_leaders_and_of_the_endpoint(cluster, directory, endpoint, brisk):
+    wanted, seed = int(os.environ.get("CHANGES", 3000)), int(os.environ.get("SEED", 1))
+    rand, kills = random.Random(seed), 0
+    cluster.start(3, "-raft-snap=200", "-raft-snap-int=200ms",
+                  *configured(directory, endpoint.url, schema_changes=True, exact_values=True, high_watermark_interval="300ms"))
+    writer, consumer = Writer(cluster.nodes, seed, loads=20 / wanted).set_up(), Consumer(cluster, endpoint)
+    while consumer.changes < wanted or kills < 2:
+        endpoint.answer = lambda path: rand.choice([200] * 5 + [500, None])
+        for _ in range(50):
+            writer.step()
+        consumer.catch_up()
+        endpoint.says(None)
+        for _ in range(30):
+            writer.step()
+        leader = cluster.leader()
+        leader.kill()
+        kills += 1
+        cluster.leader().post("/snapshot?trailing_logs=1")  # so that the other is often sent one
+        leader.start()
+    endpoint.says(200)
+    last = writer.mark()
+    wait_until(lambda: consumer.catch_up() >= last, "the last entry", 10 * PATIENCE)
+    consumer.copy.check(cluster.leader())
+    print("%d changes, %d leaders killed" % (consumer.changes, kills))
 
 
 # --- the configuration -----------------------------------------------------------------------
