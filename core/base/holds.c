@@ -7,9 +7,16 @@
 
 enum { PARTS = 16, LEAST = 4 };
 
+static const struct {
+    unsigned most;
+    const char *name;
+} kinds[] = {[HOLD_LOAD] = {HOLDS_LOADS, "loads"},
+             [HOLD_BACKUP] = {HOLDS_BACKUPS, "backups"},
+             [HOLD_STREAM] = {HOLDS_STREAMS, "streams of changes"}};
+
 static unsigned holds_most(enum hold_kind kind)
 {
-    unsigned most = kind == HOLD_LOAD ? HOLDS_LOADS : HOLDS_BACKUPS;
+    unsigned most = kinds[kind].most;
     struct rlimit r;
 
     if (getrlimit(RLIMIT_NOFILE, &r) != 0 || r.rlim_cur / PARTS >= most) return most;
@@ -30,7 +37,7 @@ enum err holds_take(struct holds *h, struct hold *out, enum hold_kind kind, uint
         own += h->places[i].who == who;
     }
     may = all + own < most &&
-          (kind == HOLD_LOAD || !h->of_users || own < HOLDS_BACKUPS_EACH);
+          (kind != HOLD_BACKUP || !h->of_users || own < HOLDS_BACKUPS_EACH);
     if (may) {
         h->places[place].who = who;
         h->places[place].kind = kind;
@@ -41,7 +48,7 @@ enum err holds_take(struct holds *h, struct hold *out, enum hold_kind kind, uint
     return why_set(why, ERR_BUSY,
                    "too many %s are under way, %u of them this client's: try again when "
                    "one is over",
-                   kind == HOLD_LOAD ? "loads" : "backups", own);
+                   kinds[kind].name, own);
 }
 
 void holds_give(struct hold *hold)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * holds: how many files the clients of one port may make us keep open.  [T3]  Any thread.
+ * holds: how many files and streams the clients of one port may make us keep open.  [T3]  Any thread.
  *
  * Bytes are counted elsewhere (budget.h).  But an empty file takes a descriptor, too, and
  * how large a backup is nobody knows before it is made.  Whoever asks has at most as many
@@ -15,10 +15,11 @@
 
 #include "core/base/err.h"
 
-enum hold_kind { HOLD_NONE, HOLD_LOAD, HOLD_BACKUP };
+enum hold_kind { HOLD_NONE, HOLD_LOAD, HOLD_BACKUP, HOLD_STREAM /* of changes */ };
 
-enum { /* of either kind no more than a sixteenth of the descriptors */
+enum { /* of each kind no more than a sixteenth of the descriptors */
        HOLDS_LOADS = 1024,
+       HOLDS_STREAMS = 1024,
        HOLDS_BACKUPS = 64,
        HOLDS_BACKUPS_EACH = 8, /* where there are users */
        HOLDS_PACE = 64 * 1024  /* bytes that are progress; fewer are none */
@@ -30,7 +31,7 @@ struct holds {     /* zeroed: none */
     struct {
         uint64_t who;
         enum hold_kind kind;
-    } places[HOLDS_LOADS + HOLDS_BACKUPS];
+    } places[HOLDS_LOADS + HOLDS_STREAMS + HOLDS_BACKUPS];
 };
 
 struct hold {            /* zeroed: none.  It may be moved */

@@ -10,6 +10,8 @@
  *   serve.c          and the leader's side: the service Database
  *   transfer.c       the same for loads and backups
  *   serve_cluster.c  the service Cluster
+ *   changes.c        and for streams of changes, which every node serves
+ *   borrow.c         changes that this node lacks, from another
  *   answers.c        answers kept for repeats, so that no write is applied twice
  *   targets.c        channels to other nodes
  *   spool.c          files on their way
@@ -37,6 +39,7 @@
 #include "core/node/node.h"
 #include "core/raft/raft.h"
 
+struct changes_hub;
 struct event;
 struct evbuffer;
 struct spool;
@@ -56,6 +59,7 @@ struct router {
     atomic_bool open;              /* there is a node to ask: router_start() */
     atomic_bool stopping;
     struct mail stop;
+    atomic_size_t lender; /* borrow.c: which of the members is asked first */
 
     /* The node thread's, all of it. */
     struct list targets;
@@ -66,17 +70,19 @@ struct router {
     struct list asks;      /* infos.c, as the next two */
     struct event *removed; /* owned; while there is no leader */
     unsigned looks;
-    struct list served;     /* answers to other nodes; serve.c */
-    struct list untaken;    /* of them: their callers take no more for now */
-    struct list loads;      /* loads of theirs being carried out */
-    struct list permits;    /* calls whose callers are not known yet; permit.c */
-    struct list transfers;  /* files to and from them; transfer.c */
-    struct answers answers; /* serve.c */
-    struct budget asked;    /* serve.c: what members ask; any thread, as the next */
-    struct budget results;  /* on their way to other nodes, and from them */
-    struct budget files;    /* transfer.c: on disk, of loads */
-    struct holds holds;     /* files of loads and backups, for other nodes and clients */
-    struct event *tick;     /* owned; goes while there are waiting or transfers */
+    struct list served;          /* answers to other nodes; serve.c */
+    struct list untaken;         /* of them: their callers take no more for now */
+    struct list loads;           /* loads of theirs being carried out */
+    struct list permits;         /* calls whose callers are not known yet; permit.c */
+    struct list transfers;       /* files to and from them; transfer.c */
+    struct list borrows;         /* changes that a chore waits for; borrow.c */
+    struct changes_hub *changes; /* owned; changes.c */
+    struct answers answers;      /* serve.c */
+    struct budget asked;         /* serve.c: what members ask; any thread, as the next */
+    struct budget results;       /* on their way to other nodes, and from them */
+    struct budget files;         /* transfer.c: on disk, of loads */
+    struct holds holds; /* files of loads and backups, for other nodes and clients */
+    struct event *tick; /* owned; goes while there are waiting or transfers */
     bool ticking;
     struct evbuffer *packed; /* owned; empty between uses */
     struct spool *spool;     /* owned; NULL until used */
@@ -161,5 +167,12 @@ void transfer_on_load(struct net_call *c, const ProtobufCMessage *message);
 void transfer_on_backup(struct net_call *c, const ProtobufCMessage *message);
 bool transfers_tick(struct router *router);
 void transfers_free(struct router *router); /* when node and spool have stopped */
+
+/* --- changes.c, borrow.c: node thread ---------------------------------------------- */
+MUST_USE enum err changes_new(struct router *router); /* before node_start(); ERR_NOMEM */
+void changes_on_call(struct net_call *c, const ProtobufCMessage *message);
+void changes_stop(struct router *router);
+void changes_free(struct router *router); /* when node and spool have stopped */
+bool borrows_tick(struct router *router); /* is there more to wait for? */
 
 #endif

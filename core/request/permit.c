@@ -167,18 +167,22 @@ static const struct {
     {&net_service_database, NET_DATABASE_EXECUTE},
     /* To be let in again as itself: it was a member before its disk was exchanged. */
     {&net_service_cluster, NET_CLUSTER_JOIN},
+    /* Changes that it has to pass on, and lacks (borrow.h). */
+    {&net_service_database, NET_DATABASE_CHANGES},
 };
 
 /* A voter that was removed still knows the secret.  The leader knows who is listed; nothing
- * comes of what others are asked for. */
+ * comes of what others are asked for, but for changes. */
 static bool permit_is_listed(struct router *router, const struct net_call *c)
 {
+    bool changes = net_call_is(c, &net_service_database, NET_DATABASE_CHANGES), listed;
+    const struct raft_member *m;
     struct raft_config members;
-    bool listed;
 
-    if (!node_is_leader(router->node)) return true;
+    if (!changes && !node_is_leader(router->node)) return true;
     if (node_members(router->node, &members) != ERR_OK) return false;
-    listed = raft_config_find(&members, net_call_peer(c)->hello.node_id) != NULL;
+    m = raft_config_find(&members, net_call_peer(c)->hello.node_id);
+    listed = m && (m->voter || !changes);
     raft_config_fini(&members);
     return listed;
 }
@@ -194,7 +198,7 @@ static bool permit_asks_as_member(const struct net_call *c)
     return false;
 }
 
-static bool permit_has_own_authority(struct router *router, const struct net_call *c)
+bool permit_has_own_authority(struct router *router, const struct net_call *c)
 {
     return permit_asks_as_member(c) && permit_is_listed(router, c);
 }

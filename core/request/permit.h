@@ -42,12 +42,15 @@ void permit_then(struct router *router, struct net_call *c, uint32_t wanted,
  * one is named, may do anything here.  So a client introduces itself. */
 void permit_anybody(struct router *router, struct net_call *c, permit_run *run);
 
+/* Does a member call for itself, and may it? */
+bool permit_has_own_authority(struct router *router, const struct net_call *c);
+
 /* Is that all that the kind of request needs? */
 bool permit_suffices(enum request_kind kind, uint32_t granted);
 /* It is not.  ERR_UNAUTHORIZED; ERR_NOT_READY: a member's own writes, but it was removed. */
 void permit_refuse(struct net_call *c);
 
-/* A file is about to be kept open for a call that was permitted.  It counts for its user,
+/* A file or a stream is about to be kept open for a call that was permitted.  It counts for its user,
  * through whichever node he comes; where there are no users, for its address.  False: it is
  * one too many, and the call was refused. */
 MUST_USE bool permit_hold(struct router *router, struct net_call *c, enum hold_kind kind,

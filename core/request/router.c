@@ -42,11 +42,11 @@ static void router_on_tick(evutil_socket_t fd, short what, void *arg)
     struct router *router = arg;
     bool forwards = forwards_tick(router), loads = serve_tick(router),
          files = transfers_tick(router);
-    bool permits = permits_tick(router);
+    bool permits = permits_tick(router), borrows = borrows_tick(router);
 
     (void)fd;
     (void)what;
-    if (forwards || loads || files || permits) return;
+    if (forwards || loads || files || permits || borrows) return;
     event_del(router->tick);
     router->ticking = false;
 }
@@ -209,7 +209,8 @@ static enum err router_add_services(struct router *router, struct why *why)
 
     router->packed = evbuffer_new();
     router->tick = event_new(router->base, -1, EV_PERSIST, router_on_tick, router);
-    if (router->packed == NULL || router->tick == NULL || infos_new(router) != ERR_OK)
+    if (router->packed == NULL || router->tick == NULL || infos_new(router) != ERR_OK ||
+        changes_new(router) != ERR_OK)
         return why_set(why, ERR_NOMEM, "out of memory");
     node_on_leader(router->node, router_on_leader, router);
     if (router->o.auth) net_server_need_login(s);
@@ -235,6 +236,7 @@ enum err router_new(struct router **out)
     list_init(&router->loads);
     list_init(&router->permits);
     list_init(&router->transfers);
+    list_init(&router->borrows);
     answers_init(&router->answers, serve_dropped);
     pthread_mutex_init(&router->late_lock, NULL);
     router->session = rand_entropy() | 1;
@@ -309,6 +311,8 @@ static void router_deliver_stop(struct mail *m, void *node)
     forwards_stop(router);
     infos_stop(router);
     serve_stop(router);
+    changes_stop(router);
+    (void)borrows_tick(router);
     (void)permits_tick(router);
     targets_close(router);
 }
@@ -330,6 +334,7 @@ void router_free(struct router *router)
         forwards_stop(router);
         infos_stop(router);
         transfers_free(router);
+        changes_free(router);
         serve_free(router);
         targets_free(router);
     }

@@ -24,15 +24,27 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const ProtobufCMessageDescriptor *const types[] = {
-    &rqlite__raft_message__descriptor,      &rqlite__snapshot_chunk__descriptor,
-    &rqlite__snapshot_reply__descriptor,    &rqlite__configuration__descriptor,
-    &rqlite__execute_request__descriptor,   &rqlite__query_request__descriptor,
-    &rqlite__script_request__descriptor,    &rqlite__load_chunk__descriptor,
-    &rqlite__results__descriptor,           &rqlite__status__descriptor,
-    &rqlite__join_request__descriptor,      &rqlite__join_reply__descriptor,
-    &rqlite__notify_request__descriptor,    &rqlite__remove_request__descriptor,
-    &rqlite__step_down_request__descriptor, &rqlite__node_info__descriptor,
-    &rqlite__backup_request__descriptor,    &rqlite__chunk__descriptor,
+    &rqlite__raft_message__descriptor,
+    &rqlite__snapshot_chunk__descriptor,
+    &rqlite__snapshot_reply__descriptor,
+    &rqlite__configuration__descriptor,
+    &rqlite__execute_request__descriptor,
+    &rqlite__query_request__descriptor,
+    &rqlite__script_request__descriptor,
+    &rqlite__load_chunk__descriptor,
+    &rqlite__results__descriptor,
+    &rqlite__status__descriptor,
+    &rqlite__join_request__descriptor,
+    &rqlite__join_reply__descriptor,
+    &rqlite__notify_request__descriptor,
+    &rqlite__remove_request__descriptor,
+    &rqlite__step_down_request__descriptor,
+    &rqlite__node_info__descriptor,
+    &rqlite__backup_request__descriptor,
+    &rqlite__chunk__descriptor,
+    &rqlite__changes_request__descriptor,
+    &rqlite__changes__descriptor,
+    &rqlite__change__descriptor,
 };
 enum { TYPES = sizeof types / sizeof types[0] };
 

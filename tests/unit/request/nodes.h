@@ -49,9 +49,10 @@ struct member_node { /* one of them */
     struct node *node;
     struct router *router;
     struct metrics *metrics;
-    struct logger *logger; /* NULL unless LOG is set */
-    uint32_t heartbeat_ms; /* 0 = HEARTBEAT_MS */
-    const char *users;     /* its credentials file; NULL: there is none */
+    struct logger *logger;  /* NULL unless LOG is set */
+    uint32_t heartbeat_ms;  /* 0 = HEARTBEAT_MS */
+    uint64_t changes_bytes; /* 0: it keeps none */
+    const char *users;      /* its credentials file; NULL: there is none */
     struct auth *auth;
 };
 
@@ -125,6 +126,7 @@ static inline void node_up(struct member_node *m)
                              .snapshot_entries = 100000,
                              .snapshot_interval_ns = 3600000000000,
                              .snapshot_wal_bytes = 1 << 30,
+                             .changes_bytes = m->changes_bytes,
                              .clock = clock_real(),
                              .io = io_real(),
                              .logger = m->logger,
