@@ -52,7 +52,7 @@ struct feed {
         lock; /* guards the rest; the writer reads without it what only he changes */
     struct buf parts; /* of struct part, the oldest first; once begun, at least one */
     uint64_t flushed, published, synced;
-    uint64_t floor, index;
+    uint64_t floor, first_floor, index;
     uint64_t moved_at; /* the index at which published moved last */
     uint64_t delivered;
     uint64_t generation;
@@ -217,6 +217,7 @@ static void feed_go_back(struct feed *f, size_t n, uint64_t offset, uint64_t ind
     if (n == 0) buf_append(&f->parts, &(struct part){offset, index}, sizeof(struct part));
     f->end = f->flushed = f->published = f->synced = offset;
     f->floor = feed_part(f, 0)->after;
+    if (f->generation == 1) f->first_floor = f->floor;
     f->index = f->moved_at = index;
     f->lost_at = NOWHERE;
     feed_tell(f, DB_TABLES_ALL);
@@ -499,6 +500,7 @@ void feed_state(struct feed *f, struct feed_state *out)
     pthread_mutex_lock(&f->lock);
     *out = (struct feed_state){.begun = f->begun,
                                .floor = f->floor,
+                               .first_floor = f->first_floor,
                                .index = f->index,
                                .moved_at = f->moved_at,
                                .news = f->news};

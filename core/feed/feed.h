@@ -78,6 +78,7 @@ void feed_delivered(struct feed *f, uint64_t index);
 struct feed_state {
     bool begun;
     uint64_t floor, index; /* all behind the first is there, up to the second */
+    uint64_t first_floor;  /* as it was when the node started */
     uint64_t moved_at;     /* no entry behind this one has a record */
     uint64_t bytes;
     uint64_t news; /* for feed_wait() */

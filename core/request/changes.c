@@ -52,13 +52,15 @@ struct follower {
     struct mail mail;
     bool busy; /* the job or the backup is under way, and has all below the times */
     bool gone;
-    uint64_t sent_ms, led_ms; /* when the caller last took something; a leader was known */
-    uint64_t told;            /* the index in the last message */
-    bool begun;               /* one that is not of a snapshot has been sent */
+    uint64_t sent_ms,
+        led_ms;    /* when the caller last took something; a leader was known */
+    uint64_t told; /* the index in the last message */
+    bool begun;    /* one that is not of a snapshot has been sent */
 
     struct feed_cursor cursor;
     uint64_t skip, rows_offset;
-    uint64_t open; /* the entry of which some records were packed, but not its end; or 0 */
+    uint64_t
+        open; /* the entry of which some records were packed, but not its end; or 0 */
     struct buf in;
     struct share memory;
     struct blob *piece; /* owned; packed Changes that wait for the wire, or NULL */
@@ -105,7 +107,8 @@ static bool changes_may_read(struct buf *b, size_t bytes)
                               3 * (uint64_t)bytes);
 }
 
-static enum err changes_keep(struct follower *f, const Rqlite__Changes *m, struct why *why)
+static enum err changes_keep(struct follower *f, const Rqlite__Changes *m,
+                             struct why *why)
 {
     f->piece = pb_pack(&m->base, 0);
     f->whole = m->index;
@@ -279,7 +282,8 @@ static bool changes_await(struct follower *f)
     struct changes_hub *h = f->hub;
     const uint64_t news = f->cursor.news;
 
-    if (h->listens ? news < h->heard : !feed_wait(h->feed, &h->waiter, news)) return false;
+    if (h->listens ? news < h->heard : !feed_wait(h->feed, &h->waiter, news))
+        return false;
     if (!h->listens) h->heard = news;
     h->listens = true;
     list_push_back(&h->waiting, &f->waiting);
@@ -473,7 +477,8 @@ static enum err changes_check_node(struct router *router, uint64_t since,
         return why_set(
             why, ERR_UNSUPPORTED,
             "this node keeps no changes: -changes-max-size is 0, or its SQLite is plain");
-    if (!now->begun) return why_set(why, ERR_NOT_READY, "the database is being made anew");
+    if (!now->begun)
+        return why_set(why, ERR_NOT_READY, "the database is being made anew");
     if (router_is_beyond(router, since))
         return why_set(why, ERR_CONFLICT,
                        "this cluster has not come to that index: is it another's? Start "

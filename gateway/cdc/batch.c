@@ -9,9 +9,11 @@
 #include "gateway/cdc/filter.h"
 #include "gateway/json/json_write.h"
 
-void batch_init(struct batch *b, const struct cdc_config *config, const char *node_id, const char *scratch_dir)
+void batch_init(struct batch *b, const struct cdc_config *config, const char *node_id,
+                const char *scratch_dir)
 {
-    *b = (struct batch){.config = config, .node_id = node_id, .scratch_dir = scratch_dir, .fd = -1};
+    *b = (struct batch){
+        .config = config, .node_id = node_id, .scratch_dir = scratch_dir, .fd = -1};
     buf_init(&b->text, 0);
 }
 
@@ -29,7 +31,8 @@ static enum err batch_spill(struct batch *b, struct why *why)
 
     if (!e && b->fd < 0) e = io_scratch_file(&b->fd, b->scratch_dir, why);
     if (e) return e;
-    if (!io_write_all(b->fd, IO_HERE, b->text.data, b->text.len)) return why_errno(why, "write a large batch");
+    if (!io_write_all(b->fd, IO_HERE, b->text.data, b->text.len))
+        return why_errno(why, "write a large batch");
     b->in_file += b->text.len;
     buf_clear(&b->text);
     return ERR_OK;
@@ -58,7 +61,8 @@ bool batch_ends_before(const struct batch *b, const struct feed_record *r)
 
 static bool batch_wants(const struct batch *b, const Rqlite__Change *c)
 {
-    if (c->op == RQLITE__CHANGE__OP__DDL || c->op == RQLITE__CHANGE__OP__LOAD) return b->config->schema_changes;
+    if (c->op == RQLITE__CHANGE__OP__DDL || c->op == RQLITE__CHANGE__OP__LOAD)
+        return b->config->schema_changes;
     return filter_matches(b->config->tables, c->table);
 }
 
@@ -92,13 +96,15 @@ void batch_close(struct batch *b)
 void batch_add_gap(struct batch *b, uint64_t from, uint64_t to, uint64_t time_ms)
 {
     batch_open(b, to, time_ms);
-    buf_printf(&b->text, "],\"gap\":{\"from\":%" PRIu64 ",\"to\":%" PRIu64 "}}", from, to);
+    buf_printf(&b->text, "],\"gap\":{\"from\":%" PRIu64 ",\"to\":%" PRIu64 "}}", from,
+               to);
     b->groups++;
 }
 
 bool batch_is_full(const struct batch *b)
 {
-    return !b->open.index && (b->groups >= b->config->batch_size || b->in_file + b->text.len >= BATCH_BYTES);
+    return !b->open.index && (b->groups >= b->config->batch_size ||
+                              b->in_file + b->text.len >= BATCH_BYTES);
 }
 
 enum err batch_finish(struct batch *b, const void **body, uint64_t *len, struct why *why)

@@ -29,14 +29,16 @@ struct batch {
     void *mapped;
 };
 
-void batch_init(struct batch *b, const struct cdc_config *config, const char *node_id, const char *scratch_dir);
+void batch_init(struct batch *b, const struct cdc_config *config, const char *node_id,
+                const char *scratch_dir);
 /* Empty again, and without memory or a file.  After an error of the others nothing else is of use. */
 void batch_clear(struct batch *b);
 
 /* Is the record of another group than the one that is open? */
 bool batch_ends_before(const struct batch *b, const struct feed_record *r);
 /* To the open group or a new one, if the endpoint wants it. */
-MUST_USE enum err batch_add(struct batch *b, const struct feed_record *r, struct why *why);
+MUST_USE enum err batch_add(struct batch *b, const struct feed_record *r,
+                            struct why *why);
 /* End the group, if one is open. */
 void batch_close(struct batch *b);
 /* With none open: a group that says which entries' changes may be missing. */
@@ -44,6 +46,7 @@ void batch_add_gap(struct batch *b, uint64_t from, uint64_t to, uint64_t time_ms
 
 bool batch_is_full(const struct batch *b);
 /* With none open: all of it, as a line, until batch_clear(). */
-MUST_USE enum err batch_finish(struct batch *b, const void **body, uint64_t *len, struct why *why);
+MUST_USE enum err batch_finish(struct batch *b, const void **body, uint64_t *len,
+                               struct why *why);
 
 #endif

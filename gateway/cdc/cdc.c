@@ -29,8 +29,9 @@
 #include "core/start/options.h"
 #include "gateway/cdc/batch.h"
 
-#define LOOK_NS   UINT64_C(100000000)   /* who leads */
-#define BORROW_NS UINT64_C(60000000000) /* for a voter that is away, and may have what is missing */
+#define LOOK_NS UINT64_C(100000000) /* who leads */
+#define BORROW_NS                                                                        \
+    UINT64_C(60000000000) /* for a voter that is away, and may have what is missing */
 enum { REDIRECTS = 10 };
 enum subject { ABOUT_ENDPOINT = 1, ABOUT_NODE, ABOUT_GAP };
 
@@ -46,9 +47,9 @@ struct cdc {
     struct repeats said;
     uint64_t term; /* in which it leads; 0: it does not */
     struct feed_cursor cursor;
-    uint64_t borrows_to;  /* from others, up to there; 0: the node's own are read */
-    uint64_t lacks_ns;    /* since when those have not answered; 0: they have */
-    struct buf records;   /* read, and from at on not yet in the batch */
+    uint64_t borrows_to; /* from others, up to there; 0: the node's own are read */
+    uint64_t lacks_ns;   /* since when those have not answered; 0: they have */
+    struct buf records;  /* read, and from at on not yet in the batch */
     size_t at;
     struct batch batch;
     uint64_t batched, batch_ns, marked_ns;
@@ -71,7 +72,8 @@ static void cdc_note_failure(struct cdc *c, enum subject about, const struct why
     if (!why)
         (void)repeats_forget(&c->said, about);
     else if (repeats_tell(&c->said, about, why->code, chore_now_ns() / 1000000, more))
-        logger_warn(c->chore.logger, "cdc-service", "changes wait for %s: %s%s", c->config.shown, why->text, more);
+        logger_warn(c->chore.logger, "cdc-service", "changes wait for %s: %s%s",
+                    c->config.shown, why->text, more);
     pthread_mutex_lock(&c->chore.lock);
     c->failure = why ? *why : (struct why){0};
     pthread_mutex_unlock(&c->chore.lock);
@@ -101,7 +103,8 @@ static uint64_t cdc_term_led(struct cdc *c)
     struct node_progress p;
 
     node_progress(c->chore.node, &p);
-    return p.leader && p.caught_up && !p.disowned && !atomic_load(&c->chore.stop) ? p.term : 0;
+    return p.leader && p.caught_up && !p.disowned && !atomic_load(&c->chore.stop) ? p.term
+                                                                                  : 0;
 }
 
 static void cdc_look_who_leads(struct cdc *c)
@@ -112,12 +115,14 @@ static void cdc_look_who_leads(struct cdc *c)
     feed_delivered(c->feed, mark);
     if (term == c->term) return;
     if (!term != !c->term)
-        logger_info(c->chore.logger, "cdc-service", "leadership changed, this node (ID:%s) %s", c->batch.node_id,
-                    term ? "now leader, starting CDC transmission" : "no longer leader, pausing CDC transmission");
+        logger_info(c->chore.logger, "cdc-service",
+                    "leadership changed, this node (ID:%s) %s", c->batch.node_id,
+                    term ? "now leader, starting CDC transmission"
+                         : "no longer leader, pausing CDC transmission");
     feed_state(c->feed, &feed);
     pthread_mutex_lock(&c->chore.lock);
     c->leads = term != 0;
-    c->taken = mark || !term ? mark : feed.floor;
+    c->taken = mark || !term ? mark : feed.first_floor;
     c->failure = (struct why){0};
     pthread_mutex_unlock(&c->chore.lock);
     c->term = term;
@@ -133,7 +138,8 @@ static void cdc_mark_if_due(struct cdc *c)
     uint8_t bytes[DELIVERED_BYTES];
 
     if (index <= past_delivered(c->chore.node) ||
-        (c->marked_ns && chore_now_ns() - c->marked_ns < (uint64_t)c->config.mark_interval_ns))
+        (c->marked_ns &&
+         chore_now_ns() - c->marked_ns < (uint64_t)c->config.mark_interval_ns))
         return;
     c->marked_ns = chore_now_ns();
     delivered_encode(bytes, index);
@@ -164,7 +170,8 @@ static enum err cdc_ignore(void *arg, const void *data, size_t n, struct why *wh
     return ERR_OK;
 }
 
-static enum err cdc_send_once(struct cdc *c, const void *body, uint64_t len, struct why *why)
+static enum err cdc_send_once(struct cdc *c, const void *body, uint64_t len,
+                              struct why *why)
 {
     static const char *const headers[] = {"Content-Type: application/json", NULL};
     const struct web_request q = {.url = c->config.url,
@@ -174,11 +181,15 @@ static enum err cdc_send_once(struct cdc *c, const void *body, uint64_t len, str
                                   .body = body,
                                   .body_bytes = len - 1, /* it is no line there */
                                   .write = cdc_ignore,
-                                  .total_ms = ((uint64_t)c->config.timeout_ns / 1000000 + 1) * (1 + len / BATCH_BYTES),
+                                  .total_ms =
+                                      ((uint64_t)c->config.timeout_ns / 1000000 + 1) *
+                                      (1 + len / BATCH_BYTES),
                                   .stop = &c->chore.stop};
     struct web_answer a;
 
-    if (!q.url) return io_write_all(STDOUT_FILENO, IO_HERE, body, len) ? ERR_OK : why_errno(why, "write");
+    if (!q.url)
+        return io_write_all(STDOUT_FILENO, IO_HERE, body, len) ? ERR_OK
+                                                               : why_errno(why, "write");
     enum err e = web_call(c->web, &q, &a, why);
     web_answer_fini(&a);
     if (e) return err_wrap(why, e, "error sending HTTP request");
@@ -196,8 +207,8 @@ static void cdc_look_for_gap(struct cdc *c)
     if (!c->borrows_to && feed.floor > c->cursor.since &&
         repeats_tell(&c->said, ABOUT_GAP, 0, chore_now_ns() / 1000000, more))
         logger_warn(c->chore.logger, "cdc-service",
-                    "this node has given up the changes of entries %" PRIu64 " to %" PRIu64
-                    ", which %s has not taken (max_queue_size)",
+                    "this node has given up the changes of entries %" PRIu64
+                    " to %" PRIu64 ", which %s has not taken (max_queue_size)",
                     c->cursor.since + 1, feed.floor, c->config.shown);
 }
 
@@ -219,13 +230,18 @@ static enum err cdc_send(struct cdc *c, struct why *why)
         cdc_count(c, METRIC_cdc_service_num_events_tx_failed, c->batch.events);
         if (attempt == config->attempts) {
             logger_error(c->chore.logger, "cdc-service",
-                         "failed to send request to endpoint after %" PRIu64 " retries, last error: %s", attempt, why->text);
+                         "failed to send request to endpoint after %" PRIu64
+                         " retries, last error: %s",
+                         attempt, why->text);
             cdc_count(c, METRIC_cdc_service_dropped_failed_to_send, 1);
             return ERR_OK;
         }
         cdc_look_for_gap(c);
-        if (config->exponential) pause_ns = pause_ns < config->pause_max_ns / 2 ? 2 * pause_ns : config->pause_max_ns;
-        if (!cdc_pause(c, (uint64_t)pause_ns)) return why_set(why, ERR_CANCELLED, "no longer leader");
+        if (config->exponential)
+            pause_ns =
+                pause_ns < config->pause_max_ns / 2 ? 2 * pause_ns : config->pause_max_ns;
+        if (!cdc_pause(c, (uint64_t)pause_ns))
+            return why_set(why, ERR_CANCELLED, "no longer leader");
         cdc_count(c, METRIC_cdc_service_retries, 1);
     }
     cdc_note_failure(c, ABOUT_ENDPOINT, NULL);
@@ -240,7 +256,8 @@ static enum err cdc_send(struct cdc *c, struct why *why)
 static enum err cdc_send_gap(struct cdc *c, uint64_t to, struct why *why)
 {
     logger_error(c->chore.logger, "cdc-service",
-                 "no member has the changes of entries %" PRIu64 " to %" PRIu64 " any more: %s is told of the gap",
+                 "no member has the changes of entries %" PRIu64 " to %" PRIu64
+                 " any more: %s is told of the gap",
                  c->taken + 1, to, c->config.shown);
     cdc_count(c, METRIC_db_dropped_cdc_events, 1);
     (void)repeats_forget(&c->said, ABOUT_GAP);
@@ -255,14 +272,16 @@ static enum err cdc_send_gap(struct cdc *c, uint64_t to, struct why *why)
 static enum err cdc_borrow(struct cdc *c, struct why *why)
 {
     const bool fresh = c->cursor.since == c->taken && !c->cursor.within;
-    enum err e = borrow_changes(c->router, &c->cursor, c->borrows_to, &c->chore.stop, &c->records, why);
+    enum err e = borrow_changes(c->router, &c->cursor, c->borrows_to, &c->chore.stop,
+                                &c->records, why);
 
     if (e != ERR_UNREACHABLE)
         c->lacks_ns = 0;
     else if (!c->lacks_ns)
         c->lacks_ns = chore_now_ns();
     if (fresh && e == ERR_NOT_FOUND) return cdc_send_gap(c, c->cursor.since, why);
-    if (fresh && c->lacks_ns && chore_now_ns() - c->lacks_ns > BORROW_NS) return cdc_send_gap(c, c->borrows_to, why);
+    if (fresh && c->lacks_ns && chore_now_ns() - c->lacks_ns > BORROW_NS)
+        return cdc_send_gap(c, c->borrows_to, why);
     if (e || !c->cursor.at_end) return e;
     c->cursor = (struct feed_cursor){.since = c->borrows_to};
     c->borrows_to = 0;
@@ -316,7 +335,8 @@ static void cdc_wake(struct feed_waiter *w)
 
 static void cdc_wait_for_news(struct cdc *c, uint64_t ns)
 {
-    if (feed_wait(c->feed, &c->waiter, c->cursor.news)) chore_doze(&c->chore, ns < LOOK_NS ? ns : LOOK_NS);
+    if (feed_wait(c->feed, &c->waiter, c->cursor.news))
+        chore_doze(&c->chore, ns < LOOK_NS ? ns : LOOK_NS);
     (void)feed_unwait(c->feed, &c->waiter);
 }
 
@@ -328,14 +348,16 @@ static enum err cdc_turn(struct cdc *c, struct why *why)
     if (!e) e = cdc_fill(c, why);
     if (e) return e;
     const uint64_t age_ns = chore_now_ns() - c->batch_ns;
-    if (c->batch.groups > 0 && (batch_is_full(&c->batch) || (!c->batch.open.index && age_ns >= delay_ns))) {
+    if (c->batch.groups > 0 &&
+        (batch_is_full(&c->batch) || (!c->batch.open.index && age_ns >= delay_ns))) {
         if (cdc_send(c, why)) return why->code;
         batch_clear(&c->batch);
     }
     if (c->batch.groups == 0 && c->batched > c->taken) cdc_set_taken(c, c->batched);
     cdc_mark_if_due(c);
     if (c->cursor.at_end && c->at == c->records.len)
-        cdc_wait_for_news(c, c->batch.groups > 0 && age_ns < delay_ns ? delay_ns - age_ns : LOOK_NS);
+        cdc_wait_for_news(c, c->batch.groups > 0 && age_ns < delay_ns ? delay_ns - age_ns
+                                                                      : LOOK_NS);
     return ERR_OK;
 }
 
@@ -357,8 +379,8 @@ static void cdc_run(void *cdc)
 
 /* --- life ----------------------------------------------------------------------------- */
 
-enum err cdc_open(struct cdc **out, const char *value, struct logger *logger, struct metrics *metrics,
-                  struct why *why)
+enum err cdc_open(struct cdc **out, const char *value, struct logger *logger,
+                  struct metrics *metrics, struct why *why)
 {
     struct cdc *c = *out = calloc(1, sizeof *c);
 
@@ -382,8 +404,8 @@ enum err cdc_start(struct cdc *c, struct node *n, struct router *r, struct why *
     c->router = r;
     c->feed = past_feed(n);
     batch_init(&c->batch, &c->config, id, node_scratch_dir(n));
-    logger_info(c->chore.logger, "cdc-service", "service started with %s%s%snode ID %s", *service ? "ID " : "",
-                service, *service ? ", " : "", id);
+    logger_info(c->chore.logger, "cdc-service", "service started with %s%s%snode ID %s",
+                *service ? "ID " : "", service, *service ? ", " : "", id);
     pthread_mutex_lock(&c->chore.lock);
     c->started = true;
     pthread_mutex_unlock(&c->chore.lock);
@@ -422,7 +444,8 @@ void cdc_status(struct cdc *c, struct doc *root)
 
     if (!leads) mark = past_delivered(c->chore.node);
     feed_state(c->feed, &feed);
-    const uint64_t waiting = feed.moved_at > mark ? (feed.moved_at - mark - 1) / c->config.batch_size + 1 : 0;
+    const uint64_t waiting =
+        feed.moved_at > mark ? (feed.moved_at - mark - 1) / c->config.batch_size + 1 : 0;
     doc_addf(d, "dir", "%s/changes", node->data_dir);
     doc_add_bool(fifo, "has_next", waiting > 0);
     doc_add_uint(fifo, "length", waiting);

@@ -26,7 +26,8 @@ MUST_USE enum err cdc_open(struct cdc **out, const char *value, struct logger *l
 /* For node_options.owed_bytes.  NULL is allowed, here and in the last three. */
 uint64_t cdc_queue_bytes(const struct cdc *c);
 /* Once the node is started. */
-MUST_USE enum err cdc_start(struct cdc *c, struct node *n, struct router *r, struct why *why);
+MUST_USE enum err cdc_start(struct cdc *c, struct node *n, struct router *r,
+                            struct why *why);
 /* As uploader_stop(). */
 bool cdc_stop(struct cdc *c, uint64_t ms);
 void cdc_free(struct cdc *c);

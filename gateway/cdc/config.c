@@ -15,7 +15,8 @@ static bool config_is_url(const char *text)
     return strncasecmp(text, "http://", 7) == 0 || strncasecmp(text, "https://", 8) == 0;
 }
 
-static enum err config_take_endpoint(struct cdc_config *c, const char *endpoint, struct why *why)
+static enum err config_take_endpoint(struct cdc_config *c, const char *endpoint,
+                                     struct why *why)
 {
     if (strcasecmp(endpoint, "stdout") == 0) {
         c->shown = "stdout";
@@ -24,9 +25,11 @@ static enum err config_take_endpoint(struct cdc_config *c, const char *endpoint,
     if (*endpoint == '\0') return why_set(why, ERR_INVALID, "endpoint must be specified");
     if (!config_is_url(endpoint))
         return why_set(why, ERR_INVALID, "cdc: unsupported scheme \"%.*s\"",
-                       strstr(endpoint, "://") ? (int)strcspn(endpoint, ":") : 0, endpoint);
+                       strstr(endpoint, "://") ? (int)strcspn(endpoint, ":") : 0,
+                       endpoint);
     const char *login = strstr(endpoint, "://") + 3, *end = login + strcspn(login, "/?#");
-    const char *at = memrchr(login, '@', (size_t)(end - login)), *host = at ? at + 1 : login;
+    const char *at = memrchr(login, '@', (size_t)(end - login)),
+               *host = at ? at + 1 : login;
 
     if (host == end) return why_set(why, ERR_INVALID, "the endpoint names no host");
     c->url = endpoint;
@@ -35,14 +38,17 @@ static enum err config_take_endpoint(struct cdc_config *c, const char *endpoint,
 }
 
 /* A number that is not above 0 leaves the default. */
-static enum err config_take_count(uint64_t *out, const struct doc *d, const char *key, struct why *why)
+static enum err config_take_count(uint64_t *out, const struct doc *d, const char *key,
+                                  struct why *why)
 {
     const struct doc *v = fields_get(d, key);
 
-    return v && v->type == DOC_INT && v->v.i <= 0 ? ERR_OK : fields_count(out, d, key, why);
+    return v && v->type == DOC_INT && v->v.i <= 0 ? ERR_OK
+                                                  : fields_count(out, d, key, why);
 }
 
-static enum err config_take_duration(int64_t *out, const struct doc *d, const char *key, struct why *why)
+static enum err config_take_duration(int64_t *out, const struct doc *d, const char *key,
+                                     struct why *why)
 {
     const int64_t year = MS * 1000 * 3600 * 24 * 365; /* so that none overflows */
     int64_t ns = 0;
@@ -52,7 +58,8 @@ static enum err config_take_duration(int64_t *out, const struct doc *d, const ch
     return e;
 }
 
-static enum err config_take_policy(struct cdc_config *c, const struct doc *d, struct why *why)
+static enum err config_take_policy(struct cdc_config *c, const struct doc *d,
+                                   struct why *why)
 {
     const struct doc *v = fields_get(d, "transmit_retry_policy");
     const char *name = fields_text_of(d, "transmit_retry_policy");
@@ -63,10 +70,13 @@ static enum err config_take_policy(struct cdc_config *c, const struct doc *d, st
     if (c->exponential || number == 0 || strcasecmp(name, "linear") == 0 ||
         strcasecmp(name, "LinearRetryPolicy") == 0)
         return ERR_OK;
-    return why_set(why, ERR_INVALID, "transmit_retry_policy has to be \"linear\" (0) or \"exponential\" (1)");
+    return why_set(
+        why, ERR_INVALID,
+        "transmit_retry_policy has to be \"linear\" (0) or \"exponential\" (1)");
 }
 
-static void config_warn_of_others(const struct doc *d, const char *known, struct logger *logger)
+static void config_warn_of_others(const struct doc *d, const char *known,
+                                  struct logger *logger)
 {
     for (const struct doc *k = d->v.kids.first; k; k = k->next) {
         const char *word = known;
@@ -74,28 +84,39 @@ static void config_warn_of_others(const struct doc *d, const char *known, struct
 
         while (word && (strncasecmp(word, k->key, n) != 0 || (word[n] != ' ' && word[n])))
             word = strchr(word, ' ') ? strchr(word, ' ') + 1 : NULL;
-        if (!word) logger_warn(logger, "cdc-service", "the key \"%.100s\" is not known, and does nothing", k->key);
+        if (!word)
+            logger_warn(logger, "cdc-service",
+                        "the key \"%.100s\" is not known, and does nothing", k->key);
     }
 }
 
-static enum err config_take_tls(struct web_tls *t, const struct doc *d, struct logger *logger, struct why *why)
+static enum err config_take_tls(struct web_tls *t, const struct doc *d,
+                                struct logger *logger, struct why *why)
 {
     struct tls *tried;
     enum err e;
 
-    if (d->type != DOC_OBJECT) return why_set(why, ERR_INVALID, "tls has to be an object");
-    config_warn_of_others(d, "ca_cert_file cert_file key_file insecure_skip_verify server_name", logger);
+    if (d->type != DOC_OBJECT)
+        return why_set(why, ERR_INVALID, "tls has to be an object");
+    config_warn_of_others(
+        d, "ca_cert_file cert_file key_file insecure_skip_verify server_name", logger);
     e = fields_text(&t->ca_file, d, "ca_cert_file", why);
     if (!e) e = fields_text(&t->cert_file, d, "cert_file", why);
     if (!e) e = fields_text(&t->key_file, d, "key_file", why);
     if (!e) e = fields_text(&t->server_name, d, "server_name", why);
     if (!e) e = fields_bool(&t->insecure, d, "insecure_skip_verify", why);
-    if (!e) e = tls_new(&tried, &(struct tls_options){.cert = t->cert_file, .key = t->key_file, .ca = t->ca_file}, why);
-    if (!e) tls_free(tried); /* a file that is wrong is better found now than in the log */
+    if (!e)
+        e = tls_new(&tried,
+                    &(struct tls_options){
+                        .cert = t->cert_file, .key = t->key_file, .ca = t->ca_file},
+                    why);
+    if (!e)
+        tls_free(tried); /* a file that is wrong is better found now than in the log */
     return e;
 }
 
-static enum err config_take_file(struct cdc_config *c, const char *path, struct logger *logger, struct why *why)
+static enum err config_take_file(struct cdc_config *c, const char *path,
+                                 struct logger *logger, struct why *why)
 {
     const char *endpoint = "", *pattern = "";
     const struct doc *d;
@@ -105,9 +126,12 @@ static enum err config_take_file(struct cdc_config *c, const char *path, struct 
     if (!e) e = fields_parse(&d, &c->texts, text, strlen(text), why);
     if (e) return e;
     config_warn_of_others(d,
-                          "endpoint service_id row_ids_only table_filter tls max_batch_size max_batch_delay "
-                          "high_watermark_interval transmit_timeout transmit_max_retries transmit_retry_policy "
-                          "transmit_min_backoff transmit_max_backoff max_queue_size schema_changes exact_values",
+                          "endpoint service_id row_ids_only table_filter tls "
+                          "max_batch_size max_batch_delay "
+                          "high_watermark_interval transmit_timeout transmit_max_retries "
+                          "transmit_retry_policy "
+                          "transmit_min_backoff transmit_max_backoff max_queue_size "
+                          "schema_changes exact_values",
                           logger);
     e = fields_text(&endpoint, d, "endpoint", why);
     if (!e) e = fields_text(&pattern, d, "table_filter", why);
@@ -117,12 +141,14 @@ static enum err config_take_file(struct cdc_config *c, const char *path, struct 
     if (!e) e = fields_bool(&c->form.ids_only, d, "row_ids_only", why);
     if (!e) e = fields_bool(&c->form.exact, d, "exact_values", why);
     if (!e) e = fields_bool(&c->schema_changes, d, "schema_changes", why);
-    if (!e && fields_get(d, "tls")) e = config_take_tls(&c->tls, fields_get(d, "tls"), logger, why);
+    if (!e && fields_get(d, "tls"))
+        e = config_take_tls(&c->tls, fields_get(d, "tls"), logger, why);
     if (!e) e = config_take_count(&c->batch_size, d, "max_batch_size", why);
     if (!e) e = config_take_count(&c->queue_bytes, d, "max_queue_size", why);
     if (!e) e = config_take_count(&c->attempts, d, "transmit_max_retries", why);
     if (!e) e = config_take_duration(&c->batch_delay_ns, d, "max_batch_delay", why);
-    if (!e) e = config_take_duration(&c->mark_interval_ns, d, "high_watermark_interval", why);
+    if (!e)
+        e = config_take_duration(&c->mark_interval_ns, d, "high_watermark_interval", why);
     if (!e) e = config_take_duration(&c->timeout_ns, d, "transmit_timeout", why);
     if (!e) e = config_take_duration(&c->pause_ns, d, "transmit_min_backoff", why);
     if (!e) e = config_take_duration(&c->pause_max_ns, d, "transmit_max_backoff", why);
@@ -130,7 +156,8 @@ static enum err config_take_file(struct cdc_config *c, const char *path, struct 
     return e ? e : config_take_policy(c, d, why);
 }
 
-enum err cdc_config_read(struct cdc_config *c, const char *value, struct logger *logger, struct why *why)
+enum err cdc_config_read(struct cdc_config *c, const char *value, struct logger *logger,
+                         struct why *why)
 {
     *c = (struct cdc_config){.service_id = "",
                              .batch_size = 10,
@@ -141,7 +168,8 @@ enum err cdc_config_read(struct cdc_config *c, const char *value, struct logger 
                              .pause_ns = 1000 * MS,
                              .pause_max_ns = 30000 * MS};
     arena_init(&c->texts, 0);
-    if (strstr(value, "://") || strcasecmp(value, "stdout") == 0) return config_take_endpoint(c, value, why);
+    if (strstr(value, "://") || strcasecmp(value, "stdout") == 0)
+        return config_take_endpoint(c, value, why);
     return config_take_file(c, value, logger, why);
 }
 

@@ -27,8 +27,8 @@ struct cdc_config {
 };
 
 /* value: a URL, "stdout", or a file's path.  Whatever it returns, cdc_config_fini() follows. */
-MUST_USE enum err cdc_config_read(struct cdc_config *c, const char *value, struct logger *logger,
-                                  struct why *why);
+MUST_USE enum err cdc_config_read(struct cdc_config *c, const char *value,
+                                  struct logger *logger, struct why *why);
 void cdc_config_fini(struct cdc_config *c);
 
 #endif

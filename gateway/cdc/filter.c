@@ -19,7 +19,8 @@ static bool filter_is_letter_or_digit(char c)
 /* At "(?": is it a group as RE2 has them, with a name or with flags? */
 static bool filter_is_plain_group(const char *p)
 {
-    if (p[2] == 'P' || p[2] == '<') return p[2] == 'P' ? p[3] == '<' : p[3] != '=' && p[3] != '!';
+    if (p[2] == 'P' || p[2] == '<')
+        return p[2] == 'P' ? p[3] == '<' : p[3] != '=' && p[3] != '!';
     p += 2 + strspn(p + 2, "imsU-");
     return *p == ':' || *p == ')';
 }
@@ -34,7 +35,8 @@ static const char *filter_find_foreign(const char *p)
             if (!(p = strstr(p, "\\E"))) break;
             p++;
         } else if (*p == '\\') {
-            if (filter_is_letter_or_digit(p[1]) && !strchr(class ? "0afnrtxdDsSwWpP" : "0afnrtxdDsSwWpPAbBz", p[1]))
+            if (filter_is_letter_or_digit(p[1]) &&
+                !strchr(class ? "0afnrtxdDsSwWpP" : "0afnrtxdDsSwWpPAbBz", p[1]))
                 return p;
             p += p[1] != '\0';
         } else if (class && p[0] == '[' && p[1] == ':' && strstr(p, ":]")) {
@@ -43,7 +45,8 @@ static const char *filter_find_foreign(const char *p)
             if (*p == ']' && p > class) class = NULL;
         } else if (*p == '[') {
             class = p + 1 + (p[1] == '^');
-        } else if ((*p == '(' && (p[1] == '*' || (p[1] == '?' && !filter_is_plain_group(p)))) ||
+        } else if ((*p == '(' &&
+                    (p[1] == '*' || (p[1] == '?' && !filter_is_plain_group(p)))) ||
                    (strchr("*+?", *p) && p[1] == '+') || (*p == '{' && p[1] == ',')) {
             return p;
         }
@@ -59,12 +62,16 @@ enum err filter_new(struct filter **out, const char *pattern, struct why *why)
     int error;
 
     if (foreign)
-        return why_set(why, ERR_INVALID, "invalid regexp \"%.200s\": \"%.3s\" is not supported", pattern, foreign);
-    pcre2_code *code = pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED,
-                                     PCRE2_MATCH_INVALID_UTF | PCRE2_DOLLAR_ENDONLY, &error, &at, NULL);
+        return why_set(why, ERR_INVALID,
+                       "invalid regexp \"%.200s\": \"%.3s\" is not supported", pattern,
+                       foreign);
+    pcre2_code *code =
+        pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED,
+                      PCRE2_MATCH_INVALID_UTF | PCRE2_DOLLAR_ENDONLY, &error, &at, NULL);
     if (!code) {
         pcre2_get_error_message(error, words, sizeof words);
-        return why_set(why, ERR_INVALID, "invalid regexp \"%.200s\": %s", pattern, (const char *)words);
+        return why_set(why, ERR_INVALID, "invalid regexp \"%.200s\": %s", pattern,
+                       (const char *)words);
     }
     *out = malloc(sizeof **out);
     if (*out) **out = (struct filter){code, pcre2_match_data_create(1, NULL)};
@@ -85,6 +92,6 @@ void filter_free(struct filter *f)
 
 bool filter_matches(struct filter *f, const char *name)
 {
-    return !f || pcre2_match(f->code, (PCRE2_SPTR)name, PCRE2_ZERO_TERMINATED, 0, 0, f->match, NULL) !=
-                     PCRE2_ERROR_NOMATCH;
+    return !f || pcre2_match(f->code, (PCRE2_SPTR)name, PCRE2_ZERO_TERMINATED, 0, 0,
+                             f->match, NULL) != PCRE2_ERROR_NOMATCH;
 }

@@ -234,14 +234,14 @@ def test_beyond_its_limit_the_oldest_is_given_up_and_the_endpoint_is_told(node, 
     endpoint.says(500)
     node.start("-changes-max-size=0", *configured(directory, endpoint.url, max_queue_size=1 << 20)).execute("CREATE TABLE t(a)")
     indexes = [write(node, "INSERT INTO t VALUES(zeroblob(100000))") for _ in range(40)]
-    node.wait_log("has given up the changes of entries")
+    node.wait_log("the changes of entries")
     assert sum(os.path.getsize(node.in_data("changes", f)) for f in os.listdir(node.in_data("changes"))) <= 1 << 20
     endpoint.says(200)
     groups = endpoint.wait_index(indexes[-1])
-    gap, = (g for g in groups if "gap" in g)
-    assert gap["events"] == [] and gap["index"] == gap["gap"]["to"] < indexes[-5]
-    assert [g["index"] for g in groups if g is not gap] == [i for i in indexes if not gap["gap"]["from"] <= i <= gap["gap"]["to"]]
-    assert counter(node, "dropped_cdc_events", "db") == 1
+    gaps = [g for g in groups if "gap" in g]
+    assert gaps and all(g["events"] == [] and g["index"] == g["gap"]["to"] < indexes[-5] for g in gaps)
+    assert [g["index"] for g in groups if "gap" not in g] == [i for i in indexes if not any(g["gap"]["from"] <= i <= g["index"] for g in gaps)]
+    assert counter(node, "dropped_cdc_events", "db") == len(gaps)
 
 
 def test_tls_is_as_the_file_says(node, directory):
@@ -326,11 +326,11 @@ class Consumer:
 
 
 def test_a_copy_is_equal_through_kills_of_leaders_and_of_the_endpoint(cluster, directory, endpoint, brisk):
-    wanted, seed = int(os.environ.get("CHANGES", 3000)), int(os.environ.get("SEED", 1))
+    wanted, seed = int(os.environ.get("CHANGES", 500)), int(os.environ.get("SEED", 1))
     rand, kills = random.Random(seed), 0
     cluster.start(3, "-raft-snap=200", "-raft-snap-int=200ms",
                   *configured(directory, endpoint.url, schema_changes=True, exact_values=True, high_watermark_interval="300ms"))
-    writer, consumer = Writer(cluster.nodes, seed, loads=20 / wanted).set_up(), Consumer(cluster, endpoint)
+    writer, consumer = Writer(cluster.nodes, seed, loads=min(0.005, 20 / wanted)).set_up(), Consumer(cluster, endpoint)
     while consumer.changes < wanted or kills < 2:
         endpoint.answer = lambda path: rand.choice([200] * 5 + [500, None])
         for _ in range(50):

@@ -78,8 +78,7 @@ static void pieces_make_what_a_feed_has_though_the_lender_goes(void **state)
     assert_int_equal(c.within, until);
     assert_in_range(got.len, 1, 3 << 19);
     node_down(&s->n[1]);
-    while (!c.at_end)
-assert_int_equal(borrowed(s->n[0].router, &c, until, &got), 0);
+    while (!c.at_end) assert_int_equal(borrowed(s->n[0].router, &c, until, &got), 0);
     assert_int_equal(c.since, until);
     assert_int_equal(c.within, 0);
     assert_int_equal(got.len, want.len);
