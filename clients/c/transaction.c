@@ -18,6 +18,8 @@
 #include "clients/c/internal.h"
 #include "core/base/rand.h"
 
+#define ROLLED_BACK "a statement has rolled it back" /* as the server says it */
+
 enum {
     ROLLBACK_MS =
         1000, /* a courtesy to the leader, which else drops it when it has idled */
@@ -60,8 +62,7 @@ static void transaction_on_answer(struct rqlite_tx *tx, const char *name)
         tx->state = tx->fate.code ? TX_LOST : TX_COMMITTED;
     } else {
         tx->state = TX_LOST;
-        (void)client_set_error(&tx->fate, RQLITE_INVALID,
-                               "a statement has rolled it back");
+        (void)client_set_error(&tx->fate, RQLITE_INVALID, ROLLED_BACK);
     }
 }
 
@@ -340,7 +341,9 @@ static bool transaction_attempt(struct rqlite *db, struct rqlite_error *error, v
     code = body(tx, arg, error);
     if (code == RQLITE_OK || code == RQLITE_DONE) code = rqlite_commit(tx, error);
     if (code) transaction_explain(tx, code, error);
-    again = tx->state == TX_LOST && tx->fate.code == RQLITE_ABORTED;
+    /* What its own statement has rolled back would end so again. */
+    again = tx->state == TX_LOST && tx->fate.code == RQLITE_ABORTED &&
+            !strstr(tx->fate.text, ROLLED_BACK);
     tx->lent = false;
     rqlite_rollback(tx);
     return again;

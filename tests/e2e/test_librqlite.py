@@ -286,6 +286,8 @@ def test_conflicts_are_told_and_the_helper_gets_over_them(node, transact):
     assert tell("rollback") == "success"
     assert tell("count 3") == "4 success"
     assert node.one("SELECT n FROM counter") == 10 + 3 * 100 + 1
+    node.write("CREATE TRIGGER never BEFORE UPDATE ON counter BEGIN SELECT RAISE(ROLLBACK, 'never'); END")
+    assert tell("count 0").startswith("1 " + ABORTED)  # it would fail so at each attempt
 
 
 @pytest.mark.usefixtures("brisk")
