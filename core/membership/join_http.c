@@ -55,6 +55,9 @@ static enum err join_http_run(struct exchange *x, struct why *why)
     snprintf(url, sizeof url, "%s%s", base, x->path);
     e = web_call(NULL, &q, &x->answer, why);
     if (e == ERR_OK || e == ERR_CANCELLED || e == ERR_NOMEM) return e;
+    if (why && strstr(why->text, "HTTP/0.9")) /* libcurl's name for what is no HTTP */
+        (void)why_set(why, e,
+                      "that is no HTTP port; a Raft address is given without http://");
     if (why) why->code = ERR_UNREACHABLE;
     return ERR_UNREACHABLE;
 }

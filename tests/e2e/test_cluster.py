@@ -192,6 +192,12 @@ def test_a_node_that_is_joining_serves_http_and_obeys_signals(make_node):
     assert "clustering failure: failed to join cluster: join operation canceled" in node.log()
 
 
+def test_who_joins_the_raft_port_by_http_is_told_so(node, make_node):
+    other = make_node("2").launch("-join", "http://127.0.0.1:%d" % node.start().raft)
+    other.wait_log("a Raft address is given without http://")
+    other.kill()
+
+
 def test_a_lone_node_is_not_to_join_others(cluster):
     cluster.start(1)
     lone = cluster.make_node("2").start()
