@@ -1,0 +1,138 @@
+"""Database.Changes, message by message, and what its callers cannot do to a node."""
+import itertools
+import json
+import time
+
+import pytest
+
+import peer as p
+from conftest import IN_SOAK, SANITIZED, wait_until
+from peer import Peer, field, hello
+
+SNAPSHOT = field(1, 2)
+QUERY = {"user": "query", "password": "query"}
+
+
+def since(index, skip=0, until=0):
+    return field(1, 1) + field(2, index) + field(3, skip) + field(4, until)
+
+
+def fields(data):
+    """The numbers and values of a message."""
+    def number():
+        n = 0
+        for shift in itertools.count(0, 7):
+            byte = next(rest)
+            n |= (byte & 127) << shift
+            if byte < 128:
+                return n
+
+    rest, out = iter(data), []
+    for tag in rest:
+        out.append((tag >> 3, bytes(itertools.islice(rest, number())) if tag & 7 == 2 else number()))
+    return out
+
+
+def records(*messages):
+    return [dict(fields(value)) for m in messages for number, value in fields(m) if number == 1]
+
+
+def index_of(message):
+    return dict(fields(message)).get(2, 0)
+
+
+def written(node, *sql):
+    return node.post("/db/execute?raft_index", list(sql)).json["raft_index"]
+
+
+def many(n):
+    return "WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < %d) INSERT INTO t SELECT zeroblob(1000) FROM c" % n
+
+
+@pytest.fixture
+def start(node, tmp_path):
+    users = [{"username": perm, "password": perm, "perms": [perm]} for perm in ("all", "query", "execute")]
+    (tmp_path / "users.json").write_text(json.dumps(users))
+    node.login = "all:all"
+    return lambda *flags: node.start("-auth", str(tmp_path / "users.json"), *flags)
+
+
+def ask(node, message, **who):
+    with Peer(node, hello()) as c:
+        c.ask(p.SERVICE_CLUSTER, p.INFO, **who)
+        return c.ask(p.SERVICE_DATABASE, p.CHANGES, message, **who)
+
+
+def test_an_entry_spans_messages_and_the_last_says_so(start):
+    node = start()
+    a, b = written(node, "CREATE TABLE t(x)"), written(node, many(300), "INSERT INTO t VALUES(1)")
+    written(node, "INSERT INTO t VALUES(2)")
+    (first, *parts, last), error = ask(node, since(a, until=b), **QUERY)
+    assert (first, error, index_of(last)) == (field(2, a), "", b)
+    assert parts and {index_of(m) for m in parts} == {a}
+    got = records(*parts, last)
+    assert [(r[1], r.get(3, 0)) for r in got] == [(b, 0)] * 300 + [(b, 1)]
+    assert all(abs(r[2] / 1000 - time.time()) < 600 for r in got)
+    assert records(*ask(node, since(b - 1, skip=298, until=b), **QUERY)[0]) == got[298:]
+    assert [r[1] for r in records(*ask(node, since(b - 1, skip=2**64 - 1, until=2**64 - 1), **QUERY)[0])] == [b + 1]
+
+
+def test_what_is_refused(start):
+    node = start("-changes-max-size", str(1 << 20))
+    a, b = written(node, "CREATE TABLE t(x)"), written(node, many(2000))
+    for who in ({}, {"flags": p.OWN_AUTHORITY}, {"user": "execute", "password": "execute"}, {"user": "query", "password": "x"}):
+        messages, error = ask(node, since(b - 1, until=b), **who)
+        assert not messages and "unauthorized" in error
+    for message, words in ((b"\xff", "INVALID"), (field(1, 3), "no such beginning"), (field(1, 2**64 - 1), "no such beginning"),
+                           (SNAPSHOT + field(2, 1), "SINCE only"), (field(3, 1), "SINCE only"), (since(b, until=b), "behind since"),
+                           (field(5, "t") * 257, "at most 256"), (field(5, "t" * 20000), "at most 256"),
+                           (since(2**64 - 1), "has not come to that index")):
+        messages, error = ask(node, message, **QUERY)
+        assert not messages and words in error, error
+    messages, error = ask(node, since(a), **QUERY)
+    assert messages == [field(4, b)] and "NOT_FOUND" in error and "behind index %d " % b in error
+
+
+def test_t3_one_user_leaves_streams_to_others_and_slow_ones_take_little(start):
+    node = start("-http-stall-timeout", "1h")
+    a = written(node, "CREATE TABLE t(x)")
+    written(node, many(20000))
+    before = node.rss()
+    with Peer(node, hello()) as c:
+        c.ask(p.SERVICE_CLUSTER, p.INFO, **QUERY)
+        for _ in range(520):
+            c.call(p.SERVICE_DATABASE, p.CHANGES, since(a), **QUERY)
+        assert b"too many streams of changes" in c.until(p.END)[3]
+        messages, error = ask(node, since(0, until=a) + field(6, 1), user="all", password="all")
+        assert (len(records(*messages)), error) == (1, "")
+        assert SANITIZED or node.rss() - before < 150 << 20
+    wait_until(lambda: ask(node, since(0, until=a), **QUERY)[1] == "", "their places to be free")
+
+
+def test_quiet_streams_hear_how_far_the_node_is_and_that_it_stops(start):
+    node = start("-http-stall-timeout", "50ms")
+    a = written(node, "CREATE TABLE t(x)")
+    with Peer(node, hello()) as quiet, Peer(node, hello()) as slow:
+        for c, message in ((quiet, field(5, "other")), (slow, b"")):
+            c.call(p.SERVICE_DATABASE, p.CHANGES, message, **QUERY)
+            assert c.until(p.MESSAGE)[3] == field(2, a)
+        b = written(node, many(2000))
+        wait_until(lambda: quiet.until(p.MESSAGE)[3] == field(2, b), "a sign of life")
+        assert b"not taken in time" in slow.until(p.END)[3]
+        quiet.call(p.SERVICE_DATABASE, p.CHANGES, SNAPSHOT, **QUERY)
+        wait_until(lambda: quiet.until(p.MESSAGE)[2] == 2, "the snapshot to begin")
+        node.stop()
+        assert b"shutting down" in quiet.closed()
+
+
+@IN_SOAK
+def test_a_node_without_a_leader_ends_its_streams(cluster):
+    cluster.start(2)
+    left = cluster.follower()
+    with Peer(left, hello()) as c:
+        c.call(p.SERVICE_DATABASE, p.CHANGES)
+        assert c.until(p.MESSAGE)
+        cluster.leader().kill()
+        while (f := c.until(p.PING, p.END))[0] == p.PING:
+            c.send(p.frame(p.PONG, f[3]))
+        assert b"leader not found" in f[3]
