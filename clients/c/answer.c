@@ -100,8 +100,7 @@ static bool answer_reserve_bytes(struct buf *b, const Rqlite__Row *m)
     return buf_reserve(b, want) != NULL;
 }
 
-static void answer_read_value(struct rqlite_value *out, const Rqlite__Value *v,
-                              struct buf *b)
+void answer_read_value(struct rqlite_value *out, const Rqlite__Value *v, struct buf *b)
 {
     const ProtobufCBinaryData *d = answer_bytes_of(v);
 

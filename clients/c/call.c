@@ -24,7 +24,7 @@ static void call_forget_id(struct rqlite_call *c)
     list_remove(&c->writes);
 }
 
-static void call_wake(struct rqlite_call *c)
+void call_wake(struct rqlite_call *c)
 {
     if (!c->hungry || c->on_ready == NULL) return;
     c->hungry = false;
@@ -100,7 +100,7 @@ static void call_arm(struct rqlite_call *c, uint64_t ns)
         call_end(c, RQLITE_NOMEM, c->doubt, "out of memory");
 }
 
-static void call_place_later(struct rqlite_call *c)
+void call_place_later(struct rqlite_call *c)
 {
     uint64_t now = client_now_ns(), ns = (uint64_t)c->pause_ms * 1000000;
 
@@ -282,7 +282,8 @@ static enum err call_start(struct rqlite_call *c, struct node *n, uint64_t left_
     static const unsigned methods[] = {[CALL_EXECUTE] = NET_DATABASE_EXECUTE,
                                        [CALL_QUERY] = NET_DATABASE_QUERY,
                                        [CALL_SCRIPT] = NET_DATABASE_SCRIPT,
-                                       [CALL_TRANSACT] = NET_DATABASE_TRANSACT};
+                                       [CALL_TRANSACT] = NET_DATABASE_TRANSACT,
+                                       [CALL_CHANGES] = NET_DATABASE_CHANGES};
     static const struct net_request_events events = {.on_message = call_on_message,
                                                      .on_done = call_on_done};
     struct net_request_options o = {
@@ -295,7 +296,8 @@ static enum err call_start(struct rqlite_call *c, struct node *n, uint64_t left_
 
     if (e) return e;
     o.packed = evbuffer_new();
-    if (o.packed == NULL || !net_add_blob(o.packed, c->packed, 0)) {
+    if (o.packed == NULL || !net_add_blob(o.packed, c->packed, 0) ||
+        (c->follow && !follow_attempt(c->follow, &o))) {
         e = why_set(why, ERR_NOMEM, "out of memory");
     } else {
         c->node = n;
@@ -306,11 +308,17 @@ static enum err call_start(struct rqlite_call *c, struct node *n, uint64_t left_
     return e;
 }
 
+static struct node *call_next_node(struct rqlite_call *c)
+{
+    if (c->doubt && c->kind != CALL_TRANSACT) return c->node;
+    if (c->follow && c->node) return nodes_after(c->node);
+    return nodes_pick(c->db, c->any_node);
+}
+
 void call_place(struct rqlite_call *c)
 {
     uint64_t now = client_now_ns(), left = 0;
-    bool bound = c->doubt && c->kind != CALL_TRANSACT;
-    struct node *n = bound ? c->node : nodes_pick(c->db, c->any_node);
+    struct node *n = call_next_node(c);
     struct why why = {0};
     enum err e;
 
@@ -329,6 +337,7 @@ void call_place(struct rqlite_call *c)
         return;
     }
     if (!nodes_takes(n, c->packed->len)) {
+        if (c->follow) c->node = n; /* it may be gone */
         call_place_later(c);
         return;
     }
@@ -347,8 +356,11 @@ static void call_fail_answer(struct rqlite_call *c, enum rqlite_code code)
     call_end(c, code, stays && c->writes_data, error.text);
 }
 
-enum rqlite_code call_take(struct rqlite_call *c, struct rqlite_event *out)
+enum rqlite_code call_take(struct rqlite_call *c, void *event)
 {
+    struct rqlite_event *out = event;
+
+    if (c->follow) return RQLITE_INVALID;
     for (;;) {
         if (c->answer.message) {
             enum rqlite_code code = answer_next(&c->answer, out, &c->error);
@@ -369,9 +381,9 @@ enum rqlite_code call_take(struct rqlite_call *c, struct rqlite_event *out)
 
 /* --- making and freeing ----------------------------------------------------------- */
 
-static uint64_t call_deadline_of(const struct rqlite *db, const struct rqlite_request *r)
+uint64_t call_deadline(const struct rqlite *db, int64_t timeout_ms)
 {
-    int64_t ms = r && r->timeout_ms ? r->timeout_ms : db->timeout_ms;
+    int64_t ms = timeout_ms ? timeout_ms : db->timeout_ms;
     uint64_t ns;
 
     if (ms < 0 || __builtin_mul_overflow((uint64_t)ms, 1000000, &ns) ||
@@ -395,12 +407,13 @@ struct rqlite_call *call_new(struct rqlite *db, enum call_kind kind, struct blob
     answer_init(&c->answer);
     c->kind = kind;
     c->packed = packed;
-    c->writes_data = kind != CALL_QUERY;
-    c->deadline_ns = call_deadline_of(db, r);
+    c->writes_data = kind != CALL_QUERY && kind != CALL_CHANGES;
+    c->deadline_ns = call_deadline(db, r ? r->timeout_ms : 0);
     c->hungry = true;
     if (r) {
         c->any_node =
-            kind == CALL_QUERY && (r->level == RQLITE_NONE || r->level == RQLITE_AUTO);
+            kind == CALL_CHANGES ||
+            (kind == CALL_QUERY && (r->level == RQLITE_NONE || r->level == RQLITE_AUTO));
         c->on_ready = r->on_ready;
         c->arg = r->arg;
     }
@@ -416,5 +429,6 @@ void call_free(struct rqlite_call *c)
     list_remove(&c->ready);
     list_remove(&c->all);
     answer_fini(&c->answer);
+    follow_free(c->follow);
     free(c);
 }

@@ -93,6 +93,7 @@ const char *rqlite_code_text(enum rqlite_code code)
     case RQLITE_PROTOCOL: return "malformed answer";
     case RQLITE_UNKNOWN: return "the outcome is unknown";
     case RQLITE_ABORTED: return "the transaction has to be run again";
+    case RQLITE_TOO_OLD: return "the changes are given up";
     }
     return "unknown code";
 }
@@ -291,19 +292,19 @@ void client_tell(struct rqlite *db)
     db->telling = false;
 }
 
-enum rqlite_code rqlite_try_next(struct rqlite_call *call, struct rqlite_event *event)
+enum rqlite_code client_try_next(struct rqlite_call *call, void *out, client_take *take)
 {
-    enum rqlite_code code = call_take(call, event);
+    enum rqlite_code code = take(call, out);
 
     if (code == RQLITE_AGAIN) call->hungry = true;
     if (code != RQLITE_OK) loop_changed(call->db); /* room was made for more */
     return code;
 }
 
-enum rqlite_code rqlite_next(struct rqlite_call *call, struct rqlite_event *event)
+enum rqlite_code client_next(struct rqlite_call *call, void *out, client_take *take)
 {
     struct rqlite *db = call->db;
-    enum rqlite_code code = call_take(call, event);
+    enum rqlite_code code = take(call, out);
 
     if (code == RQLITE_OK) return code;
     if (code == RQLITE_AGAIN && db->telling) return RQLITE_INVALID;
@@ -311,10 +312,20 @@ enum rqlite_code rqlite_next(struct rqlite_call *call, struct rqlite_event *even
     while (code == RQLITE_AGAIN) {
         loop_turn(db, true);
         client_tell(db);
-        code = call_take(call, event);
+        code = take(call, out);
     }
     loop_changed(db);
     return code;
+}
+
+enum rqlite_code rqlite_try_next(struct rqlite_call *call, struct rqlite_event *event)
+{
+    return client_try_next(call, event, call_take);
+}
+
+enum rqlite_code rqlite_next(struct rqlite_call *call, struct rqlite_event *event)
+{
+    return client_next(call, event, call_take);
 }
 
 const struct rqlite_error *rqlite_call_error(const struct rqlite_call *call)

@@ -5,6 +5,7 @@
  *   client.c    opening, closing, what the public functions do to calls
  *   call.c      one call: attempts, repeats, its end
  *   transaction.c  several calls that are one transaction
+ *   follow.c    a call that follows changes
  *   nodes.c     the nodes, and which of them calls go to
  *   loop.c      the private event loop, and the descriptor that stands for it
  *   request.c   statements -> messages (pure)
@@ -75,9 +76,12 @@ void answer_feed(struct answer *a, const Rqlite__Results *m);
 enum rqlite_code answer_next(struct answer *a, struct rqlite_event *out,
                              struct rqlite_error *error);
 
+/* A text or blob is copied to b, with a NUL; there is room for that. */
+void answer_read_value(struct rqlite_value *out, const Rqlite__Value *v, struct buf *b);
+
 /* --- messages out of statements (request.c) --------------------------------------- */
 
-enum call_kind { CALL_EXECUTE, CALL_QUERY, CALL_SCRIPT, CALL_TRANSACT };
+enum call_kind { CALL_EXECUTE, CALL_QUERY, CALL_SCRIPT, CALL_TRANSACT, CALL_CHANGES };
 
 struct request_tx { /* what makes a request one of a transaction */
     const char *name;
@@ -118,6 +122,9 @@ void nodes_fini(struct rqlite *db);
 /* Where a call should go now, or NULL: the leader is being looked for, and call_place()
  * will be called for db->waiting when a node is found. */
 struct node *nodes_pick(struct rqlite *db, bool any);
+/* All that are known have their turn; after the last, the first. */
+struct node *nodes_after(struct node *n);
+size_t nodes_count(const struct rqlite *db);
 enum err nodes_channel(struct node *n, struct why *why);
 /* A node takes large messages from those only who have logged in.  False: that is under
  * way. */
@@ -154,6 +161,7 @@ struct rqlite_call {
     bool may_resume;  /* a repeat gives the same answer, whoever leads */
     unsigned unheard; /* how often a leader has said that it does not know the outcome */
 
+    struct follow *follow; /* owned; of CALL_CHANGES, instead of the answer */
     struct answer answer;
     bool begun;  /* a part of the answer has come */
     bool hungry; /* on_ready() is wanted */
@@ -166,9 +174,19 @@ struct rqlite_call *call_new(struct rqlite *db, enum call_kind kind, struct blob
 void call_free(struct rqlite_call *c);
 /* Send it to a node, or let it wait for one. */
 void call_place(struct rqlite_call *c);
+void call_place_later(struct rqlite_call *c); /* after a pause that grows */
+/* For a time-out as requests give it, from now on. */
+uint64_t call_deadline(const struct rqlite *db, int64_t timeout_ms);
+void call_wake(struct rqlite_call *c); /* there is something to take */
 void call_end(struct rqlite_call *c, enum rqlite_code code, bool unknown,
               const char *text);
-enum rqlite_code call_take(struct rqlite_call *c, struct rqlite_event *out);
+enum rqlite_code call_take(struct rqlite_call *c, void *event);
+
+/* --- changes (follow.c) ------------------------------------------------------------ */
+
+/* Have o go on where f is.  False: out of memory. */
+bool follow_attempt(struct follow *f, struct net_request_options *o);
+void follow_free(struct follow *f); /* NULL is allowed */
 
 /* --- transactions (transaction.c) -------------------------------------------------- */
 
@@ -232,6 +250,10 @@ enum rqlite_code client_new_call(struct rqlite_call **out, struct rqlite *db,
 /* Wait for its end and free it.  A statement that fails is RQLITE_SQL.  out may be NULL. */
 enum rqlite_code client_finish(struct rqlite_call *call, struct rqlite_written *out,
                                struct rqlite_error *error);
+/* The next that take() gives of a call: with waiting, and without. */
+typedef enum rqlite_code client_take(struct rqlite_call *c, void *out);
+enum rqlite_code client_next(struct rqlite_call *call, void *out, client_take *take);
+enum rqlite_code client_try_next(struct rqlite_call *call, void *out, client_take *take);
 /* Tell those whose calls have something for them. */
 void client_tell(struct rqlite *db);
 

@@ -315,6 +315,21 @@ struct node *nodes_pick(struct rqlite *db, bool any)
     return n;
 }
 
+struct node *nodes_after(struct node *n)
+{
+    struct list *all = &n->db->nodes;
+
+    return nodes_node_at(n->link.next == all ? all->next : n->link.next);
+}
+
+size_t nodes_count(const struct rqlite *db)
+{
+    size_t n = 0;
+
+    for (const struct list *l = db->nodes.next; l != &db->nodes; l = l->next) n++;
+    return n;
+}
+
 void nodes_failed(struct node *n)
 {
     struct rqlite *db = n->db;

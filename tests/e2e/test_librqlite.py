@@ -4,11 +4,13 @@ import os
 import re
 import shutil
 import subprocess
+import threading
 
 import pytest
 
 from certificates import Authority
 from conftest import PATIENCE, ROOT, SANITIZED, VARIANT, shared_data, wait_until
+from test_changes_on_the_raft_port import written
 
 SANITIZE = {"asan": "-fsanitize=address,undefined", "tsan": "-fsanitize=thread"}.get(VARIANT, "")
 TOP = ["USA|523.06", "Canada|303.96", "France|195.1", "Brazil|190.1", "Germany|156.48"]
@@ -375,3 +377,102 @@ def test_the_raft_port_asks_who_calls(node, directory, shared_chinook):
     chinook([node], "load", shared_data("chinook.sql"), **everything)
     assert chinook([node], "top", **everything)[1:] == TOP
     assert chinook([node], "query", "SELECT 1 AS x", RQLITE_USER="q", RQLITE_PASSWORD="q") == ["x", "1"]
+
+
+# --- changes ------------------------------------------------------------------------------------------
+
+
+@pytest.fixture(scope="module")
+def follow(tree):
+    """A function that starts clients/follow.c on some nodes, and gives one that takes so many lines."""
+    program, started = str(tree / "follow"), []
+    check("cc", "-Wall", "-Werror", *SANITIZE.split(), "-I%s/usr/include" % tree, "-o", program,
+          os.path.join(ROOT, "tests/e2e/clients/follow.c"), "-L%s/usr/lib" % tree, "-lrqlite",
+          "-Wl,-rpath,%s/usr/lib" % tree)
+
+    def start(nodes, *args, **env):
+        p = subprocess.Popen([program, ",".join("127.0.0.1:%d" % n.raft for n in nodes), *map(str, args)],
+                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1, env=dict(os.environ, **env))
+        started.append(p)
+
+        def take(n):
+            watch = threading.Timer(PATIENCE * 3, p.kill)
+            watch.start()
+            p.stdin.write("%d\n" % n)
+            lines = [p.stdout.readline().strip() for _ in range(n)]
+            watch.cancel()
+            return lines
+        return take
+
+    yield start
+    for p in started:
+        p.communicate(timeout=PATIENCE)
+    assert [p.returncode for p in started] == [0] * len(started)
+
+
+def many(n):
+    """More than a window and the sockets hold."""
+    return "WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < %d) INSERT INTO t SELECT i, zeroblob(3000) FROM c" % n
+
+
+def rows_of(index, n):
+    return ["insert %d t n=%d x=<3000>" % (index, i + 1) for i in range(n)]
+
+
+@pytest.mark.parametrize("how", [[], ["poll"]])
+def test_changes_come_with_their_types_and_entries(node, follow, how):
+    a = written(node.start(), "CREATE TABLE t(n, x)")
+    now, all_of_it = follow([node], "now", *how, "T"), follow([node], 0, "ddl", *how)
+    assert now(1) == ["ready %d" % a]
+    b = written(node, "INSERT INTO t VALUES(9223372036854775807, 'é')", "CREATE TABLE u(y)", "INSERT INTO u VALUES(x'00')",
+                "UPDATE t SET n = 2.0, x = NULL", "DELETE FROM t")
+    of_t = ["insert %d t n=9223372036854775807 x='é'" % b, "update %d.3 t n=9223372036854775807 x='é' n=2.0 x=" % b,
+            "delete %d.4 t n=2.0 x=" % b, "whole %d" % b]
+    assert now(4) == of_t
+    assert all_of_it(9) == ["ready 0", "ddl %d CREATE TABLE t(n, x)" % a, "whole %d" % a, of_t[0],
+                            "ddl %d.1 CREATE TABLE u(y)" % b, "insert %d.2 u y=<1>" % b, *of_t[1:]]
+
+
+@pytest.mark.usefixtures("brisk")
+def test_following_goes_on_in_the_middle_of_an_entry_and_a_snapshot_begins_anew(cluster, follow):
+    cluster.start(3)
+    first = cluster.leader()
+    a, b = written(first, "CREATE TABLE t(n, x)"), written(first, many(2000))
+    cluster.wait_same("SELECT count(*) FROM t")
+    changes, rows = follow(cluster.nodes, a), follow(cluster.nodes, "snapshot")
+    assert changes(101) == ["ready %d" % a] + rows_of(b, 100)
+    assert rows(101) == ["snapshot 0"] + rows_of(b, 100)
+    for node in cluster.nodes:  # whichever serves them
+        node.kill()
+    for node in cluster.nodes:
+        if node is not first:
+            node.launch()
+    assert changes(1901) == rows_of(b, 2000)[100:] + ["whole %d" % b]
+    wait_until(lambda: rows(1) == ["snapshot 0"], "the rows to begin anew", pause=0)
+    *again, ready = rows(2001)
+    index = int(ready.split("ready ")[1])
+    assert again == rows_of(index, 2000)
+    c = written(cluster.leader(), "INSERT INTO t VALUES(0, 0)")
+    for take in (changes, rows):
+        line = wait_until(lambda: [x for x in take(1) if not x.startswith("whole")], "a change", pause=0)
+        assert line + take(1) == ["insert %d t n=0 x=0" % c, "whole %d" % c]
+
+
+def test_following_finds_the_node_that_has_the_changes(cluster, follow):
+    small, none, large = (cluster.add("-changes-max-size", str(size)) for size in (1 << 20, 0, 1 << 26))
+    a, b = written(small, "CREATE TABLE t(n, x)"), written(small, many(500))
+    cluster.wait_same("SELECT count(*) FROM t")
+    assert follow([small, none, large], a)(502) == ["ready %d" % a, *rows_of(b, 500), "whole %d" % b]
+    assert follow([none, small], a)(1)[0].startswith(
+        "end the changes are given up: too old: this node keeps the changes behind index %d " % b)
+    for node in cluster.nodes:
+        node.kill()
+
+
+def test_following_says_why_it_cannot(node, follow, tmp_path):
+    users = [{"username": perm, "password": perm, "perms": [perm]} for perm in ("all", "query", "execute")]
+    (tmp_path / "users.json").write_text(json.dumps(users))
+    node.login = "all:all"
+    node.start("-auth", str(tmp_path / "users.json"), "-changes-max-size", "0")
+    assert follow([node], "now")(1) == follow([node], "now", RQLITE_USER="execute")(1) == ["end unauthorized: unauthorized"]
+    assert follow([node], "now", RQLITE_USER="query")(1)[0].startswith("end not supported by the server: this node keeps no")

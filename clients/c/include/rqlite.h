@@ -27,7 +27,8 @@
  * cannot tell, the call fails and its error says `unknown`.
  *
  * Several calls become one transaction with rqlite_begin(), or rqlite_transact(), which also
- * runs it again when it has met another: see "transactions" below.
+ * runs it again when it has met another: see "transactions" below.  rqlite_follow() tells of
+ * each row that changes: see "changes".
  *
  * A call's answer is taken event by event, so that a large one costs little memory: what
  * is not taken stays with the server.  rqlite_next() waits for the next event; programs
@@ -89,8 +90,9 @@ enum rqlite_code {
     RQLITE_UNSUPPORTED,  /* the server is too old for that */
     RQLITE_PROTOCOL,     /* the server sent what it must not */
     RQLITE_UNKNOWN,      /* a write whose outcome nobody knows */
-    RQLITE_ABORTED /* a transaction met a conflict, or is lost: nothing of it was done;
+    RQLITE_ABORTED, /* a transaction met a conflict, or is lost: nothing of it was done;
                             roll back, and run it again from its beginning */
+    RQLITE_TOO_OLD  /* the nodes have given up the changes that are wanted */
 };
 
 struct rqlite_error {
@@ -437,6 +439,79 @@ RQLITE_API enum rqlite_code rqlite_transact(struct rqlite *db,
                                             const struct rqlite_retry *retry,
                                             struct rqlite_error *error, void *arg,
                                             rqlite_tx_body body);
+
+/* --- changes ---------------------------------------------------------------------- */
+
+enum rqlite_from {
+    RQLITE_FROM_NOW = 0, /* behind what the node that is asked has applied */
+    RQLITE_FROM_INDEX,   /* behind since */
+    RQLITE_FROM_SNAPSHOT /* first the rows there are, as inserts */
+};
+
+struct rqlite_changes_request {
+    enum rqlite_from from;
+    uint64_t
+        since; /* of the last RQLITE_CHANGES_END that was dealt with, or of a write */
+    const char *const *tables; /* only rows of these, at most 256; none: of all */
+    size_t n_tables;
+    bool ddl; /* RQLITE_CHANGE_DDL, too; of all tables */
+    /* For how long no node may serve it, each time; 0: the client's; negative: for ever. */
+    int64_t timeout_ms;
+    void (*on_ready)(struct rqlite_call *call, void *arg); /* as in rqlite_request */
+    void *arg;
+};
+
+/* What comes is  ( SNAPSHOT change* )*  READY  ( change* END )* */
+enum rqlite_change_kind {
+    RQLITE_CHANGE_INSERT, /* table, new_row_id, columns, after */
+    RQLITE_CHANGE_UPDATE, /* table, both ids, columns, before, after */
+    RQLITE_CHANGE_DELETE, /* table, old_row_id, columns, before */
+    RQLITE_CHANGE_DDL,    /* sql has changed the schema */
+    RQLITE_CHANGE_LOAD,   /* a load, whose rows are not told: a copy begins anew */
+    /* The rows there are follow.  If it comes again they broke off: drop those you have. */
+    RQLITE_CHANGES_SNAPSHOT,
+    RQLITE_CHANGES_READY, /* once: the changes behind index follow */
+    /* All up to index has been given.  It ends each entry, and comes alone now and then when
+     * entries had nothing for you. */
+    RQLITE_CHANGES_END
+};
+
+struct rqlite_change {
+    enum rqlite_change_kind kind;
+    uint64_t index;   /* of the entry in the log */
+    uint64_t time_ms; /* its time, since 1970; 0 in a snapshot, and where no change is */
+    uint32_t commit;  /* so many commits of that entry have changed something before */
+    const char *table, *sql;                   /* "" where there is none */
+    int64_t new_row_id, old_row_id;            /* 0 where there is none */
+    const char *const *columns;                /* names of those that are stored */
+    const struct rqlite_value *before, *after; /* one for each column, or NULL */
+    size_t n_columns;
+};
+
+/*
+ * Start a call that follows what changes, in the order of the log; it needs the permission `query`.
+ * When its node fails, stops or is cut off it goes on at the next one that the client knows, just
+ * behind what was taken: nothing is missing, nothing comes twice.  So name several nodes.  It
+ * never says RQLITE_DONE, and is ended with rqlite_free().  error and the code are as for
+ * rqlite_execute().
+ */
+RQLITE_API enum rqlite_code rqlite_follow(struct rqlite_call **out, struct rqlite *db,
+                                          const struct rqlite_changes_request *request,
+                                          struct rqlite_error *error);
+
+/*
+ * As rqlite_next() and rqlite_try_next(), for these calls; each kind refuses the other's with
+ * RQLITE_INVALID.  What came before a failure counts, up to the last READY or END.
+ *
+ *     RQLITE_TOO_OLD       no node that answers has the changes any more; the text says from where
+ *                          on one does.  Begin with RQLITE_FROM_SNAPSHOT
+ *     RQLITE_UNSUPPORTED   they all keep none, or are of an older version
+ *     RQLITE_INVALID       the cluster has not come to since: it is of another
+ */
+RQLITE_API enum rqlite_code rqlite_next_change(struct rqlite_call *call,
+                                               struct rqlite_change *change);
+RQLITE_API enum rqlite_code rqlite_try_next_change(struct rqlite_call *call,
+                                                   struct rqlite_change *change);
 
 /* --- event loops ------------------------------------------------------------------ */
 

@@ -45,8 +45,9 @@ enum { FAKE_IDS = 64, FAKE_ROW_BYTES = 1024 };
 
 struct fake_options {
     struct net_limits limits;
-    struct tls *tls; /* borrowed; NULL: clear text */
-    bool no_cluster; /* doesn't know Cluster.Info */
+    struct tls *tls;                   /* borrowed; NULL: clear text */
+    bool no_cluster;                   /* doesn't know Cluster.Info */
+    const struct net_method *database; /* instead of what is told above; may be NULL */
 };
 
 struct fake {
@@ -409,7 +410,8 @@ static inline void fake_up(struct fake *f)
 
     if (f->server) return;
     assert_int_equal(net_server_new(&f->server, f->net, NULL, &why), ERR_OK);
-    assert_int_equal(net_server_add(f->server, &net_service_database, fake_database, f),
+    assert_int_equal(net_server_add(f->server, &net_service_database,
+                                    f->o.database ? f->o.database : fake_database, f),
                      ERR_OK);
     if (!f->o.no_cluster)
         assert_int_equal(net_server_add(f->server, &net_service_cluster, fake_cluster, f),
