@@ -72,7 +72,8 @@ static void follow_on_done(struct net_request *r, const struct net_result *resul
         f->refusal.code = RQLITE_OK;
     }
     client_set_error(&c->last, e == ERR_NOT_FOUND ? RQLITE_TOO_OLD : code_of(e), "%s",
-                     result->why.code ? result->why.text : "the node has ended the stream");
+                     result->why.code ? result->why.text
+                                      : "the node has ended the stream");
     if (e == ERR_NOT_FOUND || (e == ERR_UNSUPPORTED && !f->refusal.code))
         f->refusal = c->last;
     f->refusals = e == ERR_NOT_FOUND || e == ERR_UNSUPPORTED ? f->refusals + 1 : 0;
@@ -105,18 +106,21 @@ bool follow_attempt(struct follow *f, struct net_request_options *o)
     f->messages = 0;
     f->announced = false;
     o->events = &events;
-    return evbuffer_add(o->packed, packed, rqlite__changes_request__pack(&m, packed)) == 0;
+    return evbuffer_add(o->packed, packed, rqlite__changes_request__pack(&m, packed)) ==
+           0;
 }
 
 /* --- taking --------------------------------------------------------------------------- */
 
 static enum rqlite_code follow_malformed(struct rqlite_error *error)
 {
-    return client_set_error(error, RQLITE_PROTOCOL, "a change is malformed, or out of place");
+    return client_set_error(error, RQLITE_PROTOCOL,
+                            "a change is malformed, or out of place");
 }
 
 /* NULL: there are none, or no memory. */
-static struct rqlite_value *follow_values(struct follow *f, Rqlite__Value **from, size_t n)
+static struct rqlite_value *follow_values(struct follow *f, Rqlite__Value **from,
+                                          size_t n)
 {
     struct rqlite_value *to = n ? arena_calloc(&f->change, n, sizeof *to) : NULL;
 
@@ -238,7 +242,8 @@ static enum rqlite_code follow_take(struct rqlite_call *c, void *change)
     return c->over ? c->error.code : RQLITE_AGAIN;
 }
 
-enum rqlite_code rqlite_next_change(struct rqlite_call *call, struct rqlite_change *change)
+enum rqlite_code rqlite_next_change(struct rqlite_call *call,
+                                    struct rqlite_change *change)
 {
     return client_next(call, change, follow_take);
 }

@@ -42,8 +42,8 @@ static const struct net_method changes[NET_DATABASE_METHODS] = {
     [NET_DATABASE_CHANGES] = {.on_call = on_changes}};
 
 /* What comes first behind index 5, as "kind@index ", and the code after that. */
-static void expect(const struct net_method *node, const char *order,
-                   const char *want, enum rqlite_code end)
+static void expect(const struct net_method *node, const char *order, const char *want,
+                   enum rqlite_code end)
 {
     struct rqlite_changes_request q = {.from = RQLITE_FROM_INDEX,
                                        .since = 5,
@@ -58,9 +58,11 @@ static void expect(const struct net_method *node, const char *order,
     char got[200] = "";
 
     fake_open(&f, &(struct fake_options){.database = node});
-    assert_int_equal(rqlite_open(&db, &(struct rqlite_options){.nodes = f.address}, NULL), 0);
+    assert_int_equal(rqlite_open(&db, &(struct rqlite_options){.nodes = f.address}, NULL),
+                     0);
     assert_int_equal(rqlite_follow(&call, db, &q, NULL), RQLITE_OK);
-    while ((code = rqlite_next_change(call, &c)) == RQLITE_OK && strlen(got) < strlen(want))
+    while ((code = rqlite_next_change(call, &c)) == RQLITE_OK &&
+           strlen(got) < strlen(want))
         sprintf(got + strlen(got), "%c@%d ", "IUDSLsre"[c.kind], (int)c.index);
     assert_string_equal(got, want);
     assert_int_equal(code, end);
