@@ -188,19 +188,19 @@ static enum err borrow_from_any(struct borrow *b, const struct raft_config *all,
 {
     const size_t first = atomic_load(&b->router->lender);
     enum err e = why_set(why, ERR_NOT_FOUND,
-                         "all members have given up the changes behind entry %" PRIu64,
+                         "all voters have given up the changes behind entry %" PRIu64,
                          b->cursor.since);
 
-    for (size_t i = 0; i < 2 * all->n && !borrow_is_cancelled(b); i++) {
+    for (size_t i = 0; i < all->n && !borrow_is_cancelled(b); i++) {
         const struct raft_member *m = &all->members[(first + i) % all->n];
 
-        if (m->voter != (i < all->n) || strcmp(m->id, b->router->o.id) == 0) continue;
+        if (!m->voter || strcmp(m->id, b->router->o.id) == 0) continue;
         borrow_from(b, m);
         if (b->moved) {
             atomic_store(&b->router->lender, (first + i) % all->n);
             return ERR_OK;
         }
-        if (m->voter && b->why.code != ERR_NOT_FOUND && b->why.code != ERR_UNSUPPORTED)
+        if (b->why.code != ERR_NOT_FOUND && b->why.code != ERR_UNSUPPORTED)
             e = why_set(why, ERR_UNREACHABLE, "ask node %s for changes: %s", m->id,
                         b->why.code ? b->why.text : "it has not come so far");
     }

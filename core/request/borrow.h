@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * borrow: changes that this node lacks, from another member [changes#delivery].  A node that
- * was sent a snapshot has none from before it.
+ * borrow: changes that this node lacks, from a voter [changes#delivery].  A node that was sent a
+ * snapshot has none from before it.  Read-only nodes are not believed.
  *
  * Threads: one that may wait, between router_start() and router_free(); never the node's.
  */
@@ -17,7 +17,7 @@ struct router;
 /*
  * As feed_read(), for the entries up to until: append the next records to out, about a megabyte
  * or one that is larger.  It may be none without at_end.  With at_end, since is until; news is
- * left alone.  Voters are asked first.  Nothing is kept between calls but c, and another member
+ * left alone.  Nothing is kept between calls but c, and another voter
  * may go on in the middle of an entry.  Between entries c may pass to feed_read(), and back.
  *
  * After an error out has nothing more, and only the first of these has moved c:
