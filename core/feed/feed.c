@@ -354,10 +354,11 @@ static void feed_give_up_all(struct feed *f, uint64_t index)
 
     if (repeats_tell(&f->said, 1, f->lost.code, clock_mono_ns(clock_real()) / 1000000,
                      more))
-        logger_warn(f->o.logger, "changes",
-                    "the changes up to entry %" PRIu64
-                    " are given up, and who follows them is told so: %s%s",
-                    index, f->lost.text, more);
+        logger_log(f->o.logger, f->lost.code == ERR_TOO_BIG ? LOGGER_INFO : LOGGER_WARN,
+                   "changes",
+                   "the changes up to entry %" PRIu64
+                   " are given up, and who follows them is told so: %s%s",
+                   index, f->lost.text, more);
     feed_halt(f);
     feed_go_back(f, 0, 0, index);
 }
