@@ -171,6 +171,12 @@ uint64_t space_segment_bytes(const char *dir)
     return 0;
 }
 
+uint64_t space_for_changes(const char *dir)
+{
+    (void)dir;
+    return 0;
+}
+
 bool space_low(struct space *s, uint64_t now_ms, bool *changed)
 {
     bool was = s->low;
