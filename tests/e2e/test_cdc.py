@@ -14,6 +14,7 @@ import pytest
 from certificates import Authority
 from conftest import PATIENCE, die_with_us, run, wait_until
 from followers import WHOLE, Copy, Stream, Writer
+from test_disk_faults import disk, library  # noqa: F401 (fixtures)
 
 QUICK = {"max_batch_delay": "1ms", "high_watermark_interval": "10ms", "transmit_min_backoff": "10ms"}
 
@@ -195,7 +196,9 @@ def test_a_batch_is_sent_until_it_is_taken(node, directory, endpoint, answer, sa
     node.execute("CREATE TABLE t(a)")
     index = [write(node, "INSERT INTO t VALUES(1)") for _ in range(30)][-1]
     wait_until(lambda: counter(node, "retries") >= 2, "attempts")
-    assert said in status(node)["last_error"] and node.log().count(said) == 1
+    if answer in (None, "slow"):
+        time.sleep(int(os.environ.get("OUTAGE_SECONDS", 0)))
+    assert said in status(node)["last_error"] and 1 <= node.log().count(said) <= 1 + int(os.environ.get("OUTAGE_SECONDS", 0)) // 10
     endpoint.says(202)
     taken.set()
     endpoint.wait_index(index)
@@ -242,6 +245,20 @@ def test_beyond_its_limit_the_oldest_is_given_up_and_the_endpoint_is_told(node, 
     assert gaps and all(g["events"] == [] and g["index"] == g["gap"]["to"] < indexes[-5] for g in gaps)
     assert [g["index"] for g in groups if "gap" not in g] == [i for i in indexes if not any(g["gap"]["from"] <= i <= g["index"] for g in gaps)]
     assert counter(node, "dropped_cdc_events", "db") == len(gaps)
+
+
+def test_what_a_full_disk_could_not_keep_is_told_as_a_gap(node, directory, endpoint, disk):  # noqa: F811
+    endpoint.says(500)
+    node.start(*configured(directory, endpoint.url), env=disk.env()).execute("CREATE TABLE t(a)")
+    disk.fail("write", "ENOSPC", "/changes/")
+    indexes = [write(node, "INSERT INTO t VALUES(zeroblob(100000))") for _ in range(10)]
+    disk.heal()
+    indexes += [write(node, "INSERT INTO t VALUES(1)") for _ in range(3)]
+    endpoint.says(200)
+    groups = endpoint.wait_index(indexes[-1])
+    gaps = [g["gap"] for g in groups if "gap" in g]
+    assert gaps and gaps[-1]["to"] < indexes[-2]
+    assert [g["index"] for g in groups if "gap" not in g] == [i for i in indexes if not any(g["from"] <= i <= g["to"] for g in gaps)]
 
 
 def test_tls_is_as_the_file_says(node, directory):
