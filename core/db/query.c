@@ -12,6 +12,7 @@
 #include "core/base/metrics.h"
 #include "core/base/process.h"
 #include "core/db/internal.h"
+#include "core/db/step.h"
 
 enum { PROGRESS_OPS = 1000 };
 
@@ -76,6 +77,14 @@ static void query_fail_text(struct query *q, bool read_side, const char *text)
     db_sink_error(q->sink, read_side, text);
 }
 
+/* With the same data the statement would fail like that again. */
+static bool query_is_own_fault(int rc)
+{
+    rc &= 0xff;
+    return rc == SQLITE_ERROR || rc == SQLITE_AUTH || rc == SQLITE_TOOBIG ||
+           rc == SQLITE_MISMATCH || rc == SQLITE_READONLY;
+}
+
 static void query_fail_sqlite(struct query *q, const struct db_prep *p, int rc,
                               bool read_side)
 {
@@ -83,6 +92,8 @@ static void query_fail_sqlite(struct query *q, const struct db_prep *p, int rc,
     const char *words = allowance_words(q->allowance, text);
 
     if ((rc & 0xff) == SQLITE_NOMEM) q->c->dirty = true; /* it may hold a lot */
+    if (q->sink->basis && (words || !query_is_own_fault(rc)))
+        q->sink->basis->unlucky = true;
     query_fail_text(q, read_side, words ? words : words_of_sqlite(q->c, p, rc, sqlite));
 }
 
@@ -107,6 +118,7 @@ static bool query_run_rows(struct query *q, struct db_prep *p, bool last)
 {
     int rc = query_step(q, p); /* first: it may find that the schema has changed */
 
+    if (q->sink->basis) q->sink->basis->tables |= step_tables_of(p);
     if (rc != SQLITE_ROW && rc != SQLITE_DONE) {
         query_fail_sqlite(q, p, rc, true);
         return false;
@@ -214,6 +226,7 @@ static void query_run_request(struct db_reader *r, const struct db_request *req,
     struct query q = {.c = c, .allowance = &r->allowance, .req = req, .sink = sink};
 
     metrics_add(c->db->metrics, METRIC_db_queries, (int64_t)req->n);
+    if (sink->basis) sink->basis->tables |= DB_TABLES_OTHER;
     if (req->transaction) {
         metrics_add(c->db->metrics, METRIC_db_query_transactions, 1);
         dbconn_exec(c, "BEGIN");

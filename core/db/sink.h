@@ -32,6 +32,12 @@ struct row_tally {
     size_t len;
 };
 
+/* What the results of a read depend on. */
+struct row_basis {
+    uint64_t tables; /* as in core/sql/told.h */
+    bool unlucky; /* one has failed for want of time or memory, or by the node's fault */
+};
+
 struct row_sink_ops {
     /* A rows result begins.  n may be 0 (a statement without columns on the read path).
      */
@@ -79,6 +85,7 @@ struct row_sink {
     bool of_node;
     /* Set before failed(): the entry's steps are used up, by this statement or before it. */
     bool late;
+    struct row_basis *basis; /* a read adds to it; NULL: nobody asks */
 };
 
 enum { SINK_LOOK_MS = 200 };

@@ -141,15 +141,20 @@ static uint64_t step_bit_of(const char *table)
     return tables_bit(tables_number(table));
 }
 
+uint64_t step_tables_of(const struct db_prep *p)
+{
+    uint64_t tables;
+
+    if ((p->flags & PREP_PLAIN) && program_tables &&
+        program_tables(p->handle, step_bit_of, &tables))
+        return tables | DB_TABLES_OTHER;
+    return DB_TABLES_ALL;
+}
+
 void step_see(struct db_stepper *s, const struct db_prep *p)
 {
     s->reads = s->n_pieces++ == 0 && (p->flags & PREP_READ) && !(p->flags & PREP_CONTROL);
-    s->tables = 0;
-    if (!s->to || !s->reads || !(p->flags & PREP_PLAIN)) return;
-    if (program_tables && program_tables(p->handle, step_bit_of, &s->tables))
-        s->tables |= DB_TABLES_OTHER;
-    else
-        s->tables = DB_TABLES_ALL;
+    s->tables = s->to && s->reads && (p->flags & PREP_PLAIN) ? step_tables_of(p) : 0;
 }
 
 void step_end(struct db_stepper *s)

@@ -43,6 +43,8 @@ struct db_request step_begin(struct db_stepper *s, struct db *d,
 void step_end(struct db_stepper *s);
 /* This piece of it is run now. */
 void step_see(struct db_stepper *s, const struct db_prep *p);
+/* As long as none of these changes, a read that has begun would give the same again. */
+uint64_t step_tables_of(const struct db_prep *p);
 /* Its digest is not the one that was told: why? */
 enum db_verdict step_verdict(const struct db_stepper *s);
 

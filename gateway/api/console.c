@@ -24,6 +24,7 @@ static const struct file files[] = {
     FILE_OF("static/console.css", "text/css; charset=utf-8", console_console_css),
     FILE_OF("static/console.js", "text/javascript; charset=utf-8", console_console_js),
     FILE_OF("static/editor.js", "text/javascript; charset=utf-8", console_editor_js),
+    FILE_OF("static/live.js", "text/javascript; charset=utf-8", console_live_js),
     FILE_OF("static/sql.js", "text/javascript; charset=utf-8", console_sql_js),
     FILE_OF("static/theme.js", "text/javascript; charset=utf-8", console_theme_js),
     FILE_OF("static/transaction.js", "text/javascript; charset=utf-8",

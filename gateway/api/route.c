@@ -5,6 +5,7 @@
 
 #include "core/base/list.h"
 #include "gateway/api/events.h"
+#include "gateway/api/live.h"
 #include "gateway/api/queue.h"
 #include "gateway/http/app.h"
 #include "gateway/http/observe.h"
@@ -27,6 +28,8 @@ static const struct route routes[] = {
      HTTP_BODY_MEMORY, API_JSON, METRIC_http_sql_analyze, api_sql},
     {"/db/changes",    ROUTE_EXACT,  ROUTE_GET,              AUTH_QUERY, false,
      HTTP_BODY_NONE,   NULL,     ROUTE_NO_METRIC, api_changes},
+    {"/db/watch",      ROUTE_EXACT,  ROUTE_GET,              AUTH_QUERY, false,
+     HTTP_BODY_NONE,   NULL,     ROUTE_NO_METRIC, api_watch},
     {"/boot",          ROUTE_EXACT,  ROUTE_POST,             AUTH_LOAD, false,
      HTTP_BODY_FILE,   NULL,     METRIC_http_boot, api_boot},
     {"/snapshot",      ROUTE_EXACT,  ROUTE_POST,             AUTH_SNAPSHOT, false,
@@ -310,7 +313,8 @@ enum err gateway_app_start(struct gateway *g, struct why *why)
 {
     enum err e = queue_start(g, why);
 
-    return e ? e : events_start(g, why);
+    if (!e) e = events_start(g, why);
+    return e ? e : live_start(g, why);
 }
 
 void gateway_app_stop(struct gateway *g)
@@ -321,6 +325,7 @@ void gateway_app_stop(struct gateway *g)
 
 void gateway_app_free(struct gateway *g)
 {
+    live_free(g);
     events_free(g);
     queue_free(g);
 }

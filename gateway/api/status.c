@@ -3,6 +3,7 @@
  * printer. */
 #include "core/base/doc.h"
 #include "gateway/api/api.h"
+#include "gateway/api/live.h"
 #include "gateway/json/json_doc.h"
 #include "gateway/api/queue.h"
 
@@ -50,6 +51,7 @@ static void status_add_http(struct doc *root, struct gateway *g)
     doc_add_bool(http, "nofk", true);             /* and older shells for this */
     queue_status(g, doc_add_object(http, "queue"));
     status_add_tls(doc_add_object(http, "tls"), &g->options);
+    live_status(g, doc_add_object(http, "watch"));
 }
 
 static void status_answer(struct api_call *a)

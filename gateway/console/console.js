@@ -186,6 +186,12 @@ function copyJson(result, button) {
 
 /* place: of the statement among several, from 1; 0 if it is the only one. */
 function resultCard(result, sql, place) {
+  const card = plainCard(result, sql, place);
+  if (Live.suits(sql)) Live.offer(card, sql, place);
+  return card;
+}
+
+function plainCard(result, sql, place) {
   const head = el('header', {}, el('code', {title: sql}, cutText(sql.replace(/\s+/g, ' '), 300)));
   const card = el('section.card.result', {'aria-label': 'Result'}, head);
   if (result.error) {
@@ -891,6 +897,7 @@ function begin() {
   document.addEventListener('keydown', e => { if (e.key === 'Escape') $('history-menu').open = false; });
   Past.load();
   Editor.begin();
+  Live.begin();
   $('example-take').addEventListener('click', () => replaceText($('example-sql').textContent));
 
   $('tx-commit').addEventListener('click', () => { select('query'); run('COMMIT'); });

@@ -22,7 +22,7 @@ struct router;
 struct tls;
 
 /* X-Rqlite-Features: what clients may count on here and not at every rqlite. */
-#define GATEWAY_FEATURES "changes, exact, idempotency-keys, nofk, tx"
+#define GATEWAY_FEATURES "changes, exact, idempotency-keys, nofk, tx, watch"
 
 struct gateway_options {
     const char *bind_addr; /* host:port; an empty host = all interfaces */

@@ -32,6 +32,7 @@ struct hconn_set;   /* gateway/http/conn.h: the connections of one thread */
 struct event_base;  /* libevent's */
 struct queue;       /* gateway/api/queue.c */
 struct events_hubs; /* gateway/api/events.c */
+struct live;        /* gateway/api/live.c */
 struct observe;     /* gateway/http/observe.h */
 struct listener;    /* gateway/http/server.c, both */
 struct worker;
@@ -76,6 +77,7 @@ struct gateway {
     unsigned n_threads;
     struct queue *queue;        /* owned; of writes, see gateway_app_start() */
     struct events_hubs *events; /* owned; of answers without an end, likewise */
+    struct live *live;          /* owned; the queries that are watched, likewise */
     struct listener *listener;  /* owned */
     struct asides *aside;       /* owned; see aside.h */
     struct mailbox *answers;    /* owned; what threads tell the one that stops them */

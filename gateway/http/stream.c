@@ -247,6 +247,13 @@ bool http_stream_room(struct http_stream *s, void (*on_room)(void *arg), void *a
     return there;
 }
 
+void http_stream_in_step(struct http_stream *s)
+{
+    pthread_mutex_lock(&s->lock);
+    s->ahead = 1;
+    pthread_mutex_unlock(&s->lock);
+}
+
 const char *http_stream_cut(struct http_stream *s)
 {
     const char *cut;

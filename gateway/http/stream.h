@@ -59,6 +59,9 @@ bool http_stream_wait(struct http_stream *s, const struct row_sink *sink);
 /* The same without blocking, as row_sink_ops.room. */
 bool http_stream_room(struct http_stream *s, void (*on_room)(void *arg), void *arg);
 
+/* From now on there is room only when all has been taken. */
+void http_stream_in_step(struct http_stream *s);
+
 /* Why the reader will not get all of it; NULL: it does not want it, or nothing is wrong. */
 const char *http_stream_cut(struct http_stream *s);
 

@@ -25,6 +25,7 @@ import tempfile
 import time
 
 import big
+import watchers
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BIN = os.path.join(ROOT, "build", "bin")
@@ -260,6 +261,11 @@ def run(base, mode, opts, report, sync_rate):
         shutil.rmtree(node.data)
         node.start()
         run_transactions(node, s, report)
+        node.stop()
+    if want("watchers"):
+        shutil.rmtree(node.data)
+        node.start()
+        watchers.run_watchers(node, report)
         node.stop()
     if want("replay"):
         shutil.rmtree(node.data)

@@ -25,7 +25,7 @@ CHROMIUM, DRIVER = shutil.which("chromium"), shutil.which("chromedriver")
 FILES = {"": "text/html; charset=utf-8", "static/console.css": "text/css; charset=utf-8",
          "static/console.js": "text/javascript; charset=utf-8", "static/sql.js": "text/javascript; charset=utf-8",
          "static/editor.js": "text/javascript; charset=utf-8", "static/transaction.js": "text/javascript; charset=utf-8",
-         "static/theme.js": "text/javascript; charset=utf-8", "static/icon.svg": "image/svg+xml"}
+         "static/live.js": "text/javascript; charset=utf-8", "static/theme.js": "text/javascript; charset=utf-8", "static/icon.svg": "image/svg+xml"}
 
 
 def test_what_is_served_may_load_nothing_else(node):
@@ -1089,3 +1089,33 @@ def test_leaving_the_page_rolls_back(node, begun):
     begun.driver.refresh()
     wait_until(lambda: node.get("/status").json["store"]["transactions"]["open"] == 0, "the end of the transaction")
     assert (begun.transaction(), node.one("SELECT count(*) FROM t")) == ("", 1)
+
+
+def test_a_live_table_keeps_itself_up_to_date(node, browser, directory):
+    node.login = "bob:secret"
+    start_with_user(node, directory, "bob", "all")
+    node.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (1)")
+    browser.open(node, login="bob:secret@")
+    [card] = browser.run("SELECT a FROM t")
+    shown = lambda: browser.driver.execute_script(
+        "return [...arguments[0].querySelectorAll('.live .badge, td.number, p.error')].map(e => e.textContent)", card)
+    watchers = lambda: node.get("/status?key=http.watch").json["watchers"]
+    [switch] = browser.all(".live input", card)
+    switch.click()
+    wait_until(lambda: shown() == ["up to date", "1"], "it to be live")
+    node.execute("INSERT INTO t VALUES (9223372036854775807)")
+    wait_until(lambda: shown() == ["up to date", "1", "9223372036854775807"], "the new row")
+    assert "2 rows" in card.text and browser.driver.switch_to.active_element == switch
+    browser.expect("net::ERR_")
+    node.stop()
+    wait_until(lambda: shown()[0].startswith("not live") and len(shown()) == 3, "it to say so, and to keep its rows")
+    start_with_user(node, directory, "bob", "all")
+    node.execute("DROP TABLE t")
+    wait_until(lambda: shown() == ["up to date", "no such table: t"], "it to come back")
+    switch.click()
+    wait_until(lambda: watchers() == 0, "the watch to end")
+    switch.click()
+    wait_until(lambda: watchers() == 1, "another")
+    [card] = browser.run("CREATE TABLE t (a)")
+    wait_until(lambda: watchers() == 0, "it to end with its card")
+    assert browser.all(".live", card) == []
