@@ -1099,7 +1099,11 @@ def test_a_live_table_keeps_itself_up_to_date(node, browser, directory):
     [card] = browser.run("SELECT a FROM t")
     shown = lambda: browser.driver.execute_script(
         "return [...arguments[0].querySelectorAll('.live .badge, td.number, p.error')].map(e => e.textContent)", card)
-    watchers = lambda: node.get("/status?key=http.watch").json["watchers"]
+
+    def watchers():
+        node.execute("INSERT INTO t VALUES (0)")  # that one has left shows soonest when he is sent something
+        return node.get("/status?key=http.watch").json["watchers"]
+
     [switch] = browser.all(".live input", card)
     switch.click()
     wait_until(lambda: shown() == ["up to date", "1"], "it to be live")
@@ -1112,10 +1116,11 @@ def test_a_live_table_keeps_itself_up_to_date(node, browser, directory):
     start_with_user(node, directory, "bob", "all")
     node.execute("DROP TABLE t")
     wait_until(lambda: shown() == ["up to date", "no such table: t"], "it to come back")
+    node.execute("CREATE TABLE t (a)")
     switch.click()
     wait_until(lambda: watchers() == 0, "the watch to end")
     switch.click()
     wait_until(lambda: watchers() == 1, "another")
-    [card] = browser.run("CREATE TABLE t (a)")
+    [card] = browser.run("CREATE TABLE u (a)")
     wait_until(lambda: watchers() == 0, "it to end with its card")
     assert browser.all(".live", card) == []

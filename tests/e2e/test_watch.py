@@ -3,12 +3,14 @@ import json
 import os
 import socket
 import sqlite3
+import struct
 import threading
 import urllib.parse
 
 import pytest
 
 from conftest import basic, wait_until
+from proxy import Network
 
 ENDLESS = "WITH RECURSIVE n(i) AS (SELECT %d UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n"
 
@@ -48,6 +50,9 @@ class Watcher:
         return list(iter(self.next, wanted))
 
     def close(self):
+        """By a reset: after a mere end of file the node waits for some seconds."""
+        if self.connection.sock:
+            self.connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         self.answer.close()
         self.connection.close()
 
@@ -170,14 +175,26 @@ def test_the_last_commit_is_never_missed_and_nobody_begins_with_an_old_result(no
         assert before == sorted(before)
 
 
-def test_a_follower_tells_what_it_applies_and_a_snapshot_that_it_is_sent(cluster, watch):
-    cluster.start(3)
-    leader, follower = cluster.leader(), cluster.follower()
-    leader.write("CREATE TABLE t(a)", "INSERT INTO t VALUES(1)")
-    w = watch(follower, "SELECT count(*) FROM t")
-    w.until([[1]])
-    leader.write("INSERT INTO t VALUES(2)")
-    assert w.next() == [[2]]
+def test_a_replica_tells_what_it_applies_and_a_snapshot_that_it_is_sent(make_node, watch, request):
+    network, leader, replica = Network(), make_node("1"), make_node("2")
+    request.addfinalizer(network.close)
+    first, second = ("127.0.0.1:%d" % network.add(n.id, n.raft) for n in (leader, replica))
+    leader.start("-raft-adv-addr", first)
+    replica.start("-raft-adv-addr", second, "-raft-non-voter", "-join", first)
+    leader.execute("CREATE TABLE t(a)")
+    w = watch(replica, "SELECT count(*) FROM t")
+    w.until([[0]])
+    leader.execute("INSERT INTO t VALUES(1)")
+    assert w.next() == [[1]]
+    network.refuse("*", "*")
+    for i in range(5):
+        leader.execute("INSERT INTO t VALUES(2)" if i == 0 else "DELETE FROM t WHERE 0")
+    assert leader.post("/snapshot?trailing_logs=1").status == 200
+    network.heal()
+    w.until([[2]])
+    replica.wait_log("node restored from snapshot")
+    leader.execute("INSERT INTO t VALUES(3)")
+    assert w.next() == [[3]]
 
 
 def test_a_slow_client_gets_the_newest_and_holds_up_nobody(node, watch):
