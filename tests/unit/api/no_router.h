@@ -18,4 +18,16 @@ bool router_has_leader(struct router *router, struct why *why)
     return false;
 }
 
+struct feed *router_feed(struct router *router)
+{
+    (void)router;
+    return NULL;
+}
+
+bool router_is_beyond(struct router *router, uint64_t index)
+{
+    (void)router, (void)index;
+    return false;
+}
+
 #endif
