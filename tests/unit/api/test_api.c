@@ -744,7 +744,8 @@ static void the_status_joins_both_halves(void **state)
            "\"batch_size\":"
            "128,\"max_size\":1024,"
            "\"sequence_number\":0,\"timeout\":"
-           "\"0s\"}},\"tls\":{\"enabled\":\"false\"}}");
+           "\"0s\"}},\"tls\":{\"enabled\":\"false\"},"
+           "\"watch\":{\"evaluations\":0,\"queries\":0,\"running\":0,\"watchers\":0}}");
     get("/status?key=nosuch");
     expect(200, JSON, "{}");
     get("/status?pretty");
