@@ -129,7 +129,6 @@ static int feed_by_base(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* A file that is missing or too short is found out by who reads it. */
 enum err feed_open(struct feed **out, const struct feed_options *o, struct why *why)
 {
     struct feed *f = *out = calloc(1, sizeof *f);
@@ -474,6 +473,30 @@ static uint64_t feed_cut_at_mark(const struct feed *f, struct part p, uint64_t i
     return found ? p.base + found : 0;
 }
 
+/* Does that file end where the next one begins? */
+static bool feed_leads_to(const struct feed *f, struct part p, struct part next)
+{
+    struct io_file *file = NULL;
+    uint64_t size = 0;
+
+    if (!feed_open_part(f, &file, p, IO_READ, NULL))
+        (void)!f->o.io->ops->size(file, &size, NULL);
+    f->o.io->ops->close(file);
+    return size > 0 && size == next.base - p.base && p.after < next.after;
+}
+
+/* Offsets begin anew when all is given up, and a loss of power may bring back files from before.  So
+ * only those stay that lead to file i without a break.  Returns where that is then. */
+static size_t feed_drop_strays(struct feed *f, size_t i)
+{
+    size_t first = i;
+
+    while (first > 0 && feed_leads_to(f, *feed_part(f, first - 1), *feed_part(f, first)))
+        first--;
+    for (size_t n = 0; n < first; n++) feed_drop_oldest(f);
+    return i - first;
+}
+
 void feed_begin_at(struct feed *f, uint64_t index, uint64_t hash)
 {
     uint64_t offset = 0;
@@ -484,7 +507,7 @@ void feed_begin_at(struct feed *f, uint64_t index, uint64_t hash)
         i = feed_part_behind(f, index);
         offset = feed_cut_at_mark(f, *feed_part(f, i), index, hash);
     }
-    feed_go_back(f, offset ? i + 1 : 0, offset, index);
+    feed_go_back(f, offset ? feed_drop_strays(f, i) + 1 : 0, offset, index);
 }
 
 /* --- reading ------------------------------------------------------------------------ */
