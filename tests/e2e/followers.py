@@ -121,8 +121,9 @@ Table = collections.namedtuple("Table", "stored plain rowid key")  # plain: not 
 def tables_of(db):
     """All that have rows of their own, by name."""
     tables = {}
-    for name, without_rowid in db.execute("SELECT name, wr FROM pragma_table_list WHERE schema = 'main' AND "
-                                          "type IN ('table', 'shadow') AND name NOT GLOB 'sqlite_*'").fetchall():
+    for _, name, kind, _, without_rowid, _ in db.execute("PRAGMA main.table_list").fetchall():
+        if kind not in ("table", "shadow") or name.startswith("sqlite_"):
+            continue
         columns = db.execute("SELECT name, pk, hidden FROM pragma_table_xinfo(?)", (name,)).fetchall()
         free = [n for n in ("rowid", "_rowid_", "oid") if n not in [c[0].lower() for c in columns]]
         tables[name] = Table([n for n, _, hidden in columns if hidden != 2], [n for n, _, hidden in columns if not hidden],
@@ -131,9 +132,10 @@ def tables_of(db):
 
 
 def rows_of(db, name, table):
-    names = [table.rowid] * bool(table.rowid) + [quoted(n) for n in table.stored]
-    return db.execute("SELECT %s FROM %s ORDER BY %s" % (",".join(names), quoted(name),
-                                                         table.rowid or ",".join(map(quoted, table.key)))).fetchall()
+    """With their rowids, for which a query may have no column left."""
+    rest = " FROM %s ORDER BY %s" % (quoted(name), table.rowid or ",".join(map(quoted, table.key)))
+    return [a + b for a, b in zip(db.execute("SELECT " + (table.rowid or "NULL") + rest),
+                                  db.execute("SELECT " + ",".join(map(quoted, table.stored)) + rest))]
 
 
 class Copy:
