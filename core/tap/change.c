@@ -98,27 +98,26 @@ static int change_find_stored(struct db_conn *c, const char *table, struct store
 static int change_take_rows(struct db_conn *c, const char *table, const struct stored *t,
                             change_taker *take, void *arg)
 {
-    const char *list = sqlite3_str_value(t->list);
-    sqlite3_stmt *s = NULL;
-    int rc = change_prepare(
-        c, &s,
-        sqlite3_mprintf("SELECT %s,%s FROM main.\"%w\" NOT INDEXED", list, t->id, table));
-    bool has_id = rc != SQLITE_ERROR; /* not WITHOUT ROWID */
+    /* The ids are read beside the rows: a table may have as many columns as a query. */
+    static const char all[] = "SELECT %s FROM main.\"%w\" NOT INDEXED";
+    sqlite3_stmt *s = NULL, *ids = NULL;
+    int rc = change_prepare(c, &ids, sqlite3_mprintf(all, t->id, table));
 
-    if (!has_id)
+    if (rc == SQLITE_OK || rc == SQLITE_ERROR /* WITHOUT ROWID */)
         rc = change_prepare(c, &s,
-                            sqlite3_mprintf("SELECT %s FROM main.\"%w\"", list, table));
-    while (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW) {
+                            sqlite3_mprintf(all, sqlite3_str_value(t->list), table));
+    while (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW &&
+           (!ids || (rc = sqlite3_step(ids)) == SQLITE_ROW)) {
         const struct change row = {.op = CHANGE_INSERT,
                                    .table = table,
-                                   .new_id =
-                                       has_id ? sqlite3_column_int64(s, (int)t->n) : 0,
+                                   .new_id = ids ? sqlite3_column_int64(ids, 0) : 0,
                                    .n = t->n,
                                    .columns = t->names,
                                    .after = dbconn_row(c, s, t->n)};
 
         rc = !row.after ? SQLITE_NOMEM : take(arg, &row) ? SQLITE_OK : SQLITE_ABORT;
     }
+    sqlite3_finalize(ids);
     sqlite3_finalize(s);
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
