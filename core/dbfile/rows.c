@@ -13,10 +13,10 @@
 
 enum { WRITE_BYTES = 256 << 10 };
 
-/* Those behind a virtual table come with it. */
+/* Those behind a virtual table come with it.  In main a table may have the name of that function. */
 #define OWN_TABLES                                                                       \
-    "type = 'table' AND name NOT IN (SELECT name FROM pragma_table_list WHERE type = "   \
-    "'shadow')"
+    "type = 'table' AND name NOT IN (SELECT name FROM temp.pragma_table_list "           \
+    "WHERE type = 'shadow')"
 
 struct rows {
     const struct db *db;
