@@ -247,7 +247,7 @@ bool events_admit(struct http_exchange *x)
 
     if (atomic_load(&g->stopping) || !router_feed(g->router))
         http_respond_busy(x, "store not open");
-    else if (most > 0 && atomic_load(&g->events->open) > most / 2)
+    else if (most > 0 && atomic_load(&g->events->open) >= most / 2)
         http_respond_busy(
             x, "too many streams are open: they may be half of -http-max-requests");
     else
