@@ -112,7 +112,19 @@ static void tap_on_kept(struct tapped_listener *l, int level)
     t->now.open = false;
 }
 
-/* Not VACUUM and ANALYZE, which change no table of anybody's. */
+/* Not VACUUM, ANALYZE and DROP TABLE sqlite_stat1, which change no table of anybody's. */
+static bool tap_is_ddl(const struct db_token *first, const char *end)
+{
+    const char *at = first->at;
+    struct db_token t;
+
+    if (!sql_token_is(first, "drop"))
+        return sql_token_is(first, "create") || sql_token_is(first, "alter");
+    while (sql_token(&at, end, &t))
+        if (sqlite3_strnicmp(t.at + t.quoted, "sqlite_", 7) == 0) return false;
+    return true;
+}
+
 static void tap_on_schema(struct tapped_listener *l)
 {
     struct tap *t = tap_of(l);
@@ -125,9 +137,7 @@ static void tap_on_schema(struct tapped_listener *l)
     } else if (t->fills) {
         tap_note_levels(t);
         t->filled = true;
-    } else if (sql && sql_token(&at, end, &first) &&
-               (sql_token_is(&first, "create") || sql_token_is(&first, "alter") ||
-                sql_token_is(&first, "drop"))) {
+    } else if (sql && sql_token(&at, end, &first) && tap_is_ddl(&first, end)) {
         tap_note_levels(t);
         (void)tap_add(t, &(struct change){.op = CHANGE_DDL,
                                           .sql = first.at,

@@ -166,6 +166,8 @@ def test_counters_statistics_temporary_tables_and_pragmas_are_not_told(node):
     assert told(node, "UPDATE sqlite_sequence SET seq = 9", "ANALYZE", "DELETE FROM sqlite_stat1", "PRAGMA optimize", "VACUUM", "REINDEX",
                 "PRAGMA user_version=3", "CREATE TEMP TABLE x AS SELECT 1", "INSERT INTO x VALUES(2)", "ALTER TABLE x ADD b",
                 "CREATE TEMP TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END", "DROP TABLE x", query="ddl") == []
+    for name in ("sqlite_stat1", "IF EXISTS main.[SQLITE_stat1] -- so"):
+        assert told(node, "ANALYZE", "DROP TABLE " + name, query="ddl") == []
 
 
 def test_a_load_is_one_event(running):
@@ -352,6 +354,18 @@ def test_a_snapshot_is_followed_by_what_came_after_it(running, http2):
     assert briefly(change.data["events"]) == [("DELETE", "t", 5000)]
 
 
+def test_snapshots_count_among_the_backups_under_way(node):
+    fill(node.start(), 12, 1000000)
+    held = []
+    while (s := Stream(node, "snapshot=1", window=4096)).status == 200:
+        held.append(s)
+        assert len(held) < 50
+    assert (s.status, node.get("/db/backup?raft_index").status) == (503, 503)
+    for s in held:
+        s.close()
+    wait_until(lambda: node.get("/db/backup?raft_index").status == 200, "room for a backup")
+
+
 # --- what a node keeps ----------------------------------------------------------------------------
 
 def test_the_latest_are_kept_and_the_oldest_given_up(node):
@@ -471,6 +485,23 @@ def test_all_nodes_tell_the_same_and_one_that_was_sent_a_snapshot_tells_what_cam
         cluster.wait_same("SELECT count(*) FROM filled", node)
         first, end = floor(node), mark(cluster[1])
         assert first > last and history(node, first, end) == history(cluster[1], first, end)
+
+
+@pytest.mark.skipif(SANITIZED, reason="a sanitizer wants to be the first library that is loaded")
+def test_entries_that_wait_for_room_in_the_database_are_told_once(cluster, disk):  # noqa: F811
+    leader = cluster.start(1)[1]
+    node = cluster.make_node("2").start("-join", "127.0.0.1:%d" % leader.raft, "-raft-non-voter", "-on-disk", env=disk.env())
+    writer = Writer([leader], SEED).set_up()
+    since = writer.mark()
+    node.wait_rows("SELECT count(*) FROM marks", leader.query("SELECT count(*) FROM marks"))
+    disk.fail("write", "ENOSPC", "/db.sqlite")
+    for _ in range(40):
+        writer.step()
+    last = writer.mark()
+    node.wait_log("the disk is full")
+    disk.heal()
+    node.wait_rows("SELECT count(*) FROM marks", leader.query("SELECT count(*) FROM marks"))
+    assert history(node, since, last) == history(leader, since, last)
 
 
 def test_nodes_with_and_without_a_tap_end_writes_at_the_same_place(cluster):
