@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Measure the machine's limits and one node in the same run, and print the share.
 
-    make bench                       everything: one node in both modes, then three nodes; about four minutes
+    make bench                       everything: one node in both modes, then three nodes, then changes; about five minutes
     make bench ARGS="--only insert"  workloads whose name holds the word
     make bench ARGS="--only transactions --mode memory"     those of several requests, beside plain writes; half a minute
     make bench ARGS="--seconds 10 --mode memory"
+    make bench ARGS="--mode changes" what keeping changes costs, and how soon a reader has them, see changes.py
     make bench ARGS="--mode big"     a database of 500 MB (--megabytes 2000) beside copying its file, see big.py
 
 Nothing is asserted: machines are noisy, so look at the ratios.  Only the standard library is used; the load comes from
@@ -25,6 +26,7 @@ import tempfile
 import time
 
 import big
+import changes
 import watchers
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -389,8 +391,8 @@ def main():
     ap = argparse.ArgumentParser()
     ap.add_argument("--seconds", type=float, default=4)
     ap.add_argument("--only", default="")
-    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "big", "all"], default="all",
-                    help="all is the first three")
+    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "all"], default="all",
+                    help="all is the first four")
     ap.add_argument("--megabytes", type=int, default=500, help="size of the database of --mode big")
     ap.add_argument("--where", choices=["disk", "memory", "both"], default="both", help="its nodes keep it there")
     opts = ap.parse_args()
@@ -402,9 +404,11 @@ def main():
         sync_rate = rewrite_sync_rate(base, 2)
         print("this machine: %.0f rewrites of 4 KiB + fdatasync per second, %.0f SQLite rows per second from Python, %d processors"
               % (sync_rate, sqlite_rate(), len(os.sched_getaffinity(0))))
-        for mode in (["memory", "disk", "cluster"] if opts.mode == "all" else [opts.mode]):
+        for mode in (["memory", "disk", "cluster", "changes"] if opts.mode == "all" else [opts.mode]):
             if mode == "big":
                 big.run_big(sys.modules[__name__], base, opts, report)
+            elif mode == "changes":
+                changes.run_changes(sys.modules[__name__], base, opts, report)
             elif mode == "cluster":
                 run_cluster(base, opts, report, sync_rate)
             else:
