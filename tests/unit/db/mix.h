@@ -107,7 +107,7 @@ static inline void setup_mix(struct fixture *f)
 /* A request of random statements; common ones (the first half) more often than the
  * others. */
 static inline size_t random_stmts(struct rand *r, struct db_stmt *out, size_t max,
-                           bool plain_only)
+                                  bool plain_only)
 {
     size_t n = 1 + rand_below(r, max), all = sizeof pieces / sizeof *pieces;
     for (size_t i = 0; i < n; i++) {

@@ -105,7 +105,8 @@ static enum err reader_read(struct reader *r, struct feed *f)
 
 static struct feed *feed_on(struct io *io, const char *dir, uint64_t owed_bytes)
 {
-    struct feed_options o = {.io = io, .dir = dir, .bytes = LIMIT, .owed_bytes = owed_bytes};
+    struct feed_options o = {
+        .io = io, .dir = dir, .bytes = LIMIT, .owed_bytes = owed_bytes};
     struct feed *f;
 
     assert_int_equal(feed_open(&f, &o, NULL), ERR_OK);
@@ -174,7 +175,8 @@ static void world_step(struct world *w, bool harm)
     uint64_t what = rand_below(r, 100), floor = state_of(w->feed).floor;
 
     if (what < 40) {
-        for (uint64_t n = 1 + rand_below(r, 3); n > 0; n--) add_entry(w->feed, r, ++w->index);
+        for (uint64_t n = 1 + rand_below(r, 3); n > 0; n--)
+            add_entry(w->feed, r, ++w->index);
         if (what < 10) reader_read(reader, w->feed);
         feed_publish(w->feed, w->index, 0);
     } else if (what < 80) {
@@ -205,9 +207,10 @@ static void run(uint64_t seed, bool harm)
     for (int step = 0; step < 300; step++) {
         world_step(&w, harm);
         struct feed_state now = state_of(w.feed);
-        const char *wrong = now.index != w.index || now.floor > now.index ? "a wrong state"
-                            : now.bytes > 2 * LIMIT                       ? "too much is kept"
-                                                                          : NULL;
+        const char *wrong = now.index != w.index || now.floor > now.index
+                                ? "a wrong state"
+                            : now.bytes > 2 * LIMIT ? "too much is kept"
+                                                    : NULL;
 
         for (int i = 0; i < READERS && !wrong; i++) wrong = w.readers[i].wrong;
         if (wrong) fail_msg("FEED_SEED=%" PRIu64 ", step %d: %s", seed, step, wrong);

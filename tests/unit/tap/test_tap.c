@@ -139,7 +139,8 @@ static void mix(uint64_t seed)
         uint32_t pages = rand_below(&r, 4) ? 100 : 1 + rand_below(&r, 4);
 
         if (rand_below(&r, 4) == 0)
-            stmts[rand_below(&r, req.n)] = (struct db_stmt){.sql = sql, .sql_len = strlen(sql)};
+            stmts[rand_below(&r, req.n)] =
+                (struct db_stmt){.sql = sql, .sql_len = strlen(sql)};
         req.transaction = rand_below(&r, 4) == 0;
         req.rows = rand_below(&r, 3) == 0;
         if (rand_below(&r, 5) == 0) req.max_steps = 1 + rand_below(&r, 5000);
