@@ -146,9 +146,10 @@ static void events_fail_all(struct events_hub *h, const char *why)
 static void events_on_time(void *hub)
 {
     struct events_hub *h = hub;
+    struct why why;
 
     h->leaderless =
-        router_has_leader(h->thread->gateway->router, NULL) ? 0 : h->leaderless + 1;
+        router_has_leader(h->thread->gateway->router, &why) ? 0 : h->leaderless + 1;
     if (h->leaderless >= LEADERLESS_BEATS)
         events_fail_all(
             h, "leader not found: this node hears of no changes; go on at another");

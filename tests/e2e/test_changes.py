@@ -306,16 +306,17 @@ def test_readers_who_take_nothing_hold_up_nobody(node, stay):
     node.stop()
 
 
-@IN_SOAK
-def test_heartbeats_move_the_id_on_and_a_node_without_a_leader_ends_its_streams(cluster):
-    cluster.start(2, *QUICK)
-    with Stream(cluster[2], "tables=none") as s:
-        index = mark(cluster[1])
-        while (m := s.message()).id != index:
-            assert m.data is None
-        assert m.comment == "heartbeat"
-        cluster[1].kill()
-        assert [(m.event, m.data["error"].split(":")[0]) for m in s] == [("error", "leader not found")]
+@pytest.mark.parametrize("to_the_end", [False, pytest.param(True, marks=IN_SOAK)], ids=["heartbeat", "error"])
+def test_without_a_leader_come_heartbeats_that_move_the_id_on_and_then_an_error(cluster, to_the_end):
+    leader, node = cluster.start(1, *QUICK)[1], cluster.add("-raft-non-voter", *QUICK)
+    with Stream(node, "tables=none") as s:
+        index = mark(leader)
+        node.wait_rows("SELECT count(*) FROM marks", [[1]])
+        leader.kill()
+        assert next((m for m in iter(s.message, None) if m.id == index), None) == (None, index, None, "heartbeat")
+        if to_the_end:
+            assert [(m.event, m.data["error"].split(":")[0]) for m in s] == [("error", "leader not found")]
+    node.kill()
 
 
 def test_a_slow_reader_is_told_and_has_no_gap(node):
@@ -354,6 +355,7 @@ def test_a_snapshot_is_followed_by_what_came_after_it(running, http2):
     assert briefly(change.data["events"]) == [("DELETE", "t", 5000)]
 
 
+@IN_SOAK
 def test_snapshots_count_among_the_backups_under_way(node):
     fill(node.start(), 12, 1000000)
     held = []
