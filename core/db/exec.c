@@ -719,8 +719,7 @@ static void exec_run_prepared(struct run *r, struct db_prep *p, bool rows, bool 
     sqlite3 *sqlite = r->c->sqlite;
     int64_t changes = sqlite3_total_changes64(sqlite);
 
-    tap_statement(r->d->tap, sqlite3_sql(p->handle),
-                  p->flags & PREP_FILLS_TABLE ? r->c->new_table : NULL);
+    tap_statement(r->d->tap, sqlite3_sql(p->handle), p->flags & PREP_FILLS_TABLE);
     int rc = exec_run_steps_alike(r, p, wants_rows, last);
     tap_statement_end(r->d->tap, rc != SQLITE_OK, r->d->batch && !r->shared_tx);
     if (r->lost) return;

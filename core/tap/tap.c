@@ -29,9 +29,9 @@ struct tap {
      * in it, since nothing was added before. */
     struct buf levels;
 
-    const char *sql,
-        *fills; /* of the running statement; NULL: there is none, or it has been told */
-    bool filled;
+    const char
+        *sql; /* of the running statement; NULL: there is none, or it has been told */
+    bool fills, filled;
 
     struct tapped_row row;
 };
@@ -192,7 +192,7 @@ void tap_replace(struct tap *t, const struct db_context *ctx)
     if (t) tap_add_load(t);
 }
 
-void tap_statement(struct tap *t, const char *sql, const char *fills)
+void tap_statement(struct tap *t, const char *sql, bool fills)
 {
     if (!t) return;
     t->sql = sql;
@@ -209,9 +209,9 @@ static void tap_add_filled(struct tap *t)
     if (!alone) tap_note_levels(t);
     c->internal = true;
     sqlite3_progress_handler(c->sqlite, 0, NULL, NULL);
-    if (change_schema(c, "type = 'table' AND name = ?1", t->fills, tap_add, t) !=
+    if (change_schema(c, "type = 'table' AND name = ?1", c->new_table, tap_add, t) !=
             SQLITE_OK ||
-        change_rows(c, t->fills, tap_add, t) != SQLITE_OK)
+        change_rows(c, c->new_table, tap_add, t) != SQLITE_OK)
         feed_lack(t->feed);
     sqlite3_progress_handler(c->sqlite, STEP_BLOCK, steps_hook, c->steps);
     c->internal = internal;
@@ -223,7 +223,7 @@ void tap_statement_end(struct tap *t, bool failed, bool commits)
     if (!t) return;
     if (t->filled && !failed) tap_add_filled(t);
     if (commits) t->now.open = false;
-    tap_statement(t, NULL, NULL);
+    tap_statement(t, NULL, false);
 }
 
 /* --- life ----------------------------------------------------------------------------- */

@@ -31,9 +31,9 @@ void tap_entry(struct tap *t, const struct db_context *ctx, bool loads);
 /* Instead: between transactions, one begins that replaces all content. */
 void tap_replace(struct tap *t, const struct db_context *ctx);
 
-/* Around each statement that is run; its text is borrowed meanwhile.  fills: the table that it makes
- * by a query, or NULL.  commits: it would be a transaction by itself, but shares one. */
-void tap_statement(struct tap *t, const char *sql, const char *fills);
+/* Around each statement that is run; its text is borrowed meanwhile.  fills: it makes conn->new_table
+ * by a query.  commits: it would be a transaction by itself, but shares one. */
+void tap_statement(struct tap *t, const char *sql, bool fills);
 void tap_statement_end(struct tap *t, bool failed, bool commits);
 
 /* From SQLite's preupdate hook. */
