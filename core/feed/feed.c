@@ -168,6 +168,16 @@ bool feed_keeps(const struct feed *f)
     return f->o.owed_bytes > 0;
 }
 
+bool feed_is_offered(const struct feed *f)
+{
+    return f->o.bytes > 0;
+}
+
+uint64_t feed_most(const struct feed *f)
+{
+    return f->o.owed_bytes;
+}
+
 /* --- giving up ---------------------------------------------------------------------- */
 
 /* Under the lock. */

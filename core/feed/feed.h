@@ -42,8 +42,11 @@ MUST_USE enum err feed_open(struct feed **out, const struct feed_options *o,
                             struct why *why);
 void feed_close(struct feed *f); /* nobody waits; NULL is allowed */
 
-/* Does it keep records?  Any thread. */
+/* Does it keep records?  For clients, too, and not only for an endpoint?  So many bytes at most.
+ * Any thread. */
 bool feed_keeps(const struct feed *f);
+bool feed_is_offered(const struct feed *f);
+uint64_t feed_most(const struct feed *f);
 
 /* --- the apply thread ---------------------------------------------------------------- */
 

@@ -465,15 +465,16 @@ static enum err changes_check_request(struct router *router, const struct net_ca
     return ERR_OK;
 }
 
-static enum err changes_check_node(struct router *router, uint64_t since,
-                                   struct feed_state *now, struct why *why)
+static enum err changes_check_node(struct router *router, const struct net_call *c,
+                                   uint64_t since, struct feed_state *now,
+                                   struct why *why)
 {
     struct feed *feed = router_feed(router);
 
     if (feed == NULL || atomic_load(&router->stopping))
         return why_set(why, ERR_NOT_OPEN, "store not open");
     feed_state(feed, now);
-    if (!feed_keeps(feed))
+    if (!(permit_has_own_authority(router, c) ? feed_keeps(feed) : feed_is_offered(feed)))
         return why_set(
             why, ERR_UNSUPPORTED,
             "this node keeps no changes: -changes-max-size is 0, or its SQLite is plain");
@@ -531,7 +532,7 @@ static void changes_begin(struct net_call *c, const ProtobufCMessage *message,
 
     (void)granted;
     if (changes_check_request(router, c, q, &why) ||
-        changes_check_node(router, q->since, &now, &why)) {
+        changes_check_node(router, c, q->since, &now, &why)) {
         net_call_refuse(c, why.code, why.text);
         return;
     }

@@ -24,6 +24,7 @@ struct tap {
 
     uint64_t index, time_ms;
     bool loads;
+    uint64_t spent;   /* bytes of this entry's changes, with those that were taken back */
     struct place now; /* but for its offset */
     /* Of struct place: where each level of SQLite's began, from 0 on.  Noted with the first change
      * in it, since nothing was added before. */
@@ -60,12 +61,20 @@ static void tap_note_levels(struct tap *t)
     if (buf_error(&t->levels)) feed_lack(t->feed);
 }
 
+/* No steps are counted for our work, so an entry that writes and rolls back again and again gets
+ * only so much of it [E2]: as for one write that fills the feed and fails, and one that does not. */
+static bool tap_goes_on(const struct tap *t)
+{
+    return feed_takes(t->feed, 0) && t->spent / 2 <= feed_most(t->feed);
+}
+
 static bool tap_add(void *tap, const struct change *c)
 {
     struct tap *t = tap;
     size_t size = change_size(c);
-    bool fits = feed_takes(t->feed, size);
+    bool fits = tap_goes_on(t) && feed_takes(t->feed, size);
 
+    t->spent += size;
     t->now.commits += !t->now.open;
     t->now.open = true;
     if (fits) change_pack(&t->packed, c, size);
@@ -157,7 +166,7 @@ void tap_row(struct tap *t, int op, const char *schema, const char *table, int64
     }
     struct db_weight *weight = weight_swap(NULL);
 
-    if (feed_takes(t->feed, 0) && tapped_row(t->c->sqlite, &t->row))
+    if (tap_goes_on(t) && tapped_row(t->c->sqlite, &t->row))
         (void)tap_add(
             t, &(struct change){.op = op == SQLITE_INSERT   ? CHANGE_INSERT
                                       : op == SQLITE_UPDATE ? CHANGE_UPDATE
@@ -183,6 +192,7 @@ void tap_entry(struct tap *t, const struct db_context *ctx, bool loads)
     t->index = ctx->index;
     t->time_ms = ctx->time_ns / 1000000;
     t->loads = loads;
+    t->spent = 0;
     t->now = (struct place){0};
 }
 

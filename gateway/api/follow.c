@@ -347,7 +347,7 @@ void api_changes(struct http_exchange *x, const struct params *p)
 
     if (!f) return;
     feed_state(f->feed, &now);
-    if (!feed_keeps(f->feed))
+    if (!feed_is_offered(f->feed))
         http_respond_text(
             x, 501,
             "this node keeps no changes: -changes-max-size is 0, or its SQLite is plain");

@@ -238,6 +238,7 @@ def test_beyond_its_limit_the_oldest_is_given_up_and_the_endpoint_is_told(node, 
     node.start("-changes-max-size=0", *configured(directory, endpoint.url, max_queue_size=1 << 20)).execute("CREATE TABLE t(a)")
     indexes = [write(node, "INSERT INTO t VALUES(zeroblob(100000))") for _ in range(40)]
     node.wait_log("the changes of entries")
+    assert Stream(node).status == 501
     assert sum(os.path.getsize(node.in_data("changes", f)) for f in os.listdir(node.in_data("changes"))) <= 1 << 20
     endpoint.says(200)
     groups = endpoint.wait_index(indexes[-1])

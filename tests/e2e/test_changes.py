@@ -265,6 +265,18 @@ def test_it_needs_the_permission_query(node, directory):
                 assert s.status == status, (node.login, query)
 
 
+def test_what_is_rolled_back_again_and_again_is_not_written_each_time(node):
+    def written():
+        with open("/proc/%d/io" % node.proc.pid, encoding="ascii") as f:
+            return int(dict(line.split(": ") for line in f)["wchar"])
+
+    node.start(*SMALL).execute("CREATE TABLE t(%s)" % ("n" * 50000), SERIES % 15 + "INSERT INTO t SELECT i FROM n")
+    since, before = mark(node), written()
+    write(node, "SAVEPOINT a;" + "UPDATE t SET rowid = rowid; ROLLBACK TO a;" * 500 + "RELEASE a")
+    assert written() - before < 20 << 20
+    assert len(history(node, since, mark(node))) == 1
+
+
 def test_a_node_may_keep_nothing(node):
     fill(node.start(), 3)
     snapshot(node)
