@@ -121,6 +121,14 @@ static void tap_on_kept(struct tapped_listener *l, int level)
     t->now.open = false;
 }
 
+/* SQLite has empty statements as a part of the next one's text. */
+static bool tap_first_word(struct db_token *out, const char *at, const char *end)
+{
+    while (sql_token(&at, end, out))
+        if (*out->at != ';') return true;
+    return false;
+}
+
 /* Not VACUUM, ANALYZE and DROP TABLE sqlite_stat1, which change no table of anybody's. */
 static bool tap_is_ddl(const struct db_token *first, const char *end)
 {
@@ -137,7 +145,7 @@ static bool tap_is_ddl(const struct db_token *first, const char *end)
 static void tap_on_schema(struct tapped_listener *l)
 {
     struct tap *t = tap_of(l);
-    const char *sql = t->sql, *end = sql ? sql + strlen(sql) : NULL, *at = sql;
+    const char *sql = t->sql, *end = sql ? sql + strlen(sql) : NULL;
     struct db_token first;
 
     if (t->loads) {
@@ -146,7 +154,7 @@ static void tap_on_schema(struct tapped_listener *l)
     } else if (t->fills) {
         tap_note_levels(t);
         t->filled = true;
-    } else if (sql && sql_token(&at, end, &first) && tap_is_ddl(&first, end)) {
+    } else if (sql && tap_first_word(&first, sql, end) && tap_is_ddl(&first, end)) {
         tap_note_levels(t);
         (void)tap_add(t, &(struct change){.op = CHANGE_DDL,
                                           .sql = first.at,

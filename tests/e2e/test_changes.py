@@ -254,6 +254,13 @@ def test_a_batch_of_queued_writes_is_one_message(node):
         assert briefly(s.next().data["events"]) == [("INSERT", "t", a) for a in range(3)]
 
 
+def test_ddl_is_told_whatever_stands_before_it(node):
+    node.start()
+    for before in ";", "SELECT 1;; ;", "/* ; */ ; -- ;\n", "\ufeff", "\f;\ufeff":
+        assert [e["sql"].rstrip(";") for e in told(node, before + "CREATE TABLE t(a);" + before + "DROP TABLE t", query="ddl")] == [
+            "CREATE TABLE t(a)", "DROP TABLE t"], before
+
+
 def test_it_needs_the_permission_query(node, directory):
     with open(os.path.join(directory, "users"), "w", encoding="ascii") as f:
         json.dump([{"username": p, "password": "x", "perms": [p]} for p in ("all", "query", "execute", "backup")], f)
