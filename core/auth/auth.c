@@ -21,6 +21,7 @@
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -80,7 +81,7 @@ struct auth {
     struct auth_users *users;  /* owned */
     struct digest *known;      /* owned; of each user, by index */
     struct digest refused[REFUSED];
-    uint64_t generation;          /* of users */
+    _Atomic uint64_t generation;  /* of users */
     struct list waiting, hashing; /* the first by turn */
     size_t n_waiting;
     uint32_t slowest_ms; /* hash so far */
@@ -441,6 +442,22 @@ enum auth_answer auth_ask(struct auth *a, const char *user, const char *password
     if (answer == AUTH_LATER) *out = 0;
     auth_turn_away(dropped);
     return answer;
+}
+
+bool auth_still_may(struct auth *a, const char *user, const char *password,
+                    uint32_t wanted, uint64_t *seen)
+{
+    struct digest d = {0};
+
+    if (a == NULL || *seen == a->generation) return true;
+    if (password == NULL) password = "";
+    if (auth_possible(user, password)) d = auth_digest_of(a, user, password);
+    pthread_mutex_lock(&a->lock);
+    enum outcome o = d.set ? auth_look_up(a, user, &d) : WRONG;
+    bool may = (auth_granted(a, user, o) & wanted) == wanted;
+    if (may) *seen = a->generation;
+    pthread_mutex_unlock(&a->lock);
+    return may;
 }
 
 /* Under the lock.  False: there have been enough lines in this second. */

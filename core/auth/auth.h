@@ -104,6 +104,13 @@ enum auth_answer auth_ask(struct auth *a, const char *user, const char *password
  * now, if it was not yet, and what no other login waits for is not hashed. */
 void auth_leave(struct auth *a, struct auth_login *login);
 
+/* For what goes on without an end, after auth_ask(): has he those permissions still, by the file as it
+ * is now?  user: NULL unless he was right.  *seen begins as 0, and makes it cost nothing while the file
+ * stays.  Nothing is hashed, so with a new hash he has to log in again.  a may be NULL. */
+bool auth_still_may(struct auth *a, const char *user, const char *password,
+                    uint32_t wanted, uint64_t *seen);
+#define AUTH_NO_MORE "unauthorized: the users have changed"
+
 /* Have the log say what became of a login, of whom and from where ("address:port").  Who
  * guesses passwords must not fill the disk: a few lines a second, and how many were left
  * out.  user may be NULL. */

@@ -53,9 +53,11 @@ struct follower {
     bool busy; /* the job or the backup is under way, and has all below the times */
     bool gone;
     uint64_t sent_ms,
-        led_ms;    /* when the caller last took something; a leader was known */
-    uint64_t told; /* the index in the last message */
-    bool begun;    /* one that is not of a snapshot has been sent */
+        led_ms;     /* when the caller last took something; a leader was known */
+    uint64_t told;  /* the index in the last message */
+    uint64_t users; /* for auth_still_may() */
+    bool as_member;
+    bool begun; /* one that is not of a snapshot has been sent */
 
     struct feed_cursor cursor;
     uint64_t skip, rows_offset;
@@ -308,6 +310,14 @@ static enum err changes_send_piece(struct follower *f)
     return ERR_OK;
 }
 
+static bool changes_are_allowed(struct follower *f)
+{
+    const struct net_meta *m = net_call_meta(f->call);
+
+    return f->as_member || auth_still_may(f->hub->router->o.auth, m->user, m->password,
+                                          AUTH_QUERY, &f->users);
+}
+
 /* Do what is next, which may be the end of f. */
 static void changes_go_on(struct follower *f)
 {
@@ -318,6 +328,10 @@ static void changes_go_on(struct follower *f)
     list_remove(&f->waiting);
     if (f->gone || atomic_load(&router->stopping)) {
         changes_end(f, ERR_CLOSED, "the node is shutting down");
+        return;
+    }
+    if (!changes_are_allowed(f)) {
+        changes_end(f, ERR_UNAUTHORIZED, AUTH_NO_MORE);
         return;
     }
     enum err e = f->piece ? changes_send_piece(f) : ERR_OK;
@@ -367,7 +381,9 @@ static void changes_look(struct follower *f, uint64_t now)
     if (node_has_leader(router->node)) f->led_ms = now;
     if (now - f->sent_ms >= ROUTER_LIFE_MS) changes_beat(f, now);
     if (f->busy) return;
-    if (now - f->led_ms >= LEADERLESS_MS)
+    if (!changes_are_allowed(f))
+        changes_end(f, ERR_UNAUTHORIZED, AUTH_NO_MORE);
+    else if (now - f->led_ms >= LEADERLESS_MS)
         changes_end(f, ERR_NO_LEADER,
                     "leader not found: this node hears of no changes; go on at another");
     else if (now - f->sent_ms >= ROUTER_LIFE_MS + router_patience_ms(router, f->call))
@@ -511,10 +527,10 @@ static struct follower *changes_admit(struct router *router, struct net_call *c,
     f->sent_ms = f->led_ms = router_now_ms(router);
     list_init(&f->waiting);
     list_push_back(&h->all, &f->link);
-    if (permit_has_own_authority(router, c) ||
-        (permit_hold(router, c, HOLD_STREAM, &f->hold) &&
-         (q->from != RQLITE__CHANGES_REQUEST__FROM__SNAPSHOT ||
-          permit_hold(router, c, HOLD_BACKUP, &f->file))))
+    f->as_member = permit_has_own_authority(router, c);
+    if (f->as_member || (permit_hold(router, c, HOLD_STREAM, &f->hold) &&
+                         (q->from != RQLITE__CHANGES_REQUEST__FROM__SNAPSHOT ||
+                          permit_hold(router, c, HOLD_BACKUP, &f->file))))
         return f;
     changes_forget(f);
     return NULL;

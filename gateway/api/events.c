@@ -9,6 +9,7 @@
 #include "core/feed/feed.h"
 #include "core/request/router.h"
 #include "gateway/api/api.h"
+#include "gateway/http/auth.h"
 #include "gateway/http/stream.h"
 #include "gateway/json/json_write.h"
 
@@ -121,11 +122,24 @@ static bool events_has_room(struct events *e)
     return http_stream_room(e->stream, events_on_room, e);
 }
 
+/* If not, it ends. */
+static bool events_is_allowed(struct events *e)
+{
+    const char *user, *password;
+
+    auth_credentials(e->x, &user, &password);
+    if (auth_still_may(e->x->thread->gateway->options.auth, user, password, AUTH_QUERY,
+                       &e->users))
+        return true;
+    events_fail(e, AUTH_NO_MORE);
+    return false;
+}
+
 static void events_beat(struct events *e)
 {
     struct buf text;
 
-    if (e->quiet && !e->within && events_has_room(e)) {
+    if (events_is_allowed(e) && e->quiet && !e->within && events_has_room(e)) {
         buf_init(&text, 0);
         buf_append_str(&text, ": heartbeat\n");
         if (e->ops->beat) e->ops->beat(e, &text);
@@ -178,7 +192,7 @@ static void events_work(struct events_hub *h)
     while (clock_mono_ns(clock_real()) < until_ns && (l = list_pop_front(&h->ready))) {
         struct events *e = LIST_ITEM(l, struct events, queued);
 
-        if (events_has_room(e)) e->ops->turn(e);
+        if (events_is_allowed(e) && events_has_room(e)) e->ops->turn(e);
     }
     events_post_work(h);
 }

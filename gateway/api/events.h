@@ -38,8 +38,9 @@ struct events { /* in the exchange's arena; events.c's but for x */
         queued; /* in all of its thread; in those that wait for a turn, or for news */
     struct mail last;
     uint64_t index;
-    bool quiet;  /* nothing was sent since the last heartbeat */
-    bool within; /* an event has been sent in part */
+    uint64_t users; /* for auth_still_may() */
+    bool quiet;     /* nothing was sent since the last heartbeat */
+    bool within;    /* an event has been sent in part */
     bool ends, whole;
 };
 

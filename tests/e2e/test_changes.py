@@ -14,7 +14,7 @@ import time
 
 import pytest
 
-from conftest import IN_SOAK, SANITIZED, Node, wait_until
+from conftest import IN_SOAK, SANITIZED, Node, basic, wait_until
 from followers import WHOLE, Copy, Follower, Stream, Writer
 from test_disk_faults import disk, library  # noqa: F401 (fixtures)
 
@@ -282,6 +282,30 @@ def test_what_is_rolled_back_again_and_again_is_not_written_each_time(node):
     write(node, "SAVEPOINT a;" + "UPDATE t SET rowid = rowid; ROLLBACK TO a;" * 500 + "RELEASE a")
     assert written() - before < 20 << 20
     assert len(history(node, since, mark(node))) == 1
+
+
+def set_users(directory, **perms):
+    path = os.path.join(directory, "users")
+    with open(path + ".new", "w", encoding="ascii") as f:
+        json.dump([{"username": name, "password": p.partition(":")[2] or "x", "perms": [p.partition(":")[0]]} for name, p in perms.items()], f)
+    os.replace(f.name, path)
+    return path
+
+
+def test_a_stream_ends_when_its_user_may_not_begin_one(node, directory):
+    node.login = "root:x"
+    node.start("-auth", set_users(directory, root="all", gone="query", lowered="query", changed="query")).execute("CREATE TABLE t(a)")
+    streams = {(user, path): Stream(node, "q=SELECT+*+FROM+t", {"Authorization": basic(user + ":x")}, path=path)
+               for user in ("root", "gone", "lowered", "changed") for path in ("/db/changes", "/db/watch")}
+    node.execute("INSERT INTO t VALUES('known')")
+    for s in streams.values():
+        next(m for m in s if "known" in str(m.data))
+    set_users(directory, new="query", lowered="execute", changed="query:y", root="all")
+    node.wait_log("credentials read again")
+    node.execute("INSERT INTO t VALUES('secret')")
+    for (user, _), s in streams.items():
+        with s:
+            assert "secret" in str(s.next().data) if user == "root" else [m.data for m in s] == [{"error": "unauthorized: the users have changed"}]
 
 
 def test_a_node_may_keep_nothing(node):
