@@ -30,7 +30,8 @@ struct events_hub { /* of one thread, which it holds while its mail is on the wa
 };
 
 struct events_hubs {
-    atomic_size_t open; /* of all threads */
+    atomic_size_t open;                       /* of all threads */
+    atomic_size_t open_of[1 + GATEWAY_USERS]; /* see events_of_user() */
     struct events_hub of[];
 };
 
@@ -39,6 +40,13 @@ static struct events_hub *events_hub_of(const struct events *e)
     const struct gateway_thread *t = e->x->thread;
 
     return &t->gateway->events->of[t->index];
+}
+
+/* How many he has open.  All who have not logged in are one. */
+static atomic_size_t *events_of_user(const struct http_exchange *x)
+{
+    return &x->thread->gateway->events
+                ->open_of[x->proved ? 1 + x->user_place % GATEWAY_USERS : 0];
 }
 
 static struct feed *events_feed(const struct events_hub *h)
@@ -60,6 +68,7 @@ static void events_deliver_last(struct mail *m, void *taker)
     if (e->stream) http_stream_end(e->stream, e->whole);
     e->ops->end(e);
     atomic_fetch_sub(&h->thread->gateway->events->open, 1);
+    atomic_fetch_sub(events_of_user(x), 1);
     if (list_empty(&h->waiting) && h->listens &&
         feed_unwait(events_feed(h), &h->waiter)) {
         h->listens = false;
@@ -254,17 +263,21 @@ void events_await(struct events *e, uint64_t news)
 
 /* --- the beginning -------------------------------------------------------------------- */
 
-/* They count as requests, of which they leave half to those that end. */
+/* They count as requests, of which they leave half to those that end; and no user has all [T3]. */
 bool events_admit(struct http_exchange *x)
 {
     struct gateway *g = x->thread->gateway;
-    uint64_t most = g->options.limits.requests;
+    uint64_t most = g->options.limits.requests, open = atomic_load(&g->events->open);
 
     if (atomic_load(&g->stopping) || !router_feed(g->router))
         http_respond_busy(x, "store not open");
-    else if (most > 0 && atomic_load(&g->events->open) >= most / 2)
+    else if (most > 0 && open >= most / 2)
         http_respond_busy(
             x, "too many streams are open: they may be half of -http-max-requests");
+    else if (most > 0 && g->options.auth &&
+             atomic_load(events_of_user(x)) / GATEWAY_CALLER_OF_REST >= most / 2 - open)
+        http_respond_busy(
+            x, "too many streams of this user are open: the rest is for others");
     else
         return true;
     return false;
@@ -305,6 +318,7 @@ void events_begin(struct events *e, struct http_exchange *x, const struct events
     }
     http_hold(x);
     atomic_fetch_add(&x->thread->gateway->events->open, 1);
+    atomic_fetch_add(events_of_user(x), 1);
     list_init(&e->queued);
     list_push_back(&h->all, &e->link);
     e->stream = text ? http_stream_new(x, 0, events_respond, e) : NULL;

@@ -11,7 +11,8 @@
  *
  * Quick and slow queries have a lane each, with a few places [A8].  One that turns out to be slow
  * changes lanes; if there is no place it is stopped, and waits for one.  But once may be
- * the machine's fault: only after twice does it begin in the slow lane.
+ * the machine's fault: only after twice does it begin in the slow lane.  Users take turns at a
+ * lane, however many queries each has [T3].
  */
 #include "gateway/api/live.h"
 
@@ -34,7 +35,7 @@
 #define PER_WATCHER_NS UINT64_C(50000) /* of rest, for sending to him */
 #define PER_QUERY_NS   UINT64_C(500)   /* between two looks at those that are current */
 #define TOO_LARGE      "the result is too large for a live query: it may have 16 MiB"
-enum { RESULT_MAX = 16 << 20, REST_TIMES = 3, SLOW_TIMES = 2, PLACES = 2 };
+enum { RESULT_MAX = 16 << 20, REST_TIMES = 3, SLOW_TIMES = 2, PLACES = 2, QUEUES = 64 };
 enum lane_kind { LANE_QUICK, LANE_SLOW, LANES };
 
 struct live_result {
@@ -76,8 +77,9 @@ struct live {
     struct gateway_thread *thread;
     void *tree; /* of tsearch(): the queries that have watchers */
     struct live_lane {
-        struct list due, running;
-        unsigned n_running;
+        struct list due[QUEUES]; /* by who pays; seldom two share one */
+        struct list running;
+        unsigned n_running, turn;
     } lanes[LANES];
     struct list resting; /* sorted by its end */
     struct list current;
@@ -196,9 +198,10 @@ static bool live_confirm(struct live_query *q)
 static void live_make_due(struct live_query *q)
 {
     enum lane_kind kind = q->slow < SLOW_TIMES ? LANE_QUICK : LANE_SLOW;
+    size_t queue = (uintptr_t)live_payer(q) / sizeof(struct budget) % QUEUES;
 
     list_remove(&q->link);
-    list_push_back(&q->live->lanes[kind].due, &q->link);
+    list_push_back(&q->live->lanes[kind].due[queue], &q->link);
 }
 
 static void live_rest(struct live_query *q, uint64_t took_ns)
@@ -451,8 +454,12 @@ static void live_fill(struct live *l, enum lane_kind kind)
 {
     struct live_lane *lane = &l->lanes[kind];
 
-    while (lane->n_running < PLACES && !list_empty(&lane->due))
-        live_evaluate(live_first(&lane->due), kind);
+    for (unsigned empty = 0; lane->n_running < PLACES && empty < QUEUES;) {
+        struct live_query *q = live_first(&lane->due[lane->turn++ % QUEUES]);
+
+        empty = q ? 0 : empty + 1;
+        if (q) live_evaluate(q, kind);
+    }
 }
 
 static uint64_t live_least(uint64_t a, uint64_t b)
@@ -537,7 +544,6 @@ static struct live_query *live_query_of(struct live *l, const struct live_key *k
     list_init(&q->link);
     list_init(&q->watchers);
     list_init(&q->waiting);
-    live_make_due(q);
     atomic_fetch_add(&l->n_queries, 1);
     return q;
 }
@@ -564,7 +570,7 @@ static void live_join(struct live *l, struct live_watcher *w)
     list_init(&w->waiting);
     if (!(w->query = live_query_of(l, &w->key))) return;
     list_push_back(&w->query->watchers, &w->link);
-    w->query->n_watchers++;
+    if (w->query->n_watchers++ == 0) live_make_due(w->query);
     (void)live_confirm(w->query); /* if not, an evaluation is to come */
     live_turn(l);
 }
@@ -649,7 +655,7 @@ enum err live_start(struct gateway *g, struct why *why)
     list_init(&l->resting);
     list_init(&l->current);
     for (int i = 0; i < LANES; i++) {
-        list_init(&l->lanes[i].due);
+        for (int k = 0; k < QUEUES; k++) list_init(&l->lanes[i].due[k]);
         list_init(&l->lanes[i].running);
     }
     e = gateway_timer_new(&l->timer, l->thread, live_turn, l);

@@ -308,6 +308,13 @@ def test_a_stream_ends_when_its_user_may_not_begin_one(node, directory):
             assert "secret" in str(s.next().data) if user == "root" else [m.data for m in s] == [{"error": "unauthorized: the users have changed"}]
 
 
+def test_one_user_does_not_get_all_streams(node, directory):
+    node.login = "root:x"
+    node.start("-auth", set_users(directory, root="all", greedy="query"), "-http-max-requests", "16")
+    streams = [Stream(node, headers={"Authorization": basic("greedy:x")}) for _ in range(8)] + [Stream(node)]
+    assert [s.status for s in streams] == [200] * 6 + [503] * 2 + [200]
+
+
 def test_a_node_may_keep_nothing(node):
     fill(node.start(), 3)
     snapshot(node)

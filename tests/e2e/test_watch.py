@@ -228,6 +228,18 @@ def test_endless_queries_starve_nobody_and_end_with_their_watchers(node, watch):
     wait_until(lambda: [figures(node)[k] for k in ("queries", "running")] == [1, 0], "them to end")
 
 
+def test_users_take_turns(node, watch, directory):
+    with open(os.path.join(directory, "users.json"), "w", encoding="ascii") as f:
+        json.dump([{"username": name, "password": "x", "perms": ["all"]} for name in "ab"], f)
+    node.login = "b:x"
+    node.start("-auth", f.name)
+    for i in range(100):
+        watch(node, ENDLESS % i, login="a:x")
+    wait_until(lambda: figures(node)["queries"] == 100, "all of them")
+    assert watch(node, "SELECT 1", login="b:x").next() == [[1]]
+    assert figures(node)["evaluations"] < 100  # so many of the other's still wait for their first
+
+
 def test_what_has_run_out_of_time_is_tried_again_without_a_commit(node, watch):
     node.start()
     assert "timeout" in watch(node, ENDLESS % 1, "&db_timeout=10ms").next()
