@@ -59,21 +59,25 @@ bool batch_ends_before(const struct batch *b, const struct feed_record *r)
     return b->open.index && (r->index != b->open.index || r->commit != b->open.commit);
 }
 
-static bool batch_wants(const struct batch *b, const Rqlite__Change *c)
+static enum err batch_wants(bool *out, const struct batch *b, const Rqlite__Change *c,
+                            struct why *why)
 {
+    *out = b->config->schema_changes;
     if (c->op == RQLITE__CHANGE__OP__DDL || c->op == RQLITE__CHANGE__OP__LOAD)
-        return b->config->schema_changes;
-    return filter_matches(b->config->tables, c->table);
+        return ERR_OK;
+    return filter_matches(out, b->config->tables, c->table, why);
 }
 
 enum err batch_add(struct batch *b, const struct feed_record *r, struct why *why)
 {
     struct arena a;
     Rqlite__Change *c;
+    bool wanted = false;
 
     arena_init(&a, 0);
     enum err e = group_unpack(&c, &a, r, why);
-    if (!e && batch_wants(b, c)) {
+    if (!e) e = batch_wants(&wanted, b, c, why);
+    if (!e && wanted) {
         if (!b->open.index) batch_open(b, r->index, r->time_ms);
         b->open.index = r->index;
         b->open.commit = r->commit;

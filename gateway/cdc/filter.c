@@ -6,9 +6,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/buf.h"
+#include "core/base/utf8.h"
+
 struct filter {
-    pcre2_code *code; /* owned, as the next */
+    pcre2_code *code; /* owned, as the next two */
     pcre2_match_data *match;
+    char *latest; /* name that was asked for, or NULL */
+    bool matched;
 };
 
 static bool filter_is_letter_or_digit(char c)
@@ -65,16 +70,16 @@ enum err filter_new(struct filter **out, const char *pattern, struct why *why)
         return why_set(why, ERR_INVALID,
                        "invalid regexp \"%.200s\": \"%.3s\" is not supported", pattern,
                        foreign);
-    pcre2_code *code =
-        pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED,
-                      PCRE2_MATCH_INVALID_UTF | PCRE2_DOLLAR_ENDONLY, &error, &at, NULL);
+    pcre2_code *code = pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED,
+                                     PCRE2_UTF | PCRE2_DOLLAR_ENDONLY, &error, &at, NULL);
     if (!code) {
         pcre2_get_error_message(error, words, sizeof words);
         return why_set(why, ERR_INVALID, "invalid regexp \"%.200s\": %s", pattern,
                        (const char *)words);
     }
     *out = malloc(sizeof **out);
-    if (*out) **out = (struct filter){code, pcre2_match_data_create(1, NULL)};
+    if (*out)
+        **out = (struct filter){.code = code, .match = pcre2_match_data_create(1, NULL)};
     if (*out && (*out)->match) return ERR_OK;
     pcre2_code_free(code);
     free(*out);
@@ -85,13 +90,54 @@ enum err filter_new(struct filter **out, const char *pattern, struct why *why)
 void filter_free(struct filter *f)
 {
     if (!f) return;
+    free(f->latest);
     pcre2_match_data_free(f->match);
     pcre2_code_free(f->code);
     free(f);
 }
 
-bool filter_matches(struct filter *f, const char *name)
+/* As RE2 reads it: a byte that is no UTF-8 is U+FFFD. */
+static void filter_put_subject(struct buf *out, const char *name, size_t len)
 {
-    return !f || pcre2_match(f->code, (PCRE2_SPTR)name, PCRE2_ZERO_TERMINATED, 0, 0,
-                             f->match, NULL) != PCRE2_ERROR_NOMATCH;
+    for (size_t at = 0; at < len; at++) {
+        size_t good = utf8_prefix(name + at, len - at);
+
+        buf_append(out, name + at, good);
+        if ((at += good) < len) buf_append_str(out, "\xef\xbf\xbd");
+    }
+    buf_append_u8(out, 0);
+}
+
+/* Without backtracking, which may take for ever with a pattern that is harmless for RE2. */
+static int filter_run(struct filter *f, const struct buf *subject)
+{
+    int rc = PCRE2_ERROR_DFA_WSSIZE;
+
+    for (size_t n = 1024; rc == PCRE2_ERROR_DFA_WSSIZE; n *= 4) {
+        int *room = malloc(n * sizeof *room);
+
+        rc = room ? pcre2_dfa_match(f->code, subject->data, subject->len - 1, 0,
+                                    PCRE2_DFA_SHORTEST, f->match, NULL, room, n)
+                  : PCRE2_ERROR_NOMEMORY;
+        free(room);
+    }
+    return rc;
+}
+
+enum err filter_matches(bool *out, struct filter *f, const char *name, struct why *why)
+{
+    struct buf subject;
+
+    *out = !f || f->matched;
+    if (!f || (f->latest && strcmp(f->latest, name) == 0)) return ERR_OK;
+    buf_init(&subject, 0);
+    filter_put_subject(&subject, name, strlen(name));
+    int rc = buf_error(&subject) ? PCRE2_ERROR_NOMEMORY : filter_run(f, &subject);
+    buf_fini(&subject);
+    if (rc < PCRE2_ERROR_NOMATCH)
+        return why_set(why, ERR_NOMEM, "match table_filter: error %d of PCRE2", rc);
+    free(f->latest);
+    f->latest = strdup(name);
+    *out = f->matched = rc >= 0;
+    return ERR_OK;
 }

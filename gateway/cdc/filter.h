@@ -19,7 +19,8 @@ struct filter; /* opaque */
 MUST_USE enum err filter_new(struct filter **out, const char *pattern, struct why *why);
 void filter_free(struct filter *f); /* NULL is allowed */
 
-/* Somewhere in it.  NULL matches all; so does a filter that takes too long to find out. */
-bool filter_matches(struct filter *f, const char *name);
+/* Somewhere in it.  NULL matches all.  ERR_NOMEM. */
+MUST_USE enum err filter_matches(bool *out, struct filter *f, const char *name,
+                                 struct why *why);
 
 #endif

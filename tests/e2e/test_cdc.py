@@ -167,6 +167,14 @@ def test_tables_are_chosen_and_the_schema_is_sent_if_wanted(node, directory, end
     wait_marked(node, write(node, "DELETE FROM users2"))  # though nothing is sent
 
 
+def test_a_filter_that_would_backtrack_for_ever_chooses_rightly(node, directory, endpoint):
+    node.start(*configured(directory, endpoint.url, table_filter="^([a-z]+_?)+_pub$|^x.$"))
+    node.post("/db/execute", b'["CREATE TABLE x\xff(a)", "INSERT INTO x\xff VALUES(1)"]', headers={"Content-Type": "application/json"})
+    for table in "customer_payment_card_tokens_backup", "long_" * 100 + "pub_b", "long_" * 100 + "pub":
+        index = write(node, "CREATE TABLE %s(a)" % table, "INSERT INTO %s VALUES(1)" % table)
+    assert [e["table"] for g in endpoint.wait_index(index) for e in g["events"]] == ["x\ufffd", table]
+
+
 def test_standard_output_gets_a_line_for_each_batch(node):
     with subprocess.Popen(node.command("-cdc-config", "STDOUT"), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
                           preexec_fn=die_with_us) as node.process:
