@@ -525,6 +525,16 @@ static void applier_record_effects(struct applier *a)
     divergence_record(&a->effects, index, hash);
 }
 
+/* The entries up to index, of which the feed tells from then on. */
+static enum err applier_commit(struct applier *a, uint64_t index, struct why *why)
+{
+    enum err e = db_commit(a->db, why);
+
+    if (e == ERR_OK && a->feed)
+        feed_publish(a->feed, index, db_tables_since(a->db, applier_index(a)));
+    return e;
+}
+
 /* Jobs that hold entries, up to the next that is something else: applied as one batch. */
 static enum err applier_run_entries(struct applier *a, struct mail *jobs,
                                     const struct mail *end, struct why *why)
@@ -546,15 +556,15 @@ static enum err applier_run_entries(struct applier *a, struct mail *jobs,
             index = it->entry.index;
             term = it->entry.term;
             if (e == ERR_OK) applier_record_effects(a);
-            if (e == ERR_OK && index <= a->alone_to) e = db_commit(a->db, why);
+            if (e == ERR_OK &&
+                (index <= a->alone_to || (a->feed && feed_is_due(a->feed))))
+                e = applier_commit(a, index, why);
         }
     }
-    if (e == ERR_OK) e = db_commit(a->db, why);
+    if (e == ERR_OK) e = applier_commit(a, index, why);
     atomic_store_explicit(&a->at, 0, memory_order_relaxed);
     blame_at(a->blame, 0, 0);
     if (e == ERR_OK) {
-        if (a->feed)
-            feed_publish(a->feed, index, db_tables_since(a->db, applier_index(a)));
         applier_publish(a, index, term);
     } else {
         atomic_store(&a->failed_sure, index <= a->alone_to);

@@ -372,6 +372,12 @@ static void feed_give_up_all(struct feed *f, uint64_t index)
     feed_go_back(f, 0, 0, index);
 }
 
+bool feed_is_due(const struct feed *f)
+{
+    return f->lost_at != NOWHERE ||
+           f->end - f->published > f->o.owed_bytes / (2 * FILES_LEAST);
+}
+
 void feed_publish(struct feed *f, uint64_t index, uint64_t tables)
 {
     bool moves = f->end > f->published;

@@ -64,6 +64,9 @@ bool feed_takes(const struct feed *f, uint64_t bytes);
 uint64_t feed_place(const struct feed *f);
 void feed_take_back(struct feed *f, uint64_t place);
 
+/* Between entries: should it be published now?  Else the next ones might not fit, or be given up
+ * with these. */
+bool feed_is_due(const struct feed *f);
 /* The entries up to index are applied, and readers of the database see them.  tables: which of
  * them they may have changed, as in core/sql/told.h. */
 void feed_publish(struct feed *f, uint64_t index, uint64_t tables);

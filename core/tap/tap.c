@@ -62,7 +62,7 @@ static void tap_note_levels(struct tap *t)
 }
 
 /* No steps are counted for our work, so an entry that writes and rolls back again and again gets
- * only so much of it [E2]: as for one write that fills the feed and fails, and one that does not. */
+ * only so much of it: as for one write that fills the feed and fails, and one that does not. */
 static bool tap_goes_on(const struct tap *t)
 {
     return feed_takes(t->feed, 0) && t->spent / 2 <= feed_most(t->feed);

@@ -274,7 +274,7 @@ def test_it_needs_the_permission_query(node, directory):
 
 def test_what_is_rolled_back_again_and_again_is_not_written_each_time(node):
     def written():
-        with open("/proc/%d/io" % node.proc.pid, encoding="ascii") as f:
+        with open("/proc/%d/io" % node.process.pid, encoding="ascii") as f:
             return int(dict(line.split(": ") for line in f)["wchar"])
 
     node.start(*SMALL).execute("CREATE TABLE t(%s)" % ("n" * 50000), SERIES % 15 + "INSERT INTO t SELECT i FROM n")
@@ -313,6 +313,13 @@ def test_one_user_does_not_get_all_streams(node, directory):
     node.start("-auth", set_users(directory, root="all", greedy="query"), "-http-max-requests", "16")
     streams = [Stream(node, headers={"Authorization": basic("greedy:x")}) for _ in range(8)] + [Stream(node)]
     assert [s.status for s in streams] == [200] * 6 + [503] * 2 + [200]
+
+
+def test_a_start_that_applies_more_than_fits_at_once_keeps_the_newest(node):
+    fill(node.start(*SMALL), 1)
+    write(node, SERIES % 40 + "INSERT INTO filled SELECT zeroblob(50000) FROM n; DELETE FROM filled WHERE rowid > 1")  # too large by itself
+    ids = [write(node, "UPDATE filled SET a = a") for _ in range(30)]
+    assert [m.id for m in history(node.kill().start(), ids[-4], ids[-1])] == ids[-3:]
 
 
 def test_a_node_may_keep_nothing(node):
