@@ -53,6 +53,7 @@ struct feed {
     struct buf parts; /* of struct part, the oldest first; once begun, at least one */
     uint64_t flushed, published, synced;
     uint64_t floor, first_floor, index;
+    uint64_t sound;    /* nothing before this offset is read: there is damage */
     uint64_t moved_at; /* the index at which published moved last */
     uint64_t delivered;
     uint64_t generation;
@@ -225,6 +226,7 @@ static void feed_go_back(struct feed *f, size_t n, uint64_t offset, uint64_t ind
     buf_advance(&f->parts, n * sizeof(struct part));
     if (n == 0) buf_append(&f->parts, &(struct part){offset, index}, sizeof(struct part));
     f->end = f->flushed = f->published = f->synced = offset;
+    f->sound = 0;
     f->floor = feed_part(f, 0)->after;
     if (f->generation == 1) f->first_floor = f->floor;
     f->index = f->moved_at = index;
@@ -330,7 +332,7 @@ void feed_take_back(struct feed *f, uint64_t place)
                                   NULL); /* only for room */
 }
 
-/* The next file, if the last one is large enough. */
+/* The next file, if the last one is large enough, or damaged. */
 static void feed_turn(struct feed *f)
 {
     uint64_t bytes = (f->o.bytes ? f->o.bytes : f->o.owed_bytes) / FILES_LEAST;
@@ -338,7 +340,10 @@ static void feed_turn(struct feed *f)
 
     if (bytes > FILE_BYTES) bytes = FILE_BYTES;
     if (bytes < TAIL_BYTES) bytes = TAIL_BYTES;
-    if (f->end - feed_last(f)->base < bytes || !feed_flush(f)) return;
+    pthread_mutex_lock(&f->lock);
+    bool damaged = f->sound > feed_last(f)->base;
+    pthread_mutex_unlock(&f->lock);
+    if ((!damaged && f->end - feed_last(f)->base < bytes) || !feed_flush(f)) return;
     feed_close_file(f);
     pthread_mutex_lock(&f->lock);
     buf_append(&f->parts, &next, sizeof next); /* or else the last one goes on */
@@ -592,6 +597,7 @@ static enum err feed_seek(const struct feed *f, struct feed_cursor *c, struct wh
                        "the changes behind entry %" PRIu64 " are given up", c->since);
     else if (!placed || c->offset < feed_part(f, 0)->base)
         c->offset = feed_part(f, feed_part_behind(f, c->since))->base;
+    if (c->offset < f->sound) c->offset = f->sound;
     c->generation = f->generation;
     return ERR_OK;
 }
@@ -609,8 +615,11 @@ static enum err feed_find_damaged(struct feed *f, uint64_t offset, struct why *w
 {
     uint64_t floor = f->moved_at;
 
-    for (size_t i = feed_n_parts(f); i-- > 0 && feed_part(f, i)->base > offset;)
+    f->sound = f->published;
+    for (size_t i = feed_n_parts(f); i-- > 0 && feed_part(f, i)->base > offset;) {
         floor = feed_part(f, i)->after;
+        f->sound = feed_part(f, i)->base;
+    }
     if (floor > f->floor) {
         f->floor = floor;
         logger_warn(f->o.logger, "changes",
@@ -636,7 +645,8 @@ static enum err feed_read_file(struct feed *f, const struct feed_cursor *c,
                              out, why);
     f->o.io->ops->close(file);
     pthread_mutex_lock(&f->lock);
-    if (f->generation != c->generation || c->offset < feed_part(f, 0)->base) {
+    if (f->generation != c->generation || c->offset < feed_part(f, 0)->base ||
+        c->offset < f->sound) {
         buf_truncate(out, before);
         return ERR_OK;
     }

@@ -322,6 +322,20 @@ def test_a_start_that_applies_more_than_fits_at_once_keeps_the_newest(node):
     assert [m.id for m in history(node.kill().start(), ids[-4], ids[-1])] == ids[-3:]
 
 
+def test_damage_in_the_newest_file_costs_nothing_that_comes_later(node):
+    fill(node.start(), 5)
+    with open(files(node)[-1], "r+b") as f:
+        f.seek(2000)
+        f.write(b"damage")
+    with Stream(node, "since=0") as s:
+        assert [m.event for m in s][-1] == "error"
+    since = floor(node)
+    ids = fill(node, 5)
+    assert [m.id for m in history(node, since, ids[-1])] == ids and floor(node) == since
+    snapshot(node)
+    assert [m.id for m in history(node.kill().start(), ids[0], ids[-1])] == ids[1:]
+
+
 def test_a_node_may_keep_nothing(node):
     fill(node.start(), 3)
     snapshot(node)
