@@ -18,6 +18,7 @@
 #include "core/base/text.h"
 #include "core/apply/command.h"
 #include "core/node/internal.h"
+#include "core/node/past.h"
 #include "core/copy/snapshots.h"
 
 enum {
@@ -336,6 +337,12 @@ void node_query(struct node *n, struct request *q)
 {
     struct request_query *c = LIST_ITEM(q, struct request_query, base);
     if (calls_refuse_closed(n, &c->base)) return;
+    if (c->request->needs_index && past_is_beyond(n, c->request->needs_index)) {
+        request_fail(q, ERR_CONFLICT,
+                     "this cluster has not come to that index: is it another's? Start "
+                     "from the rows there are");
+        return;
+    }
     calls_begin(n, &c->base);
     calls_serve_read(n, c, calls_resolve_level(n, c->request->level), NULL);
 }

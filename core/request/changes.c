@@ -48,9 +48,11 @@ struct follower {
     const Rqlite__ChangesRequest *q; /* in the call's arena */
     struct hold hold, file;
     struct request_backup rows; /* fd: owned */
+    struct request_query index; /* does the leader have since? */
+    Rqlite__QueryRequest question;
     struct spool_job job;
     struct mail mail;
-    bool busy; /* the job or the backup is under way, and has all below the times */
+    bool busy; /* the job or a request is under way, and has all below the times */
     bool gone;
     uint64_t sent_ms,
         led_ms;     /* when the caller last took something; a leader was known */
@@ -357,6 +359,7 @@ static void changes_on_gone(struct net_call *c)
 
     f->gone = true;
     atomic_store(&f->rows.base.cancelled, true);
+    atomic_store(&f->index.base.cancelled, true);
     changes_go_on(f);
 }
 
@@ -459,6 +462,43 @@ static void changes_begin_behind(struct follower *f, const struct feed_state *no
     changes_go_on(f);
 }
 
+static void changes_deliver_index(struct mail *m, void *node)
+{
+    struct follower *f = LIST_ITEM(m, struct follower, mail);
+    struct feed_state now;
+
+    (void)node;
+    f->busy = false;
+    feed_state(f->hub->feed, &now);
+    if (f->index.base.why.code)
+        changes_end(f, f->index.base.why.code, f->index.base.why.text);
+    else
+        changes_begin_behind(f, &now);
+}
+
+static void changes_index_done(struct request *q)
+{
+    struct follower *f = LIST_ITEM(q, struct follower, index.base);
+
+    router_post(f->hub->router, &f->mail, changes_deliver_index);
+}
+
+/* This node may be behind, or the index is of another cluster.  Only the leader can tell. */
+static void changes_ask_index(struct follower *f)
+{
+    rqlite__query_request__init(&f->question);
+    f->question.level = RQLITE__LEVEL__WEAK;
+    f->question.needs_index = f->q->since;
+    f->busy = true;
+    f->index.request = &f->question;
+    f->index.arena = net_call_arena(f->call);
+    f->index.base.kind = REQUEST_QUERY;
+    f->index.base.user = net_call_meta(f->call)->user;
+    f->index.base.password = net_call_meta(f->call)->password;
+    f->index.base.done = changes_index_done;
+    router_submit(f->hub->router, &f->index.base);
+}
+
 static enum err changes_check_request(struct router *router, const struct net_call *c,
                                       const Rqlite__ChangesRequest *q, struct why *why)
 {
@@ -482,8 +522,7 @@ static enum err changes_check_request(struct router *router, const struct net_ca
 }
 
 static enum err changes_check_node(struct router *router, const struct net_call *c,
-                                   uint64_t since, struct feed_state *now,
-                                   struct why *why)
+                                   struct feed_state *now, struct why *why)
 {
     struct feed *feed = router_feed(router);
 
@@ -496,10 +535,6 @@ static enum err changes_check_node(struct router *router, const struct net_call 
             "this node keeps no changes: -changes-max-size is 0, or its SQLite is plain");
     if (!now->begun)
         return why_set(why, ERR_NOT_READY, "the database is being made anew");
-    if (router_is_beyond(router, since))
-        return why_set(why, ERR_CONFLICT,
-                       "this cluster has not come to that index: is it another's? Start "
-                       "from the rows there are");
     return ERR_OK;
 }
 
@@ -548,7 +583,7 @@ static void changes_begin(struct net_call *c, const ProtobufCMessage *message,
 
     (void)granted;
     if (changes_check_request(router, c, q, &why) ||
-        changes_check_node(router, c, q->since, &now, &why)) {
+        changes_check_node(router, c, &now, &why)) {
         net_call_refuse(c, why.code, why.text);
         return;
     }
@@ -557,6 +592,8 @@ static void changes_begin(struct net_call *c, const ProtobufCMessage *message,
     net_call_listen(c, &events, f);
     if (q->from == RQLITE__CHANGES_REQUEST__FROM__SNAPSHOT)
         changes_ask_rows(f);
+    else if (q->since > now.index && !f->as_member)
+        changes_ask_index(f);
     else
         changes_begin_behind(f, &now);
 }

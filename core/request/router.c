@@ -171,11 +171,6 @@ struct feed *router_feed(struct router *router)
     return atomic_load(&router->open) ? past_feed(router->node) : NULL;
 }
 
-bool router_is_beyond(struct router *router, uint64_t index)
-{
-    return atomic_load(&router->open) && past_is_beyond(router->node, index);
-}
-
 /* --- opening and closing ---------------------------------------------------------- */
 
 static enum err router_copy_options(struct router *router, const struct router_options *o,

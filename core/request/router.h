@@ -98,7 +98,5 @@ bool router_has_leader(struct router *router, struct why *why);
 /* What this node has applied, for who follows it; NULL until router_start().  It lives as long as
  * the node. */
 struct feed *router_feed(struct router *router);
-/* Is it certain that the log has no entry of that index yet?  Only a leader can tell. */
-bool router_is_beyond(struct router *router, uint64_t index);
 
 #endif

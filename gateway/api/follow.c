@@ -315,7 +315,41 @@ static bool follow_wants_rows(const struct params *p)
            strcmp(value, "false") != 0;
 }
 
-static void follow_from(struct follower *f, struct http_exchange *x, const char *index,
+static void follow_on_index(struct api_call *a)
+{
+    const struct why *why = &a->c.base.why;
+    struct follower *f;
+
+    if (why->code == ERR_CONFLICT) {
+        http_respond_text(a->x, 409, why->text);
+    } else if (why->code) {
+        http_respond_busy(a->x, why->text);
+    } else if ((f = follow_new(a->x, a->params))) {
+        f->told = a->c.query.request->needs_index;
+        follow_begin(f, a->x, f->told);
+    }
+}
+
+/* This node may be behind, or the index is of another cluster.  Only the leader can tell. */
+static void follow_ask_index(struct http_exchange *x, const struct params *p,
+                             uint64_t index)
+{
+    Rqlite__QueryRequest *m = arena_alloc(&x->arena, sizeof *m);
+    struct api_call *a = m ? api_call_new(x, p, &endpoint, follow_on_index) : NULL;
+
+    if (!m) http_respond_no_memory(x);
+    if (!a) return;
+    rqlite__query_request__init(m);
+    m->level = RQLITE__LEVEL__WEAK;
+    m->needs_index = index;
+    a->c.base.redirect = a->c.base.no_leader = false;
+    a->c.query.request = m;
+    a->c.query.arena = &x->arena;
+    api_submit(a, REQUEST_QUERY);
+}
+
+static void follow_from(struct follower *f, struct http_exchange *x,
+                        const struct params *p, const char *index,
                         const struct feed_state *now)
 {
     size_t digits = strspn(index, "0123456789");
@@ -329,11 +363,8 @@ static void follow_from(struct follower *f, struct http_exchange *x, const char 
     } else if (f->told < now->floor) {
         follow_say_too_old(f->feed, why.text, sizeof why.text);
         http_respond_text(x, 410, why.text);
-    } else if (router_is_beyond(x->thread->gateway->router, f->told)) {
-        http_respond_text(
-            x, 409,
-            "this cluster has not come to that index: is it another's? Start from the "
-            "rows there are: /db/changes?snapshot=1");
+    } else if (f->told > now->index) {
+        follow_ask_index(x, p, f->told);
     } else {
         follow_begin(f, x, f->told);
     }
@@ -354,14 +385,14 @@ void api_changes(struct http_exchange *x, const struct params *p)
     else if (!now.begun)
         http_respond_busy(x, "the database is being made anew");
     else if (last && *last) /* a browser comes back to the address that it began with */
-        follow_from(f, x, last, &now);
+        follow_from(f, x, p, last, &now);
     else if (follow_wants_rows(p) && params_has(p, PARAM_since))
         http_respond_text(x, 400,
                           "give since or snapshot, not both: the rows are those of now");
     else if (follow_wants_rows(p))
         follow_ask_rows(x, p, f->tables);
     else if (params_has(p, PARAM_since))
-        follow_from(f, x, params_text(p, PARAM_since).s, &now);
+        follow_from(f, x, p, params_text(p, PARAM_since).s, &now);
     else
         follow_begin(f, x, now.index);
 }

@@ -539,6 +539,15 @@ def test_a_recovery_gives_up_all(node):
 
 # --- clusters -------------------------------------------------------------------------------------
 
+def test_each_node_knows_an_index_of_another_cluster_from_one_that_it_has_yet_to_get(cluster):
+    leader = cluster.start(1)[1]
+    node = cluster.add("-raft-non-voter")
+    assert Stream(node, "since=%d" % (mark(leader) + 50)).status == 409
+    write(leader, SERIES % 2000000 + "INSERT INTO marks SELECT count(*) FROM n")  # which holds the other up
+    with Stream(node, "since=%d" % mark(leader)) as s:
+        assert s.status == 200 and [mark(leader)] == [s.next().id]
+
+
 def test_all_nodes_tell_the_same_and_one_that_was_sent_a_snapshot_tells_what_came_after(cluster):
     cluster.start(1)
     cluster.add("-raft-non-voter", "-on-disk")

@@ -335,12 +335,6 @@ struct feed *router_feed(struct router *router)
     return NULL;
 }
 
-bool router_is_beyond(struct router *router, uint64_t index)
-{
-    (void)router, (void)index;
-    return false;
-}
-
 static const char *const fake_argv[] = {"rqlited", "-node-id", "1", NULL};
 
 static inline void fake_start(struct fake *f, const struct gateway_options *options)

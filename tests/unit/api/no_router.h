@@ -24,10 +24,4 @@ struct feed *router_feed(struct router *router)
     return NULL;
 }
 
-bool router_is_beyond(struct router *router, uint64_t index)
-{
-    (void)router, (void)index;
-    return false;
-}
-
 #endif
