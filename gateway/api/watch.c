@@ -104,12 +104,17 @@ void api_watch(struct http_exchange *x, const struct params *p)
     const char *refusal = watch_refusal(x, p);
     struct feed_state now;
     struct watch *w;
+    struct why why;
 
     if (refusal) {
         http_respond_text(x, 400, refusal);
         return;
     }
     if (!events_admit(x)) return;
+    if (!router_has_leader(x->thread->gateway->router, &why)) { /* it would look fresh */
+        http_respond_busy(x, why.text);
+        return;
+    }
     w = http_afford(x, live_bytes(&key)) ? arena_calloc(&x->arena, 1, sizeof *w) : NULL;
     if (!w) {
         http_respond_no_memory(x);

@@ -240,6 +240,15 @@ def test_users_take_turns(node, watch, directory):
     assert figures(node)["evaluations"] < 100  # so many of the other's still wait for their first
 
 
+def test_a_node_without_a_leader_begins_no_watch(cluster):
+    cluster.start(1)
+    node = cluster.add("-raft-non-voter")
+    cluster[1].kill()
+    wait_until(lambda: node.get("/readyz").status == 503, "no leader")
+    answer = node.get(path_of("SELECT 1"))
+    assert answer.status == 503 and "leader not found" in answer.text
+
+
 def test_what_has_run_out_of_time_is_tried_again_without_a_commit(node, watch):
     node.start()
     assert "timeout" in watch(node, ENDLESS % 1, "&db_timeout=10ms").next()
