@@ -212,8 +212,9 @@ static void cdc_look_for_gap(struct cdc *c)
                     c->cursor.since + 1, feed.floor, c->config.shown);
 }
 
-/* ERR_OK also if it is dropped, as the configuration may want. */
-static enum err cdc_send(struct cdc *c, struct why *why)
+/* ERR_OK also if it is dropped, as the configuration may want.  Without again, ERR_CANCELLED after
+ * one attempt and its pause. */
+static enum err cdc_send(struct cdc *c, bool again, struct why *why)
 {
     const struct cdc_config *config = &c->config;
     int64_t pause_ns = config->pause_ns;
@@ -240,8 +241,8 @@ static enum err cdc_send(struct cdc *c, struct why *why)
         if (config->exponential)
             pause_ns =
                 pause_ns < config->pause_max_ns / 2 ? 2 * pause_ns : config->pause_max_ns;
-        if (!cdc_pause(c, (uint64_t)pause_ns))
-            return why_set(why, ERR_CANCELLED, "no longer leader");
+        if (!cdc_pause(c, (uint64_t)pause_ns) || !again)
+            return why_set(why, ERR_CANCELLED, "it is not sent again");
         cdc_count(c, METRIC_cdc_service_retries, 1);
     }
     cdc_note_failure(c, ABOUT_ENDPOINT, NULL);
@@ -252,20 +253,21 @@ static enum err cdc_send(struct cdc *c, struct why *why)
 
 /* --- reading -------------------------------------------------------------------------- */
 
-/* Nobody has what is behind taken, up to there. */
+/* Nobody who answers has what is behind taken, up to there.  Unless all have answered, they are
+ * asked again before each attempt. */
 static enum err cdc_send_gap(struct cdc *c, uint64_t to, struct why *why)
 {
+    batch_add_gap(&c->batch, c->taken + 1, to, clock_wall_ns(clock_real()) / 1000000);
+    if (cdc_send(c, !c->lacks_ns, why)) return why->code;
     logger_error(c->chore.logger, "cdc-service",
-                 "no member has the changes of entries %" PRIu64 " to %" PRIu64
-                 " any more: %s is told of the gap",
-                 c->taken + 1, to, c->config.shown);
+                 "no voter%s has the changes of entries %" PRIu64 " to %" PRIu64
+                 " any more: %s was told of the gap",
+                 c->lacks_ns ? " that answers" : "", c->taken + 1, to, c->config.shown);
     cdc_count(c, METRIC_db_dropped_cdc_events, 1);
     (void)repeats_forget(&c->said, ABOUT_GAP);
-    batch_add_gap(&c->batch, c->taken + 1, to, clock_wall_ns(clock_real()) / 1000000);
-    enum err e = cdc_send(c, why);
-    if (!e) cdc_set_taken(c, to);
+    cdc_set_taken(c, to);
     cdc_begin_anew(c);
-    return e;
+    return ERR_OK;
 }
 
 /* What this node lacks, others may have.  Only with an empty batch is a gap behind taken. */
@@ -350,7 +352,7 @@ static enum err cdc_turn(struct cdc *c, struct why *why)
     const uint64_t age_ns = chore_now_ns() - c->batch_ns;
     if (c->batch.groups > 0 &&
         (batch_is_full(&c->batch) || (!c->batch.open.index && age_ns >= delay_ns))) {
-        if (cdc_send(c, why)) return why->code;
+        if (cdc_send(c, true, why)) return why->code;
         batch_clear(&c->batch);
     }
     if (c->batch.groups == 0 && c->batched > c->taken) cdc_set_taken(c, c->batched);

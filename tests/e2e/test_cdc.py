@@ -12,7 +12,7 @@ import time
 import pytest
 
 from certificates import Authority
-from conftest import PATIENCE, die_with_us, run, wait_until
+from conftest import IN_SOAK, PATIENCE, die_with_us, run, wait_until
 from followers import WHOLE, Copy, Stream, Writer
 from test_disk_faults import disk, library  # noqa: F401 (fixtures)
 
@@ -306,18 +306,26 @@ def test_the_next_leader_goes_on_at_the_mark(cluster, directory, endpoint, brisk
     assert endpoint.ids() == [2] and json.loads(endpoint.bodies[-1])["node_id"] != leader.id
 
 
-def test_a_leader_that_was_sent_a_snapshot_has_older_changes_from_others(cluster, directory, endpoint):
+@pytest.mark.parametrize("away", [False, pytest.param(True, marks=IN_SOAK)], ids=["here", "away-for-long"])
+def test_a_leader_that_was_sent_a_snapshot_has_older_changes_from_others(cluster, directory, endpoint, away):
     flags = configured(directory, endpoint.url, max_batch_size=50)
-    leader = cluster.start(2, *flags).leader()
+    leader = cluster.start(1, *flags).leader()
     leader.execute("CREATE TABLE t(a)")
     endpoint.wait_index(write(leader, "INSERT INTO t VALUES(1)"))
     endpoint.says(500)
     for _ in range(10):
         write(leader, *["INSERT INTO t VALUES(zeroblob(9000))"] * 20)
     assert leader.post("/snapshot?trailing_logs=1").status == 200
-    new = cluster.add(*flags)
+    new = [cluster.add(*flags), cluster.add(*flags)][0]
     cluster.wait_voters(3)
-    wait_until(lambda: leader.post("/leader?wait", {"id": new.id}) and cluster.leader() is new, "the new node to lead")
+    if away:
+        leader.kill()
+        new, endpoint.asked = cluster.leader(), []
+        wait_until(lambda: len(endpoint.asked) > 1, "attempts to tell of a gap", 60 + PATIENCE)
+        leader.start()
+        wait_until(lambda: int(endpoint.asked[-1]["Content-Length"]) > 9000, "attempts with the changes")
+    else:
+        wait_until(lambda: leader.post("/leader?wait", {"id": new.id}) and cluster.leader() is new, "the new node to lead")
     assert new.get("/db/changes?since=4").status == 410
     index = write(new, "INSERT INTO t VALUES(1)")
     endpoint.says(200)
