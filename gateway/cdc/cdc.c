@@ -257,12 +257,16 @@ static enum err cdc_send(struct cdc *c, bool again, struct why *why)
  * asked again before each attempt. */
 static enum err cdc_send_gap(struct cdc *c, uint64_t to, struct why *why)
 {
+    char more[REPEATS_MORE];
+
+    if (repeats_tell(&c->said, ABOUT_GAP, ERR_NOT_FOUND, chore_now_ns() / 1000000, more))
+        logger_error(c->chore.logger, "cdc-service",
+                     "no voter%s has the changes of entries %" PRIu64 " to %" PRIu64
+                     " any more: %s is told of the gap",
+                     c->lacks_ns ? " that answers" : "", c->taken + 1, to,
+                     c->config.shown);
     batch_add_gap(&c->batch, c->taken + 1, to, clock_wall_ns(clock_real()) / 1000000);
     if (cdc_send(c, !c->lacks_ns, why)) return why->code;
-    logger_error(c->chore.logger, "cdc-service",
-                 "no voter%s has the changes of entries %" PRIu64 " to %" PRIu64
-                 " any more: %s was told of the gap",
-                 c->lacks_ns ? " that answers" : "", c->taken + 1, to, c->config.shown);
     cdc_count(c, METRIC_db_dropped_cdc_events, 1);
     (void)repeats_forget(&c->said, ABOUT_GAP);
     cdc_set_taken(c, to);
