@@ -155,6 +155,21 @@ groups:
 
   - name: rqlite-requests
     rules:
+      - alert: RqliteChangesWait
+        expr: >-
+          increase(rqlite_vars_cdc_service_num_events_tx_failed_total[5m]) > 0
+          and increase(rqlite_vars_cdc_service_num_events_tx_ok_total[5m]) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The endpoint takes no changes from {{ $labels.instance }}."
+      - alert: RqliteChangesLost
+        expr: >-
+          increase(rqlite_vars_db_dropped_cdc_events_total[30m]) > 0
+          or increase(rqlite_vars_cdc_service_dropped_failed_to_send_total[30m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "There are changes that the endpoint of {{ $labels.instance }} will never get."
       - alert: RqliteSlowQueries
         expr: >-
           histogram_quantile(0.99, sum by (namespace, job, endpoint, le)

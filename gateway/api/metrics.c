@@ -95,6 +95,7 @@ static const struct figure figures[] = {
     {"figures.backup_index", "rqlite_backup_last_index", PROM_GAUGE, "Last log entry that this node knows to be in the backup."},
     {"figures.backup_failures", "rqlite_backup_consecutive_failures", PROM_GAUGE, "Backups that have failed since the last good one; 0 on a node that does not lead."},
     {"figures.restore_pending", "rqlite_restore_pending", PROM_GAUGE, "1 while the node waits for the backup of -auto-restore to become its database."},
+    {"cdc.fifo.length", "rqlite_cdc_waiting_batches", PROM_GAUGE, "Batches that wait for the endpoint of -cdc-config, at most."},
     {"figures.restore_failed", "rqlite_restore_failed", PROM_GAUGE, "1 if -auto-restore has failed, and the node went on without the backup."},
 };
 

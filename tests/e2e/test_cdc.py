@@ -207,6 +207,7 @@ def test_a_batch_is_sent_until_it_is_taken(node, directory, endpoint, answer, sa
     if answer in (None, "slow"):
         time.sleep(int(os.environ.get("OUTAGE_SECONDS", 0)))
     assert said in status(node)["last_error"] and 1 <= node.log().count(said) <= 1 + int(os.environ.get("OUTAGE_SECONDS", 0)) // 10
+    assert "\nrqlite_cdc_waiting_batches 0" not in (page := node.get("/metrics").text) and "\nrqlite_cdc_waiting_batches " in page
     endpoint.says(202)
     taken.set()
     endpoint.wait_index(index)

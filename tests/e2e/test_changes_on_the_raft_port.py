@@ -137,3 +137,19 @@ def test_a_node_without_a_leader_ends_its_streams(cluster):
         while (f := c.until(p.PING, p.END))[0] == p.PING:
             c.send(p.frame(p.PONG, f[3]))
         assert b"leader not found" in f[3]
+
+
+def test_a_stream_ends_when_its_user_is_removed(start, tmp_path):
+    node = start()
+    with Peer(node, hello()) as c:
+        c.ask(p.SERVICE_CLUSTER, p.INFO, **QUERY)
+        c.call(p.SERVICE_DATABASE, p.CHANGES, **QUERY)
+        assert c.until(p.MESSAGE)
+        (tmp_path / "users.json").write_text(json.dumps([{"username": "all", "password": "all", "perms": ["all"]}]))
+        assert b"the users have changed" in c.until(p.END)[3]
+
+
+def test_a_follower_refuses_an_index_of_another_cluster(cluster):
+    cluster.start(1)
+    messages, error = ask(cluster.add("-raft-non-voter"), since(1000))
+    assert not messages and "CONFLICT" in error

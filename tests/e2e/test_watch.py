@@ -244,7 +244,7 @@ def test_a_node_without_a_leader_begins_no_watch(cluster):
     cluster.start(1)
     node = cluster.add("-raft-non-voter")
     cluster[1].kill()
-    wait_until(lambda: node.get("/readyz").status == 503, "no leader")
+    wait_until(lambda: not node.get("/status").json["store"]["leader"]["addr"], "no leader")
     answer = node.get(path_of("SELECT 1"))
     assert answer.status == 503 and "leader not found" in answer.text
 
