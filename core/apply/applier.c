@@ -156,11 +156,19 @@ void applier_blame(struct applier *a, struct blame *b)
     a->alone_to = blame_suspect(b);
 }
 
+/* A database that was there before the log has no entry that made it. */
+static void applier_begin_feed(struct applier *a, uint64_t index)
+{
+    uint64_t changed = db_changed_index(a->db);
+
+    feed_begin_at(a->feed, index, changed > 0 && changed < index ? changed : index,
+                  db_effect_hash(a->db, NULL));
+}
+
 enum err applier_feed(struct applier *a, struct feed *f, struct why *why)
 {
     a->feed = f;
-    if (applier_is_trusted(a))
-        feed_begin_at(f, applier_index(a), db_effect_hash(a->db, NULL));
+    if (applier_is_trusted(a)) applier_begin_feed(a, applier_index(a));
     return feed_keeps(f) ? db_tap(a->db, f, why) : ERR_OK;
 }
 
@@ -181,7 +189,7 @@ enum err applier_begin_at(struct applier *a, uint64_t index, uint64_t time_ns,
     db_renew_indexes(a->db);
     a->time = (struct log_time){.now_ns = time_ns, .age_ns = time_ns};
     atomic_store_explicit(&a->time_ns, time_ns, memory_order_relaxed);
-    if (a->feed) feed_begin_at(a->feed, index, db_effect_hash(a->db, NULL));
+    if (a->feed) applier_begin_feed(a, index);
     applier_publish(a, index, 0);
     divergence_record(&a->effects, index, db_effect_hash(a->db, NULL));
     return ERR_OK;
@@ -531,7 +539,8 @@ static enum err applier_commit(struct applier *a, uint64_t index, struct why *wh
     enum err e = db_commit(a->db, why);
 
     if (e == ERR_OK && a->feed)
-        feed_publish(a->feed, index, db_tables_since(a->db, applier_index(a)));
+        feed_publish(a->feed, index, db_changed_index(a->db),
+                     db_tables_since(a->db, applier_index(a)));
     return e;
 }
 

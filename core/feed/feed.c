@@ -42,9 +42,10 @@ struct feed {
     char dir[4096];
 
     struct io_file
-        *file; /* owned; the last one, or NULL.  The writer's, as the next four */
+        *file; /* owned; the last one, or NULL.  The writer's, as the next five */
     uint64_t end;
-    uint64_t lost_at; /* what should be there is not, from here on; or NOWHERE */
+    uint64_t added_at; /* the entry of the last record */
+    uint64_t lost_at;  /* what should be there is not, from here on; or NOWHERE */
     struct why lost;
     struct repeats said;
 
@@ -54,7 +55,7 @@ struct feed {
     uint64_t flushed, published, synced;
     uint64_t floor, first_floor, index;
     uint64_t sound;    /* nothing before this offset is read: there is damage */
-    uint64_t moved_at; /* the index at which published moved last */
+    uint64_t moved_at; /* as in struct feed_state */
     uint64_t delivered;
     uint64_t generation;
     bool begun; /* and not about to begin anew */
@@ -217,19 +218,22 @@ static void feed_halt(struct feed *f)
 }
 
 /* Keep the first n files up to that offset, and go on behind index.  n may be 0. */
-static void feed_go_back(struct feed *f, size_t n, uint64_t offset, uint64_t index)
+static void feed_go_back(struct feed *f, size_t n, uint64_t offset, uint64_t index,
+                         uint64_t changed)
 {
     for (size_t i = feed_n_parts(f); i-- > n;) feed_remove(f, *feed_part(f, i));
     pthread_mutex_lock(&f->lock);
     f->begun = true;
     buf_clear(&f->parts);
     buf_advance(&f->parts, n * sizeof(struct part));
-    if (n == 0) buf_append(&f->parts, &(struct part){offset, index}, sizeof(struct part));
+    if (n == 0)
+        buf_append(&f->parts, &(struct part){offset, changed}, sizeof(struct part));
     f->end = f->flushed = f->published = f->synced = offset;
     f->sound = 0;
     f->floor = feed_part(f, 0)->after;
     if (f->generation == 1) f->first_floor = f->floor;
-    f->index = f->moved_at = index;
+    f->index = index;
+    f->added_at = f->moved_at = changed;
     f->lost_at = NOWHERE;
     feed_tell(f, DB_TABLES_ALL);
     pthread_mutex_unlock(&f->lock);
@@ -305,6 +309,7 @@ void feed_lack(struct feed *f)
 
 void feed_add(struct feed *f, const struct feed_record *r)
 {
+    if (r->commit != FEED_RECORD_MARK) f->added_at = r->index;
     if (!feed_takes(f, r->len))
         feed_lack(f);
     else if (feed_put(f, r))
@@ -374,7 +379,7 @@ static void feed_give_up_all(struct feed *f, uint64_t index)
                    " are given up, and who follows them is told so: %s%s",
                    index, f->lost.text, more);
     feed_halt(f);
-    feed_go_back(f, 0, 0, index);
+    feed_go_back(f, 0, 0, index, index);
 }
 
 bool feed_is_due(const struct feed *f)
@@ -383,7 +388,7 @@ bool feed_is_due(const struct feed *f)
            f->end - f->published > f->o.owed_bytes / (2 * FILES_LEAST);
 }
 
-void feed_publish(struct feed *f, uint64_t index, uint64_t tables)
+void feed_publish(struct feed *f, uint64_t index, uint64_t changed, uint64_t tables)
 {
     bool moves = f->end > f->published;
 
@@ -394,7 +399,8 @@ void feed_publish(struct feed *f, uint64_t index, uint64_t tables)
     pthread_mutex_lock(&f->lock);
     f->published = f->end;
     f->index = index;
-    if (moves) f->moved_at = index;
+    if (moves && f->moved_at < f->added_at) f->moved_at = f->added_at;
+    if (f->moved_at < changed) f->moved_at = changed;
     if (moves || tables) feed_tell(f, tables);
     pthread_mutex_unlock(&f->lock);
     if (!moves) return;
@@ -518,7 +524,7 @@ static size_t feed_drop_strays(struct feed *f, size_t i)
     return i - first;
 }
 
-void feed_begin_at(struct feed *f, uint64_t index, uint64_t hash)
+void feed_begin_at(struct feed *f, uint64_t index, uint64_t changed, uint64_t hash)
 {
     uint64_t offset = 0;
     size_t i = 0;
@@ -528,7 +534,7 @@ void feed_begin_at(struct feed *f, uint64_t index, uint64_t hash)
         i = feed_part_behind(f, index);
         offset = feed_cut_at_mark(f, *feed_part(f, i), index, hash);
     }
-    feed_go_back(f, offset ? feed_drop_strays(f, i) + 1 : 0, offset, index);
+    feed_go_back(f, offset ? feed_drop_strays(f, i) + 1 : 0, offset, index, changed);
 }
 
 /* --- reading ------------------------------------------------------------------------ */

@@ -51,8 +51,8 @@ uint64_t feed_most(const struct feed *f);
 /* --- the apply thread ---------------------------------------------------------------- */
 
 /* The database is as it was behind that entry, with that effect hash.  What came later is dropped;
- * and all, unless just that was marked here. */
-void feed_begin_at(struct feed *f, uint64_t index, uint64_t hash);
+ * and all, unless just that was marked here.  changed: no entry behind this one has changed it. */
+void feed_begin_at(struct feed *f, uint64_t index, uint64_t changed, uint64_t hash);
 
 /* One more, which nobody sees yet. */
 void feed_add(struct feed *f, const struct feed_record *r);
@@ -68,8 +68,8 @@ void feed_take_back(struct feed *f, uint64_t place);
  * with these. */
 bool feed_is_due(const struct feed *f);
 /* The entries up to index are applied, and readers of the database see them.  tables: which of
- * them they may have changed, as in core/sql/told.h. */
-void feed_publish(struct feed *f, uint64_t index, uint64_t tables);
+ * them they may have changed, as in core/sql/told.h.  changed: the last that may have. */
+void feed_publish(struct feed *f, uint64_t index, uint64_t changed, uint64_t tables);
 /* A snapshot is taken of what was published last. */
 void feed_mark(struct feed *f, uint64_t hash);
 
@@ -85,7 +85,7 @@ struct feed_state {
     bool begun;
     uint64_t floor, index; /* all behind the first is there, up to the second */
     uint64_t first_floor;  /* as it was when the node started */
-    uint64_t moved_at;     /* no entry behind this one has a record */
+    uint64_t moved_at;     /* no entry behind this one has a record; alike on all nodes */
     uint64_t bytes;
     uint64_t news; /* for feed_wait() */
 };

@@ -333,6 +333,21 @@ def test_a_leader_that_was_sent_a_snapshot_has_older_changes_from_others(cluster
     assert not any("gap" in g for g in endpoint.wait_index(index)) and endpoint.ids() == list(range(1, 203))
 
 
+def test_entries_that_have_changed_nothing_are_no_gap_and_do_not_wait(cluster, directory, endpoint):
+    flags = configured(directory, endpoint.url)
+    old = cluster.start(1, *flags).leader()
+    endpoint.wait_index(index := write(old, "CREATE TABLE t(a)", "INSERT INTO t VALUES(1)"))
+    wait_until(lambda: not status(old)["fifo"]["has_next"] and old.get("/status").json["store"]["raft"]["applied_index"] > index, "the mark")
+    assert old.post("/snapshot?trailing_logs=1").status == 200
+    new = [cluster.add(*flags), cluster.add(*flags)]
+    cluster.wait_voters(3)
+    for node in *new, new[0].restart():
+        node.wait_rows("SELECT * FROM t", [[1]])
+        wait_until(lambda n=node: not status(n)["fifo"]["has_next"], "nothing to wait")
+    old.kill()
+    assert not any("gap" in g for g in endpoint.wait_index(write(cluster.leader(), "INSERT INTO t VALUES(2)"))) and endpoint.ids() == [1, 2]
+
+
 class Consumer:
     """Makes a Copy of what an endpoint takes.  Only after a load it asks for the rows there are."""
 

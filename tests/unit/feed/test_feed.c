@@ -135,7 +135,7 @@ static void world_start(struct world *w)
 {
     w->feed = feed_on(faulty_io(w->disk), "changes", 0);
     w->index = w->snapshot;
-    feed_begin_at(w->feed, w->index, rand_mix(w->index));
+    feed_begin_at(w->feed, w->index, w->index, rand_mix(w->index));
     for (int i = 0; i < READERS; i++)
         reader_begin(&w->readers[i], w->readers[i].cursor.since);
 }
@@ -163,7 +163,7 @@ static void world_harm(struct world *w)
     case 2:
         if (len) faulty_rot(w->disk, name, rand_below(r, len), 4);
         break;
-    case 3: feed_lack(w->feed), feed_publish(w->feed, w->index, 0); break;
+    case 3: feed_lack(w->feed), feed_publish(w->feed, w->index, 0, 0); break;
     default: faulty_make_room(w->disk); break;
     }
 }
@@ -178,7 +178,7 @@ static void world_step(struct world *w, bool harm)
         for (uint64_t n = 1 + rand_below(r, 3); n > 0; n--)
             add_entry(w->feed, r, ++w->index);
         if (what < 10) reader_read(reader, w->feed);
-        feed_publish(w->feed, w->index, 0);
+        feed_publish(w->feed, w->index, 0, 0);
     } else if (what < 80) {
         for (uint64_t n = 1 + rand_below(r, 10); n > 0; n--) reader_read(reader, w->feed);
     } else if (what < 86) {
@@ -191,7 +191,8 @@ static void world_step(struct world *w, bool harm)
         if (what < 94)
             world_crash(w);
         else /* as a database that heals */
-            feed_begin_at(w->feed, w->index = w->snapshot, rand_mix(w->snapshot));
+            feed_begin_at(w->feed, w->index = w->snapshot, w->snapshot,
+                          rand_mix(w->snapshot));
         if (!harm) assert_true(state_of(w->feed).floor <= floor);
     } else if (harm) {
         world_harm(w);
@@ -257,7 +258,7 @@ static void add_all(struct feed *f, uint64_t from, uint64_t to)
     rand_init(&r, from);
     for (uint64_t index = from; index <= to; index++) {
         add_entry(f, &r, index);
-        feed_publish(f, index, 0);
+        feed_publish(f, index, 0, 0);
     }
 }
 
@@ -267,12 +268,12 @@ static void the_mark_of_another_history_does_not_count(void **state)
     struct feed *f = feed_on(faulty_io(disk), "changes", 0);
 
     (void)state;
-    feed_begin_at(f, 0, 0);
+    feed_begin_at(f, 0, 0, 0);
     add_all(f, 1, 20);
     feed_mark(f, 7);
-    feed_begin_at(f, 20, 7);
+    feed_begin_at(f, 20, 20, 7);
     assert_int_equal(state_of(f).floor, 0);
-    feed_begin_at(f, 20, 8);
+    feed_begin_at(f, 20, 20, 8);
     assert_int_equal(state_of(f).floor, 20);
     assert_null(faulty_name(disk, 0));
     feed_close(f);
@@ -285,7 +286,7 @@ static void what_is_owed_stays_up_to_its_own_limit(void **state)
     struct feed *f = feed_on(faulty_io(disk), "changes", 4 * LIMIT);
 
     (void)state;
-    feed_begin_at(f, 0, 0);
+    feed_begin_at(f, 0, 0, 0);
     add_all(f, 1, 100);
     assert_int_equal(state_of(f).floor, 0);
     assert_true(state_of(f).bytes > LIMIT);
@@ -313,13 +314,13 @@ static void who_waits_is_woken_once_and_only_by_news(void **state)
     struct feed_waiter w = {.wake = count_wake};
 
     (void)state;
-    feed_begin_at(f, 0, 0);
+    feed_begin_at(f, 0, 0, 0);
     uint64_t news = state_of(f).news;
     assert_true(feed_wait(f, &w, news));
-    feed_publish(f, 1, 0);
+    feed_publish(f, 1, 0, 0);
     assert_int_equal(woken, 0);
-    feed_publish(f, 2, 4);
-    feed_publish(f, 3, 16);
+    feed_publish(f, 2, 0, 4);
+    feed_publish(f, 3, 0, 16);
     assert_int_equal(woken, 1);
     assert_int_equal(feed_tables_since(f, news), 20);
     assert_false(feed_unwait(f, &w));
@@ -355,7 +356,7 @@ static void readers_on_other_threads_get_the_same(void **state)
     struct follower all[READERS] = {0};
 
     (void)state;
-    feed_begin_at(f, 0, 0);
+    feed_begin_at(f, 0, 0, 0);
     for (int i = 0; i < READERS; i++) {
         all[i].feed = f;
         reader_begin(&all[i].reader, 0);
@@ -364,7 +365,7 @@ static void readers_on_other_threads_get_the_same(void **state)
     for (uint64_t index = 0; index < LAST; index += 20) {
         feed_mark(f, 1);
         add_all(f, index + 1, index + 9);
-        feed_begin_at(f, index, 1);
+        feed_begin_at(f, index, index, 1);
         add_all(f, index + 1, index + 20);
     }
     for (int i = 0; i < READERS; i++) pthread_join(all[i].thread, NULL);
@@ -372,7 +373,7 @@ static void readers_on_other_threads_get_the_same(void **state)
         if (all[i].reader.wrong) fail_msg("%s", all[i].reader.wrong);
         assert_true(all[i].reader.records > 0);
     }
-    feed_begin_at(f, 0, 0);
+    feed_begin_at(f, 0, 0, 0);
     feed_close(f);
 }
 

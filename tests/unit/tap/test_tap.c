@@ -28,7 +28,7 @@ static void nodes_open(struct tapped t[NODES], bool foreign_keys)
         t[i].feed = NULL;
         if (i != UNTAPPED) {
             assert_int_equal(feed_open(&t[i].feed, &o, NULL), ERR_OK);
-            feed_begin_at(t[i].feed, 0, 0);
+            feed_begin_at(t[i].feed, 0, 0, 0);
             assert_int_equal(db_tap(t[i].f.db, t[i].feed, NULL), ERR_OK);
         }
         setup_mix(&t[i].f);
@@ -39,7 +39,7 @@ static void nodes_open(struct tapped t[NODES], bool foreign_keys)
 static void nodes_close(struct tapped t[NODES])
 {
     for (int i = 0; i < NODES; i++) {
-        if (t[i].feed) feed_begin_at(t[i].feed, 0, 0);
+        if (t[i].feed) feed_begin_at(t[i].feed, 0, 0, 0);
         fixture_close(&t[i].f);
         feed_close(t[i].feed);
     }
@@ -48,7 +48,7 @@ static void nodes_close(struct tapped t[NODES])
 static void publish(struct tapped *t)
 {
     assert_int_equal(db_commit(t->f.db, NULL), ERR_OK);
-    if (t->feed) feed_publish(t->feed, t->f.ctx.index, 0);
+    if (t->feed) feed_publish(t->feed, t->f.ctx.index, 0, 0);
 }
 
 /* The results, which are the same everywhere. */
