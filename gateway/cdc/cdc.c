@@ -303,9 +303,13 @@ static enum err cdc_read(struct cdc *c, struct why *why)
     if (c->borrows_to) return cdc_borrow(c, why);
     enum err e = feed_read(c->feed, &c->cursor, &c->records, why);
     if (e != ERR_NOT_FOUND) return e;
+    if (c->batch.groups > 0 && !c->batch.open.index) { /* what it has is not lost */
+        if (cdc_send(c, true, why)) return why->code;
+        cdc_set_taken(c, c->batched);
+    }
     feed_state(c->feed, &feed);
     cdc_begin_anew(c);
-    c->borrows_to = feed.floor;
+    c->borrows_to = feed.floor > c->taken ? feed.floor : 0;
     return ERR_OK;
 }
 

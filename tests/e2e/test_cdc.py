@@ -271,6 +271,14 @@ def test_what_a_full_disk_could_not_keep_is_told_as_a_gap(node, directory, endpo
     assert [g["index"] for g in groups if "gap" not in g] == [i for i in indexes if not any(g["from"] <= i <= g["to"] for g in gaps)]
 
 
+def test_a_batch_that_waits_to_be_full_is_not_given_up_with_the_feed(node, directory, endpoint):
+    node.start("-changes-max-size=0", *configured(directory, endpoint.url, max_queue_size=1 << 20, max_batch_delay="1h", max_batch_size=2))
+    node.execute("CREATE TABLE t(a)")
+    endpoint.wait_index(write(node, *["INSERT INTO t VALUES(1)"] * 3))  # the third is read with those, and waits
+    groups = endpoint.wait_index(index := write(node, "INSERT INTO t VALUES(zeroblob(3000000))"))
+    assert endpoint.ids() == [1, 2, 3] and groups[-1]["gap"]["to"] == index
+
+
 def test_tls_is_as_the_file_says(node, directory):
     ca = Authority(directory, "ca")
     theirs, ours = ca.issue("theirs", sans="DNS:hook.example"), ca.issue("ours")
