@@ -12,6 +12,8 @@
 #include "core/tap/change.h"
 
 enum { WRITE_BYTES = 256 << 10 };
+/* Each row has the names of its columns, and their defaults, which the database has once [T3]. */
+enum { MOST_TIMES = 100, MOST_BESIDES = 64 << 20 };
 
 /* Those behind a virtual table come with it.  In main a table may have the name of that function. */
 #define OWN_TABLES                                                                       \
@@ -20,7 +22,7 @@ enum { WRITE_BYTES = 256 << 10 };
 
 struct rows {
     const struct db *db;
-    uint64_t index, size;
+    uint64_t index, size, most;
     int fd;
     struct buf packed, out;
     struct why why;
@@ -32,6 +34,11 @@ static bool rows_flush(struct rows *r)
 
     if (buf_error(&r->out) || buf_error(&r->packed))
         (void)why_set(&r->why, ERR_NOMEM, "out of memory");
+    else if (r->size + r->out.len > r->most)
+        (void)why_set(&r->why, ERR_TOO_BIG,
+                      "with the names of their columns the rows take over %d times the "
+                      "database: begin with /db/backup?raft_index",
+                      MOST_TIMES);
     else if (wanted && io_ask_room(r->db->scratch_dir, wanted, &r->why))
         return false;
     else if (!io_write_all(r->fd, IO_HERE, r->out.data, r->out.len))
@@ -91,6 +98,8 @@ enum err dbfile_rows(struct db_conn *c, const char *const *tables, uint64_t inde
     struct rows r = {.db = c->db, .index = index, .fd = fd};
     bool stand_ins;
 
+    r.most = MOST_BESIDES + MOST_TIMES * (uint64_t)dbconn_int(c, "PRAGMA page_count") *
+                                (uint64_t)dbconn_int(c, "PRAGMA page_size");
     buf_init(&r.packed, 0);
     buf_init(&r.out, 0);
     sqlite3_collation_needed(c->sqlite, &stand_ins,

@@ -27,6 +27,10 @@ struct feed; /* opaque */
 struct io;
 struct logger;
 
+enum {
+    FEED_TABLES_MAX = 256
+}; /* that a follower may name: each is compared with each change */
+
 struct feed_options {
     struct io *io;
     struct logger *logger; /* may be NULL */

@@ -24,7 +24,6 @@
 #include "core/request/internal.h"
 
 enum {
-    TABLES_MAX = 256,
     ROWS_BYTES = 32 << 10, /* of a piece */
     LEADERLESS_MS = 15000,
     LOOK_MS = 500
@@ -505,9 +504,9 @@ static enum err changes_check_request(struct router *router, const struct net_ca
     size_t len;
 
     (void)net_call_bytes(c, &len);
-    if (len > NET_BRIEF_BYTES || q->n_tables > TABLES_MAX)
+    if (len > NET_BRIEF_BYTES || q->n_tables > FEED_TABLES_MAX)
         return why_set(why, ERR_TOO_BIG, "at most %d tables may be named, in %d bytes",
-                       TABLES_MAX, NET_BRIEF_BYTES);
+                       FEED_TABLES_MAX, NET_BRIEF_BYTES);
     if ((unsigned)q->from > RQLITE__CHANGES_REQUEST__FROM__SNAPSHOT)
         return why_set(why, ERR_INVALID, "no such beginning of changes is known");
     if (q->from != RQLITE__CHANGES_REQUEST__FROM__SINCE &&

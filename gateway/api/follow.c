@@ -14,6 +14,8 @@
 #include "gateway/http/stream.h"
 #include "gateway/json/group.h"
 
+enum { TABLES_BYTES = 16 << 10 };
+
 static const struct api_endpoint endpoint = {API_FILE, "changes", EVENTS_TYPE};
 
 struct follower { /* in the exchange's arena */
@@ -370,12 +372,27 @@ static void follow_from(struct follower *f, struct http_exchange *x,
     }
 }
 
+static bool follow_names_few(const struct params *p)
+{
+    const struct param_text list = params_text(p, PARAM_tables);
+    size_t commas = 0;
+
+    for (size_t i = 0; i < list.n; i++) commas += list.s[i] == ',';
+    return commas < FEED_TABLES_MAX && list.n <= TABLES_BYTES;
+}
+
 void api_changes(struct http_exchange *x, const struct params *p)
 {
     const char *last = http_header(&x->request, "Last-Event-ID");
-    struct follower *f = events_admit(x) ? follow_new(x, p) : NULL;
     struct feed_state now;
 
+    if (!follow_names_few(p)) {
+        http_respond_text(
+            x, 400,
+            "at most 256 tables may be named, in 16 KiB: leave out tables to get all");
+        return;
+    }
+    struct follower *f = events_admit(x) ? follow_new(x, p) : NULL;
     if (!f) return;
     feed_state(f->feed, &now);
     if (!feed_is_offered(f->feed))

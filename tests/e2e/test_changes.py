@@ -240,6 +240,7 @@ def test_since_last_event_id_and_tables(node):
         with Stream(node, query, {"Last-Event-ID": str(ids[1])}) as s:
             assert (s.headers["X-Rqlite-Index"], s.next().id) == (str(ids[1]), ids[2])
     for query, status in (("since=", 400), ("since=-1", 400), ("since=1x", 400), ("since=" + "9" * 20, 400), ("since=1&snapshot=1", 400),
+                          ("tables=" + "x," * 255 + "x", 200), ("tables=" + "x," * 256 + "x", 400), ("tables=" + "x" * 20000, 400),
                           ("since=%d" % (last + 100), 409), ("since=%d&snapshot=0" % last, 200)):
         with Stream(node, query) as s:
             assert s.status == status, query
@@ -334,6 +335,12 @@ def test_damage_in_the_newest_file_costs_nothing_that_comes_later(node):
     assert [m.id for m in history(node, since, ids[-1])] == ids and floor(node) == since
     snapshot(node)
     assert [m.id for m in history(node.kill().start(), ids[0], ids[-1])] == ids[1:]
+
+
+def test_a_snapshot_does_not_make_gigabytes_of_a_small_database(node):
+    node.start().execute("CREATE TABLE t(%s)" % ("n" * 100000), SERIES % 10000 + "INSERT INTO t SELECT i FROM n")
+    with Stream(node, "snapshot=1") as s:
+        assert s.status != 200 and "begin with /db/backup" in s.text
 
 
 def test_a_node_may_keep_nothing(node):
