@@ -14,6 +14,7 @@
 
 #include <inttypes.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -48,6 +49,7 @@ struct feed {
     uint64_t lost_at;  /* what should be there is not, from here on; or NOWHERE */
     struct why lost;
     struct repeats said;
+    atomic_uint call; /* odd while the writer waits for the disk */
 
     pthread_mutex_t
         lock; /* guards the rest; the writer reads without it what only he changes */
@@ -102,13 +104,28 @@ static enum err feed_open_part(const struct feed *f, struct io_file **out, struc
     return f->o.io->ops->open(f->o.io, out, path, flags, why);
 }
 
+/* Before the writer goes to the disk, and after it. */
+static void feed_count_call(struct feed *f)
+{
+    atomic_fetch_add_explicit(&f->call, 1, memory_order_relaxed);
+}
+
+unsigned feed_disk_call(const struct feed *f)
+{
+    unsigned call = atomic_load_explicit(&f->call, memory_order_relaxed);
+
+    return call % 2 ? call : 0;
+}
+
 /* One that stays is found again by the next start. */
-static void feed_remove(const struct feed *f, struct part p)
+static void feed_remove(struct feed *f, struct part p)
 {
     char path[PATH_BYTES];
 
     feed_path(f, path, p);
+    feed_count_call(f);
     (void)!f->o.io->ops->unlink(f->o.io, path, NULL);
+    feed_count_call(f);
 }
 
 /* --- opening ------------------------------------------------------------------------ */
@@ -152,7 +169,9 @@ enum err feed_open(struct feed **out, const struct feed_options *o, struct why *
 
 static void feed_close_file(struct feed *f)
 {
+    feed_count_call(f);
     f->o.io->ops->close(f->file);
+    feed_count_call(f);
     f->file = NULL;
 }
 
@@ -247,10 +266,12 @@ static enum err feed_write_once(struct feed *f, const void *data, size_t len,
     struct io *io = f->o.io;
     enum err e = ERR_OK;
 
+    feed_count_call(f);
     if (!f->file) e = io->ops->mkdir(io, f->dir, why);
     if (!f->file && !e) e = feed_open_part(f, &f->file, *feed_last(f), IO_CREATE, why);
-    return e ? e
-             : io->ops->write(f->file, f->flushed - feed_last(f)->base, data, len, why);
+    if (!e) e = io->ops->write(f->file, f->flushed - feed_last(f)->base, data, len, why);
+    feed_count_call(f);
+    return e;
 }
 
 /* At flushed, which is behind them then.  False: lost says why not. */
@@ -333,8 +354,10 @@ void feed_take_back(struct feed *f, uint64_t place)
     pthread_mutex_lock(&f->lock);
     f->flushed = place;
     pthread_mutex_unlock(&f->lock);
+    feed_count_call(f);
     (void)!f->o.io->ops->truncate(f->file, place - feed_last(f)->base,
                                   NULL); /* only for room */
+    feed_count_call(f);
 }
 
 /* The next file, if the last one is large enough, or damaged. */

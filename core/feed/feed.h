@@ -82,6 +82,9 @@ void feed_mark(struct feed *f, uint64_t hash);
 /* Before that snapshot is durable.  It waits for the disk; a failure is logged. */
 void feed_sync(struct feed *f);
 
+/* As db_disk_call(), for these files. */
+unsigned feed_disk_call(const struct feed *f);
+
 /* The entries up to there are owed to nobody any more. */
 void feed_delivered(struct feed *f, uint64_t index);
 

@@ -15,6 +15,7 @@
 #include "core/db/db.h"
 #include "core/apply/command.h"
 #include "core/apply/statements.h"
+#include "core/feed/feed.h"
 #include "core/member/member.h"
 #include "core/wal/wal.h"
 
@@ -74,6 +75,8 @@ void room_watch_database(struct room *r, uint64_t now_ms)
 {
     unsigned call = db_disk_call(r->o.db);
 
+    if (call == 0)
+        call = 2 * feed_disk_call(r->o.feed); /* the same thread's; even, unlike those */
     if (call == 0 || call != r->database_call.number) {
         r->database_call.number = call;
         r->database_call.since_ms = now_ms;

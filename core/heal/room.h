@@ -52,6 +52,7 @@ struct room_options { /* all borrowed */
     struct raft *raft;
     struct member *member;
     struct db *db;
+    struct feed *feed;
     struct wal *wal;
     const struct clock *clock;
     struct logger *logger;

@@ -316,6 +316,7 @@ static void node_begin_room(struct node *n)
                               .raft = n->raft,
                               .member = n->member,
                               .db = n->db,
+                              .feed = n->feed,
                               .wal = n->wal,
                               .clock = n->o.clock,
                               .logger = n->o.logger,

@@ -390,7 +390,7 @@ def test_no_disk_that_fails_for_a_while_costs_an_acknowledged_write(make_node, l
 # --- disks that do not answer ------------------------------------------------------------------------
 
 @pytest.mark.parametrize("who", ["leader", "follower"])
-@pytest.mark.parametrize("place,flags", [("/wal/", []), ("/db.sqlite", ["-on-disk"]), ("/snapshots/", SNAPSHOTS)])
+@pytest.mark.parametrize("place,flags", [("/wal/", []), ("/db.sqlite", ["-on-disk"]), ("/snapshots/", SNAPSHOTS), ("/changes/", [])])
 def test_a_disk_that_hangs_holds_up_nobody_else(make_node, library, directory, who, place, flags):
     disks, cluster = start_three(make_node, library, directory, *flags)
     victim = cluster.leader() if who == "leader" else cluster.follower()
@@ -400,7 +400,7 @@ def test_a_disk_that_hangs_holds_up_nobody_else(make_node, library, directory, w
     def write(node):
         nonlocal written
         try:  # the one that meets the fault may wait as long as that lasts
-            answer = node.post("/db/execute", [["INSERT OR IGNORE INTO t VALUES (?, 1)", written]], timeout=3)
+            answer = node.post("/db/execute", [["INSERT OR IGNORE INTO t VALUES (?, zeroblob(?))", written, 9000 * (place == "/changes/")]], timeout=3)
         except OSError:
             return False
         done = answer.status == 200 and "error" not in answer.json
