@@ -402,6 +402,11 @@ enum err datadir_open(struct datadir *d, const char *path, struct why *why)
     return e;
 }
 
+bool datadir_has_stray_peers(const struct datadir *d)
+{
+    return datadir_exists_in(d->path, "peers.json");
+}
+
 void datadir_close(struct datadir *d)
 {
     if (d->lock_fd >= 0) close(d->lock_fd);

@@ -56,4 +56,7 @@ MUST_USE enum err datadir_check_database(const struct datadir *d, const char *pa
 MUST_USE enum err datadir_take_database(struct datadir *d, const char *path,
                                         struct why *why);
 
+/* Is there a peers.json beside raft/, instead of in it? */
+bool datadir_has_stray_peers(const struct datadir *d);
+
 #endif

@@ -188,6 +188,10 @@ enum err server_take_data_dir(struct server *s, struct why *why)
         logger_info(s->logger, "rqlited",
                     "no preexisting node state detected in %s, node may be bootstrapping",
                     path);
+    if (datadir_has_stray_peers(&s->dir))
+        logger_warn(s->logger, "rqlited",
+                    "%s/peers.json is not read: for a recovery it belongs in %s/raft/",
+                    path, path);
     e = extensions_open(&s->extensions, path, s->opt->extensions_path, why);
     if (e) return err_wrap(why, e, "failed to create extensions store");
     return server_step_end(s, ERR_OK, why);

@@ -246,6 +246,13 @@ def test_ports_in_use(node):
     node.start()
 
 
+def test_a_peers_json_in_the_wrong_place_is_pointed_out(node):
+    node.start().stop()
+    with open(node.in_data("peers.json"), "w", encoding="ascii") as f:
+        f.write("[]")
+    assert "it belongs in %s/" % node.in_data("raft") in node.start().log()
+
+
 @pytest.mark.parametrize("reason", ["port", "peers.json", "extension"])
 def test_a_failed_start_decides_nothing(node, directory, reason):
     if reason == "port":
