@@ -100,8 +100,9 @@ void batch_close(struct batch *b)
 void batch_add_gap(struct batch *b, uint64_t from, uint64_t to, uint64_t time_ms)
 {
     batch_open(b, to, time_ms);
-    buf_printf(&b->text, "],\"gap\":{\"from\":%" PRIu64 ",\"to\":%" PRIu64 "}}", from,
-               to);
+    buf_printf(&b->text,
+               "],\"position\":%d,\"gap\":{\"from\":%" PRIu64 ",\"to\":%" PRIu64 "}}",
+               INT32_MAX, from, to);
     b->groups++;
 }
 

@@ -41,7 +41,8 @@ MUST_USE enum err batch_add(struct batch *b, const struct feed_record *r,
                             struct why *why);
 /* End the group, if one is open. */
 void batch_close(struct batch *b);
-/* With none open: a group that says which entries' changes may be missing. */
+/* With none open: a group that says which entries' changes may be missing.  Its position is behind all
+ * others, since a part of the last entry may have been taken. */
 void batch_add_gap(struct batch *b, uint64_t from, uint64_t to, uint64_t time_ms);
 
 bool batch_is_full(const struct batch *b);

@@ -279,6 +279,16 @@ def test_a_batch_that_waits_to_be_full_is_not_given_up_with_the_feed(node, direc
     assert endpoint.ids() == [1, 2, 3] and groups[-1]["gap"]["to"] == index
 
 
+def test_a_gap_within_an_entry_is_no_double(node, directory, endpoint):
+    endpoint.says(500)
+    node.start("-changes-max-size=0", *configured(directory, endpoint.url, max_queue_size=1 << 20)).execute("CREATE TABLE t(a)")
+    index = write(node, *["INSERT INTO t VALUES(zeroblob(4000))"] * 100)
+    wait_until(lambda: endpoint.asked, "an attempt")
+    last = [write(node, "INSERT INTO t VALUES(zeroblob(100000))") for _ in range(7)][-1]
+    endpoint.says(200)
+    assert [g["gap"]["to"] for g in endpoint.wait_index(last) if "gap" in g] == [index]
+
+
 def test_tls_is_as_the_file_says(node, directory):
     ca = Authority(directory, "ca")
     theirs, ours = ca.issue("theirs", sans="DNS:hook.example"), ca.issue("ours")
