@@ -667,6 +667,7 @@ static enum err feed_read_file(struct feed *f, const struct feed_cursor *c,
     uint64_t end;
     struct part p = feed_part_at(f, c->offset, &end);
 
+    if (c->hurries) return why_set(why, ERR_BUSY, "it is in a file");
     pthread_mutex_unlock(&f->lock);
     enum err e = feed_open_part(f, &file, p, IO_READ, why);
     if (!e)

@@ -116,6 +116,7 @@ struct feed_cursor { /* begins as {.since = INDEX} */
     uint64_t within; /* and a part of this one; 0: of none */
     bool at_end;     /* of what was published then; within is 0 */
     uint64_t news;   /* as it was then */
+    bool hurries;    /* the caller's: ERR_BUSY, instead of reading a file */
 
     uint64_t generation, offset; /* feed.c's */
 };

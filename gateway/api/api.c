@@ -404,7 +404,7 @@ bool api_read_statements(struct http_exchange *x, const struct params *p,
         r->params = p;
         r->plain = plain;
         if (r != &here) {
-            aside_submit(&r->aside);
+            aside_submit(x->thread->gateway->aside, &r->aside);
             return false;
         }
         api_parse(&r->aside);

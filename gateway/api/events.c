@@ -30,6 +30,7 @@ struct events_hub { /* of one thread, which it holds while its mail is on the wa
 };
 
 struct events_hubs {
+    struct asides *aside;                     /* owned; no request waits for it */
     atomic_size_t open;                       /* of all threads */
     atomic_size_t open_of[1 + GATEWAY_USERS]; /* see events_of_user() */
     struct events_hub of[];
@@ -261,6 +262,11 @@ void events_await(struct events *e, uint64_t news)
     gateway_hold(h->thread);
 }
 
+void events_aside(struct aside *a)
+{
+    aside_submit(a->x->thread->gateway->events->aside, a);
+}
+
 /* --- the beginning -------------------------------------------------------------------- */
 
 /* They count as requests, of which they leave half to those that end; and no user has all [T3]. */
@@ -360,7 +366,8 @@ enum err events_start(struct gateway *g, struct why *why)
         list_init(&h->waiting);
         e = gateway_timer_new(&h->timer, h->thread, events_on_time, h);
     }
-    return e ? why_set(why, e, "make the timers of streams") : ERR_OK;
+    return e ? why_set(why, e, "make the timers of streams")
+             : aside_start(&g->events->aside, "http-streams", why);
 }
 
 void events_stop(struct gateway *g)
@@ -373,6 +380,7 @@ void events_free(struct gateway *g)
 {
     for (unsigned i = 0; g->events && i < g->n_threads; i++)
         gateway_timer_free(g->events->of[i].timer);
+    if (g->events) aside_end(g->events->aside);
     free(g->events);
     g->events = NULL;
 }

@@ -14,7 +14,7 @@
 
 #include "core/base/list.h"
 #include "core/base/mailbox.h"
-#include "gateway/http/http.h"
+#include "gateway/http/aside.h"
 
 #define EVENTS_TYPE "text/event-stream"
 
@@ -57,6 +57,9 @@ void events_send(struct events *e, struct buf *text);
 /* Another turn: soon; or when the feed has more than that news. */
 void events_again(struct events *e);
 void events_await(struct events *e, uint64_t news);
+
+/* What may wait for the disk, or takes long, on a thread that all streams share. */
+void events_aside(struct aside *a);
 
 /* End it, with an event "error" that says why.  Within another event the connection is broken instead. */
 void events_fail(struct events *e, const char *why);

@@ -36,6 +36,11 @@ struct follower { /* in the exchange's arena */
     struct share memory;
     size_t whole;  /* of out, so much is whole events */
     uint64_t open; /* the entry whose event is not; 0: there is none */
+
+    struct aside aside;
+    struct why why; /* of what was taken last */
+    bool busy;      /* aside, which has all of this but events */
+    bool ended;     /* meanwhile */
 };
 
 /* A row is in both, and unpacked, and text may take six times its bytes. */
@@ -196,26 +201,67 @@ static enum err follow_take_changes(struct follower *f, struct why *why)
     return e;
 }
 
-static void follow_turn(struct events *events)
+static void follow_fini(struct follower *f)
 {
-    struct follower *f = LIST_ITEM(events, struct follower, events);
-    struct why why = {0};
-    enum err e =
-        f->rows.fd >= 0 ? follow_take_rows(f, &why) : follow_take_changes(f, &why);
+    follow_end_rows(f);
+    buf_fini(&f->in);
+    buf_fini(&f->out);
+    budget_share_end(&f->memory);
+}
 
+static void follow_go_on(struct follower *f)
+{
     if (buf_error(&f->in) || buf_error(&f->out)) {
         events_fail(
-            events,
+            &f->events,
             "there is no memory for the next change now (-http-max-memory); go on later");
-    } else if (e) {
-        events_fail(events, why.text);
+    } else if (f->why.code) {
+        events_fail(&f->events, f->why.text);
     } else {
         follow_send(f);
         if (f->cursor.at_end)
-            events_await(events, f->cursor.news);
+            events_await(&f->events, f->cursor.news);
         else
-            events_again(events);
+            events_again(&f->events);
     }
+}
+
+static void follow_take_aside(struct aside *a)
+{
+    struct follower *f = LIST_ITEM(a, struct follower, aside);
+
+    f->cursor.hurries = false;
+    f->why.code =
+        f->rows.fd >= 0 ? follow_take_rows(f, &f->why) : follow_take_changes(f, &f->why);
+}
+
+static void follow_on_taken(struct aside *a)
+{
+    struct follower *f = LIST_ITEM(a, struct follower, aside);
+
+    f->busy = false;
+    if (f->ended)
+        follow_fini(f);
+    else
+        follow_go_on(f);
+}
+
+/* Here only what the feed has in memory.  Files may hang, and have the large rows [A8]. */
+static void follow_turn(struct events *events)
+{
+    struct follower *f = LIST_ITEM(events, struct follower, events);
+
+    if (f->busy) return;
+    f->cursor.hurries = true;
+    f->why.code = f->rows.fd >= 0 ? ERR_BUSY : follow_take_changes(f, &f->why);
+    if (f->why.code != ERR_BUSY) {
+        follow_go_on(f);
+        return;
+    }
+    f->busy = true;
+    f->aside = (struct aside){
+        .x = events->x, .work = follow_take_aside, .then = follow_on_taken};
+    events_aside(&f->aside);
 }
 
 /* Who wants few tables would else come back with an index that is too old. */
@@ -223,7 +269,8 @@ static void follow_beat(struct events *events, struct buf *out)
 {
     struct follower *f = LIST_ITEM(events, struct follower, events);
 
-    if (f->rows.fd < 0 && !f->open && f->cursor.at_end && f->told != f->cursor.since)
+    if (!f->busy && f->rows.fd < 0 && !f->open && f->cursor.at_end &&
+        f->told != f->cursor.since)
         follow_put_id(f, out, f->cursor.since);
 }
 
@@ -231,10 +278,8 @@ static void follow_end(struct events *events)
 {
     struct follower *f = LIST_ITEM(events, struct follower, events);
 
-    follow_end_rows(f);
-    buf_fini(&f->in);
-    buf_fini(&f->out);
-    budget_share_end(&f->memory);
+    f->ended = true;
+    if (!f->busy) follow_fini(f);
 }
 
 static void follow_begin(struct follower *f, struct http_exchange *x, uint64_t since)

@@ -83,7 +83,7 @@ static void sql_answer(struct api_call *a)
                               .held = x->memory.held};
         buf_init(&body->buf, 0);
         if (x->bytes > HERE_BYTES) {
-            aside_submit(&body->aside);
+            aside_submit(x->thread->gateway->aside, &body->aside);
             return;
         }
         sql_write(&body->aside);

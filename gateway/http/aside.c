@@ -65,10 +65,10 @@ static int aside_turn(void *owner, struct mail *mail)
     return 0;
 }
 
-enum err aside_start(struct asides **out, struct why *why)
+enum err aside_start(struct asides **out, const char *name, struct why *why)
 {
     struct asides *s = *out = calloc(1, sizeof *s);
-    const struct lane_options o = {.name = "http-aside", .turn = aside_turn, .owner = s};
+    const struct lane_options o = {.name = name, .turn = aside_turn, .owner = s};
     enum err e;
 
     if (s == NULL) return why_set(why, ERR_NOMEM, "out of memory");
@@ -85,8 +85,8 @@ void aside_end(struct asides *s)
     free(s);
 }
 
-void aside_submit(struct aside *a)
+void aside_submit(struct asides *s, struct aside *a)
 {
     http_hold(a->x);
-    CHECK(lane_post(a->x->thread->gateway->aside->lane, &a->mail));
+    CHECK(lane_post(s->lane, &a->mail));
 }

@@ -22,10 +22,10 @@ struct aside { /* in the exchange's arena */
 };
 
 /* Its thread runs.  *out is to be ended, also after an error. */
-MUST_USE enum err aside_start(struct asides **out, struct why *why);
+MUST_USE enum err aside_start(struct asides **out, const char *name, struct why *why);
 /* When no exchange is left; NULL is allowed. */
 void aside_end(struct asides *s);
 /* On the thread of a->x. */
-void aside_submit(struct aside *a);
+void aside_submit(struct asides *s, struct aside *a);
 
 #endif

@@ -788,7 +788,7 @@ enum err gateway_start(struct gateway **out, const struct gateway_options *o,
         return e;
     }
     e = gateway_app_start(g, why);
-    if (!e) e = aside_start(&g->aside, why);
+    if (!e) e = aside_start(&g->aside, "http-aside", why);
     for (unsigned i = 0; !e && i < g->n_threads; i++)
         e = server_thread_run(&g->threads[i], why);
     if (e) {

@@ -535,6 +535,19 @@ def test_a_full_disk_fails_no_write(node, disk):  # noqa: F811
         node.kill().start()
 
 
+def test_a_file_that_hangs_holds_up_only_who_reads_files(node, disk):  # noqa: F811
+    ids = fill(node.start(env=disk.env()), 5)
+    disk.fail("read", "HANG", "/changes/")
+    try:
+        behind = [Stream(node, "since=0") for _ in range(8)]  # on each thread
+        for _ in range(8):
+            assert briefly(told(node, "INSERT INTO filled VALUES(1)")) == [("INSERT", "filled", 1)]
+        behind.pop().close()
+    finally:
+        disk.heal()
+    assert all([m.id for m in s.until(ids[-1])] == ids for s in behind)
+
+
 def test_a_recovery_gives_up_all(node):
     last = fill(node.start(), 2)[-1]
     node.stop()
