@@ -29,6 +29,7 @@ enum {
     PIECE_BYTES = 32 << 10,
     FILE_BYTES = 4 << 20,
     FILES_LEAST = 8,
+    READ_TRIES = 3,
     PATH_BYTES = 4200
 };
 #define NAME    "%020" PRIu64 "-%020" PRIu64 ".changes"
@@ -658,6 +659,19 @@ static enum err feed_find_damaged(struct feed *f, uint64_t offset, struct why *w
     return why->code = ERR_NOT_FOUND;
 }
 
+/* What the disk refuses again and again is damaged: another node may have it. */
+static enum err feed_read_piece(const struct feed *f, struct io_file *file,
+                                uint64_t offset, uint64_t end, struct buf *out,
+                                struct why *why)
+{
+    for (int i = 0; i < READ_TRIES; i++) {
+        enum err e = feed_record_read(file, f->o.io, offset, end, PIECE_BYTES, out, why);
+
+        if (e != ERR_IO) return e;
+    }
+    return ERR_CORRUPT;
+}
+
 /* It lets go of the lock meanwhile.  Nothing is read if the feed has changed under it. */
 static enum err feed_read_file(struct feed *f, const struct feed_cursor *c,
                                struct buf *out, struct why *why)
@@ -670,9 +684,7 @@ static enum err feed_read_file(struct feed *f, const struct feed_cursor *c,
     if (c->hurries) return why_set(why, ERR_BUSY, "it is in a file");
     pthread_mutex_unlock(&f->lock);
     enum err e = feed_open_part(f, &file, p, IO_READ, why);
-    if (!e)
-        e = feed_record_read(file, f->o.io, c->offset - p.base, end - p.base, PIECE_BYTES,
-                             out, why);
+    if (!e) e = feed_read_piece(f, file, c->offset - p.base, end - p.base, out, why);
     f->o.io->ops->close(file);
     pthread_mutex_lock(&f->lock);
     if (f->generation != c->generation || c->offset < feed_part(f, 0)->base ||

@@ -351,6 +351,18 @@ def test_a_leader_that_was_sent_a_snapshot_has_older_changes_from_others(cluster
     assert not any("gap" in g for g in endpoint.wait_index(index)) and endpoint.ids() == list(range(1, 203))
 
 
+def test_what_the_leader_cannot_read_it_has_from_another(cluster, directory, endpoint, disk):  # noqa: F811
+    endpoint.says(500)
+    flags = configured(directory, endpoint.url)
+    leader = cluster.make_node("1").start(*flags, env=disk.env())
+    cluster.make_node("2").start("-join", "127.0.0.1:%d" % leader.raft, *flags)
+    leader.execute("CREATE TABLE t(a)")
+    disk.fail("read", "EIO", "/changes/")
+    index = [write(leader, "INSERT INTO t VALUES(zeroblob(50000))") for _ in range(10)][-1]
+    endpoint.says(200)
+    assert not any("gap" in g for g in endpoint.wait_index(index)) and endpoint.ids() == list(range(1, 11))
+
+
 def test_entries_that_have_changed_nothing_are_no_gap_and_do_not_wait(cluster, directory, endpoint):
     flags = configured(directory, endpoint.url)
     old = cluster.start(1, *flags).leader()
