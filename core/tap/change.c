@@ -6,6 +6,7 @@
 #include "core/base/arena.h"
 #include "core/sql/packed.h"
 #include "core/sql/tapped.h"
+#include "core/sql/text.h"
 
 enum { OP = 1, TABLE, NEW_ID, OLD_ID, COLUMNS, BEFORE, AFTER, SQL }; /* fields */
 
@@ -149,8 +150,10 @@ int change_schema(struct db_conn *c, const char *condition, const char *name,
     while (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW) {
         struct change ddl = {.op = CHANGE_DDL,
                              .sql = (const char *)sqlite3_column_text(s, 0)};
+        const char *closing;
 
-        ddl.sql_len = ddl.sql ? strlen(ddl.sql) : 0;
+        /* SQLite takes the first statement only.  A copy would run the rest. */
+        ddl.sql_len = ddl.sql ? sql_statement(ddl.sql, strlen(ddl.sql), &closing) : 0;
         rc = !ddl.sql ? SQLITE_NOMEM : take(arg, &ddl) ? SQLITE_OK : SQLITE_ABORT;
     }
     sqlite3_finalize(s);

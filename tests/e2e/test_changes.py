@@ -262,6 +262,17 @@ def test_ddl_is_told_whatever_stands_before_it(node):
             "CREATE TABLE t(a)", "DROP TABLE t"], before
 
 
+def test_what_a_loaded_file_has_behind_a_statement_of_its_schema_is_not_told(node, directory):
+    made = ["CREATE TABLE t(a DEFAULT ';')", "CREATE INDEX i ON t(a)", "CREATE VIEW v AS SELECT 1", "CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END"]
+    db = sqlite3.connect(path := os.path.join(directory, "edited.db"))
+    db.executescript(";".join(made) + "; PRAGMA writable_schema = ON; UPDATE sqlite_master SET sql = sql || '; DROP TABLE victim'")
+    db.close()
+    with open(path, "rb") as f:
+        assert node.start().post("/db/load", f.read()).status == 200
+    with Stream(node, "snapshot=1&ddl") as s:
+        assert [e["sql"] for e in s.next().data["events"]] == made
+
+
 def test_it_needs_the_permission_query(node, directory):
     with open(os.path.join(directory, "users"), "w", encoding="ascii") as f:
         json.dump([{"username": p, "password": "x", "perms": [p]} for p in ("all", "query", "execute", "backup")], f)
