@@ -246,7 +246,6 @@ UNIT_OF_dbconn  := core/dbfile
 # Of gateway/http the handlers are a part (app.h).
 UNIT_OF_http    := gateway/api
 UNIT_OF_api     := gateway/api
-UNIT_OF_cdc     := gateway/cdc
 UNIT_OF_text    := cli/text
 UNIT_OF_terminal := cli/terminal
 UNIT_OF_shell   := cli/shell

@@ -107,7 +107,14 @@ static char *about_shown(const char *word)
     }
     for (;; word += n + 1) {
         n = strcspn(word, ",");
-        about_put_item(&out, word, n);
+        const char *host = memmem(word, n, "://", 3);
+        const char *query = host ? memchr(host, '?', n - (size_t)(host - word)) : NULL;
+
+        about_put_item(&out, word, query ? (size_t)(query - word) : n);
+        if (query) { /* it may have a token, and commas */
+            buf_append_str(&out, "?***");
+            break;
+        }
         if (word[n] == '\0') break;
         buf_append_u8(&out, ',');
     }

@@ -32,8 +32,16 @@ static enum err config_take_endpoint(struct cdc_config *c, const char *endpoint,
                *host = at ? at + 1 : login;
 
     if (host == end) return why_set(why, ERR_INVALID, "the endpoint names no host");
+    const char *port = host + (*host == '[' ? strcspn(host, "]/?#") : 0);
+    port += strcspn(port, ":/?#");
+    if (port < end && port + 1 + strspn(port + 1, "0123456789") != end)
+        return why_set(why, ERR_INVALID,
+                       "the endpoint's port is no number: in a password, write / ? # as "
+                       "%%2F %%3F %%23");
     c->url = endpoint;
-    c->shown = arena_printf(&c->texts, "%.*s%s", (int)(login - endpoint), endpoint, host);
+    c->shown =
+        arena_printf(&c->texts, "%.*s%.*s%s", (int)(login - endpoint), endpoint,
+                     (int)strcspn(host, "?"), host, strchr(host, '?') ? "?***" : "");
     return c->shown ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
 }
 

@@ -436,6 +436,7 @@ def test_a_copy_is_equal_through_kills_of_leaders_and_of_the_endpoint(cluster, d
 
 @pytest.mark.parametrize("keys, said", [
     ({"endpoint": "ftp://x"}, 'cdc: unsupported scheme "ftp"'), ({"endpoint": ""}, "endpoint must be"), ({"endpoint": "http://"}, "no host"),
+    ({"endpoint": "http://u:pass/word@host/"}, "port is no number"),
     ({"max_batch_size": "3"}, "max_batch_size"), ({"max_batch_delay": "soon"}, "max_batch_delay"), ({"transmit_retry_policy": 2}, "linear"),
     ({"tls": {"ca_cert_file": "/nowhere"}}, "/nowhere"), ({"tls": 1}, "tls"),
     *(({"table_filter": p}, 'invalid regexp "%s": ' % p) for p in ("(", r"a\v", r"(a)\1", "a(?=b)", "a++", r"[\b]", "a{,2}", "(*ANY)", r"\h", "(?x)a"))])
@@ -443,6 +444,12 @@ def test_a_wrong_configuration_ends_the_start(directory, keys, said):
     code, _, log = run(*configured(directory, "stdout", **keys), os.path.join(directory, "data"))
     assert code == 1 and "failed to create CDC Service: failed to create CDC config: " in log and said in log, log
     assert not os.path.exists(os.path.join(directory, "data"))
+
+
+def test_a_token_in_the_address_is_sent_and_not_shown(node, endpoint):
+    endpoint.answer = lambda path: 500 if len(endpoint.asked) == 0 else 200 if path == "/hook?token=se,cret" else 404
+    endpoint.wait_index(write(node.start("-cdc-config", endpoint.url + "?token=se,cret"), "CREATE TABLE t(a)", "INSERT INTO t VALUES(1)"))
+    assert "cret" not in node.log() + node.get("/status").text + node.get("/debug/vars").text
 
 
 def test_what_is_odd_but_right_is_taken(node, directory):
