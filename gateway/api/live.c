@@ -195,13 +195,17 @@ static bool live_confirm(struct live_query *q)
 
 /* --- an evaluation -------------------------------------------------------------------- */
 
+static size_t live_queue_of(const struct live_query *q)
+{
+    return (uintptr_t)live_payer(q) / sizeof(struct budget) % QUEUES;
+}
+
 static void live_make_due(struct live_query *q)
 {
     enum lane_kind kind = q->slow < SLOW_TIMES ? LANE_QUICK : LANE_SLOW;
-    size_t queue = (uintptr_t)live_payer(q) / sizeof(struct budget) % QUEUES;
 
     list_remove(&q->link);
-    list_push_back(&q->live->lanes[kind].due[queue], &q->link);
+    list_push_back(&q->live->lanes[kind].due[live_queue_of(q)], &q->link);
 }
 
 static void live_rest(struct live_query *q, uint64_t took_ns)
@@ -462,6 +466,29 @@ static void live_fill(struct live *l, enum lane_kind kind)
     }
 }
 
+/* Who has all slow places gives up the newer one, when another waits. */
+static void live_share_slow(struct live *l)
+{
+    struct live_lane *lane = &l->lanes[LANE_SLOW];
+    struct live_query *q = NULL;
+
+    if (lane->n_running < PLACES) return;
+    for (struct list *at = lane->running.next; at != &lane->running; at = at->next) {
+        struct live_query *next = LIST_ITEM(at, struct live_query, link);
+
+        if (atomic_load(&next->run->call.base.cancelled) ||
+            (q && live_queue_of(q) != live_queue_of(next)))
+            return;
+        q = next;
+    }
+    for (size_t i = 0; q && i < QUEUES; i++) {
+        if (i == live_queue_of(q) || list_empty(&lane->due[i])) continue;
+        atomic_store(&q->run->call.base.cancelled, true);
+        lane->turn = (unsigned)i;
+        return;
+    }
+}
+
 static uint64_t live_least(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
@@ -476,6 +503,7 @@ static void live_turn(void *live)
     (void)live_end_rests(l, now_ns);
     next_ns = live_look(l, now_ns);
     live_fill(l, LANE_SLOW);
+    live_share_slow(l);
     (void)live_sort_out_slow(l, now_ns);
     live_fill(l, LANE_QUICK);
     /* What has begun just now counts, too. */

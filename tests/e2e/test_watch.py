@@ -238,6 +238,8 @@ def test_users_take_turns(node, watch, directory):
     wait_until(lambda: figures(node)["queries"] == 100, "all of them")
     assert watch(node, "SELECT 1", login="b:x").next() == [[1]]
     assert figures(node)["evaluations"] < 100  # so many of the other's still wait for their first
+    assert "timeout" in watch(node, ENDLESS % 0, "&db_timeout=700ms", login="b:x").next()  # so it has had a slow place
+    assert figures(node)["evaluations"] < 200
 
 
 def test_a_node_without_a_leader_begins_no_watch(cluster):
