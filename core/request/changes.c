@@ -129,7 +129,8 @@ static enum err changes_too_old(struct follower *f, struct why *why)
     if (changes_keep(f, &m, why)) return ERR_NOMEM;
     return why_set(why, ERR_NOT_FOUND,
                    "too old: this node keeps the changes behind index %" PRIu64
-                   " (-changes-max-size). Start from a backup at that index or later, or "
+                   " (by -changes-max-size, or after a snapshot, a recovery or damage). "
+                   "Start from a backup at that index or later, or "
                    "from the rows there are",
                    now.floor);
 }

@@ -345,6 +345,8 @@ static enum err recover_take_last(struct apply_capture *c, struct db *d, struct 
     l->why = c->why;
     if (l->why.code) return ERR_OK;
     pages_describe(&l->meta, &c->state, c->time_ns);
+    /* Writes may be lost, which who follows the changes has got already. */
+    if (l->meta.changed_index > 0) l->meta.changed_index = l->meta.index;
     l->meta.extra = c->extra;
     l->why.code = recover_write_snapshot(l, d, &l->why);
     return ERR_OK;

@@ -70,7 +70,7 @@ static void follow_say_too_old(struct feed *feed, char *out, size_t size)
     feed_state(feed, &now);
     snprintf(out, size,
              "too old: this node keeps the changes behind index %" PRIu64
-             " (-changes-max-size). Start "
+             " (by -changes-max-size, or after a snapshot, a recovery or damage). Start "
              "from a backup at index %" PRIu64
              " or later: /db/backup?raft_index gives one, and its index in "
              "the header " API_INDEX

@@ -289,6 +289,14 @@ def test_a_gap_within_an_entry_is_no_double(node, directory, endpoint):
     assert [g["gap"]["to"] for g in endpoint.wait_index(last) if "gap" in g] == [index]
 
 
+def test_a_recovery_is_told_as_a_gap_since_writes_may_be_lost(node, directory, endpoint):
+    wait_marked(node, write(node.start(*configured(directory, endpoint.url)), "CREATE TABLE t(a)", "INSERT INTO t VALUES(1)"))
+    node.stop()
+    with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
+        json.dump([{"id": node.id, "address": "127.0.0.1:%d" % node.raft}], f)
+    assert ["gap" in g for g in endpoint.wait_index(write(node.start(), "INSERT INTO t VALUES(2)"))] == [False, True, False]
+
+
 def test_tls_is_as_the_file_says(node, directory):
     ca = Authority(directory, "ca")
     theirs, ours = ca.issue("theirs", sans="DNS:hook.example"), ca.issue("ours")

@@ -565,6 +565,7 @@ def test_a_recovery_gives_up_all(node):
     with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
         json.dump([{"id": node.id, "address": "127.0.0.1:%d" % node.raft}], f)
     first = floor(node.start())
+    assert [Stream(node, "since=%d" % i).status for i in (last, last + 5)] == [410, 410]  # others may have been further
     assert first >= last and len(history(node, first, mark(node))) == 1
 
 
