@@ -75,21 +75,28 @@ const char *about_line(void)
     return line;
 }
 
-/* One of the comma-separated items of a word. */
-static void about_put_item(struct buf *out, const char *item, size_t len)
+/* Without the logins and queries of the addresses in it.  A login may have any sign. */
+static void about_put_addresses(struct buf *out, const char *word)
 {
-    const char *host = memmem(item, len, "://", 3);
-    const char *at = host ? memrchr(item, '@', len) : NULL;
-    const char *colon =
-        at ? memchr(host + 3, ':', len - (size_t)(host + 3 - item)) : NULL;
+    for (const char *host; (host = strstr(word, "://"));) {
+        host += 3;
+        const char *next = strstr(host, "://");
+        const size_t len = next ? (size_t)(next - host) : strlen(host);
+        const char *at = memrchr(host, '@', len), *query = memchr(host, '?', len);
+        const char *colon = at ? memchr(host, ':', (size_t)(at - host)) : NULL;
 
-    if (colon && colon < at) {
-        buf_append(out, item, (size_t)(colon + 1 - item));
-        buf_append_str(out, "***");
-        len -= (size_t)(at - item);
-        item = at;
+        buf_append(out, word, (size_t)(host - word));
+        word = host;
+        if (at && (!query || at < query)) {
+            buf_append(out, host, colon ? (size_t)(colon + 1 - host) : 0);
+            buf_append_str(out, "***");
+            word = at;
+        }
+        if (!query) continue;
+        buf_append(out, word, at && at > query ? 0 : (size_t)(query + 1 - word));
+        word = "***";
     }
-    buf_append(out, item, len);
+    buf_append_str(out, word);
 }
 
 /* JSON, as -disco-config takes it, that may hold a secret is not shown at all. */
@@ -105,19 +112,7 @@ static char *about_shown(const char *word)
         buf_append(&out, word, (size_t)(json - word));
         word = "***";
     }
-    for (;; word += n + 1) {
-        n = strcspn(word, ",");
-        const char *host = memmem(word, n, "://", 3);
-        const char *query = host ? memchr(host, '?', n - (size_t)(host - word)) : NULL;
-
-        about_put_item(&out, word, query ? (size_t)(query - word) : n);
-        if (query) { /* it may have a token, and commas */
-            buf_append_str(&out, "?***");
-            break;
-        }
-        if (word[n] == '\0') break;
-        buf_append_u8(&out, ',');
-    }
+    about_put_addresses(&out, word);
     buf_append_u8(&out, '\0');
     if (buf_error(&out)) buf_fini(&out);
     return (char *)buf_take(&out, &n);

@@ -34,10 +34,12 @@ static enum err config_take_endpoint(struct cdc_config *c, const char *endpoint,
     if (host == end) return why_set(why, ERR_INVALID, "the endpoint names no host");
     const char *port = host + (*host == '[' ? strcspn(host, "]/?#") : 0);
     port += strcspn(port, ":/?#");
-    if (port < end && port + 1 + strspn(port + 1, "0123456789") != end)
+    /* It may be a user and half of his password, then. */
+    if (port < end &&
+        (port + 1 + strspn(port + 1, "0123456789") != end || (!at && strchr(end, '@'))))
         return why_set(why, ERR_INVALID,
-                       "the endpoint's port is no number: in a password, write / ? # as "
-                       "%%2F %%3F %%23");
+                       "the endpoint's port is no number, or an @ follows it: in a "
+                       "password, write / ? # as %%2F %%3F %%23; elsewhere @ as %%40");
     c->url = endpoint;
     c->shown =
         arena_printf(&c->texts, "%.*s%.*s%s", (int)(login - endpoint), endpoint,

@@ -4,6 +4,7 @@ import http.server
 import json
 import os
 import random
+import re
 import ssl
 import subprocess
 import threading
@@ -444,7 +445,6 @@ def test_a_copy_is_equal_through_kills_of_leaders_and_of_the_endpoint(cluster, d
 
 @pytest.mark.parametrize("keys, said", [
     ({"endpoint": "ftp://x"}, 'cdc: unsupported scheme "ftp"'), ({"endpoint": ""}, "endpoint must be"), ({"endpoint": "http://"}, "no host"),
-    ({"endpoint": "http://u:pass/word@host/"}, "port is no number"),
     ({"max_batch_size": "3"}, "max_batch_size"), ({"max_batch_delay": "soon"}, "max_batch_delay"), ({"transmit_retry_policy": 2}, "linear"),
     ({"tls": {"ca_cert_file": "/nowhere"}}, "/nowhere"), ({"tls": 1}, "tls"),
     *(({"table_filter": p}, 'invalid regexp "%s": ' % p) for p in ("(", r"a\v", r"(a)\1", "a(?=b)", "a++", r"[\b]", "a{,2}", "(*ANY)", r"\h", "(?x)a"))])
@@ -458,6 +458,18 @@ def test_a_token_in_the_address_is_sent_and_not_shown(node, endpoint):
     endpoint.answer = lambda path: 500 if len(endpoint.asked) == 0 else 200 if path == "/hook?token=se,cret" else 404
     endpoint.wait_index(write(node.start("-cdc-config", endpoint.url + "?token=se,cret"), "CREATE TABLE t(a)", "INSERT INTO t VALUES(1)"))
     assert "cret" not in node.log() + node.get("/status").text + node.get("/debug/vars").text
+
+
+@pytest.mark.parametrize("address, taken", [
+    ("u:SEC,RET@127.0.0.1:1/h", True), ("SECRET@127.0.0.1:1", True), ("u:SEC@RET@[::1]:1/@h?SECRET", True), ("localhost/h?to=a@b&key=SECRET", True),
+    ("u:SECRET?x@127.0.0.1:1", False), ("u:123/SECRET@127.0.0.1:1", False), ("u:SEC#RET@127.0.0.1:1", False)])
+def test_no_secret_of_the_address_is_shown(node, directory, address, taken):
+    if taken:
+        shown = node.start("-cdc-config", "http://" + address).get("/status").text + node.get("/debug/vars").text + node.log()
+    else:
+        code, _, shown = run("-cdc-config", "http://" + address, os.path.join(directory, "data"))
+        assert code == 1 and "in a password, write" in shown
+    assert not re.search(r"\bSEC(RET)?\b|\bRET\b", shown)
 
 
 def test_what_is_odd_but_right_is_taken(node, directory):
