@@ -302,6 +302,13 @@ static void follow_begin(struct follower *f, struct http_exchange *x, uint64_t s
 
 /* --- the request ---------------------------------------------------------------------- */
 
+static bool follow_is_on(const struct params *p, enum param which)
+{
+    const char *value = params_text(p, which).s;
+
+    return params_has(p, which) && strcmp(value, "0") != 0 && strcmp(value, "false") != 0;
+}
+
 /* NULL: x is answered. */
 static struct follower *follow_new(struct http_exchange *x, const struct params *p)
 {
@@ -314,7 +321,7 @@ static struct follower *follow_new(struct http_exchange *x, const struct params 
     f->feed = router_feed(x->thread->gateway->router);
     f->form.exact = params_has(p, PARAM_exact);
     f->form.blob_array = params_has(p, PARAM_blob_array);
-    f->ddl = params_has(p, PARAM_ddl);
+    f->ddl = follow_is_on(p, PARAM_ddl);
     f->told = UINT64_MAX;
     f->rows.fd = -1;
     return f;
@@ -324,11 +331,16 @@ static void follow_on_rows(struct api_call *a)
 {
     struct request_backup *c = &a->c.backup;
     struct follower *f = NULL;
+    struct why why;
 
     if (c->base.why.code)
         errors_respond_failed(a->x, a->params, a->endpoint, &c->base);
-    else if (!(f = follow_new(a->x, a->params)))
-        close(c->fd);
+    else if (holds_leave_room(&a->x->file, a->x->thread->gateway->options.scratch_dir,
+                              c->size, &why))
+        http_respond_busy(a->x, why.text);
+    else
+        f = follow_new(a->x, a->params);
+    if (!f && !c->base.why.code) close(c->fd);
     if (!f) return;
     f->rows.fd = c->fd;
     f->rows.size = c->size;
@@ -352,14 +364,6 @@ static void follow_ask_rows(struct http_exchange *x, const struct params *p,
     a->c.backup.tables = tables;
     a->c.backup.fd = -1;
     api_submit(a, REQUEST_BACKUP);
-}
-
-static bool follow_wants_rows(const struct params *p)
-{
-    const char *value = params_text(p, PARAM_snapshot).s;
-
-    return params_has(p, PARAM_snapshot) && strcmp(value, "0") != 0 &&
-           strcmp(value, "false") != 0;
 }
 
 static void follow_on_index(struct api_call *a)
@@ -448,10 +452,10 @@ void api_changes(struct http_exchange *x, const struct params *p)
         http_respond_busy(x, "the database is being made anew");
     else if (last && *last) /* a browser comes back to the address that it began with */
         follow_from(f, x, p, last, &now);
-    else if (follow_wants_rows(p) && params_has(p, PARAM_since))
+    else if (follow_is_on(p, PARAM_snapshot) && params_has(p, PARAM_since))
         http_respond_text(x, 400,
                           "give since or snapshot, not both: the rows are those of now");
-    else if (follow_wants_rows(p))
+    else if (follow_is_on(p, PARAM_snapshot))
         follow_ask_rows(x, p, f->tables);
     else if (params_has(p, PARAM_since))
         follow_from(f, x, p, params_text(p, PARAM_since).s, &now);

@@ -256,7 +256,7 @@ def test_a_batch_of_queued_writes_is_one_message(node):
 
 
 def test_ddl_is_told_whatever_stands_before_it(node):
-    node.start()
+    assert told(node.start(), "CREATE TABLE u(a)", query="ddl=false") == []
     for before in ";", "SELECT 1;; ;", "/* ; */ ; -- ;\n", "\ufeff", "\f;\ufeff":
         assert [e["sql"].rstrip(";") for e in told(node, before + "CREATE TABLE t(a);" + before + "DROP TABLE t", query="ddl")] == [
             "CREATE TABLE t(a)", "DROP TABLE t"], before

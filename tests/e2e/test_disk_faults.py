@@ -14,6 +14,8 @@ SNAPSHOTS = ["-raft-snap", "100", "-raft-snap-int", "100ms"]
 
 @pytest.fixture(scope="session")
 def library(tmp_path_factory):
+    if SANITIZED:  # also for other files' tests
+        pytest.skip("a sanitizer wants to be the first library that is loaded")
     path = str(tmp_path_factory.mktemp("faulty") / "faulty_disk.so")
     source = os.path.join(os.path.dirname(__file__), "faulty_disk.c")
     subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-D_GNU_SOURCE", "-o", path, source, "-ldl"], check=True)
