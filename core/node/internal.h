@@ -143,7 +143,8 @@ struct node {
         struct transactions *all; /* owned; any thread */
         uint64_t look_ms; /* when the node thread publishes the next three again */
         atomic_bool known, tells_ids; /* to all members; as in transactions_now */
-        _Atomic int64_t clock_ns;     /* member_clock_error_ns() */
+        _Atomic uint64_t
+            clock_ns; /* the cluster's time less the clock that never jumps */
         struct reader_job sweep;
         atomic_bool sweeps; /* that job is under way */
     } tx;

@@ -16,7 +16,7 @@ enum { LOOK_MS = 1000 };
 
 static struct transactions_now transact_now(struct node *n)
 {
-    uint64_t time_ns = clock_wall_ns(n->o.clock) + (uint64_t)atomic_load(&n->tx.clock_ns);
+    uint64_t time_ns = clock_mono_ns(n->o.clock) + atomic_load(&n->tx.clock_ns);
     uint64_t term = atomic_load(&n->term);
 
     return (struct transactions_now){.term = atomic_load(&n->is_leader) ? term : 0,
@@ -82,9 +82,12 @@ void transact_tick(struct node *n, uint64_t now_ms)
     bool leads = raft_role(n->raft) == RAFT_LEADER, due = now_ms >= n->tx.look_ms;
 
     if (leads && (due || !atomic_load(&n->tx.known) || !atomic_load(&n->caught_up))) {
+        atomic_store(&n->tx.clock_ns,
+                     clock_wall_ns(n->o.clock) +
+                         (uint64_t)member_clock_error_ns(n->member, now_ms) -
+                         clock_mono_ns(n->o.clock));
         atomic_store(&n->tx.known, elder_rules(n) >= DB_RULES_TRANSACTIONS);
         atomic_store(&n->tx.tells_ids, !elder_has_plain_sqlite(n));
-        atomic_store(&n->tx.clock_ns, member_clock_error_ns(n->member, now_ms));
     }
     if (!due) return;
     n->tx.look_ms = now_ms + LOOK_MS;

@@ -78,6 +78,13 @@ def test_a6_a_leader_with_a_wrong_clock_writes_the_time_of_the_others(cluster, c
     cluster.wait_same("SELECT * FROM t")
 
 
+def test_a6_a_transaction_has_the_time_of_the_others_just_after_a_jump(cluster, clocks):
+    leader = cluster.leader()
+    for ahead in (10 * YEAR, 0, -7200, 0):
+        clocks[cluster.nodes.index(leader)].ahead(ahead)
+        assert abs(leader.post("/db/request?tx", ["SELECT unixepoch()"]).results[0]["values"][0][0] - time.time()) < 30
+
+
 def test_a6_two_clocks_that_disagree_are_both_told_of(cluster, clocks, brisk):
     """The third voter is down, and has not been heard since the start."""
     for node in cluster.nodes:
