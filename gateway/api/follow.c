@@ -168,7 +168,6 @@ static void follow_end_rows(struct follower *f)
     if (f->rows.fd < 0) return;
     close(f->rows.fd);
     f->rows.fd = -1;
-    holds_give(&f->events.x->file);
 }
 
 static enum err follow_take_rows(struct follower *f, struct why *why)
@@ -204,6 +203,7 @@ static enum err follow_take_changes(struct follower *f, struct why *why)
 static void follow_fini(struct follower *f)
 {
     follow_end_rows(f);
+    holds_give(&f->events.x->file);
     buf_fini(&f->in);
     buf_fini(&f->out);
     budget_share_end(&f->memory);
@@ -240,6 +240,7 @@ static void follow_on_taken(struct aside *a)
     struct follower *f = LIST_ITEM(a, struct follower, aside);
 
     f->busy = false;
+    if (f->rows.fd < 0) holds_give(&a->x->file);
     if (f->ended)
         follow_fini(f);
     else
