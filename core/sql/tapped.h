@@ -41,6 +41,8 @@ struct
     size_t n;
     const char *names[TAPPED_COLUMNS];
     struct db_value before[TAPPED_COLUMNS], after[TAPPED_COLUMNS];
+    uint64_t
+        read; /* bytes that were gone through for it, which may be many more than it has */
     void **owned; /* tapped.c's */
 };
 

@@ -173,7 +173,9 @@ void tap_row(struct tap *t, int op, const char *schema, const char *table, int64
         return;
     }
     struct db_weight *weight = weight_swap(NULL);
+    const uint64_t spent = t->spent;
 
+    t->row.read = 0;
     if (tap_goes_on(t) && tapped_row(t->c->sqlite, &t->row))
         (void)tap_add(
             t, &(struct change){.op = op == SQLITE_INSERT   ? CHANGE_INSERT
@@ -188,6 +190,7 @@ void tap_row(struct tap *t, int op, const char *schema, const char *table, int64
                                 .after = op == SQLITE_DELETE ? NULL : t->row.after});
     else
         feed_lack(t->feed);
+    if (t->spent < spent + t->row.read) t->spent = spent + t->row.read;
     tapped_row_end(&t->row);
     (void)weight_swap(weight);
 }

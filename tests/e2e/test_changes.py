@@ -354,6 +354,12 @@ def test_a_snapshot_does_not_make_gigabytes_of_a_small_database(node):
         assert s.status != 200 and "begin with /db/backup" in s.text
 
 
+def test_a_long_default_is_not_read_for_each_row_without_an_end(node):
+    node.start(*SMALL).execute("CREATE TABLE t(a)", SERIES % 2000 + "INSERT INTO t SELECT i FROM n", "ALTER TABLE t ADD c INTEGER DEFAULT '%s1'" % ("0" * 500000))
+    assert briefly(told(node, "DELETE FROM t WHERE a = 1")) == [("DELETE", "t", 1, 1)]
+    assert write(node, "DELETE FROM t") == floor(node)
+
+
 def test_a_node_may_keep_nothing(node):
     fill(node.start(), 3)
     snapshot(node)

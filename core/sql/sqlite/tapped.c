@@ -142,6 +142,7 @@ static bool tapped_default(struct tapped_row *row, struct db_value *v, const Pre
     bool ok =
         !e || sqlite3ValueFromExpr(db, e, ENC(db), c->affinity, &value) == SQLITE_OK;
 
+    if (e && e->op == TK_SPAN) row->read += strlen(e->u.zToken);
     v->type = DB_NULL;
     ok = ok && (!value || tapped_memory(row, v, value, false));
     sqlite3ValueFree(value);
@@ -188,6 +189,7 @@ static const u8 *tapped_stored(struct tapped_row *row, BtCursor *cursor, u32 *le
     u8 *all;
 
     *len = sqlite3BtreePayloadSize(cursor);
+    row->read += *len;
     local = sqlite3BtreePayloadFetch(cursor, &have);
     if (have >= *len) return local;
     if (local + have + 4 > cursor->pPage->aDataEnd) return NULL;
@@ -243,6 +245,7 @@ bool tapped_row(sqlite3 *sqlite, struct tapped_row *row)
     const u8 *record;
     u32 len;
 
+    row->read = (uint64_t)t->nCol;
     if (t->nCol > TAPPED_COLUMNS || (after && !tapped_after(row, p))) return false;
     if (before && !((record = tapped_stored(row, p->pCsr->uc.pCursor, &len)) &&
                     tapped_record(row, row->before, p, record, len)))
