@@ -15,11 +15,6 @@ enum { WRITE_BYTES = 256 << 10 };
 /* Each row has the names of its columns, and their defaults, which the database has once [T3]. */
 enum { MOST_TIMES = 100, MOST_BESIDES = 64 << 20 };
 
-/* Those behind a virtual table come with it.  In main a table may have the name of that function. */
-#define OWN_TABLES                                                                       \
-    "type = 'table' AND name NOT IN (SELECT name FROM temp.pragma_table_list "           \
-    "WHERE type = 'shadow')"
-
 struct rows {
     const struct db *db;
     uint64_t index, size, most;
@@ -104,7 +99,7 @@ enum err dbfile_rows(struct db_conn *c, const char *const *tables, uint64_t inde
     buf_init(&r.out, 0);
     sqlite3_collation_needed(c->sqlite, &stand_ins,
                              load_stand_in_collation); /* as in a dump */
-    int rc = change_schema(c, OWN_TABLES, NULL, rows_take, &r);
+    int rc = change_schema(c, "type = 'table'", NULL, rows_take, &r);
     if (rc == SQLITE_OK) rc = rows_of_tables(&r, c, tables);
     if (rc == SQLITE_OK) rc = change_schema(c, "type <> 'table'", NULL, rows_take, &r);
     if (rc == SQLITE_OK) (void)rows_flush(&r);

@@ -34,6 +34,9 @@ void tapped_listen(struct sqlite3 *sqlite, struct tapped_listener *l)
 /* The level at which a change is made now. */
 int tapped_level(struct sqlite3 *sqlite) __attribute__((weak));
 
+/* Is that table of main behind a virtual one?  PRAGMA table_list would compile all views to tell. */
+bool tapped_is_shadow(struct sqlite3 *sqlite, const char *table) __attribute__((weak));
+
 enum { TAPPED_COLUMNS = 2000 }; /* SQLite's limit */
 
 struct

@@ -142,7 +142,7 @@ int change_schema(struct db_conn *c, const char *condition, const char *name,
     sqlite3_stmt *s = NULL;
     int rc = change_prepare(
         c, &s,
-        sqlite3_mprintf("SELECT sql FROM main.sqlite_schema WHERE sql NOT NULL "
+        sqlite3_mprintf("SELECT sql, name FROM main.sqlite_schema WHERE sql NOT NULL "
                         "AND name NOT GLOB 'sqlite_*' AND (%s) ORDER BY rowid",
                         condition));
 
@@ -150,8 +150,10 @@ int change_schema(struct db_conn *c, const char *condition, const char *name,
     while (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW) {
         struct change ddl = {.op = CHANGE_DDL,
                              .sql = (const char *)sqlite3_column_text(s, 0)};
-        const char *closing;
+        const char *closing, *of = (const char *)sqlite3_column_text(s, 1);
 
+        rc = SQLITE_OK;
+        if (!name && of && tapped_is_shadow(c->sqlite, of)) continue;
         /* SQLite takes the first statement only.  A copy would run the rest. */
         ddl.sql_len = ddl.sql ? sql_statement(ddl.sql, strlen(ddl.sql), &closing) : 0;
         rc = !ddl.sql ? SQLITE_NOMEM : take(arg, &ddl) ? SQLITE_OK : SQLITE_ABORT;

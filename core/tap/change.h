@@ -39,7 +39,8 @@ typedef bool change_taker(void *arg, const struct change *c);
 int change_rows(struct db_conn *c, const char *table, change_taker *take, void *arg);
 
 /* What makes the objects in main for which the condition holds, as DDL in the order in which they
- * were made.  It is about sqlite_schema, with name as ?1.  Codes as above. */
+ * were made.  It is about sqlite_schema, with name as ?1.  Without one, tables behind virtual ones are
+ * left out: they come with those.  Codes as above. */
 int change_schema(struct db_conn *c, const char *condition, const char *name,
                   change_taker *take, void *arg);
 

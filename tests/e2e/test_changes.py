@@ -360,6 +360,13 @@ def test_a_long_default_is_not_read_for_each_row_without_an_end(node):
     assert write(node, "DELETE FROM t") == floor(node)
 
 
+def test_a_snapshot_compiles_no_view(node):
+    views = ["CREATE VIEW v%d AS SELECT x.a FROM v%d x, v%d y" % (i + 1, i, i) for i in range(14)]
+    node.start().execute("CREATE VIEW v0 AS SELECT 1 a", *views, *("CREATE VIEW w%d AS SELECT * FROM v14" % i for i in range(500)))  # seconds each
+    with Stream(node, "snapshot=1") as s:
+        assert s.next().event == "ready"
+
+
 def test_a_node_may_keep_nothing(node):
     fill(node.start(), 3)
     snapshot(node)

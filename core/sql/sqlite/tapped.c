@@ -60,6 +60,13 @@ SQLITE_PRIVATE int sqlite3BtreeUpdateMeta(Btree *p, int which, u32 value)
     return plain_sqlite3BtreeUpdateMeta(p, which, value);
 }
 
+bool tapped_is_shadow(sqlite3 *sqlite, const char *table)
+{
+    const Table *t = sqlite3FindTable(sqlite, table, "main");
+
+    return t && (t->tabFlags & TF_Shadow);
+}
+
 /* --- values ------------------------------------------------------------------------- */
 
 /* Memory until the row's end. */
