@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * rows: a database as the changes that would make it, in records as the feed has them
- * [changes#beginning-with-the-rows-there-are].  Tables come first, then their rows, then what
- * would be in the way of those: indexes, triggers, views.
+ * [changes#beginning-with-the-rows-there-are].  Tables come first, then views, then virtual tables,
+ * which may read either; then the rows; then what would be in their way: indexes and triggers.
  */
 #include <stdlib.h>
 
@@ -99,9 +99,14 @@ enum err dbfile_rows(struct db_conn *c, const char *const *tables, uint64_t inde
     buf_init(&r.out, 0);
     sqlite3_collation_needed(c->sqlite, &stand_ins,
                              load_stand_in_collation); /* as in a dump */
-    int rc = change_schema(c, "type = 'table'", NULL, rows_take, &r);
+    int rc = change_schema(c, "type = 'table' AND rootpage > 0", NULL, rows_take, &r);
+    if (rc == SQLITE_OK) rc = change_schema(c, "type = 'view'", NULL, rows_take, &r);
+    if (rc == SQLITE_OK)
+        rc = change_schema(c, "type = 'table' AND ifnull(rootpage, 0) = 0", NULL,
+                           rows_take, &r);
     if (rc == SQLITE_OK) rc = rows_of_tables(&r, c, tables);
-    if (rc == SQLITE_OK) rc = change_schema(c, "type <> 'table'", NULL, rows_take, &r);
+    if (rc == SQLITE_OK)
+        rc = change_schema(c, "type NOT IN ('table', 'view')", NULL, rows_take, &r);
     if (rc == SQLITE_OK) (void)rows_flush(&r);
     if (rc != SQLITE_OK && !r.why.code)
         r.why.code = dbconn_why(c, rc, &r.why, "read the rows");

@@ -263,7 +263,7 @@ def test_ddl_is_told_whatever_stands_before_it(node):
 
 
 def test_what_a_loaded_file_has_behind_a_statement_of_its_schema_is_not_told(node, directory):
-    made = ["CREATE TABLE t(a DEFAULT ';')", "CREATE INDEX i ON t(a)", "CREATE VIEW v AS SELECT 1", "CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END"]
+    made = ["CREATE TABLE t(a DEFAULT ';')", "CREATE VIEW v AS SELECT 1", "CREATE INDEX i ON t(a)", "CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END"]
     db = sqlite3.connect(path := os.path.join(directory, "edited.db"))
     db.executescript(";".join(made) + "; PRAGMA writable_schema = ON; UPDATE sqlite_master SET sql = sql || '; DROP TABLE victim'")
     db.close()
@@ -360,6 +360,13 @@ def test_a_long_default_is_not_read_for_each_row_without_an_end(node):
     assert write(node, "DELETE FROM t") == floor(node)
 
 
+def test_a_virtual_table_comes_behind_what_it_reads(node):
+    node.start().execute("CREATE TABLE t(body)", "CREATE VIEW v AS SELECT * FROM t", "CREATE VIRTUAL TABLE f USING fts4(content='v')",
+                         "CREATE VIRTUAL TABLE g USING fts4(content='t')", "CREATE TABLE u(body)", "DROP TABLE t", "CREATE TABLE t(body)")
+    with Stream(node, "snapshot=1&ddl") as s:
+        sqlite3.connect(":memory:").executescript(";".join(e["sql"] for e in s.next().data["events"]))
+
+
 def test_a_snapshot_compiles_no_view(node):
     views = ["CREATE VIEW v%d AS SELECT x.a FROM v%d x, v%d y" % (i + 1, i, i) for i in range(14)]
     node.start().execute("CREATE VIEW v0 AS SELECT 1 a", *views, *("CREATE VIEW w%d AS SELECT * FROM v14" % i for i in range(500)))  # seconds each
@@ -452,7 +459,7 @@ def test_a_snapshot_is_followed_by_what_came_after_it(running, http2):
     assert len(rows) > 1 and [(m.event, m.id, m.data["snapshot"]) for m in rows] == [(None, None, n + 1) for n in range(len(rows))]
     assert not any(m.data.get("commit_timestamp") for m in rows)
     assert briefly(e for m in rows for e in m.data["events"]) == [
-        ("DDL", schema[0]), ("DDL", schema[3]), *(("INSERT", "t", i + 1) for i in range(5000)), ("DDL", schema[1]), ("DDL", schema[2])]
+        ("DDL", schema[0]), ("DDL", schema[3]), ("DDL", schema[2]), *(("INSERT", "t", i + 1) for i in range(5000)), ("DDL", schema[1])]
     assert (ready.event, ready.id, s.headers["X-Rqlite-Index"]) == ("ready", index, str(index))
     assert briefly(change.data["events"]) == [("DELETE", "t", 5000)]
 
