@@ -307,7 +307,8 @@ static bool follow_is_on(const struct params *p, enum param which)
 {
     const char *value = params_text(p, which).s;
 
-    return params_has(p, which) && strcmp(value, "0") != 0 && strcmp(value, "false") != 0;
+    return params_has(p, which) && strcmp(value, "0") != 0 &&
+           strcasecmp(value, "false") != 0;
 }
 
 /* NULL: x is answered. */

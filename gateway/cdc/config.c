@@ -41,6 +41,8 @@ static enum err config_take_endpoint(struct cdc_config *c, const char *endpoint,
                        "the endpoint's port is no number, or an @ follows it: in a "
                        "password, write / ? # as %%2F %%3F %%23; elsewhere @ as %%40");
     c->url = endpoint;
+    if (memchr(end, '@', strcspn(end, "?")))
+        host = "***"; /* all before it may be a login */
     c->shown =
         arena_printf(&c->texts, "%.*s%.*s%s", (int)(login - endpoint), endpoint,
                      (int)strcspn(host, "?"), host, strchr(host, '?') ? "?***" : "");

@@ -462,6 +462,7 @@ def test_a_token_in_the_address_is_sent_and_not_shown(node, endpoint):
 
 @pytest.mark.parametrize("address, taken", [
     ("u:SEC,RET@127.0.0.1:1/h", True), ("SECRET@127.0.0.1:1", True), ("u:SEC@RET@[::1]:1/@h?SECRET", True), ("localhost/h?to=a@b&key=SECRET", True),
+    ("me@127.0.0.1:1/SECRET@127.0.0.1:2/x", True),
     ("u:SECRET?x@127.0.0.1:1", False), ("u:123/SECRET@127.0.0.1:1", False), ("u:SEC#RET@127.0.0.1:1", False)])
 def test_no_secret_of_the_address_is_shown(node, directory, address, taken):
     if taken:
