@@ -45,7 +45,7 @@ BRISK_FILES = ("test_backups", "test_cluster", "test_coming_back", "test_damage_
 NAMES_A_TIMEOUT = re.compile(r"--?raft-(heartbeat-|election-|leader-lease-)?timeout")
 
 LIBC = ctypes.CDLL(None)
-SANITIZER_SPOKE = re.compile(r"(ERROR: (Address|Leak)Sanitizer|WARNING: ThreadSanitizer|runtime error: )")
+SANITIZER_SPOKE = re.compile(r"(ERROR: (Address|Leak|Thread)Sanitizer|WARNING: ThreadSanitizer|runtime error: )")
 
 
 def wait_until(test, what, timeout=PATIENCE, pause=None):

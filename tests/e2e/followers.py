@@ -413,7 +413,8 @@ class Writer:
     def set_up(self):
         """Chinook, and tables for all that it does not have."""
         with open(shared_data("chinook.sqlite"), "rb") as f:
-            assert self.nodes[0].post("/db/load", f.read(), headers={"Content-Type": "application/octet-stream"}).results == []
+            chinook = f.read()
+        wait_until(lambda: self.nodes[0].post("/db/load", chinook, headers={"Content-Type": "application/octet-stream"}).outcome == [], "a load")
         self.nodes[0].write(*SCHEMA)
         return self
 
