@@ -222,8 +222,10 @@ static void calls_read_now(struct reader_job *j, struct db_reader *r)
     /* What it has waited for may be gone by now: the node heals from an older snapshot. */
     if (calls_refuse_unsound(c->base.owner, &c->base)) return;
     if (!calls_view_query(&req, c, r)) return;
-    c->base.sink->pace = SINK_WAITS;
-    c->base.why.code = db_reader_query(r, &req, &stop, c->base.sink, &c->base.why);
+    if (c->base.sink) { /* else it was only about needs_index */
+        c->base.sink->pace = SINK_WAITS;
+        c->base.why.code = db_reader_query(r, &req, &stop, c->base.sink, &c->base.why);
+    }
     c->base.settled(&c->base);
 }
 

@@ -591,6 +591,14 @@ def test_a_recovery_gives_up_all(node):
 
 # --- clusters -------------------------------------------------------------------------------------
 
+def test_a_leader_takes_an_index_that_it_has_and_is_still_applying(node):
+    index = mark(node.start()) + 1
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        slow = pool.submit(write, node, SERIES % 3000000 + "INSERT INTO marks SELECT count(*) FROM n")
+        wait_until(lambda: Stream(node, "since=%d" % index).status == 200, "the entry")
+        assert slow.result() == index
+
+
 def test_each_node_knows_an_index_of_another_cluster_from_one_that_it_has_yet_to_get(cluster):
     leader = cluster.start(1)[1]
     node = cluster.add("-raft-non-voter")
