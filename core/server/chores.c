@@ -82,6 +82,8 @@ enum err server_start_chores(struct server *s, struct why *why)
 {
     enum err e = ERR_OK;
 
+    if (s->chores_started) return ERR_OK;
+    s->chores_started = true;
     if (s->restorer) e = restorer_start(s->restorer, server_on_fatal, s, why);
     if (!e && s->uploader) e = uploader_start(s->uploader, s->node, s->restorer, why);
     if (!e && s->cdc) e = cdc_start(s->cdc, s->node, s->router, why);

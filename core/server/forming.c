@@ -450,6 +450,8 @@ enum err server_form_cluster(struct server *s, struct why *why)
     if (e) return err_wrap(why, e, "failed to open store");
     router_start(s->router);
     atomic_store(&s->status.open, true);
+    /* A member may come to lead while it still asks those of -join. */
+    if (member && server_start_chores(s, why)) return why->code;
     if (store && forming_report(s, member, why)) return why->code;
     if (joins || s->discover) {
         s->comeback.wanted = !s->opt->raft_remove_shutdown;

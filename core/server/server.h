@@ -60,8 +60,9 @@ struct server {
     struct uploader *uploader; /* NULL without -auto-backup */
     struct restorer *restorer; /* NULL without -auto-restore */
     struct cdc *cdc;           /* NULL without -cdc-config */
-    struct otlp *otlp;         /* NULL without -otlp-endpoint */
-    char raft_bound[128];      /* where the Raft port really is */
+    bool chores_started;
+    struct otlp *otlp;    /* NULL without -otlp-endpoint */
+    char raft_bound[128]; /* where the Raft port really is */
     struct comeback comeback;
     int raft_fd;  /* holds the Raft port until the node listens on it */
     int fatal_fd; /* readable once the node must not go on */

@@ -372,6 +372,18 @@ def test_what_the_leader_cannot_read_it_has_from_another(cluster, directory, end
     assert not any("gap" in g for g in endpoint.wait_index(index)) and endpoint.ids() == list(range(1, 11))
 
 
+def test_a_member_delivers_while_its_join_waits(cluster, directory, endpoint, brisk):
+    cluster.start(2, "-join-interval", "1h", *configured(directory, endpoint.url))
+    cluster.wait_voters(2)
+    cluster[1].kill()
+    cluster[2].kill().launch()
+    wait_until(lambda: "sleeping" in cluster[2].log(), "a join that has failed")
+    cluster[1].start()
+    wait_until(lambda: cluster[1].post("/leader?wait", {"id": "2"}) and cluster.leader() is cluster[2], "the second to lead")
+    cluster[2].write("CREATE TABLE t(a)", "INSERT INTO t VALUES(1)")
+    wait_until(lambda: endpoint.ids() == [1], "the row")
+
+
 def test_entries_that_have_changed_nothing_are_no_gap_and_do_not_wait(cluster, directory, endpoint):
     flags = configured(directory, endpoint.url)
     old = cluster.start(1, *flags).leader()
