@@ -178,6 +178,19 @@ enum err join_round(const struct join_options *o, char via[ADDRESS_URL_MAX],
     return why_set(why, told.code, "%s", told.text);
 }
 
+/* As join_pause(), but a first leader ends it: the next attempt may succeed then. */
+static bool join_pause_until_led(const struct join_options *o, bool was_led)
+{
+    enum { LOOK_MS = 50 };
+    const uint64_t end = clock_real_ms() + o->interval_ns / 1000000;
+
+    for (uint64_t now = clock_real_ms();; now = clock_real_ms()) {
+        if (now >= end || (!was_led && node_has_leader(o->asker.node))) return true;
+        if (!join_pause(&o->asker, end - now < LOOK_MS ? end - now : LOOK_MS))
+            return false;
+    }
+}
+
 enum err join_cluster(const struct join_options *o, struct why *why)
 {
     char via[ADDRESS_URL_MAX], list[LIST_ROOM], pause[TEXT_DURATION_MAX] = "";
@@ -187,6 +200,7 @@ enum err join_cluster(const struct join_options *o, struct why *why)
     text_duration(pause, (int64_t)o->interval_ns);
     for (unsigned i = 1; i <= o->attempts; i++) {
         struct join_options now = join_in_round(o, i - 1);
+        const bool was_led = node_has_leader(o->asker.node);
         enum err e;
 
         told = (struct why){0};
@@ -201,7 +215,7 @@ enum err join_cluster(const struct join_options *o, struct why *why)
         if (i == o->attempts) break;
         join_say(o, LOGGER_INFO, "cluster-join",
                  "failed to join cluster at %s, sleeping %s before retry", list, pause);
-        if (!join_pause(&o->asker, o->interval_ns / 1000000))
+        if (!join_pause_until_led(o, was_led))
             return why_set(why, ERR_CANCELLED, "join operation canceled");
     }
     logger_info(o->logger, "cluster-join",

@@ -466,7 +466,8 @@ enum err server_form_cluster(struct server *s, struct why *why)
         e = forming_found_alone(s, why);
     if (e == ERR_CANCELLED) e = ERR_CLOSED; /* told, unlike a signal at any other time */
     if (e) return err_wrap(why, e, "clustering failure");
-    return server_step_end(s, ERR_OK, why);
+    /* A member that serves already ends as at any other time: it hands over, or leaves. */
+    return member && node_has_leader(s->node) ? ERR_OK : server_step_end(s, ERR_OK, why);
 }
 
 /* --- coming back ------------------------------------------------------------------ */

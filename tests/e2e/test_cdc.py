@@ -382,6 +382,9 @@ def test_a_member_delivers_while_its_join_waits(cluster, directory, endpoint, br
     wait_until(lambda: cluster[1].post("/leader?wait", {"id": "2"}) and cluster.leader() is cluster[2], "the second to lead")
     cluster[2].write("CREATE TABLE t(a)", "INSERT INTO t VALUES(1)")
     wait_until(lambda: endpoint.ids() == [1], "the row")
+    cluster[2].wait_log("node HTTP API available")  # nor does it sleep on
+    cluster[2].stop()
+    assert "stepping down as Leader before shutdown" in cluster[2].log()
 
 
 def test_entries_that_have_changed_nothing_are_no_gap_and_do_not_wait(cluster, directory, endpoint):
