@@ -21,6 +21,7 @@ enum reader_kind {
 
 struct reader_job {
     enum reader_kind kind;
+    uint64_t who; /* stands for its user; 0: all who have no name */
     /* The job is the callee's.  r is NULL if no connection could be opened. */
     void (*run)(struct reader_job *j, struct db_reader *r);
     /* Instead of run(), if it has waited too long; NULL: it waits.  why: for what. */

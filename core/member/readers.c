@@ -17,6 +17,8 @@ enum {
     TAKE_MAX = 4,   /* jobs a thread takes at once when many wait */
     SPARE = 8,      /* threads above the maximum, for what comes first */
     LOST_LOOK_MS = 1000,
+    JAMMED_MS = 250, /* the first job has waited so long: users take turns */
+    TURN_MS = 10,    /* between two searches for one who has no thread */
     TRIM_BYTES = 32 << 20,
     LOWEST = 19,   /* priority; see nice(2) */
     MOST = 1 << 20 /* threads; stands for no limit */
@@ -31,6 +33,7 @@ struct reader { /* a thread; on its stack */
     struct reader *next;
     _Atomic(struct reader_job *) rest; /* taken, not begun: whoever exchanges it has it */
     bool reads;                        /* it counts in reading; under the lock */
+    uint64_t who;                      /* then: whose job it has taken */
     bool served;                       /* it has had a job */
     /* Of the job at hand.  Its number is even, or odd if it is in the way; so what is
      * meant for one job can never hit the next. */
@@ -65,8 +68,9 @@ struct readers {
     struct reader *all; /* threads */
     unsigned serving;   /* of them, those that have not yet decided to end */
     uint64_t waits, waited_ns;
-    uint64_t freed;         /* by reads since the latest readers_trim() */
-    uint64_t refreshes;     /* connections opened before the newest are closed */
+    uint64_t turn_ms;   /* of the latest search that readers_let_pass() made in vain */
+    uint64_t freed;     /* by reads since the latest readers_trim() */
+    uint64_t refreshes; /* connections opened before the newest are closed */
     bool stopping, stopped; /* stopped: nothing is left to be done */
     bool watching;          /* the watcher is awake anyway */
     atomic_bool awaited;    /* jobs wait, and there may be no more threads for them */
@@ -184,6 +188,35 @@ static bool readers_is_taken(const struct readers *r)
     return r->idle > 0 && readers_has_work(r);
 }
 
+static bool readers_serve(const struct readers *r, uint64_t who)
+{
+    for (const struct reader *t = r->all; t; t = t->next)
+        if (t->reads && t->who == who) return true;
+    return false;
+}
+
+/* In a jam, a user who has no thread goes before those who have [T3].  True: his job is first now. */
+static bool readers_let_pass(struct readers *r)
+{
+    struct queue *q = &r->jobs;
+    struct reader_job **at = &q->first, *j;
+
+    if (q->n < 2 || clock_coarse_ms() - r->turn_ms < TURN_MS ||
+        !readers_waits(q, 0, JAMMED_MS))
+        return false;
+    const uint64_t first = q->first->who;
+    if (!readers_serve(r, first)) return false;
+    while ((j = *at) && (j->who == first || readers_serve(r, j->who))) at = &j->next;
+    if (j == NULL) {
+        r->turn_ms = clock_coarse_ms();
+        return false;
+    }
+    if ((*at = j->next) == NULL) q->end = at;
+    j->next = q->first;
+    q->first = j;
+    return true;
+}
+
 /* Several at once when many wait: fewer trips through the lock; but leave some for the
  * others. */
 static void readers_take(struct readers *r, struct reader *t)
@@ -191,8 +224,10 @@ static void readers_take(struct readers *r, struct reader *t)
     struct queue *q = r->own.first ? &r->own : &r->jobs;
     size_t share = q->n / (r->threads ? r->threads : 1);
     size_t n = share < 1 ? 1 : share > TAKE_MAX ? TAKE_MAX : share;
-    struct reader_job *jobs = readers_pop(q, n);
+    struct reader_job *jobs =
+        readers_pop(q, q == &r->jobs && readers_let_pass(r) ? 1 : n);
 
+    t->who = jobs->who;
     t->reads = q == &r->jobs;
     if (t->reads) r->reading++;
     readers_count_waits(r, jobs);

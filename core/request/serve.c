@@ -477,6 +477,8 @@ static struct work *serve_work_new(struct router *router, enum request_kind kind
     w->u.base.from_node = true;
     w->u.base.done = serve_work_done;
     w->u.base.sink = &w->writer.sink;
+    if (net_call_meta(c)->user)
+        w->u.base.job.who = fnv_text(FNV_BEGIN, net_call_meta(c)->user);
     list_init(&w->link);
     arena_init(&w->arena, 0);
     w->arena.afford = serve_afford_arena;

@@ -15,7 +15,7 @@ import pytest
 
 import frames
 import test_raft_port as port
-from conftest import SANITIZED, wait_until
+from conftest import SANITIZED, basic, wait_until
 from test_entries_that_end_nodes import Boom
 
 COUNTING = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c) SELECT %s FROM c"
@@ -248,6 +248,18 @@ def test_a8_so_does_one_whose_few_steps_take_long(node, directory):
     assert not select.select([c.sock], [], [], 0.3)[0], c.getresponse().read()
     hang_up(c)
     wait_until(lambda: running(node) == 0, "its end", 10)
+
+
+def test_a8_a_user_without_a_reader_does_not_wait_for_all_of_another(node, directory):
+    with open(os.path.join(directory, "users"), "w", encoding="ascii") as f:
+        json.dump([{"username": "*", "perms": ["query"]}, {"username": "root", "password": "x", "perms": ["all"]}], f)
+    node.login = "root:x"
+    node.start("-auth", f.name, "-db-max-ro-conns", "4")
+    endless = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT count(*) FROM c"
+    with asking(node, endless, "&db_timeout=200ms", n=200) as clients:
+        assert select.select([c.sock for c in clients], [], [], 60)[0]
+        assert node.get(path("SELECT 1"), headers={"Authorization": basic("root:x")}).status == 200
+        assert len(select.select([c.sock for c in clients], [], [], 0)[0]) < 150
 
 
 def test_a8_endless_reads_do_not_use_up_all_readers(node, naps):
