@@ -67,7 +67,9 @@ static enum err skip_refuse_applied(const struct node_options *o,
         why, ERR_INVALID,
         "this node has applied entry %" PRIu64
         " before, and clients may have heard of its success: if it cannot now, "
-        "its disk, its memory or its version is the reason. To lose what the "
+        "its disk, its memory or its version is the reason. Nodes that have accepted the "
+        "command would outvote it: put their file skipped back as it was. To lose what "
+        "the "
         "entry did all the same, remove %.200s/applied first",
         index, o->data_dir);
 }
