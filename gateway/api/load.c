@@ -146,6 +146,14 @@ static void load_answer(struct api_call *a)
     api_answer_results(a, 0);
 }
 
+/* True: x is answered. */
+static bool load_refuse_tx(struct http_exchange *x, const struct params *p)
+{
+    if (!api_in_transaction(x, p)) return false;
+    http_respond_text(x, 400, "a load cannot be part of a transaction: leave out tx");
+    return true;
+}
+
 void api_load(struct http_exchange *x, const struct params *p)
 {
     const struct http_request *r = &x->request;
@@ -154,7 +162,7 @@ void api_load(struct http_exchange *x, const struct params *p)
     bool script = !load_is_sqlite(head, n);
     struct api_call *a;
 
-    if (api_refuse_once(x, "/db/load")) return;
+    if (api_refuse_once(x, "/db/load") || load_refuse_tx(x, p)) return;
     if (n < 0) {
         http_respond_text(x, 500, "the body could not be read back");
         return;
@@ -206,7 +214,9 @@ void api_boot(struct http_exchange *x, const struct params *p)
     ssize_t n = load_body_read(&x->request, 0, head, sizeof head);
     struct api_call *a;
 
-    if (api_refuse_once(x, "/boot") || load_refuse_other(x, head, n)) return;
+    if (api_refuse_once(x, "/boot") || load_refuse_tx(x, p) ||
+        load_refuse_other(x, head, n))
+        return;
     if (n == 0) {
         http_respond_text(x, 400, "the body is empty: is there such a file?");
         return;

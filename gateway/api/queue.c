@@ -49,7 +49,8 @@ struct entry { /* one request, on its way to thread 0 and then in the queue ther
     struct waiter *waiter; /* NULL: answered already */
     bool for_room; /* the waiter goes when the entry gets into the queue, not when it is
                       written */
-    bool alone;    /* queue_may_concern_others() */
+    bool transaction; /* of its own; then it is alone */
+    bool alone;       /* queue_may_concern_others() */
     uint64_t sequence_number;
     size_t statements;
     struct share memory;         /* covers data */
@@ -196,6 +197,14 @@ static struct queue *queue_of(struct row_sink *s)
     return LIST_ITEM(s, struct queue, sink);
 }
 
+/* Does the batch stand or fall as a whole? */
+static bool queue_is_one_transaction(const struct queue *q)
+{
+    return q->gateway->options.queue.tx ||
+           (!list_empty(&q->batch) &&
+            LIST_ITEM(q->batch.next, struct entry, link)->transaction);
+}
+
 static void queue_keep_failure(struct queue *q, const char *text, size_t len)
 {
     if (q->failed++ == 0)
@@ -208,14 +217,14 @@ static void queue_count_failed(struct row_sink *s, bool read_side, const char *t
 {
     (void)read_side;
     queue_keep_failure(queue_of(s), text, len);
-    queue_of(s)->undone |= queue_of(s)->gateway->options.queue.tx;
+    queue_of(s)->undone |= queue_is_one_transaction(queue_of(s));
 }
 
 static void queue_count_request_failed(struct row_sink *s, bool undone, const char *text,
                                        size_t len)
 {
     queue_keep_failure(queue_of(s), text, len);
-    queue_of(s)->undone |= undone || queue_of(s)->gateway->options.queue.tx;
+    queue_of(s)->undone |= undone || queue_is_one_transaction(queue_of(s));
 }
 
 static void queue_count(struct row_sink *s, const struct row_tally *t)
@@ -226,7 +235,7 @@ static void queue_count(struct row_sink *s, const struct row_tally *t)
     queue_keep_failure(q, t->text, t->len);
     q->failed = t->failed + t->late;
     q->late = t->late;
-    q->undone = q->gateway->options.queue.tx;
+    q->undone = queue_is_one_transaction(q);
 }
 
 static const struct row_sink_ops sink_ops = {.columns = null_columns,
@@ -649,6 +658,18 @@ static bool queue_may_concern_others(const struct json_statements *statements, s
     return false;
 }
 
+/* Some clients ask for a transaction with each statement, and would lose their batches by it. */
+static bool queue_is_atomic_anyway(const struct json_statements *statements, size_t len)
+{
+    if (statements->n != 1 || queue_may_concern_others(statements, len)) return false;
+    const char *sql = statements->list[0]->sql, *end = sql + strlen(sql);
+    struct db_token t;
+
+    while (sql_token(&sql, end, &t))
+        if (sql_token_is(&t, "fail")) return false;
+    return true;
+}
+
 /* NULL: there is no memory for it, or none that requests may take. */
 static struct entry *queue_entry_new(struct http_exchange *x, const struct params *p,
                                      const struct json_statements *statements)
@@ -663,7 +684,9 @@ static struct entry *queue_entry_new(struct http_exchange *x, const struct param
 
     api_execute_options(&options, p);
     options.noparse = false; /* whoever does not wait for results sees none */
-    if (statements->n == 1 || g->options.queue.tx) options.transaction = false;
+    if (options.transaction &&
+        (g->options.queue.tx || queue_is_atomic_anyway(statements, len)))
+        options.transaction = false;
     bool has_options = rqlite__execute_request__get_packed_size(&options) > 0;
     room = len += rqlite__execute_request__get_packed_size(&options);
     if (g->options.queue.as_user) auth_credentials(x, &user, &password);
@@ -681,6 +704,7 @@ static struct entry *queue_entry_new(struct http_exchange *x, const struct param
     *e =
         (struct entry){.statements = statements->n,
                        .memory = memory,
+                       .transaction = options.transaction,
                        .alone = has_options || queue_may_concern_others(statements, len)};
     list_init(&e->link);
     e->mail.deliver = queue_take;

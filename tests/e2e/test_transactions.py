@@ -427,3 +427,17 @@ def test_through_any_node_and_beyond_its_leader(brisk, cluster):
         left.refused(409, "transaction lost", "SELECT 1")
         left.refused(409, "transaction lost")
     assert cluster.wait_same("SELECT * FROM t") == told
+
+
+@pytest.mark.parametrize("body", [["INSERT INTO t VALUES(1); INSERT INTO t VALUES(1)"], ["INSERT OR FAIL INTO t VALUES(1), (1)", ""],
+                                  ["INSERT INTO t VALUES(1)", "INSERT INTO t VALUES(1)"]])
+def test_a_queued_transaction_is_undone_as_a_whole_and_says_so(node, body):
+    node.start().execute("CREATE TABLE t(a PRIMARY KEY)")
+    answer = node.post("/db/execute?queue&wait&transaction", body)
+    assert answer.status == 500 and "UNIQUE" in answer.text and node.query("SELECT * FROM t") == []
+
+
+def test_a_load_is_no_part_of_a_transaction(node):
+    node.start().execute("CREATE TABLE t(a)")
+    assert node.post("/db/load?tx=new", "INSERT INTO t VALUES(1);").status == 400 and node.query("SELECT * FROM t") == []
+    assert "leave out tx" in node.post("/boot?tx=new", node.get("/db/backup").body).text
