@@ -6,7 +6,7 @@
  * entry can undo it.  The leader has all nodes skip one that nobody has ever got past
  * (standstill.h), and tells those that come later; else an operator tells each by itself,
  * while it is stopped.  <data dir>/skipped lists the entries, a line each: index and term,
- * which is 0 if the entry was not in the log yet.  They are never taken off the list: a replay must come to the
+ * 0 where an older version lacked the entry.  They are never taken off the list: a replay must come to the
  * same state.
  *
  * The effect of a skipped entry is another than that of an applied one, so a node that

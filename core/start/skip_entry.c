@@ -41,15 +41,13 @@ static enum err skip_find(struct found *f, struct restarted *r, uint64_t index,
                        "this node's snapshot at %" PRIu64 " holds what entry %" PRIu64
                        " did: it is not applied any more, and cannot be skipped",
                        r->snapshot.index, index);
-    if (index > last) {
-        if (raft_config(r->raft)->n > 1) {
-            buf_append_str(f->said, "not in this node's log yet");
-            return ERR_OK;
-        }
+    if (index > last) /* any write might come to stand there */
         return why_set(why, ERR_INVALID,
-                       "there is no entry %" PRIu64 ": the log ends at %" PRIu64, index,
-                       last);
-    }
+                       "there is no entry %" PRIu64 ": the log ends at %" PRIu64 "%s",
+                       index, last,
+                       raft_config(r->raft)->n > 1
+                           ? ". If the others have it, start this node as it is"
+                           : "");
     return wal_read(r->wal, index, index, 1, skip_look, f, why);
 }
 

@@ -183,6 +183,8 @@ def test_a1_all_nodes_can_be_told_to_skip_an_entry(cluster, mode):
     assert status == 1 and "in use by another process" in err
     for node in cluster.nodes:
         node.kill()
+    status, _, err = skip(cluster[1], index + 5)
+    assert status == 1 and "there is no entry" in err
     for node in cluster.nodes[:2]:  # one is forgotten
         status, _, err = skip(node, index)  # what was acknowledged is lost only by who says so twice
         assert status == 1 and "this node has applied entry %d before" % index in err
