@@ -143,7 +143,8 @@ static enum err private_look_at_memory(const struct db_private *p, struct why *w
     text_size(size, p->all->limits.memory);
     if (p->allowance.over == DB_OVER_MEMORY)
         return why_set(why, ERR_TOO_BIG,
-                       "one may take %s, a quarter of -tx-max-memory; make several of it",
+                       "one may take %s, a quarter of -tx-max-memory, with its copy of "
+                       "the schema; make several of it, or raise that",
                        size);
     return why_set(why, ERR_TOO_BIG, "others take most of -tx-max-memory now");
 }
