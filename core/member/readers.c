@@ -195,7 +195,7 @@ static bool readers_serve(const struct readers *r, uint64_t who)
     return false;
 }
 
-/* In a jam, a user who has no thread goes before those who have [T3].  True: his job is first now. */
+/* In a jam, a user who has no thread goes before those who have [A8].  True: his job is first now. */
 static bool readers_let_pass(struct readers *r)
 {
     struct queue *q = &r->jobs;

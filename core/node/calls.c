@@ -187,7 +187,6 @@ void calls_refuse_late(struct reader_job *j, const char *why)
 void calls_submit(struct node *n, struct request *c, enum reader_kind kind,
                   void (*run)(struct reader_job *j, struct db_reader *r))
 {
-    if (c->user && *c->user) c->job.who = fnv_text(FNV_BEGIN, c->user);
     c->job.kind = kind;
     c->job.run = run;
     c->job.refuse = calls_refuse_late;

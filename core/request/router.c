@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/fnv.h"
 #include "core/base/rand.h"
 #include "core/node/past.h"
 #include "core/request/internal.h"
@@ -146,6 +147,7 @@ void router_submit(struct router *router, struct request *q)
     q->settled = router_settled;
     q->moves = 0;
     q->doubt = false;
+    if (q->user && *q->user) q->job.who = fnv_text(FNV_BEGIN, q->user);
     if (atomic_load_explicit(&router->open, memory_order_acquire)) {
         router_begin(q);
     } else if (request_kinds[q->kind].closed) {

@@ -84,7 +84,7 @@ static enum err skip(const struct node_options *o, struct restarted *r, uint64_t
     buf_printf(said, "Entry %" PRIu64 " is ", index);
     e = skip_find(&f, r, index, why);
     if (!e) e = skips_load(s, o->io, o->data_dir, why);
-    if (!e && f.type != 0 && (f.type < RAFT_ENTRY_APP || f.type == COMMAND_QUERY))
+    if (!e && (f.type < RAFT_ENTRY_APP || f.type == COMMAND_QUERY))
         e = why_set(why, ERR_INVALID, "entry %" PRIu64 " does nothing to the database",
                     index);
     if (!e) e = skip_refuse_applied(o, r, index, why);

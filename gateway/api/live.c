@@ -354,6 +354,7 @@ static void live_submit(struct live_run *run, struct live_query *q)
     run->call.request = m;
     run->call.arena = &run->arena;
     c->kind = REQUEST_QUERY;
+    c->job.who = (uintptr_t)q->live; /* all live queries take their turns as one user */
     c->sink = &run->sink.sink;
     c->done = live_on_done;
     c->why.code =

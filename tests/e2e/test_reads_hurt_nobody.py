@@ -16,6 +16,7 @@ import pytest
 import frames
 import test_raft_port as port
 from conftest import SANITIZED, basic, wait_until
+from followers import Stream
 from test_entries_that_end_nodes import Boom
 
 COUNTING = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c) SELECT %s FROM c"
@@ -259,6 +260,9 @@ def test_a8_a_user_without_a_reader_does_not_wait_for_all_of_another(node, direc
     with asking(node, endless, "&db_timeout=200ms", n=200) as clients:
         assert select.select([c.sock for c in clients], [], [], 60)[0]
         assert node.get(path("SELECT 1"), headers={"Authorization": basic("root:x")}).status == 200
+        assert node.get("/db/backup").status == 200
+        with Stream(node, "q=SELECT+1", path="/db/watch") as s:
+            assert s.next().data["results"]
         assert len(select.select([c.sock for c in clients], [], [], 0)[0]) < 150
 
 
