@@ -142,6 +142,13 @@ def test_a1_what_is_endless_to_prepare_is_refused(running):
     assert running.one("SELECT count(*) FROM t") == 1
 
 
+def test_a1_a_condition_on_very_many_values_does_not_take_their_square(node):
+    sql = "SELECT * FROM (VALUES" + ",".join("((SELECT %d))" % i for i in range(200000)) + ") WHERE column1 = 3"
+    for path in "/db/execute", "/db/query":
+        assert node.start().post(path + "?db_timeout=1s", [sql]).results
+        node.kill()
+
+
 def test_a1_functions_that_go_through_large_values_are_counted(node):
     node.start("-db-max-write-time", "300ms")
     node.execute("CREATE TABLE t(a)")
