@@ -214,13 +214,19 @@ def test_a_leader_that_stops_in_order_costs_no_write(cluster, shared_chinook):
 # --- transactions -------------------------------------------------------------------------------------
 
 
+def compiled(tree, name):
+    """The program of clients/NAME.c, built against what is installed in tree."""
+    program = str(tree / name)
+    check("cc", "-Wall", "-Werror", *SANITIZE.split(), "-I%s/usr/include" % tree, "-o", program,
+          os.path.join(ROOT, "tests/e2e/clients/%s.c" % name), "-L%s/usr/lib" % tree, "-lrqlite",
+          "-Wl,-rpath,%s/usr/lib" % tree)
+    return program
+
+
 @pytest.fixture(scope="module")
 def transact(tree):
     """A function that starts clients/transact.c on some nodes, and gives one that tells it a line."""
-    program, started = str(tree / "transact"), []
-    check("cc", "-Wall", "-Werror", *SANITIZE.split(), "-I%s/usr/include" % tree, "-o", program,
-          os.path.join(ROOT, "tests/e2e/clients/transact.c"), "-L%s/usr/lib" % tree, "-lrqlite",
-          "-Wl,-rpath,%s/usr/lib" % tree)
+    program, started = compiled(tree, "transact"), []
 
     def start(*nodes):
         p = subprocess.Popen([program, ",".join("127.0.0.1:%d" % n.raft for n in nodes)], stdin=subprocess.PIPE,
@@ -385,10 +391,7 @@ def test_the_raft_port_asks_who_calls(node, directory, shared_chinook):
 @pytest.fixture(scope="module")
 def follow(tree):
     """A function that starts clients/follow.c on some nodes, and gives one that takes so many lines."""
-    program, started = str(tree / "follow"), []
-    check("cc", "-Wall", "-Werror", *SANITIZE.split(), "-I%s/usr/include" % tree, "-o", program,
-          os.path.join(ROOT, "tests/e2e/clients/follow.c"), "-L%s/usr/lib" % tree, "-lrqlite",
-          "-Wl,-rpath,%s/usr/lib" % tree)
+    program, started = compiled(tree, "follow"), []
 
     def start(nodes, *args, **env):
         p = subprocess.Popen([program, ",".join("127.0.0.1:%d" % n.raft for n in nodes), *map(str, args)],
