@@ -71,13 +71,18 @@ static enum err blame_write_note(const struct blame *b, struct note *n, struct w
     return b->io->ops->write(b->file, offsetof(struct record, note), n, sizeof *n, why);
 }
 
+static bool blame_last_is_sound(const struct last *l)
+{
+    return l->opposite == ~(l->index ^ l->term);
+}
+
 static struct last blame_read_last(struct io *io, struct io_file *file, uint64_t at)
 {
     struct last l;
     size_t got;
 
     if (io->ops->read(file, at, &l, sizeof l, &got, NULL) || got < sizeof l ||
-        l.opposite != ~(l.index ^ l.term))
+        !blame_last_is_sound(&l))
         l = (struct last){.opposite = ~UINT64_C(0)};
     return l;
 }
@@ -263,6 +268,24 @@ void blame_look(struct io *io, const char *data_dir, uint64_t *index, uint64_t *
 
     blame_name_file(path, data_dir);
     blame_look_in(io, path, sizeof(struct record), index, term);
+}
+
+bool blame_is_damaged(struct io *io, const char *data_dir)
+{
+    struct last l;
+    struct io_file *file;
+    char path[4200];
+    size_t got;
+    bool damaged;
+    enum err e;
+
+    blame_name_file(path, data_dir);
+    e = io->ops->open(io, &file, path, IO_READ, NULL);
+    if (e) return e != ERR_NOT_FOUND;
+    damaged = io->ops->read(file, sizeof(struct record), &l, sizeof l, &got, NULL) ||
+              got < sizeof l || !blame_last_is_sound(&l);
+    io->ops->close(file);
+    return damaged;
 }
 
 void blame_ask_witness(struct io *io, const char *path, uint64_t *index, uint64_t *term)

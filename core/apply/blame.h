@@ -55,6 +55,8 @@ MUST_USE enum err blame_forget_last(struct blame *b, struct why *why);
 
 /* blame_last() of a data directory that no node has open. */
 void blame_look(struct io *io, const char *data_dir, uint64_t *index, uint64_t *term);
+/* Is the file there, but does not tell that? */
+bool blame_is_damaged(struct io *io, const char *data_dir);
 
 /* Before the threads start: blame_applied() is also to be noted in a file at path, which does
  * not go back in time with the data directory. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "core/base/doc.h"
 #include "core/base/logger.h"
@@ -60,10 +61,12 @@ struct heal {
     char doubted[RAFT_ID_MAX + 1]; /* who is to look at its own data; "" = nobody */
     bool split_told;
     struct standstill standstill; /* of led_term, too */
-    uint64_t stopped;   /* at an entry that ends whoever tries it; 0: not, or it may have
+    uint64_t stopped;    /* at an entry that ends whoever tries it; 0: not, or it may have
                          been applied before */
-    uint64_t skip_ms;   /* when to try again to skip it */
-    uint64_t lacked_at; /* there was no room to apply this entry alone; 0: there was */
+    bool on_trial;       /* heal_begin_trial() */
+    uint64_t applied_to; /* before the database was last given up */
+    uint64_t skip_ms;    /* when to try again to skip it */
+    uint64_t lacked_at;  /* there was no room to apply this entry alone; 0: there was */
 };
 
 enum err heal_new(struct heal **out, const struct heal_options *o, struct why *why)
@@ -84,12 +87,17 @@ void heal_free(struct heal *h)
 
 bool heal_is_sound(const struct heal *h)
 {
-    return applier_is_trusted(h->o.applier) && h->state != CATCHING_UP;
+    return applier_is_trusted(h->o.applier) && h->state != CATCHING_UP && !h->on_trial;
 }
 
 const char *heal_why(const struct heal *h)
 {
-    return h->why;
+    return h->why[0] || !h->on_trial ? h->why
+                                     : "was told to skip an entry, and serves nothing "
+                                       "until a majority has the same "
+                                       "data: start the other voters, and see \"An entry "
+                                       "that every node stops at\" "
+                                       "in docs/operations.md";
 }
 
 static bool heal_leads(const struct heal *h)
@@ -148,11 +156,22 @@ static void heal_confirmed(struct heal *h)
     h->may_keep = false;
 }
 
+/* The newest entry that certainly was applied here. */
+static uint64_t heal_applied_to(const struct heal *h)
+{
+    uint64_t last, term;
+
+    blame_last(h->o.blame, &last, &term);
+    if (raft_term_of(h->o.raft, last) != term) last = 0;
+    return MAX(MAX(last, h->applied_to), applier_index(h->o.applier));
+}
+
 /* Nothing of the database is used any more. */
 static void heal_distrust(struct heal *h, uint64_t now_ms)
 {
     h->may_keep = true;
     h->vouched_to = 0;
+    h->applied_to = heal_applied_to(h);
     applier_distrust(h->o.applier);
     member_hold(h->o.member);
     member_reluctant(h->o.member, !h->doubted_only && !heal_is_alone(h), now_ms);
@@ -257,14 +276,43 @@ static bool heal_skip_if_all_stopped(struct heal *h, uint64_t now_ms)
 }
 
 /* What a majority has gone past this node need not try.  If it cannot be written, that is
- * no worse than not to have heard of it. */
+ * no worse than not to have heard of it.  But what it has applied was acknowledged, and is in
+ * no other database: that is copied, and replaced by the leader's snapshot. */
 static void heal_hear_skipped(struct heal *h, const struct raft_message *m,
                               uint64_t now_ms)
 {
-    for (size_t i = 0; i < m->n_skipped && now_ms >= h->skip_ms; i++)
-        if (!skips_has(h->o.skips, m->skipped[i], 0) &&
-            !h->o.ports->skip(h->o.host, m->skipped[i], false))
+    for (size_t i = 0; i < m->n_skipped && now_ms >= h->skip_ms; i++) {
+        uint64_t index = m->skipped[i];
+
+        if (skips_has(h->o.skips, index, 0)) continue;
+        if (index > raft_snapshot_index(h->o.raft) && index <= heal_applied_to(h))
+            h->outvoted = h->has_reread = true;
+        else if (!h->o.ports->skip(h->o.host, index, false))
             h->skip_ms = now_ms + ROOM_MS;
+    }
+}
+
+/* Does it pass over an entry of its log, and has no majority said that it does the same? */
+static bool heal_skips_unvouched(const struct heal *h)
+{
+    const struct skips *s = h->o.skips;
+
+    for (size_t i = 0; s && i < s->n && !heal_is_alone(h); i++) {
+        uint64_t index = s->at[i].index, term = raft_term_of(h->o.raft, index);
+
+        if (index > raft_snapshot_index(h->o.raft) && index > h->vouched_to && term &&
+            skips_has(s, index, term))
+            return true;
+    }
+    return false;
+}
+
+void heal_begin_trial(struct heal *h)
+{
+    h->on_trial = heal_skips_unvouched(h);
+    if (!h->on_trial) return;
+    logger_info(h->o.logger, "store", "this node %s", heal_why(h));
+    h->o.ports->changed(h->o.host);
 }
 
 /* The newest that the receiver may still come to.  An operator may have told this node
@@ -454,10 +502,10 @@ void heal_heard(struct heal *h, const struct raft_message *m, uint64_t now_ms)
     if (m->term != raft_term(h->o.raft)) return;
     if (m->type == RAFT_MSG_APPEND && !heal_leads(h)) {
         h->place = m->hash_index;
+        heal_hear_skipped(h, m, now_ms);
         heal_compare(h, m->agreed_index, m->agreed_hash, now_ms);
         if (m->doubted) heal_look_at_own(h, m->doubted, now_ms);
         if (m->skip && m->skip == h->stopped) heal_skip(h, now_ms);
-        heal_hear_skipped(h, m, now_ms);
     } else if (m->type == RAFT_MSG_APPEND_REPLY && heal_leads(h)) {
         jury_hear(&h->jury, raft_config(h->o.raft), m->from, m->hash_index, m->hash);
         standstill_hear(&h->standstill, raft_config(h->o.raft), m->from, m->stopped);
@@ -750,6 +798,17 @@ static void heal_hand_over(struct heal *h, uint64_t now_ms)
     (void)!member_transfer(h->o.member, to ? to->id : NULL, now_ms);
 }
 
+/* A leader stays for as long as a majority may take to answer. */
+static void heal_tick_trial(struct heal *h, uint64_t now_ms)
+{
+    if (!heal_skips_unvouched(h)) {
+        h->on_trial = false;
+        h->o.ports->changed(h->o.host);
+    } else if (heal_leads(h) && now_ms - h->led_ms > h->o.patience_ms) {
+        heal_hand_over(h, now_ms);
+    }
+}
+
 void heal_tick(struct heal *h, uint64_t now_ms)
 {
     if (h->leader_term != raft_term(h->o.raft) && raft_leader(h->o.raft)[0]) {
@@ -757,6 +816,7 @@ void heal_tick(struct heal *h, uint64_t now_ms)
         h->leader_ms = now_ms;
     }
     if (heal_leads(h)) heal_ask_jury(h, now_ms);
+    if (h->on_trial) heal_tick_trial(h, now_ms);
     if (h->state == SOUND) return;
     (void)heal_skip_if_all_stopped(h, now_ms);
     if (!heal_is_sound(h) && heal_leads(h)) heal_hand_over(h, now_ms);

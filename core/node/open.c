@@ -541,6 +541,7 @@ enum err node_start(struct node *n, struct why *why)
     if (n->no_snapshot.code) member_hold(n->member); /* there is nothing to add to */
     member_tick(n->member,
                 node_now_ms(n)); /* the first deadline; a sole voter campaigns */
+    heal_begin_trial(n->heal);
     if (n->no_snapshot.code) heal_begin_without(n->heal, &n->no_snapshot, node_now_ms(n));
     node_after_turn(n);
     atomic_store(&n->open, true);

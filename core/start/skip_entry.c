@@ -59,6 +59,13 @@ static enum err skip_refuse_applied(const struct node_options *o,
 {
     uint64_t last, term;
 
+    if (blame_is_damaged(o->io, o->data_dir))
+        return why_set(
+            why, ERR_INVALID,
+            "%.200s/applied is damaged, so nobody can tell whether this node has "
+            "applied entry %" PRIu64 " before. If no other node refuses the "
+            "command, remove that file, and give it again",
+            o->data_dir, index);
     blame_look(o->io, o->data_dir, &last, &term);
     if (index > last || raft_term_of(r->raft, last) != term) return ERR_OK;
     return why_set(

@@ -1,9 +1,11 @@
 """A replica whose data is damaged heals itself, and ends nobody [A2]."""
+import contextlib
 import os
 import random
 import re
 import resource
 import shutil
+import sqlite3
 import subprocess
 import threading
 import time
@@ -200,9 +202,42 @@ def test_a1_all_nodes_can_be_told_to_skip_an_entry(cluster, mode):
     wait_healed(cluster, *cluster.nodes)
     assert cluster.leader().query("SELECT x FROM t") == [[1], [3], [4]]
     assert store(cluster[1])["skipped_entries"] == [index]
+    cluster[3].wait_log("outvoted.sqlite")
+    with contextlib.closing(sqlite3.connect(cluster[3].in_data("outvoted.sqlite"))) as kept:
+        assert ("no\ngood",) in kept.execute("SELECT x FROM t").fetchall()
     cluster[1].restart()
     assert store(cluster[1])["skipped_entries"] == [index]
     wait_healed(cluster, *cluster.nodes)
+
+
+def test_a1_who_alone_was_told_to_skip_an_entry_shows_no_data_without_it(cluster):
+    told, other, third = cluster.start(3, *QUICK).nodes
+    told.write("CREATE TABLE t(x)")
+    told.write("INSERT INTO t VALUES('acknowledged')")
+    index = last_index(cluster.leader())
+    cluster.wait_same("SELECT x FROM t")
+    for node in cluster.nodes:
+        node.kill().flags = QUICK
+    with open(told.in_data("applied"), "r+b") as f:
+        f.seek(-1, os.SEEK_END)
+        f.write(b"\x55")
+    status, _, err = skip(told, index)
+    assert status == 1 and "applied is damaged" in err
+    os.unlink(told.in_data("applied"))
+    assert skip(told, index)[0] == 0
+    told.launch().wait_log("was told to skip an entry")
+    other.launch()
+    for node in told, other:
+        node.wait_readyz("[+]node ok")
+
+    def reads():
+        answers = [n.get("/db/query?level=%s&q=SELECT+x+FROM+t" % level) for n in (told, other) for level in ("none", "linearizable")]
+        assert all("acknowledged" in a.text for a in answers[:2] + answers[3:] if a.status == 200 and "columns" in a.text), answers
+        return answers[3].status == 200
+
+    wait_until(reads, "a leader that has the write")
+    third.start()
+    assert "acknowledged" in wait_healed(cluster, *cluster.nodes)
 
 
 def test_a1_what_cannot_be_skipped_is_said(node):
