@@ -524,7 +524,8 @@ static void member_carry_out(struct member *m, const struct raft_effects *fx)
     if (fx->config_changed)
         clocks_config(&m->clocks, raft_config(m->raft), raft_id(m->raft));
     if (fx->role_changed || fx->leader_changed || fx->config_changed ||
-        fx->term_changed || fx->transfer != RAFT_TRANSFER_NONE || fx->truncate_from)
+        fx->term_changed || fx->transfer != RAFT_TRANSFER_NONE || fx->truncate_from ||
+        fx->proven)
         m->ports->changed(m->host, fx);
     /* Last, for it may make steps of its own. */
     if (fx->superseded && m->ports->superseded) m->ports->superseded(m->host);

@@ -27,7 +27,8 @@ struct member_ports {
     void (*to_apply)(void *host, struct apply_job *job);
     void (*send)(void *host, const struct raft_message *messages,
                  size_t n); /* borrowed; copies what it keeps */
-    /* Role, leader, term or configuration, or entries were given up: publish and log. */
+    /* Role, leader, term or configuration, entries were given up, or a copy is proven: publish
+     * and log. */
     void (*changed)(void *host, const struct raft_effects *fx);
     void (*send_snapshot)(void *host, const char *peer, uint64_t min_index);
     void (*expect_snapshot)(void *host, const char *from, uint64_t index, uint64_t term);

@@ -9,6 +9,7 @@
 #include "core/heal/heal.h"
 #include "core/heal/salvage.h"
 #include "core/node/parts.h"
+#include "core/start/identity.h"
 #include "core/transport/peers.h"
 
 enum {
@@ -145,6 +146,16 @@ static void node_say_unelected(const struct node *n, char *out, size_t size)
             "has, " NAME_ALL);
 }
 
+static void node_say_unproven(const struct node *n, char *out, size_t size)
+{
+    snprintf(
+        out, size,
+        "node %.100s runs on a copy of its data directory, which may lack acknowledged "
+        "writes: start all voters. If the copy is the newest, or the others are lost "
+        "for good, remove wal/" PROVEN_ID " there and restart that node",
+        raft_unproven(n->raft));
+}
+
 /* When so many voters have come back without their data that the others are no majority,
  * nobody will lead any more: whoever looks after the cluster has to hear it, here and
  * from those who ask to join, and what is left must not be thrown away.  Those who do not
@@ -209,6 +220,8 @@ void node_look_for_majority(struct node *n)
                  missing, raft_config_voters(raft_config(n->raft)), names, n->o.id);
     else if (leaderless && node_missing_voters(n, true, names, sizeof names))
         node_say_out_of_reach(n, names, why, sizeof why);
+    else if (leaderless && raft_unproven(n->raft)[0])
+        node_say_unproven(n, why, sizeof why);
     else if (leaderless)
         node_say_unelected(n, why, sizeof why);
     if (strcmp(why, n->no_majority) == 0) return;

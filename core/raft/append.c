@@ -245,6 +245,7 @@ void append_on_message(struct raft *r, const struct raft_message *m)
     if (r->failed) return;
     raft_commit_to(r, m->commit < match ? m->commit : match);
     append_accept(r, m, match > r->commit ? match : r->commit);
+    r->followed_term = r->term;
 }
 
 /* Heartbeats wait behind a large append.  So a part of it counts as one that was sent now

@@ -41,6 +41,7 @@ static void election_set_leader(struct raft *r, const char *leader)
 {
     if (strcmp(r->leader, leader) == 0) return;
     raft_copy_id(r->leader, leader);
+    if (leader[0]) r->heard_unproven[0] = '\0';
     if (leader[0])
         trace(r, TRACE_FOLLOWS, leader, r->term, 0);
     else
@@ -208,23 +209,50 @@ static size_t election_needed(const struct raft *r, size_t voters)
     return patient ? voters : voters / 2 + 1;
 }
 
+/* An operator who recovers a cluster by hand has said which directories count. */
+static bool election_is_unproven(const struct raft *r)
+{
+    return r->unproven && !member_is_recovered(r);
+}
+
+static enum raft_grant election_own_grant(const struct raft *r)
+{
+    if (!member_votes(r)) return GRANT_NONE;
+    if (r->role == RAFT_CANDIDATE && r->synced < r->vote_ticket) return GRANT_NONE;
+    return election_is_unproven(r) ? GRANT_UNPROVEN : GRANT_SURE;
+}
+
+/* An earlier majority must have a voter in common with this one who remembers it.  If all
+ * vote, there is nobody else to ask. */
 static bool election_has_majority(const struct raft *r)
 {
     const struct raft_config *c = member_config(r);
-    size_t voters = raft_config_voters(c), granted = 0;
+    size_t voters = raft_config_voters(c), granted = 0, sure = 0;
 
     for (size_t i = 0; i < c->n; i++) {
+        enum raft_grant grant = r->granted[i];
+
         if (!c->members[i].voter) continue;
-        if (strcmp(c->members[i].id, r->id) != 0)
-            granted += r->granted[i];
-        else if (!member_votes(r))
-            continue;
-        else if (r->role == RAFT_PRE_CANDIDATE)
-            granted++;
-        else
-            granted += r->synced >= r->vote_ticket;
+        if (strcmp(c->members[i].id, r->id) == 0) grant = election_own_grant(r);
+        granted += grant != GRANT_NONE;
+        sure += grant == GRANT_SURE;
     }
-    return granted >= election_needed(r, voters);
+    if (granted < election_needed(r, voters)) return false;
+    return granted == voters || voters - sure <= voters / 2;
+}
+
+/* All that earlier leaders have committed lies before an entry of this term. */
+void election_prove(struct raft *r)
+{
+    if (!r->unproven || entries_term(&r->log, r->apply_to) != r->term) return;
+    if (r->role != RAFT_LEADER && r->followed_term != r->term) return;
+    r->unproven = false;
+    r->fx->proven = true;
+}
+
+const char *raft_unproven(const struct raft *r)
+{
+    return election_is_unproven(r) && member_votes(r) ? r->id : r->heard_unproven;
 }
 
 static void election_lead(struct raft *r)
@@ -234,7 +262,7 @@ static void election_lead(struct raft *r)
     r->since_ms = r->now_ms;
     r->unled = 0;
     r->noop = r->log.last + 1;
-    r->shunned[0] = '\0';
+    r->shunned[0] = r->heard_unproven[0] = '\0';
     r->listed = 0; /* nobody has a newer configuration */
     r->uncommitted_bytes = 0;
     r->read_position = r->read_round = r->read_confirmed = 0;
@@ -331,6 +359,7 @@ static void election_reply(struct raft *r, struct raft_outbox *box,
     reply->term = term;
     reply->granted = granted;
     reply->asker = m->directory;
+    reply->unproven = election_is_unproven(r);
     if (!granted) trace(r, TRACE_VOTE_REFUSED, m->from, m->term, m->last_index);
 }
 
@@ -353,11 +382,13 @@ static void election_note_grant(struct raft *r, const struct raft_message *m)
 
     if (m->asker != 0 && m->asker != r->o.directory) return;
     for (size_t i = 0; i < c->n; i++)
-        if (strcmp(c->members[i].id, m->from) == 0) r->granted[i] = true;
+        if (strcmp(c->members[i].id, m->from) == 0)
+            r->granted[i] = m->unproven ? GRANT_UNPROVEN : GRANT_SURE;
 }
 
 void election_on_pre_vote_reply(struct raft *r, const struct raft_message *m)
 {
+    if (m->unproven && !r->leader[0]) raft_copy_id(r->heard_unproven, m->from);
     if (m->granted) {
         if (r->role == RAFT_PRE_CANDIDATE && m->term == r->term + 1)
             election_note_grant(r, m);

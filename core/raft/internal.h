@@ -180,6 +180,8 @@ uint64_t progress_due_ms(const struct raft *r, const struct progress *p);
 
 /* --- the machine -------------------------------------------------------------------- */
 
+enum raft_grant { GRANT_NONE, GRANT_UNPROVEN, GRANT_SURE };
+
 struct raft_outbox {
     struct raft_message *at; /* owned */
     size_t n, cap;
@@ -221,7 +223,9 @@ struct raft {
     bool unlisted;                  /* it has members without a directory */
     bool config_lost;               /* the last one is of an entry that is lost */
     uint64_t owed_index, owed_term; /* raft_restore_owed() */
-    uint64_t damaged_to; /* entries up to here cannot be sent to anybody, or must not;
+    bool unproven;                  /* raft_restore_unproven() */
+    uint64_t followed_term; /* its leader missed nothing here that it was promised */
+    uint64_t damaged_to;    /* entries up to here cannot be sent to anybody, or must not;
                             they go with the next snapshot that covers them */
 
     /* our disk */
@@ -256,8 +260,9 @@ struct raft {
     uint32_t waived;      /* times it has let others campaign first */
 
     /* candidates, of either kind: answers by place in the newest configuration */
-    bool granted[RAFT_MEMBERS_MAX];
-    uint64_t vote_ticket; /* our own vote counts when this is synced */
+    enum raft_grant granted[RAFT_MEMBERS_MAX];
+    char heard_unproven[RAFT_ID_MAX + 1]; /* who said so last, since there was a leader */
+    uint64_t vote_ticket;                 /* our own vote counts when this is synced */
 
     /* leader */
     struct raft_progresses peers;
@@ -329,7 +334,8 @@ void durable_reset(struct raft *r,
 
 /* --- election.c --------------------------------------------------------------------- */
 
-void election_start(struct raft *r);  /* the first step */
+void election_start(struct raft *r); /* the first step */
+void election_prove(struct raft *r);
 void election_settle(struct raft *r); /* timers, and votes that may now count */
 void election_campaign(struct raft *r, bool transfer);
 /* Become or stay a follower in term (>= ours) of leader ("" = not known). */

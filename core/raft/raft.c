@@ -311,6 +311,7 @@ static void raft_step_settle(struct raft *r)
     if (r->failed) return;
     ready = r->commit < r->durable ? r->commit : r->durable;
     if (ready > r->apply_to) r->apply_to = ready;
+    election_prove(r);
 }
 
 static void raft_step_collect_appended(struct raft *r)

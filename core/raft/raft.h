@@ -190,6 +190,7 @@ struct raft_message {
     bool granted;
     bool transfer;  /* VOTE: told to campaign by the leader, so leases don't count */
     uint64_t asker; /* replies: the directory that has asked; 0 = not told */
+    bool unproven;  /* the sender is, see raft_restore_unproven() */
 
     /* append */
     uint64_t prev_index, prev_term, commit;
@@ -397,6 +398,7 @@ struct raft_effects {
      * So it is another directory from now on: before the next step the caller draws a new
      * number, makes that durable and calls raft_set_directory(). */
     bool forgotten;
+    bool proven; /* raft_restore_unproven() holds no longer */
     /* The leader began with other data (raft_config.origin), or lacks what was committed
      * here (raft_is_forked()): ours are of no use, and a snapshot of its may be of the
      * same index as what we have. */
@@ -464,6 +466,11 @@ MUST_USE enum err raft_restore_hard(struct raft *r, uint64_t term, const char *v
 MUST_USE enum err raft_restore_owed(struct raft *r, uint64_t index, uint64_t term,
                                     const struct raft_config *config, struct why *why);
 
+/* Before the first step, if the disk is a copy.  It may be an old one, which has forgotten what
+ * it acknowledged and how it voted, and does not know that.  So until it has caught up with a
+ * leader, its vote elects nobody while the voters that are missing could be all who remember. */
+void raft_restore_unproven(struct raft *r);
+
 /* Once all entries are restored: does the log end before the snapshot, or contradict it?  Then
  * the first step drops it. */
 bool raft_log_is_older(const struct raft *r);
@@ -485,6 +492,10 @@ void raft_step(struct raft *r, const struct raft_event *event, struct raft_effec
 
 /* See raft_restore_owed(). */
 bool raft_owes(const struct raft *r);
+
+/* A voter that is unproven (raft_restore_unproven()), as far as this node has heard since it
+ * last had a leader; "" = none. */
+const char *raft_unproven(const struct raft *r);
 
 /* May a snapshot with this configuration become the state of this node?  Not if its data
  * are of another origin than the leader's. */

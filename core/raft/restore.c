@@ -200,6 +200,12 @@ enum err raft_restore_owed(struct raft *r, uint64_t index, uint64_t term,
     return ERR_OK;
 }
 
+void raft_restore_unproven(struct raft *r)
+{
+    CHECK(!r->started);
+    r->unproven = true;
+}
+
 void raft_restore_withheld(struct raft *r, uint64_t index)
 {
     CHECK(!r->started);

@@ -95,6 +95,7 @@ bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
     w.directory = m->directory;
     w.listed = m->listed;
     w.asker = m->asker;
+    w.unproven = m->unproven;
     w.full = m->full;
     w.restoring = m->restoring;
     w.room = m->room;
@@ -271,6 +272,7 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
     out->directory = in->directory;
     out->listed = in->listed;
     out->asker = in->asker;
+    out->unproven = in->unproven;
     out->full = in->full;
     out->restoring = in->restoring;
     out->room = in->room;

@@ -57,6 +57,13 @@ def lose_disk(node):
     shutil.rmtree(node.data)
 
 
+def put_back_image(node):
+    """Its copy takes the place of its directory, and is told from it no more than an image of the whole disk."""
+    lose_disk(node)
+    os.rename(node.data + "-copy", node.data)
+    os.unlink(node.in_data("wal", "proven-id"))
+
+
 # --- the number of a directory ---------------------------------------------------------------
 
 
@@ -233,8 +240,7 @@ def test_who_has_more_than_a_majority_of_old_copies_keeps_it(cluster):
     for n in cluster.nodes:
         n.kill()
     for n in old:
-        lose_disk(n)
-        os.rename(n.data + "-copy", n.data)
+        put_back_image(n)
         n.launch()
     for _ in range(10):
         old[0].wait_ready().write("INSERT INTO t VALUES('new')")
@@ -277,8 +283,7 @@ def test_no_node_shows_a_mixture_of_two_histories(cluster, mode):
     wait_until(lambda: first.query("SELECT x FROM t", params="?level=none"), "the row on node 1")
     first.stop()  # with a snapshot that has it
     second.kill()
-    lose_disk(second)
-    os.rename(second.data + "-copy", second.data)
+    put_back_image(second)
     for node in (second, third):
         node.flags = mode
         node.launch()
@@ -562,6 +567,50 @@ def test_a5_a_voter_whose_disk_was_set_back_has_to_be_let_in_again(cluster, join
     cluster.wait_voters(3, leader)
     assert cluster.wait_same("SELECT x FROM t") == [[1]]
     leader.wait_log("node 3 has caught up and is a voter now")
+
+
+def become_copy(node):
+    node.kill().flags = []
+    shutil.copytree(node.data, node.data + "-copy")
+    lose_disk(node)
+    os.rename(node.data + "-copy", node.data)
+
+
+@pytest.mark.usefixtures("brisk")
+def test_a5_an_old_copy_elects_nobody_with_a_voter_that_was_away(cluster):
+    knows, forgets, away = cluster.start(3).nodes
+    knows.write("CREATE TABLE t(x)")
+    cluster.wait_same("SELECT x FROM t")
+    away.kill().flags = forgets.kill().flags = []
+    shutil.copytree(forgets.data, forgets.data + "-copy")
+    forgets.start().write("INSERT INTO t VALUES('acknowledged')")
+    knows.kill()
+    lose_disk(forgets.kill())
+    os.rename(forgets.data + "-copy", forgets.data)
+    for n in forgets, away:
+        n.launch()
+    for n in forgets, away:
+        n.wait_readyz("node 2 runs on a copy of its data directory")
+    knows.start()
+    assert cluster.wait_same("SELECT x FROM t") == [["acknowledged"]]
+
+
+@pytest.mark.usefixtures("brisk")
+def test_a5_copies_are_as_good_as_their_originals_once_they_have_had_a_leader(cluster):
+    *two, third = cluster.start(3).nodes
+    third.write("CREATE TABLE t(x)")
+    for n in cluster.nodes:
+        become_copy(n)
+    for n in cluster.nodes:
+        n.launch()
+    for x in range(2):
+        third.wait_ready().write("INSERT INTO t VALUES(%d)" % x)
+        cluster.wait_same("SELECT x FROM t")
+    for n in cluster.nodes:
+        n.kill()
+    for n in two:
+        n.launch()
+    two[0].wait_ready().write("INSERT INTO t VALUES(2)")
 
 
 def exchange_disk(node):

@@ -491,6 +491,36 @@ static void a5_whose_former_disk_is_back_learns_that_it_was_replaced(void **stat
     machine_close(&m);
 }
 
+static void give_unproven(struct machine *m, enum raft_message_type type, const char *id,
+                          uint64_t directory)
+{
+    struct raft_message msg = from(m, type, id, directory);
+
+    msg.unproven = true;
+    if (type == RAFT_MSG_PRE_VOTE_REPLY) msg.term++;
+    machine_receive(m, &msg);
+}
+
+static void a5_an_unproven_vote_elects_only_with_all_others(void **state)
+{
+    struct machine m;
+
+    (void)state;
+    open_as(&m, A, A, B, C);
+    machine_tick(&m, 3 * HEARTBEAT_MS);
+    give_unproven(&m, RAFT_MSG_PRE_VOTE_REPLY, "b", B);
+    assert_int_equal(raft_role(m.r), RAFT_PRE_CANDIDATE);
+    assert_string_equal(raft_unproven(m.r), "b");
+    give_unproven(&m, RAFT_MSG_PRE_VOTE_REPLY, "c", C);
+    machine_sync(&m);
+    give_unproven(&m, RAFT_MSG_VOTE_REPLY, "b", B);
+    assert_int_equal(raft_role(m.r), RAFT_CANDIDATE);
+    give_unproven(&m, RAFT_MSG_VOTE_REPLY, "c", C);
+    assert_int_equal(raft_role(m.r), RAFT_LEADER);
+    assert_string_equal(raft_unproven(m.r), "");
+    machine_close(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -512,6 +542,7 @@ int main(void)
         cmocka_unit_test(a5_a_leader_says_what_it_was_promised),
         cmocka_unit_test(a5_who_lacks_what_it_promised_notices),
         cmocka_unit_test(a5_whose_former_disk_is_back_learns_that_it_was_replaced),
+        cmocka_unit_test(a5_an_unproven_vote_elects_only_with_all_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
