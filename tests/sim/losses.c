@@ -8,7 +8,8 @@
  *
  * One limit is in the nature of things: only the leader to which a voter has acknowledged
  * entries can tell it that they are gone.  So a voter whose disk was set back hears that
- * leader first.  If it never does, its disk counts as lost.
+ * leader first.  If it never does, its disk counts as lost.  A copy of its files it tells from
+ * the original by itself, and may hear anybody.
  */
 #include <string.h>
 
@@ -33,7 +34,7 @@ static bool most_are_sound(struct sim *w, const struct raft_config *c,
     for (size_t i = 0; i < c->n; i++) {
         struct host *m = host_find(w, c->members[i].id);
         uint64_t listed = c->members[i].directory;
-        bool is_sound = m != h && !m->hears_only && !disks_is_victim(m) &&
+        bool is_sound = m != h && !m->hears_only && !m->unproven && !disks_is_victim(m) &&
                         raft_same_directory(listed, m->directory) &&
                         !raft_is_copy(listed, m->directory);
 
@@ -98,6 +99,7 @@ void losses_lose(struct host *h)
     replace_disk(h, faulty_new());
     h->directory = h->cluster = 0;
     h->hears_only = 0;
+    h->unproven = false;
     h->w->stats.losses++;
 }
 
@@ -108,14 +110,17 @@ void losses_copy(struct host *h)
     h->copied = h->directory;
     snprintf(h->copied_at, sizeof h->copied_at, "%s", h->addr);
     h->copied_alone = h->up && raft_config_voters(raft_config(h->raft)) < 2;
+    h->copied_config = h->up ? raft_config(h->raft)->index : 0;
     sim_say(h->w, 1, h, "has its disk copied");
 }
 
-void losses_restore(struct host *h)
+void losses_restore(struct host *h, bool as_files)
 {
     sim_say(h->w, 0, h, "has an old copy of its disk put back");
     replace_disk(h, faulty_clone(h->copy));
     snprintf(h->addr, sizeof h->addr, "%s", h->copied_at);
+    if (as_files) faulty_elsewhere(h->disk);
+    h->unproven = as_files;
     h->w->stats.set_back++;
 }
 
@@ -132,9 +137,18 @@ static void set_back(struct host *h)
     for (size_t i = 0; raft_peer(leader->raft, i, &p); i++)
         heard |= strcmp(p.id, h->id) == 0 && p.match > 0;
     if (!heard) return;
-    losses_restore(h);
+    losses_restore(h, false);
     h->hears_only = leader->number;
     h->hears_term = raft_term(leader->raft);
+    (void)host_start(h);
+}
+
+/* Also the leader's, and no matter who remembers what they lack. */
+static void put_files_back(struct host *h)
+{
+    if (!h->copy || h->copied != h->directory || h->hears_only) return;
+    if (h->copied_config != raft_config(sim_leader(h->w)->raft)->index) return;
+    losses_restore(h, true);
     (void)host_start(h);
 }
 
@@ -202,7 +216,7 @@ static bool copy_counts(const struct host *h)
 static void bring_original_back(struct host *h)
 {
     if (!h->copy || !raft_is_copy(h->copied, h->directory) || copy_counts(h)) return;
-    losses_restore(h);
+    losses_restore(h, false);
     (void)host_start(h);
 }
 
@@ -213,6 +227,7 @@ void losses_give_up(struct sim *w)
         struct host *h = &w->hosts[i],
                     *leader = &w->hosts[h->hears_only - !!h->hears_only];
 
+        if (h->up && strcmp(raft_unproven(h->raft), h->id) != 0) h->unproven = false;
         if (!h->hears_only) continue;
         if (leader->up && raft_role(leader->raft) == RAFT_LEADER &&
             raft_term(leader->raft) == h->hears_term)
@@ -280,6 +295,8 @@ void losses_chaos(struct sim *w)
         move(h);
     else if (chance(w, 2))
         losses_lose(h);
-    else
+    else if (chance(w, 2))
         set_back(h);
+    else
+        put_files_back(h);
 }

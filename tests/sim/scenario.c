@@ -19,6 +19,7 @@
  *     die N COUNT         N's power goes in its COUNT-th disk operation from now
  *     lose N              N's disk is replaced by an empty one
  *     copy N, restore N   a copy of N's disk is kept, and put back later
+ *     restore N files     as files, not as an image of the disk
  *     move N [copied]     N, which is down, goes on at another address, or a copy of it
  *     recover N M ...     those, which are down, go on by hand without the others
  *     forget              from now on a majority may lack what was acknowledged
@@ -260,7 +261,7 @@ static void verb_disk(struct story *s)
     else if (strcmp(word(s, 0), "copy") == 0)
         losses_copy(h);
     else if (h->copy)
-        losses_restore(h);
+        losses_restore(h, strcmp(word(s, 2), "files") == 0);
     else
         complain(s, "there is no copy");
 }

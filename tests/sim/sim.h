@@ -111,8 +111,10 @@ struct host {
     struct faulty *copy; /* owned; of an earlier time, when it was copied; may be NULL */
     uint64_t copied;
     char copied_at[16];
-    bool copied_alone; /* when no other had a vote */
-    int hears_only;    /* a leader's number, of hears_term: losses.c; 0 = everybody */
+    bool copied_alone;      /* when no other had a vote */
+    uint64_t copied_config; /* the index of its configuration then */
+    bool unproven;  /* it runs on a copy of its files, and has had no leader since */
+    int hears_only; /* a leader's number, of hears_term: losses.c; 0 = everybody */
     uint64_t hears_term;
     bool non_voter; /* it is started as one */
     bool otherwise; /* it is started with another -fk than the others */
@@ -406,7 +408,7 @@ struct host *sim_leader(struct sim *w);
 void losses_chaos(struct sim *w);
 void losses_lose(struct host *h);
 void losses_copy(struct host *h);
-void losses_restore(struct host *h); /* the copy; h is down then */
+void losses_restore(struct host *h, bool as_files); /* the copy; h is down then */
 /* It will start at another address, or a copy of it will: then it may be put back. */
 void losses_move(struct host *h, bool copied);
 /* Nobody removes voters until those that are left have lost their disks: then there is no
