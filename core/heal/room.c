@@ -382,8 +382,10 @@ static bool room_begins(const char *sql, const char *word)
  * at all. */
 static bool room_is_delete(const char *sql, bool on_disk)
 {
+    const char *comment = strncmp(sql, "/*", 2) == 0 ? strstr(sql + 2, "*/") : NULL;
     bool yes = false;
 
+    if (comment) sql = comment + 2; /* queued writes may have one */
     /* Each semicolon may begin another statement, also one that is only text: such a
      * DELETE is refused, but nothing else gets through. */
     for (sql += strspn(sql, BLANK); *sql; sql += strspn(sql, BLANK)) {

@@ -103,6 +103,8 @@ def test_a4_a_disk_filled_by_others_leaves_room_for_deletes_and_a_snapshot(make_
     others.fill()
     wait_until(lambda: insert(node).startswith("disk full"), "a refusal")
     assert "error" in node.post("/db/execute", ["DELETE FROM t WHERE n = 1; INSERT INTO t(b) VALUES (1)"]).json
+    assert "error" not in node.post("/db/execute", ["/*+commit*/DELETE FROM t WHERE n = -1"]).text  # as queued transactions come
+    assert "error" in node.post("/db/execute", ["/* DELETE ; */ INSERT INTO t(b) VALUES (1)"]).json
     node.execute("DELETE FROM small WHERE n % 3 = 0")  # changes every page
     for n in range(1, 20):  # each takes 100 KB of the log
         node.execute(["DELETE FROM t WHERE n = ? OR b = ?", n, text()])
