@@ -8,6 +8,7 @@
 
 #include "cli/man.h"
 #include "cli/text/sqltext.h"
+#include "core/base/mask.h"
 #include "core/base/text.h"
 
 enum option_type { OPTION_BOOL, OPTION_FILE, OPTION_PORT, OPTION_SECONDS, OPTION_STRING };
@@ -329,13 +330,6 @@ static enum err options_set_address(struct options *o, const char *value,
     return ERR_OK;
 }
 
-static const char *options_without_user(const char *address)
-{
-    const char *at = strrchr(address, '@');
-
-    return at ? at + 1 : address;
-}
-
 /* "SELECT 1", "VACUUM", ".tables" or a comment, but neither "release-db:4001" nor "update":
  * of the words that begin statements few are one by themselves. */
 static bool options_is_statement(const char *word)
@@ -385,8 +379,8 @@ enum err options_parse(struct options *o, int argc, char **argv, const char *rql
         e = why_set(why, ERR_INVALID, "unsupported protocol %s", o->scheme);
     if (e) return e;
     if (address && w.host && strcmp(address, o->host) != 0)
-        return options_refuse_two("hosts", options_without_user(o->host),
-                                  options_without_user(address), why);
+        return options_refuse_two("hosts", mask_address((char[MASK_MAX]){0}, o->host),
+                                  mask_address((char[MASK_MAX]){0}, address), why);
     if (address) return options_set_address(o, address, "the address", &w, why);
     if (w.host || w.port || w.scheme)
         return options_set_address(o, o->host, "the host", &w, why);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "core/base/clock.h"
+#include "core/base/mask.h"
 #include "core/base/text.h"
 
 enum { TRIES = 3, FIRST_PAUSE_MS = 200, LOOK_MS = 20, VERSION_MAX = 200 };
@@ -28,7 +29,7 @@ enum err bucket_open(struct bucket *b, struct store *s, struct why *why)
                        "\"endpoint\" must begin with https:// or http://");
     if (strpbrk(s->o->bucket, "/:?#@% "))
         return why_set(why, ERR_INVALID, "\"bucket\" must be a name, not %s",
-                       s->o->bucket);
+                       mask_address((char[MASK_MAX]){0}, s->o->bucket));
     if (*ca && access(ca, R_OK) != 0) return why_errno(why, "open %s", ca);
     while (len > 0 && given[len - 1] == '/') len--;
     b->endpoint =

@@ -100,7 +100,7 @@ bool address_parse(struct address *out, const char *item, size_t len)
         out->http = true;
         return address_take_http(out, item + 7, len - 7);
     }
-    if (len == 0 || len >= sizeof out->at) return false;
+    if (len == 0 || len >= sizeof out->at || memchr(item, '@', len)) return false;
     memcpy(out->at, item, len);
     out->at[len] = '\0';
     return address_is_host_port(out->at);

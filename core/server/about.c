@@ -9,6 +9,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/logger.h"
+#include "core/base/mask.h"
 #include "core/db/db.h"
 #include "version.h"
 
@@ -75,44 +76,29 @@ const char *about_line(void)
     return line;
 }
 
-/* Without the logins and queries of the addresses in it.  A login may have any sign. */
-static void about_put_addresses(struct buf *out, const char *word)
+/* JSON, as -disco-config takes it, that may hold a secret is not shown at all. */
+void about_put_word(struct buf *out, const char *word)
 {
-    for (const char *host; (host = strstr(word, "://"));) {
-        host += 3;
-        const char *next = strstr(host, "://");
-        const size_t len = next ? (size_t)(next - host) : strlen(host);
-        const char *at = memrchr(host, '@', len), *query = memchr(host, '?', len);
-        const char *colon = at ? memchr(host, ':', (size_t)(at - host)) : NULL;
+    size_t name =
+        *word == '-' ? strspn(word, "-abcdefghijklmnopqrstuvwxyz0123456789") : 0;
+    const char *value = word[name] == '=' ? word + name + 1 : word;
 
-        buf_append(out, word, (size_t)(host - word));
-        word = host;
-        if (at && (!query || at < query)) {
-            buf_append(out, host, colon ? (size_t)(colon + 1 - host) : 0);
-            buf_append_str(out, "***");
-            word = at;
-        }
-        if (!query) continue;
-        buf_append(out, word, at && at > query ? 0 : (size_t)(query + 1 - word));
-        word = "***";
-    }
-    buf_append_str(out, word);
+    buf_append(out, word, (size_t)(value - word));
+    if (strchr(value, '{') &&
+        (strcasestr(value, "token\"") || strcasestr(value, "password") ||
+         strcasestr(value, "key_pem")))
+        buf_append_str(out, "***");
+    else
+        mask_append(out, value);
 }
 
-/* JSON, as -disco-config takes it, that may hold a secret is not shown at all. */
 static char *about_shown(const char *word)
 {
-    const char *json = strchr(word, '{');
     struct buf out;
     size_t n;
 
     buf_init(&out, 0);
-    if (json && (strcasestr(json, "token\"") || strcasestr(json, "password") ||
-                 strcasestr(json, "key_pem"))) {
-        buf_append(&out, word, (size_t)(json - word));
-        word = "***";
-    }
-    about_put_addresses(&out, word);
+    about_put_word(&out, word);
     buf_append_u8(&out, '\0');
     if (buf_error(&out)) buf_fini(&out);
     return (char *)buf_take(&out, &n);

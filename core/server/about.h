@@ -3,10 +3,12 @@
 #ifndef CORE_SERVER_ABOUT_H
 #define CORE_SERVER_ABOUT_H
 
+struct buf;
 struct logger;
 
-/* argv as it may be shown: passwords in addresses (http://user:password@host) are left
- * out.  NULL when out of memory; for about_words_free(), which takes NULL. */
+/* Append a word of the command line as it may be shown: without secrets (core/base/mask.h). */
+void about_put_word(struct buf *out, const char *word);
+/* All of argv so.  NULL when out of memory; for about_words_free(), which takes NULL. */
 const char **about_words(const char *const *argv);
 void about_words_free(const char **words);
 

@@ -8,9 +8,11 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "core/base/mask.h"
 #include "core/base/text.h"
 #include "core/discover/discover.h"
 #include "core/membership/address.h"
+#include "core/server/about.h"
 #include "core/server/flags.h"
 
 /* --- the table -------------------------------------------------------------------- */
@@ -209,7 +211,7 @@ static bool options_split_host_port(const char *s, struct host_port *out)
 {
     const char *colon = strrchr(s, ':');
 
-    if (!colon) return false;
+    if (!colon || strchr(s, '@')) return false; /* a login would be told to everybody */
     out->port = colon + 1;
     if (*s == '[') {
         const char *end = strchr(s, ']');
@@ -340,8 +342,10 @@ static enum err options_check_tls(const struct options *o, struct options_end *e
 static enum err options_refuse_address(struct options_end *end, const char *which,
                                        const char *address)
 {
+    char shown[MASK_MAX];
+
     return options_refuse(end, "%s not valid: %s is not host:port, as localhost:4001 is",
-                          which, address);
+                          which, mask_address(shown, address));
 }
 
 static enum err options_check_http_addresses(const struct options *o,
@@ -403,6 +407,20 @@ static bool options_is_own_address(const struct options *o, const struct address
     return strcmp(j->at, bind) == 0 || strcmp(j->at, adv) == 0;
 }
 
+/* Where the list has a secret, the item may be a part of that. */
+static enum err options_refuse_join(struct options_end *end, const char *list,
+                                    const char *item, size_t len)
+{
+    char shown[MASK_MAX];
+
+    if (!strpbrk(list, "@?"))
+        return options_refuse(end, "%.*s is an invalid join address", (int)len, item);
+    return options_refuse(end,
+                          "%s has an invalid join address: one with a login is like "
+                          "http://user:password@host:4001",
+                          mask_address(shown, list));
+}
+
 static enum err options_check_joining(const struct options *o, struct options_end *end)
 {
     bool bootstrap = o->bootstrap_expect > 0;
@@ -419,7 +437,7 @@ static enum err options_check_joining(const struct options *o, struct options_en
                  "the nodes, else each would form a cluster of its own");
     for (list = o->join; flags_next_item(&list, &item, &len);)
         if (!address_parse(&j, item, len) || !options_is_port(strrchr(j.at, ':') + 1))
-            return options_refuse(end, "%.*s is an invalid join address", (int)len, item);
+            return options_refuse_join(end, o->join, item, len);
     for (list = o->join; !bootstrap && flags_next_item(&list, &item, &len);)
         if (address_parse(&j, item, len) && options_is_own_address(o, &j))
             return options_refuse(end,
@@ -431,7 +449,7 @@ static enum err options_check_joining(const struct options *o, struct options_en
         inet_pton(AF_INET, o->join_source_ip, &ip) != 1 &&
         inet_pton(AF_INET6, o->join_source_ip, &ip) != 1)
         return options_refuse(end, "invalid join source IP address: %s",
-                              o->join_source_ip);
+                              mask_address((char[MASK_MAX]){0}, o->join_source_ip));
     return ERR_OK;
 }
 
@@ -708,10 +726,13 @@ static bool options_is_hidden_request(int argc, const char *const *argv, struct 
 static enum err options_refuse_surplus(struct options_end *end, const char *const *rest,
                                        size_t n)
 {
-    buf_printf(&end->err,
-               "fatal: arguments after data directory (%s) are not accepted ([", rest[0]);
-    for (size_t i = 1; i < n; i++)
-        buf_printf(&end->err, "%s%s", i > 1 ? " " : "", rest[i]);
+    buf_append_str(&end->err, "fatal: arguments after data directory (");
+    about_put_word(&end->err, rest[0]);
+    buf_append_str(&end->err, ") are not accepted ([");
+    for (size_t i = 1; i < n; i++) {
+        if (i > 1) buf_append_u8(&end->err, ' ');
+        about_put_word(&end->err, rest[i]);
+    }
     buf_append_str(&end->err, "])\n");
     end->status = 1;
     return ERR_INVALID;

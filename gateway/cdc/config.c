@@ -2,9 +2,11 @@
 #include "gateway/cdc/config.h"
 
 #include <strings.h>
+#include <unistd.h>
 
 #include "core/archive/fields.h"
 #include "core/base/logger.h"
+#include "core/base/mask.h"
 #include "core/tls/tls.h"
 #include "gateway/cdc/filter.h"
 
@@ -23,10 +25,11 @@ static enum err config_take_endpoint(struct cdc_config *c, const char *endpoint,
         return ERR_OK;
     }
     if (*endpoint == '\0') return why_set(why, ERR_INVALID, "endpoint must be specified");
+    char shown[MASK_MAX];
+    mask_address(shown, endpoint);
     if (!config_is_url(endpoint))
         return why_set(why, ERR_INVALID, "cdc: unsupported scheme \"%.*s\"",
-                       strstr(endpoint, "://") ? (int)strcspn(endpoint, ":") : 0,
-                       endpoint);
+                       strstr(shown, "://") ? (int)strcspn(shown, ":") : 0, shown);
     const char *login = strstr(endpoint, "://") + 3, *end = login + strcspn(login, "/?#");
     const char *at = memrchr(login, '@', (size_t)(end - login)),
                *host = at ? at + 1 : login;
@@ -41,11 +44,7 @@ static enum err config_take_endpoint(struct cdc_config *c, const char *endpoint,
                        "the endpoint's port is no number, or an @ follows it: in a "
                        "password, write / ? # as %%2F %%3F %%23; elsewhere @ as %%40");
     c->url = endpoint;
-    if (memchr(end, '@', strcspn(end, "?")))
-        host = "***"; /* all before it may be a login */
-    c->shown =
-        arena_printf(&c->texts, "%.*s%.*s%s", (int)(login - endpoint), endpoint,
-                     (int)strcspn(host, "?"), host, strchr(host, '?') ? "?***" : "");
+    c->shown = arena_strdup(&c->texts, shown);
     return c->shown ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
 }
 
@@ -182,6 +181,11 @@ enum err cdc_config_read(struct cdc_config *c, const char *value, struct logger 
     arena_init(&c->texts, 0);
     if (strstr(value, "://") || strcasecmp(value, "stdout") == 0)
         return config_take_endpoint(c, value, why);
+    char shown[MASK_MAX];
+    if (strcmp(mask_address(shown, value), value) != 0 && access(value, F_OK) != 0)
+        return why_set(why, ERR_INVALID,
+                       "%.200s is no file, nor does it begin with http:// or https://",
+                       shown);
     return config_take_file(c, value, logger, why);
 }
 

@@ -630,7 +630,7 @@ def test_passwords_in_addresses_are_not_shown(make_node):
     node = make_node("2")
     join = "http://joiner:s%40cret@127.0.0.1:1,http://x:s@cret@127.0.0.1:1,127.0.0.1:1"
     node.launch("-join", join, "-join-attempts", "100000", "-join-interval", "10ms")
-    shown = join.replace("s%40cret", "***").replace("s@cret", "***")
+    shown = join.replace("joiner:s%40cret", "***").replace("x:s@cret", "***")
     node.wait_log("sleeping")
     for path in ("/debug/vars", "/debug/pprof/cmdline", "/status"):
         assert "cret@" not in node.get(path).text
@@ -638,6 +638,15 @@ def test_passwords_in_addresses_are_not_shown(make_node):
     assert "cret@" not in node.log()
     assert shown in node.wait_log("launch command: ")
     node.kill()
+
+
+@pytest.mark.parametrize("flag", ["-join", "-cdc-config", "-http-addr", "-http-adv-addr", "-raft-addr", "-raft-adv-addr", "-join-source-ip",
+                                  "-otlp-endpoint", "surplus"])
+def test_nor_are_those_in_addresses_that_are_refused(directory, flag):
+    data = os.path.join(directory, "data")
+    for address in "u:SECRET@h", "SECRET@h:1", "u:SECRET://SECRET@h", "SECRET://b@h:1", "u:SECRET,SECRET@h:1,i:2":
+        code, out, err = run(*((data, address) if flag == "surplus" else (flag + "=" + address, data)))
+        assert code == 1 and "SECRET" not in out + err, address
 
 
 # --- clients ------------------------------------------------------------------------------------

@@ -130,7 +130,7 @@ def test_a_batch_has_the_form_of_the_reference(node, directory, endpoint):
     assert base64.b64decode(endpoint.asked[-1]["Authorization"].split()[1]) == b"ann:s@cret"
     wait_marked(node, index)
     assert status(node) == {"dir": node.in_data("changes"), "fifo": {"has_next": False, "length": 0}, "highwater_mark": index,
-                            "is_leader": True, "node_id": "1", "service_id": "svc", "sink": endpoint.url}
+                            "is_leader": True, "node_id": "1", "service_id": "svc", "sink": endpoint.url.replace("//", "//***@")}
     assert node.get("/status").json["store"]["cdc"] == {"enabled": True, "registered": True}
     assert counter(node, "num_events_tx_ok") == 5
     assert "service started with ID svc, node ID 1" in node.log() and "now leader, starting CDC" in node.log()

@@ -116,7 +116,7 @@ static void errors_are_sentences(void **state)
          "neither a statement nor an address in front of them all: release-db:4001"},
         {"http:h:4001", "invalid port in the address: http:h:4001"},
         {"-H a b", "two hosts were given: a and b"},
-        {"b --host=me:secret@a", "two hosts were given: a and b"},
+        {"b --host=me:secret@a", "two hosts were given: ***@a and b"},
         {"-p 4005 h:4003", "two ports were given: 4005 and 4003"},
         {"-H http://h:4003 -p 4005", "two ports were given: 4005 and 4003"},
         {"-s https http://h", "two schemes were given: https and http"},
