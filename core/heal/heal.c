@@ -570,15 +570,15 @@ static bool heal_is_too_new(const struct why *why, bool ends_us)
 }
 
 /* Until when it tries again; NULL: no time makes a difference. */
-static const char *heal_until(const struct why *why, bool again)
+static const char *heal_until(const struct heal *h, const struct why *why, bool again)
 {
     switch (why->code) {
     case ERR_BUSY: return "it can";
     case ERR_NO_SPACE: return "there is more room on its disk";
     case ERR_IO: return "its disk is well";
     case ERR_NOMEM:
-        return again ? "there is more memory, or start it with -on-disk"
-                     : "there is more memory";
+        return again && !h->o.on_disk ? "there is more memory, or start it with -on-disk"
+                                      : "there is more memory";
     default: return NULL;
     }
 }
@@ -626,7 +626,7 @@ static void heal_say_way(struct heal *h, uint64_t index, bool ends_us, int len,
 static void heal_say_entry(struct heal *h, uint64_t index, bool ends_us, bool again,
                            const struct why *why)
 {
-    const char *then = heal_until(why, again);
+    const char *then = heal_until(h, why, again);
     int len = snprintf(h->why, sizeof h->why, "could not apply entry %" PRIu64 ": %.150s",
                        index, why->text);
 

@@ -63,6 +63,7 @@ struct heal_ports {
 struct heal_options {
     const char *id;       /* this node */
     const char *data_dir; /* for people */
+    bool on_disk;         /* the same */
     struct raft *raft;    /* borrowed, as all of these */
     struct member *member;
     struct applier *applier;

@@ -123,6 +123,7 @@ static enum err node_restart(struct node *n, struct restarted *r, struct why *wh
         .data_dir = n->o.data_dir,
         .segment_bytes = n->o.sizes.segment_bytes ? n->o.sizes.segment_bytes
                                                   : space_segment_bytes(n->o.data_dir),
+        .on_disk = n->o.on_disk,
         .non_voter = n->o.non_voter || was_read_only,
         .prepare_in_background = n->o.sizes.segment_bytes == 0,
         .raft = {.id = n->o.id,
@@ -248,6 +249,7 @@ static enum err node_new_heal(struct node *n, struct why *why)
 {
     struct heal_options o = {.id = n->o.id,
                              .data_dir = n->o.data_dir,
+                             .on_disk = n->o.on_disk,
                              .raft = n->raft,
                              .member = n->member,
                              .applier = n->applier,

@@ -145,15 +145,17 @@ static enum err restart_become_stranger(const struct restarted *out,
     return e;
 }
 
-static enum err restart_refuse_loss(const char *cause, uint64_t from, struct why *why)
+static enum err restart_refuse_loss(const struct restart_options *o, const char *cause,
+                                    uint64_t from, struct why *why)
 {
     return why_set(
         why, ERR_CORRUPT,
         "%.220s: entries from %" PRIu64
         " on are lost.  If other nodes have them, let this one join with an empty "
-        "directory.  Else restore it from a backup, or go on without them (db.sqlite may "
-        "still have them, and is kept): docs/operations.md, \"Damaged data\"",
-        cause, from);
+        "directory.  Else restore it from a backup, or go on without them%s: "
+        "docs/operations.md, \"Damaged data\"",
+        cause, from,
+        o->on_disk ? " (the database file may still have them, and is kept)" : "");
 }
 
 static void restart_log_loss(const struct restart_options *o, const char *cause,
@@ -199,7 +201,7 @@ static enum err restart_miss_applied(struct restarted *out,
              index);
     if (from > index) from = index;
     if (!restart_others_vote(out, c, found->vote, o->raft.id))
-        return restart_refuse_loss(cause, from, why);
+        return restart_refuse_loss(o, cause, from, why);
     restart_log_loss(o, cause, from);
     found->owed_index = index;
     found->owed_term = term;
@@ -269,7 +271,7 @@ static enum err restart_miss_entries(struct restarted *out,
     found->config = NULL;
     if (e == ERR_CORRUPT) e = ERR_OK;
     if (!e && !restart_others_vote(out, &newest, found->vote, o->raft.id)) {
-        e = restart_refuse_loss(cause.text, from, why);
+        e = restart_refuse_loss(o, cause.text, from, why);
     } else if (!e) {
         wo->loss = WAL_LOSS_OWED;
         if (!found->used) e = restart_become_stranger(out, o, wo, why);

@@ -28,6 +28,7 @@ struct restart_options {
     const char *data_dir;  /* the log is <data_dir>/wal, the store <data_dir>/snapshots */
     uint64_t segment_bytes; /* of the log; 0 = its default */
     bool prepare_in_background;
+    bool on_disk;     /* the database is a file; for what people are told */
     bool non_voter;   /* it has not asked for a vote */
     bool accept_loss; /* an operator wants to go on with what there is */
     struct raft_options raft;

@@ -108,6 +108,7 @@ enum err skip_entry_at(const struct node_options *o, uint64_t index, struct buf 
                        struct why *why)
 {
     struct restart_options ro = {
+        .on_disk = o->on_disk,
         .io = o->io,
         .data_dir = o->data_dir,
         .raft = {.id = o->id, .heartbeat_ms = 1000, .election_ms = 1000}};

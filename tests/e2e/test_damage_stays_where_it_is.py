@@ -88,6 +88,7 @@ def test_a3_an_empty_log_of_a_node_alone_is_no_new_node(node, mode):
     node.launch()
     assert node.wait_end() == 1
     assert "a record that was known to be synced is damaged: entries from 1 on are lost" in node.log()
+    assert ("may still have them, and is kept" in node.log()) == bool(mode)
 
 
 def lose_end(node, how):

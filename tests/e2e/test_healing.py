@@ -366,9 +366,10 @@ def limit_memory(node, more):
 
 
 @pytest.mark.skipif(SANITIZED, reason="a sanitizer reserves memory for itself")
-def test_a9_who_has_no_memory_for_an_entry_waits_for_some(cluster):
+@pytest.mark.parametrize("on_disk", [False, True])
+def test_a9_who_has_no_memory_for_an_entry_waits_for_some(cluster, on_disk):
     """If most nodes had none, the entry could not have so much."""
-    begin(cluster, flags=QUICK[1:])  # in memory
+    begin(cluster, flags=QUICK if on_disk else QUICK[1:])
     leader = cluster.leader()
     node = next(n for n in cluster.nodes if n is not leader)
     limit_memory(node, 80 << 20)
@@ -378,7 +379,7 @@ def test_a9_who_has_no_memory_for_an_entry_waits_for_some(cluster):
     wait_until(lambda: "out of memory" in node.get("/readyz").text, "the reason, but: " + node.get("/readyz").text)
     wait_until(lambda: "rqlited -skip-entry %d %s`" % (index, node.data) in node.get("/readyz").text,
                "the way past it, but: " + node.get("/readyz").text)
-    assert "or start it with -on-disk" in node.get("/readyz").text
+    assert ("or start it with -on-disk" in node.get("/readyz").text) != on_disk
     write(cluster, "INSERT INTO t VALUES(500, 0)")
     assert all(n.alive() for n in cluster.nodes)
     limit_memory(node, None)
