@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
@@ -19,6 +20,7 @@ enum {
     LOST_LOOK_MS = 1000,
     JAMMED_MS = 250, /* the first job has waited so long: users take turns */
     TURN_MS = 10,    /* between two searches for one who has no thread */
+    USERS = 251,     /* that are told apart in a round; others share their turn */
     TRIM_BYTES = 32 << 20,
     LOWEST = 19,   /* priority; see nice(2) */
     MOST = 1 << 20 /* threads; stands for no limit */
@@ -68,9 +70,10 @@ struct readers {
     struct reader *all; /* threads */
     unsigned serving;   /* of them, those that have not yet decided to end */
     uint64_t waits, waited_ns;
-    uint64_t turn_ms;   /* of the latest search that readers_let_pass() made in vain */
-    uint64_t freed;     /* by reads since the latest readers_trim() */
-    uint64_t refreshes; /* connections opened before the newest are closed */
+    uint64_t turn_ms;     /* of the latest search that readers_let_pass() made in vain */
+    bool had_turn[USERS]; /* in this round, by who */
+    uint64_t freed;       /* by reads since the latest readers_trim() */
+    uint64_t refreshes;   /* connections opened before the newest are closed */
     bool stopping, stopped; /* stopped: nothing is left to be done */
     bool watching;          /* the watcher is awake anyway */
     atomic_bool awaited;    /* jobs wait, and there may be no more threads for them */
@@ -195,22 +198,39 @@ static bool readers_serve(const struct readers *r, uint64_t who)
     return false;
 }
 
-/* In a jam, a user who has no thread goes before those who have [A8].  True: his job is first now. */
+/* Where the first job is of a user who has no thread, nor had one in this round; or the end. */
+static struct reader_job **readers_find_due(struct readers *r)
+{
+    struct reader_job **at = &r->jobs.first;
+    const struct reader_job *passed = NULL;
+
+    for (; *at; passed = *at, at = &(*at)->next) {
+        uint64_t who = (*at)->who;
+
+        if (passed && passed->who == who) continue;
+        if (!r->had_turn[who % USERS] && !readers_serve(r, who)) break;
+    }
+    return at;
+}
+
+/* In a jam, users who have no thread go before those who have, each once in a round: there
+ * may be more of them than threads [A8].  True: such a job is first now. */
 static bool readers_let_pass(struct readers *r)
 {
     struct queue *q = &r->jobs;
-    struct reader_job **at = &q->first, *j;
+    struct reader_job **at, *j;
 
     if (q->n < 2 || clock_coarse_ms() - r->turn_ms < TURN_MS ||
         !readers_waits(q, 0, JAMMED_MS))
         return false;
-    const uint64_t first = q->first->who;
-    if (!readers_serve(r, first)) return false;
-    while ((j = *at) && (j->who == first || readers_serve(r, j->who))) at = &j->next;
-    if (j == NULL) {
+    at = readers_find_due(r);
+    if (*at == NULL) {
         r->turn_ms = clock_coarse_ms();
-        return false;
+        memset(r->had_turn, 0, sizeof r->had_turn);
+        at = readers_find_due(r);
     }
+    if ((j = *at) == NULL) return false;
+    if (j == q->first) return true;
     if ((*at = j->next) == NULL) q->end = at;
     j->next = q->first;
     q->first = j;
@@ -230,6 +250,7 @@ static void readers_take(struct readers *r, struct reader *t)
     t->who = jobs->who;
     t->reads = q == &r->jobs;
     if (t->reads) r->reading++;
+    if (t->reads) r->had_turn[t->who % USERS] = true;
     readers_count_waits(r, jobs);
     atomic_store(&t->rest, jobs);
 }
@@ -654,6 +675,7 @@ bool readers_may_read(struct readers *r, struct reader_job *j)
     may = r->jobs.first == NULL && !readers_is_full(r);
     if (may && !t->reads) r->reading++;
     if (may) t->reads = true;
+    if (may) t->who = j->who;
     pthread_mutex_unlock(&r->lock);
     if (may) atomic_store(&t->begun_ms, clock_coarse_ms());
     return may;

@@ -14,7 +14,7 @@
  * each job that has waited for 2 s (patience_ms), but none that has not run for 10 s
  * (enough_ms), or less if many wait.  Whoever has waited for 30 s (wait_max_ms) all the
  * same is refused.  A schema that has changed is read before a read's time begins.
- * A thread that comes free then serves first a user who has none.
+ * A thread that comes free then serves first a user who has none; such users take turns.
  * READER_FIRST never waits for any of this: there are a few threads more for it.
  *
  * A read that is inside SQLite and never asks whether it has to end cannot be told.  When

@@ -41,9 +41,10 @@ static void loads_scratch_path(struct node *n, char *out, size_t size, const cha
 
 /* --- turns ------------------------------------------------------------------------- */
 
-static void loads_end_turn(struct node *n, struct turns *t)
+/* The request itself is settled by now, and may be gone. */
+static void loads_end_turn(struct node *n, struct turns *t, uint64_t who)
 {
-    struct request *next = turns_end(t);
+    struct request *next = turns_end(t, who);
 
     if (next) readers_submit(n->readers, &next->job);
 }
@@ -121,17 +122,19 @@ static void loads_backup_on_reader(struct reader_job *j, struct db_reader *r)
 {
     struct request_backup *c = LIST_ITEM(j, struct request_backup, base.job);
     struct node *n = c->base.owner;
+    uint64_t who = j->who;
 
     loads_make_backup(n, c, r);
-    loads_end_turn(n, &n->backups);
+    loads_end_turn(n, &n->backups, who);
 }
 
 static void loads_refuse_backup(struct reader_job *j, const char *why)
 {
     struct node *n = LIST_ITEM(j, struct request, job)->owner;
+    uint64_t who = j->who;
 
     calls_refuse_late(j, why);
-    loads_end_turn(n, &n->backups);
+    loads_end_turn(n, &n->backups, who);
 }
 
 static void loads_backup_resume(struct request *c, void *owner)
@@ -472,6 +475,7 @@ static void loads_load_on_reader(struct reader_job *j, struct db_reader *r)
 {
     struct request_load *c = LIST_ITEM(j, struct request_load, base.job);
     struct node *n = c->base.owner;
+    uint64_t who = j->who;
     struct loading l;
 
     loads_loading_init(&l, c);
@@ -480,15 +484,16 @@ static void loads_load_on_reader(struct reader_job *j, struct db_reader *r)
     else
         loads_load_file(&l, r);
     loads_loading_finish(&l);
-    loads_end_turn(n, &n->loads);
+    loads_end_turn(n, &n->loads, who);
 }
 
 static void loads_refuse_load(struct reader_job *j, const char *why)
 {
     struct node *n = LIST_ITEM(j, struct request, job)->owner;
+    uint64_t who = j->who;
 
     calls_refuse_late(j, why);
-    loads_end_turn(n, &n->loads);
+    loads_end_turn(n, &n->loads, who);
 }
 
 void node_restore(struct node *n, struct request *q)

@@ -94,6 +94,7 @@ struct api_call *api_call_new(struct http_exchange *x, const struct params *p,
     c->redirect = params_has(p, PARAM_redirect);
     c->no_leader = params_has(p, PARAM_noleader);
     auth_credentials(x, &c->user, &c->password);
+    if (!x->thread->gateway->options.auth) c->job.who = x->from;
     x->handler_state = a;
     x->on_gone = api_on_gone;
     http_hold(x);

@@ -529,6 +529,35 @@ static void what_comes_after_the_end_is_run_without_a_connection(void **state)
     db_close(d);
 }
 
+/* Two users have many reads waiting, each of which lasts until it is let go. */
+static void a8_users_take_turns_at_a_single_thread(void **state)
+{
+    enum { MANY = 12 };
+    struct db *d = open_db();
+    struct readers *r = start_with(
+        d, (struct readers_options){
+               .threads = 1, .max = 1, .patience_ms = 600000, .wait_max_ms = 600000});
+    struct job jobs[MANY + 1];
+    atomic_bool go[MANY + 1];
+
+    (void)state;
+    for (int i = 0; i <= MANY; i++) {
+        atomic_init(&go[i], i == MANY);
+        jobs[i] =
+            (struct job){.job = {.who = i == MANY ? 3 : 1 + (unsigned)i % 2, .run = run},
+                         .go = &go[i]};
+        readers_submit(r, &jobs[i].job);
+    }
+    usleep(300000); /* at least so long: then it is a jam */
+    for (int i = 0; i < 2; i++) atomic_store(&go[i], true); /* one of each */
+    bool served = ends(&jobs[MANY]);
+    for (int i = 0; i < MANY; i++) atomic_store(&go[i], true);
+    assert_true(readers_stop(r));
+    readers_free(r);
+    db_close(d);
+    assert_true(served);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -540,6 +569,7 @@ int main(void)
         cmocka_unit_test(a8_a_read_that_never_asks_is_out_of_the_way),
         cmocka_unit_test(a8_not_any_number_of_reads_is_out_of_the_way),
         cmocka_unit_test(a8_the_end_does_not_wait_for_a_read_that_never_asks),
+        cmocka_unit_test(a8_users_take_turns_at_a_single_thread),
         cmocka_unit_test(a8_nobody_waits_for_ever),
         cmocka_unit_test(a8_connections_are_opened_one_after_the_other),
         cmocka_unit_test(a8_long_reads_make_room_while_a_connection_is_opened),
