@@ -113,6 +113,8 @@ void api_execute_options(Rqlite__ExecuteRequest *message, const struct params *p
 /* query.c.  Is x part of a transaction of several requests [http-api#transactions-of-several-requests]?  Then have its
  * statements run there; writes, rows: as its endpoint allows. */
 bool api_in_transaction(const struct http_exchange *x, const struct params *p);
+/* For what, "a load", cannot be.  True: x is answered. */
+bool api_refuse_tx(struct http_exchange *x, const struct params *p, const char *what);
 void api_transact(struct http_exchange *x, const struct params *p,
                   const struct api_endpoint *endpoint,
                   const struct json_statements *statements, bool writes, bool rows);

@@ -135,6 +135,7 @@ void api_backup(struct http_exchange *x, const struct params *p)
     struct api_call *a;
     struct why why;
 
+    if (api_refuse_tx(x, p, "a backup")) return;
     if (vacuum && (sql || delete)) {
         http_respond_text(x, 500, "invalid backup format");
         return;

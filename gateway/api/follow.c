@@ -437,6 +437,7 @@ void api_changes(struct http_exchange *x, const struct params *p)
     const char *last = http_header(&x->request, "Last-Event-ID");
     struct feed_state now;
 
+    if (api_refuse_tx(x, p, "a stream of changes")) return;
     if (!follow_names_few(p)) {
         http_respond_text(
             x, 400,

@@ -12,6 +12,7 @@
 static const char magic[] = "SQLite format";
 
 enum {
+    LOOK = 1 << 20,    /* of SQL text, looked through where that is necessary */
     HEAD = 4096,       /* of SQL text, looked at for a refused PRAGMA */
     SQLITE_HEADER = 32 /* less is no SQLite file */
 };
@@ -75,20 +76,100 @@ static bool load_ends_in_statements(const char *sql, const char *end)
            (!between || load_may_have_statement(gap, n));
 }
 
-/* curl -d @FILE leaves the line ends out, so that a comment goes on to the end of it all,
- * and takes statements with it.  ERR_INVALID: it seems so. */
-static enum err load_look_for_lost_lines(const struct http_request *r)
-{
-    enum { LOOK = 1 << 20 }; /* so far, if there is no line end */
-    size_t most = r->body_size < LOOK ? (size_t)r->body_size : LOOK;
-    char *text = malloc(most + 1);
+struct load_says {    /* what a text does of its own accord */
+    bool transaction; /* all but PRAGMAs stands in one */
+    bool no_keys;     /* it switches foreign keys off before that, and never on */
+};
 
-    if (!text) return ERR_NOMEM;
+/* Of a PRAGMA, behind that word. */
+static void load_see_pragma(struct load_says *says, const char *sql, const char *end,
+                            bool early)
+{
+    struct db_token t;
+
+    if (!sql_token(&sql, end, &t) || !sql_token_is(&t, "foreign_keys")) return;
+    if (!sql_token(&sql, end, &t) || !sql_token(&sql, end, &t)) return; /* it only asks */
+    says->no_keys =
+        (early || says->no_keys) && (sql_token_is(&t, "off") || sql_token_is(&t, "0") ||
+                                     sql_token_is(&t, "false") || sql_token_is(&t, "no"));
+}
+
+static struct load_says load_read_says(const char *sql, const char *end)
+{
+    enum { BEFORE, WITHIN, BEHIND } place = BEFORE;
+    struct load_says says = {.transaction = true};
+    struct db_token t;
+
+    for (size_t len; (len = sql_first(&sql, (size_t)(end - sql))) > 0; sql += len) {
+        const char *rest = sql;
+
+        if (!sql_token(&rest, sql + len, &t)) continue;
+        if (sql_token_is(&t, "pragma")) {
+            if (place != WITHIN) load_see_pragma(&says, rest, sql + len, place == BEFORE);
+        } else if (place == BEFORE && sql_token_is(&t, "begin")) {
+            place = WITHIN;
+        } else if (place != WITHIN) {
+            says.transaction = false;
+            place = BEHIND;
+        } else if (sql_token_is(&t, "commit") || sql_token_is(&t, "end") ||
+                   (sql_token_is(&t, "rollback") && !sql_contains(sql, len, " to "))) {
+            place = BEHIND;
+        }
+    }
+    return says;
+}
+
+/* The entry of a text has no options.  Some clients send them with all they do, so one is
+ * refused only if the text does not do that anyway, as a dump does.  NULL: none is. */
+static const char *load_option_refusal(const struct params *p, const char *text, size_t n)
+{
+    struct load_says says = {0};
+
+    if (!text_is_utf16(text, n)) says = load_read_says(text, text + n);
+    if (params_has(p, PARAM_transaction) && !says.transaction)
+        return "SQL text says itself what is a transaction: put it between BEGIN; and "
+               "COMMIT;, and leave out transaction";
+    if (params_has(p, PARAM_nofk) && !says.no_keys)
+        return "SQL text says itself whether foreign keys are enforced: begin it with "
+               "PRAGMA foreign_keys=OFF;, and leave out nofk";
+    return NULL;
+}
+
+/* By its first LOOK bytes; one_line: it begins with a long line, or has no other.  True: x is
+ * answered. */
+static bool load_refuse_script(struct http_exchange *x, const struct params *p,
+                               bool one_line)
+{
+    const struct http_request *r = &x->request;
+    bool options = params_has(p, PARAM_transaction) || params_has(p, PARAM_nofk);
+    size_t most = r->body_size < LOOK ? (size_t)r->body_size : LOOK;
+    const char *refusal = NULL;
+
+    if (p->db_timeout_ns > 0) {
+        http_respond_text(x, 400,
+                          "a load has the server's limit of time: leave out db_timeout, "
+                          "or use /db/execute");
+        return true;
+    }
+    if (!one_line && !options) return false;
+    char *text = malloc(most + 1);
+    if (!text) {
+        http_respond_no_memory(x);
+        return true;
+    }
     ssize_t n = load_body_read(r, 0, text, most);
-    bool hides = n > 0 && !memchr(text, '\n', (size_t)n) &&
-                 load_ends_in_statements(text, text + n);
+    /* curl -d @FILE leaves the line ends out, so that a comment goes on to the end of it all,
+     * and takes statements with it. */
+    if (n > 0 && !memchr(text, '\n', (size_t)n) &&
+        load_ends_in_statements(text, text + n))
+        refusal =
+            "a comment goes on to the end of the data, as it has no line ends: send a "
+            "file with curl --data-binary, not with -d";
+    else if (n > 0 && options)
+        refusal = load_option_refusal(p, text, (size_t)n);
     free(text);
-    return hides ? ERR_INVALID : ERR_OK;
+    if (refusal) http_respond_text(x, 400, refusal);
+    return refusal != NULL;
 }
 
 /* What is encrypted looks like noise: some of its bytes are signs that no text has beside a
@@ -146,14 +227,6 @@ static void load_answer(struct api_call *a)
     api_answer_results(a, 0);
 }
 
-/* True: x is answered. */
-static bool load_refuse_tx(struct http_exchange *x, const struct params *p)
-{
-    if (!api_in_transaction(x, p)) return false;
-    http_respond_text(x, 400, "a load cannot be part of a transaction: leave out tx");
-    return true;
-}
-
 void api_load(struct http_exchange *x, const struct params *p)
 {
     const struct http_request *r = &x->request;
@@ -162,25 +235,13 @@ void api_load(struct http_exchange *x, const struct params *p)
     bool script = !load_is_sqlite(head, n);
     struct api_call *a;
 
-    if (api_refuse_once(x, "/db/load") || load_refuse_tx(x, p)) return;
+    if (api_refuse_once(x, "/db/load") || api_refuse_tx(x, p, "a load")) return;
     if (n < 0) {
         http_respond_text(x, 500, "the body could not be read back");
         return;
     }
     if (load_refuse_other(x, head, n)) return;
-    enum err lines =
-        script && !memchr(head, '\n', (size_t)n) ? load_look_for_lost_lines(r) : ERR_OK;
-    if (lines == ERR_NOMEM) {
-        http_respond_no_memory(x);
-        return;
-    }
-    if (lines) {
-        http_respond_text(
-            x, 400,
-            "a comment goes on to the end of the data, as it has no line ends: send a "
-            "file with curl --data-binary, not with -d");
-        return;
-    }
+    if (script && load_refuse_script(x, p, !memchr(head, '\n', (size_t)n))) return;
     if (script && load_is_disallowed(head, (size_t)n)) {
         api_respond_top_level(x, p, 200, API_TEXT, "disallowed pragma");
         return;
@@ -214,7 +275,7 @@ void api_boot(struct http_exchange *x, const struct params *p)
     ssize_t n = load_body_read(&x->request, 0, head, sizeof head);
     struct api_call *a;
 
-    if (api_refuse_once(x, "/boot") || load_refuse_tx(x, p) ||
+    if (api_refuse_once(x, "/boot") || api_refuse_tx(x, p, "a load") ||
         load_refuse_other(x, head, n))
         return;
     if (n == 0) {

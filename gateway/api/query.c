@@ -3,6 +3,7 @@
  * write differs from one that may not in one field and in whom it is given to.  So does
  * one that is part of a transaction, also if it came by /db/execute. */
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "core/base/metrics.h"
@@ -55,6 +56,16 @@ static struct api_call *query_prepare(struct http_exchange *x, const struct para
 bool api_in_transaction(const struct http_exchange *x, const struct params *p)
 {
     return params_has(p, PARAM_tx) || http_header(&x->request, API_TX);
+}
+
+bool api_refuse_tx(struct http_exchange *x, const struct params *p, const char *what)
+{
+    char text[120];
+
+    if (!api_in_transaction(x, p)) return false;
+    snprintf(text, sizeof text, "%s cannot be part of a transaction: leave out tx", what);
+    http_respond_text(x, 400, text);
+    return true;
 }
 
 /* True: x is answered. */

@@ -49,8 +49,8 @@ struct entry { /* one request, on its way to thread 0 and then in the queue ther
     struct waiter *waiter; /* NULL: answered already */
     bool for_room; /* the waiter goes when the entry gets into the queue, not when it is
                       written */
-    bool transaction; /* of its own; then it is alone */
-    bool alone;       /* queue_may_concern_others() */
+    bool transaction; /* it has asked for one */
+    bool alone;       /* it may concern others, or has failed among them */
     uint64_t sequence_number;
     size_t statements;
     struct share memory;         /* covers data */
@@ -69,6 +69,8 @@ struct queue {
     size_t n_waiting, bytes_waiting;
     struct list batch; /* those under way */
     size_t n_batch, batch_statements;
+    bool transaction;             /* the batch stands or falls as a whole */
+    size_t trial_max;             /* requests in a trial; fewer while trials fail */
     uint8_t key[KEY_QUEUE_BYTES]; /* of this queue in this process */
     uint64_t serial;              /* of the batch */
     uint64_t sent_ns;             /* when the batch under way was submitted */
@@ -80,7 +82,9 @@ struct queue {
     struct row_sink sink;
     size_t failed;      /* statements of the batch, as its sink has heard */
     size_t late;        /* of them the last ones, which had no turn */
-    bool undone;        /* and with them all others */
+    size_t done;        /* statements that have not failed */
+    bool undone;        /* and with the failed ones all others */
+    bool unsure;        /* nobody has said that nothing of them stays */
     struct why failure; /* of the first of them */
 };
 
@@ -197,12 +201,10 @@ static struct queue *queue_of(struct row_sink *s)
     return LIST_ITEM(s, struct queue, sink);
 }
 
-/* Does the batch stand or fall as a whole? */
-static bool queue_is_one_transaction(const struct queue *q)
+/* Is the batch one transaction only so that some of its requests have theirs? */
+static bool queue_is_trial(const struct queue *q)
 {
-    return q->gateway->options.queue.tx ||
-           (!list_empty(&q->batch) &&
-            LIST_ITEM(q->batch.next, struct entry, link)->transaction);
+    return q->transaction && q->n_batch > 1 && !q->gateway->options.queue.tx;
 }
 
 static void queue_keep_failure(struct queue *q, const char *text, size_t len)
@@ -217,14 +219,15 @@ static void queue_count_failed(struct row_sink *s, bool read_side, const char *t
 {
     (void)read_side;
     queue_keep_failure(queue_of(s), text, len);
-    queue_of(s)->undone |= queue_is_one_transaction(queue_of(s));
+    queue_of(s)->undone |= queue_of(s)->transaction;
 }
 
 static void queue_count_request_failed(struct row_sink *s, bool undone, const char *text,
                                        size_t len)
 {
     queue_keep_failure(queue_of(s), text, len);
-    queue_of(s)->undone |= undone || queue_is_one_transaction(queue_of(s));
+    queue_of(s)->undone |= undone || queue_of(s)->transaction;
+    queue_of(s)->unsure |= !undone;
 }
 
 static void queue_count(struct row_sink *s, const struct row_tally *t)
@@ -235,7 +238,8 @@ static void queue_count(struct row_sink *s, const struct row_tally *t)
     queue_keep_failure(q, t->text, t->len);
     q->failed = t->failed + t->late;
     q->late = t->late;
-    q->undone = queue_is_one_transaction(q);
+    q->done = t->done;
+    q->undone = q->transaction;
 }
 
 static const struct row_sink_ops sink_ops = {.columns = null_columns,
@@ -310,6 +314,37 @@ static void queue_entry_skip(struct entry *e, size_t n)
     memmove(e->data, at, e->len);
 }
 
+/* That request of the batch, and those behind it, are the next ones to be written. */
+static void queue_batch_put_back(struct queue *q, const struct list *from)
+{
+    for (bool all = from == &q->batch; !all;) { /* from the last one on */
+        struct list *last = q->batch.prev;
+
+        all = last == from;
+        list_remove(last);
+        list_push_front(&q->waiting, last);
+        q->n_batch--;
+        q->n_waiting++;
+        q->bytes_waiting += LIST_ITEM(last, struct entry, link)->len;
+        q->due = true;
+    }
+}
+
+/* Nothing of it stays, so all have another turn: alone the one at which it has ended.  What is
+ * done in vain stays in proportion, however many fail. */
+static void queue_trial_failed(struct queue *q)
+{
+    struct entry *e = LIST_ITEM(q->batch.next, struct entry, link);
+
+    for (size_t done = q->done; done >= e->statements && e->link.next != &q->batch;) {
+        done -= e->statements;
+        e = LIST_ITEM(e->link.next, struct entry, link);
+    }
+    e->alone = true;
+    q->trial_max = q->n_batch / 2;
+    queue_batch_put_back(q, q->batch.next);
+}
+
 /*
  * One client's write has used up the time that the batch had, or all have together.  That
  * statement, unless it is the first client's, and what stands behind it have their turn in
@@ -336,17 +371,7 @@ static void queue_batch_cut(struct queue *q)
     }
     q->failed -= q->batch_statements - before;
     q->batch_statements = before;
-    for (bool all = l == &q->batch; !all;) { /* from the last one on */
-        struct list *last = q->batch.prev;
-
-        all = last == l;
-        list_remove(last);
-        list_push_front(&q->waiting, last);
-        q->n_batch--;
-        q->n_waiting++;
-        q->bytes_waiting += LIST_ITEM(last, struct entry, link)->len;
-        q->due = true;
-    }
+    queue_batch_put_back(q, l);
 }
 
 static void queue_batch_written(struct queue *q)
@@ -429,7 +454,10 @@ static void queue_batch_done(struct mail *m, void *taker)
                      q->n_batch, q->write.base.why.text);
         queue_batch_end(q, &q->write.base.why);
         queue_admit(q);
+    } else if (queue_is_trial(q) && q->undone && !q->unsure) {
+        queue_trial_failed(q);
     } else {
+        if (!q->undone && q->trial_max < SIZE_MAX / 2) q->trial_max *= 2;
         queue_batch_cut(q);
         metrics_add(queue_metrics_of(q), METRIC_http_queued_executions_num_stmts_tx,
                     (int64_t)q->batch_statements);
@@ -456,6 +484,37 @@ static void queue_on_done(struct request *c)
     gateway_post(q->thread, &c->mail);
 }
 
+/* In a trial a deferred foreign key has to hold behind each statement, as it would if that were
+ * committed by itself [http-api#sql].  Else a later request could make up for it. */
+static const char AS_COMMITTED[] = "/*+commit*/";
+enum {
+    MARK_BYTES = sizeof AS_COMMITTED - 1,
+    MARK_ROOM = MARK_BYTES + 3 /* a tag, two lengths */
+};
+
+/* The statements of an entry without options, each with that mark before its text. */
+static uint8_t *queue_entry_put_marked(uint8_t *to, const struct entry *e)
+{
+    const uint8_t field = WIRE_TAG(1, WIRE_BYTES); /* a statement, and the text in one */
+
+    for (const uint8_t *at = e->data, *end = at + e->len, *next; at < end; at = next) {
+        uint64_t len, text = 0;
+
+        CHECK(*at++ == field && wire_get_varint(&at, end, &len));
+        next = at + len;
+        if (at < next && *at == field) {
+            at++;
+            CHECK(wire_get_varint(&at, next, &text));
+        }
+        size_t rest = (size_t)(next - at);
+        text += MARK_BYTES;
+        to = wire_put_number(to, field, 1 + wire_varint_size(text) + MARK_BYTES + rest);
+        to = wire_put_number(to, field, text);
+        to = mempcpy(mempcpy(to, AS_COMMITTED, MARK_BYTES), at, rest);
+    }
+    return to;
+}
+
 /* The batch's statements in a row, then all other fields of the message. */
 static struct blob *queue_batch_pack(struct queue *q)
 {
@@ -464,20 +523,23 @@ static struct blob *queue_batch_pack(struct queue *q)
     struct blob *b;
     size_t len;
 
-    rest.transaction = q->gateway->options.queue.tx;
+    rest.transaction = q->transaction;
     rest.once_key = (ProtobufCBinaryData){sizeof q->key, q->key};
     rest.once_print = (ProtobufCBinaryData){sizeof print, print};
     rest.once_serial = q->serial;
     len = rqlite__execute_request__get_packed_size(&rest);
     for (struct list *l = q->batch.next; l != &q->batch; l = l->next)
         len += LIST_ITEM(l, struct entry, link)->len;
+    if (queue_is_trial(q)) len += q->batch_statements * MARK_ROOM;
     b = blob_new(len + REQUEST_SPARE);
     if (!b) return NULL;
     for (struct list *l = q->batch.next; l != &q->batch; l = l->next) {
         const struct entry *e = LIST_ITEM(l, struct entry, link);
+        uint8_t *to = b->data + b->len;
 
-        memcpy(b->data + b->len, e->data, e->len);
-        b->len += (uint32_t)e->len;
+        to = queue_is_trial(q) ? queue_entry_put_marked(to, e)
+                               : mempcpy(to, e->data, e->len);
+        b->len = (uint32_t)(to - b->data);
     }
     b->len += (uint32_t)rqlite__execute_request__pack(&rest, b->data + b->len);
     return b;
@@ -502,8 +564,8 @@ static void queue_batch_send(void *arg)
     q->write.base.own_authority = !q->gateway->options.queue.as_user;
     q->write.base.user = first->user;
     q->write.base.password = first->password;
-    q->failed = q->late = 0;
-    q->undone = false;
+    q->failed = q->late = q->done = 0;
+    q->undone = q->unsure = false;
     q->flying = true;
     q->sent_ns = clock_mono_ns(clock_real());
     router_submit(q->gateway->router, &q->write.base);
@@ -535,15 +597,19 @@ static bool queue_batch_begin(struct queue *q)
 
     q->serial++;
     q->batch_statements = 0;
+    q->transaction = o->queue.tx;
     while (!list_empty(&q->waiting)) {
         struct entry *e = LIST_ITEM(q->waiting.next, struct entry, link);
 
         if (q->n_batch > 0 && bytes + e->len > BATCH_BYTES) break;
         if (o->queue.tx && q->n_batch >= o->queue.batch_size) break;
+        bool transaction = q->transaction || e->transaction;
         other = !queue_same_text(e->user, first->user) ||
                 !queue_same_text(e->password, first->password) ||
-                (q->n_batch > 0 && (e->alone || first->alone));
+                (q->n_batch > 0 && (e->alone || first->alone)) ||
+                (transaction && !o->queue.tx && q->n_batch >= q->trial_max);
         if (other) break;
+        q->transaction = transaction;
         list_remove(&e->link);
         list_push_back(&q->batch, &e->link);
         q->n_batch++;
@@ -626,11 +692,13 @@ static bool queue_is_among(struct db_token t, const char *const *words)
 
 /* What a request leaves to its end would hold for the others of its batch: a transaction,
  * settings, TEMP tables.  It may ask after what came before in the same request, which a
- * batch may cut in two.  And so it may a string of several statements. */
+ * batch may cut in two.  And so it may a string of several statements.  What changes the
+ * schema is told to followers of the changes by its text, which must not get a mark. */
 static bool queue_concerns_others(const char *sql)
 {
-    static const char *const leaves[] = {"begin",  "savepoint", "pragma", "attach",
-                                         "create", "explain",   NULL};
+    static const char *const leaves[] = {"begin",  "savepoint", "pragma",
+                                         "attach", "create",    "alter",
+                                         "drop",   "explain",   NULL};
     static const char *const asks[] = {"changes", "total_changes", "last_insert_rowid",
                                        NULL};
     static const char *const before_table[] = {"into", ".", NULL};
@@ -658,18 +726,6 @@ static bool queue_may_concern_others(const struct json_statements *statements, s
     return false;
 }
 
-/* Some clients ask for a transaction with each statement, and would lose their batches by it. */
-static bool queue_is_atomic_anyway(const struct json_statements *statements, size_t len)
-{
-    if (statements->n != 1 || queue_may_concern_others(statements, len)) return false;
-    const char *sql = statements->list[0]->sql, *end = sql + strlen(sql);
-    struct db_token t;
-
-    while (sql_token(&sql, end, &t))
-        if (sql_token_is(&t, "fail")) return false;
-    return true;
-}
-
 /* NULL: there is no memory for it, or none that requests may take. */
 static struct entry *queue_entry_new(struct http_exchange *x, const struct params *p,
                                      const struct json_statements *statements)
@@ -684,9 +740,8 @@ static struct entry *queue_entry_new(struct http_exchange *x, const struct param
 
     api_execute_options(&options, p);
     options.noparse = false; /* whoever does not wait for results sees none */
-    if (options.transaction &&
-        (g->options.queue.tx || queue_is_atomic_anyway(statements, len)))
-        options.transaction = false;
+    bool transaction = options.transaction && statements->n > 0 && !g->options.queue.tx;
+    options.transaction = false; /* its batch says that */
     bool has_options = rqlite__execute_request__get_packed_size(&options) > 0;
     room = len += rqlite__execute_request__get_packed_size(&options);
     if (g->options.queue.as_user) auth_credentials(x, &user, &password);
@@ -701,11 +756,13 @@ static struct entry *queue_entry_new(struct http_exchange *x, const struct param
         budget_share_end(&memory);
         return NULL;
     }
-    *e =
-        (struct entry){.statements = statements->n,
-                       .memory = memory,
-                       .transaction = options.transaction,
-                       .alone = has_options || queue_may_concern_others(statements, len)};
+    /* Among several statements a deferred foreign key may be missing for a while. */
+    bool alone = has_options || (transaction && statements->n > 1) ||
+                 queue_may_concern_others(statements, len);
+    *e = (struct entry){.statements = statements->n,
+                        .memory = memory,
+                        .transaction = transaction,
+                        .alone = alone};
     list_init(&e->link);
     e->mail.deliver = queue_take;
     e->len = len;
@@ -794,6 +851,7 @@ enum err queue_start(struct gateway *g, struct why *why)
     q->gateway = g;
     q->thread = &g->threads[0];
     q->sink.ops = &sink_ops;
+    q->trial_max = SIZE_MAX;
     list_init(&q->waiting);
     list_init(&q->batch);
     atomic_init(&q->next_number, clock_wall_ns(clock_real()));

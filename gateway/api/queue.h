@@ -10,6 +10,11 @@
  * is, requests gather; without -write-queue-tx the next batch then takes all of them,
  * with it no more than -write-queue-batch-size, as they stand or fall together.
  *
+ * Some clients ask for a transaction with each statement, and must not lose their batches by
+ * it.  A batch with such a request is a trial: all of it is one transaction.  If nothing
+ * fails, that is the same.  Else it is undone and written again in parts, the request that
+ * has failed by itself.
+ *
  * A batch whose outcome is unknown is written again under the same idempotency key, so it
  * is applied once.  The queue is one sender: it has one key, and numbers its batches.
  *

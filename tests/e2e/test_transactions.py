@@ -437,6 +437,56 @@ def test_a_queued_transaction_is_undone_as_a_whole_and_says_so(node, body):
     assert answer.status == 500 and "UNIQUE" in answer.text and node.query("SELECT * FROM t") == []
 
 
+def test_queued_transactions_that_share_a_batch_fail_each_for_itself(node):
+    """Whatever the schema says; and the others are written once, in their order."""
+    node.start("-fk", "-write-queue-timeout", "0", "-write-queue-batch-size", "9").execute(
+        "CREATE TABLE t(a UNIQUE ON CONFLICT FAIL)", "CREATE TABLE p(id INTEGER PRIMARY KEY)",
+        "CREATE TABLE c(p REFERENCES p DEFERRABLE INITIALLY DEFERRED)",
+        "CREATE TRIGGER no BEFORE INSERT ON t WHEN new.a = 13 BEGIN SELECT RAISE(FAIL, 'not that'); END")
+    writes = [("&transaction", "INSERT INTO t VALUES(1)", None),
+              ("&transaction", "INSERT INTO c VALUES(7)", "FOREIGN KEY"),
+              ("&transaction", "INSERT INTO p VALUES(7)", None),
+              ("&transaction", "INSERT INTO t VALUES(2), (1)", "UNIQUE"),
+              ("", "INSERT INTO t VALUES(3), (1)", None),
+              ("&transaction", "INSERT INTO t VALUES(4), (13)", "not that"),
+              ("&transaction", "INSERT OR ROLLBACK INTO t VALUES(5), (1)", "UNIQUE"),
+              ("", "VACUUM", None),
+              ("&transaction", ["INSERT INTO t VALUES(? /* %s */)" % ("x" * 100), 6], None)]
+    clients = []
+    for flag, statement, _ in writes:
+        clients.append(node.connect())
+        clients[-1].request("POST", "/db/execute?queue&wait" + flag, json.dumps([statement]))
+        wait_until(lambda: node.get("/debug/vars").json["queue"]["objects_rx"] == len(clients), "it to be queued")
+    for c, (_, statement, error) in zip(clients, writes):
+        answer = c.getresponse()
+        assert answer.status == (500 if error else 200) and (error or "sequence_number") in answer.read().decode(), statement
+        c.close()
+    assert node.query("SELECT a FROM t ORDER BY rowid") == [[1], [3], [6]]
+    assert node.query("SELECT * FROM c") == [] and node.query("SELECT * FROM p") == [[7]]
+
+
+def test_a_load_does_what_its_parameters_say_or_refuses_them(node):
+    node.start().execute("CREATE TABLE t(a)")
+    insert = "INSERT INTO t VALUES(1);\n"
+    for name, text in (("transaction", insert + "nonsense;"), ("transaction", "BEGIN; COMMIT; BEGIN;" + insert + "COMMIT;"),
+                       ("nofk", insert), ("nofk", "PRAGMA foreign_keys=OFF; PRAGMA foreign_keys=ON;" + insert), ("db_timeout=1s", insert)):
+        answer = node.post("/db/load?" + name, text)
+        assert answer.status == 400 and "leave out " + name.split("=")[0] in answer.text, text
+    assert node.query("SELECT * FROM t") == []
+    node.execute(insert, "CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT 1; SELECT 2; END", "CREATE VIEW v AS SELECT 1")
+    for copy in node.get("/db/backup").body, node.get("/db/backup?fmt=sql").body:
+        node.execute("DROP VIEW v", "DROP TABLE t")
+        answer = node.post("/db/load?timings&level=weak&transaction&nofk", copy)
+        assert answer.status == 200 and "error" not in answer.text and node.query("SELECT * FROM t") == [[1]], answer.text
+
+
+def test_a_backup_or_a_stream_is_no_part_of_a_transaction(node):
+    node.start()
+    for path in "/db/backup?tx=new", "/db/changes?tx=new&since=x":
+        answer = node.get(path)
+        assert answer.status == 400 and "leave out tx" in answer.text
+
+
 def test_a_load_is_no_part_of_a_transaction(node):
     node.start().execute("CREATE TABLE t(a)")
     assert node.post("/db/load?tx=new", "INSERT INTO t VALUES(1);").status == 400 and node.query("SELECT * FROM t") == []

@@ -228,13 +228,14 @@ static void who_says_how_it_is_run_is_alone(void **state)
     start(100, 6, 0, false);
     queue("/db/execute?queue", "[\"a\"]");
     queue("/db/execute?queue&transaction", "[\"b\",\"c\"]");
-    queue("/db/execute?queue&transaction&noparse", "[\"d\"]"); /* says nothing */
+    queue("/db/execute?queue&transaction&noparse", "[\"d\"]"); /* shares */
     queue("/db/execute?queue", "[\"e\"]");
     queue("/db/execute?queue&db_timeout=1s", "[\"f\"]");
     queue("/db/execute?queue&nofk", "[\"g\"]");
     fake_wait_calls(&f, 5);
     const char *got = asked();
-    if (!strstr(got, "execute own a()\nexecute own tx b() c()\nexecute own d() e()\n"
+    if (!strstr(got, "execute own a()\nexecute own tx b() c()\nexecute own tx "
+                     "/*+commit*/d() /*+commit*/e()\n"
                      "execute own db_timeout=1000000000 steps=") ||
         !strstr(got, "f()\nexecute own nofk g()\n"))
         fail_msg("%s", got);
@@ -298,6 +299,56 @@ static void nor_does_it_take_the_end_of_a_request(void **state)
     assert_string_equal(asked(), "execute own a() b() c() d ?(1) e()\n"
                                  "execute own d ?(1) e()\n");
     assert_int_equal(metrics_get(f.metrics, METRIC_http_queued_executions_failed), 0);
+    f.results = NULL;
+    fake_stop(&f);
+}
+
+/* The third statement fails, and then again by itself. */
+static void third_fails(struct row_sink *s)
+{
+    const struct row_tally t = {
+        .done = times ? 0 : 2, .failed = 1, .text = "no", .len = 2};
+
+    if (times == 0 || times == 2) s->ops->tally(s, &t);
+    times++;
+}
+
+static void a_trial_that_fails_is_written_in_parts(void **state)
+{
+    (void)state;
+    times = 0;
+    start(100, 4, 0, false);
+    f.results = third_fails;
+    queue("/db/execute?queue", "[\"a\",[\"b ?\",1]]");
+    queue("/db/execute?queue&transaction", "[\"c\"]");
+    queue("/db/execute?queue", "[\"d\"]");
+    queue("/db/execute?queue&wait", "[\"e\"]");
+    assert_string_equal(
+        asked(), "execute own tx /*+commit*/a() /*+commit*/b ?(1) /*+commit*/c() "
+                 "/*+commit*/d() /*+commit*/e()\n"
+                 "execute own a() b ?(1)\nexecute own tx c()\nexecute own d() e()\n");
+    assert_int_equal(metrics_get(f.metrics, METRIC_http_queued_executions_failed), 1);
+    f.results = NULL;
+    fake_stop(&f);
+}
+
+static void something_may_stay(struct row_sink *s)
+{
+    s->ops->request_failed(s, false, "unknown", 7);
+}
+
+static void a10_a_trial_is_not_repeated_unless_it_was_undone(void **state)
+{
+    struct answer a;
+
+    (void)state;
+    start(100, 2, 0, false);
+    f.results = something_may_stay;
+    queue("/db/execute?queue&transaction", "[\"a\"]");
+    client_answer(send_queued("/db/execute?queue&wait", "[\"b\"]"), &a);
+    assert_int_equal(a.status, 500);
+    assert_int_equal(f.calls, 1);
+    free(a.all);
     f.results = NULL;
     fake_stop(&f);
 }
@@ -676,6 +727,8 @@ int main(void)
         cmocka_unit_test(who_says_how_it_is_run_is_alone),
         cmocka_unit_test(a_slow_one_takes_no_time_from_others),
         cmocka_unit_test(nor_does_it_take_the_end_of_a_request),
+        cmocka_unit_test(a_trial_that_fails_is_written_in_parts),
+        cmocka_unit_test(a10_a_trial_is_not_repeated_unless_it_was_undone),
         cmocka_unit_test(who_only_says_so_repeats_nothing),
         cmocka_unit_test(what_no_batch_can_have_cuts_none),
         cmocka_unit_test(a_queue_may_hold_less_than_a_batch),
