@@ -186,12 +186,19 @@ bool authorizer_refuses_vacuum(struct db_conn *c)
     schema_pay_for_look(c);
     c->internal = true;
     bool misread = own_misread(c->sqlite);
+    /* It would make the table beside it, and nobody could read that schema. */
+    bool taken =
+        c->ctx->rules >= DB_RULES_VACUUM_ONE_SEQUENCE && own_sequence_taken(c->sqlite);
     c->internal = was;
     if (misread)
         c->seen.refused =
             "VACUUM would lose what sqlite_master has in rows that were edited: "
             "load a binary backup of this database, which mends them";
-    return misread;
+    else if (taken)
+        c->seen.refused =
+            "VACUUM would damage the schema, as sqlite_sequence is no table: take "
+            "that row of sqlite_master out of a binary backup, and load it";
+    return misread || taken;
 }
 
 static void authorizer_see_table(struct db_conn *c, const char *table, bool write)

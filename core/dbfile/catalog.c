@@ -8,7 +8,7 @@
  * values, and so do our checks and the dump.  They would miss a table, or take a view for none.
  *
  * So a file's rows are written as SQLite itself writes them, before anybody else asks.  A row
- * for which there is no such form is refused.
+ * for which there is no such form is refused, and so is a table of SQLite's own in another shape.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -81,31 +81,96 @@ static void catalog_made(sqlite3_context *ctx, int argc, sqlite3_value **argv)
         sqlite3_result_error_nomem(ctx);
 }
 
-/* plain(sql): has it columns, and nothing that is computed? */
-static void catalog_plain(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+/* --- SQLite's own tables ---------------------------------------------------------------- */
+
+/* No version has made them otherwise.  SQLite writes their rows by the places of the columns and
+ * past all constraints, and reads them by the names. */
+static const struct catalog_own {
+    const char *name, *columns[7];
+} OWN_TABLES[] = {
+    {"sqlite_sequence", {"name", "seq"}},
+    {"sqlite_stat1", {"tbl", "idx", "stat"}},
+    {"sqlite_stat2", {"tbl", "idx", "sampleno", "sample"}},
+    {"sqlite_stat3", {"tbl", "idx", "neq", "nlt", "ndlt", "sample"}},
+    {"sqlite_stat4", {"tbl", "idx", "neq", "nlt", "ndlt", "sample"}},
+};
+
+/* Pass a column's type, which tools add, and the sign behind it.  False: there is more. */
+static bool catalog_pass_type(const char **sql, const char *end, const char *sign)
+{
+    static const char *const more[] = {"constraint", "primary",    "not",
+                                       "unique",     "check",      "default",
+                                       "collate",    "references", "as"};
+    struct db_token t;
+    bool within = false; /* VARCHAR(10) */
+
+    while (sql_token(sql, end, &t)) {
+        if (!within && (sql_token_is(&t, ",") || sql_token_is(&t, ")")))
+            return sql_token_is(&t, sign);
+        within = sql_token_is(&t, "(") || (within && !sql_token_is(&t, ")"));
+        for (size_t i = 0; i < sizeof more / sizeof *more; i++)
+            if (sql_token_is(&t, more[i])) return false;
+    }
+    return false;
+}
+
+/* Does the text of a table give these columns, and nothing else? */
+static bool catalog_has_only(const char *sql, const char *const *columns)
+{
+    const char *end = sql + strlen(sql);
+    struct db_token t;
+
+    while (sql_token(&sql, end, &t) && !sql_token_is(&t, "(")) continue;
+    for (; *columns; columns++) {
+        char *name = sql_token(&sql, end, &t) ? sql_token_text(&t) : NULL;
+        bool same = name && sqlite3_stricmp(name, *columns) == 0;
+
+        free(name);
+        if (!same || !catalog_pass_type(&sql, end, columns[1] ? "," : ")")) return false;
+    }
+    return !sql_token(&sql, end, &t) || sql_token_is(&t, ";");
+}
+
+/* usual(sql): does it make one of them as SQLite does? */
+static void catalog_usual(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    const char *sql = (const char *)sqlite3_value_text(argv[0]);
+    struct db_token t;
+    char *name = sql && catalog_read(sql, &t) ? sql_token_text(&t) : NULL;
+    bool usual = false;
+
+    (void)argc;
+    for (size_t i = 0; name && i < sizeof OWN_TABLES / sizeof *OWN_TABLES; i++)
+        if (strcmp(name, OWN_TABLES[i].name) == 0)
+            usual = catalog_has_only(sql, OWN_TABLES[i].columns);
+    free(name);
+    sqlite3_result_int(ctx, usual);
+}
+
+/* counts(sql): has it AUTOINCREMENT, which can be no name? */
+static void catalog_counts(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     const char *sql = (const char *)sqlite3_value_text(argv[0]);
     const char *end = sql ? sql + strlen(sql) : NULL;
     struct db_token t;
-    bool plain = true;
+    bool counts = false;
 
     (void)argc;
-    while (sql && plain && sql_token(&sql, end, &t))
-        plain = !sql_token_is(&t, "as") && !sql_token_is(&t, "check") &&
-                !sql_token_is(&t, "default");
-    sqlite3_result_int(ctx, plain);
+    while (sql && !counts && sql_token(&sql, end, &t))
+        counts = sql_token_is(&t, "autoincrement");
+    sqlite3_result_int(ctx, counts);
 }
+
+/* --- all rows --------------------------------------------------------------------------- */
 
 static int catalog_register(sqlite3 *sqlite)
 {
     static const struct {
         const char *name;
         void (*call)(sqlite3_context *, int, sqlite3_value **);
-    } all[] = {{"catalog_said", catalog_said},
-               {"catalog_whole", catalog_whole},
-               {"catalog_kind", catalog_kind},
-               {"catalog_made", catalog_made},
-               {"catalog_plain", catalog_plain}};
+    } all[] = {{"catalog_said", catalog_said},   {"catalog_whole", catalog_whole},
+               {"catalog_kind", catalog_kind},   {"catalog_made", catalog_made},
+               {"catalog_usual", catalog_usual}, {"catalog_counts", catalog_counts}};
     int rc = SQLITE_OK;
 
     for (size_t i = 0; i < sizeof all / sizeof *all && rc == SQLITE_OK; i++)
@@ -120,7 +185,8 @@ static int catalog_register(sqlite3 *sqlite)
 #define ROWS                                                                             \
     "WITH said AS MATERIALIZED (SELECT rowid AS id, catalog_kind(sql) AS kind,"          \
     "  catalog_said(name) AS called, catalog_made(sql) AS made,"                         \
-    "  catalog_plain(sql) AS plain, CAST(catalog_said(rootpage) AS INTEGER) AS root,"    \
+    "  catalog_usual(sql) AS usual, catalog_counts(sql) AS counts,"                      \
+    "  CAST(catalog_said(rootpage) AS INTEGER) AS root,"                                 \
     "  iif(catalog_kind(sql)='auto',"                                                    \
     "   substr(rtrim(catalog_said(name), '0123456789'), 18,"                             \
     "    length(rtrim(catalog_said(name), '0123456789'))-18),"                           \
@@ -162,10 +228,13 @@ static const char find[] = ROWS
     "  (SELECT 1 FROM temp.pragma_index_xinfo(called) WHERE cid=-1) AND EXISTS"
     "  (SELECT 1 FROM temp.pragma_index_list(owner) WHERE origin='pk'"
     "   AND lower(name)=lower(called))"
-    " UNION ALL SELECT owner, 'is a table of SQLite, but not as SQLite makes it' FROM "
-    "said"
-    " WHERE lower(owner) IN " OWN " AND (kind='index' OR"
-    "  (kind='table' AND (made<>lower(made) OR NOT plain)))"
+    " UNION ALL SELECT iif(lower(called) IN " OWN ", called, owner),"
+    "  'is a table of SQLite, but not as SQLite makes it' FROM said"
+    " WHERE kind<>'trigger' AND (lower(called) IN " OWN " OR lower(owner) IN " OWN ")"
+    "  AND NOT (kind='table' AND usual)"
+    " UNION ALL SELECT called, 'has AUTOINCREMENT, but there is no table sqlite_sequence'"
+    " FROM said WHERE kind='table' AND counts"
+    "  AND NOT EXISTS (SELECT 1 FROM tables WHERE key='sqlite_sequence')"
     " UNION ALL SELECT coalesce(name, ''), iif(name IS NULL OR tbl_name IS NULL,"
     "  'is an index of no table', NULL) FROM odd";
 

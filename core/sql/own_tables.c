@@ -264,18 +264,30 @@ bool own_is_ordinary(sqlite3 *sqlite, const char *name)
     return ordinary;
 }
 
-bool own_misread(sqlite3 *sqlite)
+static bool own_finds(sqlite3 *sqlite, const char *sql)
 {
-    static const char sql[] =
-        "SELECT 1 FROM main.sqlite_master WHERE typeof(rootpage)<>'integer'"
-        " OR type NOT IN ('table', 'index', 'view', 'trigger') OR type IS NULL"
-        " OR typeof(name)<>'text' OR (coalesce(sql, '')='' AND type<>'index')";
     sqlite3_stmt *s = NULL;
     bool any = sqlite3_prepare_v2(sqlite, sql, -1, &s, NULL) == SQLITE_OK &&
                sqlite3_step(s) == SQLITE_ROW;
 
     sqlite3_finalize(s);
     return any;
+}
+
+bool own_misread(sqlite3 *sqlite)
+{
+    static const char sql[] =
+        "SELECT 1 FROM main.sqlite_master WHERE typeof(rootpage)<>'integer'"
+        " OR type NOT IN ('table', 'index', 'view', 'trigger') OR type IS NULL"
+        " OR typeof(name)<>'text' OR (coalesce(sql, '')='' AND type<>'index')";
+
+    return own_finds(sqlite, sql);
+}
+
+bool own_sequence_taken(sqlite3 *sqlite)
+{
+    return own_finds(sqlite, "SELECT 1 FROM main.sqlite_master WHERE rootpage=0"
+                             " AND type<>'trigger' AND lower(name)='sqlite_sequence'");
 }
 
 /* Rows and bytes, as the query gives them. */

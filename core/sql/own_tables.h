@@ -31,6 +31,8 @@ bool own_is_ordinary(sqlite3 *sqlite, const char *name);
 /* Has the schema table rows that SQLite reads, but that VACUUM and a dump would miss?  Only a
  * file that an earlier release has loaded can have brought them (dbfile/catalog.c). */
 bool own_misread(sqlite3 *sqlite);
+/* Is sqlite_sequence a view or a virtual table?  That comes from such a file, too. */
+bool own_sequence_taken(sqlite3 *sqlite);
 struct own_size {
     uint64_t rows, bytes;
 };

@@ -49,7 +49,7 @@
  *     - nobody knows before which words full-text search looks for in one list (lists.c)
  *     - names that are compared for a statement count, and all that its tables are used by
  *     - no schema is read anew to add rows after an index, a view or a trigger */
-enum { DB_RULES = 14 };
+enum { DB_RULES = 15 };
 enum {
     /* A dump that ignores CHECK constraints does so for itself alone. */
     DB_RULES_CHECKS_AGAIN = 1,
@@ -232,6 +232,12 @@ enum {
 
     /* So does what SQLite does around some statements, however little they find to do. */
     DB_RULES_SETTING_UP_COUNTS = 14,
+
+    /* A jump back in time takes all of itself from the age of keys, and brings back no load
+     * that was given up. */
+    DB_RULES_ALL_TAKEN_BACK = 15,
+    /* No VACUUM runs that would make a second sqlite_sequence. */
+    DB_RULES_VACUUM_ONE_SEQUENCE = 15,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

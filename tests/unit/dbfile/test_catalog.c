@@ -93,7 +93,7 @@ static void rows_that_hide_something_are_refused(void **state)
     } files[] = {
         {ADD "('VIEW','sqlite_stat1','sqlite_stat1',0,'CREATE VIEW sqlite_stat1" ENDLESS
              "')",
-         "has to be a table"},
+         "not as SQLite makes it"},
         {SET "type='View', rootpage=0, sql='CREATE VIEW f_config" ENDLESS
              "' WHERE name='f_config'",
          "has to be a table"},
@@ -130,6 +130,96 @@ static void rows_that_hide_something_are_refused(void **state)
         if (dbfile_check(f->path, NULL, 0, NULL, NULL, NULL, &why) != ERR_INVALID ||
             !strstr(why.text, files[i].says))
             fail_msg("%s: %s", files[i].edit, why.text);
+    }
+}
+
+#define COUNTED                                                                          \
+    "CREATE TABLE c(i INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO c VALUES(1);"
+#define NO_COUNTERS "DELETE FROM sqlite_master WHERE name='sqlite_sequence';"
+#define COUNTERS(text)                                                                   \
+    COUNTED "CREATE TABLE x" text ";" NO_COUNTERS SET "tbl_name='sqlite_sequence',"      \
+            " sql=replace(sql, ' x', ' sqlite_sequence') WHERE tbl_name='x';" SET        \
+            "name=iif(type='table', tbl_name, 'sqlite_autoindex_sqlite_sequence_1')"     \
+            " WHERE tbl_name='sqlite_sequence'"
+
+static const char *const MISSHAPEN[] = {
+    COUNTERS("(name)"),
+    COUNTERS("(name, seq, more)"),
+    COUNTERS("(seq, name)"),
+    COUNTERS("(name UNIQUE, seq)"),
+    COUNTERS("(name, seq, UNIQUE(seq))"),
+    COUNTERS("(name INTEGER PRIMARY KEY, seq)"),
+    COUNTERS("(name PRIMARY KEY, seq) WITHOUT ROWID"),
+    COUNTERS("(name INT, seq INT) STRICT"),
+    COUNTED NO_COUNTERS,
+    COUNTED NO_COUNTERS ADD "('view','sqlite_sequence','sqlite_sequence',0,"
+                            "'CREATE VIEW sqlite_sequence(name, seq) AS SELECT 1, 2')",
+    ADD "('table','sqlite_sequence','sqlite_sequence',0,"
+        "'CREATE VIRTUAL TABLE sqlite_sequence USING fts5(name, seq)')",
+    COUNTED NO_COUNTERS ADD
+    "('table','sqlite_sequence','sqlite_sequence',0,"
+    "'CREATE VIRTUAL TABLE sqlite_sequence USING fts5(name, seq)')",
+    "CREATE TABLE sqlite_stat1(a, b, c)",
+    "CREATE TABLE sqlite_stat1(tbl, idx)",
+    "CREATE TABLE sqlite_stat1(tbl, idx NOT NULL, stat)",
+    "CREATE TABLE sqlite_stat1(tbl PRIMARY KEY, idx, stat) WITHOUT ROWID",
+    "CREATE TABLE sqlite_stat2(a)",
+    "CREATE TABLE sqlite_stat3(a)",
+    "CREATE TABLE sqlite_stat4(tbl, idx)",
+    "CREATE VIEW sqlite_stat4 AS SELECT 1",
+    "CREATE INDEX sqlite_stat1 ON Tab_1(a)",
+};
+
+static void tables_of_sqlite_in_another_shape_are_refused(void **state)
+{
+    struct fixture *f = *state;
+
+    for (size_t i = 0; i < sizeof MISSHAPEN / sizeof *MISSHAPEN; i++) {
+        struct why why = {0};
+
+        make_file(f, "UTF-8", MISSHAPEN[i]);
+        if (dbfile_check(f->path, NULL, 0, NULL, NULL, NULL, &why) != ERR_INVALID ||
+            !strstr(why.text, "sqlite_s") ||
+            !strstr(why.text, "where the file comes from"))
+            fail_msg("%s: %s", MISSHAPEN[i], why.text);
+    }
+}
+
+/* An earlier release has let them in.  execute() fails on a fault of the node. */
+static void tables_of_sqlite_in_another_shape_stop_no_node(void **state)
+{
+    struct fixture *f = *state;
+
+    for (size_t i = 0; i < sizeof MISSHAPEN / sizeof *MISSHAPEN; i++) {
+        make_file(f, "UTF-8", MISSHAPEN[i]);
+        replace(f);
+        execute(f, "INSERT INTO c VALUES(NULL)", "DELETE FROM sqlite_sequence",
+                "CREATE TABLE d(i INTEGER PRIMARY KEY AUTOINCREMENT)",
+                "INSERT INTO d VALUES(NULL)", "UPDATE sqlite_sequence SET seq=9",
+                "ALTER TABLE d RENAME TO e", "DROP TABLE e", "ANALYZE", "PRAGMA optimize",
+                "VACUUM", "DROP INDEX Ix", "DROP TABLE c", NULL);
+        assert_text(query(f, "SELECT * FROM Tab_1", NULL), "(a, b) [1, 2]");
+    }
+}
+
+static void tables_of_sqlite_are_taken_as_any_version_or_tool_makes_them(void **state)
+{
+    static const char *const edits[] = {
+        COUNTED "ANALYZE",
+        COUNTERS("( \"name\" VARCHAR(10, 2), -- which\n [SEQ] INTEGER )"),
+        "CREATE TABLE sqlite_stat2(tbl,idx,sampleno,sample);"
+        "CREATE TABLE sqlite_stat3(tbl,idx,neq,nlt,ndlt,sample);"
+        "CREATE TABLE sqlite_stat4(tbl,idx,neq,nlt,ndlt,sample)",
+        "CREATE TABLE c(\"autoincrement\" DEFAULT 'AUTOINCREMENT' /* AUTOINCREMENT */)",
+    };
+    struct fixture *f = *state;
+
+    for (size_t i = 0; i < sizeof edits / sizeof *edits; i++) {
+        rows_after_load(f, i % 2 ? "UTF-16le" : "UTF-8", edits[i]);
+        assert_null(
+            strstr(execute(f, "CREATE TABLE d(i INTEGER PRIMARY KEY AUTOINCREMENT)",
+                           "INSERT INTO d VALUES(NULL)", "ANALYZE", "VACUUM", NULL),
+                   "error"));
     }
 }
 
@@ -192,6 +282,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(rows_are_written_as_sqlite_reads_them),
         TEST(rows_that_hide_something_are_refused),
+        TEST(tables_of_sqlite_in_another_shape_are_refused),
+        TEST(tables_of_sqlite_in_another_shape_stop_no_node),
+        TEST(tables_of_sqlite_are_taken_as_any_version_or_tool_makes_them),
         TEST(no_view_is_read_in_the_place_of_a_table_of_sqlite),
         TEST(no_table_is_lost_for_how_its_row_is_written),
     };
