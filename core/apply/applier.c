@@ -203,6 +203,17 @@ static bool applier_load_given_up(const struct applier *a)
            clocks_log_time_since(a->time.age_ns, a->load.age_ns) > (int64_t)LOAD_IDLE_NS;
 }
 
+static void applier_follow_time(struct applier *a, const struct command *cmd)
+{
+    /* A node that has just taken a snapshot has dropped it: it must not come back on others. */
+    if (cmd->rules >= DB_RULES_ALL_TAKEN_BACK && applier_load_given_up(a))
+        applier_load_drop(a);
+    if (!clocks_log_time_next(&a->time, cmd->time_ns, cmd->rules)) return;
+    once_went_back(a->once, a->time.age_ns);
+    if (clocks_log_time_since(a->time.age_ns, a->load.age_ns) < 0)
+        a->load.age_ns = a->time.age_ns;
+}
+
 static void applier_load_begin(struct applier *a, uint64_t id, uint64_t term)
 {
     applier_load_drop(a);
@@ -367,7 +378,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
                        "entry %" PRIu64 " follows rules that only newer versions know",
                        entry->index);
 
-    clocks_log_time_next(&a->time, cmd.time_ns, cmd.rules);
+    applier_follow_time(a, &cmd);
     ctx.time_ns = a->time.now_ns;
     atomic_store_explicit(&a->time_ns, ctx.time_ns, memory_order_relaxed);
     ctx.seed = cmd.seed;

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/sql/rules.h"
+
 #define NS_PER_MS INT64_C(1000000)
 #define NS_PER_S  (1000 * NS_PER_MS)
 
@@ -22,6 +24,8 @@ enum { KEEP_MS = 10000 };
 #define PAUSE_NS (3600 * (uint64_t)NS_PER_S)
 /* DB_RULES since which a jump back takes back what the one before it has counted for. */
 enum { RULES_TAKEN_BACK = 8 };
+/* More than anything can be old, and too little for differences of ages to overflow. */
+#define BACK_NS (UINT64_C(1) << 62)
 
 void clocks_init(struct clocks *c)
 {
@@ -131,13 +135,21 @@ static uint64_t clocks_pause_of(uint64_t ns)
     return ns < PAUSE_NS ? ns : PAUSE_NS;
 }
 
-void clocks_log_time_next(struct log_time *t, uint64_t entry_ns, uint32_t rules)
+/* A clock may go ahead in many steps, each of which counts, and come back in one.  Unless all
+ * of that one is taken back, a clock that swings adds up. */
+bool clocks_log_time_next(struct log_time *t, uint64_t entry_ns, uint32_t rules)
 {
-    if (entry_ns >= t->now_ns)
+    uint64_t back_ns = entry_ns < t->now_ns ? t->now_ns - entry_ns : 0;
+    bool all = back_ns > 0 && rules >= DB_RULES_ALL_TAKEN_BACK;
+
+    if (back_ns == 0)
         t->age_ns += clocks_pause_of(entry_ns - t->now_ns);
-    else if (t->now_ns - entry_ns <= HOLD_NS)
-        return;
-    else if (rules >= RULES_TAKEN_BACK) /* or a clock that swings would add up */
-        t->age_ns -= clocks_pause_of(t->now_ns - entry_ns);
+    else if (back_ns <= HOLD_NS)
+        return false;
+    else if (all)
+        t->age_ns -= back_ns < BACK_NS ? back_ns : BACK_NS;
+    else if (rules >= RULES_TAKEN_BACK)
+        t->age_ns -= clocks_pause_of(back_ns);
     t->now_ns = entry_ns;
+    return all;
 }

@@ -226,6 +226,11 @@ enum err once_commit(struct once *o, struct db *d, const struct db_context *ctx,
     return once_commit_again(&known, m->print, sink, out, why);
 }
 
+void once_went_back(struct once *o, uint64_t age_ns)
+{
+    remember_went_back(o->answers, age_ns);
+}
+
 enum err once_save(const struct once *o, uint64_t age_ns, struct blob **out)
 {
     return remember_encode(o->answers, age_ns, out);

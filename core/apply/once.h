@@ -53,6 +53,9 @@ MUST_USE enum err once_commit(struct once *o, struct db *d, const struct db_cont
                               const Rqlite__TransactionEntry *m, struct row_sink *sink,
                               struct once_outcome *out, struct why *why);
 
+/* clocks_log_time_next() has taken the age back to age_ns. */
+void once_went_back(struct once *o, uint64_t age_ns);
+
 /* The table as bytes, for a snapshot (*out NULL: it is empty); and from one. */
 MUST_USE enum err once_save(const struct once *o, uint64_t age_ns, struct blob **out);
 MUST_USE enum err once_load(struct once *o, const struct blob *b, uint64_t age_ns,

@@ -234,6 +234,17 @@ static void remember_forget_old(struct remember *r, uint64_t age_ns)
     }
 }
 
+void remember_went_back(struct remember *r, uint64_t age_ns)
+{
+    const uint64_t latest_ns = age_ns + REMEMBER_AHEAD_NS;
+
+    for (struct list *l = r->order.next; l != &r->order; l = l->next) {
+        struct item *it = LIST_ITEM(l, struct item, link);
+
+        if (clocks_log_time_since(latest_ns, it->age_ns) < 0) it->age_ns = latest_ns;
+    }
+}
+
 bool remember_find(struct remember *r, const void *key, size_t len, uint64_t age_ns,
                    struct remembered *out)
 {

@@ -31,6 +31,8 @@ enum {
     REMEMBER_MAX = 100000
 };
 #define REMEMBER_LIFETIME_NS (24ULL * 3600 * 1000000000)
+/* How much longer a key may be kept, since time has gone back. */
+#define REMEMBER_AHEAD_NS (7 * REMEMBER_LIFETIME_NS)
 
 struct remember; /* opaque */
 
@@ -54,6 +56,9 @@ bool remember_find(struct remember *r, const void *key, size_t len, uint64_t age
  * have it (DB_RULES).  ERR_NOMEM: nothing has changed. */
 MUST_USE enum err remember_put(struct remember *r, const void *key, size_t key_len,
                                const struct remembered *m, bool fair);
+
+/* The log's age has gone back to age_ns: no key lies more than REMEMBER_AHEAD_NS ahead of it. */
+void remember_went_back(struct remember *r, uint64_t age_ns);
 
 /* What was answered under a key, if it is known. */
 void remember_forget(struct remember *r, const void *key, size_t len);

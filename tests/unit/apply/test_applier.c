@@ -183,23 +183,26 @@ static void e7_an_entry_tells_whether_foreign_keys_are_enforced_in_it(void **sta
 }
 
 /* The second part brings the time back from a jump that came after the first. */
-static enum err go_on_after_a_jump(struct fixture *f, uint32_t rules)
+static enum err go_on_after_a_jump(struct fixture *f, uint32_t rules, bool snapshot)
 {
     f->rules = rules;
     assert_int_equal(chunk(f, 0, "SQLite "), ERR_OK);
     f->time_ns += 60 * MINUTE_NS;
     write_something(f);
+    if (snapshot) assert_int_equal(capture_now(f), ERR_OK);
     f->time_ns -= 59 * MINUTE_NS;
     return chunk(f, 7, "format ");
 }
 
-static void a6_a_load_is_not_given_up_for_a_clock_that_jumped(void **state)
+static void a6_a_load_that_was_given_up_does_not_come_back_with_the_time(void **state)
 {
     struct fixture *f = *state;
 
-    assert_int_equal(go_on_after_a_jump(f, DB_RULES), ERR_OK);
+    assert_int_equal(go_on_after_a_jump(f, DB_RULES, true), ERR_INVALID);
+    assert_int_equal(go_on_after_a_jump(f, DB_RULES, false), ERR_INVALID);
+    assert_int_equal(go_on_after_a_jump(f, DB_RULES_ALL_TAKEN_BACK - 1, false), ERR_OK);
     for (uint32_t rules = 0; rules < 9; rules++) /* it was refused then */
-        assert_int_equal(go_on_after_a_jump(f, rules), ERR_INVALID);
+        assert_int_equal(go_on_after_a_jump(f, rules, false), ERR_INVALID);
 }
 
 /* Else nodes would differ by when they took a snapshot. */
@@ -428,6 +431,63 @@ static void a_transaction_is_lost_for_good_and_only_if_that_is_sure(void **state
     assert_int_equal(verdict_of(f, "\xff-3-\xff", true, 4), VERDICT_LOST);
 }
 
+static void pass_hours(struct fixture *f, int hours)
+{
+    for (int i = 0; i < hours; i++) {
+        f->time_ns += 60 * MINUTE_NS;
+        write_something(f);
+    }
+}
+
+/* It goes ahead in steps, and comes back at once. */
+static enum db_verdict verdict_after_swings(struct fixture *f, const char *key,
+                                            uint32_t rules)
+{
+    assert_int_equal(verdict_of(f, key, false, f->index), VERDICT_COMMITTED);
+    f->rules = rules;
+    for (int i = 0; i < 30; i++) {
+        pass_hours(f, 3);
+        f->time_ns -= 180 * MINUTE_NS;
+        write_something(f);
+    }
+    return verdict_of(f, key, true, 0);
+}
+
+static void a6_a_clock_that_swings_makes_no_key_old(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_int_equal(verdict_after_swings(f, "\xff-1-\xff", DB_RULES), VERDICT_COMMITTED);
+    /* And the other way round. */
+    f->time_ns += 100 * 60 * MINUTE_NS;
+    assert_int_equal(verdict_of(f, "\xff-2-\xff", false, f->index), VERDICT_COMMITTED);
+    f->time_ns -= 100 * 60 * MINUTE_NS;
+    write_something(f);
+    pass_hours(f, 100);
+    assert_int_equal(verdict_of(f, "\xff-2-\xff", true, 0), VERDICT_COMMITTED);
+    assert_int_equal(verdict_after_swings(f, "\xff-3-\xff", DB_RULES_ALL_TAKEN_BACK - 1),
+                     VERDICT_UNKNOWN);
+}
+
+static void a6_nothing_is_kept_for_years_after_a_jump_back(void **state)
+{
+    const uint64_t years_ns = MINUTE_NS * 60 * 24 * 365 * 40;
+    struct fixture *f = *state;
+
+    f->time_ns += years_ns;
+    assert_int_equal(verdict_of(f, "\xff-1-\xff", false, 0), VERDICT_COMMITTED);
+    assert_int_equal(chunk(f, 0, "SQLite "), ERR_OK);
+    f->time_ns -= years_ns;
+    write_something(f);
+    assert_int_equal(capture_now(f), ERR_BUSY);
+    pass_hours(f, 1);
+    assert_int_equal(capture_now(f), ERR_OK);
+    pass_hours(f, 8 * 24 - 2);
+    assert_int_equal(verdict_of(f, "\xff-1-\xff", true, 0), VERDICT_COMMITTED);
+    pass_hours(f, 1);
+    assert_int_equal(verdict_of(f, "\xff-1-\xff", true, 0), VERDICT_UNKNOWN);
+}
+
 static void a_transaction_with_a_step_too_many_is_not_applied(void **state)
 {
     Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
@@ -448,8 +508,13 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
             it_is_given_up_whether_a_snapshot_was_taken_or_not, setup, teardown),
-        cmocka_unit_test_setup_teardown(a6_a_load_is_not_given_up_for_a_clock_that_jumped,
+        cmocka_unit_test_setup_teardown(a6_a_clock_that_swings_makes_no_key_old, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a6_nothing_is_kept_for_years_after_a_jump_back,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            a6_a_load_that_was_given_up_does_not_come_back_with_the_time, setup,
+            teardown),
         cmocka_unit_test_setup_teardown(state_beside_the_database_goes_through_a_snapshot,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
