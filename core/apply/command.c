@@ -284,7 +284,8 @@ static void command_add_sql(struct buf *said, const char *sql, size_t len)
     if (n < len) buf_append_str(said, "...");
 }
 
-void command_describe(struct buf *said, struct arena *a, const struct raft_entry *e)
+void command_describe(struct buf *said, struct arena *a, const struct raft_entry *e,
+                      size_t at)
 {
     struct command c;
 
@@ -295,12 +296,15 @@ void command_describe(struct buf *said, struct arena *a, const struct raft_entry
     switch (c.type) {
     case COMMAND_EXECUTE:
     case COMMAND_TRANSACTION:
-        buf_printf(said, "a %s of %zu statement%s: ",
+        buf_printf(said, "a %s of %zu statement%s",
                    c.type == COMMAND_EXECUTE ? "write" : "transaction", c.statements.n,
                    c.statements.n == 1 ? "" : "s");
+        if (at >= c.statements.n) at = 0;
+        if (at > 0) buf_printf(said, ", at number %zu", at + 1);
+        buf_append_str(said, ": ");
         if (c.statements.n > 0)
-            command_add_sql(said, c.statements.stmts[0].sql,
-                            c.statements.stmts[0].sql_len);
+            command_add_sql(said, c.statements.stmts[at].sql,
+                            c.statements.stmts[at].sql_len);
         break;
     case COMMAND_SCRIPT:
         buf_append_str(said, "a load of SQL text: ");

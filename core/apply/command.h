@@ -69,7 +69,8 @@ const struct db_stmt *command_statements(struct arena *a,
                                          Rqlite__Statement *const *statements, size_t n);
 
 /* For people: "a write of 1 statement: INSERT ...", on one line.  Of an entry that is for
- * the database. */
-void command_describe(struct buf *said, struct arena *a, const struct raft_entry *e);
+ * the database.  It quotes the statement at that place, or the first if there is none. */
+void command_describe(struct buf *said, struct arena *a, const struct raft_entry *e,
+                      size_t at);
 
 #endif

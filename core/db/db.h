@@ -168,6 +168,8 @@ void db_give_up(struct db *d);
 uint64_t db_steps_since(const struct db *d);
 /* And of the entry that is being applied, so far. */
 uint64_t db_steps_now(const struct db *d);
+/* Which of its statements runs, from 0.  Any thread. */
+size_t db_statement_now(const struct db *d);
 /* How many the latest statement entry may take.  Any thread. */
 uint64_t db_steps_most(const struct db *d);
 /* Bytes of the pages that changed since then, at most: what the next capture will take.

@@ -595,7 +595,7 @@ static void exec_note_change(struct run *r, const struct db_prep *p, const char 
                       (sql_contains(sql, len, "drop") && sql_contains(sql, len, "table"));
     if (!r->failed && (p->flags & PREP_VACUUM)) exec_note_upkeep(d, DB_UPKEEP_VACUUM);
     if (!r->failed && (p->flags & PREP_OPTIMIZE)) exec_note_upkeep(d, DB_UPKEEP_OPTIMIZE);
-    d->new_figures |= (p->flags & (PREP_OPTIMIZE | PREP_ALL_TABLES)) != 0;
+    d->new_figures |= figures || (p->flags & (PREP_OPTIMIZE | PREP_ALL_TABLES));
     if (!(p->flags & (PREP_READ | PREP_CONTROL))) {
         r->tx_wrote = true;
         atomic_store_explicit(&d->changed_index, d->ctx.index, memory_order_relaxed);
@@ -1637,6 +1637,13 @@ static enum db_verdict exec_run_again_as_told(struct run *r, const struct db_stm
     return verdict;
 }
 
+/* The string of the request that runs next. */
+static const struct db_stmt *exec_turn_to(struct run *r, size_t i)
+{
+    atomic_store_explicit(&r->d->statement, i, memory_order_relaxed);
+    return &r->req->stmts[i];
+}
+
 /* False: not all that the client was told holds. */
 static bool exec_run_told(struct run *r, const struct db_told *told)
 {
@@ -1649,7 +1656,7 @@ static bool exec_run_told(struct run *r, const struct db_told *told)
     d->verdict = same ? VERDICT_UNDONE : VERDICT_CONFLICT;
     for (size_t i = 0; i < told->n && d->verdict == VERDICT_UNDONE && !exec_over(r); i++)
         if (!told->steps[i].tables || (told->steps[i].tables & told->changed))
-            d->verdict = exec_run_again_as_told(r, &r->req->stmts[i], &told->steps[i]);
+            d->verdict = exec_run_again_as_told(r, exec_turn_to(r, i), &told->steps[i]);
     r->failed = d->verdict != VERDICT_UNDONE;
     if (r->failed || exec_over(r)) return false;
     if (r->req->max_steps) exec_limit_to(&d->steps, r->req->max_steps);
@@ -1700,7 +1707,7 @@ static void exec_run_strings(struct run *r)
             exec_count_anew(r->d);
         if (r->req->stmts[i].first && r->defers && sqlite3_get_autocommit(r->c->sqlite))
             exec_end_deferring(r);
-        exec_run_string(r, &r->req->stmts[i]);
+        exec_run_string(r, exec_turn_to(r, i));
         r->stopped |= r->failed && r->in_request_tx;
         if (r->stopped) return;
     }
@@ -1768,6 +1775,7 @@ static void exec_entry_begin(struct db *d, const struct db_context *ctx)
 {
     d->ctx = *ctx;
     d->write_time_ns = ctx->time_ns;
+    atomic_store_explicit(&d->statement, 0, memory_order_relaxed);
     d->fn = (struct db_functions){.seed = ctx->seed,
                                   .base_changes = sqlite3_total_changes64(d->w->sqlite)};
     db_effect_begin(d);
@@ -2103,6 +2111,11 @@ uint64_t db_steps_most(const struct db *d)
 uint64_t db_steps_now(const struct db *d)
 {
     return atomic_load_explicit(&d->steps.seen, memory_order_relaxed);
+}
+
+size_t db_statement_now(const struct db *d)
+{
+    return atomic_load_explicit(&d->statement, memory_order_relaxed);
 }
 
 void db_upkept(const struct db *d, enum db_upkeep what, struct db_upkept *out)

@@ -217,6 +217,7 @@ struct db {
     } upkept[DB_UPKEEPS];
 
     struct db_steps steps;
+    _Atomic size_t statement;     /* db_statement_now() */
     _Atomic uint64_t steps_since; /* of entries, since db_captured() */
     _Atomic uint64_t bytes_since; /* of pages that changed since then, as far as noted */
     _Atomic uint64_t bytes_fresh; /* and of frames in the WAL that are not noted yet */

@@ -41,7 +41,7 @@ enum {
     PAGES_PER_MS = 25
 };
 
-static void watch_describe(struct watch *w, uint64_t index, char *out, size_t size)
+static void watch_describe(struct watch *w, uint64_t index)
 {
     const struct raft_entry *e = raft_cached(w->raft, index);
     struct arena a;
@@ -50,12 +50,12 @@ static void watch_describe(struct watch *w, uint64_t index, char *out, size_t si
     arena_init(&a, 0);
     buf_init(&b, 0);
     if (e && e->type >= RAFT_ENTRY_APP && e->type != COMMAND_QUERY)
-        command_describe(&b, &a, e);
+        command_describe(&b, &a, e, db_statement_now(w->db));
     if (b.len == 0) buf_append_str(&b, "a write");
     if (buf_error(&b) == ERR_OK)
-        snprintf(out, size, "%.*s", (int)b.len, (const char *)b.data);
+        snprintf(w->what, sizeof w->what, "%.*s", (int)b.len, (const char *)b.data);
     else
-        snprintf(out, size, "a write");
+        snprintf(w->what, sizeof w->what, "a write");
     buf_fini(&b);
     arena_fini(&a);
 }
@@ -122,7 +122,7 @@ void watch_entry(struct watch *w, bool disk_waits, uint64_t now_ms)
     if (w->what[0]) watch_end_endless(w, at);
     /* What waits for the disk is told of there. */
     if (w->what[0] || took_ms < LONG_MS || disk_waits) return;
-    watch_describe(w, at, w->what, sizeof w->what);
+    watch_describe(w, at);
     watch_begin_span(w);
     w->begun_ns = w->cpu_ns;
     logger_warn(w->logger, "store",

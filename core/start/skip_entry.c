@@ -27,7 +27,7 @@ static enum err skip_look(const struct raft_entry *e, void *arg, struct why *why
     f->term = e->term;
     f->type = e->type;
     if (e->type >= RAFT_ENTRY_APP && e->type != COMMAND_QUERY)
-        command_describe(f->said, &f->arena, e);
+        command_describe(f->said, &f->arena, e, 0);
     return ERR_OK;
 }
 

@@ -628,6 +628,29 @@ static void optimize_writes_only_if_its_argument_says_so(void **state)
     assert_text(query(f, analyzed, NULL), "(n) [1]");
 }
 
+static void readers_go_by_the_figures_as_they_are(void **state)
+{
+    static const char plan[] = "EXPLAIN QUERY PLAN SELECT * FROM t WHERE a=1 AND b=1";
+    static const char *const ends[] = {"DELETE FROM sqlite_stat1",
+                                       "DROP TABLE sqlite_stat1",
+                                       "UPDATE sqlite_stat1 SET tbl='none'"};
+    struct fixture *f = *state;
+
+    execute(f, "CREATE TABLE t(a, b, c)", "CREATE INDEX i ON t(a)",
+            "CREATE INDEX u ON t(a, b)", NULL);
+    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
+        execute(f, "ANALYZE", NULL);
+        assert_non_null(strstr(query(f, plan, NULL), "INDEX u"));
+        execute(f,
+                "INSERT INTO sqlite_stat1 VALUES('t', 'u', '9000 9000 9000'),"
+                " ('t', 'i', '9000 1')",
+                NULL);
+        assert_null(strstr(query(f, plan, NULL), "INDEX u"));
+        execute(f, ends[i], NULL);
+        assert_non_null(strstr(query(f, plan, NULL), "INDEX u"));
+    }
+}
+
 /* In the same transaction as what has SQLite read the schema again. */
 static void a_search_index_has_all_that_was_written(void **state)
 {
@@ -954,6 +977,7 @@ int main(void)
         T(vacuum_gives_no_row_another_number),
         T(the_counters_are_those_of_the_statement_before),
         T(optimize_writes_only_if_its_argument_says_so),
+        T(readers_go_by_the_figures_as_they_are),
         T(readers_see_rows_after_the_commit_only),
         T(the_changed_index_is_that_of_the_last_change),
         T(rows_before_a_wrong_type_are_undone),
