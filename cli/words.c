@@ -24,6 +24,15 @@ const char *words_transfer(const char *error)
                : error;
 }
 
+const char *words_advice(const char *error)
+{
+    return error && strstr(error, "leader not found")
+               ? "Try again in a few seconds. A leader needs most of the voters: .nodes "
+                 "shows "
+                 "who is missing, and .consistency none reads without one.\n"
+               : "";
+}
+
 /* HTTP/2 has no words of its own, so all of them come from here (RFC 9110, 15). */
 static const struct status_words {
     int status;

@@ -17,6 +17,9 @@ const char *words_errno(int e, char out[WORDS_ERRNO_MAX]);
  * version number". */
 const char *words_transfer(const char *error);
 
+/* What to do about an error of the server, as a line; "" if its words say all. */
+const char *words_advice(const char *error);
+
 /* "503 Service Unavailable"; an unknown status gives the number alone. */
 const char *words_status(int status, char out[WORDS_STATUS_MAX]);
 

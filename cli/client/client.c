@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "cli/terminal/cancel.h"
@@ -387,6 +388,18 @@ static uint64_t client_timeout_of(const struct client *c,
     return request->timeout_ms > 0 ? request->timeout_ms : c->timeout_ms;
 }
 
+/* After a plain close a node goes on for some seconds, as it may have been only our sending
+ * side (gateway/http/conn.h).  A reset tells it at once that nobody waits. */
+static int client_on_close(void *arg, curl_socket_t fd)
+{
+    const struct linger reset = {.l_onoff = 1, .l_linger = 0};
+
+    (void)arg;
+    if (cancel_wished())
+        (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+    return close(fd);
+}
+
 static void client_set_common(struct exchange *x)
 {
     const struct client *c = x->client;
@@ -397,6 +410,7 @@ static void client_set_common(struct exchange *x)
     curl_easy_setopt(c->easy, CURLOPT_USERAGENT, "rqlite/" RQ_VERSION);
     curl_easy_setopt(c->easy, CURLOPT_WRITEFUNCTION, client_on_body);
     curl_easy_setopt(c->easy, CURLOPT_WRITEDATA, x);
+    curl_easy_setopt(c->easy, CURLOPT_CLOSESOCKETFUNCTION, client_on_close);
     curl_easy_setopt(c->easy, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(c->easy, CURLOPT_REDIR_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(c->easy, CURLOPT_FOLLOWLOCATION, 1L);

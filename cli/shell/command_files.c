@@ -21,6 +21,7 @@
 #include "cli/shell/script.h"
 #include "cli/text/leftover.h"
 #include "cli/words.h"
+#include "cli/terminal/home.h"
 #include "core/base/remarks.h"
 #include "core/base/text.h"
 
@@ -323,7 +324,8 @@ static bool files_may_take_text(struct session *s, const char *path)
 
 void command_dump(struct session *s, const char *arg)
 {
-    char *copy = strdup(arg), *at = copy, *file = copy ? commands_word(&at) : NULL;
+    char *copy = strdup(arg), *at = copy, whole[PATH_MAX];
+    const char *file = copy ? home_path(commands_word(&at), whole) : NULL;
     struct buf path;
 
     buf_init(&path, 0);

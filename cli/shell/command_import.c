@@ -28,6 +28,7 @@
 #include "cli/text/shown.h"
 #include "cli/text/sqltext.h"
 #include "cli/words.h"
+#include "cli/terminal/home.h"
 #include "core/base/utf8.h"
 
 enum { PART_BYTES = 64 * 1024 }; /* a statement that has so many gets no more rows */
@@ -826,7 +827,7 @@ void command_import(struct session *s, const char *arg)
                         .list = s->style.mode == RENDER_LIST};
     char *copy = strdup(arg), *at = copy,
          *path = copy ? import_read_options(&im, &at) : NULL;
-    char words[WORDS_ERRNO_MAX];
+    char words[WORDS_ERRNO_MAX], whole[PATH_MAX];
 
     im.table = path ? commands_word(&at) : "";
     if (!copy) {
@@ -840,7 +841,7 @@ void command_import(struct session *s, const char *arg)
         session_fail(s, "one word too many: %s; a name with spaces needs quotes", at);
     } else if (utf8_prefix(im.table, strlen(im.table)) < strlen(im.table)) {
         session_fail(s, "the name of the table is not UTF-8");
-    } else if (!(im.file = fopen(path, "re"))) {
+    } else if (!(im.file = fopen(home_path(path, whole), "re"))) {
         session_fail(s, "open %s: %s", path, words_errno(errno, words));
     } else {
         buf_init(&im.insert, 0);

@@ -11,6 +11,7 @@
 #include "cli/man.h"
 #include "cli/replace.h"
 #include "cli/shell/session.h"
+#include "cli/terminal/home.h"
 
 /* --- settings --------------------------------------------------------------------- */
 
@@ -580,6 +581,11 @@ static bool commands_makes_file(const struct command *c, const char *arg)
            replace_check(arg, NULL) == ERR_OK;
 }
 
+static bool commands_takes_only_file(const struct command *c)
+{
+    return strstr(c->arg, "FILE") && !strstr(c->arg, "FILE ");
+}
+
 /* Is there more than the one name of a table that it takes? */
 static bool commands_has_surplus(const struct command *c, const char *args)
 {
@@ -606,6 +612,7 @@ void commands_run(struct session *s, const char *line)
     const struct command *c = commands_find_meant(line, len);
     bool failed = s->failed, one;
     char *arg = commands_clean_argument(c, line + len + strspn(line + len, " \t"), &one);
+    char path[PATH_MAX];
 
     s->failed = false;
     if (!arg)
@@ -621,7 +628,7 @@ void commands_run(struct session *s, const char *line)
                      c->name, c->arg);
     else if (commands_may_stand_here(s, c) &&
              (c->where != OUTSIDE || session_may_send(s, c->name)))
-        c->run(s, arg);
+        c->run(s, commands_takes_only_file(c) ? home_path(arg, path) : arg);
     /* Nobody waits for what a node has to say of itself: "while sleep 1; do echo .ready; done |
      * rqlite | grep -m1 ready" has to end. */
     if (c && c->where == ANYWHERE && c->run != command_read) (void)session_flush(s);

@@ -363,10 +363,12 @@ static void script_warn_of_setting(const char *sql, bool gathered)
 static enum session_sql script_send(struct script *sc, const char *sql, bool may_go_on)
 {
     struct session *s = sc->session;
-    bool of_file = s->reading > 0 || (s->of_file && !s->arguments);
+    /* A pipe often has only one line, and then its number says nothing. */
+    bool piped = !sc->by_hand && sc->from > 1;
+    bool numbered = s->reading > 0 || (!s->arguments && (s->of_file || piped));
     enum session_sql outcome;
 
-    s->sql_line = of_file ? sc->from : 0;
+    s->sql_line = numbered ? sc->from : 0;
     outcome = session_sql(s, sql, may_go_on);
     s->sql_line = 0;
     if (sc->typed && outcome == SESSION_SQL_DONE) script_warn_of_setting(sql, false);

@@ -174,6 +174,7 @@ void session_fail_status(struct session *s, const struct client_reply *reply)
     while (len > 0 && isspace((unsigned char)body[len - 1])) len--;
     session_fail(s, "server responded with %s%s%.*s", words_status(reply->status, words),
                  len > 0 ? ": " : "", (int)len, body);
+    fputs(words_advice(body), s->errors);
 }
 
 bool session_send_ok(struct session *s, const struct client_request *request,
@@ -252,7 +253,9 @@ static bool session_loses_blobs(const struct session *s)
 /* Are blobs asked for as arrays only to know them from text? */
 static bool session_looks_for_blobs(const struct session *s)
 {
-    return !s->blob_array && s->style.exact && session_loses_blobs(s);
+    return !s->blob_array && s->style.exact &&
+           (session_loses_blobs(s) ||
+            (session_exports(s) && s->style.mode == RENDER_JSON));
 }
 
 /* False: a file has not got the values as they are, which was reported.  Who reads a pipe may
@@ -269,6 +272,12 @@ static bool session_check_export(struct session *s, const json_t *result, bool b
                        : blobs && session_loses_blobs(s) ? "a blob has become text"
                                                          : NULL;
 
+    /* Who reads JSON may well expect base64: so that ends no script. */
+    if (blobs && !what && session_looks_for_blobs(s) && !s->told_of_base64) {
+        session_warn("a blob is base64 in JSON, and looks like text: .blobarray on keeps "
+                     "them apart");
+        s->told_of_base64 = true;
+    }
     if (!what || !session_exports(s)) return true;
     if (s->output == stdout && (fstat(STDOUT_FILENO, &st) != 0 || !S_ISREG(st.st_mode))) {
         if (!s->warned) session_warn(NO_COPY, "the output", what, advice);
@@ -428,8 +437,10 @@ static const json_t *session_results_of(struct session *s,
     json_mark_foreign(json_object_get(*json, "results"), (const char *)reply->body.data,
                       reply->body.len);
     error = json_object_get(*json, "error");
-    if (error) session_fail(s, "%s", json_string_value(error));
-    return error ? NULL : json_object_get(*json, "results");
+    if (!error) return json_object_get(*json, "results");
+    session_fail(s, "%s", json_string_value(error));
+    fputs(words_advice(json_string_value(error)), s->errors);
+    return NULL;
 }
 
 enum session_sql session_show_reply(struct session *s, const struct client_reply *reply,

@@ -63,14 +63,15 @@ struct session {
     bool stopped;    /* the script, as the rest of it may count on what was not run ... */
     bool told;       /* ... which was said */
     int exit_status; /* not 0: .exit has ended all scripts with it */
-    unsigned reading;  /* scripts within one another, by .read */
-    bool advised;      /* to take .restore for that script */
-    bool warned;       /* that a pipe has not got values as they are */
-    bool shows_sql;    /* the rows of the running query are statements */
-    bool more_follows; /* the running statement, in what was pasted or typed with it */
-    bool misread;      /* SQLite could not read a statement; for who asks to reset */
-    unsigned sql_line; /* of a file, while a statement of it runs by itself; else 0 */
-    unsigned line;     /* of the script, while a command in it runs; else 0 */
+    unsigned reading;    /* scripts within one another, by .read */
+    bool advised;        /* to take .restore for that script */
+    bool warned;         /* that a pipe has not got values as they are */
+    bool told_of_base64; /* in JSON */
+    bool shows_sql;      /* the rows of the running query are statements */
+    bool more_follows;   /* the running statement, in what was pasted or typed with it */
+    bool misread;        /* SQLite could not read a statement; for who asks to reset */
+    unsigned sql_line;   /* of a script, while a statement of it runs by itself; else 0 */
+    unsigned line;       /* of the script, while a command in it runs; else 0 */
 };
 
 const char *session_consistency_name(enum consistency c);

@@ -8,6 +8,8 @@
 #include <strings.h>
 #include <sys/stat.h>
 
+#include "cli/terminal/home.h"
+
 enum { SHOWN_MAX = 100 };
 
 void choice_init(struct choice *c)
@@ -82,13 +84,15 @@ void choice_offer_files(struct choice *c, const char *path)
 {
     const char *slash = strrchr(path, '/');
     char *directory = strndup(path, slash ? (size_t)(slash + 1 - path) : 0);
+    char whole[PATH_MAX];
+    const char *real = directory ? home_path(directory, whole) : NULL;
     struct dirent **all = NULL;
-    int n = directory ? scandir(slash ? directory : ".", &all, NULL, alphasort) : 0;
+    int n = real ? scandir(slash ? real : ".", &all, NULL, alphasort) : 0;
 
     c->typed = slash ? slash + 1 : path;
     c->minds_case = true;
     for (int i = 0; i < n; i++) {
-        choice_offer_file(c, directory, all[i]->d_name);
+        choice_offer_file(c, real, all[i]->d_name);
         free(all[i]);
     }
     free(all);

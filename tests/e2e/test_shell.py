@@ -27,6 +27,8 @@ pytestmark = pytest.mark.skipif(not os.path.exists(RQLITE), reason="rqlite is no
 
 # --- running the shell ----------------------------------------------------------------------------
 
+NO_LEADER = "Try again in a few seconds. A leader needs most of the voters: .nodes shows who is missing, and .consistency none reads without one.\n"
+
 
 def environment(tmp_home=None, **extra):
     env = {k: v for k, v in os.environ.items() if not k.upper().endswith("_PROXY")}
@@ -501,7 +503,7 @@ def test_entries(fake, entry, shown):
     [
         (
             (503, "leader not found\n"),
-            "ERR! server responded with 503 Service Unavailable: leader not found\n",
+            "ERR! server responded with 503 Service Unavailable: leader not found\n" + NO_LEADER,
         ),
         ((401, ""), "ERR! unauthorized: log in with rqlite -u name:password\n"),
         ((200, '{"results":[],"error":"stale read"}'), "ERR! stale read\n"),
@@ -514,7 +516,7 @@ def test_refusals(fake, answer, shown):
 
 def test_an_error_does_not_stop_a_script(fake):
     server = fake({("POST", "/db/request"): results({"error": "no such table: e"})})
-    assert commands(server, "SELECT A", "", "  SELECT B  ") == "Error: no such table: e\n" * 2
+    assert commands(server, "SELECT A", "", "  SELECT B  ") == "Error: no such table: e\nError: no such table: e (line 3)\n"
     assert json.loads(server.last().body) == ["SELECT B"]
 
 
@@ -689,7 +691,7 @@ def test_output_takes_results_and_nothing_else(fake, tmp_path):
     assert path.read_text() == USERS_TABLE
     server = fake({("POST", "/db/request?timings"): results(USERS, {"error": "no such table: t"}, {"rows_affected": 2})})
     out = commands(server, ".changes on", ".timer on", f".output {path}", "S")
-    assert re.sub(r"\d\.\d+", "N", out) == ("Run Time: N seconds\nError: no such table: t\n2 rows affected (N sec)\nlast insert ID: 0\n")
+    assert re.sub(r"\d\.\d+", "N", out) == ("Run Time: N seconds\nError: no such table: t (line 4)\n2 rows affected (N sec)\nlast insert ID: 0\n")
     assert path.read_text() == USERS_TABLE
     assert commands(server, ".output /nope/x") == "ERR! open /nope/x: no such file or directory\n"
 
@@ -791,7 +793,7 @@ def test_backup_replaces_a_file_only_when_all_is_there(fake, tmp_path):
     path.write_text("SQLite format 3\0old and longer than the new one")
     server = fake({("GET", "/db/backup"): (503, "leader not found\n")})
     out = commands(server, f".backup {path}")
-    assert out == ("ERR! server responded with 503 Service Unavailable: leader not found\n"
+    assert out == ("ERR! server responded with 503 Service Unavailable: leader not found\n" + NO_LEADER +
                    "ERR! what this node has, perhaps without the latest writes, can be had all the same: "
                    f"curl -o FILE 'http://{server.name}/db/backup?noleader'\n")
     server.answers[("GET", "/a/db/backup?fmt=sql")] = (503, "leader not found\n")

@@ -1,5 +1,7 @@
 # What makes the shell pleasant at a terminal: modes, Tab, times, progress.
+import json
 import shutil
+import signal
 import socket
 import subprocess
 import threading
@@ -8,7 +10,7 @@ import types
 import pytest
 
 from conftest import PATIENCE
-from test_shell import RQLITE, commands, fake, results, server, shell, terminal  # noqa: F401
+from test_shell import RQLITE, commands, environment, fake, results, server, shell, terminal  # noqa: F401
 
 pytestmark = pytest.mark.skipif(not RQLITE, reason="rqlite is not built")
 
@@ -46,7 +48,7 @@ def test_tab_completes_what_belongs_there(server, terminal, tmp_path, monkeypatc
                        ("SELECT ord", "er"), ("SELECT order", "orders  order  "), ("SELECT ev", "\a"),
                        (".mode mar", "kdown"), (".mode li", "line  list"), (".timer of", "f"), (".help nullv", "alue"),
                        (".consistency lin", "earizable"), (".import --skip 1 x.csv ord", "ers"), (".read So", "me/"),
-                       (".backup so", "\a"), ('.read "Some/my f', r"ile\.sql")]:
+                       (".backup so", "\a"), (".read ~/So", "me/"), ('.read "Some/my f', r"ile\.sql")]:
         t.send(keys + "\t")
         t.expect(keys[-2:] + r"(\s|\x1b\[\d+G)*" + rest)
         t.send("\x03")
@@ -93,3 +95,44 @@ def test_a_file_shows_how_far_it_has_come(terminal, tmp_path, command):
         t.expect((r"B of 200 MB \(\d+%\)" if sends else r"1\.0 kB of about 4\.0 kB \(25%\)") + r", [\d.]+ [kMG]?B/s, \d+:\d\d left")
         seen.set()
         t.expect(r"\r\x1b\[K")
+
+
+def test_a_tilde_is_the_home_directory(server, tmp_path):
+    server.execute("CREATE TABLE t(a INT)", "INSERT INTO t VALUES(7)")
+    (tmp_path / "s.sql").write_text("INSERT INTO t VALUES(8);")
+    done = shell(*server.address, ".mode csv", '.once "~/a b"', "SELECT * FROM t", ".import --skip 1 '~/a b' t", ".read ~/s.sql",
+                 ".dump ~/d.sql t", ".backup main ~/b", "DROP TABLE t", ".restore ~/d.sql", ".backup ~b",
+                 env=environment(tmp_path), cwd=tmp_path)
+    assert done.returncode == 0, done
+    assert {"a b", "d.sql", "b", "~b"} <= {p.name for p in tmp_path.iterdir()}
+    assert server.query("SELECT a FROM t") == [[7], [7], [8]]
+
+
+@pytest.mark.parametrize("body", ["leader not found\n", '{"results":[],"error":"leader not found"}'])
+def test_without_a_leader_the_next_step_is_told(fake, body):
+    out = commands(fake({("POST", "/db/request"): (503, body)}), "SELECT 1;")
+    assert "leader not found\nTry again" in out and ".nodes" in out, out
+
+
+def test_errors_of_a_piped_script_have_their_lines(server):
+    assert commands(server, "SELECT a;", "", "SELECT", " b;") == "Error: no such column: a\nError: no such column: b (line 3)\n"
+
+
+def test_blobs_in_json_are_told_of_unless_they_are_arrays(server):
+    done = shell(*server.address, ".mode json", "SELECT x'00ff' AS v")
+    assert '"AP8="' in done.stdout and done.stderr.startswith("Warning: a blob is base64") and done.returncode == 0, done
+    done = shell(*server.address, ".mode json", ".blobarray on", "SELECT x'00ff' AS v")
+    assert (json.loads(done.stdout), done.stderr) == ([{"v": [0, 255]}], ""), done
+
+
+def test_ctrl_c_resets_the_connection_so_that_the_node_stops_at_once():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(PATIENCE)
+        command = [RQLITE, "-p", str(listener.getsockname()[1]), "SELECT 1"]
+        with subprocess.Popen(command, stderr=subprocess.DEVNULL, env=environment()) as process, listener.accept()[0] as connection:
+            connection.settimeout(PATIENCE)
+            assert connection.recv(4096)
+            process.send_signal(signal.SIGINT)
+            with pytest.raises(ConnectionResetError):
+                while connection.recv(4096):
+                    pass
