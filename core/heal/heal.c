@@ -287,7 +287,7 @@ static void heal_hear_skipped(struct heal *h, const struct raft_message *m,
         if (skips_has(h->o.skips, index, 0)) continue;
         if (index > raft_snapshot_index(h->o.raft) && index <= heal_applied_to(h))
             h->outvoted = h->has_reread = true;
-        else if (!h->o.ports->skip(h->o.host, index, false))
+        else if (m->type == RAFT_MSG_APPEND && !h->o.ports->skip(h->o.host, index, false))
             h->skip_ms = now_ms + ROOM_MS;
     }
 }
@@ -315,8 +315,14 @@ void heal_begin_trial(struct heal *h)
     h->o.ports->changed(h->o.host);
 }
 
+bool heal_is_on_trial(const struct heal *h)
+{
+    return h->on_trial;
+}
+
 /* The newest that the receiver may still come to.  An operator may have told this node
- * alone to skip one (skip.h), so it spreads only what a majority agrees with. */
+ * alone to skip one (skip.h), so it spreads only what a majority agrees with.  The offer of a
+ * snapshot names those that the log has no more, and nobody skips them for that. */
 static void heal_tell_skipped(const struct heal *h, struct raft_message *m)
 {
     const struct skips *s = h->o.skips;
@@ -324,8 +330,10 @@ static void heal_tell_skipped(const struct heal *h, struct raft_message *m)
     for (size_t i = s ? s->n : 0; i-- > 0 && m->n_skipped < RAFT_SKIPPED_MAX;) {
         uint64_t index = s->at[i].index;
 
-        if (index >= raft_first_index(h->o.raft) && index <= h->vouched_to &&
-            skips_has(s, index, raft_term_of(h->o.raft, index)))
+        if (index < raft_first_index(h->o.raft)
+                ? m->type == RAFT_MSG_SNAPSHOT
+                : index <= h->vouched_to &&
+                      skips_has(s, index, raft_term_of(h->o.raft, index)))
             m->skipped[m->n_skipped++] = index;
     }
 }
@@ -475,6 +483,8 @@ void heal_seal(struct heal *h, struct raft_message *messages, size_t n, uint64_t
 
         if (m->type == RAFT_MSG_APPEND)
             heal_seal_append(h, m);
+        else if (m->type == RAFT_MSG_SNAPSHOT)
+            heal_tell_skipped(h, m);
         else if (m->type == RAFT_MSG_APPEND_REPLY)
             heal_seal_answer(h, m, now_ms);
     }
@@ -506,6 +516,8 @@ void heal_heard(struct heal *h, const struct raft_message *m, uint64_t now_ms)
         heal_compare(h, m->agreed_index, m->agreed_hash, now_ms);
         if (m->doubted) heal_look_at_own(h, m->doubted, now_ms);
         if (m->skip && m->skip == h->stopped) heal_skip(h, now_ms);
+    } else if (m->type == RAFT_MSG_SNAPSHOT) {
+        heal_hear_skipped(h, m, now_ms);
     } else if (m->type == RAFT_MSG_APPEND_REPLY && heal_leads(h)) {
         jury_hear(&h->jury, raft_config(h->o.raft), m->from, m->hash_index, m->hash);
         standstill_hear(&h->standstill, raft_config(h->o.raft), m->from, m->stopped);

@@ -108,6 +108,7 @@ void heal_heard(struct heal *h, const struct raft_message *m, uint64_t now_ms);
 /* When the node starts.  An operator may have told it alone to skip an entry that others have
  * acknowledged: then it is not sound until a majority has the same data. */
 void heal_begin_trial(struct heal *h);
+bool heal_is_on_trial(const struct heal *h);
 /* The newest snapshot could not be read when the node started: the database is empty. */
 void heal_begin_without(struct heal *h, const struct why *why, uint64_t now_ms);
 /* The log here has lost entries that are to be applied. */

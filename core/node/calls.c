@@ -17,6 +17,7 @@
 #include "core/base/pb.h"
 #include "core/base/text.h"
 #include "core/apply/command.h"
+#include "core/heal/heal.h"
 #include "core/node/internal.h"
 #include "core/node/past.h"
 #include "core/copy/snapshots.h"
@@ -135,6 +136,10 @@ static void calls_deliver_execute(struct mail *m, void *arg)
     struct request_execute *c = LIST_ITEM(m, struct request_execute, base.mail);
     struct why why;
 
+    /* It would be answered from data that a majority may be about to refuse. */
+    if (heal_is_on_trial(n->heal) && raft_role(n->raft) == RAFT_LEADER &&
+        calls_refuse_unsound(n, &c->base))
+        return;
     if (room_refuse(&n->room, &c->base)) return;
     if (c->base.entry_type != COMMAND_LOAD && restoring_refuse(n, &c->base)) return;
     if (c->base.entry_type == COMMAND_TRANSACTION && transact_refuse(n, &c->base)) return;

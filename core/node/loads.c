@@ -93,6 +93,8 @@ static void loads_make_backup(struct node *n, struct request_backup *c,
         request_fail(&c->base, ERR_IO, "no read connection");
         return;
     }
+    /* Who is disowned has what was written to it. */
+    if (!atomic_load(&n->disowned) && calls_refuse_unsound(n, &c->base)) return;
     loads_scratch_path(n, path, sizeof path, "backup");
     backup_heed(r, &c->base.cancelled);
     backup_tell(r, c->on_copied ? loads_on_copied : NULL, &copying);
@@ -160,7 +162,6 @@ void node_backup(struct node *n, struct request *q)
     if (!atomic_load(&n->open)) {
         request_fail(&c->base, ERR_NOT_OPEN, "store not open");
     } else if (c->base.no_leader) {
-        /* Who is disowned has what was written to it. */
         if ((atomic_load(&n->disowned) || !calls_refuse_unsound(n, &c->base)) &&
             !calls_refuse_unfilled(n, &c->base))
             loads_backup_resume(&c->base, n);

@@ -210,6 +210,29 @@ def test_a1_all_nodes_can_be_told_to_skip_an_entry(cluster, mode):
     wait_healed(cluster, *cluster.nodes)
 
 
+def test_a1_who_has_applied_what_a_snapshot_skips_keeps_it(cluster):
+    *told, late = cluster.start(3, *QUICK).nodes
+    late.write("CREATE TABLE t(x)")
+    late.write("INSERT INTO t VALUES('acknowledged')")
+    index = last_index(cluster.leader())
+    cluster.wait_same("SELECT x FROM t")
+    for node in cluster.nodes:
+        node.kill().flags = QUICK
+    for node in told:
+        os.unlink(node.in_data("applied"))
+        assert skip(node, index)[0] == 0
+        node.launch()
+    for x in range(5):
+        told[0].wait_ready().write("INSERT INTO t VALUES(%d)" % x)
+    for node in told:
+        node.wait_rows("SELECT count(*) FROM t", [[5]])
+        wait_until(lambda: node.post("/snapshot?trailing_logs=1").status in (200, 204), "a snapshot")
+    late.launch().wait_log("outvoted.sqlite")
+    wait_healed(cluster, *cluster.nodes)
+    with contextlib.closing(sqlite3.connect(late.in_data("outvoted.sqlite"))) as kept:
+        assert kept.execute("SELECT x FROM t").fetchall() == [("acknowledged",)]
+
+
 def test_a1_who_alone_was_told_to_skip_an_entry_shows_no_data_without_it(cluster):
     told, other, third = cluster.start(3, *QUICK).nodes
     told.write("CREATE TABLE t(x)")
@@ -231,6 +254,11 @@ def test_a1_who_alone_was_told_to_skip_an_entry_shows_no_data_without_it(cluster
         node.wait_readyz("[+]node ok")
 
     def reads():
+        again = told.post("/db/execute?timeout=1s", ["INSERT INTO t SELECT 'acknowledged' WHERE NOT EXISTS (SELECT 1 FROM t)"])
+        assert '"rows_affected":1' not in again.text
+        backup = told.get("/db/backup?fmt=sql&timeout=1s")
+        assert backup.status != 200 or "acknowledged" in backup.text
+
         answers = [n.get("/db/query?level=%s&q=SELECT+x+FROM+t" % level) for n in (told, other) for level in ("none", "linearizable")]
         assert all("acknowledged" in a.text for a in answers[:2] + answers[3:] if a.status == 200 and "columns" in a.text), answers
         return answers[3].status == 200
