@@ -8,7 +8,9 @@
 /* Only these: any other may be a user and the beginning of his password. */
 static size_t mask_scheme(const char *s)
 {
-    return strncasecmp(s, "http://", 7) == 0 ? 7 : strncasecmp(s, "https://", 8) == 0 ? 8 : 0;
+    return strncasecmp(s, "http://", 7) == 0    ? 7
+           : strncasecmp(s, "https://", 8) == 0 ? 8
+                                                : 0;
 }
 
 /* Bytes of the first of a list.  A comma may be part of a secret, unless it follows a login, a host and a port. */

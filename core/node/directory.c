@@ -56,7 +56,7 @@ enum err node_move(struct node *n, struct why *why)
 
     if (me == NULL || strcmp(me->addr, n->o.raft_addr) == 0) return ERR_OK;
     identity_log_dir(dir, n->o.data_dir);
-    place = identity_place(n->o.io, dir, PLACE_ID);
+    place = identity_place(n->o.io, dir);
     id = identity_moved_directory(own, me->directory, n->o.raft_addr,
                                   place == PLACE_OTHER || place == PLACE_UNKNOWN,
                                   rand_entropy());
@@ -67,14 +67,12 @@ enum err node_move(struct node *n, struct why *why)
                     "it has no vote until a leader has listed it here",
                     n->o.data_dir, n->o.id, me->addr);
     if (id != own) e = node_take_directory(n, id, why);
-    if (!e)
-        identity_keep_place(n->o.io, dir,
-                            PLACE_ID); /* that number is in no other place */
+    if (!e) identity_keep_place(n->o.io, dir); /* that number is in no other place */
     return e;
 }
 
-/* Who is at another address than before first has to find out whether this is a copy. */
-void node_keep_place(const struct node *n)
+/* Who is at another address than before first has to find out whether its original is there. */
+void node_recall_place(struct node *n)
 {
     const struct raft_member *me = raft_config_find(raft_config(n->raft), n->o.id);
     enum place place;
@@ -82,31 +80,26 @@ void node_keep_place(const struct node *n)
 
     identity_log_dir(dir, n->o.data_dir);
     if (me && strcmp(me->addr, n->o.raft_addr) != 0) return;
-    place = identity_place(n->o.io, dir, PLACE_ID);
-    if (place == PLACE_UNNOTED || place == PLACE_UNKNOWN)
-        identity_keep_place(n->o.io, dir, PLACE_ID);
-}
-
-void node_keep_proven(const struct node *n)
-{
-    char dir[IDENTITY_DIR_MAX];
-
-    identity_log_dir(dir, n->o.data_dir);
-    identity_keep_place(n->o.io, dir, PROVEN_ID);
-}
-
-/* A damaged note is no sign of a copy, and must not cost a majority its leader. */
-void node_recall_proven(struct node *n)
-{
-    enum place place;
-    char dir[IDENTITY_DIR_MAX];
-
-    identity_log_dir(dir, n->o.data_dir);
-    place = identity_place(n->o.io, dir, PROVEN_ID);
-    if (place == PLACE_OTHER)
-        raft_restore_unproven(n->raft);
+    place = identity_place(n->o.io, dir);
+    if (place == PLACE_UNNOTED)
+        identity_keep_place(n->o.io, dir);
     else if (place != PLACE_SAME)
-        node_keep_proven(n);
+        raft_restore_unproven(n->raft);
+}
+
+/* As an heir: should its original be put back, that is the one which lacks something.  What
+ * fails here is done again after the next start. */
+void node_take_place(struct node *n)
+{
+    const struct raft_member *me = raft_config_find(raft_config(n->raft), n->o.id);
+    uint64_t own = atomic_load(&n->directory);
+    uint64_t id = identity_moved_directory(own, me ? me->directory : 0, n->o.raft_addr,
+                                           false, rand_entropy());
+    char dir[IDENTITY_DIR_MAX];
+
+    identity_log_dir(dir, n->o.data_dir);
+    if (id == own || node_take_directory(n, id, NULL) == ERR_OK)
+        identity_keep_place(n->o.io, dir);
 }
 
 /* Known as it was, this node would go on voting for what it has lost.  Under another

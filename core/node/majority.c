@@ -152,7 +152,7 @@ static void node_say_unproven(const struct node *n, char *out, size_t size)
         out, size,
         "node %.100s runs on a copy of its data directory, which may lack acknowledged "
         "writes: start all voters. If the copy is the newest, or the others are lost "
-        "for good, remove wal/" PROVEN_ID " there and restart that node",
+        "for good, remove wal/" PLACE_ID " there and restart that node",
         raft_unproven(n->raft));
 }
 

@@ -424,8 +424,7 @@ static enum err node_open_once(struct node **out, const struct node_options *o,
     if (!e) e = settings_read(&n->settings, &n->o, why);
     if (!e) e = node_restart(n, &found, why);
     elder_recall_rules(n);
-    if (!e) node_keep_place(n);
-    if (!e) node_recall_proven(n);
+    if (!e) node_recall_place(n);
     if (!e) e = node_recall_disowned(n, found.fresh, why);
     if (!e) node_recall_founded(n);
     if (!e && !found.fresh) node_recall_has_more(n);

@@ -28,10 +28,10 @@ void node_set_unsound(struct node *n, bool unsound, const char *why);
 
 /* directory.c */
 void node_correct_own_address(struct node *n);
-void node_keep_place(const struct node *n);
-/* Is it a copy that no leader has seen yet (raft_restore_unproven())?  It is none any more. */
-void node_recall_proven(struct node *n);
-void node_keep_proven(const struct node *n);
+/* Is it a copy that no leader has seen yet (raft_restore_unproven())? */
+void node_recall_place(struct node *n);
+/* One has found that it lacks nothing. */
+void node_take_place(struct node *n);
 void node_port_forgotten(void *host);
 void node_recall_founded(struct node *n);
 /* It has more than the leader whose data have that origin; 0: than none.  Over restarts. */

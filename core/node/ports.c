@@ -48,7 +48,7 @@ static void node_port_changed(void *host, const struct raft_effects *fx)
                     "this node gives up entries from %llu on: the leader has others, and "
                     "they were not known to be committed",
                     (unsigned long long)fx->truncate_from);
-    if (fx->proven) node_keep_proven(n);
+    if (fx->proven) node_take_place(n);
     if (fx->config_changed) dismissed_forget(n);
     node_publish(n);
     if (fx->leader_changed || fx->config_changed) {

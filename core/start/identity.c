@@ -158,21 +158,21 @@ static uint64_t identity_place_number(struct io *io, const char *dir)
     return id;
 }
 
-enum place identity_place(struct io *io, const char *dir, const char *note)
+enum place identity_place(struct io *io, const char *dir)
 {
     uint64_t known;
     bool bare;
 
-    if (identity_look(io, dir, note, &known, &bare, NULL)) return PLACE_UNKNOWN;
+    if (identity_look(io, dir, PLACE_ID, &known, &bare, NULL)) return PLACE_UNKNOWN;
     if (known == 0) return PLACE_UNNOTED;
     return known == identity_place_number(io, dir) ? PLACE_SAME : PLACE_OTHER;
 }
 
-void identity_keep_place(struct io *io, const char *dir, const char *note)
+void identity_keep_place(struct io *io, const char *dir)
 {
     uint64_t id = identity_place_number(io, dir);
 
-    if (id) (void)!identity_save(io, dir, note, id, NULL);
+    if (id) (void)!identity_save(io, dir, PLACE_ID, id, NULL);
 }
 
 bool identity_directory_resembles(uint64_t id, uint64_t listed)

@@ -55,8 +55,6 @@ struct io;
 #define ANNOUNCED "announced"
 /* By what the log's directory is told from a copy of it. */
 #define PLACE_ID "place-id"
-/* The same, but a copy takes it over once a leader has found that it lacks nothing. */
-#define PROVEN_ID "proven-id"
 
 /* The log's directory in data_dir. */
 enum { IDENTITY_DIR_MAX = 4096 };
@@ -118,15 +116,14 @@ uint64_t identity_draw_directory(uint64_t entropy, bool used);
 uint64_t identity_moved_directory(uint64_t own, uint64_t listed, const char *addr,
                                   bool copied, uint64_t entropy);
 
-/* Is the log's directory the one that identity_keep_place() was last called for, or a copy?  note:
- * PLACE_ID or PROVEN_ID.  Only a
+/* Is the log's directory the one that identity_keep_place() was last called for, or a copy?  Only a
  * copy of a whole disk can't be told apart.  UNKNOWN: the note is damaged.  UNNOTED: only
  * older versions were here, so nobody can say; it goes for the same, as it did for them, or
  * a cluster could not be upgraded and moved at once. */
 enum place { PLACE_UNNOTED, PLACE_UNKNOWN, PLACE_SAME, PLACE_OTHER };
-enum place identity_place(struct io *io, const char *dir, const char *note);
+enum place identity_place(struct io *io, const char *dir);
 /* If that fails, the next start tries again. */
-void identity_keep_place(struct io *io, const char *dir, const char *note);
+void identity_keep_place(struct io *io, const char *dir);
 
 /* Is id the listed number, but for a digit or two?  Then the file is damaged: others that
  * were drawn differ in nearly all. */

@@ -61,7 +61,7 @@ def put_back_image(node):
     """Its copy takes the place of its directory, and is told from it no more than an image of the whole disk."""
     lose_disk(node)
     os.rename(node.data + "-copy", node.data)
-    os.unlink(node.in_data("wal", "proven-id"))
+    os.unlink(node.in_data("wal", "place-id"))
 
 
 # --- the number of a directory ---------------------------------------------------------------
@@ -577,20 +577,29 @@ def become_copy(node):
 
 
 @pytest.mark.usefixtures("brisk")
-def test_a5_an_old_copy_elects_nobody_with_a_voter_that_was_away(cluster):
+@pytest.mark.parametrize("old", ["copy", "original"])
+def test_a5_old_files_elect_nobody_with_a_voter_that_was_away(cluster, old):
     knows, forgets, away = cluster.start(3).nodes
     knows.write("CREATE TABLE t(x)")
     cluster.wait_same("SELECT x FROM t")
-    away.kill().flags = forgets.kill().flags = []
-    shutil.copytree(forgets.data, forgets.data + "-copy")
-    forgets.start().write("INSERT INTO t VALUES('acknowledged')")
+    away.flags = forgets.kill().flags = []
+    if old == "copy":
+        shutil.copytree(forgets.data, forgets.data + "-copy")
+    else:  # it is moved to another disk, and that is taken back
+        os.rename(forgets.data, forgets.data + "-copy")
+        shutil.copytree(forgets.data + "-copy", forgets.data)
+    members = away.get("/status").json["store"]["raft"]["latest_configuration_index"]
+    forgets.start()
+    wait_until(lambda: old == "copy" or away.get("/status").json["store"]["raft"]["latest_configuration_index"] != members,
+               "the copy to be listed")
+    away.kill()
+    forgets.write("INSERT INTO t VALUES('acknowledged')")
     knows.kill()
     lose_disk(forgets.kill())
     os.rename(forgets.data + "-copy", forgets.data)
     for n in forgets, away:
         n.launch()
-    for n in forgets, away:
-        n.wait_readyz("node 2 runs on a copy of its data directory")
+    away.wait_readyz("node 2 runs on a copy of its data directory" if old == "copy" else "another data directory is there")
     knows.start()
     assert cluster.wait_same("SELECT x FROM t") == [["acknowledged"]]
 
