@@ -87,16 +87,19 @@ void node_recall_place(struct node *n)
         raft_restore_unproven(n->raft);
 }
 
-/* As an heir: should its original be put back, that is the one which lacks something.  What
- * fails here is done again after the next start. */
+/* As an heir: should its original be put back, that is the one which lacks something.  The only
+ * voter has nobody to tell, and its old list of members is what others know an old copy by
+ * (raft_is_of_the_past()).  What fails here is done again after the next start. */
 void node_take_place(struct node *n)
 {
-    const struct raft_member *me = raft_config_find(raft_config(n->raft), n->o.id);
-    uint64_t own = atomic_load(&n->directory);
-    uint64_t id = identity_moved_directory(own, me ? me->directory : 0, n->o.raft_addr,
-                                           false, rand_entropy());
+    const struct raft_config *c = raft_config(n->raft);
+    const struct raft_member *me = raft_config_find(c, n->o.id);
+    uint64_t own = atomic_load(&n->directory), id = own;
     char dir[IDENTITY_DIR_MAX];
 
+    if (me && me->voter && raft_config_voters(c) > 1)
+        id = identity_moved_directory(own, me->directory, n->o.raft_addr, false,
+                                      rand_entropy());
     identity_log_dir(dir, n->o.data_dir);
     if (id == own || node_take_directory(n, id, NULL) == ERR_OK)
         identity_keep_place(n->o.io, dir);

@@ -50,6 +50,15 @@ static bool node_is_silent(const struct node *n, const struct raft_member *m)
            (!peers_up(n->peers, m->id) || !node_is_at_home(n, m));
 }
 
+static bool node_misses_a_voter(const struct node *n)
+{
+    const struct raft_config *c = raft_config(n->raft);
+
+    for (size_t i = 0; i < c->n; i++)
+        if (c->members[i].voter && node_is_silent(n, &c->members[i])) return true;
+    return false;
+}
+
 /* How many voters do not answer, or else have come back without their data, as a list; 0
  * if the others are a majority. */
 static size_t node_missing_voters(const struct node *n, bool silent, char *names,
@@ -220,7 +229,7 @@ void node_look_for_majority(struct node *n)
                  missing, raft_config_voters(raft_config(n->raft)), names, n->o.id);
     else if (leaderless && node_missing_voters(n, true, names, sizeof names))
         node_say_out_of_reach(n, names, why, sizeof why);
-    else if (leaderless && raft_unproven(n->raft)[0])
+    else if (leaderless && raft_unproven(n->raft)[0] && node_misses_a_voter(n))
         node_say_unproven(n, why, sizeof why);
     else if (leaderless)
         node_say_unelected(n, why, sizeof why);

@@ -110,9 +110,10 @@ enum kinship identity_kinship(uint64_t mine, uint64_t directory, uint64_t theirs
 /* A new number.  used: the directory holds data of a time when it had none. */
 uint64_t identity_draw_directory(uint64_t entropy, bool used);
 
-/* The number of a directory that is used at addr now, and not where its member is listed:
- * it may be a copy, and only one of the two can go on as that member (raft_is_heir()).
- * The same until it is listed, or moves again.  copied: the original may still be there. */
+/* The number of a directory that is used at addr now, and not where its member is listed, or
+ * in the place of its original: it may be a copy, and only one of the two can go on as that
+ * member (raft_is_heir()).  The same until it is listed, or moves again.  copied: the original
+ * may still be there. */
 uint64_t identity_moved_directory(uint64_t own, uint64_t listed, const char *addr,
                                   bool copied, uint64_t entropy);
 
