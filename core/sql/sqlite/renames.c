@@ -9,13 +9,15 @@
  *
  * The functions stand in the place of SQLite's own, as those of work.c.
  */
-/* Of the text that the thread reads: by what was made of a name.  Where that has changed, a
- * name stays at its old place, too, and is passed over there. */
+/* Of the text that the thread reads: by what was made of a name.  That is an address, so
+ * how many places are looked at differs from node to node, and cannot count.  They have to be few:
+ * a name leaves its place when that changes, as the next may well get the same address. */
 static _Thread_local struct {
     const Parse *parse;        /* which reads it; or NULL */
     const RenameToken *newest; /* those before it are in the index */
     RenameToken **at;          /* owned */
-    u64 room, used;            /* places; room is a power of 2 */
+    u64 room;                  /* places; a power of 2 */
+    u64 used; /* also those that were left: entries have paid for room by it */
 } renames;
 
 static void renames_end(void)
@@ -43,6 +45,20 @@ static void renames_put(RenameToken *t)
     while (renames.at[i]) i = (i + 1) & (renames.room - 1);
     renames.at[i] = t;
     renames.used++;
+}
+
+/* Those behind it move up, where they would not be found beyond the gap. */
+static void renames_take_out(const RenameToken *t)
+{
+    u64 mask = renames.room - 1, gap = renames_place(t->p);
+
+    while (renames.at[gap] != t) gap = (gap + 1) & mask;
+    for (u64 i = (gap + 1) & mask; renames.at[i]; i = (i + 1) & mask) {
+        if (((i - renames_place(renames.at[i]->p)) & mask) < ((i - gap) & mask)) continue;
+        renames.at[gap] = renames.at[i];
+        gap = i;
+    }
+    renames.at[gap] = NULL;
 }
 
 /* Put in what the list has got since the last time.  False: no memory. */
@@ -105,6 +121,7 @@ void sqlite3RenameTokenRemap(Parse *parse, const void *to, const void *from)
     }
     t = renames_find(parse, from);
     if (!t) return;
+    renames_take_out(t);
     t->p = to;
     if (to) renames_put(t);
 }
@@ -125,6 +142,7 @@ static RenameToken *renameTokenFind(Parse *parse, struct RenameCtx *found, const
     copy->pNext = found->pList;
     found->pList = copy;
     found->nList++;
+    renames_take_out(t);
     t->p = NULL;
     return copy;
 }
