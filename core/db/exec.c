@@ -615,7 +615,9 @@ static int exec_hash_unseen(struct run *r, const struct db_prep *p)
     int rc = SQLITE_OK;
 
     if (p->flags & PREP_FILLS_TABLE) rc = db_effect_table(r->d, r->c->new_table);
+    /* CREATE INDEX looks like REINDEX, and writes no figures. */
     if ((p->flags & (PREP_ALL_TABLES | PREP_OPTIMIZE)) &&
+        (r->d->ctx.rules < DB_RULES_INDEX_MADE_ALONE || stmt_word(p) != WORD_CREATE) &&
         schema_ask(r->c, "SELECT 1 FROM sqlite_schema WHERE name='sqlite_stat1'") == 1)
         rc = db_effect_table(r->d, "sqlite_stat1");
     if (rc != SQLITE_OK || r->d->ctx.rules < DB_RULES_HASH_REWRITES) return rc;
@@ -772,6 +774,7 @@ static void exec_run_behind_savepoint(struct run *r, struct db_prep *p, bool row
                                       bool last)
 {
     if (!exec_begin_savepoint(r)) return;
+    if ((p->flags & (PREP_ALTER | PREP_GROWS)) == PREP_ALTER) schema_before_change(r->c);
     exec_run_prepared(r, p, rows, last);
     exec_end_savepoint(r);
 }

@@ -243,6 +243,22 @@ static const char *authorizer_why_not_interactive(int action, const char *a,
     return NULL;
 }
 
+/* Of an index or a trigger that is there SQLite asks nothing.  Of a table or a view it does, but
+ * only a new one has its row of the schema filled in. */
+static bool authorizer_makes(int action, const char *a)
+{
+    switch (action) {
+    case SQLITE_CREATE_INDEX:
+    case SQLITE_CREATE_TEMP_INDEX:
+    case SQLITE_CREATE_TRIGGER:
+    case SQLITE_CREATE_TEMP_TRIGGER: return true;
+    case SQLITE_UPDATE:
+        return a && (strcasecmp(a, "sqlite_master") == 0 ||
+                     strcasecmp(a, "sqlite_temp_master") == 0);
+    default: return false;
+    }
+}
+
 int authorizer_decide(void *conn, int action, const char *a, const char *b,
                       const char *schema, const char *trigger)
 {
@@ -254,6 +270,7 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
         c->interactive ? authorizer_why_not_interactive(action, a, b, schema) : NULL;
     if (why) return authorizer_refuse(c, why);
     seen->looks |= trigger != NULL; /* or a view */
+    seen->makes |= authorizer_makes(action, a);
     switch (action) {
     case SQLITE_READ:
         /* ALTER TABLE reads it for itself: do the rows fit the new column? */

@@ -42,6 +42,7 @@ struct db_seen {
     bool table_is_new;    /* and there is none of that name */
     bool virtual;         /* makes a virtual one there; the same */
     bool adds;            /* makes an index, a view or a trigger there */
+    bool makes;           /* as CREATE: what it names is not there already */
     bool alter_table;     /* is ALTER TABLE */
     bool counts;          /* uses changes() */
     bool looks;           /* finds rows, by a plan */

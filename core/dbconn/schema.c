@@ -15,6 +15,7 @@
 
 #include "core/dbconn/conn.h"
 #include "core/dbconn/limits.h"
+#include "core/sql/allowance.h"
 #include "core/sql/own_tables.h"
 #include "core/sql/row_hash.h"
 #include "core/sql/rules.h"
@@ -22,11 +23,6 @@
 
 struct db_virtual { /* a virtual table */
     uint64_t key;
-};
-
-enum {
-    SCHEMA_MOST = 128 << 20, /* bytes of memory */
-    SCHEMA_PER_BYTE = 100    /* of its text, at most */
 };
 
 void schema_free(struct db_schema *s)
@@ -195,8 +191,7 @@ int64_t schema_ask(struct db_conn *c, const char *sql)
     return dbconn_int(c, sql);
 }
 
-/* Every connection keeps so much for itself. */
-static int64_t schema_used_by(sqlite3 *sqlite)
+int64_t schema_bytes(sqlite3 *sqlite)
 {
     int used = 0, unused;
 
@@ -204,22 +199,73 @@ static int64_t schema_used_by(sqlite3 *sqlite)
     return used;
 }
 
-bool schema_too_large(sqlite3 *sqlite)
+const char *schema_too_large(sqlite3 *sqlite, uint32_t rules)
 {
-    return schema_used_by(sqlite) > SCHEMA_MOST;
+    int64_t bytes = schema_bytes(sqlite);
+
+    if (rules >= DB_RULES_SCHEMA_BOUND)
+        return bytes > DB_SCHEMA_MOST ? DB_SCHEMA_TOO_LARGE : NULL;
+    return bytes > DB_SCHEMA_MOST_BEFORE ? DB_SCHEMA_TOO_LARGE_BEFORE : NULL;
 }
 
-bool schema_may_be_large(const struct db_conn *c, size_t more)
+/* Older rules guessed by the text.  But a short one can make much: each index of a UNIQUE
+ * column has the name of its table, and CREATE TABLE AS those of all that it selects. */
+bool schema_may_grow(const struct db_conn *c, size_t len)
 {
+    enum { PER_BYTE = 100 };
+
+    if (c->ctx->rules >= DB_RULES_SCHEMA_BOUND) return c->seen.makes;
     return c->ctx->rules >= 8 &&
-           (uint64_t)c->schema->used + SCHEMA_PER_BYTE * (c->schema->added + more) >
-               SCHEMA_MOST;
+           (uint64_t)c->schema->used + PER_BYTE * (c->schema->added + len) >
+               DB_SCHEMA_MOST_BEFORE;
 }
 
 static void schema_measure(struct db_conn *c)
 {
-    c->schema->used = schema_used_by(c->sqlite);
+    c->schema->used = schema_bytes(c->sqlite);
     c->schema->added = 0;
+    c->schema->counter = allowance_allocated();
+    c->schema->counted = *c->schema->counter;
+}
+
+/*
+ * Only a schema that has just been read is the same on all nodes, and so only that is ever
+ * refused.  To read it takes long, and seldom has to be: it has grown by no more than SQLite has
+ * allocated since it was measured, and what a connection has of it is no less than it would read.
+ */
+static bool schema_surely_fits(struct db_conn *c)
+{
+    enum { SURE = DB_SCHEMA_MOST - (4 << 10) };
+    const struct db_schema *s = c->schema;
+
+    if (s->counter == allowance_allocated() && s->used <= SURE &&
+        *s->counter - s->counted <= (uint64_t)(SURE - s->used))
+        return true;
+    if (dbconn_exec(c, "SELECT 1 FROM sqlite_schema LIMIT 0") != SQLITE_OK) return false;
+    schema_measure(c);
+    return s->used <= SURE;
+}
+
+static uint64_t schema_text_bytes(struct db_conn *c)
+{
+    return schema_steps(c, 0, 1024);
+}
+
+void schema_before_change(struct db_conn *c)
+{
+    if (c->ctx->rules >= DB_RULES_SCHEMA_BOUND) c->schema->text = schema_text_bytes(c);
+}
+
+/* It has just been read.  One that is too large already may still change, if that makes its text
+ * no longer. */
+static const char *schema_refuse(struct db_conn *c, bool grows)
+{
+    const char *why = schema_too_large(c->sqlite, c->ctx->rules);
+
+    if (c->ctx->rules < DB_RULES_SCHEMA_BOUND) return grows ? why : NULL;
+    if (!why || (!grows && schema_text_bytes(c) <= c->schema->text)) return NULL;
+    schema_pay(c, 1); /* every node has read it for this */
+    return why;
 }
 
 int schema_look(struct db_conn *c, bool altered, bool grows, const char **why)
@@ -228,6 +274,11 @@ int schema_look(struct db_conn *c, bool altered, bool grows, const char **why)
     struct own_size read = {0};
     bool was = c->internal;
 
+    *why = NULL;
+    if (grows && c->ctx->rules >= DB_RULES_SCHEMA_BOUND) {
+        if (schema_surely_fits(c)) return SQLITE_OK;
+        altered = false; /* nothing else may follow from it that a node was not sure */
+    }
     c->internal = true;
     /* Of something new it is asked where the schema may be large, which nodes may see
      * differently; and that does not change those figures. */
@@ -240,10 +291,11 @@ int schema_look(struct db_conn *c, bool altered, bool grows, const char **why)
     if (*why || !(altered || grows)) return SQLITE_OK;
     schema_reload(c);
     int rc = dbconn_exec(c, "SELECT 1 FROM sqlite_schema");
-    if (rc == SQLITE_OK) schema_measure(c);
-    if (rc == SQLITE_OK && grows && schema_too_large(c->sqlite))
-        *why = DB_SCHEMA_TOO_LARGE;
-    if (rc == SQLITE_OK) return rc;
+    if (rc == SQLITE_OK) {
+        schema_measure(c);
+        *why = schema_refuse(c, grows);
+        return rc;
+    }
     /* As SQLite sees it, but only now: no trigger may be on what a virtual table keeps.
      */
     *why = "SQLite could not read the schema after that: is there a trigger on a table "

@@ -31,12 +31,15 @@ struct db_schema {
     size_t computing; /* and sql_computing(), */
     size_t computing_before; /* also before DB_RULES_WHOLE_PARAMETERS */
 #define DB_SCHEMA_UNKNOWN INT64_MAX
-    int64_t used;           /* bytes of memory that it takes, */
-    size_t added;           /* and of text that has come since */
-    bool alone;             /* nothing may share a transaction with it */
-    struct map virtuals;    /* virtual tables, by key; owned */
-    uint64_t connect_steps; /* that they took to connect, beyond what ordinary ones do */
-    bool unconnected;       /* some would have taken too many */
+    int64_t used;            /* bytes of memory that it takes, */
+    size_t added;            /* and of text that has come since; */
+    const uint64_t *counter; /* allowance_allocated() of who measured it, */
+    uint64_t counted;        /* and what that was then */
+    uint64_t text;           /* schema_before_change() */
+    bool alone;              /* nothing may share a transaction with it */
+    struct map virtuals;     /* virtual tables, by key; owned */
+    uint64_t connect_steps;  /* that they took to connect, beyond what ordinary ones do */
+    bool unconnected;        /* some would have taken too many */
 };
 
 /* What the write path has to know of the schema; called when it is stale.  Forgets every
@@ -64,13 +67,24 @@ bool schema_adds_little(size_t len);
  * and with little enough memory?  If not, *why is in words, and the change has to be undone.
  * Where SQLite's code is given, too, that holds only if this node is not at fault. */
 int schema_look(struct db_conn *c, bool altered, bool grows, const char **why);
-/* Does the schema, as that connection has read it, take more memory than it may? */
-bool schema_too_large(sqlite3 *sqlite);
+/* Before a statement that is looked after as altered, and not as one that grows. */
+void schema_before_change(struct db_conn *c);
+
+/* Bytes of memory that a schema may take; and what older rules have let it grow to. */
+enum { DB_SCHEMA_MOST = 64 << 20, DB_SCHEMA_MOST_BEFORE = 128 << 20 };
 #define DB_SCHEMA_TOO_LARGE                                                              \
+    "the schema is too large: each connection would need more than 64 MiB for it; "      \
+    "shorten its triggers, views and names, or drop some"
+#define DB_SCHEMA_TOO_LARGE_BEFORE                                                       \
     "the schema is too large: each connection would need more than 128 MiB for it; "     \
     "shorten its triggers and views"
-/* Could it, with so many bytes of text more?  Then somebody has to look. */
-bool schema_may_be_large(const struct db_conn *c, size_t more);
+/* What it takes on that connection.  The same on all nodes if it has just been read. */
+int64_t schema_bytes(sqlite3 *sqlite);
+/* Is that more than these rules allow?  The words for it, or NULL. */
+const char *schema_too_large(sqlite3 *sqlite, uint32_t rules);
+/* Could the CREATE that was just prepared, of so many bytes, make it so?  Then somebody has to
+ * look. */
+bool schema_may_grow(const struct db_conn *c, size_t len);
 bool schema_is_virtual(const struct db_schema *s, const char *table);
 /* sqlite/views.c: the columns of all views are to be worked out again where a statement
  * names them.  Not there with SQLite as a library of the system: then nobody pays for that. */

@@ -152,7 +152,7 @@ static unsigned cache_classify(struct db_conn *c, sqlite3_stmt *s, enum db_word 
     if (seen->optimize) f |= PREP_OPTIMIZE;
     if (seen->alter) f |= PREP_ALTER;
     if (seen->statistics || seen->alter_table) f |= PREP_LOOK_AFTER;
-    if (seen->schema && word == WORD_CREATE && c->writer && schema_may_be_large(c, len))
+    if (seen->schema && word == WORD_CREATE && c->writer && schema_may_grow(c, len))
         f |= PREP_LOOK_AFTER | PREP_GROWS;
     if (seen->all_tables) f |= PREP_ALL_TABLES;
     if (seen->schema) f |= PREP_SCHEMA;

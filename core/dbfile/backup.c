@@ -6,7 +6,8 @@
  * the database as it was at one place in the log.
  *
  * To vacuum it, or to write it as SQL text, may take hours, and a read transaction keeps
- * all that is written meanwhile.  So that is done with a copy which nobody else has.
+ * all that is written meanwhile.  So that is done with a copy which nobody else has: without
+ * a limit of time, and with the memory of a read.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -193,6 +194,32 @@ static enum err backup_from(const char *copy, struct db_reader *r,
     return e;
 }
 
+/* What the reader keeps, and the schemas of the copy and of what VACUUM makes, are no part of
+ * that memory: any schema can be backed up.  Whatever was refused some, nothing made is trusted. */
+static enum err backup_from_within_memory(const char *copy, struct db_reader *r,
+                                          enum db_backup_format format,
+                                          const char *const *tables, const char *path,
+                                          struct why *why)
+{
+    struct db_allowance *a = &r->allowance;
+    struct db_stop stop = a->stop;
+    char text[DB_ALLOWANCE_TEXT];
+
+    r->conn->internal = true;
+    bool misread = own_misread(r->conn->sqlite);
+    r->conn->internal = false;
+    a->schemas =
+        a->used + schema_bytes(r->conn->sqlite) * (format == DB_BACKUP_VACUUM ? 2 : 1);
+    allowance_bind(a);
+    enum err e = misread ? catalog_mend(copy, r->db->scratch_dir, a, why) : ERR_OK;
+    if (!e) e = backup_from(copy, r, format, tables, path, why);
+    if (a->over) e = why_set(why, ERR_NOMEM, "backup: %s", allowance_words(a, text));
+    allowance_end(a);
+    a->schemas = 0;
+    a->stop = stop;
+    return e;
+}
+
 static enum err backup(struct db_reader *r, enum db_backup_format format,
                        const char *const *tables, const char *path, struct why *why)
 {
@@ -203,11 +230,7 @@ static enum err backup(struct db_reader *r, enum db_backup_format format,
     snprintf(copy, sizeof copy, "%s/copy-%p", r->db->scratch_dir, (void *)r);
     unlink(copy);
     enum err e = backup_copy_pages(r, copy, 1, false, why);
-    r->conn->internal = true;
-    bool misread = !e && own_misread(r->conn->sqlite);
-    r->conn->internal = false;
-    if (misread) e = catalog_mend(copy, r->db->scratch_dir, &r->allowance, why);
-    if (!e) e = backup_from(copy, r, format, tables, path, why);
+    if (!e) e = backup_from_within_memory(copy, r, format, tables, path, why);
     unlink(copy);
     return e;
 }
@@ -256,7 +279,7 @@ enum err dbfile_backup(struct db_reader *r, enum db_backup_format format,
     enum err e = db_reader_refresh(r, why);
 
     if (e) return e;
-    before = allowance_enter(&r->allowance); /* counted, but without limits */
+    before = allowance_enter(&r->allowance);
     e = backup_with_room(r, format, tables, path, why);
     allowance_leave(before);
     return e;

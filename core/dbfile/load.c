@@ -430,29 +430,50 @@ static enum err load_check_schema(sqlite3 *sqlite, struct why *why)
     return dbfile_invalid(why, sqlite3_errmsg(sqlite));
 }
 
-/* The same limit as where a table is made (limits.c), but a column may have been added to
- * one that had many words already. */
+/* As SQLite tries a table that is made.  Any other error may be for what only the file's own
+ * program has. */
+static bool load_is_too_complex(sqlite3 *sqlite, const char *table, struct db_weight *w)
+{
+    char *sql = sqlite3_mprintf("SELECT * FROM main.\"%w\"", table);
+    sqlite3_stmt *s = NULL;
+
+    weight_begin_plan(w);
+    if (sql) (void)sqlite3_prepare_v2(sqlite, sql, -1, &s, NULL);
+    weight_end();
+    sqlite3_finalize(s);
+    sqlite3_free(sql);
+    return w->refused != DB_REFUSED_NOT;
+}
+
+/* The same limits as where a table is made (limits.c, weight.h), but a column may have been added
+ * to one that had many words already. */
 static enum err load_check_computed(sqlite3 *sqlite, struct why *why)
 {
     char name[TEXT_BRIEF_MAX];
+    struct db_weight *w = calloc(1, sizeof *w);
     sqlite3_stmt *s = NULL;
     enum err e = ERR_OK;
+
+    if (!w) return why_set(why, ERR_NOMEM, "out of memory");
+    w->rules = DB_RULES;
     int rc = sqlite3_prepare_v2(
         sqlite, "SELECT name, sql FROM sqlite_schema WHERE type='table'", -1, &s, NULL);
-
     while (!e && rc == SQLITE_OK && sqlite3_step(s) == SQLITE_ROW) {
+        const char *table = (const char *)sqlite3_column_text(s, 0);
         const char *sql = (const char *)sqlite3_column_text(s, 1);
+        size_t words = table && sql ? sql_computing(DB_RULES, sql, strlen(sql)) : 0;
+        const char *fault =
+            words > DB_COMPUTED_MOST ? "of more than 8,000 words and signs"
+            : words > 0 && load_is_too_complex(sqlite, table, w) ? "that are too complex"
+                                                                 : NULL;
 
-        if (!sql || sql_computing(DB_RULES, sql, strlen(sql)) <= DB_COMPUTED_MOST)
-            continue;
-        text_brief(name, (const char *)sqlite3_column_text(s, 0));
-        e = why_set(
-            why, ERR_INVALID,
-            "invalid SQLite data: %s has generated columns of more than 8,000 words and "
-            "signs",
-            name);
+        if (!fault) continue;
+        text_brief(name, table);
+        e = why_set(why, ERR_INVALID, "invalid SQLite data: %s has generated columns %s",
+                    name, fault);
     }
     sqlite3_finalize(s);
+    free(w);
     return e;
 }
 
@@ -533,7 +554,7 @@ static enum err load_check(const char *path, struct db_allowance *a, bool *odd,
     if (vfs_image_open(&sqlite, &vfs, path) != SQLITE_OK) e = load_invalid(why);
     if (!e) dbfile_watch(sqlite, a);
     if (!e) e = load_check_schema(sqlite, why);
-    if (!e && schema_too_large(sqlite))
+    if (!e && schema_too_large(sqlite, DB_RULES))
         e = why_set(why, ERR_INVALID, "invalid SQLite data: " DB_SCHEMA_TOO_LARGE);
     if (!e) e = catalog_check(sqlite, odd, why);
     if (!e && !(odd && *odd)) {

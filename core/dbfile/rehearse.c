@@ -23,7 +23,12 @@
 #include "core/dbfile/internal.h"
 #include "core/sql/trust.h"
 
-enum { BEFORE_MOST = 8 }; /* a table may have thousands of columns */
+enum {
+    BEFORE_MOST = 8, /* a table may have thousands of columns */
+    /* Computed columns are anybody's SQL.  They get little more memory than a write would: a
+     * table or a row that needs more is dumped as any other. */
+    MEMORY_MOST = DB_WEIGHT_MOST + DB_ROW_MOST
+};
 
 struct db_rehearsal {
     const struct db *db;
@@ -122,10 +127,14 @@ struct db_rehearsal *rehearse_begin(const struct db *db, const char *sql,
 {
     struct db_rehearsal r = {
         .db = db, .table = table, .rowid = rowid, .encoding = encoding, .is.n = n};
+    struct db_allowance *a = allowance_here();
 
     r.is.sql = sqlite3_mprintf("%s", sql);
     r.is.columns = sqlite3_mprintf("%s", columns);
-    return rehearse_begin_like(&r);
+    if (a) allowance_ceiling(a, MEMORY_MOST);
+    struct db_rehearsal *made = rehearse_begin_like(&r);
+    if (a) allowance_ceiling(a, 0);
+    return made;
 }
 
 static void rehearse_forget_defaults(struct db_rehearsal *r)
@@ -393,8 +402,6 @@ static int rehearse_find_age(struct db_rehearsal *r, sqlite3_stmt *row, const ch
     return -1;
 }
 
-/* Computed columns are anybody's SQL.  They get little more memory than a write would: a row
- * that needs more is dumped as any other. */
 int rehearse_row(struct db_rehearsal *r, sqlite3_stmt *row, const char **why)
 {
     struct db_allowance *a = allowance_here();
@@ -403,10 +410,10 @@ int rehearse_row(struct db_rehearsal *r, sqlite3_stmt *row, const char **why)
 
     *why = NULL;
     if (!r->insert) return 0;
-    if (a) a->ceiling = a->used + DB_WEIGHT_MOST + DB_ROW_MOST;
+    if (a) allowance_ceiling(a, MEMORY_MOST);
     age = rehearse_find_age(r, row, why);
     if (a) {
-        a->ceiling = 0;
+        allowance_ceiling(a, 0);
         a->sqlite = watched;
     }
     return age;

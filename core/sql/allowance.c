@@ -35,6 +35,7 @@ static const uint64_t DISK_STEP = 16 << 20, DISK_ALONE = 256 << 20;
 
 static _Thread_local struct db_allowance *here;
 static _Thread_local atomic_uint *pulse;
+static _Thread_local uint64_t allocated;
 static _Thread_local uintptr_t stack_end; /* SQLite may go down to here; 0: not set yet */
 static _Thread_local uintptr_t stack_rest; /* the same for where it allocates nothing */
 
@@ -109,15 +110,17 @@ static bool allowance_grant(struct db_allowance *a, int64_t bytes)
 {
     uint64_t most = a->all->memory, want = (uint64_t)allowance_in_steps(a, bytes);
     uint64_t own = a->all->many ? 0 : most / OWN_PARTS, used, left;
+    uint64_t schemas = (uint64_t)a->schemas, rest = want > schemas ? want - schemas : 1;
+    bool limited = most > 0 && (a->began_ns || a->bound);
 
-    if (most > 0 && a->began_ns && (uint64_t)bytes > most) {
+    if (limited && (uint64_t)bytes > most + schemas) {
         a->over = DB_OVER_MEMORY;
         return false;
     }
     used = atomic_load(&a->all->memory_used) + want - (uint64_t)a->granted;
     left = used < SHARES * most ? SHARES * most - used : 0;
-    if (most > 0 && a->began_ns &&
-        ((want > left && (uint64_t)bytes > own) || !allowance_owner_may_have(a, want))) {
+    if (limited &&
+        ((rest > left && (uint64_t)bytes > own) || !allowance_owner_may_have(a, want))) {
         a->over = DB_OVER_ALL_MEMORY;
         return false;
     }
@@ -136,6 +139,19 @@ bool allowance_count(struct db_allowance *a, int64_t bytes)
     if (bytes > 0 && !allowance_take(a, bytes)) return false;
     a->used += bytes;
     return true;
+}
+
+void allowance_ceiling(struct db_allowance *a, int64_t more)
+{
+    int64_t most = (int64_t)a->all->memory + a->schemas;
+
+    a->ceiling = more ? a->used + more : 0;
+    if (a->all->memory > 0 && a->ceiling > most) a->ceiling = most;
+}
+
+const uint64_t *allowance_allocated(void)
+{
+    return &allocated;
 }
 
 /* In front of what SQLite gets, so that it hears the same size on every node: it goes by
@@ -188,6 +204,7 @@ static void *allowance_count_malloc(int n)
         return NULL;
     }
     *b = (struct block){(uint32_t)n, weighed};
+    allocated += (uint64_t)n;
     if (here) here->used += n + BLOCK;
     return b + 1;
 }
@@ -217,6 +234,7 @@ static void *allowance_count_realloc(void *p, int n)
         return NULL;
     }
     *b = (struct block){(uint32_t)n, weighed};
+    allocated += (uint64_t)n;
     if (here) here->used += n - (int64_t)old.size;
     return b + 1;
 }
@@ -378,6 +396,12 @@ void allowance_began(struct db_allowance *a, uint64_t began_ns)
     a->began_ns = began_ns;
 }
 
+void allowance_bind(struct db_allowance *a)
+{
+    a->bound = true;
+    a->over = DB_OVER_NOT;
+}
+
 /* Under the lock, as the next two. */
 static void allowance_begin_turn(struct db_allowance *a)
 {
@@ -428,7 +452,7 @@ void allowance_end(struct db_allowance *a)
 {
     allowance_rest(a);
     a->began_ns = a->awaited_ns = 0;
-    a->lost = false;
+    a->lost = a->bound = false;
     a->stop = (struct db_stop){0};
     allowance_give_back(a, allowance_in_steps(a, a->used));
 }
@@ -524,10 +548,15 @@ static void allowance_take_turns(struct db_allowance *a, uint64_t now)
     pthread_mutex_unlock(&r->lock);
 }
 
+static bool allowance_untimed_over(const struct db_allowance *a)
+{
+    return (a->bound && a->over) || allowance_is_set(a->stop.cancelled);
+}
+
 bool allowance_over(struct db_allowance *a)
 {
     allowance_beat();
-    if (a->began_ns == 0) return allowance_is_set(a->stop.cancelled);
+    if (a->began_ns == 0) return allowance_untimed_over(a);
     if (!a->over) a->over = allowance_look(a, clock_mono_ns(clock_real()));
     return a->over != DB_OVER_NOT;
 }
@@ -537,7 +566,7 @@ bool allowance_over_or_waits(struct db_allowance *a)
     uint64_t now;
 
     allowance_beat();
-    if (a->began_ns == 0) return allowance_is_set(a->stop.cancelled);
+    if (a->began_ns == 0) return allowance_untimed_over(a);
     if (a->over) return true;
     now = clock_mono_ns(clock_real());
     a->awaited_ns = 0;

@@ -9,6 +9,7 @@
  * none, above all the one that applies, is never refused anything.
  *
  * Limits hold between allowance_begin() and allowance_end(): for what clients ask.
+ * Those of memory alone hold between allowance_bind() and allowance_end(): for backups.
  * All readers draw on the same memory and the same disk.  There each has its own small
  * part; beyond it nobody gets more than is left for others, so that who comes next always
  * finds some.
@@ -74,8 +75,12 @@ struct db_allowance {
     _Atomic uint64_t
         *owner;      /* granted counts there, too, with others of its user; or NULL */
     int64_t ceiling; /* of used, also where there are no other limits; 0: none */
-    uint32_t pieces; /* allocated so far */
-    uint64_t worked; /* bytes gone through since the latest look at the time */
+    int64_t
+        schemas; /* of used, so much may be copies of the schema: they count for all, but
+                        not against the limit of one */
+    bool bound;  /* allowance_bind() */
+    uint32_t pieces;        /* allocated so far */
+    uint64_t worked;        /* bytes gone through since the latest look at the time */
     struct sqlite3 *sqlite; /* borrowed: the connection, to interrupt; or NULL */
     uint64_t files;         /* bytes in temporary files */
     uint64_t counted;       /* of them, in all->files_used */
@@ -98,6 +103,8 @@ struct db_allowance {
 
 /* Before SQLite is initialized: have it allocate by what counts. */
 void allowance_configure(void);
+/* The calling thread's count of all bytes that SQLite has got on it, freed or not. */
+const uint64_t *allowance_allocated(void);
 
 /*
  * SQLite calls itself for each level of what a statement names: views, triggers, columns
@@ -131,12 +138,18 @@ void allowance_begin(struct db_allowance *a, const struct db_stop *stop,
                      uint64_t timeout_ns);
 /* After that: it is the part of a request that began earlier. */
 void allowance_began(struct db_allowance *a, uint64_t began_ns);
+/* Work begins that may take any time.  It is over once it was refused memory. */
+void allowance_bind(struct db_allowance *a);
 void allowance_end(struct db_allowance *a);
 
 /* From now on its memory is that owner's (NULL: nobody's), who may have three times what one may. */
 void allowance_own(struct db_allowance *a, _Atomic uint64_t *owner);
 /* Memory of others than SQLite counts, too, or (negative) no more.  False: too much. */
 bool allowance_count(struct db_allowance *a, int64_t bytes);
+
+/* From now on it gets so much more at most (0: as ever).  To be refused that, or more than one
+ * may have, ends nothing. */
+void allowance_ceiling(struct db_allowance *a, int64_t more);
 
 /* Before each statement: may it begin? */
 bool allowance_goes_on(struct db_allowance *a);

@@ -238,6 +238,12 @@ enum {
     DB_RULES_ALL_TAKEN_BACK = 15,
     /* No VACUUM runs that would make a second sqlite_sequence. */
     DB_RULES_VACUUM_ONE_SEQUENCE = 15,
+    /* A schema may take half as much memory, however it grows; one that has more may stay. */
+    DB_RULES_SCHEMA_BOUND = 15,
+    /* ALTER TABLE adds no generated column that CREATE TABLE would refuse. */
+    DB_RULES_ADDED_COLUMNS_TRIED = 15,
+    /* A new index does not pay for a look at all of the schema, and at the planner's figures. */
+    DB_RULES_INDEX_MADE_ALONE = 15,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

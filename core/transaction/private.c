@@ -15,6 +15,8 @@ struct db_privates {
     pthread_mutex_t lock; /* guards the rest */
     struct list idle;     /* the one used last first */
     unsigned sweeps;
+    struct view_label measured; /* a connection that was made for this */
+    int64_t schema;             /* has needed so many bytes for the schema */
 };
 
 struct db_private {
@@ -86,18 +88,49 @@ static enum err private_use_reader(struct db_private *p, struct db_reader *r,
     return e ? e : wal_index_files(r->conn->sqlite, &p->files, why);
 }
 
+static bool private_same_schema(const struct view_label *a, const struct view_label *b)
+{
+    return a->schemas == b->schemas && a->replaced == b->replaced;
+}
+
+/* To read a large schema takes long.  Where its size is known, nobody begins with that who would
+ * not get the memory. */
+static bool private_reserve(struct db_private *p)
+{
+    struct db_privates *all = p->all;
+
+    pthread_mutex_lock(&all->lock);
+    int64_t bytes = private_same_schema(&all->measured, &p->view.label) ? all->schema : 0;
+    pthread_mutex_unlock(&all->lock);
+    p->allowance.schemas = DB_SCHEMA_MOST_BEFORE; /* until it is measured */
+    return allowance_count(&p->allowance, bytes) &&
+           allowance_count(&p->allowance, -bytes);
+}
+
+static void private_measure(struct db_private *p)
+{
+    struct db_privates *all = p->all;
+
+    p->allowance.schemas = schema_bytes(p->db->w->sqlite);
+    pthread_mutex_lock(&all->lock);
+    all->measured = p->view.label;
+    all->schema = p->allowance.schemas;
+    pthread_mutex_unlock(&all->lock);
+}
+
 static enum err private_connect(struct db_private *p, struct why *why)
 {
     const struct view_label *now = &p->view.label, *then = &p->made_for;
     enum err e;
 
-    if (p->db && now->schemas == then->schemas && now->replaced == then->replaced &&
-        now->keys == then->keys)
-        return ERR_OK;
+    if (p->db && private_same_schema(now, then) && now->keys == then->keys) return ERR_OK;
     db_close(p->db);
+    p->db = NULL;
     p->made_for = *now;
+    if (!private_reserve(p)) return why_set(why, ERR_NOMEM, "out of memory");
     e = db_open_private(&p->db, p->all->db, now->keys, p->image, why);
     if (e) return e;
+    private_measure(p);
     p->db->steps.also = &p->allowance;
     p->db->w->interactive = true;
     return ERR_OK;
@@ -143,8 +176,8 @@ static enum err private_look_at_memory(const struct db_private *p, struct why *w
     text_size(size, p->all->limits.memory);
     if (p->allowance.over == DB_OVER_MEMORY)
         return why_set(why, ERR_TOO_BIG,
-                       "one may take %s, a quarter of -tx-max-memory, with its copy of "
-                       "the schema; make several of it, or raise that",
+                       "one may take %s, a quarter of -tx-max-memory; make several of "
+                       "it, or raise that",
                        size);
     return why_set(why, ERR_TOO_BIG, "others take most of -tx-max-memory now");
 }

@@ -49,6 +49,8 @@
 
 #include "core/sql/sqlite/checks.c"
 
+#include "core/sql/sqlite/computed.c"
+
 #include "core/sql/sqlite/made.c"
 
 #include "core/sql/sqlite/pragma.c"

@@ -210,7 +210,8 @@ static void a1_columns_that_are_computed_from_each_other(void **state)
         sqlite3_free(add);
     }
 
-    /* One after the other. */
+    /* One after the other, as they could be added once. */
+    f.ctx.rules = DB_RULES_ADDED_COLUMNS_TRIED - 1;
     execute(&f, "CREATE TABLE g(c0)", NULL);
     for (int n = 1; n <= 5; n++) {
         buf_clear(&sql);
@@ -690,7 +691,7 @@ static void a2_a_schema_takes_so_much_memory(void **state)
 {
     struct fixture f;
     char *half =
-        repeated("CREATE TRIGGER g AFTER DELETE ON t BEGIN ", 150000, "SELECT 1;", "END");
+        repeated("CREATE TRIGGER g AFTER DELETE ON t BEGIN ", 75000, "SELECT 1;", "END");
     (void)state;
     open_one(&f);
     assert_text(execute(&f, half, NULL), "id=1 n=1");

@@ -920,7 +920,9 @@ static void e1_so_does_one_that_is_nearly_too_complex(void **state)
         snprintf(sql, sizeof sql, "v%d", i);
         add_view(&schema, sql, SELECTS);
     }
+    f.ctx.rules = DB_RULES_SCHEMA_BOUND - 1; /* they take more than they may now */
     execute_all(&f, &schema);
+    f.ctx.rules = DB_RULES;
     assert_int_equal(db_writer_reopen(f.db, true, NULL), ERR_OK);
     execute(&f, all, NULL);
     if (views_forget) assert_non_null(strstr(fixture_text(&f), "too complex"));

@@ -194,6 +194,39 @@ static void what_nobody_disturbs_never_conflicts_though_all_runs_again(void **st
     assert_int_equal(f->verdicts[VERDICT_CONFLICT], 0);
 }
 
+/* One may take 16 MiB here. */
+static void the_schema_counts_for_all_and_not_against_one(void **state)
+{
+    struct fixture *f = *state;
+    struct db_private *open[3] = {0};
+    struct why why = {0};
+
+    sqlite3_str *all = sqlite3_str_new(NULL);
+    for (int i = 0; i < 25; i++)
+        sqlite3_str_appendf(all, "CREATE VIEW v%d AS SELECT '%.*c' AS a;", i, 1000000,
+                            'x');
+    char *views = sqlite3_str_finish(all);
+    const struct db_context ctx = {.index = ++f->index, .rules = DB_RULES};
+    struct db_stmt s = stmt_of(views);
+    assert_int_equal(db_apply(f->nodes[LEADER], &ctx,
+                              &(struct db_request){.stmts = &s, .n = 1}, NULL, &why),
+                     ERR_OK);
+    assert_int_equal(db_commit(f->nodes[LEADER], &why), ERR_OK);
+    sqlite3_free(views);
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(private_begin(&open[i], f->privates, f->reader, NULL, &why),
+                         ERR_OK);
+    assert_int_equal(private_count(open[0], 4 << 20, &why), ERR_OK);
+    assert_int_equal(private_count(open[0], 13 << 20, &why), ERR_TOO_BIG);
+    /* Who would find no room does not read it first. */
+    uint64_t before = *allowance_allocated();
+    assert_int_equal(private_begin(&open[2], f->privates, f->reader, NULL, &why),
+                     ERR_BUSY);
+    assert_non_null(strstr(why.text, "others take most"));
+    assert_true(*allowance_allocated() - before < 1 << 20);
+    for (int i = 0; i < 2; i++) private_end(open[i]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -201,6 +234,8 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
             what_nobody_disturbs_never_conflicts_though_all_runs_again, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_schema_counts_for_all_and_not_against_one,
+                                        setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
