@@ -115,7 +115,7 @@ def test_files_of_any_shape_stay_what_they_were(cluster, directory):
 
 
 @pytest.mark.parametrize("view, status", [("SELECT max(%s) FROM t" % ",".join("a" * 1001), 400),
-                                          ("/* %s */ SELECT 1" % ("x" * (68 << 20)), 200)], ids=["arguments", "length"])
+                                          ("SELECT 1 /* %s */" % ("x" * (68 << 20)), 200)], ids=["arguments", "length"])
 @ON_DISK_IN_SOAK
 def test_a_schema_that_a_write_could_not_read_is_refused(running, directory, view, status):
     """The write connection has lower limits than SQLite's own, and must open what is loaded, at each start, too."""

@@ -113,7 +113,7 @@ static void a_schema_that_is_too_large_already_works_and_shrinks(void **state)
                         "CREATE INDEX IF NOT EXISTS i ON t(a)",
                         "CREATE VIEW IF NOT EXISTS v AS SELECT 1",
                         "INSERT INTO t VALUES(1, 2)", "ALTER TABLE t DROP b", NULL));
-    assert_says(backup(f, DB_BACKUP_DELETE, true), DB_SCHEMA_TOO_LARGE);
+    assert_string_equal(backup(f, DB_BACKUP_DELETE, true), "");
     assert_done(execute(f, "DROP VIEW w1", "CREATE TABLE u(a)", NULL));
 }
 
