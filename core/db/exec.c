@@ -216,7 +216,8 @@ static const char *exec_name_piece(const struct run *r, const char *words,
     if (line == 1 && r->end - r->text < SCRIPT_SHORT) return words;
     snprintf(begin, sizeof begin, "%.*s", len < SHOWN ? (int)len : SHOWN, sql);
     text_brief(brief, begin);
-    sqlite3_snprintf(PLACED_MAX, text, "line %u, %s%s: %s", line, brief,
+    sqlite3_snprintf(PLACED_MAX, text, "line %u, %s%s%s: %s", line,
+                     *sql == '(' ? "among the rows from " : "", brief,
                      len > SHOWN ? "..." : "", words);
     return text;
 }
@@ -1357,6 +1358,7 @@ static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adop
     r->piece = NULL; /* that of the string before is not in this text */
     r->end = end;
     if (in->sql_len == 0) return true;
+    if (r->req->script) adopt_begin(owed, r->d->ctx.rules, at, end);
     if (r->d->ctx.rules >= DB_RULES_NO_NUL && sql_cut(in->sql, in->sql_len)) {
         exec_tell_failed(r, false, DB_CUT);
         return false;

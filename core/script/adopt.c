@@ -1937,7 +1937,11 @@ static enum adopt_result adopt_follow(struct adopt *a, const struct db_conn *c,
 static bool adopt_is_pragma(const char *sql, const char *end, uint32_t rules,
                             const char *name, struct db_token *value)
 {
-    if (!adopt_take(&sql, end, "pragma") || !adopt_take(&sql, end, name)) return false;
+    if (!adopt_take(&sql, end, "pragma")) return false;
+    if (rules >= DB_RULES_SCRIPT_ENCODING_FIRST && strcmp(name, "encoding") == 0 &&
+        adopt_take(&sql, end, "main") && !adopt_take(&sql, end, "."))
+        return false;
+    if (!adopt_take(&sql, end, name)) return false;
     bool call = adopt_take(&sql, end, "(");
 
     if (!(call || adopt_take(&sql, end, "=")) || !sql_token_by(rules, &sql, end, value))
@@ -2004,7 +2008,8 @@ static bool adopt_announces_encoding(const char *sql, const char *end, uint32_t 
 
         if (adopt_is_pragma(sql, end, rules, "encoding", value)) return true;
         if (!sql_token_by(rules, &at, end, &t) ||
-            !(sql_token_is(&t, "begin") || sql_token_is(&t, "pragma")))
+            !(sql_token_is(&t, "begin") || sql_token_is(&t, "pragma") ||
+              (rules >= DB_RULES_SCRIPT_ENCODING_FIRST && sql_token_is(&t, "savepoint"))))
             return false;
     }
 }
@@ -2468,12 +2473,19 @@ static bool adopt_is_virtual(const char *sql, const char *end)
            sql_token(&sql, end, &t) && sql_token_is(&t, "virtual");
 }
 
+/* It may say the encoding when a transaction is open, where we cannot change it. */
+void adopt_begin(struct adopt *a, uint32_t rules, const char *sql, const char *end)
+{
+    a->announces = rules >= DB_RULES_SCRIPT_ENCODING_FIRST &&
+                   adopt_announces_encoding(sql, end, rules, &a->encoding);
+}
+
 bool adopt_wants(const struct adopt *a, const char *sql, const char *end)
 {
     enum { OLDEST = 0 }; /* rules, by which the most was taken for these */
     struct db_token value;
 
-    return a->open || a->filled || a->marks || a->due ||
+    return a->open || a->filled || a->marks || a->due || a->announces ||
            (a->drops && adopt_tells_counters(DB_RULES, sql, end)) ||
            adopt_is_command(sql_behind_space(sql, end), end, OLDEST) ||
            adopt_is_pragma(sql, end, OLDEST, "writable_schema", &value) ||
@@ -2493,6 +2505,12 @@ enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sq
     *rc = SQLITE_OK;
     *text = '\0';
     if (!a->end) a->end = &a->first;
+    if (a->announces) {
+        a->announces = false;
+        result = adopt_set_encoding(a, c, &a->encoding, text, rc);
+        return result == ADOPT_REFUSED ? result
+                                       : ADOPT_DONE; /* *sql is still to be run */
+    }
     if (a->due) /* all else was seen to before it was put off */
         return adopt_do_due(a, c, sql, end, text, rc);
     if (rules >= DB_RULES_SCRIPT_EXACT && (a->first || a->marks) &&

@@ -9,6 +9,7 @@
 #define CORE_SCRIPT_ADOPT_H
 
 #include "core/dbconn/conn.h"
+#include "core/sql/text.h"
 
 struct logger;
 
@@ -37,12 +38,14 @@ struct adopt {
     bool lacks;   /* memory, to note what follows: */
     struct adopted *touched; /* tables that get no counter back */
     struct adopted *first, **end;
-    struct adopt_mark *marks;  /* where it may roll back to, the last first */
-    struct adopted *made;      /* virtual tables that the text has created ... */
-    bool filled;               /* ... and filled those behind one of them ... */
-    struct adopted *listed;    /* ... of which these are to be emptied first */
-    bool stale;                /* their modules may remember what was there before */
-    bool due;                  /* something is to be done before the next statement */
+    struct adopt_mark *marks; /* where it may roll back to, the last first */
+    struct adopted *made;     /* virtual tables that the text has created ... */
+    bool filled;              /* ... and filled those behind one of them ... */
+    struct adopted *listed;   /* ... of which these are to be emptied first */
+    bool stale;               /* their modules may remember what was there before */
+    bool due;                 /* something is to be done before the next statement */
+    bool announces;           /* it begins by saying how texts are kept: */
+    struct db_token encoding;
     char *counters;            /* owned; SQL that has them as they were; or NULL */
     char left_out[ADOPT_TEXT]; /* which virtual tables, in words; "" = none */
     char warning[ADOPT_TEXT];  /* the same for search indexes that stay in doubt */
@@ -53,6 +56,8 @@ enum adopt_result {
     ADOPT_REFUSED  /* text says why; SQLite's code, if it was that, is *rc */
 };
 void adopt_init(struct adopt *a, struct adopt_host host);
+/* Before its first statement.  The text has to outlive a. */
+void adopt_begin(struct adopt *a, uint32_t rules, const char *sql, const char *end);
 /* Tells schema if it has to be read anew for what the text did. */
 void adopt_fini(struct adopt *a, struct db_schema *schema);
 /* Look at the statement at *sql, and do what it says if it is of that kind.  c may

@@ -244,6 +244,8 @@ enum {
     DB_RULES_ADDED_COLUMNS_TRIED = 15,
     /* A new index does not pay for a look at all of the schema, and at the planner's figures. */
     DB_RULES_INDEX_MADE_ALONE = 15,
+    /* A script's PRAGMA encoding counts also behind BEGIN or SAVEPOINT, and for main. */
+    DB_RULES_SCRIPT_ENCODING_FIRST = 15,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

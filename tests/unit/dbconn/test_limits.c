@@ -87,7 +87,7 @@ static void a_script_may_have_any_number_of_rows_in_an_insert(void **state)
     make_rows(&sql, begin, SOME, "; SELECT 1");
     const char *text = run_script(&f, &sql);
     int line = 0;
-    assert_int_equal(sscanf(text, "error: line %d, (", &line), 1);
+    assert_int_equal(sscanf(text, "error: line %d, among the rows from (", &line), 1);
     assert_in_range(line, 47000, 49000);
     assert_says(text, "UNIQUE constraint failed: a, values.a");
     assert_text(query(&f, "SELECT a FROM \"a, values\"", NULL), "(a) [49000]");
