@@ -71,7 +71,9 @@ enum err node_move(struct node *n, struct why *why)
     return e;
 }
 
-/* Who is at another address than before first has to find out whether its original is there. */
+/* Who is at another address than before first has to find out whether its original is there.
+ * A note that is damaged is no sign of a copy, and must not cost a majority its leader; one that
+ * is missing is the word of an operator.  But there may be an original in both cases. */
 void node_recall_place(struct node *n)
 {
     const struct raft_member *me = raft_config_find(raft_config(n->raft), n->o.id);
@@ -81,28 +83,32 @@ void node_recall_place(struct node *n)
     identity_log_dir(dir, n->o.data_dir);
     if (me && strcmp(me->addr, n->o.raft_addr) != 0) return;
     place = identity_place(n->o.io, dir);
-    if (place == PLACE_UNNOTED)
-        identity_keep_place(n->o.io, dir);
-    else if (place != PLACE_SAME)
-        raft_restore_unproven(n->raft);
+    if (place == PLACE_OTHER) raft_restore_unproven(n->raft);
+    if (place == PLACE_OTHER || place == PLACE_SAME) return;
+    if (place == PLACE_UNKNOWN)
+        logger_warn(n->o.logger, "store",
+                    "%s/" PLACE_ID " is damaged, and is written anew", dir);
+    identity_keep_place(n->o.io, dir);
+    n->succeeds = me != NULL;
 }
 
-/* As an heir: should its original be put back, that is the one which lacks something.  The only
- * voter has nobody to tell, and its old list of members is what others know an old copy by
- * (raft_is_of_the_past()).  What fails here is done again after the next start. */
+/* As an heir: should its original be put back, that is the one which lacks something.  Not before
+ * it votes among others: the key of a read-only node is made for one directory, and the only voter's
+ * old list of members is what others know an old copy by (raft_is_of_the_past()). */
 void node_take_place(struct node *n)
 {
     const struct raft_config *c = raft_config(n->raft);
     const struct raft_member *me = raft_config_find(c, n->o.id);
-    uint64_t own = atomic_load(&n->directory), id = own;
+    uint64_t own = atomic_load(&n->directory), id;
     char dir[IDENTITY_DIR_MAX];
 
-    if (me && me->voter && raft_config_voters(c) > 1)
-        id = identity_moved_directory(own, me->directory, n->o.raft_addr, false,
-                                      rand_entropy());
+    if (!n->succeeds || !me || !me->voter || raft_config_voters(c) < 2) return;
+    id = identity_moved_directory(own, me->directory, n->o.raft_addr, false,
+                                  rand_entropy());
+    if (id != own && node_take_directory(n, id, NULL)) return;
     identity_log_dir(dir, n->o.data_dir);
-    if (id == own || node_take_directory(n, id, NULL) == ERR_OK)
-        identity_keep_place(n->o.io, dir);
+    identity_keep_place(n->o.io, dir);
+    n->succeeds = false;
 }
 
 /* Known as it was, this node would go on voting for what it has lost.  Under another

@@ -213,6 +213,8 @@ struct node {
     atomic_bool returning;              /* node_set_returning() */
     atomic_bool dismissed;              /* node_is_dismissed() */
     char other_addr[RAFT_ADDR_MAX + 1]; /* node_was_replaced(); "" = no */
+    bool
+        succeeds; /* its directory stands for another, and has yet to take a number of its own */
     char no_majority[700]; /* why nobody can lead, as it is; "" = somebody may */
     char waits_for[500];   /* node_waits_for() */
 

@@ -30,7 +30,7 @@ void node_set_unsound(struct node *n, bool unsound, const char *why);
 void node_correct_own_address(struct node *n);
 /* Is it a copy that no leader has seen yet (raft_restore_unproven())? */
 void node_recall_place(struct node *n);
-/* One has found that it lacks nothing. */
+/* Whenever something has changed under a leader. */
 void node_take_place(struct node *n);
 void node_port_forgotten(void *host);
 void node_recall_founded(struct node *n);

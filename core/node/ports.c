@@ -48,7 +48,8 @@ static void node_port_changed(void *host, const struct raft_effects *fx)
                     "this node gives up entries from %llu on: the leader has others, and "
                     "they were not known to be committed",
                     (unsigned long long)fx->truncate_from);
-    if (fx->proven) node_take_place(n);
+    n->succeeds |= fx->proven;
+    if (raft_leader(n->raft)[0]) node_take_place(n);
     if (fx->config_changed) dismissed_forget(n);
     node_publish(n);
     if (fx->leader_changed || fx->config_changed) {

@@ -569,6 +569,17 @@ def test_a5_a_voter_whose_disk_was_set_back_has_to_be_let_in_again(cluster, join
     leader.wait_log("node 3 has caught up and is a voter now")
 
 
+def number_of(data):
+    """Of that directory, as a list of members has it."""
+    with open(os.path.join(data, "wal", "directory-id"), encoding="ascii") as f:
+        return int(f.read(16), 16).to_bytes(8, "little")
+
+
+def members_of(node):
+    with open(node.in_data("wal", "members"), "rb") as f:
+        return f.read()
+
+
 def become_copy(node):
     node.kill().flags = []
     shutil.copytree(node.data, node.data + "-copy")
@@ -577,9 +588,11 @@ def become_copy(node):
 
 
 @pytest.mark.usefixtures("brisk")
-@pytest.mark.parametrize("old", ["copy", "original"])
+@pytest.mark.parametrize("old", ["copy", "original", "original of a replica", "original of a copy that was vouched for"])
 def test_a5_old_files_elect_nobody_with_a_voter_that_was_away(cluster, old):
-    knows, forgets, away = cluster.start(3).nodes
+    knows = cluster.add()
+    forgets, away = cluster.add(*["-raft-non-voter"] * old.endswith("replica")), cluster.add()
+    cluster.wait_voters(3 - old.endswith("replica"))
     knows.write("CREATE TABLE t(x)")
     cluster.wait_same("SELECT x FROM t")
     away.flags = forgets.kill().flags = []
@@ -588,9 +601,11 @@ def test_a5_old_files_elect_nobody_with_a_voter_that_was_away(cluster, old):
     else:  # it is moved to another disk, and that is taken back
         os.rename(forgets.data, forgets.data + "-copy")
         shutil.copytree(forgets.data + "-copy", forgets.data)
-    members = away.get("/status").json["store"]["raft"]["latest_configuration_index"]
-    forgets.start()
-    wait_until(lambda: old == "copy" or away.get("/status").json["store"]["raft"]["latest_configuration_index"] != members,
+    if old.endswith("vouched for"):
+        os.unlink(forgets.in_data("wal", "place-id"))
+    forgets.start("-join", addr(knows)).flags = []
+    cluster.wait_voters(3)
+    wait_until(lambda: old == "copy" or number_of(forgets.data + "-copy") != number_of(forgets.data) in members_of(away),
                "the copy to be listed")
     away.kill()
     forgets.write("INSERT INTO t VALUES('acknowledged')")
@@ -620,6 +635,17 @@ def test_a5_copies_are_as_good_as_their_originals_once_they_have_had_a_leader(cl
     for n in two:
         n.launch()
     two[0].wait_ready().write("INSERT INTO t VALUES(2)")
+
+
+@pytest.mark.usefixtures("brisk")
+def test_a5_a_damaged_note_of_the_place_costs_no_majority_its_leader(cluster):
+    _, second, third = cluster.start(3).nodes
+    third.kill()
+    with open(second.kill().in_data("wal", "place-id"), "r+b") as f:
+        f.write(b"x")
+    second.flags = []
+    second.start().write("CREATE TABLE t(x)")
+    assert "place-id is damaged" in second.log()
 
 
 def exchange_disk(node):
