@@ -82,6 +82,7 @@ struct run {
     uint64_t commits;   /* the database's before that */
     bool lost;          /* the batch is: its entries have to run again */
     bool connected;     /* its virtual tables were, for this entry */
+    uint64_t kept;      /* what they kept when that was last done */
     bool tries;         /* they were not: it may use half of what it may, or is lost */
     bool open_before;   /* an explicit transaction was open before this piece */
     bool tx_wrote;      /* it has changed more than rows */
@@ -987,6 +988,16 @@ static int exec_prepare_known(struct run *r, const char *sql, size_t len, bool w
     return stmt_prepare(r->c, sql, len, whole, out, tail);
 }
 
+static void exec_connect_anew(struct run *r)
+{
+    r->lost |= r->tries;
+    if (!r->lost) exec_share_no_longer(r);
+    if (exec_over(r)) return;
+    r->connected = r->d->schema.reload = true;
+    r->fatal = schema_refresh(r->c, r->why);
+    r->kept = r->d->weight.kept;
+}
+
 /*
  * What virtual tables have kept in memory saves steps and memory, and nodes were started at
  * different times.  So that all of them see an entry meet its limits, or none, it finds
@@ -1011,21 +1022,44 @@ static int exec_connect_for_entry(struct run *r, const char *sql, size_t len, bo
         return SQLITE_OK;
     }
     stmt_done(r->c, *p);
+    exec_connect_anew(r);
+    return exec_over(r) ? SQLITE_ERROR : exec_prepare_known(r, sql, len, whole, p, tail);
+}
+
+/* What virtual tables keep goes when it has become much.  If other entries have left it, that
+ * must not show in this one. */
+static void exec_let_go(struct run *r)
+{
+    struct db *d = r->d;
+
+    if (d->ctx.rules < DB_RULES_KEPT_BOUND || d->weight.kept <= r->kept + DB_KEPT_USUAL)
+        return;
+    if (r->connected) d->schema.owed |= SCHEMA_ANY;
+    if (r->connected || r->tries) {
+        exec_connect_anew(r);
+        return;
+    }
     exec_share_no_longer(r);
-    if (exec_over(r)) return SQLITE_ERROR;
-    r->connected = d->schema.reload = true;
-    r->fatal = schema_refresh(d->w, r->why);
-    return r->fatal ? SQLITE_ERROR : exec_prepare_known(r, sql, len, whole, p, tail);
+    stmt_cache_clear(&r->c->cache);
+    schema_reload(r->c);
+    d->schema.stale = d->schema.reload = true;
 }
 
 /* Prepare the piece at sql, in the state in which it has to find the connection. */
 static int exec_prepare_piece(struct run *r, const char *sql, size_t len, bool whole,
                               struct db_prep **out, const char **tail)
 {
+    exec_let_go(r);
+    if (exec_over(r)) return SQLITE_ERROR;
     int rc = exec_prepare_known(r, sql, len, whole, out, tail);
 
+    if (rc != SQLITE_OK && r->d->weight.refused == DB_REFUSED_KEPT && !r->connected) {
+        exec_connect_anew(r);
+        if (!exec_over(r)) rc = exec_prepare_known(r, sql, len, whole, out, tail);
+    }
     if (rc == SQLITE_OK && !exec_over(r))
         rc = exec_connect_for_entry(r, sql, len, whole, out, tail);
+    r->d->weight.kept_counts = r->connected || r->tries;
     /* Else SQLite still has to say why. */
     if (rc == SQLITE_OK && !exec_over(r)) exec_pay_for_schema(r, sql, len, *out);
     return rc;

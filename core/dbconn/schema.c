@@ -77,7 +77,7 @@ static enum err schema_add_virtual(struct db_schema *s, const char *name)
  * to do, on those nodes where it comes first, they are connected now.
  *
  * What they prepare may be made of views and triggers, and take seconds for each table.  So
- * all together have little more than ordinary ones need.  Who is left out is connected by the
+ * all together have little more than ordinary ones need, of memory too.  Who is left out is connected by the
  * statement that names it, within the limits of that.
  */
 static void schema_connect_virtuals(struct db_conn *c)
@@ -98,6 +98,10 @@ static void schema_connect_virtuals(struct db_conn *c)
         uint64_t left = schema->connect_steps < MORE ? MORE - schema->connect_steps : 0;
         sqlite3_stmt *s = NULL;
 
+        if (c->ctx->rules >= DB_RULES_KEPT_BOUND && c->weight->kept > DB_KEPT_USUAL / 2) {
+            schema->unconnected = true;
+            break;
+        }
         if (views_forget) views_forget(c->sqlite);
         weight_begin_plan(c->weight);
         weight_plan_most(c->weight, free + left);
@@ -121,6 +125,7 @@ void schema_reload(struct db_conn *c)
     if (!sqlite3_get_autocommit(c->sqlite))
         dbconn_exec(c, "SAVEPOINT reload; RELEASE reload");
     dbconn_exec(c, "PRAGMA writable_schema=RESET");
+    if (c->weight) weight_let_go(c->weight);
 }
 
 void schema_changed(struct db_schema *s)

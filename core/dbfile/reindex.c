@@ -526,6 +526,7 @@ static enum err reindex_searches(sqlite3 *sqlite, struct db_allowance *a,
         f.looks += (int64_t)(pages * page_bytes / BYTES_PER_LOOK);
     sqlite3_progress_handler(sqlite, 1000, reindex_search_progress, &f);
     int rc = sqlite3_prepare_v2(sqlite, next, -1, &s, NULL);
+    int64_t least = a->used;
     while (rc == SQLITE_OK && (rc = sqlite3_bind_int64(s, 1, last)) == SQLITE_OK &&
            (rc = sqlite3_step(s)) == SQLITE_ROW) {
         char *name = sqlite3_mprintf("%s", sqlite3_column_text(s, 1));
@@ -545,6 +546,13 @@ static enum err reindex_searches(sqlite3 *sqlite, struct db_allowance *a,
         if (rc == SQLITE_OK) digits_report(found, name, logger, warning, DB_WARNING_MAX);
         sqlite3_free(name);
         sqlite3_free(made);
+        if (rc == SQLITE_OK && a->used > least + DB_KEPT_USUAL) { /* tables keep much */
+            rc = sqlite3_exec(
+                sqlite,
+                "PRAGMA writable_schema=RESET; SELECT 1 FROM sqlite_schema LIMIT 0", NULL,
+                NULL, NULL);
+            least = a->used;
+        }
     }
     sqlite3_finalize(s);
     sqlite3_progress_handler(sqlite, 0, NULL, NULL);

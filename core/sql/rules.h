@@ -246,6 +246,8 @@ enum {
     DB_RULES_INDEX_MADE_ALONE = 15,
     /* A script's PRAGMA encoding counts also behind BEGIN or SAVEPOINT, and for main. */
     DB_RULES_SCRIPT_ENCODING_FIRST = 15,
+    /* What virtual tables keep in memory has a bound (sqlite/kept.c). */
+    DB_RULES_KEPT_BOUND = 15,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

@@ -21,6 +21,7 @@ enum {
     SMALL_PLAN = 10000,     /* steps; an ordinary statement takes fewer */
     PLAN_LIGHTER = 4,       /* as small pieces are soon allocated */
     LITTLE = 256 << 10,     /* bytes; an ordinary statement stays below it */
+    KEPT_UNMEASURED = DB_KEPT_USUAL / 4
 };
 
 /* Some seconds.  A statement of a million words takes less than half of it. */
@@ -248,6 +249,32 @@ int weight_change(uint32_t page, uint32_t pages)
     if (!here || !here->changed || here->paused) return SQLITE_OK;
     e = changed_add(here->changed, page, pages);
     return !e ? SQLITE_OK : e == ERR_NO_SPACE ? SQLITE_FULL : weight_lacks(SQLITE_NOMEM);
+}
+
+bool weight_keeps(uint64_t bytes)
+{
+    return here && (here->kept_since += bytes) >= KEPT_UNMEASURED;
+}
+
+void weight_kept_is(uint64_t bytes)
+{
+    here->kept = bytes;
+    here->kept_since = 0;
+}
+
+bool weight_may_keep(void)
+{
+    if (!here || here->rules < DB_RULES_KEPT_BOUND || here->kept <= (uint64_t)here->most)
+        return true;
+    if (here->steps && !here->kept_counts) return true;
+    here->refused = DB_REFUSED_KEPT;
+    return false;
+}
+
+void weight_let_go(struct db_weight *w)
+{
+    w->kept = 0;
+    w->kept_since = KEPT_UNMEASURED;
 }
 
 bool weight_since(uint32_t rules)

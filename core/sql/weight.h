@@ -34,7 +34,8 @@ struct db_steps; /* internal.h */
 enum db_refusal {
     DB_REFUSED_NOT,
     DB_REFUSED_VALUES, /* they are too large together */
-    DB_REFUSED_PLAN    /* too much has to be done before it can run */
+    DB_REFUSED_PLAN,   /* too much has to be done before it can run */
+    DB_REFUSED_KEPT    /* virtual tables keep too much */
 };
 
 /* Pages that SQLite keeps of the database, and of each temporary B-tree (about).  What has
@@ -60,6 +61,11 @@ struct db_weight {
     enum db_refusal refused; /* since then */
     uint32_t trees;          /* temporary ones that it has opened */
     uint64_t begun;          /* counts statements */
+    /* Bytes that virtual tables had when they were last measured (sqlite/kept.c), and that they
+     * have got since. */
+    uint64_t kept, kept_since;
+    bool
+        kept_counts; /* also while a statement runs: it does not depend on this node's past */
     /* What a cache would have that was empty when the statement began: what SQLite's has
      * depends on the node. */
     struct db_cached {
@@ -127,6 +133,16 @@ int weight_change(uint32_t page, uint32_t pages);
 bool weight_pause(bool on);
 /* What follows allocates many small things, the same on every node: they count, too. */
 void weight_all(bool on);
+
+/* Virtual tables keep so many bytes more.  True: it is time to tell weight_kept_is() the sum. */
+bool weight_keeps(uint64_t bytes);
+void weight_kept_is(uint64_t bytes);
+/* May they have more?  They may keep as much as the values of a statement may take. */
+bool weight_may_keep(void);
+/* They are no longer connected, but for those that a transaction holds on to. */
+void weight_let_go(struct db_weight *w);
+/* With more than that they are connected anew between two statements. */
+enum { DB_KEPT_USUAL = 32 << 20 };
 
 /* Do the rules since this one (DB_RULES) count for what the thread does? */
 bool weight_since(uint32_t rules);

@@ -81,7 +81,7 @@ static int bounds_update(sqlite3 *db, sqlite3_vtab *t, int argc, sqlite3_value *
 {
     if (bounds_too_nested(db, t, "writes to virtual tables are within each other"))
         return SQLITE_ERROR;
-    return t->pModule->xUpdate(t, argc, argv, rowid);
+    return kept_update(db, t, argc, argv, rowid);
 }
 
 static const char CONTENTS[] = "search indexes are each other's content";
