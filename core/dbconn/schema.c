@@ -204,13 +204,9 @@ int64_t schema_bytes(sqlite3 *sqlite)
     return used;
 }
 
-const char *schema_too_large(sqlite3 *sqlite, uint32_t rules)
+bool schema_too_large(sqlite3 *sqlite)
 {
-    int64_t bytes = schema_bytes(sqlite);
-
-    if (rules >= DB_RULES_SCHEMA_BOUND)
-        return bytes > DB_SCHEMA_MOST ? DB_SCHEMA_TOO_LARGE : NULL;
-    return bytes > DB_SCHEMA_MOST_BEFORE ? DB_SCHEMA_TOO_LARGE_BEFORE : NULL;
+    return schema_bytes(sqlite) > DB_SCHEMA_MOST;
 }
 
 /* Older rules guessed by the text.  But a short one can make much: each index of a UNIQUE
@@ -222,7 +218,7 @@ bool schema_may_grow(const struct db_conn *c, size_t len)
     if (c->ctx->rules >= DB_RULES_SCHEMA_BOUND) return c->seen.makes;
     return c->ctx->rules >= 8 &&
            (uint64_t)c->schema->used + PER_BYTE * (c->schema->added + len) >
-               DB_SCHEMA_MOST_BEFORE;
+               DB_SCHEMA_MOST;
 }
 
 static void schema_measure(struct db_conn *c)
@@ -265,7 +261,7 @@ void schema_before_change(struct db_conn *c)
  * no longer. */
 static const char *schema_refuse(struct db_conn *c, bool grows)
 {
-    const char *why = schema_too_large(c->sqlite, c->ctx->rules);
+    const char *why = schema_too_large(c->sqlite) ? DB_SCHEMA_TOO_LARGE : NULL;
 
     if (c->ctx->rules < DB_RULES_SCHEMA_BOUND) return grows ? why : NULL;
     if (!why || (!grows && schema_text_bytes(c) <= c->schema->text)) return NULL;

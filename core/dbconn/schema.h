@@ -70,18 +70,13 @@ int schema_look(struct db_conn *c, bool altered, bool grows, const char **why);
 /* Before a statement that is looked after as altered, and not as one that grows. */
 void schema_before_change(struct db_conn *c);
 
-/* Bytes of memory that a schema may take; and what older rules have let it grow to. */
-enum { DB_SCHEMA_MOST = 64 << 20, DB_SCHEMA_MOST_BEFORE = 128 << 20 };
+enum { DB_SCHEMA_MOST = 128 << 20 }; /* bytes of memory */
 #define DB_SCHEMA_TOO_LARGE                                                              \
-    "the schema is too large: each connection would need more than 64 MiB for it; "      \
-    "shorten its triggers, views and names, or drop some"
-#define DB_SCHEMA_TOO_LARGE_BEFORE                                                       \
     "the schema is too large: each connection would need more than 128 MiB for it; "     \
     "shorten its triggers and views"
 /* What it takes on that connection.  The same on all nodes if it has just been read. */
 int64_t schema_bytes(sqlite3 *sqlite);
-/* Is that more than these rules allow?  The words for it, or NULL. */
-const char *schema_too_large(sqlite3 *sqlite, uint32_t rules);
+bool schema_too_large(sqlite3 *sqlite);
 /* Could the CREATE that was just prepared, of so many bytes, make it so?  Then somebody has to
  * look. */
 bool schema_may_grow(const struct db_conn *c, size_t len);

@@ -554,9 +554,8 @@ static enum err load_check(const char *path, struct db_allowance *a, bool *odd,
     if (vfs_image_open(&sqlite, &vfs, path) != SQLITE_OK) e = load_invalid(why);
     if (!e) dbfile_watch(sqlite, a);
     if (!e) e = load_check_schema(sqlite, why);
-    /* It may be the backup of a database that has grown by older rules. */
-    if (!e && schema_bytes(sqlite) > DB_SCHEMA_MOST_BEFORE)
-        e = why_set(why, ERR_INVALID, "invalid SQLite data: " DB_SCHEMA_TOO_LARGE_BEFORE);
+    if (!e && schema_too_large(sqlite))
+        e = why_set(why, ERR_INVALID, "invalid SQLite data: " DB_SCHEMA_TOO_LARGE);
     if (!e) e = catalog_check(sqlite, odd, why);
     if (!e && !(odd && *odd)) {
         e = load_check_computed(sqlite, why);

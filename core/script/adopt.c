@@ -557,12 +557,11 @@ static bool adopt_readable(struct db_conn *c, char text[ADOPT_TEXT])
     c->internal = true;
     char *taken = own_taken(c->sqlite, c->ctx->rules, &rc);
     c->internal = was;
-    const char *large = c->ctx->rules >= DB_RULES_SCRIPT_SCHEMA_LIMITED
-                            ? schema_too_large(c->sqlite, c->ctx->rules)
-                            : NULL;
-    if (!taken && rc == SQLITE_OK && !large) return true;
+    bool fits =
+        c->ctx->rules < DB_RULES_SCRIPT_SCHEMA_LIMITED || !schema_too_large(c->sqlite);
+    if (!taken && rc == SQLITE_OK && fits) return true;
     if (!taken && rc == SQLITE_OK)
-        sqlite3_snprintf(ADOPT_TEXT, text, "%s", large);
+        sqlite3_snprintf(ADOPT_TEXT, text, "%s", DB_SCHEMA_TOO_LARGE);
     else if (taken)
         sqlite3_snprintf(ADOPT_TEXT, text, DB_OWN_TAKEN, taken);
     else

@@ -238,7 +238,7 @@ enum {
     DB_RULES_ALL_TAKEN_BACK = 15,
     /* No VACUUM runs that would make a second sqlite_sequence. */
     DB_RULES_VACUUM_ONE_SEQUENCE = 15,
-    /* A schema may take half as much memory, however it grows; one that has more may stay. */
+    /* A schema may take so much memory however it grows; one that has more may stay. */
     DB_RULES_SCHEMA_BOUND = 15,
     /* ALTER TABLE adds no generated column that CREATE TABLE would refuse. */
     DB_RULES_ADDED_COLUMNS_TRIED = 15,

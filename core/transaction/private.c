@@ -102,7 +102,7 @@ static bool private_reserve(struct db_private *p)
     pthread_mutex_lock(&all->lock);
     int64_t bytes = private_same_schema(&all->measured, &p->view.label) ? all->schema : 0;
     pthread_mutex_unlock(&all->lock);
-    p->allowance.schemas = DB_SCHEMA_MOST_BEFORE; /* until it is measured */
+    p->allowance.schemas = DB_SCHEMA_MOST; /* until it is measured */
     return allowance_count(&p->allowance, bytes) &&
            allowance_count(&p->allowance, -bytes);
 }

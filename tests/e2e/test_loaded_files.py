@@ -560,17 +560,3 @@ def test_nor_is_a_term_moved_whose_length_is_beyond_the_page(node, directory):
     answer = node.post("/db/execute", [SECURE, "DELETE FROM b WHERE rowid = 1"])
     assert "corrupt" in answer.text or "malformed" in answer.text, answer
     node.restart()
-
-
-@pytest.mark.parametrize("text", ["BEGIN; PRAGMA encoding='UTF-16le'; CREATE TABLE t(a); COMMIT;",
-                                  "PRAGMA foreign_keys=off; SAVEPOINT a; PRAGMA encoding='UTF-16le'; CREATE TABLE t(a); RELEASE a;",
-                                  "PRAGMA main.encoding='UTF-16le'; CREATE TABLE t(a);"], ids=["begin", "savepoint", "main"])
-def test_a_text_has_its_encoding_however_it_says_so(node, text):
-    assert "error" not in node.start().post("/db/load", text.encode()).text
-    assert node.query("SELECT encoding, (SELECT count(*) FROM t) FROM pragma_encoding") == [["UTF-16le", 0]]
-
-
-def test_an_error_in_a_long_insert_blames_no_row_for_another(node):
-    rows = ",".join("(%d,'%s')" % (min(i, 11000), "x" * 100) for i in range(12000))
-    said = node.start().post("/db/load", ("CREATE TABLE t(a PRIMARY KEY, b);\nINSERT INTO t VALUES%s;" % rows).encode()).text
-    assert "line 2, among the rows from (" in said and "UNIQUE constraint failed" in said

@@ -691,7 +691,7 @@ static void a2_a_schema_takes_so_much_memory(void **state)
 {
     struct fixture f;
     char *half =
-        repeated("CREATE TRIGGER g AFTER DELETE ON t BEGIN ", 75000, "SELECT 1;", "END");
+        repeated("CREATE TRIGGER g AFTER DELETE ON t BEGIN ", 150000, "SELECT 1;", "END");
     (void)state;
     open_one(&f);
     assert_text(execute(&f, half, NULL), "id=1 n=1");

@@ -43,7 +43,8 @@ static int64_t held(const struct fixture *f)
 {
     int statements = 0, unused;
 
-    sqlite3_db_status(f->db->w->sqlite, SQLITE_DBSTATUS_STMT_USED, &statements, &unused, 0);
+    sqlite3_db_status(f->db->w->sqlite, SQLITE_DBSTATUS_STMT_USED, &statements, &unused,
+                      0);
     return statements + schema_bytes(f->db->w->sqlite);
 }
 
