@@ -56,6 +56,20 @@ static int replace_find_open(const struct stat *file)
     return -1;
 }
 
+bool replace_is_locked(const char *path)
+{
+    struct flock lock = {.l_type = F_WRLCK};
+    struct stat st;
+    int fd = stat(path, &st) == 0 && S_ISREG(st.st_mode)
+                 ? open(path, O_RDONLY | O_CLOEXEC)
+                 : -1;
+
+    if (fd < 0) return false;
+    bool locked = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+    close(fd);
+    return locked;
+}
+
 bool replace_is_stdout(const char *path)
 {
     struct stat st;

@@ -25,6 +25,8 @@ MUST_USE enum err replace_check(const char *path, struct why *why);
 
 /* Is it the file that standard output goes to? */
 bool replace_is_stdout(const char *path);
+/* Has another program a lock on that file, as SQLite has on a database in use? */
+bool replace_is_locked(const char *path);
 
 /* On ERR_OK end it with replace_commit() or replace_abort(). */
 MUST_USE enum err replace_open(struct replace *r, const char *path, struct why *why);

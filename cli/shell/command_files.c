@@ -180,6 +180,9 @@ void command_backup(struct session *s, const char *arg)
             "no backup was written, as SQLite would mix %s into it: take another "
             "name, or close what has %s open and remove both files",
             name, arg);
+    else if (replace_is_locked(arg))
+        session_fail(
+            s, "no backup was written, as a program has %s open: take another name", arg);
     else if (files_content_of(arg) == HOLDS_OTHER)
         session_fail(
             s,

@@ -752,7 +752,8 @@ static void script_run_rows(struct script *sc)
 /* The line belongs to the statement that is pending, or to a new one. */
 static void script_add_sql(struct script *sc, const char *line, size_t len)
 {
-    bool goes = sqltext_goes(&sc->state, line, len);
+    const struct session *s = sc->session; /* sqlite3 splits no argument so */
+    bool goes = (!s->arguments || s->reading > 0) && sqltext_goes(&sc->state, line, len);
     enum sqltext_end state;
 
     if (goes) script_run(sc, false);

@@ -1,4 +1,5 @@
 # The shell does what it is told and nothing else: transactions, half a statement, Ctrl-C.
+import contextlib
 import gzip
 import json
 import os
@@ -1871,3 +1872,15 @@ def test_odd_texts_go_round_in_csv_whatever_the_encoding(server, tmp_path):
                                  f".mode csv\n.headers off\n.once {tmp_path}/f\nSELECT * FROM t;\n.import {tmp_path}/f u\n")
     ask = "SELECT typeof(a), hex(a) FROM "
     assert (status, server.query(ask + "u")) == (0, server.query(ask + "t")), out
+
+
+def test_a_division_over_three_lines_does_not_end_an_argument(table):
+    assert shell(f"127.0.0.1:{table.http}", "DELETE FROM t WHERE a\n/\n2 = 0").returncode == 0
+    assert table.count() == 2
+
+
+def test_no_backup_takes_the_place_of_a_database_in_use(table, tmp_path):
+    with contextlib.closing(sqlite3.connect(tmp_path / "a.db")) as other:
+        other.executescript("PRAGMA journal_mode=WAL; CREATE TABLE theirs(a); PRAGMA wal_checkpoint(TRUNCATE)")
+        done = shell(f"127.0.0.1:{table.http}", f".backup {tmp_path}/a.db")
+        assert done.returncode == 1 and "a program has" in done.stderr
