@@ -72,7 +72,7 @@ enum err node_move(struct node *n, struct why *why)
 }
 
 /* Who is at another address than before first has to find out whether its original is there.
- * A note that is damaged is no sign of a copy, and must not cost a majority its leader; one that
+ * Notes that are damaged are no sign of a copy, and must not cost a majority its leader; one that
  * is missing is the word of an operator.  But there may be an original in both cases. */
 void node_recall_place(struct node *n)
 {
@@ -84,6 +84,8 @@ void node_recall_place(struct node *n)
     if (me && strcmp(me->addr, n->o.raft_addr) != 0) return;
     place = identity_place(n->o.io, dir);
     if (place == PLACE_OTHER) raft_restore_unproven(n->raft);
+    if (place == PLACE_SAME && !identity_place_is_whole(n->o.io, dir))
+        identity_keep_place(n->o.io, dir);
     if (place == PLACE_OTHER || place == PLACE_SAME) return;
     if (place == PLACE_UNKNOWN)
         logger_warn(n->o.logger, "store",

@@ -163,16 +163,29 @@ enum place identity_place(struct io *io, const char *dir)
     uint64_t known;
     bool bare;
 
-    if (identity_look(io, dir, PLACE_ID, &known, &bare, NULL)) return PLACE_UNKNOWN;
+    if (identity_look(io, dir, PLACE_ID, &known, &bare, NULL) &&
+        (identity_look(io, dir, PLACE_SPARE, &known, &bare, NULL) || known == 0))
+        return PLACE_UNKNOWN;
     if (known == 0) return PLACE_UNNOTED;
     return known == identity_place_number(io, dir) ? PLACE_SAME : PLACE_OTHER;
+}
+
+bool identity_place_is_whole(struct io *io, const char *dir)
+{
+    uint64_t first, spare;
+    bool bare;
+
+    return !identity_look(io, dir, PLACE_ID, &first, &bare, NULL) &&
+           !identity_look(io, dir, PLACE_SPARE, &spare, &bare, NULL) && first == spare;
 }
 
 void identity_keep_place(struct io *io, const char *dir)
 {
     uint64_t id = identity_place_number(io, dir);
 
-    if (id) (void)!identity_save(io, dir, PLACE_ID, id, NULL);
+    if (id == 0) return;
+    (void)!identity_save(io, dir, PLACE_ID, id, NULL);
+    (void)!identity_save(io, dir, PLACE_SPARE, id, NULL);
 }
 
 bool identity_directory_resembles(uint64_t id, uint64_t listed)

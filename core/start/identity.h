@@ -55,6 +55,8 @@ struct io;
 #define ANNOUNCED "announced"
 /* By what the log's directory is told from a copy of it. */
 #define PLACE_ID "place-id"
+/* The same, for when that is damaged: neither answer can be guessed without harm. */
+#define PLACE_SPARE "place-id-spare"
 
 /* The log's directory in data_dir. */
 enum { IDENTITY_DIR_MAX = 4096 };
@@ -118,11 +120,13 @@ uint64_t identity_moved_directory(uint64_t own, uint64_t listed, const char *add
                                   bool copied, uint64_t entropy);
 
 /* Is the log's directory the one that identity_keep_place() was last called for, or a copy?  Only a
- * copy of a whole disk can't be told apart.  UNKNOWN: the note is damaged.  UNNOTED: only
+ * copy of a whole disk can't be told apart.  UNKNOWN: the note is damaged, and its spare too.  UNNOTED: only
  * older versions were here, so nobody can say; it goes for the same, as it did for them, or
  * a cluster could not be upgraded and moved at once. */
 enum place { PLACE_UNNOTED, PLACE_UNKNOWN, PLACE_SAME, PLACE_OTHER };
 enum place identity_place(struct io *io, const char *dir);
+/* Do the note and its spare say the same? */
+bool identity_place_is_whole(struct io *io, const char *dir);
 /* If that fails, the next start tries again. */
 void identity_keep_place(struct io *io, const char *dir);
 

@@ -569,6 +569,11 @@ def test_a5_a_voter_whose_disk_was_set_back_has_to_be_let_in_again(cluster, join
     leader.wait_log("node 3 has caught up and is a voter now")
 
 
+def damage_note(data):
+    with open(os.path.join(data, "wal", "place-id"), "r+b") as f:
+        f.write(b"x")
+
+
 def number_of(data):
     """Of that directory, as a list of members has it."""
     with open(os.path.join(data, "wal", "directory-id"), encoding="ascii") as f:
@@ -598,6 +603,7 @@ def test_a5_old_files_elect_nobody_with_a_voter_that_was_away(cluster, old):
     away.flags = forgets.kill().flags = []
     if old == "copy":
         shutil.copytree(forgets.data, forgets.data + "-copy")
+        damage_note(forgets.data + "-copy")  # its spare tells the same
     else:  # it is moved to another disk, and that is taken back
         os.rename(forgets.data, forgets.data + "-copy")
         shutil.copytree(forgets.data + "-copy", forgets.data)
@@ -641,11 +647,9 @@ def test_a5_copies_are_as_good_as_their_originals_once_they_have_had_a_leader(cl
 def test_a5_a_damaged_note_of_the_place_costs_no_majority_its_leader(cluster):
     _, second, third = cluster.start(3).nodes
     third.kill()
-    with open(second.kill().in_data("wal", "place-id"), "r+b") as f:
-        f.write(b"x")
+    damage_note(second.kill().data)
     second.flags = []
     second.start().write("CREATE TABLE t(x)")
-    assert "place-id is damaged" in second.log()
 
 
 def exchange_disk(node):
