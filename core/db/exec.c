@@ -1026,23 +1026,17 @@ static int exec_connect_for_entry(struct run *r, const char *sql, size_t len, bo
     return exec_over(r) ? SQLITE_ERROR : exec_prepare_known(r, sql, len, whole, p, tail);
 }
 
-/* What virtual tables keep goes when it has become much.  If other entries have left it, that
- * must not show in this one. */
+/* What virtual tables keep goes when it has become much.  Search indexes write their words then,
+ * which shows in their tables: so not in what some nodes may only try. */
 static void exec_let_go(struct run *r)
 {
     struct db *d = r->d;
 
-    if (d->ctx.rules < DB_RULES_KEPT_BOUND || d->weight.kept <= r->kept + DB_KEPT_USUAL)
+    if (d->ctx.rules < DB_RULES_KEPT_BOUND || !r->connected || r->in_request_tx ||
+        d->weight.kept <= r->kept + DB_KEPT_USUAL)
         return;
-    if (r->connected) d->schema.owed |= SCHEMA_ANY;
-    if (r->connected || r->tries) {
-        exec_connect_anew(r);
-        return;
-    }
-    exec_share_no_longer(r);
-    stmt_cache_clear(&r->c->cache);
-    schema_reload(r->c);
-    d->schema.stale = d->schema.reload = true;
+    d->schema.owed |= SCHEMA_ANY;
+    exec_connect_anew(r);
 }
 
 /* Prepare the piece at sql, in the state in which it has to find the connection. */
@@ -1951,9 +1945,11 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     changed_begin(d->weight.changed, ctx->max_changed / 2); /* until it stands alone */
     d->weight.most = weight_most(ctx->max_pages, ctx->rules);
     bool connect = r->req->max_steps && (d->schema.stale || d->schema.virtuals.count > 0);
-    if (r->again || connect || r->req->no_keys ||
+    bool much = ctx->rules >= DB_RULES_KEPT_BOUND && d->weight.kept > DB_KEPT_USUAL;
+    if (r->again || connect || much || r->req->no_keys ||
         ((r->req->n > 1 || r->req->transaction) && !exec_looks_shareable(r)))
         exec_stand_alone(r);
+    if (much) schema_disconnect(r->c); /* what other entries have left */
     /* So small a limit shows what virtual tables have kept in memory (steps.c): have them
      * connected anew. */
     if (connect) r->connected = d->schema.stale = d->schema.reload = true;

@@ -128,6 +128,13 @@ void schema_reload(struct db_conn *c)
     if (c->weight) weight_let_go(c->weight);
 }
 
+void schema_disconnect(struct db_conn *c)
+{
+    stmt_cache_clear(&c->cache);
+    schema_reload(c);
+    c->schema->stale = c->schema->reload = true;
+}
+
 void schema_changed(struct db_schema *s)
 {
     s->stale = s->reload = true;

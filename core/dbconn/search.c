@@ -322,9 +322,7 @@ static int search_lent_open(struct lent *f)
         *f->plain = NULL;
     }
     sqlite3_snprintf(sizeof sql, sql, "SELECT %s(?1, ?2)", f->name);
-    if (rc == SQLITE_OK)
-        rc = sqlite3_prepare_v3(*f->plain, sql, -1, SQLITE_PREPARE_PERSISTENT, &f->call,
-                                NULL);
+    if (rc == SQLITE_OK) rc = sqlite3_prepare_v3(*f->plain, sql, -1, 0, &f->call, NULL);
     return rc;
 }
 

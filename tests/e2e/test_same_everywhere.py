@@ -241,3 +241,19 @@ def test_e1_nor_what_a_statement_costs(directory):
         views = Views(rnd)
         requests = [views.begin()] + [(*views.request(), rnd.random() < 0.1) for _ in range(200)]
         replay(directory, seed, [r if len(r[1]) == 1 else r[:3] for r in requests])
+
+
+def test_e1_what_search_indexes_have_kept_does_not_show_in_a_transaction(node):
+    """Before the restart some have kept a little from earlier writes; and together they have much."""
+    words = " ".join("w%d" % i for i in range(4000))
+
+    def fill(tables, *more):
+        node.execute(*[["INSERT INTO f%d VALUES(?)" % i, words] for i in range(tables)], "INSERT INTO f0 VALUES('x')", *more,
+                     params="?transaction")
+
+    node.start().execute("CREATE TABLE o(x)", *["CREATE VIRTUAL TABLE f%d USING fts5(a)" % i for i in range(80)])
+    fill(8)
+    assert node.post("/snapshot").status == 200
+    fill(76, "INSERT INTO o SELECT count(*) FROM f0_data")
+    told = node.query("SELECT x FROM o")
+    assert node.kill().start().query("SELECT x FROM o") == told

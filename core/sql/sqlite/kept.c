@@ -18,7 +18,9 @@
 #pragma weak weight_may_keep
 #pragma weak weight_kept_is
 
-enum { KEPT_STATEMENT = 0x40 }; /* among the flags of one; SQLite has no use for this */
+enum {
+    KEPT_BYTES = 0
+}; /* among the counters of a statement: SQLite has no use for this one */
 
 static u64 kept_waiting(const sqlite3_vtab *t)
 {
@@ -52,11 +54,6 @@ static u64 kept_by(const VTable *v)
     return bytes;
 }
 
-static u64 kept_by_statement(Vdbe *p)
-{
-    return (u64)sqlite3_stmt_status((sqlite3_stmt *)p, SQLITE_STMTSTATUS_MEMUSED, 0);
-}
-
 /* A transaction holds on to those that it has written, also when the schema was read anew. */
 static u64 kept_in_all(sqlite3 *db)
 {
@@ -75,8 +72,7 @@ static u64 kept_in_all(sqlite3 *db)
     for (int i = 0; db->aVTrans && i < db->nVTrans; i++)
         if (db->aVTrans[i]->pVtab)
             bytes += kept_by(db->aVTrans[i]) + kept_waiting(db->aVTrans[i]->pVtab);
-    for (Vdbe *p = db->pVdbe; p; p = p->pVNext)
-        if (p->prepFlags & KEPT_STATEMENT) bytes += kept_by_statement(p);
+    for (Vdbe *p = db->pVdbe; p; p = p->pVNext) bytes += p->aCounter[KEPT_BYTES];
     return bytes;
 }
 
@@ -90,12 +86,21 @@ static bool kept_may_grow(void)
     return !weight_may_keep || weight_may_keep();
 }
 
-/* Is that one for a virtual table, which will keep it? */
-static u32 kept_flags(const sqlite3 *db, u32 flags)
+/* Is that one for a virtual table, which will keep it?  What we prepare for ourselves while a
+ * statement runs must not say that it is persistent: not every node has to. */
+static bool kept_will_be(const sqlite3 *db, u32 flags)
 {
-    bool inner = db->nVdbeExec > 0 || db->pVtabCtx || db->pParse;
+    return (flags & SQLITE_PREPARE_PERSISTENT) &&
+           (db->nVdbeExec > 0 || db->pVtabCtx || db->pParse);
+}
 
-    return inner && (flags & SQLITE_PREPARE_PERSISTENT) ? flags | KEPT_STATEMENT : flags;
+/* As it was prepared: what it gets when it runs depends on what else the connection has. */
+static void kept_statement(sqlite3 *db, sqlite3_stmt *s)
+{
+    u32 bytes = (u32)sqlite3_stmt_status(s, SQLITE_STMTSTATUS_MEMUSED, 0);
+
+    ((Vdbe *)s)->aCounter[KEPT_BYTES] = bytes;
+    kept_more(db, bytes);
 }
 
 /* What waits in one table alone is written soon, however much it is. */

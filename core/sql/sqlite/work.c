@@ -476,15 +476,14 @@ static int sqlite3Prepare(sqlite3 *db, const char *sql, int n, u32 flags, Vdbe *
                           sqlite3_stmt **out, const char **tail)
 {
     struct db_inner_plan plan;
+    bool kept = !old && kept_will_be(db, flags);
 
-    if (!old) flags = kept_flags(db, flags);
-    bool kept = !old && (flags & KEPT_STATEMENT);
     if (kept && !kept_may_grow()) return SQLITE_NOMEM;
     bool counts = !db->init.busy && weight_inner && weight_inner(&plan);
     int rc = plain_sqlite3Prepare(db, sql, n, flags, old, out, tail);
 
     if (counts) weight_outer(&plan);
-    if (kept && *out) kept_more(db, kept_by_statement((Vdbe *)*out));
+    if (kept && *out) kept_statement(db, *out);
     return rc;
 }
 
