@@ -12,11 +12,13 @@
 
 #include <stdbool.h>
 
+#include "core/sql/rules.h"
 #include "core/sql/weight.h"
 
 #pragma weak weight_keeps /* as in work.c */
 #pragma weak weight_may_keep
 #pragma weak weight_kept_is
+#pragma weak weight_since
 
 enum {
     KEPT_BYTES = 0
@@ -33,16 +35,17 @@ static u64 kept_waiting(const sqlite3_vtab *t)
     return 0;
 }
 
-/* Other modules have nothing but what their arguments say, which are part of the schema. */
-static u64 kept_by(const VTable *v)
+/* Each prefix= and each tokenizer within another takes many times its text.  Other modules have
+ * nothing but what their arguments say. */
+static u64 kept_from_start(const Table *table, const sqlite3_vtab *t)
 {
-    enum { EACH = 2 << 10, COLUMN = 128, COPIES = 4 };
-    const sqlite3_vtab *t = v->pVtab;
+    enum { EACH = 2 << 10, PER_BYTE = 24, COLUMN = 128, COPIES = 4 };
     u64 bytes = EACH;
     char **names = NULL;
     int n = 0;
 
-    if (!t) return bytes;
+    for (int i = 3; i < table->u.vtab.nArg; i++)
+        bytes += PER_BYTE * strlen(table->u.vtab.azArg[i]);
     if (t->pModule->xUpdate == fts3UpdateMethod) {
         names = ((const Fts3Table *)t)->azColumn;
         n = ((const Fts3Table *)t)->nColumn;
@@ -54,10 +57,22 @@ static u64 kept_by(const VTable *v)
     return bytes;
 }
 
-/* A transaction holds on to those that it has written, also when the schema was read anew. */
+/* The places for the words of FTS5 stay as many as they once were. */
+static u64 kept_by(const VTable *v)
+{
+    const sqlite3_vtab *t = v->pVtab;
+    const Fts5Hash *words = t && t->pModule->xUpdate == fts5UpdateMethod
+                                ? ((const Fts5Table *)t)->pIndex->pHash
+                                : NULL;
+
+    return v->kept + (words ? (u64)words->nSlot * sizeof(void *) : 0);
+}
+
+/* A transaction holds on to those that it has written, also when the schema was read anew.  What
+ * waits in one of them is left out: a single row may have that much, and the next has it written. */
 static u64 kept_in_all(sqlite3 *db)
 {
-    u64 bytes = 0;
+    u64 bytes = 0, most = 0;
 
     for (int i = 0; i < db->nDb; i++) {
         Schema *schema = db->aDb[i].pSchema;
@@ -69,11 +84,15 @@ static u64 kept_in_all(sqlite3 *db)
             if (IsVirtual(t) && t->u.vtab.p) bytes += kept_by(t->u.vtab.p);
         }
     }
-    for (int i = 0; db->aVTrans && i < db->nVTrans; i++)
-        if (db->aVTrans[i]->pVtab)
-            bytes += kept_by(db->aVTrans[i]) + kept_waiting(db->aVTrans[i]->pVtab);
+    for (int i = 0; db->aVTrans && i < db->nVTrans; i++) {
+        const VTable *v = db->aVTrans[i];
+        u64 waiting = v->pVtab ? kept_waiting(v->pVtab) : 0;
+
+        bytes += kept_by(v) + waiting;
+        most = MAX(most, waiting);
+    }
     for (Vdbe *p = db->pVdbe; p; p = p->pVNext) bytes += p->aCounter[KEPT_BYTES];
-    return bytes;
+    return bytes - most;
 }
 
 static void kept_more(sqlite3 *db, u64 bytes)
@@ -103,15 +122,49 @@ static void kept_statement(sqlite3 *db, sqlite3_stmt *s)
     kept_more(db, bytes);
 }
 
-/* What waits in one table alone is written soon, however much it is. */
+static void kept_connected(sqlite3 *db, const Table *t, VTable *v)
+{
+    v->kept = kept_from_start(t, v->pVtab);
+    kept_more(db, v->kept);
+}
+
 static int kept_update(sqlite3 *db, sqlite3_vtab *t, int argc, sqlite3_value **argv,
                        sqlite3_int64 *rowid)
 {
     u64 before = kept_waiting(t), after;
 
-    if (db->nVTrans > 1 && !kept_may_grow()) return SQLITE_NOMEM;
+    if (!kept_may_grow()) return SQLITE_NOMEM;
     int rc = t->pModule->xUpdate(t, argc, argv, rowid);
-    if (db->nVTrans > 1 && (after = kept_waiting(t)) > before)
-        kept_more(db, after - before);
+    if ((after = kept_waiting(t)) > before) kept_more(db, after - before);
     return rc;
+}
+
+/* --- settings of FTS5: in the place of SQLite's own functions, as those of work.c ------------ */
+
+static bool kept_is_bound(void)
+{
+    return !weight_since || weight_since(DB_RULES_KEPT_BOUND);
+}
+
+/* 'hashsize' says how much may wait. */
+static int sqlite3Fts5IndexBeginWrite(Fts5Index *index, int deletes, i64 row)
+{
+    enum { MOST = 32 << 20 };
+
+    if (index->nPendingData > MOST && kept_is_bound()) fts5IndexFlush(index);
+    return index->rc == SQLITE_OK ? plain_sqlite3Fts5IndexBeginWrite(index, deletes, row)
+                                  : fts5IndexReturn(index);
+}
+
+/* The text of 'rank' is kept.  A long one is refused, and in a file it is passed over. */
+static int sqlite3Fts5ConfigSetValue(Fts5Config *c, const char *key, sqlite3_value *value,
+                                     int *bad)
+{
+    enum { MOST = 10000 };
+
+    if (sqlite3_stricmp(key, "rank") != 0 || sqlite3_value_bytes(value) <= MOST ||
+        !kept_is_bound())
+        return plain_sqlite3Fts5ConfigSetValue(c, key, value, bad);
+    *bad = 1;
+    return SQLITE_OK;
 }

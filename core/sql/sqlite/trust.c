@@ -26,7 +26,7 @@ static int vtabCallConstructor(sqlite3 *db, Table *t, Module *m,
     int rc = plain_vtabCallConstructor(db, t, m, construct, error);
     VTable *v = rc == SQLITE_OK ? sqlite3GetVTable(db, t) : NULL;
 
-    if (v && keeps) kept_more(db, kept_by(v));
+    if (v && keeps) kept_connected(db, t, v);
     if (v && v->eVtabRisk == SQLITE_VTABRISK_Normal) v->eVtabRisk = SQLITE_VTABRISK_Low;
     return rc;
 }

@@ -108,6 +108,7 @@ static void fts3EvalNextRow(struct Fts3Cursor *, struct Fts3Expr *, int *);
 static int fts3PendingTermsAdd(struct Fts3Table *, int, const char *, int, unsigned *);
 static int fts3ExprLoadDoclists(struct Fts3Cursor *, int *, int *);
 static int fts3ExprLHits(struct Fts3Expr *, struct MatchInfo *);
+static int sqlite3Fts5IndexBeginWrite(struct Fts5Index *, int, long long);
 static int sqlite3Fts5Tokenize(struct Fts5Config *, int, const char *, int, void *,
                                int (*)(void *, int, const char *, int, int, int));
 static int fts5StorageGetStmt(struct Fts5Storage *, int, struct sqlite3_stmt **, char **);

@@ -96,6 +96,41 @@ static void a1_a_transaction_holds_on_to_those_that_it_has_written(void **state)
     assert_null(strstr(execute(f, "INSERT INTO v0(docid) VALUES(1)", NULL), "error"));
 }
 
+static void a1_what_arguments_make_counts(void **state)
+{
+    struct fixture *f = *state;
+    sqlite3_str *s = sqlite3_str_new(NULL);
+
+    sqlite3_str_appendall(s, "CREATE VIRTUAL TABLE v%d USING fts4(a, prefix='1");
+    for (int i = 0; i < 4900; i++) sqlite3_str_appendall(s, ",1");
+    sqlite3_str_appendall(s, "');");
+    char *tables = sqlite3_str_finish(s);
+    make(f, tables, "CREATE TABLE w(%.*c)", 1);
+    assert_null(strstr(for_all(f, "", "SELECT 1 FROM v%d;"), "error"));
+    assert_true(f->db->schema.unconnected);
+    sqlite3_free(tables);
+}
+
+static void a1_no_setting_has_fts5_keep_more(void **state)
+{
+    struct fixture *f = *state;
+
+    if (!work_interrupt_over) skip();
+    execute(f, "CREATE VIRTUAL TABLE f USING fts5(a, content='')",
+            "INSERT INTO f(f, rank) VALUES('hashsize', 2147483647)", NULL);
+    assert_non_null(strstr(
+        execute(f,
+                "INSERT INTO f(f, rank) VALUES('rank', printf('bm25(%.*c)', 20000, '1'))",
+                NULL),
+        "error"));
+    execute(f,
+            "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT 1200)"
+            " INSERT INTO f(rowid, a) SELECT i, i || printf('%.*c', 30000, 'a') FROM n",
+            NULL);
+    assert_text(query(f, "SELECT count(DISTINCT segid) AS n FROM f_idx", NULL),
+                "(n) [2]");
+}
+
 static void a1_an_entry_of_an_older_version_is_not_refused(void **state)
 {
     struct fixture *f = *state;
@@ -114,6 +149,8 @@ int main(void)
         TEST(a1_so_do_statements_on_a_view),
         TEST(a1_one_statement_is_refused_on_every_node),
         TEST(a1_a_transaction_holds_on_to_those_that_it_has_written),
+        TEST(a1_what_arguments_make_counts),
+        TEST(a1_no_setting_has_fts5_keep_more),
         TEST(a1_an_entry_of_an_older_version_is_not_refused),
     };
 
