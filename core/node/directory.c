@@ -71,27 +71,38 @@ enum err node_move(struct node *n, struct why *why)
     return e;
 }
 
+static bool node_votes_among_others(const struct node *n)
+{
+    const struct raft_config *c = raft_config(n->raft);
+    const struct raft_member *me = raft_config_find(c, n->o.id);
+
+    return me && me->voter && raft_config_voters(c) > 1;
+}
+
 /* Who is at another address than before first has to find out whether its original is there.
  * Notes that are damaged are no sign of a copy, and must not cost a majority its leader; one that
- * is missing is the word of an operator.  But there may be an original in both cases. */
+ * is missing is the word of an operator.  But there may be an original in both cases, so they stay
+ * as they are until node_take_place(). */
 void node_recall_place(struct node *n)
 {
     const struct raft_member *me = raft_config_find(raft_config(n->raft), n->o.id);
-    enum place place;
     char dir[IDENTITY_DIR_MAX];
 
     identity_log_dir(dir, n->o.data_dir);
     if (me && strcmp(me->addr, n->o.raft_addr) != 0) return;
-    place = identity_place(n->o.io, dir);
-    if (place == PLACE_OTHER) raft_restore_unproven(n->raft);
-    if (place == PLACE_SAME && !identity_place_is_whole(n->o.io, dir))
-        identity_keep_place(n->o.io, dir);
-    if (place == PLACE_OTHER || place == PLACE_SAME) return;
-    if (place == PLACE_UNKNOWN)
+    enum place place = identity_place(n->o.io, dir);
+    if (place == PLACE_OTHER) {
+        raft_restore_unproven(n->raft);
+    } else if (place != PLACE_SAME && node_votes_among_others(n)) {
         logger_warn(n->o.logger, "store",
-                    "%s/" PLACE_ID " is damaged, and is written anew", dir);
-    identity_keep_place(n->o.io, dir);
-    n->succeeds = me != NULL;
+                    "%s/" PLACE_ID
+                    " is %s: this is taken for the newest copy of the data "
+                    "directory, and votes as that",
+                    dir, place == PLACE_UNKNOWN ? "damaged" : "missing");
+        n->succeeds = true;
+    } else if (!identity_place_is_whole(n->o.io, dir)) {
+        identity_keep_place(n->o.io, dir);
+    }
 }
 
 /* As an heir: should its original be put back, that is the one which lacks something.  Not before
@@ -99,12 +110,11 @@ void node_recall_place(struct node *n)
  * old list of members is what others know an old copy by (raft_is_of_the_past()). */
 void node_take_place(struct node *n)
 {
-    const struct raft_config *c = raft_config(n->raft);
-    const struct raft_member *me = raft_config_find(c, n->o.id);
+    const struct raft_member *me = raft_config_find(raft_config(n->raft), n->o.id);
     uint64_t own = atomic_load(&n->directory), id;
     char dir[IDENTITY_DIR_MAX];
 
-    if (!n->succeeds || !me || !me->voter || raft_config_voters(c) < 2) return;
+    if (!n->succeeds || !node_votes_among_others(n)) return;
     id = identity_moved_directory(own, me->directory, n->o.raft_addr, false,
                                   rand_entropy());
     if (id != own && node_take_directory(n, id, NULL)) return;

@@ -176,7 +176,8 @@ bool identity_place_is_whole(struct io *io, const char *dir)
     bool bare;
 
     return !identity_look(io, dir, PLACE_ID, &first, &bare, NULL) &&
-           !identity_look(io, dir, PLACE_SPARE, &spare, &bare, NULL) && first == spare;
+           !identity_look(io, dir, PLACE_SPARE, &spare, &bare, NULL) && first &&
+           first == spare;
 }
 
 void identity_keep_place(struct io *io, const char *dir)

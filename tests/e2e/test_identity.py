@@ -609,6 +609,12 @@ def test_a5_old_files_elect_nobody_with_a_voter_that_was_away(cluster, old):
         shutil.copytree(forgets.data + "-copy", forgets.data)
     if old.endswith("vouched for"):
         os.unlink(forgets.in_data("wal", "place-id"))
+        for n in knows, away:  # its first start finds no leader
+            n.kill()
+        forgets.launch().wait_log("place-id is missing")
+        forgets.kill()
+        for n in knows, away:
+            n.launch()
     forgets.start("-join", addr(knows)).flags = []
     cluster.wait_voters(3)
     wait_until(lambda: old == "copy" or number_of(forgets.data + "-copy") != number_of(forgets.data) in members_of(away),
