@@ -37,12 +37,20 @@ static int vdbeColumnFromOverflow(VdbeCursor *c, int column, u32 type, i64 at, u
     return rc;
 }
 
+/* FTS4 repeats it for each column, in a text that it copies each time. */
+static bool bounds_names_function(const Table *t, const char *argument)
+{
+    if (sqlite3_strnicmp(argument, "un", 2) == 0) argument += 2;
+    return sqlite3StrICmp(t->u.vtab.azArg[0], "fts4") == 0 &&
+           sqlite3_strnicmp(argument, "compress=", 9) == 0 && kept_is_bound();
+}
+
 /* What a virtual table is told when it is made, and whenever a connection first uses it:
  * each letter of tokenchars= is compared with all before it, and each name with all others.  To
  * fts3tokenize all arguments are for its tokenizer. */
 static bool bounds_refuse(sqlite3 *db, const Table *t, char **error)
 {
-    enum { MOST = 10000, ALL_MOST = 200000 };
+    enum { MOST = 10000, ALL_MOST = 200000, FUNCTION_MOST = 100 };
     size_t all = 0;
 
     if (db->mallocFailed) return false; /* arguments may be missing; SQLite gives up */
@@ -51,6 +59,11 @@ static bool bounds_refuse(sqlite3 *db, const Table *t, char **error)
         size_t len = strlen(t->u.vtab.azArg[i]);
 
         all += len;
+        if (len > FUNCTION_MOST && bounds_names_function(t, t->u.vtab.azArg[i])) {
+            *error = sqlite3MPrintf(db, "compress= and uncompress= may have %d bytes",
+                                    FUNCTION_MOST);
+            return true;
+        }
         if (len <= MOST) continue;
         *error =
             sqlite3MPrintf(db, "an argument of a virtual table may have %d bytes", MOST);

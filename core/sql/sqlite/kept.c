@@ -49,6 +49,7 @@ static u64 kept_from_start(const Table *table, const sqlite3_vtab *t)
     if (t->pModule->xUpdate == fts3UpdateMethod) {
         names = ((const Fts3Table *)t)->azColumn;
         n = ((const Fts3Table *)t)->nColumn;
+        bytes += strlen(((const Fts3Table *)t)->zWriteExprlist) * 2; /* with compress= */
     } else if (t->pModule->xUpdate == fts5UpdateMethod) {
         names = ((const Fts5Table *)t)->pConfig->azCol;
         n = ((const Fts5Table *)t)->pConfig->nCol;
@@ -139,7 +140,36 @@ static int kept_update(sqlite3 *db, sqlite3_vtab *t, int argc, sqlite3_value **a
     return rc;
 }
 
-/* --- settings of FTS5: in the place of SQLite's own functions, as those of work.c ------------ */
+/* --- in the place of SQLite's own functions, as those of work.c ------------------------------ */
+
+/* Bytes of the values that one of their statements was given last, unless they are few.  Nobody
+ * can count on these, which are gone after a start, too. */
+static u64 kept_values(const Vdbe *p)
+{
+    enum { FEW = 1 << 10 };
+    u64 bytes = 0;
+
+    for (int i = 0; p->aCounter[KEPT_BYTES] && i < p->nVar; i++)
+        bytes += (u64)p->aVar[i].szMalloc +
+                 (VdbeMemDynamic(&p->aVar[i]) ? (u64)p->aVar[i].n : 0);
+    return bytes > FEW + sizeof(Mem) * (u64)p->nVar ? bytes : 0;
+}
+
+/* They count for the statement that has made them (weight.h), and go after it. */
+int sqlite3VdbeReset(Vdbe *p)
+{
+    enum { MUCH = 1 << 20 };
+    static _Thread_local u64 left;
+    int rc = plain_sqlite3VdbeReset(p);
+
+    left += kept_values(p);
+    if (left < MUCH || p->db->nVdbeExec > 0 || p->aCounter[KEPT_BYTES]) return rc;
+    left = 0;
+    for (Vdbe *other = p->db->pVdbe; other; other = other->pVNext)
+        if (other->eVdbeState == VDBE_READY_STATE && kept_values(other))
+            sqlite3_clear_bindings((sqlite3_stmt *)other);
+    return rc;
+}
 
 static bool kept_is_bound(void)
 {

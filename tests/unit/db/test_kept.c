@@ -131,6 +131,36 @@ static void a1_no_setting_has_fts5_keep_more(void **state)
                 "(n) [2]");
 }
 
+static void a1_no_value_stays_with_them(void **state)
+{
+    static const char *const kinds[][2] = {
+        {"CREATE VIRTUAL TABLE v%d USING rtree(id, a, b, +c);",
+         "INSERT INTO v%d VALUES(1, 0, 1, zeroblob(300000)||''); DELETE FROM v%d;"},
+        {"CREATE VIRTUAL TABLE v%d USING fts4(a);",
+         "DELETE FROM v%d WHERE rowid=zeroblob(300000)||'';"},
+        {"CREATE VIRTUAL TABLE v%d USING fts5(a);",
+         "DELETE FROM v%d WHERE rowid=zeroblob(300000)||'';"}};
+    struct fixture *f = *state;
+
+    if (!work_interrupt_over) skip();
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        assert_null(strstr(for_all(f, "", kinds[i][0]), "error"));
+        assert_null(strstr(for_all(f, "", kinds[i][1]), "error"));
+        assert_in_range(held(f), 0, 10 * MIB);
+        assert_null(strstr(for_all(f, "", "DROP TABLE v%d;"), "error"));
+    }
+}
+
+static void a1_fts4_repeats_no_long_name_for_each_column(void **state)
+{
+    char *sql = sqlite3_mprintf(
+        "CREATE VIRTUAL TABLE f USING fts4(a, compress=f, UNCOMPRESS=%.*c)", 200, 'f');
+
+    if (work_interrupt_over)
+        assert_non_null(strstr(execute(*state, sql, NULL), "may have 100 bytes"));
+    sqlite3_free(sql);
+}
+
 static void a1_an_entry_of_an_older_version_is_not_refused(void **state)
 {
     struct fixture *f = *state;
@@ -151,6 +181,8 @@ int main(void)
         TEST(a1_a_transaction_holds_on_to_those_that_it_has_written),
         TEST(a1_what_arguments_make_counts),
         TEST(a1_no_setting_has_fts5_keep_more),
+        TEST(a1_no_value_stays_with_them),
+        TEST(a1_fts4_repeats_no_long_name_for_each_column),
         TEST(a1_an_entry_of_an_older_version_is_not_refused),
     };
 
