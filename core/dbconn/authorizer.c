@@ -67,7 +67,7 @@ static const struct db_pragma pragmas[] = {
     {"empty_result_callbacks", PRAGMA_IGNORED, NULL},
     /* ... and these must be the same for all who read the file. */
     {"trusted_schema", PRAGMA_IGNORED, NULL},
-    {"encoding", PRAGMA_IGNORED, NULL},           /* ours is UTF-8 */
+    {"encoding", PRAGMA_IGNORED, NULL},           /* only a load sets it */
     {"schema_version", PRAGMA_IGNORED, NULL},     /* readers go by it */
     {"default_cache_size", PRAGMA_IGNORED, NULL}, /* in the file, for all nodes */
 };

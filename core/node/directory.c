@@ -113,11 +113,15 @@ void node_take_place(struct node *n)
     const struct raft_member *me = raft_config_find(raft_config(n->raft), n->o.id);
     uint64_t own = atomic_load(&n->directory), id;
     char dir[IDENTITY_DIR_MAX];
+    struct why why;
 
     if (!n->succeeds || !node_votes_among_others(n)) return;
     id = identity_moved_directory(own, me->directory, n->o.raft_addr, false,
                                   rand_entropy());
-    if (id != own && node_take_directory(n, id, NULL)) return;
+    if (id != own && node_take_directory(n, id, &why)) {
+        logger_warn(n->o.logger, "store", "%s", why.text);
+        return;
+    }
     identity_log_dir(dir, n->o.data_dir);
     identity_keep_place(n->o.io, dir);
     n->succeeds = false;

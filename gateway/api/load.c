@@ -3,6 +3,7 @@
  * scratch file that the body was spooled to. */
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "core/base/text.h"
@@ -81,17 +82,42 @@ struct load_says {    /* what a text does of its own accord */
     bool no_keys;     /* it switches foreign keys off before that, and never on */
 };
 
-/* Of a PRAGMA, behind that word. */
+/* With or without quotes. */
+static bool load_token_says(const struct db_token *t, const char *word)
+{
+    return t->quoted ? t->len == strlen(word) + 2 &&
+                           strncasecmp(t->at + 1, word, t->len - 2) == 0
+                     : sql_token_is(t, word);
+}
+
+/* Of a PRAGMA outside a transaction, behind that word. */
 static void load_see_pragma(struct load_says *says, const char *sql, const char *end,
                             bool early)
 {
+    struct db_token name, t;
+
+    if (!sql_token(&sql, end, &name) || !sql_token(&sql, end, &t)) return;
+    if (sql_token_is(&t, ".") &&
+        !(sql_token(&sql, end, &name) && sql_token(&sql, end, &t)))
+        return;
+    if (!sql_token(&sql, end, &t)) return; /* it only asks */
+    if (load_token_says(&name, "user_version") ||
+        load_token_says(&name, "application_id"))
+        says->transaction = false;
+    if (!load_token_says(&name, "foreign_keys")) return;
+    says->no_keys = (early || says->no_keys) &&
+                    (load_token_says(&t, "off") || load_token_says(&t, "0") ||
+                     load_token_says(&t, "false") || load_token_says(&t, "no"));
+}
+
+/* Of a ROLLBACK, behind that word. */
+static bool load_names_savepoint(const char *sql, const char *end)
+{
     struct db_token t;
 
-    if (!sql_token(&sql, end, &t) || !sql_token_is(&t, "foreign_keys")) return;
-    if (!sql_token(&sql, end, &t) || !sql_token(&sql, end, &t)) return; /* it only asks */
-    says->no_keys =
-        (early || says->no_keys) && (sql_token_is(&t, "off") || sql_token_is(&t, "0") ||
-                                     sql_token_is(&t, "false") || sql_token_is(&t, "no"));
+    while (sql_token(&sql, end, &t))
+        if (sql_token_is(&t, "to")) return true;
+    return false;
 }
 
 static struct load_says load_read_says(const char *sql, const char *end)
@@ -112,7 +138,8 @@ static struct load_says load_read_says(const char *sql, const char *end)
             says.transaction = false;
             place = BEHIND;
         } else if (sql_token_is(&t, "commit") || sql_token_is(&t, "end") ||
-                   (sql_token_is(&t, "rollback") && !sql_contains(sql, len, " to "))) {
+                   (sql_token_is(&t, "rollback") &&
+                    !load_names_savepoint(rest, sql + len))) {
             place = BEHIND;
         }
     }

@@ -560,3 +560,13 @@ def test_nor_is_a_term_moved_whose_length_is_beyond_the_page(node, directory):
     answer = node.post("/db/execute", [SECURE, "DELETE FROM b WHERE rowid = 1"])
     assert "corrupt" in answer.text or "malformed" in answer.text, answer
     node.restart()
+
+
+@pytest.mark.parametrize("option, text, status", [
+    ("transaction", "BEGIN; ROLLBACK /* back to start */; CREATE TABLE t(a);", 400),
+    ("transaction", "BEGIN; SAVEPOINT s; ROLLBACK\nTO s; CREATE TABLE t(a); COMMIT;", 200),
+    ("transaction", "PRAGMA user_version=5; BEGIN; CREATE TABLE t(a); COMMIT;", 400),
+    ("nofk", "PRAGMA foreign_keys=OFF; PRAGMA main.foreign_keys=ON; CREATE TABLE t(a);", 400),
+    ("nofk", "PRAGMA main.foreign_keys='off'; CREATE TABLE t(a);", 200)])
+def test_an_option_of_a_load_goes_by_the_words_of_its_text(node, option, text, status):
+    assert node.start().post("/db/load?" + option, text.encode()).status == status
