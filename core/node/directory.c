@@ -93,15 +93,16 @@ void node_recall_place(struct node *n)
     enum place place = identity_place(n->o.io, dir);
     if (place == PLACE_OTHER) {
         raft_restore_unproven(n->raft);
-    } else if (place != PLACE_SAME && node_votes_among_others(n)) {
+    } else if (place != PLACE_SAME && me && (!me->voter || node_votes_among_others(n))) {
         logger_warn(n->o.logger, "store",
                     "%s/" PLACE_ID
                     " is %s: this is taken for the newest copy of the data "
-                    "directory, and votes as that",
+                    "directory",
                     dir, place == PLACE_UNKNOWN ? "damaged" : "missing");
         n->succeeds = true;
     } else if (!identity_place_is_whole(n->o.io, dir)) {
         identity_keep_place(n->o.io, dir);
+        n->succeeds = me && place != PLACE_SAME;
     }
 }
 

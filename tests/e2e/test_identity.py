@@ -593,7 +593,8 @@ def become_copy(node):
 
 
 @pytest.mark.usefixtures("brisk")
-@pytest.mark.parametrize("old", ["copy", "original", "original of a replica", "original of a copy that was vouched for"])
+@pytest.mark.parametrize("old", ["copy", "original", "original of a replica", "original of a copy that was vouched for",
+                                 "original of a vouched for replica"])
 def test_a5_old_files_elect_nobody_with_a_voter_that_was_away(cluster, old):
     knows = cluster.add()
     forgets, away = cluster.add(*["-raft-non-voter"] * old.endswith("replica")), cluster.add()
@@ -607,7 +608,7 @@ def test_a5_old_files_elect_nobody_with_a_voter_that_was_away(cluster, old):
     else:  # it is moved to another disk, and that is taken back
         os.rename(forgets.data, forgets.data + "-copy")
         shutil.copytree(forgets.data + "-copy", forgets.data)
-    if old.endswith("vouched for"):
+    if "vouched for" in old:
         os.unlink(forgets.in_data("wal", "place-id"))
         for n in knows, away:  # its first start finds no leader
             n.kill()
