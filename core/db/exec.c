@@ -993,8 +993,10 @@ static void exec_connect_anew(struct run *r)
     r->lost |= r->tries;
     if (!r->lost) exec_share_no_longer(r);
     if (exec_over(r)) return;
+    bool held = r->connected && !sqlite3_get_autocommit(r->c->sqlite);
     r->connected = r->d->schema.reload = true;
     r->fatal = schema_refresh(r->c, r->why);
+    if (!held) weight_left_nothing(&r->d->weight);
     r->kept = r->d->weight.kept;
 }
 
@@ -1032,8 +1034,10 @@ static void exec_let_go(struct run *r)
 {
     struct db *d = r->d;
 
-    if (d->ctx.rules < DB_RULES_KEPT_BOUND || !r->connected || r->in_request_tx ||
-        d->weight.kept <= r->kept + DB_KEPT_USUAL)
+    if (d->ctx.rules < DB_RULES_KEPT_BOUND || !r->connected || r->in_request_tx) return;
+    if (d->weight.kept <= r->kept + DB_KEPT_USUAL &&
+        (weight_left(&d->weight) <= DB_KEPT_USUAL ||
+         !sqlite3_get_autocommit(r->c->sqlite)))
         return;
     d->schema.owed |= SCHEMA_ANY;
     exec_connect_anew(r);
@@ -1945,11 +1949,13 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     changed_begin(d->weight.changed, ctx->max_changed / 2); /* until it stands alone */
     d->weight.most = weight_most(ctx->max_pages, ctx->rules);
     bool connect = r->req->max_steps && (d->schema.stale || d->schema.virtuals.count > 0);
-    bool much = ctx->rules >= DB_RULES_KEPT_BOUND && d->weight.kept > DB_KEPT_USUAL;
-    if (r->again || connect || much || r->req->no_keys ||
+    bool anew =
+        ctx->rules >= DB_RULES_KEPT_BOUND && (connect || d->weight.kept > DB_KEPT_USUAL ||
+                                              weight_left(&d->weight) > DB_KEPT_USUAL);
+    if (r->again || connect || anew || r->req->no_keys ||
         ((r->req->n > 1 || r->req->transaction) && !exec_looks_shareable(r)))
         exec_stand_alone(r);
-    if (much) schema_disconnect(r->c); /* what other entries have left */
+    if (anew) schema_disconnect(r->c); /* what other entries have left */
     /* So small a limit shows what virtual tables have kept in memory (steps.c): have them
      * connected anew. */
     if (connect) r->connected = d->schema.stale = d->schema.reload = true;

@@ -132,6 +132,7 @@ void schema_disconnect(struct db_conn *c)
 {
     stmt_cache_clear(&c->cache);
     schema_reload(c);
+    weight_left_nothing(c->weight);
     c->schema->stale = c->schema->reload = true;
 }
 

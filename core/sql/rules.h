@@ -248,6 +248,8 @@ enum {
     DB_RULES_SCRIPT_ENCODING_FIRST = 15,
     /* What virtual tables keep in memory has a bound (sqlite/kept.c). */
     DB_RULES_KEPT_BOUND = 15,
+    /* A check of FTS4 that runs out of time says that, and not that it has found damage. */
+    DB_RULES_CHECK_BROKEN_OFF = 15,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

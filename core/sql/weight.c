@@ -33,6 +33,11 @@ static const uint64_t MOVED_FREE = UINT64_C(1) << 39;
 static _Thread_local struct db_weight *here;
 static _Thread_local bool lacked;
 
+/* Bytes that statements have allocated while they ran, as far as they counted, and that are
+ * still there.  Their marks have this bit.  Readers have limits of their own. */
+static _Thread_local int64_t lingering;
+static const uint32_t LINGERS = UINT32_C(1) << 30;
+
 int64_t weight_most(uint32_t max_pages, uint32_t rules)
 {
     enum { LEAST = 64 << 20 }; /* what counts as low leaves more (core/heal/space.h) */
@@ -55,7 +60,7 @@ void weight_begin(struct db_weight *w, struct db_steps *steps)
     w->trees = 0;
     w->begun++;
     lacked = false;
-    if (++w->run == 0) w->run = 1;
+    if (++w->run >= LINGERS) w->run = 1;
     here = w;
     allowance_stack_begin();
 }
@@ -277,6 +282,16 @@ void weight_let_go(struct db_weight *w)
     w->kept_since = KEPT_UNMEASURED;
 }
 
+int64_t weight_left(const struct db_weight *w)
+{
+    return lingering - w->left_before;
+}
+
+void weight_left_nothing(struct db_weight *w)
+{
+    w->left_before = lingering;
+}
+
 bool weight_since(uint32_t rules)
 {
     return !here || here->rules >= rules;
@@ -306,6 +321,12 @@ bool weight_take(int64_t n, int64_t old, uint32_t *mark)
         here->refused = here->preparing ? DB_REFUSED_PLAN : DB_REFUSED_VALUES;
         return false;
     }
+    bool lingers = !here->preparing && !allowance_here();
+    if (lingers && here->kept_counts && here->rules >= DB_RULES_KEPT_BOUND &&
+        weight_left(here) + n > 2 * here->most) {
+        here->refused = DB_REFUSED_KEPT;
+        return false;
+    }
     /* What only grows is seldom copied: SQLite lets a long text grow by a few bytes at a
      * time. */
     if (n > old) weight_add_steps((uint64_t)(n - old) / BYTES_PER_STEP);
@@ -314,29 +335,37 @@ bool weight_take(int64_t n, int64_t old, uint32_t *mark)
     if (here->preparing) weight_add_steps(STEPS_PER_PIECE);
     if (!weight_goes_on()) return false;
     here->used += n;
-    *mark = here->run;
+    if (lingers) lingering += n;
+    *mark = here->run | (lingers ? LINGERS : 0);
     return true;
+}
+
+static bool weight_is_ours(uint32_t mark)
+{
+    return here && (mark & ~LINGERS) == here->run;
 }
 
 bool weight_small(int64_t n, uint32_t *mark)
 {
-    if (!here || !here->steps || here->steps->rules < 7 || *mark == here->run)
+    if (!here || !here->steps || here->steps->rules < 7 || weight_is_ours(*mark))
         return true;
     if (here->used + n > here->most) {
         here->refused = DB_REFUSED_VALUES;
         return false;
     }
     here->used += n;
-    *mark = here->run;
+    *mark = here->run | (*mark & LINGERS);
     return true;
 }
 
 void weight_give(int64_t n, uint32_t mark)
 {
-    if (here && mark == here->run) here->used -= n;
+    if (mark & LINGERS) lingering -= n;
+    if (weight_is_ours(mark)) here->used -= n;
 }
 
 void weight_keep(int64_t n, uint32_t mark)
 {
-    if (here && mark == here->run) here->used += n;
+    if (mark & LINGERS) lingering += n;
+    if (weight_is_ours(mark)) here->used += n;
 }

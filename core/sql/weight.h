@@ -64,8 +64,8 @@ struct db_weight {
     /* Bytes that virtual tables had when they were last measured (sqlite/kept.c), and that they
      * have got since. */
     uint64_t kept, kept_since;
-    bool
-        kept_counts; /* also while a statement runs: it does not depend on this node's past */
+    int64_t left_before; /* weight_left_nothing() */
+    bool kept_counts;    /* also while a statement runs: no past of this node shows */
     /* What a cache would have that was empty when the statement began: what SQLite's has
      * depends on the node. */
     struct db_cached {
@@ -141,6 +141,12 @@ void weight_kept_is(uint64_t bytes);
 bool weight_may_keep(void);
 /* They are no longer connected, but for those that a transaction holds on to. */
 void weight_let_go(struct db_weight *w);
+/* Whatever else they hold on to, as a buffer that was once large: bytes that have counted for
+ * a statement, and have outlived it.  With the values of the one that runs they may be twice of what
+ * those may take. */
+int64_t weight_left(const struct db_weight *w);
+/* No virtual table has anything of earlier statements now. */
+void weight_left_nothing(struct db_weight *w);
 /* With more than that they are connected anew between two statements. */
 enum { DB_KEPT_USUAL = 32 << 20 };
 

@@ -227,3 +227,10 @@ def test_a1_what_is_noted_of_a_script_counts(node, script):
     assert "more steps than -db-max-write-time" in node.post("/db/load", script(), headers={"Content-Type": "text/plain"}).text
     assert node.query("SELECT name FROM sqlite_schema WHERE name > 'f0'") == [["t"]]
     assert "starts anew" not in node.log()
+
+
+def test_a_check_that_runs_out_of_time_has_found_no_damage(node):
+    node.start().execute("CREATE VIRTUAL TABLE f USING fts4(a)", *["INSERT INTO f VALUES(replace(hex(randomblob(300)), 'A', ' '))"] * 30)
+    for us in range(50, 4000, 25):
+        for path, sql in ("request", "PRAGMA integrity_check(f)"), ("execute", "INSERT INTO f(f) VALUES('integrity-check')"):
+            assert "malformed" not in node.post("/db/%s?db_timeout=%dus" % (path, us), [sql]).text

@@ -37,12 +37,14 @@ static int vdbeColumnFromOverflow(VdbeCursor *c, int column, u32 type, i64 at, u
     return rc;
 }
 
-/* FTS4 repeats it for each column, in a text that it copies each time. */
-static bool bounds_names_function(const Table *t, const char *argument)
+/* FTS4 repeats the name of a function for each column, in a text that it copies each time; and
+ * each word for each prefix, of which FTS5 has 31 at most. */
+static bool bounds_is_repeated(const Table *t, const char *argument)
 {
-    if (sqlite3_strnicmp(argument, "un", 2) == 0) argument += 2;
-    return sqlite3StrICmp(t->u.vtab.azArg[0], "fts4") == 0 &&
-           sqlite3_strnicmp(argument, "compress=", 9) == 0 && kept_is_bound();
+    if (sqlite3StrICmp(t->u.vtab.azArg[0], "fts4") != 0 || !kept_is_bound()) return false;
+    return sqlite3_strnicmp(argument, "compress=", 9) == 0 ||
+           sqlite3_strnicmp(argument, "uncompress=", 11) == 0 ||
+           sqlite3_strnicmp(argument, "prefix=", 7) == 0;
 }
 
 /* What a virtual table is told when it is made, and whenever a connection first uses it:
@@ -50,7 +52,7 @@ static bool bounds_names_function(const Table *t, const char *argument)
  * fts3tokenize all arguments are for its tokenizer. */
 static bool bounds_refuse(sqlite3 *db, const Table *t, char **error)
 {
-    enum { MOST = 10000, ALL_MOST = 200000, FUNCTION_MOST = 100 };
+    enum { MOST = 10000, ALL_MOST = 200000, REPEATED_MOST = 200 };
     size_t all = 0;
 
     if (db->mallocFailed) return false; /* arguments may be missing; SQLite gives up */
@@ -59,9 +61,10 @@ static bool bounds_refuse(sqlite3 *db, const Table *t, char **error)
         size_t len = strlen(t->u.vtab.azArg[i]);
 
         all += len;
-        if (len > FUNCTION_MOST && bounds_names_function(t, t->u.vtab.azArg[i])) {
-            *error = sqlite3MPrintf(db, "compress= and uncompress= may have %d bytes",
-                                    FUNCTION_MOST);
+        if (len > REPEATED_MOST && bounds_is_repeated(t, t->u.vtab.azArg[i])) {
+            *error =
+                sqlite3MPrintf(db, "compress=, uncompress= and prefix= may have %d bytes",
+                               REPEATED_MOST);
             return true;
         }
         if (len <= MOST) continue;

@@ -36,6 +36,16 @@ static int sqlite3Fts5StorageDeleteAll(Fts5Storage *storage)
     return plain_sqlite3Fts5StorageDeleteAll(storage);
 }
 
+/* A check that is broken off has not seen all words, which is no sign of damage. */
+int sqlite3Fts3IntegrityCheck(Fts3Table *t, int *sound)
+{
+    int rc = plain_sqlite3Fts3IntegrityCheck(t, sound);
+    bool since_15 = !weight_since || weight_since(DB_RULES_CHECK_BROKEN_OFF);
+
+    return since_15 && !*sound && t->db->errCode == SQLITE_INTERRUPT ? SQLITE_INTERRUPT
+                                                                     : rc;
+}
+
 /* FTS4 reads its automerge once; but 'rebuild' deletes it. */
 static int fts3BeginMethod(sqlite3_vtab *table)
 {

@@ -155,19 +155,20 @@ static u64 kept_values(const Vdbe *p)
     return bytes > FEW + sizeof(Mem) * (u64)p->nVar ? bytes : 0;
 }
 
-/* They count for the statement that has made them (weight.h), and go after it. */
+/* They count for the statement that has made them (weight.h), and go after it.  Unless they are
+ * much, they stay: there may be thousands of statements to look at. */
 int sqlite3VdbeReset(Vdbe *p)
 {
-    enum { MUCH = 1 << 20 };
-    static _Thread_local u64 left;
+    enum { MUCH = 256 << 10 };
+    static _Thread_local u64 given;
     int rc = plain_sqlite3VdbeReset(p);
 
-    left += kept_values(p);
-    if (left < MUCH || p->db->nVdbeExec > 0 || p->aCounter[KEPT_BYTES]) return rc;
-    left = 0;
-    for (Vdbe *other = p->db->pVdbe; other; other = other->pVNext)
+    given += kept_values(p);
+    if (p->db->nVdbeExec > 0 || p->aCounter[KEPT_BYTES]) return rc;
+    for (Vdbe *other = given >= MUCH ? p->db->pVdbe : NULL; other; other = other->pVNext)
         if (other->eVdbeState == VDBE_READY_STATE && kept_values(other))
             sqlite3_clear_bindings((sqlite3_stmt *)other);
+    given = 0;
     return rc;
 }
 

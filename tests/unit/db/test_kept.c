@@ -101,9 +101,9 @@ static void a1_what_arguments_make_counts(void **state)
     struct fixture *f = *state;
     sqlite3_str *s = sqlite3_str_new(NULL);
 
-    sqlite3_str_appendall(s, "CREATE VIRTUAL TABLE v%d USING fts4(a, prefix='1");
-    for (int i = 0; i < 4900; i++) sqlite3_str_appendall(s, ",1");
-    sqlite3_str_appendall(s, "');");
+    sqlite3_str_appendall(s, "CREATE VIRTUAL TABLE v%d USING fts5(a, tokenize='");
+    for (int i = 0; i < 1400; i++) sqlite3_str_appendall(s, "porter ");
+    sqlite3_str_appendall(s, "ascii');");
     char *tables = sqlite3_str_finish(s);
     make(f, tables, "CREATE TABLE w(%.*c)", 1);
     assert_null(strstr(for_all(f, "", "SELECT 1 FROM v%d;"), "error"));
@@ -157,8 +157,21 @@ static void a1_fts4_repeats_no_long_name_for_each_column(void **state)
         "CREATE VIRTUAL TABLE f USING fts4(a, compress=f, UNCOMPRESS=%.*c)", 200, 'f');
 
     if (work_interrupt_over)
-        assert_non_null(strstr(execute(*state, sql, NULL), "may have 100 bytes"));
+        assert_non_null(strstr(execute(*state, sql, NULL), "may have 200 bytes"));
     sqlite3_free(sql);
+}
+
+/* A tokenizer keeps room for the longest word that it has seen. */
+static void a1_whatever_else_they_hold_on_to_counts(void **state)
+{
+    static const char word[] = "INSERT INTO v%d VALUES(printf('%%.*c', 2000000, 'a'));";
+    struct fixture *f = *state;
+
+    make(f, "CREATE VIRTUAL TABLE v%d USING fts5(a, content='');", "CREATE TABLE w(%.*c)",
+         1);
+    assert_non_null(strstr(for_all(f, "BEGIN;", word), TOO_MUCH));
+    assert_null(strstr(for_all(f, "", word), "error"));
+    assert_in_range(weight_left(&f->db->weight), 0, MOST);
 }
 
 static void a1_an_entry_of_an_older_version_is_not_refused(void **state)
@@ -183,6 +196,7 @@ int main(void)
         TEST(a1_no_setting_has_fts5_keep_more),
         TEST(a1_no_value_stays_with_them),
         TEST(a1_fts4_repeats_no_long_name_for_each_column),
+        TEST(a1_whatever_else_they_hold_on_to_counts),
         TEST(a1_an_entry_of_an_older_version_is_not_refused),
     };
 
