@@ -342,6 +342,30 @@ bool schema_add(struct db_conn *c, const char *sql, size_t len)
     return true;
 }
 
+/* Those of the databases that the request has attached. */
+static enum err schema_add_attached_virtuals(struct db_conn *c, struct why *why)
+{
+    enum { FIRST = 2 }; /* behind main and temp */
+    enum err e = ERR_OK;
+
+    for (int i = FIRST; !e && sqlite3_db_name(c->sqlite, i); i++) {
+        char *sql = sqlite3_mprintf(
+            "SELECT name FROM \"%w\".sqlite_schema WHERE type='table' AND rootpage=0",
+            sqlite3_db_name(c->sqlite, i));
+        char **names = NULL;
+        int n = 0, rc = sql ? sqlite3_get_table(c->sqlite, sql, &names, &n, NULL, NULL)
+                            : weight_lacks(SQLITE_NOMEM);
+
+        if (rc != SQLITE_OK) e = dbconn_why(c, rc, why, "read the schema");
+        for (int k = 1; !e && k <= n; k++)
+            if (names[k] && schema_add_virtual(c->schema, names[k]))
+                e = why_set(why, ERR_NOMEM, "read the schema: out of memory");
+        sqlite3_free_table(names);
+        sqlite3_free(sql);
+    }
+    return e;
+}
+
 enum err schema_refresh(struct db_conn *c, struct why *why)
 {
     sqlite3_stmt *s = NULL;
@@ -383,6 +407,8 @@ enum err schema_refresh(struct db_conn *c, struct why *why)
     else if (e)
         why_set(why, e, "read the schema: out of memory");
     sqlite3_finalize(s);
+    if (!e && c->ctx->rules >= DB_RULES_KEPT_BOUND)
+        e = schema_add_attached_virtuals(c, why);
     schema_measure(c);
     if (!e) schema_connect_virtuals(c);
     /* Each COMMIT then moves pages, and how many entries share one is a matter of time. */

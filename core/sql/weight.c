@@ -322,7 +322,7 @@ bool weight_take(int64_t n, int64_t old, uint32_t *mark)
         return false;
     }
     bool lingers = !here->preparing && !allowance_here();
-    if (lingers && here->kept_counts && here->rules >= DB_RULES_KEPT_BOUND &&
+    if (lingers && here->rules >= DB_RULES_KEPT_BOUND &&
         weight_left(here) + n > 2 * here->most) {
         here->refused = DB_REFUSED_KEPT;
         return false;

@@ -174,6 +174,22 @@ static void a1_whatever_else_they_hold_on_to_counts(void **state)
     assert_in_range(weight_left(&f->db->weight), 0, MOST);
 }
 
+static void a1_those_of_an_attached_database_too(void **state)
+{
+    struct fixture *f = *state;
+
+    make(f, "", "CREATE TABLE w(%.*c)", 1);
+    const char *each = "CREATE VIRTUAL TABLE m.v%d USING fts5(a, content='');";
+    sqlite3_str *s = sqlite3_str_new(NULL);
+    sqlite3_str_appendall(s, "ATTACH ':memory:' AS m; BEGIN;");
+    for (int i = 0; i < TABLES; i++) sqlite3_str_appendf(s, each, i);
+    char *first = sqlite3_str_finish(s);
+    assert_non_null(strstr(
+        for_all(f, first, "INSERT INTO v%d VALUES(printf('%%.*c', 2000000, 'a'));"),
+        TOO_MUCH));
+    sqlite3_free(first);
+}
+
 static void a1_an_entry_of_an_older_version_is_not_refused(void **state)
 {
     struct fixture *f = *state;
@@ -197,6 +213,7 @@ int main(void)
         TEST(a1_no_value_stays_with_them),
         TEST(a1_fts4_repeats_no_long_name_for_each_column),
         TEST(a1_whatever_else_they_hold_on_to_counts),
+        TEST(a1_those_of_an_attached_database_too),
         TEST(a1_an_entry_of_an_older_version_is_not_refused),
     };
 
