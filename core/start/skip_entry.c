@@ -99,8 +99,11 @@ static enum err skip(const struct node_options *o, struct restarted *r, uint64_t
     arena_fini(&f.arena);
     free(s);
     if (e) return e;
-    buf_append_str(said, "\nThis node will skip it.  Stop all others and tell them the "
-                         "same before you start them again.\n");
+    buf_append_str(
+        said,
+        "\nThis node will skip it.  Stop all others and tell them the "
+        "same before you start them again.\nThat means voters that are down, too: one "
+        "of them may have acknowledged it.\n");
     return buf_error(said) ? why_set(why, ERR_NOMEM, "out of memory") : ERR_OK;
 }
 

@@ -194,6 +194,7 @@ def test_a1_all_nodes_can_be_told_to_skip_an_entry(cluster, mode):
         status, out, err = skip(node, index)
         assert status == 0, err
         assert "Entry %d is a write of 1 statement: INSERT INTO t VALUES('no good')" % index in out
+        assert "voters that are down, too" in out
     for node in cluster.nodes:
         node.launch()
     for node in cluster.nodes:
