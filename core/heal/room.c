@@ -27,6 +27,7 @@ enum {
                         two nodes must not toss leadership to and fro */
     HEARD_MS = 2000, /* a voter that was silent for so long is none to lead */
     HANGS_MS = 1500, /* a disk that was silent for so long may be so for ever */
+    GONE_MS = 15000, /* and after so long no more writes wait for it */
     FILES_LOOK_MS = 2000
 };
 
@@ -57,13 +58,18 @@ const char *room_awaited(const struct room *r)
                                              : NULL;
 }
 
-static bool room_log_hangs(const struct room *r)
+static bool room_log_is_silent(const struct room *r, uint64_t ms)
 {
     uint64_t since = atomic_load(&r->log_since_ns), now;
 
     if (since == 0) return false;
     now = clock_mono_ns(r->o.clock);
-    return now > since && (now - since) / 1000000 >= HANGS_MS;
+    return now > since && (now - since) / 1000000 >= ms;
+}
+
+static bool room_log_hangs(const struct room *r)
+{
+    return room_log_is_silent(r, HANGS_MS);
 }
 
 bool room_hangs(const struct room *r)
@@ -169,7 +175,7 @@ bool room_is_low(struct room *r)
 /* --- the other members ------------------------------------------------------------ */
 
 /* A number in the place of what was a bool: older versions take any for "full". */
-enum { FULL_DISK = 1, FULL_DATABASE = 2 };
+enum { FULL_DISK = 1, FULL_DATABASE = 2, FULL_HANGS = 3 };
 
 static uint64_t room_here(const struct room *r, enum room_kind kind)
 {
@@ -184,9 +190,11 @@ void room_tell(struct room *r, struct raft_message *messages, size_t count)
     const struct space *s = &r->space;
     bool low = count > 0 && room_is_low(r),
          database = s->database.low && !s->low && !room_awaited(r);
+    uint32_t full = !low ? 0 : database ? FULL_DATABASE : FULL_DISK;
 
+    if (!low && room_log_is_silent(r, GONE_MS)) full = FULL_HANGS;
     for (size_t i = 0; i < count; i++) {
-        messages[i].full = !low ? 0 : database ? FULL_DATABASE : FULL_DISK;
+        messages[i].full = full;
         messages[i].room = room_here(r, ROOM_LEFT) + 1;
         messages[i].room_to_change = room_here(r, ROOM_CHANGE) + 1;
         messages[i].room_to_load = room_here(r, ROOM_LOAD) + 1;
@@ -230,10 +238,11 @@ static bool room_majority_full(const struct room *r, char *text, size_t size)
     for (size_t i = 0; i < r->n_told; i++) {
         if (!r->told[i].full || !room_is_voter(r, r->told[i].id)) continue;
         if (full == 0)
-            len = (size_t)snprintf(text, size, "%s on node",
-                                   r->told[i].full == FULL_DATABASE && !r->o.on_disk
-                                       ? "out of memory"
-                                       : "disk full");
+            len = (size_t)snprintf(
+                text, size, "%s on node",
+                r->told[i].full == FULL_HANGS ? "the disk does not answer"
+                : r->told[i].full == FULL_DATABASE && !r->o.on_disk ? "out of memory"
+                                                                    : "disk full");
         if (len < size)
             len += (size_t)snprintf(text + len, size - len, "%s %.60s", full ? "," : "",
                                     r->told[i].id);

@@ -431,6 +431,27 @@ def memory():
         yield path
 
 
+def test_a4_the_leader_names_the_followers_whose_disks_hang(make_node, library, directory):
+    disks, cluster = start_three(make_node, library, directory)
+    leader = cluster.leader()
+    leader.execute("CREATE TABLE t (n)")
+    followers = [disks[n.id] for n in cluster.nodes if n is not leader]
+
+    def refused():
+        try:
+            return "the disk does not answer on node" in leader.post("/db/execute", ["INSERT INTO t VALUES (1)"], timeout=1).text
+        except OSError:
+            return False
+    for disk in followers:
+        disk.fail("sync,write", "HANG", "/wal/")
+    try:
+        wait_until(refused, "a refusal")
+    finally:
+        for disk in followers:
+            disk.heal()
+    leader.write("INSERT INTO t VALUES (2)")
+
+
 def test_a_lone_node_says_that_its_disk_hangs_and_goes_on_when_it_answers(node, disk, memory):
     """A disk that was fast: so the thread that waits for it is the one that does all the rest."""
     node.data = os.path.join(memory, "data")
