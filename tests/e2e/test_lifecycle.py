@@ -40,7 +40,8 @@ def make_foo(node, n=3):
 
 
 def test_log_lines_of_a_first_start_in_order(node):
-    node.start().stop()
+    node.start().wait_log("visit the rqlite console")  # it may be ready before it says so
+    node.stop()
     lines = node.log().splitlines()
     expected = [
         r"\[rqlited\] .* rqlited starting, version v\S+, SQLite 3\.\d+\.\d+, commit \w+, "

@@ -827,6 +827,8 @@ def test_words_of_the_sqlite3_shell_are_no_sql(table, tmp_path):
     text = ("# don't run this twice\nCREATE TABLE notes(x,\ny);\n"
             "INSERT INTO notes VALUES(1, '\n# in a text;\nDELETE FROM t;\ngo\n')\ngo\nDELETE FROM t WHERE a=1\n/\n")
     for way, run in ways(table, tmp_path, text).items():
+        if way == "word":  # in an argument they are SQL, as for sqlite3
+            continue
         status, out = run()
         assert (status, table.query("SELECT y FROM notes")) == (0, [["\n# in a text;\nDELETE FROM t;\ngo\n"]]), (way, out)
         assert table.count() == 2, way

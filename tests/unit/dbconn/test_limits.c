@@ -732,6 +732,7 @@ static void a1_prefixes_and_empty_columns_of_a_search_index_count(void **state)
     (void)state;
     if (!row_new) skip();
     fixture_open(&f, false, false);
+    f.ctx.rules = DB_RULES_KEPT_BOUND - 1; /* which let there be so many */
     buf_init(&sql, 0);
     buf_append_str(&sql, "CREATE VIRTUAL TABLE four USING fts4(a, prefix='1");
     for (int i = 0; i < 2000; i++) buf_append_str(&sql, ",1");
