@@ -211,14 +211,20 @@ def test_a1_all_nodes_can_be_told_to_skip_an_entry(cluster, mode):
     wait_healed(cluster, *cluster.nodes)
 
 
-def test_a1_who_has_applied_what_a_snapshot_skips_keeps_it(cluster):
-    *told, late = cluster.start(3, *QUICK).nodes
-    late.write("CREATE TABLE t(x)")
-    late.write("INSERT INTO t VALUES('acknowledged')")
+def end_after_a_write(cluster):
+    """All have applied the row 'acknowledged', and are killed; gives the index of its entry."""
+    cluster[1].write("CREATE TABLE t(x)")
+    cluster[1].write("INSERT INTO t VALUES('acknowledged')")
     index = last_index(cluster.leader())
     cluster.wait_same("SELECT x FROM t")
     for node in cluster.nodes:
         node.kill().flags = QUICK
+    return index
+
+
+def test_a1_who_has_applied_what_a_snapshot_skips_keeps_it(cluster):
+    *told, late = cluster.start(3, *QUICK).nodes
+    index = end_after_a_write(cluster)
     for node in told:
         os.unlink(node.in_data("applied"))
         assert skip(node, index)[0] == 0
@@ -236,12 +242,7 @@ def test_a1_who_has_applied_what_a_snapshot_skips_keeps_it(cluster):
 
 def test_a1_who_alone_was_told_to_skip_an_entry_shows_no_data_without_it(cluster):
     told, other, third = cluster.start(3, *QUICK).nodes
-    told.write("CREATE TABLE t(x)")
-    told.write("INSERT INTO t VALUES('acknowledged')")
-    index = last_index(cluster.leader())
-    cluster.wait_same("SELECT x FROM t")
-    for node in cluster.nodes:
-        node.kill().flags = QUICK
+    index = end_after_a_write(cluster)
     with open(told.in_data("applied"), "r+b") as f:
         f.seek(-1, os.SEEK_END)
         f.write(b"\x55")
