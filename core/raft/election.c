@@ -209,17 +209,11 @@ static size_t election_needed(const struct raft *r, size_t voters)
     return patient ? voters : voters / 2 + 1;
 }
 
-/* An operator who recovers a cluster by hand has said which directories count. */
-static bool election_is_unproven(const struct raft *r)
-{
-    return r->unproven && !member_is_recovered(r);
-}
-
 static enum raft_grant election_own_grant(const struct raft *r)
 {
     if (!member_votes(r)) return GRANT_NONE;
     if (r->role == RAFT_CANDIDATE && r->synced < r->vote_ticket) return GRANT_NONE;
-    return election_is_unproven(r) ? GRANT_UNPROVEN : GRANT_SURE;
+    return r->unproven ? GRANT_UNPROVEN : GRANT_SURE;
 }
 
 /* An earlier majority must have a voter in common with this one who remembers it.  If all
@@ -252,7 +246,7 @@ void election_prove(struct raft *r)
 
 const char *raft_unproven(const struct raft *r)
 {
-    return election_is_unproven(r) && member_votes(r) ? r->id : r->heard_unproven;
+    return r->unproven && member_votes(r) ? r->id : r->heard_unproven;
 }
 
 static void election_lead(struct raft *r)
@@ -359,7 +353,7 @@ static void election_reply(struct raft *r, struct raft_outbox *box,
     reply->term = term;
     reply->granted = granted;
     reply->asker = m->directory;
-    reply->unproven = election_is_unproven(r);
+    reply->unproven = r->unproven;
     if (!granted) trace(r, TRACE_VOTE_REFUSED, m->from, m->term, m->last_index);
 }
 
