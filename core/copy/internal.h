@@ -75,6 +75,7 @@ struct snapshots {
         uint64_t wal_left;       /* bytes of it that the last one could not free */
         uint64_t begun_ns;       /* when the one being taken, or folding, was begun */
         enum cause cause;
+        bool needs_room;  /* the last one had none: the feed is to give way to the next */
         bool log_damaged; /* somewhere: the next one is to let all of it go */
     } when;
 

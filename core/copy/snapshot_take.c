@@ -45,6 +45,7 @@ struct take {                     /* one being taken */
     bool whole;
     bool last;         /* on one thread */
     bool unchanged;    /* also if nothing has changed the database */
+    bool needs_room;   /* of the feed */
     bool captured;     /* the database counts changes from this state on */
     bool written_back; /* the main file is this state */
     bool committed;    /* it is the newest in the store */
@@ -179,6 +180,7 @@ static enum err take_capture(struct apply_capture *c, struct db *d, struct why *
         pages_describe(&t->meta, &c->state, c->time_ns);
         t->meta.extra = c->extra;
         c->extra = NULL;
+        if (t->needs_room) (void)feed_give_way(t->way.s->o.feed);
         if (take_better_whole(t)) t->whole = true;
         if (c->state.changed_index <= t->last_changed && !t->unchanged)
             e = take_nothing(t, d, why);
@@ -282,6 +284,8 @@ static void take_end(struct take *t)
         .meta = &t->meta, .why = &t->why, .whole = t->whole, .bytes = t->bytes};
 
     s->taking = NULL;
+    snapshot_abort(t->writer); /* before the next one begins, which may be at once */
+    t->writer = NULL;
     take_settle(t);
     if (mutation_made(NODE_MUT_DROPPED_TOO_FAR))
         t->meta.index = member_handed_over(s->o.member);
@@ -398,6 +402,7 @@ static enum err take_new(struct take **out, struct apply_job **job, struct snaps
     t->last_changed = s->last_changed;
     t->whole = snapshots_need_whole(s);
     t->capture.lost = s->lost;
+    t->needs_room = s->when.needs_room && s->o.room->space.low;
     t->room = s->o.room->space.free_bytes;
     snapshot_meta_init(&t->meta);
     e = take_describe(t, why);

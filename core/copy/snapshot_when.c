@@ -11,6 +11,7 @@
 #include "core/base/metrics.h"
 #include "core/base/rand.h"
 #include "core/base/text.h"
+#include "core/feed/feed.h"
 #include "core/heal/heal.h"
 #include "core/heal/room.h"
 #include "core/wal/wal.h"
@@ -241,10 +242,29 @@ static void when_next(struct snapshots *s)
     if (!snapshots_busy(s) && (s->when.reaps || when_fold_due(s))) when_fold(s);
 }
 
-/* It makes room, so the reserve is for it, too: the same once more. */
-static bool when_again_with_reserve(struct snapshots *s, const struct why *why)
+/* Would the next one fit if the feed gave way?  Else that keeps what it has. */
+static bool when_feed_is_in_the_way(struct snapshots *s)
 {
-    if (why->code != ERR_NO_SPACE || !space_give(&s->o.room->space)) return false;
+    struct feed_state feed;
+
+    s->o.room->space.look_ms = 0;
+    (void)room_is_low(s->o.room);
+    feed_state(s->o.feed, &feed);
+    return feed.bytes > 0 &&
+           snapshots_next_bytes(s) <= s->o.room->space.free_bytes + feed.bytes;
+}
+
+/* It makes room, so it gets all there is: the reserve, and after that what the feed has. */
+static bool when_again_with_more_room(struct snapshots *s, const struct why *why)
+{
+    bool had_all = s->when.needs_room;
+
+    s->when.needs_room = false;
+    if (why->code != ERR_NO_SPACE) return false;
+    if (!space_give(&s->o.room->space)) {
+        if (had_all || !when_feed_is_in_the_way(s)) return false;
+        s->when.needs_room = true;
+    }
     when_put_back(&s->when.waiting, &s->when.asked);
     snapshots_make_room(s);
     when_next(s);
@@ -253,7 +273,7 @@ static bool when_again_with_reserve(struct snapshots *s, const struct why *why)
 
 void snapshots_taken(struct snapshots *s, const struct snapshot_taken *t)
 {
-    if (when_again_with_reserve(s, t->why)) return;
+    if (when_again_with_more_room(s, t->why)) return;
     s->when.wal_left = db_wal_bytes(s->o.db);
     if (t->why->code == ERR_OK)
         when_note_taken(s, t);

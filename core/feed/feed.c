@@ -227,6 +227,16 @@ static void feed_drop_oldest(struct feed *f)
     feed_remove(f, oldest);
 }
 
+bool feed_give_way(struct feed *f)
+{
+    if (!f->begun || feed_n_parts(f) == 1) return false;
+    while (feed_n_parts(f) > 1) feed_drop_oldest(f);
+    logger_warn(f->o.logger, "changes",
+                "the changes up to entry %" PRIu64 " are given up: the disk is full",
+                feed_last(f)->after);
+    return true;
+}
+
 /* Nothing is read until feed_go_back(), and who reads a file now does not believe it. */
 static void feed_halt(struct feed *f)
 {

@@ -74,6 +74,9 @@ bool feed_is_due(const struct feed *f);
 /* The entries up to index are applied, and readers of the database see them.  tables: which of
  * them they may have changed, as in core/sql/told.h.  changed: the last that may have. */
 void feed_publish(struct feed *f, uint64_t index, uint64_t changed, uint64_t tables);
+/* The disk is full, and others need it more: give up all files but the last.  False: there are
+ * none. */
+bool feed_give_way(struct feed *f);
 /* A snapshot is taken of what was published last. */
 void feed_mark(struct feed *f, uint64_t hash);
 

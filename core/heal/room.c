@@ -159,6 +159,7 @@ bool room_is_low(struct room *r)
         return room_has_no_room(r) || room_awaited(r); /* don't go near it */
     s->snapshot_bytes = r->o.ports->snapshot_bytes(r->o.host);
     (void)space_low(s, now, &changed);
+    wal_be_sparing(r->o.wal, s->low);
     if (changed)
         room_tell_space(r, s->low, s->free_bytes, "on the disk of ", r->o.data_dir);
     s->database.bytes = db_bytes(r->o.db);
@@ -574,6 +575,7 @@ bool room_for_log(struct room *r, const struct why *why)
                      why->text);
         return false;
     }
+    wal_be_sparing(r->o.wal, true);
     if (!found) {
         if (atomic_exchange(&r->log_waits, true)) return false; /* all know */
         logger_error(r->o.logger, "store",
@@ -616,6 +618,7 @@ bool room_for_database(struct room *r, bool may_wait)
         return true;
     }
     if (!may_wait) return false;
+    if (r->o.feed && feed_give_way(r->o.feed)) return true;
     if (!atomic_exchange(&r->database_waits, true)) {
         logger_error(r->o.logger, "store",
                      "the disk is full, nothing more is written to the database until "

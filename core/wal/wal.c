@@ -94,6 +94,7 @@ struct wal {
     /* The only fields other threads look at. */
     atomic_uint_least64_t stat_bytes, stat_segments, stat_syncs, stat_appends,
         stat_written, stat_damaged;
+    atomic_bool sparing;
 };
 
 /* --- failing ---------------------------------------------------------------------- */
@@ -190,11 +191,21 @@ static void wal_count_kept(struct wal *w)
 /* Half as much again as the last one: with that, and with preparing no sooner than a
  * segment is three quarters full, zero-filling never writes more than 1.7 times what is
  * used (doubling: 2.7). */
+void wal_be_sparing(struct wal *w, bool yes)
+{
+    atomic_store_explicit(&w->sparing, yes, memory_order_relaxed);
+}
+
+static bool wal_is_sparing(const struct wal *w)
+{
+    return atomic_load_explicit(&w->sparing, memory_order_relaxed);
+}
+
 static uint64_t wal_next_size(const struct wal *w)
 {
     uint64_t size = SEGMENT_BYTES_FIRST;
 
-    if (w->n_kept > 0)
+    if (w->n_kept > 0 && !wal_is_sparing(w))
         size = segment_round_up(w->kept[w->n_kept - 1].size / 2 * 3, SEGMENT_BLOCK);
     if (size < SEGMENT_BYTES_FIRST) size = SEGMENT_BYTES_FIRST;
     return size < w->segment_bytes ? size : w->segment_bytes;
@@ -290,7 +301,8 @@ static enum err wal_put(struct wal *w, const struct record *r, struct why *why)
     if (e) return e;
     e = segment_put(&w->active, r, why);
     if (e) return err_wrap(why, e, "write to the log in %s", w->dir);
-    if (w->active.pos > w->active.size / 4 * 3 && r->len < BULK_BYTES)
+    if (w->active.pos > w->active.size / 4 * 3 && r->len < BULK_BYTES &&
+        !wal_is_sparing(w))
         prepare_start(&w->prepare, wal_next_size(w));
     return ERR_OK;
 }

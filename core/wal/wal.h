@@ -195,6 +195,10 @@ struct wal_stats {
 void wal_stats(const struct wal *w,
                struct wal_stats *out); /* any thread; values may lag */
 
+/* The disk is nearly full, or no longer: so long the log takes no room before it needs it, and
+ * then little.  Any thread. */
+void wal_be_sparing(struct wal *w, bool yes);
+
 /* From now on every sync that had something to write is timed (TIMER_wal_sync). */
 void wal_time_syncs(struct wal *w, struct metrics *m, const struct clock *clock);
 

@@ -1,6 +1,7 @@
 """Disks that are really full: nothing acknowledged is lost, deleting and a snapshot are the way out, and whoever waits
 for room goes on by himself."""
 import concurrent.futures
+import contextlib
 import os
 import random
 import sqlite3
@@ -115,6 +116,32 @@ def test_a4_a_disk_filled_by_others_leaves_room_for_deletes_and_a_snapshot(make_
     assert node.one("SELECT count(*) FROM t WHERE n < 20") == 1
     others.remove()
     wait_until(lambda: insert(node) == "", "writes to be taken again")
+
+
+def test_a4_the_feed_gives_way_to_a_snapshot_when_the_reserve_is_gone(make_node, small_disk):
+    node = small_disk(make_node()).start("-raft-snap", "0")
+    node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
+    for n in range(20):
+        node.execute(["INSERT INTO t VALUES (?, ?)", n, text()])
+    assert node.post("/snapshot").status == 200
+    node.execute(["UPDATE t SET b = ? WHERE n < 9", text()])  # more than the oldest file of the feed has
+    os.truncate(node.in_data("reserve"), 0)
+    Filler(node).fill()
+    answer = node.post("/snapshot")
+    assert answer.status in (200, 204), answer
+    node.wait_log("are given up: the disk is full")
+
+
+def test_a4_the_log_takes_no_room_ahead_on_a_disk_that_is_nearly_full(make_node, small_disk):
+    node = small_disk(make_node()).start("-raft-snap", "0")
+    node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
+    Filler(node).fill()
+    wait_until(lambda: insert(node).startswith("disk full"), "a refusal")
+    for n in range(40):  # each takes 50 KB of the log or more
+        node.execute(["DELETE FROM t WHERE b = ?", text()])
+        for name in os.listdir(node.in_data("wal")):
+            with contextlib.suppress(FileNotFoundError):
+                assert os.stat(node.in_data("wal/" + name)).st_size <= 1 << 20, name
 
 
 def test_a4_a_snapshot_larger_than_the_usual_reserve_has_room_on_a_full_disk(make_node, small_disk, mode):
