@@ -31,6 +31,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/clock.h"
 #include "core/base/logger.h"
 #include "core/base/text.h"
 #include "core/db/indexes.h"
@@ -468,31 +469,45 @@ struct searched {
     sqlite3 *sqlite;
     struct db_allowance *allowance;
     int64_t looks, left; /* of the progress handler: for each query, and for this one */
+    bool reads;          /* a query runs */
 };
+
+/* The second half of a file's time is for what cannot be left undone. */
+static bool reindex_is_late(const struct db_allowance *a)
+{
+    return a->deadline_ns &&
+           clock_mono_ns(clock_real()) > a->began_ns + (a->deadline_ns - a->began_ns) / 2;
+}
 
 static int reindex_search_progress(void *arg)
 {
     struct searched *f = arg;
 
-    return allowance_over(f->allowance) || f->left-- <= 0;
+    return allowance_over(f->allowance) ||
+           (f->reads && (f->left-- <= 0 || reindex_is_late(f->allowance)));
 }
 
-/* A view may have no end, and the file is not to be refused for that: a query gets steps by
- * the size of the file.  What it has read to its end is left to the allowance. */
+/* A view may have no end, or there may be very many, and the file is not to be refused for that: a
+ * query gets steps by the size of the file, and none when it is late.  Its index is in doubt then.
+ * What it has read to its end is left to the allowance. */
 static int reindex_run_for_digits(void *arg, char *sql,
                                   uint64_t (*wanted)(sqlite3_stmt *s), bool *any)
 {
     struct searched *f = arg;
     sqlite3_stmt *s = NULL;
-    int rc = sql ? sqlite3_prepare_v2(f->sqlite, sql, -1, &s, NULL) : SQLITE_NOMEM;
+    int rc = !sql ? SQLITE_NOMEM
+             : reindex_is_late(f->allowance)
+                 ? SQLITE_INTERRUPT
+                 : sqlite3_prepare_v2(f->sqlite, sql, -1, &s, NULL);
 
     *any = false;
-    f->left = sqlite3_stmt_readonly(s) ? f->looks : INT64_MAX;
+    f->left = f->looks;
+    f->reads = sqlite3_stmt_readonly(s);
     while (rc == SQLITE_OK && !*any && (rc = sqlite3_step(s)) == SQLITE_ROW) {
         *any = wanted(s);
         rc = SQLITE_OK;
     }
-    f->left = INT64_MAX;
+    f->reads = false;
     sqlite3_finalize(s);
     sqlite3_free(sql);
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
@@ -513,7 +528,7 @@ static enum err reindex_searches(sqlite3 *sqlite, struct db_allowance *a,
         "SELECT rowid, name, sql FROM main.sqlite_schema WHERE rowid>?1"
         " AND type='table' AND rootpage=0 AND name NOT NULL AND sql NOT NULL ORDER BY "
         "rowid";
-    struct searched f = {sqlite, a, LOOKS_LEAST, INT64_MAX};
+    struct searched f = {.sqlite = sqlite, .allowance = a, .looks = LOOKS_LEAST};
     const struct digits_host host = {sqlite, &f, reindex_run_for_digits,
                                      reindex_exec_for_digits};
     uint64_t pages = 0, page_bytes = 0;
