@@ -348,6 +348,24 @@ bool digits_keeps_texts(uint32_t rules, const char *module, const char *made)
              sql_contains(made, strlen(made), "contentless_unindexed"));
 }
 
+/* A dump without the numbers of rows gives them lower ones, so it is the last that tells. */
+static int digits_look_for_stray(const struct digits_host *host, const char *table,
+                                 enum digits_found *found)
+{
+    bool any;
+    int rc =
+        host->run(host->arg,
+                  sqlite3_mprintf(
+                      "SELECT 1 FROM (SELECT max(rowid) AS last FROM main.\"%w_docsize\")"
+                      " WHERE last NOT NULL AND NOT EXISTS"
+                      " (SELECT 1 FROM main.\"%w\" WHERE rowid = last)",
+                      table, table),
+                  digits_any_row, &any);
+
+    if (rc == SQLITE_OK && any) *found = DIGITS_STRAY;
+    return digits_is_unreadable(rc) ? SQLITE_OK : rc;
+}
+
 int digits_mend(const struct digits_host *host, uint32_t rules, const char *table,
                 const char *made, enum digits_found *found)
 {
@@ -367,7 +385,11 @@ int digits_mend(const struct digits_host *host, uint32_t rules, const char *tabl
     free(v.name);
     free(v.module);
     if (!fts) return SQLITE_OK;
-    int rc = digits_look(host, table, keeps, &any);
+    int rc = !keeps && rules >= DB_RULES_STRAY_ROWS_TOLD
+                 ? digits_look_for_stray(host, table, found)
+                 : SQLITE_OK;
+    if (rc != SQLITE_OK || *found == DIGITS_STRAY) return rc;
+    rc = digits_look(host, table, keeps, &any);
     if (rc == SQLITE_OK && !any && !keeps && tries)
         rc = digits_look_at_hidden(host, table, fts5, found);
     if (rc != SQLITE_OK || !any) return digits_is_unreadable(rc) ? SQLITE_OK : rc;
@@ -386,24 +408,38 @@ int digits_mend(const struct digits_host *host, uint32_t rules, const char *tabl
     return rc;
 }
 
+/* The name behind those words, which stand there only once for names that follow each other. */
+static void digits_warn(char *warning, size_t size, const char *words, const char *table)
+{
+    char name[TEXT_BRIEF_MAX];
+
+    if (!warning) return;
+    size_t len = strlen(warning);
+    const char *said = strstr(warning, words);
+    bool more = said && !strstr(said, "; ");
+
+    text_brief(name, table);
+    sqlite3_snprintf((int)(size - len), warning + len, "%s%s%.100s",
+                     more  ? ", "
+                     : len ? "; "
+                           : "",
+                     more ? "" : words, name);
+}
+
 void digits_report(enum digits_found found, const char *table, struct logger *logger,
                    char *warning, size_t size)
 {
     static const char doubt[] =
         "if an older SQLite has put real numbers into these search indexes, they are "
         "wrong here, and need to be filled anew or a 'rebuild': ";
+    static const char stray[] =
+        "these search indexes have rows that their tables lack (.dump numbers rows anew, "
+        "unless with --preserve-rowids), and may find wrong ones until a 'rebuild': ";
 
-    if (found == DIGITS_IN_DOUBT && warning) {
-        size_t len = strlen(warning);
-        bool more = strstr(warning, doubt) != NULL;
-        char name[TEXT_BRIEF_MAX];
-
-        text_brief(name, table);
-        sqlite3_snprintf((int)(size - len), warning + len, "%s%s%.100s",
-                         more  ? ", "
-                         : len ? "; "
-                               : "",
-                         more ? "" : doubt, name);
+    if (found == DIGITS_IN_DOUBT) digits_warn(warning, size, doubt, table);
+    if (found == DIGITS_STRAY) {
+        digits_warn(warning, size, stray, table);
+        logger_warn(logger, "load", "%s%.100s", stray, table);
     }
     if (found == DIGITS_MENDED)
         logger_info(logger, "load",

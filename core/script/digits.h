@@ -21,7 +21,8 @@
 
 struct logger;
 
-enum digits_found { DIGITS_FIT, DIGITS_MENDED, DIGITS_IN_DOUBT };
+/* STRAY: it has a row that the table with its texts has not, and so is looked at no further. */
+enum digits_found { DIGITS_FIT, DIGITS_MENDED, DIGITS_IN_DOUBT, DIGITS_STRAY };
 
 struct digits_host {
     sqlite3 *sqlite;

@@ -250,6 +250,8 @@ enum {
     DB_RULES_KEPT_BOUND = 15,
     /* A check of FTS4 that runs out of time says that, and not that it has found damage. */
     DB_RULES_CHECK_BROKEN_OFF = 15,
+    /* A script looks whether the last row of a search index is among its texts. */
+    DB_RULES_STRAY_ROWS_TOLD = 15,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

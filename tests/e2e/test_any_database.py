@@ -1,4 +1,5 @@
 """Any SQLite database comes in, works, and goes out unchanged: as a file and as SQL text, through a node and back."""
+import contextlib
 import os
 import random
 import re
@@ -480,6 +481,21 @@ def load_form(node, memory, form, warns=False):
     assert answer.status == 200 and "error" not in answer.text, answer
     assert ("'rebuild': f" in answer.json.get("warning", "")) == warns, answer
     return before
+
+
+@pytest.mark.parametrize("module", ["fts5(a, content=%s)", "fts4(a, content=%s)"])
+@pytest.mark.parametrize("table", ["d", "z"])
+@pytest.mark.parametrize("first", [1, 2])
+def test_a_search_index_whose_rows_a_dump_has_numbered_anew_is_named(shared, memory, module, table, first):
+    path = os.path.join(memory, "gaps.db")
+    with contextlib.closing(sqlite3.connect(path)) as c:
+        c.executescript("CREATE TABLE {0}(a); INSERT INTO {0}(rowid, a) VALUES({1}, 'foo'), ({1} + 1, 'bar');"
+                        "CREATE VIRTUAL TABLE f USING {2}; INSERT INTO f(f) VALUES('rebuild')".format(table, first, module % table))
+        forms = [subprocess.run(["sqlite3", path, ".dump"], capture_output=True, text=True, check=True).stdout, "\n".join(c.iterdump())]
+    for form in forms:
+        load_form(shared, memory, form, warns=first == 2)
+    with open(path, "rb") as f:
+        load_form(shared, memory, f.read())
 
 
 def skip_with_old_digits(node):
