@@ -385,20 +385,15 @@ static enum err recover_take_snapshot(struct recovery *r, uint64_t index, uint64
 
 /* ---------------------------------------------------------------------------------- */
 
-/* Votes of the past count for nothing in the cluster that goes on.  And it begins with these
- * files, also if they are a copy: the operator has said which directories count [A5]. */
+/* Votes of the past count for nothing in the cluster that goes on. */
 static enum err recover_begin_log(struct recovery *r, uint64_t index, uint64_t term,
                                   struct why *why)
 {
     uint64_t newest = (raft_term(r->found.raft) / TERM_STEP + 2) * TERM_STEP;
-    char dir[IDENTITY_DIR_MAX];
     enum err e = wal_reset(r->found.wal, index, term, why);
 
     if (!e) e = wal_save_hard(r->found.wal, newest, "", why);
-    if (!e) e = wal_sync(r->found.wal, why);
-    identity_log_dir(dir, r->o->data_dir);
-    if (!e) identity_keep_place(r->o->io, dir);
-    return e;
+    return e ? e : wal_sync(r->found.wal, why);
 }
 
 static enum err recover(struct recovery *r, struct why *why)

@@ -910,6 +910,7 @@ def test_a_recovered_voter_puts_its_data_aside_if_the_leader_cannot_compare(clus
     for node in early:
         shutil.rmtree(node.data)
         os.rename(node.data + ".image", node.data)
+        os.unlink(node.in_data("wal", "place-id"))  # or copies wait for all voters
     for node in cluster.nodes:
         node.flags = ["-raft-timeout", "100ms", "-raft-election-timeout", "100ms", "-raft-leader-lease-timeout", "100ms"]
         write_peers(node, *[(n.id, addr(n), {}) for n in cluster.nodes])

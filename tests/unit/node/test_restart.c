@@ -15,7 +15,6 @@
 #include "core/node/internal.h"
 #include "core/copy/snapshots.h"
 #include "core/snapshot/snapshot.h"
-#include "core/start/identity.h"
 #include "core/start/recover.h"
 
 enum { ROWS = 200 };
@@ -530,29 +529,6 @@ static void after_a_recovery_that_failed_the_file_is_known(void **state)
     file_of(&o, found);
     strcat(found, "-found");
     assert_int_not_equal(access(found, F_OK), 0);
-    one_end(&o);
-}
-
-/* Also if its first leader is gone before anything is committed. */
-static void a5_a_copy_that_is_recovered_by_hand_counts_for_good(void **state)
-{
-    char dir[IDENTITY_DIR_MAX];
-    struct node_options no;
-    struct raft_config c;
-    struct one o;
-
-    (void)state;
-    one_begin(&o);
-    killed_after(&o, snapshot_write_and_die);
-    no = one_options(&o);
-    identity_log_dir(dir, no.data_dir);
-    assert_int_equal(identity_save(no.io, dir, PLACE_ID, 1, NULL), ERR_OK);
-    assert_int_equal(identity_place(no.io, dir), PLACE_OTHER);
-    raft_config_init(&c);
-    assert_int_equal(raft_config_put(&c, "1", "127.0.0.1:4002", true), ERR_OK);
-    assert_int_equal(recover_with(&no, &c, NULL), ERR_OK);
-    raft_config_fini(&c);
-    assert_int_equal(identity_place(no.io, dir), PLACE_SAME);
     one_end(&o);
 }
 
@@ -1084,7 +1060,6 @@ int main(void)
         cmocka_unit_test(whatever_others_do_to_the_file_does_no_harm),
         cmocka_unit_test(a_node_killed_at_any_moment_knows_its_own_file),
         cmocka_unit_test(after_a_recovery_that_failed_the_file_is_known),
-        cmocka_unit_test(a5_a_copy_that_is_recovered_by_hand_counts_for_good),
         cmocka_unit_test(modes_may_change_at_every_start),
         cmocka_unit_test(a_reader_in_the_way_only_makes_the_next_start_longer),
         cmocka_unit_test(what_a_failed_snapshot_missed_is_in_the_next),
