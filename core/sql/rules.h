@@ -252,6 +252,8 @@ enum {
     DB_RULES_CHECK_BROKEN_OFF = 15,
     /* A script looks whether the last row of a search index is among its texts. */
     DB_RULES_STRAY_ROWS_TOLD = 15,
+    /* A scan counts the pages that it has to read, as a search does. */
+    DB_RULES_SCANS_COUNT = 15,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

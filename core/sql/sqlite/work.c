@@ -398,6 +398,25 @@ int sqlite3BtreeIndexMoveto(BtCursor *c, UnpackedRecord *key, int *result)
     return work_on_search(c, plain_sqlite3BtreeIndexMoveto(c, key, result));
 }
 
+/* A scan comes here when it is through with a page, which may have had one row. */
+static void work_on_scan(const BtCursor *c)
+{
+    if (weight_since && weight_since(DB_RULES_SCANS_COUNT))
+        (void)work_on_search(c, SQLITE_OK);
+}
+
+static int btreeNext(BtCursor *c)
+{
+    work_on_scan(c);
+    return plain_btreeNext(c);
+}
+
+static int btreePrevious(BtCursor *c)
+{
+    work_on_scan(c);
+    return plain_btreePrevious(c);
+}
+
 /* A table is dropped in one step, which a ROLLBACK lets somebody repeat. */
 static int freePage2(BtShared *bt, MemPage *page, Pgno number)
 {

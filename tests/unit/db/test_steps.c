@@ -1100,6 +1100,35 @@ static void a1_a_search_in_a_large_tree_counts(void **state)
     for (int n = 0; n < 2; n++) fixture_close(&f[n]);
 }
 
+/* Two steps for a row, but to read its page takes as long as a hundred. */
+static void a1_a_scan_counts_the_pages_that_it_reads(void **state)
+{
+    static const char *const sql[] = {
+        "INSERT INTO t SELECT sum(i) FROM large NOT INDEXED",
+        "INSERT INTO t SELECT sum(i) FROM (SELECT i FROM large ORDER BY i DESC LIMIT -1)",
+        "INSERT INTO t SELECT sum(i) FROM large INDEXED BY wide",
+    };
+    uint64_t used[2];
+    struct fixture f[2];
+    (void)state;
+    if (!row_new) skip(); /* the system's SQLite */
+    for (int n = 0; n < 2; n++) {
+        fixture_open(&f[n], n == 1, false);
+        execute(&f[n], "CREATE TABLE large(i INTEGER PRIMARY KEY, x)",
+                "CREATE TABLE t(a)", "CREATE INDEX wide ON large(i, x)",
+                COUNT_TO(10000) "INSERT INTO large SELECT i, zeroblob(900) FROM c", NULL);
+    }
+    for (size_t i = 0; i < sizeof sql / sizeof *sql; i++) {
+        for (int n = 0; n < 2; n++) {
+            assert_null(strstr(execute(&f[n], sql[i], NULL), "error"));
+            used[n] = f[n].db->steps.used;
+        }
+        assert_int_equal(used[0], used[1]);
+        if (used[0] < 200000) fail_msg("%s: %" PRIu64 " steps", sql[i], used[0]);
+    }
+    for (int n = 0; n < 2; n++) fixture_close(&f[n]);
+}
+
 /* What each call of a function does, by the steps that it counts at least.  A letter of a
  * format may stand for a date that is computed, and one of a text for a place where another
  * is put. */
@@ -1218,7 +1247,8 @@ static void a1_a_check_counts_the_pages(void **state)
             COUNT_TO(5000) "INSERT INTO l SELECT zeroblob(3500) FROM c", NULL);
     for (size_t i = 0; i < sizeof sql / sizeof *sql; i++) {
         execute(&f, sql[i], NULL);
-        assert_in_range(f.db->steps.used, PAGES * 20, PAGES * 100);
+        assert_in_range(f.db->steps.used, PAGES * 20,
+                        PAGES * 200); /* rows are scanned, too */
         assert_text(limited(&f, PAGES * 10, false, sql[i], NULL),
                     "error: execute timeout");
     }
@@ -2036,6 +2066,7 @@ int main(void)
         cmocka_unit_test(a1_a_long_expression_ends_within),
         cmocka_unit_test(a1_a_step_counts_what_it_writes),
         cmocka_unit_test(a1_a_search_in_a_large_tree_counts),
+        cmocka_unit_test(a1_a_scan_counts_the_pages_that_it_reads),
         cmocka_unit_test(a1_full_text_search_counts_what_it_does),
         cmocka_unit_test(a1_json_counts_for_each_path),
         cmocka_unit_test(a1_a_function_counts_what_it_looks_through),
