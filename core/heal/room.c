@@ -390,7 +390,7 @@ static bool room_begins(const char *sql, const char *word)
 
 /* Does it only delete?  Then it is the way out, and taken while there is room for the log
  * at all. */
-static bool room_is_delete(const char *sql, bool on_disk)
+static bool room_is_delete(const char *sql, bool may_vacuum)
 {
     const char *comment = strncmp(sql, "/*", 2) == 0 ? strstr(sql + 2, "*/") : NULL;
     bool yes = false;
@@ -400,11 +400,28 @@ static bool room_is_delete(const char *sql, bool on_disk)
      * DELETE is refused, but nothing else gets through. */
     for (sql += strspn(sql, BLANK); *sql; sql += strspn(sql, BLANK)) {
         yes = room_begins(sql, "DELETE") || room_begins(sql, "DROP") ||
-              (!on_disk && room_begins(sql, "VACUUM")); /* there it takes room itself */
+              (may_vacuum && room_begins(sql, "VACUUM"));
         if (!yes) break;
         sql += strcspn(sql, ";");
     }
     return yes;
+}
+
+/* Bytes of the database that something is in. */
+static uint64_t room_in_use(const struct room *r)
+{
+    const struct space *s = &r->space;
+
+    return s->database.bytes > s->database.unused ? s->database.bytes - s->database.unused
+                                                  : 0;
+}
+
+/* On a full disk it is the way out, if there is room for all that stays; the reserve counts. */
+static bool room_vacuum_helps(const struct room *r)
+{
+    const char *whose;
+
+    return r->o.on_disk && room_in_use(r) <= room_of_majority(r, ROOM_CHANGE, &whose);
 }
 
 static bool room_only_deletes(const struct room *r, const struct request_execute *c)
@@ -421,7 +438,7 @@ static bool room_only_deletes(const struct room *r, const struct request_execute
     yes = statements_read(&all, &a, c->request->data, c->request->len, NULL) == ERR_OK &&
           all.n > 0;
     for (size_t i = 0; yes && i < all.n; i++)
-        yes = room_is_delete(all.stmts[i].sql, r->o.on_disk);
+        yes = room_is_delete(all.stmts[i].sql, !r->o.on_disk || room_vacuum_helps(r));
     arena_fini(&a);
     return yes;
 }
@@ -452,13 +469,12 @@ static bool room_has_vacuum(const struct request_execute *c)
 static uint64_t room_needs(const struct room *r, const struct request_execute *c)
 {
     const struct space *s = &r->space;
-    uint64_t kept = s->database.bytes > s->database.unused
-                        ? s->database.bytes - s->database.unused
-                        : 0;
+    uint64_t kept = room_in_use(r);
 
     if (c->load_bytes > s->database.bytes)
         return c->load_bytes - s->database.bytes + s->database.least;
-    return c->load_bytes == 0 && kept > s->database.left && room_has_vacuum(c) ? kept : 0;
+    if (c->load_bytes > 0 || kept <= s->database.left) return 0;
+    return room_has_vacuum(c) && !(s->low && room_vacuum_helps(r)) ? kept : 0;
 }
 
 static bool room_refuse_large(const struct room *r, struct request_execute *c)

@@ -176,6 +176,8 @@ bool space_low(struct space *s, uint64_t now_ms, bool *changed)
     uint64_t all, rest;
 
     *changed = false;
+    if (atomic_load(&s->given) && atomic_exchange(&s->given, false))
+        s->look_ms = s->database.look_ms = 0;
     if (now_ms < s->look_ms) return s->low;
     s->look_ms = now_ms + SPACE_LOOK_MS;
     if (statvfs(s->dir, &st) != 0) { /* then the log will tell */
@@ -188,6 +190,7 @@ bool space_low(struct space *s, uint64_t now_ms, bool *changed)
     rest = space_not_reserved(s, all);
     s->low = s->free_bytes < rest || space_is_low(was, s->free_bytes - rest, all);
     *changed = s->low != was;
+    if (*changed) s->database.look_ms = 0; /* what that has seen is past, too */
     s->look_ms = now_ms + space_look_again_ms(s, space_low_bytes(all) + rest);
     space_keep_reserve(s, all);
     return s->low;
@@ -302,5 +305,7 @@ bool space_give(struct space *s)
 
     if (!atomic_exchange(&s->reserved, false)) return false;
     space_reserve_path(s, path);
-    return unlink(path) == 0;
+    if (unlink(path) != 0) return false;
+    atomic_store(&s->given, true);
+    return true;
 }

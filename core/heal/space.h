@@ -42,6 +42,7 @@ struct space {
     uint64_t reserve;        /* bytes of the reserve, if it is there */
     bool low;
     atomic_bool reserved; /* it is */
+    atomic_bool given;    /* back, since the latest look */
     struct {              /* where the database is */
         const char *path; /* borrowed; NULL: in memory */
         uint64_t look_ms;

@@ -118,6 +118,22 @@ def test_a4_a_disk_filled_by_others_leaves_room_for_deletes_and_a_snapshot(make_
     wait_until(lambda: insert(node) == "", "writes to be taken again")
 
 
+def test_a4_a_database_that_was_emptied_gives_its_room_back_to_a_full_disk(make_node, small_disk):
+    node = small_disk(make_node()).start("-on-disk")
+    node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
+    for n in range(120):
+        node.execute(["INSERT INTO t VALUES (?, ?)", n, text()])
+    assert node.post("/snapshot").status in (200, 204)
+    wait_until(lambda: insert(node) == "" and os.stat(node.in_data("reserve")).st_size < 6 << 20, "the usual reserve")
+    Filler(node).fill()
+    wait_until(lambda: insert(node).startswith("disk full"), "a refusal")
+    assert node.post("/db/execute", ["VACUUM"]).json["error"].startswith("disk full")
+    node.execute("DELETE FROM t")
+    assert "error" not in node.post("/db/execute", ["VACUUM"]).text
+    assert node.post("/snapshot").status in (200, 204)
+    wait_until(lambda: node.post("/reap") and insert(node) == "", "writes to be taken again")
+
+
 def test_a4_the_feed_gives_way_to_a_snapshot_when_the_reserve_is_gone(make_node, small_disk):
     node = small_disk(make_node()).start("-raft-snap", "0")
     node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
