@@ -348,48 +348,14 @@ bool digits_keeps_texts(uint32_t rules, const char *module, const char *made)
              sql_contains(made, strlen(made), "contentless_unindexed"));
 }
 
-/* A dump without the numbers of rows gives them lower ones, so it is the last that tells. */
-static int digits_look_for_stray(const struct digits_host *host, const char *table,
-                                 enum digits_found *found)
+/* Of a full-text index that was made so. */
+static int digits_mend_numbers(const struct digits_host *host, uint32_t rules,
+                               const char *table, const char *made, bool fts5, bool keeps,
+                               enum digits_found *found)
 {
-    bool any;
-    int rc =
-        host->run(host->arg,
-                  sqlite3_mprintf(
-                      "SELECT 1 FROM (SELECT max(rowid) AS last FROM main.\"%w_docsize\")"
-                      " WHERE last NOT NULL AND NOT EXISTS"
-                      " (SELECT 1 FROM main.\"%w\" WHERE rowid = last)",
-                      table, table),
-                  digits_any_row, &any);
+    bool tries = rules >= DB_RULES_SCRIPT_PROOF_FOLLOWS, any = false;
+    int rc = digits_look(host, table, keeps, &any);
 
-    if (rc == SQLITE_OK && any) *found = DIGITS_STRAY;
-    return digits_is_unreadable(rc) ? SQLITE_OK : rc;
-}
-
-int digits_mend(const struct digits_host *host, uint32_t rules, const char *table,
-                const char *made, enum digits_found *found)
-{
-    struct db_virtual_text v;
-    bool any = false;
-
-    *found = DIGITS_FIT;
-    if (!sql_virtual(rules, made, strlen(made), &v))
-        return v.len == 0 ? SQLITE_OK : SQLITE_NOMEM;
-    bool fts5 = sqlite3_stricmp(v.module, "fts5") == 0;
-    bool fts = fts5 || sqlite3_stricmp(v.module, "fts4") == 0 ||
-               sqlite3_stricmp(v.module, "fts3") == 0;
-    bool tries = rules >= DB_RULES_SCRIPT_PROOF_FOLLOWS;
-    bool keeps = digits_keeps_texts(rules, v.module, made) &&
-                 (tries || !sql_contains(made, strlen(made), "contentless_unindexed"));
-
-    free(v.name);
-    free(v.module);
-    if (!fts) return SQLITE_OK;
-    int rc = !keeps && rules >= DB_RULES_STRAY_ROWS_TOLD
-                 ? digits_look_for_stray(host, table, found)
-                 : SQLITE_OK;
-    if (rc != SQLITE_OK || *found == DIGITS_STRAY) return rc;
-    rc = digits_look(host, table, keeps, &any);
     if (rc == SQLITE_OK && !any && !keeps && tries)
         rc = digits_look_at_hidden(host, table, fts5, found);
     if (rc != SQLITE_OK || !any) return digits_is_unreadable(rc) ? SQLITE_OK : rc;
@@ -405,6 +371,50 @@ int digits_mend(const struct digits_host *host, uint32_t rules, const char *tabl
     if (rc != SQLITE_OK) return digits_is_unreadable(rc) ? SQLITE_OK : rc;
     rc = digits_command(host, table, "rebuild", false);
     if (rc == SQLITE_OK) *found = DIGITS_MENDED;
+    return rc;
+}
+
+/* A dump without the numbers of rows gives them those from 1 on, so the first and the last tell. */
+static int digits_look_for_stray(const struct digits_host *host, const char *table,
+                                 enum digits_found *found)
+{
+    bool any;
+    int rc = host->run(
+        host->arg,
+        sqlite3_mprintf(
+            "SELECT 1 FROM (SELECT min(rowid) AS n FROM main.\"%w_docsize\""
+            " UNION ALL SELECT max(rowid) FROM main.\"%w_docsize\") AS \"%w ends\""
+            " WHERE n NOT NULL AND NOT EXISTS"
+            " (SELECT 1 FROM main.\"%w\" WHERE rowid = \"%w ends\".n)",
+            table, table, table, table, table),
+        digits_any_row, &any);
+
+    if (rc == SQLITE_OK && any) *found = DIGITS_STRAY;
+    return digits_is_unreadable(rc) ? SQLITE_OK : rc;
+}
+
+int digits_mend(const struct digits_host *host, uint32_t rules, const char *table,
+                const char *made, enum digits_found *found)
+{
+    struct db_virtual_text v;
+
+    *found = DIGITS_FIT;
+    if (!sql_virtual(rules, made, strlen(made), &v))
+        return v.len == 0 ? SQLITE_OK : SQLITE_NOMEM;
+    bool fts5 = sqlite3_stricmp(v.module, "fts5") == 0;
+    bool fts = fts5 || sqlite3_stricmp(v.module, "fts4") == 0 ||
+               sqlite3_stricmp(v.module, "fts3") == 0;
+    bool keeps = digits_keeps_texts(rules, v.module, made) &&
+                 (rules >= DB_RULES_SCRIPT_PROOF_FOLLOWS ||
+                  !sql_contains(made, strlen(made), "contentless_unindexed"));
+
+    free(v.name);
+    free(v.module);
+    if (!fts) return SQLITE_OK;
+    int rc = digits_mend_numbers(host, rules, table, made, fts5, keeps, found);
+    if (rc == SQLITE_OK && *found == DIGITS_FIT && !keeps &&
+        rules >= DB_RULES_STRAY_ROWS_TOLD)
+        rc = digits_look_for_stray(host, table, found);
     return rc;
 }
 

@@ -21,7 +21,7 @@
 
 struct logger;
 
-/* STRAY: it has a row that the table with its texts has not, and so is looked at no further. */
+/* STRAY: it has a row that the table with its texts has not. */
 enum digits_found { DIGITS_FIT, DIGITS_MENDED, DIGITS_IN_DOUBT, DIGITS_STRAY };
 
 struct digits_host {

@@ -485,7 +485,7 @@ def load_form(node, memory, form, warns=False):
 
 @pytest.mark.parametrize("module", ["fts5(a, content=%s)", "fts4(a, content=%s)"])
 @pytest.mark.parametrize("table", ["d", "z"])
-@pytest.mark.parametrize("first", [1, 2])
+@pytest.mark.parametrize("first", [0, 1, 2])
 def test_a_search_index_whose_rows_a_dump_has_numbered_anew_is_named(shared, memory, module, table, first):
     path = os.path.join(memory, "gaps.db")
     with contextlib.closing(sqlite3.connect(path)) as c:
@@ -493,7 +493,7 @@ def test_a_search_index_whose_rows_a_dump_has_numbered_anew_is_named(shared, mem
                         "CREATE VIRTUAL TABLE f USING {2}; INSERT INTO f(f) VALUES('rebuild')".format(table, first, module % table))
         forms = [subprocess.run(["sqlite3", path, ".dump"], capture_output=True, text=True, check=True).stdout, "\n".join(c.iterdump())]
     for form in forms:
-        load_form(shared, memory, form, warns=first == 2)
+        load_form(shared, memory, form, warns=first != 1)
     with open(path, "rb") as f:
         load_form(shared, memory, f.read())
 
