@@ -236,6 +236,9 @@ static int cache_prepare_weighed(struct db_conn *c, const char *sql, size_t len,
     sqlite3_progress_handler(c->sqlite, STEP_BLOCK, steps_hook, c->steps);
     /* What is still used then, SQLite keeps for other reasons. */
     if (forgets && c->weight->refused) views_forget(c->sqlite);
+    if (forgets && c->weight->refused == DB_REFUSED_PLAN &&
+        c->ctx->rules >= DB_RULES_ERROR_NOT_KEPT)
+        work_forget_error(c->sqlite); /* limits_words() has another */
     weight_end();
     /* Random names of a view's columns stay with the connection, which a node may have
      * opened since: so all forget them. */

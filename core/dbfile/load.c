@@ -477,6 +477,32 @@ static enum err load_check_computed(sqlite3 *sqlite, struct why *why)
     return e;
 }
 
+/* Each is looked for among the others whenever the schema is read.  No statement makes so many. */
+static enum err load_check_windows(sqlite3 *sqlite, struct why *why)
+{
+    enum { WINDOWS_MOST = 2000 };
+    char name[TEXT_BRIEF_MAX];
+    sqlite3_stmt *s = NULL;
+    enum err e = ERR_OK;
+    int rc = sqlite3_prepare_v2(
+        sqlite,
+        "SELECT name, sql FROM sqlite_schema WHERE name NOT NULL AND sql NOT NULL", -1,
+        &s, NULL);
+
+    while (!e && rc == SQLITE_OK && sqlite3_step(s) == SQLITE_ROW) {
+        const char *sql = (const char *)sqlite3_column_text(s, 1);
+        const char *of = (const char *)sqlite3_column_text(s, 0);
+
+        if (!sql || !of || sql_windows(DB_RULES, sql, strlen(sql)) <= WINDOWS_MOST)
+            continue;
+        text_brief(name, of);
+        e = why_set(why, ERR_INVALID,
+                    "invalid SQLite data: %s names more than 2,000 windows", name);
+    }
+    sqlite3_finalize(s);
+    return e;
+}
+
 /* As work.c has it where one is made. */
 static enum err load_check_indexes(sqlite3 *sqlite, struct why *why)
 {
@@ -559,6 +585,7 @@ static enum err load_check(const char *path, struct db_allowance *a, bool *odd,
     if (!e) e = catalog_check(sqlite, odd, why);
     if (!e && !(odd && *odd)) {
         e = load_check_computed(sqlite, why);
+        if (!e) e = load_check_windows(sqlite, why);
         if (!e) e = load_check_indexes(sqlite, why);
         if (!e) e = load_check_own_tables(sqlite, why);
         if (!e) e = load_check_structure(sqlite, false, untidy, why);

@@ -250,10 +250,14 @@ enum {
     DB_RULES_KEPT_BOUND = 15,
     /* A check of FTS4 that runs out of time says that, and not that it has found damage. */
     DB_RULES_CHECK_BROKEN_OFF = 15,
-    /* A script looks whether the last row of a search index is among its texts. */
+    /* A script looks whether the first and the last row of a search index are among its texts. */
     DB_RULES_STRAY_ROWS_TOLD = 15,
     /* A scan counts the pages that it has to read, as a search does. */
     DB_RULES_SCANS_COUNT = 15,
+    /* No VACUUM runs whose copy is larger than its entry allows (db_context.max_copied). */
+    DB_RULES_COPY_BOUND = 15,
+    /* A statement that is too complex is not tried again for the text of an error alone. */
+    DB_RULES_ERROR_NOT_KEPT = 15,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

@@ -433,6 +433,21 @@ size_t sql_computing(uint32_t rules, const char *sql, size_t len)
     return n;
 }
 
+size_t sql_windows(uint32_t rules, const char *sql, size_t len)
+{
+    const char *end = sql + len;
+    size_t n = 0;
+    bool as = false, window = false;
+    struct db_token t;
+
+    while (sql_token_by(rules, &sql, end, &t)) {
+        window |= sql_token_is(&t, "window");
+        n += window && as && sql_token_is(&t, "(");
+        as = sql_token_is(&t, "as");
+    }
+    return n;
+}
+
 /* --- common table expressions -------------------------------------------------------
  *
  * "c2 AS (SELECT a.x FROM c1 a, c1 b)" and seventeen more of its kind are 100,000

@@ -173,6 +173,8 @@ bool weight_small(int64_t n, uint32_t *mark);
  * ROLLBACK, as long as any is active, and R*Trees and full-text search leave one in a
  * transaction that has written to them.  Of core/sql/sqlite; NULL without it. */
 void work_interrupt_over(struct sqlite3 *db) __attribute__((weak));
+/* Free the text of the last error, which would look like something that SQLite keeps.  The same. */
+void work_forget_error(struct sqlite3 *db) __attribute__((weak));
 
 /* This node has no memory for what the thread is doing.  Returns rc: whoever says it for
  * another reason means the statement, which all nodes refuse (fault.c). */

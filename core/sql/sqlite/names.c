@@ -159,9 +159,28 @@ static bool names_work_8(Parse *parse, u64 n)
     return (weight_since && !weight_since(8)) || names_work(parse, n);
 }
 
+/* A schema is paid for by its length, whenever it is read.  So its long lists are taken as they
+ * are: of two of a name the first counts. */
+static With *names_add_unseen(Parse *parse, With *with, Cte *cte)
+{
+    With *more = sqlite3DbRealloc(parse->db, with, SZ_WITH(with->nCte + 1));
+
+    if (!more) {
+        sqlite3CteDelete(parse->db, cte);
+        return with;
+    }
+    more->a[more->nCte++] = *cte;
+    sqlite3DbFree(parse->db, cte);
+    return more;
+}
+
 /* Each common table expression is compared with those before it, */
 With *sqlite3WithAdd(Parse *parse, With *with, Cte *cte)
 {
+    enum { SHORT = 200 };
+
+    if (parse->db->init.busy && cte && cte->zName && with && with->nCte > SHORT)
+        return names_add_unseen(parse, with, cte);
     if (!cte || !cte->zName || !with ||
         names_work_8(parse, names_like((u64)with->nCte, cte->zName)))
         return plain_sqlite3WithAdd(parse, with, cte);

@@ -479,6 +479,12 @@ void work_interrupt_over(sqlite3 *db)
     if (AtomicLoad(&db->u1.isInterrupted)) AtomicStore(&db->u1.isInterrupted, 0);
 }
 
+void work_forget_error(sqlite3 *db)
+{
+    sqlite3ValueFree(db->pErr);
+    db->pErr = NULL;
+}
+
 /* For count(*), one step whatever the table has. */
 int sqlite3BtreeCount(sqlite3 *db, BtCursor *c, i64 *out)
 {

@@ -278,6 +278,46 @@ static void a_table_of_many_words_and_a_computed_one_can_be_loaded_again(void **
     fixture_close(&f);
 }
 
+/* What is said of a file with a view of that beginning, so many such items, and that end. */
+static const char *check_view(const char *begin, int n, const char *item, const char *end)
+{
+    static struct why why;
+    char path[] = "view-XXXXXX";
+    sqlite3_str *view = sqlite3_str_new(NULL);
+    sqlite3 *s;
+
+    sqlite3_str_appendf(view, "CREATE VIEW v AS %s", begin);
+    for (int i = 1; i < n; i++) sqlite3_str_appendf(view, item, i);
+    sqlite3_str_appendall(view, end);
+    char *sql = sqlite3_mprintf("CREATE TABLE t(a); PRAGMA writable_schema=ON;"
+                                "INSERT INTO sqlite_schema VALUES('view','v','v',0,%Q)",
+                                sqlite3_str_value(view));
+    close(mkstemp(path));
+    assert_int_equal(sqlite3_open(path, &s), SQLITE_OK);
+    sqlite3_db_config(s, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
+    assert_int_equal(sqlite3_exec(s, sql, NULL, NULL, NULL), SQLITE_OK);
+    sqlite3_close(s);
+    sqlite3_free(sql);
+    sqlite3_free(sqlite3_str_finish(view));
+    enum err e = dbfile_check(path, NULL, 0, NULL, NULL, NULL, &why);
+    unlink(path);
+    return e ? why.text : "good";
+}
+
+/* A schema is paid for by its length, so nothing in it may take the square of that. */
+static void a1_long_lists_of_a_schema_are_not_gone_through_for_each_item(void **state)
+{
+    static const char with[] = "WITH c0 AS (SELECT 1)", cte[] = ", c%d AS (SELECT 1)";
+    static const char window[] = "SELECT 1 WINDOW w0 AS ()", based[] = ", w%d AS (w0)";
+
+    (void)state;
+    assert_says(check_view(window, 2000, based, ""), "good");
+    assert_says(check_view(window, 2001, based, ""), "v names more than 2,000 windows");
+    if (!views_forget) return; /* the system's SQLite */
+    assert_says(check_view(with, 100, cte, ", c0 AS (SELECT 2) SELECT 1"), "duplicate");
+    assert_says(check_view(with, 1000, cte, ", c0 AS (SELECT 2) SELECT 1"), "good");
+}
+
 static void a_trigger_may_give_all_columns_to_a_function(void **state)
 {
     struct fixture f;
@@ -995,6 +1035,7 @@ static void *run_all(void *arg)
         cmocka_unit_test(a1_long_constants_that_begin_alike_count),
         cmocka_unit_test(a1_a_name_is_changed_in_a_time_that_grows_with_the_text),
         cmocka_unit_test(a_changed_name_stands_where_sqlite_puts_it),
+        cmocka_unit_test(a1_long_lists_of_a_schema_are_not_gone_through_for_each_item),
         cmocka_unit_test(a_trigger_may_give_all_columns_to_a_function),
         cmocka_unit_test(a1_expressions_have_a_height_whatever_is_in_them),
         cmocka_unit_test(a1_columns_that_are_looked_for_count),

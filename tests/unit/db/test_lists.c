@@ -132,11 +132,36 @@ static void a1_so_is_what_belongs_to_a_virtual_table(void **state)
     fixture_close(&f);
 }
 
+/* The errors of views that are too deep looked like progress, for a hundred tries. */
+static void a1_a_list_of_tables_that_takes_too_long_is_given_up_soon(void **state)
+{
+    enum { VIEWS = 3000, STEPS = 2000000 };
+    struct fixture f;
+    uint64_t passed;
+
+    (void)state;
+    if (!lists_count_passed) skip();
+    fixture_open(&f, false, false);
+    execute(&f, "CREATE TABLE v0(a)", NULL);
+    for (int i = 0; i < VIEWS; i++) {
+        char sql[80];
+
+        snprintf(sql, sizeof sql, "CREATE VIEW v%d AS SELECT * FROM v%d", i + 1, i);
+        execute(&f, sql, NULL);
+    }
+    passed = lists_count_passed();
+    f.ctx.max_steps = STEPS;
+    assert_non_null(strstr(execute(&f, "PRAGMA table_list", NULL), "error"));
+    assert_in_range(lists_count_passed() - passed, 1, STEPS);
+    fixture_close(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a1_words_of_one_hash_are_found_as_soon_as_others),
         cmocka_unit_test(a1_so_are_tables),
+        cmocka_unit_test(a1_a_list_of_tables_that_takes_too_long_is_given_up_soon),
         cmocka_unit_test(a1_so_is_what_belongs_to_a_virtual_table),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
