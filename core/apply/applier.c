@@ -385,6 +385,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
     ctx.max_steps = cmd.limit_steps;
     ctx.max_pages = cmd.limit_pages;
     ctx.max_changed = cmd.limit_changed;
+    ctx.max_copied = cmd.limit_copied;
     ctx.rules = cmd.rules;
     ctx.keys = cmd.keys;
     e = db_go_by_keys(a->db, cmd.keys, why);

@@ -17,7 +17,8 @@ enum {
     TAG_RULES = 18 << 3 | 0, /* varint, here of one byte, as the next */
     TAG_KEYS = 19 << 3 | 0,
     TAG_CHANGED = 20 << 3 | 5,
-    SEAL_BYTES = 46
+    TAG_COPIED = 21 << 3 | 5,
+    SEAL_BYTES = 52
 };
 
 /* Parts of a load have always been sealed as all entries are, but nobody looked at the
@@ -51,6 +52,9 @@ void command_seal(struct blob *payload, const struct db_context *c)
     p[40] = 0x80 | (TAG_CHANGED & 0x7f);
     p[41] = TAG_CHANGED >> 7;
     put_le32(p + 42, c->max_changed);
+    p[46] = 0x80 | (TAG_COPIED & 0x7f);
+    p[47] = TAG_COPIED >> 7;
+    put_le32(p + 48, c->max_copied);
     payload->len += SEAL_BYTES;
 }
 
@@ -124,6 +128,7 @@ static enum err command_decode_transaction(struct command *out, struct arena *a,
     out->limit_steps = m->limit_steps;
     out->limit_pages = m->limit_pages;
     out->limit_changed = m->limit_changed;
+    out->limit_copied = m->limit_copied;
     out->rules = m->rules;
     out->keys = command_keys_of(m->keys, m->rules);
     return ERR_OK;
@@ -152,6 +157,7 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
         out->limit_steps = m->limit_steps;
         out->limit_pages = m->limit_pages;
         out->limit_changed = command_changed_of(m->limit_changed, m->rules);
+        out->limit_copied = m->limit_copied;
         out->rules = m->rules;
         out->keys = command_keys_of(m->keys, m->rules);
         return ERR_OK;
@@ -169,6 +175,7 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
         out->limit_steps = m->limit_steps;
         out->limit_pages = m->limit_pages;
         out->limit_changed = command_changed_of(m->limit_changed, m->rules);
+        out->limit_copied = m->limit_copied;
         out->rules = m->rules;
         out->keys = command_keys_of(m->keys, m->rules);
         return ERR_OK;

@@ -35,7 +35,7 @@ void command_seal(struct blob *payload, const struct db_context *c);
 struct command {
     enum command_type type;
     uint64_t time_ns, seed, limit_steps;
-    uint32_t limit_pages, limit_changed, rules;
+    uint32_t limit_pages, limit_changed, limit_copied, rules;
     enum db_keys keys;
     struct statements
         statements; /* of an ExecuteRequest or a TransactionEntry; not in its message */

@@ -178,6 +178,15 @@ static int authorizer_authorize_attach(struct db_conn *c, const char *file)
                            c, "not authorized: ATTACH in a read, a write may do it");
 }
 
+/* A disk that is full before its end would stop the node, in memory or not. */
+static bool authorizer_copy_is_too_large(struct db_conn *c)
+{
+    return c->ctx->rules >= DB_RULES_COPY_BOUND && c->ctx->max_copied &&
+           dbconn_int(c, "PRAGMA main.page_count") -
+                   dbconn_int(c, "PRAGMA main.freelist_count") >
+               c->ctx->max_copied;
+}
+
 bool authorizer_refuses_vacuum(struct db_conn *c)
 {
     bool was = c->internal;
@@ -189,6 +198,7 @@ bool authorizer_refuses_vacuum(struct db_conn *c)
     /* It would make the table beside it, and nobody could read that schema. */
     bool taken =
         c->ctx->rules >= DB_RULES_VACUUM_ONE_SEQUENCE && own_sequence_taken(c->sqlite);
+    bool large = authorizer_copy_is_too_large(c);
     c->internal = was;
     if (misread)
         c->seen.refused =
@@ -198,7 +208,11 @@ bool authorizer_refuses_vacuum(struct db_conn *c)
         c->seen.refused =
             "VACUUM would damage the schema, as sqlite_sequence is no table: take "
             "that row of sqlite_master out of a binary backup, and load it";
-    return misread || taken;
+    else if (large)
+        c->seen.refused = "database or disk is full: VACUUM needs twice the size of all "
+                          "rows free on the disks of the "
+                          "data directories; delete rows first, or make room";
+    return misread || taken || large;
 }
 
 static void authorizer_see_table(struct db_conn *c, const char *table, bool write)

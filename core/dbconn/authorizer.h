@@ -31,7 +31,7 @@ authorizer_find_pragma(const char *name); /* NULL: no setting of a connection */
 int authorizer_decide(void *conn, int action, const char *a, const char *b,
                       const char *schema, const char *trigger);
 
-/* Before a VACUUM runs: would it lose something?  Then it fails with SQLITE_AUTH. */
+/* Before a VACUUM runs: would it lose something, or not fit?  Then it fails with SQLITE_AUTH. */
 bool authorizer_refuses_vacuum(struct db_conn *c);
 
 /* What the authorizer saw; cleared before each prepare. */

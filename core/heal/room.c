@@ -182,6 +182,7 @@ static uint64_t room_here(const struct room *r, enum room_kind kind)
 {
     return kind == ROOM_CHANGE ? space_to_change(&r->space)
            : kind == ROOM_LOAD ? space_to_load(&r->space)
+           : kind == ROOM_COPY ? space_to_copy(&r->space)
                                : r->space.database.left;
 }
 
@@ -199,6 +200,7 @@ void room_tell(struct room *r, struct raft_message *messages, size_t count)
         messages[i].room = room_here(r, ROOM_LEFT) + 1;
         messages[i].room_to_change = room_here(r, ROOM_CHANGE) + 1;
         messages[i].room_to_load = room_here(r, ROOM_LOAD) + 1;
+        messages[i].room_to_copy = room_here(r, ROOM_COPY) + 1;
     }
 }
 
@@ -214,6 +216,7 @@ void room_heard(struct room *r, const struct raft_message *m)
     r->told[i].room[ROOM_LEFT] = m->room - 1;
     r->told[i].room[ROOM_CHANGE] = m->room_to_change - 1;
     r->told[i].room[ROOM_LOAD] = m->room_to_load - 1;
+    r->told[i].room[ROOM_COPY] = m->room_to_copy - 1;
 }
 
 static bool room_is_voter(const struct room *r, const char *id)
@@ -282,15 +285,18 @@ void room_for_entry(struct room *r, struct db_context *c)
     if (r->entry.max_pages == 0 || now >= r->entry.look_ms) {
         const char *whose;
         uint64_t left = room_of_majority(r, ROOM_LEFT, &whose),
-                 change = room_of_majority(r, ROOM_CHANGE, &whose);
+                 change = room_of_majority(r, ROOM_CHANGE, &whose),
+                 copy = room_of_majority(r, ROOM_COPY, &whose);
 
         r->entry.look_ms = now + LOOK_MS;
-        r->entry.max_pages =
-            space_growth(left < r->space.free_bytes ? left : r->space.free_bytes);
+        r->entry.max_pages = space_growth(
+            left / 2 < copy ? left : 2 * copy); /* temporary files lie there, too */
         r->entry.max_changed = space_changes(change);
+        r->entry.max_copied = space_copies(copy);
     }
     c->max_pages = r->entry.max_pages;
     c->max_changed = r->entry.max_changed;
+    c->max_copied = r->entry.max_copied;
 }
 
 /* --- another node leads ----------------------------------------------------------- */

@@ -65,6 +65,7 @@ enum room_kind {
     ROOM_LEFT,   /* for the database */
     ROOM_CHANGE, /* space_to_change() */
     ROOM_LOAD,   /* space_to_load() */
+    ROOM_COPY,   /* space_to_copy() */
     ROOM_KINDS
 };
 
@@ -79,7 +80,7 @@ struct room {
     size_t n_told;
     struct { /* what an entry may add and change */
         uint64_t look_ms;
-        uint32_t max_pages, max_changed;
+        uint32_t max_pages, max_changed, max_copied;
     } entry;
 
     struct mail mail; /* "the disk is full"; at most one is on its way */
@@ -111,7 +112,7 @@ void room_tell(struct room *r, struct raft_message *messages, size_t count);
 /* What another member says of itself. */
 void room_heard(struct room *r, const struct raft_message *m);
 
-/* Pages that an entry may add to the database, and change, for the leader to write into it. */
+/* Pages that an entry may add to the database, change and copy, for the leader to write into it. */
 void room_for_entry(struct room *r, struct db_context *c);
 
 /* "disk" in the "store" object of /status, if one of the two is so.  Any thread. */

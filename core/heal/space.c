@@ -273,6 +273,22 @@ uint64_t space_to_change(const struct space *s)
     return (s->database.free + (reserve ? s->reserve : 0)) / 3;
 }
 
+/* The reserve is given to a database on disk only (room_for_database()). */
+uint64_t space_to_copy(const struct space *s)
+{
+    bool reserve = s->database.path && atomic_load(&s->reserved);
+
+    if (s->free_bytes == UINT64_MAX) return UINT64_MAX;
+    return (s->free_bytes + (reserve ? s->reserve : 0)) / 2;
+}
+
+uint32_t space_copies(uint64_t bytes)
+{
+    uint64_t pages = bytes / DB_PAGE;
+
+    return pages > UINT32_MAX ? 0 : pages == 0 ? 1 : (uint32_t)pages;
+}
+
 static uint64_t space_above(uint64_t bytes, uint64_t least)
 {
     return bytes > least ? bytes - least : 0;

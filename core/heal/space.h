@@ -76,6 +76,8 @@ bool space_database_low(struct space *s, uint64_t now_ms, bool *changed);
  * database on disk, and the largest file that can be loaded. */
 uint64_t space_to_change(const struct space *s);
 uint64_t space_to_load(const struct space *s);
+/* And what a VACUUM may copy to a temporary file: half of what is free for that. */
+uint64_t space_to_copy(const struct space *s);
 
 /* The disk is full: is there a reserve?  Then there is room now.  Any thread. */
 bool space_give(struct space *s);
@@ -89,5 +91,7 @@ bool space_is_low(bool was_low, uint64_t free_bytes, uint64_t all_bytes);
 uint32_t space_growth(uint64_t free_bytes);
 /* Pure: the same of how many it may change, by space_to_change(); 0: any number. */
 uint32_t space_changes(uint64_t bytes);
+/* Pure: and how many it may copy, by space_to_copy(); the same. */
+uint32_t space_copies(uint64_t bytes);
 
 #endif

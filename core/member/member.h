@@ -53,7 +53,7 @@ struct member_ports {
      * NULL. */
     void (*seal)(void *host, struct raft_message *messages, size_t n);
     uint64_t (*random)(void *host);
-    /* Set its max_pages and max_changed; may be NULL. */
+    /* Set its max_pages, max_changed and max_copied; may be NULL. */
     void (*room)(void *host, struct db_context *c);
     uint32_t (*rules)(void *host); /* db_context.rules; NULL: DB_RULES */
 };

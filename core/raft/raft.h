@@ -177,7 +177,7 @@ struct raft_message {
     uint64_t directory; /* the sender's */
     uint64_t listed;    /* the receiver's, as the sender's configuration has it */
     uint32_t full; /* the sender has no room (core/heal/room.h); opaque, as the next */
-    uint64_t room, room_to_change, room_to_load;
+    uint64_t room, room_to_change, room_to_load, room_to_copy;
     bool restoring;  /* core/node/restoring.h; opaque, too */
     uint64_t origin; /* of the sender's data, see struct raft_config */
     /* From a leader: the end of the log that they were recovered from; 0 = it does not know

@@ -23,6 +23,8 @@ struct db_context {
     uint32_t max_pages;
     /* So many of the pages that are there it may change; 0: any number. */
     uint32_t max_changed;
+    /* A VACUUM copies all that are in use to a file: so many at most; 0: any number. */
+    uint32_t max_copied;
     /* What it comes to must not change when nodes are upgraded and apply it again: so it
      * says which rules counted when it was made.  0: those of versions without any. */
     uint32_t rules;

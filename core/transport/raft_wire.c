@@ -101,6 +101,7 @@ bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
     w.room = m->room;
     w.room_to_change = m->room_to_change;
     w.room_to_load = m->room_to_load;
+    w.room_to_copy = m->room_to_copy;
     w.origin = m->origin;
     w.origin_last = m->origin_last;
     w.origin_term = m->origin_term;
@@ -278,6 +279,7 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
     out->room = in->room;
     out->room_to_change = in->room_to_change;
     out->room_to_load = in->room_to_load;
+    out->room_to_copy = in->room_to_copy;
     out->origin = in->origin;
     out->origin_last = in->origin_last;
     out->origin_term = in->origin_term;

@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import os
 import random
+import shutil
 import sqlite3
 import subprocess
 
@@ -132,6 +133,36 @@ def test_a4_a_database_that_was_emptied_gives_its_room_back_to_a_full_disk(make_
     assert "error" not in node.post("/db/execute", ["VACUUM"]).text
     assert node.post("/snapshot").status in (200, 204)
     wait_until(lambda: node.post("/reap") and insert(node) == "", "writes to be taken again")
+
+
+@pytest.mark.parametrize("voters", [1, 3])
+def test_a4_a_vacuum_in_memory_whose_copy_would_not_fit_the_disks_stops_nobody(make_node, small_disk, voters):
+    cluster = Cluster(make_node)
+    for i in range(voters):
+        node = cluster.make_node(str(i + 1))
+        cluster.nodes.append(small_disk(node) if i > 0 or voters == 1 else node)
+        node.start(*(["-join", "127.0.0.1:%d" % cluster[1].raft] if i else []))
+    leader = cluster[1]
+    leader.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
+    for _ in range(10):
+        leader.write("INSERT INTO t(b) WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 600) "
+                     "SELECT zeroblob(3500) FROM c")
+    cluster.wait_same("SELECT count(*) FROM t")
+    for node in cluster.nodes[voters > 1:]:
+        assert node.post("/snapshot").status in (200, 204)
+
+    def is_known_to_be_scarce():
+        for node in cluster.nodes[voters > 1:]:
+            with open(Filler(node).path, "ab") as f:
+                f.write(b"x" * max(0, shutil.disk_usage(node.data).free - (14 << 20)))
+        return "is full" in leader.post("/db/execute", ["INSERT INTO t VALUES(NULL, zeroblob(5000000)), (1, 'is there')"]).text
+
+    wait_until(is_known_to_be_scarce, "the leader to know")
+    for sql in "VACUUM", "SELECT 1; /* %s */ vacuum main" % ("x" * 2000):
+        assert "VACUUM needs twice the size" in leader.post("/db/execute", [sql]).text
+    leader.execute("DELETE FROM t WHERE n > 10")
+    wait_until(lambda: "error" not in leader.post("/db/execute", ["VACUUM"]).text, "a VACUUM that fits")
+    assert cluster.wait_same("SELECT count(*) FROM t") == [[10]]
 
 
 def test_a4_the_feed_gives_way_to_a_snapshot_when_the_reserve_is_gone(make_node, small_disk):

@@ -231,6 +231,17 @@ uint32_t space_changes(uint64_t bytes)
     return 0;
 }
 
+uint64_t space_to_copy(const struct space *s)
+{
+    return s->free_bytes == UINT64_MAX ? UINT64_MAX : s->free_bytes / 2;
+}
+
+uint32_t space_copies(uint64_t bytes)
+{
+    (void)bytes;
+    return 0;
+}
+
 uint64_t space_to_load(const struct space *s)
 {
     (void)s;

@@ -52,6 +52,7 @@ static void context_appended_to_a_packed_request_is_decoded_with_it(void **state
                                          .max_steps = UINT64_C(1) << 40,
                                          .max_pages = 4000000000u,
                                          .max_changed = 3000000001u,
+                                         .max_copied = 3000000002u,
                                          .rules = DB_RULES,
                                          .keys = DB_KEYS_ON});
     arena_init(&a, 0);
@@ -61,6 +62,7 @@ static void context_appended_to_a_packed_request_is_decoded_with_it(void **state
     assert_true(c.limit_steps == UINT64_C(1) << 40);
     assert_true(c.limit_pages == 4000000000u);
     assert_true(c.limit_changed == 3000000001u);
+    assert_true(c.limit_copied == 3000000002u);
     assert_int_equal(c.rules, DB_RULES);
     assert_int_equal(c.keys, DB_KEYS_ON);
     assert_true(c.u.execute->transaction);
