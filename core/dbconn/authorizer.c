@@ -210,8 +210,8 @@ bool authorizer_refuses_vacuum(struct db_conn *c)
             "that row of sqlite_master out of a binary backup, and load it";
     else if (large)
         c->seen.refused = "database or disk is full: VACUUM needs twice the size of all "
-                          "rows free on the disks of the "
-                          "data directories; delete rows first, or make room";
+                          "rows free on the disks of the data directories; delete rows "
+                          "first, or make room";
     return misread || taken || large;
 }
 

@@ -93,8 +93,7 @@ const char *limits_refuse(const struct db_conn *c, const char *sql, size_t len)
                "other too often; keep what they have in common in a table";
     if (limits_computes_too_much(c, sql, len))
         return "a table with generated columns may have 8,000 words and signs, as may "
-               "the WITH "
-               "of a view or trigger: compute some of that in another view";
+               "the WITH of a view or trigger: compute some of that in another view";
     if (len <= SHORT_TEXT) return NULL;
     len = sql_first_by(c->ctx->rules, &sql, len);
     if (len > TEXT_BYTES)

@@ -188,9 +188,6 @@ static void wal_count_kept(struct wal *w)
 
 /* --- the next segment ------------------------------------------------------------- */
 
-/* Half as much again as the last one: with that, and with preparing no sooner than a
- * segment is three quarters full, zero-filling never writes more than 1.7 times what is
- * used (doubling: 2.7). */
 void wal_be_sparing(struct wal *w, bool yes)
 {
     atomic_store_explicit(&w->sparing, yes, memory_order_relaxed);
@@ -201,6 +198,9 @@ static bool wal_is_sparing(const struct wal *w)
     return atomic_load_explicit(&w->sparing, memory_order_relaxed);
 }
 
+/* Half as much again as the last one: with that, and with preparing no sooner than a
+ * segment is three quarters full, zero-filling never writes more than 1.7 times what is
+ * used (doubling: 2.7). */
 static uint64_t wal_next_size(const struct wal *w)
 {
     uint64_t size = SEGMENT_BYTES_FIRST;

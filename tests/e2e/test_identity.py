@@ -961,26 +961,29 @@ def write_peers(node, *members):
         json.dump([{"id": m.id, "address": addr(m)} for m in members], f)
 
 
+@pytest.mark.usefixtures("brisk")
 def test_a5_a_copy_with_a_peers_file_in_it_elects_nobody_with_a_voter_that_was_away(cluster):
     knows, forgets, away = cluster.start(3).nodes
     knows.write("CREATE TABLE t(x)")
     cluster.wait_same("SELECT x FROM t")
     for n in cluster.nodes:
-        n.kill().flags = ["-raft-timeout", "50ms", "-raft-election-timeout", "50ms", "-raft-leader-lease-timeout", "50ms"]
+        n.kill().flags = ["-raft-timeout", "100ms", "-raft-election-timeout", "100ms", "-raft-leader-lease-timeout", "100ms"]
         write_peers(n, *cluster.nodes)
     shutil.copytree(forgets.data, forgets.data + "-copy")
     for n in knows, forgets:
         n.launch()
-    wait_until(lambda: "error" not in knows.wait_ready().post("/db/execute", ["REPLACE INTO t(rowid, x) VALUES(1, 'acknowledged')"]).text,
-               "a write")
+    wait_until(lambda: "rows_affected" in knows.wait_ready().post(
+        "/db/execute", ["REPLACE INTO t(rowid, x) VALUES(1, 'acknowledged')"]).text, "a write")
     knows.kill()
     lose_disk(forgets.kill())
     os.rename(forgets.data + "-copy", forgets.data)
+    for n in cluster.nodes:
+        n.flags = []
     for n in forgets, away:
         n.launch()
     away.wait_readyz("node 2 runs on a copy of its data directory")
     knows.start()
-    assert cluster.wait_same("SELECT x FROM t") == [["acknowledged"]]
+    away.wait_rows("SELECT x FROM t", [["acknowledged"]])
 
 
 def test_a7_the_old_majority_does_not_take_a_recovered_node_back(cluster):

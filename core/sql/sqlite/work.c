@@ -398,10 +398,11 @@ int sqlite3BtreeIndexMoveto(BtCursor *c, UnpackedRecord *key, int *result)
     return work_on_search(c, plain_sqlite3BtreeIndexMoveto(c, key, result));
 }
 
-/* A scan comes here when it is through with a page, which may have had one row. */
+/* A scan comes here when it is through with a page, which may have had one row.  The schema is
+ * paid for otherwise: when it is read differs from node to node. */
 static void work_on_scan(const BtCursor *c)
 {
-    if (weight_since && weight_since(DB_RULES_SCANS_COUNT))
+    if (!c->pBtree->db->init.busy && weight_since && weight_since(DB_RULES_SCANS_COUNT))
         (void)work_on_search(c, SQLITE_OK);
 }
 
