@@ -49,6 +49,25 @@ static u32 lists_hash(const char *name)
     return (u32)h;
 }
 
+/* Of the columns of a constraint and their collations, while its table is being read.  Not of one
+ * column alone, whose collation may follow. */
+static unsigned long long lists_sum(Index *x)
+{
+    if (x->sum || x->nKeyCol == 1) return x->sum;
+    u64 h =
+        sip_hash(chance_own ? chance_own() : 0, x->aiColumn, sizeof(i16) * x->nKeyCol);
+
+    for (int i = 0; i < x->nKeyCol; i++) {
+        u8 begin[32]; /* of its name */
+        size_t n = 0;
+
+        for (; n < sizeof begin && x->azColl[i][n]; n++)
+            begin[n] = sqlite3UpperToLower[(u8)x->azColl[i][n]];
+        h = sip_hash(h, begin, n);
+    }
+    return x->sum = h | 1;
+}
+
 static HashElem **lists_next(HashElem *e, u32 hash)
 {
     return hash < e->own ? &e->less : &e->more;

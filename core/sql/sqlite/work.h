@@ -85,6 +85,8 @@ struct sqlite3_vfs;
 /* Used before they are defined. */
 static int accessPayload(struct BtCursor *, unsigned, unsigned, unsigned char *, int);
 static int moveToChild(struct BtCursor *, unsigned);
+struct Index;
+static unsigned long long lists_sum(struct Index *);
 static int btreeNext(struct BtCursor *);
 static int btreePrevious(struct BtCursor *);
 static int sqlite3BtreeOpen(struct sqlite3_vfs *, const char *, struct sqlite3 *,

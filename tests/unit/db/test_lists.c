@@ -156,11 +156,29 @@ static void a1_a_list_of_tables_that_takes_too_long_is_given_up_soon(void **stat
     fixture_close(&f);
 }
 
+/* They are told apart by a hash first, which must not part those that are alike. */
+static void constraints_that_are_alike_share_an_index(void **state)
+{
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    execute(&f,
+            "CREATE TABLE t(a UNIQUE COLLATE nocase, b, UNIQUE(a), UNIQUE(a, b), "
+            "UNIQUE(b, a),"
+            " UNIQUE(a COLLATE NoCase, b COLLATE binary), UNIQUE(a, b COLLATE rtrim))",
+            NULL);
+    assert_int_equal(
+        dbconn_int(f.db->w, "SELECT count(*) FROM sqlite_schema WHERE type='index'"), 4);
+    fixture_close(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a1_words_of_one_hash_are_found_as_soon_as_others),
         cmocka_unit_test(a1_so_are_tables),
+        cmocka_unit_test(constraints_that_are_alike_share_an_index),
         cmocka_unit_test(a1_a_list_of_tables_that_takes_too_long_is_given_up_soon),
         cmocka_unit_test(a1_so_is_what_belongs_to_a_virtual_table),
     };
