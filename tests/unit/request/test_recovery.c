@@ -75,6 +75,8 @@ static void recover(struct past *p, int node, int length)
     FILE *f;
 
     copy_tree(p->dirs[length], m->dir);
+    snprintf(path, sizeof path, "%s/wal/" PLACE_ID, m->dir);
+    assert_int_equal(unlink(path), 0); /* or as a copy it waits for all voters */
     m->heartbeat_ms = BEAT_MS;
     snprintf(path, sizeof path, "%s/raft", m->dir);
     (void)mkdir(path, 0700);
