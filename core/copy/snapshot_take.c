@@ -402,7 +402,7 @@ static enum err take_new(struct take **out, struct apply_job **job, struct snaps
     t->last_changed = s->last_changed;
     t->whole = snapshots_need_whole(s);
     t->capture.lost = s->lost;
-    t->needs_room = s->when.needs_room && s->o.room->space.low;
+    t->needs_room = s->when.needs_room;
     t->room = s->o.room->space.free_bytes;
     snapshot_meta_init(&t->meta);
     e = take_describe(t, why);

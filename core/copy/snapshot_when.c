@@ -250,19 +250,24 @@ static bool when_feed_is_in_the_way(struct snapshots *s)
     s->o.room->space.look_ms = 0;
     (void)room_is_low(s->o.room);
     feed_state(s->o.feed, &feed);
-    return feed.bytes > 0 &&
+    return s->o.room->space.low && feed.bytes > 0 &&
            snapshots_next_bytes(s) <= s->o.room->space.free_bytes + feed.bytes;
 }
 
-/* It makes room, so it gets all there is: the reserve, and after that what the feed has. */
+static void when_stop_lending(struct snapshots *s)
+{
+    s->o.room->space.lent = s->when.needs_room = false;
+}
+
+/* It makes room, so it gets all there is: the reserve, and after that what the feed has.  Each once. */
 static bool when_again_with_more_room(struct snapshots *s, const struct why *why)
 {
-    bool had_all = s->when.needs_room;
+    struct space *space = &s->o.room->space;
 
-    s->when.needs_room = false;
-    if (why->code != ERR_NO_SPACE) return false;
-    if (!space_give(&s->o.room->space)) {
-        if (had_all || !when_feed_is_in_the_way(s)) return false;
+    if (why->code != ERR_NO_SPACE || s->when.needs_room) return false;
+    space->lent = true;
+    if (!space_give(space)) {
+        if (!when_feed_is_in_the_way(s)) return false;
         s->when.needs_room = true;
     }
     when_put_back(&s->when.waiting, &s->when.asked);
@@ -274,6 +279,7 @@ static bool when_again_with_more_room(struct snapshots *s, const struct why *why
 void snapshots_taken(struct snapshots *s, const struct snapshot_taken *t)
 {
     if (when_again_with_more_room(s, t->why)) return;
+    when_stop_lending(s);
     s->when.wal_left = db_wal_bytes(s->o.db);
     if (t->why->code == ERR_OK)
         when_note_taken(s, t);
@@ -433,6 +439,7 @@ static void when_consider(struct snapshots *s, uint64_t now_ms)
 void snapshots_tick(struct snapshots *s, uint64_t now_ms)
 {
     when_consider(s, now_ms);
+    if (!snapshots_busy(s)) when_stop_lending(s); /* it was not tried again after all */
     when_reap_again(s, now_ms);
     snapshots_tick_sending(s, now_ms);
     snapshots_judge_captured(s, now_ms);

@@ -192,7 +192,7 @@ bool space_low(struct space *s, uint64_t now_ms, bool *changed)
     *changed = s->low != was;
     if (*changed) s->database.look_ms = 0; /* what that has seen is past, too */
     s->look_ms = now_ms + space_look_again_ms(s, space_low_bytes(all) + rest);
-    space_keep_reserve(s, all);
+    if (!s->lent) space_keep_reserve(s, all);
     return s->low;
 }
 

@@ -41,6 +41,7 @@ struct space {
     uint64_t snapshot_bytes; /* the next one would take; the owner's to set */
     uint64_t reserve;        /* bytes of the reserve, if it is there */
     bool low;
+    bool lent; /* to a snapshot: no reserve is made meanwhile; the owner's to set */
     atomic_bool reserved; /* it is */
     atomic_bool given;    /* back, since the latest look */
     struct {              /* where the database is */

@@ -179,6 +179,20 @@ def test_a4_the_feed_gives_way_to_a_snapshot_when_the_reserve_is_gone(make_node,
     node.wait_log("are given up: the disk is full")
 
 
+def test_a4_a_snapshot_that_cannot_fit_says_so_and_is_not_tried_for_ever(make_node, small_disk):
+    node = small_disk(make_node()).start("-raft-snap", "0", "-changes-max-size", "0")
+    node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
+    for _ in range(12):
+        wait_until(lambda: "error" not in node.post("/db/execute", [
+            "INSERT INTO t(b) WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 3600) "
+            "SELECT zeroblob(1000) FROM c"]).text, "room")
+    assert node.post("/snapshot").status in (200, 204)
+    node.post("/reap")
+    node.execute("DELETE FROM t WHERE n % 4 = 0")  # changes every page
+    answer = node.post("/snapshot")
+    assert answer.status == 500 and "No space left" in answer.text, answer
+
+
 def test_a4_the_log_takes_no_room_ahead_on_a_disk_that_is_nearly_full(make_node, small_disk):
     node = small_disk(make_node()).start("-raft-snap", "0")
     node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
