@@ -477,10 +477,21 @@ static enum err load_check_computed(sqlite3 *sqlite, struct why *why)
     return e;
 }
 
-/* Each is looked for among the others whenever the schema is read.  No statement makes so many. */
-static enum err load_check_windows(sqlite3 *sqlite, struct why *why)
+/* What is compared with all others of its kind whenever the schema is read (sqlite/lists.c).
+ * NULL: nothing. */
+static const char *load_too_many(const char *sql)
 {
-    enum { WINDOWS_MOST = 2000 };
+    enum { WINDOWS_MOST = 2000, LONG_COLLATIONS_MOST = 100 };
+    size_t len = strlen(sql);
+
+    if (sql_windows(DB_RULES, sql, len) > WINDOWS_MOST) return "2,000 windows";
+    if (sql_long_collations(DB_RULES, sql, len) > LONG_COLLATIONS_MOST)
+        return "100 collations of more than 32 letters";
+    return NULL;
+}
+
+static enum err load_check_lists(sqlite3 *sqlite, struct why *why)
+{
     char name[TEXT_BRIEF_MAX];
     sqlite3_stmt *s = NULL;
     enum err e = ERR_OK;
@@ -492,12 +503,12 @@ static enum err load_check_windows(sqlite3 *sqlite, struct why *why)
     while (!e && rc == SQLITE_OK && sqlite3_step(s) == SQLITE_ROW) {
         const char *sql = (const char *)sqlite3_column_text(s, 1);
         const char *of = (const char *)sqlite3_column_text(s, 0);
+        const char *many = sql && of ? load_too_many(sql) : NULL;
 
-        if (!sql || !of || sql_windows(DB_RULES, sql, strlen(sql)) <= WINDOWS_MOST)
-            continue;
+        if (!many) continue;
         text_brief(name, of);
-        e = why_set(why, ERR_INVALID,
-                    "invalid SQLite data: %s names more than 2,000 windows", name);
+        e = why_set(why, ERR_INVALID, "invalid SQLite data: %s names more than %s", name,
+                    many);
     }
     sqlite3_finalize(s);
     return e;
@@ -585,7 +596,7 @@ static enum err load_check(const char *path, struct db_allowance *a, bool *odd,
     if (!e) e = catalog_check(sqlite, odd, why);
     if (!e && !(odd && *odd)) {
         e = load_check_computed(sqlite, why);
-        if (!e) e = load_check_windows(sqlite, why);
+        if (!e) e = load_check_lists(sqlite, why);
         if (!e) e = load_check_indexes(sqlite, why);
         if (!e) e = load_check_own_tables(sqlite, why);
         if (!e) e = load_check_structure(sqlite, false, untidy, why);
