@@ -273,11 +273,17 @@ def test_t3_answers_that_nobody_takes_are_counted(node):
     """With a window of 0 nothing of them is sent."""
     node.start("-http-max-memory", str(16 << 20))
     size, held = len(node.get("/metrics").body), []
-    for _ in range((16 << 20) // size // 100 + 1):
-        held.append(frames.Client(node.http, b"\0\4\0\0\0\0"))
-        for i in range(100):
-            held[-1].get(2 * i + 1, "/metrics")
-    wait_until(lambda: node.get("/metrics").status == 503, "the memory of this caller to be used up")
+    enough = (16 << 20) // size // 100 + 1
+
+    def is_used_up():
+        """Those of a burst that are refused hold nothing: so more follow, but not without end."""
+        if len(held) < 2 * enough:
+            held.append(frames.Client(node.http, b"\0\4\0\0\0\0"))
+            for i in range(100):
+                held[-1].get(2 * i + 1, "/metrics")
+        return node.get("/metrics").status == 503
+
+    wait_until(is_used_up, "the memory of this caller to be used up")
     for c in held:
         c.s.close()
     wait_until(lambda: node.get("/metrics").status == 200, "it to be given back")
