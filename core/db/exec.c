@@ -657,6 +657,7 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
     sqlite3_int64 rowid = sqlite3_last_insert_rowid(r->c->sqlite);
     /* Before DB_RULES 7 all that such a statement did counted as if it were prepared. */
     bool as_plan = p->flags & PREP_ALTER && d->steps.rules < DB_RULES_INDEX_COSTS_STEPS;
+    bool makes = (p->flags & PREP_LOOK_AFTER) && (p->flags & (PREP_ALTER | PREP_GROWS));
     int rc = functions_next(d->w, p);
 
     if (rc != SQLITE_OK) return rc;
@@ -671,8 +672,10 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
         weight_begin_plan(&d->weight);
     else
         weight_begin(&d->weight, &d->steps);
+    if (makes) schema_limit(r->c);
     rc = wants_rows ? exec_step_rows(r, p, last) : exec_step_once(r, p);
     weight_end();
+    if (makes) r->c->too_long = schema_unlimit(r->c);
     if (as_plan) d->steps.used += steps_new(&d->steps, weight_plan_steps(&d->weight));
     chance_end();
     if (rc == SQLITE_ROW || rc == SQLITE_DONE) {

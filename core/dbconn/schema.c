@@ -16,6 +16,7 @@
 #include "core/dbconn/conn.h"
 #include "core/dbconn/limits.h"
 #include "core/sql/allowance.h"
+#include "core/sql/cost.h"
 #include "core/sql/own_tables.h"
 #include "core/sql/row_hash.h"
 #include "core/sql/rules.h"
@@ -182,12 +183,41 @@ static uint64_t schema_figures_steps(struct db_conn *c)
     return steps;
 }
 
+static bool schema_has_cost(const struct db_conn *c)
+{
+    return cost_of_schemas && c->ctx->rules >= DB_RULES_SCHEMA_COST;
+}
+
 void schema_pay(struct db_conn *c, unsigned times)
 {
     enum { EACH = 80, KIB = 3 << 10 };
 
-    if (c->ctx->rules >= 9)
-        c->steps->used += times * (schema_steps(c, EACH, KIB) + schema_figures_steps(c));
+    if (c->ctx->rules < 9) return;
+    uint64_t text = schema_steps(c, EACH, KIB); /* for which SQLite has read it */
+    uint64_t cost = schema_has_cost(c) ? cost_of_schemas(c->sqlite) : 0;
+
+    c->steps->used += times * ((cost > text ? cost : text) + schema_figures_steps(c));
+}
+
+void schema_limit(struct db_conn *c)
+{
+    if (schema_has_cost(c)) cost_limit(c->sqlite);
+}
+
+const char *schema_unlimit(struct db_conn *c)
+{
+    if (!schema_has_cost(c) || !cost_unlimit()) return NULL;
+    c->steps->used += DB_COST_MOST; /* so far it may have been read */
+    return DB_SCHEMA_TOO_SLOW;
+}
+
+const char *schema_read_anew(struct db_conn *c)
+{
+    dbconn_exec(c, "PRAGMA writable_schema=RESET");
+    if (!schema_has_cost(c)) return NULL;
+    schema_limit(c);
+    dbconn_exec(c, "SELECT 1 FROM sqlite_schema LIMIT 0");
+    return schema_unlimit(c);
 }
 
 void schema_pay_for_look(struct db_conn *c)

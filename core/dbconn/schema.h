@@ -54,6 +54,12 @@ void schema_disconnect(struct db_conn *c);
 void schema_changed(struct db_schema *s);
 /* The entry pays for reading it so many times, as large as it is: since DB_RULES 9. */
 void schema_pay(struct db_conn *c, unsigned times);
+/* Around what may make it cost more to read, while the connection has read it: that fails with
+ * SQLITE_TOOBIG where it would be too much (cost.h).  Then the second says so in words; else NULL. */
+void schema_limit(struct db_conn *c);
+const char *schema_unlimit(struct db_conn *c);
+/* The same for rows that were written into the schema table. */
+const char *schema_read_anew(struct db_conn *c);
 /* It pays for SQL of ours that goes through the rows of sqlite_schema.  Only where every node
  * does that.  Nothing on a reader. */
 void schema_pay_for_look(struct db_conn *c);

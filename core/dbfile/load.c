@@ -23,6 +23,7 @@
 #include "core/base/text.h"
 #include "core/db/indexes.h"
 #include "core/dbfile/internal.h"
+#include "core/sql/cost.h"
 
 enum {
     MAGIC_WORDS = 15 /* letters, and a zero behind them */,
@@ -477,43 +478,6 @@ static enum err load_check_computed(sqlite3 *sqlite, struct why *why)
     return e;
 }
 
-/* What is compared with all others of its kind whenever the schema is read (sqlite/lists.c).
- * NULL: nothing. */
-static const char *load_too_many(const char *sql)
-{
-    enum { WINDOWS_MOST = 2000, LONG_COLLATIONS_MOST = 100 };
-    size_t len = strlen(sql);
-
-    if (sql_windows(DB_RULES, sql, len) > WINDOWS_MOST) return "2,000 windows";
-    if (sql_long_collations(DB_RULES, sql, len) > LONG_COLLATIONS_MOST)
-        return "100 collations of more than 32 letters";
-    return NULL;
-}
-
-static enum err load_check_lists(sqlite3 *sqlite, struct why *why)
-{
-    char name[TEXT_BRIEF_MAX];
-    sqlite3_stmt *s = NULL;
-    enum err e = ERR_OK;
-    int rc = sqlite3_prepare_v2(
-        sqlite,
-        "SELECT name, sql FROM sqlite_schema WHERE name NOT NULL AND sql NOT NULL", -1,
-        &s, NULL);
-
-    while (!e && rc == SQLITE_OK && sqlite3_step(s) == SQLITE_ROW) {
-        const char *sql = (const char *)sqlite3_column_text(s, 1);
-        const char *of = (const char *)sqlite3_column_text(s, 0);
-        const char *many = sql && of ? load_too_many(sql) : NULL;
-
-        if (!many) continue;
-        text_brief(name, of);
-        e = why_set(why, ERR_INVALID, "invalid SQLite data: %s names more than %s", name,
-                    many);
-    }
-    sqlite3_finalize(s);
-    return e;
-}
-
 /* As work.c has it where one is made. */
 static enum err load_check_indexes(sqlite3 *sqlite, struct why *why)
 {
@@ -596,7 +560,6 @@ static enum err load_check(const char *path, struct db_allowance *a, bool *odd,
     if (!e) e = catalog_check(sqlite, odd, why);
     if (!e && !(odd && *odd)) {
         e = load_check_computed(sqlite, why);
-        if (!e) e = load_check_lists(sqlite, why);
         if (!e) e = load_check_indexes(sqlite, why);
         if (!e) e = load_check_own_tables(sqlite, why);
         if (!e) e = load_check_structure(sqlite, false, untidy, why);
@@ -626,6 +589,7 @@ enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memo
     allowance_begin(&a, &stop,
                     CHECK_NS + (uint64_t)h.pages * h.page_bytes * CHECK_BYTE_NS);
     before = allowance_enter(&a);
+    if (cost_limit) cost_limit(NULL);
     load_part_from_triggers(path, dir);
     e = load_check(path, &a, &odd, &untidy, why);
     if (!e && odd) e = catalog_mend(path, dir, &a, why);
@@ -637,6 +601,8 @@ enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memo
     /* Of many lines that tell of no loss only the first were seen. */
     if (!e && untidy) e = load_check(path, &a, NULL, NULL, why);
     if (!e) e = dbfile_reindex(path, r ? r->db : NULL, dir, &a, logger, warning, why);
+    if (cost_unlimit && cost_unlimit())
+        e = why_set(why, ERR_INVALID, "invalid SQLite data: " DB_SCHEMA_TOO_SLOW);
     if (e && a.over) e = load_over_allowance(&a, why);
     allowance_end(&a);
     allowance_leave(before);

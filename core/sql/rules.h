@@ -49,7 +49,7 @@
  *     - nobody knows before which words full-text search looks for in one list (lists.c)
  *     - names that are compared for a statement count, and all that its tables are used by
  *     - no schema is read anew to add rows after an index, a view or a trigger */
-enum { DB_RULES = 15 };
+enum { DB_RULES = 16 };
 enum {
     /* A dump that ignores CHECK constraints does so for itself alone. */
     DB_RULES_CHECKS_AGAIN = 1,
@@ -258,6 +258,9 @@ enum {
     DB_RULES_COPY_BOUND = 15,
     /* A statement that is too complex is not tried again for the text of an error alone. */
     DB_RULES_ERROR_NOT_KEPT = 15,
+
+    /* A schema may cost so much to read, and who has it read pays what it does (cost.h). */
+    DB_RULES_SCHEMA_COST = 16,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

@@ -433,35 +433,6 @@ size_t sql_computing(uint32_t rules, const char *sql, size_t len)
     return n;
 }
 
-size_t sql_windows(uint32_t rules, const char *sql, size_t len)
-{
-    const char *end = sql + len;
-    size_t n = 0;
-    bool as = false, window = false;
-    struct db_token t;
-
-    while (sql_token_by(rules, &sql, end, &t)) {
-        window |= sql_token_is(&t, "window");
-        n += window && as && sql_token_is(&t, "(");
-        as = sql_token_is(&t, "as");
-    }
-    return n;
-}
-
-size_t sql_long_collations(uint32_t rules, const char *sql, size_t len)
-{
-    const char *end = sql + len;
-    size_t n = 0;
-    bool collate = false;
-    struct db_token t;
-
-    while (sql_token_by(rules, &sql, end, &t)) {
-        n += collate && t.len > DB_COLLATION_SHORT;
-        collate = sql_token_is(&t, "collate");
-    }
-    return n;
-}
-
 /* --- common table expressions -------------------------------------------------------
  *
  * "c2 AS (SELECT a.x FROM c1 a, c1 b)" and seventeen more of its kind are 100,000

@@ -34,11 +34,6 @@ size_t sql_computed(const char *sql, size_t len);
 /* Words and signs of the computed columns alone, which a table had room for when each was
  * made: never more than sql_computed() counted then. */
 size_t sql_computing(uint32_t rules, const char *sql, size_t len);
-/* How many windows may it name?  No fewer than it does. */
-size_t sql_windows(uint32_t rules, const char *sql, size_t len);
-/* How often does it name a collation by more than DB_COLLATION_SHORT letters? */
-enum { DB_COLLATION_SHORT = 32 };
-size_t sql_long_collations(uint32_t rules, const char *sql, size_t len);
 /* How many queries SQLite makes of the statement when it puts each common table
  * expression where its name stands; DB_QUERIES_MOST + 1: more than that, or it cannot be
  * said. */

@@ -42,7 +42,8 @@ static int lookupName(Parse *parse, const char *db, const char *table, const Exp
             columns += (u64)c->pSrcList->a[i].pSTab->nCol;
         if ((c->ncFlags & NC_UEList) && c->uNC.pEList) given += (u64)c->uNC.pEList->nExpr;
     }
-    return names_work(parse, columns * (1 + strlen(name) / 32) + names_like(given, name))
+    u64 n = columns * (1 + strlen(name) / 32) + names_like(given, name);
+    return names_work(parse, n) && cost_goes_on(parse)
                ? plain_lookupName(parse, db, table, column, in, e)
                : WRC_Abort;
 }
@@ -142,6 +143,7 @@ int sqlite3VListNameToNum(VList *list, const char *name, int n)
 
     if (!list || n <= 0) return 0;
     work_on_list((u64)list[1] / 4);
+    cost_done += 2 * (u64)list[1];
     for (int i = 2; i < list[1]; i += list[i + 1]) {
         const char *z = (const char *)&list[i + 2];
 
@@ -159,8 +161,8 @@ static bool names_work_8(Parse *parse, u64 n)
     return (weight_since && !weight_since(8)) || names_work(parse, n);
 }
 
-/* A schema is paid for by its length, whenever it is read.  So its long lists are taken as they
- * are: of two of a name the first counts. */
+/* A schema is read often.  So its long lists are taken as they are: of two of a name the first
+ * counts. */
 static With *names_add_unseen(Parse *parse, With *with, Cte *cte)
 {
     With *more = sqlite3DbRealloc(parse->db, with, SZ_WITH(with->nCte + 1));
@@ -267,20 +269,8 @@ int sqlite3ColumnIndex(Table *t, const char *name)
         n++;
         if (sqlite3StrICmp(t->aCol[at].zCnName, name) == 0) break;
     }
+    cost_done += (u64)at;
     return names_passed(names_like(n, name)) && at < t->nCol ? at : -1;
-}
-
-/* Where nothing counts: a name that was looked for before is found at once. */
-static int names_recall_column(Table *t, const char *name)
-{
-    static _Thread_local u16 seen[4096]; /* guesses, of whatever table */
-    u16 *guess = &seen[strHash(name) >> 20];
-    int at = *guess;
-
-    if (at >= t->nCol || sqlite3StrICmp(t->aCol[at].zCnName, name) != 0)
-        at = plain_sqlite3ColumnIndex(t, name);
-    if (at >= 0) *guess = (u16)at;
-    return at;
 }
 
 /* For a foreign key of the table that is being made: SQLite would compare the name with every
@@ -290,8 +280,10 @@ static bool names_key_column(Parse *parse, const char *name, int *at)
     enum { HASHES = 4 }; /* are as much as a place */
     Table *t = parse->pNewTable;
     bool counts = !parse->db->init.busy && work_since_12();
-    int found = counts ? sqlite3ColumnIndex(t, name) : names_recall_column(t, name);
+    int found = counts ? sqlite3ColumnIndex(t, name) : plain_sqlite3ColumnIndex(t, name);
 
+    if (found > 0) cost_done += (u64)found;
+    if (!cost_goes_on(parse)) found = -1;
     if (counts && found > 0 && !work_on_list((u64)found / HASHES)) found = -1;
     *at = found < 0 ? t->nCol : found;
     return found >= 0;

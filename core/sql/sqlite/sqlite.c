@@ -9,6 +9,8 @@
  */
 #include <counted.c> /* sqlite3.c, as work.c needs it */
 
+#include "core/sql/sqlite/cost.c"
+
 #include "core/sql/sqlite/kept.c"
 
 #include "core/sql/sqlite/bounds.c"

@@ -679,6 +679,7 @@ void sqlite3CreateIndex(Parse *p, Token *name, Token *more, SrcList *on, ExprLis
                         int on_error, Token *start, Expr *where, int order, int may_exist,
                         u8 type)
 {
+    cost_constraint(p->pNewTable);
     /* What is there already has to be read. */
     if (!p->nErr && !p->db->init.busy && work_has_all_indexes(p, on))
         sqlite3ErrorMsg(p, "a table may have %d indexes and UNIQUE constraints",

@@ -265,6 +265,15 @@ static int vtabCallConstructor(struct sqlite3 *, struct Table *, struct Module *
                                        struct sqlite3_vtab **, char **),
                                char **);
 
+/* cost.c */
+static int isDupColumn(struct Index *, int, struct Index *, int);
+static int hasColumn(const short *, int, int);
+static struct CollSeq *findCollSeqEntry(struct sqlite3 *, const char *, int);
+static void cost_token(struct Parse *);
+static int cost_collations_differ(const char *, const char *);
+static _Thread_local unsigned long long cost_done;
+enum { COST_NODE = 12 };
+
 /* More than a page: what is done to pages depends on what a node has in its cache.  And
  * less takes no longer than a step. */
 enum { WORK_LONG = 4096, WORK_FEW = 4 /* arguments */ };
@@ -295,6 +304,7 @@ static inline size_t work_length(const char *text)
 {
     size_t n = strlen(text);
 
+    cost_done += n / 8;
     if (n > WORK_LONG) letters_measured(n);
     return n;
 }

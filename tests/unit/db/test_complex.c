@@ -304,21 +304,12 @@ static const char *check_view(const char *begin, int n, const char *item, const 
     return e ? why.text : "good";
 }
 
-/* A schema is paid for by its length, so nothing in it may take the square of that. */
 static void a1_long_lists_of_a_schema_are_not_gone_through_for_each_item(void **state)
 {
     static const char with[] = "WITH c0 AS (SELECT 1)", cte[] = ", c%d AS (SELECT 1)";
-    static const char window[] = "SELECT 1 WINDOW w0 AS ()", based[] = ", w%d AS (w0)";
-    static const char collated[] =
-        ", 1 COLLATE \"a name of more letters than are hashed %d\"";
 
     (void)state;
-    assert_says(check_view(window, 2000, based, ""), "good");
-    assert_says(check_view(window, 2001, based, ""), "v names more than 2,000 windows");
-    assert_says(check_view("SELECT 1", 101, collated, ""), "good");
-    assert_says(check_view("SELECT 1", 102, collated, ""),
-                "v names more than 100 collations");
-    if (!views_forget) return; /* the system's SQLite */
+    if (!views_forget) skip(); /* the system's SQLite */
     assert_says(check_view(with, 100, cte, ", c0 AS (SELECT 2) SELECT 1"), "duplicate");
     assert_says(check_view(with, 1000, cte, ", c0 AS (SELECT 2) SELECT 1"), "good");
 }
