@@ -437,6 +437,8 @@ static const json_t *session_results_of(struct session *s,
     json_mark_foreign(json_object_get(*json, "results"), (const char *)reply->body.data,
                       reply->body.len);
     error = json_object_get(*json, "error");
+    const char *warning = json_string_value(json_object_get(*json, "warning"));
+    if (warning) session_warn("%s", warning);
     if (!error) return json_object_get(*json, "results");
     session_fail(s, "%s", json_string_value(error));
     fputs(words_advice(json_string_value(error)), s->errors);

@@ -576,6 +576,12 @@ def test_the_warning_of_a_load_comes_through_a_follower_and_the_shell(cluster, m
     load_form(follower, memory, forms_of(path)["shell"], warns=True)
     done = subprocess.run([RQLITE, "%s:%d" % (follower.host, follower.http), ".restore " + path], capture_output=True, text=True, stdin=subprocess.DEVNULL)
     assert done.returncode == 0 and "'rebuild': f" in done.stderr, done
+    empty(follower, memory)
+    with open(path + ".sql", "w", encoding="utf-8") as f:
+        f.write(forms_of(path)["shell"])
+    done = subprocess.run([RQLITE, "%s:%d" % (follower.host, follower.http), ".read %s.sql" % path], capture_output=True, text=True,
+                          stdin=subprocess.DEVNULL)
+    assert done.returncode == 0 and "'rebuild': f" in done.stderr, done
 
 
 @pytest.mark.parametrize("how", ["SAVEPOINT s; %s; ROLLBACK TO s", "CREATE TEMP TABLE f(f); %s",
