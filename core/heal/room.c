@@ -520,11 +520,31 @@ static bool room_refuse_load(const struct room *r, struct request_execute *c)
     return true;
 }
 
+static void room_say_low(const struct room *r, char *text, size_t size)
+{
+    char left[TEXT_SIZE_MAX], aside[TEXT_SIZE_MAX];
+
+    text_size(left, r->space.low ? r->space.free_bytes : r->space.database.left);
+    text_size(aside, r->space.set_aside);
+    if (r->space.low && r->space.set_aside > 0)
+        snprintf(
+            text, size,
+            "disk full: %s is left on the leader's disk, and its next snapshot needs %s "
+            "there",
+            left, aside);
+    else if (r->space.low)
+        snprintf(text, size, "disk full: %s is left on the leader's disk", left);
+    else if (r->o.on_disk)
+        snprintf(text, size, "disk full: %s is left for the leader's database", left);
+    else
+        snprintf(text, size, "out of memory: %s is left on the leader", left);
+}
+
 bool room_refuse(struct room *r, struct request *c)
 {
     struct request_execute *x = LIST_ITEM(c, struct request_execute, base);
     bool low = room_is_low(r);
-    char left[TEXT_SIZE_MAX], text[300];
+    char text[300];
 
     if (raft_role(r->o.raft) != RAFT_LEADER) return false;
     if (room_refuse_large(r, x) || room_refuse_load(r, x)) return true;
@@ -552,14 +572,7 @@ bool room_refuse(struct room *r, struct request *c)
         return true;
     }
     if (x->ends_load || room_only_deletes(r, x)) return false;
-    if (low) {
-        text_size(left, r->space.low ? r->space.free_bytes : r->space.database.left);
-        snprintf(text, sizeof text, "%s: %s is left %s",
-                 r->space.low || r->o.on_disk ? "disk full" : "out of memory", left,
-                 r->space.low   ? "on the leader's disk"
-                 : r->o.on_disk ? "for the leader's database"
-                                : "on the leader");
-    }
+    if (low) room_say_low(r, text, sizeof text);
     request_fail(c, ERR_NO_SPACE, text);
     return true;
 }

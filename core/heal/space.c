@@ -187,7 +187,7 @@ bool space_low(struct space *s, uint64_t now_ms, bool *changed)
     s->free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
     all = (uint64_t)st.f_blocks * st.f_frsize;
     s->least = space_low_bytes(all);
-    rest = space_not_reserved(s, all);
+    rest = s->set_aside = space_not_reserved(s, all);
     s->low = s->free_bytes < rest || space_is_low(was, s->free_bytes - rest, all);
     *changed = s->low != was;
     if (*changed) s->database.look_ms = 0; /* what that has seen is past, too */

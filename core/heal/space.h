@@ -39,6 +39,7 @@ struct space {
     uint64_t free_bytes;     /* UINT64_MAX: not known */
     uint64_t least;          /* less is low */
     uint64_t snapshot_bytes; /* the next one would take; the owner's to set */
+    uint64_t set_aside;      /* of free_bytes for that, as the reserve lacks it */
     uint64_t reserve;        /* bytes of the reserve, if it is there */
     bool low;
     bool lent; /* to a snapshot: no reserve is made meanwhile; the owner's to set */
