@@ -842,22 +842,6 @@ static bool exec_may_be_plain(enum db_word w)
     }
 }
 
-/* Is it CREATE TABLE ... AS? */
-static bool exec_fills_table(uint32_t rules, const char *sql, size_t len)
-{
-    const char *end = sql + len;
-    struct db_token t;
-    bool table = false;
-
-    if (sql_first_word(sql, len) != WORD_CREATE) return false;
-    while (sql_token_by(rules, &sql, end, &t) && !sql_token_is(&t, "(") &&
-           !sql_token_is(&t, ";")) {
-        if (sql_token_is(&t, "as")) return table;
-        table |= sql_token_is(&t, "table");
-    }
-    return false;
-}
-
 /* A PRAGMA sets something while it is prepared, even if an error follows. */
 static void exec_see_settings(struct run *r)
 {
@@ -877,7 +861,7 @@ static bool exec_goes_by_schema(const struct db *d, const char *sql, size_t len)
 
     if (word == WORD_PRAGMA) return d->ctx.rules >= DB_RULES_NO_HISTORY;
     return exec_may_be_plain(word) || word == WORD_ALTER || word == WORD_EXPLAIN ||
-           exec_fills_table(d->ctx.rules, sql, len);
+           sql_creates(d->ctx.rules, sql, len) == CREATES_FILLED_TABLE;
 }
 
 /*

@@ -68,6 +68,9 @@ static bool limits_computes_too_much(const struct db_conn *c, const char *sql, s
 
     if (word != WORD_CREATE && word != WORD_ALTER) return false;
     len = sql_first_by(c->ctx->rules, &sql, len);
+    if (c->ctx->rules >= DB_RULES_LONG_WITH &&
+        sql_creates(c->ctx->rules, sql, len) != CREATES_OTHER)
+        return false;
     /* As for a file (load.c), whose dump has to come back: what computes nothing is free. */
     n = c->ctx->rules >= (word == WORD_CREATE ? 2 : 7)
             ? sql_computing(c->ctx->rules, sql, len)
@@ -92,8 +95,13 @@ const char *limits_refuse(const struct db_conn *c, const char *sql, size_t len)
         return "too many queries: the statement's common table expressions name each "
                "other too often; keep what they have in common in a table";
     if (limits_computes_too_much(c, sql, len))
-        return "a table with generated columns may have 8,000 words and signs, as may "
-               "the WITH of a view or trigger: compute some of that in another view";
+        return c->ctx->rules >= DB_RULES_LONG_WITH
+                   ? "the generated columns of a table may have 8,000 words and signs: "
+                     "compute some of that in a view"
+                   : "a table with generated columns may have 8,000 words and signs, as "
+                     "may "
+                     "the WITH of a view or trigger: compute some of that in another "
+                     "view";
     if (len <= SHORT_TEXT) return NULL;
     len = sql_first_by(c->ctx->rules, &sql, len);
     if (len > TEXT_BYTES)

@@ -261,6 +261,10 @@ enum {
 
     /* A schema may cost so much to read, and who has it read pays what it does (cost.h). */
     DB_RULES_SCHEMA_COST = 16,
+    /* The WITH of a view, a trigger or CREATE TABLE ... AS may be as long as any other. */
+    DB_RULES_LONG_WITH = 16,
+    /* The constraints of a new table count as they are compared with each other. */
+    DB_RULES_CONSTRAINTS_COUNT = 16,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

@@ -433,6 +433,24 @@ size_t sql_computing(uint32_t rules, const char *sql, size_t len)
     return n;
 }
 
+enum db_creates sql_creates(uint32_t rules, const char *sql, size_t len)
+{
+    const char *end = sql + len;
+    struct db_token t;
+    bool table = false, queries = false;
+
+    if (sql_first_word(sql, len) != WORD_CREATE) return CREATES_OTHER;
+    while (sql_token_by(rules, &sql, end, &t) && !sql_token_is(&t, "(") &&
+           !sql_token_is(&t, ";")) {
+        if (table && sql_token_is(&t, "as")) return CREATES_FILLED_TABLE;
+        if (sql_token_is(&t, "as")) break;
+        table |= sql_token_is(&t, "table");
+        /* Behind TABLE these words are names. */
+        queries |= !table && (sql_token_is(&t, "view") || sql_token_is(&t, "trigger"));
+    }
+    return queries ? CREATES_QUERIES : CREATES_OTHER;
+}
+
 /* --- common table expressions -------------------------------------------------------
  *
  * "c2 AS (SELECT a.x FROM c1 a, c1 b)" and seventeen more of its kind are 100,000

@@ -83,6 +83,13 @@ size_t sql_statement_by(uint32_t rules, const char *sql, size_t len,
                         const char **closing);
 bool sql_token_by(uint32_t rules, const char **sql, const char *end, struct db_token *t);
 
+enum db_creates {
+    CREATES_OTHER,        /* or nothing */
+    CREATES_FILLED_TABLE, /* CREATE TABLE ... AS */
+    CREATES_QUERIES       /* a view or a trigger */
+};
+enum db_creates sql_creates(uint32_t rules, const char *sql, size_t len);
+
 /* What a schema says of a virtual table; both names for free(). */
 struct db_virtual_text {
     char *name, *module;

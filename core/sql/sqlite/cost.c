@@ -23,7 +23,7 @@ enum {
     COST_PIECE = 64,     /* that is allocated */
     COST_LOOKUP = 64,    /* of a name, */
     COST_LOOKED_UP = 10, /* and for each of its letters */
-    COST_INDEX = 16      /* that is passed, as often as SQLite does for a constraint */
+    COST_INDEX = 32      /* that is passed, as often as SQLite does for a constraint */
 };
 
 static _Thread_local u64 cost_most; /* of a schema, in steps; 0: no limit */
@@ -31,9 +31,9 @@ static _Thread_local bool cost_refused;
 
 /* The row that is being read. */
 static _Thread_local struct cost_row {
-    u64 began; /* cost_done then */
-    u64 least; /* by its text so far */
-    u64 most;  /* 0: no limit, or no row */
+    u64 began;  /* cost_done then */
+    u64 least;  /* by its text so far */
+    u64 most;   /* 0: no limit, or no row */
     Hash *list; /* where something was put last */
     HashElem *made;
 } cost_row;
@@ -136,25 +136,14 @@ void *sqlite3DbMallocRawNN(sqlite3 *db, u64 n)
     return plain_sqlite3DbMallocRawNN(db, n);
 }
 
-/* A constraint of the table that is being made is compared with those before it. */
-static void cost_constraint(const Table *t)
+/* A constraint of the table that is being made is compared with those before it: how many? */
+static u64 cost_constraint(const Table *t)
 {
-    for (const Index *i = t ? t->pIndex : NULL; i; i = i->pNext) cost_done += COST_INDEX;
-}
+    u64 n = 0;
 
-void sqlite3AddNotNull(Parse *parse, int on_error)
-{
-    const Table *t = parse->pNewTable;
-
-    if (t && t->nCol > 0 && (t->aCol[t->nCol - 1].colFlags & COLFLAG_UNIQUE))
-        cost_constraint(t);
-    plain_sqlite3AddNotNull(parse, on_error);
-}
-
-void sqlite3AddCollateType(Parse *parse, Token *name)
-{
-    cost_constraint(parse->pNewTable);
-    plain_sqlite3AddCollateType(parse, name);
+    for (const Index *i = t ? t->pIndex : NULL; i; i = i->pNext) n++;
+    cost_done += n * COST_INDEX;
+    return n;
 }
 
 /* Of two constraints.  Once it is too much nothing is looked at, as nothing stays. */

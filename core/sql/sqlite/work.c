@@ -675,11 +675,36 @@ static bool work_has_all_indexes(const Parse *p, const SrcList *on)
     return n == DB_INDEXES_MOST;
 }
 
+/* That also counts for the statement that makes the table, before it is in any schema. */
+static void work_on_constraint(const Parse *p)
+{
+    enum { INDEX = 4 }; /* places */
+    u64 n = cost_constraint(p->pNewTable);
+
+    if (!p->db->init.busy && (!weight_since || weight_since(DB_RULES_CONSTRAINTS_COUNT)))
+        work_on_list(n * INDEX);
+}
+
+void sqlite3AddNotNull(Parse *parse, int on_error)
+{
+    const Table *t = parse->pNewTable;
+
+    if (t && t->nCol > 0 && (t->aCol[t->nCol - 1].colFlags & COLFLAG_UNIQUE))
+        work_on_constraint(parse);
+    plain_sqlite3AddNotNull(parse, on_error);
+}
+
+void sqlite3AddCollateType(Parse *parse, Token *name)
+{
+    work_on_constraint(parse);
+    plain_sqlite3AddCollateType(parse, name);
+}
+
 void sqlite3CreateIndex(Parse *p, Token *name, Token *more, SrcList *on, ExprList *list,
                         int on_error, Token *start, Expr *where, int order, int may_exist,
                         u8 type)
 {
-    cost_constraint(p->pNewTable);
+    work_on_constraint(p);
     /* What is there already has to be read. */
     if (!p->nErr && !p->db->init.busy && work_has_all_indexes(p, on))
         sqlite3ErrorMsg(p, "a table may have %d indexes and UNIQUE constraints",

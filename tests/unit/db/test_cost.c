@@ -93,6 +93,67 @@ static void a1_nor_does_a_change_make_it_so(void **state)
     assert_text(query(f, "SELECT a FROM t", NULL), "(a) [1]");
 }
 
+static void a1_constraints_count_before_their_table_is_there(void **state)
+{
+    struct fixture *f = *state;
+
+    if (!cost_of_schemas) skip();
+    f->ctx.max_steps = 1000000;
+    const char *columns = spelled("CREATE TABLE t(c{, c# UNIQUE}", 0, 1990);
+    char *sql = sqlite3_mprintf("%s", columns);
+    /* An error at its end is not come to. */
+    sql = sqlite3_mprintf("%z%s, UNIQUE(nothing_))", sql,
+                          spelled("{,UNIQUE(c0)}", 0, 30000));
+    assert_null(strstr(execute(f, sql, NULL), "nothing_"));
+    assert_true(f->db->steps.used >= f->ctx.max_steps);
+    f->ctx.rules = DB_RULES_CONSTRAINTS_COUNT - 1;
+    assert_says(execute(f, sql, NULL), "nothing_");
+    sqlite3_free(sql);
+}
+
+/* A file may have such a view, so its dump may. */
+static void a_long_with_is_no_generated_column(void **state)
+{
+    static const char *const long_ones[] = {
+        "CREATE VIEW v AS WITH m(a, b) AS (VALUES(0, 0){,(#, 'x')}) SELECT * FROM m",
+        "CREATE TEMP VIEW \"table\"(a) AS WITH m AS (VALUES(0){,(-#)}) SELECT * FROM m",
+        "CREATE TABLE view AS WITH m(a, b) AS (VALUES(0, 0){,(#, 'x')}) SELECT * FROM m",
+        "CREATE TRIGGER g AFTER DELETE ON view BEGIN "
+        "WITH m AS (VALUES(0, 0){,(#, 'x')}) SELECT * FROM m; END"};
+    struct fixture *f = *state;
+
+    for (size_t i = 0; i < sizeof long_ones / sizeof *long_ones; i++) {
+        f->ctx.rules = DB_RULES_LONG_WITH - 1;
+        assert_says(execute(f, spelled(long_ones[i], 0, 3000), NULL), "8,000 words");
+        f->ctx.rules = DB_RULES;
+        assert_null(strstr(execute(f, spelled(long_ones[i], 0, 3000), NULL), "error"));
+    }
+    assert_text(query(f, "SELECT count(*) n FROM v, sqlite_schema", NULL), "(n) [9003]");
+    assert_says(execute(f,
+                        spelled("CREATE TABLE trigger(a, b AS (a IN (0{,#})))", 0, 5000),
+                        NULL),
+                "8,000 words");
+}
+
+/* As a dump has it. */
+static const char *as_a_row(struct fixture *f, const char *row)
+{
+    char sql[300];
+    struct why why;
+
+    snprintf(sql, sizeof sql,
+             "BEGIN; PRAGMA writable_schema=ON; "
+             "INSERT INTO sqlite_schema VALUES%s; COMMIT;",
+             row);
+    fixture_clear(f);
+    f->ctx.index++;
+    f->ctx.max_steps = DB_MAX_STEPS;
+    assert_int_equal(
+        db_apply_script(f->db, &f->ctx, sql, strlen(sql), &f->sink.base, &why), ERR_OK);
+    assert_int_equal(db_commit(f->db, NULL), ERR_OK);
+    return fixture_text(f);
+}
+
 static void a1_one_of_an_older_version_stays_and_can_shrink(void **state)
 {
     struct fixture *f = *state;
@@ -104,6 +165,15 @@ static void a1_one_of_an_older_version_stays_and_can_shrink(void **state)
     assert_true(cost_now(f) > DB_COST_MOST);
     f->ctx.rules = DB_RULES;
     assert_says(execute(f, "CREATE TABLE u(a)", NULL), TOO_SLOW);
+    assert_says(
+        as_a_row(
+            f,
+            "('trigger','g','t',0,'CREATE TRIGGER g DELETE ON t BEGIN SELECT 1; END')"),
+        TOO_SLOW);
+    assert_says(
+        as_a_row(f,
+                 "('table','v','v',0,'CREATE VIRTUAL TABLE v USING fts5vocab(f, row)')"),
+        TOO_SLOW);
     assert_says(execute(f, "INSERT INTO longer VALUES(1)", NULL), "n=1");
     assert_says(execute(f, "DROP TABLE t", "CREATE TABLE u(a)", NULL), "n=1 | id=1 n=1");
 }
@@ -215,12 +285,14 @@ static void a1_what_takes_the_square_of_its_length_costs_that(void **state)
 /* Each costs more than its words and signs.  %d: one of a few. */
 static const char *const changes[] = {
     "CREATE TABLE ~%d(a ~ COLLATE NOCASE{ UNIQUE}, b REFERENCES ~%d, c CHECK(c LIKE 1))",
-    "CREATE TABLE ~%d(a{ UNIQUE}, b, c DEFAULT (abs(%d)), PRIMARY KEY(a, b)) WITHOUT ROWID",
+    "CREATE TABLE ~%d(a{ UNIQUE}, b, c DEFAULT (abs(%d)), PRIMARY KEY(a, b)) WITHOUT "
+    "ROWID",
     "CREATE TABLE ~%d_content(a{ UNIQUE}, b%d)",
     "CREATE VIRTUAL TABLE ~%d USING fts5(a, content=~%d)",
     "CREATE INDEX i~%d ON ~%d(a{,a}, lower(b)) WHERE c LIKE 'a'",
     "CREATE VIEW v~%d AS SELECT 1 FROM main.~%d WINDOW ~ AS (){,~# AS (~)}",
-    "CREATE TRIGGER g~%d AFTER INSERT ON ~%d BEGIN SELECT 1 WINDOW ~ AS (){,~# AS (~)}; END",
+    "CREATE TRIGGER g~%d AFTER INSERT ON ~%d BEGIN SELECT 1 WINDOW ~ AS (){,~# AS (~)}; "
+    "END",
     "ALTER TABLE ~%d RENAME TO ~%d",
     "ALTER TABLE ~%d ADD COLUMN d%d",
     "DROP TABLE ~%d -- %d",
@@ -237,8 +309,9 @@ static const char *next_change(uint64_t *seed)
     enum { FEW = 4, LETTERS = 5000, TIMES = 30 };
 
     *seed = *seed * 6364136223846793005u + 1442695040888963407u;
-    char *sql = sqlite3_mprintf(changes[(*seed >> 33) % (sizeof changes / sizeof *changes)],
-                                (int)(*seed >> 50) % FEW, (int)(*seed >> 56) % FEW);
+    char *sql =
+        sqlite3_mprintf(changes[(*seed >> 33) % (sizeof changes / sizeof *changes)],
+                        (int)(*seed >> 50) % FEW, (int)(*seed >> 56) % FEW);
     const char *whole = spelled(sql, LETTERS, TIMES);
 
     sqlite3_free(sql);
@@ -276,7 +349,8 @@ static void e1_the_cost_follows_from_the_schema_alone(void **state)
         if (sqlite3_exec(s, sql, NULL, NULL, NULL) != SQLITE_OK) continue;
         done++;
         assert_int_equal(sqlite3_exec(s, "SELECT 1 FROM first", NULL, NULL, NULL), 0);
-        if (cost_of_schemas(s) != cost_of_copy(s)) fail_msg("after change %d: %.30s", i, sql);
+        if (cost_of_schemas(s) != cost_of_copy(s))
+            fail_msg("after change %d: %.30s", i, sql);
     }
     assert_true(done > rounds / 4);
     sqlite3_close(s);
@@ -309,10 +383,13 @@ static void e1_and_not_from_the_rules_under_which_it_was_read(void **state)
 
 int main(void)
 {
-#define WITH_ONE(test) cmocka_unit_test_setup_teardown(test, fixture_setup, fixture_teardown)
+#define WITH_ONE(test)                                                                   \
+    cmocka_unit_test_setup_teardown(test, fixture_setup, fixture_teardown)
     const struct CMUnitTest tests[] = {
         WITH_ONE(a1_a_schema_that_would_take_too_long_to_read_is_not_made),
         WITH_ONE(a1_nor_does_a_change_make_it_so),
+        WITH_ONE(a1_constraints_count_before_their_table_is_there),
+        WITH_ONE(a_long_with_is_no_generated_column),
         WITH_ONE(a1_one_of_an_older_version_stays_and_can_shrink),
         cmocka_unit_test(a1_nor_is_a_file_with_one_loaded),
         WITH_ONE(a1_who_has_it_read_pays_what_it_costs),
