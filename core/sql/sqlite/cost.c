@@ -94,6 +94,15 @@ static void cost_keep(Schema *s, u64 steps)
     }
 }
 
+/* SQLite makes these when it needs them, also in a schema that is full: its backup has to load. */
+static bool cost_is_own_table(const char *sql)
+{
+    static const char OWN[] = "CREATE TABLE sqlite_";
+    enum { LONGEST = 60 }; /* bytes; that of sqlite_stat4 */
+
+    return strncmp(sql, OWN, sizeof OWN - 1) == 0 && (strlen)(sql) <= LONGEST;
+}
+
 int sqlite3InitCallback(void *arg, int n, char **row, char **names)
 {
     InitData *init = arg;
@@ -105,7 +114,7 @@ int sqlite3InitCallback(void *arg, int n, char **row, char **names)
         return 0;
     }
     /* The index of a constraint has no text, and the schema table itself no row. */
-    if (!row || !row[4] || init->mxPage == 0)
+    if (!row || !row[4] || init->mxPage == 0 || cost_is_own_table(row[4]))
         return plain_sqlite3InitCallback(arg, n, row, names);
     cost_row = (struct cost_row){.least = COST_ROW + COST_BYTE * (u64)(strlen)(row[4]),
                                  .began = cost_done,

@@ -135,6 +135,19 @@ static void a_long_with_is_no_generated_column(void **state)
                 "8,000 words");
 }
 
+/* They come by themselves, so that a schema at the limit would be over it. */
+static void the_tables_of_sqlite_itself_cost_nothing(void **state)
+{
+    struct fixture *f = *state;
+
+    if (!cost_of_schemas) skip();
+    execute(f, "CREATE TABLE t(a UNIQUE)", "INSERT INTO t VALUES(1)", NULL);
+    uint64_t before = cost_now(f);
+    execute(f, "ANALYZE", NULL);
+    assert_text(query(f, "SELECT count(*) n FROM sqlite_stat1", NULL), "(n) [1]");
+    assert_int_equal(cost_now(f), before);
+}
+
 /* As a dump has it. */
 static const char *as_a_row(struct fixture *f, const char *row)
 {
@@ -390,6 +403,7 @@ int main(void)
         WITH_ONE(a1_nor_does_a_change_make_it_so),
         WITH_ONE(a1_constraints_count_before_their_table_is_there),
         WITH_ONE(a_long_with_is_no_generated_column),
+        WITH_ONE(the_tables_of_sqlite_itself_cost_nothing),
         WITH_ONE(a1_one_of_an_older_version_stays_and_can_shrink),
         cmocka_unit_test(a1_nor_is_a_file_with_one_loaded),
         WITH_ONE(a1_who_has_it_read_pays_what_it_costs),
