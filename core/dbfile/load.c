@@ -470,8 +470,10 @@ static enum err load_check_computed(sqlite3 *sqlite, struct why *why)
 
         if (!fault) continue;
         text_brief(name, table);
-        e = why_set(why, ERR_INVALID, "invalid SQLite data: %s has generated columns %s",
-                    name, fault);
+        e = why_set(
+            why, ERR_INVALID,
+            "invalid SQLite data: %s has generated columns %s: compute some in a view",
+            name, fault);
     }
     sqlite3_finalize(s);
     free(w);

@@ -240,7 +240,8 @@ static bool load_refuse_other(struct http_exchange *x, const char *head, ssize_t
         http_respond_text(x, 400, others[i].what);
         return true;
     }
-    if (n < 0 || !load_is_noise(head, (size_t)n)) return false;
+    /* The first page of a database may look so, too. */
+    if (n < 0 || load_is_sqlite(head, n) || !load_is_noise(head, (size_t)n)) return false;
     http_respond_text(x, 400,
                       "the data is neither a SQLite database nor SQL text: if it is a "
                       "database that is encrypted, load a copy that is not");

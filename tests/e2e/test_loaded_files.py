@@ -139,6 +139,15 @@ def test_what_is_compressed_is_refused_by_name(running):
         assert answer.status == 400 and "gunzip" in answer.text, answer
 
 
+def test_a_backup_loads_however_full_its_first_page_is(running):
+    for n in range(30):
+        running.execute("CREATE TABLE tab%d(id INTEGER PRIMARY KEY, name TEXT UNIQUE, u INT)" % n, "CREATE INDEX tab%d_u ON tab%d(u)" % (n, n))
+        for form, path in ("", "/db/load"), ("?vacuum", "/boot"):
+            answer = running.post(path, running.get("/db/backup" + form).body)
+            assert answer.status == 200, (n, answer)
+    assert running.one("SELECT count(*) FROM sqlite_schema") == 90
+
+
 def test_what_is_beside_a_database_or_made_of_one_is_refused_by_name(running):
     noise = bytes(random.Random(7).choices(range(256), k=8192))
     for data, said in [(b"PK\3\4" + noise, "zip"), (bytes.fromhex("377f0682") + noise, ".backup"),
