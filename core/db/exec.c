@@ -64,9 +64,12 @@ struct run {
     bool failed;             /* some statement did */
     bool defer_fk;           /* the PRAGMA was used: it ends with the request */
     bool session;            /* so do temporary objects, and what was attached */
-    bool defers;        /* that PRAGMA is on, as the request's own statements left it */
-    bool as_committed;  /* the running piece is marked with AS_COMMITTED */
-    bool indexes;       /* some may have been dropped or made anew */
+    bool defers;       /* that PRAGMA is on, as the request's own statements left it */
+    bool as_committed; /* the running piece is marked with AS_COMMITTED */
+    bool indexes;      /* some may have been dropped or made anew */
+    bool
+        knows_figures; /* the running piece has added one, and left schema.figures exact */
+    bool knew_figures;  /* so has the one before it */
     bool touched;       /* the schema; a rollback touches it again */
     bool said_keys;     /* PRAGMA foreign_keys was there, and everybody heard of it */
     bool heeded_case;   /* case_sensitive_like was on before the script ... */
@@ -631,11 +634,17 @@ static int exec_hash_unseen(struct run *r, const struct db_prep *p)
 }
 
 /* What it did stands behind a savepoint, until it is known that all can live with it. */
-static int exec_look_after(struct run *r, const struct db_prep *p)
+static int exec_look_after(struct run *r, const struct db_prep *p, struct db_counted were)
 {
-    const char *why;
-    int rc = schema_look(r->c, p->flags & PREP_ALTER, p->flags & PREP_GROWS, &why);
+    struct db_counted are = counters_note(r->c);
+    bool one_row = (p->flags & PREP_DML) && are.changes == 1 &&
+                   are.total == were.total + 1 && are.rowid != were.rowid;
+    const char *why = NULL;
+    int rc = one_row && r->knew_figures && schema_takes_figure(r->c)
+                 ? SQLITE_OK
+                 : schema_look(r->c, p->flags & PREP_ALTER, p->flags & PREP_GROWS, &why);
 
+    r->knows_figures = one_row && !why;
     if (rc != SQLITE_OK) {
         if (db_whose_fault(r->d, rc)) return rc;
         rc = SQLITE_OK; /* why says it */
@@ -654,7 +663,7 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
 {
     struct db *d = r->d;
     struct db_effect effect = d->effect;
-    sqlite3_int64 rowid = sqlite3_last_insert_rowid(r->c->sqlite);
+    struct db_counted were = counters_note(r->c);
     /* Before DB_RULES 7 all that such a statement did counted as if it were prepared. */
     bool as_plan = p->flags & PREP_ALTER && d->steps.rules < DB_RULES_INDEX_COSTS_STEPS;
     bool makes = (p->flags & PREP_LOOK_AFTER) && (p->flags & (PREP_ALTER | PREP_GROWS));
@@ -682,7 +691,8 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
         /* Ends it, and so commits where it stands alone: before the counters are read. */
         rc = sqlite3_reset(p->handle);
         steps_ran(&d->steps);
-        if (rc == SQLITE_OK && (p->flags & PREP_LOOK_AFTER)) rc = exec_look_after(r, p);
+        if (rc == SQLITE_OK && (p->flags & PREP_LOOK_AFTER))
+            rc = exec_look_after(r, p, were);
         return rc == SQLITE_OK ? exec_hash_unseen(r, p) : rc;
     }
     steps_ran(&d->steps);
@@ -694,7 +704,7 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
         /* Undone as a whole: where exactly it was stopped must not show. */
         if (d->batch) p->slow = true;
         d->effect = effect;
-        sqlite3_set_last_insert_rowid(r->c->sqlite, rowid);
+        sqlite3_set_last_insert_rowid(r->c->sqlite, were.rowid);
     }
     return rc;
 }
@@ -802,6 +812,8 @@ static bool exec_run_piece(struct run *r, struct db_prep *p, const struct db_bin
         return true;
     }
     r->failed = false;
+    r->knew_figures = r->knows_figures;
+    r->knows_figures = false;
     if (r->in_request_tx && (p->flags & PREP_END)) {
         exec_tell_failed(r, false, DB_NO_TRANSACTION);
     } else if (r->req->reads_only && !(p->flags & PREP_READ)) {

@@ -11,6 +11,8 @@
 #include <stdlib.h>
 
 #include "core/db/internal.h"
+#include "core/sql/figures.h"
+#include "core/sql/own_tables.h"
 
 enum { CHANGE = 10 };
 
@@ -55,8 +57,9 @@ static int optimize_step(struct db *d, const char *format, const char *table,
     return rc;
 }
 
-static int optimize_table(struct db *d, const char *table, const char *had_text,
-                          char said[DB_WORDS_MAX])
+/* SQLITE_ROW: the table's figures no longer fit; SQLITE_DONE: they do. */
+static int optimize_is_due(struct db *d, const char *table, const char *had_text,
+                           char said[DB_WORDS_MAX])
 {
     int64_t has = 0, had = had_text ? strtoll(had_text, NULL, 10) : 0;
     int rc = optimize_step(d, "SELECT count(*) FROM main.\"%w\" NOT INDEXED", table, &has,
@@ -64,30 +67,106 @@ static int optimize_table(struct db *d, const char *table, const char *had_text,
 
     if (rc != SQLITE_ROW) return rc;
     if (had > 0 ? has / CHANGE < had && had / CHANGE < has : has == 0) return SQLITE_DONE;
-    return optimize_step(d, "ANALYZE main.\"%w\"", table, &has, said);
+    return SQLITE_ROW;
 }
 
-/* A table whose collation is not here is told of when the others have their figures. */
-static int optimize_tables(struct db *d, char said[DB_WORDS_MAX])
+static int optimize_analyze(struct db *d, const char *table, char said[DB_WORDS_MAX])
 {
-    bool any =
-        dbconn_int(d->w, "SELECT 1 FROM main.sqlite_schema WHERE name='sqlite_stat1'"
-                         " AND type='table' AND rootpage>0") == 1;
-    char **rows = NULL, lacks[DB_WORDS_MAX] = "";
-    int n = 0, rc = sqlite3_get_table(d->w->sqlite, any ? with_figures : without_figures,
-                                      &rows, &n, NULL, NULL);
+    int64_t unused;
 
-    if (rc == SQLITE_OK) rc = SQLITE_DONE;
-    for (int i = 1; i <= n && rc == SQLITE_DONE; i++) {
-        rc = optimize_table(d, rows[2 * i], rows[2 * i + 1], said);
+    return optimize_step(d, "ANALYZE main.\"%w\"", table, &unused, said);
+}
+
+/* Here and below, rows has the name and the size that it had for each of n tables.
+ *
+ * Before DB_RULES_FIGURES_BOUND.  A table whose collation is not here is told of when the others
+ * have their figures. */
+static int optimize_one_by_one(struct db *d, char **rows, int n, char said[DB_WORDS_MAX])
+{
+    char lacks[DB_WORDS_MAX] = "";
+    int rc = SQLITE_DONE;
+
+    for (int i = 0; i < n && rc == SQLITE_DONE; i++) {
+        rc = optimize_is_due(d, rows[2 * i], rows[2 * i + 1], said);
+        if (rc == SQLITE_ROW) rc = optimize_analyze(d, rows[2 * i], said);
         if ((rc & 0xff) != SQLITE_ERROR) continue;
         snprintf(lacks, sizeof lacks, "%.400s (table %.100s)", said, rows[2 * i]);
         rc = SQLITE_DONE;
     }
-    sqlite3_free_table(rows);
     if (rc != SQLITE_DONE || !*lacks) return rc;
     snprintf(said, DB_WORDS_MAX, "%s", lacks);
     return SQLITE_ERROR;
+}
+
+/* As ANALYZE does for one, also with the samples that a loaded file may have. */
+static int optimize_forget(struct db *d, char *const *tables, int n,
+                           char said[DB_WORDS_MAX])
+{
+    static const char *const figures[] = {"sqlite_stat1", "sqlite_stat3", "sqlite_stat4"};
+    struct db_counted were = counters_note(d->w);
+    int rc = SQLITE_DONE;
+    int64_t unused;
+
+    for (size_t k = 0; k < sizeof figures / sizeof *figures && rc == SQLITE_DONE; k++) {
+        if (!own_is_ordinary(d->w->sqlite, figures[k])) continue;
+        sqlite3_str *text = sqlite3_str_new(NULL);
+
+        sqlite3_str_appendf(text, "DELETE FROM main.%s WHERE tbl IN (", figures[k]);
+        for (int i = 0; i < n; i++)
+            sqlite3_str_appendf(text, i ? ",%Q" : "%Q", tables[i]);
+        char *sql = sqlite3_str_finish(text);
+        rc = sql ? optimize_step(d, "%s)", sql, &unused, said)
+                 : weight_lacks(SQLITE_NOMEM);
+        sqlite3_free(sql);
+    }
+    counters_back(d->w, were);
+    return rc;
+}
+
+/* All figures are gone through once, and not for each table. */
+static int optimize_together(struct db *d, char **rows, int n, char said[DB_WORDS_MAX])
+{
+    char **due = calloc((size_t)n + 1, sizeof *due);
+    int n_due = 0, rc = due ? SQLITE_DONE : weight_lacks(SQLITE_NOMEM);
+    int64_t unused;
+
+    if (figures_only_add) figures_only_add(true);
+    for (int i = 0; i < n && rc == SQLITE_DONE; i++) {
+        rc = optimize_is_due(d, rows[2 * i], rows[2 * i + 1], said);
+        /* One that needs a collation which is not here keeps what it has. */
+        if (rc == SQLITE_ROW)
+            rc = optimize_step(d, "EXPLAIN ANALYZE main.\"%w\"", rows[2 * i], &unused,
+                               said);
+        if (rc == SQLITE_ROW) due[n_due++] = rows[2 * i];
+        if (rc == SQLITE_ROW || (rc & 0xff) == SQLITE_ERROR) rc = SQLITE_DONE;
+    }
+    if (rc == SQLITE_DONE && n_due > 0) rc = optimize_forget(d, due, n_due, said);
+    for (int i = 0; i < n_due && rc == SQLITE_DONE; i++)
+        rc = optimize_analyze(d, due[i], said);
+    if (figures_only_add) figures_only_add(false);
+    if (rc == SQLITE_DONE) *said = '\0';
+    free(due);
+    return rc;
+}
+
+static int optimize_tables(struct db *d, char said[DB_WORDS_MAX])
+{
+    enum { HEAD = 2 }; /* the names of the columns */
+    bool any =
+        dbconn_int(d->w, "SELECT 1 FROM main.sqlite_schema WHERE name='sqlite_stat1'"
+                         " AND type='table' AND rootpage>0") == 1;
+    char **rows = NULL;
+    int n = 0, rc = sqlite3_get_table(d->w->sqlite, any ? with_figures : without_figures,
+                                      &rows, &n, NULL, NULL);
+
+    if (rc == SQLITE_OK && n == 0)
+        rc = SQLITE_DONE;
+    else if (rc == SQLITE_OK && d->ctx.rules >= DB_RULES_FIGURES_BOUND)
+        rc = optimize_together(d, rows + HEAD, n, said);
+    else if (rc == SQLITE_OK)
+        rc = optimize_one_by_one(d, rows + HEAD, n, said);
+    sqlite3_free_table(rows);
+    return rc;
 }
 
 int db_optimize(struct db *d, char said[DB_WORDS_MAX])

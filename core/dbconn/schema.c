@@ -307,6 +307,21 @@ static const char *schema_refuse(struct db_conn *c, bool grows)
     return why;
 }
 
+bool schema_takes_figure(struct db_conn *c)
+{
+    enum { ASKING = 200 }; /* steps */
+    bool was = c->internal;
+
+    /* Without rows it may be no table. */
+    if (c->ctx->rules < DB_RULES_FIGURES_BOUND || c->schema->figures.rows == 0)
+        return false;
+    c->internal = true;
+    c->schema->figures = own_figures_with_last(c->sqlite, c->schema->figures);
+    c->internal = was;
+    c->steps->used += ASKING;
+    return own_figures_fit(c->schema->figures);
+}
+
 int schema_look(struct db_conn *c, bool altered, bool grows, const char **why)
 {
     enum { EACH = 6, KIB = 16 }; /* steps */
@@ -321,10 +336,11 @@ int schema_look(struct db_conn *c, bool altered, bool grows, const char **why)
     c->internal = true;
     /* Of something new it is asked where the schema may be large, which nodes may see
      * differently; and that does not change those figures. */
-    *why = !(grows && !altered) && own_too_large(c->sqlite, c->ctx->rules, &read)
-               ? DB_OWN_TOO_LARGE
-               : NULL;
+    if (!(grows && !altered) && own_too_large(c->sqlite, c->ctx->rules, &read))
+        *why = c->ctx->rules >= DB_RULES_FIGURES_BOUND ? DB_OWN_TOO_LARGE
+                                                       : DB_OWN_TOO_LARGE_BEFORE;
     c->internal = was;
+    c->schema->figures = read;
     if (c->ctx->rules >= DB_RULES_FIGURES_COUNT && !grows)
         c->steps->used += EACH * read.rows + KIB * read.bytes / 1024;
     if (*why || !(altered || grows)) return SQLITE_OK;

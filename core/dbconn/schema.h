@@ -12,6 +12,7 @@
 
 #include "core/base/err.h"
 #include "core/base/map.h"
+#include "core/sql/own_tables.h"
 
 struct db_conn;
 
@@ -36,6 +37,7 @@ struct db_schema {
     const uint64_t *counter; /* allowance_allocated() of who measured it, */
     uint64_t counted;        /* and what that was then */
     uint64_t text;           /* schema_before_change() */
+    struct own_size figures; /* what schema_look() has gone through last */
     bool alone;              /* nothing may share a transaction with it */
     struct map virtuals;     /* virtual tables, by key; owned */
     uint64_t connect_steps;  /* that they took to connect, beyond what ordinary ones do */
@@ -70,6 +72,9 @@ int64_t schema_ask(struct db_conn *c, const char *sql);
 bool schema_add(struct db_conn *c, const char *sql, size_t len);
 /* False: it never does with a text of that length. */
 bool schema_adds_little(size_t len);
+/* In the place of the next, if nothing has happened since that but for single rows that were
+ * added to the planner's figures, as a dump has thousands.  False: it has to look. */
+bool schema_takes_figure(struct db_conn *c);
 /* After a change that SQLite has taken, of tables that were there (altered), of the
  * planner's figures or by something new (grows): does it read the schema again, soon enough,
  * and with little enough memory?  If not, *why is in words, and the change has to be undone.

@@ -121,7 +121,12 @@ enum db_own own_keeps(uint32_t rules, const char *module, const char *made,
     return OWN_NO;
 }
 
-enum { STATISTICS_MOST = 1 << 20 }; /* bytes more than the schema; 20 ms */
+enum {
+    FIGURES_MOST = 32 << 20, /* bytes: less than a second to read, */
+    FIGURES_ROW = 16,        /* as each row counts so many more */
+    STATISTICS_MOST =
+        1 << 20 /* bytes more than the schema, before DB_RULES_FIGURES_BOUND */
+};
 
 /* --- before DB_RULES 9 ------------------------------------------------------------------ */
 
@@ -304,12 +309,15 @@ static struct own_size own_size_by(sqlite3 *sqlite, const char *sql)
     return size;
 }
 
+#define BYTES(column) "length(CAST(" column " AS BLOB))"
+#define ALL_BYTES                                                                        \
+    "total(" BYTES("tbl") ")+total(" BYTES("idx") ")+total(" BYTES("stat") ")"
+
 struct own_size own_figures(sqlite3 *sqlite, const char *db, uint32_t rules)
 {
-#define BYTES(column) "length(CAST(" column " AS BLOB))"
     const char *bytes =
         rules >= DB_RULES_FIGURES_WITH_NULL
-            ? "total(" BYTES("tbl") ")+total(" BYTES("idx") ")+total(" BYTES("stat") ")"
+            ? ALL_BYTES
             : "total(" BYTES("tbl") "+" BYTES("idx") "+" BYTES("stat") ")";
 
     /* SQLite reads only an ordinary table.  Anything else would run here without a limit; but
@@ -324,10 +332,32 @@ struct own_size own_figures(sqlite3 *sqlite, const char *db, uint32_t rules)
     return size;
 }
 
+struct own_size own_figures_with_last(sqlite3 *sqlite, struct own_size before)
+{
+    char sql[300];
+
+    sqlite3_snprintf(sizeof sql, sql,
+                     "SELECT count(*), " ALL_BYTES
+                     " FROM main.sqlite_stat1 WHERE rowid=%lld",
+                     sqlite3_last_insert_rowid(sqlite));
+    struct own_size last = own_size_by(sqlite, sql);
+
+    return (struct own_size){before.rows + last.rows, before.bytes + last.bytes};
+}
+
+bool own_figures_fit(struct own_size figures)
+{
+    return figures.bytes + FIGURES_ROW * figures.rows <= FIGURES_MOST;
+}
+
 bool own_too_large(sqlite3 *sqlite, uint32_t rules, struct own_size *read)
 {
     struct own_size figures = own_figures(sqlite, "main", rules), schema = {0};
 
+    if (rules >= DB_RULES_FIGURES_BOUND) {
+        if (read) *read = figures;
+        return !own_figures_fit(figures);
+    }
     if (rules >= DB_RULES_FIGURES_COUNT)
         figures.bytes += figures.rows; /* empty ones, too */
     if (figures.bytes > STATISTICS_MOST || read)

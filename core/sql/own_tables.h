@@ -38,9 +38,15 @@ struct own_size {
 };
 /* Of sqlite_stat1 in that database, which SQLite reads with each schema. */
 struct own_size own_figures(sqlite3 *sqlite, const char *db, uint32_t rules);
+/* That of main, which is an ordinary table, with the row that was inserted last. */
+struct own_size own_figures_with_last(sqlite3 *sqlite, struct own_size before);
+/* Since DB_RULES_FIGURES_BOUND. */
+bool own_figures_fit(struct own_size figures);
 /* Is that of main too much?  *read, unless NULL: what was gone through to see. */
 bool own_too_large(sqlite3 *sqlite, uint32_t rules, struct own_size *read);
 #define DB_OWN_TOO_LARGE                                                                 \
+    "sqlite_stat1 is for the planner's figures and may have 32 MiB: delete rows of it"
+#define DB_OWN_TOO_LARGE_BEFORE /* DB_RULES_FIGURES_BOUND */                             \
     "sqlite_stat1 is for the planner's figures: it may have 1 MiB more than the schema"
 
 #define DB_NOTHING "sqlite_rq_nothing" /* a table of its own */

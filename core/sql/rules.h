@@ -265,6 +265,11 @@ enum {
     DB_RULES_LONG_WITH = 16,
     /* The constraints of a new table count as they are compared with each other. */
     DB_RULES_CONSTRAINTS_COUNT = 16,
+    /* So do the triggers of a statement that starts thousands, as long as it takes. */
+    DB_RULES_MANY_TRIGGERS_COUNT = 16,
+    /* The planner's figures have one limit, whatever the schema has, also for PRAGMA optimize.
+     * That does all or nothing, and passes over a table whose collation is not here. */
+    DB_RULES_FIGURES_BOUND = 16,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

@@ -97,10 +97,8 @@ static void cost_keep(Schema *s, u64 steps)
 /* SQLite makes these when it needs them, also in a schema that is full: its backup has to load. */
 static bool cost_is_own_table(const char *sql)
 {
-    static const char OWN[] = "CREATE TABLE sqlite_";
-    enum { LONGEST = 60 }; /* bytes; that of sqlite_stat4 */
-
-    return strncmp(sql, OWN, sizeof OWN - 1) == 0 && (strlen)(sql) <= LONGEST;
+    return strcmp(sql, "CREATE TABLE sqlite_stat1(tbl,idx,stat)") == 0 ||
+           strcmp(sql, "CREATE TABLE sqlite_sequence(name,seq)") == 0;
 }
 
 int sqlite3InitCallback(void *arg, int n, char **row, char **names)

@@ -204,10 +204,14 @@ static int resolveFromTermToCte(Parse *parse, Walker *w, SrcItem *from)
 /* A trigger: among all that the statement has started. */
 static TriggerPrg *getRowTrigger(Parse *parse, Trigger *trigger, Table *t, int on_error)
 {
+    enum { NEAR = 1000, FAR = 8 }; /* the others lie too far apart for a cache: places */
+    bool exact = !weight_since || weight_since(DB_RULES_MANY_TRIGGERS_COUNT);
     u64 n = 1;
 
+    if (exact && parse->nErr) return NULL; /* SQLite goes on to all the others */
     for (const TriggerPrg *p = sqlite3ParseToplevel(parse)->pTriggerPrg; p; p = p->pNext)
         n++;
+    if (exact && n > NEAR) n = NEAR + (n - NEAR) * FAR;
     return names_work_8(parse, n) ? plain_getRowTrigger(parse, trigger, t, on_error)
                                   : NULL;
 }

@@ -57,6 +57,8 @@
 
 #include "core/sql/sqlite/made.c"
 
+#include "core/sql/sqlite/figures.c"
+
 #include "core/sql/sqlite/pragma.c"
 
 #include "core/sql/sqlite/doclists.c"

@@ -265,6 +265,10 @@ static int vtabCallConstructor(struct sqlite3 *, struct Table *, struct Module *
                                        struct sqlite3_vtab **, char **),
                                char **);
 
+/* figures.c */
+static void openStatTable(struct Parse *, int, int, const char *, const char *);
+static void loadAnalysis(struct Parse *, int);
+
 /* cost.c */
 static int isDupColumn(struct Index *, int, struct Index *, int);
 static int hasColumn(const short *, int, int);

@@ -111,6 +111,23 @@ static void a1_constraints_count_before_their_table_is_there(void **state)
     sqlite3_free(sql);
 }
 
+static void a1_thousands_of_triggers_count_for_what_it_takes_to_find_them(void **state)
+{
+    struct fixture *f = *state;
+
+    if (!cost_of_schemas) skip();
+    execute(f, "CREATE TABLE t(a)", NULL);
+    execute(f, spelled("{CREATE TRIGGER g# INSERT ON t BEGIN SELECT 1; END;}", 0, 8000),
+            NULL);
+    f->ctx.max_steps = 20000000;
+    f->ctx.rules = DB_RULES_MANY_TRIGGERS_COUNT - 1;
+    assert_says(execute(f, "INSERT INTO t VALUES(1)", NULL), "n=1");
+    f->ctx.rules = DB_RULES;
+    assert_says(execute(f, "INSERT INTO t VALUES(2)", NULL), "timeout");
+    f->ctx.max_steps = DB_MAX_STEPS;
+    assert_says(execute(f, "INSERT INTO t VALUES(3)", NULL), "n=1");
+}
+
 /* A file may have such a view, so its dump may. */
 static void a_long_with_is_no_generated_column(void **state)
 {
@@ -402,6 +419,7 @@ int main(void)
         WITH_ONE(a1_a_schema_that_would_take_too_long_to_read_is_not_made),
         WITH_ONE(a1_nor_does_a_change_make_it_so),
         WITH_ONE(a1_constraints_count_before_their_table_is_there),
+        WITH_ONE(a1_thousands_of_triggers_count_for_what_it_takes_to_find_them),
         WITH_ONE(a_long_with_is_no_generated_column),
         WITH_ONE(the_tables_of_sqlite_itself_cost_nothing),
         WITH_ONE(a1_one_of_an_older_version_stays_and_can_shrink),

@@ -3,6 +3,7 @@
  * theirs. */
 #include "core/db/internal.h"
 #include "core/dbfile/dbfile.h"
+#include "core/sql/figures.h"
 #include "tests/unit/db/db_test.h"
 
 #define ENDLESS                                                                          \
@@ -462,10 +463,10 @@ static void a1_the_planners_figures_are_small(void **state)
                                       "INSERT INTO t VALUES(1)", "ANALYZE", NULL};
     static const char *const file[] = {
         "CREATE TABLE t(a); CREATE INDEX i ON t(a); INSERT INTO t VALUES(1); ANALYZE;"
-        "INSERT INTO sqlite_stat1 VALUES('t', 'i', hex(zeroblob(1000000)))",
+        "INSERT INTO sqlite_stat1 VALUES('t', 'i', hex(zeroblob(17000000)))",
         NULL};
     static const char grow[] =
-        "UPDATE sqlite_stat1 SET stat = stat || hex(zeroblob(1000000))";
+        "UPDATE sqlite_stat1 SET stat = stat || hex(zeroblob(17000000))";
     struct fixture f;
     struct why why = {0};
 
@@ -477,10 +478,14 @@ static void a1_the_planners_figures_are_small(void **state)
                 "id=1 n=1 | error: " DB_OWN_TOO_LARGE " | id=1 n=1");
     assert_text(
         execute(&f,
-                "WITH c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c LIMIT 1100000)"
+                "WITH c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c LIMIT 2200000)"
                 "INSERT INTO sqlite_stat1 SELECT NULL, NULL, NULL FROM c",
                 NULL),
         "error: " DB_OWN_TOO_LARGE);
+    f.ctx.rules = DB_RULES_FIGURES_BOUND - 1;
+    assert_text(execute(&f, "UPDATE sqlite_stat1 SET stat = hex(zeroblob(600000))", NULL),
+                "error: " DB_OWN_TOO_LARGE_BEFORE);
+    f.ctx.rules = DB_RULES;
     execute(&f, "INSERT INTO sqlite_stat1 VALUES('t', 'none', '1 1')", NULL);
     assert_text(query(&f, "SELECT idx, stat FROM sqlite_stat1", NULL),
                 "(idx, stat) ['i', '1 1'] ['none', '1 1']");
@@ -488,6 +493,98 @@ static void a1_the_planners_figures_are_small(void **state)
 
     assert_int_equal(check(file, &why), ERR_INVALID);
     assert_non_null(strstr(why.text, "sqlite_stat1"));
+}
+
+/* Each row has the name of its table twice. */
+static const char *optimize_with_a_name_of(struct fixture *f, int letters)
+{
+    sqlite3_str *text = sqlite3_str_new(NULL);
+
+    sqlite3_str_appendf(text, "CREATE TABLE %.*c(c", letters, 'n');
+    for (int i = 0; i < 400; i++) sqlite3_str_appendf(text, ", c%d UNIQUE", i);
+    sqlite3_str_appendf(text, "); INSERT INTO %.*c(c) VALUES(1)", letters, 'n');
+    char *sql = sqlite3_str_finish(text);
+    assert_null(strstr(execute(f, sql, NULL), "error"));
+    sqlite3_free(sql);
+    return execute(f, "PRAGMA optimize", NULL);
+}
+
+static void what_optimize_leaves_can_be_loaded(void **state)
+{
+    struct fixture f;
+    struct why why = {0};
+    char path[128];
+
+    (void)state;
+    fixture_open(&f, false, false);
+    assert_null(strstr(optimize_with_a_name_of(&f, 3000), "error"));
+    assert_text(optimize_with_a_name_of(&f, 45000), "error: " DB_OWN_TOO_LARGE);
+    assert_text(query(&f, "SELECT count(*) n FROM sqlite_stat1", NULL), "(n) [400]");
+    snprintf(path, sizeof path, "%s/copy", f.dir);
+    assert_int_equal(dbfile_backup(f.reader, DB_BACKUP_WAL, NULL, path, &why), ERR_OK);
+    if (dbfile_check(path, NULL, 0, NULL, NULL, NULL, &why) != ERR_OK)
+        fail_msg("%s", why.text);
+    unlink(path);
+    fixture_close(&f);
+}
+
+static uint64_t steps_to_optimize(int tables)
+{
+    struct fixture f;
+    char sql[100];
+
+    fixture_open(&f, false, false);
+    for (int i = 0; i < tables; i++) {
+        snprintf(sql, sizeof sql,
+                 "CREATE TABLE t%d(a UNIQUE, b UNIQUE); INSERT INTO t%d VALUES(1, 2)", i,
+                 i);
+        execute(&f, sql, NULL);
+    }
+    execute(&f, "ANALYZE", "UPDATE sqlite_stat1 SET stat='99 1'", NULL);
+    assert_non_null(strstr(execute(&f, "UPDATE t0 SET a=2", "PRAGMA optimize", NULL),
+                           "n=1 | id=1 n=1"));
+    uint64_t steps = f.db->steps.used;
+    snprintf(sql, sizeof sql, "(n, s) [%d, '1 1']", 2 * tables);
+    assert_text(query(&f, "SELECT count(*) n, max(stat) s FROM sqlite_stat1", NULL), sql);
+    fixture_close(&f);
+    return steps;
+}
+
+static void a1_optimize_takes_no_longer_for_a_table_beside_many(void **state)
+{
+    (void)state;
+    if (!figures_only_add) skip(); /* the system's SQLite */
+    assert_true(steps_to_optimize(600) < 5 * steps_to_optimize(150));
+}
+
+/* As a dump has them, each with so many bytes. */
+static const char *add_figures(struct fixture *f, int rows, int bytes)
+{
+    sqlite3_str *text = sqlite3_str_new(NULL);
+
+    sqlite3_str_appendall(text,
+                          "BEGIN; ANALYZE sqlite_schema; DELETE FROM sqlite_stat1;");
+    for (int i = 0; i < rows; i++)
+        sqlite3_str_appendf(
+            text, "INSERT INTO sqlite_stat1 VALUES('t', 'i', zeroblob(%d));", bytes);
+    sqlite3_str_appendall(text, "COMMIT");
+    char *sql = sqlite3_str_finish(text);
+    const char *said = execute(f, sql, NULL);
+    sqlite3_free(sql);
+    return said;
+}
+
+static void a1_nor_does_a_row_of_the_figures_and_yet_all_are_counted(void **state)
+{
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    assert_null(strstr(add_figures(&f, 4000, 1), "error"));
+    assert_true(f.db->steps.used < 4000 * 3000);
+    assert_null(strstr(add_figures(&f, 31, 1 << 20), "error"));
+    assert_non_null(strstr(add_figures(&f, 32, 1 << 20), DB_OWN_TOO_LARGE));
+    fixture_close(&f);
 }
 
 /* FTS4 finds the columns of its content by preparing a query, and the view can be exchanged. */
@@ -545,6 +642,9 @@ int main(void)
         cmocka_unit_test(a1_a_table_may_be_called_like_one_that_an_index_would_make),
         cmocka_unit_test(a_virtual_table_is_not_made_where_others_have_its_names),
         cmocka_unit_test(a1_the_planners_figures_are_small),
+        cmocka_unit_test(a1_nor_does_a_row_of_the_figures_and_yet_all_are_counted),
+        cmocka_unit_test(what_optimize_leaves_can_be_loaded),
+        cmocka_unit_test(a1_optimize_takes_no_longer_for_a_table_beside_many),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
