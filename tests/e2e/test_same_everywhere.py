@@ -193,6 +193,33 @@ def test_e1_the_same_log_gives_the_same_data(cluster):
     print("%d requests, %d without an error, %d rows" % (len(story.sent), good, rows))
 
 
+def in_any_order(found):
+    """A load ends settings such as reverse_unordered_selects.  It may make a search index anew that has real numbers
+    which its texts lack."""
+    return {table: rows if isinstance(rows, str) else sorted(rows) for table, rows in found.items() if not table.startswith("f5b_")}
+
+
+def without_numbers(found):
+    """A dump and VACUUM may number rows anew, and write the schema in another order."""
+    return {table: [len(rows)] for table, rows in in_any_order(found).items() if not table.startswith("sqlite_")}
+
+
+def test_whatever_was_written_comes_back_from_each_kind_of_backup(make_node):
+    node, other = make_node().start(), make_node().start()
+    generator = Generator(random.Random(SEED), *listed(node))
+    empty = other.get("/db/backup?fmt=delete").body
+    for _ in range(ROUNDS):
+        for params, statements in [("", BASE)] + [generator.request() for _ in range(REQUESTS // 2)]:
+            node.post("/db/execute?" + params, statements, timeout=LONG)
+        want = contents(node)
+        for form, seen in ("", in_any_order), ("?vacuum", without_numbers), ("?fmt=sql", without_numbers):
+            for data in empty, node.get("/db/backup" + form, timeout=LONG).body:
+                answer = other.post("/db/load", data, timeout=LONG)
+                assert answer.status == 200 and "error" not in answer.text, (SEED, form, answer)
+            found = difference(seen(want), seen(contents(other)))
+            assert not found, (SEED, form, found)
+
+
 def write_request(f, params, statements, steps=0, script=False):
     """As test_replay.c reads it.  No script is in a transaction of its request."""
     f.write(b"%d %d %d %d\n" % ("transaction" in params and not script, steps, script, len(statements)))
