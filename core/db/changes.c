@@ -147,6 +147,15 @@ void db_changes_none(struct db *d)
 
 /* --- given away --------------------------------------------------------------------- */
 
+static bool changes_index_is_sound(struct db *d, const struct db_wal *wal)
+{
+    struct db_sums *s = sums_ref(&d->sums);
+    bool sound = !s || sums_look_at_index(s, wal->main, true) == SQLITE_OK;
+
+    sums_unref(s);
+    return sound;
+}
+
 enum err db_changes_begin(struct db *d, uint32_t *pages, uint32_t *changed,
                           struct why *why)
 {
@@ -155,6 +164,8 @@ enum err db_changes_begin(struct db *d, uint32_t *pages, uint32_t *changed,
 
     db_changes_look(d, &wal);
     if (!wal.main) return wal_index_look(d->w->sqlite, &wal, why);
+    if (!changes_index_is_sound(d, &wal))
+        return why_set(why, ERR_CORRUPT, "snapshot: %s is not what was written", d->file);
     changes_set_take(&c->set, &c->fresh);
     /* New pages that were never written exist all the same: the one at 1 GiB. */
     for (uint64_t page = (uint64_t)c->pages + 1; page <= wal.pages && !c->set.unknown;

@@ -8,6 +8,9 @@
  * noted where they are written.  After a restart those of the main file come from the
  * newest snapshot, which it then is (reuse.c).
  *
+ * The wal-index is a file, too, but SQLite has it mapped, and trusts it.  So it is compared with
+ * what the write connection has left there, and with the pages of the frames that were written.
+ *
  * What this process has not written, or not in whole pages, is not known and passes.
  * Other programs read without this.
  *
@@ -19,8 +22,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/bytes.h"
+#include "core/base/clock.h"
 #include "core/base/crc32c.h"
 #include "core/vfs/sums.h"
+#include "core/vfs/wal_index.h"
 #include "core/sql/rules.h"
 #include "core/sql/allowance.h"
 
@@ -29,7 +35,10 @@ enum {
     BLOCKS = 1 << 18,
     WAL_HEAD = 32,
     FRAME_HEAD = 24,
-    FRAME = FRAME_HEAD + DB_PAGE
+    FRAME = FRAME_HEAD + DB_PAGE,
+    WRITE_LOCK = 0, /* of the wal-index */
+    CHECKPOINT_LOCK = 1,
+    INDEX_LOOK_NS = 10000000 /* for each of its blocks: 300 times what a look takes */
 };
 
 typedef _Atomic uint32_t sum_t; /* 0: not known */
@@ -44,6 +53,15 @@ struct db_sums {
     atomic_uint refs;
     struct db_sums_home *home;
     struct table main, wal;
+    struct table pages; /* no sums: the number of the page in each frame */
+    struct {
+        pthread_mutex_t lock;
+        _Atomic uint64_t look_ns; /* when all of it is looked at next */
+        atomic_bool damaged;
+        struct wal_index_head left;
+        bool known;  /* left is: the write connection is there, and does not write */
+        bool guards; /* and left.copied: nobody else can make a checkpoint */
+    } index;
 };
 
 struct db_sums *sums_new(struct db_sums_home *home)
@@ -55,7 +73,9 @@ struct db_sums *sums_new(struct db_sums_home *home)
     s->home = home;
     s->main.blocks = calloc(BLOCKS, sizeof *s->main.blocks);
     s->wal.blocks = calloc(BLOCKS, sizeof *s->wal.blocks);
-    if (s->main.blocks && s->wal.blocks) return s;
+    s->pages.blocks = calloc(BLOCKS, sizeof *s->pages.blocks);
+    pthread_mutex_init(&s->index.lock, NULL);
+    if (s->main.blocks && s->wal.blocks && s->pages.blocks) return s;
     sums_unref(s);
     return NULL;
 }
@@ -71,6 +91,8 @@ void sums_unref(struct db_sums *s)
     if (!s || atomic_fetch_sub(&s->refs, 1) > 1) return;
     sums_table_fini(&s->main);
     sums_table_fini(&s->wal);
+    sums_table_fini(&s->pages);
+    pthread_mutex_destroy(&s->index.lock);
     free(s);
 }
 
@@ -147,6 +169,10 @@ void sums_written(struct db_sums *s, bool wal, const void *data, size_t len, uin
     const uint8_t *page = (const uint8_t *)data + p.skip;
 
     if (wal && at == 0) sums_table_cut(p.table, 0); /* it starts over */
+    if (wal && at >= WAL_HEAD && (at - WAL_HEAD) % FRAME < FRAME_HEAD &&
+        sums_is_known(p.first))
+        sums_table_set(&s->pages, (uint32_t)p.first,
+                       done && len == FRAME_HEAD ? get_be32(data) : 0);
     if (p.parts || (!done && !wal)) {
         for (uint64_t i = at / DB_PAGE; i * DB_PAGE < at + len; i++)
             if (sums_is_known(i)) sums_table_set(p.table, (uint32_t)i, 0);
@@ -162,21 +188,26 @@ void sums_truncated(struct db_sums *s, bool wal, uint64_t size)
     if (sums_is_known(pages)) sums_table_cut(wal ? &s->wal : &s->main, (uint32_t)pages);
 }
 
-static void sums_tell(struct db_sums *s, const char *what, bool wal, uint64_t number)
+static void sums_tell_text(struct db_sums *s, const char *text)
 {
     struct db_sums_home *h = s->home;
-    struct db_allowance *reader = allowance_here();
-    char text[100];
     bool now;
 
-    if (reader && allowance_lost(reader)) return; /* others write where it reads */
     pthread_mutex_lock(&h->lock);
     now = h->now == s; /* and not of a file that was replaced */
     pthread_mutex_unlock(&h->lock);
-    if (!now || !h->damaged) return;
+    if (now && h->damaged) h->damaged(h->arg, text);
+}
+
+static void sums_tell(struct db_sums *s, const char *what, bool wal, uint64_t number)
+{
+    struct db_allowance *reader = allowance_here();
+    char text[100];
+
+    if (reader && allowance_lost(reader)) return; /* others write where it reads */
     snprintf(text, sizeof text, "%s %llu of its %s %s", wal ? "frame" : "page",
              (unsigned long long)number + 1, wal ? "WAL" : "database file", what);
-    h->damaged(h->arg, text);
+    sums_tell_text(s, text);
 }
 
 int sums_read(struct db_sums *s, bool wal, const void *data, size_t len, uint64_t at,
@@ -198,6 +229,95 @@ int sums_read(struct db_sums *s, bool wal, const void *data, size_t len, uint64_
         return SQLITE_IOERR_DATA;
     }
     return rc;
+}
+
+/* --- the wal-index ------------------------------------------------------------------ */
+
+static uint32_t sums_page_of(void *arg, uint32_t frame)
+{
+    const struct db_sums *s = arg;
+
+    return sums_table_get(&s->pages, frame - 1);
+}
+
+/* If whole pages were cut off, SQLite reads none of them: it takes the database for malformed. */
+static bool sums_has_its_end(struct db_sums *s, sqlite3_file *main)
+{
+    uint64_t end = (uint64_t)atomic_load(&s->main.end) * DB_PAGE;
+    uint8_t page[DB_PAGE];
+    sqlite3_int64 size;
+
+    return main->pMethods->xFileSize(main, &size) != SQLITE_OK || (uint64_t)size >= end ||
+           main->pMethods->xRead(main, page, DB_PAGE, (sqlite3_int64)(end - DB_PAGE)) !=
+               SQLITE_IOERR_DATA;
+}
+
+static bool sums_look_is_due(struct db_sums *s)
+{
+    return clock_mono_ns(clock_real()) >= atomic_load(&s->index.look_ns);
+}
+
+/* Under its lock.  all: more than the head. */
+static int sums_look(struct db_sums *s, sqlite3_file *main, bool all)
+{
+    const struct wal_index_head *left = &s->index.left;
+    struct wal_index_head now;
+    uint32_t blocks = 0;
+
+    if (atomic_load(&s->index.damaged)) return SQLITE_IOERR_DATA;
+    if (!s->index.known || !wal_index_read_head(main, &now)) return SQLITE_OK;
+    if (memcmp(now.both, left->both, sizeof now.both) != 0 ||
+        (s->index.guards && now.copied != left->copied) ||
+        (all && !wal_index_is_sound(main, left, sums_page_of, s, &blocks))) {
+        atomic_store(&s->index.damaged, true);
+        sums_tell_text(s, "the index of its WAL is not what was written");
+        return SQLITE_IOERR_DATA;
+    }
+    if (!all) return SQLITE_OK;
+    if (!sums_has_its_end(s, main)) return SQLITE_IOERR_DATA;
+    atomic_store(&s->index.look_ns, clock_mono_ns(clock_real()) +
+                                        (uint64_t)(blocks ? blocks : 1) * INDEX_LOOK_NS);
+    return SQLITE_OK;
+}
+
+int sums_look_at_index(struct db_sums *s, sqlite3_file *main, bool now)
+{
+    if (!now && !atomic_load(&s->index.damaged) && !sums_look_is_due(s)) return SQLITE_OK;
+    pthread_mutex_lock(&s->index.lock);
+    int rc = sums_look(s, main, now || sums_look_is_due(s));
+    pthread_mutex_unlock(&s->index.lock);
+    return rc;
+}
+
+int sums_lock_index(struct db_sums *s, sqlite3_file *main, int slot, int n, int how,
+                    int (*lock)(sqlite3_file *, int, int, int))
+{
+    bool writes = slot == WRITE_LOCK, takes = how & SQLITE_SHM_LOCK;
+    bool guards = slot <= CHECKPOINT_LOCK && slot + n > CHECKPOINT_LOCK;
+    int rc = SQLITE_OK;
+
+    if (!writes && !guards) {
+        if (takes) rc = sums_look_at_index(s, main, false);
+        return rc == SQLITE_OK ? lock(main, slot, n, how) : rc;
+    }
+    pthread_mutex_lock(&s->index.lock);
+    /* All of it before a checkpoint. */
+    int found = sums_look(s, main, guards || sums_look_is_due(s));
+    rc = takes && found != SQLITE_OK ? found : lock(main, slot, n, how);
+    if (rc == SQLITE_OK) {
+        if (guards) s->index.guards = takes;
+        if (writes) s->index.known = !takes;
+        if (s->index.known) s->index.known = wal_index_read_head(main, &s->index.left);
+    }
+    pthread_mutex_unlock(&s->index.lock);
+    return rc;
+}
+
+void sums_leave_index(struct db_sums *s)
+{
+    pthread_mutex_lock(&s->index.lock);
+    s->index.known = s->index.guards = false;
+    pthread_mutex_unlock(&s->index.lock);
 }
 
 /* --- whose they are ----------------------------------------------------------------- */

@@ -6,6 +6,7 @@
 #define CORE_VFS_SUMS_H
 
 #include <pthread.h>
+#include <sqlite3.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -37,6 +38,14 @@ void sums_truncated(struct db_sums *s, bool wal, uint64_t size);
 /* What a read gave: rc, or SQLITE_IOERR_DATA if that is not what was written. */
 int sums_read(struct db_sums *s, bool wal, const void *data, size_t len, uint64_t at,
               int rc);
+/* Is the wal-index sound, and the main file as long as it was?  SQLITE_OK, or SQLITE_IOERR_DATA.
+ * It is looked at every few milliseconds, or now; but not while the write connection writes. */
+int sums_look_at_index(struct db_sums *s, sqlite3_file *main, bool now);
+/* xShmLock() of the write connection, which lock does: also that, and it notes what is left. */
+int sums_lock_index(struct db_sums *s, sqlite3_file *main, int slot, int n, int how,
+                    int (*lock)(sqlite3_file *, int, int, int));
+/* That connection is closed. */
+void sums_leave_index(struct db_sums *s);
 /* The main file is that image: what is read from it later has to be so. */
 void sums_know(struct db_sums_home *h, const struct db_pages *from);
 

@@ -158,7 +158,7 @@ static int clock_shm_map(sqlite3_file *file, int region, int size, int extend,
     return SQLITE_FULL;
 }
 
-static int clock_shm_lock(sqlite3_file *file, int slot, int n, int how)
+static int vfs_clock_keep_lock(sqlite3_file *file, int slot, int n, int how)
 {
     struct clock_file *f = vfs_clock_behind(file);
     int rc;
@@ -174,10 +174,21 @@ static int clock_shm_lock(sqlite3_file *file, int slot, int n, int how)
     return rc;
 }
 
+static int clock_shm_lock(sqlite3_file *file, int slot, int n, int how)
+{
+    struct clock_file *f = vfs_clock_behind(file);
+    int rc = f->sums ? sums_lock_index(f->sums, file, slot, n, how, vfs_clock_keep_lock)
+                     : vfs_clock_keep_lock(file, slot, n, how);
+
+    if (rc == SQLITE_IOERR_DATA) f->room->damaged = true;
+    return rc;
+}
+
 static int clock_shm_unmap(sqlite3_file *file, int remove)
 {
     struct clock_file *f = vfs_clock_behind(file);
 
+    if (f->sums) sums_leave_index(f->sums);
     if (f->writes)
         (void)f->base->xShmLock(file, WRITE_LOCK, 1,
                                 SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);

@@ -76,7 +76,9 @@ static int vfs_read_watched_lock(sqlite3_file *f, int slot, int n, int how)
         pthread_mutex_unlock(&a->all->lock);
         return SQLITE_OK;
     }
-    rc = w->base->xShmLock(f, slot, n, how);
+    rc = w->sums && (how & SQLITE_SHM_LOCK) ? sums_look_at_index(w->sums, f, false)
+                                            : SQLITE_OK;
+    if (rc == SQLITE_OK) rc = w->base->xShmLock(f, slot, n, how);
     if (rc == SQLITE_OK && how == (SQLITE_SHM_LOCK | SQLITE_SHM_SHARED)) {
         a->file = f;
         atomic_store(&a->hold, slot);

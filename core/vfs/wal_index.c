@@ -147,6 +147,66 @@ enum err wal_index_each(const struct db_wal *w, uint32_t after, db_wal_frame *ea
     return ERR_OK;
 }
 
+/* --- is it sound? ------------------------------------------------------------------- */
+
+bool wal_index_read_head(sqlite3_file *main, struct wal_index_head *out)
+{
+    const volatile uint32_t *head = wal_index_region(main, 0);
+
+    if (!head) return false;
+    for (size_t i = 0; i < 2 * HEADER_WORDS; i++) out->both[i] = head[i];
+    out->copied = head[AT_COPIED];
+    return true;
+}
+
+/* A search begins at the slot of its page, and ends at the first that is free.  Does one find
+ * each of the first n frames of that block? */
+static bool wal_index_finds_all(const volatile uint32_t *numbers,
+                                const volatile uint16_t *slots, uint32_t n)
+{
+    bool seen[BLOCK + 1] = {false};
+    uint32_t free = 0, taken = 0, found = 0; /* taken: slots in a row before this one */
+
+    while (free < SLOTS && slots[free] != 0) free++;
+    for (uint32_t i = 1; i <= SLOTS && free < SLOTS; i++) {
+        uint32_t slot = (free + i) % SLOTS, at = slots[slot];
+
+        if (at > BLOCK) return false;
+        if (at > 0 && at <= n && !seen[at] &&
+            (slot - numbers[at - 1] * HASH_FACTOR) % SLOTS <= taken) {
+            seen[at] = true;
+            found++;
+        }
+        taken = at > 0 ? taken + 1 : 0;
+    }
+    return found == n;
+}
+
+bool wal_index_is_sound(sqlite3_file *main, const struct wal_index_head *head,
+                        uint32_t (*page_of)(void *arg, uint32_t frame), void *arg,
+                        uint32_t *blocks)
+{
+    const uint32_t frames = head->both[AT_FRAMES];
+
+    *blocks = 0;
+    for (uint32_t before = 0, n; before < frames; before += n, ++*blocks) {
+        const volatile uint32_t *numbers = wal_index_region(main, *blocks);
+
+        if (!numbers) return false;
+        const volatile uint16_t *slots = (const volatile uint16_t *)(numbers + BLOCK);
+        if (before == 0) numbers += AT_NUMBERS;
+        n = before == 0 ? FIRST_BLOCK : BLOCK;
+        if (n > frames - before) n = frames - before;
+        for (uint32_t i = 0; i < n; i++) {
+            uint32_t page = page_of(arg, before + i + 1);
+
+            if (page != 0 && numbers[i] != page) return false;
+        }
+        if (!wal_index_finds_all(numbers, slots, n)) return false;
+    }
+    return true;
+}
+
 /* --- all of it, for us alone -------------------------------------------------------- */
 
 bool wal_index_lock(sqlite3 *sqlite, struct db_wal *out)

@@ -39,6 +39,18 @@ MUST_USE enum err wal_index_find(const struct db_wal *w, uint32_t page, uint32_t
 MUST_USE enum err wal_index_read(const struct db_wal *w, uint32_t page, uint32_t frame,
                                  uint8_t *out, struct why *why);
 
+/* Its first words, as the one who writes has left them. */
+struct wal_index_head {
+    uint32_t both[24]; /* the header and its copy */
+    uint32_t copied;   /* which a checkpoint changes */
+};
+bool wal_index_read_head(sqlite3_file *main, struct wal_index_head *out);
+/* Does it lead to each frame that head tells of, by the page that page_of() says that has
+ * (0: any)?  While nobody writes.  *blocks: how many of 32 KiB were gone through. */
+bool wal_index_is_sound(sqlite3_file *main, const struct wal_index_head *head,
+                        uint32_t (*page_of)(void *arg, uint32_t frame), void *arg,
+                        uint32_t *blocks);
+
 /* Keep everybody from reading and writing.  False, with nothing locked, if somebody does,
  * or if there is something in the WAL. */
 bool wal_index_lock(sqlite3 *sqlite, struct db_wal *out);

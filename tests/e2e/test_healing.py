@@ -7,6 +7,7 @@ import resource
 import shutil
 import sqlite3
 import subprocess
+import sys
 import threading
 import time
 import uuid
@@ -461,3 +462,58 @@ def test_a2_a_node_killed_while_it_heals_starts_again(cluster, tamper):
         bad.kill().start()
         wait_healed(cluster, *cluster.nodes)
     assert cluster.leader().query("SELECT count(*), min(x), max(x) FROM t") == [[100, 6, 6]]
+
+
+def in_the_index(at, change):
+    """at: of the number of frames; change: of the four bytes there."""
+    def damage(path, _):
+        with open(path + "-shm", "r+b") as f:
+            data = f.read()
+            place = at(int.from_bytes(data[16:20], sys.byteorder))
+            f.seek(place)
+            f.write(change(int.from_bytes(data[place:place + 4], sys.byteorder)).to_bytes(4, sys.byteorder))
+    return damage
+
+
+def overwritten(at, data=None):
+    def damage(path, older):
+        with open(path + "-shm", "r+b") as f:
+            f.seek(at)
+            f.write(data or older)
+    return damage
+
+
+AROUND_THE_PAGES = {
+    "page of a frame": in_the_index(lambda frames: 136 + 4 * (frames - 1), lambda page: page ^ 1),
+    "header": in_the_index(lambda _: 8, lambda n: n ^ 256),
+    "frames copied": in_the_index(lambda _: 96, lambda n: n ^ 2),
+    "hash table": overwritten(16384, bytes(16384)),
+    "older index": overwritten(0),
+    "last page": lambda path, _: os.truncate(path, os.path.getsize(path) - 4096)}
+
+
+@pytest.mark.parametrize("first", ["read", "write", "snapshot"])
+@pytest.mark.parametrize("what", AROUND_THE_PAGES)
+def test_a2_damage_that_leads_past_a_page_is_noticed(node, what, first):
+    node.start("-on-disk")
+    node.execute("CREATE TABLE t(a)", "CREATE TABLE u(a)", "INSERT INTO t VALUES(100)", "INSERT INTO u VALUES('u')")
+    snapshot(node)
+    node.execute("UPDATE t SET a=150")
+    with open(node.in_data("db.sqlite-shm"), "rb") as f:
+        older = f.read()
+    node.execute("UPDATE t SET a=200")
+    AROUND_THE_PAGES[what](node.in_data("db.sqlite"), older)
+    time.sleep(0.02)  # it is looked at every 10 ms
+    if first == "write":
+        node.post("/db/execute", ["CREATE TABLE v AS SELECT a FROM t"])
+    if first == "snapshot":
+        node.post("/snapshot")
+
+    def both():
+        answer = node.post("/db/query", ["SELECT t.a, u.a FROM t, u"])
+        return answer.status == 200 and (answer.json.get("results") or [{}])[0].get("values")
+    assert wait_until(both, "a read") == [[200, "u"]]
+    node.wait_log("its database is made anew")
+    node.kill()
+    node.start()
+    assert both() == [[200, "u"]] and (first != "write" or node.one("SELECT a FROM v") == 200)
