@@ -312,9 +312,7 @@ bool schema_takes_figure(struct db_conn *c)
     enum { ASKING = 200 }; /* steps */
     bool was = c->internal;
 
-    /* Without rows it may be no table. */
-    if (c->ctx->rules < DB_RULES_FIGURES_BOUND || c->schema->figures.rows == 0)
-        return false;
+    if (c->ctx->rules < DB_RULES_FIGURES_BOUND) return false;
     c->internal = true;
     c->schema->figures = own_figures_with_last(c->sqlite, c->schema->figures);
     c->internal = was;

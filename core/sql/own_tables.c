@@ -332,17 +332,22 @@ struct own_size own_figures(sqlite3 *sqlite, const char *db, uint32_t rules)
     return size;
 }
 
-struct own_size own_figures_with_last(sqlite3 *sqlite, struct own_size before)
+static struct own_size own_size_sum(struct own_size one, struct own_size other)
 {
-    char sql[300];
+    return (struct own_size){one.rows + other.rows, one.bytes + other.bytes};
+}
 
-    sqlite3_snprintf(sizeof sql, sql,
-                     "SELECT count(*), " ALL_BYTES
-                     " FROM main.sqlite_stat1 WHERE rowid=%lld",
-                     sqlite3_last_insert_rowid(sqlite));
-    struct own_size last = own_size_by(sqlite, sql);
+struct own_size own_figures_with_last(sqlite3 *sqlite, struct own_size size)
+{
+    for (int i = 0; sqlite3_db_name(sqlite, i); i++) {
+        char *sql = sqlite3_mprintf(
+            "SELECT count(*), " ALL_BYTES " FROM \"%w\".sqlite_stat1 WHERE rowid=%lld",
+            sqlite3_db_name(sqlite, i), sqlite3_last_insert_rowid(sqlite));
 
-    return (struct own_size){before.rows + last.rows, before.bytes + last.bytes};
+        size = own_size_sum(size, own_size_by(sqlite, sql));
+        sqlite3_free(sql);
+    }
+    return size;
 }
 
 bool own_figures_fit(struct own_size figures)
@@ -355,6 +360,9 @@ bool own_too_large(sqlite3 *sqlite, uint32_t rules, struct own_size *read)
     struct own_size figures = own_figures(sqlite, "main", rules), schema = {0};
 
     if (rules >= DB_RULES_FIGURES_BOUND) {
+        for (int i = 1; sqlite3_db_name(sqlite, i); i++)
+            figures = own_size_sum(
+                figures, own_figures(sqlite, sqlite3_db_name(sqlite, i), rules));
         if (read) *read = figures;
         return !own_figures_fit(figures);
     }

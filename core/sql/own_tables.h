@@ -38,11 +38,11 @@ struct own_size {
 };
 /* Of sqlite_stat1 in that database, which SQLite reads with each schema. */
 struct own_size own_figures(sqlite3 *sqlite, const char *db, uint32_t rules);
-/* That of main, which is an ordinary table, with the row that was inserted last. */
-struct own_size own_figures_with_last(sqlite3 *sqlite, struct own_size before);
+/* That size with the row that was inserted last, in whichever database; or more. */
+struct own_size own_figures_with_last(sqlite3 *sqlite, struct own_size size);
 /* Since DB_RULES_FIGURES_BOUND. */
 bool own_figures_fit(struct own_size figures);
-/* Is that of main too much?  *read, unless NULL: what was gone through to see. */
+/* Are those of all databases too much?  *read, unless NULL: what was gone through to see. */
 bool own_too_large(sqlite3 *sqlite, uint32_t rules, struct own_size *read);
 #define DB_OWN_TOO_LARGE                                                                 \
     "sqlite_stat1 is for the planner's figures and may have 32 MiB: delete rows of it"

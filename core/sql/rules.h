@@ -268,7 +268,8 @@ enum {
     /* So do the triggers of a statement that starts thousands, as long as it takes. */
     DB_RULES_MANY_TRIGGERS_COUNT = 16,
     /* The planner's figures have one limit, whatever the schema has, also for PRAGMA optimize.
-     * That does all or nothing, and passes over a table whose collation is not here. */
+     * That does all or nothing, and passes over a table whose collation is not here.  Those of
+     * attached databases are a part of it, and their names are short. */
     DB_RULES_FIGURES_BOUND = 16,
 };
 /* What versions know that do not say it to others (net_settings.rules). */

@@ -117,3 +117,17 @@ static int fts3FilterMethod(sqlite3_vtab_cursor *c, int index, const char *text,
         return SQLITE_ERROR;
     return plain_fts3FilterMethod(c, index, text, argc, argv);
 }
+
+/* The name of a database is compared whenever something is looked for in it, also where
+ * nothing could end that. */
+static void attachFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
+{
+    enum { LONGEST = 128 }; /* bytes */
+
+    if (weight_since && weight_since(DB_RULES_FIGURES_BOUND) &&
+        sqlite3_value_bytes(argv[1]) > LONGEST)
+        sqlite3_result_error(c, "the name of an attached database may have 128 bytes",
+                             -1);
+    else
+        plain_attachFunc(c, argc, argv);
+}

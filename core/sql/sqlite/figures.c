@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * figures: ANALYZE of one table need not go through the figures of all (../figures.h).
+ * figures: what is done with sqlite_stat1 takes no longer than its size says.
  *
- * SQLite does that twice: to delete the table's old ones, and to read all anew.  For each of
- * thousands of tables that would take minutes, in which nobody else could write.
+ * For ANALYZE of one table SQLite goes through all of it twice: to delete the table's old rows,
+ * and to read all anew.  For each of thousands of tables that would take minutes, in which
+ * nobody else could write (../figures.h).
  *
  * The functions stand in the place of SQLite's own, as those of work.c.
  */
@@ -16,7 +17,8 @@ void figures_only_add(bool on)
     figures_adding = on;
 }
 
-static void openStatTable(Parse *parse, int i, int cursor, const char *of, const char *column)
+static void openStatTable(Parse *parse, int i, int cursor, const char *of,
+                          const char *column)
 {
     enum { COLUMNS = 3 };
     sqlite3 *db = parse->db;
@@ -24,7 +26,8 @@ static void openStatTable(Parse *parse, int i, int cursor, const char *of, const
         figures_adding ? sqlite3FindTable(db, "sqlite_stat1", db->aDb[i].zDbSName) : NULL;
 
     if (t && sqlite3GetVdbe(parse))
-        sqlite3VdbeAddOp4Int(parse->pVdbe, OP_OpenWrite, cursor, (int)t->tnum, i, COLUMNS);
+        sqlite3VdbeAddOp4Int(parse->pVdbe, OP_OpenWrite, cursor, (int)t->tnum, i,
+                             COLUMNS);
     else
         plain_openStatTable(parse, i, cursor, of, column);
 }
@@ -32,4 +35,18 @@ static void openStatTable(Parse *parse, int i, int cursor, const char *of, const
 static void loadAnalysis(Parse *parse, int i)
 {
     if (!figures_adding) plain_loadAnalysis(parse, i);
+}
+
+/* A row may mean the primary key of its table.  SQLite would look for that among thousands of
+ * indexes, for each of a million rows. */
+int sqlite3AnalysisLoad(sqlite3 *db, int i)
+{
+    const Hash *tables = &db->aDb[i].pSchema->tblHash;
+
+    for (HashElem *e = sqliteHashFirst(tables); e; e = sqliteHashNext(e)) {
+        Table *t = sqliteHashData(e);
+
+        t->figures_key = sqlite3PrimaryKeyIndex(t);
+    }
+    return plain_sqlite3AnalysisLoad(db, i);
 }

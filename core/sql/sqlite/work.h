@@ -265,6 +265,9 @@ static int vtabCallConstructor(struct sqlite3 *, struct Table *, struct Module *
                                        struct sqlite3_vtab **, char **),
                                char **);
 
+/* bounds.c */
+static void attachFunc(struct sqlite3_context *, int, struct sqlite3_value **);
+
 /* figures.c */
 static void openStatTable(struct Parse *, int, int, const char *, const char *);
 static void loadAnalysis(struct Parse *, int);

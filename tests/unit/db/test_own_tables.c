@@ -587,6 +587,43 @@ static void a1_nor_does_a_row_of_the_figures_and_yet_all_are_counted(void **stat
     fixture_close(&f);
 }
 
+static void a1_the_figures_of_attached_databases_count_too(void **state)
+{
+    static const char add[] =
+        "INSERT INTO m.sqlite_stat1 VALUES('t', 'i', zeroblob(12000000))";
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    assert_non_null(
+        strstr(execute(&f, "ATTACH ':memory:' AS m", "ANALYZE m", add, add, add, NULL),
+               "id=2 n=1 | error: " DB_OWN_TOO_LARGE));
+    if (figures_only_add)
+        assert_non_null(
+            strstr(execute(&f, "ATTACH ':memory:' AS hex(zeroblob(65))", NULL),
+                   "may have 128 bytes"));
+    fixture_close(&f);
+}
+
+/* The primary key is found by the name of its table, behind all other indexes. */
+static void the_figures_of_a_primary_key_are_read(void **state)
+{
+    static const char plan[] = "EXPLAIN QUERY PLAN SELECT * FROM t WHERE a=1 AND c=1";
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    execute(
+        &f, "CREATE TABLE t(a, b, c, d, PRIMARY KEY(a, b)) WITHOUT ROWID",
+        "CREATE INDEX i ON t(c, d)", "ANALYZE",
+        "INSERT INTO sqlite_stat1 VALUES('t', 'i', '9000 100 1'), ('t', 't', '9000 2 1')",
+        NULL);
+    assert_non_null(strstr(query(&f, plan, NULL), "PRIMARY KEY"));
+    execute(&f, "UPDATE sqlite_stat1 SET stat='9000 9000 1' WHERE idx='t'", NULL);
+    assert_non_null(strstr(query(&f, plan, NULL), "INDEX i"));
+    fixture_close(&f);
+}
+
 /* FTS4 finds the columns of its content by preparing a query, and the view can be exchanged. */
 static void
 a1_virtual_tables_are_connected_within_one_bound_and_who_needs_it_pays(void **state)
@@ -643,6 +680,8 @@ int main(void)
         cmocka_unit_test(a_virtual_table_is_not_made_where_others_have_its_names),
         cmocka_unit_test(a1_the_planners_figures_are_small),
         cmocka_unit_test(a1_nor_does_a_row_of_the_figures_and_yet_all_are_counted),
+        cmocka_unit_test(a1_the_figures_of_attached_databases_count_too),
+        cmocka_unit_test(the_figures_of_a_primary_key_are_read),
         cmocka_unit_test(what_optimize_leaves_can_be_loaded),
         cmocka_unit_test(a1_optimize_takes_no_longer_for_a_table_beside_many),
     };
