@@ -78,7 +78,8 @@ build/sqlite/flags: build/sqlite/found.mk FORCE
 	@echo '$(SQLITE_FLAGS)' | cmp -s - $@ || echo '$(SQLITE_FLAGS)' > $@
 # What was built without our additions does not pass under CI=1.
 build/sqlite/sqlite3.o: build/sqlite/found.mk build/sqlite/flags tests/lib/build-sqlite tests/lib/patch-sqlite \
-    $(wildcard core/sql/sqlite/*) core/sql/program.h core/sql/tapped.h core/sql/stmt.h core/sql/row_hash.h core/sql/weight.h core/base/sip.h core/base/bytes.h \
+    $(wildcard core/sql/sqlite/*) core/sql/cost.h core/sql/figures.h \
+    core/sql/program.h core/sql/tapped.h core/sql/stmt.h core/sql/row_hash.h core/sql/weight.h core/base/sip.h core/base/bytes.h \
     $(if $(and $(CI),$(wildcard build/sqlite/plain)),FORCE)
 	$(call say,CC,sqlite3.c (takes the longest))CI='$(CI)' bash tests/lib/build-sqlite build/sqlite $(SQLITE_CC)
 build/sqlite/libsqlite3.a: build/sqlite/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^

@@ -18,7 +18,7 @@ RUN make deps
 
 COPY tests/lib/get-sqlite tests/lib/patch-sqlite tests/lib/build-sqlite tests/lib/
 COPY core/base/bytes.h core/base/sip.h core/base/
-COPY core/sql/program.h core/sql/row_hash.h core/sql/rules.h core/sql/stmt.h core/sql/tapped.h core/sql/weight.h core/sql/
+COPY core/sql/cost.h core/sql/figures.h core/sql/program.h core/sql/row_hash.h core/sql/rules.h core/sql/stmt.h core/sql/tapped.h core/sql/weight.h core/sql/
 COPY core/sql/sqlite core/sql/sqlite
 COPY --from=given /context/build/image /sqlite
 # Where `make` warns and goes on with a plain SQLite, this stops: nobody reads the log of an image, and the layer would be kept.

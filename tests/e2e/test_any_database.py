@@ -423,8 +423,10 @@ def test_a_collation_that_is_not_there_is_named_by_what_needs_all_indexes(shared
     shapes = {name: (fill, how) for name, fill, how in databases.SHAPES}
     fill, how = shapes["phone_with_a_collation"]
     load_file(shared, databases.make(os.path.join(directory, "phone"), fill, **how))
-    for sql in ("PRAGMA optimize", "PRAGMA optimize=0x10002", "ANALYZE", "REINDEX"):
+    for sql in ("ANALYZE", "REINDEX"):
         assert "no such collation sequence: LOCALIZED" in shared.post("/db/execute", [sql]).text, sql
+    shared.execute("CREATE TABLE plain(a UNIQUE)", "INSERT INTO plain VALUES(1)", "PRAGMA optimize")  # passes over it
+    assert shared.one("SELECT stat FROM sqlite_stat1 WHERE tbl = 'plain'") == "1 1"
 
 
 def test_a_refusal_says_what_is_damaged(shared, directory):
@@ -641,7 +643,7 @@ def test_no_trigger_of_a_file_runs_while_it_is_checked(shared, memory):
 def test_the_planners_figures_are_limited_beside_a_null_too(shared, memory):
     empty(shared, memory)
     shared.execute("CREATE TABLE t(a)", "ANALYZE")
-    assert "error" in shared.execute("INSERT INTO sqlite_stat1 VALUES('t', NULL, hex(zeroblob(1000000)))", errors=True)[0]
+    assert "error" in shared.execute("INSERT INTO sqlite_stat1 VALUES('t', NULL, hex(zeroblob(17000000)))", errors=True)[0]
 
 
 def test_a_file_does_not_grow_without_bound_by_its_indexes(shared, memory):

@@ -32,7 +32,7 @@ def load_sql(node):
 
 def load_file(node):
     answer = node.post("/db/load", read("chinook.sqlite"), headers={"Content-Type": "application/octet-stream"})
-    assert (answer.status, answer.json) == (200, {"results": []})
+    assert answer.status == 200 and answer.json == {"results": []}, answer
 
 
 LOADERS = {"sql": load_sql, "file": load_file}

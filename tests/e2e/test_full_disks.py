@@ -179,14 +179,6 @@ def test_a4_the_feed_gives_way_to_a_snapshot_when_the_reserve_is_gone(make_node,
     node.wait_log("are given up: the disk is full")
 
 
-def test_a4_a_refusal_says_for_what_the_free_room_is_needed(make_node, small_disk):
-    node = small_disk(make_node()).start("-raft-snap", "0", "-raft-snap-wal-size", "0", "-changes-max-size", "0")
-    node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
-    wait_until(lambda: "and its next snapshot needs" in node.post("/db/execute", [
-        "INSERT INTO t(b) WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 3600) "
-        "SELECT zeroblob(1000) FROM c"]).text, "a refusal")
-
-
 def test_a4_a_snapshot_that_cannot_fit_says_so_and_is_not_tried_for_ever(make_node, small_disk):
     node = small_disk(make_node()).start("-raft-snap", "0", "-changes-max-size", "0")
     node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")

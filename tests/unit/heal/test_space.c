@@ -89,6 +89,23 @@ static void limit_files(uint64_t bytes)
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &limit), 0);
 }
 
+/* A refusal says that, for much may be left. */
+static void what_the_next_snapshot_needs_is_set_aside(void **state)
+{
+    struct space s;
+    bool changed;
+
+    (void)state;
+    space_init(&s, ".", NULL);
+    s.lent = true; /* no reserve is made */
+    s.snapshot_bytes = UINT64_C(1) << 60;
+    assert_true(space_low(&s, 1, &changed));
+    assert_true(s.set_aside > s.free_bytes);
+    s.snapshot_bytes = 0;
+    (void)space_low(&s, 1 + SPACE_LOOK_MS, &changed);
+    assert_int_equal(s.set_aside, 0);
+}
+
 /* The room of a file that may not grow for ever is known whatever the disk has. */
 static void what_is_unused_inside_the_database_is_room(void **state)
 {
@@ -129,6 +146,7 @@ int main(void)
         cmocka_unit_test(a_small_disk_may_be_filled_further),
         cmocka_unit_test(a_disk_that_cannot_be_asked_is_not_low),
         cmocka_unit_test(it_is_asked_once_a_second),
+        cmocka_unit_test(what_the_next_snapshot_needs_is_set_aside),
         cmocka_unit_test(what_is_unused_inside_the_database_is_room),
         cmocka_unit_test(an_entry_may_add_a_quarter_of_what_is_free),
     };
