@@ -8,7 +8,8 @@
  * noted where they are written.  After a restart those of the main file come from the
  * newest snapshot, which it then is (reuse.c).
  *
- * The wal-index is a file, too, but SQLite has it mapped, and trusts it.  So it is compared with
+ * The wal-index is a file, too, but SQLite has it mapped, and trusts it.  It is kept in memory as
+ * far as the system allows (vfs_clock.c), and it is compared with
  * what the write connection has left there, and with the pages of the frames that were written.
  *
  * What this process has not written, or not in whole pages, is not known and passes.
@@ -38,6 +39,7 @@ enum {
     FRAME = FRAME_HEAD + DB_PAGE,
     WRITE_LOCK = 0, /* of the wal-index */
     CHECKPOINT_LOCK = 1,
+    FIRST_READ_LOCK = 3,
     INDEX_LOOK_NS = 10000000 /* for each of its blocks: 300 times what a look takes */
 };
 
@@ -61,6 +63,7 @@ struct db_sums {
         struct wal_index_head left;
         bool known;  /* left is: the write connection is there, and does not write */
         bool guards; /* and left.copied: nobody else can make a checkpoint */
+        bool copies; /* that connection may have changed it since */
     } index;
 };
 
@@ -257,6 +260,26 @@ static bool sums_look_is_due(struct db_sums *s)
     return clock_mono_ns(clock_real()) >= atomic_load(&s->index.look_ns);
 }
 
+static int sums_index_is_damaged(struct db_sums *s)
+{
+    atomic_store(&s->index.damaged, true);
+    sums_tell_text(s, "the index of its WAL is not what was written");
+    return SQLITE_IOERR_DATA;
+}
+
+/* Under its lock.  What a transaction has left must not have been changed by others meanwhile. */
+static void sums_note_index(struct db_sums *s, sqlite3_file *main)
+{
+    uint32_t copied = s->index.left.copied;
+
+    s->index.known = wal_index_read_head(main, &s->index.left);
+    if (s->index.known &&
+        (!wal_index_is_whole(&s->index.left) ||
+         (s->index.guards && !s->index.copies && s->index.left.copied != copied)))
+        (void)sums_index_is_damaged(s);
+    s->index.copies = !s->index.known;
+}
+
 /* Under its lock.  all: more than the head. */
 static int sums_look(struct db_sums *s, sqlite3_file *main, bool all)
 {
@@ -268,11 +291,8 @@ static int sums_look(struct db_sums *s, sqlite3_file *main, bool all)
     if (!s->index.known || !wal_index_read_head(main, &now)) return SQLITE_OK;
     if (memcmp(now.both, left->both, sizeof now.both) != 0 ||
         (s->index.guards && now.copied != left->copied) ||
-        (all && !wal_index_is_sound(main, left, sums_page_of, s, &blocks))) {
-        atomic_store(&s->index.damaged, true);
-        sums_tell_text(s, "the index of its WAL is not what was written");
-        return SQLITE_IOERR_DATA;
-    }
+        (all && !wal_index_is_sound(main, left, sums_page_of, s, &blocks)))
+        return sums_index_is_damaged(s);
     if (!all) return SQLITE_OK;
     if (!sums_has_its_end(s, main)) return SQLITE_IOERR_DATA;
     atomic_store(&s->index.look_ns, clock_mono_ns(clock_real()) +
@@ -294,9 +314,12 @@ int sums_lock_index(struct db_sums *s, sqlite3_file *main, int slot, int n, int 
 {
     bool writes = slot == WRITE_LOCK, takes = how & SQLITE_SHM_LOCK;
     bool guards = slot <= CHECKPOINT_LOCK && slot + n > CHECKPOINT_LOCK;
+    /* To copy frames back, to start over and to recover, SQLite keeps readers out. */
+    bool copies = takes && (how & SQLITE_SHM_EXCLUSIVE) &&
+                  (n > 1 || (slot != WRITE_LOCK && slot <= FIRST_READ_LOCK));
     int rc = SQLITE_OK;
 
-    if (!writes && !guards) {
+    if (!writes && !guards && !copies) {
         if (takes) rc = sums_look_at_index(s, main, false);
         return rc == SQLITE_OK ? lock(main, slot, n, how) : rc;
     }
@@ -305,9 +328,10 @@ int sums_lock_index(struct db_sums *s, sqlite3_file *main, int slot, int n, int 
     int found = sums_look(s, main, guards || sums_look_is_due(s));
     rc = takes && found != SQLITE_OK ? found : lock(main, slot, n, how);
     if (rc == SQLITE_OK) {
+        s->index.copies |= copies;
         if (guards) s->index.guards = takes;
         if (writes) s->index.known = !takes;
-        if (s->index.known) s->index.known = wal_index_read_head(main, &s->index.left);
+        if (s->index.known && (writes || guards)) sums_note_index(s, main);
     }
     pthread_mutex_unlock(&s->index.lock);
     return rc;

@@ -21,6 +21,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 #include "core/base/bytes.h"
 #include "core/base/io.h"
@@ -60,6 +61,7 @@ struct clock_file {
     struct db_sums *sums; /* owned reference; may be NULL */
     bool wal;
     bool writes;              /* it has the write lock */
+    int pinned;               /* regions of the wal-index */
     uint64_t size;            /* of a temporary file */
     struct temp_sums temp;    /* the same */
     char name[TEMP_NAME_MAX]; /* the same */
@@ -141,6 +143,15 @@ static int clock_write(sqlite3_file *file, const void *data, int len, sqlite3_in
     return rc;
 }
 
+/* What stays in memory is never read from the disk, which so has no say in it.  Where the system
+ * does not allow that, sums.c still looks at it. */
+static void vfs_clock_pin(struct clock_file *f, int region, int size, void volatile *at)
+{
+    if (!f->sums || !at || region < f->pinned) return;
+    (void)mlock((const void *)(uintptr_t)at, (size_t)size);
+    if (region == f->pinned) f->pinned++;
+}
+
 /* The wal-index is a file, too. */
 static int clock_shm_map(sqlite3_file *file, int region, int size, int extend,
                          void volatile **out)
@@ -152,6 +163,7 @@ static int clock_shm_map(sqlite3_file *file, int region, int size, int extend,
     do {
         errno = 0;
         rc = f->base->xShmMap(file, region, size, extend, out);
+        if (rc == SQLITE_OK) vfs_clock_pin(f, region, size, *out);
         if (rc != SQLITE_IOERR_SHMSIZE || !err_is_no_space(errno)) return rc;
     } while (vfs_clock_make_room(room, errno));
     room->full = true;
@@ -193,6 +205,7 @@ static int clock_shm_unmap(sqlite3_file *file, int remove)
         (void)f->base->xShmLock(file, WRITE_LOCK, 1,
                                 SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
     f->writes = false;
+    f->pinned = 0;
     return f->base->xShmUnmap(file, remove);
 }
 
@@ -294,6 +307,7 @@ static void vfs_clock_watch(struct clock_file *f, sqlite3_file *file,
     f->sums = NULL;
     f->wal = (flags & SQLITE_OPEN_WAL) != 0;
     f->writes = false;
+    f->pinned = 0;
     f->size = 0;
     f->methods = *f->base;
     f->methods.xWrite = temporary ? vfs_clock_temp_write : clock_write;

@@ -62,6 +62,16 @@ static int vfs_read_watched_read(sqlite3_file *f, void *out, int n, sqlite3_int6
     return a && allowance_lost(a) ? SQLITE_INTERRUPT : rc;
 }
 
+/* With a damaged wal-index SQLite would try for ten seconds, or read what is not there. */
+static int vfs_read_summed_lock(sqlite3_file *f, int slot, int n, int how)
+{
+    const struct watched *w = (const void *)f->pMethods;
+    int rc = w->sums && (how & SQLITE_SHM_LOCK) ? sums_look_at_index(w->sums, f, false)
+                                                : SQLITE_OK;
+
+    return rc == SQLITE_OK ? w->base->xShmLock(f, slot, n, how) : rc;
+}
+
 /* A read has one shared lock at a time.  Whoever exchanges hold has it. */
 static int vfs_read_watched_lock(sqlite3_file *f, int slot, int n, int how)
 {
@@ -76,9 +86,7 @@ static int vfs_read_watched_lock(sqlite3_file *f, int slot, int n, int how)
         pthread_mutex_unlock(&a->all->lock);
         return SQLITE_OK;
     }
-    rc = w->sums && (how & SQLITE_SHM_LOCK) ? sums_look_at_index(w->sums, f, false)
-                                            : SQLITE_OK;
-    if (rc == SQLITE_OK) rc = w->base->xShmLock(f, slot, n, how);
+    rc = vfs_read_summed_lock(f, slot, n, how);
     if (rc == SQLITE_OK && how == (SQLITE_SHM_LOCK | SQLITE_SHM_SHARED)) {
         a->file = f;
         atomic_store(&a->hold, slot);
@@ -123,8 +131,8 @@ static void vfs_read_watch(sqlite3_file *f, void *behind, struct db_sums_home *s
     w->methods.xRead = vfs_read_watched_read;
     w->methods.xClose = vfs_read_watched_close;
     w->reader = allowance_here();
-    if (w->reader && w->base->iVersion > 1 && w->base->xShmLock)
-        w->methods.xShmLock = vfs_read_watched_lock;
+    if (w->base->iVersion > 1 && w->base->xShmLock)
+        w->methods.xShmLock = w->reader ? vfs_read_watched_lock : vfs_read_summed_lock;
     f->pMethods = &w->methods;
 }
 

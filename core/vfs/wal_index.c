@@ -159,8 +159,13 @@ bool wal_index_read_head(sqlite3_file *main, struct wal_index_head *out)
     return true;
 }
 
+bool wal_index_is_whole(const struct wal_index_head *head)
+{
+    return memcmp(head->both, head->both + HEADER_WORDS, sizeof head->both / 2) == 0;
+}
+
 /* A search begins at the slot of its page, and ends at the first that is free.  Does one find
- * each of the first n frames of that block? */
+ * each of the first n frames of that block, and in one slot alone? */
 static bool wal_index_finds_all(const volatile uint32_t *numbers,
                                 const volatile uint16_t *slots, uint32_t n)
 {
@@ -172,8 +177,9 @@ static bool wal_index_finds_all(const volatile uint32_t *numbers,
         uint32_t slot = (free + i) % SLOTS, at = slots[slot];
 
         if (at > BLOCK) return false;
-        if (at > 0 && at <= n && !seen[at] &&
-            (slot - numbers[at - 1] * HASH_FACTOR) % SLOTS <= taken) {
+        if (at > 0 && at <= n) {
+            if (seen[at] || (slot - numbers[at - 1] * HASH_FACTOR) % SLOTS > taken)
+                return false;
             seen[at] = true;
             found++;
         }

@@ -45,6 +45,8 @@ struct wal_index_head {
     uint32_t copied;   /* which a checkpoint changes */
 };
 bool wal_index_read_head(sqlite3_file *main, struct wal_index_head *out);
+/* Are the two equal, as SQLite leaves them? */
+bool wal_index_is_whole(const struct wal_index_head *head);
 /* Does it lead to each frame that head tells of, by the page that page_of() says that has
  * (0: any)?  While nobody writes.  *blocks: how many of 32 KiB were gone through. */
 bool wal_index_is_sound(sqlite3_file *main, const struct wal_index_head *head,

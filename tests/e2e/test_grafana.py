@@ -138,9 +138,9 @@ def answers(node):
 
 def test_a_replica_that_differed_is_told_of(cluster, directory, tamper):  # noqa: F811
     promtool("--version")
-    begin(cluster)
+    begin(cluster, flags=tamper.flags)
     bad, before = cluster.follower(), scrape(cluster.nodes)
-    tamper(bad, "DELETE FROM t WHERE id = 7")
+    tamper(cluster, bad, 7)
     write(cluster, "UPDATE t SET x = x + 1")
     bad.wait_log("its database is made anew")
     wait_healed(cluster, *cluster.nodes)

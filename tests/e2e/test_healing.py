@@ -45,17 +45,30 @@ def wait_healed(cluster, *nodes):
     return dumps[0].body.decode("utf-8", "replace")  # a BLOB || TEXT is TEXT, whatever it holds
 
 
-@pytest.fixture(scope="session")
-def tamper(tmp_path_factory):
-    """Another program writes where only the node may, and minds no lock."""
-    library = str(tmp_path_factory.mktemp("tamper") / "no_lock.so")
-    source = os.path.join(os.path.dirname(__file__), "no_lock.c")
-    subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-D_GNU_SOURCE", "-o", library, source, "-ldl"], check=True)
+def build_library(name, directory):
+    library = os.path.join(directory, name + ".so")
+    subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-D_GNU_SOURCE", "-o", library, os.path.join(os.path.dirname(__file__), name + ".c"), "-ldl"],
+                   check=True)
+    return library
 
-    def write(node, sql):
-        subprocess.run(["sqlite3", "-cmd", ".timeout 30000", node.in_data("db.sqlite"), sql],
-                       env=dict(os.environ, LD_PRELOAD=library), check=True)
-    return write
+
+class Tamper:
+    """Nodes with these flags can be made to differ, so that only the others can tell."""
+
+    def __init__(self, directory):
+        self.directory = directory
+        self.flags = [*QUICK, "-extensions-path", build_library("astray", directory)]
+
+    def __call__(self, cluster, node, row, how="once"):
+        """A write deletes that row on that node alone; "always": also when it runs the write again."""
+        with open(os.path.join(self.directory, "%s-%d" % (how, node.process.pid)), "w", encoding="ascii"):
+            pass
+        write(cluster, "DELETE FROM t WHERE id = %d AND astray('%s')" % (row, self.directory))
+
+
+@pytest.fixture
+def tamper(directory):
+    return Tamper(directory)
 
 
 def begin(cluster, n=3, rows=100, flags=QUICK):
@@ -84,25 +97,35 @@ def write(cluster, sql):
 
 
 def test_a2_one_bad_leader_does_not_stop_the_others(cluster, tamper):
-    begin(cluster)
+    begin(cluster, flags=tamper.flags)
     bad = cluster.leader()
-    tamper(bad, "DELETE FROM t WHERE id = 7")
+    tamper(cluster, bad, 7)
     write(cluster, "UPDATE t SET x = x + 1")
     bad.wait_log("its database is made anew")
+    assert "not what was written" not in bad.log()  # the others have told it
     text = wait_healed(cluster, *cluster.nodes)
     assert "INSERT INTO \"t\" VALUES(7,1)" in text, text[:2000]
     wait_until(lambda: not os.path.exists(bad.in_data("db.sqlite-kept")), "an old file that is needed no more")
 
 
 def test_a2_a_bad_follower_heals_itself(cluster, tamper):
-    begin(cluster)
+    begin(cluster, flags=tamper.flags)
     bad = cluster.follower()
     leader = cluster.leader()
-    tamper(bad, "DELETE FROM t WHERE id = 7")
+    tamper(cluster, bad, 7)
     write(cluster, "UPDATE t SET x = x + 1")
     bad.wait_log("its database is made anew")
+    assert "not what was written" not in bad.log()  # the others have told it
     assert "VALUES(7,1)" in wait_healed(cluster, *cluster.nodes)
     assert cluster.leader() is leader
+
+
+def test_a2_what_a_program_writes_past_the_lock_is_undone(node, directory):
+    node.start("-on-disk").execute("CREATE TABLE t(a)", "INSERT INTO t VALUES(1), (2)")
+    subprocess.run(["sqlite3", "-cmd", ".timeout 30000", node.in_data("db.sqlite"), "DELETE FROM t WHERE a = 2"],
+                   env=dict(os.environ, LD_PRELOAD=build_library("no_lock", directory)), check=True)
+    node.post("/db/execute", ["UPDATE t SET a = a + 10"])
+    assert read_when_healed(node, "SELECT a FROM t") == [[11], [12]]
 
 
 def flip(path, pages, seed=1):
@@ -422,10 +445,10 @@ def test_a9_who_has_no_memory_for_an_entry_waits_for_some(cluster, on_disk):
 
 @pytest.mark.parametrize("whose", ["leader", "follower"])
 def test_a2_two_voters_that_differ_each_look_at_their_own_snapshot_and_log(cluster, whose, tamper):
-    begin(cluster, 2)
+    begin(cluster, 2, flags=tamper.flags)
     leader = cluster.leader()
     bad = leader if whose == "leader" else cluster.follower()
-    tamper(bad, "DELETE FROM t WHERE id = 7")
+    tamper(cluster, bad, 7)
     write(cluster, "UPDATE t SET x = x + 1")
     bad.wait_log("no majority can tell who is right")
     assert "VALUES(7,1)" in wait_healed(cluster, *cluster.nodes)
@@ -433,11 +456,10 @@ def test_a2_two_voters_that_differ_each_look_at_their_own_snapshot_and_log(clust
 
 
 def test_a2_where_nobody_can_tell_who_is_right_nothing_is_given_up(cluster, tamper):
-    begin(cluster, 2)
+    begin(cluster, 2, flags=tamper.flags)
     bad = cluster.follower()
-    tamper(bad, "DELETE FROM t WHERE id = 7")
+    tamper(cluster, bad, 7, "always")
     write(cluster, "INSERT INTO t VALUES(500, 0)")
-    snapshot(bad)  # as damaged as the database
     write(cluster, "UPDATE t SET x = x + 1")
     leader = cluster.leader()
     leader.wait_log("the voters do not have the same data")
@@ -446,16 +468,16 @@ def test_a2_where_nobody_can_tell_who_is_right_nothing_is_given_up(cluster, tamp
     assert leader.one("SELECT count(*) FROM t") == 102
     wait_until(lambda: bad.query("SELECT count(*) FROM t", params="?level=none") == [[101]], "reads from the other")
     assert all(n.alive() for n in cluster.nodes)
-    cluster.add(*QUICK)  # a third, which has the leader's data, makes a majority
+    cluster.add(*tamper.flags)  # a third, which has the leader's data, makes a majority
     assert "VALUES(7,1)" in wait_healed(cluster, *cluster.nodes)
 
 
 def test_a2_a_node_killed_while_it_heals_starts_again(cluster, tamper):
-    begin(cluster)
+    begin(cluster, flags=tamper.flags)
     chance = random.Random(5)
     for i in range(6):
         bad = cluster[i % 3 + 1]
-        tamper(bad, "DELETE FROM t WHERE id = %d" % (i + 1))
+        tamper(cluster, bad, i + 1)
         write(cluster, "UPDATE t SET x = x + 1")
         bad.wait_log("its database is made anew")
         time.sleep(chance.random() * 0.02)
@@ -483,11 +505,19 @@ def overwritten(at, data=None):
     return damage
 
 
+def read_when_healed(node, sql):
+    def rows():
+        answer = node.post("/db/query", [sql])
+        return answer.status == 200 and (answer.json.get("results") or [{}])[0].get("values")
+    return wait_until(rows, "a read")
+
+
 AROUND_THE_PAGES = {
     "page of a frame": in_the_index(lambda frames: 136 + 4 * (frames - 1), lambda page: page ^ 1),
     "header": in_the_index(lambda _: 8, lambda n: n ^ 256),
     "frames copied": in_the_index(lambda _: 96, lambda n: n ^ 2),
     "hash table": overwritten(16384, bytes(16384)),
+    "a frame in two slots": overwritten(16384 + 2 * (2 * 383 + 2), (1).to_bytes(2, sys.byteorder)),  # behind those of page 2
     "older index": overwritten(0),
     "last page": lambda path, _: os.truncate(path, os.path.getsize(path) - 4096)}
 
@@ -508,12 +538,31 @@ def test_a2_damage_that_leads_past_a_page_is_noticed(node, what, first):
         node.post("/db/execute", ["CREATE TABLE v AS SELECT a FROM t"])
     if first == "snapshot":
         node.post("/snapshot")
-
-    def both():
-        answer = node.post("/db/query", ["SELECT t.a, u.a FROM t, u"])
-        return answer.status == 200 and (answer.json.get("results") or [{}])[0].get("values")
-    assert wait_until(both, "a read") == [[200, "u"]]
+    assert read_when_healed(node, "SELECT t.a, u.a FROM t, u") == [[200, "u"]]
     node.wait_log("its database is made anew")
     node.kill()
     node.start()
-    assert both() == [[200, "u"]] and (first != "write" or node.one("SELECT a FROM v") == 200)
+    assert node.query("SELECT t.a, u.a FROM t, u") == [[200, "u"]] and (first != "write" or node.one("SELECT a FROM v") == 200)
+
+
+@pytest.mark.parametrize("at", [16, 96])  # the number of frames, and of those that are copied back
+def test_a2_and_so_is_damage_to_the_index_during_a_write(node, at):
+    node.start("-on-disk")
+    node.execute("CREATE TABLE t(a)", "CREATE TABLE u(a)", "INSERT INTO t VALUES(100)")
+    snapshot(node)
+    node.execute("UPDATE t SET a=200")
+    timer = threading.Timer(0.1, in_the_index(lambda _: at, lambda n: n ^ 1), [node.in_data("db.sqlite"), None])
+    timer.start()
+    node.post("/db/execute", ["WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM s WHERE i < 1500000) "
+                              "INSERT INTO u SELECT count(*) FROM s"])
+    timer.join()
+    time.sleep(0.02)
+    assert read_when_healed(node, "SELECT t.a, u.a FROM t, u") == [[200, 1500000]]
+
+
+def test_a2_the_index_is_not_left_to_the_disk(node):
+    if SANITIZED or resource.getrlimit(resource.RLIMIT_MEMLOCK)[0] in range(65536):
+        pytest.skip("no memory can be locked")
+    node.start("-on-disk").execute("CREATE TABLE t(a)")
+    with open("/proc/%d/smaps" % node.process.pid, encoding="utf-8") as f:
+        assert " lo " in re.search(r"db\.sqlite-shm\n.*?VmFlags:([^\n]*)", f.read(), re.S)[1]
