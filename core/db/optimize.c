@@ -18,23 +18,36 @@ enum { CHANGE = 10 };
 
 /* Each table that has an index or figures, and the rows that it had: NULL if there is an index
  * without figures.  A table WITHOUT ROWID is an index of its own name. */
-#define TABLES(figures)                                                                  \
+#define INDEXES(figures)                                                                 \
     "WITH figures AS MATERIALIZED (" figures "),"                                        \
     " indexes AS MATERIALIZED (SELECT lower(tbl_name) AS tbl, lower(name) AS idx"        \
     "  FROM main.sqlite_schema WHERE type='index' UNION ALL"                             \
     "  SELECT lower(name), lower(name) FROM main.sqlite_schema AS w WHERE type='table'"  \
-    "  AND rootpage>0 AND EXISTS (SELECT 1 FROM temp.pragma_index_xinfo(w.name))),"      \
+    "  AND rootpage>0 AND EXISTS (SELECT 1 FROM temp.pragma_index_xinfo(w.name))),"
+#define LACKING                                                                          \
+    "(SELECT tbl FROM indexes WHERE idx NOT IN (SELECT idx FROM figures WHERE idx NOT "  \
+    "NULL))"
+#define ORDINARY "type='table' AND rootpage>0 AND name NOT GLOB 'sqlite_*'"
+/* It sorts, since users may keep SQLite from making an index for a join. */
+#define TABLES(figures)                                                                  \
+    INDEXES(figures)                                                                     \
+    " both AS (SELECT rowid AS id, name, lower(name) AS tbl, NULL AS n"                  \
+    "  FROM main.sqlite_schema WHERE " ORDINARY                                          \
+    "  UNION ALL SELECT NULL, NULL, tbl, n FROM figures)"                                \
+    " SELECT max(name), iif(tbl IN " LACKING ", NULL, max(n)) FROM both GROUP BY tbl"    \
+    " HAVING max(id) NOT NULL AND (max(n) NOT NULL OR tbl IN (SELECT tbl FROM indexes))" \
+    " ORDER BY max(id)"
+/* Before DB_RULES_FIGURES_BOUND: its steps have counted. */
+#define TABLES_BEFORE(figures)                                                           \
+    INDEXES(figures)                                                                     \
     " had AS MATERIALIZED (SELECT tbl, max(n) AS n FROM figures GROUP BY tbl)"           \
-    " SELECT name, iif(lower(name) IN (SELECT tbl FROM indexes"                          \
-    "  WHERE idx NOT IN (SELECT idx FROM figures WHERE idx NOT NULL)), NULL, n)"         \
-    " FROM main.sqlite_schema AS t LEFT JOIN had ON had.tbl=lower(name)"                 \
-    " WHERE type='table' AND rootpage>0 AND name NOT GLOB 'sqlite_*'"                    \
+    " SELECT name, iif(lower(name) IN " LACKING ", NULL, n)"                             \
+    " FROM main.sqlite_schema AS t LEFT JOIN had ON had.tbl=lower(name) WHERE " ORDINARY \
     " AND (n NOT NULL OR lower(name) IN (SELECT tbl FROM indexes)) ORDER BY t.rowid"
-static const char with_figures[] =
-    TABLES("SELECT lower(tbl) AS tbl, lower(idx) AS idx, CAST(stat AS INTEGER) AS n"
-           " FROM main.sqlite_stat1");
-static const char without_figures[] =
-    TABLES("SELECT '' AS tbl, '' AS idx, 0 AS n WHERE 0");
+#define FIGURES                                                                          \
+    "SELECT lower(tbl) AS tbl, lower(idx) AS idx, CAST(stat AS INTEGER) AS n"            \
+    " FROM main.sqlite_stat1"
+#define NO_FIGURES "SELECT '' AS tbl, '' AS idx, 0 AS n WHERE 0"
 
 /* One step of a statement about that table, within the entry's budget.  *out: what its row
  * begins with. */
@@ -155,13 +168,16 @@ static int optimize_tables(struct db *d, char said[DB_WORDS_MAX])
     bool any =
         dbconn_int(d->w, "SELECT 1 FROM main.sqlite_schema WHERE name='sqlite_stat1'"
                          " AND type='table' AND rootpage>0") == 1;
+    bool together = d->ctx.rules >= DB_RULES_FIGURES_BOUND;
+    const char *list = together
+                           ? (any ? TABLES(FIGURES) : TABLES(NO_FIGURES))
+                           : (any ? TABLES_BEFORE(FIGURES) : TABLES_BEFORE(NO_FIGURES));
     char **rows = NULL;
-    int n = 0, rc = sqlite3_get_table(d->w->sqlite, any ? with_figures : without_figures,
-                                      &rows, &n, NULL, NULL);
+    int n = 0, rc = sqlite3_get_table(d->w->sqlite, list, &rows, &n, NULL, NULL);
 
     if (rc == SQLITE_OK && n == 0)
         rc = SQLITE_DONE;
-    else if (rc == SQLITE_OK && d->ctx.rules >= DB_RULES_FIGURES_BOUND)
+    else if (rc == SQLITE_OK && together)
         rc = optimize_together(d, rows + HEAD, n, said);
     else if (rc == SQLITE_OK)
         rc = optimize_one_by_one(d, rows + HEAD, n, said);

@@ -24,6 +24,7 @@
 #include "core/db/indexes.h"
 #include "core/dbfile/internal.h"
 #include "core/sql/cost.h"
+#include "core/sql/figures.h"
 
 enum {
     MAGIC_WORDS = 15 /* letters, and a zero behind them */,
@@ -592,6 +593,7 @@ enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memo
                     CHECK_NS + (uint64_t)h.pages * h.page_bytes * CHECK_BYTE_NS);
     before = allowance_enter(&a);
     if (cost_limit) cost_limit(NULL);
+    if (figures_ignore) figures_ignore(true);
     load_part_from_triggers(path, dir);
     e = load_check(path, &a, &odd, &untidy, why);
     if (!e && odd) e = catalog_mend(path, dir, &a, why);
@@ -603,6 +605,7 @@ enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memo
     /* Of many lines that tell of no loss only the first were seen. */
     if (!e && untidy) e = load_check(path, &a, NULL, NULL, why);
     if (!e) e = dbfile_reindex(path, r ? r->db : NULL, dir, &a, logger, warning, why);
+    if (figures_ignore) figures_ignore(false);
     if (cost_unlimit && cost_unlimit())
         e = why_set(why, ERR_INVALID, "invalid SQLite data: " DB_SCHEMA_TOO_SLOW);
     if (e && a.over) e = load_over_allowance(&a, why);

@@ -1541,7 +1541,8 @@ static char *adopt_dropping(struct db_conn *c, const char *name, const char *tab
         "SELECT behind.name, made.sql FROM main.sqlite_schema AS made"
         " CROSS JOIN main.sqlite_schema AS behind WHERE made.type='table'"
         " AND made.rootpage=0 AND made.name=?1 COLLATE NOCASE AND behind.type='table'"
-        " AND substr(behind.name, 1, length(?1)+1)=?1||'_' COLLATE NOCASE";
+        " AND substr(behind.name, 1, length(?1)+1)=?1||'_' COLLATE NOCASE"
+        " AND lower(substr(behind.name, length(?1)+1)) IN (" DB_OWN_SUFFIXES ")";
     sqlite3_stmt *s = NULL;
     bool was = c->internal, keeps = !table;
     char *sql = NULL;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * figures: ANALYZE for many tables, one after the other.
+ * figures: when SQLite leaves the planner's figures (sqlite_stat1) alone.
  *
- * Of sqlite/figures.c; the function is NULL with SQLite as a library of the system.
+ * Of sqlite/figures.c; the functions are NULL with SQLite as a library of the system.
  * Owner: the calling thread.
  */
 #ifndef CORE_SQL_FIGURES_H
@@ -13,5 +13,9 @@
 /* While it is on, ANALYZE of a table does nothing but add its rows to sqlite_stat1.  The caller
  * has deleted the old ones, and has the schema read anew afterwards. */
 void figures_only_add(bool on) __attribute__((weak));
+
+/* While it is on, none are read with a schema: that of a file which is not yet known to be sound.
+ * Nothing could end that, and they would have a say in the plans of who checks it. */
+void figures_ignore(bool on) __attribute__((weak));
 
 #endif

@@ -22,7 +22,7 @@
 #include "core/sql/text.h"
 
 static const struct {
-    const char *module, *suffixes[6];
+    const char *module, *suffixes[6]; /* DB_OWN_SUFFIXES has them all */
 } kept[] = {
     {"fts3", {"_segdir", "_segments", "_content"}},
     {"fts4", {"_segdir", "_segments", "_docsize", "_content", "_stat"}},
@@ -186,18 +186,33 @@ static bool own_is_read(uint32_t rules, const char *made, const char *suffix)
     return keeps;
 }
 
+/* That name as the schema has it, for sqlite3_free(). */
+static char *own_spelled(sqlite3 *sqlite, const char *name)
+{
+    sqlite3_stmt *s = NULL;
+    bool found = sqlite3_prepare_v2(sqlite,
+                                    "SELECT name FROM main.sqlite_schema"
+                                    " WHERE name=?1 COLLATE NOCASE AND type<>'trigger'",
+                                    -1, &s, NULL) == SQLITE_OK &&
+                 sqlite3_bind_text(s, 1, name, -1, SQLITE_STATIC) == SQLITE_OK &&
+                 sqlite3_step(s) == SQLITE_ROW;
+    char *spelled =
+        sqlite3_mprintf("%s", found ? (const char *)sqlite3_column_text(s, 0) : name);
+
+    sqlite3_finalize(s);
+    return spelled;
+}
+
 char *own_taken(sqlite3 *sqlite, uint32_t rules, int *rc)
 {
-    /* The names in kept[] have 4 to 9 letters. */
+    /* No join of two long lists: whether SQLite makes an index for one is the users' to say. */
     static const char find[] =
-        "WITH made AS MATERIALIZED (SELECT name, sql FROM main.sqlite_schema"
-        "  WHERE type='table' AND rootpage=0 AND sql NOT NULL),"
-        " other AS MATERIALIZED (SELECT name FROM main.sqlite_schema"
+        "WITH other AS MATERIALIZED (SELECT name FROM main.sqlite_schema"
         "  WHERE type IN ('table', 'view') AND coalesce(rootpage, 0)=0),"
-        " size(n) AS (VALUES(4), (5), (6), (7), (8), (9))"
-        "SELECT other.name, made.sql, lower(substr(other.name, -n)) FROM other"
-        " CROSS JOIN size CROSS JOIN made"
-        " ON made.name=substr(other.name, 1, length(other.name)-n) COLLATE NOCASE "
+        " ends(suffix) AS (" DB_OWN_SUFFIXES ")"
+        "SELECT name||suffix, sql, suffix FROM main.sqlite_schema CROSS JOIN ends"
+        " WHERE type='table' AND rootpage=0 AND sql NOT NULL"
+        " AND lower(name||suffix) IN (SELECT lower(name) FROM other) "
         "UNION ALL SELECT name, NULL, NULL FROM other WHERE lower(name) GLOB 'sqlite_*' "
         "UNION ALL SELECT name, NULL, NULL FROM main.sqlite_schema"
         " WHERE lower(name)='" DB_NOTHING "'";
@@ -211,7 +226,7 @@ char *own_taken(sqlite3 *sqlite, uint32_t rules, int *rc)
         if (rules >= 9 && !own_is_read(rules, (const char *)sqlite3_column_text(s, 1),
                                        (const char *)sqlite3_column_text(s, 2)))
             continue;
-        name = sqlite3_mprintf("%s", sqlite3_column_text(s, 0));
+        name = own_spelled(sqlite, (const char *)sqlite3_column_text(s, 0));
         if (!name) *rc = SQLITE_NOMEM;
     }
     if (*rc == SQLITE_DONE) *rc = SQLITE_OK;

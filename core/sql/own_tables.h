@@ -16,6 +16,11 @@ enum db_own { OWN_NO, OWN_YES, OWN_UNKNOWN /* it is no module of SQLite */ };
 enum db_own own_keeps(uint32_t rules, const char *module, const char *made,
                       const char *suffix);
 
+/* All such ends, as rows for SQL. */
+#define DB_OWN_SUFFIXES                                                                  \
+    "VALUES('_config'), ('_content'), ('_data'), ('_docsize'), ('_idx'), ('_node'),"     \
+    " ('_parent'), ('_rowid'), ('_segdir'), ('_segments'), ('_stat')"
+
 /* The name of something that is no table where SQLite or a module reads one of its own,
  * for sqlite3_free().  NULL: there is none, if *rc is SQLITE_OK.  rules: DB_RULES. */
 char *own_taken(sqlite3 *sqlite, uint32_t rules, int *rc);

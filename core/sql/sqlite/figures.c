@@ -10,7 +10,12 @@
  */
 #include "core/sql/figures.h"
 
-static _Thread_local bool figures_adding;
+static _Thread_local bool figures_adding, figures_ignored;
+
+void figures_ignore(bool on)
+{
+    figures_ignored = on;
+}
 
 void figures_only_add(bool on)
 {
@@ -43,6 +48,7 @@ int sqlite3AnalysisLoad(sqlite3 *db, int i)
 {
     const Hash *tables = &db->aDb[i].pSchema->tblHash;
 
+    if (figures_ignored) return SQLITE_OK;
     for (HashElem *e = sqliteHashFirst(tables); e; e = sqliteHashNext(e)) {
         Table *t = sqliteHashData(e);
 

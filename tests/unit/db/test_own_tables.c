@@ -540,7 +540,8 @@ static uint64_t steps_to_optimize(int tables)
                  i);
         execute(&f, sql, NULL);
     }
-    execute(&f, "ANALYZE", "UPDATE sqlite_stat1 SET stat='99 1'", NULL);
+    execute(&f, "ANALYZE", "UPDATE sqlite_stat1 SET stat='99 1'",
+            "PRAGMA automatic_index=OFF", NULL);
     assert_non_null(strstr(execute(&f, "UPDATE t0 SET a=2", "PRAGMA optimize", NULL),
                            "n=1 | id=1 n=1"));
     uint64_t steps = f.db->steps.used;
@@ -603,6 +604,54 @@ static void a1_the_figures_of_attached_databases_count_too(void **state)
             strstr(execute(&f, "ATTACH ':memory:' AS hex(zeroblob(65))", NULL),
                    "may have 128 bytes"));
     fixture_close(&f);
+}
+
+static int count_step(void *steps)
+{
+    ++*(int *)steps;
+    return 0;
+}
+
+static void
+a1_nor_does_the_look_at_virtual_tables_whatever_the_planner_is_told(void **state)
+{
+    enum { TABLES = 1000 };
+    int steps = 0, rc;
+    char sql[100];
+    sqlite3 *s;
+
+    (void)state;
+    assert_int_equal(sqlite3_open(":memory:", &s), SQLITE_OK);
+    for (int i = 0; i < TABLES; i++) {
+        snprintf(sql, sizeof sql, "CREATE VIRTUAL TABLE v%d USING fts3tokenize(simple)",
+                 i);
+        assert_int_equal(sqlite3_exec(s, sql, NULL, NULL, NULL), SQLITE_OK);
+    }
+    sqlite3_exec(s, "PRAGMA automatic_index=OFF", NULL, NULL, NULL);
+    sqlite3_progress_handler(s, 1, count_step, &steps);
+    assert_null(own_taken(s, DB_RULES, &rc));
+    assert_int_equal(rc, SQLITE_OK);
+    assert_true(steps < 500 * TABLES);
+    sqlite3_close(s);
+}
+
+/* Rows that are older than a column have its default: here 100 GB of figures in all. */
+static void a1_those_of_a_file_are_not_read_before_it_is_checked(void **state)
+{
+    static const char *const file[] = {
+        "CREATE TABLE t(a); CREATE TABLE s(tbl, idx); INSERT INTO s WITH c(i) AS"
+        " (SELECT 1 UNION ALL SELECT i+1 FROM c LIMIT 100000) SELECT 't', NULL FROM c;"
+        "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET name='sqlite_stat1',"
+        " tbl_name='sqlite_stat1', sql='CREATE TABLE sqlite_stat1(tbl,idx,stat DEFAULT "
+        "'''"
+        " ||replace(hex(zeroblob(500000)), '00', 'x ')||''')' WHERE name='s'",
+        NULL};
+    struct why why = {0};
+
+    (void)state;
+    if (!figures_ignore) skip(); /* the system's SQLite */
+    assert_int_equal(check(file, &why), ERR_INVALID);
+    assert_non_null(strstr(why.text, "not as SQLite makes it"));
 }
 
 /* The primary key is found by the name of its table, behind all other indexes. */
@@ -681,6 +730,9 @@ int main(void)
         cmocka_unit_test(a1_the_planners_figures_are_small),
         cmocka_unit_test(a1_nor_does_a_row_of_the_figures_and_yet_all_are_counted),
         cmocka_unit_test(a1_the_figures_of_attached_databases_count_too),
+        cmocka_unit_test(
+            a1_nor_does_the_look_at_virtual_tables_whatever_the_planner_is_told),
+        cmocka_unit_test(a1_those_of_a_file_are_not_read_before_it_is_checked),
         cmocka_unit_test(the_figures_of_a_primary_key_are_read),
         cmocka_unit_test(what_optimize_leaves_can_be_loaded),
         cmocka_unit_test(a1_optimize_takes_no_longer_for_a_table_beside_many),
