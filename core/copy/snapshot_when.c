@@ -445,6 +445,8 @@ void snapshots_tick(struct snapshots *s, uint64_t now_ms)
     snapshots_judge_captured(s, now_ms);
     if (now_ms >= s->wants_ms) snapshots_send_wanted(s);
     snapshots_tick_receiving(s, now_ms);
+    if (!snapshots_busy(s) && s->when.asked)
+        when_take_asked(s); /* while one was received */
 }
 
 uint64_t snapshots_deadline_ms(const struct snapshots *s)

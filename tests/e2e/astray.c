@@ -17,7 +17,8 @@ static void astray(sqlite3_context *c, int argc, sqlite3_value **argv)
 
     (void)argc;
     snprintf(once, sizeof once, "%s/once-%d", sqlite3_value_text(argv[0]), getpid());
-    snprintf(always, sizeof always, "%s/always-%d", sqlite3_value_text(argv[0]), getpid());
+    snprintf(always, sizeof always, "%s/always-%d", sqlite3_value_text(argv[0]),
+             getpid());
     sqlite3_result_int(c, unlink(once) == 0 || access(always, F_OK) == 0);
 }
 
@@ -25,6 +26,6 @@ int sqlite3_extension_init(sqlite3 *db, char **error, const sqlite3_api_routines
 {
     (void)error;
     SQLITE_EXTENSION_INIT2(api);
-    return sqlite3_create_function(db, "astray", 1, SQLITE_UTF8 | SQLITE_DETERMINISTIC, NULL, astray,
-                                   NULL, NULL);
+    return sqlite3_create_function(db, "astray", 1, SQLITE_UTF8 | SQLITE_DETERMINISTIC,
+                                   NULL, astray, NULL, NULL);
 }

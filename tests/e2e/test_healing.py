@@ -566,3 +566,13 @@ def test_a2_the_index_is_not_left_to_the_disk(node):
     node.start("-on-disk").execute("CREATE TABLE t(a)")
     with open("/proc/%d/smaps" % node.process.pid, encoding="utf-8") as f:
         assert " lo " in re.search(r"db\.sqlite-shm\n.*?VmFlags:([^\n]*)", f.read(), re.S)[1]
+
+
+def test_a2_who_asks_for_a_snapshot_while_one_is_restored_gets_an_answer(node):
+    node.start("-on-disk").execute("CREATE TABLE t(a)", "INSERT INTO t VALUES(zeroblob(30000000))")
+    snapshot(node)
+    node.execute("INSERT INTO t VALUES(1)")
+    AROUND_THE_PAGES["header"](node.in_data("db.sqlite"), None)
+    node.post("/db/execute", ["INSERT INTO t VALUES(2)"])
+    wait_until(lambda: node.post("/snapshot").status and "is in use again" in node.log(), "a node that has healed")
+    assert read_when_healed(node, "SELECT count(*) FROM t") == [[3]]
