@@ -349,6 +349,19 @@ struct io *io_real(void)
     return &real;
 }
 
+bool io_lacks(struct io *io, const char *path, uint64_t least_bytes, struct why *why)
+{
+    struct io_file *f = NULL;
+    uint64_t size = 0;
+    enum err e = io->ops->open(io, &f, path, IO_READ, NULL);
+
+    if (!e) e = io->ops->size(f, &size, NULL);
+    io->ops->close(f);
+    if (e != ERR_NOT_FOUND && (e || size >= least_bytes)) return false;
+    (void)why_set(why, ERR_NOT_FOUND, "%s %s", path, e ? "is gone" : "was cut short");
+    return true;
+}
+
 enum err io_sync_parent(struct io *io, const char *path, struct why *why)
 {
     const char *slash = strrchr(path, '/');

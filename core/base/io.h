@@ -79,6 +79,9 @@ struct io *io_real(void);
 /* The name of a new file or directory must be durable, too. */
 MUST_USE enum err io_sync_parent(struct io *io, const char *path, struct why *why);
 
+/* Is there no such file, or a shorter one?  Then why says so.  What cannot be asked is not missed. */
+bool io_lacks(struct io *io, const char *path, uint64_t least_bytes, struct why *why);
+
 /* The name under which a file is kept for people, for the nth time from 1 on: path, path-2, ... */
 void io_numbered(char *out, size_t size, const char *path, unsigned n);
 

@@ -76,6 +76,7 @@ struct snapshots {
         uint64_t begun_ns;       /* when the one being taken, or folding, was begun */
         enum cause cause;
         bool needs_room;  /* the last one had none: the feed is to give way to the next */
+        bool log_lacks;   /* one of its files, as has been said */
         bool log_damaged; /* somewhere: the next one is to let all of it go */
     } when;
 

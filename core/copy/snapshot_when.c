@@ -445,8 +445,8 @@ void snapshots_tick(struct snapshots *s, uint64_t now_ms)
     snapshots_judge_captured(s, now_ms);
     if (now_ms >= s->wants_ms) snapshots_send_wanted(s);
     snapshots_tick_receiving(s, now_ms);
-    if (!snapshots_busy(s) && s->when.asked)
-        when_take_asked(s); /* while one was received */
+    /* Who has asked while one was received. */
+    if (!snapshots_busy(s) && s->when.asked) when_take_asked(s);
 }
 
 uint64_t snapshots_deadline_ms(const struct snapshots *s)
@@ -502,4 +502,23 @@ void snapshots_replace(struct snapshots *s, bool store)
     atomic_store(&s->damaged, true);
     s->mended_ms = 0;
     snapshots_send_wanted(s);
+}
+
+void snapshots_look_for_files(struct snapshots *s)
+{
+    struct logger *l = s->o.node->logger;
+    struct why why = {0};
+    bool told = s->when.log_lacks;
+
+    if (snapshots_busy(s)) return;
+    if (!atomic_load(&s->damaged) && snapshot_store_lacks(s->o.store, &why)) {
+        logger_error(l, "store", "%s: a whole snapshot is taken", why.text);
+        atomic_store(&s->damaged, true);
+        s->mended_ms = s->wants_ms = 0;
+    }
+    s->when.log_lacks = wal_lacks(s->o.wal, &why);
+    if (s->when.log_lacks && !told) {
+        logger_error(l, "store", "%s: a snapshot takes its place", why.text);
+        s->when.log_damaged = true;
+    }
 }

@@ -116,6 +116,9 @@ void snapshots_make_room(struct snapshots *s);
 /* What the store holds, or the log before the newest snapshot's end, is damaged: another
  * is taken, so that nothing needs it. */
 void snapshots_replace(struct snapshots *s, bool store);
+/* The same where somebody has removed files of those: the running node does not miss them, but
+ * its next start would.  While nobody else has the log. */
+void snapshots_look_for_files(struct snapshots *s);
 
 /* POST /snapshot, POST /reap. */
 void snapshots_take_for(struct snapshots *s, struct request_snapshot *c);

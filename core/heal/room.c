@@ -630,17 +630,18 @@ void room_log_goes_on(struct room *r)
     atomic_store(&r->log_waits, false);
 }
 
-void room_look_for_log(struct room *r)
+bool room_look_for_log(struct room *r)
 {
     uint64_t now = room_now_ms(r);
     struct why why = {0};
 
-    if (now < r->files_ms) return;
+    if (now < r->files_ms) return false;
     r->files_ms = now + FILES_LOOK_MS;
     if (wal_is_there(r->o.wal, &why) == ERR_OK)
         room_log_goes_on(r);
     else if (why.code == ERR_NOT_FOUND)
         (void)room_for_log(r, &why);
+    return why.code == ERR_OK;
 }
 
 /* Rows are to be deleted, or a log replayed.  An entry that has begun can only go on. */

@@ -146,8 +146,9 @@ void room_explain(const struct room *r, struct why *why);
  * True: there is room now. */
 bool room_for_log(struct room *r, const struct why *why);
 void room_log_goes_on(struct room *r);
-/* After each turn, unless somebody writes: now and then, are the log's files still there? */
-void room_look_for_log(struct room *r);
+/* After each turn, unless somebody writes: now and then, are the log's files still there?
+ * True: it has just seen that they are. */
+bool room_look_for_log(struct room *r);
 /* As db_options.make_room: waits, if it may. */
 bool room_for_database(struct room *r, bool may_wait);
 void room_database_goes_on(struct room *r);

@@ -387,7 +387,9 @@ void node_after_turn(struct node *n)
         pthread_cond_broadcast(&n->lock_changed);
         pthread_mutex_unlock(&n->lock);
     }
-    if (n->at_wal == 0) room_look_for_log(&n->room); /* else the wal thread has it */
+    /* Unless the wal thread has the log. */
+    if (n->at_wal == 0 && room_look_for_log(&n->room) && !room_hangs(&n->room))
+        snapshots_look_for_files(n->snapshots);
     room_watch_database(&n->room, node_now_ms(n));
     room_tell_hanging(&n->room);
     watch_entry(&n->watch, room_awaited(&n->room) || n->room.tells_hanging,

@@ -590,6 +590,7 @@ bool node_stop(struct node *n)
     n->reads_on = !readers_stop(n->readers);
     if (n->reads_on) db_end_reads(n->db); /* they would be in the snapshot's way */
     snapshots_stop(n->snapshots);
+    if (!room_awaited(&n->room)) snapshots_look_for_files(n->snapshots);
     if (ran && !atomic_load(&n->failed)) snapshots_take_last(n->snapshots);
     return !n->reads_on;
 }

@@ -398,6 +398,33 @@ enum err store_look_at_manifest(struct snapshot_store *s, struct why *why)
     return e;
 }
 
+static bool store_lacks(struct snapshot_store *s, const char *name, uint64_t least,
+                        struct why *why)
+{
+    char path[PATH_BYTES];
+
+    store_path(s, path, name);
+    return io_lacks(s->io, path, least, why);
+}
+
+bool snapshot_store_lacks(struct snapshot_store *s, struct why *why)
+{
+    struct state *st = store_state(s);
+    bool lacks = st->n > 0 && store_lacks(s, MANIFEST, 1, why);
+
+    for (uint32_t i = 0; i < st->n && !lacks; i++) {
+        const struct layer *l = st->layers[i];
+        /* A fold that was broken off may have cut the base. */
+        uint64_t base = st->folding > 0 ? 0 : (uint64_t)l->pages * SNAPSHOT_PAGE;
+
+        lacks = i > 0 ? store_lacks(s, l->name, layer_delta_bytes(l->n), why)
+                      : store_lacks(s, l->name, base, why) ||
+                            store_lacks(s, l->sums_name, layer_sums_bytes(l->pages), why);
+    }
+    store_state_unref(st);
+    return lacks;
+}
+
 enum err store_check(struct snapshot_store *s, struct why *why)
 {
     enum err e;

@@ -142,6 +142,20 @@ enum err wal_is_there(struct wal *w, struct why *why)
     return e;
 }
 
+bool wal_lacks(struct wal *w, struct why *why)
+{
+    char path[PATH_MAX_BYTES];
+
+    for (size_t i = 0; i + 1 < w->n_kept; i++) {
+        const struct kept *k = &w->kept[i], *next = k + 1;
+
+        wal_segment_path(w, path, k);
+        if (io_lacks(w->io, path, next->seq == k->seq + 1 ? next->prev_end : 0, why))
+            return true;
+    }
+    return false;
+}
+
 /* Each time would cost as much as writing a small record.  What is acknowledged in
  * between is lost only if everything before it is as well. */
 static enum err wal_look_for_file(struct wal *w, uint64_t now_ns, struct why *why)

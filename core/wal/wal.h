@@ -165,6 +165,8 @@ MUST_USE enum err wal_sync(struct wal *w, struct why *why);
 
 /* ERR_NOT_FOUND if the files are not where they were. */
 MUST_USE enum err wal_is_there(struct wal *w, struct why *why);
+/* Has somebody removed one of the older files, or cut it short?  Then why says which. */
+bool wal_lacks(struct wal *w, struct why *why);
 
 /* Read the entries from .. to, both included, or up to the last: as many as fit in
  * max_bytes of payload, and at least one.  Synced or not.  ERR_NOT_FOUND if from is not

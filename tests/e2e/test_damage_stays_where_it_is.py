@@ -973,3 +973,31 @@ def test_a3_the_others_go_on_without_a_node_whose_directory_was_removed(cluster,
     assert rows(others[1]) == list(range(1, 16))
     victim.start("-join", "127.0.0.1:%d" % others[0].raft)  # with an empty directory
     assert len(cluster.wait_same("SELECT * FROM t")) == 15
+
+
+@pytest.mark.parametrize("name, how, end", [
+    ("snapshots/base*.sqlite", "remove", "kill"), ("snapshots/base*.sqlite", "cut", "kill"), ("snapshots/*.delta", "remove", "kill"),
+    ("snapshots/manifest", "remove", "kill"), ("snapshots", "remove", "kill"), ("snapshots/base*.sqlite", "remove", "stop"),
+    ("wal/0*", "remove", "kill")])
+def test_a3_what_is_removed_under_a_running_node_is_made_again(node, name, how, end):
+    def snapshots():
+        return node.get("/debug/vars").json["store"]["num_snapshots"]
+
+    node.start().execute("CREATE TABLE t(a)", "INSERT INTO t VALUES(zeroblob(500000))")
+    for _ in range(2):
+        node.execute("INSERT INTO t VALUES(1)")
+        assert node.post("/snapshot?trailing_logs=1").status == 200
+    while name.startswith("wal") and len(glob.glob(node.in_data(name))) < 3:
+        node.execute(["INSERT INTO t SELECT 1 WHERE length(?) = 0", os.urandom(1000000).hex()])
+    before = snapshots()
+    path = min(glob.glob(node.in_data(name)))
+    if how == "cut":
+        os.truncate(path, 4096)
+    else:
+        shutil.rmtree(path) if os.path.isdir(path) else os.unlink(path)
+    if end == "kill":
+        node.wait_log("snapshot takes its place" if name.startswith("wal") else "a whole snapshot is taken")
+        wait_until(lambda: snapshots() > before, "another snapshot")
+    getattr(node, end)()
+    node.start()
+    assert node.one("SELECT count(*) FROM t") == 3
