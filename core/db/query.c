@@ -215,6 +215,9 @@ static void query_run_string(struct query *q, const struct db_stmt *in)
         ok = query_run_piece(q, p, &b, &used, last);
         stmt_done(q->c, p);
         at = tail;
+        /* Short ones end before anybody has asked. */
+        if (ok && !last && !(ok = allowance_goes_on(q->allowance)))
+            query_fail_sqlite(q, NULL, SQLITE_INTERRUPT, true);
     } while (ok && !last);
     if (ok) q->sink->ops->rows_end(q->sink, clock_mono_ns(clock_real()) - q->started_ns);
 }
@@ -412,8 +415,9 @@ static bool query_must_read(const char *sql, const char *end, int rc)
 
 /* Every statement of the string does.  A setting that all nodes keep is for the write
  * path: here it would be gone with the request. */
-static bool query_reads_only(struct db_conn *c, const struct db_stmt *s)
+static bool query_reads_only(struct db_reader *r, const struct db_stmt *s)
 {
+    struct db_conn *c = r->conn;
     const char *at = s->sql, *end = s->sql + s->sql_len, *tail;
     bool read;
 
@@ -427,7 +431,7 @@ static bool query_reads_only(struct db_conn *c, const struct db_stmt *s)
                !((p->flags & PREP_PRAGMA) && c->seen.session_pragma);
         stmt_done(c, p);
         at = tail;
-    } while (read && !sql_blank(tail, end));
+    } while (read && !sql_blank(tail, end) && allowance_goes_on(&r->allowance));
     return read;
 }
 
@@ -450,7 +454,7 @@ enum err db_reader_is_read_only(struct db_reader *r, const struct db_request *re
     if (!*yes) return ERR_OK;
     before = query_begin(r, stop, req->timeout_ns);
     for (size_t i = 0; i < req->n && *yes && !e; i++) {
-        *yes = query_reads_only(r->conn, &req->stmts[i]);
+        *yes = query_reads_only(r, &req->stmts[i]);
         e = query_may_go_on(r, why);
     }
     query_end(r, before);
@@ -465,9 +469,10 @@ static bool query_is_syntax_error(const char *text)
            strncmp(text, "unrecognized token", 18) == 0;
 }
 
-static void query_check_syntax(struct db_conn *c, const char *sql, const char *end,
+static void query_check_syntax(struct db_reader *r, const char *sql, const char *end,
                                char *err, size_t err_size)
 {
+    struct db_conn *c = r->conn;
     const char *tail = end;
     struct db_prep *p;
 
@@ -481,7 +486,7 @@ static void query_check_syntax(struct db_conn *c, const char *sql, const char *e
         }
         stmt_done(c, p);
         sql = tail;
-    } while (!sql_blank(tail, end));
+    } while (!sql_blank(tail, end) && allowance_goes_on(&r->allowance));
 }
 
 enum err db_reader_check_syntax(struct db_reader *r, const char *const *sql, size_t n,
@@ -495,7 +500,7 @@ enum err db_reader_check_syntax(struct db_reader *r, const char *const *sql, siz
     before = query_begin(r, stop, timeout_ns);
     for (size_t i = 0; i < n && !e; i++) {
         errors[i][0] = '\0';
-        query_check_syntax(r->conn, sql[i], sql[i] + strlen(sql[i]), errors[i],
+        query_check_syntax(r, sql[i], sql[i] + strlen(sql[i]), errors[i],
                            sizeof errors[i]);
         e = query_may_go_on(r, why);
     }

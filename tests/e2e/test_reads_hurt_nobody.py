@@ -117,6 +117,12 @@ def test_a8_reads_that_want_all_memory_get_little_of_it(node):
     assert node.one("SELECT count(*) FROM t") == 400
 
 
+def test_a8_a_text_of_very_many_short_reads_has_a_time_limit(node):
+    node.start()
+    for path in "/db/query", "/db/request":
+        assert "timeout" in node.post(path + "?db_timeout=10ms", ["SELECT 1;" * 1000000]).text, path
+
+
 def test_a8_a_read_has_a_time_limit(node):
     node.start("-db-max-read-time", "300ms")
     for more in ("", "&level=strong", "&db_timeout=1h"):
