@@ -64,11 +64,10 @@ struct run {
     bool failed;             /* some statement did */
     bool defer_fk;           /* the PRAGMA was used: it ends with the request */
     bool session;            /* so do temporary objects, and what was attached */
-    bool defers;       /* that PRAGMA is on, as the request's own statements left it */
-    bool as_committed; /* the running piece is marked with AS_COMMITTED */
-    bool indexes;      /* some may have been dropped or made anew */
-    bool
-        knows_figures; /* the running piece has added one, and left schema.figures exact */
+    bool defers;        /* that PRAGMA is on, as the request's own statements left it */
+    bool as_committed;  /* the running piece is marked with AS_COMMITTED */
+    bool indexes;       /* some may have been dropped or made anew */
+    bool knows_figures; /* the running piece has added one to schema.figures */
     bool knew_figures;  /* so has the one before it */
     bool touched;       /* the schema; a rollback touches it again */
     bool said_keys;     /* PRAGMA foreign_keys was there, and everybody heard of it */

@@ -98,10 +98,9 @@ const char *limits_refuse(const struct db_conn *c, const char *sql, size_t len)
         return c->ctx->rules >= DB_RULES_LONG_WITH
                    ? "the generated columns of a table may have 8,000 words and signs: "
                      "compute some of that in a view"
-                   : "a table with generated columns may have 8,000 words and signs, as "
-                     "may "
-                     "the WITH of a view or trigger: compute some of that in another "
-                     "view";
+                   : "a table with generated columns may have 8,000 words and signs, "
+                     "as may the WITH of a view or trigger: compute some of that in "
+                     "another view";
     if (len <= SHORT_TEXT) return NULL;
     len = sql_first_by(c->ctx->rules, &sql, len);
     if (len > TEXT_BYTES)

@@ -124,8 +124,8 @@ enum db_own own_keeps(uint32_t rules, const char *module, const char *made,
 enum {
     FIGURES_MOST = 32 << 20, /* bytes: less than a second to read, */
     FIGURES_ROW = 16,        /* as each row counts so many more */
-    STATISTICS_MOST =
-        1 << 20 /* bytes more than the schema, before DB_RULES_FIGURES_BOUND */
+    /* Before DB_RULES_FIGURES_BOUND: bytes more than the schema. */
+    STATISTICS_MOST = 1 << 20
 };
 
 /* --- before DB_RULES 9 ------------------------------------------------------------------ */

@@ -271,6 +271,10 @@ enum {
      * That does all or nothing, and passes over a table whose collation is not here.  Those of
      * attached databases are a part of it, and their names are short. */
     DB_RULES_FIGURES_BOUND = 16,
+    /* What FTS3 and FTS4 write at a savepoint leaves last_insert_rowid() as it is. */
+    DB_RULES_FLUSH_KEEPS_ROWID = 16,
+    /* REINDEX counts for the tables, indexes and columns that it passes. */
+    DB_RULES_REINDEX_COUNTS = 16,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

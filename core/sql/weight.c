@@ -297,6 +297,11 @@ bool weight_since(uint32_t rules)
     return !here || here->rules >= rules;
 }
 
+bool weight_within(uint32_t rules)
+{
+    return here && here->rules >= rules;
+}
+
 bool weight_reads_all(void)
 {
     return !here || !here->steps || here->steps->rules >= 2;

@@ -152,6 +152,8 @@ enum { DB_KEPT_USUAL = 32 << 20 };
 
 /* Do the rules since this one (DB_RULES) count for what the thread does? */
 bool weight_since(uint32_t rules);
+/* The same, but false between the statements of an entry. */
+bool weight_within(uint32_t rules);
 
 /* May it read values that are larger than what it may write?  An entry of an older version
  * could not. */

@@ -9,8 +9,8 @@
  * newest snapshot, which it then is (reuse.c).
  *
  * The wal-index is a file, too, but SQLite has it mapped, and trusts it.  It is kept in memory as
- * far as the system allows (vfs_clock.c), and it is compared with
- * what the write connection has left there, and with the pages of the frames that were written.
+ * far as the system allows (vfs_clock.c).  And it is compared with what the write connection has
+ * left there, and with the pages of the frames that were written.
  *
  * What this process has not written, or not in whole pages, is not known and passes.
  * Other programs read without this.

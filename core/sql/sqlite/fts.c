@@ -137,3 +137,18 @@ static void fts5DoSecureDelete(Fts5Index *p, Fts5SegIter *row)
     else
         FTS5_CORRUPT_IDX(p);
 }
+
+#pragma weak weight_within
+
+/* FTS3 writes what it has in memory by an INSERT, after which last_insert_rowid() would be 0:
+ * also for a statement that has a savepoint of its own, and is about to ask for that.  What we
+ * run between statements is seen to otherwise (counters.c). */
+static int fts3SavepointMethod(sqlite3_vtab *table, int savepoint)
+{
+    sqlite3 *db = ((Fts3Table *)table)->db;
+    i64 rowid = db->lastRowid;
+    int rc = plain_fts3SavepointMethod(table, savepoint);
+
+    if (weight_within && weight_within(DB_RULES_FLUSH_KEEPS_ROWID)) db->lastRowid = rowid;
+    return rc;
+}

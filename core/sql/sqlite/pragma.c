@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * pragma: a PRAGMA that goes through all tables counts for each of them.
+ * pragma: a PRAGMA that goes through all tables counts for each of them, and so does REINDEX.
  *
  * It does so while it is prepared, and allocates nothing for the tables that it passes over.  As
  * a table-valued function it is prepared again for each row of a join.
  *
- * The function stands in the place of SQLite's own, as those of work.c.
+ * The functions stand in the place of SQLite's own, as those of work.c.
  */
 
 /* In bytes of work.  table_list looks for a view or virtual table whose columns it does not know,
@@ -50,4 +50,31 @@ void sqlite3Pragma(Parse *parse, Token *first, Token *second, Token *value, int 
         return;
     for (int i = 0; i < db->nDb; i++)
         if (db->aDb[i].pSchema) work_on(pragma_walk(db->aDb[i].pSchema, lists));
+}
+
+static bool pragma_reindex_counts(void)
+{
+    return !weight_since || weight_since(DB_RULES_REINDEX_COUNTS);
+}
+
+/* Whatever it names, and also if it finds nothing to do. */
+void sqlite3Reindex(Parse *parse, Token *first, Token *second)
+{
+    enum { EACH = 64 }; /* places, for a table or an index */
+    sqlite3 *db = parse->db;
+
+    plain_sqlite3Reindex(parse, first, second);
+    for (int i = 0; i < db->nDb && pragma_reindex_counts(); i++) {
+        const Schema *s = db->aDb[i].pSchema;
+
+        if (s) work_on_list(EACH * ((u64)s->tblHash.count + s->idxHash.count));
+    }
+}
+
+static int collationMatch(const char *name, Index *x)
+{
+    enum { COLUMN = 16 }; /* places */
+
+    if (pragma_reindex_counts() && !work_on_list(COLUMN * (u64)x->nColumn)) return 0;
+    return plain_collationMatch(name, x);
 }

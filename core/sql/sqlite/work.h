@@ -248,6 +248,7 @@ static int splitNodeStartree(struct Rtree *, struct RtreeCell *, int, struct Rtr
                              struct RtreeNode *, struct RtreeCell *, struct RtreeCell *);
 static int freePage2(struct BtShared *, struct MemPage *, unsigned);
 static int fts3BeginMethod(struct sqlite3_vtab *);
+static int fts3SavepointMethod(struct sqlite3_vtab *, int);
 static int fts3InitVtab(int, struct sqlite3 *, void *, int, const char *const *,
                         struct sqlite3_vtab **, char **);
 static void sqlite3CreateIndex(struct Parse *, struct Token *, struct Token *,
@@ -267,6 +268,9 @@ static int vtabCallConstructor(struct sqlite3 *, struct Table *, struct Module *
 
 /* bounds.c */
 static void attachFunc(struct sqlite3_context *, int, struct sqlite3_value **);
+
+/* pragma.c */
+static int collationMatch(const char *, struct Index *);
 
 /* figures.c */
 static void openStatTable(struct Parse *, int, int, const char *, const char *);

@@ -128,6 +128,23 @@ static void a1_thousands_of_triggers_count_for_what_it_takes_to_find_them(void *
     assert_says(execute(f, "INSERT INTO t VALUES(3)", NULL), "n=1");
 }
 
+static void a1_reindex_counts_though_it_finds_nothing_to_do(void **state)
+{
+    static const char *const schemas[] = {
+        "{CREATE TABLE t#(a UNIQUE);}",
+        "CREATE TABLE w(a); CREATE INDEX i ON w(a{,a}); CREATE INDEX j ON w(a{,a})"};
+    struct fixture *f = *state;
+    uint64_t before = 0;
+
+    if (!cost_of_schemas) skip();
+    for (size_t i = 0; i < sizeof schemas / sizeof *schemas; i++) {
+        execute(f, spelled(schemas[i], 0, 1900), NULL);
+        execute(f, spelled("{REINDEX rtrim;}", 0, 1000), NULL);
+        assert_true(f->db->steps.used > before + 1000 * 1900 / 5);
+        before = f->db->steps.used;
+    }
+}
+
 /* A file may have such a view, so its dump may. */
 static void a_long_with_is_no_generated_column(void **state)
 {
@@ -420,6 +437,7 @@ int main(void)
         WITH_ONE(a1_nor_does_a_change_make_it_so),
         WITH_ONE(a1_constraints_count_before_their_table_is_there),
         WITH_ONE(a1_thousands_of_triggers_count_for_what_it_takes_to_find_them),
+        WITH_ONE(a1_reindex_counts_though_it_finds_nothing_to_do),
         WITH_ONE(a_long_with_is_no_generated_column),
         WITH_ONE(the_tables_of_sqlite_itself_cost_nothing),
         WITH_ONE(a1_one_of_an_older_version_stays_and_can_shrink),

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The write path: [http-api#statements]. */
+#include "core/dbconn/limits.h"
 #include "tests/unit/db/db_test.h"
 
 static int open_memory_fk(void **state)
@@ -681,6 +682,30 @@ static void a_search_index_has_all_that_was_written(void **state)
 }
 
 /* Full-text search writes what it has in memory before the schema is read again. */
+/* For each of these FTS4 writes what it has in memory. */
+static void a_savepoint_leaves_the_number_of_the_last_row(void **state)
+{
+    static const char *const asks[] = {
+        "INSERT INTO c VALUES(last_insert_rowid()), (42)",
+        "SAVEPOINT s; INSERT INTO c VALUES(last_insert_rowid())",
+        "DELETE FROM f WHERE docid<0; INSERT INTO c VALUES(last_insert_rowid())"};
+    struct fixture *f = *state;
+
+    if (!levels_registers) skip(); /* the system's SQLite */
+    execute(f, "CREATE TABLE n(id INTEGER PRIMARY KEY)", "CREATE TABLE c(n NOT NULL)",
+            "CREATE VIRTUAL TABLE f USING fts4(b)",
+            "CREATE TRIGGER t AFTER INSERT ON n BEGIN INSERT INTO f VALUES('x'); END",
+            NULL);
+    for (size_t i = 0; i < sizeof asks / sizeof *asks; i++) {
+        execute_tx(f, "INSERT INTO n VALUES(42)", asks[i], NULL);
+        assert_text(query(f, "SELECT min(n) n FROM c", NULL), "(n) [42]");
+        execute(f, "DELETE FROM n", "DELETE FROM c", NULL);
+    }
+    f->ctx.rules = DB_RULES_FLUSH_KEEPS_ROWID - 1;
+    execute_tx(f, "INSERT INTO n VALUES(42)", asks[0], NULL);
+    assert_text(query(f, "SELECT min(n) n FROM c", NULL), "(n) [0]");
+}
+
 static void the_counters_are_those_of_the_statement_before(void **state)
 {
     static const char *const between[] = {
@@ -975,6 +1000,7 @@ int main(void)
         T(a_script_is_one_result_and_undone_if_it_was_one_transaction),
         T(what_a_script_has_wrong_is_not_looked_for_in_the_one_before),
         T(vacuum_gives_no_row_another_number),
+        T(a_savepoint_leaves_the_number_of_the_last_row),
         T(the_counters_are_those_of_the_statement_before),
         T(optimize_writes_only_if_its_argument_says_so),
         T(readers_go_by_the_figures_as_they_are),
