@@ -153,6 +153,8 @@ struct snapshot_store {
     uint64_t incoming_index; /* of what is kept for the next attempt, 0 = nothing; the
                                 writer's */
 
+    _Atomic uint64_t manifest_mark; /* of the one on disk; 0: not known */
+
     pthread_mutex_t disk; /* held while the manifest is written; guards the next three */
     bool unsure;          /* the manifest on disk may be that of a step that failed */
     char (*doomed)[FILE_NAME_MAX]; /* files to remove once it is sure */

@@ -98,7 +98,8 @@ MUST_USE enum err snapshot_store_open(struct snapshot_store **out, struct io *io
  * is an older one that was put back.  So only when the log is known to fit it, and before any
  * other use. */
 void snapshot_store_tidy(struct snapshot_store *s);
-/* Has somebody removed one of its files, or cut it short?  Then why says which.  Nothing is read.
+/* Has somebody removed one of its files, cut it short, or put back an older manifest?  Then
+ * why says which.
  * Not while a snapshot is written or folded. */
 bool snapshot_store_lacks(struct snapshot_store *s, struct why *why);
 /* Is one of those of an index behind this one, and behind the newest snapshot? */

@@ -126,6 +126,14 @@ static struct blob *store_state_encode(const struct state *st)
     return out;
 }
 
+enum { MARK_BYTES = 4 }; /* the checksum at a manifest's end */
+
+/* By what it is told from another. */
+static uint64_t store_mark(uint64_t len, const uint8_t *end)
+{
+    return len << 32 | get_le32(end - MARK_BYTES);
+}
+
 /* Under its temporary name, synced. */
 static enum err store_write_new(struct snapshot_store *s, const struct blob *b,
                                 struct why *why)
@@ -158,12 +166,14 @@ static enum err store_write_manifest(struct snapshot_store *s, const struct stat
         blob_unref(b);
         return why_set(why, ERR_TOO_BIG, "the manifest of the snapshots is too long");
     }
+    uint64_t mark = store_mark(b->len, b->data + b->len);
     e = store_write_new(s, b, why);
     blob_unref(b);
     if (e) return e;
     store_path(s, from, MANIFEST_NEW);
     store_path(s, to, MANIFEST);
     e = s->io->ops->rename(s->io, from, to, why);
+    atomic_store(&s->manifest_mark, e ? 0 : mark);
     *unsure = e != ERR_OK && e != ERR_NO_SPACE;
     if (e) return e;
     e = s->io->ops->sync_dir(s->io, s->dir, why);
@@ -407,10 +417,29 @@ static bool store_lacks(struct snapshot_store *s, const char *name, uint64_t lea
     return io_lacks(s->io, path, least, why);
 }
 
+static bool store_lacks_manifest(struct snapshot_store *s, struct why *why)
+{
+    const struct io_ops *ops = s->io->ops;
+    uint64_t mark = atomic_load(&s->manifest_mark), len = mark >> 32;
+    struct io_file *f = NULL;
+    uint8_t end[MARK_BYTES];
+    char path[PATH_BYTES];
+    size_t got = 0;
+
+    if (store_lacks(s, MANIFEST, len, why)) return true;
+    store_path(s, path, MANIFEST);
+    if (mark != 0 && ops->open(s->io, &f, path, IO_READ, NULL) == ERR_OK)
+        (void)ops->read(f, len - sizeof end, end, sizeof end, &got, NULL);
+    ops->close(f);
+    if (got < sizeof end || store_mark(len, end + sizeof end) == mark) return false;
+    (void)why_set(why, ERR_NOT_FOUND, "%s is not the one that was written", path);
+    return true;
+}
+
 bool snapshot_store_lacks(struct snapshot_store *s, struct why *why)
 {
     struct state *st = store_state(s);
-    bool lacks = st->n > 0 && store_lacks(s, MANIFEST, 1, why);
+    bool lacks = st->n > 0 && store_lacks_manifest(s, why);
 
     for (uint32_t i = 0; i < st->n && !lacks; i++) {
         const struct layer *l = st->layers[i];
@@ -489,6 +518,7 @@ static enum err store_load(struct snapshot_store *s, const uint8_t *bytes, size_
     enum err e = manifest_decode(&m, bytes, len, &local);
 
     if (e) goto fail;
+    atomic_store(&s->manifest_mark, store_mark(len, bytes + len));
     st = store_state_new(m.n + 1);
     if (st == NULL) {
         manifest_fini(&m);

@@ -978,7 +978,7 @@ def test_a3_the_others_go_on_without_a_node_whose_directory_was_removed(cluster,
 @pytest.mark.parametrize("name, how, end", [
     ("snapshots/base*.sqlite", "remove", "kill"), ("snapshots/base*.sqlite", "cut", "kill"), ("snapshots/*.delta", "remove", "kill"),
     ("snapshots/manifest", "remove", "kill"), ("snapshots", "remove", "kill"), ("snapshots/base*.sqlite", "remove", "stop"),
-    ("wal/0*", "remove", "kill")])
+    ("snapshots/manifest", "cut", "kill"), ("snapshots/manifest", "other", "kill"), ("wal/0*", "remove", "kill")])
 def test_a3_what_is_removed_under_a_running_node_is_made_again(node, name, how, end):
     def snapshots():
         return node.get("/debug/vars").json["store"]["num_snapshots"]
@@ -992,7 +992,10 @@ def test_a3_what_is_removed_under_a_running_node_is_made_again(node, name, how, 
     before = snapshots()
     path = min(glob.glob(node.in_data(name)))
     if how == "cut":
-        os.truncate(path, 4096)
+        os.truncate(path, 10)
+    elif how == "other":
+        with open(path, "r+b") as f:
+            f.write(bytes(os.path.getsize(path)))
     else:
         shutil.rmtree(path) if os.path.isdir(path) else os.unlink(path)
     if end == "kill":
