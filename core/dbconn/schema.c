@@ -341,6 +341,8 @@ int schema_look(struct db_conn *c, bool altered, bool grows, const char **why)
     c->schema->figures = read;
     if (c->ctx->rules >= DB_RULES_FIGURES_COUNT && !grows)
         c->steps->used += EACH * read.rows + KIB * read.bytes / 1024;
+    /* To see that they are in an ordinary table. */
+    if (c->ctx->rules >= DB_RULES_FIGURES_BOUND && !grows) schema_pay_for_look(c);
     if (*why || !(altered || grows)) return SQLITE_OK;
     schema_reload(c);
     int rc = dbconn_exec(c, "SELECT 1 FROM sqlite_schema");

@@ -273,7 +273,7 @@ enum {
     DB_RULES_FIGURES_BOUND = 16,
     /* What FTS3 and FTS4 write at a savepoint leaves last_insert_rowid() as it is. */
     DB_RULES_FLUSH_KEEPS_ROWID = 16,
-    /* REINDEX counts for the tables, indexes and columns that it passes. */
+    /* REINDEX counts for the tables, indexes and columns that it passes, and so does ANALYZE. */
     DB_RULES_REINDEX_COUNTS = 16,
 };
 /* What versions know that do not say it to others (net_settings.rules). */

@@ -46,9 +46,14 @@ static void loadAnalysis(Parse *parse, int i)
  * indexes, for each of a million rows. */
 int sqlite3AnalysisLoad(sqlite3 *db, int i)
 {
-    const Hash *tables = &db->aDb[i].pSchema->tblHash;
+    enum { EACH = 32 }; /* places, for a table or an index */
+    const Schema *s = db->aDb[i].pSchema;
+    const Hash *tables = &s->tblHash;
 
     if (figures_ignored) return SQLITE_OK;
+    /* For ANALYZE.  With the schema it is paid for otherwise. */
+    if (!db->init.busy && weight_since && weight_since(DB_RULES_REINDEX_COUNTS))
+        work_on_list(EACH * ((u64)tables->count + s->idxHash.count));
     for (HashElem *e = sqliteHashFirst(tables); e; e = sqliteHashNext(e)) {
         Table *t = sqliteHashData(e);
 

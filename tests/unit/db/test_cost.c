@@ -145,6 +145,19 @@ static void a1_reindex_counts_though_it_finds_nothing_to_do(void **state)
     }
 }
 
+static void a1_so_does_analyze(void **state)
+{
+    static const char *const idle[] = {"{ANALYZE sqlite_schema;}", "{ANALYZE temp;}"};
+    struct fixture *f = *state;
+
+    if (!cost_of_schemas) skip();
+    execute(f, spelled("{CREATE TABLE t#(a UNIQUE);}", 0, 2000), "ANALYZE", NULL);
+    for (size_t i = 0; i < sizeof idle / sizeof *idle; i++) {
+        execute(f, spelled(idle[i], 0, 100), NULL);
+        assert_true(f->db->steps.used > 100 * 2000 * 5);
+    }
+}
+
 /* A file may have such a view, so its dump may. */
 static void a_long_with_is_no_generated_column(void **state)
 {
@@ -438,6 +451,7 @@ int main(void)
         WITH_ONE(a1_constraints_count_before_their_table_is_there),
         WITH_ONE(a1_thousands_of_triggers_count_for_what_it_takes_to_find_them),
         WITH_ONE(a1_reindex_counts_though_it_finds_nothing_to_do),
+        WITH_ONE(a1_so_does_analyze),
         WITH_ONE(a_long_with_is_no_generated_column),
         WITH_ONE(the_tables_of_sqlite_itself_cost_nothing),
         WITH_ONE(a1_one_of_an_older_version_stays_and_can_shrink),
