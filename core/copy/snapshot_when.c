@@ -517,8 +517,7 @@ void snapshots_look_for_files(struct snapshots *s)
         s->mended_ms = s->wants_ms = 0;
     }
     s->when.log_lacks = wal_lacks(s->o.wal, &why);
-    if (s->when.log_lacks && !told) {
+    s->when.log_damaged |= s->when.log_lacks;
+    if (s->when.log_lacks && !told)
         logger_error(l, "store", "%s: a snapshot takes its place", why.text);
-        s->when.log_damaged = true;
-    }
 }

@@ -80,7 +80,10 @@ struct wal {
     uint64_t drop_seq;     /* segments before it may go once all is synced */
     uint64_t flushed_last; /* entries up to it can be read from the file */
     uint64_t found_seq;    /* the last one that was found under its name */
-    uint64_t found_ns;     /* when it was, by a sync; 0: look again */
+    struct {
+        uint64_t seq, size;
+    } looked;          /* the newest file, at the latest wal_lacks() */
+    uint64_t found_ns; /* when it was, by a sync; 0: look again */
 
     uint64_t damaged_to;  /* wal_damaged_to() */
     uint64_t damage_told; /* so that it is logged once */
@@ -140,20 +143,6 @@ enum err wal_is_there(struct wal *w, struct why *why)
     if (e == ERR_NOT_FOUND && w->found_seq != w->active.seq) return ERR_OK;
     if (e) w->found_ns = 0;
     return e;
-}
-
-bool wal_lacks(struct wal *w, struct why *why)
-{
-    char path[PATH_MAX_BYTES];
-
-    for (size_t i = 0; i + 1 < w->n_kept; i++) {
-        const struct kept *k = &w->kept[i], *next = k + 1;
-
-        wal_segment_path(w, path, k);
-        if (io_lacks(w->io, path, next->seq == k->seq + 1 ? next->prev_end : 0, why))
-            return true;
-    }
-    return false;
 }
 
 /* Each time would cost as much as writing a small record.  What is acknowledged in
@@ -304,6 +293,54 @@ static enum err wal_roll(struct wal *w, uint64_t need, struct why *why)
     w->flushed_last = w->index.last;
     wal_count_kept(w);
     return ERR_OK;
+}
+
+/* Is the newest file shorter than it was, or does it end otherwise than it was written? */
+static bool wal_newest_is_spoiled(struct wal *w, const char *path)
+{
+    const struct io_ops *ops = w->io->ops;
+    const struct segment *s = &w->active;
+    size_t got, len = (size_t)(s->pos - s->base);
+    uint64_t size, least = w->looked.seq == s->seq ? w->looked.size : s->synced;
+    uint8_t end[SEGMENT_BLOCK];
+    struct io_file *f = NULL;
+    bool spoiled = false;
+
+    if (len > sizeof end) len = sizeof end;
+    if (ops->open(w->io, &f, path, IO_READ, NULL) == ERR_OK &&
+        ops->size(f, &size, NULL) == ERR_OK) {
+        spoiled =
+            size < least ||
+            (ops->read(f, s->pos - len, end, len, &got, NULL) == ERR_OK &&
+             (got < len || memcmp(end, s->buf + (s->pos - s->base) - len, len) != 0));
+        w->looked.seq = s->seq;
+        w->looked.size = size;
+    }
+    ops->close(f);
+    return spoiled;
+}
+
+bool wal_lacks(struct wal *w, struct why *why)
+{
+    char path[PATH_MAX_BYTES];
+
+    wal_segment_path(w, path, &w->kept[w->n_kept - 1]);
+    if (!w->failed && !w->given_up && !w->active.dirty &&
+        w->active.synced == w->active.pos && wal_newest_is_spoiled(w, path)) {
+        struct why unused = {0};
+
+        (void)wal_roll(w, 0, &unused); /* so that a snapshot can let it go */
+        (void)why_set(why, ERR_NOT_FOUND, "%s was cut or overwritten", path);
+        return true;
+    }
+    for (size_t i = 0; i + 1 < w->n_kept; i++) {
+        const struct kept *k = &w->kept[i], *next = k + 1;
+
+        wal_segment_path(w, path, k);
+        if (io_lacks(w->io, path, next->seq == k->seq + 1 ? next->prev_end : 0, why))
+            return true;
+    }
+    return false;
 }
 
 static enum err wal_put(struct wal *w, const struct record *r, struct why *why)

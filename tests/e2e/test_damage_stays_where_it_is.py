@@ -1004,3 +1004,21 @@ def test_a3_what_is_removed_under_a_running_node_is_made_again(node, name, how, 
     getattr(node, end)()
     node.start()
     assert node.one("SELECT count(*) FROM t") == 3
+
+
+@pytest.mark.parametrize("how", ["emptied", "cut", "older"])
+def test_a3_and_so_is_the_newest_file_of_the_log(node, how):
+    node.start().execute("CREATE TABLE t(a)")
+    path, = glob.glob(node.in_data("wal/0*"))
+    with open(path, "rb") as f:
+        older = f.read()
+    for _ in range(4):
+        node.execute(["INSERT INTO t VALUES(?)", os.urandom(3000).hex()])
+    with open(path, "r+b") as f:
+        f.write(older) if how == "older" else f.truncate(4096 if how == "cut" else 0)
+    node.wait_log("a snapshot takes its place")
+    wait_until(lambda: not os.path.exists(path), "a log without that file")
+    node.execute("INSERT INTO t VALUES(1)")
+    node.kill()
+    node.start()
+    assert node.one("SELECT count(*) FROM t") == 5
