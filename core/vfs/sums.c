@@ -240,7 +240,8 @@ static uint32_t sums_page_of(void *arg, uint32_t frame)
 {
     const struct db_sums *s = arg;
 
-    return sums_table_get(&s->pages, frame - 1);
+    /* A frame without a sum is not ours: its number is of an earlier WAL. */
+    return sums_table_get(&s->wal, frame - 1) ? sums_table_get(&s->pages, frame - 1) : 0;
 }
 
 /* If whole pages were cut off, SQLite reads none of them: it takes the database for malformed. */

@@ -728,6 +728,7 @@ static int open_later(sqlite3_vfs *v, const char *name, sqlite3_file *file, int 
     if (sql && flags & SQLITE_OPEN_MAIN_DB) {
         faster = NULL;
         assert_int_equal(write_to(name, sql), SQLITE_OK);
+        sqlite3_sleep(30); /* so that a look at the wal-index is due (sums.c) */
     }
     sqlite3_vfs *base = sqlite3_vfs_find("unix");
     (void)v;
@@ -736,7 +737,8 @@ static int open_later(sqlite3_vfs *v, const char *name, sqlite3_file *file, int 
 
 static void what_another_program_wrote_before_it_was_locked_out_is_no_state(void **state)
 {
-    sqlite3_vfs slow = *sqlite3_vfs_find("unix"), *usual = sqlite3_vfs_find(NULL);
+    static sqlite3_vfs slow; /* it stays registered if the test fails */
+    sqlite3_vfs *usual = sqlite3_vfs_find(NULL);
     struct fixture f;
     struct model m = {0};
     struct db_state st;
@@ -744,6 +746,7 @@ static void what_another_program_wrote_before_it_was_locked_out_is_no_state(void
     struct db *d;
 
     (void)state;
+    slow = *sqlite3_vfs_find("unix");
     slow.zName = "slow";
     slow.xOpen = open_later;
     assert_int_equal(sqlite3_vfs_register(&slow, 1), SQLITE_OK);
