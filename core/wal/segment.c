@@ -58,7 +58,10 @@
 #include "core/base/crc32c.h"
 #include "core/base/io.h"
 
-enum { BUFFER_BYTES = 512 * 1024 }; /* a multiple of SEGMENT_BLOCK */
+enum {
+    BUFFER_BYTES = 512 * 1024, /* a multiple of SEGMENT_BLOCK */
+    LOOK_BYTES = 1024 * 1024   /* are read back at a time, at most */
+};
 
 enum { /* header */
        H_MAGIC = 0,
@@ -268,7 +271,7 @@ void segment_continue(struct segment *s, struct io_file *file, uint64_t seq,
     s->seq = seq;
     s->size = size;
     s->seed = segment_record_seed(seq);
-    s->pos = s->synced = pos;
+    s->pos = s->synced = s->looked.size = s->looked.pos = s->looked.from = pos;
     s->base = pos - used;
     s->dirty = false;
     if (used > 0) memcpy(s->buf, tail, used);
@@ -393,4 +396,54 @@ enum err segment_sync(struct segment *s, struct why *why)
     if (!e) s->synced = s->pos;
     /* A full disk is no excuse here: what was to be written may be gone from memory. */
     return e == ERR_NO_SPACE ? ERR_IO : e;
+}
+
+/* --- reading it back -------------------------------------------------------------- */
+
+static bool segment_ends_otherwise(const struct segment *s, struct io_file *f)
+{
+    size_t got, used = (size_t)(s->pos - s->base);
+    uint8_t end[SEGMENT_BLOCK];
+    size_t len = used < sizeof end ? used : sizeof end;
+
+    return s->io->ops->read(f, s->pos - len, end, len, &got, NULL) == ERR_OK &&
+           (got < len || memcmp(end, s->buf + used - len, len) != 0);
+}
+
+/* p has len bytes from looked.from on.  The next write renews the last block, whatever has
+ * happened to the file: so the next look begins before that. */
+static bool segment_has_bad_record(struct segment *s, const uint8_t *p, size_t len)
+{
+    const uint64_t first = s->looked.from;
+    bool all = first + len == s->pos;
+    struct record r;
+
+    for (uint64_t at = 0, size; at + RECORD_HEADER <= len; at += size) {
+        size = segment_record_peek_size(p + at);
+        if (size > len - at && !all) break;
+        if (!segment_record_decode(&r, s->seed, p + at, len - at)) return true;
+        if (first + at < s->base) s->looked.from = first + at;
+    }
+    if (!all) s->looked.from = s->pos;
+    return false;
+}
+
+bool segment_is_spoiled(struct segment *s, struct io_file *f)
+{
+    const struct io_ops *ops = s->io->ops;
+    size_t got, len = (size_t)(s->pos - s->looked.from);
+    uint64_t size;
+
+    if (ops->size(f, &size, NULL) != ERR_OK) return false;
+    if (size < s->looked.size || segment_ends_otherwise(s, f)) return true;
+    s->looked.size = size;
+    if (s->looked.pos == s->pos) return false;
+    if (len > LOOK_BYTES) len = LOOK_BYTES;
+
+    uint8_t *p = malloc(len);
+    bool bad = p && ops->read(f, s->looked.from, p, len, &got, NULL) == ERR_OK &&
+               (got < len || segment_has_bad_record(s, p, len));
+    free(p);
+    if (!bad) s->looked.pos = s->pos;
+    return bad;
 }

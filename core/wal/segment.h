@@ -115,6 +115,10 @@ struct segment {
                       are used */
     uint8_t *buf;  /* owned */
     uint64_t written_bytes; /* handed to the file so far, over all segments */
+    struct {                /* at the latest segment_is_spoiled(), or at first: */
+        uint64_t size, pos;
+        uint64_t from; /* the record with which the next one begins */
+    } looked;
 };
 
 /* Memory only.  ERR_NOMEM. */
@@ -137,5 +141,10 @@ MUST_USE enum err segment_flush(struct segment *s, struct why *why);
 
 /* Make everything durable: one write, one fdatasync; nothing if nothing was put since. */
 MUST_USE enum err segment_sync(struct segment *s, struct why *why);
+
+/* With everything synced: is f, which is the file opened anew, shorter than it was, or is
+ * something else in it than was written at its end, or since the latest call?  Of that a
+ * megabyte is read at most.  What cannot be read counts as sound. */
+bool segment_is_spoiled(struct segment *s, struct io_file *f);
 
 #endif

@@ -80,10 +80,7 @@ struct wal {
     uint64_t drop_seq;     /* segments before it may go once all is synced */
     uint64_t flushed_last; /* entries up to it can be read from the file */
     uint64_t found_seq;    /* the last one that was found under its name */
-    struct {
-        uint64_t seq, size;
-    } looked;          /* the newest file, at the latest wal_lacks() */
-    uint64_t found_ns; /* when it was, by a sync; 0: look again */
+    uint64_t found_ns;     /* when it was, by a sync; 0: look again */
 
     uint64_t damaged_to;  /* wal_damaged_to() */
     uint64_t damage_told; /* so that it is logged once */
@@ -295,28 +292,13 @@ static enum err wal_roll(struct wal *w, uint64_t need, struct why *why)
     return ERR_OK;
 }
 
-/* Is the newest file shorter than it was, or does it end otherwise than it was written? */
 static bool wal_newest_is_spoiled(struct wal *w, const char *path)
 {
-    const struct io_ops *ops = w->io->ops;
-    const struct segment *s = &w->active;
-    size_t got, len = (size_t)(s->pos - s->base);
-    uint64_t size, least = w->looked.seq == s->seq ? w->looked.size : s->synced;
-    uint8_t end[SEGMENT_BLOCK];
     struct io_file *f = NULL;
-    bool spoiled = false;
+    bool spoiled = w->io->ops->open(w->io, &f, path, IO_READ, NULL) == ERR_OK &&
+                   segment_is_spoiled(&w->active, f);
 
-    if (len > sizeof end) len = sizeof end;
-    if (ops->open(w->io, &f, path, IO_READ, NULL) == ERR_OK &&
-        ops->size(f, &size, NULL) == ERR_OK) {
-        spoiled =
-            size < least ||
-            (ops->read(f, s->pos - len, end, len, &got, NULL) == ERR_OK &&
-             (got < len || memcmp(end, s->buf + (s->pos - s->base) - len, len) != 0));
-        w->looked.seq = s->seq;
-        w->looked.size = size;
-    }
-    ops->close(f);
+    w->io->ops->close(f);
     return spoiled;
 }
 

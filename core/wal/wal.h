@@ -165,7 +165,7 @@ MUST_USE enum err wal_sync(struct wal *w, struct why *why);
 
 /* ERR_NOT_FOUND if the files are not where they were. */
 MUST_USE enum err wal_is_there(struct wal *w, struct why *why);
-/* Has somebody removed one of the older files, or cut one short, or overwritten the end of the
+/* Has somebody removed one of the older files, or cut one short, or overwritten the
  * newest?  Then why says which, and nothing more is written to that. */
 bool wal_lacks(struct wal *w, struct why *why);
 

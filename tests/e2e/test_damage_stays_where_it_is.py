@@ -1006,7 +1006,7 @@ def test_a3_what_is_removed_under_a_running_node_is_made_again(node, name, how, 
     assert node.one("SELECT count(*) FROM t") == 3
 
 
-@pytest.mark.parametrize("how", ["emptied", "cut", "older"])
+@pytest.mark.parametrize("how", ["emptied", "cut", "older", "older, and writes go on"])
 def test_a3_and_so_is_the_newest_file_of_the_log(node, how):
     node.start().execute("CREATE TABLE t(a)")
     path, = glob.glob(node.in_data("wal/0*"))
@@ -1015,7 +1015,9 @@ def test_a3_and_so_is_the_newest_file_of_the_log(node, how):
     for _ in range(4):
         node.execute(["INSERT INTO t VALUES(?)", os.urandom(3000).hex()])
     with open(path, "r+b") as f:
-        f.write(older) if how == "older" else f.truncate(4096 if how == "cut" else 0)
+        f.write(older) if how.startswith("older") else f.truncate(4096 if how == "cut" else 0)
+    if how.endswith("go on"):
+        node.execute("UPDATE t SET a = 1")
     node.wait_log("a snapshot takes its place")
     wait_until(lambda: not os.path.exists(path), "a log without that file")
     node.execute("INSERT INTO t VALUES(1)")

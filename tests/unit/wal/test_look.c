@@ -127,6 +127,51 @@ static void what_is_being_written_is_no_damage(void **state)
     log_close(&l);
 }
 
+static void write_some(struct log *l, size_t n, uint32_t len)
+{
+    entries_append(l, 1, n, len);
+    log_sync(l);
+}
+
+static void the_newest_file_is_sound_whatever_was_written(void **state)
+{
+    static const uint32_t lens[] = {0, 1, 4000, 4064, 9000, 300000, 1 << 20, 3 << 20, 70};
+    struct why why = {0};
+    struct log l;
+
+    (void)state;
+    log_open(&l, io_real(), 16 << 20);
+    for (size_t i = 0; i < 45; i++) {
+        write_some(&l, 1 + i % 4, lens[i % 9]);
+        if (wal_lacks(l.wal, &why) || wal_lacks(l.wal, &why)) fail_msg("%s", why.text);
+        if (i % 20 == 19) log_reopen(&l);
+    }
+    log_close(&l);
+}
+
+/* The write after it renews the end of the file. */
+static void an_older_copy_is_noticed_though_writes_go_on(void **state)
+{
+    struct why why = {0};
+    struct log l;
+
+    for (int looks = 0; looks < 4; looks++) {
+        assert_int_equal(system("rm -rf d"), 0);
+        log_open(&l, io_real(), SEGMENT);
+        write_some(&l, 3, 2000);
+        if (looks & 1) assert_false(wal_lacks(l.wal, &why));
+        assert_int_equal(system("cp d/*.seg older"), 0);
+        write_some(&l, 4, 2000);
+        if (looks & 2) assert_false(wal_lacks(l.wal, &why));
+        assert_int_equal(system("cp older d/*.seg && rm older"), 0);
+        write_some(&l, 1, 100);
+        assert_true(wal_lacks(l.wal, &why));
+        assert_non_null(strstr(why.text, "was cut or overwritten"));
+        log_close(&l);
+    }
+    (void)state;
+}
+
 static int clean(void **state)
 {
     (void)state;
@@ -138,6 +183,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(damage_in_an_old_file_is_found, clean, clean),
         cmocka_unit_test_setup_teardown(what_is_being_written_is_no_damage, clean, clean),
+        cmocka_unit_test_setup_teardown(the_newest_file_is_sound_whatever_was_written,
+                                        clean, clean),
+        cmocka_unit_test_setup_teardown(an_older_copy_is_noticed_though_writes_go_on,
+                                        clean, clean),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
