@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * How a wake-up is neither lost nor left behind.  A poster that finds the box empty adds
- * one to signals under the mutex and writes one to the eventfd after it.  The taker,
+ * How a wake-up is neither lost nor left behind.  A poster that finds that nobody has rung for
+ * the mails in the box adds one to signals under the mutex and writes one to the eventfd after it.  The taker,
  * before it takes the mails, reads the eventfd and subtracts what it read.  So
  *
  *     signals == writes done or still to come - writes read
@@ -27,6 +27,7 @@ struct mailbox {
     struct mail *first, *last;
     size_t count;
     bool closed;
+    bool rung;    /* fd is readable, or will be, for the mails that are there */
     bool waiting; /* the taker sleeps on wake */
     pthread_cond_t wake;
     atomic_uint_fast64_t signals;
@@ -83,7 +84,17 @@ static void mailbox_fd_reset(struct mailbox *b)
     if (n == (ssize_t)sizeof seen) atomic_fetch_sub(&b->signals, seen);
 }
 
-static enum err mailbox_post_within(struct mailbox *b, struct mail *m, size_t capacity)
+/* Under the mutex.  Is it for the caller to signal the fd? */
+static bool mailbox_has_to_ring(struct mailbox *b)
+{
+    if (b->fd < 0 || b->rung || !b->first) return false;
+    b->rung = true;
+    atomic_fetch_add(&b->signals, 1);
+    return true;
+}
+
+static enum err mailbox_post_within(struct mailbox *b, struct mail *m, size_t capacity,
+                                    bool ring)
 {
     enum err e = ERR_OK;
     bool signal_fd = false, signal_wake = false;
@@ -99,11 +110,11 @@ static enum err mailbox_post_within(struct mailbox *b, struct mail *m, size_t ca
             b->last->next = m;
         } else {
             b->first = m;
-            if (b->fd >= 0) signal_fd = true, atomic_fetch_add(&b->signals, 1);
             signal_wake = b->waiting;
         }
         b->last = m;
         b->count++;
+        signal_fd = ring && mailbox_has_to_ring(b);
     }
     pthread_mutex_unlock(&b->mutex);
 
@@ -115,12 +126,41 @@ static enum err mailbox_post_within(struct mailbox *b, struct mail *m, size_t ca
 
 enum err mailbox_post(struct mailbox *b, struct mail *m)
 {
-    return mailbox_post_within(b, m, b->capacity);
+    return mailbox_post_within(b, m, b->capacity, true);
 }
 
 enum err mailbox_post_always(struct mailbox *b, struct mail *m)
 {
-    return mailbox_post_within(b, m, 0);
+    return mailbox_post_within(b, m, 0, true);
+}
+
+static _Thread_local struct {
+    bool begun;
+    struct mailbox *owed; /* is rung at its end */
+} turn;
+
+void mailbox_begin_turn(void)
+{
+    turn.begun = true;
+}
+
+enum err mailbox_post_in_turn(struct mailbox *b, struct mail *m)
+{
+    if (turn.begun && !turn.owed) turn.owed = b;
+    return mailbox_post_within(b, m, 0, turn.owed != b);
+}
+
+void mailbox_end_turn(void)
+{
+    struct mailbox *b = turn.owed;
+
+    turn.begun = false;
+    turn.owed = NULL;
+    if (!b) return;
+    pthread_mutex_lock(&b->mutex);
+    bool ring = mailbox_has_to_ring(b);
+    pthread_mutex_unlock(&b->mutex);
+    if (ring) mailbox_fd_signal(b);
 }
 
 void mailbox_close(struct mailbox *b)
@@ -142,6 +182,7 @@ static struct mail *mailbox_take_locked(struct mailbox *b)
 
     b->first = b->last = NULL;
     b->count = 0;
+    b->rung = false;
     return all;
 }
 

@@ -43,6 +43,14 @@ MUST_USE enum err mailbox_post(struct mailbox *b, struct mail *m);
  * for being full; ERR_CLOSED as above. */
 MUST_USE enum err mailbox_post_always(struct mailbox *b, struct mail *m);
 
+/* An event loop that finds many requests in one turn wakes their taker once.  Between
+ * mailbox_begin_turn() and mailbox_end_turn() of the calling thread, the taker of
+ * mailbox_post_in_turn() may be woken only by the latter: so the thread must not wait for that
+ * mail, and the box must live until then.  Otherwise it is mailbox_post_always(). */
+void mailbox_begin_turn(void);
+MUST_USE enum err mailbox_post_in_turn(struct mailbox *b, struct mail *m);
+void mailbox_end_turn(void);
+
 /* Later posts are refused; the taker is woken. */
 void mailbox_close(struct mailbox *b);
 

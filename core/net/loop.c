@@ -105,6 +105,11 @@ bool loop_post(struct loop *l, struct mail *m)
     return mailbox_post_always(l->box, m) == ERR_OK;
 }
 
+bool loop_post_in_turn(struct loop *l, struct mail *m)
+{
+    return mailbox_post_in_turn(l->box, m) == ERR_OK;
+}
+
 /* --- while the caller waits ------------------------------------------------------- */
 
 struct visit {

@@ -38,7 +38,9 @@ MUST_USE enum err loop_start(struct loop *l, struct why *why);
 
 /* Any thread.  False after loop_close(): the mail stays the caller's. */
 MUST_USE bool loop_post(struct loop *l, struct mail *m);
-/* The same, from another thread, which waits until m has been delivered. */
+/* The same, by mailbox_post_in_turn(). */
+MUST_USE bool loop_post_in_turn(struct loop *l, struct mail *m);
+/* As loop_post(), from another thread, which waits until m has been delivered. */
 MUST_USE bool loop_call(struct loop *l, struct mail *m);
 
 /* Have on_time() called once, in so many ms; what was asked for before counts no more. */

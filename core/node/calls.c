@@ -160,7 +160,8 @@ void node_propose(struct node *n, struct request_execute *c, uint8_t type)
         (void)why_set(&why, ERR_TOO_BIG, "the request is too large for the Raft log");
     else if (type == COMMAND_EXECUTE && !c->looked_at)
         (void)!statements_refuse(c->request, &why);
-    if (!why.code && node_post(n, &c->base.mail, calls_deliver_execute)) return;
+    c->base.mail.deliver = calls_deliver_execute;
+    if (!why.code && loop_post_in_turn(n->loop, &c->base.mail)) return;
     if (!why.code) (void)why_set(&why, ERR_NOT_OPEN, "store not open");
     request_fail(&c->base, why.code, why.text);
 }

@@ -590,7 +590,11 @@ static void *server_thread_main(void *arg)
 {
     struct gateway_thread *t = arg;
 
-    event_base_loop(t->base, EVLOOP_NO_EXIT_ON_EMPTY);
+    do {
+        mailbox_begin_turn();
+        event_base_loop(t->base, EVLOOP_ONCE | EVLOOP_NO_EXIT_ON_EMPTY);
+        mailbox_end_turn();
+    } while (!event_base_got_break(t->base));
     return NULL;
 }
 

@@ -120,6 +120,37 @@ static void the_fd_is_readable_while_there_is_mail(void **state)
     mailbox_free(b);
 }
 
+static void mail_in_a_turn_wakes_the_taker_at_its_end(void **state)
+{
+    struct mailbox *b = new_box(0, true), *other = new_box(0, true);
+    struct mail m[3];
+
+    (void)state;
+    mailbox_begin_turn();
+    assert_int_equal(mailbox_post_in_turn(b, &m[0]), ERR_OK);
+    assert_int_equal(mailbox_post_in_turn(b, &m[1]), ERR_OK);
+    assert_int_equal(mailbox_post_in_turn(other, &m[2]), ERR_OK);
+    assert_false(fd_readable(b, 0));
+    assert_true(fd_readable(other, 0));
+    mailbox_end_turn();
+    assert_true(fd_readable(b, 0));
+    assert_ptr_equal(mailbox_take(b), &m[0]);
+
+    /* Other mail does not wait for that, and what was taken is not rung for. */
+    mailbox_begin_turn();
+    assert_int_equal(mailbox_post_in_turn(b, &m[0]), ERR_OK);
+    assert_int_equal(mailbox_post(b, &m[1]), ERR_OK);
+    assert_true(fd_readable(b, 0));
+    assert_ptr_equal(mailbox_take(b)->next, &m[1]);
+    mailbox_end_turn();
+    assert_false(fd_readable(b, 0));
+
+    assert_int_equal(mailbox_post_in_turn(b, &m[0]), ERR_OK); /* in no turn */
+    assert_true(fd_readable(b, 0));
+    mailbox_free(b);
+    mailbox_free(other);
+}
+
 static void closing_makes_the_fd_readable(void **state)
 {
     struct mailbox *b = new_box(0, true);
@@ -277,6 +308,7 @@ int main(void)
         cmocka_unit_test(a_closed_box_refuses_but_gives_what_it_has),
         cmocka_unit_test(waiting_ends_at_the_timeout),
         cmocka_unit_test(the_fd_is_readable_while_there_is_mail),
+        cmocka_unit_test(mail_in_a_turn_wakes_the_taker_at_its_end),
         cmocka_unit_test(closing_makes_the_fd_readable),
         cmocka_unit_test(a_box_without_fd_has_none),
         cmocka_unit_test(closing_wakes_the_taker),
