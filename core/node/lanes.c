@@ -19,8 +19,9 @@ enum {
     SYNC_HERE_MAX = 4,       /* entries of a job that the node thread syncs itself, */
     SYNC_HERE_BYTES = 65536, /* and the bytes in them */
     SLOW_SYNC_NS = 2000000,  /* a sync that took longer shows a slow disk */
-    SLOW_DISK_MS = 1000,     /* which is left to the wal thread for so long */
-    STUCK_LOOK_MS = 500      /* does the node thread hang? */
+    SLOW_DISK_TIMES = 20, /* which is left to the wal thread for so many times as long, */
+    SLOW_DISK_MS = 1000,  /* but no longer than this */
+    STUCK_LOOK_MS = 500   /* does the node thread hang? */
 };
 
 static const struct why closed = {.code = ERR_CLOSED, .text = "store not open"};
@@ -307,6 +308,15 @@ static void node_own_jobs_to_wal_thread(struct node *n)
     }
 }
 
+/* A good disk, too, takes some milliseconds now and then. */
+static void node_note_sync(struct node *n, uint64_t took_ns)
+{
+    uint64_t ms = took_ns * SLOW_DISK_TIMES / 1000000;
+
+    if (took_ns > SLOW_SYNC_NS)
+        n->slow_disk_until_ms = node_now_ms(n) + (ms < SLOW_DISK_MS ? ms : SLOW_DISK_MS);
+}
+
 /* Jobs that node_port_to_wal() kept for this thread.  Ending one may make more. */
 void node_run_own_jobs(struct node *n)
 {
@@ -318,8 +328,7 @@ void node_run_own_jobs(struct node *n)
         atomic_store(&n->syncs_itself, true);
         (void)node_use_wal(n, jobs, &why);
         atomic_store(&n->syncs_itself, false);
-        if (clock_mono_ns(n->o.clock) - begun > SLOW_SYNC_NS)
-            n->slow_disk_until_ms = node_now_ms(n) + SLOW_DISK_MS;
+        node_note_sync(n, clock_mono_ns(n->o.clock) - begun);
         /* For a full disk the wal thread has the patience.  It has them before others
          * can come to it. */
         waiting = walworker_waiting(&jobs);
