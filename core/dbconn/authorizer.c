@@ -118,6 +118,11 @@ static int authorizer_authorize_pragma(struct db_conn *c, const char *name,
     if (!(p && (p->rule == PRAGMA_REPLICATED || p->rule == PRAGMA_REPLICATED_AS_IS)) &&
         !allowed_pragma_is_replicated(name))
         seen->pragma_of_node = true;
+    /* db_optimize() runs in its place.  SQLite's own plan would fail for a table WITHOUT ROWID
+     * whose collation is not here. */
+    if (seen->optimize && !c->internal &&
+        (!c->writer || c->ctx->rules >= DB_RULES_FIGURES_BOUND))
+        return SQLITE_IGNORE;
     if (!p) return SQLITE_OK;
     if (p->rule == PRAGMA_REFUSED || (p->rule == PRAGMA_READ_ONLY && value)) {
         seen->refused_pragma = p;

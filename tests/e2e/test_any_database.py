@@ -429,6 +429,18 @@ def test_a_collation_that_is_not_there_is_named_by_what_needs_all_indexes(shared
     assert shared.one("SELECT stat FROM sqlite_stat1 WHERE tbl = 'plain'") == "1 1"
 
 
+@pytest.mark.parametrize("path", ["/db/execute", "/db/request"])
+def test_optimize_passes_over_a_key_that_lacks_its_collation(shared, directory, path):
+    file = os.path.join(directory, "key" + path[4:])
+    with contextlib.closing(sqlite3.connect(file)) as db:
+        db.create_collation("L", lambda a, b: (a > b) - (a < b))
+        db.executescript("CREATE TABLE u(a COLLATE L PRIMARY KEY) WITHOUT ROWID; INSERT INTO u VALUES('x');"
+                         "CREATE TABLE t(a UNIQUE); INSERT INTO t VALUES(1)")
+    load_file(shared, file)
+    assert "error" not in shared.post(path, ["PRAGMA optimize"]).text
+    assert shared.query("SELECT tbl, stat FROM sqlite_stat1") == [["t", "1 1"]]
+
+
 def test_a_refusal_says_what_is_damaged(shared, directory):
     path = databases.make(os.path.join(directory, "file"), lambda c: c.executescript(
         "CREATE TABLE first(a); CREATE TABLE second(a); CREATE VIEW v AS SELECT 1; INSERT INTO second VALUES(1)"))
