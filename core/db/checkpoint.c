@@ -24,8 +24,7 @@ enum {
     TRUNCATE_FRAMES = 4000,   /* wait a moment for readers, and give its memory back */
     RESTART_WAIT_MS = 10,
     LARGE_WAIT_MS = 500, /* or so long, when it is much too large */
-    BUSY_MS = 5000,
-    CHECKPOINT_LOCK = 1 /* of the wal-index */
+    BUSY_MS = 5000
 };
 static const uint64_t RETRY_NS = 1000000000, OLD_MS = 10000, NS_PER_MS = 1000000;
 
@@ -53,8 +52,8 @@ static bool checkpoint_lock(const struct db *d, int how)
 
     return sqlite3_file_control(d->w->sqlite, "main", SQLITE_FCNTL_FILE_POINTER, &f) ==
                SQLITE_OK &&
-           f->pMethods->xShmLock(f, CHECKPOINT_LOCK, 1, how | SQLITE_SHM_EXCLUSIVE) ==
-               SQLITE_OK;
+           f->pMethods->xShmLock(f, WAL_INDEX_CHECKPOINT_LOCK, 1,
+                                 how | SQLITE_SHM_EXCLUSIVE) == SQLITE_OK;
 }
 
 void db_guard(struct db *d)

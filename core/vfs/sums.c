@@ -37,9 +37,6 @@ enum {
     WAL_HEAD = 32,
     FRAME_HEAD = 24,
     FRAME = FRAME_HEAD + DB_PAGE,
-    WRITE_LOCK = 0, /* of the wal-index */
-    CHECKPOINT_LOCK = 1,
-    FIRST_READ_LOCK = 3,
     INDEX_LOOK_NS = 10000000 /* for each of its blocks: 300 times what a look takes */
 };
 
@@ -313,11 +310,13 @@ int sums_look_at_index(struct db_sums *s, sqlite3_file *main, bool now)
 int sums_lock_index(struct db_sums *s, sqlite3_file *main, int slot, int n, int how,
                     int (*lock)(sqlite3_file *, int, int, int))
 {
-    bool writes = slot == WRITE_LOCK, takes = how & SQLITE_SHM_LOCK;
-    bool guards = slot <= CHECKPOINT_LOCK && slot + n > CHECKPOINT_LOCK;
+    bool writes = slot == WAL_INDEX_WRITE_LOCK, takes = how & SQLITE_SHM_LOCK;
+    bool guards =
+        slot <= WAL_INDEX_CHECKPOINT_LOCK && slot + n > WAL_INDEX_CHECKPOINT_LOCK;
     /* To copy frames back, to start over and to recover, SQLite keeps readers out. */
-    bool copies = takes && (how & SQLITE_SHM_EXCLUSIVE) &&
-                  (n > 1 || (slot != WRITE_LOCK && slot <= FIRST_READ_LOCK));
+    bool copies =
+        takes && (how & SQLITE_SHM_EXCLUSIVE) &&
+        (n > 1 || (slot != WAL_INDEX_WRITE_LOCK && slot <= WAL_INDEX_FIRST_READ_LOCK));
     int rc = SQLITE_OK;
 
     if (!writes && !guards && !copies) {

@@ -28,10 +28,11 @@
 #include "core/vfs/vfs.h"
 #include "core/vfs/sums.h"
 #include "core/vfs/temp_sums.h"
+#include "core/vfs/wal_index.h"
 #include "core/sql/rules.h"
 #include "core/sql/weight.h"
 
-enum { TEMP_NAME_MAX = 512, WRITE_LOCK = 0 /* of the wal-index */ };
+enum { TEMP_NAME_MAX = 512 };
 static const sqlite3_int64 EPOCH_MS =
     210866760000000; /* 1970 in milliseconds of the Julian day */
 
@@ -175,13 +176,13 @@ static int vfs_clock_keep_lock(sqlite3_file *file, int slot, int n, int how)
     struct clock_file *f = vfs_clock_behind(file);
     int rc;
 
-    if (f->writes && slot == WRITE_LOCK) {
+    if (f->writes && slot == WAL_INDEX_WRITE_LOCK) {
         slot++;
         n--;
     }
     if (n == 0) return SQLITE_OK;
     rc = f->base->xShmLock(file, slot, n, how);
-    if (slot == WRITE_LOCK && how == (SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE))
+    if (slot == WAL_INDEX_WRITE_LOCK && how == (SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE))
         f->writes = rc == SQLITE_OK;
     return rc;
 }
@@ -202,7 +203,7 @@ static int clock_shm_unmap(sqlite3_file *file, int remove)
 
     if (f->sums) sums_leave_index(f->sums);
     if (f->writes)
-        (void)f->base->xShmLock(file, WRITE_LOCK, 1,
+        (void)f->base->xShmLock(file, WAL_INDEX_WRITE_LOCK, 1,
                                 SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
     f->writes = false;
     f->pinned = 0;

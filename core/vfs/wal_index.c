@@ -101,24 +101,41 @@ static uint32_t wal_index_block_of(uint32_t frame)
     return frame <= FIRST_BLOCK ? 0 : 1 + (frame - FIRST_BLOCK - 1) / BLOCK;
 }
 
+struct block {
+    const volatile uint32_t *numbers; /* of the pages in its frames */
+    const volatile uint16_t *slots;   /* each is 0, or 1 + a place among the numbers */
+    uint32_t before, room;            /* frames: in earlier blocks, and in this one */
+};
+
+static bool wal_index_block(sqlite3_file *main, uint32_t n, struct block *out)
+{
+    const volatile uint32_t *region = wal_index_region(main, n);
+
+    if (!region) return false;
+    *out = (struct block){.numbers = n ? region : region + AT_NUMBERS,
+                          .slots = (const volatile uint16_t *)(region + BLOCK),
+                          .before = n ? FIRST_BLOCK + (n - 1) * BLOCK : 0,
+                          .room = n ? BLOCK : FIRST_BLOCK};
+    return true;
+}
+
 /* Slots of later frames come and go meanwhile, behind those that we look for. */
 enum err wal_index_find(const struct db_wal *w, uint32_t page, uint32_t last,
                         uint32_t *frame, struct why *why)
 {
     *frame = 0;
     for (uint32_t n = last ? wal_index_block_of(last) + 1 : 0; n-- > 0 && !*frame;) {
-        const volatile uint32_t *numbers = wal_index_region(w->main, n);
-        uint32_t before = n ? FIRST_BLOCK + (n - 1) * BLOCK : 0, key = page * HASH_FACTOR;
+        const uint32_t key = page * HASH_FACTOR;
+        struct block b;
 
-        if (!numbers) return wal_index_damaged(why);
-        const volatile uint16_t *slots = (const volatile uint16_t *)(numbers + BLOCK);
-        if (n == 0) numbers += AT_NUMBERS;
+        if (!wal_index_block(w->main, n, &b)) return wal_index_damaged(why);
         for (uint32_t i = 0, at; i < SLOTS; i++) {
-            at = __atomic_load_n(&slots[(key + i) % SLOTS], __ATOMIC_RELAXED);
+            at = __atomic_load_n(&b.slots[(key + i) % SLOTS], __ATOMIC_RELAXED);
             if (at == 0) break;
             if (at > BLOCK) return wal_index_damaged(why);
-            if (before + at <= last && before + at > *frame && numbers[at - 1] == page)
-                *frame = before + at;
+            if (b.before + at <= last && b.before + at > *frame &&
+                b.numbers[at - 1] == page)
+                *frame = b.before + at;
         }
     }
     return ERR_OK;
@@ -130,19 +147,16 @@ enum err wal_index_each(const struct db_wal *w, uint32_t after, db_wal_frame *ea
     uint32_t frame = after + 1;
 
     while (frame <= w->frames) {
-        bool first = frame <= FIRST_BLOCK;
-        uint32_t block = wal_index_block_of(frame),
-                 at = first ? frame - 1 : (frame - FIRST_BLOCK - 1) % BLOCK,
-                 n = first ? FIRST_BLOCK : BLOCK;
-        const volatile uint32_t *numbers = wal_index_region(w->main, block);
+        struct block b;
 
-        if (!numbers) return wal_index_damaged(why);
-        if (first) numbers += AT_NUMBERS;
-        for (; at < n && frame <= w->frames; at++, frame++)
-            if (numbers[at] == 0)
-                return wal_index_damaged(why);
-            else
-                each(arg, numbers[at], frame);
+        if (!wal_index_block(w->main, wal_index_block_of(frame), &b))
+            return wal_index_damaged(why);
+        for (; frame - b.before <= b.room && frame <= w->frames; frame++) {
+            uint32_t page = b.numbers[frame - b.before - 1];
+
+            if (page == 0) return wal_index_damaged(why);
+            each(arg, page, frame);
+        }
     }
     return ERR_OK;
 }
@@ -196,19 +210,16 @@ bool wal_index_is_sound(sqlite3_file *main, const struct wal_index_head *head,
 
     *blocks = 0;
     for (uint32_t before = 0, n; before < frames; before += n, ++*blocks) {
-        const volatile uint32_t *numbers = wal_index_region(main, *blocks);
+        struct block b;
 
-        if (!numbers) return false;
-        const volatile uint16_t *slots = (const volatile uint16_t *)(numbers + BLOCK);
-        if (before == 0) numbers += AT_NUMBERS;
-        n = before == 0 ? FIRST_BLOCK : BLOCK;
-        if (n > frames - before) n = frames - before;
+        if (!wal_index_block(main, *blocks, &b)) return false;
+        n = b.room < frames - before ? b.room : frames - before;
         for (uint32_t i = 0; i < n; i++) {
             uint32_t page = page_of(arg, before + i + 1);
 
-            if (page != 0 && numbers[i] != page) return false;
+            if (page != 0 && b.numbers[i] != page) return false;
         }
-        if (!wal_index_finds_all(numbers, slots, n)) return false;
+        if (!wal_index_finds_all(b.numbers, b.slots, n)) return false;
     }
     return true;
 }

@@ -13,6 +13,13 @@
 #include "core/base/err.h"
 #include "core/sql/rules.h"
 
+/* Its locks, for xShmLock(). */
+enum {
+    WAL_INDEX_WRITE_LOCK = 0,
+    WAL_INDEX_CHECKPOINT_LOCK = 1,
+    WAL_INDEX_FIRST_READ_LOCK = 3
+};
+
 struct db_wal {                /* as it is between two transactions */
     sqlite3_file *main, *file; /* SQLite's own */
     uint32_t change;           /* counts transactions */
