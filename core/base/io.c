@@ -39,6 +39,23 @@ static enum err io_failed(struct why *why, const char *verb, const char *path)
     return e;
 }
 
+/* errno as an error of an open file, by the name that it has now: it may have been renamed. */
+static enum err io_file_failed(struct why *why, const char *verb, const struct io_file *f)
+{
+    int number = errno;
+    char link[40], now[4096];
+    struct stat mine, there;
+    ssize_t n = 0;
+
+    snprintf(link, sizeof link, "/proc/self/fd/%d", f->fd);
+    if (fstat(f->fd, &mine) == 0 && mine.st_nlink > 0 &&
+        (stat(f->path, &there) < 0 || there.st_ino != mine.st_ino))
+        n = readlink(link, now, sizeof now - 1);
+    if (n > 0) now[n] = '\0';
+    errno = number;
+    return why_errno(why, "%s %s", verb, n > 0 ? now : f->path);
+}
+
 static enum err io_real_open(struct io *io, struct io_file **out, const char *path,
                              int flags, struct why *why)
 {
@@ -93,7 +110,7 @@ static enum err io_real_read(struct io_file *f, uint64_t off, void *out, size_t 
     int64_t n = io_read_all(f->fd, (int64_t)off, out, len);
 
     *got = n < 0 ? 0 : (size_t)n;
-    return n < 0 ? why_errno(why, "read %s", f->path) : ERR_OK;
+    return n < 0 ? io_file_failed(why, "read", f) : ERR_OK;
 }
 
 /*
@@ -126,14 +143,14 @@ static enum err io_real_write(struct io_file *f, uint64_t off, const void *data,
                               size_t len, struct why *why)
 {
     if (io_write_all(f->fd, (int64_t)off, data, len)) return ERR_OK;
-    return why_errno(why, "write %s", f->path);
+    return io_file_failed(why, "write", f);
 }
 
 static enum err io_real_sync(struct io_file *f, struct why *why)
 {
     /* Not repeated on failure: the kernel may have dropped the pages and call the next
      * one clean. */
-    if (fdatasync(f->fd) < 0) return why_errno(why, "sync %s", f->path);
+    if (fdatasync(f->fd) < 0) return io_file_failed(why, "sync", f);
     return ERR_OK;
 }
 
@@ -203,14 +220,14 @@ static enum err io_real_truncate(struct io_file *f, uint64_t size, struct why *w
 
     do r = ftruncate(f->fd, (off_t)size);
     while (r < 0 && errno == EINTR);
-    return r < 0 ? why_errno(why, "truncate %s", f->path) : ERR_OK;
+    return r < 0 ? io_file_failed(why, "truncate", f) : ERR_OK;
 }
 
 static enum err io_real_size(struct io_file *f, uint64_t *out, struct why *why)
 {
     struct stat st;
 
-    if (fstat(f->fd, &st) < 0) return why_errno(why, "size of %s", f->path);
+    if (fstat(f->fd, &st) < 0) return io_file_failed(why, "size of", f);
     *out = (uint64_t)st.st_size;
     return ERR_OK;
 }

@@ -26,8 +26,12 @@ static enum err backup_sqlite_why(sqlite3 *sqlite, int rc, struct why *why)
     enum err e = rc == SQLITE_NOMEM           ? ERR_NOMEM
                  : (rc & 0xff) == SQLITE_FULL ? ERR_NO_SPACE
                                               : ERR_IO;
-    return why_set(why, e, "backup: %s",
-                   sqlite ? sqlite3_errmsg(sqlite) : sqlite3_errstr(rc));
+    /* A collation or a function that is not here. */
+    bool of_schema = (rc & 0xff) == SQLITE_ERROR;
+
+    return why_set(why, e, "backup: %s%s",
+                   sqlite ? sqlite3_errmsg(sqlite) : sqlite3_errstr(rc),
+                   of_schema ? "; without vacuum the database is copied as it is" : "");
 }
 
 static enum err backup_set_versions(const char *path, uint8_t version, struct why *why)

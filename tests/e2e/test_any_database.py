@@ -425,6 +425,7 @@ def test_a_collation_that_is_not_there_is_named_by_what_needs_all_indexes(shared
     load_file(shared, databases.make(os.path.join(directory, "phone"), fill, **how))
     for sql in ("ANALYZE", "REINDEX"):
         assert "no such collation sequence: LOCALIZED" in shared.post("/db/execute", [sql]).text, sql
+    assert "LOCALIZED; without vacuum" in shared.get("/db/backup?vacuum").text
     shared.execute("CREATE TABLE plain(a UNIQUE)", "INSERT INTO plain VALUES(1)", "PRAGMA optimize")  # passes over it
     assert shared.one("SELECT stat FROM sqlite_stat1 WHERE tbl = 'plain'") == "1 1"
 

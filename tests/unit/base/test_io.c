@@ -111,6 +111,21 @@ static void a_file_opened_for_reading_cannot_be_written(void **state)
     io->ops->close(f);
 }
 
+static void an_error_has_the_name_that_the_file_has_now(void **state)
+{
+    struct io *io = io_real();
+    struct why why;
+
+    (void)state;
+    write_file("old-name", "x");
+    struct io_file *f = open_file("old-name", IO_READ);
+    assert_int_equal(io->ops->rename(io, "old-name", "new-name", NULL), ERR_OK);
+    write_file("old-name", "another");
+    assert_int_equal(io->ops->write(f, 0, "y", 1, &why), ERR_IO);
+    assert_non_null(strstr(why.text, "/new-name: Bad file descriptor"));
+    io->ops->close(f);
+}
+
 static void writes_land_at_their_offset(void **state)
 {
     struct io *io = io_real();
@@ -350,6 +365,7 @@ int main(void)
         cmocka_unit_test(an_exclusive_file_must_not_exist),
         cmocka_unit_test(a_read_past_the_end_is_short),
         cmocka_unit_test(a_file_opened_for_reading_cannot_be_written),
+        cmocka_unit_test(an_error_has_the_name_that_the_file_has_now),
         cmocka_unit_test(writes_land_at_their_offset),
         cmocka_unit_test(a_full_disk_has_its_own_code),
         cmocka_unit_test(a_program_we_start_inherits_no_file),
