@@ -100,7 +100,10 @@ struct admission_step admission_next(const struct raft_config *c, const char *le
     if (m == NULL) return (struct admission_step){.what = ADMISSION_ADD};
     if (itself && q->proved) return admission_next_for_itself(c, m, q);
     if (itself || q->directory == 0) return admission_next_by_others(c, m, q);
-    return admission_change_other(q, q->may_remove || m == there, ADMISSION_REPLACE, m);
+    /* A member that has lost its disk comes back at its address, as what it was. */
+    bool returns = m == there && (q->voter || !m->voter);
+
+    return admission_change_other(q, q->may_remove || returns, ADMISSION_REPLACE, m);
 }
 
 bool admission_needs_promotion(const struct raft_config *c,

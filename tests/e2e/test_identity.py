@@ -897,6 +897,16 @@ def test_t5_nobody_demotes_or_removes_a_voter_by_joining_in_its_place(guarded):
         i: (m["addr"], m["voter"]) for i, m in before.items()}
 
 
+def test_t5_nor_by_a_read_only_node_at_the_address_of_one_that_is_down(guarded):
+    leader, third = guarded[1], guarded[3]
+    third.kill()
+    lose_disk(third)
+    third.flags = [*guarded.auth, "-raft-non-voter", "-join", addr(leader), "-join-as", "reader"]
+    third.launch()
+    third.wait_log('needs the permission "remove"')
+    assert guarded.members(leader)["3"]["voter"]
+
+
 def directories(node):
     """The number of each member's data directory, as every replica has them."""
     with open(os.path.join(node.data, "wal", "members"), "rb") as f:

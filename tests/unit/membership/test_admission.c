@@ -160,6 +160,8 @@ static void t5_nobody_changes_another_member_without_the_right(void **state)
     assert_int_equal(next("2", "a:9", true, 0, CONFIRMED).what, ADMISSION_REFUSE_RIGHT);
     /* Its vote. */
     assert_int_equal(next("2", "a:2", false, 0, CONFIRMED).what, ADMISSION_REFUSE_RIGHT);
+    assert_int_equal(next("2", "a:2", false, NEW, CONFIRMED).what,
+                     ADMISSION_REFUSE_RIGHT);
     /* Its address under another name. */
     s = next("4", "a:2", false, NEW, CONFIRMED);
     assert_int_equal(s.what, ADMISSION_REFUSE_RIGHT);
