@@ -75,9 +75,9 @@ struct snapshots {
         uint64_t wal_left;       /* bytes of it that the last one could not free */
         uint64_t begun_ns;       /* when the one being taken, or folding, was begun */
         enum cause cause;
-        bool needs_room;  /* the last one had none: the feed is to give way to the next */
-        bool log_lacks;   /* one of its files, as has been said */
-        bool log_damaged; /* somewhere: the next one is to let all of it go */
+        bool needs_room; /* the last one had none: the feed is to give way to the next */
+        uint32_t log_lacks; /* a file: the CRC of what was said of it; 0: none */
+        bool log_damaged;   /* somewhere: the next one is to let all of it go */
     } when;
 
     struct take *taking;   /* owned; NULL = none */

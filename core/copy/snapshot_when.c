@@ -6,7 +6,9 @@
 #include "core/copy/internal.h"
 
 #include <stdio.h>
+#include <string.h>
 
+#include "core/base/crc32c.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
 #include "core/base/rand.h"
@@ -508,7 +510,6 @@ void snapshots_look_for_files(struct snapshots *s)
 {
     struct logger *l = s->o.node->logger;
     struct why why = {0};
-    bool told = s->when.log_lacks;
 
     if (snapshots_busy(s)) return;
     if (!atomic_load(&s->damaged) && snapshot_store_lacks(s->o.store, &why)) {
@@ -516,8 +517,11 @@ void snapshots_look_for_files(struct snapshots *s)
         atomic_store(&s->damaged, true);
         s->mended_ms = s->wants_ms = 0;
     }
-    s->when.log_lacks = wal_lacks(s->o.wal, &why);
-    s->when.log_damaged |= s->when.log_lacks;
-    if (s->when.log_lacks && !told)
+    uint32_t lacks =
+        wal_lacks(s->o.wal, &why) ? crc32c(0, why.text, strlen(why.text)) | 1 : 0;
+
+    s->when.log_damaged |= lacks != 0;
+    if (lacks && lacks != s->when.log_lacks)
         logger_error(l, "store", "%s: a snapshot takes its place", why.text);
+    s->when.log_lacks = lacks;
 }

@@ -60,7 +60,7 @@
 
 enum {
     BUFFER_BYTES = 512 * 1024, /* a multiple of SEGMENT_BLOCK */
-    LOOK_BYTES = 1024 * 1024   /* are read back at a time, at most */
+    LOOK_BYTES = 64 * 1024     /* are read back at a time */
 };
 
 enum { /* header */
@@ -400,50 +400,55 @@ enum err segment_sync(struct segment *s, struct why *why)
 
 /* --- reading it back -------------------------------------------------------------- */
 
-static bool segment_ends_otherwise(const struct segment *s, struct io_file *f)
+static bool segment_ends_otherwise(const struct segment *s)
 {
     size_t got, used = (size_t)(s->pos - s->base);
     uint8_t end[SEGMENT_BLOCK];
     size_t len = used < sizeof end ? used : sizeof end;
 
-    return s->io->ops->read(f, s->pos - len, end, len, &got, NULL) == ERR_OK &&
-           (got < len || memcmp(end, s->buf + used - len, len) != 0);
+    return s->io->ops->read(s->file, s->pos - len, end, len, &got, NULL) != ERR_OK ||
+           got < len || memcmp(end, s->buf + used - len, len) != 0;
 }
 
-/* p has len bytes from looked.from on.  The next write renews the last block, whatever has
- * happened to the file: so the next look begins before that. */
-static bool segment_has_bad_record(struct segment *s, const uint8_t *p, size_t len)
+/* Go through the records in p, which has len bytes from *at on.  Of one that is larger only the
+ * header is looked at.  The next write renews the last block, whatever has happened to the
+ * file: so the next look begins before that. */
+static bool segment_has_bad_record(struct segment *s, const uint8_t *p, size_t len,
+                                   uint64_t *at)
 {
-    const uint64_t first = s->looked.from;
-    bool all = first + len == s->pos;
     struct record r;
 
-    for (uint64_t at = 0, size; at + RECORD_HEADER <= len; at += size) {
-        size = segment_record_peek_size(p + at);
-        if (size > len - at && !all) break;
-        if (!segment_record_decode(&r, s->seed, p + at, len - at)) return true;
-        if (first + at < s->base) s->looked.from = first + at;
+    for (uint64_t in = 0, size; in + RECORD_HEADER <= len; in += size, *at += size) {
+        size = segment_record_peek_size(p + in);
+        if (size == 0 || size > s->pos - *at) return true;
+        if (size > len - in && in > 0) break;
+        if (size <= len - in && !segment_record_decode(&r, s->seed, p + in, size))
+            return true;
+        if (*at < s->base) s->looked.from = *at;
     }
-    if (!all) s->looked.from = s->pos;
     return false;
 }
 
-bool segment_is_spoiled(struct segment *s, struct io_file *f)
+bool segment_is_spoiled(struct segment *s)
 {
     const struct io_ops *ops = s->io->ops;
-    size_t got, len = (size_t)(s->pos - s->looked.from);
-    uint64_t size;
+    uint64_t size, at = s->looked.from;
+    bool bad = false;
 
-    if (ops->size(f, &size, NULL) != ERR_OK) return false;
-    if (size < s->looked.size || segment_ends_otherwise(s, f)) return true;
+    if (ops->size(s->file, &size, NULL) != ERR_OK || size < s->looked.size ||
+        segment_ends_otherwise(s))
+        return true;
     s->looked.size = size;
     if (s->looked.pos == s->pos) return false;
-    if (len > LOOK_BYTES) len = LOOK_BYTES;
 
-    uint8_t *p = malloc(len);
-    bool bad = p && ops->read(f, s->looked.from, p, len, &got, NULL) == ERR_OK &&
-               (got < len || segment_has_bad_record(s, p, len));
+    uint8_t *p = malloc(LOOK_BYTES);
+    while (p && !bad && at < s->pos) {
+        size_t got, len = s->pos - at < LOOK_BYTES ? (size_t)(s->pos - at) : LOOK_BYTES;
+
+        bad = ops->read(s->file, at, p, len, &got, NULL) != ERR_OK || got < len ||
+              len < RECORD_HEADER || segment_has_bad_record(s, p, len, &at);
+    }
     free(p);
-    if (!bad) s->looked.pos = s->pos;
+    if (!bad && at == s->pos) s->looked.pos = at;
     return bad;
 }

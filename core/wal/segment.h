@@ -142,9 +142,8 @@ MUST_USE enum err segment_flush(struct segment *s, struct why *why);
 /* Make everything durable: one write, one fdatasync; nothing if nothing was put since. */
 MUST_USE enum err segment_sync(struct segment *s, struct why *why);
 
-/* With everything synced: is f, which is the file opened anew, shorter than it was, or is
- * something else in it than was written at its end, or since the latest call?  Of that a
- * megabyte is read at most.  What cannot be read counts as sound. */
-bool segment_is_spoiled(struct segment *s, struct io_file *f);
+/* With everything synced: is the file shorter than it was, or is something else in it than was
+ * written at its end, or since the latest call?  Or can that not be read? */
+bool segment_is_spoiled(struct segment *s);
 
 #endif

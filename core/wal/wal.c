@@ -81,6 +81,7 @@ struct wal {
     uint64_t flushed_last; /* entries up to it can be read from the file */
     uint64_t found_seq;    /* the last one that was found under its name */
     uint64_t found_ns;     /* when it was, by a sync; 0: look again */
+    struct kept spoiled; /* by somebody, while it was the newest; seq 0: none, or told */
 
     uint64_t damaged_to;  /* wal_damaged_to() */
     uint64_t damage_told; /* so that it is logged once */
@@ -142,8 +143,8 @@ enum err wal_is_there(struct wal *w, struct why *why)
     return e;
 }
 
-/* Each time would cost as much as writing a small record.  What is acknowledged in
- * between is lost only if everything before it is as well. */
+/* Each time would cost as much as writing a small record.  And no look helps against a
+ * copy that takes the file's place: it lacks what was acknowledged since it was made. */
 static enum err wal_look_for_file(struct wal *w, uint64_t now_ns, struct why *why)
 {
     enum err e;
@@ -249,6 +250,14 @@ static enum err wal_take_file(struct wal *w, struct io_file **file, uint64_t *si
     return prepare_take(&w->prepare, file, size, why);
 }
 
+/* With everything synced.  True: it is spoiled, and wal_lacks() will say so. */
+static bool wal_look_at_newest(struct wal *w)
+{
+    if (w->given_up || !segment_is_spoiled(&w->active)) return false;
+    w->spoiled = w->kept[w->n_kept - 1];
+    return true;
+}
+
 /* Begin a new segment with room for a record of need bytes behind a batch.  The old
  * one is made durable first: the new one's header says where it ends, and is taken as
  * proof. */
@@ -264,6 +273,7 @@ static enum err wal_roll(struct wal *w, uint64_t need, struct why *why)
         e = segment_sync(&w->active, why);
         if (!e) e = wal_is_there(w, why);
         if (e) return err_wrap(why, e, "write to the log in %s", w->dir);
+        (void)wal_look_at_newest(w);
     }
     /* Of a segment that is missing or could not be read nobody knows where it ends. */
     missing = w->synced.to.seq > w->active.seq;
@@ -292,27 +302,21 @@ static enum err wal_roll(struct wal *w, uint64_t need, struct why *why)
     return ERR_OK;
 }
 
-static bool wal_newest_is_spoiled(struct wal *w, const char *path)
-{
-    struct io_file *f = NULL;
-    bool spoiled = w->io->ops->open(w->io, &f, path, IO_READ, NULL) == ERR_OK &&
-                   segment_is_spoiled(&w->active, f);
-
-    w->io->ops->close(f);
-    return spoiled;
-}
-
 bool wal_lacks(struct wal *w, struct why *why)
 {
     char path[PATH_MAX_BYTES];
 
-    wal_segment_path(w, path, &w->kept[w->n_kept - 1]);
-    if (!w->failed && !w->given_up && !w->active.dirty &&
-        w->active.synced == w->active.pos && wal_newest_is_spoiled(w, path)) {
+    if (!w->failed && !w->active.dirty && w->active.synced == w->active.pos &&
+        wal_look_at_newest(w)) {
         struct why unused = {0};
 
         (void)wal_roll(w, 0, &unused); /* so that a snapshot can let it go */
-        (void)why_set(why, ERR_NOT_FOUND, "%s was cut or overwritten", path);
+    }
+    if (w->spoiled.seq != 0) {
+        wal_segment_path(w, path, &w->spoiled);
+        w->spoiled.seq = 0;
+        (void)why_set(why, ERR_NOT_FOUND, "%s was cut or overwritten, or cannot be read",
+                      path);
         return true;
     }
     for (size_t i = 0; i + 1 < w->n_kept; i++) {
@@ -593,12 +597,13 @@ enum err wal_sync(struct wal *w, struct why *why)
     if (w->failed) return wal_refuse(w, why);
     begun_ns = w->metrics && needed ? clock_mono_ns(w->clock) : 0;
     e = segment_sync(&w->active, &cause);
+    if (!e) w->flushed_last = w->index.last;
+    /* What went into a file that is gone is not acknowledged, and not missed at a start. */
+    if (!e) e = wal_look_for_file(w, begun_ns, &cause);
     if (!e) wal_note_synced(w);
     if (!e) e = wal_keep_vote(w, &cause);
     if (w->metrics && needed)
         metrics_time(w->metrics, TIMER_wal_sync, clock_mono_ns(w->clock) - begun_ns);
-    if (!e) w->flushed_last = w->index.last;
-    if (!e) e = wal_look_for_file(w, begun_ns, &cause);
     if (e) err_wrap(&cause, e, "write to the log in %s", w->dir);
     if (!e && w->kept[0].seq < w->drop_seq) e = wal_drop_segments(w, &cause);
     if (e) return wal_fail(w, e, &cause, why);

@@ -376,7 +376,7 @@ static bool fail_once(uint64_t seed, uint64_t at, unsigned *unnoted)
         assert_int_equal(l.why.code, ERR_IO);
         assert_non_null(strstr(l.why.text, "Input/output"));
         if (l.wal != NULL && strcmp(l.doing, "read") != 0) is_over(&l);
-    } else if (reached) {
+    } else if (reached && !wal_lacks(l.wal, NULL)) { /* else it was read back */
         assert_true(++*unnoted <= NOTE_OPERATIONS);
     }
     wal_close(l.wal);

@@ -155,21 +155,40 @@ static void an_older_copy_is_noticed_though_writes_go_on(void **state)
     struct why why = {0};
     struct log l;
 
-    for (int looks = 0; looks < 4; looks++) {
+    for (int looks = 0; looks < 8; looks++) {
         assert_int_equal(system("rm -rf d"), 0);
-        log_open(&l, io_real(), SEGMENT);
-        write_some(&l, 3, 2000);
+        log_open(&l, io_real(), 1 << 20);
+        write_some(&l, 3, 100000); /* each is more than is read at a time */
+        write_some(&l, 90, 2000);
         if (looks & 1) assert_false(wal_lacks(l.wal, &why));
         assert_int_equal(system("cp d/*.seg older"), 0);
         write_some(&l, 4, 2000);
         if (looks & 2) assert_false(wal_lacks(l.wal, &why));
         assert_int_equal(system("cp older d/*.seg && rm older"), 0);
         write_some(&l, 1, 100);
+        if (looks & 4) write_some(&l, 9, 100000); /* into the next file */
         assert_true(wal_lacks(l.wal, &why));
         assert_non_null(strstr(why.text, "was cut or overwritten"));
         log_close(&l);
     }
     (void)state;
+}
+
+static void what_went_into_a_file_that_is_gone_is_not_missed(void **state)
+{
+    struct raft_entry unheard = entry_make(4, 1, 100);
+    struct why why = {0};
+    struct log l;
+
+    (void)state;
+    log_open(&l, io_real(), SEGMENT);
+    write_some(&l, 3, 2000);
+    assert_int_equal(system("f=$(ls d/*.seg) && cp $f same && mv same $f"), 0);
+    assert_int_equal(wal_append(l.wal, &unheard, 1, &why), ERR_OK);
+    assert_int_equal(wal_sync(l.wal, &why), ERR_NOT_FOUND);
+    blob_unref(unheard.payload);
+    log_reopen(&l);
+    log_close(&l);
 }
 
 static int clean(void **state)
@@ -182,6 +201,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(damage_in_an_old_file_is_found, clean, clean),
+        cmocka_unit_test_setup_teardown(what_went_into_a_file_that_is_gone_is_not_missed,
+                                        clean, clean),
         cmocka_unit_test_setup_teardown(what_is_being_written_is_no_damage, clean, clean),
         cmocka_unit_test_setup_teardown(the_newest_file_is_sound_whatever_was_written,
                                         clean, clean),
