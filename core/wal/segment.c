@@ -410,45 +410,62 @@ static bool segment_ends_otherwise(const struct segment *s)
            got < len || memcmp(end, s->buf + used - len, len) != 0;
 }
 
-/* Go through the records in p, which has len bytes from *at on.  Of one that is larger only the
- * header is looked at.  The next write renews the last block, whatever has happened to the
- * file: so the next look begins before that. */
-static bool segment_has_bad_record(struct segment *s, const uint8_t *p, size_t len,
-                                   uint64_t *at)
-{
-    struct record r;
+struct read_back { /* of the file */
+    uint64_t at;
+    size_t len;
+    uint8_t bytes[LOOK_BYTES];
+};
 
-    for (uint64_t in = 0, size; in + RECORD_HEADER <= len; in += size, *at += size) {
-        size = segment_record_peek_size(p + in);
-        if (size == 0 || size > s->pos - *at) return true;
-        if (size > len - in && in > 0) break;
-        if (size <= len - in && !segment_record_decode(&r, s->seed, p + in, size))
-            return true;
-        if (*at < s->base) s->looked.from = *at;
+/* Where p has the file from at on: *n bytes of it, and at least so many.  NULL: it has not. */
+static const uint8_t *segment_read_back(const struct segment *s, struct read_back *p,
+                                        uint64_t at, size_t least, size_t *n)
+{
+    if (at + least > p->at + p->len) {
+        size_t len = s->pos - at < LOOK_BYTES ? (size_t)(s->pos - at) : LOOK_BYTES;
+
+        p->at = at;
+        if (s->io->ops->read(s->file, at, p->bytes, len, &p->len, NULL) != ERR_OK ||
+            p->len < least)
+            return NULL;
     }
-    return false;
+    *n = (size_t)(p->at + p->len - at);
+    return p->bytes + (at - p->at);
+}
+
+/* Of the record that begins there; 0: it is not as it was written. */
+static uint64_t segment_sound_size(const struct segment *s, struct read_back *p,
+                                   uint64_t at)
+{
+    size_t n;
+    const uint8_t *bytes = segment_read_back(s, p, at, RECORD_HEADER, &n);
+    const uint64_t size = bytes ? segment_record_peek_size(bytes) : 0;
+
+    if (size == 0 || size > s->pos - at) return 0;
+    uint32_t written = get_le32(bytes + R_CRC), crc = s->seed;
+    for (uint64_t in = R_LEN; in < size; in += n) {
+        if (!(bytes = segment_read_back(s, p, at + in, 1, &n))) return 0;
+        if (n > size - in) n = (size_t)(size - in);
+        crc = crc32c(crc, bytes, n);
+    }
+    return crc == written ? size : 0;
 }
 
 bool segment_is_spoiled(struct segment *s)
 {
-    const struct io_ops *ops = s->io->ops;
     uint64_t size, at = s->looked.from;
-    bool bad = false;
 
-    if (ops->size(s->file, &size, NULL) != ERR_OK || size < s->looked.size ||
+    if (s->io->ops->size(s->file, &size, NULL) != ERR_OK || size < s->looked.size ||
         segment_ends_otherwise(s))
         return true;
     s->looked.size = size;
-    if (s->looked.pos == s->pos) return false;
 
-    uint8_t *p = malloc(LOOK_BYTES);
-    while (p && !bad && at < s->pos) {
-        size_t got, len = s->pos - at < LOOK_BYTES ? (size_t)(s->pos - at) : LOOK_BYTES;
-
-        bad = ops->read(s->file, at, p, len, &got, NULL) != ERR_OK || got < len ||
-              len < RECORD_HEADER || segment_has_bad_record(s, p, len, &at);
-    }
+    struct read_back *p = s->looked.pos < s->pos ? calloc(1, sizeof *p) : NULL;
+    if (!p) return false;
+    /* The next write renews the last block, whatever has happened to the file: so the next look
+     * begins before that. */
+    for (; at < s->pos && (size = segment_sound_size(s, p, at)) > 0; at += size)
+        if (at < s->base) s->looked.from = at;
     free(p);
-    if (!bad && at == s->pos) s->looked.pos = at;
-    return bad;
+    if (at == s->pos) s->looked.pos = at;
+    return at < s->pos;
 }

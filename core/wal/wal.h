@@ -165,8 +165,9 @@ MUST_USE enum err wal_sync(struct wal *w, struct why *why);
 
 /* ERR_NOT_FOUND if the files are not where they were. */
 MUST_USE enum err wal_is_there(struct wal *w, struct why *why);
-/* Has somebody removed one of the older files, or cut one short, or overwritten the
- * newest?  Then why says which, and nothing more is written to that. */
+/* Has somebody removed one of the older files, or cut one short?  Then why says which.  This
+ * also reads back what was written since the last call.  A file in which that was not found, now or
+ * when it became full, is told of once, and the log goes on in a new one. */
 bool wal_lacks(struct wal *w, struct why *why);
 
 /* Read the entries from .. to, both included, or up to the last: as many as fit in

@@ -174,6 +174,24 @@ static void an_older_copy_is_noticed_though_writes_go_on(void **state)
     (void)state;
 }
 
+static void a_bit_in_a_new_record_is_noticed_whatever_its_size(void **state)
+{
+    static const uint32_t lens[] = {30000, 65504, 70000, 900000};
+    struct why why = {0};
+    struct log l;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof lens / sizeof *lens; i++) {
+        assert_int_equal(system("rm -rf d"), 0);
+        log_open(&l, io_real(), 1 << 20);
+        write_some(&l, 1, lens[i]);
+        write_some(&l, 2, 5000);
+        flip(1);
+        assert_true(wal_lacks(l.wal, &why));
+        log_close(&l);
+    }
+}
+
 static void what_went_into_a_file_that_is_gone_is_not_missed(void **state)
 {
     struct raft_entry unheard = entry_make(4, 1, 100);
@@ -203,6 +221,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(damage_in_an_old_file_is_found, clean, clean),
         cmocka_unit_test_setup_teardown(what_went_into_a_file_that_is_gone_is_not_missed,
                                         clean, clean),
+        cmocka_unit_test_setup_teardown(
+            a_bit_in_a_new_record_is_noticed_whatever_its_size, clean, clean),
         cmocka_unit_test_setup_teardown(what_is_being_written_is_no_damage, clean, clean),
         cmocka_unit_test_setup_teardown(the_newest_file_is_sound_whatever_was_written,
                                         clean, clean),
