@@ -94,10 +94,12 @@ bool api_once(struct http_exchange *x, const struct params *p,
               const struct json_statements *statements, bool rows, struct api_once *out)
 {
     const char *key = http_header(&x->request, "Idempotency-Key");
-    const char *serial = key ? http_header(&x->request, "Idempotency-Serial") : NULL;
+    const char *serial = http_header(&x->request, "Idempotency-Serial");
 
     *out = (struct api_once){0};
-    if (!key) return true;
+    if (!key && serial)
+        http_respond_text(x, 400, "Idempotency-Serial needs an Idempotency-Key");
+    if (!key) return !serial;
     if (!once_valid(key)) {
         http_respond_text(x, 400,
                           "Idempotency-Key must be 1 to 255 printable characters");

@@ -188,6 +188,8 @@ def test_one_key_serves_a_sender_that_numbers_its_requests(running):
 def test_a_bad_number_is_refused(running, serial):
     answer = send(running, "k", serial, "CREATE TABLE bad(x)")
     assert (answer.status, answer.text) == (400, "Idempotency-Serial must be a number from 1 on\n")
+    answer = running.post("/db/execute", ["SELECT 1"], headers={"Idempotency-Serial": "1"})
+    assert (answer.status, answer.text) == (400, "Idempotency-Serial needs an Idempotency-Key\n")
 
 
 def test_numbered_requests_do_not_push_out_other_keys(running):
