@@ -47,6 +47,13 @@ bool text_is_utf16(const void *text, size_t n);
  * half a character, or was cut off. */
 bool text_from_utf16(char *out, size_t *len, const void *text, size_t n);
 
+/* 0 to 15, of either case; -1: it is none. */
+static inline int text_hex_digit(char c)
+{
+    if (c >= '0' && c <= '9') return c - '0';
+    return (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10 : -1;
+}
+
 /* Bytes as 2 * n lowercase hex digits and a zero byte. */
 void text_hex(char *out, const void *bytes, size_t n);
 /* The other way.  False: text is not 2 * n such digits. */

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "core/base/text.h"
+
 static const char HTTP_PORT[] = ":4001";
 
 /* "host:port" as the reference's language splits it: IPv6 in brackets, either part may be
@@ -28,14 +30,6 @@ static bool address_is_host_port(const char *s)
     return !memchr(host, '[', len) && !strpbrk(colon + 1, "[]");
 }
 
-static int address_hex(char c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
-}
-
 /* %41 is A.  False if it does not fit or is malformed. */
 static bool address_decode(char *out, size_t cap, const char *s, size_t len)
 {
@@ -45,8 +39,8 @@ static bool address_decode(char *out, size_t cap, const char *s, size_t len)
         char c = s[i];
 
         if (c == '%') {
-            int high = i + 2 < len ? address_hex(s[i + 1]) : -1;
-            int low = i + 2 < len ? address_hex(s[i + 2]) : -1;
+            int high = i + 2 < len ? text_hex_digit(s[i + 1]) : -1;
+            int low = i + 2 < len ? text_hex_digit(s[i + 2]) : -1;
 
             if (high < 0 || low < 0 || (high | low) == 0) return false;
             c = (char)(high << 4 | low);

@@ -8,6 +8,7 @@
 
 #include "core/base/clock.h"
 #include "core/base/io.h"
+#include "core/base/text.h"
 #include "gateway/http/app.h"
 #include "gateway/http/auth.h"
 #include "gateway/http/conn.h"
@@ -316,14 +317,6 @@ void http_exchange_method(struct exchange *e, const char *method)
         if (strcmp(method, known[i].text) == 0) e->x.request.method = known[i].method;
 }
 
-static int http_hex_digit(char c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
-}
-
 static bool http_percent_decode(char *out, size_t *out_len, const char *s, size_t len)
 {
     char *to = out;
@@ -333,8 +326,8 @@ static bool http_percent_decode(char *out, size_t *out_len, const char *s, size_
             int high, low;
 
             if (len - i < 3) return false;
-            high = http_hex_digit(s[i + 1]);
-            low = http_hex_digit(s[i + 2]);
+            high = text_hex_digit(s[i + 1]);
+            low = text_hex_digit(s[i + 2]);
             if (high < 0 || low < 0) return false;
             *to++ = (char)(high << 4 | low);
             i += 2;

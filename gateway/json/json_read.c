@@ -11,6 +11,7 @@
 
 #include "core/base/map.h"
 #include "core/base/rand.h"
+#include "core/base/text.h"
 #include "core/base/utf8.h"
 #include "gateway/json/json_write.h"
 
@@ -137,14 +138,6 @@ static enum err json_take_comma(struct reader_state *r, char closing, bool *more
 
 /* --- strings --- */
 
-static int json_hex_digit(char c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
-}
-
 /* The four digits at p, -1 if there are none. */
 static long json_hex4(const char *p, const char *end)
 {
@@ -152,7 +145,7 @@ static long json_hex4(const char *p, const char *end)
 
     if (end - p < 4) return -1;
     for (int i = 0; i < 4; i++) {
-        int digit = json_hex_digit(p[i]);
+        int digit = text_hex_digit(p[i]);
         if (digit < 0) return -1;
         v = v << 4 | digit;
     }
@@ -441,9 +434,9 @@ static bool json_decode_blob(struct text *t)
     end--;
     if ((end - p) % 2 != 0) return false;
     for (const char *q = p; q < end; q++)
-        if (json_hex_digit(*q) < 0) return false;
+        if (text_hex_digit(*q) < 0) return false;
     for (; p < end; p += 2)
-        *to++ = (char)(json_hex_digit(p[0]) << 4 | json_hex_digit(p[1]));
+        *to++ = (char)(text_hex_digit(p[0]) << 4 | text_hex_digit(p[1]));
     t->n = (size_t)(to - t->s);
     return true;
 }

@@ -33,14 +33,6 @@ static enum param params_find(const char *name, size_t n)
     return PARAM_COUNT;
 }
 
-static int params_hex_digit(char c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
-}
-
 /* "invalid URL escape "%zz"": up to three bytes, what cannot be printed as \xnn. */
 static enum err params_bad_escape(struct why *why, const char *s, size_t n)
 {
@@ -75,8 +67,8 @@ static enum err params_decode(struct param_text *out, const char *s, size_t n,
     if (!to) return why_set(why, ERR_NOMEM, "out of memory");
     for (size_t i = 0; i < n; i++) {
         if (s[i] == '%') {
-            int high = i + 2 < n ? params_hex_digit(s[i + 1]) : -1;
-            int low = high >= 0 ? params_hex_digit(s[i + 2]) : -1;
+            int high = i + 2 < n ? text_hex_digit(s[i + 1]) : -1;
+            int low = high >= 0 ? text_hex_digit(s[i + 2]) : -1;
 
             if (low < 0) return params_bad_escape(why, s + i, n - i);
             *to++ = (char)(high << 4 | low);
