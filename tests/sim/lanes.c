@@ -269,6 +269,11 @@ bool loop_post(struct loop *l, struct mail *m)
     return true;
 }
 
+bool loop_post_in_turn(struct loop *l, struct mail *m)
+{
+    return loop_post(l, m);
+}
+
 bool loop_call(struct loop *l, struct mail *m)
 {
     if (l->closed) return false;

@@ -165,6 +165,11 @@ bool loop_post(struct loop *l, struct mail *m)
     return lane_post(l->lane, m);
 }
 
+bool loop_post_in_turn(struct loop *l, struct mail *m)
+{
+    return loop_post(l, m);
+}
+
 bool loop_call(struct loop *l, struct mail *m)
 {
     CHECK(!l->lane->taken); /* only the client calls */
