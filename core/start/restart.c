@@ -152,7 +152,7 @@ static enum err restart_refuse_loss(const struct restart_options *o, const char 
         why, ERR_CORRUPT,
         "%.220s: entries from %" PRIu64
         " on are lost.  If other nodes have them, let this one join with an empty "
-        "directory.  Else restore it from a backup, or go on without them%s: "
+        "directory.  Else peers.json keeps all before them%s; or restore a newer backup: "
         "docs/operations.md, \"Damaged data\"",
         cause, from,
         o->on_disk ? " (the database file may still have them, and is kept)" : "");
