@@ -7,10 +7,13 @@
 #include <string.h>
 
 #include "core/base/arena.h"
+#include "core/base/clock.h"
+#include "core/base/fnv.h"
 #include "core/base/list.h"
 #include "core/base/logger.h"
 #include "core/base/mailbox.h"
 #include "core/base/metrics.h"
+#include "core/base/repeats.h"
 #include "core/base/text.h"
 #include "core/membership/admission.h"
 #include "core/membership/claim.h"
@@ -40,6 +43,7 @@ struct membership {
     struct claim *claim;
     struct gathering *gathering; /* NULL without -bootstrap-expect */
     struct list joinings, notifies;
+    struct repeats said; /* of nodes that could not be reached */
 };
 
 /* --- opening and closing ---------------------------------------------------------- */
@@ -291,6 +295,7 @@ static void membership_on_confirmed(void *arg, const struct why *why)
 {
     static const struct timeval now = {0};
     struct joining *j = arg;
+    char more[REPEATS_MORE];
 
     j->q.confirmed = why->code == ERR_OK;
     if (why->code && j->q.may_remove) {
@@ -303,7 +308,10 @@ static void membership_on_confirmed(void *arg, const struct why *why)
                       "node %s has to confirm that it is at %s, where the leader cannot "
                       "reach it: see its -raft-adv-addr, and whether that port is open",
                       j->id, j->addr);
-        logger_info(j->m->o.logger, "store", "%s: %s", j->denied.text, why->text);
+        if (repeats_tell(&j->m->said, 0, fnv_text(FNV_BEGIN, j->denied.text),
+                         clock_real_ms(), more))
+            logger_info(j->m->o.logger, "store", "%s: %s%s", j->denied.text, why->text,
+                        more);
     }
     (void)event_add(j->timer, &now);
 }

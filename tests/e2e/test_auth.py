@@ -552,6 +552,9 @@ def test_join_of_v5_to_v7(guarded_cluster):
         answer = leader.post("/join", body, headers=as_user("replica:r"))  # who may no more fills no places with mere names
         assert answer.status == 503 and "node 9 has to confirm that it is at 127.0.0.1:%d" % port in answer.text
     body["addr"] = "127.0.0.1:1"
+    for i in range(600):  # nor the log
+        assert leader.post("/join", {**body, "id": "n%d" % i}, headers=as_user("replica:r")).status == 503
+    assert leader.log().count("has to confirm") < 600
     assert set(c.members(leader)) == {"1"}
     assert leader.post("/join", body, headers=as_user("%s:%s" % (ADMIN["username"], ADMIN["password"]))).status == 200
     assert c.members(leader)["9"]["voter"] is False
