@@ -15,6 +15,7 @@
 
 #include "core/dbconn/bind.h"
 #include "core/dbconn/conn.h"
+#include "core/sql/program.h"
 #include "core/sql/rules.h"
 
 static bool bind_is_named(const struct db_param *p)
@@ -41,15 +42,34 @@ static int bind_value(sqlite3_stmt *s, int at, const struct db_value *v)
 /* Of a statement with many parameters, since SQLite goes through all for each name. */
 enum { MANY = 100 };
 
+/* The names of its n parameters, from 1; to be freed.  NULL: SQLite is to be asked for each. */
+static const char **bind_list_names(sqlite3_stmt *s, size_t n)
+{
+    const char **list =
+        n > MANY && program_parameters ? calloc(n + 1, sizeof *list) : NULL;
+
+    if (list) program_parameters(s, list);
+    return list;
+}
+
+static const char *bind_name_at(sqlite3_stmt *s, const char **list, size_t i)
+{
+    return list ? list[i] : sqlite3_bind_parameter_name(s, (int)i);
+}
+
 static int bind_learn_names(struct map *names, sqlite3_stmt *s, size_t n)
 {
-    for (size_t i = 1; i <= n; i++) {
-        const char *name = sqlite3_bind_parameter_name(s, (int)i);
+    const char **list = bind_list_names(s, n);
+    int rc = SQLITE_OK;
+
+    for (size_t i = 1; i <= n && rc == SQLITE_OK; i++) {
+        const char *name = bind_name_at(s, list, i);
 
         if (name && map_put(names, name, strlen(name), (void *)i, NULL))
-            return weight_lacks(SQLITE_NOMEM);
+            rc = weight_lacks(SQLITE_NOMEM);
     }
-    return SQLITE_OK;
+    free((void *)list);
+    return rc;
 }
 
 /* names: as above; empty: SQLite is asked.  given (may be NULL): by the statement's
@@ -104,12 +124,15 @@ static int bind_by_name(sqlite3_stmt *s, const struct db_stmt *in, size_t first,
 /* Somebody has mistyped a name: the first that has no value; NULL = all have one. */
 static const char *bind_find_forgotten(sqlite3_stmt *s, const bool *given, size_t want)
 {
-    for (size_t i = 1; i <= want; i++) {
-        const char *name = given[i] ? NULL : sqlite3_bind_parameter_name(s, (int)i);
+    const char **list = bind_list_names(s, want), *forgotten = NULL;
 
-        if (name && *name != '?') return name;
+    for (size_t i = 1; i <= want && !forgotten; i++) {
+        const char *name = given[i] ? NULL : bind_name_at(s, list, i);
+
+        if (name && *name != '?') forgotten = name;
     }
-    return NULL;
+    free((void *)list);
+    return forgotten;
 }
 
 /* With NULL for what somebody forgot, it could change or delete any of them. */

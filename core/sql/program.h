@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * program: what a prepared statement reads, and which numbers its new rows get
- * (sqlite/program.c).  Neither is there with SQLite as a library of the system.
+ * program: what a prepared statement reads, which parameters it has, and which numbers its new rows
+ * get (sqlite/program.c).  None of it is there with SQLite as a library of the system.
  *
  * Included by our own code and by that which is compiled with SQLite's, and so without sqlite3.h.
  */
@@ -26,5 +26,9 @@ void program_choose_ids(struct program_ids *ids) __attribute__((weak));
 /* bit() of each table that s reads, together.  False: it reads something else, too, or very many. */
 bool program_tables(struct sqlite3_stmt *s, uint64_t (*bit)(const char *table),
                     uint64_t *out) __attribute__((weak));
+
+/* names[i] = sqlite3_bind_parameter_name(s, i) for all that have one, in the time that SQLite
+ * takes for a single one.  names has NULL from 0 to the number of parameters. */
+void program_parameters(struct sqlite3_stmt *s, const char **names) __attribute__((weak));
 
 #endif

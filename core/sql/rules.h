@@ -275,6 +275,8 @@ enum {
     DB_RULES_FLUSH_KEEPS_ROWID = 16,
     /* REINDEX counts for the tables, indexes and columns that it passes, and so does ANALYZE. */
     DB_RULES_REINDEX_COUNTS = 16,
+    /* A parameter ?N counts for those among which it is looked for, as one with a name does. */
+    DB_RULES_NUMBERS_COUNT = 16,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

@@ -180,12 +180,6 @@ int sqlite3TableColumnToIndex(Index *x, int column)
     return at;
 }
 
-const char *sqlite3VListNumToName(VList *list, int number)
-{
-    if (list) cost_done += (u64)list[1];
-    return plain_sqlite3VListNumToName(list, number);
-}
-
 /* --- what counts by a name alone -------------------------------------------------------
  *
  * What these have to do depends on what else the connection has, or has had. */

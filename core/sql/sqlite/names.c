@@ -154,6 +154,18 @@ int sqlite3VListNameToNum(VList *list, const char *name, int n)
     return 0;
 }
 
+/* For each ?N that is not the greatest so far. */
+const char *sqlite3VListNumToName(VList *list, int number)
+{
+    const char *name = plain_sqlite3VListNumToName(list, number);
+
+    if (!list) return name;
+    cost_done += (u64)list[1];
+    if (!weight_since || weight_since(DB_RULES_NUMBERS_COUNT))
+        work_on_list((u64)(name ? (const int *)name - list : list[1]) / 4);
+    return name;
+}
+
 /* --- since DB_RULES 8 ------------------------------------------------------------------ */
 
 static bool names_work_8(Parse *parse, u64 n)

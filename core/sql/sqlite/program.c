@@ -81,3 +81,11 @@ bool program_tables(sqlite3_stmt *s, uint64_t (*bit)(const char *table), uint64_
     }
     return n == 0;
 }
+
+void program_parameters(sqlite3_stmt *s, const char **names)
+{
+    const VList *list = ((const Vdbe *)s)->pVList;
+
+    for (int i = 2; list && i < list[1]; i += list[i + 1])
+        if (!names[list[i]]) names[list[i]] = (const char *)&list[i + 2];
+}

@@ -128,6 +128,20 @@ static void a1_thousands_of_triggers_count_for_what_it_takes_to_find_them(void *
     assert_says(execute(f, "INSERT INTO t VALUES(3)", NULL), "n=1");
 }
 
+static void a1_numbered_parameters_count_as_they_are_looked_for(void **state)
+{
+    struct fixture *f = *state;
+
+    if (!cost_of_schemas) skip();
+    f->ctx.max_steps = 1500000;
+    assert_null(
+        strstr(execute(f, spelled("SELECT 1 IN (0{,?1#})", 0, 9999), NULL), "timeout"));
+    const char *late = spelled("SELECT 1 IN (?30000{,?1#})", 0, 9999);
+    assert_says(execute(f, late, NULL), "timeout");
+    f->ctx.rules = DB_RULES_NUMBERS_COUNT - 1;
+    assert_null(strstr(execute(f, late, NULL), "timeout"));
+}
+
 static void a1_reindex_counts_though_it_finds_nothing_to_do(void **state)
 {
     static const char *const schemas[] = {
@@ -451,6 +465,7 @@ int main(void)
         WITH_ONE(a1_constraints_count_before_their_table_is_there),
         WITH_ONE(a1_thousands_of_triggers_count_for_what_it_takes_to_find_them),
         WITH_ONE(a1_reindex_counts_though_it_finds_nothing_to_do),
+        WITH_ONE(a1_numbered_parameters_count_as_they_are_looked_for),
         WITH_ONE(a1_so_does_analyze),
         WITH_ONE(a_long_with_is_no_generated_column),
         WITH_ONE(the_tables_of_sqlite_itself_cost_nothing),
