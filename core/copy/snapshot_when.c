@@ -20,6 +20,7 @@
 
 enum {
     AGAIN_MS = 5000,      /* after one that came to nothing */
+    RESCUE_MS = 1000,     /* after the log was missed */
     LOG_AGAIN_MS = 60000, /* after one that was to make the log shorter */
     REAP_AGAIN_MS = 50,   /* while somebody reads the snapshots */
     REAP_WAIT_MS = 10000  /* for that to end */
@@ -402,6 +403,22 @@ static void when_replace_log(struct snapshots *s, uint64_t now_ms)
     if (e) s->when.not_before_ms = now_ms + AGAIN_MS;
 }
 
+/* Once, and only when it is clear that the whole directory is not being removed or moved: a
+ * snapshot would make another, which would be in the way of putting it back. */
+static void when_rescue(struct snapshots *s, uint64_t now_ms)
+{
+    struct why why = {0};
+
+    if (!room_log_is_gone(s->o.room))
+        s->when.rescue_ms = 0;
+    else if (s->when.rescue_ms == 0)
+        s->when.rescue_ms = now_ms + RESCUE_MS;
+    if (s->when.rescue_ms == 0 || now_ms < s->when.rescue_ms || snapshots_busy(s)) return;
+    s->when.rescue_ms = UINT64_MAX;
+    if (snapshot_store_is_there(s->o.store))
+        (void)!when_take(s, FOR_ENTRIES, when_trailing_that_fits(s), &why);
+}
+
 static void when_consider(struct snapshots *s, uint64_t now_ms)
 {
     struct why why = {0};
@@ -427,6 +444,7 @@ static void when_consider(struct snapshots *s, uint64_t now_ms)
     }
     if (s->when.log_damaged && !snapshots_busy(s) && now_ms >= s->when.not_before_ms)
         when_replace_log(s, now_ms);
+    when_rescue(s, now_ms);
     if (now_ms < s->when.check_ms) return;
     snapshots_plan_check(s, now_ms);
     if (snapshots_busy(s)) return;

@@ -621,6 +621,11 @@ bool room_for_log(struct room *r, const struct why *why)
     return found;
 }
 
+bool room_log_is_gone(const struct room *r)
+{
+    return atomic_load(&r->log_gone);
+}
+
 void room_log_goes_on(struct room *r)
 {
     if (!atomic_load(&r->log_waits)) return;

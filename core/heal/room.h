@@ -134,6 +134,8 @@ void room_handed_over(struct room *r, bool closing);
 
 /* What waits for room, "log" or "database"; NULL: nothing does.  Any thread. */
 const char *room_awaited(const struct room *r);
+/* Does the log wait for its files, which somebody has removed?  Any thread. */
+bool room_log_is_gone(const struct room *r);
 /* Has the disk of the log or of the database not answered for long?  Any thread. */
 bool room_hangs(const struct room *r);
 /* After each turn: look for that, and say it. */

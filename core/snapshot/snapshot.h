@@ -102,6 +102,8 @@ void snapshot_store_tidy(struct snapshot_store *s);
  * why says which.
  * Not while a snapshot is written or folded. */
 bool snapshot_store_lacks(struct snapshot_store *s, struct why *why);
+/* Is its directory?  If not, the next snapshot makes one. */
+bool snapshot_store_is_there(struct snapshot_store *s);
 /* Is one of those of an index behind this one, and behind the newest snapshot? */
 bool snapshot_store_has_later(struct snapshot_store *s, uint64_t index);
 /* All its files, listed or not, to the directory to, durably.  Before any other use. */

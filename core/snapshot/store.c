@@ -454,6 +454,16 @@ bool snapshot_store_lacks(struct snapshot_store *s, struct why *why)
     return lacks;
 }
 
+static void store_pass_name(const char *name, void *arg)
+{
+    (void)name, (void)arg;
+}
+
+bool snapshot_store_is_there(struct snapshot_store *s)
+{
+    return s->io->ops->list(s->io, s->dir, store_pass_name, NULL, NULL) == ERR_OK;
+}
+
 enum err store_check(struct snapshot_store *s, struct why *why)
 {
     enum err e;

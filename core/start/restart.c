@@ -152,9 +152,12 @@ static enum err restart_refuse_loss(const struct restart_options *o, const char 
         why, ERR_CORRUPT,
         "%.220s: entries from %" PRIu64
         " on are lost.  If other nodes have them, let this one join with an empty "
-        "directory.  Else peers.json keeps all before them%s; or restore a newer backup: "
+        "directory.  Else %s%s: "
         "docs/operations.md, \"Damaged data\"",
         cause, from,
+        from > 1
+            ? "restore a backup if it is newer, or keep all before them by peers.json"
+            : "restore a backup",
         o->on_disk ? " (the database file may still have them, and is kept)" : "");
 }
 

@@ -975,6 +975,15 @@ def test_a3_the_others_go_on_without_a_node_whose_directory_was_removed(cluster,
     assert len(cluster.wait_same("SELECT * FROM t")) == 15
 
 
+def test_a3_a_node_whose_log_was_removed_saves_what_it_has(node):
+    node.start(*SNAPSHOTS_ONLY_WHEN_ASKED).execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
+    fill(node, 1, 30)
+    lose_segments(node)
+    wait_until(lambda: node.get("/status?key=store.raft.last_snapshot_index").json > 0, "a snapshot")
+    node.kill()
+    assert rows(recover_alone(node)) == list(range(1, 31))
+
+
 @pytest.mark.parametrize("name, how, end", [
     ("snapshots/base*.sqlite", "remove", "kill"), ("snapshots/base*.sqlite", "cut", "kill"), ("snapshots/*.delta", "remove", "kill"),
     ("snapshots/manifest", "remove", "kill"), ("snapshots", "remove", "kill"), ("snapshots/base*.sqlite", "remove", "stop"),
