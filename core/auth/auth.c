@@ -68,8 +68,8 @@ struct auth_job { /* a password to be hashed */
 struct auth {
     char *path; /* owned */
     struct logger *logger;
-    struct { /* auth_report() */
-        uint64_t second;
+    struct {                    /* auth_report() */
+        uint64_t second, named; /* a bit for each user that has had a line in it */
         unsigned lines, left_out;
     } reports;
     uint8_t key[DIGEST]; /* of this process */
@@ -460,17 +460,20 @@ bool auth_still_may(struct auth *a, const char *user, const char *password,
     return may;
 }
 
-/* Under the lock.  False: there have been enough lines in this second. */
-static bool auth_may_report(struct auth *a, unsigned *left_out)
+/* Under the lock.  False: there have been enough lines in this second.  A user who exists has one
+ * in any case, so that invented names do not hide who tries his password. */
+static bool auth_may_report(struct auth *a, const char *user, unsigned *left_out)
 {
-    uint64_t second = clock_real_ms() / 1000;
+    const struct auth_user *u = user ? auth_users_find(a->users, user) : NULL;
+    uint64_t second = clock_real_ms() / 1000, his = u ? UINT64_C(1) << u->index % 64 : 0;
 
-    if (second != a->reports.second) a->reports.lines = 0;
+    if (second != a->reports.second) a->reports.named = a->reports.lines = 0;
     a->reports.second = second;
-    if (a->reports.lines >= REPORTS_PER_S) {
+    if (a->reports.lines >= REPORTS_PER_S && !(his & ~a->reports.named)) {
         a->reports.left_out++;
         return false;
     }
+    a->reports.named |= his;
     a->reports.lines++;
     *left_out = a->reports.left_out;
     a->reports.left_out = 0;
@@ -484,7 +487,7 @@ void auth_report(struct auth *a, const char *component, const char *what,
     bool may;
 
     pthread_mutex_lock(&a->lock);
-    may = auth_may_report(a, &left_out);
+    may = auth_may_report(a, user, &left_out);
     pthread_mutex_unlock(&a->lock);
     if (!may) return;
     const struct logger_field fields[] = {

@@ -112,8 +112,8 @@ bool auth_still_may(struct auth *a, const char *user, const char *password,
 #define AUTH_NO_MORE "unauthorized: the users have changed"
 
 /* Have the log say what became of a login, of whom and from where ("address:port").  Who
- * guesses passwords must not fill the disk: a few lines a second, and how many were left
- * out.  user may be NULL. */
+ * guesses passwords must not fill the disk: a few lines a second, one for each user that
+ * exists, and how many were left out.  user may be NULL. */
 void auth_report(struct auth *a, const char *component, const char *what,
                  const char *user, const char *client);
 #define AUTH_REPORT_WRONG  "wrong password"

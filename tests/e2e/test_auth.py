@@ -135,6 +135,16 @@ def test_probes_wait_for_no_password_where_everybody_may_ask(guarded):
     assert "user=probe" not in node.log()  # nobody has looked
 
 
+def test_t3_invented_names_do_not_hide_a_guess_from_the_log(guarded):
+    names = ["ann", "bob", "eve"]
+    node = guarded([ADMIN, *(user(name, "p", "query") for name in names)])
+    for name in names:
+        for i in range(12):
+            assert refused(node.get(SELECT, headers=as_user("%s%d:guess" % (name[::-1].upper(), i))))
+        assert refused(node.get(SELECT, headers=as_user(name + ":guess")))
+        node.wait_log("wrong password user=%s " % name)
+
+
 def test_who_may_join_is_told_to_try_again(guarded):
     """His own rights are not known: too many have guessed."""
     node = guarded([ADMIN, user("*", "", "join-read-only")])
