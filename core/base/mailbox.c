@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * How a wake-up is neither lost nor left behind.  A poster that finds that nobody has rung for
- * the mails in the box adds one to signals under the mutex and writes one to the eventfd after it.  The taker,
- * before it takes the mails, reads the eventfd and subtracts what it read.  So
+ * the mails in the box adds one to signals under the mutex and writes one to the eventfd after it.
+ * The taker, before it takes the mails, reads the eventfd and subtracts what it read.  So
  *
  *     signals == writes done or still to come - writes read
  *

@@ -61,7 +61,7 @@ void mailbox_close(struct mailbox *b);
 struct mail *mailbox_take(struct mailbox *b);
 struct mail *mailbox_wait(struct mailbox *b, int timeout_ms);
 
-/* Readable while there is mail; only with use_fd. */
+/* Readable while there is mail (but see mailbox_post_in_turn()); only with use_fd. */
 int mailbox_fd(const struct mailbox *b);
 
 bool mailbox_closed(struct mailbox *b);

@@ -78,8 +78,7 @@ struct snapshots {
         bool needs_room; /* the last one had none: the feed is to give way to the next */
         uint32_t log_lacks; /* a file: the CRC of what was said of it; 0: none */
         bool log_damaged;   /* somewhere: the next one is to let all of it go */
-        uint64_t
-            rescue_ms; /* the log is gone: when a snapshot is to save what it had; 0: it is there */
+        uint64_t rescue_ms; /* when_rescue(); 0: the log is there */
     } when;
 
     struct take *taking;   /* owned; NULL = none */
