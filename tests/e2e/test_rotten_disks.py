@@ -139,6 +139,10 @@ def test_a3_a_log_that_rots_is_found_while_the_database_still_holds_what_it_says
     node.execute("CREATE TABLE t(x)")
     for n in range(20):
         node.execute("INSERT INTO t VALUES('row-%04d')" % n)
+    # Neither at the log's end nor just written: that is read back by another.
+    node.execute(["DELETE FROM t WHERE x = ?", os.urandom(10000).hex()])
+    node.kill()
+    node.start()
     path = damage_row(node, "row-0007")
     assert os.path.dirname(path) in node.wait_log("the disk has damaged")
     wait_until(lambda: store(node)["raft"]["last_snapshot_index"] > 20, "a snapshot that covers it")
