@@ -508,7 +508,9 @@ static void a_read_is_not_confirmed_by_what_an_earlier_one_asked(void **state)
     three_begin(&o);
     three_lead(&o);
     a = query_asked("SELECT 1", RQLITE__LEVEL__LINEARIZABLE, false);
+    a->u.query.request->linearizable_timeout_ns = 100000000000;
     node_query(o.node, &a->u.base); /* the first goes through the log */
+    WAIT_FOR(atomic_load(&o.node->last_index) == 3);
     from(&o, "3",
          (struct raft_message){
              .type = RAFT_MSG_APPEND_REPLY, .term = 3, .accepted = true, .match = 3});
