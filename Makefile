@@ -55,7 +55,7 @@ $(if $(MISSING),$(error missing: $(MISSING).  `make deps` installs all that the 
 include build/sqlite/found.mk
 endif
 build/sqlite/found.mk: $(if $(SQLITE_SRC),$(if $(filter $(SQLITE_SRC),$(shell cat build/sqlite/from 2>/dev/null)),,FORCE))
-	@bash tests/lib/get-sqlite build/sqlite $(SQLITE_SRC)
+	@bash deploy/build/get-sqlite build/sqlite $(SQLITE_SRC)
 	@echo '$(SQLITE_SRC)' > build/sqlite/from; touch $@
 
 # What users of the reference know: full-text search, R-trees, shapes, LIMIT behind DELETE, the size of tables, the
@@ -77,54 +77,54 @@ SQLITE_CC = $(CC) -O2 -g1 -fno-omit-frame-pointer -pthread $(HARDENING) $(SQLITE
 build/sqlite/flags: build/sqlite/found.mk FORCE
 	@echo '$(SQLITE_FLAGS)' | cmp -s - $@ || echo '$(SQLITE_FLAGS)' > $@
 # What was built without our additions does not pass under CI=1.
-build/sqlite/sqlite3.o: build/sqlite/found.mk build/sqlite/flags tests/lib/build-sqlite tests/lib/patch-sqlite \
-    $(wildcard core/sql/sqlite/*) core/sql/cost.h core/sql/figures.h \
-    core/sql/program.h core/sql/tapped.h core/sql/stmt.h core/sql/row_hash.h core/sql/weight.h core/base/sip.h core/base/bytes.h \
+build/sqlite/sqlite3.o: build/sqlite/found.mk build/sqlite/flags deploy/build/build-sqlite deploy/build/patch-sqlite \
+    $(wildcard core/db/sql/sqlite/*) core/db/sql/cost.h core/db/sql/figures.h \
+    core/db/sql/program.h core/db/sql/tapped.h core/db/sql/stmt.h core/db/sql/row_hash.h core/db/sql/weight.h core/base/sip.h core/base/bytes.h \
     $(if $(and $(CI),$(wildcard build/sqlite/plain)),FORCE)
-	$(call say,CC,sqlite3.c (takes the longest))CI='$(CI)' bash tests/lib/build-sqlite build/sqlite $(SQLITE_CC)
+	$(call say,CC,sqlite3.c (takes the longest))CI='$(CI)' bash deploy/build/build-sqlite build/sqlite $(SQLITE_CC)
 build/sqlite/libsqlite3.a: build/sqlite/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^
 
 # --- modules, lowest first: a module may include only those it names here (tests/lib/check-includes) ---
-MODULES        := core/base core/tls core/auth core/web core/discover core/raft core/wal core/snapshot core/sql core/vfs core/dbconn core/script core/feed core/tap core/db core/dbfile \
-                  core/ask core/net core/transport core/apply core/transaction core/start core/member core/heal core/copy core/node core/membership core/request \
-                  core/archive core/history core/chores gateway/json gateway/http gateway/api gateway/cdc core/server cli cli/text cli/terminal cli/client cli/shell cli/bench
+MODULES        := core/base core/net/tls core/net/auth core/net/web core/cluster/discovery core/raft/consensus core/raft/wal core/raft/snapshot core/db/sql core/db/vfs core/db/conn core/db/import core/db/feed core/db/feed core/db/engine core/db/file \
+                  core/fsm/request core/net/rpc core/raft/transport core/fsm/apply core/fsm/transaction core/node/startup core/node/replica core/node/repair core/node/snapshotter core/node/runtime core/cluster/membership core/cluster/router \
+                  core/backup/store core/backup/incremental core/backup/jobs gateway/json gateway/http gateway/rqlite gateway/cdc core/server cli cli/text cli/terminal cli/client cli/shell cli/bench
 DEPS_core/base       :=
-DEPS_core/tls        := core/base
-DEPS_core/auth       := core/base
-DEPS_core/web        := core/base
-DEPS_core/discover   := core/web core/tls core/base
-DEPS_core/raft       := core/base
-DEPS_core/wal        := core/raft core/base
-DEPS_core/snapshot   := core/raft core/base
-DEPS_core/sql        := core/base
-DEPS_core/vfs        := core/sql core/base
-DEPS_core/dbconn     := core/sql core/base
-DEPS_core/script     := core/dbconn core/sql core/base
-DEPS_core/feed       := core/sql core/base
-DEPS_core/tap        := core/feed core/dbconn core/sql core/base
-DEPS_core/db         := core/tap core/feed core/script core/dbconn core/vfs core/sql core/base
-DEPS_core/dbfile     := core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/base
-DEPS_core/ask        := core/dbfile core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/base proto
-DEPS_core/net        := core/tls core/base proto
-LOW                  := core/raft core/wal core/snapshot core/ask core/dbfile core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/net core/tls core/base proto
-DEPS_core/transport  := core/net core/tls core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/raft core/base proto
-DEPS_core/apply      := core/ask core/dbfile core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/raft core/base proto
-DEPS_core/transaction := core/apply $(DEPS_core/apply)
-DEPS_core/start      := core/apply $(LOW)
-DEPS_core/member     := core/start core/transport core/apply $(LOW)
-DEPS_core/heal       := core/member $(DEPS_core/member)
-DEPS_core/copy       := core/heal $(DEPS_core/heal)
-DEPS_core/node       := core/transaction core/copy $(DEPS_core/copy)
-DEPS_core/membership := core/node core/auth core/discover core/web $(DEPS_core/node)
-DEPS_core/request    := core/membership $(DEPS_core/membership)
-DEPS_core/archive    := core/web core/tls core/base
-DEPS_core/history    := core/archive core/web core/start $(DEPS_core/start)
-DEPS_core/chores     := core/history core/archive core/request $(DEPS_core/request)
-DEPS_gateway/json    := core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/base proto
-DEPS_gateway/http    := gateway/json core/auth core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/tls core/base proto llhttp
-DEPS_gateway/api     := gateway/http gateway/json core/request core/ask core/auth core/db core/tap core/feed core/script core/dbconn core/vfs core/sql core/tls core/base proto llhttp
-DEPS_gateway/cdc     := gateway/json core/chores $(DEPS_core/chores)
-DEPS_core/server     := gateway/cdc gateway/api gateway/http gateway/json core/chores core/history core/archive core/request llhttp $(DEPS_core/request)
+DEPS_core/net/tls        := core/base
+DEPS_core/net/auth       := core/base
+DEPS_core/net/web        := core/base
+DEPS_core/cluster/discovery   := core/net/web core/net/tls core/base
+DEPS_core/raft/consensus       := core/base
+DEPS_core/raft/wal        := core/raft/consensus core/base
+DEPS_core/raft/snapshot   := core/raft/consensus core/base
+DEPS_core/db/sql        := core/base
+DEPS_core/db/vfs        := core/db/sql core/base
+DEPS_core/db/conn     := core/db/sql core/base
+DEPS_core/db/import     := core/db/conn core/db/sql core/base
+DEPS_core/db/feed       := core/db/sql core/base
+DEPS_core/db/feed        := core/db/feed core/db/conn core/db/sql core/base
+DEPS_core/db/engine         := core/db/feed core/db/feed core/db/import core/db/conn core/db/vfs core/db/sql core/base
+DEPS_core/db/file     := core/db/engine core/db/feed core/db/feed core/db/import core/db/conn core/db/vfs core/db/sql core/base
+DEPS_core/fsm/request        := core/db/file core/db/engine core/db/feed core/db/feed core/db/import core/db/conn core/db/vfs core/db/sql core/base proto
+DEPS_core/net/rpc        := core/net/tls core/base proto
+LOW                  := core/raft/consensus core/raft/wal core/raft/snapshot core/fsm/request core/db/file core/db/engine core/db/feed core/db/feed core/db/import core/db/conn core/db/vfs core/db/sql core/net/rpc core/net/tls core/base proto
+DEPS_core/raft/transport  := core/net/rpc core/net/tls core/db/engine core/db/feed core/db/feed core/db/import core/db/conn core/db/vfs core/db/sql core/raft/consensus core/base proto
+DEPS_core/fsm/apply      := core/fsm/request core/db/file core/db/engine core/db/feed core/db/feed core/db/import core/db/conn core/db/vfs core/db/sql core/raft/consensus core/base proto
+DEPS_core/fsm/transaction := core/fsm/apply $(DEPS_core/fsm/apply)
+DEPS_core/node/startup      := core/fsm/apply $(LOW)
+DEPS_core/node/replica     := core/node/startup core/raft/transport core/fsm/apply $(LOW)
+DEPS_core/node/repair       := core/node/replica $(DEPS_core/node/replica)
+DEPS_core/node/snapshotter       := core/node/repair $(DEPS_core/node/repair)
+DEPS_core/node/runtime       := core/fsm/transaction core/node/snapshotter $(DEPS_core/node/snapshotter)
+DEPS_core/cluster/membership := core/node/runtime core/net/auth core/cluster/discovery core/net/web $(DEPS_core/node/runtime)
+DEPS_core/cluster/router    := core/cluster/membership $(DEPS_core/cluster/membership)
+DEPS_core/backup/store    := core/net/web core/net/tls core/base
+DEPS_core/backup/incremental    := core/backup/store core/net/web core/node/startup $(DEPS_core/node/startup)
+DEPS_core/backup/jobs     := core/backup/incremental core/backup/store core/cluster/router $(DEPS_core/cluster/router)
+DEPS_gateway/json    := core/db/engine core/db/feed core/db/feed core/db/import core/db/conn core/db/vfs core/db/sql core/base proto
+DEPS_gateway/http    := gateway/json core/net/auth core/db/engine core/db/feed core/db/feed core/db/import core/db/conn core/db/vfs core/db/sql core/net/tls core/base proto llhttp
+DEPS_gateway/rqlite     := gateway/http gateway/json core/cluster/router core/fsm/request core/net/auth core/db/engine core/db/feed core/db/feed core/db/import core/db/conn core/db/vfs core/db/sql core/net/tls core/base proto llhttp
+DEPS_gateway/cdc     := gateway/json core/backup/jobs $(DEPS_core/backup/jobs)
+DEPS_core/server     := gateway/cdc gateway/rqlite gateway/http gateway/json core/backup/jobs core/backup/incremental core/backup/store core/cluster/router llhttp $(DEPS_core/cluster/router)
 DEPS_cli             := core/base
 DEPS_cli/text        := core/base
 DEPS_cli/terminal    := cli core/base
@@ -161,12 +161,12 @@ run: deps ## install what is missing, build, start a node (ARGS="flags and data 
 test: deps-test ## install what is missing, build, run every test (T=name runs only what matches)
 	@VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests
 
-deps: ; @bash tests/lib/install-packages $(PACKAGES)
-deps-test: ; @bash tests/lib/install-packages $(PACKAGES_TEST)
+deps: ; @bash deploy/build/install-packages $(PACKAGES)
+deps-test: ; @bash deploy/build/install-packages $(PACKAGES_TEST)
 deps-console: ## install a browser, so that the console's tests run, too
-	@bash tests/lib/install-packages chromium chromium-driver python3-selenium
+	@bash deploy/build/install-packages chromium chromium-driver python3-selenium
 deps-packaging: ## install what the long tests of the image and the Debian packages need
-	@bash tests/lib/install-packages buildah mmdebstrap lintian procps systemd-container
+	@bash deploy/build/install-packages buildah mmdebstrap lintian procps systemd-container
 
 # --- generated code --------------------------------------------------------------------------
 $(GEN)/proto/%.pb-c.c $(GEN)/proto/%.pb-c.h: proto/%.proto
@@ -202,8 +202,8 @@ $(BUILD)/%.o: %.c | $(GENERATED)
 	@mkdir -p $(@D)
 	$(call say,CC,$<)$(CC) $(FLAGS) $(WARN) $(WARN_$(<D)) $(PKG_CFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 # Where a silent conversion could lose an index or a length, every one is written out.
-WARN_core/raft := -Wconversion
-WARN_core/wal  := -Wconversion
+WARN_core/raft/consensus := -Wconversion
+WARN_core/raft/wal  := -Wconversion
 
 $(BUILD)/lib/proto.a: $(PROTO_OBJ)
 ifneq ($(LLHTTP_LIB),)
@@ -219,7 +219,7 @@ endef
 $(foreach m,$(MODULES),$(eval $(call MODULE,$(m))))
 include clients/c/build.mk
 
-LIBS_OF = $(call LIB,$(1)) $(foreach d,$(DEPS_$(1)),$(call LIB,$(d))) $(if $(filter core/sql,$(1) $(DEPS_$(1))),$(SQLITE_LIB))
+LIBS_OF = $(call LIB,$(1)) $(foreach d,$(DEPS_$(1)),$(call LIB,$(d))) $(if $(filter core/db/sql,$(1) $(DEPS_$(1))),$(SQLITE_LIB))
 
 $(BIN)/rqlited: $(BUILD)/core/server/main.o $(call LIBS_OF,core/server)
 	@mkdir -p $(@D)
@@ -241,12 +241,12 @@ UNIT_BIN := $(UNIT_SRC:%.c=$(BUILD)/%)
 # The module a test directory mirrors, and the libraries its programs are linked with.
 UNIT_OF_json    := gateway/json
 # Connections are tested with a database, and that by what becomes of it as a file, too.
-UNIT_OF_db      := core/dbfile
-UNIT_OF_tap     := core/dbfile
-UNIT_OF_dbconn  := core/dbfile
+UNIT_OF_db      := core/db/file
+UNIT_OF_tap     := core/db/file
+UNIT_OF_dbconn  := core/db/file
 # Of gateway/http the handlers are a part (app.h).
-UNIT_OF_http    := gateway/api
-UNIT_OF_api     := gateway/api
+UNIT_OF_http    := gateway/rqlite
+UNIT_OF_api     := gateway/rqlite
 UNIT_OF_text    := cli/text
 UNIT_OF_terminal := cli/terminal
 UNIT_OF_shell   := cli/shell
@@ -272,13 +272,13 @@ unit: unit-build ## run the unit tests (T=name)
 SIM_SRC := $(wildcard tests/sim/*.c) tests/lib/faulty_io.c
 # What passes between the parts of a node is looked at on its way.
 SIM_WRAP := -Wl,--wrap=raft_step,--wrap=walworker_run,--wrap=applier_run,--wrap=node_propose,--wrap=views_new,--wrap=transactions_new
-SIM_LIBS := $(foreach m,core/request core/membership core/auth core/discover core/web core/node core/transaction core/copy core/heal core/member core/start core/transport core/apply $(LOW),$(call LIB,$(m))) $(SQLITE_LIB)
+SIM_LIBS := $(foreach m,core/cluster/router core/cluster/membership core/net/auth core/cluster/discovery core/net/web core/node/runtime core/fsm/transaction core/node/snapshotter core/node/repair core/node/replica core/node/startup core/raft/transport core/fsm/apply $(LOW),$(call LIB,$(m))) $(SQLITE_LIB)
 $(BUILD)/tests/sim/sim: $(SIM_SRC:%.c=$(BUILD)/%.o) $(SIM_LIBS)
 	@mkdir -p $(@D)
 	$(call say,LD,$@)$(CC) $(FLAGS) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) $(SIM_WRAP) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(NODE_LIBS)
 
 # The same around code that makes mistakes on purpose, to see that they are noticed.
-MUTANT_SRC := tests/sim/mutants.c $(wildcard core/raft/*.c) core/apply/applier.c core/apply/once.c core/db/exec.c core/db/step.c core/heal/heal.c core/copy/snapshot_take.c core/start/identity.c $(addprefix core/member/,walworker.c member.c)
+MUTANT_SRC := tests/sim/mutants.c $(wildcard core/raft/consensus/*.c) core/fsm/apply/applier.c core/fsm/apply/once.c core/db/engine/exec.c core/db/engine/step.c core/node/repair/heal.c core/node/snapshotter/snapshot_take.c core/node/startup/identity.c $(addprefix core/node/replica/,walworker.c member.c)
 $(BUILD)/mutants/%.o: FLAGS += -DRAFT_MUTATIONS
 $(BUILD)/mutants/%.o: %.c | $(GENERATED)
 	@mkdir -p $(@D)
@@ -344,7 +344,7 @@ image: ## build the container image with docker, podman or buildah (IMAGE, BUILD
 	    --build-arg VERSION=$(VERSION) --build-arg COMMIT=$(COMMIT) $(IMAGE_FLAGS)
 
 compile_commands.json: ## for editors
-	@$(MAKE) --always-make --dry-run V=1 all | python3 tests/lib/compile-commands > $@
+	@$(MAKE) --always-make --dry-run V=1 all | python3 deploy/build/compile-commands > $@
 clean: ## remove build/
 	rm -rf build
 help: ## this list

@@ -10,7 +10,7 @@ enum {
     PAUSE_MAX_MS = 320,
     /* So many leaders in a row do not fall under one COMMIT: nobody remembers it. */
     UNHEARD_MAX = 8,
-    /* Of a call id's second half (core/request/answers.h). */
+    /* Of a call id's second half (core/cluster/router/answers.h). */
     ID_SERIAL_SHIFT = 24,
     ID_REPEAT_SHIFT = 23,
     ID_BACK_MAX = (1 << 23) - 1

@@ -19,7 +19,7 @@
  *                                              v  |
  *                                       in doubt: a write whose connection broke
  *
- * Writes carry an id (core/request/answers.h has the other side): session and serial.
+ * Writes carry an id (core/cluster/router/answers.h has the other side): session and serial.
  * Each node has its own session with us, because each keeps its own answers, and a repeat
  * only goes to the node that had the first try: elsewhere it could overtake that.  Calls of a
  * transaction need no id, and go to whoever leads: its name tells a repeat.
@@ -38,8 +38,8 @@
 #include "core/base/buf.h"
 #include "core/base/clock.h"
 #include "core/base/list.h"
-#include "core/net/client.h"
-#include "core/tls/tls.h"
+#include "core/net/rpc/client.h"
+#include "core/net/tls/tls.h"
 #include "proto/command.pb-c.h"
 
 enum { NODE_ADDRESS_MAX = FRAME_ADDR_MAX, NODES_MAX = 64, TX_NAME_MAX = 128 };

@@ -2,7 +2,7 @@
 #include "clients/c/internal.h"
 #include "core/base/pb.h"
 
-enum { REQUEST_MAX = 256 << 20, NS_PER_MS = 1000000 }; /* core/net takes no more */
+enum { REQUEST_MAX = 256 << 20, NS_PER_MS = 1000000 }; /* core/net/rpc takes no more */
 
 static int64_t request_ns_of(int64_t ms)
 {

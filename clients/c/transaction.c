@@ -247,7 +247,7 @@ static struct rqlite_call *transaction_give_up(struct rqlite_tx *tx)
     }
     if (!tx->held) return NULL;
     tx->held = false;
-    /* To give up, the id is enough (core/transaction/order.h). */
+    /* To give up, the id is enough (core/fsm/transaction/order.h). */
     snprintf(name, sizeof name, "%s%s", tx->name, tx->named ? "" : "-0-0");
     if (request_pack_tx(&packed, &how, &r, NULL) ||
         client_new_call(&c, tx->db, CALL_TRANSACT, packed, &r, NULL))

@@ -4,7 +4,7 @@
  *
  * What runs on a lane owns its data and needs no locks.  It does not know which thread
  * that is: here each lane has one of its own, in the simulator a turn is an event, and in
- * tests/unit/node/test_own_turns.c whoever posts to an idle lane runs its turn.
+ * tests/unit/node/runtime/test_own_turns.c whoever posts to an idle lane runs its turn.
  */
 #ifndef CORE_BASE_LANE_H
 #define CORE_BASE_LANE_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * mutation: mistakes a node makes on purpose, as core/raft/internal.h has its own.
+ * mutation: mistakes a node makes on purpose, as core/raft/consensus/internal.h has its own.
  *
  * The simulator is also built with RAFT_MUTATIONS (tests/sim/sim-mutants), and shows that
  * it notices each of them.  In every other build mutation_made() is the constant false.

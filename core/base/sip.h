@@ -2,7 +2,7 @@
 /*
  * sip: a hash that nobody can aim at who does not know its seed.
  *
- * Included by our own code and by that which is compiled with SQLite's (core/sql/sqlite).
+ * Included by our own code and by that which is compiled with SQLite's (core/db/sql/sqlite).
  */
 #ifndef CORE_BASE_SIP_H
 #define CORE_BASE_SIP_H

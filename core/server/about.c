@@ -10,7 +10,7 @@
 #include "core/base/buf.h"
 #include "core/base/logger.h"
 #include "core/base/mask.h"
-#include "core/db/db.h"
+#include "core/db/engine/db.h"
 #include "version.h"
 
 #define TEXT_OF(x) #x

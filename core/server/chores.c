@@ -3,14 +3,14 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "core/chores/restorer.h"
-#include "core/chores/uploader.h"
-#include "core/node/restoring.h"
+#include "core/backup/jobs/restorer.h"
+#include "core/backup/jobs/uploader.h"
+#include "core/node/runtime/restoring.h"
 #include "core/server/options.h"
 #include "core/server/restore.h"
 #include "core/server/server.h"
 #include "core/server/signals.h"
-#include "core/tap/tap.h"
+#include "core/db/feed/tap.h"
 #include "gateway/cdc/cdc.h"
 
 enum { STOP_MS = 2000 };

@@ -14,7 +14,7 @@
 #include "core/base/io.h"
 #include "core/base/smallfile.h"
 #include "core/base/text.h"
-#include "core/start/identity.h"
+#include "core/node/startup/identity.h"
 
 /* "dir/name", malloc'd. */
 static char *datadir_join_path(const char *dir, const char *name)

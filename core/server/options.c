@@ -10,8 +10,8 @@
 
 #include "core/base/mask.h"
 #include "core/base/text.h"
-#include "core/discover/discover.h"
-#include "core/membership/address.h"
+#include "core/cluster/discovery/discover.h"
+#include "core/cluster/membership/address.h"
 #include "core/server/about.h"
 #include "core/server/flags.h"
 

@@ -7,15 +7,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "core/archive/config.h"
+#include "core/backup/store/config.h"
 #include "core/base/io.h"
 #include "core/base/logger.h"
-#include "core/history/kinds.h"
-#include "core/history/replay.h"
+#include "core/backup/incremental/kinds.h"
+#include "core/backup/incremental/replay.h"
 #include "core/server/extensions.h"
 #include "core/server/flags.h"
-#include "core/start/options.h"
-#include "core/start/settings.h"
+#include "core/node/startup/options.h"
+#include "core/node/startup/settings.h"
 
 struct restore {
     const char *from, *until, *history, *extensions_path;

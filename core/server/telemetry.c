@@ -2,7 +2,7 @@
 /* server: the steps of -otlp-endpoint [operations#opentelemetry]. */
 #include <stdlib.h>
 
-#include "core/chores/otlp.h"
+#include "core/server/otlp.h"
 #include "core/server/about.h"
 #include "core/server/options.h"
 #include "core/server/server.h"

@@ -13,13 +13,13 @@ WORKDIR /src
 RUN apt-get update && apt-get install -y --no-install-recommends make zip
 COPY Makefile ./
 COPY clients/c/build.mk clients/c/
-COPY tests/lib/install-packages tests/lib/
+COPY deploy/build/install-packages tests/lib/
 RUN make deps
 
-COPY tests/lib/get-sqlite tests/lib/patch-sqlite tests/lib/build-sqlite tests/lib/
+COPY deploy/build/get-sqlite deploy/build/patch-sqlite deploy/build/build-sqlite tests/lib/
 COPY core/base/bytes.h core/base/sip.h core/base/
-COPY core/sql/cost.h core/sql/figures.h core/sql/program.h core/sql/row_hash.h core/sql/rules.h core/sql/stmt.h core/sql/tapped.h core/sql/weight.h core/sql/
-COPY core/sql/sqlite core/sql/sqlite
+COPY core/db/sql/cost.h core/db/sql/figures.h core/db/sql/program.h core/db/sql/row_hash.h core/db/sql/rules.h core/db/sql/stmt.h core/db/sql/tapped.h core/db/sql/weight.h core/db/sql/
+COPY core/db/sql/sqlite core/db/sql/sqlite
 COPY --from=given /context/build/image /sqlite
 # Where `make` warns and goes on with a plain SQLite, this stops: nobody reads the log of an image, and the layer would be kept.
 RUN make build/sqlite/libsqlite3.a CI=1 SQLITE_SRC="$([ ! -e /sqlite/sqlite3.c ] || echo /sqlite)"

@@ -4,10 +4,10 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "core/archive/fields.h"
+#include "core/base/fields.h"
 #include "core/base/logger.h"
 #include "core/base/mask.h"
-#include "core/tls/tls.h"
+#include "core/net/tls/tls.h"
 #include "gateway/cdc/filter.h"
 
 #define MS INT64_C(1000000)

@@ -6,7 +6,7 @@
 #define GATEWAY_CDC_CONFIG_H
 
 #include "core/base/arena.h"
-#include "core/web/web.h"
+#include "core/net/web/web.h"
 #include "gateway/json/group.h"
 
 struct filter;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * auth: may this request do that?  [security#users]  The users are core/auth's; here is
+ * auth: may this request do that?  [security#users]  The users are core/net/auth's; here is
  * how a request names one.
  */
 #ifndef GATEWAY_HTTP_AUTH_H
@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "core/auth/auth.h"
+#include "core/net/auth/auth.h"
 #include "gateway/http/http.h"
 
 /* Find out which of the wanted permissions (enum auth_permission) the request has and

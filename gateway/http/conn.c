@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "core/auth/auth.h"
+#include "core/net/auth/auth.h"
 #include "core/base/clock.h"
 #include "gateway/http/http1.h"
 #include "gateway/http/http2.h"

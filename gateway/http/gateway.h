@@ -3,7 +3,7 @@
  * gateway: the HTTP port.  One listener, N threads, each with an event_base and the
  * connections it accepted; the first bytes of a connection decide between HTTP/2 (prior
  * knowledge) and HTTP/1.1. Handlers translate JSON to messages and rows to JSON, no more:
- * everything else is the router's (core/request/router.h).
+ * everything else is the router's (core/cluster/router/router.h).
  */
 #ifndef GATEWAY_HTTP_GATEWAY_H
 #define GATEWAY_HTTP_GATEWAY_H

@@ -30,9 +30,9 @@
 
 struct hconn_set;   /* gateway/http/conn.h: the connections of one thread */
 struct event_base;  /* libevent's */
-struct queue;       /* gateway/api/queue.c */
-struct events_hubs; /* gateway/api/events.c */
-struct live;        /* gateway/api/live.c */
+struct queue;       /* gateway/rqlite/queue.c */
+struct events_hubs; /* gateway/rqlite/events.c */
+struct live;        /* gateway/rqlite/live.c */
 struct observe;     /* gateway/http/observe.h */
 struct listener;    /* gateway/http/server.c, both */
 struct worker;

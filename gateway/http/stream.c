@@ -9,7 +9,7 @@
 #include "core/base/clock.h"
 #include "core/base/list.h"
 #include "core/base/mailbox.h"
-#include "core/db/sink.h"
+#include "core/db/engine/sink.h"
 #include "gateway/http/http.h"
 #include "gateway/http/server.h"
 #include "gateway/http/transport.h"

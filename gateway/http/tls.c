@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <sys/socket.h>
 
-#include "core/tls/tls.h"
+#include "core/net/tls/tls.h"
 #include "gateway/http/conn.h"
 
 static struct gateway *gateway_of(const struct hconn *c)

@@ -9,7 +9,7 @@
 #define GATEWAY_JSON_GROUP_H
 
 #include "core/base/arena.h"
-#include "core/feed/record.h"
+#include "core/db/feed/record.h"
 #include "proto/changes.pb-c.h"
 
 struct group_form {

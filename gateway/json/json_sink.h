@@ -7,7 +7,7 @@
  * on with it. Everything is in the sink's own memory, so that it may run on a reader's
  * thread while the exchange waits.
  *
- * With on_piece, and where its caller's pace allows (core/db/sink.h), the body leaves in
+ * With on_piece, and where its caller's pace allows (core/db/engine/sink.h), the body leaves in
  * pieces as it grows; then nothing that has left can be taken back.  An error that comes
  * later stands behind the rows that there were.
  *
@@ -20,7 +20,7 @@
 
 #include "core/base/arena.h"
 #include "core/base/buf.h"
-#include "core/db/sink.h"
+#include "core/db/engine/sink.h"
 #include "core/base/budget.h"
 #include "gateway/json/json_write.h"
 #include "gateway/json/params.h"

@@ -1,6 +1,6 @@
-"""A peer at the Raft port that says whatever a test likes: hellos, proofs, calls (core/net/DESIGN.md).
+"""A peer at the Raft port that says whatever a test likes: hellos, proofs, calls (core/net/rpc/DESIGN.md).
 
-What it knows of the protocol is written anew here, from the drawings in core/net/frame.c and prove.c.
+What it knows of the protocol is written anew here, from the drawings in core/net/rpc/frame.c and prove.c.
 """
 import hashlib
 import hmac

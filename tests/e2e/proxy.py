@@ -1,7 +1,7 @@
 """A network that can be broken: TCP proxies between nodes, one listener for each node.
 
 Every node advertises its proxy's address and listens on another, so all that nodes send one another
-passes here.  Who dialled is told by the hello at the start of each connection (core/net/frame.c) or,
+passes here.  Who dialled is told by the hello at the start of each connection (core/net/rpc/frame.c) or,
 where that is encrypted, by the process that has the socket, if run_by() has told of it.  So each direction between each two nodes is a link (from, to) with a rule of its own, whoever dialled:
 
     Network.partition(["1"], ["2", "3"])    both ways; bytes vanish, as on a cut wire

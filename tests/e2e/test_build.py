@@ -1,4 +1,4 @@
-"""What the build does with a SQLite that our additions do not fit, and with mistakes in them (tests/lib/build-sqlite)."""
+"""What the build does with a SQLite that our additions do not fit, and with mistakes in them (deploy/build/build-sqlite)."""
 import os
 import pathlib
 import re
@@ -16,11 +16,11 @@ pytestmark = pytest.mark.skipif(not (SQLITE / "sqlite3.c").exists(), reason="bui
 @pytest.fixture
 def tree(tmp_path):
     """A copy of what SQLite is built from, which has the version that is known to fit."""
-    for part in ("core/sql", "core/base", "tests/lib"):
+    for part in ("core/db/sql", "core/base", "tests/lib"):
         shutil.copytree(os.path.join(ROOT, part), tmp_path / part)
     (tmp_path / "s").mkdir()
     shutil.copy(SQLITE / "sqlite3.c", tmp_path / "s")
-    set_version(tmp_path, re.search(r"^FITS=(.*)", (tmp_path / "tests/lib/build-sqlite").read_text(), re.M)[1])
+    set_version(tmp_path, re.search(r"^FITS=(.*)", (tmp_path / "deploy/build/build-sqlite").read_text(), re.M)[1])
     yield tmp_path
     shutil.rmtree(tmp_path)
 
@@ -37,7 +37,7 @@ def change(path, old, new):
 
 def build(tree, ci=""):
     """The compiler only looks at it."""
-    done = subprocess.run(["bash", "tests/lib/build-sqlite", "s", "cc", "-fsyntax-only", *(SQLITE / "flags").read_text().split()],
+    done = subprocess.run(["bash", "deploy/build/build-sqlite", "s", "cc", "-fsyntax-only", *(SQLITE / "flags").read_text().split()],
                           cwd=tree, env={**os.environ, "CI": ci}, stderr=subprocess.PIPE, text=True, check=False)
     return done.returncode, done.stderr
 
@@ -54,16 +54,16 @@ def test_a_later_sqlite_that_does_not_fit_gives_a_node_with_a_warning_and_fails_
 
 
 def test_a_mistake_in_our_additions_fails_the_build(tree):
-    change(tree / "core/sql/sqlite/views.c", "sqliteViewResetAll(", "sqliteViewResetNone(")
+    change(tree / "core/db/sql/sqlite/views.c", "sqliteViewResetAll(", "sqliteViewResetNone(")
     status, said = build(tree)
-    assert status == 1 and "sqliteViewResetNone" in said and "the mistake is in core/sql/sqlite" in said
+    assert status == 1 and "sqliteViewResetNone" in said and "the mistake is in core/db/sql/sqlite" in said
 
 
 def test_a_later_sqlite_that_has_fitted_once_is_not_blamed(tree):
     set_version(tree, "3.999.0")
-    for source in (tree / "core/sql/sqlite").glob("*.c"):  # no comment matters
+    for source in (tree / "core/db/sql/sqlite").glob("*.c"):  # no comment matters
         source.write_text(re.sub(r"/\*.*?\*/", "", source.read_text(), flags=re.S))
     assert build(tree) == (0, "")
-    change(tree / "tests/lib/patch-sqlite", "multiSelectCollSeq", "multiSelectCollSec")
+    change(tree / "deploy/build/patch-sqlite", "multiSelectCollSeq", "multiSelectCollSec")
     status, said = build(tree)
     assert status == 1 and "multiSelectCollSec()" in said and "the mistake is in" in said

@@ -190,7 +190,7 @@ def outage(backup, node):
     backup.point_at(backup.dir + "-itself")
 
 
-# --- objects, as core/history/object.c draws them --------------------------------------------
+# --- objects, as core/backup/incremental/object.c draws them --------------------------------------------
 
 
 def read_blocks(path):

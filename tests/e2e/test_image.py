@@ -122,7 +122,7 @@ def test_what_is_copied_is_there_and_not_ignored():
 
 def test_the_layer_of_sqlite_has_all_that_it_includes():
     paths = copied(read(DOCKER, "Dockerfile").split("RUN make build/sqlite/")[0])
-    for source in [p for p in paths if p.endswith(".h")] + glob.glob(os.path.join(ROOT, "core/sql/sqlite/*.[ch]")):
+    for source in [p for p in paths if p.endswith(".h")] + glob.glob(os.path.join(ROOT, "core/db/sql/sqlite/*.[ch]")):
         for path in re.findall(r'^#include "(core/.*)"', read(ROOT, source), re.M):
             assert among(path, paths), "%s, which %s includes" % (path, source)
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Bytes as a file of changes, and as the change in a sound record: refused, or one line of an event. */
 #include "core/base/arena.h"
-#include "core/feed/record.h"
+#include "core/db/feed/record.h"
 #include "gateway/json/group.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

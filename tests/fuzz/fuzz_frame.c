@@ -12,14 +12,14 @@
 
 #include "core/base/arena.h"
 #include "core/base/pb.h"
-#include "core/net/frame.h"
-#include "core/net/status.h"
+#include "core/net/rpc/frame.h"
+#include "core/net/rpc/status.h"
 #include "proto/cluster.pb-c.h"
 #include "proto/command.pb-c.h"
 #include "proto/raft.pb-c.h"
 
-/* Fuzz targets are not linked with core/node, which stands above what they need. */
-#include "core/transport/raft_wire.c"
+/* Fuzz targets are not linked with core/node/runtime, which stands above what they need. */
+#include "core/raft/transport/raft_wire.c"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -9,10 +9,10 @@
 #include <string.h>
 
 #include "core/base/arena.h"
-#include "core/net/frame.h"
+#include "core/net/rpc/frame.h"
 
 /* Its parts are static. */
-#include "core/start/keyring.c"
+#include "core/node/startup/keyring.c"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

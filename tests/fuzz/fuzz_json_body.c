@@ -9,7 +9,7 @@
 
 #include "core/base/pb.h"
 #include "gateway/json/json_read.h"
-#include "gateway/json/pack.h"
+#include "gateway/common/pack.h"
 #include "core/base/utf8.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/apply/remember.h"
+#include "core/fsm/apply/remember.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -9,7 +9,7 @@
 #include "core/base/blob.h"
 #include "core/base/bytes.h"
 #include "core/base/crc32c.h"
-#include "core/snapshot/internal.h"
+#include "core/raft/snapshot/internal.h"
 #include "tests/lib/faulty_io.c"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/db/internal.h"
+#include "core/db/engine/internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

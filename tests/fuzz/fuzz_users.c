@@ -4,8 +4,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "core/auth/auth.h"
-#include "core/auth/users.h"
+#include "core/net/auth/auth.h"
+#include "core/net/auth/users.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

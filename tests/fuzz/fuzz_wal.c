@@ -8,9 +8,9 @@
 #include "core/base/blob.h"
 #include "core/base/bytes.h"
 #include "core/base/crc32c.h"
-#include "core/wal/segment.h"
-#include "core/wal/synced.h"
-#include "core/wal/wal.h"
+#include "core/raft/wal/segment.h"
+#include "core/raft/wal/synced.h"
+#include "core/raft/wal/wal.h"
 #include "tests/lib/faulty_io.c"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/start/keyring.h"
+#include "core/node/startup/keyring.h"
 #include "tests/sim/sim.h"
 
 enum {

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "core/base/crc32c.h"
-#include "core/member/walworker.h"
+#include "core/node/replica/walworker.h"
 #include "tests/sim/sim.h"
 
 struct step { /* as Raft was before it */

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "core/base/pb.h"
-#include "core/request/router.h"
+#include "core/cluster/router/router.h"
 #include "tests/sim/sim.h"
 
 enum { TIMEOUT_US = 3000 * MS, REPEAT_US = 2000 * MS, PAD_MAX = 6000 };
@@ -413,7 +413,7 @@ static void add_wrong(struct asked *a, Rqlite__ExecuteRequest *x, const struct o
     x->statements[x->n_statements++] = s;
 }
 
-/* Nobody's key, as core/apply/once.h has them, and what tells the request from others. */
+/* Nobody's key, as core/fsm/apply/once.h has them, and what tells the request from others. */
 static void add_key(struct asked *a, Rqlite__ExecuteRequest *x, const struct op *o)
 {
     uint8_t *id = arena_calloc(&a->arena, 1, 32);

@@ -8,8 +8,8 @@
  */
 #include <string.h>
 
-#include "core/db/internal.h"
-#include "core/heal/space.h"
+#include "core/db/engine/internal.h"
+#include "core/node/repair/space.h"
 #include "tests/sim/sim.h"
 
 enum {
@@ -151,7 +151,7 @@ void disks_chaos(struct sim *w)
     if (h->member_of_story && knows_others(h)) rot(h);
 }
 
-/* --- room on the disk, in the place of core/heal/space.c ----------------------- */
+/* --- room on the disk, in the place of core/node/repair/space.c ----------------------- */
 
 static struct host *host_of(const struct space *s)
 {

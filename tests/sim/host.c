@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One host: a real node (core/node) on a simulated machine, with power, clocks and a disk.
+ * One host: a real node (core/node/runtime) on a simulated machine, with power, clocks and a disk.
  */
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#include "core/db/internal.h"
-#include "core/request/router.h"
+#include "core/db/engine/internal.h"
+#include "core/cluster/router/router.h"
 #include "tests/sim/sim.h"
 
 enum { LIMIT_MS = 1, SNAPSHOT_INTERVAL_MS = 4000 };

@@ -2,7 +2,7 @@
 /*
  * The two clocks of a host: each goes at a pace of its own, and may jump.
  */
-#include "core/request/router.h"
+#include "core/cluster/router/router.h"
 #include "tests/sim/sim.h"
 
 static uint64_t mono_us(const struct host *h)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Membership: hosts ask to be let in, and the real core/membership decides.
+ * Membership: hosts ask to be let in, and the real core/cluster/membership decides.
  *
- * What is here is a node that was started with -join, as core/membership/join.c and
+ * What is here is a node that was started with -join, as core/cluster/membership/join.c and
  * core/server/forming.c have it, but without a thread that waits: it asks somebody, then
  * whoever leads, until it has heard that it is a member, and has got the cluster's secret.  It
  * asks again when it finds no leader any more, unless somebody has removed it, and when nobody
@@ -11,8 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/net/client.h"
-#include "core/request/router.h"
+#include "core/net/rpc/client.h"
+#include "core/cluster/router/router.h"
 #include "proto/cluster.pb-c.h"
 #include "tests/sim/sim.h"
 

@@ -2,15 +2,15 @@
 /*
  * The threads of a host: lanes, the node's loop and its readers, with turns that are events.
  *
- * Linked in the place of core/base/lane.c, core/net/loop.c and core/member/readers.c.  What
+ * Linked in the place of core/base/lane.c, core/net/rpc/loop.c and core/node/replica/readers.c.  What
  * one of them has begun when the host ends is lost, or was done just in time.
  */
 #include <stdlib.h>
 #include <string.h>
 
 #include "core/base/lane.h"
-#include "core/member/readers.h"
-#include "core/net/loop.h"
+#include "core/node/replica/readers.h"
+#include "core/net/rpc/loop.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/timers.h"
 

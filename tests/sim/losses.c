@@ -13,7 +13,7 @@
  */
 #include <string.h>
 
-#include "core/start/keyring.h"
+#include "core/node/startup/keyring.h"
 #include "tests/sim/sim.h"
 
 enum { LOSE_IN = 40, COPY_IN = 50, BACK_IN = 4 };

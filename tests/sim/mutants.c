@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "core/base/mutation.h"
-#include "core/raft/internal.h"
+#include "core/raft/consensus/internal.h"
 
 static const struct mutant mutants[] = {
     {"vote-unsaved", RAFT_MUT_VOTE_UNSAVED, NODE_MUT_NONE, 5233, true},

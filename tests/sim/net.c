@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Connections between hosts: core/net, as far as a node uses it, without sockets.
+ * Connections between hosts: core/net/rpc, as far as a node uses it, without sockets.
  *
  * Two nodes that connect say hello and prove themselves as real ones do, so who is no
  * member is refused.  Calls arrive as the bytes of the wire.  Messages of consensus are
@@ -12,10 +12,10 @@
 #include <string.h>
 
 #include "core/base/pb.h"
-#include "core/net/client.h"
-#include "core/net/resolve.h"
-#include "core/net/server.h"
-#include "core/transport/raft_wire.h"
+#include "core/net/rpc/client.h"
+#include "core/net/rpc/resolve.h"
+#include "core/net/rpc/server.h"
+#include "core/raft/transport/raft_wire.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/timers.h"
 
@@ -353,7 +353,7 @@ static enum err agree(const struct net *n, const struct net_hello *peer,
     return e == ERR_UNAUTHORIZED ? ERR_INVALID : e;
 }
 
-/* As core/net/conn.c has it. */
+/* As core/net/rpc/conn.c has it. */
 static enum err shake_hands(struct net_channel *ch, struct net *b, struct why *why)
 {
     struct net *a = ch->net;
@@ -455,7 +455,7 @@ static void try_again(struct net_channel *ch)
     if (wants_connection(ch)) dial_soon(ch, (uint64_t)ch->backoff_ms * MS);
 }
 
-/* The state is told before requests fail, as by core/net; either may free the channel. */
+/* The state is told before requests fail, as by core/net/rpc; either may free the channel. */
 static void down(struct net_channel *ch, const struct why *why)
 {
     struct handle *handle = ch->handle;

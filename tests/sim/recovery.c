@@ -14,10 +14,10 @@
 #include <string.h>
 
 #include "core/base/clock.h"
-#include "core/start/identity.h"
-#include "core/start/options.h"
-#include "core/start/recover.h"
-#include "core/start/restart.h"
+#include "core/node/startup/identity.h"
+#include "core/node/startup/options.h"
+#include "core/node/startup/recover.h"
+#include "core/node/startup/restart.h"
 #include "tests/sim/sim.h"
 
 enum { OPS_MAX = 150, WRITES = 3, JOIN_MS = 20000 };

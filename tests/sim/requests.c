@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What operators and supervisors ask of a node, by core/node's own calls.
+ * What operators and supervisors ask of a node, by core/node/runtime's own calls.
  *
  * Whatever becomes of it, each request is answered once, at the latest when the node ends.
  */

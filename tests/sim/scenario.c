@@ -38,8 +38,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/membership/membership.h"
-#include "core/request/router.h"
+#include "core/cluster/membership/membership.h"
+#include "core/cluster/router/router.h"
 #include "tests/sim/sim.h"
 
 enum { WORDS_MAX = 16, STEP_MS = 5000 };

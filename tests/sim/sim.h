@@ -2,7 +2,7 @@
 /*
  * sim: whole clusters in one process, on simulated clocks, disks and network.
  *
- * The code under test is the real core/request and all below.  What it asks of the system
+ * The code under test is the real core/cluster/router and all below.  What it asks of the system
  * stands in a few headers, whose functions are linked from here instead (lane.h, loop.h,
  * readers.h, net.h, client.h, server.h, space.h, and rand_entropy()).  If the linker finds
  * something of these twice, the node has begun to use a function that is missing here.
@@ -12,7 +12,7 @@
  *     host_clock.c what time it is there
  *     lanes.c      the node's threads
  *     net.c        connections between hosts
- *     joins.c      how hosts ask to be let in; core/membership decides
+ *     joins.c      how hosts ask to be let in; core/cluster/membership decides
  *     requests.c   what else a node is asked
  *     client.c     what clients ask, and what they may believe afterwards
  *     transactions.c  the same of those with transactions of several requests
@@ -39,10 +39,10 @@
 #include "core/base/clock.h"
 #include "core/base/list.h"
 #include "core/base/rand.h"
-#include "core/heal/heal.h"
-#include "core/copy/snapshots.h"
-#include "core/member/member.h"
-#include "core/node/internal.h"
+#include "core/node/repair/heal.h"
+#include "core/node/snapshotter/snapshots.h"
+#include "core/node/replica/member.h"
+#include "core/node/runtime/internal.h"
 #include "tests/lib/faulty_io.h"
 
 enum {

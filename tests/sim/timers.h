@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * timers: what core/membership and core/request ask of libevent, on a simulated loop.
+ * timers: what core/cluster/membership and core/cluster/router ask of libevent, on a simulated loop.
  *
  * libevent has a struct event, and so has the simulator: timers.c knows the one, lanes.c the
  * other.

@@ -16,8 +16,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/apply/command.h"
-#include "core/request/router.h"
+#include "core/fsm/apply/command.h"
+#include "core/cluster/router/router.h"
 #include "tests/sim/sim.h"
 
 enum {

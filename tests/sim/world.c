@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/transaction/transactions.h"
+#include "core/fsm/transaction/transactions.h"
 #include "tests/sim/sim.h"
 
 uint64_t sim_below(struct sim *w, uint64_t n)

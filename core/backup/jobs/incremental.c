@@ -1,0 +1,622 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * incremental: each round adds to a history (core/backup/incremental) what was applied since the last
+ * [backups#incremental].
+ *
+ *   base -- log -- log -- log -- delta -- log -- log ... log -- base -- log
+ *
+ * An image is the node's newest snapshot, and a log ends exactly there.  Images are due now
+ * and then, so that a restore has little to apply; and when the log cannot lead on from where
+ * the history ends.  Nothing is remembered but what the store says: so a new leader goes on
+ * where the last one stopped, and a history that has lost an object gets a base.
+ *
+ * While the store is down nothing piles up here: a round begins by listing it.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "core/base/bytes.h"
+#include "core/base/crc32c.h"
+#include "core/base/logger.h"
+#include "core/base/metrics.h"
+#include "core/base/rand.h"
+#include "core/base/text.h"
+#include "core/backup/jobs/restorer.h"
+#include "core/backup/jobs/uploader.h"
+#include "core/backup/incremental/changes.h"
+#include "core/backup/incremental/replay.h"
+#include "core/net/rpc/frame.h"
+#include "core/node/runtime/node.h"
+#include "core/node/runtime/past.h"
+
+enum {
+    CONFIRM_LOOK_NS = 10000000,
+    URGENT_BYTES = 16 << 20, /* of the log: more do not wait for the interval */
+    LISTED_A_ROUND = 100, /* objects: where there are more, not each round lists them */
+    REMOVED_A_ROUND = 1000,
+    IMAGE_PAUSES = 10 /* one that has failed waits so many times as long as it took */
+};
+
+struct incremental {
+    struct uploader_round *r;
+    struct node *node;
+    struct object_head head; /* what this node says of itself */
+    uint32_t made;
+
+    struct catalog catalog;
+    uint64_t listed_term; /* in which that was listed; 0: it has to be anew */
+    uint64_t rounds;      /* since then */
+    uint64_t history;     /* that this node wrote last; 0 = none */
+    uint64_t
+        vouched_sum; /* the link of it that it has written, or compared with its log */
+    uint64_t damaged_sum; /* one that it could not read */
+    struct changes_known known;
+    uint64_t image_after_ns; /* the last one has failed, for this reason */
+    struct why image_failure;
+    uint64_t log_bytes; /* past_log_bytes() at the last round */
+    uint64_t end_sum,
+        end_seen_ns; /* the history's last link, and since when it is known */
+
+    struct past_mark mark;      /* of this round, as the next */
+    struct catalog_chain chain; /* n = 0: a new history begins */
+};
+
+static struct link *incremental_newest(const struct incremental *k, bool base)
+{
+    for (size_t i = k->chain.n; i-- > 0;) {
+        struct link *l = &k->chain.links[i];
+
+        if (l->kind == LINK_BASE || (l->kind == LINK_DELTA && !base)) return l;
+    }
+    return NULL;
+}
+
+/* --- where the history ends --------------------------------------------------------- */
+
+static enum err incremental_take_print(void *print, const struct raft_entry *e,
+                                       uint64_t hash, bool skipped, struct why *why)
+{
+    uint8_t head[9] = {e->type};
+    uint32_t crc;
+
+    (void)hash, (void)skipped, (void)why;
+    put_le64(head + 1, e->term);
+    crc = crc32c(0, head, sizeof head);
+    if (e->payload) crc = crc32c(crc, e->payload->data, e->payload->len);
+    *(uint32_t *)print = crc | 1;
+    return ERR_OK;
+}
+
+static uint32_t incremental_print(struct incremental *k, uint64_t index)
+{
+    uint32_t print = 0;
+    const struct past_reader reader = {incremental_take_print, &print,
+                                       &k->r->chore->stop};
+
+    return past_read(k->node, index, index, &reader, NULL) ? 0 : print;
+}
+
+static uint64_t incremental_cluster(const struct incremental *k)
+{
+    return (rand_mix(k->mark.cluster_id) | UINT64_C(1) << 32) >> 32;
+}
+
+/* An old copy of the disks is the same cluster, with another past.  So a history goes on only
+ * where its end is known to be ours. */
+static bool incremental_is_foreign(struct incremental *k, const struct link *end)
+{
+    uint64_t hash = past_hash_at(k->node, end->to);
+    uint32_t print;
+
+    if (end->to > k->mark.index || (hash && end->hash && hash != end->hash)) return true;
+    if (end->sum == k->vouched_sum) return false;
+    print = incremental_print(k, end->to);
+    if (print && end->print && print != end->print) return true;
+    if (!(hash && end->hash) && !(print && end->print)) return true;
+    k->vouched_sum = end->sum;
+    return false;
+}
+
+/* The one that it wrote last in this term; else the cluster's newest, by no clock. */
+static void incremental_find_history(struct incremental *k)
+{
+    struct catalog_chain best = {0};
+
+    for (struct catalog_chain h = {0}; catalog_next(&k->catalog, &h);) {
+        if (h.links->history >> 32 != incremental_cluster(k)) continue;
+        if (k->history
+                ? h.links->history == k->history
+                : !best.n || catalog_last(&h)->number > catalog_last(&best)->number)
+            best = h;
+    }
+    k->chain = best;
+}
+
+static enum err incremental_list(struct incremental *k, struct why *why)
+{
+    enum err e = catalog_list(&k->catalog, k->r->store, k->r->config->name, why);
+
+    for (size_t i = 0; k->damaged_sum && i < k->catalog.n; i++)
+        k->catalog.links[i].damaged = k->catalog.links[i].sum == k->damaged_sum;
+    if (k->damaged_sum) catalog_judge(&k->catalog);
+    k->rounds = 0;
+    return e ? err_wrap(why, e, "listing what is there") : ERR_OK;
+}
+
+/* The mark comes after the listing: so nothing there is ahead of a leader. */
+static enum err incremental_begin(struct incremental *k, struct why *why)
+{
+    struct node_progress p;
+    enum err e = ERR_OK;
+
+    node_progress(k->node, &p);
+    if (p.term != k->mark.term) k->history = 0;
+    if (k->listed_term != p.term || ++k->rounds > k->catalog.n / LISTED_A_ROUND)
+        e = incremental_list(k, why);
+    k->log_bytes = past_log_bytes(k->node);
+    if (!e) e = past_look(k->node, &k->mark);
+    if (e) return e;
+    if (k->mark.term != p.term) return ERR_NOT_LEADER;
+    k->listed_term = p.term;
+    incremental_find_history(k);
+    if (k->chain.n && incremental_is_foreign(k, catalog_last(&k->chain))) {
+        if (!k->image_after_ns)
+            logger_warn(k->r->chore->logger, "uploader",
+                        "history %016" PRIx64
+                        " in %s ends with an entry that this node does "
+                        "not know: it has left the log, or an old copy of the disks was "
+                        "started. A new one begins",
+                        k->chain.links->history, k->r->where);
+        k->chain = (struct catalog_chain){0};
+    }
+    return ERR_OK;
+}
+
+/* --- objects ------------------------------------------------------------------------ */
+
+/* What follows parent, or begins a history. */
+static struct link incremental_next(struct incremental *k, const struct link *parent,
+                                    uint64_t to, uint64_t hash, uint64_t time_ns)
+{
+    struct link l = {.history = incremental_cluster(k) << 32 | (uint32_t)rand_entropy(),
+                     .number =
+                         parent ? parent->number + 1 : catalog_first_number(&k->catalog),
+                     .time_ns = time_ns,
+                     .to = to,
+                     .hash = hash,
+                     .print = incremental_print(k, to),
+                     .made = k->made,
+                     .kind = LINK_LOG};
+
+    if (parent == NULL) return l;
+    l.history = parent->history;
+    l.from = parent->to;
+    l.image = parent->kind == LINK_LOG ? parent->image : parent->number;
+    l.parent = parent->sum;
+    return l;
+}
+
+static enum err incremental_open(struct incremental *k, struct object_writer *w,
+                                 const struct link *l, const struct object_head *head,
+                                 struct why *why)
+{
+    return object_begin(w, l, head, node_scratch_dir(k->node), !k->r->config->no_compress,
+                        why);
+}
+
+static enum err incremental_put_entry(void *w, const struct raft_entry *e, uint64_t hash,
+                                      bool skipped, struct why *why)
+{
+    return object_put_entry(w, &(struct object_entry){*e, hash, skipped}, why);
+}
+
+/* From the end of the history on.  ERR_NOT_FOUND: this node's log does not lead on from
+ * there. */
+static enum err incremental_write_log(struct incremental *k, struct object_writer *w,
+                                      uint64_t to, uint64_t hash, uint64_t time_ns,
+                                      struct why *why)
+{
+    const struct past_reader reader = {incremental_put_entry, w, &k->r->chore->stop};
+    const struct link *end = k->chain.n ? catalog_last(&k->chain) : NULL;
+    struct link l;
+    enum err e;
+
+    if (!end || end->sum != k->vouched_sum || end->to + 1 < k->mark.first)
+        return why_set(why, ERR_NOT_FOUND, "the log begins later");
+    l = incremental_next(k, end, to, hash, time_ns);
+    e = incremental_open(k, w, &l, &k->head, why);
+    if (!e) e = past_read(k->node, l.from + 1, to, &reader, why);
+    return e ? e : object_end(w, why);
+}
+
+static enum err incremental_confirm(struct incremental *k, struct why *why)
+{
+    enum err e;
+
+    while ((e = past_confirm(k->node, &k->mark)) == ERR_BUSY)
+        if (!chore_sleep(k->r->chore, CONFIRM_LOOK_NS))
+            return why_set(why, ERR_CANCELLED, "stopped");
+    return e;
+}
+
+static enum err incremental_upload(struct incremental *k, const struct object_writer *w,
+                                   struct why *why)
+{
+    char path[STORE_NAME_MAX + 1];
+    const struct store_put put = {
+        .name = path, .fd = w->fd, .size = w->link.size, .if_absent = true};
+    enum err e;
+
+    catalog_path(path, k->r->config->name, &w->link);
+    e = store_put(k->r->store, &put, why);
+    if (!e) e = catalog_add(&k->catalog, &w->link, why);
+    if (e) {
+        k->listed_term = 0; /* it may be there all the same */
+        return e;
+    }
+    catalog_judge(&k->catalog);
+    k->history = w->link.history;
+    k->vouched_sum = w->link.sum;
+    k->r->bytes += w->link.size;
+    incremental_find_history(k);
+    return ERR_OK;
+}
+
+/* When nothing has happened, one more says that its parent was there: else nobody would miss
+ * the last one. */
+static enum err incremental_add_log(struct incremental *k, struct why *why)
+{
+    const struct past_mark *m = &k->mark;
+    const struct link *end = catalog_last(&k->chain);
+    struct object_writer w = {0};
+    enum err e;
+
+    if (end->to > m->index) return ERR_OK; /* an image that was taken since */
+    if (end->to == m->index &&
+        (k->r->bytes || (end->kind == LINK_LOG && end->from == end->to)))
+        return ERR_OK;
+    e = incremental_write_log(k, &w, m->index, m->hash, m->time_ns, why);
+    if (!e) e = incremental_confirm(k, why);
+    if (!e) e = incremental_upload(k, &w, why);
+    object_writer_fini(&w);
+    return e;
+}
+
+/* --- images ------------------------------------------------------------------------- */
+
+static bool incremental_has_passed(const struct incremental *k, const struct link *since,
+                                   int64_t ns)
+{
+    uint64_t now_ns = k->mark.time_ns;
+
+    /* One from the future is of a clock that was wrong. */
+    return k->mark.changed_index > since->to &&
+           (now_ns > since->time_ns ? now_ns - since->time_ns
+                                    : since->time_ns - now_ns) >= (uint64_t)ns;
+}
+
+/* Nothing that follows could be restored, or only by way of more and more entries. */
+static bool incremental_is_broken(const struct incremental *k)
+{
+    const struct link *image = incremental_newest(k, false);
+
+    return image == NULL || !image->whole;
+}
+
+static bool incremental_image_is_due(const struct incremental *k)
+{
+    const struct archive_config *c = k->r->config;
+    const struct link *image = incremental_newest(k, false);
+
+    return incremental_is_broken(k) || !catalog_last(&k->chain)->good ||
+           image->made != k->made ||
+           incremental_has_passed(k, image, c->delta_interval_ns) ||
+           incremental_has_passed(k, incremental_newest(k, true), c->base_interval_ns);
+}
+
+/* Also when the deltas have become more to download than their base. */
+static bool incremental_base_is_due(const struct incremental *k)
+{
+    const struct link *base = incremental_newest(k, true);
+    uint64_t deltas = 0;
+
+    if (incremental_is_broken(k)) return true;
+    for (const struct link *l = base; l <= catalog_last(&k->chain); l++)
+        if (l->kind == LINK_DELTA) deltas += l->size;
+    return deltas > base->size ||
+           incremental_has_passed(k, base, k->r->config->base_interval_ns);
+}
+
+/* *kind: a base after all, if what a delta would build on cannot be read. */
+static enum err incremental_learn_pages(struct incremental *k, enum link_kind *kind,
+                                        struct why *why)
+{
+    const struct images_source from = {.store = k->r->store, .name = k->r->config->name};
+    struct link *image = incremental_newest(k, false);
+    enum err e = changes_learn(&k->known, &from, &k->chain, image, why);
+
+    if (e == ERR_UNSUPPORTED) *kind = LINK_BASE;
+    for (const struct link *l = incremental_newest(k, true); e && l <= image; l++) {
+        if (!l->damaged) continue;
+        logger_warn(k->r->chore->logger, "uploader", "%s: %s; a base is uploaded",
+                    k->r->where, why->text);
+        k->damaged_sum = l->sum;
+        *kind = LINK_BASE;
+    }
+    return *kind == LINK_BASE ? ERR_OK : e;
+}
+
+struct taking { /* an image, and the log that leads to it */
+    struct object_writer log, image;
+    bool has_log;
+    struct changes_known known;
+};
+
+/* Both become files first: no snapshot is folded while one is read, so that must not wait for
+ * the store. */
+static enum err incremental_write_image(struct incremental *k, struct taking *t,
+                                        struct snapshot_reader *reader,
+                                        enum link_kind kind, struct why *why)
+{
+    const struct snapshot_meta *m = snapshot_reader_meta(reader);
+    const struct link *parent = k->chain.n ? catalog_last(&k->chain) : NULL;
+    uint64_t time_ns = m->time_ns > k->mark.time_ns ? m->time_ns : k->mark.time_ns;
+    struct object_head head = k->head;
+    struct link l;
+    enum err e;
+
+    if (parent && parent->to < m->index) {
+        e = incremental_write_log(k, &t->log, m->index, m->effect_hash, time_ns, why);
+        if (e && e != ERR_NOT_FOUND) return e;
+        t->has_log = !e;
+        if (!e) parent = &t->log.link;
+    }
+    l = incremental_next(k, parent, m->index, m->effect_hash, time_ns);
+    l.kind = kind;
+    head.meta = *m;
+    head.image_sum = kind == LINK_DELTA ? k->known.image_sum : 0;
+    e = incremental_open(k, &t->image, &l, &head, why);
+    if (!e)
+        e = changes_put(&t->known, &t->image, reader,
+                        kind == LINK_DELTA ? &k->known : NULL, &k->r->chore->stop, why);
+    return e ? e : object_end(&t->image, why);
+}
+
+/* It has all that was applied at the mark, which is made anew for it. */
+static enum err incremental_open_snapshot(struct incremental *k,
+                                          struct snapshot_reader **out, struct why *why)
+{
+    struct chore_request q = {.snapshot = {.trailing = 0}};
+    uint64_t term = k->mark.term;
+    enum err e = past_look(k->node, &k->mark);
+
+    if (e || k->mark.term != term) return ERR_NOT_LEADER;
+    e = chore_ask(k->r->chore, node_snapshot, &q, why);
+    if (!e || e == ERR_NOTHING)
+        e = snapshot_reader_open(past_snapshots(k->node), out, why);
+    return e ? err_wrap(why, e, "taking a snapshot") : ERR_OK;
+}
+
+static void incremental_say_image(const struct incremental *k, const struct taking *t)
+{
+    const struct link *l = &t->image.link;
+    struct logger *logger = k->r->chore->logger;
+
+    logger_info(logger, "uploader",
+                "history %016" PRIx64 " has a new %s, at entry %" PRIu64, l->history,
+                link_kind_name(l->kind), l->to);
+    if (l->image && l->from < l->to)
+        logger_warn(
+            logger, "uploader",
+            "entries %" PRIu64 " to %" PRIu64
+            " had left the log before they could be uploaded: no moment among them "
+            "can be restored",
+            l->from + 1, l->to);
+}
+
+static enum err incremental_take_image(struct incremental *k, struct why *why)
+{
+    enum link_kind kind = incremental_base_is_due(k) ? LINK_BASE : LINK_DELTA;
+    struct snapshot_reader *reader = NULL;
+    struct taking t = {0};
+    enum err e = kind == LINK_DELTA ? incremental_learn_pages(k, &kind, why) : ERR_OK;
+
+    if (!e) e = incremental_open_snapshot(k, &reader, why);
+    if (!e) e = incremental_write_image(k, &t, reader, kind, why);
+    snapshot_reader_close(reader);
+    if (!e) e = incremental_confirm(k, why);
+    if (!e && t.has_log) e = incremental_upload(k, &t.log, why);
+    if (!e) e = incremental_upload(k, &t.image, why);
+    if (!e) {
+        incremental_say_image(k, &t);
+        changes_forget(&k->known);
+        k->known = t.known;
+        k->known.image_sum = t.image.link.sum;
+    } else {
+        changes_forget(&t.known);
+    }
+    object_writer_fini(&t.log);
+    object_writer_fini(&t.image);
+    return e;
+}
+
+/* A store that lists but takes nothing must not have the node copy its data all the time. */
+static enum err incremental_add_image(struct incremental *k, struct why *why)
+{
+    uint64_t began_ns = chore_now_ns(), now_ns;
+    enum err e;
+
+    if (began_ns < k->image_after_ns)
+        return why_set(why, k->image_failure.code, "%s", k->image_failure.text);
+    e = incremental_take_image(k, why);
+    now_ns = chore_now_ns();
+    k->image_after_ns = e && e != ERR_NOT_LEADER && e != ERR_BUSY
+                            ? now_ns + IMAGE_PAUSES * (now_ns - began_ns)
+                            : 0;
+    k->image_failure = *why;
+    k->image_failure.code = e;
+    return e;
+}
+
+/* --- a round ------------------------------------------------------------------------ */
+
+struct removal {
+    struct incremental *k;
+    unsigned n;
+    unsigned unsaid;         /* of one history, and not logged yet */
+    const struct link *last; /* of those */
+    struct why why;
+};
+
+static void incremental_say_removed(struct removal *m)
+{
+    char time[TEXT_TIME_MAX];
+
+    if (m->unsaid == 0) return;
+    text_time(time, m->last->time_ns);
+    logger_info(m->k->r->chore->logger, "uploader",
+                "removed %u old objects of history %016" PRIx64
+                ", up to %s (entry %" PRIu64 ")",
+                m->unsaid, m->last->history, time, m->last->to);
+    m->unsaid = 0;
+}
+
+static bool incremental_remove(void *arg, const struct link *l)
+{
+    struct removal *m = arg;
+    char path[STORE_NAME_MAX + 1];
+
+    catalog_path(path, m->k->r->config->name, l);
+    m->why.code = store_delete(m->k->r->store, path, &m->why);
+    if (m->last && m->last->history != l->history) incremental_say_removed(m);
+    if (!m->why.code) {
+        m->last = l;
+        m->unsaid++;
+    }
+    return ++m->n < REMOVED_A_ROUND && !m->why.code;
+}
+
+static enum err incremental_expire(struct incremental *k, struct why *why)
+{
+    const struct archive_config *c = k->r->config;
+    struct catalog_keep keep = {.for_ns = (uint64_t)c->keep_for_ns,
+                                .bases = c->keep_bases};
+    struct removal m = {.k = k};
+
+    if (k->end_sum != catalog_last(&k->chain)->sum) {
+        k->end_sum = catalog_last(&k->chain)->sum;
+        k->end_seen_ns = chore_now_ns();
+    }
+    keep.rested_ns = chore_now_ns() - k->end_seen_ns;
+    catalog_expire(&k->catalog, &k->chain, &keep, k->mark.time_ns, incremental_remove,
+                   &m);
+    incremental_say_removed(&m);
+    if (m.n > 0) k->listed_term = 0;
+    if (!m.why.code) return ERR_OK;
+    return why_set(why, m.why.code,
+                   "all is uploaded, but what is old cannot be removed: %s", m.why.text);
+}
+
+/* The entries go on while an image cannot be made. */
+static enum err incremental_go_on(struct incremental *k, struct why *why)
+{
+    bool due = incremental_image_is_due(k);
+    enum err e = due ? incremental_add_image(k, why) : ERR_OK;
+    struct why log = {0};
+
+    if (k->chain.n == 0 || k->listed_term == 0 || e == ERR_NOT_LEADER) return e;
+    log.code = incremental_add_log(k, &log);
+    if (e) return e;
+    if (log.code == ERR_NOT_FOUND && !due) return incremental_add_image(k, why);
+    return log.code ? why_set(why, log.code, "%s", log.text) : ERR_OK;
+}
+
+static enum err incremental_round(struct uploader_round *r, struct why *why)
+{
+    struct incremental *k = r->own;
+    enum err e = incremental_begin(k, why);
+
+    /* A database that nobody has written to is never the newest backup. */
+    if (!e && k->mark.changed_index > 0) {
+        e = incremental_go_on(k, why);
+        if (!e) r->index = catalog_last(&k->chain)->to;
+        if (!e) e = incremental_expire(k, why);
+    }
+    if (e) k->listed_term = 0;
+    if (!e && r->bytes == 0)
+        metrics_add(r->chore->metrics, METRIC_uploader_num_uploads_skipped, 1);
+    /* Snapshots wait for a load, which is no failure. */
+    return e == ERR_NOT_LEADER || (e == ERR_BUSY && r->bytes > 0) ? ERR_NOTHING : e;
+}
+
+static bool incremental_is_urgent(struct uploader_round *r)
+{
+    struct incremental *k = r->own;
+    struct node_progress p;
+
+    node_progress(k->node, &p);
+    return p.leader && p.caught_up &&
+           (p.term != k->mark.term ||
+            past_log_bytes(k->node) - k->log_bytes >= URGENT_BYTES);
+}
+
+static enum err incremental_start(struct uploader_round *r, struct why *why)
+{
+    struct incremental *k = r->own = calloc(1, sizeof *k);
+    const struct net_settings *settings = past_settings(r->chore->node);
+    uint8_t rest[9] = {settings->foreign_keys};
+
+    if (k == NULL) return why_set(why, ERR_NOMEM, "out of memory");
+    k->r = r;
+    k->node = r->chore->node;
+    k->head.extensions = settings->extensions;
+    k->head.foreign_keys = settings->foreign_keys;
+    db_sqlite_name(k->head.sqlite, sizeof k->head.sqlite);
+    put_le64(rest + 1, settings->extensions);
+    k->made =
+        crc32c(crc32c(0, rest, sizeof rest), k->head.sqlite, strlen(k->head.sqlite));
+    past_keep_log(k->node); /* on all nodes: any may lead next */
+    return ERR_OK;
+}
+
+static void incremental_end(void *own)
+{
+    struct incremental *k = own;
+
+    catalog_fini(&k->catalog);
+    changes_forget(&k->known);
+    free(k);
+}
+
+const struct uploader_mode incremental_backups = {.start = incremental_start,
+                                                  .round = incremental_round,
+                                                  .is_urgent = incremental_is_urgent,
+                                                  .end = incremental_end};
+
+/* --- restoring ---------------------------------------------------------------------- */
+
+enum err incremental_fetch(struct restorer_fetch *f, struct why *why)
+{
+    const struct node_options *node = past_options(f->chore->node);
+    const struct archive_config *c = f->config;
+    struct replay_options o = {.from = {f->store, c->name, (uint64_t)c->timeout_ns},
+                               .until_is_kept = true,
+                               .path = f->path,
+                               .extensions = node->extensions,
+                               .n_extensions = node->n_extensions,
+                               .extensions_id = past_settings(f->chore->node)->extensions,
+                               .stop = &f->chore->stop,
+                               .logger = f->chore->logger};
+    struct replay_result result = {0};
+    char text[REPLAY_TEXT_MAX];
+    enum err e = link_parse_until(&o.until, c->until, c->history, why);
+
+    if (!e) e = replay_restore(&result, &o, why);
+    f->bytes = result.bytes;
+    f->mistaken = result.outdated;
+    if (e) return e;
+    replay_describe(text, &result);
+    logger_info(o.logger, "restore", "the backup is %s", text);
+    return ERR_OK;
+}

@@ -1,0 +1,220 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/backup/jobs/uploader.h"
+
+#include <stdlib.h>
+
+#include "core/base/clock.h"
+#include "core/base/doc.h"
+#include "core/base/logger.h"
+#include "core/base/metrics.h"
+#include "core/base/repeats.h"
+#include "core/base/text.h"
+#include "core/node/runtime/node.h"
+
+#define PAUSE_MIN_NS UINT64_C(1000000)
+#define URGENT_NS    UINT64_C(250000000)
+#define RETRY_NS     UINT64_C(60000000000) /* a daily backup that fails waits no day */
+#define FIRST_NS                                                                         \
+    UINT64_C(300000000000) /* nor does that of a node that is restarted daily */
+
+struct uploader {
+    struct chore chore;
+    struct archive_config config;
+    const struct uploader_mode *mode;
+    struct uploader_round round; /* the chore's; its store is owned */
+    char where[STORE_WHERE_MAX];
+    struct repeats said; /* the chore's */
+
+    struct { /* under the chore's lock; times since 1970, 0 = never */
+        uint64_t upload_ns, took_ns, index;
+        uint64_t current_ns; /* what was written before it is in the store */
+        uint64_t failures;   /* in a row, while it leads */
+        struct why failure;
+    } last;
+};
+
+enum err uploader_open(struct uploader **out, const char *path, struct logger *logger,
+                       struct metrics *metrics, struct why *why)
+{
+    struct uploader *u = *out = calloc(1, sizeof *u);
+    enum err e;
+
+    if (!u) return why_set(why, ERR_NOMEM, "out of memory");
+    chore_init(&u->chore, logger, metrics);
+    u->round = (struct uploader_round){
+        .chore = &u->chore, .config = &u->config, .where = u->where};
+    e = archive_config_read(&u->config, path, ARCHIVE_BACKUP, why);
+    if (e) return e;
+    archive_config_warn(&u->config, path, logger);
+    u->mode = u->config.mode == ARCHIVE_FULL ? &full_backups : &incremental_backups;
+    e = store_open(&u->round.store, &u->config.store, &u->chore.stop, why);
+    if (!e) store_where(u->round.store, u->config.name, u->where);
+    return e;
+}
+
+/* --- rounds ----------------------------------------------------------------------- */
+
+static void uploader_note(struct uploader *u, const struct why *failure)
+{
+    pthread_mutex_lock(&u->chore.lock);
+    u->last.failures = failure ? u->last.failures + 1 : 0;
+    u->last.failure = failure ? *failure : (struct why){0};
+    pthread_mutex_unlock(&u->chore.lock);
+}
+
+static void uploader_failed(struct uploader *u, const struct why *why)
+{
+    char more[REPEATS_MORE];
+
+    if (repeats_tell(&u->said, 1, why->code, chore_now_ns() / 1000000, more))
+        logger_error(u->chore.logger, "uploader", "failed to upload to %s: %s%s",
+                     u->where, why->text, more);
+    uploader_note(u, why);
+    metrics_add(u->chore.metrics, METRIC_uploader_num_uploads_fail, 1);
+}
+
+static void uploader_succeeded(struct uploader *u, uint64_t began_wall_ns,
+                               uint64_t took_ns)
+{
+    char size[TEXT_SIZE_MAX], took[TEXT_DURATION_MAX];
+    struct metrics *m = u->chore.metrics;
+    uint64_t bytes = u->round.bytes;
+
+    (void)repeats_forget(&u->said, 1);
+    uploader_note(u, NULL);
+    pthread_mutex_lock(&u->chore.lock);
+    u->last.current_ns = began_wall_ns;
+    u->last.index = u->round.index;
+    if (bytes > 0) {
+        u->last.upload_ns = clock_wall_ns(clock_real());
+        u->last.took_ns = took_ns;
+    }
+    pthread_mutex_unlock(&u->chore.lock);
+    if (bytes == 0) return;
+    text_size(size, bytes);
+    text_duration(took, (int64_t)took_ns);
+    logger_info(u->chore.logger, "uploader", "completed auto upload of %s to %s in %s",
+                size, u->where, took);
+    metrics_add(m, METRIC_uploader_total_upload_bytes, (int64_t)bytes);
+    metrics_set(m, METRIC_uploader_last_upload_bytes, (int64_t)bytes);
+    metrics_add(m, METRIC_uploader_num_uploads_ok, 1);
+}
+
+/* False: it has failed. */
+static bool uploader_tick(struct uploader *u)
+{
+    uint64_t began_ns = chore_now_ns(), wall_ns = clock_wall_ns(clock_real());
+    struct node_progress p;
+    struct why why = {0};
+
+    node_progress(u->chore.node, &p);
+    if (!p.leader || p.disowned)
+        uploader_note(u, NULL); /* it is another one's business */
+    if (!p.leader || p.disowned || !p.caught_up) return true;
+    u->round.bytes = 0;
+    why.code = u->mode->round(&u->round, &why);
+    if (!why.code) uploader_succeeded(u, wall_ns, chore_now_ns() - began_ns);
+    if (!why.code || why.code == ERR_NOTHING || atomic_load(&u->chore.stop)) return true;
+    uploader_failed(u, &why);
+    return false;
+}
+
+/* Until the next round; one that has failed is not hurried.  False: it is to stop. */
+static bool uploader_wait(struct uploader *u, uint64_t ns, bool good)
+{
+    uint64_t until_ns = chore_now_ns() + ns, now_ns;
+
+    while (good && u->mode->is_urgent && chore_now_ns() + URGENT_NS < until_ns) {
+        if (!chore_sleep(&u->chore, URGENT_NS)) return false;
+        if (u->mode->is_urgent(&u->round)) return true;
+    }
+    now_ns = chore_now_ns();
+    return chore_sleep(&u->chore, until_ns > now_ns + PAUSE_MIN_NS ? until_ns - now_ns
+                                                                   : PAUSE_MIN_NS);
+}
+
+static uint64_t uploader_first_pause_ns(const struct uploader *u)
+{
+    uint64_t interval = (uint64_t)u->config.interval_ns;
+
+    return interval < FIRST_NS ? interval : FIRST_NS;
+}
+
+static void uploader_run(void *arg)
+{
+    struct uploader *u = arg;
+    uint64_t interval = (uint64_t)u->config.interval_ns, first = chore_now_ns();
+    uint64_t pause = uploader_first_pause_ns(u), retry = RETRY_NS;
+    char text[TEXT_DURATION_MAX];
+    bool good = true;
+
+    text_duration(text, (int64_t)pause);
+    if (pause < interval)
+        logger_info(u->chore.logger, "uploader", "the first round is in %s", text);
+    while (uploader_wait(u, pause, good)) {
+        good = uploader_tick(u);
+        pause =
+            interval - (chore_now_ns() - first) % interval; /* a slow one skips ticks */
+        if (good) {
+            retry = RETRY_NS;
+        } else if (retry < pause) {
+            pause = retry;
+            retry *= 2;
+        }
+    }
+    logger_info(u->chore.logger, "uploader", "upload service shutting down");
+}
+
+enum err uploader_start(struct uploader *u, struct node *n, struct restorer *restorer,
+                        struct why *why)
+{
+    char interval[TEXT_DURATION_MAX];
+
+    u->chore.node = n;
+    u->round.restorer = restorer;
+    if (u->mode->start && u->mode->start(&u->round, why)) return why->code;
+    text_duration(interval, u->config.interval_ns);
+    logger_info(u->chore.logger, "uploader", "starting upload to %s every %s", u->where,
+                interval);
+    return chore_start(&u->chore, "uploader", uploader_run, u, why);
+}
+
+bool uploader_stop(struct uploader *u, uint64_t ms)
+{
+    if (!u) return true;
+    chore_stop(&u->chore);
+    return chore_join(&u->chore, ms);
+}
+
+void uploader_free(struct uploader *u)
+{
+    if (!u) return;
+    if (u->round.own) u->mode->end(u->round.own);
+    store_close(u->round.store);
+    archive_config_fini(&u->config);
+    chore_fini(&u->chore);
+    free(u);
+}
+
+void uploader_status(struct uploader *u, struct doc *root, struct doc *figures)
+{
+    struct doc *d;
+
+    doc_add_bool(figures, "backup_enabled", u != NULL);
+    if (!u) return;
+    d = doc_add_object(root, "auto_backups");
+    doc_add_text(d, "upload_destination", u->where);
+    doc_add_duration(d, "upload_interval", u->config.interval_ns);
+    doc_add_real(figures, "backup_interval", (double)u->config.interval_ns / 1e9);
+    pthread_mutex_lock(&u->chore.lock);
+    doc_add_time(d, "last_upload_time", u->last.upload_ns / 1000000000 * 1000000000);
+    doc_add_duration(d, "last_upload_duration", (int64_t)u->last.took_ns);
+    doc_addf(d, "last_index", "%llu", (unsigned long long)u->last.index);
+    if (u->last.failures) doc_add_text(d, "last_error", u->last.failure.text);
+    doc_add_uint(figures, "backup_success", u->last.current_ns / 1000000000);
+    doc_add_uint(figures, "backup_upload", u->last.upload_ns / 1000000000);
+    doc_add_real(figures, "backup_duration", (double)u->last.took_ns / 1e9);
+    doc_add_uint(figures, "backup_index", u->last.index);
+    doc_add_uint(figures, "backup_failures", u->last.failures);
+    pthread_mutex_unlock(&u->chore.lock);
+}

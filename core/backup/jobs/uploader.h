@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * uploader: -auto-backup.  Once in each interval the leader has a round, after which the store
+ * holds all that was written before it [backups#backing-up].  What a round does depends on the
+ * mode; when it is due, and what is counted, logged and shown of it, does not.
+ *
+ * Owner: the main thread; rounds run on a chore, one at a time.
+ */
+#ifndef CORE_CHORES_UPLOADER_H
+#define CORE_CHORES_UPLOADER_H
+
+#include "core/backup/store/config.h"
+#include "core/node/runtime/chore.h"
+
+struct doc;
+struct restorer;
+struct uploader; /* opaque */
+
+/* Reads the file and opens the store.  Also after an error the caller owns *out. */
+MUST_USE enum err uploader_open(struct uploader **out, const char *path,
+                                struct logger *logger, struct metrics *metrics,
+                                struct why *why);
+/* Once the node is started.  restorer (may be NULL) is borrowed until uploader_stop(). */
+MUST_USE enum err uploader_start(struct uploader *u, struct node *n,
+                                 struct restorer *restorer, struct why *why);
+/* Before node_stop(), and after it again if that was false: as chore_join().  NULL is
+ * allowed, here and in the next two. */
+bool uploader_stop(struct uploader *u, uint64_t ms);
+void uploader_free(struct uploader *u);
+
+/* Any thread: "auto_backups" into root; numbers for /metrics into figures, which may be NULL.
+ */
+void uploader_status(struct uploader *u, struct doc *root, struct doc *figures);
+
+/* --- for the modes ---------------------------------------------------------------- */
+
+struct uploader_round {
+    struct chore *chore;
+    struct store *store;
+    struct restorer *restorer;
+    const struct archive_config *config;
+    const char *where; /* for the log */
+    void *own;         /* the mode's, from one round to the next; NULL at first */
+
+    uint64_t index; /* the store has all up to this entry; stays from round to round */
+    uint64_t bytes; /* uploaded in this one; 0: there was nothing to do */
+};
+
+struct uploader_mode {
+    /* On every node, before the first round; may be NULL. */
+    enum err (*start)(struct uploader_round *r, struct why *why);
+    /* This node leads, and has applied what was committed before it did.  ERR_OK: the store
+     * is up to date.  ERR_NOTHING: nobody can tell, but nothing has failed. */
+    enum err (*round)(struct uploader_round *r, struct why *why);
+    /* Between rounds: is the next not to wait for the interval?  May be NULL. */
+    bool (*is_urgent)(struct uploader_round *r);
+    void (*end)(void *own);
+};
+
+extern const struct uploader_mode full_backups, incremental_backups;
+
+#endif

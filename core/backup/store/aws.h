@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * aws: the keys that requests to S3 are signed with, from where Amazon's own programs take
+ * them [backups#s3].  Owner: that of the store.
+ */
+#ifndef CORE_ARCHIVE_AWS_H
+#define CORE_ARCHIVE_AWS_H
+
+#include "core/backup/store/bucket.h"
+
+struct aws_keys { /* all zero: none yet */
+    char id[256], secret[512], token[16 << 10];
+    uint64_t until_ns; /* then they are looked for again */
+};
+
+/* Have k hold keys that are good now.  ERR_UNAUTHORIZED: there are none. */
+MUST_USE enum err aws_find_keys(struct aws_keys *k, struct bucket *b, const char *region,
+                                struct why *why);
+
+/* "" if it is not set. */
+const char *aws_variable(const char *name);
+/* "amazonaws.com", or what that is in this region. */
+const char *aws_domain(const char *region);
+
+#endif

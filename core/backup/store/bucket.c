@@ -1,0 +1,294 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/backup/store/bucket.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "core/base/clock.h"
+#include "core/base/mask.h"
+#include "core/base/text.h"
+
+enum { TRIES = 3, FIRST_PAUSE_MS = 200, LOOK_MS = 20, VERSION_MAX = 200 };
+
+enum err bucket_open(struct bucket *b, struct store *s, struct why *why)
+{
+    const char *given = s->o->endpoint, *ca = s->o->ca_file;
+    size_t len = strlen(given);
+
+    b->store = s;
+    arena_init(&b->arena, 0);
+    if (strpbrk(given, "@?# ")) /* not shown: it may have a password */
+        return why_set(why, ERR_INVALID, "\"endpoint\" must be like https://host:port");
+    if (strstr(given, "://") && strncmp(given, "http://", 7) != 0 &&
+        strncmp(given, "https://", 8) != 0)
+        return why_set(why, ERR_INVALID,
+                       "\"endpoint\" must begin with https:// or http://");
+    if (strpbrk(s->o->bucket, "/:?#@% "))
+        return why_set(why, ERR_INVALID, "\"bucket\" must be a name, not %s",
+                       mask_address((char[MASK_MAX]){0}, s->o->bucket));
+    if (*ca && access(ca, R_OK) != 0) return why_errno(why, "open %s", ca);
+    while (len > 0 && given[len - 1] == '/') len--;
+    b->endpoint =
+        arena_printf(&b->arena, "%s%.*s", len && !strstr(given, "://") ? "https://" : "",
+                     (int)len, given);
+    if (!b->endpoint) return why_set(why, ERR_NOMEM, "out of memory");
+    return web_new(&b->web, why);
+}
+
+void bucket_close(struct bucket *b)
+{
+    web_free(b->web);
+    arena_fini(&b->arena);
+}
+
+/* --- making a request ------------------------------------------------------------- */
+
+void bucket_call_init(struct bucket_call *c, const char *method)
+{
+    *c = (struct bucket_call){.q.method = method};
+    arena_init(&c->arena, 0);
+}
+
+void bucket_call_fini(struct bucket_call *c)
+{
+    web_answer_fini(&c->a);
+    arena_fini(&c->arena);
+}
+
+const char *bucket_text(struct bucket_call *c, const char *fmt, ...)
+{
+    const char *kept = NULL;
+    va_list args;
+    char *text;
+
+    va_start(args, fmt);
+    if (vasprintf(&text, fmt, args) >= 0) {
+        kept = arena_strdup(&c->arena, text);
+        free(text);
+    }
+    va_end(args);
+    if (!kept) c->arena.failed = true;
+    return kept ? kept : "";
+}
+
+const char *bucket_keep(struct bucket_call *c, struct buf *text)
+{
+    const char *kept =
+        bucket_text(c, "%.*s", (int)text->len, text->len ? (const char *)text->data : "");
+
+    if (buf_error(text)) c->arena.failed = true;
+    buf_fini(text);
+    return kept;
+}
+
+const char *bucket_escaped(struct bucket_call *c, const char *text, const char *keep)
+{
+    struct buf b;
+
+    buf_init(&b, 0);
+    web_escape(&b, text, keep);
+    return bucket_keep(c, &b);
+}
+
+void bucket_header(struct bucket_call *c, const char *line)
+{
+    CHECK(c->n_headers < BUCKET_HEADERS);
+    c->headers[c->n_headers++] = line;
+}
+
+static size_t bucket_give_text(const char **text, void *out, size_t cap)
+{
+    size_t n = strnlen(*text, cap);
+
+    memcpy(out, *text, n);
+    *text += n;
+    return n;
+}
+
+static enum err bucket_read(void *arg, void *out, size_t cap, size_t *n, struct why *why)
+{
+    struct bucket_call *c = arg;
+    uint64_t left = c->body.end - c->body.at;
+
+    if (*c->body.before || left == 0) {
+        *n = bucket_give_text(*c->body.before ? &c->body.before : &c->body.after, out,
+                              cap);
+        return ERR_OK;
+    }
+    *n = left < cap ? (size_t)left : cap;
+    c->body.at += *n;
+    return store_read(c->body.of, c->body.at - *n, out, *n, why);
+}
+
+void bucket_send(struct bucket_call *c, const char *before, const struct store_put *p,
+                 uint64_t at, uint64_t len, const char *after)
+{
+    c->body.before = before;
+    c->body.after = after;
+    c->body.of = p;
+    c->body.at = at;
+    c->body.end = at + len;
+    c->q.body_bytes = strlen(before) + len + strlen(after);
+    c->q.read = bucket_read;
+}
+
+enum err bucket_next_piece(void *pieces, const void **data, size_t *len, struct why *why)
+{
+    struct bucket_pieces *p = pieces;
+    enum err e = store_go_on(p->store, why);
+
+    *data = p->piece;
+    *len = p->end - p->at < sizeof p->piece ? (size_t)(p->end - p->at) : sizeof p->piece;
+    p->at += *len;
+    return e ? e : store_read(p->of, p->at - *len, p->piece, *len, why);
+}
+
+/* --- asking ----------------------------------------------------------------------- */
+
+static bool bucket_is_here(const char *url)
+{
+    const char *host = strstr(url, "://");
+
+    return host &&
+           (strncmp(host + 3, "127.", 4) == 0 || strncmp(host + 3, "[::1]", 5) == 0 ||
+            strncmp(host + 3, "localhost", 9) == 0);
+}
+
+enum err bucket_exchange(struct bucket *b, struct bucket_call *c, bool direct,
+                         struct why *why)
+{
+    const struct store *s = b->store;
+    uint64_t now_ns = clock_mono_ns(clock_real());
+    struct bucket_call sending = {.body = c->body}; /* each try from the beginning */
+    struct web_request q = c->q;
+    enum err e = store_go_on(s, why);
+
+    web_answer_fini(&c->a);
+    c->a.status = 0;
+    if (e) return e;
+    if (arena_failed(&c->arena)) return why_set(why, ERR_NOMEM, "out of memory");
+    c->headers[c->n_headers] = NULL;
+    q.headers = c->headers;
+    q.proxy = !direct && !bucket_is_here(q.url);
+    q.stop = s->stop;
+    if (q.read) q.arg = &sending;
+    if (s->until_ns) {
+        uint64_t left_ms = (s->until_ns - now_ns) / 1000000 + 2;
+
+        if (q.total_ms == 0 || left_ms < q.total_ms) q.total_ms = left_ms;
+    }
+    return web_call(b->web, &q, &c->a, why);
+}
+
+enum err bucket_refused(const struct bucket_call *c, const char *said, struct why *why)
+{
+    int status = c->a.status;
+    char brief[TEXT_BRIEF_MAX];
+    enum err e = ERR_INVALID;
+
+    if (status == 401 || status == 403) e = ERR_UNAUTHORIZED;
+    if (status == 412) e = ERR_EXISTS;
+    if (status == 408 || status == 429 || (status >= 500 && status != 501))
+        e = ERR_UNREACHABLE;
+    text_brief(brief, said);
+    return why_set(why, e, "HTTP %d%s%s", status, *brief ? ": " : "", brief);
+}
+
+bool bucket_again(struct bucket *b, enum err e, unsigned *tries)
+{
+    if ((e != ERR_UNREACHABLE && e != ERR_TIMEOUT) || ++*tries == TRIES) return false;
+    for (unsigned ms = 0; ms < FIRST_PAUSE_MS * *tries * *tries; ms += LOOK_MS) {
+        if (store_go_on(b->store, NULL)) break; /* which the next try says */
+        (void)poll(NULL, 0, LOOK_MS);
+    }
+    return true;
+}
+
+enum err bucket_ask(struct bucket *b, struct bucket_call *c, struct why *why)
+{
+    size_t n_headers = c->n_headers;
+    unsigned tries = 0;
+    enum err e;
+
+    do {
+        e = b->ask(b, c, why);
+        c->n_headers = n_headers;
+    } while (bucket_again(b, e, &tries));
+    return e;
+}
+
+/* --- downloading ------------------------------------------------------------------ */
+
+struct download {
+    const struct store_sink *sink;
+    const struct web_answer *answer;
+    uint64_t given;            /* to the sink */
+    char version[VERSION_MAX]; /* of which that is; "" = not told */
+    bool begun;                /* this answer has, */
+    uint64_t skip;             /* and repeats so much */
+    bool refused;              /* by the sink: nothing to try again */
+};
+
+static enum err bucket_begin(struct download *d, struct why *why)
+{
+    const char *version = web_header(d->answer, "x-goog-generation");
+    const char *range = web_header(d->answer, "Content-Range");
+    char from[40];
+
+    if (!version) version = web_header(d->answer, "ETag");
+    d->begun = true;
+    d->skip = range ? 0 : d->given;
+    if (d->given == 0)
+        snprintf(d->version, sizeof d->version, "%s", version ? version : "");
+    else if (!version || strcmp(version, d->version) != 0)
+        return why_set(why, ERR_CONFLICT, "the object was replaced during the download");
+    snprintf(from, sizeof from, "bytes %" PRIu64 "-", d->given);
+    if (range && strncmp(range, from, strlen(from)) != 0)
+        return why_set(why, ERR_IO, "the store sends another part than was asked for");
+    return ERR_OK;
+}
+
+static enum err bucket_write(void *arg, const void *data, size_t n, struct why *why)
+{
+    struct download *d = arg;
+    enum err e = d->begun ? ERR_OK : bucket_begin(d, why);
+    size_t skip = d->skip < n ? (size_t)d->skip : n;
+
+    d->skip -= skip;
+    if (e || skip == n) return e;
+    d->given += n - skip;
+    e = d->sink->take(d->sink->arg, (const char *)data + skip, n - skip, why);
+    d->refused = e != ERR_OK;
+    return e;
+}
+
+enum err bucket_get(struct bucket *b, struct bucket_call *c,
+                    const struct store_sink *sink, struct why *why)
+{
+    struct download d = {.sink = sink, .answer = &c->a};
+    size_t n_headers = c->n_headers;
+    unsigned tries = 0;
+    char range[48];
+    enum err e;
+
+    c->q.write = bucket_write;
+    c->q.arg = &d;
+    do {
+        uint64_t before = d.given;
+
+        snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-", before);
+        if (before > 0) bucket_header(c, range);
+        d.begun = false;
+        e = b->ask(b, c, why);
+        c->n_headers = n_headers;
+        if (!e && before > 0 && (!d.begun || d.skip > 0))
+            e = why_set(why, ERR_CONFLICT, "the object was replaced during the download");
+        if (d.given > before) tries = 0;
+    } while (!d.refused && (d.given == 0 || *d.version) && bucket_again(b, e, &tries));
+    c->q.arg = NULL;
+    return e;
+}

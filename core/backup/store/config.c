@@ -1,0 +1,334 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/backup/store/config.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "core/base/fields.h"
+#include "core/base/buf.h"
+#include "core/base/logger.h"
+
+enum {
+    TEXT_MAX = 1 << 20,
+    PART_MIN = 5 << 20,
+    INCREMENTAL_NAME_MAX = 780,
+    UNKNOWN_MAX = 200
+};
+#define HOUR_NS    INT64_C(3600000000000)
+#define TIMEOUT_NS INT64_C(30000000000)
+
+/* The name behind a "$" at p; returns how many bytes it takes there. */
+static size_t config_variable(const char *p, const char **name, size_t *len)
+{
+    const char *end = *p == '{' ? strchr(p, '}') : NULL;
+
+    *name = p + (end != NULL);
+    *len = 0;
+    if (end) {
+        *len = (size_t)(end - *name);
+        return *len + 2;
+    }
+    if (*p && strchr("*#$@!?-0123456789", *p)) return *len = 1;
+    while (isalnum((unsigned char)p[*len]) || p[*len] == '_') ++*len;
+    return *len;
+}
+
+static void config_expand(struct buf *out, const char *text)
+{
+    while (*text) {
+        const char *name, *value;
+        char key[256];
+        size_t len, taken = *text == '$' ? config_variable(text + 1, &name, &len) : 0;
+
+        if (taken == 0) {
+            buf_append_u8(out, (uint8_t)*text++);
+            continue;
+        }
+        snprintf(key, sizeof key, "%.*s", (int)len, name);
+        value = getenv(key);
+        if (value) buf_append_str(out, value);
+        text += 1 + taken;
+    }
+}
+
+static enum err config_need(const char *value, const char *key, struct why *why)
+{
+    return *value ? ERR_OK : why_set(why, ERR_INVALID, "\"sub\" needs a \"%s\"", key);
+}
+
+static enum err config_read_bucket(struct archive_config *c, const struct doc *sub,
+                                   const char *name_key, struct why *why)
+{
+    struct store_options *o = &c->store;
+    enum err e = fields_text(&o->bucket, sub, "bucket", why);
+
+    if (!e) e = fields_text(&c->name, sub, name_key, why);
+    if (!e) e = fields_text(&o->endpoint, sub, "endpoint", why);
+    if (!e) e = fields_text(&o->ca_file, sub, "ca_cert_file", why);
+    if (!e) e = config_need(o->bucket, "bucket", why);
+    return e ? e : config_need(c->name, name_key, why);
+}
+
+static enum err config_read_s3(struct archive_config *c, const struct doc *sub,
+                               struct why *why)
+{
+    struct store_options *o = &c->store;
+    enum err e = config_read_bucket(c, sub, "path", why);
+
+    o->type = STORE_S3;
+    if (!e) e = fields_text(&o->region, sub, "region", why);
+    if (!e) e = fields_text(&o->access_key_id, sub, "access_key_id", why);
+    if (!e) e = fields_text(&o->secret_access_key, sub, "secret_access_key", why);
+    if (!e) e = fields_bool(&o->force_path_style, sub, "force_path_style", why);
+    if (!e) e = fields_count(&o->part_bytes, sub, "part_size", why);
+    if (!e && o->part_bytes && (o->part_bytes < PART_MIN || o->part_bytes >> 32))
+        e = why_set(why, ERR_INVALID, "\"part_size\" must be from 5 MiB to 4 GiB");
+    return e;
+}
+
+static enum err config_read_gcs(struct archive_config *c, const struct doc *sub,
+                                struct why *why)
+{
+    struct store_options *o = &c->store;
+    enum err e = config_read_bucket(c, sub, "name", why);
+
+    o->type = STORE_GCS;
+    if (!e) e = fields_text(&o->credentials_path, sub, "credentials_path", why);
+    return e ? e : config_need(o->credentials_path, "credentials_path", why);
+}
+
+static enum err config_read_file(struct archive_config *c, const struct doc *sub,
+                                 struct why *why)
+{
+    struct store_options *o = &c->store;
+    enum err e = fields_text(&o->dir, sub, "dir", why);
+
+    o->type = STORE_FILE;
+    if (!e) e = fields_text(&c->name, sub, "name", why);
+    if (e) return e;
+    if (*o->dir != '/')
+        return why_set(why, ERR_INVALID, "directory path must be absolute: %s", o->dir);
+    if (strchr(c->name, '/') || strcmp(c->name, ".") == 0 || strcmp(c->name, "..") == 0 ||
+        strcmp(c->name, "METADATA.json") == 0)
+        return why_set(why, ERR_INVALID,
+                       "invalid file parameter: %s (must be a simple filename without "
+                       "path separators)",
+                       c->name);
+    return o->writes ? config_need(c->name, "name", why) : ERR_OK;
+}
+
+static enum err config_read_store(struct archive_config *c, const struct doc *d,
+                                  struct why *why)
+{
+    static const struct {
+        const char *type;
+        enum err (*read)(struct archive_config *, const struct doc *, struct why *);
+    } types[] = {
+        {"s3", config_read_s3}, {"gcs", config_read_gcs}, {"file", config_read_file}};
+    const struct doc *sub = fields_get(d, "sub");
+
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
+        if (strcmp(fields_text_of(d, "type"), types[i].type) != 0) continue;
+        if (sub && sub->type == DOC_OBJECT) return types[i].read(c, sub, why);
+        return why_set(why, ERR_INVALID,
+                       "\"sub\" must be an object that names the store");
+    }
+    return why_set(why, ERR_INVALID,
+                   "unsupported storage type: \"type\" is \"s3\", \"gcs\" or \"file\"");
+}
+
+static enum err config_read_backup(struct archive_config *c, const struct doc *d,
+                                   struct why *why)
+{
+    enum err e = fields_duration(&c->interval_ns, d, "interval", why);
+
+    if (e || c->interval_ns <= 0)
+        return why_set(why, ERR_INVALID,
+                       "invalid interval: \"interval\" is a duration, such as \"5m\"");
+    e = fields_bool(&c->vacuum, d, "vacuum", why);
+    if (!e) e = fields_bool(&c->store.no_read_back, d, "no_read_back", why);
+    return e ? e : fields_bool(&c->no_compress, d, "no_compress", why);
+}
+
+/* A variable that is not set must not come to mean "the newest". */
+static enum err config_read_choice(const char **out, const struct doc *d, const char *key,
+                                   struct why *why)
+{
+    enum err e = fields_text(out, d, key, why);
+
+    if (e || **out || !fields_get(d, key)) return e;
+    return why_set(
+        why, ERR_INVALID,
+        "\"%s\" is empty: is its variable not set? Leave it out to restore the newest",
+        key);
+}
+
+static enum err config_read_restore(struct archive_config *c, const struct doc *d,
+                                    struct why *why)
+{
+    const struct doc *until = fields_get(d, "until");
+    enum err e = fields_duration(&c->timeout_ns, d, "timeout", why);
+
+    if (e || c->timeout_ns <= 0)
+        return why_set(why, ERR_INVALID,
+                       "invalid interval: \"timeout\" is a duration, such as \"5m\"");
+    if (until && until->type == DOC_INT)
+        c->until = arena_printf(&c->arena, "%" PRId64, until->v.i);
+    else
+        e = config_read_choice(&c->until, d, "until", why);
+    if (!c->until) return why_set(why, ERR_NOMEM, "out of memory");
+    return e ? e : fields_bool(&c->continue_on_failure, d, "continue_on_failure", why);
+}
+
+static enum err config_read_incremental(struct archive_config *c, const struct doc *d,
+                                        enum archive_use use, struct why *why)
+{
+    enum err e = config_need(c->name, "name", why);
+
+    if (!e && strlen(c->name) > INCREMENTAL_NAME_MAX)
+        e = why_set(why, ERR_INVALID, "the name in \"sub\" is too long");
+    if (e) return e;
+    if (use == ARCHIVE_RESTORE) return config_read_choice(&c->history, d, "history", why);
+    if (c->vacuum || c->timestamp)
+        return why_set(
+            why, ERR_INVALID,
+            "\"vacuum\" and \"timestamp\" are for full backups: leave them out");
+    c->base_interval_ns = 24 * HOUR_NS;
+    c->delta_interval_ns = HOUR_NS;
+    c->keep_for_ns = 7 * 24 * HOUR_NS;
+    c->keep_bases = 2;
+    e = fields_duration(&c->base_interval_ns, d, "base_interval", why);
+    if (!e) e = fields_duration(&c->delta_interval_ns, d, "delta_interval", why);
+    if (!e) e = fields_duration(&c->keep_for_ns, d, "keep_for", why);
+    if (!e) e = fields_count(&c->keep_bases, d, "keep_bases", why);
+    if (!e && (c->base_interval_ns <= 0 || c->delta_interval_ns <= 0 ||
+               c->keep_for_ns < 0 || c->keep_bases == 0))
+        e = why_set(
+            why, ERR_INVALID,
+            "\"base_interval\", \"delta_interval\" and \"keep_bases\" must be more "
+            "than 0, and \"keep_for\" no less");
+    return e;
+}
+
+static void config_note_unknown(struct archive_config *c, const struct doc *d,
+                                const char *prefix, const char *const *known)
+{
+    for (const struct doc *m = d->v.kids.first; m && c->unknown; m = m->next) {
+        const char *const *k = known;
+
+        while (*k && strcasecmp(*k, m->key) != 0) k++;
+        if (*k == NULL && strlen(c->unknown) < UNKNOWN_MAX)
+            c->unknown = arena_printf(&c->arena, "%s%s\"%s%.40s\"", c->unknown,
+                                      *c->unknown ? ", " : "", prefix, m->key);
+    }
+}
+
+/* Those of both flags and of all stores: one file may serve them all. */
+static enum err config_find_unknown(struct archive_config *c, const struct doc *d,
+                                    struct why *why)
+{
+    /* clang-format off */
+    static const char *const top[] = {
+        "version", "type", "sub", "mode", "timestamp", "interval", "vacuum", "no_compress",
+        "no_read_back", "timeout", "continue_on_failure", "delta_interval", "base_interval",
+        "keep_for", "keep_bases", "until", "history", NULL};
+    static const char *const sub[] = {
+        "bucket", "path", "name", "endpoint", "ca_cert_file", "region", "access_key_id",
+        "secret_access_key", "force_path_style", "part_size", "credentials_path",
+        "project_id", "dir", NULL};
+    /* clang-format on */
+
+    config_note_unknown(c, d, "", top);
+    config_note_unknown(c, fields_get(d, "sub"), "sub.", sub);
+    return c->unknown ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
+}
+
+static enum err config_read_all(struct archive_config *c, const struct doc *d,
+                                enum archive_use use, struct why *why)
+{
+    const char *mode = "full";
+    uint64_t version = 0;
+    enum err e = fields_count(&version, d, "version", why);
+
+    if (e || version > 1) return why_set(why, ERR_INVALID, "invalid version");
+    e = fields_text(&mode, d, "mode", why);
+    if (!e && strcmp(mode, "incremental") == 0)
+        c->mode = ARCHIVE_INCREMENTAL;
+    else if (e || strcmp(mode, "full") != 0)
+        return why_set(why, ERR_INVALID, "\"mode\" is \"full\" or \"incremental\"");
+    e = fields_bool(&c->timestamp, d, "timestamp", why);
+    if (!e) e = config_read_store(c, d, why);
+    if (!e) e = config_find_unknown(c, d, why);
+    if (e) return e;
+    e = use == ARCHIVE_BACKUP ? config_read_backup(c, d, why)
+                              : config_read_restore(c, d, why);
+    return e || c->mode == ARCHIVE_FULL ? e : config_read_incremental(c, d, use, why);
+}
+
+enum err archive_config_parse(struct archive_config *c, const char *text,
+                              enum archive_use use, struct why *why)
+{
+    const struct doc *d = NULL;
+    struct buf expanded;
+    enum err e;
+
+    *c = (struct archive_config){.store = {.bucket = "",
+                                           .endpoint = "",
+                                           .region = "",
+                                           .access_key_id = "",
+                                           .secret_access_key = "",
+                                           .ca_file = "",
+                                           .credentials_path = "",
+                                           .dir = "",
+                                           .writes = use == ARCHIVE_BACKUP},
+                                 .name = "",
+                                 .unknown = "",
+                                 .timeout_ns = TIMEOUT_NS,
+                                 .until = "",
+                                 .history = ""};
+    arena_init(&c->arena, 0);
+    buf_init(&expanded, TEXT_MAX);
+    config_expand(&expanded, text);
+    if (buf_error(&expanded))
+        e = why_set(why, buf_error(&expanded), "it is too long");
+    else
+        e = fields_parse(&d, &c->arena, expanded.data, expanded.len, why);
+    buf_fini(&expanded);
+    return e ? e : config_read_all(c, d, use, why);
+}
+
+enum err archive_config_read(struct archive_config *c, const char *path,
+                             enum archive_use use, struct why *why)
+{
+    const char *what = use == ARCHIVE_BACKUP ? "auto-backup" : "auto-restore";
+    struct arena a;
+    char *text;
+    enum err e;
+
+    *c = (struct archive_config){0};
+    arena_init(&a, 0);
+    e = fields_read_file(&text, &a, path, why);
+    if (e)
+        (void)err_wrap(why, e, "failed to read %s file", what);
+    else if ((e = archive_config_parse(c, text, use, why)))
+        (void)err_wrap(why, e, "failed to parse %s file", what);
+    arena_fini(&a);
+    return e;
+}
+
+void archive_config_warn(const struct archive_config *c, const char *path,
+                         struct logger *logger)
+{
+    if (*c->unknown)
+        logger_warn(logger, "rqlited", "%s has unknown keys, which are ignored: %s", path,
+                    c->unknown);
+}
+
+void archive_config_fini(struct archive_config *c)
+{
+    arena_fini(&c->arena);
+}

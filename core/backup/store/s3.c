@@ -1,0 +1,469 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * s3: a bucket of Amazon S3, or of what speaks as it does [backups#s3].
+ *
+ * libcurl signs URLs as they are written, so each parameter has its "=", and they are sorted.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/backup/store/aws.h"
+#include "core/backup/store/xml.h"
+#include "core/base/text.h"
+#include "core/net/tls/sign.h"
+
+#define ID_HEADER "x-amz-meta-x-rqlite-auto-backup-id"
+#define NO_BYTES  "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+
+enum { PARTS_MAX = 10000, TOKEN_MAX = 4096, CODE_MAX = 64 };
+#define ABORT_NS UINT64_C(1000000000)
+
+struct s3 {
+    struct bucket b; /* first */
+    const char *region, *sigv4;
+    const char *base; /* the bucket's URL, without a final "/" */
+    struct aws_keys keys;
+    bool no_conditions; /* it has refused If-Match or If-None-Match */
+};
+
+static struct xml s3_answer(const struct bucket_call *c)
+{
+    const char *body = c->a.body.data ? (const char *)c->a.body.data : "";
+
+    return (struct xml){body, body + c->a.body.len};
+}
+
+static bool s3_has(const struct bucket_call *c, const char *element, struct xml *inside)
+{
+    struct xml all = s3_answer(c);
+
+    return xml_next(&all, element, inside);
+}
+
+static bool s3_says(const struct bucket_call *c, const char *code)
+{
+    char said[CODE_MAX];
+
+    return xml_text(s3_answer(c), "Code", said, sizeof said) && strcmp(said, code) == 0;
+}
+
+static enum err s3_refused(struct s3 *s, struct bucket_call *c, struct why *why)
+{
+    static const struct {
+        const char *code;
+        enum err e;
+    } codes[] = {{"NoSuchKey", ERR_NOT_FOUND},
+                 {"ExpiredToken", ERR_UNAUTHORIZED},
+                 {"InvalidToken", ERR_UNAUTHORIZED},
+                 {"RequestTimeout", ERR_UNREACHABLE},
+                 {"IncompleteBody", ERR_UNREACHABLE},
+                 {"BadDigest", ERR_UNREACHABLE},
+                 {"XAmzContentSHA256Mismatch", ERR_UNREACHABLE},
+                 {"ConditionalRequestConflict", ERR_UNREACHABLE}};
+    const char *region = web_header(&c->a, "x-amz-bucket-region");
+    char code[CODE_MAX], message[1024];
+    enum err e;
+
+    (void)xml_text(s3_answer(c), "Code", code, sizeof code);
+    (void)xml_text(s3_answer(c), "Message", message, sizeof message);
+    if (region && *region && strcmp(region, s->region) != 0 && c->a.status != 404)
+        snprintf(message, sizeof message, "the \"region\" of this bucket is %s", region);
+    e = bucket_refused(
+        c, bucket_text(c, "%s%s%s", code, *code && *message ? ": " : "", message), why);
+    if (c->a.status == 200) e = ERR_UNREACHABLE;
+    if (c->a.status == 404 && strcmp(c->q.method, "HEAD") == 0) e = ERR_NOT_FOUND;
+    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
+        if (strcmp(code, codes[i].code) == 0) e = codes[i].e;
+    if (e == ERR_UNAUTHORIZED) s->keys.until_ns = 0; /* there may be new ones */
+    if (why) why->code = e;
+    return e;
+}
+
+static enum err s3_ask(struct bucket *b, struct bucket_call *c, struct why *why)
+{
+    struct s3 *s = (struct s3 *)b;
+    struct xml error;
+    enum err e = aws_find_keys(&s->keys, b, s->region, why);
+
+    if (e) return e;
+    c->q.sigv4 = s->sigv4;
+    c->q.user = s->keys.id;
+    c->q.password = s->keys.secret;
+    c->q.tls.ca_file = b->store->o->ca_file;
+    if (*s->keys.token)
+        bucket_header(c, bucket_text(c, "x-amz-security-token: %s", s->keys.token));
+    if (!c->q.read) bucket_header(c, "x-amz-content-sha256: " NO_BYTES);
+    e = bucket_exchange(b, c, false, why);
+    /* Joining parts takes long, so its status is sent before its outcome is known. */
+    if (e || (c->a.status / 100 == 2 &&
+              (strcmp(c->q.method, "POST") != 0 || !s3_has(c, "Error", &error))))
+        return e;
+    return s3_refused(s, c, why);
+}
+
+static void s3_call(struct s3 *s, struct bucket_call *c, const char *method,
+                    const char *name)
+{
+    bucket_call_init(c, method);
+    c->q.url = bucket_text(c, "%s/%s", s->base, bucket_escaped(c, name, "/"));
+}
+
+/* --- opening ---------------------------------------------------------------------- */
+
+/* A name with a dot is in no certificate, and an address has nothing before it. */
+static bool s3_may_lead_host(const char *bucket, const char *endpoint)
+{
+    const char *host = strstr(endpoint, "://") + 3;
+    bool secure = endpoint[4] == 's';
+
+    return !bucket[strspn(bucket, secure ? "abcdefghijklmnopqrstuvwxyz0123456789-"
+                                         : "abcdefghijklmnopqrstuvwxyz0123456789-.")] &&
+           *host != '[' && strspn(host, "0123456789.") < strcspn(host, ":/");
+}
+
+static enum err s3_open(struct store *store, struct why *why)
+{
+    const struct store_options *o = store->o;
+    struct s3 *s = store->own = calloc(1, sizeof *s);
+    const char *at;
+    enum err e;
+
+    if (!s) return why_set(why, ERR_NOMEM, "out of memory");
+    s->b.ask = s3_ask;
+    e = bucket_open(&s->b, store, why);
+    if (e) return e;
+    s->region = *o->region ? o->region : aws_variable("AWS_REGION");
+    if (!*s->region) s->region = aws_variable("AWS_DEFAULT_REGION");
+    if (!*s->region) s->region = "us-east-1";
+    if (strlen(s->region) > 60 || strpbrk(s->region, ":/?#@% "))
+        return why_set(why, ERR_INVALID, "\"region\" must be like us-east-1");
+    s->sigv4 = arena_printf(&s->b.arena, "aws:amz:%s:s3", s->region);
+    at = *s->b.endpoint ? s->b.endpoint
+                        : arena_printf(&s->b.arena, "https://s3.%s.%s", s->region,
+                                       aws_domain(s->region));
+    if (at && !o->force_path_style && s3_may_lead_host(o->bucket, at))
+        s->base = arena_printf(&s->b.arena, "%.*s://%s.%s", (int)strcspn(at, ":"), at,
+                               o->bucket, strstr(at, "://") + 3);
+    else if (at)
+        s->base = arena_printf(&s->b.arena, "%s/%s", at, o->bucket);
+    return arena_failed(&s->b.arena) ? why_set(why, ERR_NOMEM, "out of memory") : ERR_OK;
+}
+
+static void s3_close(struct store *store)
+{
+    struct s3 *s = store->own;
+
+    if (!s) return;
+    bucket_close(&s->b);
+    explicit_bzero(&s->keys, sizeof s->keys);
+    free(s);
+}
+
+static void s3_where(const struct store *store, const char *name,
+                     char out[STORE_WHERE_MAX])
+{
+    const char *at = ((const struct s3 *)store->own)->b.endpoint;
+    size_t len = strlen(at);
+    bool amazon = len == 0 || (len > 13 && strcmp(at + len - 13, "amazonaws.com") == 0);
+
+    snprintf(out, STORE_WHERE_MAX, "%s/%s/%s", amazon ? "s3:/" : at, store->o->bucket,
+             name);
+}
+
+/* --- objects ---------------------------------------------------------------------- */
+
+static enum err s3_head(struct store *store, const char *name, const char *header,
+                        char *out, size_t size, struct why *why)
+{
+    struct s3 *s = store->own;
+    struct bucket_call c;
+    const char *found;
+    enum err e;
+
+    s3_call(s, &c, "HEAD", name);
+    e = bucket_ask(&s->b, &c, why);
+    found = e ? NULL : web_header(&c.a, header);
+    snprintf(out, size, "%s", found && text_is_plain(found) ? found : "");
+    bucket_call_fini(&c);
+    return e;
+}
+
+static enum err s3_id(struct store *store, const char *name, char id[STORE_ID_MAX + 1],
+                      struct why *why)
+{
+    return s3_head(store, name, ID_HEADER, id, STORE_ID_MAX + 1, why);
+}
+
+static enum err s3_version(struct store *store, const char *name,
+                           char out[STORE_VERSION_MAX], struct why *why)
+{
+    return s3_head(store, name, "ETag", out, STORE_VERSION_MAX, why);
+}
+
+static enum err s3_get(struct store *store, const char *name,
+                       const struct store_sink *sink, struct why *why)
+{
+    struct s3 *s = store->own;
+    struct bucket_call c;
+    enum err e;
+
+    s3_call(s, &c, "GET", name);
+    e = bucket_get(&s->b, &c, sink, why);
+    bucket_call_fini(&c);
+    return e;
+}
+
+static enum err s3_remove(struct store *store, const char *name, struct why *why)
+{
+    struct s3 *s = store->own;
+    struct bucket_call c;
+    enum err e;
+
+    s3_call(s, &c, "DELETE", name);
+    e = bucket_ask(&s->b, &c, why);
+    bucket_call_fini(&c);
+    return e;
+}
+
+/* --- putting ---------------------------------------------------------------------- */
+
+/* With its sums, so that what is damaged on the way replaces nothing.  A bucket whose objects
+ * are locked insists on MD5.  ends: the put whose condition counts now, or NULL. */
+static enum err s3_send(struct s3 *s, struct bucket_call *c, const struct store_put *p,
+                        uint64_t at, uint64_t len, const struct store_put *ends,
+                        struct why *why)
+{
+    struct bucket_pieces pieces = {
+        .store = s->b.store, .of = p, .at = at, .end = at + len};
+    struct sign_sums sums;
+    char hex[2 * sizeof sums.sha256 + 1];
+    struct buf md5;
+    enum err e = sign_sum(&sums, bucket_next_piece, &pieces, why);
+
+    if (e) return e;
+    text_hex(hex, sums.sha256, sizeof sums.sha256);
+    bucket_header(c, bucket_text(c, "x-amz-content-sha256: %s", hex));
+    if (sums.has_md5) {
+        buf_init(&md5, 0);
+        sign_base64(&md5, sums.md5, sizeof sums.md5, false);
+        bucket_header(c, bucket_text(c, "Content-MD5: %s", bucket_keep(c, &md5)));
+    }
+    bucket_send(c, "", p, at, len, "");
+    if (!ends || (!ends->if_absent && !ends->if_version) || s->no_conditions)
+        return bucket_ask(&s->b, c, why);
+    bucket_header(c, ends->if_absent ? "If-None-Match: *"
+                                     : bucket_text(c, "If-Match: %s", ends->if_version));
+    e = bucket_ask(&s->b, c, why);
+    if (c->a.status != 501) return e;
+    s->no_conditions = true;
+    c->n_headers--;
+    return bucket_ask(&s->b, c, why);
+}
+
+static void s3_describe(struct bucket_call *c, const struct store_put *p)
+{
+    bucket_header(c, "Content-Type: application/octet-stream");
+    if (p->id) bucket_header(c, bucket_text(c, ID_HEADER ": %s", p->id));
+}
+
+struct parts {
+    struct s3 *s;
+    const struct store_put *of;
+    char id[TOKEN_MAX];
+    struct buf list; /* of those that are there, as XML */
+};
+
+static enum err s3_begin_parts(struct parts *u, struct why *why)
+{
+    struct bucket_call c;
+    enum err e;
+
+    s3_call(u->s, &c, "POST", u->of->name);
+    c.q.url = bucket_text(&c, "%s?uploads=", c.q.url);
+    s3_describe(&c, u->of);
+    e = bucket_ask(&u->s->b, &c, why);
+    if (!e && (!xml_text(s3_answer(&c), "UploadId", u->id, sizeof u->id) || !*u->id))
+        e = why_set(why, ERR_INVALID, "the answer is not one of S3: it names no upload");
+    bucket_call_fini(&c);
+    return e;
+}
+
+/* before: other parameters, each with its "&". */
+static void s3_call_parts(struct parts *u, struct bucket_call *c, const char *method,
+                          const char *before)
+{
+    s3_call(u->s, c, method, u->of->name);
+    c->q.url = bucket_text(c, "%s?%suploadId=%s", c->q.url, before,
+                           bucket_escaped(c, u->id, NULL));
+}
+
+static enum err s3_put_part(struct parts *u, unsigned number, uint64_t at, uint64_t len,
+                            struct why *why)
+{
+    struct bucket_call c;
+    const char *tag;
+    char before[32];
+    enum err e;
+
+    snprintf(before, sizeof before, "partNumber=%u&", number);
+    s3_call_parts(u, &c, "PUT", before);
+    e = s3_send(u->s, &c, u->of, at, len, NULL, why);
+    tag = e ? NULL : web_header(&c.a, "ETag");
+    if (tag && strlen(tag) < 256 && !strpbrk(tag, "<>&"))
+        buf_printf(&u->list, "<Part><PartNumber>%u</PartNumber><ETag>%s</ETag></Part>",
+                   number, tag);
+    else if (!e)
+        e = why_set(why, ERR_INVALID, "the answer is not one of S3: it has no ETag");
+    bucket_call_fini(&c);
+    return e ? err_wrap(why, e, "part %u", number) : ERR_OK;
+}
+
+static enum err s3_join_parts(struct parts *u, struct why *why)
+{
+    struct store_put list;
+    struct bucket_call c;
+    enum err e;
+
+    buf_append_str(&u->list, "</CompleteMultipartUpload>");
+    if (buf_error(&u->list)) return why_set(why, ERR_NOMEM, "out of memory");
+    list = (struct store_put){.data = u->list.data, .size = u->list.len};
+    s3_call_parts(u, &c, "POST", "");
+    bucket_header(&c, "Content-Type: application/xml");
+    e = s3_send(u->s, &c, &list, 0, list.size, u->of, why);
+    /* The answer to an earlier try may have been lost.  Reading it back will tell. */
+    if (e && s3_says(&c, "NoSuchUpload") && !u->s->b.store->o->no_read_back) e = ERR_OK;
+    bucket_call_fini(&c);
+    return e;
+}
+
+/* Parts are paid for until they are dropped: that is worth a moment, also of one who stops. */
+static void s3_drop_parts(struct parts *u)
+{
+    struct store *store = u->s->b.store, before = *store;
+    struct bucket_call c;
+
+    if (store_go_on(store, NULL)) {
+        store->stop = NULL;
+        store_set_timeout(store, ABORT_NS);
+    }
+    s3_call_parts(u, &c, "DELETE", "");
+    (void)!bucket_ask(&u->s->b, &c, NULL);
+    bucket_call_fini(&c);
+    *store = before;
+}
+
+static enum err s3_put_parts(struct s3 *s, const struct store_put *p, uint64_t part,
+                             struct why *why)
+{
+    struct parts u = {.s = s, .of = p};
+    enum err e = s3_begin_parts(&u, why);
+    unsigned number = 1;
+
+    if (e) return e;
+    while (p->size / part >= PARTS_MAX) part *= 2;
+    buf_init(&u.list, 0);
+    buf_append_str(&u.list, "<CompleteMultipartUpload "
+                            "xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
+    for (uint64_t at = 0; !e && at < p->size; at += part)
+        e = s3_put_part(&u, number++, at, p->size - at < part ? p->size - at : part, why);
+    if (!e) e = s3_join_parts(&u, why);
+    if (e) s3_drop_parts(&u);
+    buf_fini(&u.list);
+    return e;
+}
+
+static enum err s3_put(struct store *store, const struct store_put *p, struct why *why)
+{
+    uint64_t part = store->o->part_bytes ? store->o->part_bytes : BUCKET_PART_BYTES;
+    struct s3 *s = store->own;
+    char version[STORE_VERSION_MAX];
+    struct bucket_call c;
+    enum err e;
+
+    if (p->if_absent || p->if_version) { /* some stores overlook the condition */
+        e = s3_version(store, p->name, version, why);
+        if (!e && (p->if_absent || strcmp(version, p->if_version) != 0))
+            return why_set(why, ERR_EXISTS, "%s is there already", p->name);
+        /* Who may not list is not told that an object is missing. */
+        if (e && e != ERR_NOT_FOUND && e != ERR_UNAUTHORIZED && e != ERR_INVALID)
+            return e;
+    }
+    if (p->size > part) return s3_put_parts(s, p, part, why);
+    s3_call(s, &c, "PUT", p->name);
+    s3_describe(&c, p);
+    e = s3_send(s, &c, p, 0, p->size, p, why);
+    bucket_call_fini(&c);
+    return e;
+}
+
+/* --- listing ---------------------------------------------------------------------- */
+
+/* token: of this page, then of the next; "" = the first, none. */
+static enum err s3_read_page(const struct bucket_call *c, const char *prefix,
+                             const struct store_lister *lister, char token[TOKEN_MAX],
+                             struct why *why)
+{
+    char name[STORE_NAME_MAX + 1], number[24], time[40], more[8], next[TOKEN_MAX];
+    struct xml page, rest, one;
+    enum err e = ERR_OK;
+
+    if (!s3_has(c, "ListBucketResult", &page))
+        return why_set(why, ERR_INVALID, "the answer is not a listing of S3");
+    for (rest = page; !e && xml_next(&rest, "Contents", &one);) {
+        if (!xml_text(one, "Key", name, sizeof name) ||
+            !xml_text(one, "Size", number, sizeof number))
+            return why_set(why, ERR_INVALID, "the listing has an object without a name");
+        (void)xml_text(one, "LastModified", time, sizeof time);
+        if (*name && name[strlen(name) - 1] != '/' &&
+            strncmp(name, prefix, strlen(prefix)) == 0)
+            e = lister->each(lister->arg,
+                             &(struct store_object){name, strtoull(number, NULL, 10),
+                                                    store_parse_time(time)},
+                             why);
+    }
+    (void)xml_text(page, "IsTruncated", more, sizeof more);
+    (void)xml_text(page, "NextContinuationToken", next, sizeof next);
+    if (strcmp(more, "true") != 0)
+        *next = '\0';
+    else if (!e && (!*next || strcmp(next, token) == 0))
+        e = why_set(why, ERR_INVALID, "the listing does not say how it goes on");
+    strcpy(token, next);
+    return e;
+}
+
+static enum err s3_list(struct store *store, const char *prefix,
+                        const struct store_lister *lister, struct why *why)
+{
+    struct s3 *s = store->own;
+    char token[TOKEN_MAX] = "";
+    enum err e;
+
+    do {
+        struct bucket_call c;
+
+        s3_call(s, &c, "GET", "");
+        c.q.url = bucket_text(&c, "%s?%s%s%slist-type=2&prefix=%s", c.q.url,
+                              *token ? "continuation-token=" : "",
+                              bucket_escaped(&c, token, NULL), *token ? "&" : "",
+                              bucket_escaped(&c, prefix, NULL));
+        c.q.answer_max = BUCKET_LIST_BYTES;
+        e = bucket_ask(&s->b, &c, why);
+        if (!e) e = s3_read_page(&c, prefix, lister, token, why);
+        bucket_call_fini(&c);
+    } while (!e && *token);
+    return e;
+}
+
+const struct store_kind store_s3 = {
+    .open = s3_open,
+    .close = s3_close,
+    .where = s3_where,
+    .put = s3_put,
+    .get = s3_get,
+    .id = s3_id,
+    .version = s3_version,
+    .list = s3_list,
+    .remove = s3_remove,
+};

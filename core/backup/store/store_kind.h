@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: MIT */
+/* store_kind: what each kind of store does for store.c, which checks names, reads back and
+ * compares. */
+#ifndef CORE_ARCHIVE_STORE_KIND_H
+#define CORE_ARCHIVE_STORE_KIND_H
+
+#include "core/backup/store/store.h"
+
+enum { STORE_PIECE_BYTES = 256 << 10 };
+
+struct store_kind { /* each as in store.h */
+    enum err (*open)(struct store *s, struct why *why);
+    void (*close)(struct store *s); /* also after open() has failed */
+    void (*where)(const struct store *s, const char *name, char out[STORE_WHERE_MAX]);
+    /* ERR_EXISTS whatever the bytes are. */
+    enum err (*put)(struct store *s, const struct store_put *p, struct why *why);
+    enum err (*get)(struct store *s, const char *name, const struct store_sink *sink,
+                    struct why *why);
+    enum err (*id)(struct store *s, const char *name, char id[STORE_ID_MAX + 1],
+                   struct why *why);
+    enum err (*version)(struct store *s, const char *name, char out[STORE_VERSION_MAX],
+                        struct why *why);
+    enum err (*list)(struct store *s, const char *prefix,
+                     const struct store_lister *lister, struct why *why);
+    enum err (*remove)(struct store *s, const char *name, struct why *why);
+};
+
+struct store {
+    const struct store_kind *kind;
+    const struct store_options *o;
+    const atomic_bool *stop; /* may be NULL */
+    uint64_t until_ns;       /* 0 = no end */
+    bool no_conditions;      /* it has refused one that was met */
+    void *own;               /* the kind's */
+};
+
+extern const struct store_kind store_directory, store_gcs, store_s3;
+
+/* ERR_CANCELLED, ERR_TIMEOUT. */
+MUST_USE enum err store_go_on(const struct store *s, struct why *why);
+
+/* "2026-12-17T14:32:00.123Z", as listings have it; 0 if it is something else. */
+uint64_t store_parse_time(const char *text);
+
+/* len bytes of what is to be put, from at. */
+MUST_USE enum err store_read(const struct store_put *p, uint64_t at, void *out,
+                             size_t len, struct why *why);
+
+#endif

@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/cluster/router/kinds.h"
+
+#include "core/net/auth/auth.h"
+#include "core/base/doc.h"
+#include "core/cluster/membership/membership.h"
+#include "core/cluster/router/forward.h"
+
+/* --- before there is a node ------------------------------------------------------- */
+
+static void kinds_closed_nodes(struct request *q)
+{
+    bool leader = LIST_ITEM(q, struct request_nodes, base)->leader_only;
+
+    (void)why_set(&q->why, ERR_NOT_OPEN,
+                  leader ? "leader not found" : "store nodes: store not open");
+}
+
+static void kinds_closed_ready(struct request *q)
+{
+    LIST_ITEM(q, struct request_ready, base)->stage =
+        q->no_leader ? READY_OK : READY_NO_LEADER;
+}
+
+static void kinds_closed_status(struct request *q)
+{
+    struct request_status *c = LIST_ITEM(q, struct request_status, base);
+
+    doc_add_bool(doc_add_object(c->into, "store"), "open", false);
+}
+
+/* --- the table -------------------------------------------------------------------- */
+
+static void kinds_join(struct node *n, struct request *q)
+{
+    (void)n;
+    membership_join(q->router->membership, LIST_ITEM(q, struct request_join, base));
+}
+
+#define DATABASE(name) .service = &net_service_database, .method = NET_DATABASE_##name
+#define CLUSTER(name)  .service = &net_service_cluster, .method = NET_CLUSTER_##name
+
+const struct request_row request_kinds[REQUEST_KINDS] = {
+    [REQUEST_EXECUTE] = {.here = node_execute,
+                         .there = forward_execute,
+                         DATABASE(EXECUTE),
+                         .class = NET_CALL,
+                         .needs = AUTH_EXECUTE,
+                         .writes = true,
+                         .keeps_answer = true,
+                         .sent = METRIC_proxy_remote_executions,
+                         .failed = METRIC_proxy_remote_executions_failed,
+                         .retries = METRIC_cluster_num_client_execute_retries},
+    [REQUEST_QUERY] = {.here = node_query,
+                       .there = forward_query,
+                       DATABASE(QUERY),
+                       .class = NET_CALL,
+                       .needs = AUTH_QUERY,
+                       .reads = true,
+                       .sent = METRIC_proxy_remote_queries,
+                       .failed = METRIC_proxy_remote_queries_failed,
+                       .retries = METRIC_cluster_num_client_query_retries},
+    [REQUEST_MIXED] = {.here = node_request,
+                       .there = forward_query,
+                       DATABASE(QUERY),
+                       .class = NET_CALL,
+                       .needs = AUTH_QUERY | AUTH_EXECUTE,
+                       .reads = true,
+                       .writes = true,
+                       .keeps_answer = true,
+                       .sent = METRIC_proxy_remote_requests,
+                       .failed = METRIC_proxy_remote_requests_failed,
+                       .retries = METRIC_cluster_num_client_request_retries},
+    [REQUEST_TRANSACT] = {.here = node_transact,
+                          .there = forward_query,
+                          DATABASE(TRANSACT),
+                          .class = NET_CALL,
+                          .needs = AUTH_QUERY | AUTH_EXECUTE, /* at most */
+                          .reads = true,
+                          .writes = true,
+                          .keeps_answer = true,
+                          .sent = METRIC_proxy_remote_requests,
+                          .failed = METRIC_proxy_remote_requests_failed,
+                          .retries = METRIC_cluster_num_client_request_retries},
+    [REQUEST_LOAD] = {.here = node_load,
+                      .there = forward_load,
+                      DATABASE(LOAD),
+                      .class = NET_BULK,
+                      .needs = AUTH_LOAD,
+                      .writes = true,
+                      .sent = METRIC_proxy_remote_loads,
+                      .failed = METRIC_COUNT,
+                      .retries = METRIC_cluster_num_client_load_retries},
+    [REQUEST_BACKUP] = {.here = node_backup,
+                        .there = forward_backup,
+                        DATABASE(BACKUP),
+                        .class = NET_BULK,
+                        .needs = AUTH_BACKUP,
+                        .sent = METRIC_proxy_remote_backups,
+                        .failed = METRIC_COUNT,
+                        .retries = METRIC_COUNT},
+    [REQUEST_REMOVE] = {.here = node_remove,
+                        .there = forward_remove,
+                        CLUSTER(REMOVE),
+                        .class = NET_CALL,
+                        .needs = AUTH_REMOVE,
+                        .writes = true,
+                        .sent = METRIC_proxy_remote_remove_node,
+                        .failed = METRIC_COUNT,
+                        .retries = METRIC_COUNT},
+    [REQUEST_STEP_DOWN] = {.here = node_step_down,
+                           .there = forward_step_down,
+                           CLUSTER(STEP_DOWN),
+                           .class = NET_CALL,
+                           .needs = AUTH_LEADER_OPS,
+                           .writes = true,
+                           .sent = METRIC_proxy_remote_stepdowns,
+                           .failed = METRIC_COUNT,
+                           .retries = METRIC_COUNT},
+    [REQUEST_ANALYZE] = {.here = node_analyze},
+    [REQUEST_BOOT] = {.here = node_boot},
+    [REQUEST_NODES] = {.here = infos_nodes, .closed = kinds_closed_nodes},
+    [REQUEST_READY] = {.here = infos_ready, .closed = kinds_closed_ready},
+    [REQUEST_SNAPSHOT] = {.here = node_snapshot},
+    [REQUEST_REAP] = {.here = node_reap},
+    [REQUEST_STATUS] = {.here = router_status, .closed = kinds_closed_status},
+    [REQUEST_JOIN] = {.here = kinds_join},
+};

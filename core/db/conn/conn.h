@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * dbconn: a connection to SQLite for the SQL of strangers.  What a statement may name, how
+ * large it may be, which functions it finds, what it turns out to do, which values it is
+ * given, and what its sender is told if it fails.  Nothing here runs one, or knows of the log,
+ * of files and of other connections: core/db/engine opens connections, and runs what was prepared.
+ *
+ * Threads: a connection belongs to one.
+ */
+#ifndef CORE_DBCONN_CONN_H
+#define CORE_DBCONN_CONN_H
+
+#include <sqlite3.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "core/base/err.h"
+#include "core/db/conn/authorizer.h"
+#include "core/db/conn/functions.h"
+#include "core/db/conn/schema.h"
+#include "core/db/conn/stmt_cache.h"
+#include "core/db/sql/chance.h"
+#include "core/db/sql/context.h"
+#include "core/db/sql/steps.h"
+#include "core/db/sql/weight.h"
+
+struct db_entropy { /* random bytes, used from the end */
+    uint8_t bytes[512];
+    size_t left;
+};
+
+struct db_conn {
+    sqlite3 *sqlite; /* owned */
+    sqlite3 *plain;  /* owned; without a database, for our own use; may be NULL */
+    struct db *db;   /* whose it is; core/db/engine looks into it */
+    bool writer;
+    bool vacuuming;     /* VACUUM attaches its scratch database: the authorizer lets it */
+    bool internal;      /* our own statements: the authorizer lets them pass */
+    bool dirty;         /* settings were changed by a request: open it anew (readers) */
+    bool names_refused; /* it has connected a table that nobody may read (allowed.c) */
+    bool interactive;   /* what it runs is part of a transaction of several requests */
+    struct db_seen seen;
+    const char *too_long; /* why the latest text was not prepared; or NULL */
+    uint64_t plan_steps;  /* to be paid for preparing it, or trying to; */
+    uint64_t steps_left;  /* the entry has no more for that; 0: nobody asks */
+    char *new_table;      /* owned; the latest that a statement was to make in main */
+    struct db_stmt_cache cache;
+
+    /* What db has for all of its connections; borrowed. */
+    const struct db_context *ctx; /* of the entry being applied */
+    struct db_schema *schema;
+    struct db_functions *fn;
+    struct db_chance *chance;
+    const uint64_t *rows; /* changed by the entry, for chance */
+    struct db_weight *weight;
+    struct db_steps *steps;
+
+    struct db_value *values; /* owned scratch: one row */
+    size_t values_cap;
+
+    struct db_entropy entropy;   /* of a reader: for its random() */
+    sqlite3_stmt *count_nothing; /* owned; of the writer (counters.c) */
+    int64_t *fts5_cursors;       /* of the writer: FTS5's count of them; may be NULL */
+};
+
+/* Run our own SQL, past the authorizer.  What it changes is not counted (counters.c). */
+int dbconn_exec(struct db_conn *c, const char *sql);
+/* First column of the first row as integer; -1 on an error. */
+int64_t dbconn_int(struct db_conn *c, const char *sql);
+/* The first n values of the present row, into c->values; NULL when out of memory. */
+const struct db_value *dbconn_row(struct db_conn *c, sqlite3_stmt *s, size_t n);
+/* Are foreign keys enforced now? */
+bool dbconn_enforces_keys(const struct db_conn *c);
+/* Has the open transaction broken some that are deferred? */
+bool dbconn_owes_keys(const struct db_conn *c);
+enum err dbconn_why(struct db_conn *c, int rc, struct why *why, const char *what);
+
+enum { DB_WORDS_MAX = 600 };
+/* What to tell a client after rc: SQLite's own words, and more where they would not help.
+ * p is what was run; NULL: it was not prepared.  Into text, or of SQLite's. */
+const char *words_of_sqlite(struct db_conn *c, const struct db_prep *p, int rc,
+                            char text[DB_WORDS_MAX]);
+/* The statement at sql could not be prepared.  If it is a DROP TABLE, the words for that are put
+ * into text: for a virtual table that its module cannot open, with what to do instead. */
+void words_of_drop(struct db_conn *c, int rc, const char *sql, const char *end,
+                   char text[DB_WORDS_MAX]);
+
+#endif

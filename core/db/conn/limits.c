@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * limits: how large things may be (https://sqlite.org/limits.html, and what
+ * https://sqlite.org/security.html advises for SQL of others).
+ *
+ * An entry is run by every node, so its limits are constants, far below what a small node
+ * could not hold.  Readers may still read what is larger, as it can be in a loaded file;
+ * what they use is limited in other ways (allowance.c).
+ */
+#include <stdio.h>
+
+#include "core/db/conn/conn.h"
+#include "core/db/conn/limits.h"
+#include "core/db/sql/allowance.h"
+#include "core/db/sql/rules.h"
+
+enum {
+    WRITTEN_BYTES = DB_ROW_MOST,
+    TEXT_BYTES = 130 << 20, /* of a statement: a dump has two letters for each byte */
+    LEVELS = 100,           /* of triggers, whatever they do */
+    LEVELS_MOST = 1000,     /* of small ones, as in SQLite */
+    REGISTERS = 200000,     /* of all levels, each with 1,200 bytes that do not count */
+    SHORT_TEXT = 1000000,   /* a million words take up to 140 MB to read */
+    WRITTEN_TOKENS = SHORT_TEXT /* in that text, before what they take was counted */
+};
+
+void limits_set(sqlite3 *sqlite, bool writer)
+{
+    static const struct {
+        int id, most;
+    } limits[] = {
+        {SQLITE_LIMIT_VARIABLE_NUMBER, 32766}, /* as the reference */
+        /* Triggers that keep old rows give two for each column to json_object(). */
+        {SQLITE_LIMIT_FUNCTION_ARG, 1000},
+        {SQLITE_LIMIT_ATTACHED, DB_ATTACHED_MOST},
+        {SQLITE_LIMIT_TRIGGER_DEPTH, LEVELS},
+        /* A long pattern on a long text takes as many steps as one is longer than the
+         * other, and none of them can be interrupted. */
+        {SQLITE_LIMIT_LIKE_PATTERN_LENGTH, 1000},
+        {SQLITE_LIMIT_WORKER_THREADS, 0},
+    };
+
+    for (size_t i = 0; i < sizeof limits / sizeof *limits; i++)
+        sqlite3_limit(sqlite, limits[i].id, limits[i].most);
+    if (writer) sqlite3_limit(sqlite, SQLITE_LIMIT_LENGTH, WRITTEN_BYTES);
+}
+
+void limits_levels(const struct db_conn *c, sqlite3_stmt *s)
+{
+    int registers = levels_registers ? levels_registers(s) : 0, most = LEVELS;
+
+    if (registers == 0) return;
+    if (c->ctx->rules >= 7 && registers < REGISTERS / LEVELS)
+        most = REGISTERS / registers;
+    sqlite3_limit(c->sqlite, SQLITE_LIMIT_TRIGGER_DEPTH,
+                  most < LEVELS_MOST ? most : LEVELS_MOST);
+}
+
+/*
+ * To compute a column from one that is computed itself, and so on, SQLite calls itself
+ * for each operator on the way, until the stack ends; and it does so when the table is
+ * made. There are no more operators than there are words and signs.
+ */
+static bool limits_computes_too_much(const struct db_conn *c, const char *sql, size_t len)
+{
+    enum db_word word = sql_first_word(sql, len);
+    size_t n, before = 0;
+
+    if (word != WORD_CREATE && word != WORD_ALTER) return false;
+    len = sql_first_by(c->ctx->rules, &sql, len);
+    if (c->ctx->rules >= DB_RULES_LONG_WITH &&
+        sql_creates(c->ctx->rules, sql, len) != CREATES_OTHER)
+        return false;
+    /* As for a file (load.c), whose dump has to come back: what computes nothing is free. */
+    n = c->ctx->rules >= (word == WORD_CREATE ? 2 : 7)
+            ? sql_computing(c->ctx->rules, sql, len)
+            : sql_computed(sql, len);
+    if (word == WORD_ALTER)
+        before = c->ctx->rules >= DB_RULES_WHOLE_PARAMETERS ? c->schema->computing
+                 : c->ctx->rules >= 7                       ? c->schema->computing_before
+                                                            : c->schema->computed;
+    return n > 0 && n + before > DB_COMPUTED_MOST;
+}
+
+/* Now weight.h counts what SQLite makes of it; an older version has refused the entry. */
+static bool limits_names_too_often(const struct db_conn *c, const char *sql, size_t len)
+{
+    len = sql_first_by(c->ctx->rules, &sql, len); /* of a dump, not all that is left */
+    return sql_queries(sql, len) > DB_QUERIES_MOST;
+}
+
+const char *limits_refuse(const struct db_conn *c, const char *sql, size_t len)
+{
+    if (c->ctx->rules < 6 && limits_names_too_often(c, sql, len))
+        return "too many queries: the statement's common table expressions name each "
+               "other too often; keep what they have in common in a table";
+    if (limits_computes_too_much(c, sql, len))
+        return c->ctx->rules >= DB_RULES_LONG_WITH
+                   ? "the generated columns of a table may have 8,000 words and signs: "
+                     "compute some of that in a view"
+                   : "a table with generated columns may have 8,000 words and signs, "
+                     "as may the WITH of a view or trigger: compute some of that in "
+                     "another view";
+    if (len <= SHORT_TEXT) return NULL;
+    len = sql_first_by(c->ctx->rules, &sql, len);
+    if (len > TEXT_BYTES)
+        return "statement too long: a write may have 130 MiB, larger values as "
+               "parameters or in a SQLite file that is loaded";
+    if (c->ctx->rules < 7 && sql_tokens(sql, len) > WRITTEN_TOKENS)
+        return "statement too long: a write may have 1,000,000 words and signs; use "
+               "parameters, or several statements";
+    return NULL;
+}
+
+const char *limits_long(uint32_t rules, const char *sql, size_t len)
+{
+    return sql_first_by(rules, &sql, len) > SHORT_TEXT
+               ? "statement too complex: use parameters, or several statements"
+               : NULL;
+}
+
+const char *limits_words(const struct db_conn *c, int rc, char *text)
+{
+    if (rc == SQLITE_TOOBIG && c->too_long) return c->too_long;
+    if (c->weight->refused == DB_REFUSED_PLAN)
+        return c->too_long ? c->too_long : DB_TOO_COMPLEX;
+    if (c->weight->refused == DB_REFUSED_KEPT)
+        return "out of memory: the virtual tables of this write keep too much; use fewer "
+               "of "
+               "them in one statement or transaction";
+    if (rc == SQLITE_TOOBIG)
+        return "string or blob too big: a value that is written, or a row, may have 64 "
+               "MiB, or more in a SQLite file that is loaded";
+    if ((rc & 0xff) != SQLITE_NOMEM && rc != SQLITE_IOERR_NOMEM) return NULL;
+    snprintf(text, DB_WORDS_MAX,
+             "out of memory: the values of a write may take %d MiB at a time%s",
+             (int)(c->weight->most >> 20),
+             c->weight->most < DB_WEIGHT_MOST ? " now, a part of what is free" : "");
+    return text;
+}

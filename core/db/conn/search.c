@@ -1,0 +1,425 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * search: instr(), replace(), trim() and their like, in a time that can be waited for.
+ *
+ * A call of a function is one instruction of SQLite's machine, and nothing ends it early.
+ * SQLite's own take a time that grows with the product of their arguments: to look for
+ * half a megabyte in one megabyte is a matter of minutes, during which a read keeps a
+ * thread, and a write keeps all nodes.  These give the same results for all valid UTF-8
+ * in a time that grows with the sum.
+ *
+ * The same is known of LIKE and GLOB, which have to stay SQLite's own, as it makes use of
+ * indexes for them alone: their patterns are limited (limits.c), and their work counts
+ * (sqlite/work.c), as does that of all functions with the texts that they ask for.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/db/conn/conn.h"
+#include "core/db/sql/rules.h"
+
+struct span {
+    const uint8_t *p;
+    size_t n;
+};
+
+/* As text; p is NULL for NULL, and when out of memory. */
+static struct span search_text_of(sqlite3_value *v)
+{
+    const uint8_t *p = sqlite3_value_text(v);
+
+    return (struct span){p, p ? (size_t)sqlite3_value_bytes(v) : 0};
+}
+
+static bool continues(uint8_t c) /* a character that began before */
+{
+    return (c & 0xc0) == 0x80;
+}
+
+/* memmem() looks at a text of up to LONG bytes again wherever its last bytes are.  False: it
+ * is too much work, and the call has to end.  Counts since DB_RULES 9, as what follows. */
+static bool search_may_look_for(sqlite3_context *ctx, struct span what, struct span in)
+{
+    enum { SHORT = 16, LONG = 256 };
+    uint64_t times = (what.n < LONG ? what.n : LONG) / SHORT;
+
+    if (!weight_since(9) || weight_work(in.n * times)) return true;
+    sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
+    return false;
+}
+
+/* --- instr() ------------------------------------------------------------------------ */
+
+/* The number of the character with which what begins; 0: nowhere. */
+static int64_t search_find_text(struct span in, struct span what)
+{
+    const uint8_t *at;
+    int64_t number = 1;
+
+    if (continues(what.p[0])) /* such a one begins only at the very beginning */
+        return what.n <= in.n && memcmp(in.p, what.p, what.n) == 0;
+    at = memmem(in.p, in.n, what.p, what.n);
+    if (!at) return 0;
+    for (const uint8_t *p = in.p + 1; p <= at; p++) number += !continues(*p);
+    return number;
+}
+
+static int64_t search_find_bytes(struct span in, struct span what)
+{
+    const uint8_t *at = memmem(in.p, in.n, what.p, what.n);
+
+    return at ? at - in.p + 1 : 0;
+}
+
+static struct span search_blob_of(sqlite3_value *v)
+{
+    const uint8_t *p = sqlite3_value_blob(v);
+
+    return (struct span){p, (size_t)sqlite3_value_bytes(v)};
+}
+
+static void search_fn_instr(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    bool blobs = sqlite3_value_type(argv[0]) == SQLITE_BLOB &&
+                 sqlite3_value_type(argv[1]) == SQLITE_BLOB;
+    struct span in, what;
+
+    (void)argc;
+    if (sqlite3_value_type(argv[0]) == SQLITE_NULL ||
+        sqlite3_value_type(argv[1]) == SQLITE_NULL)
+        return;
+    in = blobs ? search_blob_of(argv[0]) : search_text_of(argv[0]);
+    what = blobs ? search_blob_of(argv[1]) : search_text_of(argv[1]);
+    if (what.n == 0)
+        sqlite3_result_int(ctx, 1);
+    else if (in.n == 0)
+        sqlite3_result_int(ctx, 0);
+    else if (search_may_look_for(ctx, what, in))
+        sqlite3_result_int64(ctx, blobs ? search_find_bytes(in, what)
+                                        : search_find_text(in, what));
+}
+
+/* --- replace() ---------------------------------------------------------------------- */
+
+static size_t search_count(struct span in, struct span what)
+{
+    const uint8_t *end = in.p + in.n, *at;
+    size_t n = 0;
+
+    for (; (at = memmem(in.p, (size_t)(end - in.p), what.p, what.n)); n++)
+        in.p = at + what.n;
+    return n;
+}
+
+static uint8_t *search_append(uint8_t *to, const void *from, size_t n)
+{
+    if (n > 0) memcpy(to, from, n);
+    return to + n;
+}
+
+static void search_fn_replace(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    struct span in = search_text_of(argv[0]), what = search_text_of(argv[1]),
+                by = search_text_of(argv[2]);
+    uint64_t most = (uint64_t)sqlite3_limit(sqlite3_context_db_handle(ctx),
+                                            SQLITE_LIMIT_LENGTH, -1),
+             len;
+    const uint8_t *end = in.p + in.n, *at;
+    enum { PLACE = 128 }; /* to find one, twice, is as much work as so many bytes */
+    uint8_t *out, *to;
+    size_t n;
+
+    (void)argc;
+    if (!in.p || !what.p) return;
+    if (what.p[0] == 0) { /* also one that only begins with a NUL */
+        sqlite3_result_text64(ctx, (const char *)in.p, in.n, SQLITE_TRANSIENT,
+                              SQLITE_UTF8);
+        return;
+    }
+    if (!by.p || !search_may_look_for(ctx, what, in)) return;
+    n = search_count(in, what);
+    if (weight_since(9) && !weight_work(n * PLACE)) {
+        sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
+        return;
+    }
+    len = in.n - n * what.n + n * by.n;
+    if (len > most) {
+        sqlite3_result_error_toobig(ctx);
+        return;
+    }
+    out = to = sqlite3_malloc64(len + 1);
+    if (!out) {
+        sqlite3_result_error_nomem(ctx);
+        return;
+    }
+    for (; n > 0; n--) {
+        at = memmem(in.p, (size_t)(end - in.p), what.p, what.n);
+        to = search_append(to, in.p, (size_t)(at - in.p));
+        to = search_append(to, by.p, by.n);
+        in.p = at + what.n;
+    }
+    to = search_append(to, in.p, (size_t)(end - in.p));
+    *to = 0;
+    sqlite3_result_text64(ctx, (const char *)out, len, sqlite3_free, SQLITE_UTF8);
+}
+
+/* --- trim(), ltrim(), rtrim() ------------------------------------------------------- */
+
+struct characters {
+    bool bytes[256];     /* those of one byte */
+    struct span *longer; /* owned; sorted */
+    size_t n;
+    unsigned looks; /* that it takes to find one among them */
+    bool ended;     /* it was too much work: none is found any more */
+};
+
+enum { LOOK = 20 }; /* as much work as so many bytes (weight.h) */
+
+static int search_by_bytes(const void *a, const void *b)
+{
+    const struct span *x = a, *y = b;
+    int order = memcmp(x->p, y->p, x->n < y->n ? x->n : y->n);
+
+    return order ? order : (x->n > y->n) - (x->n < y->n);
+}
+
+/* Of the character at p, with all bytes that continue it. */
+static size_t search_length(const uint8_t *p, const uint8_t *end)
+{
+    const uint8_t *q = p + 1;
+
+    if (*p >= 0xc0)
+        while (q < end && continues(*q)) q++;
+    return (size_t)(q - p);
+}
+
+/* Up to a NUL.  False: out of memory. */
+static bool search_characters_of(struct characters *set, struct span text)
+{
+    const uint8_t *end = text.p + strnlen((const char *)text.p, text.n);
+    size_t longer = 0, n;
+
+    *set = (struct characters){0};
+    for (const uint8_t *p = text.p; p < end; p++) longer += *p >= 0xc0;
+    if (longer > 0) {
+        set->longer = sqlite3_malloc64(longer * sizeof *set->longer);
+        if (!set->longer) return false;
+    }
+    for (const uint8_t *p = text.p; p < end; p += n) {
+        n = search_length(p, end);
+        if (n > 1)
+            set->longer[set->n++] = (struct span){p, n};
+        else
+            set->bytes[*p] = true;
+    }
+    while (set->n >> set->looks) set->looks++;
+    if (set->n > 1) set->ended = !weight_work(set->n * set->looks * LOOK);
+    if (set->n > 1 && !set->ended)
+        qsort(set->longer, set->n, sizeof *set->longer, search_by_bytes);
+    return true;
+}
+
+static bool search_holds(struct characters *set, const uint8_t *p, size_t n)
+{
+    const struct span c = {p, n};
+
+    if (n == 1) return set->bytes[*p];
+    if (set->n == 0) return false;
+    if (!weight_little(set->looks * LOOK)) set->ended = true;
+    return !set->ended && bsearch(&c, set->longer, set->n, sizeof c, search_by_bytes);
+}
+
+static const uint8_t *search_trim_left(struct characters *set, struct span text)
+{
+    const uint8_t *end = text.p + text.n, *p = text.p;
+
+    for (size_t n; p < end; p += n) {
+        n = search_length(p, end);
+        if (!search_holds(set, p, n)) break;
+    }
+    return p;
+}
+
+static const uint8_t *search_trim_right(struct characters *set, const uint8_t *from,
+                                        const uint8_t *end)
+{
+    while (end > from) {
+        const uint8_t *p = end - 1;
+
+        while (p > from && continues(*p)) p--;
+        if (continues(*p) || search_length(p, end) != (size_t)(end - p))
+            break; /* no character */
+        if (!search_holds(set, p, (size_t)(end - p))) break;
+        end = p;
+    }
+    return end;
+}
+
+enum { LEFT = 1, RIGHT = 2 };
+
+static void search_fn_trim(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    static const struct span space = {(const uint8_t *)" ", 1};
+    int sides = (int)(intptr_t)sqlite3_user_data(ctx);
+    struct span text = search_text_of(argv[0]),
+                what = argc > 1 ? search_text_of(argv[1]) : space;
+    const uint8_t *from = text.p, *end;
+    struct characters set;
+
+    if (!text.p || !what.p) return;
+    if (!search_characters_of(&set, what)) {
+        sqlite3_result_error_nomem(ctx);
+        return;
+    }
+    end = text.p + text.n;
+    if (sides & LEFT) from = search_trim_left(&set, text);
+    if (sides & RIGHT) end = search_trim_right(&set, from, end);
+    sqlite3_free(set.longer);
+    if (weight_since(9) && !weight_work((text.n - (size_t)(end - from)) * LOOK))
+        set.ended = true;
+    if (set.ended) {
+        sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
+        return;
+    }
+    sqlite3_result_text64(ctx, (const char *)from, (uint64_t)(end - from),
+                          SQLITE_TRANSIENT, SQLITE_UTF8);
+}
+
+/* --- what only SQLite can do -------------------------------------------------------- */
+
+/* These stay SQLite's own, on a connection where nobody has replaced them; but they are
+ * called only if their arguments are not too large, which takes some seconds. */
+static const uint64_t PRODUCT_MAX = UINT64_C(1) << 34; /* of their bytes */
+/* For one that nothing interrupts: a second. */
+static const uint64_t PRODUCT_MAX_UNSEEN = UINT64_C(1) << 30;
+
+struct lent {        /* a function */
+    sqlite3 **plain; /* that connection: of a db_conn, or own */
+    sqlite3 *own;    /* owned; NULL until used */
+    const char *name;
+    bool json;          /* its text is taken as it is by json_object() and its like */
+    bool counts;        /* what it does (sqlite/work.c) */
+    sqlite3_stmt *call; /* owned; NULL until used */
+};
+
+static void search_lent_free(void *arg)
+{
+    struct lent *f = arg;
+
+    sqlite3_finalize(f->call);
+    sqlite3_close(f->own);
+    free(f);
+}
+
+static int search_lent_open(struct lent *f)
+{
+    char sql[80];
+    int rc = SQLITE_OK;
+
+    if (f->call) return SQLITE_OK;
+    if (!*f->plain && (rc = sqlite3_open(":memory:", f->plain)) != SQLITE_OK) {
+        sqlite3_close(*f->plain);
+        *f->plain = NULL;
+    }
+    sqlite3_snprintf(sizeof sql, sql, "SELECT %s(?1, ?2)", f->name);
+    if (rc == SQLITE_OK) rc = sqlite3_prepare_v3(*f->plain, sql, -1, 0, &f->call, NULL);
+    return rc;
+}
+
+static void search_fn_lent(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    struct lent *f = sqlite3_user_data(ctx);
+    uint64_t product =
+        (uint64_t)sqlite3_value_bytes(argv[0]) * (uint64_t)sqlite3_value_bytes(argv[1]);
+    char text[80];
+    int rc;
+
+    if (product > (f->counts || !weight_since(DB_RULES_WORK_BOUND)
+                       ? PRODUCT_MAX
+                       : PRODUCT_MAX_UNSEEN)) {
+        sqlite3_snprintf(sizeof text, text, "the arguments are too large for %s()",
+                         f->name);
+        sqlite3_result_error(ctx, text, -1);
+        return;
+    }
+    if (!f->counts && !weight_work(product)) {
+        sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
+        return;
+    }
+    rc = search_lent_open(f);
+    for (int i = 0; i < argc && rc == SQLITE_OK; i++)
+        rc = sqlite3_bind_value(f->call, i + 1, argv[i]);
+    if (rc == SQLITE_OK) rc = sqlite3_step(f->call);
+    if (rc == SQLITE_ROW) {
+        sqlite3_result_value(ctx, sqlite3_column_value(f->call, 0));
+        if (f->json) sqlite3_result_subtype(ctx, 'J');
+    } else if (rc == SQLITE_NOMEM) {
+        sqlite3_result_error_nomem(ctx);
+    } else if (rc == SQLITE_INTERRUPT) {
+        sqlite3_result_error_code(ctx, rc);
+    } else {
+        sqlite3_result_error(ctx, sqlite3_errmsg(*f->plain), -1);
+    }
+    if (!f->call) return; /* a read's time or memory was used up */
+    sqlite3_reset(f->call);
+    sqlite3_clear_bindings(f->call);
+}
+
+#ifndef SQLITE_RESULT_SUBTYPE /* before 3.45 nobody had to say so */
+#define SQLITE_RESULT_SUBTYPE 0
+#endif
+
+static int search_lend(sqlite3 *sqlite, struct db_conn *c, const char *name, bool json,
+                       bool counts)
+{
+    struct lent *f = calloc(1, sizeof *f);
+    int rc = SQLITE_OK;
+
+    if (!f) return SQLITE_NOMEM;
+    *f = (struct lent){
+        .plain = c ? &c->plain : &f->own, .name = name, .json = json, .counts = counts};
+    /* A write that opened a connection in its middle would draw random numbers that
+     * others do not draw (chance.c). */
+    if (c && c->writer) rc = search_lent_open(f);
+    if (rc != SQLITE_OK) {
+        search_lent_free(f);
+        return rc == SQLITE_ERROR ? SQLITE_OK : rc; /* this SQLite does not have it */
+    }
+    return sqlite3_create_function_v2(sqlite, name, 2,
+                                      SQLITE_UTF8 | SQLITE_DETERMINISTIC |
+                                          SQLITE_INNOCUOUS |
+                                          (json ? SQLITE_RESULT_SUBTYPE : 0),
+                                      f, search_fn_lent, NULL, NULL, search_lent_free);
+}
+
+/* --- all of them -------------------------------------------------------------------- */
+
+int search_register(sqlite3 *sqlite, struct db_conn *c)
+{
+    static const struct {
+        const char *name;
+        int n_args, sides;
+        void (*fn)(sqlite3_context *, int, sqlite3_value **);
+    } table[] = {
+        {"instr", 2, 0, search_fn_instr},    {"replace", 3, 0, search_fn_replace},
+        {"trim", 1, 3, search_fn_trim},      {"trim", 2, 3, search_fn_trim},
+        {"ltrim", 1, LEFT, search_fn_trim},  {"ltrim", 2, LEFT, search_fn_trim},
+        {"rtrim", 1, RIGHT, search_fn_trim}, {"rtrim", 2, RIGHT, search_fn_trim},
+    };
+    static const struct {
+        const char *name;
+        bool json, counts;
+    } others[] = {{"json_patch", true, true},
+                  {"jsonb_patch", false, true},
+                  {"unhex", false, false}};
+    int rc = SQLITE_OK;
+
+    for (size_t i = 0; i < sizeof table / sizeof *table && rc == SQLITE_OK; i++)
+        rc = sqlite3_create_function_v2(
+            sqlite, table[i].name, table[i].n_args,
+            SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS,
+            (void *)(intptr_t)table[i].sides, table[i].fn, NULL, NULL, NULL);
+    for (size_t i = 0; i < sizeof others / sizeof *others && rc == SQLITE_OK; i++)
+        rc = search_lend(sqlite, c, others[i].name, others[i].json, others[i].counts);
+    return rc;
+}

@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * stmt_cache: what a statement turns out to be when it is prepared; and those that are kept.
+ */
+#ifndef CORE_DBCONN_STMT_CACHE_H
+#define CORE_DBCONN_STMT_CACHE_H
+
+#include <sqlite3.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "core/base/list.h"
+#include "core/db/sql/stmt.h"
+#include "core/db/sql/text.h"
+
+struct db_conn;
+
+enum db_prep_flag {
+    PREP_READ = 1 << 0,    /* read-only, or an EXPLAIN of anything */
+    PREP_DML = 1 << 1,     /* INSERT, REPLACE, UPDATE, DELETE, also behind WITH */
+    PREP_PLAIN = 1 << 2,   /* may share a transaction with other entries */
+    PREP_PRAGMA = 1 << 3,  /* takes effect while it is prepared: never cached */
+    PREP_SCHEMA = 1 << 4,  /* changes the schema, or what is attached */
+    PREP_END = 1 << 5,     /* COMMIT, END, ROLLBACK (not ROLLBACK TO) */
+    PREP_CONTROL = 1 << 6, /* BEGIN, PREP_END, SAVEPOINT, RELEASE, ROLLBACK TO */
+    PREP_VTAB = 1 << 7,    /* touches a virtual table of the schema */
+    PREP_SESSION =
+        1 << 8, /* makes temporary objects, or attaches: ends with the request */
+    PREP_VACUUM = 1 << 9,
+    PREP_OPTIMIZE = 1 << 10,    /* PRAGMA optimize */
+    PREP_ALTER = 1 << 11,       /* ALTER TABLE: goes through all views and triggers */
+    PREP_ALL_TABLES = 1 << 12,  /* ANALYZE, REINDEX: may go through the list of tables */
+    PREP_FILLS_TABLE = 1 << 13, /* CREATE TABLE AS: conn->new_table */
+    PREP_COUNTS = 1 << 14,      /* uses changes() */
+    PREP_LOOK_AFTER = 1 << 15,  /* can the schema still be read, and soon enough? */
+    PREP_OF_NODE = 1 << 16,     /* its rows may differ from node to node */
+    PREP_ADDS = 1 << 17,        /* makes something in main, and does nothing else */
+    PREP_GROWS = 1 << 18,       /* the schema may take too much memory after it */
+    PREP_LOOKS = 1 << 19,       /* finds rows, by a plan */
+    PREP_MAKES_VTAB = 1 << 20   /* CREATE VIRTUAL TABLE */
+};
+
+/* A prepared statement: in the cache, or loose (one of several in a string, or not worth
+ * keeping). */
+struct db_prep {
+    sqlite3_stmt *handle; /* owned; NULL for blanks and comments */
+    unsigned flags;
+    uint64_t plan_steps; /* the entry pays for preparing it, even if it is in the cache */
+    int n_params, n_cols;
+    struct row_column *cols; /* owned; valid while reprepared is the handle's counter */
+    int reprepared;
+
+    struct list lru;
+    struct db_prep *next; /* in its bucket */
+    uint64_t hash;
+    size_t bytes; /* of memory, while cached */
+    size_t len;   /* of sql, the whole string */
+    bool cached;
+    bool slow; /* it had to be run again alone: better begin so */
+    char sql[];
+};
+
+enum {
+    STMT_CACHE_BUCKETS = 1024,
+    STMT_CACHE_MAX = 400,
+    STMT_CACHE_SQL_MAX = 64 * 1024,
+    STMT_CACHE_BYTES = 4 << 20 /* a short text may come to a large program */
+};
+
+struct db_stmt_cache {
+    struct db_prep *buckets[STMT_CACHE_BUCKETS];
+    struct db_prep *latest; /* the one found last: the next is often the same */
+    struct list lru;        /* head: the most recently used */
+    unsigned n;
+    size_t bytes;
+};
+
+/*
+ * Prepare the first statement of sql (len bytes, then a NUL), or find the whole string in
+ * the cache.  *tail is behind it. On SQLITE_OK the caller ends *out with stmt_done().
+ * cacheable false: never look, never keep.
+ */
+int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
+                 struct db_prep **out, const char **tail);
+struct db_prep *stmt_cached(struct db_conn *c, const char *sql, size_t len); /* or NULL */
+void stmt_done(struct db_conn *c, struct db_prep *p);
+enum db_word stmt_word(const struct db_prep *p); /* it begins with; p->handle is set */
+void stmt_cache_init(struct db_stmt_cache *k);
+void stmt_cache_clear(struct db_stmt_cache *k);
+/* Names and declared types of the columns, after the first step (which may prepare anew);
+ * NULL when out of memory. */
+const struct row_column *stmt_columns(struct db_prep *p);
+
+uint64_t stmt_hash_bytes(const void *data, size_t len);
+
+/* What running it takes besides its steps, as so many of them: a file or a module is set up, or
+ * all statements have to be prepared again. */
+uint64_t stmt_setup_steps(const struct db_prep *p, uint32_t rules);
+
+#endif

@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * changes: which pages differ from what was captured last.
+ *
+ * They are noted before the WAL that has them can start over, that is before every
+ * checkpoint, and when asked.  Whatever cannot be known for sure makes all of them count.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/db/engine/internal.h"
+
+enum { WORD_BITS = 64, PIECE_PAGES = 64 };
+
+static bool changes_set_reserve(struct db_page_set *s, uint32_t page)
+{
+    size_t need = (size_t)page / WORD_BITS + 1;
+    uint64_t *grown;
+
+    if (need <= s->words) return true;
+    need += need / 2;
+    grown = realloc(s->bits, need * sizeof *grown);
+    if (!grown) return false;
+    memset(grown + s->words, 0, (need - s->words) * sizeof *grown);
+    s->bits = grown;
+    s->words = need;
+    return true;
+}
+
+static void changes_set_add(struct db_page_set *s, uint32_t page)
+{
+    uint64_t bit = UINT64_C(1) << page % WORD_BITS;
+
+    if (s->unknown) return;
+    if (!changes_set_reserve(s, page)) {
+        s->unknown = true;
+        return;
+    }
+    s->added += (s->bits[page / WORD_BITS] & bit) == 0;
+    s->bits[page / WORD_BITS] |= bit;
+}
+
+static void changes_set_clear(struct db_page_set *s)
+{
+    if (s->words > 0) memset(s->bits, 0, s->words * sizeof *s->bits);
+    s->added = 0;
+    s->unknown = false;
+}
+
+/* Move what is in from over to s. */
+static void changes_set_take(struct db_page_set *s, struct db_page_set *from)
+{
+    if (from->unknown ||
+        (from->words > 0 &&
+         !changes_set_reserve(s, (uint32_t)(from->words - 1) * WORD_BITS)))
+        s->unknown = true;
+    for (size_t i = 0; i < from->words && !s->unknown; i++) s->bits[i] |= from->bits[i];
+    changes_set_clear(from);
+}
+
+/* The first page of the set from page on; 0 if there is none. */
+static uint32_t changes_set_next(const struct db_page_set *s, uint32_t page)
+{
+    for (size_t w = page / WORD_BITS; w < s->words; w++) {
+        uint64_t bits = s->bits[w];
+
+        if (w == page / WORD_BITS) bits &= UINT64_MAX << page % WORD_BITS;
+        if (bits) return (uint32_t)(w * WORD_BITS) + (uint32_t)__builtin_ctzll(bits);
+    }
+    return 0;
+}
+
+static uint32_t changes_set_count(const struct db_page_set *s, uint32_t pages)
+{
+    uint32_t n = 0;
+
+    for (size_t w = 0; w < s->words && w <= pages / WORD_BITS; w++) {
+        uint64_t bits = s->bits[w];
+
+        if (w == pages / WORD_BITS && pages % WORD_BITS != WORD_BITS - 1)
+            bits &= (UINT64_C(2) << pages % WORD_BITS) - 1;
+        n += (uint32_t)__builtin_popcountll(bits);
+    }
+    return n;
+}
+
+void db_changes_init(struct db_changes *c)
+{
+    memset(c, 0, sizeof *c);
+    c->set.unknown = true;
+}
+
+void db_changes_fini(struct db_changes *c)
+{
+    free(c->set.bits);
+    free(c->fresh.bits);
+    free(c->given.bits);
+}
+
+static void changes_add_frame(void *arg, uint32_t page, uint32_t frame)
+{
+    (void)frame;
+    changes_set_add(arg, page);
+}
+
+void db_changes_look(struct db *d, struct db_wal *wal)
+{
+    struct db_changes *c = &d->changes;
+
+    if (d->unguarded) sums_forget(&d->sums);
+    if (wal_index_look(d->w->sqlite, wal, NULL) != ERR_OK) {
+        memset(wal, 0, sizeof *wal);
+        c->fresh.unknown = true;
+        return;
+    }
+    if (memcmp(c->salt, wal->salt, sizeof c->salt) != 0 || wal->frames < c->noted) {
+        /* It has started over, which takes a checkpoint: was that ours, before which we
+         * had looked? */
+        if (d->unguarded) c->fresh.unknown = true;
+        memcpy(c->salt, wal->salt, sizeof c->salt);
+        c->noted = 0;
+    }
+    if (wal_index_each(wal, c->noted, changes_add_frame, &c->fresh, NULL) != ERR_OK)
+        c->fresh.unknown = true;
+    c->noted = wal->frames;
+    atomic_store_explicit(
+        &d->bytes_since,
+        (c->set.unknown || c->fresh.unknown ? wal->pages : c->fresh.added) *
+            (uint64_t)DB_PAGE,
+        memory_order_relaxed);
+    d->unguarded = d->path && !d->guarding;
+    d->wal_frames = (int)wal->frames;
+    db_wal_count(d);
+}
+
+void db_changes_none(struct db *d)
+{
+    struct db_wal wal;
+
+    db_changes_look(d, &wal);
+    changes_set_clear(&d->changes.fresh);
+    changes_set_clear(&d->changes.set);
+    changes_set_clear(&d->changes.given);
+    d->changes.set.unknown = wal.main == NULL;
+    d->changes.pages = d->changes.pages_begun = d->changes.pages_given = wal.pages;
+}
+
+/* --- given away --------------------------------------------------------------------- */
+
+static bool changes_index_is_sound(struct db *d, const struct db_wal *wal)
+{
+    struct db_sums *s = sums_ref(&d->sums);
+    bool sound = !s || sums_look_at_index(s, wal->main, true) == SQLITE_OK;
+
+    sums_unref(s);
+    return sound;
+}
+
+enum err db_changes_begin(struct db *d, uint32_t *pages, uint32_t *changed,
+                          struct why *why)
+{
+    struct db_changes *c = &d->changes;
+    struct db_wal wal;
+
+    db_changes_look(d, &wal);
+    if (!wal.main) return wal_index_look(d->w->sqlite, &wal, why);
+    if (!changes_index_is_sound(d, &wal))
+        return why_set(why, ERR_CORRUPT, "snapshot: %s is not what was written", d->file);
+    changes_set_take(&c->set, &c->fresh);
+    /* New pages that were never written exist all the same: the one at 1 GiB. */
+    for (uint64_t page = (uint64_t)c->pages + 1; page <= wal.pages && !c->set.unknown;
+         page++)
+        changes_set_add(&c->set, (uint32_t)page);
+    c->pages_begun = *pages = wal.pages;
+    *changed = c->set.unknown ? UINT32_MAX : changes_set_count(&c->set, wal.pages);
+    return ERR_OK;
+}
+
+uint64_t db_bytes_since(const struct db *d)
+{
+    return atomic_load_explicit(&d->bytes_since, memory_order_relaxed) +
+           atomic_load_explicit(&d->bytes_fresh, memory_order_relaxed);
+}
+
+uint64_t db_bytes(const struct db *d)
+{
+    return atomic_load_explicit(&d->room.pages, memory_order_relaxed) * (uint64_t)DB_PAGE;
+}
+
+uint64_t db_bytes_unused(const struct db *d)
+{
+    return atomic_load_explicit(&d->room.unused, memory_order_relaxed) *
+           (uint64_t)DB_PAGE;
+}
+
+void db_captured(struct db *d)
+{
+    struct db_changes *c = &d->changes;
+    struct db_page_set cleared = c->given;
+
+    atomic_store_explicit(&d->bytes_since, 0, memory_order_relaxed);
+    atomic_store_explicit(&d->steps_since, 0, memory_order_relaxed);
+    changes_set_clear(&cleared);
+    c->given = c->set;
+    c->set = cleared;
+    c->pages_given = c->pages;
+    c->pages = c->pages_begun;
+}
+
+void db_capture_lost(struct db *d)
+{
+    struct db_changes *c = &d->changes;
+
+    changes_set_take(&c->set, &c->given);
+    c->pages = c->pages_given;
+}
+
+static enum err changes_put_changed(const struct db_page_set *s, struct db_image *im,
+                                    uint8_t *piece, db_put_pages put, void *arg,
+                                    struct why *why)
+{
+    uint32_t first = changes_set_next(s, 1);
+    enum err e = ERR_OK;
+
+    while (first > 0 && first <= im->pages && !e) {
+        uint32_t n = 1, next;
+
+        while ((next = changes_set_next(s, first + n)) == first + n && n < PIECE_PAGES &&
+               next <= im->pages)
+            n++;
+        e = wal_index_image_read(im, first, n, piece, why);
+        if (!e) e = put(arg, first, n, piece, why);
+        first = next;
+    }
+    return e;
+}
+
+enum err db_capture(struct db *d, db_put_pages put, void *arg, struct why *why)
+{
+    struct db_image im = {0};
+    struct db_wal wal;
+    uint8_t *piece;
+    enum err e;
+
+    CHECK(!d->changes.set.unknown);
+    e = wal_index_look(d->w->sqlite, &wal, why);
+    if (!e) e = wal_index_image_of(&im, &wal, why);
+    if (e) return e;
+    piece = malloc((size_t)PIECE_PAGES * DB_PAGE);
+    e = piece ? changes_put_changed(&d->changes.set, &im, piece, put, arg, why)
+              : why_set(why, ERR_NOMEM, "snapshot: out of memory");
+    free(piece);
+    wal_index_image_fini(&im);
+    return e;
+}
+
+/* --- the whole ---------------------------------------------------------------------- */
+
+enum err db_reader_pages(struct db_reader *r, db_put_pages put, void *arg,
+                         struct why *why)
+{
+    uint8_t *piece = malloc((size_t)PIECE_PAGES * DB_PAGE);
+    enum err e = ERR_OK;
+
+    CHECK(r->pinned);
+    if (!piece) return why_set(why, ERR_NOMEM, "snapshot: out of memory");
+    for (uint64_t first = 1; first <= r->image.pages && !e; first += PIECE_PAGES) {
+        uint64_t left = r->image.pages - first + 1;
+        uint32_t n = left < PIECE_PAGES ? (uint32_t)left : PIECE_PAGES;
+
+        e = wal_index_image_read(&r->image, (uint32_t)first, n, piece, why);
+        if (!e) e = put(arg, (uint32_t)first, n, piece, why);
+    }
+    free(piece);
+    return e;
+}

@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/db/engine/indexes.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/base/buf.h"
+#include "core/base/logger.h"
+
+static const char list[] =
+    "SELECT l.name, t.name,"
+    " group_concat(iif(x.cid = -1, '_rowid_', format('\"%w\"', x.name)))"
+    "  FILTER (WHERE x.cid <> -2 AND c.hidden IS NOT 2),"
+    " max(l.partial OR x.cid = -2 OR c.hidden = 2),"
+    " max(x.coll <> 'BINARY' COLLATE NOCASE),"
+    " group_concat(format('\"%w\" COLLATE \"%w\"', x.name, x.coll))"
+    "  FILTER (WHERE x.key AND l.\"unique\"),"
+    " iif(l.origin = 'pk' AND min(x.cid) >= 0,"
+    "  group_concat(format('b.\"%w\" = a.\"%w\" COLLATE \"%w\"', x.name, x.name, x.coll),"
+    "   ' AND ') FILTER (WHERE x.key), NULL)"
+    " FROM sqlite_schema AS t"
+    " JOIN temp.pragma_index_list(t.name) AS l"
+    " JOIN temp.pragma_index_xinfo(l.name) AS x"
+    " LEFT JOIN temp.pragma_table_xinfo(t.name) AS c ON c.cid = x.cid"
+    " WHERE t.type = 'table' GROUP BY t.rowid, l.name ORDER BY t.rowid";
+
+static char *indexes_text_of(sqlite3_stmt *s, int column)
+{
+    const char *text = (const char *)sqlite3_column_text(s, column);
+    return strdup(text ? text : "");
+}
+
+int indexes_read(sqlite3 *sqlite, struct indexes *in)
+{
+    sqlite3_stmt *s = NULL;
+    int rc = sqlite3_prepare_v2(sqlite, list, -1, &s, NULL);
+
+    while (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW) {
+        struct index *more = realloc(in->all, (in->n + 1) * sizeof *more);
+
+        rc = more ? SQLITE_OK : SQLITE_NOMEM;
+        if (!more) break;
+        in->all = more;
+        more[in->n] = (struct index){
+            .name = indexes_text_of(s, 0),
+            .table = indexes_text_of(s, 1),
+            .columns = indexes_text_of(s, 2),
+            .computed = sqlite3_column_int(s, 3) != 0,
+            .ordered = sqlite3_column_int(s, 4) != 0,
+            .keys = indexes_text_of(s, 5),
+        };
+        bool is_table = sqlite3_column_type(s, 6) != SQLITE_NULL;
+        if (is_table)
+            more[in->n].finds = indexes_text_of(s, 6);
+        else if (more[in->n].computed || more[in->n].ordered)
+            more[in->n].state = MAY_NOT_FIT;
+        if (!more[in->n].name || !more[in->n].table || !more[in->n].columns ||
+            !more[in->n].keys || (is_table && !more[in->n].finds))
+            rc = SQLITE_NOMEM;
+        in->n++;
+    }
+    sqlite3_finalize(s);
+    return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+void indexes_fini(struct indexes *in)
+{
+    for (size_t i = 0; i < in->n; i++) {
+        free(in->all[i].name);
+        free(in->all[i].table);
+        free(in->all[i].columns);
+        free(in->all[i].keys);
+        free(in->all[i].finds);
+    }
+    free(in->all);
+}
+
+bool indexes_fail_by_values(int rc)
+{
+    return (rc & 0xff) == SQLITE_ERROR || (rc & 0xff) == SQLITE_CONSTRAINT ||
+           (rc & 0xff) == SQLITE_TOOBIG;
+}
+
+int indexes_make_anew(sqlite3 *sqlite, struct index *i)
+{
+    char *sql = sqlite3_mprintf("REINDEX main.\"%w\"", i->name);
+    int rc = sql ? sqlite3_exec(sqlite, sql, NULL, NULL, NULL) : SQLITE_NOMEM;
+
+    sqlite3_free(sql);
+    return rc;
+}
+
+void indexes_report(const struct indexes *in, int state, const char *why,
+                    struct logger *logger)
+{
+    enum { NAMES = 20 };
+    struct buf names;
+    size_t n = 0;
+
+    buf_init(&names, 0);
+    for (size_t i = 0; i < in->n; i++)
+        if ((int)in->all[i].state == state && n++ < NAMES)
+            buf_printf(&names, "%s%.100s", n > 1 ? ", " : "", in->all[i].name);
+    if (n > NAMES) buf_printf(&names, " and %zu more", n - NAMES);
+    buf_append_u8(&names, '\0');
+    if (n > 0 && !buf_error(&names))
+        logger_info(logger, "load", "made indexes anew that %s: %s", why,
+                    (const char *)names.data);
+    buf_fini(&names);
+}

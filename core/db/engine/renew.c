@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * renew: indexes of a database that a node with another version of SQLite, or with other
+ * extensions, has had are made anew if they are wrong.
+ *
+ * A node that is upgraded has the database of its own snapshot, or gets one of a node that
+ * is not.  There only what an expression gave can be wrong.  It is made anew on the write
+ * connection, beside the log: no row changes, so the effect hash stays what it is, and
+ * nodes can be upgraded in any order.  But what an entry may do is counted in pages, too,
+ * and an index that is made anew has others.  So one that is still right stays as it is.
+ *
+ * Extensions change with all nodes stopped, and no write behind their snapshots
+ * (settings.c).  What they may order otherwise is made anew in the same way, before the
+ * first write that they are there for.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "core/base/logger.h"
+#include "core/db/engine/indexes.h"
+#include "core/db/engine/internal.h"
+
+/* Of a database that is in use: there is nobody who could be told no. */
+static int renew(struct db *d, struct index *i)
+{
+    int rc = indexes_make_anew(d->w->sqlite, i);
+
+    if (!indexes_fail_by_values(rc)) return rc;
+    if ((rc & 0xff) == SQLITE_CONSTRAINT) {
+        logger_error(d->logger, "db",
+                     "index %.200s is wrong, and queries may miss rows, until rows that "
+                     "are equal in it are changed: %.200s",
+                     i->name, sqlite3_errmsg(d->w->sqlite));
+        pthread_mutex_lock(&d->wrong.lock);
+        size_t at = strlen(d->wrong.names);
+        snprintf(d->wrong.names + at, sizeof d->wrong.names - at, "%s%.100s",
+                 at ? ", " : "", i->name);
+        pthread_mutex_unlock(&d->wrong.lock);
+    }
+    i->state = STAYS;
+    return SQLITE_OK;
+}
+
+static void renew_set_wrong(struct db *d, const char *names)
+{
+    pthread_mutex_lock(&d->wrong.lock);
+    snprintf(d->wrong.names, sizeof d->wrong.names, "%s", names);
+    pthread_mutex_unlock(&d->wrong.lock);
+}
+
+static bool renew_has_other_extensions(const struct db *d)
+{
+    return d->indexes_with != d->extensions_id && d->indexes_with != DB_EXTENSIONS_UNTOLD;
+}
+
+/* Is it named there?  Names that had no room may be any. */
+static bool renew_is_among(const char *names, const struct index *i)
+{
+    char name[101];
+
+    snprintf(name, sizeof name, "%s", i->name);
+    return strlen(names) + 1 == DB_WRONG_MAX || strstr(names, name);
+}
+
+/* "row 3 missing from index i", or that the rows themselves are in another order. */
+static bool renew_is_about(const char *said, const struct index *i)
+{
+    size_t len = strlen(said), name = strlen(i->name);
+
+    if (i->finds && strstr(said, " PRIMARY KEY order ")) return true;
+    return len > name && said[len - name - 1] == ' ' &&
+           strcmp(said + len - name, i->name) == 0;
+}
+
+/* Which indexes of a table does SQLite not find all rows in?  If it cannot tell, or has too
+ * much to say, all may be wrong. */
+static void renew_check_fit(sqlite3 *sqlite, struct index *of, size_t n)
+{
+    enum { SAID_MOST = 100 };
+    char *sql = sqlite3_mprintf("PRAGMA main.integrity_check(\"%w\")", of->table);
+    sqlite3_stmt *s = NULL;
+    int said = 0, rc = sql ? sqlite3_prepare_v2(sqlite, sql, -1, &s, NULL) : SQLITE_NOMEM;
+
+    for (size_t i = 0; i < n; i++) of[i].state = FITS;
+    while (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW) {
+        const char *text = (const char *)sqlite3_column_text(s, 0);
+
+        for (size_t i = 0; i < n && text; i++)
+            if (renew_is_about(text, &of[i])) of[i].state = MAY_NOT_FIT;
+        said++;
+        rc = SQLITE_OK;
+    }
+    sqlite3_finalize(s);
+    sqlite3_free(sql);
+    for (size_t i = 0; i < n && (rc != SQLITE_DONE || said >= SAID_MOST); i++)
+        of[i].state = MAY_NOT_FIT;
+}
+
+/* Those that an expression decides, or other extensions may have, if they are wrong; or, of
+ * them, what was wrong before; NULL: all. */
+static int renew_list(struct db *d, struct indexes *in, const char *wrong)
+{
+    bool was = d->w->internal, ordered = wrong || renew_has_other_extensions(d);
+
+    db_growth_lift(d);
+    d->w->internal = true;
+    int rc = indexes_read(d->w->sqlite, in);
+    for (size_t i = 0, n; i < in->n && rc == SQLITE_OK; i += n) {
+        struct index *of = &in->all[i];
+        bool any = false;
+
+        for (n = 0; i + n < in->n && strcmp(of[n].table, of->table) == 0; n++)
+            any |= of[n].computed || (of[n].ordered && ordered);
+        if (any && !wrong) renew_check_fit(d->w->sqlite, of, n);
+        for (size_t k = 0; k < n && rc == SQLITE_OK; k++) {
+            bool may = of[k].computed || (of[k].ordered && ordered);
+
+            may = may &&
+                  (wrong ? renew_is_among(wrong, &of[k]) : of[k].state == MAY_NOT_FIT);
+            of[k].state = may ? MAY_NOT_FIT : FITS;
+            if (may) rc = renew(d, &of[k]);
+        }
+    }
+    d->w->internal = was;
+    return rc;
+}
+
+/* If none is wrong, the next start need not look. */
+static void renew_note_renewed(struct db *d)
+{
+    if (d->wrong.names[0] != '\0') return;
+    d->indexes_by = (uint32_t)sqlite3_libversion_number();
+    if (renew_has_other_extensions(d)) d->indexes_with = d->extensions_id;
+}
+
+enum err db_renew_wrong(struct db *d, struct why *why)
+{
+    char wrong[DB_WRONG_MAX];
+    struct indexes in = {0};
+    enum err e;
+
+    if (d->wrong.names[0] == '\0') return ERR_OK; /* only this thread writes there */
+    e = db_commit(d, why); /* a failure may take back all that is open */
+    if (e) return e;
+    memcpy(wrong, d->wrong.names, sizeof wrong);
+    renew_set_wrong(d, "");
+    if (renew_list(d, &in, wrong) != SQLITE_OK) renew_set_wrong(d, wrong);
+    renew_note_renewed(d);
+    indexes_fini(&in);
+    return ERR_OK;
+}
+
+void db_renew_indexes(struct db *d)
+{
+    sqlite3 *sqlite = d->w->sqlite;
+    struct indexes in = {0};
+
+    renew_set_wrong(d, "");
+    db_note_whole(d);
+    if (d->indexes_by == (uint32_t)sqlite3_libversion_number() &&
+        !renew_has_other_extensions(d))
+        return;
+    int rc = renew_list(d, &in, NULL);
+    if (rc == SQLITE_OK) {
+        renew_note_renewed(d);
+        indexes_report(&in, MAY_NOT_FIT, "depend on SQLite's version, or on extensions",
+                       d->logger);
+    } else {
+        logger_warn(d->logger, "db",
+                    "indexes of another version of SQLite, or of other extensions, may "
+                    "be wrong until the next start: %s",
+                    sqlite3_errmsg(sqlite));
+    }
+    indexes_fini(&in);
+    db_note_whole(d);
+}
+
+enum err db_renew_untold(struct db *d, struct why *why)
+{
+    if (d->indexes_with != DB_EXTENSIONS_UNTOLD) return ERR_OK;
+    enum err e = db_commit(d, why); /* a failure may take back all that is open */
+    if (e) return e;
+    d->indexes_with = 0;
+    db_renew_indexes(d);
+    return ERR_OK;
+}

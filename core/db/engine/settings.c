@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * settings: what PRAGMAs of writes have set for everybody's statements.
+ *
+ * Every node has the same, also when it starts from a snapshot.  They hold for readers,
+ * too: so who asks, by PRAGMA or by LIKE, hears what writes go by.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/base/fnv.h"
+#include "core/db/engine/internal.h"
+
+void db_settings_put(struct db *d, const struct db_pragma *pragma, const char *value)
+{
+    struct db_settings *s = &d->settings;
+    size_t i = 0;
+
+    while (i < s->n && s->set[i].pragma != pragma) i++;
+    if (i == DB_SETTINGS_MAX) return;
+    if (i < s->n && strcmp(s->set[i].value, value) == 0) return;
+    pthread_mutex_lock(&s->lock);
+    if (i == s->n) s->n++;
+    s->set[i].pragma = pragma;
+    snprintf(s->set[i].value, sizeof s->set[i].value, "%s", value);
+    pthread_mutex_unlock(&s->lock);
+    atomic_fetch_add(&d->replaced, 1);
+}
+
+void db_settings_clear(struct db *d)
+{
+    struct db_settings *s = &d->settings;
+
+    if (s->n == 0) return;
+    pthread_mutex_lock(&s->lock);
+    s->n = 0;
+    pthread_mutex_unlock(&s->lock);
+    atomic_fetch_add(&d->replaced, 1);
+}
+
+static bool settings_is_on(const char *value)
+{
+    return atoi(value) != 0 || !sqlite3_stricmp(value, "on") ||
+           !sqlite3_stricmp(value, "yes") || !sqlite3_stricmp(value, "true");
+}
+
+bool db_heeds_case(struct db *d)
+{
+    struct db_settings *s = &d->settings;
+    bool on = false;
+
+    pthread_mutex_lock(&s->lock);
+    for (size_t i = 0; i < s->n; i++)
+        if (strcmp(s->set[i].pragma->name, "case_sensitive_like") == 0)
+            on = settings_is_on(s->set[i].value);
+    pthread_mutex_unlock(&s->lock);
+    return on;
+}
+
+size_t db_settings_copy(const struct db *d, struct db_setting *out)
+{
+    memcpy(out, d->settings.set, d->settings.n * sizeof *out);
+    return d->settings.n;
+}
+
+uint64_t db_settings_print(const struct db *d)
+{
+    const struct db_settings *s = &d->settings;
+    uint64_t print = dbconn_enforces_keys(d->w);
+
+    for (size_t i = 0; i < s->n; i++) {
+        const char *name = s->set[i].pragma->name, *value = s->set[i].value;
+
+        if (strcmp(name, "foreign_keys") != 0 && strcmp(name, "auto_vacuum") != 0)
+            print += fnv_text(fnv_text(FNV_BEGIN, name), value);
+    }
+    return print << 1 | 1;
+}
+
+bool db_settings_back(struct db *d, const struct db_setting *were, size_t n)
+{
+    struct db_settings *s = &d->settings;
+    size_t kept = 0;
+    bool changed = false;
+
+    pthread_mutex_lock(&s->lock);
+    for (size_t i = 0; i < s->n; i++) { /* new ones are behind the others */
+        bool of_file = strcmp(s->set[i].pragma->name, "auto_vacuum") == 0;
+        bool same = i < n && strcmp(s->set[i].value, were[i].value) == 0;
+
+        changed |= !of_file && !same;
+        if (i < n || of_file) s->set[kept++] = i < n && !of_file ? were[i] : s->set[i];
+    }
+    s->n = kept;
+    pthread_mutex_unlock(&s->lock);
+    if (changed) atomic_fetch_add(&d->replaced, 1);
+    return changed;
+}
+
+/* Settings are made while SQLite reads the text: also by EXPLAIN, and before an error
+ * behind them. */
+bool db_settings_see(struct db_conn *c)
+{
+    const struct db_pragma *p = c->seen.session_pragma;
+    char ask[64], value[32];
+
+    if (!p) return false;
+    /* What the connection has may be what a string that failed has set.  In a transaction
+     * this PRAGMA does nothing. */
+    if (c->db->ctx.rules >= 9 && strcmp(p->name, "foreign_keys") == 0 &&
+        !sqlite3_get_autocommit(c->sqlite))
+        return false;
+    if (p->rule == PRAGMA_REPLICATED) {
+        db_settings_put(c->db, p, c->seen.pragma_value);
+        return true;
+    }
+    snprintf(ask, sizeof ask, "PRAGMA %s", p->name);
+    snprintf(value, sizeof value, "%lld", (long long)dbconn_int(c, ask));
+    db_settings_put(c->db, p, value);
+    return false;
+}
+
+void db_settings_apply(struct db_conn *c)
+{
+    struct db_settings *s = &c->db->settings;
+
+    pthread_mutex_lock(&s->lock);
+    for (size_t i = 0; i < s->n; i++) {
+        char sql[160];
+
+        sqlite3_snprintf(sizeof sql, sql, "PRAGMA %s='%q'", s->set[i].pragma->name,
+                         s->set[i].value);
+        dbconn_exec(c, sql);
+    }
+    pthread_mutex_unlock(&s->lock);
+}

@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * snapshot: a database as pages, out and in: what changed since the last time, the whole,
+ * and a database made from such pages; with the connection state that decides what later
+ * entries do [E1].
+ *
+ * Which pages changed is known from the WAL.  On disk it is copied back into the main
+ * file only here, so that between two captures the main file is what the earlier one
+ * left.
+ */
+#ifndef CORE_DB_SNAPSHOT_H
+#define CORE_DB_SNAPSHOT_H
+
+#include "core/db/engine/db.h"
+#include "core/db/vfs/pages.h"
+
+enum { DB_STATE_MAX = 1088 };
+
+struct db_state {
+    uint64_t index; /* of the last entry applied */
+    uint64_t effect_hash;
+    uint64_t changed_index;
+    uint32_t pages; /* of the database */
+    uint32_t len;
+    uint8_t bytes[DB_STATE_MAX]; /* version, replicated PRAGMAs, what is repeated */
+};
+
+/* --- out: apply thread -------------------------------------------------------------- */
+
+/* Receives pages in ascending order, n consecutive ones from first (1-based) on. */
+typedef enum err (*db_put_pages)(void *arg, uint32_t first, uint32_t n, const void *data,
+                                 struct why *why);
+
+/*
+ * End the shared transaction and say what state this is, and how many pages changed since
+ * the last db_capture() or db_captured() (UINT32_MAX: not known, all of them).
+ */
+MUST_USE enum err db_capture_begin(struct db *d, struct db_state *state,
+                                   uint32_t *changed, struct why *why);
+
+/* After db_capture_begin(), nothing applied in between, and only if the number was known:
+ * give each changed page to put(), as it is now.  Counting starts anew only with
+ * db_captured(). */
+MUST_USE enum err db_capture(struct db *d, db_put_pages put, void *arg, struct why *why);
+
+/* The state of db_capture_begin() has been given away, by db_capture() or as a whole by
+ * the reader of db_snapshot_pin(): count changes from there on. */
+void db_captured(struct db *d);
+/* What was given away last is nowhere: it counts as changed once more.  Before
+ * db_capture_begin(). */
+void db_capture_lost(struct db *d);
+
+/* Instead of db_capture(): pin a reader to the state as it is now; db_reader_pages() on
+ * it, on any thread, gives exactly this state however much is applied meanwhile.  The
+ * caller closes the reader. */
+MUST_USE enum err db_snapshot_pin(struct db *d, struct db_reader **out, struct why *why);
+/* Every page of the database as this reader sees it.  The reader's thread. */
+MUST_USE enum err db_reader_pages(struct db_reader *r, db_put_pages put, void *arg,
+                                  struct why *why);
+
+/* Read n pages from first on, as they are now, to see that they are what was written (if
+ * not, db_options.damaged is told).  *more: there are others behind them. */
+MUST_USE enum err db_reader_look(struct db_reader *r, uint32_t first, uint32_t n,
+                                 bool *more, struct why *why);
+
+/*
+ * On disk, right after db_capture(): copy the WAL back into the main file and start it
+ * over.  *complete: the main file now holds exactly this state and nothing of the WAL is
+ * needed; false if a reader (perhaps of another program) was in the way, which is no
+ * error: what is left is copied another time.  In memory: the same, for its memory.
+ * sync: also make the main file durable.
+ */
+MUST_USE enum err db_write_back(struct db *d, bool sync, bool *complete, struct why *why);
+
+/* Bytes of the WAL that a write-back would free. */
+uint64_t db_wal_bytes(const struct db *d); /* any thread */
+
+/* --- in ----------------------------------------------------------------------------- */
+
+/* As db_open(), but keeps the file. */
+MUST_USE enum err db_open_existing(struct db **out, const struct db_options *o,
+                                   const struct db_state *state, struct why *why);
+
+/* The main file is that image: what is read from it later has to be so. */
+void db_know(struct db *d, const struct db_pages *from);
+
+/* After each of these, before the next entry: indexes that another version of SQLite or
+ * other extensions have computed are made anew, as changes since that image.  What cannot
+ * be is logged. */
+void db_renew_indexes(struct db *d);
+
+/* Before each entry that follows DB_RULES 9 or later: the same, if an older version did not
+ * tell the extensions.  Entries of before were applied with the indexes as they were. */
+MUST_USE enum err db_renew_untold(struct db *d, struct why *why);
+
+#endif

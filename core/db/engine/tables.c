@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/db/engine/tables.h"
+
+#include <string.h>
+
+#include "core/base/bytes.h"
+#include "core/db/sql/row_hash.h"
+#include "core/db/sql/rules.h"
+
+#define GET(x)    atomic_load_explicit(&(x), memory_order_relaxed)
+#define SET(x, v) atomic_store_explicit(&(x), v, memory_order_relaxed)
+
+uint64_t tables_number(const char *name)
+{
+    return row_bytes(name, strlen(name));
+}
+
+void tables_begin(struct db_tables *t, const struct db_context *ctx)
+{
+    bool was_known = t->known;
+
+    t->known = ctx->rules >= DB_RULES_TRANSACTIONS;
+    if (t->known && !was_known) tables_end(t, DB_TABLES_ALL, ctx->index - 1);
+}
+
+void tables_end(struct db_tables *t, uint64_t changed, uint64_t index)
+{
+    for (; changed; changed &= changed - 1)
+        t->changed_at[__builtin_ctzll(changed)] = index;
+}
+
+uint64_t tables_since(const struct db_tables *t, uint64_t index)
+{
+    uint64_t changed = 0;
+
+    for (int i = 0; i < DB_TABLES_BITS; i++)
+        if (!t->known || t->changed_at[i] > index) changed |= UINT64_C(1) << i;
+    return changed;
+}
+
+void tables_encode(const struct db_tables *t, uint8_t out[TABLES_BYTES])
+{
+    for (size_t i = 0; i < DB_TABLES_BITS; i++) put_le64(out + 8 * i, t->changed_at[i]);
+}
+
+void tables_take(struct db_tables *t, const uint8_t *data, size_t len)
+{
+    t->known = len >= TABLES_BYTES;
+    for (size_t i = 0; i < DB_TABLES_BITS && t->known; i++)
+        t->changed_at[i] = get_le64(data + 8 * i);
+    tables_forget_ids(t);
+}
+
+void tables_note_row(struct db_tables *t, uint64_t table, bool inserted, int64_t id,
+                     uint64_t index)
+{
+    size_t i = table % TABLES_IDS;
+    bool same = GET(t->highest[i].table) == table;
+
+    if (inserted) {
+        if (!same || id > GET(t->highest[i].id)) SET(t->highest[i].id, id);
+        SET(t->highest[i].table, table);
+        SET(t->highest[i].index, index);
+    } else if (same && id == GET(t->highest[i].id)) {
+        SET(t->highest[i].id, 0);
+    }
+}
+
+void tables_forget_ids(struct db_tables *t)
+{
+    for (size_t i = 0; i < TABLES_IDS; i++) SET(t->highest[i].id, 0);
+}
+
+int64_t tables_highest_id(const struct db_tables *t, uint64_t table, uint64_t index)
+{
+    size_t i = table % TABLES_IDS;
+
+    return GET(t->highest[i].table) == table && GET(t->highest[i].index) > index
+               ? GET(t->highest[i].id)
+               : 0;
+}

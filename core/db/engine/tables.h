@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * tables: which of them entries have changed, so that the COMMIT of a transaction need not read
+ * the others again; and which ids their new rows have got.
+ *
+ * The first is replicated state.  To pass over a read saves steps, and each node has to count the
+ * same.
+ *
+ * Owner: the apply thread, but for tables_highest_id().
+ */
+#ifndef CORE_DB_TABLES_H
+#define CORE_DB_TABLES_H
+
+#include <stdatomic.h>
+
+#include "core/db/sql/context.h"
+#include "core/db/sql/told.h"
+
+enum { TABLES_BYTES = 8 * DB_TABLES_BITS, TABLES_IDS = 256 };
+
+struct db_tables {
+    bool known; /* the next is; not while entries go by older rules */
+    uint64_t changed_at[DB_TABLES_BITS];
+    struct { /* a guess will do, so tables may push out each other */
+        _Atomic uint64_t table, index;
+        _Atomic int64_t id;
+    } highest[TABLES_IDS];
+};
+
+/* What a table goes by here. */
+uint64_t tables_number(const char *name);
+static inline uint64_t tables_bit(uint64_t table)
+{
+    return UINT64_C(4) << table % (DB_TABLES_BITS - 2);
+}
+
+/* Before an entry with statements, and after every entry. */
+void tables_begin(struct db_tables *t, const struct db_context *ctx);
+void tables_end(struct db_tables *t, uint64_t changed, uint64_t index);
+/* Those that entries after this one have changed. */
+uint64_t tables_since(const struct db_tables *t, uint64_t index);
+
+/* For a state, if known; and from the rest of one. */
+void tables_encode(const struct db_tables *t, uint8_t out[TABLES_BYTES]);
+void tables_take(struct db_tables *t, const uint8_t *data, size_t len);
+
+void tables_note_row(struct db_tables *t, uint64_t table, bool inserted, int64_t id,
+                     uint64_t index);
+void tables_forget_ids(struct db_tables *t);
+/* If entries after this one have inserted into it; else 0.  Any thread. */
+int64_t tables_highest_id(const struct db_tables *t, uint64_t table, uint64_t index);
+
+#endif

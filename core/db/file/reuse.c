@@ -1,0 +1,304 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * reuse: does the database file on disk hold exactly what a snapshot holds?
+ * [operations#data-directory]
+ *
+ * The bytes of a fingerprint, little endian:
+ *
+ *   version 1      1
+ *   durable        1    the file had been synced
+ *   dev, ino       8 8
+ *   size           8
+ *   mtime, ctime   8 8  in ns
+ *   mount         36    the mount_id() of its file system, as text
+ *
+ * Between two write-backs only the WAL changes.  So after a mere crash of the process the
+ * file is what the fingerprint was taken of, unless another program has touched it, which
+ * its times tell; after a crash of the machine, or if its disk was away, that is so only if
+ * it had been synced.
+ *
+ * The WAL that is left over holds entries that will be applied again, so it is emptied.
+ * Another program may have it open: it must find an empty WAL rather than a new one
+ * beside the one it reads, hence in place, under the locks of
+ * https://www.sqlite.org/walformat.html (2.3), and with an invalid wal-index header,
+ * which makes the next to look rebuild it.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "core/base/bytes.h"
+#include "core/base/mount.h"
+#include "core/db/file/internal.h"
+
+enum {
+    VERSION = 1,
+    SIZE = 2 + 5 * 8 + MOUNT_ID,
+    SAMPLES = 64,     /* pages compared */
+    INDEX_HEAD = 136, /* of the wal-index: two headers, checkpoint information */
+    LOCKS_AT = 120,   /* its locks: write, checkpoint, recover, five readers */
+    LOCKS = 8,
+    TRIES = 100, /* to get them */
+    TRY_MS = 10,
+    ASIDE = 3 /* files that are put aside and kept */
+};
+
+/* --- the fingerprint ---------------------------------------------------------------- */
+
+static uint64_t reuse_ns_of(const struct timespec *t)
+{
+    return (uint64_t)t->tv_sec * 1000000000 + (uint64_t)t->tv_nsec;
+}
+
+size_t dbfile_fingerprint_of(const char *path, const char *mount, bool durable,
+                             uint8_t out[DB_FINGERPRINT_MAX])
+{
+    struct stat st;
+
+    if (stat(path, &st) != 0) return 0;
+    /* In whole seconds, it seems: too coarse to tell one state from the next. */
+    if (st.st_mtim.tv_nsec == 0) return 0;
+    out[0] = VERSION;
+    out[1] = durable;
+    put_le64(out + 2, (uint64_t)st.st_dev);
+    put_le64(out + 10, (uint64_t)st.st_ino);
+    put_le64(out + 18, (uint64_t)st.st_size);
+    put_le64(out + 26, reuse_ns_of(&st.st_mtim));
+    put_le64(out + 34, reuse_ns_of(&st.st_ctim));
+    memcpy(out + 42, mount, MOUNT_ID);
+    return SIZE;
+}
+
+size_t dbfile_fingerprint(const struct db *d, bool durable,
+                          uint8_t out[DB_FINGERPRINT_MAX])
+{
+    char mount[MOUNT_ID + 1] = "";
+    int moved = 0;
+
+    if (d->path == NULL) return 0;
+    /* Another file may have the name by now. */
+    if (sqlite3_file_control(d->w->sqlite, "main", SQLITE_FCNTL_HAS_MOVED, &moved) !=
+            SQLITE_OK ||
+        moved)
+        return 0;
+    mount_id(d->path, mount);
+    return dbfile_fingerprint_of(d->path, mount, durable, out);
+}
+
+/* False: why says what has changed. */
+static bool reuse_matches(const char *path, const char *mount, const uint8_t *fingerprint,
+                          size_t len, struct why *why)
+{
+    static const struct {
+        size_t at, len;
+        const char *what;
+    } fields[] = {{2, 16, "it is another file"},
+                  {18, 8, "its size has changed"},
+                  {26, 16, "it was changed since"}};
+    uint8_t now[DB_FINGERPRINT_MAX];
+    const char *what = NULL;
+
+    if (len != SIZE || fingerprint[0] != VERSION)
+        what = "it has not been recorded how the file was left";
+    else if (dbfile_fingerprint_of(path, mount, false, now) == 0)
+        what = "it is not there, or its times are in whole seconds";
+    for (size_t i = 0; i < sizeof fields / sizeof *fields && !what; i++)
+        if (memcmp(now + fields[i].at, fingerprint + fields[i].at, fields[i].len) != 0)
+            what = fields[i].what;
+    if (!what && !fingerprint[1] &&
+        (!mount[0] || memcmp(now + 42, fingerprint + 42, MOUNT_ID) != 0))
+        what = "it had not been synced, and may have been mounted anew since";
+    if (what) (void)why_set(why, ERR_STALE, "%s: %s", path, what);
+    return what == NULL;
+}
+
+/* --- some of its content ------------------------------------------------------------ */
+
+static bool reuse_sample(const char *path, const struct db_pages *from, struct why *why)
+{
+    uint8_t page[DB_PAGE];
+    struct stat st;
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool same = from->n > 0 && fd >= 0 && fstat(fd, &st) == 0 &&
+                (uint64_t)st.st_size == (uint64_t)from->n * DB_PAGE;
+
+    for (uint32_t i = 0; i < SAMPLES && same; i++) {
+        uint32_t number = (uint32_t)((uint64_t)i * from->n / SAMPLES);
+
+        same = pread(fd, page, sizeof page, (off_t)number * DB_PAGE) == DB_PAGE &&
+               (from->same == NULL || from->same(from->arg, number + 1, page));
+    }
+    if (fd >= 0) close(fd);
+    if (!same) (void)why_set(why, ERR_STALE, "%s: its content has changed", path);
+    return same;
+}
+
+/* --- the WAL that is left over ---------------------------------------------------- */
+
+static bool reuse_lock_index(int fd)
+{
+    struct flock l = {
+        .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = LOCKS_AT, .l_len = LOCKS};
+    const struct timespec pause = {.tv_nsec = TRY_MS * 1000000L};
+
+    for (int i = 0; i < TRIES; i++) {
+        if (fcntl(fd, F_SETLK, &l) == 0) return true;
+        if (errno != EAGAIN && errno != EACCES && errno != EINTR) return false;
+        nanosleep(&pause, NULL);
+    }
+    return false;
+}
+
+static bool reuse_empty_file(const char *path)
+{
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    bool done;
+
+    if (fd < 0) return errno == ENOENT;
+    done = ftruncate(fd, 0) == 0;
+    close(fd);
+    return done;
+}
+
+/* False: another program is in the middle of reading. */
+static bool reuse_empty_wal(const char *path, struct why *why)
+{
+    static const uint8_t zeros[INDEX_HEAD];
+    char wal[4096 + 8], index[4096 + 8];
+    struct stat st;
+    bool done;
+    int fd;
+
+    snprintf(wal, sizeof wal, "%.4096s-wal", path);
+    snprintf(index, sizeof index, "%.4096s-shm", path);
+    fd = open(index, O_RDWR | O_CLOEXEC);
+    if (fd < 0) {
+        done = errno == ENOENT && reuse_empty_file(wal);
+    } else {
+        done =
+            reuse_lock_index(fd) && reuse_empty_file(wal) && fstat(fd, &st) == 0 &&
+            (st.st_size < INDEX_HEAD || pwrite(fd, zeros, sizeof zeros, 0) == INDEX_HEAD);
+        close(fd); /* the locks with it */
+    }
+    if (!done) (void)why_set(why, ERR_BUSY, "%s: another program is using it", path);
+    return done;
+}
+
+/* --- may it be used? -------------------------------------------------------------- */
+
+bool dbfile_can_reuse_at(const struct db_options *o, const char *mount,
+                         const uint8_t *fingerprint, size_t len,
+                         const struct db_pages *from, struct why *why)
+{
+    char journal[4096 + 16];
+
+    if (o->path == NULL) {
+        (void)why_set(why, ERR_STALE, "the database is in memory");
+        return false;
+    }
+    snprintf(journal, sizeof journal, "%.4096s-journal", o->path);
+    if (access(journal, F_OK) == 0) {
+        (void)why_set(why, ERR_STALE, "%s: another program has written to it", o->path);
+        return false;
+    }
+    /* Once more when nobody can copy the WAL back any more. */
+    return reuse_matches(o->path, mount, fingerprint, len, why) &&
+           reuse_sample(o->path, from, why) && reuse_empty_wal(o->path, why) &&
+           reuse_matches(o->path, mount, fingerprint, len, why);
+}
+
+bool dbfile_can_reuse(const struct db_options *o, const uint8_t *fingerprint, size_t len,
+                      const struct db_pages *from, struct why *why)
+{
+    char mount[MOUNT_ID + 1] = "";
+
+    if (o->path) mount_id(o->path, mount);
+    return dbfile_can_reuse_at(o, mount, fingerprint, len, from, why);
+}
+
+/* --- is it somebody else's? --------------------------------------------------------- */
+
+/* Of the pages looked at, those that the snapshot has, too. */
+static bool reuse_mostly_same(int fd, const struct db_pages *from, bool *all)
+{
+    uint8_t page[DB_PAGE];
+    uint32_t looked = 0, same = 0;
+
+    *all = false;
+    if (from->same == NULL || from->n == 0) return true; /* nobody can tell */
+    for (uint32_t i = 0; i < SAMPLES; i++) {
+        uint32_t number = (uint32_t)((uint64_t)i * from->n / SAMPLES);
+
+        if (pread(fd, page, sizeof page, (off_t)number * DB_PAGE) != DB_PAGE) break;
+        looked++;
+        same += from->same(from->arg, number + 1, page);
+    }
+    *all = same == SAMPLES;
+    return same * 2 >= looked;
+}
+
+/*
+ * Our own is in WAL mode, always, and keeps its inode as long as there is a fingerprint.
+ * A node that did not end in order may have written anything into it since that was taken,
+ * so only one that was durable, and is forgotten before the file is written to, says what
+ * is in it.  Even then another program may have changed some of it.
+ */
+bool dbfile_is_foreign(const char *path, const uint8_t *fingerprint, size_t len,
+                       const struct db_pages *from)
+{
+    static const char MAGIC[16] = "SQLite format 3";
+    bool known = len == SIZE && fingerprint[0] == VERSION, foreign = false, most, all;
+    uint8_t head[20];
+    struct stat st;
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    if (fd < 0) return false;
+    if (fstat(fd, &st) == 0 && st.st_size > DB_PAGE && /* else there is no table in it */
+        pread(fd, head, sizeof head, 0) == sizeof head &&
+        memcmp(head, MAGIC, sizeof MAGIC) == 0) {
+        most = reuse_mostly_same(fd, from, &all);
+        foreign = head[18] != 2; /* not in WAL mode */
+        if (known && get_le64(fingerprint + 10) != (uint64_t)st.st_ino) foreign |= !all;
+        if (known && fingerprint[1]) foreign |= !most;
+    }
+    close(fd);
+    return foreign;
+}
+
+void dbfile_drop_old_wal(const char *path)
+{
+    char wal[4096 + 8];
+    struct stat file, log;
+
+    snprintf(wal, sizeof wal, "%.4096s-wal", path);
+    if (stat(path, &file) == 0 && stat(wal, &log) == 0 &&
+        reuse_ns_of(&log.st_ctim) < reuse_ns_of(&file.st_ctim))
+        (void)unlink(wal);
+}
+
+/* The first ones stay: they are the likeliest to have what nothing else has. */
+enum err dbfile_put_aside(const char *path, char out[DB_ASIDE_MAX], struct why *why)
+{
+    static const char *const ends[] = {"-wal", "-journal", "-shm", ""}; /* itself last */
+    char from[DB_ASIDE_MAX + 16], to[DB_ASIDE_MAX + 16];
+    bool taken;
+
+    snprintf(out, DB_ASIDE_MAX, "%.4096s-found", path);
+    for (int i = 2; (taken = access(out, F_OK) == 0) && i <= ASIDE; i++)
+        snprintf(out, DB_ASIDE_MAX, "%.4096s-found-%d", path, i);
+    for (size_t i = 0; i < sizeof ends / sizeof *ends && taken; i++) {
+        snprintf(to, sizeof to, "%s%s", out, ends[i]);
+        if (unlink(to) != 0 && errno != ENOENT) return why_errno(why, "remove %s", to);
+    }
+    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
+        snprintf(from, sizeof from, "%.4096s%s", path, ends[i]);
+        snprintf(to, sizeof to, "%s%s", out, ends[i]);
+        if (rename(from, to) != 0 && (errno != ENOENT || *ends[i] == '\0'))
+            return why_errno(why, "rename %s", from);
+    }
+    return ERR_OK;
+}

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * SQLite, and what it does not offer.
+ *
+ * Where its insides have changed in a later version, so that this does not fit, the build
+ * takes SQLite alone and says so (deploy/build/build-sqlite).  What a node lacks then stands in
+ * [operations#plain-sqlite].  Whatever is added here that changes what a database holds has
+ * to show in the effect hash (effect.c).
+ */
+#include <counted.c> /* sqlite3.c, as work.c needs it */
+
+#include "core/db/sql/sqlite/cost.c"
+
+#include "core/db/sql/sqlite/kept.c"
+
+#include "core/db/sql/sqlite/bounds.c"
+
+#include "core/db/sql/sqlite/row.c"
+
+#include "core/db/sql/sqlite/shadow.c"
+
+#include "core/db/sql/sqlite/trust.c"
+
+#include "core/db/sql/sqlite/levels.c"
+
+#include "core/db/sql/sqlite/work.c"
+
+#include "core/db/sql/sqlite/temp.c"
+
+#include "core/db/sql/sqlite/searches.c"
+
+#include "core/db/sql/sqlite/lists.c"
+
+#include "core/db/sql/sqlite/vacuum.c"
+
+#include "core/db/sql/sqlite/views.c"
+
+#include "core/db/sql/sqlite/fts.c"
+
+#include "core/db/sql/sqlite/parts.c"
+
+#include "core/db/sql/sqlite/height.c"
+
+#include "core/db/sql/sqlite/names.c"
+
+#include "core/db/sql/sqlite/letters.c"
+
+#include "core/db/sql/sqlite/renames.c"
+
+#include "core/db/sql/sqlite/deep.c"
+
+#include "core/db/sql/sqlite/explain.c"
+
+#include "core/db/sql/sqlite/checks.c"
+
+#include "core/db/sql/sqlite/computed.c"
+
+#include "core/db/sql/sqlite/made.c"
+
+#include "core/db/sql/sqlite/figures.c"
+
+#include "core/db/sql/sqlite/pragma.c"
+
+#include "core/db/sql/sqlite/doclists.c"
+
+#include "core/db/sql/sqlite/program.c"
+
+#include "core/db/sql/sqlite/tapped.c"

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * tapped: what SQLite does to the main database, and what it takes back (sqlite/tapped.c).  None of
+ * it is there with SQLite as a library of the system.
+ *
+ * Nothing here changes what a statement does or costs, since not every node has to look.
+ *
+ * Included by our own code and by that which is compiled with SQLite's, and so without sqlite3.h.
+ */
+#ifndef CORE_SQL_TAPPED_H
+#define CORE_SQL_TAPPED_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "core/db/sql/stmt.h"
+
+struct sqlite3;
+
+/* Savepoints are those of the pages: of SAVEPOINT, and of statements that can be undone.  They
+ * are counted from 1; level 0 is the transaction. */
+struct tapped_listener {
+    /* All since that level began is undone.  Savepoints above it are gone. */
+    void (*undone)(struct tapped_listener *l, int level);
+    /* That level and those above it are gone, and what was done stays.  0: it is committed. */
+    void (*kept)(struct tapped_listener *l, int level);
+    /* The running statement changes the schema. */
+    void (*schema)(struct tapped_listener *l);
+};
+
+/* l outlives the connection. */
+void tapped_listen(struct sqlite3 *sqlite, struct tapped_listener *l)
+    __attribute__((weak));
+/* The level at which a change is made now. */
+int tapped_level(struct sqlite3 *sqlite) __attribute__((weak));
+
+/* Is that table of main behind a virtual one?  PRAGMA table_list would compile all views to tell. */
+bool tapped_is_shadow(struct sqlite3 *sqlite, const char *table) __attribute__((weak));
+
+enum { TAPPED_COLUMNS = 2000 }; /* SQLite's limit */
+
+struct
+    tapped_row { /* in the order of the table's columns; those that are not stored are left out */
+    size_t n;
+    const char *names[TAPPED_COLUMNS];
+    struct db_value before[TAPPED_COLUMNS], after[TAPPED_COLUMNS];
+    uint64_t
+        read; /* bytes that were gone through for it, which may be many more than it has */
+    void **owned; /* tapped.c's */
+};
+
+/* Within the preupdate hook: before unless it is an INSERT, after unless it is a DELETE.  Texts are
+ * UTF-8.  False: out of memory, or a page cannot be read.  In any case tapped_row_end() follows. */
+bool tapped_row(struct sqlite3 *sqlite, struct tapped_row *out) __attribute__((weak));
+void tapped_row_end(struct tapped_row *row) __attribute__((weak));
+
+#endif

@@ -1,0 +1,325 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/fsm/apply/command.h"
+
+#include <string.h>
+
+#include "core/fsm/apply/remember.h"
+#include "core/base/bytes.h"
+#include "core/base/pb.h"
+
+/* Tags of the context fields: number << 3 | wire type 1 (fixed64).  The same numbers in
+ * every message that goes into the log, so sealing need not know which one it is. */
+enum {
+    TAG_TIME = 14 << 3 | 1,
+    TAG_SEED = 15 << 3 | 1,
+    TAG_STEPS = 16 << 3 | 1, /* this and the next are varints of two bytes */
+    TAG_PAGES = 17 << 3 | 5, /* fixed32 */
+    TAG_RULES = 18 << 3 | 0, /* varint, here of one byte, as the next */
+    TAG_KEYS = 19 << 3 | 0,
+    TAG_CHANGED = 20 << 3 | 5,
+    TAG_COPIED = 21 << 3 | 5,
+    SEAL_BYTES = 52
+};
+
+/* Parts of a load have always been sealed as all entries are, but nobody looked at the
+ * rules in them before these (DB_RULES). */
+enum { RULES_OF_LOADS = 9 };
+/* Before these nobody looked whether an entry tells of foreign keys, whoever wrote it. */
+enum { RULES_OF_KEYS = 9 };
+
+void command_seal(struct blob *payload, const struct db_context *c)
+{
+    uint8_t *p = payload->data + payload->len;
+
+    CHECK(payload->cap - payload->len >= SEAL_BYTES);
+    p[0] = TAG_TIME;
+    put_le64(p + 1, c->time_ns);
+    p[9] = TAG_SEED;
+    put_le64(p + 10, c->seed);
+    p[18] = 0x80 | (TAG_STEPS & 0x7f);
+    p[19] = TAG_STEPS >> 7;
+    put_le64(p + 20, c->max_steps);
+    p[28] = 0x80 | (TAG_PAGES & 0x7f);
+    p[29] = TAG_PAGES >> 7;
+    put_le32(p + 30, c->max_pages);
+    p[34] = 0x80 | (TAG_RULES & 0x7f);
+    p[35] = TAG_RULES >> 7;
+    CHECK(c->rules < 0x80);
+    p[36] = (uint8_t)c->rules;
+    p[37] = 0x80 | (TAG_KEYS & 0x7f);
+    p[38] = TAG_KEYS >> 7;
+    p[39] = (uint8_t)c->keys;
+    p[40] = 0x80 | (TAG_CHANGED & 0x7f);
+    p[41] = TAG_CHANGED >> 7;
+    put_le32(p + 42, c->max_changed);
+    p[46] = 0x80 | (TAG_COPIED & 0x7f);
+    p[47] = TAG_COPIED >> 7;
+    put_le32(p + 48, c->max_copied);
+    payload->len += SEAL_BYTES;
+}
+
+static enum db_keys command_keys_of(uint32_t keys, uint32_t rules)
+{
+    return rules < RULES_OF_KEYS || keys > DB_KEYS_ON ? DB_KEYS_UNTOLD
+                                                      : (enum db_keys)keys;
+}
+
+static uint32_t command_changed_of(uint32_t pages, uint32_t rules)
+{
+    return rules < DB_RULES_CHANGES_BOUND ? 0 : pages;
+}
+
+static enum err command_unpack_rest(Rqlite__ExecuteRequest **out, struct arena *a,
+                                    const struct statements *s, struct why *why)
+{
+    return pb_unpack(out, &rqlite__execute_request__descriptor, a, s->rest, s->rest_len,
+                     why);
+}
+
+enum err command_head(const Rqlite__ExecuteRequest **out, struct arena *a,
+                      const struct blob *request, struct why *why)
+{
+    Rqlite__ExecuteRequest *m = NULL;
+    struct statements s;
+    enum err e = statements_rest(&s, a, request, why);
+
+    if (!e) e = command_unpack_rest(&m, a, &s, why);
+    *out = m;
+    return e;
+}
+
+static enum err command_decode_transaction(struct command *out, struct arena *a,
+                                           const void *data, size_t len, struct why *why)
+{
+    Rqlite__TransactionEntry *m = NULL;
+    enum err e = statements_read(&out->statements, a, data, len, why);
+
+    if (!e)
+        e = pb_unpack(&m, &rqlite__transaction_entry__descriptor, a, out->statements.rest,
+                      out->statements.rest_len, why);
+    if (e) return e;
+    if (m->n_steps > out->statements.n || m->once_key.len == 0 ||
+        m->once_key.len > REMEMBER_KEY_MAX || m->rules < DB_RULES_TRANSACTIONS)
+        return why_set(why, ERR_CORRUPT,
+                       "decode rqlite.TransactionEntry: malformed message");
+
+    struct db_step *steps = arena_calloc(a, m->n_steps + 1, sizeof *steps);
+    if (steps == NULL) return why_set(why, ERR_NOMEM, "out of memory");
+    for (size_t i = 0; i < m->n_steps; i++) {
+        const Rqlite__Step *s = m->steps[i];
+
+        steps[i] = (struct db_step){.how = s->how,
+                                    .time_ns = s->time_ns,
+                                    .seed = s->seed,
+                                    .digest = s->digest,
+                                    .used = s->used,
+                                    .tables = s->tables,
+                                    .ids = s->ids,
+                                    .n_ids = s->n_ids};
+    }
+    out->told = (struct db_told){.steps = steps,
+                                 .n = m->n_steps,
+                                 .base = m->base_index,
+                                 .settings = m->settings,
+                                 .begins = m->begins};
+    out->u.transaction = m;
+    out->time_ns = m->time_ns;
+    out->seed = m->seed;
+    out->limit_steps = m->limit_steps;
+    out->limit_pages = m->limit_pages;
+    out->limit_changed = m->limit_changed;
+    out->limit_copied = m->limit_copied;
+    out->rules = m->rules;
+    out->keys = command_keys_of(m->keys, m->rules);
+    return ERR_OK;
+}
+
+enum err command_decode(struct command *out, struct arena *a, uint8_t type,
+                        const struct blob *payload, struct why *why)
+{
+    const void *data = payload ? payload->data : NULL;
+    size_t len = payload ? payload->len : 0;
+    enum err e;
+
+    memset(out, 0, sizeof *out);
+    out->type = (enum command_type)type;
+    switch (type) {
+    case COMMAND_EXECUTE: {
+        Rqlite__ExecuteRequest *m = NULL;
+
+        e = statements_read(&out->statements, a, data, len, why);
+        if (e) return e;
+        e = command_unpack_rest(&m, a, &out->statements, why);
+        if (e) return e;
+        out->u.execute = m;
+        out->time_ns = m->time_ns;
+        out->seed = m->seed;
+        out->limit_steps = m->limit_steps;
+        out->limit_pages = m->limit_pages;
+        out->limit_changed = command_changed_of(m->limit_changed, m->rules);
+        out->limit_copied = m->limit_copied;
+        out->rules = m->rules;
+        out->keys = command_keys_of(m->keys, m->rules);
+        return ERR_OK;
+    }
+    case COMMAND_QUERY: return ERR_OK;
+    case COMMAND_TRANSACTION: return command_decode_transaction(out, a, data, len, why);
+    case COMMAND_SCRIPT: {
+        Rqlite__ScriptRequest *m = NULL;
+
+        e = pb_unpack(&m, &rqlite__script_request__descriptor, a, data, len, why);
+        if (e) return e;
+        out->u.script = m;
+        out->time_ns = m->time_ns;
+        out->seed = m->seed;
+        out->limit_steps = m->limit_steps;
+        out->limit_pages = m->limit_pages;
+        out->limit_changed = command_changed_of(m->limit_changed, m->rules);
+        out->limit_copied = m->limit_copied;
+        out->rules = m->rules;
+        out->keys = command_keys_of(m->keys, m->rules);
+        return ERR_OK;
+    }
+    case COMMAND_LOAD: {
+        Rqlite__LoadChunk *m = NULL;
+
+        e = pb_unpack(&m, &rqlite__load_chunk__descriptor, a, data, len, why);
+        if (e) return e;
+        out->u.load = m;
+        out->time_ns = m->time_ns;
+        out->seed = m->seed;
+        out->rules = m->rules >= RULES_OF_LOADS ? m->rules : 0;
+        out->keys = command_keys_of(m->keys, m->rules);
+        return ERR_OK;
+    }
+    default:
+        return why_set(
+            why, ERR_UNSUPPORTED,
+            "the log holds an entry of type %u, which this version does not know", type);
+    }
+}
+
+static struct db_value command_value_of(const Rqlite__Value *v)
+{
+    struct db_value out = {.type = DB_NULL};
+
+    if (v == NULL) return out;
+    switch (v->kind_case) {
+    case RQLITE__VALUE__KIND_INTEGER:
+        out.type = DB_INTEGER;
+        out.u.i = v->integer;
+        break;
+    case RQLITE__VALUE__KIND_REAL:
+        out.type = DB_REAL;
+        out.u.r = v->real;
+        break;
+    case RQLITE__VALUE__KIND_TEXT:
+        out.type = DB_TEXT;
+        out.u.s.p = v->text.data;
+        out.u.s.n = v->text.len;
+        break;
+    case RQLITE__VALUE__KIND_BLOB:
+        out.type = DB_BLOB;
+        out.u.s.p = v->blob.data;
+        out.u.s.n = v->blob.len;
+        break;
+    default: break;
+    }
+    return out;
+}
+
+const struct db_stmt *command_statements(struct arena *a,
+                                         Rqlite__Statement *const *statements, size_t n)
+{
+    struct db_stmt *out = arena_calloc(a, n ? n : 1, sizeof *out);
+
+    if (out == NULL) return NULL;
+    for (size_t i = 0; i < n; i++) {
+        const Rqlite__Statement *s = statements[i];
+        struct db_param *params = NULL;
+
+        if (s->n_parameters > 0) {
+            params = arena_calloc(a, s->n_parameters, sizeof *params);
+            if (params == NULL) return NULL;
+            for (size_t k = 0; k < s->n_parameters; k++) {
+                params[k].name = s->parameters[k]->name;
+                params[k].value = command_value_of(s->parameters[k]->value);
+            }
+        }
+        out[i].sql = s->sql;
+        out[i].sql_len = strlen(s->sql);
+        out[i].params = params;
+        out[i].n_params = s->n_parameters;
+        out[i].first = s->first;
+    }
+    return out;
+}
+
+enum err command_query(struct db_request *out, struct arena *a,
+                       const Rqlite__QueryRequest *q, struct why *why)
+{
+    size_t parts = q->n_statements;
+    enum err e;
+
+    for (size_t i = 0; i < q->n_statements; i++) parts += q->statements[i]->n_parameters;
+    e = statements_too_many(parts, why);
+    if (e) return e;
+    memset(out, 0, sizeof *out);
+    out->n = q->n_statements;
+    out->transaction = q->transaction;
+    out->noparse = q->noparse;
+    out->rows = q->rows;
+    out->qualify_columns = q->qualify_columns;
+    out->limited = q->db_timeout_ns > 0;
+    out->timeout_ns = out->limited ? (uint64_t)q->db_timeout_ns : 0;
+    out->stmts = command_statements(a, q->statements, q->n_statements);
+    return out->stmts ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
+}
+
+/* --- for people -------------------------------------------------------------------- */
+
+enum { SHOWN_BYTES = 300 };
+
+/* On one line, not too long. */
+static void command_add_sql(struct buf *said, const char *sql, size_t len)
+{
+    size_t n = len < SHOWN_BYTES ? len : SHOWN_BYTES;
+
+    while (n < len && n > 0 && ((unsigned char)sql[n] & 0xc0) == 0x80) n--;
+    for (size_t i = 0; i < n; i++)
+        buf_append_u8(said, (unsigned char)sql[i] < ' ' ? ' ' : (uint8_t)sql[i]);
+    if (n < len) buf_append_str(said, "...");
+}
+
+void command_describe(struct buf *said, struct arena *a, const struct raft_entry *e,
+                      size_t at)
+{
+    struct command c;
+
+    if (command_decode(&c, a, e->type, e->payload, NULL) != ERR_OK) {
+        buf_append_str(said, "something that this version does not know");
+        return;
+    }
+    switch (c.type) {
+    case COMMAND_EXECUTE:
+    case COMMAND_TRANSACTION:
+        buf_printf(said, "a %s of %zu statement%s",
+                   c.type == COMMAND_EXECUTE ? "write" : "transaction", c.statements.n,
+                   c.statements.n == 1 ? "" : "s");
+        if (at >= c.statements.n) at = 0;
+        if (at > 0) buf_printf(said, ", at number %zu", at + 1);
+        buf_append_str(said, ": ");
+        if (c.statements.n > 0)
+            command_add_sql(said, c.statements.stmts[at].sql,
+                            c.statements.stmts[at].sql_len);
+        break;
+    case COMMAND_SCRIPT:
+        buf_append_str(said, "a load of SQL text: ");
+        command_add_sql(said, (const char *)c.u.script->sql.data, c.u.script->sql.len);
+        break;
+    case COMMAND_LOAD:
+        buf_append_str(said, "a part of a SQLite file that is loaded");
+        break;
+    default: break;
+    }
+}

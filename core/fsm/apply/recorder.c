@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/fsm/apply/recorder.h"
+
+#include "core/base/list.h"
+
+static struct recorder *recorder_of(struct row_sink *s)
+{
+    return LIST_ITEM(s, struct recorder, sink);
+}
+
+static bool recorder_keep_no_more(struct results_writer *w)
+{
+    LIST_ITEM(w, struct recorder, kept)->too_large = true;
+    return false;
+}
+
+static void recorder_columns(struct row_sink *s, const struct row_column *cols, size_t n)
+{
+    struct recorder *r = recorder_of(s);
+
+    r->kept.sink.ops->columns(&r->kept.sink, cols, n);
+    if (r->to) r->to->ops->columns(r->to, cols, n);
+}
+
+static bool recorder_row(struct row_sink *s, const struct db_value *values, size_t n)
+{
+    struct recorder *r = recorder_of(s);
+
+    if (!s->of_node) (void)r->kept.sink.ops->row(&r->kept.sink, values, n);
+    return !r->to || r->to->ops->row(r->to, values, n) || !r->may_refuse;
+}
+
+static void recorder_rows_end(struct row_sink *s, uint64_t elapsed_ns)
+{
+    struct recorder *r = recorder_of(s);
+
+    r->kept.sink.ops->rows_end(&r->kept.sink, 0);
+    if (r->to) r->to->ops->rows_end(r->to, elapsed_ns);
+}
+
+static void recorder_written(struct row_sink *s, int64_t last_insert_id,
+                             int64_t rows_affected, uint64_t elapsed_ns)
+{
+    struct recorder *r = recorder_of(s);
+
+    r->kept.sink.ops->written(&r->kept.sink, last_insert_id, rows_affected, 0);
+    if (r->to) r->to->ops->written(r->to, last_insert_id, rows_affected, elapsed_ns);
+}
+
+static void recorder_failed(struct row_sink *s, bool read_side, const char *text,
+                            size_t len)
+{
+    struct recorder *r = recorder_of(s);
+
+    r->failed = true;
+    r->kept.sink.ops->failed(&r->kept.sink, read_side, text, len);
+    if (r->to) r->to->ops->failed(r->to, read_side, text, len);
+}
+
+static void recorder_request_failed(struct row_sink *s, bool undone, const char *text,
+                                    size_t len)
+{
+    struct recorder *r = recorder_of(s);
+
+    r->failed = true;
+    r->kept.sink.ops->request_failed(&r->kept.sink, undone && r->keeps_undone, text, len);
+    if (r->to) r->to->ops->request_failed(r->to, undone, text, len);
+}
+
+static void recorder_tally(struct row_sink *s, const struct row_tally *t)
+{
+    struct recorder *r = recorder_of(s);
+
+    r->failed = t->failed + t->late > 0;
+    r->kept.sink.ops->tally(&r->kept.sink, t);
+    if (r->to && r->to->ops->tally) r->to->ops->tally(r->to, t);
+}
+
+static const struct row_sink_ops recorder_ops = {.columns = recorder_columns,
+                                                 .row = recorder_row,
+                                                 .rows_end = recorder_rows_end,
+                                                 .written = recorder_written,
+                                                 .failed = recorder_failed,
+                                                 .request_failed =
+                                                     recorder_request_failed,
+                                                 .tally = recorder_tally};
+
+void recorder_init(struct recorder *r, struct row_sink *to)
+{
+    *r = (struct recorder){.sink.ops = &recorder_ops, .to = to, .keeps_undone = true};
+    results_writer_init(&r->kept, recorder_keep_no_more);
+}
+
+enum err recorder_end(struct recorder *r, uint64_t raft_index)
+{
+    results_writer_end(&r->kept, raft_index);
+    if (r->kept.error == ERR_TOO_BIG) r->too_large = true;
+    return r->too_large ? ERR_OK : r->kept.error;
+}
+
+void recorder_fini(struct recorder *r)
+{
+    results_writer_fini(&r->kept);
+}
+
+enum err recorder_tell_again(const uint8_t *kept, size_t len, struct row_sink *sink,
+                             struct why *why)
+{
+    static const char gone[] = "the request was carried out before; there was no room to "
+                               "keep its results, nor whether they were errors";
+    struct results_reader reader;
+    enum err e;
+
+    if (sink == NULL) return ERR_OK;
+    if (kept == NULL) {
+        sink->ops->request_failed(sink, false, gone, sizeof gone - 1);
+        return ERR_OK;
+    }
+    results_reader_init(&reader, sink);
+    e = results_read(&reader, kept, len, why);
+    results_reader_fini(&reader);
+    return e;
+}

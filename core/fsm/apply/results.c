@@ -1,0 +1,615 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The messages, as protobuf encodes them (wire.h):
+ *
+ *     Results  1: Event ...   2: done   3: raft_index   5: final, before the events
+ *              6: undone, before a request_failed   7: warning   8: tx
+ *     Event    1: Columns   2: Row   3: rows_end_ns   4: Written   5: Failed
+ *              6: request_failed   7: Tally                   (one of them)
+ *     Columns  1: Column ...            Column   1: name  2: declared  3: has_declared
+ *     Row      1: Value ...             Value    1: sint64  2: double  3: text  4: blob
+ *     Written  1: sint64 last_insert_id  2: sint64 rows_affected  3: elapsed_ns
+ *     Failed   1: text  2: read_side
+ *     Tally    1: failed  2: text  3: done  4: late
+ */
+#include "core/fsm/apply/results.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/base/bytes.h"
+#include "core/base/clock.h"
+#include "core/base/list.h"
+#include "core/db/sql/packed.h"
+
+enum { HEADS_MAX = 64 /* tags and lengths around one thing */ };
+
+/* --- writing ---------------------------------------------------------------------- */
+
+static struct results_writer *results_writer_of(struct row_sink *s)
+{
+    return LIST_ITEM(s, struct results_writer, sink);
+}
+
+static void results_stop(struct results_writer *w, enum err error)
+{
+    w->stopped = true;
+    if (!w->error) w->error = error;
+}
+
+/* Room for len bytes more; the first ones of a message say if it may be passed on. */
+static uint8_t *results_begin_message(struct results_writer *w, size_t len)
+{
+    uint8_t *p = buf_reserve(&w->out, len + 2);
+
+    if (p == NULL)
+        results_stop(w, buf_error(&w->out));
+    else if (w->out.len == 0 && w->sink.pace != SINK_KEEPS)
+        p = wire_put_number(p, WIRE_TAG(5, WIRE_VARINT), 1);
+    return p;
+}
+
+/* Room for an event of kind number, whose content has len bytes; NULL: nothing is written
+ * any more.  Where the content goes. */
+static uint8_t *results_begin_event(struct results_writer *w, unsigned number, size_t len)
+{
+    size_t inner = wire_bytes_size(len);
+    uint8_t *p;
+
+    if (w->stopped) return NULL;
+    if (len > RESULTS_EVENT_MAX) {
+        results_stop(w, ERR_TOO_BIG);
+        return NULL;
+    }
+    p = results_begin_message(w, inner + HEADS_MAX);
+    if (p == NULL) return NULL;
+    p = wire_put_number(p, WIRE_TAG(1, WIRE_BYTES), inner);
+    return wire_put_number(p, WIRE_TAG(number, WIRE_BYTES), len);
+}
+
+static bool results_end_event(struct results_writer *w, const uint8_t *end)
+{
+    buf_advance(&w->out, (size_t)(end - (w->out.data + w->out.len)));
+    if (w->out.len >= RESULTS_BATCH_BYTES) {
+        w->since_ms = 0;
+        if (!w->on_full(w)) w->stopped = true;
+    }
+    return !w->stopped;
+}
+
+/* Rows that come slowly are not kept until there are many. */
+static bool results_end_row(struct results_writer *w, const uint8_t *end)
+{
+    uint64_t now;
+
+    if (!results_end_event(w, end)) return false;
+    if (w->sink.pace == SINK_KEEPS || w->out.len == 0) return true;
+    now = clock_coarse_ms();
+    if (w->since_ms == 0) w->since_ms = now;
+    if (now - w->since_ms < RESULTS_SHOWN_MS) return true;
+    w->since_ms = 0;
+    if (!w->on_full(w)) w->stopped = true;
+    return !w->stopped;
+}
+
+static size_t results_column_size(const struct row_column *c)
+{
+    size_t n = wire_bytes_size(strlen(c->name));
+
+    return c->declared ? n + wire_bytes_size(strlen(c->declared)) + 2 : n;
+}
+
+static void results_write_columns(struct row_sink *s, const struct row_column *cols,
+                                  size_t n)
+{
+    struct results_writer *w = results_writer_of(s);
+    size_t len = 0;
+    uint8_t *p;
+
+    for (size_t i = 0; i < n; i++) len += wire_bytes_size(results_column_size(&cols[i]));
+    p = results_begin_event(w, 1, len);
+    if (p == NULL) return;
+    for (size_t i = 0; i < n; i++) {
+        p = wire_put_number(p, WIRE_TAG(1, WIRE_BYTES), results_column_size(&cols[i]));
+        p = wire_put_bytes(p, WIRE_TAG(1, WIRE_BYTES), cols[i].name,
+                           strlen(cols[i].name));
+        if (cols[i].declared == NULL) continue;
+        p = wire_put_bytes(p, WIRE_TAG(2, WIRE_BYTES), cols[i].declared,
+                           strlen(cols[i].declared));
+        p = wire_put_number(p, WIRE_TAG(3, WIRE_VARINT), 1);
+    }
+    (void)results_end_event(w, p);
+}
+
+static bool results_write_row(struct row_sink *s, const struct db_value *values, size_t n)
+{
+    struct results_writer *w = results_writer_of(s);
+    size_t len = 0;
+    uint8_t *p;
+
+    for (size_t i = 0; i < n; i++) len += wire_bytes_size(packed_size(&values[i]));
+    p = results_begin_event(w, 2, len);
+    if (p == NULL) return false;
+    for (size_t i = 0; i < n; i++) p = packed_put(p, 1, &values[i]);
+    return results_end_row(w, p);
+}
+
+static void results_write_rows_end(struct row_sink *s, uint64_t elapsed_ns)
+{
+    struct results_writer *w = results_writer_of(s);
+    uint8_t *p;
+
+    if (w->stopped) return;
+    p = results_begin_message(w, HEADS_MAX);
+    if (p == NULL) return;
+    p = wire_put_number(p, WIRE_TAG(1, WIRE_BYTES), 1 + wire_varint_size(elapsed_ns));
+    (void)results_end_event(w, wire_put_number(p, WIRE_TAG(3, WIRE_VARINT), elapsed_ns));
+}
+
+static void results_write_written(struct row_sink *s, int64_t last_insert_id,
+                                  int64_t rows_affected, uint64_t elapsed_ns)
+{
+    struct results_writer *w = results_writer_of(s);
+    uint64_t id = wire_zigzag(last_insert_id), rows = wire_zigzag(rows_affected);
+    uint8_t *p = results_begin_event(w, 4,
+                                     3 + wire_varint_size(id) + wire_varint_size(rows) +
+                                         wire_varint_size(elapsed_ns));
+
+    if (p == NULL) return;
+    p = wire_put_number(p, WIRE_TAG(1, WIRE_VARINT), id);
+    p = wire_put_number(p, WIRE_TAG(2, WIRE_VARINT), rows);
+    (void)results_end_event(w, wire_put_number(p, WIRE_TAG(3, WIRE_VARINT), elapsed_ns));
+}
+
+static void results_write_failed(struct row_sink *s, bool read_side, const char *text,
+                                 size_t len)
+{
+    struct results_writer *w = results_writer_of(s);
+    uint8_t *p = results_begin_event(w, 5, wire_bytes_size(len) + 2);
+
+    if (p == NULL) return;
+    p = wire_put_bytes(p, WIRE_TAG(1, WIRE_BYTES), text, len);
+    (void)results_end_event(w, wire_put_number(p, WIRE_TAG(2, WIRE_VARINT), read_side));
+}
+
+static void results_write_request_failed(struct row_sink *s, bool undone,
+                                         const char *text, size_t len)
+{
+    struct results_writer *w = results_writer_of(s);
+    uint8_t *p;
+
+    if (undone && !w->stopped && (p = results_begin_message(w, HEADS_MAX)))
+        (void)results_end_event(w, wire_put_number(p, WIRE_TAG(6, WIRE_VARINT), 1));
+    p = results_begin_event(w, 6, len);
+    if (p == NULL) return;
+    memcpy(p, text, len);
+    (void)results_end_event(w, p + len);
+}
+
+static uint64_t results_at_most(uint64_t statements)
+{
+    return statements < RESULTS_TALLY_MAX ? statements : RESULTS_TALLY_MAX;
+}
+
+static void results_write_tally(struct row_sink *s, const struct row_tally *t)
+{
+    uint64_t failed = results_at_most(t->failed), done = results_at_most(t->done),
+             late = results_at_most(t->late);
+    size_t len = 3 + wire_varint_size(failed) + wire_bytes_size(t->len) +
+                 wire_varint_size(done) + wire_varint_size(late);
+    struct results_writer *w = results_writer_of(s);
+    uint8_t *p = results_begin_event(w, 7, len);
+
+    if (p == NULL) return;
+    p = wire_put_number(p, WIRE_TAG(1, WIRE_VARINT), failed);
+    p = wire_put_bytes(p, WIRE_TAG(2, WIRE_BYTES), t->text, t->len);
+    p = wire_put_number(p, WIRE_TAG(3, WIRE_VARINT), done);
+    (void)results_end_event(w, wire_put_number(p, WIRE_TAG(4, WIRE_VARINT), late));
+}
+
+static void results_write_warned(struct row_sink *s, const char *text, size_t len)
+{
+    struct results_writer *w = results_writer_of(s);
+    uint8_t *p = w->stopped ? NULL : results_begin_message(w, HEADS_MAX + len);
+
+    if (p)
+        (void)results_end_event(w, wire_put_bytes(p, WIRE_TAG(7, WIRE_BYTES), text, len));
+}
+
+static const struct row_sink_ops writer_ops = {.columns = results_write_columns,
+                                               .row = results_write_row,
+                                               .rows_end = results_write_rows_end,
+                                               .written = results_write_written,
+                                               .failed = results_write_failed,
+                                               .request_failed =
+                                                   results_write_request_failed,
+                                               .tally = results_write_tally,
+                                               .warned = results_write_warned};
+
+void results_writer_init(struct results_writer *w,
+                         bool (*on_full)(struct results_writer *w))
+{
+    memset(w, 0, sizeof *w);
+    w->sink.ops = &writer_ops;
+    w->on_full = on_full;
+    buf_init(&w->out, 0);
+}
+
+void results_writer_fini(struct results_writer *w)
+{
+    buf_fini(&w->out);
+}
+
+void results_writer_name(struct results_writer *w, const char *tx)
+{
+    size_t len = strlen(tx);
+    uint8_t *p = buf_reserve(&w->out, HEADS_MAX + len);
+
+    if (p == NULL)
+        results_stop(w, buf_error(&w->out));
+    else
+        buf_advance(&w->out,
+                    (size_t)(wire_put_bytes(p, WIRE_TAG(8, WIRE_BYTES), tx, len) - p));
+}
+
+void results_writer_end(struct results_writer *w, uint64_t raft_index)
+{
+    uint8_t *p = buf_reserve(&w->out, HEADS_MAX), *end;
+
+    if (p == NULL) {
+        results_stop(w, buf_error(&w->out));
+        return;
+    }
+    end = wire_put_number(p, WIRE_TAG(2, WIRE_VARINT), 1);
+    if (raft_index) end = wire_put_number(end, WIRE_TAG(3, WIRE_VARINT), raft_index);
+    buf_advance(&w->out, (size_t)(end - p));
+}
+
+/* --- reading ---------------------------------------------------------------------- */
+
+struct span {
+    const uint8_t *p, *end;
+};
+
+struct field {
+    uint64_t number;
+    unsigned wire;
+    uint64_t value; /* unless they are bytes */
+    struct span bytes;
+};
+
+/* The next field of s, which is not at its end; false: the bytes are no message. */
+static bool results_get_field(struct span *s, struct field *f)
+{
+    uint64_t tag;
+
+    if (!wire_get_varint(&s->p, s->end, &tag)) return false;
+    f->number = tag >> 3;
+    f->wire = (unsigned)(tag & 7);
+    f->value = 0;
+    f->bytes = (struct span){s->p, s->p};
+    switch (f->wire) {
+    case WIRE_VARINT: return wire_get_varint(&s->p, s->end, &f->value);
+    case WIRE_FIXED64:
+        if (s->end - s->p < 8) return false;
+        f->value = get_le64(s->p);
+        s->p += 8;
+        return true;
+    case WIRE_FIXED32:
+        if (s->end - s->p < 4) return false;
+        f->value = get_le32(s->p);
+        s->p += 4;
+        return true;
+    case WIRE_BYTES:
+        if (!wire_get_varint(&s->p, s->end, &f->value) ||
+            f->value > (uint64_t)(s->end - s->p))
+            return false;
+        f->bytes = (struct span){s->p, s->p + f->value};
+        s->p += f->value;
+        return true;
+    default: return false;
+    }
+}
+
+static bool results_is(const struct field *f, unsigned number, unsigned wire)
+{
+    return f->number == number && f->wire == wire;
+}
+
+static size_t results_length(struct span s)
+{
+    return (size_t)(s.end - s.p);
+}
+
+static enum err results_malformed(struct why *why)
+{
+    return why_set(why, ERR_CORRUPT, "malformed results");
+}
+
+static enum err results_out_of_place(struct why *why, const char *what)
+{
+    return why_set(why, ERR_CORRUPT, "results with %s out of place", what);
+}
+
+static enum err results_no_memory(struct why *why)
+{
+    return why_set(why, ERR_NOMEM, "out of memory for results");
+}
+
+static enum err results_read_column(struct results_reader *r, struct span in,
+                                    struct row_column *out, struct why *why)
+{
+    struct field f;
+    struct span name = in, declared = in;
+    bool has_declared = false;
+
+    name.end = name.p;
+    declared.end = declared.p;
+    while (in.p < in.end) {
+        if (!results_get_field(&in, &f)) return results_malformed(why);
+        if (results_is(&f, 1, WIRE_BYTES)) name = f.bytes;
+        if (results_is(&f, 2, WIRE_BYTES)) declared = f.bytes;
+        if (results_is(&f, 3, WIRE_VARINT)) has_declared = f.value != 0;
+    }
+    out->name = arena_strndup(&r->arena, (const char *)name.p, results_length(name));
+    out->declared = NULL;
+    if (has_declared)
+        out->declared =
+            arena_strndup(&r->arena, (const char *)declared.p, results_length(declared));
+    return arena_failed(&r->arena) ? results_no_memory(why) : ERR_OK;
+}
+
+/* Fields 1 in s, which is well-formed on the outside; SIZE_MAX if it is not. */
+static size_t results_count_items(struct span s)
+{
+    struct field f;
+    size_t n = 0;
+
+    while (s.p < s.end) {
+        if (!results_get_field(&s, &f)) return SIZE_MAX;
+        if (results_is(&f, 1, WIRE_BYTES)) n++;
+    }
+    return n;
+}
+
+static enum err results_make_room(struct results_reader *r, size_t n, struct why *why)
+{
+    struct db_value *values;
+
+    if (n <= r->values_cap) return ERR_OK;
+    values = realloc(r->values, n * sizeof *values);
+    if (values == NULL) return results_no_memory(why);
+    r->values = values;
+    r->values_cap = n;
+    return ERR_OK;
+}
+
+static enum err results_read_columns(struct results_reader *r, struct span in,
+                                     struct why *why)
+{
+    size_t n = results_count_items(in), i = 0;
+    struct row_column *cols;
+    struct field f;
+    enum err e;
+
+    if (r->open) return results_out_of_place(why, "columns");
+    if (n > RESULTS_COLUMNS_MAX) return results_malformed(why);
+    e = results_make_room(r, n, why);
+    if (e) return e;
+    arena_reset(&r->arena);
+    cols = arena_calloc(&r->arena, n ? n : 1, sizeof *cols);
+    if (cols == NULL) return results_no_memory(why);
+    while (in.p < in.end && results_get_field(&in, &f)) {
+        if (!results_is(&f, 1, WIRE_BYTES)) continue;
+        e = results_read_column(r, f.bytes, &cols[i++], why);
+        if (e) return e;
+    }
+    r->n_columns = n;
+    r->open = true;
+    if (!r->muted) r->sink->ops->columns(r->sink, cols, n);
+    return ERR_OK;
+}
+
+static bool results_read_value(struct span in, struct db_value *v)
+{
+    struct field f;
+
+    v->type = DB_NULL;
+    while (in.p < in.end) {
+        if (!results_get_field(&in, &f)) return false;
+        if (results_is(&f, 1, WIRE_VARINT)) {
+            v->type = DB_INTEGER;
+            v->u.i = wire_unzigzag(f.value);
+        } else if (results_is(&f, 2, WIRE_FIXED64)) {
+            v->type = DB_REAL;
+            memcpy(&v->u.r, &f.value, sizeof v->u.r);
+        } else if (results_is(&f, 3, WIRE_BYTES) || results_is(&f, 4, WIRE_BYTES)) {
+            v->type = f.number == 3 ? DB_TEXT : DB_BLOB;
+            v->u.s.p = f.bytes.p;
+            v->u.s.n = results_length(f.bytes);
+        }
+    }
+    return true;
+}
+
+static enum err results_read_row(struct results_reader *r, struct span in,
+                                 struct why *why)
+{
+    struct field f;
+    size_t n = 0;
+
+    if (!r->open) return results_out_of_place(why, "a row");
+    while (in.p < in.end) {
+        if (!results_get_field(&in, &f)) return results_malformed(why);
+        if (!results_is(&f, 1, WIRE_BYTES)) continue;
+        if (n == r->n_columns || !results_read_value(f.bytes, &r->values[n++]))
+            return results_malformed(why);
+    }
+    if (n != r->n_columns) return results_malformed(why);
+    if (!r->muted && !r->sink->ops->row(r->sink, r->values, n)) r->muted = true;
+    return ERR_OK;
+}
+
+static enum err results_read_rows_end(struct results_reader *r, uint64_t elapsed_ns,
+                                      struct why *why)
+{
+    if (!r->open) return results_out_of_place(why, "the end of rows");
+    r->open = false;
+    if (!r->muted) r->sink->ops->rows_end(r->sink, elapsed_ns);
+    return ERR_OK;
+}
+
+static enum err results_read_written(struct results_reader *r, struct span in,
+                                     struct why *why)
+{
+    int64_t id = 0, rows = 0;
+    uint64_t elapsed_ns = 0;
+    struct field f;
+
+    if (r->open) return results_out_of_place(why, "the result of a write");
+    while (in.p < in.end) {
+        if (!results_get_field(&in, &f)) return results_malformed(why);
+        if (results_is(&f, 1, WIRE_VARINT)) id = wire_unzigzag(f.value);
+        if (results_is(&f, 2, WIRE_VARINT)) rows = wire_unzigzag(f.value);
+        if (results_is(&f, 3, WIRE_VARINT)) elapsed_ns = f.value;
+    }
+    if (!r->muted) r->sink->ops->written(r->sink, id, rows, elapsed_ns);
+    return ERR_OK;
+}
+
+static enum err results_read_failed(struct results_reader *r, struct span in,
+                                    struct why *why)
+{
+    struct span text = {in.p, in.p};
+    bool read_side = false;
+    struct field f;
+
+    while (in.p < in.end) {
+        if (!results_get_field(&in, &f)) return results_malformed(why);
+        if (results_is(&f, 1, WIRE_BYTES)) text = f.bytes;
+        if (results_is(&f, 2, WIRE_VARINT)) read_side = f.value != 0;
+    }
+    r->open = false;
+    if (!r->muted)
+        r->sink->ops->failed(r->sink, read_side, (const char *)text.p,
+                             results_length(text));
+    return ERR_OK;
+}
+
+static enum err results_read_request_failed(struct results_reader *r, struct span text)
+{
+    r->open = false;
+    r->over = true;
+    if (!r->muted)
+        r->sink->ops->request_failed(r->sink, r->undone, (const char *)text.p,
+                                     results_length(text));
+    return ERR_OK;
+}
+
+static enum err results_read_tally(struct results_reader *r, struct span in,
+                                   struct why *why)
+{
+    struct row_tally t = {0};
+    struct field f;
+
+    while (in.p < in.end) {
+        if (!results_get_field(&in, &f)) return results_malformed(why);
+        if (results_is(&f, 1, WIRE_VARINT)) t.failed = f.value;
+        if (results_is(&f, 2, WIRE_BYTES)) t.text = (const char *)f.bytes.p;
+        if (results_is(&f, 2, WIRE_BYTES)) t.len = results_length(f.bytes);
+        if (results_is(&f, 3, WIRE_VARINT)) t.done = f.value;
+        if (results_is(&f, 4, WIRE_VARINT)) t.late = f.value;
+    }
+    if (t.failed > RESULTS_TALLY_MAX || t.done > RESULTS_TALLY_MAX ||
+        t.late > RESULTS_TALLY_MAX)
+        return results_malformed(why);
+    if (!r->muted && r->sink->ops->tally) r->sink->ops->tally(r->sink, &t);
+    return ERR_OK;
+}
+
+static enum err results_read_event(struct results_reader *r, struct span in,
+                                   struct why *why)
+{
+    struct field f, kind = {0};
+    bool first = !r->begun;
+
+    while (in.p < in.end) {
+        if (!results_get_field(&in, &f)) return results_malformed(why);
+        if (results_is(&f, 3, WIRE_VARINT) || (f.wire == WIRE_BYTES && f.number != 3))
+            kind = f;
+    }
+    if (r->over) return results_out_of_place(why, "an event");
+    r->begun = true;
+    switch (kind.number) {
+    case 1: return results_read_columns(r, kind.bytes, why);
+    case 2: return results_read_row(r, kind.bytes, why);
+    case 3: return results_read_rows_end(r, kind.value, why);
+    case 4: return results_read_written(r, kind.bytes, why);
+    case 5: return results_read_failed(r, kind.bytes, why);
+    case 6: return results_read_request_failed(r, kind.bytes);
+    case 7:
+        return first ? results_read_tally(r, kind.bytes, why)
+                     : results_out_of_place(why, "a tally");
+    default: return why_set(why, ERR_CORRUPT, "results with an event of unknown kind");
+    }
+}
+
+static bool results_read_name(struct results_reader *r, struct span name)
+{
+    size_t len = results_length(name);
+
+    if (len >= sizeof r->tx) return false;
+    memcpy(r->tx, name.p, len);
+    r->tx[len] = '\0';
+    return strspn(r->tx, "0123456789abcdef-.") == len;
+}
+
+void results_reader_init(struct results_reader *r, struct row_sink *sink)
+{
+    memset(r, 0, sizeof *r);
+    r->sink = sink;
+    r->muted = sink == NULL;
+    arena_init(&r->arena, 0);
+}
+
+void results_reader_fini(struct results_reader *r)
+{
+    free(r->values);
+    r->values = NULL;
+    r->values_cap = 0;
+    arena_fini(&r->arena);
+}
+
+enum err results_read(struct results_reader *r, const void *message, size_t len,
+                      struct why *why)
+{
+    const uint8_t *p = len ? message : (const uint8_t *)"";
+    struct span in = {p, p + len};
+    struct field f;
+    enum err e;
+
+    while (in.p < in.end) {
+        if (!results_get_field(&in, &f)) return results_malformed(why);
+        if (results_is(&f, 1, WIRE_BYTES)) {
+            if (r->done) return results_out_of_place(why, "an event");
+            e = results_read_event(r, f.bytes, why);
+            if (e) return e;
+        } else if (results_is(&f, 2, WIRE_VARINT)) {
+            if (r->open && f.value) return results_out_of_place(why, "the end");
+            if (f.value) r->done = true;
+        } else if (results_is(&f, 3, WIRE_VARINT)) {
+            r->raft_index = f.value;
+        } else if (results_is(&f, 5, WIRE_VARINT)) {
+            r->final = f.value != 0;
+            if (r->final && r->sink) r->sink->pace = SINK_PAUSES;
+        } else if (results_is(&f, 6, WIRE_VARINT)) {
+            r->undone = f.value != 0;
+        } else if (results_is(&f, 8, WIRE_BYTES)) {
+            if (!results_read_name(r, f.bytes)) return results_malformed(why);
+        } else if (results_is(&f, 7, WIRE_BYTES) && !r->muted && r->sink->ops->warned) {
+            r->sink->ops->warned(r->sink, (const char *)f.bytes.p,
+                                 results_length(f.bytes));
+        }
+    }
+    return ERR_OK;
+}

@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The fields of command.proto that are read here:
+ *
+ *     ExecuteRequest  1 Statement...
+ *     Statement       1 sql   2 Parameter...
+ *     Parameter       1 Value   2 name
+ *     Value           1 integer, zigzag | 2 real | 3 text | 4 blob | none: NULL
+ */
+#include "core/fsm/apply/statements.h"
+
+#include <string.h>
+
+#include "core/base/bytes.h"
+#include "core/base/fnv.h"
+#include "core/base/wire.h"
+
+struct field {
+    const uint8_t *at, *data; /* its tag; its n bytes */
+    size_t n;
+    uint64_t number; /* of a WIRE_VARINT */
+    uint32_t id;
+    uint8_t wire;
+};
+
+/* The next field; *p is behind it. */
+static bool statements_next(const uint8_t **p, const uint8_t *end, struct field *f)
+{
+    uint64_t tag, n;
+
+    f->at = *p;
+    if (!wire_get_varint(p, end, &tag)) return false;
+    f->id = (uint32_t)(tag >> 3);
+    f->wire = tag & 7;
+    f->data = *p;
+    switch (f->wire) {
+    case WIRE_VARINT: return wire_get_varint(p, end, &f->number);
+    case WIRE_FIXED64: n = 8; break;
+    case WIRE_FIXED32: n = 4; break;
+    case WIRE_BYTES:
+        if (!wire_get_varint(p, end, &n)) return false;
+        break;
+    default: return false;
+    }
+    if (n > (size_t)(end - *p)) return false;
+    f->data = *p;
+    f->n = (size_t)n;
+    *p += n;
+    return true;
+}
+
+enum err statements_too_many(size_t parts, struct why *why)
+{
+    if (parts <= STATEMENTS_PARTS_MAX) return ERR_OK;
+    return why_set(why, ERR_TOO_BIG,
+                   "too many statements: a request may have 10,000,000 statements and "
+                   "parameters; send several requests");
+}
+
+/* What is found: counted first, and with room for that put into its place. */
+struct walk {
+    struct db_stmt *stmts;
+    struct db_param *params;
+    char *texts;   /* that have to end with a NUL */
+    uint8_t *rest; /* the message without its statements */
+    size_t n_stmts, n_params, n_texts, n_rest;
+    size_t n_others;              /* fields in the rest */
+    size_t max_stmts, max_params; /* so many fit; those behind are counted */
+    bool bounded;                 /* stop where it is too much */
+};
+
+static bool statements_walked_too_many(const struct walk *w)
+{
+    return statements_too_many(w->n_stmts + w->n_params, NULL) != ERR_OK;
+}
+
+static const char *statements_take_text(struct walk *w, const struct field *f)
+{
+    char *to = w->texts ? w->texts + w->n_texts : NULL;
+
+    w->n_texts += f->n + 1;
+    if (!to) return "";
+    memcpy(to, f->data, f->n);
+    to[f->n] = '\0';
+    return to;
+}
+
+static bool statements_read_value(const struct field *in, struct db_value *v)
+{
+    const uint8_t *p = in->data, *end = p + in->n;
+    struct field f;
+
+    while (p < end) {
+        if (!statements_next(&p, end, &f)) return false;
+        switch (f.id) {
+        case 1:
+            if (f.wire != WIRE_VARINT) return false;
+            v->type = DB_INTEGER;
+            v->u.i = (int64_t)(f.number >> 1 ^ (~(f.number & 1) + 1));
+            break;
+        case 2: {
+            if (f.wire != WIRE_FIXED64) return false;
+            uint64_t bits = get_le64(f.data);
+            v->type = DB_REAL;
+            memcpy(&v->u.r, &bits, sizeof bits);
+            break;
+        }
+        case 3:
+        case 4:
+            if (f.wire != WIRE_BYTES) return false;
+            v->type = f.id == 3 ? DB_TEXT : DB_BLOB;
+            v->u.s.p = (const char *)f.data;
+            v->u.s.n = f.n;
+            break;
+        default: break;
+        }
+    }
+    return true;
+}
+
+static bool statements_read_parameter(struct walk *w, const struct field *in)
+{
+    const uint8_t *p = in->data, *end = p + in->n;
+    struct db_param out = {.name = "", .value = {.type = DB_NULL}};
+    struct field f;
+
+    while (p < end) {
+        if (!statements_next(&p, end, &f)) return false;
+        if ((f.id == 1 || f.id == 2) && f.wire != WIRE_BYTES) return false;
+        if (f.id == 1 && !statements_read_value(&f, &out.value)) return false;
+        if (f.id == 2) out.name = statements_take_text(w, &f);
+    }
+    if (w->n_params < w->max_params) w->params[w->n_params] = out;
+    w->n_params++;
+    return !w->bounded || !statements_walked_too_many(w);
+}
+
+static bool statements_read_statement(struct walk *w, const struct field *in)
+{
+    const uint8_t *p = in->data, *end = p + in->n;
+    struct db_stmt out = {.sql = ""};
+    size_t first = w->n_params;
+    struct field f;
+
+    while (p < end) {
+        if (!statements_next(&p, end, &f)) return false;
+        if ((f.id == 1 || f.id == 2) && f.wire != WIRE_BYTES) return false;
+        if (f.id == 1) out.sql = statements_take_text(w, &f);
+        if (f.id == 2 && !statements_read_parameter(w, &f)) return false;
+        if (f.id == 3 && f.wire == WIRE_VARINT) out.first = f.number != 0;
+    }
+    if (w->n_stmts < w->max_stmts && w->n_params <= w->max_params) {
+        out.sql_len = strlen(out.sql);
+        out.n_params = w->n_params - first;
+        out.params = out.n_params > 0 ? w->params + first : NULL;
+        w->stmts[w->n_stmts] = out;
+    }
+    w->n_stmts++;
+    return !w->bounded || !statements_walked_too_many(w);
+}
+
+static bool statements_walk(struct walk *w, const uint8_t *p, size_t len)
+{
+    struct field f;
+
+    if (len == 0) return true; /* p may be NULL */
+    for (const uint8_t *end = p + len; p < end;) {
+        if (!statements_next(&p, end, &f)) return false;
+        if (f.id == 1) {
+            if (f.wire != WIRE_BYTES || !statements_read_statement(w, &f)) return false;
+            continue;
+        }
+        if (w->rest) memcpy(w->rest + w->n_rest, f.at, (size_t)(p - f.at));
+        w->n_rest += (size_t)(p - f.at);
+        if (++w->n_others > STATEMENTS_OTHERS_MAX && w->bounded) return false;
+    }
+    return true;
+}
+
+static enum err statements_malformed(struct why *why, enum err code)
+{
+    return why_set(why, code, "decode rqlite.ExecuteRequest: malformed message");
+}
+
+enum err statements_refuse(const struct blob *request, struct why *why)
+{
+    struct walk w = {.bounded = true};
+
+    if (statements_walk(&w, request->data, request->len)) return ERR_OK;
+    if (statements_walked_too_many(&w))
+        return statements_too_many(w.n_stmts + w.n_params, why);
+    if (w.n_others > STATEMENTS_OTHERS_MAX)
+        return why_set(why, ERR_INVALID,
+                       "a request with more than %d fields besides its statements",
+                       STATEMENTS_OTHERS_MAX);
+    return statements_malformed(why, ERR_INVALID);
+}
+
+/* Returns its length; to may be NULL. */
+static size_t statements_copy_rest(const struct blob *request, uint8_t *to)
+{
+    const uint8_t *p = request->data, *end = p + request->len;
+    size_t n = 0;
+    struct field f;
+
+    while (p < end && statements_next(&p, end, &f)) {
+        if (f.id == 1) continue;
+        if (to) memcpy(to + n, f.at, (size_t)(p - f.at));
+        n += (size_t)(p - f.at);
+    }
+    return n;
+}
+
+enum err statements_rest(struct statements *out, struct arena *a,
+                         const struct blob *request, struct why *why)
+{
+    size_t len = statements_copy_rest(request, NULL);
+    uint8_t *rest = arena_alloc(a, len);
+
+    if (!rest)
+        return why_set(why, ERR_NOMEM, "decode rqlite.ExecuteRequest: out of memory");
+    (void)statements_copy_rest(request, rest);
+    *out = (struct statements){.rest = rest, .rest_len = len};
+    return ERR_OK;
+}
+
+uint64_t statements_print(const struct blob *request)
+{
+    const uint8_t *p = request->data, *end = p + request->len;
+    uint64_t print = FNV_BEGIN;
+    struct field f;
+
+    while (p < end && statements_next(&p, end, &f))
+        if (f.id == 1) print = fnv_bytes(print, f.at, (size_t)(p - f.at));
+    return print ? print : 1;
+}
+
+/* For another walk, which finds so much. */
+static bool statements_make_room(struct walk *w, struct arena *a,
+                                 const struct walk *found)
+{
+    *w = (struct walk){.stmts = arena_alloc(a, found->n_stmts * sizeof *w->stmts),
+                       .params = arena_alloc(a, found->n_params * sizeof *w->params),
+                       .texts = arena_alloc(a, found->n_texts),
+                       .rest = arena_alloc(a, found->n_rest),
+                       .max_stmts = found->n_stmts,
+                       .max_params = found->n_params};
+    return w->stmts && w->params && w->texts && w->rest;
+}
+
+enum err statements_read(struct statements *out, struct arena *a, const void *data,
+                         size_t len, struct why *why)
+{
+    enum { SMALL = 1024, FEW = 8 };
+    /* Texts fit: each has a tag and its length before it, and gets one byte behind it. */
+    const struct walk few = {
+        .n_stmts = FEW, .n_params = FEW, .n_texts = len, .n_rest = len};
+    struct walk w = {0}, all;
+    bool ok = len > SMALL || statements_make_room(&w, a, &few);
+
+    if (ok && !statements_walk(&w, data, len))
+        return statements_malformed(why, ERR_CORRUPT);
+    if (ok && (!w.rest || w.n_stmts > w.max_stmts || w.n_params > w.max_params)) {
+        all = w;
+        ok = statements_make_room(&w, a, &all) && statements_walk(&w, data, len);
+    }
+    if (!ok)
+        return why_set(why, ERR_NOMEM, "decode rqlite.ExecuteRequest: out of memory");
+    *out = (struct statements){w.stmts, w.n_stmts, w.rest, w.n_rest};
+    return ERR_OK;
+}

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * statements: those of an ExecuteRequest, straight from its bytes.
+ *
+ * A statement may have two bytes, and every node has to hold all of an entry's at once.
+ * As messages of protobuf-c each would take 200 bytes, as the database wants them it
+ * takes 32, and so does a parameter; and there is a limit to both.  Pure; any thread.
+ */
+#ifndef CORE_APPLY_STATEMENTS_H
+#define CORE_APPLY_STATEMENTS_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "core/base/arena.h"
+#include "core/base/blob.h"
+#include "core/base/err.h"
+#include "core/db/engine/db.h"
+
+enum {
+    STATEMENTS_PARTS_MAX = 10000000, /* 320 MB, and what is in them */
+    STATEMENTS_OTHERS_MAX = 100      /* other fields: those that we know come once, and
+                                        newer versions may know some more */
+};
+
+struct statements {
+    const struct db_stmt *stmts;
+    size_t n;
+    const uint8_t *rest; /* the message's other fields */
+    size_t rest_len;
+};
+
+/* Before a request becomes an entry: could any node not decode it, or only with far more
+ * memory than it has bytes?  The same for a QueryRequest.  ERR_INVALID, ERR_TOO_BIG. */
+MUST_USE enum err statements_refuse(const struct blob *request, struct why *why);
+
+/* ERR_TOO_BIG: no request may have so many statements and parameters together. */
+MUST_USE enum err statements_too_many(size_t parts, struct why *why);
+
+/* Only the other fields of such a request, without a look into its statements.
+ * ERR_NOMEM. */
+MUST_USE enum err statements_rest(struct statements *out, struct arena *a,
+                                  const struct blob *request, struct why *why);
+
+/* By which the same statements with the same parameters are known again; never 0. */
+uint64_t statements_print(const struct blob *request);
+
+/* Into the arena; values are borrowed from data.  ERR_CORRUPT, ERR_NOMEM. */
+MUST_USE enum err statements_read(struct statements *out, struct arena *a,
+                                  const void *data, size_t len, struct why *why);
+
+#endif

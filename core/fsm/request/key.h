@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * key: what an idempotency key is made of.
+ *
+ * Whose it is shows in how it begins, so that nobody uses up another's:
+ *
+ *     user, a zero byte, the key          a single request (gateway/rqlite/once.c)
+ *     user, two zero bytes, the key       a sender of many
+ *     eight zero bytes, 16 of chance      a node's queue of writes (gateway/rqlite/queue.c)
+ *     0xff, user, a zero byte, name, 0xff a transaction (core/fsm/transaction/record.c)
+ *     one byte, which no client may name  a node's upkeep (core/node/runtime/maintenance.c)
+ */
+#ifndef CORE_ASK_KEY_H
+#define CORE_ASK_KEY_H
+
+enum {
+    KEY_TRANSACTION = 0xff, /* in no text of UTF-8 */
+    KEY_QUEUE_ZEROS = 8,
+    KEY_QUEUE_BYTES = 24,
+    KEY_PRINT_BYTES = 16 /* tell one request with a key from another */
+};
+
+#endif

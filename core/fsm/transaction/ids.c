@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/fsm/transaction/ids.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/base/list.h"
+#include "core/base/rand.h"
+
+enum { ROOM = 100, CROWDED_MS = 60000 };
+/* Ids that are so far ahead follow one that somebody has named, and may never be committed. */
+enum { FAR = 1000000 };
+static const int64_t HIGHEST = INT64_MAX / 2; /* beyond it SQLite has its own ways */
+
+struct table {
+    uint64_t number;
+    int64_t top;            /* that was told */
+    const struct ids *last; /* to whom; only compared */
+    unsigned users;
+    bool shared; /* there has been more than one */
+};
+
+void ids_all_init(struct ids_all *all)
+{
+    *all = (struct ids_all){0};
+    pthread_mutex_init(&all->lock, NULL);
+    map_init(&all->tables, rand_entropy());
+}
+
+void ids_all_fini(struct ids_all *all)
+{
+    map_fini(&all->tables);
+    pthread_mutex_destroy(&all->lock);
+}
+
+static size_t ids_n_tables(const struct ids *ids)
+{
+    return ids->tables.len / sizeof(struct table *);
+}
+
+static struct table *ids_table_at(const struct ids *ids, size_t i)
+{
+    struct table *t;
+
+    memcpy(&t, ids->tables.data + i * sizeof t, sizeof t);
+    return t;
+}
+
+/* Under the lock.  NULL when out of memory. */
+static struct table *ids_use(struct ids *ids, uint64_t number)
+{
+    struct map *tables = &ids->all->tables;
+    struct table *t = map_get(tables, &number, sizeof number);
+
+    for (size_t i = ids_n_tables(ids); t && i-- > 0;)
+        if (ids_table_at(ids, i) == t) return t;
+    if (!buf_reserve(&ids->tables, sizeof t)) return NULL;
+    if (!t) {
+        t = calloc(1, sizeof *t);
+        if (t) t->number = number;
+        if (!t || map_put(tables, &t->number, sizeof t->number, t, NULL) != ERR_OK) {
+            free(t);
+            return NULL;
+        }
+    }
+    t->shared |= t->users++ > 0;
+    buf_append(&ids->tables, &t, sizeof t);
+    return t;
+}
+
+/* highest: that others have inserted since its transaction began. */
+static int64_t ids_next(const struct ids *ids, struct table *t, int64_t own,
+                        int64_t highest)
+{
+    const struct ids_crowded *c = &ids->all->crowded[t->number % IDS_CROWDED];
+    bool crowded = c->table == t->number && ids->now_ms < c->until_ms;
+    int64_t below = own - 1;
+
+    if (highest > below && highest - below < FAR) below = highest;
+    if (t->top - below >= FAR) t->top = 0;
+    if (t->shared && t->top > below) below = t->top;
+    if (below > HIGHEST) return own;
+    below += crowded && t->last != ids ? ROOM : 1;
+    if (below > t->top) t->top = below;
+    t->last = ids;
+    return below;
+}
+
+static int64_t ids_choose(struct program_ids *chooser, const char *name, int64_t own)
+{
+    struct ids *ids = LIST_ITEM(chooser, struct ids, chooser);
+    int64_t highest, id = own;
+    uint64_t number = private_table(ids->db, name, &highest);
+
+    pthread_mutex_lock(&ids->all->lock);
+    struct table *t = own > 0 ? ids_use(ids, number) : NULL;
+    if (t) id = ids_next(ids, t, own, highest);
+    pthread_mutex_unlock(&ids->all->lock);
+    buf_append(&ids->told, &id, sizeof id);
+    return id;
+}
+
+void ids_init(struct ids *ids, struct ids_all *all)
+{
+    *ids = (struct ids){.chooser.choose = ids_choose, .all = all};
+    buf_init(&ids->told, 0);
+    buf_init(&ids->tables, 0);
+}
+
+struct program_ids *ids_begin(struct ids *ids, const struct db_private *db,
+                              uint64_t now_ms)
+{
+    buf_clear(&ids->told);
+    ids->db = db;
+    ids->now_ms = now_ms;
+    return &ids->chooser;
+}
+
+void ids_fini(struct ids *ids, bool taken)
+{
+    struct ids_all *all = ids->all;
+
+    pthread_mutex_lock(&all->lock);
+    for (size_t i = 0; i < ids_n_tables(ids); i++) {
+        struct table *t = ids_table_at(ids, i);
+
+        if (taken)
+            all->crowded[t->number % IDS_CROWDED] =
+                (struct ids_crowded){t->number, ids->now_ms + CROWDED_MS};
+        if (t->last == ids) t->last = NULL;
+        if (--t->users > 0) continue;
+        (void)map_remove(&all->tables, &t->number, sizeof t->number);
+        free(t);
+    }
+    pthread_mutex_unlock(&all->lock);
+    buf_fini(&ids->told);
+    buf_fini(&ids->tables);
+    ids_init(ids, all);
+}

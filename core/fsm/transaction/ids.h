@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * ids: which numbers the new rows of open transactions get.  SQLite would give all of them the same,
+ * and all but the first would conflict.  So each is told ids that no other has, and keeps them at
+ * COMMIT.  A transaction that is alone gets what SQLite would give it.
+ *
+ * Writes outside of transactions, and those that come with COMMIT, know nothing of that, and may take an id that was told.  After
+ * such a conflict, room is left for them in that table for a while.
+ *
+ * Any thread; one at a time for each struct ids.
+ */
+#ifndef CORE_TRANSACTION_IDS_H
+#define CORE_TRANSACTION_IDS_H
+
+#include <pthread.h>
+
+#include "core/base/buf.h"
+#include "core/base/map.h"
+#include "core/fsm/transaction/private.h"
+#include "core/db/sql/program.h"
+
+enum { IDS_CROWDED = 64 };
+
+struct ids_all {
+    pthread_mutex_t lock;
+    struct map tables; /* that open transactions have ids in */
+    struct ids_crowded {
+        uint64_t table, until_ms;
+    } crowded[IDS_CROWDED]; /* by a table's number */
+};
+
+struct ids { /* of one transaction */
+    struct program_ids chooser;
+    struct buf told; /* int64_t; its user takes them away */
+
+    struct ids_all *all;
+    struct buf tables; /* pointers to those of all that it has ids in */
+    const struct db_private *db;
+    uint64_t now_ms;
+};
+
+void ids_all_init(struct ids_all *all);
+void ids_all_fini(struct ids_all *all);
+
+void ids_init(struct ids *ids, struct ids_all *all);
+/* Before a statement runs there: told is empty, and the chooser is returned. */
+struct program_ids *ids_begin(struct ids *ids, const struct db_private *db,
+                              uint64_t now_ms);
+/* They are in the database, or never will be.  taken: somebody else had one of them by then. */
+void ids_fini(struct ids *ids, bool taken);
+
+#endif

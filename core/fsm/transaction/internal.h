@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * What table.c, which knows who has which transaction, and serve.c, which runs one, share.
+ */
+#ifndef CORE_TRANSACTION_INTERNAL_H
+#define CORE_TRANSACTION_INTERNAL_H
+
+#include "core/base/list.h"
+#include "core/fsm/transaction/ids.h"
+#include "core/fsm/transaction/order.h"
+#include "core/fsm/transaction/transactions.h"
+
+enum tx_state {
+    TX_OPEN,
+    TX_SENT,  /* its COMMIT is for the log, which alone knows what became of it */
+    TX_ENDED, /* by its client, without an entry */
+    TX_LOST
+};
+
+enum tx_count { TX_BEGUN, TX_COMMITS, TX_CONFLICTS, TX_ROLLBACKS, TX_LOSSES, TX_COUNTS };
+
+struct owner { /* a user, or else an address; as long as one of his is open */
+    struct list link;
+    uint64_t key;
+    size_t n_open;
+    _Atomic uint64_t bytes;
+};
+
+struct transaction {
+    struct transactions *all;
+    char id[REQUEST_TX_ID + 1];
+    uint64_t term;
+
+    /* Under the lock. */
+    struct list link;        /* in open or in over */
+    struct owner *owner;     /* NULL: it is in over */
+    bool busy;               /* a request has it, and all that is below */
+    struct request *waiting; /* for that, the oldest first */
+    unsigned n_waiting;
+    uint64_t used_ms;
+
+    enum tx_state state;
+    char *lost; /* owned; why it is, or NULL */
+    struct db_private
+        *db; /* owned; NULL until its first request has begun it, and at its end */
+    uint64_t base;
+    struct ids ids;
+    struct buf record;
+    uint64_t answers,
+        print;           /* so many there have been; that of the last one's request, */
+    struct blob *answer; /* and what it was told; NULL: that is not kept */
+
+    char user[]; /* "" = none */
+};
+
+struct transactions {
+    struct transactions_options o;
+    struct db_privates *privates; /* owned */
+    struct ids_all ids;
+    uint64_t secret;
+    _Atomic uint64_t drawn, counts[TX_COUNTS];
+
+    pthread_mutex_t lock;
+    struct map by_id;
+    struct list open; /* the oldest first */
+    struct list over; /* likewise: for a while, so that a client can be told why */
+    struct list owners;
+    size_t n_open, n_over;
+};
+
+/* The transaction that o means, or a new one; the caller has it until table_give().  NULL without
+ * an error: c waits for it, and is not the caller's any more.  ERR_NOT_FOUND,
+ * ERR_UNAUTHORIZED (it is another user's); ERR_BUSY, ERR_NOMEM. */
+MUST_USE enum err table_take(struct transaction **out, struct transactions *ts,
+                             const struct order *o, struct request_query *c,
+                             const struct transactions_now *now, struct why *why);
+/* One that is still open, and has no database, is forgotten. */
+void table_give(struct transaction *t);
+
+/* Of one that the caller has: it is open no more, and keeps no database and no record. */
+void table_end(struct transaction *t, enum tx_state state);
+void table_lose(struct transaction *t, const char *why);
+/* If it has to be, as it is now. */
+void table_look_at(struct transaction *t, const struct transactions_now *now);
+
+/* A number that nobody can guess. */
+uint64_t table_draw(struct transactions *ts);
+
+#endif

@@ -1,0 +1,435 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/fsm/transaction/private.h"
+
+#include <stdlib.h>
+
+#include "core/base/text.h"
+#include "core/db/engine/internal.h"
+
+enum { PARTS = 4 }; /* of the memory, as allowance.c shares it */
+
+struct db_privates {
+    struct db *db;
+    struct db_reads limits;
+
+    pthread_mutex_t lock; /* guards the rest */
+    struct list idle;     /* the one used last first */
+    unsigned sweeps;
+    struct view_label measured; /* a connection that was made for this */
+    int64_t schema;             /* has needed so many bytes for the schema */
+};
+
+struct db_private {
+    struct db_privates *all;
+    struct list link; /* in idle, */
+    unsigned sweeps;  /* since there had been so many */
+    struct db *db;    /* owned, as the next */
+    sqlite3_vfs *image;
+    struct db_pages pages;
+    struct db_allowance allowance; /* entered wherever db is used */
+    struct view_label made_for;
+
+    struct view view;
+    struct db_wal files; /* of the caller's reader */
+    struct why unread;   /* why a page could not be had */
+    int64_t counted;     /* private_count() */
+    bool spoilt;         /* no later transaction should have this connection */
+    bool touched;        /* its schema */
+};
+
+/* --- connections -------------------------------------------------------------------- */
+
+static enum err private_read(void *arg, uint32_t first, uint32_t n, void *out,
+                             struct why *why)
+{
+    struct db_private *p = arg;
+
+    CHECK(n == 1);
+    if (!p->files.main) return why_set(why, ERR_IO, "no read connection");
+    return views_read(p->all->db->views, &p->view, &p->files, first, out, why);
+}
+
+static void private_free(struct db_private *p)
+{
+    struct db_allowance *before = allowance_enter(&p->allowance);
+
+    db_close(p->db);
+    vfs_image_close(NULL, p->image);
+    allowance_leave(before);
+    allowance_fini(&p->allowance);
+    free(p);
+}
+
+/* The one that was used last, or a new one without a connection.  NULL when out of memory. */
+static struct db_private *private_take(struct db_privates *all)
+{
+    pthread_mutex_lock(&all->lock);
+    struct list *l = list_pop_front(&all->idle);
+    pthread_mutex_unlock(&all->lock);
+    if (l) return LIST_ITEM(l, struct db_private, link);
+
+    struct db_private *p = calloc(1, sizeof *p);
+    if (!p) return NULL;
+    p->all = all;
+    p->pages = (struct db_pages){.read = private_read, .arg = p};
+    allowance_init(&p->allowance, &all->limits);
+    if (vfs_image_private(&p->image, &p->pages, &p->unread) == SQLITE_OK) return p;
+    private_free(p);
+    return NULL;
+}
+
+/* The view is open already: so a reader that is refreshed now has its files. */
+static enum err private_use_reader(struct db_private *p, struct db_reader *r,
+                                   struct why *why)
+{
+    enum err e = db_reader_refresh(r, why);
+
+    p->unread.code = ERR_OK;
+    return e ? e : wal_index_files(r->conn->sqlite, &p->files, why);
+}
+
+static bool private_same_schema(const struct view_label *a, const struct view_label *b)
+{
+    return a->schemas == b->schemas && a->replaced == b->replaced;
+}
+
+/* To read a large schema takes long.  Where its size is known, nobody begins with that who would
+ * not get the memory. */
+static bool private_reserve(struct db_private *p)
+{
+    struct db_privates *all = p->all;
+
+    pthread_mutex_lock(&all->lock);
+    int64_t bytes = private_same_schema(&all->measured, &p->view.label) ? all->schema : 0;
+    pthread_mutex_unlock(&all->lock);
+    p->allowance.schemas = DB_SCHEMA_MOST; /* until it is measured */
+    return allowance_count(&p->allowance, bytes) &&
+           allowance_count(&p->allowance, -bytes);
+}
+
+static void private_measure(struct db_private *p)
+{
+    struct db_privates *all = p->all;
+
+    p->allowance.schemas = schema_bytes(p->db->w->sqlite);
+    pthread_mutex_lock(&all->lock);
+    all->measured = p->view.label;
+    all->schema = p->allowance.schemas;
+    pthread_mutex_unlock(&all->lock);
+}
+
+static enum err private_connect(struct db_private *p, struct why *why)
+{
+    const struct view_label *now = &p->view.label, *then = &p->made_for;
+    enum err e;
+
+    if (p->db && private_same_schema(now, then) && now->keys == then->keys) return ERR_OK;
+    db_close(p->db);
+    p->db = NULL;
+    p->made_for = *now;
+    if (!private_reserve(p)) return why_set(why, ERR_NOMEM, "out of memory");
+    e = db_open_private(&p->db, p->all->db, now->keys, p->image, why);
+    if (e) return e;
+    private_measure(p);
+    p->db->steps.also = &p->allowance;
+    p->db->w->interactive = true;
+    return ERR_OK;
+}
+
+/* As exec_run_told() begins. */
+static enum err private_begin_in(struct db *d, struct why *why)
+{
+    int rc = sqlite3_step(d->begin);
+
+    sqlite3_reset(d->begin);
+    if (rc != SQLITE_DONE) return dbconn_why(d->w, rc, why, "begin");
+    sqlite3_set_last_insert_rowid(d->w->sqlite, 0);
+    d->rows_affected = 0;
+    d->schema.owed = 0;
+    d->fn.base_changes = sqlite3_total_changes64(d->w->sqlite);
+    return ERR_OK;
+}
+
+/* --- why one cannot go on ----------------------------------------------------------- */
+
+enum err private_look(const struct db_private *p, struct why *why)
+{
+    switch ((enum view_loss)atomic_load(&p->view.lost)) {
+    case VIEW_WHOLE: break;
+    case VIEW_TOO_OLD:
+        return why_set(why, ERR_ABORTED,
+                       "it is too old: others have changed more since it began than "
+                       "-tx-max-memory can keep");
+    case VIEW_REPLACED: return why_set(why, ERR_ABORTED, "the database was loaded anew");
+    case VIEW_UNREADABLE:
+        return why_set(why, ERR_ABORTED, "the state that it saw could not be kept");
+    }
+    return ERR_OK;
+}
+
+static enum err private_look_at_memory(const struct db_private *p, struct why *why)
+{
+    char size[TEXT_SIZE_MAX];
+
+    if (p->allowance.over != DB_OVER_MEMORY && p->allowance.over != DB_OVER_ALL_MEMORY)
+        return ERR_OK;
+    text_size(size, p->all->limits.memory);
+    if (p->allowance.over == DB_OVER_MEMORY)
+        return why_set(why, ERR_TOO_BIG,
+                       "one may take %s, a quarter of -tx-max-memory; make several of "
+                       "it, or raise that",
+                       size);
+    return why_set(why, ERR_TOO_BIG, "others take most of -tx-max-memory now");
+}
+
+/* A statement has run, and fatal is what db_run_step() said of it. */
+static enum err private_judge(struct db_private *p, const struct db_stepper *s,
+                              const struct why *fatal, bool *counts, struct why *why)
+{
+    const struct db *d = p->db;
+    char text[DB_ALLOWANCE_TEXT];
+    enum db_over over = p->allowance.over;
+    bool open = !sqlite3_get_autocommit(d->w->sqlite),
+         spent = d->steps.used >= d->steps.limit;
+    enum err e = private_look(p, why);
+
+    if (!e) e = private_look_at_memory(p, why);
+    if (e) return e;
+    if (s->unheard) return why_set(why, ERR_TOO_BIG, "its results were not all taken");
+    /* What was broken off at some time would not be so again. */
+    *counts = !(over && s->rc) && !spent && !fatal->code;
+    if (!*counts && open && s->reads && !fatal->code && over != DB_OVER_LEFT &&
+        over != DB_OVER_IN_THE_WAY)
+        return ERR_OK;
+    if (over && !*counts)
+        return why_set(why, ERR_ABORTED, "%s", allowance_words(&p->allowance, text));
+    if (spent)
+        return why_set(why, ERR_TOO_BIG,
+                       "it takes more steps than -db-max-write-time allows");
+    if (fatal->code)
+        return why_set(why, ERR_ABORTED, "%s",
+                       p->unread.code ? p->unread.text : fatal->text);
+    return open
+               ? ERR_OK
+               : why_set(why, ERR_ABORTED, "a statement has rolled it back: %s", s->said);
+}
+
+/* --- a transaction ------------------------------------------------------------------ */
+
+enum err private_begin(struct db_private **out, struct db_privates *all,
+                       struct db_reader *r, _Atomic uint64_t *owner, struct why *why)
+{
+    struct db_private *p = private_take(all);
+    enum err e;
+
+    *out = NULL;
+    if (!p) return why_set(why, ERR_NOMEM, "out of memory");
+    if (!views_open(all->db->views, &p->view)) {
+        private_free(p);
+        return why_set(why, ERR_BUSY,
+                       "no transaction can begin while the database is loaded");
+    }
+    p->pages.n = p->view.pages;
+    allowance_own(&p->allowance, owner);
+    e = private_use_reader(p, r, why);
+
+    struct db_allowance *before = allowance_enter(&p->allowance);
+    allowance_begin(&p->allowance, NULL, 0);
+    if (!e) e = private_connect(p, why);
+    if (!e) e = private_begin_in(p->db, why);
+    if (e && (private_look(p, why) || private_look_at_memory(p, why)))
+        e = err_wrap(why, ERR_BUSY, "no transaction can begin now");
+    allowance_end(&p->allowance);
+    allowance_leave(before);
+    p->files.main = NULL;
+    p->spoilt = e != ERR_OK;
+    if (e)
+        private_end(p);
+    else
+        *out = p;
+    return e;
+}
+
+/* True: the allowance has begun.  Else the statement has failed. */
+static bool private_has_time(struct db_private *p, struct private_run *run)
+{
+    struct db_allowance *a = &p->allowance;
+    char text[DB_ALLOWANCE_TEXT];
+    bool first = run->began_ns == 0;
+
+    allowance_begin(a, run->stop, run->timeout_ns);
+    if (first) run->began_ns = a->began_ns;
+    allowance_began(a, run->began_ns);
+    if (first || !allowance_over(a)) return true;
+    db_sink_error(run->sink, true, allowance_words(a, text));
+    allowance_end(a);
+    run->failed = true;
+    run->counts = false;
+    return false;
+}
+
+enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_step *step,
+                     struct private_run *run, struct why *why)
+{
+    struct db *d = p->db;
+    struct db_stepper s = {.step = step, .to = run->sink, .chooser = run->chooser};
+    struct why fatal = {0};
+    bool had_written = private_has_written(p);
+
+    if (private_use_reader(p, run->reader, why) || private_look(p, why))
+        return ERR_ABORTED;
+
+    if (!private_has_time(p, run)) return ERR_OK;
+
+    struct db_allowance *before = allowance_enter(&p->allowance);
+    d->ctx.max_steps = run->max_steps ? run->max_steps : DB_MAX_STEPS;
+    steps_begin(&d->steps, d->ctx.max_steps, d->ctx.rules);
+    d->weight.rules = d->ctx.rules;
+    d->weight.most = weight_most(0, d->ctx.rules);
+    fatal.code = db_run_step(d, in, &s, &p->touched, &fatal);
+    enum err e = private_judge(p, &s, &fatal, &run->counts, why);
+    allowance_end(&p->allowance);
+    allowance_leave(before);
+    p->files.main = NULL;
+    p->spoilt |= e != ERR_OK;
+    run->failed = s.failed;
+    step->digest = s.digest;
+    step->used = d->steps.used;
+    /* What it has written may depend on any table. */
+    step->tables = s.tables && had_written ? DB_TABLES_ALL : s.tables;
+    return e;
+}
+
+enum err private_count(struct db_private *p, uint64_t bytes, struct why *why)
+{
+    allowance_begin(&p->allowance, NULL, 0);
+    if (allowance_count(&p->allowance, (int64_t)bytes)) p->counted += (int64_t)bytes;
+    enum err e = private_look_at_memory(p, why);
+    allowance_end(&p->allowance);
+    return e;
+}
+
+/* Is the connection as good as new? */
+static bool private_roll_back(struct db_private *p)
+{
+    if (p->spoilt || p->touched || atomic_load(&p->view.lost)) return false;
+
+    struct db_allowance *before = allowance_enter(&p->allowance);
+    bool done = sqlite3_step(p->db->rollback) == SQLITE_DONE;
+    sqlite3_reset(p->db->rollback);
+    (void)allowance_count(&p->allowance, -p->counted);
+    p->counted = 0;
+    allowance_end(&p->allowance);
+    allowance_leave(before);
+    return done;
+}
+
+void private_end(struct db_private *p)
+{
+    if (!p) return;
+    struct db_privates *all = p->all;
+    bool again = private_roll_back(p);
+
+    views_close(all->db->views, &p->view);
+    allowance_own(&p->allowance, NULL);
+    if (!again) {
+        private_free(p);
+        return;
+    }
+    pthread_mutex_lock(&all->lock);
+    p->sweeps = all->sweeps;
+    list_push_front(&all->idle, &p->link);
+    pthread_mutex_unlock(&all->lock);
+}
+
+uint64_t private_base(const struct db_private *p)
+{
+    return p->view.label.index;
+}
+
+uint64_t private_settings(const struct db_private *p)
+{
+    return db_settings_print(p->db);
+}
+
+uint64_t private_bytes(const struct db_private *p)
+{
+    return (uint64_t)p->allowance.granted;
+}
+
+bool private_has_written(const struct db_private *p)
+{
+    return sqlite3_txn_state(p->db->w->sqlite, "main") == SQLITE_TXN_WRITE;
+}
+
+bool private_owes_keys(const struct db_private *p)
+{
+    return dbconn_owes_keys(p->db->w);
+}
+
+uint64_t private_table(const struct db_private *p, const char *name, int64_t *highest)
+{
+    uint64_t table = tables_number(name);
+
+    *highest = tables_highest_id(&p->all->db->tables, table, private_base(p));
+    return table;
+}
+
+/* --- all of them -------------------------------------------------------------------- */
+
+struct db_privates *private_all_new(struct db *d, uint64_t memory)
+{
+    struct db_privates *all = calloc(1, sizeof *all);
+
+    if (!all) return NULL;
+    all->db = d;
+    allowance_reads_init(&all->limits);
+    all->limits.time_ns = d->reads.time_ns;
+    all->limits.memory = memory / PARTS;
+    all->limits.many = true;
+    all->limits.scratch_dir = d->scratch_dir;
+    pthread_mutex_init(&all->lock, NULL);
+    list_init(&all->idle);
+    views_limit(d->views, memory / 2, &all->limits.memory_used);
+    return all;
+}
+
+uint64_t private_all_bytes(const struct db_privates *all)
+{
+    return atomic_load(&all->limits.memory_used);
+}
+
+bool private_all_shed(struct db_privates *all, uint64_t bytes)
+{
+    return views_shed(all->db->views, bytes);
+}
+
+void private_all_sweep(struct db_privates *all, bool hurry)
+{
+    struct list unused;
+
+    list_init(&unused);
+    pthread_mutex_lock(&all->lock);
+    while (!list_empty(&all->idle)) {
+        struct db_private *p = LIST_ITEM(all->idle.prev, struct db_private, link);
+
+        if (!hurry && p->sweeps == all->sweeps) break;
+        list_remove(&p->link);
+        list_push_back(&unused, &p->link);
+    }
+    all->sweeps++;
+    pthread_mutex_unlock(&all->lock);
+    for (struct list *l; (l = list_pop_front(&unused));)
+        private_free(LIST_ITEM(l, struct db_private, link));
+    views_sweep(all->db->views);
+    atomic_fetch_add(&all->db->reads.freed, atomic_exchange(&all->limits.freed, 0));
+}
+
+void private_all_free(struct db_privates *all)
+{
+    if (!all) return;
+    private_all_sweep(all, true);
+    allowance_reads_fini(&all->limits);
+    pthread_mutex_destroy(&all->lock);
+    free(all);
+}

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * private: the database of one open transaction [architecture#transactions]: a connection that
+ * runs statements as the write path does, over a view of the real one.  What it changes stays in
+ * its memory, and is thrown away in the end.
+ *
+ * Threads: any; one at a time for each private database.  It reads by the files of a db_reader,
+ * which is the caller's and may be another in each call.
+ */
+#ifndef CORE_TRANSACTION_PRIVATE_H
+#define CORE_TRANSACTION_PRIVATE_H
+
+#include "core/db/engine/db.h"
+
+struct db_private;  /* opaque */
+struct db_privates; /* opaque: what all have in common, and those that are not in use */
+struct program_ids;
+
+/* All of them, with the old pages that they need, may take so many bytes; each a quarter.  d
+ * outlives it.  NULL when out of memory. */
+struct db_privates *private_all_new(struct db *d, uint64_t memory);
+void private_all_free(struct db_privates *all); /* all have ended; NULL is allowed */
+uint64_t private_all_bytes(const struct db_privates *all);
+/* If old pages take more than that, the oldest transactions see none any more.  False: they do not. */
+bool private_all_shed(struct db_privates *all, uint64_t bytes);
+/* Free what nobody has needed since the last call; with hurry, what nobody needs now. */
+void private_all_sweep(struct db_privates *all, bool hurry);
+
+/* A transaction on the newest state.  Its memory is added to *owner, which those of one user share: they
+ * may take three quarters of all.  ERR_BUSY: there is no state now, or no memory. */
+MUST_USE enum err private_begin(struct db_private **out, struct db_privates *all,
+                                struct db_reader *r, _Atomic uint64_t *owner,
+                                struct why *why);
+void private_end(struct db_private *p); /* NULL is allowed */
+
+struct private_run {
+    struct db_reader *reader;
+    const struct db_stop *stop;
+    uint64_t timeout_ns; /* the client's; 0 = none */
+    uint64_t began_ns;   /* the time counts from here; 0: from now, and it is set */
+    uint64_t max_steps;  /* as in db_context */
+    struct program_ids *chooser; /* of the ids of new rows; may be NULL */
+    struct row_sink *sink;
+
+    bool failed; /* results: the statement has, */
+    bool counts; /* and it has to run again at COMMIT: not a read whose time was up */
+};
+
+/* Run a statement with how, time_ns and seed of step, and set its digest, used and tables.  After an
+ * error the transaction can only end: ERR_ABORTED, ERR_TOO_BIG, and the words are a reason. */
+MUST_USE enum err private_run(struct db_private *p, const struct db_stmt *in,
+                              struct db_step *step, struct private_run *run,
+                              struct why *why);
+/* So many bytes more of the caller's count as the transaction's.  ERR_TOO_BIG, as above. */
+MUST_USE enum err private_count(struct db_private *p, uint64_t bytes, struct why *why);
+/* ERR_ABORTED if the state that it sees is gone. */
+MUST_USE enum err private_look(const struct db_private *p, struct why *why);
+
+uint64_t private_base(const struct db_private *p);     /* the last entry that it sees */
+uint64_t private_settings(const struct db_private *p); /* for db_told */
+uint64_t private_bytes(const struct db_private *p);
+bool private_has_written(const struct db_private *p);
+bool private_owes_keys(
+    const struct db_private *p); /* deferred ones: no COMMIT can succeed */
+/* A number for the table; and the highest id in it if others have inserted since, else 0. */
+uint64_t private_table(const struct db_private *p, const char *name, int64_t *highest);
+
+#endif

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/fsm/transaction/record.h"
+
+#include <string.h>
+
+#include "core/fsm/request/key.h"
+
+enum { USER_MAX = 255, DECODED_STEP = 200, DECODED_PARAMETER = 40 }; /* bytes */
+
+uint64_t record_add(struct buf *record, Rqlite__Statement *s, const struct db_step *step)
+{
+    Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
+    Rqlite__Step one = RQLITE__STEP__INIT, *steps = &one;
+
+    one.how = step->how;
+    one.time_ns = step->time_ns;
+    one.seed = step->seed;
+    one.digest = step->digest;
+    one.used = step->used;
+    one.tables = step->tables;
+    one.ids = (int64_t *)(uintptr_t)step->ids;
+    one.n_ids = step->n_ids;
+    m.statements = &s;
+    m.steps = &steps;
+    m.n_statements = m.n_steps = 1;
+
+    size_t len = rqlite__transaction_entry__get_packed_size(&m);
+    uint8_t *to = buf_reserve(record, len);
+    if (to) buf_advance(record, rqlite__transaction_entry__pack(&m, to));
+    return len + DECODED_STEP + s->n_parameters * DECODED_PARAMETER +
+           step->n_ids * sizeof *step->ids;
+}
+
+static size_t record_key(uint8_t *key, const char *user, const char *id)
+{
+    size_t len = user ? strnlen(user, USER_MAX) : 0;
+
+    key[0] = KEY_TRANSACTION;
+    if (len > 0) memcpy(key + 1, user, len);
+    key[1 + len] = 0;
+    memcpy(key + 2 + len, id, REQUEST_TX_ID);
+    key[2 + len + REQUEST_TX_ID] = KEY_TRANSACTION;
+    return 3 + len + REQUEST_TX_ID;
+}
+
+struct blob *record_entry(const struct buf *record, uint64_t settings,
+                          const struct order *o, const Rqlite__QueryRequest *q,
+                          const char *user)
+{
+    Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
+    uint8_t key[3 + USER_MAX + REQUEST_TX_ID];
+    size_t before = record ? record->len : 0;
+    struct blob *b;
+
+    m.once_key = (ProtobufCBinaryData){record_key(key, user, o->id), key};
+    m.base_index = o->base;
+    m.asks = record == NULL;
+    m.begins = o->begins;
+    m.print = o->n > 0 ? o->print | 1 : 0;
+    m.settings = o->opens ? 0 : settings;
+    if (record && o->n > 0) {
+        m.statements = q->statements + o->first;
+        m.n_statements = o->n;
+        m.how = o->how;
+        m.max_steps = request_max_steps(q->db_timeout_ns);
+    }
+    b = blob_new(before + rqlite__transaction_entry__get_packed_size(&m) + REQUEST_SPARE);
+    if (b == NULL) return NULL;
+    if (before > 0) memcpy(b->data, record->data, before);
+    b->len = (uint32_t)(before + rqlite__transaction_entry__pack(&m, b->data + before));
+    return b;
+}

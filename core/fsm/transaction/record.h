@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * record: the entry of a transaction, as it grows.  Packed messages that stand in a row are one
+ * message, so each statement is packed once, when it has run.  Pure; any thread.
+ */
+#ifndef CORE_TRANSACTION_RECORD_H
+#define CORE_TRANSACTION_RECORD_H
+
+#include "core/base/buf.h"
+#include "core/fsm/transaction/order.h"
+
+/* Returns how many bytes that will take of every node when it applies the entry. */
+uint64_t record_add(struct buf *record, Rqlite__Statement *s, const struct db_step *step);
+
+/* The payload for o, a COMMIT of that user (NULL: none), with REQUEST_SPARE behind it.  record
+ * NULL: it only asks what has become of the transaction.  NULL when out of memory. */
+struct blob *record_entry(const struct buf *record, uint64_t settings,
+                          const struct order *o, const Rqlite__QueryRequest *q,
+                          const char *user);
+
+#endif

@@ -1,0 +1,378 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * serve: one request of a transaction.
+ *
+ * Its statements run on the private database, and go into the record.  But those that come with a
+ * COMMIT that has something to write go into the entry unseen: nobody has been told of them, so they
+ * cannot conflict.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/fsm/apply/recorder.h"
+#include "core/fsm/transaction/internal.h"
+#include "core/fsm/transaction/record.h"
+
+struct visit { /* of a request, on a reader's thread */
+    struct transaction *t;
+    struct request_query *c;
+    const struct db_request *req;
+    struct order o;
+    const struct transactions_now *now;
+    struct private_run run;
+    struct why *why; /* c's */
+};
+
+static void serve_count(struct transactions *ts, enum tx_count what)
+{
+    atomic_fetch_add(&ts->counts[what], 1);
+}
+
+/* As BEGIN, COMMIT and ROLLBACK have it. */
+static void serve_tell_done(struct row_sink *sink)
+{
+    sink->ops->written(sink, 0, 0, 0);
+}
+
+/* --- the entry ---------------------------------------------------------------------- */
+
+static enum err serve_explain(enum db_verdict verdict, struct why *why)
+{
+    switch (verdict) {
+    case VERDICT_COMMITTED:
+    case VERDICT_UNDONE: return ERR_OK;
+    case VERDICT_CONFLICT:
+        return why_set(
+            why, ERR_ABORTED,
+            "transaction conflict: others have changed what it was told; nothing "
+            "of it was done, so run it again from its beginning");
+    case VERDICT_ID_TAKEN:
+        return why_set(
+            why, ERR_ABORTED,
+            "transaction conflict: another row has got an id that it was told; "
+            "nothing of it was done, so run it again from its beginning");
+    case VERDICT_TOO_LARGE:
+        return why_set(why, ERR_TOO_BIG,
+                       "transaction too large: "
+                       "at COMMIT it is one write, and takes more time or room than "
+                       "one may; nothing of it was done, so make several of it");
+    case VERDICT_LOST:
+        return why_set(why, ERR_ABORTED,
+                       ORDER_LOST
+                       "nothing of it was done, and this leader does not have it; "
+                       "run it again from its beginning");
+    case VERDICT_OTHER:
+        return why_set(
+            why, ERR_CONFLICT,
+            "the transaction has gone on: it has ended by a COMMIT with other "
+            "statements, "
+            "and these were not run; send COMMIT alone to hear what became of it");
+    case VERDICT_UNKNOWN: break;
+    }
+    return why_set(
+        why, ERR_LEADERSHIP_LOST,
+        "the transaction began too long ago for anybody to remember whether it was "
+        "committed: the outcome is unknown; look at the data");
+}
+
+/* Mostly on the apply thread. */
+static void serve_entry_settled(struct request *w)
+{
+    struct request_query *c = LIST_ITEM(w, struct request_query, write.base);
+    struct transaction *t = c->transaction;
+    enum db_verdict v = w->why.code ? VERDICT_UNKNOWN : c->write.verdict;
+
+    blob_unref(c->write.request);
+    c->base.raft_index = w->raft_index;
+    c->base.why = w->why;
+    if (!w->why.code) (void)serve_explain(v, &c->base.why);
+    if (t) {
+        serve_count(t->all, v == VERDICT_COMMITTED ? TX_COMMITS
+                            : v == VERDICT_UNDONE  ? TX_ROLLBACKS
+                            : v == VERDICT_CONFLICT || v == VERDICT_ID_TAKEN
+                                ? TX_CONFLICTS
+                                : TX_LOSSES);
+        ids_fini(&t->ids, v == VERDICT_ID_TAKEN);
+        table_give(t);
+    }
+    c->base.settled(&c->base);
+}
+
+/* t NULL: it is not open here, so the entry only asks.  c is settled by it. */
+static void serve_propose(struct transactions *ts, struct transaction *t,
+                          struct request_query *c, const struct order *o)
+{
+    struct blob *entry =
+        record_entry(t ? &t->record : NULL, t ? private_settings(t->db) : 0, o,
+                     c->request, c->base.user);
+
+    if (t) table_end(t, TX_SENT);
+    c->transaction = t;
+    c->write = (struct request_execute){
+        .base = {.settled = serve_entry_settled, .sink = c->base.sink}, .request = entry};
+    if (entry)
+        ts->o.propose(ts->o.host, &c->write);
+    else
+        request_fail(&c->write.base, ERR_NOMEM, "out of memory");
+}
+
+/* --- statements --------------------------------------------------------------------- */
+
+/* After an error the transaction has to be lost. */
+static enum err serve_step(struct visit *v, Rqlite__Statement *m,
+                           const struct db_stmt *in, unsigned how)
+{
+    struct transaction *t = v->t;
+    struct db_step step = {
+        .how = how, .time_ns = v->now->time_ns, .seed = table_draw(t->all)};
+    struct program_ids *chooser = ids_begin(&t->ids, t->db, v->now->ms);
+    enum err e;
+
+    v->run.chooser = v->now->tells_ids ? chooser : NULL;
+    e = private_run(t->db, in, &step, &v->run, v->why);
+    if (e || !v->run.counts) return e;
+    step.ids = (const int64_t *)(const void *)t->ids.told.data;
+    step.n_ids = t->ids.told.len / sizeof *step.ids;
+    e = private_count(t->db, record_add(&t->record, m, &step), v->why);
+    if (!e && (buf_error(&t->record) || buf_error(&t->ids.told)))
+        e = why_set(v->why, ERR_ABORTED, "out of memory");
+    return e;
+}
+
+/* One of ours, of which the client hears nothing. */
+static enum err serve_own_step(struct visit *v, const char *sql)
+{
+    Rqlite__Statement m = RQLITE__STATEMENT__INIT;
+    const struct db_stmt in = {.sql = sql, .sql_len = strlen(sql)};
+    struct row_sink *sink = v->run.sink;
+    enum err e;
+
+    m.sql = (char *)(uintptr_t)sql;
+    v->run.sink = NULL;
+    v->run.began_ns = 0; /* also when the request's time is over */
+    e = serve_step(v, &m, &in, 0);
+    v->run.sink = sink;
+    if (!e && v->run.failed) e = why_set(v->why, ERR_ABORTED, "%s has failed", sql);
+    return e;
+}
+
+/* v->run.failed says in the end whether they were stopped by an error. */
+static enum err serve_statements(struct visit *v)
+{
+    bool savepoint = v->o.savepoint, stopped = false;
+    bool stops =
+        v->o.end == ORDER_COMMIT || (v->req->transaction && !(v->o.how & HOW_READS_ONLY));
+    unsigned how = v->o.how | (stops && !savepoint ? HOW_WHOLE : 0u);
+    enum err e = savepoint ? serve_own_step(v, "SAVEPOINT rqlite_request") : ERR_OK;
+
+    for (size_t i = v->o.first; i < v->o.first + v->o.n && !e && !stopped; i++) {
+        e = serve_step(v, v->c->request->statements[i], &v->req->stmts[i], how);
+        stopped = stops && v->run.failed;
+    }
+    if (!e && savepoint && stopped) e = serve_own_step(v, "ROLLBACK TO rqlite_request");
+    if (!e && savepoint) e = serve_own_step(v, "RELEASE rqlite_request");
+    v->run.failed = stopped;
+    return e;
+}
+
+/* No entry is needed: it ends without a trace, or goes on. */
+static enum err serve_here(struct visit *v, struct row_sink *sink)
+{
+    static const char keys[] = "FOREIGN KEY constraint failed";
+    struct transaction *t = v->t;
+    enum err e;
+
+    v->run.sink = sink;
+    if (v->o.begins) serve_tell_done(sink);
+    e = serve_statements(v);
+    if (e || v->o.end == ORDER_GOES_ON) return e;
+    if (v->o.end == ORDER_COMMIT &&
+        private_owes_keys(t->db)) { /* as SQLite, it stays open */
+        sink->ops->failed(sink, false, keys, sizeof keys - 1);
+        return ERR_OK;
+    }
+    if (!v->run.failed || v->o.end == ORDER_ROLLBACK) serve_tell_done(sink);
+    serve_count(t->all,
+                v->o.end == ORDER_COMMIT && !v->run.failed ? TX_COMMITS : TX_ROLLBACKS);
+    table_end(t, TX_ENDED);
+    return ERR_OK;
+}
+
+static enum err serve_and_keep(struct visit *v)
+{
+    struct transaction *t = v->t;
+    struct recorder r;
+    enum err e;
+
+    recorder_init(&r, v->c->base.sink);
+    r.may_refuse = true;
+    e = serve_here(v, &r.sink);
+    blob_unref(t->answer);
+    t->answer = recorder_end(&r, 0) || r.too_large
+                    ? NULL
+                    : blob_copy(r.kept.out.data, r.kept.out.len);
+    t->answers++;
+    t->print = v->o.print;
+    recorder_fini(&r);
+    if (!e) return ERR_OK;
+    table_lose(t, v->why->text);
+    return e == ERR_TOO_BIG ? err_wrap(v->why, e, "transaction too large")
+                            : err_wrap(v->why, ERR_ABORTED, "transaction lost");
+}
+
+/* --- what a request comes to -------------------------------------------------------- */
+
+static enum err serve_wants_entry(struct visit *v, bool *yes)
+{
+    struct db_request rest = *v->req;
+    bool reads = v->o.queries || (v->o.how & HOW_READS_ONLY);
+    enum err e = ERR_OK;
+
+    *yes = false;
+    if (v->o.end != ORDER_COMMIT) return ERR_OK;
+    if (private_has_written(v->t->db) && (v->o.how & HOW_READS_ONLY))
+        return why_set(
+            v->why, ERR_INVALID,
+            "the transaction has written: send its COMMIT to /db/execute or /db/request");
+    if (private_has_written(v->t->db)) {
+        *yes = v->o.n > 0 || !private_owes_keys(v->t->db);
+        return ERR_OK;
+    }
+    rest.stmts += v->o.first;
+    rest.n = v->o.n;
+    if (!reads)
+        e = db_reader_is_read_only(v->run.reader, &rest, v->run.stop, &reads, v->why);
+    /* The reader may know another schema: whatever it has said, nothing is written unnoticed. */
+    if (reads) v->o.how |= HOW_READS_ONLY;
+    *yes = !reads;
+    return e;
+}
+
+static bool serve_is_repeat(const struct visit *v)
+{
+    const struct transaction *t = v->t;
+
+    return t->answers > 0 && t->print == v->o.print &&
+           (t->state == TX_OPEN || t->state == TX_ENDED) &&
+           (v->o.numbered ? v->o.number == t->answers - 1 : t->state == TX_ENDED);
+}
+
+/* To one that is not open, and has no COMMIT for the log. */
+static enum err serve_too_late(const struct visit *v)
+{
+    const struct transaction *t = v->t;
+
+    if (t->state == TX_LOST && v->o.end == ORDER_ROLLBACK && v->o.n == 0) {
+        serve_tell_done(v->c->base.sink);
+        return ERR_OK;
+    }
+    if (t->state == TX_LOST)
+        return why_set(v->why, ERR_ABORTED, ORDER_LOST "%s",
+                       t->lost ? t->lost : "out of memory");
+    return why_set(v->why, ERR_ABORTED, ORDER_LOST "%s",
+                   t->state == TX_ENDED
+                       ? "it has ended before this request"
+                       : "its COMMIT came before this request; send that "
+                         "again to hear what became of it");
+}
+
+/* *entry: nothing has been done, for it is one. */
+static enum err serve_visit(struct visit *v, bool *entry)
+{
+    struct transaction *t = v->t;
+    enum err e = ERR_OK;
+
+    *entry =
+        t->state == TX_SENT && v->o.end == ORDER_COMMIT && !(v->o.how & HOW_READS_ONLY);
+    table_look_at(t, v->now);
+    if (*entry) return ERR_OK;
+    if (serve_is_repeat(v))
+        return recorder_tell_again(t->answer ? t->answer->data : NULL,
+                                   t->answer ? t->answer->len : 0, v->c->base.sink,
+                                   v->why);
+    if (t->state != TX_OPEN) return serve_too_late(v);
+    /* To give up is right whatever its client has missed. */
+    if (v->o.numbered && v->o.number != t->answers && v->o.end != ORDER_ROLLBACK)
+        return why_set(
+            v->why, ERR_CONFLICT,
+            "the transaction has gone on since it had this name: give the \"tx\" of "
+            "the last answer, repeat the request whose answer was lost, or ROLLBACK");
+    if (!t->db) {
+        e = private_begin(&t->db, t->all->privates, v->run.reader, &t->owner->bytes,
+                          v->why);
+        if (e) return e;
+        t->base = private_base(t->db);
+        serve_count(t->all, TX_BEGUN);
+    }
+    e = serve_wants_entry(v, entry);
+    if (e) *entry = false;
+    return e || *entry ? e : serve_and_keep(v);
+}
+
+/* The data of another cluster may be here, by a backup; what it has answered is not. */
+static void serve_unknown(struct transactions *ts, struct request_query *c,
+                          const struct order *o, uint32_t cluster)
+{
+    if (o->end != ORDER_COMMIT || (o->how & HOW_READS_ONLY))
+        request_fail(&c->base, ERR_ABORTED,
+                     ORDER_LOST "this leader does not have it. Run it again; but if its "
+                                "COMMIT was sent, send that "
+                                "again, to /db/request, to hear what became of it");
+    else if (o->cluster != cluster)
+        request_fail(&c->base, ERR_LEADERSHIP_LOST,
+                     "the transaction is of another cluster: the outcome is unknown; "
+                     "look at the data");
+    else
+        serve_propose(ts, NULL, c, o);
+}
+
+void transactions_serve(struct transactions *ts, struct request_query *c,
+                        const struct db_request *req, struct db_reader *r,
+                        const struct db_stop *stop, const struct transactions_now *now)
+{
+    struct visit v = {.c = c,
+                      .req = req,
+                      .now = now,
+                      .why = &c->base.why,
+                      .run = {.reader = r,
+                              .stop = stop,
+                              .timeout_ns = req->timeout_ns,
+                              .max_steps = ts->o.max_steps}};
+    enum err e = order_read(&v.o, c->request, req, v.why);
+    bool entry;
+
+    c->tx[0] = '\0';
+    if (!e && v.o.id[0] == '\0')
+        snprintf(v.o.id, sizeof v.o.id, "%016" PRIx64 "%016" PRIx64, table_draw(ts),
+                 table_draw(ts));
+    if (!e) e = table_take(&v.t, ts, &v.o, c, now, v.why);
+    /* A late copy of its first request has opened another, whose answers its client never saw. */
+    if (v.t && !v.o.opens && v.o.base != v.t->base &&
+        !(v.o.base == 0 && v.o.end == ORDER_ROLLBACK && v.o.n == 0)) {
+        table_give(v.t);
+        v.t = NULL;
+        e = ERR_NOT_FOUND;
+    }
+    if (e == ERR_NOT_FOUND)
+        serve_unknown(ts, c, &v.o, now->cluster);
+    else if (e)
+        c->base.settled(&c->base);
+    if (!v.t) return;
+
+    e = serve_visit(&v, &entry);
+    v.o.base = v.t->base;
+    if (entry && v.t->state == TX_OPEN) {
+        serve_propose(ts, v.t, c, &v.o);
+        return;
+    }
+    if (!e && v.t->state == TX_OPEN)
+        order_name(c->tx, v.t->id, v.t->base, now->cluster, v.t->answers);
+    if (e && v.t->answers == 0 && v.t->db)
+        table_lose(v.t, v.why->text); /* nobody has its name */
+    table_give(v.t);
+    if (entry)
+        serve_propose(ts, NULL, c, &v.o);
+    else
+        c->base.settled(&c->base);
+}

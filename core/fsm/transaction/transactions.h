@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * transactions: those of several requests, which are open on this leader
+ * [architecture#transactions].
+ *
+ * Nothing here is replicated, and nothing holds up a write.  A transaction runs on a private
+ * database; its COMMIT is one entry, by which every node runs it again and compares.
+ *
+ * Threads: any.  Requests run on readers' threads, those of one transaction one after the other.
+ */
+#ifndef CORE_TRANSACTION_TRANSACTIONS_H
+#define CORE_TRANSACTION_TRANSACTIONS_H
+
+#include "core/fsm/request/request.h"
+
+struct doc;
+struct transactions; /* opaque */
+
+struct transactions_options {
+    struct db *db;
+    unsigned max_open;   /* 0 = 256 */
+    uint64_t idle_ms;    /* 0 = five minutes */
+    uint64_t max_memory; /* 0 = 256 MiB */
+    uint64_t max_steps;  /* of a statement; 0 = DB_MAX_STEPS */
+    /* Any thread.  Put c->request into the log as a COMMAND_TRANSACTION, and settle c. */
+    void (*propose)(void *host, struct request_execute *c);
+    /* Any thread.  c has waited for another request: call transactions_serve() again. */
+    void (*again)(void *host, struct request_query *c);
+    uint64_t (*now_ms)(void *host); /* any thread */
+    void *host;
+};
+
+struct transactions_now {
+    uint64_t term;    /* in which this node leads; 0: it does not */
+    uint64_t ms;      /* node_now_ms() */
+    uint64_t time_ns; /* as an entry would have it */
+    uint32_t cluster; /* a part of its number */
+    bool tells_ids;   /* every member can give rows the ids that were told */
+};
+
+MUST_USE enum err transactions_new(struct transactions **out,
+                                   const struct transactions_options *o, struct why *why);
+void transactions_free(
+    struct transactions *ts); /* no request is under way; NULL is allowed */
+
+/* Carry out a REQUEST_TRANSACT, which req shows, and settle it, now or later.  ERR_ABORTED and
+ * ERR_TOO_BIG end its transaction; ERR_BUSY, ERR_INVALID and ERR_CONFLICT leave it as it was. */
+void transactions_serve(struct transactions *ts, struct request_query *c,
+                        const struct db_request *req, struct db_reader *r,
+                        const struct db_stop *stop, const struct transactions_now *now);
+
+/* Do some keep memory?  Then the next is to be called every second: it ends those that are idle or
+ * of another term.  That may take a moment. */
+bool transactions_keep_memory(const struct transactions *ts);
+void transactions_sweep(struct transactions *ts, const struct transactions_now *now);
+
+/* Add "transactions" to "store". */
+void transactions_status(struct transactions *ts, struct doc *store);
+
+#endif

@@ -1,0 +1,433 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/net/web/web.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include <curl/curl.h>
+
+#include "core/base/clock.h"
+
+enum { HEADERS_MAX = 128 << 10, LOOK_MS = 50 };
+
+struct web {
+    CURLM *multi; /* owned; has the connections */
+};
+
+struct web_exchange {
+    const struct web_request *q;
+    struct web_answer *a;
+    CURL *c;                               /* owned */
+    struct curl_slist *heads, *connect_to; /* owned */
+    uint64_t given;                        /* by read() */
+    uint64_t moved, moved_ms;              /* bytes either way, and when the last did */
+    struct why failed;                     /* what a callback has ended the call for */
+    char error[CURL_ERROR_SIZE];
+};
+
+enum err web_new(struct web **out, struct why *why)
+{
+    struct web *w = malloc(sizeof *w);
+
+    if (w) w->multi = curl_global_init(CURL_GLOBAL_DEFAULT) ? NULL : curl_multi_init();
+    if (w == NULL || w->multi == NULL) {
+        free(w);
+        return why_set(why, ERR_NOMEM, "out of memory");
+    }
+    *out = w;
+    return ERR_OK;
+}
+
+void web_free(struct web *w)
+{
+    if (w) curl_multi_cleanup(w->multi);
+    free(w);
+}
+
+static bool web_given(const char *text)
+{
+    return text && *text;
+}
+
+/* --- what libcurl calls ----------------------------------------------------------- */
+
+/* Kept as "name\0value\0", those of the last answer alone. */
+static size_t web_on_header(char *line, size_t size, size_t n, void *arg)
+{
+    struct web_exchange *x = arg;
+    struct buf *b = &x->a->headers;
+    const char *colon = memchr(line, ':', n), *end = line + n, *value;
+
+    (void)size; /* always 1 */
+    x->moved_ms = clock_real_ms();
+    if (n >= 5 && memcmp(line, "HTTP/", 5) == 0) {
+        buf_clear(b);
+        return n;
+    }
+    if (colon == NULL || memchr(line, '\0', n)) return n;
+    for (value = colon + 1; value < end && strchr(" \t", *value);) value++;
+    while (end > value && strchr(" \t\r\n", end[-1])) end--;
+    buf_append(b, line, (size_t)(colon - line));
+    buf_append_u8(b, 0);
+    buf_append(b, value, (size_t)(end - value));
+    buf_append_u8(b, 0);
+    if (!b->error) return n;
+    why_set(&x->failed, b->error, "no room for the headers of the answer");
+    return 0;
+}
+
+static size_t web_on_data(char *data, size_t size, size_t n, void *arg)
+{
+    struct web_exchange *x = arg;
+    const struct web_request *q = x->q;
+    size_t max = q->answer_max ? q->answer_max : WEB_ANSWER_MAX;
+    size_t room = max - x->a->body.len;
+    long status = 0;
+
+    (void)size;
+    curl_easy_getinfo(x->c, CURLINFO_RESPONSE_CODE, &status);
+    if (status / 100 == 2 && q->write) {
+        x->failed.code = q->write(q->arg, data, n, &x->failed);
+    } else if (status / 100 == 2 && n > room) {
+        why_set(&x->failed, ERR_TOO_BIG, "the answer has more than %zu bytes", max);
+    } else {
+        buf_append(&x->a->body, data, n < room ? n : room);
+        if (x->a->body.error) why_set(&x->failed, ERR_NOMEM, "out of memory");
+        if (n > room) { /* the status says enough, and the rest may have no end */
+            x->a->status = (int)status;
+            return 0;
+        }
+    }
+    return x->failed.code ? 0 : n;
+}
+
+static size_t web_on_room(char *out, size_t size, size_t cap, void *arg)
+{
+    struct web_exchange *x = arg;
+    uint64_t left = x->q->body_bytes - x->given;
+    size_t n = 0;
+
+    (void)size;
+    if (left == 0) return 0;
+    x->failed.code =
+        x->q->read(x->q->arg, out, left < cap ? (size_t)left : cap, &n, &x->failed);
+    if (!x->failed.code && n == 0)
+        why_set(&x->failed, ERR_IO, "the body ends %" PRIu64 " bytes too early", left);
+    x->given += n;
+    return x->failed.code ? CURL_READFUNC_ABORT : n;
+}
+
+static int web_on_progress(void *arg, curl_off_t to_get, curl_off_t got,
+                           curl_off_t to_send, curl_off_t sent)
+{
+    struct web_exchange *x = arg;
+    uint64_t moved = (uint64_t)got + (uint64_t)sent;
+
+    (void)to_get;
+    (void)to_send;
+    if (moved != x->moved) x->moved_ms = clock_real_ms();
+    x->moved = moved;
+    return 0;
+}
+
+/* Connected: from now on silence counts. */
+static int web_on_connected(void *arg, char *peer, char *own, int peer_port, int own_port)
+{
+    struct web_exchange *x = arg;
+
+    (void)peer;
+    (void)own;
+    (void)peer_port;
+    (void)own_port;
+    x->moved_ms = clock_real_ms();
+    return CURL_PREREQFUNC_OK;
+}
+
+/* --- a request in libcurl's words ------------------------------------------------- */
+
+static bool web_add(struct curl_slist **list, const char *line)
+{
+    struct curl_slist *more = curl_slist_append(*list, line);
+
+    if (more) *list = more;
+    return more != NULL;
+}
+
+static bool web_set_pem(CURL *c, CURLoption of_file, const char *file, CURLoption of_text,
+                        const char *text)
+{
+    struct curl_blob blob = {.data = (void *)text, .flags = CURL_BLOB_COPY};
+
+    if (web_given(file)) return curl_easy_setopt(c, of_file, file) == CURLE_OK;
+    if (!web_given(text)) return true;
+    blob.len = strlen(text);
+    return curl_easy_setopt(c, of_text, &blob) == CURLE_OK;
+}
+
+static bool web_set_tls(CURL *c, const struct web_tls *t)
+{
+    if (t->insecure) {
+        curl_easy_setopt(c, CURLOPT_SSL_VERIFYPEER, 0L);
+        curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, 0L);
+    }
+    if (web_given(t->ca_file) || web_given(t->ca_dir) || web_given(t->ca_pem)) {
+        curl_easy_setopt(c, CURLOPT_CAINFO, NULL);
+        if (curl_easy_setopt(c, CURLOPT_CAPATH, web_given(t->ca_dir) ? t->ca_dir : NULL))
+            return false;
+    }
+    return web_set_pem(c, CURLOPT_CAINFO, t->ca_file, CURLOPT_CAINFO_BLOB, t->ca_pem) &&
+           web_set_pem(c, CURLOPT_SSLCERT, t->cert_file, CURLOPT_SSLCERT_BLOB,
+                       t->cert_pem) &&
+           web_set_pem(c, CURLOPT_SSLKEY, t->key_file, CURLOPT_SSLKEY_BLOB, t->key_pem);
+}
+
+/* libcurl checks the name in the URL.  So that one is replaced, and led to the real host. */
+static enum err web_set_url(struct web_exchange *x, struct why *why)
+{
+    const struct web_request *q = x->q;
+    char *host = NULL, *url = NULL, to[300];
+    enum err e = ERR_OK;
+    CURLU *u;
+
+    if (strncasecmp(q->url, "https://", 8) != 0 && strncasecmp(q->url, "http://", 7) != 0)
+        return why_set(why, ERR_INVALID, "the URL must begin with http:// or https://");
+    if (!web_given(q->tls.server_name) || strncasecmp(q->url, "https", 5) != 0)
+        return curl_easy_setopt(x->c, CURLOPT_URL, q->url)
+                   ? why_set(why, ERR_NOMEM, "out of memory")
+                   : ERR_OK;
+    u = curl_url();
+    if (u == NULL || curl_url_set(u, CURLUPART_URL, q->url, CURLU_PATH_AS_IS) ||
+        curl_url_get(u, CURLUPART_HOST, &host, 0) ||
+        snprintf(to, sizeof to, "::%s:", host) >= (int)sizeof to ||
+        curl_url_set(u, CURLUPART_HOST, q->tls.server_name, 0) ||
+        curl_url_get(u, CURLUPART_URL, &url, 0))
+        e = why_set(why, ERR_INVALID, "the URL or the name of the server is malformed");
+    else if (!web_add(&x->connect_to, to) || curl_easy_setopt(x->c, CURLOPT_URL, url))
+        e = why_set(why, ERR_NOMEM, "out of memory");
+    curl_easy_setopt(x->c, CURLOPT_CONNECT_TO, x->connect_to);
+    curl_free(host);
+    curl_free(url);
+    curl_url_cleanup(u);
+    return e;
+}
+
+static enum err web_set_headers(struct web_exchange *x, struct why *why)
+{
+    bool ok = true, typed = false;
+
+    for (const char *const *h = x->q->headers; h && *h; h++) {
+        if (strpbrk(*h, "\r\n"))
+            return why_set(why, ERR_INVALID, "the header %.*s has a line end in it",
+                           (int)strcspn(*h, ":\r\n"), *h);
+        typed |= strncasecmp(*h, "Content-Type:", 13) == 0;
+        ok = ok && web_add(&x->heads, *h);
+    }
+    /* Else libcurl calls it a form, which some servers then take apart. */
+    if (x->q->body && !typed)
+        ok = ok && web_add(&x->heads, "Content-Type: application/octet-stream");
+    curl_easy_setopt(x->c, CURLOPT_HTTPHEADER, x->heads);
+    return ok ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
+}
+
+static bool web_set_body(struct web_exchange *x)
+{
+    const struct web_request *q = x->q;
+    const char *method = q->method ? q->method : q->body || q->read ? "POST" : "GET";
+    CURL *c = x->c;
+
+    if (q->read) {
+        curl_easy_setopt(c, CURLOPT_UPLOAD, 1L);
+        curl_easy_setopt(c, CURLOPT_READFUNCTION, web_on_room);
+        curl_easy_setopt(c, CURLOPT_READDATA, x);
+        curl_easy_setopt(c, CURLOPT_INFILESIZE_LARGE, (curl_off_t)q->body_bytes);
+        /* An old one may turn out dead, when what was read cannot be read again. */
+        curl_easy_setopt(c, CURLOPT_FRESH_CONNECT, 1L);
+    } else if (q->body || strcmp(method, "POST") == 0 || strcmp(method, "PUT") == 0) {
+        curl_easy_setopt(c, CURLOPT_POSTFIELDSIZE_LARGE,
+                         (curl_off_t)(q->body ? q->body_bytes : 0));
+        curl_easy_setopt(c, CURLOPT_POSTFIELDS, q->body ? q->body : "");
+    } else if (strcmp(method, "HEAD") == 0) {
+        curl_easy_setopt(c, CURLOPT_NOBODY, 1L);
+    }
+    return curl_easy_setopt(c, CURLOPT_CUSTOMREQUEST, method) == CURLE_OK;
+}
+
+static bool web_set_login(CURL *c, const struct web_request *q)
+{
+    if (q->user == NULL) return true;
+    if (q->sigv4 ? curl_easy_setopt(c, CURLOPT_AWS_SIGV4, q->sigv4)
+                 : curl_easy_setopt(c, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC))
+        return false;
+    return !curl_easy_setopt(c, CURLOPT_USERNAME, q->user) &&
+           !curl_easy_setopt(c, CURLOPT_PASSWORD, q->password ? q->password : "");
+}
+
+static enum err web_set_up(struct web_exchange *x, struct why *why)
+{
+    const struct web_request *q = x->q;
+    CURL *c = x->c;
+    enum err e;
+
+    curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L); /* a lookup that hangs is left behind */
+    curl_easy_setopt(c, CURLOPT_PATH_AS_IS, (long)!q->sigv4); /* 8.14 refuses both */
+    curl_easy_setopt(c, CURLOPT_HTTP_VERSION,
+                     q->http2 ? (long)CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE
+                              : (long)CURL_HTTP_VERSION_1_1);
+    curl_easy_setopt(c, CURLOPT_DNS_CACHE_TIMEOUT, 0L);
+    curl_easy_setopt(c, CURLOPT_FOLLOWLOCATION, (long)(q->redirects > 0));
+    curl_easy_setopt(c, CURLOPT_POSTREDIR, (long)CURL_REDIR_POST_ALL);
+    curl_easy_setopt(c, CURLOPT_MAXREDIRS, (long)q->redirects);
+    curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT_MS,
+                     q->connect_ms ? (long)q->connect_ms : (long)WEB_CONNECT_MS);
+    curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, (long)q->total_ms);
+    curl_easy_setopt(c, CURLOPT_ERRORBUFFER, x->error);
+    curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, web_on_header);
+    curl_easy_setopt(c, CURLOPT_HEADERDATA, x);
+    curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, web_on_data);
+    curl_easy_setopt(c, CURLOPT_WRITEDATA, x);
+    curl_easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
+    curl_easy_setopt(c, CURLOPT_XFERINFOFUNCTION, web_on_progress);
+    curl_easy_setopt(c, CURLOPT_XFERINFODATA, x);
+    curl_easy_setopt(c, CURLOPT_PREREQFUNCTION, web_on_connected);
+    curl_easy_setopt(c, CURLOPT_PREREQDATA, x);
+    if (curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https") ||
+        curl_easy_setopt(c, CURLOPT_PROXY, q->proxy ? NULL : "") ||
+        curl_easy_setopt(c, CURLOPT_INTERFACE, q->source_ip) ||
+        !web_set_tls(c, &q->tls) || !web_set_login(c, q) || !web_set_body(x))
+        return why_set(why, ERR_NOMEM, "out of memory");
+    e = web_set_url(x, why);
+    return e ? e : web_set_headers(x, why);
+}
+
+/* --- the call --------------------------------------------------------------------- */
+
+static enum err web_outcome(struct web_exchange *x, CURLcode rc, struct why *why)
+{
+    const char *text = x->error[0] ? x->error : curl_easy_strerror(rc);
+    long status = 0;
+
+    if (x->failed.code) return why_set(why, x->failed.code, "%s", x->failed.text);
+    if (x->a->status) return ERR_OK; /* cut off by us */
+    switch (rc) {
+    case CURLE_OK:
+        curl_easy_getinfo(x->c, CURLINFO_RESPONSE_CODE, &status);
+        x->a->status = (int)status;
+        return ERR_OK;
+    case CURLE_OUT_OF_MEMORY: return why_set(why, ERR_NOMEM, "out of memory");
+    case CURLE_OPERATION_TIMEDOUT: return why_set(why, ERR_TIMEOUT, "%s", text);
+    case CURLE_URL_MALFORMAT:
+    case CURLE_SSL_CERTPROBLEM:
+    case CURLE_SSL_CACERT_BADFILE: return why_set(why, ERR_INVALID, "%s", text);
+    default:
+        if (strstr(text, "wrong version number")) /* OpenSSL's words for clear text */
+            text = x->q->http2 ? "it does not speak TLS" /* gRPC has no URLs */
+                               : "it does not speak TLS: use http, not https";
+        return why_set(why, ERR_UNREACHABLE, "%s", text);
+    }
+}
+
+static enum err web_perform(CURLM *multi, struct web_exchange *x, struct why *why)
+{
+    const struct web_request *q = x->q;
+    struct curl_waitfd stop = {.fd = q->stop_fd ? *q->stop_fd : -1,
+                               .events = CURL_WAIT_POLLIN};
+    uint32_t stall_ms = q->stall_ms ? q->stall_ms : WEB_STALL_MS;
+    int running = 1;
+    CURLMsg *m;
+
+    while (running) {
+        CURLMcode rc;
+
+        if (stop.revents || (q->stop && atomic_load(q->stop)))
+            return why_set(why, ERR_CANCELLED, "canceled");
+        rc = curl_multi_perform(multi, &running);
+        if (running && x->moved_ms && clock_real_ms() - x->moved_ms > stall_ms)
+            return why_set(why, ERR_TIMEOUT, "no byte came or went for %" PRIu32 " ms",
+                           stall_ms);
+        if (rc == CURLM_OK && running)
+            rc = curl_multi_poll(multi, &stop, stop.fd >= 0, LOOK_MS, NULL);
+        if (rc != CURLM_OK) return why_set(why, ERR_IO, "%s", curl_multi_strerror(rc));
+    }
+    m = curl_multi_info_read(multi, &running);
+    return web_outcome(x, m ? m->data.result : CURLE_GOT_NOTHING, why);
+}
+
+enum err web_call(struct web *w, const struct web_request *q, struct web_answer *a,
+                  struct why *why)
+{
+    struct web_exchange x = {.q = q, .a = a};
+    struct web *own = NULL;
+    enum err e = w ? ERR_OK : web_new(&own, why);
+
+    a->status = 0;
+    buf_init(&a->body, 0);
+    buf_init(&a->headers, HEADERS_MAX);
+    if (e) return e;
+    if (own) w = own;
+    x.c = curl_easy_init();
+    e = x.c ? web_set_up(&x, why) : why_set(why, ERR_NOMEM, "out of memory");
+    if (!e && curl_multi_add_handle(w->multi, x.c))
+        e = why_set(why, ERR_NOMEM, "out of memory");
+    if (!e) {
+        e = web_perform(w->multi, &x, why);
+        curl_multi_remove_handle(w->multi, x.c);
+    }
+    curl_easy_cleanup(x.c);
+    curl_slist_free_all(x.heads);
+    curl_slist_free_all(x.connect_to);
+    web_free(own);
+    if (e) return e;
+    buf_append_u8(&a->body, 0);
+    if (a->body.error) return why_set(why, ERR_NOMEM, "out of memory");
+    a->body.len--;
+    return ERR_OK;
+}
+
+void web_answer_fini(struct web_answer *a)
+{
+    buf_fini(&a->body);
+    buf_fini(&a->headers);
+}
+
+const char *web_header(const struct web_answer *a, const char *name)
+{
+    for (size_t at = 0; !a->headers.error && at < a->headers.len;) {
+        const char *has = (const char *)a->headers.data + at;
+        const char *value = has + strlen(has) + 1;
+
+        if (strcasecmp(has, name) == 0) return value;
+        at += strlen(has) + strlen(value) + 2;
+    }
+    return NULL;
+}
+
+void web_escape(struct buf *out, const char *text, const char *keep)
+{
+    for (const unsigned char *p = (const unsigned char *)text; *p; p++) {
+        if ((*p >= '0' && *p <= '9') || ((*p | 0x20) >= 'a' && (*p | 0x20) <= 'z') ||
+            strchr("-._~", *p) || (keep && strchr(keep, *p)))
+            buf_append_u8(out, *p);
+        else
+            buf_printf(out, "%%%02X", *p);
+    }
+}
+
+void web_unescape(char *text)
+{
+    char *out = text;
+
+    for (const char *p = text; *p; p++) {
+        bool escaped =
+            *p == '%' && isxdigit((unsigned char)p[1]) && isxdigit((unsigned char)p[2]);
+        long byte = escaped ? strtol((char[]){p[1], p[2], '\0'}, NULL, 16) : 0;
+
+        *out++ = byte ? (char)byte : *p;
+        if (byte) p += 2;
+    }
+    *out = '\0';
+}

@@ -1,0 +1,860 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/node/repair/heal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "core/base/doc.h"
+#include "core/base/logger.h"
+#include "core/base/mutation.h"
+#include "core/fsm/apply/blame.h"
+#include "core/node/repair/jury.h"
+#include "core/fsm/apply/skip.h"
+#include "core/node/repair/standstill.h"
+#include "core/raft/snapshot/snapshot.h"
+
+enum {
+    ROUND_MS = 100,        /* between two questions to the jury, at least */
+    LOOK_MS = 50,          /* between two looks whether something has ended */
+    ASK_MS = 2000,         /* between two requests for a snapshot, at first */
+    HAND_OVER_MS = 2000,   /* between two attempts to have another node lead */
+    ROOM_MS = 10000,       /* between two attempts without room, at most */
+    REREAD_MS = 5000,      /* until it looks whether its disk is well again, at least */
+    PAUSE_MAX_MS = 300000, /* between two attempts to heal, at most */
+    WELL_AGAIN_MS = 600000 /* after which it begins with short pauses once more */
+};
+
+enum heal_state { SOUND, REREADING, CATCHING_UP, ASKING };
+
+struct heal {
+    struct heal_options o;
+    enum heal_state state;
+    char why[700];
+    bool under_way;    /* REREADING: it has begun */
+    bool doubted_only; /* nobody says that this node is wrong: it may go on leading */
+    bool has_reread; /* since a majority agreed with it, own snapshot and log were used */
+    bool differs;    /* from the majority, since one last agreed with it */
+    bool outvoted;   /* what is here may be right all the same ... */
+    bool copied;     /* ... and has been written to a file */
+    bool left;       /* heal_has_left() */
+    bool may_keep;   /* there may be an old database file */
+    uint64_t vouched_to; /* a majority has the same up to here */
+    uint64_t until;      /* what is wrong is not after this entry */
+    uint64_t next_ms;    /* when to go on */
+    uint64_t
+        caught_up_ms;   /* CATCHING_UP: it has all that is to be confirmed; 0 = not yet */
+    bool may_pass;      /* the reason for what begins: all nodes may have it at once */
+    uint64_t reread_ms; /* ASKING: when to try again what this node has itself */
+    uint64_t hand_over_ms;
+    uint32_t attempts;
+    uint64_t healed_ms;
+    uint64_t differences; /* times that it had other data than the majority */
+
+    uint64_t leader_term, leader_ms; /* the newest leader's, and since when it is known */
+    uint64_t place;                  /* a follower's: the leader asks about */
+    uint64_t told_trust;             /* applier_trust() when this node told a hash last */
+    struct jury jury;
+    uint64_t led_term, led_ms;     /* that the jury is of, and since when */
+    char doubted[RAFT_ID_MAX + 1]; /* who is to look at its own data; "" = nobody */
+    bool split_told;
+    struct standstill standstill; /* of led_term, too */
+    uint64_t stopped;    /* at an entry that ends whoever tries it; 0: not, or it may have
+                         been applied before */
+    bool on_trial;       /* heal_begin_trial() */
+    uint64_t applied_to; /* before the database was last given up */
+    uint64_t skip_ms;    /* when to try again to skip it */
+    uint64_t lacked_at;  /* there was no room to apply this entry alone; 0: there was */
+};
+
+enum err heal_new(struct heal **out, const struct heal_options *o, struct why *why)
+{
+    struct heal *h = calloc(1, sizeof *h);
+
+    if (h == NULL) return why_set(why, ERR_NOMEM, "out of memory");
+    h->o = *o;
+    h->may_keep = true; /* from a run that was cut short */
+    *out = h;
+    return ERR_OK;
+}
+
+void heal_free(struct heal *h)
+{
+    free(h);
+}
+
+bool heal_is_sound(const struct heal *h)
+{
+    return applier_is_trusted(h->o.applier) && h->state != CATCHING_UP && !h->on_trial;
+}
+
+const char *heal_why(const struct heal *h)
+{
+    return h->why[0] || !h->on_trial ? h->why
+                                     : "was told to skip an entry, and serves nothing "
+                                       "until a majority has the same "
+                                       "data: start the other voters, and see \"An entry "
+                                       "that every node stops at\" "
+                                       "in docs/operations.md";
+}
+
+static bool heal_leads(const struct heal *h)
+{
+    return raft_role(h->o.raft) == RAFT_LEADER;
+}
+
+void heal_figures(const struct heal *h, struct doc *into)
+{
+    doc_add_bool(into, "healing", !heal_is_sound(h));
+    doc_add_uint(into, "differences", h->differences);
+    doc_add_bool(into, "split",
+                 h->split_told && heal_leads(h) && h->led_term == raft_term(h->o.raft));
+}
+
+/* Nobody else can lead, or be asked. */
+static bool heal_is_alone(const struct heal *h)
+{
+    const struct raft_config *c = raft_config(h->o.raft);
+    const struct raft_member *me = raft_config_find(c, h->o.id);
+
+    if (raft_is_forked(h->o.raft)) return false; /* somebody else does lead */
+    return c->n == 0 || (me && me->voter && raft_config_voters(c) == 1);
+}
+
+/* --- becoming unsound, and sound again -------------------------------------------- */
+
+static uint64_t heal_pause_ms(const struct heal *h)
+{
+    uint64_t ms = h->attempts == 0 ? 0 : UINT64_C(1000) << (h->attempts & 31);
+
+    return ms < PAUSE_MAX_MS ? ms : PAUSE_MAX_MS;
+}
+
+/* On the disk, in memory or among open files (ERR_BUSY, as of whatever else keeps a file
+ * from being opened).  What this node has itself will do once there is some. */
+static bool heal_lacks_room(const struct why *why)
+{
+    return why->code == ERR_NO_SPACE || why->code == ERR_NOMEM || why->code == ERR_BUSY;
+}
+
+/* It may be there any moment, or the disk be well on which all waits. */
+static void heal_try_soon(struct heal *h, const struct why *why, uint64_t now_ms)
+{
+    bool soon = heal_lacks_room(why) || (why->code == ERR_IO && heal_is_alone(h));
+
+    if (soon && h->next_ms > now_ms + ROOM_MS) h->next_ms = now_ms + ROOM_MS;
+}
+
+/* What there is now is good, as far as anybody can tell. */
+static void heal_confirmed(struct heal *h)
+{
+    h->has_reread = h->differs = h->outvoted = h->copied = false;
+    h->until = 0;
+    if (h->may_keep) applier_drop_kept(h->o.applier);
+    h->may_keep = false;
+}
+
+/* The newest entry that certainly was applied here. */
+static uint64_t heal_applied_to(const struct heal *h)
+{
+    uint64_t last, term;
+
+    blame_last(h->o.blame, &last, &term);
+    if (raft_term_of(h->o.raft, last) != term) last = 0;
+    return MAX(MAX(last, h->applied_to), applier_index(h->o.applier));
+}
+
+/* Nothing of the database is used any more. */
+static void heal_distrust(struct heal *h, uint64_t now_ms)
+{
+    h->may_keep = true;
+    h->vouched_to = 0;
+    h->applied_to = heal_applied_to(h);
+    applier_distrust(h->o.applier);
+    member_hold(h->o.member);
+    member_reluctant(h->o.member, !h->doubted_only && !heal_is_alone(h), now_ms);
+    h->o.ports->changed(h->o.host);
+}
+
+static void heal_enter(struct heal *h, enum heal_state state, uint64_t now_ms)
+{
+    if (h->state == SOUND && now_ms - h->healed_ms > WELL_AGAIN_MS) h->attempts = 0;
+    h->state = state;
+    h->under_way = false;
+    h->next_ms = now_ms + heal_pause_ms(h);
+    h->attempts++;
+}
+
+/* What is wrong is not after index, and what this node has itself did not help, or will
+ * be tried first.  Who has nobody to ask tries it again if the reason may pass. */
+static void heal_begin(struct heal *h, uint64_t index, uint64_t now_ms)
+{
+    bool ask = h->has_reread && !(h->may_pass && heal_is_alone(h));
+
+    if (index > h->until) h->until = index;
+    h->doubted_only = false;
+    heal_enter(h, ask ? ASKING : REREADING, now_ms);
+    h->reread_ms = h->may_pass ? h->next_ms + REREAD_MS : UINT64_MAX;
+    h->may_pass = false;
+    if (h->state == ASKING) snapshot_distrust(h->o.store);
+    heal_distrust(h, now_ms);
+    if (h->state == ASKING && heal_is_alone(h)) {
+        struct why why;
+
+        (void)why_set(
+            &why, ERR_CORRUPT,
+            "this node %.430s; see \"Damaged data\" in docs/operations.md before you "
+            "remove anything",
+            h->why);
+        h->o.ports->give_up(h->o.host, &why);
+        return;
+    }
+    logger_warn(h->o.logger, "store", "this node %s; %s", h->why,
+                h->state == ASKING ? "it asks the leader for a snapshot"
+                                   : "its database is made anew from its own newest "
+                                     "snapshot and log");
+}
+
+/* Then its majority is one node's word against another's. */
+static bool heal_follows_only_voter(const struct heal *h)
+{
+    return !heal_is_alone(h) && raft_config_voters(raft_config(h->o.raft)) == 1;
+}
+
+static void heal_is_wrong(struct heal *h, uint64_t index, uint64_t now_ms)
+{
+    snprintf(h->why, sizeof h->why, "has other data than the majority at index %" PRIu64,
+             index);
+    h->differences++;
+    h->differs = true;
+    if (heal_follows_only_voter(h)) h->outvoted = true;
+    heal_begin(h, index, now_ms);
+}
+
+static void heal_end(struct heal *h, uint64_t now_ms)
+{
+    h->state = SOUND;
+    h->why[0] = '\0';
+    h->doubted_only = false;
+    h->healed_ms = now_ms;
+    member_reluctant(h->o.member, false, now_ms);
+    logger_info(h->o.logger, "store",
+                "the database has been made anew and is in use again at index %" PRIu64,
+                applier_index(h->o.applier));
+    if (heal_is_alone(h)) heal_confirmed(h);
+    h->o.ports->changed(h->o.host);
+}
+
+/* --- an entry that nobody gets past ------------------------------------------------ */
+
+static void heal_skip(struct heal *h, uint64_t now_ms)
+{
+    uint64_t index = h->stopped;
+
+    if (now_ms < h->skip_ms) return;
+    h->skip_ms = now_ms + ROOM_MS;
+    if (!h->o.ports->skip(h->o.host, index, true)) return;
+    h->stopped = 0;
+    h->has_reread = false;
+    snprintf(h->why, sizeof h->why,
+             "skips entry %" PRIu64 " for good, at which every voter had to stop", index);
+    heal_begin(h, index, now_ms);
+    h->next_ms = now_ms;
+}
+
+/* True: it was, and is skipped now. */
+static bool heal_skip_if_all_stopped(struct heal *h, uint64_t now_ms)
+{
+    const struct raft_config *c = raft_config(h->o.raft);
+
+    if (h->stopped == 0 || !heal_leads(h)) return false;
+    standstill_hear(&h->standstill, c, h->o.id, h->stopped);
+    if (standstill_at(&h->standstill, h->o.raft, h->stopped)) heal_skip(h, now_ms);
+    return h->stopped == 0;
+}
+
+/* What a majority has gone past this node need not try.  If it cannot be written, that is
+ * no worse than not to have heard of it.  But what it has applied was acknowledged, and is in
+ * no other database: that is copied, and replaced by the leader's snapshot. */
+static void heal_hear_skipped(struct heal *h, const struct raft_message *m,
+                              uint64_t now_ms)
+{
+    for (size_t i = 0; i < m->n_skipped && now_ms >= h->skip_ms; i++) {
+        uint64_t index = m->skipped[i];
+
+        if (skips_has(h->o.skips, index, 0)) continue;
+        if (index > raft_snapshot_index(h->o.raft) && index <= heal_applied_to(h))
+            h->outvoted = h->has_reread = true;
+        else if (m->type == RAFT_MSG_APPEND && !h->o.ports->skip(h->o.host, index, false))
+            h->skip_ms = now_ms + ROOM_MS;
+    }
+}
+
+/* Does it pass over an entry of its log, and has no majority said that it does the same? */
+static bool heal_skips_unvouched(const struct heal *h)
+{
+    const struct skips *s = h->o.skips;
+
+    for (size_t i = 0; s && i < s->n && !heal_is_alone(h); i++) {
+        uint64_t index = s->at[i].index, term = raft_term_of(h->o.raft, index);
+
+        if (index > raft_snapshot_index(h->o.raft) && index > h->vouched_to && term &&
+            skips_has(s, index, term))
+            return true;
+    }
+    return false;
+}
+
+void heal_begin_trial(struct heal *h)
+{
+    h->on_trial = heal_skips_unvouched(h);
+    if (!h->on_trial) return;
+    logger_info(h->o.logger, "store", "this node %s", heal_why(h));
+    h->o.ports->changed(h->o.host);
+}
+
+bool heal_is_on_trial(const struct heal *h)
+{
+    return h->on_trial;
+}
+
+/* The newest that the receiver may still come to.  An operator may have told this node
+ * alone to skip one (skip.h), so it spreads only what a majority agrees with.  The offer of a
+ * snapshot names those that the log has no more, and nobody skips them for that. */
+static void heal_tell_skipped(const struct heal *h, struct raft_message *m)
+{
+    const struct skips *s = h->o.skips;
+
+    for (size_t i = s ? s->n : 0; i-- > 0 && m->n_skipped < RAFT_SKIPPED_MAX;) {
+        uint64_t index = s->at[i].index;
+
+        if (index < raft_first_index(h->o.raft)
+                ? m->type == RAFT_MSG_SNAPSHOT
+                : index <= h->vouched_to &&
+                      skips_has(s, index, raft_term_of(h->o.raft, index)))
+            m->skipped[m->n_skipped++] = index;
+    }
+}
+
+/* --- opinions --------------------------------------------------------------------- */
+
+/* A majority has that hash at index. */
+static void heal_compare(struct heal *h, uint64_t index, uint64_t hash, uint64_t now_ms)
+{
+    bool trusted = applier_is_trusted(h->o.applier); /* first: it may become so now */
+    uint64_t mine = applier_hash_at(h->o.applier, index);
+
+    if (index == 0 || hash == 0 || mine == 0 || !trusted) return;
+    if (mine == hash && index > h->vouched_to) h->vouched_to = index;
+    if (mine != hash) {
+        heal_is_wrong(h, index, now_ms);
+    } else if (h->state == SOUND && index >= h->until) {
+        heal_confirmed(h);
+    }
+}
+
+/* Some have other data than this node at index, and no majority can tell who is right. */
+static void heal_look_at_own(struct heal *h, uint64_t index, uint64_t now_ms)
+{
+    if (h->state != SOUND || h->has_reread) return;
+    if (index > h->until) h->until = index;
+    snprintf(h->why, sizeof h->why,
+             "has other data than another voter at index %" PRIu64
+             ", and no majority can tell who is right",
+             index);
+    logger_warn(
+        h->o.logger, "store",
+        "this node %s; its database is made anew from its own newest snapshot and "
+        "log, to see whether that makes a difference",
+        h->why);
+    heal_enter(h, REREADING, now_ms);
+    h->doubted_only = true;
+}
+
+static void heal_no_majority(struct heal *h, uint64_t now_ms)
+{
+    const struct raft_config *c = raft_config(h->o.raft);
+    const struct raft_member *next = jury_next(&h->jury, c, h->o.id);
+
+    h->doubted[0] = '\0';
+    if (next && strcmp(next->id, h->o.id) == 0) {
+        heal_look_at_own(h, h->jury.place, now_ms);
+    } else if (next) {
+        snprintf(h->doubted, sizeof h->doubted, "%s", next->id);
+    } else if (!h->split_told) {
+        h->split_told = true;
+        logger_error(
+            h->o.logger, "store",
+            "the voters do not have the same data at index %" PRIu64
+            ", each has made its database anew from its own snapshot and log, and "
+            "no majority can tell who is right: keep all data directories, and "
+            "see \"Damaged data\" in docs/operations.md",
+            h->jury.place);
+    }
+}
+
+static void heal_decide(struct heal *h, uint64_t now_ms)
+{
+    switch (jury_decide(&h->jury, raft_config(h->o.raft), h->o.patience_ms, now_ms)) {
+    case JURY_OPEN: break;
+    case JURY_AGREED:
+        h->doubted[0] = '\0';
+        h->split_told = false;
+        heal_compare(h, h->jury.agreed_index, h->jury.agreed_hash, now_ms);
+        break;
+    case JURY_SILENT: h->doubted[0] = '\0'; break;
+    case JURY_SPLIT: heal_no_majority(h, now_ms); break;
+    }
+}
+
+/* What this node has at place.  *hash 0: it takes back what it told, which was of a
+ * database that has been made anew since.  False: it has nothing to tell. */
+static bool heal_opinion(struct heal *h, uint64_t place, uint64_t *hash)
+{
+    uint64_t trust = applier_trust(h->o.applier);
+
+    if (place == 0) return false;
+    *hash = applier_is_trusted(h->o.applier) ? applier_hash_at(h->o.applier, place) : 0;
+    if (*hash == 0) return trust != h->told_trust;
+    h->told_trust = trust;
+    return true;
+}
+
+/* The leader's next question, if it is time for one and there is something new to ask. */
+static void heal_ask_jury(struct heal *h, uint64_t now_ms)
+{
+    struct jury *j = &h->jury;
+    uint64_t index, hash;
+
+    if (h->led_term != raft_term(h->o.raft)) {
+        memset(j, 0, sizeof *j);
+        h->standstill.n = 0;
+        h->doubted[0] = '\0';
+        h->led_term = raft_term(h->o.raft);
+        h->led_ms = now_ms;
+        h->split_told = false;
+    }
+    if (!j->over && heal_opinion(h, j->place, &hash))
+        jury_hear(j, raft_config(h->o.raft), h->o.id, j->place, hash);
+    heal_decide(h, now_ms);
+    if ((j->place && !j->over) || now_ms - j->since_ms < ROUND_MS) return;
+    applier_progress(h->o.applier, &index, &hash);
+    if (hash == 0 || index == j->agreed_index) return;
+    if (!applier_is_trusted(h->o.applier)) return;
+    jury_ask(j, raft_config(h->o.raft), h->o.id, index, hash, now_ms);
+    if (mutation_made(NODE_MUT_LEADER_IS_RIGHT)) {
+        j->agreed_index = index;
+        j->agreed_hash = hash;
+        j->over = true;
+    }
+}
+
+/* --- messages --------------------------------------------------------------------- */
+
+static void heal_seal_append(struct heal *h, struct raft_message *m)
+{
+    m->hash_index = h->jury.over ? 0 : h->jury.place;
+    m->agreed_index = h->jury.agreed_index;
+    m->agreed_hash = h->jury.agreed_hash;
+    if (strcmp(m->to, h->doubted) == 0) m->doubted = h->jury.place;
+    m->skip = standstill_of(&h->standstill, raft_config(h->o.raft), m->to);
+    if (!skips_has(h->o.skips, m->skip, 0)) m->skip = 0;
+    heal_tell_skipped(h, m);
+}
+
+static void heal_seal_answer(struct heal *h, struct raft_message *m, uint64_t now_ms)
+{
+    if (heal_opinion(h, h->place, &m->hash)) m->hash_index = h->place;
+    m->stopped = h->stopped;
+    if (h->state != ASKING || now_ms < h->next_ms || h->o.ports->copying(h->o.host))
+        return;
+    m->wanted = h->until;
+    if (raft_snapshot_index(h->o.raft) > m->wanted)
+        m->wanted = raft_snapshot_index(h->o.raft);
+    h->next_ms = now_ms + ASK_MS + heal_pause_ms(h) / 2;
+}
+
+void heal_seal(struct heal *h, struct raft_message *messages, size_t n, uint64_t now_ms)
+{
+    for (size_t i = 0; i < n; i++) {
+        struct raft_message *m = &messages[i];
+
+        if (m->type == RAFT_MSG_APPEND)
+            heal_seal_append(h, m);
+        else if (m->type == RAFT_MSG_SNAPSHOT)
+            heal_tell_skipped(h, m);
+        else if (m->type == RAFT_MSG_APPEND_REPLY)
+            heal_seal_answer(h, m, now_ms);
+    }
+}
+
+/* A leader of an earlier term is mostly one that has yet to hear of a later one.  Not if it is the
+ * only voter, or has committed other entries than this node: then it has gone back in time.  It may
+ * lead again, and have nothing but a snapshot to give. */
+static void heal_hear_past(struct heal *h, const struct raft_message *m)
+{
+    const struct raft_member *from = raft_config_find(raft_config(h->o.raft), m->from);
+    bool both = m->term_start && m->term_start <= m->commit &&
+                m->term_start <= raft_commit(h->o.raft) &&
+                m->origin == raft_config(h->o.raft)->origin;
+    uint64_t ours = both ? raft_term_of(h->o.raft, m->term_start) : 0;
+
+    if ((ours && ours != m->term) || (from && from->voter && heal_follows_only_voter(h)))
+        h->outvoted = true;
+}
+
+void heal_heard(struct heal *h, const struct raft_message *m, uint64_t now_ms)
+{
+    if (m->type == RAFT_MSG_APPEND && m->term < raft_term(h->o.raft))
+        heal_hear_past(h, m);
+    if (m->term != raft_term(h->o.raft)) return;
+    if (m->type == RAFT_MSG_APPEND && !heal_leads(h)) {
+        h->place = m->hash_index;
+        heal_hear_skipped(h, m, now_ms);
+        heal_compare(h, m->agreed_index, m->agreed_hash, now_ms);
+        if (m->doubted) heal_look_at_own(h, m->doubted, now_ms);
+        if (m->skip && m->skip == h->stopped) heal_skip(h, now_ms);
+    } else if (m->type == RAFT_MSG_SNAPSHOT) {
+        heal_hear_skipped(h, m, now_ms);
+    } else if (m->type == RAFT_MSG_APPEND_REPLY && heal_leads(h)) {
+        jury_hear(&h->jury, raft_config(h->o.raft), m->from, m->hash_index, m->hash);
+        standstill_hear(&h->standstill, raft_config(h->o.raft), m->from, m->stopped);
+        if (m->wanted && m->wanted <= applier_index(h->o.applier) && heal_is_sound(h))
+            h->o.ports->send_snapshot(h->o.host, m->from, m->wanted);
+    }
+}
+
+enum heal_verdict heal_may_keep(const struct heal *h, uint64_t index, uint64_t since_ms,
+                                uint64_t now_ms)
+{
+    uint64_t applied, hash;
+
+    if (!heal_is_sound(h) || h->state == REREADING) return HEAL_NO;
+    if (heal_is_alone(h) || h->vouched_to >= index) return HEAL_YES;
+    applier_progress(h->o.applier, &applied, &hash);
+    if (hash == 0) return HEAL_YES; /* a cluster of an older version: nobody compares */
+    if (heal_leads(h) && h->jury.differ && !h->split_told) return HEAL_NOT_YET;
+    if (raft_leader(h->o.raft)[0] ==
+        '\0') /* nothing is written that a snapshot lets go */
+        return now_ms - since_ms < h->o.patience_ms ? HEAL_NOT_YET : HEAL_NO;
+    if (since_ms < h->leader_ms) since_ms = h->leader_ms;
+    /* Only the leader hears who differs.  Others wait until it would have told them. */
+    return now_ms - since_ms < (heal_leads(h) ? 1 : 3) * (uint64_t)h->o.patience_ms
+               ? HEAL_NOT_YET
+               : HEAL_YES;
+}
+
+bool heal_may_spread(const struct heal *h, uint64_t index, uint64_t now_ms)
+{
+    const struct jury *j = &h->jury;
+
+    if (!heal_is_sound(h) || !heal_leads(h) || h->led_term != raft_term(h->o.raft))
+        return false;
+    if (h->vouched_to >= index || h->split_told) return true;
+    return !j->differ && now_ms - h->led_ms > h->o.patience_ms / 4;
+}
+
+/* --- steps ------------------------------------------------------------------------ */
+
+void heal_begin_without(struct heal *h, const struct why *why, uint64_t now_ms)
+{
+    snprintf(h->why, sizeof h->why, "cannot read its newest snapshot: %s", why->text);
+    h->has_reread = true;
+    heal_begin(h, raft_snapshot_index(h->o.raft), now_ms);
+}
+
+void heal_cannot_read(struct heal *h, const struct why *why, uint64_t now_ms)
+{
+    snprintf(h->why, sizeof h->why, "%s", why->text);
+    /* Damage stays where it is, and rereading would come to the same place.  A disk that
+     * failed once may have what it had. */
+    h->may_pass = why->code == ERR_IO || heal_lacks_room(why);
+    if (!h->may_pass) h->has_reread = true;
+    heal_begin(h, raft_commit(h->o.raft), now_ms);
+}
+
+/* A newer version has acknowledged it.  (blame_is_sure() has the same code.) */
+static bool heal_is_too_new(const struct why *why, bool ends_us)
+{
+    return why->code == ERR_UNSUPPORTED && !ends_us;
+}
+
+/* Until when it tries again; NULL: no time makes a difference. */
+static const char *heal_until(const struct heal *h, const struct why *why, bool again)
+{
+    switch (why->code) {
+    case ERR_BUSY: return "it can";
+    case ERR_NO_SPACE: return "there is more room on its disk";
+    case ERR_IO: return "its disk is well";
+    case ERR_NOMEM:
+        return again && !h->o.on_disk ? "there is more memory, or start it with -on-disk"
+                                      : "there is more memory";
+    default: return NULL;
+    }
+}
+
+/* Somebody may have heard of its success, so it must not be left out, and it is not the
+ * reason.  One that ends this process is, unless it is certain. */
+static bool heal_was_applied(const struct heal *h, uint64_t index, bool ends_us)
+{
+    uint64_t last, term;
+
+    if (!ends_us) return !blame_never_applied(h->o.blame, index);
+    blame_last(h->o.blame, &last, &term);
+    return index <= last;
+}
+
+/* The way past an entry that is the reason itself. */
+static void heal_say_way(struct heal *h, uint64_t index, bool ends_us, int len,
+                         const struct why *why)
+{
+    static const char *const ways[2][2][2] = {
+        {{"if every node says so, stop them all, run", " for each of them"},
+         {"to go on without it, run", ""}},
+        {{"if every node says so though all disks are well, stop them all, run",
+          " for each of them"},
+         {"if it says so though its disk is well, run", ""}}};
+    const char *const *way = ways[why->code == ERR_IO][heal_is_alone(h)];
+
+    if (heal_was_applied(h, index, ends_us)) {
+        if (ends_us)
+            snprintf(h->why + len, sizeof h->why - (size_t)len,
+                     "; this node has applied it before: start it with the version and "
+                     "the extensions that it had then");
+        return;
+    }
+    snprintf(h->why + len, sizeof h->why - (size_t)len,
+             "; %s `rqlited -skip-entry %" PRIu64 " %.200s`%s, and start %s again%s",
+             way[0], index, h->o.data_dir, way[1], heal_is_alone(h) ? "it" : "them",
+             blame_never_applied(h->o.blame, index)
+                 ? ""
+                 : "; but somebody may have been told that it was written");
+}
+
+/* Which entry, and what helps: time, another version, or once it has failed again, the way
+ * past it. */
+static void heal_say_entry(struct heal *h, uint64_t index, bool ends_us, bool again,
+                           const struct why *why)
+{
+    const char *then = heal_until(h, why, again);
+    int len = snprintf(h->why, sizeof h->why, "could not apply entry %" PRIu64 ": %.150s",
+                       index, why->text);
+
+    if (then)
+        len += snprintf(h->why + len, sizeof h->why - (size_t)len,
+                        "; it tries again until %s", then);
+    if (heal_is_too_new(why, ends_us))
+        snprintf(h->why + len, sizeof h->why - (size_t)len,
+                 "; start the newer version again");
+    else if (again && why->code != ERR_BUSY) /* no entry is the reason for that */
+        heal_say_way(h, index, ends_us, len, why);
+}
+
+void heal_not_applied(struct heal *h, const struct why *why, uint64_t now_ms)
+{
+    bool sure, again;
+    uint64_t index = applier_failed_at(h->o.applier, &sure);
+    bool ends_us = index && index == blame_culprit(h->o.blame);
+
+    if (applier_is_trusted(h->o.applier)) return; /* restored since */
+    h->stopped = ends_us && blame_never_applied(h->o.blame, index) ? index : 0;
+    if (ends_us) h->has_reread = true; /* it was applied anew at each start */
+    again = index && sure && (h->has_reread || index == h->lacked_at);
+    h->lacked_at = sure && heal_lacks_room(why) ? index : 0;
+    /* Or it has yet to be found out which entry it is. */
+    if (heal_lacks_room(why) || (index && !sure)) h->has_reread = false;
+    if (index)
+        heal_say_entry(h, index, ends_us, again, why);
+    else
+        snprintf(h->why, sizeof h->why, "could not make its database anew: %s",
+                 why->text);
+    if (heal_skip_if_all_stopped(h, now_ms)) return;
+    h->may_pass = !ends_us && !heal_is_too_new(why, ends_us);
+    heal_begin(h, index, now_ms);
+    heal_try_soon(h, why, now_ms);
+}
+
+void heal_damaged(struct heal *h, const char *what, uint64_t now_ms)
+{
+    if (h->state != SOUND || !applier_is_trusted(h->o.applier)) return; /* at it */
+    snprintf(h->why, sizeof h->why, "has a damaged disk: %s", what);
+    h->has_reread = false; /* nothing is wrong with what the snapshot and the log say */
+    heal_begin(h, applier_index(h->o.applier), now_ms);
+}
+
+/* Has it entries of its own yet to apply, as after a start? */
+static bool heal_is_replaying(const struct heal *h)
+{
+    return applier_is_trusted(h->o.applier) &&
+           applier_index(h->o.applier) < raft_commit(h->o.raft);
+}
+
+void heal_superseded(struct heal *h, uint64_t now_ms)
+{
+    if (h->state == ASKING) return;
+    /* They are to be in the copy.  Each message of the leader brings us here again. */
+    if (raft_is_forked(h->o.raft) && heal_is_replaying(h)) return;
+    if (raft_is_forked(h->o.raft))
+        snprintf(
+            h->why, sizeof h->why,
+            "has entries up to %" PRIu64
+            " that were acknowledged, but the leader has others: old copies of disks "
+            "must have been put back, here or there. What the leader has counts",
+            raft_commit(h->o.raft));
+    else
+        snprintf(
+            h->why, sizeof h->why,
+            "was recovered with other data than the leader (its log had ended at %" PRIu64
+            "), whose data count",
+            raft_config(h->o.raft)->old_last);
+    /* After a recovery it mostly has less than the leader; not if there were two histories. */
+    h->differs = true;
+    if (raft_is_forked(h->o.raft)) h->outvoted = true;
+    h->has_reread = true; /* what is here is sound, but of no use */
+    heal_begin(h, raft_commit(h->o.raft), now_ms);
+}
+
+/* Who was removed, or has lost its vote, cannot tell that from a leader which has never known
+ * of either.  And the only voter has never had another leader. */
+static enum heal_copy heal_copy_wanted(const struct heal *h,
+                                       const struct raft_config *theirs)
+{
+    const struct raft_config *c = raft_config_at(h->o.raft, raft_commit(h->o.raft));
+    const struct raft_member *was = c ? raft_config_find(c, h->o.id) : NULL,
+                             *is = raft_config_find(theirs, h->o.id);
+
+    if (h->copied) return HEAL_COPY_NONE;
+    if (h->outvoted || raft_is_forked(h->o.raft)) return HEAL_COPY_SURE;
+    /* Mostly by its own fault.  But a majority may have gone back to old copies. */
+    if (h->differs) return HEAL_COPY_IN_DOUBT;
+    if (was == NULL || !applier_is_trusted(h->o.applier)) return HEAL_COPY_NONE;
+    if (heal_is_alone(h)) return HEAL_COPY_SURE;
+    return !h->left && (is == NULL || (was->voter && !is->voter)) ? HEAL_COPY_IN_DOUBT
+                                                                  : HEAL_COPY_NONE;
+}
+
+enum heal_copy heal_copy_before(const struct heal *h, const struct raft_config *theirs)
+{
+    enum heal_copy kind = heal_copy_wanted(h, theirs);
+
+    return kind != HEAL_COPY_NONE && heal_is_replaying(h) ? HEAL_COPY_LATER : kind;
+}
+
+void heal_copied(struct heal *h)
+{
+    h->copied = true;
+}
+
+void heal_has_left(struct heal *h)
+{
+    h->left = true;
+}
+
+void heal_reread(struct heal *h, const struct why *why, uint64_t now_ms)
+{
+    if (h->state != REREADING) return;
+    h->has_reread = !heal_lacks_room(why);
+    if (why->code == ERR_OK) {
+        if (applier_is_trusted(h->o.applier)) heal_distrust(h, now_ms);
+    } else if (h->doubted_only) { /* what is in use may be the last good copy */
+        logger_warn(
+            h->o.logger, "store",
+            "this node's newest snapshot cannot be read, so its database stays as "
+            "it is: %s",
+            why->text);
+        h->state = SOUND;
+        h->why[0] = '\0';
+    } else {
+        snprintf(h->why, sizeof h->why, "cannot read its newest snapshot: %s", why->text);
+        heal_begin(h, raft_snapshot_index(h->o.raft), now_ms);
+        heal_try_soon(h, why, now_ms);
+    }
+}
+
+void heal_restored(struct heal *h, uint64_t index, uint64_t now_ms)
+{
+    if (index >= h->stopped) h->stopped = 0;
+    if (h->state == SOUND || !applier_is_trusted(h->o.applier)) return;
+    h->state = CATCHING_UP;
+    h->caught_up_ms = 0;
+    heal_tick(h, now_ms);
+}
+
+/* What was made anew may be as wrong as before: it is served when a majority has the
+ * same, or if nobody can tell for long. */
+static bool heal_is_confirmed(struct heal *h, uint64_t now_ms)
+{
+    uint64_t index, hash;
+
+    if (applier_index(h->o.applier) < h->until) return false;
+    if (h->caught_up_ms == 0) h->caught_up_ms = now_ms;
+    applier_progress(h->o.applier, &index, &hash);
+    if (h->doubted_only || heal_is_alone(h) || hash == 0) return true;
+    return (h->vouched_to && h->vouched_to >= h->until) ||
+           now_ms - h->caught_up_ms >= 3 * (uint64_t)h->o.patience_ms;
+}
+
+/* Somebody else should lead, best one who has what was agreed. */
+static void heal_hand_over(struct heal *h, uint64_t now_ms)
+{
+    const struct raft_config *c = raft_config(h->o.raft);
+    const struct raft_member *to;
+
+    if (now_ms < h->hand_over_ms || h->doubted_only || heal_is_alone(h)) return;
+    h->hand_over_ms = now_ms + HAND_OVER_MS;
+    to = jury_successor(&h->jury, c, h->o.id);
+    if (h->stopped) to = standstill_exception(&h->standstill, c);
+    if (h->stopped && to == NULL) return; /* nobody is better off */
+    (void)!member_transfer(h->o.member, to ? to->id : NULL, now_ms);
+}
+
+/* A leader stays for as long as a majority may take to answer. */
+static void heal_tick_trial(struct heal *h, uint64_t now_ms)
+{
+    if (!heal_skips_unvouched(h)) {
+        h->on_trial = false;
+        h->o.ports->changed(h->o.host);
+    } else if (heal_leads(h) && now_ms - h->led_ms > h->o.patience_ms) {
+        heal_hand_over(h, now_ms);
+    }
+}
+
+void heal_tick(struct heal *h, uint64_t now_ms)
+{
+    if (h->leader_term != raft_term(h->o.raft) && raft_leader(h->o.raft)[0]) {
+        h->leader_term = raft_term(h->o.raft);
+        h->leader_ms = now_ms;
+    }
+    if (heal_leads(h)) heal_ask_jury(h, now_ms);
+    if (h->on_trial) heal_tick_trial(h, now_ms);
+    if (h->state == SOUND) return;
+    (void)heal_skip_if_all_stopped(h, now_ms);
+    if (!heal_is_sound(h) && heal_leads(h)) heal_hand_over(h, now_ms);
+    if (h->state == ASKING && now_ms >= h->reread_ms) {
+        if (h->o.ports->copying(
+                h->o.host)) { /* perhaps with the snapshot that it waits for */
+            h->reread_ms = now_ms + ASK_MS;
+        } else {
+            heal_enter(h, REREADING, now_ms);
+            h->next_ms = now_ms; /* it has paused */
+        }
+    }
+    if (h->state == REREADING && !h->under_way && now_ms >= h->next_ms) {
+        h->under_way = h->o.ports->reread(h->o.host);
+        if (!h->under_way) h->next_ms = now_ms + LOOK_MS;
+    }
+    if (h->state != CATCHING_UP) return;
+    if (heal_is_confirmed(h, now_ms))
+        heal_end(h, now_ms);
+    else
+        h->next_ms = now_ms + LOOK_MS;
+}
+
+uint64_t heal_deadline_ms(const struct heal *h)
+{
+    if (h->state == SOUND) return UINT64_MAX;
+    if (h->state == ASKING) return h->reread_ms;
+    return h->state == REREADING && h->under_way ? UINT64_MAX : h->next_ms;
+}

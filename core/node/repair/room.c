@@ -1,0 +1,679 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/node/repair/room.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <time.h>
+
+#include "core/base/arena.h"
+#include "core/base/clock.h"
+#include "core/base/doc.h"
+#include "core/base/list.h"
+#include "core/base/logger.h"
+#include "core/base/text.h"
+#include "core/db/engine/db.h"
+#include "core/fsm/apply/command.h"
+#include "core/fsm/apply/statements.h"
+#include "core/db/feed/feed.h"
+#include "core/node/replica/member.h"
+#include "core/raft/wal/wal.h"
+
+enum {
+    DATABASE_LOOK_MS = 100, /* between two attempts to write to the database */
+    CALL_LOOK_MS = 1000,    /* between two looks at whether it is still at its disk */
+    AGAIN_MS = 2000,        /* after a transfer that came to nothing */
+    LEAD_MS = 60000, /* who comes to lead again, without room still, goes on so long:
+                        two nodes must not toss leadership to and fro */
+    HEARD_MS = 2000, /* a voter that was silent for so long is none to lead */
+    HANGS_MS = 1500, /* a disk that was silent for so long may be so for ever */
+    GONE_MS = 15000, /* and after so long no more writes wait for it */
+    FILES_LOOK_MS = 2000
+};
+
+static uint64_t room_now_ms(const struct room *r)
+{
+    return clock_mono_ns(r->o.clock) / 1000000;
+}
+
+/* --- is there room? --------------------------------------------------------------- */
+
+static void room_tell_space(const struct room *r, bool low, uint64_t bytes,
+                            const char *where, const char *path)
+{
+    char left[TEXT_SIZE_MAX];
+
+    text_size(left, bytes);
+    logger_warn(r->o.logger, "store", "%s is left %s%s: %s", left, where, path,
+                !low                                  ? "writes are taken again"
+                : raft_role(r->o.raft) == RAFT_LEADER ? "writes are refused until there "
+                                                        "is more"
+                                                      : "the leader is told");
+}
+
+const char *room_awaited(const struct room *r)
+{
+    return atomic_load(&r->log_waits)        ? "log"
+           : atomic_load(&r->database_waits) ? "database"
+                                             : NULL;
+}
+
+static bool room_log_is_silent(const struct room *r, uint64_t ms)
+{
+    uint64_t since = atomic_load(&r->log_since_ns), now;
+
+    if (since == 0) return false;
+    now = clock_mono_ns(r->o.clock);
+    return now > since && (now - since) / 1000000 >= ms;
+}
+
+static bool room_log_hangs(const struct room *r)
+{
+    return room_log_is_silent(r, HANGS_MS);
+}
+
+bool room_hangs(const struct room *r)
+{
+    return room_log_hangs(r) || atomic_load(&r->database_hangs);
+}
+
+void room_watch_database(struct room *r, uint64_t now_ms)
+{
+    unsigned call = db_disk_call(r->o.db);
+
+    if (call == 0)
+        call = 2 * feed_disk_call(r->o.feed); /* the same thread's; even, unlike those */
+    if (call == 0 || call != r->database_call.number) {
+        r->database_call.number = call;
+        r->database_call.since_ms = now_ms;
+    }
+    r->database_call.looked_ms = now_ms;
+    atomic_store(&r->database_hangs, now_ms - r->database_call.since_ms >= HANGS_MS);
+}
+
+uint64_t room_deadline_ms(const struct room *r)
+{
+    return r->database_call.number ? r->database_call.looked_ms + CALL_LOOK_MS
+                                   : UINT64_MAX;
+}
+
+void room_tell_hanging(struct room *r)
+{
+    bool hangs = room_hangs(r);
+
+    if (hangs == r->tells_hanging) return;
+    r->tells_hanging = hangs;
+    if (hangs)
+        logger_error(r->o.logger, "store",
+                     "the disk does not answer, the %s waits for it",
+                     room_log_hangs(r) ? "log" : "database");
+    else
+        logger_info(r->o.logger, "store", "the disk answers again");
+}
+
+void room_explain(const struct room *r, struct why *why)
+{
+    if (!room_awaited(r))
+        (void)why_set(why, ERR_NO_SPACE, "the disk does not answer, the %s waits for it",
+                      room_log_hangs(r) ? "log" : "database");
+    else if (atomic_load(&r->log_gone))
+        (void)why_set(why, ERR_NO_SPACE, "the files of the log were removed or replaced");
+    else
+        (void)why_set(why, ERR_NO_SPACE, "the disk is full, the %s waits for room",
+                      room_awaited(r) ? room_awaited(r) : "log");
+}
+
+void room_status(const struct room *r, struct doc *store)
+{
+    struct why why;
+
+    if (!room_awaited(r) && !room_hangs(r)) return;
+    room_explain(r, &why);
+    doc_add_text(store, "disk", why.text);
+}
+
+static bool room_has_no_room(const struct room *r)
+{
+    return r->space.low || r->space.database.low;
+}
+
+void room_figures(const struct room *r, struct doc *into)
+{
+    const struct space *s = &r->space;
+
+    doc_add_bool(into, "full", room_has_no_room(r) || room_awaited(r));
+    doc_add_bool(into, "disk_hangs", room_hangs(r));
+    if (s->look_ms && s->free_bytes != UINT64_MAX)
+        doc_add_uint(into, "disk_free", s->free_bytes);
+    if (s->database.look_ms && s->database.left != UINT64_MAX)
+        doc_add_uint(into, "database_room", s->database.left + s->database.unused);
+}
+
+bool room_is_low(struct room *r)
+{
+    struct space *s = &r->space;
+    uint64_t now = room_now_ms(r);
+    bool changed;
+
+    if (room_hangs(r))
+        return room_has_no_room(r) || room_awaited(r); /* don't go near it */
+    s->snapshot_bytes = r->o.ports->snapshot_bytes(r->o.host);
+    (void)space_low(s, now, &changed);
+    wal_be_sparing(r->o.wal, s->low);
+    if (changed)
+        room_tell_space(r, s->low, s->free_bytes, "on the disk of ", r->o.data_dir);
+    s->database.bytes = db_bytes(r->o.db);
+    s->database.unused = db_bytes_unused(r->o.db);
+    (void)space_database_low(s, now, &changed);
+    if (changed && !s->low) /* else it has been said */
+        room_tell_space(r, s->database.low,
+                        s->database.left + (s->database.low ? 0 : s->database.unused),
+                        r->o.on_disk ? "for " : "of the memory",
+                        r->o.on_disk ? r->o.db_path : "");
+    return room_has_no_room(r) || room_awaited(r);
+}
+
+/* --- the other members ------------------------------------------------------------ */
+
+/* A number in the place of what was a bool: older versions take any for "full". */
+enum { FULL_DISK = 1, FULL_DATABASE = 2, FULL_HANGS = 3 };
+
+static uint64_t room_here(const struct room *r, enum room_kind kind)
+{
+    return kind == ROOM_CHANGE ? space_to_change(&r->space)
+           : kind == ROOM_LOAD ? space_to_load(&r->space)
+           : kind == ROOM_COPY ? space_to_copy(&r->space)
+                               : r->space.database.left;
+}
+
+/* Messages have one more than the bytes, so that 0 is what nobody knows. */
+void room_tell(struct room *r, struct raft_message *messages, size_t count)
+{
+    const struct space *s = &r->space;
+    bool low = count > 0 && room_is_low(r),
+         database = s->database.low && !s->low && !room_awaited(r);
+    uint32_t full = !low ? 0 : database ? FULL_DATABASE : FULL_DISK;
+
+    if (!low && room_log_is_silent(r, GONE_MS)) full = FULL_HANGS;
+    for (size_t i = 0; i < count; i++) {
+        messages[i].full = full;
+        messages[i].room = room_here(r, ROOM_LEFT) + 1;
+        messages[i].room_to_change = room_here(r, ROOM_CHANGE) + 1;
+        messages[i].room_to_load = room_here(r, ROOM_LOAD) + 1;
+        messages[i].room_to_copy = room_here(r, ROOM_COPY) + 1;
+    }
+}
+
+void room_heard(struct room *r, const struct raft_message *m)
+{
+    size_t i = 0;
+
+    while (i < r->n_told && strcmp(r->told[i].id, m->from) != 0) i++;
+    if (i == RAFT_MEMBERS_MAX) i = r->n_told = 0; /* many have left */
+    if (i == r->n_told)
+        snprintf(r->told[r->n_told++].id, sizeof r->told[0].id, "%s", m->from);
+    r->told[i].full = m->full;
+    r->told[i].room[ROOM_LEFT] = m->room - 1;
+    r->told[i].room[ROOM_CHANGE] = m->room_to_change - 1;
+    r->told[i].room[ROOM_LOAD] = m->room_to_load - 1;
+    r->told[i].room[ROOM_COPY] = m->room_to_copy - 1;
+}
+
+static bool room_is_voter(const struct room *r, const char *id)
+{
+    const struct raft_member *m = raft_config_find(raft_config(r->o.raft), id);
+
+    return m && m->voter;
+}
+
+/* Could no majority take it if so many voters have no room for it? */
+static bool room_too_many(const struct room *r, size_t without)
+{
+    size_t voters = without > 0 ? raft_config_voters(raft_config(r->o.raft)) : 0;
+
+    return without > 0 && voters - without <= voters / 2;
+}
+
+/* Would so many voters have no room that no majority could take an entry?  text: who. */
+static bool room_majority_full(const struct room *r, char *text, size_t size)
+{
+    size_t full = 0, len = 0;
+
+    for (size_t i = 0; i < r->n_told; i++) {
+        if (!r->told[i].full || !room_is_voter(r, r->told[i].id)) continue;
+        if (full == 0)
+            len = (size_t)snprintf(
+                text, size, "%s on node",
+                r->told[i].full == FULL_HANGS ? "the disk does not answer"
+                : r->told[i].full == FULL_DATABASE && !r->o.on_disk ? "out of memory"
+                                                                    : "disk full");
+        if (len < size)
+            len += (size_t)snprintf(text + len, size - len, "%s %.60s", full ? "," : "",
+                                    r->told[i].id);
+        full++;
+    }
+    return room_too_many(r, full);
+}
+
+/* Room of that kind where it is the least, but for so few voters that a majority can do
+ * without them.  *whose: NULL for this node. */
+static uint64_t room_of_majority(const struct room *r, enum room_kind kind,
+                                 const char **whose)
+{
+    uint64_t least = room_here(r, kind);
+
+    *whose = NULL;
+    for (size_t i = 0; i < r->n_told; i++) {
+        uint64_t room = r->told[i].room[kind];
+        size_t without = 0;
+
+        if (room >= least || !room_is_voter(r, r->told[i].id)) continue;
+        for (size_t k = 0; k < r->n_told; k++)
+            without += r->told[k].room[kind] <= room && room_is_voter(r, r->told[k].id);
+        if (!room_too_many(r, without)) continue;
+        least = room;
+        *whose = r->told[i].id;
+    }
+    return least;
+}
+
+void room_for_entry(struct room *r, struct db_context *c)
+{
+    enum { LOOK_MS = 100 };
+    uint64_t now = room_now_ms(r);
+
+    if (r->entry.max_pages == 0 || now >= r->entry.look_ms) {
+        const char *whose;
+        uint64_t left = room_of_majority(r, ROOM_LEFT, &whose),
+                 change = room_of_majority(r, ROOM_CHANGE, &whose),
+                 copy = room_of_majority(r, ROOM_COPY, &whose);
+
+        r->entry.look_ms = now + LOOK_MS;
+        r->entry.max_pages = space_growth(
+            left / 2 < copy ? left : 2 * copy); /* temporary files lie there, too */
+        r->entry.max_changed = space_changes(change);
+        r->entry.max_copied = space_copies(copy);
+    }
+    c->max_pages = r->entry.max_pages;
+    c->max_changed = r->entry.max_changed;
+    c->max_copied = r->entry.max_copied;
+}
+
+/* --- another node leads ----------------------------------------------------------- */
+
+bool room_is_full_at(const struct room *r, const char *id)
+{
+    for (size_t i = 0; i < r->n_told; i++)
+        if (r->told[i].full && strcmp(r->told[i].id, id) == 0) return true;
+    return false;
+}
+
+/* The voter with room that lacks the least; who did not come to lead the last time comes
+ * after the others, for its disk may not answer either.  NULL: there is none, or with it
+ * there would be no majority that has room. */
+static const char *room_successor(const struct room *r, uint64_t now_ms)
+{
+    const struct raft_config *c = raft_config(r->o.raft);
+    struct raft_peer_view p, best = {0};
+    size_t room = 0;
+
+    for (size_t i = 0; raft_peer(r->o.raft, i, &p); i++) {
+        if (!p.voter || room_is_full_at(r, p.id) || p.last_contact_ms == 0 ||
+            now_ms - p.last_contact_ms > HEARD_MS)
+            continue;
+        room++;
+        if (best.id == NULL || strcmp(best.id, r->displaced.to) == 0 ||
+            (p.match > best.match && strcmp(p.id, r->displaced.to) != 0))
+            best = p;
+    }
+    return room > raft_config_voters(c) / 2 ? best.id : NULL;
+}
+
+static bool room_may_hand_over(const struct room *r, uint64_t now_ms)
+{
+    uint64_t pause = r->displaced.term == raft_term(r->o.raft) ? AGAIN_MS : LEAD_MS;
+
+    return r->displaced.term == 0 || now_ms >= r->displaced.since_ms + pause;
+}
+
+void room_displace(struct room *r, const char *id)
+{
+    if (r->displaced.under_way) return;
+    r->displaced.under_way = true;
+    if (member_transfer(r->o.member, id, room_now_ms(r)) != ERR_OK)
+        room_handed_over(r, false);
+}
+
+void room_hand_over(struct room *r)
+{
+    uint64_t now = room_now_ms(r), term = raft_term(r->o.raft);
+    const char *to;
+
+    if (raft_role(r->o.raft) != RAFT_LEADER || r->displaced.under_way) return;
+    if (!room_has_no_room(r) && !room_awaited(r) && !room_hangs(r)) return;
+    if (!room_may_hand_over(r, now) || (to = room_successor(r, now)) == NULL) return;
+    snprintf(r->displaced.to, sizeof r->displaced.to, "%s", to);
+    r->displaced.term = term;
+    r->displaced.since_ms = now;
+    logger_info(r->o.logger, "store", "%s here, but not on node %s, which is to lead",
+                atomic_load(&r->log_gone)         ? "the log cannot be written"
+                : r->space.low || room_awaited(r) ? "the disk is full"
+                : !r->space.database.low          ? "the disk hangs"
+                : r->o.on_disk                    ? "the database's disk is full"
+                                                  : "the memory is full",
+                r->displaced.to);
+    room_displace(r, r->displaced.to);
+}
+
+void room_handed_over(struct room *r, bool closing)
+{
+    struct request *c = r->displaced.calls;
+
+    r->displaced.under_way = false;
+    r->displaced.calls = NULL;
+    for (struct request *next; c; c = next) {
+        next = c->next;
+        if (closing)
+            request_fail(c, ERR_NOT_OPEN, "store not open");
+        else if (raft_role(r->o.raft) != RAFT_LEADER)
+            request_fail(c, ERR_NOT_LEADER, "not leader");
+        else
+            (void)!r->o.ports->back(r->o.host, &c->mail,
+                                    c->mail.deliver); /* as if it came now */
+    }
+}
+
+/* --- writes ------------------------------------------------------------------------ */
+
+static const char BLANK[] = " \t\r\n\f;";
+
+static bool room_begins(const char *sql, const char *word)
+{
+    size_t len = strlen(word);
+
+    return strncasecmp(sql, word, len) == 0 && strchr(BLANK, sql[len]) != NULL;
+}
+
+/* Does it only delete?  Then it is the way out, and taken while there is room for the log
+ * at all. */
+static bool room_is_delete(const char *sql, bool may_vacuum)
+{
+    const char *comment = strncmp(sql, "/*", 2) == 0 ? strstr(sql + 2, "*/") : NULL;
+    bool yes = false;
+
+    if (comment) sql = comment + 2; /* queued writes may have one */
+    /* Each semicolon may begin another statement, also one that is only text: such a
+     * DELETE is refused, but nothing else gets through. */
+    for (sql += strspn(sql, BLANK); *sql; sql += strspn(sql, BLANK)) {
+        yes = room_begins(sql, "DELETE") || room_begins(sql, "DROP") ||
+              (may_vacuum && room_begins(sql, "VACUUM"));
+        if (!yes) break;
+        sql += strcspn(sql, ";");
+    }
+    return yes;
+}
+
+/* Bytes of the database that something is in. */
+static uint64_t room_in_use(const struct room *r)
+{
+    const struct space *s = &r->space;
+
+    return s->database.bytes > s->database.unused ? s->database.bytes - s->database.unused
+                                                  : 0;
+}
+
+/* On a full disk it is the way out, if there is room for all that stays; the reserve counts. */
+static bool room_vacuum_helps(const struct room *r)
+{
+    const char *whose;
+
+    return r->o.on_disk && room_in_use(r) <= room_of_majority(r, ROOM_CHANGE, &whose);
+}
+
+static bool room_only_deletes(const struct room *r, const struct request_execute *c)
+{
+    enum {
+        MOST = 1 << 20
+    }; /* bytes: more would keep this thread, and want room itself */
+    struct statements all;
+    struct arena a;
+    bool yes;
+
+    if (c->base.entry_type != COMMAND_EXECUTE || c->request->len > MOST) return false;
+    arena_init(&a, 0);
+    yes = statements_read(&all, &a, c->request->data, c->request->len, NULL) == ERR_OK &&
+          all.n > 0;
+    for (size_t i = 0; yes && i < all.n; i++)
+        yes = room_is_delete(all.stmts[i].sql, !r->o.on_disk || room_vacuum_helps(r));
+    arena_fini(&a);
+    return yes;
+}
+
+/* Each piece of it, since some of them, too, are a VACUUM. */
+static bool room_has_vacuum(const struct request_execute *c)
+{
+    enum { MOST = 1024 }; /* bytes of a request that is looked through */
+    struct statements all;
+    struct arena a;
+    bool yes = false;
+
+    if (c->base.entry_type != COMMAND_EXECUTE || c->request->len > MOST) return false;
+    arena_init(&a, 0);
+    if (statements_read(&all, &a, c->request->data, c->request->len, NULL) != ERR_OK)
+        all.n = 0;
+    for (size_t i = 0; i < all.n && !yes; i++)
+        for (const char *sql = all.stmts[i].sql; *sql && !yes; sql += strcspn(sql, ";")) {
+            sql += strspn(sql, BLANK);
+            yes = room_begins(sql, "VACUUM");
+        }
+    arena_fini(&a);
+    return yes;
+}
+
+/* A load and a VACUUM write all of the database, which no entry limits.  What does not fit
+ * would be in the log for good, and nobody could go past it. */
+static uint64_t room_needs(const struct room *r, const struct request_execute *c)
+{
+    const struct space *s = &r->space;
+    uint64_t kept = room_in_use(r);
+
+    if (c->load_bytes > s->database.bytes)
+        return c->load_bytes - s->database.bytes + s->database.least;
+    if (c->load_bytes > 0 || kept <= s->database.left) return 0;
+    return room_has_vacuum(c) && !(s->low && room_vacuum_helps(r)) ? kept : 0;
+}
+
+static bool room_refuse_large(const struct room *r, struct request_execute *c)
+{
+    char left[TEXT_SIZE_MAX], more[TEXT_SIZE_MAX], text[500];
+    uint64_t bytes = room_needs(r, c), most;
+    const char *whose;
+
+    if (bytes == 0 || (most = room_of_majority(r, ROOM_LEFT, &whose)) >= bytes)
+        return false;
+    text_size(left, most);
+    text_size(more, bytes);
+    snprintf(text, sizeof text, "%s: %s is left on node %s, and this takes %s",
+             r->o.on_disk ? "disk full" : "out of memory", left, whose ? whose : r->o.id,
+             more);
+    request_fail(&c->base, ERR_NO_SPACE, text);
+    return true;
+}
+
+static bool room_refuse_load(const struct room *r, struct request_execute *c)
+{
+    char size[TEXT_SIZE_MAX], fits[TEXT_SIZE_MAX], text[500];
+    const char *whose;
+    uint64_t most;
+
+    if (c->load_bytes == 0) return false;
+    most = room_of_majority(r, ROOM_LOAD, &whose);
+    if (c->load_bytes <= most) return false;
+    text_size(size, c->load_bytes);
+    text_size(fits, most);
+    snprintf(
+        text, sizeof text,
+        "disk full: the file has %s, and node %s has room to load %s, since a load lies "
+        "on its disk several times for a while",
+        size, whose ? whose : r->o.id, fits);
+    request_fail(&c->base, ERR_NO_SPACE, text);
+    return true;
+}
+
+static void room_say_low(const struct room *r, char *text, size_t size)
+{
+    char left[TEXT_SIZE_MAX], aside[TEXT_SIZE_MAX];
+
+    text_size(left, r->space.low ? r->space.free_bytes : r->space.database.left);
+    text_size(aside, r->space.set_aside);
+    if (r->space.low && r->space.set_aside > 0)
+        snprintf(
+            text, size,
+            "disk full: %s is left on the leader's disk, and its next snapshot needs %s "
+            "there",
+            left, aside);
+    else if (r->space.low)
+        snprintf(text, size, "disk full: %s is left on the leader's disk", left);
+    else if (r->o.on_disk)
+        snprintf(text, size, "disk full: %s is left for the leader's database", left);
+    else
+        snprintf(text, size, "out of memory: %s is left on the leader", left);
+}
+
+bool room_refuse(struct room *r, struct request *c)
+{
+    struct request_execute *x = LIST_ITEM(c, struct request_execute, base);
+    bool low = room_is_low(r);
+    char text[300];
+
+    if (raft_role(r->o.raft) != RAFT_LEADER) return false;
+    if (room_refuse_large(r, x) || room_refuse_load(r, x)) return true;
+    if (!room_majority_full(r, text, sizeof text) && !low && !r->displaced.under_way)
+        return false;
+    if (low) room_hand_over(r);
+    if (r->displaced.under_way) {
+        c->next = r->displaced.calls;
+        r->displaced.calls = c;
+        return true;
+    }
+    if (raft_role(r->o.raft) != RAFT_LEADER) return false; /* member sends it away */
+    if (atomic_load(&r->log_gone)) {
+        request_fail(
+            c, ERR_NO_SPACE,
+            "the files of the leader's log were removed or replaced: nothing can be "
+            "written until they are back");
+        return true;
+    }
+    if (room_awaited(r)) {
+        snprintf(text, sizeof text, "disk full: the leader's %s waits for room%s",
+                 room_awaited(r),
+                 atomic_load(&r->log_waits) ? ", which POST /snapshot may make" : "");
+        request_fail(c, ERR_NO_SPACE, text);
+        return true;
+    }
+    if (x->ends_load || room_only_deletes(r, x)) return false;
+    if (low) room_say_low(r, text, sizeof text);
+    request_fail(c, ERR_NO_SPACE, text);
+    return true;
+}
+
+/* --- what waits -------------------------------------------------------------------- */
+
+static void room_deliver_no_room(struct mail *m, void *host)
+{
+    struct room *r = LIST_ITEM(m, struct room, mail);
+
+    atomic_store(&r->posted, false);
+    r->space.look_ms = 0;
+    r->o.ports->make_room(host);
+}
+
+static void room_tell_no_room(struct room *r)
+{
+    if (atomic_exchange(&r->posted, true)) return;
+    (void)!r->o.ports->back(r->o.host, &r->mail, room_deliver_no_room);
+}
+
+/* With the reserve it goes on at once, until a snapshot has made room. */
+bool room_for_log(struct room *r, const struct why *why)
+{
+    bool gone = why->code == ERR_NOT_FOUND, found = !gone && space_give(&r->space);
+
+    if (gone) {
+        atomic_store(&r->log_waits, true);
+        if (atomic_exchange(&r->log_gone, true)) return false;
+        logger_error(r->o.logger, "store",
+                     "the files of the log are not there any more: %s. Nothing is "
+                     "acknowledged until they are back. What this node has is in memory, "
+                     "or in files without a name, until it ends: take a backup first "
+                     "(/db/backup?noleader), unless other nodes have the same",
+                     why->text);
+        return false;
+    }
+    wal_be_sparing(r->o.wal, true);
+    if (!found) {
+        if (atomic_exchange(&r->log_waits, true)) return false; /* all know */
+        logger_error(r->o.logger, "store",
+                     "the log waits, nothing more is written until there is room: %s",
+                     why->text);
+    }
+    room_tell_no_room(r);
+    return found;
+}
+
+bool room_log_is_gone(const struct room *r)
+{
+    return atomic_load(&r->log_gone);
+}
+
+void room_log_goes_on(struct room *r)
+{
+    if (!atomic_load(&r->log_waits)) return;
+    logger_info(r->o.logger, "store", "%s, the log goes on",
+                atomic_exchange(&r->log_gone, false) ? "the files are back"
+                                                     : "there is room on the disk");
+    atomic_store(&r->log_waits, false);
+}
+
+bool room_look_for_log(struct room *r)
+{
+    uint64_t now = room_now_ms(r);
+    struct why why = {0};
+
+    if (now < r->files_ms) return false;
+    r->files_ms = now + FILES_LOOK_MS;
+    if (wal_is_there(r->o.wal, &why) == ERR_OK)
+        room_log_goes_on(r);
+    else if (why.code == ERR_NOT_FOUND)
+        (void)room_for_log(r, &why);
+    return why.code == ERR_OK;
+}
+
+/* Rows are to be deleted, or a log replayed.  An entry that has begun can only go on. */
+bool room_for_database(struct room *r, bool may_wait)
+{
+    const struct timespec pause = {.tv_nsec = DATABASE_LOOK_MS * 1000000L};
+
+    if (space_give(&r->space)) {
+        if (may_wait) room_tell_no_room(r);
+        return true;
+    }
+    if (!may_wait) return false;
+    if (r->o.feed && feed_give_way(r->o.feed)) return true;
+    if (!atomic_exchange(&r->database_waits, true)) {
+        logger_error(r->o.logger, "store",
+                     "the disk is full, nothing more is written to the database until "
+                     "there is room: %s",
+                     r->o.db_path);
+        room_tell_no_room(r);
+    }
+    (void)nanosleep(&pause, NULL);
+    return true;
+}
+
+void room_database_goes_on(struct room *r)
+{
+    if (atomic_load(&r->database_waits) && atomic_exchange(&r->database_waits, false))
+        logger_info(r->o.logger, "store",
+                    "there is room on the disk, the database goes on");
+}

@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * room: what becomes of writes where a disk or the memory is full [A4].
+ *
+ * Each member tells the leader if it has no room, and how much is left for its database
+ * (space.h).  The leader takes writes while a majority has some.  If it is itself who has
+ * none, a voter with room leads from then on; where there is none, writes are refused, but
+ * for those that only delete.
+ *
+ * The same if the leader's disk does not answer.  But then writes are not refused where
+ * nobody else can lead: it may answer again.
+ *
+ * What was taken already is never given up: the log, and a database on disk, wait until
+ * there is room, and go on.
+ *
+ * Owner: the node thread, except where noted.
+ */
+#ifndef CORE_HEAL_ROOM_H
+#define CORE_HEAL_ROOM_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "core/fsm/request/request.h"
+#include "core/base/mailbox.h"
+#include "core/node/repair/space.h"
+#include "core/raft/consensus/raft.h"
+
+struct clock;
+struct db;
+struct db_context;
+struct doc;
+struct logger;
+struct member;
+struct wal;
+
+struct room_ports {
+    /* Have deliver(m, host) called on the node thread.  False: closing, m is dropped. */
+    bool (*back)(void *host, struct mail *m, void (*deliver)(struct mail *m, void *host));
+    /* What the next snapshot would take of the disk, at most. */
+    uint64_t (*snapshot_bytes)(void *host);
+    /* The disk is full: a snapshot is to let go some of the log.  Node thread. */
+    void (*make_room)(void *host);
+};
+
+struct room_options { /* all borrowed */
+    const char *id;   /* this node */
+    const char *data_dir;
+    const char *db_path; /* for people; in memory, where that has files meanwhile */
+    bool on_disk;
+    struct raft *raft;
+    struct member *member;
+    struct db *db;
+    struct feed *feed;
+    struct wal *wal;
+    const struct clock *clock;
+    struct logger *logger;
+    const struct room_ports *ports;
+    void *host;
+};
+
+/* In bytes. */
+enum room_kind {
+    ROOM_LEFT,   /* for the database */
+    ROOM_CHANGE, /* space_to_change() */
+    ROOM_LOAD,   /* space_to_load() */
+    ROOM_COPY,   /* space_to_copy() */
+    ROOM_KINDS
+};
+
+struct room {
+    struct room_options o;
+    struct space space; /* for the log and the database */
+    struct {            /* what members say of theirs */
+        char id[RAFT_ID_MAX + 1];
+        uint32_t full;             /* as in struct raft_message */
+        uint64_t room[ROOM_KINDS]; /* UINT64_MAX: not told */
+    } told[RAFT_MEMBERS_MAX];
+    size_t n_told;
+    struct { /* what an entry may add and change */
+        uint64_t look_ms;
+        uint32_t max_pages, max_changed, max_copied;
+    } entry;
+
+    struct mail mail; /* "the disk is full"; at most one is on its way */
+    atomic_bool posted;
+    atomic_bool log_waits, database_waits; /* for room */
+    atomic_bool log_gone; /* it waits for its files, which somebody has removed */
+    uint64_t files_ms;    /* when to look for them */
+
+    _Atomic uint64_t log_since_ns; /* somebody is at the log's disk since then; 0 = no */
+    atomic_bool database_hangs;    /* its disk does not answer */
+    struct {                       /* of the apply thread to that disk, the latest seen */
+        unsigned number;
+        uint64_t since_ms, looked_ms;
+    } database_call;
+    bool tells_hanging; /* that a disk does not answer */
+
+    struct {                     /* leadership is, or was, handed over for want of room */
+        struct request *calls;   /* writes that wait for the end of that */
+        uint64_t term, since_ms; /* of the latest attempt; 0 = never */
+        char to[RAFT_ID_MAX + 1];
+        bool under_way;
+    } displaced;
+};
+
+/* Has this node no room for more writes?  Looks now and then. */
+bool room_is_low(struct room *r);
+/* Into messages that leave, for room_heard(). */
+void room_tell(struct room *r, struct raft_message *messages, size_t count);
+/* What another member says of itself. */
+void room_heard(struct room *r, const struct raft_message *m);
+
+/* Pages that an entry may add to the database, change and copy, for the leader to write into it. */
+void room_for_entry(struct room *r, struct db_context *c);
+
+/* "disk" in the "store" object of /status, if one of the two is so.  Any thread. */
+void room_status(const struct room *r, struct doc *store);
+/* Numbers for /metrics, as of the latest look: no disk is asked. */
+void room_figures(const struct room *r, struct doc *into);
+
+/* A write that came to the leader.  True: it is not for here to go on with; it has
+ * failed, or waits until another node leads. */
+bool room_refuse(struct room *r, struct request *c);
+/* After each turn: should another node lead? */
+void room_hand_over(struct room *r);
+/* This voter is to lead, for whatever reason; writes wait until it does, or has not. */
+void room_displace(struct room *r, const char *id);
+/* Has that member said that it has no room? */
+bool room_is_full_at(const struct room *r, const char *id);
+/* A transfer of leadership has ended, or (closing) the node does. */
+void room_handed_over(struct room *r, bool closing);
+
+/* What waits for room, "log" or "database"; NULL: nothing does.  Any thread. */
+const char *room_awaited(const struct room *r);
+/* Does the log wait for its files, which somebody has removed?  Any thread. */
+bool room_log_is_gone(const struct room *r);
+/* Has the disk of the log or of the database not answered for long?  Any thread. */
+bool room_hangs(const struct room *r);
+/* After each turn: look for that, and say it. */
+void room_watch_database(struct room *r, uint64_t now_ms);
+uint64_t room_deadline_ms(const struct room *r); /* when to do so again */
+void room_tell_hanging(struct room *r);
+/* Either in words, for who asks whether the node is ready.  Any thread. */
+void room_explain(const struct room *r, struct why *why);
+/* Whoever has the log: it has met a full disk, or its files are gone (ERR_NOT_FOUND).
+ * True: there is room now. */
+bool room_for_log(struct room *r, const struct why *why);
+void room_log_goes_on(struct room *r);
+/* After each turn, unless somebody writes: now and then, are the log's files still there?
+ * True: it has just seen that they are. */
+bool room_look_for_log(struct room *r);
+/* As db_options.make_room: waits, if it may. */
+bool room_for_database(struct room *r, bool may_wait);
+void room_database_goes_on(struct room *r);
+
+#endif

@@ -1,0 +1,1124 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/node/replica/member.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/base/list.h"
+#include "core/base/metrics.h"
+#include "core/base/mutation.h"
+#include "core/fsm/apply/clocks.h"
+#include "core/fsm/apply/command.h"
+
+enum {
+    PROPOSE_MAX = 1024, /* entries taken into the log by one step */
+    APPLY_JOB_ENTRIES = 2048,
+    AHEAD_JOBS = 64,
+    APPLY_AHEAD_BYTES = 16 << 20, /* handed to the apply thread and not yet applied */
+    FETCH_BYTES = 4 << 20,
+    UNREADABLE_MAX = 5,
+    SLOW_MS = 500, /* for what is committed to be applied */
+    FIRST = 16     /* entries at once, as long as nothing is known of them */
+};
+
+struct pending { /* a request that waits for its entry */
+    uint64_t index, term;
+    struct request *request;
+};
+
+struct member {
+    struct raft *raft; /* borrowed */
+    const struct member_ports *ports;
+    void *host;
+    struct metrics *metrics; /* may be NULL */
+    uint32_t apply_timeout_ms;
+    uint64_t limit_steps;
+    enum db_keys keys;
+
+    struct request *queue, **queue_end; /* proposals not yet in the log */
+
+    struct pending
+        *ring; /* in the log, not yet handed to the apply thread; indexes rise */
+    size_t ring_head, ring_n, ring_cap;
+
+    struct request *reads; /* wait for a position; strong ones for their entry */
+    uint64_t last_read;    /* their ids; never used twice, for raft may still decide about
+                             one that has been given up */
+    struct request *waiting; /* have a position, wait until it is applied */
+
+    uint64_t apply_to;   /* committed and durable */
+    uint64_t apply_next; /* first entry not yet handed over; <= apply_to + 1 */
+    uint64_t applied;
+    struct { /* what was committed at some time; the next when it is applied */
+        uint64_t index, since_ms;
+    } due;
+    size_t window;  /* so many entries may be in the log and not applied; 0: any */
+    bool held;      /* nothing is handed over */
+    bool restoring; /* what is told to be applied may be from before */
+    struct {
+        uint64_t last;
+        size_t bytes;
+    } ahead[AHEAD_JOBS]; /* jobs handed over, oldest first */
+    size_t ahead_head, ahead_n;
+    size_t ahead_bytes;
+    bool fetching;
+
+    unsigned unreadable; /* times in a row, for followers, entries that nobody else has */
+    uint64_t strong_read_term;
+    uint64_t raft_deadline_ms;
+    struct clocks clocks;
+    bool clock_wrong; /* ours, as the host was told */
+    struct {          /* of two clocks */
+        uint64_t look_ms;
+        bool seen, told; /* at the last look; to the host */
+    } dispute;
+    bool stopped, failed, halted;
+};
+
+static struct request_execute *member_execute_of(struct request *c)
+{
+    return LIST_ITEM(c, struct request_execute, base);
+}
+
+enum err member_new(struct member **out, struct raft *r, const struct member_options *o,
+                    struct why *why)
+{
+    struct member *m = calloc(1, sizeof *m);
+
+    if (m == NULL) return why_set(why, ERR_NOMEM, "out of memory");
+    m->raft = r;
+    m->ports = o->ports;
+    m->host = o->host;
+    m->metrics = o->metrics;
+    m->apply_timeout_ms = o->apply_timeout_ms;
+    m->limit_steps = o->limit_steps;
+    m->keys = o->foreign_keys ? DB_KEYS_ON : DB_KEYS_OFF;
+    m->queue_end = &m->queue;
+    m->applied = raft_snapshot_index(r);
+    m->apply_to = m->applied;
+    m->apply_next = m->applied + 1;
+    m->window = FIRST;
+    clocks_init(&m->clocks);
+    *out = m;
+    return ERR_OK;
+}
+
+void member_free(struct member *m)
+{
+    if (m == NULL) return;
+    clocks_fini(&m->clocks);
+    free(m->ring);
+    free(m);
+}
+
+static void member_fail_request(struct request *c, enum err code, const char *text)
+{
+    (void)why_set(&c->why, code, "%s", text);
+    c->settled(c);
+}
+
+static void member_fail_not_leader(struct member *m, struct request *c)
+{
+    bool known = raft_leader(m->raft)[0] != '\0' && raft_role(m->raft) != RAFT_LEADER;
+
+    member_fail_request(c, known ? ERR_NOT_LEADER : ERR_NO_LEADER,
+                        known ? "not leader" : "leader not found");
+}
+
+static void member_fatal(struct member *m, const struct why *why)
+{
+    if (m->failed) return;
+    m->failed = true;
+    m->raft_deadline_ms = UINT64_MAX; /* no step comes any more */
+    member_stop(m, ERR_CLOSED, why->text);
+    m->ports->fatal(m->host, why);
+}
+
+static void member_no_memory(struct member *m)
+{
+    struct why why;
+
+    (void)why_set(&why, ERR_NOMEM, "out of memory");
+    member_fatal(m, &why);
+}
+
+/* --- requests that wait for their entry ---------------------------------------------- */
+
+static bool member_ring_push(struct member *m, struct pending p)
+{
+    if (m->ring_n == m->ring_cap) {
+        size_t cap = m->ring_cap ? m->ring_cap * 2 : 256;
+        struct pending *r = malloc(cap * sizeof *r);
+
+        if (r == NULL) return false;
+        for (size_t i = 0; i < m->ring_n; i++)
+            r[i] = m->ring[(m->ring_head + i) % m->ring_cap];
+        free(m->ring);
+        m->ring = r;
+        m->ring_cap = cap;
+        m->ring_head = 0;
+    }
+    m->ring[(m->ring_head + m->ring_n) % m->ring_cap] = p;
+    m->ring_n++;
+    return true;
+}
+
+static struct pending *member_ring_front(struct member *m)
+{
+    return m->ring_n ? &m->ring[m->ring_head] : NULL;
+}
+
+static void member_ring_pop(struct member *m)
+{
+    m->ring_head = (m->ring_head + 1) % m->ring_cap;
+    m->ring_n--;
+}
+
+/* Who asked for a write must know that it may still happen. */
+static void member_lose_pending(struct member *m)
+{
+    struct pending *p;
+
+    while ((p = member_ring_front(m)) != NULL) {
+        struct request *c = p->request;
+
+        member_ring_pop(m);
+        if (mutation_made(NODE_MUT_LOST_IS_REFUSED))
+            member_fail_not_leader(m, c);
+        else
+            member_fail_request(c, ERR_LEADERSHIP_LOST,
+                                "leadership lost while committing log");
+    }
+}
+
+static struct request *member_claim(struct member *m, const struct raft_entry *e)
+{
+    struct pending *p = member_ring_front(m);
+    struct request *c;
+
+    if (p == NULL || p->index != e->index) return NULL;
+    c = p->request;
+    member_ring_pop(m);
+    CHECK(p->term ==
+          e->term); /* pending requests are failed as soon as leadership is lost */
+    c->raft_index = e->index;
+    return c;
+}
+
+/* --- feeding the state machine ---------------------------------------------------- */
+
+static size_t member_entry_bytes(const struct raft_entry *e)
+{
+    return 64 + (e->payload ? e->payload->len : 0);
+}
+
+static void member_hand_over(struct member *m, struct apply_job *job, size_t bytes)
+{
+    size_t slot = (m->ahead_head + m->ahead_n) % (AHEAD_JOBS);
+
+    m->ahead[slot].last = job->items[job->n - 1].entry.index;
+    m->ahead[slot].bytes = bytes;
+    m->ahead_n++;
+    m->ahead_bytes += bytes;
+    m->apply_next = m->ahead[slot].last + 1;
+    m->ports->to_apply(m->host, job);
+}
+
+static bool member_may_hand_over(const struct member *m)
+{
+    return m->ahead_n < AHEAD_JOBS &&
+           (m->ahead_n == 0 || m->ahead_bytes < APPLY_AHEAD_BYTES);
+}
+
+static void member_put_item(struct member *m, struct apply_job *job,
+                            const struct raft_entry *e)
+{
+    job->items[job->n].entry = *e;
+    blob_ref(e->payload);
+    job->items[job->n].request = member_claim(m, e);
+    job->n++;
+}
+
+static void member_advance_apply(struct member *m)
+{
+    while (m->apply_next <= m->apply_to && !m->fetching && !m->held &&
+           member_may_hand_over(m)) {
+        uint64_t left = m->apply_to - m->apply_next + 1;
+        const struct raft_entry *e = raft_cached(m->raft, m->apply_next);
+        struct apply_job *job;
+        size_t bytes = 0;
+
+        if (e == NULL) { /* replay after a start, or far behind: from the log on disk */
+            struct wal_job *fetch =
+                walworker_fetch_job("", m->apply_next, m->apply_to, FETCH_BYTES);
+
+            if (fetch == NULL) {
+                member_no_memory(m);
+                return;
+            }
+            m->fetching = true;
+            m->ports->to_wal(m->host, fetch);
+            return;
+        }
+        job = apply_job_new(left < APPLY_JOB_ENTRIES ? (size_t)left : APPLY_JOB_ENTRIES);
+        if (job == NULL) {
+            member_no_memory(m);
+            return;
+        }
+        while (job->n < job->cap && bytes < APPLY_AHEAD_BYTES) {
+            e = raft_cached(m->raft, m->apply_next + job->n);
+            if (e == NULL) break;
+            bytes += member_entry_bytes(e);
+            member_put_item(m, job, e);
+        }
+        member_hand_over(m, job, bytes);
+    }
+}
+
+static void member_fetched_for_apply(struct member *m, struct wal_job *fetch)
+{
+    struct apply_job *job;
+    size_t bytes = 0;
+
+    m->fetching = false;
+    if (m->held) return;
+    if (fetch->why.code == ERR_NOT_FOUND && fetch->from != m->apply_next)
+        return; /* a snapshot came between */
+    if (fetch->why.code) {
+        (void)err_wrap(&fetch->why, fetch->why.code, "cannot read committed entries");
+        if (fetch->damaged_to)
+            m->ports->unreadable(m->host, &fetch->why);
+        else
+            member_fatal(m, &fetch->why);
+        return;
+    }
+    if (fetch->from != m->apply_next || fetch->n_entries == 0) return;
+    job = apply_job_new(fetch->n_entries);
+    if (job == NULL) {
+        member_no_memory(m);
+        return;
+    }
+    for (size_t i = 0; i < fetch->n_entries; i++) {
+        if (fetch->entries[i].index > m->apply_to) break;
+        bytes += member_entry_bytes(&fetch->entries[i]);
+        member_put_item(m, job, &fetch->entries[i]);
+    }
+    member_hand_over(m, job, bytes);
+}
+
+/* --- reads ------------------------------------------------------------------------ */
+
+static void member_resume_at(struct member *m, struct request *c, uint64_t index)
+{
+    if (m->applied >= index || mutation_made(NODE_MUT_READ_BEFORE_APPLIED)) {
+        c->resume(c, m->host);
+        return;
+    }
+    c->wait_index = index;
+    c->next = m->waiting;
+    m->waiting = c;
+}
+
+static void member_release_waiting(struct member *m)
+{
+    struct request **at = &m->waiting, *c;
+
+    while ((c = *at) != NULL) {
+        if (c->wait_index <= m->applied + mutation_made(NODE_MUT_READ_TOO_EARLY)) {
+            *at = c->next;
+            c->resume(c, m->host);
+        } else {
+            at = &c->next;
+        }
+    }
+}
+
+static void member_tell_expired(const struct member *m, struct request *c)
+{
+    if (c->wait_index > m->apply_to) {
+        (void)why_set(&c->why, ERR_TIMEOUT,
+                      "index %" PRIu64 ": timeout waiting for fsm: no majority is known "
+                      "to have it",
+                      c->wait_index);
+    } else if (c->wait_index) {
+        (void)why_set(&c->why, ERR_TIMEOUT,
+                      "index %" PRIu64 ": timeout waiting for fsm: what comes before it "
+                      "in the log is still being carried out (see /readyz)",
+                      c->wait_index);
+    } else {
+        metrics_add(m->metrics, METRIC_store_num_verify_leader_failed, 1);
+        (void)why_set(&c->why, ERR_TIMEOUT,
+                      "failed to verify leader: no majority has answered in time");
+    }
+    c->settled(c);
+}
+
+static void member_expire(const struct member *m, struct request **list, uint64_t now_ms)
+{
+    for (struct request **at = list, *c; (c = *at) != NULL;) {
+        if (c->wait_until_ms > now_ms) {
+            at = &c->next;
+            continue;
+        }
+        *at = c->next;
+        member_tell_expired(m, c);
+    }
+}
+
+static struct request *member_take_read(struct member *m, uint64_t id)
+{
+    for (struct request **at = &m->reads, *c; (c = *at) != NULL; at = &c->next) {
+        if (c->read_id != id) continue;
+        *at = c->next;
+        return c;
+    }
+    return NULL;
+}
+
+static void member_decide_reads(struct member *m, const struct raft_effects *fx)
+{
+    for (size_t i = 0; i < fx->n_reads; i++) {
+        struct request *c = member_take_read(m, fx->reads[i].id);
+
+        if (c == NULL) continue;
+        if (fx->reads[i].ok) {
+            member_resume_at(m, c, fx->reads[i].index);
+        } else {
+            metrics_add(m->metrics, METRIC_store_num_verify_leader_failed, 1);
+            member_fail_not_leader(m, c);
+        }
+    }
+}
+
+/* Those whose entry is committed have their position.  The others have none to hope for
+ * when this node leads no more: their entry may be another's. */
+static void member_decide_strong_reads(struct member *m, bool lost)
+{
+    for (struct request **at = &m->reads, *c; (c = *at) != NULL;) {
+        bool committed = c->wait_index <= m->apply_to;
+
+        if (c->wait_index == 0 || !(committed || lost)) {
+            at = &c->next;
+            continue;
+        }
+        *at = c->next;
+        if (committed) {
+            c->raft_index = c->wait_index;
+            m->strong_read_term = raft_term(m->raft);
+            member_resume_at(m, c, c->wait_index);
+        } else {
+            member_fail_not_leader(m, c);
+        }
+    }
+}
+
+/* --- one turn --------------------------------------------------------------------- */
+
+static void member_persist(struct member *m, const struct raft_effects *fx)
+{
+    struct wal_job *job;
+    bool work = fx->save_hard || fx->reset_log || fx->truncate_from || fx->n_append > 0 ||
+                fx->drop_before;
+
+    /* Even with nothing new to write: an ack may speak of entries whose sync is still
+     * under way, and the wal thread's queue is what keeps it behind them. */
+    if (!work && fx->n_send_after == 0) return;
+    if (!work && mutation_made(NODE_MUT_ACK_PAST_WAL)) {
+        m->ports->send(m->host, fx->send_after, fx->n_send_after);
+        return;
+    }
+    job = walworker_persist_job(fx, raft_config(m->raft));
+    if (job == NULL) {
+        member_no_memory(m);
+        return;
+    }
+    m->ports->to_wal(m->host, job);
+}
+
+static void member_load_for_peers(struct member *m, const struct raft_effects *fx)
+{
+    for (size_t i = 0; i < fx->n_loads; i++) {
+        struct wal_job *job = walworker_fetch_job(fx->loads[i].peer, fx->loads[i].from,
+                                                  UINT64_MAX, fx->loads[i].max_bytes);
+
+        if (job == NULL) {
+            member_no_memory(m);
+            return;
+        }
+        m->ports->to_wal(m->host, job);
+    }
+}
+
+static void member_send(struct member *m, struct raft_message *messages, size_t n)
+{
+    uint64_t wall_ns = n ? m->ports->wall_ns(m->host) : 0;
+
+    for (size_t i = 0; i < n; i++) messages[i].wall_ns = wall_ns;
+    if (n && m->ports->seal) m->ports->seal(m->host, messages, n);
+    if (n) m->ports->send(m->host, messages, n);
+}
+
+uint64_t member_wall_ns(const struct member *m, uint64_t now_ms)
+{
+    int64_t ahead_ns;
+
+    return clocks_now(&m->clocks, m->ports->wall_ns(m->host), now_ms, &ahead_ns);
+}
+
+/* The time for new entries (clocks.h). */
+static uint64_t member_entry_time(struct member *m, uint64_t now_ms)
+{
+    int64_t ahead_ns;
+    uint64_t time_ns =
+        clocks_now(&m->clocks, m->ports->wall_ns(m->host), now_ms, &ahead_ns);
+
+    if (mutation_made(NODE_MUT_OWN_CLOCK)) return m->ports->wall_ns(m->host);
+    if (m->clock_wrong != (ahead_ns != 0)) {
+        m->clock_wrong = ahead_ns != 0;
+        if (m->ports->clock_wrong) m->ports->clock_wrong(m->host, ahead_ns);
+    }
+    return time_ns;
+}
+
+int64_t member_clock_error_ns(const struct member *m, uint64_t now_ms)
+{
+    uint64_t wall_ns = m->ports->wall_ns(m->host);
+    int64_t ahead_ns;
+
+    return (int64_t)(clocks_now(&m->clocks, wall_ns, now_ms, &ahead_ns) - wall_ns);
+}
+
+static void member_carry_out(struct member *m, const struct raft_effects *fx)
+{
+    m->raft_deadline_ms = m->halted || m->failed ? UINT64_MAX : fx->deadline_ms;
+    if (fx->out_of_memory) {
+        member_no_memory(m);
+        return;
+    }
+    if (fx->forgotten) m->ports->forgotten(m->host);
+    /* Ahead of our own sync, on purpose: followers answer for their disks, not for ours
+     * (Raft dissertation, 10.2.1), so the two writes overlap. */
+    member_send(m, fx->send_now, fx->n_send_now);
+    member_persist(m, fx);
+
+    if (fx->role_changed && raft_role(m->raft) != RAFT_LEADER) {
+        member_lose_pending(m);
+        member_decide_strong_reads(m, true);
+    }
+    if (fx->apply_to > m->apply_to) {
+        m->apply_to = fx->apply_to;
+        member_decide_strong_reads(m, false);
+    }
+    member_advance_apply(m);
+    if (fx->n_reads) member_decide_reads(m, fx);
+
+    member_load_for_peers(m, fx);
+    for (size_t i = 0; i < fx->n_snapshots; i++)
+        m->ports->send_snapshot(m->host, fx->snapshots[i].peer,
+                                fx->snapshots[i].min_index);
+    if (fx->install_snapshot)
+        m->ports->expect_snapshot(m->host, fx->offered.from, fx->offered.index,
+                                  fx->offered.term);
+    if (fx->config_changed)
+        clocks_config(&m->clocks, raft_config(m->raft), raft_id(m->raft));
+    if (fx->role_changed || fx->leader_changed || fx->config_changed ||
+        fx->term_changed || fx->transfer != RAFT_TRANSFER_NONE || fx->truncate_from ||
+        fx->proven)
+        m->ports->changed(m->host, fx);
+    /* Last, for it may make steps of its own. */
+    if (fx->superseded && m->ports->superseded) m->ports->superseded(m->host);
+}
+
+/* An event in, effects out. */
+static void member_turn(struct member *m, const struct raft_event *event,
+                        struct raft_effects *fx)
+{
+    raft_step(m->raft, event, fx);
+    member_carry_out(m, fx);
+}
+
+/* --- proposals -------------------------------------------------------------------- */
+
+static void member_enqueue(struct member *m, struct request *c, uint64_t now_ms)
+{
+    if (m->stopped) {
+        member_fail_request(c, ERR_NOT_OPEN, "store not open");
+        return;
+    }
+    c->since_ms = now_ms;
+    c->next = NULL;
+    *m->queue_end = c;
+    m->queue_end = &c->next;
+}
+
+void member_propose(struct member *m, struct request_execute *c, uint8_t type,
+                    uint64_t now_ms)
+{
+    c->base.entry_type = type;
+    member_enqueue(m, &c->base, now_ms);
+}
+
+static bool member_begin_wait(struct member *m, struct request *c, uint64_t timeout_ms,
+                              uint64_t now_ms)
+{
+    if (m->stopped) {
+        member_fail_request(c, ERR_NOT_OPEN, "store not open");
+        return false;
+    }
+    c->since_ms = now_ms;
+    c->wait_index = 0;
+    c->wait_until_ms = now_ms + timeout_ms;
+    return true;
+}
+
+void member_propose_query(struct member *m, struct request_query *c, uint64_t timeout_ms,
+                          uint64_t now_ms)
+{
+    if (!member_begin_wait(m, &c->base, timeout_ms, now_ms)) return;
+    c->base.entry_type = COMMAND_QUERY;
+    member_enqueue(m, &c->base, now_ms);
+}
+
+static struct request *member_dequeue(struct member *m)
+{
+    struct request *c = m->queue;
+
+    m->queue = c->next;
+    if (m->queue == NULL) m->queue_end = &m->queue;
+    return c;
+}
+
+static void member_refuse_queue(struct member *m)
+{
+    while (m->queue) member_fail_not_leader(m, member_dequeue(m));
+}
+
+static bool member_has_waited(const struct member *m, const struct request *c,
+                              uint64_t now_ms)
+{
+    return now_ms - c->since_ms >= m->apply_timeout_ms ||
+           (c->entry_type == COMMAND_QUERY && now_ms >= c->wait_until_ms);
+}
+
+/* Too much is uncommitted already, or soon another node leads: what has waited too long is
+ * told so, the rest stays queued. */
+static void member_expire_queue(struct member *m, uint64_t now_ms)
+{
+    while (m->queue && member_has_waited(m, m->queue, now_ms)) {
+        struct request *c = member_dequeue(m);
+
+        member_fail_request(c, ERR_TIMEOUT, "timed out enqueuing operation");
+    }
+}
+
+static void member_look_for_due(struct member *m, uint64_t now_ms)
+{
+    if (m->applied < m->due.index) return;
+    m->due.index = raft_commit(m->raft);
+    m->due.since_ms = now_ms;
+}
+
+/*
+ * Behind entries that take long nothing more goes into the log: it would hold up all
+ * nodes, also when nobody waits for it any more, and after a restart.  Then, and after a
+ * pause, as many at a time as turn out to be quick.
+ */
+static size_t member_room_behind(struct member *m, uint64_t now_ms)
+{
+    uint64_t last = raft_last_index(m->raft);
+    uint64_t behind = last > m->applied ? last - m->applied : 0;
+
+    if (now_ms - m->due.since_ms < SLOW_MS) {
+        member_look_for_due(m, now_ms);
+    } else if (raft_commit(m->raft) > m->applied) {
+        m->window = 1;
+    } else {
+        member_look_for_due(m, now_ms);
+        if (m->window == 0 || m->window > FIRST) m->window = FIRST;
+    }
+    if (m->window == 0) return PROPOSE_MAX;
+    return behind < m->window ? m->window - (size_t)behind : 0;
+}
+
+/* Whose client has left, or has waited too long, is not to be proposed any more. */
+static void member_weed_queue(struct member *m, uint64_t now_ms)
+{
+    struct request **at = &m->queue, *gone = NULL, *c;
+
+    while ((c = *at) != NULL) {
+        bool late = c->entry_type == COMMAND_QUERY && now_ms >= c->wait_until_ms;
+
+        if (!late && !atomic_load_explicit(&c->cancelled, memory_order_relaxed)) {
+            at = &c->next;
+            continue;
+        }
+        *at = c->next;
+        c->next = gone;
+        gone = c;
+    }
+    m->queue_end = at;
+    while ((c = gone) != NULL) {
+        gone = c->next;
+        if (atomic_load_explicit(&c->cancelled, memory_order_relaxed))
+            member_fail_request(c, ERR_CANCELLED, "the client left");
+        else
+            member_tell_expired(m, c);
+    }
+}
+
+/* Take up to PROPOSE_MAX queued requests into the log.  False when there is no use in trying
+ * again now. */
+static bool member_propose_some(struct member *m, uint64_t now_ms)
+{
+    uint8_t types[PROPOSE_MAX];
+    struct blob *payloads[PROPOSE_MAX];
+    uint32_t lens[PROPOSE_MAX];
+    struct raft_effects fx;
+    struct raft_event ev = {.type = RAFT_PROPOSE, .now_ms = now_ms};
+    struct request *c = m->queue;
+    size_t most = member_room_behind(m, now_ms);
+    struct db_context context = {.time_ns = member_entry_time(m, now_ms),
+                                 .max_steps = m->limit_steps,
+                                 .rules = m->ports->rules ? m->ports->rules(m->host)
+                                                          : DB_RULES,
+                                 .keys = m->keys};
+    size_t n = 0;
+
+    if (most == 0) {
+        member_weed_queue(m, now_ms);
+        return false;
+    }
+    if (most > PROPOSE_MAX) most = PROPOSE_MAX;
+    if (m->ports->room) m->ports->room(m->host, &context);
+    for (; c != NULL && n < most; c = c->next, n++) {
+        types[n] = c->entry_type;
+        if (c->entry_type == COMMAND_QUERY) {
+            const struct request_query *q = LIST_ITEM(c, struct request_query, base);
+
+            /* One that reads nothing has something to tell all nodes. */
+            payloads[n] = q->request ? NULL : blob_ref(q->write.request);
+            lens[n] = 0;
+            continue;
+        }
+        payloads[n] = blob_ref(member_execute_of(c)->request);
+        lens[n] = payloads[n]->len;
+        context.seed = m->ports->random(m->host);
+        command_seal(payloads[n], &context);
+    }
+    ev.u.propose.types = types;
+    ev.u.propose.payloads = payloads;
+    ev.u.propose.n = n;
+
+    /* Who waits must be known before the effects are carried out: they may already hand
+     * the entries on. */
+    raft_step(m->raft, &ev, &fx);
+    if (fx.refused != ERR_OK) {
+        struct request *q = m->queue;
+
+        for (size_t i = 0; i < n; i++, q = q->next) /* unseal: it may be proposed again */
+            if (q->entry_type != COMMAND_QUERY)
+                member_execute_of(q)->request->len = lens[i];
+        if (fx.refused == ERR_BUSY || fx.refused == ERR_TRANSFER)
+            member_expire_queue(m, now_ms);
+        else
+            member_refuse_queue(m);
+        member_carry_out(m, &fx);
+        return false;
+    }
+    for (size_t i = 0; i < n; i++) {
+        struct pending p = {.index = fx.first_index + i, .term = raft_term(m->raft)};
+
+        p.request = member_dequeue(m);
+        if (p.request->entry_type == COMMAND_QUERY) {
+            p.request->wait_index = p.index;
+            p.request->next = m->reads;
+            m->reads = p.request;
+        } else if (!member_ring_push(m, p)) {
+            member_fail_request(p.request, ERR_LEADERSHIP_LOST,
+                                "out of memory while committing log");
+            member_no_memory(m);
+            return false;
+        }
+    }
+    member_carry_out(m, &fx);
+    return m->queue != NULL && !m->stopped;
+}
+
+void member_flush(struct member *m, uint64_t now_ms)
+{
+    if (m->stopped || m->queue == NULL) return;
+    if (raft_role(m->raft) != RAFT_LEADER) {
+        member_refuse_queue(m);
+        return;
+    }
+    while (!m->stopped && member_propose_some(m, now_ms)) continue;
+}
+
+/* --- events ----------------------------------------------------------------------- */
+
+void member_read(struct member *m, struct request *c, uint64_t timeout_ms,
+                 uint64_t now_ms)
+{
+    struct raft_event ev = {.type = RAFT_READ, .now_ms = now_ms};
+    struct raft_effects fx;
+
+    if (!member_begin_wait(m, c, timeout_ms, now_ms)) return;
+    metrics_add(m->metrics, METRIC_store_num_verify_leader, 1);
+    c->next = m->reads;
+    m->reads = c;
+    c->read_id = ++m->last_read;
+    ev.u.read.id = c->read_id;
+    member_turn(m, &ev, &fx);
+    if (fx.refused) {
+        struct request *mine = member_take_read(m, ev.u.read.id);
+
+        if (mine) member_fail_not_leader(m, mine);
+    }
+}
+
+void member_wait_ready(struct member *m, struct request *c, uint64_t timeout_ms,
+                       uint64_t now_ms)
+{
+    if (!member_begin_wait(m, c, timeout_ms, now_ms)) return;
+    if (raft_role(m->raft) != RAFT_LEADER)
+        member_fail_not_leader(m, c);
+    else
+        member_resume_at(m, c, raft_noop_index(m->raft));
+}
+
+void member_wait_applied(struct member *m, struct request *c, uint64_t index,
+                         uint64_t timeout_ms, uint64_t now_ms)
+{
+    if (member_begin_wait(m, c, timeout_ms, now_ms)) member_resume_at(m, c, index);
+}
+
+static void member_step(struct member *m, const struct raft_event *ev)
+{
+    struct raft_effects fx;
+
+    if (m->failed || m->halted) return;
+    member_turn(m, ev, &fx);
+}
+
+/* It has to be seen twice: a message that was held up makes a clock look late. */
+static void member_compare_clocks(struct member *m, uint64_t now_ms)
+{
+    enum { LOOK_MS = 1000 };
+    const char *id;
+    int64_t ahead_ns;
+    bool seen;
+
+    if (now_ms < m->dispute.look_ms || m->ports->clock_disputed == NULL) return;
+    m->dispute.look_ms = now_ms + LOOK_MS;
+    id = clocks_dispute(&m->clocks, m->ports->wall_ns(m->host), now_ms, &ahead_ns);
+    seen = id != NULL;
+    if (seen == m->dispute.seen && seen != m->dispute.told) {
+        m->dispute.told = seen;
+        m->ports->clock_disputed(m->host, id, ahead_ns);
+    }
+    m->dispute.seen = seen;
+}
+
+void member_message(struct member *m, const struct raft_message *msg, uint64_t now_ms)
+{
+    struct raft_event ev = {.type = RAFT_MESSAGE, .now_ms = now_ms, .u.message = msg};
+
+    clocks_note(&m->clocks, raft_config(m->raft), raft_id(m->raft), msg->from,
+                msg->wall_ns, now_ms);
+    member_compare_clocks(m, now_ms);
+    member_step(m, &ev);
+}
+
+void member_peer_lost(struct member *m, const char *id, uint64_t now_ms)
+{
+    struct raft_event ev = {.type = RAFT_PEER_LOST, .now_ms = now_ms, .u.peer = id};
+
+    member_step(m, &ev);
+}
+
+void member_receiving(struct member *m, const char *id, uint64_t now_ms)
+{
+    struct raft_event ev = {.type = RAFT_RECEIVING, .now_ms = now_ms, .u.peer = id};
+
+    member_step(m, &ev);
+}
+
+static void member_wal_persisted(struct member *m, struct wal_job *job, uint64_t now_ms)
+{
+    struct raft_event ev = {
+        .type = RAFT_SYNCED, .now_ms = now_ms, .u.synced.ticket = job->ticket};
+
+    member_send(m, job->messages, job->n_messages);
+    if (job->has_work) member_step(m, &ev);
+}
+
+/* A leader that cannot read what is not committed yet holds up everybody: others can go
+ * on without it. */
+static bool member_is_beyond_help(struct member *m, const struct wal_job *job)
+{
+    if (job->damaged_to == 0 || job->from <= raft_commit(m->raft))
+        m->unreadable = 0;
+    else if (!m->failed)
+        return ++m->unreadable >= UNREADABLE_MAX;
+    return false;
+}
+
+void member_wal_done(struct member *m, struct wal_job *job, uint64_t now_ms)
+{
+    if (job->kind == WAL_JOB_PERSIST) {
+        if (job->why.code)
+            member_fatal(m, &job->why);
+        else if (!m->failed)
+            member_wal_persisted(m, job, now_ms);
+    } else if (job->peer[0] == '\0') {
+        if (!m->failed) member_fetched_for_apply(m, job);
+        if (!m->failed) member_advance_apply(m);
+    } else if (member_is_beyond_help(m, job)) {
+        (void)err_wrap(&job->why, job->why.code, "read entries that only this log has");
+        member_fatal(m, &job->why);
+    } else if (!m->failed && !m->halted) { /* else the references stay the job's */
+        struct raft_event ev = {.type = RAFT_LOADED, .now_ms = now_ms};
+
+        ev.u.loaded.peer = job->peer;
+        ev.u.loaded.entries = job->entries;
+        ev.u.loaded.n = job->why.code ? 0 : job->n_entries;
+        ev.u.loaded.damaged_to = job->damaged_to;
+        if (job->why.code == ERR_OK) job->n_entries = 0; /* references pass on */
+        member_step(m, &ev);
+    }
+    walworker_free_job(job);
+}
+
+static void member_note_applied(struct member *m, uint64_t index, uint64_t now_ms)
+{
+    if (m->window > 0 && now_ms - m->due.since_ms < SLOW_MS)
+        m->window = m->window < PROPOSE_MAX ? 2 * m->window : 0;
+    m->applied = index;
+    member_look_for_due(m, now_ms);
+    while (m->ahead_n && m->ahead[m->ahead_head].last <= index) {
+        m->ahead_bytes -= m->ahead[m->ahead_head].bytes;
+        m->ahead_head = (m->ahead_head + 1) % (AHEAD_JOBS);
+        m->ahead_n--;
+    }
+    if (m->failed) return;
+    member_advance_apply(m);
+    member_release_waiting(m);
+    if (m->queue) member_flush(m, now_ms);
+}
+
+void member_applied(struct member *m, uint64_t index, uint64_t now_ms)
+{
+    if (index > m->applied && !m->held && !m->restoring)
+        member_note_applied(m, index, now_ms);
+}
+
+void member_tick(struct member *m, uint64_t now_ms)
+{
+    struct raft_event ev = {.type = RAFT_TICK, .now_ms = now_ms};
+
+    if (now_ms >= m->raft_deadline_ms) member_step(m, &ev);
+    member_expire(m, &m->waiting, now_ms);
+    member_expire(m, &m->reads, now_ms);
+    if (m->queue) member_flush(m, now_ms);
+}
+
+enum err member_change_config(struct member *m, const struct raft_change *c,
+                              uint64_t *index, uint64_t now_ms)
+{
+    struct raft_event ev = {.type = RAFT_CHANGE, .now_ms = now_ms, .u.change = *c};
+    struct raft_effects fx;
+
+    if (m->stopped) return ERR_CLOSED;
+    member_turn(m, &ev, &fx);
+    *index = fx.first_index;
+    return fx.refused;
+}
+
+enum err member_transfer(struct member *m, const char *id, uint64_t now_ms)
+{
+    struct raft_event ev = {.type = RAFT_TRANSFER, .now_ms = now_ms, .u.transfer.id = id};
+    struct raft_effects fx;
+
+    if (m->stopped) return ERR_CLOSED;
+    member_turn(m, &ev, &fx);
+    return fx.refused;
+}
+
+enum err member_bootstrap_config(struct member *m, const struct raft_config *c,
+                                 uint64_t now_ms)
+{
+    struct raft_event ev = {
+        .type = RAFT_BOOTSTRAP, .now_ms = now_ms, .u.bootstrap.config = c};
+    struct raft_effects fx;
+
+    if (m->stopped) return ERR_CLOSED;
+    member_turn(m, &ev, &fx);
+    return fx.refused;
+}
+
+void member_snapshot_taken(struct member *m, uint64_t index, uint64_t term,
+                           const struct raft_config *c, uint64_t trailing,
+                           uint64_t now_ms)
+{
+    struct raft_event ev = {.type = RAFT_SNAPSHOT_TAKEN, .now_ms = now_ms};
+
+    ev.u.snapshot.index = index;
+    ev.u.snapshot.term = term;
+    ev.u.snapshot.config = c;
+    ev.u.snapshot.trailing = trailing;
+    member_step(m, &ev);
+}
+
+void member_hold(struct member *m)
+{
+    m->held = true;
+    m->restoring = false;
+    m->applied = 0;
+}
+
+/* What was handed over before is behind it, or is dropped. */
+static void member_restore_at(struct member *m, uint64_t index, struct apply_job *job)
+{
+    m->apply_next = index + 1;
+    m->ahead_n = m->ahead_bytes = 0;
+    m->held = false;
+    m->restoring = true;
+    m->ports->to_apply(m->host, job);
+}
+
+void member_restore(struct member *m, uint64_t index, struct apply_job *job)
+{
+    member_restore_at(m, index, job);
+    member_advance_apply(m);
+}
+
+void member_restored(struct member *m, uint64_t index, bool ok, uint64_t now_ms)
+{
+    if (!m->restoring) return;
+    m->restoring = false;
+    if (ok) member_note_applied(m, index, now_ms);
+}
+
+void member_reluctant(struct member *m, bool reluctant, uint64_t now_ms)
+{
+    struct raft_event ev = {
+        .type = RAFT_RELUCTANT, .now_ms = now_ms, .u.reluctant = reluctant};
+
+    member_step(m, &ev);
+}
+
+bool member_snapshot_installed(struct member *m, uint64_t index, uint64_t term,
+                               const struct raft_config *c, struct apply_job *job,
+                               uint64_t now_ms)
+{
+    struct raft_event ev = {.type = RAFT_SNAPSHOT_INSTALLED, .now_ms = now_ms};
+    bool restore =
+        raft_may_restore(m->raft, index, c) && (index >= m->apply_next || m->held);
+
+    ev.u.snapshot.index = index;
+    ev.u.snapshot.term = term;
+    ev.u.snapshot.config = c;
+    if (restore) { /* before the step, whose effects may already hand over what follows */
+        member_restore_at(m, index, job);
+    } else {
+        apply_job_free(job);
+    }
+    member_step(m, &ev);
+    return restore;
+}
+
+void member_snapshot_sent(struct member *m, const char *peer, uint64_t index, bool ok,
+                          uint64_t now_ms)
+{
+    struct raft_event ev = {.type = RAFT_SNAPSHOT_SENT, .now_ms = now_ms};
+
+    ev.u.sent.peer = peer;
+    ev.u.sent.index = index;
+    ev.u.sent.ok = ok;
+    member_step(m, &ev);
+}
+
+void member_pin(struct member *m, struct apply_job *job)
+{
+    m->ports->to_apply(m->host, job);
+}
+
+uint64_t member_handed_over(const struct member *m)
+{
+    return m->apply_next - 1;
+}
+
+void member_fail(struct member *m, const struct why *why)
+{
+    member_fatal(m, why);
+}
+
+void member_halt(struct member *m)
+{
+    m->halted = true;
+    m->raft_deadline_ms = UINT64_MAX;
+}
+
+void member_stop(struct member *m, enum err code, const char *text)
+{
+    struct request *lists[3] = {m->queue, m->reads, m->waiting};
+    char unknown[400];
+
+    snprintf(unknown, sizeof unknown, "%.360s: the outcome is unknown", text);
+    m->stopped = true;
+    m->queue = m->reads = m->waiting = NULL;
+    m->queue_end = &m->queue;
+    for (size_t i = 0; i < 3; i++) {
+        for (struct request *c = lists[i], *next; c; c = next) {
+            next = c->next;
+            member_fail_request(c, code, text);
+        }
+    }
+    for (struct pending *p;
+         (p = member_ring_front(m)) != NULL;) { /* in the log: may still be applied */
+        struct request *c = p->request;
+
+        member_ring_pop(m);
+        member_fail_request(c, code == ERR_CLOSED ? ERR_LEADERSHIP_LOST : code, unknown);
+    }
+}
+
+uint64_t member_deadline_ms(const struct member *m)
+{
+    uint64_t at = m->raft_deadline_ms;
+
+    for (const struct request *c = m->waiting; c; c = c->next)
+        if (c->wait_until_ms < at) at = c->wait_until_ms;
+    for (const struct request *c = m->reads; c; c = c->next)
+        if (c->wait_until_ms < at) at = c->wait_until_ms;
+    return at;
+}
+
+bool member_caught_up(const struct member *m)
+{
+    uint64_t noop = raft_noop_index(m->raft);
+
+    return raft_role(m->raft) == RAFT_LEADER && noop > 0 && m->applied >= noop;
+}
+
+bool member_wants_applied(const struct member *m)
+{
+    bool becoming = raft_role(m->raft) == RAFT_LEADER && !member_caught_up(m);
+
+    if (m->held || m->restoring) return false; /* that is told by itself */
+    return m->waiting != NULL || m->queue != NULL || becoming ||
+           m->apply_next <= m->apply_to || m->ahead_n > AHEAD_JOBS / 2 ||
+           m->ahead_bytes > APPLY_AHEAD_BYTES / 2;
+}
+
+uint64_t member_applied_index(const struct member *m)
+{
+    return m->applied;
+}
+
+uint64_t member_strong_read_term(const struct member *m)
+{
+    return m->strong_read_term;
+}

@@ -1,0 +1,735 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/node/replica/readers.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "core/base/clock.h"
+#include "core/base/logger.h"
+#include "core/base/process.h"
+
+enum {
+    STARVED_MS = 5, /* a job that waited this long wants another thread */
+    TAKE_MAX = 4,   /* jobs a thread takes at once when many wait */
+    SPARE = 8,      /* threads above the maximum, for what comes first */
+    LOST_LOOK_MS = 1000,
+    JAMMED_MS = 250, /* the first job has waited so long: users take turns */
+    TURN_MS = 10,    /* between two searches for one who has no thread */
+    USERS = 251,     /* that are told apart in a round; others share their turn */
+    TRIM_BYTES = 32 << 20,
+    LOWEST = 19,   /* priority; see nice(2) */
+    MOST = 1 << 20 /* threads; stands for no limit */
+};
+
+struct queue {
+    struct reader_job *first, **end;
+    size_t n;
+};
+
+struct reader { /* a thread; on its stack */
+    struct reader *next;
+    _Atomic(struct reader_job *) rest; /* taken, not begun: whoever exchanges it has it */
+    bool reads;                        /* it counts in reading; under the lock */
+    uint64_t who;                      /* then: whose job it has taken */
+    bool served;                       /* it has had a job */
+    /* Of the job at hand.  Its number is even, or odd if it is in the way; so what is
+     * meant for one job can never hit the next. */
+    atomic_uint number;
+    _Atomic uint64_t begun_ms; /* 0: it cannot be in the way */
+    atomic_bool asks;          /* a client's, which asks often whether it has to end */
+    atomic_uint pulse;         /* allowance_pulse() */
+    pthread_t thread;
+    pid_t tid;
+    struct { /* the watcher's */
+        unsigned pulse, number;
+        uint64_t cpu_ms; /* that the thread had used when these were new */
+        uint64_t at_ms;  /* when they were */
+    } seen;
+    bool lost; /* it goes on without asking; under the lock */
+};
+
+struct readers {
+    struct db *db; /* borrowed */
+    struct logger *logger;
+    struct readers_options o;
+    pthread_t watcher;
+    bool has_watcher;
+    pthread_mutex_t lock; /* guards all below */
+    pthread_cond_t work, ended, starve;
+    struct queue own, jobs; /* READER_FIRST, and the others */
+    unsigned threads, idle;
+    unsigned opening;   /* threads that have begun and open their connection */
+    uint64_t spare_ms;  /* some thread has always been idle since, if one is now */
+    unsigned reading;   /* threads that have jobs of the second queue; at most max */
+    unsigned lost;      /* threads that do not count any more, above all limits */
+    struct reader *all; /* threads */
+    unsigned serving;   /* of them, those that have not yet decided to end */
+    uint64_t waits, waited_ns;
+    uint64_t turn_ms;     /* of the latest search that readers_let_pass() made in vain */
+    bool had_turn[USERS]; /* in this round, by who */
+    uint64_t freed;       /* by reads since the latest readers_trim() */
+    uint64_t refreshes;   /* connections opened before the newest are closed */
+    bool stopping, stopped; /* stopped: nothing is left to be done */
+    bool watching;          /* the watcher is awake anyway */
+    atomic_bool awaited;    /* jobs wait, and there may be no more threads for them */
+};
+
+/* --- queues: with the lock held --------------------------------------------------- */
+
+static void readers_push(struct queue *q, struct reader_job *j)
+{
+    j->next = NULL;
+    *q->end = j;
+    q->end = &j->next;
+    q->n++;
+}
+
+/* The first n, of which there are as many. */
+static struct reader_job *readers_pop(struct queue *q, size_t n)
+{
+    struct reader_job *first = q->first, *last = first;
+
+    for (size_t i = 1; i < n; i++) last = last->next;
+    q->first = last->next;
+    if (q->first == NULL) q->end = &q->first;
+    last->next = NULL;
+    q->n -= n;
+    return first;
+}
+
+static void readers_put_back(struct queue *q, struct reader_job *jobs)
+{
+    struct reader_job *last = jobs;
+
+    for (q->n++; last->next; last = last->next) q->n++;
+    last->next = q->first;
+    if (q->first == NULL) q->end = &last->next;
+    q->first = jobs;
+}
+
+/* Lost threads, in the place of which others may read: no more than may read anyway, or
+ * whoever sends such reads could have any number of them. */
+static unsigned readers_replaced(const struct readers *r)
+{
+    return r->lost < r->o.max || r->stopping ? r->lost : r->o.max;
+}
+
+static bool readers_is_full(const struct readers *r)
+{
+    return r->reading >= r->o.max + readers_replaced(r);
+}
+
+/* Has the job at that place in the queue waited so long? */
+static bool readers_waits(const struct queue *q, size_t place, uint64_t ms)
+{
+    const struct reader_job *j = q->first;
+
+    while (j && place-- > 0) j = j->next;
+    return j && clock_mono_ns(clock_real()) - j->since_ns > ms * 1000000;
+}
+
+static struct timespec readers_in_ms(uint64_t ms)
+{
+    uint64_t ns = clock_mono_ns(clock_real()) + ms * 1000000;
+
+    return (struct timespec){(time_t)(ns / 1000000000), (long)(ns % 1000000000)};
+}
+
+/* --- a thread --------------------------------------------------------------------- */
+
+static void readers_run_all(struct reader *t, struct db_reader *conn)
+{
+    struct reader_job *j;
+
+    while ((j = atomic_exchange(&t->rest, NULL)) != NULL) {
+        if (j->next) atomic_store(&t->rest, j->next);
+        j->reader = t;
+        j->in_the_way = &t->number;
+        atomic_store(&t->asks, j->refuse && j->kind != READER_FILE);
+        atomic_store(&t->begun_ms,
+                     j->kind == READER_READ || t->asks ? clock_coarse_ms() : 0);
+        atomic_store(&t->number, (atomic_load(&t->number) | 1) + 1);
+        j->run(j, conn);
+    }
+    atomic_store(&t->begun_ms, 0);
+    atomic_store(&t->asks, false);
+}
+
+static void readers_count_waits(struct readers *r, struct reader_job *jobs)
+{
+    uint64_t now_ns = 0;
+
+    for (struct reader_job *j = jobs; j; j = j->next) {
+        if (!j->waited) continue;
+        if (now_ns == 0) now_ns = clock_mono_ns(clock_real());
+        j->waited = false; /* it may be taken back, and taken again */
+        r->waits++;
+        r->waited_ns += now_ns - j->since_ns;
+    }
+}
+
+/* With the lock held, as the next ones. */
+static bool readers_has_jobs(const struct readers *r)
+{
+    return r->own.first || r->jobs.first;
+}
+
+/* For one more thread. */
+static bool readers_has_work(const struct readers *r)
+{
+    return r->own.first || (r->jobs.first && !readers_is_full(r));
+}
+
+/* Is there an idle thread that takes what waits? */
+static bool readers_is_taken(const struct readers *r)
+{
+    return r->idle > 0 && readers_has_work(r);
+}
+
+static bool readers_serve(const struct readers *r, uint64_t who)
+{
+    for (const struct reader *t = r->all; t; t = t->next)
+        if (t->reads && t->who == who) return true;
+    return false;
+}
+
+/* Where the first job is of a user who has no thread, nor had one in this round; or the end. */
+static struct reader_job **readers_find_due(struct readers *r)
+{
+    struct reader_job **at = &r->jobs.first;
+    const struct reader_job *passed = NULL;
+
+    for (; *at; passed = *at, at = &(*at)->next) {
+        uint64_t who = (*at)->who;
+
+        if (passed && passed->who == who) continue;
+        if (!r->had_turn[who % USERS] && !readers_serve(r, who)) break;
+    }
+    return at;
+}
+
+/* In a jam, users who have no thread go before those who have, each once in a round: there
+ * may be more of them than threads [A8].  True: such a job is first now. */
+static bool readers_let_pass(struct readers *r)
+{
+    struct queue *q = &r->jobs;
+    struct reader_job **at, *j;
+
+    if (q->n < 2 || clock_coarse_ms() - r->turn_ms < TURN_MS ||
+        !readers_waits(q, 0, JAMMED_MS))
+        return false;
+    at = readers_find_due(r);
+    if (*at == NULL) {
+        r->turn_ms = clock_coarse_ms();
+        memset(r->had_turn, 0, sizeof r->had_turn);
+        at = readers_find_due(r);
+    }
+    if ((j = *at) == NULL) return false;
+    if (j == q->first) return true;
+    if ((*at = j->next) == NULL) q->end = at;
+    j->next = q->first;
+    q->first = j;
+    return true;
+}
+
+/* Several at once when many wait: fewer trips through the lock; but leave some for the
+ * others. */
+static void readers_take(struct readers *r, struct reader *t)
+{
+    struct queue *q = r->own.first ? &r->own : &r->jobs;
+    size_t share = q->n / (r->threads ? r->threads : 1);
+    size_t n = share < 1 ? 1 : share > TAKE_MAX ? TAKE_MAX : share;
+    struct reader_job *jobs =
+        readers_pop(q, q == &r->jobs && readers_let_pass(r) ? 1 : n);
+
+    t->who = jobs->who;
+    t->reads = q == &r->jobs;
+    if (t->reads) r->reading++;
+    if (t->reads) r->had_turn[t->who % USERS] = true;
+    readers_count_waits(r, jobs);
+    atomic_store(&t->rest, jobs);
+}
+
+/* Somebody has to look if all get on. */
+static void readers_watch(struct readers *r)
+{
+    if (r->watching) return;
+    r->watching = true;
+    pthread_cond_signal(&r->starve);
+}
+
+static void readers_begin(struct readers *r, struct reader *t)
+{
+    r->opening--;
+    t->next = r->all;
+    r->all = t;
+}
+
+static void readers_end(struct readers *r, struct reader *t)
+{
+    struct reader **at = &r->all;
+
+    while (*at != t) at = &(*at)->next;
+    *at = t->next;
+    r->serving--;
+    if (t->lost) r->lost--;
+    if (readers_is_taken(r)) /* this one may have been woken for it */
+        pthread_cond_signal(&r->work);
+    else if (readers_has_jobs(r))
+        readers_watch(r);
+}
+
+/* Those that sleep are woken in turn, so each has work now and then, however many there
+ * are.  But if one has always been idle, one fewer would do. */
+static bool readers_is_spare(const struct readers *r)
+{
+    return r->idle > 0 && clock_coarse_ms() - r->spare_ms >= r->o.idle_ms;
+}
+
+/* False: nobody woke it for long. */
+static bool readers_sleep_until_woken(struct readers *r, bool extra)
+{
+    struct timespec until;
+    int rc;
+
+    if (r->idle++ == 0) r->spare_ms = clock_coarse_ms();
+    if (extra) {
+        until = readers_in_ms(r->o.idle_ms);
+        rc = pthread_cond_timedwait(&r->work, &r->lock, &until);
+    } else {
+        rc = pthread_cond_wait(&r->work, &r->lock);
+    }
+    r->idle--;
+    return rc == 0;
+}
+
+/* False: this thread ends.  Meanwhile nobody holds on to a database that is no more. */
+static bool readers_wait_for_work(struct readers *r, const struct reader *t,
+                                  struct db_reader **conn, uint64_t *refreshes)
+{
+    for (bool woken = true;;) {
+        bool extra = r->serving > r->o.threads + r->lost;
+
+        if (t->lost) return false; /* its priority cannot be raised again */
+        /* If all of them read a new schema at once, nobody would get on. */
+        if (extra && t->served && (*refreshes != r->refreshes || db_reader_is_old(*conn)))
+            return false;
+        if (readers_has_work(r)) return true;
+        if (r->stopping || (extra && (!woken || readers_is_spare(r)))) return false;
+        if (*refreshes != r->refreshes) {
+            struct db_reader *old = *conn;
+
+            *refreshes = r->refreshes;
+            *conn = NULL;
+            pthread_mutex_unlock(&r->lock);
+            db_reader_close(old);
+            pthread_mutex_lock(&r->lock);
+            continue;
+        }
+        woken = readers_sleep_until_woken(r, extra);
+    }
+}
+
+static void *readers_reader_main(void *arg)
+{
+    struct readers *r = arg;
+    struct db_reader *conn = NULL;
+    struct reader self = {.thread = pthread_self(), .tid = gettid()};
+    struct why why = {0};
+    uint64_t refreshes;
+
+    allowance_pulse(&self.pulse);
+    if (db_reader_open(r->db, &conn, &why) != ERR_OK)
+        logger_error(r->logger, "store", "failed to open read connection: %s", why.text);
+    pthread_mutex_lock(&r->lock);
+    readers_begin(r, &self);
+    refreshes = r->refreshes;
+    while (readers_wait_for_work(r, &self, &conn, &refreshes)) {
+        readers_take(r, &self);
+        /* What was taken together, or comes now, may have to wait for this; who submitted
+         * the next may have seen idle threads, woken but not yet awake. */
+        if (atomic_load(&self.rest)->next ||
+            (readers_has_jobs(r) && !readers_is_taken(r)))
+            readers_watch(r);
+        pthread_mutex_unlock(&r->lock);
+        if (conn == NULL) /* what was missing then may be there now */
+            (void)!db_reader_open(r->db, &conn, NULL);
+        else if (self.reads && db_reader_is_old(conn)) /* not in the time of a read */
+            db_reader_renew(conn);
+        readers_run_all(&self, conn);
+        self.served = true;
+        pthread_mutex_lock(&r->lock);
+        if (self.reads) r->reading--;
+        self.reads = false;
+    }
+    readers_end(r, &self);
+    pthread_mutex_unlock(&r->lock);
+    db_reader_close(conn); /* before readers_stop() may go on */
+    pthread_mutex_lock(&r->lock);
+    r->threads--;
+    pthread_cond_broadcast(&r->ended);
+    pthread_mutex_unlock(&r->lock);
+    return NULL;
+}
+
+/* With the lock held. */
+static bool readers_spawn(struct readers *r)
+{
+    pthread_attr_t attr;
+    pthread_t t;
+    int rc;
+
+    if (r->threads >= r->o.max + SPARE + readers_replaced(r)) return false;
+    pthread_attr_init(&attr);
+    pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
+    pthread_attr_setstacksize(&attr, DB_STACK_BYTES);
+    rc = pthread_create(&t, &attr, readers_reader_main, r);
+    pthread_attr_destroy(&attr);
+    if (rc != 0) return false;
+    r->threads++;
+    r->serving++;
+    r->opening++;
+    return true;
+}
+
+/* --- the watcher: with the lock held ---------------------------------------------- */
+
+/* What waits behind a job that takes its time goes back to its queue. */
+static void readers_take_back(struct readers *r)
+{
+    for (struct reader *t = r->all; t; t = t->next) {
+        struct reader_job *jobs = atomic_exchange(&t->rest, NULL);
+
+        if (jobs) readers_put_back(jobs->kind == READER_FIRST ? &r->own : &r->jobs, jobs);
+    }
+    if (readers_is_taken(r)) pthread_cond_signal(&r->work);
+}
+
+/* The more wait for each thread, the less time each read has: so nobody waits much longer
+ * than enough_ms, however many there are. */
+static uint64_t readers_enough_ms(const struct readers *r)
+{
+    uint64_t threads = r->reading > r->lost ? r->reading - r->lost : 1;
+
+    return r->o.enough_ms * threads / (threads + r->jobs.n);
+}
+
+/* A read that others wait for, of those that have run long enough the one that has run
+ * longest; NULL: there is none.  *told have been told already. */
+static struct reader *readers_in_the_way(const struct readers *r, size_t *told,
+                                         unsigned *number)
+{
+    uint64_t now = clock_coarse_ms(), longest = readers_enough_ms(r);
+    struct reader *found = NULL;
+
+    *told = 0;
+    for (struct reader *t = r->all; t; t = t->next) {
+        unsigned n =
+            atomic_load(&t->number); /* before the time, which is set before it */
+        uint64_t begun = atomic_load(&t->begun_ms);
+
+        if (begun == 0) continue;
+        if (n & 1) {
+            ++*told;
+        } else if (now - begun >= longest) {
+            longest = now - begun;
+            found = t;
+            *number = n;
+        }
+    }
+    return found;
+}
+
+static void readers_make_room(struct readers *r)
+{
+    unsigned number;
+    size_t told;
+
+    if (!readers_waits(&r->jobs, 0, r->o.patience_ms)) return;
+    for (struct reader *t; (t = readers_in_the_way(r, &told, &number)) != NULL;) {
+        if (!readers_waits(&r->jobs, told, r->o.patience_ms)) return;
+        (void)atomic_compare_exchange_strong(&t->number, &number, number + 1);
+    }
+}
+
+static const char *readers_why_late(const struct readers *r)
+{
+    if (readers_is_full(r)) return "as many reads run as -db-max-ro-conns allows";
+    if (r->opening > 0)
+        return "all reader threads are busy, and another one still reads the schema";
+    return "all reader threads are busy, and there is no memory or no file for another "
+           "one";
+}
+
+static void readers_refuse_late(struct readers *r)
+{
+    while (readers_waits(&r->jobs, 0, r->o.wait_max_ms) && r->jobs.first->refuse) {
+        struct reader_job *j = readers_pop(&r->jobs, 1);
+        const char *why = readers_why_late(r);
+
+        pthread_mutex_unlock(&r->lock);
+        j->refuse(j, why);
+        pthread_mutex_lock(&r->lock);
+    }
+}
+
+/* False: there will not be another thread.  They begin one after the other: each reads the
+ * whole schema first, and if many did so at once, all would wait for it. */
+static bool readers_grow(struct readers *r, bool first)
+{
+    return r->opening > 0 || ((first || db_reader_fits(r->db)) && readers_spawn(r));
+}
+
+static void readers_look(struct readers *r)
+{
+    bool full = readers_is_full(r), stuck;
+
+    readers_take_back(r);
+    if (r->idle == 0 && readers_waits(&r->own, 0, STARVED_MS))
+        (void)readers_grow(r, true);
+    if (readers_waits(&r->jobs, 0, STARVED_MS) && (full || r->idle == 0)) {
+        /* Beside long reads it may take long until another thread has read the schema. */
+        stuck = full || !readers_grow(r, false) ||
+                readers_waits(&r->jobs, 0, r->o.patience_ms);
+        atomic_store(&r->awaited, stuck);
+        if (stuck) readers_make_room(r);
+        readers_refuse_late(r);
+    } else {
+        atomic_store(&r->awaited, false);
+    }
+}
+
+static uint64_t readers_cpu_ms(const struct reader *t)
+{
+    struct timespec used = {0};
+    clockid_t clock;
+
+    if (pthread_getcpuclockid(t->thread, &clock) == 0) clock_gettime(clock, &used);
+    return (uint64_t)used.tv_sec * 1000 + (uint64_t)used.tv_nsec / 1000000;
+}
+
+static bool readers_is_lost(const struct readers *r, struct reader *t)
+{
+    unsigned pulse = atomic_load(&t->pulse), number = atomic_load(&t->number) / 2;
+
+    if (t->lost || !atomic_load(&t->asks)) return false;
+    if (pulse == t->seen.pulse && number == t->seen.number)
+        /* When all have to end, one that waits for something counts, too. */
+        return (r->stopping ? clock_coarse_ms() - t->seen.at_ms
+                            : readers_cpu_ms(t) - t->seen.cpu_ms) >= r->o.lost_ms;
+    t->seen.pulse = pulse;
+    t->seen.number = number;
+    t->seen.cpu_ms = readers_cpu_ms(t);
+    t->seen.at_ms = clock_coarse_ms();
+    return false;
+}
+
+static void readers_look_for_lost(struct readers *r)
+{
+    for (struct reader *t = r->all; t; t = t->next) {
+        if (!readers_is_lost(r, t)) continue;
+        t->lost = true;
+        r->lost++;
+        pthread_cond_broadcast(&r->ended);
+        (void)setpriority(PRIO_PROCESS, (id_t)t->tid, LOWEST);
+        logger_warn(r->logger, "store",
+                    "a read is busy inside SQLite and cannot be ended: it has the lowest "
+                    "priority now");
+    }
+}
+
+static bool readers_all_get_on(const struct readers *r)
+{
+    if (readers_has_jobs(r)) return false;
+    for (struct reader *t = r->all; t; t = t->next)
+        if (atomic_load(&t->rest)) return false;
+    return true;
+}
+
+/* After large reads the allocator would keep several times what all may use together.
+ * While some run it would be for nothing, and in their way. */
+static void readers_trim(struct readers *r)
+{
+    r->freed += db_reads_freed(r->db);
+    if (r->freed < TRIM_BYTES || !readers_all_get_on(r)) return;
+    r->freed = 0;
+    pthread_mutex_unlock(&r->lock);
+    process_trim_memory();
+    pthread_mutex_lock(&r->lock);
+}
+
+/* Looks every few milliseconds while jobs wait, else every second. */
+static void *readers_watcher_main(void *arg)
+{
+    struct readers *r = arg;
+
+    uint64_t looked_ms = 0;
+
+    pthread_mutex_lock(&r->lock);
+    while (!r->stopped) {
+        struct timespec until;
+
+        if (clock_coarse_ms() - looked_ms >= LOST_LOOK_MS) {
+            looked_ms = clock_coarse_ms();
+            readers_look_for_lost(r);
+            readers_trim(r);
+            if (r->stopped) break;
+        }
+        if (readers_all_get_on(r)) {
+            r->watching = false;
+            atomic_store(&r->awaited, false);
+            until = readers_in_ms(LOST_LOOK_MS);
+            pthread_cond_timedwait(&r->starve, &r->lock, &until);
+            r->watching = true;
+            continue;
+        }
+        until = readers_in_ms(STARVED_MS);
+        while (!r->stopped && pthread_cond_timedwait(&r->starve, &r->lock, &until) == 0)
+            continue;
+        readers_look(r);
+        if (r->stopping) pthread_cond_broadcast(&r->ended);
+    }
+    pthread_mutex_unlock(&r->lock);
+    return NULL;
+}
+
+/* --- for all ---------------------------------------------------------------------- */
+
+enum err readers_start(struct readers **out, struct db *d,
+                       const struct readers_options *o, struct logger *logger,
+                       struct why *why)
+{
+    struct readers *r = calloc(1, sizeof *r);
+
+    if (r == NULL) return why_set(why, ERR_NOMEM, "out of memory");
+    r->db = d;
+    r->logger = logger;
+    r->o = *o;
+    if (r->o.max < o->threads) r->o.max = o->threads;
+    if (r->o.max > MOST) r->o.max = MOST;
+    if (r->o.patience_ms == 0) r->o.patience_ms = 2000;
+    if (r->o.enough_ms == 0) r->o.enough_ms = 10000;
+    if (r->o.wait_max_ms == 0) r->o.wait_max_ms = 30000;
+    if (r->o.idle_ms == 0) r->o.idle_ms = 3000;
+    if (r->o.lost_ms == 0) r->o.lost_ms = 3000;
+    r->own.end = &r->own.first;
+    r->jobs.end = &r->jobs.first;
+    pthread_mutex_init(&r->lock, NULL);
+    clock_cond_init(&r->work);
+    clock_cond_init(&r->ended);
+    clock_cond_init(&r->starve);
+    pthread_mutex_lock(&r->lock);
+    for (unsigned i = 0; i < o->threads; i++) {
+        if (!readers_spawn(r)) {
+            pthread_mutex_unlock(&r->lock);
+            readers_stop(r);
+            readers_free(r);
+            return why_set(why, ERR_NOMEM, "cannot start a reader thread");
+        }
+    }
+    pthread_mutex_unlock(&r->lock);
+    r->has_watcher = pthread_create(&r->watcher, NULL, readers_watcher_main, r) == 0;
+    if (!r->has_watcher) {
+        readers_stop(r);
+        readers_free(r);
+        return why_set(why, ERR_NOMEM, "cannot start the readers' watcher");
+    }
+    *out = r;
+    return ERR_OK;
+}
+
+void readers_submit(struct readers *r, struct reader_job *j)
+{
+    bool wake, starve;
+
+    j->awaited = &r->awaited;
+    j->since_ns = clock_mono_ns(clock_real());
+    pthread_mutex_lock(&r->lock);
+    if (r->stopping && r->serving <= r->lost) { /* nobody else would */
+        pthread_mutex_unlock(&r->lock);
+        j->next = NULL;
+        j->run(j, NULL);
+        return;
+    }
+    readers_push(j->kind == READER_FIRST ? &r->own : &r->jobs, j);
+    wake = readers_is_taken(r);
+    j->waited = !wake;
+    starve = !wake && !r->watching;
+    if (starve) r->watching = true;
+    pthread_mutex_unlock(&r->lock);
+    if (wake) pthread_cond_signal(&r->work);
+    if (starve) pthread_cond_signal(&r->starve);
+}
+
+bool readers_may_read(struct readers *r, struct reader_job *j)
+{
+    struct reader *t = j->reader;
+    bool may;
+
+    pthread_mutex_lock(&r->lock);
+    may = r->jobs.first == NULL && !readers_is_full(r);
+    if (may && !t->reads) r->reading++;
+    if (may) t->reads = true;
+    if (may) t->who = j->who;
+    pthread_mutex_unlock(&r->lock);
+    if (may) atomic_store(&t->begun_ms, clock_coarse_ms());
+    return may;
+}
+
+void readers_refresh(struct readers *r)
+{
+    if (r == NULL) return;
+    pthread_mutex_lock(&r->lock);
+    r->refreshes++;
+    pthread_cond_broadcast(&r->work);
+    pthread_mutex_unlock(&r->lock);
+}
+
+void readers_stats(struct readers *r, struct readers_stats *out)
+{
+    pthread_mutex_lock(&r->lock);
+    *out = (struct readers_stats){.max = r->o.max == MOST ? UINT32_MAX : r->o.max,
+                                  .threads = r->threads,
+                                  .busy = r->threads - r->idle,
+                                  .queued = r->own.n + r->jobs.n,
+                                  .waits = r->waits,
+                                  .waited_ns = r->waited_ns};
+    pthread_mutex_unlock(&r->lock);
+}
+
+bool readers_stop(struct readers *r)
+{
+    bool all;
+
+    if (r == NULL) return true;
+    pthread_mutex_lock(&r->lock);
+    r->stopping = true;
+    pthread_cond_broadcast(&r->starve);
+    pthread_cond_broadcast(&r->work);
+    while (r->threads > r->lost || !readers_all_get_on(r))
+        pthread_cond_wait(&r->ended, &r->lock);
+    r->stopped = true;
+    pthread_cond_broadcast(&r->starve);
+    pthread_mutex_unlock(&r->lock);
+    if (r->has_watcher) pthread_join(r->watcher, NULL);
+    r->has_watcher = false;
+    pthread_mutex_lock(&r->lock);
+    all = r->threads == 0;
+    pthread_mutex_unlock(&r->lock);
+    return all;
+}
+
+void readers_free(struct readers *r)
+{
+    if (r == NULL) return;
+    pthread_cond_destroy(&r->work);
+    pthread_cond_destroy(&r->ended);
+    pthread_cond_destroy(&r->starve);
+    pthread_mutex_destroy(&r->lock);
+    free(r);
+}

@@ -1,0 +1,259 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * ports: what the member, and healing, ask of their host.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "core/base/sip.h"
+#include "core/base/text.h"
+#include "core/node/snapshotter/snapshots.h"
+#include "core/node/repair/heal.h"
+#include "core/net/rpc/server.h"
+#include "core/node/runtime/elder.h"
+#include "core/node/runtime/parts.h"
+#include "core/node/runtime/restoring.h"
+#include "core/node/replica/sharing.h"
+#include "core/raft/transport/peers.h"
+
+static void node_port_send(void *host, const struct raft_message *messages, size_t count)
+{
+    struct node *n = host;
+
+    if (n->peers) peers_send(n->peers, messages, count);
+}
+
+static void node_log_leader(struct node *n)
+{
+    const char *id = raft_leader(n->raft);
+
+    metrics_add(n->o.metrics, METRIC_store_leader_changes_observed, 1);
+    if (id[0] == '\0')
+        logger_info(n->o.logger, "store", "Leader is now unknown");
+    else if (strcmp(id, n->o.id) == 0)
+        logger_info(n->o.logger, "store", "this node (ID=%s, addr=%s) is now Leader", id,
+                    n->o.raft_addr);
+    else
+        logger_info(n->o.logger, "store", "node %s at %s is now Leader", id,
+                    node_address_of(n, id));
+}
+
+static void node_port_changed(void *host, const struct raft_effects *fx)
+{
+    struct node *n = host;
+
+    if (fx->leader_changed) node_log_leader(n);
+    if (fx->truncate_from)
+        logger_info(n->o.logger, "raft",
+                    "this node gives up entries from %llu on: the leader has others, and "
+                    "they were not known to be committed",
+                    (unsigned long long)fx->truncate_from);
+    n->succeeds |= fx->proven;
+    if (raft_leader(n->raft)[0]) node_take_place(n);
+    if (fx->config_changed) dismissed_forget(n);
+    node_publish(n);
+    if (fx->leader_changed || fx->config_changed) {
+        node_publish_view(n);
+        node_look_for_majority(n);
+    }
+    if (fx->leader_changed && n->on_leader) n->on_leader(n->on_leader_arg);
+    if ((fx->leader_changed || fx->config_changed) && n->sharing)
+        sharing_consider(n->sharing);
+    if (fx->config_changed && n->peers &&
+        peers_set(n->peers, raft_config(n->raft), raft_role(n->raft) == RAFT_LEADER) !=
+            ERR_OK)
+        logger_error(n->o.logger, "store", "not every member can be contacted");
+    if (fx->config_changed && n->server) net_server_members_changed(n->server);
+    if (fx->transfer != RAFT_TRANSFER_NONE) room_handed_over(&n->room, false);
+    if (fx->transfer == RAFT_TRANSFER_DONE)
+        calls_handed_over(n, ERR_OK, NULL);
+    else if (fx->transfer == RAFT_TRANSFER_FAILED)
+        calls_handed_over(n, ERR_TIMEOUT, "leadership transfer timeout");
+}
+
+static void node_port_send_snapshot(void *host, const char *peer, uint64_t min_index)
+{
+    snapshots_send(((struct node *)host)->snapshots, peer, min_index);
+}
+
+static void node_port_expect_snapshot(void *host, const char *from, uint64_t index,
+                                      uint64_t term)
+{
+    struct node *n = host; /* its stream comes by itself (snapshots_on_install) */
+
+    logger_debug(n->o.logger, "store",
+                 "node %s offers a snapshot at index %" PRIu64 ", term %" PRIu64, from,
+                 index, term);
+}
+
+/* What consensus did last, oldest first: whoever looks into it has nothing else. */
+static void node_log_trace(struct node *n)
+{
+    enum { LINES = 50 };
+    char text[LINES][120];
+
+    for (size_t i = raft_trace(n->raft, text, LINES); i-- > 0;)
+        logger_info(n->o.logger, "store", "before: %s", text[i]);
+}
+
+static void node_port_fatal(void *host, const struct why *why)
+{
+    struct node *n = host;
+
+    atomic_store(&n->failed, true);
+    atomic_store(&n->open, false);
+    logger_error(n->o.logger, "store", "node stops serving: %s", why->text);
+    if (n->raft) node_log_trace(n);
+    calls_handed_over(n, ERR_CLOSED, "store not open");
+    room_handed_over(&n->room, true);
+    calls_changes_fail(n);
+    calls_readies(n, true);
+    if (n->o.on_fatal) n->o.on_fatal(n->o.on_fatal_arg, why);
+}
+
+static uint64_t node_port_wall_ns(void *host)
+{
+    return clock_wall_ns(((struct node *)host)->o.clock);
+}
+
+static void node_port_clock_wrong(void *host, int64_t ahead_ns)
+{
+    struct node *n = host;
+    char by[TEXT_DURATION_MAX];
+
+    if (ahead_ns == 0) {
+        logger_info(n->o.logger, "store",
+                    "this node's clock agrees with the others again");
+        return;
+    }
+    text_duration(by, ahead_ns < 0 ? -ahead_ns : ahead_ns);
+    logger_warn(n->o.logger, "store",
+                "this node's clock is %s %s those of most voters, whose time is written "
+                "instead; set it right",
+                by, ahead_ns < 0 ? "behind" : "ahead of");
+}
+
+static void node_port_clock_disputed(void *host, const char *id, int64_t ahead_ns)
+{
+    struct node *n = host;
+    char by[TEXT_DURATION_MAX];
+
+    if (id == NULL) {
+        logger_info(n->o.logger, "store", "the clocks agree again, or a third decides");
+        return;
+    }
+    text_duration(by, ahead_ns < 0 ? -ahead_ns : ahead_ns);
+    logger_warn(n->o.logger, "store",
+                "the clock here is %s %s that of node %s, and no third is known here. "
+                "Of two, the leader's time is written; set right the one that is wrong",
+                by, ahead_ns < 0 ? "behind" : "ahead of", id);
+}
+
+static void node_port_room(void *host, struct db_context *c)
+{
+    room_for_entry(&((struct node *)host)->room, c);
+}
+
+static uint32_t node_port_rules(void *host)
+{
+    return elder_rules(host);
+}
+
+/* random() shows anybody who can write the seed of his entry.  It must not tell those to come:
+ * what a statement hashes with them could be aimed at (core/db/sql/sqlite/lists.c). */
+static uint64_t node_port_random(void *host)
+{
+    struct node *n = host;
+    uint64_t x = rand_u64(&n->rand);
+
+    return sip_hash(n->secret, &x, sizeof x);
+}
+
+static void node_port_seal(void *host, struct raft_message *messages, size_t count)
+{
+    struct node *n = host;
+
+    heal_seal(n->heal, messages, count, node_now_ms(n));
+    room_tell(&n->room, messages, count);
+    dismissed_tell(n, messages, count);
+    elder_tell_rules(n, messages, count);
+    restoring_tell(n, messages, count);
+}
+
+static void node_port_unreadable(void *host, const struct why *why)
+{
+    struct node *n = host;
+
+    heal_cannot_read(n->heal, why, node_now_ms(n));
+}
+
+static void node_port_superseded(void *host)
+{
+    heal_superseded(((struct node *)host)->heal, node_now_ms(host));
+}
+
+const struct member_ports node_member_ports = {
+    .to_wal = node_port_to_wal,
+    .to_apply = node_port_to_apply,
+    .send = node_port_send,
+    .changed = node_port_changed,
+    .send_snapshot = node_port_send_snapshot,
+    .expect_snapshot = node_port_expect_snapshot,
+    .fatal = node_port_fatal,
+    .unreadable = node_port_unreadable,
+    .forgotten = node_port_forgotten,
+    .superseded = node_port_superseded,
+    .seal = node_port_seal,
+    .wall_ns = node_port_wall_ns,
+    .clock_wrong = node_port_clock_wrong,
+    .clock_disputed = node_port_clock_disputed,
+    .random = node_port_random,
+    .room = node_port_room,
+    .rules = node_port_rules,
+};
+
+static void node_soundness_changed(void *host)
+{
+    struct node *n = host;
+
+    if (!atomic_load(&n->disowned))
+        node_set_unsound(n, !heal_is_sound(n->heal), heal_why(n->heal));
+}
+
+static void node_cannot_heal(void *host, const struct why *why)
+{
+    member_fail(((struct node *)host)->member, why);
+}
+
+static bool node_skip_entry(void *host, uint64_t index, bool stopped)
+{
+    struct node *n = host;
+    /* What is not committed here may yet be replaced by the one that is meant. */
+    uint64_t term = index <= raft_commit(n->raft) ? raft_term_of(n->raft, index) : 0;
+    struct why why;
+
+    if (skips_add(&n->skips, n->o.io, n->o.data_dir, index, term, &why) == ERR_OK) {
+        if (stopped) skips_deadly(&n->skips, index);
+        return true;
+    }
+    logger_warn(n->o.logger, "store", "entry %" PRIu64 " cannot be skipped: %s", index,
+                why.text);
+    return false;
+}
+
+static bool node_is_copying(void *host)
+{
+    return snapshots_busy(((struct node *)host)->snapshots);
+}
+
+static bool node_reread(void *host)
+{
+    return snapshots_reread(((struct node *)host)->snapshots, NULL) == ERR_OK;
+}
+
+const struct heal_ports node_heal_ports = {.changed = node_soundness_changed,
+                                           .give_up = node_cannot_heal,
+                                           .skip = node_skip_entry,
+                                           .copying = node_is_copying,
+                                           .reread = node_reread,
+                                           .send_snapshot = node_port_send_snapshot};

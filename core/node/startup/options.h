@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * options: what a node is started with.
+ */
+#ifndef CORE_START_OPTIONS_H
+#define CORE_START_OPTIONS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "core/base/err.h"
+
+struct clock;
+struct io;
+struct logger;
+struct metrics;
+struct tls;
+
+struct node_sizes {         /* 0 = what suits: only tests want others */
+    uint64_t segment_bytes; /* of the log's files; then none is made ahead, by a thread */
+    size_t append_bytes, inflight_bytes, uncommitted_bytes,
+        cache_bytes;      /* struct raft_options */
+    uint32_t term_leap;   /* likewise */
+    uint32_t piece_pages; /* of a snapshot that is sent */
+};
+
+struct node_options {
+    const char *id;        /* this node's ID in the cluster */
+    const char *data_dir;  /* must exist */
+    const char *raft_addr; /* advertised */
+    const char *raft_bind; /* listen here for other nodes; NULL: talk to nobody (tests) */
+    int raft_fd;         /* a socket bound there already; stays the caller's.  0 = none */
+    struct tls *tls;     /* for all of that port, and when dialling; NULL = clear text */
+    uint32_t connect_ms; /* dialling other nodes; 0 = 30 s */
+    uint64_t client_bytes; /* of memory, for what strangers send there; 0 = 1 GiB */
+    const char *http_addr; /* advertised host:port */
+    bool https;            /* the HTTP port speaks TLS */
+    const char *version;
+    bool non_voter;
+    bool keeps_role; /* it is not told to join: if it was read-only, it stays so */
+
+    bool on_disk;
+    const char *on_disk_path; /* NULL: <data_dir>/db.sqlite */
+    bool foreign_keys;
+    const char *const *extensions; /* files already copied below data_dir */
+    size_t n_extensions;
+    unsigned readers;      /* threads kept for reads; 0 = usable cores */
+    unsigned max_readers;  /* most that run at once when they are slow; 0 = 256 */
+    uint64_t read_time_ns; /* most that one read may take; 0 = no limit */
+    int64_t write_time_ns; /* and one write, as request_max_steps() counts; 0 = 5 min */
+    uint64_t read_memory;  /* and use; 0 = what suits the machine */
+    unsigned tx_max_open;  /* as in transactions_options, as the next */
+    uint64_t tx_idle_ms, tx_max_memory;
+    uint64_t changes_bytes, owed_bytes; /* as in feed_options, but for small disks */
+
+    uint32_t heartbeat_ms, election_ms, lease_ms, commit_ms, apply_timeout_ms;
+    uint64_t snapshot_entries;                /* -raft-snap */
+    uint64_t snapshot_interval_ns;            /* -raft-snap-int */
+    uint64_t snapshot_wal_bytes;              /* -raft-snap-wal-size */
+    bool compress_snapshots;                  /* sent to other nodes */
+    int64_t auto_vacuum_ns, auto_optimize_ns; /* periods; 0 = off (maintenance.h) */
+    uint64_t check_disk_ns;                   /* the same (scrub.h) */
+    bool shutdown_on_remove;
+    int64_t reap_ns, reap_read_only_ns; /* for /status; core/cluster/membership does it */
+    const char *raft_log_level;
+    struct node_sizes sizes;
+
+    const struct clock *clock;
+    struct io *io;
+    struct logger *logger;
+    struct metrics *metrics;
+
+    /* The node met an error after which it must not serve (failed fsync, an entry that
+     * could not be applied): called once, from any of its threads, after it has stopped
+     * answering.  The process should end. */
+    void (*on_fatal)(void *arg, const struct why *why);
+    void *on_fatal_arg;
+    /* What is being applied never ends, nor does its thread; or a lost log has been pieced
+     * together (salvage.h): start the process anew, at once.  NULL: the first is left to
+     * itself, the second is not tried. */
+    void (*on_endless)(void *arg);
+};
+
+#endif

@@ -1,0 +1,492 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/raft/transport/peers.h"
+
+#include <event2/buffer.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/base/arena.h"
+#include "core/base/clock.h"
+#include "core/base/fnv.h"
+#include "core/base/list.h"
+#include "core/base/logger.h"
+#include "core/base/repeats.h"
+#include "core/db/engine/db.h"
+#include "core/net/rpc/client.h"
+#include "core/net/rpc/server.h"
+#include "core/raft/transport/raft_wire.h"
+
+struct peer {
+    struct list link;
+    struct peers *peers;
+    char id[RAFT_ID_MAX + 1];
+    struct net_channel *channel;  /* owned */
+    struct net_request *stream;   /* the open Raft.Step call; NULL while there is none */
+    struct evbuffer *out;         /* owned; messages of one turn, packed */
+    char addr[RAFT_ADDR_MAX + 1]; /* in the configuration; "" = no member */
+    struct net_call *from;        /* the stream it opened to us; NULL = none */
+    bool seen;                    /* still a member (peers_set) */
+    bool stranger;                /* whoever is there now is not the member */
+    bool reads_only;              /* it last spoke to us by a reader's key */
+    bool other_sqlite;            /* it has another version, which was logged */
+    char sqlite[FRAME_SOFTWARE_MAX + 1]; /* its version, when it last spoke to us */
+    uint64_t directory; /* its number, as it last said; 0 = it has said nothing yet */
+    uint32_t rules;     /* that it knows, as it last said; 0 = it has said nothing yet */
+};
+
+struct peers {
+    struct peers_options o;
+    char id[RAFT_ID_MAX + 1];
+    struct list list;
+    struct repeats repeats;
+    bool stopped; /* peers_stop() */
+};
+
+/* A peer can bring about each of these as often as it likes, and in ever other words. */
+static void peers_warn(struct peers *ps, const char *id, const char *fmt, ...)
+    PRINTF_LIKE(3, 4);
+static void peers_warn(struct peers *ps, const char *id, const char *fmt, ...)
+{
+    char text[1024], more[REPEATS_MORE];
+    va_list args;
+
+    if (!repeats_tell(&ps->repeats, fnv_text(FNV_BEGIN, id), fnv_text(FNV_BEGIN, fmt),
+                      clock_mono_ns(ps->o.clock) / 1000000, more))
+        return;
+    va_start(args, fmt);
+    vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    logger_warn(ps->o.logger, "raft", "%s%s", text, more);
+}
+
+static void peers_stream_ended(struct net_request *r, const struct net_result *result)
+{
+    struct peer *p = net_request_user(r);
+
+    p->stream = NULL;
+    if (result->why.code == ERR_CONFLICT && !p->stranger) {
+        p->stranger = true;
+        peers_warn(p->peers, p->id, "%s", result->why.text);
+    }
+    p->peers->o.events->on_lost(p->peers->o.arg, p->id);
+}
+
+static const struct net_request_events stream_events = {.on_done = peers_stream_ended};
+
+static void peers_open_stream(struct peer *p)
+{
+    struct net_request_options o = {.service = &net_service_raft,
+                                    .method = NET_RAFT_STEP,
+                                    .events = &stream_events,
+                                    .user = p};
+    struct why why = {0};
+
+    if (p->stream) return;
+    if (net_request_start(&p->stream, p->channel, &o, &why) != ERR_OK) p->stream = NULL;
+}
+
+static void peers_note_rules(struct peer *p, const struct net_hello *hello)
+{
+    p->rules =
+        hello->settings.rules > DB_RULES_UNTOLD ? hello->settings.rules : DB_RULES_UNTOLD;
+}
+
+static void peers_channel_state(void *arg, bool up, const struct why *why)
+{
+    struct peer *p = arg;
+
+    if (up) {
+        logger_debug(p->peers->o.logger, "raft", "connected to node %s at %s", p->id,
+                     net_channel_address(p->channel));
+        peers_note_rules(p, &net_channel_peer(p->channel)->hello);
+        peers_open_stream(p);
+    } else {
+        logger_debug(p->peers->o.logger, "raft", "connection to node %s at %s: %s", p->id,
+                     net_channel_address(p->channel), why ? why->text : "lost");
+        bool was = p->stranger;
+
+        p->stranger = why && why->code == ERR_CONFLICT; /* else nobody is there now */
+        if (p->stranger && !was) p->peers->o.events->on_lost(p->peers->o.arg, p->id);
+    }
+}
+
+static void peers_peer_free(struct peer *p)
+{
+    if (p->stream) net_request_cancel(p->stream);
+    net_channel_free(p->channel);
+    if (p->out) evbuffer_free(p->out);
+    free(p);
+}
+
+static struct peer *peers_find(const struct peers *ps, const char *id)
+{
+    for (struct list *l = ps->list.next; l != &ps->list; l = l->next) {
+        struct peer *p = LIST_ITEM(l, struct peer, link);
+
+        if (strcmp(p->id, id) == 0) return p;
+    }
+    return NULL;
+}
+
+enum err peers_new(struct peers **out, const struct peers_options *o, struct why *why)
+{
+    struct peers *ps = calloc(1, sizeof *ps);
+
+    if (ps == NULL) return why_set(why, ERR_NOMEM, "out of memory");
+    ps->o = *o;
+    snprintf(ps->id, sizeof ps->id, "%s", o->id);
+    ps->o.id = ps->id;
+    list_init(&ps->list);
+    *out = ps;
+    return ERR_OK;
+}
+
+void peers_stop(struct peers *ps)
+{
+    if (ps) ps->stopped = true;
+}
+
+void peers_free(struct peers *ps)
+{
+    struct list *l;
+
+    if (ps == NULL) return;
+    while ((l = list_pop_front(&ps->list)) != NULL)
+        peers_peer_free(LIST_ITEM(l, struct peer, link));
+    free(ps);
+}
+
+static enum err peers_make_channel(struct net_channel **out, struct peer *p,
+                                   const char *addr, struct why *why)
+{
+    struct net_channel_options co = {.address = addr,
+                                     .class = NET_RAFT,
+                                     .expect_id = p->id,
+                                     .member = true,
+                                     .on_state = peers_channel_state,
+                                     .arg = p};
+
+    return net_channel_new(out, p->peers->o.net, &co, why);
+}
+
+static enum err peers_add(struct peer **out, struct peers *ps, const char *id,
+                          const char *addr)
+{
+    struct peer *p = calloc(1, sizeof *p);
+    struct why why = {0};
+    enum err e;
+
+    if (p == NULL) return ERR_NOMEM;
+    p->peers = ps;
+    snprintf(p->id, sizeof p->id, "%s", id);
+    p->out = evbuffer_new();
+    e = p->out ? peers_make_channel(&p->channel, p, addr, &why) : ERR_NOMEM;
+    if (e) {
+        peers_warn(ps, id, "cannot reach node %s: %s", id, why.text);
+        peers_peer_free(p);
+        return e;
+    }
+    list_push_back(&ps->list, &p->link);
+    net_channel_connect(p->channel);
+    *out = p;
+    return ERR_OK;
+}
+
+enum err peers_set(struct peers *ps, const struct raft_config *c, bool leads)
+{
+    const struct raft_member *me = raft_config_find(c, ps->id);
+    enum err result = ERR_OK;
+
+    for (struct list *l = ps->list.next; l != &ps->list; l = l->next)
+        LIST_ITEM(l, struct peer, link)->seen = false;
+    for (size_t i = 0; i < c->n; i++) {
+        const struct raft_member *m = &c->members[i];
+        struct peer *p = peers_find(ps, m->id);
+        enum err e = ERR_OK;
+
+        if (strcmp(m->id, ps->id) == 0 || (me && !me->voter && !m->voter)) continue;
+        if (p && leads && strcmp(p->addr, m->addr) != 0) p->from = NULL;
+        if (p == NULL)
+            e = peers_add(&p, ps, m->id, m->addr);
+        else if (p->from == NULL)
+            e = net_channel_set_address(p->channel, m->addr, NULL);
+        if (e) result = e;
+        if (p == NULL) continue;
+        p->seen = true;
+        snprintf(p->addr, sizeof p->addr, "%s", m->addr);
+    }
+    for (struct list *l = ps->list.next, *next; l != &ps->list; l = next) {
+        struct peer *p = LIST_ITEM(l, struct peer, link);
+
+        next = l->next;
+        if (p->seen) continue;
+        p->addr[0] = '\0';
+        if (p->from) continue;
+        list_remove(l);
+        peers_peer_free(p);
+    }
+    return result;
+}
+
+void peers_send(struct peers *ps, const struct raft_message *messages, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        struct peer *p = peers_find(ps, messages[i].to);
+
+        if (p == NULL) continue;
+        if (p->stream == NULL && net_channel_up(p->channel)) peers_open_stream(p);
+        if (p->stream == NULL || !net_channel_up(p->channel)) continue;
+        if (raft_wire_encode(p->out, &messages[i]))
+            (void)!net_request_send_bytes(p->stream,
+                                          p->out); /* refused = lost on the way */
+        evbuffer_drain(p->out, evbuffer_get_length(p->out));
+    }
+}
+
+void peers_redial(struct peers *ps)
+{
+    for (struct list *l = ps->list.next; l != &ps->list; l = l->next) {
+        struct peer *p = LIST_ITEM(l, struct peer, link);
+        struct net_channel *now;
+
+        if (peers_make_channel(&now, p, net_channel_address(p->channel), NULL)) continue;
+        if (p->stream) net_request_cancel(p->stream);
+        p->stream = NULL;
+        net_channel_free(p->channel);
+        p->channel = now;
+        net_channel_connect(now);
+    }
+}
+
+void peers_turn_away(struct peers *ps, const char *id)
+{
+    struct peer *p = peers_find(ps, id);
+
+    if (p == NULL || p->from == NULL || p->addr[0] == '\0') return;
+    p->from = NULL;
+    (void)!net_channel_set_address(p->channel, p->addr, NULL);
+}
+
+bool peers_stranger(const struct peers *ps, const char *id)
+{
+    const struct peer *p = peers_find(ps, id);
+
+    return p && p->stranger;
+}
+
+uint64_t peers_directory(const struct peers *ps, const char *id)
+{
+    const struct peer *p = peers_find(ps, id);
+
+    return p ? p->directory : 0;
+}
+
+bool peers_is_reader(const struct net_peer *from)
+{
+    return from->standing == NET_READER && from->hello.proof == NET_PROOF_READER;
+}
+
+bool peers_reads_only(const struct peers *ps, const char *id)
+{
+    const struct peer *p = peers_find(ps, id);
+
+    return p && p->reads_only;
+}
+
+const char *peers_sqlite(const struct peers *ps, const char *id)
+{
+    const struct peer *p = peers_find(ps, id);
+
+    return p ? p->sqlite : "";
+}
+
+uint32_t peers_rules(const struct peers *ps, const char *id)
+{
+    const struct peer *p = peers_find(ps, id);
+
+    return p ? p->rules : 0;
+}
+
+const char *peers_id(const struct peers *ps, size_t place)
+{
+    const struct list *l = ps->list.next;
+
+    while (l != &ps->list && place-- > 0) l = l->next;
+    return l != &ps->list ? LIST_ITEM(l, struct peer, link)->id : NULL;
+}
+
+struct net_channel *peers_channel(const struct peers *ps, const char *id)
+{
+    const struct peer *p = peers_find(ps, id);
+
+    return p ? p->channel : NULL;
+}
+
+bool peers_up(const struct peers *ps, const char *id)
+{
+    const struct peer *p = peers_find(ps, id);
+
+    return p && net_channel_up(p->channel);
+}
+
+const char *peers_refusal(const struct peers *ps, const char *id)
+{
+    const struct peer *p = peers_find(ps, id);
+
+    return p ? net_channel_refusal(p->channel) : NULL;
+}
+
+const char *peers_address(const struct peers *ps, const char *id)
+{
+    const struct peer *p = peers_find(ps, id);
+
+    return p ? net_channel_address(p->channel) : "";
+}
+
+/* --- what arrives ----------------------------------------------------------------- */
+
+struct step { /* a stream to us; in the call's arena */
+    struct peers *peers;
+    bool met; /* the peer has said something that was for us */
+};
+
+/* That may be while a cluster is upgraded.  A node for which a write comes to something
+ * else than for the majority heals itself (heal.h), again and again if need be. */
+static void peers_compare_sqlite(struct peer *p, const struct net_hello *hello)
+{
+    const char *theirs = hello->settings.sqlite;
+    char mine[sizeof hello->settings.sqlite];
+
+    db_sqlite_name(mine, sizeof mine);
+    bool other = theirs[0] && strcmp(mine, theirs) != 0;
+    if (other && !p->other_sqlite)
+        peers_warn(p->peers, p->id,
+                   "node %s has SQLite %s, node %s has %s: until all have the same, "
+                   "a write that only some understand has the others fetch the data anew",
+                   p->id, theirs, p->peers->id, mine);
+    p->other_sqlite = other;
+    snprintf(p->sqlite, sizeof p->sqlite, "%s", theirs);
+}
+
+/* Who speaks to us is answered where it says it is: it may be a leader that this node,
+ * new or long away, does not yet know, or knows by an address of the past. */
+static void peers_met(struct peers *ps, struct net_call *c)
+{
+    const struct net_hello *hello = &net_call_peer(c)->hello;
+    struct peer *p = peers_find(ps, hello->node_id);
+
+    if (hello->node_id[0] == '\0' || hello->address[0] == '\0') return;
+    if (strcmp(hello->node_id, ps->id) == 0) return;
+    if (p)
+        (void)!net_channel_set_address(p->channel, hello->address, NULL);
+    else if (peers_add(&p, ps, hello->node_id, hello->address) != ERR_OK)
+        return;
+    p->from = c;
+    p->stranger = false;
+    p->reads_only = peers_is_reader(net_call_peer(c));
+    peers_compare_sqlite(p, hello);
+    peers_note_rules(p, hello);
+}
+
+static enum err peers_take_message(struct step *s, struct net_call *c,
+                                   const struct raft_message *m, struct why *why)
+{
+    const struct peers_options *o = &s->peers->o;
+    const struct net_peer *from = net_call_peer(c);
+    struct peer *p;
+    enum err e;
+
+    /* A member speaks for itself only. */
+    if (strcmp(m->from, from->hello.node_id) != 0 || strcmp(m->to, s->peers->id) != 0)
+        return ERR_OK;
+    e = o->events->check(o->arg, from, m, why);
+    if (e) return e;
+    p = peers_find(s->peers, m->from);
+    /* Before there is an answer; also of who was dropped with its membership since, and
+     * speaks again. */
+    if (!s->met || p == NULL) peers_met(s->peers, c);
+    if (p == NULL) p = peers_find(s->peers, m->from);
+    s->met = true;
+    if (p) p->directory = m->directory;
+    o->events->on_message(o->arg, from, m);
+    return ERR_OK;
+}
+
+static void peers_step_end(struct net_call *c, enum err e, const char *text)
+{
+    struct peers *ps = ((struct step *)net_call_user(c))->peers;
+    struct peer *p = peers_find(ps, net_call_peer(c)->hello.node_id);
+
+    net_call_end(c, e, text);
+    if (p == NULL || p->from != c) return;
+    p->from = NULL;
+    if (ps->stopped) return;
+    if (p->addr[0]) {
+        (void)!net_channel_set_address(p->channel, p->addr, NULL);
+    } else {
+        list_remove(&p->link);
+        peers_peer_free(p);
+    }
+}
+
+static void peers_step_message(struct net_call *c, const ProtobufCMessage *message)
+{
+    struct step *s = net_call_user(c);
+    Rqlite__RaftMessage *packed;
+    struct raft_message m;
+    struct arena a;
+    struct why why = {0};
+    size_t len;
+    const uint8_t *bytes = net_call_bytes(c, &len);
+    enum err e;
+
+    (void)message; /* the method is raw */
+    arena_init(&a, 0);
+    e = raft_wire_unpack(&packed, &a, bytes, len, &why);
+    if (!e) e = raft_wire_decode(&m, &a, packed, &why);
+    if (e == ERR_OK) {
+        e = peers_take_message(s, c, &m, &why);
+        raft_wire_release(&m);
+    } else {
+        peers_warn(s->peers, net_call_peer(c)->hello.node_id, "message from %s: %s",
+                   net_call_peer(c)->remote, why.text);
+    }
+    arena_fini(&a);
+    if (e) peers_step_end(c, e, why.text);
+}
+
+static void peers_step_part(struct net_call *c)
+{
+    struct step *s = net_call_user(c);
+    const struct peers_options *o = &s->peers->o;
+
+    if (s->met) o->events->on_part(o->arg, net_call_peer(c)->hello.node_id);
+}
+
+static void peers_step_over(struct net_call *c)
+{
+    peers_step_end(c, ERR_OK, NULL);
+}
+
+static const struct net_call_events step_events = {.on_message = peers_step_message,
+                                                   .on_part = peers_step_part,
+                                                   .on_end = peers_step_over,
+                                                   .on_gone = peers_step_over};
+
+void peers_on_step(struct peers *ps, struct net_call *c)
+{
+    struct step *s = arena_calloc(net_call_arena(c), 1, sizeof *s);
+
+    if (net_call_peer(c)->standing == NET_STRANGER) {
+        net_call_refuse(c, ERR_UNAUTHORIZED, "consensus is for members of the cluster");
+        return;
+    }
+    if (s == NULL) {
+        net_call_end(c, ERR_NOMEM, "out of memory");
+        return;
+    }
+    s->peers = ps;
+    net_call_listen(c, &step_events, s);
+}

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: MIT */
+#include "gateway/rqlite/errors.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "core/base/metrics.h"
+#include "gateway/rqlite/api.h"
+
+void errors_respond_served(struct http_exchange *x, int status, const char *text,
+                           const char *served_by)
+{
+    struct http_response r = {.status = status, .content_type = API_TEXT};
+    struct buf body;
+
+    r.headers[r.n_headers++] = (struct http_header){"X-Content-Type-Options", "nosniff"};
+    if (*served_by)
+        r.headers[r.n_headers++] = (struct http_header){"X-Rqlite-Served-By", served_by};
+    buf_init(&body, 0);
+    buf_append_str(&body, text);
+    buf_append_u8(&body, '\n');
+    http_respond(x, &r, &body);
+    buf_fini(&body);
+}
+
+/* 301 to the same path and query on the leader. */
+static void errors_redirect(struct http_exchange *x, const struct api_endpoint *endpoint,
+                            const struct request *c)
+{
+    struct http_response r = {.status = 301, .content_type = endpoint->type};
+    const struct http_request *q = &x->request;
+    const char *target = q->target, *location;
+    size_t path_len;
+
+    if (*target != '/') target = q->path; /* the absolute form */
+    path_len = strcspn(target, "?");
+    location = arena_printf(&x->arena, "%s%.*s%s%s", c->leader_url, (int)path_len, target,
+                            q->has_query ? "?" : "", q->query);
+    if (!location) {
+        http_respond_no_memory(x);
+        return;
+    }
+    r.headers[r.n_headers++] = (struct http_header){"Location", location};
+    http_respond(x, &r, NULL);
+}
+
+/* The status of a failure.  A top-level error that is not 503 has 200 all the same. */
+static int errors_status_of(enum err code, enum api_family family)
+{
+    switch (code) {
+    /* Nothing was carried out, and the request is not to blame: client libraries try
+     * another node after a 503, but take a 200 for an answer. */
+    case ERR_NO_LEADER:
+    case ERR_NOT_OPEN:
+    case ERR_NOT_READY:
+    case ERR_TRANSFER:
+    case ERR_UNREACHABLE: return 503;
+    case ERR_UNAUTHORIZED: return 401;
+    case ERR_CONFLICT: return 422;
+    case ERR_UNSUPPORTED: return 501;
+    case ERR_NOMEM: return 500;
+    case ERR_TOO_BIG: return family == API_FILE || family == API_BOOT ? 413 : 500;
+    case ERR_INVALID: return family == API_FILE || family == API_BOOT ? 400 : 500;
+    default: break;
+    }
+    switch (family) {
+    case API_BOOT:
+    case API_NODES: return 503;
+    default: return 500;
+    }
+}
+
+/* Of a request with ?tx, where it says what has become of the transaction; else 0. */
+static int errors_status_in_transaction(enum err code)
+{
+    switch (code) {
+    case ERR_ABORTED: return 409;
+    case ERR_TOO_BIG: return 413;
+    case ERR_INVALID: return 400;
+    case ERR_UNSUPPORTED: return 501;
+    default: return 0;
+    }
+}
+
+/* What is told of a request with statements where its results would be, as a top-level
+ * error: all but what the HTTP status says better. */
+static bool errors_is_top_level(enum err code, enum api_family family)
+{
+    return family == API_DATA && code != ERR_NO_LEADER && code != ERR_NOT_READY &&
+           code != ERR_UNAUTHORIZED && code != ERR_CONFLICT;
+}
+
+void errors_respond_failed(struct http_exchange *x, const struct params *p,
+                           const struct api_endpoint *endpoint, const struct request *c)
+{
+    enum err code = c->why.code;
+    const char *cause = c->why.text[0] ? c->why.text : err_name(code);
+    int status = errors_status_of(code, endpoint->family);
+    char text[sizeof c->why.text + 64];
+
+    if (c->redirect && code == ERR_NOT_LEADER && c->leader_url[0]) {
+        errors_redirect(x, endpoint, c);
+        return;
+    }
+    if (c->kind == REQUEST_TRANSACT && errors_status_in_transaction(code)) {
+        http_respond_text(x, errors_status_in_transaction(code), cause);
+        return;
+    }
+    if (code == ERR_BUSY &&
+        (endpoint->family == API_DATA || endpoint->family == API_FILE)) {
+        http_respond_busy(x, cause); /* it was not begun */
+        return;
+    }
+    if (errors_is_top_level(code, endpoint->family)) {
+        api_respond_top_level(x, p, status == 503 ? 503 : 200, endpoint->type, cause);
+        return;
+    }
+    if (code == ERR_NO_LEADER) {
+        metrics_add(api_metrics(x), METRIC_http_leader_not_found, 1);
+        if (strncmp(cause, "leader not found: ", 18) == 0) /* and it is known why */
+            snprintf(text, sizeof text, "%s", cause);
+        else
+            snprintf(text, sizeof text, "leader not found");
+    } else if (code == ERR_UNAUTHORIZED && endpoint->family != API_JOIN) {
+        snprintf(text, sizeof text, "remote %s not authorized", endpoint->remote);
+    } else if (endpoint->family == API_STEP_DOWN) {
+        snprintf(text, sizeof text, "stepdown: %s", cause);
+    } else if (endpoint->family == API_NODES) {
+        snprintf(text, sizeof text, "store nodes: %s", cause);
+    } else {
+        snprintf(text, sizeof text, "%s", cause);
+    }
+    http_respond_text(x, status, text);
+}

@@ -1,0 +1,322 @@
+/* SPDX-License-Identifier: MIT */
+/* POST /db/load and /boot [http-api#load]: a SQLite file or SQL text, from the
+ * scratch file that the body was spooled to. */
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "core/base/text.h"
+#include "core/db/sql/text.h"
+#include "gateway/rqlite/api.h"
+
+static const char magic[] = "SQLite format";
+
+enum {
+    LOOK = 1 << 20,    /* of SQL text, looked through where that is necessary */
+    HEAD = 4096,       /* of SQL text, looked at for a refused PRAGMA */
+    SQLITE_HEADER = 32 /* less is no SQLite file */
+};
+
+static const struct api_endpoint script_endpoint = {API_DATA, "load", API_TEXT};
+static const struct api_endpoint file_endpoint = {API_FILE, "load", API_TEXT};
+static const struct api_endpoint boot_endpoint = {API_BOOT, "boot", NULL};
+
+/* Bytes of the body from at on; 0 at its end, -1 if the file cannot be read. */
+static ssize_t load_body_read(const struct http_request *r, uint64_t at, char *out,
+                              size_t cap)
+{
+    if (at >= r->body_size) return 0;
+    if (r->body_kind == HTTP_BODY_FILE) return pread(r->body_fd, out, cap, (off_t)at);
+    if (r->body.len - at < cap) cap = r->body.len - at;
+    memcpy(out, r->body.data + at, cap);
+    return (ssize_t)cap;
+}
+
+static bool load_is_sqlite(const char *head, ssize_t n)
+{
+    return n > (ssize_t)strlen(magic) && memcmp(head, magic, strlen(magic)) == 0;
+}
+
+/* A script that begins with a refused PRAGMA and goes on means no harm by it: its
+ * statements are judged one by one, and most such settings are without effect. */
+static bool load_is_disallowed(const char *head, size_t n)
+{
+    const char *sql = head, *end = head + n;
+    size_t len = sql_first(&sql, n);
+    const char *rest = sql + len;
+
+    return n < HEAD && sql_disallowed(sql, len) &&
+           sql_first(&rest, (size_t)(end - rest)) == 0;
+}
+
+/* Could a statement begin in that?  Its first word may be one with the word before it. */
+static bool load_may_have_statement(const char *text, size_t n)
+{
+    static const char *const words[] = {
+        "alter",   "analyze",  "attach",    "begin",  "commit", "create",  "delete",
+        "detach",  "drop",     "end",       "insert", "pragma", "reindex", "release",
+        "replace", "rollback", "savepoint", "select", "update", "vacuum"};
+
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (sql_contains(text, n, words[i])) return true;
+    return false;
+}
+
+/* Does the text, which is one line, end in a comment that has the end of a statement? */
+static bool load_ends_in_statements(const char *sql, const char *end)
+{
+    const char *gap = sql, *closing;
+    struct db_token t;
+    bool between = true; /* two statements */
+
+    for (; sql_token(&sql, end, &t); gap = sql) between = sql_token_is(&t, ";");
+    size_t n = (size_t)(end - gap);
+    (void)sql_statement(gap, n, &closing);
+    return *closing == '\n' && memchr(gap, ';', n) &&
+           (!between || load_may_have_statement(gap, n));
+}
+
+struct load_says {    /* what a text does of its own accord */
+    bool transaction; /* all but PRAGMAs stands in one */
+    bool no_keys;     /* it switches foreign keys off before that, and never on */
+};
+
+/* With or without quotes. */
+static bool load_token_says(const struct db_token *t, const char *word)
+{
+    return t->quoted ? t->len == strlen(word) + 2 &&
+                           strncasecmp(t->at + 1, word, t->len - 2) == 0
+                     : sql_token_is(t, word);
+}
+
+/* Of a PRAGMA outside a transaction, behind that word. */
+static void load_see_pragma(struct load_says *says, const char *sql, const char *end,
+                            bool early)
+{
+    struct db_token name, t;
+
+    if (!sql_token(&sql, end, &name) || !sql_token(&sql, end, &t)) return;
+    if (sql_token_is(&t, ".") &&
+        !(sql_token(&sql, end, &name) && sql_token(&sql, end, &t)))
+        return;
+    if (!sql_token(&sql, end, &t)) return; /* it only asks */
+    if (load_token_says(&name, "user_version") ||
+        load_token_says(&name, "application_id"))
+        says->transaction = false;
+    if (!load_token_says(&name, "foreign_keys")) return;
+    says->no_keys = (early || says->no_keys) &&
+                    (load_token_says(&t, "off") || load_token_says(&t, "0") ||
+                     load_token_says(&t, "false") || load_token_says(&t, "no"));
+}
+
+/* Of a ROLLBACK, behind that word. */
+static bool load_names_savepoint(const char *sql, const char *end)
+{
+    struct db_token t;
+
+    while (sql_token(&sql, end, &t))
+        if (sql_token_is(&t, "to")) return true;
+    return false;
+}
+
+static struct load_says load_read_says(const char *sql, const char *end)
+{
+    enum { BEFORE, WITHIN, BEHIND } place = BEFORE;
+    struct load_says says = {.transaction = true};
+    struct db_token t;
+
+    for (size_t len; (len = sql_first(&sql, (size_t)(end - sql))) > 0; sql += len) {
+        const char *rest = sql;
+
+        if (!sql_token(&rest, sql + len, &t)) continue;
+        if (sql_token_is(&t, "pragma")) {
+            if (place != WITHIN) load_see_pragma(&says, rest, sql + len, place == BEFORE);
+        } else if (place == BEFORE && sql_token_is(&t, "begin")) {
+            place = WITHIN;
+        } else if (place != WITHIN) {
+            says.transaction = false;
+            place = BEHIND;
+        } else if (sql_token_is(&t, "commit") || sql_token_is(&t, "end") ||
+                   (sql_token_is(&t, "rollback") &&
+                    !load_names_savepoint(rest, sql + len))) {
+            place = BEHIND;
+        }
+    }
+    return says;
+}
+
+/* The entry of a text has no options.  Some clients send them with all they do, so one is
+ * refused only if the text does not do that anyway, as a dump does.  NULL: none is. */
+static const char *load_option_refusal(const struct params *p, const char *text, size_t n)
+{
+    struct load_says says = {0};
+
+    if (!text_is_utf16(text, n)) says = load_read_says(text, text + n);
+    if (params_has(p, PARAM_transaction) && !says.transaction)
+        return "SQL text says itself what is a transaction: put it between BEGIN; and "
+               "COMMIT;, and leave out transaction";
+    if (params_has(p, PARAM_nofk) && !says.no_keys)
+        return "SQL text says itself whether foreign keys are enforced: begin it with "
+               "PRAGMA foreign_keys=OFF;, and leave out nofk";
+    return NULL;
+}
+
+/* By its first LOOK bytes; one_line: it begins with a long line, or has no other.  True: x is
+ * answered. */
+static bool load_refuse_script(struct http_exchange *x, const struct params *p,
+                               bool one_line)
+{
+    const struct http_request *r = &x->request;
+    bool options = params_has(p, PARAM_transaction) || params_has(p, PARAM_nofk);
+    size_t most = r->body_size < LOOK ? (size_t)r->body_size : LOOK;
+    const char *refusal = NULL;
+
+    if (p->db_timeout_ns > 0) {
+        http_respond_text(x, 400,
+                          "a load has the server's limit of time: leave out db_timeout, "
+                          "or use /db/execute");
+        return true;
+    }
+    if (!one_line && !options) return false;
+    char *text = malloc(most + 1);
+    if (!text) {
+        http_respond_no_memory(x);
+        return true;
+    }
+    ssize_t n = load_body_read(r, 0, text, most);
+    /* curl -d @FILE leaves the line ends out, so that a comment goes on to the end of it all,
+     * and takes statements with it. */
+    if (n > 0 && !memchr(text, '\n', (size_t)n) &&
+        load_ends_in_statements(text, text + n))
+        refusal =
+            "a comment goes on to the end of the data, as it has no line ends: send a "
+            "file with curl --data-binary, not with -d";
+    else if (n > 0 && options)
+        refusal = load_option_refusal(p, text, (size_t)n);
+    free(text);
+    if (refusal) http_respond_text(x, 400, refusal);
+    return refusal != NULL;
+}
+
+/* What is encrypted looks like noise: some of its bytes are signs that no text has beside a
+ * zero, except in UTF-16. */
+static bool load_is_noise(const char *head, size_t n)
+{
+    size_t zeros = 0, controls = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        zeros += head[i] == '\0';
+        controls += head[i] > '\0' && head[i] < '\t';
+    }
+    return n == HEAD && zeros > 0 && zeros < HEAD / 32 && controls > HEAD / 64 &&
+           !text_is_utf16(head, n);
+}
+
+/* Neither SQL nor a database, but something that people have beside one, or made of it. */
+static bool load_refuse_other(struct http_exchange *x, const char *head, ssize_t n)
+{
+#define BESIDE                                                                           \
+    "the data is what SQLite keeps beside a database in use: load a copy of the "        \
+    "database, made by sqlite3 FILE '.backup copy.db'"
+    static const struct {
+        const char *begin, *what;
+    } others[] = {
+        {"\x1f\x8b", "the data is compressed: unpack it first, with gunzip"},
+        {"PK\x03\x04", "the data is a zip archive: unpack it first"},
+        {"\xfd\x37zXZ", "the data is compressed: unpack it first, with unxz"},
+        {"\x28\xb5\x2f\xfd", "the data is compressed: unpack it first, with unzstd"},
+        {"\x37\x7f\x06\x82", BESIDE},
+        {"\x37\x7f\x06\x83", BESIDE},
+        {"\xd9\xd5\x05\xf9\x20\xa1\x63\xd7", BESIDE},
+        {"** This file contains an SQLite 2",
+         "the data is a database of SQLite 2: load the text that sqlite FILE .dump makes "
+         "of it"},
+    };
+
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
+        size_t len = strlen(others[i].begin);
+        if (n < (ssize_t)len || memcmp(head, others[i].begin, len) != 0) continue;
+        http_respond_text(x, 400, others[i].what);
+        return true;
+    }
+    /* The first page of a database may look so, too. */
+    if (n < 0 || load_is_sqlite(head, n) || !load_is_noise(head, (size_t)n)) return false;
+    http_respond_text(x, 400,
+                      "the data is neither a SQLite database nor SQL text: if it is a "
+                      "database that is encrypted, load a copy that is not");
+    return true;
+}
+
+static void load_answer(struct api_call *a)
+{
+    /* A text that is too long is refused as a file is: none of it was run. */
+    if (a->c.base.why.code == ERR_TOO_BIG) a->endpoint = &file_endpoint;
+    api_answer_results(a, 0);
+}
+
+void api_load(struct http_exchange *x, const struct params *p)
+{
+    const struct http_request *r = &x->request;
+    char head[HEAD];
+    ssize_t n = load_body_read(r, 0, head, sizeof head);
+    bool script = !load_is_sqlite(head, n);
+    struct api_call *a;
+
+    if (api_refuse_once(x, "/db/load") || api_refuse_tx(x, p, "a load")) return;
+    if (n < 0) {
+        http_respond_text(x, 500, "the body could not be read back");
+        return;
+    }
+    if (load_refuse_other(x, head, n)) return;
+    if (script && load_refuse_script(x, p, !memchr(head, '\n', (size_t)n))) return;
+    if (script && load_is_disallowed(head, (size_t)n)) {
+        api_respond_top_level(x, p, 200, API_TEXT, "disallowed pragma");
+        return;
+    }
+    /* It may take nearly all there is.  Who may load may replace everything anyway. */
+    if (script) budget_share_move(&x->memory, &x->thread->gateway->budget);
+    if (script && !http_afford(x, request_script_memory(r->body_size))) {
+        http_respond_no_memory(x);
+        return;
+    }
+    a = api_call_new(x, p, script ? &script_endpoint : &file_endpoint, load_answer);
+    if (!a) return;
+    a->c.load.script = script;
+    a->c.load.fd = r->body_fd;
+    a->c.load.size = r->body_size;
+    a->c.base.sink = api_call_sink(a);
+    api_submit(a, REQUEST_LOAD);
+}
+
+static void load_answer_boot(struct api_call *a)
+{
+    if (a->c.base.why.code)
+        errors_respond_failed(a->x, a->params, a->endpoint, &a->c.base);
+    else
+        http_respond_empty(a->x, 200, NULL);
+}
+
+void api_boot(struct http_exchange *x, const struct params *p)
+{
+    char head[HEAD];
+    ssize_t n = load_body_read(&x->request, 0, head, sizeof head);
+    struct api_call *a;
+
+    if (api_refuse_once(x, "/boot") || api_refuse_tx(x, p, "a load") ||
+        load_refuse_other(x, head, n))
+        return;
+    if (n == 0) {
+        http_respond_text(x, 400, "the body is empty: is there such a file?");
+        return;
+    }
+    if (n < SQLITE_HEADER || !load_is_sqlite(head, n)) {
+        http_respond_text(x, 400, "invalid SQLite data");
+        return;
+    }
+    a = api_call_new(x, p, &boot_endpoint, load_answer_boot);
+    if (!a) return;
+    a->c.boot.fd = x->request.body_fd;
+    a->c.boot.size = x->request.body_size;
+    api_submit(a, REQUEST_BOOT);
+}

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: MIT */
+/* GET and POST /db/query, POST /db/request [http-api#statements]: a request that may
+ * write differs from one that may not in one field and in whom it is given to.  So does
+ * one that is part of a transaction, also if it came by /db/execute. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/base/metrics.h"
+#include "core/base/rand.h"
+#include "gateway/rqlite/api.h"
+#include "gateway/http/auth.h"
+
+static const struct api_endpoint query_endpoint = {API_DATA, "query", API_JSON};
+static const struct api_endpoint request_endpoint = {API_DATA, "Request", API_JSON};
+
+static void query_answer(struct api_call *a)
+{
+    api_answer_results(a, a->c.base.raft_index);
+}
+
+/* NULL: x is answered. */
+static struct api_call *query_prepare(struct http_exchange *x, const struct params *p,
+                                      const struct api_endpoint *endpoint,
+                                      const struct json_statements *statements)
+{
+    Rqlite__QueryRequest *m = arena_alloc(&x->arena, sizeof *m);
+    struct api_call *a;
+
+    if (!m) {
+        http_respond_no_memory(x);
+        return NULL;
+    }
+    *m = (Rqlite__QueryRequest)RQLITE__QUERY_REQUEST__INIT;
+    m->statements = statements->list;
+    m->n_statements = statements->n;
+    m->transaction = params_has(p, PARAM_transaction);
+    m->noparse = params_has(p, PARAM_noparse);
+    m->no_keys = params_has(p, PARAM_nofk);
+    m->qualify_columns = params_has(p, PARAM_qualify_columns);
+    m->level = p->level;
+    m->freshness_ns = p->freshness_ns;
+    m->freshness_strict = params_has(p, PARAM_freshness_strict);
+    m->linearizable_timeout_ns = p->linearizable_timeout_ns;
+    m->db_timeout_ns = p->db_timeout_ns > 0 ? p->db_timeout_ns : 0;
+
+    a = api_call_new(x, p, endpoint, query_answer);
+    if (!a) return NULL;
+    a->c.query.request = m;
+    a->c.query.arena = &x->arena;
+    a->c.base.sink = api_call_sink(a);
+    a->sql = arena_dup(&x->arena, statements, sizeof *statements);
+    return a;
+}
+
+bool api_in_transaction(const struct http_exchange *x, const struct params *p)
+{
+    return params_has(p, PARAM_tx) || http_header(&x->request, API_TX);
+}
+
+bool api_refuse_tx(struct http_exchange *x, const struct params *p, const char *what)
+{
+    char text[120];
+
+    if (!api_in_transaction(x, p)) return false;
+    snprintf(text, sizeof text, "%s cannot be part of a transaction: leave out tx", what);
+    http_respond_text(x, 400, text);
+    return true;
+}
+
+/* True: x is answered. */
+static bool query_refuse_in_transaction(struct http_exchange *x, const struct params *p)
+{
+    if (api_refuse_once(x, "tx: a transaction's requests can be repeated as they are"))
+        return true;
+    if (params_has(p, PARAM_nofk))
+        http_respond_text(x, 400, "nofk cannot be used with tx");
+    else if (!auth_is_doubtful(x))
+        return false;
+    else if (!auth_refuse_unseen(x)) /* with the right password it would be another's */
+        http_respond_text(x, 401, "a transaction needs the right password, or none");
+    return true;
+}
+
+/* A new one gets its id here, so that the request is known again if it has to be sent twice. */
+void api_transact(struct http_exchange *x, const struct params *p,
+                  const struct api_endpoint *endpoint,
+                  const struct json_statements *statements, bool writes, bool rows)
+{
+    const char *name = params_has(p, PARAM_tx) ? params_text(p, PARAM_tx).s
+                                               : http_header(&x->request, API_TX);
+    bool opens = *name == '\0' || strcmp(name, "new") == 0;
+    struct api_call *a;
+
+    if (query_refuse_in_transaction(x, p)) return;
+    if (opens)
+        name = arena_printf(&x->arena, "%016" PRIx64 "%016" PRIx64, rand_entropy(),
+                            rand_entropy());
+    if (!name) {
+        http_respond_no_memory(x);
+        return;
+    }
+    a = query_prepare(x, p, endpoint, statements);
+    if (!a) return;
+    a->c.query.request->tx = (char *)(uintptr_t)name;
+    a->c.query.request->tx_opens = opens;
+    a->c.query.request->tx_writes = writes;
+    a->c.query.request->rows = rows;
+    a->c.query.from = x->thread->gateway->options.auth ? 0 : x->from;
+    a->c.base.once = true;
+    api_submit(a, REQUEST_TRANSACT);
+}
+
+void api_query(struct http_exchange *x, const struct params *p)
+{
+    struct json_statements statements = {0};
+    struct api_call *a;
+
+    if (x->request.method == HTTP_GET) {
+        struct param_text q = params_text(p, PARAM_q);
+        struct why why;
+
+        if (q.n > 0 && json_statement_of_text(&statements, (char *)(uintptr_t)q.s, q.n,
+                                              &x->arena, &why)) {
+            http_respond_text(x, 500, why.text);
+            return;
+        }
+    } else {
+        if (!api_read_statements(x, p, &query_endpoint, true, &statements)) return;
+        if (statements.received == 0) {
+            api_refuse(x, p, &query_endpoint, 400, "no statements");
+            return;
+        }
+    }
+    metrics_add(api_metrics(x), METRIC_http_query_stmts_rx, (int64_t)statements.received);
+    if (api_disallowed(x, p, &query_endpoint, &statements)) return;
+    if (api_in_transaction(x, p)) {
+        api_transact(x, p, &query_endpoint, &statements, false, false);
+        return;
+    }
+    a = query_prepare(x, p, &query_endpoint, &statements);
+    if (a) api_submit(a, REQUEST_QUERY);
+}
+
+void api_request(struct http_exchange *x, const struct params *p)
+{
+    struct json_statements statements;
+    struct api_once once;
+    struct api_call *a;
+
+    if (!api_read_statements(x, p, &request_endpoint, false, &statements)) return;
+    if (statements.received == 0) {
+        api_refuse(x, p, &request_endpoint, 400, "no statements");
+        return;
+    }
+    metrics_add(api_metrics(x), METRIC_http_request_stmts_rx,
+                (int64_t)statements.received);
+    if (api_disallowed(x, p, &request_endpoint, &statements)) return;
+    if (api_in_transaction(x, p)) {
+        api_transact(x, p, &request_endpoint, &statements, true, true);
+        return;
+    }
+    if (!api_once(x, p, &statements, true, &once)) return;
+    a = query_prepare(x, p, &request_endpoint, &statements);
+    if (!a) return;
+    a->c.query.request->rows = true;
+    a->c.query.base.once = once.key.len > 0;
+    a->c.query.request->once_key = once.key;
+    a->c.query.request->once_print = once.print;
+    a->c.query.request->once_serial = once.serial;
+    api_submit(a, REQUEST_MIXED);
+}

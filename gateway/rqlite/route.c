@@ -1,0 +1,331 @@
+/* SPDX-License-Identifier: MIT */
+#include "gateway/rqlite/route.h"
+
+#include <string.h>
+
+#include "core/base/list.h"
+#include "gateway/rqlite/events.h"
+#include "gateway/rqlite/live.h"
+#include "gateway/rqlite/queue.h"
+#include "gateway/http/app.h"
+#include "gateway/http/observe.h"
+#include "gateway/http/origin.h"
+#include "gateway/http/server.h"
+
+/* clang-format off */
+static const struct route routes[] = {
+    {"/db/query",      ROUTE_PREFIX, ROUTE_GET | ROUTE_POST, AUTH_QUERY, false,
+     HTTP_BODY_MEMORY, API_JSON, METRIC_http_queries, api_query},
+    {"/db/execute",    ROUTE_PREFIX, ROUTE_POST,             AUTH_EXECUTE, false,
+     HTTP_BODY_MEMORY, API_JSON, METRIC_http_executions, api_execute},
+    {"/db/request",    ROUTE_PREFIX, ROUTE_POST,             AUTH_QUERY | AUTH_EXECUTE, false,
+     HTTP_BODY_MEMORY, API_JSON, METRIC_http_requests, api_request},
+    {"/db/backup",     ROUTE_PREFIX, ROUTE_GET,              AUTH_BACKUP, false,
+     HTTP_BODY_NONE,   NULL,     METRIC_http_backups, api_backup},
+    {"/db/load",       ROUTE_PREFIX, ROUTE_POST,             AUTH_LOAD, false,
+     HTTP_BODY_FILE,   NULL,     METRIC_http_loads, api_load},
+    {"/db/sql",        ROUTE_PREFIX, ROUTE_GET | ROUTE_POST, AUTH_QUERY, false,
+     HTTP_BODY_MEMORY, API_JSON, METRIC_http_sql_analyze, api_sql},
+    {"/db/changes",    ROUTE_EXACT,  ROUTE_GET,              AUTH_QUERY, false,
+     HTTP_BODY_NONE,   NULL,     ROUTE_NO_METRIC, api_changes},
+    {"/db/watch",      ROUTE_EXACT,  ROUTE_GET,              AUTH_QUERY, false,
+     HTTP_BODY_NONE,   NULL,     ROUTE_NO_METRIC, api_watch},
+    {"/boot",          ROUTE_EXACT,  ROUTE_POST,             AUTH_LOAD, false,
+     HTTP_BODY_FILE,   NULL,     METRIC_http_boot, api_boot},
+    {"/snapshot",      ROUTE_EXACT,  ROUTE_POST,             AUTH_SNAPSHOT, false,
+     HTTP_BODY_NONE,   NULL,     METRIC_http_user_snapshots, api_snapshot},
+    {"/reap",          ROUTE_EXACT,  ROUTE_POST,             AUTH_SNAPSHOT, false,
+     HTTP_BODY_NONE,   NULL,     METRIC_http_user_reaps, api_reap},
+    {"/remove",        ROUTE_PREFIX, ROUTE_DELETE,           AUTH_REMOVE, false,
+     HTTP_BODY_MEMORY, NULL,     ROUTE_NO_METRIC, api_remove},
+    {"/leader",        ROUTE_EXACT,  ROUTE_GET | ROUTE_POST, AUTH_LEADER_OPS, false,
+     HTTP_BODY_MEMORY, API_JSON, ROUTE_NO_METRIC, api_leader},
+    {"/nodes",         ROUTE_PREFIX, ROUTE_GET,              AUTH_STATUS, false,
+     HTTP_BODY_NONE,   API_JSON, ROUTE_NO_METRIC, api_nodes},
+    {"/readyz",        ROUTE_PREFIX, ROUTE_GET,              AUTH_READY, false,
+     HTTP_BODY_NONE,   NULL,     METRIC_http_num_readyz, api_ready},
+    {"/status",        ROUTE_PREFIX, ROUTE_GET,              AUTH_STATUS, false,
+     HTTP_BODY_NONE,   API_JSON, METRIC_http_num_status, api_status},
+    {"/join",          ROUTE_EXACT,  ROUTE_POST,             AUTH_JOIN | AUTH_JOIN_READ_ONLY, true, /* which, api_join() asks */
+     HTTP_BODY_MEMORY, NULL,     ROUTE_NO_METRIC, api_join},
+    {"/notify",        ROUTE_EXACT,  ROUTE_POST,             AUTH_JOIN, false,
+     HTTP_BODY_MEMORY, NULL,     ROUTE_NO_METRIC, api_notify},
+    {"/metrics",       ROUTE_EXACT,  ROUTE_GET | ROUTE_HEAD, AUTH_STATUS, false,
+     HTTP_BODY_NONE,   API_PROM, ROUTE_NO_METRIC, api_prom},
+    {"/licenses",      ROUTE_EXACT,  ROUTE_GET,              AUTH_STATUS, false,
+     HTTP_BODY_NONE,   API_TEXT, ROUTE_NO_METRIC, api_licenses},
+    {"/debug/vars",    ROUTE_EXACT,  ROUTE_ANY,              AUTH_STATUS, false,
+     HTTP_BODY_NONE,   API_JSON, ROUTE_NO_METRIC, api_vars},
+    {"/debug/pprof",   ROUTE_PREFIX, ROUTE_ANY,              AUTH_STATUS, false,
+     HTTP_BODY_NONE,   NULL,     ROUTE_NO_METRIC, api_pprof},
+    {"/console",       ROUTE_EXACT,  ROUTE_ANY,              0, false,
+     HTTP_BODY_NONE,   NULL,     ROUTE_NO_METRIC, api_root},
+    {"/console",       ROUTE_PREFIX, ROUTE_GET | ROUTE_HEAD, AUTH_UI, false,
+     HTTP_BODY_NONE,   NULL,     METRIC_http_ui, api_console},
+    {"/",              ROUTE_EXACT,  ROUTE_ANY,              0, false,
+     HTTP_BODY_NONE,   NULL,     ROUTE_NO_METRIC, api_root},
+    {"",               ROUTE_EXACT,  ROUTE_ANY,              0, false,
+     HTTP_BODY_NONE,   NULL,     ROUTE_NO_METRIC, api_root},
+};
+/* clang-format on */
+
+const struct route *route_find(const char *path, size_t len)
+{
+    for (size_t i = 0; i < sizeof routes / sizeof *routes; i++) {
+        const struct route *r = &routes[i];
+        size_t n = strlen(r->path);
+
+        if (len < n || (r->match == ROUTE_EXACT && len != n)) continue;
+        if (memcmp(path, r->path, n) == 0) return r;
+    }
+    return NULL;
+}
+
+_Static_assert(sizeof routes / sizeof *routes < OBSERVE_ENDPOINTS,
+               "struct observe is too small");
+
+unsigned route_number(const struct route *r)
+{
+    return r ? (unsigned)(r - routes) + 1 : 0;
+}
+
+const struct route *route_numbered(unsigned number)
+{
+    if (number == 0 || number > sizeof routes / sizeof *routes) return NULL;
+    return &routes[number - 1];
+}
+
+/* -expvar=false and -pprof=false take their routes away. */
+static const struct route *route_find_for(const struct http_exchange *x)
+{
+    const struct gateway_options *o = &x->thread->gateway->options;
+    const struct route *r = route_find(x->request.path, x->request.path_len);
+
+    if (r && r->handler == api_vars && o->no_expvar) return NULL;
+    if (r && r->handler == api_pprof && o->no_pprof) return NULL;
+    return r;
+}
+
+static bool route_is_work(const struct route *r)
+{
+    return strncmp(r->path, "/db/", 4) == 0;
+}
+
+/* One more to work on.  False: there are enough. */
+static bool route_count(struct http_exchange *x)
+{
+    struct gateway *g = x->thread->gateway;
+    uint64_t max = g->options.limits.requests;
+
+    x->counted = true; /* until it is freed */
+    return atomic_fetch_add(&g->requests, 1) < max || max == 0;
+}
+
+struct routed { /* in the exchange's arena */
+    const struct route *route;
+    struct params *params;
+};
+
+static bool route_may(const struct route *r, uint32_t granted)
+{
+    if (r->one_suffices) return (granted & r->permissions) != 0;
+    return (granted & r->permissions) == r->permissions;
+}
+
+/* Joining under the name or at the address of a member replaces it: so it matters whether
+ * the caller may remove one. */
+static uint32_t route_wanted(const struct route *r)
+{
+    return r->permissions | (r->handler == api_join ? AUTH_REMOVE : 0);
+}
+
+/* Does a browser ask for it on behalf of a page that may not? */
+static bool route_is_foreign(const struct http_exchange *x, const struct route *r,
+                             struct why *why)
+{
+    const struct gateway_options *o = &x->thread->gateway->options;
+    const struct origin_rules rules = {o->allow_origin, o->adv_addr, route_is_work(r)};
+
+    /* Anybody may know whether the node is ready, and where its console is. */
+    if ((r->permissions & ~(uint32_t)AUTH_READY) == 0 && !http_may_change(&x->request))
+        return false;
+    return origin_matters(&x->request) &&
+           origin_check(&x->request, &rules, route_may(r, auth_everybody(o->auth)), why);
+}
+
+static bool route_is_allowed(const struct http_exchange *x, const struct route *r)
+{
+    return route_may(r, x->granted);
+}
+
+/* Might he do more, had somebody looked at his password? */
+static bool route_may_lack(const struct http_exchange *x, const struct route *r)
+{
+    return (x->granted & route_wanted(r)) != route_wanted(r);
+}
+
+static bool route_has_method(const struct http_exchange *x, const struct route *r)
+{
+    return (r->methods & 1 << x->request.method) != 0;
+}
+
+/* What is asked for without a change is all in the target. */
+static enum http_body_kind route_body_of(const struct http_exchange *x,
+                                         const struct route *r)
+{
+    return http_may_change(&x->request) ? r->body : HTTP_BODY_NONE;
+}
+
+/* He may do that.  If not everybody may, he has shown a password. */
+static void route_let_in(struct http_exchange *x, const struct route *r)
+{
+    struct auth *auth = x->thread->gateway->options.auth;
+
+    if (x->proved || !auth) http_no_stranger(x);
+    if (http_is_guest(x) && !(auth && route_may(r, auth_everybody(auth))))
+        http_welcome(x);
+}
+
+/* The caller is known. */
+static void route_dispatch(struct http_exchange *x, void *arg)
+{
+    struct routed *d = arg;
+    const struct route *r = d->route;
+
+    if (route_may_lack(x, r) && auth_refuse_unseen(x)) return;
+    if (r->permissions)
+        metrics_add(api_metrics(x),
+                    route_is_allowed(x, r) ? METRIC_http_auth_ok : METRIC_http_auth_fail,
+                    1);
+    if (!route_is_allowed(x, r)) {
+        if (r->permissions == AUTH_UI) /* somebody looks at it */
+            http_respond_text(x, 401,
+                              "the console needs a user with the permission \"ui\"");
+        else
+            http_respond_empty(x, 401, r->type);
+        return;
+    }
+    if (!route_has_method(x, r)) {
+        http_respond_empty(x, 405, r->type);
+        return;
+    }
+    if (x->request.body_kind == HTTP_BODY_NONE &&
+        route_body_of(x, r) != HTTP_BODY_NONE) { /* it was refused a moment ago */
+        http_respond_busy(x, "the body was not taken; try again");
+        return;
+    }
+    if (route_is_work(r) && !route_count(x)) {
+        http_respond_busy(x, "too many requests are being worked on");
+        return;
+    }
+    route_let_in(x, r);
+    r->handler(x, d->params);
+}
+
+void gateway_dispatch(struct http_exchange *x)
+{
+    const struct route *r = route_find_for(x);
+    struct routed *d;
+    struct params *p;
+    struct why why;
+    enum err e;
+
+    observe_begin(x, route_number(r));
+    if (x->request.method == HTTP_OPTIONS) {
+        http_respond_empty(x, 200, NULL);
+        return;
+    }
+    p = arena_alloc(&x->arena, sizeof *p);
+    d = arena_alloc(&x->arena, sizeof *d);
+    e = p && d ? params_parse(p, x->request.query, &x->arena, &why)
+               : why_set(&why, ERR_NOMEM, "out of memory");
+    if (e) {
+        http_respond_text(x, e == ERR_INVALID ? 400 : 500, why.text);
+        return;
+    }
+    if (!r) {
+        http_respond_empty(x, 404, NULL);
+        return;
+    }
+    if (!x->own_page && route_is_foreign(x, r, &why)) {
+        http_respond_text(x, 403, why.text);
+        return;
+    }
+    if (r->metric != ROUTE_NO_METRIC)
+        metrics_add(api_metrics(x), (enum metric)r->metric, 1);
+    *d = (struct routed){r, p};
+    auth_then(x, route_wanted(r), route_dispatch, d);
+}
+
+/* --- before the body --------------------------------------------------------------- */
+
+struct admission { /* in the exchange's arena */
+    const struct route *route;
+    struct http_body_rule *rule;
+    bool now; /* gateway_admit() has not returned */
+};
+
+/* What has neither statements nor a file has a few names, which jansson makes a tree of on this
+ * thread: seventy times their size, and counted nowhere [T3]. */
+static uint64_t route_body_max(const struct route *r, const struct gateway_options *o)
+{
+    enum { NAMES_BYTES = 64 << 10 };
+
+    if (r->body == HTTP_BODY_FILE)
+        return o->limits.load_bytes ? o->limits.load_bytes : UINT64_MAX;
+    return route_is_work(r) || o->limits.body_bytes < NAMES_BYTES ? o->limits.body_bytes
+                                                                  : NAMES_BYTES;
+}
+
+static void route_admit(struct http_exchange *x, void *arg)
+{
+    struct admission *a = arg;
+    const struct gateway_options *o = &x->thread->gateway->options;
+
+    if (route_is_allowed(x, a->route) && route_has_method(x, a->route)) {
+        enum http_body_kind kind = route_body_of(x, a->route);
+
+        route_let_in(x, a->route);
+        if (kind != HTTP_BODY_NONE)
+            *a->rule = (struct http_body_rule){kind, route_body_max(a->route, o)};
+    }
+    if (!a->now) http_admitted(x);
+}
+
+bool gateway_admit(struct http_exchange *x, struct http_body_rule *rule)
+{
+    const struct route *r = route_find_for(x);
+    struct admission *a = arena_alloc(&x->arena, sizeof *a);
+
+    *rule = (struct http_body_rule){HTTP_BODY_NONE, UINT64_MAX};
+    if (!a || !r || x->request.method == HTTP_OPTIONS) return true;
+    x->own_page = !route_is_foreign(x, r, NULL);
+    if (!x->own_page) return true;
+    *a = (struct admission){r, rule, true};
+    auth_then(x, route_wanted(r), route_admit, a);
+    a->now = false;
+    return x->known;
+}
+
+/* --- life -------------------------------------------------------------------------- */
+
+enum err gateway_app_start(struct gateway *g, struct why *why)
+{
+    enum err e = queue_start(g, why);
+
+    if (!e) e = events_start(g, why);
+    return e ? e : live_start(g, why);
+}
+
+void gateway_app_stop(struct gateway *g)
+{
+    queue_stop(g);
+    events_stop(g);
+}
+
+void gateway_app_free(struct gateway *g)
+{
+    live_free(g);
+    events_free(g);
+    queue_free(g);
+}

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * no_router: for tests that are linked with the handlers and call none that needs a router.
+ */
+#ifndef TESTS_UNIT_API_NO_ROUTER_H
+#define TESTS_UNIT_API_NO_ROUTER_H
+
+#include "core/cluster/router/router.h"
+
+void router_submit(struct router *router, struct request *q)
+{
+    (void)router, (void)q;
+}
+
+bool router_has_leader(struct router *router, struct why *why)
+{
+    (void)router, (void)why;
+    return false;
+}
+
+struct feed *router_feed(struct router *router)
+{
+    (void)router;
+    return NULL;
+}
+
+#endif

@@ -1,4 +1,0 @@
-/* SPDX-License-Identifier: MIT */
-/* What test_proof.c has, over TLS. */
-#define HARNESS_TLS 1
-#include "tests/unit/net/test_proof.c"

@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: MIT */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "core/node/repair/space.h"
+
+#define MB (UINT64_C(1) << 20)
+
+static void little_is_low_and_some_more_is_needed_to_go_on(void **state)
+{
+    (void)state;
+    assert_false(space_is_low(false, 48 * MB, 1000 * MB));
+    assert_true(space_is_low(false, 48 * MB - 1, 1000 * MB));
+    assert_true(space_is_low(true, 59 * MB, 1000 * MB));
+    assert_false(space_is_low(true, 60 * MB, 1000 * MB));
+}
+
+static void a_small_disk_may_be_filled_further(void **state)
+{
+    (void)state;
+    assert_false(space_is_low(false, 10 * MB, 100 * MB));
+    assert_true(space_is_low(false, 10 * MB - 1, 100 * MB));
+    assert_true(space_is_low(false, 0, 0) == false);
+}
+
+static void a_disk_that_cannot_be_asked_is_not_low(void **state)
+{
+    struct space s;
+    bool changed;
+
+    (void)state;
+    space_init(&s, "/nowhere/at/all", NULL);
+    assert_false(space_low(&s, 5, &changed));
+    assert_false(changed);
+}
+
+static void it_is_asked_once_a_second(void **state)
+{
+    char dir[] = "space-XXXXXX", path[64];
+    struct space s;
+    struct stat st;
+    bool changed;
+
+    (void)state;
+    assert_non_null(mkdtemp(dir));
+    snprintf(path, sizeof path, "%s/reserve", dir);
+    space_init(&s, dir, NULL);
+    (void)space_low(&s, 5, &changed);
+    assert_int_equal(s.look_ms, 5 + SPACE_LOOK_MS);
+    s.low = true; /* as it stays until it is asked again */
+    assert_true(space_low(&s, 4 + SPACE_LOOK_MS, &changed));
+    assert_false(space_low(&s, 5 + SPACE_LOOK_MS, &changed));
+    assert_true(changed);
+
+    /* With so much room there is a reserve, which is not made each time. */
+    assert_int_equal(access(path, F_OK), 0);
+    assert_int_equal(utimensat(AT_FDCWD, path, (struct timespec[2]){{1, 0}, {1, 0}}, 0),
+                     0);
+    (void)space_low(&s, 5 + 2 * SPACE_LOOK_MS, &changed);
+    assert_int_equal(stat(path, &st), 0);
+    assert_int_equal(st.st_mtime, 1);
+    /* Once given back it is. */
+    assert_true(space_give(&s));
+    assert_int_not_equal(access(path, F_OK), 0);
+    assert_false(space_give(&s));
+    (void)space_low(&s, 5 + 3 * SPACE_LOOK_MS, &changed);
+    assert_int_equal(access(path, F_OK), 0);
+    assert_true(space_give(&s));
+    assert_int_equal(rmdir(dir), 0);
+}
+
+static void limit_files(uint64_t bytes)
+{
+    struct rlimit limit;
+
+    assert_int_equal(getrlimit(RLIMIT_FSIZE, &limit), 0);
+    limit.rlim_cur = bytes;
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &limit), 0);
+}
+
+/* A refusal says that, for much may be left. */
+static void what_the_next_snapshot_needs_is_set_aside(void **state)
+{
+    struct space s;
+    bool changed;
+
+    (void)state;
+    space_init(&s, ".", NULL);
+    s.lent = true; /* no reserve is made */
+    s.snapshot_bytes = UINT64_C(1) << 60;
+    assert_true(space_low(&s, 1, &changed));
+    assert_true(s.set_aside > s.free_bytes);
+    s.snapshot_bytes = 0;
+    (void)space_low(&s, 1 + SPACE_LOOK_MS, &changed);
+    assert_int_equal(s.set_aside, 0);
+}
+
+/* The room of a file that may not grow for ever is known whatever the disk has. */
+static void what_is_unused_inside_the_database_is_room(void **state)
+{
+    struct space s;
+    bool changed;
+
+    (void)state;
+    limit_files(40 * MB);
+    space_init(&s, ".", "./db.sqlite");
+    s.database.bytes = 30 * MB;
+    assert_false(space_database_low(&s, 1, &changed));
+    assert_int_equal(s.database.left, 10 * MB);
+    s.database.bytes = 37 * MB;
+    assert_false(space_database_low(&s, 2, &changed)); /* not asked yet */
+    assert_true(space_database_low(&s, 1 + SPACE_LOOK_MS, &changed));
+    assert_true(changed);
+    s.database.unused = 20 * MB;
+    assert_false(space_database_low(&s, 1 + 2 * SPACE_LOOK_MS, &changed));
+    assert_true(changed);
+    s.database.bytes = 39 * MB + MB / 2; /* too little to get them there */
+    assert_true(space_database_low(&s, 1 + 3 * SPACE_LOOK_MS, &changed));
+    limit_files(RLIM_INFINITY);
+}
+
+static void an_entry_may_add_a_quarter_of_what_is_free(void **state)
+{
+    (void)state;
+    assert_int_equal(space_growth(1024 * MB), 256 * MB / 4096);
+    assert_int_equal(space_growth(1025 * MB), 256 * MB / 4096);
+    assert_int_equal(space_growth(30 * MB), 4 * MB / 4096);
+    assert_int_equal(space_growth(0), 4 * MB / 4096);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(little_is_low_and_some_more_is_needed_to_go_on),
+        cmocka_unit_test(a_small_disk_may_be_filled_further),
+        cmocka_unit_test(a_disk_that_cannot_be_asked_is_not_low),
+        cmocka_unit_test(it_is_asked_once_a_second),
+        cmocka_unit_test(what_the_next_snapshot_needs_is_set_aside),
+        cmocka_unit_test(what_is_unused_inside_the_database_is_room),
+        cmocka_unit_test(an_entry_may_add_a_quarter_of_what_is_free),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
