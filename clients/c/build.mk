@@ -1,8 +1,7 @@
 # librqlite, the C client: included by the top Makefile, after the modules and before the unit tests.
 
 # --- as a module, for the unit tests -------------------------------------------------------------
-DEPS_clients/c  := core/net/rpc core/net/tls core/base proto
-UNIT_OF_client  := clients/c
+CLIENT_MODULES := core/base core/net/tls core/net/rpc
 $(eval $(call MODULE,clients/c))
 
 # --- the libraries: objects of their own, position-independent, with everything hidden but rqlite_* --
@@ -10,7 +9,7 @@ PIC        := build/$(VARIANT)-pic
 CLIENT_OUT := $(if $(filter release,$(VARIANT)),build/lib,$(BUILD)/lib)
 CLIENT_SO  := librqlite.so.0
 CLIENT_OBJ := $(patsubst %.c,$(PIC)/%.o,$(wildcard clients/c/*.c))
-CLIENT_NEEDS := $(patsubst %.c,$(PIC)/%.o,$(wildcard core/base/*.c core/net/rpc/*.c core/net/tls/*.c)) \
+CLIENT_NEEDS := $(patsubst %.c,$(PIC)/%.o,$(wildcard $(CLIENT_MODULES:=/*.c))) \
                 $(PROTO_GEN:$(GEN)/%.c=$(PIC)/gen/%.o)
 CLIENT_LIBS := $(addprefix $(CLIENT_OUT)/,$(CLIENT_SO) librqlite.so librqlite.a)
 CLIENT_PC   := libprotobuf-c libevent_core libssl libcrypto

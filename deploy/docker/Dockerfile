@@ -13,10 +13,9 @@ WORKDIR /src
 RUN apt-get update && apt-get install -y --no-install-recommends make zip
 COPY Makefile ./
 COPY clients/c/build.mk clients/c/
-COPY deploy/build/install-packages tests/lib/
+COPY deploy/build deploy/build
 RUN make deps
 
-COPY deploy/build/get-sqlite deploy/build/patch-sqlite deploy/build/build-sqlite tests/lib/
 COPY core/base/bytes.h core/base/sip.h core/base/
 COPY core/db/sql/cost.h core/db/sql/figures.h core/db/sql/program.h core/db/sql/row_hash.h core/db/sql/rules.h core/db/sql/stmt.h core/db/sql/tapped.h core/db/sql/weight.h core/db/sql/
 COPY core/db/sql/sqlite core/db/sql/sqlite

@@ -171,7 +171,7 @@ def times(n, wanted, fault):
 
 
 def test_a_bucket_keeps_what_a_store_promises(bucket, config, directory):
-    program = os.path.join(ROOT, "build", VARIANT, "tests", "unit", "archive", "test_store")
+    program = os.path.join(ROOT, "build", VARIANT, "tests", "unit", "backup", "store", "test_store")
     if not os.path.exists(program):
         pytest.skip("the unit tests are not built")
     done = subprocess.run([program], env=dict(os.environ, STORE_CONFIG=config(bucket)), cwd=directory, capture_output=True,

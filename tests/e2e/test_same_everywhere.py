@@ -231,7 +231,7 @@ def write_request(f, params, statements, steps=0, script=False):
 
 
 def replay(directory, seed, requests):
-    program = os.path.join(ROOT, "build", VARIANT, "tests", "unit", "db", "test_replay")
+    program = os.path.join(ROOT, "build", VARIANT, "tests", "unit", "db", "engine", "test_replay")
     if not os.path.exists(program):
         pytest.skip("make unit-build has not run")
     name = os.path.join(directory, "requests")

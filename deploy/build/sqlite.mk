@@ -1,0 +1,32 @@
+# The built-in SQLite. SQLITE_SRC=DIR takes sqlite3.c and sqlite3.h from DIR.
+# The first build creates build/sqlite/found.mk; make then restarts and sees the sources.
+SQLITE_SRC ?=
+build/sqlite/found.mk: $(if $(SQLITE_SRC),$(if $(filter $(SQLITE_SRC),$(shell cat build/sqlite/from 2>/dev/null)),,FORCE))
+	@bash deploy/build/get-sqlite build/sqlite $(SQLITE_SRC)
+	@echo '$(SQLITE_SRC)' > build/sqlite/from; touch $@
+
+# What users of the reference know: full-text search, R-trees, shapes, LIMIT behind DELETE, the size of tables, the
+# table that a column comes from, mathematics, soundex().
+SQLITE_OPTIONS := ENABLE_FTS3 ENABLE_FTS3_PARENTHESIS ENABLE_FTS4 ENABLE_FTS5 ENABLE_RTREE ENABLE_GEOPOLY \
+    ENABLE_UPDATE_DELETE_LIMIT ENABLE_DBSTAT_VTAB ENABLE_COLUMN_METADATA ENABLE_MATH_FUNCTIONS SOUNDEX \
+    MAX_VARIABLE_NUMBER=250000
+# What we need: each changed row, for the effect hash.
+SQLITE_OPTIONS += ENABLE_PREUPDATE_HOOK
+# What nobody needs costs nothing: old interfaces, a cache shared by connections, locks around a connection (each has
+# one thread), counters behind a global lock.  Schemas that come with a file are not trusted.
+SQLITE_OPTIONS += OMIT_DEPRECATED OMIT_SHARED_CACHE THREADSAFE=2 DEFAULT_MEMSTATUS=0 TRUSTED_SCHEMA=0
+# What this system's C library has.
+SQLITE_HAS := FDATASYNC GMTIME_R ISNAN LOCALTIME_R MALLOC_USABLE_SIZE STRCHRNUL USLEEP
+# The same sums on every processor: some could multiply and add at once, which rounds otherwise.
+SQLITE_FLAGS := $(SQLITE_OPTIONS:%=-DSQLITE_%) $(SQLITE_HAS:%=-DHAVE_%=1) -ffp-contract=off
+# Backtraces have its lines; CFLAGS=-g adds its variables, which take long to compile and to link.
+SQLITE_CC = $(CC) -O2 -g1 -fno-omit-frame-pointer -pthread $(HARDENING) $(SQLITE_FLAGS) $(filter-out -fsanitize%,$(CFLAGS))
+build/sqlite/flags: build/sqlite/found.mk FORCE
+	@echo '$(SQLITE_FLAGS)' | cmp -s - $@ || echo '$(SQLITE_FLAGS)' > $@
+# What was built without our additions does not pass under CI=1.
+build/sqlite/sqlite3.o: build/sqlite/found.mk build/sqlite/flags deploy/build/build-sqlite deploy/build/patch-sqlite \
+    $(wildcard core/db/sql/sqlite/*) core/db/sql/cost.h core/db/sql/figures.h \
+    core/db/sql/program.h core/db/sql/tapped.h core/db/sql/stmt.h core/db/sql/row_hash.h core/db/sql/weight.h core/base/sip.h core/base/bytes.h \
+    $(if $(and $(CI),$(wildcard build/sqlite/plain)),FORCE)
+	$(call say,CC,sqlite3.c (takes the longest))CI='$(CI)' bash deploy/build/build-sqlite build/sqlite $(SQLITE_CC)
+build/sqlite/libsqlite3.a: build/sqlite/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^

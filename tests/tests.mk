@@ -1,0 +1,81 @@
+# Tests, checks and benchmarks. The top Makefile includes this file if it exists.
+
+PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev' clang-format python3 python3-pytest python3-venv sqlite3 \
+            nghttp2-client curl git zip openssl dnsmasq-base iproute2
+
+test: deps-test ## install what is missing, build, run every test (T=name runs only what matches)
+	@VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests
+
+deps-test: ; @bash deploy/build/install-packages $(PACKAGES_TEST)
+deps-console: ## install a browser, so that the console's tests run, too
+	@bash deploy/build/install-packages chromium chromium-driver python3-selenium
+deps-packaging: ## install what the long tests of the image and the Debian packages need
+	@bash deploy/build/install-packages buildah mmdebstrap lintian procps systemd-container
+
+# For tests/e2e/test_upgrades.py: the same node with the SQLite that the system has.
+$(BUILD)/tests/rqlited-system-sqlite: $(BUILD)/core/server/main.o $(filter-out $(SQLITE_LIB),$(NODE_ARCHIVES))
+	$(LINK) $(NODE_LIBS) -lsqlite3
+
+# --- unit tests: tests/unit/<module>/test_*.c, each a program ---------------------------------
+UNIT_SRC := $(wildcard tests/unit/*/test_*.c tests/unit/*/*/test_*.c)
+UNIT_BIN := $(UNIT_SRC:%.c=$(BUILD)/%)
+$(UNIT_BIN): %: %.o $(BUILD)/tests/lib/scratch.o ; $(LINK) $(NODE_LIBS) -ledit -lcmocka
+$(filter $(BUILD)/tests/unit/cli/%,$(UNIT_BIN)): $(CLI_ARCHIVES)
+$(filter $(BUILD)/tests/unit/clients/%,$(UNIT_BIN)): $(call ARCHIVES,clients/c $(CLIENT_MODULES) proto)
+$(filter-out $(BUILD)/tests/unit/cli%,$(UNIT_BIN)): $(NODE_ARCHIVES)
+# The tests' own code is compiled with -Og, in a third of the time; gcc then knows too little of lengths and paths to warn
+# rightly (`make asan` has those warnings).  Not those that include what they test, or a simulator or a disk for it.
+UNIT_QUICK := $(shell grep -LE 'include "(core/.*|.*sim|.*faulty_io)\.c"' $(UNIT_SRC) /dev/null)
+UNIT_FLAGS := -Og $(addprefix -Wno-,unknown-warning-option format-truncation format-overflow maybe-uninitialized restrict \
+    stringop-overflow stringop-overread stringop-truncation array-bounds nonnull clobbered use-after-free dangling-pointer)
+$(patsubst %.c,build/release/%.o,$(filter %.c,$(UNIT_QUICK))): WARN += $(UNIT_FLAGS)
+unit-build: $(SQLITE_LIB) $(UNIT_BIN)
+unit: unit-build ## run the unit tests (T=name)
+	@VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-unit
+
+# --- the simulator -----------------------------------------------------------------------------
+SIM_SRC := $(wildcard tests/sim/*.c) tests/lib/faulty_io.c
+# What passes between the parts of a node is looked at on its way.
+SIM_WRAP := -Wl,--wrap=raft_step,--wrap=walworker_run,--wrap=applier_run,--wrap=node_propose,--wrap=views_new,--wrap=transactions_new
+$(BUILD)/tests/sim/sim: $(SIM_SRC:%.c=$(BUILD)/%.o) $(NODE_ARCHIVES)
+	$(LINK) $(SIM_WRAP) $(NODE_LIBS)
+
+# The same around code that makes mistakes on purpose, to see that they are noticed.
+MUTANT_SRC := tests/sim/mutants.c $(wildcard core/raft/consensus/*.c) core/fsm/apply/applier.c core/fsm/apply/once.c core/db/engine/exec.c core/db/engine/step.c core/node/repair/heal.c core/node/snapshotter/snapshot_take.c core/node/startup/identity.c $(addprefix core/node/replica/,walworker.c member.c)
+$(BUILD)/mutants/%.o: FLAGS += -DRAFT_MUTATIONS
+$(BUILD)/mutants/%.o: %.c | $(GENERATED)
+	@mkdir -p $(@D)
+	$(call say,CC,$<)$(CC) $(FLAGS) $(WARN) $(PKG_CFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
+$(BUILD)/tests/sim/sim-mutants: $(MUTANT_SRC:%.c=$(BUILD)/mutants/%.o) $(patsubst %.c,$(BUILD)/%.o,$(filter-out $(MUTANT_SRC),$(SIM_SRC))) $(NODE_ARCHIVES)
+	$(LINK) $(SIM_WRAP) $(NODE_LIBS)
+
+# --- fuzzing (clang's libFuzzer): tests/fuzz/fuzz_*.c -------------------------------------------
+FUZZ_SRC := $(wildcard tests/fuzz/fuzz_*.c)
+FUZZ_BIN := $(FUZZ_SRC:%.c=build/fuzz/%)
+fuzz-build: ; @$(MAKE) --no-print-directory CC=clang VARIANT=fuzz fuzz-bin
+fuzz-bin: $(FUZZ_BIN)
+$(FUZZ_BIN): build/fuzz/%: build/fuzz/%.o $(NODE_ARCHIVES)
+	$(LINK) -fsanitize=fuzzer $(NODE_LIBS)
+fuzz: fuzz-build ## run the fuzz targets (T=name, SECONDS_EACH=n)
+	@T="$(T)" SECONDS_EACH=$(or $(SECONDS_EACH),10) bash tests/lib/run-fuzz
+
+# --- other targets ------------------------------------------------------------------------------
+asan tsan: deps-test ## unit and system tests under sanitizers
+	@VARIANT=$@ T="$(T)" bash tests/lib/run-tests
+check: unit check-includes check-shape check-docs ## before a commit: unit tests, format, includes that point upwards, names, dead links
+	@git ls-files '*.c' '*.h' | xargs -r clang-format --dry-run -Werror
+check-includes: ; @python3 tests/lib/check-includes
+check-shape: ; @python3 tests/lib/check-shape
+check-docs: ; @python3 tests/lib/check-docs
+format: ## clang-format every source
+	@git ls-files '*.c' '*.h' | xargs -r clang-format -i
+flags: all ## write the tables of docs/flags.md
+	@python3 tests/lib/flags-table --write
+bench: all ## measure the machine and the node in one run
+	@python3 tests/bench/bench.py $(ARGS)
+soak: deps-test ## simulator, fuzzers and crash tests until told to stop
+	@$(MAKE) --no-print-directory all
+	@bash tests/lib/soak
+
+.PHONY: test deps-test deps-console deps-packaging unit unit-build fuzz fuzz-build fuzz-bin asan tsan check check-includes \
+    check-shape check-docs format flags bench soak
