@@ -13,7 +13,6 @@
 #include "core/base/list.h"
 #include "core/base/logger.h"
 #include "core/base/repeats.h"
-#include "core/db/engine/db.h"
 #include "core/net/rpc/client.h"
 #include "core/net/rpc/server.h"
 #include "core/raft/transport/raft_wire.h"
@@ -89,8 +88,9 @@ static void peers_open_stream(struct peer *p)
 
 static void peers_note_rules(struct peer *p, const struct net_hello *hello)
 {
-    p->rules =
-        hello->settings.rules > DB_RULES_UNTOLD ? hello->settings.rules : DB_RULES_UNTOLD;
+    uint32_t lowest = p->peers->o.default_rules;
+
+    p->rules = hello->settings.rules > lowest ? hello->settings.rules : lowest;
 }
 
 static void peers_channel_state(void *arg, bool up, const struct why *why)
@@ -357,9 +357,8 @@ struct step { /* a stream to us; in the call's arena */
 static void peers_compare_sqlite(struct peer *p, const struct net_hello *hello)
 {
     const char *theirs = hello->settings.sqlite;
-    char mine[sizeof hello->settings.sqlite];
+    const char *mine = p->peers->o.sqlite;
 
-    db_sqlite_name(mine, sizeof mine);
     bool other = theirs[0] && strcmp(mine, theirs) != 0;
     if (other && !p->other_sqlite)
         peers_warn(p->peers, p->id,

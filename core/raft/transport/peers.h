@@ -33,8 +33,10 @@ struct peers_events {
 };
 
 struct peers_options {
-    const char *id;  /* this node */
-    struct net *net; /* borrowed */
+    const char *id;         /* this node */
+    struct net *net;        /* borrowed */
+    const char *sqlite;     /* this node's engine, as in its hello; borrowed */
+    uint32_t default_rules; /* state machine version of a peer that reports none */
     const struct clock *clock;
     struct logger *logger;
     const struct peers_events *events;
