@@ -49,7 +49,7 @@
  *     - nobody knows before which words full-text search looks for in one list (lists.c)
  *     - names that are compared for a statement count, and all that its tables are used by
  *     - no schema is read anew to add rows after an index, a view or a trigger */
-enum { DB_RULES = 16 };
+enum { DB_RULES = 17 };
 enum {
     /* A dump that ignores CHECK constraints does so for itself alone. */
     DB_RULES_CHECKS_AGAIN = 1,
