@@ -6,11 +6,12 @@
 #include "proto/cluster.pb-c.h"
 
 enum {
-    STAGGER_MS = 50,        /* from one probe to the next, if the first says nothing */
-    ROUND_MS = 100,         /* between rounds of probes */
-    PROBE_MS = 3000,        /* for one probe */
-    SMALL_BYTES = 8 << 10,  /* of a message that anybody may send (core/net/rpc/DESIGN.md) */
-    SHUN_MS = 2000,         /* a node that failed is not gone back to for so long ... */
+    STAGGER_MS = 50, /* from one probe to the next, if the first says nothing */
+    ROUND_MS = 100,  /* between rounds of probes */
+    PROBE_MS = 3000, /* for one probe */
+    SMALL_BYTES =
+        8 << 10,    /* of a message that anybody may send (core/net/rpc/DESIGN.md) */
+    SHUN_MS = 2000, /* a node that failed is not gone back to for so long ... */
     CHECK_LEADER_MS = 5000, /* who leads is asked again, while there are calls: of the
                                leader */
     CHECK_OTHER_MS = 500    /* and of a node that forwards to it */

@@ -229,8 +229,8 @@ struct db {
     _Atomic uint64_t whole_before;
 
     /* For transactions of several requests. */
-    struct views
-        *views; /* owned; NULL: it is the private database of one (core/fsm/transaction) */
+    struct views *
+        views; /* owned; NULL: it is the private database of one (core/fsm/transaction) */
     bool replacing; /* the content is being replaced: there is no state to be seen */
     struct db_tables tables;
     enum db_verdict verdict;

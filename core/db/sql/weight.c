@@ -40,7 +40,9 @@ static const uint32_t LINGERS = UINT32_C(1) << 30;
 
 int64_t weight_most(uint32_t max_pages, uint32_t rules)
 {
-    enum { LEAST = 64 << 20 }; /* what counts as low leaves more (core/node/repair/space.h) */
+    enum {
+        LEAST = 64 << 20
+    }; /* what counts as low leaves more (core/node/repair/space.h) */
     int64_t bytes = 2 * (int64_t)max_pages * DB_PAGE;
 
     if (rules < 8 || max_pages == 0 || bytes > DB_WEIGHT_MOST) return DB_WEIGHT_MOST;

@@ -111,8 +111,9 @@ enum net_proof {
     NET_PROOF_MET     /* by a key agreed on where the configuration says the other is */
 };
 
-struct net_settings { /* of a node; what they are good for is in core/node/startup/settings.h */
-    uint16_t format;  /* of log entries, the highest level understood; 0 = not a node */
+struct
+    net_settings { /* of a node; what they are good for is in core/node/startup/settings.h */
+    uint16_t format; /* of log entries, the highest level understood; 0 = not a node */
     bool foreign_keys;
     uint64_t extensions; /* digest of names and contents; 0 = none */
     char extension_names[FRAME_NAMES_MAX + 1]; /* "a.so b.so" */

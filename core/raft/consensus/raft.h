@@ -176,7 +176,8 @@ struct raft_message {
     uint64_t term;
     uint64_t directory; /* the sender's */
     uint64_t listed;    /* the receiver's, as the sender's configuration has it */
-    uint32_t full; /* the sender has no room (core/node/repair/room.h); opaque, as the next */
+    uint32_t
+        full; /* the sender has no room (core/node/repair/room.h); opaque, as the next */
     uint64_t room, room_to_change, room_to_load, room_to_copy;
     bool restoring;  /* core/node/runtime/restoring.h; opaque, too */
     uint64_t origin; /* of the sender's data, see struct raft_config */
