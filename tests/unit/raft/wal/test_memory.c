@@ -44,6 +44,8 @@ static char *test_strdup(const char *s)
 #include "core/raft/wal/segment.c"
 #include "core/raft/wal/synced.c"
 #include "core/raft/wal/wal.c"
+#include "core/raft/wal/wal_open.c"
+#include "core/raft/wal/wal_read.c"
 #undef malloc
 #undef calloc
 #undef realloc

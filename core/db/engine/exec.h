@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: MIT */
+/* State of the request being applied, shared by the exec*.c files only. */
+#ifndef CORE_DB_ENGINE_EXEC_H
+#define CORE_DB_ENGINE_EXEC_H
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/base/buf.h"
+#include "core/base/clock.h"
+#include "core/base/logger.h"
+#include "core/base/metrics.h"
+#include "core/base/mutation.h"
+#include "core/base/remarks.h"
+#include "core/base/text.h"
+#include "core/db/engine/internal.h"
+#include "core/db/import/adopt.h"
+#include "core/db/sql/many_rows.h"
+
+static const char TIMED_OUT[] = DB_TIMED_OUT;
+static const char TOO_MANY_STEPS[] =
+    DB_TIMED_OUT ": more steps than -db-max-write-time allows";
+static const char TAKEN_BACK[] =
+    "the last transaction was not loaded: it ends in ROLLBACK, as the dump of a damaged "
+    "database does; sqlite3 FILE .recover may give more";
+static const char DAMAGED_PART[] =
+    "a part of the text was not loaded: it ends in ROLLBACK, as the dump of a damaged "
+    "database does; sqlite3 FILE .recover may give more";
+static const char CASE_HAS_ENDED[] =
+    "PRAGMA case_sensitive_like has ended with the text, but tables or indexes go by it: "
+    "send that PRAGMA by itself before anything else, or REINDEX";
+#define LEFT_OPEN "transaction not committed, rolled back"
+
+/* Written to the WAL since db_commit(): it is called after so many. */
+enum { COMMIT_FRAMES = 4000 };
+
+/* What is said of a script, with its place; and of one that is too short for that, with what
+ * has become of its virtual tables. */
+enum { SCRIPT_SHORT = 1000, PLACED_MAX = DB_WORDS_MAX + TEXT_BRIEF_MAX };
+enum { FAILURE_MAX = SCRIPT_SHORT + PLACED_MAX + ADOPT_TEXT };
+
+struct run {
+    struct db *d;
+    struct db_conn *c;
+    const struct db_request *req;
+    struct row_sink *sink;
+    struct db_stepper *step; /* the running string is one; or NULL */
+    size_t calls, heard;     /* of the sink; the first so many it has had before */
+    uint64_t started_ns;     /* the running string; 0: nobody asks */
+    bool failed;             /* some statement did */
+    bool defer_fk;           /* the PRAGMA was used: it ends with the request */
+    bool session;            /* so do temporary objects, and what was attached */
+    bool defers;        /* that PRAGMA is on, as the request's own statements left it */
+    bool as_committed;  /* the running piece is marked with AS_COMMITTED */
+    bool indexes;       /* some may have been dropped or made anew */
+    bool knows_figures; /* the running piece has added one to schema.figures */
+    bool knew_figures;  /* so has the one before it */
+    bool touched;       /* the schema; a rollback touches it again */
+    bool said_keys;     /* PRAGMA foreign_keys was there, and everybody heard of it */
+    bool heeded_case;   /* case_sensitive_like was on before the script ... */
+    bool turned_case;   /* ... and otherwise somewhere in it */
+    bool keeps_keys;    /* what was run last has set them, for what follows */
+    bool keeps_checks;  /* or ignore_check_constraints */
+    bool does_more;     /* there was more than PRAGMAs that set something */
+    bool in_request_tx; /* req->transaction: COMMIT and ROLLBACK are refused */
+    bool shared_tx;     /* that transaction is a savepoint in the batch */
+    bool again;         /* the batch in which it ran before was lost */
+    bool joined;        /* the entry has done something in the batch */
+    bool alone;         /* the entry shares no transaction */
+    uint64_t commits;   /* the database's before that */
+    bool lost;          /* the batch is: its entries have to run again */
+    bool connected;     /* its virtual tables were, for this entry */
+    uint64_t kept;      /* what they kept when that was last done */
+    bool tries;         /* they were not: it may use half of what it may, or is lost */
+    bool open_before;   /* an explicit transaction was open before this piece */
+    bool tx_wrote;      /* it has changed more than rows */
+    int64_t tx_changes; /* total changes when it began */
+    bool committed;     /* the script has ended a transaction so */
+    bool undone;        /* the last that was done was taken back by a ROLLBACK */
+    bool damaged;       /* some ROLLBACK has said that it is due to errors */
+    bool stopped;       /* an error undid the transaction: what follows is not run */
+    const char *text, *piece, *end; /* the running string, and where in it we are */
+    unsigned n_pieces;              /* begun so far */
+    unsigned at_fault; /* the first that failed in the open transaction; 0: none */
+    char fault[TEXT_BRIEF_MAX]; /* why */
+    char said[DB_WORDS_MAX];    /* by SQLite of a failure, before it was asked for more */
+    char *failure;  /* FAILURE_MAX bytes: of a script, to be told when it has ended */
+    enum err fatal; /* this node cannot go on */
+    struct why *why;
+};
+
+/* exec_result.c */
+bool exec_over(const struct run *r);
+void exec_set_fatal(struct run *r, int rc, const char *what);
+bool exec_in_own_transaction(const struct run *r);
+void exec_schema_touched(struct run *r);
+int exec_step_control(sqlite3_stmt *s);
+int exec_step_end(struct run *r, sqlite3_stmt *s);
+struct row_sink *exec_hearer(struct run *r);
+void exec_tell_written(struct run *r, int64_t id, int64_t rows);
+void exec_tell_counters(struct run *r);
+void exec_tell_rows_end(struct run *r);
+void exec_tell_request_failed(struct run *r, const char *text);
+bool exec_out_of_steps(const struct run *r);
+void exec_count_told(struct run *r, uint64_t bytes);
+void exec_tell_error(struct run *r, bool read_side, const char *text);
+void exec_tell_failed(struct run *r, bool read_side, const char *text);
+const char *exec_why_out_of_steps(const struct run *r);
+void exec_tell_out_of_steps(struct run *r);
+bool exec_batch_lost(const struct run *r, const struct db_prep *p, int rc,
+                            uint64_t rows_before);
+void exec_tell_sqlite_failed(struct run *r, const struct db_prep *p, int rc,
+                                    bool read_side);
+
+/* exec_batch.c */
+void exec_batch_end(struct run *r);
+void exec_join_batch(struct run *r);
+void exec_stand_alone(struct run *r);
+void exec_share_no_longer(struct run *r);
+bool exec_may_share(const struct db *d, const struct db_prep *p, bool last);
+
+/* exec_statement.c */
+void exec_end_deferring(struct run *r);
+bool exec_begin_savepoint(struct run *r);
+void exec_end_savepoint(struct run *r);
+bool exec_run_piece(struct run *r, struct db_prep *p, const struct db_binding *b,
+                           size_t *used, bool rows, bool last);
+bool exec_may_be_plain(enum db_word w);
+int exec_prepare_piece(struct run *r, const char *sql, size_t len, bool whole,
+                              struct db_prep **out, const char **tail);
+void exec_see_keys(struct run *r, const struct db_prep *p);
+void exec_finish_piece(struct run *r, struct db_prep *p, const char *sql,
+                              size_t len);
+void exec_end_left_open(struct run *r);
+void exec_set_back(struct run *r, const struct db_setting *were, size_t n);
+void exec_run_string(struct run *r, const struct db_stmt *in);
+void exec_count_anew(struct db *d);
+
+/* exec_import.c */
+int exec_prepare_figures(struct run *r, int rc, const char *sql, size_t len,
+                                bool whole, struct db_prep **out, const char **tail);
+int exec_prepare_infinite(struct run *r, int rc, const char *sql, const char *end,
+                                 struct db_prep **out, const char **tail);
+bool exec_skip_needless(struct run *r, struct adopt *a, int *rc, const char **at,
+                               const char *end);
+bool exec_adopt_row(struct run *r, struct adopt *a, int *rc, const char **at,
+                           const char *end);
+bool exec_adopt(struct run *r, struct adopt *a, const char **at, const char *end);
+bool exec_run_many_rows(struct run *r, struct adopt *a, struct db_binding *b,
+                               const char **at, const char *end);
+
+/* exec_replay.c */
+const struct db_stmt *exec_turn_to(struct run *r, size_t i);
+bool exec_run_told(struct run *r, const struct db_told *told);
+void exec_tell_committed(struct run *r);
+
+#endif

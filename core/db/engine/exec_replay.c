@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: MIT */
+/* Runs the steps of an interactive transaction, and validates them at COMMIT. */
+#include "core/db/engine/exec.h"
+
+/* Its error ends nothing, as its client has heard of it and gone on. */
+static void exec_run_step(struct run *r, const struct db_stmt *in, struct db_stepper *s)
+{
+    const struct db_request one = step_begin(s, r->d, in), *req = r->req;
+    struct row_sink *sink = r->sink;
+    size_t calls = r->calls, heard = r->heard;
+
+    r->req = &one;
+    r->sink = &s->sink;
+    r->step = s;
+    r->heard = 0;
+    exec_run_string(r, in);
+    step_end(s);
+    r->req = req;
+    r->sink = sink;
+    r->step = NULL;
+    r->calls = calls;
+    r->heard = heard;
+    r->failed = false;
+}
+
+static void exec_limit_to(struct db_steps *steps, uint64_t more)
+{
+    if (steps->used < steps->limit && more < steps->limit - steps->used)
+        steps->limit = steps->used + more;
+}
+
+/* A statement that takes far longer than it did has met other data; and everybody waits for it now.
+ * VERDICT_UNDONE: it has come to the same. */
+static enum db_verdict exec_run_again_as_told(struct run *r, const struct db_stmt *in,
+                                              const struct db_step *step)
+{
+    enum { TIMES = 4 };
+    struct db_steps *steps = &r->d->steps;
+    struct db_stepper s = {.step = step};
+    uint64_t limit = steps->limit,
+             more = STEPS_LONG + TIMES * (step->used < limit ? step->used : limit);
+    bool tried = r->tries;
+
+    exec_limit_to(steps, tried ? more / 2 : more);
+    exec_run_step(r, in, &s);
+    if (mutation_made(NODE_MUT_DIGEST_IGNORED)) s.digest = step->digest;
+    bool spent = exec_out_of_steps(r);
+    steps->limit = r->tries == tried ? limit : limit / 2;
+    if (!spent && s.digest == step->digest && !sqlite3_get_autocommit(r->c->sqlite))
+        return VERDICT_UNDONE;
+    enum db_verdict verdict = step_verdict(&s);
+    /* With half of its limits that proves nothing. */
+    r->lost |= (spent || verdict == VERDICT_TOO_LARGE) && (r->tries || r->d->batch);
+    return verdict;
+}
+
+/* The string of the request that runs next. */
+const struct db_stmt *exec_turn_to(struct run *r, size_t i)
+{
+    atomic_store_explicit(&r->d->statement, i, memory_order_relaxed);
+    return &r->req->stmts[i];
+}
+
+/* False: not all that the client was told holds. */
+bool exec_run_told(struct run *r, const struct db_told *told)
+{
+    struct db *d = r->d;
+
+    sqlite3_set_last_insert_rowid(r->c->sqlite, 0);
+    d->rows_affected = 0;
+    /* With other foreign keys, say, DROP TABLE would tell the same and delete other rows. */
+    bool same = !told->settings || told->settings == db_settings_print(d);
+    d->verdict = same ? VERDICT_UNDONE : VERDICT_CONFLICT;
+    for (size_t i = 0; i < told->n && d->verdict == VERDICT_UNDONE && !exec_over(r); i++)
+        if (!told->steps[i].tables || (told->steps[i].tables & told->changed))
+            d->verdict = exec_run_again_as_told(r, exec_turn_to(r, i), &told->steps[i]);
+    r->failed = d->verdict != VERDICT_UNDONE;
+    if (r->failed || exec_over(r)) return false;
+    if (r->req->max_steps) exec_limit_to(&d->steps, r->req->max_steps);
+    if (told->begins) exec_tell_written(r, 0, 0);
+    return true;
+}
+
+/* The result of its COMMIT. */
+void exec_tell_committed(struct run *r)
+{
+    if (!r->req->told || r->failed || exec_over(r)) return;
+    r->d->verdict = VERDICT_COMMITTED;
+    exec_tell_written(r, 0, 0);
+}
+
+enum err db_run_step(struct db *d, const struct db_stmt *in, struct db_stepper *s,
+                     bool *touched, struct why *why)
+{
+    struct run r = {.d = d,
+                    .c = d->w,
+                    .started_ns = clock_mono_ns(d->clock),
+                    .touched = *touched,
+                    .in_request_tx = true,
+                    .alone = true,
+                    .connected = true,
+                    .open_before = true,
+                    .why = why};
+
+    exec_run_step(&r, in, s);
+    *touched = r.touched;
+    return r.fatal;
+}
+
+enum db_verdict db_verdict(const struct db *d)
+{
+    return d->verdict;
+}

@@ -1,0 +1,977 @@
+/* SPDX-License-Identifier: MIT */
+/* Prepares and runs the statements of one SQL string. */
+#include "core/db/engine/exec.h"
+
+/* In front of a statement of a transaction that ends at its first error: to foreign keys it
+ * is as if a COMMIT came behind it [http-api#sql].  So the shell runs a script whole or not at
+ * all, and yet takes nothing that a file would refuse. */
+static const char AS_COMMITTED[] = "/*+commit*/";
+
+static bool exec_is_as_committed(const struct run *r, const char *at, const char *end)
+{
+    if (r->d->ctx.rules < DB_RULES_DEFERS_AS_FILE) return false;
+    if (!r->in_request_tx && !r->req->script) return false;
+    while (at < end && (*at == ' ' || *at == '\n')) at++;
+    return (size_t)(end - at) >= sizeof AS_COMMITTED - 1 &&
+           memcmp(at, AS_COMMITTED, sizeof AS_COMMITTED - 1) == 0;
+}
+
+/* SQLite then counts violations from nothing, too, and has to prepare all anew. */
+void exec_end_deferring(struct run *r)
+{
+    dbconn_exec(r->c, "PRAGMA defer_foreign_keys=0");
+    stmt_cache_clear(&r->c->cache);
+    r->defers = false;
+}
+
+/* Outside a transaction whatever reads the database ends defer_foreign_keys: so does what we
+ * read between two statements.  It is noted behind each, and said again before the next. */
+static void exec_note_deferring(struct run *r)
+{
+    r->defers = r->d->ctx.rules >= DB_RULES_DEFERS_AS_FILE &&
+                dbconn_int(r->c, "PRAGMA defer_foreign_keys") == 1;
+}
+
+static void exec_go_on_deferring(struct run *r)
+{
+    if (r->defers && sqlite3_get_autocommit(r->c->sqlite))
+        dbconn_exec(r->c, "PRAGMA defer_foreign_keys=1");
+}
+
+/* --- one piece of a string ---------------------------------------------------------- */
+
+static uint64_t exec_length(const char *text)
+{
+    return text ? strlen(text) : 0;
+}
+
+static bool exec_tell_columns(struct run *r, struct db_prep *p)
+{
+    bool qualify = r->req->qualify_columns && (p->flags & PREP_READ);
+    /* Only a statement that was not in the cache asks SQLite for them. */
+    bool paused = weight_pause(r->d->ctx.rules >= DB_RULES_NAMES_COUNT);
+    const struct row_column *cols = stmt_columns(p);
+    uint64_t bytes = 0;
+
+    weight_pause(paused);
+    if (!cols) return false;
+    for (int i = 0; i < p->n_cols; i++)
+        bytes += strlen(cols[i].name) + exec_length(cols[i].declared) +
+                 (qualify ? exec_length(sqlite3_column_table_name(p->handle, i)) : 0);
+    exec_count_told(r, bytes);
+    return db_sink_columns(p, qualify, exec_hearer(r));
+}
+
+/* Step to the end, with the rows for the sink if this is the last piece. */
+static int exec_step_rows(struct run *r, struct db_prep *p, bool last)
+{
+    int rc = sqlite3_step(p->handle);
+
+    if (rc != SQLITE_ROW && rc != SQLITE_DONE) return rc;
+    if (r->sink != &db_null_sink) r->sink->of_node = p->flags & PREP_OF_NODE;
+    if (last && !exec_tell_columns(r, p)) return SQLITE_NOMEM;
+    while (rc == SQLITE_ROW) {
+        /* Also where nobody hears: it can take memory, which every node has to count. */
+        const struct db_value *row =
+            last ? dbconn_row(r->c, p->handle, (size_t)p->n_cols) : NULL;
+        if (last && !row) return SQLITE_NOMEM;
+        if (last && r->sink != &db_null_sink) {
+            struct row_sink *s = exec_hearer(r);
+            /* Who asked may leave; the entry is applied all the same. */
+            if (!s->ops->row(s, row, (size_t)p->n_cols)) r->sink = &db_null_sink;
+        }
+        rc = sqlite3_step(p->handle);
+    }
+    return rc;
+}
+
+/*
+ * ANALYZE and REINDEX go through the tables in the order of a hash table, which depends
+ * on how the connection came to know them; so have it read the schema again.  The
+ * statement is then prepared anew by its first step.
+ */
+static void exec_read_schema_again(struct run *r)
+{
+    schema_reload(r->c);
+    schema_pay(r->d->w, 1);
+}
+
+static int exec_step_optimize(struct run *r)
+{
+    if (dbconn_int(r->c,
+                   "SELECT count(*) FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*'") ==
+        0)
+        return SQLITE_DONE;
+    exec_read_schema_again(r);
+    return db_optimize(r->d, r->said);
+}
+
+/* Rows that nobody is given.  A script goes through all, as the sqlite3 shell does: a later one
+ * may fail, and PRAGMA incremental_vacuum frees a page for each.  A query among writes ends
+ * with its first, as in rqlite. */
+static int exec_step_unheard(const struct run *r, const struct db_prep *p)
+{
+    bool all = r->d->ctx.rules >= DB_RULES_UNHEARD_ROWS &&
+               (r->req->script || !(p->flags & PREP_READ));
+    int rc;
+
+    do rc = sqlite3_step(p->handle);
+    while (rc == SQLITE_ROW && all);
+    return rc;
+}
+
+static int exec_step_once(struct run *r, struct db_prep *p)
+{
+    if (p->flags & PREP_OPTIMIZE) return exec_step_optimize(r);
+    /* To the authorizer CREATE INDEX looks like REINDEX; but it goes through one table. */
+    if ((p->flags & PREP_ALL_TABLES) && stmt_word(p) != WORD_CREATE)
+        exec_read_schema_again(r);
+    if (!(p->flags & PREP_VACUUM)) return exec_step_unheard(r, p);
+    if (authorizer_refuses_vacuum(r->c)) return SQLITE_AUTH;
+
+    struct db_room *room = &r->d->room;
+    uint64_t most = room->temp_most;
+    room->temp_most = UINT64_MAX; /* as much as there is anyway */
+    r->c->vacuuming = true;
+    if (vacuum_keeps_rowids && r->d->ctx.rules >= DB_RULES_VACUUM_KEEPS_ROWIDS)
+        vacuum_keeps_rowids(r->c->sqlite, true);
+    int rc = sqlite3_step(p->handle);
+    if (vacuum_keeps_rowids) vacuum_keeps_rowids(r->c->sqlite, false);
+    r->c->vacuuming = false;
+    room->temp_most = most;
+    return rc;
+}
+
+static void exec_note_upkeep(struct db *d, enum db_upkeep what)
+{
+    uint64_t changed = atomic_load_explicit(&d->changed_index, memory_order_relaxed);
+
+    atomic_fetch_add(&d->upkept[what].count, 1);
+    atomic_store(&d->upkept[what].time_ns, d->ctx.time_ns);
+    atomic_store(&d->upkept[what].index, d->ctx.index);
+    atomic_store(&d->upkept[what].changed_before, changed);
+    atomic_fetch_add(&d->upkept[what].count, 1);
+}
+
+/* After a piece that is not plain, and has this text: what it may have changed besides
+ * rows. */
+static void exec_note_change(struct run *r, const struct db_prep *p, const char *sql,
+                             size_t len)
+{
+    struct db *d = r->d;
+
+    /* The planner's figures, which are for SQLite alone: it reads them before the next
+     * statement that goes by them. */
+    bool figures = d->ctx.rules >= DB_RULES_SCHEMA_READ_SELDOM && (p->flags & PREP_DML) &&
+                   (p->flags & PREP_SCHEMA);
+    bool adds = (p->flags & PREP_ADDS) && !r->failed && schema_adds_little(len);
+    unsigned owed = d->schema.owed;
+    const char *at = sql;
+    struct db_token t;
+
+    if (figures || ((p->flags & PREP_ADDS) && !r->failed && schema_add(d->w, sql, len))) {
+        r->touched = true;
+        atomic_fetch_add(&d->schemas, 1);
+    } else if ((p->flags & (PREP_SCHEMA | PREP_SESSION | PREP_VACUUM | PREP_OPTIMIZE)) ||
+               (r->touched && (p->flags & PREP_CONTROL))) {
+        exec_schema_touched(r);
+    }
+    /* Whether it could be added depends on what this node knew before the entry. */
+    if (adds) d->schema.owed = owed | SCHEMA_MORE;
+    /* SQLite forgets what it has read. */
+    if (r->touched && (p->flags & PREP_CONTROL) && sql_token(&at, sql + len, &t) &&
+        sql_token_is(&t, "rollback"))
+        schema_pay(d->w, 1);
+    if (p->flags & PREP_SCHEMA) d->schema.added += len;
+    /* What they keep in memory does not always go back with a rollback. */
+    if (p->flags & PREP_VTAB) r->touched = true;
+    if ((p->flags & PREP_VTAB) && r->failed) exec_schema_touched(r);
+    if (p->flags & PREP_SESSION) {
+        r->session = true;
+        db_growth_attached(d);
+    }
+    if (p->flags & (PREP_ALTER | PREP_ALL_TABLES))
+        r->indexes |= sql_contains(sql, len, "index") ||
+                      (sql_contains(sql, len, "drop") && sql_contains(sql, len, "table"));
+    if (!r->failed && (p->flags & PREP_VACUUM)) exec_note_upkeep(d, DB_UPKEEP_VACUUM);
+    if (!r->failed && (p->flags & PREP_OPTIMIZE)) exec_note_upkeep(d, DB_UPKEEP_OPTIMIZE);
+    d->new_figures |= figures || (p->flags & (PREP_OPTIMIZE | PREP_ALL_TABLES));
+    if (!(p->flags & (PREP_READ | PREP_CONTROL))) {
+        r->tx_wrote = true;
+        atomic_store_explicit(&d->changed_index, d->ctx.index, memory_order_relaxed);
+    }
+    bool open = !sqlite3_get_autocommit(r->c->sqlite);
+    if (open && !r->open_before) {
+        r->tx_wrote = false;
+        r->at_fault = 0;
+        r->tx_changes = sqlite3_total_changes64(r->c->sqlite);
+    }
+    r->open_before = open;
+}
+
+/* Rows that were written without a call of the hook. */
+static int exec_hash_unseen(struct run *r, const struct db_prep *p)
+{
+    int rc = SQLITE_OK;
+
+    if (p->flags & PREP_FILLS_TABLE) rc = db_effect_table(r->d, r->c->new_table);
+    /* CREATE INDEX looks like REINDEX, and writes no figures. */
+    if ((p->flags & (PREP_ALL_TABLES | PREP_OPTIMIZE)) &&
+        (r->d->ctx.rules < DB_RULES_INDEX_MADE_ALONE || stmt_word(p) != WORD_CREATE) &&
+        schema_ask(r->c, "SELECT 1 FROM sqlite_schema WHERE name='sqlite_stat1'") == 1)
+        rc = db_effect_table(r->d, "sqlite_stat1");
+    if (rc != SQLITE_OK || r->d->ctx.rules < DB_RULES_HASH_REWRITES) return rc;
+    if (p->flags & PREP_FILLS_TABLE) return db_effect_schema(r->d, r->c->new_table);
+    /* By its word: whether it is looked after, nodes may see differently. */
+    if ((p->flags & PREP_ALTER) && stmt_word(p) == WORD_ALTER)
+        return db_effect_schema(r->d, NULL);
+    return p->flags & PREP_VACUUM ? db_effect_vacuumed(r->d) : SQLITE_OK;
+}
+
+/* What it did stands behind a savepoint, until it is known that all can live with it. */
+static int exec_look_after(struct run *r, const struct db_prep *p, struct db_counted were)
+{
+    struct db_counted are = counters_note(r->c);
+    bool one_row = (p->flags & PREP_DML) && are.changes == 1 &&
+                   are.total == were.total + 1 && are.rowid != were.rowid;
+    const char *why = NULL;
+    int rc = one_row && r->knew_figures && schema_takes_figure(r->c)
+                 ? SQLITE_OK
+                 : schema_look(r->c, p->flags & PREP_ALTER, p->flags & PREP_GROWS, &why);
+
+    r->knows_figures = one_row && !why;
+    if (rc != SQLITE_OK) {
+        if (db_whose_fault(r->d, rc)) return rc;
+        rc = SQLITE_OK; /* why says it */
+    }
+    /* ALTER TABLE goes through all of it itself, before and after.  But whether the schema may
+     * be large is seen differently by nodes. */
+    if (rc == SQLITE_OK && (p->flags & (PREP_ALTER | PREP_GROWS)) == PREP_ALTER)
+        schema_pay(r->d->w, 3);
+    if (!why) return rc;
+    r->c->too_long = why;
+    return SQLITE_TOOBIG;
+}
+
+/* Step it to its end, and count what it does. */
+static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, bool last)
+{
+    struct db *d = r->d;
+    struct db_effect effect = d->effect;
+    struct db_counted were = counters_note(r->c);
+    /* Before DB_RULES 7 all that such a statement did counted as if it were prepared. */
+    bool as_plan = p->flags & PREP_ALTER && d->steps.rules < DB_RULES_INDEX_COSTS_STEPS;
+    bool makes = (p->flags & PREP_LOOK_AFTER) && (p->flags & (PREP_ALTER | PREP_GROWS));
+    int rc = functions_next(d->w, p);
+
+    if (rc != SQLITE_OK) return rc;
+    r->c->too_long = NULL;
+    r->said[0] = '\0';
+    d->room.full = d->room.temp_over = d->room.written = d->room.damaged = false;
+    limits_levels(d->w, p->handle);
+    if (views_forget) views_forget(r->c->sqlite); /* of those that it prepares */
+    steps_run(&d->steps, p->handle, d->batch ? STEPS_LONG : UINT64_MAX);
+    chance_begin(&d->chance, d->ctx.seed, &d->effect.rows);
+    if (as_plan)
+        weight_begin_plan(&d->weight);
+    else
+        weight_begin(&d->weight, &d->steps);
+    if (makes) schema_limit(r->c);
+    rc = wants_rows ? exec_step_rows(r, p, last) : exec_step_once(r, p);
+    weight_end();
+    if (makes) r->c->too_long = schema_unlimit(r->c);
+    if (as_plan) d->steps.used += steps_new(&d->steps, weight_plan_steps(&d->weight));
+    chance_end();
+    if (rc == SQLITE_ROW || rc == SQLITE_DONE) {
+        /* Ends it, and so commits where it stands alone: before the counters are read. */
+        rc = sqlite3_reset(p->handle);
+        steps_ran(&d->steps);
+        if (rc == SQLITE_OK && (p->flags & PREP_LOOK_AFTER))
+            rc = exec_look_after(r, p, were);
+        return rc == SQLITE_OK ? exec_hash_unseen(r, p) : rc;
+    }
+    steps_ran(&d->steps);
+    if (db_whose_fault(d, rc)) return rc;
+    r->lost = exec_batch_lost(r, p, rc, effect.rows) ||
+              (r->tries && ((rc & 0xff) == SQLITE_INTERRUPT || d->weight.refused));
+    if ((rc & 0xff) == SQLITE_INTERRUPT || d->weight.refused ||
+        ((rc & 0xff) == SQLITE_FULL && d->ctx.rules >= DB_RULES_FULL_SHOWS_NOTHING)) {
+        /* Undone as a whole: where exactly it was stopped must not show. */
+        if (d->batch) p->slow = true;
+        d->effect = effect;
+        sqlite3_set_last_insert_rowid(r->c->sqlite, were.rowid);
+    }
+    return rc;
+}
+
+/* How many rows a PRAGMA has that tells of the node differs from one to the next.  So it costs
+ * the same on all, unless it is one of those that go through the data. */
+static int exec_run_steps_alike(struct run *r, struct db_prep *p, bool wants_rows,
+                                bool last)
+{
+    enum { LITTLE = 10000, CHARGED = 500 };
+    struct db_steps *steps = &r->d->steps;
+    uint64_t before = steps->used;
+
+    if (!(p->flags & PREP_OF_NODE) || !(p->flags & PREP_PRAGMA) ||
+        r->d->ctx.rules < DB_RULES_NO_HISTORY)
+        return exec_run_steps(r, p, wants_rows, last);
+    steps->limit += LITTLE;
+    int rc = exec_run_steps(r, p, wants_rows, last);
+    steps->limit -= LITTLE;
+    if (steps->used - before < LITTLE) steps->used = before + CHARGED;
+    return rc;
+}
+
+static void exec_run_prepared(struct run *r, struct db_prep *p, bool rows, bool last)
+{
+    bool read_side = rows && (p->flags & PREP_READ);
+    bool wants_rows =
+        read_side || ((p->flags & PREP_DML) && p->n_cols > 0 && !r->req->noparse);
+    sqlite3 *sqlite = r->c->sqlite;
+    int64_t changes = sqlite3_total_changes64(sqlite);
+
+    tap_statement(r->d->tap, sqlite3_sql(p->handle), p->flags & PREP_FILLS_TABLE);
+    int rc = exec_run_steps_alike(r, p, wants_rows, last);
+    tap_statement_end(r->d->tap, rc != SQLITE_OK, r->d->batch && !r->shared_tx);
+    if (r->lost) return;
+    /* A virtual table that is made writes to tables of its own, which counts. */
+    if ((p->flags & PREP_DML) ||
+        (rc == SQLITE_OK && sqlite3_total_changes64(sqlite) != changes))
+        r->d->rows_affected = sqlite3_changes64(sqlite);
+    if (rc != SQLITE_OK)
+        exec_tell_sqlite_failed(r, p, rc, read_side);
+    else if (r->as_committed && dbconn_owes_keys(r->c))
+        exec_tell_failed(r, read_side, "FOREIGN KEY constraint failed");
+    else if (last && wants_rows)
+        exec_tell_rows_end(r);
+    else if (last)
+        exec_tell_counters(r);
+}
+
+bool exec_begin_savepoint(struct run *r)
+{
+    /* Full-text search writes what it has in memory, by SQL of its own, which may fail. */
+    struct db_counted were = counters_note(r->c);
+    int rc = exec_step_control(r->d->savepoint);
+
+    counters_back(r->c, were);
+    if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
+    return rc == SQLITE_OK;
+}
+
+/* What failed behind it is undone. */
+void exec_end_savepoint(struct run *r)
+{
+    struct db *d = r->d;
+    int rc = SQLITE_OK;
+
+    if (exec_over(r) || sqlite3_get_autocommit(r->c->sqlite)) return;
+    if (r->failed) rc = exec_step_control(d->rollback_to);
+    if (rc == SQLITE_OK) rc = exec_step_end(r, d->release);
+    if (rc == SQLITE_OK || r->lost) return;
+    if (db_whose_fault(d, rc)) {
+        exec_set_fatal(r, rc, "end savepoint");
+        return;
+    }
+    r->failed = true;
+    db_effect_mix(d, (uint64_t)rc);
+    exec_tell_request_failed(r, sqlite3_errmsg(r->c->sqlite));
+}
+
+/* The same, but it can be undone when it has ended. */
+static void exec_run_behind_savepoint(struct run *r, struct db_prep *p, bool rows,
+                                      bool last)
+{
+    if (!exec_begin_savepoint(r)) return;
+    if ((p->flags & (PREP_ALTER | PREP_GROWS)) == PREP_ALTER) schema_before_change(r->c);
+    exec_run_prepared(r, p, rows, last);
+    exec_end_savepoint(r);
+}
+
+/* Run one piece.  False: the rest of the string is not run. */
+bool exec_run_piece(struct run *r, struct db_prep *p, const struct db_binding *b,
+                           size_t *used, bool rows, bool last)
+{
+    char text[DB_BIND_ERR_MAX];
+    bool plain = p->flags & PREP_PLAIN, failed = r->failed;
+
+    if (!p->handle) { /* blanks or a comment */
+        if (last && rows) {
+            struct row_sink *s = exec_hearer(r);
+            s->ops->columns(s, NULL, 0);
+            exec_tell_rows_end(r);
+        } else if (last) {
+            exec_tell_written(r, 0, 0);
+        }
+        return true;
+    }
+    r->failed = false;
+    r->knew_figures = r->knows_figures;
+    r->knows_figures = false;
+    if (r->in_request_tx && (p->flags & PREP_END)) {
+        exec_tell_failed(r, false, DB_NO_TRANSACTION);
+    } else if (r->req->reads_only && !(p->flags & PREP_READ)) {
+        exec_tell_failed(r, true, DB_READS_ONLY);
+    } else if (!bind_params(r->c, p, b, used, text)) {
+        exec_tell_failed(r, rows, text);
+    } else {
+        exec_join_batch(r);
+        exec_go_on_deferring(r);
+        if (r->step) step_see(r->step, p);
+        if (!plain)
+            db_effect_text(r->d, sqlite3_sql(p->handle), strlen(sqlite3_sql(p->handle)));
+
+        if (!r->fatal && (p->flags & (PREP_LOOK_AFTER | (r->req->whole ? PREP_DML : 0))))
+            exec_run_behind_savepoint(r, p, rows, last);
+        else if (!r->fatal)
+            exec_run_prepared(r, p, rows, last);
+    }
+    bool ok = !r->failed && !exec_over(r);
+    r->failed |= failed;
+    return ok;
+}
+
+/* Could a statement that begins so be plain?  Others may take effect while they are
+ * prepared. */
+bool exec_may_be_plain(enum db_word w)
+{
+    switch (w) {
+    case WORD_NONE:
+    case WORD_SELECT:
+    case WORD_VALUES:
+    case WORD_WITH:
+    case WORD_INSERT:
+    case WORD_REPLACE:
+    case WORD_UPDATE:
+    case WORD_DELETE: return true;
+    default: return false;
+    }
+}
+
+/* A PRAGMA sets something while it is prepared, even if an error follows. */
+static void exec_see_settings(struct run *r)
+{
+    const struct db_seen *seen = &r->c->seen;
+
+    r->session |= db_settings_see(r->c);
+    r->defer_fk |= seen->defer_fk;
+    /* SQLite reads the statistics in the order that reverse_unordered_selects says. */
+    if (seen->pragma_setting) schema_changed(&r->d->schema);
+    if (seen->defer_fk) exec_note_deferring(r);
+}
+
+/* May it go by what SQLite knows of the schema? */
+static bool exec_goes_by_schema(const struct db *d, const char *sql, size_t len)
+{
+    enum db_word word = sql_first_word(sql, len);
+
+    if (word == WORD_PRAGMA) return d->ctx.rules >= DB_RULES_NO_HISTORY;
+    return exec_may_be_plain(word) || word == WORD_ALTER || word == WORD_EXPLAIN ||
+           sql_creates(d->ctx.rules, sql, len) == CREATES_FILLED_TABLE;
+}
+
+/*
+ * To read the schema again may take a thousand times as long as what has made that
+ * necessary.  So the first statement that goes by it pays: p, or NULL if it has failed.
+ * What counts is what the entry has done.  A node may have had to read it anyway, since it
+ * was started just now, or for what an entry before has done.
+ */
+static void exec_pay_for_schema(struct run *r, const char *sql, size_t len,
+                                const struct db_prep *p)
+{
+    struct db *d = r->d;
+    enum db_word word;
+
+    if (!d->schema.owed || r->n_pieces == 0 || !exec_goes_by_schema(d, sql, len)) return;
+    word = sql_first_word(sql, len);
+    if ((word == WORD_INSERT || word == WORD_REPLACE) &&
+        !(p && (p->flags & PREP_LOOKS)) && !(d->schema.owed & SCHEMA_ANY) &&
+        !((d->schema.owed & SCHEMA_MORE) && d->schema.virtuals.count > 0))
+        return;
+    schema_pay(d->w, 1);
+    if (d->ctx.rules >= DB_RULES_WORK_BOUND) d->steps.used += d->schema.connect_steps;
+    d->schema.owed = 0;
+}
+
+/* INSERT INTO sqlite_stat1: a dump has one for each index, and each of them changes what is
+ * known of the schema.  Without a query it does not go by that itself. */
+static bool exec_adds_figures(const char *sql, size_t len)
+{
+    const char *end = sql + len;
+    struct db_token t;
+
+    return sql_token(&sql, end, &t) && sql_token_is(&t, "insert") &&
+           sql_token(&sql, end, &t) && sql_token_is(&t, "into") &&
+           sql_token(&sql, end, &t) && t.at + t.quoted + 11 < end &&
+           sqlite3_strnicmp(t.at + t.quoted, "sqlite_stat", 11) == 0;
+}
+
+/*
+ * Which rows a statement finds, and in which order, follows from the schema and the
+ * statistics.  What finds none, as INSERT with values, need not wait for them: a dump has
+ * thousands.
+ *
+ * Before DB_RULES 9 SQLite read them again only after what had changed them in the file.  An
+ * older entry has to find the rows that it found then.
+ */
+
+/* Are they to be read before this is prepared? */
+static bool exec_waits_for_schema(const struct db *d, const char *sql, size_t len,
+                                  bool cached)
+{
+    enum db_word word = sql_first_word(sql, len);
+    bool inserts = word == WORD_INSERT || word == WORD_REPLACE;
+
+    if (d->ctx.rules < DB_RULES_SCHEMA_READ_SELDOM)
+        return (d->schema.stale || d->schema.reload) &&
+               (exec_may_be_plain(word) || word == WORD_ALTER) &&
+               !(word == WORD_INSERT && exec_adds_figures(sql, len));
+    return (d->schema.stale || (d->schema.reload && (cached || !inserts))) &&
+           exec_goes_by_schema(d, sql, len);
+}
+
+/* Or at least before it is run?  rc: of preparing it. */
+static bool exec_has_to_wait(const struct run *r, const char *sql, size_t len, bool known,
+                             int rc)
+{
+    const struct db_seen *seen = &r->c->seen;
+    enum db_word word = sql_first_word(sql, len);
+
+    if (r->d->ctx.rules < DB_RULES_SCHEMA_READ_SELDOM)
+        return rc == SQLITE_OK && r->d->schema.stale && seen->select;
+    if (known || word == WORD_CREATE) return false;
+    return rc == SQLITE_OK ? seen->looks : word == WORD_INSERT || word == WORD_REPLACE;
+}
+
+static int exec_prepare_known(struct run *r, const char *sql, size_t len, bool whole,
+                              struct db_prep **out, const char **tail)
+{
+    struct db *d = r->d;
+    struct db_prep *cached =
+        whole && !d->schema.stale ? stmt_cached(r->c, sql, len) : NULL;
+
+    if (cached && !(d->schema.reload && (cached->flags & PREP_LOOKS))) {
+        *out = cached;
+        *tail = sql + len;
+        return SQLITE_OK;
+    }
+    bool plain = exec_may_be_plain(sql_first_word(sql, len));
+    if (!plain) exec_share_no_longer(r);
+    r->lost |= r->tries && !plain; /* it may change what no rollback undoes */
+    if (!exec_over(r) && exec_waits_for_schema(d, sql, len, cached))
+        r->fatal = schema_refresh(d->w, r->why);
+    if (exec_over(r)) return SQLITE_ERROR;
+    bool known = !d->schema.reload;
+    int rc = stmt_prepare(r->c, sql, len, whole, out, tail);
+    if (rc != SQLITE_OK && r->c->seen.like_is_held) {
+        /* At a savepoint an R*Tree ends what it keeps running. */
+        schema_reload(r->c);
+        schema_changed(&d->schema);
+        rc = stmt_prepare(r->c, sql, len, whole, out, tail);
+    }
+    r->said[0] = '\0';
+    /* These are asked for their value now. */
+    if (rc != SQLITE_OK && (r->c->seen.session_pragma || r->c->seen.defer_fk))
+        snprintf(r->said, sizeof r->said, "%s", sqlite3_errmsg(r->c->sqlite));
+    exec_see_settings(r);
+    if (!exec_has_to_wait(r, sql, len, known, rc)) return rc;
+    if (rc == SQLITE_OK) stmt_done(r->c, *out);
+    r->fatal = schema_refresh(d->w, r->why);
+    if (r->fatal) return SQLITE_ERROR;
+    return stmt_prepare(r->c, sql, len, whole, out, tail);
+}
+
+static void exec_connect_anew(struct run *r)
+{
+    r->lost |= r->tries;
+    if (!r->lost) exec_share_no_longer(r);
+    if (exec_over(r)) return;
+    bool held = r->connected && !sqlite3_get_autocommit(r->c->sqlite);
+    r->connected = r->d->schema.reload = true;
+    r->fatal = schema_refresh(r->c, r->why);
+    if (!held) weight_left_nothing(&r->d->weight);
+    r->kept = r->d->weight.kept;
+}
+
+/*
+ * What virtual tables have kept in memory saves steps and memory, and nodes were started at
+ * different times.  So that all of them see an entry meet its limits, or none, it finds
+ * tables that were connected for it.  That takes longer than many a write: one that can be
+ * undone as a whole tries first with half of its limits, which is far from where it matters.
+ */
+static int exec_connect_for_entry(struct run *r, const char *sql, size_t len, bool whole,
+                                  struct db_prep **p, const char **tail)
+{
+    struct db *d = r->d;
+    unsigned flags = (*p)->flags;
+
+    if (d->ctx.rules < DB_RULES_VIRTUAL_SAVES_NOTHING || !(flags & PREP_VTAB) ||
+        r->connected || r->tries || r->n_pieces == 0)
+        return SQLITE_OK;
+    bool one = r->req->n == 1 && r->n_pieces == 1 && sql_blank(*tail, sql + len);
+    if ((one || r->in_request_tx) && (flags & (PREP_DML | PREP_READ)) && !r->again &&
+        !r->req->script && !r->touched && !r->session && d->steps.limit >= STEPS_LONG) {
+        r->tries = true;
+        d->steps.limit /= 2;
+        d->weight.most /= 2;
+        return SQLITE_OK;
+    }
+    stmt_done(r->c, *p);
+    exec_connect_anew(r);
+    return exec_over(r) ? SQLITE_ERROR : exec_prepare_known(r, sql, len, whole, p, tail);
+}
+
+/* What virtual tables keep goes when it has become much.  Search indexes write their words then,
+ * which shows in their tables: so not in what some nodes may only try. */
+static void exec_let_go(struct run *r)
+{
+    struct db *d = r->d;
+
+    if (d->ctx.rules < DB_RULES_KEPT_BOUND || !r->connected || r->in_request_tx) return;
+    if (d->weight.kept <= r->kept + DB_KEPT_USUAL &&
+        (weight_left(&d->weight) <= DB_KEPT_USUAL ||
+         !sqlite3_get_autocommit(r->c->sqlite)))
+        return;
+    d->schema.owed |= SCHEMA_ANY;
+    exec_connect_anew(r);
+}
+
+/* Prepare the piece at sql, in the state in which it has to find the connection. */
+int exec_prepare_piece(struct run *r, const char *sql, size_t len, bool whole,
+                              struct db_prep **out, const char **tail)
+{
+    exec_let_go(r);
+    if (exec_over(r)) return SQLITE_ERROR;
+    int rc = exec_prepare_known(r, sql, len, whole, out, tail);
+
+    if (rc != SQLITE_OK && r->d->weight.refused == DB_REFUSED_KEPT && !r->connected) {
+        exec_connect_anew(r);
+        if (!exec_over(r)) rc = exec_prepare_known(r, sql, len, whole, out, tail);
+    }
+    if (rc == SQLITE_OK && !exec_over(r))
+        rc = exec_connect_for_entry(r, sql, len, whole, out, tail);
+    r->d->weight.kept_counts = r->connected || r->tries;
+    /* Else SQLite still has to say why. */
+    if (rc == SQLITE_OK && !exec_over(r)) exec_pay_for_schema(r, sql, len, *out);
+    return rc;
+}
+
+/* Has the piece that was prepared last set foreign_keys?  In a transaction it cannot. */
+void exec_see_keys(struct run *r, const struct db_prep *p)
+{
+    const struct db_pragma *set = r->c->seen.session_pragma;
+    bool said = set && strcmp(set->name, "foreign_keys") == 0;
+
+    r->does_more |= p->handle && !((p->flags & PREP_PRAGMA) && set);
+    r->said_keys |= said;
+    r->turned_case |= set && db_heeds_case(r->d) != r->heeded_case;
+    r->keeps_checks = set && strcmp(set->name, "ignore_check_constraints") == 0;
+    r->keeps_keys = said && sqlite3_get_autocommit(r->c->sqlite);
+}
+
+/* ROLLBACK; -- due to errors: so the sqlite3 shell ends the dump of a database that it could
+ * not read, and there may be nothing else in it. */
+static bool exec_says_errors(const char *tail, const char *end)
+{
+    static const char words[] = "-- due to errors";
+
+    while (tail < end && *tail == ' ') tail++;
+    return (size_t)(end - tail) >= sizeof words - 1 &&
+           memcmp(tail, words, sizeof words - 1) == 0;
+}
+
+/* A piece of a script has run, before which a transaction was open or not.  That of APSW ends
+ * a dump by making a table and taking it back, so that SQLite reads the schema again. */
+static void exec_see_undone(struct run *r, const char *sql, const char *tail,
+                            unsigned flags, bool was_open)
+{
+    bool ends = (flags & PREP_END) && was_open;
+    struct db_token t;
+
+    if (ends && sql_token(&sql, tail, &t) && sql_token_is(&t, "rollback")) {
+        bool errors = exec_says_errors(tail, r->end);
+
+        r->damaged |= errors && r->d->ctx.rules >= DB_RULES_DAMAGE_IS_TOLD;
+        r->undone = errors || (r->tx_wrote && !r->committed) ||
+                    sqlite3_total_changes64(r->c->sqlite) != r->tx_changes;
+        return;
+    }
+    if (!(flags & (PREP_PRAGMA | PREP_READ))) r->undone = false;
+    r->committed |= ends;
+}
+
+/* It has run, and was this text. */
+void exec_finish_piece(struct run *r, struct db_prep *p, const char *sql,
+                              size_t len)
+{
+    struct db_prep kept = {.flags = p->flags};
+
+    stmt_done(r->c, p);
+    if (r->as_committed && !r->failed && (r->defers || (kept.flags & PREP_CONTROL)))
+        exec_end_deferring(r);
+    else if (r->defers)
+        exec_note_deferring(r);
+    if (!(kept.flags & (PREP_PLAIN | PREP_CONTROL)))
+        r->d->effect.tables |= DB_TABLES_OTHER;
+    if (!(kept.flags & PREP_PLAIN)) exec_note_change(r, &kept, sql, len);
+}
+
+/* The piece at sql could not be prepared. */
+static void exec_tell_unprepared(struct run *r, int rc, const char *sql, const char *end)
+{
+    r->d->effect.tables |= DB_TABLES_OTHER; /* a PRAGMA may have set something */
+    if (!*r->said && r->d->ctx.rules >= DB_RULES_UNOPENED_GOES)
+        words_of_drop(r->c, rc, sql, end, r->said);
+    exec_tell_sqlite_failed(r, NULL, rc, false);
+    *r->said = '\0';
+}
+
+/* False: not all of the string was run. */
+static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adopt *owed)
+{
+    /* Steps for what takes none, to see that and to say it; and for each statement, besides
+     * its own: a load may have any number of them, which its length says. */
+    enum { NOTHING = 20, EACH = 100 };
+    uint64_t each =
+        r->d->ctx.rules >= DB_RULES_STATEMENT_COSTS && !r->req->script ? EACH : 0;
+    const char *at = in->sql, *end = in->sql + in->sql_len, *tail;
+    struct db_binding b;
+    char text[DB_BIND_ERR_MAX];
+    size_t used = 0;
+    bool reads = r->req->rows; /* as long as nothing in the string writes */
+    bool last, ok;
+
+    r->text = in->sql;
+    r->piece = NULL; /* that of the string before is not in this text */
+    r->end = end;
+    if (in->sql_len == 0) return true;
+    if (r->req->script) adopt_begin(owed, r->d->ctx.rules, at, end);
+    if (r->d->ctx.rules >= DB_RULES_NO_NUL && sql_cut(in->sql, in->sql_len)) {
+        exec_tell_failed(r, false, DB_CUT);
+        return false;
+    }
+    if (!bind_init(&b, in, false, r->req->limited, text)) {
+        exec_tell_failed(r, false, text);
+        return false;
+    }
+    do {
+        struct db_prep *p;
+        /* Or the WAL would grow with each statement that commits by itself. */
+        if (r->n_pieces++ > 0 && sqlite3_get_autocommit(r->c->sqlite))
+            db_checkpoint(r->d);
+        if (steps_given_up(&r->d->steps)) {
+            exec_set_fatal(r, SQLITE_INTERRUPT, "apply");
+            return false;
+        }
+        if (exec_out_of_steps(r)) {
+            exec_tell_out_of_steps(r);
+            return false;
+        }
+        if (!exec_adopt(r, owed, &at, end)) return false;
+        if (at > in->sql && sql_blank(at, end)) { /* no other piece came behind */
+            exec_tell_counters(r);
+            return true;
+        }
+        r->piece = at;
+        r->as_committed = exec_is_as_committed(r, at, end);
+        const char *begin = at; /* r->piece goes on with the rows */
+        if (exec_run_many_rows(r, owed, &b, &at, end)) {
+            if (exec_over(r) || r->failed) return false;
+            adopt_ran(owed, r->c, begin, at, true);
+            ok = true;
+            last = false;
+            continue;
+        }
+        if (r->d->ctx.rules >= DB_RULES_PREPARE_WITHIN_BUDGET)
+            r->c->steps_left = r->d->steps.limit - r->d->steps.used;
+        int rc = exec_prepare_piece(r, at, (size_t)(end - at), at == in->sql, &p, &tail);
+        if (!exec_over(r))
+            rc = exec_prepare_figures(r, rc, at, (size_t)(end - at), at == in->sql, &p,
+                                      &tail);
+        if (!exec_over(r)) rc = exec_prepare_infinite(r, rc, at, end, &p, &tail);
+        r->c->steps_left = 0;
+        if (exec_over(r)) return false;
+        if (rc != SQLITE_OK) {
+            r->d->steps.used +=
+                steps_new(&r->d->steps, r->c->plan_steps + NOTHING + each);
+            if (r->d->ctx.rules >= DB_RULES_PREPARE_WITHIN_BUDGET &&
+                r->d->weight.refused == DB_REFUSED_PLAN && exec_out_of_steps(r)) {
+                exec_tell_out_of_steps(r);
+                return false;
+            }
+            ok = exec_skip_needless(r, owed, &rc, &at, end) ||
+                 exec_adopt_row(r, owed, &rc, &at, end);
+            if (exec_over(r)) return false;
+            last = false;
+            if (ok) continue;
+            exec_tell_unprepared(r, rc, at, end);
+            if (!exec_over(r)) exec_pay_for_schema(r, at, (size_t)(end - at), NULL);
+            return false;
+        }
+        r->d->steps.used +=
+            steps_new(&r->d->steps, p->plan_steps + (p->handle ? each : NOTHING));
+        if (each) r->d->steps.used += stmt_setup_steps(p, r->d->ctx.rules);
+        if (exec_out_of_steps(r)) {
+            stmt_done(r->c, p);
+            exec_tell_out_of_steps(r);
+            return false;
+        }
+        if (r->req->script && adopt_puts_off(owed, r->c, at, tail, p->flags)) {
+            stmt_done(r->c, p);
+            ok = true;
+            last = false;
+            continue;
+        }
+        reads = reads && (p->flags & PREP_READ);
+        /* A read: its parameters are missed, as on the read path. */
+        b.checked = reads || r->req->limited;
+        last = sql_blank(tail, end);
+        if (!exec_may_share(r->d, p, last)) exec_share_no_longer(r);
+        if (exec_over(r)) {
+            stmt_done(r->c, p);
+            return false;
+        }
+        unsigned flags = p->flags;
+        exec_see_keys(r, p);
+        if ((flags & PREP_SCHEMA) && r->c->seen.virtual && adopt_made(owed, r->c)) {
+            stmt_done(r->c, p);
+            exec_set_fatal(r, SQLITE_NOMEM, "apply");
+            return false;
+        }
+        bool was_open = r->open_before, comment = !p->handle,
+             own = exec_in_own_transaction(r);
+        ok = exec_run_piece(r, p, &b, &used, reads, last);
+        exec_finish_piece(r, p, at, (size_t)(tail - at));
+        if (r->d->ctx.rules >= DB_RULES_FAILED_SETS_ALONE)
+            r->stopped = !ok && own && !exec_in_own_transaction(r);
+        if (!comment) exec_see_undone(r, at, tail, flags, was_open);
+        if (r->req->script) adopt_ran(owed, r->c, at, tail, ok);
+        at = tail;
+    } while (ok && !last);
+    return ok && exec_adopt(r, owed, &at, end);
+}
+
+/* A transaction that the request left open. */
+void exec_end_left_open(struct run *r)
+{
+    if (!exec_in_own_transaction(r)) return;
+    bool changed = r->tx_wrote || sqlite3_total_changes64(r->c->sqlite) != r->tx_changes;
+    int rc = dbconn_exec(r->c, "ROLLBACK");
+    if (rc != SQLITE_OK) {
+        exec_set_fatal(r, rc, "rollback");
+        return;
+    }
+    if (r->touched) exec_schema_touched(r);
+    if (r->req->script && r->failed) return; /* its error says enough */
+    /* Silence would let somebody believe that what follows can still be taken back. */
+    char text[sizeof LEFT_OPEN + sizeof r->fault + 40] = LEFT_OPEN;
+    if (r->at_fault)
+        snprintf(text, sizeof text, LEFT_OPEN ": statement %u: %s", r->at_fault,
+                 r->fault);
+    exec_tell_request_failed(r, changed || r->at_fault ? text : DB_BEGUN_ALONE);
+}
+
+/* What a script that failed, or was taken back at its end, has left of its virtual tables. */
+static void exec_clear_up(struct run *r, struct adopt *a, bool undone)
+{
+    static const char dropped[] = "filled only in part, and so dropped: ";
+    char names[ADOPT_TEXT];
+    size_t len = strlen(r->failure);
+    int rc = adopt_clear(a, r->c, undone ? NULL : r->piece, r->end, names);
+
+    if (*names) {
+        exec_schema_touched(r);
+        db_effect_text(r->d, names, strlen(names));
+        sqlite3_snprintf((int)(FAILURE_MAX - len), r->failure + len, "%s%s%s",
+                         len ? "; " : "", dropped, names);
+    }
+    if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
+}
+
+/* Before what others are owed is given back, which has to stay. */
+static void exec_end_script(struct run *r, struct adopt *a)
+{
+    bool undone = exec_in_own_transaction(r);
+
+    if (!exec_over(r)) exec_end_left_open(r);
+    if (!exec_over(r) && (r->failed || undone)) exec_clear_up(r, a, undone);
+    if (undone || r->undone) adopt_undone(a);
+}
+
+/* As they were: at once for others, for the request itself when it has ended. */
+void exec_set_back(struct run *r, const struct db_setting *were, size_t n)
+{
+    r->session |= db_settings_back(r->d, were, n);
+}
+
+static void exec_add_warning(struct buf *all, const char *text)
+{
+    if (text) buf_printf(all, "%s%s", all->len ? "; " : "", text);
+}
+
+/* What the client should know of a text that has worked. */
+static void exec_tell_warnings(struct run *r, const struct db_stmt *in,
+                               const struct adopt *a)
+{
+    static const char line[] = REMARK_CASE, row[] = "\n" REMARK_ROW;
+    size_t head = sizeof line + 3; /* a mark of UTF-8 may come first */
+    bool script = r->req->script;
+    struct buf all;
+
+    if (exec_over(r) || !(script || adopt_warning(a))) return;
+    buf_init(&all, 0);
+    exec_add_warning(&all, adopt_warning(a));
+    if (script && memmem(in->sql, in->sql_len, row, sizeof row - 1))
+        exec_add_warning(&all, REMARK_ROW_WARNING);
+    if (script && r->turned_case && r->does_more &&
+        r->d->ctx.rules >= DB_RULES_SCRIPT_TELLS_OF_CASE &&
+        schema_ask(r->c, "SELECT EXISTS (" DB_TABLES_WITH_LIKE ")") == 1)
+        exec_add_warning(&all, CASE_HAS_ENDED);
+    else if (script && !r->heeded_case &&
+             memmem(in->sql, in->sql_len < head ? in->sql_len : head, line,
+                    sizeof line - 1))
+        exec_add_warning(&all, REMARK_CASE_WARNING);
+    struct row_sink *s = all.len && !exec_over(r) ? exec_hearer(r) : NULL;
+    if (s && s->ops->warned && !buf_error(&all))
+        s->ops->warned(s, (const char *)all.data, all.len);
+    buf_fini(&all);
+}
+
+void exec_run_string(struct run *r, const struct db_stmt *in)
+{
+    struct adopt_host host = {db_whose_fault, db_encode_empty, &r->d->rows_affected,
+                              &r->d->steps, r->d->logger};
+    struct adopt owed;
+    struct db_setting were[DB_SETTINGS_MAX];
+    size_t n_were = db_settings_copy(r->d, were);
+    char failure[FAILURE_MAX];
+
+    adopt_init(&owed, host);
+    *failure = '\0';
+    r->failure = r->req->script ? failure : NULL;
+    r->heeded_case = r->req->script && db_heeds_case(r->d);
+    bool whole = exec_run_pieces(r, in, &owed);
+    /* The PRAGMA that was to set it back may be in what was not run. */
+    if (!whole && !exec_over(r) && r->d->ctx.rules >= DB_RULES_FAILED_SETS_ALONE)
+        exec_set_back(r, were, n_were);
+    if (r->req->script) exec_end_script(r, &owed);
+    int rc = exec_over(r) ? SQLITE_OK : adopt_close(&owed, r->c);
+    if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
+    if (!exec_over(r) && *failure) exec_tell_error(r, false, failure);
+    const char *left_out = adopt_left_out(&owed);
+    exec_tell_warnings(r, in, &owed);
+    if (!exec_over(r) && left_out) exec_tell_request_failed(r, left_out);
+    r->failure = NULL;
+    adopt_fini(&owed, &r->d->schema);
+}
+
+/* Note if rows were changed; changes() and total_changes() know nothing of them any more. */
+void exec_count_anew(struct db *d)
+{
+    int64_t total = sqlite3_total_changes64(d->w->sqlite);
+
+    if (total != d->fn.base_changes)
+        atomic_store_explicit(&d->changed_index, d->ctx.index, memory_order_relaxed);
+    d->fn.base_changes = total;
+}

@@ -1,0 +1,301 @@
+/* SPDX-License-Identifier: MIT */
+/* Serves reads at each consistency level, and requests that may read or write. */
+#include "core/node/runtime/calls.h"
+
+static struct request_query *calls_query_of(struct request *c)
+{
+    return LIST_ITEM(c, struct request_query, base);
+}
+
+/* --- reads ------------------------------------------------------------------------ */
+
+void calls_refuse_late(struct reader_job *j, const char *why)
+{
+    char text[128];
+
+    snprintf(text, sizeof text, "%s; try again later", why);
+    request_fail(LIST_ITEM(j, struct request, job), ERR_BUSY, text);
+}
+
+void calls_submit(struct node *n, struct request *c, enum reader_kind kind,
+                  void (*run)(struct reader_job *j, struct db_reader *r))
+{
+    c->job.kind = kind;
+    c->job.run = run;
+    c->job.refuse = calls_refuse_late;
+    readers_submit(n->readers, &c->job);
+}
+
+bool calls_view_query(struct db_request *out, struct request_query *c,
+                      const struct db_reader *r)
+{
+    struct why why = {0};
+
+    if (r == NULL)
+        (void)why_set(&why, ERR_IO, "no read connection");
+    else if (command_query(out, c->arena, c->request, &why) == ERR_OK)
+        return true;
+    request_fail(&c->base, why.code, why.text);
+    return false;
+}
+
+struct db_stop calls_stop_of(const struct request *c)
+{
+    return (struct db_stop){.cancelled = &c->cancelled,
+                            .in_the_way = c->job.in_the_way,
+                            .awaited = c->job.awaited};
+}
+
+static void calls_read_now(struct reader_job *j, struct db_reader *r)
+{
+    struct request_query *c = LIST_ITEM(j, struct request_query, base.job);
+    const struct db_stop stop = calls_stop_of(&c->base);
+    struct db_request req;
+
+    /* What it has waited for may be gone by now: the node heals from an older snapshot. */
+    if (calls_refuse_unsound(c->base.owner, &c->base)) return;
+    if (!calls_view_query(&req, c, r)) return;
+    if (c->base.sink) { /* else it was only about needs_index */
+        c->base.sink->pace = SINK_WAITS;
+        c->base.why.code = db_reader_query(r, &req, &stop, c->base.sink, &c->base.why);
+    }
+    c->base.settled(&c->base);
+}
+
+/* Member's resume: what the read had to wait for has been applied. */
+static void calls_resume_read(struct request *c, void *owner)
+{
+    calls_submit(owner, c, READER_READ,
+                 c->kind == REQUEST_TRANSACT ? transact_on_reader : calls_read_now);
+}
+
+static void calls_deliver_ready_read(struct mail *m, void *arg)
+{
+    struct node *n = arg;
+
+    member_wait_ready(n->member, LIST_ITEM(m, struct request, mail), DEFAULT_WAIT_MS,
+                      node_now_ms(n));
+}
+
+static uint64_t calls_read_wait_ms(const struct request_query *c, uint64_t otherwise)
+{
+    return request_wait_ms(c->request->linearizable_timeout_ns, otherwise);
+}
+
+static void calls_deliver_strong(struct mail *m, void *arg)
+{
+    struct node *n = arg;
+    struct request_query *c = calls_query_of(LIST_ITEM(m, struct request, mail));
+
+    member_propose_query(n->member, c, calls_read_wait_ms(c, STRONG_WAIT_MS),
+                         node_now_ms(n));
+}
+
+static void calls_deliver_linearizable(struct mail *m, void *arg)
+{
+    struct node *n = arg;
+    struct request_query *c = calls_query_of(LIST_ITEM(m, struct request, mail));
+    uint64_t wait_ms = calls_read_wait_ms(c, DEFAULT_WAIT_MS);
+
+    /* The first such read of a term goes through the log, as the reference does it:
+     * clients see its raft_index. */
+    if (member_strong_read_term(n->member) != raft_term(n->raft))
+        member_propose_query(n->member, c, wait_ms, node_now_ms(n));
+    else
+        member_read(n->member, &c->base, wait_ms, node_now_ms(n));
+}
+
+/* A leader whose lease has ended may have been paused, and another one elected. */
+static bool calls_stale(struct node *n, const Rqlite__QueryRequest *q)
+{
+    uint64_t as_of, now;
+
+    if (q->freshness_ns <= 0 || node_now_ms(n) < atomic_load(&n->lease_end_ms))
+        return false;
+    as_of = q->freshness_strict ? node_data_ms(n) : atomic_load(&n->in_touch_ms);
+    now = node_now_ms(n);
+    return as_of == 0 || (now - as_of) * 1000000 > (uint64_t)q->freshness_ns;
+}
+
+/* On reader r, if we are on one already and may keep it; else on whichever is free. */
+static void calls_read_soon(struct node *n, struct request_query *c, struct db_reader *r)
+{
+    if (r && readers_may_read(n->readers, &c->base.job))
+        calls_read_now(&c->base.job, r);
+    else
+        calls_resume_read(&c->base, n);
+}
+
+/* level: what it comes to on this node (auto has been resolved). */
+static void calls_serve_read(struct node *n, struct request_query *c, Rqlite__Level level,
+                             struct db_reader *r)
+{
+    void (*deliver)(struct mail * m, void *node) = NULL;
+
+    if (level == RQLITE__LEVEL__NONE) {
+        if (calls_refuse_unsound(n, &c->base) || calls_refuse_unfilled(n, &c->base))
+            return;
+        if (calls_stale(n, c->request))
+            request_fail(&c->base, ERR_STALE, "stale read");
+        else
+            calls_read_soon(n, c, r);
+        return;
+    }
+    if (!atomic_load(&n->is_leader)) {
+        calls_not_leader(n, &c->base);
+        return;
+    }
+    if (restoring_refuse(n, &c->base)) return;
+    if (level == RQLITE__LEVEL__WEAK && !atomic_load(&n->caught_up)) {
+        deliver = calls_deliver_ready_read;
+    } else if (level == RQLITE__LEVEL__WEAK &&
+               node_now_ms(n) < atomic_load(&n->lease_end_ms)) {
+        calls_read_soon(n, c, r);
+        return;
+    } else { /* weak, too, if others may lead by now: the node thread may be stuck */
+        deliver = level == RQLITE__LEVEL__STRONG ? calls_deliver_strong
+                                                 : calls_deliver_linearizable;
+    }
+    c->base.resume = calls_resume_read;
+    if (!node_post(n, &c->base.mail, deliver))
+        request_fail(&c->base, ERR_NOT_OPEN, "store not open");
+}
+
+static Rqlite__Level calls_resolve_level(const struct node *n, Rqlite__Level level)
+{
+    if (level != RQLITE__LEVEL__AUTO) return level;
+    return n->o.non_voter && !atomic_load(&n->votes) ? RQLITE__LEVEL__NONE
+                                                     : RQLITE__LEVEL__WEAK;
+}
+
+void node_query(struct node *n, struct request *q)
+{
+    struct request_query *c = LIST_ITEM(q, struct request_query, base);
+    if (calls_refuse_closed(n, &c->base)) return;
+    if (c->request->needs_index && past_is_beyond(n, c->request->needs_index)) {
+        request_fail(q, ERR_CONFLICT,
+                     "this cluster has not come to that index: is it another's? Start "
+                     "from the rows there are");
+        return;
+    }
+    calls_begin(n, &c->base);
+    calls_serve_read(n, c, calls_resolve_level(n, c->request->level), NULL);
+}
+
+/* Only what opens one asks how new the state is. */
+void node_transact(struct node *n, struct request *q)
+{
+    struct request_query *c = calls_query_of(q);
+    bool asks_quorum =
+        c->request->tx_opens && (c->request->level == RQLITE__LEVEL__LINEARIZABLE ||
+                                 c->request->level == RQLITE__LEVEL__STRONG);
+
+    if (calls_refuse_closed(n, q)) return;
+    calls_begin(n, q);
+    c->writes = true;
+    if (c->request->tx_opens || !atomic_load(&n->is_leader))
+        calls_serve_read(
+            n, c, asks_quorum ? RQLITE__LEVEL__LINEARIZABLE : RQLITE__LEVEL__WEAK, NULL);
+    else
+        calls_resume_read(q, n);
+}
+
+/* --- /db/request: reads or writes, which only a look at the database tells -------- */
+
+static void calls_write_done(struct request *w)
+{
+    struct request_query *c = LIST_ITEM(w, struct request_query, write.base);
+
+    blob_unref(c->write.request);
+    c->base.raft_index = w->raft_index;
+    c->base.why = w->why;
+    c->base.settled(&c->base);
+}
+
+static void calls_request_writes(struct node *n, struct request_query *c)
+{
+    Rqlite__ExecuteRequest x = RQLITE__EXECUTE_REQUEST__INIT;
+    const Rqlite__QueryRequest *q = c->request;
+
+    x.n_statements = q->n_statements;
+    x.statements = q->statements;
+    x.transaction = q->transaction;
+    x.noparse = q->noparse;
+    x.rows = true;
+    x.qualify_columns = q->qualify_columns;
+    x.db_timeout_ns = q->db_timeout_ns;
+    x.max_steps = request_max_steps(q->db_timeout_ns);
+    x.once_key = q->once_key;
+    x.once_print = q->once_print;
+    x.once_serial = q->once_serial;
+    x.no_keys = q->no_keys;
+    c->write.request = pb_pack(&x.base, REQUEST_SPARE);
+    if (c->write.request == NULL) {
+        request_fail(&c->base, ERR_NOMEM, "out of memory");
+        return;
+    }
+    c->writes = true;
+    c->write.base.settled = calls_write_done;
+    c->write.base.why = (struct why){0}; /* the call may have been here before */
+    c->write.base.sink = c->base.sink;
+    node_execute(n, &c->write.base);
+}
+
+static void calls_request_on_reader(struct reader_job *j, struct db_reader *r)
+{
+    struct request_query *c = LIST_ITEM(j, struct request_query, base.job);
+    struct node *n = c->base.owner;
+    Rqlite__Level level = calls_resolve_level(n, c->request->level);
+    const struct db_stop stop = calls_stop_of(&c->base);
+    struct db_request req;
+    bool reads;
+
+    if (atomic_load(&n->unsound)) { /* nothing here can tell reads from writes */
+        if (level != RQLITE__LEVEL__NONE && !atomic_load(&n->is_leader))
+            calls_not_leader(n, &c->base);
+        else if (!calls_refuse_unsound(n, &c->base))
+            node_request(n, &c->base);
+        return;
+    }
+    if (level == RQLITE__LEVEL__NONE && calls_refuse_unfilled(n, &c->base)) return;
+    if (!calls_view_query(&req, c, r)) return;
+    if (db_reader_is_read_only(r, &req, &stop, &reads, &c->base.why))
+        c->base.settled(&c->base);
+    else if (reads)
+        calls_serve_read(n, c, level, r);
+    else
+        calls_request_writes(n, c);
+}
+
+void node_request(struct node *n, struct request *q)
+{
+    struct request_query *c = LIST_ITEM(q, struct request_query, base);
+    if (calls_refuse_closed(n, &c->base)) return;
+    calls_begin(n, &c->base);
+    calls_submit(n, &c->base, READER_FIRST, calls_request_on_reader);
+}
+
+/* --- the rest --------------------------------------------------------------------- */
+
+static void calls_analyze_on_reader(struct reader_job *j, struct db_reader *r)
+{
+    struct request_analyze *c = LIST_ITEM(j, struct request_analyze, base.job);
+
+    if (r == NULL) {
+        request_fail(&c->base, ERR_IO, "no read connection");
+        return;
+    }
+    const struct db_stop stop = calls_stop_of(&c->base);
+
+    (void)!db_reader_check_syntax(r, c->sql, c->n, c->timeout_ns, &stop, c->errors,
+                                  &c->base.why);
+    c->base.settled(&c->base);
+}
+
+void node_analyze(struct node *n, struct request *q)
+{
+    struct request_analyze *c = LIST_ITEM(q, struct request_analyze, base);
+    if (calls_refuse_closed(n, &c->base)) return;
+    c->base.owner = n;
+    calls_submit(n, &c->base, READER_FIRST, calls_analyze_on_reader);
+}
