@@ -400,6 +400,9 @@ enum err io_scratch_file(int *fd, const char *dir, struct why *why)
     char path[4200];
 
     (void)io_has_scratch(dir); /* else creating will tell */
+    /* Such a file can be linked later, which the check of a loaded database relies on. */
+    *fd = open(dir, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    if (*fd >= 0) return ERR_OK;
     snprintf(path, sizeof path, "%.4100s/file-XXXXXX", dir);
     *fd = mkostemp(path, O_CLOEXEC);
     if (*fd < 0) return why_errno(why, "create a file in %s", dir);

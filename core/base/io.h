@@ -93,7 +93,7 @@ MUST_USE enum err io_copy_file(struct io *io, const char *from_dir, const char *
 /* Is dir, for scratch files, there?  Somebody may have removed it, since nothing in it
  * counts: then it is made again. */
 bool io_has_scratch(const char *dir);
-/* An empty file without a name there. */
+/* An empty file without a name there.  A failure also sets errno. */
 MUST_USE enum err io_scratch_file(int *fd, const char *dir, struct why *why);
 
 /* Somebody's file grows by len: for how many bytes has it to be asked now whether there is

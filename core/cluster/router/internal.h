@@ -85,7 +85,7 @@ struct router {
     struct event *tick; /* owned; goes while there are waiting or transfers */
     bool ticking;
     struct evbuffer *packed; /* owned; empty between uses */
-    struct spool *spool;     /* owned; NULL until used */
+    struct lane *spool;      /* owned; NULL until used */
     struct {                 /* the leader's HTTP address, as it told us */
         char id[RAFT_ID_MAX + 1], addr[RAFT_ADDR_MAX + 1];
         char url[REQUEST_ADDR_MAX];

@@ -16,7 +16,7 @@
 #include "core/base/mailbox.h"
 
 struct router;
-struct spool; /* opaque */
+struct lane;
 
 enum { SPOOL_PIECE_BYTES = 256 << 10 };
 
@@ -39,7 +39,7 @@ MUST_USE enum err spool_submit(struct router *router, struct spool_job *j,
                                struct why *why);
 
 /* Carries out what was submitted, then ends the thread.  NULL is allowed. */
-void spool_free(struct spool *s);
+void spool_free(struct lane *spool);
 
 /* An empty file without a name in the node's scratch directory. */
 MUST_USE enum err spool_file(const struct router *router, int *fd, struct why *why);

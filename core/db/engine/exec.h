@@ -109,9 +109,9 @@ void exec_tell_failed(struct run *r, bool read_side, const char *text);
 const char *exec_why_out_of_steps(const struct run *r);
 void exec_tell_out_of_steps(struct run *r);
 bool exec_batch_lost(const struct run *r, const struct db_prep *p, int rc,
-                            uint64_t rows_before);
+                     uint64_t rows_before);
 void exec_tell_sqlite_failed(struct run *r, const struct db_prep *p, int rc,
-                                    bool read_side);
+                             bool read_side);
 
 /* exec_batch.c */
 void exec_batch_end(struct run *r);
@@ -125,30 +125,29 @@ void exec_end_deferring(struct run *r);
 bool exec_begin_savepoint(struct run *r);
 void exec_end_savepoint(struct run *r);
 bool exec_run_piece(struct run *r, struct db_prep *p, const struct db_binding *b,
-                           size_t *used, bool rows, bool last);
+                    size_t *used, bool rows, bool last);
 bool exec_may_be_plain(enum db_word w);
 int exec_prepare_piece(struct run *r, const char *sql, size_t len, bool whole,
-                              struct db_prep **out, const char **tail);
+                       struct db_prep **out, const char **tail);
 void exec_see_keys(struct run *r, const struct db_prep *p);
-void exec_finish_piece(struct run *r, struct db_prep *p, const char *sql,
-                              size_t len);
+void exec_finish_piece(struct run *r, struct db_prep *p, const char *sql, size_t len);
 void exec_end_left_open(struct run *r);
 void exec_set_back(struct run *r, const struct db_setting *were, size_t n);
 void exec_run_string(struct run *r, const struct db_stmt *in);
 void exec_count_anew(struct db *d);
 
 /* exec_import.c */
-int exec_prepare_figures(struct run *r, int rc, const char *sql, size_t len,
-                                bool whole, struct db_prep **out, const char **tail);
+int exec_prepare_figures(struct run *r, int rc, const char *sql, size_t len, bool whole,
+                         struct db_prep **out, const char **tail);
 int exec_prepare_infinite(struct run *r, int rc, const char *sql, const char *end,
-                                 struct db_prep **out, const char **tail);
+                          struct db_prep **out, const char **tail);
 bool exec_skip_needless(struct run *r, struct adopt *a, int *rc, const char **at,
-                               const char *end);
+                        const char *end);
 bool exec_adopt_row(struct run *r, struct adopt *a, int *rc, const char **at,
-                           const char *end);
+                    const char *end);
 bool exec_adopt(struct run *r, struct adopt *a, const char **at, const char *end);
 bool exec_run_many_rows(struct run *r, struct adopt *a, struct db_binding *b,
-                               const char **at, const char *end);
+                        const char **at, const char *end);
 
 /* exec_replay.c */
 const struct db_stmt *exec_turn_to(struct run *r, size_t i);

@@ -4,8 +4,8 @@
 
 /* A dump holds the planner's figures as the SQLite that wrote it keeps them, and ours may
  * have no table for them (sqlite_stat4).  An entry of an older version was refused. */
-int exec_prepare_figures(struct run *r, int rc, const char *sql, size_t len,
-                                bool whole, struct db_prep **out, const char **tail)
+int exec_prepare_figures(struct run *r, int rc, const char *sql, size_t len, bool whole,
+                         struct db_prep **out, const char **tail)
 {
     struct db *d = r->d;
 
@@ -26,7 +26,7 @@ int exec_prepare_figures(struct run *r, int rc, const char *sql, size_t len,
 
 /* The sqlite3 shell of 3.53 dumps an infinite number as Inf, which is none in SQL. */
 int exec_prepare_infinite(struct run *r, int rc, const char *sql, const char *end,
-                                 struct db_prep **out, const char **tail)
+                          struct db_prep **out, const char **tail)
 {
     const char *closing, *at = sql, *copied = sql, *behind;
     struct db_token t;
@@ -62,7 +62,7 @@ int exec_prepare_infinite(struct run *r, int rc, const char *sql, const char *en
 /* Past what a script need not do here: a CREATE TABLE for what is there anyway, where the
  * sqlite3 shell goes on, too, and PRAGMA wal_checkpoint. */
 bool exec_skip_needless(struct run *r, struct adopt *a, int *rc, const char **at,
-                               const char *end)
+                        const char *end)
 {
     const struct db_pragma *refused = r->c->seen.refused_pragma;
     const char *closing;
@@ -81,7 +81,7 @@ bool exec_skip_needless(struct run *r, struct adopt *a, int *rc, const char **at
 /* The same for a row of a table behind a virtual one, which dumps of rqlite have.  *rc: why
  * it cannot be there. */
 bool exec_adopt_row(struct run *r, struct adopt *a, int *rc, const char **at,
-                           const char *end)
+                    const char *end)
 {
     const char *sql = *at, *tail;
     struct db_prep *p;
@@ -209,7 +209,7 @@ static void exec_run_parts(struct run *r, struct many_rows *m, struct buf *part,
  * done first.
  */
 bool exec_run_many_rows(struct run *r, struct adopt *a, struct db_binding *b,
-                               const char **at, const char *end)
+                        const char **at, const char *end)
 {
     enum { LONG = 1000000 }; /* bytes */
     const char *sql = *at;

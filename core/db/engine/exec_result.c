@@ -190,7 +190,7 @@ void exec_tell_out_of_steps(struct run *r)
  * cannot know.  But it looks at constraints before it changes the first row.
  */
 bool exec_batch_lost(const struct run *r, const struct db_prep *p, int rc,
-                            uint64_t rows_before)
+                     uint64_t rows_before)
 {
     const struct db *d = r->d;
     bool constraint = (rc & 0xff) == SQLITE_CONSTRAINT;
@@ -209,7 +209,7 @@ bool exec_batch_lost(const struct run *r, const struct db_prep *p, int rc,
 /* A statement failed with rc: of this node (fatal), or of the statement.  p: as for
  * words_of_sqlite(). */
 void exec_tell_sqlite_failed(struct run *r, const struct db_prep *p, int rc,
-                                    bool read_side)
+                             bool read_side)
 {
     struct db *d = r->d;
     char text[DB_WORDS_MAX];

@@ -391,7 +391,7 @@ static void exec_run_behind_savepoint(struct run *r, struct db_prep *p, bool row
 
 /* Run one piece.  False: the rest of the string is not run. */
 bool exec_run_piece(struct run *r, struct db_prep *p, const struct db_binding *b,
-                           size_t *used, bool rows, bool last)
+                    size_t *used, bool rows, bool last)
 {
     char text[DB_BIND_ERR_MAX];
     bool plain = p->flags & PREP_PLAIN, failed = r->failed;
@@ -639,7 +639,7 @@ static void exec_let_go(struct run *r)
 
 /* Prepare the piece at sql, in the state in which it has to find the connection. */
 int exec_prepare_piece(struct run *r, const char *sql, size_t len, bool whole,
-                              struct db_prep **out, const char **tail)
+                       struct db_prep **out, const char **tail)
 {
     exec_let_go(r);
     if (exec_over(r)) return SQLITE_ERROR;
@@ -702,8 +702,7 @@ static void exec_see_undone(struct run *r, const char *sql, const char *tail,
 }
 
 /* It has run, and was this text. */
-void exec_finish_piece(struct run *r, struct db_prep *p, const char *sql,
-                              size_t len)
+void exec_finish_piece(struct run *r, struct db_prep *p, const char *sql, size_t len)
 {
     struct db_prep kept = {.flags = p->flags};
 

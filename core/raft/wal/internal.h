@@ -105,11 +105,10 @@ struct wal {
 typedef enum err each_entry(const struct raft_entry *e, void *arg, struct why *why);
 
 /* wal.c */
-enum err wal_fail(struct wal *w, enum err e, const struct why *cause,
-                         struct why *why);
+enum err wal_fail(struct wal *w, enum err e, const struct why *cause, struct why *why);
 enum err wal_refuse(const struct wal *w, struct why *why);
 void wal_segment_path(const struct wal *w, char out[PATH_MAX_BYTES],
-                             const struct kept *k);
+                      const struct kept *k);
 const struct kept *wal_kept_segment(const struct wal *w, uint64_t seq);
 enum err wal_kept_add(struct wal *w, const struct kept *k, struct why *why);
 void wal_count_kept(struct wal *w);
@@ -122,9 +121,8 @@ enum err wal_keep_vote(struct wal *w, struct why *why);
 /* wal_read.c */
 void wal_window_close(struct wal *w);
 enum err wal_entry_of_record(struct raft_entry *entry, const struct record *r,
-                                    struct why *why);
-enum err wal_read_entries(struct wal *w, uint64_t from, uint64_t to,
-                                 size_t max_bytes, each_entry *each, void *arg,
-                                 struct why *why);
+                             struct why *why);
+enum err wal_read_entries(struct wal *w, uint64_t from, uint64_t to, size_t max_bytes,
+                          each_entry *each, void *arg, struct why *why);
 
 #endif

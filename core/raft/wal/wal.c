@@ -3,8 +3,7 @@
 
 /* A write that found the disk full, or no file, has changed nothing, and can be tried
  * again.  After any other failure nobody knows what the disk holds: this wal is over. */
-enum err wal_fail(struct wal *w, enum err e, const struct why *cause,
-                         struct why *why)
+enum err wal_fail(struct wal *w, enum err e, const struct why *cause, struct why *why)
 {
     if (e != ERR_NO_SPACE && e != ERR_NOT_FOUND) {
         w->failed = true;
@@ -21,8 +20,7 @@ enum err wal_refuse(const struct wal *w, struct why *why)
 
 /* --- names ------------------------------------------------------------------------ */
 
-void wal_segment_path(const struct wal *w, char out[PATH_MAX_BYTES],
-                             const struct kept *k)
+void wal_segment_path(const struct wal *w, char out[PATH_MAX_BYTES], const struct kept *k)
 {
     char name[SEGMENT_NAME_MAX];
 

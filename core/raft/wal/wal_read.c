@@ -99,7 +99,7 @@ static enum err wal_inflate_payload(struct blob **out, const struct record *r,
 
 /* entry->payload is the caller's to drop, also on failure. */
 enum err wal_entry_of_record(struct raft_entry *entry, const struct record *r,
-                                    struct why *why)
+                             struct why *why)
 {
     *entry = (struct raft_entry){.index = r->index, .term = r->term, .type = r->type};
     if (r->kind == RECORD_ENTRY_ZLIB) return wal_inflate_payload(&entry->payload, r, why);
@@ -108,9 +108,8 @@ enum err wal_entry_of_record(struct raft_entry *entry, const struct record *r,
     return entry->payload == NULL ? why_set(why, ERR_NOMEM, "out of memory") : ERR_OK;
 }
 
-enum err wal_read_entries(struct wal *w, uint64_t from, uint64_t to,
-                                 size_t max_bytes, each_entry *each, void *arg,
-                                 struct why *why)
+enum err wal_read_entries(struct wal *w, uint64_t from, uint64_t to, size_t max_bytes,
+                          each_entry *each, void *arg, struct why *why)
 {
     size_t mark = index_find(&w->index, from);
     struct log_mark at = w->index.marks[mark];
