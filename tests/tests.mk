@@ -1,14 +1,14 @@
 # Tests, checks and benchmarks. The top Makefile includes this file if it exists.
 
+PACKAGES_BROWSER := chromium chromium-driver python3-selenium
 PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev' clang-format python3 python3-pytest python3-venv sqlite3 \
-            nghttp2-client curl git zip openssl dnsmasq-base iproute2
+            nghttp2-client curl git zip openssl dnsmasq-base iproute2 $(PACKAGES_BROWSER)
 
 test: deps-test ## install what is missing, build, run every test (T=name runs only what matches)
 	@VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests
 
 deps-test: ; @bash deploy/build/install-packages $(PACKAGES_TEST)
-deps-console: ## install a browser, so that the console's tests run, too
-	@bash deploy/build/install-packages chromium chromium-driver python3-selenium
+deps-console: ; @bash deploy/build/install-packages $(PACKAGES_BROWSER)
 deps-packaging: ## install what the long tests of the image and the Debian packages need
 	@bash deploy/build/install-packages buildah mmdebstrap lintian procps systemd-container
 
@@ -64,6 +64,15 @@ asan tsan: deps-test ## unit and system tests under sanitizers
 	@VARIANT=$@ T="$(T)" bash tests/lib/run-tests
 check: unit check-includes check-shape check-docs ## before a commit: unit tests, format, includes that point upwards, names, dead links
 	@git ls-files '*.c' '*.h' | xargs -r clang-format --dry-run -Werror
+lint: ## run clang-tidy, ruff, shellcheck, go vet and mypy on files that are not exempt (FILES=paths)
+	@bash deploy/build/install-packages $(PACKAGES) libcmocka-dev clang-tidy shellcheck git python3-venv \
+	    $$(command -v go >/dev/null || echo golang-go)
+	@$(MAKE) --no-print-directory lint-files
+lint-files: build/lint/installed $(GENERATED) $(SQLITE_LIB)
+	@PATH="$(CURDIR)/build/lint/bin:$$PATH" \
+	    LINT_CFLAGS='$(filter -std% -D% -I%,$(FLAGS) $(PKG_CFLAGS) $(SQLITE_FLAGS)) -Iclients/c/include' python3 tests/lib/lint $(FILES)
+build/lint/installed: tests/lib/lint-requirements.txt
+	python3 -m venv $(@D) && $(@D)/bin/pip install -q --disable-pip-version-check --no-compile -r $< && touch $@
 check-includes: ; @python3 tests/lib/check-includes
 check-shape: ; @python3 tests/lib/check-shape
 check-docs: ; @python3 tests/lib/check-docs
@@ -77,5 +86,5 @@ soak: deps-test ## simulator, fuzzers and crash tests until told to stop
 	@$(MAKE) --no-print-directory all
 	@bash tests/lib/soak
 
-.PHONY: test deps-test deps-console deps-packaging unit unit-build fuzz fuzz-build fuzz-bin asan tsan check check-includes \
+.PHONY: lint lint-files test deps-test deps-console deps-packaging unit unit-build fuzz fuzz-build fuzz-bin asan tsan check check-includes \
     check-shape check-docs format flags bench soak

@@ -413,6 +413,17 @@ def read_all(s):
         return got
 
 
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_protocol(item):
+    """Append each test's CPU seconds (with its child processes) and elapsed seconds to the file TEST_COSTS."""
+    before = os.times()
+    yield
+    after = os.times()
+    if os.environ.get("TEST_COSTS"):
+        with open(os.environ["TEST_COSTS"], "a", encoding="utf-8") as f:
+            f.write("%.2f %.2f %s\n" % (sum(after[:4]) - sum(before[:4]), after.elapsed - before.elapsed, item.nodeid[:200]))
+
+
 @pytest.fixture(scope="module", autouse=True)
 def timeouts_of_the_file(request):
     Node.timeouts = BRISK if request.module.__name__ in BRISK_FILES else CALM
