@@ -45,6 +45,7 @@ enum rqlite_code code_of(enum err e)
     case ERR_INVALID:
     case ERR_CONFLICT: return RQLITE_INVALID;
     case ERR_TOO_BIG: return RQLITE_TOO_BIG;
+    case ERR_LOCKED:
     case ERR_BUSY: return RQLITE_BUSY;
     case ERR_TIMEOUT: return RQLITE_TIMEOUT;
     case ERR_CANCELLED: return RQLITE_CANCELLED;

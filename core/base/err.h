@@ -44,6 +44,7 @@ enum err {
     ERR_CONFLICT,    /* what was asked for contradicts what was asked for before */
     ERR_NO_MAJORITY, /* the change would leave too few voters that answer */
     ERR_ABORTED,     /* a transaction has ended without any effect: begin it again */
+    ERR_LOCKED,      /* the write lease was not granted in time; nothing ran: retry */
     ERR_COUNT
 };
 

@@ -159,6 +159,7 @@ struct db {
 
     struct db_vfs_mem *mem; /* owned; NULL on disk */
     sqlite3_vfs *vfs_read;  /* owned */
+    sqlite3_vfs *vfs_spill; /* owned; only a private database has one */
     sqlite3_vfs *vfs_write; /* owned; reports ctx.time_ns as the present time */
     uint64_t write_time_ns; /* what it reports */
 

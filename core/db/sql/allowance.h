@@ -84,6 +84,7 @@ struct db_allowance {
     struct sqlite3 *sqlite; /* borrowed: the connection, to interrupt; or NULL */
     uint64_t files;         /* bytes in temporary files */
     uint64_t counted;       /* of them, in all->files_used */
+    uint64_t max_files;     /* limit of all->files_used; 0: derived from all->memory */
 
     /* What keeps the state of the database that it reads (vfs_read.c). */
     struct sqlite3_file *file; /* borrowed */

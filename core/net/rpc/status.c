@@ -49,6 +49,7 @@ static struct meaning status_meaning_of(enum err e)
     case ERR_NO_MAJORITY:
         return (struct meaning){"NO_MAJORITY", NET_STATUS_FAILED_PRECONDITION};
     case ERR_ABORTED: return (struct meaning){"ABORTED", NET_STATUS_ABORTED};
+    case ERR_LOCKED: return (struct meaning){"LOCKED", NET_STATUS_RESOURCE_EXHAUSTED};
     case ERR_COUNT: break;
     }
     return (struct meaning){"UNKNOWN", NET_STATUS_UNKNOWN};

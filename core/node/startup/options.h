@@ -51,7 +51,7 @@ struct node_options {
     int64_t write_time_ns; /* and one write, as request_max_steps() counts; 0 = 5 min */
     uint64_t read_memory;  /* and use; 0 = what suits the machine */
     unsigned tx_max_open;  /* as in transactions_options, as the next */
-    uint64_t tx_idle_ms, tx_max_memory;
+    uint64_t tx_idle_ms, tx_busy_ms, tx_lease_ms, tx_max_memory, tx_max_disk;
     uint64_t changes_bytes, owed_bytes; /* as in feed_options, but for small disks */
 
     uint32_t heartbeat_ms, election_ms, lease_ms, commit_ms, apply_timeout_ms;
