@@ -16,7 +16,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/map.h"
-#include "core/fsm/transaction/private.h"
+#include "core/db/engine/private.h"
 #include "core/db/sql/program.h"
 
 enum { IDS_CROWDED = 64 };

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "core/db/engine/internal.h"
-#include "core/fsm/transaction/private.h"
+#include "core/db/engine/private.h"
 
 enum { LEADER, BATCHES, ALONE, NODES, OPEN = 4, STEPS = 6, MAX_STEPS = 400000 };
 

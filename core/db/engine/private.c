@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "core/fsm/transaction/private.h"
+#include "core/db/engine/private.h"
 
 #include <stdlib.h>
 

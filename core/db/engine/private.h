@@ -7,8 +7,8 @@
  * Threads: any; one at a time for each private database.  It reads by the files of a db_reader,
  * which is the caller's and may be another in each call.
  */
-#ifndef CORE_TRANSACTION_PRIVATE_H
-#define CORE_TRANSACTION_PRIVATE_H
+#ifndef CORE_DB_ENGINE_PRIVATE_H
+#define CORE_DB_ENGINE_PRIVATE_H
 
 #include "core/db/engine/db.h"
 
