@@ -34,7 +34,7 @@
 #include "core/node/startup/skip_entry.h"
 #include "core/net/tls/tls.h"
 #include "gateway/cdc/cdc.h"
-#include "gateway/http/gateway.h"
+#include "gateway/rqlite/route.h"
 
 enum {
     STOP_GRACE_MS = 10000, /* for requests in flight at a shutdown */
@@ -435,6 +435,7 @@ enum err server_listen_http(struct server *s, struct why *why)
 {
     const struct options *opt = s->opt;
     struct gateway_options o = {
+        .apps = {{.ops = &route_app, .backend = &s->backend}},
         .bind_addr = opt->http_addr,
         .adv_addr = opt->http_adv_addr,
         .tls = s->http_tls,
@@ -471,7 +472,7 @@ enum err server_listen_http(struct server *s, struct why *why)
     enum err e = router_new(&s->router);
 
     if (e) return why_set(why, e, "out of memory");
-    o.router = s->router;
+    s->backend.router = s->router;
     o.add_status = status_add;
     o.add_status_arg = &s->status;
     e = gateway_start(&s->gateway, &o, why);

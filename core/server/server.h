@@ -16,6 +16,7 @@
 #include "core/server/datadir.h"
 #include "core/server/extensions.h"
 #include "core/server/status.h"
+#include "gateway/common/backend.h"
 
 struct auth;
 struct cdc;
@@ -54,6 +55,7 @@ struct server {
     struct discover *discover; /* NULL without -disco-mode */
     struct status_source status;
     struct tls *http_tls, *node_tls; /* NULL = clear text */
+    struct backend backend;
     struct gateway *gateway;
     struct node *node;
     struct router *router;     /* the node among others */

@@ -2,8 +2,7 @@
 /*
  * gateway: the HTTP port.  One listener, N threads, each with an event_base and the
  * connections it accepted; the first bytes of a connection decide between HTTP/2 (prior
- * knowledge) and HTTP/1.1. Handlers translate JSON to messages and rows to JSON, no more:
- * everything else is the router's (core/cluster/router/router.h).
+ * knowledge) and HTTP/1.1. Requests go to the front ends (app.h).
  */
 #ifndef GATEWAY_HTTP_GATEWAY_H
 #define GATEWAY_HTTP_GATEWAY_H
@@ -18,11 +17,17 @@ struct doc;
 struct gateway; /* opaque */
 struct logger;
 struct metrics;
-struct router;
 struct tls;
 
 /* X-Rqlite-Features: what clients may count on here and not at every rqlite. */
 #define GATEWAY_FEATURES "changes, exact, idempotency-keys, nofk, tx, watch"
+
+enum { GATEWAY_APPS = 4 };
+struct gateway_app {
+    const struct gateway_app_ops *ops; /* app.h; NULL = unused slot */
+    struct backend *backend;           /* borrowed; opaque to the HTTP server */
+    void *state;                       /* the front end's */
+};
 
 struct gateway_options {
     const char *bind_addr; /* host:port; an empty host = all interfaces */
@@ -30,8 +35,8 @@ struct gateway_options {
     struct tls *tls;       /* borrowed; NULL = clear text */
     const char *tls_cert, *tls_key, *tls_ca; /* its files, for /status; NULL = none */
     bool tls_verify_client;
-    unsigned threads;      /* 0 = one per usable core */
-    struct router *router; /* borrowed */
+    unsigned threads;                      /* 0 = one per usable core */
+    struct gateway_app apps[GATEWAY_APPS]; /* tried in order; the last claims all */
     /* Puts into the root of /status what the process says of itself; any thread; NULL =
      * nothing. */
     void (*add_status)(void *arg, struct doc *root);

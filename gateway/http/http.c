@@ -60,7 +60,7 @@ bool http_afford(struct http_exchange *x, uint64_t bytes)
     return true;
 }
 
-void http_no_stranger(struct http_exchange *x)
+static void http_no_stranger(struct http_exchange *x)
 {
     struct exchange *e = http_exchange_of(x);
     struct gateway *g = x->thread->gateway;
@@ -71,18 +71,12 @@ void http_no_stranger(struct http_exchange *x)
     if (e->conn) budget_share_move(&e->conn->unsent, caller);
 }
 
-bool http_is_guest(struct http_exchange *x)
+static void http_welcome(struct http_exchange *x, struct auth *auth, uint32_t needed)
 {
     struct exchange *e = http_exchange_of(x);
 
-    return e->conn && list_linked(&e->conn->guest);
-}
-
-void http_welcome(struct http_exchange *x)
-{
-    struct exchange *e = http_exchange_of(x);
-
-    if (!http_is_guest(x)) return;
+    if (!e->conn || !list_linked(&e->conn->guest)) return;
+    if (auth && (auth_everybody(auth) & needed) == needed) return;
     if (x->proved) {
         struct budget *his =
             &x->thread->gateway->logins_of[x->user_place % GATEWAY_USERS];
@@ -91,6 +85,25 @@ void http_welcome(struct http_exchange *x)
         e->conn->login = (struct share){his, 1};
     }
     http_conn_welcome(e->conn);
+}
+
+void http_accept(struct http_exchange *x, uint32_t needed)
+{
+    struct auth *auth = x->thread->gateway->options.auth;
+
+    if (x->proved || !auth) http_no_stranger(x);
+    http_welcome(x, auth, needed);
+}
+
+bool http_count(struct http_exchange *x)
+{
+    struct gateway *g = x->thread->gateway;
+    uint64_t max = g->options.limits.requests;
+
+    x->counted = true;
+    if (atomic_fetch_add(&g->requests, 1) < max || max == 0) return true;
+    http_respond_busy(x, "too many requests are being worked on");
+    return false;
 }
 
 enum err http_hold_file(struct http_exchange *x, enum hold_kind kind, struct why *why)
@@ -225,11 +238,23 @@ void http_exchange_gone(struct exchange *e)
     http_release(&e->x);
 }
 
+static const struct gateway_app_ops *http_app(struct http_exchange *x)
+{
+    for (struct gateway_app *a = x->thread->gateway->options.apps; !x->app; a++)
+        if (!a->ops->claims || a->ops->claims(&x->request)) x->app = a;
+    return x->app->ops;
+}
+
+void http_exchange_admit(struct exchange *e)
+{
+    e->asking = !http_app(&e->x)->admit(&e->x, &e->rule);
+}
+
 void http_exchange_dispatch(struct exchange *e)
 {
     e->dispatched = true;
     http_hold(&e->x);
-    gateway_dispatch(&e->x);
+    http_app(&e->x)->dispatch(&e->x);
     http_release(&e->x);
 }
 

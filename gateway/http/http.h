@@ -3,7 +3,7 @@
  * http: one request and its response, whichever of HTTP/1.1 and HTTP/2 carried them.
  *
  * A transport (http1.c, http2.c) fills struct http_request and starts it on its gateway
- * thread by gateway_dispatch(); handlers answer, now or later but on that same thread, by
+ * thread by its front end (app.h); handlers answer, now or later but on that same thread, by
  * http_respond() and its like, exactly once.  If the client leaves first, on_gone() is
  * called; the exchange then stays allocated, answers to it are dropped, until
  * http_release() is called by whoever kept it.
@@ -83,7 +83,8 @@ struct http_exchange {
     struct http_request request;
     struct arena arena;
     struct gateway_thread *thread;
-    uint64_t from;                    /* auth_from() of the client */
+    struct gateway_app *app; /* its front end; set once the headers are complete */
+    uint64_t from;           /* auth_from() of the client */
     struct http_transport *transport; /* the connection or stream that carried it */
     void *handler_state;              /* the handler's */
     struct question *question;        /* auth.c's, while it is asked who this is */
@@ -151,14 +152,12 @@ MUST_USE enum err http_hold_file(struct http_exchange *x, enum hold_kind kind,
                                  struct why *why);
 /* The budget did not suffice for so much more. */
 void http_set_poor(struct http_exchange *x, uint64_t bytes);
-/* Who asks may do so: what x keeps, and what is sent to him, is not a stranger's, but his
- * own. */
-void http_no_stranger(struct http_exchange *x);
-/* A guest's connection may be ended to make room for others.  Who is welcome is none.
- * But a user's further ones stay so once he has GATEWAY_CALLER_OF_REST times as many as he
- * leaves to others. */
-bool http_is_guest(struct http_exchange *x);
-void http_welcome(struct http_exchange *x);
+/* The client is authorized: charge memory to its user or address. Unless anonymous
+ * clients have the needed permissions too, its connection is not shed under pressure
+ * while the user has under GATEWAY_CALLER_OF_REST times as many as remain for others. */
+void http_accept(struct http_exchange *x, uint32_t needed);
+/* Count x against -http-max-requests until it is freed. False: x is answered. */
+bool http_count(struct http_exchange *x);
 /* An allocation has failed: 500; if it was refused for the budget, 503, or 413 when x is
  * too large for that by itself. */
 void http_respond_no_memory(struct http_exchange *x);
@@ -173,7 +172,7 @@ struct http_body_rule {
     uint64_t max; /* bytes; over it: 413 */
 };
 
-/* For route.c: gateway_admit() has its answer, later than at once.  x is not gone. */
+/* The front end's admit() has its answer, later than at once.  x is not gone. */
 void http_admitted(struct http_exchange *x);
 
 #endif

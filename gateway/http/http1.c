@@ -34,7 +34,6 @@
 #undef HTTP_OPTIONS
 
 #include "core/base/clock.h"
-#include "gateway/http/app.h"
 #include "gateway/http/conn.h"
 #include "gateway/http/http2.h"
 #include "gateway/http/transport.h"
@@ -658,7 +657,7 @@ static void http1_begin_request(struct hconn *c, const uint8_t *data, size_t len
     h->receiving = e;
     if (http1_wants_http2(c, e)) h->upgrading = e;
     if (!h->complete) {
-        e->asking = !gateway_admit(&e->x, &e->rule);
+        http_exchange_admit(e);
         if (!e->asking) http1_begin_body(h, e);
     }
     http1_advance(c); /* "100 Continue", if it is its turn */

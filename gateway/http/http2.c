@@ -18,7 +18,6 @@
 #include <string.h>
 
 #include "core/base/clock.h"
-#include "gateway/http/app.h"
 #include "gateway/http/conn.h"
 #include "gateway/http/origin.h"
 #include "gateway/http/stream.h"
@@ -383,7 +382,7 @@ static bool http2_begin_request(struct hconn *c, struct exchange *e, bool has_bo
     http2_note_length(e);
     if (!has_body) return true;
     e->expects = expect != NULL;
-    e->asking = !gateway_admit(&e->x, &e->rule);
+    http_exchange_admit(e);
     if (e->asking) http2_of(c)->running++;
     return e->asking || http2_begin_body(c, e);
 }

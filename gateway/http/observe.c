@@ -68,6 +68,16 @@ static const char *observe_new_id(struct http_exchange *x, struct observe *o)
     return out;
 }
 
+uint8_t observe_register(struct gateway *g, const char *name)
+{
+    uint8_t i = 1;
+
+    while (g->endpoints[i] && strcmp(g->endpoints[i], name) != 0) i++;
+    CHECK(i < OBSERVE_ENDPOINTS);
+    g->endpoints[i] = name;
+    return i;
+}
+
 void observe_begin(struct http_exchange *x, unsigned endpoint)
 {
     struct observe *o = x->thread->observe;

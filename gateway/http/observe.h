@@ -19,10 +19,10 @@
 
 struct access_log;
 struct exchange;
-struct gateway_thread;
+struct gateway;
 
 enum {
-    OBSERVE_ENDPOINTS = 40,
+    OBSERVE_ENDPOINTS = 56,
     OBSERVE_CLASSES = 6, /* status / 100; 0: the client left before the answer */
     OBSERVE_METHODS = HTTP_OTHER + 1,
     OBSERVE_CLIENT_MAX = 64,
@@ -42,8 +42,10 @@ MUST_USE enum err observe_new(struct observe **out, struct gateway_thread *t,
                               struct why *why);
 void observe_free(struct observe *o); /* NULL is allowed */
 
-/* A request for this endpoint (1 + its row in the table of routes, 0 = none of them)
- * begins: it gets its ID. */
+/* The number of an endpoint label, whose name is borrowed. Before the threads run. */
+uint8_t observe_register(struct gateway *g, const char *name);
+
+/* A request for this endpoint (0 = none of them) begins: it gets its ID. */
 void observe_begin(struct http_exchange *x, unsigned endpoint);
 
 /* It is over: answered, or its client has left. */

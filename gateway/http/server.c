@@ -531,8 +531,11 @@ static void server_obey(struct mail *m, void *taker)
 
     if (n->order == ORDER_DRAIN) {
         if (t->index == 0) {
+            struct gateway_app *apps = t->gateway->options.apps;
+
             server_listener_close(t->gateway->listener);
-            gateway_app_stop(t->gateway);
+            for (struct gateway_app *a = apps; a < apps + GATEWAY_APPS; a++)
+                if (a->ops) a->ops->stop(a);
         }
         http_conn_set_drain(t->conns);
         auth_hurry(t);
@@ -741,10 +744,11 @@ void server_source_leave(struct source *s)
 }
 
 /* Everything but the end of threads that run. */
-static void server_destroy(struct gateway *g, bool queue)
+static void server_destroy(struct gateway *g)
 {
     aside_end(g->aside);
-    if (queue) gateway_app_free(g);
+    for (struct gateway_app *a = g->options.apps; a < g->options.apps + GATEWAY_APPS; a++)
+        if (a->state) a->ops->free(a);
     server_listener_close(g->listener);
     free(g->listener);
     g->listener = NULL;
@@ -779,7 +783,7 @@ enum err gateway_start(struct gateway **out, const struct gateway_options *o,
     g->options = *o;
     server_set_limits(&g->options);
     server_sources_init(g);
-    g->router = o->router;
+    g->endpoints[0] = "other";
     g->logger = o->logger;
     g->metrics = o->metrics;
     g->started_ns = clock_wall_ns(clock_real());
@@ -788,10 +792,11 @@ enum err gateway_start(struct gateway **out, const struct gateway_options *o,
     e = server_threads_init(g, why);
     if (!e) e = server_listener_open(&g->listener, &g->threads[0], o->bind_addr, why);
     if (e) {
-        server_destroy(g, false);
+        server_destroy(g);
         return e;
     }
-    e = gateway_app_start(g, why);
+    for (struct gateway_app *a = g->options.apps; a < g->options.apps + GATEWAY_APPS; a++)
+        if (!e && a->ops) e = a->ops->start(a, g, why);
     if (!e) e = aside_start(&g->aside, "http-aside", why);
     for (unsigned i = 0; !e && i < g->n_threads; i++)
         e = server_thread_run(&g->threads[i], why);
@@ -800,7 +805,7 @@ enum err gateway_start(struct gateway **out, const struct gateway_options *o,
         for (unsigned i = 0; i < g->n_threads; i++)
             if (g->threads[i].worker->running)
                 pthread_join(g->threads[i].worker->id, NULL);
-        server_destroy(g, true);
+        server_destroy(g);
         return e;
     }
     *out = g;
@@ -838,7 +843,7 @@ void gateway_free(struct gateway *g)
     }
     for (unsigned i = 0; i < g->n_threads; i++)
         pthread_join(g->threads[i].worker->id, NULL);
-    server_destroy(g, true);
+    server_destroy(g);
 }
 
 unsigned gateway_port(const struct gateway *g)

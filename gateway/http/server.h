@@ -6,12 +6,12 @@
  * nothing here locks.  Work comes back to a thread as mail: a call's done() runs on any
  * thread and does no more than gateway_post(t, &c->mail) to the exchange's thread.
  *
- * Life: gateway_start() makes all threads, calls gateway_app_start(), then lets the
- * threads run. gateway_stop() stops accepting, has gateway_app_stop() called on thread 0,
+ * Life: gateway_start() makes all threads, starts the front ends, then lets the
+ * threads run. gateway_stop() stops accepting, stops the front ends on thread 0,
  * waits until no request is in flight and nothing is held (at most its grace), then
  * closes every connection; the threads go on delivering mail, so calls that are still
  * under way may end in their own time.  gateway_free() waits for the last hold, ends the
- * threads and calls gateway_app_free().
+ * threads and frees the front ends.
  */
 #ifndef GATEWAY_HTTP_SERVER_H
 #define GATEWAY_HTTP_SERVER_H
@@ -26,15 +26,11 @@
 #include "core/base/mailbox.h"
 #include "core/base/budget.h"
 #include "gateway/http/gateway.h"
-#include "gateway/http/http.h"
+#include "gateway/http/observe.h"
 
-struct hconn_set;   /* gateway/http/conn.h: the connections of one thread */
-struct event_base;  /* libevent's */
-struct queue;       /* gateway/rqlite/queue.c */
-struct events_hubs; /* gateway/rqlite/events.c */
-struct live;        /* gateway/rqlite/live.c */
-struct observe;     /* gateway/http/observe.h */
-struct listener;    /* gateway/http/server.c, both */
+struct hconn_set;  /* gateway/http/conn.h: the connections of one thread */
+struct event_base; /* libevent's */
+struct listener;   /* gateway/http/server.c, both */
 struct worker;
 
 struct gateway_thread {
@@ -69,25 +65,23 @@ enum { GATEWAY_CALLER_OF_REST = 3, GATEWAY_USERS = 4096 };
 
 struct gateway {
     struct gateway_options options; /* limits: defaults are filled in */
-    struct router *router;          /* = options.router, and so on */
-    struct logger *logger;
+    struct logger *logger;          /* = options.logger, and so on */
     struct metrics *metrics;
     uint64_t started_ns;            /* wall clock */
     struct gateway_thread *threads; /* owned */
     unsigned n_threads;
-    struct queue *queue;        /* owned; of writes, see gateway_app_start() */
-    struct events_hubs *events; /* owned; of answers without an end, likewise */
-    struct live *live;          /* owned; the queries that are watched, likewise */
-    struct listener *listener;  /* owned */
-    struct asides *aside;       /* owned; see aside.h */
-    struct mailbox *answers;    /* owned; what threads tell the one that stops them */
-    atomic_size_t connections;  /* of all threads */
+    const char
+        *endpoints[OBSERVE_ENDPOINTS + 1]; /* observe_register(); NULL-terminated */
+    struct listener *listener;             /* owned */
+    struct asides *aside;                  /* owned; see aside.h */
+    struct mailbox *answers;   /* owned; what threads tell the one that stops them */
+    atomic_size_t connections; /* of all threads */
     _Atomic uint64_t last_backup_ns; /* wall clock; 0 = none since the start */
-    atomic_size_t requests;          /* exchanges whose handlers are limited (route.c) */
-    struct budget budget;            /* of memory for clients */
-    struct budget strangers;         /* its part for those of whom nothing is known yet */
-    struct budget disk;              /* of files they upload */
-    struct holds holds;              /* how many those are, and backups */
+    atomic_size_t requests;  /* exchanges whose handlers are limited (http_count()) */
+    struct budget budget;    /* of memory for clients */
+    struct budget strangers; /* its part for those of whom nothing is known yet */
+    struct budget disk;      /* of files they upload */
+    struct holds holds;      /* how many those are, and backups */
     struct source sources[GATEWAY_SOURCES]; /* see gateway_source() */
     struct budget callers[GATEWAY_SOURCES]; /* see gateway_caller() */
     struct budget users[GATEWAY_USERS];     /* see gateway_user() */

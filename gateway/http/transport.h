@@ -88,7 +88,7 @@ struct exchange {
     uint64_t body_size; /* of the answer, as far as it was known then */
 
     struct http_body_rule rule;
-    bool asking;         /* gateway_admit() has not answered: no body is taken yet */
+    bool asking;         /* admit() has not answered: no body is taken yet */
     bool expects;        /* the client sends its body after "100 Continue" */
     bool want_continue;  /* HTTP/1: and may have it, when it is its turn */
     bool keep_alive;     /* HTTP/1: another request may follow */
@@ -124,6 +124,8 @@ void http_exchange_detach(struct exchange *e);
 bool http_exchange_answers_early(const struct exchange *e);
 /* The client left: on_gone() if a handler has it, then as above. */
 void http_exchange_gone(struct exchange *e);
+/* The headers are complete: have its front end set e->rule, or else e->asking. */
+void http_exchange_admit(struct exchange *e);
 /* The request is complete: start its handler. */
 void http_exchange_dispatch(struct exchange *e);
 

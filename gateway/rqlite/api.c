@@ -8,11 +8,9 @@
 #include "core/base/list.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
-#include "core/cluster/router/router.h"
 #include "core/db/sql/text.h"
 #include "gateway/rqlite/route.h"
 #include "gateway/http/aside.h"
-#include "gateway/http/auth.h"
 #include "gateway/http/stream.h"
 
 uint64_t api_elapsed_ns(const struct http_exchange *x)
@@ -93,8 +91,6 @@ struct api_call *api_call_new(struct http_exchange *x, const struct params *p,
     c->retries = p->retries < 0 ? 0 : p->retries > 1000 ? 1000 : (int)p->retries;
     c->redirect = params_has(p, PARAM_redirect);
     c->no_leader = params_has(p, PARAM_noleader);
-    auth_credentials(x, &c->user, &c->password);
-    if (!x->thread->gateway->options.auth) c->job.who = x->from;
     x->handler_state = a;
     x->on_gone = api_on_gone;
     http_hold(x);
@@ -104,7 +100,7 @@ struct api_call *api_call_new(struct http_exchange *x, const struct params *p,
 void api_submit(struct api_call *a, enum request_kind kind)
 {
     a->c.base.kind = kind;
-    router_submit(a->x->thread->gateway->router, &a->c.base);
+    backend_submit(a->x, &a->c.base);
 }
 
 /* --- results --- */

@@ -15,10 +15,8 @@
 #ifndef GATEWAY_API_API_H
 #define GATEWAY_API_API_H
 
-#include "core/fsm/request/request.h"
+#include "gateway/common/backend.h"
 #include "gateway/rqlite/errors.h"
-#include "gateway/http/http.h"
-#include "gateway/http/server.h"
 #include "gateway/json/json_read.h"
 #include "gateway/json/json_sink.h"
 #include "gateway/json/params.h"
@@ -29,6 +27,17 @@
 #define API_TX   "Rqlite-Tx" /* the header that does what ?tx does */
 #define API_INDEX                                                                        \
     "X-Rqlite-Index" /* the entry behind which a backup is, or a stream begins */
+
+struct api_state {
+    struct queue *queue;                  /* owned; of writes */
+    struct live *live;                    /* owned; the queries that are watched */
+    uint8_t endpoints[OBSERVE_ENDPOINTS]; /* observe_register(), by route */
+};
+
+static inline struct api_state *api_state(const struct http_exchange *x)
+{
+    return x->app->state;
+}
 
 struct api_call {
     struct http_exchange *x;
@@ -119,15 +128,12 @@ void api_transact(struct http_exchange *x, const struct params *p,
                   const struct api_endpoint *endpoint,
                   const struct json_statements *statements, bool writes, bool rows);
 
-/* Idempotency-Key: the fields that a write of these statements carries, all zero if the
- * request has none; rows: it came by /db/request.  False: x is answered (400, out of
- * memory). */
-struct api_once {
-    ProtobufCBinaryData key, print;
-    uint64_t serial;
-};
-bool api_once(struct http_exchange *x, const struct params *p,
-              const struct json_statements *statements, bool rows, struct api_once *out);
+/* query.c.  The statements with the options of p; rows: they came by /db/request. */
+Rqlite__QueryRequest api_message(const struct params *p,
+                                 const struct json_statements *statements, bool rows);
+
+/* Put the Idempotency-Key, if any, into m.  False: x is answered (400, out of memory). */
+bool api_once(struct http_exchange *x, Rqlite__QueryRequest *m);
 
 /* For a write that would be applied again under the same key: true, and x is refused, if
  * it has one.  Whoever sends a key relies on it. */

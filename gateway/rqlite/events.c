@@ -7,9 +7,7 @@
 
 #include "core/base/clock.h"
 #include "core/db/feed/feed.h"
-#include "core/cluster/router/router.h"
 #include "gateway/rqlite/api.h"
-#include "gateway/http/auth.h"
 #include "gateway/http/stream.h"
 #include "gateway/json/json_write.h"
 
@@ -19,6 +17,7 @@ enum { LEADERLESS_BEATS = 3 };
 
 struct events_hub { /* of one thread, which it holds while its mail is on the way */
     struct gateway_thread *thread;
+    struct router *router;
     struct list all, ready, waiting;
     struct gateway_timer *timer;
     unsigned leaderless; /* beats in a row */
@@ -33,26 +32,25 @@ struct events_hubs {
     struct asides *aside;                     /* owned; no request waits for it */
     atomic_size_t open;                       /* of all threads */
     atomic_size_t open_of[1 + GATEWAY_USERS]; /* see events_of_user() */
+    unsigned n;
     struct events_hub of[];
 };
 
 static struct events_hub *events_hub_of(const struct events *e)
 {
-    const struct gateway_thread *t = e->x->thread;
-
-    return &t->gateway->events->of[t->index];
+    return &backend_of(e->x)->events->of[e->x->thread->index];
 }
 
 /* How many he has open.  All who have not logged in are one. */
 static atomic_size_t *events_of_user(const struct http_exchange *x)
 {
-    return &x->thread->gateway->events
-                ->open_of[x->proved ? 1 + x->user_place % GATEWAY_USERS : 0];
+    return &backend_of(x)
+                ->events->open_of[x->proved ? 1 + x->user_place % GATEWAY_USERS : 0];
 }
 
 static struct feed *events_feed(const struct events_hub *h)
 {
-    return router_feed(h->thread->gateway->router);
+    return router_feed(h->router);
 }
 
 /* --- the end -------------------------------------------------------------------------- */
@@ -68,7 +66,7 @@ static void events_deliver_last(struct mail *m, void *taker)
     x->on_gone = NULL;
     if (e->stream) http_stream_end(e->stream, e->whole);
     e->ops->end(e);
-    atomic_fetch_sub(&h->thread->gateway->events->open, 1);
+    atomic_fetch_sub(&backend_of(x)->events->open, 1);
     atomic_fetch_sub(events_of_user(x), 1);
     if (list_empty(&h->waiting) && h->listens &&
         feed_unwait(events_feed(h), &h->waiter)) {
@@ -172,8 +170,7 @@ static void events_on_time(void *hub)
     struct events_hub *h = hub;
     struct why why;
 
-    h->leaderless =
-        router_has_leader(h->thread->gateway->router, &why) ? 0 : h->leaderless + 1;
+    h->leaderless = router_has_leader(h->router, &why) ? 0 : h->leaderless + 1;
     if (h->leaderless >= LEADERLESS_BEATS)
         events_fail_all(
             h, "leader not found: this node hears of no changes; go on at another");
@@ -264,7 +261,7 @@ void events_await(struct events *e, uint64_t news)
 
 void events_aside(struct aside *a)
 {
-    aside_submit(a->x->thread->gateway->events->aside, a);
+    aside_submit(backend_of(a->x)->events->aside, a);
 }
 
 /* --- the beginning -------------------------------------------------------------------- */
@@ -273,9 +270,10 @@ void events_aside(struct aside *a)
 bool events_admit(struct http_exchange *x)
 {
     struct gateway *g = x->thread->gateway;
-    uint64_t most = g->options.limits.requests, open = atomic_load(&g->events->open);
+    uint64_t most = g->options.limits.requests,
+             open = atomic_load(&backend_of(x)->events->open);
 
-    if (atomic_load(&g->stopping) || !router_feed(g->router))
+    if (atomic_load(&g->stopping) || !router_feed(backend_of(x)->router))
         http_respond_busy(x, "store not open");
     else if (most > 0 && open >= most / 2)
         http_respond_busy(
@@ -323,7 +321,7 @@ void events_begin(struct events *e, struct http_exchange *x, const struct events
         gateway_timer_set(h->timer, BEAT_NS);
     }
     http_hold(x);
-    atomic_fetch_add(&x->thread->gateway->events->open, 1);
+    atomic_fetch_add(&backend_of(x)->events->open, 1);
     atomic_fetch_add(events_of_user(x), 1);
     list_init(&e->queued);
     list_push_back(&h->all, &e->link);
@@ -347,16 +345,17 @@ static void events_deliver_stop(struct mail *m, void *taker)
     events_fail_all(LIST_ITEM(m, struct events_hub, stop), "the node is shutting down");
 }
 
-enum err events_start(struct gateway *g, struct why *why)
+enum err events_start(struct backend *b, struct gateway *g, struct why *why)
 {
     enum err e = ERR_OK;
 
-    g->events = calloc(1, sizeof *g->events + g->n_threads * sizeof g->events->of[0]);
-    if (!g->events) return why_set(why, ERR_NOMEM, "out of memory");
+    b->events = calloc(1, sizeof *b->events + g->n_threads * sizeof b->events->of[0]);
+    if (!b->events) return why_set(why, ERR_NOMEM, "out of memory");
     for (unsigned i = 0; i < g->n_threads && !e; i++) {
-        struct events_hub *h = &g->events->of[i];
+        struct events_hub *h = &b->events->of[b->events->n++];
 
         *h = (struct events_hub){.thread = &g->threads[i],
+                                 .router = b->router,
                                  .work.deliver = events_deliver_work,
                                  .news.deliver = events_deliver_news,
                                  .stop.deliver = events_deliver_stop,
@@ -367,20 +366,20 @@ enum err events_start(struct gateway *g, struct why *why)
         e = gateway_timer_new(&h->timer, h->thread, events_on_time, h);
     }
     return e ? why_set(why, e, "make the timers of streams")
-             : aside_start(&g->events->aside, "http-streams", why);
+             : aside_start(&b->events->aside, "http-streams", why);
 }
 
-void events_stop(struct gateway *g)
+void events_stop(struct backend *b)
 {
-    for (unsigned i = 0; i < g->n_threads; i++)
-        gateway_post(&g->threads[i], &g->events->of[i].stop);
+    for (unsigned i = 0; i < b->events->n; i++)
+        gateway_post(b->events->of[i].thread, &b->events->of[i].stop);
 }
 
-void events_free(struct gateway *g)
+void events_free(struct backend *b)
 {
-    for (unsigned i = 0; g->events && i < g->n_threads; i++)
-        gateway_timer_free(g->events->of[i].timer);
-    if (g->events) aside_end(g->events->aside);
-    free(g->events);
-    g->events = NULL;
+    for (unsigned i = 0; b->events && i < b->events->n; i++)
+        gateway_timer_free(b->events->of[i].timer);
+    if (b->events) aside_end(b->events->aside);
+    free(b->events);
+    b->events = NULL;
 }

@@ -18,6 +18,7 @@
 
 #define EVENTS_TYPE "text/event-stream"
 
+struct backend;
 struct events;
 struct gateway;
 
@@ -64,9 +65,9 @@ void events_aside(struct aside *a);
 /* End it, with an event "error" that says why.  Within another event the connection is broken instead. */
 void events_fail(struct events *e, const char *why);
 
-/* As gateway_app_start() and the two behind it. */
-MUST_USE enum err events_start(struct gateway *g, struct why *why);
-void events_stop(struct gateway *g);
-void events_free(struct gateway *g);
+/* As start(), stop() and free() of app.h. */
+MUST_USE enum err events_start(struct backend *b, struct gateway *g, struct why *why);
+void events_stop(struct backend *b);
+void events_free(struct backend *b);
 
 #endif

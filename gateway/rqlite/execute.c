@@ -25,7 +25,6 @@ void api_execute(struct http_exchange *x, const struct params *p)
 {
     Rqlite__ExecuteRequest message = RQLITE__EXECUTE_REQUEST__INIT;
     struct json_statements statements;
-    struct api_once once;
     struct api_call *a;
 
     if (params_has(p, PARAM_queue) && api_in_transaction(x, p)) {
@@ -52,10 +51,11 @@ void api_execute(struct http_exchange *x, const struct params *p)
     message.statements = statements.list;
     message.n_statements = statements.n;
     api_execute_options(&message, p);
-    if (!api_once(x, p, &statements, false, &once)) return;
-    message.once_key = once.key;
-    message.once_print = once.print;
-    message.once_serial = once.serial;
+    Rqlite__QueryRequest keyed = api_message(p, &statements, false);
+    if (!api_once(x, &keyed)) return;
+    message.once_key = keyed.once_key;
+    message.once_print = keyed.once_print;
+    message.once_serial = keyed.once_serial;
 
     a = api_call_new(x, p, &endpoint, execute_answer);
     if (!a) return;
@@ -68,7 +68,7 @@ void api_execute(struct http_exchange *x, const struct params *p)
         return;
     }
     a->c.execute.request = a->packed;
-    a->c.base.once = once.key.len > 0;
+    a->c.base.once = keyed.once_key.len > 0;
     a->c.base.sink = api_call_sink(a);
     a->sql = arena_dup(&x->arena, &statements, sizeof statements);
     api_submit(a, REQUEST_EXECUTE);

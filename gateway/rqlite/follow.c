@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "core/db/feed/feed.h"
-#include "core/cluster/router/router.h"
 #include "gateway/rqlite/api.h"
 #include "gateway/rqlite/events.h"
 #include "gateway/http/stream.h"
@@ -320,7 +319,7 @@ static struct follower *follow_new(struct http_exchange *x, const struct params 
         http_respond_no_memory(x);
         return NULL;
     }
-    f->feed = router_feed(x->thread->gateway->router);
+    f->feed = router_feed(backend_of(x)->router);
     f->form.exact = params_has(p, PARAM_exact);
     f->form.blob_array = params_has(p, PARAM_blob_array);
     f->ddl = follow_is_on(p, PARAM_ddl);

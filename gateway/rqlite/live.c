@@ -74,6 +74,7 @@ struct live_query {
 };
 
 struct live {
+    struct router *router;
     struct gateway_thread *thread;
     void *tree; /* of tsearch(): the queries that have watchers */
     struct live_lane {
@@ -101,7 +102,7 @@ static uint64_t live_now_ns(void)
 
 static struct feed *live_feed(const struct live *l)
 {
-    return router_feed(l->thread->gateway->router);
+    return router_feed(l->router);
 }
 
 static uint64_t live_news(const struct live *l)
@@ -371,7 +372,7 @@ static void live_submit(struct live_run *run, struct live_query *q)
     m->db_timeout_ns = wanted_ns > 0 && wanted_ns < (int64_t)LONGEST_NS
                            ? wanted_ns
                            : (int64_t)LONGEST_NS;
-    router_submit(q->live->thread->gateway->router, c);
+    router_submit(q->live->router, c);
 }
 
 static void live_evaluate(struct live_query *q, enum lane_kind kind)
@@ -609,7 +610,7 @@ static void live_deliver_ask(struct mail *m, void *taker)
     struct live_watcher *w = LIST_ITEM(m, struct live_watcher, asks);
 
     (void)taker;
-    if (!w->joined) live_join(w->thread->gateway->live, w);
+    if (!w->joined) live_join(w->live, w);
     if (!w->query) {
         live_answer(w, NULL);
         return;
@@ -621,7 +622,7 @@ static void live_deliver_ask(struct mail *m, void *taker)
 void live_ask(struct live_watcher *w)
 {
     w->asks.deliver = live_deliver_ask;
-    gateway_post(w->thread->gateway->live->thread, &w->asks);
+    gateway_post(w->live->thread, &w->asks);
 }
 
 static void live_deliver_left(struct mail *m, void *taker)
@@ -635,7 +636,7 @@ static void live_deliver_left(struct mail *m, void *taker)
 static void live_deliver_leave(struct mail *m, void *taker)
 {
     struct live_watcher *w = LIST_ITEM(m, struct live_watcher, leaves);
-    struct live *l = w->thread->gateway->live;
+    struct live *l = w->live;
     struct live_query *q = w->query;
 
     live_let_go(w);
@@ -657,28 +658,28 @@ static void live_deliver_leave(struct mail *m, void *taker)
 void live_leave(struct live_watcher *w)
 {
     w->leaves.deliver = live_deliver_leave;
-    gateway_post(w->thread->gateway->live->thread, &w->leaves);
+    gateway_post(w->live->thread, &w->leaves);
 }
 
 /* --- life ----------------------------------------------------------------------------- */
 
-void live_status(struct gateway *g, struct doc *into)
+void live_status(struct live *l, struct doc *into)
 {
-    struct live *l = g->live;
-
     doc_add_uint(into, "evaluations", atomic_load(&l->evaluations));
     doc_add_uint(into, "queries", atomic_load(&l->n_queries));
     doc_add_uint(into, "running", atomic_load(&l->n_running));
     doc_add_uint(into, "watchers", atomic_load(&l->n_watchers));
 }
 
-enum err live_start(struct gateway *g, struct why *why)
+enum err live_start(struct live **out, struct gateway *g, struct router *router,
+                    struct why *why)
 {
-    struct live *l = g->live = calloc(1, sizeof *l);
+    struct live *l = *out = calloc(1, sizeof *l);
     enum err e;
 
     if (!l) return why_set(why, ERR_NOMEM, "out of memory");
     l->thread = &g->threads[0];
+    l->router = router;
     l->waiter.wake = live_wake;
     l->woken.deliver = live_deliver_woken;
     list_init(&l->resting);
@@ -691,9 +692,8 @@ enum err live_start(struct gateway *g, struct why *why)
     return e ? why_set(why, e, "make the timer of live queries") : ERR_OK;
 }
 
-void live_free(struct gateway *g)
+void live_free(struct live *l)
 {
-    if (g->live) gateway_timer_free(g->live->timer);
-    free(g->live);
-    g->live = NULL;
+    if (l) gateway_timer_free(l->timer);
+    free(l);
 }

@@ -21,7 +21,7 @@
 
 struct doc;
 struct gateway;
-struct gateway_thread;
+struct router;
 
 struct live_key { /* what makes a query distinct */
     struct param_text sql;
@@ -32,6 +32,7 @@ struct live_key { /* what makes a query distinct */
 struct live_watcher {
     /* The caller's to fill in; all else begins as zero. */
     struct gateway_thread *thread;
+    struct live *live;
     struct live_key key;
     struct budget *budget; /* of his user or address; it outlives him */
     /* One line of JSON, which stays until the next call.  NULL: there is no memory for him. */
@@ -59,10 +60,11 @@ void live_ask(struct live_watcher *w);
 void live_leave(struct live_watcher *w);
 
 /* Figures for /status.  Any thread. */
-void live_status(struct gateway *g, struct doc *into);
+void live_status(struct live *l, struct doc *into);
 
-/* As gateway_app_start() and gateway_app_free().  It stops when its watchers leave. */
-MUST_USE enum err live_start(struct gateway *g, struct why *why);
-void live_free(struct gateway *g);
+/* As start() and free() of app.h.  It stops when its watchers leave. */
+MUST_USE enum err live_start(struct live **out, struct gateway *g, struct router *router,
+                             struct why *why);
+void live_free(struct live *l);
 
 #endif

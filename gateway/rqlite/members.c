@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "gateway/rqlite/api.h"
-#include "gateway/http/auth.h"
 
 static const struct api_endpoint remove_endpoint = {API_OTHER, "remove node", NULL};
 static const struct api_endpoint join_endpoint = {API_JOIN, "join", NULL};

@@ -9,9 +9,7 @@
 #include "core/base/process.h"
 #include "gateway/rqlite/api.h"
 #include "gateway/json/json_doc.h"
-#include "gateway/http/observe.h"
 #include "gateway/rqlite/prom.h"
-#include "gateway/rqlite/route.h"
 
 static const struct api_endpoint endpoint = {API_OTHER, "status", API_PROM};
 
@@ -212,23 +210,6 @@ static void metrics_put_peers(struct buf *b, struct doc *root)
 
 /* --- requests --------------------------------------------------------------------- */
 
-/* Rows of the table of routes for one path count as one; "" is "/". */
-static const char *metrics_endpoint_name(unsigned number)
-{
-    const struct route *r = route_numbered(number);
-
-    if (number == 0) return "other";
-    return r->path[0] ? r->path : "/";
-}
-
-static bool metrics_is_first_of_its_name(unsigned number)
-{
-    for (unsigned i = 0; i < number; i++)
-        if (strcmp(metrics_endpoint_name(i), metrics_endpoint_name(number)) == 0)
-            return false;
-    return true;
-}
-
 static uint64_t metrics_look(const _Atomic uint64_t *c)
 {
     return atomic_load_explicit(c, memory_order_relaxed);
@@ -239,27 +220,23 @@ struct endpoint_sum {
     struct histogram_sum seconds;
 };
 
-/* Of all threads, and of all rows with the name of this one. */
+/* Of all threads. */
 static void metrics_add_up(const struct gateway *g, unsigned number,
                            struct endpoint_sum *sum)
 {
     memset(sum, 0, sizeof *sum);
-    for (unsigned row = number; row == 0 || route_numbered(row); row++) {
-        if (strcmp(metrics_endpoint_name(row), metrics_endpoint_name(number)) != 0)
-            continue;
-        for (unsigned t = 0; t < g->n_threads; t++) {
-            const struct observe *o = g->threads[t].observe;
+    for (unsigned t = 0; t < g->n_threads; t++) {
+        const struct observe *o = g->threads[t].observe;
 
-            for (int m = 0; m < OBSERVE_METHODS; m++)
-                for (int c = 0; c < OBSERVE_CLASSES; c++)
-                    sum->requests[m][c] += metrics_look(&o->requests[row][m][c]);
-            sum->sent_bytes += metrics_look(&o->sent_bytes[row]);
-            histogram_collect(&sum->seconds, &o->seconds[row]);
-        }
+        for (int m = 0; m < OBSERVE_METHODS; m++)
+            for (int c = 0; c < OBSERVE_CLASSES; c++)
+                sum->requests[m][c] += metrics_look(&o->requests[number][m][c]);
+        sum->sent_bytes += metrics_look(&o->sent_bytes[number]);
+        histogram_collect(&sum->seconds, &o->seconds[number]);
     }
 }
 
-static void metrics_put_counts(struct buf *b, const char *name, unsigned number,
+static void metrics_put_counts(struct buf *b, const char *name, const char *endpoint,
                                const struct endpoint_sum *sum)
 {
     static const char *const methods[OBSERVE_METHODS] = {
@@ -270,9 +247,7 @@ static void metrics_put_counts(struct buf *b, const char *name, unsigned number,
     for (int m = 0; m < OBSERVE_METHODS; m++) {
         for (int c = 0; c < OBSERVE_CLASSES; c++) {
             const struct prom_label labels[] = {
-                {"endpoint", metrics_endpoint_name(number)},
-                {"method", methods[m]},
-                {"code", classes[c]}};
+                {"endpoint", endpoint}, {"method", methods[m]}, {"code", classes[c]}};
 
             if (sum->requests[m][c] > 0)
                 prom_uint(b, name, labels, 3, sum->requests[m][c]);
@@ -303,14 +278,13 @@ static void metrics_put_requests(struct buf *b, const struct gateway *g)
         const char *name = families[f].name;
 
         prom_family(b, name, families[f].type, families[f].help);
-        for (unsigned i = 0; i == 0 || route_numbered(i); i++) {
-            const struct prom_label label = {"endpoint", metrics_endpoint_name(i)};
+        for (unsigned i = 0; g->endpoints[i]; i++) {
+            const struct prom_label label = {"endpoint", g->endpoints[i]};
             struct endpoint_sum sum;
 
-            if (!metrics_is_first_of_its_name(i)) continue;
             metrics_add_up(g, i, &sum);
             if (sum.seconds.total == 0) continue;
-            if (f == REQUESTS) metrics_put_counts(b, name, i, &sum);
+            if (f == REQUESTS) metrics_put_counts(b, name, g->endpoints[i], &sum);
             if (f == SENT) prom_uint(b, name, &label, 1, sum.sent_bytes);
             if (f == SECONDS) prom_histogram(b, name, &label, &sum.seconds);
         }

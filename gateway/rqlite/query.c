@@ -2,14 +2,12 @@
 /* GET and POST /db/query, POST /db/request [http-api#statements]: a request that may
  * write differs from one that may not in one field and in whom it is given to.  So does
  * one that is part of a transaction, also if it came by /db/execute. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "core/base/metrics.h"
-#include "core/base/rand.h"
+#include "gateway/common/build.h"
 #include "gateway/rqlite/api.h"
-#include "gateway/http/auth.h"
 
 static const struct api_endpoint query_endpoint = {API_DATA, "query", API_JSON};
 static const struct api_endpoint request_endpoint = {API_DATA, "Request", API_JSON};
@@ -19,33 +17,37 @@ static void query_answer(struct api_call *a)
     api_answer_results(a, a->c.base.raft_index);
 }
 
+Rqlite__QueryRequest api_message(const struct params *p,
+                                 const struct json_statements *statements, bool rows)
+{
+    Rqlite__QueryRequest m = RQLITE__QUERY_REQUEST__INIT;
+
+    m.rows = rows;
+    m.statements = statements->list;
+    m.n_statements = statements->n;
+    m.transaction = params_has(p, PARAM_transaction);
+    m.noparse = params_has(p, PARAM_noparse);
+    m.no_keys = params_has(p, PARAM_nofk);
+    m.qualify_columns = params_has(p, PARAM_qualify_columns);
+    m.level = p->level;
+    m.freshness_ns = p->freshness_ns;
+    m.freshness_strict = params_has(p, PARAM_freshness_strict);
+    m.linearizable_timeout_ns = p->linearizable_timeout_ns;
+    m.db_timeout_ns = p->db_timeout_ns > 0 ? p->db_timeout_ns : 0;
+    return m;
+}
+
 /* NULL: x is answered. */
 static struct api_call *query_prepare(struct http_exchange *x, const struct params *p,
                                       const struct api_endpoint *endpoint,
-                                      const struct json_statements *statements)
+                                      const struct json_statements *statements, bool rows)
 {
     Rqlite__QueryRequest *m = arena_alloc(&x->arena, sizeof *m);
-    struct api_call *a;
+    struct api_call *a = m ? api_call_new(x, p, endpoint, query_answer) : NULL;
 
-    if (!m) {
-        http_respond_no_memory(x);
-        return NULL;
-    }
-    *m = (Rqlite__QueryRequest)RQLITE__QUERY_REQUEST__INIT;
-    m->statements = statements->list;
-    m->n_statements = statements->n;
-    m->transaction = params_has(p, PARAM_transaction);
-    m->noparse = params_has(p, PARAM_noparse);
-    m->no_keys = params_has(p, PARAM_nofk);
-    m->qualify_columns = params_has(p, PARAM_qualify_columns);
-    m->level = p->level;
-    m->freshness_ns = p->freshness_ns;
-    m->freshness_strict = params_has(p, PARAM_freshness_strict);
-    m->linearizable_timeout_ns = p->linearizable_timeout_ns;
-    m->db_timeout_ns = p->db_timeout_ns > 0 ? p->db_timeout_ns : 0;
-
-    a = api_call_new(x, p, endpoint, query_answer);
+    if (!m) http_respond_no_memory(x);
     if (!a) return NULL;
+    *m = api_message(p, statements, rows);
     a->c.query.request = m;
     a->c.query.arena = &x->arena;
     a->c.base.sink = api_call_sink(a);
@@ -82,7 +84,6 @@ static bool query_refuse_in_transaction(struct http_exchange *x, const struct pa
     return true;
 }
 
-/* A new one gets its id here, so that the request is known again if it has to be sent twice. */
 void api_transact(struct http_exchange *x, const struct params *p,
                   const struct api_endpoint *endpoint,
                   const struct json_statements *statements, bool writes, bool rows)
@@ -93,22 +94,13 @@ void api_transact(struct http_exchange *x, const struct params *p,
     struct api_call *a;
 
     if (query_refuse_in_transaction(x, p)) return;
-    if (opens)
-        name = arena_printf(&x->arena, "%016" PRIx64 "%016" PRIx64, rand_entropy(),
-                            rand_entropy());
-    if (!name) {
+    a = query_prepare(x, p, endpoint, statements, rows);
+    if (a && build_transact(&a->c.query, opens ? NULL : name, writes)) {
+        api_submit(a, REQUEST_TRANSACT);
+    } else if (a) {
         http_respond_no_memory(x);
-        return;
+        api_call_end(a);
     }
-    a = query_prepare(x, p, endpoint, statements);
-    if (!a) return;
-    a->c.query.request->tx = (char *)(uintptr_t)name;
-    a->c.query.request->tx_opens = opens;
-    a->c.query.request->tx_writes = writes;
-    a->c.query.request->rows = rows;
-    a->c.query.from = x->thread->gateway->options.auth ? 0 : x->from;
-    a->c.base.once = true;
-    api_submit(a, REQUEST_TRANSACT);
 }
 
 void api_query(struct http_exchange *x, const struct params *p)
@@ -138,14 +130,13 @@ void api_query(struct http_exchange *x, const struct params *p)
         api_transact(x, p, &query_endpoint, &statements, false, false);
         return;
     }
-    a = query_prepare(x, p, &query_endpoint, &statements);
+    a = query_prepare(x, p, &query_endpoint, &statements, false);
     if (a) api_submit(a, REQUEST_QUERY);
 }
 
 void api_request(struct http_exchange *x, const struct params *p)
 {
     struct json_statements statements;
-    struct api_once once;
     struct api_call *a;
 
     if (!api_read_statements(x, p, &request_endpoint, false, &statements)) return;
@@ -160,13 +151,12 @@ void api_request(struct http_exchange *x, const struct params *p)
         api_transact(x, p, &request_endpoint, &statements, true, true);
         return;
     }
-    if (!api_once(x, p, &statements, true, &once)) return;
-    a = query_prepare(x, p, &request_endpoint, &statements);
+    a = query_prepare(x, p, &request_endpoint, &statements, true);
     if (!a) return;
-    a->c.query.request->rows = true;
-    a->c.query.base.once = once.key.len > 0;
-    a->c.query.request->once_key = once.key;
-    a->c.query.request->once_print = once.print;
-    a->c.query.request->once_serial = once.serial;
+    if (!api_once(x, a->c.query.request)) {
+        api_call_end(a);
+        return;
+    }
+    a->c.base.once = a->c.query.request->once_key.len > 0;
     api_submit(a, REQUEST_MIXED);
 }

@@ -13,11 +13,8 @@
 #include "core/base/metrics.h"
 #include "core/base/rand.h"
 #include "core/base/wire.h"
-#include "core/cluster/router/router.h"
 #include "core/db/sql/text.h"
-#include "gateway/http/app.h"
 #include "gateway/rqlite/api.h"
-#include "gateway/http/auth.h"
 #include "gateway/rqlite/errors.h"
 #include "gateway/common/pack.h"
 #include "gateway/http/transport.h"
@@ -46,6 +43,7 @@ struct waiter {
 struct entry { /* one request, on its way to thread 0 and then in the queue there */
     struct mail mail;
     struct list link;
+    struct queue *queue;
     struct waiter *waiter; /* NULL: answered already */
     bool for_room; /* the waiter goes when the entry gets into the queue, not when it is
                       written */
@@ -61,6 +59,7 @@ struct entry { /* one request, on its way to thread 0 and then in the queue ther
 
 struct queue {
     struct gateway *gateway;
+    struct router *router;
     struct gateway_thread *thread; /* 0, the owner of all that is no atomic */
     atomic_size_t queued;          /* requests taken and not yet written */
     atomic_uint_fast64_t next_number, last_written;
@@ -568,7 +567,7 @@ static void queue_batch_send(void *arg)
     q->undone = q->unsure = false;
     q->flying = true;
     q->sent_ns = clock_mono_ns(clock_real());
-    router_submit(q->gateway->router, &q->write.base);
+    router_submit(q->router, &q->write.base);
 }
 
 /* --- the queue --- */
@@ -661,8 +660,9 @@ static void queue_on_flush_time(void *arg)
 static void queue_take(struct mail *m, void *taker)
 {
     struct entry *e = LIST_ITEM(m, struct entry, mail);
-    struct queue *q = ((struct gateway_thread *)taker)->gateway->queue;
+    struct queue *q = e->queue;
 
+    (void)taker;
     list_push_back(&q->waiting, &e->link);
     q->n_waiting++;
     q->bytes_waiting += e->len;
@@ -765,6 +765,7 @@ static struct entry *queue_entry_new(struct http_exchange *x, const struct param
                         .alone = alone};
     list_init(&e->link);
     e->mail.deliver = queue_take;
+    e->queue = api_state(x)->queue;
     e->len = len;
     pack_statements(e->data, statements->list, statements->n);
     rest = e->data + pack_statements_size(statements->list, statements->n);
@@ -776,14 +777,14 @@ static struct entry *queue_entry_new(struct http_exchange *x, const struct param
 
 void queue_request(struct http_exchange *x, const struct params *p)
 {
-    struct queue *q = x->thread->gateway->queue;
+    struct queue *q = api_state(x)->queue;
     bool wait = params_has(p, PARAM_wait), full;
     struct json_statements statements;
     struct entry *e;
     struct why why;
 
     if (!params_has(p, PARAM_noleader) &&
-        !router_has_leader(x->thread->gateway->router, &why)) {
+        !router_has_leader(backend_of(x)->router, &why)) {
         metrics_add(api_metrics(x), METRIC_http_leader_not_found, 1);
         http_respond_text(x, 503, why.text);
         return;
@@ -828,26 +829,29 @@ void queue_request(struct http_exchange *x, const struct params *p)
         gateway_post(q->thread, &e->mail);
 }
 
-void queue_status(struct gateway *g, struct doc *into)
+void queue_status(const struct queue *q, struct doc *into)
 {
+    const struct gateway *g = q->gateway;
     struct doc *d = doc_add_object(into, "_default");
 
     doc_add_uint(d, "batch_size", g->options.queue.batch_size);
     doc_add_uint(d, "max_size", g->options.queue.capacity);
-    doc_add_uint(d, "sequence_number", atomic_load(&g->queue->last_written));
+    doc_add_uint(d, "sequence_number", atomic_load(&q->last_written));
     doc_add_duration(d, "timeout", (int64_t)g->options.queue.timeout_ns);
 }
 
 /* --- life --- */
 
-enum err queue_start(struct gateway *g, struct why *why)
+enum err queue_start(struct queue **out, struct gateway *g, struct router *router,
+                     struct why *why)
 {
     struct queue *q = calloc(1, sizeof *q);
     struct gateway_options *o = &g->options;
     enum err e;
 
     if (!q) return why_set(why, ERR_NOMEM, "out of memory");
-    g->queue = q;
+    *out = q;
+    q->router = router;
     q->gateway = g;
     q->thread = &g->threads[0];
     q->sink.ops = &sink_ops;
@@ -864,10 +868,8 @@ enum err queue_start(struct gateway *g, struct why *why)
     return e ? why_set(why, e, "make the timers of the write queue") : ERR_OK;
 }
 
-void queue_stop(struct gateway *g)
+void queue_stop(struct queue *q)
 {
-    struct queue *q = g->queue;
-
     q->stopping = true;
     if (q->n_batch > 0 && !q->flying) { /* it waits to be tried again */
         gateway_timer_cancel(q->retry_timer);
@@ -884,15 +886,12 @@ static void queue_free_entries(struct list *entries)
         queue_entry_free(LIST_ITEM(link, struct entry, link));
 }
 
-void queue_free(struct gateway *g)
+void queue_free(struct queue *q)
 {
-    struct queue *q = g->queue;
-
     if (!q) return;
     queue_free_entries(&q->waiting);
     queue_free_entries(&q->batch);
     gateway_timer_free(q->flush_timer);
     gateway_timer_free(q->retry_timer);
     free(q);
-    g->queue = NULL;
 }

@@ -25,19 +25,18 @@
 #define GATEWAY_API_QUEUE_H
 
 #include "core/base/doc.h"
-#include "gateway/http/http.h"
-#include "gateway/json/params.h"
-#include "gateway/http/server.h"
+#include "gateway/rqlite/api.h"
 
 /* POST /db/execute?queue. */
 void queue_request(struct http_exchange *x, const struct params *p);
 
 /* The object http.queue of /status. */
-void queue_status(struct gateway *g, struct doc *into);
+void queue_status(const struct queue *q, struct doc *into);
 
-/* As gateway_app_start() and the two behind it. */
-MUST_USE enum err queue_start(struct gateway *g, struct why *why);
-void queue_stop(struct gateway *g);
-void queue_free(struct gateway *g);
+/* As start(), stop() and free() of app.h. */
+MUST_USE enum err queue_start(struct queue **out, struct gateway *g,
+                              struct router *router, struct why *why);
+void queue_stop(struct queue *q);
+void queue_free(struct queue *q);
 
 #endif

@@ -1,16 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 #include "gateway/rqlite/route.h"
 
+#include <stdlib.h>
 #include <string.h>
 
-#include "core/base/list.h"
 #include "gateway/rqlite/events.h"
 #include "gateway/rqlite/live.h"
 #include "gateway/rqlite/queue.h"
 #include "gateway/http/app.h"
-#include "gateway/http/observe.h"
 #include "gateway/http/origin.h"
-#include "gateway/http/server.h"
 
 /* clang-format off */
 static const struct route routes[] = {
@@ -81,20 +79,6 @@ const struct route *route_find(const char *path, size_t len)
     return NULL;
 }
 
-_Static_assert(sizeof routes / sizeof *routes < OBSERVE_ENDPOINTS,
-               "struct observe is too small");
-
-unsigned route_number(const struct route *r)
-{
-    return r ? (unsigned)(r - routes) + 1 : 0;
-}
-
-const struct route *route_numbered(unsigned number)
-{
-    if (number == 0 || number > sizeof routes / sizeof *routes) return NULL;
-    return &routes[number - 1];
-}
-
 /* -expvar=false and -pprof=false take their routes away. */
 static const struct route *route_find_for(const struct http_exchange *x)
 {
@@ -109,16 +93,6 @@ static const struct route *route_find_for(const struct http_exchange *x)
 static bool route_is_work(const struct route *r)
 {
     return strncmp(r->path, "/db/", 4) == 0;
-}
-
-/* One more to work on.  False: there are enough. */
-static bool route_count(struct http_exchange *x)
-{
-    struct gateway *g = x->thread->gateway;
-    uint64_t max = g->options.limits.requests;
-
-    x->counted = true; /* until it is freed */
-    return atomic_fetch_add(&g->requests, 1) < max || max == 0;
 }
 
 struct routed { /* in the exchange's arena */
@@ -176,16 +150,6 @@ static enum http_body_kind route_body_of(const struct http_exchange *x,
     return http_may_change(&x->request) ? r->body : HTTP_BODY_NONE;
 }
 
-/* He may do that.  If not everybody may, he has shown a password. */
-static void route_let_in(struct http_exchange *x, const struct route *r)
-{
-    struct auth *auth = x->thread->gateway->options.auth;
-
-    if (x->proved || !auth) http_no_stranger(x);
-    if (http_is_guest(x) && !(auth && route_may(r, auth_everybody(auth))))
-        http_welcome(x);
-}
-
 /* The caller is known. */
 static void route_dispatch(struct http_exchange *x, void *arg)
 {
@@ -214,15 +178,12 @@ static void route_dispatch(struct http_exchange *x, void *arg)
         http_respond_busy(x, "the body was not taken; try again");
         return;
     }
-    if (route_is_work(r) && !route_count(x)) {
-        http_respond_busy(x, "too many requests are being worked on");
-        return;
-    }
-    route_let_in(x, r);
+    if (route_is_work(r) && !http_count(x)) return;
+    http_accept(x, x->granted & r->permissions);
     r->handler(x, d->params);
 }
 
-void gateway_dispatch(struct http_exchange *x)
+static void route_on_request(struct http_exchange *x)
 {
     const struct route *r = route_find_for(x);
     struct routed *d;
@@ -230,7 +191,7 @@ void gateway_dispatch(struct http_exchange *x)
     struct why why;
     enum err e;
 
-    observe_begin(x, route_number(r));
+    observe_begin(x, r ? api_state(x)->endpoints[r - routes] : 0);
     if (x->request.method == HTTP_OPTIONS) {
         http_respond_empty(x, 200, NULL);
         return;
@@ -262,7 +223,7 @@ void gateway_dispatch(struct http_exchange *x)
 struct admission { /* in the exchange's arena */
     const struct route *route;
     struct http_body_rule *rule;
-    bool now; /* gateway_admit() has not returned */
+    bool now; /* route_on_headers() has not returned */
 };
 
 /* What has neither statements nor a file has a few names, which jansson makes a tree of on this
@@ -285,14 +246,14 @@ static void route_admit(struct http_exchange *x, void *arg)
     if (route_is_allowed(x, a->route) && route_has_method(x, a->route)) {
         enum http_body_kind kind = route_body_of(x, a->route);
 
-        route_let_in(x, a->route);
+        http_accept(x, x->granted & a->route->permissions);
         if (kind != HTTP_BODY_NONE)
             *a->rule = (struct http_body_rule){kind, route_body_max(a->route, o)};
     }
     if (!a->now) http_admitted(x);
 }
 
-bool gateway_admit(struct http_exchange *x, struct http_body_rule *rule)
+static bool route_on_headers(struct http_exchange *x, struct http_body_rule *rule)
 {
     const struct route *r = route_find_for(x);
     struct admission *a = arena_alloc(&x->arena, sizeof *a);
@@ -309,23 +270,36 @@ bool gateway_admit(struct http_exchange *x, struct http_body_rule *rule)
 
 /* --- life -------------------------------------------------------------------------- */
 
-enum err gateway_app_start(struct gateway *g, struct why *why)
+static enum err route_start(struct gateway_app *app, struct gateway *g, struct why *why)
 {
-    enum err e = queue_start(g, why);
+    struct api_state *s = app->state = calloc(1, sizeof *s);
 
-    if (!e) e = events_start(g, why);
-    return e ? e : live_start(g, why);
+    if (!s) return why_set(why, ERR_NOMEM, "out of memory");
+    for (size_t i = 0; i < sizeof routes / sizeof *routes; i++)
+        s->endpoints[i] = observe_register(g, *routes[i].path ? routes[i].path : "/");
+    enum err e = queue_start(&s->queue, g, app->backend->router, why);
+    if (!e) e = events_start(app->backend, g, why);
+    return e ? e : live_start(&s->live, g, app->backend->router, why);
 }
 
-void gateway_app_stop(struct gateway *g)
+static void route_stop(struct gateway_app *app)
 {
-    queue_stop(g);
-    events_stop(g);
+    queue_stop(((struct api_state *)app->state)->queue);
+    events_stop(app->backend);
 }
 
-void gateway_app_free(struct gateway *g)
+static void route_free(struct gateway_app *app)
 {
-    live_free(g);
-    events_free(g);
-    queue_free(g);
+    struct api_state *s = app->state;
+
+    live_free(s->live);
+    events_free(app->backend);
+    queue_free(s->queue);
+    free(s);
 }
+
+const struct gateway_app_ops route_app = {.admit = route_on_headers,
+                                          .dispatch = route_on_request,
+                                          .start = route_start,
+                                          .stop = route_stop,
+                                          .free = route_free};

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * route: which handler serves a request, and who may ask it for what [http-api#the-wire]:
- * one table. gateway_dispatch() and gateway_admit() of app.h are here, too.
+ * one table.
  */
 #ifndef GATEWAY_API_ROUTE_H
 #define GATEWAY_API_ROUTE_H
@@ -38,9 +38,7 @@ struct route {
 
 enum { ROUTE_NO_METRIC = -1 };
 
-/* For tables by route: 1 + its row; and what stands there, NULL behind the last. */
-unsigned route_number(const struct route *r);
-const struct route *route_numbered(unsigned number);
+extern const struct gateway_app_ops route_app; /* the rqlite HTTP API */
 
 /* NULL if nothing is there.  path may hold any bytes. */
 const struct route *route_find(const char *path, size_t len);

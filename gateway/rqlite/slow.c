@@ -5,7 +5,6 @@
 
 #include "core/base/logger.h"
 #include "gateway/rqlite/api.h"
-#include "gateway/http/observe.h"
 
 enum { SQL_MAX = 1024 };
 

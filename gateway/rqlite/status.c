@@ -33,7 +33,8 @@ static struct doc *status_member(struct doc *parent, const char *key)
     return d ? d : doc_add_object(parent, key);
 }
 
-static void status_add_http(struct doc *root, struct gateway *g)
+static void status_add_http(struct doc *root, struct gateway *g,
+                            const struct api_state *s)
 {
     struct doc *http = status_member(root, "http"), *section;
     struct doc *raft_addr = doc_get(doc_get(root, "store"), "addr");
@@ -49,9 +50,9 @@ static void status_add_http(struct doc *root, struct gateway *g)
     doc_add_text(section, "timeout", "30s");
     doc_add_bool(http, "idempotency_keys", true); /* older clients look for it, */
     doc_add_bool(http, "nofk", true);             /* and older shells for this */
-    queue_status(g, doc_add_object(http, "queue"));
+    queue_status(s->queue, doc_add_object(http, "queue"));
     status_add_tls(doc_add_object(http, "tls"), &g->options);
-    live_status(g, doc_add_object(http, "watch"));
+    live_status(s->live, doc_add_object(http, "watch"));
 }
 
 static void status_answer(struct api_call *a)
@@ -69,7 +70,7 @@ static void status_answer(struct api_call *a)
         errors_respond_failed(a->x, p, a->endpoint, &c->base);
         return;
     }
-    status_add_http(c->into, g);
+    status_add_http(c->into, g, api_state(a->x));
     backup_ns = atomic_load_explicit(&g->last_backup_ns, memory_order_relaxed);
     if (backup_ns) doc_add_time(c->into, "last_backup_time", backup_ns);
     if (part) shown = json_doc_at(c->into, params_text(p, PARAM_key).s);

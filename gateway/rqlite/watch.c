@@ -2,7 +2,6 @@
 /* GET /db/watch [changes#live-queries]: the results that live.c has of a query, as events.  Each
  * leaves in pieces, and the next is asked for only when the last of them has been taken. */
 #include "core/db/feed/feed.h"
-#include "core/cluster/router/router.h"
 #include "core/db/sql/text.h"
 #include "gateway/rqlite/api.h"
 #include "gateway/rqlite/events.h"
@@ -111,7 +110,7 @@ void api_watch(struct http_exchange *x, const struct params *p)
         return;
     }
     if (!events_admit(x)) return;
-    if (!router_has_leader(x->thread->gateway->router, &why)) { /* it would look fresh */
+    if (!router_has_leader(backend_of(x)->router, &why)) { /* it would look fresh */
         http_respond_busy(x, why.text);
         return;
     }
@@ -121,10 +120,11 @@ void api_watch(struct http_exchange *x, const struct params *p)
         return;
     }
     w->watcher = (struct live_watcher){.thread = x->thread,
+                                       .live = api_state(x)->live,
                                        .key = key,
                                        .budget = x->memory.budget,
                                        .on_answer = watch_on_answer,
                                        .on_left = watch_on_left};
-    feed_state(router_feed(x->thread->gateway->router), &now);
+    feed_state(router_feed(backend_of(x)->router), &now);
     events_begin(&w->events, x, &ops, now.index);
 }

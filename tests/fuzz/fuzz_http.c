@@ -72,7 +72,7 @@ static void answer(struct http_exchange *x)
     }
 }
 
-void gateway_dispatch(struct http_exchange *x)
+static void gateway_dispatch(struct http_exchange *x)
 {
     if (at_once || n_later == LATER_MAX) {
         answer(x);
@@ -95,7 +95,7 @@ static void answer_all(void)
 }
 
 /* By the length of the path: where the body goes, and whether that is known at once. */
-bool gateway_admit(struct http_exchange *x, struct http_body_rule *rule)
+static bool gateway_admit(struct http_exchange *x, struct http_body_rule *rule)
 {
     static const enum http_body_kind kinds[] = {HTTP_BODY_MEMORY, HTTP_BODY_FILE,
                                                 HTTP_BODY_NONE};
@@ -119,21 +119,8 @@ static void admit_all(void)
     http_conn_set_leave(thread.conns);
 }
 
-enum err gateway_app_start(struct gateway *g, struct why *why)
-{
-    (void)g, (void)why;
-    return ERR_OK;
-}
-
-void gateway_app_stop(struct gateway *g)
-{
-    (void)g;
-}
-
-void gateway_app_free(struct gateway *g)
-{
-    (void)g;
-}
+static const struct gateway_app_ops test_app = {.admit = gateway_admit,
+                                                .dispatch = gateway_dispatch};
 
 /* --- the connection --------------------------------------------------------------- */
 
@@ -188,6 +175,7 @@ static void set_up(void)
 {
     static char path[] = "fuzz.XXXXXX";
 
+    gateway.options.apps[0].ops = &test_app;
     gateway.options.version = "v1";
     gateway.options.scratch_dir = ".";
     gateway.options.limits.header_bytes = HEADER_MAX;

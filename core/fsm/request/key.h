@@ -4,7 +4,7 @@
  *
  * Whose it is shows in how it begins, so that nobody uses up another's:
  *
- *     user, a zero byte, the key          a single request (gateway/rqlite/once.c)
+ *     user, a zero byte, the key          a single request (gateway/common/build.c)
  *     user, two zero bytes, the key       a sender of many
  *     eight zero bytes, 16 of chance      a node's queue of writes (gateway/rqlite/queue.c)
  *     0xff, user, a zero byte, name, 0xff a transaction (core/fsm/transaction/record.c)

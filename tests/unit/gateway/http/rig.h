@@ -131,7 +131,7 @@ static void rig_big(struct http_exchange *x)
  * /short    a file cut short               /big         as many in memory
  * /load...  the body goes to a file        /none        204
  * /header   with the query as a header     otherwise    what came, as text */
-void gateway_dispatch(struct http_exchange *x)
+static void gateway_dispatch(struct http_exchange *x)
 {
     const char *path = x->request.path;
     struct http_response r = {.status = 200, .content_type = "text/plain"};
@@ -169,7 +169,7 @@ void gateway_dispatch(struct http_exchange *x)
 }
 
 /* "/load...": to a file; "...?ask": not before rig_admit(); "...?no": nobody wants it. */
-bool gateway_admit(struct http_exchange *x, struct http_body_rule *rule)
+static bool gateway_admit(struct http_exchange *x, struct http_body_rule *rule)
 {
     const struct http_request *r = &x->request;
 
@@ -199,21 +199,8 @@ static inline void rig_admit(struct hconn_set *s, bool yes)
     http_conn_set_leave(s);
 }
 
-enum err gateway_app_start(struct gateway *g, struct why *why)
-{
-    (void)g, (void)why;
-    return ERR_OK;
-}
-
-void gateway_app_stop(struct gateway *g)
-{
-    (void)g;
-}
-
-void gateway_app_free(struct gateway *g)
-{
-    (void)g;
-}
+static const struct gateway_app_ops test_app = {.admit = gateway_admit,
+                                                .dispatch = gateway_dispatch};
 
 /* --- the rig ---------------------------------------------------------------------- */
 
@@ -223,6 +210,7 @@ static inline void rig_open(struct rig *r)
 
     memset(r, 0, sizeof *r);
     memset(&seen, 0, sizeof seen);
+    o->apps[0].ops = &test_app;
     o->version = "v1";
     o->scratch_dir = ".";
     o->limits.header_bytes = 1052672;

@@ -89,9 +89,9 @@ static void *worker_main(void *arg)
     }
 }
 
-void gateway_dispatch(struct http_exchange *x)
+static void gateway_dispatch(struct http_exchange *x)
 {
-    if (strcmp(x->request.path, "/guest") != 0) http_welcome(x);
+    if (strcmp(x->request.path, "/guest") != 0) http_accept(x, 0);
     if (strcmp(x->request.path, "/work") == 0) {
         struct work *w = arena_calloc(&x->arena, 1, sizeof *w);
 
@@ -113,29 +113,31 @@ void gateway_dispatch(struct http_exchange *x)
     }
 }
 
-bool gateway_admit(struct http_exchange *x, struct http_body_rule *rule)
+static bool gateway_admit(struct http_exchange *x, struct http_body_rule *rule)
 {
     (void)x;
     *rule = (struct http_body_rule){.max = 1000};
     return true;
 }
 
-enum err gateway_app_start(struct gateway *g, struct why *why)
+static enum err gateway_app_start(struct gateway_app *app, struct gateway *g,
+                                  struct why *why)
 {
+    app->state = g;
     if (strcmp(g->options.version, "fail") == 0)
         return why_set(why, ERR_INVALID, "as asked");
     return ERR_OK;
 }
 
-void gateway_app_stop(struct gateway *g)
+static void gateway_app_stop(struct gateway_app *app)
 {
-    (void)g;
+    (void)app;
     atomic_fetch_add(&api_stops, 1);
 }
 
-void gateway_app_free(struct gateway *g)
+static void gateway_app_free(struct gateway_app *app)
 {
-    (void)g;
+    (void)app;
     atomic_fetch_add(&api_frees, 1);
 }
 
@@ -143,8 +145,17 @@ void gateway_app_free(struct gateway *g)
 
 static struct gateway_options options(void)
 {
-    return (struct gateway_options){
-        .bind_addr = "127.0.0.1:0", .threads = 4, .version = "v1", .scratch_dir = "."};
+    static const struct gateway_app_ops ops = {.admit = gateway_admit,
+                                               .dispatch = gateway_dispatch,
+                                               .start = gateway_app_start,
+                                               .stop = gateway_app_stop,
+                                               .free = gateway_app_free};
+
+    return (struct gateway_options){.apps = {{.ops = &ops}},
+                                    .bind_addr = "127.0.0.1:0",
+                                    .threads = 4,
+                                    .version = "v1",
+                                    .scratch_dir = "."};
 }
 
 static struct gateway *start(const struct gateway_options *o)

@@ -27,11 +27,12 @@
 #include "core/base/metrics.h"
 #include "core/base/pb.h"
 #include "core/cluster/router/router.h"
-#include "gateway/http/gateway.h"
+#include "gateway/rqlite/route.h"
 
 /* What the router was asked, as text: "execute tx INSERT(i1)". */
 struct fake {
     struct gateway *gateway;
+    struct backend backend;
     struct metrics *metrics;
     bool no_leader;
 
@@ -350,7 +351,8 @@ static inline void fake_start(struct fake *f, const struct gateway_options *opti
     o.bind_addr = "127.0.0.1:0";
     o.adv_addr = "127.0.0.1:4001";
     o.threads = 2;
-    o.router = (struct router *)(void *)f;
+    o.apps[0] = (struct gateway_app){.ops = &route_app, .backend = &f->backend};
+    f->backend.router = (struct router *)(void *)f;
     o.metrics = f->metrics;
     o.version = "v1.2.3";
     o.scratch_dir = ".";
