@@ -57,6 +57,7 @@ static void exec_run_own_transaction(struct run *r)
             (rc & 0xff) == SQLITE_CONSTRAINT)
             r->d->verdict = VERDICT_CONFLICT;
         db_effect_mix(r->d, (uint64_t)rc);
+        r->sqlite_code = rc;
         const char *words = (rc & 0xff) == SQLITE_INTERRUPT
                                 ? exec_why_out_of_steps(r)
                                 : sqlite3_errmsg(r->c->sqlite);

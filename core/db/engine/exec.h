@@ -45,6 +45,7 @@ struct run {
     struct db_conn *c;
     const struct db_request *req;
     struct row_sink *sink;
+    int sqlite_code;         /* of the error that is reported next */
     struct db_stepper *step; /* the running string is one; or NULL */
     size_t calls, heard;     /* of the sink; the first so many it has had before */
     uint64_t started_ns;     /* the running string; 0: nobody asks */
@@ -105,6 +106,7 @@ void exec_tell_request_failed(struct run *r, const char *text);
 bool exec_out_of_steps(const struct run *r);
 void exec_count_told(struct run *r, uint64_t bytes);
 void exec_tell_error(struct run *r, bool read_side, const char *text);
+void exec_tell_coded(struct run *r, int rc, bool read_side, const char *text);
 void exec_tell_failed(struct run *r, bool read_side, const char *text);
 const char *exec_why_out_of_steps(const struct run *r);
 void exec_tell_out_of_steps(struct run *r);

@@ -90,7 +90,10 @@ void exec_tell_rows_end(struct run *r)
 void exec_tell_request_failed(struct run *r, const char *text)
 {
     struct row_sink *s = exec_hearer(r);
-    s->ops->request_failed(s, r->d->commits == r->commits, text, strlen(text));
+    if (s != &db_null_sink)
+        sink_request_failed(s, r->sqlite_code, r->d->commits == r->commits, text,
+                            strlen(text));
+    r->sqlite_code = 0;
 }
 
 static void exec_count_failed(struct run *r)
@@ -145,7 +148,10 @@ void exec_tell_error(struct run *r, bool read_side, const char *text)
     struct row_sink *s = exec_hearer(r);
 
     s->late = exec_out_of_steps(r);
-    db_sink_error(s, read_side || r->req->reads_only, text);
+    if (s != &db_null_sink)
+        sink_failed(s, r->sqlite_code, read_side || r->req->reads_only, text,
+                    strlen(text));
+    r->sqlite_code = 0;
 }
 
 void exec_tell_failed(struct run *r, bool read_side, const char *text)
@@ -166,6 +172,12 @@ void exec_tell_failed(struct run *r, bool read_side, const char *text)
     exec_count_told(r, len);
 }
 
+void exec_tell_coded(struct run *r, int rc, bool read_side, const char *text)
+{
+    r->sqlite_code = rc;
+    exec_tell_failed(r, read_side, text);
+}
+
 const char *exec_why_out_of_steps(const struct run *r)
 {
     bool clients =
@@ -179,7 +191,7 @@ void exec_tell_out_of_steps(struct run *r)
     if (r->tries)
         r->lost = true;
     else
-        exec_tell_failed(r, false, exec_why_out_of_steps(r));
+        exec_tell_coded(r, SQLITE_INTERRUPT, false, exec_why_out_of_steps(r));
 }
 
 /*
@@ -220,6 +232,7 @@ void exec_tell_sqlite_failed(struct run *r, const struct db_prep *p, int rc,
         return;
     }
     db_effect_mix(d, (uint64_t)rc);
+    r->sqlite_code = rc;
     if (r->step) r->step->rc = rc;
     if (r->touched && sqlite3_get_autocommit(r->c->sqlite)) exec_schema_touched(r);
     if ((rc & 0xff) == SQLITE_INTERRUPT && exec_out_of_steps(r))

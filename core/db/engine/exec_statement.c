@@ -342,7 +342,8 @@ static void exec_run_prepared(struct run *r, struct db_prep *p, bool rows, bool 
     if (rc != SQLITE_OK)
         exec_tell_sqlite_failed(r, p, rc, read_side);
     else if (r->as_committed && dbconn_owes_keys(r->c))
-        exec_tell_failed(r, read_side, "FOREIGN KEY constraint failed");
+        exec_tell_coded(r, SQLITE_CONSTRAINT_FOREIGNKEY, read_side,
+                        "FOREIGN KEY constraint failed");
     else if (last && wants_rows)
         exec_tell_rows_end(r);
     else if (last)
@@ -376,6 +377,7 @@ void exec_end_savepoint(struct run *r)
     }
     r->failed = true;
     db_effect_mix(d, (uint64_t)rc);
+    r->sqlite_code = rc;
     exec_tell_request_failed(r, sqlite3_errmsg(r->c->sqlite));
 }
 
@@ -412,9 +414,9 @@ bool exec_run_piece(struct run *r, struct db_prep *p, const struct db_binding *b
     if (r->in_request_tx && (p->flags & PREP_END)) {
         exec_tell_failed(r, false, DB_NO_TRANSACTION);
     } else if (r->req->reads_only && !(p->flags & PREP_READ)) {
-        exec_tell_failed(r, true, DB_READS_ONLY);
+        exec_tell_coded(r, SQLITE_READONLY, true, DB_READS_ONLY);
     } else if (!bind_params(r->c, p, b, used, text)) {
-        exec_tell_failed(r, rows, text);
+        exec_tell_coded(r, SQLITE_RANGE, rows, text);
     } else {
         exec_join_batch(r);
         exec_go_on_deferring(r);

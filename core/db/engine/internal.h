@@ -368,7 +368,6 @@ bool db_sink_columns(struct db_prep *p, bool qualify, struct row_sink *sink);
     "the statement has a NUL character, behind which SQLite reads nothing: give text "   \
     "as "                                                                                \
     "a parameter"
-void db_sink_error(struct row_sink *sink, bool read_side, const char *text);
 
 /* open.c: load the extensions of d into a connection, whose schema may use what it has been
  * given so far. */

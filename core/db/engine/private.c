@@ -261,7 +261,8 @@ static bool private_has_time(struct db_private *p, struct private_run *run)
     if (first) run->began_ns = a->began_ns;
     allowance_began(a, run->began_ns);
     if (first || !allowance_over(a)) return true;
-    db_sink_error(run->sink, true, allowance_words(a, text));
+    const char *words = allowance_words(a, text);
+    sink_failed(run->sink, SQLITE_INTERRUPT, true, words, strlen(words));
     allowance_end(a);
     run->failed = true;
     run->counts = false;

@@ -55,11 +55,6 @@ bool db_sink_columns(struct db_prep *p, bool qualify, struct row_sink *sink)
     return true;
 }
 
-void db_sink_error(struct row_sink *sink, bool read_side, const char *text)
-{
-    sink->ops->failed(sink, read_side, text, strlen(text));
-}
-
 /* --- one string --------------------------------------------------------------------- */
 
 struct query {
@@ -71,10 +66,10 @@ struct query {
     bool stop;           /* the sink takes no more */
 };
 
-static void query_fail_text(struct query *q, bool read_side, const char *text)
+static void query_fail_text(struct query *q, int rc, bool read_side, const char *text)
 {
     metrics_add(q->c->db->metrics, METRIC_db_query_errors, 1);
-    db_sink_error(q->sink, read_side, text);
+    sink_failed(q->sink, rc, read_side, text, strlen(text));
 }
 
 /* With the same data the statement would fail like that again. */
@@ -94,7 +89,8 @@ static void query_fail_sqlite(struct query *q, const struct db_prep *p, int rc,
     if ((rc & 0xff) == SQLITE_NOMEM) q->c->dirty = true; /* it may hold a lot */
     if (q->sink->basis && (words || !query_is_own_fault(rc)))
         q->sink->basis->unlucky = true;
-    query_fail_text(q, read_side, words ? words : words_of_sqlite(q->c, p, rc, sqlite));
+    query_fail_text(q, rc, read_side,
+                    words ? words : words_of_sqlite(q->c, p, rc, sqlite));
 }
 
 static int query_step(struct query *q, struct db_prep *p)
@@ -124,14 +120,14 @@ static bool query_run_rows(struct query *q, struct db_prep *p, bool last)
         return false;
     }
     if (last && !db_sink_columns(p, q->req->qualify_columns, q->sink)) {
-        query_fail_text(q, true, sqlite3_errstr(SQLITE_NOMEM));
+        query_fail_text(q, SQLITE_NOMEM, true, sqlite3_errstr(SQLITE_NOMEM));
         return false;
     }
     while (rc == SQLITE_ROW) {
         if (last) {
             const struct db_value *row = dbconn_row(q->c, p->handle, (size_t)p->n_cols);
             if (!row) {
-                query_fail_text(q, true, sqlite3_errstr(SQLITE_NOMEM));
+                query_fail_text(q, SQLITE_NOMEM, true, sqlite3_errstr(SQLITE_NOMEM));
                 return false;
             }
             if (!q->sink->ops->row(q->sink, row, (size_t)p->n_cols)) {
@@ -158,11 +154,11 @@ static bool query_run_piece(struct query *q, struct db_prep *p,
         return true;
     }
     if (!(p->flags & PREP_READ)) {
-        query_fail_text(q, true, DB_READS_ONLY);
+        query_fail_text(q, SQLITE_READONLY, true, DB_READS_ONLY);
         return false;
     }
     if (q->req->transaction && (p->flags & PREP_END)) { /* as on the write path */
-        query_fail_text(q, !q->req->rows, DB_NO_TRANSACTION);
+        query_fail_text(q, SQLITE_ERROR, !q->req->rows, DB_NO_TRANSACTION);
         return false;
     }
     if (b->named && !allowance_work(bind_work(b, p))) {
@@ -170,7 +166,7 @@ static bool query_run_piece(struct query *q, struct db_prep *p,
         return false;
     }
     if (!bind_params(q->c, p, b, used, text)) {
-        query_fail_text(q, true, text);
+        query_fail_text(q, SQLITE_RANGE, true, text);
         return false;
     }
     return query_run_rows(q, p, last);
@@ -196,11 +192,11 @@ static void query_run_string(struct query *q, const struct db_stmt *in)
         return;
     }
     if (sql_cut(in->sql, in->sql_len)) {
-        query_fail_text(q, true, DB_CUT);
+        query_fail_text(q, SQLITE_ERROR, true, DB_CUT);
         return;
     }
     if (!bind_init(&b, in, true, q->req->limited, text)) {
-        query_fail_text(q, true, text);
+        query_fail_text(q, SQLITE_RANGE, true, text);
         return;
     }
     do {

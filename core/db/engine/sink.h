@@ -85,6 +85,8 @@ struct row_sink {
     bool of_node;
     /* Set before failed(): the entry's steps are used up, by this statement or before it. */
     bool late;
+    /* During failed() and request_failed(): SQLite's extended result code; 0 if unknown. */
+    int sqlite_code;
     struct row_basis *basis; /* a read adds to it; NULL: nobody asks */
 };
 
@@ -96,6 +98,23 @@ bool null_row(struct row_sink *s, const struct db_value *values, size_t n);
 void null_rows_end(struct row_sink *s, uint64_t elapsed_ns);
 void null_written(struct row_sink *s, int64_t last_insert_id, int64_t rows_affected,
                   uint64_t elapsed_ns);
+
+/* failed() and request_failed(), with a result code. */
+static inline void sink_failed(struct row_sink *s, int sqlite_code, bool read_side,
+                               const char *text, size_t len)
+{
+    s->sqlite_code = sqlite_code;
+    s->ops->failed(s, read_side, text, len);
+    s->sqlite_code = 0;
+}
+
+static inline void sink_request_failed(struct row_sink *s, int sqlite_code, bool undone,
+                                       const char *text, size_t len)
+{
+    s->sqlite_code = sqlite_code;
+    s->ops->request_failed(s, undone, text, len);
+    s->sqlite_code = 0;
+}
 
 static inline bool sink_blocks_too_long(const struct row_sink *s)
 {

@@ -92,7 +92,7 @@ static void step_failed(struct row_sink *sink, bool read_side, const char *text,
     s->failed = true;
     step_add_number(s, HEARD_FAILED, (uint64_t)s->rc << 32 | s->n_pieces);
     if ((s->rc & 0xff) == SQLITE_CONSTRAINT) step_add(s, HEARD_FAILED, text, len);
-    if (s->to) s->to->ops->failed(s->to, read_side, text, len);
+    if (s->to) sink_failed(s->to, sink->sqlite_code, read_side, text, len);
 }
 
 static const struct row_sink_ops step_ops = {.columns = step_columns,

@@ -277,6 +277,8 @@ enum {
     DB_RULES_REINDEX_COUNTS = 16,
     /* A parameter ?N counts for those among which it is looked for, as one with a name does. */
     DB_RULES_NUMBERS_COUNT = 16,
+    /* Responses stored for idempotent replay include SQLite's result codes. */
+    DB_RULES_ERROR_CODES = 17,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

@@ -110,6 +110,7 @@ static enum err once_run_and_keep(struct once *o, struct db *d,
     enum err e;
 
     recorder_init(r, sink);
+    r->omits_codes = ctx->rules < DB_RULES_ERROR_CODES;
     r->keeps_undone = ctx->rules >= RULES_UNDONE;
     e = once_run(o, d, ctx, req, key, why);
     if (recorder_end(r, ctx->index) && !e)

@@ -53,8 +53,8 @@ static void recorder_failed(struct row_sink *s, bool read_side, const char *text
     struct recorder *r = recorder_of(s);
 
     r->failed = true;
-    r->kept.sink.ops->failed(&r->kept.sink, read_side, text, len);
-    if (r->to) r->to->ops->failed(r->to, read_side, text, len);
+    sink_failed(&r->kept.sink, r->omits_codes ? 0 : s->sqlite_code, read_side, text, len);
+    if (r->to) sink_failed(r->to, s->sqlite_code, read_side, text, len);
 }
 
 static void recorder_request_failed(struct row_sink *s, bool undone, const char *text,
@@ -63,8 +63,9 @@ static void recorder_request_failed(struct row_sink *s, bool undone, const char 
     struct recorder *r = recorder_of(s);
 
     r->failed = true;
-    r->kept.sink.ops->request_failed(&r->kept.sink, undone && r->keeps_undone, text, len);
-    if (r->to) r->to->ops->request_failed(r->to, undone, text, len);
+    sink_request_failed(&r->kept.sink, r->omits_codes ? 0 : s->sqlite_code,
+                        undone && r->keeps_undone, text, len);
+    if (r->to) sink_request_failed(r->to, s->sqlite_code, undone, text, len);
 }
 
 static void recorder_tally(struct row_sink *s, const struct row_tally *t)

@@ -4,6 +4,7 @@
  *
  *     Results  1: Event ...   2: done   3: raft_index   5: final, before the events
  *              6: undone, before a request_failed   7: warning   8: tx
+ *              12: sqlite_code, before a Failed or a request_failed
  *     Event    1: Columns   2: Row   3: rows_end_ns   4: Written   5: Failed
  *              6: request_failed   7: Tally                   (one of them)
  *     Columns  1: Column ...            Column   1: name  2: declared  3: has_declared
@@ -161,12 +162,22 @@ static void results_write_written(struct row_sink *s, int64_t last_insert_id,
     (void)results_end_event(w, wire_put_number(p, WIRE_TAG(3, WIRE_VARINT), elapsed_ns));
 }
 
+static void results_write_code(struct results_writer *w)
+{
+    uint32_t code = (uint32_t)w->sink.sqlite_code;
+    uint8_t *p = code && !w->stopped ? results_begin_message(w, HEADS_MAX) : NULL;
+
+    if (p)
+        (void)results_end_event(w, wire_put_number(p, WIRE_TAG(12, WIRE_VARINT), code));
+}
+
 static void results_write_failed(struct row_sink *s, bool read_side, const char *text,
                                  size_t len)
 {
     struct results_writer *w = results_writer_of(s);
-    uint8_t *p = results_begin_event(w, 5, wire_bytes_size(len) + 2);
 
+    results_write_code(w);
+    uint8_t *p = results_begin_event(w, 5, wire_bytes_size(len) + 2);
     if (p == NULL) return;
     p = wire_put_bytes(p, WIRE_TAG(1, WIRE_BYTES), text, len);
     (void)results_end_event(w, wire_put_number(p, WIRE_TAG(2, WIRE_VARINT), read_side));
@@ -180,6 +191,7 @@ static void results_write_request_failed(struct row_sink *s, bool undone,
 
     if (undone && !w->stopped && (p = results_begin_message(w, HEADS_MAX)))
         (void)results_end_event(w, wire_put_number(p, WIRE_TAG(6, WIRE_VARINT), 1));
+    results_write_code(w);
     p = results_begin_event(w, 6, len);
     if (p == NULL) return;
     memcpy(p, text, len);
@@ -491,8 +503,8 @@ static enum err results_read_failed(struct results_reader *r, struct span in,
     }
     r->open = false;
     if (!r->muted)
-        r->sink->ops->failed(r->sink, read_side, (const char *)text.p,
-                             results_length(text));
+        sink_failed(r->sink, r->sqlite_code, read_side, (const char *)text.p,
+                    results_length(text));
     return ERR_OK;
 }
 
@@ -501,8 +513,8 @@ static enum err results_read_request_failed(struct results_reader *r, struct spa
     r->open = false;
     r->over = true;
     if (!r->muted)
-        r->sink->ops->request_failed(r->sink, r->undone, (const char *)text.p,
-                                     results_length(text));
+        sink_request_failed(r->sink, r->sqlite_code, r->undone, (const char *)text.p,
+                            results_length(text));
     return ERR_OK;
 }
 
@@ -594,6 +606,9 @@ enum err results_read(struct results_reader *r, const void *message, size_t len,
             if (r->done) return results_out_of_place(why, "an event");
             e = results_read_event(r, f.bytes, why);
             if (e) return e;
+            r->sqlite_code = 0;
+        } else if (results_is(&f, 12, WIRE_VARINT)) {
+            r->sqlite_code = (int)(f.value & INT32_MAX);
         } else if (results_is(&f, 2, WIRE_VARINT)) {
             if (r->open && f.value) return results_out_of_place(why, "the end");
             if (f.value) r->done = true;

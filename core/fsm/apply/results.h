@@ -61,13 +61,14 @@ struct results_reader {
     struct arena arena;    /* the columns being told */
     struct db_value *values;
     size_t n_columns, values_cap;
-    bool open;   /* columns came, their end not yet */
-    bool begun;  /* the sink has been told something */
-    bool over;   /* request_failed came */
-    bool undone; /* it says that nothing stays */
-    bool muted;  /* the sink wants no more */
-    bool final;  /* what came is not taken back: the sink was told to pause at will */
-    bool done;   /* the last message came */
+    bool open;       /* columns came, their end not yet */
+    bool begun;      /* the sink has been told something */
+    bool over;       /* request_failed came */
+    bool undone;     /* it says that nothing stays */
+    bool muted;      /* the sink wants no more */
+    bool final;      /* what came is not taken back: the sink was told to pause at will */
+    bool done;       /* the last message came */
+    int sqlite_code; /* of the next event */
     uint64_t raft_index;
     char tx[REQUEST_TX_MAX]; /* results_writer_name(); printable */
 };

@@ -179,6 +179,7 @@ static enum err serve_statements(struct visit *v)
 /* No entry is needed: it ends without a trace, or goes on. */
 static enum err serve_here(struct visit *v, struct row_sink *sink)
 {
+    enum { CONSTRAINT_FOREIGNKEY = 787 }; /* SQLite's extended result code */
     static const char keys[] = "FOREIGN KEY constraint failed";
     struct transaction *t = v->t;
     enum err e;
@@ -189,7 +190,7 @@ static enum err serve_here(struct visit *v, struct row_sink *sink)
     if (e || v->o.end == ORDER_GOES_ON) return e;
     if (v->o.end == ORDER_COMMIT &&
         private_owes_keys(t->db)) { /* as SQLite, it stays open */
-        sink->ops->failed(sink, false, keys, sizeof keys - 1);
+        sink_failed(sink, CONSTRAINT_FOREIGNKEY, false, keys, sizeof keys - 1);
         return ERR_OK;
     }
     if (!v->run.failed || v->o.end == ORDER_ROLLBACK) serve_tell_done(sink);
