@@ -34,6 +34,7 @@
 #include "cli/bench/reply.h"
 #include "cli/bench/series.h"
 #include "cli/words.h"
+#include "core/base/base64.h"
 #include "core/base/buf.h"
 #include "core/base/list.h"
 #include "version.h"
@@ -67,23 +68,6 @@ struct loop {
 
 /* --- the request ------------------------------------------------------------------ */
 
-static void epoll_append_base64(struct buf *b, const char *s)
-{
-    static const char DIGITS[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    size_t n = strlen(s);
-
-    for (size_t i = 0; i < n; i += 3) {
-        uint32_t v = (uint32_t)(uint8_t)s[i] << 16;
-        if (i + 1 < n) v |= (uint32_t)(uint8_t)s[i + 1] << 8;
-        if (i + 2 < n) v |= (uint8_t)s[i + 2];
-        buf_append_u8(b, (uint8_t)DIGITS[v >> 18]);
-        buf_append_u8(b, (uint8_t)DIGITS[v >> 12 & 63]);
-        buf_append_u8(b, i + 1 < n ? (uint8_t)DIGITS[v >> 6 & 63] : '=');
-        buf_append_u8(b, i + 2 < n ? (uint8_t)DIGITS[v & 63] : '=');
-    }
-}
-
 static void epoll_append_head(struct buf *out, const struct bench *b)
 {
     buf_printf(out,
@@ -91,7 +75,7 @@ static void epoll_append_head(struct buf *out, const struct bench *b)
                b->path, b->addr);
     if (*b->user) {
         buf_append_str(out, "Authorization: Basic ");
-        epoll_append_base64(out, b->user);
+        base64_encode(out, b->user, strlen(b->user), 0);
         buf_append_str(out, "\r\n");
     }
 }

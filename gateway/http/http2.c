@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/base64.h"
 #include "core/base/clock.h"
 #include "gateway/http/conn.h"
 #include "gateway/http/origin.h"
@@ -710,30 +711,11 @@ enum err http2_open(struct hconn *c)
 
 /* --- by an upgrade ------------------------------------------------------------------ */
 
-/* base64url without padding (RFC 4648, 5); -1: it is none, or longer than max. */
-static ssize_t http2_decode_settings(uint8_t *out, size_t max, const char *text)
-{
-    static const char digits[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    size_t n = 0, len = strcspn(text, "=");
-    uint32_t bits = 0;
-
-    for (size_t i = 0; i < len; i++) {
-        const char *at = strchr(digits, text[i]);
-
-        if (!at) return -1;
-        bits = bits << 6 | (uint32_t)(at - digits);
-        if (i % 4 == 0) continue; /* six bits make no byte yet */
-        if (n == max) return -1;
-        out[n++] = (uint8_t)(bits >> (6 - 2 * (i % 4)));
-    }
-    return len % 4 == 1 ? -1 : (ssize_t)n;
-}
-
 bool http2_upgrade(struct hconn *c, struct exchange *e, const char *settings)
 {
     uint8_t payload[SETTINGS_MAX];
-    ssize_t len = http2_decode_settings(payload, sizeof payload, settings);
+    ssize_t len = base64_decode(payload, sizeof payload, settings, strcspn(settings, "="),
+                                BASE64_URL);
     bool head = e->x.request.method == HTTP_HEAD;
     struct http2 *h = len < 0 ? NULL : http2_new(c);
     void *before = c->state;

@@ -4,6 +4,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "core/base/base64.h"
 #include "core/base/text.h"
 #include "core/base/utf8.h"
 
@@ -245,28 +246,9 @@ void json_put_bool(struct buf *out, bool v)
 
 void json_put_base64(struct buf *out, const void *data, size_t n)
 {
-    static const char alphabet[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    const uint8_t *p = data;
-    size_t len = n / 3 * 4 + (n % 3 ? 4 : 0) + 2;
-    uint8_t *to = n < SIZE_MAX / 2 ? buf_reserve(out, len) : NULL;
-
-    if (!to) return;
-    *to++ = '"';
-    for (; n >= 3; n -= 3, p += 3) {
-        *to++ = (uint8_t)alphabet[p[0] >> 2];
-        *to++ = (uint8_t)alphabet[(p[0] & 3) << 4 | p[1] >> 4];
-        *to++ = (uint8_t)alphabet[(p[1] & 15) << 2 | p[2] >> 6];
-        *to++ = (uint8_t)alphabet[p[2] & 63];
-    }
-    if (n > 0) {
-        *to++ = (uint8_t)alphabet[p[0] >> 2];
-        *to++ = (uint8_t)alphabet[(p[0] & 3) << 4 | (n == 2 ? p[1] >> 4 : 0)];
-        *to++ = n == 2 ? (uint8_t)alphabet[(p[1] & 15) << 2] : '=';
-        *to++ = '=';
-    }
-    *to = '"';
-    buf_advance(out, len);
+    buf_append_u8(out, '"');
+    base64_encode(out, data, n, 0);
+    buf_append_u8(out, '"');
 }
 
 void json_put_blob_array(struct json *j, const uint8_t *data, size_t n)

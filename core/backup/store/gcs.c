@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/backup/store/bucket.h"
+#include "core/base/base64.h"
 #include "core/base/fields.h"
 #include "core/base/clock.h"
 #include "core/base/crc32c.h"
@@ -84,13 +85,15 @@ static enum err gcs_assert(const struct store *store, struct bucket_call *c,
                          now + HOUR_S);
     buf_init(&jwt, 0);
     buf_init(&signature, 0);
-    sign_base64(&jwt, head, strlen(head), true);
+    base64_encode(&jwt, head, strlen(head), BASE64_URL | BASE64_NO_PADDING);
     buf_append_u8(&jwt, '.');
-    sign_base64(&jwt, claims, strlen(claims), true);
+    base64_encode(&jwt, claims, strlen(claims), BASE64_URL | BASE64_NO_PADDING);
     signs = bucket_keep(c, &jwt);
     e = sign_rs256(&signature, fields_text_of(key, "private_key"), signs, strlen(signs),
                    why);
-    if (!e) sign_base64(&jwt, signature.data, signature.len, true);
+    if (!e)
+        base64_encode(&jwt, signature.data, signature.len,
+                      BASE64_URL | BASE64_NO_PADDING);
     buf_fini(&signature);
     c->q.body = bucket_text(c,
                             "grant_type=urn%%3Aietf%%3Aparams%%3Aoauth%%3Agrant-type%%3A"
@@ -270,7 +273,7 @@ static enum err gcs_describe(struct gcs *g, struct bucket_call *c,
     while (!(e = bucket_next_piece(&pieces, &data, &len, why)) && len > 0)
         crc = crc32c(crc, data, len);
     buf_init(&sum, 0);
-    sign_base64(&sum, (uint8_t[]){crc >> 24, crc >> 16, crc >> 8, crc}, 4, false);
+    base64_encode(&sum, (uint8_t[]){crc >> 24, crc >> 16, crc >> 8, crc}, 4, 0);
     *json = bucket_text(
         c,
         "{\"name\":%s,\"crc32c\":\"%s\",\"contentType\":\"application/octet-stream\"%s}",

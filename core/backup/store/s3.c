@@ -11,6 +11,7 @@
 
 #include "core/backup/store/aws.h"
 #include "core/backup/store/xml.h"
+#include "core/base/base64.h"
 #include "core/base/text.h"
 #include "core/net/tls/sign.h"
 
@@ -247,7 +248,7 @@ static enum err s3_send(struct s3 *s, struct bucket_call *c, const struct store_
     bucket_header(c, bucket_text(c, "x-amz-content-sha256: %s", hex));
     if (sums.has_md5) {
         buf_init(&md5, 0);
-        sign_base64(&md5, sums.md5, sizeof sums.md5, false);
+        base64_encode(&md5, sums.md5, sizeof sums.md5, 0);
         bucket_header(c, bucket_text(c, "Content-MD5: %s", bucket_keep(c, &md5)));
     }
     bucket_send(c, "", p, at, len, "");

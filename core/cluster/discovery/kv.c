@@ -4,37 +4,28 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/base64.h"
 #include "core/base/text.h"
 #include "core/cluster/discovery/internal.h"
-#include "core/net/tls/sign.h"
 
 enum { ANSWER_MAX = 64 << 10 };
 
-static const char BASE64[] =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
 void kv_base64(struct buf *out, const char *text)
 {
-    sign_base64(out, text, strlen(text), false);
+    base64_encode(out, text, strlen(text), 0);
     buf_append_u8(out, '\0');
 }
 
 bool kv_unbase64(struct buf *out, const char *text)
 {
-    uint32_t bits = 0;
-    unsigned n = 0;
+    size_t len = strlen(text), cap = len * 3 / 4;
+    uint8_t *to = buf_reserve(out, cap + 1);
+    ptrdiff_t n = to ? base64_decode(to, cap, text, len, BASE64_MULTILINE) : -1;
 
-    for (; *text && *text != '='; text++) {
-        const char *digit = strchr(BASE64, *text);
-
-        if (*text == '\n' || *text == '\r') continue;
-        if (digit == NULL) return false;
-        bits = bits << 6 | (uint32_t)(digit - BASE64);
-        n += 6;
-        if (n >= 8) buf_append_u8(out, (uint8_t)(bits >> (n -= 8)));
-    }
-    buf_append_u8(out, '\0');
-    return n < 6 && text[strspn(text, "=\r\n")] == '\0' && !buf_error(out);
+    if (n < 0) return false;
+    to[n] = '\0';
+    buf_advance(out, (size_t)n + 1);
+    return true;
 }
 
 enum err kv_call(struct kv_link *l, const char *path, struct web_request q,

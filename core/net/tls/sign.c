@@ -50,14 +50,3 @@ enum err sign_rs256(struct buf *out, const char *pem, const void *data, size_t l
     ERR_clear_error();
     return ok ? ERR_OK : why_set(why, ERR_INVALID, "it is no private RSA key in PEM");
 }
-
-void sign_base64(struct buf *out, const void *data, size_t len, bool for_url)
-{
-    uint8_t *to = buf_reserve(out, (len + 2) / 3 * 4 + 1);
-    size_t n = to ? (size_t)EVP_EncodeBlock(to, data, (int)len) : 0;
-
-    while (for_url && n > 0 && to[n - 1] == '=') n--;
-    for (size_t i = 0; for_url && i < n; i++)
-        to[i] = to[i] == '+' ? '-' : to[i] == '/' ? '_' : to[i];
-    buf_advance(out, n);
-}

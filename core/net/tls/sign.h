@@ -27,7 +27,4 @@ MUST_USE enum err sign_sum(struct sign_sums *out,
 MUST_USE enum err sign_rs256(struct buf *out, const char *pem, const void *data,
                              size_t len, struct why *why);
 
-/* Append data in base64 (RFC 4648); for_url: with "-" and "_", and without "=". */
-void sign_base64(struct buf *out, const void *data, size_t len, bool for_url);
-
 #endif
