@@ -8,6 +8,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "core/base/hostport.h"
 #include "core/base/mask.h"
 #include "core/base/text.h"
 #include "core/cluster/discovery/discover.h"
@@ -200,31 +201,10 @@ const char *options_next_without_effect(const struct options *o, size_t *pos)
 
 /* --- addresses -------------------------------------------------------------------- */
 
-struct host_port {
-    const char *host, *port; /* port ends with the text */
-    size_t host_len;
-};
-
-/* "host:port" as the reference's language splits it: IPv6 in brackets, either part may be
- * empty. */
-static bool options_split_host_port(const char *s, struct host_port *out)
+/* Addresses are published to other nodes and clients, so they must not hold a login. */
+static bool options_split_host_port(const char *s, struct hostport *out)
 {
-    const char *colon = strrchr(s, ':');
-
-    if (!colon || strchr(s, '@')) return false; /* a login would be told to everybody */
-    out->port = colon + 1;
-    if (*s == '[') {
-        const char *end = strchr(s, ']');
-
-        if (!end || end + 1 != colon) return false;
-        out->host = s + 1;
-        out->host_len = (size_t)(end - out->host);
-    } else {
-        out->host = s;
-        out->host_len = (size_t)(colon - s);
-        if (memchr(s, ':', out->host_len) || memchr(s, ']', out->host_len)) return false;
-    }
-    return !memchr(out->host, '[', out->host_len) && !strpbrk(out->port, "[]");
+    return hostport_split(out, s) && !strchr(s, '@');
 }
 
 static bool options_is_port(const char *s)
@@ -242,18 +222,16 @@ static bool options_is_port_or_name(const char *s)
 }
 
 /* The host as text if it stands for all addresses, as an empty one does. */
-static bool options_is_unspecified(const struct host_port *hp, char *host, size_t cap)
+static bool options_is_unspecified(const struct hostport *hp, char *host, size_t cap)
 {
     struct in_addr v4;
     struct in6_addr v6;
 
-    if (hp->host_len >= cap) return false;
+    if (!hostport_copy_host(hp, host, cap)) return false;
     if (hp->host_len == 0) {
         snprintf(host, cap, "no host");
         return true;
     }
-    memcpy(host, hp->host, hp->host_len);
-    host[hp->host_len] = '\0';
     if (inet_pton(AF_INET, host, &v4) == 1) return v4.s_addr == 0;
     if (inet_pton(AF_INET6, host, &v6) != 1) return false;
     if (IN6_IS_ADDR_V4MAPPED(&v6)) return memcmp(v6.s6_addr + 12, "\0\0\0\0", 4) == 0;
@@ -351,7 +329,7 @@ static enum err options_refuse_address(struct options_end *end, const char *whic
 static enum err options_check_http_addresses(const struct options *o,
                                              struct options_end *end)
 {
-    struct host_port bind, adv;
+    struct hostport bind, adv;
     char host[64];
 
     if (options_begins_with_http(o->http_addr) ||
@@ -377,7 +355,7 @@ static enum err options_check_http_addresses(const struct options *o,
 static enum err options_check_raft_addresses(const struct options *o,
                                              struct options_end *end)
 {
-    struct host_port bind, adv;
+    struct hostport bind, adv;
     char host[64];
 
     if (!options_split_host_port(o->raft_addr, &bind))
@@ -476,7 +454,7 @@ static enum err options_check_discovery(const struct options *o, struct options_
 static enum err options_check_otlp(const struct options *o, struct options_end *end)
 {
     const char *to = o->otlp_endpoint;
-    struct host_port hp;
+    struct hostport hp;
     bool tls =
         o->otlp_no_verify || options_any(o->otlp_ca_cert) || options_any(o->otlp_cert);
 

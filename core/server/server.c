@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "core/base/hostport.h"
 #include "core/net/auth/auth.h"
 #include "core/base/buf.h"
 #include "core/base/clock.h"
@@ -228,30 +229,16 @@ enum err server_skip_entry(const struct options *opt, struct why *why)
 
 /* --- the Raft port ---------------------------------------------------------------- */
 
-/* "host:port", checked when the command line was read, in two malloc'd parts without
- * brackets. */
-static bool server_split_address(const char *addr, char **host, char **port)
-{
-    const char *colon = strrchr(addr, ':');
-    bool bracketed = *addr == '[';
-
-    CHECK(colon != NULL);
-    *host = strndup(addr + bracketed, (size_t)(colon - addr) - (bracketed ? 2 : 0));
-    *port = strdup(colon + 1);
-    return *host && *port;
-}
-
 static enum err server_lookup(const char *addr, struct addrinfo **found, struct why *why)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE};
-    char *host, *port;
-    int rc = EAI_MEMORY;
+    struct hostport hp;
+    char host[NI_MAXHOST];
+    int rc = EAI_NONAME;
 
     *found = NULL;
-    if (server_split_address(addr, &host, &port))
-        rc = getaddrinfo(*host ? host : NULL, *port ? port : "0", &hints, found);
-    free(host);
-    free(port);
+    if (hostport_split(&hp, addr) && hostport_copy_host(&hp, host, sizeof host))
+        rc = getaddrinfo(*host ? host : NULL, *hp.port ? hp.port : "0", &hints, found);
     if (rc != 0) return why_set(why, ERR_IO, "lookup %s: %s", addr, gai_strerror(rc));
     /* As the reference: a name that has an IPv4 address is bound there. */
     for (struct addrinfo *a = *found; a; a = a->ai_next) {

@@ -31,6 +31,7 @@
 #include <unistd.h>
 
 #include "core/base/clock.h"
+#include "core/base/hostport.h"
 #include "core/base/lane.h"
 #include "core/base/logger.h"
 #include "core/base/rand.h"
@@ -376,26 +377,6 @@ static void server_on_resume(struct mail *m, void *taker)
     if (l->fd >= 0) event_add(l->event, NULL);
 }
 
-/* "host:port" -> its parts; an empty host = NULL. */
-static bool server_split_addr(const char *addr, char *host, size_t size,
-                              const char **port)
-{
-    const char *colon = strrchr(addr, ':');
-    size_t len;
-
-    if (!colon) return false;
-    *port = colon + 1;
-    len = (size_t)(colon - addr);
-    if (len >= 2 && addr[0] == '[' && addr[len - 1] == ']') {
-        addr++;
-        len -= 2;
-    }
-    if (len >= size) return false;
-    memcpy(host, addr, len);
-    host[len] = '\0';
-    return true;
-}
-
 /* The words of the operating system as the reference writes them. */
 static enum err server_bind_failed(struct why *why, const char *addr, const char *call)
 {
@@ -451,17 +432,17 @@ static enum err server_bind_addr(int *out, const char *addr, struct why *why)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE}, *list;
     const struct addrinfo *four, *six;
-    const char *port;
+    struct hostport hp;
     char host[256];
     bool any;
     enum err e = ERR_IO;
     int gai;
 
-    if (!server_split_addr(addr, host, sizeof host, &port))
+    if (!hostport_split(&hp, addr) || !hostport_copy_host(&hp, host, sizeof host))
         return why_set(why, ERR_INVALID,
                        "listen tcp: address %s: missing port in address", addr);
     any = host[0] == '\0';
-    gai = getaddrinfo(any ? NULL : host, port, &hints, &list);
+    gai = getaddrinfo(any ? NULL : host, hp.port, &hints, &list);
     if (gai)
         return why_set(why, ERR_IO, "listen tcp: lookup %s: %s", host, gai_strerror(gai));
     four = server_of_family(list, AF_INET);

@@ -5,29 +5,16 @@
 #include <string.h>
 #include <strings.h>
 
+#include "core/base/hostport.h"
 #include "core/base/text.h"
 
 static const char HTTP_PORT[] = ":4001";
 
-/* "host:port" as the reference's language splits it: IPv6 in brackets, either part may be
- * empty. */
 static bool address_is_host_port(const char *s)
 {
-    const char *colon = strrchr(s, ':'), *host = s;
-    size_t len;
+    struct hostport hp;
 
-    if (!colon) return false;
-    len = (size_t)(colon - s);
-    if (*s == '[') {
-        const char *end = strchr(s, ']');
-
-        if (!end || end + 1 != colon) return false;
-        host++;
-        len = (size_t)(end - host);
-    } else if (memchr(s, ':', len) || memchr(s, ']', len)) {
-        return false;
-    }
-    return !memchr(host, '[', len) && !strpbrk(colon + 1, "[]");
+    return hostport_split(&hp, s);
 }
 
 /* %41 is A.  False if it does not fit or is malformed. */

@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "core/base/hostport.h"
 #include "core/base/mailbox.h"
 
 /* --- addresses -------------------------------------------------------------------- */
@@ -21,29 +22,19 @@
 enum err resolve_split(const char *address, char host[RESOLVE_HOST_MAX + 1],
                        uint16_t *port, struct why *why)
 {
-    const char *colon = strrchr(address, ':'), *begin = address, *end = colon;
+    struct hostport hp;
     unsigned long number = 0;
 
-    if (colon == NULL)
-        return why_set(why, ERR_INVALID, "address %s: missing port", address);
-    if (address[0] == '[') {
-        if (colon == address || colon[-1] != ']')
-            return why_set(why, ERR_INVALID, "address %s: missing ']' or port", address);
-        begin = address + 1;
-        end = colon - 1;
-    } else if (memchr(address, ':', (size_t)(colon - address)) != NULL) {
-        return why_set(why, ERR_INVALID, "address %s: too many colons", address);
-    }
-    for (const char *p = colon + 1; *p; p++) {
+    if (!hostport_split(&hp, address))
+        return why_set(why, ERR_INVALID, "address %s: %s", address, hp.error);
+    for (const char *p = hp.port; *p; p++) {
         if (*p < '0' || *p > '9' || number > UINT16_MAX) number = UINT16_MAX + 1UL;
         number = number * 10 + (unsigned long)(*p - '0');
     }
-    if (colon[1] == '\0' || number > UINT16_MAX)
+    if (*hp.port == '\0' || number > UINT16_MAX)
         return why_set(why, ERR_INVALID, "address %s: bad port", address);
-    if (end - begin > RESOLVE_HOST_MAX)
+    if (!hostport_copy_host(&hp, host, RESOLVE_HOST_MAX + 1))
         return why_set(why, ERR_INVALID, "address %.40s...: host is too long", address);
-    memcpy(host, begin, (size_t)(end - begin));
-    host[end - begin] = '\0';
     *port = (uint16_t)number;
     return ERR_OK;
 }
