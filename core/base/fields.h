@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * fields: JSON as a struct doc, and its members by name and type.  Pure; any thread.
+ * fields: JSON as a struct doc, and its members by name and type.  Any thread.
+ * Every JSON configuration file is parsed here.
  *
  * Names match without regard to case; null is as good as absent.
  */
@@ -13,9 +14,35 @@
  * which may be a secret. */
 MUST_USE enum err fields_parse(const struct doc **out, struct arena *a, const void *text,
                                size_t len, struct why *why);
-/* The text of a small file, with a zero byte behind it.  ERR_NOT_FOUND. */
+
+enum { FIELDS_FILE_MAX = 1 << 20 };
+
+/* How environment variables are expanded. Stored passwords and object names depend on
+ * the difference between the last two. */
+enum fields_variables {
+    FIELDS_VERBATIM,
+    FIELDS_NAMES, /* $NAME and ${NAME}; any other "$" is literal */
+    FIELDS_SHELL  /* as Go's os.ExpandEnv: $$, $?, $1 and ${any text} count, too */
+};
+
+struct fields_format {
+    enum fields_variables variables;
+    bool any_type; /* otherwise the top level must be an object */
+    /* Reject duplicate keys, and quote the input in errors: not for files with secrets. */
+    bool strict;
+    const char *syntax_error; /* precedes "line 1, column 2"; NULL = "invalid JSON in" */
+};
+
+/* Read a text file or pipe as a C string. ERR_NOT_FOUND, ERR_TOO_BIG, ERR_INVALID if it
+ * is not text. errno is preserved after a failed open or read. */
 MUST_USE enum err fields_read_file(char **out, struct arena *a, const char *path,
                                    struct why *why);
+
+/* Parse a configuration file. ERR_INVALID, ERR_TOO_BIG (after expansion), ERR_NOMEM. */
+MUST_USE enum err fields_parse_config(const struct doc **out, struct arena *a,
+                                      const char *text, size_t len,
+                                      const struct fields_format *format,
+                                      struct why *why);
 
 /* NULL if d is NULL, no object, or has none. */
 const struct doc *fields_get(const struct doc *d, const char *key);

@@ -1,59 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/backup/store/config.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "core/base/fields.h"
-#include "core/base/buf.h"
 #include "core/base/logger.h"
 
-enum {
-    TEXT_MAX = 1 << 20,
-    PART_MIN = 5 << 20,
-    INCREMENTAL_NAME_MAX = 780,
-    UNKNOWN_MAX = 200
-};
+enum { PART_MIN = 5 << 20, INCREMENTAL_NAME_MAX = 780, UNKNOWN_MAX = 200 };
 #define HOUR_NS    INT64_C(3600000000000)
 #define TIMEOUT_NS INT64_C(30000000000)
-
-/* The name behind a "$" at p; returns how many bytes it takes there. */
-static size_t config_variable(const char *p, const char **name, size_t *len)
-{
-    const char *end = *p == '{' ? strchr(p, '}') : NULL;
-
-    *name = p + (end != NULL);
-    *len = 0;
-    if (end) {
-        *len = (size_t)(end - *name);
-        return *len + 2;
-    }
-    if (*p && strchr("*#$@!?-0123456789", *p)) return *len = 1;
-    while (isalnum((unsigned char)p[*len]) || p[*len] == '_') ++*len;
-    return *len;
-}
-
-static void config_expand(struct buf *out, const char *text)
-{
-    while (*text) {
-        const char *name, *value;
-        char key[256];
-        size_t len, taken = *text == '$' ? config_variable(text + 1, &name, &len) : 0;
-
-        if (taken == 0) {
-            buf_append_u8(out, (uint8_t)*text++);
-            continue;
-        }
-        snprintf(key, sizeof key, "%.*s", (int)len, name);
-        value = getenv(key);
-        if (value) buf_append_str(out, value);
-        text += 1 + taken;
-    }
-}
 
 static enum err config_need(const char *value, const char *key, struct why *why)
 {
@@ -272,8 +230,8 @@ static enum err config_read_all(struct archive_config *c, const struct doc *d,
 enum err archive_config_parse(struct archive_config *c, const char *text,
                               enum archive_use use, struct why *why)
 {
+    const struct fields_format format = {.variables = FIELDS_SHELL};
     const struct doc *d = NULL;
-    struct buf expanded;
     enum err e;
 
     *c = (struct archive_config){.store = {.bucket = "",
@@ -291,13 +249,7 @@ enum err archive_config_parse(struct archive_config *c, const char *text,
                                  .until = "",
                                  .history = ""};
     arena_init(&c->arena, 0);
-    buf_init(&expanded, TEXT_MAX);
-    config_expand(&expanded, text);
-    if (buf_error(&expanded))
-        e = why_set(why, buf_error(&expanded), "it is too long");
-    else
-        e = fields_parse(&d, &c->arena, expanded.data, expanded.len, why);
-    buf_fini(&expanded);
+    e = fields_parse_config(&d, &c->arena, text, strlen(text), &format, why);
     return e ? e : config_read_all(c, d, use, why);
 }
 

@@ -10,8 +10,6 @@
 
 #include "core/cluster/discovery/internal.h"
 
-enum { FILE_MAX = 1 << 20 };
-
 #define DIGITS  "0123456789"
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
@@ -35,103 +33,66 @@ static const char *config_keep(struct config *c, const char *text)
 
 const char *config_file(struct config *c, const char *path)
 {
-    char *text = malloc(FILE_MAX + 1);
-    FILE *f = text ? fopen(path, "re") : NULL;
-    size_t n = f ? fread(text, 1, FILE_MAX + 1, f) : 0;
-    const char *kept = "";
+    char *text;
+    enum err e = fields_read_file(&text, c->arena, path, NULL);
 
-    if (f == NULL || ferror(f)) {
+    if (e == ERR_TOO_BIG || e == ERR_INVALID)
+        config_refuse(c, "%s is no text of at most %d bytes", path, FIELDS_FILE_MAX);
+    else if (e)
         config_refuse(c, "read %s: %s", path, strerror(errno));
-    } else if (n > FILE_MAX || memchr(text, '\0', n)) {
-        config_refuse(c, "%s is no text of at most %d bytes", path, FILE_MAX);
-    } else {
-        text[n] = '\0';
-        kept = config_keep(c, text);
-    }
-    if (f) fclose(f);
-    free(text);
-    return kept;
-}
-
-/* $NAME and ${NAME} become what the environment has, or nothing. */
-static void config_expand(struct buf *out, const char *text)
-{
-    while (*text) {
-        bool braces = text[0] == '$' && text[1] == '{';
-        const char *name = text + 1 + braces, *value;
-        size_t n = *text == '$' ? strspn(name, LETTERS DIGITS "_") : 0;
-        char copy[256];
-
-        if (n == 0 || n >= sizeof copy || (braces && name[n] != '}')) {
-            buf_append_u8(out, (uint8_t)*text++);
-            continue;
-        }
-        snprintf(copy, sizeof copy, "%.*s", (int)n, name);
-        value = getenv(copy);
-        if (value) buf_append_str(out, value);
-        text = name + n + braces;
-    }
-    buf_append_u8(out, '\0');
+    return e ? "" : text;
 }
 
 void config_init(struct config *c, const char *flag, struct arena *arena)
 {
+    const struct fields_format format = {
+        .variables = FIELDS_NAMES, .any_type = true, .syntax_error = "see"};
     bool file = *flag && access(flag, F_OK) == 0;
-    json_error_t error;
-    struct buf text;
+    const char *text;
+    struct why why;
+    enum err e;
 
     *c = (struct config){.arena = arena};
     if (*flag == '\0') return;
-    buf_init(&text, 4 * FILE_MAX);
-    config_expand(&text, file ? config_file(c, flag) : flag);
-    if (buf_error(&text))
+    text = file ? config_file(c, flag) : flag;
+    e = fields_parse_config(&c->root, arena, text, strlen(text), &format, &why);
+    if (e == ERR_TOO_BIG)
         config_refuse(c, "-disco-config is too large");
-    else if ((c->root = json_loads((char *)text.data, 0, &error)) == NULL &&
-             (file || strchr(flag, '{')))
-        config_refuse(c, "%s is not valid JSON: see line %d, column %d",
-                      file ? flag : "-disco-config", error.line, error.column);
-    else if (!json_is_object(c->root))
+    else if (e && (file || strchr(flag, '{')))
+        config_refuse(c, "%s is not valid JSON: %s", file ? flag : "-disco-config",
+                      why.text);
+    else if (e || c->root->type != DOC_OBJECT)
         config_refuse(c, "-disco-config is neither a JSON object nor the path of a file "
                          "that holds one");
-    buf_fini(&text);
 }
 
 enum err config_fini(struct config *c, struct why *why)
 {
-    json_decref(c->root);
     if (arena_failed(c->arena)) return why_set(why, ERR_NOMEM, "out of memory");
     return c->wrong.code ? why_set(why, c->wrong.code, "%s", c->wrong.text) : ERR_OK;
 }
 
-json_t *config_get(json_t *in, const char *key)
+const struct doc *config_object(struct config *c, const struct doc *in, const char *key)
 {
-    for (void *i = json_object_iter(in); i; i = json_object_iter_next(in, i)) {
-        json_t *v = json_object_iter_value(i);
+    const struct doc *v = fields_get(in, key);
 
-        if (strcasecmp(json_object_iter_key(i), key) == 0 && !json_is_null(v)) return v;
-    }
-    return NULL;
+    if (v && v->type != DOC_OBJECT) config_refuse(c, "\"%s\" must be an object", key);
+    return v && v->type == DOC_OBJECT ? v : NULL;
 }
 
-json_t *config_object(struct config *c, json_t *in, const char *key)
+const char *config_text(struct config *c, const struct doc *in, const char *key,
+                        const char *env)
 {
-    json_t *v = config_get(in, key);
-
-    if (v && !json_is_object(v)) config_refuse(c, "\"%s\" must be an object", key);
-    return json_is_object(v) ? v : NULL;
-}
-
-const char *config_text(struct config *c, json_t *in, const char *key, const char *env)
-{
-    json_t *v = config_get(in, key);
-    const char *text = json_string_value(v);
+    const struct doc *v = fields_get(in, key);
+    const char *text = v && v->type == DOC_TEXT ? v->v.text.s : NULL;
 
     if (v && !text) config_refuse(c, "\"%s\" must be a string", key);
     if ((!text || !*text) && env) text = getenv(env);
     return text ? config_keep(c, text) : "";
 }
 
-const char *config_path(struct config *c, json_t *in, const char *key, const char *env)
+const char *config_path(struct config *c, const struct doc *in, const char *key,
+                        const char *env)
 {
     const char *path = config_text(c, in, key, env);
 
@@ -140,12 +101,12 @@ const char *config_path(struct config *c, json_t *in, const char *key, const cha
     return path;
 }
 
-bool config_bool(struct config *c, json_t *in, const char *key)
+bool config_bool(struct config *c, const struct doc *in, const char *key)
 {
-    json_t *v = config_get(in, key);
+    const struct doc *v = fields_get(in, key);
 
-    if (v && !json_is_boolean(v)) config_refuse(c, "\"%s\" must be true or false", key);
-    return json_is_true(v);
+    if (v && v->type != DOC_BOOL) config_refuse(c, "\"%s\" must be true or false", key);
+    return v && v->type == DOC_BOOL && v->v.b;
 }
 
 /* What follows the host at the beginning of text; NULL if there is none. */

@@ -18,7 +18,7 @@ static bool consul_env_bool(const char *name, bool otherwise)
     return v && *v ? strchr("1tT", *v) != NULL : otherwise;
 }
 
-static const char *consul_pem(struct config *c, json_t *tls, const char *key)
+static const char *consul_pem(struct config *c, const struct doc *tls, const char *key)
 {
     const char *pem = NULL;
     struct buf b;
@@ -34,7 +34,7 @@ static const char *consul_pem(struct config *c, json_t *tls, const char *key)
 
 static void consul_configure_tls(struct web_tls *t, struct config *c)
 {
-    json_t *tls = config_object(c, c->root, "tls_config");
+    const struct doc *tls = config_object(c, c->root, "tls_config");
     const char *name = config_text(c, tls, "address", "CONSUL_TLS_SERVER_NAME");
 
     if (config_is_address(name))
@@ -92,7 +92,7 @@ static void consul_configure_token(struct kv *s, struct config *c)
 
 static void consul_configure_login(struct kv *s, struct config *c)
 {
-    json_t *basic = config_object(c, c->root, "basic_auth");
+    const struct doc *basic = config_object(c, c->root, "basic_auth");
     const char *both = config_text(c, NULL, "", "CONSUL_HTTP_AUTH");
     size_t n = strcspn(both, ":");
 

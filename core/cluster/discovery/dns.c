@@ -53,11 +53,10 @@ static void dns_take_name(char *out, size_t cap, struct config *c, const char *k
 
 void dns_configure(struct dns_query *q, struct config *c, bool srv, uint16_t port)
 {
-    json_t *given = srv ? NULL : config_get(c->root, "port");
-    json_int_t n = json_integer_value(given);
+    uint64_t n = 0;
 
     dns_take_name(q->name, sizeof q->name, c, "name");
-    if (given && (!json_is_integer(given) || n < 0 || n > UINT16_MAX))
+    if (!srv && (fields_count(&n, c->root, "port", NULL) || n > UINT16_MAX))
         config_refuse(c, "\"port\" must be a number from 1 to 65535");
     q->port = n ? (uint16_t)n : port;
     if (!srv) return;

@@ -16,7 +16,7 @@ enum { DIAL_MIN_MS = 100, DIAL_MAX_MS = 60000 };
 
 /* --- configuration ---------------------------------------------------------------- */
 
-static void etcd_configure_tls(struct web_tls *t, struct config *c, json_t *tls)
+static void etcd_configure_tls(struct web_tls *t, struct config *c, const struct doc *tls)
 {
     t->ca_file = config_path(c, tls, "ca_file", NULL);
     t->cert_file = config_path(c, tls, "cert_file", NULL);
@@ -29,12 +29,9 @@ static void etcd_configure_tls(struct web_tls *t, struct config *c, json_t *tls)
 
 static void etcd_configure_dial(struct kv *s, struct config *c)
 {
-    json_t *v = config_get(c->root, "dial-timeout");
-    int64_t ns = json_integer_value(v), ms;
+    int64_t ns = 0, ms;
 
-    if (v && !json_is_integer(v) &&
-        !(json_is_string(v) &&
-          text_parse_duration(json_string_value(v), json_string_length(v), &ns)))
+    if (fields_duration(&ns, c->root, "dial-timeout", NULL))
         config_refuse(c, "\"dial-timeout\" must be nanoseconds, or a duration as \"5s\"");
     ms = ns / 1000000;
     if (ms >= DIAL_MIN_MS) s->connect_ms = ms < DIAL_MAX_MS ? (uint32_t)ms : DIAL_MAX_MS;
@@ -42,18 +39,17 @@ static void etcd_configure_dial(struct kv *s, struct config *c)
 
 static void etcd_configure(struct kv *s, struct config *c, const char *prefix)
 {
-    json_t *tls = config_object(c, c->root, "tls");
-    json_t *list = config_get(c->root, "endpoints");
+    const struct doc *tls = config_object(c, c->root, "tls");
+    const struct doc *list = fields_get(c->root, "endpoints"), *one = NULL;
 
-    if (list && (!json_is_array(list) || json_array_size(list) > KV_URLS_MAX))
+    if (list && (list->type != DOC_ARRAY || list->v.kids.n > KV_URLS_MAX))
         config_refuse(c, "\"endpoints\" must be a list of at most %d addresses",
                       KV_URLS_MAX);
-    for (size_t i = 0; i < json_array_size(list) && i < KV_URLS_MAX; i++) {
-        const char *one = json_string_value(json_array_get(list, i));
-
-        s->urls[s->n_urls++] =
-            config_url(c, one ? one : "", tls, "each of \"endpoints\"");
-    }
+    else if (list)
+        one = list->v.kids.first;
+    for (; one; one = one->next)
+        s->urls[s->n_urls++] = config_url(c, one->type == DOC_TEXT ? one->v.text.s : "",
+                                          tls, "each of \"endpoints\"");
     if (s->n_urls == 0) s->urls[s->n_urls++] = config_url(c, "localhost:2379", tls, "");
     s->key = arena_printf(c->arena, "/%s/leader", prefix);
     s->user = config_text(c, c->root, "username", NULL);

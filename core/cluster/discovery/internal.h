@@ -7,6 +7,7 @@
 
 #include "core/base/arena.h"
 #include "core/base/buf.h"
+#include "core/base/fields.h"
 #include "core/cluster/discovery/discover.h"
 #include "core/net/web/web.h"
 
@@ -14,8 +15,8 @@
 
 /* The first thing that is wrong is remembered, so whoever reads checks once, at the end. */
 struct config {
-    json_t *root;        /* owned; NULL without a configuration */
-    struct arena *arena; /* of the texts that are handed out */
+    const struct doc *root; /* NULL without a configuration */
+    struct arena *arena;    /* of the texts that are handed out */
     struct why wrong;
 };
 
@@ -24,13 +25,14 @@ void config_init(struct config *c, const char *flag, struct arena *arena);
 MUST_USE enum err config_fini(struct config *c, struct why *why);
 void config_refuse(struct config *c, const char *fmt, ...) PRINTF_LIKE(2, 3);
 
-/* A member of in, which may be NULL, by its name in any case.  NULL: none, or null. */
-json_t *config_get(json_t *in, const char *key);
-json_t *config_object(struct config *c, json_t *in, const char *key);
+/* Members of in, which may be NULL, as by fields_get(). */
+const struct doc *config_object(struct config *c, const struct doc *in, const char *key);
 /* Never NULL: what is missing or empty is the variable env, if that is given, else "". */
-const char *config_text(struct config *c, json_t *in, const char *key, const char *env);
-const char *config_path(struct config *c, json_t *in, const char *key, const char *env);
-bool config_bool(struct config *c, json_t *in, const char *key);
+const char *config_text(struct config *c, const struct doc *in, const char *key,
+                        const char *env);
+const char *config_path(struct config *c, const struct doc *in, const char *key,
+                        const char *env);
+bool config_bool(struct config *c, const struct doc *in, const char *key);
 /* All of a small file, or "". */
 const char *config_file(struct config *c, const char *path);
 
