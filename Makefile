@@ -86,7 +86,7 @@ BINARIES := $(addprefix $(BIN)/,rqlited rqlite rqbench)
 # SQLite first: all else is compiled meanwhile.
 all: $(SQLITE_LIB) $(BINARIES) ## build build/bin/rqlited, rqlite and rqbench
 
-run: deps ## install what is missing, build, start a node (ARGS="flags and data dir", default ./data)
+run: deps ## install dependencies, build, start a node (ARGS="flags and data dir", default ./data)
 	@$(MAKE) --no-print-directory $(if $(findstring j,$(filter-out --%,$(MFLAGS))),,-j$(shell nproc)) all
 	@exec $(BIN)/rqlited $(if $(ARGS),$(ARGS),data)
 
@@ -157,11 +157,11 @@ $(BIN)/rqbench: $(BUILD)/cli/bench/rqbench.o $(CLI_ARCHIVES) ; $(LINK) $(CLI_LIB
 include deploy/build/install.mk
 -include tests/tests.mk
 
-compile_commands.json: ## for editors
+compile_commands.json: ## write the compilation database for editors
 	@$(MAKE) --always-make --dry-run V=1 all | python3 deploy/build/compile-commands > $@
 clean: ## remove build/
 	rm -rf build
-help: ## this list
+help: ## show this list
 	@grep -hE '^[a-z_. -]+:.*## ' $(filter Makefile %.mk,$(MAKEFILE_LIST)) | sed -E 's/:.*## /\t/' | expand -t 28
 
 .PHONY: all run deps clean help FORCE

@@ -4,12 +4,12 @@ PACKAGES_BROWSER := chromium chromium-driver python3-selenium
 PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev' clang-format python3 python3-pytest python3-venv sqlite3 \
             nghttp2-client curl git zip openssl dnsmasq-base iproute2 $(PACKAGES_BROWSER)
 
-test: deps-test ## install what is missing, build, run every test (T=name runs only what matches)
+test: deps-test ## install dependencies, build, run every test (T=name filters by name)
 	@VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests
 
 deps-test: ; @bash deploy/build/install-packages $(PACKAGES_TEST)
 deps-console: ; @bash deploy/build/install-packages $(PACKAGES_BROWSER)
-deps-packaging: ## install what the long tests of the image and the Debian packages need
+deps-packaging: ## install dependencies of the image and package tests
 	@bash deploy/build/install-packages buildah mmdebstrap lintian procps systemd-container
 
 # For tests/e2e/test_upgrades.py: the same node with the SQLite that the system has.
@@ -62,7 +62,7 @@ fuzz: fuzz-build ## run the fuzz targets (T=name, SECONDS_EACH=n)
 # --- other targets ------------------------------------------------------------------------------
 asan tsan: deps-test ## unit and system tests under sanitizers
 	@VARIANT=$@ T="$(T)" bash tests/lib/run-tests
-check: unit check-includes check-shape check-docs ## before a commit: unit tests, format, includes that point upwards, names, dead links
+check: unit check-includes check-shape check-docs ## before a commit: unit tests, format, layering, naming, links
 	@git ls-files '*.c' '*.h' | xargs -r clang-format --dry-run -Werror
 lint: ## run clang-tidy, ruff, shellcheck, go vet and mypy on files that are not exempt (FILES=paths)
 	@bash deploy/build/install-packages $(PACKAGES) libcmocka-dev clang-tidy shellcheck git python3-venv \
@@ -80,9 +80,9 @@ format: ## clang-format every source
 	@git ls-files '*.c' '*.h' | xargs -r clang-format -i
 flags: all ## write the tables of docs/flags.md
 	@python3 tests/lib/flags-table --write
-bench: all ## measure the machine and the node in one run
+bench: all ## run the benchmarks (ARGS=--help lists options)
 	@python3 tests/bench/bench.py $(ARGS)
-soak: deps-test ## simulator, fuzzers and crash tests until told to stop
+soak: deps-test ## run the simulator, fuzzers and crash tests until interrupted
 	@$(MAKE) --no-print-directory all
 	@bash tests/lib/soak
 

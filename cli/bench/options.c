@@ -245,20 +245,19 @@ void bench_options_man(FILE *out)
     man_section(out, "DESCRIPTION");
     man_text(
         out,
-        "Sends the statement to a node again and again and prints how long that took. "
-        "With one connection requests are sent strictly one after another, and the "
-        "total is the sum of their times; with more connections it is the time that "
-        "passed. The first request that fails ends the run with exit status 1.");
+        "Sends the statement to a node repeatedly and reports the time taken. With "
+        "one connection, requests are sequential and the total is the sum of their "
+        "durations; with more, it is wall-clock time. The first failed request stops "
+        "the run with exit status 1.");
     man_section(out, "TRANSACTIONS");
-    man_text(out, "With -tx every connection runs transactions (?tx), by /db/request "
-                  "unless -p names "
-                  "another endpoint than /db/execute. Each statement is a request, and "
-                  "COMMIT goes with "
-                  "the last, unless the last is COMMIT itself. {conn} in a statement is "
-                  "the connection's "
-                  "number, from 1. What -n, -m and -l count is whole transactions; those "
-                  "that end in a "
-                  "conflict are counted apart, and not tried again.");
+    man_text(
+        out,
+        "With -tx, each connection runs interactive transactions (?tx) on "
+        "/db/request, unless -p names an endpoint other than /db/execute. Each "
+        "statement is one request. COMMIT is sent with the last statement, unless "
+        "that is COMMIT itself. {conn} expands to the connection number, starting at "
+        "1. -n, -m and -l count whole transactions. Conflicts are counted separately "
+        "and not retried.");
     man_section(out, "OPTIONS");
     for (size_t i = 0; i < FLAG_COUNT; i++) {
         char term[16], text[160];

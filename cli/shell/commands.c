@@ -255,7 +255,7 @@ static const struct command {
 } COMMANDS[] = {
     {".backup", "[main] FILE", "Write database backup to FILE", command_backup,
      BEFORE_ALL},
-    {".bail", "[on|off]", "Show setting, or set whether a script ends at its first error",
+    {".bail", "[on|off]", "Show or set whether a script stops at its first error",
      commands_command_bail, ANYWHERE},
     {".blobarray", "[on|off]", "Show setting, or set BLOB data display as byte arrays",
      commands_command_blobarray, BEFORE_ROWS},
@@ -268,19 +268,18 @@ static const struct command {
     {".consistency", "[none|weak|linearizable|strong]",
      "Show or set read consistency level", commands_command_consistency, BEFORE_ROWS},
     {".dump", "[FILE [TABLE,TABLE...]]",
-     "Write database, or only the tables named, as SQL text to FILE; without FILE, where "
-     "results go",
+     "Write the database, or the named tables, as SQL to FILE or the current "
+     "output",
      command_dump, BEFORE_ALL},
-    {".exit", "[STATUS]", "Exit this program, with STATUS if it is not 0", NULL,
-     ANYWHERE},
+    {".exit", "[STATUS]", "Exit this program with STATUS (default 0)", NULL, ANYWHERE},
     {".expvar", "", "Show counters of the node", command_expvar, ANYWHERE},
     {".extensions", "", "Show loaded SQLite extensions", command_extensions, ANYWHERE},
     {".forcewrites", "[on|off]",
      "Show setting, or set sending of all statements as writes",
      commands_command_forcewrites, BEFORE_ROWS},
     {".gather", "[on|off]",
-     "Show setting, or set whether a typed transaction is sent whole at COMMIT, as that "
-     "of a script",
+     "Show or set whether a typed transaction is buffered and sent as one request "
+     "at COMMIT",
      commands_command_gather, ANYWHERE},
     {".headers", "[on|off]", "Show setting, or set display of column names",
      commands_command_headers, BEFORE_ROWS},
@@ -290,8 +289,8 @@ static const struct command {
      "Insert the rows of FILE, in CSV, but for the first N, into TABLE; CHAR stands "
      "between the values; NULL without quotes is no text",
      command_import, OUTSIDE},
-    {".indexes", "[TABLE]", "Show the statements that made the indexes",
-     commands_command_indexes, BEFORE_ALL},
+    {".indexes", "[TABLE]", "Show CREATE statements of indexes", commands_command_indexes,
+     BEFORE_ALL},
     {".leader", "", "Show the leader of the cluster", command_leader, ANYWHERE},
     {".mode", "[" COMMANDS_MODES "]",
      "Show or set output mode of query results; behind insert may stand its table",
@@ -310,12 +309,10 @@ static const struct command {
     {".remove", "NODEID", "Remove node NODEID from the cluster", command_remove,
      ANYWHERE},
     {".restore", "[main] FILE",
-     "Run FILE, SQL text, or replace the whole database by it, a SQLite file",
-     command_restore, OUTSIDE},
+     "Replace the database with a SQLite file, or execute a SQL dump", command_restore,
+     OUTSIDE},
     {".schema", "[--nosys] [TABLE]",
-     "Show the statements that made tables, indexes, views and triggers; --nosys: but "
-     "for "
-     "those of SQLite itself",
+     "Show CREATE statements; --nosys omits SQLite's internal objects",
      commands_command_schema, BEFORE_ALL},
     {".show", "", "Show the settings of this shell", commands_command_show, ANYWHERE},
     {".snapshot", "[TRAILINGLOGS]",
@@ -329,10 +326,10 @@ static const struct command {
     {".tables", "[PATTERN]", "Show names of tables, all or those like PATTERN",
      commands_command_tables, BEFORE_ALL},
     {".timer", "[on|off]",
-     "Show setting, or set display of statement times; at a terminal writes have them "
-     "until it is set off",
+     "Show or set display of statement times; on by default for writes at a "
+     "terminal",
      commands_command_timer, BEFORE_ROWS},
-    {".width", "[NUMBER...]", "Set least widths of columns; below 0: to the right",
+    {".width", "[NUMBER...]", "Set minimum column widths; negative values align right",
      commands_command_width, BEFORE_ROWS},
 };
 enum { COMMAND_COUNT = sizeof(COMMANDS) / sizeof(COMMANDS[0]), SYNTAX_COLUMNS = 46 };

@@ -48,51 +48,39 @@ static void rqlite_print_man(void)
         "it, as in the sqlite3 shell, unless -bail is given. But it ends where a command "
         "or a transaction has failed, or what only a node refuses, as its rest may count "
         "on a copy that was not made; so does what was pasted.");
-    man_text(
-        out,
-        "Errors go to standard error, unless both input and output are a terminal. "
-        "The exit status is 1 when the options are "
-        "wrong, no node could be reached, or something in a script failed, otherwise 0; "
-        "or what .exit says.");
+    man_text(out,
+             "Errors go to standard error, unless both input and output are a terminal. "
+             "The exit status is 1 if an option is invalid, no node is reachable, or a "
+             "script had an error. Otherwise it is 0, or the argument of .exit.");
     man_section(out, "TRANSACTIONS");
     man_text(
         out,
-        "BEGIN or SAVEPOINT at a terminal opens a transaction at the server, and the "
-        "prompt "
-        "ends in *>. Each statement runs at once and sees those before it, as do "
-        ".tables, "
-        ".schema and what .read runs; others, and .backup and .dump, see nothing of it "
-        "before COMMIT. Nobody waits for it, also behind BEGIN IMMEDIATE. A statement "
-        "that "
-        "fails leaves it open. .import, .restore and .boot are refused within it, and "
-        "leaving the shell rolls it back.");
+        "At a terminal, BEGIN or SAVEPOINT opens an interactive transaction, and the "
+        "prompt ends in *>. Statements run immediately. They see the transaction's "
+        "changes, as do .tables, .schema and .read; other clients, .backup and .dump "
+        "see them only after COMMIT. A failed statement leaves the transaction open. "
+        ".import, .restore and .boot are rejected inside it, and exiting the shell "
+        "rolls it back.");
     man_text(
         out,
-        "The prompt ends in !> when it is lost, when COMMIT has met a conflict, or when "
-        "something failed amid a line, or what was pasted or read: nothing of it is "
-        "done, "
-        "and no statement is run until ROLLBACK. So it does behind a BEGIN that failed "
-        "or "
-        "was mistyped, where a right one will do, too. It ends in ?> when COMMIT got no "
-        "answer: "
-        "another "
-        "COMMIT asks what has become of it, and never does it twice.");
+        "The prompt ends in !> when the transaction is aborted: it was lost, COMMIT "
+        "conflicted, or a statement failed within a line, a paste or a file. Nothing "
+        "was applied, and no statement runs until ROLLBACK. A failed or mistyped "
+        "BEGIN has the same effect, which a valid BEGIN also clears. The prompt ends "
+        "in ?> when COMMIT got no response. Repeat COMMIT to learn the outcome; it is"
+        " never applied twice.");
     man_text(
         out,
-        "In a script, behind .gather on (which temporary tables and PRAGMAs that set "
-        "something need), and where the server is too old for that, "
-        "what stands between BEGIN and COMMIT, or between SAVEPOINT and its RELEASE, "
-        "is gathered and sent as one request at the end, which does all of it or "
-        "nothing. So a SELECT within it answers at COMMIT, and a command that would come "
-        "too late or too early for that is refused. ROLLBACK drops what was gathered; a "
-        "script is told first what it would have done. The end of the input drops it, "
-        "too. On a terminal a statement with a "
-        "syntax error is refused at once, and when COMMIT fails and nothing was done the "
-        "transaction stays open, without the statement that failed, if that was the "
-        "last: "
-        "COMMIT can be said again, and BEGIN gives it up. If an earlier one failed, all "
-        "is dropped. Where more lines were pasted "
-        "behind an error, nothing of the transaction is done, as in a script.");
+        "In scripts, after .gather on, and with servers that lack interactive "
+        "transactions, the shell buffers the statements from BEGIN to COMMIT (or "
+        "SAVEPOINT to RELEASE) and sends them as one atomic request. A SELECT then "
+        "prints its rows at COMMIT, and commands that would run out of order are "
+        "rejected. ROLLBACK discards the buffer, in a script after printing the "
+        "results it would have had. End of input also discards it. At a terminal, "
+        "syntax errors are reported immediately. If COMMIT fails on the last "
+        "statement, that statement is removed and the transaction stays open: repeat "
+        "COMMIT, or discard it with BEGIN. If an earlier statement failed, or more "
+        "lines were pasted after the error, the whole transaction is discarded.");
     man_section(out, "OPTIONS");
     options_man(out);
     man_section(out, "COMMANDS");
@@ -110,7 +98,7 @@ static void rqlite_print_man(void)
     man_item(out, "RQLITE_HISTFILESIZE", NULL,
              "Commands kept in ~/.rqlite_history (default 100); 0 removes the file.");
     man_item(out, "HTTP_PROXY, HTTPS_PROXY, NO_PROXY", NULL,
-             "Proxy to use. Addresses of this machine are never asked through one.");
+             "Proxy to use. Local addresses always bypass it.");
     man_item(out, "NO_COLOR", NULL,
              "If set and not empty, nothing is printed in colour.");
     man_section(out, "SEE ALSO");

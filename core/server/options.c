@@ -51,33 +51,33 @@
 static const struct flag ROWS[] = {
 HEADING("General"),
 BOOL("version", version, "", WORKS, "Show version information and exit"),
-UINT("skip-entry", skip_entry, "", WORKS, "Don't start, but have the node of this data directory, which must be stopped, skip the log entry of that index for good"),
+UINT("skip-entry", skip_entry, "", WORKS, "Mark the log entry with this index as permanently skipped, then exit. The node must be stopped"),
 TEXT("node-id", node_id, "", WORKS, "Unique ID for this node. If not set, the one stored in the data directory, or else the advertised Raft address"),
 BOOL("fk", fk, "", WORKS, "Enable SQLite foreign key constraints on every connection. Must be the same on all nodes"),
 TEXT("extensions-path", extensions_path, "", WORKS, "Comma-delimited list of SQLite extension files, or directories, zip or tar.gz archives of them, to load"),
 INT("db-max-ro-conns", db_max_ro_conns, "256", WORKS, "Maximum number of reads that run at once; others wait. 0 means no limit"),
 TIME("db-max-read-time", db_max_read_time_ns, "10m", WORKS, "Longest time a read may take; db_timeout can only shorten it"),
-UINT("db-max-read-memory", db_max_read_memory, "", WORKS, "Bytes of memory one read may use, and 16 times as many in temporary files; all reads together may use four times that. If not set, 268435456, or a sixteenth of the machine's memory if that is less"),
-TIME("db-max-write-time", db_max_write_time_ns, "5m", WORKS, "Longest time a write may take, as 20,000 SQLite VM steps per millisecond; db_timeout can only shorten it. The leader's counts"),
+UINT("db-max-read-memory", db_max_read_memory, "", WORKS, "Memory limit of one read, in bytes. Its temporary files may use 16 times this, and all reads together 4 times. If not set, the smaller of 268435456 and 1/16 of system memory"),
+TIME("db-max-write-time", db_max_write_time_ns, "5m", WORKS, "Time limit of a write, counted as 20,000 SQLite VM steps per millisecond; db_timeout can only shorten it. The leader's value applies"),
 INT("tx-max-open", tx_max_open, "256", WORKS, "Maximum number of transactions (?tx) that are open at once"),
-TIME("tx-idle-timeout", tx_idle_timeout_ns, "5m", WORKS, "An open transaction that gets no request for so long is lost"),
+TIME("tx-idle-timeout", tx_idle_timeout_ns, "5m", WORKS, "Idle time after which an open transaction is aborted"),
 UINT("tx-max-memory", tx_max_memory, "268435456", WORKS, "Bytes of memory for all open transactions and the old pages that they see; one may change a quarter of that. When it runs short, the user who has the most loses his oldest"),
 TIME("auto-vacuum-int", auto_vacuum_int_ns, "", WORKS, "Period between automatic VACUUMs. If not set, not enabled"),
 TIME("auto-optimize-int", auto_optimize_int_ns, "24h", WORKS, "Period between automatic 'PRAGMA optimize'. 0 disables it"),
-TIME("disk-check-int", disk_check_int_ns, "24h", WORKS, "Period between checks of all files for what the disk has damaged, the first at the start, by 4 MB/s. 0 disables them"),
+TIME("disk-check-int", disk_check_int_ns, "24h", WORKS, "Period between background scans for disk corruption. The first runs at startup; each reads 4 MB/s. 0 disables them"),
 TEXT("cpu-profile", cpu_profile, "", NO_EFFECT, "Accepted for compatibility, without effect"),
 TEXT("mem-profile", mem_profile, "", NO_EFFECT, "Accepted for compatibility, without effect"),
 TEXT("trace-profile", trace_profile, "", NO_EFFECT, "Accepted for compatibility, without effect"),
 
 HEADING("Database file"),
 /* Names of v5 to v9, too, but no legacy: the only way to a file that other programs can read. */
-BOOL("on-disk", on_disk, "", WORKS, "Keep the SQLite database in a file other programs can read, not in memory"),
-TEXT("on-disk-path", on_disk_path, "", WORKS, "Path of that file. If not set, db.sqlite in the data directory. Needs -on-disk"),
+BOOL("on-disk", on_disk, "", WORKS, "Store the SQLite database in a file, readable by other programs, instead of in memory"),
+TEXT("on-disk-path", on_disk_path, "", WORKS, "Path to the database file. If not set, db.sqlite in the data directory. Requires -on-disk"),
 
 HEADING("HTTP"),
 TEXT("http-addr", http_addr, "localhost:4001", WORKS, "HTTP server bind address. To listen on all interfaces use 0.0.0.0 as host and set -http-adv-addr"),
-TEXT("http-adv-addr", http_adv_addr, "", WORKS, "HTTP address told to clients and other nodes. If not set, same as -http-addr"),
-TEXT("http-allow-origin", http_allow_origin, "", WORKS, "Comma-delimited list of origins whose web pages may use this node, or *; also the names by which browsers reach it. If not set, only its own pages may change anything"),
+TEXT("http-adv-addr", http_adv_addr, "", WORKS, "HTTP address advertised to clients and other nodes. If not set, same as -http-addr"),
+TEXT("http-allow-origin", http_allow_origin, "", WORKS, "Comma-delimited list of allowed browser origins (CORS), or *. Their host names are also accepted as names of this node. If not set, only same-origin pages may use the database"),
 TEXT("auth", auth, "", WORKS, "Path to authentication and authorization file. If not set, not enabled"),
 TEXT("http-cert", http_cert, "", WORKS, "Path to X.509 certificate of the HTTPS server"),
 TEXT("http-key", http_key, "", WORKS, "Path to X.509 private key of the HTTPS server"),
@@ -85,17 +85,17 @@ TEXT("http-ca-cert", http_ca_cert, "", WORKS, "Path to X.509 CA certificate that
 BOOL("http-verify-client", http_verify_client, "", WORKS, "Require a verified certificate of HTTPS clients (mutual TLS)"),
 TEXT("http-verify-common-name", http_verify_common_name, "", WORKS, "Common name a client certificate must have. Needs -http-verify-client"),
 UINT("http-max-header-bytes", http_max_header_bytes, "1052672", WORKS, "Largest header block of a request, in bytes"),
-UINT("http-max-body-bytes", http_max_body_bytes, "268435456", WORKS, "Largest body of a request with statements, in bytes; others may have 65536. For loads and boots see -http-max-load-bytes"),
-UINT("http-max-load-bytes", http_max_load_bytes, "", WORKS, "Bytes that files being uploaded for a load or a boot may take on disk together. If not set, as many as leave room there"),
-UINT("http-max-conns", http_max_conns, "", WORKS, "Connections served at once. One more ends the oldest that has not been let in to anything, or else waits. If not set, as many as open files and half of -http-max-memory allow"),
-UINT("http-max-requests", http_max_requests, "20000", WORKS, "Requests to the database worked on at once; others are answered 503. 0 means no limit"),
-UINT("http-max-memory", http_max_memory, "1073741824", WORKS, "Bytes of memory that connections, requests and results may take together before requests fail; one user gets at most two thirds. 0 means no limit"),
-TIME("http-header-timeout", http_header_timeout_ns, "10s", WORKS, "Time the header block of a request may take"),
+UINT("http-max-body-bytes", http_max_body_bytes, "268435456", WORKS, "Maximum body size of a SQL request, in bytes. Other requests are limited to 65536. For loads and boots see -http-max-load-bytes"),
+UINT("http-max-load-bytes", http_max_load_bytes, "", WORKS, "Total disk space for load and boot uploads in progress, in bytes. If not set, limited by free disk space"),
+UINT("http-max-conns", http_max_conns, "", WORKS, "Maximum number of connections. At the limit the oldest unauthenticated one is closed, or else new ones wait. If not set, derived from the descriptor limit and half of -http-max-memory"),
+UINT("http-max-requests", http_max_requests, "20000", WORKS, "Maximum number of concurrent database requests; further ones get 503. 0 means no limit"),
+UINT("http-max-memory", http_max_memory, "1073741824", WORKS, "Total memory for connections, requests and results, in bytes. One user may use at most two thirds. 0 means no limit"),
+TIME("http-header-timeout", http_header_timeout_ns, "10s", WORKS, "Timeout for reading request headers"),
 TIME("http-idle-timeout", http_idle_timeout_ns, "2m0s", WORKS, "Time a connection may stay open without a request"),
-TIME("http-stall-timeout", http_stall_timeout_ns, "1m0s", WORKS, "Time in which a client must send 64 KB of a body, or take them of a response, or all that is left; else it is cut off. While memory is short, an eighth of that"),
+TIME("http-stall-timeout", http_stall_timeout_ns, "1m0s", WORKS, "Disconnect a client that transfers less than 64 KB of an unfinished request or response in this time. Reduced to an eighth under memory pressure"),
 
 HEADING("Node to node"),
-TEXT("raft-addr", raft_addr, "localhost:4002", WORKS, "Bind address of the port that nodes talk to each other on"),
+TEXT("raft-addr", raft_addr, "localhost:4002", WORKS, "Bind address for node-to-node communication"),
 TEXT("raft-adv-addr", raft_adv_addr, "", WORKS, "Address other nodes use for this node. If not set, same as -raft-addr"),
 TEXT("node-cert", node_cert, "", WORKS, "Path to X.509 certificate for encryption between nodes. If set, all of the Raft port is encrypted"),
 TEXT("node-key", node_key, "", WORKS, "Path to X.509 private key for encryption between nodes"),
@@ -109,25 +109,25 @@ BOOL("compress-snap-transport", compress_snap_transport, "", WORKS, "Compress sn
 
 HEADING("Forming a cluster"),
 TEXT("join", join, "", WORKS, "Comma-delimited list of nodes to join a cluster through, each host:port of a Raft port or http(s)://host:port"),
-INT("join-attempts", join_attempts, "5", WORKS, "Number of rounds over the join addresses"),
-TIME("join-interval", join_interval_ns, "3s", WORKS, "Pause between rounds"),
+INT("join-attempts", join_attempts, "5", WORKS, "Number of attempts on each join address"),
+TIME("join-interval", join_interval_ns, "3s", WORKS, "Delay between join attempts"),
 TEXT("join-as", join_as, "", WORKS, "User of the -auth file to join as. If not set, joins anonymously"),
-INT("bootstrap-expect", bootstrap_expect, "", WORKS, "Number of nodes that must be there before a new cluster forms. 0 forms one at once"),
-TIME("bootstrap-expect-timeout", bootstrap_expect_timeout_ns, "", WORKS, "Longest wait for them, after which the node ends. If not set, it waits for ever"),
+INT("bootstrap-expect", bootstrap_expect, "", WORKS, "Number of voters required to bootstrap a new cluster. 0 bootstraps immediately"),
+TIME("bootstrap-expect-timeout", bootstrap_expect_timeout_ns, "", WORKS, "Exit if bootstrapping takes longer than this. If not set, wait indefinitely"),
 TEXT("disco-mode", disco_mode, "", WORKS, "How to discover other nodes: consul-kv, etcd-kv, dns or dns-srv. If not set, not enabled"),
 TEXT("disco-key", disco_key, "rqlite", WORKS, "Key prefix in Consul or etcd"),
 TEXT("disco-config", disco_config, "", WORKS, "Discovery configuration: JSON text, or the path of a file with it"),
-BOOL("raft-non-voter", raft_non_voter, "", WORKS, "Be a read-only node: a replica that never votes or leads"),
+BOOL("raft-non-voter", raft_non_voter, "", WORKS, "Run as a read replica, which never votes or leads"),
 
 HEADING("Raft"),
 TEXT("raft-log-level", raft_log_level, "WARN", WORKS, "Level of Raft's log lines: DEBUG, INFO, WARN or ERROR"),
-TIME("raft-heartbeat-timeout", raft_heartbeat_timeout_ns, "1s", WORKS, "Time without a leader after which a follower stands for election, or the leader's if that is less"),
-TIME("raft-election-timeout", raft_election_timeout_ns, "1s", WORKS, "Time after which a candidate tries again"),
+TIME("raft-heartbeat-timeout", raft_heartbeat_timeout_ns, "1s", WORKS, "Time without leader contact after which a follower starts an election. The leader's value applies if it is lower"),
+TIME("raft-election-timeout", raft_election_timeout_ns, "1s", WORKS, "Time after which a candidate starts a new election"),
 TIME("raft-leader-lease-timeout", raft_leader_lease_timeout_ns, "", WORKS, "Time without a quorum after which a leader steps down. 0 means 500ms"),
-TIME("raft-commit-timeout", raft_commit_timeout_ns, "50ms", WORKS, "Time after which an idle leader tells followers the commit index"),
-TIME("raft-apply-timeout", raft_apply_timeout_ns, "10s", WORKS, "Longest wait for a write to be taken into the log"),
+TIME("raft-commit-timeout", raft_commit_timeout_ns, "50ms", WORKS, "Time after which an idle leader sends the commit index to followers"),
+TIME("raft-apply-timeout", raft_apply_timeout_ns, "10s", WORKS, "Timeout for a write to be accepted into the log"),
 UINT("raft-snap", raft_snap, "8192", WORKS, "Number of outstanding log entries which triggers Raft snapshot"),
-TIME("raft-snap-int", raft_snap_int_ns, "10s", WORKS, "How often it is checked whether a snapshot is due"),
+TIME("raft-snap-int", raft_snap_int_ns, "10s", WORKS, "Period between checks of the snapshot thresholds"),
 UINT("raft-snap-wal-size", raft_snap_wal_size, "4194304", WORKS, "Size of the SQLite WAL, in bytes, which triggers a snapshot. 0 disables it"),
 BOOL("raft-remove-shutdown", raft_remove_shutdown, "", WORKS, "Stop Raft when this node learns that it was removed from the cluster"),
 BOOL("raft-cluster-remove-shutdown", raft_cluster_remove_shutdown, "", WORKS, "Leave the cluster on graceful shutdown"),
@@ -138,16 +138,16 @@ TIME("raft-reap-read-only-node-timeout", raft_reap_read_only_node_timeout_ns, ""
 HEADING("Logs"),
 TEXT("log-format", log_format, "text", WORKS, "Format of log lines: text, or json (an object on each line)"),
 TEXT("access-log", access_log, "", WORKS, "Where to write a line for each HTTP request: a file, stderr or stdout. If not set, nowhere"),
-UINT("slow-query-ms", slow_query_ms, "", WORKS, "Log requests to the database that take as many milliseconds. 0 means none"),
+UINT("slow-query-ms", slow_query_ms, "", WORKS, "Log database requests that take at least this many milliseconds. 0 disables it"),
 
 HEADING("Queued writes"),
 INT("write-queue-capacity", write_queue_capacity, "1024", WORKS, "Number of queued requests held; when full, further ones wait"),
-INT("write-queue-batch-size", write_queue_batch_size, "128", WORKS, "Number of queued requests at which they are written without waiting for -write-queue-timeout. With -write-queue-tx no more are written together"),
+INT("write-queue-batch-size", write_queue_batch_size, "128", WORKS, "Number of queued requests that triggers a flush before -write-queue-timeout. With -write-queue-tx, also the maximum batch size"),
 TIME("write-queue-timeout", write_queue_timeout_ns, "50ms", WORKS, "Age of the oldest queued request at which a part-filled batch is written. 0 means only full batches"),
 BOOL("write-queue-tx", write_queue_tx, "", WORKS, "Run each batch in a transaction"),
 
 HEADING("Change data capture, backups, metrics"),
-UINT("changes-max-size", changes_max_size, "67108864", WORKS, "Bytes of the latest changes that are kept on disk for /db/changes, but no more than a 32nd of the disk. 0 keeps none, and turns that endpoint off"),
+UINT("changes-max-size", changes_max_size, "67108864", WORKS, "Size of the change log kept for /db/changes, in bytes, capped at 1/32 of the disk. 0 disables that endpoint"),
 TEXT("cdc-config", cdc_config, "", WORKS, "Change data capture: URL, 'stdout', or the path of a configuration file. If not set, not enabled"),
 TEXT("auto-backup", auto_backup, "", WORKS, "Path to automatic backup configuration file. If not set, not enabled"),
 TEXT("auto-restore", auto_restore, "", WORKS, "Path to automatic restore configuration file. If not set, not enabled"),
@@ -155,8 +155,8 @@ TEXT("otlp-endpoint", otlp_endpoint, "", WORKS, "OpenTelemetry collector that ge
 TIME("otlp-interval", otlp_interval_ns, "30s", WORKS, "Period between metrics sent to the collector"),
 BOOL("otlp-insecure", otlp_insecure, "", WORKS, "Talk to the collector without TLS"),
 BOOL("otlp-no-verify", otlp_no_verify, "", WORKS, "Skip the check of the collector's certificate"),
-TEXT("otlp-ca-cert", otlp_ca_cert, "", WORKS, "Path to X.509 CA certificate that the collector's must be signed by. If not set, those of the system"),
-TEXT("otlp-cert", otlp_cert, "", WORKS, "Path to X.509 certificate shown to the collector"),
+TEXT("otlp-ca-cert", otlp_ca_cert, "", WORKS, "Path to X.509 CA certificate for verifying the collector. If not set, the system's CAs"),
+TEXT("otlp-cert", otlp_cert, "", WORKS, "Path to X.509 client certificate presented to the collector"),
 TEXT("otlp-key", otlp_key, "", WORKS, "Path to X.509 private key of that certificate"),
 
 HEADING("Legacy"),
@@ -626,12 +626,11 @@ static enum err options_check_raft_timing(const struct options *o,
 
 static void options_append_usage(struct buf *out)
 {
-    buf_append_str(out, "\nrqlite is a lightweight, distributed relational database, "
-                        "which uses SQLite as its\n"
-                        "storage engine. It keeps every node's copy of the data the same "
-                        "by Raft consensus.\n"
-                        "\nSee rqlited(8) and the project's docs/ to learn more.\n"
-                        "\nUsage: rqlited [flags] <data directory>\n");
+    buf_append_str(
+        out,
+        "\nrqlite is a lightweight, distributed relational database, which uses SQLite"
+        " as its\nstorage engine and replicates it with Raft.\n\nSee rqlited(8) and the "
+        "project's docs/ to learn more.\n\nUsage: rqlited [flags] <data directory>\n");
     flags_usage(TABLE, out);
 }
 
@@ -644,28 +643,26 @@ static void options_append_man(struct buf *out)
              ".br\n.B rqlited restore\n\\-from \\fIfile\\fR [\\-until \\fItime\\fR] "
              "\\fIdata\\-directory\\fR\n"
              ".SH DESCRIPTION\n");
-    flags_man_text(out, "rqlited keeps an SQLite database that a Raft cluster "
-                        "replicates, and serves it over HTTP. "
-                        "The database lives in memory and is rebuilt from the log in the "
-                        "data directory at start, "
-                        "or, with -on-disk, in a file that other programs may read. A "
-                        "write is acknowledged when "
-                        "it is on disk on a majority of the nodes.\n");
+    flags_man_text(
+        out,
+        "rqlited is a distributed SQLite database, replicated with Raft and served "
+        "over HTTP. By default the database is held in memory and rebuilt at startup "
+        "from the snapshots and log in the data directory. With -on-disk it is a file"
+        " that other programs may read. In both modes a write is acknowledged once a "
+        "quorum has synced it to disk.\n");
     buf_append_str(out, ".PP\n");
-    flags_man_text(out, "Flags may stand on either side of the data directory, with one "
-                        "dash or two; their "
-                        "values follow after '=' or a blank, those of booleans after '=' "
-                        "only. If a flag is "
-                        "repeated, the last one counts. Durations are written like "
-                        "1h30m, 0.5s or 50ms.\n");
+    flags_man_text(
+        out,
+        "Flags may precede or follow the data directory, with one dash or two. Write "
+        "values as -flag=value or -flag value; booleans accept only the first form. "
+        "The last of repeated flags wins. Durations look like 1h30m, 0.5s or 50ms.\n");
     buf_append_str(out, ".SH OPTIONS\n");
     flags_man(TABLE, out);
     buf_append_str(out, ".SH SIGNALS\n");
     flags_man_text(
-        out,
-        "SIGINT and SIGTERM end the server in order, within seconds. A second one, more "
-        "than a second later, ends it at once. Killing it at any moment loses "
-        "nothing that was acknowledged.\n");
+        out, "SIGINT and SIGTERM shut the server down gracefully. A second signal, more "
+             "than a second later, stops it immediately. SIGHUP reloads certificates and "
+             "credentials. Killing the server never loses an acknowledged write.\n");
     buf_append_str(out,
                    ".SH EXIT STATUS\n.TP\n.B 0\norderly shutdown\n.TP\n.B 1\nrefused "
                    "configuration, or a failure\n.TP\n.B 2\nwrong command line\n");

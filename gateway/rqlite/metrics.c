@@ -27,27 +27,27 @@ static const struct figure figures[] = {
     {"store.ready", "rqlite_store_ready", PROM_GAUGE, "1 if the node knows a leader and, as leader itself, has caught up."},
     {"store.dir_size", "rqlite_data_dir_bytes", PROM_GAUGE, "Size of the data directory."},
     {"store.figures.disk_free", "rqlite_disk_free_bytes", PROM_GAUGE, "Free space on the disk of the data directory."},
-    {"store.figures.database_room", "rqlite_sqlite_room_bytes", PROM_GAUGE, "What the database can still take where it is, in memory or on disk, its unused pages included."},
+    {"store.figures.database_room", "rqlite_sqlite_room_bytes", PROM_GAUGE, "Remaining capacity of the database, in memory or on disk, including its free pages."},
     {"store.figures.full", "rqlite_store_full", PROM_GAUGE, "1 if disk or memory are too full for this node to take writes."},
-    {"store.figures.disk_hangs", "rqlite_disk_stalled", PROM_GAUGE, "1 if a disk does not answer."},
-    {"store.disk_check.damaged", "rqlite_disk_damaged_places_total", PROM_COUNTER, "Damaged places that the regular check of all files has found."},
+    {"store.figures.disk_hangs", "rqlite_disk_stalled", PROM_GAUGE, "1 if disk I/O is stalled."},
+    {"store.disk_check.damaged", "rqlite_disk_damaged_places_total", PROM_COUNTER, "Corrupt regions found by the background disk scan."},
 
-    {"store.figures.healing", "rqlite_replica_healing", PROM_GAUGE, "1 while the database is made anew, and serves no reads."},
-    {"store.figures.differences", "rqlite_replica_differences_total", PROM_COUNTER, "Times that this node had other data than the majority."},
-    {"store.figures.split", "rqlite_replica_split", PROM_GAUGE, "1 on a leader whose voters differ, with no majority to tell who is right."},
-    {"store.skipped_entries", "rqlite_raft_skipped_entries", PROM_GAUGE, "Entries of the log that were skipped for good."},
+    {"store.figures.healing", "rqlite_replica_healing", PROM_GAUGE, "1 while the node rebuilds its database and serves no reads."},
+    {"store.figures.differences", "rqlite_replica_differences_total", PROM_COUNTER, "Times this node diverged from the majority."},
+    {"store.figures.split", "rqlite_replica_split", PROM_GAUGE, "1 on a leader whose voters have diverged with no majority in agreement."},
+    {"store.skipped_entries", "rqlite_raft_skipped_entries", PROM_GAUGE, "Log entries that were permanently skipped."},
 
     {"store.raft.voter", "rqlite_raft_voter", PROM_GAUGE, "1 if the node votes, 0 if it is a read replica or not in a cluster."},
-    {"store.figures.leader_known", "rqlite_raft_leader_known", PROM_GAUGE, "1 if the node knows a leader (itself, perhaps)."},
+    {"store.figures.leader_known", "rqlite_raft_leader_known", PROM_GAUGE, "1 if the node is the leader or knows one."},
     {"store.raft.term", "rqlite_raft_term", PROM_GAUGE, "Raft term."},
     {"store.raft.commit_index", "rqlite_raft_commit_index", PROM_GAUGE, "Last log entry known to be committed."},
     {"store.raft.applied_index", "rqlite_raft_applied_index", PROM_GAUGE, "Last log entry applied to the database."},
     {"store.raft.fsm_pending", "rqlite_raft_pending_entries", PROM_GAUGE, "Entries committed but not yet applied."},
     {"store.raft.last_log_index", "rqlite_raft_last_log_index", PROM_GAUGE, "Last entry in the log."},
     {"store.raft.last_snapshot_index", "rqlite_raft_last_snapshot_index", PROM_GAUGE, "Last entry that the newest snapshot holds."},
-    {"store.raft.num_peers", "rqlite_raft_other_voters", PROM_GAUGE, "Other voters in the configuration; 0 if this node is none."},
-    {"store.figures.last_contact_seconds", "rqlite_raft_leader_silent_seconds", PROM_GAUGE, "Time since the leader was heard; 0 on the leader, absent if none was ever heard."},
-    {"store.figures.apply_lag_seconds", "rqlite_raft_apply_lag_seconds", PROM_GAUGE, "How long after the leader took it the newest entry was applied here."},
+    {"store.raft.num_peers", "rqlite_raft_other_voters", PROM_GAUGE, "Other voters in the configuration; 0 on a non-voter."},
+    {"store.figures.last_contact_seconds", "rqlite_raft_leader_silent_seconds", PROM_GAUGE, "Time since the last leader contact; 0 on the leader, absent before the first contact."},
+    {"store.figures.apply_lag_seconds", "rqlite_raft_apply_lag_seconds", PROM_GAUGE, "Delay between the leader accepting the latest entry and this node applying it."},
 
     {"store.raft.log_size", "rqlite_wal_bytes", PROM_GAUGE, "Size of the Raft log on disk."},
     {"store.raft.bolt.segments", "rqlite_wal_segments", PROM_GAUGE, "Files of the Raft log."},
@@ -57,43 +57,43 @@ static const struct figure figures[] = {
     {"store.snapshot_store.dir_size", "rqlite_snapshot_store_bytes", PROM_GAUGE, "Size of the snapshot store."},
     {"store.snapshot_store.snapshots", "rqlite_snapshot_store_snapshots", PROM_GAUGE, "Snapshots in the store."},
 
-    {"store.transactions.open", "rqlite_transactions_open", PROM_GAUGE, "Transactions of several requests that are open on this node."},
-    {"store.transactions.memory", "rqlite_transactions_memory_bytes", PROM_GAUGE, "What they take of -tx-max-memory."},
-    {"store.transactions.begun", "rqlite_transactions_begun_total", PROM_COUNTER, "Those that have begun here."},
-    {"store.transactions.committed", "rqlite_transactions_committed_total", PROM_COUNTER, "Those that were committed."},
-    {"store.transactions.conflicts", "rqlite_transactions_conflicts_total", PROM_COUNTER, "Those whose COMMIT met a conflict."},
-    {"store.transactions.rolled_back", "rqlite_transactions_rolled_back_total", PROM_COUNTER, "Those that were rolled back, by their client or by an error that came with COMMIT."},
-    {"store.transactions.lost", "rqlite_transactions_lost_total", PROM_COUNTER, "Those that were idle, too old or too large, or whose leader lost office."},
+    {"store.transactions.open", "rqlite_transactions_open", PROM_GAUGE, "Interactive transactions open on this node."},
+    {"store.transactions.memory", "rqlite_transactions_memory_bytes", PROM_GAUGE, "Memory counted against -tx-max-memory."},
+    {"store.transactions.begun", "rqlite_transactions_begun_total", PROM_COUNTER, "Interactive transactions started on this node."},
+    {"store.transactions.committed", "rqlite_transactions_committed_total", PROM_COUNTER, "Interactive transactions committed."},
+    {"store.transactions.conflicts", "rqlite_transactions_conflicts_total", PROM_COUNTER, "Interactive transactions that conflicted at COMMIT."},
+    {"store.transactions.rolled_back", "rqlite_transactions_rolled_back_total", PROM_COUNTER, "Interactive transactions rolled back by the client or by an error in the COMMIT request."},
+    {"store.transactions.lost", "rqlite_transactions_lost_total", PROM_COUNTER, "Interactive transactions aborted by a timeout, a size limit or a leader change."},
     {"store.sqlite3.db_size", "rqlite_sqlite_db_bytes", PROM_GAUGE, "Size of the SQLite database."},
     {"store.sqlite3.wal_size", "rqlite_sqlite_wal_bytes", PROM_GAUGE, "Size of SQLite's own WAL."},
     {"store.sqlite3.mem_stats.freelist_count", "rqlite_sqlite_free_pages", PROM_GAUGE, "Unused pages in the SQLite database."},
     {"store.figures.net.connections", "rqlite_net_connections", PROM_GAUGE, "Open connections with other nodes, both ways."},
     {"store.figures.net.accepted", "rqlite_net_accepted_total", PROM_COUNTER, "Connections accepted on the Raft port."},
     {"store.figures.net.dialed", "rqlite_net_dialed_total", PROM_COUNTER, "Connections tried to other nodes."},
-    {"store.figures.net.dial_failed", "rqlite_net_dial_failures_total", PROM_COUNTER, "Of them, those that failed."},
+    {"store.figures.net.dial_failed", "rqlite_net_dial_failures_total", PROM_COUNTER, "Failed connection attempts to other nodes."},
     {"store.figures.net.lost", "rqlite_net_lost_connections_total", PROM_COUNTER, "Open connections that broke."},
     {"store.figures.net.bytes_in", "rqlite_net_received_bytes_total", PROM_COUNTER, "Bytes received from other nodes."},
     {"store.figures.net.bytes_out", "rqlite_net_sent_bytes_total", PROM_COUNTER, "Bytes sent to other nodes."},
-    {"store.figures.net.calls_in", "rqlite_net_calls_served_total", PROM_COUNTER, "Calls of other nodes."},
+    {"store.figures.net.calls_in", "rqlite_net_calls_served_total", PROM_COUNTER, "Calls received from other nodes."},
     {"store.figures.net.calls_out", "rqlite_net_calls_made_total", PROM_COUNTER, "Calls to other nodes."},
-    {"store.figures.net.calls_failed", "rqlite_net_calls_failed_total", PROM_COUNTER, "Of them, those that failed."},
+    {"store.figures.net.calls_failed", "rqlite_net_calls_failed_total", PROM_COUNTER, "Failed calls to other nodes."},
     {"store.figures.net.queued_bytes", "rqlite_net_queued_bytes", PROM_GAUGE, "Bytes that wait to be sent to other nodes."},
 
     {"store.figures.readers", "rqlite_sqlite_readers", PROM_GAUGE, "Threads with a read connection."},
-    {"store.figures.readers_busy", "rqlite_sqlite_readers_in_use", PROM_GAUGE, "Of them, those at work."},
+    {"store.figures.readers_busy", "rqlite_sqlite_readers_in_use", PROM_GAUGE, "Reader threads that are busy."},
     {"store.figures.reads_queued", "rqlite_sqlite_reads_waiting", PROM_GAUGE, "Reads that wait for a thread."},
     {"store.figures.read_waits", "rqlite_sqlite_read_waits_total", PROM_COUNTER, "Reads that found no idle thread."},
-    {"store.figures.read_wait_seconds", "rqlite_sqlite_read_wait_seconds_total", PROM_COUNTER, "How long they waited, in all."},
+    {"store.figures.read_wait_seconds", "rqlite_sqlite_read_wait_seconds_total", PROM_COUNTER, "Total time reads waited for a thread."},
 
-    {"figures.backup_enabled", "rqlite_backup_enabled", PROM_GAUGE, "1 if the node has -auto-backup; the others of this name are there only then."},
+    {"figures.backup_enabled", "rqlite_backup_enabled", PROM_GAUGE, "1 with -auto-backup. The other backup gauges exist only then."},
     {"figures.backup_interval", "rqlite_backup_interval_seconds", PROM_GAUGE, "Time between two automatic backups."},
-    {"figures.backup_success", "rqlite_backup_last_success_timestamp_seconds", PROM_GAUGE, "All that was written before this time is in the backup, as this node knows from when it led; 0 if it never did. Moves on while nothing is written, too. Take the maximum of all nodes."},
+    {"figures.backup_success", "rqlite_backup_last_success_timestamp_seconds", PROM_GAUGE, "All writes before this time are backed up. Advances on the leader only, even when idle; 0 after a start. Use the maximum across nodes."},
     {"figures.backup_upload", "rqlite_backup_last_upload_timestamp_seconds", PROM_GAUGE, "End of this node's last upload; 0 if there was none."},
-    {"figures.backup_duration", "rqlite_backup_last_duration_seconds", PROM_GAUGE, "How long that took, with copying and reading back."},
+    {"figures.backup_duration", "rqlite_backup_last_duration_seconds", PROM_GAUGE, "Duration of the last upload, including copy and verification."},
     {"figures.backup_index", "rqlite_backup_last_index", PROM_GAUGE, "Last log entry that this node knows to be in the backup."},
     {"figures.backup_failures", "rqlite_backup_consecutive_failures", PROM_GAUGE, "Backups that have failed since the last good one; 0 on a node that does not lead."},
     {"figures.restore_pending", "rqlite_restore_pending", PROM_GAUGE, "1 while the node waits for the backup of -auto-restore to become its database."},
-    {"cdc.fifo.length", "rqlite_cdc_waiting_batches", PROM_GAUGE, "Batches that wait for the endpoint of -cdc-config, at most."},
+    {"cdc.fifo.length", "rqlite_cdc_waiting_batches", PROM_GAUGE, "Upper bound on batches waiting for the CDC endpoint."},
     {"figures.restore_failed", "rqlite_restore_failed", PROM_GAUGE, "1 if -auto-restore has failed, and the node went on without the backup."},
 };
 
@@ -103,9 +103,9 @@ static const struct {
     const char *name, *help;
 } counters[] = {
     {METRIC_db_executions, "rqlite_sqlite_writes_total", "Statements run on the write connection."},
-    {METRIC_db_execution_errors, "rqlite_sqlite_write_errors_total", "Of them, those that failed."},
+    {METRIC_db_execution_errors, "rqlite_sqlite_write_errors_total", "Failed statements on the write connection."},
     {METRIC_db_queries, "rqlite_sqlite_queries_total", "Statements run on read connections."},
-    {METRIC_db_query_errors, "rqlite_sqlite_query_errors_total", "Of them, those that failed."},
+    {METRIC_db_query_errors, "rqlite_sqlite_query_errors_total", "Failed statements on read connections."},
     {METRIC_store_num_snapshots, "rqlite_snapshots_total", "Snapshots taken."},
     {METRIC_store_num_snapshots_failed, "rqlite_snapshots_failed_total", "Snapshots that could not be taken."},
     {METRIC_store_num_restores, "rqlite_snapshots_received_total", "Snapshots received from the leader and installed."},
@@ -187,7 +187,7 @@ static void metrics_put_peers(struct buf *b, struct doc *root)
         {"connected", "rqlite_raft_peer_connected",
          "1 if the leader's connection to the peer is up."},
         {"silent_seconds", "rqlite_raft_peer_silent_seconds",
-         "Time since the leader heard the peer; absent if never."},
+         "Time since the last contact with the peer; absent before the first."},
     };
     const struct doc *peers = json_doc_at(root, "store.figures.peers");
 
@@ -266,12 +266,10 @@ static void metrics_put_requests(struct buf *b, const struct gateway *g)
         const char *help;
     } families[REQUEST_FAMILIES] = {
         {"rqlite_http_requests_total", PROM_COUNTER,
-         "Requests that are over, by endpoint, method and class of status; gone: the "
-         "client left before the answer."},
-        {"rqlite_http_sent_bytes_total", PROM_COUNTER, "Bytes of answers' bodies."},
+         "Completed requests by endpoint, method and status class (gone: disconnected)."},
+        {"rqlite_http_sent_bytes_total", PROM_COUNTER, "Bytes of response bodies."},
         {"rqlite_http_request_duration_seconds", PROM_HISTOGRAM,
-         "From the end of a request's headers until its answer was handed to the "
-         "connection."},
+         "Time from the end of the request headers until the response is queued."},
     };
 
     for (int f = 0; f < REQUEST_FAMILIES; f++) {
@@ -315,7 +313,7 @@ static void metrics_put_process(struct buf *b)
                     (double)p.virtual_bytes);
     metrics_put_one(b, "process_open_fds", PROM_GAUGE, "Open file descriptors.",
                     (double)p.open_fds);
-    metrics_put_one(b, "process_max_fds", PROM_GAUGE, "Most of them allowed.",
+    metrics_put_one(b, "process_max_fds", PROM_GAUGE, "File descriptor limit.",
                     (double)p.max_fds);
     metrics_put_one(b, "process_threads", PROM_GAUGE, "Threads.", (double)p.threads);
     metrics_put_one(b, "process_start_time_seconds", PROM_GAUGE,
@@ -338,7 +336,8 @@ static void metrics_put_build(struct buf *b, struct doc *root)
         {"sqlite", metrics_doc_text(root, "store.sqlite3.version")},
     };
 
-    prom_family(b, "rqlite_build_info", PROM_GAUGE, "1; what runs is in the labels.");
+    prom_family(b, "rqlite_build_info", PROM_GAUGE,
+                "Always 1; labels give the versions.");
     prom_uint(b, "rqlite_build_info", labels, sizeof labels / sizeof *labels, 1);
 }
 
