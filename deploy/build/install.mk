@@ -1,6 +1,6 @@
 # Installation, Debian packages and the container image.
 
-install: all ## install binaries, man pages, documents, bash completion and the systemd unit (PREFIX, DESTDIR)
+install: sqlite-pinned all ## install binaries, man pages, documents, bash completion and the systemd unit (PREFIX, DESTDIR)
 	install -d $(DESTDIR)$(PREFIX)/bin $(addprefix $(DESTDIR)$(PREFIX)/share/,man/man1 man/man8 doc/rqlited/docs)
 	install -m 644 docs/*.md $(DESTDIR)$(PREFIX)/share/doc/rqlited/docs
 	install -m 755 $(BINARIES) $(DESTDIR)$(PREFIX)/bin
@@ -18,13 +18,13 @@ install: all ## install binaries, man pages, documents, bash completion and the 
 	done
 
 DEB_OUT ?= build/deb
-deb: all ## pack what is built as Debian packages, in build/deb (DEB_VERSION, DEB_MAINTAINER)
+deb: sqlite-pinned all ## pack what is built as Debian packages, in build/deb (DEB_VERSION, DEB_MAINTAINER)
 	@rm -rf $(DEB_OUT)/installed
 	@$(MAKE) -s --no-print-directory -o all install PREFIX=/usr DESTDIR=$(DEB_OUT)/installed
 	@bash deploy/debian/make-packages $(DEB_OUT)/installed $(DEB_OUT) $(VERSION)
 	@rm -rf $(DEB_OUT)/installed
 image: ## build the container image with docker, podman or buildah (IMAGE, BUILDER, IMAGE_FLAGS)
 	@BUILDER='$(BUILDER)' SQLITE_SRC='$(SQLITE_SRC)' bash deploy/docker/make-image -t $(IMAGE) \
-	    --build-arg VERSION=$(VERSION) --build-arg COMMIT=$(COMMIT) $(IMAGE_FLAGS)
+	    --build-arg VERSION=$(VERSION) --build-arg COMMIT=$(COMMIT) --build-arg ALLOW_EVALUATION=$(ALLOW_EVALUATION) $(IMAGE_FLAGS)
 
 .PHONY: install deb image

@@ -1,9 +1,22 @@
-# The built-in SQLite. SQLITE_SRC=DIR takes sqlite3.c and sqlite3.h from DIR.
+# The built-in SQLite (docs/internals/sqlite.md).
 # The first build creates build/sqlite/found.mk; make then restarts and sees the sources.
 SQLITE_SRC ?=
-build/sqlite/found.mk: $(if $(SQLITE_SRC),$(if $(filter $(SQLITE_SRC),$(shell cat build/sqlite/from 2>/dev/null)),,FORCE))
+SQLITE_SRC_CHANGED := $(filter-out $(shell cat build/sqlite/from 2>/dev/null),$(SQLITE_SRC))
+# Objects compiled against the system's sqlite3.h have no recorded dependency on it, so they are removed.
+build/sqlite/found.mk: $(if $(MAKE_RESTARTS),,deploy/build/sqlite.pin $(if $(SQLITE_SRC_CHANGED),FORCE))
+	@[ -e build/sqlite/sqlite3.h ] || rm -rf build/*/core
 	@bash deploy/build/get-sqlite build/sqlite $(SQLITE_SRC)
 	@echo '$(SQLITE_SRC)' > build/sqlite/from; touch $@
+
+# A prerequisite of everything that ships a binary, and of the test suite's build.
+sqlite-pinned: build/sqlite/found.mk
+	@[ ! -e build/sqlite/evaluation ] || [ '$(ALLOW_EVALUATION)' = 1 ] || { \
+	    echo "refusing an evaluation build: $$(cat build/sqlite/evaluation)."; \
+	    echo "Run 'make clean' and build with network access or SQLITE_SRC (docs/internals/sqlite.md), or add ALLOW_EVALUATION=1."; \
+	    exit 1; } >&2
+all: $(if $(CI),sqlite-pinned)
+sqlite: sqlite-pinned $(SQLITE_LIB)
+.PHONY: sqlite sqlite-pinned
 
 # What users of the reference know: full-text search, R-trees, shapes, LIMIT behind DELETE, the size of tables, the
 # table that a column comes from, mathematics, soundex().
@@ -23,10 +36,8 @@ SQLITE_FLAGS := $(SQLITE_OPTIONS:%=-DSQLITE_%) $(SQLITE_HAS:%=-DHAVE_%=1) -ffp-c
 SQLITE_CC = $(CC) -O2 -g1 -fno-omit-frame-pointer -pthread $(HARDENING) $(SQLITE_FLAGS) $(filter-out -fsanitize%,$(CFLAGS))
 build/sqlite/flags: build/sqlite/found.mk FORCE
 	@echo '$(SQLITE_FLAGS)' | cmp -s - $@ || echo '$(SQLITE_FLAGS)' > $@
-# What was built without our additions does not pass under CI=1.
 build/sqlite/sqlite3.o: build/sqlite/found.mk build/sqlite/flags deploy/build/build-sqlite deploy/build/patch-sqlite \
     $(wildcard core/db/sql/sqlite/*) core/db/sql/cost.h core/db/sql/figures.h \
-    core/db/sql/program.h core/db/sql/tapped.h core/db/sql/stmt.h core/db/sql/row_hash.h core/db/sql/weight.h core/base/sip.h core/base/bytes.h \
-    $(if $(and $(CI),$(wildcard build/sqlite/plain)),FORCE)
-	$(call say,CC,sqlite3.c (takes the longest))CI='$(CI)' bash deploy/build/build-sqlite build/sqlite $(SQLITE_CC)
+    core/db/sql/program.h core/db/sql/tapped.h core/db/sql/stmt.h core/db/sql/row_hash.h core/db/sql/weight.h core/base/sip.h core/base/bytes.h
+	$(call say,CC,sqlite3.c (takes the longest))bash deploy/build/build-sqlite build/sqlite $(SQLITE_CC)
 build/sqlite/libsqlite3.a: build/sqlite/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^

@@ -20,8 +20,9 @@ COPY core/base/bytes.h core/base/sip.h core/base/
 COPY core/db/sql/cost.h core/db/sql/figures.h core/db/sql/program.h core/db/sql/row_hash.h core/db/sql/rules.h core/db/sql/stmt.h core/db/sql/tapped.h core/db/sql/weight.h core/db/sql/
 COPY core/db/sql/sqlite core/db/sql/sqlite
 COPY --from=given /context/build/image /sqlite
-# Where `make` warns and goes on with a plain SQLite, this stops: nobody reads the log of an image, and the layer would be kept.
-RUN make build/sqlite/libsqlite3.a CI=1 SQLITE_SRC="$([ ! -e /sqlite/sqlite3.c ] || echo /sqlite)"
+# Without the pinned SQLite this step fails, unless ALLOW_EVALUATION is 1. /sqlite is empty, or holds SQLITE_SRC.
+ARG ALLOW_EVALUATION=
+RUN make sqlite SQLITE_SRC="$(find /sqlite -mindepth 1 -maxdepth 1)"
 COPY deploy/docker/make-extensions deploy/docker/
 RUN bash deploy/docker/make-extensions build/sqlite /extensions
 
@@ -30,9 +31,9 @@ COPY core core
 COPY gateway gateway
 COPY proto proto
 # -o: the files of a new checkout are younger than a layer from the cache.
-RUN make -j"$(nproc)" -o build/sqlite/libsqlite3.a build/bin/rqlited build/bin/rqlite build/bin/rqbench
+RUN make -j"$(nproc)" -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a build/bin/rqlited build/bin/rqlite build/bin/rqbench
 COPY --from=given /commit /commit
-RUN make -j"$(nproc)" -o build/sqlite/libsqlite3.a build/bin/rqlited build/bin/rqlite build/bin/rqbench COMMIT="$(cat /commit)"
+RUN make -j"$(nproc)" -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a build/bin/rqlited build/bin/rqlite build/bin/rqbench COMMIT="$(cat /commit)"
 
 FROM debian:12-slim
 # What the binaries are linked with, and libarchive, which the node loads to unpack extensions; wget is for health checks.
@@ -45,6 +46,9 @@ RUN apt-get update \
 # The numbers that volumes of existing deployments belong to.
 RUN groupadd -g 1000 rqlite && useradd -u 1000 -g rqlite -d /rqlite -s /usr/sbin/nologin rqlite \
     && mkdir -p /rqlite/file && chown -R rqlite:rqlite /rqlite
+# An evaluation build may be linked with the system's SQLite.
+ARG ALLOW_EVALUATION=
+RUN [ "$ALLOW_EVALUATION" != 1 ] || { apt-get update && apt-get install -y libsqlite3-0 && rm -rf /var/lib/apt/lists/*; }
 COPY LICENSE /usr/share/doc/rqlited/copyright
 # /bin is the same directory.
 COPY deploy/docker/docker-entrypoint.sh /usr/bin/

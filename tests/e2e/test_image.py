@@ -117,11 +117,11 @@ def test_what_is_copied_is_there_and_not_ignored():
     for path in paths:
         assert os.path.exists(os.path.join(ROOT, path)) and among(path, let_in), path
     for path in re.findall(r"^include (?!build/)(\S+)", read(ROOT, "Makefile"), re.M):
-        assert path in paths
+        assert among(path, paths)
 
 
 def test_the_layer_of_sqlite_has_all_that_it_includes():
-    paths = copied(read(DOCKER, "Dockerfile").split("RUN make build/sqlite/")[0])
+    paths = copied(read(DOCKER, "Dockerfile").split("RUN make sqlite")[0])
     for source in [p for p in paths if p.endswith(".h")] + glob.glob(os.path.join(ROOT, "core/db/sql/sqlite/*.[ch]")):
         for path in re.findall(r'^#include "(core/.*)"', read(ROOT, source), re.M):
             assert among(path, paths), "%s, which %s includes" % (path, source)

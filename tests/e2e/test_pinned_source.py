@@ -1,0 +1,104 @@
+"""Where the build gets SQLite (deploy/build/get-sqlite), with a miniature source archive on a loopback server."""
+import functools
+import hashlib
+import http.server
+import io
+import os
+import shutil
+import subprocess
+import tarfile
+import threading
+
+import pytest
+
+from conftest import ROOT
+
+NAME = "sqlite3_9.9.9.orig.tar.xz"
+MIRROR, SNAPSHOT = "mirror/pool/main/s/sqlite3/" + NAME, "snapshot/file/0123"
+
+
+def archive(configure):
+    files = {"configure": "#!/bin/sh\n" + configure, "Makefile": "sqlite3.c: ; printf c >$@; printf h >sqlite3.h\n",
+             "sqlite3ext.h": "", "ext/misc/a.c": ""}
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w:xz", preset=0) as tar:
+        for name, text in files.items():
+            member = tarfile.TarInfo("sqlite/" + name)
+            member.size, member.mode = len(text), 0o755
+            tar.addfile(member, io.BytesIO(text.encode()))
+    return packed.getvalue()
+
+
+GOOD, TAMPERED = archive('[ "$1" = --update-limit ]'), archive('touch "$HOME/executed"')
+
+
+class Tree:
+    """The build files, pinned to GOOD."""
+
+    def __init__(self, path, url):
+        self.path = path
+        self.env = {"PATH": os.environ["PATH"], "HOME": str(path), "no_proxy": "127.0.0.1",
+                    "SQLITE_MIRROR": url + "/mirror", "SQLITE_SNAPSHOT": url + "/snapshot"}
+        shutil.copytree(f"{ROOT}/deploy/build", path / "deploy/build")
+        self.put("Makefile", b"include build/sqlite/found.mk deploy/build/sqlite.mk deploy/build/install.mk\nFORCE:\n")
+        sums = "".join(f"{name}_sha256={hashlib.sha256(data).hexdigest()}\n"
+                       for name, data in (("archive", GOOD), ("source", b"c"), ("header", b"h")))
+        self.put("deploy/build/sqlite.pin", f"version=9.9.9\narchive_sha1=0123\n{sums}".encode())
+
+    def put(self, name, data):
+        (self.path / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.path / name).write_bytes(data)
+
+    def make(self, *args, status=0):
+        done = subprocess.run(["make", f"DESTDIR={self.path}/installed", *args], cwd=self.path, env=self.env,
+                              capture_output=True, text=True, check=False)
+        assert done.returncode == status, done.stderr
+        assert not (self.path / "executed").exists()
+        return done.stderr
+
+
+@pytest.fixture
+def tree(tmp_path):
+    handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=tmp_path)
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
+        yield Tree(tmp_path, f"http://127.0.0.1:{server.server_port}")
+        server.shutdown()
+
+
+@pytest.mark.parametrize("place", [MIRROR, SNAPSHOT])
+def test_a_download_is_cached_outside_the_build_directory(tree, place):
+    tree.put(place, GOOD)
+    assert place in tree.make("sqlite-pinned").splitlines()[-1]
+    shutil.rmtree(tree.path / "build")
+    assert "fetching" not in tree.make("sqlite-pinned")
+    assert (tree.path / "build/sqlite/sqlite3.c").read_text() == "c"
+
+
+def test_nothing_runs_from_an_archive_with_a_wrong_checksum(tree):
+    tree.put(".cache/rqlited/" + NAME, TAMPERED)
+    tree.put(MIRROR, TAMPERED)
+    tree.put(SNAPSHOT, GOOD)
+    assert "its SHA-256 must be" in tree.make("all", "SQLITE_SRC=" + MIRROR, status=2)
+    assert "wrong checksum" in tree.make("sqlite-pinned")
+    assert (tree.path / ".cache/rqlited" / NAME).read_bytes() == GOOD
+
+
+def test_without_a_source_only_an_evaluation_build_is_possible(tree):
+    assert "EVALUATION BUILD" in tree.make("all")
+    for goal in (["install"], ["deb"], ["sqlite"], ["all", "CI=1"]):  # the Dockerfile makes sqlite
+        assert "refusing an evaluation build" in tree.make(*goal, status=2)
+    assert not (tree.path / "installed").exists()
+    tree.make("sqlite", "ALLOW_EVALUATION=1")
+    tree.put(NAME, GOOD)
+    assert "fetching" not in tree.make("sqlite-pinned", "SQLITE_SRC=" + NAME)
+
+
+def test_a_source_directory_is_verified(tree):
+    for name, text in (("pinned", b"c"), ("other", b"changed")):
+        tree.put(name + "/sqlite3.c", text)
+        tree.put(name + "/sqlite3.h", b"h")
+    assert "is not the pinned SQLite 9.9.9" in tree.make("all", "SQLITE_SRC=other", status=2)
+    assert "EVALUATION BUILD" in tree.make("all", "SQLITE_SRC=other", "ALLOW_EVALUATION=1")
+    tree.make("sqlite-pinned", status=2)
+    assert "fetching" not in tree.make("sqlite-pinned", "SQLITE_SRC=pinned")
