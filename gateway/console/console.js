@@ -165,9 +165,9 @@ const postOnce = (endpoint, params, statements, signal) =>
 /* Where a statement writes no rows, the node repeats the count of the last one that did. */
 const definesOnly = sql => /^(?:CREATE|DROP|ALTER|ANALYZE|REINDEX|VACUUM|ATTACH|DETACH|PRAGMA)$/i.test(firstWord(sql));
 
-function saveCsv(result, head) {
+function saveCsv(result, head, name, format) {
   const lost = csvLoses(result.values);
-  download('result.csv', new Blob([toCsv(result.columns, result.values)], {type: 'text/csv'}));
+  download(name, new Blob([format(result.columns, result.values)], {type: 'text/csv'}));
   if (lost && !head.parentNode.querySelector('p[role=status]'))
     head.after(el('p.error', {role: 'status'}, 'The file may be no true copy: ' + lost + '. A backup keeps every value.'));
 }
@@ -202,8 +202,11 @@ function plainCard(result, sql, place) {
     const n = (result.values || []).length;
     head.append(el('span', {}, plural(n, 'row')));
     if (n > 0)
-      head.append(el('button.link', {type: 'button', onclick: () => saveCsv(result, head)}, 'CSV'),
-        el('button.link', {type: 'button', 'aria-live': 'polite', onclick: e => copyJson(result, e.target)}, 'Copy as JSON'));
+      head.append(el('button.link', {type: 'button', title: 'For spreadsheets: text never opens as a formula',
+        onclick: () => saveCsv(result, head, 'result.csv', toSpreadsheetCsv)}, 'CSV'),
+        el('button.link', {type: 'button', 'aria-live': 'polite', onclick: e => copyJson(result, e.target)}, 'Copy as JSON'),
+        el('button.link', {type: 'button', title: 'For programs and .import: text is unchanged',
+          onclick: () => saveCsv(result, head, 'result-exact.csv', toCsv)}, 'Exact CSV'));
     card.append(...dataTable(result));
   } else if (!result.error) {
     const none = definesOnly(sql);

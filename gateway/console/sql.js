@@ -270,6 +270,16 @@ function toCsv(columns, rows) {
   return [columns, ...rows].map(r => r.map(field).join(',')).join('\r\n') + '\r\n';
 }
 
+/* CSV for spreadsheets: a byte-order mark, empty cells for NULL, and an apostrophe before text that would be a formula. */
+function toSpreadsheetCsv(columns, rows) {
+  const field = v => {
+    let s = Array.isArray(v) ? hex(v) : String(v ?? '');
+    if (typeof v === 'string' && /^\s*[=+\-@]/.test(s)) s = "'" + s;
+    return /[",;\t\r\n]|^sep=|^\s/.test(s) ? '"' + s.replaceAll('"', '""') + '"' : s;
+  };
+  return '\ufeff' + [columns, ...rows].map(r => r.map(field).join(',') + '\r\n').join('');
+}
+
 /* What such a file does not keep of these rows; '': it keeps all. */
 function csvLoses(rows) {
   if (rows.some(r => r.some(Array.isArray))) return 'blobs have become text in it, as hex() gives them';

@@ -266,9 +266,26 @@ def test_values_are_shown_as_they_are_stored(node, browser):
     browser.all("header button", card)[0].click()
     path = os.path.join(browser.downloads, "result.csv")
     wait_until(lambda: os.path.exists(path), "the file")
-    with open(path, encoding="utf-8") as f:
+    with open(path, encoding="utf-8-sig") as f:
         assert f.read().split() == ["d,b,r,x", "garbage,7,1.0,00ff", "2024-01-02,0,9e999,-9e999"]
     assert "blobs have become text" in card.text
+
+
+def test_default_csv_has_no_formulas_and_exact_csv_is_unchanged(node, browser):
+    node.start()
+    browser.open(node)
+    [card] = browser.run("SELECT '=1+1' AS [=a], '@A1' b, 'é;=1' c, -1.0 d, '-1' e, NULL f")
+    buttons = {button.text: button for button in browser.all("header button", card)}
+    for label, name, expected in [("CSV", "result.csv", "\ufeff'=a,b,c,d,e,f\n'=1+1,'@A1,\"é;=1\",-1.0,'-1,\n"),
+                                  ("Exact CSV", "result-exact.csv", "=a,b,c,d,e,f\n=1+1,@A1,é;=1,-1.0,-1,NULL\n")]:
+        path = os.path.join(browser.downloads, name)
+        if os.path.exists(path):
+            os.remove(path)
+        buttons[label].click()
+        wait_until(lambda: os.path.exists(path) and os.path.getsize(path), name)
+        with open(path, encoding="utf-8") as f:
+            assert f.read() == expected
+        os.remove(path)
 
 
 def test_nothing_is_run_after_what_failed(node, browser):
