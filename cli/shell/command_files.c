@@ -384,12 +384,7 @@ static bool files_set_output(struct session *s, const char *arg)
         session_fail(s, "%s", why.text);
         return false;
     }
-    if (strcmp(arg, "off") == 0) { /* the sqlite3 shell then shows nothing */
-        session_fail(s,
-                     "off is no file: .output /dev/null shows no rows, .output shows "
-                     "them again, and .output ./off writes them to a file of that name");
-        return false;
-    }
+    if (strcmp(arg, "off") == 0) arg = "/dev/null";
     if (*arg && strcmp(arg, "stdout") != 0 && !replace_is_stdout(arg)) {
         f = files_open_output(s, arg);
         name = f ? strdup(arg) : NULL;
@@ -406,6 +401,10 @@ static bool files_set_output(struct session *s, const char *arg)
     free(s->output_name);
     s->output = f;
     s->output_name = name;
+    s->output_has_bom = false;
+    struct stat st;
+    if (f != stdout && fstat(fileno(f), &st) == 0 && st.st_ino == s->base64_file.st_ino)
+        s->base64_file = (struct stat){0}; /* it was just truncated */
     s->once = 0;
     s->once_owed = 0;
     return true;

@@ -20,8 +20,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/text/columns.h"
+#include "cli/text/csvmap.h"
+#include "cli/text/progress.h"
+#include "cli/shell/textfile.h"
+#include "cli/terminal/cancel.h"
 #include "cli/shell/commands.h"
 #include "cli/text/json.h"
 #include "cli/shell/session.h"
@@ -29,6 +34,7 @@
 #include "cli/text/sqltext.h"
 #include "cli/words.h"
 #include "cli/terminal/home.h"
+#include "core/base/clock.h"
 #include "core/base/utf8.h"
 
 enum { PART_BYTES = 64 * 1024 }; /* a statement that has so many gets no more rows */
@@ -46,15 +52,14 @@ struct import {
     bool whole;       /* nobody said what to skip */
     bool list;        /* the file is as mode list writes it */
     bool csv;         /* somebody said so: commas, unless the file names another */
-    struct buf names; /* of the table's columns: see columns_note() */
     json_t *columns;  /* owned: their names and types */
     json_t *first;    /* owned: the values of the first row */
     char separator;   /* between values; NUL = not known yet */
-    struct buf ahead; /* of the file, what was looked at before it is read ... */
-    size_t ahead_at;  /* ... from here on */
+    struct buf ahead; /* the whole file */
+    size_t ahead_at;  /* read position */
     size_t line;      /* of the record read last, from 1 */
     size_t next_line; /* where the next begins */
-    size_t n_columns; /* of the table */
+    size_t n_columns; /* fields per row */
     size_t n_rows;
     size_t n_sent;       /* of them, those in the body */
     size_t foreign_line; /* the first record that is not UTF-8; 0 = none */
@@ -65,6 +70,18 @@ struct import {
     struct buf body;     /* the statements before it, as JSON */
     struct buf parts;    /* of struct part */
     struct buf field;
+
+    struct csvmap map; /* empty for a new table */
+    json_t *header;    /* owned; the record that names the columns, or NULL */
+    size_t n_skipped;  /* records before the first row */
+    bool positional;   /* --positional or --skip 0: do not look for a header */
+    bool found_header; /* a header was skipped that --skip did not cover */
+    bool by_name;      /* the header selects or reorders the columns */
+    struct import_fields {
+        size_t names, empty, padded, unmapped;
+    } fields; /* counts for the current record */
+    struct csvmap_tally header_rows, empty_rows, padded_rows;
+    uint64_t started_ms, progress_ms;
 };
 
 /* --- reading ---------------------------------------------------------------------- */
@@ -73,7 +90,7 @@ enum field_end { FIELD_NEXT, FIELD_LAST, FIELD_NONE /* the file is over */ };
 
 static int import_next_byte(struct import *im)
 {
-    return im->ahead_at < im->ahead.len ? im->ahead.data[im->ahead_at++] : getc(im->file);
+    return im->ahead_at < im->ahead.len ? im->ahead.data[im->ahead_at++] : EOF;
 }
 
 /* What stands in quotes, up to the separator or the end of line behind it, which is given.
@@ -138,21 +155,112 @@ static void import_append_with_nul(struct buf *out, const char *text, size_t len
     buf_printf(out, "','%s',char(0))", mark);
 }
 
-static void import_append_value(struct import *im, bool quoted)
+static bool import_is_name(const struct import *im, size_t index, const char *text,
+                           size_t len)
 {
-    const char *null_text = im->session->null_text ? im->session->null_text : "NULL";
+    const json_t *name = json_array_get(im->header, index);
+
+    return (name && json_string_length(name) == len &&
+            memcmp(json_string_value(name), text, len) == 0) ||
+           csvmap_find(&im->map, text, len) < im->map.n;
+}
+
+static void import_append_value(struct import *im, size_t index, bool quoted)
+{
+    const char *null_text =
+        im->session->style.null_text ? im->session->style.null_text : "NULL";
     const char *text = im->field.data ? (const char *)im->field.data : "";
+    struct csvmap_column *column = index < im->map.n ? &im->map.columns[index] : NULL;
+    size_t len = im->field.len;
 
     if (im->n_rows == 0)
         json_array_append_new(im->first, json_stringn(text, im->field.len));
-    if (im->list && !im->session->null_text) quoted = true; /* it has no word for NULL */
-    if (!quoted && im->field.len == strlen(null_text) &&
-        memcmp(text, null_text, im->field.len) == 0)
+    im->fields.empty += len == 0;
+    im->fields.padded += !quoted && len > 0 && (*text == ' ' || text[len - 1] == ' ');
+    if (im->fields.names == index)
+        im->fields.names += import_is_name(im, index, text, len);
+    if (im->by_name && !column) { /* spreadsheets export unused columns */
+        im->fields.unmapped += len > 0;
+        return;
+    }
+    buf_append_u8(&im->sql, index == 0 ? '(' : ',');
+    if (im->list && !im->session->style.null_text)
+        quoted = true; /* it has no word for NULL */
+    if ((!quoted && len == strlen(null_text) && memcmp(text, null_text, len) == 0) ||
+        (column && column->rowid && len == 0)) {
         buf_append_str(&im->sql, "NULL");
-    else if (memchr(text, '\0', im->field.len))
+        return;
+    }
+    if (column && column->numeric && !csvmap_is_number(text, len))
+        csvmap_count(&column->text, im->line);
+    if (memchr(text, '\0', im->field.len))
         import_append_with_nul(&im->sql, text, im->field.len);
     else
         sqltext_quote(&im->sql, '\'', text, im->field.len);
+}
+
+/* Returns the number of lines skipped. */
+static size_t import_skip_blank_lines(struct import *im)
+{
+    size_t n = 0;
+
+    for (size_t i = im->ahead_at; i < im->ahead.len; i++) {
+        int c = im->ahead.data[i];
+
+        if (c == im->separator || (c != ' ' && c != '\r' && c != '\n')) break;
+        if (c == '\n' || i + 1 == im->ahead.len) im->ahead_at = i + 1;
+        n += c == '\n';
+    }
+    im->next_line += n;
+    return n;
+}
+
+/* The fields of the record at start, without consuming it. The caller owns the array. */
+static json_t *import_peek(const struct import *im, size_t start, char separator)
+{
+    struct import reader = {
+        .ahead = im->ahead, .ahead_at = start, .separator = separator};
+    json_t *fields = json_array();
+    bool quoted;
+
+    buf_init(&reader.field, 0);
+    for (enum field_end end = FIELD_NEXT; end == FIELD_NEXT;) {
+        end = import_read_field(&reader, &quoted);
+        json_array_append_new(
+            fields,
+            json_stringn_nocheck(reader.field.len ? (const char *)reader.field.data : "",
+                                 reader.field.len));
+    }
+    buf_fini(&reader.field);
+    return fields;
+}
+
+/* Does the record at start consist of two or more of the table's column names? */
+static bool import_is_header(const struct import *im, size_t start, char separator)
+{
+    json_t *record = import_peek(im, start, separator);
+    struct csvmap_match match = csvmap_match(&im->map, record);
+
+    json_decref(record);
+    return match.known > 1 && match.known == match.names;
+}
+
+/* Of the skipped records, the header is the one with the most column names. */
+static void import_consider_header(struct import *im)
+{
+    json_t *record = import_peek(im, im->ahead_at, im->separator);
+
+    if (csvmap_match(&im->map, record).known > csvmap_match(&im->map, im->header).known) {
+        json_decref(im->header);
+        im->header = json_incref(record);
+    }
+    json_decref(record);
+}
+
+/* In a file of one column, a blank line is an empty value. */
+static bool import_ignores_blank_lines(const struct import *im)
+{
+    return json_array_size(im->columns) > 1 || im->n_columns != 1;
 }
 
 /* Append a record's values to the statement; gives their number, 0 at the end of the
@@ -163,13 +271,14 @@ static size_t import_read_record(struct import *im)
     size_t n = 0;
     bool quoted;
 
+    if (import_ignores_blank_lines(im)) (void)import_skip_blank_lines(im);
+    im->fields = (struct import_fields){0};
     im->line = im->next_line;
     if (im->n_rows == 0) json_array_clear(im->first);
     while (end == FIELD_NEXT) {
         end = import_read_field(im, &quoted);
         if (end == FIELD_NONE && n == 0) return 0;
-        buf_append_u8(&im->sql, n == 0 ? '(' : ',');
-        import_append_value(im, quoted);
+        import_append_value(im, n, quoted);
         n++;
     }
     buf_append_u8(&im->sql, ')');
@@ -194,19 +303,14 @@ static bool import_is_quoted(char separator, bool quoted, int before, int c)
     return c == '"' ? !quoted && begins : quoted;
 }
 
-/* Where the record ends that begins there, looking ahead as far as need be. */
+/* Where the record ends that begins there. */
 static size_t import_end_of_record(struct import *im, size_t start)
 {
     bool quoted = false;
     int before = '\0';
 
     for (size_t i = start;; i++) {
-        if (i == im->ahead.len) {
-            int c = getc(im->file);
-
-            if (c != EOF) buf_append_u8(&im->ahead, (uint8_t)c);
-            if (i == im->ahead.len) return i; /* or there is too little memory */
-        }
+        if (i == im->ahead.len) return i;
         quoted = import_is_quoted(im->separator, quoted, before, im->ahead.data[i]);
         before = im->ahead.data[i];
         if (before == '\n' && !quoted) return i + 1;
@@ -259,13 +363,14 @@ static void import_skip_exactly(struct import *im)
     bool quoted;
 
     im->ahead_at = 0;
+    im->next_line = 1;
     import_mend_line_ends(im);
     for (; im->skip > 0 && end != FIELD_NONE && im->open_line == 0; im->skip--) {
+        import_consider_header(im);
+        im->n_skipped++;
         do end = import_read_field(im, &quoted);
         while (end == FIELD_NEXT);
-        if (im->open_line != im->next_line ||
-            (im->ahead_at == im->ahead.len && feof(im->file)))
-            continue;
+        if (im->open_line != im->next_line || im->ahead_at == im->ahead.len) continue;
         for (int c = 0; c != '\n' && c != EOF;) c = import_next_byte(im);
         im->next_line++;
         im->open_line = 0;
@@ -317,6 +422,9 @@ static bool import_find_separator(struct import *im, size_t skipped)
         im->skip += im->skip < UINT_MAX;
     }
     if (!im->separator && im->csv) im->separator = ',';
+    for (const char *s = ",;\t|"; *s && !im->separator; s++)
+        if (import_is_header(im, start, *s) || import_is_header(im, skipped, *s))
+            im->separator = *s;
     if (im->separator) return true;
     strcpy(fitting, separators);
     for (const char *s = separators; *s && im->n_columns == 0; s++) {
@@ -368,6 +476,7 @@ static void import_create_table(struct import *im)
     struct buf names;
     bool quoted;
 
+    im->header = import_peek(im, im->ahead_at, im->separator);
     buf_init(&names, 0);
     im->line = im->next_line;
     for (; end == FIELD_NEXT; im->n_columns++) {
@@ -390,7 +499,7 @@ static void import_create_table(struct import *im)
 static bool import_count_columns(struct import *im)
 {
     struct buf sql;
-    json_t *rows = NULL, *names = json_array();
+    json_t *rows = NULL;
 
     buf_init(&sql, 0);
     buf_append_str(&sql, "SELECT name, upper(type) FROM pragma_table_info(");
@@ -403,12 +512,10 @@ static bool import_count_columns(struct import *im)
         rows = session_ask(im->session, (const char *)sql.data);
     buf_fini(&sql);
     im->n_columns = json_array_size(rows);
-    for (size_t i = 0; i < im->n_columns; i++)
-        json_array_append(names, json_array_get(json_array_get(rows, i), 0));
-    columns_note(&im->names, names);
-    json_decref(names);
     im->columns = rows;
-    return rows != NULL;
+    if (!rows || csvmap_init(&im->map, rows)) return rows != NULL;
+    session_fail(im->session, "out of memory");
+    return false;
 }
 
 static void import_begin_insert(struct import *im)
@@ -431,32 +538,20 @@ static void import_end_part(struct import *im)
     import_begin_insert(im);
 }
 
-/* Was what was read last an empty line?  Programs and people leave some. */
-static bool import_is_empty(const struct import *im, size_t n_values)
-{
-    size_t i = 0;
-
-    while (i < im->field.len && im->field.data[i] == ' ') i++;
-    return n_values == 1 && im->n_columns > 1 && i == im->field.len;
-}
-
 /* Has the first row only words, and one of them where numbers belong? */
 static bool import_has_words_for_numbers(const struct import *im)
 {
-    const char *null_text = im->session->null_text ? im->session->null_text : "NULL";
+    const char *null_text =
+        im->session->style.null_text ? im->session->style.null_text : "NULL";
     bool misplaced = false;
 
     for (size_t i = 0; i < json_array_size(im->first); i++) {
         const char *text = json_string_value(json_array_get(im->first, i));
-        const char *type =
-            json_string_value(json_array_get(json_array_get(im->columns, i), 1));
 
-        if (!text || !type || strcmp(text, null_text) == 0) return false;
+        if (!text || i >= im->map.n || strcmp(text, null_text) == 0) return false;
         text += strspn(text, " ");
         if (!*text || strchr("+-.0123456789", *text)) return false;
-        misplaced |= strstr(type, "INT") || strstr(type, "REAL") ||
-                     strstr(type, "FLOA") || strstr(type, "DOUB") ||
-                     strstr(type, "NUMERIC") || strstr(type, "DECIMAL");
+        misplaced |= im->map.columns[i].numeric;
     }
     return misplaced;
 }
@@ -502,43 +597,141 @@ static bool import_has_names_of_others(struct import *im)
  * sqlite3 does not.  That is reported. */
 static bool import_meets_names(struct import *im)
 {
+    struct csvmap_match match = csvmap_match(&im->map, im->first);
+
     if (!im->whole ||
-        (!columns_are_noted(&im->names, im->first) &&
+        (match.known * 2 <= match.names &&
          !columns_are_noted(&im->session->headers, im->first) &&
          !import_has_words_for_numbers(im) && !import_has_names_of_others(im)))
         return false;
     session_fail(im->session,
                  "nothing was imported: line %zu seems to have the names of columns: say "
-                 ".import --skip 1, or --skip 0 if it is a row",
-                 im->line);
+                 ".import --skip %zu, or --skip 0 if it is a row",
+                 im->line, im->n_skipped + 1);
     return true;
+}
+
+/* Match the header to the table. Returns false after reporting a mismatch. */
+static bool import_apply_header(struct import *im)
+{
+    if (import_is_header(im, im->ahead_at, im->separator)) {
+        import_consider_header(im);
+        for (size_t i = import_skip_record(im); i < im->ahead_at; i++)
+            im->next_line += im->ahead.data[i] == '\n';
+        im->found_header = true;
+        im->whole = false;
+        (void)import_skip_blank_lines(im);
+    }
+    struct csvmap_match match = csvmap_match(&im->map, im->header);
+    size_t width = import_count_values(
+        im, im->ahead_at, import_end_of_record(im, im->ahead_at), im->separator);
+
+    if (match.known == 0 || (width == im->map.n && !match.reordered &&
+                             (match.unknown || match.known < 2 || match.known == width)))
+        return true;
+    if (match.known == 1 && width != json_array_size(im->header))
+        return true; /* a title */
+    if (match.unknown) {
+        session_fail(im->session,
+                     "nothing was imported: the header has an unknown or repeated column "
+                     "\"%.100s\"%s",
+                     match.unknown,
+                     width == im->map.n ? ", and its order differs from the table's; "
+                                          "correct it, or ignore it with --positional"
+                                        : "; correct it, or import into a new table");
+        return false;
+    }
+    csvmap_select(&im->map, im->header);
+    im->by_name = true;
+    im->n_columns = width > im->map.n ? width : im->map.n;
+    return true;
+}
+
+/* Check the record just read, of n fields. Returns false after reporting an error. */
+static bool import_check_row(struct import *im, size_t n)
+{
+    bool is_header =
+        n > 1 && im->fields.names == n && im->fields.empty < n && !im->positional;
+
+    if (im->n_rows++ == 0 && import_meets_names(im)) return false;
+    if (n != im->n_columns) {
+        session_fail(
+            im->session,
+            "nothing was imported: line %zu has %zu values, the %s %zu columns%s",
+            im->line, n, im->by_name ? "header" : "table", im->n_columns,
+            im->n_rows <= 2 && (n == 1 ? im->n_rows == 1 : im->n_columns == 1)
+                ? "; use --skip N for title rows, or --colsep for another separator"
+                : "");
+        return false;
+    }
+    if (im->fields.unmapped > 0) {
+        session_fail(
+            im->session,
+            "nothing was imported: line %zu has a value in a column that the header does "
+            "not name; correct the header, or ignore it with --positional",
+            im->line);
+        return false;
+    }
+    if (is_header && im->map.n > 0 && !im->header) {
+        session_fail(im->session,
+                     "nothing was imported: line %zu has the column names; use --skip N "
+                     "for the rows up to it, or --positional if it is data",
+                     im->line);
+        return false;
+    }
+    if (is_header) csvmap_count(&im->header_rows, im->line);
+    if (n > 1 && im->fields.empty == n) csvmap_count(&im->empty_rows, im->line);
+    if (im->fields.padded > 0 && !im->positional)
+        csvmap_count(&im->padded_rows, im->line);
+    return true;
+}
+
+/* The cursor returns to the start of the line, so an error message overwrites it. */
+static void import_show_progress(struct import *im)
+{
+    enum { EVERY_MS = 250 };
+    uint64_t now_ms = clock_coarse_ms();
+    char words[PROGRESS_MAX];
+
+    if (now_ms - im->progress_ms < EVERY_MS || !isatty(STDERR_FILENO)) return;
+    im->progress_ms = now_ms;
+    progress_words(words, &(struct progress){.done_bytes = im->ahead_at,
+                                             .total_bytes = im->ahead.len,
+                                             .elapsed_ms = now_ms - im->started_ms});
+    fprintf(stderr, "reading: %s\033[K\r", words);
 }
 
 /* All rows into the body; false: one of them does not fit, which was reported. */
 static bool import_read_rows(struct import *im)
 {
-    size_t n, end;
+    size_t n;
 
     buf_append_str(&im->insert, "INSERT INTO ");
     sqltext_quote(&im->insert, '"', im->table, strlen(im->table));
-    buf_append_str(&im->insert, " VALUES");
-    import_begin_insert(im);
-    while (end = im->sql.len, (n = import_read_record(im)) > 0 && im->open_line == 0) {
-        if (import_is_empty(im, n)) {
-            buf_truncate(&im->sql, end);
-            continue;
-        }
-        buf_append_u8(&im->sql, ',');
-        if (im->n_rows++ == 0 && import_meets_names(im)) return false;
-        if (n != im->n_columns) {
-            session_fail(im->session,
-                         "nothing was imported: line %zu has %zu values, the table %zu "
-                         "columns",
-                         im->line, n, im->n_columns);
-            return false;
-        }
-        if (im->sql.len >= PART_BYTES) import_end_part(im);
+    for (size_t i = 0; im->by_name && i < im->map.n; i++) {
+        const char *name = im->map.columns[i].name;
+
+        buf_append_u8(&im->insert, i == 0 ? '(' : ',');
+        sqltext_quote(&im->insert, '"', name, strlen(name));
     }
+    buf_append_str(&im->insert, im->by_name ? ") VALUES" : " VALUES");
+    import_begin_insert(im);
+    im->started_ms = im->progress_ms = clock_coarse_ms();
+    while ((n = import_read_record(im)) > 0 && im->open_line == 0) {
+        buf_append_u8(&im->sql, ',');
+        if (!import_check_row(im, n)) return false;
+        if (im->sql.len < PART_BYTES) continue;
+        import_end_part(im);
+        import_show_progress(im);
+        if (cancel_wished()) break;
+    }
+    if (im->progress_ms != im->started_ms) fputs("\033[K", stderr);
+    if (cancel_wished()) {
+        session_fail(im->session, "nothing was imported: canceled");
+        return false;
+    }
+    buf_fini(&im->ahead);
+    buf_init(&im->ahead, 0);
     if (im->n_rows > im->n_sent) import_end_part(im);
     buf_append_u8(&im->body, ']');
     return true;
@@ -598,7 +791,8 @@ static json_t *import_send_body(struct import *im)
         .path = s->keys.granted == KEYS_OFF ? "db/execute?transaction&nofk"
                                             : "db/execute?transaction",
         .body = {"application/json", im->body.data, im->body.len, NULL},
-        .no_timeout = true};
+        .no_timeout = true,
+        .shows_progress = true};
     struct client_reply reply;
     json_t *json = NULL;
 
@@ -651,6 +845,63 @@ static int64_t import_ask(struct import *im, const char *query, char quote)
     return n;
 }
 
+/* An empty value in an INTEGER PRIMARY KEY gets a new id. */
+static void import_find_rowid(struct import *im)
+{
+    int64_t number = import_ask(im,
+                                "SELECT (count(*)=1 AND upper(type)='INTEGER')*(cid+1) "
+                                "FROM pragma_table_info WHERE pk AND arg=",
+                                '\'');
+
+    if (number > 0 && (size_t)number <= im->map.n)
+        im->map.columns[number - 1].rowid = true;
+}
+
+static void import_warn_of_text(const struct import *im)
+{
+    for (size_t i = 0; i < im->map.n; i++) {
+        const struct csvmap_column *c = &im->map.columns[i];
+
+        if (c->text.count > 0)
+            session_warn(
+                "numeric column \"%s\" received %zu text value%s, first on line %zu; "
+                "write numbers like 1234.5, and use .nullvalue for missing ones",
+                c->name, c->text.count, c->text.count == 1 ? "" : "s",
+                c->text.first_line);
+    }
+}
+
+static void import_warn_of_rows(const struct csvmap_tally *rows, const char *what)
+{
+    if (rows->count > 0)
+        session_warn("imported %zu row%s %s, first on line %zu", rows->count,
+                     rows->count == 1 ? "" : "s", what, rows->first_line);
+}
+
+/* The first record named the columns of a new table, but may not be a header. */
+static void import_warn_of_new_table(const struct import *im)
+{
+    const char *value = json_string_value(json_array_get(im->first, 0));
+    bool unnamed = false, numbers = false;
+
+    for (size_t i = 0; i < json_array_size(im->header); i++) {
+        const char *name = json_string_value(json_array_get(im->header, i));
+
+        unnamed |= name[strspn(name, " ")] == '\0';
+        numbers |= csvmap_is_number(name, strlen(name));
+    }
+    if (unnamed)
+        session_warn("the header has empty column names; if it is a title row, drop the "
+                     "table and import with --skip %zu",
+                     im->n_skipped + 1);
+    else if (numbers)
+        session_warn("a column is named by a number; if the file has no header, drop the "
+                     "table and create it before importing");
+    else if (im->n_columns == 1 && value && (!*value || strpbrk(value, ";\t|")))
+        session_warn("the new table has only one column; if that is wrong, drop it and "
+                     "use --skip N for title rows, or --colsep for another separator");
+}
+
 /* What the number of rows that an INSERT has changed does not tell. */
 enum target { TARGET_PLAIN, TARGET_VIEW /* it is 0 */, TARGET_REPLACES };
 
@@ -666,12 +917,19 @@ static void import_tell_stored(struct import *im, const json_t *results, size_t 
     for (size_t i = before; target != TARGET_VIEW && i < json_array_size(results); i++)
         stored += (size_t)json_integer_value(
             json_object_get(json_array_get(results, i), "rows_affected"));
-    printf("%zu row%s imported%s%s\n", stored, stored == 1 ? "" : "s",
+    printf("%zu row%s imported%s%s%s%s\n", stored, stored == 1 ? "" : "s",
            im->n_columns == 1      ? "" /* nothing stands between */
            : im->separator == ';'  ? "; semicolons stand between the values"
            : im->separator == '\t' ? "; tabs stand between the values"
                                    : "",
-           im->renamed ? "; columns of the same name got numbers: see .schema" : "");
+           im->renamed ? "; columns of the same name got numbers: see .schema" : "",
+           im->found_header ? "; header skipped" : "",
+           im->by_name ? "; columns matched by name" : "");
+    if (im->map.n == 0) import_warn_of_new_table(im);
+    import_warn_of_text(im);
+    import_warn_of_rows(&im->header_rows, "repeating the header");
+    import_warn_of_rows(&im->empty_rows, "with only empty values");
+    import_warn_of_rows(&im->padded_rows, "with spaces around an unquoted value");
     if (stored < im->n_rows)
         session_warn(
             "%zu of the file's %zu rows not stored: the table ignores them, by ON "
@@ -719,19 +977,57 @@ static void import_send_rows(struct import *im, size_t before)
         session_fail(im->session, "nothing was imported: %s", error);
     else if (json)
         import_tell_stored(im, json_object_get(json, "results"), before, target, had);
+    if (error && strstr(error, "datatype mismatch")) import_warn_of_text(im);
     json_decref(json);
+}
+
+/* Apply .mode and .separator, unless an option overrides them. */
+static enum err import_use_settings(struct import *im, struct why *why)
+{
+    const struct render_style *style = &im->session->style;
+    const char *separator =
+        style->has_separator ? style->separator : render_separator(style);
+
+    if (im->separator || im->csv) return ERR_OK;
+    im->csv = style->mode == RENDER_CSV;
+    if (style->mode == RENDER_QUOTE)
+        return why_set(why, ERR_INVALID,
+                       "mode quote cannot be imported; use --csv for a CSV file");
+    if (!style->has_separator && !im->list) return ERR_OK;
+    if (strlen(separator) != 1 ||
+        style->row_separator[strspn(style->row_separator, "\r\n")])
+        return why_set(why, ERR_INVALID,
+                       ".separator must be one byte, and rows must end with a newline");
+    im->separator = *separator;
+    return ERR_OK;
+}
+
+/* Importing such an export would silently turn its blobs into text. */
+static enum err import_check_own_export(const struct import *im, struct why *why)
+{
+    const struct stat *own = &im->session->base64_file;
+    struct stat st;
+
+    if (fstat(fileno(im->file), &st) != 0 || st.st_dev != own->st_dev ||
+        st.st_ino != own->st_ino)
+        return ERR_OK;
+    return why_set(why, ERR_INVALID,
+                   "blobs were written to this file as text; copy them with .mode insert "
+                   "or INSERT ... SELECT");
 }
 
 static void import_file(struct import *im)
 {
-    unsigned char mark[3] = {0};
-    size_t n_mark, first_end, skipped = 0;
+    size_t first_end, skipped = 0;
+    struct why why;
     bool created;
 
-    n_mark = fread(mark, 1, 3, im->file);
-    if (memcmp(mark, "\xef\xbb\xbf", 3) != 0) /* a pipe can't be rewound */
-        while (n_mark > 0) ungetc(mark[--n_mark], im->file);
-    if (im->list && !im->separator) im->separator = '|';
+    if (import_use_settings(im, &why) || import_check_own_export(im, &why) ||
+        textfile_read(&im->ahead, im->file, &why)) {
+        session_fail(im->session, "nothing was imported: %s", why.text);
+        return;
+    }
+    im->positional |= !im->whole && im->skip == 0;
     import_mend_line_ends(im);
     first_end = import_end_of_record(im, 0);
     if (render_is_border((const char *)im->ahead.data, first_end)) {
@@ -740,15 +1036,22 @@ static void import_file(struct import *im)
                      "write it behind .mode csv");
         return;
     }
+    /* --skip 1 may have been meant for a header that follows the sep= line. */
+    im->whole |= im->skip == 1 && import_says_separator(im, 0, first_end);
     for (unsigned i = 0;
          i < im->skip && im->ahead_at < import_end_of_record(im, im->ahead_at); i++)
         skipped = import_skip_record(im);
     if (!import_count_columns(im)) return;
     created = im->n_columns == 0;
+    if (import_ignores_blank_lines(im)) im->skip += (unsigned)import_skip_blank_lines(im);
     if (!import_find_separator(im, skipped)) return;
     import_skip_exactly(im);
+    if (import_ignores_blank_lines(im)) im->n_skipped += import_skip_blank_lines(im);
+    if (!created) import_find_rowid(im);
+    if (!created && !im->positional && im->open_line == 0 && !import_apply_header(im))
+        return;
     if (created && im->open_line == 0 &&
-        import_end_of_record(im, im->ahead_at) == im->ahead_at && !ferror(im->file)) {
+        import_end_of_record(im, im->ahead_at) == im->ahead_at) {
         session_fail(im->session, "nothing was imported: the file is empty, and names no "
                                   "columns for a new table");
         return;
@@ -759,10 +1062,8 @@ static void import_file(struct import *im)
     if (created) import_create_table(im);
     im->whole = im->whole && !created;
     if (!import_read_rows(im)) return;
-    if (ferror(im->file))
-        session_fail(im->session, "the file could not be read");
-    else if (buf_error(&im->body) || buf_error(&im->sql) || buf_error(&im->parts) ||
-             buf_error(&im->field) || buf_error(&im->ahead))
+    if (buf_error(&im->body) || buf_error(&im->sql) || buf_error(&im->parts) ||
+        buf_error(&im->field) || buf_error(&im->insert))
         session_fail(im->session, "out of memory");
     else if (im->open_line > 0)
         session_fail(im->session,
@@ -804,6 +1105,10 @@ static char *import_read_options(struct import *im, char **at)
             im->separator = strcmp(said, "\\t") == 0 ? '\t' : *said;
             if (strlen(said) == 1 || im->separator == '\t') continue;
         }
+        if (strcmp(name, "-positional") == 0) {
+            im->positional = true;
+            continue;
+        }
         if (strcmp(name, "-csv") == 0) {
             im->list = false;
             im->csv = true;
@@ -823,22 +1128,24 @@ void command_import(struct session *s, const char *arg)
     struct import im = {.session = s,
                         .next_line = 1,
                         .whole = true,
-                        .csv = s->style.mode == RENDER_CSV,
-                        .list = s->style.mode == RENDER_LIST};
+                        .list =
+                            s->style.mode == RENDER_LIST || s->style.mode == RENDER_TABS};
     char *copy = strdup(arg), *at = copy,
          *path = copy ? import_read_options(&im, &at) : NULL;
     char words[WORDS_ERRNO_MAX], whole[PATH_MAX];
 
     im.table = path ? commands_word(&at) : "";
+    const char *surplus = path ? import_read_options(&im, &at) : NULL;
     if (!copy) {
         session_fail(s, "out of memory");
-    } else if (!path) {
+    } else if (!surplus) {
         free(copy);
         return;
     } else if (*path == '\0' || *im.table == '\0') {
         session_fail(s, "please specify a file in CSV and a table");
-    } else if (at[strspn(at, " \t")]) {
-        session_fail(s, "one word too many: %s; a name with spaces needs quotes", at);
+    } else if (*surplus) {
+        session_fail(s, "one word too many: %s; a name with spaces needs quotes",
+                     surplus);
     } else if (utf8_prefix(im.table, strlen(im.table)) < strlen(im.table)) {
         session_fail(s, "the name of the table is not UTF-8");
     } else if (!(im.file = fopen(home_path(path, whole), "re"))) {
@@ -850,12 +1157,12 @@ void command_import(struct session *s, const char *arg)
         buf_init(&im.parts, 0);
         buf_init(&im.field, 0);
         buf_init(&im.ahead, 0);
-        buf_init(&im.names, 0);
         im.first = json_array();
         import_file(&im);
         json_decref(im.first);
         json_decref(im.columns);
-        buf_fini(&im.names);
+        json_decref(im.header);
+        csvmap_fini(&im.map);
         buf_fini(&im.insert);
         buf_fini(&im.sql);
         buf_fini(&im.body);

@@ -17,15 +17,16 @@
 
 static void commands_toggle(struct session *s, const char *arg, bool *setting)
 {
-    static const char *const WORDS[] = {"off", "no", "0", "on", "yes", "1"};
+    static const char *const WORDS[] = {"off", "no",  "0", "false",
+                                        "on",  "yes", "1", "true"};
 
     if (*arg == '\0') {
         puts(*setting ? "on" : "off");
         return;
     }
-    for (int i = 0; i < 6; i++) {
+    for (int i = 0; i < 8; i++) {
         if (strcasecmp(arg, WORDS[i]) != 0) continue;
-        *setting = i >= 3;
+        *setting = i >= 4;
         return;
     }
     session_fail(s, "invalid option '%s'. Use 'on' or 'off' (default)", arg);
@@ -45,6 +46,24 @@ static void commands_command_blobarray(struct session *s, const char *arg)
 static void commands_command_changes(struct session *s, const char *arg)
 {
     commands_toggle(s, arg, &s->changes);
+}
+
+static void commands_command_echo(struct session *s, const char *arg)
+{
+    commands_toggle(s, arg, &s->echo);
+}
+
+static void commands_command_timeout(struct session *s, const char *arg)
+{
+    (void)s;
+    (void)arg;
+}
+
+static void commands_command_databases(struct session *s, const char *arg)
+{
+    (void)arg;
+    fprintf(s->output, "main: %s://%s r/w\n", client_scheme(s->client),
+            client_host(s->client));
 }
 
 static void commands_command_forcewrites(struct session *s, const char *arg)
@@ -78,7 +97,8 @@ static void commands_command_consistency(struct session *s, const char *arg)
             arg);
 }
 
-#define COMMANDS_MODES "box|column|csv|html|insert|json|line|list|markdown|table"
+#define COMMANDS_MODES                                                                   \
+    "box|column|csv|html|insert|json|line|list|markdown|table|tabs|quote|spreadsheet"
 
 /* Only insert has a word behind it: the name of its table. */
 static void commands_command_mode(struct session *s, const char *arg)
@@ -98,6 +118,9 @@ static void commands_command_mode(struct session *s, const char *arg)
         session_fail(s, "invalid mode '%s'. Use " COMMANDS_MODES, arg);
     } else {
         s->style.mode = mode;
+        s->mode_chosen = true;
+        s->style.has_separator = false;
+        s->style.row_separator[0] = '\0';
         free(s->table_name);
         s->style.table_name = s->table_name = kept;
         kept = NULL;
@@ -207,8 +230,11 @@ static void commands_command_schema(struct session *s, const char *arg)
     }
     while (*name == '-') {
         name = commands_word(&at);
-        if (strcasecmp(name, "--nosys") != 0 && strcasecmp(name, "-nosys") != 0) break;
-        ours = true;
+        const char *option = name + strspn(name, "-");
+        if (strcasecmp(option, "nosys") == 0)
+            ours = true;
+        else if (strcasecmp(option, "indent") != 0)
+            break;
         at += strspn(at, " \t");
         name = *at == '-' ? at : commands_word(&at);
     }
@@ -267,10 +293,14 @@ static const struct command {
      commands_command_changes, BEFORE_ROWS},
     {".consistency", "[none|weak|linearizable|strong]",
      "Show or set read consistency level", commands_command_consistency, BEFORE_ROWS},
+    {".databases", "", "Show the name and address of the database",
+     commands_command_databases, ANYWHERE},
     {".dump", "[FILE [TABLE,TABLE...]]",
      "Write the database, or the named tables, as SQL to FILE or the current "
      "output",
      command_dump, BEFORE_ALL},
+    {".echo", "[on|off]", "Show setting, or set printing of input before it runs",
+     commands_command_echo, ANYWHERE},
     {".exit", "[STATUS]", "Exit this program with STATUS (default 0)", NULL, ANYWHERE},
     {".expvar", "", "Show counters of the node", command_expvar, ANYWHERE},
     {".extensions", "", "Show loaded SQLite extensions", command_extensions, ANYWHERE},
@@ -286,8 +316,8 @@ static const struct command {
     {".help", "[COMMAND]", "Show this message, or what COMMAND does",
      commands_command_help, ANYWHERE},
     {".import", "[--colsep CHAR] [--skip N] FILE TABLE",
-     "Insert the rows of FILE, in CSV, but for the first N, into TABLE; CHAR stands "
-     "between the values; NULL without quotes is no text",
+     "Import CSV FILE into TABLE, skipping N rows; a header is matched to columns by "
+     "name, unless --positional is given",
      command_import, OUTSIDE},
     {".indexes", "[TABLE]", "Show CREATE statements of indexes", commands_command_indexes,
      BEFORE_ALL},
@@ -302,6 +332,7 @@ static const struct command {
      BEFORE_ROWS},
     {".output", "FILE", "Write results to FILE; without FILE, to the screen again",
      command_output, BEFORE_ROWS},
+    {".print", "[TEXT...]", "Print TEXT", command_print, ANYWHERE},
     {".quit", "", "Exit this program", NULL, ANYWHERE},
     {".read", "FILE", "Run the statements and commands in FILE", command_read, ANYWHERE},
     {".ready", "", "Show whether the node is ready", command_ready, ANYWHERE},
@@ -314,6 +345,9 @@ static const struct command {
     {".schema", "[--nosys] [TABLE]",
      "Show CREATE statements; --nosys omits SQLite's internal objects",
      commands_command_schema, BEFORE_ALL},
+    {".separator", "COLUMN [ROW]",
+     "Set the separators for .import and for modes such as list and csv",
+     command_separator, BEFORE_ROWS},
     {".show", "", "Show the settings of this shell", commands_command_show, ANYWHERE},
     {".snapshot", "[TRAILINGLOGS]",
      "Take a snapshot, keeping TRAILINGLOGS entries of the log", command_snapshot,
@@ -325,6 +359,8 @@ static const struct command {
      ANYWHERE},
     {".tables", "[PATTERN]", "Show names of tables, all or those like PATTERN",
      commands_command_tables, BEFORE_ALL},
+    {".timeout", "MS", "Accepted for sqlite3 scripts; has no effect",
+     commands_command_timeout, ANYWHERE},
     {".timer", "[on|off]",
      "Show or set display of statement times; on by default for writes at a "
      "terminal",
@@ -343,21 +379,6 @@ static const struct command *commands_find_command(const char *name, size_t len)
     return NULL;
 }
 
-/* As in the sqlite3 shell, the beginning is enough where it is clear; but not for commands
- * about nodes, which that has not. */
-static const struct command *commands_find_meant(const char *name, size_t len)
-{
-    enum { CLEAR = 5 }; /* with its dot */
-    const struct command *c = commands_find_command(name, len);
-    size_t found = 0;
-
-    for (size_t i = 0; i < COMMAND_COUNT && !c && len >= CLEAR; i++)
-        found += strncasecmp(COMMANDS[i].name, name, len) == 0;
-    for (size_t i = 0; i < COMMAND_COUNT && !c && found == 1; i++)
-        if (strncasecmp(COMMANDS[i].name, name, len) == 0) c = &COMMANDS[i];
-    return c && found == 1 && c->where == ANYWHERE ? NULL : c;
-}
-
 /* Is the name, in any case, among those between blanks? */
 static bool commands_is_listed(const char *list, const char *name, size_t len)
 {
@@ -367,14 +388,38 @@ static bool commands_is_listed(const char *list, const char *name, size_t len)
            strcasestr(list, word);
 }
 
+/* Resolve a name, a sqlite3 alias or a unique prefix. */
+static const struct command *commands_find_meant(const char *name, size_t len)
+{
+    static const char *const ALIASES[][2] = {
+        {" .h .he ", ".help"}, {" .indices ", ".indexes"},
+        {" .s ", ".schema"},   {" .t ", ".tables"},
+        {" .time ", ".timer"}, {" .rest .resto .restor ", ".restore"}};
+    /* A typo must not replace the database or change the cluster. */
+    static const char NO_PREFIX[] =
+        " .boot .reap .remove .restore .snapshot .stepdown .sysdump ";
+    const struct command *c = commands_find_command(name, len);
+
+    if (c) return c;
+    for (size_t i = 0; i < sizeof ALIASES / sizeof *ALIASES; i++)
+        if (commands_is_listed(ALIASES[i][0], name, len))
+            return commands_find_command(ALIASES[i][1], strlen(ALIASES[i][1]));
+    for (size_t i = 0; i < COMMAND_COUNT; i++) {
+        if (strncasecmp(COMMANDS[i].name, name, len) != 0) continue;
+        if (c) return NULL;
+        c = &COMMANDS[i];
+    }
+    return c && !commands_is_listed(NO_PREFIX, c->name, strlen(c->name)) ? c : NULL;
+}
+
 /* Commands of the sqlite3 shell that only show something, or change how it looks ... */
-static const char FOR_SHOW[] = " .databases .dbinfo .echo .eqp .explain .print .progress "
-                               ".prompt .scanstats .stats .timeout .trace .version ";
+static const char FOR_SHOW[] = " .dbinfo .eqp .explain .progress "
+                               ".prompt .scanstats .stats .trace .version ";
 /* ... and that do something. */
 static const char NOT_HERE[] =
     " .archive .auth .cd .check .clone .connection .crlf .dbconfig .excel .fullschema "
     ".limit "
-    ".load .log .open .parameter .recover .save .separator .session .shell .system "
+    ".load .log .open .parameter .recover .save .session .shell .system "
     ".testcase .www ";
 
 static size_t commands_name_length(const char *line)
@@ -504,8 +549,11 @@ static char *commands_clean_argument(const struct command *c, const char *arg, b
     if (c && strncmp(c->arg, "[main] ", 7) == 0 && strncmp(arg, "main ", 5) == 0)
         arg += 5 + strspn(arg + 5, " \t");
     len = strlen(arg);
-    while (len > 0 && (arg[len - 1] == ';' || isspace((unsigned char)arg[len - 1])))
+    bool literal = c && (c->run == command_print || c->run == command_separator);
+    while (len > 0 &&
+           ((arg[len - 1] == ';' && !literal) || isspace((unsigned char)arg[len - 1])))
         len--;
+    if (literal) return strndup(arg, len);
     if (c && strstr(c->arg, "FILE ")) return strndup(arg, len); /* it has more words */
     if (len > 1 && (*arg == '"' || *arg == '\'') &&
         memchr(arg + 1, *arg, len - 1) == arg + len - 1)
@@ -561,11 +609,9 @@ static bool commands_may_stand_here(struct session *s, const struct command *c)
 /* A script may count on what the command was to do: on another database, a copy, or rows that
  * came in.  Those that stand anywhere ask about nodes, or say themselves when it ends. */
 static bool commands_counts(const struct session *s, const struct command *c,
-                            const char *name, size_t len, const char *arg)
+                            const char *name, size_t len)
 {
     if (c) return c->where != ANYWHERE || (c->run == command_read && session_is_typed(s));
-    if (len == 10 && strncasecmp(name, ".separator", len) == 0)
-        return strcmp(arg, s->style.mode == RENDER_LIST ? "|" : ",") != 0;
     return !commands_is_listed(FOR_SHOW, name, len);
 }
 
@@ -630,7 +676,7 @@ void commands_run(struct session *s, const char *line)
      * rqlite | grep -m1 ready" has to end. */
     if (c && c->where == ANYWHERE && c->run != command_read) (void)session_flush(s);
     if (c && c->where == OUTSIDE) s->past.wrote = s->past.inserted = true;
-    if (s->failed && commands_counts(s, c, line, len, arg ? arg : "")) session_stop(s);
+    if (s->failed && commands_counts(s, c, line, len)) session_stop(s);
     s->failed = s->failed || failed;
     free(arg);
 }

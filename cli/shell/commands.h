@@ -52,6 +52,9 @@ void command_sysdump(struct session *s, const char *arg);
 
 void command_import(struct session *s, const char *arg); /* command_import.c */
 
+void command_print(struct session *s, const char *arg); /* command_text.c; quotes stay */
+void command_separator(struct session *s, const char *arg);
+
 void command_expvar(struct session *s, const char *arg); /* command_nodes.c */
 void command_extensions(struct session *s, const char *arg);
 void command_leader(struct session *s, const char *arg);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cli/man.h"
+#include "cli/text/render.h"
 #include "cli/text/sqltext.h"
 #include "core/base/mask.h"
 #include "core/base/text.h"
@@ -51,6 +52,15 @@ static const struct option {
     {'f', OPTION_FILE, "file", FIELD(file), "", "file",
      "run the statements and commands in a file, then end"},
     {0, OPTION_BOOL, "bail", FIELD(bail), NULL, NULL, "end a script at its first error"},
+    {0, OPTION_STRING, "mode", FIELD(mode), NULL, "mode",
+     "output mode, as for .mode; -csv, -json, -list and so on are short forms"},
+    {0, OPTION_BOOL, "header", FIELD(header), NULL, NULL, "print column names"},
+    {0, OPTION_BOOL, "noheader", FIELD(no_header), NULL, NULL, "omit column names"},
+    {0, OPTION_STRING, "separator", FIELD(separator), NULL, "text", "column separator"},
+    {0, OPTION_STRING, "nullvalue", FIELD(null_text), NULL, "text",
+     "text to print for NULL"},
+    {0, OPTION_BOOL, "echo", FIELD(echo), NULL, NULL, "print input before it runs"},
+    {0, OPTION_BOOL, "batch", FIELD(quiet), NULL, NULL, "same as --quiet"},
     {0, OPTION_BOOL, "man", FIELD(man), NULL, NULL, "print the manual page"},
 #undef FIELD
 };
@@ -179,31 +189,10 @@ static enum err options_set_folded(struct options *o, const char *letters,
     return e;
 }
 
-/* The command that does what an option of the sqlite3 shell does; NULL: it is none. */
-static const char *options_command_for(const char *word)
-{
-    static const char *const SAME[][2] = {{"box", ".mode box"},
-                                          {"column", ".mode column"},
-                                          {"csv", ".mode csv"},
-                                          {"header", ".headers on"},
-                                          {"html", ".mode html"},
-                                          {"json", ".mode json"},
-                                          {"line", ".mode line"},
-                                          {"list", ".mode list"},
-                                          {"markdown", ".mode markdown"},
-                                          {"noheader", ".headers off"},
-                                          {"nullvalue", ".nullvalue TEXT"},
-                                          {"table", ".mode table"}};
-
-    word += word[1] == '-' ? 2 : 1;
-    for (size_t i = 0; i < sizeof(SAME) / sizeof(*SAME); i++)
-        if (strcmp(word, SAME[i][0]) == 0) return SAME[i][1];
-    return NULL;
-}
-
 static enum err options_parse_word(struct options *o, struct words *w, struct why *why)
 {
-    const char *word = w->argv[w->at], *command = options_command_for(word);
+    const char *word = w->argv[w->at];
+    enum render_mode mode;
     /* "-bail" and "-help", too, as other tools have them. */
     bool is_long =
         word[1] == '-' || (word[1] && word[2] && word[2] != '=' &&
@@ -213,10 +202,10 @@ static enum err options_parse_word(struct options *o, struct words *w, struct wh
     const struct option *option =
         is_long ? options_find_name(name, len) : options_find_letter(*name);
 
-    if (command)
-        return why_set(why, ERR_INVALID,
-                       "undefined option %s: say '%s' in front of the statements", word,
-                       command);
+    if (render_mode_find(&mode, name) && strcmp(name, render_mode_name(mode)) == 0) {
+        o->mode = name;
+        return ERR_OK;
+    }
     if (!option)
         return why_set(why, ERR_INVALID, "undefined option %.*s", (int)strcspn(word, "="),
                        word);

@@ -27,6 +27,10 @@ struct options {
     char **statements;       /* to run instead of reading commands */
     int n_statements;
 
+    /* Output options of sqlite3; NULL if not given. */
+    const char *mode, *separator, *null_text;
+    bool header, no_header, echo;
+
     char address_host[256]; /* what host and user point to when they were in an address */
     char address_user[256];
 };

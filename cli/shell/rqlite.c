@@ -38,8 +38,11 @@ static void rqlite_print_man(void)
         "paste or a command ends it is run line by line if every line is a whole "
         "statement, and otherwise as one. On a terminal a statement that only "
         "reads runs as soon as it is complete; so do PRAGMA, which may set something, "
-        "and BEGIN, COMMIT and the like. What changes rows or tables always waits for "
-        "its semicolon, as does ROLLBACK while a savepoint is open. "
+        "and BEGIN, COMMIT and the like. "
+        "CREATE TABLE and INSERT ... VALUES typed on one line run at once. Other schema "
+        "changes run when a command, another statement or an empty line follows. UPDATE, "
+        "DELETE and INSERT ... SELECT always wait for a semicolon, as does ROLLBACK "
+        "while a savepoint is open. "
         "As in the sqlite3 shell a line between statements that begins with # is a "
         "comment, "
         "and go or / in a line of its own ends a statement. "
@@ -88,7 +91,8 @@ static void rqlite_print_man(void)
         out,
         "Every line that does not begin with one of these is sent as SQL. Tab completes "
         "commands and what they take (files, modes, tables), and in SQL keywords, "
-        "functions, tables and columns. .backup, .dump, .restore and .boot show on a "
+        "functions, tables and columns. .backup, .dump, .import, .restore and .boot show "
+        "on a "
         "terminal how far they are, how fast, and how long it will take.");
     commands_man(out);
     man_section(out, "ENVIRONMENT");
@@ -166,6 +170,29 @@ static void rqlite_set_locale(void)
     if (strcmp(nl_langinfo(CODESET), "UTF-8") != 0) setlocale(LC_CTYPE, "C.UTF-8");
 }
 
+static enum err rqlite_set_style(struct session *s, const struct options *o,
+                                 struct why *why)
+{
+    struct render_style *style = &s->style;
+
+    if (o->separator) {
+        if (strlen(o->separator) >= sizeof style->separator)
+            return why_set(why, ERR_INVALID, "the separator is too long");
+        memcpy(style->separator, o->separator, strlen(o->separator) + 1);
+        style->has_separator = true;
+        style->mode = RENDER_LIST;
+    }
+    if (o->mode && !render_mode_find(&style->mode, o->mode))
+        return why_set(why, ERR_INVALID, "invalid mode '%s'", o->mode);
+    style->table_name = "table";
+    style->null_text = o->null_text;
+    style->headers_said = o->header || o->no_header;
+    style->no_headers = o->no_header;
+    s->mode_chosen = o->mode != NULL;
+    s->echo = o->echo;
+    return ERR_OK;
+}
+
 /* The statements given, or commands as they come. */
 static enum err rqlite_run(struct session *s, const struct options *o,
                            enum session_end *how, struct why *why)
@@ -215,6 +242,7 @@ int main(int argc, char **argv)
     session.bail = o.bail;
     session.of_file = *o.file != '\0';
     if (o.n_statements > 0 || !line_is_terminal()) session.errors = stderr;
+    if (!e) e = rqlite_set_style(&session, &o, &why);
     if (!e) e = cancel_init(&why);
     if (!e) e = rqlite_connect_as(&client, &o, &why);
     session.client = client;

@@ -14,7 +14,9 @@
 #include "cli/shell/session.h"
 #include "cli/terminal/streams.h"
 #include "cli/text/dumped.h"
+#include "cli/text/newlines.h"
 #include "cli/text/pragma.h"
+#include "cli/text/unterminated.h"
 #include "cli/words.h"
 #include "core/base/remarks.h"
 #include "core/base/utf8.h"
@@ -48,6 +50,7 @@ void script_fini(struct script *sc)
     }
     transaction_clear(&sc->looked_at);
     past_fini(&sc->behind);
+    free(sc->last_query);
     buf_fini(&sc->pending);
     buf_fini(&sc->held);
 }
@@ -626,6 +629,7 @@ static void script_run(struct script *sc, bool may_go_on)
         return;
     }
     if (!text) return;
+    if (!sc->looks) session_echo(sc->session, text);
     rest = script_run_text(sc, text, may_go_on);
     if (rest) {
         sc->incomplete = true;
@@ -776,12 +780,77 @@ static void script_add_sql(struct script *sc, const char *line, size_t len)
     if (state == SQLTEXT_DONE || state == SQLTEXT_BLANK) script_run(sc, false);
 }
 
+static enum unterminated_end script_write_end(struct script *sc)
+{
+    const char *sql = script_unended(sc);
+
+    return sql ? unterminated_write_end(sql) : UNTERMINATED_AT_SEMICOLON;
+}
+
+/* Run a query typed without ';'. It stays pending if it fails for lack of its FROM. */
+static void script_try_query(struct script *sc, const char *sql)
+{
+    struct session *s = sc->session;
+
+    free(sc->last_query);
+    sc->last_query = s->transaction.open ? NULL : strdup(sql);
+    s->awaits_from = unterminated_lacks_from(sql);
+    script_run(sc, true);
+    if (s->awaits_from && sc->incomplete) {
+        sc->incomplete = false;
+        sc->waits = true;
+    }
+    s->awaits_from = false;
+}
+
+/* A clause typed directly after such a query runs it again with that clause. */
+static void script_resume_query(struct script *sc, const char *line)
+{
+    if (!sc->last_query) return;
+    if (!script_is_pending(sc) && unterminated_continues_query(line))
+        script_add_sql(sc, sc->last_query, strlen(sc->last_query));
+    free(sc->last_query);
+    sc->last_query = NULL;
+}
+
+/* Run the pending typed statement if this line shows that it is complete. */
+static void script_end_before(struct script *sc, const char *line, bool is_command)
+{
+    struct session *s = sc->session;
+    bool empty = line[strspn(line, " \t\r\n")] == '\0';
+
+    if (!script_is_pending(sc) || script_must_go_on(sc) || s->stopped) return;
+    if (is_command ? !script_holds_write(sc)
+                   : !sc->waits || !(empty || sqltext_starts(line)))
+        return;
+    script_run_rows(sc);
+    bool writes = script_holds_write(sc);
+    if (writes && script_write_end(sc) == UNTERMINATED_AT_SEMICOLON) return;
+    s->more_follows = writes && !empty; /* the line may depend on this write */
+    script_run(sc, false);
+    s->more_follows = false;
+}
+
 static void script_run_complete(struct script *sc)
 {
+    struct session *s = sc->session;
+
     if (!script_is_pending(sc) || sqltext_state(&sc->state) != SQLTEXT_MAYBE) return;
     script_run_rows(sc);
-    if (!script_holds_write(sc) || sc->session->stopped) {
+    const char *sql = sc->by_hand && !s->stopped ? script_unended(sc) : NULL;
+    if (sql && sc->state.kind == SQLTEXT_READS) {
+        script_try_query(sc, sql);
+        return;
+    }
+    if (!sql || !script_holds_write(sc) ||
+        unterminated_write_end(sql) == UNTERMINATED_AT_ENTER) {
         script_run(sc, true);
+        return;
+    }
+    if (sc->waits && sqltext_may_be_several(sql)) {
+        session_fail(s, "none of these lines was run: enter the first statement again "
+                        "and end it with ';'");
+        script_drop(sc);
         return;
     }
     sc->waits = true;
@@ -868,10 +937,12 @@ static void script_run_command(struct script *sc, const char *text)
         !(t->temporary && (transaction_has_temporary(t) || transaction_left_set(t))))
         script_commit_implied(sc);
     s->line = s->reading > 0 ? sc->lines : 0;
-    if (!session_gives_up(s))
+    if (!session_gives_up(s)) {
+        session_echo(s, text);
         commands_run(s, text);
-    else
+    } else {
         script_leave_out(s, text, strlen(text));
+    }
     commands_end_once(s, once);
     s->line = outer;
 }
@@ -883,6 +954,9 @@ static bool script_is_farewell(const char *line, bool pending)
     bool dot = *line == '.';
     size_t n = strcspn(line + dot, " \t\r\n;");
 
+    if (dot && !pending && n > 0 && n < 4)
+        return strncasecmp(line, ".quit", n + 1) == 0 ||
+               strncasecmp(line, ".exit", n + 1) == 0;
     if (n != 4 || (strncasecmp(line + dot, "quit", 4) != 0 &&
                    strncasecmp(line + dot, "exit", 4) != 0))
         return false;
@@ -943,6 +1017,8 @@ static void script_take_line(struct script *sc, const char *line, size_t len)
     const char *command = script_command_in(sc, line, len);
 
     if (sc->over || (!sc->looks && sc->session->exit_status != 0)) return;
+    script_resume_query(sc, line);
+    if (sc->by_hand) script_end_before(sc, line, command != NULL);
     if (sc->session->stopped &&
         !sc->looks) { /* by a line that was pasted or held with it */
         if (!sc->typed) script_drop(sc);
@@ -1028,6 +1104,10 @@ static void script_mind_remark(struct script *sc, const char *line)
     if (strncmp(sqltext_unmarked(line), REMARK_CASE, sizeof REMARK_CASE - 1) == 0 &&
         session_ask_switch(sc->session, "case_sensitive_like", &on) && !on)
         session_warn("%s", REMARK_CASE_WARNING);
+    if (!script_is_pending(sc) && newlines_comment_hides_text(line))
+        session_warn("line %u: a -- comment does not end at a carriage return, so the "
+                     "text after it is not run; convert the file to LF line endings",
+                     sc->lines);
     if (sc->lacks_rows || strncmp(line, REMARK_ROW, sizeof REMARK_ROW - 1) != 0) return;
     sc->lacks_rows = true;
     session_warn("%s", REMARK_ROW_WARNING);
@@ -1103,10 +1183,28 @@ static void script_answer_reads(struct script *sc)
     enum { QUIET_MS = 250 }; /* who writes a statement line by line is faster */
 
     if (sc->held.len > 0 || sqltext_state(&sc->state) != SQLTEXT_MAYBE ||
-        sc->state.kind != SQLTEXT_READS || streams_has_more(QUIET_MS))
+        (sc->state.kind != SQLTEXT_READS && !sc->by_hand) || streams_has_more(QUIET_MS))
         return;
-    if (script_rows(sc) == SQLTEXT_ROWS_READ) script_pause(sc);
+    if (sc->by_hand || script_rows(sc) == SQLTEXT_ROWS_READ) script_pause(sc);
     fflush(stdout);
+}
+
+/* Take what getline() returned. With CR line endings, that is the whole file. */
+static void script_take_input(struct script *sc, char *text, size_t len)
+{
+    const struct session *s = sc->session;
+
+    if (sc->lines > 0 || strcspn(text, "\n") < len || (s->arguments && s->reading == 0)) {
+        script_line(sc, text, len);
+        return;
+    }
+    newlines_convert_cr(text);
+    while (text && !sc->over && !session_gives_up(s)) {
+        const char *line = strsep(&text, "\n");
+
+        script_line(sc, line, strlen(line));
+    }
+    if (text && *text) script_leave_out(sc->session, text, strlen(text));
 }
 
 void script_read(struct script *sc, FILE *f)
@@ -1123,7 +1221,7 @@ void script_read(struct script *sc, FILE *f)
             free(line);
             return;
         }
-        script_line(sc, line, (size_t)len);
+        script_take_input(sc, line, (size_t)len);
         if (f == stdin && !sc->looked) script_answer_reads(sc);
     }
     while (s->stopped && !s->told && !ferror(f) && (len = getline(&line, &cap, f)) >= 0)
@@ -1162,6 +1260,8 @@ void script_look(struct script *sc, FILE *f)
     bool may_ask = false, writes = false;
 
     if (at < 0) return; /* a pipe */
+    if (newlines_cr_is_data(f)) sc->breaks = SCRIPT_UNIX;
+    (void)fseeko(f, at, SEEK_SET); /* a failure is reported below */
     script_init(&ahead, sc->session);
     while (!may_ask && getline(&line, &cap, f) >= 0) {
         may_ask = transaction_may_ask(line) || strcasestr(line, "sqlite_sequence");
@@ -1174,7 +1274,7 @@ void script_look(struct script *sc, FILE *f)
     past_share(&ahead.behind, past);
     while (may_ask && !ahead.together && !ahead.over &&
            (len = script_read_line(&ahead, &line, &cap, f)) >= 0)
-        script_line(&ahead, line, (size_t)len);
+        script_take_input(&ahead, line, (size_t)len);
     if (!ahead.together) script_end(&ahead);
     sc->together = ahead.together;
     sc->looked = true;

@@ -5,7 +5,7 @@
  * A statement ends with ';', and what ends so is never cut at a line break.  Only text in which
  * no ';' comes before the input, the paste or a command ends it is taken line by line, and only
  * if every line is a statement; otherwise it is one.  Reads are answered as soon as no more input
- * waits.  A write that is typed may look complete and go on all the same: it waits for its ';'.
+ * waits.  A write that is typed may look complete and go on all the same: see unterminated.h.
  *
  * A command, too, ends such a statement, but only if no more of it comes behind: to the sqlite3
  * shell "DELETE FROM t / .headers on / WHERE id = 1;" is one statement, which is wrong.  Who says
@@ -45,6 +45,7 @@ struct script {
     bool told;          /* that a write which was typed waits for its ';' */
     bool lacks_rows;    /* it is a dump that says so, and that was told */
     bool behind_error;  /* in the line of the statement at hand */
+    char *last_query;   /* owned; typed without ';', so the next line may extend it */
     struct pasted pasted;
 
     /* What was written on Windows has CR LF for every line break, also for those in

@@ -112,6 +112,15 @@ void session_warn(const char *fmt, ...)
     va_end(args);
 }
 
+void session_echo(const struct session *s, const char *text)
+{
+    size_t len = s->echo ? strlen(text) : 0;
+
+    if (len == 0) return;
+    shown_put(stdout, text, len);
+    if (text[len - 1] != '\n') putchar('\n');
+}
+
 /* What was to be shown is lost: a script may be about to delete it. */
 static void session_end_at_lost_output(struct session *s)
 {
@@ -246,8 +255,8 @@ static enum exports_to session_exports_to(FILE *f)
 /* And can a blob not be told from text there? */
 static bool session_loses_blobs(const struct session *s)
 {
-    return session_exports(s) &&
-           (s->style.mode == RENDER_CSV || s->style.mode == RENDER_LIST);
+    return session_exports(s) && render_separator(&s->style) &&
+           s->style.mode != RENDER_QUOTE;
 }
 
 /* Are blobs asked for as arrays only to know them from text? */
@@ -267,15 +276,19 @@ static bool session_check_export(struct session *s, const json_t *result, bool b
     const char *advice = wrote ? "that does not undo the write; next time return hex()"
                                : "select hex() of that column, or take .dump";
     struct stat st;
-    const char *what = json_object_get(result, "foreign")
-                           ? "text that is not UTF-8 is altered"
-                       : blobs && session_loses_blobs(s) ? "a blob has become text"
-                                                         : NULL;
+    const char *what =
+        json_object_get(result, "foreign") ? "text that is not UTF-8 is altered" : NULL;
 
-    /* Who reads JSON may well expect base64: so that ends no script. */
+    if (blobs && session_loses_blobs(s) && fstat(fileno(s->output), &st) == 0 &&
+        S_ISREG(st.st_mode))
+        s->base64_file = st;
+    /* Base64 keeps every byte, so the script continues. */
     if (blobs && !what && session_looks_for_blobs(s) && !s->told_of_base64) {
-        session_warn("a blob is base64 in JSON, and looks like text: .blobarray on keeps "
-                     "them apart");
+        session_warn("%s", session_loses_blobs(s)
+                               ? "a blob is written as base64 and looks like text; .mode "
+                                 "insert and .dump keep its type"
+                               : "a blob is base64 in JSON, and looks like text: "
+                                 ".blobarray on keeps them apart");
         s->told_of_base64 = true;
     }
     if (!what || !session_exports(s)) return true;
@@ -289,6 +302,16 @@ static bool session_check_export(struct session *s, const json_t *result, bool b
                  advice);
     session_stop(s);
     return false;
+}
+
+/* Excel reads a file as UTF-8 only if it starts with a byte-order mark. */
+static void session_write_bom(struct session *s)
+{
+    bool *written = s->output == stdout ? &s->stdout_has_bom : &s->output_has_bom;
+
+    if (!*written && session_exports(s) && ftello(s->output) <= 0)
+        fputs("\xef\xbb\xbf", s->output);
+    *written = true;
 }
 
 static void session_show_table(struct session *s, const json_t *result)
@@ -306,6 +329,7 @@ static void session_show_table(struct session *s, const json_t *result)
         session_fail(s, "%s", why.text);
         session_stop(s);
     } else {
+        if (s->style.mode == RENDER_SPREADSHEET) session_write_bom(s);
         shown_put(s->output, (const char *)text.data, text.len);
     }
     if (s->output != stdout && render_has_headers(&s->style))
@@ -390,10 +414,14 @@ static const json_t *session_last_error(const json_t *results)
                            "error");
 }
 
-static bool session_is_incomplete(const json_t *results)
+static bool session_is_incomplete(const struct session *s, const json_t *results)
 {
     const char *error = json_string_value(session_last_error(results));
 
+    if (error && s->awaits_from &&
+        (strstr(error, "no such column") || strstr(error, "no such table") ||
+         strstr(error, "no tables specified")))
+        return true;
     return error && strcmp(error, "incomplete input") == 0;
 }
 
@@ -454,7 +482,7 @@ enum session_sql session_show_reply(struct session *s, const struct client_reply
         results && !session_last_error(results) ? SESSION_SQL_DONE : SESSION_SQL_FAILED;
     size_t i;
 
-    if (may_go_on && session_is_incomplete(results))
+    if (may_go_on && session_is_incomplete(s, results))
         outcome = SESSION_SQL_INCOMPLETE;
     else
         json_array_foreach(results, i, result)
@@ -491,7 +519,8 @@ void session_append_settings(const struct session *s, struct buf *out, bool may_
         session_append_flag(out, "level=");
         buf_append_str(out, session_consistency_name(s->consistency));
     }
-    if (s->blob_array || s->style.mode == RENDER_INSERT || session_looks_for_blobs(s))
+    if (s->blob_array || s->style.mode == RENDER_INSERT ||
+        s->style.mode == RENDER_QUOTE || session_looks_for_blobs(s))
         session_append_flag(out, "blob_array");
     if (s->style.exact) session_append_flag(out, "exact");
 }
@@ -546,6 +575,7 @@ static bool session_send_body(struct session *s, const char *path, const struct 
     buf_init(&whole, 0);
     /* So much takes as long as it takes; Ctrl-C is there. */
     request.no_timeout = body->len > LARGE_BODY || s->transaction.implied;
+    request.shows_progress = body->len > LARGE_BODY;
     buf_append_str(&whole, path);
     if (transaction) session_append_flag(&whole, "transaction");
     session_append_settings(s, &whole, effect != CLIENT_READS);
@@ -713,7 +743,7 @@ enum session_sql session_check(struct session *s, const char *sql, bool may_go_o
         reply.status == 200)
         (void)!json_read(&json, (const char *)reply.body.data, reply.body.len, NULL);
     results = json_object_get(json, "results");
-    if (may_go_on && session_is_incomplete(results)) {
+    if (may_go_on && session_is_incomplete(s, results)) {
         outcome = SESSION_SQL_INCOMPLETE;
     } else if (cancel_wished() || session_last_error(results)) {
         s->cancelled = cancel_wished();
@@ -824,7 +854,7 @@ static bool session_send_dump(struct session *s, const struct transaction *t,
                               struct client_reply *reply)
 {
     struct client_request request = {
-        .method = "POST", .path = "db/load", .no_timeout = true};
+        .method = "POST", .path = "db/load", .no_timeout = true, .shows_progress = true};
     struct buf text;
     bool ok = false;
 

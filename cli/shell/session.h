@@ -8,6 +8,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 #include "cli/client/client.h"
 #include "cli/shell/keys.h"
@@ -41,6 +42,9 @@ struct session {
     unsigned once;      /* not 0: output is for one command; another .once counts on */
     size_t once_owed;   /* its line was gathered, and so many results are still to come */
     struct buf headers; /* the lines of names that went to files: see columns_note() */
+    bool output_has_bom, stdout_has_bom;
+    struct stat base64_file; /* the last CSV or list file that received a BLOB */
+    bool echo, mode_chosen;
     bool colour;
     bool quiet;
     bool bail;          /* a script ends at its first error */
@@ -63,15 +67,16 @@ struct session {
     bool stopped;    /* the script, as the rest of it may count on what was not run ... */
     bool told;       /* ... which was said */
     int exit_status; /* not 0: .exit has ended all scripts with it */
-    unsigned reading;    /* scripts within one another, by .read */
-    bool advised;        /* to take .restore for that script */
-    bool warned;         /* that a pipe has not got values as they are */
-    bool told_of_base64; /* in JSON */
-    bool shows_sql;      /* the rows of the running query are statements */
-    bool more_follows;   /* the running statement, in what was pasted or typed with it */
-    bool misread;        /* SQLite could not read a statement; for who asks to reset */
-    unsigned sql_line;   /* of a script, while a statement of it runs by itself; else 0 */
-    unsigned line;       /* of the script, while a command in it runs; else 0 */
+    unsigned reading; /* scripts within one another, by .read */
+    bool advised;     /* to take .restore for that script */
+    bool warned;      /* that a pipe has not got values as they are */
+    bool told_of_base64;
+    bool awaits_from;  /* the running query may get its FROM on the next line */
+    bool shows_sql;    /* the rows of the running query are statements */
+    bool more_follows; /* the running statement, in what was pasted or typed with it */
+    bool misread;      /* SQLite could not read a statement; for who asks to reset */
+    unsigned sql_line; /* of a script, while a statement of it runs by itself; else 0 */
+    unsigned line;     /* of the script, while a command in it runs; else 0 */
 };
 
 const char *session_consistency_name(enum consistency c);
@@ -102,6 +107,9 @@ void session_fail(struct session *s, const char *fmt, ...) PRINTF_LIKE(2, 3);
 
 /* Print "Warning: ..." to standard error; nothing has failed. */
 void session_warn(const char *fmt, ...) PRINTF_LIKE(1, 2);
+
+/* Print input that is about to run, if .echo is on. */
+void session_echo(const struct session *s, const char *text);
 
 /* "Error: ...", as the server words it. */
 void session_show_error(struct session *s, const json_t *error);

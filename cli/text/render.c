@@ -13,9 +13,9 @@
 #include "cli/text/sqltext.h"
 #include "cli/text/vocabulary.h"
 
-static const char *const MODE_NAMES[RENDER_MODES] = {"column", "csv", "json",  "line",
-                                                     "list",   "box", "table", "markdown",
-                                                     "insert", "html"};
+static const char *const MODE_NAMES[RENDER_MODES] = {
+    "column",   "csv",    "json", "line", "list",  "box",        "table",
+    "markdown", "insert", "html", "tabs", "quote", "spreadsheet"};
 
 const char *render_mode_name(enum render_mode mode)
 {
@@ -24,18 +24,35 @@ const char *render_mode_name(enum render_mode mode)
 
 bool render_mode_find(enum render_mode *out, const char *name)
 {
+    size_t len = strlen(name), matches = 0;
+
+    if (strcasecmp(name, "columns") == 0 || strcasecmp(name, "lines") == 0) len--;
+    if (strcasecmp(name, "tab") == 0) return render_mode_find(out, "tabs");
     for (int i = 0; i < RENDER_MODES; i++) {
-        if (strcasecmp(name, MODE_NAMES[i]) != 0) continue;
+        if (strncasecmp(name, MODE_NAMES[i], len) != 0) continue;
         *out = (enum render_mode)i;
-        return true;
+        matches++;
     }
-    return false;
+    return matches == 1;
+}
+
+const char *render_separator(const struct render_style *style)
+{
+    static const char *const DEFAULTS[RENDER_MODES] = {[RENDER_CSV] = ",",
+                                                       [RENDER_LIST] = "|",
+                                                       [RENDER_TABS] = "\t",
+                                                       [RENDER_QUOTE] = ",",
+                                                       [RENDER_SPREADSHEET] = ","};
+
+    return DEFAULTS[style->mode] && style->has_separator ? style->separator
+                                                         : DEFAULTS[style->mode];
 }
 
 bool render_has_headers(const struct render_style *style)
 {
     bool on_demand = style->mode == RENDER_LIST || style->mode == RENDER_INSERT ||
-                     style->mode == RENDER_HTML;
+                     style->mode == RENDER_HTML || style->mode == RENDER_TABS ||
+                     style->mode == RENDER_QUOTE;
 
     return !style->no_headers && (!on_demand || style->headers_said);
 }
@@ -449,11 +466,30 @@ static void render_table_column(struct table *t, struct shown_column *columns)
     }
 }
 
+static void render_end_field(struct table *t, size_t column)
+{
+    const char *row_end = *t->style->row_separator ? t->style->row_separator : "\n";
+
+    buf_append_str(t->out,
+                   column + 1 < t->n_columns ? render_separator(t->style) : row_end);
+}
+
 /* Mode csv (RFC 4180, but with \n). */
 
-static void render_append_csv_field(struct buf *out, const char *text, size_t len,
+static bool render_contains(const char *text, size_t len, const char *part)
+{
+    return len > 0 && *part && memmem(text, len, part, strlen(part));
+}
+
+static void render_append_csv_field(struct table *t, const char *text, size_t len,
                                     bool quoted)
 {
+    /* A spreadsheet may split at any of these, depending on its locale. */
+    const char *special = t->style->mode == RENDER_SPREADSHEET ? ",;\t\"\r\n" : "\"\r\n";
+    struct buf *out = t->out;
+
+    quoted = quoted || render_contains(text, len, render_separator(t->style)) ||
+             render_contains(text, len, t->style->row_separator);
     quoted = quoted || (len > 0 && isspace((unsigned char)*text));
     /* A first line "sep=;" would be taken for no row. */
     quoted = quoted || (len >= 4 && memcmp(text, "sep=", 4) == 0);
@@ -461,7 +497,7 @@ static void render_append_csv_field(struct buf *out, const char *text, size_t le
     quoted = quoted || (len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0);
 
     for (size_t i = 0; i < len && !quoted; i++)
-        quoted = text[i] && strchr(",\"\r\n", text[i]);
+        quoted = text[i] && strchr(special, text[i]);
     if (!quoted) {
         buf_append(out, text, len);
         return;
@@ -479,11 +515,10 @@ static void render_table_csv(struct table *t)
     const char *null_text = t->style->null_text ? t->style->null_text : "NULL";
 
     for (size_t c = 0; c < t->n_columns && !t->style->no_headers; c++) {
-        if (c > 0) buf_append_u8(t->out, ',');
-        render_append_csv_field(t->out, render_column_name(t, c),
+        render_append_csv_field(t, render_column_name(t, c),
                                 strlen(render_column_name(t, c)), false);
+        render_end_field(t, c);
     }
-    if (!t->style->no_headers) buf_append_u8(t->out, '\n');
     for (size_t r = 0; r < t->n_rows; r++) {
         for (size_t c = 0; c < t->n_columns; c++) {
             const struct buf *cell = render_table_cell(t, r, c, null_text);
@@ -494,14 +529,36 @@ static void render_table_csv(struct table *t)
                 (cell->len == 0 || memcmp(cell->data, null_text, cell->len) == 0);
             alike |=
                 cell->len == 4 && memcmp(cell->data, "NULL", 4) == 0; /* to .import */
-            if (c > 0) buf_append_u8(t->out, ',');
             if (json_is_string(value) || (value && !json_is_null(value)))
-                render_append_csv_field(t->out, (const char *)cell->data, cell->len,
-                                        alike);
+                render_append_csv_field(t, (const char *)cell->data, cell->len, alike);
             else
                 buf_append(t->out, cell->data, cell->len);
+            render_end_field(t, c);
         }
-        buf_append_u8(t->out, '\n');
+    }
+}
+
+/* Would a spreadsheet evaluate this value as a formula? */
+static bool render_is_formula(const json_t *value)
+{
+    const char *text = json_string_value(value);
+
+    if (text) text += strspn(text, " \t\r\n");
+    return text && *text && strchr("=+-@", *text);
+}
+
+static void render_table_spreadsheet(struct table *t)
+{
+    for (size_t r = t->style->no_headers; r <= t->n_rows; r++) {
+        for (size_t c = 0; c < t->n_columns; c++) {
+            buf_clear(&t->cell);
+            if (render_is_formula(r == 0 ? json_array_get(t->columns, c)
+                                         : render_table_at(t, r - 1, c)))
+                buf_append_u8(&t->cell, '\'');
+            render_add_name_or_cell(t, r, c, "");
+            render_append_csv_field(t, (const char *)t->cell.data, t->cell.len, false);
+            render_end_field(t, c);
+        }
     }
 }
 
@@ -696,7 +753,7 @@ static void render_table_list(struct table *t)
             buf_clear(&t->cell);
             render_add_name_or_cell(t, r, c, "");
             buf_append(t->out, t->cell.data, t->cell.len);
-            buf_append_u8(t->out, c + 1 < t->n_columns ? '|' : '\n');
+            render_end_field(t, c);
         }
     }
 }
@@ -784,6 +841,21 @@ static void render_table_insert(struct table *t)
     }
 }
 
+/* Mode quote: SQL literals. */
+
+static void render_table_quote(struct table *t)
+{
+    for (size_t r = t->n_rows == 0 || !render_has_headers(t->style); r <= t->n_rows;
+         r++) {
+        const json_t *row = r == 0 ? t->columns : json_array_get(t->values, r - 1);
+
+        for (size_t c = 0; c < t->n_columns; c++) {
+            render_append_literal(t, json_array_get(row, c));
+            render_end_field(t, c);
+        }
+    }
+}
+
 /* Mode html: the rows of a table, without <TABLE>. */
 
 static void render_table_html(struct table *t)
@@ -828,6 +900,9 @@ enum err render_table(struct buf *out, const struct render_style *style,
     case RENDER_CSV: render_table_csv(&t); break;
     case RENDER_JSON: render_table_json(&t, scratch); break;
     case RENDER_LINE: render_table_line(&t); break;
+    case RENDER_SPREADSHEET: render_table_spreadsheet(&t); break;
+    case RENDER_QUOTE: render_table_quote(&t); break;
+    case RENDER_TABS:
     case RENDER_LIST: render_table_list(&t); break;
     case RENDER_INSERT: render_table_insert(&t); break;
     case RENDER_HTML: render_table_html(&t); break;

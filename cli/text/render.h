@@ -23,13 +23,16 @@ enum render_mode {
     RENDER_MARKDOWN,
     RENDER_INSERT, /* wants blobs as arrays */
     RENDER_HTML,
+    RENDER_TABS,
+    RENDER_QUOTE,       /* wants blobs as arrays */
+    RENDER_SPREADSHEET, /* not in sqlite3: CSV in which no text is a formula */
     RENDER_MODES
 };
 
 const char *render_mode_name(enum render_mode mode);
 bool render_mode_find(enum render_mode *out, const char *name);
 
-enum { RENDER_WIDTHS = 100 };
+enum { RENDER_WIDTHS = 100, RENDER_SEPARATOR_MAX = 20 };
 
 struct render_style {
     enum render_mode mode;
@@ -39,6 +42,9 @@ struct render_style {
     const char *null_text;     /* for NULL, but in JSON; NULL = what the mode has */
     const char *table_name;    /* of mode insert */
     int widths[RENDER_WIDTHS]; /* of columns, at least; below 0: to the right */
+    bool has_separator;        /* otherwise the mode's default applies */
+    char separator[RENDER_SEPARATOR_MAX];
+    char row_separator[RENDER_SEPARATOR_MAX]; /* empty: a newline */
 };
 
 /* Append the table of one result: columns is an array of names, values an array of rows,
@@ -50,6 +56,9 @@ MUST_USE enum err render_table(struct buf *out, const struct render_style *style
 /* Append the first value of each row as a statement, with its ';'. */
 MUST_USE enum err render_statements(struct buf *out, const json_t *values,
                                     struct why *why);
+
+/* The column separator, or NULL if the mode uses none. */
+const char *render_separator(const struct render_style *style);
 
 bool render_has_headers(const struct render_style *style);
 

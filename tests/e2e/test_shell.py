@@ -272,9 +272,7 @@ def test_version_is_one_line_on_stdout():
         (["--bogus"], "undefined option --bogus"),
         (["-p", "abc"], "`abc' couldn't converted to an uint"),
         (["-ip"], "each fold option should be boolean, but -p not"),
-        (["-header", "-csv", "SELECT 1"], "undefined option -header: say '.headers on' in front of the statements"),
-        (["-csv", "SELECT 1"], "undefined option -csv: say '.mode csv' in front of the statements"),
-        (["-batch"], "undefined option -batch"),
+        (["--mode", "bad"], "invalid mode 'bad'"),
     ],
 )
 def test_usage_errors_exit_1(args, message):
@@ -579,9 +577,9 @@ def test_settings_reach_sql_lines(fake):
 
 def test_an_unknown_command_names_the_nearest(fake):
     server = fake()
-    assert each(server, ".exot", ".TABELS", ".hea", ".bogus") == (
+    assert each(server, ".exot", ".TABELS", ".sna", ".bogus") == (
         "ERR! unknown command .exot: did you mean .exit\nERR! unknown command .TABELS: did you mean .tables\n"
-        "ERR! unknown command .hea: did you mean .headers\nERR! unknown command .bogus: see .help\n"
+        "ERR! unknown command .sna: did you mean .snapshot\nERR! unknown command .bogus: see .help\n"
     )
     assert len(server.requests) == 4
 
@@ -643,7 +641,7 @@ def test_consistency_and_mode(fake):
         "ERR! invalid consistency 'foo'. Use 'none', 'weak', 'linearizable', or 'strong'\n"
     )
     out = commands(server, ".mode", ".mode line", ".mode", ".mode bad")
-    assert out == "column\nline\nERR! invalid mode 'bad'. Use box|column|csv|html|insert|json|line|list|markdown|table\n"
+    assert out == "column\nline\nERR! invalid mode 'bad'. Use box|column|csv|html|insert|json|line|list|markdown|table|tabs|quote|spreadsheet\n"
 
 
 def test_show(fake, tmp_path):
@@ -1367,7 +1365,7 @@ def test_read_runs_the_commands_in_a_script(server, tmp_path):
     (tmp_path / "more.sql").write_text("SELECT 4 AS four;\n.exit\nDROP TABLE t;\n")
     (tmp_path / "self.sql").write_text(".read self.sql\n")
     out = commands(server, ".read s.sql", cwd=tmp_path)
-    assert out == ('0 row affected\n1 row affected\nERR! line 5: unknown command .separator: see .help\n1 row affected\n'
+    assert out == ('0 row affected\n1 row affected\n1 row affected\n'
                    'b\n1\n"\n.mode json\n"\nthree\n3\nfour\n4\n')
     assert (tmp_path / "out.txt").read_text() == "two\n2\n"
     assert commands(server, ".read self.sql", cwd=tmp_path) == "ERR! line 1: 25 scripts read one another: self.sql is not read\n"

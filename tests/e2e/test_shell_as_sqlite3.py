@@ -213,4 +213,4 @@ def test_a_typed_transaction_is_dropped_where_more_stands_behind_what_failed(tab
 
 def test_output_off_makes_no_file(server, tmp_path):
     done = shell(*server.address, ".output off", cwd=tmp_path)
-    assert (done.returncode, (tmp_path / "off").exists()) == (1, False)
+    assert (done.returncode, (tmp_path / "off").exists()) == (0, False)

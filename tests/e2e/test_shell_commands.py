@@ -451,8 +451,8 @@ def test_options_of_schema_are_no_names_of_tables(server):
         out = commands(server, line)
         assert "CREATE TABLE t" in out and "CREATE TABLE u" in out and "sqlite_sequence" not in out
         assert "CREATE TABLE t" not in commands(server, line + " u")
-    done = shell("-q", *server.address, ".schema --indent")
-    assert done.returncode == 1 and "unknown option --indent" in done.stderr
+    done = shell("-q", *server.address, ".schema --bogus")
+    assert done.returncode == 1 and "unknown option --bogus" in done.stderr
 
 
 def test_a_word_too_many_is_an_error(server, tmp_path):

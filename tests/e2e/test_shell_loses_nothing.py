@@ -894,7 +894,7 @@ def test_a_statement_does_not_end_at_a_nul(table, tmp_path, text):
 # What the sqlite3 shell does in front of DELETE FROM t;, and we can't.
 ONLY_SQLITE = [
     ".open scratch.db", ".dbconfig enable_trigger off", "SELECT 1\n.open scratch.db", ".save copy.db", ".clone copy.db", ".parameter set :x 5\nINSERT INTO archive SELECT a, :x FROM t;",
-    ".mode quote\n.output copy.sql\nSELECT * FROM t;\n.output", ".mode csv\n.separator ;\n.import new.csv archive",
+    ".mode tcl\n.output copy.sql\nSELECT * FROM t;\n.output",
     ".import short.csv archive", ".import nosuch.csv archive", ".read nosuch.sql", ".backup nosuch/copy.db", ".headers perhaps", ".bail perhaps",
     ".system cp a b", "INSERT INTO archive SELECT a, sqlite_version() FROM t;", "INSERT INTO archive SELECT a, sqlite_version() FROM t",
     "INSERT INTO archive SELECT a, b FROM t WHERE b IS NOT ?;", "INSERT INTO archive SELECT t.* FROM t, generate_series(1,1);",
@@ -1623,7 +1623,7 @@ def test_mode_list_is_that_of_sqlite3(table, tmp_path):
     (".once @\nSELECT b FROM t;\n.import @ z", "boxes"),
     (".once @\nSELECT 'INSERT INTO z VALUES(1);';\n.read @", "boxes"),
     *((f".mode {mode}\n.once @\nSELECT b FROM t;\n.import @ z", "boxes") for mode in ("box", "markdown", "html")),
-    (".mode quote", "invalid mode"), (".mode list\n.separator ,", ".separator"),
+    (".mode tcl", "invalid mode"), (".mode list\n.separator", ".separator"),
     (".mode csv\n.once @\nSELECT b FROM t;\n.import @ z", "--skip 1"),
     (".mode list\n.once @\nSELECT 'V';\n.import @ z", "--skip 1")])
 def test_what_is_no_row_is_not_taken_for_a_copy(table, tmp_path, text, said):
@@ -1637,7 +1637,7 @@ def test_what_a_stopped_paste_begins_holds_what_is_typed_next(table, terminal):
             ("BEGIN;", "begins a transaction", "COMMIT;"), ("SELECT 2; SAVEPOINT x;", "begins a transaction", "RELEASE x;"),
             ("BEGIN\nSELECT 2\n.tables", "begins a transaction", "ROLLBACK;"), ("BEGIN; COMMIT;\nEXPLAIN", "within a statement", ""),
             ("CREATE TRIGGER g AFTER INSERT ON t BEGIN", "within a statement", "END;")]):
-        t.command(pasted(f".mode tabs\nSELECT 1;\n{begun}\n"))
+        t.command(pasted(f".mode tcl\nSELECT 1;\n{begun}\n"))
         t.expect(said)
         for line in "DELETE FROM t;", end, f"SELECT 100*{n + 1}+count(*) FROM t;":
             t.expect("> ")
@@ -1756,7 +1756,7 @@ def test_an_insert_of_many_rows_takes_as_long_as_it_takes(fake):
     assert [r.db_timeout for r in server.requests if r.method == "POST"] == [None]
 
 
-@pytest.mark.parametrize("value", ["x'00ff'", "CAST(x'e9' AS TEXT)"])
+@pytest.mark.parametrize("value", ["CAST(x'e9' AS TEXT)"])
 def test_output_that_is_no_true_copy_is_told_wherever_it_goes(table, tmp_path, value):
     text = f".mode csv\nSELECT {value} AS v;\nDELETE FROM t;\n"
     with open(tmp_path / "f", "w") as f:

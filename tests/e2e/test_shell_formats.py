@@ -1,0 +1,118 @@
+"""Files as people save them, and the output commands of sqlite3."""
+
+import threading
+
+import test_shell
+from conftest import PATIENCE
+from test_shell import commands, results, shell
+
+server, fake, terminal = test_shell.server, test_shell.fake, test_shell.terminal
+
+TEA = [[1, "tea", 2]]
+
+
+def run_import(server, path, content, options="", table="t"):
+    path.write_bytes(content if isinstance(content, bytes) else content.encode())
+    server.execute("DROP TABLE IF EXISTS t", "DROP TABLE IF EXISTS new",
+                   "CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT, unit_price REAL DEFAULT 2)")
+    return commands(server, f".import {path} {table} {options}")
+
+
+def test_import_gives_the_result_of_the_clean_file(server, tmp_path):
+    clean = "id,name,unit_price\r\n1,tea,2\r\n"
+    for content in (clean, clean.encode("utf-16"), ("\ufeff" + clean).encode("utf-16-be"), "\n" + clean,
+                    "sep=;\nname;id\ntea;1\n", "Unit Price,NAME,Id\n2,tea,1\n", "id,name\n,tea\n",
+                    "name|id\ntea|1\n", "name,id,,\ntea,1,,\n"):
+        for options in "", "--skip 1":
+            out = run_import(server, tmp_path / "f", content, options)
+            assert server.query("SELECT * FROM t") == TEA and "Warning" not in out, (content, options, out)
+    for content, options in [("name\ntea\n\n", "--skip 1"), ("Prices\n" + clean, "--skip 1"), ("Name\n1,tea,2\n", "--skip 1"),
+                             ("sep=;\n1;tea;2\n", "--skip 1"), ("name,id,x\n1,tea,2\n", "--skip 1 --positional")]:
+        out = run_import(server, tmp_path / "f", content, options)
+        assert server.query("SELECT * FROM t") == TEA, (content, out)
+
+
+def test_import_refusal_names_the_cause(server, tmp_path):
+    for content, options, cause in [
+        ("name,id,cost\n1,2,3\n", "--skip 1", "order differs"), ("name,cost\ntea,2\n", "--skip 1", '"cost"'),
+        ("name,id,\ntea,1,x\n", "", "header does not name"), ("1,tea,2".encode("utf-16-le"), "", "UTF-16"),
+        (b"PK\3\4", "", "spreadsheet"), ("sep=;\na;b;c\n1;tea;2\n", "", "--skip 2"),
+        ("2024,,\nid,name,unit_price\n1,tea,2\n", "", "line 2 has the column names"),
+        ("id,name\nx,tea\n", "", 'column "id"'),
+    ]:
+        out = run_import(server, tmp_path / "f", content, options)
+        assert cause in out and server.query("SELECT * FROM t") == [], (content, out)
+
+
+def test_import_warns_of_suspicious_rows(server, tmp_path):
+    for content, table, warning in [
+        ("name;unit_price\na;-1.5e3\nb;12,50\nc;\nd;$5\ne;NULL\n", "t", '"unit_price" received 3 text values, first on line 3'),
+        ("Prices,\nname,n\ntea,1\n", "new", "--skip 1"), ("Prices\nname;n\ntea;1\n", "new", "only one column"),
+        ("tea,1\nrye,2\n", "new", "no header"), ("a,b\n1,2\na,b\n", "new", "repeating the header, first on line 3"),
+        ("a,b\n1,2\n,\n", "new", "only empty values"), ("a, b\n1, x\n", "new", "spaces around"),
+    ]:
+        out = run_import(server, tmp_path / "f", content, table=table)
+        assert warning in out.partition("Warning: ")[2], (content, out)
+
+
+def test_import_shows_progress_on_a_terminal(fake, terminal, tmp_path):
+    seen = threading.Event()
+
+    def stall(_request):
+        seen.wait(PATIENCE)
+        return results({}, {}, {"rows_affected": 1})
+
+    columns = "/db/query?level=weak&q=SELECT%20name%2C%20upper%28type%29%20FROM%20pragma_table_info%28%27t%27%29"
+    (tmp_path / "f").write_text("a,b\n1,2\n")
+    t = terminal(fake({("GET", columns): results({}), ("POST", "/db/execute?transaction"): stall}), f".import {tmp_path}/f t")
+    t.expect("sent, waiting for the node")
+    seen.set()
+    t.expect("1 row imported")
+
+
+def test_read_handles_carriage_returns(server, tmp_path):
+    server.execute("CREATE TABLE t(a)")
+    for content, values in [
+        (b"-- it's\r.print it's\rINSERT INTO t -- x\rVALUES('a\rb');\r", ["a\rb"]),
+        (b"-- x\r\nINSERT INTO t VALUES('a\r\nb');\n", ["a\r\nb"]),
+        (b"SELECT 1;\r\nINSERT INTO t VALUES('a\r\nb'),('c\nd');\r\n", ["a\r\nb", "c\nd"]),
+        (b"SELECT 1;\n-- x\rINSERT INTO t VALUES(1);\n", []),
+    ]:
+        (tmp_path / "f").write_bytes(content)
+        out = commands(server, "DELETE FROM t;", f".read {tmp_path}/f")
+        assert server.query("SELECT a FROM t") == [[value] for value in values], out
+        assert ("carriage return" in out) == (not values)
+
+
+def test_everyday_sqlite3_commands_and_options(server):
+    query = "select 1 a, 'x;y' b;"
+    for setup, expected in [
+        (".mode tabs", "1\tx;y\n"), (".separator ;", "1;x;y\n"), (".mode csv\n.sep ;", 'a;b\n1;"x;y"\n'),
+        ('.separator "\\t" !', "1\tx;y!"), (".separator ;\n.m list\n.timeout 5", "1|x;y\n"), (".mode quote", "1,'x;y'\n"),
+        (".mode list\n.echo on", query + "\n1|x;y\n"), ('.print "a  b"  c;\n.q', "a  b c;\n"), (".output off", ""),
+        (".databases\n.ex", f"main: http://127.0.0.1:{server.http} r/w\n"),
+    ]:
+        assert commands(server, setup, query) == expected, setup
+    assert shell(*server.address, "-csv", "-noheader", query).stdout == "1,x;y\n"
+    assert shell(*server.address, "-header", "-separator", ":", "-nullvalue", "?", "select 1 a, null b").stdout == "a:b\n1:?\n"
+
+
+def test_import_uses_the_output_separator(server, tmp_path):
+    for n, setup in enumerate([".mode tabs", ".mode csv\n.separator :"]):
+        commands(server, setup, ".headers on", ".once f", "select 'x,y' a, 'z' b;", f".import f t{n}", cwd=tmp_path)
+        assert server.query(f"SELECT a, b FROM t{n}") == [["x,y", "z"]]
+
+
+def test_spreadsheet_mode_writes_no_formulas(server, tmp_path):
+    query = "SELECT '=1+1' AS [@a], -1 b, '-1' c, 'é;=1' d, NULL e;"
+    rows = "'@a,b,c,d,e\n'=1+1,-1,'-1,\"é;=1\",\n"
+    assert commands(server, ".mode spreadsheet", query, ".once f", query, query, cwd=tmp_path) == "\ufeff" + rows * 2
+    assert (tmp_path / "f").read_text(encoding="utf-8") == "\ufeff" + rows
+
+
+def test_blob_output_warns_and_the_script_continues(server, tmp_path):
+    for mode in "list", "csv":
+        done = shell(*server.address, f".mode {mode}", "SELECT x'00ff'", f"CREATE TABLE {mode}(a)")
+        assert done.returncode == 0 and "AP8=" in done.stdout and "base64" in done.stderr
+    out = commands(server, ".mode list", ".once f", "SELECT x'00ff';", ".import f list", cwd=tmp_path)
+    assert "nothing was imported: blobs" in out
