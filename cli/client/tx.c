@@ -35,6 +35,7 @@ static void tx_post(const struct tx *tx, struct client *c, const char *endpoint,
         .path = (const char *)path.data,
         .body = {"application/json", body.data, body.len, NULL},
         .tells = true,
+        .no_timeout = request->no_timeout,
         .timeout_ms = timeout_ms};
 
     *reply = (struct client_reply){0};

@@ -31,6 +31,7 @@ struct tx_request {
     const char *sql;
     const char *flags; /* of the query string, each with its '&' in front */
     bool commits;      /* its answer is worth waiting through an election */
+    bool no_timeout;
 };
 
 /* The caller ends *reply in any case.  Where its status is 0, why says what happened. */

@@ -41,7 +41,9 @@ static enum tx_outcome live_send(struct session *s, const char *sql, bool commit
     if (buf_error(&flags)) {
         why_set(why, ERR_NOMEM, "out of memory");
     } else {
-        const struct tx_request request = {sql, (const char *)flags.data + 1, commits};
+        const struct tx_request request = {sql, (const char *)flags.data + 1, commits,
+                                           s->untimed_transactions &&
+                                               s->live.state != LIVE_NONE};
 
         outcome = tx_send(&s->live.tx, s->client, &request, reply, why);
     }
@@ -216,7 +218,10 @@ bool live_begin(struct session *s, const char *sql)
 
     /* Where rqlite hears a BEGIN, it may keep the transaction open for everybody. */
     if (s->gathers || !s->style.exact) return true;
-    outcome = live_send(s, "BEGIN", false, &reply, &why);
+    bool locks = sqltext_skip(&at, "BEGIN") &&
+                 (sqltext_skip(&at, "IMMEDIATE") || sqltext_skip(&at, "EXCLUSIVE"));
+    at = sql;
+    outcome = live_send(s, locks ? "BEGIN IMMEDIATE" : "BEGIN", false, &reply, &why);
     bool old = outcome == TX_OVER || reply.status == 501 || reply.status == 404;
 
     if (!old && outcome != TX_OPEN) live_report(s, &reply, &why);

@@ -209,6 +209,7 @@ static enum err options_parse_word(struct options *o, struct words *w, struct wh
     if (!option)
         return why_set(why, ERR_INVALID, "undefined option %.*s", (int)strcspn(word, "="),
                        word);
+    if (option->letter == 't') o->timeout_given = true;
     if (option->letter == 'H') w->host = true;
     if (option->letter == 'p') w->port = true;
     if (option->letter == 's') w->scheme = true;

@@ -20,6 +20,7 @@ struct options {
     const char *ca_cert, *client_cert, *client_key; /* "" = none */
     const char *user;                               /* "name:password"; "" = none */
     int64_t http_timeout_ns;
+    bool timeout_given;
     bool insecure, quiet;
     const char *file;        /* read commands from there; "" = standard input */
     bool bail;               /* end a script at its first error */

@@ -54,7 +54,8 @@ struct session {
     bool typed;         /* the commands are, on a terminal ... */
     struct line *input; /* ... which is this; owned */
     struct live live;
-    bool gathers; /* typed transactions, too */
+    bool untimed_transactions; /* a migration or its COMMIT may take minutes */
+    bool gathers;              /* typed transactions, too */
     struct transaction transaction;
     struct past past;   /* what was run before that */
     bool enforces_keys; /* the server, foreign keys, when the session began */

@@ -50,7 +50,7 @@ const Transaction = {
 
   /* The answer for one of the parts that partsWithin() makes. */
   async sendPart(endpoint, params, part, signal) {
-    if (this.state === 'none') return this.begin(params, signal);
+    if (this.state === 'none') return this.begin(part.list[0].sql, params, signal);
     const texts = part.list.map(s => s.sql), {kind} = controlOf(texts[0]);
     if (kind === 'commit') return this.commit(signal);
     if (kind === 'rollback') return this.rollback(signal);
@@ -74,8 +74,9 @@ const Transaction = {
     if (this.state === 'none') this.become('lost', 'it has not begun');
   },
 
-  async begin(params, signal) {
-    const a = await this.send('request', params, ['BEGIN'], signal).catch(e => { throw this.lose(e); });
+  async begin(sql, params, signal) {
+    const locks = /^BEGIN (?:IMMEDIATE|EXCLUSIVE)$/i.test([...tokens(sql)].slice(0, 2).join(' '));
+    const a = await this.send('request', params, [locks ? 'BEGIN IMMEDIATE' : 'BEGIN'], signal).catch(e => { throw this.lose(e); });
     if (!this.name) throw this.lose(new Error('The node has opened no transaction.'));
     this.become('open');
     return a;

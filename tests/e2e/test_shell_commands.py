@@ -17,7 +17,7 @@ def test_commands_take_arguments_and_semicolons(server):
     assert out.splitlines() == [
         "my_pets", "myxpets", "people", "people", "my_pets", "CREATE TABLE people(a)", "CREATE INDEX i ON people(a)",
         "CREATE INDEX i ON people(a)",
-        ".mode [box|column|csv|html|insert|json|line|list|markdown|table] "
+        ".mode [box|column|csv|html|insert|json|line|list|markdown|table|tabs|quote|spreadsheet] "
         "Show or set output mode of query results; behind insert may stand its table",
         ".help [COMMAND]                               Show this message, or what COMMAND does"]
 
@@ -127,7 +127,7 @@ def test_further_words_make_no_file(server, tmp_path):
         names = (".backup", ".output", ".once", ".sysdump")
         out = each(server, *(f"{name} {words}" for name in names), cwd=tmp_path)
         assert out.count("and no more: a name with spaces needs quotes") == len(names), out
-    assert "off is no file" in each(server, ".once off", cwd=tmp_path)
+    assert not each(server, ".once off", cwd=tmp_path)
     server.execute("CREATE TABLE t(a)")
     done = shell("-q", *server.address, stdin=".backup x.db -- first\nDROP TABLE t;\n", cwd=tmp_path)
     assert (done.returncode, server.query("SELECT name FROM sqlite_master")) == (1, [["t"]])

@@ -80,3 +80,12 @@ def test_select_spans_lines(server, terminal):
         enter(t, "select typo", MORE)
         assert "no such column: typo" in enter(t, following)
     assert "no such column" in enter(t, "select typo from t")
+
+
+def test_begin_immediate_reaches_the_server(fake, terminal):
+    node = fake({("GET", "/status"): (200, "{}", {"X-Rqlite-Features": "exact, nofk"}),
+                 ("POST", "/db/request?tx&exact"): (503, "database is locked")})
+    t = terminal(node)
+    t.command("begin exclusive;\r")
+    t.expect("database is locked")
+    assert node.last().body == b'["BEGIN IMMEDIATE"]'
