@@ -323,21 +323,6 @@ void api_refuse(struct http_exchange *x, const struct params *p,
     api_submit(a, REQUEST_QUERY);
 }
 
-/* As `curl -d` sends it, and with "q=" if its -G was forgotten. */
-static bool api_is_bare_sql(const char *body, size_t len)
-{
-    static const char *const others[] = {"drop",      "begin",  "analyze", "reindex",
-                                         "savepoint", "attach", "q"};
-    struct db_token t;
-
-    if (len == 0) return false;
-    if (sql_first_word(body, len) > WORD_OTHER) return true;
-    if (!sql_token(&body, body + len, &t)) return false;
-    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
-        if (sql_token_is(&t, others[i])) return true;
-    return false;
-}
-
 struct reading { /* of a body */
     struct aside aside;
     const struct params *params;
@@ -361,11 +346,6 @@ static void api_parse(struct aside *a)
         else
             e = json_statement_of_text(&r->statements, (char *)body->data, body->len - 1,
                                        arena, &r->why);
-    } else if (api_is_bare_sql((const char *)body->data, body->len)) {
-        e = why_set(
-            &r->why, ERR_INVALID,
-            "invalid JSON body: it has to be a list of statements, as [\"SELECT 1\"]%s",
-            r->plain ? ", or SQL with Content-Type: text/plain" : "");
     } else {
         e = json_read_statements(&r->statements, (char *)body->data, body->len, arena,
                                  &r->why);

@@ -3,10 +3,10 @@
  * scratch file that the body was spooled to. */
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <unistd.h>
 
 #include "core/base/text.h"
+#include "core/db/sql/script.h"
 #include "core/db/sql/text.h"
 #include "gateway/rqlite/api.h"
 
@@ -77,85 +77,15 @@ static bool load_ends_in_statements(const char *sql, const char *end)
            (!between || load_may_have_statement(gap, n));
 }
 
-struct load_says {    /* what a text does of its own accord */
-    bool transaction; /* all but PRAGMAs stands in one */
-    bool no_keys;     /* it switches foreign keys off before that, and never on */
-};
-
-/* With or without quotes. */
-static bool load_token_says(const struct db_token *t, const char *word)
+/* Some clients send nofk with every request, so it is refused only if the text does not do
+ * that anyway, as a dump does.  NULL: it is not. */
+static const char *load_option_refusal(const struct params *p, const char *text, size_t n,
+                                       struct script_options *o)
 {
-    return t->quoted ? t->len == strlen(word) + 2 &&
-                           strncasecmp(t->at + 1, word, t->len - 2) == 0
-                     : sql_token_is(t, word);
-}
+    struct script_says says = {0};
 
-/* Of a PRAGMA outside a transaction, behind that word. */
-static void load_see_pragma(struct load_says *says, const char *sql, const char *end,
-                            bool early)
-{
-    struct db_token name, t;
-
-    if (!sql_token(&sql, end, &name) || !sql_token(&sql, end, &t)) return;
-    if (sql_token_is(&t, ".") &&
-        !(sql_token(&sql, end, &name) && sql_token(&sql, end, &t)))
-        return;
-    if (!sql_token(&sql, end, &t)) return; /* it only asks */
-    if (load_token_says(&name, "user_version") ||
-        load_token_says(&name, "application_id"))
-        says->transaction = false;
-    if (!load_token_says(&name, "foreign_keys")) return;
-    says->no_keys = (early || says->no_keys) &&
-                    (load_token_says(&t, "off") || load_token_says(&t, "0") ||
-                     load_token_says(&t, "false") || load_token_says(&t, "no"));
-}
-
-/* Of a ROLLBACK, behind that word. */
-static bool load_names_savepoint(const char *sql, const char *end)
-{
-    struct db_token t;
-
-    while (sql_token(&sql, end, &t))
-        if (sql_token_is(&t, "to")) return true;
-    return false;
-}
-
-static struct load_says load_read_says(const char *sql, const char *end)
-{
-    enum { BEFORE, WITHIN, BEHIND } place = BEFORE;
-    struct load_says says = {.transaction = true};
-    struct db_token t;
-
-    for (size_t len; (len = sql_first(&sql, (size_t)(end - sql))) > 0; sql += len) {
-        const char *rest = sql;
-
-        if (!sql_token(&rest, sql + len, &t)) continue;
-        if (sql_token_is(&t, "pragma")) {
-            if (place != WITHIN) load_see_pragma(&says, rest, sql + len, place == BEFORE);
-        } else if (place == BEFORE && sql_token_is(&t, "begin")) {
-            place = WITHIN;
-        } else if (place != WITHIN) {
-            says.transaction = false;
-            place = BEHIND;
-        } else if (sql_token_is(&t, "commit") || sql_token_is(&t, "end") ||
-                   (sql_token_is(&t, "rollback") &&
-                    !load_names_savepoint(rest, sql + len))) {
-            place = BEHIND;
-        }
-    }
-    return says;
-}
-
-/* The entry of a text has no options.  Some clients send them with all they do, so one is
- * refused only if the text does not do that anyway, as a dump does.  NULL: none is. */
-static const char *load_option_refusal(const struct params *p, const char *text, size_t n)
-{
-    struct load_says says = {0};
-
-    if (!text_is_utf16(text, n)) says = load_read_says(text, text + n);
-    if (params_has(p, PARAM_transaction) && !says.transaction)
-        return "SQL text says itself what is a transaction: put it between BEGIN; and "
-               "COMMIT;, and leave out transaction";
+    if (!text_is_utf16(text, n)) says = script_read_says(text, text + n);
+    o->needs_rewrite = o->transaction && !says.transaction;
     if (params_has(p, PARAM_nofk) && !says.no_keys)
         return "SQL text says itself whether foreign keys are enforced: begin it with "
                "PRAGMA foreign_keys=OFF;, and leave out nofk";
@@ -165,19 +95,13 @@ static const char *load_option_refusal(const struct params *p, const char *text,
 /* By its first LOOK bytes; one_line: it begins with a long line, or has no other.  True: x is
  * answered. */
 static bool load_refuse_script(struct http_exchange *x, const struct params *p,
-                               bool one_line)
+                               bool one_line, struct script_options *o)
 {
     const struct http_request *r = &x->request;
     bool options = params_has(p, PARAM_transaction) || params_has(p, PARAM_nofk);
     size_t most = r->body_size < LOOK ? (size_t)r->body_size : LOOK;
     const char *refusal = NULL;
 
-    if (p->db_timeout_ns > 0) {
-        http_respond_text(x, 400,
-                          "a load has the server's limit of time: leave out db_timeout, "
-                          "or use /db/execute");
-        return true;
-    }
     if (!one_line && !options) return false;
     char *text = malloc(most + 1);
     if (!text) {
@@ -193,7 +117,7 @@ static bool load_refuse_script(struct http_exchange *x, const struct params *p,
             "a comment goes on to the end of the data, as it has no line ends: send a "
             "file with curl --data-binary, not with -d";
     else if (n > 0 && options)
-        refusal = load_option_refusal(p, text, (size_t)n);
+        refusal = load_option_refusal(p, text, (size_t)n, o);
     free(text);
     if (refusal) http_respond_text(x, 400, refusal);
     return refusal != NULL;
@@ -261,6 +185,8 @@ void api_load(struct http_exchange *x, const struct params *p)
     char head[HEAD];
     ssize_t n = load_body_read(r, 0, head, sizeof head);
     bool script = !load_is_sqlite(head, n);
+    struct script_options options = {.transaction = params_has(p, PARAM_transaction),
+                                     .max_steps = request_max_steps(p->db_timeout_ns)};
     struct api_call *a;
 
     if (api_refuse_once(x, "/db/load") || api_refuse_tx(x, p, "a load")) return;
@@ -269,7 +195,8 @@ void api_load(struct http_exchange *x, const struct params *p)
         return;
     }
     if (load_refuse_other(x, head, n)) return;
-    if (script && load_refuse_script(x, p, !memchr(head, '\n', (size_t)n))) return;
+    if (script && load_refuse_script(x, p, !memchr(head, '\n', (size_t)n), &options))
+        return;
     if (script && load_is_disallowed(head, (size_t)n)) {
         api_respond_top_level(x, p, 200, API_TEXT, "disallowed pragma");
         return;
@@ -283,6 +210,7 @@ void api_load(struct http_exchange *x, const struct params *p)
     a = api_call_new(x, p, script ? &script_endpoint : &file_endpoint, load_answer);
     if (!a) return;
     a->c.load.script = script;
+    a->c.load.options = options;
     a->c.load.fd = r->body_fd;
     a->c.load.size = r->body_size;
     a->c.base.sink = api_call_sink(a);

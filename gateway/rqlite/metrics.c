@@ -342,22 +342,28 @@ static void metrics_put_build(struct buf *b, struct doc *root)
 }
 
 /* "db.wal", "compact_frames_input" -> rqlite_vars_db_wal_compact_frames_input_total; of a
- * value that may fall without _total */
+ * gauge without _total */
+static void metrics_put_var(struct buf *b, const struct metrics *m, enum metric which,
+                            enum prom_type type)
+{
+    const char *map = metrics_map_name(which), *key = metrics_key(which);
+    char name[160], help[160];
+
+    snprintf(name, sizeof name, "rqlite_vars_%s_%s%s", map, key,
+             type == PROM_GAUGE ? "" : "_total");
+    for (char *p = name; *p; p++)
+        if (*p == '.') *p = '_';
+    snprintf(help, sizeof help, "%s in the map %s of /debug/vars.", key, map);
+    prom_family(b, name, type, help);
+    prom_int(b, name, NULL, 0, metrics_get(m, which));
+}
+
+/* A value that may fall is a gauge.  It has its _total name too, which dashboards use. */
 static void metrics_put_vars(struct buf *b, const struct metrics *m)
 {
-    for (int i = 0; i < METRIC_COUNT; i++) {
-        const char *map = metrics_map_name((enum metric)i),
-                   *key = metrics_key((enum metric)i);
-        bool latest = metrics_is_latest((enum metric)i);
-        char name[160], help[160];
-
-        snprintf(name, sizeof name, "rqlite_vars_%s_%s%s", map, key,
-                 latest ? "" : "_total");
-        for (char *p = name; *p; p++)
-            if (*p == '.') *p = '_';
-        snprintf(help, sizeof help, "%s in the map %s of /debug/vars.", key, map);
-        prom_family(b, name, latest ? PROM_GAUGE : PROM_COUNTER, help);
-        prom_int(b, name, NULL, 0, metrics_get(m, (enum metric)i));
+    for (enum metric i = 0; i < METRIC_COUNT; i++) {
+        if (metrics_is_latest(i)) metrics_put_var(b, m, i, PROM_GAUGE);
+        metrics_put_var(b, m, i, PROM_COUNTER);
     }
 }
 

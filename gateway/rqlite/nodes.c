@@ -124,6 +124,14 @@ static void nodes_answer_step_down(struct api_call *a)
     http_respond(a->x, &r, NULL);
 }
 
+/* A list names no node, and rqlite reads a body only if it is declared as JSON. */
+static bool nodes_may_ignore_body(const struct http_request *r)
+{
+    const char *type = http_header(r, "Content-Type");
+
+    return r->body.data[0] == '[' || !type || strcmp(type, "application/json") != 0;
+}
+
 /* The node named in the body, NULL for any.  False: x is answered. */
 static bool nodes_read_id(struct http_exchange *x, const char **id)
 {
@@ -139,6 +147,7 @@ static bool nodes_read_id(struct http_exchange *x, const char **id)
     if (!e && (field.kind == JSON_KIND_TRUE || field.kind == JSON_KIND_FALSE ||
                field.kind == JSON_KIND_OTHER))
         e = why_set(&why, ERR_INVALID, "id must be a text");
+    if (e == ERR_INVALID && nodes_may_ignore_body(r)) return true;
     if (e) {
         err_wrap(&why, e, "invalid JSON");
         http_respond_text(x, 400, why.text);

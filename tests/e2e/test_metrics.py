@@ -73,7 +73,7 @@ def test_the_counters_of_debug_vars_are_there(node):
             continue
         for key in counters:
             series = "rqlite_vars_%s_%s" % (name.replace(".", "_"), key)
-            assert (p.get(series) is None) != (p.get(series + "_total") is None), series
+            assert p.get(series + "_total") is not None, series
     assert p.get("rqlite_vars_http_executions_total") == 1
     assert p.get("rqlite_vars_snapshot_persist_size") == 0  # a value that may fall
 

@@ -468,8 +468,7 @@ def test_queued_transactions_that_share_a_batch_fail_each_for_itself(node):
 def test_a_load_does_what_its_parameters_say_or_refuses_them(node):
     node.start().execute("CREATE TABLE t(a)")
     insert = "INSERT INTO t VALUES(1);\n"
-    for name, text in (("transaction", insert + "nonsense;"), ("transaction", "BEGIN; COMMIT; BEGIN;" + insert + "COMMIT;"),
-                       ("nofk", insert), ("nofk", "PRAGMA foreign_keys=OFF; PRAGMA foreign_keys=ON;" + insert), ("db_timeout=1s", insert)):
+    for name, text in (("nofk", insert), ("nofk", "PRAGMA foreign_keys=OFF; PRAGMA foreign_keys=ON;" + insert)):
         answer = node.post("/db/load?" + name, text)
         assert answer.status == 400 and "leave out " + name.split("=")[0] in answer.text, text
     assert node.query("SELECT * FROM t") == []

@@ -10,6 +10,7 @@
 #include "core/base/io.h"
 #include "core/cluster/router/forward.h"
 #include "core/net/rpc/client.h"
+#include "core/node/runtime/elder.h"
 
 static struct forward *bulk_forward_of(struct spool_job *j)
 {
@@ -61,6 +62,16 @@ static void bulk_send_piece(struct forward *f)
     if (!f->bulk.sent_first) {
         m.size = c->size;
         m.script = c->script;
+        m.transaction = c->options.transaction;
+        m.max_steps = c->options.max_steps;
+    }
+    /* An older leader would ignore the option. */
+    if (m.transaction && c->options.needs_rewrite &&
+        elder_rules(f->router->node) < DB_RULES_SCRIPT_OPTIONS) {
+        forward_finish(f, ERR_UNSUPPORTED,
+                       "a load with transaction needs all nodes upgraded; nothing was "
+                       "applied; put the text between BEGIN; and COMMIT; instead");
+        return;
     }
     e = net_request_send(f->exchange, &m.base);
     if (e == ERR_BUSY) return; /* on_writable will come */

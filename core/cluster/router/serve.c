@@ -762,8 +762,9 @@ static void serve_on_transact(struct net_call *c, const ProtobufCMessage *messag
 }
 
 static void serve_start_load(struct router *router, struct net_call *c, int fd,
-                             uint64_t size, bool script, const struct share *disk,
-                             struct hold hold, const struct answers_id *id)
+                             uint64_t size, const struct script_options *script,
+                             const struct share *disk, struct hold hold,
+                             const struct answers_id *id)
 {
     struct work *w = serve_work_new(router, REQUEST_LOAD, c);
     struct why why = {0};
@@ -786,7 +787,8 @@ static void serve_start_load(struct router *router, struct net_call *c, int fd,
         return;
     }
     w->u.load.size = size;
-    w->u.load.script = script;
+    w->u.load.script = script != NULL;
+    if (script) w->u.load.options = *script;
     w->life_ms = router_now_ms(router);
     list_push_back(&router->loads, &w->link);
     router_tick(router);
@@ -795,7 +797,8 @@ static void serve_start_load(struct router *router, struct net_call *c, int fd,
 }
 
 void serve_load(struct router *router, struct net_call *c, int fd, uint64_t size,
-                bool script, const struct share *disk, struct hold hold)
+                const struct script_options *script, const struct share *disk,
+                struct hold hold)
 {
     serve_start_load(router, c, fd, size, script, disk, hold, NULL);
 }
@@ -822,8 +825,9 @@ static void serve_script(struct net_call *c, const ProtobufCMessage *message,
         net_call_refuse(c, why.code, why.text);
         return;
     }
-    serve_start_load(router, c, fd, q->sql.len, true, &(struct share){0}, hold,
-                     has_id ? &id : NULL);
+    serve_start_load(router, c, fd, q->sql.len,
+                     &(struct script_options){.max_steps = q->max_steps},
+                     &(struct share){0}, hold, has_id ? &id : NULL);
 }
 
 static void serve_on_script(struct net_call *c, const ProtobufCMessage *message)

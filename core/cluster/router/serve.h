@@ -67,8 +67,9 @@ struct answer {       /* until it has been sent, and is kept no more */
 };
 
 /* Begin a load that came from another node: the call, the file, its share of the disk
- * and its hold pass to it. */
+ * and its hold pass to it.  script is NULL for a SQLite file. */
 void serve_load(struct router *router, struct net_call *c, int fd, uint64_t size,
-                bool script, const struct share *disk, struct hold hold);
+                const struct script_options *script, const struct share *disk,
+                struct hold hold);
 
 #endif

@@ -38,6 +38,7 @@ struct transfer {
     bool loads;
     bool full; /* backup: piece waits for the wire */
     bool script;
+    struct script_options options;
     uint64_t life_ms; /* when it last made progress; before a backup is there, when the
                          caller was told so */
     uint64_t life_at; /* load: so much had come then */
@@ -131,7 +132,8 @@ static void transfer_all_here(struct transfer *t)
     struct router *router = t->router;
     struct net_call *c = t->call;
     uint64_t size = t->offset;
-    bool script = t->script;
+    struct script_options options = t->options;
+    const struct script_options *script = t->script ? &options : NULL;
     struct share disk = t->disk;
     struct hold hold = t->hold;
     int fd = t->fd;
@@ -179,6 +181,9 @@ static void transfer_load_message(struct net_call *c, const ProtobufCMessage *me
     uint8_t *piece;
 
     t->script = t->script || m->script;
+    if (m->script)
+        t->options = (struct script_options){.transaction = m->transaction,
+                                             .max_steps = m->max_steps};
     if (m->size > 0) t->size = m->size;
     if (m->data.len == 0) return;
     if (router->o.load_bytes > 0 && t->offset + m->data.len > router->o.load_bytes) {

@@ -373,7 +373,8 @@ enum err db_apply_script(struct db *d, const struct db_context *ctx, const char 
                          size_t len, struct row_sink *sink, struct why *why)
 {
     struct db_stmt stmt = {.sql = sql, .sql_len = len};
-    struct db_request req = {.stmts = &stmt, .n = 1, .script = true};
+    struct db_request req = {
+        .stmts = &stmt, .n = 1, .script = true, .max_steps = ctx->script_steps};
 
     views_lose(d->views, VIEW_REPLACED);
     return db_apply(d, ctx, &req, sink, why);

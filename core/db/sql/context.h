@@ -18,6 +18,7 @@ struct db_context {
     /* So many VM steps may the entry take, whatever its client says; 0: it was made by an
      * older version, and DB_MAX_STEPS counts. */
     uint64_t max_steps;
+    uint64_t script_steps; /* the client's limit for a script (db_timeout); 0 = none */
     /* And the database may grow by so many pages, with as much in temporary files, and twice
      * as much in values (weight_most()); 0: as above, and there is no limit. */
     uint32_t max_pages;

@@ -279,6 +279,11 @@ enum {
     DB_RULES_NUMBERS_COUNT = 16,
     /* Responses stored for idempotent replay include SQLite's result codes. */
     DB_RULES_ERROR_CODES = 17,
+
+    /* An entry may add all rows to the effect hash (content_check.h). */
+    DB_RULES_CONTENT_CHECK = 17,
+    /* A load of SQL text may have the options transaction and db_timeout. */
+    DB_RULES_SCRIPT_OPTIONS = 17,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

@@ -415,6 +415,8 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
             arena_strndup(&a->arena, (const char *)text->data, text->len); /* ends it */
 
         if (sql == NULL) return why_set(why, ERR_NOMEM, "out of memory");
+        if (cmd.rules >= DB_RULES_SCRIPT_OPTIONS)
+            ctx.script_steps = cmd.u.script->max_steps;
         return db_apply_script(a->db, &ctx, sql, text->len, sink, why);
     }
     case COMMAND_LOAD: {

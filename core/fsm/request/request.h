@@ -159,11 +159,18 @@ struct request_analyze { /* /db/sql */
     char (*errors)[DB_SYNTAX_ERR_MAX]; /* n of them, the caller's; "" = fine */
 };
 
+struct script_options {
+    bool transaction;   /* apply all of the SQL text or none */
+    bool needs_rewrite; /* for that, as far as the gateway has read it; not forwarded */
+    uint64_t max_steps; /* db_timeout; 0 = none */
+};
+
 struct request_load { /* POST /db/load */
     struct request base;
     bool script; /* SQL text, else a SQLite file */
     int fd;      /* scratch file with the body, at any offset; the caller's */
     uint64_t size;
+    struct script_options options;
     const atomic_bool *cancelled; /* callee's: of who has asked for it */
 };
 

@@ -15,6 +15,7 @@
 #include "core/base/io.h"
 #include "core/base/pb.h"
 #include "core/base/text.h"
+#include "core/db/sql/script.h"
 #include "core/fsm/apply/command.h"
 #include "core/db/file/dbfile.h"
 #include "core/node/runtime/elder.h"
@@ -346,6 +347,19 @@ static void loads_take_utf16(ProtobufCBinaryData *text, struct why *why)
     text->len = len;
 }
 
+static void loads_make_atomic(ProtobufCBinaryData *text, struct why *why)
+{
+    const char *sql = (const char *)text->data;
+    struct buf atomic;
+
+    if (script_read_says(sql, sql + text->len).transaction) return;
+    buf_init(&atomic, 0);
+    script_make_atomic(&atomic, sql, sql + text->len);
+    if (buf_error(&atomic)) (void)why_set(why, ERR_NOMEM, "out of memory");
+    free(text->data);
+    *text = (ProtobufCBinaryData){.len = atomic.len, .data = atomic.data};
+}
+
 static void loads_load_script(struct loading *l)
 {
     Rqlite__ScriptRequest m = RQLITE__SCRIPT_REQUEST__INIT;
@@ -371,6 +385,9 @@ static void loads_load_script(struct loading *l)
                       "in UTF-16 with its byte-order mark",
                       (size_t)(nul - m.sql.data) + 1);
     m.sql.len = l->why.code ? 0 : sql_undo_windows((char *)m.sql.data, m.sql.len);
+    if (!l->why.code && l->request->options.transaction)
+        loads_make_atomic(&m.sql, &l->why);
+    m.max_steps = l->request->options.max_steps;
     if (!l->why.code)
         (void)loads_propose(l, &m.base, COMMAND_SCRIPT, l->request->base.sink);
     free(m.sql.data);

@@ -101,8 +101,6 @@ static void an_execute_reaches_the_router_and_back(void **state)
            "such table: x\"}],\"raft_index\":7}");
 }
 
-#define NO_LIST "invalid JSON body: it has to be a list of statements, as [\"SELECT 1\"]"
-
 static void bodies_are_read_as_they_should(void **state)
 {
     (void)state;
@@ -111,7 +109,7 @@ static void bodies_are_read_as_they_should(void **state)
     expect(400, TEXT, "invalid JSON body\n");
     assert_string_equal(client_header(&last, "X-Content-Type-Options"), "nosniff");
     post("/db/execute", "drop table t");
-    expect(400, TEXT, NO_LIST ", or SQL with Content-Type: text/plain\n");
+    expect(400, TEXT, "invalid JSON body\n");
     post("/db/execute", "{}");
     expect(400, TEXT, "invalid request\n");
     post("/db/execute", "[]");
@@ -131,9 +129,9 @@ static void bodies_are_read_as_they_should(void **state)
     request_n("POST", "/db/query", "Content-Type: text/plainish\r\n", "SELECT 1", 8);
     assert_string_equal(f.asked, "query weak SELECT 1()\n");
     request_n("POST", "/db/query", "Content-Type: Text/plain\r\n", "SELECT 1", 8);
-    expect(400, TEXT, NO_LIST ", or SQL with Content-Type: text/plain\n");
+    expect(400, TEXT, "invalid JSON body\n");
     request_n("POST", "/db/request", "Content-Type: text/plain\r\n", "SELECT 1", 8);
-    expect(400, TEXT, NO_LIST "\n");
+    expect(400, TEXT, "invalid JSON body\n");
 }
 
 static void a_query_says_how_it_wants_to_be_served(void **state)

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: MIT */
+/* Transaction structure of a SQL script [http-api#load]. Pure. */
+#ifndef CORE_DB_SQL_SCRIPT_H
+#define CORE_DB_SQL_SCRIPT_H
+
+#include <stdbool.h>
+
+struct buf;
+
+struct script_says {
+    bool transaction; /* everything but connection settings is in one transaction */
+    bool no_keys;     /* it turns foreign keys off before that, and never on */
+};
+
+struct script_says script_read_says(const char *sql, const char *end);
+
+/* Append the script to out as one transaction, with the same line numbers. Its own
+ * transactions become savepoints. Leading settings stay outside, where they take effect. */
+void script_make_atomic(struct buf *out, const char *sql, const char *end);
+
+#endif

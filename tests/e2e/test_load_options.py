@@ -1,0 +1,49 @@
+"""/db/load honours transaction and db_timeout for SQL text, on the leader and through a follower."""
+import pytest
+
+INSERT = "INSERT INTO t VALUES(1);"
+
+
+@pytest.fixture(params=["leader", "follower"])
+def target(request, cluster):
+    cluster.start(1 if request.param == "leader" else 2)[1].execute("CREATE TABLE t(a)")
+    return cluster.nodes[-1]
+
+
+def test_a_failed_transaction_applies_nothing(target):
+    for text, error in [
+        (f"{INSERT}\nnonsense;", "line 2"),
+        (f"BEGIN\nIMMEDIATE; {INSERT} COMMIT;\nBEGIN; nonsense; END;", "line 3"),
+        (f"PRAGMA user_version=7; {INSERT} INSERT INTO t VALUES('cut", "unrecognized token"),
+        (f"{INSERT} BEGIN; {INSERT}", "not committed"),
+        (f"{INSERT} BEGIN {INSERT} COMMIT;", "syntax error"),
+        (f"{INSERT} COMMIT; {INSERT}", "error"),
+        (f"{INSERT} BEGIN; ROLLBACK; -- due to errors\n{INSERT}", "damaged"),
+        (f"BEGIN; {INSERT}\n/*{' ' * (1 << 20)}*/ COMMIT; nonsense;", "syntax error"),
+        (f"{INSERT} nonsense;".encode("utf-16"), "syntax error"),
+    ]:
+        response = target.post("/db/load?transaction", text)
+        assert response.status == 200 and error in response.text, (text[:80], response)
+        assert target.query("SELECT * FROM t") == [] and target.one("PRAGMA user_version") == 0, text[:80]
+
+
+def test_a_transaction_applies_what_the_text_commits(target):
+    target.execute("PRAGMA foreign_keys=ON", "CREATE TABLE p(id PRIMARY KEY)", "CREATE TABLE c(p REFERENCES p)")
+    for text in [
+        INSERT, "\ufeff" + INSERT, INSERT[:-1], INSERT[:-1] + " -- end", INSERT[:-1] + " /* end", f";;{INSERT};; /* end",
+        f"BEGIN; {INSERT} ROLLBACK; BEGIN TRANSACTION; {INSERT} END TRANSACTION",
+        f"SAVEPOINT s; {INSERT} ROLLBACK TO s; RELEASE s; {INSERT}",
+        f"PRAGMA foreign_keys=OFF; INSERT INTO c VALUES(9); {INSERT}",
+        f"CREATE TRIGGER g AFTER DELETE ON c BEGIN SELECT 1; {INSERT} END; DELETE FROM c;",
+    ]:
+        response = target.post("/db/load?transaction", text)
+        assert response.status == 200 and "error" not in response.text, (text, response)
+        assert target.execute("DELETE FROM t")[0]["rows_affected"] == 1, text
+
+
+def test_db_timeout_ends_a_load_at_every_replay(target):
+    endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) INSERT INTO t SELECT max(i) FROM n;"
+    assert "error" not in target.post("/db/load?db_timeout=5s", INSERT).text
+    for more in ("", "&transaction"):
+        assert "timeout" in target.post("/db/load?db_timeout=10ms" + more, INSERT + endless).results[0]["error"]
+    target.kill().start().wait_rows("SELECT count(*) FROM t", [[2]])
