@@ -15,6 +15,8 @@ deps-packaging: ## install dependencies of the image and package tests
 # For tests/e2e/test_upgrades.py: the same node with the SQLite that the system has.
 $(BUILD)/tests/rqlited-system-sqlite: $(BUILD)/core/server/main.o $(filter-out $(SQLITE_LIB),$(NODE_ARCHIVES))
 	$(LINK) $(NODE_LIBS) -lsqlite3
+$(BUILD)/tests/rqlited-older-pin: $(BUILD)/core/server/main.o $(BUILD)/tests/lib/older_pin.o $(filter-out $(SQLITE_LIB),$(NODE_ARCHIVES))
+	$(LINK) -Wl,--wrap=db_sqlite_name $(NODE_LIBS) -lsqlite3
 
 # --- unit tests: tests/unit/<module>/test_*.c, each a program ---------------------------------
 UNIT_SRC := $(wildcard tests/unit/*/test_*.c tests/unit/*/*/test_*.c)

@@ -352,7 +352,8 @@ enum err datadir_claim(struct datadir *d, const char *id, const char *addr,
                        "a node ID has to be UTF-8 without control characters");
     d->bare_id |= !*d->node_id;
     if (id != d->node_id) strcpy(d->node_id, id);
-    return datadir_write_format(d, why);
+    enum err e = upgrade_take_over(&d->upgrade, d->path, why);
+    return e ? e : datadir_write_format(d, why);
 }
 
 enum err datadir_keep_id(struct datadir *d, struct why *why)
@@ -382,6 +383,14 @@ static enum err datadir_make_raft_dir(const struct datadir *d, struct why *why)
 
 /* --- opening ---------------------------------------------------------------------- */
 
+/* 0 for a new directory.  Format 1 has no settings-id. */
+static unsigned datadir_format_in_use(const struct datadir *d)
+{
+    if (!datadir_is_used(d->path)) return 0;
+    if (d->format) return d->format;
+    return datadir_exists_in(d->path, SETTINGS_ID) ? FORMAT : 1;
+}
+
 enum err datadir_open(struct datadir *d, const char *path, struct why *why)
 {
     struct io *io = io_real();
@@ -394,6 +403,7 @@ enum err datadir_open(struct datadir *d, const char *path, struct why *why)
     e = datadir_refuse_foreign(path, why);
     if (!e) e = datadir_refuse_occupied(path, why);
     if (!e) e = datadir_read_format(d, why);
+    if (!e) e = upgrade_inspect(&d->upgrade, path, datadir_format_in_use(d), why);
     if (!e) e = datadir_take_lock(d, why);
     if (!e) e = datadir_prepare_scratch(d, why);
     if (!e) e = datadir_make_raft_dir(d, why);

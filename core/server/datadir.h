@@ -11,6 +11,7 @@
 #include <stdbool.h>
 
 #include "core/base/err.h"
+#include "core/node/startup/upgrade.h"
 
 struct datadir {
     char *path;      /* owned; as given on the command line */
@@ -22,13 +23,14 @@ struct datadir {
     unsigned format; /* of what is in it, by the file "format"; 0 = there is none yet */
     bool bare_id;    /* the file "node-id" is yet to be written, or has no checksum */
     bool damaged_id, damaged_format; /* the files were, and are written anew */
+    struct upgrade upgrade;
 };
 
 /*
  * Make the directory with its parents if need be, and take its lock for this process.
  * ERR_BUSY if another one has it; ERR_INVALID for the directory of another
- * implementation, ERR_UNSUPPORTED for one of a newer format: in both nothing has been
- * touched. datadir_close() is safe either way.
+ * implementation, ERR_UNSUPPORTED for one of a newer format or another engine: in both
+ * nothing has been touched. datadir_close() is safe either way.
  */
 MUST_USE enum err datadir_open(struct datadir *d, const char *path, struct why *why);
 

@@ -91,6 +91,7 @@ enum err server_begin(struct server *s, const struct options *opt,
     s->words = about_words(argv);
     s->status.opt = opt;
     s->status.extensions = &s->extensions;
+    s->status.upgrade_warning = s->dir.upgrade.warning;
     s->status.raft_bound = s->raft_bound;
     status_init(&s->status);
     s->dir.lock_fd = s->raft_fd = -1;
@@ -679,6 +680,9 @@ enum err server_open_node(struct server *s, struct why *why)
     if (s->dir.damaged_id || s->dir.damaged_format)
         logger_warn(s->logger, "store", "%s/%s was damaged, and is written anew",
                     opt->data_dir, s->dir.damaged_id ? "node-id" : "format");
+    if (*s->dir.upgrade.warning)
+        logger_warn(s->logger, "store", "%s", s->dir.upgrade.warning);
+    o.upgraded_from = s->dir.upgrade.from;
     o.id = s->dir.node_id;
     logger_info(s->logger, "store", "opening store with node ID %s, listening on %s",
                 o.id, s->raft_bound);

@@ -200,6 +200,8 @@ void status_add(void *source, struct doc *root)
     otlp_status(s->otlp, root);
     cdc_status(s->cdc, root);
     if (!atomic_load(&s->open)) return;
+    if (*s->upgrade_warning)
+        doc_add_text(doc_add_object(root, "upgrade"), "warning", s->upgrade_warning);
     d = doc_add_object(root, "cluster");
     doc_add_text(d, "addr", s->opt->raft_adv_addr);
     doc_add_text(d, "api_addr", s->opt->http_adv_addr);

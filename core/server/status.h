@@ -24,9 +24,10 @@ struct status_source {
     struct discover *discover; /* NULL without -disco-mode */
     struct uploader *uploader; /* may be NULL, as the next */
     struct restorer *restorer;
-    struct cdc *cdc;        /* NULL without -cdc-config */
-    struct otlp *otlp;      /* NULL without -otlp-endpoint */
-    const char *raft_bound; /* where the Raft port really is */
+    struct cdc *cdc;             /* NULL without -cdc-config */
+    struct otlp *otlp;           /* NULL without -otlp-endpoint */
+    const char *raft_bound;      /* where the Raft port really is */
+    const char *upgrade_warning; /* "" if there is none */
     uint64_t started_wall_ns, started_mono_ns;
     atomic_bool open; /* the node is; some sections are there only then */
 };

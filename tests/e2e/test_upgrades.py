@@ -14,8 +14,8 @@ NEWER = ["INSERT INTO t(a) VALUES(unistr('only new'))", "INSERT INTO t(a) SELECT
 
 @pytest.fixture(scope="session")
 def other():
-    """rqlited with the SQLite that the system has."""
-    path = os.path.join("build", VARIANT, "tests", "rqlited-system-sqlite")
+    """rqlited with the SQLite that the system has, posing as a production build."""
+    path = os.path.join("build", VARIANT, "tests", "rqlited-older-pin")
     subprocess.run(["make", "VARIANT=" + VARIANT, path], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
     return os.path.join(ROOT, path)
 
@@ -42,7 +42,7 @@ def test_e7_a_node_with_an_older_sqlite_ends_nobody(cluster, other):
     third.start()
     if sqlite_of(third) == sqlite_of(leader) or [int(n) for n in sqlite_of(third).split(".")] >= [3, 50]:
         pytest.skip("the system's SQLite is the same, or knows what is called newer here")
-    leader.wait_log("node %s has SQLite %s (plain), node %s has %s" % (third.id, sqlite_of(third), leader.id, sqlite_of(leader)))
+    leader.wait_log("node %s has SQLite %s, node %s has %s" % (third.id, sqlite_of(third), leader.id, sqlite_of(leader)))
     third.wait_log("node %s has SQLite" % leader.id)
 
     # What it cannot do nobody does, and nobody has to fetch anything.
@@ -92,18 +92,6 @@ def test_e6_nodes_with_plain_sqlite_agree_with_others_where_they_have_the_same(c
     cluster.wait_same("SELECT * FROM t")
     wait_until(lambda: len({n.get("/status").json["store"]["effect_hash"] for n in cluster.nodes}) == 1, "equal hashes")
     assert "differ" not in third.log()
-
-
-def test_a_node_with_plain_sqlite_says_so(node, other):
-    said = "plain SQLite, without rqlited's additions"
-    for program in (node.program, other):
-        node.program = program
-        node.start()
-        version = subprocess.run([program, "-version"], stderr=subprocess.PIPE, text=True, check=True).stderr
-        status = node.get("/status").json["store"]["sqlite3"].get("warning", "")
-        plain = program == other or not os.path.exists(os.path.join(ROOT, "build", "sqlite", "fits"))
-        assert [said in text for text in (version, status, node.log())] == [plain] * 3
-        node.stop()
 
 
 def test_e7_a_node_that_is_upgraded_finds_its_rows(node, other, mode):

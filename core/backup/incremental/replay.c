@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "core/db/engine/variant.h"
 #include "core/fsm/apply/applier.h"
 #include "core/fsm/apply/command.h"
 #include "core/fsm/apply/skip.h"
@@ -70,11 +71,13 @@ static enum err replay_no_memory(struct why *why)
     return why_set(why, ERR_NOMEM, "out of memory");
 }
 
-static void replay_note_head(struct replay *r, const struct object_head *head)
+static enum err replay_note_head(struct replay *r, const struct object_head *head,
+                                 struct why *why)
 {
     r->head.extensions = head->extensions;
     r->head.foreign_keys = head->foreign_keys;
     memcpy(r->head.sqlite, head->sqlite, sizeof r->head.sqlite);
+    return variant_check(head->sqlite, "the incremental backup", why);
 }
 
 /* --- the image ---------------------------------------------------------------------- */
@@ -83,8 +86,9 @@ static enum err replay_on_image(void *arg, const struct object_head *head,
                                 struct why *why)
 {
     struct replay *r = arg;
+    enum err e = replay_note_head(r, head, why);
 
-    replay_note_head(r, head);
+    if (e) return e;
     snapshot_meta_fini(&r->head.meta);
     if (snapshot_meta_copy(&r->head.meta, &head->meta)) return replay_no_memory(why);
     if (ftruncate(r->fd, (off_t)head->meta.pages * SNAPSHOT_PAGE) != 0)
@@ -330,9 +334,7 @@ static enum err replay_on_entry(void *arg, const struct object_entry *got,
 
 static enum err replay_on_log(void *arg, const struct object_head *head, struct why *why)
 {
-    (void)why;
-    replay_note_head(arg, head);
-    return ERR_OK;
+    return replay_note_head(arg, head, why);
 }
 
 static enum err replay_read_file(struct object_reader *reader, int fd, struct why *why)

@@ -72,6 +72,7 @@ struct db_options {
     const char *path;        /* NULL: in memory */
     const char *scratch_dir; /* for temporary files of load and backup; must exist */
     bool foreign_keys;       /* -fk */
+    bool imitate_legacy;     /* see legacy.h */
     const char *const *extensions; /* paths, loaded into every connection */
     size_t n_extensions;
     uint64_t extensions_id; /* tells them from others; 0 = none */

@@ -17,6 +17,7 @@
 #include "core/base/list.h"
 #include "core/base/map.h"
 #include "core/base/rand.h"
+#include "core/db/engine/legacy.h"
 #include "core/db/engine/snapshot.h"
 #include "core/db/engine/step.h"
 #include "core/db/engine/tables.h"
@@ -209,6 +210,8 @@ struct db {
     struct db_context ctx; /* of the entry being applied */
     struct db_functions fn;
     struct db_effect effect;
+    struct db_legacy legacy;
+    atomic_bool content_checked;
     struct db_chance chance;
     struct db_weight weight; /* of the statement that runs, or ran last */
     _Atomic uint64_t changed_index;
@@ -301,6 +304,8 @@ int db_effect_table(struct db *d, const char *name);
 int db_effect_schema(struct db *d, const char *table);
 /* What a VACUUM has left: the schema, and the numbers of rows. */
 int db_effect_vacuumed(struct db *d);
+/* Add the schema, and every row with its rowid. */
+int db_effect_contents(struct db *d);
 void db_effect_end(struct db *d);
 /* sqlite/row.c: add the new values of the row that is being changed to the hash.  0: they
  * have to be asked for.  Not there with SQLite as a library of the system. */

@@ -167,6 +167,7 @@ static enum err open_conn(struct db_conn **out, struct db *d, const char *file,
                           const sqlite3_vfs *vfs, bool writer, struct why *why)
 {
     struct db_conn *c = calloc(1, sizeof *c);
+    const bool legacy = writer && d->legacy.active;
     int flags =
         SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_URI |
         (writer ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY);
@@ -202,7 +203,7 @@ static enum err open_conn(struct db_conn **out, struct db *d, const char *file,
         trust_harden(c->sqlite);
         rc = functions_register(c);
         if (rc == SQLITE_OK) rc = writer ? open_setup_writer(c) : open_setup_reader(c);
-        if (rc == SQLITE_OK) rc = allowed_list(c);
+        if (rc == SQLITE_OK && !legacy) rc = allowed_list(c);
         if (rc == SQLITE_OK && writer) rc = counters_register(c);
     }
     if (rc != SQLITE_OK) {
@@ -220,6 +221,11 @@ static enum err open_conn(struct db_conn **out, struct db *d, const char *file,
         return ERR_INVALID;
     }
     sqlite3_set_authorizer(c->sqlite, authorizer_decide, c);
+    if (legacy && (rc = legacy_configure(c)) != SQLITE_OK) {
+        e = dbconn_why(c, rc, why, "open database");
+        db_conn_close(c);
+        return e;
+    }
     db_settings_apply(c);
     if (writer) {
         atomic_store(&d->room.pages, (uint32_t)dbconn_int(c, "PRAGMA page_count"));
@@ -334,6 +340,7 @@ static enum err open_copy_options(struct db *d, const struct db_options *o,
 {
     d->foreign_keys = d->keys = o->foreign_keys;
     d->extensions_id = o->extensions_id;
+    d->legacy.enabled = o->imitate_legacy;
     d->logger = o->logger;
     d->metrics = o->metrics;
     d->clock = clock_real();
@@ -570,5 +577,6 @@ const char *db_sqlite_warning(void)
            "it "
            "may, VACUUM gives rows other numbers, and schemas of loaded files are "
            "trusted. "
-           "See \"Plain SQLite\" in operations.md";
+           "This is an EVALUATION BUILD, not for production: see "
+           "docs/internals/sqlite.md";
 }

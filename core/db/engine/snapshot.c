@@ -90,6 +90,7 @@ static enum err snapshot_state_take(struct db *d, const struct db_state *in,
     tables_take(&d->tables, NULL, 0);
     atomic_store(&d->delivered, 0);
     d->rows_affected = 0;
+    d->legacy.active = false;
     d->indexes_by = in->index == 0 ? (uint32_t)sqlite3_libversion_number() : 0;
     d->indexes_with = in->index == 0 ? d->extensions_id : DB_EXTENSIONS_UNTOLD;
     if (in->len == 0 && in->index == 0) return ERR_OK; /* before the first entry */
@@ -118,6 +119,16 @@ static enum err snapshot_state_take(struct db *d, const struct db_state *in,
     if (end - p >= 20 + UPLOADS_BYTES + TABLES_BYTES + DELIVERED_BYTES)
         delivered_take(d, p + 20 + UPLOADS_BYTES + TABLES_BYTES, DELIVERED_BYTES);
     return ERR_OK;
+}
+
+uint32_t db_state_sqlite(const struct db_state *state)
+{
+    if (state->len < STATE_HEAD || state->bytes[0] != STATE_VERSION) return 0;
+    const uint8_t *p = state->bytes + STATE_HEAD, *end = state->bytes + state->len;
+
+    for (int i = 0; i < 2 * state->bytes[9]; i++)
+        if (!snapshot_take_text(&p, end)) return 0;
+    return end - p >= 12 ? get_le32(p + 8) : 0;
 }
 
 enum err db_state_load(struct db *d, const struct db_state *in, struct why *why)

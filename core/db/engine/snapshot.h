@@ -25,6 +25,9 @@ struct db_state {
     uint8_t bytes[DB_STATE_MAX]; /* version, replicated PRAGMAs, what is repeated */
 };
 
+/* Version number of the SQLite that saved the state; 0 if unknown. */
+uint32_t db_state_sqlite(const struct db_state *state);
+
 /* --- out: apply thread -------------------------------------------------------------- */
 
 /* Receives pages in ascending order, n consecutive ones from first (1-based) on. */

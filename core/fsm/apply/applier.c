@@ -15,7 +15,9 @@
 #include "core/base/list.h"
 #include "core/base/logger.h"
 #include "core/base/mutation.h"
+#include "core/db/engine/content_check.h"
 #include "core/db/engine/delivered.h"
+#include "core/db/engine/legacy.h"
 #include "core/db/engine/uploads.h"
 #include "core/db/file/dbfile.h"
 #include "core/db/feed/feed.h"
@@ -362,8 +364,10 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
         if (entry->type == COMMAND_QUERY && entry->payload) {
             uploads_take(a->db, entry->payload->data, entry->payload->len);
             delivered_take(a->db, entry->payload->data, entry->payload->len);
+            return content_check_apply(a->db, entry->payload, why);
         }
-        return ERR_OK;
+        /* A leader's first entry: readers need the indexes of this SQLite from here on. */
+        return entry->type == COMMAND_QUERY ? ERR_OK : legacy_select(a->db, false, why);
     }
     if (skips_has(a->skips, entry->index, entry->term)) {
         skips_passed(a->skips, entry);
@@ -388,7 +392,9 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
     ctx.max_copied = cmd.limit_copied;
     ctx.rules = cmd.rules;
     ctx.keys = cmd.keys;
-    e = db_go_by_keys(a->db, cmd.keys, why);
+    e = legacy_select(
+        a->db, cmd.type != COMMAND_LOAD && cmd.rules == 0 && cmd.limit_steps == 0, why);
+    if (!e) e = db_go_by_keys(a->db, cmd.keys, why);
     if (!e && cmd.rules >= 9) e = db_renew_untold(a->db, why);
     if (e) return e;
 

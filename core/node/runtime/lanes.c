@@ -390,6 +390,7 @@ void node_after_turn(struct node *n)
         elder_hand_over(n);
     } while (n->own_jobs); /* the others may have made some */
     node_publish(n);
+    compare_consider(n);
     if (n->o.shutdown_on_remove) node_halt_if_removed(n);
     if (atomic_load(&n->caught_up) != was) {
         pthread_mutex_lock(&n->lock);

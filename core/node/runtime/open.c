@@ -186,6 +186,7 @@ static enum err node_open_database(struct node *n, const struct snapshot_meta *m
     struct db_options o = {.path = n->o.on_disk ? n->db_path : NULL,
                            .scratch_dir = n->scratch_dir,
                            .foreign_keys = n->o.foreign_keys,
+                           .imitate_legacy = options_imitate_legacy(&n->o),
                            .extensions = n->o.extensions,
                            .n_extensions = n->o.n_extensions,
                            .extensions_id = n->settings.extensions,
@@ -435,6 +436,7 @@ static enum err node_open_once(struct node **out, const struct node_options *o,
     raft_restore_withheld(n->raft, since);
     atomic_store(&n->lost_entries, raft_owes(n->raft));
     node_open_blame(n);
+    compare_init(n);
     e = node_open_database(n, &found.snapshot, why);
     if (!e) e = node_open_feed(n, why);
     if (!e && found.snapshot.index == 0)

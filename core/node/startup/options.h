@@ -40,6 +40,10 @@ struct node_options {
     bool non_voter;
     bool keeps_role; /* it is not told to join: if it was read-only, it stays so */
 
+    /* The format in which a release without the file "engine" left the directory; 0 if
+     * there was no such release (upgrade.h). */
+    unsigned upgraded_from;
+
     bool on_disk;
     const char *on_disk_path; /* NULL: <data_dir>/db.sqlite */
     bool foreign_keys;
@@ -81,5 +85,12 @@ struct node_options {
      * itself, the second is not tried. */
     void (*on_endless)(void *arg);
 };
+
+/* The release of format 2 replayed legacy entries without imitation (core/db/engine/legacy.h),
+ * and acknowledged later writes on top of that result. */
+static inline bool options_imitate_legacy(const struct node_options *o)
+{
+    return o->upgraded_from != 2;
+}
 
 #endif

@@ -11,6 +11,7 @@
 #include "core/base/io.h"
 #include "core/base/logger.h"
 #include "core/db/engine/db.h"
+#include "core/db/engine/variant.h"
 #include "core/fsm/apply/command.h"
 #include "core/node/startup/identity.h"
 #include "core/node/startup/options.h"
@@ -203,13 +204,13 @@ enum err settings_keep(const struct net_settings *s, const struct node_options *
     for (int i = 0; i < 2 && !e; i++) e = settings_look(&kept[i], o, now, why);
     if (e) return e;
     if (before->id == 0) before = &kept[1];
-    if (before->id != 0 && before->id != now) {
-        if (settings_has_writes(wal, index, (before->id ^ now) == 1))
-            return settings_refuse(before, now, why);
-        if (index > *since) {
-            *since = index;
-            e = identity_save(o->io, o->data_dir, SETTINGS_SINCE, index, why);
-        }
+    bool changed = before->id != 0 && before->id != now;
+    if (changed && settings_has_writes(wal, index, (before->id ^ now) == 1))
+        return settings_refuse(before, now, why);
+    /* A snapshot of format 1 is exact, while a replay of its entries may not be. */
+    if ((changed || (before->id == 0 && o->upgraded_from == 1)) && index > *since) {
+        *since = index;
+        e = identity_save(o->io, o->data_dir, SETTINGS_SINCE, index, why);
     }
     for (int i = 0; i < 2 && !e; i++)
         if (kept[i].id != now || kept[i].bare)
@@ -280,6 +281,13 @@ enum err settings_fit(const char *me, const struct net_settings *mine,
                        peer->node_id, settings_names(theirs),
                        (unsigned long long)theirs->extensions, me, settings_names(mine),
                        (unsigned long long)mine->extensions);
-    /* SQLite's version: to be compared here, once there are two to choose from. */
+    if (variant_is_evaluation(theirs->sqlite) != variant_is_evaluation(mine->sqlite))
+        return why_set(
+            why, ERR_INVALID,
+            "node %s has SQLite %s, node %s has %s: an evaluation build (plain) "
+            "cannot be in a cluster with production builds. Rebuild it with the "
+            "pinned SQLite (docs/internals/sqlite.md); to convert an evaluation "
+            "cluster, stop all nodes first",
+            peer->node_id, theirs->sqlite, me, mine->sqlite);
     return ERR_OK;
 }

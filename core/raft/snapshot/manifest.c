@@ -141,3 +141,16 @@ void manifest_fini(struct manifest *m)
     free(m->layers);
     m->layers = NULL;
 }
+
+enum err snapshot_meta_of_manifest(struct snapshot_meta *m, const void *data, size_t len)
+{
+    struct manifest manifest;
+    enum err e = manifest_decode(&manifest, data, len, NULL);
+
+    if (e) return e;
+    e = manifest.meta_len
+            ? snapshot_meta_decode(m, manifest.meta, manifest.meta_len, NULL)
+            : ERR_NOT_FOUND;
+    manifest_fini(&manifest);
+    return e;
+}

@@ -82,6 +82,9 @@ MUST_USE enum err snapshot_meta_copy(struct snapshot_meta *to,
 struct blob *snapshot_meta_encode(const struct snapshot_meta *m);
 MUST_USE enum err snapshot_meta_decode(struct snapshot_meta *m, const void *data,
                                        size_t len, struct why *why);
+/* The same for the newest snapshot, from the bytes of a store's manifest. */
+MUST_USE enum err snapshot_meta_of_manifest(struct snapshot_meta *m, const void *data,
+                                            size_t len);
 
 /* --- the store ---------------------------------------------------------------------- */
 

@@ -3,7 +3,7 @@
  * segment: one file of the log.  What its bytes mean, and how they get there.
  *
  * The codec half is pure.  The writer half gathers records in a bounded buffer and hands
- * them to the file in whole blocks.  Inside core/raft/wal only; owner: whoever owns the wal.
+ * them to the file in whole blocks.  The writer belongs to whoever owns the wal.
  */
 #ifndef CORE_WAL_SEGMENT_H
 #define CORE_WAL_SEGMENT_H

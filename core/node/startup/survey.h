@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Read-only survey of a stopped node's data directory, for decisions that must come before
+ * any file changes. Opening the log or the snapshot store would repair and convert them.
+ */
+#ifndef CORE_NODE_STARTUP_SURVEY_H
+#define CORE_NODE_STARTUP_SURVEY_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct survey {
+    bool has_tail;   /* the log has writes after the newest snapshot, or is unreadable */
+    bool has_peers;  /* the newest snapshot lists other members */
+    uint32_t sqlite; /* version number of the SQLite that took it; 0 if unknown */
+};
+
+struct survey survey_directory(const char *dir);
+
+#endif
