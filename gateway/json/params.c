@@ -163,7 +163,7 @@ enum err params_parse(struct params *p, const char *query, struct arena *a,
 
     p->present = 0;
     p->timeout_ns = p->freshness_ns = p->db_timeout_ns = p->linearizable_timeout_ns = 0;
-    p->retries = p->trailing_logs = 0;
+    p->busy_timeout_ns = p->retries = p->trailing_logs = 0;
     p->level = RQLITE__LEVEL__WEAK;
     if (*query == '\0') return ERR_OK;
 
@@ -183,6 +183,9 @@ enum err params_parse(struct params *p, const char *query, struct arena *a,
     if (!e)
         e = params_duration(p, PARAM_linearizable_timeout, &p->linearizable_timeout_ns,
                             why);
+    if (!e) e = params_duration(p, PARAM_busy_timeout, &p->busy_timeout_ns, why);
+    if (params_has(p, PARAM_busy_timeout) && p->busy_timeout_ns == 0)
+        p->busy_timeout_ns = -1;
     if (!e) e = params_integer(p, PARAM_retries, &p->retries, why);
     if (!e) e = params_integer(p, PARAM_trailing_logs, &p->trailing_logs, why);
     if (!e && params_has(p, PARAM_q) && p->text[PARAM_q].n == 0)

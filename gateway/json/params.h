@@ -35,6 +35,7 @@ struct params {
 
     /* Absent: 0. */
     int64_t timeout_ns, freshness_ns, db_timeout_ns, linearizable_timeout_ns;
+    int64_t busy_timeout_ns; /* negative: do not wait */
     int64_t retries, trailing_logs;
     Rqlite__Level level;
 };

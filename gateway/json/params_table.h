@@ -4,6 +4,7 @@
 /* clang-format off */
 PARAM(associative)
 PARAM(blob_array)
+PARAM(busy_timeout)
 PARAM(compress)
 PARAM(db_timeout)
 PARAM(ddl)

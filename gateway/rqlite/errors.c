@@ -7,20 +7,36 @@
 #include "core/base/metrics.h"
 #include "gateway/rqlite/api.h"
 
+static void errors_respond_line(struct http_exchange *x, const struct http_response *r,
+                                const char *text)
+{
+    struct buf body;
+
+    buf_init(&body, 0);
+    buf_append_str(&body, text);
+    buf_append_u8(&body, '\n');
+    http_respond(x, r, &body);
+    buf_fini(&body);
+}
+
+/* The header tells a busy write lease from an overloaded or unavailable node. */
+static const struct http_response errors_locked = {
+    .status = 503,
+    .content_type = API_TEXT,
+    .headers = {{"X-Content-Type-Options", "nosniff"},
+                {"Retry-After", "1"},
+                {"Rqlite-Error", "LOCKED"}},
+    .n_headers = 3};
+
 void errors_respond_served(struct http_exchange *x, int status, const char *text,
                            const char *served_by)
 {
     struct http_response r = {.status = status, .content_type = API_TEXT};
-    struct buf body;
 
     r.headers[r.n_headers++] = (struct http_header){"X-Content-Type-Options", "nosniff"};
     if (*served_by)
         r.headers[r.n_headers++] = (struct http_header){"X-Rqlite-Served-By", served_by};
-    buf_init(&body, 0);
-    buf_append_str(&body, text);
-    buf_append_u8(&body, '\n');
-    http_respond(x, &r, &body);
-    buf_fini(&body);
+    errors_respond_line(x, &r, text);
 }
 
 /* 301 to the same path and query on the leader. */
@@ -104,6 +120,10 @@ void errors_respond_failed(struct http_exchange *x, const struct params *p,
     }
     if (c->kind == REQUEST_TRANSACT && errors_status_in_transaction(code)) {
         http_respond_text(x, errors_status_in_transaction(code), cause);
+        return;
+    }
+    if (code == ERR_LOCKED) {
+        errors_respond_line(x, &errors_locked, cause);
         return;
     }
     if (code == ERR_BUSY &&

@@ -30,6 +30,7 @@ Rqlite__QueryRequest api_message(const struct params *p,
     m.no_keys = params_has(p, PARAM_nofk);
     m.qualify_columns = params_has(p, PARAM_qualify_columns);
     m.level = p->level;
+    m.busy_timeout_ns = p->busy_timeout_ns;
     m.freshness_ns = p->freshness_ns;
     m.freshness_strict = params_has(p, PARAM_freshness_strict);
     m.linearizable_timeout_ns = p->linearizable_timeout_ns;

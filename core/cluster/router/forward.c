@@ -292,6 +292,8 @@ static void forward_try_failed(struct forward *f, bool not_run, bool up)
     struct forward_to leader;
     struct next_facts s = forward_facts_of(f, STEP_THERE, &leader);
 
+    /* The long timeout of a transaction applies only while the leader is connected. */
+    if (f->until_ms > s.now_ms + router_timeout_ms(f->request)) forward_moves(f);
     s.not_run = not_run;
     s.up = up;
     targets_drop(f->target);
@@ -569,7 +571,11 @@ static enum err forward_start_exchange(struct forward *f, struct why *why)
     if (!e && k->keeps_answer) e = forward_give_id(f, o.meta.call_id, why);
     if (e) return e;
     if (k->reads) router_tick(f->router); /* its caller may leave */
-    if (!f->repeat) f->until_ms = now + router_timeout_ms(f->request);
+    if (!f->repeat)
+        f->until_ms = now + (f->request->kind == REQUEST_TRANSACT
+                                 ? request_wait_ms(f->request->timeout_ns,
+                                                   ROUTER_TRANSACT_TIMEOUT_MS)
+                                 : router_timeout_ms(f->request));
     if (k->class == NET_CALL) /* a large file's exchange lasts while something moves */
         o.meta.timeout_ns = f->until_ms > now ? (f->until_ms - now) * 1000000 : 1;
     if (k->class == NET_CALL && f->target->lost) /* the first call on a new one */

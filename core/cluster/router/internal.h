@@ -45,6 +45,8 @@ struct evbuffer;
 struct spool;
 
 enum {
+    /* A request of a transaction may wait for the write lease or rebuild a large table. */
+    ROUTER_TRANSACT_TIMEOUT_MS = 30 * 60 * 1000,
     ROUTER_TIMEOUT_MS = 30000
 }; /* of an exchange, unless the request says otherwise */
 

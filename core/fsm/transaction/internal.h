@@ -7,6 +7,7 @@
 
 #include "core/base/list.h"
 #include "core/fsm/transaction/ids.h"
+#include "core/fsm/transaction/lease.h"
 #include "core/fsm/transaction/order.h"
 #include "core/fsm/transaction/transactions.h"
 
@@ -40,7 +41,8 @@ struct transaction {
     uint64_t used_ms;
 
     enum tx_state state;
-    char *lost; /* owned; why it is, or NULL */
+    bool leased; /* it held the write lease when its last request began */
+    char *lost;  /* owned; why it is, or NULL */
     struct db_private
         *db; /* owned; NULL until its first request has begun it, and at its end */
     uint64_t base;

@@ -141,6 +141,17 @@ static enum word order_look(const struct db_stmt *s, bool *alone)
     return found;
 }
 
+/* s is a valid BEGIN, possibly after empty statements. */
+static bool order_is_immediate(const struct db_stmt *s)
+{
+    const char *at = s->sql, *end = at + s->sql_len;
+    struct db_token t;
+
+    while (order_next(&at, end, &t) && !sql_token_is(&t, "begin")) continue;
+    order_next(&at, end, &t);
+    return sql_token_is(&t, "immediate") || sql_token_is(&t, "exclusive");
+}
+
 static enum err order_read_ends(struct order *o, const struct db_request *req,
                                 struct why *why)
 {
@@ -166,6 +177,9 @@ static enum err order_read_ends(struct order *o, const struct db_request *req,
                            word == COMMIT ? "COMMIT" : "ROLLBACK");
         o->end = word == COMMIT ? ORDER_COMMIT : ORDER_ROLLBACK;
     }
+    /* A transaction of one request cannot conflict, and a reader must not delay writers. */
+    o->immediate = o->begins && o->end == ORDER_GOES_ON && !(o->how & HOW_READS_ONLY) &&
+                   order_is_immediate(&req->stmts[0]);
     o->first = o->begins;
     o->n = req->n - o->first - (o->end != ORDER_GOES_ON);
     o->savepoint = req->transaction && o->end == ORDER_GOES_ON &&

@@ -20,7 +20,8 @@ struct order {
     char id[REQUEST_TX_ID + 1]; /* "": it opens, and has not chosen one */
     uint64_t base, cluster, number;
     bool opens, numbered;
-    bool begins; /* its first statement is BEGIN */
+    bool begins;    /* its first statement is BEGIN */
+    bool immediate; /* BEGIN IMMEDIATE or EXCLUSIVE that needs the write lease */
     enum order_end end;
     size_t first, n; /* the strings between them */
     bool queries;    /* are SELECTs, by their words */

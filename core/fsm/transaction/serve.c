@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/base/arena.h"
 #include "core/fsm/apply/recorder.h"
 #include "core/fsm/transaction/internal.h"
 #include "core/fsm/transaction/record.h"
@@ -108,6 +109,7 @@ static void serve_propose(struct transactions *ts, struct transaction *t,
                      c->request, c->base.user);
 
     if (t) table_end(t, TX_SENT);
+    if (t && t->leased) lease_expect_commit(ts->o.lease, t->id, &c->write);
     c->transaction = t;
     c->write = (struct request_execute){
         .base = {.settled = serve_entry_settled, .sink = c->base.sink}, .request = entry};
@@ -328,6 +330,25 @@ static void serve_unknown(struct transactions *ts, struct request_query *c,
         serve_propose(ts, NULL, c, o);
 }
 
+/* True: the request waits for the write lease. It holds no slot of -tx-max-open meanwhile. */
+static bool serve_await_lease(struct transactions *ts, struct visit *v)
+{
+    struct transaction *t = v->t;
+
+    if (t->leased || v->o.immediate) t->leased = lease_enter(ts->o.lease, t->id);
+    if (!v->o.immediate || t->leased || t->db || t->state != TX_OPEN) return false;
+    table_give(t);
+
+    char *id = arena_strdup(v->c->arena, v->o.id); /* it may have been generated here */
+    if (id) {
+        v->c->request->tx = id;
+        lease_acquire(ts->o.lease, v->c, v->now->ms);
+    } else {
+        request_fail(&v->c->base, ERR_NOMEM, "out of memory");
+    }
+    return true;
+}
+
 void transactions_serve(struct transactions *ts, struct request_query *c,
                         const struct db_request *req, struct db_reader *r,
                         const struct db_stop *stop, const struct transactions_now *now)
@@ -355,11 +376,12 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
         v.t = NULL;
         e = ERR_NOT_FOUND;
     }
+    if (e && c->awaited_lease) lease_release(ts->o.lease, v.o.id);
     if (e == ERR_NOT_FOUND)
         serve_unknown(ts, c, &v.o, now->cluster);
     else if (e)
         c->base.settled(&c->base);
-    if (!v.t) return;
+    if (!v.t || serve_await_lease(ts, &v)) return;
 
     e = serve_visit(&v, &entry);
     v.o.base = v.t->base;

@@ -144,6 +144,10 @@ void table_give(struct transaction *t)
 {
     struct transactions *ts = t->all;
 
+    if (t->leased && t->db)
+        lease_leave(ts->o.lease, t->id, ts->o.now_ms(ts->o.host));
+    else if (t->leased)
+        lease_release(ts->o.lease, t->id);
     pthread_mutex_lock(&ts->lock);
     struct request *waiting = t->waiting;
     t->waiting = NULL;
@@ -414,4 +418,5 @@ void transactions_status(struct transactions *ts, struct doc *store)
     doc_add_uint(d, "max_memory", ts->o.max_memory);
     for (size_t i = 0; i < TX_COUNTS; i++)
         doc_add_uint(d, names[i], atomic_load(&ts->counts[i]));
+    lease_status(ts->o.lease, store);
 }

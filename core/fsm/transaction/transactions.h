@@ -3,8 +3,9 @@
  * transactions: those of several requests, which are open on this leader
  * [architecture#transactions].
  *
- * Nothing here is replicated, and nothing holds up a write.  A transaction runs on a private
- * database; its COMMIT is one entry, by which every node runs it again and compares.
+ * Nothing here is replicated, and only the write lease (lease.h) delays a write.  A transaction
+ * runs on a private database; its COMMIT is one entry, by which every node runs it again and
+ * compares.
  *
  * Threads: any.  Requests run on readers' threads, those of one transaction one after the other.
  */
@@ -14,10 +15,12 @@
 #include "core/fsm/request/request.h"
 
 struct doc;
+struct lease;
 struct transactions; /* opaque */
 
 struct transactions_options {
     struct db *db;
+    struct lease *lease; /* borrowed */
     unsigned max_open;   /* 0 = 256 */
     uint64_t idle_ms;    /* 0 = five minutes */
     uint64_t max_memory; /* 0 = 256 MiB */
@@ -44,7 +47,8 @@ void transactions_free(
     struct transactions *ts); /* no request is under way; NULL is allowed */
 
 /* Carry out a REQUEST_TRANSACT, which req shows, and settle it, now or later.  ERR_ABORTED and
- * ERR_TOO_BIG end its transaction; ERR_BUSY, ERR_INVALID and ERR_CONFLICT leave it as it was. */
+ * ERR_TOO_BIG end its transaction; ERR_BUSY, ERR_INVALID and ERR_CONFLICT leave it as it was.
+ * After ERR_LOCKED none was opened. */
 void transactions_serve(struct transactions *ts, struct request_query *c,
                         const struct db_request *req, struct db_reader *r,
                         const struct db_stop *stop, const struct transactions_now *now);

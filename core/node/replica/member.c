@@ -51,6 +51,7 @@ struct member {
     uint64_t apply_to;   /* committed and durable */
     uint64_t apply_next; /* first entry not yet handed over; <= apply_to + 1 */
     uint64_t applied;
+    uint64_t last_write; /* index of the last one proposed in this term, or 0 */
     struct { /* what was committed at some time; the next when it is applied */
         uint64_t index, since_ms;
     } due;
@@ -504,6 +505,7 @@ static void member_carry_out(struct member *m, const struct raft_effects *fx)
     member_persist(m, fx);
 
     if (fx->role_changed && raft_role(m->raft) != RAFT_LEADER) {
+        m->last_write = 0;
         member_lose_pending(m);
         member_decide_strong_reads(m, true);
     }
@@ -731,6 +733,7 @@ static bool member_propose_some(struct member *m, uint64_t now_ms)
         struct pending p = {.index = fx.first_index + i, .term = raft_term(m->raft)};
 
         p.request = member_dequeue(m);
+        if (p.request->entry_type != COMMAND_QUERY) m->last_write = p.index;
         if (p.request->entry_type == COMMAND_QUERY) {
             p.request->wait_index = p.index;
             p.request->next = m->reads;
@@ -1101,6 +1104,14 @@ bool member_caught_up(const struct member *m)
     uint64_t noop = raft_noop_index(m->raft);
 
     return raft_role(m->raft) == RAFT_LEADER && noop > 0 && m->applied >= noop;
+}
+
+bool member_writes_applied(const struct member *m)
+{
+    if (m->applied < m->last_write || !member_caught_up(m)) return false;
+    for (const struct request *c = m->queue; c; c = c->next)
+        if (c->entry_type != COMMAND_QUERY) return false;
+    return true;
 }
 
 bool member_wants_applied(const struct member *m)

@@ -156,6 +156,8 @@ void member_stop(struct member *m, enum err code, const char *text);
 uint64_t member_deadline_ms(const struct member *m); /* call member_tick() no later */
 bool member_caught_up(
     const struct member *m); /* leader: what was committed before its term is applied */
+/* True on a leader that has applied every write in its queue and its log. */
+bool member_writes_applied(const struct member *m);
 uint64_t member_applied_index(const struct member *m);
 /* Does something wait for entries to be applied?  Else member_applied() may be late. */
 bool member_wants_applied(const struct member *m);

@@ -193,6 +193,7 @@ void node_transact(struct node *n, struct request *q)
     if (calls_refuse_closed(n, q)) return;
     calls_begin(n, q);
     c->writes = true;
+    c->awaited_lease = false;
     if (c->request->tx_opens || !atomic_load(&n->is_leader))
         calls_serve_read(
             n, c, asks_quorum ? RQLITE__LEVEL__LINEARIZABLE : RQLITE__LEVEL__WEAK, NULL);

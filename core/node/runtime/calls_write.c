@@ -20,7 +20,7 @@ static void calls_deliver_execute(struct mail *m, void *arg)
         skips_refuse(&n->skips, c->request, &why) != ERR_OK)
         request_fail(&c->base, why.code, why.text);
     else
-        member_propose(n->member, c, c->base.entry_type, node_now_ms(n));
+        lease_submit(n->tx.lease, c, node_now_ms(n));
 }
 
 void node_propose(struct node *n, struct request_execute *c, uint8_t type)

@@ -25,6 +25,7 @@
 #include "core/node/runtime/turns.h"
 #include "core/node/replica/readers.h"
 #include "core/fsm/apply/skip.h"
+#include "core/fsm/transaction/lease.h"
 #include "core/node/repair/room.h"
 #include "core/node/repair/watch.h"
 #include "core/raft/consensus/raft.h"
@@ -147,7 +148,12 @@ struct node {
         _Atomic uint64_t
             clock_ns; /* the cluster's time less the clock that never jumps */
         struct reader_job sweep;
-        atomic_bool sweeps; /* that job is under way */
+        atomic_bool sweeps;  /* that job is under way */
+        struct lease *lease; /* owned */
+        uint64_t lease_ms;   /* when lease_tick() is due; node thread, as the next */
+        bool proposed;       /* the lease has passed a write to the member */
+        struct mail wake;
+        atomic_bool wakes; /* that mail is in flight */
     } tx;
 
     uint64_t elder_ms; /* when elder.c looks again */
@@ -288,6 +294,8 @@ void transact_on_reader(struct reader_job *j, struct db_reader *r);
 /* Node thread: in each turn; and before a COMMIT goes into the log (true: it has failed). */
 void transact_tick(struct node *n, uint64_t now_ms);
 bool transact_refuse(struct node *n, struct request *c);
+/* Node thread, in each turn: expire and grant the write lease. May propose entries. */
+void transact_tick_lease(struct node *n);
 
 /* Post a proposal that the node makes itself (chunks of a load). */
 void node_propose(struct node *n, struct request_execute *c, uint8_t type);

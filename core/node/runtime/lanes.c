@@ -262,6 +262,7 @@ static void node_set_timer(struct node *n)
     uint64_t snapshot_at = snapshots_deadline_ms(n->snapshots);
 
     if (snapshot_at < at) at = snapshot_at;
+    if (n->tx.lease_ms < at) at = n->tx.lease_ms;
     if (maintenance_deadline_ms(n->maintenance) < at)
         at = maintenance_deadline_ms(n->maintenance);
     if (calls_changes_deadline_ms(n) < at) at = calls_changes_deadline_ms(n);
@@ -348,7 +349,7 @@ void node_run_own_jobs(struct node *n)
  * is looked at here. */
 static void node_want_applied(struct node *n)
 {
-    bool wanted = member_wants_applied(n->member);
+    bool wanted = member_wants_applied(n->member) || lease_is_contended(n->tx.lease);
 
     if (wanted != atomic_load(&n->applied.wanted))
         atomic_store(&n->applied.wanted, wanted);
@@ -382,6 +383,7 @@ void node_after_turn(struct node *n)
     do {
         node_run_own_jobs(n);
         node_want_applied(n);
+        transact_tick_lease(n);
         if (n->changes) calls_changes(n);
         if (n->readies) calls_readies(n, false);
         heal_tick(n->heal, node_now_ms(n));

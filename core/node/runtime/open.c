@@ -559,6 +559,7 @@ static void node_deliver_stop(struct mail *m, void *node)
     struct node *n = node;
 
     (void)m;
+    lease_close(n->tx.lease);
     member_stop(n->member, ERR_CLOSED, "store not open");
     calls_handed_over(n, ERR_CLOSED, "store not open");
     room_handed_over(&n->room, true);
@@ -620,6 +621,7 @@ void node_free(struct node *n)
     raft_free(n->raft);
     applier_free(n->applier);
     transactions_free(n->tx.all);
+    lease_free(n->tx.lease);
     db_close(n->db);
     feed_close(n->feed);
     blame_close(n->blame);

@@ -97,9 +97,59 @@ void transact_tick(struct node *n, uint64_t now_ms)
     readers_submit(n->readers, &n->tx.sweep);
 }
 
+static void transact_pass_write(void *host, struct request_execute *c)
+{
+    struct node *n = host;
+
+    n->tx.proposed = true;
+    member_propose(n->member, c, c->base.entry_type, node_now_ms(n));
+}
+
+static bool transact_drained(void *host)
+{
+    return member_writes_applied(((struct node *)host)->member);
+}
+
+/* The turn that delivers it ends with transact_tick_lease(). */
+static void transact_deliver_wake(struct mail *m, void *host)
+{
+    (void)m;
+    atomic_store(&((struct node *)host)->tx.wakes, false);
+}
+
+static void transact_wake(void *host)
+{
+    struct node *n = host;
+
+    if (!atomic_exchange(&n->tx.wakes, true))
+        (void)!node_post(n, &n->tx.wake, transact_deliver_wake); /* or it is closed */
+}
+
+void transact_tick_lease(struct node *n)
+{
+    uint64_t term = raft_role(n->raft) == RAFT_LEADER ? raft_term(n->raft) : 0;
+    uint64_t now_ms = node_now_ms(n);
+
+    n->tx.proposed = false;
+    n->tx.lease_ms = lease_tick(n->tx.lease, term, now_ms);
+    if (n->tx.proposed) member_flush(n->member, now_ms);
+}
+
 enum err transact_open(struct node *n, struct why *why)
 {
+    const struct lease_options lease = {.busy_ms = n->o.tx_busy_ms,
+                                        .defer_ms = n->o.tx_lease_ms,
+                                        .propose = transact_pass_write,
+                                        .drained = transact_drained,
+                                        .resume = transact_again,
+                                        .wake = transact_wake,
+                                        .host = n};
+
+    n->tx.lease = lease_new(&lease);
+    if (!n->tx.lease) return why_set(why, ERR_NOMEM, "out of memory");
+
     const struct transactions_options o = {.db = n->db,
+                                           .lease = n->tx.lease,
                                            .max_open = n->o.tx_max_open,
                                            .idle_ms = n->o.tx_idle_ms,
                                            .max_memory = n->o.tx_max_memory,

@@ -1,0 +1,359 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/fsm/transaction/lease.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/base/doc.h"
+#include "core/base/list.h"
+
+enum {
+    DEFAULT_BUSY_MS = 10000,
+    MAX_BUSY_MS = 600000,
+    DEFAULT_DEFER_MS = 5000,
+    POLL_MS = 100 /* for cancelled waiters, and for a holder that becomes idle */
+};
+
+#define LOCKED(reason)                                                                   \
+    "database is locked: " reason "; nothing was applied; retry the transaction"
+
+struct queue {
+    struct request *first, *last;
+    size_t n;
+};
+
+struct lease {
+    struct lease_options o;
+
+    pthread_mutex_t lock; /* guards the rest */
+    uint64_t term;
+    bool closed;
+    struct queue waiters, deferred;
+    uint64_t defer_until_ms;
+
+    bool held; /* the next three are valid */
+    char holder[REQUEST_TX_ID];
+    uint64_t idle_until_ms;               /* UINT64_MAX while a request runs */
+    const struct request_execute *commit; /* only compared */
+
+    uint64_t grants, waits, wait_ms, timeouts, expiries, deferred_writes;
+};
+
+static void lease_push(struct queue *q, struct request *r)
+{
+    r->next = NULL;
+    if (q->first)
+        q->last->next = r;
+    else
+        q->first = r;
+    q->last = r;
+    q->n++;
+}
+
+static struct request *lease_pop(struct queue *q)
+{
+    struct request *r = q->first;
+
+    if (!r) return NULL;
+    q->first = r->next;
+    q->n--;
+    return r;
+}
+
+static struct queue lease_take(struct queue *q)
+{
+    struct queue all = *q;
+
+    *q = (struct queue){0};
+    return all;
+}
+
+static struct request_query *lease_waiter_of(struct request *r)
+{
+    return LIST_ITEM(r, struct request_query, base);
+}
+
+static uint64_t lease_min(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+struct lease *lease_new(const struct lease_options *o)
+{
+    struct lease *lease = calloc(1, sizeof *lease);
+
+    if (!lease) return NULL;
+    lease->o = *o;
+    if (o->busy_ms == 0) lease->o.busy_ms = DEFAULT_BUSY_MS;
+    if (o->defer_ms == 0) lease->o.defer_ms = DEFAULT_DEFER_MS;
+    pthread_mutex_init(&lease->lock, NULL);
+    return lease;
+}
+
+void lease_free(struct lease *lease)
+{
+    if (!lease) return;
+    pthread_mutex_destroy(&lease->lock);
+    free(lease);
+}
+
+/* --- decisions, under the lock ------------------------------------------------------ */
+
+static bool lease_held_by(const struct lease *lease, const char *id)
+{
+    return lease->held && memcmp(lease->holder, id, REQUEST_TX_ID) == 0;
+}
+
+static bool lease_contended(const struct lease *lease)
+{
+    return lease->waiters.first || lease->deferred.first;
+}
+
+/* The deferred writes are due before the next grant. */
+static void lease_end(struct lease *lease)
+{
+    lease->held = false;
+    lease->defer_until_ms = 0;
+}
+
+static void lease_expire(struct lease *lease, uint64_t now_ms)
+{
+    bool starves = lease->deferred.first && now_ms >= lease->defer_until_ms;
+
+    if (!lease->held || (!starves && now_ms < lease->idle_until_ms)) return;
+    lease->expiries++;
+    lease_end(lease);
+}
+
+static void lease_grant(struct lease *lease, const char *id, uint64_t now_ms)
+{
+    lease->held = true;
+    memcpy(lease->holder, id, REQUEST_TX_ID);
+    lease->commit = NULL;
+    lease->idle_until_ms = now_ms + LEASE_SILENCE_MS;
+    lease->defer_until_ms = now_ms + lease->o.defer_ms;
+    lease->grants++;
+}
+
+/* The next in line for a free lease gets time for the writes in flight. Otherwise a short
+ * timeout would always fail on a cluster that takes writes. */
+static uint64_t lease_deadline_of(const struct request *waiter, bool is_next)
+{
+    uint64_t least = is_next ? waiter->since_ms + LEASE_SILENCE_MS : 0;
+
+    return waiter->wait_until_ms > least ? waiter->wait_until_ms : least;
+}
+
+/* Move the waiters that are granted or have failed to done. Retransmitted copies of the
+ * holder's request go with it. Returns the earliest deadline of the rest. */
+static uint64_t lease_review_waiters(struct lease *lease, bool may_grant, uint64_t now_ms,
+                                     struct queue *done)
+{
+    struct queue all = lease_take(&lease->waiters);
+    uint64_t next_ms = UINT64_MAX;
+
+    for (struct request *r = lease_pop(&all); r; r = lease_pop(&all)) {
+        const char *id = lease_waiter_of(r)->request->tx;
+        bool is_next = !lease->held && !lease->waiters.first;
+        uint64_t deadline_ms = lease_deadline_of(r, is_next);
+
+        if (atomic_load(&r->cancelled)) {
+            (void)why_set(&r->why, ERR_CANCELLED, "the client disconnected");
+        } else if (is_next && may_grant) {
+            lease_grant(lease, id, now_ms);
+        } else if (!lease_held_by(lease, id)) {
+            if (now_ms < deadline_ms) {
+                lease_push(&lease->waiters, r);
+                next_ms = lease_min(next_ms, deadline_ms);
+                continue;
+            }
+            lease->timeouts++;
+            (void)why_set(&r->why, ERR_LOCKED,
+                          LOCKED("the write lease was busy for longer than busy_timeout "
+                                 "(default: -tx-busy-timeout)"));
+        }
+        if (now_ms > r->since_ms) lease->wait_ms += now_ms - r->since_ms;
+        lease_push(done, r);
+    }
+    return next_ms;
+}
+
+/* --- transactions ------------------------------------------------------------------- */
+
+void lease_acquire(struct lease *lease, struct request_query *waiter, uint64_t now_ms)
+{
+    struct request *r = &waiter->base;
+    int64_t timeout_ns = waiter->request->busy_timeout_ns;
+    uint64_t timeout_ms = request_wait_ms(timeout_ns, timeout_ns ? 0 : lease->o.busy_ms);
+    enum err e = ERR_OK;
+
+    if (!waiter->awaited_lease) { /* a grant can expire before it is used */
+        waiter->awaited_lease = true;
+        r->since_ms = now_ms;
+        r->wait_until_ms = now_ms + lease_min(timeout_ms, MAX_BUSY_MS);
+    }
+    pthread_mutex_lock(&lease->lock);
+    if (lease->closed) {
+        e = why_set(&r->why, ERR_NOT_OPEN, "store not open");
+    } else if (lease->waiters.n == LEASE_MAX_WAITERS) {
+        lease->timeouts++;
+        e = why_set(&r->why, ERR_LOCKED,
+                    LOCKED("the write lease is busy and its queue is full"));
+    } else {
+        if (lease->held || lease->waiters.first) lease->waits++;
+        lease_push(&lease->waiters, r);
+    }
+    pthread_mutex_unlock(&lease->lock);
+    if (e)
+        r->settled(r);
+    else
+        lease->o.wake(lease->o.host);
+}
+
+static bool lease_extend(struct lease *lease, const char *id, uint64_t until_ms)
+{
+    pthread_mutex_lock(&lease->lock);
+    bool holds = lease_held_by(lease, id);
+    if (holds) lease->idle_until_ms = until_ms;
+    pthread_mutex_unlock(&lease->lock);
+    return holds;
+}
+
+bool lease_enter(struct lease *lease, const char *id)
+{
+    return lease_extend(lease, id, UINT64_MAX);
+}
+
+void lease_leave(struct lease *lease, const char *id, uint64_t now_ms)
+{
+    (void)lease_extend(lease, id, now_ms + LEASE_SILENCE_MS);
+}
+
+void lease_expect_commit(struct lease *lease, const char *id,
+                         const struct request_execute *commit)
+{
+    pthread_mutex_lock(&lease->lock);
+    if (lease_held_by(lease, id)) lease->commit = commit;
+    pthread_mutex_unlock(&lease->lock);
+}
+
+void lease_release(struct lease *lease, const char *id)
+{
+    bool wake = false;
+
+    pthread_mutex_lock(&lease->lock);
+    if (lease_held_by(lease, id)) {
+        lease_end(lease);
+        wake = lease_contended(lease);
+    }
+    pthread_mutex_unlock(&lease->lock);
+    if (wake) lease->o.wake(lease->o.host);
+}
+
+bool lease_is_contended(struct lease *lease)
+{
+    pthread_mutex_lock(&lease->lock);
+    bool contended = lease_contended(lease);
+    pthread_mutex_unlock(&lease->lock);
+    return contended;
+}
+
+void lease_status(struct lease *lease, struct doc *store)
+{
+    struct doc *d = doc_add_object(store, "write_lease");
+
+    pthread_mutex_lock(&lease->lock);
+    doc_add_uint(d, "held", lease->held);
+    doc_add_uint(d, "waiting", lease->waiters.n);
+    doc_add_uint(d, "grants", lease->grants);
+    doc_add_uint(d, "waits", lease->waits);
+    doc_add_real(d, "wait_seconds", (double)lease->wait_ms / 1000);
+    doc_add_uint(d, "timeouts", lease->timeouts);
+    doc_add_uint(d, "expiries", lease->expiries);
+    doc_add_uint(d, "deferred_writes", lease->deferred_writes);
+    pthread_mutex_unlock(&lease->lock);
+}
+
+/* --- node thread -------------------------------------------------------------------- */
+
+static void lease_propose_all(struct lease *lease, struct queue *writes)
+{
+    for (struct request *r = lease_pop(writes); r; r = lease_pop(writes))
+        lease->o.propose(lease->o.host, LIST_ITEM(r, struct request_execute, base));
+}
+
+void lease_submit(struct lease *lease, struct request_execute *write, uint64_t now_ms)
+{
+    struct queue behind = {0};
+    bool passes = true;
+
+    pthread_mutex_lock(&lease->lock);
+    if (lease->held && lease->commit == write) {
+        lease_end(lease);
+        behind = lease_take(&lease->deferred); /* they share the COMMIT's fsync */
+    } else if (lease->held || lease_contended(lease)) {
+        if (!lease->deferred.first) lease->defer_until_ms = now_ms + lease->o.defer_ms;
+        lease_push(&lease->deferred, &write->base);
+        lease->deferred_writes++;
+        passes = false;
+    }
+    pthread_mutex_unlock(&lease->lock);
+    if (passes) lease->o.propose(lease->o.host, write);
+    lease_propose_all(lease, &behind);
+}
+
+/* Under the lock. Returns the time of the next tick. */
+static uint64_t lease_advance(struct lease *lease, bool drained, uint64_t now_ms,
+                              struct queue *writes, struct queue *done)
+{
+    lease_expire(lease, now_ms);
+    bool writes_due = lease->deferred.first && now_ms >= lease->defer_until_ms;
+    uint64_t next_ms = lease_review_waiters(lease, drained && !writes_due, now_ms, done);
+
+    if (writes_due || (!lease->held && !lease->waiters.first))
+        *writes = lease_take(&lease->deferred);
+    if (!lease_contended(lease)) return UINT64_MAX;
+    if (lease->held) next_ms = lease_min(next_ms, lease->idle_until_ms);
+    if (lease->deferred.first) next_ms = lease_min(next_ms, lease->defer_until_ms);
+    return lease_min(next_ms, now_ms + POLL_MS);
+}
+
+uint64_t lease_tick(struct lease *lease, uint64_t term, uint64_t now_ms)
+{
+    struct queue writes = {0};
+    struct queue done = {0};
+    uint64_t next_ms = UINT64_MAX;
+    bool drained = lease->o.drained(lease->o.host);
+
+    pthread_mutex_lock(&lease->lock);
+    if (term == 0 || term != lease->term) {
+        lease->term = term;
+        lease_end(lease);
+        writes = lease_take(&lease->deferred);
+        done = lease_take(&lease->waiters);
+    } else if (lease_contended(lease)) {
+        next_ms = lease_advance(lease, drained, now_ms, &writes, &done);
+    }
+    bool closed = lease->closed;
+    pthread_mutex_unlock(&lease->lock);
+
+    lease_propose_all(lease, &writes);
+    for (struct request *r = lease_pop(&done); r; r = lease_pop(&done)) {
+        if (closed)
+            request_fail(r, ERR_NOT_OPEN, "store not open");
+        else if (r->why.code)
+            r->settled(r);
+        else
+            lease->o.resume(lease->o.host, lease_waiter_of(r));
+    }
+    return next_ms;
+}
+
+void lease_close(struct lease *lease)
+{
+    pthread_mutex_lock(&lease->lock);
+    lease->closed = true;
+    pthread_mutex_unlock(&lease->lock);
+    (void)lease_tick(lease, 0, 0);
+}

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Write lease: serializes BEGIN IMMEDIATE transactions on the leader.
+ *
+ * The lease is granted in FIFO order, once all earlier writes are applied. Other writes
+ * are deferred until it ends, and are proposed before it is granted again. The holder
+ * therefore commits on the state that it read.
+ *
+ * The lease only prevents conflicts. COMMIT still validates, so an expired lease never
+ * costs correctness.
+ *
+ * A transaction is identified by the first REQUEST_TX_ID bytes of its token.
+ */
+#ifndef CORE_FSM_TRANSACTION_LEASE_H
+#define CORE_FSM_TRANSACTION_LEASE_H
+
+#include "core/fsm/request/request.h"
+
+enum {
+    LEASE_SILENCE_MS = 500, /* an idle holder then yields to anything that waits */
+    LEASE_MAX_WAITERS = 4096
+};
+
+struct doc;
+struct lease; /* opaque */
+
+/* Callbacks run without the lease's lock. */
+struct lease_options {
+    uint64_t busy_ms;  /* default wait for the lease; 0 = 10 s */
+    uint64_t defer_ms; /* longest time that a holder defers other writes; 0 = 5 s */
+    /* Node thread. Append the write to the log. */
+    void (*propose)(void *host, struct request_execute *write);
+    /* Node thread. True if every proposed write has been applied. */
+    bool (*drained)(void *host);
+    /* Node thread. Serve the request again: it has the lease, or the term has changed. */
+    void (*resume)(void *host, struct request_query *waiter);
+    /* Any thread. Call lease_tick() soon. */
+    void (*wake)(void *host);
+    void *host;
+};
+
+struct lease *lease_new(const struct lease_options *o); /* NULL when out of memory */
+void lease_free(struct lease *lease);                   /* NULL is allowed */
+
+/* --- any thread --------------------------------------------------------------------- */
+
+/* Queue the request that opens transaction waiter->request->tx. It is resumed, or settled
+ * with ERR_LOCKED (timeout, full queue), ERR_CANCELLED or ERR_NOT_OPEN. */
+void lease_acquire(struct lease *lease, struct request_query *waiter, uint64_t now_ms);
+
+/* The next four do nothing unless id holds the lease. */
+
+/* Bracket each request, during which the holder is not idle. False: id is not the holder. */
+bool lease_enter(struct lease *lease, const char *id);
+void lease_leave(struct lease *lease, const char *id, uint64_t now_ms);
+/* This write will pass lease_submit() and end the lease. Call lease_release() before its
+ * memory is reused. */
+void lease_expect_commit(struct lease *lease, const char *id,
+                         const struct request_execute *commit);
+void lease_release(struct lease *lease, const char *id);
+
+bool lease_is_contended(struct lease *lease); /* a transaction or a write waits */
+void lease_status(struct lease *lease, struct doc *store); /* adds "write_lease" */
+
+/* --- node thread -------------------------------------------------------------------- */
+
+/* Propose a write now or later, in order. Deferred writes are bounded by the front ends'
+ * limits on requests in flight. */
+void lease_submit(struct lease *lease, struct request_execute *write, uint64_t now_ms);
+/* Expire and grant. term is 0 unless this node leads. Returns the time of the next call;
+ * also call it after lease_submit() and, while contended, when entries were applied. */
+uint64_t lease_tick(struct lease *lease, uint64_t term, uint64_t now_ms);
+/* Propose the deferred writes, and fail all present and future waiters. */
+void lease_close(struct lease *lease);
+
+#endif
