@@ -38,7 +38,7 @@ unit: unit-build ## run the unit tests (T=name)
 # --- the simulator -----------------------------------------------------------------------------
 SIM_SRC := $(wildcard tests/sim/*.c) tests/lib/faulty_io.c
 # What passes between the parts of a node is looked at on its way.
-SIM_WRAP := -Wl,--wrap=raft_step,--wrap=walworker_run,--wrap=applier_run,--wrap=node_propose,--wrap=views_new,--wrap=transactions_new
+SIM_WRAP := -Wl,--wrap=raft_step,--wrap=walworker_run,--wrap=applier_run,--wrap=node_propose,--wrap=lease_submit,--wrap=views_new,--wrap=transactions_new
 $(BUILD)/tests/sim/sim: $(SIM_SRC:%.c=$(BUILD)/%.o) $(NODE_ARCHIVES)
 	$(LINK) $(SIM_WRAP) $(NODE_LIBS)
 

@@ -28,6 +28,7 @@ enum node_mutations {
     NODE_MUT_TIME_FORGOTTEN,      /* nor the time that the log had come to */
     NODE_MUT_READ_TOO_EARLY,      /* reads wait for the entry before theirs */
     NODE_MUT_ANY_CLUSTER,         /* whoever calls is of this node's cluster */
+    NODE_MUT_LEASE_TOO_EARLY,     /* the write lease does not wait for earlier writes */
     NODE_MUT_DIGEST_IGNORED,      /* a COMMIT holds whatever its client was told */
     NODE_MUT_FAILED_PASSED_OVER,  /* a read that has failed is not run again at COMMIT */
     NODE_MUT_IDS_NOT_CHECKED, /* rows get other ids there than their client was told */

@@ -27,6 +27,7 @@ import time
 
 import big
 import changes
+import hot_row
 import watchers
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -269,6 +270,11 @@ def run(base, mode, opts, report, sync_rate):
         node.start()
         watchers.run_watchers(node, report)
         node.stop()
+    if want("hot-row"):
+        shutil.rmtree(node.data)
+        node.start()
+        hot_row.run_hot_row(node, transact, opts.seconds, report)
+        node.stop()
     if want("replay"):
         shutil.rmtree(node.data)
         node.start()
@@ -358,6 +364,8 @@ def run_cluster(base, opts, report, sync_rate):
         for conns, target in ((1, "1,300"), (64, "12,000")):
             rate, cpu, _ = load(others[0], "/db/execute", conns, s, insert)
             report.add("INSERT through a follower, %d conn." % conns, "%.0f/s" % rate, ">= %s/s" % target)
+    if want("hot-row"):
+        hot_row.run_hot_row(leader, transact, s, report)
     if want("linearizable"):
         for conns, target in ((1, "12,000"), (64, "35,000")):
             rate, cpu, _ = load(leader, "/db/query?level=linearizable", conns, s, point)

@@ -56,16 +56,18 @@ SLOW_FAULTS = [pause_leader, cut_off_follower, kill_all]
 
 @pytest.mark.parametrize("flags", [[], pytest.param(["-on-disk"], marks=pytest.mark.skipif(not ROUNDS, reason="in make soak"))],
                          ids=["memory", "disk"])
-def test_lists_a_bank_and_doctors_under_faults(make_cluster, flags):
+@pytest.mark.parametrize("leases", [False, True], ids=["optimistic", "leases"])
+def test_lists_a_bank_and_doctors_under_faults(make_cluster, flags, leases):
     # Those whose first answer was lost stay open, and must not take all places in a long run.
     cluster = make_cluster(*SNAPSHOTS, "-tx-idle-timeout", "20s", *flags)
-    with contextlib.closing(Work(cluster)) as work:
+    with contextlib.closing(Work(cluster, leases)) as work:
         for fault in random.Random(SEED).choices(FAULTS + SLOW_FAULTS, k=ROUNDS) or FAULTS:
             work.wait_progress()
             fault(cluster, cluster.wait_leader())
             work.wait_progress()
             cluster.mend()
         wait_until(lambda: all(work.count(what) for what in ("conflict", "lost", "COMMIT again")), "all that may go wrong")
+        wait_until(lambda: not leases or work.count("died") and work.count("paused"), "silent lease holders")
         work.finish()
 
 

@@ -67,12 +67,24 @@ class Transactor(threading.Thread):
             while not self.work.over.wait(0.01 * self.rand.random()):
                 self.tx, self.n = "new", self.n + 1
                 try:
+                    if self.work.leases and self.rand.random() < 0.6:
+                        self.take_lease()
                     getattr(self, self.kind)("%s-%d" % (self.name, self.n))
                     self.counts[self.kind] += 1
                 except Ended as e:
                     self.counts[str(e)] += 1
         except Exception as e:  # pylint: disable=broad-except
             self.wrong = e
+
+    def take_lease(self):
+        """Some holders die, and some return after the lease has expired."""
+        self.ask("BEGIN IMMEDIATE")
+        luck = self.rand.random()
+        if luck < 0.02:
+            raise Ended("died")
+        if luck < 0.04:
+            self.work.over.wait(0.6)
+            self.counts["paused"] += 1
 
     def insist(self, statements):
         """Some answers are lost on purpose: the client hangs up at once, or does not hear what it is told."""
@@ -171,9 +183,9 @@ class Work:
     """Transactors on a cluster."""
     KINDS = ["lists"] * 4 + ["transfer"] * 2 + ["audit"] + ["doctor"] * 2
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, leases=False):
         print("SEED=%d" % SEED)  # shown when the test fails
-        self.cluster = cluster
+        self.cluster, self.leases = cluster, leases
         self.over, self.abandoned = threading.Event(), threading.Event()
         self.history, self.transfers = [], []
         self.commits = []  # (name, statements, answer)

@@ -61,7 +61,7 @@ static bool sink_row(struct row_sink *s, const struct db_value *v, size_t n)
     return true;
 }
 
-static void sink_failed(struct row_sink *s, bool read_side, const char *text, size_t len)
+static void on_failed(struct row_sink *s, bool read_side, const char *text, size_t len)
 {
     struct asked *a = of_sink(s);
 
@@ -74,8 +74,8 @@ static const struct row_sink_ops sink_ops = {.columns = null_columns,
                                              .row = sink_row,
                                              .rows_end = null_rows_end,
                                              .written = null_written,
-                                             .failed = sink_failed,
-                                             .request_failed = sink_failed};
+                                             .failed = on_failed,
+                                             .request_failed = on_failed};
 
 /* --- answers ------------------------------------------------------------------- */
 

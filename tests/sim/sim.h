@@ -344,13 +344,15 @@ struct character { /* of a run */
     uint32_t wrong;    /* per mille: of writes that no node can carry out */
     uint32_t repeat;   /* per mille: of writes that are sent twice */
     bool transactions; /* some clients have them */
+    bool leases;       /* most of those start with BEGIN IMMEDIATE */
 };
 
 struct sim_stats {
     uint64_t steps, elections, commits, writes, reads, unknown, taken, deltas, folds,
         resumed, installs, changes, transfers, crashes, kills, disk_deaths, disk_errors,
         restarts, torn, messages, hurts, losses, set_back, rotten, full, wrong, recovered,
-        repeated, otherwise, tx_commits, tx_aborts, tx_repeats;
+        repeated, otherwise, tx_commits, tx_aborts, tx_repeats, tx_leased, tx_silent,
+        tx_locked;
 };
 
 struct sim {

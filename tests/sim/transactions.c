@@ -12,12 +12,16 @@
  * draws a ticket, a row that keeps the id that it was told.
  *
  * A request is sent until it is answered, to anybody, and copies of it come late.
+ *
+ * In some runs most transactions take the write lease, and some holders pause or die.  One that
+ * still holds the lease when its COMMIT is proposed must not conflict.
  */
 #include <stdlib.h>
 #include <string.h>
 
 #include "core/fsm/apply/command.h"
 #include "core/cluster/router/router.h"
+#include "core/fsm/transaction/lease.h"
 #include "tests/sim/sim.h"
 
 enum {
@@ -37,6 +41,7 @@ struct tx {
     enum step writes_with; /* its second request, or COMMIT */
     enum step step;        /* whose answer it waits for; STEPS: none's */
     int tries;
+    bool immediate, leased; /* requests the write lease; held it until its COMMIT */
     char names[STEPS][REQUEST_TX_MAX];
     uint64_t read[2];
     int n_read;
@@ -77,7 +82,8 @@ static bool probes(const struct tx *t, int read)
 void transactions_init(struct sim *w)
 {
     /* By the seed itself, so that the others do what they did before there were any. */
-    w->c.transactions = !w->plain && w->seed % 5 == 4;
+    w->c.leases = !w->plain && w->seed % 10 == 2;
+    w->c.transactions = w->c.leases || (!w->plain && w->seed % 5 == 4);
 }
 
 /* --- the sink ------------------------------------------------------------------ */
@@ -129,6 +135,9 @@ static void commit_answered(struct sim *w, const struct call *c)
     if (code == ERR_CONFLICT || (!code && (c->rows.failed[0] || c->q.tx[0])))
         sim_violated(w, "COMMIT of transaction %" PRIu64 " fails on %s: %s%s", t->id,
                      c->host->id, c->q.base.why.text, c->rows.failed);
+    if (t->leased && code == ERR_ABORTED &&
+        strstr(c->q.base.why.text, "transaction conflict"))
+        sim_violated(w, "transaction %" PRIu64 " conflicts under the write lease", t->id);
     if (code != ERR_OK && code != ERR_ABORTED) return;
     t->committed |= code == ERR_OK;
     t->aborted |= code == ERR_ABORTED;
@@ -147,6 +156,7 @@ static void read_answered(struct sim *w, const struct call *c)
     enum err code = c->q.base.why.code;
     bool odd = probes(t, c->step) && strstr(c->rows.failed, "overflow");
 
+    w->stats.tx_locked += code == ERR_LOCKED;
     if (t->step != c->step) return;
     /* A deposed leader may not have the tables yet. */
     if (code == ERR_ABORTED || (!code && c->rows.failed[0] && c->step == STEP_OPEN)) {
@@ -219,6 +229,10 @@ static void call_fill(struct call *c)
     c->query.tx = arena_strdup(a, t->names[c->step]);
     c->query.tx_opens = c->step == STEP_OPEN;
     c->query.tx_writes = c->query.rows = true;
+    if (t->immediate && c->step == STEP_OPEN) {
+        c->query.busy_timeout_ns = t->id % 2 ? 0 : (int64_t)AGAIN_US * 1000 / 2;
+        call_add(c, arena_strdup(a, "BEGIN IMMEDIATE"));
+    }
     if (c->step != STEP_COMMIT) call_add(c, read_sql(a, t, c->step));
     if (t->writes >= 0 && c->step == t->writes_with) {
         call_add(c, arena_printf(a, "REPLACE INTO cells%d VALUES(%d, %" PRIu64 ")",
@@ -285,12 +299,16 @@ static void insist(struct sim *w, struct event *e)
 
 static void go_to(struct sim *w, struct tx *t, enum step step)
 {
+    bool silent = t->immediate && step > STEP_OPEN && step < STEPS && below(w, 12) == 0;
+
+    w->stats.tx_silent += silent;
+    if (silent && below(w, 2)) step = STEPS; /* the client dies */
     t->step = step;
     t->tries = 0;
     if (step == STEPS)
         w->open_txs--;
     else
-        sim_post(w, below(w, 30 * MS),
+        sim_post(w, below(w, silent ? LATE_US : 30 * MS),
                  (struct event){.run = insist, .arg = t, .number = step});
 }
 
@@ -309,6 +327,7 @@ void transactions_chaos(struct sim *w)
     t->reads[1] = (int)below(w, CELLS);
     t->writes = below(w, 5) ? (int)below(w, CELLS) : -1;
     t->writes_with = below(w, 2) ? STEP_SECOND : STEP_COMMIT;
+    t->immediate = w->c.leases && below(w, 4);
     snprintf(t->names[STEP_OPEN], REQUEST_TX_MAX, "%032" PRIx64, t->id);
     go_to(w, t, STEP_OPEN);
 }
@@ -368,6 +387,27 @@ void __wrap_node_propose(struct node *n, struct request_execute *c, uint8_t type
     host_post(h, 0, hand_over, NULL, NULL);
     for (uint64_t us = 2 * AGAIN_US; us < HELD_US; us += 2 * AGAIN_US)
         host_post(h, us, hand_over, NULL, h);
+}
+
+/* --- the write lease ----------------------------------------------------------- */
+
+void __real_lease_submit(struct lease *lease, struct request_execute *c, uint64_t now_ms);
+void __wrap_lease_submit(struct lease *lease, struct request_execute *c, uint64_t now_ms);
+
+void __wrap_lease_submit(struct lease *lease, struct request_execute *c, uint64_t now_ms)
+{
+    const struct request_query *q = c->base.entry_type == COMMAND_TRANSACTION
+                                        ? LIST_ITEM(c, struct request_query, write)
+                                        : NULL;
+
+    /* A holder has entered already, so lease_enter() changes nothing. */
+    if (q && q->transaction && lease_enter(lease, q->request->tx)) {
+        struct sim *w = host_running(((struct node *)c->base.owner)->raft, NULL, NULL)->w;
+
+        w->txs[strtoull(q->request->tx, NULL, 16) - 1]->leased = true;
+        w->stats.tx_leased++;
+    }
+    __real_lease_submit(lease, c, now_ms);
 }
 
 /* --- the end ------------------------------------------------------------------- */

@@ -1108,6 +1108,7 @@ bool member_caught_up(const struct member *m)
 
 bool member_writes_applied(const struct member *m)
 {
+    if (mutation_made(NODE_MUT_LEASE_TOO_EARLY)) return true;
     if (m->applied < m->last_write || !member_caught_up(m)) return false;
     for (const struct request *c = m->queue; c; c = c->next)
         if (c->entry_type != COMMAND_QUERY) return false;
