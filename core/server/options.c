@@ -63,7 +63,8 @@ INT("tx-max-open", tx_max_open, "256", WORKS, "Maximum number of transactions (?
 TIME("tx-idle-timeout", tx_idle_timeout_ns, "5m", WORKS, "Idle time after which an open transaction is aborted"),
 TIME("tx-busy-timeout", tx_busy_timeout_ns, "10s", WORKS, "How long BEGIN IMMEDIATE waits for the write lease, unless the request sets busy_timeout"),
 TIME("tx-lease-timeout", tx_lease_timeout_ns, "5s", WORKS, "Longest time a BEGIN IMMEDIATE transaction may delay other writes; it then continues without the write lease"),
-UINT("tx-max-memory", tx_max_memory, "268435456", WORKS, "Bytes of memory for all open transactions and the old pages that they see; one may change a quarter of that. When it runs short, the user who has the most loses his oldest"),
+UINT("tx-max-memory", tx_max_memory, "268435456", WORKS, "Bytes of memory for all open transactions and the old pages that they see; one may use a quarter of that, and spills changed pages to disk. When it runs short, the user who has the most loses his oldest"),
+UINT("tx-max-disk", tx_max_disk, "68719476736", WORKS, "Bytes of temporary files for all open transactions; one also never takes more than half of the free disk space"),
 TIME("auto-vacuum-int", auto_vacuum_int_ns, "", WORKS, "Period between automatic VACUUMs. If not set, not enabled"),
 TIME("auto-optimize-int", auto_optimize_int_ns, "24h", WORKS, "Period between automatic 'PRAGMA optimize'. 0 disables it"),
 TIME("disk-check-int", disk_check_int_ns, "24h", WORKS, "Period between background scans for disk corruption. The first runs at startup; each reads 4 MB/s. 0 disables them"),
@@ -559,6 +560,8 @@ static enum err options_check_limits(const struct options *o, struct options_end
         return options_refuse(end, "-tx-busy-timeout must be from 1ms to 10m");
     if (o->tx_lease_timeout_ns < MS)
         return options_refuse(end, "-tx-lease-timeout must be at least 1ms");
+    if (o->tx_max_disk < TX_MEMORY_MIN)
+        return options_refuse(end, "-tx-max-disk must be at least %d", TX_MEMORY_MIN);
     if (o->tx_max_memory < TX_MEMORY_MIN)
         return options_refuse(end, "-tx-max-memory must be at least %d", TX_MEMORY_MIN);
     return ERR_OK;

@@ -647,6 +647,7 @@ enum err server_open_node(struct server *s, struct why *why)
         .tx_idle_ms = (uint64_t)opt->tx_idle_timeout_ns / 1000000,
         .tx_busy_ms = (uint64_t)opt->tx_busy_timeout_ns / 1000000,
         .tx_lease_ms = (uint64_t)opt->tx_lease_timeout_ns / 1000000,
+        .tx_max_disk = opt->tx_max_disk,
         .tx_max_memory = opt->tx_max_memory,
         .changes_bytes = opt->changes_max_size,
         .owed_bytes = cdc_queue_bytes(s->cdc),

@@ -64,6 +64,7 @@ static const struct figure figures[] = {
     {"store.transactions.conflicts", "rqlite_transactions_conflicts_total", PROM_COUNTER, "Interactive transactions that conflicted at COMMIT."},
     {"store.transactions.rolled_back", "rqlite_transactions_rolled_back_total", PROM_COUNTER, "Interactive transactions rolled back by the client or by an error in the COMMIT request."},
     {"store.transactions.lost", "rqlite_transactions_lost_total", PROM_COUNTER, "Interactive transactions aborted by a timeout, a size limit or a leader change."},
+    {"store.transactions.disk", "rqlite_transactions_disk_bytes", PROM_GAUGE, "Temporary files of open transactions, counted against -tx-max-disk."},
     {"store.write_lease.held", "rqlite_transactions_lease_held", PROM_GAUGE, "1 while a BEGIN IMMEDIATE transaction holds the write lease."},
     {"store.write_lease.waiting", "rqlite_transactions_lease_waiting", PROM_GAUGE, "Transactions queued for the write lease."},
     {"store.write_lease.grants", "rqlite_transactions_lease_grants_total", PROM_COUNTER, "Write leases granted."},

@@ -75,7 +75,7 @@ def test_nobody_sees_it_before_commit_and_rollback_leaves_nothing(db):
     tx.commit()
     assert db.one("SELECT sum(v) FROM t") == 32
     assert {k: v for k, v in figures(db).items() if "m" != k[0]} == dict(
-        open=0, begun=2, committed=1, conflicts=0, rolled_back=1, lost=0)
+        open=0, disk=0, begun=2, committed=1, conflicts=0, rolled_back=1, lost=0)
     assert "rqlite_transactions_committed_total 1" in db.get("/metrics").text
 
 
@@ -306,7 +306,6 @@ def test_an_idle_one_is_lost(node):
 
 def test_memory_is_bounded(node):
     node.start("-tx-max-memory", str(16 << 20)).execute(TABLE, COUNT % 3000 + "INSERT INTO t SELECT i, zeroblob(4000) FROM n")
-    begin(node).refused(413, "transaction too large", "UPDATE t SET v = randomblob(4000)")
     begin(node).refused(413, "transaction too large", *[["SELECT length(?)", "x" * 500000]] * 10)
     old = begin(node)
     node.execute("UPDATE t SET v = randomblob(4000)")
@@ -321,7 +320,7 @@ def test_who_keeps_old_pages_goes_before_one_that_is_new(node):
     node.start("-tx-max-memory", str(16 << 20)).execute(TABLE, COUNT % 1900 + "INSERT INTO t SELECT i, zeroblob(4000) FROM n")
     old = begin(node)
     node.execute("UPDATE t SET v = randomblob(4000)")
-    new = begin(node, "UPDATE t SET v = zeroblob(4000) WHERE id <= 300")
+    new = begin(node, "UPDATE t SET v = zeroblob(4000) WHERE id <= 300", ["SELECT length(?)", "x" * 1400000])
     new.run("SELECT 1")
     new.commit()
     old.refused(409, "transaction lost: it is too old")

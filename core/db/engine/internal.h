@@ -266,9 +266,9 @@ enum err db_conn_open(struct db_conn **out, struct db *d, bool writer, struct wh
 enum err db_conn_open_copy(struct db_conn **out, struct db *d, const char *path,
                            const sqlite3_vfs *vfs, struct why *why);
 /* One without files, with the settings of another, over a vfs_image_private() that outlives it.
- * Ended by db_close(). */
+ * Changed pages beyond spill_bytes go to disk.  Ended by db_close(). */
 enum err db_open_private(struct db **out, struct db *like, bool keys, sqlite3_vfs *image,
-                         struct why *why);
+                         size_t spill_bytes, struct why *why);
 void db_conn_close(struct db_conn *c); /* NULL is allowed */
 /* Close and open the write connection: temporary objects and settings are gone,
  * replicated PRAGMAs come back if keep. */

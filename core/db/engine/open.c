@@ -17,6 +17,7 @@
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
 #include "core/db/engine/internal.h"
+#include "core/db/vfs/vfs_spill.h"
 
 enum {
     BUSY_MS = 5000,
@@ -91,11 +92,11 @@ static int open_prepare_control(struct db_conn *c, const char *sql, sqlite3_stmt
 static int open_setup_writer(struct db_conn *c)
 {
     struct db *d = c->db;
-    /* What a private database changes stays in its cache. */
+    /* The journal of a private database is a file of vfs_spill.c. */
     int rc = sqlite3_exec(c->sqlite,
                           d->views ? "PRAGMA page_size=4096; PRAGMA journal_mode=WAL;"
                                      "PRAGMA cache_size=-16000;"
-                                   : "PRAGMA journal_mode=MEMORY; PRAGMA cache_spill=OFF;"
+                                   : "PRAGMA journal_mode=TRUNCATE;"
                                      "PRAGMA cache_size=-256;",
                           NULL, NULL, NULL);
     if (rc == SQLITE_OK)
@@ -498,8 +499,19 @@ static void open_copy_settings(struct db *d, struct db *like)
     pthread_mutex_unlock(&like->settings.lock);
 }
 
+/* SQLite also reads the number as a boolean, modulo 256: hence the second PRAGMA. */
+static enum err open_set_spill(struct db_conn *c, size_t bytes, struct why *why)
+{
+    char sql[80];
+
+    snprintf(sql, sizeof sql, "PRAGMA cache_spill=%d; PRAGMA cache_spill=ON",
+             (int)(bytes / DB_PAGE));
+    int rc = dbconn_exec(c, sql);
+    return rc == SQLITE_OK ? ERR_OK : dbconn_why(c, rc, why, "open database");
+}
+
 enum err db_open_private(struct db **out, struct db *like, bool keys, sqlite3_vfs *image,
-                         struct why *why)
+                         size_t spill_bytes, struct why *why)
 {
     const struct db_options o = {.scratch_dir = like->scratch_dir,
                                  .foreign_keys = keys,
@@ -515,10 +527,12 @@ enum err db_open_private(struct db **out, struct db *like, bool keys, sqlite3_vf
     d->ctx.rules = DB_RULES;
     e = open_copy_options(d, &o, why);
     if (!e) e = vfs_read_new(&d->vfs_read, image, NULL, d->scratch_dir, why);
+    if (!e) e = vfs_spill_new(&d->vfs_spill, d->vfs_read, spill_bytes / 4, why);
     if (!e)
-        e = vfs_clock_new(&d->vfs_write, d->vfs_read, &d->write_time_ns, NULL, NULL, NULL,
-                          why);
+        e = vfs_clock_new(&d->vfs_write, d->vfs_spill, &d->write_time_ns, NULL, NULL,
+                          NULL, why);
     if (!e) e = db_conn_open(&d->w, d, true, why);
+    if (!e) e = open_set_spill(d->w, spill_bytes, why);
     if (e)
         db_close(d);
     else
@@ -537,9 +551,11 @@ void db_close(struct db *d)
 {
     if (!d) return;
     CHECK(atomic_load(&d->n_readers) == 0);
+    vfs_spill_abandon(d->vfs_spill);
     db_conn_close(d->w);
     tap_free(d->tap);
     vfs_clock_free(d->vfs_write);
+    vfs_spill_free(d->vfs_spill);
     vfs_read_free(d->vfs_read);
     vfs_mem_free(d->mem);
     views_free(d->views);

@@ -5,8 +5,11 @@
 
 #include "core/base/text.h"
 #include "core/db/engine/internal.h"
+#include "core/db/vfs/vfs_spill.h"
 
 enum { PARTS = 4 }; /* of the memory, as allowance.c shares it */
+
+enum { SPILL_PARTS = 4 }; /* changed pages fill one such part of a transaction's memory */
 
 struct db_privates {
     struct db *db;
@@ -128,7 +131,8 @@ static enum err private_connect(struct db_private *p, struct why *why)
     p->db = NULL;
     p->made_for = *now;
     if (!private_reserve(p)) return why_set(why, ERR_NOMEM, "out of memory");
-    e = db_open_private(&p->db, p->all->db, now->keys, p->image, why);
+    e = db_open_private(&p->db, p->all->db, now->keys, p->image,
+                        p->all->limits.memory / SPILL_PARTS, why);
     if (e) return e;
     private_measure(p);
     p->db->steps.also = &p->allowance;
@@ -201,8 +205,10 @@ static enum err private_judge(struct db_private *p, const struct db_stepper *s,
     if (!*counts && open && s->reads && !fatal->code && over != DB_OVER_LEFT &&
         over != DB_OVER_IN_THE_WAY)
         return ERR_OK;
+    bool no_disk = over == DB_OVER_FILES || over == DB_OVER_DISK;
     if (over && !*counts)
-        return why_set(why, ERR_ABORTED, "%s", allowance_words(&p->allowance, text));
+        return why_set(why, no_disk ? ERR_TOO_BIG : ERR_ABORTED, "%s",
+                       allowance_words(&p->allowance, text));
     if (spent)
         return why_set(why, ERR_TOO_BIG,
                        "it takes more steps than -db-max-write-time allows");
@@ -283,6 +289,9 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     if (!private_has_time(p, run)) return ERR_OK;
 
     struct db_allowance *before = allowance_enter(&p->allowance);
+    /* A client that only reads keeps the smaller limit of reads. */
+    p->allowance.max_files =
+        had_written || !(step->how & HOW_READS_ONLY) ? run->max_disk : 0;
     d->ctx.max_steps = run->max_steps ? run->max_steps : DB_MAX_STEPS;
     steps_begin(&d->steps, d->ctx.max_steps, d->ctx.rules);
     d->weight.rules = d->ctx.rules;
@@ -314,6 +323,7 @@ enum err private_count(struct db_private *p, uint64_t bytes, struct why *why)
 static bool private_roll_back(struct db_private *p)
 {
     if (p->spoilt || p->touched || atomic_load(&p->view.lost)) return false;
+    if (vfs_spill_used(p->db->vfs_spill)) return false;
 
     struct db_allowance *before = allowance_enter(&p->allowance);
     bool done = sqlite3_step(p->db->rollback) == SQLITE_DONE;
@@ -398,6 +408,11 @@ struct db_privates *private_all_new(struct db *d, uint64_t memory)
 uint64_t private_all_bytes(const struct db_privates *all)
 {
     return atomic_load(&all->limits.memory_used);
+}
+
+uint64_t private_all_disk(const struct db_privates *all)
+{
+    return atomic_load(&all->limits.files_used);
 }
 
 bool private_all_shed(struct db_privates *all, uint64_t bytes)

@@ -2,7 +2,7 @@
 /*
  * private: the database of one open transaction [architecture#transactions]: a connection that
  * runs statements as the write path does, over a view of the real one.  What it changes stays in
- * its memory, and is thrown away in the end.
+ * its memory or spills to disk (vfs_spill.h), and is thrown away in the end.
  *
  * Threads: any; one at a time for each private database.  It reads by the files of a db_reader,
  * which is the caller's and may be another in each call.
@@ -21,6 +21,7 @@ struct program_ids;
 struct db_privates *private_all_new(struct db *d, uint64_t memory);
 void private_all_free(struct db_privates *all); /* all have ended; NULL is allowed */
 uint64_t private_all_bytes(const struct db_privates *all);
+uint64_t private_all_disk(const struct db_privates *all); /* in steps of 16 MiB */
 /* If old pages take more than that, the oldest transactions see none any more.  False: they do not. */
 bool private_all_shed(struct db_privates *all, uint64_t bytes);
 /* Free what nobody has needed since the last call; with hurry, what nobody needs now. */
@@ -39,6 +40,7 @@ struct private_run {
     uint64_t timeout_ns; /* the client's; 0 = none */
     uint64_t began_ns;   /* the time counts from here; 0: from now, and it is set */
     uint64_t max_steps;  /* as in db_context */
+    uint64_t max_disk;   /* for temporary files of all transactions; 0: as for reads */
     struct program_ids *chooser; /* of the ids of new rows; may be NULL */
     struct row_sink *sink;
 

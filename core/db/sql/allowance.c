@@ -353,8 +353,12 @@ static enum db_over allowance_look_at_files(const struct db_allowance *a)
     uint64_t most = DISK_TIMES * a->all->memory, used = atomic_load(&a->all->files_used),
              left = used < SHARES * most ? SHARES * most - used : 0;
 
-    if (most > 0 && a->files > most) return DB_OVER_FILES;
-    if (most > 0 && a->files > left) return DB_OVER_ALL_FILES;
+    if (a->max_files) {
+        if (used >= a->max_files) return DB_OVER_FILES;
+    } else if (most > 0) {
+        if (a->files > most) return DB_OVER_FILES;
+        if (a->files > left) return DB_OVER_ALL_FILES;
+    }
     return allowance_disk_has_room(a) ? DB_OVER_NOT : DB_OVER_DISK;
 }
 
@@ -643,6 +647,15 @@ const char *allowance_words(const struct db_allowance *a, char text[DB_ALLOWANCE
                  size, SHARES);
         return text;
     case DB_OVER_FILES:
+        if (a->max_files) {
+            text_size(size, a->max_files);
+            snprintf(text, DB_ALLOWANCE_TEXT,
+                     "disk full: temporary files of open transactions may take %s "
+                     "(-tx-max-disk); nothing was applied; split the transaction, or "
+                     "raise the limit",
+                     size);
+            return text;
+        }
         text_size(size, DISK_TIMES * a->all->memory);
         snprintf(text, DB_ALLOWANCE_TEXT,
                  "disk full: temporary files of a read may take %s here (%d times "
@@ -658,6 +671,9 @@ const char *allowance_words(const struct db_allowance *a, char text[DB_ALLOWANCE
         return text;
     case DB_OVER_DEEP: return DB_TOO_COMPLEX;
     case DB_OVER_DISK:
+        if (a->max_files)
+            return "disk full: temporary files of a transaction may take half of the "
+                   "free space, up to -tx-max-disk; nothing was applied; free some space";
         return "disk full: temporary files of a read may take half of what is free";
     }
     return NULL;

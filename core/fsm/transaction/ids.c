@@ -11,6 +11,9 @@ enum { ROOM = 100, CROWDED_MS = 60000 };
 /* Ids that are so far ahead follow one that somebody has named, and may never be committed. */
 enum { FAR = 1000000 };
 static const int64_t HIGHEST = INT64_MAX / 2; /* beyond it SQLite has its own ways */
+/* After BULK_ROWS rows, a statement records only its first ids.  The rest are SQLite's, here and
+ * at COMMIT, where the digest detects a difference.  This keeps a table copy out of the log. */
+enum { BULK_ROWS = 65536, BULK_IDS = 16 };
 
 struct table {
     uint64_t number;
@@ -91,12 +94,14 @@ static int64_t ids_choose(struct program_ids *chooser, const char *name, int64_t
     struct ids *ids = LIST_ITEM(chooser, struct ids, chooser);
     int64_t highest, id = own;
     uint64_t number = private_table(ids->db, name, &highest);
+    bool bulk = ids->n_rows++ >= BULK_ROWS && ids->told.len >= BULK_IDS * sizeof id;
 
     pthread_mutex_lock(&ids->all->lock);
     struct table *t = own > 0 ? ids_use(ids, number) : NULL;
-    if (t) id = ids_next(ids, t, own, highest);
+    if (t && !bulk) id = ids_next(ids, t, own, highest);
+    if (t && bulk && own > t->top && own <= HIGHEST) t->top = own;
     pthread_mutex_unlock(&ids->all->lock);
-    buf_append(&ids->told, &id, sizeof id);
+    if (!bulk) buf_append(&ids->told, &id, sizeof id);
     return id;
 }
 

@@ -37,6 +37,7 @@ struct ids { /* of one transaction */
     struct buf tables; /* pointers to those of all that it has ids in */
     const struct db_private *db;
     uint64_t now_ms;
+    uint64_t n_rows; /* that the transaction has inserted */
 };
 
 void ids_all_init(struct ids_all *all);

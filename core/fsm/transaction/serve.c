@@ -360,6 +360,7 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
                       .run = {.reader = r,
                               .stop = stop,
                               .timeout_ns = req->timeout_ns,
+                              .max_disk = ts->o.max_disk,
                               .max_steps = ts->o.max_steps}};
     enum err e = order_read(&v.o, c->request, req, v.why);
     bool entry;

@@ -416,6 +416,8 @@ void transactions_status(struct transactions *ts, struct doc *store)
     doc_add_uint(d, "max_open", ts->o.max_open);
     doc_add_uint(d, "memory", private_all_bytes(ts->privates));
     doc_add_uint(d, "max_memory", ts->o.max_memory);
+    doc_add_uint(d, "disk", private_all_disk(ts->privates));
+    doc_add_uint(d, "max_disk", ts->o.max_disk);
     for (size_t i = 0; i < TX_COUNTS; i++)
         doc_add_uint(d, names[i], atomic_load(&ts->counts[i]));
     lease_status(ts->o.lease, store);

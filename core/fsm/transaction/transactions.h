@@ -24,6 +24,7 @@ struct transactions_options {
     unsigned max_open;   /* 0 = 256 */
     uint64_t idle_ms;    /* 0 = five minutes */
     uint64_t max_memory; /* 0 = 256 MiB */
+    uint64_t max_disk;   /* as in private_run */
     uint64_t max_steps;  /* of a statement; 0 = DB_MAX_STEPS */
     /* Any thread.  Put c->request into the log as a COMMAND_TRANSACTION, and settle c. */
     void (*propose)(void *host, struct request_execute *c);

@@ -153,6 +153,7 @@ enum err transact_open(struct node *n, struct why *why)
                                            .max_open = n->o.tx_max_open,
                                            .idle_ms = n->o.tx_idle_ms,
                                            .max_memory = n->o.tx_max_memory,
+                                           .max_disk = n->o.tx_max_disk,
                                            .max_steps =
                                                request_max_steps(n->o.write_time_ns),
                                            .propose = transact_propose,
