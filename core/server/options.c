@@ -116,7 +116,7 @@ INT("join-attempts", join_attempts, "5", WORKS, "Number of attempts on each join
 TIME("join-interval", join_interval_ns, "3s", WORKS, "Delay between join attempts"),
 TEXT("join-as", join_as, "", WORKS, "User of the -auth file to join as. If not set, joins anonymously"),
 INT("bootstrap-expect", bootstrap_expect, "", WORKS, "Number of voters required to bootstrap a new cluster. 0 bootstraps immediately"),
-TIME("bootstrap-expect-timeout", bootstrap_expect_timeout_ns, "", WORKS, "Exit if bootstrapping takes longer than this. If not set, wait indefinitely"),
+TIME("bootstrap-expect-timeout", bootstrap_expect_timeout_ns, "", WORKS, "Exit if bootstrapping takes longer than this. If not set, it waits for ever"),
 TEXT("disco-mode", disco_mode, "", WORKS, "How to discover other nodes: consul-kv, etcd-kv, dns or dns-srv. If not set, not enabled"),
 TEXT("disco-key", disco_key, "rqlite", WORKS, "Key prefix in Consul or etcd"),
 TEXT("disco-config", disco_config, "", WORKS, "Discovery configuration: JSON text, or the path of a file with it"),
