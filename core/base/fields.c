@@ -10,9 +10,14 @@
 #include <strings.h>
 
 #include "core/base/buf.h"
+#include "core/base/logger.h"
 #include "core/base/text.h"
+#include "core/base/utf8.h"
 
 enum { EXPANDED_MAX = 4 * FIELDS_FILE_MAX, DEPTH_MAX = 16 };
+
+/* JSON that a program wrote: advice on editing it would mislead. */
+static const struct fields_format RESPONSE = {.variables = FIELDS_VERBATIM};
 
 static void fields_add(struct doc *parent, const char *key, json_t *v, unsigned depth);
 
@@ -43,15 +48,38 @@ static void fields_add(struct doc *parent, const char *key, json_t *v, unsigned 
         doc_add_null(parent, key);
 }
 
-static enum err fields_syntax_error(const json_error_t *error,
+/* The likely cause of a syntax error in a hand-edited file, or "". Quotes no input. */
+static const char *fields_hint(const char *text, size_t len)
+{
+    bool quoted = false;
+    char last = '\0';
+
+    if (utf8_prefix(text, len) < len || memchr(text, '\0', len))
+        return ": save the file as UTF-8";
+    for (size_t i = 0; i < len; i++) {
+        char c = text[i];
+
+        if (c == '"') quoted = !quoted;
+        if (quoted && c == '\\' && ++i < len && !strchr("\"\\/bfnrtu", text[i]))
+            return ": write a backslash as \\\\";
+        if (quoted || isspace((unsigned char)c)) continue;
+        if (c == '/' || c == '#') return ": JSON allows no comments or unquoted strings";
+        if (c == '\'' || (c & 0x80)) return ": use plain double quotes and plain spaces";
+        if (last == ',' && (c == '}' || c == ']')) return ": remove the trailing comma";
+        last = c;
+    }
+    return "";
+}
+
+static enum err fields_syntax_error(const json_error_t *error, const char *hint,
                                     const struct fields_format *format, struct why *why)
 {
     if (format->strict)
-        return why_set(why, ERR_INVALID, "invalid JSON: %s (line %d)", error->text,
-                       error->line);
-    return why_set(why, ERR_INVALID, "%s line %d, column %d",
+        return why_set(why, ERR_INVALID, "invalid JSON: %s (line %d)%s", error->text,
+                       error->line, hint);
+    return why_set(why, ERR_INVALID, "%s line %d, column %d%s",
                    format->syntax_error ? format->syntax_error : "invalid JSON in",
-                   error->line, error->column);
+                   error->line, error->column, hint);
 }
 
 static enum err fields_load(const struct doc **out, struct arena *a, const char *text,
@@ -64,7 +92,10 @@ static enum err fields_load(const struct doc **out, struct arena *a, const char 
     struct doc *holder = doc_object(a);
 
     *out = NULL;
-    if (!v) return fields_syntax_error(&error, format, why);
+    if (!v)
+        return fields_syntax_error(
+            &error, text && format != &RESPONSE ? fields_hint(text, len) : "", format,
+            why);
     fields_add(holder, "", v, 0);
     json_decref(v);
     if (arena_failed(a)) return why_set(why, ERR_NOMEM, "out of memory");
@@ -77,7 +108,7 @@ static enum err fields_load(const struct doc **out, struct arena *a, const char 
 enum err fields_parse(const struct doc **out, struct arena *a, const void *text,
                       size_t len, struct why *why)
 {
-    return fields_load(out, a, text, len, &(struct fields_format){0}, why);
+    return fields_load(out, a, text, len, &RESPONSE, why);
 }
 
 /* The length of the variable reference that follows a "$", with its braces; 0 if none. */
@@ -112,20 +143,44 @@ static void fields_expand(struct buf *out, const char *text, bool shell)
     }
 }
 
+/* A NUL-terminated UTF-8 copy of a file's bytes, without the marks that editors add at
+ * either end. Malformed input is copied as it is. NULL when out of memory. */
+static char *fields_decode(struct arena *a, const char *bytes, size_t *len)
+{
+    char *text = arena_alloc(a, *len + *len / 2 + 1);
+    size_t n = 0;
+
+    if (!text) return NULL;
+    if (!text_is_utf16(bytes, *len) || !text_from_utf16(text, &n, bytes, *len)) {
+        n = *len;
+        memcpy(text, bytes, n);
+    }
+    for (; n >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0; n -= 3) text += 3;
+    while (n > 0 && (text[n - 1] == '\0' || text[n - 1] == '\x1a')) n--;
+    text[n] = '\0';
+    *len = n;
+    return text;
+}
+
 enum err fields_parse_config(const struct doc **out, struct arena *a, const char *text,
                              size_t len, const struct fields_format *format,
                              struct why *why)
 {
+    char *decoded = fields_decode(a, text ? text : "", &len);
     struct buf expanded;
     enum err e;
 
-    if (format->variables == FIELDS_VERBATIM)
-        return fields_load(out, a, text, len, format, why);
+    if (!decoded) return why_set(why, ERR_NOMEM, "out of memory");
     buf_init(&expanded, EXPANDED_MAX);
-    fields_expand(&expanded, text, format->variables == FIELDS_SHELL);
-    e = buf_error(&expanded)
-            ? why_set(why, buf_error(&expanded), "it is too long")
-            : fields_load(out, a, (char *)expanded.data, expanded.len, format, why);
+    if (format->variables == FIELDS_VERBATIM) {
+        e = fields_load(out, a, decoded, len, format, why);
+    } else {
+        fields_expand(&expanded, decoded, format->variables == FIELDS_SHELL);
+        e = buf_error(&expanded)
+                ? why_set(why, buf_error(&expanded), "it is too long")
+                : fields_load(out, a, (char *)expanded.data, expanded.len, format, why);
+    }
+    explicit_bzero(decoded, len); /* it may hold passwords */
     buf_fini(&expanded);
     return e;
 }
@@ -144,10 +199,11 @@ enum err fields_read_file(char **out, struct arena *a, const char *path, struct 
         e = why_errno(why, "%s %s", f ? "read" : "open", path);
     else if (len > FIELDS_FILE_MAX)
         e = why_set(why, ERR_TOO_BIG, "%s has more than %d bytes", path, FIELDS_FILE_MAX);
-    else if (memchr(bytes, '\0', len))
-        e = why_set(why, ERR_INVALID, "%s is not a text file", path);
-    else if (!(*out = arena_strndup(a, bytes, len)))
+    else if (!(*out = fields_decode(a, bytes, &len)))
         e = why_set(why, ERR_NOMEM, "out of memory");
+    else if (strlen(*out) < len)
+        e = why_set(why, ERR_INVALID, "%s contains NUL bytes: save the file as UTF-8",
+                    path);
     if (f) fclose(f);
     free(bytes);
     errno = saved;
@@ -224,4 +280,48 @@ enum err fields_duration(int64_t *ns, const struct doc *d, const char *key,
         return why_set(why, ERR_INVALID, "\"%s\" must be a duration, such as \"5m\"",
                        key);
     return ERR_OK;
+}
+
+static bool fields_is_listed(const char *key, const char *list)
+{
+    for (size_t n; *list; list += n + (list[n] == ' ')) {
+        n = strcspn(list, " ");
+        if (strlen(key) == n && strncasecmp(key, list, n) == 0) return true;
+    }
+    return false;
+}
+
+const struct doc *fields_next_unknown(const struct doc *d, const struct doc *after,
+                                      const char *known)
+{
+    if (!d || d->type != DOC_OBJECT) return NULL;
+    for (const struct doc *m = after ? after->next : d->v.kids.first; m; m = m->next)
+        if (m->type != DOC_NULL && !fields_is_listed(m->key, known)) return m;
+    return NULL;
+}
+
+void fields_warn_unknown(const struct doc *d, const char *known, const char *source,
+                         struct logger *logger)
+{
+    for (const struct doc *m = NULL; (m = fields_next_unknown(d, m, known));)
+        logger_warn(logger, "rqlited",
+                    "%s: unknown key \"%.40s\" is ignored; the keys are: %s", source,
+                    m->key, known);
+}
+
+void fields_warn_nanoseconds(const struct doc *d, const char *keys, int64_t least_ns,
+                             const char *source, struct logger *logger)
+{
+    if (!d || d->type != DOC_OBJECT) return;
+    for (const struct doc *m = d->v.kids.first; m; m = m->next) {
+        double ns = m->type == DOC_INT    ? (double)m->v.i
+                    : m->type == DOC_REAL ? m->v.r
+                                          : 0;
+
+        if (ns > 0 && ns < (double)least_ns && fields_is_listed(m->key, keys))
+            logger_warn(logger, "rqlited",
+                        "%s: \"%s\" is a number, so it counts nanoseconds; for seconds, "
+                        "write \"%.10gs\"",
+                        source, m->key, ns);
+    }
 }

@@ -10,6 +10,8 @@
 
 #include "core/base/doc.h"
 
+struct logger;
+
 /* text must be an object.  ERR_INVALID says where it is no JSON, but not what stands there,
  * which may be a secret. */
 MUST_USE enum err fields_parse(const struct doc **out, struct arena *a, const void *text,
@@ -33,12 +35,14 @@ struct fields_format {
     const char *syntax_error; /* precedes "line 1, column 2"; NULL = "invalid JSON in" */
 };
 
-/* Read a text file or pipe as a C string. ERR_NOT_FOUND, ERR_TOO_BIG, ERR_INVALID if it
- * is not text. errno is preserved after a failed open or read. */
+/* Read a text file or pipe as a C string. A byte-order mark is removed, and UTF-16 is
+ * converted. ERR_NOT_FOUND, ERR_TOO_BIG, ERR_INVALID if it is not text. errno is
+ * preserved after a failed open or read. */
 MUST_USE enum err fields_read_file(char **out, struct arena *a, const char *path,
                                    struct why *why);
 
-/* Parse a configuration file. ERR_INVALID, ERR_TOO_BIG (after expansion), ERR_NOMEM. */
+/* Parse a configuration file, in the same encodings.
+ * ERR_INVALID, ERR_TOO_BIG (after expansion), ERR_NOMEM. */
 MUST_USE enum err fields_parse_config(const struct doc **out, struct arena *a,
                                       const char *text, size_t len,
                                       const struct fields_format *format,
@@ -59,5 +63,17 @@ MUST_USE enum err fields_count(uint64_t *out, const struct doc *d, const char *k
 /* "5m", or a number of nanoseconds. */
 MUST_USE enum err fields_duration(int64_t *ns, const struct doc *d, const char *key,
                                   struct why *why);
+
+/* The next member of d after the given one (NULL = from the start) whose key is not in the
+ * space-separated list known. NULL at the end, or if d is not an object. */
+const struct doc *fields_next_unknown(const struct doc *d, const struct doc *after,
+                                      const char *known);
+/* Log a warning for each such member. source names the file. */
+void fields_warn_unknown(const struct doc *d, const char *known, const char *source,
+                         struct logger *logger);
+/* Log a warning for each of keys that holds a positive number below least_ns: its author
+ * probably meant seconds. */
+void fields_warn_nanoseconds(const struct doc *d, const char *keys, int64_t least_ns,
+                             const char *source, struct logger *logger);
 
 #endif

@@ -89,15 +89,9 @@ static enum err config_take_policy(struct cdc_config *c, const struct doc *d,
 static void config_warn_of_others(const struct doc *d, const char *known,
                                   struct logger *logger)
 {
-    for (const struct doc *k = d->v.kids.first; k; k = k->next) {
-        const char *word = known;
-        size_t n = strlen(k->key);
-
-        while (word && (strncasecmp(word, k->key, n) != 0 || (word[n] != ' ' && word[n])))
-            word = strchr(word, ' ') ? strchr(word, ' ') + 1 : NULL;
-        if (!word)
-            logger_warn(logger, "cdc-service",
-                        "the key \"%.100s\" is not known, and does nothing", k->key);
+    for (const struct doc *k = NULL; (k = fields_next_unknown(d, k, known));) {
+        logger_warn(logger, "cdc-service",
+                    "the key \"%.100s\" is not known, and does nothing", k->key);
     }
 }
 
@@ -134,8 +128,14 @@ static enum err config_take_file(struct cdc_config *c, const char *path,
     char *text;
     enum err e = fields_read_file(&text, &c->texts, path, why);
 
-    if (!e) e = fields_parse(&d, &c->texts, text, strlen(text), why);
+    if (!e)
+        e = fields_parse_config(&d, &c->texts, text, strlen(text),
+                                &(struct fields_format){0}, why);
     if (e) return e;
+    fields_warn_nanoseconds(d,
+                            "max_batch_delay high_watermark_interval transmit_timeout "
+                            "transmit_min_backoff transmit_max_backoff",
+                            MS, path, logger);
     config_warn_of_others(d,
                           "endpoint service_id row_ids_only table_filter tls "
                           "max_batch_size max_batch_delay "

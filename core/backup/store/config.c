@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 #include "core/base/fields.h"
 #include "core/base/logger.h"
@@ -173,13 +172,10 @@ static enum err config_read_incremental(struct archive_config *c, const struct d
 }
 
 static void config_note_unknown(struct archive_config *c, const struct doc *d,
-                                const char *prefix, const char *const *known)
+                                const char *prefix, const char *known)
 {
-    for (const struct doc *m = d->v.kids.first; m && c->unknown; m = m->next) {
-        const char *const *k = known;
-
-        while (*k && strcasecmp(*k, m->key) != 0) k++;
-        if (*k == NULL && strlen(c->unknown) < UNKNOWN_MAX)
+    for (const struct doc *m = NULL; (m = fields_next_unknown(d, m, known));) {
+        if (c->unknown && strlen(c->unknown) < UNKNOWN_MAX)
             c->unknown = arena_printf(&c->arena, "%s%s\"%s%.40s\"", c->unknown,
                                       *c->unknown ? ", " : "", prefix, m->key);
     }
@@ -189,16 +185,13 @@ static void config_note_unknown(struct archive_config *c, const struct doc *d,
 static enum err config_find_unknown(struct archive_config *c, const struct doc *d,
                                     struct why *why)
 {
-    /* clang-format off */
-    static const char *const top[] = {
-        "version", "type", "sub", "mode", "timestamp", "interval", "vacuum", "no_compress",
-        "no_read_back", "timeout", "continue_on_failure", "delta_interval", "base_interval",
-        "keep_for", "keep_bases", "until", "history", NULL};
-    static const char *const sub[] = {
-        "bucket", "path", "name", "endpoint", "ca_cert_file", "region", "access_key_id",
-        "secret_access_key", "force_path_style", "part_size", "credentials_path",
-        "project_id", "dir", NULL};
-    /* clang-format on */
+    static const char top[] =
+        "version type sub mode timestamp interval vacuum no_compress no_read_back "
+        "timeout continue_on_failure delta_interval base_interval keep_for keep_bases "
+        "until history";
+    static const char sub[] =
+        "bucket path name endpoint ca_cert_file region access_key_id secret_access_key "
+        "force_path_style part_size credentials_path project_id dir";
 
     config_note_unknown(c, d, "", top);
     config_note_unknown(c, fields_get(d, "sub"), "sub.", sub);
@@ -231,7 +224,6 @@ enum err archive_config_parse(struct archive_config *c, const char *text,
                               enum archive_use use, struct why *why)
 {
     const struct fields_format format = {.variables = FIELDS_SHELL};
-    const struct doc *d = NULL;
     enum err e;
 
     *c = (struct archive_config){.store = {.bucket = "",
@@ -249,8 +241,8 @@ enum err archive_config_parse(struct archive_config *c, const char *text,
                                  .until = "",
                                  .history = ""};
     arena_init(&c->arena, 0);
-    e = fields_parse_config(&d, &c->arena, text, strlen(text), &format, why);
-    return e ? e : config_read_all(c, d, use, why);
+    e = fields_parse_config(&c->root, &c->arena, text, strlen(text), &format, why);
+    return e ? e : config_read_all(c, c->root, use, why);
 }
 
 enum err archive_config_read(struct archive_config *c, const char *path,
@@ -275,6 +267,9 @@ enum err archive_config_read(struct archive_config *c, const char *path,
 void archive_config_warn(const struct archive_config *c, const char *path,
                          struct logger *logger)
 {
+    fields_warn_nanoseconds(c->root,
+                            "interval timeout base_interval delta_interval keep_for",
+                            1000000000, path, logger);
     if (*c->unknown)
         logger_warn(logger, "rqlited", "%s has unknown keys, which are ignored: %s", path,
                     c->unknown);

@@ -10,13 +10,15 @@
 #include "core/backup/store/store.h"
 #include "core/base/arena.h"
 
+struct doc;
 struct logger;
 
 enum archive_use { ARCHIVE_BACKUP, ARCHIVE_RESTORE };
 enum archive_mode { ARCHIVE_FULL, ARCHIVE_INCREMENTAL };
 
-struct archive_config { /* no text is NULL */
-    struct arena arena; /* of the texts */
+struct archive_config {     /* no text is NULL */
+    struct arena arena;     /* of the texts */
+    const struct doc *root; /* the parsed file */
     struct store_options store;
     const char *name; /* sub.path, sub.name; "" only to restore from a directory */
     enum archive_mode mode;
@@ -43,7 +45,7 @@ MUST_USE enum err archive_config_read(struct archive_config *c, const char *path
 /* The same for its text, in which $NAME and ${NAME} are taken from the environment. */
 MUST_USE enum err archive_config_parse(struct archive_config *c, const char *text,
                                        enum archive_use use, struct why *why);
-/* Of keys that are misspelt, perhaps. */
+/* Warn of unknown keys, and of durations that lack a unit. */
 void archive_config_warn(const struct archive_config *c, const char *path,
                          struct logger *logger);
 void archive_config_fini(struct archive_config *c); /* all zero is allowed */

@@ -37,7 +37,8 @@ const char *config_file(struct config *c, const char *path)
     enum err e = fields_read_file(&text, c->arena, path, NULL);
 
     if (e == ERR_TOO_BIG || e == ERR_INVALID)
-        config_refuse(c, "%s is no text of at most %d bytes", path, FIELDS_FILE_MAX);
+        config_refuse(c, "%s is no text of at most %d bytes in UTF-8", path,
+                      FIELDS_FILE_MAX);
     else if (e)
         config_refuse(c, "read %s: %s", path, strerror(errno));
     return e ? "" : text;
@@ -107,6 +108,11 @@ bool config_bool(struct config *c, const struct doc *in, const char *key)
 
     if (v && v->type != DOC_BOOL) config_refuse(c, "\"%s\" must be true or false", key);
     return v && v->type == DOC_BOOL && v->v.b;
+}
+
+void config_known(struct config *c, const struct doc *in, const char *keys)
+{
+    fields_warn_unknown(in, keys, "-disco-config", c->logger);
 }
 
 /* What follows the host at the beginning of text; NULL if there is none. */

@@ -37,6 +37,9 @@ static void consul_configure_tls(struct web_tls *t, struct config *c)
     const struct doc *tls = config_object(c, c->root, "tls_config");
     const char *name = config_text(c, tls, "address", "CONSUL_TLS_SERVER_NAME");
 
+    config_known(c, tls,
+                 "address ca_pem cert_pem key_pem ca_path ca_file cert_file key_file "
+                 "insecure_skip_verify");
     if (config_is_address(name))
         name = arena_strndup(c->arena, name, (size_t)(strrchr(name, ':') - name));
     t->server_name = name;
@@ -96,6 +99,7 @@ static void consul_configure_login(struct kv *s, struct config *c)
     const char *both = config_text(c, NULL, "", "CONSUL_HTTP_AUTH");
     size_t n = strcspn(both, ":");
 
+    config_known(c, basic, "username password");
     s->user = config_text(c, basic, "username", NULL);
     s->password = config_text(c, basic, "password", NULL);
     if (basic) return;
@@ -112,6 +116,9 @@ static void consul_configure(struct kv *s, struct config *c, const char *prefix)
                   {"partition", "CONSUL_PARTITION", "partition"}};
     struct buf query;
 
+    config_known(c, c->root,
+                 "address scheme token token_file basic_auth tls_config datacenter "
+                 "namespace partition");
     consul_configure_address(s, c);
     consul_configure_token(s, c);
     consul_configure_login(s, c);

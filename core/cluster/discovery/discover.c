@@ -99,6 +99,7 @@ enum err discover_open(struct discover **out, const struct discover_options *o,
     arena_init(&d->texts, 0);
     pthread_mutex_init(&d->lock, NULL);
     config_init(&c, o->config, &d->texts);
+    c.logger = o->logger;
     if (d->store.kind)
         d->store.kind->configure(&d->store, &c, o->key);
     else

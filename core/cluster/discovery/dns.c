@@ -55,6 +55,7 @@ void dns_configure(struct dns_query *q, struct config *c, bool srv, uint16_t por
 {
     uint64_t n = 0;
 
+    config_known(c, c->root, srv ? "name service" : "name port");
     dns_take_name(q->name, sizeof q->name, c, "name");
     if (!srv && (fields_count(&n, c->root, "port", NULL) || n > UINT16_MAX))
         config_refuse(c, "\"port\" must be a number from 1 to 65535");

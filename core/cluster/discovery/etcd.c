@@ -18,6 +18,7 @@ enum { DIAL_MIN_MS = 100, DIAL_MAX_MS = 60000 };
 
 static void etcd_configure_tls(struct web_tls *t, struct config *c, const struct doc *tls)
 {
+    config_known(c, tls, "ca_file cert_file key_file server_name insecure_skip_verify");
     t->ca_file = config_path(c, tls, "ca_file", NULL);
     t->cert_file = config_path(c, tls, "cert_file", NULL);
     t->key_file = config_path(c, tls, "key_file", NULL);
@@ -33,6 +34,7 @@ static void etcd_configure_dial(struct kv *s, struct config *c)
 
     if (fields_duration(&ns, c->root, "dial-timeout", NULL))
         config_refuse(c, "\"dial-timeout\" must be nanoseconds, or a duration as \"5s\"");
+    fields_warn_nanoseconds(c->root, "dial-timeout", 1000000, "-disco-config", c->logger);
     ms = ns / 1000000;
     if (ms >= DIAL_MIN_MS) s->connect_ms = ms < DIAL_MAX_MS ? (uint32_t)ms : DIAL_MAX_MS;
 }
@@ -42,6 +44,7 @@ static void etcd_configure(struct kv *s, struct config *c, const char *prefix)
     const struct doc *tls = config_object(c, c->root, "tls");
     const struct doc *list = fields_get(c->root, "endpoints"), *one = NULL;
 
+    config_known(c, c->root, "endpoints username password tls dial-timeout");
     if (list && (list->type != DOC_ARRAY || list->v.kids.n > KV_URLS_MAX))
         config_refuse(c, "\"endpoints\" must be a list of at most %d addresses",
                       KV_URLS_MAX);

@@ -17,6 +17,7 @@
 struct config {
     const struct doc *root; /* NULL without a configuration */
     struct arena *arena;    /* of the texts that are handed out */
+    struct logger *logger;  /* for warnings; may be NULL */
     struct why wrong;
 };
 
@@ -33,6 +34,8 @@ const char *config_text(struct config *c, const struct doc *in, const char *key,
 const char *config_path(struct config *c, const struct doc *in, const char *key,
                         const char *env);
 bool config_bool(struct config *c, const struct doc *in, const char *key);
+/* Warn of the members of in that are not in the space-separated list. */
+void config_known(struct config *c, const struct doc *in, const char *keys);
 /* All of a small file, or "". */
 const char *config_file(struct config *c, const char *path);
 

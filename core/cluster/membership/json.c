@@ -8,6 +8,7 @@
 
 #include <jansson.h>
 
+#include "core/base/fields.h"
 #include "core/base/text.h"
 
 static enum err json_load(json_t **out, const void *data, size_t len, struct why *why)
@@ -23,56 +24,59 @@ static enum err json_load(json_t **out, const void *data, size_t len, struct why
 
 /* --- peers.json ------------------------------------------------------------------- */
 
-static enum err json_read_peer(struct raft_member *m, json_t *item, struct why *why)
+static enum err json_read_peer(struct raft_member *m, const struct doc *item,
+                               struct why *why)
 {
-    json_t *id = json_object_get(item, "id"), *addr = json_object_get(item, "address");
-    json_t *non_voter = json_object_get(item, "non_voter");
+    const struct doc *id = fields_get(item, "id"), *addr = fields_get(item, "address");
+    const struct doc *non_voter = fields_get(item, "non_voter");
 
     memset(m, 0, sizeof *m);
-    if (!json_is_object(item))
+    if (item->type != DOC_OBJECT)
         return why_set(why, ERR_INVALID, "a member is no JSON object");
-    if ((id && !json_is_string(id)) || (addr && !json_is_string(addr)))
+    if ((id && id->type != DOC_TEXT) || (addr && addr->type != DOC_TEXT))
         return why_set(why, ERR_INVALID, "id and address of a member must be strings");
-    if (non_voter && !json_is_boolean(non_voter) && !json_is_null(non_voter))
+    if (non_voter && non_voter->type != DOC_BOOL)
         return why_set(why, ERR_INVALID, "non_voter of a member must be true or false");
-    if (id && json_string_length(id) > RAFT_ID_MAX)
+    if (id && id->v.text.n > RAFT_ID_MAX)
         return why_set(why, ERR_INVALID, "id of a member is longer than %d bytes",
                        RAFT_ID_MAX);
-    if (addr && json_string_length(addr) > RAFT_ADDR_MAX)
+    if (addr && addr->v.text.n > RAFT_ADDR_MAX)
         return why_set(why, ERR_INVALID, "address of a member is longer than %d bytes",
                        RAFT_ADDR_MAX);
-    if ((id && !text_is_plain(json_string_value(id))) ||
-        (addr && !text_is_plain(json_string_value(addr))))
+    if ((id && !text_is_plain(id->v.text.s)) || (addr && !text_is_plain(addr->v.text.s)))
         return why_set(why, ERR_INVALID,
                        "id or address of a member has control characters");
-    if (id) snprintf(m->id, sizeof m->id, "%s", json_string_value(id));
-    if (addr) snprintf(m->addr, sizeof m->addr, "%s", json_string_value(addr));
-    m->voter = !json_is_true(non_voter);
+    if (id) snprintf(m->id, sizeof m->id, "%s", id->v.text.s);
+    if (addr) snprintf(m->addr, sizeof m->addr, "%s", addr->v.text.s);
+    m->voter = !non_voter || !non_voter->v.b;
     return ERR_OK;
 }
 
 enum err json_read_peers(struct raft_config *c, const void *data, size_t len,
-                         struct why *why)
+                         struct logger *logger, struct why *why)
 {
-    json_t *root;
+    const struct fields_format format = {.any_type = true, .strict = true};
+    const struct doc *root;
+    struct arena arena;
     enum err e;
 
     raft_config_init(c);
-    e = json_load(&root, data, len, why);
-    if (e) return e;
-    if (!json_is_array(root))
+    if (len == 0) return why_set(why, ERR_INVALID, "invalid JSON: it is empty");
+    arena_init(&arena, 0);
+    e = fields_parse_config(&root, &arena, data, len, &format, why);
+    if (!e && root->type != DOC_ARRAY)
         e = why_set(why, ERR_INVALID, "not a JSON array of members");
-    else if (json_array_size(root) > RAFT_MEMBERS_MAX)
+    if (!e && root->v.kids.n > RAFT_MEMBERS_MAX)
         e = why_set(why, ERR_INVALID, "more than %d members", RAFT_MEMBERS_MAX);
-    if (!e && json_array_size(root) > 0) {
-        c->members = calloc(json_array_size(root), sizeof *c->members);
+    if (!e && root->v.kids.n > 0) {
+        c->members = calloc(root->v.kids.n, sizeof *c->members);
         if (c->members == NULL) e = why_set(why, ERR_NOMEM, "out of memory");
     }
-    for (size_t i = 0; !e && i < json_array_size(root); i++) {
-        e = json_read_peer(&c->members[i], json_array_get(root, i), why);
-        c->n = i + 1;
+    for (const struct doc *m = e ? NULL : root->v.kids.first; !e && m; m = m->next) {
+        fields_warn_unknown(m, "id address non_voter", "peers.json", logger);
+        e = json_read_peer(&c->members[c->n++], m, why);
     }
-    json_decref(root);
+    arena_fini(&arena);
     if (e) raft_config_fini(c);
     return e;
 }

@@ -12,11 +12,13 @@
 #include "core/base/err.h"
 #include "core/raft/consensus/raft.h"
 
+struct logger;
+
 /* [{"id":"1","address":"h:4002","non_voter":false}, ...] in its order, which c->members
  * keeps; nothing but the form is checked.  ERR_INVALID says what is wrong.  The caller
  * ends *c with raft_config_fini(). */
 MUST_USE enum err json_read_peers(struct raft_config *c, const void *data, size_t len,
-                                  struct why *why);
+                                  struct logger *logger, struct why *why);
 
 /* The answer of GET /nodes?ver=2: the Raft address of the leader, else of a voter that
  * can be reached.  ERR_NOT_FOUND if there is none, ERR_INVALID if it is no such answer.

@@ -99,7 +99,7 @@ static enum err recover_read_file(struct io *io, const char *path, struct buf *o
 }
 
 /* ERR_NOT_FOUND: there is none. */
-static enum err recover_read_config(struct io *io, const char *path,
+static enum err recover_read_config(const struct node_options *o, const char *path,
                                     struct raft_config *c, struct why *why)
 {
     struct buf text;
@@ -107,12 +107,12 @@ static enum err recover_read_config(struct io *io, const char *path,
 
     raft_config_init(c);
     buf_init(&text, 0);
-    e = recover_read_file(io, path, &text, why);
+    e = recover_read_file(o->io, path, &text, why);
     if (e == ERR_NOT_FOUND) {
         buf_fini(&text);
         return e;
     }
-    if (!e) e = json_read_peers(c, text.data, text.len, why);
+    if (!e) e = json_read_peers(c, text.data, text.len, o->logger, why);
     if (!e) e = recover_check(c, why);
     buf_fini(&text);
     if (!e) return ERR_OK;
@@ -147,7 +147,7 @@ enum err recover_if_asked(const struct node_options *o, struct why *why)
     snprintf(dir, sizeof dir, "%.4000s/raft", o->data_dir);
     snprintf(path, sizeof path, "%s/peers.json", dir);
     snprintf(done, sizeof done, "%s/peers.info", dir);
-    e = recover_read_config(o->io, path, &c, why);
+    e = recover_read_config(o, path, &c, why);
     if (e == ERR_NOT_FOUND) return ERR_OK;
     logger_info(o->logger, "store", "attempting node recovery using %s", path);
     if (e) return e;

@@ -668,6 +668,10 @@ static enum err auth_take(struct auth *a, struct why *why)
         auth_users_free(users);
         return why_set(why, ERR_NOMEM, "out of memory");
     }
+    if (auth_users_unknown_keys(users)[0])
+        logger_warn(a->logger, "http",
+                    "%s has unknown keys, which are ignored: %s; the keys are: %s",
+                    a->path, auth_users_unknown_keys(users), AUTH_USER_KEYS);
     if (auth_users_doubt(users)[0])
         logger_warn(a->logger, "http", "%s: %s", a->path, auth_users_doubt(users));
     pthread_mutex_lock(&a->lock);

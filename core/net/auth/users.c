@@ -2,12 +2,11 @@
 #include "core/net/auth/users.h"
 
 #include <crypt.h>
-#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
+#include "core/base/fields.h"
 #include "core/net/auth/auth.h"
 #include "core/base/map.h"
 #include "core/base/rand.h"
@@ -19,7 +18,7 @@ struct auth_users {
     uint32_t everybody;
     bool has_everybody; /* an entry says what that is */
     const char *any_hash;
-    char doubt[400];
+    char doubt[400], unknown[200];
 };
 
 static const struct {
@@ -64,25 +63,12 @@ static bool users_looks_hashed(const char *s)
 
 /* --- one entry -------------------------------------------------------------------- */
 
-/* As the reference reads it: names of members in any case, the last of equal ones. */
-static const json_t *users_member(const json_t *entry, const char *name)
-{
-    const json_t *found = NULL, *value;
-    const char *key;
-
-    json_object_foreach((json_t *)(uintptr_t)entry, key, value)
-    {
-        if (strcasecmp(key, name) == 0) found = value;
-    }
-    return json_is_null(found) ? NULL : found;
-}
-
 /* A text member: NULL if there is none. */
-static enum err users_read_text(const json_t *entry, const char *name, size_t max,
+static enum err users_read_text(const struct doc *entry, const char *name, size_t max,
                                 char **out, struct why *why)
 {
-    const json_t *value = users_member(entry, name);
-    const char *text = json_string_value(value);
+    const struct doc *value = fields_get(entry, name);
+    const char *text = value && value->type == DOC_TEXT ? value->v.text.s : NULL;
 
     *out = NULL;
     if (value == NULL) return ERR_OK;
@@ -99,6 +85,17 @@ static void users_doubt(struct auth_users *all, size_t index, const char *what)
         snprintf(all->doubt, sizeof all->doubt, "entry %zu %s", index + 1, what);
 }
 
+static void users_note_unknown(struct auth_users *all, const char *key)
+{
+    size_t used = strlen(all->unknown);
+    char quoted[48];
+
+    snprintf(quoted, sizeof quoted, "\"%.40s\"", key);
+    if (!strstr(all->unknown, quoted))
+        snprintf(all->unknown + used, sizeof all->unknown - used, "%s%s",
+                 used ? ", " : "", quoted);
+}
+
 static void users_doubt_permission(struct auth_users *all, size_t index, const char *name)
 {
     char what[sizeof all->doubt - 40];
@@ -113,17 +110,17 @@ static void users_doubt_permission(struct auth_users *all, size_t index, const c
 }
 
 static enum err users_read_permissions(struct auth_users *all, size_t index,
-                                       const json_t *entry, uint32_t *out,
+                                       const struct doc *entry, uint32_t *out,
                                        struct why *why)
 {
-    const json_t *list = users_member(entry, "perms");
+    const struct doc *list = fields_get(entry, "perms");
 
     *out = 0;
     if (list == NULL) return ERR_OK;
-    if (!json_is_array(list))
+    if (list->type != DOC_ARRAY)
         return why_set(why, ERR_INVALID, "\"perms\" is not an array");
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const char *name = json_string_value(json_array_get(list, i));
+    for (const struct doc *one = list->v.kids.first; one; one = one->next) {
+        const char *name = one->type == DOC_TEXT ? one->v.text.s : NULL;
 
         if (name == NULL)
             return why_set(why, ERR_INVALID, "\"perms\" holds what is not a text");
@@ -161,11 +158,14 @@ static enum err users_check_hash(struct auth_user *u, struct why *why)
 }
 
 static enum err users_read_user(struct auth_users *all, struct auth_user *u,
-                                const json_t *entry, struct why *why)
+                                const struct doc *entry, struct why *why)
 {
+    const struct doc *unknown = fields_next_unknown(entry, NULL, AUTH_USER_KEYS);
     enum err e;
 
-    if (!json_is_object(entry)) return why_set(why, ERR_INVALID, "not an object");
+    for (; unknown; unknown = fields_next_unknown(entry, unknown, AUTH_USER_KEYS))
+        users_note_unknown(all, unknown->key);
+    if (entry->type != DOC_OBJECT) return why_set(why, ERR_INVALID, "not an object");
     e = users_read_text(entry, "username", AUTH_USER_MAX, &u->name, why);
     if (!e) e = users_read_text(entry, "password", AUTH_PASSWORD_MAX, &u->password, why);
     if (!e) e = users_read_permissions(all, u->index, entry, &u->permissions, why);
@@ -199,45 +199,55 @@ static enum err users_add_user(struct auth_users *all, struct auth_user *u,
     return ERR_OK;
 }
 
-static enum err users_read(struct auth_users *all, const json_t *root, struct why *why)
+static enum err users_read(struct auth_users *all, const struct doc *root,
+                           struct why *why)
 {
-    size_t n = json_array_size(root);
+    const struct doc *entry;
+    size_t n;
 
-    if (!json_is_array(root)) return why_set(why, ERR_INVALID, "not a JSON array");
+    if (root->type != DOC_ARRAY) return why_set(why, ERR_INVALID, "not a JSON array");
+    entry = root->v.kids.first;
+    n = root->v.kids.n;
     all->list = calloc(n ? n : 1, sizeof *all->list);
     if (all->list == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < n; i++, entry = entry->next) {
         struct auth_user *u = &all->list[i];
         enum err e;
 
         u->index = i;
         all->n = i + 1;
-        e = users_read_user(all, u, json_array_get(root, i), why);
+        e = users_read_user(all, u, entry, why);
         if (!e) e = users_add_user(all, u, why);
         if (e) return err_wrap(why, e, "entry %zu", i + 1);
     }
     return ERR_OK;
 }
 
+static void users_wipe_parsed(const struct doc *d)
+{
+    if (d->type == DOC_TEXT) explicit_bzero((char *)d->v.text.s, d->v.text.n);
+    if (d->type != DOC_ARRAY && d->type != DOC_OBJECT) return;
+    for (d = d->v.kids.first; d; d = d->next) users_wipe_parsed(d);
+}
+
 enum err auth_users_parse(struct auth_users **out, const char *text, size_t len,
                           struct why *why)
 {
     struct auth_users *all = calloc(1, sizeof *all);
-    json_error_t where;
-    json_t *root;
+    const struct fields_format format = {.any_type = true,
+                                         .syntax_error = "invalid JSON at"};
+    const struct doc *root = NULL;
+    struct arena arena;
     enum err e;
 
     *out = NULL;
     if (all == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     map_init(&all->by_name, rand_entropy());
-    root = json_loadb(text, len, 0, &where);
-    /* Not the library's words: they repeat what stands there, be it a password. */
-    if (root == NULL)
-        e = why_set(why, ERR_INVALID, "invalid JSON at line %d, column %d", where.line,
-                    where.column);
-    else
-        e = users_read(all, root, why);
-    json_decref(root);
+    arena_init(&arena, 0);
+    e = fields_parse_config(&root, &arena, text, len, &format, why);
+    if (!e) e = users_read(all, root, why);
+    if (root) users_wipe_parsed(root);
+    arena_fini(&arena);
     if (e) {
         auth_users_free(all);
         return e;
@@ -287,6 +297,11 @@ uint32_t auth_users_everybody(const struct auth_users *u)
 const char *auth_users_doubt(const struct auth_users *u)
 {
     return u->n == 0 ? "there is no user in it, so nobody may do anything" : u->doubt;
+}
+
+const char *auth_users_unknown_keys(const struct auth_users *u)
+{
+    return u->unknown;
 }
 
 const char *auth_users_any_hash(const struct auth_users *u)

@@ -42,6 +42,10 @@ uint32_t auth_users_everybody(const struct auth_users *u);
 /* What is valid in the file, but hardly meant, for the log; "" = nothing. */
 const char *auth_users_doubt(const struct auth_users *u);
 
+#define AUTH_USER_KEYS "username password perms"
+/* The other keys in the file, quoted for a warning; "" = none. */
+const char *auth_users_unknown_keys(const struct auth_users *u);
+
 /* The hash of one of them, which a refused login may be measured by; NULL if no password
  * is one. */
 const char *auth_users_any_hash(const struct auth_users *u);

@@ -22,7 +22,7 @@ static enum err read_peers(const char *text, struct raft_config *c)
     enum err e;
 
     memset(&why, 0, sizeof why);
-    e = json_read_peers(c, text, strlen(text), &why);
+    e = json_read_peers(c, text, strlen(text), NULL, &why);
     if (!e) e = recover_check(c, &why);
     if (!e) e = recover_check_addresses(c, &why);
     return e;
