@@ -84,6 +84,10 @@ static enum err etcd_post(struct kv_link *l, const char *path, const json_t *req
             strstr(said, "revision of auth store is old"))
             a.status = 401;
         e = kv_refused(&a, LOGIN, why);
+        if (a.status == 404)
+            err_wrap(why, e,
+                     "no JSON gateway (set enable-grpc-gateway: true in etcd's "
+                     "configuration)");
         if (strstr(said, "authentication is not enabled")) e = ERR_NOTHING;
         json_decref(*reply);
         *reply = NULL;
