@@ -31,3 +31,8 @@ bool hostport_copy_host(const struct hostport *hp, char *out, size_t cap)
     out[hp->host_len] = '\0';
     return true;
 }
+
+bool hostport_is_wildcard(const char *host)
+{
+    return !*host || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
+}

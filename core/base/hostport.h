@@ -18,4 +18,7 @@ bool hostport_split(struct hostport *out, const char *address);
 /* Copy the host as a C string. Returns false if it does not fit. */
 bool hostport_copy_host(const struct hostport *hp, char *out, size_t cap);
 
+/* Does a listener on this host accept both IPv4 and IPv6 on all interfaces? */
+bool hostport_is_wildcard(const char *host);
+
 #endif

@@ -278,6 +278,8 @@ static enum err server_bind_address(struct server *s, const struct addrinfo *a,
     s->raft_fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (s->raft_fd >= 0)
         (void)setsockopt(s->raft_fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (s->raft_fd >= 0 && a->ai_family == AF_INET6)
+        (void)setsockopt(s->raft_fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int));
     if (s->raft_fd < 0 || bind(s->raft_fd, a->ai_addr, len) != 0) {
         enum err e = why_errno(why, "listen tcp %s: bind", s->raft_bound);
 
@@ -291,6 +293,27 @@ static enum err server_bind_address(struct server *s, const struct addrinfo *a,
         server_format_address((struct sockaddr *)&bound, len, s->raft_bound,
                               sizeof s->raft_bound);
     return ERR_OK;
+}
+
+/* Bind a wildcard address for both IP versions. False for any other address, and where
+ * IPv6 is unavailable. */
+static bool server_bind_dual_stack(struct server *s)
+{
+    struct addrinfo *found;
+    struct hostport hp;
+    struct why why;
+    char text[32];
+    bool bound;
+
+    if (!hostport_split(&hp, s->opt->raft_addr) ||
+        !hostport_copy_host(&hp, text, sizeof text) || !hostport_is_wildcard(text))
+        return false;
+    snprintf(text, sizeof text, "[::]:%s", hp.port);
+    if (server_lookup(text, &found, NULL)) return false;
+    bound = server_bind_address(s, found, &why) == ERR_OK;
+    freeaddrinfo(found);
+    if (!bound && s->raft_fd >= 0) close(s->raft_fd);
+    return bound;
 }
 
 static bool server_is_local(const char *addr)
@@ -332,7 +355,7 @@ enum err server_listen_peers(struct server *s, struct why *why)
     struct addrinfo *found;
     enum err e = server_lookup(s->opt->raft_addr, &found, why);
 
-    if (!e) e = server_bind_address(s, found, why);
+    if (!e && !server_bind_dual_stack(s)) e = server_bind_address(s, found, why);
     if (found) freeaddrinfo(found);
     if (e) return err_wrap(why, e, "failed to listen on %s", s->opt->raft_addr);
     server_warn_of_loopback(s, "raft", s->opt->raft_addr, s->raft_bound);

@@ -441,7 +441,7 @@ static enum err server_bind_addr(int *out, const char *addr, struct why *why)
     if (!hostport_split(&hp, addr) || !hostport_copy_host(&hp, host, sizeof host))
         return why_set(why, ERR_INVALID,
                        "listen tcp: address %s: missing port in address", addr);
-    any = host[0] == '\0';
+    any = hostport_is_wildcard(host);
     gai = getaddrinfo(any ? NULL : host, hp.port, &hints, &list);
     if (gai)
         return why_set(why, ERR_IO, "listen tcp: lookup %s: %s", host, gai_strerror(gai));
@@ -450,7 +450,7 @@ static enum err server_bind_addr(int *out, const char *addr, struct why *why)
     /* All interfaces: both families on one socket, where there is IPv6.  A name: IPv4
      * first. */
     if (any && six) e = server_bind_one(out, six, any, why);
-    if (e && four) e = server_bind_one(out, four, any, why);
+    if (e && four) e = server_bind_one(out, four, !*host, why);
     if (e && !any && !four && six) e = server_bind_one(out, six, any, why);
     freeaddrinfo(list);
     return e;

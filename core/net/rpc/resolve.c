@@ -113,6 +113,9 @@ void resolve_print(const struct sockaddr *sa, char *out, size_t cap)
     if (sa->sa_family == AF_INET) {
         inet_ntop(AF_INET, &v4->sin_addr, text, sizeof text);
         snprintf(out, cap, "%s:%u", text, ntohs(v4->sin_port));
+    } else if (sa->sa_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr)) {
+        inet_ntop(AF_INET, v6->sin6_addr.s6_addr + 12, text, sizeof text);
+        snprintf(out, cap, "%s:%u", text, ntohs(v6->sin6_port));
     } else if (sa->sa_family == AF_INET6) {
         inet_ntop(AF_INET6, &v6->sin6_addr, text, sizeof text);
         snprintf(out, cap, "[%s]:%u", text, ntohs(v6->sin6_port));

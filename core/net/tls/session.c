@@ -138,6 +138,8 @@ static void session_keep_remote(struct tls_session *s, int fd)
         getnameinfo((struct sockaddr *)&a, len, host, sizeof host, port, sizeof port,
                     NI_NUMERICHOST | NI_NUMERICSERV) != 0)
         snprintf(s->host, sizeof s->host, "a client");
+    else if (strncmp(host, "::ffff:", 7) == 0 && strchr(host, '.')) /* IPv4-mapped */
+        snprintf(s->host, sizeof s->host, "%s:%s", host + 7, port);
     else
         snprintf(s->host, sizeof s->host, strchr(host, ':') ? "[%s]:%s" : "%s:%s", host,
                  port);
