@@ -762,7 +762,7 @@ async function backup() {
   const r = await request(path);
   if (Number(r.headers.get('Content-Length')) > BLOB_MAX) {
     await r.body.cancel();
-    el('a', {href: NODE + path, download: name}).click();
+    el('a', {href: NODE + path, download: name, referrerpolicy: 'no-referrer'}).click();
     return;
   }
   download(name, await r.blob());

@@ -151,17 +151,28 @@ static struct span origin_of(const struct http_request *r)
                              : strlen(origin)};
 }
 
+/* Go's client and others send a Referer when they follow a redirect. A page can change its
+ * User-Agent, but cannot remove Accept-Language. */
+static bool origin_is_program(const struct http_request *r)
+{
+    return http_header(r, "User-Agent") && !http_header(r, "Accept-Language") &&
+           !origin_reads_by_browser(r);
+}
+
 bool origin_matters(const struct http_request *r)
 {
-    return http_header(r, "Origin") || http_header(r, "Referer") ||
+    return http_header(r, "Origin") ||
+           (http_header(r, "Referer") && !origin_is_program(r)) ||
            http_header(r, "Sec-Fetch-Site") ||
            (!http_may_change(r) && origin_reads_by_browser(r));
 }
 
-/* Below names that nobody can register (RFC 6761, 6762, 8375; ICANN for internal). */
+/* Below names that nobody can register (RFC 6761, 6762, 8375; ICANN for internal), or
+ * below that of Kubernetes services, which is not a top-level domain. */
 static bool origin_is_private(struct span host)
 {
-    static const char *const ends[] = {".local", ".localhost", ".internal", ".home.arpa"};
+    static const char *const ends[] = {".local", ".localhost", ".internal", ".home.arpa",
+                                       ".svc"};
 
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
         size_t n = strlen(ends[i]);
@@ -204,6 +215,32 @@ static bool origin_is_same_origin(const char *site, struct span origin,
     return page.scheme.n > 0 && origin_same_place(&page, host);
 }
 
+/*
+ * Is the page same-origin with a reverse proxy that has rewritten Host? Over plain HTTP
+ * there is no Sec-Fetch-Site to say so. The evidence is X-Forwarded-Host, or the console's
+ * X-Requested-With. A cross-origin page can send neither, because no preflight response
+ * allows them. A page that uses DNS rebinding can, so its name is checked as Host is.
+ */
+static bool origin_is_proxied(const struct http_request *r, struct span origin,
+                              const struct place *to, const struct origin_rules *rules,
+                              bool open)
+{
+    const char *hosts = http_header(r, "X-Forwarded-Host");
+    const char *ports = http_header(r, "X-Forwarded-Port");
+    const char *script = http_header(r, "X-Requested-With");
+    struct place page = origin_place_of(origin), proxy = *to;
+    bool ours = origin_is_ours(page.host, rules);
+    struct span first;
+
+    if (page.scheme.n == 0 || (open && !ours)) return false;
+    if (origin_next_item(&hosts, &first)) proxy = origin_place_of(first);
+    if (proxy.port.n == 0) (void)origin_next_item(&ports, &proxy.port);
+    if (origin_same_place(&page, &proxy)) return true;
+    /* The value matters: Android's WebView adds this header to every request. */
+    return script && strcmp(script, "console") == 0 &&
+           (ours || origin_same(page.host, proxy.host));
+}
+
 static int origin_brief(struct span s)
 {
     return s.n < 200 ? (int)s.n : 200;
@@ -219,6 +256,7 @@ enum err origin_check(const struct http_request *r, const struct origin_rules *r
     bool matters = http_may_change(r) || (rules->tells && (site || origin.n > 0));
 
     if (matters && !origin_is_same_origin(site, origin, &to) &&
+        (site || !origin_is_proxied(r, origin, &to, rules, open)) &&
         !origin_allows_page(rules->allowed, origin)) {
         /* Any page can say "null", from a frame of its own. */
         if (origin.n == 0 || (origin.n == 4 && memcmp(origin.s, "null", 4) == 0))
