@@ -166,6 +166,7 @@ static enum err aws_from_web_identity(struct asking *a, struct why *why)
                     bucket_escaped(c, *session ? session : "rqlited", NULL),
                     bucket_escaped(c, aws_trim(token), NULL));
     c->q.body_bytes = strlen(c->q.body);
+    c->q.tls.with_system_cas = true;
     c->q.total_ms = STS_MS;
     bucket_header(c, "Content-Type: application/x-www-form-urlencoded");
     e = bucket_exchange(a->bucket, c, false, why);

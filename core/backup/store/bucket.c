@@ -20,6 +20,7 @@ enum err bucket_open(struct bucket *b, struct store *s, struct why *why)
     size_t len = strlen(given);
 
     b->store = s;
+    b->ca_file = ca;
     arena_init(&b->arena, 0);
     if (strpbrk(given, "@?# ")) /* not shown: it may have a password */
         return why_set(why, ERR_INVALID, "\"endpoint\" must be like https://host:port");
@@ -174,6 +175,7 @@ enum err bucket_exchange(struct bucket *b, struct bucket_call *c, bool direct,
     c->headers[c->n_headers] = NULL;
     q.headers = c->headers;
     q.proxy = !direct && !bucket_is_here(q.url);
+    q.tls.ca_file = b->ca_file;
     q.stop = s->stop;
     if (q.read) q.arg = &sending;
     if (s->until_ns) {

@@ -37,6 +37,7 @@ struct bucket {
     struct web *web;      /* owned */
     struct arena arena;   /* of texts that last */
     const char *endpoint; /* with its scheme, without a final "/"; "" = none is given */
+    const char *ca_file;  /* "" = the system's CAs */
     /* One try: log in, bucket_exchange(), and turn a refusal into an error.  That is
      * ERR_UNREACHABLE or ERR_TIMEOUT if it may pass. */
     enum err (*ask)(struct bucket *b, struct bucket_call *c, struct why *why);

@@ -132,6 +132,7 @@ static enum err gcs_log_in(struct gcs *g, struct why *why)
 
     if (clock_mono_ns(clock_real()) < g->until_ns) return ERR_OK;
     bucket_call_init(&c, "POST");
+    c.q.tls.with_system_cas = true;
     c.q.total_ms = TOKEN_MS;
     e = gcs_assert(g->b.store, &c, why);
     if (!e) e = bucket_exchange(&g->b, &c, false, why);
@@ -146,7 +147,6 @@ static enum err gcs_ask(struct bucket *b, struct bucket_call *c, struct why *why
     enum err e = gcs_log_in(g, why);
 
     if (e) return e;
-    c->q.tls.ca_file = b->store->o->ca_file;
     bucket_header(c, bucket_text(c, "Authorization: Bearer %s", g->token));
     e = bucket_exchange(b, c, false, why);
     if (e || c->a.status / 100 == 2) return e;

@@ -92,7 +92,6 @@ static enum err s3_ask(struct bucket *b, struct bucket_call *c, struct why *why)
     c->q.sigv4 = s->sigv4;
     c->q.user = s->keys.id;
     c->q.password = s->keys.secret;
-    c->q.tls.ca_file = b->store->o->ca_file;
     if (*s->keys.token)
         bucket_header(c, bucket_text(c, "x-amz-security-token: %s", s->keys.token));
     if (!c->q.read) bucket_header(c, "x-amz-content-sha256: " NO_BYTES);

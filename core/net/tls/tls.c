@@ -10,6 +10,7 @@
 #include "core/base/clock.h"
 #include "core/base/logger.h"
 #include "core/net/tls/internal.h"
+#include "core/net/tls/trust.h"
 
 enum { LINES_PER_SECOND = 10, FILES = 3 };
 
@@ -108,7 +109,9 @@ static enum err tls_load_pair(SSL_CTX *c, const char *cert, const char *key,
 static enum err tls_load_ca(SSL_CTX *c, const char *ca, struct why *why)
 {
     if (ca && SSL_CTX_load_verify_file(c, ca) != 1) return tls_bad_file(why, "CA", ca);
-    if (!ca) (void)SSL_CTX_set_default_verify_paths(c); /* none there: nobody is good */
+    if (!ca) trust_add_system(c);
+    /* Every certificate in the file is a trust anchor, self-signed or not. */
+    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(c), X509_V_FLAG_PARTIAL_CHAIN);
     return ERR_OK;
 }
 

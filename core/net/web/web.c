@@ -11,6 +11,9 @@
 #include <curl/curl.h>
 
 #include "core/base/clock.h"
+#include "core/base/hostport.h"
+#include "core/net/tls/trust.h"
+#include "version.h"
 
 enum { HEADERS_MAX = 128 << 10, LOOK_MS = 50 };
 
@@ -168,13 +171,29 @@ static bool web_set_pem(CURL *c, CURLoption of_file, const char *file, CURLoptio
     return curl_easy_setopt(c, of_text, &blob) == CURLE_OK;
 }
 
+static CURLcode web_on_tls_context(CURL *c, void *ssl_ctx, void *arg)
+{
+    (void)c;
+    (void)arg;
+    trust_add_system(ssl_ctx);
+    return CURLE_OK;
+}
+
 static bool web_set_tls(CURL *c, const struct web_tls *t)
 {
+    bool own_ca = web_given(t->ca_file) || web_given(t->ca_dir) || web_given(t->ca_pem);
+
     if (t->insecure) {
         curl_easy_setopt(c, CURLOPT_SSL_VERIFYPEER, 0L);
         curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, 0L);
     }
-    if (web_given(t->ca_file) || web_given(t->ca_dir) || web_given(t->ca_pem)) {
+    if (!own_ca || t->with_system_cas) {
+        /* libcurl reads neither variable. */
+        if ((own_ca || web_given(getenv("SSL_CERT_FILE")) ||
+             web_given(getenv("SSL_CERT_DIR"))) &&
+            !curl_easy_setopt(c, CURLOPT_SSL_CTX_FUNCTION, web_on_tls_context))
+            curl_easy_setopt(c, CURLOPT_CAINFO, NULL);
+    } else {
         curl_easy_setopt(c, CURLOPT_CAINFO, NULL);
         if (curl_easy_setopt(c, CURLOPT_CAPATH, web_given(t->ca_dir) ? t->ca_dir : NULL))
             return false;

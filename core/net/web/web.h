@@ -28,6 +28,7 @@ struct web_tls { /* NULL or "" = not given; a file wins over PEM text */
     const char *cert_file, *key_file;      /* what this node shows */
     const char *cert_pem, *key_pem;
     const char *server_name; /* that the certificate must have, if not the URL's host */
+    bool with_system_cas;    /* ca_file adds to the system's CAs */
     bool insecure;           /* any certificate will do */
 };
 
