@@ -285,6 +285,48 @@ static bool web_set_login(CURL *c, const struct web_request *q)
            !curl_easy_setopt(c, CURLOPT_PASSWORD, q->password ? q->password : "");
 }
 
+/* Append one NO_PROXY entry in libcurl's syntax, which lacks Go's "*.domain" and
+ * "host:port". An entry for another port is dropped. */
+static void web_add_no_proxy(struct buf *list, const char *entry, const char *port)
+{
+    struct hostport hp;
+
+    if (strncmp(entry, "*.", 2) == 0) entry++;
+    if (!hostport_split(&hp, entry))
+        buf_printf(list, "%s,", entry);
+    else if (port && strcmp(hp.port, port) == 0)
+        buf_printf(list, "%.*s,", (int)hp.host_len, hp.host);
+}
+
+static bool web_set_proxy(CURL *c, const struct web_request *q)
+{
+    const char *given = getenv(web_given(getenv("no_proxy")) ? "no_proxy" : "NO_PROXY");
+    char *port = NULL, entry[300];
+    bool all = false, ok;
+    struct buf list;
+    CURLU *u;
+
+    if (!q->proxy) return curl_easy_setopt(c, CURLOPT_PROXY, "") == CURLE_OK;
+    if (!web_given(given)) return true;
+    u = curl_url();
+    if (u && !curl_url_set(u, CURLUPART_URL, q->url, 0))
+        (void)curl_url_get(u, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT);
+    buf_init(&list, 0);
+    for (size_t n; *(given += strspn(given, ", \t")); given += n) {
+        n = strcspn(given, ", \t");
+        snprintf(entry, sizeof entry, "%.*s", (int)n, given);
+        all |= strcmp(entry, "*") == 0;
+        web_add_no_proxy(&list, entry, port);
+    }
+    buf_append_u8(&list, '\0');
+    ok = u && !buf_error(&list) &&
+         !curl_easy_setopt(c, CURLOPT_NOPROXY, all ? "*" : (char *)list.data);
+    buf_fini(&list);
+    curl_free(port);
+    curl_url_cleanup(u);
+    return ok;
+}
+
 static enum err web_set_up(struct web_exchange *x, struct why *why)
 {
     const struct web_request *q = x->q;
@@ -315,8 +357,8 @@ static enum err web_set_up(struct web_exchange *x, struct why *why)
     curl_easy_setopt(c, CURLOPT_PREREQFUNCTION, web_on_connected);
     curl_easy_setopt(c, CURLOPT_PREREQDATA, x);
     if (curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https") ||
-        curl_easy_setopt(c, CURLOPT_PROXY, q->proxy ? NULL : "") ||
-        curl_easy_setopt(c, CURLOPT_INTERFACE, q->source_ip) ||
+        curl_easy_setopt(c, CURLOPT_USERAGENT, "rqlited/" RQ_VERSION) ||
+        !web_set_proxy(c, q) || curl_easy_setopt(c, CURLOPT_INTERFACE, q->source_ip) ||
         !web_set_tls(c, &q->tls) || !web_set_login(c, q) || !web_set_body(x))
         return why_set(why, ERR_NOMEM, "out of memory");
     e = web_set_url(x, why);
