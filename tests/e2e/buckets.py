@@ -29,6 +29,7 @@ from certificates import openssl
 from conftest import PATIENCE, Answer, die_with_us, free_ports, wait_until
 
 KEY, SECRET, REGION = "test-key", "test/secret+1", "us-east-1"
+OPAQUE = "1+/="  # Amazon's continuation tokens and upload IDs contain these
 NUMBERS = itertools.count(1)
 
 
@@ -147,22 +148,22 @@ class S3Double:
     def listing(self, q, objects):
         if "uploads" in q.query:
             return Answer(200, {}, b"".join(b"<Upload>" for u in self.uploads.values() if u[0] is objects))
-        after = base64.b64decode(q.query.get("continuation-token", "")).decode()
+        after = base64.b64decode(q.query.get("continuation-token", "").removeprefix(OPAQUE)).decode()
         names = sorted(n for n in objects if n.startswith(q.query.get("prefix", "")) and n > after)
         page = "".join("<Contents><Key>%s</Key><Size>%d</Size><LastModified>%s</LastModified></Contents>"
                        % (html.escape(n), len(objects[n][0]), objects[n][1]["put-at"])
                        for n in names[:4])
         if names[4:]:
             page += "<IsTruncated>true</IsTruncated><NextContinuationToken>%s</NextContinuationToken>" % (
-                base64.b64encode(names[3].encode()).decode())
+                OPAQUE + base64.b64encode(names[3].encode()).decode())
         return Answer(200, {}, ("<ListBucketResult>%s</ListBucketResult>" % page).encode())
 
     def object(self, q, objects, name):
         body, meta = q.body, {k: v for k, v in q.headers.items() if k.startswith("x-amz-meta-")}
         tag = {"ETag": '"%d"' % next(NUMBERS)}
         if "uploads" in q.query:
-            self.uploads[tag["ETag"][1:-1]] = (objects, meta, {})
-            return Answer(200, {}, ("<UploadId>%s</UploadId>" % tag["ETag"][1:-1]).encode())
+            self.uploads[OPAQUE + tag["ETag"][1:-1]] = (objects, meta, {})
+            return Answer(200, {}, ("<UploadId>%s</UploadId>" % (OPAQUE + tag["ETag"][1:-1])).encode())
         if "uploadId" in q.query:
             if q.query["uploadId"] not in self.uploads:
                 return s3_error(404, "NoSuchUpload")

@@ -2,7 +2,7 @@
 /*
  * s3: a bucket of Amazon S3, or of what speaks as it does [backups#s3].
  *
- * libcurl signs URLs as they are written, so each parameter has its "=", and they are sorted.
+ * URLs are signed as they are written, so each parameter has its "=", and they are sorted.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "core/backup/store/aws.h"
+#include "core/backup/store/sigv4.h"
 #include "core/backup/store/xml.h"
 #include "core/base/base64.h"
 #include "core/base/text.h"
@@ -23,7 +24,7 @@ enum { PARTS_MAX = 10000, TOKEN_MAX = 4096, CODE_MAX = 64 };
 
 struct s3 {
     struct bucket b; /* first */
-    const char *region, *sigv4;
+    const char *region;
     const char *base; /* the bucket's URL, without a final "/" */
     struct aws_keys keys;
     bool no_conditions; /* it has refused If-Match or If-None-Match */
@@ -89,13 +90,11 @@ static enum err s3_ask(struct bucket *b, struct bucket_call *c, struct why *why)
     enum err e = aws_find_keys(&s->keys, b, s->region, why);
 
     if (e) return e;
-    c->q.sigv4 = s->sigv4;
-    c->q.user = s->keys.id;
-    c->q.password = s->keys.secret;
     if (*s->keys.token)
         bucket_header(c, bucket_text(c, "x-amz-security-token: %s", s->keys.token));
     if (!c->q.read) bucket_header(c, "x-amz-content-sha256: " NO_BYTES);
-    e = bucket_exchange(b, c, false, why);
+    e = sigv4_sign(c, &s->keys, s->region, time(NULL), why);
+    if (!e) e = bucket_exchange(b, c, false, why);
     /* Joining parts takes long, so its status is sent before its outcome is known. */
     if (e || (c->a.status / 100 == 2 &&
               (strcmp(c->q.method, "POST") != 0 || !s3_has(c, "Error", &error))))
@@ -139,7 +138,6 @@ static enum err s3_open(struct store *store, struct why *why)
     if (!*s->region) s->region = "us-east-1";
     if (strlen(s->region) > 60 || strpbrk(s->region, ":/?#@% "))
         return why_set(why, ERR_INVALID, "\"region\" must be like us-east-1");
-    s->sigv4 = arena_printf(&s->b.arena, "aws:amz:%s:s3", s->region);
     at = *s->b.endpoint ? s->b.endpoint
                         : arena_printf(&s->b.arena, "https://s3.%s.%s", s->region,
                                        aws_domain(s->region));

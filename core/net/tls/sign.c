@@ -3,6 +3,7 @@
 
 #include <openssl/err.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <openssl/pem.h>
 
 #include "core/base/buf.h"
@@ -49,4 +50,15 @@ enum err sign_rs256(struct buf *out, const char *pem, const void *data, size_t l
     BIO_free(in);
     ERR_clear_error();
     return ok ? ERR_OK : why_set(why, ERR_INVALID, "it is no private RSA key in PEM");
+}
+
+bool sign_sha256(uint8_t out[32], const char *text)
+{
+    return EVP_Digest(text, strlen(text), out, NULL, EVP_sha256(), NULL) == 1;
+}
+
+bool sign_hmac_sha256(uint8_t out[32], const void *key, size_t key_len, const char *text)
+{
+    return HMAC(EVP_sha256(), key, (int)key_len, (const uint8_t *)text, strlen(text), out,
+                NULL) != NULL;
 }

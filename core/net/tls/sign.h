@@ -27,4 +27,8 @@ MUST_USE enum err sign_sum(struct sign_sums *out,
 MUST_USE enum err sign_rs256(struct buf *out, const char *pem, const void *data,
                              size_t len, struct why *why);
 
+/* Both return false if OpenSSL fails. out may be the key. */
+bool sign_sha256(uint8_t out[32], const char *text);
+bool sign_hmac_sha256(uint8_t out[32], const void *key, size_t key_len, const char *text);
+
 #endif

@@ -278,9 +278,7 @@ static bool web_set_body(struct web_exchange *x)
 static bool web_set_login(CURL *c, const struct web_request *q)
 {
     if (q->user == NULL) return true;
-    if (q->sigv4 ? curl_easy_setopt(c, CURLOPT_AWS_SIGV4, q->sigv4)
-                 : curl_easy_setopt(c, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC))
-        return false;
+    if (curl_easy_setopt(c, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC)) return false;
     return !curl_easy_setopt(c, CURLOPT_USERNAME, q->user) &&
            !curl_easy_setopt(c, CURLOPT_PASSWORD, q->password ? q->password : "");
 }
@@ -335,7 +333,7 @@ static enum err web_set_up(struct web_exchange *x, struct why *why)
 
     curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L); /* a lookup that hangs is left behind */
-    curl_easy_setopt(c, CURLOPT_PATH_AS_IS, (long)!q->sigv4); /* 8.14 refuses both */
+    curl_easy_setopt(c, CURLOPT_PATH_AS_IS, 1L);
     curl_easy_setopt(c, CURLOPT_HTTP_VERSION,
                      q->http2 ? (long)CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE
                               : (long)CURL_HTTP_VERSION_1_1);

@@ -36,10 +36,7 @@ struct web_request {    /* all is borrowed for the call; what is zero has its de
     const char *method; /* NULL = GET, or POST if there is a body */
     const char *url;
     const char *const *headers;  /* "Name: value", ended by NULL */
-    const char *user, *password; /* basic login; with sigv4 the key's ID and its secret */
-    /* "aws:amz:REGION:s3".  libcurl 7.88 signs path and query as they are written, so encode
-     * and sort them; and give x-amz-content-sha256, for it cannot hash what read() gives. */
-    const char *sigv4;
+    const char *user, *password; /* basic login */
     struct web_tls tls;
     unsigned redirects; /* so many are followed, with the same method and body */
     bool proxy; /* https_proxy, http_proxy and no_proxy of the environment count */
