@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/backup/store/aws.h"
 
-#include <ctype.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
+#include "core/backup/store/aws_settings.h"
 #include "core/base/fields.h"
 #include "core/backup/store/xml.h"
 #include "core/base/clock.h"
@@ -14,6 +14,8 @@
 /* Keys that expire are replaced where they come from at least five minutes before. */
 #define KEEP_NS UINT64_C(120000000000)
 
+#define HOP_LIMIT "a container on EC2 needs a metadata hop limit of 2"
+
 enum { NEAR_CONNECT_MS = 1000, NEAR_MS = 5000, STS_MS = 30000 };
 
 /* Each source gives ERR_NOT_FOUND if it is not the one; c is for its request and its texts. */
@@ -21,20 +23,10 @@ struct asking {
     struct aws_keys *keys;
     struct bucket *bucket;
     const char *region;
+    struct aws_profile profile;
+    struct why unreadable; /* from loading the profile */
     struct bucket_call c;
 };
-
-const char *aws_variable(const char *name)
-{
-    const char *value = getenv(name);
-
-    return value ? value : "";
-}
-
-const char *aws_domain(const char *region)
-{
-    return strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
-}
 
 static enum err aws_take(struct aws_keys *k, const char *id, const char *secret,
                          const char *token, struct why *why)
@@ -50,14 +42,6 @@ static enum err aws_take(struct aws_keys *k, const char *id, const char *secret,
     return ERR_OK;
 }
 
-static char *aws_trim(char *text)
-{
-    size_t len = strlen(text);
-
-    while (len > 0 && isspace((unsigned char)text[len - 1])) text[--len] = '\0';
-    return text + strspn(text, " \t");
-}
-
 static enum err aws_from_config(struct asking *a, struct why *why)
 {
     const struct store_options *o = a->bucket->store->o;
@@ -70,52 +54,6 @@ static enum err aws_from_environment(struct asking *a, struct why *why)
     return aws_take(a->keys, aws_variable("AWS_ACCESS_KEY_ID"),
                     aws_variable("AWS_SECRET_ACCESS_KEY"),
                     aws_variable("AWS_SESSION_TOKEN"), why);
-}
-
-/* --- files ------------------------------------------------------------------------ */
-
-static enum err aws_from_file(struct asking *a, const char *variable, const char *name,
-                              struct why *why)
-{
-    static const char *const keys[] = {"aws_access_key_id", "aws_secret_access_key",
-                                       "aws_session_token"};
-    const char *path = aws_variable(variable), *profile = aws_variable("AWS_PROFILE");
-    const char *values[] = {"", "", ""};
-    bool named = *path, ours = false;
-    char *text, *rest;
-    enum err e;
-
-    if (!named) path = bucket_text(&a->c, "%s/.aws/%s", aws_variable("HOME"), name);
-    e = fields_read_file(&text, &a->c.arena, path, why);
-    if (e) return named ? e : ERR_NOT_FOUND; /* a service may not see any home */
-    for (char *line = strtok_r(text, "\n", &rest); line;
-         line = strtok_r(NULL, "\n", &rest)) {
-        char *end;
-
-        line = aws_trim(line);
-        end = strchr(line, *line == '[' ? ']' : '=');
-        if (!end) continue;
-        *end = '\0';
-        if (*line == '[') {
-            line = aws_trim(line + 1);
-            if (strncmp(line, "profile ", 8) == 0) line = aws_trim(line + 8);
-            ours = strcmp(line, *profile ? profile : "default") == 0;
-            continue;
-        }
-        for (size_t i = 0; ours && i < 3; i++)
-            if (strcmp(aws_trim(line), keys[i]) == 0) values[i] = aws_trim(end + 1);
-    }
-    return aws_take(a->keys, values[0], values[1], values[2], why);
-}
-
-static enum err aws_from_credentials_file(struct asking *a, struct why *why)
-{
-    return aws_from_file(a, "AWS_SHARED_CREDENTIALS_FILE", "credentials", why);
-}
-
-static enum err aws_from_config_file(struct asking *a, struct why *why)
-{
-    return aws_from_file(a, "AWS_CONFIG_FILE", "config", why);
 }
 
 /* --- services --------------------------------------------------------------------- */
@@ -142,11 +80,9 @@ static enum err aws_take_xml(struct asking *a, struct why *why)
     return aws_take(a->keys, k.id, k.secret, k.token, why);
 }
 
-static enum err aws_from_web_identity(struct asking *a, struct why *why)
+static enum err aws_assume_role(struct asking *a, const char *path, const char *role,
+                                const char *session, struct why *why)
 {
-    const char *path = aws_variable("AWS_WEB_IDENTITY_TOKEN_FILE");
-    const char *role = aws_variable("AWS_ROLE_ARN");
-    const char *session = aws_variable("AWS_ROLE_SESSION_NAME");
     struct bucket_call *c = &a->c;
     char *token;
     enum err e;
@@ -155,9 +91,8 @@ static enum err aws_from_web_identity(struct asking *a, struct why *why)
     e = fields_read_file(&token, &c->arena, path, why);
     if (e) return aws_must(e);
     c->q.method = "POST";
-    c->q.url = aws_variable("AWS_ENDPOINT_URL_STS");
-    if (!*c->q.url)
-        c->q.url = bucket_text(c, "https://sts.%s.%s/", a->region, aws_domain(a->region));
+    c->q.url = aws_custom_endpoint(&a->profile, "sts");
+    if (!*c->q.url) c->q.url = aws_default_endpoint(&a->profile, "sts", a->region);
     c->q.body =
         bucket_text(c,
                     "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=%s"
@@ -171,6 +106,43 @@ static enum err aws_from_web_identity(struct asking *a, struct why *why)
     bucket_header(c, "Content-Type: application/x-www-form-urlencoded");
     e = bucket_exchange(a->bucket, c, false, why);
     return aws_must(e ? e : aws_take_xml(a, why));
+}
+
+static enum err aws_from_web_identity(struct asking *a, struct why *why)
+{
+    return aws_assume_role(a, aws_variable("AWS_WEB_IDENTITY_TOKEN_FILE"),
+                           aws_variable("AWS_ROLE_ARN"),
+                           aws_variable("AWS_ROLE_SESSION_NAME"), why);
+}
+
+/* A profile that cannot be used is an error: the machine's role is another identity. */
+static enum err aws_from_profile(struct asking *a, struct why *why)
+{
+    static const char *const unsupported[] = {"role_arn", "credential_process",
+                                              "sso_session", "sso_start_url"};
+    const struct doc *v = a->profile.values;
+    const char *name = a->profile.name;
+    enum err e = aws_take(a->keys, fields_text_of(v, "aws_access_key_id"),
+                          fields_text_of(v, "aws_secret_access_key"),
+                          fields_text_of(v, "aws_session_token"), why);
+
+    if (e == ERR_NOT_FOUND)
+        e = aws_assume_role(a, fields_text_of(v, "web_identity_token_file"),
+                            fields_text_of(v, "role_arn"),
+                            fields_text_of(v, "role_session_name"), why);
+    if (e != ERR_NOT_FOUND) return e;
+    if (a->unreadable.code)
+        return why_set(why, a->unreadable.code, "%s", a->unreadable.text);
+    if (!a->profile.found && strcmp(name, "default") != 0)
+        return why_set(why, ERR_UNAUTHORIZED,
+                       "profile \"%s\" does not exist: check AWS_PROFILE", name);
+    for (size_t i = 0; i < sizeof unsupported / sizeof *unsupported; i++)
+        if (fields_get(v, unsupported[i]))
+            return why_set(why, ERR_UNAUTHORIZED,
+                           "profile \"%s\" uses %s, which is not supported: use access "
+                           "keys or a web identity",
+                           name, unsupported[i]);
+    return ERR_NOT_FOUND;
 }
 
 /* What answers on this machine, or for it. */
@@ -228,18 +200,26 @@ static enum err aws_from_instance(struct asking *a, struct why *why)
     int len;
     enum err e;
 
-    if (strcmp(aws_variable("AWS_EC2_METADATA_DISABLED"), "true") == 0)
+    if (strcasecmp(aws_variable("AWS_EC2_METADATA_DISABLED"), "true") == 0)
         return ERR_NOT_FOUND;
     if (!*at) at = "http://169.254.169.254";
     len = (int)strlen(at) - (at[strlen(at) - 1] == '/');
     e = aws_ask_near(a, "PUT", bucket_text(c, "%.*s/latest/api/token", len, at),
                      "X-aws-ec2-metadata-token-ttl-seconds: 300", why);
-    if (e) return ERR_NOT_FOUND; /* this is no such machine */
-    token =
-        bucket_text(c, "X-aws-ec2-metadata-token: %s", aws_trim((char *)c->a.body.data));
+    /* With a hop limit of 1 the token never reaches a container; IMDSv1 needs none. */
+    if (e && aws_setting_is_true(&a->profile, "AWS_EC2_METADATA_V1_DISABLED",
+                                 "ec2_metadata_v1_disabled"))
+        return ERR_NOT_FOUND;
+    token = e ? NULL
+              : bucket_text(c, "X-aws-ec2-metadata-token: %s",
+                            aws_trim((char *)c->a.body.data));
     roles = bucket_text(c, "%.*s/latest/meta-data/iam/security-credentials/", len, at);
     e = aws_ask_near(a, "GET", roles, token, why);
-    if (e) return c->a.status == 404 ? ERR_NOT_FOUND : e;
+    if (!token && c->a.status == 401)
+        return why_set(
+            why, ERR_UNREACHABLE,
+            "the metadata service requires a token, but none arrived; " HOP_LIMIT);
+    if (e) return c->a.status == 404 || !token ? ERR_NOT_FOUND : e;
     c->a.body.data[strcspn((char *)c->a.body.data, "\r\n")] = '\0';
     e = aws_ask_near(
         a, "GET",
@@ -256,27 +236,31 @@ enum err aws_find_keys(struct aws_keys *k, struct bucket *b, const char *region,
         enum err (*ask)(struct asking *a, struct why *why);
     } sources[] = {{"\"sub\"", aws_from_config},
                    {"the environment", aws_from_environment},
-                   {"the credentials file", aws_from_credentials_file},
-                   {"the config file", aws_from_config_file},
                    {"the web identity", aws_from_web_identity},
+                   {"the credentials file", aws_from_profile},
                    {"the container", aws_from_container},
                    {"the instance", aws_from_instance}};
     uint64_t now_ns = clock_mono_ns(clock_real());
     struct asking a = {.keys = k, .bucket = b, .region = region};
+    enum err e = ERR_NOT_FOUND;
+    struct arena arena;
 
     if (now_ns < k->until_ns) return ERR_OK;
-    for (size_t i = 0; i < sizeof sources / sizeof *sources; i++) {
-        enum err e;
-
+    arena_init(&arena, 0);
+    a.unreadable.code = aws_profile_load(&a.profile, &arena, &a.unreadable);
+    if (arena_failed(&arena)) e = why_set(why, ERR_NOMEM, "out of memory");
+    for (size_t i = 0; e == ERR_NOT_FOUND && i < sizeof sources / sizeof *sources; i++) {
         bucket_call_init(&a.c, NULL);
         e = sources[i].ask(&a, why);
         bucket_call_fini(&a.c);
-        if (!e) k->until_ns = now_ns + KEEP_NS;
-        if (e != ERR_NOT_FOUND)
-            return e ? err_wrap(why, e, "keys of %s", sources[i].name) : ERR_OK;
+        if (e && e != ERR_NOT_FOUND) err_wrap(why, e, "keys of %s", sources[i].name);
     }
+    arena_fini(&arena);
+    if (!e) k->until_ns = now_ns + KEEP_NS;
+    if (e != ERR_NOT_FOUND) return e;
     return why_set(
         why, ERR_UNAUTHORIZED,
         "no credentials: give \"access_key_id\" and \"secret_access_key\", set "
-        "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the node a role");
+        "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the node a "
+        "role; " HOP_LIMIT);
 }

@@ -17,9 +17,4 @@ struct aws_keys { /* all zero: none yet */
 MUST_USE enum err aws_find_keys(struct aws_keys *k, struct bucket *b, const char *region,
                                 struct why *why);
 
-/* "" if it is not set. */
-const char *aws_variable(const char *name);
-/* "amazonaws.com", or what that is in this region. */
-const char *aws_domain(const char *region);
-
 #endif

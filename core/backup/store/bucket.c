@@ -14,14 +14,13 @@
 
 enum { TRIES = 3, FIRST_PAUSE_MS = 200, LOOK_MS = 20, VERSION_MAX = 200 };
 
-enum err bucket_open(struct bucket *b, struct store *s, struct why *why)
+enum err bucket_configure(struct bucket *b, const char *given, const char *ca,
+                          struct why *why)
 {
-    const char *given = s->o->endpoint, *ca = s->o->ca_file;
+    const struct store *s = b->store;
     size_t len = strlen(given);
 
-    b->store = s;
     b->ca_file = ca;
-    arena_init(&b->arena, 0);
     if (strpbrk(given, "@?# ")) /* not shown: it may have a password */
         return why_set(why, ERR_INVALID, "\"endpoint\" must be like https://host:port");
     if (strstr(given, "://") && strncmp(given, "http://", 7) != 0 &&
@@ -36,8 +35,17 @@ enum err bucket_open(struct bucket *b, struct store *s, struct why *why)
     b->endpoint =
         arena_printf(&b->arena, "%s%.*s", len && !strstr(given, "://") ? "https://" : "",
                      (int)len, given);
-    if (!b->endpoint) return why_set(why, ERR_NOMEM, "out of memory");
-    return web_new(&b->web, why);
+    return b->endpoint ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
+}
+
+enum err bucket_open(struct bucket *b, struct store *s, struct why *why)
+{
+    enum err e;
+
+    b->store = s;
+    arena_init(&b->arena, 0);
+    e = bucket_configure(b, s->o->endpoint, s->o->ca_file, why);
+    return e ? e : web_new(&b->web, why);
 }
 
 void bucket_close(struct bucket *b)

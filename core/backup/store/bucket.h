@@ -45,6 +45,9 @@ struct bucket {
 
 /* b->ask is the caller's to set. */
 MUST_USE enum err bucket_open(struct bucket *b, struct store *s, struct why *why);
+/* Validate and use this endpoint and CA file (borrowed) instead of the store's. */
+MUST_USE enum err bucket_configure(struct bucket *b, const char *given, const char *ca,
+                                   struct why *why);
 void bucket_close(struct bucket *b);
 
 void bucket_call_init(struct bucket_call *c, const char *method);

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "core/backup/store/aws.h"
+#include "core/backup/store/aws_settings.h"
 #include "core/backup/store/sigv4.h"
 #include "core/backup/store/xml.h"
 #include "core/base/base64.h"
@@ -126,6 +127,7 @@ static enum err s3_open(struct store *store, struct why *why)
 {
     const struct store_options *o = store->o;
     struct s3 *s = store->own = calloc(1, sizeof *s);
+    struct aws_profile profile;
     const char *at;
     enum err e;
 
@@ -133,18 +135,21 @@ static enum err s3_open(struct store *store, struct why *why)
     s->b.ask = s3_ask;
     e = bucket_open(&s->b, store, why);
     if (e) return e;
-    s->region = *o->region ? o->region : aws_variable("AWS_REGION");
-    if (!*s->region) s->region = aws_variable("AWS_DEFAULT_REGION");
-    if (!*s->region) s->region = "us-east-1";
+    /* An unreadable file is reported if credentials are needed from it. */
+    (void)aws_profile_load(&profile, &s->b.arena, NULL);
+    e = bucket_configure(
+        &s->b, *o->endpoint ? o->endpoint : aws_custom_endpoint(&profile, "s3"),
+        *o->ca_file ? o->ca_file : aws_setting(&profile, "AWS_CA_BUNDLE", "ca_bundle"),
+        why);
+    if (e) return err_wrap(why, e, "AWS_ENDPOINT_URL, AWS_CA_BUNDLE or the AWS profile");
+    s->region = *o->region ? o->region : aws_region(&profile);
     if (strlen(s->region) > 60 || strpbrk(s->region, ":/?#@% "))
         return why_set(why, ERR_INVALID, "\"region\" must be like us-east-1");
-    at = *s->b.endpoint ? s->b.endpoint
-                        : arena_printf(&s->b.arena, "https://s3.%s.%s", s->region,
-                                       aws_domain(s->region));
-    if (at && !o->force_path_style && s3_may_lead_host(o->bucket, at))
+    at = *s->b.endpoint ? s->b.endpoint : aws_default_endpoint(&profile, "s3", s->region);
+    if (*at && !o->force_path_style && s3_may_lead_host(o->bucket, at))
         s->base = arena_printf(&s->b.arena, "%.*s://%s.%s", (int)strcspn(at, ":"), at,
                                o->bucket, strstr(at, "://") + 3);
-    else if (at)
+    else
         s->base = arena_printf(&s->b.arena, "%s/%s", at, o->bucket);
     return arena_failed(&s->b.arena) ? why_set(why, ERR_NOMEM, "out of memory") : ERR_OK;
 }
