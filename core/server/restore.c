@@ -100,7 +100,9 @@ static enum err restore_into_directory(struct restore *r, struct logger *logger,
 {
     const struct archive_config *c = &r->config;
     char path[4096], text[REPLAY_TEXT_MAX];
+    struct catalog listed = {0};
     struct replay_options o = {.from = {r->store, c->name, 0},
+                               .listed = &listed,
                                .until_is_kept = !*r->until,
                                .path = path,
                                .sync = true,
@@ -115,7 +117,7 @@ static enum err restore_into_directory(struct restore *r, struct logger *logger,
     if (!e && snprintf(path, sizeof path, "%s/" RESTORE_FILE, r->dir) > 4000)
         e = why_set(why, ERR_INVALID, "the name of the directory is too long");
     if (!e && o.until.kind == UNTIL_NEWEST && !o.until.history)
-        e = kinds_check(r->store, c, logger, why);
+        e = kinds_check(r->store, c, &listed, logger, why);
     if (!e) e = restore_take_directory(r->dir, why);
     if (!e) e = extensions_open(&extensions, r->dir, r->extensions_path, why);
     o.extensions = node.extensions = (const char *const *)extensions.paths;
@@ -123,6 +125,7 @@ static enum err restore_into_directory(struct restore *r, struct logger *logger,
     if (!e) e = settings_read(&settings, &node, why);
     o.extensions_id = settings.extensions;
     if (!e) e = replay_restore(&result, &o, why);
+    catalog_fini(&listed);
     extensions_close(&extensions);
     if (e) return e;
     replay_describe(text, &result);

@@ -17,6 +17,7 @@ struct survey {
         char name[STORE_NAME_MAX + 1]; /* "": there is none */
         uint64_t time_ns;              /* 0: not known */
     } newest[KINDS];
+    struct catalog *listed; /* NULL: not wanted */
 };
 
 static void kinds_note(struct survey *v, enum kind kind, const char *name,
@@ -41,13 +42,15 @@ static enum err kinds_look(void *arg, const struct store_object *o, struct why *
     uint64_t ns = names_time_ns(v->plain, o->name);
     struct link l;
 
-    (void)why;
     if (strcmp(o->name, v->plain) == 0)
         kinds_note(v, PLAIN, o->name, o->time_ns);
     else if (ns)
         kinds_note(v, STAMPED, o->name, kinds_within_second(o->time_ns, ns));
-    else if (strncmp(o->name, v->history, n) == 0 && link_parse(&l, o->name + n))
+    else if (strncmp(o->name, v->history, n) == 0 && link_parse(&l, o->name + n)) {
         kinds_note(v, INCREMENTAL, v->history, l.time_ns);
+        l.size = o->size;
+        if (v->listed) return catalog_add(v->listed, &l, why);
+    }
     return ERR_OK;
 }
 
@@ -59,14 +62,18 @@ static enum err kinds_survey(struct survey *v, struct store *s,
     enum err e = names_plain(s, c, v->plain, why);
 
     if (e) return e;
+    if (strcmp(v->plain, c->name) != 0) v->listed = NULL;
     catalog_path(v->history, v->plain, NULL);
     names_prefix(v->plain, stamped);
     e = store_list(s, v->plain, &lister, why);
+    if (e && v->listed) catalog_fini(v->listed); /* a partial listing would lose writes */
+    v->listed = NULL;                            /* the two prefixes can overlap */
+    store_set_timeout(s, (uint64_t)c->timeout_ns);
     return e ? e : store_list(s, stamped, &lister, why);
 }
 
 enum err kinds_check(struct store *s, const struct archive_config *c,
-                     struct logger *logger, struct why *why)
+                     struct catalog *listed, struct logger *logger, struct why *why)
 {
     static const char *const take[] = {"leave out \"mode\" and \"timestamp\"",
                                        "set \"timestamp\": true, without \"mode\"",
@@ -79,7 +86,7 @@ enum err kinds_check(struct store *s, const struct archive_config *c,
                                                    : PLAIN,
               best;
     char time[TEXT_TIME_MAX];
-    struct survey v = {0};
+    struct survey v = {.listed = own == INCREMENTAL ? listed : NULL};
     enum err e;
 
     store_set_timeout(s, (uint64_t)c->timeout_ns);

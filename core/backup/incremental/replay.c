@@ -518,7 +518,13 @@ static void *replay_run(void *arg)
     bool again;
 
     store_set_timeout(from->store, from->timeout_ns);
-    s->why.code = catalog_list(&s->catalog, from->store, from->name, &s->why);
+    if (s->o->listed && s->o->listed->n > 0) {
+        s->catalog = *s->o->listed;
+        *s->o->listed = (struct catalog){0};
+        catalog_judge(&s->catalog);
+    } else {
+        s->why.code = catalog_list(&s->catalog, from->store, from->name, &s->why);
+    }
     if (s->why.code) return NULL;
     while ((s->why.code = replay_attempt(s, &again, &s->why)) && again) {
         logger_warn(s->o->logger, "restore", "%s; trying without it", s->why.text);

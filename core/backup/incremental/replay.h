@@ -14,6 +14,7 @@ struct logger;
 
 struct replay_options {
     struct images_source from;
+    struct catalog *listed; /* from kinds_check(), and consumed; may be NULL or empty */
     struct link_until until;
     bool
         until_is_kept; /* in a file, where it may have been left from an earlier restore */

@@ -601,6 +601,7 @@ enum err incremental_fetch(struct restorer_fetch *f, struct why *why)
     const struct node_options *node = past_options(f->chore->node);
     const struct archive_config *c = f->config;
     struct replay_options o = {.from = {f->store, c->name, (uint64_t)c->timeout_ns},
+                               .listed = &f->listed,
                                .until_is_kept = true,
                                .path = f->path,
                                .extensions = node->extensions,

@@ -122,7 +122,7 @@ static enum err restorer_fetch(struct restorer *r, struct why *why)
     f->fd = open(r->path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (f->fd < 0) return why_errno(why, "create %s", r->path);
     if (!*r->config.until && !*r->config.history &&
-        (e = kinds_check(f->store, &r->config, r->chore.logger, why))) {
+        (e = kinds_check(f->store, &r->config, &f->listed, r->chore.logger, why))) {
         f->mistaken = true;
         return err_wrap(why, e, "%s", f->where);
     }
@@ -139,6 +139,7 @@ static void restorer_run_fetch(void *arg)
     struct restorer *r = arg;
 
     r->fetched.code = restorer_fetch(r, &r->fetched);
+    catalog_fini(&r->fetch.listed);
 }
 
 /* What its first bytes tell (sqlite.org/fileformat2.html); the load looks at every page.

@@ -9,6 +9,7 @@
 #ifndef CORE_CHORES_RESTORER_H
 #define CORE_CHORES_RESTORER_H
 
+#include "core/backup/incremental/catalog.h"
 #include "core/backup/store/config.h"
 #include "core/node/runtime/chore.h"
 
@@ -51,6 +52,7 @@ struct restorer_fetch {
     struct chore *chore; /* its node is open, but not started */
     struct store *store; /* with the time-out set */
     const struct archive_config *config;
+    struct catalog listed; /* by kinds_check() */
     const char *path; /* of an empty file in the scratch directory, for the database */
     int fd;           /* the same, open; the file may be replaced, too */
 

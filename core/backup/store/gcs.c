@@ -448,6 +448,7 @@ static enum err gcs_list(struct store *store, const char *prefix,
         e = bucket_ask(&g->b, &c, why);
         if (!e) e = gcs_read_page(gcs_answer(&c), prefix, lister, token, why);
         bucket_call_fini(&c);
+        if (!e && *token) store_set_timeout(store, store->timeout_ns);
     } while (!e && *token);
     return e;
 }

@@ -455,6 +455,7 @@ static enum err s3_list(struct store *store, const char *prefix,
         e = bucket_ask(&s->b, &c, why);
         if (!e) e = s3_read_page(&c, prefix, lister, token, why);
         bucket_call_fini(&c);
+        if (!e && *token) store_set_timeout(store, store->timeout_ns);
     } while (!e && *token);
     return e;
 }

@@ -41,6 +41,7 @@ void store_close(struct store *s)
 
 void store_set_timeout(struct store *s, uint64_t ns)
 {
+    s->timeout_ns = ns;
     s->until_ns = ns ? clock_mono_ns(clock_real()) + ns : 0;
 }
 
@@ -152,13 +153,6 @@ static enum err store_read_back(struct store *s, const struct store_put *p, enum
     return e ? err_wrap(why, e, "reading the object back") : ERR_OK;
 }
 
-enum err store_put(struct store *s, const struct store_put *p, struct why *why)
-{
-    enum err e = store_check_name(s, p->name, true, why);
-
-    return e ? e : store_read_back(s, p, s->kind->put(s, p, why), NULL, why);
-}
-
 enum err store_version(struct store *s, const char *name, char version[STORE_VERSION_MAX],
                        struct why *why)
 {
@@ -181,23 +175,46 @@ static bool store_refused_in_vain(struct store *s, const char *name, const char 
     return e == ERR_NOT_FOUND || (e == ERR_UNAUTHORIZED && refusal == ERR_INVALID);
 }
 
+/* Put p on the condition that version states, or without if the store rejects conditions. */
+static enum err store_put_if(struct store *s, struct store_put p, const char *version,
+                             struct why *why)
+{
+    enum err e;
+
+    if (s->no_conditions) version = NULL;
+    p.if_absent = version && !*version;
+    p.if_version = version && *version ? version : NULL;
+    e = s->kind->put(s, &p, why);
+    if (!version || !store_refused_in_vain(s, p.name, version, e)) return e;
+    p.if_absent = false;
+    p.if_version = NULL;
+    e = s->kind->put(s, &p, why);
+    s->no_conditions = !e;
+    return e;
+}
+
+enum err store_put(struct store *s, const struct store_put *p, struct why *why)
+{
+    char version[STORE_VERSION_MAX];
+    enum err e = store_check_name(s, p->name, true, why);
+
+    if (e) return e;
+    if (p->if_absent && s->no_conditions) {
+        e = store_version(s, p->name, version, why);
+        if (!e) return store_read_back(s, p, ERR_EXISTS, NULL, why);
+        if (e != ERR_NOT_FOUND && e != ERR_UNAUTHORIZED) return e;
+    }
+    e = store_put_if(s, *p, p->if_absent ? "" : NULL, why);
+    return store_read_back(s, p, e, NULL, why);
+}
+
 enum err store_replace(struct store *s, const struct store_put *p, const char *version,
                        char made[STORE_VERSION_MAX], struct why *why)
 {
-    struct store_put guarded = *p;
     enum err e = store_check_name(s, p->name, true, why);
 
     *made = '\0';
-    if (e) return e;
-    if (s->no_conditions) version = NULL;
-    guarded.if_absent = version && !*version;
-    guarded.if_version = version && *version ? version : NULL;
-    e = s->kind->put(s, &guarded, why);
-    if (version && store_refused_in_vain(s, p->name, version, e)) {
-        e = s->kind->put(s, p, why);
-        s->no_conditions = !e;
-    }
-    return store_read_back(s, p, e, made, why);
+    return e ? e : store_read_back(s, p, store_put_if(s, *p, version, why), made, why);
 }
 
 /* --- getting ---------------------------------------------------------------------- */

@@ -50,7 +50,8 @@ MUST_USE enum err store_open(struct store **out, const struct store_options *o,
                              const atomic_bool *stop, struct why *why);
 void store_close(struct store *s); /* NULL is allowed */
 
-/* All calls end with ERR_TIMEOUT so long from now; 0 = never. */
+/* All calls end with ERR_TIMEOUT so long from now; 0 = never.  Each further page of a
+ * listing restarts the timeout. */
 void store_set_timeout(struct store *s, uint64_t ns);
 
 /* For people: "s3://bucket/name", "gs://bucket/name", "dir:/var/backups, file:name". */

@@ -30,6 +30,7 @@ struct store {
     const struct store_options *o;
     const atomic_bool *stop; /* may be NULL */
     uint64_t until_ns;       /* 0 = no end */
+    uint64_t timeout_ns;     /* from which until_ns was computed */
     bool no_conditions;      /* it has refused one that was met */
     void *own;               /* the kind's */
 };
