@@ -71,6 +71,8 @@ service:
   ipFamilies: []
   annotations: {}
 
+# These three, user names and passwords, and config.backup.storage may contain templates such as {{ .Release.Name }}.
+# Behind a Google load balancer (GKE Ingress), add -http-idle-timeout=620s.
 extraArgs: [] # foreign keys are on unless this has -fk=false; that must be the same on all nodes
 extraEnv: []
 extraFiles: {} # name: text, in /config/extra; for all nodes
@@ -127,6 +129,12 @@ config:
   # serviceMonitor _system_metrics.  Changes are taken up without a restart.
   users: []
   # - {username: app, password: "…", perms: [query, execute]}
+
+  # Passwords of _system_rqlite and _system_metrics. If empty, they are generated once and read back from the cluster.
+  # Set them with Argo CD or `helm template`, which cannot read the cluster and would generate new ones on every render.
+  systemPasswords:
+    rqlite: ""
+    metrics: ""
 
   tls:
     node: # switching it on or off needs all pods stopped

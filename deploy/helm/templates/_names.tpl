@@ -9,6 +9,12 @@
 {{- .Values.fullnameOverride | default $both | trunc 43 | trimSuffix "-" }}
 {{- end }}
 
+{{/* A string value, rendered if it is a template: (top, value). A password with a lone pair of braces is not one. */}}
+{{- define "rqlite.render" -}}
+{{- $text := index . 1 | toString }}
+{{- if regexMatch "(?s)[{][{].*[}][}]" $text }}{{ tpl $text (index . 0) }}{{ else }}{{ $text }}{{ end }}
+{{- end }}
+
 {{- define "rqlite.scheme" -}}
 {{ .Values.config.tls.client.enabled | ternary "https" "http" }}
 {{- end }}

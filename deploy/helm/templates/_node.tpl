@@ -4,6 +4,9 @@
 {{- $s := .Values.config.backup.storage }}
 {{- $sub := dict "access_key_id" "$RQLITE_S3_KEY_ID" "secret_access_key" "$RQLITE_S3_KEY" "endpoint" ($s.endpoint | default "")
       "force_path_style" $s.forcePathStyle "region" (toString ($s.region | default "")) "bucket" (toString $s.bucket) "path" (toString ($s.path | default "")) }}
+{{- range $key, $value := pick $sub "endpoint" "region" "bucket" "path" }}
+  {{- $_ := set $sub $key (include "rqlite.render" (list $ $value)) }}
+{{- end }}
 {{- $common := dict "version" 1 "type" "s3" "sub" $sub }}
 {{- $kind := dict }}{{/* a restore looks for what a backup makes, also while that is off */}}
 {{- with .Values.config.backup.autoBackup }}
@@ -28,6 +31,9 @@
 {{- range $key, $value := omit .Values.config.backup.storage "forcePathStyle" }}
   {{- $_ := set $texts (printf "config.backup.storage.%s" $key) $value }}
 {{- end }}
+{{- range $key, $value := .Values.config.systemPasswords }}
+  {{- $_ := set $texts (printf "config.systemPasswords.%s" $key) $value }}
+{{- end }}
 {{- range $i, $user := .Values.config.users }}
   {{- range $key, $value := pick $user "username" "password" }}
     {{- $_ := set $texts (printf "config.users[%d].%s" $i $key) $value }}
@@ -48,7 +54,8 @@
 {{/* A slip here would mean no backup, without a word. */}}
 {{- define "rqlite.checkBackupKeys" -}}
 {{- $unknown := dict
-  "config" (omit . "users" "tls" "backup")
+  "config" (omit . "users" "systemPasswords" "tls" "backup")
+  "config.systemPasswords" (omit (.systemPasswords | default dict) "rqlite" "metrics")
   "config.backup" (omit .backup "storage" "autoBackup" "autoRestore")
   "config.backup.storage" (omit .backup.storage "type" "accessKeyId" "secretAccessKey" "endpoint" "forcePathStyle" "bucket" "region" "path")
   "config.backup.autoBackup" (omit .backup.autoBackup "enabled" "interval" "vacuum" "noCompress" "timestamp" "extra")
@@ -119,7 +126,7 @@
 - {{ quote $fk }}
 {{- end }}
 {{- range $pool.v.extraArgs }}
-- {{ quote . }}
+- {{ include "rqlite.render" (list $top .) | quote }}
 {{- end }}
 {{- end }}
 

@@ -40,6 +40,9 @@ data:
   {{- range $user, $perms := $own }}
     {{- $key := printf "%s-password" (trimPrefix "_system_" $user) }}
     {{- $password := dig "data" $key "" $before | b64dec | default (randAlphaNum 32) }}
+    {{- with get ($config.systemPasswords | default dict) (trimPrefix "_system_" $user) }}
+      {{- $password = include "rqlite.render" (list $ .) }}
+    {{- end }}
     {{- $_ := set $files $key $password }}
     {{- $users = append $users (dict "username" $user "password" $password "perms" $perms) }}
   {{- end }}
@@ -51,7 +54,7 @@ data:
     {{- else }}
       {{- $user := deepCopy . }}
       {{- range $key, $value := pick . "username" "password" }}
-        {{- if kindIs "int64" $value }}{{ $_ := set $user $key (toString $value) }}{{ end }}
+        {{- if has (kindOf $value) (list "int64" "string") }}{{ $_ := set $user $key (include "rqlite.render" (list $ $value)) }}{{ end }}
       {{- end }}
       {{- $users = append $users $user }}
     {{- end }}
@@ -72,8 +75,8 @@ data:
 {{- end }}
 {{- range $file, $text := include "rqlite.backupFiles" . | fromJson }}
   {{- $_ := set $files $file $text }}
-  {{- $_ := set $files "s3-key-id" (toString ($config.backup.storage.accessKeyId | default "")) }}
-  {{- $_ := set $files "s3-key" (toString ($config.backup.storage.secretAccessKey | default "")) }}
+  {{- $_ := set $files "s3-key-id" (include "rqlite.render" (list $ ($config.backup.storage.accessKeyId | default ""))) }}
+  {{- $_ := set $files "s3-key" (include "rqlite.render" (list $ ($config.backup.storage.secretAccessKey | default ""))) }}
 {{- end }}
 apiVersion: v1
 kind: Secret
@@ -95,6 +98,6 @@ metadata:
   labels: {{- include "rqlite.labels" $ | nindent 4 }}
 data:
   {{- range $file, $text := . }}
-  {{ quote $file }}: {{ b64enc $text | quote }}
+  {{ quote $file }}: {{ include "rqlite.render" (list $ $text) | b64enc | quote }}
   {{- end }}
 {{- end }}

@@ -56,7 +56,7 @@ spec:
         {{- end }}
       {{- end }}
       {{- with $v.podSecurityContext }}
-      securityContext: {{- toYaml . | nindent 8 }}
+      securityContext: {{- tpl (toYaml .) $ | nindent 8 }}
       {{- end }}
       {{- range $key := list "nodeSelector" "tolerations" "affinity" "topologySpreadConstraints" }}
       {{- with get $v $key }}
@@ -100,7 +100,7 @@ spec:
               valueFrom: {secretKeyRef: {name: {{ $name }}, key: s3-key}}
             {{- end }}
             {{- with $v.extraEnv }}
-            {{- toYaml . | nindent 12 }}
+            {{- include "rqlite.render" (list $ (toYaml .)) | nindent 12 }}
             {{- end }}
           ports:
             - {name: http, containerPort: 4001}
@@ -119,7 +119,7 @@ spec:
           {{- end }}
           {{- range $key := list "resources" "securityContext" }}
           {{- with get $v $key }}
-          {{ $key }}: {{- toYaml . | nindent 12 }}
+          {{ $key }}: {{- tpl (toYaml .) $ | nindent 12 }}
           {{- end }}
           {{- end }}
           {{- $secrets := dict "sensitive" $name }}
