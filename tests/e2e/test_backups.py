@@ -513,7 +513,8 @@ def test_keys_are_found_where_amazons_programs_find_them(source, s3, config, nod
            "instance": {"AWS_EC2_METADATA_SERVICE_ENDPOINT": url}}[source]
     s3.keys = {"lent": ("for now", "session")}
     node.start("-auto-backup", config(s3, {"access_key_id": "", "secret_access_key": ""}),
-               env={**{k: v for k, v in os.environ.items() if not k.startswith("AWS_")}, "HOME": directory, **env})
+               env={**{k: v for k, v in os.environ.items() if not k.startswith("AWS_")}, "HOME": directory,
+                    "AWS_EC2_METADATA_SERVICE_ENDPOINT": url + "/unused", **env})
     fill(node, 1)
     wait_backed_up(node)
     web.close()

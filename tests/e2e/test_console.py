@@ -148,7 +148,7 @@ OPEN, LOST, UNSURE = "Transaction open.", "Transaction lost.", "Outcome unknown.
 
 
 class Browser:
-    def __init__(self, directory):
+    def __init__(self, directory, *arguments):
         options = Options()
         options.binary_location = CHROMIUM
         downloads = os.path.join(directory, "downloads")
@@ -156,7 +156,7 @@ class Browser:
         for a in ("--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run",
                   "--disable-background-networking", "--disable-component-update", "--disable-sync",
                   "--disable-dev-shm-usage", "--user-data-dir=" + os.path.join(directory, "profile"),
-                  "--window-size=%d,%d" % SIZE):
+                  "--window-size=%d,%d" % SIZE, *arguments):
             options.add_argument(a)
         options.add_experimental_option("prefs", {"download.default_directory": downloads})
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})

@@ -146,3 +146,17 @@ def test_a_text_that_became_a_number_is_a_text_again_or_refused():
         done = subprocess.run([manifests.helm(), "template", "db", manifests.CHART, "-f", "-"], input=values, capture_output=True,
                               text=True, check=False)
         assert done.returncode != 0 and "put it in quotes" in done.stderr, done.stderr
+
+
+def test_chart_renders_templates_in_values_and_is_repeatable_with_system_passwords(tmp_path):
+    template, path = "{{ .Release.Name }}-x", tmp_path / "values.json"
+    path.write_text(json.dumps({
+        "extraEnv": [{"name": "A", "value": template}], "extraFiles": {"f": template + "\n"}, "serviceMonitor": {"enabled": True},
+        "config": {"users": [{"username": template, "password": 'a{{"b'}], "systemPasswords": {"rqlite": "r", "metrics": "m"}}}))
+    objects = manifests.chart("-f", str(path))
+    assert objects == manifests.chart("-f", str(path))
+    files = {name: base64.b64decode(data) for secret in of_kind(objects, "Secret") for name, data in secret["data"].items()}
+    assert files["f"] == b"db-x\n"
+    assert {user["username"]: user.get("password") for user in json.loads(files["users.json"])} == {
+        "_system_rqlite": "r", "_system_metrics": "m", "db-x": 'a{{"b', "*": None}
+    assert {"name": "A", "value": "db-x"} in of_kind(objects, "StatefulSet")[0]["spec"]["template"]["spec"]["containers"][0]["env"]

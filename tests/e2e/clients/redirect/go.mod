@@ -1,0 +1,3 @@
+module redirect
+
+go 1.19
