@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/bytes.h"
+#include "core/base/conn_settings.h"
 #include "core/base/digest.h"
 #include "core/base/rand.h"
 #include "core/fsm/request/key.h"
@@ -42,7 +44,8 @@ static bool build_scope(struct arena *arena, const char *user, const char *key,
 
 static bool build_fingerprint(Rqlite__QueryRequest *m, struct arena *arena)
 {
-    uint8_t *packed = malloc(pack_statements_size(m->statements, m->n_statements) + 2);
+    uint8_t *packed = malloc(pack_statements_size(m->statements, m->n_statements) + 2 +
+                             sizeof m->conn_settings);
     uint8_t *digest = arena_alloc(arena, DIGEST_BYTES), *end;
     bool ok = packed && digest;
 
@@ -50,6 +53,10 @@ static bool build_fingerprint(Rqlite__QueryRequest *m, struct arena *arena)
         packed[0] = (uint8_t)m->rows;
         packed[1] = (uint8_t)(m->transaction | m->noparse << 1 | m->no_keys << 2);
         end = pack_statements(packed + 2, m->statements, m->n_statements);
+        if (conn_settings_any(m->conn_settings)) {
+            put_le64(end, m->conn_settings);
+            end += sizeof m->conn_settings;
+        }
         ok = digest_sha256(packed, (size_t)(end - packed), digest) == ERR_OK;
         m->once_print = (ProtobufCBinaryData){KEY_PRINT_BYTES, digest};
     }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "core/base/clock.h"
+#include "core/base/conn_settings.h"
 #include "gateway/json/stamp.h"
 
 static const size_t BODY_MAX = (size_t)1 << 31; /* of an answer that is built in memory */
@@ -528,6 +529,11 @@ static void sink_on_warned(struct row_sink *sink, const char *text, size_t len)
     buf_append(&s->warning, text, len);
 }
 
+static void sink_on_settings(struct row_sink *sink, uint64_t settings)
+{
+    sink_of(sink)->conn_settings = settings;
+}
+
 static bool sink_on_room_asked(struct row_sink *sink, void (*on_room)(void *arg),
                                void *arg)
 {
@@ -556,6 +562,7 @@ void json_sink_init(struct json_sink *s, const struct params *p)
                                             .failed = sink_on_failed,
                                             .request_failed = sink_on_request_failed,
                                             .warned = sink_on_warned,
+                                            .settings = sink_on_settings,
                                             .room = sink_on_room_asked};
 
     *s = (struct json_sink){.sink.ops = &ops};
@@ -594,6 +601,26 @@ static enum err sink_look_for_faults(const struct json_sink *s, struct why *why)
     return ERR_OK;
 }
 
+/* A separate field, because programs match the error text. */
+static void sink_write_hint(struct json *j, const char *error, size_t len)
+{
+    static const char left_open[] = DB_LEFT_OPEN;
+
+    if (len != sizeof left_open - 1 || memcmp(error, left_open, len) != 0) return;
+    json_key(j, "hint");
+    json_put_cstring(j->out, "send COMMIT in the same request, or use ?tx to keep a "
+                             "transaction open across requests");
+}
+
+static void sink_write_settings(struct json *j, uint64_t settings)
+{
+    char text[CONN_SETTINGS_TEXT_MAX];
+
+    conn_settings_format(text, settings);
+    json_key(j, "settings");
+    json_put_cstring(j->out, text);
+}
+
 enum err json_sink_finish(struct json_sink *s, const struct json_envelope *e,
                           struct why *why)
 {
@@ -627,6 +654,7 @@ enum err json_sink_finish(struct json_sink *s, const struct json_envelope *e,
     if (error_len > 0) {
         json_key(j, "error");
         json_put_string(j->out, error, error_len);
+        sink_write_hint(j, error, error_len);
     }
     if (s->warning.len > 0) {
         json_key(j, "warning");
@@ -644,6 +672,7 @@ enum err json_sink_finish(struct json_sink *s, const struct json_envelope *e,
         json_key(j, "raft_index");
         json_put_uint(j->out, e->raft_index);
     }
+    if (s->conn_settings) sink_write_settings(j, s->conn_settings);
     if (e->tx) {
         json_key(j, "tx");
         json_put_cstring(j->out, e->tx);

@@ -50,8 +50,9 @@ struct json_sink {
     bool broken;         /* what has left cannot be completed */
     uint64_t since_ms;   /* when the first row came that has not left; 0 = none has */
 
-    struct buf error;   /* owned; the text of request_failed() */
-    struct buf warning; /* owned; that of warned() */
+    struct buf error;       /* owned; the text of request_failed() */
+    struct buf warning;     /* owned; that of warned() */
+    uint64_t conn_settings; /* of settings(); 0 = unchanged */
     bool request_failed;
     bool undone;  /* with all that the request did: its results don't count */
     int infinite; /* 1, -1: such a value came in a read, which fails the answer */

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "core/base/conn_settings.h"
+
 #include "core/base/text.h"
 
 _Static_assert(PARAM_COUNT <= 64, "struct params has one bit for each");
@@ -155,6 +157,13 @@ static Rqlite__Level params_level_of(struct param_text t)
     return RQLITE__LEVEL__WEAK;
 }
 
+static enum err params_settings(struct params *p, struct why *why)
+{
+    if (params_has(p, PARAM_queue) || params_has(p, PARAM_nofk))
+        return why_set(why, ERR_INVALID, "settings cannot be used with queue or nofk");
+    return conn_settings_parse(&p->conn_settings, p->text[PARAM_settings].s, why);
+}
+
 enum err params_parse(struct params *p, const char *query, struct arena *a,
                       struct why *why)
 {
@@ -162,6 +171,7 @@ enum err params_parse(struct params *p, const char *query, struct arena *a,
     size_t n;
 
     p->present = 0;
+    p->conn_settings = 0;
     p->timeout_ns = p->freshness_ns = p->db_timeout_ns = p->linearizable_timeout_ns = 0;
     p->busy_timeout_ns = p->retries = p->trailing_logs = 0;
     p->level = RQLITE__LEVEL__WEAK;
@@ -190,6 +200,7 @@ enum err params_parse(struct params *p, const char *query, struct arena *a,
     if (!e) e = params_integer(p, PARAM_trailing_logs, &p->trailing_logs, why);
     if (!e && params_has(p, PARAM_q) && p->text[PARAM_q].n == 0)
         e = why_set(why, ERR_INVALID, "query parameter not set");
+    if (!e && params_has(p, PARAM_settings)) e = params_settings(p, why);
     if (!e) p->level = params_level_of(params_text(p, PARAM_level));
     return e;
 }

@@ -37,6 +37,7 @@ struct params {
     int64_t timeout_ns, freshness_ns, db_timeout_ns, linearizable_timeout_ns;
     int64_t busy_timeout_ns; /* negative: do not wait */
     int64_t retries, trailing_logs;
+    uint64_t conn_settings;
     Rqlite__Level level;
 };
 

@@ -398,6 +398,7 @@ bool api_disallowed(struct http_exchange *x, const struct params *p,
                     const struct api_endpoint *endpoint,
                     const struct json_statements *statements)
 {
+    if (p->conn_settings) return false; /* the authorizer decides for each statement */
     for (size_t i = 0; i < statements->n; i++) {
         const char *sql = statements->list[i]->sql;
 

@@ -17,6 +17,7 @@ void api_execute_options(Rqlite__ExecuteRequest *message, const struct params *p
     message->transaction = params_has(p, PARAM_transaction);
     message->noparse = params_has(p, PARAM_noparse);
     message->no_keys = params_has(p, PARAM_nofk);
+    message->conn_settings = p->conn_settings;
     message->db_timeout_ns = p->db_timeout_ns > 0 ? p->db_timeout_ns : 0;
     message->max_steps = request_max_steps(p->db_timeout_ns);
 }

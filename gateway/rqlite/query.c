@@ -31,6 +31,7 @@ Rqlite__QueryRequest api_message(const struct params *p,
     m.qualify_columns = params_has(p, PARAM_qualify_columns);
     m.level = p->level;
     m.busy_timeout_ns = p->busy_timeout_ns;
+    m.conn_settings = p->conn_settings;
     m.freshness_ns = p->freshness_ns;
     m.freshness_strict = params_has(p, PARAM_freshness_strict);
     m.linearizable_timeout_ns = p->linearizable_timeout_ns;

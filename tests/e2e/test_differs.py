@@ -120,7 +120,8 @@ def test_what_was_committed_before_a_transaction_left_open_is_answered(ready):
     assert ready.query("SELECT name FROM foo") == [["kept"], ["kept"]]
     for _ in range(2):
         answer = ready.post("/db/execute", [left_open], headers={"Idempotency-Key": "c"})
-        assert answer.json == {"results": [], "error": "transaction not committed, rolled back"}
+        assert (answer.json["results"], answer.json["error"]) == ([], "transaction not committed, rolled back")
+        assert "?tx" in answer.json["hint"]
 
 
 def test_a_read_transaction_ends_with_its_request(ready):

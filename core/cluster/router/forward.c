@@ -7,6 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/conn_settings.h"
+#include "core/fsm/apply/statements.h"
+#include "core/node/runtime/elder.h"
 #include "core/net/rpc/client.h"
 #include "core/cluster/router/next.h"
 
@@ -501,14 +504,22 @@ static enum err forward_give_id(struct forward *f, uint64_t out[2], struct why *
 
 /* --- what each kind sends: its row's there() ---------------------------------------- */
 
+/* Such a leader would ignore connection settings. */
+static bool forward_leader_is_old(const struct forward *f)
+{
+    return elder_is_older(f->router->node, f->leader.id, DB_RULES_CONN_SETTINGS);
+}
+
 enum err forward_execute(struct forward *f, struct net_request_options *o,
                          struct why *why)
 {
     struct evbuffer *packed = f->router->packed;
+    struct blob *request = LIST_ITEM(f->request, struct request_execute, base)->request;
     enum err e;
 
-    if (!forward_put_request(
-            packed, LIST_ITEM(f->request, struct request_execute, base)->request))
+    if (forward_leader_is_old(f) && conn_settings_any(statements_conn_settings(request)))
+        return why_set(why, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
+    if (!forward_put_request(packed, request))
         return why_set(why, ERR_NOMEM, "out of memory");
     o->events = &call_events;
     o->raw = true;
@@ -520,9 +531,14 @@ enum err forward_execute(struct forward *f, struct net_request_options *o,
 
 enum err forward_query(struct forward *f, struct net_request_options *o, struct why *why)
 {
+    const Rqlite__QueryRequest *q =
+        LIST_ITEM(f->request, struct request_query, base)->request;
+
+    if (conn_settings_any(q->conn_settings) && forward_leader_is_old(f))
+        return why_set(why, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
     o->events = &call_events;
     o->raw = true;
-    o->message = &LIST_ITEM(f->request, struct request_query, base)->request->base;
+    o->message = &q->base;
     return net_request_start(&f->exchange, f->channel, o, why);
 }
 

@@ -21,6 +21,7 @@
 #include <strings.h>
 
 #include "core/db/conn/conn.h"
+#include "core/db/conn/local.h"
 
 /* In alphabetical order, as bsearch() needs them.  fts3_tokenizer() and load_extension()
  * are switched off (core/db/sql/trust.h) and say so themselves.  Not here on purpose:
@@ -247,34 +248,53 @@ static int allowed_by_name(const void *a, const void *b)
 
 /* --- in their place --------------------------------------------------------------- */
 
-static void allowed_refuse_call(sqlite3_context *ctx, int argc, sqlite3_value **argv)
-{
-    (void)argc, (void)argv;
-    sqlite3_result_error(ctx, sqlite3_user_data(ctx), -1);
-}
-
-static int allowed_replace_function(sqlite3 *sqlite, const char *name, int n_args)
-{
-    char *text =
-        sqlite3_mprintf("%s() cannot be used in a write, as nodes may answer "
-                        "differently: ask for it with a query without tx, and pass the "
-                        "answer as a parameter",
-                        name);
-    if (!text) return SQLITE_NOMEM;
-    return sqlite3_create_function_v2(sqlite, name, n_args,
-                                      SQLITE_UTF8 | SQLITE_INNOCUOUS, text,
-                                      allowed_refuse_call, NULL, NULL, sqlite3_free);
-}
-
-/* A table that cannot be read.  It still has its columns: ALTER TABLE looks at what all views
- * and triggers name, and whoever drops a virtual table opens it first. */
 struct refused {
     struct db_conn *c;
     char name[];
 };
 
+static struct refused *allowed_new_refused(struct db_conn *c, const char *name)
+{
+    size_t size = strlen(name) + 1;
+    struct refused *r = sqlite3_malloc64(sizeof *r + size);
+
+    if (!r) return NULL;
+    r->c = c;
+    memcpy(r->name, name, size);
+    return r;
+}
+
+static void allowed_refuse_call(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    const struct refused *r = sqlite3_user_data(ctx);
+    char text[DB_WORDS_MAX];
+
+    if (r->c->runs_local && local_has_function(r->name)) {
+        local_call(r->c, r->name, ctx, argc, argv);
+        return;
+    }
+    snprintf(text, sizeof text,
+             "%s() cannot be used in a write, as nodes may answer "
+             "differently: ask for it with a query without tx, and pass the "
+             "answer as a parameter",
+             r->name);
+    sqlite3_result_error(ctx, text, -1);
+}
+
+static int allowed_replace_function(struct db_conn *c, const char *name, int n_args)
+{
+    struct refused *r = allowed_new_refused(c, name);
+
+    if (!r) return SQLITE_NOMEM;
+    return sqlite3_create_function_v2(c->sqlite, name, n_args,
+                                      SQLITE_UTF8 | SQLITE_INNOCUOUS, r,
+                                      allowed_refuse_call, NULL, NULL, sqlite3_free);
+}
+
+/* A table that cannot be read.  It still has its columns: ALTER TABLE looks at what all views
+ * and triggers name, and whoever drops a virtual table opens it first. */
 struct refused_table {
-    sqlite3_vtab base; /* first */
+    struct local_table local; /* first */
     const struct refused *refused;
 };
 
@@ -286,11 +306,13 @@ static char *allowed_why_refused(const struct refused *r)
 }
 
 /* What SQLite's own table has; for sqlite3_free(). */
-static int allowed_columns_of(const struct refused *r, char **out)
+static int allowed_columns_of(const struct refused *r, char **out, int hidden[2])
 {
     char *ask = sqlite3_mprintf(
         "SELECT format('CREATE TABLE x(%%s)', group_concat(format('\"%%w\"%%s', name,"
-        " iif(hidden, ' HIDDEN', '')))) FROM pragma_table_xinfo(%Q)",
+        " iif(hidden, ' HIDDEN', '')))),"
+        " max(cid * (hidden AND name = 'arg')), max(cid * (hidden AND name = 'schema'))"
+        " FROM pragma_table_xinfo(%Q)",
         r->name);
     sqlite3_stmt *s = NULL;
     int rc = ask ? sqlite3_prepare_v2(r->c->plain, ask, -1, &s, NULL) : SQLITE_NOMEM;
@@ -298,6 +320,8 @@ static int allowed_columns_of(const struct refused *r, char **out)
     *out = NULL;
     if (rc == SQLITE_OK) rc = sqlite3_step(s);
     if (rc == SQLITE_ROW) *out = sqlite3_mprintf("%s", sqlite3_column_text(s, 0));
+    for (int i = 0; i < 2 && rc == SQLITE_ROW; i++)
+        hidden[i] = sqlite3_column_int(s, 1 + i);
     sqlite3_finalize(s);
     sqlite3_free(ask);
     return *out ? SQLITE_OK : rc == SQLITE_ROW ? SQLITE_NOMEM : rc;
@@ -308,6 +332,7 @@ static int allowed_refused_connect(sqlite3 *sqlite, void *refused, int argc,
                                    char **error)
 {
     const struct refused *r = refused;
+    struct local_table local = {.c = r->c, .name = r->name};
     struct refused_table *t;
     char *columns;
 
@@ -317,14 +342,16 @@ static int allowed_refused_connect(sqlite3 *sqlite, void *refused, int argc,
         return SQLITE_ERROR;
     }
     bool was = weight_pause(true); /* once for each connection */
-    int rc = allowed_columns_of(r, &columns);
+    int rc = allowed_columns_of(r, &columns, local.hidden);
     weight_pause(was);
+    bool reads_data = r->c->seen.reads_data; /* a declaration reads sqlite_schema */
     if (rc == SQLITE_OK) rc = sqlite3_declare_vtab(sqlite, columns);
+    r->c->seen.reads_data = reads_data;
     sqlite3_free(columns);
     if (rc != SQLITE_OK) return rc;
     if (!(t = sqlite3_malloc(sizeof *t))) return SQLITE_NOMEM;
-    *t = (struct refused_table){.refused = r};
-    *out = &t->base;
+    *t = (struct refused_table){.local = local, .refused = r};
+    *out = &t->local.base;
     r->c->names_refused = true;
     return SQLITE_OK;
 }
@@ -338,7 +365,9 @@ static int allowed_refused_disconnect(sqlite3_vtab *t)
 /* A statement that is to read it is being prepared. */
 static int allowed_refused_plan(sqlite3_vtab *t, sqlite3_index_info *info)
 {
-    (void)info;
+    struct local_table *local = LIST_ITEM(t, struct local_table, base);
+
+    if (local_may_read(local)) return local_best_index(local, info);
     t->zErrMsg = allowed_why_refused(((struct refused_table *)(void *)t)->refused);
     return t->zErrMsg ? SQLITE_ERROR : SQLITE_NOMEM;
 }
@@ -348,13 +377,17 @@ static int allowed_replace_table(struct db_conn *c, const char *name)
     /* Nobody can create one: so it is found by its name alone, too. */
     static const sqlite3_module module = {.xConnect = allowed_refused_connect,
                                           .xBestIndex = allowed_refused_plan,
-                                          .xDisconnect = allowed_refused_disconnect};
-    size_t size = strlen(name) + 1;
-    struct refused *r = sqlite3_malloc64(sizeof *r + size);
+                                          .xDisconnect = allowed_refused_disconnect,
+                                          .xOpen = local_open,
+                                          .xClose = local_close,
+                                          .xFilter = local_filter,
+                                          .xNext = local_next,
+                                          .xEof = local_eof,
+                                          .xColumn = local_column,
+                                          .xRowid = local_rowid};
+    struct refused *r = allowed_new_refused(c, name);
 
     if (!r) return SQLITE_NOMEM;
-    r->c = c;
-    memcpy(r->name, name, size);
     return sqlite3_create_module_v2(c->sqlite, name, &module, r, sqlite3_free);
 }
 
@@ -381,7 +414,7 @@ static int allowed_for_each(struct db_conn *c, const char *sql, each_name *each)
 static int allowed_function_of_writer(struct db_conn *c, const char *name, int n_args)
 {
     return LISTED(name, functions) ? SQLITE_OK
-                                   : allowed_replace_function(c->sqlite, name, n_args);
+                                   : allowed_replace_function(c, name, n_args);
 }
 
 static int allowed_table_of_writer(struct db_conn *c, const char *name, int n_args)

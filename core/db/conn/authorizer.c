@@ -13,7 +13,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "core/base/conn_settings.h"
 #include "core/db/conn/conn.h"
+#include "core/db/conn/local.h"
 #include "core/db/sql/own_tables.h"
 #include "core/db/sql/rules.h"
 
@@ -245,12 +247,17 @@ static bool authorizer_see_new_table(struct db_conn *c, const char *name,
 }
 
 /* What is not in the database's pages can be neither kept from others nor taken back. */
-static const char *authorizer_why_not_interactive(int action, const char *a,
-                                                  const char *b, const char *schema)
+static const char *authorizer_why_not_interactive(const struct db_conn *c, int action,
+                                                  const char *a, const char *b,
+                                                  const char *schema)
 {
     const struct db_pragma *p =
         action == SQLITE_PRAGMA && a && b ? authorizer_find_pragma(a) : NULL;
 
+    if (c->ctx->rules >= DB_RULES_CONN_SETTINGS &&
+        (action == SQLITE_INSERT ||
+         (p && conn_settings_find(p->name) != CONN_SETTINGS_COUNT)))
+        return NULL;
     if (p && (p->rule == PRAGMA_REPLICATED || p->rule == PRAGMA_REPLICATED_AS_IS))
         return "not authorized: this PRAGMA sets something for everybody; send it "
                "outside the transaction";
@@ -286,7 +293,7 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
 
     if (c->internal) return SQLITE_OK;
     const char *why =
-        c->interactive ? authorizer_why_not_interactive(action, a, b, schema) : NULL;
+        c->interactive ? authorizer_why_not_interactive(c, action, a, b, schema) : NULL;
     if (why) return authorizer_refuse(c, why);
     seen->looks |= trigger != NULL; /* or a view */
     seen->makes |= authorizer_makes(action, a);
@@ -294,11 +301,14 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
     case SQLITE_READ:
         /* ALTER TABLE reads it for itself: do the rows fit the new column? */
         if (c->writer && !seen->alter_table && a && strcasecmp(a, DB_QUICK_CHECK) == 0) {
-            seen->refused = DB_QUICK_CHECK DB_NOT_IN_WRITES;
-            return SQLITE_DENY;
+            if (!c->prepares_local && !c->runs_local)
+                return authorizer_refuse(c, DB_QUICK_CHECK DB_NOT_IN_WRITES);
+            seen->local = true;
         }
         if (a && strncasecmp(a, "pragma_", 7) == 0)
             seen->whole_check |= authorizer_is_whole_check(a + 7);
+        else
+            seen->reads_data = true;
         /* Who changes the schema finds the rows that say so without a choice of plans. */
         seen->looks |= !seen->schema || !a || strncasecmp(a, "sqlite_", 7) != 0;
         authorizer_see_table(c, a, false);
@@ -306,6 +316,7 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
     case SQLITE_SELECT: seen->select = true; return SQLITE_OK;
     case SQLITE_FUNCTION:
         if (b && strcasecmp(b, "changes") == 0) seen->counts = true;
+        if (b && c->writer && local_has_function(b)) seen->local = true;
         /* It changes an FTS table from within a SELECT. */
         return b && strcasecmp(b, "optimize") == 0 ? SQLITE_DENY : SQLITE_OK;
     case SQLITE_INSERT:

@@ -37,9 +37,12 @@ struct db_conn {
     bool writer;
     bool vacuuming;     /* VACUUM attaches its scratch database: the authorizer lets it */
     bool internal;      /* our own statements: the authorizer lets them pass */
-    bool dirty;         /* settings were changed by a request: open it anew (readers) */
+    bool dirty;         /* settings were changed by a request: open it anew */
     bool names_refused; /* it has connected a table that nobody may read (allowed.c) */
     bool interactive;   /* what it runs is part of a transaction of several requests */
+    bool allows_local;  /* the request may contain node-local reads (local.h) */
+    bool prepares_local, runs_local; /* the current statement may be one; is one */
+    uint64_t overlay; /* the client's connection settings (engine/overlay.h) */
     struct db_seen seen;
     const char *too_long; /* why the latest text was not prepared; or NULL */
     uint64_t plan_steps;  /* to be paid for preparing it, or trying to; */

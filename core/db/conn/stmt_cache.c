@@ -10,8 +10,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/conn_settings.h"
 #include "core/db/conn/conn.h"
 #include "core/db/conn/limits.h"
+#include "core/db/conn/local.h"
 #include "core/db/sql/row_hash.h"
 #include "core/db/sql/rules.h"
 
@@ -171,6 +173,7 @@ static unsigned cache_classify(struct db_conn *c, sqlite3_stmt *s, enum db_word 
 
     bool query = (f & PREP_READ) &&
                  (word == WORD_SELECT || word == WORD_VALUES || word == WORD_WITH);
+    if (query && seen->local && c->allows_local) return f | local_flags(c, s);
     bool special = f & (PREP_PRAGMA | PREP_SCHEMA | PREP_CONTROL | PREP_VACUUM);
     if ((query || (f & PREP_DML)) && !special && !seen->vtab_write) f |= PREP_PLAIN;
     return f;
@@ -346,6 +349,9 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
         struct db_seen none = c->seen;
 
         dbconn_exec(c, "SELECT 1 FROM sqlite_schema LIMIT 1");
+        /* That read has reset it. */
+        if (conn_settings_get(c->overlay, CONN_DEFER_FOREIGN_KEYS) == 1)
+            dbconn_exec(c, "PRAGMA defer_foreign_keys=1");
         c->seen = none;
     }
     /* No entry pays for a schema that a node has to read because it was started just now:
@@ -353,6 +359,7 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
     if (c->writer && c->schema->stale)
         sqlite3_table_column_metadata(c->sqlite, "main", "sqlite_schema", NULL, NULL,
                                       NULL, NULL, NULL, NULL);
+    c->prepares_local = c->allows_local && local_is_query(word, sql, len);
     int rc = SQLITE_OK;
     if (strspn(sql, " \t\n\f\r;") == len) /* nothing at all: there may be millions */
         handle = NULL;
@@ -361,6 +368,7 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
     else
         rc = cache_prepare(c, sql, len, whole ? SQLITE_PREPARE_PERSISTENT : 0, &handle,
                            tail);
+    c->prepares_local = false;
     if (rc == SQLITE_OK && c->seen.whole_check && !c->writer) {
         /* FTS5 would hold what it has kept of its index against rows that were written by
          * another connection since. */
@@ -383,7 +391,7 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
     unsigned flags = cache_classify(c, handle, word, (size_t)(*tail - sql));
     /* How many savepoints there are is looked at while one is prepared (sqlite/bounds.c). */
     whole = whole && handle && sql_blank(*tail, end) && !c->seen.whole_check &&
-            !c->seen.savepoint &&
+            !c->seen.savepoint && !c->seen.local &&
             !sqlite3_stmt_isexplain(handle) && /* which never looks at the schema again */
             !(flags & (PREP_PRAGMA | PREP_SCHEMA | PREP_VACUUM | PREP_SESSION));
     p = calloc(1, sizeof *p + (whole ? len : 0));

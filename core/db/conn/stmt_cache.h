@@ -38,7 +38,9 @@ enum db_prep_flag {
     PREP_ADDS = 1 << 17,        /* makes something in main, and does nothing else */
     PREP_GROWS = 1 << 18,       /* the schema may take too much memory after it */
     PREP_LOOKS = 1 << 19,       /* finds rows, by a plan */
-    PREP_MAKES_VTAB = 1 << 20   /* CREATE VIRTUAL TABLE */
+    PREP_MAKES_VTAB = 1 << 20,  /* CREATE VIRTUAL TABLE */
+    PREP_LOCAL = 1 << 21,       /* a node-local read (local.h) */
+    PREP_LOCAL_DATA = 1 << 22   /* one that may also read replicated tables */
 };
 
 /* A prepared statement: in the cache, or loose (one of several in a string, or not worth

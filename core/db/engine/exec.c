@@ -42,6 +42,7 @@ static void exec_run_own_transaction(struct run *r)
         exec_set_fatal(r, rc, "begin");
         return;
     }
+    if (r->defers) dbconn_exec(r->c, "PRAGMA defer_foreign_keys=1");
     exec_run_strings(r);
     if (exec_over(r)) return;
     if (!r->failed) {
@@ -211,9 +212,45 @@ static bool exec_sets_for_itself(const struct run *r)
             (r->failed && exec_out_of_steps(r)));
 }
 
+/* An interactive transaction is always a connection of its own. */
+static void exec_apply_settings(struct run *r, uint32_t rules)
+{
+    const struct db_request *req = r->req;
+    uint64_t settings = req->conn_settings | (req->told ? CONN_SETTINGS_NEW : 0U);
+
+    if (rules < DB_RULES_CONN_SETTINGS) settings = 0;
+    if (settings && req->no_keys)
+        settings = conn_settings_with(settings, CONN_FOREIGN_KEYS, 0);
+    if (overlay_differs(r->c, settings)) exec_batch_end(r);
+    overlay_apply(r->c, settings);
+    r->client_settings = settings;
+    r->defers = r->defer_fk = overlay_defers(r->c);
+    r->c->allows_local = rules >= DB_RULES_LOCAL_READS && (req->rows || settings);
+}
+
+static void exec_return_settings(struct run *r)
+{
+    if (!r->req->conn_settings) return;
+    overlay_set_defers(r->c, r->defers && !r->in_request_tx);
+    if (r->c->overlay != r->client_settings) sink_settings(r->sink, r->c->overlay);
+}
+
+/* The engine's own statements between entries must not depend on a client's settings.
+ * They cannot observe foreign_keys, the common case, so that stays for the next entry. */
+static void exec_drop_settings(struct run *r)
+{
+    int keys = conn_settings_get(r->c->overlay, CONN_FOREIGN_KEYS);
+    uint64_t kept = r->indexes ? 0 : conn_settings_with(0, CONN_FOREIGN_KEYS, keys);
+
+    if (overlay_differs(r->c, kept)) exec_batch_end(r);
+    overlay_apply(r->c, kept);
+}
+
 static void exec_run_request(struct run *r, const struct db_context *ctx)
 {
     struct db *d = r->d;
+
+    exec_apply_settings(r, ctx->rules);
     bool by_itself = r->req->script && ctx->rules >= DB_RULES_SCRIPT_SETS_ALONE;
     bool keys = (r->req->script || r->req->no_keys) && !by_itself && ctx->max_steps &&
                 dbconn_enforces_keys(r->c);
@@ -235,7 +272,7 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     bool anew =
         ctx->rules >= DB_RULES_KEPT_BOUND && (connect || d->weight.kept > DB_KEPT_USUAL ||
                                               weight_left(&d->weight) > DB_KEPT_USUAL);
-    if (r->again || connect || anew || r->req->no_keys ||
+    if (r->again || r->defers || r->c->dirty || connect || anew || r->req->no_keys ||
         ((r->req->n > 1 || r->req->transaction) && !exec_looks_shareable(r)))
         exec_stand_alone(r);
     if (anew) schema_disconnect(r->c); /* what other entries have left */
@@ -336,16 +373,18 @@ static enum err exec_apply(struct db *d, const struct db_context *ctx,
     if (sink) r.started_ns = clock_mono_ns(d->clock);
     exec_run_request(&r, ctx);
     if (r.lost) exec_run_again(&r, ctx);
+    if (!r.fatal) exec_return_settings(&r);
     if (!r.fatal) exec_entry_end(d);
     if (!r.fatal && d->batch && !db_redo_add(&d->redo, ctx, req, d->effect.entry))
         exec_batch_end(&r);
     /* Else the WAL, which may be in memory, would grow with all the entries that wait. */
     if (!r.fatal && d->room.frames >= db_growth_frames(d, COMMIT_FRAMES))
         r.fatal = db_commit(d, why);
+    if (!r.fatal && conn_settings_any(d->w->overlay)) exec_drop_settings(&r);
     if (!r.fatal && r.indexes) r.fatal = db_renew_wrong(d, why);
     if (r.fatal) return r.fatal;
     /* Temporary objects would be in the way of others, and no snapshot can hold them. */
-    return r.session ? db_writer_reopen(d, true, why) : ERR_OK;
+    return r.session || d->w->dirty ? db_writer_reopen(d, true, why) : ERR_OK;
 }
 
 enum err db_apply(struct db *d, const struct db_context *ctx,

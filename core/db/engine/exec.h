@@ -15,6 +15,7 @@
 #include "core/base/remarks.h"
 #include "core/base/text.h"
 #include "core/db/engine/internal.h"
+#include "core/db/engine/overlay.h"
 #include "core/db/import/adopt.h"
 #include "core/db/sql/many_rows.h"
 
@@ -30,7 +31,6 @@ static const char DAMAGED_PART[] =
 static const char CASE_HAS_ENDED[] =
     "PRAGMA case_sensitive_like has ended with the text, but tables or indexes go by it: "
     "send that PRAGMA by itself before anything else, or REINDEX";
-#define LEFT_OPEN "transaction not committed, rolled back"
 
 /* Written to the WAL since db_commit(): it is called after so many. */
 enum { COMMIT_FRAMES = 4000 };
@@ -86,8 +86,9 @@ struct run {
     unsigned at_fault; /* the first that failed in the open transaction; 0: none */
     char fault[TEXT_BRIEF_MAX]; /* why */
     char said[DB_WORDS_MAX];    /* by SQLite of a failure, before it was asked for more */
-    char *failure;  /* FAILURE_MAX bytes: of a script, to be told when it has ended */
-    enum err fatal; /* this node cannot go on */
+    char *failure; /* FAILURE_MAX bytes: of a script, to be told when it has ended */
+    uint64_t client_settings; /* the connection settings as the client knows them */
+    enum err fatal;           /* this node cannot go on */
     struct why *why;
 };
 

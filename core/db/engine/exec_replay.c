@@ -41,6 +41,7 @@ static enum db_verdict exec_run_again_as_told(struct run *r, const struct db_stm
              more = STEPS_LONG + TIMES * (step->used < limit ? step->used : limit);
     bool tried = r->tries;
 
+    if (step->guarded & r->req->told->changed) return VERDICT_CONFLICT;
     exec_limit_to(steps, tried ? more / 2 : more);
     exec_run_step(r, in, &s);
     if (mutation_made(NODE_MUT_DIGEST_IGNORED)) s.digest = step->digest;
@@ -74,6 +75,7 @@ bool exec_run_told(struct run *r, const struct db_told *told)
     for (size_t i = 0; i < told->n && d->verdict == VERDICT_UNDONE && !exec_over(r); i++)
         if (!told->steps[i].tables || (told->steps[i].tables & told->changed))
             d->verdict = exec_run_again_as_told(r, exec_turn_to(r, i), &told->steps[i]);
+    if (told->n > 0) r->client_settings = r->c->overlay;
     r->failed = d->verdict != VERDICT_UNDONE;
     if (r->failed || exec_over(r)) return false;
     if (r->req->max_steps) exec_limit_to(&d->steps, r->req->max_steps);

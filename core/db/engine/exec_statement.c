@@ -67,7 +67,7 @@ static int exec_step_rows(struct run *r, struct db_prep *p, bool last)
 {
     int rc = sqlite3_step(p->handle);
 
-    if (rc != SQLITE_ROW && rc != SQLITE_DONE) return rc;
+    if (rc != SQLITE_ROW && rc != SQLITE_DONE && !(p->flags & PREP_LOCAL)) return rc;
     if (r->sink != &db_null_sink) r->sink->of_node = p->flags & PREP_OF_NODE;
     if (last && !exec_tell_columns(r, p)) return SQLITE_NOMEM;
     while (rc == SQLITE_ROW) {
@@ -323,6 +323,35 @@ static int exec_run_steps_alike(struct run *r, struct db_prep *p, bool wants_row
     return rc;
 }
 
+/* A node-local read (local.h) has a fixed cost, and its failure does not stop the entry:
+ * either could differ between nodes. */
+static void exec_run_local_read(struct run *r, struct db_prep *p)
+{
+    enum { CHARGED = 500 };
+    struct db *d = r->d;
+    uint64_t used = d->steps.used, effect = d->effect.entry;
+    unsigned at_fault = r->at_fault;
+    bool was_open = exec_in_own_transaction(r);
+
+    r->c->runs_local = true;
+    int rc = exec_run_steps(r, p, true, true);
+    r->c->runs_local = false;
+    if (r->lost) return;
+    if (rc == SQLITE_OK) {
+        exec_tell_rows_end(r);
+    } else {
+        bool rolled_back = was_open && !exec_in_own_transaction(r);
+
+        if (r->sink != &db_null_sink) r->sink->local_failure = !rolled_back;
+        exec_tell_sqlite_failed(r, p, rc, true);
+        if (r->sink != &db_null_sink) r->sink->local_failure = false;
+        r->failed = rolled_back;
+    }
+    r->at_fault = at_fault;
+    d->effect.entry = effect;
+    d->steps.used = used + CHARGED;
+}
+
 static void exec_run_prepared(struct run *r, struct db_prep *p, bool rows, bool last)
 {
     bool read_side = rows && (p->flags & PREP_READ);
@@ -331,6 +360,13 @@ static void exec_run_prepared(struct run *r, struct db_prep *p, bool rows, bool 
     sqlite3 *sqlite = r->c->sqlite;
     int64_t changes = sqlite3_total_changes64(sqlite);
 
+    if (p->flags & PREP_LOCAL) { /* it only runs if its rows are returned */
+        if (last && wants_rows)
+            exec_run_local_read(r, p);
+        else if (last)
+            exec_tell_counters(r);
+        return;
+    }
     tap_statement(r->d->tap, sqlite3_sql(p->handle), p->flags & PREP_FILLS_TABLE);
     int rc = exec_run_steps_alike(r, p, wants_rows, last);
     tap_statement_end(r->d->tap, rc != SQLITE_OK, r->d->batch && !r->shared_tx);
@@ -456,7 +492,7 @@ static void exec_see_settings(struct run *r)
 {
     const struct db_seen *seen = &r->c->seen;
 
-    r->session |= db_settings_see(r->c);
+    if (!overlay_record_pragma(r->c)) r->session |= db_settings_see(r->c);
     r->defer_fk |= seen->defer_fk;
     /* SQLite reads the statistics in the order that reverse_unordered_selects says. */
     if (seen->pragma_setting) schema_changed(&r->d->schema);
@@ -713,7 +749,7 @@ void exec_finish_piece(struct run *r, struct db_prep *p, const char *sql, size_t
         exec_end_deferring(r);
     else if (r->defers)
         exec_note_deferring(r);
-    if (!(kept.flags & (PREP_PLAIN | PREP_CONTROL)))
+    if (!(kept.flags & (PREP_PLAIN | PREP_CONTROL | PREP_LOCAL)))
         r->d->effect.tables |= DB_TABLES_OTHER;
     if (!(kept.flags & PREP_PLAIN)) exec_note_change(r, &kept, sql, len);
 }
@@ -866,9 +902,9 @@ void exec_end_left_open(struct run *r)
     if (r->touched) exec_schema_touched(r);
     if (r->req->script && r->failed) return; /* its error says enough */
     /* Silence would let somebody believe that what follows can still be taken back. */
-    char text[sizeof LEFT_OPEN + sizeof r->fault + 40] = LEFT_OPEN;
+    char text[sizeof DB_LEFT_OPEN + sizeof r->fault + 40] = DB_LEFT_OPEN;
     if (r->at_fault)
-        snprintf(text, sizeof text, LEFT_OPEN ": statement %u: %s", r->at_fault,
+        snprintf(text, sizeof text, DB_LEFT_OPEN ": statement %u: %s", r->at_fault,
                  r->fault);
     exec_tell_request_failed(r, changed || r->at_fault ? text : DB_BEGUN_ALONE);
 }

@@ -6,6 +6,7 @@
 #include "core/base/text.h"
 #include "core/db/engine/internal.h"
 #include "core/db/vfs/vfs_spill.h"
+#include "core/db/engine/overlay.h"
 
 enum { PARTS = 4 }; /* of the memory, as allowance.c shares it */
 
@@ -141,12 +142,15 @@ static enum err private_connect(struct db_private *p, struct why *why)
 }
 
 /* As exec_run_told() begins. */
-static enum err private_begin_in(struct db *d, struct why *why)
+static enum err private_begin_in(struct db *d, uint64_t conn_settings, struct why *why)
 {
+    overlay_apply(d->w, conn_settings | CONN_SETTINGS_NEW);
     int rc = sqlite3_step(d->begin);
 
     sqlite3_reset(d->begin);
     if (rc != SQLITE_DONE) return dbconn_why(d->w, rc, why, "begin");
+    if (overlay_defers(d->w)) dbconn_exec(d->w, "PRAGMA defer_foreign_keys=1");
+    overlay_set_defers(d->w, false);
     sqlite3_set_last_insert_rowid(d->w->sqlite, 0);
     d->rows_affected = 0;
     d->schema.owed = 0;
@@ -223,7 +227,8 @@ static enum err private_judge(struct db_private *p, const struct db_stepper *s,
 /* --- a transaction ------------------------------------------------------------------ */
 
 enum err private_begin(struct db_private **out, struct db_privates *all,
-                       struct db_reader *r, _Atomic uint64_t *owner, struct why *why)
+                       struct db_reader *r, _Atomic uint64_t *owner,
+                       uint64_t conn_settings, struct why *why)
 {
     struct db_private *p = private_take(all);
     enum err e;
@@ -242,7 +247,7 @@ enum err private_begin(struct db_private **out, struct db_privates *all,
     struct db_allowance *before = allowance_enter(&p->allowance);
     allowance_begin(&p->allowance, NULL, 0);
     if (!e) e = private_connect(p, why);
-    if (!e) e = private_begin_in(p->db, why);
+    if (!e) e = private_begin_in(p->db, conn_settings, why);
     if (e && (private_look(p, why) || private_look_at_memory(p, why)))
         e = err_wrap(why, ERR_BUSY, "no transaction can begin now");
     allowance_end(&p->allowance);
@@ -292,6 +297,8 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     /* A client that only reads keeps the smaller limit of reads. */
     p->allowance.max_files =
         had_written || !(step->how & HOW_READS_ONLY) ? run->max_disk : 0;
+    d->ctx.rules = run->rules ? run->rules : DB_RULES;
+    d->w->allows_local = d->ctx.rules >= DB_RULES_LOCAL_READS;
     d->ctx.max_steps = run->max_steps ? run->max_steps : DB_MAX_STEPS;
     steps_begin(&d->steps, d->ctx.max_steps, d->ctx.rules);
     d->weight.rules = d->ctx.rules;
@@ -307,6 +314,7 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     step->used = d->steps.used;
     /* What it has written may depend on any table. */
     step->tables = s.tables && had_written ? DB_TABLES_ALL : s.tables;
+    step->guarded = s.guarded && private_has_written(p) ? DB_TABLES_ALL : s.guarded;
     return e;
 }
 
@@ -322,8 +330,9 @@ enum err private_count(struct db_private *p, uint64_t bytes, struct why *why)
 /* Is the connection as good as new? */
 static bool private_roll_back(struct db_private *p)
 {
-    if (p->spoilt || p->touched || atomic_load(&p->view.lost)) return false;
     if (vfs_spill_used(p->db->vfs_spill)) return false;
+    if (p->spoilt || p->touched || p->db->w->dirty || atomic_load(&p->view.lost))
+        return false;
 
     struct db_allowance *before = allowance_enter(&p->allowance);
     bool done = sqlite3_step(p->db->rollback) == SQLITE_DONE;
@@ -361,6 +370,11 @@ uint64_t private_base(const struct db_private *p)
 uint64_t private_settings(const struct db_private *p)
 {
     return db_settings_print(p->db);
+}
+
+uint64_t private_conn_settings(const struct db_private *p)
+{
+    return p->db->w->overlay;
 }
 
 uint64_t private_bytes(const struct db_private *p)

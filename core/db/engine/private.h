@@ -31,7 +31,7 @@ void private_all_sweep(struct db_privates *all, bool hurry);
  * may take three quarters of all.  ERR_BUSY: there is no state now, or no memory. */
 MUST_USE enum err private_begin(struct db_private **out, struct db_privates *all,
                                 struct db_reader *r, _Atomic uint64_t *owner,
-                                struct why *why);
+                                uint64_t conn_settings, struct why *why);
 void private_end(struct db_private *p); /* NULL is allowed */
 
 struct private_run {
@@ -41,6 +41,7 @@ struct private_run {
     uint64_t began_ns;   /* the time counts from here; 0: from now, and it is set */
     uint64_t max_steps;  /* as in db_context */
     uint64_t max_disk;   /* for temporary files of all transactions; 0: as for reads */
+    uint32_t rules;      /* the cluster's state machine version; 0 = DB_RULES */
     struct program_ids *chooser; /* of the ids of new rows; may be NULL */
     struct row_sink *sink;
 
@@ -60,6 +61,7 @@ MUST_USE enum err private_look(const struct db_private *p, struct why *why);
 
 uint64_t private_base(const struct db_private *p);     /* the last entry that it sees */
 uint64_t private_settings(const struct db_private *p); /* for db_told */
+uint64_t private_conn_settings(const struct db_private *p); /* the client's, as of now */
 uint64_t private_bytes(const struct db_private *p);
 bool private_has_written(const struct db_private *p);
 bool private_owes_keys(

@@ -12,6 +12,7 @@
 #include "core/base/metrics.h"
 #include "core/base/process.h"
 #include "core/db/engine/internal.h"
+#include "core/db/engine/overlay.h"
 #include "core/db/engine/step.h"
 
 enum { PROGRESS_OPS = 1000 };
@@ -178,6 +179,14 @@ static void query_see_settings(struct db_conn *c)
     if (c->seen.pragma_setting) c->dirty = true;
 }
 
+/* SQLite resets defer_foreign_keys when a statement ends a transaction. */
+static void query_record_settings(struct db_conn *c, bool pragma)
+{
+    if (pragma) (void)overlay_record_pragma(c);
+    if (overlay_defers(c) || (pragma && c->seen.defer_fk))
+        overlay_set_defers(c, dbconn_int(c, "PRAGMA defer_foreign_keys") == 1);
+}
+
 static void query_run_string(struct query *q, const struct db_stmt *in)
 {
     const char *at = in->sql, *end = in->sql + in->sql_len, *tail;
@@ -209,7 +218,9 @@ static void query_run_string(struct query *q, const struct db_stmt *in)
         }
         last = sql_blank(tail, end);
         ok = query_run_piece(q, p, &b, &used, last);
+        bool pragma = p->flags & PREP_PRAGMA;
         stmt_done(q->c, p);
+        if (q->c->overlay) query_record_settings(q->c, pragma);
         at = tail;
         /* Short ones end before anybody has asked. */
         if (ok && !last && !(ok = allowance_goes_on(q->allowance)))
@@ -226,6 +237,10 @@ static void query_run_request(struct db_reader *r, const struct db_request *req,
 
     metrics_add(c->db->metrics, METRIC_db_queries, (int64_t)req->n);
     if (sink->basis) sink->basis->tables |= DB_TABLES_OTHER;
+    if (overlay_defers(c)) {
+        dbconn_exec(c, "PRAGMA defer_foreign_keys=1");
+        c->dirty = true;
+    }
     if (req->transaction) {
         metrics_add(c->db->metrics, METRIC_db_query_transactions, 1);
         dbconn_exec(c, "BEGIN");
@@ -236,6 +251,7 @@ static void query_run_request(struct db_reader *r, const struct db_request *req,
     }
     if (sqlite3_get_autocommit(c->sqlite)) return;
     dbconn_exec(c, "ROLLBACK");
+    overlay_set_defers(c, false);
     /* As on the write path: who says BEGIN alone would take the next request for a part
      * of the transaction, and ROLLBACK for a way back. */
     if (!req->transaction && !q.stop)
@@ -321,7 +337,7 @@ void db_end_reads(struct db *d)
 /* A connection whose settings a client has changed is not given to the next one; nor one
  * to a content that has been replaced: it may be in another file, or encoded otherwise.
  */
-enum err db_reader_refresh(struct db_reader *r, struct why *why)
+static enum err query_reopen_if_stale(struct db_reader *r, struct why *why)
 {
     unsigned replaced = atomic_load_explicit(&r->db->replaced, memory_order_relaxed);
     struct db_allowance *before;
@@ -337,6 +353,23 @@ enum err db_reader_refresh(struct db_reader *r, struct why *why)
     e = query_open_conn(r, why);
     allowance_leave(before);
     return e;
+}
+
+static enum err query_use_settings(struct db_reader *r, uint64_t settings,
+                                   struct why *why)
+{
+    enum err e = query_reopen_if_stale(r, why);
+
+    if (e || r->conn->overlay == settings) return e;
+    struct db_allowance *before = allowance_enter(&r->allowance);
+    overlay_apply(r->conn, settings);
+    allowance_leave(before);
+    return ERR_OK;
+}
+
+enum err db_reader_refresh(struct db_reader *r, struct why *why)
+{
+    return query_use_settings(r, 0, why);
 }
 
 void db_reader_renew(struct db_reader *r)
@@ -374,13 +407,14 @@ enum err db_reader_query(struct db_reader *r, const struct db_request *req,
                          struct why *why)
 {
     struct db_allowance *before;
-    enum err e = db_reader_refresh(r, why);
+    enum err e = query_use_settings(r, req->conn_settings, why);
 
     if (e) return e;
     before = query_begin(r, stop, req->timeout_ns);
     sink->blocks_too_long = allowance_blocks_too_long;
     sink->blocks_arg = &r->allowance;
     query_run_request(r, req, sink);
+    if (r->conn->overlay != req->conn_settings) sink_settings(sink, r->conn->overlay);
     sink->blocks_too_long = NULL;
     query_end(r, before);
     return ERR_OK;
@@ -424,7 +458,8 @@ static bool query_reads_only(struct db_reader *r, const struct db_stmt *s)
         query_see_settings(c);
         if (rc != SQLITE_OK) return query_must_read(at, end, rc);
         read = (p->flags & PREP_READ) && !query_may_change_schema(p) &&
-               !((p->flags & PREP_PRAGMA) && c->seen.session_pragma);
+               !((p->flags & PREP_PRAGMA) && c->seen.session_pragma &&
+                 !overlay_covers_pragma(c));
         stmt_done(c, p);
         at = tail;
     } while (read && !sql_blank(tail, end) && allowance_goes_on(&r->allowance));
@@ -446,7 +481,7 @@ enum err db_reader_is_read_only(struct db_reader *r, const struct db_request *re
     struct db_allowance *before;
     enum err e = ERR_OK;
 
-    *yes = db_reader_refresh(r, NULL) == ERR_OK;
+    *yes = query_use_settings(r, req->conn_settings, NULL) == ERR_OK;
     if (!*yes) return ERR_OK;
     before = query_begin(r, stop, req->timeout_ns);
     for (size_t i = 0; i < req->n && *yes && !e; i++) {

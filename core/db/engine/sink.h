@@ -65,6 +65,9 @@ struct row_sink_ops {
     /* Once at most, between results: a load has worked, but its client should know this.
      * NULL: nobody is told. */
     void (*warned)(struct row_sink *s, const char *text, size_t len);
+    /* At most once, last: the request has changed its connection settings
+     * (core/base/conn_settings.h). May be NULL. */
+    void (*settings)(struct row_sink *s, uint64_t settings);
 };
 
 enum sink_pace {
@@ -83,6 +86,8 @@ struct row_sink {
     /* Set before columns() of each statement of a write: the rows tell of this node, or of
      * how its SQLite works, and others would tell otherwise. */
     bool of_node;
+    /* Set during a failed() that other nodes may report as rows_end(). */
+    bool local_failure;
     /* Set before failed(): the entry's steps are used up, by this statement or before it. */
     bool late;
     /* During failed() and request_failed(): SQLite's extended result code; 0 if unknown. */
@@ -91,6 +96,9 @@ struct row_sink {
 };
 
 enum { SINK_LOOK_MS = 200 };
+
+/* Start of the request_failed() text for a BEGIN without COMMIT. */
+#define DB_LEFT_OPEN "transaction not committed, rolled back"
 
 /* For the ops of a sink that does not want to know of results. */
 void null_columns(struct row_sink *s, const struct row_column *cols, size_t n);
@@ -114,6 +122,11 @@ static inline void sink_request_failed(struct row_sink *s, int sqlite_code, bool
     s->sqlite_code = sqlite_code;
     s->ops->request_failed(s, undone, text, len);
     s->sqlite_code = 0;
+}
+
+static inline void sink_settings(struct row_sink *s, uint64_t settings)
+{
+    if (s && s->ops->settings) s->ops->settings(s, settings);
 }
 
 static inline bool sink_blocks_too_long(const struct row_sink *s)

@@ -90,8 +90,12 @@ static void step_failed(struct row_sink *sink, bool read_side, const char *text,
     s->tables = mutation_made(NODE_MUT_FAILED_PASSED_OVER) ? DB_TABLES_OTHER : 0;
     snprintf(s->said, sizeof s->said, "%.*s", (int)len, text);
     s->failed = true;
-    step_add_number(s, HEARD_FAILED, (uint64_t)s->rc << 32 | s->n_pieces);
-    if ((s->rc & 0xff) == SQLITE_CONSTRAINT) step_add(s, HEARD_FAILED, text, len);
+    if (sink->local_failure) {
+        step_add(s, HEARD_END, NULL, 0);
+    } else {
+        step_add_number(s, HEARD_FAILED, (uint64_t)s->rc << 32 | s->n_pieces);
+        if ((s->rc & 0xff) == SQLITE_CONSTRAINT) step_add(s, HEARD_FAILED, text, len);
+    }
     if (s->to) sink_failed(s->to, sink->sqlite_code, read_side, text, len);
 }
 
@@ -145,7 +149,7 @@ uint64_t step_tables_of(const struct db_prep *p)
 {
     uint64_t tables;
 
-    if ((p->flags & PREP_PLAIN) && program_tables &&
+    if ((p->flags & (PREP_PLAIN | PREP_LOCAL)) && program_tables &&
         program_tables(p->handle, step_bit_of, &tables))
         return tables | DB_TABLES_OTHER;
     return DB_TABLES_ALL;
@@ -155,6 +159,7 @@ void step_see(struct db_stepper *s, const struct db_prep *p)
 {
     s->reads = s->n_pieces++ == 0 && (p->flags & PREP_READ) && !(p->flags & PREP_CONTROL);
     s->tables = s->to && s->reads && (p->flags & PREP_PLAIN) ? step_tables_of(p) : 0;
+    if (p->flags & PREP_LOCAL_DATA) s->guarded |= step_tables_of(p);
 }
 
 void step_end(struct db_stepper *s)

@@ -23,9 +23,10 @@ struct db_stepper {
 
     /* Results. */
     uint64_t digest;
-    uint64_t tables; /* as in db_step, if the transaction has written nothing before */
-    bool reads;      /* it was one statement, and a read */
-    bool unheard;    /* to has refused a row */
+    uint64_t tables;  /* as in db_step, if the transaction has written nothing before */
+    uint64_t guarded; /* as in db_step */
+    bool reads;       /* it was one statement, and a read */
+    bool unheard;     /* to has refused a row */
     bool failed;
     int rc;         /* then SQLite's code, if it has one, */
     char said[200]; /* and how the words begin */

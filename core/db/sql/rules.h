@@ -284,6 +284,11 @@ enum {
     DB_RULES_CONTENT_CHECK = 17,
     /* A load of SQL text may have the options transaction and db_timeout. */
     DB_RULES_SCRIPT_OPTIONS = 17,
+    /* An entry may carry connection settings. An interactive transaction may set them, and
+     * create TEMP objects. */
+    DB_RULES_CONN_SETTINGS = 17,
+    /* A read inside an entry may use node-local functions and PRAGMA tables (local.h). */
+    DB_RULES_LOCAL_READS = 17,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

@@ -33,6 +33,7 @@ struct db_step { /* one statement that has run */
     uint64_t digest;        /* of its results */
     uint64_t used;          /* steps of SQLite */
     uint64_t tables;    /* it need not run again if these are unchanged; 0: it has to */
+    uint64_t guarded;   /* tables whose rows the digest omits: a change is a conflict */
     const int64_t *ids; /* that its new rows got */
     size_t n_ids;
 };

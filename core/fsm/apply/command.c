@@ -108,14 +108,16 @@ static enum err command_decode_transaction(struct command *out, struct arena *a,
     for (size_t i = 0; i < m->n_steps; i++) {
         const Rqlite__Step *s = m->steps[i];
 
-        steps[i] = (struct db_step){.how = s->how,
-                                    .time_ns = s->time_ns,
-                                    .seed = s->seed,
-                                    .digest = s->digest,
-                                    .used = s->used,
-                                    .tables = s->tables,
-                                    .ids = s->ids,
-                                    .n_ids = s->n_ids};
+        steps[i] =
+            (struct db_step){.how = s->how,
+                             .time_ns = s->time_ns,
+                             .seed = s->seed,
+                             .digest = s->digest,
+                             .used = s->used,
+                             .tables = s->tables,
+                             .guarded = m->rules >= DB_RULES_LOCAL_READS ? s->guarded : 0,
+                             .ids = s->ids,
+                             .n_ids = s->n_ids};
     }
     out->told = (struct db_told){.steps = steps,
                                  .n = m->n_steps,
@@ -269,6 +271,7 @@ enum err command_query(struct db_request *out, struct arena *a,
     out->transaction = q->transaction;
     out->noparse = q->noparse;
     out->rows = q->rows;
+    out->conn_settings = q->conn_settings;
     out->qualify_columns = q->qualify_columns;
     out->limited = q->db_timeout_ns > 0;
     out->timeout_ns = out->limited ? (uint64_t)q->db_timeout_ns : 0;

@@ -52,8 +52,13 @@ static void recorder_failed(struct row_sink *s, bool read_side, const char *text
 {
     struct recorder *r = recorder_of(s);
 
-    r->failed = true;
-    sink_failed(&r->kept.sink, r->omits_codes ? 0 : s->sqlite_code, read_side, text, len);
+    if (s->local_failure) {
+        r->kept.sink.ops->rows_end(&r->kept.sink, 0);
+    } else {
+        r->failed = true;
+        sink_failed(&r->kept.sink, r->omits_codes ? 0 : s->sqlite_code, read_side, text,
+                    len);
+    }
     if (r->to) sink_failed(r->to, s->sqlite_code, read_side, text, len);
 }
 
@@ -77,6 +82,14 @@ static void recorder_tally(struct row_sink *s, const struct row_tally *t)
     if (r->to && r->to->ops->tally) r->to->ops->tally(r->to, t);
 }
 
+static void recorder_settings(struct row_sink *s, uint64_t settings)
+{
+    struct recorder *r = recorder_of(s);
+
+    sink_settings(&r->kept.sink, settings);
+    sink_settings(r->to, settings);
+}
+
 static const struct row_sink_ops recorder_ops = {.columns = recorder_columns,
                                                  .row = recorder_row,
                                                  .rows_end = recorder_rows_end,
@@ -84,7 +97,8 @@ static const struct row_sink_ops recorder_ops = {.columns = recorder_columns,
                                                  .failed = recorder_failed,
                                                  .request_failed =
                                                      recorder_request_failed,
-                                                 .tally = recorder_tally};
+                                                 .tally = recorder_tally,
+                                                 .settings = recorder_settings};
 
 void recorder_init(struct recorder *r, struct row_sink *to)
 {

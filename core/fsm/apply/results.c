@@ -3,7 +3,7 @@
  * The messages, as protobuf encodes them (wire.h):
  *
  *     Results  1: Event ...   2: done   3: raft_index   5: final, before the events
- *              6: undone, before a request_failed   7: warning   8: tx
+ *              6: undone, before a request_failed   7: warning   8: tx   9: conn_settings
  *              12: sqlite_code, before a Failed or a request_failed
  *     Event    1: Columns   2: Row   3: rows_end_ns   4: Written   5: Failed
  *              6: request_failed   7: Tally                   (one of them)
@@ -228,6 +228,16 @@ static void results_write_warned(struct row_sink *s, const char *text, size_t le
         (void)results_end_event(w, wire_put_bytes(p, WIRE_TAG(7, WIRE_BYTES), text, len));
 }
 
+static void results_write_settings(struct row_sink *s, uint64_t settings)
+{
+    struct results_writer *w = results_writer_of(s);
+    uint8_t *p = w->stopped ? NULL : results_begin_message(w, HEADS_MAX);
+
+    if (p)
+        (void)results_end_event(w,
+                                wire_put_number(p, WIRE_TAG(9, WIRE_VARINT), settings));
+}
+
 static const struct row_sink_ops writer_ops = {.columns = results_write_columns,
                                                .row = results_write_row,
                                                .rows_end = results_write_rows_end,
@@ -236,7 +246,8 @@ static const struct row_sink_ops writer_ops = {.columns = results_write_columns,
                                                .request_failed =
                                                    results_write_request_failed,
                                                .tally = results_write_tally,
-                                               .warned = results_write_warned};
+                                               .warned = results_write_warned,
+                                               .settings = results_write_settings};
 
 void results_writer_init(struct results_writer *w,
                          bool (*on_full)(struct results_writer *w))
@@ -619,6 +630,8 @@ enum err results_read(struct results_reader *r, const void *message, size_t len,
             if (r->final && r->sink) r->sink->pace = SINK_PAUSES;
         } else if (results_is(&f, 6, WIRE_VARINT)) {
             r->undone = f.value != 0;
+        } else if (results_is(&f, 9, WIRE_VARINT) && !r->muted) {
+            sink_settings(r->sink, f.value);
         } else if (results_is(&f, 8, WIRE_BYTES)) {
             if (!results_read_name(r, f.bytes)) return results_malformed(why);
         } else if (results_is(&f, 7, WIRE_BYTES) && !r->muted && r->sink->ops->warned) {

@@ -235,6 +235,18 @@ uint64_t statements_print(const struct blob *request)
     return print ? print : 1;
 }
 
+uint64_t statements_conn_settings(const struct blob *request)
+{
+    enum { FIELD = 22 };
+    const uint8_t *p = request->data, *end = p + request->len;
+    uint64_t settings = 0;
+    struct field f;
+
+    while (p < end && statements_next(&p, end, &f))
+        if (f.id == FIELD && f.wire == WIRE_VARINT) settings = f.number;
+    return settings;
+}
+
 /* For another walk, which finds so much. */
 static bool statements_make_room(struct walk *w, struct arena *a,
                                  const struct walk *found)

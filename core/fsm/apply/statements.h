@@ -45,6 +45,9 @@ MUST_USE enum err statements_rest(struct statements *out, struct arena *a,
 /* By which the same statements with the same parameters are known again; never 0. */
 uint64_t statements_print(const struct blob *request);
 
+/* The conn_settings field of a packed ExecuteRequest or TransactionEntry. */
+uint64_t statements_conn_settings(const struct blob *request);
+
 /* Into the arena; values are borrowed from data.  ERR_CORRUPT, ERR_NOMEM. */
 MUST_USE enum err statements_read(struct statements *out, struct arena *a,
                                   const void *data, size_t len, struct why *why);

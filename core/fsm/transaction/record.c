@@ -7,6 +7,23 @@
 
 enum { USER_MAX = 255, DECODED_STEP = 200, DECODED_PARAMETER = 40 }; /* bytes */
 
+static size_t record_append(struct buf *record, const Rqlite__TransactionEntry *m)
+{
+    size_t len = rqlite__transaction_entry__get_packed_size(m);
+    uint8_t *to = buf_reserve(record, len);
+
+    if (to) buf_advance(record, rqlite__transaction_entry__pack(m, to));
+    return len;
+}
+
+void record_begin(struct buf *record, uint64_t conn_settings)
+{
+    Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
+
+    m.conn_settings = conn_settings;
+    if (conn_settings) (void)record_append(record, &m);
+}
+
 uint64_t record_add(struct buf *record, Rqlite__Statement *s, const struct db_step *step)
 {
     Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
@@ -18,17 +35,15 @@ uint64_t record_add(struct buf *record, Rqlite__Statement *s, const struct db_st
     one.digest = step->digest;
     one.used = step->used;
     one.tables = step->tables;
+    one.guarded = step->guarded;
     one.ids = (int64_t *)(uintptr_t)step->ids;
     one.n_ids = step->n_ids;
     m.statements = &s;
     m.steps = &steps;
     m.n_statements = m.n_steps = 1;
 
-    size_t len = rqlite__transaction_entry__get_packed_size(&m);
-    uint8_t *to = buf_reserve(record, len);
-    if (to) buf_advance(record, rqlite__transaction_entry__pack(&m, to));
-    return len + DECODED_STEP + s->n_parameters * DECODED_PARAMETER +
-           step->n_ids * sizeof *step->ids;
+    return record_append(record, &m) + DECODED_STEP +
+           s->n_parameters * DECODED_PARAMETER + step->n_ids * sizeof *step->ids;
 }
 
 static size_t record_key(uint8_t *key, const char *user, const char *id)
@@ -52,6 +67,7 @@ struct blob *record_entry(const struct buf *record, uint64_t settings,
     size_t before = record ? record->len : 0;
     struct blob *b;
 
+    if (record && buf_error(record)) return NULL;
     m.once_key = (ProtobufCBinaryData){record_key(key, user, o->id), key};
     m.base_index = o->base;
     m.asks = record == NULL;

@@ -18,4 +18,7 @@ struct blob *record_entry(const struct buf *record, uint64_t settings,
                           const struct order *o, const Rqlite__QueryRequest *q,
                           const char *user);
 
+/* Before the first step: the connection settings with which the transaction begins. */
+void record_begin(struct buf *record, uint64_t conn_settings);
+
 #endif

@@ -22,7 +22,8 @@ struct visit { /* of a request, on a reader's thread */
     struct order o;
     const struct transactions_now *now;
     struct private_run run;
-    struct why *why; /* c's */
+    uint64_t conn_settings; /* after its statements */
+    struct why *why;        /* c's */
 };
 
 static void serve_count(struct transactions *ts, enum tx_count what)
@@ -189,6 +190,7 @@ static enum err serve_here(struct visit *v, struct row_sink *sink)
     v->run.sink = sink;
     if (v->o.begins) serve_tell_done(sink);
     e = serve_statements(v);
+    v->conn_settings = private_conn_settings(t->db);
     if (e || v->o.end == ORDER_GOES_ON) return e;
     if (v->o.end == ORDER_COMMIT &&
         private_owes_keys(t->db)) { /* as SQLite, it stays open */
@@ -211,6 +213,8 @@ static enum err serve_and_keep(struct visit *v)
     recorder_init(&r, v->c->base.sink);
     r.may_refuse = true;
     e = serve_here(v, &r.sink);
+    if (!e && v->req->conn_settings && v->req->conn_settings != v->conn_settings)
+        sink_settings(&r.sink, v->conn_settings);
     blob_unref(t->answer);
     t->answer = recorder_end(&r, 0) || r.too_large
                     ? NULL
@@ -303,9 +307,10 @@ static enum err serve_visit(struct visit *v, bool *entry)
             "the last answer, repeat the request whose answer was lost, or ROLLBACK");
     if (!t->db) {
         e = private_begin(&t->db, t->all->privates, v->run.reader, &t->owner->bytes,
-                          v->why);
+                          v->req->conn_settings, v->why);
         if (e) return e;
         t->base = private_base(t->db);
+        record_begin(&t->record, v->req->conn_settings);
         serve_count(t->all, TX_BEGUN);
     }
     e = serve_wants_entry(v, entry);
@@ -361,6 +366,7 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
                               .stop = stop,
                               .timeout_ns = req->timeout_ns,
                               .max_disk = ts->o.max_disk,
+                              .rules = now->rules,
                               .max_steps = ts->o.max_steps}};
     enum err e = order_read(&v.o, c->request, req, v.why);
     bool entry;

@@ -39,6 +39,7 @@ struct transactions_now {
     uint64_t ms;      /* node_now_ms() */
     uint64_t time_ns; /* as an entry would have it */
     uint32_t cluster; /* a part of its number */
+    uint32_t rules;   /* the state machine version in use; 0 = DB_RULES */
     bool tells_ids;   /* every member can give rows the ids that were told */
 };
 

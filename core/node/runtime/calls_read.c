@@ -230,6 +230,7 @@ static void calls_request_writes(struct node *n, struct request_query *c)
     x.once_print = q->once_print;
     x.once_serial = q->once_serial;
     x.no_keys = q->no_keys;
+    x.conn_settings = q->conn_settings;
     c->write.request = pb_pack(&x.base, REQUEST_SPARE);
     if (c->write.request == NULL) {
         request_fail(&c->base, ERR_NOMEM, "out of memory");

@@ -2,6 +2,19 @@
 /* Proposes write requests to Raft. */
 #include "core/node/runtime/calls.h"
 
+#include "core/base/conn_settings.h"
+#include "core/node/runtime/elder.h"
+
+/* An older entry would be applied without them. */
+static bool calls_refuse_settings(struct node *n, struct request_execute *c)
+{
+    if (elder_rules(n) >= DB_RULES_CONN_SETTINGS ||
+        !conn_settings_any(statements_conn_settings(c->request)))
+        return false;
+    request_fail(&c->base, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
+    return true;
+}
+
 static void calls_deliver_execute(struct mail *m, void *arg)
 {
     struct node *n = arg;
@@ -12,6 +25,7 @@ static void calls_deliver_execute(struct mail *m, void *arg)
     if (heal_is_on_trial(n->heal) && raft_role(n->raft) == RAFT_LEADER &&
         calls_refuse_unsound(n, &c->base))
         return;
+    if (calls_refuse_settings(n, c)) return;
     if (room_refuse(&n->room, &c->base)) return;
     if (c->base.entry_type != COMMAND_LOAD && restoring_refuse(n, &c->base)) return;
     if (c->base.entry_type == COMMAND_TRANSACTION && transact_refuse(n, &c->base)) return;

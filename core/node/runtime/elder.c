@@ -57,6 +57,13 @@ uint32_t elder_rules(const struct node *n)
     return least;
 }
 
+bool elder_is_older(const struct node *n, const char *id, uint32_t rules)
+{
+    uint32_t its = n->peers ? peers_rules(n->peers, id) : 0;
+
+    return its != 0 && its < rules;
+}
+
 bool elder_has_plain_sqlite(const struct node *n)
 {
     const struct raft_config *c = raft_config(n->raft);

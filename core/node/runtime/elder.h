@@ -31,6 +31,8 @@ struct raft_message;
 uint32_t elder_number(const char *sqlite);
 /* For the next entries. */
 uint32_t elder_rules(const struct node *n);
+/* Whether that member has reported a state machine version below this one. */
+bool elder_is_older(const struct node *n, const char *id, uint32_t rules);
 /* Has a member no core/db/sql/sqlite, as far as this node has heard? */
 bool elder_has_plain_sqlite(const struct node *n);
 void elder_tell_rules(const struct node *n, struct raft_message *messages, size_t count);

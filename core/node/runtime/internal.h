@@ -143,7 +143,8 @@ struct node {
 
     struct {                      /* transact.c */
         struct transactions *all; /* owned; any thread */
-        uint64_t look_ms; /* when the node thread publishes the next three again */
+        uint64_t look_ms;         /* when the node thread publishes the next four again */
+        atomic_uint rules;        /* as in transactions_now */
         atomic_bool known, tells_ids; /* to all members; as in transactions_now */
         _Atomic uint64_t
             clock_ns; /* the cluster's time less the clock that never jumps */

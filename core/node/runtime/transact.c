@@ -22,6 +22,7 @@ static struct transactions_now transact_now(struct node *n)
     return (struct transactions_now){.term = atomic_load(&n->is_leader) ? term : 0,
                                      .ms = node_now_ms(n),
                                      .time_ns = time_ns,
+                                     .rules = atomic_load(&n->tx.rules),
                                      .cluster = (uint32_t)atomic_load(&n->cluster_id),
                                      .tells_ids = atomic_load(&n->tx.tells_ids)};
 }
@@ -86,6 +87,7 @@ void transact_tick(struct node *n, uint64_t now_ms)
                      clock_wall_ns(n->o.clock) +
                          (uint64_t)member_clock_error_ns(n->member, now_ms) -
                          clock_mono_ns(n->o.clock));
+        atomic_store(&n->tx.rules, elder_rules(n));
         atomic_store(&n->tx.known, elder_rules(n) >= DB_RULES_TRANSACTIONS);
         atomic_store(&n->tx.tells_ids, !elder_has_plain_sqlite(n));
     }

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Connection settings: the PRAGMAs that a client has set for its own connection, packed
+ * into one integer. The client stores it and sends it with each request, so no node keeps
+ * a session. 0 means that the request belongs to no connection.
+ *
+ * The encoding is part of the log format. Pure; any thread.
+ */
+#ifndef CORE_BASE_CONN_SETTINGS_H
+#define CORE_BASE_CONN_SETTINGS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "core/base/err.h"
+
+enum conn_setting {
+    CONN_FOREIGN_KEYS,
+    CONN_DEFER_FOREIGN_KEYS,
+    CONN_RECURSIVE_TRIGGERS,
+    CONN_IGNORE_CHECK_CONSTRAINTS,
+    CONN_CASE_SENSITIVE_LIKE,
+    CONN_REVERSE_UNORDERED_SELECTS,
+    CONN_LEGACY_ALTER_TABLE,
+    CONN_AUTOMATIC_INDEX,
+    CONN_ANALYSIS_LIMIT,
+    CONN_SETTINGS_COUNT
+};
+
+enum {
+    CONN_SETTINGS_NEW = 1, /* a connection that has set nothing */
+    CONN_UNSET = -1,       /* the cluster's value applies */
+    CONN_SETTINGS_TEXT_MAX = 256
+};
+
+#define CONN_SETTINGS_UNSUPPORTED                                                        \
+    "connection settings (PRAGMA) need a newer version on every node; nothing was "      \
+    "applied; upgrade the nodes that store.rules in /status lists"
+
+static inline bool conn_settings_any(uint64_t settings)
+{
+    return settings > CONN_SETTINGS_NEW;
+}
+
+const char *conn_settings_name(enum conn_setting which);
+/* By PRAGMA name, in lower case. CONN_SETTINGS_COUNT if there is none. */
+enum conn_setting conn_settings_find(const char *name);
+
+/* Values are 0 or 1, a count for analysis_limit, or CONN_UNSET. */
+int conn_settings_get(uint64_t settings, enum conn_setting which);
+uint64_t conn_settings_with(uint64_t settings, enum conn_setting which, int value);
+
+/* The text form is "foreign_keys=0,legacy_alter_table=1". Fails with ERR_INVALID. */
+MUST_USE enum err conn_settings_parse(uint64_t *out, const char *text, struct why *why);
+void conn_settings_format(char out[CONN_SETTINGS_TEXT_MAX], uint64_t settings);
+
+#endif

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/db/engine/overlay.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/db/engine/internal.h"
+
+static int overlay_cluster_value(struct db_conn *c, enum conn_setting which)
+{
+    struct db_settings *shared = &c->db->settings;
+    int value = which == CONN_AUTOMATIC_INDEX;
+
+    if (which == CONN_CASE_SENSITIVE_LIKE) return db_heeds_case(c->db);
+    if (which == CONN_FOREIGN_KEYS) value = c->writer ? c->db->keys : c->db->foreign_keys;
+    pthread_mutex_lock(&shared->lock);
+    for (size_t i = 0; i < shared->n; i++)
+        if (strcmp(shared->set[i].pragma->name, conn_settings_name(which)) == 0)
+            value = (int)strtol(shared->set[i].value, NULL, 10);
+    pthread_mutex_unlock(&shared->lock);
+    return value;
+}
+
+/* The value that SQLite must be given, or CONN_UNSET if it has that value already. */
+static int overlay_change(struct db_conn *c, uint64_t settings, enum conn_setting which)
+{
+    int from = conn_settings_get(c->overlay, which);
+    int to = conn_settings_get(settings, which);
+
+    if (from == to || which == CONN_DEFER_FOREIGN_KEYS) return CONN_UNSET;
+    if (from == CONN_UNSET) from = overlay_cluster_value(c, which);
+    if (to == CONN_UNSET) to = overlay_cluster_value(c, which);
+    return from == to ? CONN_UNSET : to;
+}
+
+bool overlay_differs(struct db_conn *c, uint64_t settings)
+{
+    if (!conn_settings_any(c->overlay ^ settings)) return false;
+    for (enum conn_setting i = 0; i < CONN_SETTINGS_COUNT; i++)
+        if (overlay_change(c, settings, i) != CONN_UNSET) return true;
+    return false;
+}
+
+static void overlay_set(struct db_conn *c, enum conn_setting which, int value)
+{
+    char sql[64];
+
+    snprintf(sql, sizeof sql, "PRAGMA %s=%d", conn_settings_name(which), value);
+    /* case_sensitive_like replaces like(), which may be an extension's. */
+    c->dirty |= dbconn_exec(c, sql) != SQLITE_OK || which == CONN_CASE_SENSITIVE_LIKE;
+    if (!c->writer) return;
+    c->schema->stale = true;
+    c->schema->reload |= which != CONN_FOREIGN_KEYS;
+}
+
+void overlay_apply(struct db_conn *c, uint64_t settings)
+{
+    if (conn_settings_any(c->overlay ^ settings)) {
+        for (enum conn_setting i = 0; i < CONN_SETTINGS_COUNT; i++) {
+            int value = overlay_change(c, settings, i);
+
+            if (value != CONN_UNSET) overlay_set(c, i, value);
+        }
+    }
+    c->overlay = settings ? settings | CONN_SETTINGS_NEW : 0;
+}
+
+bool overlay_covers_pragma(const struct db_conn *c)
+{
+    return c->overlay && c->seen.session_pragma &&
+           conn_settings_find(c->seen.session_pragma->name) != CONN_SETTINGS_COUNT;
+}
+
+bool overlay_record_pragma(struct db_conn *c)
+{
+    char sql[64] = "SELECT 'a' NOT LIKE 'A'"; /* case_sensitive_like cannot be queried */
+
+    if (!overlay_covers_pragma(c)) return false;
+    enum conn_setting which = conn_settings_find(c->seen.session_pragma->name);
+
+    /* SQLite ignores this one inside a transaction. */
+    if (which == CONN_FOREIGN_KEYS && !sqlite3_get_autocommit(c->sqlite)) return true;
+    if (which != CONN_CASE_SENSITIVE_LIKE)
+        snprintf(sql, sizeof sql, "PRAGMA %s", conn_settings_name(which));
+    int value = (int)dbconn_int(c, sql);
+
+    c->dirty |= value < 0 || which == CONN_CASE_SENSITIVE_LIKE;
+    c->overlay = conn_settings_with(c->overlay, which, value);
+    return true;
+}
+
+bool overlay_defers(const struct db_conn *c)
+{
+    return conn_settings_any(c->overlay) &&
+           conn_settings_get(c->overlay, CONN_DEFER_FOREIGN_KEYS) == 1;
+}
+
+void overlay_set_defers(struct db_conn *c, bool pending)
+{
+    if (!c->overlay) return;
+    c->overlay =
+        conn_settings_with(c->overlay, CONN_DEFER_FOREIGN_KEYS, pending ? 1 : CONN_UNSET);
+}
