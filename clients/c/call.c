@@ -247,6 +247,7 @@ static void call_on_message(struct net_request *r, const ProtobufCMessage *messa
         call_end(c, code_of(e), open && e != ERR_ABORTED, m->status->text);
         return;
     }
+    if (m->conn_settings) c->db->conn_settings = m->conn_settings;
     answer_feed(&c->answer, m);
     if (m->n_events == 0) { /* the end, or a sign of life */
         c->answer.message = NULL;

@@ -248,7 +248,7 @@ enum rqlite_code rqlite_execute(struct rqlite_call **out, struct rqlite *db,
                                 struct rqlite_error *error)
 {
     struct blob *packed;
-    enum rqlite_code code = request_pack(&packed, CALL_EXECUTE, request, error);
+    enum rqlite_code code = request_pack(&packed, db, CALL_EXECUTE, request, error);
 
     *out = NULL;
     return code ? code : client_start(out, db, CALL_EXECUTE, packed, request, error);
@@ -259,7 +259,7 @@ enum rqlite_code rqlite_query(struct rqlite_call **out, struct rqlite *db,
                               struct rqlite_error *error)
 {
     struct blob *packed;
-    enum rqlite_code code = request_pack(&packed, CALL_QUERY, request, error);
+    enum rqlite_code code = request_pack(&packed, db, CALL_QUERY, request, error);
 
     *out = NULL;
     return code ? code : client_start(out, db, CALL_QUERY, packed, request, error);
@@ -271,7 +271,7 @@ enum rqlite_code rqlite_script(struct rqlite_call **out, struct rqlite *db,
                                struct rqlite_error *error)
 {
     struct blob *packed;
-    enum rqlite_code code = request_pack_script(&packed, sql, len, error);
+    enum rqlite_code code = request_pack_script(&packed, db, sql, len, error);
 
     *out = NULL;
     return code ? code : client_start(out, db, CALL_SCRIPT, packed, request, error);

@@ -37,6 +37,7 @@
 #include "core/base/blob.h"
 #include "core/base/buf.h"
 #include "core/base/clock.h"
+#include "core/base/conn_settings.h"
 #include "core/base/list.h"
 #include "core/net/rpc/client.h"
 #include "core/net/tls/tls.h"
@@ -89,13 +90,19 @@ struct request_tx { /* what makes a request one of a transaction */
     const char *end; /* a statement to put last, which may be the only one; NULL: none */
 };
 
-enum rqlite_code request_pack(struct blob **out, enum call_kind kind,
-                              const struct rqlite_request *r, struct rqlite_error *error);
-enum rqlite_code request_pack_tx(struct blob **out, const struct request_tx *tx,
+enum rqlite_code request_pack(struct blob **out, const struct rqlite *db,
+                              enum call_kind kind, const struct rqlite_request *r,
+                              struct rqlite_error *error);
+enum rqlite_code request_pack_tx(struct blob **out, const struct rqlite *db,
+                                 const struct request_tx *tx,
                                  const struct rqlite_request *r,
                                  struct rqlite_error *error);
-enum rqlite_code request_pack_script(struct blob **out, const char *sql, size_t len,
+enum rqlite_code request_pack_script(struct blob **out, const struct rqlite *db,
+                                     const char *sql, size_t len,
                                      struct rqlite_error *error);
+
+/* Whether the first statement of r, which is valid or NULL, is BEGIN. */
+bool request_has_begin(const struct rqlite_request *r);
 
 /* --- nodes (nodes.c) -------------------------------------------------------------- */
 
@@ -206,7 +213,8 @@ struct rqlite {
     struct arena texts;
     const char *user, *password;
     int64_t timeout_ms;
-    int interrupt_fd; /* an eventfd */
+    uint64_t conn_settings; /* as the last response reported them */
+    int interrupt_fd;       /* an eventfd */
     struct event interrupt;
     bool interrupt_set_up;
 

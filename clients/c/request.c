@@ -114,7 +114,7 @@ static enum rqlite_code request_pack_message(struct blob **out, const ProtobufCM
     return RQLITE_OK;
 }
 
-static enum rqlite_code request_pack_execute(struct blob **out,
+static enum rqlite_code request_pack_execute(struct blob **out, const struct rqlite *db,
                                              const struct rqlite_request *r,
                                              Rqlite__Statement **statements,
                                              struct rqlite_error *error)
@@ -124,6 +124,7 @@ static enum rqlite_code request_pack_execute(struct blob **out,
     m.statements = statements;
     m.n_statements = r->n_statements;
     m.transaction = r->transaction;
+    m.conn_settings = db->conn_settings | CONN_SETTINGS_NEW;
     m.rows = true; /* reads between the writes give theirs */
     m.db_timeout_ns = request_ns_of(r->db_timeout_ms);
     return request_pack_message(out, &m.base, error);
@@ -141,7 +142,8 @@ static Rqlite__Level request_level_of(enum rqlite_level level)
     return RQLITE__LEVEL__WEAK;
 }
 
-static enum rqlite_code request_pack_query(struct blob **out, const struct request_tx *tx,
+static enum rqlite_code request_pack_query(struct blob **out, const struct rqlite *db,
+                                           const struct request_tx *tx,
                                            const struct rqlite_request *r,
                                            Rqlite__Statement **statements, size_t n,
                                            struct rqlite_error *error)
@@ -151,6 +153,7 @@ static enum rqlite_code request_pack_query(struct blob **out, const struct reque
     m.statements = statements;
     m.n_statements = n;
     m.transaction = r->transaction;
+    m.conn_settings = db->conn_settings | CONN_SETTINGS_NEW;
     m.level = request_level_of(r->level);
     m.freshness_ns = request_ns_of(r->freshness_ms);
     m.freshness_strict = r->freshness_strict;
@@ -159,6 +162,10 @@ static enum rqlite_code request_pack_query(struct blob **out, const struct reque
     if (tx) {
         m.tx = (char *)(uintptr_t)tx->name;
         m.tx_opens = tx->opens;
+        /* The busy error has to arrive before the call times out. */
+        if (tx->opens)
+            m.busy_timeout_ns =
+                request_ns_of(r->timeout_ms ? r->timeout_ms : db->timeout_ms) / 2;
         m.tx_writes = m.rows = tx->writes;
         if (!tx->opens || r->level != RQLITE_LINEARIZABLE) m.level = RQLITE__LEVEL__WEAK;
     }
@@ -166,7 +173,8 @@ static enum rqlite_code request_pack_query(struct blob **out, const struct reque
 }
 
 /* r has been checked; tx may be NULL. */
-static enum rqlite_code request_pack_checked(struct blob **out, enum call_kind kind,
+static enum rqlite_code request_pack_checked(struct blob **out, const struct rqlite *db,
+                                             enum call_kind kind,
                                              const struct request_tx *tx,
                                              const struct rqlite_request *r,
                                              struct rqlite_error *error)
@@ -185,19 +193,20 @@ static enum rqlite_code request_pack_checked(struct blob **out, enum call_kind k
     if (arena_failed(&a))
         code = client_set_error(error, RQLITE_NOMEM, "out of memory for a request");
     else if (kind == CALL_EXECUTE)
-        code = request_pack_execute(out, r, pointers, error);
+        code = request_pack_execute(out, db, r, pointers, error);
     else
-        code = request_pack_query(out, tx, r, pointers, n, error);
+        code = request_pack_query(out, db, tx, r, pointers, n, error);
     arena_fini(&a);
     return code;
 }
 
-enum rqlite_code request_pack(struct blob **out, enum call_kind kind,
-                              const struct rqlite_request *r, struct rqlite_error *error)
+enum rqlite_code request_pack(struct blob **out, const struct rqlite *db,
+                              enum call_kind kind, const struct rqlite_request *r,
+                              struct rqlite_error *error)
 {
     enum rqlite_code code = check(r, error);
 
-    return code ? code : request_pack_checked(out, kind, NULL, r, error);
+    return code ? code : request_pack_checked(out, db, kind, NULL, r, error);
 }
 
 /* Past what SQLite passes over before a statement. */
@@ -225,7 +234,14 @@ static bool request_begins_with(const char *sql, const char *word)
     return *word == '\0';
 }
 
-enum rqlite_code request_pack_tx(struct blob **out, const struct request_tx *tx,
+bool request_has_begin(const struct rqlite_request *r)
+{
+    return r && r->n_statements > 0 &&
+           request_begins_with(request_first_word(r->statements[0].sql), "begin");
+}
+
+enum rqlite_code request_pack_tx(struct blob **out, const struct rqlite *db,
+                                 const struct request_tx *tx,
                                  const struct rqlite_request *r,
                                  struct rqlite_error *error)
 {
@@ -234,7 +250,7 @@ enum rqlite_code request_pack_tx(struct blob **out, const struct request_tx *tx,
     const char *last;
 
     if (tx->end && (r == NULL || r->n_statements == 0))
-        return request_pack_checked(out, CALL_TRANSACT, tx, r ? r : &none, error);
+        return request_pack_checked(out, db, CALL_TRANSACT, tx, r ? r : &none, error);
     code = check(r, error);
     if (code) return code;
     /* The server would commit, and we would take an answer that is lost for "nothing was done".
@@ -244,10 +260,23 @@ enum rqlite_code request_pack_tx(struct blob **out, const struct request_tx *tx,
         return client_set_error(
             error, RQLITE_INVALID,
             "a transaction is committed by rqlite_commit(), not by SQL");
-    return request_pack_checked(out, CALL_TRANSACT, tx, r, error);
+    return request_pack_checked(out, db, CALL_TRANSACT, tx, r, error);
 }
 
-enum rqlite_code request_pack_script(struct blob **out, const char *sql, size_t len,
+/* A script is a connection of its own, so it starts by repeating the client's PRAGMAs. */
+static void request_put_settings(struct buf *script, uint64_t settings)
+{
+    buf_append_str(script, "SELECT 1;"); /* PRAGMAs alone would apply to the cluster */
+    for (enum conn_setting i = 0; i < CONN_SETTINGS_COUNT; i++) {
+        int value = conn_settings_get(settings, i);
+
+        if (value != CONN_UNSET)
+            buf_printf(script, "PRAGMA %s=%d;", conn_settings_name(i), value);
+    }
+}
+
+enum rqlite_code request_pack_script(struct blob **out, const struct rqlite *db,
+                                     const char *sql, size_t len,
                                      struct rqlite_error *error)
 {
     Rqlite__ScriptRequest m = RQLITE__SCRIPT_REQUEST__INIT;
@@ -256,5 +285,17 @@ enum rqlite_code request_pack_script(struct blob **out, const char *sql, size_t 
         return client_set_error(error, RQLITE_INVALID, "the SQL text is empty");
     m.sql.data = (uint8_t *)(uintptr_t)sql;
     m.sql.len = len;
-    return request_pack_message(out, &m.base, error);
+    if (!conn_settings_any(db->conn_settings))
+        return request_pack_message(out, &m.base, error);
+
+    struct buf script;
+    buf_init(&script, 0);
+    request_put_settings(&script, db->conn_settings);
+    buf_append(&script, sql, len);
+    m.sql = (ProtobufCBinaryData){script.len, script.data};
+    enum rqlite_code code = buf_error(&script)
+                                ? client_set_error(error, RQLITE_NOMEM, "out of memory")
+                                : request_pack_message(out, &m.base, error);
+    buf_fini(&script);
+    return code;
 }

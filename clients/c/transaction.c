@@ -19,6 +19,8 @@
 #include "core/base/rand.h"
 
 #define ROLLED_BACK "a statement has rolled it back" /* as the server says it */
+#define CONFLICT    "transaction conflict"
+#define LOCKED      "database is locked"
 
 enum {
     ROLLBACK_MS =
@@ -39,6 +41,8 @@ struct rqlite_tx {
     bool wrote;               /* some call may have: so its COMMIT is a write, too */
     bool held;                /* the leader may have it open */
     bool lent;                /* to the body of rqlite_transact(), which frees it */
+    bool has_begin;           /* its first call began with BEGIN */
+    enum rqlite_level level;  /* of its first call */
     struct rqlite_call *call; /* under way; NULL: none */
     struct blob *commit; /* one reference: the COMMIT under way or in doubt; or NULL */
     struct rqlite_error fate; /* why it is lost or in doubt; else a statement's error */
@@ -123,7 +127,7 @@ static enum rqlite_code transaction_start(struct rqlite_call **out, struct rqlit
     if (tx->state == TX_IN_DOUBT)
         packed = blob_ref(tx->commit);
     else
-        code = request_pack_tx(&packed, &how, r, error);
+        code = request_pack_tx(&packed, tx->db, &how, r, error);
     if (!code) code = client_new_call(out, tx->db, CALL_TRANSACT, packed, r, error);
     if (code) return code;
     c = tx->call = *out;
@@ -133,6 +137,10 @@ static enum rqlite_code transaction_start(struct rqlite_call **out, struct rqlit
     c->doubt = tx->state == TX_IN_DOUBT;
     if (c->doubt) c->last = tx->fate;
     if (commits && !c->doubt) tx->commit = blob_ref(packed);
+    if (how.opens && r) {
+        tx->has_begin = request_has_begin(r);
+        tx->level = r->level;
+    }
     tx->held = true;
     tx->wrote |= writes;
     tx->fate = (struct rqlite_error){0};
@@ -249,7 +257,7 @@ static struct rqlite_call *transaction_give_up(struct rqlite_tx *tx)
     tx->held = false;
     /* To give up, the id is enough (core/fsm/transaction/order.h). */
     snprintf(name, sizeof name, "%s%s", tx->name, tx->named ? "" : "-0-0");
-    if (request_pack_tx(&packed, &how, &r, NULL) ||
+    if (request_pack_tx(&packed, tx->db, &how, &r, NULL) ||
         client_new_call(&c, tx->db, CALL_TRANSACT, packed, &r, NULL))
         return NULL;
     call_place(c);
@@ -328,9 +336,27 @@ static void transaction_explain(const struct rqlite_tx *tx, enum rqlite_code cod
     error->unknown = tx->state == TX_COMMITTED || tx->commit != NULL;
 }
 
+/* How the next attempt begins. */
+struct opening {
+    bool immediate;
+    enum rqlite_level level;
+};
+
+static enum rqlite_code transaction_take_lease(struct rqlite_tx *tx,
+                                               enum rqlite_level level,
+                                               struct rqlite_error *error)
+{
+    const struct rqlite_statement s = {.sql = "BEGIN IMMEDIATE"};
+    const struct rqlite_request r = {.statements = &s, .n_statements = 1, .level = level};
+    struct rqlite_call *call;
+    enum rqlite_code code = rqlite_tx_execute(&call, tx, &r, error);
+
+    return code ? code : client_finish(call, NULL, error);
+}
+
 /* True: another attempt may succeed. */
 static bool transaction_attempt(struct rqlite *db, struct rqlite_error *error, void *arg,
-                                rqlite_tx_body body)
+                                rqlite_tx_body body, struct opening *opening)
 {
     struct rqlite_tx *tx;
     enum rqlite_code code = rqlite_begin(&tx, db, error);
@@ -338,12 +364,17 @@ static bool transaction_attempt(struct rqlite *db, struct rqlite_error *error, v
 
     if (code) return false;
     tx->lent = true;
-    code = body(tx, arg, error);
+    if (opening->immediate) code = transaction_take_lease(tx, opening->level, error);
+    if (!code) code = body(tx, arg, error);
     if (code == RQLITE_OK || code == RQLITE_DONE) code = rqlite_commit(tx, error);
     if (code) transaction_explain(tx, code, error);
     /* What its own statement has rolled back would end so again. */
     again = tx->state == TX_LOST && tx->fate.code == RQLITE_ABORTED &&
             !strstr(tx->fate.text, ROLLED_BACK);
+    if (again && !tx->has_begin && strstr(tx->fate.text, CONFLICT))
+        *opening = (struct opening){.immediate = true, .level = tx->level};
+    again |= tx->state == TX_LOST && tx->fate.code == RQLITE_BUSY &&
+             strstr(tx->fate.text, LOCKED);
     tx->lent = false;
     rqlite_rollback(tx);
     return again;
@@ -355,6 +386,7 @@ enum rqlite_code rqlite_transact(struct rqlite *db, const struct rqlite_retry *r
 {
     struct rqlite_retry r = retry ? *retry : (struct rqlite_retry){0};
     struct rqlite_error own;
+    struct opening opening = {0};
     uint64_t interrupts;
 
     if (db->telling) return client_cannot_wait(error);
@@ -365,7 +397,7 @@ enum rqlite_code rqlite_transact(struct rqlite *db, const struct rqlite_retry *r
     if (r.pause_max_ms > INT32_MAX) r.pause_max_ms = INT32_MAX;
     if (list_empty(&db->calls)) loop_forget_interrupt(db); /* it was meant for others */
     interrupts = db->interrupts;
-    while (transaction_attempt(db, error, arg, body) && --r.attempts > 0) {
+    while (transaction_attempt(db, error, arg, body, &opening) && --r.attempts > 0) {
         if (r.pause_ms > r.pause_max_ms) r.pause_ms = r.pause_max_ms;
         if (transaction_pause(db, r.pause_ms, interrupts, error)) break;
         r.pause_ms *= 2;

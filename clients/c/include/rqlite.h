@@ -30,6 +30,9 @@
  * runs it again when it has met another: see "transactions" below.  rqlite_follow() tells of
  * each row that changes: see "changes".
  *
+ * A client is one SQLite connection: PRAGMA foreign_keys and similar settings apply to the
+ * calls that it starts afterwards, and to no other client.
+ *
  * A call's answer is taken event by event, so that a large one costs little memory: what
  * is not taken stays with the server.  rqlite_next() waits for the next event; programs
  * with an event loop use rqlite_try_next(), rqlite_fd() and rqlite_process() instead.
@@ -432,7 +435,10 @@ typedef enum rqlite_code (*rqlite_tx_body)(struct rqlite_tx *tx, void *arg,
                                            struct rqlite_error *error);
 
 /* Begin, run body, commit; and all that again after a conflict or a lost transaction.
- * RQLITE_ABORTED: the attempts are used up.  Any other failure, of body or of a call, ends it at
+ * After a conflict it waits for the write lease (BEGIN IMMEDIATE), unless body sends its own
+ * BEGIN, and retries if that wait times out.
+ * RQLITE_ABORTED or RQLITE_BUSY: the attempts are used up.
+ * Any other failure, of body or of a call, ends it at
  * once, and nothing was done unless error says `unknown`.  rqlite_interrupt() ends the pauses,
  * too.  retry and error may be NULL.  From within on_ready(): RQLITE_INVALID. */
 RQLITE_API enum rqlite_code rqlite_transact(struct rqlite *db,

@@ -5,6 +5,7 @@ The first statement opens a transaction, and each request carries the name that 
 [http-api#transactions-of-several-requests].  The number in that name makes it harmless to send a request again.  One without a
 name is sent once.
 """
+import contextvars
 import http.client
 import itertools
 import json
@@ -24,8 +25,14 @@ from .values import register_converter  # instead of pyrqlite's
 _REPEATS = 9
 _JSON = {"Content-Type": "application/json"}
 _TOKEN = re.compile(r"%s|(%s|\w+|[(),])" % (values.COMMENT.pattern, values.QUOTED), re.S)
-_CONTROL = re.compile(r"[\s;]*(?:(BEGIN)(?:\s+(?:DEFERRED|IMMEDIATE|EXCLUSIVE))?|(COMMIT|END|ROLLBACK))(?:\s+TRANSACTION)?[\s;]*", re.I)
+_CONTROL = re.compile(r"[\s;]*(?:(BEGIN)(?:\s+(DEFERRED|IMMEDIATE|EXCLUSIVE))?|(COMMIT|END|ROLLBACK))(?:\s+TRANSACTION)?[\s;]*", re.I)
 _ENDS = re.compile(r"[\s;]*(?:COMMIT|END|ROLLBACK(?!\s+(?:TRANSACTION\s+(?:\w+\s+)??)?TO\b))\b", re.I)
+_BUSY_TIMEOUT = re.compile(r"\s*PRAGMA\s+(?:\w+\.)?busy_timeout\s*[=(][\s'\"]*(-?\d+)", re.I)
+_DML = ("INSERT", "REPLACE", "UPDATE", "DELETE")
+_MODES = ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE")
+_READ_ONLY = "attempt to change database via query operation"
+# Inside retry(): the set of Connection._login values whose transactions have had a conflict.
+_conflicted = contextvars.ContextVar("conflicted", default=None)
 
 
 class TryAgain(OperationalError):
@@ -38,6 +45,10 @@ class TransactionConflict(TryAgain):
 
 class TransactionLost(TryAgain):
     """Its leader has gone or cannot be reached, or it has idled too long."""
+
+
+class DatabaseLocked(TryAgain):
+    """BEGIN IMMEDIATE timed out waiting for the write lease. No transaction was opened."""
 
 
 class CommitUnknown(OperationalError):
@@ -65,6 +76,8 @@ def _is_of_integrity(text):
 
 
 def _refusal(status, text):
+    if text.startswith("database is locked"):
+        return DatabaseLocked(text)
     if text.startswith("transaction conflict"):
         return TransactionConflict(text)
     if text.startswith(("transaction too large", "transaction lost: a statement has rolled it back")):
@@ -95,6 +108,11 @@ def _verb(sql):
     return first
 
 
+def _has_dml(sql: str) -> bool:
+    """Whether several statements in one string may change rows. The body of a trigger does not count."""
+    return ";" in sql and values.has_several(sql) and not re.match(r"\s*CREATE\s+(TEMP\w*\s+)?TRIGGER\b", _bare(sql), re.I)
+
+
 def _for_writes(whole, queue, wait):
     """whole: not for one statement, or INSERT OR FAIL would keep nothing, and VACUUM could not run."""
     return "/db/execute?" + "transaction&" * whole + "queue&" * bool(queue) + "wait&" * bool(wait)
@@ -115,8 +133,11 @@ class Cursor(cursors.Cursor):
     def execute(self, operation, parameters=None, queue=False, wait=False, consistency=None):
         db, control, verb = self.connection, _CONTROL.fullmatch(_bare(operation)), _verb(operation)
         self.description, self.rowcount, self.rownumber, self._rows = None, -1, 0, []
-        if control:
-            {"BEGIN": db.begin, "COMMIT": db.commit, "END": db.commit, "ROLLBACK": db.rollback}[control[control.lastindex].upper()]()
+        if control and control[1]:
+            db._end_provisional()
+            db.begin(control[2] or "DEFERRED")
+        elif control:
+            (db.rollback if control[3].upper() == "ROLLBACK" else db.commit)()
         elif verb in ("SELECT", "VALUES", "EXPLAIN", "PRAGMA"):
             self._send(verb, "/db/query?" + ("level=%s&" % consistency if consistency else ""), operation, [parameters])
         elif verb:
@@ -148,11 +169,11 @@ class Cursor(cursors.Cursor):
         statements = [values.statement(sql, parameters) for parameters in all_parameters]
         if not statements:
             return
-        # As in sqlite3 a PRAGMA opens no transaction, but for the one that is meant for it.
-        alone = verb == "PRAGMA" and not db.in_transaction and "defer_foreign_keys" not in sql.lower()
         # A lone surrogate raises here, as in sqlite3: the server would make U+FFFD of it, which may match another row.
         body = json.dumps(statements, ensure_ascii=False).encode("utf-8")
-        answer = (db._ask if alone else db._run)("POST", uri + "exact&blob_array", body, _JSON)
+        answer = db._execute(verb, sql, uri + "exact&blob_array", body)
+        if verb == "PRAGMA" and answer["results"][0].get("error") == _READ_ONLY and not values.has_several(sql):
+            answer = db._execute(verb, sql, "/db/execute?exact&blob_array", body)  # it writes, as user_version=N does
         _raise_first_error(answer)
         self._take(verb, answer.get("results", ()))
 
@@ -169,24 +190,33 @@ class Cursor(cursors.Cursor):
                 self.lastrowid = None if columns else result.get("last_insert_id", 0)
         if self.description:
             self.rowcount = len(self._rows)
-        elif verb in ("INSERT", "REPLACE", "UPDATE", "DELETE"):
+        elif verb in _DML:
             self.rowcount = sum(result.get("rows_affected", 0) for result in results)
 
 
 class Connection(connections.Connection):
-    """Takes pyrqlite's arguments, and two more.
+    """Takes pyrqlite's arguments, and these.
 
     autocommit: each statement stands alone, unless begin() was called.
     commit_timeout: for so many seconds a COMMIT that got no answer is sent again.
+    isolation_level: as in sqlite3. "IMMEDIATE" makes transactions wait for the write lease; None means autocommit.
+    busy_timeout: seconds to wait for that lease. By default the server's -tx-busy-timeout.
     """
 
     _name = None  # what the next request carries; "new" until the first answer; None outside of a transaction
     _failure = None  # why the transaction cannot go on
     _wrote = False
+    _settings = ""  # the connection's PRAGMAs, as the server last reported them
+    _provisional = False  # a transaction is open where sqlite3 would have none: no BEGIN, SAVEPOINT or DML so far
+    _pending_defer = None  # request body of a PRAGMA defer_foreign_keys that only PRAGMAs have followed
 
-    def __init__(self, *args, autocommit=False, commit_timeout=30.0, **more):
+    def __init__(self, *args, autocommit=False, commit_timeout=30.0, isolation_level="", busy_timeout=None, **more):
+        if (isolation_level or "").upper() not in _MODES:
+            raise ValueError("isolation_level must be None or one of %r" % (_MODES,))
         super().__init__(*args, **more)
-        self.autocommit, self.commit_timeout = autocommit, commit_timeout
+        self.autocommit, self.commit_timeout = autocommit or isolation_level is None, commit_timeout
+        self.isolation_level, self.busy_timeout = isolation_level, busy_timeout
+        self._login = (self.host, self.port, self._headers.get("Authorization"))
 
     @property
     def in_transaction(self):
@@ -195,10 +225,24 @@ class Connection(connections.Connection):
     def cursor(self, factory=Cursor):
         return super().cursor(factory)
 
-    def begin(self):
+    def begin(self, mode=None, consistency=None):
+        """mode overrides isolation_level. "IMMEDIATE" and "EXCLUSIVE" wait for the write lease."""
         if self.in_transaction:
             raise OperationalError("cannot start a transaction within a transaction")
         self._name = "new"
+        mode = (mode or self.isolation_level or "").upper()
+        if mode in ("IMMEDIATE", "EXCLUSIVE") or self._login in (_conflicted.get() or ()):
+            self._take_lease(consistency)
+
+    def _take_lease(self, consistency: "str | None") -> None:
+        uri = "/db/execute?level=" + (consistency or "weak")
+        if self.busy_timeout is not None:
+            uri += "&busy_timeout=%dms" % max(0, self.busy_timeout * 1000)
+        try:
+            self._run("POST", uri + "&settings=" + self._settings, '["BEGIN IMMEDIATE"]', _JSON)
+        except BaseException:
+            self.rollback()
+            raise
 
     def commit(self):
         """Ends the transaction also when it raises: SQLAlchemy gives such a connection to the next user as it is."""
@@ -209,7 +253,9 @@ class Connection(connections.Connection):
                 answer = self._commit_until_answered()
                 self._name = answer.get("tx")  # a deferred foreign key leaves it open
                 _raise_first_error(answer)
-        except (TryAgain, CommitUnknown):
+        except (TryAgain, CommitUnknown) as e:
+            if isinstance(e, TransactionConflict) and _conflicted.get() is not None:
+                _conflicted.get().add(self._login)
             if not self._failure:
                 self._name = None  # it is gone, or may yet be committed
             raise
@@ -218,7 +264,8 @@ class Connection(connections.Connection):
 
     def commit_again(self, name):
         """After a CommitUnknown: returns if that transaction is committed, and raises as commit() does."""
-        self.begin()
+        if self.in_transaction:
+            raise OperationalError("cannot start a transaction within a transaction")
         self._name, self._wrote = name, True
         self.commit()
 
@@ -231,6 +278,7 @@ class Connection(connections.Connection):
             pass
         finally:
             self._name, self._failure, self._wrote = None, None, False
+            self._provisional, self._pending_defer = False, None
 
     def close(self):
         self.rollback()
@@ -266,18 +314,56 @@ class Connection(connections.Connection):
         if response.status != 200:
             raise _refusal(response.status, text.strip())
         answer = json.loads(text)
+        self._settings = answer.get("settings", self._settings)
         if "error" in answer:
             raise (OperationalError if answer["error"] == "disallowed pragma" else _NoAnswer)(answer["error"])
         return answer
+
+    def _end_provisional(self) -> None:
+        """Commit what sqlite3 would have autocommitted, before a statement that needs to be outside a transaction."""
+        if not self._provisional:
+            return
+        if self._failure:
+            raise self._failure
+        defer = self._pending_defer
+        self.commit()
+        if defer:
+            self._ask("POST", "/db/query?settings=" + self._settings, defer, _JSON)
+
+    def _changes_settings(self, body: bytes) -> bool:
+        """Whether these statements would, outside a transaction."""
+        before = self._settings
+        answer = self._ask("POST", "/db/query?settings=" + before, body, _JSON)
+        self._settings = before
+        return "settings" in answer
+
+    def _execute(self, verb: str, sql: str, uri: str, body: bytes) -> dict:
+        """Send statements, in a transaction if they belong in one."""
+        pragma = _bare(sql).lower() if verb == "PRAGMA" else ""
+        defers = "defer_foreign_keys" in pragma  # the only PRAGMA that opens a transaction
+        if timeout := _BUSY_TIMEOUT.match(pragma):
+            self.busy_timeout = int(timeout[1]) / 1000
+        # A transaction would ignore foreign_keys=OFF, and a table rebuild would then cascade.
+        if self._provisional and re.search(r"\bforeign_keys\b", pragma) and self._changes_settings(body):
+            self._end_provisional()
+        if not self.in_transaction and not self.autocommit and (defers or not pragma):
+            level = re.search(r"level=(\w+)", uri)
+            self.begin(consistency=level and level[1])
+            self._provisional = True
+        if verb in (*_DML, "SAVEPOINT") or (self._provisional and not pragma and _has_dml(sql)):
+            self._provisional = False
+        if not pragma or (defers and re.search("[=(]", pragma)):
+            self._pending_defer = body if defers else None
+        if "queue&" not in uri:  # the queue merges the writes of many connections
+            uri += "&settings=" + self._settings
+        return self._run("POST", uri, body, _JSON)
 
     def _run(self, method, uri, body, headers):
         """Once the transaction has failed nothing is sent until it is ended: its second half must not run alone."""
         if self._failure:
             raise self._failure
         if not self.in_transaction:
-            if self.autocommit:
-                return self._ask(method, uri, body, headers)
-            self.begin()
+            return self._ask(method, uri, body, headers)
         try:
             answer = self._ask(method, uri, body, {**headers, "Rqlite-Tx": self._name})
         except _NoAnswer as e:
@@ -322,7 +408,18 @@ connect = Connection
 
 
 def retry(work, attempts=10):
-    """What work() returns.  It runs one whole transaction, and is called again after a TryAgain, also SQLAlchemy's."""
+    """What work() returns.  It runs one whole transaction, and is called again after a TryAgain, also SQLAlchemy's.
+
+    After a conflict its transactions begin with BEGIN IMMEDIATE, so that they take turns with others.
+    """
+    token = _conflicted.set(set())
+    try:
+        return _retry(work, attempts)
+    finally:
+        _conflicted.reset(token)
+
+
+def _retry(work, attempts):
     for attempt in range(attempts - 1):
         try:
             return work()

@@ -23,10 +23,11 @@ class Dialect(SQLiteDialect_rqlite):
     def create_connect_args(self, url):
         args, options = super().create_connect_args(url)
         util.coerce_kw_type(options, "commit_timeout", float)
+        util.coerce_kw_type(options, "busy_timeout", float)
         return args, dict(options, port=url.port or 4001)
 
     def _get_server_version_info(self, connection):
-        """SQLite's, by which reflection goes.  A transaction may not call sqlite_version()."""
+        """SQLite's, by which reflection goes."""
         try:
             answer = connection.connection.dbapi_connection._ask("GET", "/db/query?level=none&q=SELECT+sqlite_version()", None, {})
         except rqlite_tx.OperationalError as e:

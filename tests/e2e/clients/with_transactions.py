@@ -221,11 +221,11 @@ def text_and_blobs_come_back_whatever_the_type():
 def a_pragma_neither_opens_nor_ends_a_transaction():
     db = connect()
     db.execute("/* first */ PRAGMA foreign_keys=ON")
-    raises(rqlite_tx.OperationalError, db.execute, "PRAGMA journal_mode=WAL")
+    db.execute("PRAGMA journal_mode=WAL")
     assert not db.in_transaction
     db.execute("ALTER TABLE account ADD note")
     assert len(db.execute("PRAGMA table_info(account)").fetchall()) == 4
-    for sql in ("PRAGMA synchronous=NORMAL", "PRAGMA journal_mode=WAL"):
+    for sql in ("PRAGMA wal_checkpoint", "PRAGMA writable_schema=ON"):
         assert "disallowed pragma" in str(raises(rqlite_tx.OperationalError, db.execute, sql))
     db.execute("UPDATE account SET note = 1")
     db.commit()
