@@ -712,12 +712,15 @@ void command_read(struct session *s, const char *arg)
 {
     enum { DEPTH_MAX = 25 }; /* as in the sqlite3 shell */
     bool failed = s->failed;
+    struct stat st;
     FILE *f = NULL;
 
     if (*arg == '\0')
         session_fail(s, "please specify an input file to read from");
     else if (s->reading == DEPTH_MAX)
         session_fail(s, "%d scripts read one another: %s is not read", DEPTH_MAX, arg);
+    else if (stat(arg, &st) == 0 && S_ISFIFO(st.st_mode))
+        f = files_open_file(s, arg, "re");
     else
         f = files_open_upload(s, arg);
     if (!f) {

@@ -80,7 +80,8 @@ struct import {
     struct import_fields {
         size_t names, empty, padded, unmapped;
     } fields; /* counts for the current record */
-    struct csvmap_tally header_rows, empty_rows, padded_rows;
+    struct csvmap_tally header_rows, empty_rows, padded_rows, total_rows;
+    struct csvmap_tally keyless_rows; /* their first field is empty */
     uint64_t started_ms, progress_ms;
 };
 
@@ -175,6 +176,8 @@ static void import_append_value(struct import *im, size_t index, bool quoted)
 
     if (im->n_rows == 0)
         json_array_append_new(im->first, json_stringn(text, im->field.len));
+    if (index == 0 && len == 0) csvmap_count(&im->keyless_rows, im->line);
+    if (index == 0 && csvmap_is_total(text, len)) csvmap_count(&im->total_rows, im->line);
     im->fields.empty += len == 0;
     im->fields.padded += !quoted && len > 0 && (*text == ' ' || text[len - 1] == ' ');
     if (im->fields.names == index)
@@ -897,6 +900,11 @@ static void import_warn_of_new_table(const struct import *im)
     else if (numbers)
         session_warn("a column is named by a number; if the file has no header, drop the "
                      "table and create it before importing");
+    else if (im->n_columns > 1 && im->n_rows > 2 && value && !*value &&
+             im->keyless_rows.count == 1)
+        session_warn("only line %zu starts with an empty value; if it holds units or a "
+                     "second header, delete that row",
+                     im->keyless_rows.first_line);
     else if (im->n_columns == 1 && value && (!*value || strpbrk(value, ";\t|")))
         session_warn("the new table has only one column; if that is wrong, drop it and "
                      "use --skip N for title rows, or --colsep for another separator");
@@ -928,6 +936,7 @@ static void import_tell_stored(struct import *im, const json_t *results, size_t 
     if (im->map.n == 0) import_warn_of_new_table(im);
     import_warn_of_text(im);
     import_warn_of_rows(&im->header_rows, "repeating the header");
+    if (im->n_columns > 1) import_warn_of_rows(&im->total_rows, "labelled as a total");
     import_warn_of_rows(&im->empty_rows, "with only empty values");
     import_warn_of_rows(&im->padded_rows, "with spaces around an unquoted value");
     if (stored < im->n_rows)
@@ -977,7 +986,7 @@ static void import_send_rows(struct import *im, size_t before)
         session_fail(im->session, "nothing was imported: %s", error);
     else if (json)
         import_tell_stored(im, json_object_get(json, "results"), before, target, had);
-    if (error && strstr(error, "datatype mismatch")) import_warn_of_text(im);
+    if (error && row > 0) import_warn_of_text(im);
     json_decref(json);
 }
 

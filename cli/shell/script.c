@@ -19,6 +19,7 @@
 #include "cli/text/unterminated.h"
 #include "cli/words.h"
 #include "core/base/remarks.h"
+#include "core/base/text.h"
 #include "core/base/utf8.h"
 
 void script_init(struct script *sc, struct session *s)
@@ -1155,6 +1156,8 @@ static bool script_is_text(struct session *s, FILE *f, const char *line, size_t 
            : strncmp(line, "SQLite format", 13) == 0
                ? "the file is a SQLite database, no script: take .restore"
                : "the file is no text, so nothing of it was run");
+    if (text_is_utf16(line, len))
+        session_warn("the input is UTF-16; run it with .read FILE, which converts it");
     session_stop(s);
     return false;
 }

@@ -137,6 +137,13 @@ bool csvmap_is_number(const char *text, size_t len)
     return digits > 0 && text == end;
 }
 
+bool csvmap_is_total(const char *text, size_t len)
+{
+    return csvmap_is_similar("total", text, len) ||
+           csvmap_is_similar("subtotal", text, len) ||
+           csvmap_is_similar("grand total", text, len);
+}
+
 void csvmap_count(struct csvmap_tally *tally, size_t line)
 {
     if (tally->count++ == 0) tally->first_line = line;

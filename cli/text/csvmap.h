@@ -49,6 +49,9 @@ void csvmap_select(struct csvmap *map, const json_t *header);
 /* Would SQLite's numeric affinity convert this text? */
 bool csvmap_is_number(const char *text, size_t len);
 
+/* Is this the label that a spreadsheet gives a row of sums? */
+bool csvmap_is_total(const char *text, size_t len);
+
 void csvmap_count(struct csvmap_tally *tally, size_t line);
 
 #endif

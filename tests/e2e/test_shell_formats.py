@@ -50,6 +50,7 @@ def test_import_warns_of_suspicious_rows(server, tmp_path):
         ("Prices,\nname,n\ntea,1\n", "new", "--skip 1"), ("Prices\nname;n\ntea;1\n", "new", "only one column"),
         ("tea,1\nrye,2\n", "new", "no header"), ("a,b\n1,2\na,b\n", "new", "repeating the header, first on line 3"),
         ("a,b\n1,2\n,\n", "new", "only empty values"), ("a, b\n1, x\n", "new", "spaces around"),
+        ("a,b\nx,1\nTotal,1\n", "new", "total, first on line 3"), ("a,b\n,kg\nx,1\ny,2\n", "new", "units"),
     ]:
         out = run_import(server, tmp_path / "f", content, table=table)
         assert warning in out.partition("Warning: ")[2], (content, out)
@@ -82,6 +83,10 @@ def test_read_handles_carriage_returns(server, tmp_path):
         out = commands(server, "DELETE FROM t;", f".read {tmp_path}/f")
         assert server.query("SELECT a FROM t") == [[value] for value in values], out
         assert ("carriage return" in out) == (not values)
+
+
+def test_read_accepts_a_pipe(server):
+    assert shell(*server.address, "-list", ".read /dev/stdin", stdin="SELECT 6*7;").stdout == "42\n"
 
 
 def test_everyday_sqlite3_commands_and_options(server):

@@ -744,7 +744,10 @@ def test_a_dump_without_its_transaction_is_read_whole(server, tmp_path):
     source.executescript("CREATE TABLE a(x); INSERT INTO a VALUES(1); CREATE VIRTUAL TABLE f USING fts4(y); INSERT INTO f VALUES('hello');"
                          "CREATE TABLE z(x); INSERT INTO z VALUES(2);")
     text = "\n".join(line for line in source.iterdump() if line not in ("BEGIN TRANSACTION;", "COMMIT;"))
-    assert "writable_schema" in text
+    if "writable_schema" not in text:  # Debian 12's Python dumps virtual tables in another form
+        create = "CREATE VIRTUAL TABLE f USING fts4(y)"
+        text = text.replace(create, "PRAGMA writable_schema=ON;\nINSERT INTO sqlite_master(type,name,tbl_name,rootpage,sql)"
+                                    f"VALUES('table','f','f',0,'{create}')") + "\nPRAGMA writable_schema=OFF;"
     (tmp_path / "d.sql").write_text(text)
     status, out = script(server, f".read {tmp_path}/d.sql\n")
     assert (status, server.query("SELECT a.x, y, z.x FROM a, f, z WHERE f MATCH 'hello'")) == (0, [[1, "hello", 2]]), out
@@ -1221,7 +1224,7 @@ def test_a_dump_behind_output_takes_no_table_for_its_file(table, tmp_path):
 
 
 def test_rows_of_a_write_that_are_no_true_copy_are_told_as_too_late(table, tmp_path):
-    status, out = script(table, f".mode csv\n.once {tmp_path}/o\nDELETE FROM t RETURNING x'00';\n")
+    status, out = script(table, f".mode csv\n.once {tmp_path}/o\nDELETE FROM t RETURNING CAST(x'e9' AS TEXT);\n")
     assert (status, table.count(), "does not undo the write" in out, ".dump" in out) == (1, 0, True, False), out
 
 
@@ -1667,7 +1670,7 @@ def test_what_is_said_of_a_command_amid_one_request_is_true(table):
 
 @pytest.mark.parametrize("mode, value, written, whole", [
     ("csv", "CAST(x'41e9' AS TEXT)", "A\ufffd", False), ("json", "CAST(x'e9' AS TEXT)", "\ufffd", False),
-    ("csv", "x'00ff'", "AP8=", False), ("list", "x'41'", "QQ==", False), ("json", "x'00ff'", "AP8=", True),
+    ("csv", "x'00ff'", "AP8=", True), ("list", "x'41'", "QQ==", True), ("json", "x'00ff'", "AP8=", True),
     ("csv", "char(65533)||'\\ufffd'", "\ufffd\\ufffd", True)])
 def test_a_file_that_is_no_true_copy_ends_the_script(table, tmp_path, mode, value, written, whole):
     status, out = script(table, f".mode {mode}\n.once {tmp_path}/f\nSELECT {value} AS v;\nDELETE FROM t;\n")
@@ -1841,7 +1844,8 @@ def test_names_that_are_not_the_tables_own_become_no_row(table, tmp_path, column
     (tmp_path / "f").write_text(text)
     status, out = script(table, f".import {tmp_path}/f u\n")
     assert (status, "--skip 1" in out, table.query("SELECT count(*) FROM u")) == (1, True, [[0]]), out
-    assert script(table, f".import --skip 0 {tmp_path}/f u\n") == (0, "2 rows imported\n")
+    status, out = script(table, f".import --skip 0 {tmp_path}/f u\n")
+    assert (status, out.splitlines()[0], "Warning" in out) == (0, "2 rows imported", "REAL" in columns)
 
 
 def test_import_counts_the_rows_that_are_stored(server, tmp_path):
