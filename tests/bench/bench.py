@@ -28,6 +28,7 @@ import time
 import big
 import changes
 import hot_row
+import scans
 import watchers
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -399,7 +400,7 @@ def main():
     ap = argparse.ArgumentParser()
     ap.add_argument("--seconds", type=float, default=4)
     ap.add_argument("--only", default="")
-    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "all"], default="all",
+    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "all"], default="all",
                     help="all is the first four")
     ap.add_argument("--megabytes", type=int, default=500, help="size of the database of --mode big")
     ap.add_argument("--where", choices=["disk", "memory", "both"], default="both", help="its nodes keep it there")
@@ -417,6 +418,8 @@ def main():
                 big.run_big(sys.modules[__name__], base, opts, report)
             elif mode == "changes":
                 changes.run_changes(sys.modules[__name__], base, opts, report)
+            elif mode == "scans":
+                scans.run_scans(sys.modules[__name__], base, opts, report)
             elif mode == "cluster":
                 run_cluster(base, opts, report, sync_rate)
             else:

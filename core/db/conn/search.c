@@ -18,6 +18,8 @@
 #include "core/db/conn/conn.h"
 #include "core/db/sql/rules.h"
 
+enum { MEMMEM_SPEEDUP = 4 };
+
 struct span {
     const uint8_t *p;
     size_t n;
@@ -43,6 +45,7 @@ static bool search_may_look_for(sqlite3_context *ctx, struct span what, struct s
     enum { SHORT = 16, LONG = 256 };
     uint64_t times = (what.n < LONG ? what.n : LONG) / SHORT;
 
+    if (weight_within(DB_RULES_LIGHTER_SCANS)) times /= MEMMEM_SPEEDUP;
     if (!weight_since(9) || weight_work(in.n * times)) return true;
     sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
     return false;
@@ -78,6 +81,20 @@ static struct span search_blob_of(sqlite3_value *v)
     return (struct span){p, (size_t)sqlite3_value_bytes(v)};
 }
 
+/* Fetching an argument is metered as if a loop visited each byte; memmem() is faster. */
+static struct span search_haystack(sqlite3_value *v, bool blob)
+{
+    bool light = weight_within(DB_RULES_LIGHTER_SCANS);
+    bool paused = light && weight_pause(true);
+    struct span in = blob ? search_blob_of(v) : search_text_of(v);
+
+    if (light) {
+        weight_pause(paused);
+        weight_work(in.n / MEMMEM_SPEEDUP);
+    }
+    return in;
+}
+
 static void search_fn_instr(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     bool blobs = sqlite3_value_type(argv[0]) == SQLITE_BLOB &&
@@ -88,7 +105,7 @@ static void search_fn_instr(sqlite3_context *ctx, int argc, sqlite3_value **argv
     if (sqlite3_value_type(argv[0]) == SQLITE_NULL ||
         sqlite3_value_type(argv[1]) == SQLITE_NULL)
         return;
-    in = blobs ? search_blob_of(argv[0]) : search_text_of(argv[0]);
+    in = search_haystack(argv[0], blobs);
     what = blobs ? search_blob_of(argv[1]) : search_text_of(argv[1]);
     if (what.n == 0)
         sqlite3_result_int(ctx, 1);

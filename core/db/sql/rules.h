@@ -289,6 +289,14 @@ enum {
     DB_RULES_CONN_SETTINGS = 17,
     /* A read inside an entry may use node-local functions and PRAGMA tables (local.h). */
     DB_RULES_LOCAL_READS = 17,
+
+    /* Extensions get the entry's clock and random numbers. Their shadow tables can be renamed,
+     * and their binary storage produces no change events. */
+    DB_RULES_EXTENSIONS = 17,
+    /* Table scans, LIKE, GLOB and instr() cost fewer steps. */
+    DB_RULES_LIGHTER_SCANS = 17,
+    /* DELETE without WHERE frees whole B-trees (sqlite/truncate.c). */
+    DB_RULES_TRUNCATE = 17,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

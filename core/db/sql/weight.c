@@ -16,6 +16,7 @@ enum {
     STEPS_PER_PIECE = 20, /* that SQLite allocates, and then works with */
     STEPS_PER_PLAN = 1000,
     STEPS_PER_SEARCH = 100, /* that reads a page, and writes another to make room */
+    STEPS_PER_SCAN = 25,    /* that reads the next page */
     INNER_PLAN = 1 << 20,   /* bytes; less than that is small */
     PLAN_LARGE = 8 << 10,   /* bytes of one piece */
     SMALL_PLAN = 10000,     /* steps; an ordinary statement takes fewer */
@@ -214,7 +215,7 @@ uint32_t weight_tree(void)
     return here ? ++here->trees : 1;
 }
 
-void weight_search(uint32_t tree, uint32_t page, uint32_t pages)
+void weight_search(uint32_t tree, uint32_t page, uint32_t pages, bool scan)
 {
     uint32_t room = tree ? DB_CACHED_TEMPORARY : DB_CACHED_MAIN;
     struct db_cached *at;
@@ -225,7 +226,8 @@ void weight_search(uint32_t tree, uint32_t page, uint32_t pages)
     if (tree) at += DB_CACHED_MAIN + tree % DB_CACHED_TREES * room;
     if (at->begun == here->begun && at->tree == tree && at->page == page) return;
     *at = (struct db_cached){here->begun, tree, page};
-    weight_add_steps(STEPS_PER_SEARCH);
+    weight_add_steps(scan && here->rules >= DB_RULES_LIGHTER_SCANS ? STEPS_PER_SCAN
+                                                                   : STEPS_PER_SEARCH);
 }
 
 struct db_weight *weight_swap(struct db_weight *w)

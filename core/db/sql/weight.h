@@ -125,7 +125,7 @@ bool weight_moved(uint64_t bytes);
 uint32_t weight_tree(void);
 /* In the B-tree of that number, or the database (0), which has so many pages, a search has
  * ended at this one, or a scan leaves it.  Counts since DB_RULES 8 if it would have to be read for that. */
-void weight_search(uint32_t tree, uint32_t page, uint32_t pages);
+void weight_search(uint32_t tree, uint32_t page, uint32_t pages, bool scan);
 /* This page of the database, which has so many, is to be written (changed.h).  SQLITE_OK, or
  * why it must not be. */
 int weight_change(uint32_t page, uint32_t pages);

@@ -34,6 +34,7 @@ enum {
 #pragma weak weight_inner_again
 #pragma weak weight_outer_exact
 #pragma weak weight_since
+#pragma weak weight_within
 #pragma weak weight_tree
 #pragma weak weight_search
 #pragma weak weight_change
@@ -217,9 +218,12 @@ static void work_on_small(const sqlite3_context *c)
     if (n > 0 && work_since_9()) work_on_list(n);
 }
 
+/* The running LIKE or GLOB pays for the bytes that it examines, not for its arguments. */
+static _Thread_local bool like_is_light;
+
 static void work_on_value(const Mem *m)
 {
-    if (m->flags & (MEM_Str | MEM_Blob)) work_on((u64)m->n);
+    if ((m->flags & (MEM_Str | MEM_Blob)) && !like_is_light) work_on((u64)m->n);
 }
 
 const void *sqlite3ValueText(sqlite3_value *v, u8 enc)
@@ -378,24 +382,24 @@ int sqlite3BtreeOpen(sqlite3_vfs *vfs, const char *file, sqlite3 *db, Btree **ou
     return rc;
 }
 
-static int work_on_search(const BtCursor *c, int rc)
+static int work_on_search(const BtCursor *c, int rc, bool scan)
 {
     const Btree *t = c->pBtree;
 
     if (rc != SQLITE_OK || c->eState != CURSOR_VALID || !weight_search) return rc;
     weight_search(t->pBt->openFlags & BTREE_SINGLE ? t->iBDataVersion : 0, c->pPage->pgno,
-                  t->pBt->nPage);
+                  t->pBt->nPage, scan);
     return rc;
 }
 
 int sqlite3BtreeTableMoveto(BtCursor *c, i64 key, int bias, int *result)
 {
-    return work_on_search(c, plain_sqlite3BtreeTableMoveto(c, key, bias, result));
+    return work_on_search(c, plain_sqlite3BtreeTableMoveto(c, key, bias, result), false);
 }
 
 int sqlite3BtreeIndexMoveto(BtCursor *c, UnpackedRecord *key, int *result)
 {
-    return work_on_search(c, plain_sqlite3BtreeIndexMoveto(c, key, result));
+    return work_on_search(c, plain_sqlite3BtreeIndexMoveto(c, key, result), false);
 }
 
 /* A scan comes here when it is through with a page, which may have had one row.  The schema is
@@ -403,7 +407,7 @@ int sqlite3BtreeIndexMoveto(BtCursor *c, UnpackedRecord *key, int *result)
 static void work_on_scan(const BtCursor *c)
 {
     if (!c->pBtree->db->init.busy && weight_since && weight_since(DB_RULES_SCANS_COUNT))
-        (void)work_on_search(c, SQLITE_OK);
+        (void)work_on_search(c, SQLITE_OK, true);
 }
 
 static int btreeNext(BtCursor *c)
@@ -568,7 +572,7 @@ static void work_on_match(const struct work_match *m)
 {
     if (likes == LIKE_COUNTED)
         like_work += LIKE_LETTER * (u64)(*m->pattern_at - m->pattern) +
-                     (u64)(*m->text_at - m->text);
+                     (u64)(*m->text_at - m->text) / (like_is_light ? COPIES : 1);
 }
 
 /* For older entries: how far do they look alike?  A [set] counts as if it had the letter. */
@@ -623,7 +627,9 @@ static void likeFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
     like_work = 0;
     likes = work_is_bound() ? LIKE_COUNTED : work_since_7() ? LIKE_GUESSED : LIKE_FREE;
     if (likes == LIKE_FREE && product > OLD_FREE) work_on(2 * product);
+    like_is_light = weight_within && weight_within(DB_RULES_LIGHTER_SCANS);
     plain_likeFunc(c, argc, argv);
+    like_is_light = false;
     likes = LIKE_FREE;
     work_on(like_work);
 }

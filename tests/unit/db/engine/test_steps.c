@@ -1100,7 +1100,7 @@ static void a1_a_search_in_a_large_tree_counts(void **state)
     for (int n = 0; n < 2; n++) fixture_close(&f[n]);
 }
 
-/* Two steps for a row, but to read its page takes as long as a hundred. */
+/* Two steps for a row, but to read its page takes as long as dozens. */
 static void a1_a_scan_counts_the_pages_that_it_reads(void **state)
 {
     static const char *const sql[] = {
@@ -1124,7 +1124,7 @@ static void a1_a_scan_counts_the_pages_that_it_reads(void **state)
             used[n] = f[n].db->steps.used;
         }
         assert_int_equal(used[0], used[1]);
-        if (used[0] < 200000) fail_msg("%s: %" PRIu64 " steps", sql[i], used[0]);
+        if (used[0] < 75000) fail_msg("%s: %" PRIu64 " steps", sql[i], used[0]);
     }
     for (int n = 0; n < 2; n++) fixture_close(&f[n]);
 }
