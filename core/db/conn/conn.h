@@ -49,6 +49,7 @@ struct db_conn {
     uint64_t steps_left;  /* the entry has no more for that; 0: nobody asks */
     char *new_table;      /* owned; the latest that a statement was to make in main */
     struct db_stmt_cache cache;
+    unsigned n_functions; /* registered when it was opened */
 
     /* What db has for all of its connections; borrowed. */
     const struct db_context *ctx; /* of the entry being applied */

@@ -79,6 +79,7 @@ void db_effect_hook(void *arg, sqlite3 *sqlite, int op, const char *schema,
     e->tables |= tables_bit(number);
     e->rows++;
     e->entry = h;
+    if (d->n_extensions > 0) extensions_note_change(d, table, len);
     tap_row(d->tap, op, schema, table, old_rowid, new_rowid);
 }
 

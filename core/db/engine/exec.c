@@ -264,6 +264,9 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     r->c->interactive = r->req->told != NULL;
     d->effect.tables = DB_TABLES_ANY | (r->req->script ? DB_TABLES_OTHER : 0);
     steps_begin(&d->steps, exec_limit_of(ctx, r->req), ctx->rules);
+    /* A statement's program, and so its step count, depends on the version. */
+    if ((d->weight.rules < DB_RULES_TRUNCATE) != (ctx->rules < DB_RULES_TRUNCATE))
+        stmt_cache_clear(&r->c->cache);
     d->weight.rules = ctx->rules;
     d->weight.changed = &d->growth.changed;
     changed_begin(d->weight.changed, ctx->max_changed / 2); /* until it stands alone */
@@ -382,6 +385,7 @@ static enum err exec_apply(struct db *d, const struct db_context *ctx,
         r.fatal = db_commit(d, why);
     if (!r.fatal && conn_settings_any(d->w->overlay)) exec_drop_settings(&r);
     if (!r.fatal && r.indexes) r.fatal = db_renew_wrong(d, why);
+    if (!r.fatal) r.fatal = extensions_refresh(d, why);
     if (r.fatal) return r.fatal;
     /* Temporary objects would be in the way of others, and no snapshot can hold them. */
     return r.session || d->w->dirty ? db_writer_reopen(d, true, why) : ERR_OK;

@@ -183,6 +183,7 @@ static void exec_note_change(struct run *r, const struct db_prep *p, const char 
         sql_token_is(&t, "rollback"))
         schema_pay(d->w, 1);
     if (p->flags & PREP_SCHEMA) d->schema.added += len;
+    if (p->flags & PREP_SCHEMA) extensions_note_change(d, sql, len);
     /* What they keep in memory does not always go back with a rollback. */
     if (p->flags & PREP_VTAB) r->touched = true;
     if ((p->flags & PREP_VTAB) && r->failed) exec_schema_touched(r);
@@ -277,7 +278,9 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
     else
         weight_begin(&d->weight, &d->steps);
     if (makes) schema_limit(r->c);
+    extensions_begin_statement(d);
     rc = wants_rows ? exec_step_rows(r, p, last) : exec_step_once(r, p);
+    extensions_end_statement(d);
     weight_end();
     if (makes) r->c->too_long = schema_unlimit(r->c);
     if (as_plan) d->steps.used += steps_new(&d->steps, weight_plan_steps(&d->weight));

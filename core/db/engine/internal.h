@@ -18,6 +18,7 @@
 #include "core/base/map.h"
 #include "core/base/rand.h"
 #include "core/db/engine/legacy.h"
+#include "core/db/engine/extensions.h"
 #include "core/db/engine/snapshot.h"
 #include "core/db/engine/step.h"
 #include "core/db/engine/tables.h"
@@ -154,6 +155,7 @@ struct db {
     char **extensions;           /* owned */
     size_t n_extensions;
     uint64_t extensions_id;
+    struct extensions_state extensions_state;
     struct logger *logger;
     struct metrics *metrics;
     const struct clock *clock;
@@ -374,7 +376,7 @@ bool db_sink_columns(struct db_prep *p, bool qualify, struct row_sink *sink);
     "as "                                                                                \
     "a parameter"
 
-/* open.c: load the extensions of d into a connection, whose schema may use what it has been
+/* extensions.c: load the extensions of d into a connection, whose schema may use what it has been
  * given so far. */
 int db_extensions_load(const struct db *d, sqlite3 *sqlite, struct why *why);
 

@@ -18,6 +18,7 @@
 #include "core/base/metrics.h"
 #include "core/db/engine/internal.h"
 #include "core/db/vfs/vfs_spill.h"
+#include "core/db/sql/extension.h"
 
 enum {
     BUSY_MS = 5000,
@@ -41,6 +42,7 @@ static void open_configure_sqlite(void)
     /* Its statistics cost a global lock for each allocation. */
     sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
     chance_configure();
+    extension_inputs_configure();
     sqlite3_test_control(SQLITE_TESTCTRL_LOCALTIME_FAULT, 2, open_utc_localtime);
     (void)sqlite3_initialize();
 }
@@ -61,27 +63,6 @@ static int open_before_commit(void *arg)
 {
     atomic_store(&((struct db *)arg)->whole_before, 0);
     return 0;
-}
-
-int db_extensions_load(const struct db *d, sqlite3 *sqlite, struct why *why)
-{
-    char *text = NULL;
-    int rc = SQLITE_OK;
-
-    sqlite3_db_config(sqlite, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 1, NULL);
-    for (size_t i = 0; i < d->n_extensions && rc == SQLITE_OK; i++) {
-        rc = sqlite3_load_extension(sqlite, d->extensions[i], NULL, &text);
-        if (rc != SQLITE_OK)
-            why_set(why, ERR_INVALID, "load extension: %s",
-                    text ? text : "unknown error");
-        sqlite3_free(text);
-        text = NULL;
-    }
-    sqlite3_db_config(sqlite, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0, NULL);
-    if (rc == SQLITE_OK && trust_functions) trust_functions(sqlite);
-    if (rc == SQLITE_OK && (rc = trust_seal(sqlite)) != SQLITE_OK)
-        why_set(why, ERR_INVALID, "load extension: %s", sqlite3_errmsg(sqlite));
-    return rc;
 }
 
 static int open_prepare_control(struct db_conn *c, const char *sql, sqlite3_stmt **out)
@@ -217,7 +198,7 @@ static enum err open_conn(struct db_conn **out, struct db *d, const char *file,
         db_conn_close(c);
         return e;
     }
-    if (db_extensions_load(d, c->sqlite, why) != SQLITE_OK) {
+    if (extensions_attach(c, why) != SQLITE_OK) {
         db_conn_close(c);
         return ERR_INVALID;
     }
@@ -228,6 +209,7 @@ static enum err open_conn(struct db_conn **out, struct db *d, const char *file,
         return e;
     }
     db_settings_apply(c);
+    if (extension_function_count) c->n_functions = extension_function_count(c->sqlite);
     if (writer) {
         atomic_store(&d->room.pages, (uint32_t)dbconn_int(c, "PRAGMA page_count"));
         atomic_store(&d->room.unused, (uint32_t)dbconn_int(c, "PRAGMA freelist_count"));
@@ -422,6 +404,7 @@ static struct db *open_new(const struct db_options *o)
     map_init(&d->schema.virtuals, rand_entropy());
     allowance_reads_init(&d->reads);
     db_changes_init(&d->changes);
+    buf_init(&d->extensions_state.tables, 0);
     db_redo_init(&d->redo);
     sums_init(&d->sums, o->damaged, o->damaged_arg);
     pthread_rwlock_init(&d->name_lock, NULL);
@@ -567,6 +550,7 @@ void db_close(struct db *d)
     sums_fini(&d->sums);
     for (size_t i = 0; i < d->n_extensions; i++) free(d->extensions[i]);
     free(d->extensions);
+    buf_fini(&d->extensions_state.tables);
     free(d->scratch_dir);
     free(d->path);
     free(d->file);

@@ -397,7 +397,8 @@ static struct db_allowance *query_begin(struct db_reader *r, const struct db_sto
 
 static void query_end(struct db_reader *r, struct db_allowance *before)
 {
-    if (allowance_lost(&r->allowance)) r->conn->dirty = true;
+    if (allowance_lost(&r->allowance) || (r->conn && extensions_added_function(r->conn)))
+        r->conn->dirty = true;
     allowance_end(&r->allowance);
     allowance_leave(before);
 }

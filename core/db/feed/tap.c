@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT */
+#define SQLITE_ENABLE_PREUPDATE_HOOK /* for its declarations in sqlite3.h */
 #include "core/db/feed/tap.h"
 
 #include <stdlib.h>
 
 #include "core/db/feed/feed.h"
+#include "core/db/sql/extension.h"
+#include "core/db/sql/rules.h"
 #include "core/db/sql/tapped.h"
 #include "core/db/sql/text.h"
 #include "core/db/feed/change.h"
@@ -163,6 +166,15 @@ static void tap_on_schema(struct tapped_listener *l)
     t->sql = NULL;
 }
 
+/* SQLite reports sqlite3_blob_write() as a DELETE of the whole row, which it is not. Virtual
+ * tables preallocate such rows, megabytes at a time, and they would evict all other events. */
+static bool tap_skips_row(const struct tap *t)
+{
+    return t->c->ctx->rules >= DB_RULES_EXTENSIONS &&
+           (sqlite3_preupdate_blobwrite(t->c->sqlite) >= 0 ||
+            extension_row_is_binary_storage(t->c->sqlite));
+}
+
 void tap_row(struct tap *t, int op, const char *schema, const char *table, int64_t old_id,
              int64_t new_id)
 {
@@ -175,6 +187,10 @@ void tap_row(struct tap *t, int op, const char *schema, const char *table, int64
     struct db_weight *weight = weight_swap(NULL);
     const uint64_t spent = t->spent;
 
+    if (tap_skips_row(t)) {
+        (void)weight_swap(weight);
+        return;
+    }
     t->row.read = 0;
     if (tap_goes_on(t) && tapped_row(t->c->sqlite, &t->row))
         (void)tap_add(

@@ -25,6 +25,10 @@
 
 #include "core/db/sql/sqlite/work.c"
 
+#include "core/db/sql/sqlite/extension.c"
+
+#include "core/db/sql/sqlite/truncate.c"
+
 #include "core/db/sql/sqlite/temp.c"
 
 #include "core/db/sql/sqlite/searches.c"

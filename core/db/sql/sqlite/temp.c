@@ -31,11 +31,15 @@ void sqlite3AlterRenameTable(Parse *p, SrcList *table, Token *to)
 {
     char *name = sqlite3NameFromToken(p->db, to);
     const Table *t = name && table ? sqlite3LocateTableItem(p, 0, &table->a[0]) : NULL;
+    const u64 defensive = p->db->flags & SQLITE_Defensive;
 
     if (t) temp_refuse_name(p, t, name);
+    if (t && p->db->nExtension > 0 && extension_allows_rename(p->db, t, name))
+        p->db->flags &= ~defensive;
     sqlite3DbFree(p->db, name);
     if (p->nErr)
         sqlite3SrcListDelete(p->db, table);
     else
         plain_sqlite3AlterRenameTable(p, table, to);
+    p->db->flags |= defensive;
 }

@@ -369,6 +369,12 @@ static void work_on_match(const struct work_match *);
         work_on_small(c);                                                                \
     } while (0)
 
+/* extension.c, truncate.c */
+struct Parse;
+struct Table;
+static void extension_randomness(int, void *);
+static int truncate_report_rows(struct Parse *, struct Table *, int);
+
 #define memcpy(to, from, n)  work_copy(to, from, n)
 #define memmove(to, from, n) work_move(to, from, n)
 #define memcmp(a, b, n)      work_compare(a, b, n)

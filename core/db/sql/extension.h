@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Support for loadable extensions that needs SQLite's internals (sqlite/extension.c).
+ * These functions are NULL in a build with plain SQLite.
+ *
+ * Also compiled with the amalgamation, so it does not include sqlite3.h.
+ */
+#ifndef CORE_SQL_EXTENSION_H
+#define CORE_SQL_EXTENSION_H
+
+#include <stdbool.h>
+
+struct sqlite3;
+
+/* sqlite3_load_extension() that leaves the main database unchanged. An entry point that
+ * tries to write runs a second time, on an empty scratch database, and *wrote is set.
+ * The caller keeps the library open: SQLite unloads it if the first run fails. */
+int extension_load(struct sqlite3 *db, const char *path, bool *wrote, char **error)
+    __attribute__((weak));
+
+/* The number of function names that are registered on the connection. */
+unsigned extension_function_count(struct sqlite3 *db) __attribute__((weak));
+
+/* In the preupdate hook: is the row in a table with a BLOB column that stores the data of
+ * an extension's virtual table? */
+bool extension_row_is_binary_storage(struct sqlite3 *db) __attribute__((weak));
+
+/* Serve this thread's calls of sqlite3_randomness() from extensions. NULL restores
+ * SQLite's generator. */
+void extension_set_randomness(void (*fill)(int len, void *out)) __attribute__((weak));
+
+#endif
