@@ -106,3 +106,18 @@ def debian_program(name, *packages):
                   'rm ./*.deb && exit; done; exit 1' % name)
         _run(["sh", "-c", script, "sh", *packages], "Debian's " + name, cwd=directory)
     return os.path.join(_once(name, make), "usr", "bin", name)
+
+
+def sqlean():
+    """sqlean.so, built from the sources in its author's Python package."""
+    def make(directory):
+        archive = python_source("sqlean-source", python_with("sqlite-vec", "sqlite-vec==0.1.9"), "sqlean.py==3.50.4.5")
+        modules = "define", "text", "time", "uuid"
+        entry = ('#include "sqlite3ext.h"\nSQLITE_EXTENSION_INIT1\n'
+                 "int sqlite3_sqlean_init(sqlite3 *db, char **error, const sqlite3_api_routines *api) {"
+                 "SQLITE_EXTENSION_INIT2(api);" + "".join(f"int {m}_init(sqlite3 *); {m}_init(db);" for m in modules) +
+                 "return SQLITE_OK; }")
+        subprocess.run(["tar", "-xf", archive, "--strip-components=1"], cwd=directory, check=True)
+        subprocess.run(["cc", "-w", "-shared", "-fPIC", "-Isqlite", "-o", "sqlean.so", *(f"sqlite/sqlean-{m}.c" for m in modules),
+                        "-x", "c", "-"], input=entry, text=True, cwd=directory, check=True)
+    return os.path.join(_once("sqlean", make), "sqlean.so")
