@@ -58,7 +58,9 @@ static enum err serve_explain(enum db_verdict verdict, struct why *why)
         return why_set(why, ERR_TOO_BIG,
                        "transaction too large: "
                        "at COMMIT it is one write, and takes more time or room than "
-                       "one may; nothing of it was done, so make several of it");
+                       "one may; nothing of it was done, so make several of it"
+                       " (the limits are -db-max-write-time and a quarter of the free "
+                       "space, which is memory without -on-disk)");
     case VERDICT_LOST:
         return why_set(why, ERR_ABORTED,
                        ORDER_LOST
