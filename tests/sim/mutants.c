@@ -32,7 +32,7 @@ static const struct mutant mutants[] = {
     {"time-forgotten", RAFT_MUT_NONE, NODE_MUT_TIME_FORGOTTEN, 18, false},
     {"read-too-early", RAFT_MUT_NONE, NODE_MUT_READ_TOO_EARLY, 53, false},
     {"any-cluster", RAFT_MUT_NONE, NODE_MUT_ANY_CLUSTER, 6, false},
-    {"lease-too-early", RAFT_MUT_NONE, NODE_MUT_LEASE_TOO_EARLY, 2, false},
+    {"lease-too-early", RAFT_MUT_NONE, NODE_MUT_LEASE_TOO_EARLY, 22, false},
     {"digest-ignored", RAFT_MUT_NONE, NODE_MUT_DIGEST_IGNORED, 14, false},
     {"failed-passed-over", RAFT_MUT_NONE, NODE_MUT_FAILED_PASSED_OVER, 9, false},
     {"ids-not-checked", RAFT_MUT_NONE, NODE_MUT_IDS_NOT_CHECKED, 9, false},

@@ -27,6 +27,7 @@
 enum {
     CELLS = 6,
     AT_ONCE = 4,
+    AT_ONCE_WITH_LEASES = 12, /* so that a queue forms */
     TRIES = 30,
     AGAIN_US = 250 * MS,
     LATE_US = 2000 * MS,
@@ -316,7 +317,8 @@ void transactions_chaos(struct sim *w)
 {
     struct tx *t;
 
-    if (!w->c.transactions || !w->set_up || w->open_txs == AT_ONCE) return;
+    if (!w->c.transactions || !w->set_up) return;
+    if (w->open_txs == (w->c.leases ? AT_ONCE_WITH_LEASES : AT_ONCE)) return;
     t = calloc(1, sizeof *t);
     w->txs = realloc(w->txs, (w->n_txs + 1) * sizeof(struct tx *));
     CHECK(t != NULL && w->txs != NULL);
