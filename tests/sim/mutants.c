@@ -33,8 +33,8 @@ static const struct mutant mutants[] = {
     {"read-too-early", RAFT_MUT_NONE, NODE_MUT_READ_TOO_EARLY, 53, false},
     {"any-cluster", RAFT_MUT_NONE, NODE_MUT_ANY_CLUSTER, 6, false},
     {"lease-too-early", RAFT_MUT_NONE, NODE_MUT_LEASE_TOO_EARLY, 22, false},
-    {"digest-ignored", RAFT_MUT_NONE, NODE_MUT_DIGEST_IGNORED, 14, false},
-    {"failed-passed-over", RAFT_MUT_NONE, NODE_MUT_FAILED_PASSED_OVER, 9, false},
+    {"digest-ignored", RAFT_MUT_NONE, NODE_MUT_DIGEST_IGNORED, 9, false},
+    {"failed-passed-over", RAFT_MUT_NONE, NODE_MUT_FAILED_PASSED_OVER, 54, false},
     {"ids-not-checked", RAFT_MUT_NONE, NODE_MUT_IDS_NOT_CHECKED, 9, false},
     {"lost-not-stored", RAFT_MUT_NONE, NODE_MUT_LOST_NOT_STORED, 144, false},
 };
