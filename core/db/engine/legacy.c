@@ -70,9 +70,11 @@ static void legacy_version(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 
 int legacy_configure(struct db_conn *c)
 {
-    int rc = sqlite3_exec(c->sqlite, "PRAGMA function_list", legacy_note_function,
-                          &c->db->legacy, NULL);
+    int rc = SQLITE_OK;
 
+    if (c->db->n_extensions > 0)
+        rc = sqlite3_exec(c->sqlite, "PRAGMA function_list", legacy_note_function,
+                          &c->db->legacy, NULL);
     if (rc != SQLITE_OK) return rc;
 #ifdef SQLITE_DBCONFIG_FP_DIGITS /* versions without it always use 15 */
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_FP_DIGITS, LEGACY_REAL_DIGITS, NULL);
