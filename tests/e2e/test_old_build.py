@@ -171,11 +171,15 @@ class Writer(threading.Thread):
 @pytest.mark.parametrize("end", ["stop", "kill"])
 @pytest.mark.parametrize("order", [(1, 2, 3), (3, 2, 1)], ids=["leader_first", "leader_last"])
 def test_e7_an_upgrade_node_by_node_loses_no_acknowledged_write(cluster, mode, order, end):
+    upgrade_under_writes(cluster, OLD, mode, order, end)
+
+
+def upgrade_under_writes(cluster, old, mode, order, end, each_step=lambda: None):
     flags = [*mode, "-raft-snap", "100", "-raft-snap-int", "100ms"]
-    first = add(cluster, OLD, *flags)
+    first = add(cluster, old, *flags)
     first.execute(*SCHEMA)
     for _ in range(2):
-        add(cluster, OLD, *flags, via=first)
+        add(cluster, old, *flags, via=first)
     cluster.wait_secret()
     lead(cluster, first)
     writers = [Writer(node) for node in cluster.nodes]
@@ -194,6 +198,7 @@ def test_e7_an_upgrade_node_by_node_loses_no_acknowledged_write(cluster, mode, o
             cluster[i].program = NEW
             cluster[i].start()
             wait_writes()
+            each_step()
     finally:
         for writer in writers:
             writer.enough.set()

@@ -1,0 +1,201 @@
+"""Fixtures written by the releases (released/), and their generator:
+
+    python3 tests/e2e/releases.py BIN_OF_71987386 BIN_OF_7fe330a1
+
+Each argument is the build/bin directory of that release; 71987386 must be built on Debian 12. The expected rows in a
+fixture are what the release itself returned.
+"""
+import json
+import pathlib
+import sys
+import tarfile
+import tempfile
+import zlib
+
+from conftest import BRISK, Cluster, Node, wait_until
+
+FIXTURES = pathlib.Path(__file__).parent / "released"
+FIRST, SECOND = "71987386", "7fe330a1"
+MODES = {"memory": [], "disk": ["-on-disk"]}
+# A cluster's configuration holds its addresses.
+HOSTS = ["127.113.0.1", "127.113.0.2", "127.113.0.3"]
+
+SCHEMA = [
+    "CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, v TEXT, luck DEFAULT (random()), at DEFAULT CURRENT_TIMESTAMP)",
+    "CREATE TABLE reals(v REAL)",
+    "CREATE INDEX as_text ON reals(v || '')",
+    "CREATE TABLE sums(v)",
+    "CREATE TABLE gaps(v)",
+    "CREATE VIRTUAL TABLE search USING fts5(text)",
+    "CREATE TRIGGER indexed AFTER INSERT ON t BEGIN INSERT INTO search VALUES(NEW.v); END",
+]
+# Each release refuses some of these.
+WRITES = [
+    "INSERT INTO t(v) VALUES(1.0 / 3), (CAST(0.1 + 0.2 AS TEXT) || '!'), (2e100 / 3)",
+    "INSERT INTO t(v) VALUES(concat('a', 'b'))",
+    "INSERT INTO t(v) VALUES(iif(1, 'not called', unhex('41')))",
+    "INSERT INTO t(v) SELECT string_agg(id, ',') FROM t",
+    "INSERT INTO t(v) VALUES(sqlite_version())",
+    "INSERT INTO t(v) SELECT page_size FROM pragma_page_size",
+    "INSERT INTO t(v) VALUES('ordinary')",
+    "UPDATE reals SET v = v / 7",
+    "INSERT INTO reals VALUES(0.1 + 0.2)",
+    "INSERT INTO sums SELECT sum(value) FROM json_each('[1e16, 1.0, -1e16]')",
+    "INSERT INTO gaps VALUES('x'), ('y'), ('z')",
+    "DELETE FROM gaps WHERE v = 'x'",
+    "VACUUM",
+    "DELETE FROM gaps WHERE rowid = 2",
+]
+TABLES = ["t", "reals", "sums", "gaps", "search", "sqlite_sequence"]
+
+
+def rows(node):
+    return {table: node.query(f"SELECT rowid, * FROM {table} ORDER BY 1", params="?level=none") for table in TABLES}
+
+
+def files(directory):
+    """The checksum of every file below it."""
+    return {path.relative_to(directory): zlib.crc32(path.read_bytes()) for path in pathlib.Path(directory).rglob("*") if path.is_file()}
+
+
+def unpack(name, directory):
+    """Returns the expected rows. Data directories are named after their node."""
+    with tarfile.open(FIXTURES / f"{name}.tar.xz") as archive:
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)
+        archive.extractall(directory)
+    return json.loads(pathlib.Path(directory, "rows.json").read_text())
+
+
+def backup_config(directory):
+    path = pathlib.Path(directory, "backup.json")
+    path.write_text(json.dumps({"type": "file", "mode": "incremental", "interval": "50ms",
+                                "sub": {"dir": f"{directory}/store", "name": "db"}}))
+    return str(path)
+
+
+def place(node, directory):
+    """Give a cluster member its fixed address and its data directory."""
+    node.host, node.http, node.raft = HOSTS[int(node.id) - 1], 4101, 4102
+    node.data = f"{directory}/{node.id}"
+    node.timeouts = BRISK
+    return node
+
+
+def start_all(cluster):
+    for node in cluster.nodes:
+        node.launch()
+    for node in cluster.nodes:
+        node.wait_ready()
+
+
+def pack(name, directory, expected, parts):
+    def keep(member):
+        member.uid, member.gid, member.uname, member.gname = 0, 0, "", ""
+        return None if member.name.endswith(("/reserve", "-lock")) else member
+
+    pathlib.Path(directory, "rows.json").write_text(json.dumps(expected))
+    with tarfile.open(FIXTURES / f"{name}.tar.xz", "w:xz", preset=1) as archive:
+        for part in ["rows.json", *parts]:
+            archive.add(f"{directory}/{part}", part, filter=keep)
+
+
+def write(node):
+    for sql in WRITES:
+        node.execute(sql, errors=True)
+
+
+def single_node(program, directory):
+    node = Node(directory)
+    node.program, node.data = program, f"{directory}/1"
+    return node
+
+
+def make_directory(program, name, flags, end):
+    with tempfile.TemporaryDirectory() as directory:
+        node = single_node(program, directory).start(*flags)
+        node.execute(*SCHEMA)
+        write(node)
+        assert node.post("/snapshot").status == 200
+        write(node)
+        expected = rows(node)
+        end(node)
+        pack(name, directory, expected, ["1"])
+
+
+def make_converted(program):
+    """Killed under the first release, then again under the second, which has replayed the tail its own way."""
+    with tempfile.TemporaryDirectory() as directory:
+        unpack(f"{FIRST}-memory-killed", directory)
+        node = single_node(program, directory).start()
+        write(node)
+        expected = rows(node)
+        node.kill()
+        pack(f"{SECOND}-converted", directory, expected, ["1"])
+
+
+def make_backup(program):
+    with tempfile.TemporaryDirectory() as directory:
+        node = single_node(program, directory).start("-auto-backup", backup_config(directory))
+        node.execute(*SCHEMA)
+        node.wait_log("has a new base")
+        write(node)
+        last = node.post("/db/execute?raft_index", ["INSERT INTO t(v) VALUES('last')"]).json["raft_index"]
+        objects = pathlib.Path(directory, "store", "db.history")
+        wait_until(lambda: any(int(path.name.split("-")[4]) >= last for path in objects.glob("[!.]*")), "the upload")
+        expected = rows(node)
+        node.stop()
+        pack(f"{SECOND}-backup", directory, expected, ["store"])
+
+
+def make_clusters(first, second):
+    """Node 3 misses writes under the first release, and catches up with other results under the second."""
+    with tempfile.TemporaryDirectory() as directory:
+        cluster = Cluster(None)
+        for i in "123":
+            node = place(Node(directory, i), directory)
+            node.program = first
+            cluster.nodes.append(node.start(*(["-join", f"{HOSTS[0]}:4102"] if i != "1" else [])))
+            node.flags = []
+        cluster.wait_voters(3)
+        cluster[1].execute(*SCHEMA)
+        cluster.wait_same("SELECT name FROM sqlite_schema")
+        cluster[3].stop()
+        write(cluster.leader())
+        cluster.wait_same("SELECT * FROM gaps")
+        expected = rows(cluster[1])
+        for node in cluster.alive():
+            node.stop()
+        pack(f"{FIRST}-lagging-cluster", directory, expected, "123")
+
+        for node in cluster.nodes:
+            node.program = second
+        start_all(cluster)
+        cluster.wait_secret()
+        wait_equal_hashes(cluster)
+        assert rows(cluster[3]) != expected
+        for node in cluster.nodes:
+            node.stop()
+        pack(f"{SECOND}-diverged-cluster", directory, expected, "123")
+
+
+def wait_equal_hashes(cluster):
+    def equal():
+        hashes = {int(node.get("/status").json["store"]["effect_hash"], 16) for node in cluster.nodes}
+        return len(hashes) == 1 and 0 not in hashes
+    wait_until(equal, "equal effect hashes")
+
+
+def main():
+    programs = {FIRST: f"{sys.argv[1]}/rqlited", SECOND: f"{sys.argv[2]}/rqlited"}
+    FIXTURES.mkdir(exist_ok=True)
+    for release, program in programs.items():
+        for mode, flags in MODES.items():
+            make_directory(program, f"{release}-{mode}-clean", flags, Node.stop)
+            make_directory(program, f"{release}-{mode}-killed", flags, Node.kill)
+    make_converted(programs[SECOND])
+    make_backup(programs[SECOND])
+    make_clusters(programs[FIRST], programs[SECOND])
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,153 @@
+"""What users stored with a release opens with the same rows (fixtures: releases.py)."""
+import os
+import shutil
+import subprocess
+
+import pytest
+
+import releases
+import test_old_data
+from conftest import IN_SOAK, ROOT, run, wait_until
+from releases import FIRST, MODES, SECOND, files, rows, unpack
+from test_old_build import upgrade_under_writes
+
+addresses = test_old_data.addresses
+
+
+def released_binary(release):
+    """RQLITED_<release> names one; otherwise it is built once from the repository's history."""
+    if path := os.environ.get("RQLITED_" + release):
+        return path
+    if release == FIRST and subprocess.getoutput("pkg-config --modversion sqlite3") != "3.40.1":
+        pytest.skip(f"{FIRST} needs Debian 12's SQLite")
+    done = subprocess.run(["bash", f"{ROOT}/tests/lib/old-build", release], capture_output=True, text=True, check=False)
+    if done.returncode == 77:
+        pytest.skip(done.stderr.strip())
+    assert done.returncode == 0, done.stderr[-3000:]
+    return done.stdout.strip()
+
+
+def open_fixture(node, directory, name):
+    node.data = f"{directory}/1"
+    return unpack(name, directory)
+
+
+def warning(node):
+    return node.get("/status").json.get("upgrade", {}).get("warning")
+
+
+def check_survives_restarts(node):
+    node.execute("INSERT INTO t(v) VALUES(concat(1.0 / 3))", "UPDATE reals SET v = v / 3")
+    assert node.one("SELECT v FROM t ORDER BY id DESC LIMIT 1") == "0.33333333333333332"
+    expected = rows(node)
+    assert rows(node.kill().start()) == expected
+    assert rows(node.restart()) == expected
+    assert node.one("PRAGMA integrity_check") == "ok"
+
+
+@pytest.mark.parametrize("kind", MODES)
+@pytest.mark.parametrize("release, end", [(FIRST, "clean"), (SECOND, "clean"), (SECOND, "killed")])
+def test_a_directory_opens_unchanged(node, directory, release, kind, end):
+    expected = open_fixture(node, directory, f"{release}-{kind}-{end}")
+    assert rows(node.start(*MODES[kind])) == expected
+    assert warning(node) is None and not os.path.exists(node.in_data("before-upgrade"))
+    check_survives_restarts(node)
+
+
+def test_a_tail_that_the_second_release_replayed_keeps_those_results(node, directory):
+    expected = open_fixture(node, directory, f"{SECOND}-converted")
+    assert rows(node.start()) == expected
+    check_survives_restarts(node)
+
+
+@pytest.mark.parametrize("kind", MODES)
+def test_a_killed_first_release_is_imitated_and_kept(node, directory, kind):
+    expected = open_fixture(node, directory, f"{FIRST}-{kind}-killed")
+    original = files(node.data)
+    found = rows(node.start(*MODES[kind]))
+    assert [table for table in expected if found[table] != expected[table]] == ["sums"]  # hence the warning
+    assert node.one("PRAGMA integrity_check") == "ok"
+    check_survives_restarts(node)
+    assert node.in_data("before-upgrade") in warning(node) and "SIGTERM" in warning(node)
+    node.wait_log(warning(node))
+    assert files(node.in_data("before-upgrade")) == original
+    shutil.rmtree(node.in_data("before-upgrade"))
+    assert warning(node.restart()) is None
+
+
+def test_a_tail_is_not_replayed_without_a_copy(node, directory):
+    open_fixture(node, directory, f"{FIRST}-memory-killed")
+    original = files(node.data)
+    assert node.launch(command=["prlimit", "--fsize=500000", *node.command()]).wait_end() == 1
+    assert "cannot keep a copy" in node.log()
+    assert files(node.data) == original
+
+
+@IN_SOAK
+@pytest.mark.parametrize("kind", MODES)
+def test_the_migration_in_the_warning_is_exact(node, directory, kind):
+    expected = open_fixture(node, directory, f"{FIRST}-{kind}-killed")
+    node.start(*MODES[kind]).stop()
+    node.data = shutil.move(node.in_data("before-upgrade"), f"{directory}/again")
+    current, node.program = node.program, released_binary(FIRST)
+    node.start().stop()
+    node.program = current
+    assert rows(node.start()) == expected and warning(node) is None
+
+
+def test_a_node_that_joins_gets_the_rows_of_a_killed_first_release(cluster, directory):
+    first = cluster.make_node("1")
+    cluster.nodes.append(first)
+    open_fixture(first, directory, f"{FIRST}-memory-killed")
+    expected = rows(first.start())
+    joiner = cluster.add()
+    releases.wait_equal_hashes(cluster)
+    assert rows(joiner) == expected and "made anew" not in joiner.log()
+
+
+def test_an_incremental_backup_is_restored(node, directory):
+    expected = unpack(f"{SECOND}-backup", directory)
+    status, out, err = run("restore", "-from", releases.backup_config(directory), node.data)
+    assert status == 0 and "the effect hash is the cluster's" in out and " 0 entries" not in out, out + err
+    assert rows(node.start()) == expected
+
+
+@pytest.mark.parametrize("name, repaired", [(f"{FIRST}-lagging-cluster", []), (f"{SECOND}-diverged-cluster", ["3"])])
+def test_e6_equal_hashes_mean_equal_rows_after_an_upgrade(addresses, cluster, directory, name, repaired):
+    expected = unpack(name, directory)
+    cluster.nodes += [releases.place(cluster.make_node(i), directory) for i in "123"]
+    releases.start_all(cluster)
+    wait_until(lambda: any(os.path.exists(n.in_data("content-checked")) for n in cluster.nodes), "the content check")
+    releases.wait_equal_hashes(cluster)
+    for node in cluster.nodes:
+        assert rows(node.wait_ready()) == expected
+    assert [node.id for node in cluster.nodes if "made anew" in node.log()] == repaired
+
+
+@IN_SOAK
+def test_a_rolling_upgrade_from_the_first_release_names_the_remedy_and_can_be_undone(addresses, cluster, directory):
+    expected = unpack(f"{FIRST}-lagging-cluster", directory)
+    cluster.nodes += [releases.place(cluster.make_node(i), directory) for i in "123"]
+    cluster[1].program = cluster[2].program = released_binary(FIRST)
+    for node in cluster.nodes:
+        node.launch()
+    upgraded = cluster[3]
+    upgraded.wait_log("stop all nodes with SIGTERM")
+    upgraded.kill()
+    upgraded.program, upgraded.data = cluster[1].program, upgraded.in_data("before-upgrade")
+    upgraded.start().wait_rows("SELECT rowid, * FROM t", expected["t"])
+
+
+@pytest.mark.parametrize("kind, order, end", [("memory", (1, 2, 3), "stop"), ("disk", (3, 2, 1), "kill")])
+def test_e7_a_rolling_upgrade_under_writes_keeps_replicas_equal(cluster, brisk, kind, order, end):
+    def write_through_each_node():
+        for node in cluster.nodes:
+            node.write("CREATE TABLE IF NOT EXISTS other(v TEXT)", "DELETE FROM other",
+                       "INSERT INTO other VALUES(1.0 / 3), (random()), (datetime())", "ANALYZE", "VACUUM")
+            node.post("/db/load?transaction", "DROP TABLE other; nonsense;")
+            node.post("/db/load?db_timeout=1ns", "INSERT INTO other SELECT v FROM t;")
+            node.write("INSERT INTO other VALUES('still there')")
+
+    upgrade_under_writes(cluster, released_binary(SECOND), MODES[kind], order, end, write_through_each_node)
+    rules = cluster.leader().get("/status").json["store"]["rules"]
+    assert rules["in_use"] == rules["newest"]

@@ -1,0 +1,83 @@
+"""Names that programs rely on. The lists in released/ may only grow; at a release, add its names with
+
+    python3 tests/e2e/test_released_interfaces.py
+
+Routes are added by hand, each with the status of an empty request to a single node.
+"""
+import os
+import re
+import subprocess
+import tempfile
+
+import pytest
+
+from conftest import BIN, Node
+from releases import FIXTURES
+
+
+def output(*command):
+    return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False).stdout
+
+
+def flags(_node):
+    found = set()
+    for program in ("rqlited", "rqlited restore", "rqlite", "rqbench"):
+        name, *words = program.split()
+        for names in re.findall(r"^ {1,6}(-[\w-]+(?:, -[\w-]+)*)", output(f"{BIN}/{name}", *words, "--help"), re.M):
+            found |= {f"{program} {flag}" for flag in names.split(", ")}
+    return found
+
+
+def metrics(node):
+    node.start().execute("CREATE TABLE t(a)")
+    return set(re.findall(r"^# TYPE (\S+)", node.get("/metrics").text, re.M))
+
+
+def symbols(_node):
+    library = os.path.join(BIN, "..", "lib", "librqlite.so.0")
+    return set(re.findall(r" (rqlite_\S+)", output("nm", "-D", "--defined-only", library)))
+
+
+def released(name):
+    return set((FIXTURES / f"{name}.txt").read_text().splitlines())
+
+
+@pytest.mark.parametrize("collect", [flags, metrics, symbols])
+def test_no_released_name_is_missing(node, collect):
+    expected = released(collect.__name__)
+    assert expected and not expected - collect(node)
+
+
+def test_every_released_route_responds(node):
+    node.start()
+    for line in sorted(released("routes")):
+        method, path, statuses = line.split()
+        assert str(node.ask(method, path).status) in statuses.split("|"), line
+
+
+def test_a_body_that_names_no_node_transfers_leadership_to_any(cluster):
+    cluster.start(2)
+    for body in (["x"], '["x"]', "x"):
+        before = cluster.leader()
+        assert before.post("/leader?wait", body).status == 200
+        assert cluster.leader() is not before
+
+
+def test_bare_sql_is_an_invalid_json_body(node):
+    node.start()
+    for path in ("/db/execute", "/db/query", "/db/request"):
+        response = node.post(path, "SELECT 1")
+        assert (response.status, response.text) == (400, "invalid JSON body\n")
+
+
+def record(collect):
+    with tempfile.TemporaryDirectory() as directory:
+        node = Node(directory)
+        names = released(collect.__name__) | collect(node)
+        node.clean_up()
+    (FIXTURES / f"{collect.__name__}.txt").write_text("".join(name + "\n" for name in sorted(names)))
+
+
+if __name__ == "__main__":
+    for each in (flags, metrics, symbols):
+        record(each)
