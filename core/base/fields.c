@@ -65,10 +65,11 @@ static const char *fields_hint(const char *text, size_t len)
         if (quoted || isspace((unsigned char)c)) continue;
         if (c == '/' || c == '#') return ": JSON allows no comments or unquoted strings";
         if (c == '\'' || (c & 0x80)) return ": use plain double quotes and plain spaces";
+        if (c == '`') return ": remove the Markdown code fence";
         if (last == ',' && (c == '}' || c == ']')) return ": remove the trailing comma";
         last = c;
     }
-    return "";
+    return last || quoted ? "" : ": the file is empty";
 }
 
 static enum err fields_syntax_error(const json_error_t *error, const char *hint,
@@ -94,7 +95,7 @@ static enum err fields_load(const struct doc **out, struct arena *a, const char 
     *out = NULL;
     if (!v)
         return fields_syntax_error(
-            &error, text && format != &RESPONSE ? fields_hint(text, len) : "", format,
+            &error, format != &RESPONSE ? fields_hint(text ? text : "", len) : "", format,
             why);
     fields_add(holder, "", v, 0);
     json_decref(v);

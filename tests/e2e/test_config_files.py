@@ -48,6 +48,7 @@ def test_discovery_file_with_a_byte_order_mark_is_read(encoding, node, directory
 def test_syntax_error_names_its_cause_but_no_secret(flag, node, directory):
     path = Path(directory, "file")
     for text, cause in [(b'["hunter2",]', "trailing comma"), (b"// hunter2\n[]", "comments"), (b"['hunter2']", "double quotes"),
+                        (b"", "is empty"), (b"```json\n[]\n```", "code fence"),
                         (b'["hunter2\xe4"]', "UTF-8"), (b'["C:\\hunter2"]', "backslash"), ("[]".encode("utf-16-le"), "UTF-8")]:
         path.write_bytes(text)
         assert node.launch(flag, str(path)).wait_end() == 1
