@@ -323,7 +323,7 @@ static const struct command {
      BEFORE_ALL},
     {".leader", "", "Show the leader of the cluster", command_leader, ANYWHERE},
     {".mode", "[" COMMANDS_MODES "]",
-     "Show or set output mode of query results; behind insert may stand its table",
+     "Show or set output mode of query results; insert takes a table name",
      commands_command_mode, BEFORE_ROWS},
     {".nodes", "[all]", "Show voting nodes of the cluster, or all nodes", command_nodes,
      ANYWHERE},

@@ -31,26 +31,18 @@ static void rqlite_print_man(void)
     man_section(out, "DESCRIPTION");
     man_text(
         out,
-        "Connects to a node of a cluster, host[:port] or a URL, and runs the statements "
-        "given, or those typed, "
-        "or read from standard input. A statement ends with a semicolon, and what ends "
-        "so is never cut at a line break. Text in which none comes before the input, the "
-        "paste or a command ends it is run line by line if every line is a whole "
-        "statement, and otherwise as one. On a terminal a statement that only "
-        "reads runs as soon as it is complete; so do PRAGMA, which may set something, "
-        "and BEGIN, COMMIT and the like. "
-        "CREATE TABLE and INSERT ... VALUES typed on one line run at once. Other schema "
-        "changes run when a command, another statement or an empty line follows. UPDATE, "
-        "DELETE and INSERT ... SELECT always wait for a semicolon, as does ROLLBACK "
-        "while a savepoint is open. "
-        "As in the sqlite3 shell a line between statements that begins with # is a "
-        "comment, "
-        "and go or / in a line of its own ends a statement. "
-        "When a statement fails, the rest of its line is not run. A script goes on "
-        "behind "
-        "it, as in the sqlite3 shell, unless -bail is given. But it ends where a command "
-        "or a transaction has failed, or what only a node refuses, as its rest may count "
-        "on a copy that was not made; so does what was pasted.");
+        "Connects to a node (host[:port] or a URL) and runs statements from the "
+        "arguments, the terminal or standard input. A statement ends with a "
+        "semicolon, or with go or / on a line of its own. Input without semicolons "
+        "runs line by line if every line is a complete statement. Between statements,"
+        " # starts a comment line. At a terminal, queries, PRAGMAs, transaction "
+        "statements, and one-line CREATE TABLE and INSERT ... VALUES run at Enter. "
+        "Other schema changes run when a command, another statement or an empty line "
+        "follows. UPDATE, DELETE and INSERT ... SELECT always wait for a semicolon, "
+        "as does ROLLBACK while a savepoint is open. An error skips the rest of its "
+        "line or paste. A script continues unless -bail is given, but always stops at"
+        " a failed command, a failed transaction, or a statement that only rqlited "
+        "rejects.");
     man_text(out,
              "Errors go to standard error, unless both input and output are a terminal. "
              "The exit status is 1 if an option is invalid, no node is reachable, or a "
@@ -87,13 +79,10 @@ static void rqlite_print_man(void)
     man_section(out, "OPTIONS");
     options_man(out);
     man_section(out, "COMMANDS");
-    man_text(
-        out,
-        "Every line that does not begin with one of these is sent as SQL. Tab completes "
-        "commands and what they take (files, modes, tables), and in SQL keywords, "
-        "functions, tables and columns. .backup, .dump, .import, .restore and .boot show "
-        "on a "
-        "terminal how far they are, how fast, and how long it will take.");
+    man_text(out,
+             "Any other input is SQL. Tab completes commands, their arguments, and SQL "
+             "keywords and names. .backup, .dump, .import, .restore and .boot show "
+             "progress on a terminal.");
     commands_man(out);
     man_section(out, "ENVIRONMENT");
     man_item(

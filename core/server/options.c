@@ -63,7 +63,7 @@ INT("tx-max-open", tx_max_open, "256", WORKS, "Maximum number of transactions (?
 TIME("tx-idle-timeout", tx_idle_timeout_ns, "5m", WORKS, "Idle time after which an open transaction is aborted"),
 TIME("tx-busy-timeout", tx_busy_timeout_ns, "10s", WORKS, "How long BEGIN IMMEDIATE waits for the write lease, unless the request sets busy_timeout"),
 TIME("tx-lease-timeout", tx_lease_timeout_ns, "5s", WORKS, "Longest time a BEGIN IMMEDIATE transaction may delay other writes; it then continues without the write lease"),
-UINT("tx-max-memory", tx_max_memory, "268435456", WORKS, "Bytes of memory for all open transactions and the old pages that they see; one may use a quarter of that, and spills changed pages to disk. When it runs short, the user who has the most loses his oldest"),
+UINT("tx-max-memory", tx_max_memory, "268435456", WORKS, "Bytes of memory for all open transactions and the old pages that they see; one may use a quarter of that, and spills changed pages to disk. At the limit, the oldest transaction of the heaviest user is aborted"),
 UINT("tx-max-disk", tx_max_disk, "68719476736", WORKS, "Bytes of temporary files for all open transactions; one also never takes more than half of the free disk space"),
 TIME("auto-vacuum-int", auto_vacuum_int_ns, "", WORKS, "Period between automatic VACUUMs. If not set, not enabled"),
 TIME("auto-optimize-int", auto_optimize_int_ns, "24h", WORKS, "Period between automatic 'PRAGMA optimize'. 0 disables it"),

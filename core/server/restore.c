@@ -37,10 +37,10 @@ static const struct flag rows[] = {
     FLAG("until", FLAG_STRING, until,
          "A time, such as 2026-12-17T14:32:00Z, or a Raft index. If not set, as the file "
          "says, else the newest"),
-    FLAG("history", FLAG_STRING, history, "Which history, if several have that moment"),
+    FLAG("history", FLAG_STRING, history, "Backup chain to use, if several match"),
     FLAG("extensions-path", FLAG_STRING, extensions_path,
          "The SQLite extensions that the cluster had"),
-    FLAG("list", FLAG_BOOL, list, "Show which moments can be restored"),
+    FLAG("list", FLAG_BOOL, list, "List the restorable time ranges"),
 };
 static const struct flag_table table = {rows, sizeof rows / sizeof *rows};
 

@@ -18,7 +18,7 @@ def test_commands_take_arguments_and_semicolons(server):
         "my_pets", "myxpets", "people", "people", "my_pets", "CREATE TABLE people(a)", "CREATE INDEX i ON people(a)",
         "CREATE INDEX i ON people(a)",
         ".mode [box|column|csv|html|insert|json|line|list|markdown|table|tabs|quote|spreadsheet] "
-        "Show or set output mode of query results; behind insert may stand its table",
+        "Show or set output mode of query results; insert takes a table name",
         ".help [COMMAND]                               Show this message, or what COMMAND does"]
 
 
