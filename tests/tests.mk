@@ -2,7 +2,7 @@
 
 PACKAGES_BROWSER := chromium chromium-driver python3-selenium
 PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev' clang-format python3 python3-pytest python3-venv sqlite3 \
-            nghttp2-client curl git zip openssl dnsmasq-base iproute2 nginx $(PACKAGES_BROWSER)
+            nghttp2-client curl git zip openssl python3-yaml python3-jsonschema dnsmasq-base iproute2 nginx $(PACKAGES_BROWSER)
 
 test: deps-test ## install dependencies, build, run every test (T=name filters by name)
 	@VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests
@@ -80,8 +80,9 @@ check-shape: ; @python3 tests/lib/check-shape
 check-docs: ; @python3 tests/lib/check-docs
 format: ## clang-format every source
 	@git ls-files '*.c' '*.h' | xargs -r clang-format -i
-flags: all ## write the tables of docs/flags.md
-	@python3 tests/lib/flags-table --write
+docs: all ## regenerate the flags, metrics and shell pages in docs/reference
+	@python3 tests/lib/generate-docs --write
+flags: docs
 bench: all ## run the benchmarks (ARGS=--help lists options)
 	@python3 tests/bench/bench.py $(ARGS)
 soak: deps-test ## run the simulator, fuzzers and crash tests until interrupted
@@ -89,4 +90,4 @@ soak: deps-test ## run the simulator, fuzzers and crash tests until interrupted
 	@bash tests/lib/soak
 
 .PHONY: lint lint-files test deps-test deps-console deps-packaging unit unit-build fuzz fuzz-build fuzz-bin asan tsan check check-includes \
-    check-shape check-docs format flags bench soak
+    check-shape check-docs format docs flags bench soak

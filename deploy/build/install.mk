@@ -1,8 +1,8 @@
 # Installation, Debian packages and the container image.
 
 install: sqlite-pinned all ## install binaries, man pages, documents, bash completion and the systemd unit (PREFIX, DESTDIR)
-	install -d $(DESTDIR)$(PREFIX)/bin $(addprefix $(DESTDIR)$(PREFIX)/share/,man/man1 man/man8 doc/rqlited/docs)
-	install -m 644 docs/*.md $(DESTDIR)$(PREFIX)/share/doc/rqlited/docs
+	install -d $(DESTDIR)$(PREFIX)/bin $(addprefix $(DESTDIR)$(PREFIX)/share/,man/man1 man/man8)
+	bash deploy/build/install-docs $(DESTDIR)$(PREFIX)/share/doc/rqlited
 	install -m 755 $(BINARIES) $(DESTDIR)$(PREFIX)/bin
 	$(BIN)/rqlited -man > $(DESTDIR)$(PREFIX)/share/man/man8/rqlited.8
 	$(BIN)/rqlite --man > $(DESTDIR)$(PREFIX)/share/man/man1/rqlite.1

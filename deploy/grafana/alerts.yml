@@ -1,5 +1,5 @@
 # Alert rules for Prometheus.  A cluster is a job with "rqlite" in its name, in one namespace if there are such.
-# What to do about each stands in docs/operations.md, "Alerts".  critical: now.  warning: today.
+# Runbook: docs/operations.md#alerts.  Act on critical alerts now, and on warnings within a day.
 groups:
   - name: rqlite-cluster
     rules:

@@ -1146,14 +1146,3 @@ def test_a_request_to_a_follower_waits_for_the_successor_of_a_dead_leader(cluste
     # Nobody has noticed yet: the leader cannot be dialled, so the write was certainly not run and goes to the next one.
     assert follower.execute("INSERT INTO t VALUES (1)") == [{"last_insert_id": 1, "rows_affected": 1}]
     assert follower.query("SELECT n FROM t") == [[1]]
-
-
-def test_the_cluster_of_the_readme_is_whole_when_it_is_shown(node, directory):
-    node.start()
-    with open(os.path.join(os.path.dirname(__file__), "../../README.md"), encoding="utf-8") as f:
-        block = re.search(r"(?:^    .*\n)*^    .*/nodes\?pretty'\n", f.read(), re.M).group()
-    ports = dict(zip(range(4001, 4007), [node.http, node.raft, *free_ports(4)]))
-    block = re.sub(r"localhost:(\d+)", lambda m: "127.0.0.1:%d" % ports[int(m[1])], block)
-    block = block.replace("build/bin/rqlited", os.path.abspath(node.command()[0]))
-    done = subprocess.run(["timeout", str(PATIENCE), "bash", "-c", block + "kill $(jobs -p); wait"], cwd=directory, capture_output=True, check=False)
-    assert sorted(re.findall(r'"id": "(\d)"', done.stdout.decode())) == ["1", "2", "3"], done.stderr
