@@ -1,0 +1,948 @@
+openapi: 3.1.0
+info:
+  title: rqlited HTTP API
+  version: 1.0.0
+  description: See http-api.md for details. x-permissions lists what a user needs when authentication is enabled.
+  license: {name: MIT, identifier: MIT}
+servers:
+- {url: 'http://localhost:4001'}
+security:
+- {}
+- basic: []
+paths:
+  /db/execute:
+    parameters:
+    - {$ref: '#/components/parameters/transaction'}
+    - {$ref: '#/components/parameters/tx'}
+    - {$ref: '#/components/parameters/Rqlite-Tx'}
+    - {$ref: '#/components/parameters/settings'}
+    - {$ref: '#/components/parameters/db_timeout'}
+    - {$ref: '#/components/parameters/associative'}
+    - {$ref: '#/components/parameters/exact'}
+    - {$ref: '#/components/parameters/blob_array'}
+    - {$ref: '#/components/parameters/raft_index'}
+    - {$ref: '#/components/parameters/pretty'}
+    - {$ref: '#/components/parameters/timings'}
+    - {$ref: '#/components/parameters/noparse'}
+    - {$ref: '#/components/parameters/norwrandom'}
+    - {$ref: '#/components/parameters/norwtime'}
+    - {$ref: '#/components/parameters/timeout'}
+    - {$ref: '#/components/parameters/retries'}
+    - {$ref: '#/components/parameters/redirect'}
+    - {$ref: '#/components/parameters/nofk'}
+    - {$ref: '#/components/parameters/busy_timeout'}
+    - {$ref: '#/components/parameters/Idempotency-Key'}
+    - {$ref: '#/components/parameters/Idempotency-Serial'}
+    - {$ref: '#/components/parameters/queue'}
+    - {$ref: '#/components/parameters/wait'}
+    - {$ref: '#/components/parameters/noleader'}
+    post:
+      operationId: execute
+      summary: Execute writes
+      x-permissions: [execute]
+      requestBody: {$ref: '#/components/requestBodies/Statements'}
+      responses:
+        '200': {$ref: '#/components/responses/Results'}
+        '301': {$ref: '#/components/responses/Redirect'}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '408': {$ref: '#/components/responses/QueueTimeout'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '422': {$ref: '#/components/responses/Reused'}
+        '501': {$ref: '#/components/responses/Unsupported'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+  /db/query:
+    parameters:
+    - {$ref: '#/components/parameters/q'}
+    - {$ref: '#/components/parameters/level'}
+    - {$ref: '#/components/parameters/freshness'}
+    - {$ref: '#/components/parameters/freshness_strict'}
+    - {$ref: '#/components/parameters/linearizable_timeout'}
+    - {$ref: '#/components/parameters/qualify_columns'}
+    - {$ref: '#/components/parameters/transaction'}
+    - {$ref: '#/components/parameters/tx'}
+    - {$ref: '#/components/parameters/Rqlite-Tx'}
+    - {$ref: '#/components/parameters/settings'}
+    - {$ref: '#/components/parameters/db_timeout'}
+    - {$ref: '#/components/parameters/associative'}
+    - {$ref: '#/components/parameters/exact'}
+    - {$ref: '#/components/parameters/blob_array'}
+    - {$ref: '#/components/parameters/raft_index'}
+    - {$ref: '#/components/parameters/pretty'}
+    - {$ref: '#/components/parameters/timings'}
+    - {$ref: '#/components/parameters/noparse'}
+    - {$ref: '#/components/parameters/norwrandom'}
+    - {$ref: '#/components/parameters/norwtime'}
+    - {$ref: '#/components/parameters/timeout'}
+    - {$ref: '#/components/parameters/retries'}
+    - {$ref: '#/components/parameters/redirect'}
+    get:
+      operationId: queryOne
+      summary: Run one read
+      x-permissions: [query]
+      responses:
+        '200': {$ref: '#/components/responses/Results'}
+        '301': {$ref: '#/components/responses/Redirect'}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '422': {$ref: '#/components/responses/Reused'}
+        '501': {$ref: '#/components/responses/Unsupported'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+    post:
+      operationId: query
+      summary: Run reads
+      x-permissions: [query]
+      requestBody: {$ref: '#/components/requestBodies/Statements'}
+      responses:
+        '200': {$ref: '#/components/responses/Results'}
+        '301': {$ref: '#/components/responses/Redirect'}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '422': {$ref: '#/components/responses/Reused'}
+        '501': {$ref: '#/components/responses/Unsupported'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+  /db/request:
+    parameters:
+    - {$ref: '#/components/parameters/transaction'}
+    - {$ref: '#/components/parameters/tx'}
+    - {$ref: '#/components/parameters/Rqlite-Tx'}
+    - {$ref: '#/components/parameters/settings'}
+    - {$ref: '#/components/parameters/db_timeout'}
+    - {$ref: '#/components/parameters/associative'}
+    - {$ref: '#/components/parameters/exact'}
+    - {$ref: '#/components/parameters/blob_array'}
+    - {$ref: '#/components/parameters/raft_index'}
+    - {$ref: '#/components/parameters/pretty'}
+    - {$ref: '#/components/parameters/timings'}
+    - {$ref: '#/components/parameters/noparse'}
+    - {$ref: '#/components/parameters/norwrandom'}
+    - {$ref: '#/components/parameters/norwtime'}
+    - {$ref: '#/components/parameters/timeout'}
+    - {$ref: '#/components/parameters/retries'}
+    - {$ref: '#/components/parameters/redirect'}
+    - {$ref: '#/components/parameters/level'}
+    - {$ref: '#/components/parameters/freshness'}
+    - {$ref: '#/components/parameters/freshness_strict'}
+    - {$ref: '#/components/parameters/linearizable_timeout'}
+    - {$ref: '#/components/parameters/qualify_columns'}
+    - {$ref: '#/components/parameters/nofk'}
+    - {$ref: '#/components/parameters/busy_timeout'}
+    - {$ref: '#/components/parameters/Idempotency-Key'}
+    - {$ref: '#/components/parameters/Idempotency-Serial'}
+    post:
+      operationId: request
+      summary: Run reads and writes
+      x-permissions: [query, execute]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Statements'}
+      responses:
+        '200': {$ref: '#/components/responses/Results'}
+        '301': {$ref: '#/components/responses/Redirect'}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '422': {$ref: '#/components/responses/Reused'}
+        '501': {$ref: '#/components/responses/Unsupported'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+  /db/sql:
+    parameters:
+    - {$ref: '#/components/parameters/q'}
+    - {$ref: '#/components/parameters/pretty'}
+    - {$ref: '#/components/parameters/timings'}
+    get:
+      operationId: analyzeOne
+      summary: Show a statement as it would run
+      x-permissions: [query]
+      responses:
+        '200':
+          description: One result per statement.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [results]
+                properties:
+                  results:
+                    type: array
+                    items: {type: object}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failed'}
+    post:
+      operationId: analyze
+      summary: Show statements as they would run
+      x-permissions: [query]
+      requestBody: {$ref: '#/components/requestBodies/Statements'}
+      responses:
+        '200':
+          description: One result per statement.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [results]
+                properties:
+                  results:
+                    type: array
+                    items: {type: object}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failed'}
+  /db/changes:
+    parameters:
+    - {$ref: '#/components/parameters/since'}
+    - {$ref: '#/components/parameters/Last-Event-ID'}
+    - {$ref: '#/components/parameters/tables'}
+    - {$ref: '#/components/parameters/snapshot'}
+    - {$ref: '#/components/parameters/ddl'}
+    - {$ref: '#/components/parameters/exact'}
+    - {$ref: '#/components/parameters/blob_array'}
+    get:
+      operationId: changes
+      summary: Stream row changes
+      x-permissions: [query]
+      responses:
+        '200':
+          description: One event per log entry.
+          content:
+            text/event-stream: {}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/TooOld'}
+        '501': {$ref: '#/components/responses/Unsupported'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+  /db/watch:
+    parameters:
+    - {$ref: '#/components/parameters/q'}
+    - {$ref: '#/components/parameters/associative'}
+    - {$ref: '#/components/parameters/exact'}
+    - {$ref: '#/components/parameters/blob_array'}
+    - {$ref: '#/components/parameters/qualify_columns'}
+    - {$ref: '#/components/parameters/db_timeout'}
+    get:
+      operationId: watch
+      summary: Stream the results of a live query
+      x-permissions: [query]
+      responses:
+        '200':
+          description: Each event holds a Response.
+          content:
+            text/event-stream: {}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+  /db/backup:
+    parameters:
+    - {$ref: '#/components/parameters/fmt'}
+    - {$ref: '#/components/parameters/vacuum'}
+    - {$ref: '#/components/parameters/compress'}
+    - {$ref: '#/components/parameters/tables'}
+    - {$ref: '#/components/parameters/noleader'}
+    - {$ref: '#/components/parameters/raft_index'}
+    - {$ref: '#/components/parameters/timeout'}
+    - {$ref: '#/components/parameters/redirect'}
+    get:
+      operationId: backup
+      summary: Download a backup
+      x-permissions: [backup]
+      responses:
+        '200':
+          description: A SQLite file or SQL text.
+          content:
+            application/octet-stream: {}
+            application/sql: {}
+        '301': {$ref: '#/components/responses/Redirect'}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '507': {$ref: '#/components/responses/DiskFull'}
+        default: {$ref: '#/components/responses/Failed'}
+  /db/load:
+    parameters:
+    - {$ref: '#/components/parameters/transaction'}
+    - {$ref: '#/components/parameters/nofk'}
+    - {$ref: '#/components/parameters/db_timeout'}
+    - {$ref: '#/components/parameters/pretty'}
+    - {$ref: '#/components/parameters/timings'}
+    - {$ref: '#/components/parameters/timeout'}
+    - {$ref: '#/components/parameters/retries'}
+    - {$ref: '#/components/parameters/redirect'}
+    post:
+      operationId: load
+      summary: Replace the database with a SQLite file, or execute SQL text
+      x-permissions: [load]
+      requestBody:
+        required: true
+        content:
+          application/octet-stream: {}
+          text/plain: {}
+      responses:
+        '200':
+          description: A Response in JSON. As in rqlite, it is labelled as text.
+          content:
+            text/plain:
+              schema:
+                type: string
+                contentMediaType: application/json
+                contentSchema: {$ref: '#/components/schemas/Response'}
+        '301': {$ref: '#/components/responses/Redirect'}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+  /boot:
+    post:
+      operationId: boot
+      summary: Load a SQLite file into a single node
+      x-permissions: [load]
+      requestBody:
+        required: true
+        content:
+          application/octet-stream: {}
+      responses:
+        '200': {description: Loaded.}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+  /nodes:
+    parameters:
+    - {$ref: '#/components/parameters/nonvoters'}
+    - {$ref: '#/components/parameters/ver'}
+    - {$ref: '#/components/parameters/timeout'}
+    - {$ref: '#/components/parameters/retries'}
+    - {$ref: '#/components/parameters/pretty'}
+    get:
+      operationId: nodes
+      summary: List and probe members
+      x-permissions: [status]
+      responses:
+        '200':
+          description: Members by ID, or a list with ver=2.
+          content:
+            application/json:
+              schema:
+                anyOf:
+                - type: object
+                  additionalProperties: {$ref: '#/components/schemas/Node'}
+                - type: object
+                  required: [nodes]
+                  additionalProperties: false
+                  properties:
+                    nodes:
+                      type: array
+                      items: {$ref: '#/components/schemas/Node'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+  /leader:
+    parameters:
+    - {$ref: '#/components/parameters/wait'}
+    - {$ref: '#/components/parameters/pretty'}
+    - {$ref: '#/components/parameters/timeout'}
+    - {$ref: '#/components/parameters/retries'}
+    - {$ref: '#/components/parameters/redirect'}
+    get:
+      operationId: leader
+      summary: Show the leader
+      x-permissions: [leader-ops]
+      responses:
+        '200':
+          description: The leader.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Node'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+    post:
+      operationId: stepDown
+      summary: Transfer leadership
+      x-permissions: [leader-ops]
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                id: {type: string}
+      responses:
+        '200': {description: 'Started, or with wait, finished.'}
+        '301': {$ref: '#/components/responses/Redirect'}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+  /remove:
+    parameters:
+    - {$ref: '#/components/parameters/timeout'}
+    - {$ref: '#/components/parameters/retries'}
+    - {$ref: '#/components/parameters/redirect'}
+    delete:
+      operationId: remove
+      summary: Remove a member
+      x-permissions: [remove]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [id]
+              additionalProperties: false
+              properties:
+                id: {type: string}
+      responses:
+        '200': {description: Removed.}
+        '301': {$ref: '#/components/responses/Redirect'}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+  /join:
+    post:
+      operationId: join
+      summary: Add a member (used by nodes; a read replica needs either permission)
+      x-permissions: [join, join-read-only]
+      requestBody: {$ref: '#/components/requestBodies/Join'}
+      responses:
+        '200': {description: Joined.}
+        '301': {$ref: '#/components/responses/Redirect'}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+  /notify:
+    post:
+      operationId: notify
+      summary: Announce a node for bootstrapping (used by nodes)
+      x-permissions: [join]
+      requestBody: {$ref: '#/components/requestBodies/Join'}
+      responses:
+        '200': {description: Recorded.}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failed'}
+  /readyz:
+    parameters:
+    - {$ref: '#/components/parameters/noleader'}
+    - {$ref: '#/components/parameters/sync'}
+    - {$ref: '#/components/parameters/timeout'}
+    get:
+      operationId: ready
+      summary: Check readiness
+      x-permissions: [ready]
+      responses:
+        '200':
+          description: Ready.
+          content:
+            text/plain: {}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+  /snapshot:
+    parameters:
+    - {$ref: '#/components/parameters/trailing_logs'}
+    post:
+      operationId: snapshot
+      summary: Snapshot this node and compact its log
+      x-permissions: [snapshot]
+      responses:
+        '200': {description: Taken.}
+        '204': {description: Nothing new.}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failed'}
+  /reap:
+    post:
+      operationId: reap
+      summary: Merge snapshots
+      x-permissions: [snapshot]
+      responses:
+        '200':
+          description: Counts of merged files.
+          content:
+            application/json:
+              schema: {type: object}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failed'}
+  /status:
+    parameters:
+    - {$ref: '#/components/parameters/key'}
+    - {$ref: '#/components/parameters/pretty'}
+    get:
+      operationId: status
+      summary: Show node status
+      x-permissions: [status]
+      responses:
+        '200':
+          description: An object, or the value at key.
+          content:
+            application/json:
+              schema: {}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failed'}
+  /debug/vars:
+    parameters:
+    - {$ref: '#/components/parameters/key'}
+    get:
+      operationId: vars
+      summary: Show counters
+      x-permissions: [status]
+      responses:
+        '200':
+          description: An object, or the value at key.
+          content:
+            application/json:
+              schema: {}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failed'}
+  /metrics:
+    get:
+      operationId: metrics
+      summary: Export metrics
+      x-permissions: [status]
+      responses:
+        '200':
+          description: Prometheus text format.
+          content:
+            text/plain: {}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failed'}
+  /debug/pprof/:
+    get:
+      operationId: profile
+      summary: Show threads and memory
+      x-permissions: [status]
+      responses:
+        '200':
+          description: Diagnostics.
+          content:
+            text/plain: {}
+            text/html: {}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failed'}
+  /licenses:
+    get:
+      operationId: licenses
+      summary: Show licences
+      x-permissions: [status]
+      responses:
+        '200':
+          description: Licence texts.
+          content:
+            text/plain: {}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failed'}
+  /console/:
+    get:
+      operationId: console
+      summary: Open the web console
+      x-permissions: [ui]
+      responses:
+        '200':
+          description: The page.
+          content:
+            text/html: {}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failed'}
+components:
+  securitySchemes:
+    basic: {type: http, scheme: basic}
+  parameters:
+    associative:
+      name: associative
+      in: query
+      description: Return rows as objects.
+      schema: {$ref: '#/components/schemas/Flag'}
+    blob_array:
+      name: blob_array
+      in: query
+      description: Return blobs as byte arrays.
+      schema: {$ref: '#/components/schemas/Flag'}
+    busy_timeout:
+      name: busy_timeout
+      in: query
+      description: Longest wait of BEGIN IMMEDIATE for the write lease.
+      schema: {$ref: '#/components/schemas/Duration'}
+    compress:
+      name: compress
+      in: query
+      description: Compress with gzip.
+      schema: {$ref: '#/components/schemas/Flag'}
+    db_timeout:
+      name: db_timeout
+      in: query
+      description: Execution limit; can only shorten the server's.
+      schema: {$ref: '#/components/schemas/Duration'}
+    ddl:
+      name: ddl
+      in: query
+      description: Include schema changes.
+      schema: {type: boolean}
+    exact:
+      name: exact
+      in: query
+      description: Return values as stored.
+      schema: {$ref: '#/components/schemas/Flag'}
+    fmt:
+      name: fmt
+      in: query
+      description: Backup format.
+      schema:
+        type: string
+        enum: [binary, delete, sql]
+    freshness:
+      name: freshness
+      in: query
+      description: With level=none, the longest time since leader contact.
+      schema: {$ref: '#/components/schemas/Duration'}
+    freshness_strict:
+      name: freshness_strict
+      in: query
+      description: Also bound the age of unapplied writes.
+      schema: {$ref: '#/components/schemas/Flag'}
+    key:
+      name: key
+      in: query
+      description: Return only this dotted path.
+      schema: {type: string}
+    level:
+      name: level
+      in: query
+      description: Read consistency; weak by default.
+      schema:
+        type: string
+        enum: [none, weak, linearizable, strong, auto]
+    linearizable_timeout:
+      name: linearizable_timeout
+      in: query
+      description: Longest wait of a linearizable or strong read.
+      schema: {$ref: '#/components/schemas/Duration'}
+    nofk:
+      name: nofk
+      in: query
+      description: Disable foreign keys for this request.
+      schema: {$ref: '#/components/schemas/Flag'}
+    noleader:
+      name: noleader
+      in: query
+      description: Do not require a leader.
+      schema: {$ref: '#/components/schemas/Flag'}
+    nonvoters:
+      name: nonvoters
+      in: query
+      description: Include read replicas.
+      schema: {$ref: '#/components/schemas/Flag'}
+    noparse:
+      name: noparse
+      in: query
+      description: RETURNING gives IDs instead of rows.
+      schema: {$ref: '#/components/schemas/Flag'}
+    norwrandom:
+      name: norwrandom
+      in: query
+      description: No effect.
+      schema: {$ref: '#/components/schemas/Flag'}
+    norwtime:
+      name: norwtime
+      in: query
+      description: No effect.
+      schema: {$ref: '#/components/schemas/Flag'}
+    pretty:
+      name: pretty
+      in: query
+      description: Indent JSON.
+      schema: {$ref: '#/components/schemas/Flag'}
+    q:
+      name: q
+      in: query
+      description: The SQL statement. Required with GET.
+      schema: {type: string}
+    qualify_columns:
+      name: qualify_columns
+      in: query
+      description: Name columns table.column.
+      schema: {$ref: '#/components/schemas/Flag'}
+    queue:
+      name: queue
+      in: query
+      description: Respond before the write is durable.
+      schema: {$ref: '#/components/schemas/Flag'}
+    raft_index:
+      name: raft_index
+      in: query
+      description: Report the log index.
+      schema: {$ref: '#/components/schemas/Flag'}
+    redirect:
+      name: redirect
+      in: query
+      description: Redirect to the leader instead of forwarding.
+      schema: {$ref: '#/components/schemas/Flag'}
+    retries:
+      name: retries
+      in: query
+      description: Extra attempts to reach another node.
+      schema: {type: integer, format: int64}
+    settings:
+      name: settings
+      in: query
+      description: Connection settings from an earlier response; empty for a new connection.
+      schema: {type: string}
+    since:
+      name: since
+      in: query
+      description: Start after this log index.
+      schema: {type: integer, format: int64}
+    snapshot:
+      name: snapshot
+      in: query
+      description: Send existing rows first.
+      schema: {type: boolean}
+    sync:
+      name: sync
+      in: query
+      description: Wait until this node has caught up.
+      schema: {$ref: '#/components/schemas/Flag'}
+    tables:
+      name: tables
+      in: query
+      description: Comma-separated table names.
+      schema: {type: string}
+    timeout:
+      name: timeout
+      in: query
+      description: Longest wait for another node.
+      schema: {$ref: '#/components/schemas/Duration'}
+    timings:
+      name: timings
+      in: query
+      description: Report times in seconds.
+      schema: {$ref: '#/components/schemas/Flag'}
+    trailing_logs:
+      name: trailing_logs
+      in: query
+      description: Log entries to keep.
+      schema: {type: integer, format: int64}
+    transaction:
+      name: transaction
+      in: query
+      description: Make the request atomic.
+      schema: {$ref: '#/components/schemas/Flag'}
+    tx:
+      name: tx
+      in: query
+      description: Empty to open an interactive transaction, or its latest token.
+      schema: {type: string}
+    vacuum:
+      name: vacuum
+      in: query
+      description: Vacuum the backup.
+      schema: {$ref: '#/components/schemas/Flag'}
+    ver:
+      name: ver
+      in: query
+      description: With 2, return a list.
+      schema: {type: string}
+    wait:
+      name: wait
+      in: query
+      description: Respond only when the operation has finished.
+      schema: {$ref: '#/components/schemas/Flag'}
+    Idempotency-Key:
+      name: Idempotency-Key
+      in: header
+      description: Apply the request at most once.
+      schema: {type: string}
+    Idempotency-Serial:
+      name: Idempotency-Serial
+      in: header
+      description: Sequence number for a reused key.
+      schema: {type: integer, format: int64}
+    Rqlite-Tx:
+      name: Rqlite-Tx
+      in: header
+      description: A transaction token, or "new".
+      schema: {type: string}
+    Last-Event-ID:
+      name: Last-Event-ID
+      in: header
+      description: Resume after this event.
+      schema: {type: integer, format: int64}
+  requestBodies:
+    Statements:
+      required: true
+      content:
+        application/json:
+          schema: {$ref: '#/components/schemas/Statements'}
+        text/plain:
+          schema: {type: string}
+    Join:
+      required: true
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [id, addr]
+            additionalProperties: false
+            properties:
+              id: {type: string}
+              addr: {type: string}
+              voter: {type: boolean}
+              directory: {type: string}
+              key: {type: string}
+  responses:
+    Redirect:
+      description: The leader is at Location.
+      content:
+        text/html: {}
+    Invalid:
+      description: Invalid parameter or body.
+      content:
+        text/plain: {}
+    Unauthorized: {description: Bad credentials or missing permission.}
+    QueueTimeout:
+      description: The queued write may still be applied.
+      content:
+        text/plain: {}
+    Conflict:
+      description: Transaction conflicted or aborted, or unknown log index.
+      content:
+        text/plain: {}
+    TooOld:
+      description: The changes have expired.
+      content:
+        text/plain: {}
+    TooLarge:
+      description: The request or transaction exceeds a limit.
+      content:
+        text/plain: {}
+    Reused:
+      description: The key or token was used for a different request.
+      content:
+        text/plain: {}
+    Failed:
+      description: The operation failed.
+      content:
+        text/plain: {}
+    Unsupported:
+      description: Disabled, or a member is too old.
+      content:
+        text/plain: {}
+    Unavailable:
+      description: Nothing was executed. Retry on any node.
+      content:
+        text/plain: {}
+        application/json: {}
+    DiskFull:
+      description: Not enough disk space.
+      content:
+        text/plain: {}
+    Results:
+      description: Check for "error" at the top level and in each result.
+      content:
+        application/json:
+          schema: {$ref: '#/components/schemas/Response'}
+  schemas:
+    Flag:
+      type: boolean
+      enum: [true]
+      description: On whenever present. Omit it to turn it off.
+    Duration:
+      type: string
+      examples: [250ms, 1m30s]
+    Value:
+      type: [string, number, boolean, 'null', array]
+      items: {type: integer, minimum: 0, maximum: 255}
+    NamedValues:
+      type: object
+      additionalProperties: {$ref: '#/components/schemas/Value'}
+    Statements:
+      type: array
+      items:
+        oneOf:
+        - {type: string}
+        - type: array
+          description: SQL followed by its parameters.
+          prefixItems:
+          - {type: string}
+          items:
+            oneOf:
+            - {$ref: '#/components/schemas/Value'}
+            - {$ref: '#/components/schemas/NamedValues'}
+      examples:
+      - - ['SELECT ?', 1]
+    Result:
+      type: object
+      additionalProperties: false
+      properties:
+        last_insert_id: {type: integer, format: int64}
+        rows_affected: {type: integer, format: int64}
+        columns:
+          type: array
+          items: {type: string}
+        types:
+          oneOf:
+          - type: array
+            items: {type: string}
+          - type: object
+            additionalProperties: {type: string}
+        values:
+          type: array
+          items:
+            type: array
+            items: {$ref: '#/components/schemas/Value'}
+        rows:
+          type: [array, 'null']
+          items: {$ref: '#/components/schemas/NamedValues'}
+        error: {type: string}
+        time: {type: number}
+    Response:
+      type: object
+      additionalProperties: false
+      properties:
+        results:
+          type: array
+          items: {$ref: '#/components/schemas/Result'}
+        error: {type: string}
+        warning: {type: string}
+        hint: {type: string}
+        time: {type: number}
+        sequence_number: {type: integer, format: int64}
+        raft_index: {type: integer, format: int64}
+        tx: {type: string}
+        settings: {type: string}
+    Node:
+      type: object
+      required: [addr]
+      additionalProperties: false
+      properties:
+        id: {type: string}
+        api_addr: {type: string}
+        addr: {type: string}
+        version: {type: string}
+        voter: {type: boolean}
+        reachable: {type: boolean}
+        leader: {type: boolean}
+        time: {type: number}
+        time_s: {type: string}
+        error: {type: string}

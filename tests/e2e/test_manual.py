@@ -1,0 +1,79 @@
+"""Runs the examples of the manual, on free ports. CONTRIBUTING.md describes how pages mark them."""
+import contextlib
+import os
+import re
+import signal
+import subprocess
+import textwrap
+from pathlib import Path
+
+import pytest
+from conftest import BIN, CALM, ROOT, SANITIZER_SPOKE, free_ports, spare_the_disk, wait_until
+
+EXAMPLE = re.compile(r"^ *```sh test\n(.*?)^ *```\n(?: *```text\n(.*?)^ *```\n)?", re.MULTILINE | re.DOTALL)
+STARTS_FIRST_NODE = re.compile(r"\brqlited .*\b(data|node1|node\$1) .*2>", re.DOTALL)
+SEPARATOR = "--- next example ---"
+TEXTS = {str(path.relative_to(ROOT)): path.read_text(encoding="utf-8")
+         for path in [Path(ROOT, "README.md"), *sorted(Path(ROOT).glob("docs/**/*.md"))]}
+PAGES = [page for page, text in TEXTS.items() if EXAMPLE.search(text)]
+
+
+def matches(expected, actual):
+    """Ignores white space, since responses do not end with a newline."""
+    pattern = ".*".join(map(re.escape, "".join(expected.split()).split("...")))
+    return re.fullmatch(pattern, "".join(actual.split()))
+
+
+def make_workspace(path, node):
+    """A directory with a build/bin whose programs default to the node's ports. Returns its environment."""
+    programs = path / "build/bin"
+    programs.mkdir(parents=True)
+    (programs / "rqlite").symlink_to(Path(BIN, "rqlite"))
+    defaults = f"-http-addr localhost:{node.http} -raft-addr localhost:{node.raft} {' '.join(CALM)}"
+    (programs / "rqlited").write_text(
+        f'#!/bin/sh\n[ "$1" = restore ] || set -- {defaults} "$@"\nexec "{node.program}" "$@"\n')
+    (programs / "rqlited").chmod(0o755)
+    return {**os.environ, "PATH": f"{programs}:{os.environ['PATH']}", "HOME": str(path),
+            "RQLITE_HOST": f"localhost:{node.http}", "no_proxy": "*"}
+
+
+@pytest.mark.parametrize("page", PAGES)
+def test_the_examples_succeed_and_print_what_the_page_shows(page, node, tmp_path):
+    commands, expected = zip(*EXAMPLE.findall(TEXTS[page]), strict=True)
+    ports = dict(zip(range(4001, 4007), [node.http, node.raft, *free_ports(4)], strict=True))
+    script = f"echo '{SEPARATOR}'\n".join(map(textwrap.dedent, commands))
+    script = re.sub(r"\b400[1-6]\b", lambda m: str(ports[int(m[0])]), script)
+    endless = "# Ctrl-C" in commands[-1]
+    if endless:
+        expected = (*expected[:-1], f"...{expected[-1]}...")
+    if not STARTS_FIRST_NODE.search(script):
+        node.start()
+
+    def outputs():
+        return (tmp_path / "stdout").read_text().split(SEPARATOR)
+
+    with open(tmp_path / "stdout", "wb") as stdout:
+        shell = subprocess.Popen(["bash", "-exc", script], cwd=tmp_path, env=make_workspace(tmp_path, node),
+                                 stdin=subprocess.DEVNULL, stdout=stdout, start_new_session=True,
+                                 preexec_fn=spare_the_disk)
+    try:
+        wait_until(lambda: shell.poll() is not None or (endless and matches(expected[-1], outputs()[-1])), page)
+        assert shell.returncode == (None if endless else 0)
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(shell.pid, signal.SIGKILL)
+        shell.wait()
+        print(*outputs())
+    for shown, printed in zip(expected, outputs(), strict=True):
+        assert matches(shown or "...", printed), printed
+    assert not [log for log in tmp_path.glob("*.log") if SANITIZER_SPOKE.search(log.read_text())]
+
+
+def test_the_readme_and_every_getting_started_page_have_examples():
+    assert {"README.md", *(page for page in TEXTS if "getting-started" in page)} <= set(PAGES)
+
+
+def test_the_metrics_page_lists_what_a_node_exports(node):
+    families = re.findall(r"^# TYPE (?!rqlite_vars_)(\w+) (\w+)", node.start().get("/metrics").text, re.MULTILINE)
+    assert families
+    assert [name for name, kind in families if f"`{name}` | {kind}" not in TEXTS["docs/reference/metrics.md"]] == []
