@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* server: the steps of -auto-backup, -auto-restore [backups] and -cdc-config [changes]. */
+/* server: the steps of -auto-backup, -auto-restore [backup] and -cdc-config [change-streams]. */
 #include <stdio.h>
 #include <unistd.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * datadir: the data directory before anything is opened in it: made, locked, recognised,
- * and the ID of the node that lives there [operations#data-directory].
+ * and the ID of the node that lives there [data-directory].
  *
  * Owner: the main thread.
  */

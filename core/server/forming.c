@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* server: becoming part of a cluster, and leaving it in order ([operations#clusters];
- * [operations#one-node]). */
+/* server: becoming part of a cluster, and leaving it in order ([membership];
+ * [first-cluster]). */
 #include <poll.h>
 #include <pthread.h>
 #include <stdio.h>

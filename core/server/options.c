@@ -698,7 +698,7 @@ void options_end_fini(struct options_end *end)
     buf_fini(&end->err);
 }
 
-/* Texts for our own build: the man page and the table of docs/flags.md.  Not in -h. */
+/* Texts for our own build: the man page and the table of [flags].  Not in -h. */
 static bool options_is_hidden_request(int argc, const char *const *argv, struct buf *out)
 {
     if (argc != 2) return false;

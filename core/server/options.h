@@ -2,7 +2,7 @@
 /*
  * options: rqlited's command line as plain fields.
  *
- * One table in options.c names every flag once; parsing, -h, the man page and docs/flags.md's
+ * One table in options.c names every flag once; parsing, -h, the man page and [flags]'s
  * table come from its rows.  Nothing is printed here: what the process is to say is
  * handed back, so tests need no process.  The file system is asked only whether named
  * files exist.

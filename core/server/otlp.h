@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * otlp: -otlp-endpoint.  Once in each interval, and once at the end, the node's counters go to an
- * OpenTelemetry collector [operations#opentelemetry].  A push that fails is a line of the log, and
+ * OpenTelemetry collector [monitoring#opentelemetry].  A push that fails is a line of the log, and
  * is not repeated: the next one says all that it would have.
  *
  * Owner: the main thread; pushes run on a chore, one at a time.  They ask nothing of the node.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * otlp_message: the counters of /debug/vars, and two figures of the process, as OpenTelemetry
- * has them [operations#opentelemetry].  No I/O and no clock; the arena's owner calls.
+ * has them [monitoring#opentelemetry].  No I/O and no clock; the arena's owner calls.
  */
 #ifndef CORE_CHORES_OTLP_MESSAGE_H
 #define CORE_CHORES_OTLP_MESSAGE_H

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* restore: `rqlited restore`, which needs no node [backups#to-a-moment]. */
+/* restore: `rqlited restore`, which needs no node [point-in-time-restore]. */
 #ifndef CORE_SERVER_RESTORE_H
 #define CORE_SERVER_RESTORE_H
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * signals: SIGINT and SIGTERM as a request to stop [operations#one-node], SIGHUP as one
+ * signals: SIGINT and SIGTERM as a request to stop [membership#shutdown], SIGHUP as one
  * to read files again.
  *
  * They are blocked in every thread and read by one of our own, so that a second one, or a

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* server: the steps of -otlp-endpoint [operations#opentelemetry]. */
+/* server: the steps of -otlp-endpoint [monitoring#opentelemetry]. */
 #include <stdlib.h>
 
 #include "core/server/otlp.h"

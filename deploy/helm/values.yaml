@@ -49,7 +49,7 @@ ingress:
 readonly:
   replicaCount: 0
 
-# The database is in memory unless extraArgs has -on-disk: see "Sizing" in docs/operations.md.  Set a memory limit: near it a node
+# The database is in memory unless extraArgs has -on-disk: see docs/guides/sizing.md.  Set a memory limit: near it a node
 # refuses writes, and without one it is evicted.
 resources:
   requests:
@@ -154,7 +154,7 @@ config:
       ca: ""
       mutual: false # the kubelet has no certificate: give the probes an exec then, and httpGet: null
 
-  backup: # docs/backups.md
+  backup: # docs/reference/backup-config.md
     storage:
       accessKeyId: "" # both empty: from the environment
       secretAccessKey: ""

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * cdc: -cdc-config.  The leader reads the feed behind the high-water mark, sends it to an endpoint
- * batch by batch, and moves the mark by the log [changes#delivery].
+ * batch by batch, and moves the mark by the log [cdc#delivery].
  *
  * Owner: the main thread; the work is done on a chore, which nobody waits for.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * config: what -cdc-config says [changes#change-data-capture].  The caller's thread.
+ * config: what -cdc-config says [cdc].  The caller's thread.
  */
 #ifndef GATEWAY_CDC_CONFIG_H
 #define GATEWAY_CDC_CONFIG_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * auth: may this request do that?  [security#users]  The users are core/net/auth's; here is
+ * auth: may this request do that?  [authentication#users]  The users are core/net/auth's; here is
  * how a request names one.
  */
 #ifndef GATEWAY_HTTP_AUTH_H

@@ -710,7 +710,7 @@ static uint64_t conn_least(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-/* [http-api#the-wire] */
+/* [http-api#protocol] */
 static void conn_common_init(struct hconn_set *s, const struct gateway_options *o)
 {
     struct buf *b = &s->common;

@@ -112,7 +112,7 @@ struct http_exchange {
     unsigned holds;      /* http_hold()s not yet released */
 };
 
-/* Extra response headers, besides those every response has [http-api#the-wire]. */
+/* Extra response headers, besides those every response has [http-api#protocol]. */
 struct http_response {
     int status;
     const char *content_type; /* NULL = none */
@@ -124,7 +124,7 @@ struct http_response {
  * body may be NULL. */
 void http_respond(struct http_exchange *x, const struct http_response *r,
                   struct buf *body);
-/* Text error of [http-api#the-wire]: text + "\n". */
+/* Text error of [http-api#protocol]: text + "\n". */
 void http_respond_text(struct http_exchange *x, int status, const char *text);
 /* With Retry-After, as another time it may work: 503; and 429, if that is the client's
  * own doing. */

@@ -299,7 +299,7 @@ static void http1_overdue(struct exchange *e)
         http_conn_close(c, true);
 }
 
-/* [http-api#the-wire]: an answer in the name of the protocol, behind those that are due,
+/* [http-api#protocol]: an answer in the name of the protocol, behind those that are due,
  * and the end. */
 static void http1_refuse(struct hconn *c, struct exchange *e, const char *status,
                          const char *text)

@@ -31,7 +31,7 @@ static ssize_t tls_give_up(struct hconn *c)
     return tls_try_again();
 }
 
-/* [http-api#the-wire] */
+/* [http-api#protocol] */
 static ssize_t tls_refuse_plain(struct hconn *c)
 {
     buf_append_str(http_conn_out(c), "HTTP/1.0 400 Bad Request\r\n\r\n"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * group: records of the feed as JSON [changes#what-is-told], the same for who follows and for
+ * group: records of the feed as JSON [change-streams#events], the same for who follows and for
  * an endpoint.  Pure.  Failure is remembered by the buf.
  *
  *     group_open   group_put ...   group_close        one group

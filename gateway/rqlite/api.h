@@ -108,7 +108,7 @@ bool api_read_statements(struct http_exchange *x, const struct params *p,
                          const struct api_endpoint *endpoint, bool plain,
                          struct json_statements *out);
 
-/* Is one of them refused [http-api#sql]?  Then x is, with the top-level error. */
+/* Is one of them refused [sql]?  Then x is, with the top-level error. */
 bool api_disallowed(struct http_exchange *x, const struct params *p,
                     const struct api_endpoint *endpoint,
                     const struct json_statements *statements);
@@ -119,7 +119,7 @@ bool api_split_tables(struct http_exchange *x, const char *list, const char *con
 /* What the parameters of a write say of how it is run. */
 void api_execute_options(Rqlite__ExecuteRequest *message, const struct params *p);
 
-/* query.c.  Is x part of a transaction of several requests [http-api#transactions-of-several-requests]?  Then have its
+/* query.c.  Is x part of a transaction of several requests [transactions]?  Then have its
  * statements run there; writes, rows: as its endpoint allows. */
 bool api_in_transaction(const struct http_exchange *x, const struct params *p);
 /* For what, "a load", cannot be.  True: x is answered. */

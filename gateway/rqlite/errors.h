@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * errors: how a failed call is told over HTTP [http-api#levels]: one place for all
+ * errors: how a failed call is told over HTTP [read-consistency]: one place for all
  * endpoints.
  */
 #ifndef GATEWAY_API_ERRORS_H

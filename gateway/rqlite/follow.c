@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* GET /db/changes [changes#following]: records of the feed as events, one for each entry; and before
+/* GET /db/changes [change-streams]: records of the feed as events, one for each entry; and before
  * them, if they are asked for, those of a file with the rows that there are. */
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * live: the queries that are watched, each evaluated once for all who watch it
- * [changes#live-queries].
+ * [live-queries].
  *
  *     a watcher's thread  -- live_ask() -->  gateway thread 0  -- a read -->  a reader
  *                         <-- on_answer --

@@ -484,7 +484,7 @@ static void queue_on_done(struct request *c)
 }
 
 /* In a trial a deferred foreign key has to hold behind each statement, as it would if that were
- * committed by itself [http-api#sql].  Else a later request could make up for it. */
+ * committed by itself [sql].  Else a later request could make up for it. */
 static const char AS_COMMITTED[] = "/*+commit*/";
 enum {
     MARK_BYTES = sizeof AS_COMMITTED - 1,

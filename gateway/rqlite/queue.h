@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * queue: queued writes [http-api#queued-writes]: taken and answered at once, written in
+ * queue: queued writes [reads-and-writes#queued-writes]: taken and answered at once, written in
  * batches.
  *
  * A request's statements are packed on the thread that received it and posted to gateway

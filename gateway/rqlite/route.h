@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * route: which handler serves a request, and who may ask it for what [http-api#the-wire]:
+ * route: which handler serves a request, and who may ask it for what [http-api#protocol]:
  * one table.
  */
 #ifndef GATEWAY_API_ROUTE_H

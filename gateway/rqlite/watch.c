@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* GET /db/watch [changes#live-queries]: the results that live.c has of a query, as events.  Each
+/* GET /db/watch [live-queries]: the results that live.c has of a query, as events.  Each
  * leaves in pieces, and the next is asked for only when the last of them has been taken. */
 #include "core/db/feed/feed.h"
 #include "core/db/sql/text.h"

@@ -1,4 +1,4 @@
-"""-auto-backup and -auto-restore, with S3, GCS and a directory, and with stores that fail [backups].
+"""-auto-backup and -auto-restore, with S3, GCS and a directory, and with stores that fail [backup].
 
 BACKUP_MB is the size of the large database, OUTAGE_SECONDS how long a store is down at least."""
 import gzip

@@ -1,4 +1,4 @@
-"""-cdc-config: the leader sends what has changed to an endpoint, at least once [changes#change-data-capture]."""
+"""-cdc-config: the leader sends what has changed to an endpoint, at least once [cdc]."""
 import base64
 import http.server
 import json

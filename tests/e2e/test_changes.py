@@ -1,4 +1,4 @@
-"""GET /db/changes: all that docs/changes.md says under "What is told" and "Following".
+"""GET /db/changes: all that docs/guides/change-streams.md says.
 
 CHANGES is the number of random changes that a copy has to follow through kills, SEED their seed.
 """

@@ -1,4 +1,4 @@
-"""Clusters of processes: forming, joining, membership, handing over, recovery [operations#clusters]."""
+"""Clusters of processes: forming, joining, membership, handing over, recovery [membership]."""
 import contextlib
 import glob
 import json

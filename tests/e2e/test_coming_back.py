@@ -1,5 +1,5 @@
 """Who was told to join is a member again after the reaper or its own shutdown has taken it out; who was removed on
-purpose is not [operations#clusters]."""
+purpose is not [membership]."""
 import shutil
 import signal
 import time

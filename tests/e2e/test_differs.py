@@ -29,7 +29,7 @@ def test_every_scenario_that_differs_is_tested_here():
         assert "test_" + name.replace("/", "_") in globals(), name
 
 
-# --- [http-api#sql]: statements are not rewritten -------------------------------------------------
+# --- [sql]: statements are not rewritten -------------------------------------------------
 
 
 def test_analyze_random_and_time(ready):
@@ -79,7 +79,7 @@ def test_http_unknown_paths(ready):
         assert answer.status == 400 and answer.text.startswith('the body must be {"id":"...","addr":"host:port"}')
 
 
-# --- [http-api#transactions]: transactions --------------------------------------------------------
+# --- [reads-and-writes#atomic-requests]: transactions --------------------------------------------------------
 
 
 def test_request_transaction_with_bad_sql(ready):
@@ -151,7 +151,7 @@ def test_returning_is_seen_however_it_is_written(ready):
         assert results(ready, "/db/execute", sql)[0]["columns"] == ["id"], sql
 
 
-# --- [http-api#sql]: what is temporary ------------------------------------------------------------
+# --- [sql]: what is temporary ------------------------------------------------------------
 
 
 def test_execute_temp_and_attach(ready):
@@ -169,7 +169,7 @@ def test_execute_temp_and_attach(ready):
     assert ready.query("SELECT name FROM foo") == [["a"], ["b"], ["b"], ["b"]]
 
 
-# --- [http-api#sql]: limits and refusals ----------------------------------------------------------
+# --- [sql]: limits and refusals ----------------------------------------------------------
 
 
 def test_a_write_that_ran_out_of_time_was_not_applied(ready):

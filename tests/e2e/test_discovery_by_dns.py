@@ -1,4 +1,4 @@
-"""-disco-mode dns and dns-srv [operations#discovery].
+"""-disco-mode dns and dns-srv [discovery].
 
 Those with a name server run in namespaces of their own, where dnsmasq has port 53 and /etc/resolv.conf leads to it.
 The others give each node its view of DNS by RQLITE_DISCO_DNS_HOSTS.

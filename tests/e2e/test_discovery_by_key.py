@@ -1,4 +1,4 @@
-"""-disco-mode consul-kv and etcd-kv [operations#discovery].  With ROUNDS the real Consul is there, too."""
+"""-disco-mode consul-kv and etcd-kv [discovery].  With ROUNDS the real Consul is there, too."""
 import json
 import os
 import socket

@@ -1,4 +1,4 @@
-"""Incremental backups, and restoring to any moment (docs/backups.md), against a model of what was acknowledged when.
+"""Incremental backups, and restoring to any moment (docs/reference/backup-config.md), against a model of what was acknowledged when.
 
 The store is a directory: what differs in S3 and GCS is tested in test_backups.py.  SEED changes writes and moments;
 HISTORY_MB=1000 measures a database of that size, and HISTORY_KILLS=30 ends so many leaders under load.

@@ -1,4 +1,4 @@
-"""Automatic VACUUM and optimize: the leader proposes, every node does it [operations#data-directory]."""
+"""Automatic VACUUM and optimize: the leader proposes, every node does it [data-directory]."""
 import os
 
 from conftest import wait_until

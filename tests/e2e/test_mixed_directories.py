@@ -1,5 +1,5 @@
 """Parts of a data directory that do not belong together are refused, and nothing is lost by trying
-[operations#damaged-data]."""
+[fault-model#corruption]."""
 import json
 import os
 import shutil

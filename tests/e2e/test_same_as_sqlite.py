@@ -1,6 +1,6 @@
 """SQL means here what it means in plain SQLite: the same rows, types, errors and counts.
 
-Random statements go to both.  SEED repeats a run, ROUNDS makes it longer.  What differs on purpose is in docs/http-api.md.
+Random statements go to both.  SEED repeats a run, ROUNDS makes it longer.  What differs on purpose is in docs/reference/sql.md.
 """
 import os
 import random

@@ -1,4 +1,4 @@
-"""Transactions of several requests [http-api#transactions-of-several-requests]."""
+"""Transactions of several requests [transactions]."""
 import http.client
 import json
 import os

@@ -1,4 +1,4 @@
-"""Live queries [changes#live-queries].  That nothing was sent shows in what comes next, never by waiting."""
+"""Live queries [live-queries].  That nothing was sent shows in what comes next, never by waiting."""
 import json
 import os
 import socket

@@ -2,7 +2,7 @@
 """pyrqlite with transactions: a DB-API module whose commit() and rollback() do what they say.
 
 The first statement opens a transaction, and each request carries the name that the last answer gave
-[http-api#transactions-of-several-requests].  The number in that name makes it harmless to send a request again.  One without a
+[transactions].  The number in that name makes it harmless to send a request again.  One without a
 name is sent once.
 """
 import contextvars

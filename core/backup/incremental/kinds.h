@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * kinds: one path can have a plain backup, some with a time in their names, and incremental
- * ones.  A restore looks for one kind, which may be that of long ago [backups#restoring].
+ * ones.  A restore looks for one kind, which may be that of long ago [restore#automatic-restore].
  *
  * Blocks, as the store does.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * link: one object of an incremental backup, as its name describes it [backups#incremental].
+ * link: one object of an incremental backup, as its name describes it [backup-config#incremental].
  *
  * A history is a chain of objects, each of which leads from the state after one entry of the
  * log to that after another.  All that is needed to choose among them stands in their names,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* full: each backup is a whole SQLite file, as the reference makes and reads them
- * [backups#backing-up]. */
+ * [backup#automatic-backups]. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * incremental: each round adds to a history (core/backup/incremental) what was applied since the last
- * [backups#incremental].
+ * [backup-config#incremental].
  *
  *   base -- log -- log -- log -- delta -- log -- log ... log -- base -- log
  *

@@ -2,7 +2,7 @@
 /*
  * restorer: -auto-restore.  A node without data fetches a backup before it starts, and keeps it
  * until its cluster has data: whoever leads before that loads it through the log
- * [backups#restoring].  How the backup becomes a SQLite file depends on the mode.
+ * [restore#automatic-restore].  How the backup becomes a SQLite file depends on the mode.
  *
  * Owner: the main thread; the work is done on a chore.
  */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * uploader: -auto-backup.  Once in each interval the leader has a round, after which the store
- * holds all that was written before it [backups#backing-up].  What a round does depends on the
+ * holds all that was written before it [backup#automatic-backups].  What a round does depends on the
  * mode; when it is due, and what is counted, logged and shown of it, does not.
  *
  * Owner: the main thread; rounds run on a chore, one at a time.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * aws: the keys that requests to S3 are signed with, from where Amazon's own programs take
- * them [backups#s3].  Owner: that of the store.
+ * them [backup-config#s3].  Owner: that of the store.
  */
 #ifndef CORE_ARCHIVE_AWS_H
 #define CORE_ARCHIVE_AWS_H

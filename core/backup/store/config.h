@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * config: the files of -auto-backup and -auto-restore [backups#files].
+ * config: the files of -auto-backup and -auto-restore [backup-config#keys].
  *
  * Any thread; nothing changes once it is read.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* gcs: a bucket of Google Cloud Storage, by its JSON API and the key of a service account
- * [backups#gcs]. */
+ * [backup-config#gcs]. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

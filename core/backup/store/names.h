@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* names: what full backups are called.  With "timestamp", "backups/db.gz" becomes
- * "backups/20261121054552_db.gz" [backups#files]. */
+ * "backups/20261121054552_db.gz" [backup-config#keys]. */
 #ifndef CORE_ARCHIVE_NAMES_H
 #define CORE_ARCHIVE_NAMES_H
 

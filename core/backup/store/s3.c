@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * s3: a bucket of Amazon S3, or of what speaks as it does [backups#s3].
+ * s3: a bucket of Amazon S3, or of what speaks as it does [backup-config#s3].
  *
  * URLs are signed as they are written, so each parameter has its "=", and they are sorted.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * store: a place for backups: a bucket of S3 or of GCS, or a directory [backups#stores].
+ * store: a place for backups: a bucket of S3 or of GCS, or a directory [backup-config#stores].
  *
  * It holds objects by name.  A name is the whole key in the bucket, or a path below the
  * directory: "backups/db.gz".  An object is there as a whole or not at all.

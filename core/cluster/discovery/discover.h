@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * discover: where the other nodes are, as DNS, Consul or etcd have it (-disco-mode,
- * [operations#discovery]).
+ * [discovery]).
  *
  * It gives addresses and nothing else.  Whoever answers at one still has to let this node in,
  * and to be the cluster that it belongs to [A5] [A7] [T1].

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * address: the addresses of -join: "host:4002" of a Raft port, or "http(s)://host:4001"
- * of an HTTP port, as older guides have it [operations#clusters].  Pure; any thread.
+ * of an HTTP port, as older guides have it [membership].  Pure; any thread.
  */
 #ifndef CORE_MEMBERSHIP_ADDRESS_H
 #define CORE_MEMBERSHIP_ADDRESS_H

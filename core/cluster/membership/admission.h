@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * admission: what a leader has to do before a node that asks to join is a member
- * [operations#clusters], one change of the configuration at a time.
+ * [membership], one change of the configuration at a time.
  *
  * A member is who it is by its data directory (raft_same_directory()).  Who asks with the
  * one that is listed, and has proved by the cluster's keys to be that member, may change

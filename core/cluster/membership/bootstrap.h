@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * bootstrap: forming a new cluster of a group of nodes, none of which is special
- * (-bootstrap-expect, [operations#clusters]).
+ * (-bootstrap-expect, [membership]).
  *
  * Every node asks the others to let it join, and tells them that it is there; when as
  * many are known as are expected, each writes the same first configuration.  What keeps

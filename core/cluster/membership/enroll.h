@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * enroll: how a new node finds its cluster under a key of Consul or etcd, or learns that it is
- * the first [operations#discovery].
+ * the first [discovery].
  *
  * The store decides only who founds: the voter that has set the key.  All others ask the node
  * that the key names, as they would one of -join.

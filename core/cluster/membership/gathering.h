@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * gathering: the nodes that have announced themselves for a new cluster
- * (-bootstrap-expect, [operations#clusters]).
+ * (-bootstrap-expect, [membership]).
  *
  * The node thread adds them; the thread that starts the node waits for enough of them.
  *

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * join: how this node becomes a member through others [operations#clusters].
+ * join: how this node becomes a member through others [membership].
  *
  * Threads: the one that starts the node; it waits.
  */

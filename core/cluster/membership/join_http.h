@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * join_http: what the HTTP port of a node tells one that wants to join there
- * [operations#clusters].
+ * [membership].
  *
  * Threads: any but the node's; it waits, until cancel_fd says otherwise.
  */

@@ -3,7 +3,7 @@
  * membership: who belongs to the cluster, as others ask us to change it.
  *
  * The handlers of the calls Join, Notify, Remove and StepDown (proto/cluster.proto), the
- * leader's checks of [operations#clusters], the promotion of voters that have caught up,
+ * leader's checks of [membership], the promotion of voters that have caught up,
  * the gathering of a group's first members (bootstrap.c), and the reaping of members
  * nobody can reach (reap.c).
  *

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * promote: makes voters of members that have caught up [operations#clusters].
+ * promote: makes voters of members that have caught up [membership].
  *
  * A voter that lacks the log only makes writes slower and a majority harder to find; so
  * one that joins is a non-voter until it has what the leader had a moment ago.

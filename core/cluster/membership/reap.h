@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * reap: the leader removes members that it has not heard for too long
- * [operations#clusters].
+ * [membership].
  *
  * Silence is measured by this leader in its own term, so a new leader starts the clock
  * anew, and for a member that it has never heard it starts when that joins.  A removal

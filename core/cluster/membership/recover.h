@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * recover: raft/peers.json, by which an operator gives a node another configuration
- * [operations#when-a-majority-is-lost].
+ * [quorum-loss].
  *
  * Owner: the main thread, before node_open().
  */

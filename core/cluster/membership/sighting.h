@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * sighting: the addresses that DNS has given lately [operations#discovery].
+ * sighting: the addresses that DNS has given lately [discovery].
  *
  * One answer may have some of the nodes, and the next one others.  So an address counts for
  * a while after it was seen last.  Pure; one owner.

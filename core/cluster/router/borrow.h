@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * borrow: changes that this node lacks, from a voter [changes#delivery].  A node that was sent a
+ * borrow: changes that this node lacks, from a voter [cdc#delivery].  A node that was sent a
  * snapshot has none from before it.  Read-only nodes are not believed.
  *
  * Threads: one that may wait, between router_start() and router_free(); never the node's.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * changes: Database.Changes, which each node serves from its own feed
- * [changes#by-the-native-protocol].
+ * [change-streams].
  *
  *     begin -> (a backup of the rows) -> the spool packs a piece -> the wire takes it
  *                                             ^------- the feed has news -------'

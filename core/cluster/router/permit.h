@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * permit: may the caller of a method do that here [security#users]?
+ * permit: may the caller of a method do that here [authentication#users]?
  *
  * Who may call what on the Raft port:
  *

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * authorizer: what a client's SQL may not do [http-api#sql], and what
+ * authorizer: what a client's SQL may not do [sql], and what
  * it is about to do.
  *
  * SQLite calls it while a statement is being prepared, for everything the statement
@@ -20,7 +20,7 @@
 #include "core/db/sql/rules.h"
 
 /* Settings of a connection.  PRAGMAs that are not here have none: they read, or change
- * the database itself.  docs/http-api.md has the same list for users. */
+ * the database itself.  [sql#pragmas] has the same list for users. */
 static const struct db_pragma pragmas[] = {
     {"wal_checkpoint", PRAGMA_REFUSED, "nodes copy their WAL back by themselves"},
 

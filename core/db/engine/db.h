@@ -210,7 +210,7 @@ bool db_reader_is_old(const struct db_reader *r);
 /* Read it now.  If that fails, the next read tries again. */
 void db_reader_renew(struct db_reader *r);
 
-/* Run the statements, all read-only; what would write fails as [http-api#sql] says.  One
+/* Run the statements, all read-only; what would write fails as [sql] says.  One
  * that has to end, or needs more than a read may use, fails with a sentence that says so.
  * stop may be NULL.  Never fails as a whole except for ERR_NOMEM. */
 MUST_USE enum err db_reader_query(struct db_reader *r, const struct db_request *req,

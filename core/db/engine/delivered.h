@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * delivered: up to which entry an endpoint has taken the changes [changes#delivery].
+ * delivered: up to which entry an endpoint has taken the changes [cdc#delivery].
  *
  * It comes by the log and stays in snapshots, as uploads.h does.  No entry depends on it, and older
  * versions pass over it: who lacks it sends some changes again.

@@ -3,7 +3,7 @@
 #include "core/db/engine/exec.h"
 
 /* In front of a statement of a transaction that ends at its first error: to foreign keys it
- * is as if a COMMIT came behind it [http-api#sql].  So the shell runs a script whole or not at
+ * is as if a COMMIT came behind it [sql].  So the shell runs a script whole or not at
  * all, and yet takes nothing that a file would refuse. */
 static const char AS_COMMITTED[] = "/*+commit*/";
 

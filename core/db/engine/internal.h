@@ -175,7 +175,7 @@ struct db {
     _Atomic uint64_t reader_bytes;  /* of memory, of the one opened last */
     struct db_reads reads;          /* what they may use */
 
-    /* The shared transaction [http-api#sql]. */
+    /* The shared transaction [sql]. */
     bool batch;       /* it is open */
     bool new_figures; /* the planner's, for readers to read after db_commit() */
     sqlite3_stmt *begin, *commit, *rollback, *savepoint, *release,

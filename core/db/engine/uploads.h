@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * uploads: the checksums of the last full backups that were made of this database
- * [backups#another-clusters-backup].
+ * [backup#overwrite-protection].
  *
  * They come by the log and stay in snapshots, so a node knows just those of its own past.  No
  * entry depends on them, and older versions pass over them: who lacks one makes a copy more.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * feed: what the latest entries have changed, by index, for who wants to follow [changes].
+ * feed: what the latest entries have changed, by index, for who wants to follow [change-streams].
  *
  *     apply thread -- feed_add, feed_publish -->  files, and a tail in memory  -- feed_read --> any
  *

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * tap: what the write connection changes, on its way into the feed [changes#what-is-told].
+ * tap: what the write connection changes, on its way into the feed [change-streams#events].
  *
  * A change is added when it is made, and taken back when SQLite undoes it.  So the same stays,
  * whether entries share a transaction or not [E5].  No entry can tell that there is a tap: it takes

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * reuse: does the database file on disk hold exactly what a snapshot holds?
- * [operations#data-directory]
+ * [data-directory]
  *
  * The bytes of a fingerprint, little endian:
  *

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * rows: a database as the changes that would make it, in records as the feed has them
- * [changes#beginning-with-the-rows-there-are].  Tables come first, then views, then virtual tables,
+ * [change-streams#initial-snapshot].  Tables come first, then views, then virtual tables,
  * which may read either; then the rows; then what would be in their way: indexes and triggers.
  */
 #include <stdlib.h>

@@ -102,7 +102,7 @@ bool sql_virtual(uint32_t rules, const char *sql, size_t len,
                  struct db_virtual_text *out);
 
 /* Does the request contain one of the texts that refuse it as a whole ("disallowed
- * pragma", [http-api#sql])?  Pure, any thread. */
+ * pragma", [sql])?  Pure, any thread. */
 bool sql_disallowed(const char *sql, size_t len);
 
 /* Make CR LF a line break where a program of Windows has written the text, in place.  The

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * once: entries with an idempotency key, applied at most once
- * [operations#safe-retries].
+ * [retries].
  *
  * The first entry with a key is run, and its results are kept in a table that is part of
  * the replicated state (remember.h).  A later one with the same key is answered from

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * auth: who may do what: the users of a credentials file, kept up to date
- * [security#users].
+ * [authentication#users].
  *
  * A password in clear text, and a hash that was found right before, are checked in
  * microseconds by whoever asks.  The first check of a hash, and every wrong password once

@@ -8,7 +8,7 @@
  * the difference would tell.  A login that was right from that address before is not
  * concerned, nor one that was wrong already: that is a program with an old password.  So
  * beside a user who is logged in from the same address a right guess shows at once
- * (security.md says what to do); else whoever guesses there would lock that user out.
+ * ([threat-model] says what to do); else whoever guesses there would lock that user out.
  *
  * Bounds: two tables, whatever is tried.  Of each address the GUARD_NAMES users are counted
  * who were tried most; another one takes the place, and the count, of the least.  So nobody

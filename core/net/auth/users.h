@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * users: a credentials file as it was read [security#users].  Pure: bytes in, users out.
+ * users: a credentials file as it was read [authentication#users].  Pure: bytes in, users out.
  *
  *     [{"username": "bob", "password": "secret or a crypt(3) hash", "perms": ["query"]},
  *      {"username": "*", "perms": ["ready"]}]

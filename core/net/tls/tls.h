@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * tls: certificates and the encrypted connections made with them [security#users].
+ * tls: certificates and the encrypted connections made with them [authentication#users].
  *
  *     struct tls           one certificate and key, the CAs that others must come from,
  *                          and what is checked; any thread

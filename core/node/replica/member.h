@@ -162,7 +162,7 @@ uint64_t member_applied_index(const struct member *m);
 /* Does something wait for entries to be applied?  Else member_applied() may be late. */
 bool member_wants_applied(const struct member *m);
 /* The latest term in which a strong read's entry was committed: linearizable reads of that
- * term need no upgrade any more [http-api#levels]. */
+ * term need no upgrade any more [read-consistency]. */
 uint64_t member_strong_read_term(const struct member *m);
 
 /* The wall clock as a majority has it (clocks.h): entries bear that time. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * calls: the way of a request through the threads [architecture#the-way-of-a-write].
+ * calls: the way of a request through the threads [architecture#write-path].
  *
  * A write goes gateway -> node -> wal -> node -> apply -> gateway.  A read at none or
  * weak goes gateway -> reader -> gateway and never meets the node thread; a linearizable

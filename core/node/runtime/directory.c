@@ -14,7 +14,7 @@
 #include "core/node/startup/identity.h"
 
 /* A sole voter whose address changed corrects it in the configuration: nobody else can
- * [operations#data-directory]. */
+ * [data-directory]. */
 void node_correct_own_address(struct node *n)
 {
     const struct raft_config *c = raft_config(n->raft);

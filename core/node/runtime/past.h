@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * past: what a node has applied, for who copies that elsewhere [backups#incremental].
+ * past: what a node has applied, for who copies that elsewhere [backup-config#incremental].
  *
  * For one thread that is none of the node's, and may wait.  The node never waits for it, and
  * keeps no more for it than a bounded part of its log.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * restoring: a node whose empty database is about to be filled from a backup
- * [backups#restoring].
+ * [restore#automatic-restore].
  *
  * Until then it is not ready, and as the leader it takes no write, which the backup would
  * undo, and shows no data.  A backup never replaces what somebody has written.

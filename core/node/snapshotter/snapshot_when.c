@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * When a snapshot is taken: the thresholds [operations#promises], the calls that ask for
+ * When a snapshot is taken: the thresholds [guarantees], the calls that ask for
  * one, and the figures.
  */
 #include "core/node/snapshotter/internal.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * recover: a node that goes on with what it has, under a configuration that an operator
- * gives it [operations#when-a-majority-is-lost].
+ * gives it [quorum-loss].
  *
  * What goes on is another cluster, so that the old one cannot take the node back should
  * it wake up again: its id follows from the old one and from the configuration, and so is

@@ -164,7 +164,7 @@ static uint64_t append_term_at_commit(const struct raft *r, const struct raft_me
 }
 
 /* A leader without what was committed: that cannot be, unless old copies of disks were
- * put back and nobody was left who could tell [operations#when-a-majority-is-lost].  There
+ * put back and nobody was left who could tell [quorum-loss].  There
  * are two histories then, and ours must not go on with its entries.  Its goes on once a
  * majority follows it: to be elected a later term is enough, and proves nothing.
  * Of data of another origin nothing was committed here. */

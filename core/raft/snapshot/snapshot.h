@@ -51,7 +51,7 @@ enum {
      * be left out of what is put, and reads as zeros then. */
     SNAPSHOT_LOCK_PAGE = 262145,
     SNAPSHOT_EXTRA_MAX = 64 << 20,
-    SNAPSHOT_FOLD_AT = 4 /* deltas that are worth folding [operations#promises] */
+    SNAPSHOT_FOLD_AT = 4 /* deltas that are worth folding [guarantees] */
 };
 
 struct snapshot_meta {

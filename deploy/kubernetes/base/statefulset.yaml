@@ -81,7 +81,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           # The database is in memory unless you add -on-disk.  This and the volume are for 250 MB of data: see "Sizing" in
-          # docs/operations.md.  Keep a limit: near it a node refuses writes, and without one it is evicted.
+          # docs/guides/sizing.md.  Keep a limit: near it a node refuses writes, and without one it is evicted.
           resources:
             requests:
               cpu: 100m

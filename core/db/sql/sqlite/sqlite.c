@@ -4,7 +4,7 @@
  *
  * Where its insides have changed in a later version, so that this does not fit, the build
  * takes SQLite alone and says so (deploy/build/build-sqlite).  What a node lacks then stands in
- * [operations#plain-sqlite].  Whatever is added here that changes what a database holds has
+ * [sqlite#evaluation-builds].  Whatever is added here that changes what a database holds has
  * to show in the effect hash (effect.c).
  */
 #include <counted.c> /* sqlite3.c, as work.c needs it */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What a leader does about a request to join, case by case ([operations#clusters]; rules
+/* What a leader does about a request to join, case by case ([membership]; rules
  * A5 and T5). */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What is refused: [http-api#sql]. */
+/* What is refused: [sql]. */
 #include "core/db/engine/internal.h"
 #include "tests/unit/db/engine/db_test.h"
 
