@@ -42,10 +42,10 @@ static bool continues(uint8_t c) /* a character that began before */
  * is too much work, and the call has to end.  Counts since DB_RULES 9, as what follows. */
 static bool search_may_look_for(sqlite3_context *ctx, struct span what, struct span in)
 {
-    enum { SHORT = 16, LONG = 256 };
+    enum { SHORT = 16, PHRASE = 64, LONG = 256 };
     uint64_t times = (what.n < LONG ? what.n : LONG) / SHORT;
 
-    if (weight_within(DB_RULES_LIGHTER_SCANS)) times /= MEMMEM_SPEEDUP;
+    if (what.n < PHRASE && weight_within(DB_RULES_LIGHTER_SCANS)) times = 0;
     if (!weight_since(9) || weight_work(in.n * times)) return true;
     sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
     return false;

@@ -465,7 +465,7 @@ static void a1_what_we_look_up_for_a_statement_counts(void **state)
         const char *sql;
         bool script;
     } tries[] = {
-        {"DELETE FROM t0 INDEXED BY few", false},
+        {"DELETE FROM t0 INDEXED BY few WHERE a=1", false},
         {"DROP TABLE nothing_at_all", false},
         {"DELETE FROM f_data", false},
         {"PRAGMA writable_schema=ON; DELETE FROM sqlite_schema WHERE name='t1'", true},
