@@ -7,6 +7,8 @@ PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang 'libclang-rt-14-dev|libclang-rt
 test: deps-test ## install dependencies, build, run every test (T=name filters by name)
 	@VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests
 
+include tests/clients/clients.mk
+
 deps-test: ; @bash deploy/build/install-packages $(PACKAGES_TEST)
 deps-console: ; @bash deploy/build/install-packages $(PACKAGES_BROWSER)
 deps-packaging: ## install dependencies of the image and package tests

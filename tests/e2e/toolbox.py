@@ -1,6 +1,6 @@
 """Programs from package registries that some tests need, installed once below the build directory.
 
-A test whose tools cannot be had (no toolchain, no registry) is skipped with a message.
+A test whose tools cannot be had (no toolchain, no registry) is skipped with a message, or fails if REQUIRE_TOOLS is set.
 """
 import fcntl
 import glob
@@ -14,6 +14,7 @@ import pytest
 from conftest import ROOT
 
 HOME = os.path.join(ROOT, "build", "tools")
+_unavailable = pytest.fail if os.environ.get("REQUIRE_TOOLS") else pytest.skip
 
 
 def _once(name, make):
@@ -35,9 +36,9 @@ def _run(command, what, **more):
         done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=300, check=False,
                               text=True, **more)
     except (OSError, subprocess.TimeoutExpired) as e:
-        pytest.skip("%s: %s" % (what, e))
+        _unavailable("%s: %s" % (what, e))
     if done.returncode != 0:
-        pytest.skip("%s: %s" % (what, done.stdout[-400:]))
+        _unavailable("%s: %s" % (what, done.stdout[-400:]))
 
 
 def python_with(name, *requirements):
@@ -60,7 +61,7 @@ def python_source(name, python, requirement):
 def go_program(name, source):
     """A program built from a directory with a go.mod."""
     if shutil.which("go") is None:
-        pytest.skip("there is no Go toolchain")
+        _unavailable("there is no Go toolchain")
 
     def make(directory):
         shutil.copytree(source, os.path.join(directory, "src"))
@@ -73,7 +74,7 @@ def go_program(name, source):
 def node_program(name, source, main):
     """The command of a program in a directory with a package.json."""
     if shutil.which("node") is None or shutil.which("npm") is None:
-        pytest.skip("there is no Node.js with npm")
+        _unavailable("there is no Node.js with npm")
 
     def make(directory):
         shutil.copytree(source, os.path.join(directory, "src"))
@@ -87,7 +88,7 @@ def conda_program(name, package):
     if shutil.which(name):
         return shutil.which(name)
     if shutil.which("micromamba") is None:
-        pytest.skip("there is no %s, nor micromamba to get it" % name)
+        _unavailable("there is no %s, nor micromamba to get it" % name)
 
     def make(directory):
         _run(["micromamba", "create", "-y", "-q", "-p", os.path.join(directory, "env"), "-c", "conda-forge", package],
