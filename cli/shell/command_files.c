@@ -649,8 +649,9 @@ static const char *files_keys_behind(const struct session *s)
 
 void command_restore(struct session *s, const char *arg)
 {
+    char path[SETTINGS_PATH_MAX];
     struct client_request request = {
-        .method = "POST", .path = "db/load", .no_timeout = true, .shows_progress = true};
+        .method = "POST", .no_timeout = true, .shows_progress = true};
     struct client_reply reply = {0};
     enum upload what = UPLOAD_NOTHING;
     FILE *f = NULL;
@@ -674,6 +675,8 @@ void command_restore(struct session *s, const char *arg)
     else if (f && (what == UPLOAD_SQLITE
                        ? files_is_whole(s, arg) && files_may_replace_all(s, arg)
                        : !s->knows_nofk || !leftover_in(f) || session_may_lose(s))) {
+        if (s->settings) s->keys.granted = s->keys.wish;
+        request.path = settings_load_path(s, path);
         bool sqlite = what == UPLOAD_SQLITE;
         const char *pragma = sqlite ? "" : files_keys_behind(s);
         request.body =

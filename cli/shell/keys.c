@@ -3,6 +3,7 @@
 
 #include "cli/shell/session.h"
 #include "cli/terminal/cancel.h"
+#include "cli/text/pragma.h"
 #include "cli/text/sqltext.h"
 
 bool keys_take(struct session *s, bool on)
@@ -14,7 +15,7 @@ bool keys_take(struct session *s, bool on)
     k->said_off = k->said_off || !on;
     k->went_on = false;
     if (!s->knows_nofk) return true;
-    if (k->said_off || s->transaction.open) return false;
+    if (s->settings || k->said_off || s->transaction.open) return false;
     k->switched = k->switched || session_ask_for_keys(s) == KEYS_OFF;
     k->granted = KEYS_ON;
     return true;
@@ -62,6 +63,7 @@ static bool keys_change(struct session *s)
                      "write, or make two scripts of it");
         return false;
     }
+    if (s->settings) return true;
     k->granted = KEYS_AS_THEY_ARE; /* for the request that sets them */
     return k->wish == KEYS_ON ? keys_switch_on(s) : keys_switch_back(s);
 }
@@ -71,6 +73,7 @@ bool keys_grant(struct session *s, const char *sql)
     struct keys *k = &s->keys;
 
     k->went_on = k->did_more = true;
+    k->did_work = k->did_work || pragma_read(sql).role != PRAGMA_OF_MEANING;
     if (!s->knows_nofk || !keys_matter_to(sql)) return true;
     if (k->wish != k->granted && !keys_change(s)) {
         session_stop(s);
@@ -100,7 +103,16 @@ void keys_end(struct session *s)
     bool gave_up = session_gives_up(s);
 
     if (k.said > 0) session_abandon(s); /* a COMMIT that is typed would be without them */
-    s->keys = (struct keys){0};
+    s->keys = (struct keys){.did_work = k.did_work};
+    if (s->settings) {
+        if (gave_up) return;
+        if (k.said > 0 && keys_are_for_all(&k))
+            s->settings =
+                conn_settings_with(s->settings, CONN_FOREIGN_KEYS, k.wish == KEYS_ON);
+        if ((k.said > 0 || k.did_more) && !k.did_work && !s->typed && !s->goes_on)
+            settings_publish(s);
+        return;
+    }
     if (k.said == 0) return;
     if (!s->knows_nofk) {
         if (k.wish != KEYS_OFF || !k.went_on || !s->enforces_keys) return;

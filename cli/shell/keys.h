@@ -2,6 +2,9 @@
 /*
  * keys: what a script says of foreign keys.
  *
+ * With connection settings (settings.h) each request carries the script's wish. Only a run of the
+ * shell that consists of nothing but settings changes the cluster's.  Without them:
+ *
  * To a file PRAGMA foreign_keys is the script's own, but a cluster has one setting for all.  OFF
  * can be said with each request; ON can only be said for everybody.  So the script's wish is
  * noted, and fulfilled before the next statement that it makes a difference to.
@@ -28,6 +31,7 @@ struct keys {
     bool said_off;
     bool switched; /* they were off for everybody, and are on for the script's sake */
     bool went_on;  /* anything came behind the last PRAGMA */
+    bool did_work; /* there was a command, or a statement other than a setting */
     bool did_more; /* there was another statement */
 };
 

@@ -138,8 +138,9 @@ static void live_roll_back(struct session *s)
 }
 
 /* Is it of what only a single request can have? */
-static bool live_needs_gathering(const char *sql)
+static bool live_needs_gathering(const struct session *s, const char *sql)
 {
+    if (s->settings) return sqltext_skip(&sql, "ATTACH");
     return transaction_ties(sql) == TRANSACTION_TEMPORARY ||
            pragma_read(sql).role == PRAGMA_OF_MEANING;
 }
@@ -164,11 +165,14 @@ static enum session_sql live_take(struct session *s, const char *sql,
     if (turn == TRANSACTION_COMMIT) return live_run(s, "COMMIT", true, false);
     if (turn == TRANSACTION_NESTED)
         session_fail(s, "a transaction is open already: end it with COMMIT or ROLLBACK");
-    else if (live_needs_gathering(sql))
+    else if (live_needs_gathering(s, sql))
         session_fail(s, "not run, as it takes a transaction that is one request: say "
                         "ROLLBACK and .gather on, and begin again");
     else if (session_may_send(s, sql))
         outcome = live_run(s, sql, false, may_go_on);
+    /* A TEMP table ends at COMMIT, and its name must not then mean a real table. */
+    if (outcome == SESSION_SQL_DONE)
+        past_add(&s->past, &(char *){(char *)(uintptr_t)sql}, 1);
     if (outcome == SESSION_SQL_DONE && sqltext_kind(sql) == SQLTEXT_TRANSACTS &&
         !live_note(s, sql))
         outcome = SESSION_SQL_FAILED;

@@ -21,7 +21,11 @@ void pasted_note(struct pasted *p, struct session *s, const char *sql)
     if (!w) {
         w = &p->all[p->n++];
         *w = (struct pasted_switch){.before = said};
-        if (!s->knows_nofk || !session_ask_switch(s, said.name, &w->before.on))
+        int own = conn_settings_get(s->settings, conn_settings_find(said.name));
+
+        if (own != CONN_UNSET)
+            w->before.on = own;
+        else if (!s->knows_nofk || !session_ask_switch(s, said.name, &w->before.on))
             w->before.on = !said.on;
     }
     /* What is gathered may never be run. */
@@ -32,8 +36,9 @@ static void pasted_set_back(struct pasted_switch *w, struct session *s)
 {
     if (!w->turned || !session_set(s, w->before.name, w->before.on)) return;
     w->turned = false;
-    session_warn("PRAGMA %s is set back to %s, as it holds for everybody", w->before.name,
-                 w->before.on ? "ON" : "OFF");
+    session_warn("PRAGMA %s is set back to %s%s", w->before.name,
+                 w->before.on ? "ON" : "OFF",
+                 s->settings ? "" : ", as it holds for everybody");
 }
 
 void pasted_leave_out(struct pasted *p, struct session *s, const char *sql)

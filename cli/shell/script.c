@@ -375,7 +375,8 @@ static enum session_sql script_send(struct script *sc, const char *sql, bool may
     s->sql_line = numbered ? sc->from : 0;
     outcome = session_sql(s, sql, may_go_on);
     s->sql_line = 0;
-    if (sc->typed && outcome == SESSION_SQL_DONE) script_warn_of_setting(sql, false);
+    if (sc->typed && !s->settings && outcome == SESSION_SQL_DONE)
+        script_warn_of_setting(sql, false);
     return outcome;
 }
 
@@ -443,7 +444,8 @@ static enum session_sql script_run_statement(struct script *sc, const char *sql,
     if (turn == TRANSACTION_BEGUN && sc->typed && !s->quiet)
         puts("Statements are gathered from here on, and run together at COMMIT; ROLLBACK "
              "drops them.");
-    if (turn == TRANSACTION_TAKEN && sc->typed) script_warn_of_setting(sql, true);
+    if (turn == TRANSACTION_TAKEN && sc->typed && !s->settings)
+        script_warn_of_setting(sql, true);
     if (transaction_is_due(&s->transaction)) turn = TRANSACTION_COMMIT;
     if (turn == TRANSACTION_BEGUN || turn == TRANSACTION_TAKEN) return SESSION_SQL_DONE;
     script_prompt_once(sc, prompted);
@@ -933,7 +935,7 @@ static void script_run_command(struct script *sc, const char *text)
     sc->waits = script_is_pending(sc);
     if (sc->prompts) session_prompt(s);
     once = s->once_owed > 0 ? 0 : s->once; /* that ends with its rows */
-    s->keys.went_on = true;
+    s->keys.went_on = s->keys.did_work = true;
     if (!t->inner && commands_need_commit(s, text) &&
         !(t->temporary && (transaction_has_temporary(t) || transaction_left_set(t))))
         script_commit_implied(sc);

@@ -467,6 +467,7 @@ static const json_t *session_results_of(struct session *s,
     error = json_object_get(*json, "error");
     const char *warning = json_string_value(json_object_get(*json, "warning"));
     if (warning) session_warn("%s", warning);
+    settings_update(s, json_string_value(json_object_get(*json, "settings")));
     if (!error) return json_object_get(*json, "results");
     session_fail(s, "%s", json_string_value(error));
     fputs(words_advice(json_string_value(error)), s->errors);
@@ -513,7 +514,9 @@ void session_prompt(struct session *s)
 
 void session_append_settings(const struct session *s, struct buf *out, bool may_write)
 {
-    if (s->keys.granted == KEYS_OFF) session_append_flag(out, "nofk");
+    char param[SETTINGS_PATH_MAX];
+
+    if (*settings_param(s, param)) session_append_flag(out, param);
     if (s->timer || (s->times_writes && may_write)) session_append_flag(out, "timings");
     if (s->consistency != CONSISTENCY_WEAK) {
         session_append_flag(out, "level=");
@@ -853,8 +856,11 @@ static enum committed session_show_committed(struct session *s,
 static bool session_send_dump(struct session *s, const struct transaction *t,
                               struct client_reply *reply)
 {
-    struct client_request request = {
-        .method = "POST", .path = "db/load", .no_timeout = true, .shows_progress = true};
+    char path[SETTINGS_PATH_MAX];
+    struct client_request request = {.method = "POST",
+                                     .path = settings_load_path(s, path),
+                                     .no_timeout = true,
+                                     .shows_progress = true};
     struct buf text;
     bool ok = false;
 
@@ -935,7 +941,7 @@ static enum committed session_send_transaction(struct session *s,
                      "for them behind its COMMIT");
         return COMMITTED_NOTHING;
     }
-    if (rows && t->implied && (set = transaction_left_set(t)) &&
+    if (rows && t->implied && !s->settings && (set = transaction_left_set(t)) &&
         !session_sets_for_reads(t->statements, t->n)) {
         session_fail(s, "not run, as " EXPORTS_LEFT_SET, set, set);
         return COMMITTED_NOTHING;
@@ -1203,8 +1209,11 @@ static void session_read_features(struct session *s, const struct client_reply *
 {
     s->style.exact = strstr(reply->features, "exact") != NULL;
     s->knows_nofk = strstr(reply->features, "nofk") != NULL;
+    if (strstr(reply->features, "settings")) s->settings |= CONN_SETTINGS_NEW;
     if (strstr(reply->features, "idempotency-keys")) client_trust_keys(s->client);
 }
+
+enum { LAST_RULES_WITHOUT_SETTINGS = 16 }; /* in use during a rolling upgrade */
 
 /* Older ones of ours say it in their status alone, and all say there whether they enforce
  * foreign keys.  False: it is hidden. */
@@ -1222,6 +1231,10 @@ static bool session_read_status(struct session *s, const struct client_reply *re
     }
     s->knows_nofk |= json_is_true(json_object_get(http, "nofk"));
     s->enforces_keys = session_enforces_keys(status);
+    const json_t *rules = json_object_get(json_object_get(status, "store"), "rules");
+    if (json_integer_value(json_object_get(rules, "in_use")) ==
+        LAST_RULES_WITHOUT_SETTINGS)
+        s->settings = 0;
     json_decref(status);
     return true;
 }
@@ -1255,8 +1268,10 @@ bool session_ask_switch(struct session *s, const char *name, bool *on)
 
 enum keys_wish session_ask_for_keys(struct session *s)
 {
+    int own = conn_settings_get(s->settings, CONN_FOREIGN_KEYS);
     bool on;
 
+    if (own != CONN_UNSET) return own ? KEYS_ON : KEYS_OFF;
     return !session_ask_switch(s, "foreign_keys", &on) ? KEYS_AS_THEY_ARE
            : on                                        ? KEYS_ON
                                                        : KEYS_OFF;
@@ -1389,7 +1404,7 @@ static enum err session_run_typed(struct session *s, struct why *why)
         }
         if (line_has_more(s->input)) continue;
         script_pause(&script);
-        if (line_is_pasted(s->input)) pasted_end(&script.pasted);
+        if (line_is_pasted(s->input) && !s->settings) pasted_end(&script.pasted);
     }
     script_finish(&script);
     script_fini(&script);

@@ -13,6 +13,7 @@
 #include "cli/client/client.h"
 #include "cli/shell/keys.h"
 #include "cli/shell/live.h"
+#include "cli/shell/settings.h"
 #include "cli/text/past.h"
 #include "cli/text/render.h"
 #include "cli/text/sqltext.h"
@@ -60,6 +61,7 @@ struct session {
     struct past past;   /* what was run before that */
     bool enforces_keys; /* the server, foreign keys, when the session began */
     bool hides_keys;    /* it does not say so */
+    uint64_t settings;  /* settings.h */
     bool knows_nofk;    /* the server: it can let them be for one request */
     struct keys keys;
 

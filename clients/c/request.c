@@ -263,18 +263,6 @@ enum rqlite_code request_pack_tx(struct blob **out, const struct rqlite *db,
     return request_pack_checked(out, db, CALL_TRANSACT, tx, r, error);
 }
 
-/* A script is a connection of its own, so it starts by repeating the client's PRAGMAs. */
-static void request_put_settings(struct buf *script, uint64_t settings)
-{
-    buf_append_str(script, "SELECT 1;"); /* PRAGMAs alone would apply to the cluster */
-    for (enum conn_setting i = 0; i < CONN_SETTINGS_COUNT; i++) {
-        int value = conn_settings_get(settings, i);
-
-        if (value != CONN_UNSET)
-            buf_printf(script, "PRAGMA %s=%d;", conn_settings_name(i), value);
-    }
-}
-
 enum rqlite_code request_pack_script(struct blob **out, const struct rqlite *db,
                                      const char *sql, size_t len,
                                      struct rqlite_error *error)
@@ -285,17 +273,6 @@ enum rqlite_code request_pack_script(struct blob **out, const struct rqlite *db,
         return client_set_error(error, RQLITE_INVALID, "the SQL text is empty");
     m.sql.data = (uint8_t *)(uintptr_t)sql;
     m.sql.len = len;
-    if (!conn_settings_any(db->conn_settings))
-        return request_pack_message(out, &m.base, error);
-
-    struct buf script;
-    buf_init(&script, 0);
-    request_put_settings(&script, db->conn_settings);
-    buf_append(&script, sql, len);
-    m.sql = (ProtobufCBinaryData){script.len, script.data};
-    enum rqlite_code code = buf_error(&script)
-                                ? client_set_error(error, RQLITE_NOMEM, "out of memory")
-                                : request_pack_message(out, &m.base, error);
-    buf_fini(&script);
-    return code;
+    m.conn_settings = db->conn_settings;
+    return request_pack_message(out, &m.base, error);
 }

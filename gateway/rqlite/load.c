@@ -186,6 +186,7 @@ void api_load(struct http_exchange *x, const struct params *p)
     ssize_t n = load_body_read(r, 0, head, sizeof head);
     bool script = !load_is_sqlite(head, n);
     struct script_options options = {.transaction = params_has(p, PARAM_transaction),
+                                     .conn_settings = p->conn_settings,
                                      .max_steps = request_max_steps(p->db_timeout_ns)};
     struct api_call *a;
 

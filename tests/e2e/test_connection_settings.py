@@ -187,6 +187,15 @@ def test_a_node_local_read_conflicts_only_through_the_tables_it_reads(node, sql,
     assert node.post("/db/request?tx=" + response.json["tx"], ["COMMIT"]).status == status
 
 
+def test_temp_triggers_views_and_virtual_tables_work_in_a_transaction(node):
+    node.start().execute(*SCHEMA)
+    Connection(node).run("BEGIN", "CREATE VIRTUAL TABLE temp.f USING fts5(a)", "INSERT INTO f VALUES('x y')",
+                         "CREATE TEMP VIEW hits AS SELECT count(*) FROM f('y')",
+                         "CREATE TEMP TRIGGER g AFTER DELETE ON book BEGIN INSERT INTO chain SELECT * FROM hits; END",
+                         "DELETE FROM book", "COMMIT", "INSERT INTO book VALUES(1, 1)", "DELETE FROM book")
+    assert node.query("SELECT n FROM chain") == [[1], [0]]
+
+
 def test_a_large_temp_table_ends_with_its_transaction(running):
     db = Connection(running)
     db.run("BEGIN", "CREATE TEMP TABLE big AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 8000)"

@@ -267,6 +267,12 @@ def test_a_transaction_is_all_or_nothing(node, transact):
     assert node.one("SELECT n FROM counter") == 5
 
 
+def test_a_pragma_applies_to_later_calls_of_that_client_only(node, transact):
+    tell, other = transact(node.start()), transact(node)
+    assert [tell("write PRAGMA case_sensitive_like=ON"), tell("commit")] == ["success"] * 2
+    assert [client("read SELECT 'a' LIKE 'A'") for client in (tell, other)] == ["0 success", "1 success"]
+
+
 def test_one_whose_name_was_never_read_is_rolled_back_too(node, transact):
     tell = transact(node.start())
     assert [tell("peek SELECT 1 UNION SELECT 2"), tell("rollback")] == ["success"] * 2

@@ -1347,15 +1347,10 @@ def test_what_a_script_sets_ends_with_it(server, tmp_path, text, left):
             assert "| nail |" in out and "NAIL" not in out
 
 
-def test_a_script_that_would_leave_a_setting_to_all_is_refused(server):
-    server.execute("CREATE TABLE w(a)", "INSERT INTO w VALUES('nail')")
-    text = "PRAGMA recursive_triggers=ON;\nPRAGMA main.'case_sensitive_like' = on;\nSELECT * FROM w;\nDELETE FROM w;\n"
-    for name in ("recursive_triggers", "case_sensitive_like"):
-        status, out = script(server, text)
-        assert (status, server.query("SELECT a FROM w")) == (1, [["nail"]])
-        assert f"PRAGMA {name} would hold for everybody: put PRAGMA {name}=OFF; at the end" in out
-        text += f"PRAGMA {name}=OFF;\n"
-    assert (script(server, text)[0], server.query("SELECT a FROM w")) == (0, [])
+def test_a_script_with_rows_keeps_its_settings_to_itself(server):
+    server.execute("CREATE TABLE w(a)", "INSERT INTO w VALUES('nail'), ('Nut')")
+    text = "PRAGMA main.'case_sensitive_like' = on;\nSELECT * FROM w;\nDELETE FROM w WHERE a LIKE 'n%';\n"
+    assert (script(server, text)[0], server.query("SELECT a FROM w WHERE a LIKE 'n%'")) == (0, [["Nut"]])
 
 
 # --- streams that fail ----------------------------------------------------------------------------
@@ -1498,31 +1493,22 @@ def keys_and_triggers(t):
 def test_a_paste_that_fails_sets_back_what_it_has_set(table, terminal, text):
     text = re.sub("[01]", r"PRAGMA foreign_keys=\g<0>;", text).replace("!", "DROP TABLE nosuch; PRAGMA recursive_triggers=ON;")
     t = terminal(table)
-    t.command("PRAGMA foreign_keys=ON;\r")
-    t.expect("everybody")
+    table.execute("PRAGMA foreign_keys=ON")
     t.command(pasted(text + "\n-- the end\n"))
     t.expect("the end")
-    t.expect("> ")
-    keys_and_triggers(terminal(table))
-
-
-def test_a_paste_says_at_its_end_what_it_has_left_set(table, terminal):
-    t = terminal(table)
-    t.command(pasted("PRAGMA recursive_triggers=ON;\nBEGIN;\nCREATE TABLE w(a);\nCOMMIT;\n"))
-    t.expect("has left PRAGMA recursive_triggers=ON")
+    keys_and_triggers(t)
 
 
 def test_a_paste_that_is_interrupted_sets_back_what_it_has_set(table, terminal):
     t = terminal(table)
-    t.command("PRAGMA foreign_keys=ON;\r")
-    t.expect("everybody")
-    t.command(pasted("PRAGMA foreign_keys=OFF;\nWITH c(i) AS (VALUES(1) UNION ALL SELECT i FROM c) SELECT count(*) FROM c;\n"
+    table.execute("PRAGMA foreign_keys=ON")
+    t.command(pasted("PRAGMA foreign_keys=OFF;\nSELECT 6 * 7;\nWITH c(i) AS (VALUES(1) UNION ALL SELECT i FROM c) SELECT count(*) FROM c;\n"
                      "PRAGMA foreign_keys=ON;\n"))
-    t.expect("OFF holds for everybody")
+    t.expect(r"\| 42 ")
     t.expect("WITH")
     t.send("\x03")
     t.expect("set back to ON")
-    keys_and_triggers(terminal(table))
+    keys_and_triggers(t)
 
 
 def test_a_dump_is_not_written_over_a_database(table, terminal, tmp_path):
@@ -1556,9 +1542,11 @@ def test_rows_that_a_dump_leaves_out_are_told(table, terminal, tmp_path):
 
 
 def test_a_dump_that_is_read_tells_of_its_like(table, terminal, tmp_path):
+    table.execute("PRAGMA case_sensitive_like=ON", "CREATE TABLE w(a CHECK(a LIKE 'a%'))")
+    assert script(table, f".dump {tmp_path}/w.sql w\n")[0] == 0
+    table.execute("PRAGMA case_sensitive_like=OFF", "DROP TABLE w")
     t = terminal(table)
-    t.command(pasted(f"PRAGMA case_sensitive_like=ON;\nCREATE TABLE w(a CHECK(a LIKE 'a%'));\n.dump {tmp_path}/w.sql w\n"
-                     f"PRAGMA case_sensitive_like=OFF;\nDROP TABLE w;\n.read {tmp_path}/w.sql\n"))
+    t.command(f".read {tmp_path}/w.sql\r")
     t.expect("is loaded without")
 
 
@@ -1717,14 +1705,11 @@ def test_no_backup_is_put_beside_the_journal_of_another_file(table, tmp_path, en
     assert script(table, f".backup {old}\n")[0] == 0
 
 
-def test_who_types_a_setting_is_told_that_it_holds_for_everybody(table, terminal):
-    t = gathering(terminal(table))
-    t.command("PRAGMA foreign_keys=0;\r")
-    t.expect("PRAGMA foreign_keys=OFF holds for everybody from now on")
-    t.command("BEGIN; PRAGMA ignore_check_constraints=ON; COMMIT;\r")
-    t.expect("PRAGMA ignore_check_constraints=ON holds for everybody from COMMIT on")
-    wait_until(lambda: table.query("PRAGMA ignore_check_constraints") == [[1]], "the setting")
-    assert shell(*table.address, stdin="PRAGMA foreign_keys=OFF;\n").stderr == ""
+def test_only_a_run_of_nothing_but_settings_changes_the_cluster(table):
+    text = "PRAGMA foreign_keys=ON;\nPRAGMA recursive_triggers=ON;\n"
+    for more, value in ("DELETE FROM t;\n", 0), ("", 1):
+        assert shell(*table.address, stdin=text + more).stderr == ""
+        assert table.query("SELECT * FROM pragma_foreign_keys, pragma_recursive_triggers") == [[value, value]]
 
 
 def test_the_begin_of_other_databases_ends_a_script(table):

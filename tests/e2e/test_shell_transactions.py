@@ -49,10 +49,25 @@ def test_what_fails_or_is_out_of_place_leaves_it_open(table, terminal):
     say(t, "BEGIN;", OPEN, "open already")
     say(t, "ROLLBACK TRAN;", OPEN, "does not know this form")
     say(t, ".import x.csv t", OPEN, "can't be a part of the transaction")
-    say(t, "CREATE TEMP TABLE x(a);", OPEN, r"\.gather on")
+    say(t, "ATTACH ':memory:' AS m;", OPEN, r"\.gather on")
     assert table.count() == 3
     say(t, "END;", NONE)
     assert table.count() == 4
+
+
+def test_settings_and_temp_tables_belong_to_the_session(table, terminal, tmp_path):
+    table.execute("PRAGMA foreign_keys=ON", "CREATE TABLE c(p REFERENCES t ON DELETE CASCADE)", "INSERT INTO c VALUES(1)")
+    (tmp_path / "orphan.sql").write_text("INSERT INTO c VALUES(8);")
+    (tmp_path / "orphan.csv").write_text("9\n")
+    t = ready(terminal(table))
+    say(t, "PRAGMA foreign_keys=OFF;", NONE)
+    say(t, "BEGIN; PRAGMA legacy_alter_table=ON; DELETE FROM t; CREATE TEMP TABLE c(p); COMMIT;", NONE)
+    say(t, "DELETE FROM c;", NONE, "what is temporary")
+    say(t, "DROP TABLE c;", NONE)
+    say(t, f".restore {tmp_path}/orphan.sql", NONE)
+    say(t, f".import {tmp_path}/orphan.csv c", NONE)
+    assert (table.count(), table.query("SELECT p FROM c")) == (0, [[1], [8], [9]])
+    assert table.query("SELECT * FROM pragma_foreign_keys, pragma_legacy_alter_table") == [[1, 0]]
 
 
 def test_a_savepoint_opens_one_and_its_release_commits(table, terminal):

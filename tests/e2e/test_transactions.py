@@ -250,8 +250,7 @@ def test_errors_leave_it_open(db):
     assert "UNIQUE" in tx.error("DELETE FROM t WHERE id = 2", "INSERT INTO t VALUES(1, 0)", params="&transaction")
     assert "UNIQUE" in tx.error("INSERT OR FAIL INTO t VALUES(7, 1), (1, 0)", params="&transaction")
     assert tx.error(FOR_EVER, params="&db_timeout=10ms") == "query timeout"
-    for sql in ("CREATE TEMP TABLE x(a)", "CREATE TABLE temp.x(a)", "CREATE TEMP TRIGGER x AFTER DELETE ON t BEGIN SELECT 1; END",
-                "CREATE VIRTUAL TABLE temp.x USING fts5(a)", "ATTACH ':memory:' AS m", "PRAGMA recursive_triggers=1"):
+    for sql in ("ATTACH ':memory:' AS m", "PRAGMA auto_vacuum=1"):
         assert "not authorized" in tx.error(sql), sql
     assert [r["error"] for r in tx.send(FOR_EVER, "SELECT 1", params="&db_timeout=10ms").results] == ["query timeout"] * 2
     tx.refused(400, "the transaction has written", "COMMIT", path="query")

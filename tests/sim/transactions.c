@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/conn_settings.h"
 #include "core/fsm/apply/command.h"
 #include "core/cluster/router/router.h"
 #include "core/fsm/transaction/lease.h"
@@ -230,14 +231,22 @@ static void call_fill(struct call *c)
     c->query.tx = arena_strdup(a, t->names[c->step]);
     c->query.tx_opens = c->step == STEP_OPEN;
     c->query.tx_writes = c->query.rows = true;
+    /* With another transaction's settings, it writes 0 instead of its id. */
+    bool heeds_case = t->id % 7 == 0;
+    if (heeds_case || t->id % 7 == 1)
+        c->query.conn_settings = conn_settings_with(
+            CONN_SETTINGS_NEW, heeds_case ? CONN_CASE_SENSITIVE_LIKE : CONN_FOREIGN_KEYS,
+            1);
     if (t->immediate && c->step == STEP_OPEN) {
         c->query.busy_timeout_ns = t->id % 2 ? 0 : (int64_t)AGAIN_US * 1000 / 2;
         call_add(c, arena_strdup(a, "BEGIN IMMEDIATE"));
     }
     if (c->step != STEP_COMMIT) call_add(c, read_sql(a, t, c->step));
     if (t->writes >= 0 && c->step == t->writes_with) {
-        call_add(c, arena_printf(a, "REPLACE INTO cells%d VALUES(%d, %" PRIu64 ")",
-                                 t->writes % 2, t->writes, t->id));
+        call_add(c, arena_printf(a,
+                                 "REPLACE INTO cells%d VALUES(%d, %" PRIu64
+                                 " * (like('a', 'A') != %d))",
+                                 t->writes % 2, t->writes, t->id, heeds_case));
         call_add(c, arena_printf(a,
                                  "INSERT INTO ledger SELECT ifnull(max(place), 0) + 1, "
                                  "%" PRIu64 " FROM ledger",

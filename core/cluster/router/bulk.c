@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "core/base/conn_settings.h"
 #include "core/base/io.h"
 #include "core/cluster/router/forward.h"
 #include "core/net/rpc/client.h"
@@ -63,7 +64,13 @@ static void bulk_send_piece(struct forward *f)
         m.size = c->size;
         m.script = c->script;
         m.transaction = c->options.transaction;
+        m.conn_settings = c->options.conn_settings;
         m.max_steps = c->options.max_steps;
+    }
+    if (conn_settings_any(m.conn_settings) &&
+        elder_is_older(f->router->node, f->leader.id, DB_RULES_CONN_SETTINGS)) {
+        forward_finish(f, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
+        return;
     }
     /* An older leader would ignore the option. */
     if (m.transaction && c->options.needs_rewrite &&

@@ -826,7 +826,8 @@ static void serve_script(struct net_call *c, const ProtobufCMessage *message,
         return;
     }
     serve_start_load(router, c, fd, q->sql.len,
-                     &(struct script_options){.max_steps = q->max_steps},
+                     &(struct script_options){.max_steps = q->max_steps,
+                                              .conn_settings = q->conn_settings},
                      &(struct share){0}, hold, has_id ? &id : NULL);
 }
 

@@ -183,7 +183,8 @@ static void transfer_load_message(struct net_call *c, const ProtobufCMessage *me
     t->script = t->script || m->script;
     if (m->script)
         t->options = (struct script_options){.transaction = m->transaction,
-                                             .max_steps = m->max_steps};
+                                             .max_steps = m->max_steps,
+                                             .conn_settings = m->conn_settings};
     if (m->size > 0) t->size = m->size;
     if (m->data.len == 0) return;
     if (router->o.load_bytes > 0 && t->offset + m->data.len > router->o.load_bytes) {

@@ -163,6 +163,7 @@ struct script_options {
     bool transaction;   /* apply all of the SQL text or none */
     bool needs_rewrite; /* for that, as far as the gateway has read it; not forwarded */
     uint64_t max_steps; /* db_timeout; 0 = none */
+    uint64_t conn_settings; /* with which the script starts */
 };
 
 struct request_load { /* POST /db/load */

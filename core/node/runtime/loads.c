@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "core/base/crc32c.h"
+#include "core/base/conn_settings.h"
 #include "core/base/io.h"
 #include "core/base/pb.h"
 #include "core/base/text.h"
@@ -360,6 +361,26 @@ static void loads_make_atomic(ProtobufCBinaryData *text, struct why *why)
     *text = (ProtobufCBinaryData){.len = atomic.len, .data = atomic.data};
 }
 
+/* A script is a connection of its own, so it starts by repeating the client's PRAGMAs. */
+static void loads_prepend_settings(ProtobufCBinaryData *text, uint64_t settings,
+                                   struct why *why)
+{
+    struct buf script;
+
+    buf_init(&script, 0);
+    buf_append_str(&script, "SELECT 1;"); /* PRAGMAs alone would apply to the cluster */
+    for (enum conn_setting i = 0; i < CONN_SETTINGS_COUNT; i++) {
+        int value = conn_settings_get(settings, i);
+
+        if (value != CONN_UNSET)
+            buf_printf(&script, "PRAGMA %s=%d;", conn_settings_name(i), value);
+    }
+    buf_append(&script, text->data, text->len);
+    if (buf_error(&script)) (void)why_set(why, ERR_NOMEM, "out of memory");
+    free(text->data);
+    *text = (ProtobufCBinaryData){.len = script.len, .data = script.data};
+}
+
 static void loads_load_script(struct loading *l)
 {
     Rqlite__ScriptRequest m = RQLITE__SCRIPT_REQUEST__INIT;
@@ -387,6 +408,8 @@ static void loads_load_script(struct loading *l)
     m.sql.len = l->why.code ? 0 : sql_undo_windows((char *)m.sql.data, m.sql.len);
     if (!l->why.code && l->request->options.transaction)
         loads_make_atomic(&m.sql, &l->why);
+    if (!l->why.code && conn_settings_any(l->request->options.conn_settings))
+        loads_prepend_settings(&m.sql, l->request->options.conn_settings, &l->why);
     m.max_steps = l->request->options.max_steps;
     if (!l->why.code)
         (void)loads_propose(l, &m.base, COMMAND_SCRIPT, l->request->base.sink);
