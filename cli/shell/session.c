@@ -1003,9 +1003,9 @@ enum session_sql session_commit(struct session *s)
     enum session_sql outcome = SESSION_SQL_DONE;
     struct exports parts;
     struct why why;
-    enum err e =
-        exports_plan(&parts, t, &s->past, session_exports_to(s->output),
-                     session_exports_to(s->once_owed == 1 ? stdout : s->output), &why);
+    enum err e = exports_plan(&parts, t, &s->past, session_exports_to(s->output),
+                              session_exports_to(s->once_owed == 1 ? stdout : s->output),
+                              !s->settings, &why);
 
     while (!e && !(e = exports_take(&parts, t, &s->past, &why))) {
         outcome = session_commit_part(s);

@@ -121,7 +121,8 @@ static enum err exports_check_parts(unsigned char *roles, const struct transacti
 }
 
 enum err exports_plan(struct exports *x, struct transaction *t, const struct past *known,
-                      enum exports_to first, enum exports_to others, struct why *why)
+                      enum exports_to first, enum exports_to others, bool shares_settings,
+                      struct why *why)
 {
     struct past over;
     const char *set;
@@ -140,7 +141,7 @@ enum err exports_plan(struct exports *x, struct transaction *t, const struct pas
         e = why_set(why, ERR_NOMEM, "out of memory");
     free(undone);
     if (!several) return e;
-    if ((set = transaction_left_set(t)))
+    if (shares_settings && (set = transaction_left_set(t)))
         return why_set(why, ERR_INVALID, EXPORTS_LEFT_SET, set, set);
     past_init(&over);
     past_share(&over, known);

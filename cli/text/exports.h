@@ -38,10 +38,11 @@ struct exports {
 
 /* Find the parts of t, whose first rows go to one place and all others to another; known has
  * learned of the tables.  If there are several, t is left empty.  ERR_INVALID: a write can't be
- * kept apart.  The caller ends *x in any case. */
+ * kept apart.  shares_settings: PRAGMAs apply to the cluster.  The caller ends *x in any case. */
 MUST_USE enum err exports_plan(struct exports *x, struct transaction *t,
                                const struct past *known, enum exports_to first,
-                               enum exports_to others, struct why *why);
+                               enum exports_to others, bool shares_settings,
+                               struct why *why);
 
 /* The statement that begins the next part; NULL: there is none. */
 const char *exports_next(const struct exports *x);

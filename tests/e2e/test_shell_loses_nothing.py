@@ -1496,6 +1496,9 @@ def test_a_paste_that_fails_sets_back_what_it_has_set(table, terminal, text):
     table.execute("PRAGMA foreign_keys=ON")
     t.command(pasted(text + "\n-- the end\n"))
     t.expect("the end")
+    if "BEGIN" in text:
+        t.expect("end it with ROLLBACK;[^>]*!> ")
+        t.send("ROLLBACK;\r")
     keys_and_triggers(t)
 
 

@@ -56,7 +56,7 @@ def test_what_fails_or_is_out_of_place_leaves_it_open(table, terminal):
 
 
 def test_settings_and_temp_tables_belong_to_the_session(table, terminal, tmp_path):
-    table.execute("PRAGMA foreign_keys=ON", "CREATE TABLE c(p REFERENCES t ON DELETE CASCADE)", "INSERT INTO c VALUES(1)")
+    table.execute("PRAGMA foreign_keys=ON", "CREATE TABLE c(p INT REFERENCES t ON DELETE CASCADE)", "INSERT INTO c VALUES(1)")
     (tmp_path / "orphan.sql").write_text("INSERT INTO c VALUES(8);")
     (tmp_path / "orphan.csv").write_text("9\n")
     t = ready(terminal(table))

@@ -80,7 +80,7 @@ def _refusal(status, text):
         return DatabaseLocked(text)
     if text.startswith("transaction conflict"):
         return TransactionConflict(text)
-    if text.startswith(("transaction too large", "transaction lost: a statement has rolled it back")):
+    if text.startswith(("transaction too large", "connection settings", "transaction lost: a statement has rolled it back")):
         return (_EndedByConstraint if _is_of_integrity(text) else _Ended)(text)
     if text.startswith("transaction lost"):
         return TransactionLost(text)
