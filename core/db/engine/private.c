@@ -330,9 +330,9 @@ enum err private_count(struct db_private *p, uint64_t bytes, struct why *why)
 /* Is the connection as good as new? */
 static bool private_roll_back(struct db_private *p)
 {
-    if (vfs_spill_used(p->db->vfs_spill)) return false;
     if (p->spoilt || p->touched || p->db->w->dirty || atomic_load(&p->view.lost))
         return false;
+    if (vfs_spill_used(p->db->vfs_spill)) return false;
 
     struct db_allowance *before = allowance_enter(&p->allowance);
     bool done = sqlite3_step(p->db->rollback) == SQLITE_DONE;

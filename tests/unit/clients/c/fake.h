@@ -75,7 +75,7 @@ struct fake {
     const char *_Atomic commits;
     char tx[80];    /* the name in the last call */
     int tx_answers; /* of the transaction that was opened last */
-    atomic_int opens, asked, rollbacks;
+    atomic_int opens, immediates, asked, rollbacks;
 
     atomic_int calls, applied, infos, gone, repeats;
     atomic_size_t rows_sent, n_ids;
@@ -355,6 +355,12 @@ static inline void fake_transact(struct net_call *c, const ProtobufCMessage *mes
         atomic_fetch_add(&f->opens, 1);
         f->tx_answers = 0;
     }
+    /* The first request for the write lease times out. */
+    if (strcmp(q->statements[0]->sql, "BEGIN IMMEDIATE") == 0 &&
+        atomic_fetch_add(&f->immediates, 1) == 0) {
+        net_call_end(c, ERR_LOCKED, "database is locked");
+        return;
+    }
     for (size_t i = 0; i < q->n_statements; i++) {
         const Rqlite__Statement *s = q->statements[i];
         bool commits = strcmp(s->sql, "COMMIT") == 0;
@@ -362,6 +368,8 @@ static inline void fake_transact(struct net_call *c, const ProtobufCMessage *mes
         ends = commits || strcmp(s->sql, "ROLLBACK") == 0;
         if (ends && !commits)
             atomic_fetch_add(&f->rollbacks, 1);
+        else if (strcmp(s->sql, "BEGIN IMMEDIATE") == 0)
+            fake_written(c, 0);
         else if (!(commits ? fake_commit(f, c) : fake_obey(f, c, s, repeat)))
             return;
     }

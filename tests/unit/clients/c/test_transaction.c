@@ -239,7 +239,7 @@ static enum rqlite_code body(struct rqlite_tx *tx, void *arg, struct rqlite_erro
 
 static void conflicts_are_tried_again_so_often(void **state)
 {
-    struct rqlite_retry retry = {.attempts = 3};
+    struct rqlite_retry retry = {.attempts = 4}; /* one finds the lease busy */
     struct world *w = *state;
 
     w->a.commits = "ccccc";
@@ -248,7 +248,8 @@ static void conflicts_are_tried_again_so_often(void **state)
     assert_int_equal(w->runs, 3);
     assert_int_equal(rqlite_transact(w->db, NULL, NULL, w, body), RQLITE_OK);
     assert_int_equal(w->runs, 6);
-    assert_int_equal(w->a.opens, 6);
+    assert_int_equal(w->a.opens, 7);
+    assert_int_equal(w->a.immediates, 5);
 }
 
 static void other_failures_are_not(void **state)

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "core/base/conn_settings.h"
 #include "core/db/engine/internal.h"
 #include "core/db/engine/private.h"
 
@@ -54,6 +55,8 @@ static const char *const anything[] = {
     "ROLLBACK TO s",
     "CREATE INDEX by_a ON b(a)",
     "DROP INDEX by_a",
+    "PRAGMA reverse_unordered_selects=1",
+    "SELECT sqlite_version(), * FROM pragma_page_count",
     "nonsense"};
 
 static struct db_stmt stmt_of(const char *sql)
@@ -87,7 +90,10 @@ static void apply(struct fixture *f, const struct db_request *req)
 
 static void write_alone(struct fixture *f, struct db_stmt s)
 {
-    apply(f, &(struct db_request){.stmts = &s, .n = 1});
+    uint64_t settings =
+        conn_settings_with(CONN_SETTINGS_NEW, CONN_FOREIGN_KEYS, (int)(f->index / 3 % 2));
+
+    apply(f, &(struct db_request){.stmts = &s, .n = 1, .conn_settings = settings});
 }
 
 static int setup(void **state)
@@ -102,7 +108,8 @@ static int setup(void **state)
     f->privates = private_all_new(f->nodes[LEADER], 64 << 20);
     rand_init(&f->rand, 14);
     write_alone(f, stmt_of("CREATE TABLE a(id INTEGER PRIMARY KEY, v UNIQUE);"
-                           "CREATE TABLE b(id INTEGER PRIMARY KEY AUTOINCREMENT, a);"
+                           "CREATE TABLE b(id INTEGER PRIMARY KEY AUTOINCREMENT,"
+                           " a REFERENCES a ON DELETE CASCADE);"
                            "CREATE VIRTUAL TABLE f USING fts5(x)"));
     return 0;
 }
