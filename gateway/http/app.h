@@ -15,6 +15,8 @@ struct gateway_app_ops {
     /* Serve a complete request: respond exactly once, now or later, on x->thread. To keep
      * x after this returns, http_hold() it. */
     void (*dispatch)(struct http_exchange *x);
+    /* Replaces the plain text errors of http_respond_text() and its like. May be NULL. */
+    void (*refuse)(struct http_exchange *x, int status, const char *text);
 
     /* The threads exist but do not run yet, so timers and mail may be set up for any. */
     enum err (*start)(struct gateway_app *app, struct gateway *g, struct why *why);

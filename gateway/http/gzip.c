@@ -74,3 +74,42 @@ ssize_t gzip_read(struct gzip *g, void *out, size_t cap)
     }
     return (ssize_t)(cap - g->z.avail_out);
 }
+
+static enum err gzip_run(z_stream *z, int (*step)(z_stream *, int), int flush,
+                         struct buf *out)
+{
+    uint8_t block[READ_BYTES];
+    int rc = Z_OK;
+
+    while (rc == Z_OK && !buf_error(out)) {
+        z->next_out = block;
+        z->avail_out = sizeof block;
+        rc = step(z, flush);
+        buf_append(out, block, sizeof block - z->avail_out);
+    }
+    if (buf_error(out)) return buf_error(out);
+    if (rc == Z_MEM_ERROR) return ERR_NOMEM;
+    return rc == Z_STREAM_END && z->avail_in == 0 ? ERR_OK : ERR_CORRUPT;
+}
+
+enum err gzip_compress(struct buf *out, const uint8_t *data, size_t len)
+{
+    z_stream z = {.next_in = (uint8_t *)data, .avail_in = (uInt)len};
+
+    if (deflateInit2(&z, Z_BEST_SPEED, Z_DEFLATED, MAX_WBITS + GZIP_WRAPPER, 8,
+                     Z_DEFAULT_STRATEGY) != Z_OK)
+        return ERR_NOMEM;
+    enum err e = gzip_run(&z, deflate, Z_FINISH, out);
+    deflateEnd(&z);
+    return e;
+}
+
+enum err gzip_decompress(struct buf *out, const uint8_t *data, size_t len)
+{
+    z_stream z = {.next_in = (uint8_t *)data, .avail_in = (uInt)len};
+
+    if (inflateInit2(&z, MAX_WBITS + GZIP_WRAPPER) != Z_OK) return ERR_NOMEM;
+    enum err e = gzip_run(&z, inflate, Z_NO_FLUSH, out);
+    inflateEnd(&z);
+    return e;
+}

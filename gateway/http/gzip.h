@@ -9,6 +9,13 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "core/base/buf.h"
+
+/* Append the compressed or decompressed form of data (under 4 GiB) to out.
+ * Returns ERR_CORRUPT, ERR_NOMEM, or the error of out, whose limit bounds the work. */
+MUST_USE enum err gzip_compress(struct buf *out, const uint8_t *data, size_t len);
+MUST_USE enum err gzip_decompress(struct buf *out, const uint8_t *data, size_t len);
+
 struct gzip;
 
 /* NULL when out of memory. */

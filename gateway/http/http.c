@@ -422,6 +422,14 @@ static enum err http_body_to_file(struct exchange *e, const void *data, size_t l
 enum err http_exchange_body(struct exchange *e, const void *data, size_t len,
                             struct why *why)
 {
+    if (e->rule.consume && !e->asking) return e->rule.consume(&e->x, data, len, why);
+    return http_body_append(&e->x, data, len, why);
+}
+
+enum err http_body_append(struct http_exchange *x, const void *data, size_t len,
+                          struct why *why)
+{
+    struct exchange *e = http_exchange_of(x);
     struct http_request *r = &e->x.request;
     enum http_body_kind kind = e->asking ? HTTP_BODY_MEMORY : e->rule.kind;
 
@@ -543,7 +551,7 @@ static const struct http_response *http_complete(const struct http_exchange *x,
      * a 401 it forgets the login, so that the next request of the page brings the dialog. */
     bool refused = r->status == 401 && http_header(&x->request, "Authorization") &&
                    http_is_by_script(&x->request);
-    bool challenge = o->auth && !refused;
+    bool challenge = o->auth && !refused && !r->bare;
 
     if (!x->request_id && !list && !challenge && !refused) return r;
     *more = *r;
@@ -612,6 +620,10 @@ static void http_respond_with_text(struct http_exchange *x, const struct http_re
 {
     struct buf body;
 
+    if (x->app && x->app->ops->refuse) {
+        x->app->ops->refuse(x, r->status, text);
+        return;
+    }
     buf_init(&body, 0);
     buf_append_str(&body, text);
     buf_append_u8(&body, '\n');

@@ -87,7 +87,12 @@ struct http_exchange {
     uint64_t from;           /* auth_from() of the client */
     struct http_transport *transport; /* the connection or stream that carried it */
     void *handler_state;              /* the handler's */
-    struct question *question;        /* auth.c's, while it is asked who this is */
+    void *app_state;                  /* the front end's */
+    const struct http_header
+        *trailers; /* HTTP/2: sent after the body; set before its end */
+    size_t n_trailers;
+    int outcome; /* if not 0, replaces the status in metrics and the access log */
+    struct question *question; /* auth.c's, while it is asked who this is */
     void (*on_gone)(
         struct http_exchange *x); /* may be NULL; the client left before the answer */
     const char *request_id; /* in logs, and sent back; NULL = it has none (observe.h) */
@@ -116,6 +121,7 @@ struct http_exchange {
 struct http_response {
     int status;
     const char *content_type; /* NULL = none */
+    bool bare; /* HTTP/2: omit Content-Length and the headers that every response has */
     struct http_header headers[8];
     size_t n_headers;
 };
@@ -170,7 +176,18 @@ void http_release(struct http_exchange *x);
 struct http_body_rule {
     enum http_body_kind kind;
     uint64_t max; /* bytes; over it: 413 */
+    /* If set, receives the body as it arrives. Only what it passes to http_body_append()
+     * is stored. An error fails the request. */
+    enum err (*consume)(struct http_exchange *x, const void *data, size_t len,
+                        struct why *why);
+    /* HTTP/2: dispatch before the body. consume() continues while the response is sent,
+     * and is called with NULL at the end of the body. */
+    bool duplex;
 };
+
+/* Store more of the body where the rule says. ERR_TOO_BIG, ERR_BUSY, or an I/O error. */
+MUST_USE enum err http_body_append(struct http_exchange *x, const void *data, size_t len,
+                                   struct why *why);
 
 /* The front end's admit() has its answer, later than at once.  x is not gone. */
 void http_admitted(struct http_exchange *x);

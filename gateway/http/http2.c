@@ -29,6 +29,7 @@ enum {
     AHEAD_MAX = 16 * STREAM_PIECE, /* of all answers, but for a piece of each */
     FIRST_WINDOW = 64 * 1024 - 1,  /* of a stream, while nobody knows who sends ... */
     STREAM_WINDOW = 1024 * 1024,   /* ... and when its body is wanted */
+    SMALL_BODY = 8 * 1024,         /* not worth a WINDOW_UPDATE frame */
     CONN_WINDOW = 4 * 1024 * 1024,
     UNSENT_MAX = 128 * 1024, /* frames made before the client takes them */
     RESETS_BURST = 500,      /* streams a client may reset at once ... */
@@ -85,29 +86,6 @@ static void http2_moved(const struct http2 *h, struct exchange *e, size_t bytes)
 
 /* --- answers ---------------------------------------------------------------------- */
 
-static ssize_t http2_read_payload(nghttp2_session *session, int32_t stream, uint8_t *out,
-                                  size_t cap, uint32_t *flags,
-                                  nghttp2_data_source *source, void *arg)
-{
-    struct exchange *e = source->ptr;
-    struct payload *p = &e->payload;
-    struct hconn *c = arg;
-    ssize_t n = http_payload_read(p, out, cap);
-
-    (void)session, (void)stream;
-    if (n == PAYLOAD_LATER) {
-        e->starved = true;
-        http2_of(c)->starved++;
-        return NGHTTP2_ERR_DEFERRED;
-    }
-    if (n < 0) return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE; /* the stream is reset */
-    if (n == 0 || (http_payload_has_size(p) && p->done == p->size))
-        *flags |= NGHTTP2_DATA_FLAG_EOF;
-    c->progress = true;
-    http2_moved(http2_of(c), e, (size_t)n);
-    return n;
-}
-
 struct fields {
     nghttp2_nv nv[RESPONSE_FIELDS];
     size_t n;
@@ -124,12 +102,64 @@ static void http2_put_str(struct fields *f, const char *name, const char *value)
     if (http_value_ok(value)) http2_put(f, name, value, strlen(value));
 }
 
+static void http2_put_common(struct fields *f, struct hconn *c)
+{
+    const struct gateway_options *o = &c->set->thread->gateway->options;
+
+    http2_put_str(f, "access-control-allow-headers",
+                  o->auth ? "Content-Type, Authorization" : "Content-Type");
+    http2_put_str(f, "access-control-allow-methods", "OPTIONS, GET, POST");
+    if (o->allow_origin && !origin_is_list(o->allow_origin))
+        http2_put_str(f, "access-control-allow-origin", o->allow_origin);
+    if (o->auth) http2_put_str(f, "access-control-allow-credentials", "true");
+    http2_put_str(f, "x-rqlite-version", o->version ? o->version : "");
+    http2_put_str(f, "x-rqlite-features", GATEWAY_FEATURES);
+    http2_put(f, "date", http_conn_set_date(c->set), CONN_DATE);
+}
+
+static bool http2_submit_trailers(nghttp2_session *session, const struct exchange *e)
+{
+    struct fields f;
+
+    f.n = 0;
+    for (size_t i = 0; i < e->x.n_trailers; i++)
+        http2_put_str(&f, e->x.trailers[i].name, e->x.trailers[i].value);
+    return nghttp2_submit_trailer(session, e->stream, f.nv, f.n) == 0;
+}
+
+static ssize_t http2_read_payload(nghttp2_session *session, int32_t stream, uint8_t *out,
+                                  size_t cap, uint32_t *flags,
+                                  nghttp2_data_source *source, void *arg)
+{
+    struct exchange *e = source->ptr;
+    struct payload *p = &e->payload;
+    struct hconn *c = arg;
+    ssize_t n = http_payload_read(p, out, cap);
+
+    (void)stream;
+    if (n == PAYLOAD_LATER) {
+        e->starved = true;
+        http2_of(c)->starved++;
+        return NGHTTP2_ERR_DEFERRED;
+    }
+    if (n < 0) return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE; /* the stream is reset */
+    if (n == 0 || (http_payload_has_size(p) && p->done == p->size))
+        *flags |= NGHTTP2_DATA_FLAG_EOF;
+    if ((*flags & NGHTTP2_DATA_FLAG_EOF) && e->x.n_trailers > 0) {
+        *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
+        if (!http2_submit_trailers(session, e))
+            return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+    }
+    c->progress = true;
+    http2_moved(http2_of(c), e, (size_t)n);
+    return n;
+}
+
 static void http2_respond(struct exchange *e, const struct http_response *r,
                           struct payload *p)
 {
     struct hconn *c = e->conn;
     struct http2 *h = http2_of(c);
-    const struct gateway_options *o = &c->set->thread->gateway->options;
     bool bodiless = r->status == 204 || r->status == 304;
     bool sized = http_payload_has_size(p) && !bodiless;
     nghttp2_data_provider body = {.source.ptr = e, .read_callback = http2_read_payload};
@@ -139,19 +169,13 @@ static void http2_respond(struct exchange *e, const struct http_response *r,
     if (e->dispatched) h->running--;
     if (!e->body_done) e->refused = true;
     snprintf(status, sizeof status, "%d", r->status);
-    snprintf(length, sizeof length, "%llu", (unsigned long long)p->size);
     http2_put_str(&f, ":status", status);
-    http2_put_str(&f, "access-control-allow-headers",
-                  o->auth ? "Content-Type, Authorization" : "Content-Type");
-    http2_put_str(&f, "access-control-allow-methods", "OPTIONS, GET, POST");
-    if (o->allow_origin && !origin_is_list(o->allow_origin))
-        http2_put_str(&f, "access-control-allow-origin", o->allow_origin);
-    if (o->auth) http2_put_str(&f, "access-control-allow-credentials", "true");
-    http2_put_str(&f, "x-rqlite-version", o->version ? o->version : "");
-    http2_put_str(&f, "x-rqlite-features", GATEWAY_FEATURES);
-    http2_put(&f, "date", http_conn_set_date(c->set), CONN_DATE);
+    if (!r->bare) http2_put_common(&f, c);
     if (r->content_type) http2_put_str(&f, "content-type", r->content_type);
-    if (sized) http2_put_str(&f, "content-length", length);
+    if (sized && !r->bare) {
+        snprintf(length, sizeof length, "%llu", (unsigned long long)p->size);
+        http2_put_str(&f, "content-length", length);
+    }
     for (size_t i = 0; i < r->n_headers; i++)
         http2_put_str(&f, r->headers[i].name,
                       r->headers[i].value); /* submitting lowers the names */
@@ -320,6 +344,13 @@ static void http2_send_continue(struct http2 *h, struct exchange *e)
                                  NULL);
 }
 
+static void http2_widen(struct http2 *h, const struct exchange *e)
+{
+    if (e->rule.kind != HTTP_BODY_NONE && !e->body_done && !e->asking)
+        (void)nghttp2_session_set_local_window_size(h->session, NGHTTP2_FLAG_NONE,
+                                                    e->stream, STREAM_WINDOW);
+}
+
 /* It is known what becomes of the body.  True: the request may go on. */
 static bool http2_begin_body(struct hconn *c, struct exchange *e)
 {
@@ -335,14 +366,14 @@ static bool http2_begin_body(struct hconn *c, struct exchange *e)
         return false;
     }
     /* Otherwise it is dropped as it comes: some clients miss an early answer. */
-    if (e->expects && http_exchange_answers_early(e)) {
+    if (e->rule.duplex || (e->expects && http_exchange_answers_early(e))) {
         http2_run(h, e);
         return false;
     }
     if (e->expects) http2_send_continue(h, e);
-    if (e->rule.kind != HTTP_BODY_NONE && !e->body_done)
-        (void)nghttp2_session_set_local_window_size(h->session, NGHTTP2_FLAG_NONE,
-                                                    e->stream, STREAM_WINDOW);
+    if (e->content_length > SMALL_BODY || e->x.request.body_size > SMALL_BODY ||
+        e->rule.kind == HTTP_BODY_FILE)
+        http2_widen(h, e);
     return true;
 }
 
@@ -400,10 +431,11 @@ static int http2_on_data(nghttp2_session *session, uint8_t flags, int32_t stream
     c->progress = true;
     /* While its sender is being asked about, a stream is not given more room. */
     if (!e || !e->asking) (void)nghttp2_session_consume(session, stream, len);
-    if (!e || e->x.answered) return 0;
+    if (!e || (e->x.answered && !e->rule.duplex)) return 0;
     http2_moved(http2_of(c), e, len);
     err = http_exchange_body(e, data, len, &why);
-    if (err) http_exchange_body_failed(e, &why);
+    if (e->x.request.body_size > SMALL_BODY) http2_widen(http2_of(c), e);
+    if (err && !e->x.answered) http_exchange_body_failed(e, &why);
     return 0;
 }
 
@@ -460,6 +492,8 @@ static int http2_on_frame(nghttp2_session *session, const nghttp2_frame *frame, 
     if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST &&
         !http2_begin_request(c, e, !ends))
         return 0;
+    if (ends && e->rule.duplex && e->rule.consume)
+        (void)e->rule.consume(&e->x, NULL, 0, NULL);
     if (ends && !e->x.answered && !e->dispatched && !e->asking) http2_run(h, e);
     return 0;
 }

@@ -120,6 +120,8 @@ void observe_end(struct exchange *e)
 {
     struct http_exchange *x = &e->x;
     struct observe *o = x->thread->observe;
+
+    if (x->outcome && e->status) e->status = x->outcome;
     unsigned class = (unsigned)e->status / 100, method = (unsigned)x->request.method;
     uint64_t ns, sent;
 

@@ -9,6 +9,7 @@
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
 #include "core/db/sql/text.h"
+#include "gateway/common/slow.h"
 #include "gateway/rqlite/route.h"
 #include "gateway/http/aside.h"
 #include "gateway/http/stream.h"
@@ -58,7 +59,7 @@ static void api_deliver(struct mail *m, void *taker)
         (struct request *)(void *)((char *)m - offsetof(struct request, mail)));
 
     (void)taker;
-    api_slow_query(a);
+    if (a->sql) slow_log(a->x, &a->c.base, a->sql->list, a->sql->n, a->sink.rows);
     a->answer(a);
     api_call_end(a);
 }

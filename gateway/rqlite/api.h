@@ -143,9 +143,6 @@ bool api_refuse_once(struct http_exchange *x, const char *what);
 void api_respond_top_level(struct http_exchange *x, const struct params *p, int status,
                            const char *type, const char *text);
 
-/* slow.c.  When the call is back: log it if it took as long as the option says. */
-void api_slow_query(const struct api_call *a);
-
 /* JSON text in body (whose bytes move), or 500 if it could not be built. */
 void api_respond_json(struct http_exchange *x, const char *type, struct buf *body);
 

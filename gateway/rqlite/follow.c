@@ -9,7 +9,7 @@
 
 #include "core/db/feed/feed.h"
 #include "gateway/rqlite/api.h"
-#include "gateway/rqlite/events.h"
+#include "gateway/rqlite/sse.h"
 #include "gateway/http/stream.h"
 #include "gateway/json/group.h"
 
@@ -212,10 +212,10 @@ static void follow_go_on(struct follower *f)
 {
     if (buf_error(&f->in) || buf_error(&f->out)) {
         events_fail(
-            &f->events,
+            &f->events, ERR_BUSY,
             "there is no memory for the next change now (-http-max-memory); go on later");
     } else if (f->why.code) {
-        events_fail(&f->events, f->why.text);
+        events_fail(&f->events, f->why.code, f->why.text);
     } else {
         follow_send(f);
         if (f->cursor.at_end)
@@ -284,7 +284,8 @@ static void follow_end(struct events *events)
 
 static void follow_begin(struct follower *f, struct http_exchange *x, uint64_t since)
 {
-    static const struct events_ops ops = {follow_turn, follow_beat, follow_end};
+    static const struct events_ops ops = {&sse_format, follow_turn, follow_beat,
+                                          follow_end};
 
     f->cursor.since = since;
     buf_init(&f->in, 0);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "gateway/rqlite/events.h"
+#include "gateway/common/events.h"
 #include "gateway/rqlite/live.h"
 #include "gateway/rqlite/queue.h"
 #include "gateway/http/app.h"
@@ -248,7 +248,8 @@ static void route_admit(struct http_exchange *x, void *arg)
 
         http_accept(x, x->granted & a->route->permissions);
         if (kind != HTTP_BODY_NONE)
-            *a->rule = (struct http_body_rule){kind, route_body_max(a->route, o)};
+            *a->rule =
+                (struct http_body_rule){.kind = kind, .max = route_body_max(a->route, o)};
     }
     if (!a->now) http_admitted(x);
 }
@@ -258,7 +259,7 @@ static bool route_on_headers(struct http_exchange *x, struct http_body_rule *rul
     const struct route *r = route_find_for(x);
     struct admission *a = arena_alloc(&x->arena, sizeof *a);
 
-    *rule = (struct http_body_rule){HTTP_BODY_NONE, UINT64_MAX};
+    *rule = (struct http_body_rule){.kind = HTTP_BODY_NONE, .max = UINT64_MAX};
     if (!a || !r || x->request.method == HTTP_OPTIONS) return true;
     x->own_page = !route_is_foreign(x, r, NULL);
     if (!x->own_page) return true;

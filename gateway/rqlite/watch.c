@@ -4,7 +4,7 @@
 #include "core/db/feed/feed.h"
 #include "core/db/sql/text.h"
 #include "gateway/rqlite/api.h"
-#include "gateway/rqlite/events.h"
+#include "gateway/rqlite/sse.h"
 #include "gateway/rqlite/live.h"
 #include "gateway/http/stream.h"
 
@@ -33,7 +33,7 @@ static void watch_on_answer(struct live_watcher *watcher, const uint8_t *text, s
         events_again(&w->events);
     else
         events_fail(
-            &w->events,
+            &w->events, ERR_BUSY,
             "there is no memory for the result now (-http-max-memory); go on later");
 }
 
@@ -97,7 +97,7 @@ static const char *watch_refusal(const struct http_exchange *x, const struct par
 
 void api_watch(struct http_exchange *x, const struct params *p)
 {
-    static const struct events_ops ops = {watch_turn, NULL, watch_end};
+    static const struct events_ops ops = {&sse_format, watch_turn, NULL, watch_end};
     const struct live_key key = {params_text(p, PARAM_q), p->present & FORM,
                                  p->db_timeout_ns > 0 ? p->db_timeout_ns : 0};
     const char *refusal = watch_refusal(x, p);

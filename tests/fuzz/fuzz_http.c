@@ -100,7 +100,8 @@ static bool gateway_admit(struct http_exchange *x, struct http_body_rule *rule)
     static const enum http_body_kind kinds[] = {HTTP_BODY_MEMORY, HTTP_BODY_FILE,
                                                 HTTP_BODY_NONE};
 
-    *rule = (struct http_body_rule){kinds[x->request.path_len % 3], BODY_MAX};
+    *rule =
+        (struct http_body_rule){.kind = kinds[x->request.path_len % 3], .max = BODY_MAX};
     if (x->request.path_len % 2 || n_asking == LATER_MAX) return true;
     http_hold(x);
     asking[n_asking++] = x;

@@ -174,10 +174,10 @@ static bool gateway_admit(struct http_exchange *x, struct http_body_rule *rule)
     const struct http_request *r = &x->request;
 
     *rule = strncmp(r->path, "/load", 5) == 0
-                ? (struct http_body_rule){HTTP_BODY_FILE, RIG_LOAD_MAX}
-                : (struct http_body_rule){HTTP_BODY_MEMORY, RIG_BODY_MAX};
+                ? (struct http_body_rule){.kind = HTTP_BODY_FILE, .max = RIG_LOAD_MAX}
+                : (struct http_body_rule){.kind = HTTP_BODY_MEMORY, .max = RIG_BODY_MAX};
     if (strcmp(r->query, "no") == 0)
-        *rule = (struct http_body_rule){HTTP_BODY_NONE, UINT64_MAX};
+        *rule = (struct http_body_rule){.kind = HTTP_BODY_NONE, .max = UINT64_MAX};
     if (strcmp(r->query, "ask") != 0) return true;
     http_hold(x);
     seen.asking = x;
@@ -193,7 +193,8 @@ static inline void rig_admit(struct hconn_set *s, bool yes)
     assert_non_null(x);
     seen.asking = NULL;
     http_conn_set_enter(s);
-    if (!yes) *seen.rule = (struct http_body_rule){HTTP_BODY_NONE, UINT64_MAX};
+    if (!yes)
+        *seen.rule = (struct http_body_rule){.kind = HTTP_BODY_NONE, .max = UINT64_MAX};
     if (!x->gone) http_admitted(x);
     http_release(x);
     http_conn_set_leave(s);

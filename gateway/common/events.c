@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-#include "gateway/rqlite/events.h"
+#include "gateway/common/events.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "core/base/clock.h"
 #include "core/db/feed/feed.h"
-#include "gateway/rqlite/api.h"
+#include "gateway/common/backend.h"
 #include "gateway/http/stream.h"
-#include "gateway/json/json_write.h"
 
 #define BEAT_NS  UINT64_C(5000000000)
 #define SLICE_NS UINT64_C(1000000) /* of turns; then requests have theirs */
@@ -32,6 +29,7 @@ struct events_hubs {
     struct asides *aside;                     /* owned; no request waits for it */
     atomic_size_t open;                       /* of all threads */
     atomic_size_t open_of[1 + GATEWAY_USERS]; /* see events_of_user() */
+    bool stopped;
     unsigned n;
     struct events_hub of[];
 };
@@ -92,15 +90,14 @@ static void events_on_gone(struct http_exchange *x)
     events_end(x->handler_state, false);
 }
 
-void events_fail(struct events *e, const char *why)
+void events_fail(struct events *e, enum err code, const char *why)
 {
     struct buf text;
 
+    if (e->ends) return;
     if (e->within) events_end(e, false);
     buf_init(&text, 0);
-    buf_append_str(&text, "event: error\ndata: {\"error\":");
-    json_put_cstring(&text, why);
-    buf_append_str(&text, "}\n\n");
+    e->ops->format->error(e, code, why, &text);
     events_send(e, &text);
     buf_fini(&text);
     events_end(e, true);
@@ -115,7 +112,7 @@ void events_send(struct events *e, struct buf *text)
     if (buf_error(text)) events_end(e, false);
     if (e->ends || text->len == 0) return;
     e->quiet = false;
-    e->within = text->len < 2 || memcmp(text->data + text->len - 2, "\n\n", 2) != 0;
+    e->within = e->ops->format->is_partial && e->ops->format->is_partial(text);
     uint8_t *data = buf_take(text, &len);
     if (!http_stream_put(e->stream, data, len)) events_end(e, false);
 }
@@ -139,7 +136,7 @@ static bool events_is_allowed(struct events *e)
     if (auth_still_may(e->x->thread->gateway->options.auth, user, password, AUTH_QUERY,
                        &e->users))
         return true;
-    events_fail(e, AUTH_NO_MORE);
+    events_fail(e, ERR_UNAUTHORIZED, AUTH_NO_MORE);
     return false;
 }
 
@@ -149,9 +146,7 @@ static void events_beat(struct events *e)
 
     if (events_is_allowed(e) && e->quiet && !e->within && events_has_room(e)) {
         buf_init(&text, 0);
-        buf_append_str(&text, ": heartbeat\n");
-        if (e->ops->beat) e->ops->beat(e, &text);
-        buf_append_u8(&text, '\n');
+        e->ops->format->heartbeat(e, &text);
         events_send(e, &text);
         buf_fini(&text);
     }
@@ -161,7 +156,7 @@ static void events_beat(struct events *e)
 static void events_fail_all(struct events_hub *h, const char *why)
 {
     while (!list_empty(&h->all))
-        events_fail(LIST_ITEM(h->all.next, struct events, link), why);
+        events_fail(LIST_ITEM(h->all.next, struct events, link), ERR_CLOSED, why);
 }
 
 /* A node that is cut off would be silent for ever, while others have news. */
@@ -291,28 +286,20 @@ bool events_admit(struct http_exchange *x)
 static void events_respond(struct http_exchange *x, struct http_stream *s, void *events)
 {
     struct events *e = events;
-    char index[24];
-    const struct http_response r = {.status = 200,
-                                    .content_type = EVENTS_TYPE,
-                                    .headers = {{"Cache-Control", "no-store"},
-                                                {"X-Accel-Buffering", "no"},
-                                                {API_INDEX, index}},
-                                    .n_headers = 3};
 
-    snprintf(index, sizeof index, "%" PRIu64, e->index);
+    (void)s;
     x->handler_state = e;
     x->on_gone = events_on_gone;
-    http_respond_stream(x, &r, s);
+    e->ops->format->respond(e);
     if (x->gone) events_end(e, false);
     if (atomic_load(&x->thread->gateway->stopping))
-        events_fail(e, "the node is shutting down");
+        events_fail(e, ERR_CLOSED, "the node is shutting down");
 }
 
 void events_begin(struct events *e, struct http_exchange *x, const struct events_ops *ops,
                   uint64_t index)
 {
-    static const char first[] = ": open\n\n";
-    uint8_t *text = (uint8_t *)strdup(first);
+    struct buf first = {0};
 
     *e = (struct events){.x = x, .ops = ops, .index = index};
     struct events_hub *h = events_hub_of(e);
@@ -325,9 +312,10 @@ void events_begin(struct events *e, struct http_exchange *x, const struct events
     atomic_fetch_add(events_of_user(x), 1);
     list_init(&e->queued);
     list_push_back(&h->all, &e->link);
-    e->stream = text ? http_stream_new(x, 0, events_respond, e) : NULL;
-    if (!e->stream) free(text);
-    if (e->stream && http_stream_put(e->stream, text, sizeof first - 1)) {
+    ops->format->open(e, &first);
+    e->stream = !buf_error(&first) ? http_stream_new(x, 0, events_respond, e) : NULL;
+    if (!e->stream) buf_fini(&first);
+    if (e->stream && http_stream_put(e->stream, first.data, first.len)) {
         events_again(e);
         return;
     }
@@ -349,6 +337,7 @@ enum err events_start(struct backend *b, struct gateway *g, struct why *why)
 {
     enum err e = ERR_OK;
 
+    if (b->events) return ERR_OK;
     b->events = calloc(1, sizeof *b->events + g->n_threads * sizeof b->events->of[0]);
     if (!b->events) return why_set(why, ERR_NOMEM, "out of memory");
     for (unsigned i = 0; i < g->n_threads && !e; i++) {
@@ -371,6 +360,8 @@ enum err events_start(struct backend *b, struct gateway *g, struct why *why)
 
 void events_stop(struct backend *b)
 {
+    if (b->events->stopped) return;
+    b->events->stopped = true;
     for (unsigned i = 0; i < b->events->n; i++)
         gateway_post(b->events->of[i].thread, &b->events->of[i].stop);
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * events: an answer without an end, as server-sent events
- * (https://html.spec.whatwg.org/multipage/server-sent-events.html).
+ * events: an answer without an end, in the format of its front end.
  *
  * Its handler is given turns, in each of which it sends a little, and says when it wants the next.
  * All that a thread has take turns with each other and with its requests [A8].  Here are the
@@ -9,20 +8,29 @@
  *
  * Owner: the exchange's gateway thread.
  */
-#ifndef GATEWAY_API_EVENTS_H
-#define GATEWAY_API_EVENTS_H
+#ifndef GATEWAY_COMMON_EVENTS_H
+#define GATEWAY_COMMON_EVENTS_H
 
 #include "core/base/list.h"
 #include "core/base/mailbox.h"
 #include "gateway/http/aside.h"
 
-#define EVENTS_TYPE "text/event-stream"
-
 struct backend;
 struct events;
 struct gateway;
 
+/* How a protocol frames the stream. */
+struct events_format {
+    void (*open)(struct events *e, struct buf *out); /* must write something */
+    void (*respond)(struct events *e);               /* by http_respond_stream() */
+    void (*heartbeat)(struct events *e, struct buf *out);
+    void (*error)(struct events *e, enum err code, const char *text, struct buf *out);
+    /* Whether these bytes end inside an event. NULL: never. */
+    bool (*is_partial)(const struct buf *sent);
+};
+
 struct events_ops {
+    const struct events_format *format;
     /* The client has room for more. */
     void (*turn)(struct events *e);
     /* Whole lines for a heartbeat, besides its comment.  May be NULL. */
@@ -62,10 +70,10 @@ void events_await(struct events *e, uint64_t news);
 /* What may wait for the disk, or takes long, on a thread that all streams share. */
 void events_aside(struct aside *a);
 
-/* End it, with an event "error" that says why.  Within another event the connection is broken instead. */
-void events_fail(struct events *e, const char *why);
+/* End it, with an error that says why.  Within another event the connection is broken instead. */
+void events_fail(struct events *e, enum err code, const char *why);
 
-/* As start(), stop() and free() of app.h. */
+/* As start(), stop() and free() of app.h.  Every front end may call them. */
 MUST_USE enum err events_start(struct backend *b, struct gateway *g, struct why *why);
 void events_stop(struct backend *b);
 void events_free(struct backend *b);
