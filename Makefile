@@ -61,7 +61,7 @@ MODULES := core/base \
     core/node/startup core/node/replica core/node/repair core/node/snapshotter core/node/runtime \
     core/cluster/discovery core/cluster/membership core/cluster/router \
     core/backup/store core/backup/incremental core/backup/jobs \
-    gateway/json gateway/http gateway/common gateway/rqlite gateway/cdc \
+    gateway/json gateway/http gateway/common gateway/rqlite gateway/grpc gateway/cdc \
     core/server \
     cli cli/text cli/terminal cli/client cli/shell cli/bench
 
@@ -103,6 +103,7 @@ $(GEN)/llhttp/llhttp.h: /usr/share/include/llhttp/llhttp.h
 	@mkdir -p $(GEN)/llhttp
 	@cp $< $@
 GENERATED := $(PROTO_GEN) $(PROTO_GEN:.c=.h) $(LLHTTP_GEN) $(GEN)/version.h $(GEN)/console_files.h
+include gateway/grpc/build.mk
 $(GEN)/version.h: Makefile FORCE
 	@mkdir -p $(GEN)
 	@text=$$(printf '#define RQ_VERSION "%s"\n#define RQ_COMMIT "%s"' "$(VERSION)" "$(COMMIT)"); \

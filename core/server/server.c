@@ -35,6 +35,7 @@
 #include "core/node/startup/skip_entry.h"
 #include "core/net/tls/tls.h"
 #include "gateway/cdc/cdc.h"
+#include "gateway/grpc/methods.h"
 #include "gateway/rqlite/route.h"
 
 enum {
@@ -446,7 +447,8 @@ enum err server_listen_http(struct server *s, struct why *why)
 {
     const struct options *opt = s->opt;
     struct gateway_options o = {
-        .apps = {{.ops = &route_app, .backend = &s->backend}},
+        .apps = {{.ops = &grpc_app, .backend = &s->backend},
+                 {.ops = &route_app, .backend = &s->backend}},
         .bind_addr = opt->http_addr,
         .adv_addr = opt->http_adv_addr,
         .tls = s->http_tls,

@@ -2,6 +2,7 @@
 #include "gateway/common/load_file.h"
 
 #include "core/base/text.h"
+#include "gateway/common/backend.h"
 
 static const char magic[] = "SQLite format";
 
@@ -56,5 +57,16 @@ bool load_refuse_other(struct http_exchange *x, const char *head, ssize_t n)
     http_respond_text(x, 400,
                       "the data is neither a SQLite database nor SQL text: if it is a "
                       "database that is encrypted, load a copy that is not");
+    return true;
+}
+
+bool load_afford_script(struct http_exchange *x)
+{
+    /* It may take nearly all there is.  Who may load may replace everything anyway. */
+    budget_share_move(&x->memory, &x->thread->gateway->budget);
+    if (!http_afford(x, request_script_memory(x->request.body_size))) {
+        http_respond_no_memory(x);
+        return false;
+    }
     return true;
 }

@@ -12,5 +12,7 @@ enum { LOAD_HEAD = 4096 };
 bool load_is_sqlite(const char *head, ssize_t n);
 /* True if it is neither a database nor SQL text; x is then answered. */
 bool load_refuse_other(struct http_exchange *x, const char *head, ssize_t n);
+/* Reserve the memory to load the body as SQL text. False: x is answered. */
+bool load_afford_script(struct http_exchange *x);
 
 #endif

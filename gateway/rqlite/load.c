@@ -147,12 +147,7 @@ void api_load(struct http_exchange *x, const struct params *p)
         api_respond_top_level(x, p, 200, API_TEXT, "disallowed pragma");
         return;
     }
-    /* It may take nearly all there is.  Who may load may replace everything anyway. */
-    if (script) budget_share_move(&x->memory, &x->thread->gateway->budget);
-    if (script && !http_afford(x, request_script_memory(r->body_size))) {
-        http_respond_no_memory(x);
-        return;
-    }
+    if (script && !load_afford_script(x)) return;
     a = api_call_new(x, p, script ? &script_endpoint : &file_endpoint, load_answer);
     if (!a) return;
     a->c.load.script = script;

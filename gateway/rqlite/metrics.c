@@ -245,7 +245,7 @@ static void metrics_add_up(const struct gateway *g, unsigned number,
     }
 }
 
-static void metrics_put_counts(struct buf *b, const char *name, const char *endpoint,
+static void metrics_put_counts(struct buf *b, const char *name, const char *path,
                                const struct endpoint_sum *sum)
 {
     static const char *const methods[OBSERVE_METHODS] = {
@@ -256,7 +256,7 @@ static void metrics_put_counts(struct buf *b, const char *name, const char *endp
     for (int m = 0; m < OBSERVE_METHODS; m++) {
         for (int c = 0; c < OBSERVE_CLASSES; c++) {
             const struct prom_label labels[] = {
-                {"endpoint", endpoint}, {"method", methods[m]}, {"code", classes[c]}};
+                {"endpoint", path}, {"method", methods[m]}, {"code", classes[c]}};
 
             if (sum->requests[m][c] > 0)
                 prom_uint(b, name, labels, 3, sum->requests[m][c]);

@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: MIT */
+/* Database.Execute and Database.Query. */
+#include "gateway/common/build.h"
+#include "gateway/common/pack.h"
+#include "gateway/common/slow.h"
+#include "gateway/grpc/methods.h"
+#include "gateway/grpc/row_batch.h"
+#include "gateway/grpc/statements.h"
+
+struct sql_call {
+    union { /* first */
+        struct request base;
+        struct request_query query;
+        struct request_execute execute;
+    };
+    Rqlite__QueryRequest message;
+    struct row_batch batch;
+    bool may_write;
+};
+
+/* The request was executed: complete the last message. */
+static struct grpc_status grpc_sql_complete(struct sql_call *s)
+{
+    const char *token = s->base.kind == REQUEST_TRANSACT ? s->query.tx : "";
+    struct row_batch *b = &s->batch;
+    struct grpc_status status = GRPC_SUCCESS;
+
+    if (b->undone) {
+        row_batch_discard(b);
+        status = GRPC_STATUS(FAILED_PRECONDITION, ROLLED_BACK, b->failure.text);
+    } else if (b->failure.code) {
+        status = GRPC_STATUS(FAILED_PRECONDITION, EXECUTED, b->failure.text);
+    }
+    status.sqlite_code = b->sqlite_code;
+    row_batch_finish(b, token);
+    if (!buf_error(&b->out) || b->undone) return status;
+    row_batch_discard(b);
+    row_batch_finish(b, token);
+    return GRPC_STATUS(RESOURCE_EXHAUSTED, EXECUTED,
+                       "the statements ran, but their results exceed -http-max-memory");
+}
+
+static void grpc_sql_done(struct grpc_call *c)
+{
+    struct sql_call *s = c->state;
+    const struct why *why = &s->base.why;
+
+    slow_log(c->x, &s->base, s->message.statements, s->message.n_statements,
+             s->batch.rows);
+    if (s->base.kind == REQUEST_EXECUTE) blob_unref(s->execute.request);
+    if (why->code) {
+        bool rolled_back = s->base.kind == REQUEST_TRANSACT && why->code == ERR_TOO_BIG;
+
+        grpc_end(c, grpc_status_of(why->code, why->text, s->may_write && !rolled_back));
+    } else {
+        struct grpc_status status = grpc_sql_complete(s);
+
+        c->x->memory.held += s->batch.memory.held; /* until the response is sent */
+        s->batch.memory.held = 0;
+        grpc_finish(c, status, &s->batch.out);
+    }
+    row_batch_fini(&s->batch);
+}
+
+static enum err grpc_sql_set_key(struct http_exchange *x, struct sql_call *s,
+                                 ProtobufCBinaryData bytes, struct why *why)
+{
+    const char *key = arena_strndup(&x->arena, (const char *)bytes.data, bytes.len);
+    const char *user, *password;
+
+    if (!key) return ERR_NOMEM;
+    if (strlen(key) != bytes.len || !build_key_is_valid(key))
+        return why_set(why, ERR_INVALID,
+                       "idempotency_key must be 1 to 255 printable ASCII characters");
+    auth_credentials(x, &user, &password);
+    s->base.once = true;
+    return build_idempotent(&s->message, &x->arena, user, key) ? ERR_OK : ERR_NOMEM;
+}
+
+/* A user without the permission to query gets the equivalent of /db/execute. */
+static enum err grpc_sql_write_only(struct http_exchange *x, struct sql_call *s)
+{
+    const Rqlite__QueryRequest *m = &s->message;
+    Rqlite__ExecuteRequest write = RQLITE__EXECUTE_REQUEST__INIT;
+
+    write.statements = m->statements;
+    write.n_statements = m->n_statements;
+    write.transaction = m->transaction;
+    write.db_timeout_ns = m->db_timeout_ns;
+    write.max_steps = request_max_steps(m->db_timeout_ns);
+    write.once_key = m->once_key;
+    write.once_print = m->once_print;
+    write.conn_settings = m->conn_settings;
+
+    if (!http_afford(x, pack_statements_size(m->statements, m->n_statements)))
+        return ERR_NOMEM;
+    s->base.kind = REQUEST_EXECUTE;
+    s->execute.request = pack_execute(&write, REQUEST_SPARE);
+    return s->execute.request ? ERR_OK : ERR_NOMEM;
+}
+
+/* Only ERR_INVALID sets why. */
+static enum err grpc_sql_build(struct http_exchange *x, struct sql_call *s,
+                               Rqlite__V1__Request *in, struct why *why)
+{
+    const char *token =
+        in->session && *in->session->transaction ? in->session->transaction : NULL;
+    bool interactive = in->begin || token,
+         keyed = s->may_write && in->idempotency_key.len > 0;
+
+    if (in->begin && token)
+        return why_set(why, ERR_INVALID,
+                       "begin is set, but a transaction is already open");
+    if (interactive && keyed)
+        return why_set(why, ERR_INVALID,
+                       "idempotency_key cannot be used in an interactive transaction");
+    if ((interactive || keyed) && auth_is_doubtful(x)) return ERR_UNAUTHORIZED;
+
+    enum err e = grpc_statements_convert(&s->message, in, &x->arena, why);
+    s->message.rows = s->may_write && (x->granted & AUTH_QUERY);
+    if (!e && keyed) e = grpc_sql_set_key(x, s, in->idempotency_key, why);
+    if (e) return e;
+    if (s->may_write && !s->message.rows && !interactive)
+        return grpc_sql_write_only(x, s);
+    s->query.request = &s->message;
+    s->query.arena = &x->arena;
+    return !interactive || build_transact(&s->query, token, s->may_write) ? ERR_OK
+                                                                          : ERR_NOMEM;
+}
+
+static void grpc_sql(struct grpc_call *c, enum request_kind kind, enum metric received)
+{
+    Rqlite__V1__Request *in = c->message;
+    struct sql_call *s = grpc_request_new(c, kind, sizeof *s);
+    struct why why;
+
+    if (!s) return;
+    s->may_write = kind != REQUEST_QUERY;
+    enum err e = grpc_sql_build(c->x, s, in, &why);
+    if (e == ERR_NOMEM)
+        http_respond_no_memory(c->x);
+    else if (e == ERR_INVALID)
+        grpc_fail(c, &why);
+    else if (e && !auth_refuse_unseen(c->x))
+        grpc_end(c,
+                 GRPC_STATUS(UNAUTHENTICATED, REJECTED, "wrong user name or password"));
+    if (e) return;
+    metrics_add(c->x->thread->gateway->metrics, received, (int64_t)in->n_statements);
+    row_batch_init(&s->batch, c, in->packed);
+    s->batch.settings = s->message.conn_settings;
+    s->base.sink = &s->batch.sink;
+    grpc_submit(c, &s->base, grpc_sql_done);
+}
+
+void grpc_execute(struct grpc_call *c)
+{
+    grpc_sql(c, REQUEST_MIXED, METRIC_http_execute_stmts_rx);
+}
+
+void grpc_query(struct grpc_call *c)
+{
+    grpc_sql(c, REQUEST_QUERY, METRIC_http_query_stmts_rx);
+}

@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: MIT */
+#include "gateway/grpc/statements.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/base/conn_settings.h"
+
+#define NS_PER_MS INT64_C(1000000)
+
+typedef Rqlite__V1__Statement__NamedParametersEntry named_entry;
+
+struct parameter {
+    Rqlite__Parameter parameter;
+    Rqlite__Value value;
+};
+
+static Rqlite__Parameter *grpc_parameter(struct parameter *p, const Rqlite__V1__Value *in)
+{
+    *p = (struct parameter){RQLITE__PARAMETER__INIT, RQLITE__VALUE__INIT};
+    p->parameter.value = &p->value;
+    switch (in ? in->kind_case : RQLITE__V1__VALUE__KIND__NOT_SET) {
+    case RQLITE__V1__VALUE__KIND_INTEGER:
+        p->value.kind_case = RQLITE__VALUE__KIND_INTEGER;
+        p->value.integer = in->integer;
+        break;
+    case RQLITE__V1__VALUE__KIND_REAL:
+        p->value.kind_case = RQLITE__VALUE__KIND_REAL;
+        p->value.real = in->real;
+        break;
+    case RQLITE__V1__VALUE__KIND_TEXT:
+    case RQLITE__V1__VALUE__KIND_RAW_TEXT:
+        p->value.kind_case = RQLITE__VALUE__KIND_TEXT;
+        p->value.text = in->text;
+        break;
+    case RQLITE__V1__VALUE__KIND_BLOB:
+        p->value.kind_case = RQLITE__VALUE__KIND_BLOB;
+        p->value.blob = in->blob;
+        break;
+    default: break;
+    }
+    return &p->parameter;
+}
+
+static int grpc_compare_names(const void *a, const void *b)
+{
+    return strcmp((*(named_entry *const *)a)->key, (*(named_entry *const *)b)->key);
+}
+
+static enum err grpc_parameters(Rqlite__Statement *out, Rqlite__V1__Statement *in,
+                                struct arena *arena, struct why *why)
+{
+    size_t n = in->n_parameters + in->n_named_parameters;
+
+    if (n == 0) return ERR_OK;
+    struct parameter *next = arena_calloc(arena, n, sizeof *next);
+    out->parameters = arena_calloc(arena, n, sizeof(Rqlite__Parameter *));
+    if (!next || !out->parameters) return why_set(why, ERR_NOMEM, "out of memory");
+    for (size_t i = 0; i < in->n_parameters; i++)
+        out->parameters[out->n_parameters++] = grpc_parameter(next++, in->parameters[i]);
+
+    /* Maps are serialized in any order, but a retry must have the same fingerprint. */
+    if (in->n_named_parameters > 1)
+        qsort(in->named_parameters, in->n_named_parameters, sizeof(named_entry *),
+              grpc_compare_names);
+    for (size_t i = 0; i < in->n_named_parameters; i++) {
+        Rqlite__Parameter *p = grpc_parameter(next++, in->named_parameters[i]->value);
+
+        p->name = in->named_parameters[i]->key;
+        if (!*p->name) return why_set(why, ERR_INVALID, "a named parameter has no name");
+        out->parameters[out->n_parameters++] = p;
+    }
+    return ERR_OK;
+}
+
+static enum err grpc_statement(Rqlite__Statement *out, Rqlite__V1__Statement *in,
+                               struct arena *arena, struct why *why)
+{
+    const char *sql = (const char *)in->sql.data;
+
+    *out = (Rqlite__Statement)RQLITE__STATEMENT__INIT;
+    if (in->sql.len > 0 && memchr(sql, '\0', in->sql.len))
+        return why_set(why, ERR_INVALID,
+                       "SQL contains a NUL character; pass the text as a parameter");
+    /* The engine skips an empty string, which would shift the indexes of later results. */
+    out->sql = in->sql.len > 0 ? arena_strndup(arena, sql, in->sql.len)
+                               : arena_strdup(arena, " ");
+    return out->sql ? grpc_parameters(out, in, arena, why)
+                    : why_set(why, ERR_NOMEM, "out of memory");
+}
+
+enum err grpc_statements_convert(Rqlite__QueryRequest *out, Rqlite__V1__Request *in,
+                                 struct arena *arena, struct why *why)
+{
+    *out = (Rqlite__QueryRequest)RQLITE__QUERY_REQUEST__INIT;
+    if (in->n_statements == 0 && !in->begin)
+        return why_set(why, ERR_INVALID, "no statements");
+    if ((unsigned)in->level > RQLITE__V1__LEVEL__AUTO)
+        return why_set(why, ERR_INVALID, "unknown read level");
+    out->level = (Rqlite__Level)in->level; /* numbered alike */
+    out->transaction = in->atomic;
+    out->freshness_ns = in->freshness_ms * NS_PER_MS;
+    out->freshness_strict = in->freshness_strict;
+    out->db_timeout_ns = in->db_timeout_ms * NS_PER_MS;
+    out->busy_timeout_ns = in->busy_timeout_ms * NS_PER_MS;
+    out->n_statements = in->n_statements;
+    out->statements = arena_calloc(arena, in->n_statements, sizeof(Rqlite__Statement *));
+
+    Rqlite__Statement *list = arena_calloc(arena, in->n_statements, sizeof *list);
+    if (!list || !out->statements) return why_set(why, ERR_NOMEM, "out of memory");
+    enum err e = conn_settings_parse(&out->conn_settings,
+                                     in->session ? in->session->settings : "", why);
+    for (size_t i = 0; i < in->n_statements && !e; i++) {
+        out->statements[i] = &list[i];
+        e = grpc_statement(&list[i], in->statements[i], arena, why);
+    }
+    return e;
+}
