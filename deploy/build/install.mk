@@ -3,6 +3,8 @@
 install: sqlite-pinned all ## install binaries, man pages, documents, bash completion and the systemd unit (PREFIX, DESTDIR)
 	install -d $(DESTDIR)$(PREFIX)/bin $(addprefix $(DESTDIR)$(PREFIX)/share/,man/man1 man/man8)
 	bash deploy/build/install-docs $(DESTDIR)$(PREFIX)/share/doc/rqlited
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/rqlited/proto/rqlite/v1 proto/rqlite/v1/*.proto
+	install -m 644 proto/README.md $(DESTDIR)$(PREFIX)/share/rqlited/proto
 	install -m 755 $(BINARIES) $(DESTDIR)$(PREFIX)/bin
 	$(BIN)/rqlited -man > $(DESTDIR)$(PREFIX)/share/man/man8/rqlited.8
 	$(BIN)/rqlite --man > $(DESTDIR)$(PREFIX)/share/man/man1/rqlite.1
