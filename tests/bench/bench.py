@@ -27,6 +27,7 @@ import time
 
 import big
 import changes
+import grpc_server
 import hot_row
 import scans
 import watchers
@@ -208,8 +209,10 @@ class Report:
 def run(base, mode, opts, report, sync_rate):
     flags = ["-on-disk"] if mode == "disk" else []
     want = lambda name: not opts.only or opts.only in name
-    node = Node(base, flags)
     print("%s mode" % ("on-disk" if mode == "disk" else "in-memory"))
+    if want("grpc"):
+        grpc_server.run_grpc(sys.modules[__name__], base, flags, report)
+    node = Node(base, flags)
     ready = node.start()
     report.add("start of an empty node to ready", "%.3f s" % ready, "<= 0.1 s")
     time.sleep(0.3)

@@ -1,0 +1,95 @@
+"""gRPC byte by byte, with nghttp as the client. tests/clients/test_stock_*.py use real gRPC libraries."""
+import gzip
+import re
+import struct
+import subprocess
+
+from conftest import PATIENCE, wait_until
+from peer import field, statements
+from protobuf_wire import select
+
+QUERY, EXECUTE, LOAD = (f"rqlite.v1.Database/{m}" for m in ("Query", "Execute", "Load"))
+REFLECT = "grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
+ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) "
+GZIP = "grpc-encoding: gzip"
+
+
+def frame(message, flag=0):
+    return struct.pack(">BI", flag, len(message)) + message
+
+
+def nghttp(node, method, body, headers, *flags):
+    headers = [f"-H{h}" for h in ("content-type: application/grpc", *headers)]
+    return subprocess.check_output(["nghttp", "-d-", *flags, *headers, f"http://127.0.0.1:{node.http}/{method}"],
+                                   input=body, timeout=PATIENCE)
+
+
+def status(node, method, body, *headers):
+    return int(re.search(rb"grpc-status: (\d+)", nghttp(node, method, body, headers, "-nv"))[1])
+
+
+def call(node, method, message, *headers):
+    """The response messages, merged by concatenation."""
+    body, merged = nghttp(node, method, frame(message), headers), b""
+    while body:
+        flag, size = struct.unpack_from(">BI", body)
+        merged += gzip.decompress(body[5:5 + size]) if flag else body[5:5 + size]
+        body = body[5 + size:]
+    return merged
+
+
+def test_bad_calls_get_their_status(node):
+    node.start("-http-max-body-bytes", "10000")
+    good = statements("SELECT 1")
+    drop = frame(field(1, "DROP TABLE t;"))
+    node.execute("CREATE TABLE t AS SELECT 1")
+    for expected, *args in [
+        (0, QUERY, frame(good)), (0, QUERY, frame(good + field(999, "from a later version"))),
+        (0, QUERY, frame(gzip.compress(good), 1), GZIP), (0, REFLECT, frame(field(7, "")) * 2), (0, REFLECT, b""),
+        (3, QUERY, frame(b"")), (7, QUERY, frame(good), "origin: http://other.example"),
+        (8, QUERY, b"\0\xff\xff\xff\xff"), (8, QUERY, frame(bytes(10001))), (8, LOAD, drop + b"\0\xff\xff\xff\xff"),
+        (8, QUERY, frame(gzip.compress(bytes(10**6)), 1), GZIP),
+        (12, "no.Such/Method", frame(good)), (12, QUERY, frame(good), "grpc-encoding: snappy"),
+        (13, QUERY, b""), (13, QUERY, frame(good)[:-1]), (13, QUERY, frame(good) * 2), (13, QUERY, frame(good, 2)),
+        (13, QUERY, frame(good, 1)), (13, QUERY, frame(good, 1), GZIP), (13, QUERY, frame(good[:-1])),
+        (13, QUERY, frame(good), "grpc-timeout: soon"), (13, LOAD, drop + b"\0\0"), (13, REFLECT, frame(b"\xff")),
+    ]:
+        assert status(node, *args) == expected, args
+    assert node.one("SELECT * FROM t") == 1
+    counted = f'rqlite_http_requests_total{{endpoint="/{QUERY}",method="POST",'
+    wait_until(lambda: node.get("/metrics").text.count(counted) == 3, "the classes 2xx, 4xx and 5xx")
+
+
+def test_server_enforces_the_deadline(cluster):
+    for node in cluster.start(2).nodes:
+        for columns in ("count(*) AS silent", "i AS streaming"):
+            assert status(node, QUERY, frame(statements(ENDLESS + f"SELECT {columns} FROM n")), "grpc-timeout: 100m") == 4
+        for method in ("rqlite.v1.Database/Changes", "grpc.health.v1.Health/Watch"):
+            assert status(node, method, frame(b""), "grpc-timeout: 50m") == 4
+        assert status(node, EXECUTE, frame(statements("CREATE TABLE late(v)")), "grpc-timeout: 1n") == 4
+        assert node.query("SELECT * FROM sqlite_schema") == []
+
+
+def test_error_code_survives_forwarding_replay_and_restart(cluster):
+    leader, follower = cluster.start(2).nodes
+    leader.execute("CREATE TABLE t(a UNIQUE, b NOT NULL)")
+    a, b = (field(3, field(1, name) + field(2, field(3, name))) for name in "ab")
+
+    def codes(node, parameters):
+        insert = field(1, field(1, "INSERT INTO t VALUES(:a, :b)") + parameters)
+        return select(call(node, EXECUTE, insert * 2 + statements("UPDATE t SET b = NULL") + field(5, "key")), 1, 7, 1)
+
+    assert codes(follower, a + b) == codes(follower, b + a) == [2067, 1299]
+    assert leader.ask("DELETE", "/remove", {"id": follower.id}).status == 200
+    leader.post("/snapshot")
+    assert codes(leader.kill().start(), a + b) == [2067, 1299]
+
+
+def test_streams_round_trip_with_gzip(node):
+    node.start().execute("CREATE TABLE t AS " + ENDLESS + "SELECT printf('%500d', i) FROM n LIMIT 1000")
+    chunks = select(call(node, "rqlite.v1.Database/Backup", b"", GZIP), 1)
+    node.execute("DROP TABLE t")
+    assert status(node, LOAD, b"".join(frame(field(1, c)) for c in chunks)) == 0
+    query = statements("SELECT * FROM t")
+    assert select(call(node, QUERY, query, GZIP), 1, 3, 1, 3) == [b"%500d" % i for i in range(1, 1001)]
+    assert len(nghttp(node, QUERY, frame(query), [GZIP])) < 100_000
