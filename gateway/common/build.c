@@ -33,10 +33,10 @@ static bool build_scope(struct arena *arena, const char *user, const char *key,
 
     user_len = user ? strlen(user) : 0;
     if (user_len > KEY_MAX) user_len = KEY_MAX;
-    text = arena_calloc(arena, 1, user_len + zeros + key_len);
+    text = arena_calloc(arena, 1, user_len + zeros + key_len + 1);
     if (!text) return false;
     if (user_len > 0) memcpy(text, user, user_len);
-    memcpy(text + user_len + zeros, key, key_len);
+    memcpy(text + user_len + zeros, key, key_len + 1);
     out->data = (uint8_t *)text;
     out->len = user_len + zeros + key_len;
     return true;

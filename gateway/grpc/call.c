@@ -11,12 +11,11 @@
 
 static struct http_response grpc_headers(const struct grpc_call *c)
 {
-    return (struct http_response){
-        .status = 200,
-        .content_type = "application/grpc",
-        .bare = true,
-        .headers = {{"grpc-accept-encoding", "gzip"}, {"grpc-encoding", "gzip"}},
-        .n_headers = c->gzip ? 2 : 1};
+    return (struct http_response){.status = 200,
+                                  .content_type = "application/grpc",
+                                  .bare = true,
+                                  .headers = {{"grpc-encoding", "gzip"}},
+                                  .n_headers = c->gzip};
 }
 
 /* Does not touch the arena once the call has expired, since it may still be busy. */
@@ -49,6 +48,8 @@ static void grpc_respond_trailers_only(struct grpc_call *c)
 {
     struct http_response r = grpc_headers(c);
 
+    /* Required only when refusing an encoding, so successful calls are spared it. */
+    r.headers[r.n_headers++] = (struct http_header){"grpc-accept-encoding", "gzip"};
     for (size_t i = 0; i < c->x->n_trailers; i++)
         r.headers[r.n_headers++] = c->trailers[i];
     http_respond(c->x, &r, NULL);

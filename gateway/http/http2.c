@@ -163,12 +163,13 @@ static void http2_respond(struct exchange *e, const struct http_response *r,
     bool bodiless = r->status == 204 || r->status == 304;
     bool sized = http_payload_has_size(p) && !bodiless;
     nghttp2_data_provider body = {.source.ptr = e, .read_callback = http2_read_payload};
-    struct fields f = {.n = 0};
-    char status[16], length[24];
+    struct fields f;
+    char status[16] = "200", length[24];
 
     if (e->dispatched) h->running--;
     if (!e->body_done) e->refused = true;
-    snprintf(status, sizeof status, "%d", r->status);
+    f.n = 0;
+    if (r->status != 200) snprintf(status, sizeof status, "%d", r->status);
     http2_put_str(&f, ":status", status);
     if (!r->bare) http2_put_common(&f, c);
     if (r->content_type) http2_put_str(&f, "content-type", r->content_type);
