@@ -2,7 +2,7 @@
 
 PACKAGES_BROWSER := chromium chromium-driver python3-selenium
 PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev' clang-format python3 python3-pytest python3-venv sqlite3 \
-            nghttp2-client curl git zip openssl python3-yaml python3-jsonschema dnsmasq-base iproute2 nginx $(PACKAGES_BROWSER)
+            nghttp2-client curl git zip openssl python3-yaml python3-jsonschema dnsmasq-base iproute2 $(PACKAGES_BROWSER)
 
 test: deps-test ## install dependencies, build, run every test (T=name filters by name)
 	@VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests

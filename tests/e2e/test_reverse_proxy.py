@@ -1,7 +1,6 @@
 """The origin check serves redirected programs and the console behind nginx, and still refuses other pages."""
 import json
 import os
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -13,7 +12,6 @@ import toolbox
 from conftest import Answer, free_ports, wait_until
 from test_other_origins import shared  # noqa: F401 (a fixture)
 
-NGINX = shutil.which("nginx", path=os.environ["PATH"] + ":/usr/sbin")
 PROXIES = {"default": "", "host": "proxy_set_header Host $host;",
            "forwarded": "proxy_set_header X-Forwarded-Host $http_host;"}
 CONSOLE = {"X-Requested-With": "console"}
@@ -22,15 +20,14 @@ CONSOLE = {"X-Requested-With": "console"}
 @pytest.fixture(scope="module")
 def nginx(shared, tmp_path_factory):
     """The port of each configuration in PROXIES."""
-    if not NGINX:
-        pytest.skip("needs nginx")
+    program = toolbox.debian_program("nginx", "nginx", where="usr/sbin")
     home = tmp_path_factory.mktemp("nginx")
     ports = dict(zip(PROXIES, free_ports(len(PROXIES)), strict=True))
     lines = [f"{kind}_temp_path {home};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")]
     lines += [f"server {{ listen 127.0.0.1:{port}; location / {{ proxy_pass http://127.0.0.1:{shared.http}; {PROXIES[name]} }} }}"
               for name, port in ports.items()]
     (home / "conf").write_text(f"daemon off; master_process off; pid {home}/pid; events {{}} http {{ access_log off; {' '.join(lines)} }}")
-    server = buckets.Program([NGINX, "-e", "stderr", "-c", home / "conf"], ports["default"], str(home),
+    server = buckets.Program([program, "-e", "stderr", "-c", home / "conf"], ports["default"], str(home),
                              lambda: buckets.ask(ports["default"], "GET", "/readyz"))
     yield ports
     server.close()

@@ -96,17 +96,17 @@ def conda_program(name, package):
     return os.path.join(_once(package, make), "env", "bin", name)
 
 
-def debian_program(name, *packages):
+def debian_program(name, *packages, where="usr/bin"):
     """The one on the PATH, or else out of the first of these packages that has it.  That is unpacked, not installed:
     installing would start a service."""
     if shutil.which(name):
         return shutil.which(name)
 
     def make(directory):
-        script = ('for p; do apt-get download "$p" && dpkg-deb --fsys-tarfile "$p"_*.deb | tar -x ./usr/bin/%s && '
-                  'rm ./*.deb && exit; done; exit 1' % name)
+        script = ('for p; do apt-get download "$p" && dpkg-deb --fsys-tarfile "$p"_*.deb | tar -x ./%s/%s && '
+                  'rm ./*.deb && exit; done; exit 1' % (where, name))
         _run(["sh", "-c", script, "sh", *packages], "Debian's " + name, cwd=directory)
-    return os.path.join(_once(name, make), "usr", "bin", name)
+    return os.path.join(_once(name, make), where, name)
 
 
 def sqlean():
