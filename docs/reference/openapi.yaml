@@ -276,6 +276,7 @@ paths:
   /db/load:
     parameters:
     - {$ref: '#/components/parameters/transaction'}
+    - {$ref: '#/components/parameters/settings'}
     - {$ref: '#/components/parameters/nofk'}
     - {$ref: '#/components/parameters/db_timeout'}
     - {$ref: '#/components/parameters/pretty'}
