@@ -1,0 +1,195 @@
+# SPDX-License-Identifier: MIT
+"""Transaction state and request routing of one connection. Callers hold the transport's lock."""
+from __future__ import annotations
+
+import asyncio
+import math
+import secrets
+import sqlite3
+import weakref
+from contextlib import suppress
+from typing import Iterable
+
+from . import _sql, _values, errors
+from . import database_pb2 as pb
+from ._options import LEGACY_TRANSACTION_CONTROL
+from ._reply import Reply, check
+from ._transport import Transport
+
+# A node cancels a stream that stalls, so an unfinished result is buffered, up to
+# about 32 MiB, when the connection moves on to another statement.
+_READ_AHEAD_MESSAGES = 512
+# A user who may only query can also run these.
+_CONTROL = ("BEGIN", "COMMIT", "ROLLBACK", "ROLLBACK TO", "SAVEPOINT", "RELEASE", "PRAGMA")
+
+
+def _milliseconds(seconds: float) -> int:
+    return math.ceil(min(seconds * 1000, 2**31 - 1))
+
+
+class Session:
+    def __init__(self, transport: Transport) -> None:
+        self.transport, self.options = transport, transport.options
+        foreign_keys = self.options.foreign_keys
+        self._settings = "" if foreign_keys is None else f"foreign_keys={foreign_keys:d}"
+        self._streaming: weakref.WeakSet[Reply] = weakref.WeakSet()
+        self._reset()
+
+    def _reset(self) -> None:
+        self.token = ""
+        self._lost = False  # statements fail until rollback, so that no partial transaction commits
+        self._wrote = False
+        self._provisional = False  # open where sqlite3's default mode would have no transaction
+        self._savepoints: list[str] = []  # tracked only if a SAVEPOINT opened the transaction
+
+    def _request(self) -> pb.Request:
+        options = self.options
+        return pb.Request(
+            packed=True, level=options.level, freshness_ms=_milliseconds(options.freshness),
+            freshness_strict=options.freshness_strict, db_timeout_ms=_milliseconds(options.statement_timeout),
+            busy_timeout_ms=0 if options.timeout is None else _milliseconds(options.timeout) or -1)
+
+    async def _call(self, method: str, request: pb.Request, timeout: float | None = None) -> Reply:
+        streams = method == "Query" and not (request.begin or request.session.transaction)
+        reply = Reply(self.transport, self.transport.start(method, request, pb.Response, timeout))
+        await reply.receive(1 if streams else math.inf)
+        if reply.session is None:
+            self._streaming.add(reply)
+        return reply
+
+    async def _route(self, verb: str, request: pb.Request, timeout: float | None = None) -> Reply:
+        reads = verb in _sql.READS and len(request.statements) == 1
+        try:
+            return await self._call("Query" if reads else "Execute", request, timeout)
+        except errors.AccessDenied:
+            if verb not in _CONTROL:
+                raise
+            return await self._call("Query", request, timeout)
+
+    async def _send(self, verb: str, request: pb.Request) -> Reply:
+        if self._lost:
+            raise errors.TransactionConflict("the transaction was aborted; call rollback() and retry it")
+        while self._streaming:
+            await self._streaming.pop().read_ahead(_READ_AHEAD_MESSAGES)
+        request.session.transaction, request.session.settings = self.token, self._settings
+        if not (self.token or request.begin or verb in _sql.READS):
+            request.idempotency_key = secrets.token_urlsafe(16)
+        commits = verb == "COMMIT" or bool(request.idempotency_key)
+        try:
+            reply = await self.transport.retry(lambda: self._route(verb, request), commits)
+        except BaseException as error:
+            self._lost = bool(self.token) and not isinstance(error, errors.AccessDenied)
+            raise
+        self._wrote |= verb not in (*_sql.READS, "BEGIN")
+        if reply.session is not None:
+            self.token, self._settings = reply.session.transaction, reply.session.settings
+        if not self.token:
+            self._reset()
+        for result in reply.results:
+            check(result)
+        return reply
+
+    def _begins_implicitly(self, statement: _sql.Statement, stream: bool) -> bool:
+        options = self.options
+        if self.token or statement.verb in ("BEGIN", "VACUUM"):
+            return False
+        if options.autocommit == LEGACY_TRANSACTION_CONTROL:
+            return options.isolation_level is not None and statement.words[0] in _sql.DML
+        if options.autocommit:
+            return False
+        if statement.verb in _sql.READS:
+            return not stream and options.level not in ("NONE", "AUTO")
+        return statement.verb != "PRAGMA" or "DEFER_FOREIGN_KEYS" in statement.words
+
+    async def _before_pragma(self, words: list[str]) -> None:
+        name, *value = (words[3:] if words[2:3] == ["."] else words[1:]) or [""]
+        if name == "BUSY_TIMEOUT" and value[1:] and value[1].isdecimal():
+            self.options.timeout = int(value[1]) / 1000
+        # A transaction would ignore foreign_keys=OFF, and a table rebuild would then cascade.
+        if name == "FOREIGN_KEYS" and value and self._provisional:
+            await self.commit()
+
+    def _savepoint_depth(self, name: str) -> int:
+        return max((i for i, saved in enumerate(self._savepoints) if saved == name), default=-1)
+
+    def _track_savepoint(self, verb: str, name: str) -> None:
+        if verb == "SAVEPOINT":
+            self._savepoints.append(name)
+        elif verb in ("RELEASE", "ROLLBACK TO"):
+            del self._savepoints[self._savepoint_depth(name) + (verb != "RELEASE"):]
+
+    async def execute(self, statement: _sql.Statement, rows: Iterable[_values.Parameters] = ((),), *,
+                      implicit: bool = True, stream: bool = False) -> Reply:
+        """Run a statement once for each row of parameters, atomically."""
+        verb, request = statement.verb, self._request()
+        for parameters in rows:
+            _values.bind(request, statement, parameters)
+        if not verb or not request.statements:
+            return Reply(self.transport)
+        if verb in ("COMMIT", "ROLLBACK") or (verb == "RELEASE" and self._savepoint_depth(statement.words[-1]) == 0):
+            await self._end(statement)
+            return Reply(self.transport)
+        if verb == "BEGIN" and self.token and not self._lost:
+            raise errors.sqlite_error(1, "cannot start a transaction within a transaction")
+        if verb == "PRAGMA":
+            await self._before_pragma(statement.words)
+
+        implicit = implicit and self._begins_implicitly(statement, stream)
+        request.atomic = len(request.statements) > 1
+        request.begin = implicit or (not self.token and verb in ("BEGIN", "SAVEPOINT"))
+        takes_lease = implicit and self.options.isolation_level in ("IMMEDIATE", "EXCLUSIVE")
+        if takes_lease:
+            request.statements.insert(0, pb.Statement(sql="BEGIN IMMEDIATE"))
+        self._provisional = (implicit or self._provisional) and verb not in (*_sql.DML, "SAVEPOINT", "BEGIN")
+        reply = await self._send(verb, request)
+        if takes_lease:
+            reply.results.popleft()
+        if self._savepoints or (request.begin and not implicit):
+            self._track_savepoint(verb, statement.words[-1])
+        return reply
+
+    async def _end(self, statement: _sql.Statement) -> None:
+        if statement.verb != "RELEASE" and statement.words[1:2] not in ([], ["TRANSACTION"]):
+            raise errors.sqlite_error(1, f'near "{statement.words[1]}": syntax error')
+        if not self.token and self.options.autocommit:
+            raise errors.sqlite_error(1, f"cannot {statement.verb.lower()} - no transaction is active")
+        await (self.rollback() if statement.verb == "ROLLBACK" else self.commit())
+
+    async def execute_script(self, script: str) -> None:
+        statements = _sql.split(script)
+        if self.options.autocommit == LEGACY_TRANSACTION_CONTROL:
+            await self.commit()
+        if self.token or not self.options.autocommit or _sql.may_leave_transaction_open(statements):
+            for sql in statements:
+                await self.execute(_sql.scan(sql), implicit=not self.options.autocommit)
+        elif statements:
+            request = self._request()
+            request.statements.add(sql=script)
+            await self._send("", request)
+
+    async def commit(self) -> None:
+        if not self._wrote and not self._lost:
+            await self.rollback()  # equivalent, and succeeds even if the transaction has expired
+            return
+        request = self._request()
+        request.statements.add(sql="COMMIT")
+        try:
+            await self._send("COMMIT", request)
+        except (errors.OutcomeUnknown, errors.ResultsLost, KeyboardInterrupt, asyncio.CancelledError):
+            self._reset()
+            raise
+        except sqlite3.Error:
+            if self._lost:  # otherwise a deferred foreign key failed, which leaves the transaction open
+                await self.rollback()
+            raise
+
+    async def rollback(self) -> None:
+        """Never fails: a transaction that the request does not reach expires on the server."""
+        # Without its request number, the token is valid even if a response was missed.
+        token = self.token.partition(".")[0]
+        self._reset()
+        if token:
+            request = pb.Request(statements=[{"sql": "ROLLBACK"}], session={"transaction": token})
+            with suppress(sqlite3.OperationalError):
+                await self.transport.connect()
+                await self._route("ROLLBACK", request, self.options.connect_timeout or None)

@@ -1,0 +1,77 @@
+# SPDX-License-Identifier: MIT
+"""Just enough SQL scanning to route statements, track transactions and check parameters."""
+from __future__ import annotations
+
+import re
+import sqlite3
+from functools import lru_cache
+from typing import Iterator, NamedTuple
+
+READS = ("SELECT", "VALUES", "EXPLAIN")
+DML = ("INSERT", "UPDATE", "DELETE", "REPLACE")
+
+_COMMENT = r"--[^\n]*|/\*.*?(?:\*/|\Z)"
+_QUOTED = r"""(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\]"""
+_TOKEN = re.compile(rf"{_COMMENT}|\ufeff|({_QUOTED}|\?\d*|[:@]?[\w$\x80-\U0010ffff]+|\S)", re.S | re.A)
+_SEMICOLON = re.compile(f"{_COMMENT}|{_QUOTED}|(;)", re.S)
+
+
+class Statement(NamedTuple):
+    sql: str
+    verb: str  # the main keyword, after any WITH clause; or "ROLLBACK TO"
+    words: list[str]  # the first tokens, unquoted and in upper case
+    parameter_count: int
+    parameter_names: dict[str, int]  # name with its prefix -> index, from 1
+
+
+def _tokens(sql: str) -> Iterator[str]:
+    return (match[1] for match in _TOKEN.finditer(sql) if match[1] and match[1] != ";")
+
+
+def split(script: str) -> list[str]:
+    """Return the non-empty statements of a script."""
+    parts, start = [], 0
+    for match in _SEMICOLON.finditer(script):
+        if match[1] and sqlite3.complete_statement(script[start:match.end()]):
+            parts.append(script[start:match.start()])
+            start = match.end()
+    return [part for part in (*parts, script[start:]) if any(_tokens(part))]
+
+
+def _verb(tokens: Iterator[str]) -> str:
+    first = next(tokens, "").upper()
+    if first == "ROLLBACK" and "TO" in map(str.upper, tokens):
+        return "ROLLBACK TO"
+    if first == "WITH":
+        depth, previous = 0, ""
+        for token in map(str.upper, tokens):
+            if depth == 0 and previous == ")" and token in READS + DML:
+                return token
+            depth += (token == "(") - (token == ")")
+            previous = token
+    return "COMMIT" if first == "END" else first
+
+
+def may_leave_transaction_open(statements: list[str]) -> bool:
+    verbs = (_verb(_tokens(sql)) for sql in reversed(statements))
+    return next((v for v in verbs if v in ("BEGIN", "SAVEPOINT", "COMMIT", "ROLLBACK")), "") in ("BEGIN", "SAVEPOINT")
+
+
+@lru_cache(maxsize=128)
+def scan(sql: str) -> Statement:
+    if "\0" in sql:
+        raise sqlite3.ProgrammingError("the query contains a null character")
+    sql, *others = split(sql) or [""]
+    if others:
+        raise sqlite3.ProgrammingError("execute() takes one statement at a time; use executescript()")
+    tokens = list(_tokens(sql))
+    count, names = 0, {}
+    for token in tokens:
+        if token == "?":
+            count += 1
+        elif token[0] == "?":
+            names[token] = int(token[1:])
+            count = max(count, names[token])
+        elif token[0] in ":@$" and len(token) > 1 and token not in names:
+            names[token] = count = count + 1
+    return Statement(sql, _verb(iter(tokens)), [t.strip("'\"`[]").upper() for t in tokens[:8]], count, names)

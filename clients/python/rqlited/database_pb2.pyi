@@ -1,0 +1,258 @@
+from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class Failure(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    OUTCOME_UNKNOWN: _ClassVar[Failure]
+    NOT_EXECUTED: _ClassVar[Failure]
+    REJECTED: _ClassVar[Failure]
+    CONFLICT: _ClassVar[Failure]
+    LOCKED: _ClassVar[Failure]
+    ROLLED_BACK: _ClassVar[Failure]
+    EXECUTED: _ClassVar[Failure]
+
+class Level(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    WEAK: _ClassVar[Level]
+    NONE: _ClassVar[Level]
+    LINEARIZABLE: _ClassVar[Level]
+    STRONG: _ClassVar[Level]
+    AUTO: _ClassVar[Level]
+OUTCOME_UNKNOWN: Failure
+NOT_EXECUTED: Failure
+REJECTED: Failure
+CONFLICT: Failure
+LOCKED: Failure
+ROLLED_BACK: Failure
+EXECUTED: Failure
+WEAK: Level
+NONE: Level
+LINEARIZABLE: Level
+STRONG: Level
+AUTO: Level
+
+class Value(_message.Message):
+    __slots__ = ("integer", "real", "text", "blob", "raw_text")
+    INTEGER_FIELD_NUMBER: _ClassVar[int]
+    REAL_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    BLOB_FIELD_NUMBER: _ClassVar[int]
+    RAW_TEXT_FIELD_NUMBER: _ClassVar[int]
+    integer: int
+    real: float
+    text: str
+    blob: bytes
+    raw_text: bytes
+    def __init__(self, integer: _Optional[int] = ..., real: _Optional[float] = ..., text: _Optional[str] = ..., blob: _Optional[bytes] = ..., raw_text: _Optional[bytes] = ...) -> None: ...
+
+class Statement(_message.Message):
+    __slots__ = ("sql", "parameters", "named_parameters")
+    class NamedParametersEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: Value
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[Value, _Mapping]] = ...) -> None: ...
+    SQL_FIELD_NUMBER: _ClassVar[int]
+    PARAMETERS_FIELD_NUMBER: _ClassVar[int]
+    NAMED_PARAMETERS_FIELD_NUMBER: _ClassVar[int]
+    sql: str
+    parameters: _containers.RepeatedCompositeFieldContainer[Value]
+    named_parameters: _containers.MessageMap[str, Value]
+    def __init__(self, sql: _Optional[str] = ..., parameters: _Optional[_Iterable[_Union[Value, _Mapping]]] = ..., named_parameters: _Optional[_Mapping[str, Value]] = ...) -> None: ...
+
+class Session(_message.Message):
+    __slots__ = ("transaction", "settings")
+    TRANSACTION_FIELD_NUMBER: _ClassVar[int]
+    SETTINGS_FIELD_NUMBER: _ClassVar[int]
+    transaction: str
+    settings: str
+    def __init__(self, transaction: _Optional[str] = ..., settings: _Optional[str] = ...) -> None: ...
+
+class Request(_message.Message):
+    __slots__ = ("statements", "atomic", "session", "begin", "idempotency_key", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed")
+    STATEMENTS_FIELD_NUMBER: _ClassVar[int]
+    ATOMIC_FIELD_NUMBER: _ClassVar[int]
+    SESSION_FIELD_NUMBER: _ClassVar[int]
+    BEGIN_FIELD_NUMBER: _ClassVar[int]
+    IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
+    LEVEL_FIELD_NUMBER: _ClassVar[int]
+    FRESHNESS_MS_FIELD_NUMBER: _ClassVar[int]
+    FRESHNESS_STRICT_FIELD_NUMBER: _ClassVar[int]
+    DB_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    BUSY_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    PACKED_FIELD_NUMBER: _ClassVar[int]
+    statements: _containers.RepeatedCompositeFieldContainer[Statement]
+    atomic: bool
+    session: Session
+    begin: bool
+    idempotency_key: str
+    level: Level
+    freshness_ms: int
+    freshness_strict: bool
+    db_timeout_ms: int
+    busy_timeout_ms: int
+    packed: bool
+    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., session: _Optional[_Union[Session, _Mapping]] = ..., begin: bool = ..., idempotency_key: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ...) -> None: ...
+
+class Response(_message.Message):
+    __slots__ = ("results", "session")
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    SESSION_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[Result]
+    session: Session
+    def __init__(self, results: _Optional[_Iterable[_Union[Result, _Mapping]]] = ..., session: _Optional[_Union[Session, _Mapping]] = ...) -> None: ...
+
+class Result(_message.Message):
+    __slots__ = ("statement", "columns", "rows", "packed_rows", "last_insert_id", "rows_affected", "error")
+    STATEMENT_FIELD_NUMBER: _ClassVar[int]
+    COLUMNS_FIELD_NUMBER: _ClassVar[int]
+    ROWS_FIELD_NUMBER: _ClassVar[int]
+    PACKED_ROWS_FIELD_NUMBER: _ClassVar[int]
+    LAST_INSERT_ID_FIELD_NUMBER: _ClassVar[int]
+    ROWS_AFFECTED_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    statement: int
+    columns: _containers.RepeatedCompositeFieldContainer[Column]
+    rows: _containers.RepeatedCompositeFieldContainer[Row]
+    packed_rows: PackedRows
+    last_insert_id: int
+    rows_affected: int
+    error: Error
+    def __init__(self, statement: _Optional[int] = ..., columns: _Optional[_Iterable[_Union[Column, _Mapping]]] = ..., rows: _Optional[_Iterable[_Union[Row, _Mapping]]] = ..., packed_rows: _Optional[_Union[PackedRows, _Mapping]] = ..., last_insert_id: _Optional[int] = ..., rows_affected: _Optional[int] = ..., error: _Optional[_Union[Error, _Mapping]] = ...) -> None: ...
+
+class Column(_message.Message):
+    __slots__ = ("name", "declared_type")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    DECLARED_TYPE_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    declared_type: str
+    def __init__(self, name: _Optional[str] = ..., declared_type: _Optional[str] = ...) -> None: ...
+
+class Row(_message.Message):
+    __slots__ = ("values",)
+    VALUES_FIELD_NUMBER: _ClassVar[int]
+    values: _containers.RepeatedCompositeFieldContainer[Value]
+    def __init__(self, values: _Optional[_Iterable[_Union[Value, _Mapping]]] = ...) -> None: ...
+
+class PackedRows(_message.Message):
+    __slots__ = ("kinds", "integers", "reals", "texts", "blobs", "raw_texts")
+    KINDS_FIELD_NUMBER: _ClassVar[int]
+    INTEGERS_FIELD_NUMBER: _ClassVar[int]
+    REALS_FIELD_NUMBER: _ClassVar[int]
+    TEXTS_FIELD_NUMBER: _ClassVar[int]
+    BLOBS_FIELD_NUMBER: _ClassVar[int]
+    RAW_TEXTS_FIELD_NUMBER: _ClassVar[int]
+    kinds: bytes
+    integers: _containers.RepeatedScalarFieldContainer[int]
+    reals: _containers.RepeatedScalarFieldContainer[float]
+    texts: _containers.RepeatedScalarFieldContainer[str]
+    blobs: _containers.RepeatedScalarFieldContainer[bytes]
+    raw_texts: _containers.RepeatedScalarFieldContainer[bytes]
+    def __init__(self, kinds: _Optional[bytes] = ..., integers: _Optional[_Iterable[int]] = ..., reals: _Optional[_Iterable[float]] = ..., texts: _Optional[_Iterable[str]] = ..., blobs: _Optional[_Iterable[bytes]] = ..., raw_texts: _Optional[_Iterable[bytes]] = ...) -> None: ...
+
+class Error(_message.Message):
+    __slots__ = ("sqlite_code", "message")
+    SQLITE_CODE_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    sqlite_code: int
+    message: str
+    def __init__(self, sqlite_code: _Optional[int] = ..., message: _Optional[str] = ...) -> None: ...
+
+class ChangesRequest(_message.Message):
+    __slots__ = ("since", "snapshot", "tables", "ddl")
+    SINCE_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
+    TABLES_FIELD_NUMBER: _ClassVar[int]
+    DDL_FIELD_NUMBER: _ClassVar[int]
+    since: int
+    snapshot: bool
+    tables: _containers.RepeatedScalarFieldContainer[str]
+    ddl: bool
+    def __init__(self, since: _Optional[int] = ..., snapshot: bool = ..., tables: _Optional[_Iterable[str]] = ..., ddl: bool = ...) -> None: ...
+
+class ChangesResponse(_message.Message):
+    __slots__ = ("changes", "position", "snapshot")
+    CHANGES_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
+    changes: _containers.RepeatedCompositeFieldContainer[Change]
+    position: int
+    snapshot: bool
+    def __init__(self, changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., position: _Optional[int] = ..., snapshot: bool = ...) -> None: ...
+
+class Change(_message.Message):
+    __slots__ = ("op", "table", "new_row_id", "old_row_id", "columns", "before", "after", "sql", "position", "time_ms")
+    class Op(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        OP_UNSPECIFIED: _ClassVar[Change.Op]
+        INSERT: _ClassVar[Change.Op]
+        UPDATE: _ClassVar[Change.Op]
+        DELETE: _ClassVar[Change.Op]
+        DDL: _ClassVar[Change.Op]
+        LOAD: _ClassVar[Change.Op]
+    OP_UNSPECIFIED: Change.Op
+    INSERT: Change.Op
+    UPDATE: Change.Op
+    DELETE: Change.Op
+    DDL: Change.Op
+    LOAD: Change.Op
+    OP_FIELD_NUMBER: _ClassVar[int]
+    TABLE_FIELD_NUMBER: _ClassVar[int]
+    NEW_ROW_ID_FIELD_NUMBER: _ClassVar[int]
+    OLD_ROW_ID_FIELD_NUMBER: _ClassVar[int]
+    COLUMNS_FIELD_NUMBER: _ClassVar[int]
+    BEFORE_FIELD_NUMBER: _ClassVar[int]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    SQL_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    TIME_MS_FIELD_NUMBER: _ClassVar[int]
+    op: Change.Op
+    table: str
+    new_row_id: int
+    old_row_id: int
+    columns: _containers.RepeatedScalarFieldContainer[str]
+    before: _containers.RepeatedCompositeFieldContainer[Value]
+    after: _containers.RepeatedCompositeFieldContainer[Value]
+    sql: str
+    position: int
+    time_ms: int
+    def __init__(self, op: _Optional[_Union[Change.Op, str]] = ..., table: _Optional[str] = ..., new_row_id: _Optional[int] = ..., old_row_id: _Optional[int] = ..., columns: _Optional[_Iterable[str]] = ..., before: _Optional[_Iterable[_Union[Value, _Mapping]]] = ..., after: _Optional[_Iterable[_Union[Value, _Mapping]]] = ..., sql: _Optional[str] = ..., position: _Optional[int] = ..., time_ms: _Optional[int] = ...) -> None: ...
+
+class BackupRequest(_message.Message):
+    __slots__ = ("format", "tables", "local")
+    class Format(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        SQLITE: _ClassVar[BackupRequest.Format]
+        SQLITE_DELETE: _ClassVar[BackupRequest.Format]
+        SQLITE_VACUUM: _ClassVar[BackupRequest.Format]
+        SQL: _ClassVar[BackupRequest.Format]
+    SQLITE: BackupRequest.Format
+    SQLITE_DELETE: BackupRequest.Format
+    SQLITE_VACUUM: BackupRequest.Format
+    SQL: BackupRequest.Format
+    FORMAT_FIELD_NUMBER: _ClassVar[int]
+    TABLES_FIELD_NUMBER: _ClassVar[int]
+    LOCAL_FIELD_NUMBER: _ClassVar[int]
+    format: BackupRequest.Format
+    tables: _containers.RepeatedScalarFieldContainer[str]
+    local: bool
+    def __init__(self, format: _Optional[_Union[BackupRequest.Format, str]] = ..., tables: _Optional[_Iterable[str]] = ..., local: bool = ...) -> None: ...
+
+class Chunk(_message.Message):
+    __slots__ = ("data",)
+    DATA_FIELD_NUMBER: _ClassVar[int]
+    data: bytes
+    def __init__(self, data: _Optional[bytes] = ...) -> None: ...
+
+class LoadResponse(_message.Message):
+    __slots__ = ("warning",)
+    WARNING_FIELD_NUMBER: _ClassVar[int]
+    warning: str
+    def __init__(self, warning: _Optional[str] = ...) -> None: ...

@@ -1,0 +1,164 @@
+# SPDX-License-Identifier: MIT
+"""The blocking interface (PEP 249)."""
+from __future__ import annotations
+
+from typing import Any, Callable, Coroutine, Iterable, Sequence
+
+from . import _options
+from ._base import BaseConnection, BaseCursor
+from ._changes import BaseChangeStream, Change
+from ._transport import BlockingTransport, T, run_blocking
+from ._values import Parameters
+
+
+def connect(hosts: str | Sequence[str] = "localhost:4001", **options: Any) -> Connection:
+    """Connect to the first node that responds.
+
+    `hosts` is "host1:4001,host2:4001", a list, or "rqlited://user:password@host1,host2?level=none".
+    See rqlited.Options for the keyword arguments.
+    """
+    transport = BlockingTransport(_options.parse(hosts, options))
+    run_blocking(transport.connect())
+    return Connection(transport)
+
+
+class Connection(BaseConnection):
+    """Like sqlite3.Connection. A `with` block commits or rolls back, and does not close."""
+
+    def _run(self, coroutine: Coroutine[Any, Any, T]) -> T:
+        return run_blocking(coroutine)
+
+    @property
+    def isolation_level(self) -> str | None:
+        """The kind of implicit BEGIN. Setting None commits, and disables it."""
+        return self._options.isolation_level
+
+    @isolation_level.setter
+    def isolation_level(self, name: str | None) -> None:
+        if name is None:
+            self.commit()
+        self._options.isolation_level = _options.isolation_level(name)
+
+    @property
+    def autocommit(self) -> bool | int:
+        """False: reads and DDL also open a transaction. True: no statement does, and setting it commits."""
+        return self._options.autocommit
+
+    @autocommit.setter
+    def autocommit(self, value: bool | int) -> None:
+        if value is True:
+            self.commit()
+        self._options.autocommit = value
+
+    def cursor(self, factory: Callable[[Connection], Cursor] | None = None) -> Cursor:
+        return (factory or Cursor)(self)
+
+    def execute(self, sql: str, parameters: Parameters = ()) -> Cursor:
+        return self.cursor().execute(sql, parameters)
+
+    def executemany(self, sql: str, rows: Iterable[Parameters]) -> Cursor:
+        return self.cursor().executemany(sql, rows)
+
+    def executescript(self, script: str) -> Cursor:
+        return self.cursor().executescript(script)
+
+    def commit(self) -> None:
+        self._run(self._commit())
+
+    def rollback(self) -> None:
+        self._run(self._rollback())
+
+    def close(self) -> None:
+        """Roll back any open transaction and disconnect."""
+        self._run(self._close())
+
+    def transact(self, work: Callable[[Connection], T], attempts: int = 10) -> T:
+        """Run work(connection) in a transaction and commit. After a conflict, run it again under the write lease."""
+        async def attempt() -> T:
+            return work(self)
+        return self._run(self._transact(attempt, attempts))
+
+    def changes(self, *, since: int | None = None, snapshot: bool = False, tables: Sequence[str] = (),
+                ddl: bool = False) -> ChangeStream:
+        """Subscribe to committed changes: from now, after a position, or beginning with the existing rows."""
+        stream = ChangeStream(self._subscription_transport(), since, snapshot, tables, ddl)
+        run_blocking(stream._receive())
+        return stream
+
+    def __enter__(self) -> Connection:
+        return self
+
+    def __exit__(self, error_type: object, *_: object) -> None:
+        self._run(self._finish(error_type is None))
+
+
+class Cursor(BaseCursor):
+    """Like sqlite3.Cursor. Outside a transaction, rows arrive as they are fetched."""
+
+    connection: Connection
+
+    def execute(self, sql: str, parameters: Parameters = ()) -> Cursor:
+        self.connection._run(self._execute(sql, parameters))
+        return self
+
+    def executemany(self, sql: str, rows: Iterable[Parameters]) -> Cursor:
+        """Send all rows in one request. If one fails, none is applied."""
+        self.connection._run(self._executemany(sql, rows))
+        return self
+
+    def executescript(self, script: str) -> Cursor:
+        self.connection._run(self._executescript(script))
+        return self
+
+    def fetchone(self) -> Any:
+        self._check_open()
+        return next(self, None)
+
+    def fetchmany(self, size: int | None = None) -> list[Any]:
+        size = self.arraysize if size is None else size
+        self._check_open()
+        if self._reply:
+            self.connection._run(self._fill(size))
+        return self._take(size)
+
+    def fetchall(self) -> list[Any]:
+        return self.fetchmany(-1)
+
+    def close(self) -> None:
+        self._close()
+
+    def __iter__(self) -> Cursor:
+        return self
+
+    def __next__(self) -> Any:
+        if self._rows:
+            return self._pop() if self.row_factory else self._rows.popleft()
+        return next(iter(self.fetchmany(1)))
+
+    def __enter__(self) -> Cursor:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class ChangeStream(BaseChangeStream):
+    """An iterator that blocks until the next change. close(), from any thread, ends it."""
+
+    def close(self) -> None:
+        run_blocking(self._transport.close())
+
+    def __iter__(self) -> ChangeStream:
+        return self
+
+    def __next__(self) -> Change:
+        change = run_blocking(self._next())
+        if change is None:
+            raise StopIteration
+        return change
+
+    def __enter__(self) -> ChangeStream:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()

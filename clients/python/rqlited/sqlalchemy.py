@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: MIT
+"""The SQLAlchemy dialect rqlited://, for create_engine() and create_async_engine()."""
+from __future__ import annotations
+
+from typing import Any, Coroutine
+
+from sqlalchemy import exc, pool, util
+from sqlalchemy.dialects import registry
+from sqlalchemy.dialects.sqlite.base import SQLiteDialect, SQLiteExecutionContext
+
+import rqlited
+
+from . import _options
+from ._transport import T, Transport
+from ._values import Parameters
+
+
+class _ExecutionContext(SQLiteExecutionContext):
+    def create_server_side_cursor(self) -> rqlited.Cursor:
+        cursor = self._dbapi_connection.cursor()
+        cursor.stream = True
+        return cursor
+
+
+class Dialect(SQLiteDialect):
+    """Its name stays "sqlite", so Alembic and the sqlite_* options of tables apply."""
+
+    driver = "rqlited"
+    default_paramstyle = "qmark"
+    execution_ctx_cls = _ExecutionContext
+    returns_native_bytes = True
+    supports_server_side_cursors = True
+    supports_statement_cache = True
+
+    @classmethod
+    def import_dbapi(cls) -> Any:
+        return rqlited
+
+    @classmethod
+    def get_async_dialect_cls(cls, url: Any) -> type[Dialect]:
+        return AsyncDialect
+
+    def create_connect_args(self, url: Any) -> tuple[list[Any], dict[str, Any]]:
+        if url.database:
+            raise exc.ArgumentError("a cluster has one database: remove the path from the rqlited:// URL")
+        options = {"autocommit": False, **url.query}
+        if url.username:
+            options.update(user=url.username, password=url.password)
+        names = [f"[{name}]" if name.count(":") > 1 else name for name in (url.host or "").split(",") if name]
+        hosts = [f"{name}:{url.port}" if url.port else name for name in names]
+        hosts += util.to_list(options.pop("host", []))
+        return [hosts or "localhost"], options
+
+    def _get_server_version_info(self, connection: Any) -> tuple[int, ...]:
+        return rqlited.sqlite_version_info
+
+    def get_isolation_level_values(self, dbapi_connection: Any) -> list[str]:
+        return ["SERIALIZABLE", "IMMEDIATE", "AUTOCOMMIT"]
+
+    def get_isolation_level(self, dbapi_connection: Any) -> str:
+        return "IMMEDIATE" if dbapi_connection.isolation_level in ("IMMEDIATE", "EXCLUSIVE") else "SERIALIZABLE"
+
+    def set_isolation_level(self, dbapi_connection: Any, level: str) -> None:
+        dbapi_connection.autocommit = level == "AUTOCOMMIT"
+        dbapi_connection.isolation_level = "IMMEDIATE" if level == "IMMEDIATE" else ""
+
+    def detect_autocommit_setting(self, dbapi_connection: Any) -> bool:
+        return dbapi_connection.autocommit is True
+
+    def do_commit(self, dbapi_connection: Any) -> None:
+        try:
+            dbapi_connection.commit()
+        except rqlited.IntegrityError:
+            dbapi_connection.rollback()  # SQLAlchemy considers the transaction over
+            raise
+
+    def do_ping(self, dbapi_connection: Any) -> bool:
+        return not dbapi_connection.closed  # an open connection reconnects by itself
+
+    def is_disconnect(self, error: Exception, connection: Any, cursor: Any) -> bool:
+        return bool(getattr(connection, "closed", False))
+
+
+class _GreenletCursor(rqlited.Cursor):
+    def execute(self, sql: str, parameters: Parameters = ()) -> rqlited.Cursor:
+        super().execute(sql, parameters)
+        if not self.stream:  # SQLAlchemy fetches such results where it cannot await
+            self.connection._run(self._fill(-1))
+        return self
+
+    async def _async_soft_close(self) -> None:
+        """Called by SQLAlchemy. execute() has already finished the call."""
+
+
+class _GreenletConnection(rqlited.Connection):
+    """The blocking interface on an asyncio transport, as SQLAlchemy's asyncio layer expects."""
+
+    def _run(self, coroutine: Coroutine[Any, Any, T]) -> T:
+        return util.await_only(coroutine)
+
+    def cursor(self, factory: Any = None) -> rqlited.Cursor:
+        return super().cursor(factory or _GreenletCursor)
+
+
+class AsyncDialect(Dialect):
+    is_async = True
+    poolclass = pool.AsyncAdaptedQueuePool
+    supports_statement_cache = True
+
+    def connect(self, hosts: Any, **options: Any) -> rqlited.Connection:
+        transport = Transport(_options.parse(hosts, options))
+        util.await_only(transport.connect())
+        return _GreenletConnection(transport)
+
+
+# For a copy of the package that pip has not installed.
+registry.register("rqlited", __name__, "Dialect")
