@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: MIT
+
+package rqlited
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"strings"
+	"time"
+
+	pb "rqlited/rqlitev1"
+)
+
+// A Change is a committed change to a row or to the schema.
+type Change struct {
+	Op                 string // "insert", "update", "delete", "ddl" or "load"
+	Table              string
+	Before, After      map[string]any // nil where there is no such row
+	OldRowID, NewRowID int64
+	SQL                string    // for "ddl"
+	Position           uint64    // shared by all changes of one transaction
+	Time               time.Time // zero in a snapshot
+}
+
+// ChangeOptions selects changes. The zero value means all rows, from now on.
+type ChangeOptions struct {
+	Since    *uint64 // start after this position
+	Snapshot bool    // first return the existing rows, as inserts
+	Tables   []string
+	DDL      bool // include schema changes
+}
+
+// A ChangeStream resumes on another node without gaps or duplicates. It is not
+// safe for concurrent use: cancel its context to interrupt Next.
+type ChangeStream struct {
+	ctx        context.Context
+	cancel     context.CancelFunc
+	transport  *transport
+	request    *pb.ChangesRequest
+	stream     pb.Database_ChangesClient
+	pending    []*pb.Change
+	position   uint64
+	inSnapshot bool
+	partial    int // changes received beyond the request's position
+	skip       int // how many of those the current call has yet to repeat
+}
+
+// Changes subscribes to committed changes, on a connection outside db's pool.
+// The caller must close the stream.
+func Changes(ctx context.Context, db *sql.DB, options ChangeOptions) (*ChangeStream, error) {
+	s := &ChangeStream{request: &pb.ChangesRequest{Tables: options.Tables, Ddl: options.DDL}}
+	switch {
+	case options.Snapshot && options.Since != nil:
+		return nil, errors.New("rqlited: Since and Snapshot cannot be combined")
+	case options.Snapshot:
+		s.request.Start = &pb.ChangesRequest_Snapshot{Snapshot: true}
+	case options.Since != nil:
+		s.position, s.request.Start = *options.Since, &pb.ChangesRequest_Since{Since: *options.Since}
+	}
+	d, ok := db.Driver().(Driver)
+	if !ok {
+		return nil, errors.New("rqlited: Changes needs a database opened with this driver")
+	}
+	s.transport = newTransport(d.connector)
+	s.ctx, s.cancel = context.WithCancel(ctx)
+	if err := s.receive(); err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// Next waits for the next change.
+func (s *ChangeStream) Next() (Change, error) {
+	for len(s.pending) == 0 {
+		if err := s.receive(); err != nil {
+			return Change{}, err
+		}
+	}
+	c := shift(&s.pending)
+	if len(s.pending) > 0 && c.Position < s.pending[0].Position {
+		s.position = c.Position
+	}
+	change := Change{
+		Op: strings.ToLower(c.Op.String()), Table: c.Table, SQL: c.Sql, Position: c.Position,
+		Before: rowMap(c.Columns, c.Before), After: rowMap(c.Columns, c.After),
+		OldRowID: c.OldRowId, NewRowID: c.NewRowId,
+	}
+	if c.TimeMs != 0 {
+		change.Time = time.UnixMilli(int64(c.TimeMs))
+	}
+	return change, nil
+}
+
+// Position returns the position up to which Next has returned every change, for
+// use as ChangeOptions.Since. There is none during a snapshot.
+func (s *ChangeStream) Position() (position uint64, ok bool) {
+	if len(s.pending) == 0 {
+		return s.request.GetSince(), !s.inSnapshot
+	}
+	return s.position, !s.inSnapshot
+}
+
+// Close ends the subscription.
+func (s *ChangeStream) Close() error {
+	s.cancel()
+	s.transport.disconnect()
+	return nil
+}
+
+func (s *ChangeStream) receive() error {
+	s.position = s.request.GetSince()
+	for tried := 1; ; tried++ {
+		err := s.transport.retry(s.ctx, false, s.read)
+		if !errors.Is(err, ErrPositionUnavailable) || tried >= len(s.transport.Hosts) {
+			return err
+		}
+		s.transport.nextHost()
+	}
+}
+
+func (s *ChangeStream) read() error {
+	if s.stream == nil {
+		if s.inSnapshot {
+			return errors.New("rqlited: the snapshot was interrupted; discard its rows and subscribe again")
+		}
+		stream, err := pb.NewDatabaseClient(s.transport.channel).Changes(s.transport.authorize(s.ctx), s.request)
+		if err != nil {
+			return callError(err, nil)
+		}
+		s.stream, s.skip = stream, s.partial
+	}
+	message, err := s.stream.Recv()
+	if err != nil {
+		defer func() { s.stream = nil }()
+		return callError(err, s.stream.Trailer())
+	}
+	s.accept(message)
+	return nil
+}
+
+func (s *ChangeStream) accept(message *pb.ChangesResponse) {
+	s.pending, s.inSnapshot = message.Changes, message.Snapshot
+	if s.inSnapshot {
+		return
+	}
+	for ; s.skip > 0 && len(s.pending) > 0; s.skip-- {
+		shift(&s.pending)
+	}
+	if message.Position > s.request.GetSince() {
+		s.partial = 0
+	}
+	if message.Position >= s.request.GetSince() {
+		s.request.Start = &pb.ChangesRequest_Since{Since: message.Position}
+	}
+	for _, c := range s.pending {
+		if c.Position > message.Position {
+			s.partial++
+		}
+	}
+}
+
+func rowMap(columns []string, values []*pb.Value) map[string]any {
+	if len(values) == 0 {
+		return nil
+	}
+	row := make(map[string]any, len(values))
+	for _, value := range values {
+		row[shift(&columns)] = decode(value)
+	}
+	return row
+}

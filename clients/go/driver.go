@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: MIT
+
+// Package rqlited is a database/sql driver for rqlited, over gRPC.
+//
+//	db, err := sql.Open("rqlited", "rqlited://host1:4001,host2:4001")
+//
+// It fails over between the hosts, and retries without applying a write twice.
+package rqlited
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"sync/atomic"
+)
+
+func init() { sql.Register("rqlited", Driver{}) }
+
+// Driver is registered as "rqlited". See ParseDSN for its data source names.
+type Driver struct {
+	connector *connector // set in the result of sql.DB.Driver, for Changes
+}
+
+// Open implements driver.Driver.
+func (d Driver) Open(dsn string) (driver.Conn, error) {
+	c, err := d.OpenConnector(dsn)
+	if err != nil {
+		return nil, err
+	}
+	return c.Connect(context.Background())
+}
+
+// OpenConnector implements driver.DriverContext.
+func (Driver) OpenConnector(dsn string) (driver.Connector, error) {
+	config, err := ParseDSN(dsn)
+	if err != nil {
+		return nil, err
+	}
+	return NewConnector(config), nil
+}
+
+// NewConnector returns a connector for sql.OpenDB.
+func NewConnector(config Config) driver.Connector {
+	if config.ConnectTimeout == 0 {
+		config.ConnectTimeout = defaultConnectTimeout
+	}
+	if config.RetryTimeout == 0 {
+		config.RetryTimeout = defaultRetryTimeout
+	}
+	return &connector{Config: config}
+}
+
+type connector struct {
+	Config
+	lastHost atomic.Int32 // new connections start at the host that responded last
+}
+
+func (c *connector) Driver() driver.Driver { return Driver{c} }
+
+func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
+	if len(c.Hosts) == 0 {
+		return nil, errors.New("rqlited: Config.Hosts is empty")
+	}
+	t := newTransport(c)
+	if err := t.connect(ctx); err != nil {
+		return nil, err
+	}
+	return &conn{transport: t, settings: c.Settings, busyTimeout: c.BusyTimeout}, nil
+}
+
+const transactAttempts = 10
+
+// Transact runs work in a transaction and commits it. After a conflict it runs
+// work again under the write lease, up to ten times in all.
+func Transact(ctx context.Context, db *sql.DB, work func(*sql.Tx) error) error {
+	for attempt := 1; ; attempt++ {
+		err := transactOnce(ctx, db, work)
+		if attempt == transactAttempts || !(errors.Is(err, ErrConflict) || errors.Is(err, ErrLocked)) {
+			return err
+		}
+		backoff(ctx, attempt)
+		ctx = WithImmediate(ctx)
+	}
+}
+
+func transactOnce(ctx context.Context, db *sql.DB, work func(*sql.Tx) error) error {
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	if err := work(tx); err != nil {
+		return err
+	}
+	return tx.Commit()
+}

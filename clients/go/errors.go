@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: MIT
+
+package rqlited
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+)
+
+// The kinds of *Error, for errors.Is.
+var (
+	// ErrConstraint means that a statement violated a constraint.
+	ErrConstraint = errors.New("constraint violation")
+	// ErrConflict means that nothing of the transaction was applied. Retry all of it.
+	ErrConflict = errors.New("transaction conflict")
+	// ErrLocked means that the wait for the write lease timed out.
+	ErrLocked = errors.New("database is locked")
+	// ErrUnavailable means that no node completed the request. Nothing was applied.
+	ErrUnavailable = errors.New("nothing was applied")
+	// ErrOutcomeUnknown means that a write must be checked before it is repeated.
+	ErrOutcomeUnknown = errors.New("the write may have been applied")
+	// ErrResultsLost means that the request ran, but its results are incomplete.
+	ErrResultsLost = errors.New("results lost")
+	// ErrAccessDenied means wrong credentials or a missing permission.
+	ErrAccessDenied = errors.New("access denied")
+	// ErrPositionUnavailable means that no node has that position of the change stream.
+	ErrPositionUnavailable = errors.New("position unavailable")
+)
+
+const (
+	sqliteBusy       = 5
+	sqliteConstraint = 19
+)
+
+// Error is the failure of a statement or request.
+type Error struct {
+	Code         int // SQLite's primary result code, or 0 if the failure is not SQLite's
+	ExtendedCode int // such as 2067 for SQLITE_CONSTRAINT_UNIQUE
+	Message      string
+	kind, cause  error
+}
+
+func (e *Error) Error() string { return "rqlited: " + e.Message }
+
+// Is reports whether target is the kind of this error.
+func (e *Error) Is(target error) bool { return target == e.kind }
+
+// Unwrap returns the context's error, if that ended the request.
+func (e *Error) Unwrap() error { return e.cause }
+
+func sqliteError(code int, message string) *Error {
+	e := &Error{Code: code & 0xff, ExtendedCode: code, Message: message}
+	switch e.Code {
+	case sqliteBusy:
+		e.kind = ErrLocked
+	case sqliteConstraint:
+		e.kind = ErrConstraint
+	}
+	return e
+}
+
+var rejections = map[codes.Code]error{
+	codes.Unauthenticated:  ErrAccessDenied,
+	codes.PermissionDenied: ErrAccessDenied,
+	codes.OutOfRange:       ErrPositionUnavailable,
+}
+
+func callError(err error, trailer metadata.MD) *Error {
+	e := &Error{Message: status.Convert(err).Message(), kind: ErrOutcomeUnknown}
+	switch strings.Join(trailer.Get("rqlite-error"), "") {
+	case "NOT_EXECUTED":
+		e.kind = ErrUnavailable
+	case "REJECTED":
+		e.kind = rejections[status.Code(err)]
+	case "CONFLICT":
+		e.kind = ErrConflict
+	case "EXECUTED":
+		e.kind = ErrResultsLost
+	case "LOCKED":
+		return sqliteError(sqliteBusy, e.Message)
+	case "ROLLED_BACK":
+		code, _ := strconv.Atoi(strings.Join(trailer.Get("rqlite-sqlite-code"), ""))
+		return sqliteError(code, e.Message)
+	}
+	return e
+}
