@@ -24,6 +24,7 @@ from ._options import Options
 T = TypeVar("T")
 
 _CHANNEL_OPTIONS = [
+    ("grpc.enable_http_proxy", 0),
     ("grpc.max_receive_message_length", -1),
     ("grpc.use_local_subchannel_pool", 1),  # a new channel inherits no reconnection backoff
     # Pings detect a node that hangs during a call.

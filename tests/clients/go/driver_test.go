@@ -1,0 +1,176 @@
+// Each test in this file needs one empty node, which ../test_go_driver.py starts.
+package app
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"flag"
+	"math"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jmoiron/sqlx"
+	"rqlited"
+)
+
+const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n"
+
+var (
+	address = flag.String("address", "", "the hosts to test")
+	ctx     = context.Background()
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+func equal(t *testing.T, got, want any) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %#v, want %#v", got, want)
+	}
+}
+
+func is(t *testing.T, got, want error) {
+	t.Helper()
+	if !errors.Is(got, want) {
+		t.Errorf("got error %v, want %v", got, want)
+	}
+}
+
+func fails(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Errorf("got error %v, want %q", err, text)
+	}
+}
+
+func open(options string) *sqlx.DB {
+	db := sqlx.MustConnect("rqlited", "rqlited://"+*address+options)
+	db.MustExec("CREATE TABLE IF NOT EXISTS t(id INTEGER PRIMARY KEY, v)")
+	return db
+}
+
+func one(db sqlx.Queryer, query string, args ...any) any {
+	return must(db.QueryRowx(query, args...).SliceScan())[0]
+}
+
+func TestValuesAreExact(t *testing.T) {
+	db := open("")
+	for _, v := range []any{nil, int64(math.MinInt64), 1.0, math.Inf(1), "", "é\x00x", "\xff", []byte{}, make([]byte, 5<<20)} {
+		id := must(db.MustExec("INSERT INTO t(v) VALUES (?)", v).LastInsertId())
+		equal(t, one(db, "SELECT v FROM t WHERE id = ?", id), v)
+	}
+	equal(t, must(db.MustExec("WITH x AS (SELECT 1) DELETE FROM t RETURNING id").RowsAffected()), int64(9))
+}
+
+func TestParametersAndScripts(t *testing.T) {
+	db := open("")
+	equal(t, one(db, "SELECT :a || ? || @b || :a || '?' -- ?", sql.Named("b", 3), 2, sql.Named("a", 1)), "1231?")
+	equal(t, one(db, "SELECT $2 || $1", 1, 2), "21")
+	equal(t, one(db, "SELECT ?2 || ?1; -- end", 1, 2), "21")
+	fails(t, errorOf(db.Exec("INSERT INTO t VALUES (?, ?)", 1)), "expected 2")
+	fails(t, errorOf(db.Exec("SELECT :a", sql.Named("b", 1))), "missing argument")
+	fails(t, errorOf(db.Exec("BEGIN; DELETE FROM t")), "without COMMIT")
+	db.MustExec(`BEGIN; CREATE TRIGGER twice AFTER INSERT ON t BEGIN UPDATE t SET v = 2 * v WHERE id = new.id; END;
+		INSERT INTO t(v) VALUES (?); INSERT INTO t(v) VALUES (?); COMMIT`, 1, 2)
+	db.MustExec("-- nothing")
+	db.MustExec("")
+	equal(t, one(db, "SELECT group_concat(v) FROM t"), "2,4")
+}
+
+func TestSqlxAndColumnTypes(t *testing.T) {
+	type person struct {
+		Name   string
+		Born   time.Time
+		Active bool
+		Score  *float64
+	}
+	db := open("")
+	db.MustExec("CREATE TABLE people(name varchar(20), born DATETIME, active BOOLEAN, score REAL)")
+	want := []person{{"a", time.Unix(1e9, 5).UTC(), true, nil}, {"b", time.Unix(0, 0).UTC(), false, new(float64)}}
+	must(db.NamedExec("INSERT INTO people (name, born, active, score) VALUES (:name, :born, :active, :score)", want))
+	query, args, _ := sqlx.In("SELECT * FROM people WHERE name IN (?)", []string{"a", "b"})
+	var got []person
+	is(t, must(db.Preparex(db.Rebind(query))).Select(&got, args...), nil)
+	equal(t, got, want)
+	types := must(must(db.Query("SELECT * FROM people WHERE 0")).ColumnTypes())
+	equal(t, types[0].DatabaseTypeName(), "VARCHAR")
+	equal(t, types[1].ScanType(), reflect.TypeOf(sql.NullTime{}))
+}
+
+func TestTransactionsAndTypedErrors(t *testing.T) {
+	db := open("?foreign_keys=true&busy_timeout=0")
+	tx := db.MustBegin()
+	tx.MustExec("INSERT INTO t VALUES (1, 'mine')")
+	db.MustExec("INSERT INTO t VALUES (1, 'theirs')")
+	is(t, tx.Commit(), rqlited.ErrConflict)
+
+	tx = db.MustBeginTx(rqlited.WithImmediate(ctx), nil)
+	is(t, errorOf(db.BeginTx(rqlited.WithImmediate(ctx), nil)), rqlited.ErrLocked)
+	var e *rqlited.Error
+	equal(t, errors.As(errorOf(tx.Exec("INSERT INTO t VALUES (1, 1)")), &e) && e.ExtendedCode == 1555, true)
+	tx.MustExec("CREATE TABLE child(t REFERENCES t DEFERRABLE INITIALLY DEFERRED); INSERT INTO child VALUES (9)")
+	is(t, tx.Commit(), rqlited.ErrConstraint)
+
+	tx = db.MustBeginTx(rqlited.WithImmediate(ctx), nil)
+	is(t, errorOf(tx.Exec("INSERT OR ROLLBACK INTO t VALUES (1, 1)")), rqlited.ErrConstraint)
+	fails(t, errorOf(tx.Exec("DELETE FROM t")), "transaction")
+	is(t, tx.Rollback(), nil)
+
+	tx = db.MustBeginTx(ctx, &sql.TxOptions{ReadOnly: true, Isolation: sql.LevelLinearizable})
+	fails(t, errorOf(tx.Exec("DELETE FROM t")), "attempt to")
+	is(t, tx.Commit(), nil)
+
+	conn := must(db.Conn(ctx))
+	for _, query := range []string{"BEGIN", "DELETE FROM t", "ROLLBACK", "BEGIN;", "UPDATE t SET v = v || '!'", "END"} {
+		must(conn.ExecContext(ctx, query))
+	}
+	equal(t, one(db, "SELECT v FROM t"), "theirs!")
+}
+
+func TestRowsStreamAndContextsCancel(t *testing.T) {
+	db := open("")
+	rows, count := must(db.Query(endless)), 0
+	for count < 100000 && rows.Next() {
+		count++
+	}
+	equal(t, count, 100000)
+	rows.Close()
+	fails(t, db.Select(new([]int), endless+" WHERE json(iif(i < 100000, 1, 'x'))"), "JSON")
+	brief, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+	defer cancel()
+	is(t, db.GetContext(brief, &count, endless+" WHERE i < 0"), context.DeadlineExceeded)
+	is(t, db.PingContext(rqlited.WithLevel(ctx, rqlited.None)), nil)
+}
+
+func TestChangesStartFromSnapshotOrPosition(t *testing.T) {
+	db := open("")
+	db.MustExec("INSERT INTO t VALUES (1, 'a')")
+	stream := must(rqlited.Changes(ctx, db.DB, rqlited.ChangeOptions{Snapshot: true}))
+	equal(t, must(stream.Next()).After, map[string]any{"id": int64(1), "v": "a"})
+	db.MustExec("UPDATE t SET v = 'b'")
+	db.MustExec("DELETE FROM t")
+	equal(t, must(stream.Next()).Op, "update")
+	position, _ := stream.Position()
+	stream = must(rqlited.Changes(ctx, db.DB, rqlited.ChangeOptions{Since: &position}))
+	equal(t, must(stream.Next()).Before["v"], "b")
+	stream.Close()
+	is(t, errorOf(stream.Next()), context.Canceled)
+}
+
+func TestParseDSN(t *testing.T) {
+	equal(t, must(rqlited.ParseDSN("rqlited://u:p%2F@a,[::1]:5/?level=none&freshness=1s")), rqlited.Config{
+		Hosts: []string{"a:4001", "[::1]:5"}, User: "u", Password: "p/", Level: rqlited.None, Freshness: time.Second})
+	for _, dsn := range []string{"", "a,", "a:x", "a/db", "http://a", "https://u:p@a", "a?levle=none", "a?level=x", "a?tls_key=x"} {
+		fails(t, errorOf(rqlited.ParseDSN(dsn)), "rqlited: ")
+	}
+}

@@ -1,0 +1,72 @@
+"""Runs the Go tests of go/ from a module outside the checkout, each against nodes of its own."""
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from conftest import PATIENCE, ROOT
+from driver_fixtures import CHINOOK_OUTPUT, hosts, kill_leaders, load_chinook, lossy, start_secure  # noqa: F401
+
+DRIVER, SOURCE = Path(ROOT, "clients/go"), Path(__file__).with_name("go")
+
+
+def go(directory, *arguments, **env):
+    return subprocess.check_output(["go", *arguments], cwd=directory, text=True, env={**os.environ, **env})
+
+
+@pytest.fixture(scope="module")
+def module(tmp_path_factory):
+    copy = shutil.copytree(SOURCE, tmp_path_factory.mktemp("go") / "app")
+    go(copy, "mod", "edit", f"-replace=rqlited={DRIVER}")
+    go(copy, "test", "-c", "-vet=off", "-o", "tests")
+    return copy
+
+
+def run(module, name, address, meanwhile=lambda process: None):
+    with subprocess.Popen([module / "tests", "-test.v", f"-test.run=^{name}$", f"-test.timeout={2 * PATIENCE}s", "-address", address],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            meanwhile(process)
+        finally:
+            print(output := process.communicate()[0])
+    assert process.returncode == 0 and f"--- PASS: {name}" in output
+
+
+@pytest.mark.parametrize("name", re.findall(r"^func (Test\w+)", (SOURCE / "driver_test.go").read_text(), re.M))
+def test_one_node(module, node, name):
+    run(module, name, hosts(node.start()))
+
+
+def test_lost_responses(module, lossy):
+    run(module, "TestLostResponses", lossy)
+
+
+def test_users_over_mutual_tls(module, node, directory):
+    run(module, "TestUsers", start_secure(node, directory))
+
+
+def test_leader_kills_neither_lose_nor_double_writes(module, brisk, cluster):
+    run(module, "TestLeaderKills", hosts(*cluster.start().nodes), lambda p: kill_leaders(cluster, lambda: p.poll() is None))
+
+
+def test_chinook_example(node):
+    assert go(DRIVER, "run", "./examples/chinook", "rqlited://" + load_chinook(node.start())) == CHINOOK_OUTPUT
+
+
+def test_fresh_stubs_work_on_a_follower_and_match_the_drivers(cluster, tmp_path):
+    plugins = Path(ROOT, "build/stub-generators/bin")
+    for plugin in re.findall(r"go install (\S+)", Path(ROOT, "clients/generate-stubs").read_text()):
+        go(tmp_path, "install", plugin, GOBIN=str(plugins))
+    subprocess.check_call([sys.executable, "-m", "grpc_tools.protoc", f"-I{ROOT}/proto", "--go_out=.", "--go-grpc_out=.",
+                           *Path(ROOT).glob("proto/rqlite/v1/*.proto")], cwd=tmp_path, env={**os.environ, "PATH": str(plugins)})
+    fresh = tmp_path / "rqlited"
+    for file in DRIVER / "go.mod", DRIVER / "go.sum", SOURCE / "stubs/main.go":
+        shutil.copy(file, fresh)
+    assert go(fresh, "run", ".", hosts(cluster.start(2).follower())) == "42 2\n"
+
+    def code(module):
+        return {file.name: re.sub("//.*", "", file.read_text()).split() for file in module.glob("rqlitev1/*.pb.go")}
+    assert code(fresh) == code(DRIVER), "run clients/generate-stubs"

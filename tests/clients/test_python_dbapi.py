@@ -1,0 +1,171 @@
+"""The Python client against one node, with sqlite3 as the reference."""
+import asyncio
+import datetime
+import random
+import sqlite3
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+
+import pytest
+import rqlited
+from driver_fixtures import hosts, start_secure
+
+ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n"
+SCHEMA = """PRAGMA foreign_keys = ON;
+    CREATE TABLE t(id INTEGER PRIMARY KEY, v UNIQUE); CREATE TABLE log(v);
+    CREATE TABLE child(t REFERENCES t DEFERRABLE INITIALLY DEFERRED);
+    CREATE TRIGGER logs AFTER DELETE ON t BEGIN INSERT INTO log VALUES (old.v || ';'); END;"""
+STEPS = [("execute", sql) for sql in (
+    "BEGIN", "begin immediate;", "COMMIT", "END TRANSACTION", "ROLLBACK", "SAVEPOINT a", 'SAVEPOINT "b"', "RELEASE A",
+    "RELEASE SAVEPOINT b", "ROLLBACK TO a", "", "-- nothing", "SELEC 1", "SELECT 1; SELECT 2", "SELECT ?", "SELECT * FROM t ORDER BY id; -- ?",
+    "SELECT * FROM log ORDER BY v", "SELECT * FROM child", "/* ? */ DELETE FROM t", "DELETE FROM child", "INSERT INTO child VALUES (1)",
+    "UPDATE t SET v = v || 'x' RETURNING v", "INSERT INTO t VALUES ('x', 1)", "PRAGMA foreign_keys", "PRAGMA foreign_keys = OFF",
+    "PRAGMA foreign_keys = ON", "PRAGMA table_info(t)", "CREATE TABLE u(a)", "DROP TABLE u", "PRAGMA user_version = 3",
+    "PRAGMA user_version", "WITH x(a) AS (VALUES (1)) SELECT a, a FROM x",
+)] + [
+    ("commit",), ("rollback",),
+    ("execute", "INSERT INTO t VALUES (?, ?)", (1, "é")),
+    ("execute", "REPLACE INTO t VALUES (:id, @v || :id)", {"id": 2, "v": 0.5, "unused": 1}),
+    ("execute", "SELECT ?2, ?1, ?, '?'", [True, bytearray(b"\0"), None]),
+    ("execute", "SELECT :a", {}), ("execute", "SELECT ?", (2**63,)), ("execute", "SELECT ?", (1, 2)),
+    ("executemany", "INSERT INTO log VALUES (?)", [(1,), (2,)]), ("executemany", "SELECT ?", [(1,)]),
+    ("executescript", "BEGIN; DELETE FROM log; COMMIT"), ("executescript", "BEGIN; INSERT INTO log VALUES (3)"),
+    ("executescript", "INSERT INTO log VALUES (4); oops; INSERT INTO log VALUES (5)"),
+]
+
+
+@pytest.fixture
+def db(node):
+    with closing(rqlited.connect(hosts(node.start()))) as db:
+        db.executescript(SCHEMA)
+        yield db
+
+
+def observe(db, method, *arguments):
+    try:
+        cursor = getattr(db, method)(*arguments)
+        return cursor and (cursor.fetchall(), cursor.description, cursor.rowcount), db.in_transaction
+    except (sqlite3.Error, OverflowError) as error:
+        return type(error), getattr(error, "sqlite_errorname", None), db.in_transaction
+
+
+@pytest.mark.parametrize("seed, isolation_level", enumerate(["", None, "IMMEDIATE"]))
+def test_random_programs_behave_as_in_sqlite3(db, seed, isolation_level):
+    reference = sqlite3.connect(":memory:", isolation_level=isolation_level, cached_statements=0)
+    reference.executescript(SCHEMA)
+    db.isolation_level = isolation_level
+    steps = random.Random(seed).choices(STEPS, k=800)
+    for i, step in enumerate(steps):
+        assert observe(db, *step) == observe(reference, *step), steps[max(0, i - 8):i + 1]
+
+
+def test_factories_adapters_and_converters(db, node):
+    db.row_factory = sqlite3.Row
+    assert db.execute("INSERT INTO t VALUES (7, CAST(x'ff' AS TEXT))").lastrowid == 7
+    with pytest.raises(rqlited.OperationalError, match="UTF-8"):
+        db.execute("SELECT v FROM t").fetchall()
+    db.text_factory = bytes
+    row = db.execute("SELECT * FROM t").fetchone()
+    assert (row["ID"], row[-1], dict(row)) == (7, b"\xff", {"id": 7, "v": b"\xff"})
+    typed, day = rqlited.connect(hosts(node), detect_types=rqlited.PARSE_DECLTYPES | rqlited.PARSE_COLNAMES), datetime.date(2024, 2, 29)
+    typed.executescript("CREATE TABLE days(d DATE); INSERT INTO days VALUES ('2024-02-29')")
+    assert typed.execute('SELECT d, ? AS "x [date]" FROM days', (day,)).fetchall() == [(day, day)]
+
+
+def test_executemany_is_atomic(db):
+    with pytest.raises(rqlited.IntegrityError):
+        db.executemany("INSERT INTO t(v) VALUES (?)", [(1,), (2,), (1,)])
+    assert db.execute("SELECT * FROM t").fetchall() == []
+
+
+def test_rows_stream_and_survive_other_statements(db):
+    assert db.execute(ENDLESS).fetchmany(50_000)[-1] == (50_000,)
+    cursor = db.execute(ENDLESS + " LIMIT 100000")
+    assert db.execute("SELECT zeroblob(5000000)").fetchone() == (bytes(5_000_000),)
+    assert sum(1 for _ in cursor) == 100_000
+    cursor.execute(ENDLESS + " WHERE json(iif(i < 100000, 1, 'x'))")
+    with pytest.raises(rqlited.OperationalError, match="JSON"):
+        cursor.fetchall()
+    db.close()
+    with pytest.raises(rqlited.ProgrammingError, match="closed"):
+        cursor.execute("SELECT 1")
+
+
+def test_conflict_and_lock_have_their_own_errors(db, node):
+    with pytest.raises(rqlited.TransactionConflict), db:
+        db.execute("INSERT INTO t VALUES (1, 'mine')")
+        node.execute("INSERT INTO t VALUES (1, 'theirs')")
+    db.execute("BEGIN IMMEDIATE")
+    with pytest.raises(rqlited.DatabaseLocked):
+        rqlited.connect(hosts(node), timeout=0, isolation_level="IMMEDIATE").execute("DELETE FROM t")
+
+
+def test_statement_that_rolls_back_is_not_a_conflict(db):
+    with pytest.raises(rqlited.IntegrityError):
+        db.transact(lambda db: db.execute("INSERT OR ROLLBACK INTO t(v) VALUES (1), (1)"))
+    assert db.execute("SELECT * FROM t").fetchall() == []
+
+
+def test_transact_loses_no_update(db, node):
+    def increment(db):
+        db.execute("UPDATE t SET v = ?", db.execute("SELECT v + 1 FROM t").fetchone())
+
+    node.execute("INSERT INTO t VALUES (1, 0)")
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda _: rqlited.connect(hosts(node)).transact(increment), range(40)))
+    assert node.one("SELECT v FROM t") == 40
+
+
+def test_changes_start_from_a_snapshot_or_position(db, node):
+    node.execute("INSERT INTO t VALUES (1, x'00')")
+    with db.changes(snapshot=True, tables=["t"]) as stream:
+        assert stream.position is None and next(stream).after == {"id": 1, "v": b"\0"}
+        node.execute("UPDATE t SET v = 2")
+        node.execute("DELETE FROM t")
+        assert next(stream).op == "update"
+    resumed = db.changes(since=stream.position, tables=["t"])
+    change = next(resumed)
+    assert (change.op, change.before, change.after) == ("delete", {"id": 1, "v": 2}, None)
+    with ThreadPoolExecutor() as pool:
+        rest = pool.submit(list, resumed)
+        db.close()
+        assert rest.result() == []
+
+
+def test_asyncio_interface(db, node):
+    async def main():
+        async with rqlited.aio.connect(hosts(node)) as db, db.changes() as changes:
+            with pytest.raises(asyncio.TimeoutError):
+                await asyncio.wait_for(anext(changes), 0.01)
+            await asyncio.gather(*(db.execute("INSERT INTO t VALUES (?, NULL)", (i,)) for i in range(10)))
+            await db.commit()
+            assert (await anext(changes)).after == {"id": 0, "v": None}
+            with pytest.raises(asyncio.TimeoutError):
+                await asyncio.wait_for(db.execute(ENDLESS + " WHERE i < 0"), 0.05)
+            async with db.execute(ENDLESS + " LIMIT 50000") as cursor:
+                assert await cursor.fetchone() == (1,)
+                assert len([row async for row in cursor]) == 49_999
+            with pytest.raises(rqlited.IntegrityError):
+                await db.transact(lambda db: db.execute("INSERT INTO t VALUES (1, 1)"))
+            await db.executemany("DELETE FROM t WHERE id = ?", [(1,), (2,)])
+    asyncio.run(main())
+    assert node.one("SELECT count(*) FROM t") == 8
+
+
+def test_users_over_mutual_tls(node, directory):
+    url = start_secure(node, directory)
+    reader, writer, unknown = (rqlited.connect(f"rqlited://{user}:p%40ss@{url}") for user in ("query", "execute", "other"))
+    with writer:
+        writer.execute("CREATE TABLE t(v)").execute("INSERT INTO t VALUES (1)")
+    assert reader.transact(lambda db: db.execute("PRAGMA table_info(t)").execute("SELECT v FROM t").fetchall()) == [(1,)]
+    for db, sql in (reader, "DELETE FROM t"), (writer, "SELECT 1"), (unknown, "SELECT 1"):
+        with pytest.raises(rqlited.AccessDenied):
+            db.execute(sql)
+    with pytest.raises(rqlited.Unavailable, match="(?i)certificate"):
+        rqlited.connect(url, tls_ca=None)
+
+
+@pytest.mark.parametrize("url", ["", "{},", "{}x", "{}/db", "http://{}", "{}?levle=none", "{}?level=x", "{}?tls=maybe", "{}?timeout=-1"])
+def test_invalid_url_is_rejected(node, url):
+    with pytest.raises(rqlited.ProgrammingError):
+        rqlited.connect(url.format(hosts(node)))

@@ -1,0 +1,91 @@
+"""SQLAlchemy's ORM, Alembic and pandas on the Python client."""
+import asyncio
+
+import pandas
+import pytest
+import rqlited.sqlalchemy
+import sqlalchemy as sa
+from alembic import command
+from alembic.config import Config
+from alembic.migration import MigrationContext
+from alembic.operations import Operations
+from driver_fixtures import hosts
+from sqlalchemy import orm
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+
+Base = orm.declarative_base()
+
+
+class Account(Base):
+    __tablename__ = "account"
+    id = sa.Column(sa.Integer, primary_key=True)
+    balance = sa.Column(sa.Integer, index=True)
+
+
+@pytest.fixture
+def engine(node, make_node):
+    down = make_node()
+    engine = sa.create_engine(f"rqlited://{hosts(down)}?host={hosts(node.start())}&foreign_keys=true", pool_pre_ping=True)
+    yield engine
+    engine.dispose()
+
+
+@pytest.fixture
+def account(engine, node):
+    Base.metadata.create_all(engine)
+    node.execute("INSERT INTO account VALUES (1, 100)")
+
+
+def test_session_detects_a_lost_update(engine, account, node):
+    with pytest.raises(sa.exc.OperationalError) as error, orm.Session(engine) as session, session.begin():
+        session.get(Account, 1).balance -= 40
+        node.execute("UPDATE account SET balance = 0")
+    assert isinstance(error.value.orig, rqlited.TransactionConflict)
+
+
+def test_async_engine(engine, account):
+    async def main():
+        async_engine = create_async_engine(engine.url)
+        async with AsyncSession(async_engine) as session:
+            session.add_all([Account(balance=1), Account(balance=2)])
+            await session.commit()
+            assert [a.id async for a in await session.stream_scalars(sa.select(Account).order_by("id"))] == [1, 2, 3]
+            assert (await session.execute(sa.text("SELECT sum(balance) FROM account"))).scalar() == 103
+        await async_engine.dispose()
+    asyncio.run(main())
+
+
+def test_alembic_generates_upgrades_and_downgrades(engine, tmp_path):
+    command.init(Config(tmp_path / "alembic.ini"), str(tmp_path / "migrations"))
+    config, env = Config(tmp_path / "alembic.ini", attributes={"metadata": Base.metadata}), tmp_path / "migrations/env.py"
+    config.set_main_option("sqlalchemy.url", str(engine.url).replace("%", "%%"))
+    env.write_text(env.read_text().replace("target_metadata = None", "target_metadata = config.attributes['metadata']"))
+    command.revision(config, autogenerate=True)
+    command.upgrade(config, "head")
+    command.check(config)
+    assert sa.inspect(engine).get_indexes("account")[0]["column_names"] == ["balance"]
+    command.downgrade(config, "base")
+    assert sa.inspect(engine).get_table_names() == ["alembic_version"]
+
+
+def test_alembic_table_rebuild_keeps_child_rows(engine, account, node):
+    node.execute("CREATE TABLE card(account REFERENCES account ON DELETE CASCADE)", "INSERT INTO card VALUES (1)")
+    with engine.begin() as connection:
+        op = Operations(MigrationContext.configure(connection))
+        op.execute("SELECT * FROM account")
+        op.execute("PRAGMA foreign_keys = OFF")
+        with op.batch_alter_table("account") as batch:
+            batch.alter_column("balance", type_=sa.Text)
+    assert node.query("SELECT balance FROM account, card") == [["100"]]
+
+
+@pytest.mark.filterwarnings("ignore:pandas only supports")
+@pytest.mark.parametrize("direct", [False, True])
+def test_pandas_round_trip(engine, node, direct):
+    db = rqlited.connect(hosts(node)) if direct else engine
+    frame = pandas.DataFrame({"n": range(2**62, 2**62 + 3000), "x": [0.1, None, 2.0] * 1000, "s": ["é", "", None] * 1000,
+                              "at": pandas.date_range("2024-01-01", periods=3000, freq="h")})
+    for _ in range(2):
+        assert frame.to_sql("frame", db, index=False, if_exists="replace") == 3000
+    chunks = pandas.read_sql("SELECT * FROM frame", db, parse_dates=["at"], chunksize=700)
+    pandas.testing.assert_frame_equal(pandas.concat(chunks, ignore_index=True), frame)
