@@ -29,6 +29,7 @@ import big
 import changes
 import grpc_server
 import hot_row
+import python_client
 import scans
 import watchers
 
@@ -278,6 +279,11 @@ def run(base, mode, opts, report, sync_rate):
         shutil.rmtree(node.data)
         node.start()
         hot_row.run_hot_row(node, transact, opts.seconds, report)
+        node.stop()
+    if want("python"):
+        shutil.rmtree(node.data)
+        node.start()
+        python_client.run_python(node, report)
         node.stop()
     if want("replay"):
         shutil.rmtree(node.data)

@@ -136,10 +136,10 @@ def test_asyncio_interface(db, node):
     async def main():
         async with rqlited.aio.connect(hosts(node)) as db, db.changes() as changes:
             with pytest.raises(asyncio.TimeoutError):
-                await asyncio.wait_for(anext(changes), 0.01)
+                await asyncio.wait_for(changes.__anext__(), 0.01)
             await asyncio.gather(*(db.execute("INSERT INTO t VALUES (?, NULL)", (i,)) for i in range(10)))
             await db.commit()
-            assert (await anext(changes)).after == {"id": 0, "v": None}
+            assert (await changes.__anext__()).after == {"id": 0, "v": None}
             with pytest.raises(asyncio.TimeoutError):
                 await asyncio.wait_for(db.execute(ENDLESS + " WHERE i < 0"), 0.05)
             async with db.execute(ENDLESS + " LIMIT 50000") as cursor:

@@ -5,7 +5,7 @@
     with db:
         db.execute("INSERT INTO people(name) VALUES (?)", ("fiona",))
 """
-from sqlite3 import (
+from sqlite3.dbapi2 import (
     PARSE_COLNAMES, PARSE_DECLTYPES, Binary, DatabaseError, DataError, Date, DateFromTicks, Error, IntegrityError,
     InterfaceError, InternalError, NotSupportedError, OperationalError, PrepareProtocol, ProgrammingError, Time,
     TimeFromTicks, Timestamp, TimestampFromTicks, Warning, complete_statement, register_adapter, register_converter,

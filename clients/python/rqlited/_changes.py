@@ -42,8 +42,10 @@ class BaseChangeStream:
             raise sqlite3.ProgrammingError("since and snapshot cannot be combined")
         self.position = since
         self._transport = transport
-        self._request = pb.ChangesRequest(since=since, snapshot=snapshot or None, ddl=ddl,
+        self._request = pb.ChangesRequest(since=since, ddl=ddl,
                                           tables=[tables] if isinstance(tables, str) else tables)
+        if snapshot:
+            self._request.snapshot = True
         self._call: Any = None
         self._pending: deque[pb.Change] = deque()
         self._in_snapshot = False
