@@ -78,6 +78,21 @@ def test_executemany_is_atomic(db):
     assert db.execute("SELECT * FROM t").fetchall() == []
 
 
+@pytest.mark.parametrize("values", ["(?, ?) -- note", "(:a, :b);", "(?2, ?1)", "(?, ? + 1)", "(?, ?) ON CONFLICT DO NOTHING"])
+def test_bulk_insert_matches_sqlite3(db, values):
+    reference = sqlite3.connect(":memory:")
+    reference.executescript(SCHEMA)
+    rows = [{"b": -i, "a": i} if ":" in values else (i, -i) for i in range(1234)]
+    for step in ("executemany", "INSERT INTO t VALUES " + values, rows), ("execute", "SELECT * FROM t ORDER BY id"):
+        assert observe(db, *step) == observe(reference, *step)
+
+
+def test_bulk_insert_fits_a_transaction(db, node):
+    with db:
+        db.executemany("INSERT INTO log VALUES (?)", zip(range(300_000)))
+    assert node.one("SELECT sum(v) FROM log") == sum(range(300_000))
+
+
 def test_rows_stream_and_survive_other_statements(db):
     assert db.execute(ENDLESS).fetchmany(50_000)[-1] == (50_000,)
     cursor = db.execute(ENDLESS + " LIMIT 100000")

@@ -20,8 +20,16 @@ for scheme in "rqlited", "rqlite+tx":
 """
 
 
+@pytest.fixture(scope="module")
+def python(tmp_path_factory):
+    """An empty environment. The first test fills it with the declared dependencies."""
+    env = tmp_path_factory.mktemp("env")
+    subprocess.check_call([sys.executable, "-m", "venv", "--without-pip", env])
+    return env / "bin/python"
+
+
 @pytest.mark.parametrize("origin", ["wheel", "git"])
-def test_installed_package_has_both_clients(node, tmp_path, origin):
+def test_installed_package_has_both_clients(node, tmp_path, python, origin):
     def run(*command):
         return subprocess.check_output(command, cwd=tmp_path, text=True)
 
@@ -34,8 +42,7 @@ def test_installed_package_has_both_clients(node, tmp_path, origin):
         for arguments in ["init", "-q"], ["add", "."], ["commit", "-qm", "test"]:
             run("git", "-C", "repo", "-c", "user.name=test", "-c", "user.email=test@example.invalid", *arguments)
         url = f"git+file://localhost{tmp_path}/repo#subdirectory=clients/python"
-    run(sys.executable, "-m", "venv", "--without-pip", "env")
-    python = tmp_path / "env/bin/python"
+    run(*pip, "--python", python, "uninstall", "-y", "rqlite-tx")
     run(*pip, "--python", python, "install", "--no-compile", f"rqlite-tx[sqlalchemy] @ {url}")
     assert run(python, "-c", CHECK, hosts(node.start())) == "42\n42\n"
 

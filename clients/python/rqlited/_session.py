@@ -122,8 +122,7 @@ class Session:
                       implicit: bool = True, stream: bool = False) -> Reply:
         """Run a statement once for each row of parameters, atomically."""
         verb, request = statement.verb, self._request()
-        for parameters in rows:
-            _values.bind(request, statement, parameters)
+        _values.bind(request, statement, rows)
         if not verb or not request.statements:
             return Reply(self.transport)
         if verb in ("COMMIT", "ROLLBACK") or (verb == "RELEASE" and self._savepoint_depth(statement.words[-1]) == 0):

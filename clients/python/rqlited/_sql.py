@@ -22,6 +22,7 @@ class Statement(NamedTuple):
     words: list[str]  # the first tokens, unquoted and in upper case
     parameter_count: int
     parameter_names: dict[str, int]  # name with its prefix -> index, from 1
+    plain_insert: bool  # INSERT ... VALUES (?, ...), so more rows can be appended
 
 
 def _tokens(sql: str) -> Iterator[str]:
@@ -57,6 +58,14 @@ def may_leave_transaction_open(statements: list[str]) -> bool:
     return next((v for v in verbs if v in ("BEGIN", "SAVEPOINT", "COMMIT", "ROLLBACK")), "") in ("BEGIN", "SAVEPOINT")
 
 
+def _is_plain_insert(sql: str, tokens: list[str], count: int) -> bool:
+    words = [token.upper() for token in tokens]
+    if not count or words[0] not in ("INSERT", "REPLACE") or "VALUES" not in words or "SELECT" in words or "/*" in sql:
+        return False
+    row = words[words.index("VALUES") + 1:]
+    return row[::2] == ["(", *[","] * (count - 1), ")"] and all(re.match(r"\?$|[:@$]", word) for word in row[1::2])
+
+
 @lru_cache(maxsize=128)
 def scan(sql: str) -> Statement:
     if "\0" in sql:
@@ -74,4 +83,5 @@ def scan(sql: str) -> Statement:
             count = max(count, names[token])
         elif token[0] in ":@$" and len(token) > 1 and token not in names:
             names[token] = count = count + 1
-    return Statement(sql, _verb(iter(tokens)), [t.strip("'\"`[]").upper() for t in tokens[:8]], count, names)
+    words = [token.strip("'\"`[]").upper() for token in tokens[:8]]
+    return Statement(sql, _verb(iter(tokens)), words, count, names, _is_plain_insert(sql, tokens, count))

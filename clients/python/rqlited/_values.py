@@ -5,13 +5,16 @@ from __future__ import annotations
 import re
 import sqlite3
 from itertools import repeat
-from typing import Any, Callable, Iterator, Mapping, Sequence, Union
+from typing import Any, Callable, Iterable, Iterator, Mapping, Sequence, Union
 
 from . import database_pb2 as pb
 from ._sql import Statement
 
 Parameters = Union[Sequence[Any], Mapping[str, Any]]
 Converter = Callable[[bytes], Any]
+
+_BULK_ROWS = 1000
+_GROUP_PARAMETERS = 200
 
 
 def _ordered(statement: Statement, parameters: Parameters) -> Sequence[Any]:
@@ -29,10 +32,21 @@ def _ordered(statement: Statement, parameters: Parameters) -> Sequence[Any]:
     return parameters
 
 
-def bind(request: pb.Request, statement: Statement, parameters: Parameters) -> None:
-    """Append a statement and its parameters to a request."""
-    add = request.statements.add(sql=statement.sql).parameters.add
-    for number, given in enumerate(_ordered(statement, parameters), 1):
+def bind(request: pb.Request, statement: Statement, rows: Iterable[Parameters]) -> None:
+    """Append a statement for each row. Bulk inserts share statements, which count against a transaction's size."""
+    width = statement.parameter_count
+    group = max(_GROUP_PARAMETERS // width, 1) if statement.plain_insert else 1
+    for i, parameters in enumerate(rows):
+        if i < _BULK_ROWS or (i - _BULK_ROWS) % group == 0:
+            target = request.statements.add(sql=statement.sql)
+        _encode(target.parameters.add, _ordered(statement, parameters))
+    if group > 1:
+        for target in request.statements[_BULK_ROWS:]:
+            target.sql += f"\n,({','.join('?' * width)})" * (len(target.parameters) // width - 1)
+
+
+def _encode(add: Callable[..., Any], values: Sequence[Any]) -> None:
+    for number, given in enumerate(values, 1):
         value = sqlite3.adapt(given, sqlite3.PrepareProtocol, given)
         if value is None:
             add()

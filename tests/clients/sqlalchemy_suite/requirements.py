@@ -14,7 +14,7 @@ SUPPORTED = """
     percent_schema_names reflects_pk_names savepoints server_defaults expression_server_defaults skip_autocommit_rollback
     supports_bitwise_and supports_bitwise_not supports_bitwise_or supports_bitwise_shift table_ddl_if_exists index_ddl_if_exists
     timestamp_microseconds tuple_in unicode_ddl update_from views window_functions
-    float_or_double_precision_behaves_generically nvarchar_types reflect_table_options repeated_column_foreign_keys datetime_interval
+    float_or_double_precision_behaves_generically nvarchar_types reflect_table_options repeated_column_foreign_keys
 """
 
 EXCLUDED = {
@@ -28,7 +28,7 @@ EXCLUDED = {
     "SQLite has no COMMENT": "comment_reflection comment_reflection_full_unicode temp_table_comment_reflection",
     "SQLite has no sequences or identity columns": "sequences sequences_optional identity_columns identity_columns_standard",
     "SQLite has no FETCH clause": "fetch_first fetch_percent fetch_ties fetch_no_order_by fetch_offset_with_options fetch_expression",
-    "SQLite has no such type": "array_type uuid_data_type datetime_timezone datetime_timezone_historic time_timezone",
+    "SQLite has no such type": "array_type datetime_interval uuid_data_type datetime_timezone datetime_timezone_historic time_timezone",
     "SQLite stores decimals as doubles": "precision_numerics_many_significant_digits precision_numerics_retains_significant_digits",
     "SQLite has no such syntax": """delete_from index_reflects_included_columns materialized_views reflect_tables_no_columns
         supports_bitwise_xor supports_distinct_on table_value_constructor""",

@@ -7,7 +7,8 @@ from sqlalchemy.testing.suite import *  # noqa: F403
 @pytest.fixture(autouse=True)
 def skip_schema_variants(request):
     """Some tests use a second schema without requiring the feature."""
-    if hasattr(request.node, "callspec") and request.node.callspec.params.get("use_schema"):
+    parameters = request.node.callspec.params if hasattr(request.node, "callspec") else {}
+    if parameters.get("use_schema") or parameters.get("use_schema_fixture"):
         pytest.skip("a cluster has one database, and cannot ATTACH files")
 
 
