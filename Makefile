@@ -61,7 +61,7 @@ MODULES := core/base \
     core/node/startup core/node/replica core/node/repair core/node/snapshotter core/node/runtime \
     core/cluster/discovery core/cluster/membership core/cluster/router \
     core/backup/store core/backup/incremental core/backup/jobs \
-    gateway/json gateway/http gateway/common gateway/rqlite gateway/grpc gateway/cdc \
+    gateway/json gateway/http gateway/common gateway/rqlite gateway/grpc gateway/hrana gateway/cdc \
     core/server \
     cli cli/text cli/terminal cli/client cli/shell cli/bench
 

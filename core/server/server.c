@@ -36,6 +36,7 @@
 #include "core/net/tls/tls.h"
 #include "gateway/cdc/cdc.h"
 #include "gateway/grpc/methods.h"
+#include "gateway/hrana/routes.h"
 #include "gateway/rqlite/route.h"
 
 enum {
@@ -448,6 +449,7 @@ enum err server_listen_http(struct server *s, struct why *why)
     const struct options *opt = s->opt;
     struct gateway_options o = {
         .apps = {{.ops = &grpc_app, .backend = &s->backend},
+                 {.ops = &hrana_app, .backend = &s->backend},
                  {.ops = &route_app, .backend = &s->backend}},
         .bind_addr = opt->http_addr,
         .adv_addr = opt->http_adv_addr,

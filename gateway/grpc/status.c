@@ -1,21 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 #include "gateway/grpc/status.h"
 
+#include "gateway/common/outcome.h"
+
 struct grpc_status grpc_status_of(enum err code, const char *text, bool may_write)
 {
-    struct grpc_status s;
-
     if (code == ERR_OK) return GRPC_SUCCESS;
     if (!*text) text = err_name(code);
+    if (may_write && outcome_is_unknown(code))
+        return GRPC_STATUS(UNKNOWN, OUTCOME_UNKNOWN, text);
     switch (code) {
-    case ERR_BUSY:
-    case ERR_NOT_LEADER:
-    case ERR_NO_LEADER:
-    case ERR_NOT_OPEN:
-    case ERR_NOT_READY:
-    case ERR_STALE:
-    case ERR_TRANSFER:
-    case ERR_UNREACHABLE: return GRPC_STATUS(UNAVAILABLE, NOT_EXECUTED, text);
     case ERR_ABORTED: return GRPC_STATUS(ABORTED, CONFLICT, text);
     case ERR_LOCKED: return GRPC_STATUS(RESOURCE_EXHAUSTED, LOCKED, text);
     case ERR_NO_SPACE: return GRPC_STATUS(RESOURCE_EXHAUSTED, NOT_EXECUTED, text);
@@ -25,15 +19,12 @@ struct grpc_status grpc_status_of(enum err code, const char *text, bool may_writ
     case ERR_CONFLICT:
     case ERR_NO_MAJORITY:
     case ERR_UNSUPPORTED: return GRPC_STATUS(FAILED_PRECONDITION, REJECTED, text);
-
-    /* These can also happen after a write was committed. */
-    case ERR_TOO_BIG: s = GRPC_STATUS(RESOURCE_EXHAUSTED, REJECTED, text); break;
-    case ERR_NOMEM: s = GRPC_STATUS(RESOURCE_EXHAUSTED, NOT_EXECUTED, text); break;
+    case ERR_TOO_BIG: return GRPC_STATUS(RESOURCE_EXHAUSTED, REJECTED, text);
+    case ERR_NOMEM: return GRPC_STATUS(RESOURCE_EXHAUSTED, NOT_EXECUTED, text);
     case ERR_CORRUPT:
-    case ERR_SQL: s = GRPC_STATUS(INTERNAL, REJECTED, text); break;
-    default: s = GRPC_STATUS(UNAVAILABLE, NOT_EXECUTED, text);
+    case ERR_SQL: return GRPC_STATUS(INTERNAL, REJECTED, text);
+    default: return GRPC_STATUS(UNAVAILABLE, NOT_EXECUTED, text);
     }
-    return may_write ? GRPC_STATUS(UNKNOWN, OUTCOME_UNKNOWN, text) : s;
 }
 
 struct grpc_status grpc_status_of_http(int status, const char *text)

@@ -9,6 +9,7 @@
 
 #include <jansson.h>
 
+#include "core/base/doc.h"
 #include "core/base/map.h"
 #include "core/base/rand.h"
 #include "core/base/text.h"
@@ -809,4 +810,77 @@ enum err json_read_object(struct json_field *fields, size_t n, size_t *members,
     }
     json_decref(root);
     return e;
+}
+
+/* --- any document --- */
+
+static enum err json_take_doc(struct reader_state *r, struct doc *d, unsigned depth);
+
+static enum err json_take_children(struct reader_state *r, struct doc *d, unsigned depth)
+{
+    char closing = *r->p++ == '{' ? '}' : ']';
+    enum err e = ERR_OK;
+
+    if (depth == JSON_DEPTH_MAX)
+        return why_set(r->why, ERR_INVALID, "JSON body is nested too deeply");
+    d->type = closing == '}' ? DOC_OBJECT : DOC_ARRAY;
+    if (json_peek(r) != END && *r->p == closing) return json_take(r, closing);
+    for (bool more = true; more && !e;) {
+        struct doc *child = arena_alloc(r->arena, sizeof *child);
+        struct text key = {0};
+
+        if (!child) return json_out_of_memory(r);
+        if (d->type == DOC_OBJECT) {
+            e = json_peek(r) == STRING ? json_take_string(r, &key) : json_not(r);
+            if (!e) e = json_take(r, ':');
+        }
+        if (!e) e = json_take_doc(r, child, depth + 1);
+        if (!e) e = json_take_comma(r, closing, &more);
+        child->key = key.s;
+        *(d->v.kids.n++ ? &d->v.kids.last->next : &d->v.kids.first) = child;
+        d->v.kids.last = child;
+    }
+    return e;
+}
+
+static enum err json_take_doc(struct reader_state *r, struct doc *d, unsigned depth)
+{
+    struct text text = {0};
+    struct number number;
+    enum err e;
+
+    *d = (struct doc){.v.kids = {0}, .arena = r->arena};
+    switch (json_peek(r)) {
+    case OPEN_ARRAY:
+    case OPEN_OBJECT: return json_take_children(r, d, depth);
+    case STRING:
+        e = json_take_string(r, &text);
+        d->type = DOC_TEXT;
+        d->v.text.s = text.s;
+        d->v.text.n = text.n;
+        return e;
+    case NUMBER:
+        e = json_take_number(r, &number);
+        if (e) return e;
+        d->type = json_number_as_int(&number, &d->v.i) ? DOC_INT : DOC_REAL;
+        return d->type == DOC_INT || json_number_as_real(&number, &d->v.r) ? ERR_OK
+                                                                           : json_not(r);
+    case TRUE:
+    case FALSE:
+        d->type = DOC_BOOL;
+        d->v.b = *r->p == 't';
+        return json_take_literal(r, d->v.b ? "true" : "false");
+    case NUL: return json_take_literal(r, "null");
+    default: return json_not(r);
+    }
+}
+
+enum err json_read_doc(struct doc *out, char *body, size_t len, struct arena *a,
+                       struct why *why)
+{
+    struct reader_state r = {
+        .p = body, .end = len ? body + len : body, .arena = a, .why = why};
+    enum err e = json_take_doc(&r, out, 0);
+
+    return e || json_peek(&r) == END ? e : json_not(&r);
 }

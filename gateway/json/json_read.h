@@ -40,6 +40,14 @@ MUST_USE enum err json_read_statements(struct json_statements *out, char *body,
 MUST_USE enum err json_statement_of_text(struct json_statements *out, char *sql,
                                          size_t len, struct arena *a, struct why *why);
 
+struct doc;
+enum { JSON_DEPTH_MAX = 64 };
+
+/* Read any object or array as a tree, in place. Texts end with a NUL. Recurses up to
+ * JSON_DEPTH_MAX levels. ERR_INVALID, ERR_NOMEM. */
+MUST_USE enum err json_read_doc(struct doc *out, char *body, size_t len, struct arena *a,
+                                struct why *why);
+
 /* --- the small objects of /remove, /leader and /join, read by jansson --- */
 
 enum json_kind {

@@ -1,0 +1,147 @@
+"""libSQL's HTTP protocol: transactions, migrations and failover."""
+import pytest
+from hrana import AUTOCOMMIT, CLOSE, INSERT, TABLE, Stream, batch, describe, ok, sequence, store, transaction
+
+BUSY, ERROR = "SQLITE_BUSY", "SQLITE_ERROR"
+SECOND = "INSERT INTO t VALUES(2,'y')"
+REBUILD = ["PRAGMA foreign_keys=OFF;", "CREATE TABLE n(a INTEGER PRIMARY KEY)", "INSERT INTO n SELECT a FROM t", "DROP TABLE t",
+           "ALTER TABLE n RENAME TO t", "PRAGMA foreign_keys=ON;"]
+
+
+@pytest.fixture
+def s(node):
+    node.start("-tx-busy-timeout", "50ms", "-tx-lease-timeout", "1m").execute(TABLE)
+    return Stream(node)
+
+
+def keys(node):
+    return [a for a, in node.query("SELECT a FROM t ORDER BY a")]
+
+
+def status(node):
+    return node.get("/status").json["store"]
+
+
+def test_a_whole_transaction_is_one_log_entry(s, node):
+    assert s(transaction(INSERT, "SELECT nix"), AUTOCOMMIT) == [["ok", "ok", ERROR, None, "ok"], True]
+    assert keys(node) == []
+    before = int(status(node)["raft"]["last_log_index"])
+    assert s(transaction(INSERT + " RETURNING a", SECOND, "SELECT a FROM t")) == [["ok"] * 5 + [None]]
+    assert s(transaction("SELECT nix", "SELECT 1"), transaction()) == [["ok", ERROR, None, None, "ok"], ["ok", "ok", None]]
+    assert (int(status(node)["raft"]["last_log_index"]), status(node)["transactions"]["begun"]) == (before + 1, 0)
+    assert keys(node) == [1, 2]
+
+
+def test_a_deferred_constraint_fails_the_commit(s, node):
+    orphan = "INSERT INTO c VALUES(1)"
+    s("CREATE TABLE c(a REFERENCES t DEFERRABLE INITIALLY DEFERRED)")
+    assert s(orphan, transaction(orphan)) == ["SQLITE_CONSTRAINT", ["ok", "ok", "SQLITE_CONSTRAINT", "ok"]]
+    assert s("BEGIN", orphan, "COMMIT", AUTOCOMMIT, INSERT, "COMMIT") == ["ok", "ok", "SQLITE_CONSTRAINT", False, "ok", "ok"]
+    assert node.one("SELECT count(*) FROM c") == 1
+
+
+@pytest.mark.parametrize("migration", [
+    [batch("PRAGMA foreign_keys=off", "BEGIN", *REBUILD, "COMMIT", "PRAGMA foreign_keys=on")],
+    [sequence(";".join(["PRAGMA defer_foreign_keys=ON", *REBUILD]))],
+    ["PRAGMA main.foreign_keys('no')", transaction(*REBUILD[1:]), REBUILD[-1]], [transaction(*REBUILD)], REBUILD])
+def test_a_migration_keeps_child_rows(s, node, migration):
+    s(INSERT, "CREATE TABLE c(a REFERENCES t ON DELETE CASCADE)", "INSERT INTO c VALUES(1)")
+    for request in migration:
+        assert "SQLITE" not in str(s(request))
+        assert Stream(node).values("PRAGMA foreign_keys") == ["1"]
+    assert node.query("SELECT * FROM t, c") == [[1, 1]]
+    s("DELETE FROM t")
+    assert node.query("SELECT * FROM c") == []
+
+
+def test_a_sequence_stops_at_its_first_error(s, node):
+    failing = f"BEGIN; {SECOND}; SELECT nix; COMMIT"
+    assert s(sequence(f"{INSERT}; {failing}"), CLOSE) == [ERROR, "ok"]
+    assert s(sequence(failing), AUTOCOMMIT) == [ERROR, False]
+    assert s(CLOSE) == ["ok"]
+    assert keys(node) == [1] and status(node)["transactions"]["open"] == 0
+
+
+def test_an_error_does_not_end_a_transaction(s, node):
+    assert [s(sql)[0] for sql in ("BEGIN", "SELECT nix", "BEGIN", INSERT, "COMMIT")] == ["ok", ERROR, ERROR, "ok", "ok"]
+    for mode in "", "READONLY", "TRANSACTION READONLY", "CONCURRENT", "EXCLUSIVE":
+        assert s(AUTOCOMMIT, "BEGIN " + mode, AUTOCOMMIT, "ROLLBACK", AUTOCOMMIT) == [True, "ok", False, "ok", True]
+    assert s("BEGIN nonsense", "ROLLBACK", AUTOCOMMIT) == [ERROR, ERROR, True]
+    assert keys(node) == [1]
+
+
+def test_a_savepoint_opens_a_transaction(s, node):
+    for sql in "SAVEPOINT a", INSERT, "SAVEPOINT a", SECOND, "ROLLBACK TO a", "RELEASE a":
+        assert s(sql, AUTOCOMMIT) == ["ok", False]
+    assert s('RELEASE SAVEPOINT "A"', AUTOCOMMIT) == ["ok", True]
+    assert keys(node) == [1]
+
+
+def test_a_conflict_is_busy(s, node):
+    s(INSERT)
+    other = Stream(node)
+    for stream in s, other:
+        stream("BEGIN", "SELECT b FROM t", "UPDATE t SET b = b || '+'")
+    assert other("COMMIT") == ["ok"]
+    error = s.send("COMMIT")[0]["error"]
+    assert error["code"] == BUSY and "database is locked" in error["message"]
+    assert s(AUTOCOMMIT, "COMMIT") == [True, ERROR]
+
+
+def test_nothing_runs_after_a_failed_begin(s, node):
+    s("BEGIN IMMEDIATE")
+    other = Stream(node)
+    assert other("BEGIN IMMEDIATE", INSERT, AUTOCOMMIT) == [BUSY, BUSY, True]
+    assert other.values("SELECT * FROM t") == []
+
+
+def test_a_repeated_request_runs_once(s, node):
+    s("BEGIN")
+    first, again = s.post(INSERT), s.post(INSERT)
+    assert first.text == again.text and "error" not in first.text
+    assert s(SECOND, "COMMIT") == [BUSY, BUSY]
+    assert keys(node) == [] and status(node)["transactions"]["open"] == 0
+    s("BEGIN", INSERT)
+    s.post("COMMIT")  # its response is lost
+    assert s("COMMIT") == ["ok"] and keys(node) == [1]
+
+
+def test_any_node_accepts_any_baton(brisk, cluster):
+    s = Stream(cluster.start(3).follower())
+    assert s(TABLE, describe("SELECT a FROM t")) == ["ok", "ok"]
+    assert s(store(1, "INSERT INTO t DEFAULT VALUES"), batch("BEGIN IMMEDIATE", (1, ok(0)))) == ["ok", ["ok", "ok"]]
+    for s.node in cluster.nodes:
+        assert s(batch(1)) == [["ok"]] and keys(s.node) == []
+    assert s.values("SELECT count(*) FROM t") == ["4"]
+    assert s("COMMIT", CLOSE) == ["ok", "ok"] and s.baton is None
+    for s.node in cluster.nodes:
+        assert s("BEGIN", "INSERT OR ROLLBACK INTO t(a) VALUES(1)", "DELETE FROM t", "ROLLBACK") == ["ok", "SQLITE_CONSTRAINT", BUSY, "ok"]
+    for node in cluster.nodes:
+        node.kill()
+    for node in cluster.nodes:
+        node.launch()
+    for s.node in cluster.nodes:
+        s.node.wait_ready()
+        assert s.values("SELECT count(*) FROM t") == ["4"]
+
+
+def test_the_leaders_death_aborts_a_transaction(brisk, cluster):
+    node = cluster.start(3).follower()
+    s, committing = Stream(node), Stream(node)
+    assert s(TABLE, store(1, SECOND), "BEGIN", INSERT) + committing("BEGIN", INSERT) == ["ok"] * 6
+    cluster.leader().kill()
+    for step in 1, SECOND:
+        assert s(batch(step), AUTOCOMMIT) == [[BUSY], False]
+        cluster.leader()
+    assert s("ROLLBACK", AUTOCOMMIT) == ["ok", True]
+    assert committing("COMMIT", AUTOCOMMIT) == [BUSY, True]
+    assert keys(node) == []
+
+
+@pytest.mark.parametrize("before, write", [([], INSERT), ([], transaction(INSERT)), (["BEGIN", INSERT], "COMMIT")])
+def test_an_unknown_outcome_is_not_retryable(cluster, before, write):
+    s = Stream(cluster.start(2).leader())
+    s(TABLE, *before)
+    cluster.follower().kill()
+    text = s.post(write).text
+    assert "SQLITE_IOERR" in text and BUSY not in text and "database is locked" not in text
