@@ -30,6 +30,7 @@ import changes
 import grpc_server
 import hot_row
 import python_client
+import hrana_server
 import scans
 import watchers
 
@@ -211,6 +212,8 @@ def run(base, mode, opts, report, sync_rate):
     flags = ["-on-disk"] if mode == "disk" else []
     want = lambda name: not opts.only or opts.only in name
     print("%s mode" % ("on-disk" if mode == "disk" else "in-memory"))
+    if want("hrana"):
+        hrana_server.run_hrana(sys.modules[__name__], base, flags, report)
     if want("grpc"):
         grpc_server.run_grpc(sys.modules[__name__], base, flags, report)
     node = Node(base, flags)

@@ -1,0 +1,119 @@
+"""libSQL's drivers and the ORMs on top of them, through a follower of three nodes."""
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+import sqlalchemy as sa
+import toolbox
+from conftest import PATIENCE, ROOT
+
+SOURCES = Path(__file__).parent / "libsql"
+
+
+@pytest.fixture
+def follower(cluster, monkeypatch):
+    node = cluster.start(3).follower()
+    monkeypatch.setenv("DATABASE_URL", f"http://127.0.0.1:{node.http}")
+    return node
+
+
+@pytest.fixture
+def items(follower):
+    follower.write("CREATE TABLE items(id INTEGER PRIMARY KEY, name TEXT UNIQUE, big BIGINT, data BLOB)")
+
+
+@pytest.fixture
+def js(tmp_path, monkeypatch):
+    """Work in a copy of the scripts, with their packages."""
+    shutil.copytree(SOURCES / "js", tmp_path, dirs_exist_ok=True)
+    (tmp_path / "node_modules").symlink_to(toolbox.node_program("libsql-js", SOURCES / "js", "node_modules")[1])
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PATH", str(tmp_path / "node_modules/.bin"), prepend=os.pathsep)
+
+
+def run(*command):
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def run_with_failover(cluster, *command):
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            assert process.stdout.readline() == "kill\n"
+            cluster.leader().kill()
+            cluster.leader()
+            process.communicate("\n", timeout=PATIENCE)
+        finally:
+            process.kill()
+    assert process.returncode == 0
+
+
+def assert_only_the_committed_row(cluster):
+    assert cluster.wait_same("SELECT name, big, hex(data) FROM items") == [["kept", 2**63 - 1, "00FFFFFE"]]
+
+
+def test_typescript_client(js, cluster, items):
+    run_with_failover(cluster, "node", "client.js")
+    assert_only_the_committed_row(cluster)
+
+
+def test_go_client(cluster, items):
+    run_with_failover(cluster, toolbox.go_program("libsql-go", SOURCES / "go"))
+    assert_only_the_committed_row(cluster)
+
+
+@pytest.mark.parametrize("script", ["drizzle.js", "kysely.js"])
+def test_query_builder(js, cluster, items, script):
+    run("node", script)
+    assert_only_the_committed_row(cluster)
+
+
+def test_prisma(js, cluster, items, monkeypatch):
+    # The client needs no engine. These keep the CLI from downloading one and from checking for updates.
+    monkeypatch.setenv("PRISMA_SCHEMA_ENGINE_BINARY", shutil.which("false"))
+    monkeypatch.setenv("CHECKPOINT_DISABLE", "1")
+    run("prisma", "generate", "--no-hints")
+    run("node", "prisma.js")
+    assert_only_the_committed_row(cluster)
+
+
+def test_drizzle_guide_and_migrations(js, follower):
+    guide = Path(ROOT, "docs/guides/drizzle.md").read_text(encoding="utf-8")
+    for name, source in re.findall(r"```js\n// (\S+)\n(.*?)```", guide, re.DOTALL):
+        Path(name).write_text(source, encoding="utf-8")
+    run("drizzle-kit", "generate")
+    assert run("node", "app.js") == re.search(r"```text\n(.*?)```", guide, re.DOTALL)[1]
+
+    # Changing a column rebuilds the parent table, which must not cascade.
+    schema = Path("schema.js")
+    original = schema.read_text(encoding="utf-8")
+    for default, commands in ("migrated", ["generate", "migrate"]), ("pushed", ["push"]):
+        schema.write_text(original.replace("text().notNull()", f"text().notNull().default('{default}')"), encoding="utf-8")
+        for command in commands:
+            run("drizzle-kit", command)
+        assert default in follower.one("SELECT sql FROM sqlite_schema WHERE name = 'accounts'")
+        assert follower.one("SELECT sum(amount) FROM deposits") == 60
+
+
+def test_sqlalchemy(cluster, follower):
+    engine = sa.create_engine(f"sqlite+libsql://127.0.0.1:{follower.http}")
+    table = sa.Table("items", sa.MetaData(), sa.Column("id", sa.Integer, primary_key=True), sa.Column("name", sa.Text, unique=True),
+                     sa.Column("big", sa.BigInteger), sa.Column("data", sa.LargeBinary))
+    item = {"name": "kept", "big": 2**63 - 1, "data": b"\0\xff\xff\xfe"}
+    table.metadata.create_all(engine)
+    assert [column["name"] for column in sa.inspect(engine).get_columns("items")] == ["id", *item]
+    with engine.begin() as connection:
+        assert connection.execute(table.insert().values(item).returning(table)).all() == [(1, *item.values())]
+        assert follower.one("SELECT count(*) FROM items") == 0
+    with engine.connect() as connection:
+        assert connection.execute(table.insert().values(name="rolled back")).inserted_primary_key == (2,)
+        assert connection.execute(table.delete()).rowcount == 2
+        connection.rollback()
+        with pytest.raises(ValueError, match="UNIQUE constraint failed"):  # the driver's only exception class
+            connection.execute(table.insert().values(item))
+    engine.dispose()
+    assert_only_the_committed_row(cluster)
