@@ -45,6 +45,7 @@ size_t hrana_whole_transaction(const struct hrana_request *r, size_t begin, bool
 
     do {
         if (++i == r->n_steps || r->steps[i].statement.error.code ||
+            r->steps[i].statement.alter_column ||
             !batch_requires(r->steps[i].condition, i - 1))
             return 0;
     } while (r->steps[i].statement.verb < HRANA_BEGIN);

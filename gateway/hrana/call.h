@@ -15,11 +15,13 @@
 
 /* What a database request is for. */
 enum hrana_action {
-    HRANA_DO_READ,     /* one step, outside a transaction */
-    HRANA_DO_WRITE,    /* likewise, but it may write */
-    HRANA_DO_ATOMIC,   /* all steps of a whole transaction */
-    HRANA_DO_OPEN,     /* the first step of an interactive transaction */
-    HRANA_DO_CONTINUE, /* a later one */
+    HRANA_DO_READ,         /* one step, outside a transaction */
+    HRANA_DO_WRITE,        /* likewise, but it may write */
+    HRANA_DO_ATOMIC,       /* all steps of a whole transaction */
+    HRANA_DO_FIND_CASCADE, /* see run_find_cascade() */
+    HRANA_DO_OPEN,         /* the first step of an interactive transaction */
+    HRANA_DO_CONTINUE,     /* a later one */
+    HRANA_DO_PLAN,         /* the query of alter_column.h */
     HRANA_DO_COMMIT,
     HRANA_DO_DISCARD /* a rollback whose result is not reported */
 };
@@ -58,6 +60,7 @@ struct hrana_call {
     struct request_query query;
     Rqlite__QueryRequest message;
     struct hrana_results results;
+    struct buf script; /* the result of HRANA_DO_PLAN */
     struct hrana_sender sender;
     struct buf *idle_senders; /* of this thread */
 

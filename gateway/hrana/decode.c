@@ -243,6 +243,7 @@ static void decode_batch(struct decoder *d, const struct doc *parent,
         struct hrana_step *step = &r->steps[i];
 
         decode_statement(d, in, step);
+        r->alters_column |= step->statement.alter_column != NULL;
         if (condition)
             step->condition = arena_calloc(d->arena, 1, sizeof *step->condition);
         if (step->condition) decode_condition(d, condition, i, step->condition);
@@ -316,6 +317,7 @@ static void decode_pipeline(struct decoder *d, const struct doc *root,
         struct hrana_request *r = &out->requests[out->n_requests++];
 
         decode_request(d, in, r);
+        out->n_steps += r->n_steps;
         out->closes = r->type == HRANA_CLOSE;
     }
 }

@@ -49,12 +49,14 @@ struct hrana_request {
     enum hrana_type type;
     struct hrana_step *steps;
     size_t n_steps;
+    bool alters_column;
 };
 
 struct hrana_pipeline {
     struct hrana_stream stream; /* with store_sql and close_sql already applied */
     struct hrana_request *requests;
     size_t n_requests;
+    size_t n_steps; /* of all requests; 0 for a cursor */
     bool closes;
 };
 

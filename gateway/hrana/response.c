@@ -139,6 +139,7 @@ static void response_free(struct hrana_call *c)
 {
     buf_fini(&c->encoder.out);
     buf_fini(&c->encoder.errors);
+    buf_fini(&c->script);
     budget_share_end(&c->out_memory);
     budget_share_end(&c->errors_memory);
 }

@@ -33,12 +33,17 @@ static bool results_on_row(struct row_sink *sink, const struct db_value *values,
 {
     struct hrana_call *c = results_call(sink);
 
+    c->results.rows += !c->results.awaits_rowid;
+    if (c->action == HRANA_DO_PLAN)
+        alter_column_script(
+            &c->script,
+            c->encoder.request->steps[c->encoder.at.step].statement.alter_column, values,
+            n);
     if (!results_current(c)) return true;
     if (c->results.awaits_rowid) {
         if (n > 0 && values->type == DB_INTEGER) c->results.rowid = values->u.i;
         return true;
     }
-    c->results.rows++;
     encode_row(&c->encoder, values, n);
     return hrana_response_flush(c);
 }
@@ -73,6 +78,15 @@ static void results_on_rows_end(struct row_sink *sink, uint64_t elapsed_ns)
     results_on_written(sink, c->results.rowid, (int64_t)c->encoder.rows, elapsed_ns);
 }
 
+static void results_on_request_failed(struct row_sink *sink, bool undone,
+                                      const char *text, size_t len)
+{
+    struct hrana_results *r = &results_call(sink)->results;
+
+    why_set(&r->failure, undone ? ERR_SQL : ERR_IO, "%.*s", (int)len, text);
+    r->sqlite_code = sink->sqlite_code;
+}
+
 static void results_on_failed(struct row_sink *sink, bool read_side, const char *text,
                               size_t len)
 {
@@ -81,6 +95,8 @@ static void results_on_failed(struct row_sink *sink, bool read_side, const char 
     char message[MESSAGE_MAX];
 
     (void)read_side;
+    if (!results_current(c) && !c->results.failed) /* one of our own statements */
+        results_on_request_failed(sink, true, text, len);
     if (!results_current(c)) return;
     /* Neither error is the step's: its INSERT has succeeded, or a write is being described. */
     if ((c->results.awaits_rowid && c->action != HRANA_DO_ATOMIC) ||
@@ -93,15 +109,6 @@ static void results_on_failed(struct row_sink *sink, bool read_side, const char 
     c->results.failed = true;
     snprintf(message, sizeof message, "%.*s", (int)len, text);
     encode_failure(&c->encoder, hrana_error_of_sqlite(sink->sqlite_code, message));
-}
-
-static void results_on_request_failed(struct row_sink *sink, bool undone,
-                                      const char *text, size_t len)
-{
-    struct hrana_results *r = &results_call(sink)->results;
-
-    why_set(&r->failure, undone ? ERR_SQL : ERR_IO, "%.*s", (int)len, text);
-    r->sqlite_code = sink->sqlite_code;
 }
 
 static void results_on_settings(struct row_sink *sink, uint64_t settings)

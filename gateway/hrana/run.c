@@ -29,6 +29,9 @@
         .sql = (char *)(text)                                                            \
     }
 
+static Rqlite__Statement cascade_sql = FIXED(
+    "SELECT 1 FROM sqlite_schema t, pragma_foreign_key_list(t.name) "
+    "WHERE t.type = 'table' AND on_delete NOT IN ('NO ACTION', 'RESTRICT') LIMIT 1");
 static Rqlite__Statement commit_sql = FIXED("COMMIT");
 static Rqlite__Statement rollback_sql = FIXED("ROLLBACK");
 static Rqlite__Statement rowid_sql = FIXED("SELECT last_insert_rowid()");
@@ -52,7 +55,8 @@ static void run_prepare(struct hrana_call *c, enum hrana_action action, size_t n
     hrana_results_init(c, n_steps);
     rqlite__query_request__init(&c->message);
     c->message.conn_settings = c->pipeline.stream.settings;
-    c->message.rows = action != HRANA_DO_READ && (c->x->granted & AUTH_EXECUTE);
+    c->message.rows = action != HRANA_DO_READ && action != HRANA_DO_FIND_CASCADE &&
+                      (c->x->granted & AUTH_EXECUTE);
     c->message.statements = (Rqlite__Statement **)arena_calloc(
         &c->x->arena, 2 * n_steps + 1, sizeof(Rqlite__Statement *));
     c->query = (struct request_query){
@@ -174,6 +178,58 @@ static bool run_fail(struct hrana_call *c, const char *code, const char *message
     return false;
 }
 
+/* Some migration tools send PRAGMA foreign_keys=OFF alone on a stream, where it has no
+ * effect. It must fail if their DROP TABLE could then change child rows. */
+static bool run_find_cascade(struct hrana_call *c)
+{
+    run_prepare(c, HRANA_DO_FIND_CASCADE, 0);
+    run_add(c, &cascade_sql);
+    return run_submit(c);
+}
+
+static bool run_report_cascade(struct hrana_call *c)
+{
+    if (c->results.rows == 0) return run_succeed(c);
+    return run_fail(c, "SQLITE_MISUSE",
+                    "PRAGMA foreign_keys=OFF has no effect on a connection that closes "
+                    "right after it, and ON DELETE actions would still run; use "
+                    "migrate(), executeMultiple() or drizzle-kit's turso dialect");
+}
+
+static bool run_plan_rebuild(struct hrana_call *c, struct hrana_statement *s)
+{
+    const struct hrana_stream *stream = &c->pipeline.stream;
+
+    if (!*stream->token || conn_settings_get(stream->settings, CONN_FOREIGN_KEYS) != 0)
+        return run_fail(
+            c, "SQLITE_ERROR",
+            "ALTER COLUMN rebuilds the table; run it with migrate(), or after "
+            "PRAGMA foreign_keys=OFF and BEGIN");
+    buf_clear(&c->script);
+    s->message.sql = alter_column_query(s->alter_column, &c->x->arena);
+    run_prepare(c, HRANA_DO_PLAN, 0);
+    run_add(c, &s->message);
+    return run_submit(c);
+}
+
+static bool run_rebuild(struct hrana_call *c, struct hrana_statement *s)
+{
+    char message[256];
+
+    buf_append_u8(&c->script, 0);
+    if (buf_error(&c->script)) return run_fail(c, "SQLITE_NOMEM", "out of memory");
+    if (c->script.len == 1) {
+        snprintf(message, sizeof message, "no such column: %s.%s", s->alter_column->table,
+                 s->alter_column->column);
+        return run_fail(c, "SQLITE_ERROR", message);
+    }
+    s->message.sql = (char *)c->script.data;
+    run_prepare(c, HRANA_DO_CONTINUE, 1);
+    run_add(c, &s->message);
+    c->message.transaction = true; /* a savepoint */
+    return run_submit(c);
+}
+
 static bool run_commit(struct hrana_call *c)
 {
     struct hrana_stream *stream = &c->pipeline.stream;
@@ -227,6 +283,8 @@ static bool run_begin(struct hrana_call *c, struct hrana_step *step)
     bool closes = c->pipeline.closes && c->n_done + 2 == c->pipeline.n_requests;
     size_t n = hrana_whole_transaction(c->encoder.request, c->encoder.at.step, closes);
 
+    if (c->encoder.request->alters_column) /* any concurrent write would conflict */
+        step->statement.message.sql = (char *)"BEGIN IMMEDIATE";
     return n > 0 ? run_atomic(c, step, n)
                  : run_single(c, HRANA_DO_OPEN, &step->statement);
 }
@@ -236,6 +294,8 @@ static bool run_in_autocommit(struct hrana_call *c, struct hrana_step *step)
     struct hrana_statement *s = &step->statement;
     uint64_t *settings = &c->pipeline.stream.settings;
 
+    if (s->verb == HRANA_KEYS_OFF && c->pipeline.closes && c->pipeline.n_steps == 1)
+        return run_find_cascade(c);
     switch (s->verb) {
     case HRANA_BEGIN: return run_begin(c, step);
     case HRANA_SAVEPOINT: return run_single(c, HRANA_DO_OPEN, s);
@@ -280,6 +340,7 @@ static bool run_step(struct hrana_call *c)
         return run_fail(c, "SQLITE_ABORT",
                         "not executed, because an earlier PRAGMA failed");
     if (r->type == HRANA_DESCRIBE) return run_describe(c, s);
+    if (s->alter_column && !stream->aborted) return run_plan_rebuild(c, s);
     return *stream->token || stream->aborted ? run_in_transaction(c, s)
                                              : run_in_autocommit(c, step);
 }
@@ -399,7 +460,7 @@ static bool run_finish_interactive(struct hrana_call *c, const struct hrana_step
 
 static bool run_finish(struct hrana_call *c)
 {
-    const struct hrana_step *step = &c->encoder.request->steps[c->results.start.step];
+    struct hrana_step *step = &c->encoder.request->steps[c->results.start.step];
     struct hrana_error error = run_request_error(c);
 
     metrics_add(c->x->thread->gateway->metrics, METRIC_http_request_stmts_rx,
@@ -411,7 +472,10 @@ static bool run_finish(struct hrana_call *c)
         run_finish_atomic(c, !error.code && !c->results.failed);
     if (c->action == HRANA_DO_WRITE)
         c->halted = error.code && step->statement.verb == HRANA_PRAGMA;
-    return c->action >= HRANA_DO_OPEN && run_finish_interactive(c, step);
+    if (c->action >= HRANA_DO_OPEN && run_finish_interactive(c, step)) return true;
+    if (error.code) return false;
+    if (c->action == HRANA_DO_FIND_CASCADE) return run_report_cascade(c);
+    return c->action == HRANA_DO_PLAN && run_rebuild(c, &step->statement);
 }
 
 static void run_deliver(struct mail *m, void *thread)

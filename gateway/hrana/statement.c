@@ -214,6 +214,7 @@ void statement_parse(struct hrana_statement *s, const char *sql, size_t len,
     s->message.sql = copy;
     statement_scan(s, copy, copy + len, arena);
     if (s->verb >= HRANA_BEGIN) s->verb = statement_control_verb(s);
+    if (s->verb == HRANA_OTHER) s->alter_column = alter_column_parse(copy, s->end, arena);
     if (s->verb == HRANA_PRAGMA) s->verb = statement_pragma_verb(copy, s->end);
     if (s->verb != HRANA_INSERT && s->verb != HRANA_UPDATE) {
         s->returning_at = NULL;

@@ -6,7 +6,7 @@
 #ifndef GATEWAY_HRANA_STATEMENT_H
 #define GATEWAY_HRANA_STATEMENT_H
 
-#include "core/base/arena.h"
+#include "gateway/hrana/alter_column.h"
 #include "proto/command.pb-c.h"
 
 enum hrana_verb {
@@ -39,8 +39,9 @@ struct hrana_statement {
     enum hrana_verb verb;
     const char **names; /* of its parameters; NULL for "?" */
     size_t n_names;
-    uint64_t savepoint; /* hash of the name */
-    bool reads_rowid;   /* mentions last_insert_rowid */
+    struct alter_column *alter_column; /* NULL for other statements */
+    uint64_t savepoint;                /* hash of the name */
+    bool reads_rowid;                  /* mentions last_insert_rowid */
     /* Positions in the text: top-level keywords or NULL, and the end of the last token. */
     const char *verb_at, *values_at, *returning_at, *limit_at, *end;
 };

@@ -1,5 +1,6 @@
 """libSQL's HTTP protocol: transactions, migrations and failover."""
 import pytest
+from conftest import IN_SOAK
 from hrana import AUTOCOMMIT, CLOSE, INSERT, TABLE, Stream, batch, describe, ok, sequence, store, transaction
 
 BUSY, ERROR = "SQLITE_BUSY", "SQLITE_ERROR"
@@ -52,6 +53,35 @@ def test_a_migration_keeps_child_rows(s, node, migration):
     assert node.query("SELECT * FROM t, c") == [[1, 1]]
     s("DELETE FROM t")
     assert node.query("SELECT * FROM c") == []
+
+
+def test_turning_keys_off_in_vain_fails_if_child_rows_are_at_risk(s):
+    s("CREATE TABLE safe(a REFERENCES t)")
+    assert s(REBUILD[0], CLOSE) == ["ok", "ok"]
+    s("CREATE TABLE c(a REFERENCES t ON DELETE CASCADE)")
+    assert s(REBUILD[0], CLOSE) == ["SQLITE_MISUSE", "ok"]
+
+
+def test_alter_column_keeps_everything_else(cluster):
+    node = cluster.start(2).follower()
+    s = Stream(node)
+    assert s(sequence("""
+        CREATE TABLE "it's"(id INTEGER PRIMARY KEY AUTOINCREMENT, b DECIMAL(4, 2) CHECK (b IN (1, 2)), g AS (id + 1));
+        INSERT INTO "it's" VALUES (3, NULL), (9, 1); DELETE FROM "it's" WHERE id = 9;
+        CREATE TABLE c(a REFERENCES "it's" ON DELETE CASCADE, b); INSERT INTO c(rowid, a) VALUES (7, 3);
+        CREATE TABLE w(a ANY PRIMARY KEY, b INT) STRICT, WITHOUT ROWID; INSERT INTO w VALUES ('01', 2);
+        CREATE INDEX i ON "it's"(b); CREATE VIEW v AS SELECT * FROM "it's";
+        CREATE TRIGGER g AFTER INSERT ON "it's" BEGIN INSERT INTO c VALUES (new.id, 0); END""")) == ["ok"]
+    names = "SELECT name FROM sqlite_schema ORDER BY 1"
+    before = node.query(names)
+    alter = "ALTER TABLE `%s` ALTER COLUMN \"B\" TO b TEXT DEFAULT 'new'"
+    assert s(alter % "c", "BEGIN", REBUILD[0], alter % "c", "ROLLBACK") == [ERROR, "ok", "ok", ERROR, "ok"]
+    assert s(REBUILD[0], "BEGIN", alter % "it's" + " NOT NULL", alter % "v", "COMMIT")[2:] == ["SQLITE_CONSTRAINT", ERROR, "ok"]
+    assert s(transaction(*(alter % table for table in ("IT'S", "c", "w")))) == [["ok"] * 5 + [None]]
+    s("INSERT INTO `it's` DEFAULT VALUES")
+    assert cluster.wait_same("SELECT * FROM v") == [[3, None, 4], [10, "new", 11]]
+    assert node.query("SELECT rowid, a FROM c") + node.query("SELECT * FROM w") == [[7, 3], [8, 10], ["01", "2"]]
+    assert node.query(names) == before
 
 
 def test_a_sequence_stops_at_its_first_error(s, node):
@@ -138,7 +168,8 @@ def test_the_leaders_death_aborts_a_transaction(brisk, cluster):
     assert keys(node) == []
 
 
-@pytest.mark.parametrize("before, write", [([], INSERT), ([], transaction(INSERT)), (["BEGIN", INSERT], "COMMIT")])
+@pytest.mark.parametrize("before, write", [([], INSERT), pytest.param([], transaction(INSERT), marks=IN_SOAK),
+                                           (["BEGIN", INSERT], "COMMIT")])
 def test_an_unknown_outcome_is_not_retryable(cluster, before, write):
     s = Stream(cluster.start(2).leader())
     s(TABLE, *before)

@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: MIT */
+#include "gateway/hrana/alter_column.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+#include "core/db/sql/text.h"
+
+#define COPY "_rqlite_alter_column"
+
+/* Returns the statements before CREATE TABLE, that statement, and those after it. Rows go to
+ * an untyped copy and back, because renaming a table would rewrite or break views. Rowids,
+ * indexes, triggers and the AUTOINCREMENT counter are kept. */
+static const char query[] =
+    "SELECT format('CREATE TABLE " COPY "(%s); INSERT INTO " COPY
+    " SELECT %s FROM main.\"%w\";', cols, cols, name)"
+    " || format(move_counter, '" COPY
+    "', name) || format('DROP TABLE main.\"%w\";', name),"
+    " sql,"
+    " ';' || format(move_counter, name, '" COPY "')"
+    " || format('INSERT OR ABORT INTO main.\"%w\"(%s) SELECT * FROM " COPY
+    ";', name, cols)"
+    " || format('%s DROP TABLE " COPY "', dependents) "
+    "FROM (SELECT t.name, t.sql,"
+    " iif(l.wr, '', '_rowid_,') || (SELECT group_concat(format('\"%w\"', c.name))"
+    "  FROM pragma_table_info(t.name, 'main') c) AS cols,"
+    " iif(EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'),"
+    "  'UPDATE sqlite_sequence SET name = %Q WHERE name = %Q;', ' ') AS move_counter,"
+    " (SELECT group_concat(d.sql || char(10) || ';', '') FROM sqlite_schema d"
+    "  WHERE d.type IN ('index', 'trigger') AND d.tbl_name = t.name COLLATE NOCASE) AS "
+    "dependents"
+    " FROM sqlite_schema t, pragma_table_list(t.name) l"
+    " WHERE t.type = 'table' AND l.schema = 'main' AND l.type = 'table'"
+    " AND t.name COLLATE NOCASE = '";
+
+static const char *alter_unquote(const struct db_token *t, struct arena *arena)
+{
+    char *text = sql_token_text(t);
+    const char *copy = text ? arena_strdup(arena, text) : NULL;
+
+    free(text);
+    return copy;
+}
+
+static bool alter_token_names(const struct db_token *t, const char *name)
+{
+    char *text = sql_token_text(t);
+    bool same = text && strcasecmp(text, name) == 0;
+
+    free(text);
+    return same;
+}
+
+struct alter_column *alter_column_parse(const char *sql, const char *end,
+                                        struct arena *arena)
+{
+    enum { TABLE = 2, COLUMN = 5, DEFINITION = 7, TOKENS };
+    static const char *const words[TOKENS] = {"alter",  "table", NULL, "alter",
+                                              "column", NULL,    "to", NULL};
+    struct db_token t[TOKENS];
+
+    for (size_t i = 0; i < TOKENS; i++)
+        if (!sql_token(&sql, end, &t[i]) || (words[i] && !sql_token_is(&t[i], words[i])))
+            return NULL;
+
+    const struct alter_column a = {
+        alter_unquote(&t[TABLE], arena), alter_unquote(&t[COLUMN], arena),
+        arena_strndup(arena, t[DEFINITION].at, (size_t)(end - t[DEFINITION].at))};
+    if (!a.table || !a.column || !a.definition ||
+        !alter_token_names(&t[DEFINITION], a.column))
+        return NULL;
+    return arena_dup(arena, &a, sizeof a);
+}
+
+char *alter_column_query(const struct alter_column *a, struct arena *arena)
+{
+    char *sql = arena_alloc(arena, sizeof query + 2 * strlen(a->table) + sizeof "')");
+
+    if (!sql) return NULL;
+    char *at = stpcpy(sql, query);
+    for (const char *p = a->table; *p; p++) {
+        if (*p == '\'') *at++ = *p;
+        *at++ = *p;
+    }
+    memcpy(at, "')", sizeof "')");
+    return sql;
+}
+
+/* Narrow the text of a CREATE TABLE to the definition of a column. */
+static bool alter_find_column(const char **from, const char **to, const char *column)
+{
+    const char *at = *from;
+    bool starts = false, found = false;
+    int depth = 0;
+
+    for (struct db_token t; sql_token(&at, *to, &t);) {
+        if (found && depth == 1 && (*t.at == ',' || *t.at == ')')) {
+            *to = t.at;
+            return true;
+        }
+        if (starts && alter_token_names(&t, column)) {
+            found = true;
+            *from = t.at;
+        }
+        depth += (*t.at == '(') - (*t.at == ')');
+        starts = depth == 1 && (*t.at == '(' || *t.at == ',');
+    }
+    return false;
+}
+
+void alter_column_script(struct buf *out, const struct alter_column *a,
+                         const struct db_value *row, size_t n)
+{
+    if (n != 3 || row[0].type != DB_TEXT || row[1].type != DB_TEXT ||
+        row[2].type != DB_TEXT)
+        return;
+    const char *create = row[1].u.s.p, *end = create + row[1].u.s.n, *from = create,
+               *to = end;
+
+    if (!alter_find_column(&from, &to, a->column)) return;
+    buf_append(out, row[0].u.s.p, row[0].u.s.n);
+    buf_printf(out, "%.*s%s%.*s\n", (int)(from - create), create, a->definition,
+               (int)(end - to), to);
+    buf_append(out, row[2].u.s.p, row[2].u.s.n);
+}
