@@ -107,12 +107,30 @@ bool process_has_files(void)
     return (rlim_t)fd < limit.rlim_cur - kept;
 }
 
+uint64_t process_address_space(void)
+{
+    struct rlimit limit;
+
+    return getrlimit(RLIMIT_AS, &limit) == 0 ? limit.rlim_cur : UINT64_MAX;
+}
+
+/* Each malloc arena after the first reserves 64 MiB of address space, used or not. */
+static void process_limit_arenas(void)
+{
+    enum { SPACE_PER_ARENA = 1 << 30, DEFAULT_PER_CORE = 8 };
+    uint64_t arenas = process_address_space() / SPACE_PER_ARENA;
+
+    if (arenas / DEFAULT_PER_CORE < process_cores() && !getenv("MALLOC_ARENA_MAX"))
+        mallopt(M_ARENA_MAX, arenas > 0 ? (int)arenas : 1);
+}
+
 void process_return_memory(void)
 {
     enum { LARGE = 1 << 20, KEPT = 4 << 20 };
 
     mallopt(M_MMAP_THRESHOLD, LARGE);
     mallopt(M_TRIM_THRESHOLD, KEPT);
+    process_limit_arenas();
 }
 
 void process_trim_memory(void)
@@ -178,13 +196,6 @@ static uint64_t process_group_memory(void)
     if (one)
         return process_group_limit(one, "/sys/fs/cgroup/memory", "memory.limit_in_bytes");
     return two ? process_group_limit(two, "/sys/fs/cgroup", "memory.max") : UINT64_MAX;
-}
-
-static uint64_t process_address_space(void)
-{
-    struct rlimit limit;
-
-    return getrlimit(RLIMIT_AS, &limit) == 0 ? limit.rlim_cur : UINT64_MAX;
 }
 
 static uint64_t process_machine_memory(void)

@@ -41,6 +41,8 @@ unsigned process_cores(void);
 
 /* Memory that it may use: the machine's, or what its control group or ulimit allows. */
 uint64_t process_memory(void);
+/* The limit of ulimit -v in bytes; UINT64_MAX if there is none. */
+uint64_t process_address_space(void);
 /* What it could take now, and of how much in all: whichever of these is the nearest. */
 uint64_t process_memory_left(uint64_t *all);
 

@@ -67,6 +67,9 @@ static enum err node_copy_options(struct node *n, const struct node_options *o,
     n->o.extensions = ext;
     if (n->o.readers == 0) n->o.readers = process_cores();
     if (n->o.max_readers == 0) n->o.max_readers = 256;
+    /* Their stacks must leave most of the address space to the database. */
+    uint64_t stacks = process_address_space() / 8 / DB_STACK_BYTES;
+    if (n->o.max_readers > stacks) n->o.max_readers = stacks > 0 ? (unsigned)stacks : 1;
     if (n->o.readers > n->o.max_readers) n->o.readers = n->o.max_readers;
     if (n->o.read_memory == 0) n->o.read_memory = node_usual_read_memory();
     if (arena_failed(&n->names)) return why_set(why, ERR_NOMEM, "out of memory");
