@@ -59,6 +59,21 @@ static const char *filter_find_foreign(const char *p)
     return NULL;
 }
 
+/* RE2 reads the hyphen of [\w-.] literally; PCRE2 wants it escaped. */
+static void filter_escape_hyphens(struct buf *out, const char *p)
+{
+    bool quoted = false; /* between \Q and \E */
+
+    for (; *p; p++) {
+        buf_append_u8(out, (uint8_t)*p);
+        if (*p != '\\' || !p[1] || (quoted && p[1] != 'E')) continue;
+        buf_append_u8(out, (uint8_t) * ++p);
+        quoted = *p == 'Q';
+        if (strchr("dDsSwW", *p) && p[1] == '-') buf_append_u8(out, '\\');
+    }
+    buf_append_u8(out, 0);
+}
+
 enum err filter_new(struct filter **out, const char *pattern, struct why *why)
 {
     const char *foreign = filter_find_foreign(pattern);
@@ -70,8 +85,15 @@ enum err filter_new(struct filter **out, const char *pattern, struct why *why)
         return why_set(why, ERR_INVALID,
                        "invalid regexp \"%.200s\": \"%.3s\" is not supported", pattern,
                        foreign);
-    pcre2_code *code = pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED,
+    struct buf escaped = {0};
+    filter_escape_hyphens(&escaped, pattern);
+    if (buf_error(&escaped)) {
+        buf_fini(&escaped);
+        return why_set(why, ERR_NOMEM, "out of memory");
+    }
+    pcre2_code *code = pcre2_compile(escaped.data, PCRE2_ZERO_TERMINATED,
                                      PCRE2_UTF | PCRE2_DOLLAR_ENDONLY, &error, &at, NULL);
+    buf_fini(&escaped);
     if (!code) {
         pcre2_get_error_message(error, words, sizeof words);
         return why_set(why, ERR_INVALID, "invalid regexp \"%.200s\": %s", pattern,

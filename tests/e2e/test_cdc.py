@@ -158,7 +158,7 @@ def test_a_batch_waits_to_be_full(node, directory, endpoint):
 
 
 def test_tables_are_chosen_and_the_schema_is_sent_if_wanted(node, directory, endpoint):
-    node.start(*configured(directory, endpoint.url, table_filter="^us(er)?s$|é.$", schema_changes=True, exact_values=True))
+    node.start(*configured(directory, endpoint.url, table_filter=r"^us(er)?s$|é[\w-.]$", schema_changes=True, exact_values=True))
     for table in "users", "users2", "cafés", "Users_":
         write(node, "CREATE TABLE %s(a, b)" % table, "INSERT INTO %s VALUES(2.0, x'01')" % table)
     node.post("/db/load", "DELETE FROM users;")
