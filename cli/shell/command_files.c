@@ -22,6 +22,7 @@
 #include "cli/text/leftover.h"
 #include "cli/words.h"
 #include "cli/terminal/home.h"
+#include "core/base/gunzip.h"
 #include "core/base/remarks.h"
 #include "core/base/text.h"
 
@@ -437,15 +438,17 @@ enum upload { UPLOAD_SQLITE, UPLOAD_TEXT, UPLOAD_GZIP, UPLOAD_NOTHING };
 /* What is in the file?  Comments alone are nothing, even one that is still open. */
 static enum upload files_look_at(FILE *f)
 {
-    static const char SQLITE[] = "SQLite format", GZIP[] = "\x1f\x8b";
+    static const char SQLITE[] = "SQLite format";
     char piece[65536];
-    size_t n = fread(piece, 1, sizeof(piece), f);
+    ssize_t unpacked =
+        gunzip_is_needed(fileno(f)) ? gunzip_head(fileno(f), piece, sizeof(piece)) : -1;
+    size_t n = unpacked >= 0 ? (size_t)unpacked : fread(piece, 1, sizeof(piece), f);
     enum upload what = UPLOAD_NOTHING;
     struct sqltext state;
 
     if (n >= sizeof(SQLITE) - 1 && memcmp(piece, SQLITE, sizeof(SQLITE) - 1) == 0)
         what = UPLOAD_SQLITE;
-    else if (n >= sizeof(GZIP) - 1 && memcmp(piece, GZIP, sizeof(GZIP) - 1) == 0)
+    else if (unpacked > 0) /* and no database */
         what = UPLOAD_GZIP;
     sqltext_init(&state);
     for (; n > 0 && what == UPLOAD_NOTHING; n = fread(piece, 1, sizeof(piece), f)) {
@@ -561,9 +564,7 @@ void command_boot(struct session *s, const char *arg)
         f = files_open_upload(s, arg);
     if (!f) return;
     what = files_look_at(f);
-    if (what == UPLOAD_GZIP) {
-        files_fail_compressed(s, arg);
-    } else if (what != UPLOAD_SQLITE) {
+    if (what != UPLOAD_SQLITE) {
         session_fail(s, "%s is not a valid SQLite file", arg);
     } else if (files_is_whole(s, arg) && files_may_replace_all(s, arg)) {
         request.body =
@@ -661,7 +662,7 @@ void command_restore(struct session *s, const char *arg)
     else
         f = files_open_upload(s, arg);
     if (f) what = files_look_at(f);
-    if (f && what == UPLOAD_GZIP)
+    if (f && !s->knows_nofk && gunzip_is_needed(fileno(f)))
         files_fail_compressed(s, arg);
     else if (f && what == UPLOAD_TEXT && files_begins_with_command(f))
         session_fail(s, "%s has commands of the shell in it: take .read", arg);
@@ -674,7 +675,8 @@ void command_restore(struct session *s, const char *arg)
                "status or query");
     else if (f && (what == UPLOAD_SQLITE
                        ? files_is_whole(s, arg) && files_may_replace_all(s, arg)
-                       : !s->knows_nofk || !leftover_in(f) || session_may_lose(s))) {
+                       : !s->knows_nofk || what == UPLOAD_GZIP || !leftover_in(f) ||
+                             session_may_lose(s))) {
         if (s->settings) s->keys.granted = s->keys.wish;
         request.path = settings_load_path(s, path);
         bool sqlite = what == UPLOAD_SQLITE;

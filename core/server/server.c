@@ -675,6 +675,7 @@ enum err server_open_node(struct server *s, struct why *why)
         .tx_busy_ms = (uint64_t)opt->tx_busy_timeout_ns / 1000000,
         .tx_lease_ms = (uint64_t)opt->tx_lease_timeout_ns / 1000000,
         .tx_max_disk = opt->tx_max_disk,
+        .load_bytes = opt->http_max_load_bytes,
         .tx_max_memory = opt->tx_max_memory,
         .changes_bytes = opt->changes_max_size,
         .owed_bytes = cdc_queue_bytes(s->cdc),

@@ -34,7 +34,7 @@ bool load_refuse_other(struct http_exchange *x, const char *head, ssize_t n)
     static const struct {
         const char *begin, *what;
     } others[] = {
-        {"\x1f\x8b", "the data is compressed: unpack it first, with gunzip"},
+        {"\x1f\x8b", "invalid gzip data, or compressed twice: check it with gunzip"},
         {"PK\x03\x04", "the data is a zip archive: unpack it first"},
         {"\xfd\x37zXZ", "the data is compressed: unpack it first, with unxz"},
         {"\x28\xb5\x2f\xfd", "the data is compressed: unpack it first, with unzstd"},

@@ -11,81 +11,18 @@
 
 #include <string.h>
 
-#include "core/base/bytes.h"
 #include "core/base/wire.h"
+#include "gateway/json/pack_parameters.h"
 
-/* A field of n bytes, its tag and length included. */
-static size_t pack_bytes_size(size_t n)
-{
-    return 1 + wire_varint_size(n) + n;
-}
-
-static uint8_t *pack_put_bytes(uint8_t *to, uint8_t tag, const void *data, size_t n)
-{
-    *to++ = tag;
-    to = wire_put_varint(to, n);
-    if (n > 0) memcpy(to, data, n);
-    return to + n;
-}
-
-static size_t pack_value_size(const Rqlite__Value *v)
-{
-    switch (v->kind_case) {
-    case RQLITE__VALUE__KIND_INTEGER:
-        return 1 + wire_varint_size(wire_zigzag(v->integer));
-    case RQLITE__VALUE__KIND_REAL: return 1 + 8;
-    case RQLITE__VALUE__KIND_TEXT: return pack_bytes_size(v->text.len);
-    case RQLITE__VALUE__KIND_BLOB: return pack_bytes_size(v->blob.len);
-    default: return 0;
-    }
-}
-
-static uint8_t *pack_put_value(uint8_t *to, const Rqlite__Value *v)
-{
-    uint64_t bits;
-
-    switch (v->kind_case) {
-    case RQLITE__VALUE__KIND_INTEGER:
-        *to++ = WIRE_TAG(1, WIRE_VARINT);
-        return wire_put_varint(to, wire_zigzag(v->integer));
-    case RQLITE__VALUE__KIND_REAL:
-        *to++ = WIRE_TAG(2, WIRE_FIXED64);
-        memcpy(&bits, &v->real, sizeof bits);
-        put_le64(to, bits);
-        return to + 8;
-    case RQLITE__VALUE__KIND_TEXT:
-        return pack_put_bytes(to, WIRE_TAG(3, WIRE_BYTES), v->text.data, v->text.len);
-    case RQLITE__VALUE__KIND_BLOB:
-        return pack_put_bytes(to, WIRE_TAG(4, WIRE_BYTES), v->blob.data, v->blob.len);
-    default: return to;
-    }
-}
-
-static size_t pack_parameter_size(const Rqlite__Parameter *p)
-{
-    size_t n = strlen(p->name);
-
-    return pack_bytes_size(pack_value_size(p->value)) + (n > 0 ? pack_bytes_size(n) : 0);
-}
-
-static uint8_t *pack_put_parameter(uint8_t *to, const Rqlite__Parameter *p)
-{
-    size_t n = strlen(p->name);
-
-    *to++ = WIRE_TAG(1, WIRE_BYTES);
-    to = wire_put_varint(to, pack_value_size(p->value));
-    to = pack_put_value(to, p->value);
-    return n > 0 ? pack_put_bytes(to, WIRE_TAG(2, WIRE_BYTES), p->name, n) : to;
-}
-
+/* Unknown fields are blocks of encoded parameters (core/fsm/apply/statements.h). */
 static size_t pack_statement_size(const Rqlite__Statement *s)
 {
     size_t n = strlen(s->sql),
            size = (n > 0 ? pack_bytes_size(n) : 0) + (s->first ? 2 : 0);
 
-    for (size_t i = 0; i < s->n_parameters; i++)
-        size += pack_bytes_size(pack_parameter_size(s->parameters[i]));
-    return size;
+    for (size_t i = 0; i < s->base.n_unknown_fields; i++)
+        size += 1 + s->base.unknown_fields[i].len;
+    return size + pack_parameters_size(s->parameters, s->n_parameters);
 }
 
 size_t pack_statements_size(Rqlite__Statement *const *list, size_t n)
@@ -106,10 +43,11 @@ uint8_t *pack_statements(uint8_t *to, Rqlite__Statement *const *list, size_t n)
         to = wire_put_varint(to, pack_statement_size(s));
         if (sql_len > 0)
             to = pack_put_bytes(to, WIRE_TAG(1, WIRE_BYTES), s->sql, sql_len);
-        for (size_t j = 0; j < s->n_parameters; j++) {
+        to = pack_parameters(to, s->parameters, s->n_parameters);
+        for (size_t j = 0; j < s->base.n_unknown_fields; j++) {
             *to++ = WIRE_TAG(2, WIRE_BYTES);
-            to = wire_put_varint(to, pack_parameter_size(s->parameters[j]));
-            to = pack_put_parameter(to, s->parameters[j]);
+            to = mempcpy(to, s->base.unknown_fields[j].data,
+                         s->base.unknown_fields[j].len);
         }
         if (s->first) {
             *to++ = WIRE_TAG(3, WIRE_VARINT);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Database.Load: chunks are spooled to the exchange's scratch file, then loaded. */
-#include <unistd.h>
-
+#include "core/base/gunzip.h"
 #include "gateway/common/load_file.h"
 #include "gateway/grpc/encode.h"
 #include "gateway/grpc/methods.h"
@@ -81,7 +80,7 @@ void grpc_load(struct grpc_call *c)
     struct http_exchange *x = c->x;
     char head[LOAD_HEAD];
     ssize_t n =
-        x->request.body_size > 0 ? pread(x->request.body_fd, head, sizeof head, 0) : 0;
+        x->request.body_size > 0 ? gunzip_head(x->request.body_fd, head, sizeof head) : 0;
 
     if (n == 0) grpc_end(c, GRPC_STATUS(INVALID_ARGUMENT, REJECTED, "no data to load"));
     if (n < 0)

@@ -448,8 +448,7 @@ enum err http_body_append(struct http_exchange *x, const void *data, size_t len,
                                             ? (size_t)e->content_length
                                             : BODY_FIRST);
         buf_append(&r->body, data, len);
-        if (buf_error(&r->body))
-            return why_set(why, ERR_NOMEM, "out of memory for the request body");
+        if (buf_error(&r->body)) return why_set(why, ERR_TOO_BIG, EXCHANGE_OVER_MEMORY);
     }
     r->body_size += len;
     return ERR_OK;
@@ -713,10 +712,14 @@ void http_respond_slowed(struct http_exchange *x, const char *text)
 
 void http_respond_no_memory(struct http_exchange *x)
 {
+    enum { LARGE_BODY = 1 << 20 };
+
     if (x->too_large)
         http_respond_text(x, 413, EXCHANGE_TOO_MUCH);
     else if (x->poor)
         http_respond_busy(x, EXCHANGE_NO_MEMORY);
+    else if (x->request.body.len > LARGE_BODY)
+        http_respond_text(x, 413, EXCHANGE_OVER_MEMORY);
     else
         http_respond_text(x, 500, "out of memory");
 }

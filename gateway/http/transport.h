@@ -73,7 +73,11 @@ enum { EXCHANGE_HEADERS = 24 };
 #define EXCHANGE_TOO_LARGE "request body too large"
 #define EXCHANGE_NO_MEMORY "too much memory is in use by other requests"
 #define EXCHANGE_TOO_MUCH                                                                \
-    "this request alone takes more memory than requests may: send it in parts"
+    "this request alone takes more memory than requests may: send it in parts, "         \
+    "or raise -http-max-memory"
+#define EXCHANGE_OVER_MEMORY                                                             \
+    "out of memory: the request is too large for the node's memory limit; send it in "   \
+    "parts"
 
 struct exchange {
     struct http_exchange x; /* first: the handlers know no more */

@@ -14,9 +14,14 @@
 #include "core/base/rand.h"
 #include "core/base/text.h"
 #include "core/base/utf8.h"
+#include "core/db/sql/request_size.h"
 #include "gateway/json/json_write.h"
+#include "gateway/json/pack_parameters.h"
 
 enum { MEMBERS_FEW = 16 }; /* up to here duplicate names are looked for one by one */
+
+/* From so many parameters on, a request keeps them in encoded blocks (statements.h). */
+enum { BLOCK_PARAMETERS = 16384, PARAMETERS_FIELD = 2 };
 
 struct text {
     char *s; /* n bytes, then a NUL */
@@ -34,6 +39,9 @@ struct reader_state {
     struct why *why;
     struct pointers statements;
     struct pointers parameters; /* of the statement being read */
+    size_t reusable;     /* leading items of that list whose content is in a block */
+    size_t n_parameters; /* of the request, without that list */
+    struct buf blocks;   /* of the statement: ProtobufCMessageUnknownField */
 };
 
 enum token {
@@ -56,6 +64,13 @@ static enum err json_not(struct reader_state *r)
 
 static enum err json_not_request(struct reader_state *r)
 {
+    enum { DEPTH_MAX = 64 };
+    int depth = 0;
+
+    for (const char *p = r->p; p < r->end && *p != ']' && *p != '}' && *p != '"'; p++)
+        if (*p == '[' && ++depth > DEPTH_MAX)
+            return why_set(r->why, ERR_INVALID,
+                           "invalid request: JSON nesting exceeds %d levels", DEPTH_MAX);
     return why_set(r->why, ERR_INVALID, "invalid request");
 }
 
@@ -400,7 +415,9 @@ struct parameter { /* the two messages of one parameter, in one allocation */
 
 static struct parameter *json_parameter_new(struct reader_state *r)
 {
-    struct parameter *p = arena_alloc(r->arena, sizeof *p);
+    struct parameter *p = r->parameters.n < r->reusable
+                              ? r->parameters.list[r->parameters.n]
+                              : arena_alloc(r->arena, sizeof *p);
 
     if (!p) return NULL;
     p->parameter = (Rqlite__Parameter)RQLITE__PARAMETER__INIT;
@@ -641,6 +658,31 @@ static enum err json_take_parameter(struct reader_state *r)
     return e ? e : json_push(r, &r->parameters, p);
 }
 
+/* Move the pending parameters to a block, unless copying their values would take more
+ * memory than their messages do. */
+static enum err json_pack_parameters(struct reader_state *r)
+{
+    Rqlite__Parameter **list = (Rqlite__Parameter **)r->parameters.list;
+    size_t n = r->parameters.n;
+
+    if (n == 0 || r->n_parameters + n < BLOCK_PARAMETERS) return ERR_OK;
+    size_t size = pack_parameters_size(list, n);
+    if (r->blocks.len == 0 && n < BLOCK_PARAMETERS && size > n * sizeof(struct parameter))
+        return ERR_OK;
+
+    uint8_t *data = arena_alloc(r->arena, size);
+    if (!data) return json_out_of_memory(r);
+    (void)pack_parameters(data, list, n);
+    ProtobufCMessageUnknownField block = {
+        PARAMETERS_FIELD, PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED, size - 1, data + 1};
+    buf_append(&r->blocks, &block, sizeof block);
+    if (buf_error(&r->blocks)) return json_out_of_memory(r);
+    if (n > r->reusable) r->reusable = n;
+    r->n_parameters += n;
+    r->parameters.n = 0;
+    return request_size_check(r->n_parameters, r->why);
+}
+
 /* --- statements --- */
 
 /* SQL text ends at an embedded NUL; what is empty only because of that is blank,
@@ -660,6 +702,13 @@ static enum err json_add_statement(struct reader_state *r, struct text sql)
         s->parameters = arena_dup(r->arena, r->parameters.list,
                                   s->n_parameters * sizeof *s->parameters);
         if (!s->parameters) return json_out_of_memory(r);
+        r->n_parameters += s->n_parameters;
+        r->reusable = 0;
+    } else if (r->blocks.len > 0) {
+        s->base.n_unknown_fields =
+            (unsigned)(r->blocks.len / sizeof *s->base.unknown_fields);
+        s->base.unknown_fields = arena_dup(r->arena, r->blocks.data, r->blocks.len);
+        if (!s->base.unknown_fields) return json_out_of_memory(r);
     }
     return json_push(r, &r->statements, s);
 }
@@ -700,6 +749,8 @@ static enum err json_take_statement_array(struct reader_state *r)
     while (!e && more) {
         e = json_take_parameter(r);
         if (!e) e = json_take_comma(r, ']', &more);
+        if (!e && (!more || r->parameters.n >= BLOCK_PARAMETERS))
+            e = json_pack_parameters(r);
     }
     return e ? e : json_add_statement(r, sql);
 }
@@ -709,7 +760,7 @@ static enum err json_take_statement(struct reader_state *r)
     struct text sql;
     enum err e;
 
-    r->parameters.n = 0;
+    r->parameters.n = r->blocks.len = 0;
     switch (json_peek(r)) {
     case OPEN_ARRAY: return json_take_statement_array(r);
     case STRING: e = json_take_string(r, &sql); return e ? e : json_add_statement(r, sql);
@@ -747,10 +798,13 @@ enum err json_read_statements(struct json_statements *out, char *body, size_t le
     while (more && !e) {
         e = json_take_statement(&r);
         if (!e) e = json_take_comma(&r, ']', &more);
+        if (!e) e = request_size_check(r.statements.n + r.n_parameters, why);
         out->received++;
     }
+    buf_fini(&r.blocks);
     out->list = (Rqlite__Statement **)r.statements.list;
     out->n = r.statements.n;
+    out->n_parameters = r.n_parameters;
     return e;
 }
 
@@ -761,7 +815,7 @@ enum err json_statement_of_text(struct json_statements *out, char *sql, size_t l
     enum err e = json_add_statement(&r, (struct text){sql, len});
 
     *out = (struct json_statements){(Rqlite__Statement **)r.statements.list,
-                                    r.statements.n, 1};
+                                    r.statements.n, 1, 0};
     return e;
 }
 

@@ -27,7 +27,8 @@
 struct json_statements {
     Rqlite__Statement **list; /* without empty strings, which are skipped */
     size_t n;
-    size_t received; /* with them */
+    size_t received;     /* with them */
+    size_t n_parameters; /* of all statements */
 };
 
 /* ERR_INVALID with the answer's text, or ERR_NOMEM.  An empty array is no error here:

@@ -8,7 +8,9 @@
 #include "core/base/list.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
+#include "core/base/process.h"
 #include "core/db/sql/text.h"
+#include "gateway/common/pack.h"
 #include "gateway/common/slow.h"
 #include "gateway/rqlite/route.h"
 #include "gateway/http/aside.h"
@@ -272,7 +274,7 @@ static bool api_is_plain_text(const struct http_request *r)
     static const char plain[] = "text/plain";
     const char *type = http_header(r, "Content-Type");
 
-    return type && strncmp(type, plain, strlen(plain)) == 0;
+    return type && strncasecmp(type, plain, strlen(plain)) == 0;
 }
 
 static void api_refuse_request(struct http_exchange *x, const struct params *p,
@@ -332,6 +334,24 @@ struct reading { /* of a body */
     struct why why;
 };
 
+/* Can it be logged and executed? After the commit it is too late to refuse. */
+static enum err api_check_size(const struct json_statements *s, size_t body_len,
+                               struct why *why)
+{
+    enum { SMALL = 1 << 20, COPIES = 3, PART_BYTES = 48 };
+    uint64_t parts = s->n + s->n_parameters, all;
+
+    if (body_len <= SMALL) return ERR_OK;
+    uint64_t size = pack_statements_size(s->list, s->n);
+    if (size > REQUEST_ENTRY_MAX)
+        return why_set(
+            why, ERR_TOO_BIG,
+            "the request is too large for the Raft log: an entry may have %d MiB",
+            REQUEST_ENTRY_MAX >> 20);
+    return COPIES * size + PART_BYTES * parts <= process_memory_left(&all) ? ERR_OK
+                                                                           : ERR_NOMEM;
+}
+
 static void api_parse(struct aside *a)
 {
     struct reading *r = LIST_ITEM(a, struct reading, aside);
@@ -351,7 +371,7 @@ static void api_parse(struct aside *a)
         e = json_read_statements(&r->statements, (char *)body->data, body->len, arena,
                                  &r->why);
     }
-    r->why.code = e;
+    r->why.code = e ? e : api_check_size(&r->statements, body->len, &r->why);
 }
 
 static void api_on_parsed(struct aside *a)
@@ -390,6 +410,8 @@ bool api_read_statements(struct http_exchange *x, const struct params *p,
     *out = r->statements;
     if (r->why.code == ERR_NOMEM)
         http_respond_no_memory(x);
+    else if (r->why.code == ERR_TOO_BIG)
+        http_respond_text(x, 413, r->why.text);
     else if (r->why.code)
         api_refuse(x, p, endpoint, r->why.code == ERR_INVALID ? 400 : 500, r->why.text);
     return r->why.code == ERR_OK;

@@ -122,6 +122,10 @@ void errors_respond_failed(struct http_exchange *x, const struct params *p,
         http_respond_text(x, errors_status_in_transaction(code), cause);
         return;
     }
+    if (code == ERR_NOMEM && x->arena.failed) { /* while decoding, before execution */
+        http_respond_no_memory(x);
+        return;
+    }
     if (code == ERR_LOCKED) {
         errors_respond_line(x, &errors_locked, cause);
         return;

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "core/base/conn_settings.h"
+#include "core/base/gunzip.h"
 #include "core/base/text.h"
 #include "core/db/sql/script.h"
 #include "core/db/sql/text.h"
@@ -21,14 +23,13 @@ static const struct api_endpoint script_endpoint = {API_DATA, "load", API_TEXT};
 static const struct api_endpoint file_endpoint = {API_FILE, "load", API_TEXT};
 static const struct api_endpoint boot_endpoint = {API_BOOT, "boot", NULL};
 
-/* Bytes of the body from at on; 0 at its end, -1 if the file cannot be read. */
-static ssize_t load_body_read(const struct http_request *r, uint64_t at, char *out,
-                              size_t cap)
+/* The first bytes of the decompressed body; -1 if the file cannot be read. */
+static ssize_t load_body_read(const struct http_request *r, char *out, size_t cap)
 {
-    if (at >= r->body_size) return 0;
-    if (r->body_kind == HTTP_BODY_FILE) return pread(r->body_fd, out, cap, (off_t)at);
-    if (r->body.len - at < cap) cap = r->body.len - at;
-    memcpy(out, r->body.data + at, cap);
+    if (r->body_size == 0) return 0;
+    if (r->body_kind == HTTP_BODY_FILE) return gunzip_head(r->body_fd, out, cap);
+    if (r->body.len < cap) cap = r->body.len;
+    memcpy(out, r->body.data, cap);
     return (ssize_t)cap;
 }
 
@@ -71,19 +72,17 @@ static bool load_ends_in_statements(const char *sql, const char *end)
            (!between || load_may_have_statement(gap, n));
 }
 
-/* Some clients send nofk with every request, so it is refused only if the text does not do
- * that anyway, as a dump does.  NULL: it is not. */
-static const char *load_option_refusal(const struct params *p, const char *text, size_t n,
-                                       struct script_options *o)
+/* A dump needs no help with either option, and so also loads on an older leader. */
+static void load_read_options(const struct params *p, const char *text, size_t n,
+                              struct script_options *o)
 {
     struct script_says says = {0};
 
     if (!text_is_utf16(text, n)) says = script_read_says(text, text + n);
     o->needs_rewrite = o->transaction && !says.transaction;
     if (params_has(p, PARAM_nofk) && !says.no_keys)
-        return "SQL text says itself whether foreign keys are enforced: begin it with "
-               "PRAGMA foreign_keys=OFF;, and leave out nofk";
-    return NULL;
+        o->conn_settings = conn_settings_with(o->conn_settings | CONN_SETTINGS_NEW,
+                                              CONN_FOREIGN_KEYS, 0);
 }
 
 /* By its first LOOK bytes; one_line: it begins with a long line, or has no other.  True: x is
@@ -93,16 +92,15 @@ static bool load_refuse_script(struct http_exchange *x, const struct params *p,
 {
     const struct http_request *r = &x->request;
     bool options = params_has(p, PARAM_transaction) || params_has(p, PARAM_nofk);
-    size_t most = r->body_size < LOOK ? (size_t)r->body_size : LOOK;
     const char *refusal = NULL;
 
     if (!one_line && !options) return false;
-    char *text = malloc(most + 1);
+    char *text = malloc(LOOK + 1);
     if (!text) {
         http_respond_no_memory(x);
         return true;
     }
-    ssize_t n = load_body_read(r, 0, text, most);
+    ssize_t n = load_body_read(r, text, LOOK);
     /* curl -d @FILE leaves the line ends out, so that a comment goes on to the end of it all,
      * and takes statements with it. */
     if (n > 0 && !memchr(text, '\n', (size_t)n) &&
@@ -111,7 +109,7 @@ static bool load_refuse_script(struct http_exchange *x, const struct params *p,
             "a comment goes on to the end of the data, as it has no line ends: send a "
             "file with curl --data-binary, not with -d";
     else if (n > 0 && options)
-        refusal = load_option_refusal(p, text, (size_t)n, o);
+        load_read_options(p, text, (size_t)n, o);
     free(text);
     if (refusal) http_respond_text(x, 400, refusal);
     return refusal != NULL;
@@ -119,8 +117,11 @@ static bool load_refuse_script(struct http_exchange *x, const struct params *p,
 
 static void load_answer(struct api_call *a)
 {
-    /* A text that is too long is refused as a file is: none of it was run. */
-    if (a->c.base.why.code == ERR_TOO_BIG) a->endpoint = &file_endpoint;
+    enum err code = a->c.base.why.code;
+
+    /* A text that is too long or corrupt is refused as a file is: none of it was run. */
+    if (code == ERR_TOO_BIG || (code == ERR_INVALID && gunzip_is_needed(a->c.load.fd)))
+        a->endpoint = &file_endpoint;
     api_answer_results(a, 0);
 }
 
@@ -128,7 +129,7 @@ void api_load(struct http_exchange *x, const struct params *p)
 {
     const struct http_request *r = &x->request;
     char head[HEAD];
-    ssize_t n = load_body_read(r, 0, head, sizeof head);
+    ssize_t n = load_body_read(r, head, sizeof head);
     bool script = !load_is_sqlite(head, n);
     struct script_options options = {.transaction = params_has(p, PARAM_transaction),
                                      .conn_settings = p->conn_settings,
@@ -169,7 +170,7 @@ static void load_answer_boot(struct api_call *a)
 void api_boot(struct http_exchange *x, const struct params *p)
 {
     char head[HEAD];
-    ssize_t n = load_body_read(&x->request, 0, head, sizeof head);
+    ssize_t n = load_body_read(&x->request, head, sizeof head);
     struct api_call *a;
 
     if (api_refuse_once(x, "/boot") || api_refuse_tx(x, p, "a load") ||

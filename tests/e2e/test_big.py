@@ -229,8 +229,7 @@ def test_a_file_that_is_none_changes_nothing(cluster, big, directory):
     assert all(scratch(n) == [] for n in cluster.nodes)
 
 
-def test_sql_text_has_a_limit_that_is_told(running):
-    """It has to be one entry; it is looked at in its scratch file, so refusing it costs nothing."""
+def test_sql_text_may_exceed_a_log_entry(running):
     line = b"-- " + b"x" * (PIECE - 4) + b"\n"
 
     class Text:
@@ -238,14 +237,13 @@ def test_sql_text_has_a_limit_that_is_told(running):
 
         def read(self, _):
             self.left -= 1
-            return line if self.left >= 0 else b""
+            if self.left == 0:
+                return b"CREATE TABLE t(a);".ljust(PIECE)
+            return line if self.left > 0 else b""
 
     answer = running.post("/db/load", Text(), headers={"Content-Length": str(241 * PIECE)}, timeout=LONG)
-    assert (answer.status, answer.text) == (
-        413, "SQL text of more than 240 MiB cannot be loaded at once; load a SQLite file\n")
-    if not SANITIZED:
-        assert peak(running) < 40 * MB
-    running.execute("CREATE TABLE t(a)")
+    assert answer.status == 200 and "error" not in answer.text, answer
+    running.execute("INSERT INTO t VALUES(1)")
     assert scratch(running) == []
 
 

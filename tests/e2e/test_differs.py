@@ -188,7 +188,7 @@ def test_sql_pragmas_write(ready):
         assert results(ready, path, "PRAGMA foreign_keys")[0]["values"] == [[1]]
 
 
-@pytest.mark.parametrize("name, sql", [("query_only", "SELECT 1; PRAGMA query_only=0"), ("writable_schema", "PRAGMA writable_schema=1"),
+@pytest.mark.parametrize("name, sql", [("query_only", "SELECT 1; PRAGMA query_only=1"), ("writable_schema", "PRAGMA writable_schema=1"),
                                        ("wal_checkpoint", "/* x */ PRAGMA wal_checkpoint"), ("max_page_count", "PRAGMA max_page_count=9")])
 def test_pragmas_the_reference_misses(ready, name, sql):
     for path in ("/db/execute", "/db/query", "/db/request"):

@@ -132,8 +132,8 @@ def test_a_schema_that_a_write_could_not_read_is_refused(running, directory, vie
     running.execute("CREATE TABLE afterwards(a)")
 
 
-def test_what_is_compressed_is_refused_by_name(running):
-    packed = gzip.compress(b"CREATE TABLE t(a);")
+def test_what_is_compressed_twice_is_refused_by_name(running):
+    packed = gzip.compress(gzip.compress(b"CREATE TABLE t(a);"))
     for path in ["/db/load", "/boot"]:
         answer = running.post(path, packed)
         assert answer.status == 400 and "gunzip" in answer.text, answer
@@ -572,10 +572,11 @@ def test_nor_is_a_term_moved_whose_length_is_beyond_the_page(node, directory):
 
 
 @pytest.mark.parametrize("option, text, status", [
-    ("transaction", "BEGIN; ROLLBACK /* back to start */; CREATE TABLE t(a);", 400),
+    ("transaction", "BEGIN; ROLLBACK /* back to start */; CREATE TABLE t(a);", 200),
     ("transaction", "BEGIN; SAVEPOINT s; ROLLBACK\nTO s; CREATE TABLE t(a); COMMIT;", 200),
-    ("transaction", "PRAGMA user_version=5; BEGIN; CREATE TABLE t(a); COMMIT;", 400),
-    ("nofk", "PRAGMA foreign_keys=OFF; PRAGMA main.foreign_keys=ON; CREATE TABLE t(a);", 400),
+    ("transaction", "PRAGMA user_version=5; BEGIN; CREATE TABLE t(a); COMMIT;", 200),
+    ("nofk", "PRAGMA foreign_keys=OFF; PRAGMA main.foreign_keys=ON; CREATE TABLE t(a);", 200),
     ("nofk", "PRAGMA main.foreign_keys='off'; CREATE TABLE t(a);", 200)])
 def test_an_option_of_a_load_goes_by_the_words_of_its_text(node, option, text, status):
     assert node.start().post("/db/load?" + option, text.encode()).status == status
+    assert node.one("SELECT count(*) FROM t") == 0

@@ -411,7 +411,7 @@ DUMP = "BEGIN;\nCREATE TABLE r(a);\nINSERT INTO r VALUES(1);\n"
 @pytest.mark.parametrize("content, why", [
     (b"", "holds neither a statement nor a database"),
     (b"-- made by hand\n/* no more */\n", "holds neither a statement nor a database"),
-    (gzip.compress(b"SQLite format 3\0"), "is compressed: unpack it first"),
+    (gzip.compress(b"SQLite format 3\0"), "invalid SQLite data"),
     (DUMP.encode() + b"INSERT INTO nosuch VALUES(1);\nCOMMIT;\n", "not restored"),
     (DUMP.encode(), "transaction not committed"),
     (DUMP.encode() + b"INSERT INTO r VAL", "not restored"),

@@ -781,7 +781,9 @@ static void serve_start_load(struct router *router, struct net_call *c, int fd,
     w->disk = *disk;
     w->hold = hold;
     w->u.load.fd = fd;
-    if (script && !serve_afford(w, request_script_memory(size), &why)) {
+    /* Without a share of the disk, the file itself is in memory. */
+    if (script &&
+        !serve_afford(w, disk->budget ? request_script_memory(size) : 3 * size, &why)) {
         serve_work_abandon(w);
         net_call_refuse(c, why.code, why.text);
         return;

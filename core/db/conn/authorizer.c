@@ -18,6 +18,7 @@
 #include "core/db/conn/local.h"
 #include "core/db/sql/own_tables.h"
 #include "core/db/sql/rules.h"
+#include "core/db/sql/text.h"
 
 /* Settings of a connection.  PRAGMAs that are not here have none: they read, or change
  * the database itself.  [sql#pragmas] has the same list for users. */
@@ -126,6 +127,10 @@ static int authorizer_authorize_pragma(struct db_conn *c, const char *name,
         (!c->writer || c->ctx->rules >= DB_RULES_FIGURES_BOUND))
         return SQLITE_IGNORE;
     if (!p) return SQLITE_OK;
+    if (p->rule == PRAGMA_READ_ONLY && value &&
+        sql_is_off(value, value + strlen(value)) &&
+        (!c->writer || c->ctx->rules >= DB_RULES_HARMLESS_PRAGMAS))
+        return SQLITE_IGNORE;
     if (p->rule == PRAGMA_REFUSED || (p->rule == PRAGMA_READ_ONLY && value)) {
         seen->refused_pragma = p;
         return SQLITE_DENY;

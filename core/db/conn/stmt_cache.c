@@ -222,7 +222,8 @@ static void cache_limit_plan(const struct db_conn *c, size_t len)
 static int cache_prepare(struct db_conn *c, const char *sql, size_t len, unsigned flags,
                          sqlite3_stmt **out, const char **tail)
 {
-    return sqlite3_prepare_v3(c->sqlite, sql, (int)len + 1, flags, out, tail);
+    return sqlite3_prepare_v3(c->sqlite, sql, len < INT32_MAX ? (int)len + 1 : -1, flags,
+                              out, tail);
 }
 
 static int cache_prepare_weighed(struct db_conn *c, const char *sql, size_t len,
@@ -339,7 +340,9 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
     enum db_word word = sql_first_word(sql, len);
     if (c->writer) c->weight->refused = DB_REFUSED_NOT;
     c->plan_steps = 0;
-    if (len >= (size_t)sqlite3_limit(c->sqlite, SQLITE_LIMIT_SQL_LENGTH, -1))
+    /* For a write, len may cover the rest of a dump; limits_refuse() bounds the statement. */
+    if (!c->writer &&
+        len >= (size_t)sqlite3_limit(c->sqlite, SQLITE_LIMIT_SQL_LENGTH, -1))
         return SQLITE_TOOBIG;
     c->too_long = c->writer ? limits_refuse(c, sql, len) : NULL;
     if (c->too_long) return SQLITE_TOOBIG;

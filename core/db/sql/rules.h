@@ -297,6 +297,10 @@ enum {
     DB_RULES_LIGHTER_SCANS = 17,
     /* DELETE without WHERE frees whole B-trees (sqlite/truncate.c). */
     DB_RULES_TRUNCATE = 17,
+    /* SQL text may span several entries. */
+    DB_RULES_CHUNKED_SCRIPTS = 17,
+    /* Turning query_only or writable_schema off is ignored instead of rejected. */
+    DB_RULES_HARMLESS_PRAGMAS = 17,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

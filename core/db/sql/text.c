@@ -659,6 +659,16 @@ static bool text_then_equals(const char *p, const char *end)
     return p < end && *p == '=';
 }
 
+bool sql_is_off(const char *value, const char *end)
+{
+    const char *p = text_skip_space(value, end);
+
+    if (p < end && (*p == '\'' || *p == '"')) p++;
+    return text_take_word(&p, end, "0") || text_take_word(&p, end, "off") ||
+           text_take_word(&p, end, "false") || text_take_word(&p, end, "no") ||
+           text_take_word(&p, end, "reset");
+}
+
 bool sql_disallowed(const char *sql, size_t len)
 {
     const char *end = sql + len, *p = text_skip_space(sql, end);

@@ -104,6 +104,8 @@ bool sql_virtual(uint32_t rules, const char *sql, size_t len,
 /* Does the request contain one of the texts that refuse it as a whole ("disallowed
  * pragma", [sql])?  Pure, any thread. */
 bool sql_disallowed(const char *sql, size_t len);
+/* Does this value turn a boolean PRAGMA off? */
+bool sql_is_off(const char *value, const char *end);
 
 /* Make CR LF a line break where a program of Windows has written the text, in place.  The
  * new length.  Pure, any thread. */

@@ -11,6 +11,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/crc32c.h"
+#include "core/base/file_map.h"
 #include "core/base/io.h"
 #include "core/base/list.h"
 #include "core/base/logger.h"
@@ -31,7 +32,7 @@
  * log, so every node gives it up at the same entry. */
 #define LOAD_IDLE_NS (10 * 60 * UINT64_C(1000000000))
 
-struct load { /* a SQLite file arriving in chunks */
+struct load { /* a SQLite file or SQL text arriving in chunks */
     uint64_t id;
     bool under_way;
     int fd;            /* -1: none is, or this node could not keep it */
@@ -246,23 +247,47 @@ static void applier_load_add(struct applier *a, const uint8_t *data, size_t len)
     l->age_ns = a->time.age_ns;
 }
 
+/* The write time limit is granted again for each BYTES_PER_LIMIT of text. */
+static enum err applier_load_script(struct applier *a, struct db_context ctx,
+                                    const Rqlite__ScriptRequest *options,
+                                    struct row_sink *sink, struct why *why)
+{
+    enum { BYTES_PER_LIMIT = 64 << 20 };
+    const struct load *l = &a->load;
+    uint64_t times = 1 + l->size / BYTES_PER_LIMIT;
+    struct file_map text;
+    enum err e = file_map_open(&text, l->fd, l->size + 1, why); /* ends with a NUL */
+
+    if (e) return e;
+    if (ctx.max_steps < INT64_MAX / times) ctx.max_steps *= times;
+    ctx.script_steps = options->max_steps;
+    if (crc32c(0, text.data, l->size) == l->crc)
+        e = db_apply_script(a->db, &ctx, text.data, l->size, sink, why);
+    else
+        e = why_set(why, ERR_CORRUPT, "%s is not what was written", a->load_path);
+    file_map_close(&text);
+    return e;
+}
+
 static enum err applier_load_end(struct applier *a, const struct db_context *ctx,
-                                 uint32_t sqlite, struct why *why)
+                                 const Rqlite__LoadChunk *m, struct row_sink *sink,
+                                 struct why *why)
 {
     const struct load *l = &a->load;
 
     if (l->fault.code) return why_set(why, l->fault.code, "%s", l->fault.text);
+    if (m->script) return applier_load_script(a, *ctx, m->script, sink, why);
     if (buf_error(&l->sums)) return why_set(why, ERR_NOMEM, "out of memory");
     a->replaced = true;
-    return dbfile_apply_replace(a->db, ctx, a->load_path, &l->sums, sqlite, why);
+    return dbfile_apply_replace(a->db, ctx, a->load_path, &l->sums, m->sqlite, why);
 }
 
 /* A chunk that does not continue the load under way is refused, the same on every node:
  * what came before it decides, and that is the log.  Refusals are the proposer's; only
  * this node's own trouble is an error. */
 static enum err apply_load(struct applier *a, const struct db_context *ctx,
-                           const Rqlite__LoadChunk *m, struct why *refusal,
-                           struct why *why)
+                           const Rqlite__LoadChunk *m, struct row_sink *sink,
+                           struct why *refusal, struct why *why)
 {
     enum err e;
 
@@ -287,7 +312,7 @@ static enum err apply_load(struct applier *a, const struct db_context *ctx,
                       "load does not match its length and checksum");
         return ERR_OK;
     }
-    e = applier_load_end(a, ctx, m->sqlite, why);
+    e = applier_load_end(a, ctx, m, sink, why);
     applier_load_drop(a);
     return e;
 }
@@ -430,7 +455,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
     case COMMAND_LOAD: {
         struct why refusal = {0};
 
-        e = apply_load(a, &ctx, cmd.u.load, &refusal, why);
+        e = apply_load(a, &ctx, cmd.u.load, sink, &refusal, why);
         if (e == ERR_OK && refusal.code && request) request->why = refusal;
         return e;
     }

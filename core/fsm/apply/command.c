@@ -190,6 +190,14 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
         out->u.load = m;
         out->time_ns = m->time_ns;
         out->seed = m->seed;
+        if (m->rules < DB_RULES_CHUNKED_SCRIPTS) m->script = NULL;
+        if (m->script) {
+            m->size = m->script_size;
+            out->limit_steps = m->limit_steps;
+            out->limit_pages = m->limit_pages;
+            out->limit_changed = m->limit_changed;
+            out->limit_copied = m->limit_copied;
+        }
         out->rules = m->rules >= RULES_OF_LOADS ? m->rules : 0;
         out->keys = command_keys_of(m->keys, m->rules);
         return ERR_OK;
@@ -253,6 +261,7 @@ const struct db_stmt *command_statements(struct arena *a,
         out[i].params = params;
         out[i].n_params = s->n_parameters;
         out[i].first = s->first;
+        if (statements_blocks(s) && !statements_read_blocks(&out[i], a, s)) return NULL;
     }
     return out;
 }
@@ -263,8 +272,9 @@ enum err command_query(struct db_request *out, struct arena *a,
     size_t parts = q->n_statements;
     enum err e;
 
-    for (size_t i = 0; i < q->n_statements; i++) parts += q->statements[i]->n_parameters;
-    e = statements_too_many(parts, why);
+    for (size_t i = 0; i < q->n_statements; i++)
+        parts += statements_count_parameters(q->statements[i]);
+    e = request_size_check(parts, why);
     if (e) return e;
     memset(out, 0, sizeof *out);
     out->n = q->n_statements;
@@ -321,7 +331,8 @@ void command_describe(struct buf *said, struct arena *a, const struct raft_entry
         command_add_sql(said, (const char *)c.u.script->sql.data, c.u.script->sql.len);
         break;
     case COMMAND_LOAD:
-        buf_append_str(said, "a part of a SQLite file that is loaded");
+        buf_append_str(said, c.u.load->script ? "a load of SQL text"
+                                              : "a part of a SQLite file that is loaded");
         break;
     default: break;
     }

@@ -49,14 +49,6 @@ static bool statements_next(const uint8_t **p, const uint8_t *end, struct field 
     return true;
 }
 
-enum err statements_too_many(size_t parts, struct why *why)
-{
-    if (parts <= STATEMENTS_PARTS_MAX) return ERR_OK;
-    return why_set(why, ERR_TOO_BIG,
-                   "too many statements: a request may have 10,000,000 statements and "
-                   "parameters; send several requests");
-}
-
 /* What is found: counted first, and with room for that put into its place. */
 struct walk {
     struct db_stmt *stmts;
@@ -71,7 +63,7 @@ struct walk {
 
 static bool statements_walked_too_many(const struct walk *w)
 {
-    return statements_too_many(w->n_stmts + w->n_params, NULL) != ERR_OK;
+    return request_size_check(w->n_stmts + w->n_params, NULL) != ERR_OK;
 }
 
 static const char *statements_take_text(struct walk *w, const struct field *f)
@@ -188,7 +180,7 @@ enum err statements_refuse(const struct blob *request, struct why *why)
 
     if (statements_walk(&w, request->data, request->len)) return ERR_OK;
     if (statements_walked_too_many(&w))
-        return statements_too_many(w.n_stmts + w.n_params, why);
+        return request_size_check(w.n_stmts + w.n_params, why);
     if (w.n_others > STATEMENTS_OTHERS_MAX)
         return why_set(why, ERR_INVALID,
                        "a request with more than %d fields besides its statements",
@@ -280,4 +272,43 @@ enum err statements_read(struct statements *out, struct arena *a, const void *da
         return why_set(why, ERR_NOMEM, "decode rqlite.ExecuteRequest: out of memory");
     *out = (struct statements){w.stmts, w.n_stmts, w.rest, w.n_rest};
     return ERR_OK;
+}
+
+static void statements_walk_blocks(struct walk *w, const Rqlite__Statement *s)
+{
+    for (size_t i = 0; i < statements_blocks(s); i++) {
+        const uint8_t *p = s->base.unknown_fields[i].data;
+        const uint8_t *end = p + s->base.unknown_fields[i].len;
+        uint64_t n;
+
+        while (wire_get_varint(&p, end, &n)) {
+            (void)statements_read_parameter(w, &(struct field){.data = p, .n = n});
+            p += n;
+            if (p == end) break;
+            p++; /* the next tag */
+        }
+    }
+}
+
+size_t statements_count_parameters(const Rqlite__Statement *s)
+{
+    struct walk w = {0};
+
+    statements_walk_blocks(&w, s);
+    return s->n_parameters + w.n_params;
+}
+
+bool statements_read_blocks(struct db_stmt *out, struct arena *a,
+                            const Rqlite__Statement *s)
+{
+    struct walk found = {0}, w = {0};
+
+    statements_walk_blocks(&found, s);
+    out->n_params = w.max_params = found.n_params;
+    out->params = w.params =
+        arena_alloc(a, found.n_params * sizeof *w.params + found.n_texts);
+    if (!w.params) return false;
+    w.texts = (char *)(w.params + found.n_params);
+    statements_walk_blocks(&w, s);
+    return true;
 }

@@ -16,10 +16,11 @@
 #include "core/base/blob.h"
 #include "core/base/err.h"
 #include "core/db/engine/db.h"
+#include "core/db/sql/request_size.h"
+#include "proto/command.pb-c.h"
 
 enum {
-    STATEMENTS_PARTS_MAX = 10000000, /* 320 MB, and what is in them */
-    STATEMENTS_OTHERS_MAX = 100      /* other fields: those that we know come once, and
+    STATEMENTS_OTHERS_MAX = 100 /* other fields: those that we know come once, and
                                         newer versions may know some more */
 };
 
@@ -34,9 +35,6 @@ struct statements {
  * memory than it has bytes?  The same for a QueryRequest.  ERR_INVALID, ERR_TOO_BIG. */
 MUST_USE enum err statements_refuse(const struct blob *request, struct why *why);
 
-/* ERR_TOO_BIG: no request may have so many statements and parameters together. */
-MUST_USE enum err statements_too_many(size_t parts, struct why *why);
-
 /* Only the other fields of such a request, without a look into its statements.
  * ERR_NOMEM. */
 MUST_USE enum err statements_rest(struct statements *out, struct arena *a,
@@ -47,6 +45,26 @@ uint64_t statements_print(const struct blob *request);
 
 /* The conn_settings field of a packed ExecuteRequest or TransactionEntry. */
 uint64_t statements_conn_settings(const struct blob *request);
+
+/*
+ * A Statement built by a gateway may hold all its parameters in encoded form, at a
+ * twentieth of the memory. Each block is an "unknown field" with the number of parameters,
+ * whose data is a run of such fields without the first tag. protobuf-c therefore packs it
+ * to the usual bytes, and never unpacks to it.
+ */
+enum { STATEMENTS_PARAMETERS_FIELD = 2 };
+static inline size_t statements_blocks(const Rqlite__Statement *s)
+{
+    size_t n = s->base.n_unknown_fields;
+
+    return n > 0 && s->base.unknown_fields[0].tag == STATEMENTS_PARAMETERS_FIELD ? n : 0;
+}
+
+/* In either form. */
+size_t statements_count_parameters(const Rqlite__Statement *s);
+/* Set out's parameters from the blocks. False when out of memory. */
+bool statements_read_blocks(struct db_stmt *out, struct arena *a,
+                            const Rqlite__Statement *s);
 
 /* Into the arena; values are borrowed from data.  ERR_CORRUPT, ERR_NOMEM. */
 MUST_USE enum err statements_read(struct statements *out, struct arena *a,

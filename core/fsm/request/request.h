@@ -32,6 +32,7 @@ enum {
     REQUEST_ADDR_MAX = 300,
     REQUEST_TX_ID = 32,  /* hex digits, with which the name of a transaction begins */
     REQUEST_TX_MAX = 88, /* all of it, and a NUL */
+    REQUEST_SCRIPT_INLINE_MAX = 16 << 20, /* longer SQL text is loaded in chunks */
     REQUEST_ENTRY_MAX =
         240 << 20, /* bytes of a request for the log: with what is around it,
                                    it has to fit into one message to another node */
@@ -176,11 +177,11 @@ struct request_load { /* POST /db/load */
 };
 
 /* So much memory may a load of SQL text take: as a text and as an entry, besides in a file
- * that is in memory itself, or in UTF-8 if it came in UTF-16.  What is longer than an entry
- * can be is refused unread. */
+ * that is in memory itself, or in UTF-8 if it came in UTF-16.  Longer text stays in
+ * scratch files. */
 static inline uint64_t request_script_memory(uint64_t size)
 {
-    return size > REQUEST_ENTRY_MAX ? 0 : 3 * size;
+    return 3 * (size < REQUEST_SCRIPT_INLINE_MAX ? size : REQUEST_SCRIPT_INLINE_MAX);
 }
 
 struct request_snapshot { /* POST /snapshot: ERR_NOTHING = 204 */

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "core/fsm/apply/statements.h"
 #include "core/fsm/request/key.h"
 
 enum { USER_MAX = 255, DECODED_STEP = 200, DECODED_PARAMETER = 40 }; /* bytes */
@@ -43,7 +44,8 @@ uint64_t record_add(struct buf *record, Rqlite__Statement *s, const struct db_st
     m.n_statements = m.n_steps = 1;
 
     return record_append(record, &m) + DECODED_STEP +
-           s->n_parameters * DECODED_PARAMETER + step->n_ids * sizeof *step->ids;
+           statements_count_parameters(s) * DECODED_PARAMETER +
+           step->n_ids * sizeof *step->ids;
 }
 
 static size_t record_key(uint8_t *key, const char *user, const char *id)

@@ -243,14 +243,36 @@ static void calls_request_writes(struct node *n, struct request_query *c)
     node_execute(n, &c->write.base);
 }
 
+/* Only the SQL decides, so the parameters, which may be millions, are not decoded. */
+static enum err calls_classify(struct request_query *c, struct db_reader *r, bool *reads)
+{
+    const struct db_stop stop = calls_stop_of(&c->base);
+    struct why *why = &c->base.why;
+    Rqlite__QueryRequest options = *c->request;
+    size_t n = options.n_statements;
+    struct db_request req;
+
+    if (!r) return why_set(why, ERR_IO, "no read connection");
+    options.n_statements = 0;
+    if (command_query(&req, c->arena, &options, why)) return why->code;
+
+    struct db_stmt *stmts = arena_calloc(c->arena, n + 1, sizeof *stmts);
+    if (!stmts) return why_set(why, ERR_NOMEM, "out of memory");
+    for (size_t i = 0; i < n; i++) {
+        stmts[i].sql = options.statements[i]->sql;
+        stmts[i].sql_len = strlen(stmts[i].sql);
+    }
+    req.stmts = stmts;
+    req.n = n;
+    return db_reader_is_read_only(r, &req, &stop, reads, why);
+}
+
 static void calls_request_on_reader(struct reader_job *j, struct db_reader *r)
 {
     struct request_query *c = LIST_ITEM(j, struct request_query, base.job);
     struct node *n = c->base.owner;
     Rqlite__Level level = calls_resolve_level(n, c->request->level);
-    const struct db_stop stop = calls_stop_of(&c->base);
-    struct db_request req;
-    bool reads;
+    bool reads = false;
 
     if (atomic_load(&n->unsound)) { /* nothing here can tell reads from writes */
         if (level != RQLITE__LEVEL__NONE && !atomic_load(&n->is_leader))
@@ -260,8 +282,7 @@ static void calls_request_on_reader(struct reader_job *j, struct db_reader *r)
         return;
     }
     if (level == RQLITE__LEVEL__NONE && calls_refuse_unfilled(n, &c->base)) return;
-    if (!calls_view_query(&req, c, r)) return;
-    if (db_reader_is_read_only(r, &req, &stop, &reads, &c->base.why))
+    if (calls_classify(c, r, &reads))
         c->base.settled(&c->base);
     else if (reads)
         calls_serve_read(n, c, level, r);

@@ -159,8 +159,8 @@ struct node {
 
     uint64_t elder_ms; /* when elder.c looks again */
     struct {
-        uint32_t known; /* to all members, when they were last reached */
-        uint32_t told;  /* by the leader; 0 = not */
+        _Atomic uint32_t known; /* to all members, when they were last reached */
+        uint32_t told;          /* by the leader; 0 = not */
         bool unsaved;
         uint64_t look_ms;
         uint64_t seen, logged, quiet_ms; /* who is behind, as a number; 0 = nobody */

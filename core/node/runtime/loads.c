@@ -12,17 +12,14 @@
 #include <unistd.h>
 
 #include "core/base/crc32c.h"
-#include "core/base/conn_settings.h"
 #include "core/base/io.h"
 #include "core/base/pb.h"
-#include "core/base/text.h"
-#include "core/db/sql/script.h"
 #include "core/fsm/apply/command.h"
 #include "core/db/file/dbfile.h"
 #include "core/node/runtime/elder.h"
 #include "core/node/runtime/internal.h"
+#include "core/node/runtime/load_input.h"
 #include "core/node/runtime/restoring.h"
-#include "core/db/sql/text.h"
 
 enum { CHUNK_BYTES = 1 << 20, CHUNKS_UNDER_WAY = 16, CHUNKS_UNDER_WAY_MIN = 4 };
 
@@ -183,6 +180,7 @@ void node_backup(struct node *n, struct request *q)
 struct loading {
     struct request_load *request;
     struct node *node;
+    struct load_input input;
     pthread_mutex_t lock; /* chunks end on other threads */
     pthread_cond_t room;
     unsigned under_way, allowed;
@@ -265,6 +263,11 @@ static void loads_loading_init(struct loading *l, struct request_load *c)
     memset(l, 0, sizeof *l);
     l->request = c;
     l->node = c->base.owner;
+    l->input = (struct load_input){.fd = c->fd,
+                                   .size = c->size,
+                                   .scratch_dir = l->node->scratch_dir,
+                                   .max_bytes = l->node->o.load_bytes,
+                                   .cancelled = c->cancelled};
     l->allowed = 1; /* the first is refused if there is no room for all */
     pthread_mutex_init(&l->lock, NULL);
     pthread_cond_init(&l->room, NULL);
@@ -319,105 +322,12 @@ static enum err loads_read_at(int fd, uint64_t off, void *out, size_t len,
     return ERR_OK;
 }
 
-static void loads_too_long(struct why *why)
+/* script: the options of SQL text; NULL for a SQLite file. */
+static void loads_load_chunks(struct loading *l, int fd, uint64_t size,
+                              Rqlite__ScriptRequest *script)
 {
-    (void)why_set(why, ERR_TOO_BIG,
-                  "SQL text of more than %d MiB cannot be loaded at once; load a "
-                  "SQLite file",
-                  REQUEST_ENTRY_MAX >> 20);
-}
-
-/* In place of a text in UTF-16 the same in UTF-8. */
-static void loads_take_utf16(ProtobufCBinaryData *text, struct why *why)
-{
-    char *out;
-    size_t len = 0;
-
-    if (!text_is_utf16(text->data, text->len)) return;
-    out = malloc(text->len / 2 * 3);
-    if (out == NULL)
-        (void)why_set(why, ERR_NOMEM, "out of memory");
-    else if (!text_from_utf16(out, &len, text->data, text->len))
-        (void)why_set(why, ERR_INVALID,
-                      "this text is in UTF-16, and damaged or cut off: it has half a "
-                      "character");
-    else if (len > REQUEST_ENTRY_MAX)
-        loads_too_long(why);
-    free(text->data);
-    text->data = (uint8_t *)out;
-    text->len = len;
-}
-
-static void loads_make_atomic(ProtobufCBinaryData *text, struct why *why)
-{
-    const char *sql = (const char *)text->data;
-    struct buf atomic;
-
-    if (script_read_says(sql, sql + text->len).transaction) return;
-    buf_init(&atomic, 0);
-    script_make_atomic(&atomic, sql, sql + text->len);
-    if (buf_error(&atomic)) (void)why_set(why, ERR_NOMEM, "out of memory");
-    free(text->data);
-    *text = (ProtobufCBinaryData){.len = atomic.len, .data = atomic.data};
-}
-
-/* A script is a connection of its own, so it starts by repeating the client's PRAGMAs. */
-static void loads_prepend_settings(ProtobufCBinaryData *text, uint64_t settings,
-                                   struct why *why)
-{
-    struct buf script;
-
-    buf_init(&script, 0);
-    buf_append_str(&script, "SELECT 1;"); /* PRAGMAs alone would apply to the cluster */
-    for (enum conn_setting i = 0; i < CONN_SETTINGS_COUNT; i++) {
-        int value = conn_settings_get(settings, i);
-
-        if (value != CONN_UNSET)
-            buf_printf(&script, "PRAGMA %s=%d;", conn_settings_name(i), value);
-    }
-    buf_append(&script, text->data, text->len);
-    if (buf_error(&script)) (void)why_set(why, ERR_NOMEM, "out of memory");
-    free(text->data);
-    *text = (ProtobufCBinaryData){.len = script.len, .data = script.data};
-}
-
-static void loads_load_script(struct loading *l)
-{
-    Rqlite__ScriptRequest m = RQLITE__SCRIPT_REQUEST__INIT;
-    uint64_t size = l->request->size;
-    const uint8_t *nul = NULL;
-
-    if (size > REQUEST_ENTRY_MAX) {
-        loads_too_long(&l->why);
-        return;
-    }
-    m.sql.len = size;
-    m.sql.data = malloc(size ? size : 1);
-    if (m.sql.data == NULL) {
-        (void)why_set(&l->why, ERR_NOMEM, "out of memory");
-        return;
-    }
-    if (loads_read_at(l->request->fd, 0, m.sql.data, size, &l->why) == ERR_OK)
-        loads_take_utf16(&m.sql, &l->why);
-    if (!l->why.code) nul = memchr(m.sql.data, '\0', m.sql.len);
-    if (nul) /* SQLite would end there, and nobody would miss the rest */
-        (void)why_set(&l->why, ERR_INVALID,
-                      "this is no SQL text: byte %zu is NUL; text must be in UTF-8, or "
-                      "in UTF-16 with its byte-order mark",
-                      (size_t)(nul - m.sql.data) + 1);
-    m.sql.len = l->why.code ? 0 : sql_undo_windows((char *)m.sql.data, m.sql.len);
-    if (!l->why.code && l->request->options.transaction)
-        loads_make_atomic(&m.sql, &l->why);
-    if (!l->why.code && conn_settings_any(l->request->options.conn_settings))
-        loads_prepend_settings(&m.sql, l->request->options.conn_settings, &l->why);
-    m.max_steps = l->request->options.max_steps;
-    if (!l->why.code)
-        (void)loads_propose(l, &m.base, COMMAND_SCRIPT, l->request->base.sink);
-    free(m.sql.data);
-}
-
-static void loads_load_chunks(struct loading *l, int fd, uint64_t size)
-{
+    /* A first chunk aborts the load before it, so loads must not interleave. */
+    static pthread_mutex_t proposing = PTHREAD_MUTEX_INITIALIZER;
     Rqlite__LoadChunk m = RQLITE__LOAD_CHUNK__INIT;
     uint32_t crc = 0;
 
@@ -428,6 +338,7 @@ static void loads_load_chunks(struct loading *l, int fd, uint64_t size)
         (void)why_set(&l->why, ERR_NOMEM, "out of memory");
         return;
     }
+    pthread_mutex_lock(&proposing);
     for (uint64_t off = 0; off < size; off += m.data.len) {
         struct why why = {0};
 
@@ -442,13 +353,53 @@ static void loads_load_chunks(struct loading *l, int fd, uint64_t size)
         crc = crc32c(crc, m.data.data, m.data.len);
         m.last = off + m.data.len == size;
         if (m.last) {
-            m.size = size;
+            m.size = script ? 0 : size;
+            m.script_size = script ? size : 0;
+            m.script = script;
             m.crc32c = crc;
             m.sqlite = elder_number(db_sqlite_version());
         }
-        if (!loads_propose(l, &m.base, COMMAND_LOAD, NULL)) break;
+        if (!loads_propose(l, &m.base, COMMAND_LOAD,
+                           m.script ? l->request->base.sink : NULL))
+            break;
     }
+    pthread_mutex_unlock(&proposing);
     free(m.data.data);
+}
+
+static void loads_propose_script(struct loading *l, struct load_text *text)
+{
+    enum { WORKING_BYTES = 128 << 20 };
+    Rqlite__ScriptRequest m = RQLITE__SCRIPT_REQUEST__INIT;
+
+    m.max_steps = l->request->options.max_steps;
+    if (text->len > REQUEST_SCRIPT_INLINE_MAX &&
+        l->node->rules.known >= DB_RULES_CHUNKED_SCRIPTS) {
+        /* The applier maps the text, beside a database that may grow in memory. */
+        size_t needed = text->len * (l->node->room.o.on_disk ? 1 : 2) + WORKING_BYTES;
+
+        file_map_close(&text->map);
+        if (load_text_check_address_space(needed, &l->why) == ERR_OK)
+            loads_load_chunks(l, text->fd, text->len, &m);
+    } else if (text->len > REQUEST_ENTRY_MAX) {
+        (void)why_set(&l->why, ERR_TOO_BIG,
+                      "SQL text of more than %d MiB cannot be loaded at once; load a "
+                      "SQLite file, or upgrade all nodes",
+                      REQUEST_ENTRY_MAX >> 20);
+    } else {
+        m.sql = (ProtobufCBinaryData){text->len, (uint8_t *)text->data};
+        (void)loads_propose(l, &m.base, COMMAND_SCRIPT, l->request->base.sink);
+    }
+}
+
+static void loads_load_script(struct loading *l)
+{
+    struct load_text *text;
+    enum err e = load_text_read(&text, &l->input, &l->request->options, &l->why);
+
+    load_input_fini(&l->input);
+    if (!e) loads_propose_script(l, text);
+    load_text_free(text);
 }
 
 /* The body is an unlinked file, which SQLite cannot open by name; the checker needs one.
@@ -488,7 +439,7 @@ static void loads_load_file(struct loading *l, struct db_reader *r)
     enum err e;
 
     loads_scratch_path(l->node, path, sizeof path, "load");
-    e = loads_name_file(l->request->fd, l->request->size, path, &l->why);
+    e = loads_name_file(l->input.fd, l->input.size, path, &l->why);
     if (!e) e = dbfile_check_half(r, path, &l->why);
     if (!e)
         e = dbfile_check(path, r, l->node->o.read_memory, l->request->cancelled,
@@ -503,7 +454,7 @@ static void loads_load_file(struct loading *l, struct db_reader *r)
     }
     if (!l->why.code && *warning && sink && sink->ops->warned)
         sink->ops->warned(sink, warning, strlen(warning));
-    if (!l->why.code) loads_load_chunks(l, fd, (uint64_t)st.st_size);
+    if (!l->why.code) loads_load_chunks(l, fd, (uint64_t)st.st_size, NULL);
     if (fd >= 0) close(fd);
     unlink(path);
     snprintf(side, sizeof side, "%s-wal", path);
@@ -520,10 +471,10 @@ static void loads_load_on_reader(struct reader_job *j, struct db_reader *r)
     struct loading l;
 
     loads_loading_init(&l, c);
-    if (c->script)
-        loads_load_script(&l);
-    else
-        loads_load_file(&l, r);
+    enum err e = load_input_decompress(&l.input, &l.why);
+    if (!e && c->script) loads_load_script(&l);
+    if (!e && !c->script) loads_load_file(&l, r);
+    load_input_fini(&l.input);
     loads_loading_finish(&l);
     loads_end_turn(n, &n->loads, who);
 }

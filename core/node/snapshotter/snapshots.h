@@ -83,7 +83,8 @@ struct snapshots_options { /* the parts of the node; all borrowed */
     struct peers *peers; /* where they are; NULL as that */
     struct rand *rand;
     const _Atomic uint64_t *cluster_id; /* 0 = not part of one: none is received */
-    const uint32_t *rules; /* the newest that all members know (DB_RULES); node thread */
+    const _Atomic uint32_t
+        *rules;            /* the newest that all members know (DB_RULES); node thread */
     uint64_t last_changed; /* changed_index of the newest snapshot; 0 = there is none */
     bool damaged;          /* the newest snapshot is: another is to be taken */
 };

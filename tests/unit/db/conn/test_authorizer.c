@@ -67,7 +67,7 @@ static const struct {
     const char *sql, *text;
 } refused[] = {
     {"SELECT 1; PRAGMA query_only=1", ENDS_WRITES},
-    {"PRAGMA query_only(0)", ENDS_WRITES},
+    {"PRAGMA query_only(1)", ENDS_WRITES},
     {"/* x */ PRAGMA main.wal_checkpoint", CHECKPOINTS},
     {"EXPLAIN PRAGMA wal_checkpoint", CHECKPOINTS},
     {"PRAGMA foreign_keys=ON x", "near \"x\": syntax error"},

@@ -93,6 +93,32 @@ static enum err chunk(struct fixture *f, uint64_t offset, const char *text)
     return c.base.why.code;
 }
 
+static void chunked_sql_is_applied_only_from_its_version_on(void **state)
+{
+    static char sql[] = "CREATE TABLE t(a)";
+    struct fixture *f = *state;
+    Rqlite__ScriptRequest options = RQLITE__SCRIPT_REQUEST__INIT;
+    Rqlite__LoadChunk m = RQLITE__LOAD_CHUNK__INIT;
+
+    m.data = (ProtobufCBinaryData){strlen(sql), (uint8_t *)sql};
+    m.last = true;
+    m.script = &options;
+    m.script_size = m.data.len;
+    m.crc32c = crc32c(0, sql, m.data.len);
+    for (unsigned known = 0; known <= 1; known++) {
+        struct request_execute c = {0};
+        struct why why = {0};
+
+        f->rules = DB_RULES_CHUNKED_SCRIPTS - 1 + known;
+        assert_int_equal(
+            apply(f, COMMAND_LOAD, pb_pack(&m.base, REQUEST_SPARE), &c.base, &why),
+            ERR_OK);
+        assert_int_equal(c.base.why.code, known ? ERR_OK : ERR_INVALID);
+        assert_int_equal(dbconn_int(f->db->w, "SELECT count(*) FROM sqlite_schema"),
+                         known);
+    }
+}
+
 static void write_something(struct fixture *f)
 {
     Rqlite__ExecuteRequest m = RQLITE__EXECUTE_REQUEST__INIT;
@@ -532,6 +558,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             a_transaction_is_lost_for_good_and_only_if_that_is_sure, setup, teardown),
         cmocka_unit_test_setup_teardown(a_transaction_with_a_step_too_many_is_not_applied,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(chunked_sql_is_applied_only_from_its_version_on,
                                         setup, teardown),
     };
 

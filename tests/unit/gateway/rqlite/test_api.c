@@ -128,8 +128,8 @@ static void bodies_are_read_as_they_should(void **state)
     expect(200, JSON, "{\"results\":[]}");
     request_n("POST", "/db/query", "Content-Type: text/plainish\r\n", "SELECT 1", 8);
     assert_string_equal(f.asked, "query weak SELECT 1()\n");
-    request_n("POST", "/db/query", "Content-Type: Text/plain\r\n", "SELECT 1", 8);
-    expect(400, TEXT, "invalid JSON body\n");
+    request_n("POST", "/db/query", "Content-Type: Text/plain\r\n", "SELECT 2", 8);
+    assert_string_equal(f.asked, "query weak SELECT 2()\n");
     request_n("POST", "/db/request", "Content-Type: text/plain\r\n", "SELECT 1", 8);
     expect(400, TEXT, "invalid JSON body\n");
 }

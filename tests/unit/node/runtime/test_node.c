@@ -742,7 +742,6 @@ static void what_fits_no_message_to_another_node_stays_out_of_the_log(void **sta
 {
     const size_t size = (size_t)REQUEST_ENTRY_MAX + 1;
     struct asked *a = asked_new();
-    int fd = file_with("", 0);
     struct one o;
 
     (void)state;
@@ -755,15 +754,6 @@ static void what_fits_no_message_to_another_node_stays_out_of_the_log(void **sta
     node_execute(o.node, &a->u.base);
     assert_int_equal(asked_wait(a), ERR_TOO_BIG);
     asked_free(a);
-    a = asked_new();
-    a->u.load.script = true;
-    a->u.load.fd = fd;
-    a->u.load.size = size;
-    a->u.base.sink = &a->sink.sink;
-    node_load(o.node, &a->u.base);
-    assert_int_equal(asked_wait(a), ERR_TOO_BIG);
-    asked_free(a);
-    close(fd);
     one_end(&o);
 }
 
