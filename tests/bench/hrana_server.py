@@ -11,7 +11,7 @@ from typing import Any
 
 import big
 
-REQUESTS, ROWS = 40_000, 1_000_000
+REQUESTS, ROWS = 20_000, 1_000_000
 
 
 def measure(node: Any, path: str, body: Any) -> tuple[float, float]:
