@@ -59,6 +59,17 @@ def test_savepoints_and_failed_statements_match_sqlite_after_a_spill(cluster):
                 node.wait_rows(CHECKSUM, [list(model.execute(CHECKSUM).fetchone())])
 
 
+def test_a_large_parent_table_can_be_emptied_or_dropped_with_foreign_keys_on(node):
+    rows = 5000000 // 16  # SMALL is a sixteenth of the default
+    node.start(*SMALL, "-fk").execute(TABLE, "CREATE TABLE child(t REFERENCES t)", COUNT % rows + "INSERT INTO t SELECT i, 0 FROM n")
+    for sql, end in ("DELETE FROM t WHERE id > 1", "ROLLBACK"), ("DROP TABLE t", "COMMIT"):
+        tx = begin(node, sql)
+        assert figures(node)["memory"] <= figures(node)["max_memory"] / 4
+        tx.run(end)
+    assert node.query("SELECT name FROM sqlite_schema") == [["child"]]
+    assert "-tx-max-memory" in begin(node).refused(413, "transaction too large", "CREATE TABLE u AS SELECT randomblob(13000000)")
+
+
 def test_generated_rowids_do_not_fill_the_memory(node):
     node.start(*SMALL).execute(TABLE)
     tx = begin(node)

@@ -280,6 +280,27 @@ static bool private_has_time(struct db_private *p, struct private_run *run)
     return false;
 }
 
+/* SQLite cannot spill the rowids that a DELETE or DROP TABLE collects for foreign keys and
+ * triggers, 24 bytes each. So a write may exceed the transaction's share while it runs.
+ * Like the schema, the loan counts only towards the limits of its user and of all. */
+static int64_t private_lend_memory(struct db_private *p, const struct db_step *step)
+{
+    int64_t loan =
+        step->how & HOW_READS_ONLY ? 0 : (int64_t)(p->all->limits.memory / 4 * 7);
+
+    p->allowance.schemas += loan;
+    return loan;
+}
+
+static void private_reclaim_memory(struct db_private *p, int64_t loan)
+{
+    struct db_allowance *a = &p->allowance;
+
+    a->schemas -= loan;
+    if (loan && a->used > (int64_t)p->all->limits.memory + a->schemas)
+        a->over = DB_OVER_MEMORY;
+}
+
 enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_step *step,
                      struct private_run *run, struct why *why)
 {
@@ -303,7 +324,9 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     steps_begin(&d->steps, d->ctx.max_steps, d->ctx.rules);
     d->weight.rules = d->ctx.rules;
     d->weight.most = weight_most(0, d->ctx.rules);
+    int64_t loan = private_lend_memory(p, step);
     fatal.code = db_run_step(d, in, &s, &p->touched, &fatal);
+    private_reclaim_memory(p, loan);
     enum err e = private_judge(p, &s, &fatal, &run->counts, why);
     allowance_end(&p->allowance);
     allowance_leave(before);
