@@ -29,6 +29,9 @@ _CONTROL = re.compile(r"[\s;]*(?:(BEGIN)(?:\s+(DEFERRED|IMMEDIATE|EXCLUSIVE))?|(
 _ENDS = re.compile(r"[\s;]*(?:COMMIT|END|ROLLBACK(?!\s+(?:TRANSACTION\s+(?:\w+\s+)??)?TO\b))\b", re.I)
 _BUSY_TIMEOUT = re.compile(r"\s*PRAGMA\s+(?:\w+\.)?busy_timeout\s*[=(][\s'\"]*(-?\d+)", re.I)
 _DML = ("INSERT", "REPLACE", "UPDATE", "DELETE")
+_READS = ("SELECT", "VALUES", "EXPLAIN", "PRAGMA")
+_BEGINS = re.compile(r"[\s;]*(?:%s|SAVEPOINT)\b" % "|".join(_DML), re.I)
+_SETS_KEYS = re.compile(r"\s*PRAGMA\b[^=(]*\bforeign_keys\b[^=(]*[=(]", re.I)
 _MODES = ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE")
 _READ_ONLY = "attempt to change database via query operation"
 # Inside retry(): the set of Connection._login values whose transactions have had a conflict.
@@ -108,9 +111,15 @@ def _verb(sql):
     return first
 
 
-def _has_dml(sql: str) -> bool:
-    """Whether several statements in one string may change rows. The body of a trigger does not count."""
-    return ";" in sql and values.has_several(sql) and not re.match(r"\s*CREATE\s+(TEMP\w*\s+)?TRIGGER\b", _bare(sql), re.I)
+def _begins_in_sqlite3(sql: str) -> bool:
+    """Whether sqlite3 would be in a transaction afterwards. It goes by the first word, so WITH does not count."""
+    return any(_BEGINS.match(_bare(statement)) for statement in values.split(sql))
+
+
+def _is_migration_script(sql: str) -> bool:
+    """Whether one string both sets foreign_keys and writes. A transaction around it would ignore the PRAGMA."""
+    statements = values.split(sql) if "foreign_keys" in sql.lower() else ()
+    return any(map(_SETS_KEYS.match, statements)) and any(_verb(statement) not in _READS for statement in statements)
 
 
 def _for_writes(whole, queue, wait):
@@ -138,7 +147,9 @@ class Cursor(cursors.Cursor):
             db.begin(control[2] or "DEFERRED")
         elif control:
             (db.rollback if control[3].upper() == "ROLLBACK" else db.commit)()
-        elif verb in ("SELECT", "VALUES", "EXPLAIN", "PRAGMA"):
+        elif not queue and (db._provisional or not db.in_transaction) and _is_migration_script(operation):
+            self._run_script(values.statement(operation, parameters))
+        elif verb in _READS:
             self._send(verb, "/db/query?" + ("level=%s&" % consistency if consistency else ""), operation, [parameters])
         elif verb:
             self._send(verb, _for_writes(values.has_several(operation), queue, wait), operation, [parameters])
@@ -148,6 +159,21 @@ class Cursor(cursors.Cursor):
         self.description, self.rowcount, self.rownumber, self._rows = None, 0, 0, []
         self._send(_verb(operation), _for_writes(True, queue, wait), operation, seq_of_parameters)
         return self
+
+    def executescript(self, script: str) -> "Cursor":
+        """As in sqlite3: commit, then run the statements up to the first error, with no implicit transaction."""
+        self.description, self.rowcount, self.rownumber, self._rows = None, -1, 0, []
+        self._run_script([script])
+        return self
+
+    def _run_script(self, statement: list) -> None:
+        """The script is one request, so its TEMP objects last until its end."""
+        db, body = self.connection, json.dumps([statement], ensure_ascii=False).encode("utf-8")
+        if db._failure:
+            raise db._failure
+        db._end_provisional()
+        db.commit()
+        _raise_first_error(db._ask("POST", "/db/execute?settings=" + db._settings, body, _JSON))
 
     def fetchmany(self, size=None):
         """pyrqlite goes by rowcount, which after an UPDATE counts rows that are not there."""
@@ -206,15 +232,14 @@ class Connection(connections.Connection):
     _name = None  # what the next request carries; "new" until the first answer; None outside of a transaction
     _failure = None  # why the transaction cannot go on
     _wrote = False
+    _isolation_level = ""
     _settings = ""  # the connection's PRAGMAs, as the server last reported them
     _provisional = False  # a transaction is open where sqlite3 would have none: no BEGIN, SAVEPOINT or DML so far
     _pending_defer = None  # request body of a PRAGMA defer_foreign_keys that only PRAGMAs have followed
 
     def __init__(self, *args, autocommit=False, commit_timeout=30.0, isolation_level="", busy_timeout=None, **more):
-        if (isolation_level or "").upper() not in _MODES:
-            raise ValueError("isolation_level must be None or one of %r" % (_MODES,))
         super().__init__(*args, **more)
-        self.autocommit, self.commit_timeout = autocommit or isolation_level is None, commit_timeout
+        self.autocommit, self.commit_timeout = autocommit, commit_timeout
         self.isolation_level, self.busy_timeout = isolation_level, busy_timeout
         self._login = (self.host, self.port, self._headers.get("Authorization"))
 
@@ -222,8 +247,34 @@ class Connection(connections.Connection):
     def in_transaction(self):
         return self._name is not None
 
+    @property
+    def isolation_level(self) -> "str | None":
+        return self._isolation_level
+
+    @isolation_level.setter
+    def isolation_level(self, level: "str | None") -> None:
+        if (level or "").upper() not in _MODES:
+            raise ValueError("isolation_level must be None or one of %r" % (_MODES,))
+        if level is None:
+            self.commit()
+        if None in (level, self._isolation_level):
+            self.autocommit = level is None
+        self._isolation_level = level
+
+    def __enter__(self) -> "Connection":
+        return self
+
+    def __exit__(self, error_type: "type | None", *_: object) -> None:
+        (self.rollback if error_type else self.commit)()
+
     def cursor(self, factory=Cursor):
         return super().cursor(factory)
+
+    def executemany(self, *args: object, **options: object) -> Cursor:
+        return self.cursor().executemany(*args, **options)
+
+    def executescript(self, script: str) -> Cursor:
+        return self.cursor().executescript(script)
 
     def begin(self, mode=None, consistency=None):
         """mode overrides isolation_level. "IMMEDIATE" and "EXCLUSIVE" wait for the write lease."""
@@ -326,7 +377,8 @@ class Connection(connections.Connection):
         if self._failure:
             raise self._failure
         defer = self._pending_defer
-        self.commit()
+        # Reads have nothing to commit, and their snapshot may have expired while the connection was idle.
+        (self.commit if self._wrote else self.rollback)()
         if defer:
             self._ask("POST", "/db/query?settings=" + self._settings, defer, _JSON)
 
@@ -346,11 +398,13 @@ class Connection(connections.Connection):
         # A transaction would ignore foreign_keys=OFF, and a table rebuild would then cascade.
         if self._provisional and re.search(r"\bforeign_keys\b", pragma) and self._changes_settings(body):
             self._end_provisional()
-        if not self.in_transaction and not self.autocommit and (defers or not pragma):
+        if verb == "VACUUM":
+            self._end_provisional()
+        elif not self.in_transaction and not self.autocommit and (defers or not pragma):
             level = re.search(r"level=(\w+)", uri)
             self.begin(consistency=level and level[1])
             self._provisional = True
-        if verb in (*_DML, "SAVEPOINT") or (self._provisional and not pragma and _has_dml(sql)):
+        if self._provisional and not pragma and _begins_in_sqlite3(sql):
             self._provisional = False
         if not pragma or (defers and re.search("[=(]", pragma)):
             self._pending_defer = body if defers else None

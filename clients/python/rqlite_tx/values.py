@@ -54,6 +54,20 @@ def has_several(sql):
     return False
 
 
+def split(sql: str) -> "list[str]":
+    """The statements of a script, for classification only. A trigger stays in one piece."""
+    if ";" not in sql:
+        return [sql]
+    statements, pieces = [], []
+    for match in _PIECE.finditer(sql):
+        piece = " " if COMMENT.match(match[0]) else match[0].replace("\ufeff", " ").replace("\0", " ")
+        pieces.append(piece)
+        if match["nothing"] and ";" in piece and sqlite3.complete_statement("".join(pieces)):
+            statements.append("".join(pieces))
+            pieces = []
+    return [text for text in (*statements, "".join(pieces)) if text.strip("; \t\r\n\f")]
+
+
 def statement(sql, parameters):
     """For the body of a request.  What stands behind the last word is left out, as it would hide the rows."""
     named, pieces, values, highest, last = isinstance(parameters, dict), [], [], 0, 0

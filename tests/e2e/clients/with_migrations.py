@@ -54,6 +54,61 @@ def program(db):
         return [list(map(tuple, db.execute(sql))) for sql in script.split(";")]
 
 
+REBUILD = "CREATE TABLE n(id PRIMARY KEY, more); INSERT INTO n SELECT id, ';' FROM p; DROP TABLE p; ALTER TABLE n RENAME TO p"
+
+
+def family(**options):
+    connect(autocommit=True).execute("""DROP TABLE c; DROP TABLE p; CREATE TABLE p(id PRIMARY KEY);
+        CREATE TABLE c(p REFERENCES p ON DELETE CASCADE); INSERT INTO p VALUES(1); INSERT INTO c VALUES(1)""")
+    return connect(**options)
+
+
+def committed(sql):
+    return list(map(tuple, connect(autocommit=True).execute(sql)))
+
+
+def rebuilds_keep_child_rows():
+    off = "/* ; */ PRAGMA main.foreign_keys = OFF"
+    for autocommit in True, False:
+        for calls in ([f"ALTER TABLE c ADD x; {off}; {REBUILD}; PRAGMA foreign_keys=ON;"],
+                      ["SELECT 1", f"{off}; BEGIN; {REBUILD}; COMMIT"],
+                      ["ALTER TABLE c ADD x; CREATE TRIGGER g AFTER INSERT ON c BEGIN SELECT 1; DELETE FROM c; END", off, REBUILD],
+                      ["WITH one AS (SELECT 1) UPDATE c SET p = (SELECT * FROM one)", off, REBUILD]):
+            db = family(autocommit=autocommit)
+            for sql in calls:
+                db.execute(sql)
+            db.commit()
+            assert committed("SELECT c.p, more FROM c, p") == [(1, ";")], calls
+
+
+def sqlite3_idioms_work():
+    db = family()
+    db.execute("INSERT INTO p VALUES(2)")
+    db.executescript(f"PRAGMA foreign_keys=OFF; BEGIN; {REBUILD}; COMMIT;").executescript("")
+    with db:
+        db.executemany("INSERT INTO c VALUES(?)", [(2,), (3,)])
+    with contextlib.suppress(KeyError), db:
+        db.execute("DELETE FROM c")
+        raise KeyError
+    for sql in "VACUUM", "CREATE INDEX i ON c(p)", "VACUUM", "INSERT INTO c VALUES(4)":
+        db.execute(sql)
+    db.isolation_level = None
+    db.execute("INSERT INTO c VALUES(5)")
+    db.isolation_level = ""
+    db.execute("DELETE FROM c")
+    db.close()
+    assert committed("SELECT sum(p), (SELECT count(more) FROM p) FROM c") == [(15, 2)]
+
+
+def begin_works_after_an_expired_read():
+    db = family()
+    db.execute("SELECT * FROM c")
+    db._end("ROLLBACK", db._name.rpartition(".")[0])  # as the idle timeout does
+    for sql in "BEGIN IMMEDIATE", "DELETE FROM c", "COMMIT":
+        db.execute(sql)
+    assert committed("SELECT * FROM c") == []
+
+
 def retried_increments_all_commit():
     def worker(_):
         db = connect()
@@ -97,5 +152,8 @@ if __name__ == "__main__":
     for setting in "ON", "OFF":
         assert migrate(f"rqlite+tx://127.0.0.1:{PORT}/", setting) == migrate("sqlite://", setting), setting
     assert program(connect()) == program(sqlite3.connect(":memory:"))
+    rebuilds_keep_child_rows()
+    sqlite3_idioms_work()
+    begin_works_after_an_expired_read()
     retried_increments_all_commit()
     retry_takes_the_lease_after_a_conflict_and_retries_when_busy()
