@@ -99,13 +99,13 @@ static void print_stats(const struct sim_stats *s)
            " starts with another -fk, %" PRIu64 " transactions committed, %" PRIu64
            " in conflict or lost, %" PRIu64 " COMMITs sent again, %" PRIu64
            " under the write lease, %" PRIu64 " silent holders, %" PRIu64
-           " busy errors\n",
+           " busy errors, %" PRIu64 " content checks\n",
            s->steps, s->messages, s->elections, s->commits, s->writes, s->unknown,
            s->reads, s->taken, s->deltas, s->folds, s->resumed, s->installs, s->changes,
            s->transfers, s->crashes, s->disk_deaths, s->kills, s->disk_errors,
            s->restarts, s->hurts, s->losses, s->set_back, s->rotten, s->full, s->wrong,
            s->recovered, s->repeated, s->otherwise, s->tx_commits, s->tx_aborts,
-           s->tx_repeats, s->tx_leased, s->tx_silent, s->tx_locked);
+           s->tx_repeats, s->tx_leased, s->tx_silent, s->tx_locked, s->content_checks);
 }
 
 static bool run_seed(const struct options *o, uint64_t seed, struct worker *me,

@@ -352,7 +352,7 @@ struct sim_stats {
         resumed, installs, changes, transfers, crashes, kills, disk_deaths, disk_errors,
         restarts, torn, messages, hurts, losses, set_back, rotten, full, wrong, recovered,
         repeated, otherwise, tx_commits, tx_aborts, tx_repeats, tx_leased, tx_silent,
-        tx_locked;
+        tx_locked, content_checks;
 };
 
 struct sim {
