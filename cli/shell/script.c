@@ -756,6 +756,16 @@ static void script_run_rows(struct script *sc)
     buf_fini(&all);
 }
 
+/* A ';' that the shell does not require shows that the user ends every statement with one. */
+static void script_note_semicolon(struct script *sc)
+{
+    if (!script_unended(sc)) return;
+    const char *sql = (const char *)sc->pending.data;
+    if (sqltext_kind(sql) != SQLTEXT_WRITES ||
+        unterminated_write_end(sql) != UNTERMINATED_AT_SEMICOLON)
+        sc->semicolons = true;
+}
+
 /* The line belongs to the statement that is pending, or to a new one. */
 static void script_add_sql(struct script *sc, const char *line, size_t len)
 {
@@ -780,6 +790,7 @@ static void script_add_sql(struct script *sc, const char *line, size_t len)
                script_without_break(sc, line, len, sc->state.inside != 0));
     buf_append_u8(&sc->pending, '\n');
     state = sqltext_state(&sc->state);
+    if (state == SQLTEXT_DONE && sc->by_hand) script_note_semicolon(sc);
     if (state == SQLTEXT_DONE || state == SQLTEXT_BLANK) script_run(sc, false);
 }
 
@@ -806,12 +817,23 @@ static void script_try_query(struct script *sc, const char *sql)
     s->awaits_from = false;
 }
 
-/* A clause typed directly after such a query runs it again with that clause. */
-static void script_resume_query(struct script *sc, const char *line)
+/* A clause typed directly after such a query runs it again with that clause. A write
+ * cannot be repeated. */
+static void script_resume(struct script *sc, const char *line)
 {
-    if (!sc->last_query) return;
-    if (!script_is_pending(sc) && unterminated_continues_query(line))
-        script_add_sql(sc, sc->last_query, strlen(sc->last_query));
+    const char *rest = line;
+
+    if ((!sc->last_query && !sc->sent_at_enter) || sqltext_next(&rest).len == 0) return;
+    if (!script_is_pending(sc) && unterminated_continues(line)) {
+        if (sc->sent_at_enter) {
+            session_warn("the previous line was a complete statement and was executed "
+                         "without this one; writes now wait for ';'");
+            sc->semicolons = true;
+        } else {
+            script_add_sql(sc, sc->last_query, strlen(sc->last_query));
+        }
+    }
+    sc->sent_at_enter = false;
     free(sc->last_query);
     sc->last_query = NULL;
 }
@@ -829,6 +851,9 @@ static void script_end_before(struct script *sc, const char *line, bool is_comma
     script_run_rows(sc);
     bool writes = script_holds_write(sc);
     if (writes && script_write_end(sc) == UNTERMINATED_AT_SEMICOLON) return;
+    if (empty && sc->semicolons) return;
+    if (writes && empty && !unterminated_ends_at_empty_line(script_unended(sc))) return;
+    if (writes) sc->semicolons = false;
     s->more_follows = writes && !empty; /* the line may depend on this write */
     script_run(sc, false);
     s->more_follows = false;
@@ -845,9 +870,11 @@ static void script_run_complete(struct script *sc)
         script_try_query(sc, sql);
         return;
     }
-    if (!sql || !script_holds_write(sc) ||
-        unterminated_write_end(sql) == UNTERMINATED_AT_ENTER) {
+    bool writes = sql && script_holds_write(sc);
+    if (!writes ||
+        (!sc->semicolons && unterminated_write_end(sql) == UNTERMINATED_AT_ENTER)) {
         script_run(sc, true);
+        sc->sent_at_enter = writes;
         return;
     }
     if (sc->waits && sqltext_may_be_several(sql)) {
@@ -1020,7 +1047,7 @@ static void script_take_line(struct script *sc, const char *line, size_t len)
     const char *command = script_command_in(sc, line, len);
 
     if (sc->over || (!sc->looks && sc->session->exit_status != 0)) return;
-    script_resume_query(sc, line);
+    script_resume(sc, line);
     if (sc->by_hand) script_end_before(sc, line, command != NULL);
     if (sc->session->stopped &&
         !sc->looks) { /* by a line that was pasted or held with it */

@@ -46,6 +46,8 @@ struct script {
     bool lacks_rows;    /* it is a dump that says so, and that was told */
     bool behind_error;  /* in the line of the statement at hand */
     char *last_query;   /* owned; typed without ';', so the next line may extend it */
+    bool sent_at_enter; /* the previous line was a write without ';' */
+    bool semicolons;    /* the user types optional ones, so Enter ends no write */
     struct pasted pasted;
 
     /* What was written on Windows has CR LF for every line break, also for those in

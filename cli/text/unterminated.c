@@ -18,13 +18,19 @@ static const char *unterminated_find(const char *sql, const char *token)
     return found;
 }
 
+static bool unterminated_spans_lines(const char *sql)
+{
+    const char *newline = strchr(sqltext_next(&sql).at, '\n');
+
+    return newline && newline[1];
+}
+
 enum unterminated_end unterminated_write_end(const char *sql)
 {
-    const char *rest = sql;
-    const char *newline = strchr(sqltext_next(&rest).at, '\n');
     /* A statement that already spans lines may well get another: STRICT, ON CONFLICT. */
-    enum unterminated_end whole =
-        newline && newline[1] ? UNTERMINATED_AT_NEXT_INPUT : UNTERMINATED_AT_ENTER;
+    enum unterminated_end whole = unterminated_spans_lines(sql)
+                                      ? UNTERMINATED_AT_NEXT_INPUT
+                                      : UNTERMINATED_AT_ENTER;
     enum sqltext_kind kind = sqltext_kind(sql);
 
     if (kind == SQLTEXT_TRANSACTS || sqltext_may_be_several(sql))
@@ -48,14 +54,25 @@ bool unterminated_lacks_from(const char *sql)
     return select && !unterminated_find(select, "FROM");
 }
 
-bool unterminated_continues_query(const char *line)
+bool unterminated_ends_at_empty_line(const char *sql)
+{
+    return !unterminated_spans_lines(sql) && !unterminated_find(sql, "UPDATE");
+}
+
+bool unterminated_continues(const char *line)
 {
     static const char *const CLAUSES[] = {
-        ",",     "AND",       "CROSS", "EXCEPT", "FROM",  "FULL",    "GROUP",  "HAVING",
-        "INNER", "INTERSECT", "JOIN",  "LEFT",   "LIMIT", "NATURAL", "OFFSET", "ON",
-        "OR",    "ORDER",     "RIGHT", "UNION",  "USING", "WHERE",   "WINDOW"};
+        "AND",    "AS",     "ASC",     "BETWEEN", "COLLATE",   "CROSS",  "DESC",
+        "ESCAPE", "EXCEPT", "FILTER",  "FROM",    "FULL",      "GLOB",   "GROUP",
+        "HAVING", "IN",     "INDEXED", "INNER",   "INTERSECT", "IS",     "JOIN",
+        "LEFT",   "LIKE",   "LIMIT",   "MATCH",   "NATURAL",   "NOT",    "NULLS",
+        "OFFSET", "ON",     "OR",      "ORDER",   "OVER",      "REGEXP", "RETURNING",
+        "RIGHT",  "STRICT", "UNION",   "USING",   "WHERE",     "WINDOW", "WITHOUT"};
+    struct sqltext_word first = sqltext_next(&line);
 
     for (size_t i = 0; i < sizeof CLAUSES / sizeof *CLAUSES; i++)
-        if (sqltext_skip(&line, CLAUSES[i])) return true;
-    return false;
+        if (sqltext_is(first.at, first.len, CLAUSES[i])) return true;
+    /* A lone "/" is a statement terminator. */
+    if (*first.at == '/') return sqltext_next(&line).len > 0;
+    return first.len > 0 && strchr(",+-*%|&<>=!", *first.at);
 }

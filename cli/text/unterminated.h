@@ -12,7 +12,7 @@
 
 enum unterminated_end {
     UNTERMINATED_AT_ENTER,
-    UNTERMINATED_AT_NEXT_INPUT, /* a command, another statement or an empty line */
+    UNTERMINATED_AT_NEXT_INPUT, /* a command or another statement */
     UNTERMINATED_AT_SEMICOLON
 };
 
@@ -22,7 +22,10 @@ enum unterminated_end unterminated_write_end(const char *sql);
 /* True if the last top-level SELECT of a query has no FROM clause. */
 bool unterminated_lacks_from(const char *sql);
 
-/* True if the line can only be the continuation of a query. */
-bool unterminated_continues_query(const char *line);
+/* For UNTERMINATED_AT_NEXT_INPUT: does an empty line end the write too? */
+bool unterminated_ends_at_empty_line(const char *sql);
+
+/* True if the line can only be the continuation of a statement. */
+bool unterminated_continues(const char *line);
 
 #endif

@@ -68,6 +68,8 @@ def test_partial_update_or_delete_never_runs(server, terminal):
 
 def test_select_spans_lines(server, terminal):
     t = start(server, terminal)
+    enter(t, "select typo", MORE)
+    assert "no such column: typo" in enter(t, "")
     for first in "select id, name", "select *", "select t.*":
         assert "Error" not in enter(t, first, MORE)
         assert "bob" in enter(t, "from t;")
@@ -76,10 +78,43 @@ def test_select_spans_lines(server, terminal):
     assert "ann" in enter(t, "from t")
     out = enter(t, "where id=2;")
     assert "bob" in out and "ann" not in out
-    for following in ";", "", ".tables", "select 1":
+    for following in ";", ".tables", "select 1":
         enter(t, "select typo", MORE)
         assert "no such column: typo" in enter(t, following)
     assert "no such column" in enter(t, "select typo from t")
+
+
+def test_writes_wait_for_a_user_who_types_semicolons(server, terminal):
+    t = start(server, terminal)
+    enter(t, "SELECT 1;")
+    for first, rest in [("INSERT INTO t VALUES(1,'al')", "ON CONFLICT DO UPDATE SET name='al';"),
+                        ("INSERT INTO t VALUES(3,'cy')", ",(4,'di');"), ("CREATE TABLE s(a INT)", "STRICT;")]:
+        enter(t, first, MORE)
+        enter(t, "", MORE)
+        assert "Error" not in enter(t, rest)
+    assert server.one("SELECT group_concat(name) FROM t") == "al,bob,cy,di"
+    enter(t, "INSERT INTO s VALUES(42)", MORE)
+    assert "| 42 |" in enter(t, "SELECT a FROM s")
+    enter(t, "DELETE FROM s;")  # required, so it shows no habit
+    assert "1 row affected" in enter(t, "INSERT INTO s VALUES(1)")
+    assert "executed without this one" in enter(t, "RETURNING a")
+    enter(t, "INSERT INTO s VALUES(2)", MORE)
+
+
+def test_an_empty_line_does_not_cut_off_a_where_clause(server, terminal):
+    t = start(server, terminal)
+    for line in ("INSERT INTO t VALUES(1,0) ON CONFLICT DO UPDATE SET name=0", "", "WHERE 0",
+                 "CREATE VIEW v AS", "SELECT name FROM t", ""):
+        enter(t, line, MORE)
+    enter(t, "WHERE id=1;")
+    assert server.query("SELECT * FROM v") == [["ann"]]
+
+
+def test_a_query_continues_after_comments_and_with_operators(server, terminal):
+    t = start(server, terminal)
+    for line in "SELECT name FROM t", "-- note", "WHERE id", "+ 1", "IN (2, 3)", "", "ORDER BY id", "DESC":
+        assert "Error" not in enter(t, line)
+    assert "bob" in enter(t, "LIMIT 1;")
 
 
 def test_begin_immediate_reaches_the_server(fake, terminal):
