@@ -41,6 +41,20 @@ def test_a_transaction_applies_what_the_text_commits(target):
         assert target.execute("DELETE FROM t")[0]["rows_affected"] == 1, text
 
 
+def test_a_transaction_never_cascades_where_the_text_turns_foreign_keys_off(target):
+    target.execute("CREATE TABLE p(id PRIMARY KEY)", "CREATE TABLE c(p REFERENCES p ON DELETE CASCADE)",
+                   "INSERT INTO c VALUES(1)")
+    text = "INSERT INTO p VALUES(1); PRAGMA foreign_keys=OFF; DELETE FROM p; PRAGMA foreign_keys=ON;"
+    for default, query, first, refused in [
+        (0, "", "", False), (0, "", "PRAGMA foreign_keys=ON;", True), (0, "&settings=foreign_keys=1", "", True),
+        (1, "", "", True), (1, "", "PRAGMA foreign_keys=OFF;", False), (1, "&settings=foreign_keys=0", "", False),
+    ]:
+        target.execute(f"PRAGMA foreign_keys={default}")
+        response = target.post("/db/load?transaction" + query, first + text)
+        assert "move it to the start" in response.text if refused else "error" not in response.text, response
+        assert target.query("SELECT * FROM c") == [[1]]
+
+
 def test_db_timeout_ends_a_load_at_every_replay(target):
     endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) INSERT INTO t SELECT max(i) FROM n;"
     assert "error" not in target.post("/db/load?db_timeout=5s", INSERT).text

@@ -61,6 +61,7 @@ def test_a_body_that_names_no_node_transfers_leadership_to_any(cluster):
         before = cluster.leader()
         assert before.post("/leader?wait", body).status == 200
         assert cluster.leader() is not before
+    assert cluster.leader().post("/leader?wait", '\n ["x"]', headers={"Content-Type": "application/json"}).status == 200
 
 
 def test_bare_sql_is_an_invalid_json_body(node):

@@ -251,5 +251,7 @@ const char *db_sqlite_warning(void);
 
 /* Has a write set PRAGMA case_sensitive_like?  Any thread. */
 bool db_heeds_case(struct db *d);
+/* Any thread: the cluster's value of a boolean PRAGMA. */
+bool db_setting_is_on(struct db *d, const char *name, bool if_unset);
 
 #endif

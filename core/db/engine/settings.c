@@ -45,17 +45,22 @@ static bool settings_is_on(const char *value)
            !sqlite3_stricmp(value, "yes") || !sqlite3_stricmp(value, "true");
 }
 
-bool db_heeds_case(struct db *d)
+bool db_setting_is_on(struct db *d, const char *name, bool if_unset)
 {
     struct db_settings *s = &d->settings;
-    bool on = false;
+    bool on = if_unset;
 
     pthread_mutex_lock(&s->lock);
     for (size_t i = 0; i < s->n; i++)
-        if (strcmp(s->set[i].pragma->name, "case_sensitive_like") == 0)
+        if (strcmp(s->set[i].pragma->name, name) == 0)
             on = settings_is_on(s->set[i].value);
     pthread_mutex_unlock(&s->lock);
     return on;
+}
+
+bool db_heeds_case(struct db *d)
+{
+    return db_setting_is_on(d, "case_sensitive_like", false);
 }
 
 size_t db_settings_copy(const struct db *d, struct db_setting *out)

@@ -122,25 +122,43 @@ static bool script_is_failed_dump(const char *sql, const char *end)
            memcmp(sql, FAILED_DUMP, sizeof FAILED_DUMP - 1) == 0;
 }
 
-void script_make_atomic(struct buf *out, const char *sql, const char *end)
+/* Are foreign keys enforced after this PRAGMA, outside a transaction? */
+static bool script_keys_after(const char *sql, const char *end, bool keys)
+{
+    struct script_says says = {.no_keys = !keys};
+    struct db_token t;
+
+    if (sql_token(&sql, end, &t)) script_see_pragma(&says, sql, end, true);
+    return !says.no_keys;
+}
+
+bool script_make_atomic(struct buf *out, const char *sql, const char *end, bool keys)
 {
     const char *copied = sql;
     bool open = false; /* one of the script's own transactions */
     size_t len;
 
     while ((len = sql_first(&sql, (size_t)(end - sql))) > 0 &&
-           script_is_setting(sql, len))
+           script_is_setting(sql, len)) {
+        keys = script_keys_after(sql, sql + len, keys);
         sql += len;
+    }
+    bool wanted = keys;
     buf_append(out, copied, (size_t)(sql - copied));
     buf_append_str(out, "BEGIN; ");
     for (copied = sql; (len = sql_first(&sql, (size_t)(end - sql))) > 0;
          copied = sql += len) {
         const char *nested = script_nested_form(sql, sql + len, open), *closing;
 
+        if (sql_first_word(sql, len) == WORD_PRAGMA) {
+            if (!open) wanted = script_keys_after(sql, sql + len, wanted);
+        } else if (keys && !wanted) {
+            return false;
+        }
         buf_append(out, copied, (size_t)(sql - copied));
         if (script_is_failed_dump(sql, end)) {
             buf_append_str(out, FAILED_DUMP);
-            return;
+            return true;
         }
         if (nested && !script_has_excess(sql, sql + len)) {
             open = !open;
@@ -154,4 +172,5 @@ void script_make_atomic(struct buf *out, const char *sql, const char *end)
     }
     /* A script that was cut off inside a transaction is rolled back with an error. */
     if (!open) buf_append_str(out, "; COMMIT;");
+    return true;
 }

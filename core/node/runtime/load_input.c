@@ -124,6 +124,8 @@ static enum err load_text_apply_options(struct load_text **text,
     struct load_text *from = *text;
     const char *end = from->data + from->len;
     bool wrap = o->transaction && !script_read_says(from->data, end).transaction;
+    int own = conn_settings_get(o->conn_settings, CONN_FOREIGN_KEYS);
+    bool keys = own == CONN_UNSET ? o->cluster_keys : own != 0;
 
     if (!wrap && !conn_settings_any(o->conn_settings)) return ERR_OK;
     for (size_t cap = from->len + SLACK;; cap *= 2) {
@@ -134,10 +136,15 @@ static enum err load_text_apply_options(struct load_text **text,
         struct buf out = {.data = (uint8_t *)to->data, .cap = cap, .limit = cap};
         if (conn_settings_any(o->conn_settings))
             load_text_put_settings(&out, o->conn_settings);
-        if (wrap)
-            script_make_atomic(&out, from->data, end);
-        else
+        if (!wrap) {
             buf_append(&out, from->data, from->len);
+        } else if (!script_make_atomic(&out, from->data, end, keys)) {
+            load_text_free(to);
+            return why_set(
+                why, ERR_INVALID,
+                "PRAGMA foreign_keys=OFF has no effect inside a transaction; nothing was "
+                "applied; move it to the start of the text, or load without transaction");
+        }
         if (!buf_error(&out)) {
             to->len = out.len;
             *text = to;

@@ -395,6 +395,8 @@ static void loads_propose_script(struct loading *l, struct load_text *text)
 static void loads_load_script(struct loading *l)
 {
     struct load_text *text;
+    l->request->options.cluster_keys =
+        db_setting_is_on(l->node->db, "foreign_keys", l->node->o.foreign_keys);
     enum err e = load_text_read(&text, &l->input, &l->request->options, &l->why);
 
     load_input_fini(&l->input);
