@@ -8,7 +8,7 @@
 
 #include "core/base/clock.h"
 #include "core/base/io.h"
-#include "core/base/text.h"
+#include "core/base/percent.h"
 #include "gateway/http/app.h"
 #include "gateway/http/auth.h"
 #include "gateway/http/conn.h"
@@ -344,24 +344,16 @@ void http_exchange_method(struct exchange *e, const char *method)
 
 static bool http_percent_decode(char *out, size_t *out_len, const char *s, size_t len)
 {
-    char *to = out;
+    size_t n = 0;
 
-    for (size_t i = 0; i < len; i++) {
-        if (s[i] == '%') {
-            int high, low;
+    for (size_t i = 0; i < len;) {
+        int c = percent_next(s, len, &i);
 
-            if (len - i < 3) return false;
-            high = text_hex_digit(s[i + 1]);
-            low = text_hex_digit(s[i + 2]);
-            if (high < 0 || low < 0) return false;
-            *to++ = (char)(high << 4 | low);
-            i += 2;
-        } else {
-            *to++ = s[i];
-        }
+        if (c < 0) return false;
+        out[n++] = (char)c;
     }
-    *to = '\0';
-    *out_len = (size_t)(to - out);
+    out[n] = '\0';
+    *out_len = n;
     return true;
 }
 

@@ -7,7 +7,7 @@
 #include <strings.h>
 
 #include "core/base/conn_settings.h"
-
+#include "core/base/percent.h"
 #include "core/base/text.h"
 
 _Static_assert(PARAM_COUNT <= 64, "struct params has one bit for each");
@@ -48,11 +48,10 @@ static enum err params_bad_escape(struct why *why, const char *s, size_t n)
         if (c >= 0x20 && c < 0x7f) {
             *to++ = (char)c;
         } else {
-            static const char hex[] = "0123456789abcdef";
             *to++ = '\\';
             *to++ = 'x';
-            *to++ = hex[c >> 4];
-            *to++ = hex[c & 15];
+            text_hex(to, &c, 1);
+            to += 2;
         }
     }
     *to = '\0';
@@ -67,17 +66,12 @@ static enum err params_decode(struct param_text *out, const char *s, size_t n,
 
     *out = (struct param_text){to, 0};
     if (!to) return why_set(why, ERR_NOMEM, "out of memory");
-    for (size_t i = 0; i < n; i++) {
-        if (s[i] == '%') {
-            int high = i + 2 < n ? text_hex_digit(s[i + 1]) : -1;
-            int low = high >= 0 ? text_hex_digit(s[i + 2]) : -1;
+    for (size_t i = 0; i < n;) {
+        bool plus = s[i] == '+';
+        int c = percent_next(s, n, &i);
 
-            if (low < 0) return params_bad_escape(why, s + i, n - i);
-            *to++ = (char)(high << 4 | low);
-            i += 2;
-        } else {
-            *to++ = s[i] == '+' ? ' ' : s[i];
-        }
+        if (c < 0) return params_bad_escape(why, s + i, n - i);
+        *to++ = (char)(plus ? ' ' : c);
     }
     *to = '\0';
     out->n = (size_t)(to - out->s);

@@ -6,7 +6,7 @@
 #include <strings.h>
 
 #include "core/base/hostport.h"
-#include "core/base/text.h"
+#include "core/base/percent.h"
 
 static const char HTTP_PORT[] = ":4001";
 
@@ -22,19 +22,11 @@ static bool address_decode(char *out, size_t cap, const char *s, size_t len)
 {
     size_t n = 0;
 
-    for (size_t i = 0; i < len; i++) {
-        char c = s[i];
+    for (size_t i = 0; i < len;) {
+        int c = percent_next(s, len, &i);
 
-        if (c == '%') {
-            int high = i + 2 < len ? text_hex_digit(s[i + 1]) : -1;
-            int low = i + 2 < len ? text_hex_digit(s[i + 2]) : -1;
-
-            if (high < 0 || low < 0 || (high | low) == 0) return false;
-            c = (char)(high << 4 | low);
-            i += 2;
-        }
-        if (n + 1 >= cap) return false;
-        out[n++] = c;
+        if (c <= 0 || n + 1 >= cap) return false;
+        out[n++] = (char)c;
     }
     out[n] = '\0';
     return true;

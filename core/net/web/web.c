@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/net/web/web.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +11,7 @@
 
 #include "core/base/clock.h"
 #include "core/base/hostport.h"
+#include "core/base/percent.h"
 #include "core/net/tls/trust.h"
 #include "version.h"
 
@@ -480,13 +480,12 @@ void web_unescape(char *text)
 {
     char *out = text;
 
-    for (const char *p = text; *p; p++) {
-        bool escaped =
-            *p == '%' && isxdigit((unsigned char)p[1]) && isxdigit((unsigned char)p[2]);
-        long byte = escaped ? strtol((char[]){p[1], p[2], '\0'}, NULL, 16) : 0;
+    for (size_t i = 0, len = strlen(text); i < len;) {
+        size_t next = i;
+        int c = percent_next(text, len, &next);
 
-        *out++ = byte ? (char)byte : *p;
-        if (byte) p += 2;
+        *out++ = (char)(c > 0 ? c : text[i]);
+        i = c > 0 ? next : i + 1;
     }
     *out = '\0';
 }
