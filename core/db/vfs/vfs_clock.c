@@ -381,16 +381,6 @@ static int clock_full_path(sqlite3_vfs *v, const char *name, int n, char *out)
     return vfs_clock_of(v)->base->xFullPathname(vfs_clock_of(v)->base, name, n, out);
 }
 
-static int clock_randomness(sqlite3_vfs *v, int n, char *out)
-{
-    return vfs_clock_of(v)->base->xRandomness(vfs_clock_of(v)->base, n, out);
-}
-
-static int clock_sleep(sqlite3_vfs *v, int us)
-{
-    return vfs_clock_of(v)->base->xSleep(vfs_clock_of(v)->base, us);
-}
-
 static int clock_time_ms(sqlite3_vfs *v, sqlite3_int64 *out)
 {
     const struct clock_vfs *c = vfs_clock_of(v);
@@ -405,11 +395,6 @@ static int clock_time(sqlite3_vfs *v, double *out)
     int rc = clock_time_ms(v, &ms);
     *out = (double)ms / 86400000.0;
     return rc;
-}
-
-static int clock_last_error(sqlite3_vfs *v, int n, char *out)
-{
-    return vfs_clock_of(v)->base->xGetLastError(vfs_clock_of(v)->base, n, out);
 }
 
 enum err vfs_clock_new(sqlite3_vfs **out, sqlite3_vfs *base, const uint64_t *time_ns,
@@ -444,10 +429,10 @@ enum err vfs_clock_new(sqlite3_vfs **out, sqlite3_vfs *base, const uint64_t *tim
         .xDlError = base->xDlError,
         .xDlSym = base->xDlSym,
         .xDlClose = base->xDlClose,
-        .xRandomness = clock_randomness,
-        .xSleep = clock_sleep,
+        .xRandomness = base->xRandomness,
+        .xSleep = base->xSleep,
         .xCurrentTime = clock_time,
-        .xGetLastError = clock_last_error,
+        .xGetLastError = base->xGetLastError,
         .xCurrentTimeInt64 = clock_time_ms,
     };
     if (sqlite3_vfs_register(&c->vfs, 0) != SQLITE_OK) {

@@ -204,11 +204,6 @@ static const sqlite3_io_methods image_methods = {
     .xDeviceCharacteristics = image_characteristics,
 };
 
-static sqlite3_vfs *image_base_of(sqlite3_vfs *v)
-{
-    return ((struct image_vfs *)v->pAppData)->base;
-}
-
 /* Only the image: whatever else SQLite wants (temporary files) is kept in memory, or
  * where mending has it. */
 static int image_open(sqlite3_vfs *v, const char *name, sqlite3_file *file, int flags,
@@ -252,19 +247,11 @@ static int image_full_path(sqlite3_vfs *v, const char *name, int n, char *out)
     return SQLITE_OK;
 }
 
-static int image_randomness(sqlite3_vfs *v, int n, char *out)
-{
-    return image_base_of(v)->xRandomness(image_base_of(v), n, out);
-}
-
-static int image_sleep(sqlite3_vfs *v, int us)
-{
-    return image_base_of(v)->xSleep(image_base_of(v), us);
-}
-
 static int image_time(sqlite3_vfs *v, double *out)
 {
-    return image_base_of(v)->xCurrentTime(image_base_of(v), out);
+    sqlite3_vfs *base = ((struct image_vfs *)v->pAppData)->base;
+
+    return base->xCurrentTime(base, out);
 }
 
 static int image_last_error(sqlite3_vfs *v, int n, char *out)
@@ -297,8 +284,8 @@ static int image_register(sqlite3_vfs **vfs, const struct db_pages *from, struct
         .xDlError = v->base->xDlError,
         .xDlSym = v->base->xDlSym,
         .xDlClose = v->base->xDlClose,
-        .xRandomness = image_randomness,
-        .xSleep = image_sleep,
+        .xRandomness = v->base->xRandomness,
+        .xSleep = v->base->xSleep,
         .xCurrentTime = image_time,
         .xGetLastError = image_last_error,
     };

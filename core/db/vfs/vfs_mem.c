@@ -41,7 +41,6 @@
 #include "core/db/sql/rules.h"
 #include "core/db/sql/weight.h"
 #include "core/db/sql/allowance.h"
-#include "core/base/rand.h"
 
 enum { CHUNK_BYTES = 1 << 20, SLOTS = 1024, PATH_MAX_BYTES = 512 };
 
@@ -662,22 +661,6 @@ static int vfs_full_path(sqlite3_vfs *v, const char *name, int n, char *out)
     return SQLITE_OK;
 }
 
-static int vfs_randomness(sqlite3_vfs *v, int n, char *out)
-{
-    struct rand r;
-    (void)v;
-    rand_init(&r, rand_entropy());
-    rand_fill(&r, out, (size_t)n);
-    return n;
-}
-
-static int vfs_sleep(sqlite3_vfs *v, int us)
-{
-    (void)v;
-    usleep((useconds_t)us);
-    return us;
-}
-
 static int vfs_time_ms(sqlite3_vfs *v, sqlite3_int64 *out)
 {
     (void)v;
@@ -729,8 +712,8 @@ enum err vfs_mem_new(struct db_vfs_mem **out, const char *scratch_dir, struct wh
         .xDlError = unix_vfs->xDlError,
         .xDlSym = unix_vfs->xDlSym,
         .xDlClose = unix_vfs->xDlClose,
-        .xRandomness = vfs_randomness,
-        .xSleep = vfs_sleep,
+        .xRandomness = unix_vfs->xRandomness,
+        .xSleep = unix_vfs->xSleep,
         .xCurrentTime = vfs_time,
         .xGetLastError = vfs_last_error,
         .xCurrentTimeInt64 = vfs_time_ms,
