@@ -508,13 +508,10 @@ static uint32_t server_to_ms(int64_t ns)
 void server_on_fatal(void *arg, const struct why *why)
 {
     struct server *s = arg;
-    uint64_t one = 1;
-    ssize_t n;
 
     if (atomic_exchange(&s->failed, true)) return;
     s->fatal = *why;
-    n = write(s->fatal_fd, &one, sizeof one);
-    CHECK(n == sizeof one); /* the first write to a fresh eventfd */
+    CHECK(eventfd_write(s->fatal_fd, 1) == 0); /* the first write to a fresh eventfd */
 }
 
 /* In place: the supervisor sees the same process.  Whatever else runs in it ends. */

@@ -38,14 +38,6 @@ static const char *signals_signal_name(int number)
     return number == SIGINT ? "interrupt" : "terminated";
 }
 
-static void signals_raise_fd(int fd)
-{
-    uint64_t one = 1;
-    ssize_t n = write(fd, &one, sizeof one); /* fails only when it is readable already */
-
-    (void)n;
-}
-
 /* How long poll() may wait before the start counts as hanging; negative = for ever. */
 static int signals_patience_ms(const struct signals *s, uint64_t first_ms)
 {
@@ -98,7 +90,7 @@ static void *signals_thread(void *arg)
         if (first_ms == 0) {
             first_ms = clock_real_ms();
             atomic_store(&s->received, true);
-            signals_raise_fd(s->stop_fd);
+            (void)eventfd_write(s->stop_fd, 1);
         } else if (clock_real_ms() - first_ms > IMPATIENT_MS) {
             logger_warn(s->logger, "rqlited", "second signal, exiting at once");
             _exit(1);
@@ -147,7 +139,7 @@ void signals_close(struct signals *s)
 {
     if (!s) return;
     if (s->running) {
-        signals_raise_fd(s->quit_fd);
+        (void)eventfd_write(s->quit_fd, 1);
         pthread_join(s->thread, NULL);
     }
     if (s->signal_fd >= 0) close(s->signal_fd);

@@ -71,14 +71,6 @@ static enum err announce_to(struct announcer *a, const struct address *t, uint64
     return e;
 }
 
-static void announce_signal(int fd)
-{
-    uint64_t one = 1;
-    ssize_t n = write(fd, &one, sizeof one);
-
-    CHECK(n == sizeof one);
-}
-
 static void *announce_main(void *arg)
 {
     struct told *t = arg;
@@ -86,7 +78,7 @@ static void *announce_main(void *arg)
     t->result = (struct why){0};
     t->result.code = announce_to(t->announcer, t->target, t->founds, &t->result);
     atomic_store(&t->done, true);
-    announce_signal(t->announcer->done_fd);
+    CHECK(eventfd_write(t->announcer->done_fd, 1) == 0);
     return NULL;
 }
 
@@ -187,7 +179,7 @@ enum err announcer_new(struct announcer **out, const struct join_options *o,
 void announcer_free(struct announcer *a)
 {
     if (a == NULL) return;
-    if (a->stop_fd >= 0) announce_signal(a->stop_fd);
+    if (a->stop_fd >= 0) CHECK(eventfd_write(a->stop_fd, 1) == 0);
     for (size_t i = 0; i < a->n; i++)
         if (a->told[i].running) (void)pthread_join(a->told[i].thread, NULL);
     if (a->stop_fd >= 0) close(a->stop_fd);

@@ -44,14 +44,6 @@ struct question {
     char leader_addr[ASK_ADDR_MAX];
 };
 
-static void ask_signal_done(struct question *q)
-{
-    uint64_t one = 1;
-    ssize_t n = write(q->fd, &one, sizeof one);
-
-    CHECK(n == sizeof one);
-}
-
 static void ask_deliver_end(struct mail *m, void *node)
 {
     struct question *q = LIST_ITEM(m, struct question, end);
@@ -59,7 +51,7 @@ static void ask_deliver_end(struct mail *m, void *node)
     (void)node;
     if (q->request) net_request_cancel(q->request);
     net_channel_free(q->channel);
-    ask_signal_done(q);
+    CHECK(eventfd_write(q->fd, 1) == 0);
 }
 
 static void ask_end(struct question *q)
@@ -164,7 +156,7 @@ static void ask_deliver_give_up(struct mail *m, void *node)
     (void)node;
     (void)why_set(&why, ERR_CANCELLED, "canceled");
     ask_fail(q, &why);
-    ask_signal_done(q);
+    CHECK(eventfd_write(q->fd, 1) == 0);
 }
 
 /* Until the end has been signalled, and give_up, if that was posted: the node thread does

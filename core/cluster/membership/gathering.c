@@ -92,7 +92,6 @@ static struct heard *gathering_heard_of(struct gathering *g, const char *id)
 bool gathering_add(struct gathering *g, const char *id, const char *addr,
                    uint64_t directory, uint64_t cluster_id)
 {
-    uint64_t one = 1;
     struct heard *h;
     size_t before;
     bool ok = true;
@@ -105,11 +104,8 @@ bool gathering_add(struct gathering *g, const char *id, const char *addr,
         if (h) h->cluster_id = cluster_id;
         if (ok) (void)raft_config_set_directory(&g->known, id, directory);
     }
-    if (g->known.n > before && g->known.n == g->expect) {
-        ssize_t n = write(g->fd, &one, sizeof one);
-
-        CHECK(n == sizeof one); /* the only write to it */
-    }
+    if (g->known.n > before && g->known.n == g->expect)
+        CHECK(eventfd_write(g->fd, 1) == 0); /* the only write to it */
     pthread_mutex_unlock(&g->lock);
     return ok;
 }

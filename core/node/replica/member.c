@@ -114,18 +114,12 @@ void member_free(struct member *m)
     free(m);
 }
 
-static void member_fail_request(struct request *c, enum err code, const char *text)
-{
-    (void)why_set(&c->why, code, "%s", text);
-    c->settled(c);
-}
-
 static void member_fail_not_leader(struct member *m, struct request *c)
 {
     bool known = raft_leader(m->raft)[0] != '\0' && raft_role(m->raft) != RAFT_LEADER;
 
-    member_fail_request(c, known ? ERR_NOT_LEADER : ERR_NO_LEADER,
-                        known ? "not leader" : "leader not found");
+    request_fail(c, known ? ERR_NOT_LEADER : ERR_NO_LEADER,
+                 known ? "not leader" : "leader not found");
 }
 
 static void member_fatal(struct member *m, const struct why *why)
@@ -189,8 +183,7 @@ static void member_lose_pending(struct member *m)
         if (mutation_made(NODE_MUT_LOST_IS_REFUSED))
             member_fail_not_leader(m, c);
         else
-            member_fail_request(c, ERR_LEADERSHIP_LOST,
-                                "leadership lost while committing log");
+            request_fail(c, ERR_LEADERSHIP_LOST, "leadership lost while committing log");
     }
 }
 
@@ -546,7 +539,7 @@ static void member_turn(struct member *m, const struct raft_event *event,
 static void member_enqueue(struct member *m, struct request *c, uint64_t now_ms)
 {
     if (m->stopped) {
-        member_fail_request(c, ERR_NOT_OPEN, "store not open");
+        request_fail(c, ERR_NOT_OPEN, "store not open");
         return;
     }
     c->since_ms = now_ms;
@@ -566,7 +559,7 @@ static bool member_begin_wait(struct member *m, struct request *c, uint64_t time
                               uint64_t now_ms)
 {
     if (m->stopped) {
-        member_fail_request(c, ERR_NOT_OPEN, "store not open");
+        request_fail(c, ERR_NOT_OPEN, "store not open");
         return false;
     }
     c->since_ms = now_ms;
@@ -611,7 +604,7 @@ static void member_expire_queue(struct member *m, uint64_t now_ms)
     while (m->queue && member_has_waited(m, m->queue, now_ms)) {
         struct request *c = member_dequeue(m);
 
-        member_fail_request(c, ERR_TIMEOUT, "timed out enqueuing operation");
+        request_fail(c, ERR_TIMEOUT, "timed out enqueuing operation");
     }
 }
 
@@ -664,7 +657,7 @@ static void member_weed_queue(struct member *m, uint64_t now_ms)
     while ((c = gone) != NULL) {
         gone = c->next;
         if (atomic_load_explicit(&c->cancelled, memory_order_relaxed))
-            member_fail_request(c, ERR_CANCELLED, "the client left");
+            request_fail(c, ERR_CANCELLED, "the client left");
         else
             member_tell_expired(m, c);
     }
@@ -739,8 +732,8 @@ static bool member_propose_some(struct member *m, uint64_t now_ms)
             p.request->next = m->reads;
             m->reads = p.request;
         } else if (!member_ring_push(m, p)) {
-            member_fail_request(p.request, ERR_LEADERSHIP_LOST,
-                                "out of memory while committing log");
+            request_fail(p.request, ERR_LEADERSHIP_LOST,
+                         "out of memory while committing log");
             member_no_memory(m);
             return false;
         }
@@ -1076,7 +1069,7 @@ void member_stop(struct member *m, enum err code, const char *text)
     for (size_t i = 0; i < 3; i++) {
         for (struct request *c = lists[i], *next; c; c = next) {
             next = c->next;
-            member_fail_request(c, code, text);
+            request_fail(c, code, text);
         }
     }
     for (struct pending *p;
@@ -1084,7 +1077,7 @@ void member_stop(struct member *m, enum err code, const char *text)
         struct request *c = p->request;
 
         member_ring_pop(m);
-        member_fail_request(c, code == ERR_CLOSED ? ERR_LEADERSHIP_LOST : code, unknown);
+        request_fail(c, code == ERR_CLOSED ? ERR_LEADERSHIP_LOST : code, unknown);
     }
 }
 

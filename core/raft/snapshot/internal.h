@@ -16,6 +16,7 @@
 #include <stdatomic.h>
 #include <stddef.h>
 
+#include "core/base/buf.h"
 #include "core/base/io.h"
 #include "core/raft/snapshot/snapshot.h"
 
@@ -39,6 +40,7 @@ const char *meta_id_parse(const char *text, uint64_t *term, uint64_t *index);
 bool meta_id_fits(const struct snapshot_meta *m);
 /* A generation at the front of text: what follows it, or NULL. */
 const char *meta_sums_parse(const char *text);
+void meta_add32(struct buf *b, uint32_t v); /* appends v, little endian */
 
 /* --- the manifest (manifest.c) ------------------------------------------------------ */
 

@@ -22,14 +22,6 @@ static const char magic[8] = {'R', 'Q', 'S', 'N', 'A', 'P', 'S', '\n'};
 
 enum { MANIFEST_VERSION = 1, LAYER_LEAST = 18 /* bytes of one in the manifest */ };
 
-static void manifest_add32(struct buf *b, uint32_t v)
-{
-    uint8_t p[4];
-
-    put_le32(p, v);
-    buf_append(b, p, sizeof p);
-}
-
 static void manifest_add_id(struct buf *b, const char *id)
 {
     size_t len = strlen(id);
@@ -45,23 +37,23 @@ struct blob *manifest_encode(const struct manifest *m)
 
     buf_init(&b, 0);
     buf_append(&b, magic, sizeof magic);
-    manifest_add32(&b, MANIFEST_VERSION);
-    manifest_add32(&b, m->n);
-    manifest_add32(&b, m->folding);
-    manifest_add32(&b, (uint32_t)m->generation);
-    manifest_add32(&b, (uint32_t)(m->generation >> 32));
+    meta_add32(&b, MANIFEST_VERSION);
+    meta_add32(&b, m->n);
+    meta_add32(&b, m->folding);
+    meta_add32(&b, (uint32_t)m->generation);
+    meta_add32(&b, (uint32_t)(m->generation >> 32));
     manifest_add_id(&b, m->base);
     for (uint32_t i = 0; i < m->n; i++) {
         manifest_add_id(&b, m->layers[i].id);
-        manifest_add32(&b, m->layers[i].pages);
-        manifest_add32(&b, m->layers[i].n);
-        manifest_add32(&b, m->layers[i].sum);
+        meta_add32(&b, m->layers[i].pages);
+        meta_add32(&b, m->layers[i].n);
+        meta_add32(&b, m->layers[i].sum);
     }
-    manifest_add32(&b, m->meta_len);
+    meta_add32(&b, m->meta_len);
     buf_append(&b, m->meta, m->meta_len);
-    manifest_add32(&b, m->marker_len);
+    meta_add32(&b, m->marker_len);
     buf_append(&b, m->marker, m->marker_len);
-    if (!buf_error(&b)) manifest_add32(&b, crc32c(0, b.data, b.len));
+    if (!buf_error(&b)) meta_add32(&b, crc32c(0, b.data, b.len));
     if (!buf_error(&b)) out = blob_copy(b.data, b.len);
     buf_fini(&b);
     return out;

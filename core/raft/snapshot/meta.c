@@ -112,7 +112,7 @@ static void meta_add64(struct buf *b, uint64_t v)
     buf_append(b, p, sizeof p);
 }
 
-static void meta_add32(struct buf *b, uint32_t v)
+void meta_add32(struct buf *b, uint32_t v)
 {
     uint8_t p[4];
 
