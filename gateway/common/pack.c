@@ -18,7 +18,7 @@
 static size_t pack_statement_size(const Rqlite__Statement *s)
 {
     size_t n = strlen(s->sql),
-           size = (n > 0 ? pack_bytes_size(n) : 0) + (s->first ? 2 : 0);
+           size = (n > 0 ? wire_bytes_size(n) : 0) + (s->first ? 2 : 0);
 
     for (size_t i = 0; i < s->base.n_unknown_fields; i++)
         size += 1 + s->base.unknown_fields[i].len;
@@ -29,7 +29,7 @@ size_t pack_statements_size(Rqlite__Statement *const *list, size_t n)
 {
     size_t size = 0;
 
-    for (size_t i = 0; i < n; i++) size += pack_bytes_size(pack_statement_size(list[i]));
+    for (size_t i = 0; i < n; i++) size += wire_bytes_size(pack_statement_size(list[i]));
     return size;
 }
 

@@ -9,8 +9,8 @@ static size_t pack_value_size(const Rqlite__Value *v)
     case RQLITE__VALUE__KIND_INTEGER:
         return 1 + wire_varint_size(wire_zigzag(v->integer));
     case RQLITE__VALUE__KIND_REAL: return 1 + 8;
-    case RQLITE__VALUE__KIND_TEXT: return pack_bytes_size(v->text.len);
-    case RQLITE__VALUE__KIND_BLOB: return pack_bytes_size(v->blob.len);
+    case RQLITE__VALUE__KIND_TEXT: return wire_bytes_size(v->text.len);
+    case RQLITE__VALUE__KIND_BLOB: return wire_bytes_size(v->blob.len);
     default: return 0;
     }
 }
@@ -40,7 +40,7 @@ static size_t pack_parameter_size(const Rqlite__Parameter *p)
 {
     size_t n = strlen(p->name);
 
-    return pack_bytes_size(pack_value_size(p->value)) + (n > 0 ? pack_bytes_size(n) : 0);
+    return wire_bytes_size(pack_value_size(p->value)) + (n > 0 ? wire_bytes_size(n) : 0);
 }
 
 static uint8_t *pack_put_parameter(uint8_t *to, const Rqlite__Parameter *p)
@@ -57,7 +57,7 @@ size_t pack_parameters_size(Rqlite__Parameter *const *list, size_t n)
 {
     size_t size = 0;
 
-    for (size_t i = 0; i < n; i++) size += pack_bytes_size(pack_parameter_size(list[i]));
+    for (size_t i = 0; i < n; i++) size += wire_bytes_size(pack_parameter_size(list[i]));
     return size;
 }
 

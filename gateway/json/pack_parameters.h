@@ -8,12 +8,6 @@
 #include "core/base/wire.h"
 #include "proto/command.pb-c.h"
 
-/* A field of n bytes, its tag and length included. */
-static inline size_t pack_bytes_size(size_t n)
-{
-    return 1 + wire_varint_size(n) + n;
-}
-
 static inline uint8_t *pack_put_bytes(uint8_t *to, uint8_t tag, const void *data,
                                       size_t n)
 {

@@ -252,21 +252,6 @@ enum err store_get_file(struct store *s, const char *name, int fd, uint64_t *siz
     return e;
 }
 
-static enum err store_take_buf(void *arg, const void *data, size_t len, struct why *why)
-{
-    struct buf *b = arg;
-
-    buf_append(b, data, len);
-    if (!buf_error(b)) return ERR_OK;
-    return why_set(why, buf_error(b), "the object is too large to be held in memory");
-}
-
-enum err store_get_buf(struct store *s, const char *name, struct buf *out,
-                       struct why *why)
-{
-    return store_get(s, name, &(struct store_sink){store_take_buf, out}, why);
-}
-
 /* --- the rest --------------------------------------------------------------------- */
 
 enum err store_id(struct store *s, const char *name, char id[STORE_ID_MAX + 1],

@@ -96,9 +96,6 @@ MUST_USE enum err store_get(struct store *s, const char *name,
 /* The same into fd, from its beginning; size may be NULL. */
 MUST_USE enum err store_get_file(struct store *s, const char *name, int fd,
                                  uint64_t *size, struct why *why);
-/* The same behind what is in out, whose limit gives ERR_TOO_BIG. */
-MUST_USE enum err store_get_buf(struct store *s, const char *name, struct buf *out,
-                                struct why *why);
 
 /* The id that was put with it, "" if none; a directory keeps that of the last put which had
  * one.  ERR_NOT_FOUND. */

@@ -62,6 +62,22 @@ static enum err put(const char *name, const char *text, bool if_absent)
     return store_put(store, &p, &why);
 }
 
+static enum err store_take_buf(void *arg, const void *data, size_t len,
+                               struct why *reason)
+{
+    struct buf *b = arg;
+
+    buf_append(b, data, len);
+    if (!buf_error(b)) return ERR_OK;
+    return why_set(reason, buf_error(b), "the object is too large to be held in memory");
+}
+
+static enum err store_get_buf(struct store *s, const char *name, struct buf *out,
+                              struct why *reason)
+{
+    return store_get(s, name, &(struct store_sink){store_take_buf, out}, reason);
+}
+
 static void assert_holds(const char *name, const char *text)
 {
     struct buf b;
