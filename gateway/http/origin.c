@@ -235,6 +235,8 @@ static bool origin_is_proxied(const struct http_request *r, struct span origin,
     if (page.scheme.n == 0 || (open && !ours)) return false;
     if (origin_next_item(&hosts, &first)) proxy = origin_place_of(first);
     if (proxy.port.n == 0) (void)origin_next_item(&ports, &proxy.port);
+    /* nginx's $host drops the port, which must not admit a page on port 80. */
+    if (proxy.port.n == 0 && origin_same(proxy.host, to->host)) proxy.port = to->port;
     if (origin_same_place(&page, &proxy)) return true;
     /* The value matters: Android's WebView adds this header to every request. */
     return script && strcmp(script, "console") == 0 &&

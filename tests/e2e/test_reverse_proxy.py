@@ -77,6 +77,8 @@ def test_large_backup_downloads_behind_nginx(nginx, browser):
     ("http://nas:8080", CONSOLE, 200),
     ("http://nas:3000", {"X-Forwarded-Host": "nas:8080"}, 403),
     ("http://nas:3000", {"Host": "nas"}, 403),
+    ("http://nas", {"Host": "nas:8080", "X-Forwarded-Host": "nas"}, 403),
+    ("http://nas", {"Host": "nas:4001", "X-Forwarded-Host": "nas", **CONSOLE}, 200),
     ("http://nas:3000", {"X-Requested-With": "com.example.webview"}, 403),
     ("http://nas:3000", {**CONSOLE, "Sec-Fetch-Site": "same-site"}, 403),
     ("http://other.example", {**CONSOLE, "X-Forwarded-Host": "other.example"}, 403),
