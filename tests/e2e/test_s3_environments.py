@@ -121,6 +121,13 @@ def test_no_proxy_has_the_syntax_of_go(no_proxy, direct, s3, serve, restore):
             http_proxy=f"http://127.0.0.1:{proxy.port}", NO_PROXY=no_proxy.replace("PORT", str(s3.port)))
 
 
+def test_upper_case_http_proxy_applies_to_the_store_only(s3, serve, restore):
+    proxy = "http://127.0.0.1:%d" % serve(buckets.Web(lambda q: buckets.s3_error(403, "ViaProxy"))).port
+    sub = {"endpoint": f"http://s3.corp.localhost:{s3.port}"}
+    restore(s3, sub, "ViaProxy", HTTP_PROXY=proxy)
+    restore(s3, {**sub, **NO_KEYS}, HTTP_PROXY=proxy, NO_PROXY=".corp.localhost")
+
+
 def back_up_rows(node, path, n):
     node.start("-auto-backup", path)
     for i in range(n):

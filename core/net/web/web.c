@@ -296,6 +296,17 @@ static void web_add_no_proxy(struct buf *list, const char *entry, const char *po
         buf_printf(list, "%.*s,", (int)hp.host_len, hp.host);
 }
 
+/* Go reads upper-case HTTP_PROXY. libcurl reads every other spelling, and those win. */
+static const char *web_upper_case_proxy(const char *url)
+{
+    const char *proxy = getenv("HTTP_PROXY");
+
+    if (web_given(getenv("http_proxy")) || web_given(getenv("all_proxy")) ||
+        web_given(getenv("ALL_PROXY")))
+        return NULL;
+    return web_given(proxy) && strncasecmp(url, "http://", 7) == 0 ? proxy : NULL;
+}
+
 static bool web_set_proxy(CURL *c, const struct web_request *q)
 {
     const char *given = getenv(web_given(getenv("no_proxy")) ? "no_proxy" : "NO_PROXY");
@@ -305,6 +316,7 @@ static bool web_set_proxy(CURL *c, const struct web_request *q)
     CURLU *u;
 
     if (!q->proxy) return curl_easy_setopt(c, CURLOPT_PROXY, "") == CURLE_OK;
+    if (curl_easy_setopt(c, CURLOPT_PROXY, web_upper_case_proxy(q->url))) return false;
     if (!web_given(given)) return true;
     u = curl_url();
     if (u && !curl_url_set(u, CURLUPART_URL, q->url, 0))
