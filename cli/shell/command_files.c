@@ -499,6 +499,27 @@ static FILE *files_from_utf16(struct session *s, FILE *f, const char *path)
     return NULL;
 }
 
+bool files_convert_stdin(struct session *s, const char *name)
+{
+    char mark[2], words[WORDS_ERRNO_MAX];
+
+    if (lseek(STDIN_FILENO, 0, SEEK_CUR) != 0 || pread(STDIN_FILENO, mark, 2, 0) != 2 ||
+        !text_is_utf16(mark, 2))
+        return true;
+    FILE *f = fdopen(dup(STDIN_FILENO), "r");
+
+    if (f) {
+        f = files_from_utf16(s, f, name);
+        if (!f) return false;
+    }
+    bool ok = f && dup2(fileno(f), STDIN_FILENO) >= 0;
+
+    if (!ok) session_fail(s, "read %s: %s", name, words_errno(errno, words));
+    if (f) fclose(f);
+    rewind(stdin);
+    return ok;
+}
+
 /* Opens a file to send, which must be seekable and no directory. */
 static FILE *files_open_upload(struct session *s, const char *path)
 {

@@ -104,7 +104,7 @@ static int import_read_quoted(struct import *im)
 
     while ((c = import_next_byte(im)) != EOF) {
         if (c == '"' && (c = import_next_byte(im)) != '"') {
-            if (c == '\r') c = import_next_byte(im);
+            while (c == '\r') c = import_next_byte(im);
             if (c == im->separator || c == '\n' || c == EOF) return c;
             break;
         }
@@ -127,8 +127,9 @@ static enum field_end import_read_field(struct import *im, bool *quoted)
     for (; !*quoted && c != EOF && c != im->separator && c != '\n';
          c = import_next_byte(im))
         buf_append_u8(&im->field, (uint8_t)c);
-    if (!*quoted && c != im->separator && im->field.len > 0 &&
-        im->field.data[im->field.len - 1] == '\r')
+    /* Python's csv module ends lines with CR CR LF in a Windows text file. */
+    while (!*quoted && c != im->separator && im->field.len > 0 &&
+           im->field.data[im->field.len - 1] == '\r')
         buf_truncate(&im->field, im->field.len - 1);
     if (c == '\n') im->next_line++;
     if (im->foreign_line == 0 &&
@@ -266,6 +267,18 @@ static bool import_ignores_blank_lines(const struct import *im)
     return json_array_size(im->columns) > 1 || im->n_columns != 1;
 }
 
+/* In concatenated files, a byte-order mark would hide the repeated header. */
+static void import_skip_repeated_bom(struct import *im)
+{
+    if (im->ahead.len - im->ahead_at < 3 ||
+        memcmp(im->ahead.data + im->ahead_at, "\xef\xbb\xbf", 3) != 0)
+        return;
+    json_t *record = import_peek(im, im->ahead_at + 3, im->separator);
+
+    if (json_equal(record, im->header)) im->ahead_at += 3;
+    json_decref(record);
+}
+
 /* Append a record's values to the statement; gives their number, 0 at the end of the
  * file. */
 static size_t import_read_record(struct import *im)
@@ -275,6 +288,7 @@ static size_t import_read_record(struct import *im)
     bool quoted;
 
     if (import_ignores_blank_lines(im)) (void)import_skip_blank_lines(im);
+    import_skip_repeated_bom(im);
     im->fields = (struct import_fields){0};
     im->line = im->next_line;
     if (im->n_rows == 0) json_array_clear(im->first);

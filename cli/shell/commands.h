@@ -38,6 +38,10 @@ const char *commands_syntax(const char *line);
 /* The commands part of the manual page. */
 void commands_man(FILE *out);
 
+/* If standard input is a UTF-16 file, replace it with a UTF-8 copy. Returns false after
+ * reporting an error (command_files.c). */
+bool files_convert_stdin(struct session *s, const char *name);
+
 /* --- handlers that have files of their own; arg is trimmed, "" if there is none, and
  * without the quotes of its only word --- */
 

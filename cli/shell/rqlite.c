@@ -190,7 +190,13 @@ static enum err rqlite_run(struct session *s, const struct options *o,
     enum err e = ERR_OK;
 
     s->goes_on = o->n_statements > 0;
-    if (*o->file || o->n_statements == 0) e = session_run(s, how, why);
+    if (*o->file || o->n_statements == 0) {
+        if (!files_convert_stdin(s, *o->file ? o->file : "the input")) {
+            *how = SESSION_FAILED;
+            return ERR_OK;
+        }
+        e = session_run(s, how, why);
+    }
     if (!e && *how != SESSION_INTERRUPTED && s->exit_status == 0 && o->n_statements > 0)
         *how = session_run_words(s, o->statements, (size_t)o->n_statements);
     return e;

@@ -1186,7 +1186,11 @@ static bool script_is_text(struct session *s, FILE *f, const char *line, size_t 
                ? "the file is a SQLite database, no script: take .restore"
                : "the file is no text, so nothing of it was run");
     if (text_is_utf16(line, len))
-        session_warn("the input is UTF-16; run it with .read FILE, which converts it");
+        session_warn("the input is UTF-16; run it with -f FILE, which converts it");
+    else if (len > 3 &&
+             ((line[0] && !line[1] && !line[3]) || (!line[0] && line[1] && !line[2])))
+        session_warn("the input may be UTF-32, or UTF-16 without a byte-order mark; "
+                     "convert it to UTF-8");
     session_stop(s);
     return false;
 }

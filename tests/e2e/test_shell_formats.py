@@ -121,3 +121,28 @@ def test_blob_output_warns_and_the_script_continues(server, tmp_path):
         assert done.returncode == 0 and "AP8=" in done.stdout and "base64" in done.stderr
     out = commands(server, ".mode list", ".once f", "SELECT x'00ff';", ".import f list", cwd=tmp_path)
     assert "nothing was imported: blobs" in out
+
+
+def test_import_takes_doubled_carriage_returns(server, tmp_path):
+    run_import(server, tmp_path / "f", 'a,b\r\r\n1,tea\r\r\n2,"rye\r"\r\r\n', table="new")
+    assert server.query("SELECT b FROM new") == [["tea"], ["rye\r"]]
+
+
+def test_import_warns_of_concatenated_files_with_byte_order_marks(server, tmp_path):
+    for table in "t", "new":
+        assert "repeating the header" in run_import(server, tmp_path / "f", '\ufeff"name",unit_price\ntea,1\n' * 2, table=table)
+
+
+def test_file_option_converts_utf16(server, tmp_path):
+    def run(content):
+        (tmp_path / "f").write_bytes(content)
+        return shell(*server.address, "-f", tmp_path / "f")
+
+    text = "DROP TABLE IF EXISTS t;\r\n" + "-- padding\r\n" * 1000 + "CREATE TABLE t AS SELECT 'é%s';\r\n"
+    for encoding in "utf-16-le", "utf-16-be":
+        content = ("\ufeff" + text % encoding).encode(encoding)
+        assert run(content).returncode == 0
+        for broken, cause in (content[:-1], "half a character"), (content[2:], "byte-order mark"):
+            done = run(broken)
+            assert done.returncode == 1 and cause in done.stderr
+        assert server.one("SELECT * FROM t") == "é" + encoding
