@@ -80,7 +80,7 @@ static void run_add_step(struct hrana_call *c, struct hrana_statement *s,
     if (hrana_needs_rowid_query(c, s)) run_add(c, &rowid_sql);
 }
 
-/* With a key, the router can resend a write to the next leader. */
+/* With a key, the router can resend a forwarded write to the next leader. */
 static bool run_make_idempotent(struct hrana_call *c)
 {
     struct hrana_sender *s = &c->sender;
@@ -93,7 +93,6 @@ static bool run_make_idempotent(struct hrana_call *c)
         snprintf(s->key, sizeof s->key, "%016" PRIx64 "%016" PRIx64, rand_entropy(),
                  rand_entropy());
     }
-    c->query.base.kind = REQUEST_MIXED;
     c->query.base.once = true;
     c->message.once_serial = ++s->serial;
     return build_idempotent(&c->message, &c->x->arena, c->user, s->key);
@@ -104,11 +103,12 @@ static bool run_submit(struct hrana_call *c)
 {
     bool ok = !arena_failed(&c->x->arena);
 
+    if (c->message.rows) c->query.base.kind = REQUEST_MIXED;
     if (ok && c->action >= HRANA_DO_OPEN)
         ok = build_transact(&c->query,
                             c->action == HRANA_DO_OPEN ? NULL : c->pipeline.stream.token,
                             c->message.rows);
-    else if (ok && c->message.rows)
+    else if (ok && c->message.rows && !router_is_leader(backend_of(c->x)->router))
         ok = run_make_idempotent(c);
     if (ok) {
         backend_submit(c->x, &c->query.base);

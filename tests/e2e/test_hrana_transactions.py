@@ -1,6 +1,8 @@
 """libSQL's HTTP protocol: transactions, migrations and failover."""
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
-from conftest import IN_SOAK
+from conftest import IN_SOAK, wait_until
 from hrana import AUTOCOMMIT, CLOSE, INSERT, TABLE, Stream, batch, describe, ok, sequence, store, transaction
 
 BUSY, ERROR = "SQLITE_BUSY", "SQLITE_ERROR"
@@ -166,6 +168,26 @@ def test_the_leaders_death_aborts_a_transaction(brisk, cluster):
     assert s("ROLLBACK", AUTOCOMMIT) == ["ok", True]
     assert committing("COMMIT", AUTOCOMMIT) == [BUSY, True]
     assert keys(node) == []
+
+
+def test_forwarded_writes_apply_once_across_a_failover(brisk, cluster):
+    node = cluster.start(3).follower()
+    leader = cluster.leader()
+    node.write(TABLE)
+    outcomes = []
+
+    def write():
+        for _ in range(100):
+            outcomes.extend(Stream(node)("INSERT INTO t DEFAULT VALUES"))
+
+    with ThreadPoolExecutor(4) as pool:
+        for _ in range(4):
+            pool.submit(write)
+        wait_until(lambda: len(outcomes) > 20, "the first writes")
+        leader.kill()
+    cluster.leader()
+    assert len(outcomes) == 400 and set(outcomes) <= {"ok", BUSY, "SQLITE_IOERR"}
+    assert outcomes.count("ok") <= len(keys(node)) <= 400 - outcomes.count(BUSY)
 
 
 @pytest.mark.parametrize("before, write", [([], INSERT), pytest.param([], transaction(INSERT), marks=IN_SOAK),

@@ -169,6 +169,11 @@ bool router_has_leader(struct router *router, struct why *why)
     return false;
 }
 
+bool router_is_leader(struct router *router)
+{
+    return atomic_load(&router->open) && node_is_leader(router->node);
+}
+
 struct feed *router_feed(struct router *router)
 {
     return atomic_load(&router->open) ? past_feed(router->node) : NULL;

@@ -95,6 +95,9 @@ void router_submit(struct router *router, struct request *q);
  * so.  Does not block. */
 bool router_has_leader(struct router *router, struct why *why);
 
+/* Whether this node is the leader. Only a hint: it may change at any time. */
+bool router_is_leader(struct router *router);
+
 /* What this node has applied, for who follows it; NULL until router_start().  It lives as long as
  * the node. */
 struct feed *router_feed(struct router *router);
