@@ -27,7 +27,7 @@ type rows struct {
 }
 
 // receive buffers one message, or all. The status is always read with the last
-// message, because nodes limit cancellations.
+// message, so a complete call is not cancelled.
 func (r *rows) receive(all bool) error {
 	for {
 		var message pb.Response

@@ -508,6 +508,9 @@ static int http2_on_frame_sent(nghttp2_session *session, const nghttp2_frame *fr
     if (frame->hd.type == NGHTTP2_RST_STREAM &&
         http2_is_for_mistake(frame->rst_stream.error_code))
         http2_count_reset(arg);
+    /* Each response earns one reset, so a client may always close a cursor early. */
+    if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_RESPONSE)
+        http2_of(arg)->resets_left += 1;
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
     if (!(frame->hd.flags & NGHTTP2_FLAG_END_STREAM)) return 0;
     e = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
@@ -688,6 +691,8 @@ static int http2_session_new(nghttp2_session **out, struct hconn *c)
     if (!e) {
         nghttp2_option_set_no_auto_window_update(option, 1); /* see http2_on_data() */
         nghttp2_option_set_no_closed_streams(option, 1);
+        /* http2_count_reset() replaces nghttp2's limit, which ignores responses. */
+        nghttp2_option_set_stream_reset_rate_limit(option, UINT32_MAX, UINT32_MAX);
         e = nghttp2_session_server_new3(out, cb, c, option, &mem);
         nghttp2_option_del(option);
     }

@@ -1,9 +1,11 @@
 """gRPC byte by byte, with nghttp as the client. tests/clients/test_stock_*.py use real gRPC libraries."""
 import gzip
 import re
+import socket
 import struct
 import subprocess
 
+import frames
 from conftest import PATIENCE, wait_until
 from peer import field, statements
 from protobuf_wire import select
@@ -93,3 +95,16 @@ def test_streams_round_trip_with_gzip(node):
     query = statements("SELECT * FROM t")
     assert select(call(node, QUERY, query, GZIP), 1, 3, 1, 3) == [b"%500d" % i for i in range(1, 1001)]
     assert len(nghttp(node, QUERY, frame(query), [GZIP])) < 100_000
+
+
+def test_cancelling_calls_that_have_a_response_keeps_the_connection(node):
+    headers = frames.request("/" + QUERY, "POST", ("content-type", "application/grpc"))
+    with frames.Client(node.start().http) as c:
+        c.s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        for stream in range(1, 4000, 2):  # beyond our burst and nghttp2's
+            c.send(frames.frame(frames.HEADERS, frames.END_HEADERS, stream, headers),
+                   frames.frame(frames.DATA, frames.END_STREAM, stream, frame(statements("SELECT zeroblob(1000)"))))
+            # The connection window is never extended, so most responses stay unfinished.
+            last = c.until(lambda kind, _, on, __, stream=stream: kind == frames.GOAWAY or on == stream)[1]
+            assert last and last[0] == frames.HEADERS
+            c.send(frames.frame(frames.RST_STREAM, 0, stream, struct.pack(">I", 8)))

@@ -26,7 +26,7 @@ class Reply:
             self._call.cancel()
 
     async def receive(self, messages: float = math.inf) -> None:
-        """Buffer messages. The status is always read with the last one, because nodes limit cancellations."""
+        """Buffer messages. The status is always read with the last one, so a complete call is not cancelled."""
         while self._call is not None and (messages > 0 or self.session is not None):
             try:
                 message = await self._transport.read(self._call)
