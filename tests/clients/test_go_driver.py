@@ -60,9 +60,11 @@ def test_fresh_stubs_work_on_a_follower_and_match_the_drivers(cluster, tmp_path)
     plugins = Path(ROOT, "build/stub-generators/bin")
     for plugin in re.findall(r"go install (\S+)", Path(ROOT, "clients/generate-stubs").read_text()):
         go(tmp_path, "install", plugin, GOBIN=str(plugins))
-    subprocess.check_call([sys.executable, "-m", "grpc_tools.protoc", f"-I{ROOT}/proto", "--go_out=.", "--go-grpc_out=.",
-                           *Path(ROOT).glob("proto/rqlite/v1/*.proto")], cwd=tmp_path, env={**os.environ, "PATH": str(plugins)})
+    command = re.search(r"^python (.*--go_out.*)", Path(ROOT, "proto/README.md").read_text(), re.M)[1]
+    (tmp_path / "proto").symlink_to(Path(ROOT, "proto"))
+    subprocess.check_call(f'"{sys.executable}" {command}', shell=True, cwd=tmp_path, env={**os.environ, "PATH": str(plugins)})
     fresh = tmp_path / "rqlited"
+    shutil.copytree(tmp_path / "rqlite/v1", fresh / "rqlitev1")
     for file in DRIVER / "go.mod", DRIVER / "go.sum", SOURCE / "stubs/main.go":
         shutil.copy(file, fresh)
     assert go(fresh, "run", ".", hosts(cluster.start(2).follower())) == "42 2\n"
