@@ -119,6 +119,9 @@ func (c *conn) send(ctx context.Context, s *statement, args []driver.NamedValue)
 		r, err = c.route(ctx, s, request)
 		return err
 	})
+	if errors.Is(err, ErrConstraint) { // ROLLED_BACK ends the transaction, and Commit must fail
+		c.tx.token, c.tx.wrote = "", true
+	}
 	if err != nil {
 		c.tx.lost = c.tx.token != "" && !errors.Is(err, ErrAccessDenied)
 		return nil, err

@@ -40,22 +40,6 @@ static struct grpc_status grpc_sql_complete(struct sql_call *s)
                        "the statements ran, but their results exceed -http-max-memory");
 }
 
-/* OR ROLLBACK or RAISE(ROLLBACK) ended the transaction. That is no conflict, since a retry
- * would fail again. Between nodes, only the released error text identifies the case. */
-static void grpc_sql_detect_rollback(struct sql_call *s)
-{
-    static const char prefix[] = "transaction lost: a statement has rolled it back: ";
-    struct why *why = &s->base.why;
-
-    if (why->code != ERR_ABORTED || strncmp(why->text, prefix, sizeof prefix - 1) != 0)
-        return;
-    why_set(&s->batch.failure, ERR_SQL, "%s", why->text + sizeof prefix - 1);
-    s->batch.sqlite_code = 19; /* SQLITE_CONSTRAINT */
-    s->batch.undone = true;
-    s->query.tx[0] = '\0';
-    why->code = ERR_OK;
-}
-
 static void grpc_sql_done(struct grpc_call *c)
 {
     struct sql_call *s = c->state;
@@ -64,7 +48,6 @@ static void grpc_sql_done(struct grpc_call *c)
     slow_log(c->x, &s->base, s->message.statements, s->message.n_statements,
              s->batch.rows);
     if (s->base.kind == REQUEST_EXECUTE) blob_unref(s->execute.request);
-    if (s->base.kind == REQUEST_TRANSACT) grpc_sql_detect_rollback(s);
     if (why->code) {
         bool rolled_back = s->base.kind == REQUEST_TRANSACT && why->code == ERR_TOO_BIG;
 
@@ -139,6 +122,7 @@ static enum err grpc_sql_build(struct http_exchange *x, struct sql_call *s,
     if (e) return e;
     if (s->may_write && !s->message.rows && !interactive)
         return grpc_sql_write_only(x, s);
+    s->message.tx_reports_rollback = interactive;
     s->query.request = &s->message;
     s->query.arena = &x->arena;
     return !interactive || build_transact(&s->query, token, s->may_write) ? ERR_OK

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "core/base/conn_settings.h"
+#include "gateway/grpc/rewrite.h"
 
 #define NS_PER_MS INT64_C(1000000)
 
@@ -82,9 +83,7 @@ static enum err grpc_statement(Rqlite__Statement *out, Rqlite__V1__Statement *in
     if (in->sql.len > 0 && memchr(sql, '\0', in->sql.len))
         return why_set(why, ERR_INVALID,
                        "SQL contains a NUL character; pass the text as a parameter");
-    /* The engine skips an empty string, which would shift the indexes of later results. */
-    out->sql = in->sql.len > 0 ? arena_strndup(arena, sql, in->sql.len)
-                               : arena_strdup(arena, " ");
+    out->sql = grpc_rewrite_sql(arena, sql, in->sql.len);
     return out->sql ? grpc_parameters(out, in, arena, why)
                     : why_set(why, ERR_NOMEM, "out of memory");
 }

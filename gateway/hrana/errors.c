@@ -46,16 +46,8 @@ static const char *errors_code_of(enum err code)
 
 struct hrana_error hrana_error_of_request(struct why *why, bool may_commit)
 {
-    static const char rolled_back[] =
-        "transaction lost: a statement has rolled it back: ";
     struct hrana_error e = {errors_code_of(why->code), why->text, NULL};
 
-    /* ON CONFLICT ROLLBACK or RAISE(ROLLBACK), where a retry would not help. Between nodes,
-     * only this stable text distinguishes it from a conflict. */
-    if (why->code == ERR_ABORTED &&
-        strncmp(why->text, rolled_back, strlen(rolled_back)) == 0)
-        return (struct hrana_error){"SQLITE_CONSTRAINT", why->text + strlen(rolled_back),
-                                    NULL};
     if (!*why->text) why_set(why, why->code, "%s", err_name(why->code));
     if (may_commit && outcome_is_unknown(why->code)) {
         if (!e.code) e.code = "SQLITE_IOERR";

@@ -18,17 +18,6 @@ static void statement_fail(struct hrana_statement *s, const char *code,
     if (!s->error.code) s->error = (struct hrana_error){code, message, NULL};
 }
 
-/* Consume the next token if it is this word. */
-static bool statement_take(const char **at, const char *end, const char *word)
-{
-    const char *next = *at;
-    struct db_token t;
-
-    if (!sql_token(&next, end, &t) || !sql_token_is(&t, word)) return false;
-    *at = next;
-    return true;
-}
-
 size_t statement_next(const char **sql, const char *end)
 {
     const char *closing;
@@ -80,10 +69,9 @@ static enum hrana_verb statement_control_verb(struct hrana_statement *s)
     size_t mode = 0;
 
     (void)sql_token(&at, s->end, &t);
-    while (s->verb == HRANA_BEGIN && mode < MODES &&
-           !statement_take(&at, s->end, modes[mode]))
+    while (s->verb == HRANA_BEGIN && mode < MODES && !sql_take(&at, s->end, modes[mode]))
         mode++;
-    if (statement_take(&at, s->end, "transaction") && sql_token(&at, s->end, &t) &&
+    if (sql_take(&at, s->end, "transaction") && sql_token(&at, s->end, &t) &&
         !sql_token_is_name(&t))
         at = t.at;
     if (at != s->end) return s->verb == HRANA_ROLLBACK ? HRANA_ROLLBACK_TO : HRANA_OTHER;
@@ -95,12 +83,12 @@ static enum hrana_verb statement_pragma_verb(const char *at, const char *end)
 {
     static const char *const values[] = {"off", "on", "0", "1", "false", "true"};
 
-    if (statement_take(&at, end, "pragma") && statement_take(&at, end, "foreign_keys") &&
-        statement_take(&at, end, "="))
+    if (sql_take(&at, end, "pragma") && sql_take(&at, end, "foreign_keys") &&
+        sql_take(&at, end, "="))
         for (size_t i = 0; i < sizeof values / sizeof *values; i++) {
             const char *rest = at;
 
-            if (statement_take(&rest, end, values[i]) && rest == end)
+            if (sql_take(&rest, end, values[i]) && rest == end)
                 return i % 2 ? HRANA_KEYS_ON : HRANA_KEYS_OFF;
         }
     return HRANA_PRAGMA;
@@ -304,10 +292,10 @@ static char *statement_select_returning(const struct hrana_statement *s, const c
 
     if (end < list) end = s->end; /* the LIMIT of an INSERT ... SELECT */
     (void)sql_token(&at, end, &t);
-    if (statement_take(&at, end, "or")) (void)sql_token(&at, end, &t);
-    if (!statement_take(&at, end, "into")) (void)statement_take(&at, end, "from");
+    if (sql_take(&at, end, "or")) (void)sql_token(&at, end, &t);
+    if (!sql_take(&at, end, "into")) (void)sql_take(&at, end, "from");
     const char *table = at;
-    while (sql_token(&at, end, &t) && statement_take(&at, end, ".")) continue;
+    while (sql_token(&at, end, &t) && sql_take(&at, end, ".")) continue;
     return arena_printf(arena, "%.*sSELECT %.*s FROM %.*s LIMIT 0",
                         (int)(s->verb_at - s->message.sql), s->message.sql,
                         (int)(end - list), list, (int)(at - table), table);
@@ -341,8 +329,8 @@ void statement_set_rowid(struct hrana_statement *s, int64_t rowid, struct arena 
 
     buf_init(&b, 0);
     for (struct db_token t; sql_token(&at, end, &t);)
-        if (sql_token_is(&t, "last_insert_rowid") && statement_take(&at, end, "(") &&
-            statement_take(&at, end, ")")) {
+        if (sql_token_is(&t, "last_insert_rowid") && sql_take(&at, end, "(") &&
+            sql_take(&at, end, ")")) {
             buf_append(&b, copied, (size_t)(t.at - copied));
             buf_printf(&b, HRANA_ROWID_OPEN "%" PRId64 HRANA_ROWID_CLOSE, rowid);
             copied = at;

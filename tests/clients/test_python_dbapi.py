@@ -121,6 +121,13 @@ def test_statement_that_rolls_back_is_not_a_conflict(db):
     assert db.execute("SELECT * FROM t").fetchall() == []
 
 
+def test_statement_that_rolls_back_ends_the_transaction_as_in_sqlite3(db):
+    plain = sqlite3.connect(":memory:")
+    plain.executescript(SCHEMA)
+    for sql in "INSERT INTO t VALUES (1, 1)", "INSERT OR ROLLBACK INTO t VALUES (1, 2)", "SELECT * FROM t":
+        assert observe(db, "execute", sql) == observe(plain, "execute", sql)
+
+
 def test_transact_loses_no_update(db, node):
     def increment(db):
         db.execute("UPDATE t SET v = ?", db.execute("SELECT v + 1 FROM t").fetchone())

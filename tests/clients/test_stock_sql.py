@@ -44,6 +44,36 @@ def test_each_statement_has_its_result(client):
         assert client.query("SELECT 1", level=level).rows == [[1]]
 
 
+def test_trailing_comments_and_semicolons_keep_the_result(client):
+    for tail in "; -- comment", ";;", " /* ; */ ; /* a */ ;\n", "; /* open":
+        assert client.query("SELECT '; --'" + tail).rows == [["; --"]]
+        assert client.execute("REPLACE INTO t VALUES(1, ';') RETURNING v" + tail).rows == [[";"]]
+    assert client.execute(";", "CREATE TRIGGER r AFTER DELETE ON t BEGIN SELECT 1; END; -- x").codes == [0, 0]
+
+
+def test_storage_pragmas_return_their_row(client):
+    pragmas = {"journal_mode=WAL;": "wal", "main.JOURNAL_MODE('delete')": "wal", "journal_mode": "wal",
+               "busy_timeout = 30": 30, "mmap_size=4096": 0}
+    for run, begin in itertools.product((client.query, client.execute), (False, True)):
+        assert run(*("PRAGMA " + p for p in pragmas), begin=begin).rows == [[v] for v in pragmas.values()]
+    for name in "locking_mode", "secure_delete", "journal_size_limit", "wal_autocheckpoint":
+        assert client.execute(f"PRAGMA {name}=-1").rows == client.execute(f"PRAGMA {name}").rows != []
+    assert client.execute("PRAGMA journal_mode=WAL; INSERT INTO t VALUES(1, 1)", "SELECT id FROM t").rows == [[1]]
+    assert client.execute("PRAGMA journal_mode=", "PRAGMA nosuch.journal_mode=WAL", "PRAGMA journal_mode(WAL").codes == [1, 1, 1]
+
+
+@pytest.mark.parametrize("atomic", [False, True])
+def test_rollback_by_a_statement_has_its_extended_code(client, atomic):
+    session = client.execute("BEGIN IMMEDIATE", "INSERT INTO t(v) VALUES('a')", begin=True).session
+    for _ in "first", "replayed":
+        with pytest.raises(grpc.RpcError) as e:
+            client.execute("INSERT OR ROLLBACK INTO t(v) VALUES('a')", "INSERT INTO t(v) VALUES('b')", session=session, atomic=atomic)
+        trailers = dict(e.value.trailing_metadata())
+        assert (trailers["rqlite-error"], trailers["rqlite-sqlite-code"]) == ("ROLLED_BACK", str(UNIQUE))
+    assert failure(lambda: client.execute("COMMIT", session=session)) == ("ABORTED", "CONFLICT")
+    assert client.execute("BEGIN IMMEDIATE", "SELECT * FROM t", begin=True).rows == []
+
+
 def test_atomic_request_is_undone_by_an_error(client):
     assert client.execute(*["INSERT INTO t(v) VALUES('a')"] * 3, atomic=True).codes == [0, UNIQUE]
     assert client.query("SELECT * FROM t").rows == []

@@ -404,6 +404,7 @@ type Statement struct {
 	unknownFields protoimpl.UnknownFields
 
 	// If this holds several statements, all run and the last gives the result.
+	// After a write in the same string, only RETURNING gives rows.
 	Sql string `protobuf:"bytes,1,opt,name=sql,proto3" json:"sql,omitempty"`
 	// Bound by position.
 	Parameters []*Value `protobuf:"bytes,2,rep,name=parameters,proto3" json:"parameters,omitempty"`

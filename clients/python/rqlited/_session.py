@@ -79,6 +79,8 @@ class Session:
             reply = await self.transport.retry(lambda: self._route(verb, request), commits)
         except BaseException as error:
             self._lost = bool(self.token) and not isinstance(error, errors.AccessDenied)
+            if isinstance(error, sqlite3.IntegrityError):  # ROLLED_BACK: as in sqlite3, the transaction is over
+                self._reset()
             raise
         self._wrote |= verb not in (*_sql.READS, "BEGIN")
         if reply.session is not None:

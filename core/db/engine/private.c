@@ -192,7 +192,8 @@ static enum err private_look_at_memory(const struct db_private *p, struct why *w
 
 /* A statement has run, and fatal is what db_run_step() said of it. */
 static enum err private_judge(struct db_private *p, const struct db_stepper *s,
-                              const struct why *fatal, bool *counts, struct why *why)
+                              const struct why *fatal, struct private_run *run,
+                              struct why *why)
 {
     const struct db *d = p->db;
     char text[DB_ALLOWANCE_TEXT];
@@ -205,12 +206,12 @@ static enum err private_judge(struct db_private *p, const struct db_stepper *s,
     if (e) return e;
     if (s->unheard) return why_set(why, ERR_TOO_BIG, "its results were not all taken");
     /* What was broken off at some time would not be so again. */
-    *counts = !(over && s->rc) && !spent && !fatal->code;
-    if (!*counts && open && s->reads && !fatal->code && over != DB_OVER_LEFT &&
+    run->counts = !(over && s->rc) && !spent && !fatal->code;
+    if (!run->counts && open && s->reads && !fatal->code && over != DB_OVER_LEFT &&
         over != DB_OVER_IN_THE_WAY)
         return ERR_OK;
     bool no_disk = over == DB_OVER_FILES || over == DB_OVER_DISK;
-    if (over && !*counts)
+    if (over && !run->counts)
         return why_set(why, no_disk ? ERR_TOO_BIG : ERR_ABORTED, "%s",
                        allowance_words(&p->allowance, text));
     if (spent)
@@ -219,9 +220,11 @@ static enum err private_judge(struct db_private *p, const struct db_stepper *s,
     if (fatal->code)
         return why_set(why, ERR_ABORTED, "%s",
                        p->unread.code ? p->unread.text : fatal->text);
-    return open
-               ? ERR_OK
-               : why_set(why, ERR_ABORTED, "a statement has rolled it back: %s", s->said);
+    if (open) return ERR_OK;
+    run->rolled_back = run->reports_rollback && run->sink;
+    if (run->rolled_back)
+        sink_request_failed(run->sink, s->rc, true, s->said, strlen(s->said));
+    return why_set(why, ERR_ABORTED, "a statement has rolled it back: %s", s->said);
 }
 
 /* --- a transaction ------------------------------------------------------------------ */
@@ -327,7 +330,7 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     int64_t loan = private_lend_memory(p, step);
     fatal.code = db_run_step(d, in, &s, &p->touched, &fatal);
     private_reclaim_memory(p, loan);
-    enum err e = private_judge(p, &s, &fatal, &run->counts, why);
+    enum err e = private_judge(p, &s, &fatal, run, why);
     allowance_end(&p->allowance);
     allowance_leave(before);
     p->files.main = NULL;

@@ -44,6 +44,9 @@ struct private_run {
     uint32_t rules;      /* the cluster's state machine version; 0 = DB_RULES */
     struct program_ids *chooser; /* of the ids of new rows; may be NULL */
     struct row_sink *sink;
+    /* If a statement rolls the transaction back, report that to the sink and set
+     * rolled_back. private_run() still returns ERR_ABORTED. */
+    bool reports_rollback, rolled_back;
 
     bool failed; /* results: the statement has, */
     bool counts; /* and it has to run again at COMMIT: not a read whose time was up */

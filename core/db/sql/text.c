@@ -223,6 +223,16 @@ bool sql_token_is(const struct db_token *t, const char *word)
     return !t->quoted && text_take_word(&p, end, word) && p == end;
 }
 
+bool sql_take(const char **at, const char *end, const char *word)
+{
+    const char *next = *at;
+    struct db_token t;
+
+    if (!sql_token(&next, end, &t) || !sql_token_is(&t, word)) return false;
+    *at = next;
+    return true;
+}
+
 bool sql_token_is_name(const struct db_token *t)
 {
     const char *end = t->at + t->len;

@@ -71,6 +71,8 @@ bool sql_marked(const char *sql, const char *end);
 bool sql_token(const char **sql, const char *end, struct db_token *t);
 /* Is it this word (lower case, without quotes) or this character? */
 bool sql_token_is(const struct db_token *t, const char *word);
+/* Advance past the next token if it is this word or character. */
+bool sql_take(const char **at, const char *end, const char *word);
 /* Is it a name wherever one may stand: in quotes that end, or a word that is no keyword? */
 bool sql_token_is_name(const struct db_token *t);
 /* Without its quotes, for free(); NULL when out of memory. */

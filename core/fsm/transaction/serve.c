@@ -193,6 +193,12 @@ static enum err serve_here(struct visit *v, struct row_sink *sink)
     if (v->o.begins) serve_tell_done(sink);
     e = serve_statements(v);
     v->conn_settings = private_conn_settings(t->db);
+    if (v->run.rolled_back) {
+        *v->why = (struct why){0}; /* the sink has the error */
+        serve_count(t->all, TX_ROLLBACKS);
+        table_end(t, TX_ENDED);
+        return ERR_OK;
+    }
     if (e || v->o.end == ORDER_GOES_ON) return e;
     if (v->o.end == ORDER_COMMIT &&
         private_owes_keys(t->db)) { /* as SQLite, it stays open */
@@ -369,6 +375,7 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
                               .timeout_ns = req->timeout_ns,
                               .max_disk = ts->o.max_disk,
                               .rules = now->rules,
+                              .reports_rollback = c->request->tx_reports_rollback,
                               .max_steps = ts->o.max_steps}};
     enum err e = order_read(&v.o, c->request, req, v.why);
     bool entry;

@@ -87,6 +87,13 @@ func TestParametersAndScripts(t *testing.T) {
 	equal(t, one(db, "SELECT group_concat(v) FROM t"), "2,4")
 }
 
+func TestStatementThatRollsBackIsNotAConflict(t *testing.T) {
+	tx := open("").MustBegin()
+	is(t, errorOf(tx.Exec("INSERT OR ROLLBACK INTO t(id) VALUES (1), (1)")), rqlited.ErrConstraint)
+	is(t, errorOf(tx.Exec("INSERT INTO t(id) VALUES (2)")), sql.ErrTxDone)
+	is(t, tx.Commit(), sql.ErrTxDone)
+}
+
 func TestSqlxAndColumnTypes(t *testing.T) {
 	type person struct {
 		Name   string
