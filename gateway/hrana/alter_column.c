@@ -10,7 +10,8 @@
 
 /* Returns the statements before CREATE TABLE, that statement, and those after it. Rows go to
  * an untyped copy and back, because renaming a table would rewrite or break views. Rowids,
- * indexes, triggers and the AUTOINCREMENT counter are kept. */
+ * indexes, triggers and the AUTOINCREMENT counter are kept. a.target is the table; a.stored
+ * is the column if it will hold values, which it keeps even if they were generated. */
 static const char query[] =
     "SELECT format('CREATE TABLE " COPY "(%s); INSERT INTO " COPY
     " SELECT %s FROM main.\"%w\";', cols, cols, name)"
@@ -23,15 +24,17 @@ static const char query[] =
     " || format('%s DROP TABLE " COPY "', dependents) "
     "FROM (SELECT t.name, t.sql,"
     " iif(l.wr, '', '_rowid_,') || (SELECT group_concat(format('\"%w\"', c.name))"
-    "  FROM pragma_table_info(t.name, 'main') c) AS cols,"
+    "  FROM pragma_table_xinfo(t.name, 'main') c"
+    "  WHERE NOT c.hidden OR c.name = a.stored COLLATE NOCASE) AS cols,"
     " iif(EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'),"
     "  'UPDATE sqlite_sequence SET name = %Q WHERE name = %Q;', ' ') AS move_counter,"
-    " (SELECT group_concat(d.sql || char(10) || ';', '') FROM sqlite_schema d"
+    " (SELECT group_concat(d.sql || char(10) || ';', '' ORDER BY d.rowid)"
+    "  FROM sqlite_schema d"
     "  WHERE d.type IN ('index', 'trigger') AND d.tbl_name = t.name COLLATE NOCASE) AS "
     "dependents"
-    " FROM sqlite_schema t, pragma_table_list(t.name) l"
+    " FROM a, sqlite_schema t, pragma_table_list(t.name) l"
     " WHERE t.type = 'table' AND l.schema = 'main' AND l.type = 'table'"
-    " AND t.name COLLATE NOCASE = '";
+    " AND t.name COLLATE NOCASE = a.target)";
 
 static const char *alter_unquote(const struct db_token *t, struct arena *arena)
 {
@@ -51,6 +54,17 @@ static bool alter_token_names(const struct db_token *t, const char *name)
     return same;
 }
 
+static bool alter_is_generated(const char *at, const char *end)
+{
+    int depth = 0;
+
+    for (struct db_token t; sql_token(&at, end, &t);) {
+        depth += (*t.at == '(') - (*t.at == ')');
+        if (depth == 0 && sql_token_is(&t, "as")) return true;
+    }
+    return false;
+}
+
 struct alter_column *alter_column_parse(const char *sql, const char *end,
                                         struct arena *arena)
 {
@@ -65,25 +79,36 @@ struct alter_column *alter_column_parse(const char *sql, const char *end,
 
     const struct alter_column a = {
         alter_unquote(&t[TABLE], arena), alter_unquote(&t[COLUMN], arena),
-        arena_strndup(arena, t[DEFINITION].at, (size_t)(end - t[DEFINITION].at))};
+        arena_strndup(arena, t[DEFINITION].at, (size_t)(end - t[DEFINITION].at)),
+        alter_is_generated(sql, end)};
     if (!a.table || !a.column || !a.definition ||
         !alter_token_names(&t[DEFINITION], a.column))
         return NULL;
     return arena_dup(arena, &a, sizeof a);
 }
 
-char *alter_column_query(const struct alter_column *a, struct arena *arena)
+static const char *alter_quote(const char *text, struct arena *arena)
 {
-    char *sql = arena_alloc(arena, sizeof query + 2 * strlen(a->table) + sizeof "')");
+    char *literal = arena_alloc(arena, 2 * strlen(text) + sizeof "''"), *at = literal;
 
-    if (!sql) return NULL;
-    char *at = stpcpy(sql, query);
-    for (const char *p = a->table; *p; p++) {
+    if (!literal) return NULL;
+    *at++ = '\'';
+    for (const char *p = text; *p; p++) {
         if (*p == '\'') *at++ = *p;
         *at++ = *p;
     }
-    memcpy(at, "')", sizeof "')");
-    return sql;
+    memcpy(at, "'", sizeof "'");
+    return literal;
+}
+
+char *alter_column_query(const struct alter_column *a, struct arena *arena)
+{
+    const char *table = alter_quote(a->table, arena);
+    const char *stored = a->generated ? "NULL" : alter_quote(a->column, arena);
+
+    if (!table || !stored) return NULL;
+    return arena_printf(arena, "WITH a(target, stored) AS (VALUES (%s, %s)) %s", table,
+                        stored, query);
 }
 
 /* Narrow the text of a CREATE TABLE to the definition of a column. */

@@ -14,6 +14,7 @@
 struct alter_column {
     const char *table, *column; /* unquoted */
     const char *definition;     /* starts with the column's name */
+    bool generated;             /* by the new definition */
 };
 
 /* NULL if it is another statement, renames the column or the arena has failed. */

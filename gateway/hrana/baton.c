@@ -73,6 +73,7 @@ void baton_encode(struct buf *out, const struct hrana_stream *s, const char *use
     baton_put_number(&b, s->last_rowid);
     baton_put_number(&b, s->aborted && *s->token);
     baton_put_number(&b, s->inserted);
+    baton_put_number(&b, s->keys_off_ignored);
     baton_put_number(&b, (int64_t)s->n_savepoints);
     for (size_t i = 0; i < s->n_savepoints; i++)
         baton_put_number(&b, (int64_t)s->savepoints[i]);
@@ -124,6 +125,7 @@ bool baton_decode(struct hrana_stream *s, const char *baton, const char *user,
     s->last_rowid = baton_take_number(&at, end);
     s->aborted = baton_take_number(&at, end) != 0;
     s->inserted = baton_take_number(&at, end) != 0;
+    s->keys_off_ignored = baton_take_number(&at, end) != 0;
     s->n_savepoints = (size_t)baton_take_number(&at, end);
     if (s->n_savepoints > HRANA_SAVEPOINTS_MAX) return false;
     for (size_t i = 0; i < s->n_savepoints; i++)

@@ -30,6 +30,7 @@ struct hrana_stream {
     char token[REQUEST_TX_MAX]; /* of the open transaction, or "" */
     bool aborted;               /* statements fail until COMMIT or ROLLBACK */
     bool inserted;              /* the transaction has its own last_insert_rowid() */
+    bool keys_off_ignored;      /* PRAGMA foreign_keys=OFF came inside a transaction */
     /* Hashes of savepoint names, only if SAVEPOINT opened the transaction. */
     uint64_t savepoints[HRANA_SAVEPOINTS_MAX];
     size_t n_savepoints;

@@ -22,6 +22,8 @@ enum hrana_action {
     HRANA_DO_OPEN,         /* the first step of an interactive transaction */
     HRANA_DO_CONTINUE,     /* a later one */
     HRANA_DO_PLAN,         /* the query of alter_column.h */
+    HRANA_DO_PLAN_DROP,    /* the first query of cascade_query() */
+    HRANA_DO_CHECK_DROP,   /* the second */
     HRANA_DO_COMMIT,
     HRANA_DO_DISCARD /* a rollback whose result is not reported */
 };
@@ -60,7 +62,8 @@ struct hrana_call {
     struct request_query query;
     Rqlite__QueryRequest message;
     struct hrana_results results;
-    struct buf script; /* the result of HRANA_DO_PLAN */
+    struct buf script; /* the result of HRANA_DO_PLAN or HRANA_DO_PLAN_DROP */
+    Rqlite__Statement drop_check;
     struct hrana_sender sender;
     struct buf *idle_senders; /* of this thread */
 

@@ -264,6 +264,7 @@ static void decode_sequence(struct decoder *d, const char *sql, struct hrana_req
 
         statement_parse(&r->steps[i].statement, sql, len, d->arena);
         statement_bind(&r->steps[i].statement, NULL, 0, false, d->arena);
+        r->alters_column |= r->steps[i].statement.alter_column != NULL;
         if (i > 0)
             r->steps[i].condition = arena_dup(d->arena, &previous, sizeof previous);
         sql += len;

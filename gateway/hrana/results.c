@@ -39,6 +39,8 @@ static bool results_on_row(struct row_sink *sink, const struct db_value *values,
             &c->script,
             c->encoder.request->steps[c->encoder.at.step].statement.alter_column, values,
             n);
+    if (c->action == HRANA_DO_PLAN_DROP && n == 1 && values->type == DB_TEXT)
+        buf_append(&c->script, values->u.s.p, values->u.s.n);
     if (!results_current(c)) return true;
     if (c->results.awaits_rowid) {
         if (n > 0 && values->type == DB_INTEGER) c->results.rowid = values->u.i;

@@ -18,6 +18,7 @@
 #include "gateway/common/slow.h"
 #include "gateway/hrana/batch.h"
 #include "gateway/hrana/call.h"
+#include "gateway/hrana/cascade.h"
 #include "gateway/hrana/errors.h"
 
 #define ABORTED                                                                          \
@@ -29,9 +30,7 @@
         .sql = (char *)(text)                                                            \
     }
 
-static Rqlite__Statement cascade_sql = FIXED(
-    "SELECT 1 FROM sqlite_schema t, pragma_foreign_key_list(t.name) "
-    "WHERE t.type = 'table' AND on_delete NOT IN ('NO ACTION', 'RESTRICT') LIMIT 1");
+static Rqlite__Statement cascade_sql = FIXED(CASCADE_ANY_QUERY);
 static Rqlite__Statement commit_sql = FIXED("COMMIT");
 static Rqlite__Statement rollback_sql = FIXED("ROLLBACK");
 static Rqlite__Statement rowid_sql = FIXED("SELECT last_insert_rowid()");
@@ -74,8 +73,16 @@ static void run_add(struct hrana_call *c, Rqlite__Statement *statement)
 static void run_add_step(struct hrana_call *c, struct hrana_statement *s,
                          bool after_insert)
 {
-    if (!after_insert)
-        statement_set_rowid(s, c->pipeline.stream.last_rowid, &c->x->arena);
+    struct hrana_stream *stream = &c->pipeline.stream;
+
+    /* SQLite ignores this PRAGMA in a transaction, and a later DROP would cascade. */
+    if (s->verb == HRANA_KEYS_ON || s->verb == HRANA_KEYS_OFF)
+        stream->keys_off_ignored =
+            s->verb == HRANA_KEYS_OFF &&
+            conn_settings_get(stream->settings, CONN_FOREIGN_KEYS) != 0;
+    if (c->action == HRANA_DO_ATOMIC || c->action == HRANA_DO_WRITE)
+        c->message.no_keys |= stream->keys_off_ignored && s->verb == HRANA_DROP;
+    if (!after_insert) statement_set_rowid(s, stream->last_rowid, &c->x->arena);
     run_add(c, &s->message);
     if (hrana_needs_rowid_query(c, s)) run_add(c, &rowid_sql);
 }
@@ -132,7 +139,7 @@ static bool run_single(struct hrana_call *c, enum hrana_action action,
 /* n steps from BEGIN through COMMIT, as one log entry or one read. */
 static bool run_atomic(struct hrana_call *c, struct hrana_step *steps, size_t n)
 {
-    bool inserted = false, writes = false, keys_off = false;
+    bool inserted = false, writes = false;
     struct hrana_position start = c->encoder.at;
 
     encode_success(&c->encoder, 0, NULL);
@@ -144,9 +151,6 @@ static bool run_atomic(struct hrana_call *c, struct hrana_step *steps, size_t n)
         run_add_step(c, s, inserted);
         inserted |= s->verb == HRANA_INSERT;
         writes |= s->verb != HRANA_SELECT;
-        /* SQLite ignores this PRAGMA in a transaction, and the DROP would cascade. */
-        keys_off |= s->verb == HRANA_KEYS_OFF;
-        c->message.no_keys |= keys_off && s->verb == HRANA_DROP;
     }
     run_add(c, &sentinel_sql); /* shows whether the transaction ran to its end */
     c->message.transaction = true;
@@ -195,6 +199,35 @@ static bool run_report_cascade(struct hrana_call *c)
                     "PRAGMA foreign_keys=OFF has no effect on a connection that closes "
                     "right after it, and ON DELETE actions would still run; use "
                     "migrate(), executeMultiple() or drizzle-kit's turso dialect");
+}
+
+/* An open transaction cannot turn foreign keys off. If it tried to, DROP TABLE runs only
+ * after a check that no child rows are at risk. */
+static bool run_plan_drop(struct hrana_call *c, const struct hrana_statement *s)
+{
+    buf_clear(&c->script);
+    run_prepare(c, HRANA_DO_PLAN_DROP, 0);
+    run_add(c, cascade_query(s, &c->x->arena));
+    return run_submit(c);
+}
+
+static bool run_check_drop(struct hrana_call *c)
+{
+    buf_append_u8(&c->script, 0);
+    if (buf_error(&c->script)) return run_fail(c, "SQLITE_NOMEM", "out of memory");
+    c->drop_check = (Rqlite__Statement)FIXED(c->script.data);
+    run_prepare(c, HRANA_DO_CHECK_DROP, 0);
+    run_add(c, &c->drop_check);
+    return run_submit(c);
+}
+
+static bool run_drop(struct hrana_call *c, struct hrana_statement *s)
+{
+    if (c->results.rows == 0) return run_single(c, HRANA_DO_CONTINUE, s);
+    return run_fail(c, "SQLITE_MISUSE",
+                    "DROP TABLE was not executed: it would delete or change child rows, "
+                    "because PRAGMA foreign_keys=OFF has no effect inside a transaction; "
+                    "roll back, then send the PRAGMA before BEGIN or use migrate()");
 }
 
 static bool run_plan_rebuild(struct hrana_call *c, struct hrana_statement *s)
@@ -276,6 +309,7 @@ static bool run_in_transaction(struct hrana_call *c, struct hrana_statement *s)
     if (s->verb == HRANA_SAVEPOINT && stream->n_savepoints == HRANA_SAVEPOINTS_MAX)
         return run_fail(c, "SQLITE_ERROR",
                         "too many nested savepoints; start with BEGIN");
+    if (s->verb == HRANA_DROP && stream->keys_off_ignored) return run_plan_drop(c, s);
     return run_single(c, HRANA_DO_CONTINUE, s);
 }
 
@@ -306,6 +340,7 @@ static bool run_in_autocommit(struct hrana_call *c, struct hrana_step *step)
         return run_fail(c, "SQLITE_ERROR", "cannot rollback - no transaction is active");
     case HRANA_KEYS_ON:
     case HRANA_KEYS_OFF: /* must not fail: drivers start a migration without checking it */
+        c->pipeline.stream.keys_off_ignored = false;
         *settings =
             conn_settings_with(*settings, CONN_FOREIGN_KEYS, s->verb == HRANA_KEYS_ON);
         return run_succeed(c);
@@ -476,6 +511,8 @@ static bool run_finish(struct hrana_call *c)
     if (c->action >= HRANA_DO_OPEN && run_finish_interactive(c, step)) return true;
     if (error.code) return false;
     if (c->action == HRANA_DO_FIND_CASCADE) return run_report_cascade(c);
+    if (c->action == HRANA_DO_PLAN_DROP) return run_check_drop(c);
+    if (c->action == HRANA_DO_CHECK_DROP) return run_drop(c, &step->statement);
     return c->action == HRANA_DO_PLAN && run_rebuild(c, &step->statement);
 }
 

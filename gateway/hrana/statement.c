@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "core/base/buf.h"
 #include "core/base/map.h"
@@ -79,19 +80,44 @@ static enum hrana_verb statement_control_verb(struct hrana_statement *s)
     return s->verb;
 }
 
+/* Like sql_take(), but the word may be in quotes. */
+static bool statement_take_name(const char **at, const char *end, const char *word)
+{
+    const char *next = *at;
+    struct db_token t;
+
+    if (!sql_token(&next, end, &t) || !t.quoted) return sql_take(at, end, word);
+    if (t.len != strlen(word) + 2 || strncasecmp(t.at + 1, word, t.len - 2) != 0)
+        return false;
+    *at = next;
+    return true;
+}
+
 static enum hrana_verb statement_pragma_verb(const char *at, const char *end)
 {
-    static const char *const values[] = {"off", "on", "0", "1", "false", "true"};
+    static const char *const values[] = {"off",   "on",   "0",  "1",
+                                         "false", "true", "no", "yes"};
 
-    if (sql_take(&at, end, "pragma") && sql_take(&at, end, "foreign_keys") &&
-        sql_take(&at, end, "="))
-        for (size_t i = 0; i < sizeof values / sizeof *values; i++) {
-            const char *rest = at;
+    if (!sql_take(&at, end, "pragma") ||
+        (statement_take_name(&at, end, "main") && !sql_take(&at, end, ".")) ||
+        !statement_take_name(&at, end, "foreign_keys"))
+        return HRANA_PRAGMA;
+    bool parenthesis = sql_take(&at, end, "(");
+    if (!parenthesis && !sql_take(&at, end, "=")) return HRANA_PRAGMA;
+    for (size_t i = 0; i < sizeof values / sizeof *values; i++) {
+        const char *rest = at;
 
-            if (sql_take(&rest, end, values[i]) && rest == end)
-                return i % 2 ? HRANA_KEYS_ON : HRANA_KEYS_OFF;
-        }
+        if (statement_take_name(&rest, end, values[i]) &&
+            (!parenthesis || sql_take(&rest, end, ")")) && rest == end)
+            return i % 2 ? HRANA_KEYS_ON : HRANA_KEYS_OFF;
+    }
     return HRANA_PRAGMA;
+}
+
+static enum hrana_verb statement_drop_verb(const char *at, const char *end)
+{
+    return sql_take(&at, end, "drop") && sql_take(&at, end, "table") ? HRANA_DROP
+                                                                     : HRANA_OTHER;
 }
 
 static uint64_t statement_hash_name(const struct db_token *t)
@@ -203,6 +229,7 @@ void statement_parse(struct hrana_statement *s, const char *sql, size_t len,
     statement_scan(s, copy, copy + len, arena);
     if (s->verb >= HRANA_BEGIN) s->verb = statement_control_verb(s);
     if (s->verb == HRANA_OTHER) s->alter_column = alter_column_parse(copy, s->end, arena);
+    if (s->verb == HRANA_DROP) s->verb = statement_drop_verb(copy, s->end);
     if (s->verb == HRANA_PRAGMA) s->verb = statement_pragma_verb(copy, s->end);
     if (s->verb != HRANA_INSERT && s->verb != HRANA_UPDATE) {
         s->returning_at = NULL;

@@ -11,13 +11,13 @@
 
 enum hrana_verb {
     HRANA_OTHER,
-    HRANA_DROP,
+    HRANA_DROP, /* of a table */
     HRANA_SELECT,
     HRANA_INSERT,
     HRANA_UPDATE, /* or DELETE */
     HRANA_EXPLAIN,
     HRANA_PRAGMA,
-    HRANA_KEYS_ON, /* the usual spellings of PRAGMA foreign_keys = ... */
+    HRANA_KEYS_ON, /* PRAGMA foreign_keys = ... */
     HRANA_KEYS_OFF,
     HRANA_SAVEPOINT,
     HRANA_RELEASE,

@@ -1,0 +1,48 @@
+"""libSQL's HTTP protocol: migrations that could lose data."""
+import pytest
+from hrana import CLOSE, INSERT, TABLE, Stream, sequence, transaction
+
+OFF, MISUSE = "PRAGMA foreign_keys=OFF", "SQLITE_MISUSE"
+FAMILY = sequence(f"{TABLE}; {INSERT}; CREATE TABLE c(a REFERENCES T ON DELETE CASCADE); INSERT INTO c VALUES(1)")
+
+
+@pytest.fixture
+def s(node):
+    stream = Stream(node.start())
+    assert stream(FAMILY) == ["ok"]
+    return stream
+
+
+def test_an_interactive_transaction_refuses_only_a_cascading_drop(cluster):
+    s = Stream(cluster.start(2).follower())
+    s(FAMILY)
+    for begin, drop in ("BEGIN IMMEDIATE", "DROP TABLE t"), ("SAVEPOINT a", "drop table if exists main.`T`; -- c"):
+        assert [s(sql)[0] for sql in (begin, OFF, drop, "COMMIT")] == ["ok", "ok", MISUSE, "ok"]
+    assert cluster.wait_same("SELECT * FROM c") == [[1]]
+    assert s("BEGIN", OFF, "PRAGMA foreign_keys=ON", "DROP TABLE t", "ROLLBACK") == ["ok"] * 5
+    assert s("BEGIN", OFF, "CREATE TABLE tree(a PRIMARY KEY, b REFERENCES tree ON DELETE CASCADE)", "INSERT INTO tree VALUES(1, 1)",
+             "DROP TABLE tree", "DROP TABLE IF EXISTS missing", "UPDATE c SET a = NULL", "DROP TABLE t", "COMMIT") == ["ok"] * 9
+    assert cluster.wait_same("SELECT name FROM sqlite_schema") == [["c"]]
+
+
+def test_a_drop_after_the_transaction_keeps_child_rows(s):
+    assert s("BEGIN", OFF, "COMMIT") + s("DROP TABLE t") == ["ok"] * 4
+    assert s.values("SELECT * FROM c") + s.values("PRAGMA foreign_keys") == ["1", "1"]
+
+
+def test_other_spellings_of_the_pragma(s):
+    for pragma in "foreign_keys(0)", "foreign_keys = 'OFF'", "main.foreign_keys=no", '"foreign_keys"=false':
+        assert s(transaction("PRAGMA " + pragma, "DROP TABLE t", TABLE, INSERT)) == [["ok"] * 6 + [None]]
+        assert s.values("SELECT * FROM c") == ["1"]
+        assert s("PRAGMA " + pragma, CLOSE) == [MISUSE, "ok"]
+
+
+def test_other_drops_leave_foreign_keys_on(s):
+    assert s(transaction(OFF, "DROP INDEX IF EXISTS i", "INSERT INTO c VALUES(2)"))[0][3] == "SQLITE_CONSTRAINT"
+
+
+def test_alter_column_keeps_generated_values(s):
+    s(OFF, "CREATE TABLE a(x, y AS (x + 1) STORED, z AS (x + 2))", "INSERT INTO a VALUES(1)")
+    assert s(transaction("ALTER TABLE a ALTER COLUMN y TO y INT CHECK (CAST(y AS INT))",
+                         "ALTER TABLE a ALTER COLUMN z TO z AS (x + 3)")) == [["ok"] * 4 + [None]]
+    assert s.values("SELECT * FROM a") == ["1", "2", "4"]
