@@ -16,7 +16,9 @@ static void settings_format(const struct session *s, const char *prefix,
         settings =
             conn_settings_with(settings, CONN_FOREIGN_KEYS, s->keys.granted == KEYS_ON);
     conn_settings_format(text, settings);
-    snprintf(out, SETTINGS_PATH_MAX, "%ssettings=%s", prefix, text);
+    /* The shell itself refuses statements that name a TEMP object which has ended. */
+    snprintf(out, SETTINGS_PATH_MAX, "%ssettings=%s%sdiscard_temp=1", prefix, text,
+             *text ? "," : "");
 }
 
 const char *settings_param(const struct session *s, char out[SETTINGS_PATH_MAX])

@@ -20,6 +20,7 @@ static const struct {
     [CONN_LEGACY_ALTER_TABLE] = {"legacy_alter_table", 13, 1},
     [CONN_AUTOMATIC_INDEX] = {"automatic_index", 15, 1},
     [CONN_ANALYSIS_LIMIT] = {"analysis_limit", 32, INT32_MAX},
+    [CONN_QUERY_ONLY] = {"query_only", 17, 1},
 };
 
 const char *conn_settings_name(enum conn_setting which)
@@ -60,14 +61,16 @@ enum err conn_settings_parse(uint64_t *out, const char *text, struct why *why)
         (void)sscanf(text, "%31[a-z_]=%11[0-9]%n", name, digits, &len);
         enum conn_setting which = conn_settings_find(name);
         uint64_t value = strtoull(digits, NULL, 10);
+        bool discard = value == 1 && strcmp(name, "discard_temp") == 0;
+        bool known = which != CONN_SETTINGS_COUNT && value <= FIELDS[which].max;
 
-        if (len == 0 || (text[len] && text[len] != ',') || which == CONN_SETTINGS_COUNT ||
-            value > FIELDS[which].max)
+        if (len == 0 || (text[len] && text[len] != ',') || !(known || discard))
             return why_set(why, ERR_INVALID,
                            "invalid settings at \"%.40s\": expected a list such as "
                            "foreign_keys=0,legacy_alter_table=1",
                            text);
-        *out = conn_settings_with(*out, which, (int)value);
+        *out = known ? conn_settings_with(*out, which, (int)value)
+                     : *out | CONN_DISCARD_TEMP;
         text += len + (text[len] == ',');
     }
     return ERR_OK;

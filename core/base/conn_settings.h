@@ -24,12 +24,16 @@ enum conn_setting {
     CONN_LEGACY_ALTER_TABLE,
     CONN_AUTOMATIC_INDEX,
     CONN_ANALYSIS_LIMIT,
+    CONN_QUERY_ONLY,
     CONN_SETTINGS_COUNT
 };
 
 enum {
     CONN_SETTINGS_NEW = 1, /* a connection that has set nothing */
     CONN_UNSET = -1,       /* the cluster's value applies */
+    /* "discard_temp=1": the client knows when TEMP objects end, so they may shadow real
+     * ones until then. It is not a PRAGMA, and the text form does not return it. */
+    CONN_DISCARD_TEMP = 1 << 19,
     CONN_SETTINGS_TEXT_MAX = 256
 };
 
@@ -39,7 +43,7 @@ enum {
 
 static inline bool conn_settings_any(uint64_t settings)
 {
-    return settings > CONN_SETTINGS_NEW;
+    return (settings & ~(uint64_t)CONN_DISCARD_TEMP) > CONN_SETTINGS_NEW;
 }
 
 const char *conn_settings_name(enum conn_setting which);

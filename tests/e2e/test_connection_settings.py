@@ -177,6 +177,7 @@ def test_node_local_values_can_be_read_but_not_stored(cluster):
 
 @pytest.mark.parametrize("sql, status", [("SELECT sqlite_version(), * FROM pragma_page_count", 200),
                                          ("SELECT sqlite_version(), count(*) FROM book", 200),
+                                         ("SELECT sqlite_version(), count(*) FROM sqlite_master", 200),
                                          ("SELECT sqlite_version(), count(*) FROM chain", 409),
                                          ("SELECT count(*) FROM chain, pragma_page_count", 409)])
 def test_a_node_local_read_conflicts_only_through_the_tables_it_reads(node, sql, status):
@@ -185,6 +186,49 @@ def test_a_node_local_read_conflicts_only_through_the_tables_it_reads(node, sql,
     assert response.results[0]["values"]
     node.execute("INSERT INTO chain VALUES(0)")
     assert node.post("/db/request?tx=" + response.json["tx"], ["COMMIT"]).status == status
+
+
+@pytest.mark.parametrize("write, table, other, status", [
+    ("DELETE FROM book", "author", "INSERT INTO chain VALUES(0)", 200),
+    ("DELETE FROM book", "sqlite_schema", "CREATE TABLE u(a)", 409),
+    ("UPDATE author SET name = (SELECT count(*) FROM chain)", "author", "INSERT INTO chain VALUES(0)", 409),
+    ("UPDATE book SET id = 2", "author", "INSERT INTO chain VALUES(0)", 409)])
+def test_a_node_local_read_after_a_write_conflicts_only_if_it_may_differ(node, write, table, other, status):
+    node.start().execute(*SCHEMA, "CREATE TRIGGER g AFTER UPDATE ON book WHEN (SELECT count(*) FROM chain) BEGIN DELETE FROM author; END")
+    tx = node.post("/db/request?tx", [write, f"SELECT sqlite_version(), * FROM {table}"]).json["tx"]
+    node.execute(other)
+    assert node.post("/db/request?tx=" + tx, ["COMMIT"]).status == status
+
+
+def test_a_temp_object_that_shadows_a_real_one_does_not_end_silently(cluster):
+    node = cluster.start(3).follower()
+    node.execute(*SCHEMA)
+    db, shadow, write = Connection(node), "CREATE TEMP TABLE Book(a)", "INSERT INTO chain VALUES(0)"
+    for body in ([shadow], [write, shadow], ["CREATE TEMP VIEW book AS SELECT 1"], ["CREATE TEMP TABLE u(a)", "CREATE TABLE u(a)"],
+                 ["CREATE TABLE temp.u(a)", "ALTER TABLE u RENAME TO book"], [shadow, "SAVEPOINT s", "DROP TABLE book", "ROLLBACK TO s"]):
+        db.run("BEGIN", *body)
+        assert "shadows a name in main" in db("COMMIT") and not db.tx, body
+    assert "nothing was applied" in node.post("/db/execute?settings&transaction", [write, shadow]).json["error"]
+    assert "TEMP table Book shadows" in node.post("/db/request?settings", [shadow]).json["error"]
+    assert db("SELECT * FROM chain") == []
+    db.run("BEGIN", shadow, write, "DELETE FROM book", "DROP TABLE book", "CREATE TEMP TABLE more(a)", "COMMIT")
+    for query in "", "?transaction", "?settings=discard_temp=1":
+        assert "error" not in node.post("/db/execute" + query, [shadow, write]).json
+    assert db("SELECT count(*) FROM chain, book") == [[4]]
+    assert_no_divergence(cluster)
+
+
+def test_query_only_and_wal_checkpoint_match_sqlite(cluster):
+    node = cluster.start(3).follower()
+    db, plain, write = Connection(node), sqlite3.connect(":memory:", isolation_level=None), "INSERT INTO t VALUES(1)"
+    node.execute("CREATE TABLE other(a)")
+    for sql in ("CREATE TABLE t(a)", "PRAGMA wal_checkpoint", "PRAGMA main.wal_checkpoint(TRUNCATE)", "PRAGMA query_only",
+                "PRAGMA query_only=ON", "PRAGMA query_only", write, "DROP TABLE t", "PRAGMA user_version=1", "BEGIN", write,
+                "PRAGMA query_only(0)", write, "PRAGMA query_only=1", "PRAGMA query_only", "COMMIT", write,
+                "PRAGMA query_only=off", write, "SELECT * FROM t"):
+        assert db(sql) == in_sqlite(plain, sql), sql
+        node.execute("INSERT INTO other VALUES(1)")
+    assert_no_divergence(cluster)
 
 
 def test_temp_triggers_views_and_virtual_tables_work_in_a_transaction(node):

@@ -151,7 +151,7 @@ def test_harmless_input_is_accepted(node):
         prefix = "PRAGMA " if "settings" in path else "SELECT 1; PRAGMA "
         for pragma in ("query_only=0", "main.query_only = 'OFF'", "query_only(false)", "writable_schema=RESET"):
             assert "error" not in node.post("/db/" + path, [prefix + pragma]).text
-        assert "disallowed" in node.post("/db/" + path, [prefix + "query_only=01"]).text
+        assert ("query_only=1" if "settings" in path else "disallowed") in node.post("/db/" + path, [prefix + "query_only=01"]).text
     assert "error" in node.post("/db/query", ["PRAGMA query_only(0)", "INSERT INTO t VALUES(1)"]).results[1]
     assert node.one("SELECT count(*) FROM t") == 0
 

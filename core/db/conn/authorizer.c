@@ -15,6 +15,7 @@
 
 #include "core/base/conn_settings.h"
 #include "core/db/conn/conn.h"
+#include "core/db/conn/emulated_pragma.h"
 #include "core/db/conn/local.h"
 #include "core/db/sql/own_tables.h"
 #include "core/db/sql/rules.h"
@@ -127,6 +128,7 @@ static int authorizer_authorize_pragma(struct db_conn *c, const char *name,
         (!c->writer || c->ctx->rules >= DB_RULES_FIGURES_BOUND))
         return SQLITE_IGNORE;
     if (!p) return SQLITE_OK;
+    if (emulated_pragma_skips(c, p, value)) return SQLITE_IGNORE;
     if (p->rule == PRAGMA_READ_ONLY && value &&
         sql_is_off(value, value + strlen(value)) &&
         (!c->writer || c->ctx->rules >= DB_RULES_HARMLESS_PRAGMAS))
@@ -312,7 +314,8 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
         }
         if (a && strncasecmp(a, "pragma_", 7) == 0)
             seen->whole_check |= authorizer_is_whole_check(a + 7);
-        else
+        else if (!a || (strcasecmp(a, "sqlite_master") != 0 &&
+                        strcasecmp(a, "sqlite_schema") != 0))
             seen->reads_data = true;
         /* Who changes the schema finds the rows that say so without a choice of plans. */
         seen->looks |= !seen->schema || !a || strncasecmp(a, "sqlite_", 7) != 0;

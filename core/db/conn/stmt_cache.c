@@ -13,6 +13,7 @@
 #include "core/base/conn_settings.h"
 #include "core/db/conn/conn.h"
 #include "core/db/conn/limits.h"
+#include "core/db/conn/emulated_pragma.h"
 #include "core/db/conn/local.h"
 #include "core/db/sql/row_hash.h"
 #include "core/db/sql/rules.h"
@@ -372,6 +373,8 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
         rc = cache_prepare(c, sql, len, whole ? SQLITE_PREPARE_PERSISTENT : 0, &handle,
                            tail);
     c->prepares_local = false;
+    if (rc == SQLITE_OK && word == WORD_PRAGMA)
+        rc = emulated_pragma_prepare(c, sql, *tail, &handle);
     if (rc == SQLITE_OK && c->seen.whole_check && !c->writer) {
         /* FTS5 would hold what it has kept of its index against rows that were written by
          * another connection since. */

@@ -16,6 +16,8 @@
  */
 #include "core/db/engine/exec.h"
 
+#include "core/db/engine/shadow.h"
+
 static void exec_run_strings(struct run *r)
 {
     const struct db_told *told = r->req->told;
@@ -32,6 +34,34 @@ static void exec_run_strings(struct run *r)
     }
 }
 
+/* Fails a request whose TEMP objects, which are about to end, shadow real ones. */
+static void exec_check_shadows(struct run *r)
+{
+    char name[SHADOW_NAME_MAX], text[2 * SHADOW_NAME_MAX];
+
+    if (!r->session || exec_over(r)) return;
+    int rc = shadow_find(r->c, name);
+
+    if (rc == SQLITE_DONE) return;
+    if (rc != SQLITE_ROW && db_whose_fault(r->d, rc)) {
+        exec_set_fatal(r, rc, "list TEMP objects");
+        return;
+    }
+    snprintf(text, sizeof text,
+             "TEMP %s shadows a name in main, which later statements would use because "
+             "TEMP objects end with the %s; drop it before then or use another name",
+             name,
+             r->in_request_tx ? "transaction; nothing was applied"
+                              : "request; its other changes were applied");
+    r->failed = true;
+    r->sqlite_code = SQLITE_ERROR;
+    db_effect_mix(r->d, SQLITE_ERROR);
+    if (r->req->told)
+        exec_tell_error(r, false, text);
+    else
+        exec_tell_request_failed(r, text);
+}
+
 /* --- req->transaction --------------------------------------------------------------- */
 
 static void exec_run_own_transaction(struct run *r)
@@ -44,6 +74,7 @@ static void exec_run_own_transaction(struct run *r)
     }
     if (r->defers) dbconn_exec(r->c, "PRAGMA defer_foreign_keys=1");
     exec_run_strings(r);
+    if (!r->failed) exec_check_shadows(r);
     if (exec_over(r)) return;
     if (!r->failed) {
         rc = exec_step_end(r, r->d->commit);
@@ -294,6 +325,7 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
         exec_run_shared_transaction(r);
     if (r->req->told) db_effect_mix(d, d->verdict);
     bool back = !exec_over(r) && exec_sets_for_itself(r);
+    if (!r->in_request_tx && !exec_in_own_transaction(r)) exec_check_shadows(r);
     if (!exec_over(r)) exec_end_left_open(r);
     if (!exec_over(r) && r->req->script && r->undone && !r->failed)
         exec_tell_request_failed(r, TAKEN_BACK);

@@ -41,7 +41,9 @@ static enum db_verdict exec_run_again_as_told(struct run *r, const struct db_stm
              more = STEPS_LONG + TIMES * (step->used < limit ? step->used : limit);
     bool tried = r->tries;
 
-    if (step->guarded & r->req->told->changed) return VERDICT_CONFLICT;
+    /* This time a trigger may have written to other tables. */
+    if (step_guarded(r->d, step->guarded) & r->req->told->changed)
+        return VERDICT_CONFLICT;
     exec_limit_to(steps, tried ? more / 2 : more);
     exec_run_step(r, in, &s);
     if (mutation_made(NODE_MUT_DIGEST_IGNORED)) s.digest = step->digest;

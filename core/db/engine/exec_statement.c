@@ -454,6 +454,10 @@ bool exec_run_piece(struct run *r, struct db_prep *p, const struct db_binding *b
         exec_tell_failed(r, false, DB_NO_TRANSACTION);
     } else if (r->req->reads_only && !(p->flags & PREP_READ)) {
         exec_tell_coded(r, SQLITE_READONLY, true, DB_READS_ONLY);
+    } else if (conn_settings_any(r->c->overlay) &&
+               !(p->flags & (PREP_READ | PREP_CONTROL)) &&
+               conn_settings_get(r->c->overlay, CONN_QUERY_ONLY) == 1) {
+        exec_tell_coded(r, SQLITE_READONLY, false, sqlite3_errstr(SQLITE_READONLY));
     } else if (!bind_params(r->c, p, b, used, text)) {
         exec_tell_coded(r, SQLITE_RANGE, rows, text);
     } else {

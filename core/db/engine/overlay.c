@@ -28,7 +28,8 @@ static int overlay_change(struct db_conn *c, uint64_t settings, enum conn_settin
     int from = conn_settings_get(c->overlay, which);
     int to = conn_settings_get(settings, which);
 
-    if (from == to || which == CONN_DEFER_FOREIGN_KEYS) return CONN_UNSET;
+    if (from == to || which == CONN_DEFER_FOREIGN_KEYS || which == CONN_QUERY_ONLY)
+        return CONN_UNSET;
     if (from == CONN_UNSET) from = overlay_cluster_value(c, which);
     if (to == CONN_UNSET) to = overlay_cluster_value(c, which);
     return from == to ? CONN_UNSET : to;
@@ -79,6 +80,13 @@ bool overlay_record_pragma(struct db_conn *c)
     if (!overlay_covers_pragma(c)) return false;
     enum conn_setting which = conn_settings_find(c->seen.session_pragma->name);
 
+    if (which == CONN_QUERY_ONLY) { /* SQLite never sees it (emulated_pragma.h) */
+        const char *text = c->seen.pragma_value;
+
+        c->overlay = conn_settings_with(
+            c->overlay, which, sql_is_off(text, text + strlen(text)) ? CONN_UNSET : 1);
+        return true;
+    }
     /* SQLite ignores this one inside a transaction. */
     if (which == CONN_FOREIGN_KEYS && !sqlite3_get_autocommit(c->sqlite)) return true;
     if (which != CONN_CASE_SENSITIVE_LIKE)

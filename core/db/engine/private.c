@@ -7,6 +7,7 @@
 #include "core/db/engine/internal.h"
 #include "core/db/vfs/vfs_spill.h"
 #include "core/db/engine/overlay.h"
+#include "core/db/engine/shadow.h"
 
 enum { PARTS = 4 }; /* of the memory, as allowance.c shares it */
 
@@ -39,6 +40,7 @@ struct db_private {
     int64_t counted;     /* private_count() */
     bool spoilt;         /* no later transaction should have this connection */
     bool touched;        /* its schema */
+    bool shadows;        /* a TEMP object shadows a real one */
 };
 
 /* --- connections -------------------------------------------------------------------- */
@@ -154,6 +156,7 @@ static enum err private_begin_in(struct db *d, uint64_t conn_settings, struct wh
     sqlite3_set_last_insert_rowid(d->w->sqlite, 0);
     d->rows_affected = 0;
     d->schema.owed = 0;
+    d->effect.tables = 0;
     d->fn.base_changes = sqlite3_total_changes64(d->w->sqlite);
     return ERR_OK;
 }
@@ -304,6 +307,14 @@ static void private_reclaim_memory(struct db_private *p, int64_t loan)
         a->over = DB_OVER_MEMORY;
 }
 
+static bool private_has_shadow(struct db_conn *c)
+{
+    char name[SHADOW_NAME_MAX];
+
+    return sqlite3_txn_state(c->sqlite, "temp") == SQLITE_TXN_WRITE &&
+           shadow_find(c, name) != SQLITE_DONE;
+}
+
 enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_step *step,
                      struct private_run *run, struct why *why)
 {
@@ -328,7 +339,10 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     d->weight.rules = d->ctx.rules;
     d->weight.most = weight_most(0, d->ctx.rules);
     int64_t loan = private_lend_memory(p, step);
+    uint64_t schemas = atomic_load(&d->schemas);
     fatal.code = db_run_step(d, in, &s, &p->touched, &fatal);
+    if (!fatal.code && schemas != atomic_load(&d->schemas))
+        p->shadows = private_has_shadow(d->w);
     private_reclaim_memory(p, loan);
     enum err e = private_judge(p, &s, &fatal, run, why);
     allowance_end(&p->allowance);
@@ -340,7 +354,7 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     step->used = d->steps.used;
     /* What it has written may depend on any table. */
     step->tables = s.tables && had_written ? DB_TABLES_ALL : s.tables;
-    step->guarded = s.guarded && private_has_written(p) ? DB_TABLES_ALL : s.guarded;
+    step->guarded = step_guarded(d, s.guarded);
     return e;
 }
 
@@ -410,7 +424,8 @@ uint64_t private_bytes(const struct db_private *p)
 
 bool private_has_written(const struct db_private *p)
 {
-    return sqlite3_txn_state(p->db->w->sqlite, "main") == SQLITE_TXN_WRITE;
+    /* A shadow sends the COMMIT through the log, where it is checked. */
+    return p->shadows || sqlite3_txn_state(p->db->w->sqlite, "main") == SQLITE_TXN_WRITE;
 }
 
 bool private_owes_keys(const struct db_private *p)

@@ -160,6 +160,15 @@ void step_see(struct db_stepper *s, const struct db_prep *p)
     s->reads = s->n_pieces++ == 0 && (p->flags & PREP_READ) && !(p->flags & PREP_CONTROL);
     s->tables = s->to && s->reads && (p->flags & PREP_PLAIN) ? step_tables_of(p) : 0;
     if (p->flags & PREP_LOCAL_DATA) s->guarded |= step_tables_of(p);
+    /* sqlite_schema and the PRAGMA tables depend on the schema. */
+    if ((p->flags & PREP_LOCAL) && strcasestr(sqlite3_sql(p->handle), "from"))
+        s->guarded |= DB_TABLES_OTHER;
+}
+
+uint64_t step_guarded(const struct db *d, uint64_t tables)
+{
+    return tables != DB_TABLES_OTHER && (tables & d->effect.tables) ? DB_TABLES_ALL
+                                                                    : tables;
 }
 
 void step_end(struct db_stepper *s)

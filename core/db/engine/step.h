@@ -46,6 +46,9 @@ void step_end(struct db_stepper *s);
 void step_see(struct db_stepper *s, const struct db_prep *p);
 /* As long as none of these changes, a read that has begun would give the same again. */
 uint64_t step_tables_of(const struct db_prep *p);
+/* The tables that must be unchanged for a node-local read of `tables` to hold: all of them
+ * if it reads the transaction's own writes, which may depend on any table. */
+uint64_t step_guarded(const struct db *d, uint64_t tables);
 /* Its digest is not the one that was told: why? */
 enum db_verdict step_verdict(const struct db_stepper *s);
 
