@@ -19,13 +19,16 @@ from pyrqlite.dbapi2 import *  # the rest of a DB-API module is pyrqlite's
 from pyrqlite.exceptions import IntegrityError, OperationalError
 from pyrqlite.row import Row
 
-from . import values
+from . import _rowid, values
 from .values import register_converter  # instead of pyrqlite's
 
 _REPEATS = 9
 _JSON = {"Content-Type": "application/json"}
 _TOKEN = re.compile(r"%s|(%s|\w+|[(),])" % (values.COMMENT.pattern, values.QUOTED), re.S)
-_CONTROL = re.compile(r"[\s;]*(?:(BEGIN)(?:\s+(DEFERRED|IMMEDIATE|EXCLUSIVE))?|(COMMIT|END|ROLLBACK))(?:\s+TRANSACTION)?[\s;]*", re.I)
+_NAME = r"(?:\w+|(?:%s)+)" % values.QUOTED
+_SAVEPOINT = re.compile(r"[\s;]*(?:SAVEPOINT|RELEASE|ROLLBACK\b.*?\bTO)\b\s*(?:SAVEPOINT\b\s*)?(%s)[\s;]*" % _NAME, re.I | re.S)
+_CONTROL = re.compile(r"[\s;]*(?:(BEGIN)(?:\s+(DEFERRED|IMMEDIATE|EXCLUSIVE))?|(COMMIT|END|ROLLBACK))"
+                      r"(?:\s+TRANSACTION\b\s*(?!TO\b)%s?)?[\s;]*" % _NAME, re.I)
 _ENDS = re.compile(r"[\s;]*(?:COMMIT|END|ROLLBACK(?!\s+(?:TRANSACTION\s+(?:\w+\s+)??)?TO\b))\b", re.I)
 _BUSY_TIMEOUT = re.compile(r"\s*PRAGMA\s+(?:\w+\.)?busy_timeout\s*[=(][\s'\"]*(-?\d+)", re.I)
 _DML = ("INSERT", "REPLACE", "UPDATE", "DELETE")
@@ -147,6 +150,8 @@ class Cursor(cursors.Cursor):
             db.begin(control[2] or "DEFERRED")
         elif control:
             (db.rollback if control[3].upper() == "ROLLBACK" else db.commit)()
+        elif (db._savepoints or (db.autocommit and not db.in_transaction)) and (named := _SAVEPOINT.fullmatch(_bare(operation))):
+            self._run_savepoint(verb, named[1].strip("'\"`[]").lower(), operation)
         elif not queue and (db._provisional or not db.in_transaction) and _is_migration_script(operation):
             self._run_script(values.statement(operation, parameters))
         elif verb in _READS:
@@ -166,6 +171,25 @@ class Cursor(cursors.Cursor):
         self._run_script([script])
         return self
 
+    def _run_savepoint(self, verb: str, name: str, sql: str) -> None:
+        """With autocommit the outermost savepoint is the transaction, and releasing it commits."""
+        db = self.connection
+        depth = max((i for i, saved in enumerate(db._savepoints) if saved == name), default=None)
+        if verb == "SAVEPOINT" and not db.in_transaction:
+            db.begin("DEFERRED")
+        try:
+            self._send(verb, "/db/execute?", sql, [None])
+        except BaseException:
+            if not db._savepoints:
+                db.rollback()
+            raise
+        if verb == "SAVEPOINT":
+            db._savepoints += (name,)
+        elif depth is not None:
+            db._savepoints = db._savepoints[:depth + (verb == "ROLLBACK")]
+            if not db._savepoints:
+                db.commit()
+
     def _run_script(self, statement: list) -> None:
         """The script is one request, so its TEMP objects last until its end."""
         db, body = self.connection, json.dumps([statement], ensure_ascii=False).encode("utf-8")
@@ -173,6 +197,7 @@ class Cursor(cursors.Cursor):
             raise db._failure
         db._end_provisional()
         db.commit()
+        db._last_rowid = None
         _raise_first_error(db._ask("POST", "/db/execute?settings=" + db._settings, body, _JSON))
 
     def fetchmany(self, size=None):
@@ -192,6 +217,12 @@ class Cursor(cursors.Cursor):
             raise OperationalError("give COMMIT or ROLLBACK to execute(), with nothing behind it: " + sql[:100])
         if db.autocommit and not db.in_transaction and verb in ("SAVEPOINT", "BEGIN"):
             raise OperationalError("this opens no transaction here: call begin() first, or execute a plain BEGIN: " + sql[:100])
+        all_parameters, several = list(all_parameters), ";" in sql and values.has_several(sql)
+        transactional = db.in_transaction or not db.autocommit
+        if not several and (transactional or len(all_parameters) == 1):
+            sql = _rowid.rewrite(sql, verb, db._last_rowid, transactional)
+        if several or "queue&" in uri:
+            db._last_rowid = None
         statements = [values.statement(sql, parameters) for parameters in all_parameters]
         if not statements:
             return
@@ -206,7 +237,7 @@ class Cursor(cursors.Cursor):
     def _take(self, verb, results):
         db = self.connection
         for result in results:
-            columns = [values.column(name, declared, db.parse_colnames, db.parse_decltypes)
+            columns = [values.column(_rowid.column_name(name), declared, db.parse_colnames, db.parse_decltypes)
                        for name, declared in zip(result.get("columns", ()), result.get("types", ()))]
             if columns:
                 self.description = tuple((name, None, None, None, None, None, None) for name, _ in columns)
@@ -214,6 +245,8 @@ class Cursor(cursors.Cursor):
                            for row in result.get("values", ())]
             if verb in ("INSERT", "REPLACE"):  # with rows the server tells none
                 self.lastrowid = None if columns else result.get("last_insert_id", 0)
+                if columns or result.get("rows_affected"):
+                    db._last_rowid = self.lastrowid
         if self.description:
             self.rowcount = len(self._rows)
         elif verb in _DML:
@@ -232,6 +265,8 @@ class Connection(connections.Connection):
     _name = None  # what the next request carries; "new" until the first answer; None outside of a transaction
     _failure = None  # why the transaction cannot go on
     _wrote = False
+    _last_rowid = None  # of the connection's last insert, if known
+    _savepoints = ()  # their names, outermost first; tracked only if a SAVEPOINT opened the transaction
     _isolation_level = ""
     _settings = ""  # the connection's PRAGMAs, as the server last reported them
     _provisional = False  # a transaction is open where sqlite3 would have none: no BEGIN, SAVEPOINT or DML so far
@@ -329,7 +364,7 @@ class Connection(connections.Connection):
             pass
         finally:
             self._name, self._failure, self._wrote = None, None, False
-            self._provisional, self._pending_defer = False, None
+            self._provisional, self._pending_defer, self._savepoints = False, None, ()
 
     def close(self):
         self.rollback()

@@ -7,7 +7,7 @@ import weakref
 from collections import deque
 from typing import Any, Awaitable, Callable, Iterable
 
-from . import _options, _sql, _values, errors
+from . import _options, _rowid, _sql, _values, errors
 from ._reply import Reply, check
 from ._session import Session
 from ._transport import T, Transport, backoff
@@ -152,7 +152,7 @@ class BaseCursor:
         self.lastrowid = self.connection._last_insert_id
         if reply.results and reply.results[0].columns:
             columns = [_values.describe(c, self.connection._options.detect_types) for c in reply.results[0].columns]
-            self.description = tuple((name, None, None, None, None, None, None) for name, _ in columns)
+            self.description = tuple((_rowid.column_name(name), None, None, None, None, None, None) for name, _ in columns)
             self._converters = [converter for _, converter in columns]
             self._reply = reply
             if statement.verb in _sql.DML:

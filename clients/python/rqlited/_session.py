@@ -10,7 +10,7 @@ import weakref
 from contextlib import suppress
 from typing import Iterable
 
-from . import _sql, _values, errors
+from . import _rowid, _sql, _values, errors
 from . import database_pb2 as pb
 from ._options import LEGACY_TRANSACTION_CONTROL
 from ._reply import Reply, check
@@ -33,6 +33,7 @@ class Session:
         foreign_keys = self.options.foreign_keys
         self._settings = "" if foreign_keys is None else f"foreign_keys={foreign_keys:d}"
         self._streaming: weakref.WeakSet[Reply] = weakref.WeakSet()
+        self._last_rowid = 0  # of the last insert; 0 if unknown
         self._reset()
 
     def _reset(self) -> None:
@@ -41,6 +42,7 @@ class Session:
         self._wrote = False
         self._provisional = False  # open where sqlite3's default mode would have no transaction
         self._savepoints: list[str] = []  # tracked only if a SAVEPOINT opened the transaction
+        self._temp: set[str] = set()  # TEMP objects, while the transaction is open only to keep them
 
     def _request(self) -> pb.Request:
         options = self.options
@@ -96,7 +98,8 @@ class Session:
         if self.token or statement.verb in ("BEGIN", "VACUUM"):
             return False
         if options.autocommit == LEGACY_TRANSACTION_CONTROL:
-            return options.isolation_level is not None and statement.words[0] in _sql.DML
+            return options.isolation_level is not None and (
+                statement.words[0] in _sql.DML or _sql.temp_target(statement, set()) is not None)
         if options.autocommit:
             return False
         if statement.verb in _sql.READS:
@@ -123,6 +126,50 @@ class Session:
     async def execute(self, statement: _sql.Statement, rows: Iterable[_values.Parameters] = ((),), *,
                       implicit: bool = True, stream: bool = False) -> Reply:
         """Run a statement once for each row of parameters, atomically."""
+        verb, keeps_temp = statement.verb, bool(self._temp)
+        if keeps_temp and verb == "BEGIN":
+            self._temp, self._provisional = set(), False
+            return Reply(self.transport)
+        if keeps_temp and verb == "VACUUM":
+            await self.commit()
+        opens = not self.token and self.options.autocommit == LEGACY_TRANSACTION_CONTROL
+        target = _sql.temp_target(statement, self._temp) if opens or keeps_temp else None
+        try:
+            reply = await self._execute(self._with_rowid(statement, rows, implicit), rows, implicit, stream)
+        except sqlite3.Error:
+            if opens and target is not None:
+                await self.rollback()
+            raise
+        if verb in ("INSERT", "REPLACE") and any(result.columns or result.rows_affected for result in reply.results):
+            self._last_rowid = reply.results[-1].last_insert_id
+        if self.token and (keeps_temp or target is not None):
+            await self._track_temp(statement, target, reply)
+        return reply
+
+    def _with_rowid(self, statement: _sql.Statement, rows: Iterable[_values.Parameters], implicit: bool) -> _sql.Statement:
+        if not self._last_rowid or not statement.verb:
+            return statement
+        transactional = bool(self.token) or (implicit and self._begins_implicitly(statement, False))
+        if not transactional and not (isinstance(rows, (list, tuple)) and len(rows) == 1):
+            return statement
+        sql = _rowid.rewrite(statement.sql, statement.verb, self._last_rowid, transactional)
+        return statement if sql is statement.sql else statement._replace(sql=sql)
+
+    async def _track_temp(self, statement: _sql.Statement, target: str | None, reply: Reply) -> None:
+        """After a statement in a transaction that sqlite3 would not have opened, and that keeps TEMP objects."""
+        verb = statement.verb
+        if verb == "SAVEPOINT":
+            self._savepoints.append(statement.words[-1])
+        if not self._provisional:
+            self._temp.clear()
+        elif target is not None:
+            (self._temp.discard if verb == "DROP" or "RENAME" in statement.words else self._temp.add)(target)
+            if not self._temp:
+                await self.commit()
+        elif verb in _sql.DML or any(not result.columns for result in reply.results):
+            await self.commit()  # sqlite3 would have autocommitted this write
+
+    async def _execute(self, statement: _sql.Statement, rows: Iterable[_values.Parameters], implicit: bool, stream: bool) -> Reply:
         verb, request = statement.verb, self._request()
         _values.bind(request, statement, rows)
         if not verb or not request.statements:
@@ -141,7 +188,7 @@ class Session:
         takes_lease = implicit and self.options.isolation_level in ("IMMEDIATE", "EXCLUSIVE")
         if takes_lease:
             request.statements.insert(0, pb.Statement(sql="BEGIN IMMEDIATE"))
-        self._provisional = (implicit or self._provisional) and verb not in (*_sql.DML, "SAVEPOINT", "BEGIN")
+        self._provisional = (implicit or self._provisional) and statement.words[0] not in (*_sql.DML, "SAVEPOINT", "BEGIN")
         reply = await self._send(verb, request)
         if takes_lease:
             reply.results.popleft()
@@ -161,9 +208,14 @@ class Session:
         if self.options.autocommit == LEGACY_TRANSACTION_CONTROL:
             await self.commit()
         if self.token or not self.options.autocommit or _sql.may_leave_transaction_open(statements):
-            for sql in statements:
-                await self.execute(_sql.scan(sql), implicit=not self.options.autocommit)
+            unenclosed = self._provisional or not self.token
+            for statement in map(_sql.scan, statements):
+                unenclosed = (unenclosed or not self.token) and statement.verb not in ("BEGIN", "SAVEPOINT")
+                if unenclosed and statement.verb == "PRAGMA" and "FOREIGN_KEYS" in statement.words[:-1]:
+                    await self.commit()  # the script's own DML must not disable the PRAGMA
+                await self.execute(statement, implicit=not self.options.autocommit)
         elif statements:
+            self._last_rowid = 0
             request = self._request()
             request.statements.add(sql=script)
             await self._send("", request)

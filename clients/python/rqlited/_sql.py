@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import sqlite3
 from functools import lru_cache
+from itertools import islice
 from typing import Iterator, NamedTuple
 
 READS = ("SELECT", "VALUES", "EXPLAIN")
@@ -56,6 +57,21 @@ def _verb(tokens: Iterator[str]) -> str:
 def may_leave_transaction_open(statements: list[str]) -> bool:
     verbs = (_verb(_tokens(sql)) for sql in reversed(statements))
     return next((v for v in verbs if v in ("BEGIN", "SAVEPOINT", "COMMIT", "ROLLBACK")), "") in ("BEGIN", "SAVEPOINT")
+
+
+def temp_target(statement: Statement, known: set[str]) -> str | None:
+    """The TEMP object that a DDL statement creates, indexes, alters or drops, given the known ones."""
+    if statement.verb not in ("CREATE", "ALTER", "DROP"):
+        return None
+    words = [token.strip("'\"`[]").upper() for token in islice(_tokens(statement.sql), 12)]
+    words = [word for word in words if word not in ("IF", "NOT", "EXISTS", "UNIQUE", "VIRTUAL")] + [""] * 5
+    if words[1] in ("TEMP", "TEMPORARY"):
+        return words[5] if words[4] == "." else words[3]
+    if words[3] == ".":
+        return words[4] if words[2] == "TEMP" else None
+    if statement.verb == "CREATE":
+        return words[2] if words[1] == "INDEX" and words[4] in known else None
+    return words[2] if words[2] in known else None
 
 
 def _is_plain_insert(sql: str, tokens: list[str], count: int) -> bool:

@@ -148,12 +148,28 @@ def retry_takes_the_lease_after_a_conflict_and_retries_when_busy():
     assert (outcomes[0], outcomes[-1]) == (rqlite_tx.TransactionConflict, rqlite_tx.DatabaseLocked), outcomes
 
 
+def connection_state(db):
+    """TEMP tables, last_insert_rowid(), named transactions and outermost savepoints."""
+    for sql in "CREATE TABLE ids(a)", "CREATE TEMP TABLE seed AS SELECT 7", "INSERT INTO ids SELECT * FROM seed":
+        db.execute(sql)
+    db.commit()
+    db.isolation_level, seen = None, []
+    for sql in ("INSERT INTO ids VALUES(last_insert_rowid())", "SELECT LAST_INSERT_ROWID(), 'last_insert_rowid()'",
+                "BEGIN TRANSACTION x", "INSERT INTO ids VALUES(last_insert_rowid()), (last_insert_rowid())", 'END TRANSACTION "x"',
+                "SAVEPOINT a", "SAVEPOINT b", "DELETE FROM ids", "ROLLBACK TRANSACTION TO a", "SAVEPOINT a", "RELEASE a",
+                "INSERT INTO ids VALUES(9)", "RELEASE SAVEPOINT [A]", "SELECT * FROM ids"):
+        cursor = db.execute(sql)
+        seen.append((list(map(tuple, cursor)), cursor.description, db.in_transaction))
+    return seen
+
+
 if __name__ == "__main__":
     for setting in "ON", "OFF":
         assert migrate(f"rqlite+tx://127.0.0.1:{PORT}/", setting) == migrate("sqlite://", setting), setting
     assert program(connect()) == program(sqlite3.connect(":memory:"))
     rebuilds_keep_child_rows()
     sqlite3_idioms_work()
+    assert connection_state(connect()) == connection_state(sqlite3.connect(":memory:"))
     begin_works_after_an_expired_read()
     retried_increments_all_commit()
     retry_takes_the_lease_after_a_conflict_and_retries_when_busy()

@@ -225,7 +225,7 @@ def a_pragma_neither_opens_nor_ends_a_transaction():
     assert not db.in_transaction
     db.execute("ALTER TABLE account ADD note")
     assert len(db.execute("PRAGMA table_info(account)").fetchall()) == 4
-    for sql in ("PRAGMA wal_checkpoint", "PRAGMA writable_schema=ON"):
+    for sql in ("PRAGMA max_page_count=9", "PRAGMA writable_schema=ON"):
         assert "disallowed pragma" in str(raises(rqlite_tx.OperationalError, db.execute, sql))
     db.execute("UPDATE account SET note = 1")
     db.commit()
@@ -247,7 +247,7 @@ def a_query_gives_its_rows_however_it_begins():
 def what_only_begins_like_an_end_is_an_error():
     db = connect()
     db.execute("UPDATE account SET balance = 1")
-    for sql in ("COMMIT\nINSERT INTO account VALUES (50, 'bob', 1)", "END IF", "ROLLBACK sp1", "COMMIT TRANSACTION x", "\ufeffROLLBACK TRANSACTION x"):
+    for sql in ("COMMIT\nINSERT INTO account VALUES (50, 'bob', 1)", "END IF", "ROLLBACK sp1", "COMMIT TRANSACTION x y", "\ufeffROLLBACK TRANSACTION TO"):
         raises(rqlite_tx.OperationalError, db.execute, sql)
         raises(rqlite_tx.OperationalError, db.cursor().executemany, "COMMIT", [()])
         assert db.execute("SELECT sum(balance) FROM account").fetchone()[0] == 1, sql
@@ -334,10 +334,10 @@ def names_and_errors_are_as_in_sqlite3():
     db.rollback()
 
 
-def with_autocommit_a_savepoint_needs_a_begin():
+def with_autocommit_a_savepoint_in_a_script_needs_a_begin():
     db = connect()
     db.autocommit = True
-    raises(rqlite_tx.OperationalError, db.execute, "SAVEPOINT s")
+    raises(rqlite_tx.OperationalError, db.execute, "SAVEPOINT s; DELETE FROM account")
     for sql in "BEGIN", "SAVEPOINT s", "DELETE FROM account", "ROLLBACK TO s", "COMMIT":
         db.execute(sql)
     assert committed() == {"ann": 100}
@@ -350,7 +350,7 @@ if __name__ == "__main__":
                  executemany_is_whole_or_raises, one_that_only_reads_sees_one_state,
                  tables_are_reflected, text_and_blobs_come_back_whatever_the_type,
                  a_pragma_neither_opens_nor_ends_a_transaction, a_query_gives_its_rows_however_it_begins,
-                 writes_give_the_rows_that_they_have, with_autocommit_a_savepoint_needs_a_begin,
+                 writes_give_the_rows_that_they_have, with_autocommit_a_savepoint_in_a_script_needs_a_begin,
                  values_are_never_taken_for_sql_nor_cut, text_that_is_no_unicode_matches_no_other,
                  one_statement_fails_as_in_sqlite_and_several_as_a_whole, what_has_no_name_is_sent_once,
                  keys_can_be_deferred_by_the_first_statement, names_and_errors_are_as_in_sqlite3,

@@ -1,0 +1,1 @@
+../rqlite_tx/_rowid.py
