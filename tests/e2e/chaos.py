@@ -351,7 +351,7 @@ class Load:
         self.errors = collections.Counter()
         self.acked_at = []
         self.unknown = self.read_count = 0
-        cluster.wait_leader().execute(*SCHEMA)
+        cluster.wait_leader().write(*SCHEMA)
         self.clients = [Client(self, "%s%d" % ("abcdefghij"[i % 10], i), nodes or cluster.up, kinds or KINDS, pace, filler)
                         for i in range(clients)]
         for c in self.clients:

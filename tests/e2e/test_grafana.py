@@ -113,7 +113,7 @@ def test_a_cluster_that_is_well_fills_each_panel_and_fires_nothing_until_it_lose
     page = leader.get("/metrics").text
     status, said = promtool("check", "metrics", text=page)  # those of /debug/vars have the reference's names
     assert status in (0, 3) and not [line for line in said.splitlines() if not line.startswith("rqlite_vars_")], said
-    known = {name for name, _ in Page(page).samples} | set(re.findall(r'"(rqlite_restore_\w+)"', read("gateway", "api", "metrics.c")))
+    known = {name for name, _ in Page(page).samples} | set(re.findall(r'"(rqlite_restore_\w+)"', read("gateway", "rqlite", "metrics.c")))
     assert names_in(read(ALERTS)) - known == set()
 
     cluster.follower().stop()

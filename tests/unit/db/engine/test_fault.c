@@ -88,7 +88,7 @@ static void e4_an_index_that_does_not_fit_is_the_statements(void **state)
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE t(x,n,m)", "CREATE INDEX i ON t(n) WHERE x=\"foo\"",
             "INSERT INTO t VALUES('foo',1,0),('foo',2,0)", "ALTER TABLE t ADD COLUMN foo",
-            "DELETE FROM t", NULL);
+            "DELETE FROM t WHERE true", NULL);
     const char *said = execute(&f, "UPDATE t SET m=1 WHERE x=foo AND n=1", NULL);
     if (!strstr(said, "malformed") && !strstr(said, "n=0")) fail_msg("%s", said);
     assert_text(execute(&f, "INSERT INTO t VALUES(1,2,3,4)", NULL), "id=1 n=1");
