@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "cli/shell/commands.h"
 #include "cli/shell/session.h"
 #include "cli/terminal/cancel.h"
 #include "cli/text/pragma.h"
@@ -241,6 +242,61 @@ bool live_begin(struct session *s, const char *sql)
         return true;
     live_fail_to_begin(s);
     return false;
+}
+
+/* One request of live_run_gathered(). True if it succeeded with the expected outcome. */
+static bool live_step(struct session *s, const char *sql, enum tx_outcome expected)
+{
+    struct client_reply reply;
+    struct why why;
+    enum tx_outcome outcome = live_send(s, sql, expected == TX_OVER, &reply, &why);
+    bool ok = outcome == TX_OPEN || outcome == TX_OVER;
+
+    if (ok)
+        ok = session_show_reply(s, &reply, sqltext_kind(sql), false) == SESSION_SQL_DONE;
+    else
+        live_report(s, &reply, &why);
+    s->live.state =
+        expected == TX_OVER && outcome == TX_UNKNOWN ? LIVE_DOUBTFUL : LIVE_OPEN;
+    client_reply_fini(&reply);
+    return ok && outcome == expected;
+}
+
+static bool live_step_gathered(struct session *s, size_t i)
+{
+    const char *sql = s->transaction.statements[i];
+    struct buf text;
+
+    buf_init(&text, 0);
+    buf_append_str(&text, transaction_mark(&s->transaction, i));
+    buf_append(&text, sql, strlen(sql) + 1);
+    if (buf_error(&text)) session_fail(s, "out of memory");
+    bool ok = !buf_error(&text) && session_may_send(s, sql) &&
+              live_step(s, (const char *)text.data, TX_OPEN);
+
+    buf_fini(&text);
+    if (ok && transaction_gives_rows(sql) && s->once_owed > 0 && --s->once_owed == 0)
+        commands_end_once(s, s->once);
+    return ok && !session_gives_up(s);
+}
+
+bool live_run_gathered(struct session *s)
+{
+    struct transaction *t = &s->transaction;
+    bool ok = live_step(s, "BEGIN IMMEDIATE", TX_OPEN);
+
+    for (size_t i = 0; ok && i < t->n; i++) ok = live_step_gathered(s, i);
+    ok = ok && live_step(s, "COMMIT", TX_OVER);
+    if (ok || s->live.state == LIVE_DOUBTFUL)
+        past_add(&s->past, t->statements, t->n);
+    else
+        session_abandon(s);
+    if (ok)
+        live_close(&s->live);
+    else
+        live_roll_back(s);
+    transaction_clear(t);
+    return ok;
 }
 
 void live_end(struct session *s)

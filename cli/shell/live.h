@@ -51,6 +51,10 @@ void live_fail_to_begin(struct session *s);
 /* Another BEGIN has come: forget one that has failed. */
 void live_forget_unbegun(struct session *s);
 
+/* Run the session's gathered transaction one statement at a time, so that it commits only
+ * after all its rows have been written out. False: it failed, which was reported. */
+bool live_run_gathered(struct session *s);
+
 /* The person leaves: roll back, and say so. */
 void live_end(struct session *s);
 

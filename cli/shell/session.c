@@ -1007,6 +1007,12 @@ enum session_sql session_commit(struct session *s)
                               session_exports_to(s->once_owed == 1 ? stdout : s->output),
                               !s->settings, &why);
 
+    /* It cannot be split after its exports, so the server holds it open meanwhile. */
+    if (e == ERR_INVALID && s->settings && !s->gathers && !t->encoding &&
+        !dumped_needs_load(t)) {
+        exports_fini(&parts);
+        return live_run_gathered(s) ? SESSION_SQL_DONE : SESSION_SQL_FAILED;
+    }
     while (!e && !(e = exports_take(&parts, t, &s->past, &why))) {
         outcome = session_commit_part(s);
         if (!exports_next(&parts)) break;

@@ -1775,6 +1775,8 @@ def test_no_write_is_sent_before_the_export_in_front_of_it_is_written(table, tmp
                  "INSERT INTO log VALUES(1);\n@SELECT b FROM t;\nSELECT changes();\nDELETE FROM t;\n",
                  "CREATE TEMP TABLE x AS SELECT b FROM t;\n@SELECT b FROM x;\nDELETE FROM t;\nDROP TABLE x;\nCREATE TEMP TABLE x(a);\n",
                  "PRAGMA case_sensitive_like=ON;\n@SELECT b FROM t;\nDELETE FROM t WHERE 'a' NOT LIKE 'A';\nPRAGMA case_sensitive_like=OFF;\n",
+                 "CREATE TEMP TABLE x AS SELECT * FROM t;\n@SELECT b FROM x;\nDELETE FROM t WHERE a IN (SELECT a FROM x);\nSELECT 1;\n",
+                 "INSERT INTO log VALUES(1);\n@SELECT b FROM t;\nBEGIN;\nDELETE FROM t WHERE changes();\nCOMMIT;\n",
                  "CREATE TEMP TABLE x(a);\n@SELECT b FROM t;\n.read delete.sql\n",
                  "@SELECT b FROM t;\nCREATE TEMP TABLE x AS SELECT a FROM t;\nDELETE FROM t WHERE a IN x;\nSELECT changes();\n"):
         for lost, to in (text, "/dev/full"), (text, None), (text.replace("SELECT b", "SELECT CAST(x'e9' AS TEXT) AS b"), "f"):
@@ -1788,7 +1790,7 @@ def test_no_write_is_sent_before_the_export_in_front_of_it_is_written(table, tmp
     for tie, text in (("what is temporary", "CREATE TEMP TABLE x AS SELECT a FROM t;\n@SELECT b FROM t;\nDELETE FROM t WHERE a IN x;\n"),
                       ("changes()", "@SELECT b FROM t;\nDELETE FROM t WHERE changes();\n"),
                       ("last_insert_rowid()", "@SELECT b FROM t;\nDELETE FROM t;\nSELECT last_insert_rowid();\n")):
-        done = run(text.replace("@", "INSERT INTO log VALUES(1);\n@"), "f")
+        done = run(".gather on\n" + text.replace("@", "INSERT INTO log VALUES(1);\n@"), "f")
         assert f"not run, as {tie} ties a write to the rows before it" in done.stderr
         assert (done.returncode, table.count(), table.query("SELECT count(*) FROM log")) == (1, 3, [[0]])
     # What only changes temporary tables deletes nothing.
