@@ -314,8 +314,9 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
         }
         if (a && strncasecmp(a, "pragma_", 7) == 0)
             seen->whole_check |= authorizer_is_whole_check(a + 7);
-        else if (!a || (strcasecmp(a, "sqlite_master") != 0 &&
-                        strcasecmp(a, "sqlite_schema") != 0))
+        else if (!a || trigger ||
+                 (strcasecmp(a, "sqlite_master") != 0 &&
+                  strcasecmp(a, "sqlite_schema") != 0))
             seen->reads_data = true;
         /* Who changes the schema finds the rows that say so without a choice of plans. */
         seen->looks |= !seen->schema || !a || strncasecmp(a, "sqlite_", 7) != 0;

@@ -160,8 +160,8 @@ void step_see(struct db_stepper *s, const struct db_prep *p)
     s->reads = s->n_pieces++ == 0 && (p->flags & PREP_READ) && !(p->flags & PREP_CONTROL);
     s->tables = s->to && s->reads && (p->flags & PREP_PLAIN) ? step_tables_of(p) : 0;
     if (p->flags & PREP_LOCAL_DATA) s->guarded |= step_tables_of(p);
-    /* sqlite_schema and the PRAGMA tables depend on the schema. */
-    if ((p->flags & PREP_LOCAL) && strcasestr(sqlite3_sql(p->handle), "from"))
+    if ((p->flags & PREP_LOCAL) && (strcasestr(sqlite3_sql(p->handle), "sqlite_master") ||
+                                    strcasestr(sqlite3_sql(p->handle), "sqlite_schema")))
         s->guarded |= DB_TABLES_OTHER;
 }
 
