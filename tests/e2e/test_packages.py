@@ -158,7 +158,7 @@ def test_every_flag_that_does_something_is_offered(complete):
     rows = re.findall(r"^\| `(-\S+)` \|(.*)", check(os.path.join(BIN, "rqlited"), "-flags-markdown"), re.M)
     working = sorted(flag for flag, row in rows if not re.search("Legacy:|without effect", row))
     assert "-http-addr" in working and complete("rqlited", "-") == working
-    assert complete("rqlite", "--ba") == ["--bail"] and complete("rqbench", "-m") == ["-m", "-man"]
+    assert complete("rqlite", "--ba") == ["--bail", "--batch"] and complete("rqbench", "-m") == ["-m", "-man"]
 
 
 def test_values_are_offered_by_their_kind(complete):
