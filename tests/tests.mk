@@ -2,7 +2,7 @@
 
 PACKAGES_BROWSER := chromium chromium-driver python3-selenium
 PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev' clang-format python3 python3-pytest python3-venv sqlite3 \
-            nghttp2-client curl git zip openssl python3-yaml python3-jsonschema dnsmasq-base iproute2 $(PACKAGES_BROWSER)
+            nghttp2-client curl git zip openssl python3-yaml python3-jsonschema dnsmasq-base iproute2 mold $(PACKAGES_BROWSER)
 
 test: deps-test ## install dependencies, build, run every test (T=name filters by name)
 	@VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests
@@ -23,7 +23,9 @@ $(BUILD)/tests/rqlited-older-pin: $(BUILD)/core/server/main.o $(BUILD)/tests/lib
 # --- unit tests: tests/unit/<module>/test_*.c, each a program ---------------------------------
 UNIT_SRC := $(wildcard tests/unit/*/test_*.c tests/unit/*/*/test_*.c)
 UNIT_BIN := $(UNIT_SRC:%.c=$(BUILD)/%)
-$(UNIT_BIN): %: %.o $(BUILD)/tests/lib/scratch.o ; $(LINK) $(NODE_LIBS) -ledit -lcmocka
+# Each program links most of the server, which mold does much faster than ld.
+FAST_LINKER := $(shell command -v mold >/dev/null && echo -fuse-ld=mold)
+$(UNIT_BIN): %: %.o $(BUILD)/tests/lib/scratch.o ; $(LINK) $(FAST_LINKER) $(NODE_LIBS) -ledit -lcmocka
 $(filter $(BUILD)/tests/unit/cli/%,$(UNIT_BIN)): $(CLI_ARCHIVES)
 $(filter $(BUILD)/tests/unit/clients/%,$(UNIT_BIN)): $(call ARCHIVES,clients/c $(CLIENT_MODULES) proto)
 $(filter-out $(BUILD)/tests/unit/cli%,$(UNIT_BIN)): $(NODE_ARCHIVES)

@@ -259,6 +259,7 @@ def test_a1_an_entry_that_never_ends_is_skipped(node, boom, how, sql):
     assert node.query("SELECT x FROM t") == [["kept"], ["after"]]
 
 
+@IN_SOAK
 def test_a1_an_entry_that_was_applied_before_may_take_longer(node, boom):
     node.start(*boom.flags, "-db-max-write-time", "100ms")
     node.execute("CREATE TABLE t(x)", "INSERT INTO t VALUES(boom('late'))")

@@ -103,6 +103,7 @@ def test_e4_used_up_rowids_are_the_statements_fault(cluster):
 
 @pytest.mark.skipif(os.environ.get("VARIANT", "release") != "release", reason="sanitizers want all addresses")
 @pytest.mark.parametrize("nodes", [1, pytest.param(3, marks=IN_SOAK)])
+@IN_SOAK
 def test_a1_no_entry_fills_the_memory_of_its_nodes(cluster, nodes):
     for _ in range(nodes):
         node = cluster.add("-raft-snap-int", "100ms", launch=True)
@@ -129,6 +130,7 @@ def doubling(levels):
 
 
 @ON_DISK_IN_SOAK
+@IN_SOAK
 def test_a1_what_is_endless_to_prepare_is_refused(running):
     """No step of the virtual machine is run then."""
     chain = "WITH c0(x) AS (SELECT 1)" + "".join(", c%d(x) AS (SELECT x FROM c%d)" % (i, i - 1) for i in range(1, 20000))
@@ -142,6 +144,7 @@ def test_a1_what_is_endless_to_prepare_is_refused(running):
     assert running.one("SELECT count(*) FROM t") == 1
 
 
+@IN_SOAK
 def test_a1_a_condition_on_very_many_values_does_not_take_their_square(node):
     sql = "SELECT * FROM (VALUES" + ",".join("((SELECT %d))" % i for i in range(200000)) + ") WHERE column1 = 3"
     for path in "/db/execute", "/db/query":
@@ -185,6 +188,7 @@ def test_a1_a_node_stops_in_the_middle_of_an_entry(node, directory, mode):
 
 
 @pytest.mark.parametrize("nodes", [1, pytest.param(3, marks=IN_SOAK)])
+@IN_SOAK
 def test_a1_statements_that_are_nested_without_end_are_refused_by_every_node(cluster, nodes):
     """While SQLite prepares them it calls itself for each level, until the stack ends, and the process with it."""
     cluster.start(nodes)

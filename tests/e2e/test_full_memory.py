@@ -8,7 +8,7 @@ import threading
 
 import pytest
 
-from conftest import SANITIZED, Cluster, wait_until
+from conftest import IN_SOAK, SANITIZED, Cluster, wait_until
 from test_healing import fill as fill_big
 from test_healing import limit_memory
 
@@ -88,6 +88,7 @@ def test_a4_a_load_that_does_not_fit_into_memory_stays_out_of_the_log(make_node,
     cluster.wait_same("SELECT count(*) FROM big")
 
 
+@IN_SOAK
 def test_a4_what_changes_more_than_fits_into_memory_is_applied(make_node, directory):
     """What SQLite's WAL holds of it, beside what there is, goes to the disk."""
     cluster = three(make_node)

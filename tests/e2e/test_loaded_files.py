@@ -117,6 +117,7 @@ def test_files_of_any_shape_stay_what_they_were(cluster, directory):
 @pytest.mark.parametrize("view, status", [("SELECT max(%s) FROM t" % ",".join("a" * 1001), 400),
                                           ("SELECT 1 /* %s */" % ("x" * (68 << 20)), 200)], ids=["arguments", "length"])
 @ON_DISK_IN_SOAK
+@IN_SOAK
 def test_a_schema_that_a_write_could_not_read_is_refused(running, directory, view, status):
     """The write connection has lower limits than SQLite's own, and must open what is loaded, at each start, too."""
     file = make_file(os.path.join(directory, "file"), "CREATE TABLE t(a); CREATE VIEW v AS SELECT 1;")
@@ -215,6 +216,7 @@ def test_a_dump_may_be_in_any_encoding_that_windows_writes(running, encoding):
     pytest.param("UTF-8", "'x'", 68000000, marks=IN_SOAK), ("UTF-16le", "char(120, 13)", 14000000),
     pytest.param("UTF-16be", "char(20013)", 23000000, marks=IN_SOAK)])
 @ON_DISK_IN_SOAK
+@IN_SOAK
 def test_a_dump_says_which_rows_only_a_file_brings_back(running, directory, encoding, unit, times):
     rows = "CREATE TABLE t(id INTEGER PRIMARY KEY, a); INSERT INTO t VALUES(1, 'small'), (2, replace(hex(zeroblob(%d)), '00', %s));" % (times, unit)
     assert load(running, make_file(os.path.join(directory, "file"), rows, encoding=encoding)).status == 200
@@ -232,6 +234,7 @@ def test_a_dump_says_which_rows_only_a_file_brings_back(running, directory, enco
     pytest.param("UTF-8", "char(120, 13, 10)", 22000000, marks=IN_SOAK), ("UTF-8", "char(13, 0)", 33000000),
     pytest.param("UTF-16le", "char(120, 13, 10)", 8700000, marks=IN_SOAK)])
 @ON_DISK_IN_SOAK
+@IN_SOAK
 def test_the_largest_texts_come_back_whatever_their_lines_end_with(running, directory, encoding, line, times):
     file = make_file(os.path.join(directory, "file"), "CREATE TABLE t(a); INSERT INTO t VALUES(replace(hex(zeroblob(%d)), '00', %s))" % (times, line),
                      encoding=encoding)

@@ -62,6 +62,7 @@ def cluster(directory):
 
 
 @pytest.mark.parametrize("how", ["suspended", *[pytest.param(how, marks=IN_SOAK) for how in ("dead", "cut off", "slow")]])
+@IN_SOAK
 def test_a_follower_that_takes_nothing_costs_bounded_memory(cluster, how):
     leader = cluster.wait_leader()
     follower = cluster.followers(leader)[0]

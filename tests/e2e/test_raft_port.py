@@ -13,7 +13,7 @@ import struct
 import pytest
 
 from chaos import SEED, TIMING, Cluster
-from conftest import PATIENCE, SANITIZED, wait_until
+from conftest import IN_SOAK, PATIENCE, SANITIZED, wait_until
 from proxy import HEADER, PREFACE
 
 HELLO, CALL, MESSAGE, END, CANCEL, WINDOW, PING, PONG, GOAWAY = range(1, 10)
@@ -291,6 +291,7 @@ def test_a_replayed_call_is_not_run_again(cluster, node):
 
 
 @pytest.mark.skipif(SANITIZED, reason="a sanitizer's memory is no measure")
+@IN_SOAK
 def test_memory_comes_back(node):
     """Hundreds of connections full of what is not finished: bounded while they last, gone afterwards."""
     def fill():

@@ -45,7 +45,7 @@ def python_with(name, *requirements):
     """A Python interpreter that has these packages of PyPI."""
     def make(directory):
         _run([sys.executable, "-m", "venv", directory], "no virtual environment")
-        _run([os.path.join(directory, "bin", "python"), "-m", "pip", "install", "-q", "--disable-pip-version-check",
+        _run([os.path.join(directory, "bin", "python"), "-m", "pip", "install", "-q", "--disable-pip-version-check", "--no-compile",
               *requirements], "PyPI")
     return os.path.join(_once(name, make), "bin", "python")
 
