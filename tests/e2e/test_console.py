@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from conftest import wait_until
+from conftest import IN_SOAK, wait_until
 
 try:
     from selenium import webdriver
@@ -418,6 +418,7 @@ def test_nothing_stays_behind_a_beginning_or_an_end_that_failed(node, browser):
     assert "error in statement 4" in browser.all("#results > .result")[0].text
 
 
+@IN_SOAK
 def test_there_may_be_more_results_than_a_call_has_arguments(node, browser):
     node.start()
     browser.open(node)

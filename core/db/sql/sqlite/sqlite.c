@@ -2,9 +2,8 @@
 /*
  * SQLite, and what it does not offer.
  *
- * Where its insides have changed in a later version, so that this does not fit, the build
- * takes SQLite alone and says so (deploy/build/build-sqlite).  What a node lacks then stands in
- * [sqlite#evaluation-builds].  Whatever is added here that changes what a database holds has
+ * These additions fit only the pinned version; [sqlite#evaluation-builds] says what a node
+ * lacks without them.  Whatever is added here that changes what a database holds has
  * to show in the effect hash (effect.c).
  */
 #include <counted.c> /* sqlite3.c, as work.c needs it */
