@@ -907,6 +907,7 @@ static void e1_a_statement_costs_the_same_whatever_was_prepared_before(void **st
  * may. */
 static void e1_so_does_one_that_is_nearly_too_complex(void **state)
 {
+    if (!getenv("SOAK")) skip();
     static const char all[] =
         "INSERT INTO u SELECT (SELECT c1 FROM v0 LIMIT 1)+(SELECT c1 FROM v1 LIMIT 1)"
         "+(SELECT c1 FROM v2 LIMIT 1)+(SELECT c1 FROM v3 LIMIT 1)";

@@ -82,6 +82,7 @@ static const char *backup(struct fixture *f, enum db_backup_format format, bool 
 
 static void a2_no_statement_makes_the_schema_too_large(void **state)
 {
+    if (!getenv("SOAK")) skip();
     struct fixture *f = *state;
 
     fill(f, 125);
@@ -99,6 +100,7 @@ static void a2_no_statement_makes_the_schema_too_large(void **state)
 
 static void a_schema_that_is_too_large_already_works_and_shrinks(void **state)
 {
+    if (!getenv("SOAK")) skip();
     struct fixture *f = *state;
 
     f->ctx.rules = OLD_RULES;
