@@ -435,6 +435,9 @@ static void turn_over(struct node *n, void *arg)
 static void from(struct one *o, const char *id, struct raft_message m)
 {
     on_node(o, turn_over, NULL); /* what was asked before is in the log */
+    /* A follower cannot acknowledge an entry that the leader has yet to append. */
+    if (m.type == RAFT_MSG_APPEND_REPLY && m.accepted)
+        WAIT_FOR(atomic_load(&o->node->last_index) >= m.match);
     strcpy(m.from, id);
     on_node(o, give_message, &m);
 }
@@ -510,7 +513,6 @@ static void a_read_is_not_confirmed_by_what_an_earlier_one_asked(void **state)
     a = query_asked("SELECT 1", RQLITE__LEVEL__LINEARIZABLE, false);
     a->u.query.request->linearizable_timeout_ns = 100000000000;
     node_query(o.node, &a->u.base); /* the first goes through the log */
-    WAIT_FOR(atomic_load(&o.node->last_index) == 3);
     from(&o, "3",
          (struct raft_message){
              .type = RAFT_MSG_APPEND_REPLY, .term = 3, .accepted = true, .match = 3});
