@@ -9,6 +9,7 @@ import (
 	"database/sql/driver"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"math"
 	"strings"
 	"time"
@@ -22,6 +23,7 @@ type conn struct {
 	*transport
 	settings    string
 	busyTimeout time.Duration
+	lastRowid   int64 // of the last insert; 0 if unknown
 	tx          txState
 }
 
@@ -39,7 +41,7 @@ var (
 )
 
 func milliseconds(d time.Duration) uint32 {
-	return uint32(math.Max(0, math.Min(math.Ceil(d.Seconds()*1000), math.MaxInt32)))
+	return uint32(math.Max(0, math.Min(math.Ceil(float64(d)/float64(time.Millisecond)), math.MaxInt32)))
 }
 
 func (c *conn) request(ctx context.Context, s *statement, args []driver.NamedValue) (*pb.Request, error) {
@@ -47,6 +49,7 @@ func (c *conn) request(ctx context.Context, s *statement, args []driver.NamedVal
 	if err != nil {
 		return nil, err
 	}
+	bound.Sql = c.withRowid(s)
 	request := &pb.Request{
 		Statements:      []*pb.Statement{bound},
 		Session:         &pb.Session{Transaction: c.tx.token, Settings: c.settings},
@@ -134,6 +137,7 @@ func (c *conn) send(ctx context.Context, s *statement, args []driver.NamedValue)
 		r.Close()
 		return nil, err
 	}
+	c.trackRowid(s, r)
 	return r, nil
 }
 
@@ -152,6 +156,9 @@ func (c *conn) run(ctx context.Context, s *statement, args []driver.NamedValue) 
 		if wait, err := parseWait(s.tokens[3] + "ms"); err == nil {
 			c.busyTimeout = wait
 		}
+	case s.verb == "PRAGMA" && len(s.tokens) == 2 && strings.EqualFold(s.tokens[1], "busy_timeout") && c.busyTimeout != 0:
+		// The server does not keep the value, but echoes an assignment.
+		s = &statement{sql: fmt.Sprintf("PRAGMA busy_timeout=%d", milliseconds(c.busyTimeout)), verb: s.verb}
 	}
 	return c.send(ctx, s, args)
 }

@@ -15,6 +15,8 @@ type statement struct {
 	tokens     []string // nil for several statements
 	parameters int
 	names      map[string]int // parameter name with its prefix -> index, from 1
+	usesRowid  bool           // mentions last_insert_rowid
+	losesRows  bool           // see readsAfterWrite
 }
 
 func (s *statement) reads() bool {
@@ -105,11 +107,14 @@ func scan(sql string) (*statement, error) {
 	statements, sql := split(sql)
 	s := &statement{sql: sql, names: map[string]int{}}
 	if len(statements) != 1 {
+		s.losesRows = readsAfterWrite(statements)
 		return s, checkScript(statements)
 	}
 	s.tokens, s.verb = statements[0], verbOf(statements[0])
 	for _, token := range s.tokens {
 		switch {
+		case strings.EqualFold(token, "last_insert_rowid"):
+			s.usesRowid = true
 		case token == "?":
 			s.parameters++
 		case token[0] == '?':
@@ -135,4 +140,13 @@ func checkScript(statements [][]string) error {
 		}
 	}
 	return nil
+}
+
+// readsAfterWrite reports whether a script starts with a write and ends with a query. The server returns no rows for it.
+func readsAfterWrite(statements [][]string) bool {
+	if len(statements) < 2 {
+		return false
+	}
+	first, last := statement{verb: verbOf(statements[0])}, statement{verb: verbOf(statements[len(statements)-1])}
+	return last.reads() && (first.changesRows() || first.verb == "CREATE" || first.verb == "ALTER" || first.verb == "DROP")
 }

@@ -5,6 +5,7 @@ package rqlited
 import (
 	"context"
 	"database/sql/driver"
+	"errors"
 	"io"
 )
 
@@ -19,6 +20,9 @@ func (stmt) Close() error { return nil }
 func (stmt) NumInput() int { return -1 }
 
 func (s stmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
+	if s.losesRows {
+		return nil, errors.New("rqlited: a query after a write in one string returns no rows; nothing was applied; send them separately or use RETURNING")
+	}
 	r, err := s.conn.run(ctx, s.statement, args)
 	if err != nil {
 		return nil, err

@@ -55,3 +55,16 @@ def test_an_implicit_transaction_does_not_disable_foreign_keys_off(db, node, fir
         migration.executescript(script + "PRAGMA foreign_keys=OFF; DROP TABLE t")
         migration.commit()
     assert db.execute("SELECT * FROM child").fetchall() == [(1,)]
+
+
+def test_an_upsert_that_updates_keeps_lastrowid(db):
+    db.execute("INSERT INTO t VALUES(5)")
+    db.commit()
+    assert db.execute("INSERT INTO t VALUES(5) ON CONFLICT DO UPDATE SET rowid = 6").lastrowid == 5
+    assert db.execute("INSERT INTO t VALUES(0)").lastrowid == 0
+
+
+def test_busy_timeout_reads_back(db):
+    for value in 2007, 0:
+        db.execute(f"PRAGMA busy_timeout={value}")
+        assert db.execute("PRAGMA busy_timeout").fetchall() == [(value,)]

@@ -31,6 +31,7 @@ _CONTROL = re.compile(r"[\s;]*(?:(BEGIN)(?:\s+(DEFERRED|IMMEDIATE|EXCLUSIVE))?|(
                       r"(?:\s+TRANSACTION\b\s*(?!TO\b)%s?)?[\s;]*" % _NAME, re.I)
 _ENDS = re.compile(r"[\s;]*(?:COMMIT|END|ROLLBACK(?!\s+(?:TRANSACTION\s+(?:\w+\s+)??)?TO\b))\b", re.I)
 _BUSY_TIMEOUT = re.compile(r"\s*PRAGMA\s+(?:\w+\.)?busy_timeout\s*[=(][\s'\"]*(-?\d+)", re.I)
+_REPORTED_PRAGMA = re.compile(r"\s*PRAGMA\s+(?:main\s*\.\s*)?(journal_mode|busy_timeout)\b", re.I)
 _DML = ("INSERT", "REPLACE", "UPDATE", "DELETE")
 _READS = ("SELECT", "VALUES", "EXPLAIN", "PRAGMA")
 _BEGINS = re.compile(r"[\s;]*(?:%s|SAVEPOINT)\b" % "|".join(_DML), re.I)
@@ -232,9 +233,19 @@ class Cursor(cursors.Cursor):
         if verb == "PRAGMA" and answer["results"][0].get("error") == _READ_ONLY and not values.has_several(sql):
             answer = db._execute(verb, sql, "/db/execute?exact&blob_array", body)  # it writes, as user_version=N does
         _raise_first_error(answer)
-        self._take(verb, answer.get("results", ()))
+        reported = self._pragma_results(sql) if verb == "PRAGMA" and not several else None
+        self._take(verb, sql, reported or answer.get("results", ()))
 
-    def _take(self, verb, results):
+    def _pragma_results(self, sql: str) -> "list | None":
+        """The row that SQLite returns for a PRAGMA whose assignment the server ignores."""
+        match, timeout = _REPORTED_PRAGMA.match(_bare(sql)), self.connection.busy_timeout
+        if match and match[1].lower() == "journal_mode":
+            return [{"columns": ["journal_mode"], "types": [""], "values": [["wal"]]}]
+        if match and timeout is not None:
+            return [{"columns": ["timeout"], "types": [""], "values": [[max(0, round(timeout * 1000))]]}]
+        return None
+
+    def _take(self, verb, sql, results):
         db = self.connection
         for result in results:
             columns = [values.column(_rowid.column_name(name), declared, db.parse_colnames, db.parse_decltypes)
@@ -244,7 +255,7 @@ class Cursor(cursors.Cursor):
             self._rows += [Row([(name, value_of(value)) for (name, value_of), value in zip(columns, row)])
                            for row in result.get("values", ())]
             if verb in ("INSERT", "REPLACE"):  # with rows the server tells none
-                self.lastrowid = None if columns else result.get("last_insert_id", 0)
+                self.lastrowid = None if columns else _rowid.after_insert(sql, result.get("last_insert_id", 0), db._last_rowid)
                 if columns or result.get("rows_affected"):
                     db._last_rowid = self.lastrowid
         if self.description:

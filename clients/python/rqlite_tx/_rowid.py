@@ -10,6 +10,7 @@ import re
 _CALL = re.compile(r"""--[^\n]*|/\*.*?(?:\*/|\Z)|'[^']*'|"[^"]*"|`[^`]*`|\[[^]]*]|\b(last_insert_rowid\s*\(\s*\))""", re.I | re.S)
 _REWRITTEN = re.compile(r"\(/\*(last_insert_rowid\s*\(\s*\))\*/.*?/\*\*/\)", re.I)
 _MANY_ROWS = re.compile(r"\)\s*,\s*\(|\b(?:FROM|UNION|RETURNING)\b", re.I)
+_UPSERT = re.compile(r"\bDO\s+UPDATE\b", re.I)
 _QUERIES = ("SELECT", "VALUES")
 _INSERTS = ("INSERT", "REPLACE")
 
@@ -25,6 +26,11 @@ def rewrite(sql: str, verb: str, rowid: int | None, in_transaction: bool) -> str
     else:
         value = f"{rowid} + 0"
     return _CALL.sub(lambda match: f"(/*{match[1]}*/{value}/**/)" if match[1] else match[0], sql)
+
+
+def after_insert(sql: str, reported: int, previous: int | None) -> int:
+    """The connection's rowid. The server reports 0 for an upsert that updates before its transaction has inserted."""
+    return previous if previous and not reported and _UPSERT.search(sql) else reported
 
 
 def column_name(name: str) -> str:

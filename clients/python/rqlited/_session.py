@@ -24,7 +24,7 @@ _CONTROL = ("BEGIN", "COMMIT", "ROLLBACK", "ROLLBACK TO", "SAVEPOINT", "RELEASE"
 
 
 def _milliseconds(seconds: float) -> int:
-    return math.ceil(min(seconds * 1000, 2**31 - 1))
+    return math.ceil(min(round(seconds * 1000, 6), 2**31 - 1))
 
 
 class Session:
@@ -141,7 +141,10 @@ class Session:
                 await self.rollback()
             raise
         if verb in ("INSERT", "REPLACE") and any(result.columns or result.rows_affected for result in reply.results):
-            self._last_rowid = reply.results[-1].last_insert_id
+            last = reply.results[-1]
+            if not reply.results[0].columns:
+                last.last_insert_id = _rowid.after_insert(statement.sql, last.last_insert_id, self._last_rowid)
+            self._last_rowid = last.last_insert_id
         if self.token and (keeps_temp or target is not None):
             await self._track_temp(statement, target, reply)
         return reply
@@ -181,6 +184,9 @@ class Session:
             raise errors.sqlite_error(1, "cannot start a transaction within a transaction")
         if verb == "PRAGMA":
             await self._before_pragma(statement.words)
+            if statement.words[1:] in (["BUSY_TIMEOUT"], ["MAIN", ".", "BUSY_TIMEOUT"]) and self.options.timeout is not None:
+                # The server does not keep the value, but echoes an assignment.
+                request.statements[0].sql = f"PRAGMA busy_timeout={_milliseconds(self.options.timeout)}"
 
         implicit = implicit and self._begins_implicitly(statement, stream)
         request.atomic = len(request.statements) > 1

@@ -181,3 +181,25 @@ func TestParseDSN(t *testing.T) {
 		fails(t, errorOf(rqlited.ParseDSN(dsn)), "rqlited: ")
 	}
 }
+
+func TestConnectionState(t *testing.T) {
+	db := open("")
+	db.SetMaxOpenConns(1)
+	db.MustExec("INSERT INTO t(id) VALUES (5)")
+	open("").MustExec("INSERT INTO t(id) VALUES (9)")
+	row := map[string]any{}
+	is(t, db.QueryRowx("SELECT LAST_INSERT_ROWID(), 'last_insert_rowid()' s").MapScan(row), nil)
+	equal(t, row, map[string]any{"LAST_INSERT_ROWID()": int64(5), "s": "last_insert_rowid()"})
+	db.MustExec("INSERT INTO t VALUES (?, last_insert_rowid())", 10)
+	tx := db.MustBegin()
+	tx.MustExec("INSERT INTO t(v) VALUES (last_insert_rowid()), (last_insert_rowid())")
+	is(t, tx.Commit(), nil)
+	fails(t, db.QueryRow("INSERT INTO t(v) VALUES (0); SELECT 2").Scan(new(int)), "nothing was applied")
+	db.MustExec("INSERT INTO t(v) VALUES (1); SELECT 2")
+	equal(t, one(db, "SELECT group_concat(v) FROM t"), "5,10,11,1")
+
+	db.MustExec("PRAGMA busy_timeout=2007")
+	equal(t, one(db, "PRAGMA busy_timeout"), int64(2007))
+	db.MustExec("PRAGMA busy_timeout=0")
+	equal(t, one(db, "PRAGMA busy_timeout"), int64(0))
+}

@@ -160,7 +160,10 @@ def connection_state(db):
                 "INSERT INTO ids VALUES(9)", "RELEASE SAVEPOINT [A]", "SELECT * FROM ids"):
         cursor = db.execute(sql)
         seen.append((list(map(tuple, cursor)), cursor.description, db.in_transaction))
-    return seen
+    db.execute("BEGIN")
+    seen.append(db.execute("INSERT INTO ids(rowid) VALUES(1) ON CONFLICT DO UPDATE SET a = 0").lastrowid)
+    db.commit()
+    return seen + [list(map(tuple, db.execute("PRAGMA busy_timeout" + value))) for value in ("=2007", "", "(0)", "")]
 
 
 if __name__ == "__main__":
@@ -170,6 +173,7 @@ if __name__ == "__main__":
     rebuilds_keep_child_rows()
     sqlite3_idioms_work()
     assert connection_state(connect()) == connection_state(sqlite3.connect(":memory:"))
+    assert tuple(connect().execute("PRAGMA journal_mode=WAL").fetchone()) == ("wal",)
     begin_works_after_an_expired_read()
     retried_increments_all_commit()
     retry_takes_the_lease_after_a_conflict_and_retries_when_busy()
