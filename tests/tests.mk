@@ -68,7 +68,8 @@ fuzz: fuzz-build ## run the fuzz targets (T=name, SECONDS_EACH=n)
 # --- other targets ------------------------------------------------------------------------------
 asan tsan: deps-test ## unit and system tests under sanitizers
 	@VARIANT=$@ T="$(T)" bash tests/lib/run-tests
-check: unit check-includes check-shape check-docs ## before a commit: unit tests, format, layering, naming, links
+check: export EXCEPT := /test_(complex|cost|crash|limits|private|repage|restart|steps)$$
+check: unit check-includes check-shape check-docs ## before a commit: all but the slowest unit tests, format, layering, naming, links
 	@git ls-files '*.c' '*.h' | xargs -r clang-format --dry-run -Werror
 lint: ## run clang-tidy, ruff, shellcheck, go vet and mypy on files that are not exempt (FILES=paths)
 	@bash deploy/build/install-packages $(PACKAGES) libcmocka-dev clang-tidy shellcheck git python3-venv \
