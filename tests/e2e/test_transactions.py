@@ -466,10 +466,9 @@ def test_queued_transactions_that_share_a_batch_fail_each_for_itself(node):
 def test_a_load_does_what_its_parameters_say_or_refuses_them(node):
     node.start().execute("CREATE TABLE t(a)")
     insert = "INSERT INTO t VALUES(1);\n"
-    for name, text in (("nofk", insert), ("nofk", "PRAGMA foreign_keys=OFF; PRAGMA foreign_keys=ON;" + insert)):
-        answer = node.post("/db/load?" + name, text)
-        assert answer.status == 400 and "leave out " + name.split("=")[0] in answer.text, text
-    assert node.query("SELECT * FROM t") == []
+    for text in (insert, "PRAGMA foreign_keys=OFF; PRAGMA foreign_keys=ON;" + insert):
+        assert node.post("/db/load?nofk", text).status == 200 and node.query("SELECT * FROM t") == [[1]], text
+        node.execute("DELETE FROM t")
     node.execute(insert, "CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT 1; SELECT 2; END", "CREATE VIEW v AS SELECT 1")
     for copy in node.get("/db/backup").body, node.get("/db/backup?fmt=sql").body:
         node.execute("DROP VIEW v", "DROP TABLE t")
