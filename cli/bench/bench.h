@@ -30,6 +30,7 @@ struct bench {
     uint64_t duration_ns;
     uint64_t progress; /* print a line every so many requests; 0 = none */
     unsigned conns;
+    uint64_t keys; /* largest value of {key} in body; 0 = none. Raw sockets only. */
     /* Sent in place of body, and counted as one request; NULL: none.  Raw sockets only. */
     const struct bench_series *series;
 

@@ -19,6 +19,7 @@
 #include "cli/bench/bench.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -37,6 +38,7 @@
 #include "core/base/base64.h"
 #include "core/base/buf.h"
 #include "core/base/list.h"
+#include "core/base/rand.h"
 #include "version.h"
 
 struct conn {
@@ -61,7 +63,8 @@ struct loop {
     struct conn *conns; /* owned */
     int epoll;
     size_t busy;     /* connections with a request under way, or that think */
-    struct buf body; /* of a series: the one being built */
+    struct buf body; /* of a series or with keys: the one being built */
+    struct rand rand;
     struct list thinking;
     int timer; /* runs while somebody thinks; -1: nobody will */
 };
@@ -86,6 +89,25 @@ static enum err epoll_append_body(struct buf *out, const void *body, size_t len,
     buf_printf(out, "Content-Type: application/json\r\nContent-Length: %zu\r\n\r\n", len);
     buf_append(out, body, len);
     return buf_error(out) ? why_set(why, buf_error(out), "out of memory") : ERR_OK;
+}
+
+/* Build the next request of c, with a new random number for each {key}. */
+static enum err epoll_build_keyed(struct loop *l, struct conn *c, struct why *why)
+{
+    static const char KEY[] = "{key}";
+    const char *at = l->bench->body, *end = at + l->bench->body_len, *key;
+
+    buf_clear(&l->body);
+    while ((key = memmem(at, (size_t)(end - at), KEY, sizeof KEY - 1))) {
+        buf_append(&l->body, at, (size_t)(key - at));
+        buf_printf(&l->body, "%" PRIu64, 1 + rand_below(&l->rand, l->bench->keys));
+        at = key + sizeof KEY - 1;
+    }
+    buf_append(&l->body, at, (size_t)(end - at));
+    if (buf_error(&l->body)) return why_set(why, ERR_NOMEM, "out of memory");
+    buf_clear(&c->own);
+    epoll_append_head(&c->own, l->bench);
+    return epoll_append_body(&c->own, l->body.data, l->body.len, why);
 }
 
 /* --- connections ------------------------------------------------------------------ */
@@ -272,7 +294,8 @@ static enum err epoll_conn_next(struct loop *l, struct conn *c, uint64_t now_ns,
     l->busy++;
     c->sent_at_ns = now_ns;
     c->step = 0;
-    c->request = l->bench->series ? &c->own : &l->request;
+    c->request = l->bench->series || l->bench->keys ? &c->own : &l->request;
+    if (l->bench->keys) e = epoll_build_keyed(l, c, why);
     if (l->bench->series) e = epoll_build_step(l, c, NULL, why);
     return e ? e : epoll_conn_begin(l, c, why);
 }
@@ -386,6 +409,7 @@ enum err bench_epoll_run(struct bench *b, struct why *why)
     enum err e = ERR_OK;
 
     epoll_raise_limit();
+    rand_init(&l.rand, rand_entropy());
     buf_init(&l.request, 0);
     list_init(&l.thinking);
     l.conns = calloc(b->conns, sizeof(*l.conns));

@@ -27,6 +27,8 @@ static const struct flag {
      "Time to run for, instead of a number of requests"},
     {"h", FLAG_BOOL, FIELD(help), NULL, "Show this text"},
     {"help", FLAG_BOOL, FIELD(help), NULL, NULL},
+    {"keys", FLAG_INT, FIELD(keys), "0",
+     "Replace each {key} with a random integer from 1 to this number"},
     {"l", FLAG_BOOL, FIELD(latency), NULL, "Print latency percentiles"},
     {"m", FLAG_INT, FIELD(progress), "0", "Print progress every this many requests"},
     {"man", FLAG_BOOL, FIELD(man), NULL, "Print the manual page"},
@@ -166,6 +168,9 @@ static enum err options_check(const struct bench_options *o, struct why *why)
                        BENCH_STATEMENTS_MAX);
     if (o->think_ns < 0 || (o->think_ns > 0 && !o->series))
         return why_set(why, ERR_INVALID, "-think needs -tx, and must not be negative");
+    if (o->keys < 0) return why_set(why, ERR_INVALID, "-keys must not be negative");
+    if (o->keys && (o->tls || o->series || o->queued))
+        return why_set(why, ERR_INVALID, "-keys cannot be combined with -q, -s or -tx");
     return ERR_OK;
 }
 

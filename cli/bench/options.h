@@ -28,6 +28,7 @@ struct bench_options {
     const char *transport; /* -t */
     const char *user;      /* -u; "" = no credentials */
     int64_t think_ns;      /* -think */
+    int64_t keys;          /* -keys; 0 = {key} is not expanded */
     bool series;           /* -tx */
     bool raw;              /* -raw */
     bool transaction;      /* -x */

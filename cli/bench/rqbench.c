@@ -112,7 +112,7 @@ static void rqbench_print_latency(const struct bench_stats *s)
 static void rqbench_print_totals(const struct bench_options *o, const struct bench *b)
 {
     uint64_t total_ns =
-        b->conns > 1 || o->series ? b->end_ns - b->begin_ns : b->stats.sum_ns;
+        b->conns > 1 || o->series || o->keys ? b->end_ns - b->begin_ns : b->stats.sum_ns;
     double seconds = (double)total_ns / 1e9;
     double rate = total_ns > 0 ? (double)b->stats.count / seconds : 0;
     char text[TEXT_DURATION_MAX];
@@ -136,7 +136,7 @@ static void rqbench_print_totals(const struct bench_options *o, const struct ben
 static enum err rqbench_run(const struct bench_options *o, struct bench *b,
                             struct why *why)
 {
-    bool raw = o->raw || o->series || (b->conns > 1 && !o->tls);
+    bool raw = o->raw || o->keys || o->series || (b->conns > 1 && !o->tls);
     char text[TEXT_DURATION_MAX];
     uint64_t wait_ns;
     enum err e;
@@ -184,6 +184,7 @@ static enum err rqbench_test(const struct bench_options *o)
             b->duration_ns = (uint64_t)o->duration_ns;
             b->progress = (uint64_t)o->progress;
             b->conns = (unsigned)o->conns;
+            b->keys = (uint64_t)o->keys;
             b->series = o->series ? &series : NULL;
             e = rqbench_run(o, b, &why);
         }

@@ -216,6 +216,24 @@ def test_transactions(node, more):
     assert "no such table: nowhere" in bench(*where, "SELECT * FROM nowhere", "SELECT 1", *more).stdout
 
 
+@WAYS
+def test_each_key_is_random_within_the_range(node, conns):
+    node.start()
+    node.write("CREATE TABLE t(a, b)")
+    where = ["-a", "127.0.0.1:%d" % node.http, "-c", conns]
+    output(*where, "-n", 30, "-b", 20, "-keys", 12, '["INSERT INTO t VALUES(?, {key})", {key}]')
+    assert node.one("SELECT json_array(count(*), count(DISTINCT a), min(b), max(b)) FROM t") == "[600,12,1,12]"
+    assert node.one("SELECT count(DISTINCT a * 100 + b) FROM t") > 60
+    output(*where, "-n", 1, "INSERT INTO t VALUES(0, '{key}')")
+    assert node.one("SELECT b FROM t WHERE a = 0") == "{key}"
+
+
+@pytest.mark.parametrize("flags", [[-1], [5, "-q"], [5, "-s"], [5, "-tx"]])
+def test_invalid_use_of_keys_is_rejected(flags):
+    done = bench("-keys", *flags)
+    assert done.returncode == 2 and done.stderr.startswith("-keys ")
+
+
 def test_a_conflict_is_counted_and_a_lost_transaction_ends_the_run():
     def run(text):
         with socket.create_server(("127.0.0.1", 0)) as server:
