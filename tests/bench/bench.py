@@ -1,24 +1,27 @@
 #!/usr/bin/env python3
-"""Measure the machine's limits and one node in the same run, and print the share.
+"""Benchmarks. The default mode compares this build with PostgreSQL, sqlite3 and release 7fe330a1.
 
-    make bench                       everything: one node in both modes, then three nodes, then changes; about five minutes
+    make bench                       the whole comparison; about six minutes
+    make bench ARGS="--only insert-1,select-64 --rounds 9"
+
+The other modes measure this build beside the machine's limits.
+
+    make bench ARGS="--mode all"     one node in both modes, then three nodes, then changes; about five minutes
     make bench ARGS="--only insert"  workloads whose name holds the word
     make bench ARGS="--only transactions --mode memory"     those of several requests, beside plain writes; half a minute
     make bench ARGS="--seconds 10 --mode memory"
     make bench ARGS="--mode changes" what keeping changes costs, and how soon a reader has them, see changes.py
     make bench ARGS="--mode big"     a database of 500 MB (--megabytes 2000) beside copying its file, see big.py
 
-Nothing is asserted: machines are noisy, so look at the ratios.  Only the standard library is used; the load comes from
+Nothing is asserted: machines are noisy, so look at the ratios.  The load comes from
 build/bin/rqbench, which shares the processors with the node.
 """
 import argparse
-import http.client
 import json
 import os
 import re
 import shutil
 import signal
-import socket
 import sqlite3
 import subprocess
 import sys
@@ -33,94 +36,10 @@ import python_client
 import hrana_server
 import scans
 import watchers
+from compare import command as compare
+from nodes import BIN, ROOT, Cluster, Node, gap, kill_nodes, rewrite_sync_rate
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-BIN = os.path.join(ROOT, "build", "bin")
-TICK = os.sysconf("SC_CLK_TCK")
-
-
-def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
-
-
-class Node:
-    def __init__(self, base, flags, number=1):
-        self.id = str(number)
-        self.data = os.path.join(base, "data" + self.id)
-        self.http, self.raft = free_port(), free_port()
-        self.flags = flags
-        self.log = open(os.path.join(base, "log" + self.id), "ab")
-        self.proc = None
-
-    def start(self):
-        begun = time.monotonic()
-        self.proc = subprocess.Popen(
-            [os.path.join(BIN, "rqlited"), "-node-id", self.id, "-http-addr", "127.0.0.1:%d" % self.http,
-             "-raft-addr", "127.0.0.1:%d" % self.raft] + self.flags + [self.data],
-            stdout=self.log, stderr=self.log)
-        while True:
-            try:
-                if self.get("/readyz")[0] == 200:
-                    return time.monotonic() - begun
-            except OSError:
-                pass
-            if self.proc.poll() is not None:
-                sys.exit("rqlited ended with status %d, see %s" % (self.proc.returncode, self.log.name))
-            time.sleep(0.002)
-
-    def stop(self, sig=signal.SIGTERM):
-        self.proc.send_signal(sig)
-        self.proc.wait(60)
-
-    def get(self, path):
-        c = http.client.HTTPConnection("127.0.0.1", self.http, timeout=60)
-        c.request("GET", path)
-        r = c.getresponse()
-        body = r.read()
-        c.close()
-        return r.status, body
-
-    def post(self, path, body):
-        c = http.client.HTTPConnection("127.0.0.1", self.http, timeout=600)
-        c.request("POST", path, json.dumps(body), {"Content-Type": "application/json"})
-        r = c.getresponse()
-        out = r.read()
-        c.close()
-        if r.status != 200 or b'"error"' in out:
-            sys.exit("%s: %d %s" % (path, r.status, out[:300]))
-        return json.loads(out)
-
-    def cpu(self):
-        f = open("/proc/%d/stat" % self.proc.pid).read().rsplit(")", 1)[1].split()
-        return (int(f[11]) + int(f[12])) / TICK
-
-    def rss_mb(self):
-        m = re.search(r"VmRSS:\s+(\d+)", open("/proc/%d/status" % self.proc.pid).read())
-        return int(m.group(1)) / 1024
-
-    def written(self):
-        return int(re.search(r"^write_bytes: (\d+)", open("/proc/%d/io" % self.proc.pid).read(), re.M).group(1))
-
-
-def rewrite_sync_rate(base, seconds):
-    """4 KiB rewritten in a file that has its blocks, with fdatasync: what bounds a lone writer."""
-    path = os.path.join(base, "limit")
-    fd = os.open(path, os.O_RDWR | os.O_CREAT, 0o600)
-    block = os.urandom(4096)
-    for i in range(1024):
-        os.pwrite(fd, block, i * 4096)
-    os.fsync(fd)
-    n, begun = 0, time.monotonic()
-    while time.monotonic() - begun < seconds:
-        os.pwrite(fd, block, n % 1024 * 4096)
-        os.fdatasync(fd)
-        n += 1
-    rate = n / (time.monotonic() - begun)
-    os.close(fd)
-    os.unlink(path)
-    return rate
+STOP_SIGNALS = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
 
 
 def sqlite_rate():
@@ -302,60 +221,6 @@ def run(base, mode, opts, report, sync_rate):
     shutil.rmtree(node.data)
 
 
-class Cluster:
-    def __init__(self, base, flags=()):
-        self.nodes = []
-        for i in (1, 2, 3):
-            join = ["-join", "127.0.0.1:%d" % self.nodes[0].raft] if self.nodes else []
-            node = Node(base, [*flags, *join], i)
-            node.start()
-            self.nodes.append(node)
-        until = time.monotonic() + 30
-        while len([n for n in json.loads(self.nodes[0].get("/nodes")[1]).values() if n["reachable"]]) < 3:
-            if time.monotonic() > until:
-                sys.exit("three nodes did not find each other")
-            time.sleep(0.05)
-
-    def leader(self, among=None):
-        """(leader, the others), as some node of among sees it; None if there is none"""
-        for n in among or self.nodes:
-            try:
-                status, body = n.get("/leader")
-            except OSError:
-                continue
-            if status == 200:
-                who = json.loads(body)["id"]
-                return (next(x for x in self.nodes if x.id == who), [x for x in self.nodes if x.id != who])
-        return None
-
-
-def gap(cluster, end_leader):
-    """Longest time between two acknowledged writes while end_leader(leader) happens; seconds."""
-    leader, others = cluster.leader()
-    last, longest, done, ended = time.monotonic(), 0.0, 0, None
-    until = time.monotonic() + 15
-    while time.monotonic() < until:
-        if ended is None and done >= 50:
-            end_leader(leader)
-            ended = time.monotonic()
-        try:
-            c = http.client.HTTPConnection("127.0.0.1", others[done % 2].http, timeout=2)
-            c.request("POST", "/db/execute?timeout=1s", '["INSERT INTO t(name) VALUES(1)"]')
-            r = c.getresponse()
-            ok = r.status == 200 and b'"error"' not in r.read()
-            c.close()
-        except (OSError, http.client.HTTPException):
-            ok = False
-        now = time.monotonic()
-        if ok:
-            longest = max(longest, now - last)
-            last = now
-            done += 1
-        if ended and ok and now - ended > 3:
-            break
-    return longest
-
-
 def run_cluster(base, opts, report, sync_rate):
     want = lambda name: not opts.only or opts.only in name
     print("three nodes, default timings, one disk")
@@ -408,15 +273,29 @@ def run_cluster(base, opts, report, sync_rate):
             n.stop()
 
 
+def interrupted(number, _frame):
+    """Exit through the cleanup handlers, which a second signal must not interrupt."""
+    for each in STOP_SIGNALS:
+        signal.signal(each, signal.SIG_IGN)
+    sys.exit(128 + number)
+
+
 def main():
-    ap = argparse.ArgumentParser()
-    ap.add_argument("--seconds", type=float, default=4)
-    ap.add_argument("--only", default="")
-    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "all"], default="all",
+    ap = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    ap.add_argument("--seconds", type=float, help="length of one run (default 4; in the comparison 1, and rounded up)")
+    ap.add_argument("--only", default="", help="workloads of the comparison, separated by commas, with * as a wildcard: "
+                    + ", ".join(compare.WORKLOADS) + ". Any other word selects workloads of --mode all")
+    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "all", "compare"],
                     help="all is the first four")
     ap.add_argument("--megabytes", type=int, default=500, help="size of the database of --mode big")
     ap.add_argument("--where", choices=["disk", "memory", "both"], default="both", help="its nodes keep it there")
+    compare.add_options(ap)
     opts = ap.parse_args()
+    for each in STOP_SIGNALS:
+        signal.signal(each, interrupted)
+    if compare.is_requested(ap, opts):
+        return compare.main(opts)
+    opts.mode, opts.seconds = opts.mode or "all", opts.seconds or 4
     scratch = os.path.join(ROOT, "build", "bench")
     os.makedirs(scratch, exist_ok=True)
     base = tempfile.mkdtemp(dir=scratch)
@@ -438,6 +317,7 @@ def main():
                 run(base, mode, opts, report, sync_rate)
         print("sync rate at the end: %.0f/s" % rewrite_sync_rate(base, 2))
     finally:
+        kill_nodes()
         shutil.rmtree(base, ignore_errors=True)
 
 

@@ -1,0 +1,1 @@
+"""Interleaved comparison with PostgreSQL, sqlite3, an earlier release and rqlite: the default mode of `make bench`."""

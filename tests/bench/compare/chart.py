@@ -1,0 +1,48 @@
+"""Draw saved results: python3 -m compare.chart RESULTS.json CHART.svg (or .png)."""
+import json
+import math
+import sys
+from pathlib import Path
+from statistics import median
+
+from matplotlib import rcParams
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+
+from .results import RATE, SYSTEMS, Row, number
+
+COLORS = dict(zip(SYSTEMS, ("#0072b2", "#b0b0b0", "#e69f00", "#009e73", "#cc79a7")))
+
+
+def panel(axes: Axes, row: Row) -> None:
+    systems = [system for system in SYSTEMS if system in row.samples]
+    for system in systems:
+        values = row.values(system)
+        middle = median(values)
+        bars = axes.barh(system, middle, xerr=[[middle - min(values)], [max(values) - middle]], color=COLORS[system],
+                         error_kw={"linewidth": 0.8})
+        axes.bar_label(bars, [number(middle)], padding=4)
+    axes.set_title(row.title.replace("`", ""), loc="left", fontsize=9, fontweight="bold")
+    axes.set_xlabel(f"{row.unit}, {'higher' if row.unit == RATE else 'lower'} is better", loc="left", color="#555555", labelpad=1)
+    axes.invert_yaxis()
+    axes.margins(x=0.2)
+    axes.set_xticks([])
+    axes.tick_params(length=0)
+    axes.spines[["top", "right", "bottom"]].set_visible(False)
+
+
+def draw(rows: list[Row], path: str) -> None:
+    """One panel for each rate, and for each time that has a target."""
+    shown = [row for row in rows if row.unit == RATE or (row.target and row.unit in ("CPU s", "s", "ms"))] or rows
+    lines = math.ceil(len(shown) / 2)
+    # The same results give the same file.
+    rcParams.update({"font.size": 9, "svg.hashsalt": "rqlited"})
+    figure = Figure(figsize=(9, 1.15 * lines + 0.3), layout="constrained")
+    for position, row in enumerate(shown, 1):
+        panel(figure.add_subplot(lines, 2, position), row)
+    figure.supxlabel("Bars show the median of the rounds, and lines the range.", fontsize=9, color="#555555")
+    figure.savefig(path, metadata={"Date": None})
+
+
+if __name__ == "__main__":
+    draw([Row(**row) for row in json.loads(Path(sys.argv[1]).read_text())["rows"]], sys.argv[2])

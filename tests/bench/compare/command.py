@@ -1,0 +1,146 @@
+"""The comparison's options, its sequence of workloads and its output files."""
+import argparse
+import json
+import math
+import os
+import platform
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from dataclasses import asdict
+from fnmatch import fnmatch
+from pathlib import Path
+
+from nodes import ROOT, RQLITED, rewrite_sync_rate
+
+from . import lifecycle, postgres, rates, statements
+from .results import OURS, POSTGRES, RELEASE, RQLITE, SQLITE, Row, markdown, number
+from .run import Run, output
+
+HERE = Path(__file__).parent
+STANDALONE = {
+    "linearizable-1": rates.linearizable, "delete": statements.delete, "build": statements.build, "reads": statements.reads,
+    "boot-join": lifecycle.boot_join, "restart": lifecycle.restart, "failover": lifecycle.failover,
+    "elections": lifecycle.elections, "footprint": lifecycle.footprint,
+}
+WORKLOADS = [*rates.SINGLE_NODE, *STANDALONE]
+
+
+def executable(path: str) -> str:
+    if found := shutil.which(os.path.expanduser(path)):
+        return os.path.abspath(found)
+    raise argparse.ArgumentTypeError(f"{path} is not an executable file")
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    add = parser.add_argument_group("options of the comparison").add_argument
+    add("--rounds", type=int, default=5, help="runs per system (default 5); large operations get half as many")
+    add("--scale", type=float, default=1, help="factor for the size of large operations and the length of observations")
+    add("--gigabyte", action="store_true", help="also boot and join with 1 GB, to check linearity")
+    add("--baseline", type=executable, metavar="BINARY", help=f"an optimised rqlited of {RELEASE} (default: build and cache it)")
+    add("--rqlite", type=executable, metavar="BINARY", help="also measure this server binary of rqlite")
+    add("--dir", type=Path, default=Path("/var/tmp"),
+        help="parent of the temporary data directories (default /var/tmp); as root, the user nobody needs access to it")
+    add("--out", type=Path, default=Path(ROOT, "build/bench"), help="directory for the results (default build/bench)")
+    add("--render", type=Path, metavar="JSON", help="write the table and the chart from earlier results, without measuring")
+
+
+def selected(only: str) -> list[str]:
+    return [name for name in WORKLOADS if any(fnmatch(name, pattern) for pattern in (only or "*").split(","))]
+
+
+def is_requested(parser: argparse.ArgumentParser, opts: argparse.Namespace) -> bool:
+    """Decide between the comparison and the other modes, and validate the comparison's options."""
+    own = argparse.ArgumentParser()
+    add_options(own)
+    given = [name for name, default in vars(own.parse_args([])).items() if getattr(opts, name) != default]
+    if opts.mode not in (None, "compare"):
+        if given:
+            parser.error(f"--{given[0]} applies only to --mode compare")
+        return False
+    if not (opts.mode or given or selected(opts.only)):
+        return False
+    for pattern in opts.only.split(","):
+        if not selected(pattern):
+            parser.error(f"--only {pattern} matches none of: {', '.join(WORKLOADS)}")
+    for name in "rounds", "scale", "seconds":
+        if getattr(opts, name) is not None and not 0 < getattr(opts, name) < math.inf:
+            parser.error(f"--{name} must be positive")
+    if not opts.dir.is_dir():
+        parser.error(f"--dir {opts.dir} is not a directory")
+    return True
+
+
+def build_release() -> str:
+    done = subprocess.run(["bash", f"{ROOT}/tests/lib/old-build", "--optimised", RELEASE], stdout=subprocess.PIPE, text=True)
+    if done.returncode:
+        sys.exit(f"cannot build {RELEASE}; pass an optimised binary with --baseline")
+    return done.stdout.strip()
+
+
+def version(binary: str) -> str:
+    return subprocess.getoutput(shlex.join([binary, "-version"])).partition("\n")[0]
+
+
+def describe(run: Run, only: str) -> dict[str, str]:
+    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    filesystem = output("df", "--output=fstype", run.directory).split()[-1]
+    arguments = (f"--rounds {run.rounds} --seconds {run.seconds}" + f" --scale {run.scale:g}" * (run.scale != 1)
+                 + " --gigabyte" * run.gigabyte + f" --only {shlex.quote(only)}" * bool(only)
+                 + " --rqlite BINARY" * (RQLITE in run.binaries))
+    return {
+        "Command": f'`make bench ARGS="{arguments}"`, on {time.strftime("%Y-%m-%d")}',
+        "Machine": f"{model[1] if model else platform.machine()}, {memory / 2**30:.0f} GiB, "
+                   f"{len(os.sched_getaffinity(0))} cores shared by the servers and the load generator",
+        "System": f"{platform.freedesktop_os_release()['PRETTY_NAME']}, Linux {platform.release().split('-')[0]}",
+        "Disk": f"{filesystem}, {number(rewrite_sync_rate(run.directory, 0.5))} synced 4 KiB writes per second",
+        **{system: version(binary) for system, binary in run.binaries.items()},
+        POSTGRES: output(postgres.program("postgres"), "--version").split()[2] + ", with `pgbench -M prepared`",
+        SQLITE: output("sqlite3", "--version").split()[0],
+        "Settings": "defaults, over loopback TCP. Before acknowledging a write, rqlited syncs its Raft log and PostgreSQL its WAL",
+    }
+
+
+def measure(opts: argparse.Namespace, results: Path) -> None:
+    binaries = {OURS: RQLITED, RELEASE: opts.baseline or build_release()} | ({RQLITE: opts.rqlite} if opts.rqlite else {})
+    names, started = selected(opts.only), time.monotonic()
+    with tempfile.TemporaryDirectory(prefix="rqlited-bench-", dir=opts.dir.resolve()) as directory:
+        os.chmod(directory, 0o711)  # PostgreSQL may run as another user
+        run = Run(binaries, Path(directory), opts.rounds, math.ceil(opts.seconds or 1), opts.scale, opts.gigabyte)
+        setup = describe(run, opts.only)
+        single = [name for name in names if name in rates.SINGLE_NODE]
+        steps = {", ".join(single): lambda run: rates.single_node(run, single)} if single else {}
+        steps |= {name: STANDALONE[name] for name in names if name in STANDALONE}
+        for name, step in steps.items():
+            print(f"[{time.monotonic() - started:3.0f} s] {name}", file=sys.stderr)
+            step(run)
+            # An interrupted run keeps the workloads that were completed and verified.
+            results.write_text(json.dumps({"setup": setup, "rows": [asdict(row) for row in run.rows]}, indent=1) + "\n")
+
+
+def render(results: Path, out: Path) -> None:
+    try:
+        saved = json.loads(results.read_text())
+        text = markdown(saved["setup"], [Row(**row) for row in saved["rows"]])
+    except (OSError, ValueError, KeyError, TypeError) as error:
+        sys.exit(f"cannot read benchmark results from {results}: {error}")
+    print(text, flush=True)
+    (out / "benchmarks.md").write_text(text)
+    # Only Debian's interpreter is certain to find Debian's matplotlib.
+    output("/usr/bin/python3", "-m", "compare.chart", results.resolve(), out.resolve() / "benchmarks.svg", cwd=HERE.parent)
+    print(f"The results are in {out}", file=sys.stderr)
+
+
+def main(opts: argparse.Namespace) -> None:
+    if subprocess.call(["bash", HERE / "install"]):
+        sys.exit("cannot install the packages that the comparison needs")
+    opts.out.mkdir(parents=True, exist_ok=True)
+    results = opts.render or opts.out / "benchmarks.json"
+    if not opts.render:
+        measure(opts, results)
+    render(results, opts.out)

@@ -1,0 +1,116 @@
+"""CPU time of large statements, beside the sqlite3 shell on a file, which also provides the expected results."""
+import shutil
+from pathlib import Path
+
+import big
+from nodes import Node
+
+from .results import RELEASE, SQLITE, Row, growth
+from .run import Run, children_cpu, interleave, output, series, verify
+
+TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, k INTEGER, body TEXT, doc TEXT)"
+INDEX = "CREATE INDEX t_k ON t(k)"
+FTS_TABLE = "CREATE VIRTUAL TABLE f USING fts5(body)"
+FTS_FILL = "INSERT INTO f(rowid, body) SELECT id, body FROM t"
+READS = {
+    "Scan": "SELECT sum(k % 7) FROM t WHERE body LIKE '%b1%'",
+    "Join": "SELECT sum(length(b.body)) FROM t a JOIN t b ON b.id = a.k % (SELECT max(id) FROM t) + 1",
+    "FTS5 query": "SELECT sum(rowid) FROM (SELECT rowid FROM f WHERE f MATCH 'a1* OR b2*' ORDER BY rank, rowid LIMIT 10)",
+    "JSON extraction": "SELECT sum(doc ->> 'n') FROM t WHERE doc ->> '$.tags[1]' < 5",
+}
+
+
+def fill(rows: int) -> str:
+    """Rows of about 80 bytes. The keys are scattered, and the same on every system."""
+    return series(rows) + ("INSERT INTO t SELECT i, i * 2654435761 % 4294967291, "
+                           "printf('the a%d and b%d of c%d in d%d', i % 101, i % 1009, i % 10007, i % 100003), "
+                           """printf('{"n":%d,"tags":[%d,%d]}', i, i % 7, i % 11) FROM n""")
+
+
+class Shell:
+    def __init__(self, path: Path) -> None:
+        self.path = path
+
+    def value(self, *statements: str) -> str:
+        return output("sqlite3", "-init", "/dev/null", "-batch", "-bail", self.path, *statements)
+
+    def cpu(self) -> float:
+        return children_cpu()
+
+
+def database(run: Run, system: str, scratch: str) -> Node | Shell:
+    return Shell(Path(scratch, "shell.sqlite")) if system == SQLITE else run.node(system, scratch)
+
+
+def write(db: Node | Shell, *statements: str) -> float:
+    """Return the CPU seconds, including the background work that the statements cause."""
+    before = db.cpu()
+    if isinstance(db, Shell):
+        db.value(*statements)
+    else:
+        db.post("/db/execute", statements)
+        db.settle()
+    return db.cpu() - before
+
+
+def delete_all(run: Run, rows: int, release_rounds: int, target: float | None) -> Row:
+    row = run.add(Row(f"`DELETE FROM t`, {rows:,} rows, one index", "CPU s", SQLITE, target))
+    source = run.directory / "delete.sqlite"
+    Shell(source).value(TABLE, fill(rows), INDEX)
+    for system in interleave([*run.binaries, SQLITE], run.long_rounds):
+        if system == RELEASE and len(row.values(system)) == release_rounds:
+            continue
+        with run.scratch() as scratch:
+            db = database(run, system, scratch)
+            if isinstance(db, Shell):
+                shutil.copyfile(source, db.path)
+            else:
+                big.send(db, "/boot", source)
+                db.settle()
+            verify(f"rows in {system} before DELETE", db.value("SELECT count(*) FROM t"), rows)
+            row.record(system, write(db, "DELETE FROM t"))
+            verify(f"rows in {system} after DELETE", db.value("SELECT count(*) FROM t"), 0)
+    source.unlink()
+    return row
+
+
+def delete(run: Run) -> None:
+    rows = run.scaled(500_000)
+    small = delete_all(run, rows, run.long_rounds, None)
+    # The release needs about a minute per round, and is not this target's reference.
+    large = delete_all(run, 10 * rows, 1, 6)
+    run.add(growth("`DELETE FROM t`, cost of 10 × the rows", small, large))
+
+
+def build(run: Run) -> None:
+    count = run.scaled(300_000)
+    steps = {"Bulk fill": fill(count), "Index build": INDEX, "FTS5 build": FTS_FILL}
+    rows = {sql: run.add(Row(f"{title}, {count:,} rows", "CPU s", RELEASE, 0.7)) for title, sql in steps.items()}
+    for system in interleave([*run.binaries, SQLITE], run.long_rounds):
+        with run.scratch() as scratch:
+            db = database(run, system, scratch)
+            write(db, TABLE, FTS_TABLE)
+            for sql, row in rows.items():
+                row.record(system, write(db, sql))
+            for source in "t INDEXED BY t_k WHERE k >= 0", "f('the')":
+                verify(f"{source} on {system}", db.value(f"SELECT count(*) FROM {source}"), count)
+
+
+def reads(run: Run) -> None:
+    count = run.scaled(300_000)
+    with run.scratch() as scratch:
+        shell = Shell(Path(scratch, "shell.sqlite"))
+        shell.value(TABLE, fill(count), FTS_TABLE, FTS_FILL)
+        nodes = {system: run.node(system, scratch) for system in run.binaries}
+        for node in nodes.values():
+            big.send(node, "/boot", shell.path)
+            node.settle()
+        databases = {**nodes, SQLITE: shell}
+        for title, sql in READS.items():
+            row = run.add(Row(f"{title}, {count:,} rows", "CPU ms"))
+            expected = shell.value(sql)
+            for system in interleave(databases, run.rounds):
+                db = databases[system]
+                before = db.cpu()
+                verify(f"{title} on {system}", db.value(sql), expected)
+                row.record(system, 1000 * (db.cpu() - before))
