@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 sys.path.append(str(Path(__file__).parents[1] / "bench"))
-from compare import command  # noqa: E402
+from compare import command, postgres  # noqa: E402
 from compare.results import OURS, POSTGRES, RATE, RELEASE, Row, growth, percentile, table  # noqa: E402
 from compare.run import interleave  # noqa: E402
 
@@ -22,6 +22,12 @@ def measured(unit, target, ours, theirs, reference=RELEASE):
 def test_percentiles_use_the_nearest_rank():
     assert [percentile(range(200, 0, -1), percent) for percent in (50, 99)] == [100, 198]
     assert percentile([3, 9, 1], 99) == 9
+
+
+def test_the_rate_of_postgresql_excludes_its_warm_up():
+    report = "progress: 2.0 s, 500.0 tps, lat 1.0 ms\nprogress: 4.0 s, 3000.0 tps, lat 1.0 ms\ntps = 1750.0 (without"
+    assert postgres.steady_rate(report, 7000, warm_up=2, seconds=2) == 3000
+    assert postgres.steady_rate(report, 7000, warm_up=0, seconds=4) == 1750
 
 
 def test_each_system_starts_a_round():

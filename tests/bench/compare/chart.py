@@ -37,7 +37,7 @@ def draw(rows: list[Row], path: str) -> None:
     lines = math.ceil(len(shown) / 2)
     # The same results give the same file.
     rcParams.update({"font.size": 9, "svg.hashsalt": "rqlited"})
-    figure = Figure(figsize=(9, 1.15 * lines + 0.3), layout="constrained")
+    figure = Figure(figsize=(9, 1.3 * lines + 0.3), constrained_layout={"h_pad": 0.1, "w_pad": 0.1})
     for position, row in enumerate(shown, 1):
         panel(figure.add_subplot(lines, 2, position), row)
     figure.supxlabel("Bars show the median of the rounds, and lines the range.", fontsize=9, color="#555555")

@@ -38,9 +38,10 @@ def executable(path: str) -> str:
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     add = parser.add_argument_group("options of the comparison").add_argument
-    add("--rounds", type=int, default=5, help="runs per system (default 5); large operations get half as many")
+    add("--rounds", type=int, default=5, help="runs per system (default 5); large operations and 8 connections get half as many")
     add("--scale", type=float, default=1, help="factor for the size of large operations and the length of observations")
-    add("--gigabyte", action="store_true", help="also boot and join with 1 GB, to check linearity")
+    add("--full", "--gigabyte", action="store_true",
+        help=f"add the slowest runs: boot and join with 1 GB, to check linearity, and the large DELETE on {RELEASE}")
     add("--baseline", type=executable, metavar="BINARY", help=f"an optimised rqlited of {RELEASE} (default: build and cache it)")
     add("--rqlite", type=executable, metavar="BINARY", help="also measure this server binary of rqlite")
     add("--dir", type=Path, default=Path("/var/tmp"),
@@ -91,7 +92,7 @@ def describe(run: Run, only: str) -> dict[str, str]:
     memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     filesystem = output("df", "--output=fstype", run.directory).split()[-1]
     arguments = (f"--rounds {run.rounds} --seconds {run.seconds}" + f" --scale {run.scale:g}" * (run.scale != 1)
-                 + " --gigabyte" * run.gigabyte + f" --only {shlex.quote(only)}" * bool(only)
+                 + " --full" * run.full + f" --only {shlex.quote(only)}" * bool(only)
                  + " --rqlite BINARY" * (RQLITE in run.binaries))
     return {
         "Command": f'`make bench ARGS="{arguments}"`, on {time.strftime("%Y-%m-%d")}',
@@ -101,7 +102,7 @@ def describe(run: Run, only: str) -> dict[str, str]:
         "Disk": f"{filesystem}, {number(rewrite_sync_rate(run.directory, 0.5))} synced 4 KiB writes per second",
         **{system: version(binary) for system, binary in run.binaries.items()},
         POSTGRES: output(postgres.program("postgres"), "--version").split()[2] + ", with `pgbench -M prepared`",
-        SQLITE: output("sqlite3", "--version").split()[0],
+        SQLITE: output("sqlite3", "--version").split()[0] + ", on a file, with `secure_delete` off",
         "Settings": "defaults, over loopback TCP. Before acknowledging a write, rqlited syncs its Raft log and PostgreSQL its WAL",
     }
 
@@ -111,7 +112,7 @@ def measure(opts: argparse.Namespace, results: Path) -> None:
     names, started = selected(opts.only), time.monotonic()
     with tempfile.TemporaryDirectory(prefix="rqlited-bench-", dir=opts.dir.resolve()) as directory:
         os.chmod(directory, 0o711)  # PostgreSQL may run as another user
-        run = Run(binaries, Path(directory), opts.rounds, math.ceil(opts.seconds or 1), opts.scale, opts.gigabyte)
+        run = Run(binaries, Path(directory), opts.rounds, math.ceil(opts.seconds or 1), opts.scale, opts.full)
         setup = describe(run, opts.only)
         single = [name for name in names if name in rates.SINGLE_NODE]
         steps = {", ".join(single): lambda run: rates.single_node(run, single)} if single else {}

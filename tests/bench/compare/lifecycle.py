@@ -11,7 +11,7 @@ from nodes import BIN, Cluster, Node, gap
 
 from .results import RELEASE, Row, growth
 from .run import Run, interleave, series, verify
-from .statements import INDEX, TABLE, Shell, fill
+from .statements import make_file
 
 ROWS_PER_MB = 10_400
 SMALL_TABLE = ["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT)", series(1000) + "INSERT INTO t SELECT i, 'fiona' FROM n"]
@@ -28,7 +28,7 @@ def wait_for_row(node: Node, rowid: int) -> None:
 
 def transfer(run: Run, megabytes: int, target: float | None) -> list[Row]:
     source, count = run.directory / "boot.sqlite", megabytes * ROWS_PER_MB
-    Shell(source).value(TABLE, fill(count), INDEX)
+    make_file(source, count)
     size = f"{source.stat().st_size / 1e6:,.0f} MB"
     boot, join = (run.add(Row(f"{name}, {size}", "s", RELEASE, target)) for name in ("`/boot`", "Join"))
     for system in interleave(run.binaries, run.long_rounds):
@@ -50,7 +50,7 @@ def transfer(run: Run, megabytes: int, target: float | None) -> list[Row]:
 def boot_join(run: Run) -> None:
     megabytes = run.scaled(100)
     small = transfer(run, megabytes, 0.6)
-    large = transfer(run, 10 * megabytes, None) if run.gigabyte else [Row("", "s")] * 2
+    large = transfer(run, 10 * megabytes, None) if run.full else [Row("", "s")] * 2
     for name, before, after in zip(("`/boot`", "Join"), small, large):
         run.add(growth(f"{name}, cost of 10 × the size", before, after))
 

@@ -1,6 +1,8 @@
 """A private PostgreSQL server with default settings, and pgbench."""
+import math
 import os
 import pwd
+import re
 import secrets
 import signal
 import subprocess
@@ -17,10 +19,23 @@ from nodes import free_port
 from .results import Sample, percentile
 from .run import children_cpu, output
 
+TOO_SHORT = "pgbench completed too few requests to measure; increase --seconds"
+
 
 def program(name: str) -> Path:
     newest = max(Path("/usr/lib/postgresql").glob("*/bin/initdb"), key=lambda path: float(path.parts[-3]))
     return newest.with_name(name)
+
+
+def steady_rate(report: str, requests: int, warm_up: int, seconds: int) -> float:
+    """The rate in pgbench's report, excluding the warm-up, which its first progress line covers."""
+    if not warm_up:
+        return float(re.findall(r"tps = ([\d.]+)", report)[0])
+    progress = re.search(r"progress: ([\d.]+) s, ([\d.]+) tps", report)
+    if not progress or float(progress[1]) > warm_up + seconds / 2:
+        sys.exit(TOO_SHORT)
+    elapsed, rate = map(float, progress.groups())
+    return (requests - elapsed * rate) / (warm_up + seconds - elapsed)
 
 
 class Postgres:
@@ -34,22 +49,24 @@ class Postgres:
         return output(program("psql"), "-XAtc", sql, env=self.env)
 
     def load(self, sql: str, keys: int, connections: int, seconds: int) -> Sample:
-        # Each connection is a new process with cold caches. With several, the first second is not measured.
-        warm_up = int(connections > 1)
+        # Each connection is a new process with cold caches. 64 of them need two seconds to reach their full rate.
+        warm_up = 0 if connections == 1 else math.ceil(connections / 32)
         before = children_cpu()
-        output(program("pgbench"), "-n", "-M", "prepared", "-c", connections, "-T", warm_up + seconds, "-l", "-f", "-",
-               input=f"\\set key random(1, {keys})\n{sql.replace('?', ':key')};\n", env=self.env, cwd=self.directory)
+        # Logging every latency would cost pgbench about 5 % of its rate.
+        text = output(program("pgbench"), "-n", "-M", "prepared", "-c", connections, "-T", warm_up + seconds, "-P", warm_up or 1,
+                      "-l", "--sampling-rate=0.1", "-f", "-", input=f"\\set key random(1, {keys})\n{sql.replace('?', ':key')};\n",
+                      env=self.env, cwd=self.directory, stderr=subprocess.STDOUT)
         cpu = children_cpu() - before
+        requests = int(re.findall(r"actually processed: (\d+)", text)[0])
         log, = self.directory.glob("pgbench_log.*")
         with log.open() as lines:
-            done = [(int(s) + int(us) / 1e6, int(latency)) for _, _, latency, _, s, us in map(str.split, lines)]
+            logged = [(int(s) + int(us) / 1e6, int(latency)) for _, _, latency, _, s, us in map(str.split, lines)]
         log.unlink()
-        # Connections close one by one at the end, which is not measured either.
-        end = done[-connections][0]
-        start = max(done[0][0], end - seconds)
-        latencies = [latency for at, latency in done if start < at <= end]
-        return {"value": len(latencies) / (end - start), "p50_us": percentile(latencies, 50),
-                "p99_us": percentile(latencies, 99), "requests": len(done), "client_cpu_us": cpu * 1e6 / len(done)}
+        latencies = [latency for at, latency in logged if at > logged[-1][0] - seconds]
+        if not latencies:
+            sys.exit(TOO_SHORT)
+        return {"value": steady_rate(text, requests, warm_up, seconds), "p50_us": percentile(latencies, 50),
+                "p99_us": percentile(latencies, 99), "requests": requests, "client_cpu_us": cpu * 1e6 / requests}
 
 
 @contextmanager

@@ -57,7 +57,7 @@ def single_node(run: Run, names: list[str]) -> None:
             sql, connections, target = SINGLE_NODE[name]
             title, path = ("INSERT", "/db/execute") if sql == INSERT else ("Point SELECT", "/db/query")
             row = run.add(Row(f"{title}, {connections} connection{'s' * (connections > 1)}", RATE, POSTGRES, target))
-            for system in interleave(servers, run.rounds):
+            for system in interleave(servers, run.rounds if target else run.long_rounds):
                 sample = (server.load(sql, KEYS, connections, run.seconds) if system == POSTGRES
                           else load(nodes[system], path, sql, connections, run.seconds))
                 row.record(system, **sample)

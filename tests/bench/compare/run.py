@@ -21,7 +21,7 @@ class Run:
     rounds: int
     seconds: int
     scale: float
-    gigabyte: bool
+    full: bool
     rows: list[Row] = field(default_factory=list)
 
     @property
@@ -62,10 +62,10 @@ def interleave(systems: Iterable[str], rounds: int) -> Iterator[str]:
         order = order[1:] + order[:1]
 
 
-def output(*command: object, **options: Any) -> str:
-    done = subprocess.run([str(word) for word in command], capture_output=True, text=True, check=False, **options)
+def output(*command: object, stderr: int = subprocess.PIPE, **options: Any) -> str:
+    done = subprocess.run([str(word) for word in command], stdout=subprocess.PIPE, stderr=stderr, text=True, **options)
     if done.returncode:
-        sys.exit(f"{command[0]} failed with status {done.returncode}:\n{done.stdout}{done.stderr}")
+        sys.exit(f"{command[0]} failed with status {done.returncode}:\n{done.stdout}{done.stderr or ''}")
     return done.stdout.strip()
 
 

@@ -32,10 +32,18 @@ class Shell:
         self.path = path
 
     def value(self, *statements: str) -> str:
-        return output("sqlite3", "-init", "/dev/null", "-batch", "-bail", self.path, *statements)
+        # Debian enables secure_delete, unlike SQLite's default. It makes DELETE five times as expensive.
+        text = output("sqlite3", "-init", "/dev/null", "-batch", "-bail", self.path, "PRAGMA secure_delete = 0", *statements)
+        return text.partition("\n")[2]
 
     def cpu(self) -> float:
         return children_cpu()
+
+
+def make_file(path: Path, rows: int) -> None:
+    """Create a database of about 96 bytes per row, with one index on a scattered key."""
+    Shell(path).value("CREATE TABLE t(id INTEGER PRIMARY KEY, k INTEGER, body TEXT)",
+                      f"INSERT INTO t SELECT value, random() >> 32, hex(randomblob(34)) FROM generate_series(1, {rows})", INDEX)
 
 
 def database(run: Run, system: str, scratch: str) -> Node | Shell:
@@ -56,7 +64,7 @@ def write(db: Node | Shell, *statements: str) -> float:
 def delete_all(run: Run, rows: int, release_rounds: int, target: float | None) -> Row:
     row = run.add(Row(f"`DELETE FROM t`, {rows:,} rows, one index", "CPU s", SQLITE, target))
     source = run.directory / "delete.sqlite"
-    Shell(source).value(TABLE, fill(rows), INDEX)
+    make_file(source, rows)
     for system in interleave([*run.binaries, SQLITE], run.long_rounds):
         if system == RELEASE and len(row.values(system)) == release_rounds:
             continue
@@ -78,12 +86,12 @@ def delete(run: Run) -> None:
     rows = run.scaled(500_000)
     small = delete_all(run, rows, run.long_rounds, None)
     # The release needs about a minute per round, and is not this target's reference.
-    large = delete_all(run, 10 * rows, 1, 6)
+    large = delete_all(run, 10 * rows, int(run.full), 6)
     run.add(growth("`DELETE FROM t`, cost of 10 × the rows", small, large))
 
 
 def build(run: Run) -> None:
-    count = run.scaled(300_000)
+    count = run.scaled(200_000)
     steps = {"Bulk fill": fill(count), "Index build": INDEX, "FTS5 build": FTS_FILL}
     rows = {sql: run.add(Row(f"{title}, {count:,} rows", "CPU s", RELEASE, 0.7)) for title, sql in steps.items()}
     for system in interleave([*run.binaries, SQLITE], run.long_rounds):
@@ -97,7 +105,7 @@ def build(run: Run) -> None:
 
 
 def reads(run: Run) -> None:
-    count = run.scaled(300_000)
+    count = run.scaled(200_000)
     with run.scratch() as scratch:
         shell = Shell(Path(scratch, "shell.sqlite"))
         shell.value(TABLE, fill(count), FTS_TABLE, FTS_FILL)
