@@ -152,6 +152,7 @@ static void partition(struct sim *w)
                       NULL);
     }
     for (int i = 0; i < HOSTS; i++) w->cut[i][i] = false;
+    if (sim_chance(w, 300)) net_close_cut_links(w);
 }
 
 static void start(struct host *h)

@@ -132,6 +132,7 @@ struct net_channel {
     struct handle *handle;
     bool keep, dialing, up;
     uint32_t backoff_ms;
+    uint64_t backoff_end_us;
     uint64_t number; /* of the attempt, or of the connection that it has made */
     struct host *to;
     uint64_t to_life;
@@ -568,6 +569,7 @@ static void dial_soon(struct net_channel *ch, uint64_t delay_us)
 
     if (ch->up || ch->dialing) return;
     ch->dialing = true;
+    ch->backoff_end_us = w->now + delay_us;
     ch->handle->refs++;
     sim_post(w, delay_us + 100 + sim_below(w, w->c.delay_us),
              (struct event){.run = on_dial,
@@ -613,6 +615,15 @@ void net_channel_free(struct net_channel *ch)
 void net_channel_connect(struct net_channel *ch)
 {
     ch->keep = true;
+    dial_soon(ch, 0);
+}
+
+void net_channel_retry(struct net_channel *ch)
+{
+    ch->backoff_ms = 0;
+    if (!ch->dialing || ch->net->h->w->now >= ch->backoff_end_us) return;
+    ch->number++;
+    ch->dialing = false;
     dial_soon(ch, 0);
 }
 
@@ -1378,9 +1389,22 @@ void net_host_ends(struct host *h, bool silently)
         bool ours = (wire->from == h && wire->from_life == h->life) ||
                     (wire->to == h && wire->to_life == h->life);
 
+        if (ours && !silently && wire->caller) wire->caller->eof = true;
         if (ours)
             break_wire(wire, silently ? sim_below(w, SILENT_MS * MS)
                                       : 50 + sim_below(w, w->c.delay_us));
+    }
+}
+
+/* Like a failing proxy: the hosts on the other side of a partition seem to have exited. */
+void net_close_cut_links(struct sim *w)
+{
+    for (struct list *l = wires.next; l != &wires; l = l->next) {
+        struct wire *wire = LIST_ITEM(l, struct wire, link);
+
+        if (!wire->caller || !net_is_cut(wire->from, wire->to)) continue;
+        wire->lost = wire->caller->eof = true;
+        break_wire(wire, 50 + sim_below(w, w->c.delay_us));
     }
 }
 

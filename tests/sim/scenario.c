@@ -9,6 +9,8 @@
  *     read N LEVEL [KEY]  a client reads at N, and waits
  *     begin write ... , begin read ...    the same without waiting
  *     cut A B | C         nothing passes between the two sides; cut A > B: one way
+ *     disconnect          connections across the cut are closed, as by a proxy
+ *     timers              all election timers run again; elect holds back the others
  *     heal
  *     crash N, kill N, stop N, start N    power, process, SIGTERM; N or all
  *     start N non-voter
@@ -193,6 +195,16 @@ static void verb_cut(struct story *s)
             if (!one_way) s->w->cut[b->number - 1][a->number - 1] = true;
         }
     }
+}
+
+static void verb_disconnect(struct story *s)
+{
+    net_close_cut_links(s->w);
+}
+
+static void verb_timers(struct story *s)
+{
+    s->w->candidate = NULL;
 }
 
 static void verb_heal(struct story *s)
@@ -448,6 +460,7 @@ static const struct {
     {"cluster", verb_cluster},    {"elect", verb_elect},
     {"write", verb_write},        {"read", verb_write},
     {"begin", verb_begin},        {"cut", verb_cut},
+    {"timers", verb_timers},      {"disconnect", verb_disconnect},
     {"heal", verb_heal},          {"crash", verb_end_or_start},
     {"kill", verb_end_or_start},  {"stop", verb_end_or_start},
     {"start", verb_end_or_start}, {"pause", verb_pause},

@@ -214,6 +214,7 @@ void lanes_turn_end(struct loop *l);
 void lanes_look(struct loop *l); /* soon, into the box that others take from, too */
 struct host *net_host_at(struct sim *w, const char *address);
 bool net_is_cut(const struct host *from, const struct host *to);
+void net_close_cut_links(struct sim *w);
 void net_host_ends(struct host *h, bool silently);
 
 /* --- joins.c ------------------------------------------------------------------- */

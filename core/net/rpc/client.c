@@ -773,6 +773,12 @@ void net_channel_connect(struct net_channel *ch)
     client_dial_soon(ch);
 }
 
+void net_channel_retry(struct net_channel *ch)
+{
+    ch->backoff_ms = 0;
+    if (ch->state == CHANNEL_BACKOFF) (void)net_arm(&ch->timer, 0);
+}
+
 enum err net_channel_set_address(struct net_channel *ch, const char *address,
                                  struct why *why)
 {

@@ -46,6 +46,9 @@ void net_channel_free(struct net_channel *ch);
 /* Connect now and stay connected, with or without requests. */
 void net_channel_connect(struct net_channel *ch);
 
+/* The peer has probably started or exited: reset the back-off, and end a current wait. */
+void net_channel_retry(struct net_channel *ch);
+
 /* Dial another address from now on; an open connection to the old one is given up, and
  * its requests fail.  The same address changes nothing. */
 MUST_USE enum err net_channel_set_address(struct net_channel *ch, const char *address,

@@ -810,6 +810,7 @@ static void conn_ended(struct conn *c, bool within_frame)
 {
     struct why why;
 
+    c->peer->eof = true;
     if (c->state < CONN_OPEN)
         why_set(&why, ERR_UNREACHABLE, "closed before its %s",
                 c->state == CONN_PROOF ? "proof" : "hello");

@@ -151,6 +151,7 @@ struct net_peer { /* who is at the other end; kept as long as any call refers to
     uint16_t version; /* of the protocol, as agreed */
     enum net_standing standing;
     char remote[64]; /* "10.1.0.2:51234" */
+    bool eof;        /* it closed the connection; not set by a reset or timeout */
     unsigned refs;   /* not the user's */
 };
 

@@ -834,6 +834,20 @@ void member_peer_lost(struct member *m, const char *id, uint64_t now_ms)
     member_step(m, &ev);
 }
 
+void member_peer_connected(struct member *m, const char *id, uint64_t now_ms)
+{
+    struct raft_event ev = {.type = RAFT_PEER_CONNECTED, .now_ms = now_ms, .u.peer = id};
+
+    member_step(m, &ev);
+}
+
+void member_peer_exited(struct member *m, const char *id, uint64_t now_ms)
+{
+    struct raft_event ev = {.type = RAFT_PEER_EXITED, .now_ms = now_ms, .u.peer = id};
+
+    member_step(m, &ev);
+}
+
 void member_receiving(struct member *m, const char *id, uint64_t now_ms)
 {
     struct raft_event ev = {.type = RAFT_RECEIVING, .now_ms = now_ms, .u.peer = id};

@@ -103,6 +103,8 @@ void member_wait_applied(struct member *m, struct request *c, uint64_t index,
 
 void member_message(struct member *m, const struct raft_message *msg, uint64_t now_ms);
 void member_peer_lost(struct member *m, const char *id, uint64_t now_ms);
+void member_peer_connected(struct member *m, const char *id, uint64_t now_ms);
+void member_peer_exited(struct member *m, const char *id, uint64_t now_ms);
 void member_receiving(struct member *m, const char *id, uint64_t now_ms);
 void member_wal_done(struct member *m, struct wal_job *job,
                      uint64_t now_ms); /* takes the job back */

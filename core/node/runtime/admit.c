@@ -141,6 +141,22 @@ static void node_peer_lost(void *arg, const char *id)
     loop_settle(n->loop);
 }
 
+static void node_peer_connected(void *arg, const char *id)
+{
+    struct node *n = arg;
+
+    member_peer_connected(n->member, id, node_now_ms(n));
+    loop_settle(n->loop);
+}
+
+static void node_peer_exited(void *arg, const char *id)
+{
+    struct node *n = arg;
+
+    member_peer_exited(n->member, id, node_now_ms(n));
+    loop_settle(n->loop);
+}
+
 static void node_peer_part(void *arg, const char *id)
 {
     struct node *n = arg;
@@ -152,6 +168,8 @@ static void node_peer_part(void *arg, const char *id)
 static const struct peers_events peers_events = {.check = node_check_peer,
                                                  .on_message = node_peer_message,
                                                  .on_part = node_peer_part,
+                                                 .on_connected = node_peer_connected,
+                                                 .on_exited = node_peer_exited,
                                                  .on_lost = node_peer_lost};
 
 static void node_on_step(struct net_call *c, const ProtobufCMessage *message)

@@ -108,6 +108,7 @@ void election_heard_leader(struct raft *r, const char *leader, uint64_t leader_m
     r->leader_ms = leader_ms;
     r->unled = 0;
     r->waived = 0;
+    r->failover.until_ms = 0;
     election_wind_timer(r, r->patience_ms);
 }
 
@@ -157,14 +158,19 @@ static void election_ask(struct raft *r, struct raft_outbox *box,
     }
 }
 
-static void election_pre_campaign(struct raft *r)
+void election_request_pre_votes(struct raft *r)
 {
     r->role = RAFT_PRE_CANDIDATE;
     election_set_leader(r, "");
     memset(r->granted, 0, sizeof r->granted);
-    election_wind_timer(r, r->o.election_ms);
     trace(r, TRACE_PRE_CANDIDATE, "", r->term + 1, r->log.last);
     election_ask(r, &r->now, RAFT_MSG_PRE_VOTE, r->term + 1, false);
+}
+
+static void election_pre_campaign(struct raft *r)
+{
+    election_wind_timer(r, r->o.election_ms);
+    election_request_pre_votes(r);
 }
 
 /* Where old copies of disks are put back, a term may be led a second time, with other entries;
@@ -302,6 +308,7 @@ void election_settle(struct raft *r)
     if (r->role == RAFT_FOLLOWER && !r->leader[0] && member_alone(r) && !raft_owes(r))
         election_campaign(r, false);
     if (r->role != RAFT_LEADER && r->now_ms >= r->timer_ms) election_timed_out(r);
+    failover_settle(r);
     election_tally(r);
 }
 
@@ -360,7 +367,7 @@ static void election_reply(struct raft *r, struct raft_outbox *box,
 void election_on_pre_vote(struct raft *r, const struct raft_message *m)
 {
     bool may_lead = !election_hears_leader(r) && election_log_is_current(r, m);
-    bool granted = may_lead && m->term > r->term;
+    bool granted = may_lead && m->term > r->term && failover_support(r, m);
 
     if (may_lead) member_told(r, m);
     /* A grant speaks of the term asked for, a refusal of ours, so that the asker can
@@ -387,7 +394,8 @@ void election_on_pre_vote_reply(struct raft *r, const struct raft_message *m)
         if (r->role == RAFT_PRE_CANDIDATE && m->term == r->term + 1)
             election_note_grant(r, m);
     } else if (m->term > r->term) {
-        bool asking = r->role == RAFT_PRE_CANDIDATE;
+        /* In a fast failover, the newer term is an election in progress. */
+        bool asking = r->role == RAFT_PRE_CANDIDATE && !failover_active(r);
         election_follow(r, m->term, "");
         if (asking) election_pre_campaign(r); /* at once, now that we know the term */
     }

@@ -5,6 +5,7 @@
  *     raft.c       one step: an event in, the duties of the role, effects out
  *     restore.c    from what is on disk to a machine
  *     election.c   timers, pre-vote, votes, becoming leader or follower
+ *     failover.c   an early election when the leader has exited
  *     replicate.c  the leader's half of appending
  *     append.c     the follower's half
  *     progress.c   what a leader knows of one peer
@@ -145,6 +146,7 @@ struct progress {
     uint64_t read_sent;   /* ... and been asked for */
     uint64_t sent_ms;     /* when it was last sent something */
     uint64_t commit_sent; /* newest commit index it was told */
+    uint64_t lost_ms;     /* when its connection last broke; 0 = never */
     bool lost;            /* its connection was, since it answered last */
     bool waiting;         /* PROBE: the probe is not answered yet */
     bool bare;            /* PROBE: no entries with the probe, agreement is doubtful */
@@ -204,6 +206,12 @@ struct raft_trace_record {
     char peer[RAFT_TRACE_PEER_MAX];
 };
 
+struct raft_failover {
+    uint64_t term, until_ms;         /* active in this term, before this time */
+    uint64_t request_ms;             /* when to request pre-votes next */
+    char supported[RAFT_ID_MAX + 1]; /* has our pre-vote until then; "" = none */
+};
+
 struct raft {
     char id[RAFT_ID_MAX + 1];
     struct raft_options o; /* with defaults filled in */
@@ -259,6 +267,8 @@ struct raft {
     bool reluctant;       /* to lead */
     uint32_t waived;      /* times it has let others campaign first */
 
+    struct raft_failover failover;
+
     /* candidates, of either kind: answers by place in the newest configuration */
     enum raft_grant granted[RAFT_MEMBERS_MAX];
     char heard_unproven[RAFT_ID_MAX + 1]; /* who said so last, since there was a leader */
@@ -273,6 +283,7 @@ struct raft {
     uint64_t read_round;     /* newest position that a round of heartbeats was sent for */
     uint64_t read_confirmed; /* newest position that a quorum has confirmed */
     uint64_t lease_end_ms;   /* step down then, unless a quorum is heard */
+    uint64_t read_lease_ms;  /* see raft_lease_end_ms() */
     struct raft_waiting_read *reads; /* owned; by position */
     size_t n_reads, cap_reads;
     struct {
@@ -337,6 +348,7 @@ void durable_reset(struct raft *r,
 void election_start(struct raft *r); /* the first step */
 void election_prove(struct raft *r);
 void election_settle(struct raft *r); /* timers, and votes that may now count */
+void election_request_pre_votes(struct raft *r); /* does not reset the timer */
 void election_campaign(struct raft *r, bool transfer);
 /* Become or stay a follower in term (>= ours) of leader ("" = not known). */
 void election_follow(struct raft *r, uint64_t term, const char *leader);
@@ -351,6 +363,17 @@ void election_on_pre_vote_reply(struct raft *r, const struct raft_message *m);
 void election_on_vote(struct raft *r, const struct raft_message *m);
 void election_on_vote_reply(struct raft *r, const struct raft_message *m);
 
+/* --- failover.c --------------------------------------------------------------------- */
+
+bool failover_active(const struct raft *r);
+void failover_on_start(struct raft *r);
+void failover_on_peer_exited(struct raft *r, const char *peer);
+void failover_on_pre_vote(struct raft *r, const struct raft_message *m);
+/* The pre-vote request m is otherwise acceptable.  Returns whether to grant it. */
+bool failover_support(struct raft *r, const struct raft_message *m);
+uint64_t failover_deadline_ms(const struct raft *r); /* timer_ms at the latest */
+void failover_settle(struct raft *r);
+
 /* --- replicate.c, append.c, snapshot.c ---------------------------------------------- */
 
 void replicate_push(struct raft *r, struct progress *p); /* whatever may be sent now */
@@ -360,6 +383,7 @@ void replicate_heartbeat(struct raft *r, struct progress *p);
 void replicate_on_reply(struct raft *r, struct progress *p, const struct raft_message *m);
 void replicate_on_loaded(struct raft *r, const struct raft_event *e);
 void replicate_on_peer_lost(struct raft *r, const char *peer);
+void replicate_on_peer_connected(struct raft *r, const char *peer);
 enum err replicate_propose(struct raft *r, const struct raft_event *e);
 
 bool append_message_valid(const struct raft_message *m);
@@ -389,6 +413,8 @@ void snapshot_on_installed(struct raft *r, const struct raft_event *e);
 
 struct quorum { /* what a majority of the voters has reached */
     uint64_t match, read, contact_ms;
+    /* Every majority has a voter that responded since then and is still connected. */
+    uint64_t connected_ms;
 };
 struct quorum quorum_reached(const struct raft *r);
 
@@ -469,6 +495,7 @@ enum trace_what {
     TRACE_TIMEOUT_NOW,
     TRACE_TRANSFER_ENDED,
     TRACE_PEER_LOST,
+    TRACE_LEADER_EXITED,
     TRACE_NONSENSE,
     TRACE_NO_MEMORY
 };

@@ -158,7 +158,10 @@ static void raft_on_message(struct raft *r, const struct raft_message *m)
     /* Answers of others than members count for nothing, not even for their term; but a
      * candidate or a leader may well be new to us (dissertation, 4.1). */
     switch (m->type) {
-    case RAFT_MSG_PRE_VOTE: election_on_pre_vote(r, m); break;
+    case RAFT_MSG_PRE_VOTE:
+        failover_on_pre_vote(r, m);
+        election_on_pre_vote(r, m);
+        break;
     case RAFT_MSG_VOTE: election_on_vote(r, m); break;
     case RAFT_MSG_PRE_VOTE_REPLY:
         if (member_sent(r, m)) election_on_pre_vote_reply(r, m);
@@ -206,6 +209,8 @@ static void raft_on_event(struct raft *r, const struct raft_event *e)
         r->fx->refused = member_bootstrap(r, e->u.bootstrap.config);
         break;
     case RAFT_PEER_LOST: replicate_on_peer_lost(r, e->u.peer); break;
+    case RAFT_PEER_CONNECTED: replicate_on_peer_connected(r, e->u.peer); break;
+    case RAFT_PEER_EXITED: failover_on_peer_exited(r, e->u.peer); break;
     case RAFT_RECEIVING: append_on_part(r, e->u.peer); break;
     case RAFT_RELUCTANT: r->reluctant = e->u.reluctant; break;
     }
@@ -257,6 +262,9 @@ static void raft_lead(struct raft *r)
         election_follow(r, r->term, "");
         return;
     }
+    r->read_lease_ms = r->lease_end_ms;
+    if (q.connected_ms < q.contact_ms)
+        r->read_lease_ms = q.connected_ms ? q.connected_ms + raft_lead_lease_ms(r) : 0;
     if (q.contact_ms > r->since_ms) r->in_touch_ms = q.contact_ms;
     for (size_t i = 0; i < r->peers.n; i++) replicate_push(r, &r->peers.at[i]);
     read_start_round(r);
@@ -367,7 +375,8 @@ static void raft_step_end(struct raft *r)
     fx->role_changed = r->role != r->was_role;
     fx->term_changed = r->term != r->was_term;
     fx->leader_changed = strcmp(r->leader, r->was_leader) != 0;
-    fx->deadline_ms = r->role == RAFT_LEADER ? raft_lead_deadline(r) : r->timer_ms;
+    fx->deadline_ms =
+        r->role == RAFT_LEADER ? raft_lead_deadline(r) : failover_deadline_ms(r);
 }
 
 /* References that an event passes to us are ours even when we can no longer use them. */
@@ -392,6 +401,7 @@ void raft_step(struct raft *r, const struct raft_event *event, struct raft_effec
         r->started = true;
         restore_finish(r);
         election_start(r);
+        failover_on_start(r);
     }
     raft_on_event(r, event);
     if (!r->failed) raft_step_settle(r);
@@ -499,7 +509,7 @@ uint64_t raft_in_touch_ms(const struct raft *r)
 
 uint64_t raft_lease_end_ms(const struct raft *r)
 {
-    return r->role == RAFT_LEADER ? r->lease_end_ms : 0;
+    return r->role == RAFT_LEADER ? r->read_lease_ms : 0;
 }
 
 uint64_t raft_leader_commit(const struct raft *r, uint64_t *said_ms)

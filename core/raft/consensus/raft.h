@@ -258,7 +258,9 @@ enum raft_event_type {
      * something is wrong with its state machine.  It votes and holds the log as before,
      * but campaigns only when nobody else has for a long while, and never because a
      * leader tells it to. */
-    RAFT_RELUCTANT
+    RAFT_RELUCTANT,
+    RAFT_PEER_CONNECTED, /* u.peer: it is reachable; a leader sends a heartbeat now */
+    RAFT_PEER_EXITED /* u.peer: its process seems to have exited; the hint may be wrong */
 };
 
 struct raft_change { /* of one member */
@@ -557,7 +559,8 @@ uint64_t raft_last_contact_ms(const struct raft *r);
 /* At that time the leader surely spoke to us, or a majority to us as the leader; 0 = never.
  * After a silence it stays behind raft_last_contact_ms() for a while. */
 uint64_t raft_in_touch_ms(const struct raft *r);
-/* Leader: it steps down then, unless a majority answers; else 0. */
+/* Leader: no other leader is expected before then; else 0.  A voter whose connection broke
+ * does not count, because it may have had RAFT_PEER_EXITED. */
 uint64_t raft_lease_end_ms(const struct raft *r);
 /* What the leader had committed when it last said so, which may be more than is here.
  * *said_ms: when that was, as raft_in_touch_ms(); leader: now; 0 = never. */

@@ -247,10 +247,18 @@ void replicate_on_peer_lost(struct raft *r, const char *peer)
     if (!p) return;
     trace(r, TRACE_PEER_LOST, peer, p->match, p->next);
     p->lost = true;
+    p->lost_ms = r->now_ms;
     if (p->mode == PROGRESS_SNAPSHOT) return; /* streamed over a connection of its own */
     progress_probe(r, p, p->next, true);
     p->waiting =
         true; /* the next heartbeat asks; a broken connection is not for hurrying */
+}
+
+void replicate_on_peer_connected(struct raft *r, const char *peer)
+{
+    struct progress *p = r->role == RAFT_LEADER ? progress_find(r, peer) : NULL;
+
+    if (p) replicate_heartbeat(r, p);
 }
 
 /* --- entries read back from the disk ------------------------------------------------ */

@@ -40,6 +40,7 @@ static const struct {
     [TRACE_TIMEOUT_NOW] = {"is told to campaign by", "term", NULL},
     [TRACE_TRANSFER_ENDED] = {"no longer hands leadership to", "done", "term"},
     [TRACE_PEER_LOST] = {"has lost its connection to", "match", "next"},
+    [TRACE_LEADER_EXITED] = {"suspects the exit of", "term", NULL},
     [TRACE_NONSENSE] = {"ignores a message from", "type", "term"},
     [TRACE_NO_MEMORY] = {"is out of memory", NULL, NULL},
 };

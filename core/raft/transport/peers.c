@@ -26,6 +26,9 @@ struct peer {
     struct evbuffer *out;         /* owned; messages of one turn, packed */
     char addr[RAFT_ADDR_MAX + 1]; /* in the configuration; "" = no member */
     struct net_call *from;        /* the stream it opened to us; NULL = none */
+    bool closed;                  /* that stream ended with EOF, and none has followed */
+    bool up;                      /* the channel's last reported state */
+    bool announced;               /* it has opened a stream since that report */
     bool seen;                    /* still a member (peers_set) */
     bool stranger;                /* whoever is there now is not the member */
     bool reads_only;              /* it last spoke to us by a reader's key */
@@ -96,19 +99,27 @@ static void peers_note_rules(struct peer *p, const struct net_hello *hello)
 static void peers_channel_state(void *arg, bool up, const struct why *why)
 {
     struct peer *p = arg;
+    const struct peers_options *o = &p->peers->o;
+    bool dial_failed = !up && !p->up && why && why->code == ERR_UNREACHABLE;
 
+    p->up = up;
+    p->announced = false;
     if (up) {
         logger_debug(p->peers->o.logger, "raft", "connected to node %s at %s", p->id,
                      net_channel_address(p->channel));
         peers_note_rules(p, &net_channel_peer(p->channel)->hello);
         peers_open_stream(p);
+        o->events->on_connected(o->arg, p->id);
     } else {
         logger_debug(p->peers->o.logger, "raft", "connection to node %s at %s: %s", p->id,
                      net_channel_address(p->channel), why ? why->text : "lost");
         bool was = p->stranger;
 
         p->stranger = why && why->code == ERR_CONFLICT; /* else nobody is there now */
-        if (p->stranger && !was) p->peers->o.events->on_lost(p->peers->o.arg, p->id);
+        if (p->stranger && !was)
+            p->peers->o.events->on_lost(p->peers->o.arg, p->id);
+        else if (dial_failed && p->closed)
+            o->events->on_exited(o->arg, p->id);
     }
 }
 
@@ -383,6 +394,7 @@ static void peers_met(struct peers *ps, struct net_call *c)
     else if (peers_add(&p, ps, hello->node_id, hello->address) != ERR_OK)
         return;
     p->from = c;
+    p->closed = false;
     p->stranger = false;
     p->reads_only = peers_is_reader(net_call_peer(c));
     peers_compare_sqlite(p, hello);
@@ -417,12 +429,15 @@ static void peers_step_end(struct net_call *c, enum err e, const char *text)
 {
     struct peers *ps = ((struct step *)net_call_user(c))->peers;
     struct peer *p = peers_find(ps, net_call_peer(c)->hello.node_id);
+    bool eof = net_call_peer(c)->eof;
 
     net_call_end(c, e, text);
     if (p == NULL || p->from != c) return;
     p->from = NULL;
     if (ps->stopped) return;
     if (p->addr[0]) {
+        p->closed = eof;
+        if (eof) net_channel_retry(p->channel);
         (void)!net_channel_set_address(p->channel, p->addr, NULL);
     } else {
         list_remove(&p->link);
@@ -474,6 +489,20 @@ static const struct net_call_events step_events = {.on_message = peers_step_mess
                                                    .on_end = peers_step_over,
                                                    .on_gone = peers_step_over};
 
+/* A node opens a stream to each member when it starts.  Rejected streams are reopened with
+ * every response, so only the first one counts. */
+static void peers_on_announced(struct peers *ps, const char *id)
+{
+    struct peer *p = peers_find(ps, id);
+
+    if (p == NULL || p->announced) return;
+    p->announced = true;
+    if (net_channel_up(p->channel))
+        ps->o.events->on_connected(ps->o.arg, id);
+    else
+        net_channel_retry(p->channel);
+}
+
 void peers_on_step(struct peers *ps, struct net_call *c)
 {
     struct step *s = arena_calloc(net_call_arena(c), 1, sizeof *s);
@@ -488,4 +517,5 @@ void peers_on_step(struct peers *ps, struct net_call *c)
     }
     s->peers = ps;
     net_call_listen(c, &step_events, s);
+    peers_on_announced(ps, net_call_peer(c)->hello.node_id);
 }

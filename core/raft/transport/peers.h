@@ -28,8 +28,12 @@ struct peers_events {
                       const struct raft_message *m, struct why *why);
     void (*on_message)(void *arg, const struct net_peer *from,
                        const struct raft_message *m); /* borrowed */
-    void (*on_part)(void *arg, const char *id); /* of a large message from it came */
-    void (*on_lost)(void *arg, const char *id); /* the connection to it broke */
+    void (*on_part)(void *arg, const char *id);      /* of a large message from it came */
+    void (*on_lost)(void *arg, const char *id);      /* the connection to it broke */
+    void (*on_connected)(void *arg, const char *id); /* messages can reach it again */
+    /* It closed its connection to us, and a new one to it failed.  A slow peer does neither,
+     * and a firewall drops or resets connections instead of closing them.  May repeat. */
+    void (*on_exited)(void *arg, const char *id);
 };
 
 struct peers_options {

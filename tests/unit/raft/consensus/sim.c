@@ -569,6 +569,16 @@ static void sim_partition(struct sim *w)
     for (int i = 0; i < SIM_NODES; i++) w->cut[i][i] = false;
 }
 
+/* Most nodes get the hint, whether it is true or not. */
+static void sim_hint(struct sim *w, enum raft_event_type type, int peer)
+{
+    for (int i = 0; i < SIM_NODES; i++) {
+        struct raft_event e = {.type = type, .u.peer = w->nodes[peer].id};
+
+        if (w->nodes[i].r && sim_chance(w, 700)) sim_step(w, i, &e);
+    }
+}
+
 static void sim_lose_connection(struct sim *w)
 {
     int i = sim_some_node(w, true);
@@ -577,6 +587,8 @@ static void sim_lose_connection(struct sim *w)
     if (i < 0) return;
     e.u.peer = w->nodes[rand_below(&w->rand, SIM_NODES)].id;
     sim_step(w, i, &e);
+    if (sim_chance(w, 200)) sim_hint(w, RAFT_PEER_EXITED, i);
+    sim_hint(w, RAFT_PEER_CONNECTED, (int)rand_below(&w->rand, SIM_NODES));
 }
 
 static void sim_crash_or_start(struct sim *w)
@@ -594,6 +606,7 @@ static void sim_crash_or_start(struct sim *w)
     else if (i >= 0) {
         sim_stop(w, i);
         w->crashes++;
+        if (sim_chance(w, 500)) sim_hint(w, RAFT_PEER_EXITED, i);
         if (sim_chance(w, 500))
             sim_start(w, i); /* at once: nobody notices but for what is lost */
     }

@@ -50,6 +50,7 @@ static void *failing_arena_alloc(struct arena *a, size_t n)
 #include "core/raft/consensus/durable.c"
 #include "core/raft/consensus/election.c"
 #include "core/raft/consensus/entries.c"
+#include "core/raft/consensus/failover.c"
 #include "core/raft/consensus/member.c"
 #include "core/raft/consensus/progress.c"
 #include "core/raft/consensus/quorum.c"

@@ -9,6 +9,7 @@
 #include "core/raft/consensus/durable.c"
 #include "core/raft/consensus/election.c"
 #include "core/raft/consensus/entries.c"
+#include "core/raft/consensus/failover.c"
 #include "core/raft/consensus/member.c"
 #include "core/raft/consensus/progress.c"
 #include "core/raft/consensus/quorum.c"
@@ -70,13 +71,13 @@ static void without_a_mutation_nothing_is_noticed(void **state)
 static void a_vote_that_is_not_on_disk_is_noticed(void **state)
 {
     (void)state;
-    is_noticed(RAFT_MUT_VOTE_UNSAVED, 1965);
+    is_noticed(RAFT_MUT_VOTE_UNSAVED, 2166);
 }
 
 static void committing_an_older_term_by_counting_is_noticed(void **state)
 {
     (void)state;
-    is_noticed(RAFT_MUT_COMMIT_OLD_TERM, 569);
+    is_noticed(RAFT_MUT_COMMIT_OLD_TERM, 633);
 }
 
 static void campaigning_without_pre_votes_is_noticed(void **state)
@@ -94,19 +95,19 @@ static void a_read_without_confirmation_is_noticed(void **state)
 static void an_ack_before_the_sync_is_noticed(void **state)
 {
     (void)state;
-    is_noticed(RAFT_MUT_ACK_BEFORE_SYNC, 42);
+    is_noticed(RAFT_MUT_ACK_BEFORE_SYNC, 51);
 }
 
 static void an_ack_that_overtakes_a_sync_is_noticed(void **state)
 {
     (void)state;
-    is_noticed(RAFT_MUT_ACK_OVERTAKES_SYNC, 4);
+    is_noticed(RAFT_MUT_ACK_OVERTAKES_SYNC, 66);
 }
 
 static void a_change_before_the_own_term_commits_is_noticed(void **state)
 {
     (void)state;
-    is_noticed(RAFT_MUT_CHANGE_TOO_EARLY, 3406);
+    is_noticed(RAFT_MUT_CHANGE_TOO_EARLY, 3855);
 }
 
 int main(void)

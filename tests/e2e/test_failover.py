@@ -1,0 +1,82 @@
+"""Failover and rejoin after kill -9. Raft timeouts are hours long, so no test here can pass by waiting for one."""
+import contextlib
+import signal
+
+import pytest
+
+from certificates import Authority
+from conftest import wait_until
+from proxy import Network
+
+NO_TIMEOUTS = [f"-raft-{name}-timeout=2h" for name in ("heartbeat", "election", "leader-lease")]
+
+
+def term(node):
+    return node.get("/status").json["store"]["raft"]["term"]
+
+
+def create_table(cluster):
+    cluster.wait_secret()
+    cluster[1].execute("CREATE TABLE t(a)")
+    cluster.wait_same("SELECT count(*) FROM t")
+
+
+@pytest.fixture
+def network(cluster):
+    """Starts three nodes behind proxies. Node 1 leads."""
+    with contextlib.closing(Network()) as proxies:
+        join = []
+        for name in "123":
+            node = cluster.make_node(name)
+            address = f"127.0.0.1:{proxies.add(name, node.raft)}"
+            cluster.nodes.append(node.start("-raft-adv-addr", address, "-raft-shutdown-stepdown=false", *join, *NO_TIMEOUTS))
+            join = join or ["-join", address]
+        create_table(cluster)
+        yield proxies
+
+
+@pytest.mark.parametrize("tls", [False, True], ids=["plain", "tls"])
+def test_killed_leader_is_replaced_and_rejoins(cluster, directory, tls):
+    flags = [*NO_TIMEOUTS, "-raft-shutdown-stepdown=false"]
+    if tls:
+        ca = Authority(directory, "ca")
+        pair = ca.issue("node")
+        flags += ["-node-cert", pair.cert, "-node-key", pair.key, "-node-ca-cert", ca.cert]
+    create_table(cluster.start(3, *flags))
+    for count in 1, 2:  # the first leader has no -join flag, the second has
+        killed = cluster.leader().kill()
+        cluster.alive()[-1].write("INSERT INTO t VALUES(1)")
+        elected = term(cluster.leader())
+        killed.start()
+        assert cluster.wait_same("SELECT count(*) FROM t") == [[count]]
+        assert term(killed) == elected
+
+
+@pytest.mark.parametrize("victim", [1, 2], ids=["leader", "follower"])
+def test_restart_that_the_peer_did_not_notice_restores_the_quorum(cluster, victim):
+    create_table(cluster.start(2, *NO_TIMEOUTS, "-raft-shutdown-stepdown=false"))
+    peer = cluster[3 - victim].process
+    peer.send_signal(signal.SIGSTOP)
+    cluster[victim].kill().launch().wait_log("mux serving")
+    peer.send_signal(signal.SIGCONT)
+    cluster[victim].wait_ready().write("INSERT INTO t VALUES(1)")
+    assert cluster.wait_same("SELECT a FROM t") == [[1]]
+
+
+@pytest.mark.usefixtures("network")
+def test_killed_leader_behind_a_proxy_is_replaced(cluster):
+    cluster[1].kill()
+    cluster[3].write("INSERT INTO t VALUES(1)")
+    assert cluster.wait_same("SELECT a FROM t") == [[1]]
+
+
+def test_rejecting_firewall_starts_no_election(cluster, network):
+    before = term(cluster[1])
+    offsets = {node: len(node.log()) for node in cluster.nodes[1:]}
+    network.refuse("1", "*")
+    network.refuse("*", "1")
+    wait_until(lambda: all("cannot connect" in node.log()[at:] for node, at in offsets.items()), "refused connections")
+    assert [cluster.leader_id(node) for node in offsets] == ["1", "1"]
+    network.heal()
+    cluster[2].write("INSERT INTO t VALUES(1)")
+    assert term(cluster[2]) == before
