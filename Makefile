@@ -80,6 +80,8 @@ MAINS := core/server/main.c cli/shell/rqlite.c cli/bench/rqbench.c
 BINARIES := $(addprefix $(BIN)/,rqlited rqlite rqbench)
 
 .DEFAULT_GOAL := all
+# No built-in suffix rules: searching them for every header slows every run of make.
+.SUFFIXES:
 .SECONDARY:
 .DELETE_ON_ERROR:
 

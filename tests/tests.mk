@@ -29,10 +29,11 @@ $(UNIT_BIN): %: %.o $(BUILD)/tests/lib/scratch.o ; $(LINK) $(FAST_LINKER) $(NODE
 $(filter $(BUILD)/tests/unit/cli/%,$(UNIT_BIN)): $(CLI_ARCHIVES)
 $(filter $(BUILD)/tests/unit/clients/%,$(UNIT_BIN)): $(call ARCHIVES,clients/c $(CLIENT_MODULES) proto)
 $(filter-out $(BUILD)/tests/unit/cli%,$(UNIT_BIN)): $(NODE_ARCHIVES)
-# The tests' own code is compiled with -Og, in a third of the time; gcc then knows too little of lengths and paths to warn
-# rightly (`make asan` has those warnings).  Not those that include what they test, or a simulator or a disk for it.
+# Test code is compiled unoptimised and with line tables only (CFLAGS=-g adds variables), which is several times faster.
+# Warnings that need the optimiser are left to `make asan`. Tests that include product code or a simulator stay optimised.
+build/release/tests/unit/%.o: WARN += -g1
 UNIT_QUICK := $(shell grep -LE 'include "(core/.*|.*sim|.*faulty_io)\.c"' $(UNIT_SRC) /dev/null)
-UNIT_FLAGS := -Og $(addprefix -Wno-,unknown-warning-option format-truncation format-overflow maybe-uninitialized restrict \
+UNIT_FLAGS := -O0 -U_FORTIFY_SOURCE $(addprefix -Wno-,unknown-warning-option format-truncation format-overflow maybe-uninitialized restrict \
     stringop-overflow stringop-overread stringop-truncation array-bounds nonnull clobbered use-after-free dangling-pointer)
 $(patsubst %.c,build/release/%.o,$(filter %.c,$(UNIT_QUICK))): WARN += $(UNIT_FLAGS)
 unit-build: $(SQLITE_LIB) $(UNIT_BIN)
@@ -58,10 +59,23 @@ $(BUILD)/tests/sim/sim-mutants: $(MUTANT_SRC:%.c=$(BUILD)/mutants/%.o) $(patsubs
 # --- fuzzing (clang's libFuzzer): tests/fuzz/fuzz_*.c -------------------------------------------
 FUZZ_SRC := $(wildcard tests/fuzz/fuzz_*.c)
 FUZZ_BIN := $(FUZZ_SRC:%.c=build/fuzz/%)
-fuzz-build: ; @$(MAKE) --no-print-directory CC=clang VARIANT=fuzz fuzz-bin
+fuzz-build:
+	@$(MAKE) --no-print-directory VARIANT=release build/fuzz/objects.txt
+	@$(MAKE) --no-print-directory CC=clang VARIANT=fuzz fuzz-bin
 fuzz-bin: $(FUZZ_BIN)
-$(FUZZ_BIN): build/fuzz/%: build/fuzz/%.o $(NODE_ARCHIVES)
+ifneq ($(VARIANT),fuzz)
+# The targets reach less than half of the server, and instrumented code compiles slowly. A trial link of the ordinary
+# build lists the objects that they need: the line "(.../lib/core-db-sql.a)x.o" stands for core/db/sql/x.o.
+$(BUILD)/tests/fuzz/%.o: WARN := -O0 -g0 -w
+build/fuzz/objects.txt: $(FUZZ_SRC:%.c=$(BUILD)/%.o) $(NODE_ARCHIVES)
+	@mkdir -p $(@D); set -e -o pipefail; for target in $(filter %.o,$^); do \
+	    ld.bfd -r -S -t -t -o /dev/null $$target --start-group $(filter $(BUILD)/lib/%,$^) --end-group; \
+	done | sed -nE '/\.pb-c\.o/d; s,^\(.*/lib/((core|gateway)-.*)\.a\),\1/,p' | tr - / | sort -u >$@
+else
+build/fuzz/lib/reached.a: $(addprefix build/fuzz/,$(file <build/fuzz/objects.txt)) $(GRPC_GEN:$(GEN)/%.c=build/fuzz/gen/%.o)
+$(FUZZ_BIN): build/fuzz/%: build/fuzz/%.o $(call ARCHIVES,reached proto llhttp) $(SQLITE_LIB)
 	$(LINK) -fsanitize=fuzzer $(NODE_LIBS)
+endif
 fuzz: fuzz-build ## run the fuzz targets (T=name, SECONDS_EACH=n)
 	@T="$(T)" SECONDS_EACH=$(or $(SECONDS_EACH),10) bash tests/lib/run-fuzz
 
