@@ -154,16 +154,14 @@ def test_a_real_node_behind_the_entry_point_ends_on_sigterm(directory):
 def test_the_image_installs_every_library_the_binaries_need():
     with open(os.path.join(DEPLOY, "docker", "Dockerfile"), encoding="utf-8") as f:
         runtime = f.read().split("FROM debian:12-slim\n")[1]
-    missing = set()
-    for name in ("rqlited", "rqlite", "rqbench"):
-        needed = re.findall(r"NEEDED\s+(\S+)", subprocess.check_output(
-            ["objdump", "-p", os.path.join(BIN, name)], text=True))
-        for library in needed:
-            owner = subprocess.run(["dpkg-query", "-S", "*/" + library], stdout=subprocess.PIPE, text=True,
-                                   stderr=subprocess.DEVNULL, check=False).stdout.split(":")[0]
-            owner = owner.removesuffix("t64")  # Debian 13's name of what the image has from Debian 12
-            if owner and not owner.startswith("libc6") and not re.search(r"\s%s\s" % re.escape(owner), runtime):
-                missing.add(owner)
+    headers = subprocess.check_output(["objdump", "-p", "rqlited", "rqlite", "rqbench"], cwd=BIN, text=True)
+    patterns = {"*/" + library for library in re.findall(r"NEEDED\s+(\S+)", headers)}
+    found = subprocess.run(["dpkg-query", "-S", *patterns], capture_output=True, text=True, check=False).stdout
+    owners = {}
+    for owner, library in re.findall(r"^([^\s:]+):.*/(.+)$", found, re.M):
+        owners.setdefault(library, owner.removesuffix("t64"))  # Debian 13's name of what the image has from Debian 12
+    assert owners
+    missing = {o for o in owners.values() if not o.startswith("libc6") and not re.search(r"\s%s\s" % re.escape(o), runtime)}
     assert missing <= {"libsqlite3-0"}  # a build may fall back on that; the image's does not
 
 

@@ -41,10 +41,18 @@ def _run(command, what, **more):
         _unavailable("%s: %s" % (what, done.stdout[-400:]))
 
 
+def _site_packages(environment):
+    return glob.glob(os.path.join(glob.escape(environment), "lib", "*", "site-packages"))[0]
+
+
 def python_with(name, *requirements):
     """A Python interpreter that has these packages of PyPI."""
     def make(directory):
-        _run([sys.executable, "-m", "venv", directory], "no virtual environment")
+        # Installing pip costs more than most packages do, so all environments share one copy.
+        shared = _once("pip", lambda path: _run([sys.executable, "-m", "venv", path], "no virtual environment"))
+        _run([sys.executable, "-m", "venv", "--without-pip", directory], "no virtual environment")
+        with open(os.path.join(_site_packages(directory), "shared-pip.pth"), "w", encoding="utf-8") as f:
+            f.write("import site; site.addsitedir(%r)\n" % _site_packages(shared))
         _run([os.path.join(directory, "bin", "python"), "-m", "pip", "install", "-q", "--disable-pip-version-check", "--no-compile",
               *requirements], "PyPI")
     return os.path.join(_once(name, make), "bin", "python")
