@@ -16,6 +16,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "core/base/lane.h"
 #include "core/base/text.h"
 
 enum { KEPT_BYTES = 256 << 20, KEPT_PARTS = 4 /* or a quarter of a small disk */ };
@@ -24,7 +25,10 @@ struct io_file {
     int fd;
     void *shared;         /* its first bytes, once something has been noted there */
     atomic_bool unshared; /* they cannot be had */
-    char path[];          /* for messages */
+    atomic_uint refs;     /* the owner, and a background sync */
+    pthread_mutex_t syncing;
+    int sync_errno; /* of a background sync; guarded by syncing */
+    char path[];    /* for messages */
 };
 
 /* errno as an error, where a caller might care about what is or is not there. */
@@ -77,13 +81,17 @@ static enum err io_real_open(struct io *io, struct io_file **out, const char *pa
         free(f);
         return e;
     }
+    atomic_init(&f->refs, 1);
+    pthread_mutex_init(&f->syncing, NULL);
+    f->sync_errno = 0;
     *out = f;
     return ERR_OK;
 }
 
 static void io_real_close(struct io_file *f)
 {
-    if (!f) return;
+    if (!f || atomic_fetch_sub(&f->refs, 1) > 1) return;
+    pthread_mutex_destroy(&f->syncing);
     if (f->shared) munmap(f->shared, IO_NOTE_MAX);
     close(f->fd); /* never again after EINTR: Linux has closed it all the same */
     free(f);
@@ -126,7 +134,9 @@ bool io_write_all(int fd, int64_t off, const void *data, size_t len)
     const char *p = data;
 
     while (len > 0) {
-        size_t some = len < WRITE_MAX ? len : WRITE_MAX;
+        /* Aligned pieces each take one allocation of page cache, instead of several. */
+        size_t some =
+            len <= WRITE_MAX ? len : WRITE_MAX - (off < 0 ? 0 : (size_t)off % WRITE_MAX);
         ssize_t n = off < 0 ? write(fd, p, some) : pwrite(fd, p, some, off);
 
         if (n < 0 && errno == EINTR) continue;
@@ -146,12 +156,44 @@ static enum err io_real_write(struct io_file *f, uint64_t off, const void *data,
     return io_file_failed(why, "write", f);
 }
 
+static void *io_background_sync(void *arg)
+{
+    struct io_file *f = arg;
+
+    pthread_mutex_lock(&f->syncing);
+    if (fdatasync(f->fd) < 0) f->sync_errno = errno;
+    pthread_mutex_unlock(&f->syncing);
+    io_real_close(f);
+    return NULL;
+}
+
+/* sync_file_range() needs no thread, but leaves the data in the disk's cache, and flushing
+ * that can take most of the time.  The thread is detached so that close() never waits. */
+static void io_real_start_sync(struct io_file *f)
+{
+    enum { STACK_BYTES = 256 << 10 };
+    pthread_t thread;
+    unsigned idle = 1;
+
+    if (!atomic_compare_exchange_strong(&f->refs, &idle, 2)) return;
+    if (lane_thread(&thread, "sync", STACK_BYTES, io_background_sync, f, NULL) == ERR_OK)
+        pthread_detach(thread);
+    else
+        atomic_store(&f->refs, 1);
+}
+
 static enum err io_real_sync(struct io_file *f, struct why *why)
 {
     /* Not repeated on failure: the kernel may have dropped the pages and call the next
      * one clean. */
     if (fdatasync(f->fd) < 0) return io_file_failed(why, "sync", f);
-    return ERR_OK;
+    /* The kernel reports an error once, possibly to the background sync. */
+    pthread_mutex_lock(&f->syncing);
+    int failure = f->sync_errno;
+    pthread_mutex_unlock(&f->syncing);
+    if (!failure) return ERR_OK;
+    errno = failure;
+    return io_file_failed(why, "sync", f);
 }
 
 /* --- notes ------------------------------------------------------------------------ */
@@ -350,6 +392,7 @@ struct io *io_real(void)
         .read = io_real_read,
         .write = io_real_write,
         .sync = io_real_sync,
+        .start_sync = io_real_start_sync,
         .note = io_real_note,
         .truncate = io_real_truncate,
         .size = io_real_size,

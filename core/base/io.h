@@ -43,6 +43,9 @@ struct io_ops {
     enum err (*write)(struct io_file *f, uint64_t off, const void *data, size_t len,
                       struct why *why);                   /* all of it or an error */
     enum err (*sync)(struct io_file *f, struct why *why); /* fdatasync */
+    /* Start a sync in the background, unless one is running.  It guarantees nothing, but
+     * shortens the next sync(), which also reports its failure.  May be NULL. */
+    void (*start_sync)(struct io_file *f);
     /* A write for next to nothing: into memory that is the file's.  Whatever becomes of
      * the process, the kernel has it; the disk gets it some seconds later, or by a sync.
      * Only within the first IO_NOTE_MAX bytes, which must be there. */

@@ -8,6 +8,9 @@
 #include "core/base/crc32c.h"
 #include "core/raft/snapshot/internal.h"
 
+/* The disk starts on a large snapshot while the rest is still being produced. */
+enum { SYNC_PAGES = (4 << 20) / SNAPSHOT_PAGE };
+
 /* --- beginning ---------------------------------------------------------------------- */
 
 static bool writer_id_used(const struct state *st, const char *id)
@@ -158,6 +161,8 @@ static enum err writer_write_pages(struct snapshot_writer *w, const uint8_t *dat
         w->store->io->ops->write(w->file, at, data, (size_t)n * SNAPSHOT_PAGE, why);
 
     if (e) return e;
+    if (w->store->io->ops->start_sync && w->written % SYNC_PAGES + n >= SYNC_PAGES)
+        w->store->io->ops->start_sync(w->file);
     w->written += n;
     return w->kind == WRITER_INCOMING ? incoming_log(w, why) : ERR_OK;
 }

@@ -6,7 +6,9 @@
 
 #include <cmocka.h>
 
+#include <errno.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -36,6 +38,29 @@ static void write_file(const char *path, const char *text)
     assert_int_equal(io->ops->truncate(f, 0, NULL), ERR_OK);
     assert_int_equal(io->ops->write(f, 0, text, strlen(text), NULL), ERR_OK);
     io->ops->close(f);
+}
+
+static atomic_bool fail_next_sync;
+
+/* Like the kernel, reports a write error only once. */
+int fdatasync(int fd)
+{
+    if (!atomic_exchange(&fail_next_sync, false)) return fsync(fd);
+    errno = EIO;
+    return -1;
+}
+
+static void a_sync_reports_the_failure_of_a_background_sync(void **state)
+{
+    const struct io_ops *ops = io_real()->ops;
+    struct io_file *f = open_file("background", IO_CREATE);
+
+    (void)state;
+    atomic_store(&fail_next_sync, true);
+    ops->start_sync(f);
+    while (atomic_load(&fail_next_sync)) usleep(100);
+    assert_int_equal(ops->sync(f, NULL), ERR_IO);
+    ops->close(f);
 }
 
 static void a_missing_file_is_not_found(void **state)
@@ -378,6 +403,7 @@ int main(void)
         cmocka_unit_test(a_note_is_in_the_file_at_once),
         cmocka_unit_test(a_copy_has_another_identity),
         cmocka_unit_test(a_listing_leaves_out_dot_and_dot_dot),
+        cmocka_unit_test(a_sync_reports_the_failure_of_a_background_sync),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
