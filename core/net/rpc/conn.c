@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
 #include "core/base/bytes.h"
 #include "core/base/crc32c.h"
@@ -801,8 +802,34 @@ static void conn_on_input(void *arg, struct evbuffer *in)
     while (c->pass_over == 0 && c->state < CONN_LINGER && conn_take_frame(c, in));
 }
 
+/* libevent 2.1 reads 4 KiB per loop iteration, whatever its limit is set to.  Errors and the
+ * end of the stream are left to its next read. */
+static void conn_read_more(struct bufferevent *bev)
+{
+    enum { LIBEVENT_READ_BYTES = 4096 };
+    struct evbuffer *in = bufferevent_get_input(bev);
+    int fd = bufferevent_getfd(bev), ready = 0;
+    struct evbuffer_iovec v;
+
+    if (evbuffer_get_length(in) < LIBEVENT_READ_BYTES) return;
+    if (ioctl(fd, FIONREAD, &ready) != 0 || ready <= 0) return;
+    if (ready > READ_BYTES) ready = READ_BYTES;
+    evbuffer_unfreeze(in, 0);
+    if (evbuffer_reserve_space(in, ready, &v, 1) == 1) {
+        ssize_t n = recv(fd, v.iov_base, (size_t)ready, 0);
+
+        v.iov_len = n > 0 ? (size_t)n : 0;
+        evbuffer_commit_space(in, &v, 1);
+    }
+    evbuffer_freeze(in, 0);
+}
+
 static void conn_on_readable(struct bufferevent *bev, void *arg)
 {
+    const struct conn *c = arg;
+
+    /* Only voters may fill a buffer before it is accounted [T3]. */
+    if (c->state == CONN_OPEN && c->place == CONN_MEMBER) conn_read_more(bev);
     conn_on_input(arg, bufferevent_get_input(bev));
 }
 
