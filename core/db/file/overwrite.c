@@ -19,7 +19,7 @@
 #include "core/db/file/internal.h"
 
 enum {
-    PIECE_PAGES = 256,
+    PIECE_PAGES = 64, /* fits the CPU cache */
     WRITE_PAGES = 16,
     PAGES_MAX = 1 << 18, /* 1 GiB: SQLite gives up waiting for the locks after 10 s */
     VERSIONS_AT = 18,

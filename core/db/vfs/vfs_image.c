@@ -36,6 +36,8 @@ struct image_file {
     int fd;         /* -1: pages */
     uint8_t *ahead; /* owned; pages read ahead, from number first on */
     uint32_t first, n;
+    sqlite3_int64 previous; /* file: offset of the last read */
+    unsigned adjacent;      /* file: consecutive reads of neighbouring pages */
 };
 
 enum {
@@ -105,11 +107,36 @@ static int image_read_page(struct image_file *f, uint8_t *to, int amount,
     return amount;
 }
 
+/* Scans are served from an aligned window, because SQLite's check also walks backwards.
+ * Scattered reads bypass it. */
+static int image_read_file(struct image_file *f, uint8_t *to, int amount,
+                           sqlite3_int64 offset)
+{
+    enum { WINDOW = 32 * DB_PAGE, SCAN_READS = 4 };
+    sqlite3_int64 start = offset - offset % WINDOW;
+    bool cached = f->n > 0 && f->first == start / DB_PAGE;
+
+    f->adjacent = llabs(offset - f->previous) <= 2LL * amount ? f->adjacent + 1 : 0;
+    f->previous = offset;
+    if (!cached && f->adjacent >= SCAN_READS) {
+        if (!f->ahead) f->ahead = malloc(WINDOW);
+        int64_t got = f->ahead ? io_read_all(f->fd, start, f->ahead, WINDOW) : 0;
+
+        f->first = (uint32_t)(start / DB_PAGE);
+        f->n = got > 0 ? (uint32_t)(got / DB_PAGE) : 0;
+        cached = f->n > 0;
+    }
+    if (!cached || offset - start + amount > (sqlite3_int64)f->n * DB_PAGE)
+        return (int)io_read_all(f->fd, offset, to, (size_t)amount);
+    memcpy(to, f->ahead + (offset - start), (size_t)amount);
+    return amount;
+}
+
 static int image_read(sqlite3_file *file, void *out, int amount, sqlite3_int64 offset)
 {
     struct image_file *f = image_of(file);
     uint8_t *to = out;
-    int got = f->fd >= 0          ? (int)io_read_all(f->fd, offset, to, (size_t)amount)
+    int got = f->fd >= 0          ? image_read_file(f, to, amount, offset)
               : f->owner->private ? image_read_page(f, to, amount, offset)
                                   : image_read_pages(f, to, amount, offset);
 
@@ -127,6 +154,7 @@ static int image_write(sqlite3_file *file, const void *data, int amount,
     struct image_file *f = image_of(file);
 
     if (!f->owner->mending) return SQLITE_READONLY;
+    f->n = f->adjacent = 0;
     if (io_write_all(f->fd, offset, data, (size_t)amount)) return SQLITE_OK;
     return err_is_no_space(errno) ? SQLITE_FULL : SQLITE_IOERR_WRITE;
 }
@@ -136,6 +164,7 @@ static int image_truncate(sqlite3_file *file, sqlite3_int64 size)
     struct image_file *f = image_of(file);
 
     if (!f->owner->mending) return SQLITE_READONLY;
+    f->n = 0;
     return ftruncate(f->fd, size) == 0 ? SQLITE_OK : SQLITE_IOERR_TRUNCATE;
 }
 

@@ -271,6 +271,13 @@ static int mem_read(sqlite3_file *file, void *out, int amount, sqlite3_int64 off
     return rc;
 }
 
+/* Before a large write to new memory: one call costs less than a fault for each page.
+ * Kernels before 5.14 reject it, and the pages are then faulted in as usual. */
+static void mem_prefault(uint8_t *start, size_t len)
+{
+    if (len >= (size_t)4 * DB_PAGE) (void)madvise(start, len, MADV_POPULATE_WRITE);
+}
+
 static int mem_write(sqlite3_file *file, const void *data, int amount,
                      sqlite3_int64 offset)
 {
@@ -287,6 +294,8 @@ static int mem_write(sqlite3_file *file, const void *data, int amount,
             chunk = mem_chunk_make(f, off / CHUNK_BYTES, false);
             if (!chunk) return weight_lacks(SQLITE_IOERR_NOMEM);
         }
+        if (chunk && off >= atomic_load_explicit(&f->size, memory_order_relaxed))
+            mem_prefault(chunk + at, n);
         if (chunk) memcpy(chunk + at, from, n);
         from += n;
         off += n;
@@ -781,6 +790,7 @@ static enum err mem_fill(struct mem_file *f, const struct db_pages *from, struct
         uint32_t n = left < CHUNK_PAGES ? (uint32_t)left : CHUNK_PAGES;
         uint8_t *chunk = mem_chunk_make(f, at / CHUNK_PAGES, true);
 
+        if (chunk) mem_prefault(chunk, CHUNK_BYTES);
         e = chunk ? from->read(from->arg, (uint32_t)at + 1, n, chunk, why)
                   : mem_fill_overflow(f, from, at, n, why);
         if (!e && chunk && n < CHUNK_PAGES)
