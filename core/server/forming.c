@@ -323,13 +323,14 @@ static enum err forming_ask_again(struct server *s, const struct join_options *o
 static void forming_catch_up(struct server *s, const struct join_options *o)
 {
     char via[ADDRESS_URL_MAX];
-    uint64_t asked = clock_real_ms();
+    uint64_t begun = clock_real_ms(), asked = begun;
     uint64_t pause = 2;
     struct why why;
     bool member;
 
     while (!forming_settled(s, &member) && join_pause(&o->asker, pause)) {
-        pause = pause * 2 < CATCH_UP_LOOK_MS ? pause * 2 : CATCH_UP_LOOK_MS;
+        pause = 2 + (clock_real_ms() - begun) / 64;
+        if (pause > CATCH_UP_LOOK_MS) pause = CATCH_UP_LOOK_MS;
         if (clock_real_ms() - asked < CATCH_UP_ASK_MS) continue;
         if (forming_ask_again(s, o, via, &why) == ERR_NOT_FOUND) break;
         asked = clock_real_ms();

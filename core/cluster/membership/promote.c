@@ -12,7 +12,7 @@
 #include "core/raft/consensus/raft.h"
 
 enum {
-    LOOK_MS = 10, /* at first; then twice as long each time */
+    LOOK_MS = 10, /* at first; then a little longer each time */
     LOOK_MAX_MS = 500,
     /* So many entries behind is caught up: they are on the way, and voting for what
      * comes next does not wait for them longer than a write does. */
@@ -41,7 +41,7 @@ static void promote_look_again(struct promoter *p)
 {
     const struct timeval soon = {.tv_usec = (suseconds_t)p->look_ms * 1000};
 
-    p->look_ms = p->look_ms * 2 < LOOK_MAX_MS ? p->look_ms * 2 : LOOK_MAX_MS;
+    if (p->look_ms < LOOK_MAX_MS) p->look_ms += 1 + p->look_ms / 32;
     (void)event_add(p->timer, &soon);
 }
 
