@@ -393,6 +393,33 @@ bool http_exchange_target(struct exchange *e, const char *target)
     return true;
 }
 
+/* A large upload of known length is written in aligned blocks, which cost the kernel less
+ * than the pieces that arrive. */
+static enum err http_write_body(struct exchange *e, const uint8_t *data, size_t len,
+                                struct why *why)
+{
+    enum { BLOCK = 64 << 10, LARGE = 4 << 20 };
+    const struct http_request *r = &e->x.request;
+    uint64_t at = r->body_size;
+    enum err err = ERR_OK;
+
+    if (e->rule.consume || !r->has_content_length || e->content_length < LARGE)
+        return scratch_write(r->body_fd, data, len, why);
+    if (!e->file_block) e->file_block = arena_alloc(&e->x.arena, BLOCK);
+    if (!e->file_block) return why_set(why, ERR_BUSY, EXCHANGE_NO_MEMORY);
+    while (len > 0 && !err) {
+        size_t used = at % BLOCK, n = len < BLOCK - used ? len : BLOCK - used;
+
+        memcpy(e->file_block + used, data, n);
+        data += n;
+        len -= n;
+        at += n;
+        if (used + n == BLOCK || at == e->content_length)
+            err = scratch_write(r->body_fd, e->file_block, used + n, why);
+    }
+    return err;
+}
+
 static enum err http_body_to_file(struct exchange *e, const void *data, size_t len,
                                   struct why *why)
 {
@@ -408,7 +435,7 @@ static enum err http_body_to_file(struct exchange *e, const void *data, size_t l
     err = http_hold_file(&e->x, HOLD_LOAD, why);
     if (!err && r->body_fd < 0) err = scratch_open(&r->body_fd, dir, why);
     if (!err && wanted > 0) err = io_ask_room(dir, wanted, why);
-    return err ? err : scratch_write(r->body_fd, data, len, why);
+    return err ? err : http_write_body(e, data, len, why);
 }
 
 enum err http_exchange_body(struct exchange *e, const void *data, size_t len,

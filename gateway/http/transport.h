@@ -105,6 +105,7 @@ struct exchange {
     bool starved;        /* its payload has nothing yet */
     size_t headers_cap;
     uint64_t content_length; /* with has_content_length */
+    uint8_t *file_block;     /* in the arena: the unwritten end of a large upload */
     struct buf head;         /* HTTP/1, ready: status line and headers */
     struct payload payload;  /* the answer's */
     struct http_header headers[EXCHANGE_HEADERS]; /* more go to the arena */
