@@ -2,7 +2,7 @@
 /*
  * load: a SQLite file becomes the whole database [http-api#load].
  *
- * It is checked before it goes into the log; what passes fits every node.  The switch is
+ * It is checked before its end goes into the log; what passes fits every node.  The switch is
  * one transaction of the write connection, so readers, of other programs too, see all of
  * the old content or all of the new.
  */

@@ -13,6 +13,7 @@
 
 #include "core/base/crc32c.h"
 #include "core/base/io.h"
+#include "core/base/lane.h"
 #include "core/base/pb.h"
 #include "core/fsm/apply/command.h"
 #include "core/db/file/dbfile.h"
@@ -21,7 +22,9 @@
 #include "core/node/runtime/load_input.h"
 #include "core/node/runtime/restoring.h"
 
-enum { CHUNK_BYTES = 1 << 20, CHUNKS_UNDER_WAY = 16, CHUNKS_UNDER_WAY_MIN = 4 };
+/* A chunk fits the CPU cache and stays below malloc's mmap threshold, yet is large enough for
+ * the log to skip zero-filling its segments. */
+enum { CHUNK_BYTES = 256 << 10, CHUNKS_UNDER_WAY = 64, CHUNKS_UNDER_WAY_MIN = 16 };
 
 /* A chunk that took longer than this, from the proposal until it was applied, shows that
  * the disk or a majority of the nodes is busy: then fewer are under way, so that other
@@ -175,6 +178,12 @@ void node_backup(struct node *n, struct request *q)
 
 /* --- load ------------------------------------------------------------------------- */
 
+/* The result of the check, for chunks that are logged while it runs. */
+enum load_verdict { LOAD_ACCEPTED, LOAD_PENDING, LOAD_DISCARDED };
+
+/* The file's modification time before that check, so that any repair is noticed. */
+enum { UNMODIFIED_S = 1000000000 };
+
 /* A load in progress: the reader thread proposes chunk after chunk and waits here for
  * room. */
 struct loading {
@@ -184,6 +193,7 @@ struct loading {
     pthread_mutex_t lock; /* chunks end on other threads */
     pthread_cond_t room;
     unsigned under_way, allowed;
+    enum load_verdict verdict;
     struct why why; /* of the first chunk that failed */
     uint64_t raft_index;
     uint64_t bytes; /* of the whole, if it becomes the database, until the first chunk */
@@ -270,7 +280,7 @@ static void loads_loading_init(struct loading *l, struct request_load *c)
                                    .cancelled = c->cancelled};
     l->allowed = 1; /* the first is refused if there is no room for all */
     pthread_mutex_init(&l->lock, NULL);
-    pthread_cond_init(&l->room, NULL);
+    clock_cond_init(&l->room);
 }
 
 /* Or the nodes would keep what they have, and take no snapshot, until they give up waiting.
@@ -322,6 +332,25 @@ static enum err loads_read_at(int fd, uint64_t off, void *out, size_t len,
     return ERR_OK;
 }
 
+/* wait: for a pending verdict.  An unfinished load blocks snapshots and other loads, so a
+ * very slow check forfeits its early chunks. */
+static bool loads_is_discarded(struct loading *l, bool wait)
+{
+    enum { WAIT_S = 30 };
+    struct timespec until;
+
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec += WAIT_S;
+    pthread_mutex_lock(&l->lock);
+    while (wait && l->verdict == LOAD_PENDING)
+        if (pthread_cond_timedwait(&l->room, &l->lock, &until) != 0 &&
+            l->verdict == LOAD_PENDING)
+            l->verdict = LOAD_DISCARDED;
+    bool discarded = l->verdict == LOAD_DISCARDED;
+    pthread_mutex_unlock(&l->lock);
+    return discarded;
+}
+
 /* script: the options of SQL text; NULL for a SQLite file. */
 static void loads_load_chunks(struct loading *l, int fd, uint64_t size,
                               Rqlite__ScriptRequest *script)
@@ -352,6 +381,7 @@ static void loads_load_chunks(struct loading *l, int fd, uint64_t size,
         }
         crc = crc32c(crc, m.data.data, m.data.len);
         m.last = off + m.data.len == size;
+        if (loads_is_discarded(l, m.last)) break;
         if (m.last) {
             m.size = script ? 0 : size;
             m.script_size = script ? size : 0;
@@ -363,6 +393,7 @@ static void loads_load_chunks(struct loading *l, int fd, uint64_t size,
                            m.script ? l->request->base.sink : NULL))
             break;
     }
+    if (loads_is_discarded(l, true)) loads_give_up(l);
     pthread_mutex_unlock(&proposing);
     free(m.data.data);
 }
@@ -432,32 +463,108 @@ static enum err loads_name_file(int fd, uint64_t size, const char *path, struct 
     return e;
 }
 
+/* Validates the file, and may repair it in place. */
+static enum err loads_check(const struct loading *l, struct db_reader *r,
+                            const char *path, struct why *why)
+{
+    char warning[DB_WARNING_MAX] = "";
+    struct row_sink *sink = l->request->base.sink;
+    enum err e = dbfile_check(path, r, l->node->o.read_memory, l->request->cancelled,
+                              l->node->o.logger, warning, why);
+
+    /* The last moment: what is in the log goes on. */
+    if (!e && atomic_load(l->request->cancelled))
+        e = why_set(why, ERR_CANCELLED, "the client left");
+    if (!e) e = restoring_may_load(l->node, why);
+    if (!e && *warning && sink && sink->ops->warned)
+        sink->ops->warned(sink, warning, strlen(warning));
+    return e;
+}
+
+static void loads_boot_loaded(struct request *c);
+
+static void *loads_log_early(void *arg)
+{
+    struct loading *l = arg;
+
+    loads_load_chunks(l, l->input.fd, l->input.size, NULL);
+    return NULL;
+}
+
+/* A large boot writes all chunks but the last to the log during the check.  Only the last
+ * changes the database.  Other loads do not, as they would replicate files that are then
+ * rejected.  The disk must have space for a second attempt after a repair. */
+static bool loads_start_early(struct loading *l, const char *path, pthread_t *thread)
+{
+    enum { MIN_BYTES = 8 << 20, COPIES = 8 };
+    const struct timespec times[2] = {{.tv_sec = UNMODIFIED_S}, {.tv_sec = UNMODIFIED_S}};
+
+    if (l->request->base.settled != loads_boot_loaded || l->input.size < MIN_BYTES ||
+        io_ask_room(l->node->scratch_dir, COPIES * l->input.size, NULL) != ERR_OK ||
+        utimensat(AT_FDCWD, path, times, 0) != 0)
+        return false;
+    l->verdict = LOAD_PENDING;
+    if (lane_thread(thread, "boot", 0, loads_log_early, l, NULL) == ERR_OK) return true;
+    l->verdict = LOAD_ACCEPTED;
+    return false;
+}
+
+/* False: the early chunks were discarded, and l is ready for another attempt. */
+static bool loads_finish_early(struct loading *l, const char *path, pthread_t thread,
+                               bool valid)
+{
+    struct stat st;
+    bool keep = valid && stat(path, &st) == 0 && st.st_mtime == UNMODIFIED_S;
+
+    pthread_mutex_lock(&l->lock);
+    keep &= l->verdict == LOAD_PENDING;
+    l->verdict = keep ? LOAD_ACCEPTED : LOAD_DISCARDED;
+    pthread_cond_signal(&l->room);
+    pthread_mutex_unlock(&l->lock);
+    pthread_join(thread, NULL);
+    if (keep) {
+        /* Frees the upload while the last chunk is applied.  A boot is never retried. */
+        (void)!truncate(path, 0);
+        return true;
+    }
+    loads_wait_for_all(l);
+    l->why = (struct why){0};
+    l->verdict = LOAD_ACCEPTED;
+    l->begun = l->given_up = false;
+    l->allowed = 1;
+    return false;
+}
+
+static void loads_check_and_log(struct loading *l, struct db_reader *r, const char *path)
+{
+    struct why why = {0};
+    struct stat st;
+    pthread_t thread;
+    bool early = loads_start_early(l, path, &thread);
+    enum err e = loads_check(l, r, path, &why);
+
+    if (early && loads_finish_early(l, path, thread, !e)) return;
+    if (e) {
+        (void)why_set(&l->why, e, "%s", why.text);
+        return;
+    }
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 || fstat(fd, &st) != 0)
+        (void)why_errno(&l->why, "open %s", path);
+    else
+        loads_load_chunks(l, fd, (uint64_t)st.st_size, NULL);
+    if (fd >= 0) close(fd);
+}
+
 static void loads_load_file(struct loading *l, struct db_reader *r)
 {
-    char path[4200], side[4300], warning[DB_WARNING_MAX] = "";
-    struct row_sink *sink = l->request->base.sink;
-    struct stat st;
-    int fd = -1;
+    char path[4200], side[4300];
     enum err e;
 
     loads_scratch_path(l->node, path, sizeof path, "load");
     e = loads_name_file(l->input.fd, l->input.size, path, &l->why);
     if (!e) e = dbfile_check_half(r, path, &l->why);
-    if (!e)
-        e = dbfile_check(path, r, l->node->o.read_memory, l->request->cancelled,
-                         l->node->o.logger, warning, &l->why);
-    /* The last moment: what is in the log goes on. */
-    if (!e && atomic_load(l->request->cancelled))
-        e = why_set(&l->why, ERR_CANCELLED, "the client left");
-    if (!e) e = restoring_may_load(l->node, &l->why);
-    if (!e) {
-        fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd < 0 || fstat(fd, &st) != 0) (void)why_errno(&l->why, "open %s", path);
-    }
-    if (!l->why.code && *warning && sink && sink->ops->warned)
-        sink->ops->warned(sink, warning, strlen(warning));
-    if (!l->why.code) loads_load_chunks(l, fd, (uint64_t)st.st_size, NULL);
-    if (fd >= 0) close(fd);
+    if (!e) loads_check_and_log(l, r, path);
     unlink(path);
     snprintf(side, sizeof side, "%s-wal", path);
     unlink(side);
