@@ -164,9 +164,11 @@ static void reindex_compare(sqlite3 *sqlite, struct index *of, size_t n)
 
     for (size_t i = 0; i < n; i++) {
         if (of[i].state != FITS || of[i].finds) continue;
-        char *one = sqlite3_mprintf("SELECT content_sum(%s), any_twice(%s) FROM "
+        bool unique = of[i].keys && *of[i].keys;
+        char *one = sqlite3_mprintf("SELECT content_sum(%s), %s(%s) FROM "
                                     "main.\"%w\" INDEXED BY \"%w\"",
-                                    of[i].columns, of[i].keys, of->table, of[i].name);
+                                    of[i].columns, unique ? "any_twice" : "",
+                                    unique ? of[i].keys : "0", of->table, of[i].name);
         if (!reindex_ask(sqlite, one, has, 2) || !known || has[0] != sums[i] || has[1])
             of[i].state = DOES_NOT_FIT;
     }
@@ -175,6 +177,11 @@ static void reindex_compare(sqlite3 *sqlite, struct index *of, size_t n)
 
 static void reindex_compare_all(sqlite3 *sqlite, struct indexes *in)
 {
+    uint64_t cache;
+    /* Scans read each page once, so a large cache would only cost page faults. */
+    bool shrunk = reindex_ask(sqlite, sqlite3_mprintf("PRAGMA cache_size"), &cache, 1);
+
+    if (shrunk) sqlite3_exec(sqlite, "PRAGMA cache_size=64", NULL, NULL, NULL);
     for (size_t i = 0, n; i < in->n; i += n) {
         bool any = false;
 
@@ -187,6 +194,9 @@ static void reindex_compare_all(sqlite3 *sqlite, struct indexes *in)
         }
         if (any) reindex_compare(sqlite, &in->all[i], n);
     }
+    if (shrunk)
+        (void)reindex_ask(
+            sqlite, sqlite3_mprintf("PRAGMA cache_size=%lld", (long long)cache), NULL, 0);
 }
 
 /* --- anew --------------------------------------------------------------------------- */
