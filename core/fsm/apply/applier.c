@@ -16,6 +16,7 @@
 #include "core/base/list.h"
 #include "core/base/logger.h"
 #include "core/base/mutation.h"
+#include "core/base/process.h"
 #include "core/db/engine/content_check.h"
 #include "core/db/engine/delivered.h"
 #include "core/db/engine/legacy.h"
@@ -54,6 +55,7 @@ struct applier {
     struct arena arena;  /* one entry's decoded message */
     char load_path[4096];
     struct load load;
+    bool load_ended;   /* the heap still holds the memory of its chunks */
     bool replaced;     /* since the last capture */
     struct once *once; /* owned; answers to requests with an idempotency key */
     struct log_time time;
@@ -125,6 +127,7 @@ static void applier_load_drop(struct applier *a)
     applier_load_remove(a);
     buf_fini(&a->load.sums);
     a->load.under_way = false;
+    a->load_ended = true;
 }
 
 void applier_free(struct applier *a)
@@ -722,6 +725,8 @@ enum err applier_run(struct applier *a, struct mail *jobs, struct why *why)
         if (!e && why) *why = local;
         if (!e) e = local.code;
     }
+    if (a->load_ended) process_trim_memory();
+    a->load_ended = false;
     return e;
 }
 

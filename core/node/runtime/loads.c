@@ -15,6 +15,7 @@
 #include "core/base/io.h"
 #include "core/base/lane.h"
 #include "core/base/pb.h"
+#include "core/base/process.h"
 #include "core/fsm/apply/command.h"
 #include "core/db/file/dbfile.h"
 #include "core/node/runtime/elder.h"
@@ -314,6 +315,7 @@ static void loads_loading_finish(struct loading *l)
         loads_give_up(l);
         loads_wait_for_all(l);
     }
+    if (l->input.size > CHUNK_BYTES) process_trim_memory();
     pthread_cond_destroy(&l->room);
     pthread_mutex_destroy(&l->lock);
     c->base.raft_index = l->raft_index;
