@@ -3,14 +3,19 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <time.h>
+
+#include "core/base/runner.h"
 
 struct lane {
     struct lane_options o;
     struct mailbox *box; /* owned */
     pthread_t thread;
     bool started;
+    pthread_mutex_t turn;    /* held by the thread that takes mail and runs a turn */
+    _Atomic clockid_t clock; /* the CPU clock of that thread; 0 before the first turn */
 };
 
 static _Thread_local const struct lane *here;
@@ -23,12 +28,25 @@ enum err lane_new(struct lane **out, const struct lane_options *o, struct why *w
     *out = NULL;
     if (l == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     l->o = *o;
+    pthread_mutex_init(&l->turn, NULL);
     e = mailbox_new(&l->box, 0, false, why);
     if (e)
-        free(l);
+        lane_free(l);
     else
         *out = l;
     return e;
+}
+
+static int lane_turn(struct lane *l, struct mail *mail)
+{
+    clockid_t clock;
+
+    if (pthread_getcpuclockid(pthread_self(), &clock) == 0)
+        atomic_store(&l->clock, clock);
+    here = l;
+    const int wait_ms = l->o.turn(l->o.owner, mail);
+    here = NULL;
+    return wait_ms;
 }
 
 static void *lane_main(void *arg)
@@ -39,10 +57,14 @@ static void *lane_main(void *arg)
     here = l;
     wait_ms = l->o.begin ? l->o.begin(l->o.owner) : LANE_NO_MATTER;
     for (;;) {
-        struct mail *mail = mailbox_wait(l->box, wait_ms);
+        const bool woken = mailbox_await(l->box, wait_ms);
+        const bool ends = !woken && mailbox_closed(l->box);
 
-        if (mail == NULL && mailbox_closed(l->box)) return NULL;
-        wait_ms = l->o.turn(l->o.owner, mail);
+        pthread_mutex_lock(&l->turn);
+        struct mail *mail = mailbox_take(l->box); /* an inline turn may have taken it */
+        if (mail || (!woken && !ends)) wait_ms = lane_turn(l, mail);
+        pthread_mutex_unlock(&l->turn);
+        if (ends) return NULL;
     }
 }
 
@@ -57,6 +79,26 @@ enum err lane_start(struct lane *l, struct why *why)
 bool lane_post(struct lane *l, struct mail *m)
 {
     return mailbox_post_always(l->box, m) == ERR_OK;
+}
+
+static void lane_run_deferred(void *lane, bool run_inline)
+{
+    struct lane *l = lane;
+
+    if (!run_inline || pthread_mutex_trylock(&l->turn) != 0) {
+        mailbox_wake(l->box);
+        return;
+    }
+    struct mail *mail = mailbox_take(l->box);
+    if (mail) CHECK(lane_turn(l, mail) == LANE_NO_MATTER);
+    pthread_mutex_unlock(&l->turn);
+}
+
+bool lane_post_in_turn(struct lane *l, struct mail *m)
+{
+    if (mailbox_post_quietly(l->box, m)) return false;
+    runner_defer(lane_run_deferred, l, RUNNER_ALONE);
+    return true;
 }
 
 void lane_stop(struct lane *l)
@@ -76,6 +118,7 @@ void lane_free(struct lane *l)
 {
     if (l == NULL) return;
     mailbox_free(l->box);
+    pthread_mutex_destroy(&l->turn);
     free(l);
 }
 
@@ -87,9 +130,8 @@ bool lane_is_here(const struct lane *l)
 uint64_t lane_cpu_ns(const struct lane *l)
 {
     struct timespec t = {0};
-    clockid_t clock;
+    const clockid_t clock = atomic_load(&l->clock);
 
-    if (l->started && pthread_getcpuclockid(l->thread, &clock) == 0)
-        clock_gettime(clock, &t);
+    if (clock) clock_gettime(clock, &t);
     return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
 }

@@ -39,6 +39,9 @@ MUST_USE enum err lane_start(struct lane *l, struct why *why);
 
 /* Any thread.  False after lane_stop(): the mail stays the caller's. */
 MUST_USE bool lane_post(struct lane *l, struct mail *m);
+/* The same, but a runner may execute the turn inline (runner.h). Only for a started lane
+ * that has no begin() and whose turns return LANE_NO_MATTER. */
+MUST_USE bool lane_post_in_turn(struct lane *l, struct mail *m);
 
 /* Take no more mail, do what has come, and return when that is done.  Not on the lane
  * itself.  NULL and a lane that was never started are allowed. */
@@ -52,7 +55,8 @@ void lane_free(struct lane *l);
 /* Is the caller in a turn of this lane? */
 bool lane_is_here(const struct lane *l);
 
-/* What its turns have taken of a processor; 0 before lane_start().  Any thread. */
+/* CPU time of the thread that runs the current turn; 0 before the first. Only two values
+ * from the same turn are comparable. Any thread. */
 uint64_t lane_cpu_ns(const struct lane *l);
 
 /* The thread behind a lane or an event loop: runs main(arg), and is joined by the caller;

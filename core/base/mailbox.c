@@ -27,7 +27,7 @@ struct mailbox {
     struct mail *first, *last;
     size_t count;
     bool closed;
-    bool rung;    /* fd is readable, or will be, for the mails that are there */
+    bool rung;    /* the taker was or will be woken for the mails that are there */
     bool waiting; /* the taker sleeps on wake */
     pthread_cond_t wake;
     atomic_uint_fast64_t signals;
@@ -84,20 +84,24 @@ static void mailbox_fd_reset(struct mailbox *b)
     if (n == (ssize_t)sizeof seen) atomic_fetch_sub(&b->signals, seen);
 }
 
-/* Under the mutex.  Is it for the caller to signal the fd? */
-static bool mailbox_has_to_ring(struct mailbox *b)
+static void mailbox_unlock(struct mailbox *b, bool wake)
 {
-    if (b->fd < 0 || b->rung || !b->first) return false;
-    b->rung = true;
-    atomic_fetch_add(&b->signals, 1);
-    return true;
+    const bool ring = wake && b->first && !b->rung;
+    const bool signal_fd = ring && b->fd >= 0, signal_wake = ring && b->waiting;
+
+    if (ring) b->rung = true;
+    if (signal_fd) atomic_fetch_add(&b->signals, 1);
+    pthread_mutex_unlock(&b->mutex);
+
+    /* Outside, so that the woken taker does not run into the mutex at once. */
+    if (signal_fd) mailbox_fd_signal(b);
+    if (signal_wake) pthread_cond_signal(&b->wake);
 }
 
 static enum err mailbox_post_within(struct mailbox *b, struct mail *m, size_t capacity,
                                     bool ring)
 {
     enum err e = ERR_OK;
-    bool signal_fd = false, signal_wake = false;
 
     pthread_mutex_lock(&b->mutex);
     if (b->closed) {
@@ -110,17 +114,11 @@ static enum err mailbox_post_within(struct mailbox *b, struct mail *m, size_t ca
             b->last->next = m;
         } else {
             b->first = m;
-            signal_wake = b->waiting;
         }
         b->last = m;
         b->count++;
-        signal_fd = ring && mailbox_has_to_ring(b);
     }
-    pthread_mutex_unlock(&b->mutex);
-
-    /* Outside, so that the woken taker does not run into the mutex at once. */
-    if (signal_fd) mailbox_fd_signal(b);
-    if (signal_wake) pthread_cond_signal(&b->wake);
+    mailbox_unlock(b, ring && !e);
     return e;
 }
 
@@ -134,33 +132,15 @@ enum err mailbox_post_always(struct mailbox *b, struct mail *m)
     return mailbox_post_within(b, m, 0, true);
 }
 
-static _Thread_local struct {
-    bool begun;
-    struct mailbox *owed; /* is rung at its end */
-} turn;
-
-void mailbox_begin_turn(void)
+enum err mailbox_post_quietly(struct mailbox *b, struct mail *m)
 {
-    turn.begun = true;
+    return mailbox_post_within(b, m, 0, false);
 }
 
-enum err mailbox_post_in_turn(struct mailbox *b, struct mail *m)
+void mailbox_wake(struct mailbox *b)
 {
-    if (turn.begun && !turn.owed) turn.owed = b;
-    return mailbox_post_within(b, m, 0, turn.owed != b);
-}
-
-void mailbox_end_turn(void)
-{
-    struct mailbox *b = turn.owed;
-
-    turn.begun = false;
-    turn.owed = NULL;
-    if (!b) return;
     pthread_mutex_lock(&b->mutex);
-    bool ring = mailbox_has_to_ring(b);
-    pthread_mutex_unlock(&b->mutex);
-    if (ring) mailbox_fd_signal(b);
+    mailbox_unlock(b, true);
 }
 
 void mailbox_close(struct mailbox *b)
@@ -212,10 +192,9 @@ static struct timespec mailbox_in_ms(int ms)
     return t;
 }
 
-struct mail *mailbox_wait(struct mailbox *b, int timeout_ms)
+static void mailbox_lock_and_wait(struct mailbox *b, int timeout_ms)
 {
     struct timespec until = {0};
-    struct mail *all;
     int e = 0;
 
     if (b->fd >= 0) mailbox_fd_reset(b);
@@ -229,7 +208,20 @@ struct mail *mailbox_wait(struct mailbox *b, int timeout_ms)
             e = pthread_cond_timedwait(&b->wake, &b->mutex, &until);
     }
     b->waiting = false;
-    all = mailbox_take_locked(b);
+}
+
+bool mailbox_await(struct mailbox *b, int timeout_ms)
+{
+    mailbox_lock_and_wait(b, timeout_ms);
+    const bool any = b->first != NULL;
+    pthread_mutex_unlock(&b->mutex);
+    return any;
+}
+
+struct mail *mailbox_wait(struct mailbox *b, int timeout_ms)
+{
+    mailbox_lock_and_wait(b, timeout_ms);
+    struct mail *all = mailbox_take_locked(b);
     pthread_mutex_unlock(&b->mutex);
     return all;
 }

@@ -8,8 +8,6 @@
  * order in which they were posted.  A taker takes everything there is at once, so a busy
  * thread is woken once for many mails; posting to a taker that is awake costs no system
  * call.
- *
- * This file and its .c hold the only mutex on the request path.
  */
 #ifndef CORE_BASE_MAILBOX_H
 #define CORE_BASE_MAILBOX_H
@@ -43,13 +41,11 @@ MUST_USE enum err mailbox_post(struct mailbox *b, struct mail *m);
  * for being full; ERR_CLOSED as above. */
 MUST_USE enum err mailbox_post_always(struct mailbox *b, struct mail *m);
 
-/* An event loop that finds many requests in one turn wakes their taker once.  Between
- * mailbox_begin_turn() and mailbox_end_turn() of the calling thread, the taker of
- * mailbox_post_in_turn() may be woken only by the latter: so the thread must not wait for that
- * mail, and the box must live until then.  Otherwise it is mailbox_post_always(). */
-void mailbox_begin_turn(void);
-MUST_USE enum err mailbox_post_in_turn(struct mailbox *b, struct mail *m);
-void mailbox_end_turn(void);
+/* As mailbox_post_always(), but without waking the taker. The poster must later call
+ * mailbox_wake(), or arrange for the mail to be taken. */
+MUST_USE enum err mailbox_post_quietly(struct mailbox *b, struct mail *m);
+/* Any thread. Wake the taker if there is mail that it has not been woken for. */
+void mailbox_wake(struct mailbox *b);
 
 /* Later posts are refused; the taker is woken. */
 void mailbox_close(struct mailbox *b);
@@ -60,8 +56,10 @@ void mailbox_close(struct mailbox *b);
  * passed. */
 struct mail *mailbox_take(struct mailbox *b);
 struct mail *mailbox_wait(struct mailbox *b, int timeout_ms);
+/* As mailbox_wait(), but leaves the mail in the box. True if there is any. */
+bool mailbox_await(struct mailbox *b, int timeout_ms);
 
-/* Readable while there is mail (but see mailbox_post_in_turn()); only with use_fd. */
+/* Readable while there is mail (but see mailbox_post_quietly()); only with use_fd. */
 int mailbox_fd(const struct mailbox *b);
 
 bool mailbox_closed(struct mailbox *b);

@@ -524,10 +524,19 @@ void http_conn_readable(struct hconn *c)
 
     http_conn_set_enter(s);
     if (!c->closed && !c->eof) {
+        s->read_streak = c->fd == s->last_read_fd ? s->read_streak + 1 : 1;
+        s->last_read_fd = c->fd;
         conn_receive(c);
         http_conn_mark(c);
     }
     http_conn_set_leave(s);
+}
+
+bool http_conn_set_has_one_client(const struct hconn_set *s)
+{
+    enum { STREAK = 4 };
+
+    return s->count == 1 || s->read_streak >= STREAK;
 }
 
 void http_conn_writable(struct hconn *c)

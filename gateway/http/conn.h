@@ -146,6 +146,8 @@ struct hconn_set {
     uint64_t wait_ms[CONN_WAITS];
     uint64_t now_ms; /* monotonic, as of the outermost enter */
     unsigned depth;  /* enters without their leave */
+    int last_read_fd;
+    unsigned read_streak; /* consecutive reads from it */
     bool draining;
     struct event *tick, *settle; /* owned */
     bool ticking;
@@ -161,6 +163,8 @@ struct hconn_set {
 MUST_USE enum err http_conn_set_new(struct hconn_set **out, struct gateway_thread *t,
                                     struct why *why);
 void http_conn_set_free(struct hconn_set *s); /* closes all; NULL is allowed */
+/* True if all recent input came from one connection. */
+bool http_conn_set_has_one_client(const struct hconn_set *s);
 void http_conn_set_enter(struct hconn_set *s);
 void http_conn_set_leave(struct hconn_set *s);
 /* Idle ones close now, the others when they are through. */

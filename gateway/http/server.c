@@ -21,8 +21,6 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <pthread.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,9 +30,10 @@
 
 #include "core/base/clock.h"
 #include "core/base/hostport.h"
-#include "core/base/lane.h"
 #include "core/base/logger.h"
 #include "core/base/rand.h"
+#include "core/base/runner.h"
+#include "core/db/sql/rules.h"
 #include "gateway/http/app.h"
 #include "gateway/http/aside.h"
 #include "gateway/http/auth.h"
@@ -66,9 +65,10 @@ struct notice { /* an order, or its answer */
 };
 
 struct worker {
-    pthread_t id;
-    bool running;
-    struct event *mail_event; /* owned */
+    struct runner *runner; /* owned; NULL until started */
+    bool ended;
+    atomic_bool has_quiet_mail; /* from inline tasks */
+    struct event *mail_event;   /* owned */
     struct notice orders[ORDERS], answers[ORDERS];
     bool owes[ORDERS]; /* ordered, not yet answered */
     struct mail shed;
@@ -102,14 +102,24 @@ static void server_answer_orders(struct gateway_thread *t)
     for (enum order o = 0; o < ORDERS; o++) {
         if (!w->owes[o] || !server_order_is_done(t, o)) continue;
         w->owes[o] = false;
-        if (o == ORDER_END) event_base_loopbreak(t->base);
+        if (o == ORDER_END) {
+            w->ended = true;
+            event_base_loopbreak(t->base);
+        }
         CHECK(mailbox_post_always(t->gateway->answers, &w->answers[o].mail) == ERR_OK);
     }
 }
 
 void gateway_post(struct gateway_thread *t, struct mail *m)
 {
-    CHECK(mailbox_post_always(t->mailbox, m) == ERR_OK);
+    if (!t->worker || !runner_resumes(t->worker->runner)) {
+        CHECK(mailbox_post_always(t->mailbox, m) == ERR_OK);
+        return;
+    }
+    CHECK(mailbox_post_quietly(t->mailbox, m) == ERR_OK);
+    atomic_store(&t->worker->has_quiet_mail, true);
+    if (!runner_resumes(t->worker->runner))
+        mailbox_wake(t->mailbox); /* taken over since */
 }
 
 void gateway_hold(struct gateway_thread *t)
@@ -570,35 +580,29 @@ static void server_thread_fini(struct gateway_thread *t)
     free(t->worker);
 }
 
-static void *server_thread_main(void *arg)
+static enum runner_level server_turn(void *thread)
 {
-    struct gateway_thread *t = arg;
+    struct gateway_thread *t = thread;
+    struct worker *w = t->worker;
 
-    do {
-        mailbox_begin_turn();
-        event_base_loop(t->base, EVLOOP_ONCE | EVLOOP_NO_EXIT_ON_EMPTY);
-        mailbox_end_turn();
-    } while (!event_base_got_break(t->base));
-    return NULL;
+    if (atomic_exchange(&w->has_quiet_mail, false)) server_on_mail(-1, 0, t);
+    if (!w->ended)
+        event_base_loop(t->base, EVLOOP_ONCE | EVLOOP_NO_EXIT_ON_EMPTY |
+                                     (runner_pending() > 0 ? EVLOOP_NONBLOCK : 0));
+    if (w->ended) return RUNNER_STOP;
+    return http_conn_set_has_one_client(t->conns) && runner_pending() == 1
+               ? RUNNER_ALONE
+               : RUNNER_SHARED;
 }
 
 static enum err server_thread_run(struct gateway_thread *t, struct why *why)
 {
-    struct worker *w = t->worker;
-    sigset_t all, before;
-    int e;
+    const struct runner_options o = {.name = "gateway",
+                                     .stack_bytes = DB_STACK_BYTES,
+                                     .turn = server_turn,
+                                     .owner = t};
 
-    /* Signals are for the main thread. */
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    e = pthread_create(&w->id, NULL, server_thread_main, t);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (e) {
-        errno = e;
-        return why_errno(why, "start a gateway thread");
-    }
-    w->running = true;
-    return ERR_OK;
+    return runner_start(&t->worker->runner, &o, why);
 }
 
 /* Order it from every thread and wait for the answers.  False: not all came in time. */
@@ -609,7 +613,7 @@ static bool server_order(struct gateway *g, enum order what, unsigned wait_ms)
     unsigned answers = 0, wanted = 0;
 
     for (unsigned i = 0; i < g->n_threads; i++) {
-        if (!g->threads[i].worker->running) continue;
+        if (!g->threads[i].worker->runner) continue;
         gateway_post(&g->threads[i], &g->threads[i].worker->orders[what].mail);
         wanted++;
     }
@@ -724,9 +728,11 @@ void server_source_leave(struct source *s)
     if (s) atomic_fetch_sub(&s->connections, 1);
 }
 
-/* Everything but the end of threads that run. */
+/* Threads that run must have received ORDER_END. */
 static void server_destroy(struct gateway *g)
 {
+    for (unsigned i = 0; g->threads && i < g->n_threads; i++)
+        if (g->threads[i].worker) runner_free(g->threads[i].worker->runner);
     aside_end(g->aside);
     for (struct gateway_app *a = g->options.apps; a < g->options.apps + GATEWAY_APPS; a++)
         if (a->state) a->ops->free(a);
@@ -783,9 +789,6 @@ enum err gateway_start(struct gateway **out, const struct gateway_options *o,
         e = server_thread_run(&g->threads[i], why);
     if (e) {
         server_order(g, ORDER_END, FREE_WAIT_MS);
-        for (unsigned i = 0; i < g->n_threads; i++)
-            if (g->threads[i].worker->running)
-                pthread_join(g->threads[i].worker->id, NULL);
         server_destroy(g);
         return e;
     }
@@ -822,8 +825,6 @@ void gateway_free(struct gateway *g)
         logger_error(g->logger, "http", "calls are still under way; left behind");
         return;
     }
-    for (unsigned i = 0; i < g->n_threads; i++)
-        pthread_join(g->threads[i].worker->id, NULL);
     server_destroy(g);
 }
 

@@ -170,6 +170,11 @@ void lane_free(struct lane *l)
     free(l);
 }
 
+bool lane_post_in_turn(struct lane *l, struct mail *m)
+{
+    return lane_post(l, m);
+}
+
 bool lane_is_here(const struct lane *l)
 {
     return l != NULL && here == l;

@@ -12,6 +12,7 @@
 #include "core/base/process.h"
 #include "core/base/text.h"
 #include "core/db/sql/weight.h"
+#include "core/db/sql/heap_counters.h"
 
 enum {
     SHARES = 4,      /* reads that may use all of their memory at once */
@@ -35,7 +36,6 @@ static const uint64_t DISK_STEP = 16 << 20, DISK_ALONE = 256 << 20;
 
 static _Thread_local struct db_allowance *here;
 static _Thread_local atomic_uint *pulse;
-static _Thread_local uint64_t allocated;
 static _Thread_local uintptr_t stack_end; /* SQLite may go down to here; 0: not set yet */
 static _Thread_local uintptr_t stack_rest; /* the same for where it allocates nothing */
 
@@ -151,7 +151,7 @@ void allowance_ceiling(struct db_allowance *a, int64_t more)
 
 const uint64_t *allowance_allocated(void)
 {
-    return &allocated;
+    return &heap_counters()->allocated;
 }
 
 /* In front of what SQLite gets, so that it hears the same size on every node: it goes by
@@ -204,7 +204,7 @@ static void *allowance_count_malloc(int n)
         return NULL;
     }
     *b = (struct block){(uint32_t)n, weighed};
-    allocated += (uint64_t)n;
+    heap_counters()->allocated += (uint64_t)n;
     if (here) here->used += n + BLOCK;
     return b + 1;
 }
@@ -234,7 +234,7 @@ static void *allowance_count_realloc(void *p, int n)
         return NULL;
     }
     *b = (struct block){(uint32_t)n, weighed};
-    allocated += (uint64_t)n;
+    heap_counters()->allocated += (uint64_t)n;
     if (here) here->used += n - (int64_t)old.size;
     return b + 1;
 }

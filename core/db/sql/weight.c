@@ -9,6 +9,7 @@
 #include "core/db/sql/rules.h"
 #include "core/db/sql/steps.h"
 #include "core/db/sql/allowance.h"
+#include "core/db/sql/heap_counters.h"
 
 enum {
     LIGHT = 68 << 10,     /* more than a journal or the page cache ever want at once */
@@ -36,7 +37,6 @@ static _Thread_local bool lacked;
 
 /* Bytes that statements have allocated while they ran, as far as they counted, and that are
  * still there.  Their marks have this bit.  Readers have limits of their own. */
-static _Thread_local int64_t lingering;
 static const uint32_t LINGERS = UINT32_C(1) << 30;
 
 int64_t weight_most(uint32_t max_pages, uint32_t rules)
@@ -288,12 +288,12 @@ void weight_let_go(struct db_weight *w)
 
 int64_t weight_left(const struct db_weight *w)
 {
-    return lingering - w->left_before;
+    return heap_counters()->lingering - w->left_before;
 }
 
 void weight_left_nothing(struct db_weight *w)
 {
-    w->left_before = lingering;
+    w->left_before = heap_counters()->lingering;
 }
 
 bool weight_since(uint32_t rules)
@@ -344,7 +344,7 @@ bool weight_take(int64_t n, int64_t old, uint32_t *mark)
     if (here->preparing) weight_add_steps(STEPS_PER_PIECE);
     if (!weight_goes_on()) return false;
     here->used += n;
-    if (lingers) lingering += n;
+    if (lingers) heap_counters()->lingering += n;
     *mark = here->run | (lingers ? LINGERS : 0);
     return true;
 }
@@ -369,12 +369,12 @@ bool weight_small(int64_t n, uint32_t *mark)
 
 void weight_give(int64_t n, uint32_t mark)
 {
-    if (mark & LINGERS) lingering -= n;
+    if (mark & LINGERS) heap_counters()->lingering -= n;
     if (weight_is_ours(mark)) here->used -= n;
 }
 
 void weight_keep(int64_t n, uint32_t mark)
 {
-    if (mark & LINGERS) lingering += n;
+    if (mark & LINGERS) heap_counters()->lingering += n;
     if (weight_is_ours(mark)) here->used += n;
 }

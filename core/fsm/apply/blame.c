@@ -173,13 +173,14 @@ enum err blame_add_witness(struct blame *b, const char *path, struct why *why)
 
 /* This thread's, which applies. */
 static _Thread_local struct blame *here;
+static _Thread_local const struct blame *stack_owner; /* of this thread's signal stack */
 
 void blame_close(struct blame *b)
 {
     if (b == NULL) return;
-    if (here == b) { /* one thread does everything, and goes on */
+    if (stack_owner == b) { /* one thread does everything, and goes on */
         (void)sigaltstack(&(stack_t){.ss_flags = SS_DISABLE}, NULL);
-        here = NULL;
+        stack_owner = here = NULL;
     }
     b->io->ops->close(b->witness);
     b->io->ops->close(b->file);
@@ -366,9 +367,10 @@ void blame_watch(struct blame *b)
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     stack_t stack = {.ss_size = STACK_BYTES};
 
-    if (b == NULL) return;
+    here = b;
+    if (b == NULL || b == stack_owner) return;
     stack.ss_sp = b->stack;
     (void)sigaltstack(&stack, NULL);
-    here = b;
+    stack_owner = b;
     pthread_once(&once, blame_catch_crashes);
 }

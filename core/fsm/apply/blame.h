@@ -40,7 +40,7 @@ MUST_USE enum err blame_open(struct blame **out, struct io *io, const char *data
 void blame_close(struct blame *b);
 
 /* This thread applies the entries: note what it is at should it crash.  b has to outlive
- * it. */
+ * it. NULL: the thread has stopped applying entries. */
 void blame_watch(struct blame *b);
 /* It is at this entry now; 0, 0: at none. */
 void blame_at(struct blame *b, uint64_t index, uint64_t term);

@@ -12,6 +12,7 @@
 
 struct db_reader;
 struct reader;
+struct readers;
 
 enum reader_kind {
     READER_READ,  /* what a client asks, which may take long */
@@ -28,6 +29,7 @@ struct reader_job {
     void (*refuse)(struct reader_job *j, const char *why);
 
     /* readers.c's */
+    struct readers *pool;
     struct reader_job *next;
     uint64_t since_ns;
     bool waited; /* no thread was idle when it came */

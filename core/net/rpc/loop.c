@@ -3,18 +3,31 @@
 
 #include <event2/event.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
 
-#include "core/base/lane.h"
+#include "core/base/clock.h"
 #include "core/base/list.h"
+#include "core/base/runner.h"
+#include "core/net/rpc/wait_set.h"
+
+enum { LEND_MS = 1000 }; /* the loop stays available this long after an inline attempt */
 
 struct loop {
     struct loop_options o;
     struct mailbox *box; /* owned */
     struct event_base *base;
     struct event *mail, *shared, *timer, *settled;
-    pthread_t thread;
+    struct runner *runner; /* owned */
     bool started;
+    int interrupt; /* owned; ends a wait on waits */
+    _Atomic uint64_t lend_until_ms;
+    atomic_bool lendable; /* the loop's own thread is blocked on waits */
+
+    pthread_mutex_t turn; /* guards the base, the owner's data and the fields below */
+    struct wait_set waits;
     bool leaves; /* after this turn */
 };
 
@@ -69,7 +82,9 @@ enum err loop_new(struct loop **out, const struct loop_options *o, struct why *w
     *out = NULL;
     if (l == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     l->o = *o;
-    e = mailbox_new(&l->box, 0, true, why);
+    pthread_mutex_init(&l->turn, NULL);
+    l->interrupt = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    e = l->interrupt < 0 ? why_errno(why, "eventfd") : mailbox_new(&l->box, 0, true, why);
     if (!e && !loop_make_events(l))
         e = why_set(why, ERR_NOMEM, "cannot make an event loop");
     if (e)
@@ -84,17 +99,61 @@ struct event_base *loop_base(struct loop *l)
     return l->base;
 }
 
-static void *loop_main(void *arg)
+static enum runner_level loop_turn(void *loop)
 {
-    struct loop *l = arg;
+    struct loop *l = loop;
+    int flags = EVLOOP_ONCE | EVLOOP_NO_EXIT_ON_EMPTY;
 
-    event_base_loop(l->base, EVLOOP_NO_EXIT_ON_EMPTY);
-    return NULL;
+    pthread_mutex_lock(&l->turn);
+    if (clock_coarse_ms() < atomic_load(&l->lend_until_ms) &&
+        wait_set_copy(&l->waits, l->base)) {
+        atomic_store(&l->lendable, true);
+        pthread_mutex_unlock(&l->turn);
+        wait_set_wait(&l->waits, l->interrupt);
+        atomic_store(&l->lendable, false); /* first, so that borrowers cannot starve it */
+        pthread_mutex_lock(&l->turn);
+        flags |= EVLOOP_NONBLOCK;
+    }
+    if (!l->leaves) event_base_loop(l->base, flags);
+    const bool leaves = l->leaves;
+    pthread_mutex_unlock(&l->turn);
+    if (leaves) return RUNNER_STOP;
+    return runner_pending() == 1 ? RUNNER_ALONE : RUNNER_NONE;
+}
+
+/* Deliver the mail on the calling thread. False if the loop is busy. */
+static bool loop_borrow(struct loop *l)
+{
+    atomic_store(&l->lend_until_ms, clock_coarse_ms() + LEND_MS);
+    if (pthread_mutex_trylock(&l->turn) != 0) return false;
+
+    const bool lent = atomic_load(&l->lendable) && !l->leaves;
+    if (lent) {
+        l->o.on_mail(l->o.owner, mailbox_take(l->box));
+        /* Messages to peers are sent by callbacks. */
+        if (!l->leaves && event_base_get_num_events(l->base, EVENT_BASE_COUNT_ACTIVE) > 0)
+            event_base_loop(l->base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
+        if (l->leaves || !wait_set_covers(&l->waits, l->base))
+            (void)eventfd_write(l->interrupt, 1);
+    }
+    pthread_mutex_unlock(&l->turn);
+    return lent;
+}
+
+static void loop_run_deferred(void *loop, bool run_inline)
+{
+    struct loop *l = loop;
+
+    if (!run_inline || !loop_borrow(l)) mailbox_wake(l->box);
 }
 
 enum err loop_start(struct loop *l, struct why *why)
 {
-    enum err e = lane_thread(&l->thread, l->o.name, l->o.stack_bytes, loop_main, l, why);
+    const struct runner_options o = {.name = l->o.name,
+                                     .stack_bytes = l->o.stack_bytes,
+                                     .turn = loop_turn,
+                                     .owner = l};
+    enum err e = runner_start(&l->runner, &o, why);
 
     l->started = e == ERR_OK;
     return e;
@@ -107,7 +166,9 @@ bool loop_post(struct loop *l, struct mail *m)
 
 bool loop_post_in_turn(struct loop *l, struct mail *m)
 {
-    return mailbox_post_in_turn(l->box, m) == ERR_OK;
+    if (mailbox_post_quietly(l->box, m)) return false;
+    runner_defer(loop_run_deferred, l, RUNNER_ALONE);
+    return true;
 }
 
 /* --- while the caller waits ------------------------------------------------------- */
@@ -176,7 +237,7 @@ bool loop_end(struct loop *l, struct mail *last)
     if (!l->started) return false;
     l->started = false;
     (void)loop_visit(l, last, true);
-    pthread_join(l->thread, NULL);
+    runner_wait(l->runner);
     return true;
 }
 
@@ -189,6 +250,9 @@ struct mail *loop_close(struct loop *l)
 void loop_free(struct loop *l)
 {
     if (l == NULL) return;
+    runner_free(l->runner);
+    if (l->interrupt >= 0) close(l->interrupt);
+    pthread_mutex_destroy(&l->turn);
     if (l->mail) event_free(l->mail);
     if (l->shared) event_free(l->shared);
     if (l->timer) event_free(l->timer);

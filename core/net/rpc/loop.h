@@ -38,7 +38,8 @@ MUST_USE enum err loop_start(struct loop *l, struct why *why);
 
 /* Any thread.  False after loop_close(): the mail stays the caller's. */
 MUST_USE bool loop_post(struct loop *l, struct mail *m);
-/* The same, by mailbox_post_in_turn(). */
+/* The same, but a runner wakes the loop once per turn, or delivers the mail inline
+ * (core/base/runner.h). */
 MUST_USE bool loop_post_in_turn(struct loop *l, struct mail *m);
 /* As loop_post(), from another thread, which waits until m has been delivered. */
 MUST_USE bool loop_call(struct loop *l, struct mail *m);

@@ -94,6 +94,7 @@ static bool watch_is_endless(struct watch *w, uint64_t at)
 static void watch_end_endless(struct watch *w, uint64_t at)
 {
     if (w->on_endless == NULL || w->blame == NULL || !watch_is_endless(w, at)) return;
+    if (applier_at(w->applier) != at) return; /* the CPU time may be another thread's */
     logger_error(w->logger, "store",
                  "entry %" PRIu64 " does not end, so this process starts anew: %s", at,
                  w->what);

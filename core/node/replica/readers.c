@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/node/replica/readers.h"
 
+#include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -12,6 +13,7 @@
 #include "core/base/clock.h"
 #include "core/base/logger.h"
 #include "core/base/process.h"
+#include "core/base/runner.h"
 
 enum {
     STARVED_MS = 5, /* a job that waited this long wants another thread */
@@ -43,7 +45,12 @@ struct reader { /* a thread; on its stack */
     _Atomic uint64_t begun_ms; /* 0: it cannot be in the way */
     atomic_bool asks;          /* a client's, which asks often whether it has to end */
     atomic_uint pulse;         /* allowance_pulse() */
-    pthread_t thread;
+    struct db_reader *conn;
+    uint64_t refreshes; /* the pool's, when conn was last closed */
+    pthread_cond_t wake;
+    enum { ACTIVE, ASLEEP, WOKEN, LENT } state; /* under the lock */
+    bool recalled;    /* its own thread woke up while it was lent */
+    pthread_t thread; /* that runs its jobs: its own, or the borrower's */
     pid_t tid;
     struct { /* the watcher's */
         unsigned pulse, number;
@@ -60,7 +67,7 @@ struct readers {
     pthread_t watcher;
     bool has_watcher;
     pthread_mutex_t lock; /* guards all below */
-    pthread_cond_t work, ended, starve;
+    pthread_cond_t ended, starve;
     struct queue own, jobs; /* READER_FIRST, and the others */
     unsigned threads, idle;
     unsigned opening;   /* threads that have begun and open their connection */
@@ -142,6 +149,19 @@ static struct timespec readers_in_ms(uint64_t ms)
 
 /* --- a thread --------------------------------------------------------------------- */
 
+static bool readers_is_statement(const struct reader_job *j)
+{
+    return j->refuse && j->kind != READER_FILE;
+}
+
+static pid_t readers_tid(void)
+{
+    static _Thread_local pid_t tid;
+
+    if (tid == 0) tid = gettid();
+    return tid;
+}
+
 static void readers_run_all(struct reader *t, struct db_reader *conn)
 {
     struct reader_job *j;
@@ -150,7 +170,7 @@ static void readers_run_all(struct reader *t, struct db_reader *conn)
         if (j->next) atomic_store(&t->rest, j->next);
         j->reader = t;
         j->in_the_way = &t->number;
-        atomic_store(&t->asks, j->refuse && j->kind != READER_FILE);
+        atomic_store(&t->asks, readers_is_statement(j));
         atomic_store(&t->begun_ms,
                      j->kind == READER_READ || t->asks ? clock_coarse_ms() : 0);
         atomic_store(&t->number, (atomic_load(&t->number) | 1) + 1);
@@ -255,6 +275,36 @@ static void readers_take(struct readers *r, struct reader *t)
     atomic_store(&t->rest, jobs);
 }
 
+/* Prefers the reader that the calling thread borrowed last: its pages are in the CPU's cache. */
+static struct reader *readers_find_asleep(const struct readers *r)
+{
+    struct reader *found = NULL;
+
+    for (struct reader *t = r->all; t; t = t->next) {
+        if (t->state != ASLEEP) continue;
+        if (t->tid == readers_tid()) return t;
+        found = t;
+    }
+    return found;
+}
+
+static void readers_wake(struct reader *t)
+{
+    if (!t || t->state != ASLEEP) return;
+    t->state = WOKEN;
+    pthread_cond_signal(&t->wake);
+}
+
+static void readers_wake_one(struct readers *r)
+{
+    readers_wake(readers_find_asleep(r));
+}
+
+static void readers_wake_all(struct readers *r)
+{
+    for (struct reader *t = r->all; t; t = t->next) readers_wake(t);
+}
+
 /* Somebody has to look if all get on. */
 static void readers_watch(struct readers *r)
 {
@@ -279,97 +329,110 @@ static void readers_end(struct readers *r, struct reader *t)
     r->serving--;
     if (t->lost) r->lost--;
     if (readers_is_taken(r)) /* this one may have been woken for it */
-        pthread_cond_signal(&r->work);
+        readers_wake_one(r);
     else if (readers_has_jobs(r))
         readers_watch(r);
 }
 
-/* Those that sleep are woken in turn, so each has work now and then, however many there
- * are.  But if one has always been idle, one fewer would do. */
+/* If one has always been idle, one fewer would do. */
 static bool readers_is_spare(const struct readers *r)
 {
     return r->idle > 0 && clock_coarse_ms() - r->spare_ms >= r->o.idle_ms;
 }
 
 /* False: nobody woke it for long. */
-static bool readers_sleep_until_woken(struct readers *r, bool extra)
+static bool readers_sleep_until_woken(struct readers *r, struct reader *t, bool extra)
 {
     struct timespec until;
     int rc;
 
     if (r->idle++ == 0) r->spare_ms = clock_coarse_ms();
+    t->state = ASLEEP;
     if (extra) {
         until = readers_in_ms(r->o.idle_ms);
-        rc = pthread_cond_timedwait(&r->work, &r->lock, &until);
+        rc = pthread_cond_timedwait(&t->wake, &r->lock, &until);
     } else {
-        rc = pthread_cond_wait(&r->work, &r->lock);
+        rc = pthread_cond_wait(&t->wake, &r->lock);
     }
+    while (t->state == LENT) {
+        t->recalled = true;
+        pthread_cond_wait(&t->wake, &r->lock);
+    }
+    t->recalled = false;
+    t->state = ACTIVE;
     r->idle--;
     return rc == 0;
 }
 
 /* False: this thread ends.  Meanwhile nobody holds on to a database that is no more. */
-static bool readers_wait_for_work(struct readers *r, const struct reader *t,
-                                  struct db_reader **conn, uint64_t *refreshes)
+static bool readers_wait_for_work(struct readers *r, struct reader *t)
 {
     for (bool woken = true;;) {
         bool extra = r->serving > r->o.threads + r->lost;
 
         if (t->lost) return false; /* its priority cannot be raised again */
         /* If all of them read a new schema at once, nobody would get on. */
-        if (extra && t->served && (*refreshes != r->refreshes || db_reader_is_old(*conn)))
+        if (extra && t->served &&
+            (t->refreshes != r->refreshes || db_reader_is_old(t->conn)))
             return false;
         if (readers_has_work(r)) return true;
         if (r->stopping || (extra && (!woken || readers_is_spare(r)))) return false;
-        if (*refreshes != r->refreshes) {
-            struct db_reader *old = *conn;
+        if (t->refreshes != r->refreshes) {
+            struct db_reader *old = t->conn;
 
-            *refreshes = r->refreshes;
-            *conn = NULL;
+            t->refreshes = r->refreshes;
+            t->conn = NULL;
             pthread_mutex_unlock(&r->lock);
             db_reader_close(old);
             pthread_mutex_lock(&r->lock);
             continue;
         }
-        woken = readers_sleep_until_woken(r, extra);
+        woken = readers_sleep_until_woken(r, t, extra);
     }
+}
+
+/* Take jobs and run them on the calling thread. Releases the lock meanwhile. */
+static void readers_run_next(struct readers *r, struct reader *t)
+{
+    t->thread = pthread_self();
+    t->tid = readers_tid();
+    t->seen.number = UINT_MAX; /* seen.cpu_ms may be from another thread */
+    readers_take(r, t);
+    /* What was taken together, or comes now, may have to wait for this; who submitted
+     * the next may have seen idle threads, woken but not yet awake. */
+    if (atomic_load(&t->rest)->next || (readers_has_jobs(r) && !readers_is_taken(r)))
+        readers_watch(r);
+    pthread_mutex_unlock(&r->lock);
+    allowance_pulse(&t->pulse);
+    if (t->conn == NULL) /* what was missing then may be there now */
+        (void)!db_reader_open(r->db, &t->conn, NULL);
+    else if (t->reads && db_reader_is_old(t->conn)) /* not in the time of a read */
+        db_reader_renew(t->conn);
+    readers_run_all(t, t->conn);
+    allowance_pulse(NULL);
+    t->served = true;
+    pthread_mutex_lock(&r->lock);
+    if (t->reads) r->reading--;
+    t->reads = false;
 }
 
 static void *readers_reader_main(void *arg)
 {
     struct readers *r = arg;
-    struct db_reader *conn = NULL;
-    struct reader self = {.thread = pthread_self(), .tid = gettid()};
+    struct reader self = {0};
     struct why why = {0};
-    uint64_t refreshes;
 
-    allowance_pulse(&self.pulse);
-    if (db_reader_open(r->db, &conn, &why) != ERR_OK)
+    clock_cond_init(&self.wake);
+    if (db_reader_open(r->db, &self.conn, &why) != ERR_OK)
         logger_error(r->logger, "store", "failed to open read connection: %s", why.text);
     pthread_mutex_lock(&r->lock);
     readers_begin(r, &self);
-    refreshes = r->refreshes;
-    while (readers_wait_for_work(r, &self, &conn, &refreshes)) {
-        readers_take(r, &self);
-        /* What was taken together, or comes now, may have to wait for this; who submitted
-         * the next may have seen idle threads, woken but not yet awake. */
-        if (atomic_load(&self.rest)->next ||
-            (readers_has_jobs(r) && !readers_is_taken(r)))
-            readers_watch(r);
-        pthread_mutex_unlock(&r->lock);
-        if (conn == NULL) /* what was missing then may be there now */
-            (void)!db_reader_open(r->db, &conn, NULL);
-        else if (self.reads && db_reader_is_old(conn)) /* not in the time of a read */
-            db_reader_renew(conn);
-        readers_run_all(&self, conn);
-        self.served = true;
-        pthread_mutex_lock(&r->lock);
-        if (self.reads) r->reading--;
-        self.reads = false;
-    }
+    self.refreshes = r->refreshes;
+    while (readers_wait_for_work(r, &self)) readers_run_next(r, &self);
     readers_end(r, &self);
     pthread_mutex_unlock(&r->lock);
-    db_reader_close(conn); /* before readers_stop() may go on */
+    pthread_cond_destroy(&self.wake);
+    db_reader_close(self.conn); /* before readers_stop() may go on */
     pthread_mutex_lock(&r->lock);
     r->threads--;
     pthread_cond_broadcast(&r->ended);
@@ -407,7 +470,7 @@ static void readers_take_back(struct readers *r)
 
         if (jobs) readers_put_back(jobs->kind == READER_FIRST ? &r->own : &r->jobs, jobs);
     }
-    if (readers_is_taken(r)) pthread_cond_signal(&r->work);
+    if (readers_is_taken(r)) readers_wake_one(r);
 }
 
 /* The more wait for each thread, the less time each read has: so nobody waits much longer
@@ -620,7 +683,6 @@ enum err readers_start(struct readers **out, struct db *d,
     r->own.end = &r->own.first;
     r->jobs.end = &r->jobs.first;
     pthread_mutex_init(&r->lock, NULL);
-    clock_cond_init(&r->work);
     clock_cond_init(&r->ended);
     clock_cond_init(&r->starve);
     pthread_mutex_lock(&r->lock);
@@ -643,8 +705,24 @@ enum err readers_start(struct readers **out, struct db *d,
     return ERR_OK;
 }
 
-void readers_submit(struct readers *r, struct reader_job *j)
+/* With the lock held. Run the only queued job on the calling thread, which stands in for the
+ * sleeping reader t: limits and the watcher treat it as that reader. */
+static void readers_borrow(struct readers *r, struct reader *t)
 {
+    t->state = LENT;
+    r->idle--;
+    readers_run_next(r, t);
+    if (r->idle++ == 0) r->spare_ms = clock_coarse_ms();
+    t->state = ASLEEP;
+    if (t->recalled || t->lost || r->stopping || t->refreshes != r->refreshes ||
+        readers_has_work(r))
+        readers_wake(t);
+}
+
+static void readers_dispatch(void *job, bool run_inline)
+{
+    struct reader_job *j = job;
+    struct readers *r = j->pool;
     bool wake, starve;
 
     j->awaited = &r->awaited;
@@ -659,11 +737,26 @@ void readers_submit(struct readers *r, struct reader_job *j)
     readers_push(j->kind == READER_FIRST ? &r->own : &r->jobs, j);
     wake = readers_is_taken(r);
     j->waited = !wake;
+    struct reader *asleep = wake ? readers_find_asleep(r) : NULL;
+    if (asleep && run_inline && r->own.n + r->jobs.n == 1) {
+        readers_borrow(r, asleep);
+        pthread_mutex_unlock(&r->lock);
+        return;
+    }
     starve = !wake && !r->watching;
     if (starve) r->watching = true;
+    readers_wake(asleep);
     pthread_mutex_unlock(&r->lock);
-    if (wake) pthread_cond_signal(&r->work);
     if (starve) pthread_cond_signal(&r->starve);
+}
+
+void readers_submit(struct readers *r, struct reader_job *j)
+{
+    j->pool = r;
+    if (readers_is_statement(j))
+        runner_defer(readers_dispatch, j, RUNNER_SHARED);
+    else
+        readers_dispatch(j, false);
 }
 
 bool readers_may_read(struct readers *r, struct reader_job *j)
@@ -686,7 +779,7 @@ void readers_refresh(struct readers *r)
     if (r == NULL) return;
     pthread_mutex_lock(&r->lock);
     r->refreshes++;
-    pthread_cond_broadcast(&r->work);
+    readers_wake_all(r);
     pthread_mutex_unlock(&r->lock);
 }
 
@@ -710,7 +803,7 @@ bool readers_stop(struct readers *r)
     pthread_mutex_lock(&r->lock);
     r->stopping = true;
     pthread_cond_broadcast(&r->starve);
-    pthread_cond_broadcast(&r->work);
+    readers_wake_all(r);
     while (r->threads > r->lost || !readers_all_get_on(r))
         pthread_cond_wait(&r->ended, &r->lock);
     r->stopped = true;
@@ -727,7 +820,6 @@ bool readers_stop(struct readers *r)
 void readers_free(struct readers *r)
 {
     if (r == NULL) return;
-    pthread_cond_destroy(&r->work);
     pthread_cond_destroy(&r->ended);
     pthread_cond_destroy(&r->starve);
     pthread_mutex_destroy(&r->lock);

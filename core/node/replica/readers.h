@@ -22,6 +22,9 @@
  * another may take its place, up to the maximum once more.  Nor does readers_stop() wait
  * for it.
  *
+ * A runner (core/base/runner.h) that submits a statement may borrow an idle reader's
+ * connection and execute the job inline.
+ *
  * The queues have their own mutex, since they have many takers and a mailbox has one.
  * They are not bounded here: every job belongs to an HTTP request, and those are.
  */

@@ -157,7 +157,8 @@ static void calls_serve_read(struct node *n, struct request_query *c, Rqlite__Le
                                                  : calls_deliver_linearizable;
     }
     c->base.resume = calls_resume_read;
-    if (!node_post(n, &c->base.mail, deliver))
+    c->base.mail.deliver = deliver;
+    if (!loop_post_in_turn(n->loop, &c->base.mail))
         request_fail(&c->base, ERR_NOT_OPEN, "store not open");
 }
 

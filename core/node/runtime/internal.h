@@ -30,6 +30,7 @@
 #include "core/node/repair/watch.h"
 #include "core/raft/consensus/raft.h"
 #include "core/raft/wal/wal.h"
+#include "core/db/sql/heap_counters.h"
 
 struct blame;
 struct net;
@@ -67,6 +68,7 @@ struct node {
     struct lane *wal_lane, *apply_lane; /* owned */
     struct mail *wal_waiting;           /* jobs, for room on the disk; the wal lane's */
     uint64_t newest_ns;                 /* time of an entry applied; the apply lane's */
+    struct heap_counters apply_heap;    /* the apply lane's */
     struct loop *loop;                  /* owned; runs the node thread's turns */
     struct mailbox *questions; /* owned; the node thread's, or while that hangs the wal
                                   thread's: see node_ask() */

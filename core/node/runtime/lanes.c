@@ -207,19 +207,17 @@ static enum err node_apply_timed(struct node *n, struct mail *jobs, struct why *
     enum err e;
 
     atomic_store_explicit(&n->applying_ns, begun_ns, memory_order_relaxed);
+    blame_watch(n->blame);
+    heap_counters_select(&n->apply_heap);
     e = applier_run(n->applier, jobs, why);
+    heap_counters_select(NULL);
+    blame_watch(NULL);
     atomic_store_explicit(&n->applying_ns, 0, memory_order_relaxed);
     took_ns = clock_mono_ns(n->o.clock) - begun_ns;
     metrics_time(n->o.metrics, TIMER_apply, took_ns);
     metrics_add(n->o.metrics, METRIC_store_fsm_apply_duration_us,
                 (int64_t)(took_ns / 1000));
     return e;
-}
-
-static int node_apply_begin(void *node)
-{
-    blame_watch(((struct node *)node)->blame);
-    return LANE_NO_MATTER;
 }
 
 static int node_apply_turn(void *node, struct mail *jobs)
@@ -497,8 +495,12 @@ void node_port_to_wal(void *host, struct wal_job *job)
 void node_port_to_apply(void *host, struct apply_job *job)
 {
     struct node *n = host;
+    /* A client waits for this entry, and there is no other to batch it with. */
+    const bool lone = job->n == 1 && job->items[0].request &&
+                      job->items[0].entry.index == raft_last_index(n->raft);
 
-    if (!lane_post(n->apply_lane, &job->mail)) apply_job_fail(job, &closed);
+    if (!(lone ? lane_post_in_turn : lane_post)(n->apply_lane, &job->mail))
+        apply_job_fail(job, &closed);
 }
 
 enum err node_new_lanes(struct node *n, struct why *why)
@@ -510,7 +512,6 @@ enum err node_new_lanes(struct node *n, struct why *why)
                                      .owner = n};
     const struct lane_options apply = {.name = "apply",
                                        .stack_bytes = DB_STACK_BYTES,
-                                       .begin = node_apply_begin,
                                        .turn = node_apply_turn,
                                        .owner = n};
     enum err e = lane_new(&n->wal_lane, &wal, why);

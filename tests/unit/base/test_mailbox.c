@@ -122,33 +122,25 @@ static void the_fd_is_readable_while_there_is_mail(void **state)
 
 static void mail_in_a_turn_wakes_the_taker_at_its_end(void **state)
 {
-    struct mailbox *b = new_box(0, true), *other = new_box(0, true);
-    struct mail m[3];
+    struct mailbox *b = new_box(0, true);
+    struct mail m[2];
 
     (void)state;
-    mailbox_begin_turn();
-    assert_int_equal(mailbox_post_in_turn(b, &m[0]), ERR_OK);
-    assert_int_equal(mailbox_post_in_turn(b, &m[1]), ERR_OK);
-    assert_int_equal(mailbox_post_in_turn(other, &m[2]), ERR_OK);
+    assert_int_equal(mailbox_post_quietly(b, &m[0]), ERR_OK);
+    assert_int_equal(mailbox_post_quietly(b, &m[1]), ERR_OK);
     assert_false(fd_readable(b, 0));
-    assert_true(fd_readable(other, 0));
-    mailbox_end_turn();
+    mailbox_wake(b);
     assert_true(fd_readable(b, 0));
     assert_ptr_equal(mailbox_take(b), &m[0]);
 
     /* Other mail does not wait for that, and what was taken is not rung for. */
-    mailbox_begin_turn();
-    assert_int_equal(mailbox_post_in_turn(b, &m[0]), ERR_OK);
+    assert_int_equal(mailbox_post_quietly(b, &m[0]), ERR_OK);
     assert_int_equal(mailbox_post(b, &m[1]), ERR_OK);
     assert_true(fd_readable(b, 0));
     assert_ptr_equal(mailbox_take(b)->next, &m[1]);
-    mailbox_end_turn();
+    mailbox_wake(b);
     assert_false(fd_readable(b, 0));
-
-    assert_int_equal(mailbox_post_in_turn(b, &m[0]), ERR_OK); /* in no turn */
-    assert_true(fd_readable(b, 0));
     mailbox_free(b);
-    mailbox_free(other);
 }
 
 static void closing_makes_the_fd_readable(void **state)
