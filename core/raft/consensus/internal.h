@@ -144,6 +144,7 @@ struct progress {
     uint64_t contact_ms;  /* newest sending time it answered to; 0 = none in this term */
     uint64_t read;        /* newest read position it has confirmed ... */
     uint64_t read_sent;   /* ... and been asked for */
+    bool read_first;      /* it was in the quorum that confirmed the last read round */
     uint64_t sent_ms;     /* when it was last sent something */
     uint64_t commit_sent; /* newest commit index it was told */
     uint64_t lost_ms;     /* when its connection last broke; 0 = never */
@@ -280,10 +281,12 @@ struct raft {
     uint64_t noop;            /* first entry of the own term; 0 = not leader */
     size_t uncommitted_bytes; /* of entries >= noop and > commit */
     uint64_t read_position;   /* of the newest read */
-    uint64_t read_round;     /* newest position that a round of heartbeats was sent for */
-    uint64_t read_confirmed; /* newest position that a quorum has confirmed */
-    uint64_t lease_end_ms;   /* step down then, unless a quorum is heard */
-    uint64_t read_lease_ms;  /* see raft_lease_end_ms() */
+    uint64_t read_round;    /* newest position that a round of heartbeats was sent for */
+    uint64_t read_round_ms; /* when that round began */
+    uint64_t read_broadcast_ms;      /* when a round last went to all voters */
+    uint64_t read_confirmed;         /* newest position that a quorum has confirmed */
+    uint64_t lease_end_ms;           /* step down then, unless a quorum is heard */
+    uint64_t read_lease_ms;          /* see raft_lease_end_ms() */
     struct raft_waiting_read *reads; /* owned; by position */
     size_t n_reads, cap_reads;
     struct {
@@ -423,6 +426,8 @@ struct quorum quorum_reached(const struct raft *r);
 void read_ask(struct raft *r, uint64_t id);
 void read_confirm(struct raft *r, uint64_t position);
 void read_start_round(struct raft *r);
+/* When a voter that the current round has left out must be asked; UINT64_MAX: never. */
+uint64_t read_due_ms(const struct raft *r, const struct progress *p);
 void read_fail_all(struct raft *r);
 
 /* --- member.c ----------------------------------------------------------------------- */

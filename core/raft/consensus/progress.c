@@ -109,9 +109,11 @@ uint64_t progress_due_ms(const struct raft *r, const struct progress *p)
 
     /* A commit index that the peer could already use is not kept back for a whole
      * interval. */
-    if (p->mode != PROGRESS_SNAPSHOT && p->commit_sent < usable)
-        return p->sent_ms + r->o.commit_ms;
-    return p->sent_ms + r->interval_ms;
+    const bool commits = p->mode != PROGRESS_SNAPSHOT && p->commit_sent < usable;
+    const uint64_t due_ms = p->sent_ms + (commits ? r->o.commit_ms : r->interval_ms);
+    const uint64_t read_ms = read_due_ms(r, p);
+
+    return read_ms < due_ms ? read_ms : due_ms;
 }
 
 bool raft_peer(const struct raft *r, size_t i, struct raft_peer_view *out)

@@ -10,6 +10,8 @@
 
 #include "core/raft/consensus/internal.h"
 
+enum { HEDGE_MS = 4 }; /* then an unconfirmed round goes to the remaining voters */
+
 static void read_answer(struct raft *r, uint64_t id, uint64_t index, bool ok)
 {
     if (!raft_room(r, &r->results, &r->cap_results, r->fx->n_reads, sizeof *r->results))
@@ -39,7 +41,11 @@ void read_confirm(struct raft *r, uint64_t position)
 {
     size_t done = 0;
 
-    if (position > r->read_confirmed) r->read_confirmed = position;
+    if (position > r->read_confirmed) {
+        r->read_confirmed = position;
+        for (size_t i = 0; i < r->peers.n; i++)
+            r->peers.at[i].read_first = r->peers.at[i].read >= position;
+    }
     if (r->commit < r->noop) return; /* no entry of our term has committed yet */
     while (done < r->n_reads && r->reads[done].position <= position) {
         read_answer(r, r->reads[done].id, r->reads[done].index, true);
@@ -51,16 +57,31 @@ void read_confirm(struct raft *r, uint64_t position)
 }
 
 /* One round of heartbeats for all reads that wait; those that come while it is on its way
- * share the next.  Should it be lost, the ordinary heartbeats carry the position, too. */
+ * share the next.  Should it be lost, the ordinary heartbeats carry the position, too.
+ * A quorum suffices, so most rounds go only to the voters that responded first last time. One
+ * round per heartbeat interval goes to all, to find out which those are. */
 void read_start_round(struct raft *r)
 {
     if (r->n_reads == 0 || r->read_position == r->read_round) return;
     if (r->read_confirmed < r->read_round) return;
     r->read_round = r->read_position;
+    r->read_round_ms = r->now_ms;
+    const bool all = r->read_broadcast_ms <= r->since_ms ||
+                     r->now_ms - r->read_broadcast_ms >= r->interval_ms;
+    if (all) r->read_broadcast_ms = r->now_ms;
     for (size_t i = 0; i < r->peers.n; i++) {
         struct progress *p = &r->peers.at[i];
-        if (p->voter && p->read_sent < r->read_position) replicate_heartbeat(r, p);
+        if (p->voter && (all || p->read_first) && p->read_sent < r->read_position)
+            replicate_heartbeat(r, p);
     }
+}
+
+uint64_t read_due_ms(const struct raft *r, const struct progress *p)
+{
+    const bool open = r->n_reads > 0 && r->read_confirmed < r->read_round;
+
+    return open && p->voter && p->read_sent < r->read_round ? r->read_round_ms + HEDGE_MS
+                                                            : UINT64_MAX;
 }
 
 void read_fail_all(struct raft *r)
