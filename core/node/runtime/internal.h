@@ -114,6 +114,7 @@ struct node {
     struct request *handing_over; /* wait for a transfer of leadership to end */
     size_t at_wal; /* jobs the wal thread has; while there are none the wal may be used
                       here */
+    unsigned slow_syncs;         /* in a row */
     uint64_t slow_disk_until_ms; /* the wal thread syncs everything until then */
     struct mail *own_jobs, **own_jobs_end; /* jobs this thread carries out itself */
 

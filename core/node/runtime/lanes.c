@@ -18,7 +18,8 @@
 enum {
     SYNC_HERE_MAX = 4,       /* entries of a job that the node thread syncs itself, */
     SYNC_HERE_BYTES = 65536, /* and the bytes in them */
-    SLOW_SYNC_NS = 2000000,  /* a sync that took longer shows a slow disk */
+    SLOW_SYNC_NS = 2000000,  /* syncs that take longer, */
+    SLOW_SYNCS = 3,          /* so many in a row, show a slow disk */
     SLOW_DISK_TIMES = 20, /* which is left to the wal thread for so many times as long, */
     SLOW_DISK_MS = 1000,  /* but no longer than this */
     STUCK_LOOK_MS = 500   /* does the node thread hang? */
@@ -312,7 +313,8 @@ static void node_note_sync(struct node *n, uint64_t took_ns)
 {
     uint64_t ms = took_ns * SLOW_DISK_TIMES / 1000000;
 
-    if (took_ns > SLOW_SYNC_NS)
+    n->slow_syncs = took_ns > SLOW_SYNC_NS ? n->slow_syncs + 1 : 0;
+    if (n->slow_syncs >= SLOW_SYNCS)
         n->slow_disk_until_ms = node_now_ms(n) + (ms < SLOW_DISK_MS ? ms : SLOW_DISK_MS);
 }
 
