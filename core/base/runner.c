@@ -17,7 +17,7 @@ enum {
     SLICE_NS = 500000, /* of inline work per turn, when other clients share the loop */
     SHORT_NS = 200000, /* a longer task gains little, and delays those clients */
     /* A token bucket keeps such delays below 1/PENALTY of the time. */
-    PENALTY = 20,
+    PENALTY = 10,
     BURST_NS = 200000000
 };
 
@@ -270,7 +270,12 @@ void runner_defer(runner_task *task, void *arg, enum runner_level needs)
 
 size_t runner_pending(void)
 {
-    return current.runner->n_tasks; /* only the driver changes it during a turn */
+    struct runner *r = current.runner;
+
+    pthread_mutex_lock(&r->lock);
+    const size_t pending = runner_is_driver(r) ? r->n_tasks : 0;
+    pthread_mutex_unlock(&r->lock);
+    return pending;
 }
 
 bool runner_resumes(struct runner *r)

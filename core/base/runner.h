@@ -54,7 +54,7 @@ typedef void runner_task(void *arg, bool run_inline);
  * A turn must not wait for a deferred task, and arg must stay valid until the call. */
 void runner_defer(runner_task *task, void *arg, enum runner_level needs);
 
-/* In a turn: the number of deferred tasks. */
+/* In a turn or an inline task: the number of deferred tasks. */
 size_t runner_pending(void);
 
 /* True if the caller is an inline task of r, and r's next turn has not begun. That turn

@@ -28,6 +28,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "core/base/busy_poll.h"
 #include "core/base/clock.h"
 #include "core/base/hostport.h"
 #include "core/base/logger.h"
@@ -43,6 +44,7 @@
 
 enum {
     BACKLOG = 4096,
+    POLL_US = 80,      /* for the next request of a lone client */
     ACCEPTS = 64,      /* in one go */
     RETRY_MS = 100,    /* after accept() was refused descriptors */
     FILES_KEPT = 2048, /* descriptors that connections leave to the rest of the process,
@@ -67,6 +69,7 @@ struct notice { /* an order, or its answer */
 struct worker {
     struct runner *runner; /* owned; NULL until started */
     bool ended;
+    struct busy_poll poll;
     atomic_bool has_quiet_mail; /* from inline tasks */
     struct event *mail_event;   /* owned */
     struct notice orders[ORDERS], answers[ORDERS];
@@ -580,15 +583,27 @@ static void server_thread_fini(struct gateway_thread *t)
     free(t->worker);
 }
 
+/* Handle the events that are ready. True if the turn must end now. */
+static bool server_poll(void *thread)
+{
+    struct gateway_thread *t = thread;
+
+    if (!t->worker->ended) event_base_loop(t->base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
+    return t->worker->ended || runner_pending() > 0;
+}
+
 static enum runner_level server_turn(void *thread)
 {
     struct gateway_thread *t = thread;
     struct worker *w = t->worker;
 
-    if (atomic_exchange(&w->has_quiet_mail, false)) server_on_mail(-1, 0, t);
-    if (!w->ended)
-        event_base_loop(t->base, EVLOOP_ONCE | EVLOOP_NO_EXIT_ON_EMPTY |
-                                     (runner_pending() > 0 ? EVLOOP_NONBLOCK : 0));
+    const bool responded = atomic_exchange(&w->has_quiet_mail, false);
+    if (responded) server_on_mail(-1, 0, t);
+    if (w->ended || runner_pending() > 0)
+        (void)server_poll(t);
+    else if (!responded || !http_conn_set_has_one_client(t->conns) ||
+             !busy_poll(&w->poll, POLL_US, server_poll, t))
+        event_base_loop(t->base, EVLOOP_ONCE | EVLOOP_NO_EXIT_ON_EMPTY);
     if (w->ended) return RUNNER_STOP;
     return http_conn_set_has_one_client(t->conns) && runner_pending() == 1
                ? RUNNER_ALONE

@@ -8,12 +8,15 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "core/base/busy_poll.h"
 #include "core/base/clock.h"
 #include "core/base/list.h"
 #include "core/base/runner.h"
 #include "core/net/rpc/wait_set.h"
 
 enum { LEND_MS = 1000 }; /* the loop stays available this long after an inline attempt */
+
+enum { POLL_US = 150 };
 
 struct loop {
     struct loop_options o;
@@ -28,6 +31,7 @@ struct loop {
 
     pthread_mutex_t turn; /* guards the base, the owner's data and the fields below */
     struct wait_set waits;
+    struct busy_poll poll;
     bool leaves; /* after this turn */
 };
 
@@ -121,6 +125,15 @@ static enum runner_level loop_turn(void *loop)
     return runner_pending() == 1 ? RUNNER_ALONE : RUNNER_NONE;
 }
 
+/* Handle the events that are ready. True if the borrower has something else to do now. */
+static bool loop_poll(void *loop)
+{
+    struct loop *l = loop;
+
+    if (!l->leaves) event_base_loop(l->base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
+    return l->leaves || runner_pending() > 0;
+}
+
 /* Deliver the mail on the calling thread. False if the loop is busy. */
 static bool loop_borrow(struct loop *l)
 {
@@ -130,9 +143,10 @@ static bool loop_borrow(struct loop *l)
     const bool lent = atomic_load(&l->lendable) && !l->leaves;
     if (lent) {
         l->o.on_mail(l->o.owner, mailbox_take(l->box));
-        /* Messages to peers are sent by callbacks. */
-        if (!l->leaves && event_base_get_num_events(l->base, EVENT_BASE_COUNT_ACTIVE) > 0)
-            event_base_loop(l->base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
+        /* Callbacks send the messages to peers. A nearby peer responds within POLL_US. */
+        if (event_base_get_num_events(l->base, EVENT_BASE_COUNT_ACTIVE) > 0 &&
+            !loop_poll(l))
+            (void)busy_poll(&l->poll, POLL_US, loop_poll, l);
         if (l->leaves || !wait_set_covers(&l->waits, l->base))
             (void)eventfd_write(l->interrupt, 1);
     }
