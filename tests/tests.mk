@@ -25,7 +25,7 @@ UNIT_SRC := $(wildcard tests/unit/*/test_*.c tests/unit/*/*/test_*.c)
 UNIT_BIN := $(UNIT_SRC:%.c=$(BUILD)/%)
 # Each program links most of the server, which mold does much faster than ld.
 FAST_LINKER := $(shell command -v mold >/dev/null && echo -fuse-ld=mold)
-$(UNIT_BIN): %: %.o $(BUILD)/tests/lib/scratch.o ; $(LINK) $(FAST_LINKER) $(NODE_LIBS) -ledit -lcmocka
+$(UNIT_BIN): %: %.o $(BUILD)/tests/lib/scratch.o ; $(LINK) $(FAST_LINKER) $(NODE_LIBS) $(CLI_LIBS) -lcmocka
 $(filter $(BUILD)/tests/unit/cli/%,$(UNIT_BIN)): $(CLI_ARCHIVES)
 $(filter $(BUILD)/tests/unit/clients/%,$(UNIT_BIN)): $(call ARCHIVES,clients/c $(CLIENT_MODULES) proto)
 $(filter-out $(BUILD)/tests/unit/cli%,$(UNIT_BIN)): $(NODE_ARCHIVES)
@@ -74,7 +74,7 @@ build/fuzz/objects.txt: $(FUZZ_SRC:%.c=$(BUILD)/%.o) $(NODE_ARCHIVES)
 else
 build/fuzz/lib/reached.a: $(addprefix build/fuzz/,$(file <build/fuzz/objects.txt)) $(GRPC_GEN:$(GEN)/%.c=build/fuzz/gen/%.o)
 $(FUZZ_BIN): build/fuzz/%: build/fuzz/%.o $(call ARCHIVES,reached proto llhttp) $(SQLITE_LIB)
-	$(LINK) -fsanitize=fuzzer $(NODE_LIBS)
+	$(LINK) -fsanitize=fuzzer $(NODE_LIBS) $(CLI_LIBS)
 endif
 fuzz: fuzz-build ## run the fuzz targets (T=name, SECONDS_EACH=n)
 	@T="$(T)" SECONDS_EACH=$(or $(SECONDS_EACH),10) bash tests/lib/run-fuzz

@@ -65,3 +65,8 @@ def test_etcd_without_its_gateway_names_the_setting(node):
     node.launch("-disco-mode", "etcd-kv", "-disco-config", '{"endpoints": ["127.0.0.1:%d"]}' % etcd.port)
     assert "HTTP status 404" in node.wait_log("enable-grpc-gateway")
     etcd.close()
+
+
+def test_libcurl_is_not_loaded_until_it_is_needed(node):
+    with open(f"/proc/{node.start().process.pid}/maps", encoding="utf-8") as maps:
+        assert "libcurl" not in maps.read()

@@ -7,12 +7,11 @@
 #include <string.h>
 #include <strings.h>
 
-#include <curl/curl.h>
-
 #include "core/base/clock.h"
 #include "core/base/hostport.h"
 #include "core/base/percent.h"
 #include "core/net/tls/trust.h"
+#include "core/net/web/libcurl.h"
 #include "version.h"
 
 enum { HEADERS_MAX = 128 << 10, LOOK_MS = 50 };
@@ -34,9 +33,12 @@ struct web_exchange {
 
 enum err web_new(struct web **out, struct why *why)
 {
-    struct web *w = malloc(sizeof *w);
+    enum err e = libcurl_load(why);
+    struct web *w;
 
-    if (w) w->multi = curl_global_init(CURL_GLOBAL_DEFAULT) ? NULL : curl_multi_init();
+    if (e) return e;
+    w = malloc(sizeof *w);
+    if (w) w->multi = libcurl.multi_init();
     if (w == NULL || w->multi == NULL) {
         free(w);
         return why_set(why, ERR_NOMEM, "out of memory");
@@ -47,7 +49,7 @@ enum err web_new(struct web **out, struct why *why)
 
 void web_free(struct web *w)
 {
-    if (w) curl_multi_cleanup(w->multi);
+    if (w) libcurl.multi_cleanup(w->multi);
     free(w);
 }
 
@@ -92,7 +94,7 @@ static size_t web_on_data(char *data, size_t size, size_t n, void *arg)
     long status = 0;
 
     (void)size;
-    curl_easy_getinfo(x->c, CURLINFO_RESPONSE_CODE, &status);
+    libcurl.easy_getinfo(x->c, CURLINFO_RESPONSE_CODE, &status);
     if (status / 100 == 2 && q->write) {
         x->failed.code = q->write(q->arg, data, n, &x->failed);
     } else if (status / 100 == 2 && n > room) {
@@ -154,7 +156,7 @@ static int web_on_connected(void *arg, char *peer, char *own, int peer_port, int
 
 static bool web_add(struct curl_slist **list, const char *line)
 {
-    struct curl_slist *more = curl_slist_append(*list, line);
+    struct curl_slist *more = libcurl.slist_append(*list, line);
 
     if (more) *list = more;
     return more != NULL;
@@ -165,10 +167,10 @@ static bool web_set_pem(CURL *c, CURLoption of_file, const char *file, CURLoptio
 {
     struct curl_blob blob = {.data = (void *)text, .flags = CURL_BLOB_COPY};
 
-    if (web_given(file)) return curl_easy_setopt(c, of_file, file) == CURLE_OK;
+    if (web_given(file)) return libcurl.easy_setopt(c, of_file, file) == CURLE_OK;
     if (!web_given(text)) return true;
     blob.len = strlen(text);
-    return curl_easy_setopt(c, of_text, &blob) == CURLE_OK;
+    return libcurl.easy_setopt(c, of_text, &blob) == CURLE_OK;
 }
 
 static CURLcode web_on_tls_context(CURL *c, void *ssl_ctx, void *arg)
@@ -184,18 +186,19 @@ static bool web_set_tls(CURL *c, const struct web_tls *t)
     bool own_ca = web_given(t->ca_file) || web_given(t->ca_dir) || web_given(t->ca_pem);
 
     if (t->insecure) {
-        curl_easy_setopt(c, CURLOPT_SSL_VERIFYPEER, 0L);
-        curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, 0L);
+        libcurl.easy_setopt(c, CURLOPT_SSL_VERIFYPEER, 0L);
+        libcurl.easy_setopt(c, CURLOPT_SSL_VERIFYHOST, 0L);
     }
     if (!own_ca || t->with_system_cas) {
         /* libcurl reads neither variable. */
         if ((own_ca || web_given(getenv("SSL_CERT_FILE")) ||
              web_given(getenv("SSL_CERT_DIR"))) &&
-            !curl_easy_setopt(c, CURLOPT_SSL_CTX_FUNCTION, web_on_tls_context))
-            curl_easy_setopt(c, CURLOPT_CAINFO, NULL);
+            !libcurl.easy_setopt(c, CURLOPT_SSL_CTX_FUNCTION, web_on_tls_context))
+            libcurl.easy_setopt(c, CURLOPT_CAINFO, NULL);
     } else {
-        curl_easy_setopt(c, CURLOPT_CAINFO, NULL);
-        if (curl_easy_setopt(c, CURLOPT_CAPATH, web_given(t->ca_dir) ? t->ca_dir : NULL))
+        libcurl.easy_setopt(c, CURLOPT_CAINFO, NULL);
+        if (libcurl.easy_setopt(c, CURLOPT_CAPATH,
+                                web_given(t->ca_dir) ? t->ca_dir : NULL))
             return false;
     }
     return web_set_pem(c, CURLOPT_CAINFO, t->ca_file, CURLOPT_CAINFO_BLOB, t->ca_pem) &&
@@ -215,22 +218,22 @@ static enum err web_set_url(struct web_exchange *x, struct why *why)
     if (strncasecmp(q->url, "https://", 8) != 0 && strncasecmp(q->url, "http://", 7) != 0)
         return why_set(why, ERR_INVALID, "the URL must begin with http:// or https://");
     if (!web_given(q->tls.server_name) || strncasecmp(q->url, "https", 5) != 0)
-        return curl_easy_setopt(x->c, CURLOPT_URL, q->url)
+        return libcurl.easy_setopt(x->c, CURLOPT_URL, q->url)
                    ? why_set(why, ERR_NOMEM, "out of memory")
                    : ERR_OK;
-    u = curl_url();
-    if (u == NULL || curl_url_set(u, CURLUPART_URL, q->url, CURLU_PATH_AS_IS) ||
-        curl_url_get(u, CURLUPART_HOST, &host, 0) ||
+    u = libcurl.url();
+    if (u == NULL || libcurl.url_set(u, CURLUPART_URL, q->url, CURLU_PATH_AS_IS) ||
+        libcurl.url_get(u, CURLUPART_HOST, &host, 0) ||
         snprintf(to, sizeof to, "::%s:", host) >= (int)sizeof to ||
-        curl_url_set(u, CURLUPART_HOST, q->tls.server_name, 0) ||
-        curl_url_get(u, CURLUPART_URL, &url, 0))
+        libcurl.url_set(u, CURLUPART_HOST, q->tls.server_name, 0) ||
+        libcurl.url_get(u, CURLUPART_URL, &url, 0))
         e = why_set(why, ERR_INVALID, "the URL or the name of the server is malformed");
-    else if (!web_add(&x->connect_to, to) || curl_easy_setopt(x->c, CURLOPT_URL, url))
+    else if (!web_add(&x->connect_to, to) || libcurl.easy_setopt(x->c, CURLOPT_URL, url))
         e = why_set(why, ERR_NOMEM, "out of memory");
-    curl_easy_setopt(x->c, CURLOPT_CONNECT_TO, x->connect_to);
-    curl_free(host);
-    curl_free(url);
-    curl_url_cleanup(u);
+    libcurl.easy_setopt(x->c, CURLOPT_CONNECT_TO, x->connect_to);
+    libcurl.free(host);
+    libcurl.free(url);
+    libcurl.url_cleanup(u);
     return e;
 }
 
@@ -248,7 +251,7 @@ static enum err web_set_headers(struct web_exchange *x, struct why *why)
     /* Else libcurl calls it a form, which some servers then take apart. */
     if (x->q->body && !typed)
         ok = ok && web_add(&x->heads, "Content-Type: application/octet-stream");
-    curl_easy_setopt(x->c, CURLOPT_HTTPHEADER, x->heads);
+    libcurl.easy_setopt(x->c, CURLOPT_HTTPHEADER, x->heads);
     return ok ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
 }
 
@@ -259,28 +262,28 @@ static bool web_set_body(struct web_exchange *x)
     CURL *c = x->c;
 
     if (q->read) {
-        curl_easy_setopt(c, CURLOPT_UPLOAD, 1L);
-        curl_easy_setopt(c, CURLOPT_READFUNCTION, web_on_room);
-        curl_easy_setopt(c, CURLOPT_READDATA, x);
-        curl_easy_setopt(c, CURLOPT_INFILESIZE_LARGE, (curl_off_t)q->body_bytes);
+        libcurl.easy_setopt(c, CURLOPT_UPLOAD, 1L);
+        libcurl.easy_setopt(c, CURLOPT_READFUNCTION, web_on_room);
+        libcurl.easy_setopt(c, CURLOPT_READDATA, x);
+        libcurl.easy_setopt(c, CURLOPT_INFILESIZE_LARGE, (curl_off_t)q->body_bytes);
         /* An old one may turn out dead, when what was read cannot be read again. */
-        curl_easy_setopt(c, CURLOPT_FRESH_CONNECT, 1L);
+        libcurl.easy_setopt(c, CURLOPT_FRESH_CONNECT, 1L);
     } else if (q->body || strcmp(method, "POST") == 0 || strcmp(method, "PUT") == 0) {
-        curl_easy_setopt(c, CURLOPT_POSTFIELDSIZE_LARGE,
-                         (curl_off_t)(q->body ? q->body_bytes : 0));
-        curl_easy_setopt(c, CURLOPT_POSTFIELDS, q->body ? q->body : "");
+        libcurl.easy_setopt(c, CURLOPT_POSTFIELDSIZE_LARGE,
+                            (curl_off_t)(q->body ? q->body_bytes : 0));
+        libcurl.easy_setopt(c, CURLOPT_POSTFIELDS, q->body ? q->body : "");
     } else if (strcmp(method, "HEAD") == 0) {
-        curl_easy_setopt(c, CURLOPT_NOBODY, 1L);
+        libcurl.easy_setopt(c, CURLOPT_NOBODY, 1L);
     }
-    return curl_easy_setopt(c, CURLOPT_CUSTOMREQUEST, method) == CURLE_OK;
+    return libcurl.easy_setopt(c, CURLOPT_CUSTOMREQUEST, method) == CURLE_OK;
 }
 
 static bool web_set_login(CURL *c, const struct web_request *q)
 {
     if (q->user == NULL) return true;
-    if (curl_easy_setopt(c, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC)) return false;
-    return !curl_easy_setopt(c, CURLOPT_USERNAME, q->user) &&
-           !curl_easy_setopt(c, CURLOPT_PASSWORD, q->password ? q->password : "");
+    if (libcurl.easy_setopt(c, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC)) return false;
+    return !libcurl.easy_setopt(c, CURLOPT_USERNAME, q->user) &&
+           !libcurl.easy_setopt(c, CURLOPT_PASSWORD, q->password ? q->password : "");
 }
 
 /* Append one NO_PROXY entry in libcurl's syntax, which lacks Go's "*.domain" and
@@ -315,12 +318,12 @@ static bool web_set_proxy(CURL *c, const struct web_request *q)
     struct buf list;
     CURLU *u;
 
-    if (!q->proxy) return curl_easy_setopt(c, CURLOPT_PROXY, "") == CURLE_OK;
-    if (curl_easy_setopt(c, CURLOPT_PROXY, web_upper_case_proxy(q->url))) return false;
+    if (!q->proxy) return libcurl.easy_setopt(c, CURLOPT_PROXY, "") == CURLE_OK;
+    if (libcurl.easy_setopt(c, CURLOPT_PROXY, web_upper_case_proxy(q->url))) return false;
     if (!web_given(given)) return true;
-    u = curl_url();
-    if (u && !curl_url_set(u, CURLUPART_URL, q->url, 0))
-        (void)curl_url_get(u, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT);
+    u = libcurl.url();
+    if (u && !libcurl.url_set(u, CURLUPART_URL, q->url, 0))
+        (void)libcurl.url_get(u, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT);
     buf_init(&list, 0);
     for (size_t n; *(given += strspn(given, ", \t")); given += n) {
         n = strcspn(given, ", \t");
@@ -330,10 +333,10 @@ static bool web_set_proxy(CURL *c, const struct web_request *q)
     }
     buf_append_u8(&list, '\0');
     ok = u && !buf_error(&list) &&
-         !curl_easy_setopt(c, CURLOPT_NOPROXY, all ? "*" : (char *)list.data);
+         !libcurl.easy_setopt(c, CURLOPT_NOPROXY, all ? "*" : (char *)list.data);
     buf_fini(&list);
-    curl_free(port);
-    curl_url_cleanup(u);
+    libcurl.free(port);
+    libcurl.url_cleanup(u);
     return ok;
 }
 
@@ -343,32 +346,33 @@ static enum err web_set_up(struct web_exchange *x, struct why *why)
     CURL *c = x->c;
     enum err e;
 
-    curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L); /* a lookup that hangs is left behind */
-    curl_easy_setopt(c, CURLOPT_PATH_AS_IS, 1L);
-    curl_easy_setopt(c, CURLOPT_HTTP_VERSION,
-                     q->http2 ? (long)CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE
-                              : (long)CURL_HTTP_VERSION_1_1);
-    curl_easy_setopt(c, CURLOPT_DNS_CACHE_TIMEOUT, 0L);
-    curl_easy_setopt(c, CURLOPT_FOLLOWLOCATION, (long)(q->redirects > 0));
-    curl_easy_setopt(c, CURLOPT_POSTREDIR, (long)CURL_REDIR_POST_ALL);
-    curl_easy_setopt(c, CURLOPT_MAXREDIRS, (long)q->redirects);
-    curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT_MS,
-                     q->connect_ms ? (long)q->connect_ms : (long)WEB_CONNECT_MS);
-    curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, (long)q->total_ms);
-    curl_easy_setopt(c, CURLOPT_ERRORBUFFER, x->error);
-    curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, web_on_header);
-    curl_easy_setopt(c, CURLOPT_HEADERDATA, x);
-    curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, web_on_data);
-    curl_easy_setopt(c, CURLOPT_WRITEDATA, x);
-    curl_easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
-    curl_easy_setopt(c, CURLOPT_XFERINFOFUNCTION, web_on_progress);
-    curl_easy_setopt(c, CURLOPT_XFERINFODATA, x);
-    curl_easy_setopt(c, CURLOPT_PREREQFUNCTION, web_on_connected);
-    curl_easy_setopt(c, CURLOPT_PREREQDATA, x);
-    if (curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https") ||
-        curl_easy_setopt(c, CURLOPT_USERAGENT, "rqlited/" RQ_VERSION) ||
-        !web_set_proxy(c, q) || curl_easy_setopt(c, CURLOPT_INTERFACE, q->source_ip) ||
+    libcurl.easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
+    libcurl.easy_setopt(c, CURLOPT_QUICK_EXIT,
+                        1L); /* a lookup that hangs is left behind */
+    libcurl.easy_setopt(c, CURLOPT_PATH_AS_IS, 1L);
+    libcurl.easy_setopt(c, CURLOPT_HTTP_VERSION,
+                        q->http2 ? (long)CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE
+                                 : (long)CURL_HTTP_VERSION_1_1);
+    libcurl.easy_setopt(c, CURLOPT_DNS_CACHE_TIMEOUT, 0L);
+    libcurl.easy_setopt(c, CURLOPT_FOLLOWLOCATION, (long)(q->redirects > 0));
+    libcurl.easy_setopt(c, CURLOPT_POSTREDIR, (long)CURL_REDIR_POST_ALL);
+    libcurl.easy_setopt(c, CURLOPT_MAXREDIRS, (long)q->redirects);
+    libcurl.easy_setopt(c, CURLOPT_CONNECTTIMEOUT_MS,
+                        q->connect_ms ? (long)q->connect_ms : (long)WEB_CONNECT_MS);
+    libcurl.easy_setopt(c, CURLOPT_TIMEOUT_MS, (long)q->total_ms);
+    libcurl.easy_setopt(c, CURLOPT_ERRORBUFFER, x->error);
+    libcurl.easy_setopt(c, CURLOPT_HEADERFUNCTION, web_on_header);
+    libcurl.easy_setopt(c, CURLOPT_HEADERDATA, x);
+    libcurl.easy_setopt(c, CURLOPT_WRITEFUNCTION, web_on_data);
+    libcurl.easy_setopt(c, CURLOPT_WRITEDATA, x);
+    libcurl.easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
+    libcurl.easy_setopt(c, CURLOPT_XFERINFOFUNCTION, web_on_progress);
+    libcurl.easy_setopt(c, CURLOPT_XFERINFODATA, x);
+    libcurl.easy_setopt(c, CURLOPT_PREREQFUNCTION, web_on_connected);
+    libcurl.easy_setopt(c, CURLOPT_PREREQDATA, x);
+    if (libcurl.easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https") ||
+        libcurl.easy_setopt(c, CURLOPT_USERAGENT, "rqlited/" RQ_VERSION) ||
+        !web_set_proxy(c, q) || libcurl.easy_setopt(c, CURLOPT_INTERFACE, q->source_ip) ||
         !web_set_tls(c, &q->tls) || !web_set_login(c, q) || !web_set_body(x))
         return why_set(why, ERR_NOMEM, "out of memory");
     e = web_set_url(x, why);
@@ -379,14 +383,14 @@ static enum err web_set_up(struct web_exchange *x, struct why *why)
 
 static enum err web_outcome(struct web_exchange *x, CURLcode rc, struct why *why)
 {
-    const char *text = x->error[0] ? x->error : curl_easy_strerror(rc);
+    const char *text = x->error[0] ? x->error : libcurl.easy_strerror(rc);
     long status = 0;
 
     if (x->failed.code) return why_set(why, x->failed.code, "%s", x->failed.text);
     if (x->a->status) return ERR_OK; /* cut off by us */
     switch (rc) {
     case CURLE_OK:
-        curl_easy_getinfo(x->c, CURLINFO_RESPONSE_CODE, &status);
+        libcurl.easy_getinfo(x->c, CURLINFO_RESPONSE_CODE, &status);
         x->a->status = (int)status;
         return ERR_OK;
     case CURLE_OUT_OF_MEMORY: return why_set(why, ERR_NOMEM, "out of memory");
@@ -416,15 +420,15 @@ static enum err web_perform(CURLM *multi, struct web_exchange *x, struct why *wh
 
         if (stop.revents || (q->stop && atomic_load(q->stop)))
             return why_set(why, ERR_CANCELLED, "canceled");
-        rc = curl_multi_perform(multi, &running);
+        rc = libcurl.multi_perform(multi, &running);
         if (running && x->moved_ms && clock_real_ms() - x->moved_ms > stall_ms)
             return why_set(why, ERR_TIMEOUT, "no byte came or went for %" PRIu32 " ms",
                            stall_ms);
         if (rc == CURLM_OK && running)
-            rc = curl_multi_poll(multi, &stop, stop.fd >= 0, LOOK_MS, NULL);
-        if (rc != CURLM_OK) return why_set(why, ERR_IO, "%s", curl_multi_strerror(rc));
+            rc = libcurl.multi_poll(multi, &stop, stop.fd >= 0, LOOK_MS, NULL);
+        if (rc != CURLM_OK) return why_set(why, ERR_IO, "%s", libcurl.multi_strerror(rc));
     }
-    m = curl_multi_info_read(multi, &running);
+    m = libcurl.multi_info_read(multi, &running);
     return web_outcome(x, m ? m->data.result : CURLE_GOT_NOTHING, why);
 }
 
@@ -440,17 +444,17 @@ enum err web_call(struct web *w, const struct web_request *q, struct web_answer 
     buf_init(&a->headers, HEADERS_MAX);
     if (e) return e;
     if (own) w = own;
-    x.c = curl_easy_init();
+    x.c = libcurl.easy_init();
     e = x.c ? web_set_up(&x, why) : why_set(why, ERR_NOMEM, "out of memory");
-    if (!e && curl_multi_add_handle(w->multi, x.c))
+    if (!e && libcurl.multi_add_handle(w->multi, x.c))
         e = why_set(why, ERR_NOMEM, "out of memory");
     if (!e) {
         e = web_perform(w->multi, &x, why);
-        curl_multi_remove_handle(w->multi, x.c);
+        libcurl.multi_remove_handle(w->multi, x.c);
     }
-    curl_easy_cleanup(x.c);
-    curl_slist_free_all(x.heads);
-    curl_slist_free_all(x.connect_to);
+    libcurl.easy_cleanup(x.c);
+    libcurl.slist_free_all(x.heads);
+    libcurl.slist_free_all(x.connect_to);
     web_free(own);
     if (e) return e;
     buf_append_u8(&a->body, 0);
