@@ -115,13 +115,40 @@ static void reads_share_rounds(void **state)
     }
     echo(&m, "b", 2, 1);
     assert_int_equal(m.fx.n_reads, 1);
-    assert_int_equal(m.fx.n_send_now, 2); /* the round for those that came meanwhile */
+    assert_int_equal(m.fx.n_send_now, 1); /* the round for those that came meanwhile */
     assert_int_equal(sent_now(&m, RAFT_MSG_APPEND, "b")->read, 9);
-    echo(&m, "c", 2, 9);
+    echo(&m, "b", 2, 9);
     assert_int_equal(m.fx.n_reads, 8);
     assert_int_equal(m.fx.reads[0].id, 2);
     assert_int_equal(m.fx.reads[7].id, 9);
     assert_int_equal(m.fx.n_send_now, 0);
+    machine_close(&m);
+}
+
+static void a_round_goes_to_the_other_voters_when_the_fastest_is_silent(void **state)
+{
+    struct machine m;
+
+    (void)state;
+    lead_three(&m);
+    machine_ack(&m, "b", 2);
+    machine_ack(&m, "c", 2);
+    machine_tick(&m, 1);
+    machine_read(&m, 1);
+    echo(&m, "c", 2, 1);
+    echo(&m, "b", 2, 1);
+    machine_read(&m, 2);
+    assert_non_null(sent_now(&m, RAFT_MSG_APPEND, "c"));
+    assert_null(sent_now(&m, RAFT_MSG_APPEND, "b"));
+    assert_in_range(m.fx.deadline_ms - m.now, 1, 4);
+    machine_tick(&m, 4);
+    assert_int_equal(m.fx.n_reads, 0);
+    assert_int_equal(sent_now(&m, RAFT_MSG_APPEND, "b")->read, 2);
+    echo(&m, "b", 2, 2);
+    assert_int_equal(m.fx.n_reads, 1);
+    machine_read(&m, 3);
+    assert_non_null(sent_now(&m, RAFT_MSG_APPEND, "b"));
+    assert_null(sent_now(&m, RAFT_MSG_APPEND, "c"));
     machine_close(&m);
 }
 
@@ -189,6 +216,7 @@ int main(void)
         cmocka_unit_test(a_refused_append_confirms_reads_as_well),
         cmocka_unit_test(no_read_is_confirmed_before_the_own_term_commits),
         cmocka_unit_test(reads_share_rounds),
+        cmocka_unit_test(a_round_goes_to_the_other_voters_when_the_fastest_is_silent),
         cmocka_unit_test(an_append_carries_the_read_position),
         cmocka_unit_test(a_lost_round_is_made_up_by_the_next_heartbeat),
         cmocka_unit_test(waiting_reads_fail_when_leadership_is_lost),
