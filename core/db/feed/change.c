@@ -29,27 +29,67 @@ size_t change_size(const struct change *c)
     return size;
 }
 
-void change_pack(struct buf *out, const struct change *c, size_t size)
-{
-    buf_clear(out);
-    uint8_t *p = buf_reserve(out, size);
+/* The next three return the end of what they wrote, or NULL if p is NULL or the data does not
+ * fit. They may write up to SLACK bytes of tags and numbers beyond end. */
+enum { SLACK = 128, SHORT_NAME = 32 };
 
-    if (!p) return;
-    p = wire_put_number(p, WIRE_TAG(OP, WIRE_VARINT), c->op);
-    if (c->table)
-        p = wire_put_bytes(p, WIRE_TAG(TABLE, WIRE_BYTES), c->table, strlen(c->table));
+static uint8_t *change_put_text(uint8_t *p, const uint8_t *end, unsigned field,
+                                const char *text, size_t len)
+{
+    if (!p || (ptrdiff_t)len > end - p) return NULL;
+    return wire_put_bytes(p, WIRE_TAG(field, WIRE_BYTES), text, len);
+}
+
+static inline uint8_t *change_put_name(uint8_t *p, const uint8_t *end, unsigned field,
+                                       const char *name)
+{
+    size_t len = 0;
+
+    if (!p || p > end) return NULL;
+    while (len < SHORT_NAME && (p[2 + len] = (uint8_t)name[len])) len++;
+    if (len == SHORT_NAME) return change_put_text(p, end, field, name, strlen(name));
+    return wire_put_number(p, WIRE_TAG(field, WIRE_BYTES), len) + len;
+}
+
+static uint8_t *change_put_values(uint8_t *p, const uint8_t *end, unsigned field,
+                                  const struct db_value *v, size_t n)
+{
+    for (; p && n > 0; n--, v++) {
+        size_t len = v->type == DB_TEXT || v->type == DB_BLOB ? v->u.s.n : 0;
+
+        if ((ptrdiff_t)len > end - p) return NULL;
+        p = packed_put(p, field, v);
+    }
+    return p;
+}
+
+size_t change_try_pack(uint8_t *out, size_t capacity, const struct change *c)
+{
+    const uint8_t *end = out + capacity - SLACK;
+    uint8_t *p = wire_put_number(out, WIRE_TAG(OP, WIRE_VARINT), c->op);
+
+    if (c->table) p = change_put_name(p, end, TABLE, c->table);
+    if (!p) return 0;
     if (c->new_id)
         p = wire_put_number(p, WIRE_TAG(NEW_ID, WIRE_VARINT), wire_zigzag(c->new_id));
     if (c->old_id)
         p = wire_put_number(p, WIRE_TAG(OLD_ID, WIRE_VARINT), wire_zigzag(c->old_id));
-    for (size_t i = 0; i < c->n; i++)
-        p = wire_put_bytes(p, WIRE_TAG(COLUMNS, WIRE_BYTES), c->columns[i],
-                           strlen(c->columns[i]));
-    for (size_t i = 0; c->before && i < c->n; i++)
-        p = packed_put(p, BEFORE, &c->before[i]);
-    for (size_t i = 0; c->after && i < c->n; i++) p = packed_put(p, AFTER, &c->after[i]);
-    if (c->sql) p = wire_put_bytes(p, WIRE_TAG(SQL, WIRE_BYTES), c->sql, c->sql_len);
-    CHECK(p == out->data + size);
+    for (size_t i = 0; i < c->n; i++) p = change_put_name(p, end, COLUMNS, c->columns[i]);
+    if (c->before) p = change_put_values(p, end, BEFORE, c->before, c->n);
+    if (c->after) p = change_put_values(p, end, AFTER, c->after, c->n);
+    if (c->sql) p = change_put_text(p, end, SQL, c->sql, c->sql_len);
+    return p ? (size_t)(p - out) : 0;
+}
+
+void change_pack(struct buf *out, const struct change *c, size_t size)
+{
+    buf_clear(out);
+    uint8_t *p = buf_reserve(out, size + SLACK);
+
+    if (!p) return;
+    size_t packed = change_try_pack(p, size + SLACK, c);
+
+    CHECK(packed == size);
     buf_advance(out, size);
 }
 

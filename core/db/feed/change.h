@@ -32,6 +32,10 @@ size_t change_size(const struct change *c);
 /* In place of what out has; size: as above. */
 void change_pack(struct buf *out, const struct change *c, size_t size);
 
+/* Packs in one pass, without change_size(). Returns the size, or 0 if the change may not fit.
+ * The capacity is at least 128 bytes. */
+size_t change_try_pack(uint8_t *out, size_t capacity, const struct change *c);
+
 /* False: it takes no more. */
 typedef bool change_taker(void *arg, const struct change *c);
 

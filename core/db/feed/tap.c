@@ -58,9 +58,10 @@ static int tap_n_levels(const struct tap *t)
 /* Before a change in an open transaction. */
 static void tap_note_levels(struct tap *t)
 {
-    t->now.offset = feed_place(t->feed);
-    for (int n = tapped_level(t->c->sqlite) + 1 - tap_n_levels(t); n > 0; n--)
+    for (int n = tapped_level(t->c->sqlite) + 1 - tap_n_levels(t); n > 0; n--) {
+        t->now.offset = feed_place(t->feed);
         buf_append(&t->levels, &t->now, sizeof t->now);
+    }
     if (buf_error(&t->levels)) feed_lack(t->feed);
 }
 
@@ -74,20 +75,25 @@ static bool tap_goes_on(const struct tap *t)
 static bool tap_add(void *tap, const struct change *c)
 {
     struct tap *t = tap;
-    size_t size = change_size(c);
+    uint8_t small[2048];
+    size_t packed = change_try_pack(small, sizeof small, c);
+    size_t size = packed ? packed : change_size(c);
     bool fits = tap_goes_on(t) && feed_takes(t->feed, size);
 
     t->spent += size;
     t->now.commits += !t->now.open;
     t->now.open = true;
-    if (fits) change_pack(&t->packed, c, size);
-    fits = fits && !buf_error(&t->packed);
+    if (fits && !packed) {
+        change_pack(&t->packed, c, size);
+        fits = !buf_error(&t->packed);
+    }
     if (fits)
-        feed_add(t->feed, &(struct feed_record){.index = t->index,
-                                                .time_ms = t->time_ms,
-                                                .commit = t->now.commits - 1,
-                                                .len = (uint32_t)size,
-                                                .change = t->packed.data});
+        feed_add(t->feed,
+                 &(struct feed_record){.index = t->index,
+                                       .time_ms = t->time_ms,
+                                       .commit = t->now.commits - 1,
+                                       .len = (uint32_t)size,
+                                       .change = packed ? small : t->packed.data});
     else
         feed_lack(t->feed);
     if (t->packed.cap > KEPT_BYTES) buf_fini(&t->packed);
@@ -178,7 +184,11 @@ static bool tap_skips_row(const struct tap *t)
 void tap_row(struct tap *t, int op, const char *schema, const char *table, int64_t old_id,
              int64_t new_id)
 {
-    if (!t || strcmp(schema, "main") != 0 || strncmp(table, "sqlite_", 7) == 0) return;
+    /* Once the feed has a gap, it takes no row until that is rolled back. */
+    if (!t || (!t->loads && feed_place(t->feed) == UINT64_MAX)) return;
+    if (strcmp(schema, "main") != 0 ||
+        (table[0] == 's' && strncmp(table, "sqlite_", 7) == 0))
+        return;
     tap_note_levels(t);
     if (t->loads) {
         tap_add_load(t);
