@@ -33,7 +33,6 @@ static inline uint64_t sip_hash(uint64_t seed, const void *key, size_t len)
     uint64_t v[4] = {seed ^ 0x736f6d6570736575U, k1 ^ 0x646f72616e646f6dU,
                      seed ^ 0x6c7967656e657261U, k1 ^ 0x7465646279746573U};
     const uint8_t *p = (const uint8_t *)key;
-    uint8_t tail[8] = {0};
     uint64_t word;
     size_t left = len;
 
@@ -43,9 +42,13 @@ static inline uint64_t sip_hash(uint64_t seed, const void *key, size_t len)
         sip_round(v);
         v[0] ^= word;
     }
-    if (left > 0) memcpy(tail, p, left);
-    tail[7] = (uint8_t)len;
-    word = get_le64(tail);
+    word = (uint64_t)len << 56;
+    /* The loads may overlap. */
+    if (left >= 4)
+        word |= get_le32(p) | (uint64_t)get_le32(p + left - 4) << 8 * (left - 4);
+    else if (left > 0)
+        word |= p[0] | (uint64_t)p[left / 2] << 8 * (left / 2) |
+                (uint64_t)p[left - 1] << 8 * (left - 1);
     v[3] ^= word;
     sip_round(v);
     v[0] ^= word;

@@ -32,12 +32,17 @@ SQLITE_OPTIONS += OMIT_DEPRECATED OMIT_SHARED_CACHE THREADSAFE=2 DEFAULT_MEMSTAT
 SQLITE_HAS := FDATASYNC GMTIME_R ISNAN LOCALTIME_R MALLOC_USABLE_SIZE STRCHRNUL USLEEP
 # The same sums on every processor: some could multiply and add at once, which rounds otherwise.
 SQLITE_FLAGS := $(SQLITE_OPTIONS:%=-DSQLITE_%) $(SQLITE_HAS:%=-DHAVE_%=1) -ffp-contract=off
+# On x86: Skylake and its successors up to Comet Lake do not cache jumps that cross a 32-byte boundary, and `rep stos` is slow
+# for small structures.
+ALIGN_JUMPS := -Wa,-mbranches-within-32B-boundaries
+TUNING = -fno-plt $(call takes,$(ALIGN_JUMPS)) $(call takes,-mstringop-strategy=libcall)
 # Backtraces have its lines; CFLAGS=-g adds its variables, which take long to compile and to link.
-SQLITE_CC = $(CC) -O2 -g1 -fno-omit-frame-pointer -pthread $(HARDENING) $(SQLITE_FLAGS) $(filter-out -fsanitize%,$(CFLAGS))
+SQLITE_CC = $(CC) -O2 -g1 -fno-omit-frame-pointer -pthread $(HARDENING) $(TUNING) $(SQLITE_FLAGS) $(filter-out -fsanitize%,$(CFLAGS))
 build/sqlite/flags: build/sqlite/found.mk FORCE
 	@echo '$(SQLITE_FLAGS)' | cmp -s - $@ || echo '$(SQLITE_FLAGS)' > $@
 build/sqlite/sqlite3.o: build/sqlite/found.mk build/sqlite/flags deploy/build/build-sqlite deploy/build/patch-sqlite \
     $(wildcard core/db/sql/sqlite/*) core/db/sql/cost.h core/db/sql/extension.h core/db/sql/figures.h \
+    core/db/sql/meter.h core/db/sql/steps.h \
     core/db/sql/program.h core/db/sql/tapped.h core/db/sql/stmt.h core/db/sql/row_hash.h core/db/sql/weight.h core/base/sip.h core/base/bytes.h
 	$(call say,CC,sqlite3.c (takes the longest))bash deploy/build/build-sqlite build/sqlite $(SQLITE_CC)
 build/sqlite/libsqlite3.a: build/sqlite/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^

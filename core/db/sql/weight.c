@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "core/db/sql/changed.h"
+#include "core/db/sql/meter.h"
 #include "core/db/sql/rules.h"
 #include "core/db/sql/steps.h"
 #include "core/db/sql/allowance.h"
@@ -13,7 +14,6 @@
 
 enum {
     LIGHT = 68 << 10,     /* more than a journal or the page cache ever want at once */
-    BYTES_PER_STEP = 64,  /* a copy of them takes about as long */
     STEPS_PER_PIECE = 20, /* that SQLite allocates, and then works with */
     STEPS_PER_PLAN = 1000,
     STEPS_PER_SEARCH = 100, /* that reads a page, and writes another to make room */
@@ -22,7 +22,6 @@ enum {
     PLAN_LARGE = 8 << 10,   /* bytes of one piece */
     SMALL_PLAN = 10000,     /* steps; an ordinary statement takes fewer */
     PLAN_LIGHTER = 4,       /* as small pieces are soon allocated */
-    LITTLE = 256 << 10,     /* bytes; an ordinary statement stays below it */
     KEPT_UNMEASURED = DB_KEPT_USUAL / 4
 };
 
@@ -33,6 +32,7 @@ static const uint64_t PLAN_STEPS_MOST = 100000000, PLAN_STEPS_FREE = 200000;
 static const uint64_t MOVED_FREE = UINT64_C(1) << 39;
 
 static _Thread_local struct db_weight *here;
+extern _Thread_local struct db_weight *meter_current __attribute__((alias("here")));
 static _Thread_local bool lacked;
 
 /* Bytes that statements have allocated while they ran, as far as they counted, and that are
@@ -108,7 +108,7 @@ void weight_too_deep(void)
     if (here) here->refused = DB_REFUSED_PLAN;
 }
 
-static bool weight_add_steps(uint64_t n)
+static inline bool weight_add_steps(uint64_t n)
 {
     if (here->preparing) {
         here->plan_steps += n;
@@ -347,6 +347,18 @@ bool weight_take(int64_t n, int64_t old, uint32_t *mark)
     if (lingers) heap_counters()->lingering += n;
     *mark = here->run | (lingers ? LINGERS : 0);
     return true;
+}
+
+bool meter_reserve_scratch(int64_t bytes)
+{
+    struct db_allowance *a = allowance_here();
+
+    if (!a) return true;
+    enum db_over over = a->over;
+    bool reserved = allowance_count(a, bytes);
+
+    a->over = over;
+    return reserved;
 }
 
 static bool weight_is_ours(uint32_t mark)

@@ -6,7 +6,7 @@
  */
 static int fts_since_8(void)
 {
-    return !weight_since || weight_since(8);
+    return meter_since(8);
 }
 
 /* The query '*reads' would tell how many pages were read since the table was connected. */

@@ -174,7 +174,7 @@ int sqlite3VdbeReset(Vdbe *p)
 
 static bool kept_is_bound(void)
 {
-    return !weight_since || weight_since(DB_RULES_KEPT_BOUND);
+    return meter_since(DB_RULES_KEPT_BOUND);
 }
 
 /* 'hashsize' says how much may wait. */

@@ -24,8 +24,24 @@ static bool levels_keep(sqlite3 *db, void *p, int n)
     return false;
 }
 
+/* SQLite would free the value's small lookaside slot and then get the same one back. */
+static bool levels_reuse_slot(Mem *m, int n, int keep)
+{
+    const sqlite3 *db = m->db;
+
+    if (m->szMalloc != LOOKASIDE_SMALL || n > LOOKASIDE_SMALL || !db ||
+        db->lookaside.bDisable || db->init.busy || (m->flags & MEM_Dyn) ||
+        !SQLITE_WITHIN(m->zMalloc, db->lookaside.pMiddle, db->lookaside.pEnd))
+        return false;
+    if (keep && m->z && m->z != m->zMalloc) memcpy(m->zMalloc, m->z, (size_t)m->n);
+    m->z = m->zMalloc;
+    m->flags &= ~(MEM_Ephem | MEM_Static);
+    return true;
+}
+
 int sqlite3VdbeMemGrow(Mem *m, int n, int keep)
 {
+    if (levels_reuse_slot(m, n, keep)) return SQLITE_OK;
     int rc = plain_sqlite3VdbeMemGrow(m, n, keep);
 
     if (rc != SQLITE_OK || levels_keep(m->db, m->zMalloc, m->szMalloc)) return rc;
@@ -47,7 +63,7 @@ static VdbeCursor *allocateCursor(Vdbe *p, int number, int fields, u8 type)
 static bool levels_begin(sqlite3 *db)
 {
     if (!weight_all || !work_since_9()) return false;
-    weight_all(true);
+    meter_count_allocations(true);
     DisableLookaside;
     return true;
 }
@@ -56,7 +72,7 @@ static void levels_end(sqlite3 *db, bool begun)
 {
     if (!begun) return;
     EnableLookaside;
-    weight_all(false);
+    meter_count_allocations(false);
 }
 
 /* Rows that are to be changed, or were found already. */
@@ -83,8 +99,7 @@ int sqlite3VdbeSorterWrite(const VdbeCursor *c, Mem *row)
     enum { TIMES = 4 }; /* it may be written to a file, and read and merged again */
     sqlite3 *db = c->uc.pSorter->db;
 
-    if (weight_since && weight_since(DB_RULES_SORTS_COUNT) &&
-        !weight_little(TIMES * (u64)row->n))
+    if (meter_since(DB_RULES_SORTS_COUNT) && !meter_little(TIMES * (u64)row->n))
         return SQLITE_INTERRUPT;
     bool begun = levels_begin(db);
     int rc = plain_sqlite3VdbeSorterWrite(c, row);

@@ -152,16 +152,20 @@ static _Thread_local u32 words_key; /* of the index at hand; 0: they are SQLite'
 
 static void lists_words_begin(u32 *key, int words)
 {
-    u64 seed = chance_key ? chance_key() : 0;
+    if (words == 0) {
+        u64 seed = chance_key ? chance_key() : 0;
 
-    if (words == 0) *key = work_since_10() ? (u32)(seed ^ seed >> 32) | 1 : 0;
+        *key = work_since_10() ? (u32)(seed ^ seed >> 32) | 1 : 0;
+    }
     words_key = *key;
 }
 
+/* The number of lists is a power of two. */
 static unsigned fts5HashKey2(int lists, u8 index, const u8 *word, int n)
 {
-    return words_key ? sip_hash(words_key + 2 * index, word, (size_t)n) % (unsigned)lists
-                     : plain_fts5HashKey2(lists, index, word, n);
+    return words_key
+               ? sip_hash(words_key + 2 * index, word, (size_t)n) & (unsigned)(lists - 1)
+               : plain_fts5HashKey2(lists, index, word, n);
 }
 
 static unsigned fts5HashKey(int lists, const u8 *key, int n)

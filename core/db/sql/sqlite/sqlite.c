@@ -8,6 +8,10 @@
  */
 #include <counted.c> /* sqlite3.c, as work.c needs it */
 
+#include "core/db/sql/sqlite/meter.c"
+
+#include "core/db/sql/sqlite/append.c"
+
 #include "core/db/sql/sqlite/cost.c"
 
 #include "core/db/sql/sqlite/kept.c"
@@ -27,6 +31,10 @@
 #include "core/db/sql/sqlite/extension.c"
 
 #include "core/db/sql/sqlite/truncate.c"
+
+#include "core/db/sql/sqlite/sort.c"
+
+#include "core/db/sql/sqlite/merge.c"
 
 #include "core/db/sql/sqlite/temp.c"
 

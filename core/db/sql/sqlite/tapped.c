@@ -90,8 +90,8 @@ void tapped_row_end(struct tapped_row *row)
     }
 }
 
-static bool tapped_bytes(struct tapped_row *row, struct db_value *v, enum db_type type,
-                         const u8 *p, size_t n, u8 encoding)
+static inline bool tapped_bytes(struct tapped_row *row, struct db_value *v,
+                                enum db_type type, const u8 *p, size_t n, u8 encoding)
 {
     const int high = encoding == SQLITE_UTF16LE;
     u8 *text, *to;
@@ -156,6 +156,18 @@ static bool tapped_default(struct tapped_row *row, struct db_value *v, const Pre
     return ok;
 }
 
+/* A value of a serial type below 12. SQLite reads NaN and the reserved types as NULL. */
+static void tapped_number(struct db_value *v, const u8 *p, u32 type)
+{
+    v->type = DB_NULL;
+    if (type == 0 || type > 9) return;
+    v->u.i = type >= 8 ? type - 8 : row_integer_at(p, type); /* or the bits of u.r */
+    if (type != 7)
+        v->type = DB_INTEGER;
+    else if (!sqlite3IsNaN(v->u.r))
+        v->type = DB_REAL;
+}
+
 /* To values[] by column.  https://sqlite.org/fileformat.html#record_format */
 static bool tapped_record(struct tapped_row *row, struct db_value *values,
                           const PreUpdate *p, const u8 *record, u32 len)
@@ -170,7 +182,6 @@ static bool tapped_record(struct tapped_row *row, struct db_value *values,
     u64 at = size;
     for (int k = 0; ok && k < (p->pPk ? p->pPk->nColumn : t->nCol); k++) {
         int i = p->pPk ? p->pPk->aiColumn[k] : k;
-        Mem m = {0};
 
         if (t->aCol[i].colFlags & COLFLAG_VIRTUAL) continue;
         if (head >= record + size) {
@@ -178,11 +189,15 @@ static bool tapped_record(struct tapped_row *row, struct db_value *values,
             continue;
         }
         head += getVarint32(head, type);
-        if (at + sqlite3VdbeSerialTypeLen(type) > len) return false;
-        sqlite3VdbeSerialGet(record + at, type, &m);
-        m.enc = ENC(p->v->db);
-        at += sqlite3VdbeSerialTypeLen(type);
-        ok = tapped_memory(row, &values[i], &m, true);
+        u32 n = sqlite3VdbeSerialTypeLen(type);
+
+        if (at + n > len) return false;
+        if (type >= 12)
+            ok = tapped_bytes(row, &values[i], type % 2 ? DB_TEXT : DB_BLOB, record + at,
+                              n, ENC(p->v->db));
+        else
+            tapped_number(&values[i], record + at, type);
+        at += n;
     }
     return ok;
 }
@@ -224,6 +239,8 @@ static bool tapped_after(struct tapped_row *row, const PreUpdate *p)
     const Mem *m = &p->v->aMem[p->iNewReg];
     struct db_value record;
 
+    if (p->op == SQLITE_INSERT && (m->flags & (MEM_AffMask | MEM_Zero)) == MEM_Blob)
+        return tapped_record(row, row->after, p, (const u8 *)m->z, (u32)m->n);
     if (p->op == SQLITE_INSERT)
         return tapped_memory(row, &record, m, true) && record.type == DB_BLOB &&
                tapped_record(row, row->after, p, record.u.s.p, (u32)record.u.s.n);
@@ -235,13 +252,16 @@ static bool tapped_after(struct tapped_row *row, const PreUpdate *p)
 }
 
 /* What is not in the record: the row's id, and that a whole number is a real one. */
-static struct db_value tapped_as_read(const Table *t, int column, i64 id,
-                                      struct db_value v)
+static inline void tapped_as_read(const Table *t, int column, i64 id,
+                                  struct db_value *values, size_t to)
 {
-    if (column == t->iPKey) return (struct db_value){DB_INTEGER, .u.i = id};
-    if (v.type == DB_INTEGER && t->aCol[column].affinity == SQLITE_AFF_REAL)
-        return (struct db_value){DB_REAL, .u.r = (double)v.u.i};
-    return v;
+    struct db_value *v = &values[to];
+
+    if (to != (size_t)column) *v = values[column];
+    if (column == t->iPKey)
+        *v = (struct db_value){DB_INTEGER, .u.i = id};
+    else if (t->aCol[column].affinity == SQLITE_AFF_REAL && v->type == DB_INTEGER)
+        *v = (struct db_value){DB_REAL, .u.r = (double)v->u.i};
 }
 
 bool tapped_row(sqlite3 *sqlite, struct tapped_row *row)
@@ -260,8 +280,8 @@ bool tapped_row(sqlite3 *sqlite, struct tapped_row *row)
     row->n = 0;
     for (int i = 0; i < t->nCol; i++) {
         if (t->aCol[i].colFlags & COLFLAG_VIRTUAL) continue;
-        if (before) row->before[row->n] = tapped_as_read(t, i, p->iKey1, row->before[i]);
-        if (after) row->after[row->n] = tapped_as_read(t, i, p->iKey2, row->after[i]);
+        if (before) tapped_as_read(t, i, p->iKey1, row->before, row->n);
+        if (after) tapped_as_read(t, i, p->iKey2, row->after, row->n);
         row->names[row->n++] = t->aCol[i].zCnName;
     }
     return true;

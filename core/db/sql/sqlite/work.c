@@ -44,7 +44,7 @@ struct db_allowance *allowance_here(void); /* not NULL: this is a read */
 /* False: it is too much, and has to end. */
 static bool work_on(u64 bytes)
 {
-    return bytes <= FREE || !weight_work || weight_work(bytes);
+    return bytes <= FREE || meter_work(bytes);
 }
 
 /* For a function that does nothing then: the statement must not go on with that. */
@@ -58,35 +58,35 @@ static bool work_on_result(sqlite3_context *c, u64 bytes)
 /* So many things of a list. */
 static bool work_on_list(u64 n)
 {
-    return !weight_little || weight_little(n * PLACE);
+    return meter_little(n * PLACE);
 }
 
 /* Do the rules since 7 count here?  In older entries small values are free, and a statement
  * that is interrupted goes on to the next jump: it may end before that. */
 static int work_since_7(void)
 {
-    return !weight_since || weight_since(7);
+    return meter_since(7);
 }
 
 /* The same for what did not count before. */
 static bool work_since_9(void)
 {
-    return !weight_since || weight_since(9);
+    return meter_since(9);
 }
 
 static bool work_since_10(void)
 {
-    return !weight_since || weight_since(10);
+    return meter_since(10);
 }
 
 static bool work_since_12(void)
 {
-    return !weight_since || weight_since(DB_RULES_WALKS_COUNT);
+    return meter_since(DB_RULES_WALKS_COUNT);
 }
 
 static bool work_is_bound(void)
 {
-    return !weight_since || weight_since(DB_RULES_WORK_BOUND);
+    return meter_since(DB_RULES_WORK_BOUND);
 }
 
 /* --- memory ------------------------------------------------------------------------- */
@@ -210,7 +210,12 @@ static u64 work_small_bytes(const Mem *m)
  * than to copy it, and those of JSON pass values of one byte. */
 static void work_on_small(const sqlite3_context *c)
 {
-    enum { TIMES = 2 };
+    enum { TIMES = 2, READ_CALL = 16 /* places */ };
+
+    if (!meter_current) {
+        meter_read((READ_CALL + work_passed * PASSED) * PLACE);
+        return;
+    }
     u64 n = c->pOut && c->argc > 0 ? work_small_bytes(c->pOut) : 0;
 
     for (int i = 0; i < c->argc && i < WORK_FEW; i++) n += work_small_bytes(c->argv[i]);
@@ -223,7 +228,8 @@ static _Thread_local bool like_is_light;
 
 static void work_on_value(const Mem *m)
 {
-    if ((m->flags & (MEM_Str | MEM_Blob)) && !like_is_light) work_on((u64)m->n);
+    if ((m->flags & (MEM_Str | MEM_Blob)) && m->n > FREE && !like_is_light)
+        work_on((u64)m->n);
 }
 
 const void *sqlite3ValueText(sqlite3_value *v, u8 enc)
@@ -267,8 +273,11 @@ static u64 work_conversions(const char *format)
 {
     u64 n = 0;
 
-    for (; format && (format = strchr(format, '%')) && format[1]; format += 2)
-        n += strchr("GUVWgj", format[1]) ? 2 : 1;
+    for (; format && (format = strchr(format, '%')) && format[1]; format += 2) {
+        char c = format[1];
+
+        n += c == 'G' || c == 'U' || c == 'V' || c == 'W' || c == 'g' || c == 'j' ? 2 : 1;
+    }
     return n;
 }
 
@@ -386,7 +395,7 @@ static int work_on_search(const BtCursor *c, int rc, bool scan)
 {
     const Btree *t = c->pBtree;
 
-    if (rc != SQLITE_OK || c->eState != CURSOR_VALID || !weight_search) return rc;
+    if (!meter_current || rc != SQLITE_OK || c->eState != CURSOR_VALID) return rc;
     weight_search(t->pBt->openFlags & BTREE_SINGLE ? t->iBDataVersion : 0, c->pPage->pgno,
                   t->pBt->nPage, scan);
     return rc;
@@ -394,6 +403,10 @@ static int work_on_search(const BtCursor *c, int rc, bool scan)
 
 int sqlite3BtreeTableMoveto(BtCursor *c, i64 key, int bias, int *result)
 {
+    if (append_seek(c, key)) {
+        *result = -1;
+        return work_on_search(c, SQLITE_OK, false);
+    }
     return work_on_search(c, plain_sqlite3BtreeTableMoveto(c, key, bias, result), false);
 }
 
@@ -406,7 +419,7 @@ int sqlite3BtreeIndexMoveto(BtCursor *c, UnpackedRecord *key, int *result)
  * paid for otherwise: when it is read differs from node to node. */
 static void work_on_scan(const BtCursor *c)
 {
-    if (!c->pBtree->db->init.busy && weight_since && weight_since(DB_RULES_SCANS_COUNT))
+    if (meter_current && !c->pBtree->db->init.busy && meter_since(DB_RULES_SCANS_COUNT))
         (void)work_on_search(c, SQLITE_OK, true);
 }
 
@@ -627,7 +640,7 @@ static void likeFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
     like_work = 0;
     likes = work_is_bound() ? LIKE_COUNTED : work_since_7() ? LIKE_GUESSED : LIKE_FREE;
     if (likes == LIKE_FREE && product > OLD_FREE) work_on(2 * product);
-    like_is_light = weight_within && weight_within(DB_RULES_LIGHTER_SCANS);
+    like_is_light = meter_current && meter_since(DB_RULES_LIGHTER_SCANS);
     plain_likeFunc(c, argc, argv);
     like_is_light = false;
     likes = LIKE_FREE;
@@ -1071,9 +1084,9 @@ static int sqlite3Fts5Tokenize(Fts5Config *c, int flags, const char *text, int n
     if (text && !work_on((u64)n * WORDS * copies)) return SQLITE_INTERRUPT;
     /* A row may have thousands of columns with nothing in them. */
     if (n == 0 && work_is_bound() && !work_on_list(EMPTY)) return SQLITE_INTERRUPT;
-    if (weight_all) weight_all(true); /* each word that is new takes some memory */
+    meter_count_allocations(true); /* each word that is new takes some memory */
     rc = plain_sqlite3Fts5Tokenize(c, flags, text, n, arg, token);
-    if (weight_all) weight_all(false);
+    meter_count_allocations(false);
     return rc;
 }
 
@@ -1272,9 +1285,9 @@ static int fts3PendingTermsAdd(Fts3Table *t, int language, const char *text, int
     int rc;
 
     if (!work_on(more)) return SQLITE_INTERRUPT;
-    if (weight_all) weight_all(true);
+    meter_count_allocations(true);
     rc = plain_fts3PendingTermsAdd(t, language, text, column, words);
-    if (weight_all) weight_all(false);
+    meter_count_allocations(false);
     return rc;
 }
 

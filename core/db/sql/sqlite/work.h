@@ -289,8 +289,9 @@ enum { COST_NODE = 12 };
  * less takes no longer than a step. */
 enum { WORK_LONG = 4096, WORK_FEW = 4 /* arguments */ };
 
-static void work_copied(size_t n);
-static int work_compare_long(const void *a, const void *b, size_t n);
+__attribute__((cold, noinline)) static void work_copied(size_t n);
+__attribute__((cold, noinline)) static int work_compare_long(const void *a, const void *b,
+                                                             size_t n);
 
 static inline void *work_copy(void *to, const void *from, size_t n)
 {
@@ -301,7 +302,7 @@ static inline void *work_copy(void *to, const void *from, size_t n)
 static inline void *work_move(void *to, const void *from, size_t n)
 {
     if (n > WORK_LONG) work_copied(n);
-    return memmove(to, from, n);
+    return n ? memmove(to, from, n) : to;
 }
 
 static inline int work_compare(const void *a, const void *b, size_t n)
@@ -374,6 +375,16 @@ struct Parse;
 struct Table;
 static void extension_randomness(int, void *);
 static int truncate_report_rows(struct Parse *, struct Table *, int);
+
+/* append.c, merge.c, sort.c */
+struct Fts5HashEntry;
+struct Fts5SegWriter;
+struct SorterList;
+struct SortSubtask;
+static _Bool append_is_past_page(const struct BtCursor *, long long);
+static void merge_copy_run(struct Fts5Index *, struct Fts5Iter *, struct Fts5SegWriter *);
+static int vdbeSorterSort(struct SortSubtask *, struct SorterList *);
+static _Bool sort_terms(const struct Fts5Hash *, struct Fts5HashEntry **);
 
 #define memcpy(to, from, n)  work_copy(to, from, n)
 #define memmove(to, from, n) work_move(to, from, n)
