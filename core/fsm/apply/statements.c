@@ -24,11 +24,12 @@ struct field {
 };
 
 /* The next field; *p is behind it. */
-static bool statements_next(const uint8_t **p, const uint8_t *end, struct field *f)
+__attribute__((always_inline)) static inline bool
+statements_next(const uint8_t **p, const uint8_t *end, struct field *f)
 {
     uint64_t tag, n;
 
-    f->at = *p;
+    *f = (struct field){.at = *p};
     if (!wire_get_varint(p, end, &tag)) return false;
     f->id = (uint32_t)(tag >> 3);
     f->wire = tag & 7;
