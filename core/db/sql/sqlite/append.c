@@ -6,7 +6,7 @@
  */
 
 /* Is a write cursor's key greater than all keys of its current page? */
-static bool append_is_past_page(const BtCursor *c, long long key)
+static inline bool append_is_past_page(const BtCursor *c, long long key)
 {
     const MemPage *page = c->pPage;
     u64 last;

@@ -8,7 +8,7 @@
 #include "core/db/sql/row_hash.h"
 
 /* https://sqlite.org/fileformat.html#record_format */
-static i64 row_integer_at(const u8 *p, u32 type)
+static inline i64 row_integer_at(const u8 *p, u32 type)
 {
     u32 high = (u32)p[0] << 24, low;
 

@@ -273,8 +273,9 @@ static u64 work_conversions(const char *format)
 {
     u64 n = 0;
 
-    for (; format && (format = strchr(format, '%')) && format[1]; format += 2) {
-        char c = format[1];
+    while (format && *format) {
+        if (*format++ != '%' || !*format) continue;
+        char c = *format++;
 
         n += c == 'G' || c == 'U' || c == 'V' || c == 'W' || c == 'g' || c == 'j' ? 2 : 1;
     }

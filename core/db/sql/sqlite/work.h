@@ -299,6 +299,28 @@ static inline void *work_copy(void *to, const void *from, size_t n)
     return memcpy(to, from, n);
 }
 
+/* Where most copies have a few bytes, overlapping moves are faster than a call. */
+__attribute__((always_inline)) static inline void
+work_copy_short(void *to, const void *from, size_t n)
+{
+    char *out = to;
+    const char *in = from;
+
+    if (n > 16) {
+        work_copy(to, from, n);
+    } else if (n >= 8) {
+        memcpy(out, in, 8);
+        memcpy(out + n - 8, in + n - 8, 8);
+    } else if (n >= 4) {
+        memcpy(out, in, 4);
+        memcpy(out + n - 4, in + n - 4, 4);
+    } else if (n > 0) {
+        out[0] = in[0];
+        out[n / 2] = in[n / 2];
+        out[n - 1] = in[n - 1];
+    }
+}
+
 static inline void *work_move(void *to, const void *from, size_t n)
 {
     if (n > WORK_LONG) work_copied(n);
