@@ -16,8 +16,7 @@
 #include "core/raft/transport/peers.h"
 
 enum {
-    SYNC_HERE_MAX = 4,       /* entries of a job that the node thread syncs itself, */
-    SYNC_HERE_BYTES = 65536, /* and the bytes in them */
+    SYNC_HERE_BYTES = 65536, /* of a job that the node thread syncs itself */
     SLOW_SYNC_NS = 2000000,  /* syncs that take longer, */
     SLOW_SYNCS = 3,          /* so many in a row, show a slow disk */
     SLOW_DISK_TIMES = 20, /* which is left to the wal thread for so many times as long, */
@@ -474,7 +473,6 @@ static bool node_sync_here(const struct node *n, const struct wal_job *job)
     if (n->at_wal > 0 || job->kind != WAL_JOB_PERSIST) return false;
     if (!job->has_work && !job->drop_before && !job->members) return true;
     if (raft_config(n->raft)->n != 1) return false;
-    if (job->n_entries > SYNC_HERE_MAX) return false;
     for (size_t i = 0; i < job->n_entries; i++)
         if (job->entries[i].payload) bytes += job->entries[i].payload->len;
     return bytes <= SYNC_HERE_BYTES && node_now_ms(n) >= n->slow_disk_until_ms;
