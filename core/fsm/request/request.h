@@ -89,6 +89,8 @@ struct request {
     uint8_t entry_type; /* COMMAND_..., if it waits for an entry of its own */
     void (*resume)(struct request *c,
                    void *owner); /* what it waits for has been applied */
+    /* See member_verify_leader(). */
+    void (*verified)(struct request *c, void *owner, bool leads);
     void (*meanwhile)(struct request *c, void *owner); /* see node_ask() */
     /* What was to be done with it here is done, or refused: called once, on any thread; must
      * not block.  It is the router's, or of whom gives the request to a node himself. */
@@ -171,6 +173,7 @@ struct script_options {
 struct request_load { /* POST /db/load */
     struct request base;
     bool script; /* SQL text, else a SQLite file */
+    bool boot;   /* part of /boot: there is one node, and the body is not used again */
     int fd;      /* scratch file with the body, at any offset; the caller's */
     uint64_t size;
     struct script_options options;
