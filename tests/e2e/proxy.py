@@ -19,6 +19,7 @@ traffic don't wait for one another.
 """
 import base64
 import collections
+import contextlib
 import json
 import os
 import selectors
@@ -93,6 +94,10 @@ class Network:
     def reset(self, frm="*", to="*"):
         """Break the connections that `frm` dialled to `to`, once."""
         self._do("reset", frm, to)
+
+    def hang_up(self, frm):
+        """Close the far ends of the connections that `frm` dialled. Its own ends stay open."""
+        self._do("hang_up", frm)
 
     def capture(self, on=True):
         """Keep what is sent at the start of connections that are made from now on."""
@@ -230,6 +235,13 @@ class Connection:
                 s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             s.close()
         self.proxy.connections.discard(self)
+
+    def hang_up(self):
+        for p in self.pipes():
+            p.ended = p.hole = True
+            p.queue.clear()
+        with contextlib.suppress(OSError):
+            self.server.shutdown(socket.SHUT_WR)
 
     def pipes(self):
         return (self.there, self.back)
@@ -389,6 +401,10 @@ class Proxy:
             for c in list(self.connections):
                 if args[0] in ("*", c.frm) and args[1] in ("*", c.to):
                     c.close()
+        elif verb == "hang_up":
+            for c in self.connections:
+                if c.frm == args[0] and c.server:
+                    c.hang_up()
         elif verb == "capture":
             self.capturing = args[0]
             if args[0]:

@@ -1,5 +1,6 @@
 """Failover and rejoin after kill -9. Raft timeouts are hours long, so no test here can pass by waiting for one."""
 import contextlib
+import select
 import signal
 
 import pytest
@@ -80,3 +81,40 @@ def test_rejecting_firewall_starts_no_election(cluster, network):
     network.heal()
     cluster[2].write("INSERT INTO t VALUES(1)")
     assert term(cluster[2]) == before
+
+
+def depose_unnoticed(cluster, network):
+    """Node 1 still acts as leader. Returns the index of a write that it lacks."""
+    network.cut("1", "*")
+    network.hang_up("1")
+    network.refuse("*", "1")
+    wait_until(lambda: cluster.leader_id(cluster[2]) in ("2", "3"), "a successor")
+    cluster[2].write("INSERT INTO t VALUES(1)")
+    assert cluster.leader_id(cluster[1]) == "1"
+    return cluster[2].get("/status").json["store"]["raft"]["commit_index"]
+
+
+def test_deposed_leader_respects_freshness(cluster, network):
+    def error(freshness):
+        return cluster[1].post("/db/query?level=none&freshness=" + freshness, ["SELECT * FROM t"]).json.get("error")
+
+    wait_until(lambda: error("1ns") is None, "a read on the healthy leader")
+    depose_unnoticed(cluster, network)
+    assert error("1ns") == "stale read"  # after a second without a quorum
+    assert error("1h") is None
+    network.refuse("1", "*")  # now it notices, but has not stepped down
+    assert error("900ms&freshness_strict") == "stale read"
+
+
+def test_deposed_leader_does_not_reject_its_successors_index(cluster, network):
+    def verifications():
+        return cluster[1].get("/debug/vars").json["store"]["num_verify_leader"]
+
+    assert cluster[1].get("/db/changes?since=1000000").status == 409
+    index = depose_unnoticed(cluster, network)
+    before = verifications()
+    with contextlib.closing(cluster[1].connect()) as subscriber:
+        subscriber.request("GET", f"/db/changes?since={index}")
+        wait_until(lambda: verifications() > before or select.select([subscriber.sock], [], [], 0)[0], "the request to arrive")
+        network.heal()
+        assert subscriber.getresponse().status in (200, 503)

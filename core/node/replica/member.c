@@ -357,7 +357,10 @@ static void member_expire(const struct member *m, struct request **list, uint64_
             continue;
         }
         *at = c->next;
-        member_tell_expired(m, c);
+        if (c->verified)
+            c->verified(c, m->host, false);
+        else
+            member_tell_expired(m, c);
     }
 }
 
@@ -371,19 +374,18 @@ static struct request *member_take_read(struct member *m, uint64_t id)
     return NULL;
 }
 
-static void member_decide_reads(struct member *m, const struct raft_effects *fx)
+static void member_decide_read(struct member *m, const struct raft_read_result *result)
 {
-    for (size_t i = 0; i < fx->n_reads; i++) {
-        struct request *c = member_take_read(m, fx->reads[i].id);
+    struct request *c = member_take_read(m, result->id);
 
-        if (c == NULL) continue;
-        if (fx->reads[i].ok) {
-            member_resume_at(m, c, fx->reads[i].index);
-        } else {
-            metrics_add(m->metrics, METRIC_store_num_verify_leader_failed, 1);
-            member_fail_not_leader(m, c);
-        }
-    }
+    if (c == NULL) return;
+    if (!result->ok) metrics_add(m->metrics, METRIC_store_num_verify_leader_failed, 1);
+    if (c->verified)
+        c->verified(c, m->host, result->ok);
+    else if (result->ok)
+        member_resume_at(m, c, result->index);
+    else
+        member_fail_not_leader(m, c);
 }
 
 /* Those whose entry is committed have their position.  The others have none to hope for
@@ -507,7 +509,7 @@ static void member_carry_out(struct member *m, const struct raft_effects *fx)
         member_decide_strong_reads(m, false);
     }
     member_advance_apply(m);
-    if (fx->n_reads) member_decide_reads(m, fx);
+    for (size_t i = 0; i < fx->n_reads; i++) member_decide_read(m, &fx->reads[i]);
 
     member_load_for_peers(m, fx);
     for (size_t i = 0; i < fx->n_snapshots; i++)
@@ -564,6 +566,7 @@ static bool member_begin_wait(struct member *m, struct request *c, uint64_t time
     }
     c->since_ms = now_ms;
     c->wait_index = 0;
+    c->verified = NULL;
     c->wait_until_ms = now_ms + timeout_ms;
     return true;
 }
@@ -754,24 +757,28 @@ void member_flush(struct member *m, uint64_t now_ms)
 
 /* --- events ----------------------------------------------------------------------- */
 
-void member_read(struct member *m, struct request *c, uint64_t timeout_ms,
-                 uint64_t now_ms)
+void member_verify_leader(struct member *m, struct request *c,
+                          void (*verified)(struct request *c, void *host, bool leads),
+                          uint64_t timeout_ms, uint64_t now_ms)
 {
     struct raft_event ev = {.type = RAFT_READ, .now_ms = now_ms};
     struct raft_effects fx;
 
     if (!member_begin_wait(m, c, timeout_ms, now_ms)) return;
     metrics_add(m->metrics, METRIC_store_num_verify_leader, 1);
+    c->verified = verified;
     c->next = m->reads;
     m->reads = c;
     c->read_id = ++m->last_read;
     ev.u.read.id = c->read_id;
     member_turn(m, &ev, &fx);
-    if (fx.refused) {
-        struct request *mine = member_take_read(m, ev.u.read.id);
+    if (fx.refused) member_decide_read(m, &(struct raft_read_result){.id = ev.u.read.id});
+}
 
-        if (mine) member_fail_not_leader(m, mine);
-    }
+void member_read(struct member *m, struct request *c, uint64_t timeout_ms,
+                 uint64_t now_ms)
+{
+    member_verify_leader(m, c, NULL, timeout_ms, now_ms);
 }
 
 void member_wait_ready(struct member *m, struct request *c, uint64_t timeout_ms,

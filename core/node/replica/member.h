@@ -90,6 +90,11 @@ void member_flush(struct member *m, uint64_t now_ms);
  * applied. */
 void member_propose_query(struct member *m, struct request_query *c, uint64_t timeout_ms,
                           uint64_t now_ms);
+/* Report whether a quorum confirms this leader in time, without waiting for entries to be
+ * applied.  If the member stops, the request fails instead.  verified NULL: member_read(). */
+void member_verify_leader(struct member *m, struct request *c,
+                          void (*verified)(struct request *c, void *host, bool leads),
+                          uint64_t timeout_ms, uint64_t now_ms);
 /* A linearizable read (dissertation, 6.4). */
 void member_read(struct member *m, struct request *c, uint64_t timeout_ms,
                  uint64_t now_ms);

@@ -105,16 +105,52 @@ static void calls_deliver_linearizable(struct mail *m, void *arg)
         member_read(n->member, &c->base, wait_ms, node_now_ms(n));
 }
 
-/* A leader whose lease has ended may have been paused, and another one elected. */
-static bool calls_stale(struct node *n, const Rqlite__QueryRequest *q)
+static void calls_post(struct node *n, struct request *c,
+                       void (*deliver)(struct mail *m, void *node))
 {
-    uint64_t as_of, now;
+    c->mail.deliver = deliver;
+    if (!loop_post_in_turn(n->loop, &c->mail))
+        request_fail(c, ERR_NOT_OPEN, "store not open");
+}
 
-    if (q->freshness_ns <= 0 || node_now_ms(n) < atomic_load(&n->lease_end_ms))
-        return false;
-    as_of = q->freshness_strict ? node_data_ms(n) : atomic_load(&n->in_touch_ms);
-    now = node_now_ms(n);
-    return as_of == 0 || (now - as_of) * 1000000 > (uint64_t)q->freshness_ns;
+static bool calls_is_recent(struct node *n, uint64_t as_of_ms, int64_t freshness_ns)
+{
+    return as_of_ms > 0 &&
+           (node_now_ms(n) - as_of_ms) * 1000000 <= (uint64_t)freshness_ns;
+}
+
+enum freshness { FRESH, STALE, FRESH_IF_LEADER };
+
+/* A fast failover can replace a leader during its lease, so only contact with a quorum
+ * bounds its staleness. */
+static enum freshness calls_freshness(struct node *n, const Rqlite__QueryRequest *q)
+{
+    uint64_t lease_end_ms = atomic_load(&n->lease_end_ms);
+    bool only_voter = lease_end_ms == UINT64_MAX;
+
+    if (q->freshness_ns <= 0 || only_voter) return FRESH;
+    bool fresh = calls_is_recent(n, atomic_load(&n->in_touch_ms), q->freshness_ns);
+    if (node_now_ms(n) < lease_end_ms) return fresh ? FRESH : FRESH_IF_LEADER;
+    if (fresh && q->freshness_strict)
+        fresh = calls_is_recent(n, node_data_ms(n), q->freshness_ns);
+    return fresh ? FRESH : STALE;
+}
+
+static void calls_freshness_verified(struct request *c, void *node, bool leads)
+{
+    if (leads)
+        calls_resume_read(c, node);
+    else
+        request_fail(c, ERR_STALE, "stale read");
+}
+
+static void calls_deliver_freshness(struct mail *m, void *arg)
+{
+    enum { WAIT_MS = 1000 };
+    struct node *n = arg;
+
+    member_verify_leader(n->member, LIST_ITEM(m, struct request, mail),
+                         calls_freshness_verified, WAIT_MS, node_now_ms(n));
 }
 
 /* On reader r, if we are on one already and may keep it; else on whichever is free. */
@@ -135,10 +171,11 @@ static void calls_serve_read(struct node *n, struct request_query *c, Rqlite__Le
     if (level == RQLITE__LEVEL__NONE) {
         if (calls_refuse_unsound(n, &c->base) || calls_refuse_unfilled(n, &c->base))
             return;
-        if (calls_stale(n, c->request))
-            request_fail(&c->base, ERR_STALE, "stale read");
-        else
-            calls_read_soon(n, c, r);
+        switch (calls_freshness(n, c->request)) {
+        case FRESH: calls_read_soon(n, c, r); break;
+        case STALE: request_fail(&c->base, ERR_STALE, "stale read"); break;
+        case FRESH_IF_LEADER: calls_post(n, &c->base, calls_deliver_freshness); break;
+        }
         return;
     }
     if (!atomic_load(&n->is_leader)) {
@@ -157,9 +194,7 @@ static void calls_serve_read(struct node *n, struct request_query *c, Rqlite__Le
                                                  : calls_deliver_linearizable;
     }
     c->base.resume = calls_resume_read;
-    c->base.mail.deliver = deliver;
-    if (!loop_post_in_turn(n->loop, &c->base.mail))
-        request_fail(&c->base, ERR_NOT_OPEN, "store not open");
+    calls_post(n, &c->base, deliver);
 }
 
 static Rqlite__Level calls_resolve_level(const struct node *n, Rqlite__Level level)
@@ -169,18 +204,38 @@ static Rqlite__Level calls_resolve_level(const struct node *n, Rqlite__Level lev
                                                      : RQLITE__LEVEL__WEAK;
 }
 
+static void calls_unknown_index_verified(struct request *c, void *arg, bool leads)
+{
+    struct node *n = arg;
+
+    if (leads)
+        request_fail(c, ERR_CONFLICT,
+                     "this cluster has not come to that index: is it another's? Start "
+                     "from the rows there are");
+    else if (raft_role(n->raft) == RAFT_LEADER)
+        request_fail(c, ERR_TIMEOUT, "no quorum confirmed the leader in time; retry");
+    else
+        calls_not_leader(n, c);
+}
+
+/* An index beyond this leader's log may come from its successor. */
+static void calls_deliver_unknown_index(struct mail *m, void *arg)
+{
+    struct node *n = arg;
+
+    member_verify_leader(n->member, LIST_ITEM(m, struct request, mail),
+                         calls_unknown_index_verified, DEFAULT_WAIT_MS, node_now_ms(n));
+}
+
 void node_query(struct node *n, struct request *q)
 {
     struct request_query *c = LIST_ITEM(q, struct request_query, base);
     if (calls_refuse_closed(n, &c->base)) return;
-    if (c->request->needs_index && past_is_beyond(n, c->request->needs_index)) {
-        request_fail(q, ERR_CONFLICT,
-                     "this cluster has not come to that index: is it another's? Start "
-                     "from the rows there are");
-        return;
-    }
     calls_begin(n, &c->base);
-    calls_serve_read(n, c, calls_resolve_level(n, c->request->level), NULL);
+    if (c->request->needs_index && past_is_beyond(n, c->request->needs_index))
+        calls_post(n, q, calls_deliver_unknown_index);
+    else
+        calls_serve_read(n, c, calls_resolve_level(n, c->request->level), NULL);
 }
 
 /* Only what opens one asks how new the state is. */

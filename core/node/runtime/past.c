@@ -193,8 +193,8 @@ uint64_t past_log_bytes(const struct node *n)
 
 bool past_is_beyond(const struct node *n, uint64_t index)
 {
-    return atomic_load(&n->is_leader) && node_now_ms(n) < atomic_load(&n->lease_end_ms) &&
-           index > atomic_load(&n->last_index) && index > applier_index(n->applier);
+    return atomic_load(&n->is_leader) && index > atomic_load(&n->last_index) &&
+           index > applier_index(n->applier);
 }
 
 struct feed *past_feed(struct node *n)

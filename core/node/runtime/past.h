@@ -63,7 +63,7 @@ uint64_t past_delivered(const struct node *n);
  * delivered_encode() in write.request, and no other input.  It ends as a strong read does. */
 void past_tell(struct node *n, struct request *q);
 
-/* Any thread: does this node lead for certain, and its log end before that entry? */
+/* Any thread: does this node act as leader, and its log end before that entry? */
 bool past_is_beyond(const struct node *n, uint64_t index);
 
 /* From now on snapshots leave as much of the log as there is room for. */
