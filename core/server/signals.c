@@ -113,7 +113,8 @@ enum err signals_open(struct signals **out, struct logger *logger, bool hangup,
     sigaddset(&set, SIGINT);
     sigaddset(&set, SIGTERM);
     if (hangup) sigaddset(&set, SIGHUP);
-    pthread_sigmask(SIG_BLOCK, &set, NULL);
+    /* A restart in place inherits the mask of an event loop, which blocks nearly all. */
+    pthread_sigmask(SIG_SETMASK, &set, NULL);
     s->logger = logger;
     s->signal_fd = signalfd(-1, &set, SFD_CLOEXEC);
     s->stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);

@@ -244,11 +244,16 @@ def test_a1_a_long_write_is_applied_however_often_its_node_is_killed(node, mode)
     assert store(node)["skipped_entries"] == []
 
 
+def blocked_signals(node):
+    with open("/proc/%d/status" % node.process.pid) as status:
+        return next(line for line in status if line.startswith("SigBlk:"))
+
+
 @pytest.mark.parametrize("how, sql", [pytest.param("endless", ONCE, marks=IN_SOAK), ("slow", OFTEN)])
 def test_a1_an_entry_that_never_ends_is_skipped(node, boom, how, sql):
     node.start(*boom.flags, "-db-max-write-time", "100ms")
     node.execute("CREATE TABLE t(x)", "INSERT INTO t VALUES('kept')")
-    process = node.process.pid
+    process, blocked = node.process.pid, blocked_signals(node)
     boom.arm()
     index = send(node, how, sql)
     node.wait_log("entry %d does not end, so this process starts anew" % index)
@@ -256,6 +261,7 @@ def test_a1_an_entry_that_never_ends_is_skipped(node, boom, how, sql):
     node.wait_ready()
     assert skipped(index)(node) and node.process.pid == process and node.alive()
     node.execute("INSERT INTO t VALUES('after')")
+    assert blocked_signals(node) == blocked
     assert node.query("SELECT x FROM t") == [["kept"], ["after"]]
 
 
