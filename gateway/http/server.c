@@ -668,6 +668,16 @@ static uint64_t server_default_connections(const struct gateway_options *o)
     return room > CONNECTIONS_MIN ? room : CONNECTIONS_MIN;
 }
 
+/* One per core, if their stacks and their standbys' fit in 1/8 of the address space. */
+static unsigned server_default_threads(void)
+{
+    const uint64_t fit = process_address_space() / 8 / 2 / DB_STACK_BYTES;
+    const unsigned cores = process_cores();
+
+    if (fit >= cores) return cores;
+    return fit > 0 ? (unsigned)fit : 1;
+}
+
 static void server_set_default(uint64_t *field, uint64_t value)
 {
     if (*field == 0) *field = value;
@@ -789,7 +799,7 @@ enum err gateway_start(struct gateway **out, const struct gateway_options *o,
     g->logger = o->logger;
     g->metrics = o->metrics;
     g->started_ns = clock_wall_ns(clock_real());
-    g->n_threads = o->threads > 0 ? o->threads : process_cores();
+    g->n_threads = o->threads > 0 ? o->threads : server_default_threads();
 
     e = server_threads_init(g, why);
     if (!e) e = server_listener_open(&g->listener, &g->threads[0], o->bind_addr, why);

@@ -6,6 +6,8 @@ import select
 
 import pytest
 
+from conftest import SANITIZED
+
 COUNT = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT ?) SELECT count(*) FROM n"
 
 
@@ -56,3 +58,15 @@ def test_a_client_reads_its_writes_while_loops_change_threads(cluster, size):
         assert run(lone, "/db/execute", "INSERT INTO t " + COUNT, rows)["last_insert_id"] == i + 1
         path = ("/db/query", "/db/request", "/db/query?level=linearizable")[i % 3]
         assert run(lone, path, "SELECT sum(a) FROM t")["values"] == [[total]]
+
+
+@pytest.mark.skipif(SANITIZED, reason="sanitizers reserve address space of their own")
+def test_standby_stacks_leave_address_space_for_the_database(node):
+    node.start(command=["prlimit", "--as=%d" % (320 << 20), *node.command()])
+    node.execute("CREATE TABLE t(a)")
+    for client in [connect(node) for _ in range(4)]:
+        for rows in (20000, 1, 1):  # a takeover, then a new standby
+            run(client, "/db/query", COUNT, rows)
+    for _ in range(12):
+        node.execute("INSERT INTO t VALUES(zeroblob(1000000))")
+    assert node.one("SELECT count(*) FROM t") == 12
