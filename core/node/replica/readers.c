@@ -24,6 +24,7 @@ enum {
     TURN_MS = 10,    /* between two searches for one who has no thread */
     USERS = 251,     /* that are told apart in a round; others share their turn */
     TRIM_BYTES = 32 << 20,
+    TRIM_MOVES = 8,
     LOWEST = 19,   /* priority; see nice(2) */
     MOST = 1 << 20 /* threads; stands for no limit */
 };
@@ -80,6 +81,8 @@ struct readers {
     uint64_t turn_ms;     /* of the latest search that readers_let_pass() made in vain */
     bool had_turn[USERS]; /* in this round, by who */
     uint64_t freed;       /* by reads since the latest readers_trim() */
+    uint64_t moves;       /* of connections to another thread, since the last trim */
+    bool used;            /* a job began since the last call of readers_trim() */
     uint64_t refreshes;   /* connections opened before the newest are closed */
     bool stopping, stopped; /* stopped: nothing is left to be done */
     bool watching;          /* the watcher is awake anyway */
@@ -394,6 +397,8 @@ static bool readers_wait_for_work(struct readers *r, struct reader *t)
 /* Take jobs and run them on the calling thread. Releases the lock meanwhile. */
 static void readers_run_next(struct readers *r, struct reader *t)
 {
+    r->used = true;
+    if (t->tid != readers_tid()) r->moves++;
     t->thread = pthread_self();
     t->tid = readers_tid();
     t->seen.number = UINT_MAX; /* seen.cpu_ms may be from another thread */
@@ -618,9 +623,13 @@ static bool readers_all_get_on(const struct readers *r)
  * While some run it would be for nothing, and in their way. */
 static void readers_trim(struct readers *r)
 {
+    /* A page cache leaves free memory in the malloc arena of each thread that filled it. */
+    const bool idle_after_moves = !r->used && r->moves >= TRIM_MOVES;
+
+    r->used = false;
     r->freed += db_reads_freed(r->db);
-    if (r->freed < TRIM_BYTES || !readers_all_get_on(r)) return;
-    r->freed = 0;
+    if ((r->freed < TRIM_BYTES && !idle_after_moves) || !readers_all_get_on(r)) return;
+    r->freed = r->moves = 0;
     pthread_mutex_unlock(&r->lock);
     process_trim_memory();
     pthread_mutex_lock(&r->lock);

@@ -10,10 +10,12 @@
 
 #include <cmocka.h>
 
+#include <malloc.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include "core/base/list.h"
+#include "core/base/runner.h"
 #include "core/db/engine/internal.h"
 #include "core/node/replica/readers.h"
 
@@ -558,6 +560,56 @@ static void a8_users_take_turns_at_a_single_thread(void **state)
     assert_true(served);
 }
 
+static atomic_int trims;
+
+/* Replaces the C library's function, to observe the calls. */
+int malloc_trim(size_t pad)
+{
+    (void)pad;
+    trims++;
+    return 0;
+}
+
+struct borrower {
+    struct readers *readers;
+    struct job job;
+};
+
+static enum runner_level read_once(void *arg)
+{
+    struct borrower *b = arg;
+
+    if (b->job.job.run) return RUNNER_STOP;
+    submit(b->readers, &b->job, NULL);
+    return RUNNER_SHARED;
+}
+
+static void memory_is_trimmed_after_reads_on_many_threads(void **state)
+{
+    struct db *d = open_db();
+    struct readers *r = start_with(d, (struct readers_options){.threads = 1, .max = 1});
+
+    (void)state;
+    trims = 0;
+    for (int i = 0; i < 16; i++) {
+        struct borrower b = {.readers = r};
+        const struct runner_options o = {.name = "test", .turn = read_once, .owner = &b};
+        struct readers_stats stats;
+        struct runner *runner;
+
+        for (readers_stats(r, &stats); stats.busy > 0; readers_stats(r, &stats))
+            usleep(200);
+        assert_int_equal(runner_start(&runner, &o, NULL), ERR_OK);
+        runner_free(runner);
+        assert_true(ends(&b.job));
+    }
+    for (int i = 0; i < 3000 && trims == 0; i++) usleep(10000);
+    readers_stop(r);
+    readers_free(r);
+    db_close(d);
+    assert_true(trims > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -579,6 +631,7 @@ int main(void)
             threads_that_are_not_needed_end_though_each_has_work_now_and_then),
         cmocka_unit_test(a_connection_that_could_not_be_opened_is_tried_again),
         cmocka_unit_test(what_comes_after_the_end_is_run_without_a_connection),
+        cmocka_unit_test(memory_is_trimmed_after_reads_on_many_threads),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
