@@ -135,7 +135,7 @@ enum err lane_start(struct lane *l, struct why *why)
 {
     (void)why;
     l->started = true;
-    l->wait_ms = l->o.begin(l->o.owner);
+    l->wait_ms = l->o.begin ? l->o.begin(l->o.owner) : LANE_NO_MATTER;
     lane_goes_on(l);
     return ERR_OK;
 }
