@@ -10,6 +10,7 @@
 
 #include "core/base/clock.h"
 #include "core/base/lane.h"
+#include "core/base/process.h"
 
 enum {
     TASKS_MAX = 64,
@@ -117,13 +118,16 @@ static void *runner_standby_main(void *arg);
 static bool runner_guard(struct runner *r, uint64_t now_ns)
 {
     if (r->penalty_until_ns > now_ns + BURST_NS) return false;
-    if (!r->has_standby && runner_spawn(r, runner_standby_main, NULL)) {
+    /* Many short tasks share one system call, and the standby stays asleep. */
+    if (r->has_standby && r->timer_ns >= now_ns + STALL_NS / 2) return true;
+    /* Under ulimit -v, extra stacks and malloc arenas would take the database's space. */
+    if (process_address_space() != UINT64_MAX ||
+        (!r->has_standby && runner_spawn(r, runner_standby_main, NULL))) {
         runner_penalize(r, now_ns, STALL_NS);
         return false;
     }
     r->has_standby = true;
-    /* Many short tasks share one system call, and the standby stays asleep. */
-    if (r->timer_ns < now_ns + STALL_NS / 2) runner_arm(r, now_ns, STALL_NS);
+    runner_arm(r, now_ns, STALL_NS);
     return true;
 }
 

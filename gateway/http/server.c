@@ -668,10 +668,10 @@ static uint64_t server_default_connections(const struct gateway_options *o)
     return room > CONNECTIONS_MIN ? room : CONNECTIONS_MIN;
 }
 
-/* One per core, if their stacks and their standbys' fit in 1/8 of the address space. */
+/* One per core, if their stacks fit in 1/8 of the address space. */
 static unsigned server_default_threads(void)
 {
-    const uint64_t fit = process_address_space() / 8 / 2 / DB_STACK_BYTES;
+    const uint64_t fit = process_address_space() / 8 / DB_STACK_BYTES;
     const unsigned cores = process_cores();
 
     if (fit >= cores) return cores;
