@@ -102,7 +102,9 @@ format: ## clang-format every source
 docs: all ## regenerate the flags, metrics and shell pages in docs/reference
 	@python3 tests/lib/generate-docs --write
 flags: docs
-bench: all ## run the benchmarks (ARGS=--help lists options)
+bench: ## run the benchmarks (ARGS=--help lists options)
+	@bash deploy/build/install-packages $(PACKAGES) python3
+	@$(MAKE) --no-print-directory all
 	@python3 tests/bench/bench.py $(ARGS)
 soak: deps-test ## run the simulator, fuzzers and crash tests until interrupted
 	@$(MAKE) --no-print-directory all

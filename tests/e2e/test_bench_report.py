@@ -1,5 +1,6 @@
 """The statistics, the report and the mode selection of `make bench`."""
 import argparse
+import subprocess
 import sys
 from pathlib import Path
 
@@ -69,3 +70,9 @@ def test_the_other_modes_keep_their_arguments(mode, only, compares):
     command.add_options(parser)
     opts = parser.parse_args([], argparse.Namespace(mode=mode, only=only, seconds=None))
     assert command.is_requested(parser, opts) == compares
+
+
+def test_make_bench_installs_missing_build_dependencies(tmp_path):
+    plan = subprocess.check_output(["make", "--dry-run", "bench", "MAKE=true"], cwd=Path(__file__).parents[2], text=True,
+                                   env={"PATH": "/usr/bin:/bin", "PKG_CONFIG_LIBDIR": str(tmp_path)})
+    assert plan.index("install-packages build-essential") < plan.index("bench.py")
