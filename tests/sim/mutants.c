@@ -15,7 +15,7 @@ static const struct mutant mutants[] = {
     {"ack-overtakes-sync", RAFT_MUT_ACK_OVERTAKES_SYNC, NODE_MUT_NONE, 2484, true},
     {"change-too-early", RAFT_MUT_CHANGE_TOO_EARLY, NODE_MUT_NONE, 4499, true},
     {"any-directory", RAFT_MUT_ANY_DIRECTORY, NODE_MUT_NONE, 997, true},
-    {"forgetful", RAFT_MUT_FORGETFUL, NODE_MUT_NONE, 375, true},
+    {"forgetful", RAFT_MUT_FORGETFUL, NODE_MUT_NONE, 423, true},
     {"skip-sync", RAFT_MUT_NONE, NODE_MUT_SKIP_SYNC, 1, true},
     {"ack-past-wal", RAFT_MUT_NONE, NODE_MUT_ACK_PAST_WAL, 2484, true},
     {"taken-too-early", RAFT_MUT_NONE, NODE_MUT_TAKEN_TOO_EARLY, 10, true},
@@ -30,13 +30,13 @@ static const struct mutant mutants[] = {
     {"dropped-too-far", RAFT_MUT_NONE, NODE_MUT_DROPPED_TOO_FAR, 118, false},
     {"keys-forgotten", RAFT_MUT_NONE, NODE_MUT_KEYS_FORGOTTEN, 30, false},
     {"time-forgotten", RAFT_MUT_NONE, NODE_MUT_TIME_FORGOTTEN, 70, false},
-    {"read-too-early", RAFT_MUT_NONE, NODE_MUT_READ_TOO_EARLY, 87, false},
+    {"read-too-early", RAFT_MUT_NONE, NODE_MUT_READ_TOO_EARLY, 95, false},
     {"any-cluster", RAFT_MUT_NONE, NODE_MUT_ANY_CLUSTER, 6, false},
     {"lease-too-early", RAFT_MUT_NONE, NODE_MUT_LEASE_TOO_EARLY, 22, false},
     {"digest-ignored", RAFT_MUT_NONE, NODE_MUT_DIGEST_IGNORED, 9, false},
-    {"failed-passed-over", RAFT_MUT_NONE, NODE_MUT_FAILED_PASSED_OVER, 214, false},
+    {"failed-passed-over", RAFT_MUT_NONE, NODE_MUT_FAILED_PASSED_OVER, 174, false},
     {"ids-not-checked", RAFT_MUT_NONE, NODE_MUT_IDS_NOT_CHECKED, 9, false},
-    {"lost-not-stored", RAFT_MUT_NONE, NODE_MUT_LOST_NOT_STORED, 214, false},
+    {"lost-not-stored", RAFT_MUT_NONE, NODE_MUT_LOST_NOT_STORED, 34, false},
 };
 
 const struct mutant *mutant_at(size_t i)
