@@ -282,9 +282,11 @@ size_t runner_pending(void)
     return pending;
 }
 
-bool runner_resumes(struct runner *r)
+bool runner_resumes(const void *owner)
 {
-    if (!r || current.runner != r) return false;
+    struct runner *r = current.runner;
+
+    if (!r || r->o.owner != owner) return false;
     pthread_mutex_lock(&r->lock);
     const bool resumes = runner_is_driver(r) && r->in_task;
     pthread_mutex_unlock(&r->lock);

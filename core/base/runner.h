@@ -37,7 +37,7 @@ struct runner_options {
     void *owner;
 };
 
-/* Sets *out before the first turn. The threads receive no asynchronous signals. */
+/* The threads receive no asynchronous signals. */
 MUST_USE enum err runner_start(struct runner **out, const struct runner_options *o,
                                struct why *why);
 /* Wait until a turn has returned RUNNER_STOP. Stalled tasks may still be running. */
@@ -57,8 +57,8 @@ void runner_defer(runner_task *task, void *arg, enum runner_level needs);
 /* In a turn or an inline task: the number of deferred tasks. */
 size_t runner_pending(void);
 
-/* True if the caller is an inline task of r, and r's next turn has not begun. That turn
- * sees all the caller did before this call, so the loop needs no wake-up. */
-bool runner_resumes(struct runner *r);
+/* True if the caller is an inline task of owner's loop, whose next turn has not begun. That
+ * turn sees all the caller did before this call, so the loop needs no wake-up. */
+bool runner_resumes(const void *owner);
 
 #endif

@@ -115,14 +115,13 @@ static void server_answer_orders(struct gateway_thread *t)
 
 void gateway_post(struct gateway_thread *t, struct mail *m)
 {
-    if (!t->worker || !runner_resumes(t->worker->runner)) {
+    if (!runner_resumes(t)) {
         CHECK(mailbox_post_always(t->mailbox, m) == ERR_OK);
         return;
     }
     CHECK(mailbox_post_quietly(t->mailbox, m) == ERR_OK);
     atomic_store(&t->worker->has_quiet_mail, true);
-    if (!runner_resumes(t->worker->runner))
-        mailbox_wake(t->mailbox); /* taken over since */
+    if (!runner_resumes(t)) mailbox_wake(t->mailbox); /* taken over since */
 }
 
 void gateway_hold(struct gateway_thread *t)

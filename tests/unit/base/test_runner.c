@@ -77,7 +77,7 @@ static void block(void *arg, bool run_inline)
 
     count_call(f->probes, run_inline);
     sem_wait(&f->release);
-    f->resumed = runner_resumes(f->runner);
+    f->resumed = runner_resumes(f);
     runner_defer(count_call, f->probes + 2, RUNNER_SHARED);
 }
 
