@@ -62,10 +62,19 @@ static bool exec_tell_columns(struct run *r, struct db_prep *p)
     return db_sink_columns(p, qualify, exec_hearer(r));
 }
 
+/* Only an interactive transaction has an allowance. Applying an entry has none. */
+static int exec_step_limited(const struct run *r, const struct db_prep *p)
+{
+    struct db_allowance *a = r->d->steps.also;
+
+    return a && (p->flags & PREP_READ) ? allowance_step(a, p->handle)
+                                       : sqlite3_step(p->handle);
+}
+
 /* Step to the end, with the rows for the sink if this is the last piece. */
 static int exec_step_rows(struct run *r, struct db_prep *p, bool last)
 {
-    int rc = sqlite3_step(p->handle);
+    int rc = exec_step_limited(r, p);
 
     if (rc != SQLITE_ROW && rc != SQLITE_DONE && !(p->flags & PREP_LOCAL)) return rc;
     if (r->sink != &db_null_sink) r->sink->of_node = p->flags & PREP_OF_NODE;
@@ -80,7 +89,7 @@ static int exec_step_rows(struct run *r, struct db_prep *p, bool last)
             /* Who asked may leave; the entry is applied all the same. */
             if (!s->ops->row(s, row, (size_t)p->n_cols)) r->sink = &db_null_sink;
         }
-        rc = sqlite3_step(p->handle);
+        rc = exec_step_limited(r, p);
     }
     return rc;
 }
@@ -115,7 +124,7 @@ static int exec_step_unheard(const struct run *r, const struct db_prep *p)
                (r->req->script || !(p->flags & PREP_READ));
     int rc;
 
-    do rc = sqlite3_step(p->handle);
+    do rc = exec_step_limited(r, p);
     while (rc == SQLITE_ROW && all);
     return rc;
 }

@@ -94,14 +94,6 @@ static void query_fail_sqlite(struct query *q, const struct db_prep *p, int rc,
                     words ? words : words_of_sqlite(q->c, p, rc, sqlite));
 }
 
-static int query_step(struct query *q, struct db_prep *p)
-{
-    int rc = sqlite3_step(p->handle);
-
-    /* Not all of SQLite heeds that something could not be read. */
-    return allowance_lost(q->allowance) ? SQLITE_INTERRUPT : rc;
-}
-
 /* The sink takes no more.  If the time was over while it waited for its reader, that is an
  * error as any other. */
 static void query_end_refused(struct query *q, const struct db_prep *p)
@@ -113,7 +105,8 @@ static void query_end_refused(struct query *q, const struct db_prep *p)
 /* Step to the end; rows go to the sink if this is the last piece of its string. */
 static bool query_run_rows(struct query *q, struct db_prep *p, bool last)
 {
-    int rc = query_step(q, p); /* first: it may find that the schema has changed */
+    /* first: it may find that the schema has changed */
+    int rc = allowance_step(q->allowance, p->handle);
 
     if (q->sink->basis) q->sink->basis->tables |= step_tables_of(p);
     if (rc != SQLITE_ROW && rc != SQLITE_DONE) {
@@ -136,7 +129,7 @@ static bool query_run_rows(struct query *q, struct db_prep *p, bool last)
                 return false;
             }
         }
-        rc = query_step(q, p);
+        rc = allowance_step(q->allowance, p->handle);
     }
     if (rc != SQLITE_DONE) {
         query_fail_sqlite(q, p, rc, true);

@@ -587,6 +587,14 @@ bool allowance_lost(struct db_allowance *a)
     return true;
 }
 
+int allowance_step(struct db_allowance *a, sqlite3_stmt *stmt)
+{
+    int rc = sqlite3_step(stmt);
+    bool succeeded = rc == SQLITE_ROW || rc == SQLITE_DONE;
+
+    return allowance_lost(a) || (succeeded && a->over) ? SQLITE_INTERRUPT : rc;
+}
+
 bool allowance_work(uint64_t bytes)
 {
     if (!here || !here->sqlite) return true;

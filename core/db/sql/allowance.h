@@ -30,6 +30,7 @@
 
 struct sqlite3;
 struct sqlite3_file;
+struct sqlite3_stmt;
 
 struct db_reads { /* of one database: the limits, and what all reads use together */
     uint64_t time_ns, memory; /* most that one may use; 0 = no limit */
@@ -161,6 +162,10 @@ bool allowance_over(struct db_allowance *a);
 bool allowance_over_or_waits(struct db_allowance *a);
 /* Has the state that it reads been taken from it?  Then nothing counts that it has read. */
 bool allowance_lost(struct db_allowance *a);
+/* sqlite3_step() for a read. A limit stops SQLite by failing an allocation or a page read.
+ * Some modules, such as FTS4, ignore that failure and return a wrong row, so a step that
+ * hit a limit never succeeds: it returns SQLITE_INTERRUPT. */
+int allowance_step(struct db_allowance *a, struct sqlite3_stmt *stmt);
 /* A step of the read at hand has gone through so many bytes.  False, from then on: it must
  * end, and is interrupted. */
 bool allowance_work(uint64_t bytes);
