@@ -330,8 +330,13 @@ def test_the_next_leader_goes_on_at_the_mark(cluster, directory, endpoint, brisk
     leader.kill()
     del endpoint.bodies[:]
     endpoint.says(200)
-    endpoint.wait_index(index)
-    assert endpoint.ids() == [2] and json.loads(endpoint.bodies[-1])["node_id"] != leader.id
+
+    def from_successor():
+        """The endpoint may still read a request that the old leader sent before it was killed."""
+        return [batch for batch in map(json.loads, list(endpoint.bodies)) if batch["node_id"] != leader.id]
+
+    wait_until(from_successor, "a batch from the new leader")
+    assert [(g["index"], e["new_row_id"]) for g in from_successor()[0]["payload"] for e in g["events"]] == [(index, 2)]
 
 
 @pytest.mark.parametrize("away", [False, pytest.param(True, marks=IN_SOAK)], ids=["here", "away-for-long"])
