@@ -228,8 +228,8 @@ def transact(tree):
     """A function that starts clients/transact.c on some nodes, and gives one that tells it a line."""
     program, started = compiled(tree, "transact"), []
 
-    def start(*nodes):
-        p = subprocess.Popen([program, ",".join("127.0.0.1:%d" % n.raft for n in nodes)], stdin=subprocess.PIPE,
+    def start(*nodes, timeout_ms=60000):
+        p = subprocess.Popen([program, ",".join("127.0.0.1:%d" % n.raft for n in nodes), str(timeout_ms)], stdin=subprocess.PIPE,
                              stdout=subprocess.PIPE, text=True, bufsize=1)
         started.append(p)
 

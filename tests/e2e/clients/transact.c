@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * librqlite's transactions, a line in and a line out, for test_librqlite.py.  One is begun when
- * none is there.
+ * none is there.  Arguments: NODES TIMEOUT_MS.
  *
  *     read SQL, write SQL, last SQL (with COMMIT), commit, rollback
  *     count N    add 1 to the counter with rqlite_transact(), which is disturbed N times
@@ -51,7 +51,7 @@ static enum rqlite_code count(struct rqlite_tx *tx, void *arg, struct rqlite_err
 
 int main(int argc, char **argv)
 {
-    struct rqlite_options o = {.nodes = argv[argc - 1], .timeout_ms = 60000};
+    struct rqlite_options o = {.nodes = argv[1], .timeout_ms = atoi(argv[argc - 1])};
     struct rqlite_tx *tx = NULL;
     struct rqlite *db;
     char line[256];
