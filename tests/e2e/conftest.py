@@ -4,6 +4,7 @@ RQLITED and RQLITE name other binaries than the build's; VARIANT names another b
 conditions, with a limit, and never for a while.
 """
 import base64
+import contextlib
 import ctypes
 import http.client
 import json
@@ -174,6 +175,7 @@ class Node:
     """One rqlited process and its data directory."""
 
     timeouts = CALM
+    last_response = None
     syncs = bool(os.environ.get("REAL_SYNCS"))  # it waits for the disk; see spare_the_disk()
 
     def __init__(self, directory, node_id="1"):
@@ -325,7 +327,9 @@ class Node:
         try:
             c.request(method, path, body, headers)
             r = c.getresponse()
-            return Answer(r.status, r.headers, r.read())
+            answer = Answer(r.status, r.headers, r.read())
+            self.last_response = repr(answer)
+            return answer
         finally:
             if connection is None:
                 c.close()
@@ -424,6 +428,16 @@ def pytest_runtest_protocol(item):
             f.write("%.2f %.2f %s\n" % (sum(after[:4]) - sum(before[:4]), after.elapsed - before.elapsed, item.nodeid[:200]))
 
 
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item):
+    """Add each node's last response and log lines to a failure, because the directories are removed afterwards."""
+    report = (yield).get_result()
+    for node in getattr(item, "nodes", ()) if report.failed else ():
+        with contextlib.suppress(OSError):
+            lines = [line[:300] for line in node.log().splitlines()[-15:]]
+            report.sections.append(("node " + node.id, "\n".join(["last response: %s" % node.last_response, *lines])))
+
+
 @pytest.fixture(scope="module", autouse=True)
 def timeouts_of_the_file(request):
     Node.timeouts = BRISK if request.module.__name__ in BRISK_FILES else CALM
@@ -444,9 +458,9 @@ def directory():
 
 
 @pytest.fixture
-def make_node(directory):
+def make_node(directory, request):
     """A function that makes nodes, which are not started yet."""
-    nodes = []
+    nodes = request.node.nodes = []
 
     def make(node_id="1"):
         where = os.path.join(directory, "node%d" % (len(nodes) + 1))
