@@ -185,6 +185,14 @@ def wait_equal_hashes(cluster):
     wait_until(equal, "equal effect hashes")
 
 
+def wait_content_check(cluster):
+    """Wait until nodes upgraded from format 1 have compared their rows and repaired any difference."""
+    wait_until(lambda: any(pathlib.Path(n.in_data("content-checked")).exists() for n in cluster.nodes), "the content check")
+    wait_equal_hashes(cluster)
+    for node in cluster.nodes:
+        node.wait_ready()
+
+
 def main():
     programs = {FIRST: f"{sys.argv[1]}/rqlited", SECOND: f"{sys.argv[2]}/rqlited"}
     FIXTURES.mkdir(exist_ok=True)

@@ -7,6 +7,8 @@ import time
 
 import pytest
 
+import releases
+
 HERE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "old_data")
 BUILDS = sorted({os.path.basename(f).split("-")[0] for f in glob.glob(os.path.join(HERE, "*-memory.tar.xz"))})
 
@@ -83,6 +85,9 @@ def test_a_cluster_of_an_earlier_build_goes_on(cluster, directory, addresses, bu
         node.wait_ready()
     cluster.wait_voters(3)
     cluster.wait_secret()  # which v1 did not have
+    if build == "v1":
+        # Nodes 2 and 3 replay ANALYZE, and their newer SQLite orders sqlite_stat1 differently. Node 1 steps down to be repaired.
+        releases.wait_content_check(cluster)
     leader = cluster.leader()
     check_content(leader)
     check_goes_on(leader)

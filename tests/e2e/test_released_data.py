@@ -117,10 +117,9 @@ def test_e6_equal_hashes_mean_equal_rows_after_an_upgrade(addresses, cluster, di
     expected = unpack(name, directory)
     cluster.nodes += [releases.place(cluster.make_node(i), directory) for i in "123"]
     releases.start_all(cluster)
-    wait_until(lambda: any(os.path.exists(n.in_data("content-checked")) for n in cluster.nodes), "the content check")
-    releases.wait_equal_hashes(cluster)
+    releases.wait_content_check(cluster)
     for node in cluster.nodes:
-        assert rows(node.wait_ready()) == expected
+        assert rows(node) == expected
     assert [node.id for node in cluster.nodes if "made anew" in node.log()] == repaired
 
 
