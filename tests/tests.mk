@@ -1,6 +1,6 @@
 # Tests, checks and benchmarks. The top Makefile includes this file if it exists.
 
-PACKAGES_BROWSER := chromium chromium-driver python3-selenium $(shell command -v node >/dev/null || echo nodejs)
+PACKAGES_BROWSER := chromium chromium-headless-shell chromium-driver python3-selenium $(shell command -v node >/dev/null || echo nodejs)
 PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev' clang-format python3 python3-pytest python3-venv sqlite3 \
             nghttp2-client curl git zip openssl python3-yaml python3-jsonschema dnsmasq-base iproute2 mold $(PACKAGES_BROWSER)
 

@@ -21,7 +21,8 @@ try:
 except ImportError:
     webdriver = None
 
-CHROMIUM, DRIVER = shutil.which("chromium"), shutil.which("chromedriver")
+# The headless shell is the same engine without the browser's own interface, which costs more CPU than the pages do.
+CHROMIUM, DRIVER = shutil.which("chromium-headless-shell") or shutil.which("chromium"), shutil.which("chromedriver")
 FILES = {"": "text/html; charset=utf-8", "static/console.css": "text/css; charset=utf-8",
          "static/console.js": "text/javascript; charset=utf-8", "static/sql.js": "text/javascript; charset=utf-8",
          "static/editor.js": "text/javascript; charset=utf-8", "static/transaction.js": "text/javascript; charset=utf-8",
@@ -151,18 +152,20 @@ class Browser:
     def __init__(self, directory, *arguments):
         options = Options()
         options.binary_location = CHROMIUM
+        if CHROMIUM.endswith("headless-shell"):
+            options.set_capability("browserName", "chrome-headless-shell")
         downloads = os.path.join(directory, "downloads")
         os.mkdir(downloads)
         for a in ("--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run",
                   "--disable-background-networking", "--disable-component-update", "--disable-sync",
                   "--disable-dev-shm-usage", "--user-data-dir=" + os.path.join(directory, "profile"),
-                  "--window-size=%d,%d" % SIZE, *arguments):
+                  "--remote-debugging-pipe", "--window-size=%d,%d" % SIZE, *arguments):
             options.add_argument(a)
-        options.add_experimental_option("prefs", {"download.default_directory": downloads})
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
         self.downloads = downloads
         self.expected = ()
         self.driver = webdriver.Chrome(options=options, service=Service(DRIVER))
+        self.driver.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": downloads})
 
     def open(self, node, tab="", login=""):
         self.driver.get("http://%s127.0.0.1:%d/console/%s" % (login, node.http, "#" + tab if tab else ""))
