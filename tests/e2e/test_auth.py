@@ -12,6 +12,7 @@ import pytest
 
 from certificates import Authority
 from conftest import BIN, PATIENCE, RQLITE, Cluster, basic, run, wait_until
+from test_lifecycle import cpu_ticks
 
 # crypt(3) of "secret"
 BCRYPT = "$2b$04$T6dYb0/u4KDETiwrs3fVmODIFh72wFWcxV1DNlI3KWZMuL160cDCW"
@@ -316,8 +317,10 @@ def test_guesses_leave_with_their_clients(guarded):
     for s in guesses:
         s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")  # a reset
         s.close()
-    stays.settimeout(20)
+    before = cpu_ticks(node)
+    stays.settimeout(2 * PATIENCE)  # hashing has a low priority, so only CPU time shows how much was hashed
     assert stays.recv(12) == b"HTTP/1.1 401"
+    assert cpu_ticks(node) - before < 10 * os.sysconf("SC_CLK_TCK")
 
 
 def test_entries_inherit_nothing(guarded):

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import test_grpc_wire as grpc
-from conftest import IN_SOAK, RQLITE, SANITIZED
+from conftest import IN_SOAK, RQLITE, SANITIZED, wait_until
 from test_big import LONG, peak
 
 MIB = 1 << 20
@@ -110,8 +110,15 @@ def test_node_with_little_address_space_writes_and_names_its_limits(node):
 def test_concurrent_reads_leave_address_space_for_writes(node):
     start_limited(node, 512).execute("CREATE TABLE t(a)")
 
+    def read():
+        """None if the node shed the read, which it does when others have waited for 2 seconds."""
+        sql = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT 200000) SELECT count(*) FROM n"
+        result, = node.post("/db/query", [sql]).results
+        return None if result.get("error", "").startswith("interrupted: all reader threads are busy") else result
+
     def read_and_write(_):
-        node.query("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT 200000) SELECT count(*) FROM n")
+        result = wait_until(read, "a read that is not shed")
+        assert result.get("values") == [[200000]], result
         node.execute("INSERT INTO t VALUES(1)")
 
     with ThreadPoolExecutor(32) as pool:

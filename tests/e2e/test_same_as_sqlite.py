@@ -63,6 +63,8 @@ def compare(node, plain, path, statements):
     if "inf" in repr(want) and "unsupported value" in answer.text:  # a read fails for that
         return
     for sql, w, g in zip(statements, want, answer.results):
+        if path == "/db/query" and "error" in g:  # a read that was preempted has streamed the rows before its error
+            g = {"error": g["error"]}
         more = "error" in w and g.get("error", "").startswith(w["error"] + ": ")  # what the limit is
         assert more or same(w, g), "%s\n%s" % (sql, difference(w, g))
 

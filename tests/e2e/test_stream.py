@@ -131,7 +131,7 @@ def failing(n):
 
 def test_an_error_before_the_first_bytes_is_told_as_ever(node):
     node.start()
-    result = node.post("/db/query", [failing(10), "SELECT 1"]).results
+    result = node.post("/db/query", [failing(1), "SELECT 1"]).results  # a late second row would start the stream
     assert result == [{"error": "integer overflow"}, {"columns": ["1"], "types": ["integer"], "values": [[1]]}]
     infinite = node.get(path("SELECT 9e999"))
     assert (infinite.status, infinite.text) == (500, "unsupported value: +Inf\n")
@@ -167,8 +167,12 @@ def test_a_row_that_came_long_before_the_error_does_not_hide_it(cluster, through
     slow = "SELECT i FROM (%s) WHERE i%%100000=1 OR i=%d AND abs(-9223372036854775808)" % (rows(1000000), 999999)
     result = node.get(path(slow)).results[0]
     assert result["error"] == "integer overflow"
-    late = node.get(path("SELECT i FROM (%s) WHERE i%%100000=1" % ENDLESS, "&db_timeout=1s")).results[0]
-    assert late["error"] == "query timeout" and late["values"][0] == [1]
+    for seconds in 1, 4, 16:  # the stream starts with a later row, which a starved node may not reach in time
+        late = node.get(path("SELECT i FROM (%s) WHERE i%%100000=1" % ENDLESS, "&db_timeout=%ds" % seconds)).results[0]
+        assert late["error"] == "query timeout"
+        if "values" in late:
+            break
+    assert late["values"][0] == [1]
 
 
 # A query is answered only when no other runs.
