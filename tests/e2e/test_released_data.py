@@ -7,7 +7,7 @@ import pytest
 
 import releases
 import test_old_data
-from conftest import IN_SOAK, ROOT, run, wait_until
+from conftest import IN_SOAK, ROOT, run
 from releases import FIRST, MODES, SECOND, files, rows, unpack
 from test_old_build import upgrade_under_writes
 
