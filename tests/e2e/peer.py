@@ -153,6 +153,8 @@ class Peer:
             f = self.read()
             if f is None or f[0] in kinds:
                 return f
+            if f[0] == PING and END in kinds:  # otherwise the node closes the connection during a slow call
+                self.send(frame(PONG, f[3]))
 
     def greeted(self):
         """The node's hello, or None: it refused, and self.refusal says why."""

@@ -629,7 +629,8 @@ def test_a_stranger_at_a_raft_address_is_not_told_a_password(make_node, users_fi
         context.load_cert_chain(shown.cert, shown.key)
     stranger = Listener(context)
     write_users(users_file, [ADMIN, user("joiner", "secret", "join")])
-    flags = ["-auth", users_file, "-join-as", "joiner", "-join", "127.0.0.1:%d" % stranger.port, "-join-attempts", "1"]
+    flags = ["-auth", users_file, "-join-as", "joiner", "-join", "127.0.0.1:%d" % stranger.port]
+    flags += ["-join-attempts", "3", "-join-interval", "10ms"]  # each attempt allows only 2 s for the TLS handshake
     if encrypted:
         pair = ca.issue("node")
         flags += ["-node-cert", pair.cert, "-node-key", pair.key, "-node-ca-cert", ca.cert]
