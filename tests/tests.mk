@@ -14,7 +14,7 @@ deps-console: ; @bash deploy/build/install-packages $(PACKAGES_BROWSER)
 deps-packaging: ## install dependencies of the image and package tests
 	@bash deploy/build/install-packages buildah mmdebstrap lintian procps systemd-container
 
-# For tests/e2e/test_upgrades.py: the same node with the SQLite that the system has.
+# For tests/e2e/upgrades/test_upgrades.py: the same node with the SQLite that the system has.
 $(BUILD)/tests/rqlited-system-sqlite: $(BUILD)/core/server/main.o $(filter-out $(SQLITE_LIB),$(NODE_ARCHIVES))
 	$(LINK) $(NODE_LIBS) -lsqlite3
 $(BUILD)/tests/rqlited-older-pin: $(BUILD)/core/server/main.o $(BUILD)/tests/lib/older_pin.o $(filter-out $(SQLITE_LIB),$(NODE_ARCHIVES))

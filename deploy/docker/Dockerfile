@@ -37,7 +37,7 @@ RUN make -j"$(nproc)" -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a buil
 
 FROM debian:12-slim
 # What the binaries are linked with, and libarchive, which the node loads to unpack extensions; wget is for health checks.
-# tests/e2e/test_deploy.py compares the list with the binaries.
+# tests/e2e/deploy/test_deploy.py compares the list with the binaries.
 RUN apt-get update \
     && apt-get install -y --no-install-recommends \
         ca-certificates hostname wget \

@@ -6,6 +6,7 @@ conditions, with a limit, and never for a while.
 import base64
 import contextlib
 import ctypes
+import glob
 import http.client
 import json
 import os
@@ -15,6 +16,7 @@ import signal
 import socket
 import struct
 import subprocess
+import sys
 import tempfile
 import time
 import urllib.parse
@@ -22,6 +24,9 @@ import urllib.parse
 import pytest
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
+E2E = os.path.join(ROOT, "tests", "e2e")
+# Test files import each other by name, so a name is unique across the subject directories.
+sys.path += sorted({os.path.dirname(path) for path in glob.glob(os.path.join(E2E, "*", "test_*.py"))})
 SHARED = os.path.join(ROOT, "..", "shared")
 VARIANT = os.environ.get("VARIANT") or "release"
 SANITIZED = VARIANT in ("asan", "tsan")

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Replaces core/db/engine/variant.c and db_sqlite_name(), so that a node with the system's
- * SQLite poses as a production build with an older pin (tests/e2e/test_upgrades.py). */
+ * SQLite poses as a production build with an older pin (tests/e2e/upgrades/test_upgrades.py). */
 #include <stdio.h>
 
 #include "core/db/engine/db.h"

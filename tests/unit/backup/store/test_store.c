@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* What every kind of store promises: of a directory, or of the one that the -auto-backup file
- * in STORE_CONFIG names (tests/e2e/test_backups.py). */
+ * in STORE_CONFIG names (tests/e2e/backup/test_backups.py). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

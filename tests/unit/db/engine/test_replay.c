@@ -5,7 +5,7 @@
  * they must have answered the same, and have the same effect hash.
  *
  * The requests are those of tests/e2e/sql_generator.py, in the file that REPLAY names;
- * tests/e2e/test_same_everywhere.py runs it so.
+ * tests/e2e/sql/test_same_everywhere.py runs it so.
  */
 #include "core/base/rand.h"
 #include "core/db/engine/internal.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The same records come, whether entries share transactions or not; and no entry can tell that there
- * is a tap.  That the records are right is for tests/e2e/test_changes.py.  DB_SEED, DB_SEEDS.
+ * is a tap.  That the records are right is for tests/e2e/changes/test_changes.py.  DB_SEED, DB_SEEDS.
  */
 #include "core/base/io.h"
 #include "core/db/engine/internal.h"

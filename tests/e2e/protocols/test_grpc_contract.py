@@ -4,10 +4,10 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from conftest import ROOT
+from conftest import E2E, ROOT
 from protobuf_wire import decode, select
 
-PUBLISHED = set(Path(__file__).with_name("grpc-contract.txt").read_text(encoding="ascii").splitlines())
+PUBLISHED = set(Path(E2E, "grpc-contract.txt").read_text(encoding="ascii").splitlines())
 # Names and numbers in this file are those of google/protobuf/descriptor.proto.
 TYPES = ("", "double", "float", "int64", "uint64", "int32", "fixed64", "fixed32", "bool", "string", "group", "message", "bytes",
          "uint32", "enum", "sfixed32", "sfixed64", "sint32", "sint64")

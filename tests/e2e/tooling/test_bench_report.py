@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-sys.path.append(str(Path(__file__).parents[1] / "bench"))
+sys.path.append(str(Path(__file__).parents[2] / "bench"))
 from compare import command, postgres  # noqa: E402
 from compare.results import OURS, POSTGRES, RATE, RELEASE, Row, growth, percentile, table  # noqa: E402
 from compare.run import interleave  # noqa: E402
@@ -73,6 +73,6 @@ def test_the_other_modes_keep_their_arguments(mode, only, compares):
 
 
 def test_make_bench_installs_missing_build_dependencies(tmp_path):
-    plan = subprocess.check_output(["make", "--dry-run", "bench", "MAKE=true"], cwd=Path(__file__).parents[2], text=True,
+    plan = subprocess.check_output(["make", "--dry-run", "bench", "MAKE=true"], cwd=Path(__file__).parents[3], text=True,
                                    env={"PATH": "/usr/bin:/bin", "PKG_CONFIG_LIBDIR": str(tmp_path)})
     assert plan.index("install-packages build-essential") < plan.index("bench.py")

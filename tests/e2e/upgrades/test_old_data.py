@@ -8,8 +8,9 @@ import time
 import pytest
 
 import releases
+from conftest import E2E
 
-HERE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "old_data")
+HERE = os.path.join(E2E, "old_data")
 BUILDS = sorted({os.path.basename(f).split("-")[0] for f in glob.glob(os.path.join(HERE, "*-memory.tar.xz"))})
 
 

@@ -11,7 +11,7 @@ import pytest
 
 import toolbox
 from certificates import Authority
-from conftest import IN_SOAK, PATIENCE, die_with_us, free_ports, read_all, run, wait_until
+from conftest import E2E, IN_SOAK, PATIENCE, die_with_us, free_ports, read_all, run, wait_until
 
 FAILED = "error exporting metrics: "
 OFTEN, NEVER = ("-otlp-interval", "50ms"), ("-otlp-interval", "1h")
@@ -49,7 +49,7 @@ class Collector:
         python = toolbox.python_with("otlp", "grpcio", "opentelemetry-proto")
         self.ca, self.path = Authority(directory), os.path.join(directory, "requests")
         pair = self.ca.issue("collector", sans="IP:127.0.0.1")
-        self.process = subprocess.Popen([python, os.path.join(os.path.dirname(__file__), "otlp_collector.py"), self.path,
+        self.process = subprocess.Popen([python, os.path.join(E2E, "otlp_collector.py"), self.path,
                                          self.ca.cert, pair.cert, pair.key], stdout=subprocess.PIPE, preexec_fn=die_with_us)
         self.ports = json.loads(self.process.stdout.readline())
 

@@ -1,6 +1,6 @@
 # A script ends as it does in the sqlite3 shell, or with status 1 and as it would if it were cut off behind one of its lines.
 #
-#     ROUNDS=5000 SEED=7 python3 -m pytest tests/e2e/test_shell_as_sqlite3.py -k random
+#     ROUNDS=5000 SEED=7 python3 -m pytest tests/e2e/cli/test_shell_as_sqlite3.py -k random
 import os
 import random
 import shutil

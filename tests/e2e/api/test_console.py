@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from conftest import IN_SOAK, wait_until
+from conftest import E2E, IN_SOAK, wait_until
 
 try:
     from selenium import webdriver
@@ -50,7 +50,7 @@ def by_console(expression, value):
     """What sql.js makes of a value, which the expression calls `it`."""
     if not shutil.which("node"):
         pytest.skip("needs Node.js")
-    script = os.path.join(os.path.dirname(__file__), "../../gateway/console/sql.js")
+    script = os.path.join(E2E, "../../gateway/console/sql.js")
     ask = "const it = JSON.parse(require('fs').readFileSync(0)); console.log(JSON.stringify(%s))" % expression
     with open(script) as f:
         done = subprocess.run(["node", "-e", f.read() + ask], input=json.dumps(value).encode(), capture_output=True, check=True)

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from conftest import SANITIZED, wait_until
+from conftest import E2E, SANITIZED, wait_until
 from test_history import Backup, Model
 
 pytestmark = pytest.mark.skipif(SANITIZED, reason="a sanitizer wants to be the first library that is loaded")
@@ -19,7 +19,7 @@ YEAR = 365 * 24 * 3600
 @pytest.fixture(scope="session")
 def library(tmp_path_factory):
     path = str(tmp_path_factory.mktemp("clock") / "wrong_clock.so")
-    source = os.path.join(os.path.dirname(__file__), "wrong_clock.c")
+    source = os.path.join(E2E, "wrong_clock.c")
     subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-D_GNU_SOURCE", "-o", path, source, "-ldl"], check=True)
     return path
 

@@ -1,6 +1,6 @@
 """Names that programs rely on. The lists in released/ may only grow; at a release, add its names with
 
-    python3 tests/e2e/test_released_interfaces.py
+    PYTHONPATH=tests/e2e python3 tests/e2e/upgrades/test_released_interfaces.py
 
 Routes are added by hand, each with the status of an empty request to a single node.
 """

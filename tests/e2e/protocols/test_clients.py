@@ -20,9 +20,9 @@ import xml.etree.ElementTree
 import pytest
 
 import toolbox
-from conftest import IN_SOAK, PATIENCE, ROOT, SHARED, Cluster, die_with_us, wait_until
+from conftest import E2E, IN_SOAK, PATIENCE, ROOT, SHARED, Cluster, die_with_us, wait_until
 
-CLIENTS = os.path.join(os.path.dirname(__file__), "clients")
+CLIENTS = os.path.join(E2E, "clients")
 TABLES = ("Genre", "Artist", "Album", "Track")
 SQLALCHEMY = ("SQLAlchemy==2.0.36", "sqlalchemy-rqlite==2.0", "pyrqlite==2.2.3")
 WITH_ADAPTER = dict(os.environ, PYTHONPATH=os.pathsep.join([os.path.join(ROOT, "clients", "python"), CLIENTS]))

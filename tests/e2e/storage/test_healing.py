@@ -14,7 +14,7 @@ import uuid
 
 import pytest
 
-from conftest import SANITIZED, run, wait_until
+from conftest import E2E, SANITIZED, run, wait_until
 
 QUICK = ["-on-disk", "-raft-timeout", "300ms", "-raft-election-timeout", "300ms", "-raft-leader-lease-timeout", "200ms"]
 
@@ -47,7 +47,7 @@ def wait_healed(cluster, *nodes):
 
 def build_library(name, directory):
     library = os.path.join(directory, name + ".so")
-    subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-D_GNU_SOURCE", "-o", library, os.path.join(os.path.dirname(__file__), name + ".c"), "-ldl"],
+    subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-D_GNU_SOURCE", "-o", library, os.path.join(E2E, name + ".c"), "-ldl"],
                    check=True)
     return library
 

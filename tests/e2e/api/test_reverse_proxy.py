@@ -9,7 +9,7 @@ import pytest
 import buckets
 import test_console
 import toolbox
-from conftest import Answer, free_ports, wait_until
+from conftest import E2E, Answer, free_ports, wait_until
 from test_other_origins import shared  # noqa: F401 (a fixture)
 
 PROXIES = {"default": "", "host": "proxy_set_header Host $host;",
@@ -99,7 +99,7 @@ def test_kubernetes_service_names_are_served(shared):
 
 
 def test_go_client_follows_a_redirect_to_the_leader(cluster):
-    program = toolbox.go_program("redirect", os.path.join(os.path.dirname(__file__), "clients", "redirect"))
+    program = toolbox.go_program("redirect", os.path.join(E2E, "clients", "redirect"))
     cluster.start(2)
     url = f"http://127.0.0.1:{cluster.follower().http}/db/query?redirect&q=SELECT+1"
     status, host, body = subprocess.check_output([program, url], text=True).split(" ", 2)
