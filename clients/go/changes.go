@@ -7,8 +7,11 @@ import (
 	"database/sql"
 	"errors"
 	"strings"
+	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+	"rqlited/internal/rpc"
 	pb "rqlited/rqlitev1"
 )
 
@@ -36,9 +39,10 @@ type ChangeOptions struct {
 type ChangeStream struct {
 	ctx        context.Context
 	cancel     context.CancelFunc
+	mutex      sync.Mutex // makes Close wait for the read that it interrupts
 	transport  *transport
 	request    *pb.ChangesRequest
-	stream     pb.Database_ChangesClient
+	stream     *rpc.Call
 	pending    []*pb.Change
 	position   uint64
 	inSnapshot bool
@@ -105,11 +109,18 @@ func (s *ChangeStream) Position() (position uint64, ok bool) {
 // Close ends the subscription.
 func (s *ChangeStream) Close() error {
 	s.cancel()
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	if s.stream != nil {
+		s.stream.Cancel()
+	}
 	s.transport.disconnect()
 	return nil
 }
 
 func (s *ChangeStream) receive() error {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
 	s.position = s.request.GetSince()
 	for tried := 1; ; tried++ {
 		err := s.transport.retry(s.ctx, false, s.read)
@@ -125,16 +136,27 @@ func (s *ChangeStream) read() error {
 		if s.inSnapshot {
 			return errors.New("rqlited: the snapshot was interrupted; discard its rows and subscribe again")
 		}
-		stream, err := pb.NewDatabaseClient(s.transport.channel).Changes(s.transport.authorize(s.ctx), s.request)
-		if err != nil {
-			return callError(err, nil)
+		if err := s.transport.connect(s.ctx); err != nil {
+			return err
 		}
-		s.stream, s.skip = stream, s.partial
+		request, err := proto.Marshal(s.request)
+		if err != nil {
+			return err
+		}
+		s.stream, s.skip = s.transport.start(s.ctx, pb.Database_Changes_FullMethodName, request), s.partial
 	}
-	message, err := s.stream.Recv()
+	if s.stream.MaxSilence = s.transport.maxSilence; s.inSnapshot {
+		s.stream.MaxSilence = longSilence
+	}
+	message := &pb.ChangesResponse{}
+	encoded, err := s.stream.Receive(s.ctx)
+	if err == nil {
+		err = proto.Unmarshal(encoded, message)
+	}
 	if err != nil {
 		defer func() { s.stream = nil }()
-		return callError(err, s.stream.Trailer())
+		s.stream.Cancel()
+		return callError(err, s.stream)
 	}
 	s.accept(message)
 	return nil

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 	pb "rqlited/rqlitev1"
 )
 
@@ -76,24 +76,25 @@ func (c *conn) request(ctx context.Context, s *statement, args []driver.NamedVal
 }
 
 func (c *conn) call(ctx context.Context, query bool, request *pb.Request) (*rows, error) {
-	callContext, cancel := context.WithCancel(c.authorize(ctx))
-	var stream grpc.ClientStream
-	var err error
-	if client := pb.NewDatabaseClient(c.channel); query {
-		stream, err = client.Query(callContext, request)
-	} else {
-		stream, err = client.Execute(callContext, request)
+	message, err := proto.Marshal(request)
+	if err == nil {
+		err = c.connect(ctx)
 	}
-	r := &rows{ctx: ctx, cancel: cancel, stream: stream}
 	if err != nil {
-		err = callError(err, nil)
-	} else {
-		err = r.receive(!query || request.Begin || c.tx.token != "")
+		return nil, err
 	}
-	if err != nil || r.stream == nil {
-		cancel()
+	method := pb.Database_Execute_FullMethodName
+	if query {
+		method = pb.Database_Query_FullMethodName
 	}
-	return r, err
+	call := c.start(ctx, method, message)
+	r := &rows{ctx: ctx, call: call}
+	if err := r.receive(!query || request.Begin || c.tx.token != ""); err != nil {
+		return nil, err
+	}
+	c.noteLeader(call, request.Level)
+	call.MaxSilence = longSilence
+	return r, nil
 }
 
 func (c *conn) route(ctx context.Context, s *statement, request *pb.Request) (*rows, error) {
@@ -149,9 +150,9 @@ func (c *conn) run(ctx context.Context, s *statement, args []driver.NamedValue) 
 	case s.verb == "SAVEPOINT" && !open:
 		return nil, errors.New("rqlited: SAVEPOINT needs an open transaction; use BeginTx")
 	case s.verb == "COMMIT" && open && !c.tx.managed:
-		return &rows{cancel: func() {}}, tx{c, ctx}.Commit()
+		return &rows{}, tx{c, ctx}.Commit()
 	case s.verb == "ROLLBACK" && open && !c.tx.managed:
-		return &rows{cancel: func() {}}, tx{c, ctx}.Rollback()
+		return &rows{}, tx{c, ctx}.Rollback()
 	case s.verb == "PRAGMA" && len(s.tokens) > 3 && strings.EqualFold(s.tokens[1], "busy_timeout"):
 		if wait, err := parseWait(s.tokens[3] + "ms"); err == nil {
 			c.busyTimeout = wait

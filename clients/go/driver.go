@@ -12,7 +12,6 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
-	"sync/atomic"
 )
 
 func init() { sql.Register("rqlited", Driver{}) }
@@ -48,12 +47,12 @@ func NewConnector(config Config) driver.Connector {
 	if config.RetryTimeout == 0 {
 		config.RetryTimeout = defaultRetryTimeout
 	}
-	return &connector{Config: config}
+	return &connector{Config: config, hosts: newHostList(config.Hosts)}
 }
 
 type connector struct {
 	Config
-	lastHost atomic.Int32 // new connections start at the host that responded last
+	hosts *hostList
 }
 
 func (c *connector) Driver() driver.Driver { return Driver{c} }

@@ -5,11 +5,9 @@ package rqlited
 import (
 	"errors"
 	"strconv"
-	"strings"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
+	"rqlited/internal/rpc"
 )
 
 // The kinds of *Error, for errors.Is.
@@ -43,6 +41,7 @@ type Error struct {
 	ExtendedCode int // such as 2067 for SQLITE_CONSTRAINT_UNIQUE
 	Message      string
 	kind, cause  error
+	network      error // why the call ended without a status
 }
 
 func (e *Error) Error() string { return "rqlited: " + e.Message }
@@ -70,13 +69,27 @@ var rejections = map[codes.Code]error{
 	codes.OutOfRange:       ErrPositionUnavailable,
 }
 
-func callError(err error, trailer metadata.MD) *Error {
-	e := &Error{Message: status.Convert(err).Message(), kind: ErrOutcomeUnknown}
-	switch strings.Join(trailer.Get("rqlite-error"), "") {
+func networkError(err error) *Error {
+	switch err {
+	case rpc.ErrRefused:
+		return &Error{Message: err.Error(), kind: ErrUnavailable, network: err}
+	case rpc.HTTPStatus("413"):
+		return &Error{Message: "the request is too large (HTTP status 413); send less at once, or raise the proxy's limit", network: err}
+	}
+	return &Error{Message: err.Error(), kind: ErrOutcomeUnknown, network: err}
+}
+
+func callError(err error, call *rpc.Call) *Error {
+	status, ok := err.(*rpc.Status)
+	if !ok {
+		return networkError(err)
+	}
+	e := &Error{Message: status.Message, kind: ErrOutcomeUnknown}
+	switch call.Trailer("rqlite-error") {
 	case "NOT_EXECUTED":
 		e.kind = ErrUnavailable
 	case "REJECTED":
-		e.kind = rejections[status.Code(err)]
+		e.kind = rejections[codes.Code(status.Code)]
 	case "CONFLICT":
 		e.kind = ErrConflict
 	case "EXECUTED":
@@ -84,7 +97,7 @@ func callError(err error, trailer metadata.MD) *Error {
 	case "LOCKED":
 		return sqliteError(sqliteBusy, e.Message)
 	case "ROLLED_BACK":
-		code, _ := strconv.Atoi(strings.Join(trailer.Get("rqlite-sqlite-code"), ""))
+		code, _ := strconv.Atoi(call.Trailer("rqlite-sqlite-code"))
 		return sqliteError(code, e.Message)
 	}
 	return e

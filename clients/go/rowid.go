@@ -46,14 +46,14 @@ func (c *conn) withRowid(s *statement) string {
 func (c *conn) trackRowid(s *statement, r *rows) {
 	if s.verb == "" || s.inserts() && len(r.columns) > 0 {
 		c.lastRowid = 0
-	} else if s.inserts() && len(r.batches) > 0 && r.batches[0].RowsAffected > 0 {
-		if id := r.batches[0].LastInsertId; id != 0 || !upsert.MatchString(s.sql) {
+	} else if s.inserts() && len(r.batches) > 0 && r.batches[0].rowsAffected > 0 {
+		if id := r.batches[0].lastInsertID; id != 0 || !upsert.MatchString(s.sql) {
 			c.lastRowid = id
 		}
 	}
 	if s.usesRowid {
-		for _, column := range r.columns {
-			column.Name = rewrittenRowid.ReplaceAllString(column.Name, "$1")
+		for i, column := range r.columns {
+			r.columns[i].name = rewrittenRowid.ReplaceAllString(column.name, "$1")
 		}
 	}
 }

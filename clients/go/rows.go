@@ -4,59 +4,71 @@ package rqlited
 
 import (
 	"context"
-	"database/sql"
 	"database/sql/driver"
 	"errors"
 	"io"
-	"reflect"
-	"strings"
 
-	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+	"rqlited/internal/rpc"
 	pb "rqlited/rqlitev1"
 )
 
 // rows is the response stream of one call.
 type rows struct {
 	ctx     context.Context
-	cancel  context.CancelFunc
-	stream  grpc.ClientStream // nil after the status OK
+	call    *rpc.Call // nil after the status OK
 	session *pb.Session
-	batches []*pb.Result
-	columns []*pb.Column
-	isTime  []bool
+	batches []batch
+	columns
 }
 
 // receive buffers one message, or all. The status is always read with the last
 // message, so a complete call is not cancelled.
-func (r *rows) receive(all bool) error {
+func (r *rows) receive(all bool) *Error {
 	for {
-		var message pb.Response
-		if err := r.stream.RecvMsg(&message); err == io.EOF {
-			r.stream = nil
+		message, err := r.call.Receive(r.ctx)
+		if err == io.EOF && r.session != nil {
+			r.call = nil
 			return nil
-		} else if err != nil {
-			return callError(err, r.stream.Trailer())
 		}
-		r.batches, r.session = append(r.batches, message.Results...), message.Session
+		if err == io.EOF || err == nil && !r.parse(message) {
+			err = errMalformed
+		}
+		if err != nil {
+			r.call.Cancel()
+			return callError(err, r.call)
+		}
 		if !all && r.session == nil {
 			return nil
 		}
 	}
 }
 
-// start reads the columns, and returns any statement error that has arrived.
-func (r *rows) start() error {
-	for _, batch := range r.batches {
-		if e := batch.Error; e != nil {
-			return sqliteError(int(e.SqliteCode), e.Message)
-		}
-		if r.columns == nil {
-			r.columns = batch.Columns
+func (r *rows) parse(message []byte) (ok bool) {
+	f := fields{rest: message}
+	for f.next() {
+		switch f.tag {
+		case 1<<3 | delimited:
+			var b batch
+			if f.bad = !b.parse(f.bytes); r.columns == nil {
+				r.columns = b.columns
+			}
+			f.bad = f.bad || len(b.kinds) > 0 && (len(r.columns) == 0 || len(b.kinds)%len(r.columns) != 0)
+			r.batches = append(r.batches, b)
+		case 2<<3 | delimited:
+			r.session = &pb.Session{}
+			f.bad = proto.Unmarshal(f.bytes, r.session) != nil
 		}
 	}
-	for i := range r.columns {
-		name := r.ColumnTypeDatabaseTypeName(i)
-		r.isTime = append(r.isTime, name == "DATE" || name == "DATETIME" || name == "TIMESTAMP")
+	return !f.bad
+}
+
+// start returns any statement error that has arrived.
+func (r *rows) start() error {
+	for i := range r.batches {
+		if e := r.batches[i].err; e != nil {
+			return e
+		}
 	}
 	return nil
 }
@@ -65,19 +77,18 @@ func (r *rows) start() error {
 func (r *rows) advance() error {
 	for {
 		switch {
-		case len(r.batches) > 0 && len(r.batches[0].PackedRows.GetKinds()) > 0:
+		case len(r.batches) > 0 && len(r.batches[0].kinds) > 0:
 			return nil
 		case len(r.batches) > 0:
-			if e := shift(&r.batches).Error; e != nil {
-				return sqliteError(int(e.SqliteCode), e.Message)
+			if e := shift(&r.batches).err; e != nil {
+				return e
 			}
-		case r.stream == nil:
+		case r.call == nil:
 			return io.EOF
 		default:
-			var e *Error
-			if errors.As(r.receive(false), &e) {
+			if e := r.receive(false); e != nil {
 				message := "the result is incomplete; run the query again: " + e.Message
-				return &Error{Message: message, kind: ErrUnavailable, cause: contextError(r.ctx)}
+				return &Error{Message: message, kind: ErrUnavailable, cause: rpc.ContextError(r.ctx)}
 			}
 		}
 	}
@@ -88,7 +99,7 @@ func (r *rows) Next(dest []driver.Value) error {
 		return err
 	}
 	for i := range dest {
-		if dest[i] = shiftPacked(r.batches[0].PackedRows); r.isTime[i] {
+		if dest[i] = r.batches[0].shift(); r.columns[i].isTime {
 			dest[i] = parseTime(dest[i])
 		}
 	}
@@ -96,41 +107,10 @@ func (r *rows) Next(dest []driver.Value) error {
 }
 
 func (r *rows) Close() error {
-	r.cancel()
+	if r.call != nil {
+		r.call.Cancel()
+	}
 	return nil
-}
-
-func (r *rows) Columns() []string {
-	names := make([]string, len(r.columns))
-	for i, column := range r.columns {
-		names[i] = column.Name
-	}
-	return names
-}
-
-func (r *rows) ColumnTypeDatabaseTypeName(i int) string {
-	name, _, _ := strings.Cut(r.columns[i].DeclaredType, "(")
-	return strings.ToUpper(strings.TrimSpace(name))
-}
-
-// ColumnTypeScanType follows https://sqlite.org/datatype3.html#determination_of_column_affinity.
-func (r *rows) ColumnTypeScanType(i int) reflect.Type {
-	has := func(part string) bool { return strings.Contains(r.ColumnTypeDatabaseTypeName(i), part) }
-	switch {
-	case r.isTime[i]:
-		return reflect.TypeOf(sql.NullTime{})
-	case has("INT"):
-		return reflect.TypeOf(sql.NullInt64{})
-	case has("CHAR"), has("CLOB"), has("TEXT"):
-		return reflect.TypeOf(sql.NullString{})
-	case has("BLOB"):
-		return reflect.TypeOf([]byte{})
-	case has("REAL"), has("FLOA"), has("DOUB"):
-		return reflect.TypeOf(sql.NullFloat64{})
-	case has("BOOL"):
-		return reflect.TypeOf(sql.NullBool{})
-	}
-	return reflect.TypeOf(new(any)).Elem()
 }
 
 type result struct {

@@ -38,7 +38,7 @@ func (s stmt) ExecContext(ctx context.Context, args []driver.NamedValue) (driver
 	defer r.Close()
 	out := result{returning: s.changesRows() && len(r.columns) > 0}
 	if len(r.batches) > 0 && (s.changesRows() || s.verb == "") {
-		out.lastInsertID, out.rowsAffected = r.batches[0].LastInsertId, r.batches[0].RowsAffected
+		out.lastInsertID, out.rowsAffected = r.batches[0].lastInsertID, r.batches[0].rowsAffected
 	}
 	row := make([]driver.Value, len(r.columns))
 	for {

@@ -11,74 +11,117 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/credentials/insecure"
-	health "google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/keepalive"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
+	"rqlited/internal/rpc"
+)
+
+const (
+	// A silent node is abandoned quickly only if the request can be retried.
+	shortSilence = 3 * time.Second
+	longSilence  = 20 * time.Second
+	// The time allowed for a move to the leader, and the minimum between two.
+	moveTime = time.Second
 )
 
 // A transport is a channel to one node at a time.
 type transport struct {
 	*connector
-	host    int
-	channel *grpc.ClientConn // nil after a failure
+	host       int
+	channel    *rpc.Conn // nil after a failure
+	maxSilence time.Duration
+	leader     string // as named by the current node
+	movedAt    time.Time
 }
 
 func newTransport(c *connector) *transport {
-	return &transport{connector: c, host: int(c.lastHost.Load())}
+	return &transport{connector: c, host: int(c.hosts.last.Load()), maxSilence: shortSilence}
 }
 
-// connect finds a node that responds. Probing first keeps a refused connection
-// from making the outcome of a write unknown.
+// connect finds a node that responds.
 func (t *transport) connect(ctx context.Context) error {
-	if t.channel != nil {
+	if t.leader != "" {
+		t.moveToLeader(ctx)
+	}
+	if t.channel != nil && !t.hosts.avoided(t.host) && t.channel.Usable(ctx) {
 		return nil
 	}
+	t.disconnect()
 	var failures []string
-	for range t.Hosts {
-		err := t.probe(ctx)
-		if err != nil {
-			failures = append(failures, t.Hosts[t.host]+": "+status.Convert(err).Message())
-			t.nextHost()
-		}
-		t.lastHost.Store(int32(t.host))
+	for _, host := range t.hosts.from(t.host) {
+		err := t.moveTo(ctx, host)
 		if err == nil {
 			return nil
 		}
-		if contextError(ctx) != nil {
+		failures = append(failures, t.Hosts[host]+": "+err.Error())
+		if rpc.ContextError(ctx) != nil {
 			break
 		}
 	}
 	message := "cannot connect to a node's HTTP port: " + strings.Join(failures, "; ")
-	return &Error{Message: message, kind: ErrUnavailable, cause: contextError(ctx)}
+	return &Error{Message: message, kind: ErrUnavailable, cause: rpc.ContextError(ctx)}
 }
 
-func (t *transport) probe(ctx context.Context) (err error) {
-	security := insecure.NewCredentials()
-	if t.TLS != nil {
-		security = credentials.NewTLS(t.TLS)
+// moveTo replaces the channel if the host passes a health check. Without the
+// check, a proxy whose node is down would make the outcome of a write unknown.
+func (t *transport) moveTo(parent context.Context, host int) error {
+	ctx, cancel := context.WithTimeout(parent, t.ConnectTimeout)
+	defer cancel()
+	started, authorization := time.Now(), ""
+	if t.User != "" {
+		authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(t.User+":"+t.Password))
 	}
-	t.channel, err = grpc.NewClient("passthrough:///"+t.Hosts[t.host],
-		grpc.WithTransportCredentials(security),
-		grpc.WithNoProxy(),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 10 * time.Second}))
+	channel, err := rpc.Dial(ctx, t.Hosts[host], t.TLS, authorization)
+	if err == nil {
+		check := channel.Start(ctx, "/grpc.health.v1.Health/Check", appendString(nil, 1, "liveness"), t.ConnectTimeout)
+		if err = check.Finish(ctx); err != nil {
+			channel.Release()
+		}
+	}
 	if err != nil {
+		// A caller's short deadline is too little evidence to move established connections.
+		if waited := time.Since(started); waited > moveTime/2 || waited >= t.ConnectTimeout {
+			t.hosts.markSilent(host)
+		}
+		if host == t.host {
+			t.host = (host + 1) % len(t.Hosts)
+			t.hosts.last.Store(int32(t.host))
+		}
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, t.ConnectTimeout)
+	t.disconnect()
+	t.host, t.channel = host, channel
+	t.hosts.markResponsive(host)
+	return nil
+}
+
+// noteLeader makes the next request go to the leader, unless the read level shows that the node was chosen on purpose.
+func (t *transport) noteLeader(call *rpc.Call, level Level) {
+	if len(t.Hosts) > 1 && level != None && level != Auto && t.Level != None && t.Level != Auto {
+		t.leader = call.Trailer(leaderTrailer)
+	}
+}
+
+// moveToLeader uses only listed hosts, and keeps the current node if the leader is unreachable.
+func (t *transport) moveToLeader(ctx context.Context) {
+	leader := t.leader
+	if t.leader = ""; time.Since(t.movedAt) < moveTime {
+		return
+	}
+	limit := moveTime
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline)/4 < limit {
+		limit = time.Until(deadline) / 4 // the rest is for the request
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	_, err = health.NewHealthClient(t.channel).Check(ctx, &health.HealthCheckRequest{Service: "liveness"})
-	return err
+	if host := t.hosts.find(ctx, leader); host != noHost && host != t.host && !t.hosts.avoided(host) {
+		_ = t.moveTo(ctx, host)
+	}
+	t.movedAt = time.Now()
 }
 
 func (t *transport) disconnect() {
 	if t.channel != nil {
-		t.channel.Close()
-		t.channel = nil
+		t.channel.Release()
+		t.channel, t.leader = nil, ""
 	}
 }
 
@@ -87,27 +130,25 @@ func (t *transport) nextHost() {
 	t.host = (t.host + 1) % len(t.Hosts)
 }
 
-// authorize replaces the context's outgoing metadata, which may hold credentials for another service.
-func (t *transport) authorize(ctx context.Context) context.Context {
-	md := metadata.MD{}
-	if t.User != "" {
-		md.Set("authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(t.User+":"+t.Password)))
-	}
-	return metadata.NewOutgoingContext(ctx, md)
+func (t *transport) start(ctx context.Context, method string, request []byte) *rpc.Call {
+	return t.channel.Start(ctx, method, request, t.maxSilence)
 }
 
-// retry runs attempt, which must be safe to repeat, on one node after another
+// retry runs attempt, which must connect and be safe to repeat, on one node after another
 // until its outcome is known. commits says whether it can apply a write.
 func (t *transport) retry(ctx context.Context, commits bool, attempt func() error) error {
+	if cause := rpc.ContextError(ctx); cause != nil {
+		return &Error{Message: ErrUnavailable.Error() + ": " + cause.Error(), kind: ErrUnavailable, cause: cause}
+	}
+	if t.maxSilence = shortSilence; t.RetryTimeout < 0 {
+		t.maxSilence = longSilence
+	}
 	var deadline time.Time
 	outcome := ErrUnavailable
 	for failures := 0; ; failures++ {
-		err := t.connect(ctx)
-		if err == nil {
-			err = attempt()
-		}
-		var e *Error
-		if !errors.As(err, &e) || e.Code != 0 || e.kind == ErrConflict || e.kind == ErrResultsLost {
+		err := attempt()
+		e, ok := err.(*Error)
+		if !ok || e.Code != 0 || e.kind == ErrConflict || e.kind == ErrResultsLost {
 			return err
 		}
 		transient := e.kind == ErrUnavailable || e.kind == ErrOutcomeUnknown
@@ -120,21 +161,21 @@ func (t *transport) retry(ctx context.Context, commits bool, attempt func() erro
 		}
 		if failures == 0 {
 			deadline = time.Now().Add(t.RetryTimeout)
+			if e.network == rpc.ErrRefused { // routine, for example after the server's idle timeout
+				t.disconnect()
+				continue
+			}
+		}
+		if errors.Is(e.network, rpc.ErrSilent) {
+			t.hosts.markSilent(t.host)
+			t.maxSilence *= 2 // on a slow link, a ping waits behind the request
 		}
 		t.nextHost()
 		backoff(ctx, failures)
-		if cause := contextError(ctx); cause != nil || !transient || time.Now().After(deadline) {
+		if cause := rpc.ContextError(ctx); cause != nil || !transient || time.Now().After(deadline) {
 			return &Error{Message: outcome.Error() + ": " + e.Message, kind: outcome, cause: cause}
 		}
 	}
-}
-
-// contextError is ctx.Err, also when gRPC noticed the deadline before the context's timer fired.
-func contextError(ctx context.Context) error {
-	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
-		return context.DeadlineExceeded
-	}
-	return ctx.Err()
 }
 
 func backoff(ctx context.Context, failures int) {

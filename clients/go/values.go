@@ -72,23 +72,6 @@ func shift[T any](list *[]T) (first T) {
 	return first
 }
 
-// shiftPacked removes the next value. A kind is the field number of the value's list.
-func shiftPacked(p *pb.PackedRows) driver.Value {
-	switch shift(&p.Kinds) {
-	case 1:
-		return shift(&p.Integers)
-	case 2:
-		return shift(&p.Reals)
-	case 3:
-		return shift(&p.Texts)
-	case 4:
-		return shift(&p.Blobs)
-	case 5:
-		return string(shift(&p.RawTexts))
-	}
-	return nil
-}
-
 // parseTime converts text in one of SQLite's date formats, and leaves other values as they are.
 func parseTime(value driver.Value) driver.Value {
 	if text, ok := value.(string); ok {

@@ -25,6 +25,10 @@ def module(tmp_path_factory):
     return copy
 
 
+def names_in(*files):
+    return [name for file in files for name in re.findall(r"^func (Test\w+)", (SOURCE / file).read_text(), re.M)]
+
+
 def run(module, name, address, meanwhile=lambda process: None):
     with subprocess.Popen([module / "tests", "-test.v", f"-test.run=^{name}$", f"-test.timeout={2 * PATIENCE}s", "-address", address],
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
@@ -35,9 +39,14 @@ def run(module, name, address, meanwhile=lambda process: None):
     assert process.returncode == 0 and f"--- PASS: {name}" in output
 
 
-@pytest.mark.parametrize("name", re.findall(r"^func (Test\w+)", (SOURCE / "driver_test.go").read_text(), re.M))
+@pytest.mark.parametrize("name", names_in("driver_test.go"))
 def test_one_node(module, node, name):
     run(module, name, hosts(node.start()))
+
+
+@pytest.mark.parametrize("name", names_in("transport_test.go"))
+def test_mock_server(module, name):
+    run(module, name, "")
 
 
 def test_lost_responses(module, lossy):

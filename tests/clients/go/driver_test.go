@@ -203,3 +203,17 @@ func TestConnectionState(t *testing.T) {
 	db.MustExec("PRAGMA busy_timeout=0")
 	equal(t, one(db, "PRAGMA busy_timeout"), int64(0))
 }
+
+func TestStatementsRunWhileRowsAreOpen(t *testing.T) {
+	conn := must(open("").Conn(ctx))
+	rows := must(conn.QueryContext(ctx, "SELECT i, zeroblob(10000) FROM ("+endless+" LIMIT 400)"))
+	var count, id int64
+	for rows.Next() {
+		is(t, rows.Scan(&id, new([]byte)), nil)
+		if count++; count%100 == 1 {
+			equal(t, must(must(conn.ExecContext(ctx, "INSERT INTO t(id) VALUES (?)", id)).LastInsertId()), count)
+		}
+	}
+	is(t, rows.Err(), nil)
+	equal(t, count, int64(400))
+}

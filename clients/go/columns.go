@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: MIT
+
+package rqlited
+
+import (
+	"database/sql"
+	"reflect"
+	"strings"
+)
+
+type column struct {
+	name     string
+	typeName string // as declared, without its size
+	isTime   bool
+}
+
+func newColumn(name, declared string) column {
+	declared, _, _ = strings.Cut(declared, "(")
+	declared = strings.ToUpper(strings.TrimSpace(declared))
+	return column{name, declared, declared == "DATE" || declared == "DATETIME" || declared == "TIMESTAMP"}
+}
+
+type columns []column
+
+func (c columns) Columns() []string {
+	names := make([]string, len(c))
+	for i := range c {
+		names[i] = c[i].name
+	}
+	return names
+}
+
+func (c columns) ColumnTypeDatabaseTypeName(i int) string { return c[i].typeName }
+
+// ColumnTypeScanType follows https://sqlite.org/datatype3.html#determination_of_column_affinity.
+func (c columns) ColumnTypeScanType(i int) reflect.Type {
+	has := func(part string) bool { return strings.Contains(c[i].typeName, part) }
+	switch {
+	case c[i].isTime:
+		return reflect.TypeOf(sql.NullTime{})
+	case has("INT"):
+		return reflect.TypeOf(sql.NullInt64{})
+	case has("CHAR"), has("CLOB"), has("TEXT"):
+		return reflect.TypeOf(sql.NullString{})
+	case has("BLOB"):
+		return reflect.TypeOf([]byte{})
+	case has("REAL"), has("FLOA"), has("DOUB"):
+		return reflect.TypeOf(sql.NullFloat64{})
+	case has("BOOL"):
+		return reflect.TypeOf(sql.NullBool{})
+	}
+	return reflect.TypeOf(new(any)).Elem()
+}

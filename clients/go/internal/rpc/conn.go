@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: MIT
+
+// Package rpc is a gRPC client that does its I/O on the caller's goroutine,
+// which halves the cost of a short call. It supports unary and server-streaming
+// methods. A Conn and its calls must be used by one goroutine at a time.
+package rpc
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"time"
+
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+)
+
+const (
+	// HTTP/2's initial values.
+	frameHeaderBytes = 9
+	frameBytes       = 16384
+	defaultWindow    = 65535
+	headerTableBytes = 4096
+
+	streamWindow = 1 << 20 // bounds what an unread call buffers
+	connWindow   = 1 << 30
+	// A socket that was used this recently is assumed to be open.
+	recently = 2 * time.Millisecond
+)
+
+// ErrRefused means that the server did not process the call.
+var ErrRefused = errors.New("the node is closing the connection")
+
+// Conn is an HTTP/2 connection.
+type Conn struct {
+	socket      socket
+	in          *bufio.Reader
+	out         bytes.Buffer
+	framer      *http2.Framer
+	encoder     *hpack.Encoder
+	headerBlock bytes.Buffer
+	headers     []hpack.HeaderField // of every call
+
+	calls         []*Call // open ones
+	nextID        uint32
+	maxCalls      uint32
+	initialWindow int64
+	sendWindow    int64
+	uncredited    uint32
+	lastStart     time.Time
+	draining      bool // no further call may start
+	released      bool
+	writeErr      error
+}
+
+// Dial connects to a server. security is nil for clear text, and authorization may be empty.
+func Dial(ctx context.Context, address string, security *tls.Config, authorization string) (*Conn, error) {
+	stream, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := stream.(*net.TCPConn).SyscallConn()
+	scheme := "http"
+	if err == nil && security != nil {
+		scheme = "https"
+		stream, err = handshake(ctx, stream, address, security.Clone())
+	}
+	if err != nil {
+		stream.Close()
+		return nil, err
+	}
+	c := &Conn{nextID: 1, maxCalls: math.MaxUint32, initialWindow: defaultWindow, sendWindow: defaultWindow}
+	c.socket = socket{Conn: stream, raw: raw, ping: c.ping}
+	c.socket.SetReadDeadline(time.Now())
+	c.in = bufio.NewReaderSize(&c.socket, 2*frameBytes)
+	c.encoder = hpack.NewEncoder(&c.headerBlock)
+	c.framer = http2.NewFramer(&c.out, c.in)
+	c.framer.ReadMetaHeaders = hpack.NewDecoder(headerTableBytes, nil)
+	c.framer.SetReuseFrames()
+	c.headers = []hpack.HeaderField{
+		{Name: ":method", Value: "POST"}, {Name: ":scheme", Value: scheme}, {Name: ":authority", Value: address},
+		{Name: "content-type", Value: "application/grpc"}, {Name: "te", Value: "trailers"},
+	}
+	if security != nil && security.ServerName != "" {
+		c.headers[2].Value = security.ServerName
+	}
+	if authorization != "" {
+		c.headers = append(c.headers, hpack.HeaderField{Name: "authorization", Value: authorization})
+	}
+	c.out.WriteString(http2.ClientPreface)
+	c.framer.WriteSettings(http2.Setting{ID: http2.SettingEnablePush}, http2.Setting{ID: http2.SettingInitialWindowSize, Val: streamWindow})
+	c.framer.WriteWindowUpdate(0, connWindow-defaultWindow)
+	return c, nil
+}
+
+func handshake(ctx context.Context, stream net.Conn, address string, config *tls.Config) (net.Conn, error) {
+	config.NextProtos = []string{http2.NextProtoTLS}
+	if config.ServerName == "" {
+		config.ServerName, _, _ = net.SplitHostPort(address)
+	}
+	client := tls.Client(stream, config)
+	return client, client.HandshakeContext(ctx)
+}
+
+// Usable reports whether a call may start. It notices if the server closed the idle connection.
+func (c *Conn) Usable(ctx context.Context) bool {
+	if time.Since(c.lastStart) > recently {
+		c.socket.ctx = ctx
+		c.readAvailable()
+	}
+	return !c.draining && uint32(len(c.calls)) < c.maxCalls && c.nextID < math.MaxInt32
+}
+
+// Release closes the connection as soon as it has no open call.
+func (c *Conn) Release() {
+	c.draining, c.released = true, true
+	if len(c.calls) == 0 {
+		c.socket.Close()
+	}
+}
+
+func (c *Conn) fail(err error) {
+	for len(c.calls) > 0 {
+		c.calls[0].end(err)
+	}
+	c.Release()
+}
+
+// flush leaves calls open if the server has closed the socket, since their responses may still be readable.
+func (c *Conn) flush() {
+	if c.writeErr == nil && c.out.Len() > 0 {
+		if _, c.writeErr = c.socket.Write(c.out.Bytes()); c.writeErr != nil {
+			c.draining = true
+			if c.writeErr == ErrSilent || c.socket.ctx.Err() != nil {
+				c.fail(c.writeErr)
+			}
+		}
+	}
+	c.out.Reset()
+}
+
+func (c *Conn) ping() {
+	c.framer.WritePing(false, [8]byte{})
+	c.flush()
+}
+
+func (c *Conn) readAvailable() {
+	for (c.in.Buffered() > 0 || readable(c.socket.raw)) && c.readFrame() {
+	}
+}
+
+// readFrame handles the next frame. If the context ends first, the connection stays intact.
+func (c *Conn) readFrame() (ok bool) {
+	header, err := c.in.Peek(frameHeaderBytes)
+	if err == nil {
+		size := int(header[0])<<16 | int(header[1])<<8 | int(header[2])
+		if size > frameBytes {
+			c.fail(errors.New("the response is not valid HTTP/2"))
+			return false
+		}
+		_, err = c.in.Peek(frameHeaderBytes + size)
+	}
+	if err != nil && err == c.socket.ctx.Err() {
+		return false
+	}
+	var frame http2.Frame
+	if err == nil {
+		frame, err = c.framer.ReadFrame()
+	}
+	if err == nil {
+		err = c.handle(frame)
+	}
+	if err != nil {
+		c.fail(fmt.Errorf("reading the response: %w", err))
+	}
+	c.flush()
+	return err == nil
+}
+
+func (c *Conn) handle(frame http2.Frame) error {
+	switch f := frame.(type) {
+	case *http2.DataFrame:
+		if c.uncredited += f.Length; c.uncredited > connWindow/2 {
+			c.framer.WriteWindowUpdate(0, c.uncredited)
+			c.uncredited = 0
+		}
+	case *http2.WindowUpdateFrame:
+		if f.StreamID == 0 {
+			c.sendWindow += int64(f.Increment)
+		}
+	case *http2.SettingsFrame:
+		if !f.IsAck() {
+			c.framer.WriteSettingsAck()
+			return f.ForeachSetting(c.apply)
+		}
+	case *http2.PingFrame:
+		if !f.IsAck() {
+			c.framer.WritePing(true, f.Data)
+		}
+	case *http2.GoAwayFrame:
+		c.draining = true
+		for i := len(c.calls) - 1; i >= 0; i-- {
+			if call := c.calls[i]; call.id > f.LastStreamID {
+				call.refuse()
+			}
+		}
+	case *http2.PushPromiseFrame:
+		return errors.New("unexpected server push")
+	}
+	id := frame.Header().StreamID
+	if id >= c.nextID || id != 0 && id%2 == 0 {
+		return errors.New("frame for an unknown stream")
+	}
+	for _, call := range c.calls {
+		if call.id == id {
+			return call.handle(frame)
+		}
+	}
+	return nil
+}
+
+func (c *Conn) apply(setting http2.Setting) error {
+	switch setting.ID {
+	case http2.SettingHeaderTableSize:
+		c.encoder.SetMaxDynamicTableSize(setting.Val)
+	case http2.SettingMaxConcurrentStreams:
+		c.maxCalls = setting.Val
+	case http2.SettingInitialWindowSize:
+		c.initialWindow = int64(setting.Val)
+	}
+	return setting.Valid()
+}

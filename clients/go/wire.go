@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: MIT
+
+package rqlited
+
+import (
+	"errors"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// Statements and results bypass the generated code, which allocates several objects per value.
+
+var errMalformed = errors.New("the response is malformed")
+
+// A tag is a field number, shifted left by three bits, plus one of these wire types.
+const (
+	varint    = uint64(protowire.VarintType)
+	fixed64   = uint64(protowire.Fixed64Type)
+	delimited = uint64(protowire.BytesType)
+)
+
+func appendVarint(b []byte, field protowire.Number, value uint64) []byte {
+	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), value)
+}
+
+func appendString[T string | []byte](b []byte, field protowire.Number, value T) []byte {
+	return append(appendLength(b, field, len(value)), value...)
+}
+
+func appendLength(b []byte, field protowire.Number, length int) []byte {
+	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.BytesType), uint64(length))
+}
+
+// fields iterates over a protobuf message.
+type fields struct {
+	rest   []byte
+	tag    uint64
+	number uint64 // the value of a varint
+	bytes  []byte // the content of a delimited field, or the encoding of any other
+	bad    bool
+}
+
+func (f *fields) next() bool {
+	b := f.rest
+	if len(b) == 0 || f.bad {
+		return false
+	}
+	field, kind, n := protowire.ConsumeTag(b)
+	if n > 0 {
+		b, f.tag = b[n:], protowire.EncodeTag(field, kind)
+		switch kind {
+		case protowire.BytesType:
+			f.bytes, n = protowire.ConsumeBytes(b)
+		case protowire.VarintType:
+			f.number, n = protowire.ConsumeVarint(b)
+		default:
+			n = protowire.ConsumeFieldValue(field, kind, b)
+		}
+	}
+	if f.bad = n < 0; f.bad {
+		return false
+	}
+	if f.rest = b[n:]; kind != protowire.BytesType {
+		f.bytes = b[:n]
+	}
+	return true
+}
