@@ -53,13 +53,14 @@ class BaseChangeStream:
         self._skip = 0  # how many of those the current call has yet to repeat
 
     async def _read(self) -> pb.ChangesResponse:
+        self._transport.check_fork()
         call, self._call = self._call, None
         if call is None:
             if self._in_snapshot:
                 raise sqlite3.OperationalError("the snapshot was interrupted; discard its rows and subscribe again")
-            call = self._transport.start("Changes", self._request, pb.ChangesResponse)
+            call = await self._transport.start("/rqlite.v1.Database/Changes", self._request.SerializeToString())
             self._skip = self._partial
-        message = await self._transport.read(call)
+        message = await self._transport.read(call, pb.ChangesResponse, repeatable=not self._in_snapshot)
         if message is None:
             raise errors.Unavailable("the node ended the change stream")
         self._call = call
@@ -70,7 +71,7 @@ class BaseChangeStream:
             try:
                 return await self._transport.retry(self._read)
             except errors.PositionUnavailable:
-                self._transport.next_host()
+                await self._transport.next_host()
         return await self._transport.retry(self._read)
 
     async def _receive(self) -> None:

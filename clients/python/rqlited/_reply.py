@@ -19,6 +19,7 @@ class Reply:
         self.results: deque[pb.Result] = deque()
         self.session: pb.Session | None = None
         self._transport, self._call = transport, call
+        self._started = False
         self._failure: sqlite3.Error | None = None
 
     def __del__(self) -> None:
@@ -29,7 +30,9 @@ class Reply:
         """Buffer messages. The status is always read with the last one, so a complete call is not cancelled."""
         while self._call is not None and (messages > 0 or self.session is not None):
             try:
-                message = await self._transport.read(self._call)
+                message = await self._transport.read(self._call, pb.Response, repeatable=not self._started)
+                if message is None and self.session is None:
+                    raise errors.OutcomeUnknown("malformed response: the last message is missing")
             except BaseException as error:
                 self._call = None
                 self._failure = errors.Unavailable(f"the result is incomplete; run the query again: {error}")
@@ -38,6 +41,7 @@ class Reply:
                 self._call = None
                 return
             messages -= 1
+            self._started = True
             self.results.extend(message.results)
             if message.HasField("session"):
                 self.session = message.session

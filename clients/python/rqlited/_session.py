@@ -51,22 +51,22 @@ class Session:
             freshness_strict=options.freshness_strict, db_timeout_ms=_milliseconds(options.statement_timeout),
             busy_timeout_ms=0 if options.timeout is None else _milliseconds(options.timeout) or -1)
 
-    async def _call(self, method: str, request: pb.Request, timeout: float | None = None) -> Reply:
+    async def _call(self, method: str, request: pb.Request) -> Reply:
         streams = method == "Query" and not (request.begin or request.session.transaction)
-        reply = Reply(self.transport, self.transport.start(method, request, pb.Response, timeout))
+        reply = Reply(self.transport, await self.transport.start("/rqlite.v1.Database/" + method, request.SerializeToString()))
         await reply.receive(1 if streams else math.inf)
         if reply.session is None:
             self._streaming.add(reply)
         return reply
 
-    async def _route(self, verb: str, request: pb.Request, timeout: float | None = None) -> Reply:
+    async def _route(self, verb: str, request: pb.Request) -> Reply:
         reads = verb in _sql.READS and len(request.statements) == 1
         try:
-            return await self._call("Query" if reads else "Execute", request, timeout)
+            return await self._call("Query" if reads else "Execute", request)
         except errors.AccessDenied:
             if verb not in _CONTROL:
                 raise
-            return await self._call("Query", request, timeout)
+            return await self._call("Query", request)
 
     async def _send(self, verb: str, request: pb.Request) -> Reply:
         if self._lost:
@@ -250,5 +250,4 @@ class Session:
         if token:
             request = pb.Request(statements=[{"sql": "ROLLBACK"}], session={"transaction": token})
             with suppress(sqlite3.OperationalError):
-                await self.transport.connect()
-                await self._route("ROLLBACK", request, self.options.connect_timeout or None)
+                await self._route("ROLLBACK", request)

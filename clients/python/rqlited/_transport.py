@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Channels, failover and retries.
+"""Connecting, failover and retries.
 
 The client's logic is written once, as coroutines. On a BlockingTransport they
 never suspend, so run_blocking() completes them without an event loop.
@@ -8,42 +8,48 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import math
+import os
 import random
+import socket
 import sqlite3
 import ssl
 import threading
 import time
-from pathlib import Path
+import weakref
+from contextlib import suppress
 from typing import Any, Awaitable, Callable, Coroutine, TypeVar
+from urllib.parse import unquote
 
-import grpc
+from google.protobuf.message import DecodeError
 
-from . import errors
+from . import _hosts, errors
+from ._http2 import Call, Channel, Refused
 from ._options import Options
+from ._sockets import AsyncSocket, BlockingSocket
 
 T = TypeVar("T")
 
-_CHANNEL_OPTIONS = [
-    ("grpc.enable_http_proxy", 0),
-    ("grpc.max_receive_message_length", -1),
-    ("grpc.use_local_subchannel_pool", 1),  # a new channel inherits no reconnection backoff
-    # Pings detect a node that hangs during a call.
-    ("grpc.keepalive_time_ms", 5000),
-    ("grpc.keepalive_timeout_ms", 10000),
-    ("grpc.http2.ping_timeout_ms", 10000),
-    ("grpc.http2.max_pings_without_data", 0),
-]
+# Seconds of silence, despite a ping, after which a node counts as frozen. The short limit applies only where
+# giving up is harmless: on the first attempt of a request that can be repeated.
+_SHORT_PATIENCE, _LONG_PATIENCE = 3, 15
+_LEADER_CONNECT_SECONDS, _LEADER_RETRY_SECONDS = 1, 5
 _LIVENESS_REQUEST = b"\n\x08liveness"  # grpc.health.v1.HealthCheckRequest(service="liveness")
+_PERMISSION_DENIED, _OUT_OF_RANGE, _UNIMPLEMENTED, _UNAUTHENTICATED = "7", "11", "12", "16"
 _BY_STATUS = {
-    grpc.StatusCode.UNAUTHENTICATED: errors.AccessDenied,
-    grpc.StatusCode.PERMISSION_DENIED: errors.AccessDenied,
-    grpc.StatusCode.OUT_OF_RANGE: errors.PositionUnavailable,
+    _UNAUTHENTICATED: errors.AccessDenied,
+    _PERMISSION_DENIED: errors.AccessDenied,
+    _OUT_OF_RANGE: errors.PositionUnavailable,
 }
 _BY_FAILURE = {
     "NOT_EXECUTED": errors.Unavailable,
     "CONFLICT": errors.TransactionConflict,
     "EXECUTED": errors.ResultsLost,
 }
+
+
+class _Refusal(errors.Unavailable):
+    """The peer closed the connection before the call, which says nothing about its health."""
 
 
 def run_blocking(coroutine: Coroutine[Any, Any, T]) -> T:
@@ -58,61 +64,71 @@ def backoff(attempt: int) -> float:
     return random.uniform(0.5, 1) * min(0.01 * 2 ** min(attempt, 6), 0.5)
 
 
-def _translate(error: Any) -> sqlite3.Error:
-    trailers = {key: value for key, value in error.trailing_metadata() or ()}
-    failure, message = trailers.get("rqlite-error", ""), error.details()
+def _translate(trailers: dict[str, str]) -> sqlite3.Error:
+    http, status, failure = trailers.get(":status", "200"), trailers.get("grpc-status", ""), trailers.get("rqlite-error", "")
+    message = unquote(trailers.get("grpc-message", f"HTTP status {http}, gRPC status {status or 'missing'}"))
+    if http == "413":
+        return sqlite3.OperationalError("a proxy rejected the request as too large (HTTP 413); nothing was applied; "
+                                        "raise the proxy's limit or send less")
+    if http in ("401", "403"):
+        return errors.AccessDenied(message)
     if failure == "LOCKED":
         return errors.sqlite_error(errors.SQLITE_BUSY, message)
     if failure == "ROLLED_BACK":
-        return errors.sqlite_error(int(trailers.get("rqlite-sqlite-code", 1)), message)
+        code = trailers.get("rqlite-sqlite-code", "")
+        return errors.sqlite_error(int(code) if code.isdecimal() else 1, message)
     if failure == "REJECTED":
-        return _BY_STATUS.get(error.code(), sqlite3.OperationalError)(message)
+        return _BY_STATUS.get(status, sqlite3.OperationalError)(message)
     return _BY_FAILURE.get(failure, errors.OutcomeUnknown)(message)
 
 
-def _credentials(options: Options) -> Any:
+def _tls_context(options: Options) -> ssl.SSLContext | None:
     if not (options.tls or options.tls_ca or options.tls_cert or options.tls_server_name):
         return None
-    paths = options.tls_ca or ssl.get_default_verify_paths().cafile, options.tls_key, options.tls_cert
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    context.set_alpn_protocols(["h2"])
+    path = options.tls_ca
     try:
-        return grpc.ssl_channel_credentials(*(Path(path).read_bytes() if path else None for path in paths))
+        if path:
+            context.load_verify_locations(path)
+        else:
+            context.load_default_certs()
+        if options.tls_cert:
+            path = f"{options.tls_cert} or {options.tls_key}"
+            context.load_cert_chain(options.tls_cert, options.tls_key, password="")
     except OSError as error:
-        raise sqlite3.OperationalError(f"cannot read TLS file: {error}") from None
+        raise sqlite3.OperationalError(f"cannot read TLS file: {error}: {path}") from None
+    return context
 
 
 class Transport:
     """An asyncio channel to one node at a time. `async with` takes the connection's lock."""
 
-    _grpc: Any = grpc.aio
+    _socket_type: type[AsyncSocket] | type[BlockingSocket] = AsyncSocket
     _lock_type: Any = asyncio.Lock
 
     def __init__(self, options: Options) -> None:
         self.options = options
         self.closed = False
-        self._hosts = list(options.hosts)  # the current one is first
-        self._channel: Any = None
+        self.pid = os.getpid()
+        self._hosts = _hosts.Hosts(options.hosts, options.level in ("NONE", "AUTO"))
+        self._channel: Channel | None = None
+        self._channels: weakref.WeakSet[Channel] = weakref.WeakSet()  # includes those that cursors still read
         self._lock = self._lock_type()
-        self._credentials = _credentials(options)
-        login = base64.b64encode(f"{options.user}:{options.password or ''}".encode()).decode()
-        self._metadata = (("authorization", "Basic " + login),) if options.user else ()
-
-    async def _wait(self, result: Any) -> Any:
-        return await result
-
-    async def _next(self, call: Any) -> Any:
-        try:
-            message = await call.read()
-        except asyncio.CancelledError:
-            self.check_open()  # closing the channel also cancels its calls
-            raise
-        return None if message is grpc.aio.EOF else message
+        self._tls = _tls_context(options)
+        self._patience = _LONG_PATIENCE
+        self._leader = ""  # as a follower reported it
+        self._next_move = 0.0
+        self._parked: tuple[_hosts.Hosts, Channel | None] | None = None  # for the other kind of read level
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
     async def __aenter__(self) -> None:
         self.check_open()
-        await self._wait(self._lock.acquire())
+        self.check_fork()
+        await self._lock.acquire()
 
     async def __aexit__(self, *_: object) -> None:
         self._lock.release()
@@ -121,65 +137,164 @@ class Transport:
         if self.closed:
             raise sqlite3.ProgrammingError("Cannot operate on a closed database.")
 
-    def _open_channel(self, host: str) -> Any:
-        if not self._credentials:
-            return self._grpc.insecure_channel("dns:///" + host, _CHANNEL_OPTIONS)
-        name = self.options.tls_server_name
-        override = [("grpc.ssl_target_name_override", name)] if name else []
-        return self._grpc.secure_channel("dns:///" + host, self._credentials, [*_CHANNEL_OPTIONS, *override])
+    def check_fork(self) -> None:
+        """In a child process, give up the parent's sockets and lock."""
+        if self.pid != os.getpid():
+            self.pid, self._lock = os.getpid(), self._lock_type()
+            self._close_channels()
 
-    async def connect(self) -> None:
-        """Find a node that responds. Probing first keeps a refused connection from making a write's outcome unknown."""
-        self.check_open()
-        if self._channel:
+    def _close_channels(self) -> None:
+        self._channel = self._parked = None
+        for channel in list(self._channels):
+            channel.close()
+
+    async def _open(self, host: str, timeout: float) -> Channel:
+        """The health check keeps a dead node behind a proxy from making a write's outcome unknown."""
+        options, (name, port) = self.options, _hosts.split(host)
+        headers = [(":scheme", "https" if self._tls else "http"), (":authority", options.tls_server_name or host)]
+        if options.user:
+            headers.append(("authorization", "Basic " + base64.b64encode(f"{options.user}:{options.password or ''}".encode()).decode()))
+        timeout = timeout or math.inf
+        try:
+            channel = Channel(await self._socket_type.open(
+                (name, int(port)), self._tls, options.tls_server_name or name, None if timeout == math.inf else timeout), headers)
+            self._channels.add(channel)
+            self.check_open()
+            channel.deadline = time.monotonic() + timeout
+            call = await channel.start("/grpc.health.v1.Health/Check", _LIVENESS_REQUEST)
+            while call.trailers is None:
+                await channel.receive(call)
+        except socket.timeout:
+            _hosts.avoid(host)
+            raise
+        except UnicodeError as error:
+            raise OSError(f"invalid host name: {error}") from None
+        if call.trailers.get("grpc-status") != "0":
+            raise ConnectionError(str(_translate(call.trailers)))
+        if not channel.ready:
+            raise ConnectionError("the peer is closing the connection")
+        channel.deadline = math.inf
+        self._hosts.responded(host)
+        await self._settle()
+        self._channel = channel
+        return channel
+
+    async def _settle(self) -> None:
+        channel = self._channel
+        if channel and channel.ready and channel.detached:
+            channel.deadline = time.monotonic() + _SHORT_PATIENCE
+            with suppress(OSError):
+                await channel.settle()
+            channel.deadline = math.inf
+
+    async def _move_to_leader(self) -> None:
+        leader, self._leader = self._leader, ""
+        if self._hosts.local or time.monotonic() < self._next_move:
             return
+        self._next_move = time.monotonic() + _LEADER_RETRY_SECONDS
+        host = await self._hosts.find(leader, self._socket_type.resolve)
+        if host and not _hosts.is_avoided(host):
+            with suppress(OSError):
+                await self._open(host, _LEADER_CONNECT_SECONDS)
+
+    async def connect(self) -> Channel:
+        """Return a channel that accepts a call."""
+        self.check_open()
+        local = self.options.level in ("NONE", "AUTO")
+        if local != self._hosts.local and len(self._hosts.listed) > 1:
+            await self._settle()
+            resumed = self._parked or (_hosts.Hosts(self.options.hosts, local), None)
+            self._parked, (self._hosts, self._channel) = (self._hosts, self._channel), resumed
+        if self._leader:
+            await self._move_to_leader()
+        if self._channel and self._channel.ready:
+            return self._channel
         failures = []
-        for host in list(self._hosts):
-            self._channel = self._open_channel(host)
+        for host in self._hosts.candidates():
             try:
-                check = self._channel.unary_unary("/grpc.health.v1.Health/Check")
-                await self._wait(check(_LIVENESS_REQUEST, timeout=self.options.connect_timeout or None))
-                return
-            except grpc.RpcError as error:
-                failures.append(f"{host}: {error.details()}")
-                self.next_host()
+                return await self._open(host, self.options.connect_timeout)
+            except OSError as error:
+                failures.append(f"{host}: {error}")
         raise errors.Unavailable("cannot connect to a node's HTTP port: " + "; ".join(failures))
 
-    def next_host(self) -> None:
-        # Not closed here: a cursor that still streams from the channel keeps it alive.
-        self._channel = None
-        self._hosts.append(self._hosts.pop(0))
+    async def next_host(self) -> None:
+        await self._settle()
+        self._channel, self._leader, self._next_move = None, "", 0
+        self._hosts.advance()
 
     async def close(self) -> None:
+        self.check_fork()
         self.closed = True
-        if self._channel:
-            await self._wait(self._channel.close())
+        try:
+            await self._settle()
+        finally:
+            self._close_channels()
 
-    def start(self, method: str, request: Any, response_type: Any, timeout: float | None = None) -> Any:
-        stub = self._channel.unary_stream("/rqlite.v1.Database/" + method, response_deserializer=response_type.FromString)
-        return stub(request.SerializeToString(), metadata=self._metadata, timeout=timeout)
+    def _network_error(self, channel: Channel, error: OSError) -> sqlite3.Error:
+        self.check_open()
+        if isinstance(error, socket.timeout) and channel is self._channel:
+            _hosts.avoid(self._hosts.current)
+        return (_Refusal if isinstance(error, Refused) else errors.OutcomeUnknown)(str(error))
 
-    async def read(self, call: Any) -> Any:
+    async def start(self, path: str, request: bytes) -> Call:
+        channel = await self.connect()
+        channel.patience = self._patience
+        try:
+            return await channel.start(path, request)
+        except OSError as error:
+            raise self._network_error(channel, error) from None
+
+    async def notify(self, path: str, request: bytes, wait: bool) -> None:
+        """Make a call whose outcome does not matter. Without `wait`, it ends in the background."""
+        await self._settle()
+        for _ in range(2):
+            try:
+                call = await self.start(path, request)
+            except _Refusal:
+                continue
+            except sqlite3.OperationalError:
+                return
+            if call.trailers is None:
+                call.channel.detach()
+            if wait:
+                await self._settle()
+            return
+
+    async def read(self, call: Call, response_type: Any, repeatable: bool = True) -> Any:
         """Return the next message, or None after the status OK."""
         try:
-            return await self._next(call)
-        except grpc.RpcError as error:
-            raise _translate(error) from None
-        except BaseException:
+            while not call.messages:
+                if call.trailers is not None:
+                    return self.check_status(call.trailers)
+                if not repeatable:
+                    call.channel.patience = _LONG_PATIENCE
+                await call.channel.receive(call)
+            return response_type.FromString(call.messages.popleft())
+        except OSError as error:
+            raise self._network_error(call.channel, error) from None
+        except (DecodeError, UnicodeError) as error:
             call.cancel()
-            raise
+            raise errors.OutcomeUnknown(f"malformed response: {error}") from None
+
+    def check_status(self, trailers: dict[str, str]) -> None:
+        if trailers.get("grpc-status") != "0":
+            raise _translate(trailers)
+        self._leader = trailers.get("rqlite-leader", "")
 
     async def retry(self, attempt: Callable[[], Awaitable[T]], commits: bool = False) -> T:
         """Run attempt(), which must be safe to repeat, on one node after another until its outcome is known."""
-        deadline, failures, in_doubt = 0.0, 0, False
+        deadline, failures, in_doubt, reconnected = 0.0, 0, False, False
+        self._patience = _SHORT_PATIENCE if self.options.retry_timeout else _LONG_PATIENCE
         while True:
             try:
-                await self.connect()
                 return await attempt()
             except (errors.Unavailable, errors.OutcomeUnknown) as error:
+                if isinstance(error, _Refusal) and not reconnected:
+                    reconnected = True
+                    continue
                 in_doubt |= commits and isinstance(error, errors.OutcomeUnknown)
                 deadline = deadline or time.monotonic() + self.options.retry_timeout
-                self.next_host()
+                await self.next_host()
                 if time.monotonic() >= deadline:
                     if in_doubt:
                         raise errors.OutcomeUnknown(f"the write may have been applied: {error}") from None
@@ -191,19 +306,20 @@ class Transport:
                 if in_doubt and not hasattr(error, "sqlite_errorcode"):
                     raise errors.OutcomeUnknown(f"the write may have been applied: {error}") from error
                 raise
+            self._patience = _LONG_PATIENCE
             await self.sleep(backoff(failures))
             failures += 1
 
 
 class BlockingTransport(Transport):
-    _grpc = grpc
+    _socket_type = BlockingSocket
     _lock_type = staticmethod(threading.RLock)
 
-    async def _wait(self, result: Any) -> Any:
-        return result
-
-    async def _next(self, call: Any) -> Any:
-        return next(call, None)
+    async def __aenter__(self) -> None:
+        if self.closed or self.pid != os.getpid():
+            self.check_open()
+            self.check_fork()
+        self._lock.acquire()
 
     async def sleep(self, seconds: float) -> None:
         time.sleep(seconds)

@@ -8,11 +8,13 @@ from itertools import repeat
 from typing import Any, Callable, Iterable, Iterator, Mapping, Sequence, Union
 
 from . import database_pb2 as pb
+from . import errors
 from ._sql import Statement
 
 Parameters = Union[Sequence[Any], Mapping[str, Any]]
 Converter = Callable[[bytes], Any]
 
+_NULL, _INTEGER, _REAL, _TEXT, _BLOB, _RAW_TEXT = range(6)
 _BULK_ROWS = 1000
 _GROUP_PARAMETERS = 200
 
@@ -71,17 +73,35 @@ def decode(value: pb.Value) -> Any:
     return getattr(value, kind) if kind else None
 
 
+def _values_of_kind(rows: pb.PackedRows, kind: int, text_factory: Converter) -> Iterator[Any]:
+    if kind == _INTEGER:
+        return iter(rows.integers[:])
+    if kind == _TEXT:
+        return iter(rows.texts[:]) if text_factory is str else map(text_factory, map(str.encode, rows.texts))
+    if kind == _NULL:
+        return repeat(None, len(rows.kinds))
+    if kind == _RAW_TEXT:
+        if text_factory is str:
+            raise sqlite3.OperationalError("Could not decode to UTF-8: set text_factory, or cast the column to BLOB")
+        return map(text_factory, rows.raw_texts)
+    return iter(rows.reals[:] if kind == _REAL else rows.blobs[:] if kind == _BLOB else ())
+
+
 def unpack(rows: pb.PackedRows, width: int, text_factory: Converter) -> list[Any]:
     """Return tuples. Built-in iterators do all the work, so no bytecode runs per value."""
-    texts: Iterator[Any] = iter(rows.texts[:])
-    if text_factory is not str:
-        texts = map(text_factory, map(str.encode, texts))
-    elif rows.raw_texts:
-        raise sqlite3.OperationalError("Could not decode to UTF-8: set text_factory, or cast the column to BLOB")
-    by_kind: list[Iterator[Any]] = [repeat(None), iter(rows.integers[:]), iter(rows.reals[:]), texts,
-                                    iter(rows.blobs[:]), map(text_factory, rows.raw_texts)]
-    values = map(next, map(by_kind.__getitem__, rows.kinds))
-    return list(zip(*[values] * width))
+    kinds = rows.kinds
+    first = kinds[:width]
+    uniform = kinds == first * (len(kinds) // width)
+    by_kind = {}
+    for kind in set(first if uniform else kinds):
+        by_kind[kind] = _values_of_kind(rows, kind, text_factory)
+    if uniform:
+        tuples = list(zip(*map(by_kind.__getitem__, first)))
+    else:
+        tuples = list(zip(*[map(next, map(by_kind.__getitem__, kinds))] * width))
+    if len(tuples) * width != len(kinds):
+        raise errors.ResultsLost("malformed response: the values do not fill the rows")
+    return tuples
 
 
 def describe(column: pb.Column, detect_types: int) -> tuple[str, Converter | None]:

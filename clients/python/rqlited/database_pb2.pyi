@@ -101,13 +101,103 @@ class Request(_message.Message):
     packed: bool
     def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., session: _Optional[_Union[Session, _Mapping]] = ..., begin: bool = ..., idempotency_key: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ...) -> None: ...
 
+class RunRequest(_message.Message):
+    __slots__ = ("statements", "atomic", "state", "settings", "connection_id", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed", "serial", "retry", "concurrent", "binding", "dollar_numbers", "transaction_temp", "abort", "detach", "close", "describe")
+    class Binding(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        LENIENT: _ClassVar[RunRequest.Binding]
+        COMPLETE: _ClassVar[RunRequest.Binding]
+        EXACT: _ClassVar[RunRequest.Binding]
+    LENIENT: RunRequest.Binding
+    COMPLETE: RunRequest.Binding
+    EXACT: RunRequest.Binding
+    STATEMENTS_FIELD_NUMBER: _ClassVar[int]
+    ATOMIC_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    SETTINGS_FIELD_NUMBER: _ClassVar[int]
+    CONNECTION_ID_FIELD_NUMBER: _ClassVar[int]
+    LEVEL_FIELD_NUMBER: _ClassVar[int]
+    FRESHNESS_MS_FIELD_NUMBER: _ClassVar[int]
+    FRESHNESS_STRICT_FIELD_NUMBER: _ClassVar[int]
+    DB_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    BUSY_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    PACKED_FIELD_NUMBER: _ClassVar[int]
+    SERIAL_FIELD_NUMBER: _ClassVar[int]
+    RETRY_FIELD_NUMBER: _ClassVar[int]
+    CONCURRENT_FIELD_NUMBER: _ClassVar[int]
+    BINDING_FIELD_NUMBER: _ClassVar[int]
+    DOLLAR_NUMBERS_FIELD_NUMBER: _ClassVar[int]
+    TRANSACTION_TEMP_FIELD_NUMBER: _ClassVar[int]
+    ABORT_FIELD_NUMBER: _ClassVar[int]
+    DETACH_FIELD_NUMBER: _ClassVar[int]
+    CLOSE_FIELD_NUMBER: _ClassVar[int]
+    DESCRIBE_FIELD_NUMBER: _ClassVar[int]
+    statements: _containers.RepeatedCompositeFieldContainer[Statement]
+    atomic: bool
+    state: bytes
+    settings: str
+    connection_id: str
+    level: Level
+    freshness_ms: int
+    freshness_strict: bool
+    db_timeout_ms: int
+    busy_timeout_ms: int
+    packed: bool
+    serial: int
+    retry: bool
+    concurrent: bool
+    binding: RunRequest.Binding
+    dollar_numbers: bool
+    transaction_temp: bool
+    abort: bool
+    detach: bool
+    close: bool
+    describe: bool
+    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., state: _Optional[bytes] = ..., settings: _Optional[str] = ..., connection_id: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ..., serial: _Optional[int] = ..., retry: bool = ..., concurrent: bool = ..., binding: _Optional[_Union[RunRequest.Binding, str]] = ..., dollar_numbers: bool = ..., transaction_temp: bool = ..., abort: bool = ..., detach: bool = ..., close: bool = ..., describe: bool = ...) -> None: ...
+
+class Connection(_message.Message):
+    __slots__ = ("state", "autocommit", "last_insert_rowid", "changes", "total_changes", "read_only", "has_temp", "temp_lost", "final")
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    AUTOCOMMIT_FIELD_NUMBER: _ClassVar[int]
+    LAST_INSERT_ROWID_FIELD_NUMBER: _ClassVar[int]
+    CHANGES_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_CHANGES_FIELD_NUMBER: _ClassVar[int]
+    READ_ONLY_FIELD_NUMBER: _ClassVar[int]
+    HAS_TEMP_FIELD_NUMBER: _ClassVar[int]
+    TEMP_LOST_FIELD_NUMBER: _ClassVar[int]
+    FINAL_FIELD_NUMBER: _ClassVar[int]
+    state: bytes
+    autocommit: bool
+    last_insert_rowid: int
+    changes: int
+    total_changes: int
+    read_only: bool
+    has_temp: bool
+    temp_lost: bool
+    final: bool
+    def __init__(self, state: _Optional[bytes] = ..., autocommit: bool = ..., last_insert_rowid: _Optional[int] = ..., changes: _Optional[int] = ..., total_changes: _Optional[int] = ..., read_only: bool = ..., has_temp: bool = ..., temp_lost: bool = ..., final: bool = ...) -> None: ...
+
+class Description(_message.Message):
+    __slots__ = ("parameters", "read_only")
+    PARAMETERS_FIELD_NUMBER: _ClassVar[int]
+    READ_ONLY_FIELD_NUMBER: _ClassVar[int]
+    parameters: _containers.RepeatedScalarFieldContainer[str]
+    read_only: bool
+    def __init__(self, parameters: _Optional[_Iterable[str]] = ..., read_only: bool = ...) -> None: ...
+
 class Response(_message.Message):
-    __slots__ = ("results", "session")
+    __slots__ = ("results", "session", "connection", "description", "stateless")
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     SESSION_FIELD_NUMBER: _ClassVar[int]
+    CONNECTION_FIELD_NUMBER: _ClassVar[int]
+    DESCRIPTION_FIELD_NUMBER: _ClassVar[int]
+    STATELESS_FIELD_NUMBER: _ClassVar[int]
     results: _containers.RepeatedCompositeFieldContainer[Result]
     session: Session
-    def __init__(self, results: _Optional[_Iterable[_Union[Result, _Mapping]]] = ..., session: _Optional[_Union[Session, _Mapping]] = ...) -> None: ...
+    connection: Connection
+    description: Description
+    stateless: bool
+    def __init__(self, results: _Optional[_Iterable[_Union[Result, _Mapping]]] = ..., session: _Optional[_Union[Session, _Mapping]] = ..., connection: _Optional[_Union[Connection, _Mapping]] = ..., description: _Optional[_Union[Description, _Mapping]] = ..., stateless: bool = ...) -> None: ...
 
 class Result(_message.Message):
     __slots__ = ("statement", "columns", "rows", "packed_rows", "last_insert_id", "rows_affected", "error")

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: MIT
+"""A blocking socket and an asyncio socket with one interface. Failures raise OSError."""
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+import ssl
+from collections import deque
+from contextlib import suppress
+from typing import Any
+
+#: The longest wait of send() and receive(), in seconds.
+TICK = 1.0
+_READ_BYTES = 65536
+
+
+
+class BlockingSocket:
+    """Its coroutines never suspend."""
+
+    def __init__(self, connected: socket.socket) -> None:
+        self._socket, self._pid = connected, os.getpid()
+
+    def __del__(self) -> None:
+        self._socket.close()
+
+    @classmethod
+    async def open(cls, address: tuple[str, int], tls: ssl.SSLContext | None, name: str, timeout: float | None) -> BlockingSocket:
+        self = cls(socket.create_connection(address, timeout))
+        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if tls:
+            self._socket = tls.wrap_socket(self._socket, server_hostname=name)
+        self._socket.settimeout(TICK)
+        return self
+
+    @staticmethod
+    async def resolve(name: str) -> list[Any]:
+        return socket.getaddrinfo(name, None)
+
+    def send(self, data: bytes) -> int:
+        """Return how many bytes were accepted."""
+        try:
+            return self._socket.send(data)
+        except socket.timeout:
+            return 0
+
+    async def receive(self, timeout: float) -> bytes | None:
+        """Return None after the timeout, and no bytes at the end of the stream."""
+        try:
+            if timeout != TICK:
+                self._socket.settimeout(timeout)
+            return self._socket.recv(_READ_BYTES)
+        except (socket.timeout, BlockingIOError, ssl.SSLWantReadError):
+            return None
+        finally:
+            if timeout != TICK:
+                self._socket.settimeout(TICK)
+
+    def close(self) -> None:
+        """Wake any thread in receive(). The descriptor stays reserved while that thread can still use it."""
+        if self._pid == os.getpid():  # after fork(), the connection is the parent's
+            with suppress(OSError):
+                socket.socket.shutdown(self._socket, socket.SHUT_RDWR)
+
+
+class AsyncSocket(asyncio.Protocol):
+    """HTTP/2 flow control bounds its buffers in both directions."""
+
+    def __init__(self) -> None:
+        self._loop, self._pid = asyncio.get_running_loop(), os.getpid()
+        self._transport: Any = None
+        self._chunks: deque[bytes] = deque()
+        self._waiter: asyncio.Future[None] | None = None
+        self._ended = False
+        self._error: Exception | None = None
+
+    @classmethod
+    async def open(cls, address: tuple[str, int], tls: ssl.SSLContext | None, name: str, timeout: float | None) -> AsyncSocket:
+        opening = asyncio.get_running_loop().create_connection(cls, *address, ssl=tls, server_hostname=name if tls else None)
+        try:
+            return (await asyncio.wait_for(opening, timeout))[1]
+        except asyncio.TimeoutError:
+            raise socket.timeout("timed out") from None
+
+    @staticmethod
+    async def resolve(name: str) -> list[Any]:
+        return await asyncio.get_running_loop().getaddrinfo(name, None)
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = transport
+
+    def data_received(self, data: bytes) -> None:
+        self._chunks.append(data)
+        self._wake()
+
+    def connection_lost(self, error: Exception | None) -> None:
+        self._ended, self._error = True, error
+        self._wake()
+
+    def _wake(self) -> None:
+        if self._waiter and not self._waiter.done():
+            self._waiter.set_result(None)
+
+    def send(self, data: bytes) -> int:
+        if self._transport.is_closing():
+            raise BrokenPipeError("the connection is closed")
+        self._transport.write(data)
+        return len(data)
+
+    async def receive(self, timeout: float) -> bytes | None:
+        if timeout and not self._chunks and not self._ended:
+            self._waiter = self._loop.create_future()
+            timer = self._loop.call_later(timeout, self._wake)
+            try:
+                await self._waiter
+            finally:
+                timer.cancel()
+        if self._chunks:
+            return self._chunks.popleft()
+        if self._error:
+            raise ConnectionError(str(self._error))
+        return b"" if self._ended else None
+
+    def close(self) -> None:
+        """Safe in any thread, because the garbage collector calls it."""
+        if self._pid == os.getpid() and not self._ended:
+            self._ended = True
+            with suppress(RuntimeError):  # the loop is closed
+                self._loop.call_soon_threadsafe(self._transport.abort)
