@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
@@ -141,6 +142,13 @@ void http_conn_send_tail(struct hconn *c, uint8_t *data, size_t len)
 size_t http_conn_unsent(const struct hconn *c)
 {
     return c->out.len - c->out_pos + c->tail_len - c->tail_pos;
+}
+
+bool http_conn_is_delivered(const struct hconn *c)
+{
+    int queued = 0;
+
+    return ioctl(c->fd, TIOCOUTQ, &queued) == 0 && queued == 0;
 }
 
 static void conn_sent(struct hconn *c, size_t n)

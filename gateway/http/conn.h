@@ -201,6 +201,8 @@ struct buf *http_conn_out(struct hconn *c);
 /* Send a large malloc'd block without copying it; it moves. */
 void http_conn_send_tail(struct hconn *c, uint8_t *data, size_t len);
 size_t http_conn_unsent(const struct hconn *c);
+/* True if the client's host has acknowledged every byte written to the socket. */
+bool http_conn_is_delivered(const struct hconn *c);
 
 /* An exchange begins in c that is not its only one, or has ended.  It counts as what c
  * keeps, and not as one of the few that there are in any case. */

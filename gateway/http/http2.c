@@ -46,6 +46,18 @@ enum {
     RESPONSE_FIELDS = 10 + 8 /* ours, two of them with authentication, and a handler's */
 };
 
+/* Graceful shutdown (RFC 9113, 6.8). A first GOAWAY stops new requests without refusing
+ * those in flight. They have all arrived when the PING that follows it is acknowledged. */
+enum http2_drain {
+    DRAIN_NONE,
+    DRAIN_NOTIFIED,
+    DRAIN_DUE, /* the PING was acknowledged or has timed out */
+    DRAIN_FINAL
+};
+
+static const uint8_t drain_ping[8] = "goaway";
+static const struct timeval drain_timeout = {.tv_sec = 2};
+
 struct http2 {
     nghttp2_session *session; /* owned */
     struct list streams;      /* exchanges */
@@ -58,7 +70,9 @@ struct http2 {
     uint64_t lists_bytes; /* of the streams' header lists */
     double resets_left;
     uint64_t resets_ms; /* when that was so */
-    bool draining;
+    enum http2_drain drain;
+    struct event *drain_timer; /* owned; NULL before the drain */
+    bool quiet;                /* no stream and no input since the drain began */
     struct exchange *upgraded; /* complete, and waits for the client's first frame */
 };
 
@@ -473,6 +487,13 @@ static void http2_run_upgraded(struct http2 *h)
     if (e) http2_run(h, e);
 }
 
+static void http2_on_ping(struct http2 *h, const nghttp2_ping *ping)
+{
+    if (h->drain == DRAIN_NOTIFIED && (ping->hd.flags & NGHTTP2_FLAG_ACK) &&
+        memcmp(ping->opaque_data, drain_ping, sizeof drain_ping) == 0)
+        h->drain = DRAIN_DUE;
+}
+
 static int http2_on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *arg)
 {
     struct hconn *c = arg;
@@ -483,6 +504,7 @@ static int http2_on_frame(nghttp2_session *session, const nghttp2_frame *frame, 
     switch (frame->hd.type) {
     case NGHTTP2_RST_STREAM: http2_count_reset(c); return 0;
     case NGHTTP2_SETTINGS: http2_run_upgraded(h); return 0;
+    case NGHTTP2_PING: http2_on_ping(h, &frame->ping); return 0;
     case NGHTTP2_HEADERS: h->in_block = false; break;
     case NGHTTP2_DATA: break;
     default: return 0;
@@ -505,6 +527,9 @@ static int http2_on_frame_sent(nghttp2_session *session, const nghttp2_frame *fr
 {
     struct exchange *e;
 
+    /* Submitted any earlier, the PING would overtake the GOAWAY. */
+    if (frame->hd.type == NGHTTP2_GOAWAY && http2_of(arg)->drain == DRAIN_NOTIFIED)
+        (void)nghttp2_submit_ping(session, NGHTTP2_FLAG_NONE, drain_ping);
     if (frame->hd.type == NGHTTP2_RST_STREAM &&
         http2_is_for_mistake(frame->rst_stream.error_code))
         http2_count_reset(arg);
@@ -556,6 +581,7 @@ static size_t http2_input(struct hconn *c, const uint8_t *data, size_t len)
     uint64_t max = c->set->thread->gateway->options.limits.header_bytes;
 
     if (len == 0) return 0;
+    h->quiet = false;
     h->block_bytes = h->in_block ? h->block_bytes + len : 0;
     if (h->block_bytes > BLOCK_FACTOR * max + CONN_SCRATCH ||
         nghttp2_session_mem_recv(h->session, data, len) < 0)
@@ -568,6 +594,15 @@ static bool http2_output(struct hconn *c)
     struct http2 *h = http2_of(c);
     nghttp2_session *s = h->session;
 
+    /* No input may come between choosing the last stream and sending the frame: a request
+     * would be executed and yet reported as refused. */
+    if (h->drain == DRAIN_DUE) {
+        h->drain = DRAIN_FINAL;
+        if (nghttp2_submit_goaway(s, NGHTTP2_FLAG_NONE,
+                                  nghttp2_session_get_last_proc_stream_id(s),
+                                  NGHTTP2_NO_ERROR, NULL, 0) != 0)
+            http_conn_break(c);
+    }
     while (!c->broken && nghttp2_session_want_write(s) &&
            http_conn_unsent(c) < UNSENT_MAX) {
         const uint8_t *data;
@@ -577,9 +612,10 @@ static bool http2_output(struct hconn *c)
         if (n <= 0) break;
         buf_append(http_conn_out(c), data, (size_t)n);
     }
+    /* An idle connection in a client's pool is not read, so lingering would be in vain. */
     if (!nghttp2_session_want_write(s) &&
-        (!nghttp2_session_want_read(s) || (h->draining && h->n_streams == 0)))
-        http_conn_finish(c, true);
+        (!nghttp2_session_want_read(s) || (h->drain == DRAIN_FINAL && h->n_streams == 0)))
+        http_conn_finish(c, !h->quiet || !http_conn_is_delivered(c));
     return http_conn_unsent(c) > 0;
 }
 
@@ -600,16 +636,26 @@ static enum hconn_wait http2_waits(const struct hconn *c)
     return h->n_streams > 0 ? CONN_STALL : CONN_IDLE;
 }
 
+static void http2_on_drain_timeout(evutil_socket_t fd, short what, void *conn)
+{
+    struct http2 *h = http2_of(conn);
+
+    (void)fd, (void)what;
+    if (h->drain == DRAIN_NOTIFIED) h->drain = DRAIN_DUE;
+    http_conn_mark(conn);
+}
+
 static void http2_drain(struct hconn *c)
 {
     struct http2 *h = http2_of(c);
 
-    if (h->draining) return;
-    h->draining = true;
-    if (nghttp2_submit_goaway(h->session, NGHTTP2_FLAG_NONE,
-                              nghttp2_session_get_last_proc_stream_id(h->session),
-                              NGHTTP2_NO_ERROR, NULL, 0) != 0)
-        http_conn_break(c);
+    if (h->drain != DRAIN_NONE) return;
+    h->drain = DRAIN_NOTIFIED;
+    h->quiet = h->n_streams == 0;
+    h->drain_timer = evtimer_new(c->set->thread->base, http2_on_drain_timeout, c);
+    if (!h->drain_timer || evtimer_add(h->drain_timer, &drain_timeout) != 0 ||
+        nghttp2_submit_shutdown_notice(h->session) != 0)
+        h->drain = DRAIN_DUE;
     http_conn_mark(c);
 }
 
@@ -619,6 +665,7 @@ static void http2_fini(struct hconn *c)
 
     while (!list_empty(&h->streams))
         http2_drop(c, LIST_ITEM(h->streams.next, struct exchange, link));
+    if (h->drain_timer) event_free(h->drain_timer);
     nghttp2_session_del(h->session);
     free(h);
     c->state = NULL;

@@ -108,3 +108,36 @@ def test_cancelling_calls_that_have_a_response_keeps_the_connection(node):
             last = c.until(lambda kind, _, on, __, stream=stream: kind == frames.GOAWAY or on == stream)[1]
             assert last and last[0] == frames.HEADERS
             c.send(frames.frame(frames.RST_STREAM, 0, stream, struct.pack(">I", 8)))
+
+
+def call_frames(stream, method, sql):
+    headers = frames.request("/" + method, "POST", ("content-type", "application/grpc"))
+    return (frames.frame(frames.HEADERS, frames.END_HEADERS, stream, headers)
+            + frames.frame(frames.DATA, frames.END_STREAM, stream, frame(statements(sql))))
+
+
+def last_stream_of_goaway(client):
+    last, error = struct.unpack(">II", client.until(lambda kind, *_: kind == frames.GOAWAY)[1][3])
+    assert error == 0
+    return last
+
+
+def test_shutdown_serves_calls_that_cross_the_first_goaway(node):
+    with frames.Client(node.start().http) as busy, frames.Client(node.http) as silent:
+        for c in busy, silent:
+            c.send(call_frames(1, QUERY, "SELECT 1"))
+            assert c.answer(1)
+        node.process.terminate()
+        assert last_stream_of_goaway(busy) == 2**31 - 1
+        kind, _, _, ping = busy.read()
+        assert kind == frames.PING
+        busy.send(call_frames(3, EXECUTE, "CREATE TABLE a(v)"), frames.frame(frames.PING, 1, 0, ping),
+                  call_frames(5, EXECUTE, "CREATE TABLE b(v)"))
+        rest = list(iter(busy.read, None))
+        assert [payload for kind, _, _, payload in rest if kind == frames.GOAWAY] == [struct.pack(">II", 5, 0)]
+        assert {stream for kind, _, stream, _ in rest if kind == frames.DATA} == {3, 5}
+        busy.s.close()
+        assert node.wait_end() == 0
+        assert [last_stream_of_goaway(silent), last_stream_of_goaway(silent)] == [2**31 - 1, 1]
+    assert "have not finished" not in node.log()
+    assert node.start().one("SELECT count(*) FROM sqlite_schema") == 2
