@@ -39,6 +39,8 @@ void grpc_set_trailers(struct grpc_call *c, struct grpc_status status)
         snprintf(c->sqlite_text, sizeof c->sqlite_text, "%d", status.sqlite_code);
         *t++ = (struct http_header){"rqlite-sqlite-code", c->sqlite_text};
     }
+    if (router_leader_address(backend_of(c->x)->router, c->leader))
+        *t++ = (struct http_header){"rqlite-leader", c->leader};
     c->x->trailers = c->trailers;
     c->x->n_trailers = (size_t)(t - c->trailers);
     c->x->outcome = grpc_status_to_http(status.code);
@@ -205,6 +207,8 @@ static void grpc_on_timer(void *call)
 bool grpc_start(struct grpc_call *c)
 {
     c->x->on_gone = grpc_cancel;
+    /* Start the lookup now, so that even the first forwarded call names the leader. */
+    (void)router_leader_address(backend_of(c->x)->router, c->leader);
     if (c->deadline_ns) grpc_arm(c);
     return !c->finished;
 }

@@ -38,8 +38,8 @@ struct grpc_call {
 
     struct http_stream *stream; /* from the first grpc_send() */
     struct mail last;
-    struct http_header trailers[4];
-    char code_text[4], sqlite_text[12];
+    struct http_header trailers[5];
+    char code_text[4], sqlite_text[12], leader[REQUEST_ADDR_MAX];
 };
 
 /* Enforce the deadline and watch for cancellation. False: the call is finished. */

@@ -427,3 +427,63 @@ void infos_redirect(struct request *c)
         infos_ask(router, (struct whom){id, addr, 0}, router_timeout_ms(c), c, NULL,
                   infos_leader_told);
 }
+
+/* --- the leader's address, for clients that prefer to connect to it ----------------- */
+
+static void infos_set_hint(struct router *router, const char *url)
+{
+    enum { RETRY_MS = 1000 };
+    struct leader_hint *hint = &router->hint;
+    const char *scheme_end = strstr(url, "://");
+
+    pthread_mutex_lock(&hint->lock);
+    snprintf(hint->address, sizeof hint->address, "%s",
+             scheme_end ? scheme_end + 3 : url);
+    hint->retry_ms = router_now_ms(router) + RETRY_MS;
+    hint->pending = false;
+    pthread_mutex_unlock(&hint->lock);
+}
+
+static void infos_on_hint(struct ask *a, const Rqlite__NodeInfo *info,
+                          const struct why *why)
+{
+    (void)why;
+    infos_set_hint(a->router, info ? info->api_url : "");
+}
+
+static void infos_deliver_hint(struct mail *m, void *node)
+{
+    struct router *router = LIST_ITEM(m, struct router, hint.mail);
+    char id[RAFT_ID_MAX + 1], addr[RAFT_ADDR_MAX + 1];
+
+    if (node_leader(node, id, sizeof id, addr, sizeof addr) && !node_is_leader(node))
+        infos_ask(router, (struct whom){id, addr, 0}, ABSENT_MS, NULL, NULL,
+                  infos_on_hint);
+    else
+        infos_set_hint(router, "");
+}
+
+bool router_leader_address(struct router *router, char out[REQUEST_ADDR_MAX])
+{
+    struct leader_hint *hint = &router->hint;
+
+    if (!atomic_load(&router->open) || !router->net || node_is_leader(router->node) ||
+        !node_has_leader(router->node))
+        return false;
+    uint64_t term = node_term(router->node);
+
+    pthread_mutex_lock(&hint->lock);
+    bool current = hint->term >= term, known = current && hint->address[0];
+    bool look_up =
+        !known && !hint->pending && (!current || router_now_ms(router) >= hint->retry_ms);
+    if (known) memcpy(out, hint->address, sizeof hint->address);
+    if (look_up) {
+        hint->pending = true;
+        hint->term = term;
+        hint->address[0] = '\0';
+    }
+    pthread_mutex_unlock(&hint->lock);
+
+    if (look_up) (void)node_post(router->node, &hint->mail, infos_deliver_hint);
+    return known;
+}

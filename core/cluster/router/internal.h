@@ -94,6 +94,15 @@ struct router {
         uint64_t term;
     } leader;
 
+    struct leader_hint {      /* see router_leader_address() */
+        pthread_mutex_t lock; /* guards all but mail */
+        char address[REQUEST_ADDR_MAX];
+        uint64_t term;     /* of the latest lookup; a term has at most one leader */
+        uint64_t retry_ms; /* after a failed lookup */
+        bool pending;
+        struct mail mail;
+    } hint;
+
     pthread_mutex_t late_lock; /* guards late: any thread may add */
     struct mail *late;         /* what the node thread is not there for any more */
 };

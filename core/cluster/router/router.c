@@ -242,6 +242,7 @@ enum err router_new(struct router **out)
     list_init(&router->borrows);
     answers_init(&router->answers, serve_dropped);
     pthread_mutex_init(&router->late_lock, NULL);
+    pthread_mutex_init(&router->hint.lock, NULL);
     router->session = rand_entropy() | 1;
     return ERR_OK;
 }
@@ -346,6 +347,7 @@ void router_free(struct router *router)
     if (router->removed) event_free(router->removed);
     if (router->packed) evbuffer_free(router->packed);
     pthread_mutex_destroy(&router->late_lock);
+    pthread_mutex_destroy(&router->hint.lock);
     arena_fini(&router->names);
     free(router);
 }

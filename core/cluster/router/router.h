@@ -98,6 +98,10 @@ bool router_has_leader(struct router *router, struct why *why);
 /* Whether this node is the leader. Only a hint: it may change at any time. */
 bool router_is_leader(struct router *router);
 
+/* The advertised HTTP host:port of the leader, if that is another node. Does not block: the
+ * first call in a term starts a lookup and returns false. */
+bool router_leader_address(struct router *router, char out[REQUEST_ADDR_MAX]);
+
 /* What this node has applied, for who follows it; NULL until router_start().  It lives as long as
  * the node. */
 struct feed *router_feed(struct router *router);

@@ -235,5 +235,6 @@ bool node_has_leader(const struct node *n);
 /* There was one a moment ago, so the next one is to be expected.  Any thread. */
 bool node_had_leader(const struct node *n);
 bool node_is_leader(const struct node *n);
+uint64_t node_term(const struct node *n);
 
 #endif

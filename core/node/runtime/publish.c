@@ -21,6 +21,11 @@ static void node_publish_age(struct node *n)
     atomic_store(&n->said.ms, said_ms);
 }
 
+uint64_t node_term(const struct node *n)
+{
+    return atomic_load(&n->term);
+}
+
 uint64_t node_data_ms(const struct node *n)
 {
     uint64_t said_ms = atomic_load(&n->said.ms);

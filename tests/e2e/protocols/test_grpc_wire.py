@@ -141,3 +141,26 @@ def test_shutdown_serves_calls_that_cross_the_first_goaway(node):
         assert [last_stream_of_goaway(silent), last_stream_of_goaway(silent)] == [2**31 - 1, 1]
     assert "have not finished" not in node.log()
     assert node.start().one("SELECT count(*) FROM sqlite_schema") == 2
+
+
+def test_followers_name_the_leader(cluster):
+    def named(node, method=QUERY, sql="SELECT 1"):
+        return re.findall(r"rqlite-leader: (\S+)", nghttp(node, method, frame(statements(sql)), [], "-nv").decode())
+
+    first, second = cluster.start(2).nodes
+    address = [f"127.0.0.1:{first.http}"]
+    assert named(first) == []
+    wait_until(lambda: named(second) == address, "the leader's address")
+    assert named(second, "no.Such/Method") == named(second, sql=ENDLESS + "SELECT i FROM n LIMIT 50000") == address
+    assert first.post("/leader?wait").status == 200
+    wait_until(lambda: named(first) == [f"127.0.0.1:{second.http}"], "the successor's address")
+    assert named(second) == []
+
+
+def test_pings_are_acknowledged_while_a_statement_runs(node):
+    with frames.Client(node.start().http) as c:
+        c.send(call_frames(1, QUERY, ENDLESS + "SELECT count(*) FROM n"))
+        for i in range(1200):  # more than nghttp2's flood limits
+            c.send(frames.frame(frames.PING, 0, 0, b"%8d" % i))
+            _, reply = c.until(lambda kind, *_: kind not in (frames.SETTINGS, frames.WINDOW_UPDATE))
+            assert reply == (frames.PING, 1, 0, b"%8d" % i)
