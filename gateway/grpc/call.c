@@ -241,6 +241,7 @@ void *grpc_request_new(struct grpc_call *c, enum request_kind kind, size_t size)
     if (!s) return NULL;
     s->call = c;
     s->request.kind = kind;
+    s->request.no_deadline = !c->deadline_ns;
     if (c->deadline_ns)
         s->request.timeout_ns = (int64_t)(c->deadline_ns - c->x->request.received_ns);
     c->state = &s->request;

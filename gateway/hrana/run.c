@@ -112,6 +112,7 @@ static bool run_submit(struct hrana_call *c)
 
     if (c->message.rows) c->query.base.kind = REQUEST_MIXED;
     c->message.tx_reports_rollback = true;
+    c->query.base.no_deadline = true;
     if (ok && c->action >= HRANA_DO_OPEN)
         ok = build_transact(&c->query,
                             c->action == HRANA_DO_OPEN ? NULL : c->pipeline.stream.token,

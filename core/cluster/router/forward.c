@@ -182,6 +182,12 @@ static bool forward_in_pieces(const struct forward *f)
     return f->k->class == NET_BULK;
 }
 
+/* Connection pings and forwards_leader_changed() end such an exchange if the leader hangs. */
+static bool forward_has_no_deadline(const struct forward *f)
+{
+    return f->request->no_deadline && !forward_in_pieces(f);
+}
+
 /* Certainly a read: it may be given up at any time. */
 static bool forward_reads_only(const struct forward *f)
 {
@@ -295,7 +301,7 @@ static void forward_try_failed(struct forward *f, bool not_run, bool up)
     struct forward_to leader;
     struct next_facts s = forward_facts_of(f, STEP_THERE, &leader);
 
-    /* The long timeout of a transaction applies only while the leader is connected. */
+    /* A longer timeout than the request's applies only while the leader is connected. */
     if (f->until_ms > s.now_ms + router_timeout_ms(f->request)) forward_moves(f);
     s.not_run = not_run;
     s.up = up;
@@ -587,12 +593,15 @@ static enum err forward_start_exchange(struct forward *f, struct why *why)
     if (!e && k->keeps_answer) e = forward_give_id(f, o.meta.call_id, why);
     if (e) return e;
     if (k->reads) router_tick(f->router); /* its caller may leave */
-    if (!f->repeat)
+    if (!f->repeat && forward_has_no_deadline(f))
+        f->until_ms = UINT64_MAX;
+    else if (!f->repeat)
         f->until_ms = now + (f->request->kind == REQUEST_TRANSACT
                                  ? request_wait_ms(f->request->timeout_ns,
                                                    ROUTER_TRANSACT_TIMEOUT_MS)
                                  : router_timeout_ms(f->request));
-    if (k->class == NET_CALL) /* a large file's exchange lasts while something moves */
+    /* a large file's exchange lasts while something moves */
+    if (k->class == NET_CALL && !forward_has_no_deadline(f))
         o.meta.timeout_ns = f->until_ms > now ? (f->until_ms - now) * 1000000 : 1;
     if (k->class == NET_CALL && f->target->lost) /* the first call on a new one */
         metrics_add(f->router->o.metrics, METRIC_cluster_num_client_force_new_conn, 1);
@@ -684,7 +693,8 @@ static void forward_look_after_reads(struct router *router)
             continue;
         else if (f->room && now - f->full_ms > FULL_MAX_MS)
             forward_finish(f, ERR_TIMEOUT, "the caller takes nothing");
-        else if (f->results.final && !f->room && f->exchange && now >= f->until_ms)
+        else if (f->results.final && !f->room && f->exchange && now >= f->until_ms &&
+                 !forward_has_no_deadline(f))
             forward_finish(f, ERR_TIMEOUT, "no answer in time");
     }
 }

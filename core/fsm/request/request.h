@@ -106,6 +106,9 @@ struct request {
     /* inputs for requests that may be forwarded */
     const char *user, *password; /* of the HTTP request; NULL = none */
     int64_t timeout_ns;          /* per exchange with another node; 0 = 30 s */
+    /* Statements may run for as long as the leader stays connected. timeout_ns then limits
+     * only the attempts to reach it again. */
+    bool no_deadline;
     int retries;
     bool redirect;  /* do not forward: fail with ERR_NOT_LEADER and leader_url */
     bool from_node; /* the same, without the URL: another node has forwarded it */

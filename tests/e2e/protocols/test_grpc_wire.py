@@ -1,6 +1,7 @@
 """gRPC byte by byte, with nghttp as the client. tests/clients/test_stock_*.py use real gRPC libraries."""
 import gzip
 import re
+import signal
 import socket
 import struct
 import subprocess
@@ -164,3 +165,16 @@ def test_pings_are_acknowledged_while_a_statement_runs(node):
             c.send(frames.frame(frames.PING, 0, 0, b"%8d" % i))
             _, reply = c.until(lambda kind, *_: kind not in (frames.SETTINGS, frames.WINDOW_UPDATE))
             assert reply == (frames.PING, 1, 0, b"%8d" % i)
+
+
+def test_forwarded_call_without_a_deadline_ends_when_the_leader_freezes(cluster):
+    leader, follower = cluster.start(2).nodes
+    with frames.Client(follower.http) as c:
+        before = leader.get("/debug/vars").json["cluster"]["num_query_req"]
+        c.send(call_frames(1, QUERY, ENDLESS + "SELECT count(*) FROM n"))
+        wait_until(lambda: leader.get("/debug/vars").json["cluster"]["num_query_req"] > before, "the forwarded read")
+        leader.process.send_signal(signal.SIGSTOP)
+        try:
+            assert c.answer(1) == b""
+        finally:
+            leader.kill()

@@ -139,6 +139,29 @@ static void a_read_that_takes_too_long_is_given_up_on_both_sides(void **state)
     asked_free(a);
 }
 
+static void without_a_deadline_statements_outlast_the_timeout(void **state)
+{
+    static const char *const slow[] = {
+        "SELECT count(*) FROM (" COUNT(500000) ")",
+        COUNT(500000) " WHERE i < 2000", /* pauses after its first rows */
+        "CREATE TABLE slow AS SELECT count(*) FROM (" COUNT(500000) ")"};
+    struct member_node *f = follower_of(*state, 0);
+
+    for (size_t i = 0; i < sizeof slow / sizeof *slow; i++) {
+        struct asked *a = query_asked(slow[i], RQLITE__LEVEL__WEAK, true);
+
+        a->u.base.timeout_ns = 1;
+        a->u.base.no_deadline = true;
+        submit_to(f, REQUEST_MIXED, a);
+        asked_wait(a);
+        assert_int_equal(a->u.base.why.code, ERR_OK);
+        asked_free(a);
+    }
+    expect(query_on(f, "SELECT * FROM slow", RQLITE__LEVEL__WEAK),
+           "[count(*):-](500000).");
+    asked_free(execute_on(f, "DROP TABLE slow"));
+}
+
 static void many_calls_at_once_get_each_its_own_answer(void **state)
 {
     enum { CALLS = 500 };
@@ -692,6 +715,7 @@ int main(void)
         cmocka_unit_test(a_sink_that_wants_no_more_ends_the_read),
         cmocka_unit_test(a_read_that_takes_too_long_is_given_up_on_both_sides),
         cmocka_unit_test(many_calls_at_once_get_each_its_own_answer),
+        cmocka_unit_test(without_a_deadline_statements_outlast_the_timeout),
         cmocka_unit_test(nodes_tells_of_every_member),
         cmocka_unit_test(a_follower_is_ready_when_it_has_what_the_leader_committed),
         cmocka_unit_test(a_backup_and_a_load_go_through_a_follower),
