@@ -153,7 +153,8 @@ struct wire { /* a call, with both of its ends; either may be gone */
     unsigned method;
     bool is_step, called;
     enum net_proof proof;
-    bool lost; /* the whole connection is */
+    bool lost;      /* the whole connection is */
+    bool half_open; /* the caller does not notice that */
     struct net_meta meta;
     uint64_t last[2];  /* letter that way, and back */
     uint64_t snapshot; /* of which index is sent */
@@ -651,6 +652,11 @@ const char *net_channel_address(const struct net_channel *ch)
 bool net_channel_up(const struct net_channel *ch)
 {
     return ch->up;
+}
+
+bool net_channel_port_closed(const struct net_channel *ch)
+{
+    return ch->why.code == ERR_UNREACHABLE && !ch->net->h->w->proxies_accept;
 }
 
 const char *net_channel_refusal(const struct net_channel *ch)
@@ -1329,7 +1335,7 @@ static void on_broken(struct wire *wire, struct letter *l)
     bool callee_lives = wire->to->up && wire->to->life == wire->to_life;
 
     if (wire->c && callee_lives) (void)to_call(wire, l);
-    if (!wire->r || !wire->from->up) return;
+    if (!wire->r || !wire->from->up || (wire->half_open && callee_lives)) return;
     if (callee_lives && !wire->lost && wire->service == &net_service_raft)
         to_request(wire->r, l);
     else
@@ -1406,6 +1412,19 @@ void net_close_cut_links(struct sim *w)
         wire->lost = wire->caller->eof = true;
         break_wire(wire, 50 + sim_below(w, w->c.delay_us));
     }
+}
+
+/* The same, but the proxies keep listening, and the connections that h opened stay open at
+ * its end. */
+void net_hang_up(struct host *h)
+{
+    h->w->proxies_accept = true;
+    for (struct list *l = wires.next; l != &wires; l = l->next) {
+        struct wire *wire = LIST_ITEM(l, struct wire, link);
+
+        if (wire->from == h && net_is_cut(h, wire->to)) wire->half_open = true;
+    }
+    net_close_cut_links(h->w);
 }
 
 /* --- names: each host is known everywhere ---------------------------------------- */

@@ -10,6 +10,7 @@
  *     begin write ... , begin read ...    the same without waiting
  *     cut A B | C         nothing passes between the two sides; cut A > B: one way
  *     disconnect          connections across the cut are closed, as by a proxy
+ *     hangup N            the same, unnoticed by N; new ones are accepted and closed
  *     timers              all election timers run again; elect holds back the others
  *     heal
  *     crash N, kill N, stop N, start N    power, process, SIGTERM; N or all
@@ -200,6 +201,13 @@ static void verb_cut(struct story *s)
 static void verb_disconnect(struct story *s)
 {
     net_close_cut_links(s->w);
+}
+
+static void verb_hangup(struct story *s)
+{
+    struct host *h = host_up(s, word(s, 1));
+
+    if (h) net_hang_up(h);
 }
 
 static void verb_timers(struct story *s)
@@ -475,7 +483,7 @@ static const struct {
     {"agree", verb_agree},        {"join", verb_join},
     {"move", verb_move},          {"recover", verb_recover},
     {"small", verb_small},        {"invite", verb_invite},
-    {"dismiss", verb_dismiss},
+    {"dismiss", verb_dismiss},    {"hangup", verb_hangup},
 };
 
 static void run_verb(struct story *s, char *text)

@@ -215,6 +215,7 @@ void lanes_look(struct loop *l); /* soon, into the box that others take from, to
 struct host *net_host_at(struct sim *w, const char *address);
 bool net_is_cut(const struct host *from, const struct host *to);
 void net_close_cut_links(struct sim *w);
+void net_hang_up(struct host *h);
 void net_host_ends(struct host *h, bool silently);
 
 /* --- joins.c ------------------------------------------------------------------- */
@@ -367,7 +368,8 @@ struct sim {
     struct event *heap;
     size_t n_heap, cap_heap;
     bool cut[HOSTS][HOSTS], calm, story;
-    bool plain;  /* a run that only has what Raft has to cope with */
+    bool proxies_accept; /* a failed dial was accepted and closed, not refused */
+    bool plain;          /* a run that only has what Raft has to cope with */
     bool forked; /* a majority may have forgotten what was committed: there may be several
                     histories, and every state is one of one of them */
     struct raft_config founders; /* as the cluster began; owned */

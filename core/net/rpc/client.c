@@ -38,6 +38,7 @@ struct net_channel {
     bool keep;      /* stay connected without requests */
     bool failed;    /* the last dial did: requests that do not wait fail at once */
     bool untrusted; /* since TLS did; see conn.h */
+    unsigned attempts, refusals; /* failed connections of the last dial */
     bool closed;
     struct why why; /* of that */
     struct lookup *lookup;
@@ -533,6 +534,8 @@ static void client_conn_on_closed(struct conn *c, const struct why *why)
     if (!c->was_open) { /* it was dialing */
         ch->conn = NULL;
         ch->untrusted = c->untrusted;
+        ch->attempts++;
+        ch->refusals += c->port_closed;
         client_try_next_address(ch, why);
         return;
     }
@@ -648,6 +651,7 @@ static void client_dial(struct net_channel *ch)
 
     if (ch->state != CHANNEL_IDLE || ch->closed) return;
     ch->state = CHANNEL_DIALING;
+    ch->attempts = ch->refusals = 0;
     ch->net->stats.dialed++;
     ch->dial_until_ms = net_now_ms() + limit;
     ch->next_address = 0;
@@ -806,6 +810,11 @@ const char *net_channel_refusal(const struct net_channel *ch)
                    (client_refused_for_good(e) && e != ERR_NOT_FOUND);
 
     return ch->failed && refused ? ch->why.text : NULL;
+}
+
+bool net_channel_port_closed(const struct net_channel *ch)
+{
+    return ch->failed && ch->refusals > 0 && ch->refusals == ch->attempts;
 }
 
 bool net_channel_up(const struct net_channel *ch)

@@ -59,6 +59,8 @@ bool net_channel_up(const struct net_channel *ch);
 /* The member is there, but one of the two does not want the other: why, as the last attempt
  * to connect has shown.  NULL: it is up, or nobody answers, or somebody else. */
 const char *net_channel_refusal(const struct net_channel *ch);
+/* The last dial failed with ECONNREFUSED at every address that could be tried. */
+bool net_channel_port_closed(const struct net_channel *ch);
 /* The other end, while up; else NULL. */
 const struct net_peer *net_channel_peer(const struct net_channel *ch);
 /* Bytes waiting to be written. */

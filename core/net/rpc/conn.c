@@ -888,6 +888,7 @@ static void conn_on_event(struct bufferevent *bev, short what, void *arg)
         return;
     }
     errno = EVUTIL_SOCKET_ERROR();
+    c->port_closed = c->state == CONN_CONNECTING && errno == ECONNREFUSED;
     why_errno(&why, "%s", c->state == CONN_CONNECTING ? "connect" : "connection");
     why.code = ERR_UNREACHABLE;
     conn_lost(c, &why);

@@ -86,7 +86,8 @@ struct conn {
     bool flush_asked;
     const char *broken; /* why sending cannot go on; static */
     enum err broken_code;
-    bool untrusted; /* TLS failed for a reason that seldom mends itself */
+    bool port_closed; /* connect() failed with ECONNREFUSED */
+    bool untrusted;   /* TLS failed for a reason that seldom mends itself */
     enum net_class class;
     struct net_peer *peer; /* one reference; hello empty until it came */
     struct prove_talk talk;

@@ -105,6 +105,19 @@ static void calls_deliver_linearizable(struct mail *m, void *arg)
         member_read(n->member, &c->base, wait_ms, node_now_ms(n));
 }
 
+/* A suspended lease may mean a leadership transfer, when the log accepts no entries. */
+static void calls_deliver_weak(struct mail *m, void *arg)
+{
+    struct node *n = arg;
+    struct request_query *c = calls_query_of(LIST_ITEM(m, struct request, mail));
+
+    if (raft_lease_end_ms(n->raft) == 0)
+        member_read(n->member, &c->base, calls_read_wait_ms(c, DEFAULT_WAIT_MS),
+                    node_now_ms(n));
+    else
+        calls_deliver_linearizable(m, n);
+}
+
 static void calls_post(struct node *n, struct request *c,
                        void (*deliver)(struct mail *m, void *node))
 {
@@ -189,7 +202,9 @@ static void calls_serve_read(struct node *n, struct request_query *c, Rqlite__Le
                node_now_ms(n) < atomic_load(&n->lease_end_ms)) {
         calls_read_soon(n, c, r);
         return;
-    } else { /* weak, too, if others may lead by now: the node thread may be stuck */
+    } else if (level == RQLITE__LEVEL__WEAK) {
+        deliver = calls_deliver_weak; /* without a lease, another node may lead */
+    } else {
         deliver = level == RQLITE__LEVEL__STRONG ? calls_deliver_strong
                                                  : calls_deliver_linearizable;
     }

@@ -20,6 +20,9 @@ static void node_port_send(void *host, const struct raft_message *messages, size
 {
     struct node *n = host;
 
+    /* Readers must see the lease end before a successor can be elected. */
+    for (size_t i = 0; i < count; i++)
+        if (messages[i].type == RAFT_MSG_TIMEOUT_NOW) atomic_store(&n->lease_end_ms, 0);
     if (n->peers) peers_send(n->peers, messages, count);
 }
 

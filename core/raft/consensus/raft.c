@@ -509,7 +509,10 @@ uint64_t raft_in_touch_ms(const struct raft *r)
 
 uint64_t raft_lease_end_ms(const struct raft *r)
 {
-    return r->role == RAFT_LEADER ? r->read_lease_ms : 0;
+    /* After TIMEOUT_NOW, voters elect the successor without waiting for the lease. */
+    bool handed_over = transfer_active(r) && r->transfer.told_ms > 0;
+
+    return r->role == RAFT_LEADER && !handed_over ? r->read_lease_ms : 0;
 }
 
 uint64_t raft_leader_commit(const struct raft *r, uint64_t *said_ms)

@@ -27,6 +27,7 @@ struct peer {
     char addr[RAFT_ADDR_MAX + 1]; /* in the configuration; "" = no member */
     struct net_call *from;        /* the stream it opened to us; NULL = none */
     bool closed;                  /* that stream ended with EOF, and none has followed */
+    uint64_t closed_ns;           /* when it ended */
     bool up;                      /* the channel's last reported state */
     bool announced;               /* it has opened a stream since that report */
     bool seen;                    /* still a member (peers_set) */
@@ -96,6 +97,18 @@ static void peers_note_rules(struct peer *p, const struct net_hello *hello)
     p->rules = hello->settings.rules > lowest ? hello->settings.rules : lowest;
 }
 
+/* A closed port shows that the process is gone. Other dial failures also come from a proxy
+ * in front of a live leader, which serves reads until its lease ends. They count only after
+ * twice the default lease. */
+static bool peers_has_exited(const struct peer *p)
+{
+    const uint64_t lease_wait_ns = 1000000000;
+
+    return p->closed &&
+           (net_channel_port_closed(p->channel) ||
+            clock_mono_ns(p->peers->o.clock) - p->closed_ns >= lease_wait_ns);
+}
+
 static void peers_channel_state(void *arg, bool up, const struct why *why)
 {
     struct peer *p = arg;
@@ -118,7 +131,7 @@ static void peers_channel_state(void *arg, bool up, const struct why *why)
         p->stranger = why && why->code == ERR_CONFLICT; /* else nobody is there now */
         if (p->stranger && !was)
             p->peers->o.events->on_lost(p->peers->o.arg, p->id);
-        else if (dial_failed && p->closed)
+        else if (dial_failed && peers_has_exited(p))
             o->events->on_exited(o->arg, p->id);
     }
 }
@@ -437,6 +450,7 @@ static void peers_step_end(struct net_call *c, enum err e, const char *text)
     if (ps->stopped) return;
     if (p->addr[0]) {
         p->closed = eof;
+        p->closed_ns = clock_mono_ns(ps->o.clock);
         if (eof) net_channel_retry(p->channel);
         (void)!net_channel_set_address(p->channel, p->addr, NULL);
     } else {

@@ -197,6 +197,21 @@ static void one_of_two_voters_does_not_suspend_the_read_lease(void **state)
     assert_int_equal(raft_lease_end_ms(m->r), m->now + LEASE_MS);
 }
 
+static void timeout_now_suspends_the_read_lease(void **state)
+{
+    struct machine *m = *state;
+
+    lead(m, "a b c");
+    machine_step(m, &(struct raft_event){.type = RAFT_TRANSFER, .u.transfer.id = "b"});
+    assert_non_null(sent_now(m, RAFT_MSG_TIMEOUT_NOW, "b"));
+    while (raft_lease_end_ms(m->r) == 0 && raft_role(m->r) == RAFT_LEADER) {
+        machine_ack(m, "c", 2);
+        machine_tick(m, 1);
+    }
+    assert_int_equal(m->fx.transfer, RAFT_TRANSFER_FAILED);
+    assert_true(raft_lease_end_ms(m->r) > m->now);
+}
+
 static int tear_down(void **state)
 {
     machine_close(*state);
@@ -218,6 +233,7 @@ int main(void)
         TEST(a_reluctant_node_only_votes),
         TEST(the_leaders_pre_vote_is_a_hint_unless_stale_or_from_a_copy),
         TEST(a_restarted_leader_requests_pre_votes_early),
+        TEST(timeout_now_suspends_the_read_lease),
         TEST(a_connected_peer_gets_a_heartbeat),
         TEST(a_disconnected_majority_suspends_the_read_lease),
         TEST(one_of_two_voters_does_not_suspend_the_read_lease),
