@@ -374,6 +374,20 @@ static void conn_end_overdue(struct hconn_set *s, uint64_t now_ms)
     }
 }
 
+/* The kernel reports a socket as writable only when a third of its buffer, which may be
+ * megabytes, is free. A write succeeds as soon as any of it is, and so shows every stall
+ * timer that a slow client is still reading. */
+static void conn_retry_writes(struct hconn_set *s)
+{
+    struct list *stalled = &s->waiting[CONN_STALL];
+
+    for (struct list *l = stalled->next; l != stalled; l = l->next) {
+        struct hconn *c = LIST_ITEM(l, struct hconn, waiting);
+
+        if (c->writing) http_conn_mark(c);
+    }
+}
+
 static void conn_on_tick(evutil_socket_t fd, short what, void *arg)
 {
     struct hconn_set *s = arg;
@@ -381,6 +395,9 @@ static void conn_on_tick(evutil_socket_t fd, short what, void *arg)
     bool any = false;
 
     (void)fd, (void)what;
+    http_conn_set_enter(s);
+    conn_retry_writes(s);
+    http_conn_set_leave(s); /* writes, before any deadline is checked */
     http_conn_set_enter(s);
     slow_ms = s->now_ms + conn_haste_ms(s);
     conn_end_overdue(s, slow_ms);

@@ -4,6 +4,7 @@ import os
 import re
 import signal
 import socket
+import time
 import urllib.parse
 
 import pytest
@@ -230,6 +231,16 @@ def test_clients_that_do_not_read_cannot_keep_all_readers(cluster, through):
     finally:
         for s in held:
             s.close()
+
+
+def test_a_steady_reader_is_not_cut_off(node):
+    """300 KB/s is well above the minimum, but too slow to make a full 4 MB socket buffer writable in time."""
+    node.start("-http-stall-timeout", "2s")
+    with begin(node, path(rows(40000, WIDE)), version="1.0") as s, s.makefile("rb") as response:
+        for _ in range(45):
+            assert response.read(30000)
+            time.sleep(0.1)
+        assert response.read().endswith(b'40000"]]}]}')
 
 
 def test_a_client_that_reads_too_slowly_is_told(node):
