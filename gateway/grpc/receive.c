@@ -16,6 +16,15 @@ static size_t grpc_message_max(const struct grpc_call *c)
     return (size_t)(max < cap ? max : cap);
 }
 
+static enum err grpc_name_limit(const struct grpc_call *c, enum err e, struct why *why)
+{
+    if (e != ERR_TOO_BIG || !c->method->large) return e;
+    const struct why cause = *why;
+
+    return why_set(why, e, "%.200s: send it in parts, or raise -http-max-body-bytes",
+                   cause.text);
+}
+
 static enum err grpc_next(struct grpc_call *c, struct grpc_frame *f, size_t *at,
                           struct why *why)
 {
@@ -23,7 +32,7 @@ static enum err grpc_next(struct grpc_call *c, struct grpc_frame *f, size_t *at,
 
     if (!e && f->compressed && !c->gzip)
         return why_set(why, ERR_CORRUPT, "compressed message without grpc-encoding");
-    return e;
+    return grpc_name_limit(c, e, why);
 }
 
 /* --- a single message ----------------------------------------------------------------- */
@@ -41,6 +50,7 @@ static void grpc_decode(struct aside *a)
 
     d->why.code = grpc_frame_decode(&c->message, &d->frame, c->method->type,
                                     grpc_message_max(c), &a->x->arena, &d->why);
+    (void)grpc_name_limit(c, d->why.code, &d->why);
 }
 
 static void grpc_on_decoded(struct aside *a)
@@ -57,6 +67,22 @@ static void grpc_on_decoded(struct aside *a)
         grpc_fail(c, &d->why);
     else
         c->method->handler(c);
+}
+
+/* Stores the body, but refuses an oversized message as soon as its length has arrived. */
+static enum err grpc_consume_one(struct http_exchange *x, const void *data, size_t len,
+                                 struct why *why)
+{
+    size_t stored = x->request.body.len, at = 0;
+    struct grpc_frame f;
+
+    if (stored >= GRPC_PREFIX || stored + len < GRPC_PREFIX)
+        return http_body_append(x, data, len, why);
+    size_t head = GRPC_PREFIX - stored;
+    enum err e = http_body_append(x, data, head, why);
+
+    if (!e && grpc_next(x->app_state, &f, &at, why) == ERR_TOO_BIG) e = ERR_TOO_BIG;
+    return e ? e : http_body_append(x, (const uint8_t *)data + head, len - head, why);
 }
 
 void grpc_receive_one(struct grpc_call *c)
@@ -165,7 +191,8 @@ struct http_body_rule grpc_receive_rule(const struct grpc_call *c)
 
     if (!c->method->on_message)
         return (struct http_body_rule){.kind = HTTP_BODY_MEMORY,
-                                       .max = GRPC_PREFIX + grpc_message_max(c)};
+                                       .max = GRPC_PREFIX + grpc_message_max(c),
+                                       .consume = grpc_consume_one};
     return (struct http_body_rule){.kind = c->method->duplex ? HTTP_BODY_NONE
                                                              : HTTP_BODY_FILE,
                                    .max = load_bytes ? load_bytes : UINT64_MAX,

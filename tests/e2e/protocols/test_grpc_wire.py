@@ -178,3 +178,15 @@ def test_forwarded_call_without_a_deadline_ends_when_the_leader_freezes(cluster)
             assert c.answer(1) == b""
         finally:
             leader.kill()
+
+
+def test_oversized_message_is_refused_at_its_length_prefix(node):
+    prefix = struct.pack(">BI", 0, 1 << 30)
+    assert b"-http-max-body-bytes" in nghttp(node.start(), QUERY, prefix, [], "-nv")
+    with frames.Client(node.http) as c:
+        headers = frames.request("/" + QUERY, "POST", ("content-type", "application/grpc"))
+        c.send(frames.frame(frames.HEADERS, frames.END_HEADERS, 1, headers),
+               frames.frame(frames.DATA, 0, 1, prefix[:2]), frames.frame(frames.DATA, 0, 1, prefix[2:]))
+        assert c.answer(1) == b""
+        c.send(call_frames(3, QUERY, "SELECT 'still open'"))
+        assert b"still open" in c.answer(3)
