@@ -52,6 +52,8 @@ struct db_prep {
     int n_params, n_cols;
     struct row_column *cols; /* owned; valid while reprepared is the handle's counter */
     int reprepared;
+    uint64_t tables;       /* cached by step_tables_of(); 0 = not yet */
+    int tables_reprepared; /* the handle's counter at that time */
 
     struct list lru;
     struct db_prep *next; /* in its bucket */

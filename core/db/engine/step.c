@@ -145,17 +145,22 @@ static uint64_t step_bit_of(const char *table)
     return tables_bit(tables_number(table));
 }
 
-uint64_t step_tables_of(const struct db_prep *p)
+/* program_tables() walks the whole schema, so its result is kept until re-preparation. */
+uint64_t step_tables_of(struct db_prep *p)
 {
     uint64_t tables;
 
-    if ((p->flags & (PREP_PLAIN | PREP_LOCAL)) && program_tables &&
-        program_tables(p->handle, step_bit_of, &tables))
-        return tables | DB_TABLES_OTHER;
-    return DB_TABLES_ALL;
+    if (!(p->flags & (PREP_PLAIN | PREP_LOCAL)) || !program_tables) return DB_TABLES_ALL;
+    int reprepared = sqlite3_stmt_status(p->handle, SQLITE_STMTSTATUS_REPREPARE, 0);
+
+    if (p->tables && p->tables_reprepared == reprepared) return p->tables;
+    if (!program_tables(p->handle, step_bit_of, &tables)) return DB_TABLES_ALL;
+    p->tables = tables | DB_TABLES_OTHER;
+    p->tables_reprepared = reprepared;
+    return p->tables;
 }
 
-void step_see(struct db_stepper *s, const struct db_prep *p)
+void step_see(struct db_stepper *s, struct db_prep *p)
 {
     s->reads = s->n_pieces++ == 0 && (p->flags & PREP_READ) && !(p->flags & PREP_CONTROL);
     s->tables = s->to && s->reads && (p->flags & PREP_PLAIN) ? step_tables_of(p) : 0;

@@ -43,9 +43,9 @@ struct db_request step_begin(struct db_stepper *s, struct db *d,
                              const struct db_stmt *in);
 void step_end(struct db_stepper *s);
 /* This piece of it is run now. */
-void step_see(struct db_stepper *s, const struct db_prep *p);
+void step_see(struct db_stepper *s, struct db_prep *p);
 /* As long as none of these changes, a read that has begun would give the same again. */
-uint64_t step_tables_of(const struct db_prep *p);
+uint64_t step_tables_of(struct db_prep *p);
 /* The tables that must be unchanged for a node-local read of `tables` to hold: all of them
  * if it reads the transaction's own writes, which may depend on any table. */
 uint64_t step_guarded(const struct db *d, uint64_t tables);

@@ -204,6 +204,17 @@ def test_a_read_whose_tables_are_unchanged_is_not_run_again(node):
     assert node.start(*node.flags).query("SELECT rowid FROM u") == [[1], [3]]
 
 
+def test_a_cached_read_depends_on_the_tables_of_the_current_schema(db):
+    read = "SELECT v FROM w"
+    db.execute("CREATE TABLE log(a)", "CREATE TABLE w(v)")
+    begin(db, read, read).commit()
+    db.execute("DROP TABLE w", "CREATE VIEW w AS SELECT v FROM t")
+    for _ in range(2):
+        tx = begin(db, read, "INSERT INTO log VALUES(1)")
+        db.execute("UPDATE t SET v = v + 1")
+        tx.refused(409, "transaction conflict")
+
+
 def test_it_sees_one_state_whatever_others_do(running):
     fill = COUNT % 3000 + "INSERT INTO t SELECT i, printf('%.900c', 'a') FROM n"
     running.execute(TABLE, fill)
