@@ -155,23 +155,26 @@ uint64_t bind_work(const struct db_binding *b, const struct db_prep *p)
     return b->named_bytes + b->in->n_params * (NAME + COMPARED * among);
 }
 
-bool bind_params(struct db_conn *c, struct db_prep *p, const struct db_binding *b,
-                 size_t *used, char text[DB_BIND_ERR_MAX])
+/* A failed binding reports SQLite's own code, which stored responses contain. */
+enum { DB_RULES_BIND_CODES = 18 };
+
+int bind_params(struct db_conn *c, struct db_prep *p, const struct db_binding *b,
+                size_t *used, char text[DB_BIND_ERR_MAX])
 {
     const struct db_param *params = b->in->params;
     size_t n = b->in->n_params, want = (size_t)p->n_params, first = *used;
     int rc = SQLITE_OK;
 
-    if (want == 0) return true;
+    if (want == 0) return SQLITE_OK;
     if (n == 0 && !b->checked && !(c->ctx->rules >= 8 && bind_is_about_old_rows(p))) {
         sqlite3_clear_bindings(p->handle); /* all NULL: kept from the reference */
-        return true;
+        return SQLITE_OK;
     }
     if (n - first < want) {
         snprintf(text, DB_BIND_ERR_MAX,
                  "not enough args to execute query: want %zu got %zu", want,
                  b->read_path ? n - first : n);
-        return false;
+        return SQLITE_RANGE;
     }
     *used = first + want;
     if (!b->named) {
@@ -195,10 +198,11 @@ bool bind_params(struct db_conn *c, struct db_prep *p, const struct db_binding *
             snprintf(text, DB_BIND_ERR_MAX, "no value for the parameter %.256s",
                      forgotten);
         free(given);
-        if (forgotten) return false;
+        if (forgotten) return SQLITE_RANGE;
     }
-    if (rc != SQLITE_OK) snprintf(text, DB_BIND_ERR_MAX, "%s", sqlite3_errmsg(c->sqlite));
-    return rc == SQLITE_OK;
+    if (rc == SQLITE_OK) return rc;
+    snprintf(text, DB_BIND_ERR_MAX, "%s", sqlite3_errmsg(c->sqlite));
+    return c->writer && c->ctx->rules < DB_RULES_BIND_CODES ? SQLITE_RANGE : rc;
 }
 
 /* The code point at s; 0xfffd for what is no UTF-8. */

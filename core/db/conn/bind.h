@@ -24,11 +24,11 @@ struct db_binding {
 enum { DB_BIND_ERR_MAX = 320 };
 /*
  * Bind the entries of b to p, which is the piece of its string after those that took
- * *used entries. Values are borrowed until the statement's next binding or end.  False:
- * text says why [http-api#binding].
+ * *used entries. Values are borrowed until the statement's next binding or end.  Returns
+ * SQLITE_OK, or the code to report; then text says why [http-api#binding].
  */
-bool bind_params(struct db_conn *c, struct db_prep *p, const struct db_binding *b,
-                 size_t *used, char text[DB_BIND_ERR_MAX]);
+int bind_params(struct db_conn *c, struct db_prep *p, const struct db_binding *b,
+                size_t *used, char text[DB_BIND_ERR_MAX]);
 /* What that takes, as so many bytes to go through (weight.h).  A write pays for it there. */
 uint64_t bind_work(const struct db_binding *b, const struct db_prep *p);
 /* False: a name does not begin with a letter. */

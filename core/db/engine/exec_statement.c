@@ -443,6 +443,7 @@ static void exec_run_behind_savepoint(struct run *r, struct db_prep *p, bool row
 bool exec_run_piece(struct run *r, struct db_prep *p, const struct db_binding *b,
                     size_t *used, bool rows, bool last)
 {
+    int bind_rc;
     char text[DB_BIND_ERR_MAX];
     bool plain = p->flags & PREP_PLAIN, failed = r->failed;
 
@@ -467,8 +468,8 @@ bool exec_run_piece(struct run *r, struct db_prep *p, const struct db_binding *b
                !(p->flags & (PREP_READ | PREP_CONTROL)) &&
                conn_settings_get(r->c->overlay, CONN_QUERY_ONLY) == 1) {
         exec_tell_coded(r, SQLITE_READONLY, false, sqlite3_errstr(SQLITE_READONLY));
-    } else if (!bind_params(r->c, p, b, used, text)) {
-        exec_tell_coded(r, SQLITE_RANGE, rows, text);
+    } else if ((bind_rc = bind_params(r->c, p, b, used, text)) != SQLITE_OK) {
+        exec_tell_coded(r, bind_rc, rows, text);
     } else {
         exec_join_batch(r);
         exec_go_on_deferring(r);

@@ -159,8 +159,9 @@ static bool query_run_piece(struct query *q, struct db_prep *p,
         query_fail_sqlite(q, p, SQLITE_INTERRUPT, true);
         return false;
     }
-    if (!bind_params(q->c, p, b, used, text)) {
-        query_fail_text(q, SQLITE_RANGE, true, text);
+    int bind_rc = bind_params(q->c, p, b, used, text);
+    if (bind_rc != SQLITE_OK) {
+        query_fail_text(q, bind_rc, true, text);
         return false;
     }
     return query_run_rows(q, p, last);

@@ -214,6 +214,37 @@ static void there_may_be_32766_parameters(void **state)
 }
 
 /* Each was looked for among all others, three times. */
+static int reported_code;
+
+static void record_code(struct row_sink *s, bool read_side, const char *text, size_t len)
+{
+    reported_code = s->sqlite_code;
+    text_failed(s, read_side, text, len);
+}
+
+static void an_oversized_value_is_toobig_from_version_18(void **state)
+{
+    enum { BYTES = 65 << 20, TOOBIG = 18, RANGE = 25 };
+    static const char sql[] = "CREATE TABLE big AS SELECT ?";
+    char *blob = calloc(1, BYTES);
+    struct db_param param = {NULL, {.type = DB_BLOB, .u.s = {blob, BYTES}}};
+    struct db_stmt stmt = {
+        .sql = sql, .sql_len = sizeof sql - 1, .params = &param, .n_params = 1};
+    struct row_sink_ops ops = text_ops;
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    ops.failed = record_code;
+    f.sink.base.ops = &ops;
+    for (f.ctx.rules = 17; f.ctx.rules <= 18; f.ctx.rules++) {
+        apply_request(&f, &(struct db_request){.stmts = &stmt, .n = 1});
+        assert_int_equal(reported_code, f.ctx.rules == 17 ? RANGE : TOOBIG);
+    }
+    fixture_close(&f);
+    free(blob);
+}
+
 static void many_may_have_names(void **state)
 {
     enum { N = 16000 };
@@ -255,6 +286,7 @@ int main(void)
         T(statements_of_one_string_share_the_list),
         T(there_may_be_32766_parameters),
         T(many_may_have_names),
+        T(an_oversized_value_is_toobig_from_version_18),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
