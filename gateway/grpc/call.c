@@ -2,6 +2,7 @@
 #include "gateway/grpc/call.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "core/base/clock.h"
 
@@ -18,6 +19,23 @@ static struct http_response grpc_headers(const struct grpc_call *c)
                                   .n_headers = c->gzip};
 }
 
+/* A request that has exhausted its memory still gets the explanation, up to the first
+ * character that would need escaping. */
+static const char *grpc_message_of(struct grpc_call *c, const char *text)
+{
+    const char *escaped = grpc_message_escape(&c->x->arena, text);
+    size_t n = 0;
+
+    if (escaped) return escaped;
+    text += strspn(text, " ");
+    while (n + 1 < sizeof c->short_message && text[n] >= ' ' && text[n] <= '~' &&
+           text[n] != '%')
+        n++;
+    while (n > 0 && text[n - 1] == ' ') n--;
+    snprintf(c->short_message, sizeof c->short_message, "%.*s", (int)n, text);
+    return c->short_message;
+}
+
 /* Does not touch the arena once the call has expired, since it may still be busy. */
 void grpc_set_trailers(struct grpc_call *c, struct grpc_status status)
 {
@@ -26,12 +44,11 @@ void grpc_set_trailers(struct grpc_call *c, struct grpc_status status)
     if (c->expired)
         status = GRPC_STATUS(DEADLINE_EXCEEDED, OUTCOME_UNKNOWN, "deadline exceeded");
     else if (status.code)
-        status.text = grpc_message_escape(&c->x->arena, status.text);
+        status.text = grpc_message_of(c, status.text);
     *t++ = (struct http_header){"grpc-status", status.code ? c->code_text : "0"};
     if (status.code) {
         snprintf(c->code_text, sizeof c->code_text, "%u", (uint8_t)status.code);
-        *t++ = (struct http_header){"grpc-message",
-                                    status.text ? status.text : "out of memory"};
+        *t++ = (struct http_header){"grpc-message", status.text};
         *t++ = (struct http_header){
             "rqlite-error", rqlite__v1__failure__descriptor.values[status.failure].name};
     }

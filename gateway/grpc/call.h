@@ -40,6 +40,7 @@ struct grpc_call {
     struct mail last;
     struct http_header trailers[5];
     char code_text[4], sqlite_text[12], leader[REQUEST_ADDR_MAX];
+    char short_message[128]; /* for grpc-message when the arena is exhausted */
 };
 
 /* Enforce the deadline and watch for cancellation. False: the call is finished. */

@@ -6,8 +6,10 @@ import socket
 import struct
 import subprocess
 
+import pytest
+
 import frames
-from conftest import PATIENCE, wait_until
+from conftest import PATIENCE, SANITIZED, wait_until
 from peer import field, statements
 from protobuf_wire import select
 
@@ -190,3 +192,9 @@ def test_oversized_message_is_refused_at_its_length_prefix(node):
         assert c.answer(1) == b""
         c.send(call_frames(3, QUERY, "SELECT 'still open'"))
         assert b"still open" in c.answer(3)
+
+
+@pytest.mark.skipif(SANITIZED, reason="sanitizers need more address space")
+def test_request_that_exhausts_its_memory_gets_advice(node):
+    node.start(command=["prlimit", f"--as={1 << 30}", *node.command()])
+    assert b"send it in parts" in nghttp(node, EXECUTE, frame(statements("SELECT 1") * 6_000_000), [], "-nv")
