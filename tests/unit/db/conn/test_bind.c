@@ -213,7 +213,6 @@ static void there_may_be_32766_parameters(void **state)
     free(p);
 }
 
-/* Each was looked for among all others, three times. */
 static int reported_code;
 
 static void record_code(struct row_sink *s, bool read_side, const char *text, size_t len)
@@ -245,6 +244,7 @@ static void an_oversized_value_is_toobig_from_version_18(void **state)
     free(blob);
 }
 
+/* Each was looked for among all others, three times. */
 static void many_may_have_names(void **state)
 {
     enum { N = 16000 };
