@@ -1,21 +1,26 @@
-"""Fixtures written by the releases (released/), and their generator:
+"""The binaries of the releases, the fixtures that they wrote (released/), and the generator of those:
 
-    python3 tests/e2e/releases.py BIN_OF_71987386 BIN_OF_7fe330a1
+    python3 tests/e2e/releases.py RELEASE
 
-Each argument is the build/bin directory of that release; 71987386 must be built on Debian 12. The expected rows in a
-fixture are what the release itself returned.
+71987386 must be built on Debian 12. The expected rows in a fixture are what the release itself returned.
 """
 import json
+import os
 import pathlib
+import subprocess
 import sys
 import tarfile
 import tempfile
 import zlib
 
-from conftest import BRISK, Cluster, Node, wait_until
+import pytest
+
+from conftest import BRISK, ROOT, Cluster, Node, wait_until
+import version17  # after conftest, which makes the test files importable
 
 FIXTURES = pathlib.Path(__file__).parent / "released"
-FIRST, SECOND = "71987386", "7fe330a1"
+FIRST, SECOND, THIRD = "71987386", "7fe330a1", "bd2b8d2c"
+LATEST = THIRD
 MODES = {"memory": [], "disk": ["-on-disk"]}
 # A cluster's configuration holds its addresses.
 HOSTS = ["127.113.0.1", "127.113.0.2", "127.113.0.3"]
@@ -49,8 +54,23 @@ WRITES = [
 TABLES = ["t", "reals", "sums", "gaps", "search", "sqlite_sequence"]
 
 
+def released_binary(release):
+    """RQLITED_<release> names one; otherwise it is built once from the repository's history."""
+    if path := os.environ.get("RQLITED_" + release):
+        return path
+    if release == FIRST and subprocess.getoutput("pkg-config --modversion sqlite3") != "3.40.1":
+        pytest.skip(f"{FIRST} needs Debian 12's SQLite")
+    done = subprocess.run(["bash", f"{ROOT}/tests/lib/old-build", release], capture_output=True, text=True, check=False)
+    if done.returncode == 77:
+        pytest.skip(done.stderr.strip())
+    assert done.returncode == 0, done.stderr[-3000:]
+    return done.stdout.strip()
+
+
 def rows(node):
-    return {table: node.query(f"SELECT rowid, * FROM {table} ORDER BY 1", params="?level=none") for table in TABLES}
+    has_17 = node.query("SELECT 1 FROM sqlite_schema WHERE name = 'counters'", params="?level=none")
+    tables = TABLES + version17.TABLES if has_17 else TABLES
+    return {table: node.query(f"SELECT rowid, * FROM {table} ORDER BY 1", params="?level=none") for table in tables}
 
 
 def files(directory):
@@ -102,6 +122,8 @@ def pack(name, directory, expected, parts):
 def write(node):
     for sql in WRITES:
         node.execute(sql, errors=True)
+    if node.get("/status").json["store"].get("rules", {}).get("in_use", 0) >= 17:
+        version17.write(node)
 
 
 def single_node(program, directory):
@@ -133,7 +155,7 @@ def make_converted(program):
         pack(f"{SECOND}-converted", directory, expected, ["1"])
 
 
-def make_backup(program):
+def make_backup(program, release):
     with tempfile.TemporaryDirectory() as directory:
         node = single_node(program, directory).start("-auto-backup", backup_config(directory))
         node.execute(*SCHEMA)
@@ -144,7 +166,7 @@ def make_backup(program):
         wait_until(lambda: any(int(path.name.split("-")[4]) >= last for path in objects.glob("[!.]*")), "the upload")
         expected = rows(node)
         node.stop()
-        pack(f"{SECOND}-backup", directory, expected, ["store"])
+        pack(f"{release}-backup", directory, expected, ["store"])
 
 
 def make_clusters(first, second):
@@ -194,15 +216,16 @@ def wait_content_check(cluster):
 
 
 def main():
-    programs = {FIRST: f"{sys.argv[1]}/rqlited", SECOND: f"{sys.argv[2]}/rqlited"}
-    FIXTURES.mkdir(exist_ok=True)
-    for release, program in programs.items():
-        for mode, flags in MODES.items():
-            make_directory(program, f"{release}-{mode}-clean", flags, Node.stop)
-            make_directory(program, f"{release}-{mode}-killed", flags, Node.kill)
-    make_converted(programs[SECOND])
-    make_backup(programs[SECOND])
-    make_clusters(programs[FIRST], programs[SECOND])
+    release, = sys.argv[1:]
+    program = released_binary(release)
+    for mode, flags in MODES.items():
+        make_directory(program, f"{release}-{mode}-clean", flags, Node.stop)
+        make_directory(program, f"{release}-{mode}-killed", flags, Node.kill)
+    if release != FIRST:
+        make_backup(program, release)
+    if release == SECOND:
+        make_converted(program)
+        make_clusters(released_binary(FIRST), program)
 
 
 if __name__ == "__main__":

@@ -1,30 +1,17 @@
 """What users stored with a release opens with the same rows (fixtures: releases.py)."""
 import os
 import shutil
-import subprocess
 
 import pytest
 
 import releases
 import test_old_data
-from conftest import IN_SOAK, ROOT, run
-from releases import FIRST, MODES, SECOND, files, rows, unpack
+import version17
+from conftest import IN_SOAK, run
+from releases import FIRST, MODES, SECOND, THIRD, files, released_binary, rows, unpack
 from test_old_build import upgrade_under_writes
 
 addresses = test_old_data.addresses
-
-
-def released_binary(release):
-    """RQLITED_<release> names one; otherwise it is built once from the repository's history."""
-    if path := os.environ.get("RQLITED_" + release):
-        return path
-    if release == FIRST and subprocess.getoutput("pkg-config --modversion sqlite3") != "3.40.1":
-        pytest.skip(f"{FIRST} needs Debian 12's SQLite")
-    done = subprocess.run(["bash", f"{ROOT}/tests/lib/old-build", release], capture_output=True, text=True, check=False)
-    if done.returncode == 77:
-        pytest.skip(done.stderr.strip())
-    assert done.returncode == 0, done.stderr[-3000:]
-    return done.stdout.strip()
 
 
 def open_fixture(node, directory, name):
@@ -46,12 +33,23 @@ def check_survives_restarts(node):
 
 
 @pytest.mark.parametrize("kind", MODES)
-@pytest.mark.parametrize("release, end", [(FIRST, "clean"), (SECOND, "clean"), (SECOND, "killed")])
+@pytest.mark.parametrize("release, end", [(FIRST, "clean"), (SECOND, "clean"), (SECOND, "killed"), (THIRD, "clean"), (THIRD, "killed")])
 def test_a_directory_opens_unchanged(node, directory, release, kind, end):
     expected = open_fixture(node, directory, f"{release}-{kind}-{end}")
     assert rows(node.start(*MODES[kind])) == expected
     assert warning(node) is None and not os.path.exists(node.in_data("before-upgrade"))
     check_survives_restarts(node)
+
+
+@pytest.mark.parametrize("name", ["memory-killed", "disk-clean"])
+def test_a_retry_from_before_the_upgrade_is_not_executed_again(node, directory, name):
+    expected = open_fixture(node, directory, f"{THIRD}-{name}")
+    node.start(*MODES[name.split("-")[0]])
+    latest = [(rowid, key) for rowid, key in expected["keyed"] if not key.endswith("/1")]
+    assert len(latest) == 4
+    for rowid, key in latest:
+        assert version17.write_keyed(node, key) == [{"last_insert_id": rowid, "rows_affected": 1}]
+    assert rows(node) == expected
 
 
 def test_a_tail_that_the_second_release_replayed_keeps_those_results(node, directory):
@@ -105,8 +103,9 @@ def test_a_node_that_joins_gets_the_rows_of_a_killed_first_release(cluster, dire
     assert rows(joiner) == expected and "made anew" not in joiner.log()
 
 
-def test_an_incremental_backup_is_restored(node, directory):
-    expected = unpack(f"{SECOND}-backup", directory)
+@pytest.mark.parametrize("release", [SECOND, THIRD])
+def test_an_incremental_backup_is_restored(node, directory, release):
+    expected = unpack(f"{release}-backup", directory)
     status, out, err = run("restore", "-from", releases.backup_config(directory), node.data)
     assert status == 0 and "the effect hash is the cluster's" in out and " 0 entries" not in out, out + err
     assert rows(node.start()) == expected
@@ -138,7 +137,8 @@ def test_a_rolling_upgrade_from_the_first_release_names_the_remedy_and_can_be_un
 
 
 @pytest.mark.parametrize("kind, order, end", [("memory", (1, 2, 3), "stop"), ("disk", (3, 2, 1), "kill")])
-def test_e7_a_rolling_upgrade_under_writes_keeps_replicas_equal(cluster, brisk, kind, order, end):
+@pytest.mark.parametrize("release", [SECOND, THIRD])
+def test_e7_a_rolling_upgrade_under_writes_keeps_replicas_equal(cluster, brisk, release, kind, order, end):
     def write_through_each_node():
         for node in cluster.nodes:
             node.write("CREATE TABLE IF NOT EXISTS other(v TEXT)", "DELETE FROM other",
@@ -147,6 +147,6 @@ def test_e7_a_rolling_upgrade_under_writes_keeps_replicas_equal(cluster, brisk, 
             node.post("/db/load?db_timeout=1ns", "INSERT INTO other SELECT v FROM t;")
             node.write("INSERT INTO other VALUES('still there')")
 
-    upgrade_under_writes(cluster, released_binary(SECOND), MODES[kind], order, end, write_through_each_node)
+    upgrade_under_writes(cluster, released_binary(release), MODES[kind], order, end, write_through_each_node)
     rules = cluster.leader().get("/status").json["store"]["rules"]
     assert rules["in_use"] == rules["newest"]

@@ -1,0 +1,34 @@
+"""A pytest plugin that applies excluded.txt to the tests of a release."""
+import os
+from pathlib import Path
+
+import pytest
+
+REASONS = ("wrong result: ", "private internals: ")
+# In these files, only the tests with this prefix use a client of ours (rqlite_tx).
+CLIENT_TESTS = {"test_clients.py": "test_sessions_", "test_connection_settings.py": "test_alembic_"}
+
+
+def exclusions():
+    for line in Path(__file__).with_name("excluded.txt").read_text().splitlines():
+        if not line or line[0] == "#":
+            continue
+        fields = line.split(" | ")
+        if len(fields) != 3 or fields[0] not in ("released", "current", "both") or not fields[2].startswith(REASONS):
+            raise pytest.UsageError(f"excluded.txt: invalid line: {line}")
+        if fields[0] in (os.environ["CLIENTS"], "both"):
+            yield fields[1]
+
+
+def names(item):
+    return {f"{item.path.name}::{name}" for name in (item.name, item.originalname)}
+
+
+def pytest_collection_modifyitems(config, items):
+    excluded = set(exclusions())
+
+    def is_selected(item):
+        return item.name.startswith(CLIENT_TESTS.get(item.path.name, "")) and not names(item) & excluded
+
+    config.hook.pytest_deselected(items=[item for item in items if not is_selected(item)])
+    items[:] = filter(is_selected, items)
