@@ -1,4 +1,4 @@
-# rqlited: `make run` builds and starts a node, `make test` runs every test.
+# rqlited: `make run` builds and starts a node, `make test` tests it.
 # `make help` lists the rest.  Everything made goes below build/.
 
 VERSION  := v1.0.0-dev
@@ -42,7 +42,7 @@ PACKAGES := build-essential pkg-config libsqlite3-dev libprotobuf-c-dev protobuf
             libarchive-dev libpcre2-dev
 
 # Goals that run without the build dependencies.
-NO_BUILD  := run test lint deps deps-test deps-console deps-packaging image asan tsan soak bench fuzz clean help format check-includes check-shape check-docs
+NO_BUILD  := run test test-exhaustive test-released-clients lint deps deps-test deps-fuzz deps-console deps-packaging image asan tsan soak bench fuzz clean help format check-includes check-shape check-docs
 ifneq ($(filter-out $(NO_BUILD),$(or $(MAKECMDGOALS),all)),)
 MISSING := $(shell for c in $(firstword $(CC)) pkg-config protoc-c; do command -v $$c >/dev/null || echo $$c; done; \
              pkg-config --exists $(LIBS_PC) || for p in $(LIBS_PC); do pkg-config --exists $$p || echo $$p; done; \

@@ -1,15 +1,24 @@
 # Tests, checks and benchmarks. The top Makefile includes this file if it exists.
 
 PACKAGES_BROWSER := chromium chromium-headless-shell chromium-driver python3-selenium $(shell command -v node >/dev/null || echo nodejs)
-PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev' clang-format python3 python3-pytest python3-venv sqlite3 \
+PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang-format python3 python3-pytest python3-venv sqlite3 \
             nghttp2-client curl git zip openssl python3-yaml python3-jsonschema dnsmasq-base iproute2 mold $(PACKAGES_BROWSER)
 
-test: deps-test ## install dependencies, build, run every test (T=name filters by name)
-	@VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests
+test: deps-test ## install dependencies, build, test every mechanism (T=name filters by name)
+	@TIER=quick VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests
+test-exhaustive: deps-fuzz ## what `make test` leaves out: exhaustive and mixed-version cases, fuzzing, mutants (T=name)
+	@TIER=exhaustive VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-tests
 
 include tests/clients/clients.mk
 
+test-released-clients: ## run the latest release's client tests, with its clients and the current ones (T=name)
+	@bash deploy/build/install-packages $(PACKAGES) python3-venv git openssl ca-certificates \
+	    $$(command -v go >/dev/null || echo golang-go) $$(command -v npm >/dev/null || echo npm)
+	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl
+	@T="$(T)" bash tests/released_clients/run
+
 deps-test: ; @bash deploy/build/install-packages $(PACKAGES_TEST)
+deps-fuzz: deps-test ; @bash deploy/build/install-packages clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev'
 deps-console: ; @bash deploy/build/install-packages $(PACKAGES_BROWSER)
 deps-packaging: ## install dependencies of the image and package tests
 	@bash deploy/build/install-packages buildah mmdebstrap lintian procps systemd-container
@@ -25,7 +34,8 @@ UNIT_SRC := $(wildcard tests/unit/*/test_*.c tests/unit/*/*/test_*.c)
 UNIT_BIN := $(UNIT_SRC:%.c=$(BUILD)/%)
 # Each program links most of the server, which mold does much faster than ld.
 FAST_LINKER := $(shell command -v mold >/dev/null && echo -fuse-ld=mold)
-$(UNIT_BIN): %: %.o $(BUILD)/tests/lib/scratch.o ; $(LINK) $(FAST_LINKER) $(NODE_LIBS) $(CLI_LIBS) -lcmocka
+$(UNIT_BIN): %: %.o $(BUILD)/tests/lib/scratch.o $(BUILD)/tests/lib/unit_tiers.o
+	$(LINK) $(FAST_LINKER) -Wl,--wrap=_cmocka_run_group_tests $(NODE_LIBS) $(CLI_LIBS) -lcmocka
 $(filter $(BUILD)/tests/unit/cli/%,$(UNIT_BIN)): $(CLI_ARCHIVES)
 $(filter $(BUILD)/tests/unit/clients/%,$(UNIT_BIN)): $(call ARCHIVES,clients/c $(CLIENT_MODULES) proto)
 $(filter-out $(BUILD)/tests/unit/cli%,$(UNIT_BIN)): $(NODE_ARCHIVES)
@@ -59,7 +69,7 @@ $(BUILD)/tests/sim/sim-mutants: $(MUTANT_SRC:%.c=$(BUILD)/mutants/%.o) $(patsubs
 # --- fuzzing (clang's libFuzzer): tests/fuzz/fuzz_*.c -------------------------------------------
 FUZZ_SRC := $(wildcard tests/fuzz/fuzz_*.c)
 FUZZ_BIN := $(FUZZ_SRC:%.c=build/fuzz/%)
-fuzz-build:
+fuzz-build: deps-fuzz
 	@$(MAKE) --no-print-directory VARIANT=release build/fuzz/objects.txt
 	@$(MAKE) --no-print-directory CC=clang VARIANT=fuzz fuzz-bin
 fuzz-bin: $(FUZZ_BIN)
@@ -80,10 +90,10 @@ fuzz: fuzz-build ## run the fuzz targets (T=name, SECONDS_EACH=n)
 	@T="$(T)" SECONDS_EACH=$(or $(SECONDS_EACH),10) bash tests/lib/run-fuzz
 
 # --- other targets ------------------------------------------------------------------------------
-asan tsan: deps-test ## unit and system tests under sanitizers
-	@VARIANT=$@ T="$(T)" bash tests/lib/run-tests
-check: export EXCEPT := /test_(complex|cost|crash|limits|private|repage|restart|steps)$$
-check: unit check-includes check-shape check-docs ## before a commit: all but the slowest unit tests, format, layering, naming, links
+asan tsan: deps-test ## the tests of `make test` under sanitizers (TIER=exhaustive for the others)
+	@TIER=$(or $(TIER),quick) VARIANT=$@ T="$(T)" bash tests/lib/run-tests
+check: export TIER := quick
+check: unit check-includes check-shape check-docs ## before a commit: quick unit tests, format, layering, naming, links
 	@git ls-files '*.c' '*.h' | xargs -r clang-format --dry-run -Werror
 lint: ## run clang-tidy, ruff, shellcheck, go vet and mypy on files that are not exempt (FILES=paths)
 	@bash deploy/build/install-packages $(PACKAGES) libcmocka-dev clang-tidy shellcheck git python3-venv \
@@ -106,9 +116,9 @@ bench: ## run the benchmarks (ARGS=--help lists options)
 	@bash deploy/build/install-packages $(PACKAGES) python3
 	@$(MAKE) --no-print-directory all
 	@python3 tests/bench/bench.py $(ARGS)
-soak: deps-test ## run the simulator, fuzzers and crash tests until interrupted
+soak: deps-fuzz ## run the simulator, fuzzers and crash tests until interrupted
 	@$(MAKE) --no-print-directory all
 	@bash tests/lib/soak
 
-.PHONY: lint lint-files test deps-test deps-console deps-packaging unit unit-build fuzz fuzz-build fuzz-bin asan tsan check check-includes \
+.PHONY: lint lint-files test test-exhaustive test-released-clients deps-test deps-fuzz deps-console deps-packaging unit unit-build fuzz fuzz-build fuzz-bin asan tsan check check-includes \
     check-shape check-docs format docs flags bench soak

@@ -23,11 +23,12 @@ import urllib.parse
 
 import pytest
 
+from tiers import pytest_collection_modifyitems, pytest_configure, tier_id  # noqa: F401 (hooks)
+
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 E2E = os.path.join(ROOT, "tests", "e2e")
 # Test files import each other by name, so a name is unique across the subject directories.
 sys.path += sorted({os.path.dirname(path) for path in glob.glob(os.path.join(E2E, "*", "test_*.py"))})
-SHARED = os.path.join(ROOT, "..", "shared")
 VARIANT = os.environ.get("VARIANT") or "release"
 SANITIZED = VARIANT in ("asan", "tsan")
 BIN = os.path.join(ROOT, "build", *([] if VARIANT == "release" else [VARIANT]), "bin")
@@ -37,7 +38,7 @@ RQLITE = os.environ.get("RQLITE") or os.path.join(BIN, "rqlite")
 PATIENCE = int(os.environ.get("PATIENCE") or (240 if SANITIZED else 120))
 
 # One more form of what `make test` proves already, and a costly one.
-IN_SOAK = pytest.mark.skipif(not os.environ.get("SOAK"), reason="make soak runs it (SOAK=1)")
+IN_SOAK = pytest.mark.only_with("SOAK")
 # In the place of mode, for a costly test to which the place of the database makes little difference.
 ON_DISK_IN_SOAK = pytest.mark.parametrize("mode", [pytest.param([], id="memory"),
                                                    pytest.param(["-on-disk"], id="disk", marks=IN_SOAK)])
@@ -430,7 +431,7 @@ def pytest_runtest_protocol(item):
     after = os.times()
     if os.environ.get("TEST_COSTS"):
         with open(os.environ["TEST_COSTS"], "a", encoding="utf-8") as f:
-            f.write("%.2f %.2f %s\n" % (sum(after[:4]) - sum(before[:4]), after.elapsed - before.elapsed, item.nodeid[:200]))
+            f.write("%.2f %.2f %s\n" % (sum(after[:4]) - sum(before[:4]), after.elapsed - before.elapsed, tier_id(item)[:300]))
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -588,6 +589,13 @@ def running(node, mode):
     return node.start(*mode)
 
 
+@pytest.fixture(scope="session")
+def previous_release():
+    """The latest release's rqlited, for Node.program. Tests that use it run in the exhaustive tier."""
+    import releases
+    return releases.released_binary(releases.LATEST)
+
+
 def run(*args, timeout=PATIENCE, **more):
     """rqlited with these arguments, to its end: status, stdout, stderr."""
     p = subprocess.run([RQLITED, *args], stdin=subprocess.DEVNULL, capture_output=True, timeout=timeout,
@@ -596,7 +604,4 @@ def run(*args, timeout=PATIENCE, **more):
 
 
 def shared_data(name):
-    path = os.path.join(SHARED, "data", name)
-    if not os.path.exists(path):
-        pytest.skip("no %s beside the repository" % name)
-    return path
+    return os.path.join(ROOT, "tests", "data", name)

@@ -16,9 +16,10 @@ MIRROR = os.environ.get("MIRROR") or "http://deb.debian.org/debian"
 
 def needs(*programs):
     """The mark of a long test."""
+    if not os.environ.get("PACKAGING"):
+        return pytest.mark.only_with("PACKAGING")
     missing = [p for p in programs if shutil.which(p) is None]
-    why = ("takes minutes: `make soak` or PACKAGING=1 runs it" if not os.environ.get("PACKAGING") else
-           "the ordinary binaries are packed" if SANITIZED else
+    why = ("the ordinary binaries are packed" if SANITIZED else
            "needs root" if os.geteuid() != 0 else
            "there is no %s: `make deps-packaging`" % missing[0] if missing else "")
     return pytest.mark.skipif(bool(why), reason=why)

@@ -612,7 +612,7 @@ def test_what_cannot_be_restored_is_said(directory, settings, words, status, tex
 # --- long ones -------------------------------------------------------------------------------
 
 
-@pytest.mark.skipif(not os.environ.get("HISTORY_KILLS"), reason="HISTORY_KILLS asks for it")
+@pytest.mark.only_with("HISTORY_KILLS")
 def test_no_moment_is_lost_while_leaders_are_killed_and_suspended_under_load(cluster, directory):
     backup, rnd = Backup(directory, interval="100ms", delta_interval="700ms", base_interval="10s"), random.Random(SEED)
     cluster.start(3, *QUICK, "-raft-snap", "50", "-raft-snap-int", "100ms", *backup.flags)
@@ -664,7 +664,7 @@ def test_no_moment_is_lost_while_leaders_are_killed_and_suspended_under_load(clu
         assert not any(k in rows for k, _, sent, _ in written if sent > moment + 10**6)
 
 
-@pytest.mark.skipif(not os.environ.get("HISTORY_MB"), reason="HISTORY_MB asks for it")
+@pytest.mark.only_with("HISTORY_MB")
 def test_a_hundredth_of_a_large_database_costs_a_hundredth(node, directory):
     rows, backup = int(os.environ["HISTORY_MB"]) * 3900, Backup(directory, interval="1s")
     text = "printf('%08d shipped to customer %d by the usual way; %s %.120c', i, i % 9973, hex(randomblob(32)), '.')"
@@ -720,7 +720,7 @@ def test_a_hundredth_of_a_large_database_costs_a_hundredth(node, directory):
         assert db.execute("SELECT count(*) FROM t").fetchall() == [(rows,)]
 
 
-@pytest.mark.skipif(not os.environ.get("HISTORY_MB"), reason="HISTORY_MB asks for it")
+@pytest.mark.only_with("HISTORY_MB")
 def test_the_log_stays_bounded_however_long_the_store_is_down(node, directory):
     backup = Backup(directory, interval="1s")
     model = Model().begin(node.start("-on-disk", "-raft-snap-int", "1s", *backup.flags), backup)

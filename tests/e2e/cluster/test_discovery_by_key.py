@@ -171,7 +171,7 @@ def test_a_wrong_configuration_is_refused(node, mode, config, text):
     assert status == 1 and text in log.splitlines()[-1] and SECRET not in log
 
 
-@pytest.mark.skipif(not ROUNDS, reason="for make soak")
+@pytest.mark.only_with("ROUNDS")
 @pytest.mark.parametrize("kind", [Etcd, Consul])
 def test_seconds_to_a_leader(make_store, make_node, cluster, kind):
     store = make_store(kind)

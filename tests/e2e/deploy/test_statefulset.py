@@ -1,6 +1,6 @@
 """The life of the StatefulSets of deploy/, under load: no acknowledged write is lost.  With -s the longest gaps are told.
 
-`make test` plays the base, in haste.  `make soak` plays all, in real time: KUBE_PACE=1, and OLD_RQLITED for the upgrade.
+`make test-exhaustive` plays the base and an upgrade, in haste.  `make soak` plays all, in real time: KUBE_PACE=1.
 """
 import itertools
 import json
@@ -11,10 +11,10 @@ import pytest
 
 import manifests
 from certificates import Authority
-from conftest import PATIENCE, wait_until
+from conftest import PATIENCE, RQLITED, wait_until
 from kube import DOMAIN, Pod, Writer, play, secret, sh
 
-long_form = pytest.mark.skipif("KUBE_PACE" not in os.environ, reason="part of make soak; by hand: KUBE_PACE=1")
+long_form = pytest.mark.only_with("KUBE_PACE")
 
 
 def wait_members(kube, voters, others=0):
@@ -150,22 +150,25 @@ def test_one_node_grows_by_applying_the_base(directory):
     play(directory, story)
 
 
-@long_form
-@pytest.mark.skipif(not os.environ.get("OLD_RQLITED"), reason="no old binary is named: OLD_RQLITED=$(tests/lib/old-build)")
-def test_a_rolling_upgrade_and_back(directory):
+def state_machine_version(node, program):
+    node.program = program
+    return node.start().get("/status").json["store"]["rules"]["newest"]
+
+
+def test_a_rolling_upgrade_and_back(previous_release, make_node, directory):
     new, old = manifests.base(), manifests.base()
     container = manifests.named(old, "StatefulSet", "rqlite")["spec"]["template"]["spec"]["containers"][0]
     container["image"] = "old"
-    container["args"] = [  # it has no discovery
-        "-bootstrap-expect=3", "-join=" + ",".join("rqlite-%d.rqlite-svc-internal:4002" % i for i in range(3)),
-        "-join-interval=1s", "-join-attempts=120",
-        "-cluster-connect-timeout=2s"]  # for so long it waits at a pod's old address, and writes may wait with it
+    steps = [("rolling upgrade", new)]
+    # Writes of a newer version rule out a rollback [upgrades#roll-back].
+    if state_machine_version(make_node(), previous_release) == state_machine_version(make_node(), RQLITED):
+        steps += [("and back", old), ("and forth", new)]
 
     def story(kube):
-        kube.images["old"] = os.environ["OLD_RQLITED"]
+        kube.images["old"] = previous_release
         kube.apply(old)
         writer = Writer(kube, "rqlite-svc")
-        for what, objects in (("rolling upgrade", new), ("and back", old), ("and forth", new)):
+        for what, objects in steps:
             with writer.during(what):
                 kube.apply(objects)
             wait_members(kube, 3)

@@ -20,7 +20,7 @@ import xml.etree.ElementTree
 import pytest
 
 import toolbox
-from conftest import E2E, IN_SOAK, PATIENCE, ROOT, SHARED, Cluster, die_with_us, wait_until
+from conftest import E2E, IN_SOAK, PATIENCE, ROOT, Cluster, die_with_us, shared_data, wait_until
 
 CLIENTS = os.path.join(E2E, "clients")
 TABLES = ("Genre", "Artist", "Album", "Track")
@@ -51,9 +51,7 @@ def program(request):
 
 @pytest.fixture(scope="module")
 def tables():
-    path = os.path.join(SHARED, "data", "chinook.sqlite")
-    if not os.path.exists(path):
-        pytest.skip("there is no " + path)
+    path = shared_data("chinook.sqlite")
     db = sqlite3.connect("file:%s?mode=ro" % path, uri=True)
     try:
         return {name: {"create": db.execute("SELECT sql FROM sqlite_master WHERE name = ?", (name,)).fetchone()[0],

@@ -96,7 +96,7 @@ def test_a_follower_that_takes_nothing_costs_bounded_memory(cluster, how):
         assert node.rss() < max(before.values()) + ALLOWED + 32 * MB, (node.id, before, node.rss())
 
 
-@pytest.mark.skipif(not ROUNDS, reason="only for make soak")
+@pytest.mark.only_with("ROUNDS")
 def test_memory_stays_flat_over_a_long_run(cluster):
     """No growth from one part of a run to the next, on any node."""
     writers = Writers(cluster.wait_leader())

@@ -1,18 +1,14 @@
-"""E7: the build from before the tree was rebuilt and this one work in one cluster.
-
-OLD_RQLITED names the old binary, which tests/lib/old-build makes (make soak does both).
-"""
+"""E7: the latest release and this build work in one cluster."""
 import http.client
-import os
 import sqlite3
 import threading
 
 import pytest
 
+import version17
 from conftest import RQLITED, wait_until
 
-OLD, NEW = os.environ.get("OLD_RQLITED"), RQLITED
-pytestmark = pytest.mark.skipif(not OLD, reason="no old binary is named: OLD_RQLITED=$(tests/lib/old-build)")
+NEW = RQLITED
 
 # A busy machine is no reason for an election: these tests say who leads.
 CALM = ["-raft-heartbeat-timeout", "5s", "-raft-election-timeout", "5s", "-raft-leader-lease-timeout", "5s"]
@@ -79,10 +75,10 @@ def check_equal(cluster):
             assert not [line for line in log if "made anew" in line or "asks the leader for a snapshot" in line]
 
 
-@pytest.fixture(params=[(OLD, NEW), (NEW, OLD)], ids=["old_leads", "new_leads"])
-def mixed(request, cluster, mode):
+@pytest.fixture(params=["old_leads", "new_leads"])
+def mixed(request, previous_release, cluster, mode):
     """Node 1 leads.  Node 2, of the other build, has joined it; node 3, of the leader's build, has joined through node 2."""
-    leading, other = request.param
+    leading, other = (previous_release, NEW) if request.param == "old_leads" else (NEW, previous_release)
     leader = add(cluster, leading, *mode, *CALM)
     add(cluster, leading, *mode, *CALM, via=add(cluster, other, *mode, *CALM, via=leader))
     assert len({n.get("/status").json["build"]["commit"] for n in cluster.nodes}) == 2, "both are the same build"
@@ -107,6 +103,12 @@ def test_e7_every_node_takes_writes_and_reads(mixed):
         node.post("/db/execute", ["INSERT INTO t(v) VALUES('once')"], headers={"Idempotency-Key": "the same"}).results
     assert mixed[2].query("SELECT text, count(*) FROM search GROUP BY 1") == [
         ["both", 3], ["once", 1], ["queued", 3], ["zwölf", 3]]
+    check_equal(mixed)
+
+
+def test_e7_settings_counters_and_temp_objects_give_equal_rows(mixed):
+    for node in mixed.nodes[:2]:
+        version17.write(node)
     check_equal(mixed)
 
 
@@ -141,8 +143,8 @@ def test_e7_a_snapshot_reaches_the_other_build(mixed, mode):
     check_equal(mixed)
 
 
-def test_e7_an_old_node_that_joins_owes_the_secret_to_nobody(cluster):
-    old = add(cluster, OLD, via=add(cluster, NEW))
+def test_e7_an_old_node_that_joins_owes_the_secret_to_nobody(previous_release, cluster):
+    old = add(cluster, previous_release, via=add(cluster, NEW))
     with open(old.in_data("cluster-secret"), encoding="ascii") as f:
         assert [line for line in f if line.startswith("owed")] == []
 
@@ -170,8 +172,8 @@ class Writer(threading.Thread):
 
 @pytest.mark.parametrize("end", ["stop", "kill"])
 @pytest.mark.parametrize("order", [(1, 2, 3), (3, 2, 1)], ids=["leader_first", "leader_last"])
-def test_e7_an_upgrade_node_by_node_loses_no_acknowledged_write(cluster, mode, order, end):
-    upgrade_under_writes(cluster, OLD, mode, order, end)
+def test_e7_an_upgrade_node_by_node_loses_no_acknowledged_write(previous_release, cluster, mode, order, end):
+    upgrade_under_writes(cluster, previous_release, mode, order, end)
 
 
 def upgrade_under_writes(cluster, old, mode, order, end, each_step=lambda: None):

@@ -293,7 +293,6 @@ static void a1_they_have_less_where_little_is_free(void **state)
 /* What a text comes to as an index stays in memory until it is written. */
 static void a1_so_have_the_words_of_a_text(void **state)
 {
-    if (!getenv("SOAK")) skip();
 #define PREFIXES "991 992 993 994 995 996 997"
     static const char *const make[] = {
         "CREATE VIRTUAL TABLE t USING fts4(x, prefix='" PREFIXES "')",
@@ -454,7 +453,6 @@ static void add_wide(struct fixture *f, struct buf *sql, int columns)
 /* What they read with stays as long: each a little, but a statement may have thousands. */
 static void a1_cursors_of_many_triggers_count(void **state)
 {
-    if (!getenv("SOAK")) skip();
     static const struct {
         const char *begin, *end; /* with a number between them */
         int n;
@@ -542,7 +540,6 @@ static void a1_so_does_what_a_search_keeps(void **state)
 /* SQLite keeps up to 2 MB of each in memory. */
 static void a1_so_do_the_pages_of_temporary_trees(void **state)
 {
-    if (!getenv("SOAK")) skip();
     struct fixture f;
     struct buf sql;
     (void)state;

@@ -52,8 +52,7 @@ static void a2_a_plan_that_a_running_statement_needs(void **state)
     char *at = large + sprintf(large, "CREATE VIEW v0 AS SELECT 1");
     struct fixture f;
     (void)state;
-    if (!getenv("SOAK")) skip(); /* it takes ten seconds */
-    if (!row_new) skip();        /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     open_one(&f);
     execute(&f, "DROP TABLE v0", NULL);
     memset(text, 'A', sizeof text - 1);
@@ -141,8 +140,7 @@ static void a2_common_table_expressions_that_double_on_each_level(void **state)
 {
     struct fixture f;
     (void)state;
-    if (!getenv("SOAK")) skip(); /* it takes ten seconds */
-    if (!row_new) skip();        /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     char *view = expressions("CREATE VIEW v AS", 15);
     char *insert = expressions("INSERT INTO t", 40);
     open_one(&f);
@@ -159,7 +157,6 @@ static void a2_common_table_expressions_that_double_on_each_level(void **state)
 
 static void a2_expressions_that_double_on_each_level(void **state)
 {
-    if (!getenv("SOAK")) skip();
     struct fixture f;
     (void)state;
     open_one(&f);
@@ -496,7 +493,6 @@ static void a1_long_constants_that_begin_alike_count(void **state)
 /* To rename a column, SQLite went through all names of a view for each. */
 static void a1_a_name_is_changed_in_a_time_that_grows_with_the_text(void **state)
 {
-    if (!getenv("SOAK")) skip();
     struct fixture f;
     char *few =
         with_many("CREATE VIEW few AS SELECT 1 FROM r WHERE 1 IN (0", 100, ",aa+", ")");
@@ -629,7 +625,6 @@ static void a1_columns_that_are_looked_for_count(void **state)
 
 static void a1_so_do_columns_of_joins_and_windows(void **state)
 {
-    if (!getenv("SOAK")) skip();
     enum { TABLES = 35 };
     struct fixture f;
     char before[40], each[40], *sql, *uses, *windows;
@@ -707,7 +702,6 @@ static void a1_any_number_of_queries_in_a_row(void **state)
 
 static void a1_common_table_expressions_are_looked_for(void **state)
 {
-    if (!getenv("SOAK")) skip();
     struct buf sql;
     struct fixture f;
     (void)state;
@@ -729,7 +723,6 @@ static void a1_common_table_expressions_are_looked_for(void **state)
 /* Every connection keeps what SQLite makes of it. */
 static void a2_a_schema_takes_so_much_memory(void **state)
 {
-    if (!getenv("SOAK")) skip();
     struct fixture f;
     char *half =
         repeated("CREATE TRIGGER g AFTER DELETE ON t BEGIN ", 150000, "SELECT 1;", "END");

@@ -68,7 +68,6 @@ static const char *heavy_table(void)
 
 static void a1_a_schema_that_would_take_too_long_to_read_is_not_made(void **state)
 {
-    if (!getenv("SOAK")) skip();
     struct fixture *f = *state;
 
     if (!cost_of_schemas) skip(); /* the system's SQLite */
@@ -96,7 +95,6 @@ static void a1_nor_does_a_change_make_it_so(void **state)
 
 static void a1_constraints_count_before_their_table_is_there(void **state)
 {
-    if (!getenv("SOAK")) skip();
     struct fixture *f = *state;
 
     if (!cost_of_schemas) skip();
@@ -115,7 +113,6 @@ static void a1_constraints_count_before_their_table_is_there(void **state)
 
 static void a1_thousands_of_triggers_count_for_what_it_takes_to_find_them(void **state)
 {
-    if (!getenv("SOAK")) skip();
     struct fixture *f = *state;
 
     if (!cost_of_schemas) skip();
@@ -233,7 +230,6 @@ static const char *as_a_row(struct fixture *f, const char *row)
 
 static void a1_one_of_an_older_version_stays_and_can_shrink(void **state)
 {
-    if (!getenv("SOAK")) skip();
     struct fixture *f = *state;
 
     if (!cost_of_schemas) skip();

@@ -197,7 +197,6 @@ static void refuse_each(struct fixture *f, enum way way, const char *statement)
 
 static void a1_a_statement_without_memory_fails_alone(void **state)
 {
-    if (!getenv("SOAK")) skip();
     struct fixture f;
     (void)state;
     fixture_open(&f, false, true);

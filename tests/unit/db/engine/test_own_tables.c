@@ -511,7 +511,6 @@ static const char *optimize_with_a_name_of(struct fixture *f, int letters)
 
 static void what_optimize_leaves_can_be_loaded(void **state)
 {
-    if (!getenv("SOAK")) skip();
     struct fixture f;
     struct why why = {0};
     char path[128];

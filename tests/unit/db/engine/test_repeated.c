@@ -374,7 +374,6 @@ static void grows(const struct shape *s, int n, int times, uint64_t more)
 
 static void a1_what_is_compared_with_all_others_counts(void **state)
 {
-    if (!getenv("SOAK")) skip();
     (void)state;
     if (!row_new) skip(); /* the system's SQLite */
     grows(&SHAPES[0], 1000, 6, 7);

@@ -907,7 +907,6 @@ static void e1_a_statement_costs_the_same_whatever_was_prepared_before(void **st
  * may. */
 static void e1_so_does_one_that_is_nearly_too_complex(void **state)
 {
-    if (!getenv("SOAK")) skip();
     static const char all[] =
         "INSERT INTO u SELECT (SELECT c1 FROM v0 LIMIT 1)+(SELECT c1 FROM v1 LIMIT 1)"
         "+(SELECT c1 FROM v2 LIMIT 1)+(SELECT c1 FROM v3 LIMIT 1)";
@@ -1065,8 +1064,7 @@ static void a1_a_search_in_a_large_tree_counts(void **state)
     struct fixture f[2];
     char text[400];
     (void)state;
-    if (!getenv("SOAK")) skip(); /* it takes ten seconds */
-    if (!row_new) skip();        /* the system's SQLite */
+    if (!row_new) skip(); /* the system's SQLite */
     for (int n = 0; n < 2; n++) {
         fixture_open(&f[n], n == 1, false);
         execute(&f[n], "CREATE TABLE keys(rising, mixed)",

@@ -369,12 +369,11 @@ static void two_databases_do_not_meet(void **state)
     fixture_close(&g);
 }
 
-/* Beyond the 2 GiB of the reference's in-memory mode; with DB_BIG=1 only. */
+/* Beyond the 2 GiB of the reference's in-memory mode. */
 static void a_database_may_be_larger_than_two_gigabytes(void **state)
 {
     struct fixture f;
     (void)state;
-    if (!getenv("DB_BIG")) skip();
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE t(id INTEGER PRIMARY KEY, b BLOB)", NULL);
     for (int i = 0; i < 300; i++)

@@ -1666,7 +1666,7 @@ static void chinook_goes_round(void **state)
     char path[300], sql_path[320];
     struct fixture f;
     (void)state;
-    snprintf(path, sizeof path, "%s/../shared/data/chinook.sqlite", root ? root : ".");
+    snprintf(path, sizeof path, "%s/tests/data/chinook.sqlite", root ? root : ".");
     if (access(path, R_OK) != 0) skip();
     fixture_open(&f, false, false);
     char *image = NULL;
@@ -1681,8 +1681,7 @@ static void chinook_goes_round(void **state)
     unlink(backup_path(&f));
     assert_text(query(&f, "PRAGMA integrity_check", NULL), "(integrity_check) ['ok']");
     assert_round_trip(&f);
-    snprintf(sql_path, sizeof sql_path, "%s/../shared/data/chinook.sql",
-             root ? root : ".");
+    snprintf(sql_path, sizeof sql_path, "%s/tests/data/chinook.sql", root ? root : ".");
     if (access(sql_path, R_OK) == 0) {
         struct fixture g;
         char *sql = slurp(sql_path);

@@ -82,7 +82,6 @@ static const char *backup(struct fixture *f, enum db_backup_format format, bool 
 
 static void a2_no_statement_makes_the_schema_too_large(void **state)
 {
-    if (!getenv("SOAK")) skip();
     struct fixture *f = *state;
 
     fill(f, 125);
@@ -100,7 +99,6 @@ static void a2_no_statement_makes_the_schema_too_large(void **state)
 
 static void a_schema_that_is_too_large_already_works_and_shrinks(void **state)
 {
-    if (!getenv("SOAK")) skip();
     struct fixture *f = *state;
 
     f->ctx.rules = OLD_RULES;
@@ -199,7 +197,7 @@ static void a1_to_rename_takes_little_longer_than_to_read(void **state)
 {
     struct fixture *f = *state;
 
-    if (!row_new || !getenv("SOAK")) skip(); /* the system's SQLite; a busy machine */
+    if (!row_new) skip(); /* the system's SQLite */
     sqlite3_str *s = sqlite3_str_new(NULL);
     sqlite3_str_appendall(s,
                           "CREATE TABLE t(a); CREATE TRIGGER x AFTER INSERT ON t BEGIN ");

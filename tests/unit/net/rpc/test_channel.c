@@ -117,7 +117,6 @@ static void a_call_whose_connection_breaks_is_not_known_to_have_run(void **state
     struct world w;
 
     (void)state;
-    CLEAR_TEXT_ONLY();
     world_open(&w);
     fake_open(&f, &w);
     start_info(&w, &got, false, 0);
@@ -148,7 +147,6 @@ static void a_call_that_was_never_written_is_known_not_to_have_run(void **state)
     const size_t len = 30 << 20;
 
     (void)state;
-    CLEAR_TEXT_ONLY();
     world_open(&w);
     fake_open(&f, &w);
     net_channel_connect(w.channel);
@@ -188,7 +186,6 @@ static void the_queue_of_a_connection_has_a_limit(void **state)
     const size_t len = 20 << 20;
 
     (void)state;
-    CLEAR_TEXT_ONLY();
     world_open_with(&w, &small, NULL);
     fake_open(&f, &w);
     net_channel_connect(w.channel);
@@ -315,7 +312,6 @@ static void a_peer_that_swallows_everything_is_found_dead(void **state)
     struct fake f;
 
     (void)state;
-    CLEAR_TEXT_ONLY();
     world_open_with(&w, &quick, NULL);
     fake_open(&f, &w);
     start_info(&w, &got, false, 0);
@@ -340,7 +336,6 @@ static void a_caller_that_vanished_is_found_dead_by_the_server(void **state)
     int fd;
 
     (void)state;
-    CLEAR_TEXT_ONLY();
     world_open_with(&w, NULL, &quick);
     serve(&w);
     len = plain_hello(bytes, &h);
@@ -387,7 +382,6 @@ static void a_slow_reader_is_not_dead(void **state)
     static char block[256 << 10];
 
     (void)state;
-    CLEAR_TEXT_ONLY();
     world_open_with(&w, &quick, NULL);
     fake_open(&f, &w);
     net_channel_connect(w.channel);
@@ -495,7 +489,6 @@ static void a_channel_follows_its_node_to_a_new_address(void **state)
     char old[32];
 
     (void)state;
-    CLEAR_TEXT_ONLY();
     world_open(&w);
     serve(&w);
     snprintf(old, sizeof old, "%s", w.address);
@@ -615,20 +608,20 @@ static void an_allocation_that_fails_costs_a_call_at_most(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_call_whose_connection_breaks_is_not_known_to_have_run),
-        cmocka_unit_test(a_call_that_was_never_written_is_known_not_to_have_run),
-        cmocka_unit_test(the_queue_of_a_connection_has_a_limit),
+        CLEAR_TEXT_TEST(a_call_whose_connection_breaks_is_not_known_to_have_run),
+        CLEAR_TEXT_TEST(a_call_that_was_never_written_is_known_not_to_have_run),
+        CLEAR_TEXT_TEST(the_queue_of_a_connection_has_a_limit),
         cmocka_unit_test(calls_fail_at_once_while_nobody_is_there_and_waiting_ones_wait),
         cmocka_unit_test(dialing_backs_off),
         cmocka_unit_test(a_lost_connection_is_made_again),
-        cmocka_unit_test(a_peer_that_swallows_everything_is_found_dead),
-        cmocka_unit_test(a_caller_that_vanished_is_found_dead_by_the_server),
+        CLEAR_TEXT_TEST(a_peer_that_swallows_everything_is_found_dead),
+        CLEAR_TEXT_TEST(a_caller_that_vanished_is_found_dead_by_the_server),
         cmocka_unit_test(an_idle_connection_stays_alive_by_pings),
-        cmocka_unit_test(a_slow_reader_is_not_dead),
+        CLEAR_TEXT_TEST(a_slow_reader_is_not_dead),
         cmocka_unit_test(connecting_has_a_time_limit),
         cmocka_unit_test(names_are_looked_up),
         cmocka_unit_test(an_address_must_be_one),
-        cmocka_unit_test(a_channel_follows_its_node_to_a_new_address),
+        CLEAR_TEXT_TEST(a_channel_follows_its_node_to_a_new_address),
         cmocka_unit_test(listening_on_every_address_and_on_a_name),
         cmocka_unit_test(three_endpoints_live_in_one_process),
         cmocka_unit_test(an_allocation_that_fails_costs_a_call_at_most),

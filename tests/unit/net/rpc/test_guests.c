@@ -76,7 +76,6 @@ static void a_part_of_a_message_is_a_message_too(void **state)
     size_t len;
     int fd;
 
-    CLEAR_TEXT_ONLY();
     answer = evbuffer_new();
     (void)state;
     open_for_logins(&w, NULL);
@@ -115,7 +114,6 @@ static void a_guest_has_few_calls_open(void **state)
     struct world w;
     int fd;
 
-    CLEAR_TEXT_ONLY();
     answer = evbuffer_new();
     (void)state;
     open_for_logins(&w, NULL);
@@ -176,7 +174,6 @@ static void who_says_hello_and_no_more_has_to_go(void **state)
     size_t len = plain_hello(bytes, &h);
     int fd;
 
-    CLEAR_TEXT_ONLY();
     (void)state;
     open_for_logins(&w, &quick);
     fd = plain_connect(&w);
@@ -199,7 +196,6 @@ static void t3_clients_together_have_a_bound(void **state)
     struct world w;
     int fd[30];
 
-    CLEAR_TEXT_ONLY();
     (void)state;
     world_open_with(&w, NULL, &little);
     assert_int_equal(net_server_add(w.server, &net_service_database, methods, NULL),
@@ -239,7 +235,6 @@ static void t3_open_calls_are_counted(void **state)
     struct world w;
     int fd;
 
-    CLEAR_TEXT_ONLY();
     (void)state;
     world_open_with(&w, NULL, &little);
     assert_int_equal(net_server_add(w.server, &net_service_database, methods, NULL),
@@ -266,12 +261,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(t3_large_messages_are_taken_after_a_login_only),
-        cmocka_unit_test(a_part_of_a_message_is_a_message_too),
-        cmocka_unit_test(a_guest_has_few_calls_open),
+        CLEAR_TEXT_TEST(a_part_of_a_message_is_a_message_too),
+        CLEAR_TEXT_TEST(a_guest_has_few_calls_open),
         cmocka_unit_test(t3_silent_connections_keep_nobody_out),
-        cmocka_unit_test(who_says_hello_and_no_more_has_to_go),
-        cmocka_unit_test(t3_clients_together_have_a_bound),
-        cmocka_unit_test(t3_open_calls_are_counted),
+        CLEAR_TEXT_TEST(who_says_hello_and_no_more_has_to_go),
+        CLEAR_TEXT_TEST(t3_clients_together_have_a_bound),
+        CLEAR_TEXT_TEST(t3_open_calls_are_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

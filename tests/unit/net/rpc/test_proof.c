@@ -303,7 +303,6 @@ static void t1_a_proof_counts_once_and_for_who_made_it(void **state)
     struct keys here, there;
     struct world w;
 
-    CLEAR_TEXT_ONLY();
     (void)state;
     keys_init(&here, "a key");
     keys_init(&there, "a key");
@@ -338,7 +337,6 @@ static void who_does_not_prove_what_it_could_is_a_stranger(void **state)
     uint8_t bytes[100];
     size_t len;
 
-    CLEAR_TEXT_ONLY();
     (void)state;
     keys_init(&here, "a key");
     keys_init(&there, "a key");
@@ -422,7 +420,6 @@ static void t3_what_members_send_has_a_bound(void **state)
     struct net_limits little = {.client_bytes = 4 << 20};
     struct net_service any_length = net_service_cluster;
 
-    CLEAR_TEXT_ONLY();
     (void)state;
     any_length.brief = false;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -460,9 +457,9 @@ int main(void)
         cmocka_unit_test(a_stranger_may_call_but_is_one),
         cmocka_unit_test(who_may_soon_be_a_member_is_asked_again_without_a_word),
         cmocka_unit_test(t1_who_was_removed_is_a_stranger_at_once),
-        cmocka_unit_test(t3_what_members_send_has_a_bound),
-        cmocka_unit_test(t1_a_proof_counts_once_and_for_who_made_it),
-        cmocka_unit_test(who_does_not_prove_what_it_could_is_a_stranger),
+        CLEAR_TEXT_TEST(t3_what_members_send_has_a_bound),
+        CLEAR_TEXT_TEST(t1_a_proof_counts_once_and_for_who_made_it),
+        CLEAR_TEXT_TEST(who_does_not_prove_what_it_could_is_a_stranger),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -293,7 +293,6 @@ static void a_peer_that_does_not_read_costs_bounded_memory(void **state)
     int fd, before;
 
     (void)state;
-    CLEAR_TEXT_ONLY();
     open_served(&w, NULL, NULL);
     it.to_send = 1 << 20;
     h.window = INT32_MAX; /* no bound from there */
@@ -513,7 +512,6 @@ static void a_peer_that_ignores_the_window_is_closed(void **state)
     int fd;
 
     (void)state;
-    CLEAR_TEXT_ONLY();
     open_served(&w, NULL, &narrow);
     it.pause_each = true;
     len = plain_hello(bytes, &h);
@@ -562,7 +560,6 @@ static void parts_of_messages_have_a_limit_together(void **state)
     int fd;
 
     (void)state;
-    CLEAR_TEXT_ONLY();
     answer = evbuffer_new();
     open_served(&w, NULL, &small);
     len = plain_hello(bytes, &h);
@@ -609,7 +606,6 @@ static void empty_messages_that_wait_have_a_limit(void **state)
     int fd;
 
     (void)state;
-    CLEAR_TEXT_ONLY();
     answer = evbuffer_new();
     open_served(&w, NULL, &small);
     it.pause_each = true;
@@ -723,7 +719,7 @@ int main(void)
         cmocka_unit_test(a_slow_taker_stops_the_sender),
         cmocka_unit_test(the_end_comes_after_what_was_held),
         cmocka_unit_test(a_cancelled_stream_stops_its_sender),
-        cmocka_unit_test(a_peer_that_does_not_read_costs_bounded_memory),
+        CLEAR_TEXT_TEST(a_peer_that_does_not_read_costs_bounded_memory),
         cmocka_unit_test(an_input_streams_once_there_is_a_connection),
         cmocka_unit_test(an_empty_input_is_one),
         cmocka_unit_test(a_slow_callee_stops_the_caller),
@@ -731,9 +727,9 @@ int main(void)
         cmocka_unit_test(a_bad_message_in_a_stream_ends_its_call),
         cmocka_unit_test(a_server_may_be_freed_in_a_message),
         cmocka_unit_test(a_message_larger_than_the_window_passes),
-        cmocka_unit_test(a_peer_that_ignores_the_window_is_closed),
-        cmocka_unit_test(parts_of_messages_have_a_limit_together),
-        cmocka_unit_test(empty_messages_that_wait_have_a_limit),
+        CLEAR_TEXT_TEST(a_peer_that_ignores_the_window_is_closed),
+        CLEAR_TEXT_TEST(parts_of_messages_have_a_limit_together),
+        CLEAR_TEXT_TEST(empty_messages_that_wait_have_a_limit),
         cmocka_unit_test(raft_messages_have_no_window),
         cmocka_unit_test(both_sides_stream_in_one_call),
     };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The bytes of the internal protocol, as the build of tests/lib/old-build wrote them for
+ * The bytes of the internal protocol, as the build of commit d2f40102 wrote them for
  * the same values.  Nodes of that build must understand ours, so a recording is never
  * made anew.  That we read what we write is shown by test_frame.c, test_status.c and
  * test_raft_wire.c; the header's bytes are in test_frame.c.

@@ -1,0 +1,38 @@
+"""pytest hooks that deselect the tests of other tiers (tests/tiers.txt)."""
+import functools
+import os
+import re
+from pathlib import Path
+
+TESTS = Path(__file__).resolve().parents[1]
+
+
+@functools.cache
+def rules():
+    lines = (line.split(None, 1) for line in (TESTS / "tiers.txt").read_text().splitlines() if line and line[0] != "#")
+    return [(tier, re.compile(".*".join(map(re.escape, pattern.split("*"))))) for tier, pattern in lines]
+
+
+def tier_of(test_id):
+    return next((tier for tier, pattern in reversed(rules()) if pattern.fullmatch(test_id)), "quick")
+
+
+def tier_id(item):
+    """Unlike the node ID, this does not depend on the working directory."""
+    return f"{item.path.resolve().relative_to(TESTS).with_suffix('')}::{item.nodeid.partition('::')[2]}"
+
+
+def is_selected(item):
+    if not all(os.environ.get(mark.args[0]) for mark in item.iter_markers("only_with")):
+        return False
+    tier = "exhaustive" if "previous_release" in item.fixturenames else tier_of(tier_id(item))
+    return bool(os.environ.get("SOAK")) if tier == "soak" else tier == (os.environ.get("TIER") or tier)
+
+
+def pytest_configure(config):
+    config.addinivalue_line("markers", "only_with(variable): deselected unless the environment variable is set")
+
+
+def pytest_collection_modifyitems(config, items):
+    config.hook.pytest_deselected(items=[item for item in items if not is_selected(item)])
+    items[:] = filter(is_selected, items)

@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Wraps cmocka's runner in every unit test program. It deselects the tests of other
+ * tiers (tests/tiers.txt) and appends the cost of each test to the file TEST_COSTS.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <fnmatch.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/times.h>
+#include <unistd.h>
+
+typedef int tiers_runner(const char *group, const struct CMUnitTest *tests, size_t count,
+                         CMFixtureFunction setup, CMFixtureFunction teardown);
+tiers_runner tiers_run __asm__("__wrap__cmocka_run_group_tests");
+tiers_runner tiers_run_cmocka __asm__("__real__cmocka_run_group_tests");
+
+/* cmocka passes no context to a test besides the test's own state. */
+static char root[PATH_MAX];
+static const char *program;
+static const struct CMUnitTest *current;
+
+/* The executable is <root>/build/<variant>/tests/<program>. */
+static void tiers_locate(void)
+{
+    char *build = NULL;
+
+    if (realpath("/proc/self/exe", root) == NULL) abort();
+    for (char *p = root; (p = strstr(p, "/build/")) != NULL; p++) build = p;
+    program = build ? strstr(build, "unit/") : NULL;
+    if (program == NULL) abort();
+    *build = '\0';
+    setenv("RQ_ROOT", root, 0);
+}
+
+static bool tiers_select(const char *name)
+{
+    char path[PATH_MAX + 32], id[512], line[512], tier[512] = "quick";
+    const char *wanted = getenv("TIER");
+    FILE *rules;
+
+    snprintf(id, sizeof id, "%s::%s", program, name);
+    snprintf(path, sizeof path, "%s/tests/tiers.txt", root);
+    rules = fopen(path, "re");
+    if (rules == NULL) {
+        perror(path);
+        exit(1);
+    }
+    while (fgets(line, sizeof line, rules)) {
+        char word[16], pattern[512];
+
+        if (sscanf(line, "%15[a-z] %511s", word, pattern) == 2 &&
+            fnmatch(pattern, id, 0) == 0)
+            snprintf(tier, sizeof tier, "%s", word);
+    }
+    fclose(rules);
+    if (strcmp(tier, "soak") == 0) return getenv("SOAK") != NULL;
+    return wanted == NULL || *wanted == '\0' || strcmp(tier, wanted) == 0;
+}
+
+/* Each test's initial state is its original entry. */
+static int tiers_setup(void **state)
+{
+    current = *state;
+    *state = current->initial_state;
+    return current->setup_func ? current->setup_func(state) : 0;
+}
+
+static clock_t tiers_cpu_ticks(const struct tms *t)
+{
+    return t->tms_utime + t->tms_stime + t->tms_cutime + t->tms_cstime;
+}
+
+static void tiers_measure(void **state)
+{
+    const char *path = getenv("TEST_COSTS");
+    double hz = (double)sysconf(_SC_CLK_TCK);
+    struct tms before, after;
+    clock_t start = times(&before), end;
+    FILE *costs;
+
+    current->test_func(state);
+    end = times(&after);
+    costs = path ? fopen(path, "ae") : NULL;
+    if (costs == NULL) return;
+    fprintf(costs, "%.2f %.2f %s::%s\n",
+            (double)(tiers_cpu_ticks(&after) - tiers_cpu_ticks(&before)) / hz,
+            (double)(end - start) / hz, program, current->name);
+    fclose(costs);
+}
+
+int tiers_run(const char *group, const struct CMUnitTest *tests, size_t count,
+              CMFixtureFunction setup, CMFixtureFunction teardown)
+{
+    struct CMUnitTest *selected = calloc(count + 1, sizeof *selected);
+    size_t n = 0;
+    int failed;
+
+    if (selected == NULL) abort();
+    tiers_locate();
+    for (size_t i = 0; i < count; i++) {
+        if (tests[i].name == NULL || !tiers_select(tests[i].name)) continue;
+        selected[n] = tests[i];
+        /* A group's state would replace the initial state, so those are not measured. */
+        if (setup == NULL) {
+            selected[n].initial_state = (void *)&tests[i];
+            selected[n].setup_func = tiers_setup;
+            selected[n].test_func = tiers_measure;
+        }
+        n++;
+    }
+    failed = tiers_run_cmocka(group, selected, n, setup, teardown);
+    free(selected);
+    return failed;
+}
