@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "core/base/sip.h"
-#include "core/db/sql/text.h"
+#include "core/db/sql/classify.h"
 
 /* --- names -------------------------------------------------------------------------- */
 
@@ -46,110 +46,20 @@ static bool order_read_name(struct order *o, const char *name)
 
 /* --- statements --------------------------------------------------------------------- */
 
-/* Of the statements in a string the one counts that is last here. */
-enum word {
-    QUERY,
-    OTHER,
-    SAVEPOINT /* RELEASE and ROLLBACK TO, too */,
-    BEGIN,
-    COMMIT,
-    ROLLBACK
-};
-
-static bool order_next(const char **sql, const char *end, struct db_token *t)
-{
-    if (sql_token(sql, end, t)) return true;
-    *t = (struct db_token){.at = end};
-    return false;
-}
-
-/* Behind WITH: does nothing write? */
-static bool order_only_selects(const char *sql, const char *end)
-{
-    for (struct db_token t; sql_token(&sql, end, &t);)
-        if (sql_token_is(&t, "into") || sql_token_is(&t, "update") ||
-            sql_token_is(&t, "delete"))
-            return false;
-    return true;
-}
-
-/* Behind the word that begins or ends a transaction.  What SQLite would not take for that is left
- * for it to refuse. */
-static enum word order_rest_of(enum word word, const char *sql, const char *end)
-{
-    struct db_token t;
-
-    order_next(&sql, end, &t);
-    if (word == BEGIN && (sql_token_is(&t, "deferred") || sql_token_is(&t, "immediate") ||
-                          sql_token_is(&t, "exclusive")))
-        order_next(&sql, end, &t);
-    /* A name may follow, which means nothing. */
-    if (sql_token_is(&t, "transaction") && order_next(&sql, end, &t) &&
-        sql_token_is_name(&t))
-        order_next(&sql, end, &t);
-    return t.len == 0                                   ? word
-           : word == ROLLBACK && sql_token_is(&t, "to") ? SAVEPOINT
-                                                        : OTHER;
-}
-
-/* Of one statement. */
-static enum word order_word_of(const char *sql, const char *end)
-{
-    struct db_token t;
-
-    if (!order_next(&sql, end, &t) || sql_token_is(&t, "select") ||
-        sql_token_is(&t, "values"))
-        return QUERY;
-    if (sql_token_is(&t, "with")) return order_only_selects(sql, end) ? QUERY : OTHER;
-    if (sql_token_is(&t, "savepoint") || sql_token_is(&t, "release")) return SAVEPOINT;
-    if (sql_token_is(&t, "begin")) return order_rest_of(BEGIN, sql, end);
-    if (sql_token_is(&t, "commit") || sql_token_is(&t, "end"))
-        return order_rest_of(COMMIT, sql, end);
-    return sql_token_is(&t, "rollback") ? order_rest_of(ROLLBACK, sql, end) : OTHER;
-}
-
-/* Where the statement at sql ends: a trigger has others inside, also one that is explained. */
-static const char *order_end_of(const char *sql, const char *end)
-{
-    const char *closing, *behind = sql;
-    struct db_token t;
-
-    while (sql_token(&behind, end, &t) &&
-           (sql_token_is(&t, "explain") || sql_token_is(&t, "query") ||
-            sql_token_is(&t, "plan")))
-        sql = behind;
-    return sql + sql_statement(sql, (size_t)(end - sql), &closing);
-}
-
-/* Of a string, which may have several statements; *alone: it has one. */
-static enum word order_look(const struct db_stmt *s, bool *alone)
+/* Of the statements in a string, the one whose verb is last in enum sql_verb. */
+static struct sql_class order_look(const struct db_stmt *s, bool *alone)
 {
     const char *at = s->sql, *end = at + s->sql_len;
-    enum word found = QUERY;
+    struct sql_class found = {.verb = SQL_EMPTY};
     unsigned pieces = 0;
 
-    while (at < end) {
-        const char *stop = order_end_of(at, end), *look = at;
-        struct db_token t;
-        enum word word = order_word_of(at, stop);
+    for (size_t len; (len = sql_next_statement(&at, end)); at += len, pieces++) {
+        struct sql_class c = sql_classify(at, at + len);
 
-        pieces += sql_token(&look, stop, &t);
-        if (word > found) found = word;
-        at = stop < end ? stop + 1 : end;
+        if (c.verb > found.verb) found = c;
     }
     *alone = pieces == 1;
     return found;
-}
-
-/* s is a valid BEGIN, possibly after empty statements. */
-static bool order_is_immediate(const struct db_stmt *s)
-{
-    const char *at = s->sql, *end = at + s->sql_len;
-    struct db_token t;
-
-    while (order_next(&at, end, &t) && !sql_token_is(&t, "begin")) continue;
-    order_next(&at, end, &t);
-    return sql_token_is(&t, "immediate") || sql_token_is(&t, "exclusive");
 }
 
 static enum err order_read_ends(struct order *o, const struct db_request *req,
@@ -160,26 +70,28 @@ static enum err order_read_ends(struct order *o, const struct db_request *req,
     o->queries = true;
     for (size_t i = 0; i < req->n; i++) {
         bool alone;
-        enum word word = order_look(&req->stmts[i], &alone);
+        struct sql_class c = order_look(&req->stmts[i], &alone);
+        enum sql_verb verb = c.verb;
 
-        if (word == BEGIN && i == 0 && o->opens && !alone)
+        if (verb == SQL_BEGIN && i == 0 && o->opens && !alone)
             return why_set(why, ERR_INVALID,
                            "BEGIN has to be a string by itself, or left out: ?tx begins "
                            "the transaction");
-        if (word == BEGIN && i == 0 && o->opens) o->begins = true;
+        if (verb == SQL_BEGIN && i == 0 && o->opens) o->begins = true;
+        if (i == 0) o->immediate = c.mode == SQL_IMMEDIATE;
         several |= !alone;
-        savepoints |= word == SAVEPOINT || (!alone && word == BEGIN);
-        o->queries &= word == QUERY || (alone && word >= BEGIN);
-        if (word < COMMIT) continue;
+        savepoints |= sql_verb_is_control(verb) && (verb < SQL_BEGIN || !alone);
+        o->queries &=
+            verb == SQL_EMPTY || verb == SQL_SELECT || (alone && verb >= SQL_BEGIN);
+        if (verb < SQL_COMMIT) continue;
         if (i + 1 < req->n || !alone)
             return why_set(why, ERR_INVALID,
                            "%s has to be the last statement, and a string by itself",
-                           word == COMMIT ? "COMMIT" : "ROLLBACK");
-        o->end = word == COMMIT ? ORDER_COMMIT : ORDER_ROLLBACK;
+                           verb == SQL_COMMIT ? "COMMIT" : "ROLLBACK");
+        o->end = verb == SQL_COMMIT ? ORDER_COMMIT : ORDER_ROLLBACK;
     }
     /* A transaction of one request cannot conflict, and a reader must not delay writers. */
-    o->immediate = o->begins && o->end == ORDER_GOES_ON && !(o->how & HOW_READS_ONLY) &&
-                   order_is_immediate(&req->stmts[0]);
+    o->immediate &= o->begins && o->end == ORDER_GOES_ON && !(o->how & HOW_READS_ONLY);
     o->first = o->begins;
     o->n = req->n - o->first - (o->end != ORDER_GOES_ON);
     o->savepoint = req->transaction && o->end == ORDER_GOES_ON &&

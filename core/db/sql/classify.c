@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/db/sql/classify.h"
+
+#include <sqlite3.h>
+#include <string.h>
+
+size_t sql_next_statement(const char **sql, const char *end)
+{
+    const char *closing;
+    struct db_token t;
+
+    do {
+        if (!sql_token(sql, end, &t)) return 0;
+    } while (*t.at == ';');
+    *sql = t.at;
+    if (!memchr(t.at, ';', (size_t)(end - t.at))) return (size_t)(end - t.at);
+
+    const char *at = t.at; /* a trigger contains semicolons, also when it is explained */
+    if (sql_take(&at, end, "explain") && sql_take(&at, end, "query"))
+        (void)sql_take(&at, end, "plan");
+    return (size_t)(at - t.at) + sql_statement(at, (size_t)(end - at), &closing);
+}
+
+bool sql_token_names(const struct db_token *t, const char *name)
+{
+    if (t->len == 0) return false;
+    for (size_t i = t->quoted; i + t->quoted < t->len; i++, name++) {
+        if (!*name || sqlite3_strnicmp(t->at + i, name, 1) != 0) return false;
+        i += t->quoted && *t->at != '[' && t->at[i] == *t->at; /* a doubled quote */
+    }
+    return !*name;
+}
+
+static enum sql_verb classify_word(const struct db_token *t)
+{
+    static const struct {
+        const char *word;
+        enum sql_verb verb;
+    } verbs[] = {{"select", SQL_SELECT},     {"insert", SQL_INSERT},
+                 {"update", SQL_UPDATE},     {"begin", SQL_BEGIN},
+                 {"commit", SQL_COMMIT},     {"delete", SQL_UPDATE},
+                 {"rollback", SQL_ROLLBACK}, {"savepoint", SQL_SAVEPOINT},
+                 {"release", SQL_RELEASE},   {"pragma", SQL_PRAGMA},
+                 {"replace", SQL_INSERT},    {"values", SQL_SELECT},
+                 {"end", SQL_COMMIT},        {"explain", SQL_EXPLAIN},
+                 {"create", SQL_CREATE},     {"drop", SQL_DROP},
+                 {"alter", SQL_ALTER},       {"analyze", SQL_ANALYZE},
+                 {"reindex", SQL_ANALYZE},   {"vacuum", SQL_VACUUM},
+                 {"attach", SQL_VACUUM},     {"detach", SQL_VACUUM}};
+
+    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
+        if (sql_token_is(t, verbs[i].word)) return verbs[i].verb;
+    return SQL_INVALID;
+}
+
+/* The verb follows the parenthesis that closes the last table expression. */
+static enum sql_verb classify_with(const char **at, const char *end)
+{
+    ptrdiff_t depth = 0;
+    bool closed = false;
+
+    for (struct db_token t; sql_token(at, end, &t);) {
+        enum sql_verb verb = closed ? classify_word(&t) : SQL_INVALID;
+
+        if (verb == SQL_SELECT || verb == SQL_INSERT || verb == SQL_UPDATE) return verb;
+        depth += (*t.at == '(') - (*t.at == ')');
+        closed = depth == 0 && *t.at == ')';
+    }
+    return SQL_INVALID;
+}
+
+static void classify_name(struct sql_class *c, const char **at, const char *end)
+{
+    if (!sql_token(at, end, &c->name) || !sql_take(at, end, ".")) return;
+    c->schema = c->name;
+    c->temp |= sql_token_names(&c->schema, "temp");
+    (void)sql_token(at, end, &c->name);
+}
+
+static void classify_write(struct sql_class *c, const char *at, const char *end)
+{
+    if (sql_take(&at, end, "or")) (void)sql_token(&at, end, &c->name);
+    if (!sql_take(&at, end, "into")) (void)sql_take(&at, end, "from");
+    classify_name(c, &at, end);
+}
+
+static void classify_definition(struct sql_class *c, const char *at, const char *end)
+{
+    c->temp = sql_take(&at, end, "temp") || sql_take(&at, end, "temporary");
+    if (!sql_take(&at, end, "unique")) (void)sql_take(&at, end, "virtual");
+    (void)sql_token(&at, end, &c->type);
+    if (c->verb != SQL_ALTER && sql_take(&at, end, "if")) {
+        (void)sql_take(&at, end, "not");
+        c->conditional = sql_take(&at, end, "exists");
+    }
+    classify_name(c, &at, end);
+}
+
+/* A PRAGMA in any other form than "name", "name = value" or "name(value)" gets no name. */
+static void classify_pragma(struct sql_class *c, const char *at, const char *end)
+{
+    struct db_token t;
+
+    classify_name(c, &at, end);
+    c->assigns = sql_take(&at, end, "=");
+    bool parenthesis = !c->assigns && sql_take(&at, end, "(");
+    bool valid = !(c->assigns || parenthesis) || sql_token(&at, end, &c->value);
+
+    if (c->value.len == 1 && strchr("+-", *c->value.at)) {
+        valid = sql_token(&at, end, &t);
+        c->value.len = (size_t)(at - c->value.at);
+    }
+    if (!valid || (parenthesis && !sql_take(&at, end, ")")) || sql_token(&at, end, &t))
+        c->name.len = 0;
+}
+
+/* SQLite accepts many keywords as names, and rejects the others when the statement runs. */
+static bool classify_savepoint_name(struct sql_class *c, const char **at, const char *end)
+{
+    if (c->verb != SQL_SAVEPOINT) (void)sql_take(at, end, "savepoint");
+    return sql_token(at, end, &c->name) &&
+           (sql_token_is_name(&c->name) ||
+            sqlite3_keyword_check(c->name.at, (int)c->name.len));
+}
+
+static enum sql_begin_mode classify_mode(const char **at, const char *end)
+{
+    if (sql_take(at, end, "immediate") || sql_take(at, end, "exclusive"))
+        return SQL_IMMEDIATE;
+    if (sql_take(at, end, "concurrent") || sql_take(at, end, "readonly"))
+        return SQL_CONCURRENT;
+    (void)sql_take(at, end, "deferred");
+    return SQL_DEFERRED;
+}
+
+static void classify_control(struct sql_class *c, const char *at, const char *end)
+{
+    struct db_token t;
+
+    if (c->verb == SQL_BEGIN) c->mode = classify_mode(&at, end);
+    if (c->verb >= SQL_BEGIN && sql_take(&at, end, "transaction") &&
+        sql_token(&at, end, &t) && !sql_token_is_name(&t))
+        at = t.at;
+    if (c->verb == SQL_ROLLBACK && sql_take(&at, end, "to")) c->verb = SQL_ROLLBACK_TO;
+    if ((c->verb < SQL_BEGIN && !classify_savepoint_name(c, &at, end)) ||
+        sql_token(&at, end, &t))
+        c->verb = SQL_INVALID;
+}
+
+struct sql_class sql_classify(const char *sql, const char *end)
+{
+    struct sql_class c = {.verb = SQL_EMPTY};
+    struct db_token t;
+
+    if (!sql_token(&sql, end, &t)) return c;
+    c.verb = sql_token_is(&t, "with") ? classify_with(&sql, end) : classify_word(&t);
+    if (c.verb == SQL_INSERT || c.verb == SQL_UPDATE)
+        classify_write(&c, sql, end);
+    else if (c.verb >= SQL_CREATE && c.verb <= SQL_ALTER)
+        classify_definition(&c, sql, end);
+    else if (c.verb == SQL_PRAGMA)
+        classify_pragma(&c, sql, end);
+    else if (sql_verb_is_control(c.verb))
+        classify_control(&c, sql, end);
+    return c;
+}

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Splits SQL text into statements and classifies them, without a schema.
+ *
+ * Transaction control is checked against SQLite's grammar, because callers act on it
+ * without running it. Other statements are recognized by their first words only.
+ *
+ * Pure; any thread. Tokens point into the text, and have length 0 if absent.
+ */
+#ifndef CORE_DB_SQL_CLASSIFY_H
+#define CORE_DB_SQL_CLASSIFY_H
+
+#include "core/db/sql/text.h"
+
+enum sql_verb {
+    SQL_EMPTY,
+    SQL_INVALID, /* SQLite will report a syntax error */
+    SQL_SELECT,
+    SQL_EXPLAIN,
+    SQL_PRAGMA,
+
+    SQL_INSERT,
+    SQL_UPDATE, /* or DELETE */
+    SQL_CREATE,
+    SQL_DROP,
+    SQL_ALTER,
+    SQL_ANALYZE, /* or REINDEX */
+    SQL_VACUUM,  /* or ATTACH or DETACH: none runs in an interactive transaction */
+
+    SQL_SAVEPOINT,
+    SQL_RELEASE,
+    SQL_ROLLBACK_TO,
+    SQL_BEGIN,
+    SQL_COMMIT,
+    SQL_ROLLBACK
+};
+
+enum sql_begin_mode {
+    SQL_DEFERRED,
+    SQL_IMMEDIATE, /* or EXCLUSIVE */
+    SQL_CONCURRENT /* or libSQL's READONLY; SQLite itself knows neither */
+};
+
+struct sql_class {
+    enum sql_verb verb;
+    enum sql_begin_mode mode;
+    /* The PRAGMA or savepoint, or the object that is written, created, dropped or altered. */
+    struct db_token schema, name;
+    struct db_token type;  /* after CREATE or DROP: TABLE, INDEX, VIEW or TRIGGER */
+    struct db_token value; /* of a PRAGMA, with its sign */
+    bool assigns;          /* a PRAGMA with "=" */
+    bool temp;             /* CREATE TEMP, or the schema is temp */
+    bool conditional;      /* IF EXISTS or IF NOT EXISTS */
+};
+
+/* Advance *sql to the next statement that is not empty. Returns its length, without the
+ * semicolon; 0 if none is left. */
+size_t sql_next_statement(const char **sql, const char *end);
+
+/* One statement, without its semicolon. */
+struct sql_class sql_classify(const char *sql, const char *end);
+
+/* Whether the token, quoted or not, is this identifier. */
+bool sql_token_names(const struct db_token *t, const char *name);
+
+static inline bool sql_verb_writes(enum sql_verb verb)
+{
+    return verb >= SQL_INSERT && verb <= SQL_VACUUM;
+}
+
+static inline bool sql_verb_is_control(enum sql_verb verb)
+{
+    return verb >= SQL_SAVEPOINT;
+}
+
+#endif
