@@ -59,7 +59,7 @@ MODULES := core/base \
     core/raft/consensus core/raft/wal core/raft/snapshot core/raft/transport \
     core/fsm/request core/fsm/apply core/fsm/transaction \
     core/node/startup core/node/replica core/node/repair core/node/snapshotter core/node/runtime \
-    core/cluster/discovery core/cluster/membership core/cluster/router \
+    core/cluster/discovery core/cluster/membership core/cluster/connection core/cluster/router \
     core/backup/store core/backup/incremental core/backup/jobs \
     gateway/json gateway/http gateway/common gateway/rqlite gateway/grpc gateway/hrana gateway/cdc \
     core/server \

@@ -41,6 +41,7 @@ enum rqlite_code code_of(enum err e)
     case ERR_OK: return RQLITE_OK;
     case ERR_NOMEM: return RQLITE_NOMEM;
     case ERR_CORRUPT: return RQLITE_PROTOCOL;
+    case ERR_TEMP_LOST:
     case ERR_ABORTED: return RQLITE_ABORTED;
     case ERR_INVALID:
     case ERR_CONFLICT: return RQLITE_INVALID;

@@ -34,6 +34,10 @@ enum {
     /* "discard_temp=1": the client knows when TEMP objects end, so they may shadow real
      * ones until then. It is not a PRAGMA, and the text form does not return it. */
     CONN_DISCARD_TEMP = 1 << 19,
+    /* The request comes from the connection layer. It carries the connection's counters,
+     * reports them with each result, and stops at the first error. Not a PRAGMA either. */
+    CONN_STATEFUL = 1 << 20,
+    CONN_REQUEST_FLAGS = CONN_DISCARD_TEMP | CONN_STATEFUL,
     CONN_SETTINGS_TEXT_MAX = 256
 };
 
@@ -41,9 +45,13 @@ enum {
     "connection settings (PRAGMA) need a newer version on every node; nothing was "      \
     "applied; upgrade the nodes that store.rules in /status lists"
 
+#define CONN_STATE_UNSUPPORTED                                                           \
+    "connection state needs a newer version on every node; nothing was applied; "        \
+    "upgrade the nodes that store.rules in /status lists"
+
 static inline bool conn_settings_any(uint64_t settings)
 {
-    return (settings & ~(uint64_t)CONN_DISCARD_TEMP) > CONN_SETTINGS_NEW;
+    return (settings & ~(uint64_t)CONN_REQUEST_FLAGS) > CONN_SETTINGS_NEW;
 }
 
 const char *conn_settings_name(enum conn_setting which);

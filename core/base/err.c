@@ -122,6 +122,7 @@ const char *err_name(enum err code)
     case ERR_CONFLICT: return "conflict";
     case ERR_ABORTED: return "aborted";
     case ERR_NO_MAJORITY: return "no majority would be left";
+    case ERR_TEMP_LOST: return "TEMP objects lost";
     case ERR_LOCKED: return "database is locked";
     case ERR_COUNT: break;
     }

@@ -45,6 +45,7 @@ enum err {
     ERR_NO_MAJORITY, /* the change would leave too few voters that answer */
     ERR_ABORTED,     /* a transaction has ended without any effect: begin it again */
     ERR_LOCKED,      /* the write lease was not granted in time; nothing ran: retry */
+    ERR_TEMP_LOST,   /* the leader lacks the connection's TEMP database; nothing ran */
     ERR_COUNT
 };
 

@@ -175,6 +175,7 @@ static void grpc_cancel(struct http_exchange *x)
     struct grpc_call *c = x->app_state;
 
     if (c->request) atomic_store(&c->request->cancelled, true);
+    if (c->busy && c->on_cancel) c->on_cancel(c);
     if (!c->busy) grpc_end(c, GRPC_STATUS(CANCELLED, OUTCOME_UNKNOWN, "cancelled"));
 }
 

@@ -31,6 +31,7 @@ struct grpc_call {
 
     struct request *request; /* submitted and not yet done, or NULL */
     grpc_callback *on_done;
+    grpc_callback *on_cancel;    /* if set, stops whatever keeps the call busy */
     grpc_callback *on_tick;      /* see grpc_tick() */
     grpc_callback *on_expired;   /* if set, ends the call at its deadline */
     uint64_t deadline_ns;        /* monotonic; 0 = none */

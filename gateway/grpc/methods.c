@@ -11,6 +11,9 @@
 
 /* clang-format off */
 static const struct grpc_method methods[] = {
+    {"/rqlite.v1.Database/Run", &rqlite__v1__run_request__descriptor,
+     grpc_run, METRIC_COUNT, .wants = AUTH_QUERY | AUTH_EXECUTE, .needs_any = true,
+     .large = true, .counted = true},
     {"/rqlite.v1.Database/Query", &rqlite__v1__request__descriptor,
      grpc_query, METRIC_http_queries, .needs = AUTH_QUERY, .large = true, .counted = true},
     {"/rqlite.v1.Database/Execute", &rqlite__v1__request__descriptor,
@@ -80,6 +83,23 @@ static void grpc_refuse(struct http_exchange *x, int status, const char *text)
 
 /* --- admission ------------------------------------------------------------------------ */
 
+struct grpc_status grpc_denied(const struct grpc_call *c)
+{
+    return c->x->proved ? GRPC_STATUS(PERMISSION_DENIED, REJECTED,
+                                      "the user lacks the permission for this method")
+                        : GRPC_STATUS(UNAUTHENTICATED, REJECTED,
+                                      "missing or wrong user name or password");
+}
+
+/* The permissions that the call relies on, once the client's are known. */
+static uint32_t grpc_needs(const struct grpc_call *c)
+{
+    uint32_t granted = c->method->wants & c->x->granted;
+
+    if (!c->method->needs_any) return c->method->needs;
+    return granted ? granted : c->method->wants;
+}
+
 static enum err grpc_check_origin(const struct grpc_call *c, struct why *why)
 {
     const struct gateway_options *o = &c->x->thread->gateway->options;
@@ -87,7 +107,7 @@ static enum err grpc_check_origin(const struct grpc_call *c, struct why *why)
 
     if (!origin_matters(&c->x->request)) return ERR_OK;
     return origin_check(&c->x->request, &rules,
-                        !(c->method->needs & ~auth_everybody(o->auth)), why);
+                        !(grpc_needs(c) & ~auth_everybody(o->auth)), why);
 }
 
 /* Check the headers of an authenticated call. The status may borrow from why. */
@@ -102,11 +122,7 @@ static struct grpc_status grpc_check(struct grpc_call *c, struct why *why)
         return GRPC_STATUS(UNIMPLEMENTED, REJECTED, "unknown service or method");
     if (grpc_check_origin(c, why))
         return GRPC_STATUS(PERMISSION_DENIED, REJECTED, why->text);
-    if (c->method->needs & ~x->granted)
-        return x->proved ? GRPC_STATUS(PERMISSION_DENIED, REJECTED,
-                                       "the user lacks the permission for this method")
-                         : GRPC_STATUS(UNAUTHENTICATED, REJECTED,
-                                       "missing or wrong user name or password");
+    if (grpc_needs(c) & ~x->granted) return grpc_denied(c);
     c->gzip = encoding && strcmp(encoding, "gzip") == 0;
     if (encoding && !c->gzip && strcmp(encoding, "identity") != 0)
         return GRPC_STATUS(UNIMPLEMENTED, REJECTED,
@@ -115,7 +131,7 @@ static struct grpc_status grpc_check(struct grpc_call *c, struct why *why)
         return GRPC_STATUS(INTERNAL, REJECTED, "malformed grpc-timeout");
     if (timeout) c->deadline_ns = x->request.received_ns + timeout_ns;
     c->authorized = true;
-    if (c->method->needs) http_accept(x, c->method->needs);
+    if (grpc_needs(c)) http_accept(x, grpc_needs(c));
     return GRPC_SUCCESS;
 }
 
@@ -160,11 +176,11 @@ static void grpc_dispatch_authenticated(struct http_exchange *x, void *call)
     struct grpc_status status = c->authorized ? GRPC_SUCCESS : grpc_check(c, &why);
 
     if (m && m->counter != METRIC_COUNT) metrics_add(metrics, m->counter, 1);
-    if (m && m->needs) {
+    if (m && grpc_needs(c)) {
         if ((grpc_permissions(c) & ~x->granted) && auth_refuse_unseen(x)) return;
-        metrics_add(metrics,
-                    m->needs & ~x->granted ? METRIC_http_auth_fail : METRIC_http_auth_ok,
-                    1);
+        metrics_add(
+            metrics,
+            grpc_needs(c) & ~x->granted ? METRIC_http_auth_fail : METRIC_http_auth_ok, 1);
     }
     if (!m || status.code) {
         grpc_end(c, status);

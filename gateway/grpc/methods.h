@@ -19,11 +19,15 @@ struct grpc_method {
     grpc_callback *handler;
     enum metric counter;   /* METRIC_COUNT = none */
     uint32_t needs, wants; /* permissions: required, and used if granted */
+    bool needs_any;        /* one of wants is required */
     bool large;            /* messages up to -http-max-body-bytes; otherwise 64 KiB */
     bool counted;          /* against -http-max-requests */
     bool duplex;
     grpc_consumer *on_message; /* set if the client streams */
 };
+
+/* methods.c: for a client that lacks a permission. */
+struct grpc_status grpc_denied(const struct grpc_call *c);
 
 /* receive.c: decode the single request message, then run the handler. */
 void grpc_receive_one(struct grpc_call *c);
@@ -40,9 +44,9 @@ bool grpc_table_list(struct grpc_call *c, const char *const **out, char **names,
  * owns its file; otherwise the call is finished, or cancelled. */
 bool grpc_backup_is_ready(struct grpc_call *c);
 
-grpc_callback grpc_execute, grpc_query, grpc_changes, grpc_backup, grpc_load, grpc_nodes,
-    grpc_node_status, grpc_remove, grpc_step_down, grpc_health_check, grpc_health_watch,
-    grpc_reflect;
+grpc_callback grpc_run, grpc_execute, grpc_query, grpc_changes, grpc_backup, grpc_load,
+    grpc_nodes, grpc_node_status, grpc_remove, grpc_step_down, grpc_health_check,
+    grpc_health_watch, grpc_reflect;
 grpc_consumer grpc_load_chunk, grpc_reflect_request;
 
 #endif

@@ -2,7 +2,6 @@
 #include "gateway/grpc/row_batch.h"
 
 #include "core/base/clock.h"
-#include "core/base/conn_settings.h"
 #include "core/db/sql/packed.h"
 #include "gateway/grpc/call.h"
 #include "gateway/grpc/encode.h"
@@ -15,8 +14,7 @@ enum {
 };
 
 /* Field numbers in database.proto. */
-enum { RESPONSE_RESULTS = 1, RESPONSE_SESSION };
-enum { SESSION_TRANSACTION = 1, SESSION_SETTINGS };
+enum { RESPONSE_RESULTS = 1, RESPONSE_STATELESS = 5 };
 enum {
     RESULT_STATEMENT = 1,
     RESULT_COLUMNS,
@@ -67,6 +65,7 @@ static bool batch_flush(struct row_batch *b)
     bool sends = b->sink.pace != SINK_KEEPS;
 
     batch_close_result(b);
+    grpc_put_number(&b->out, RESPONSE_STATELESS, b->stateless);
     grpc_frame_close(&b->out, b->frame);
     if (buf_error(&b->out)) return false;
     if (sends) budget_share_end(&b->memory); /* the stream accounts for it now */
@@ -210,6 +209,15 @@ static bool batch_may_hold(struct buf *out, size_t bytes)
     return budget_share_cover(&LIST_ITEM(out, struct row_batch, out)->memory, bytes);
 }
 
+/* Drop the results that have not been sent, and any error of b->out. */
+static void row_batch_discard(struct row_batch *b)
+{
+    buf_fini(&b->out);
+    (void)buf_reserve(&b->out, FIRST_BYTES);
+    b->result = b->rows_field = 0;
+    b->frame = grpc_frame_open(&b->out);
+}
+
 void row_batch_init(struct row_batch *b, struct grpc_call *call, bool packed)
 {
     static const struct row_sink_ops ops = {.columns = batch_on_columns,
@@ -229,25 +237,36 @@ void row_batch_init(struct row_batch *b, struct grpc_call *call, bool packed)
     row_batch_discard(b);
 }
 
-void row_batch_discard(struct row_batch *b)
+static void batch_close_last(struct row_batch *b, void (*put_last)(struct row_batch *b))
 {
-    buf_fini(&b->out);
-    (void)buf_reserve(&b->out, FIRST_BYTES);
-    b->result = b->rows_field = 0;
-    b->frame = grpc_frame_open(&b->out);
+    batch_close_result(b);
+    put_last(b);
+    grpc_frame_close(&b->out, b->frame);
 }
 
-void row_batch_finish(struct row_batch *b, const char *transaction)
+void row_batch_finish(struct row_batch *b, struct grpc_status status,
+                      void (*put_last)(struct row_batch *b))
 {
-    char settings[CONN_SETTINGS_TEXT_MAX];
+    bool discards = status.code || b->undone;
 
-    batch_close_result(b);
-    conn_settings_format(settings, b->settings);
-    size_t session = grpc_field_open(&b->out, RESPONSE_SESSION);
-    grpc_put_string(&b->out, SESSION_TRANSACTION, transaction);
-    grpc_put_string(&b->out, SESSION_SETTINGS, settings);
-    grpc_field_close(&b->out, session);
-    grpc_frame_close(&b->out, b->frame);
+    if (!status.code && b->failure.code) {
+        status = b->undone
+                     ? GRPC_STATUS(FAILED_PRECONDITION, ROLLED_BACK, b->failure.text)
+                     : GRPC_STATUS(FAILED_PRECONDITION, EXECUTED, b->failure.text);
+        status.sqlite_code = b->sqlite_code;
+    }
+    if (discards) row_batch_discard(b);
+    batch_close_last(b, put_last);
+    if (buf_error(&b->out) && !discards) {
+        row_batch_discard(b);
+        batch_close_last(b, put_last);
+        status =
+            GRPC_STATUS(RESOURCE_EXHAUSTED, EXECUTED,
+                        "the statements ran, but their results exceed -http-max-memory");
+    }
+    b->call->x->memory.held += b->memory.held; /* until the response is sent */
+    b->memory.held = 0;
+    grpc_finish(b->call, status, &b->out);
 }
 
 void row_batch_fini(struct row_batch *b)

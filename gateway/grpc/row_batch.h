@@ -13,6 +13,7 @@
 #include "core/base/budget.h"
 #include "core/base/buf.h"
 #include "core/db/engine/sink.h"
+#include "gateway/grpc/status.h"
 
 enum { GRPC_BATCH_BYTES = 64 << 10 };
 
@@ -29,6 +30,7 @@ struct row_batch {
     uint32_t statement;
     uint64_t first_row_ms; /* of the open message; 0 = none yet */
     bool packed;
+    bool stateless; /* for Response.stateless; the owner sets it */
 
     uint64_t rows;      /* returned or changed */
     uint64_t settings;  /* of the connection; the owner sets the initial value */
@@ -38,10 +40,10 @@ struct row_batch {
 };
 
 void row_batch_init(struct row_batch *b, struct grpc_call *call, bool packed);
-/* Drop the results that have not been sent, and any error of b->out. */
-void row_batch_discard(struct row_batch *b);
-/* Complete the last message in b->out with the session. */
-void row_batch_finish(struct row_batch *b, const char *transaction);
+/* Finish the call. put_last() appends the fields of the last message to b->out. If status is
+ * a failure, results that have not been sent are dropped. */
+void row_batch_finish(struct row_batch *b, struct grpc_status status,
+                      void (*put_last)(struct row_batch *b));
 void row_batch_fini(struct row_batch *b);
 
 #endif

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /* Database.Execute and Database.Query. */
+#include "core/base/conn_settings.h"
 #include "gateway/common/build.h"
 #include "gateway/common/pack.h"
 #include "gateway/common/slow.h"
+#include "gateway/grpc/encode.h"
 #include "gateway/grpc/methods.h"
 #include "gateway/grpc/row_batch.h"
 #include "gateway/grpc/statements.h"
 
-struct sql_call {
+struct sql_request {
     union { /* first */
         struct request base;
         struct request_query query;
@@ -18,31 +20,23 @@ struct sql_call {
     bool may_write;
 };
 
-/* The request was executed: complete the last message. */
-static struct grpc_status grpc_sql_complete(struct sql_call *s)
+static void grpc_sql_put_session(struct row_batch *b)
 {
-    const char *token = s->base.kind == REQUEST_TRANSACT ? s->query.tx : "";
-    struct row_batch *b = &s->batch;
-    struct grpc_status status = GRPC_SUCCESS;
+    enum { RESPONSE_SESSION = 2, SESSION_TRANSACTION = 1, SESSION_SETTINGS };
+    const struct sql_request *s = LIST_ITEM(b, struct sql_request, batch);
+    char settings[CONN_SETTINGS_TEXT_MAX];
+    size_t session = grpc_field_open(&b->out, RESPONSE_SESSION);
 
-    if (b->undone) {
-        row_batch_discard(b);
-        status = GRPC_STATUS(FAILED_PRECONDITION, ROLLED_BACK, b->failure.text);
-    } else if (b->failure.code) {
-        status = GRPC_STATUS(FAILED_PRECONDITION, EXECUTED, b->failure.text);
-    }
-    status.sqlite_code = b->sqlite_code;
-    row_batch_finish(b, token);
-    if (!buf_error(&b->out) || b->undone) return status;
-    row_batch_discard(b);
-    row_batch_finish(b, token);
-    return GRPC_STATUS(RESOURCE_EXHAUSTED, EXECUTED,
-                       "the statements ran, but their results exceed -http-max-memory");
+    conn_settings_format(settings, b->settings);
+    if (s->base.kind == REQUEST_TRANSACT)
+        grpc_put_string(&b->out, SESSION_TRANSACTION, s->query.tx);
+    grpc_put_string(&b->out, SESSION_SETTINGS, settings);
+    grpc_field_close(&b->out, session);
 }
 
 static void grpc_sql_done(struct grpc_call *c)
 {
-    struct sql_call *s = c->state;
+    struct sql_request *s = c->state;
     const struct why *why = &s->base.why;
 
     slow_log(c->x, &s->base, s->message.statements, s->message.n_statements,
@@ -53,16 +47,12 @@ static void grpc_sql_done(struct grpc_call *c)
 
         grpc_end(c, grpc_status_of(why->code, why->text, s->may_write && !rolled_back));
     } else {
-        struct grpc_status status = grpc_sql_complete(s);
-
-        c->x->memory.held += s->batch.memory.held; /* until the response is sent */
-        s->batch.memory.held = 0;
-        grpc_finish(c, status, &s->batch.out);
+        row_batch_finish(&s->batch, GRPC_SUCCESS, grpc_sql_put_session);
     }
     row_batch_fini(&s->batch);
 }
 
-static enum err grpc_sql_set_key(struct http_exchange *x, struct sql_call *s,
+static enum err grpc_sql_set_key(struct http_exchange *x, struct sql_request *s,
                                  ProtobufCBinaryData bytes, struct why *why)
 {
     const char *key = arena_strndup(&x->arena, (const char *)bytes.data, bytes.len);
@@ -78,7 +68,7 @@ static enum err grpc_sql_set_key(struct http_exchange *x, struct sql_call *s,
 }
 
 /* A user without the permission to query gets the equivalent of /db/execute. */
-static enum err grpc_sql_write_only(struct http_exchange *x, struct sql_call *s)
+static enum err grpc_sql_write_only(struct http_exchange *x, struct sql_request *s)
 {
     const Rqlite__QueryRequest *m = &s->message;
     Rqlite__ExecuteRequest write = RQLITE__EXECUTE_REQUEST__INIT;
@@ -100,7 +90,7 @@ static enum err grpc_sql_write_only(struct http_exchange *x, struct sql_call *s)
 }
 
 /* Only ERR_INVALID sets why. */
-static enum err grpc_sql_build(struct http_exchange *x, struct sql_call *s,
+static enum err grpc_sql_build(struct http_exchange *x, struct sql_request *s,
                                Rqlite__V1__Request *in, struct why *why)
 {
     const char *token =
@@ -132,7 +122,7 @@ static enum err grpc_sql_build(struct http_exchange *x, struct sql_call *s,
 static void grpc_sql(struct grpc_call *c, enum request_kind kind, enum metric received)
 {
     Rqlite__V1__Request *in = c->message;
-    struct sql_call *s = grpc_request_new(c, kind, sizeof *s);
+    struct sql_request *s = grpc_request_new(c, kind, sizeof *s);
     struct why why;
 
     if (!s) return;

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "core/base/conn_settings.h"
-#include "gateway/grpc/rewrite.h"
+#include "core/cluster/connection/pragma.h"
 
 #define NS_PER_MS INT64_C(1000000)
 
@@ -83,17 +83,15 @@ static enum err grpc_statement(Rqlite__Statement *out, Rqlite__V1__Statement *in
     if (in->sql.len > 0 && memchr(sql, '\0', in->sql.len))
         return why_set(why, ERR_INVALID,
                        "SQL contains a NUL character; pass the text as a parameter");
-    out->sql = grpc_rewrite_sql(arena, sql, in->sql.len);
+    out->sql = in->sql.len > 0 ? arena_strndup(arena, sql, in->sql.len) : (char *)"";
     return out->sql ? grpc_parameters(out, in, arena, why)
                     : why_set(why, ERR_NOMEM, "out of memory");
 }
 
-enum err grpc_statements_convert(Rqlite__QueryRequest *out, Rqlite__V1__Request *in,
-                                 struct arena *arena, struct why *why)
+static enum err grpc_convert(Rqlite__QueryRequest *out, Rqlite__V1__Request *in,
+                             struct arena *arena, struct why *why)
 {
     *out = (Rqlite__QueryRequest)RQLITE__QUERY_REQUEST__INIT;
-    if (in->n_statements == 0 && !in->begin)
-        return why_set(why, ERR_INVALID, "no statements");
     if ((unsigned)in->level > RQLITE__V1__LEVEL__AUTO)
         return why_set(why, ERR_INVALID, "unknown read level");
     out->level = (Rqlite__Level)in->level; /* numbered alike */
@@ -113,5 +111,61 @@ enum err grpc_statements_convert(Rqlite__QueryRequest *out, Rqlite__V1__Request 
         out->statements[i] = &list[i];
         e = grpc_statement(&list[i], in->statements[i], arena, why);
     }
+    return e;
+}
+
+/* Execute and Query give the engine whole strings. It returns no result for an empty one, and
+ * takes a comment after the last semicolon for a statement. */
+static const char *grpc_adapt_sql(char *sql, struct arena *arena)
+{
+    const char *at = sql, *end = sql + strlen(sql), *last = sql;
+    size_t n = 0, used = 0;
+    int32_t busy_timeout_ms = 0; /* their clients send it with each request */
+
+    for (size_t len; (len = sql_next_statement(&at, end)); at += len, n++) {
+        last = at;
+        used = (size_t)(at + len - sql);
+    }
+    if (n == 0) return " ";
+    sql[used] = '\0';
+    const struct sql_class class = sql_classify(last, sql + used);
+    const char *query =
+        n == 1 ? pragma_result_query(&class, &busy_timeout_ms, arena) : NULL;
+
+    return query ? query : sql;
+}
+
+enum err grpc_statements_convert(Rqlite__QueryRequest *out, Rqlite__V1__Request *in,
+                                 struct arena *arena, struct why *why)
+{
+    if (in->n_statements == 0 && !in->begin)
+        return why_set(why, ERR_INVALID, "no statements");
+    enum err e = grpc_convert(out, in, arena, why);
+
+    for (size_t i = 0; !e && i < out->n_statements; i++)
+        out->statements[i]->sql = (char *)grpc_adapt_sql(out->statements[i]->sql, arena);
+    return e;
+}
+
+enum err grpc_statements_convert_run(Rqlite__QueryRequest *out,
+                                     const Rqlite__V1__RunRequest *in,
+                                     struct arena *arena, struct why *why)
+{
+    Rqlite__V1__Session session = {.settings = in->settings};
+    Rqlite__V1__Request common = {.n_statements = in->n_statements,
+                                  .statements = in->statements,
+                                  .atomic = in->atomic,
+                                  .session = in->state.len > 0 ? NULL : &session,
+                                  .level = in->level,
+                                  .freshness_ms = in->freshness_ms,
+                                  .freshness_strict = in->freshness_strict,
+                                  .db_timeout_ms = in->db_timeout_ms,
+                                  .busy_timeout_ms = in->busy_timeout_ms};
+    enum err e = grpc_convert(out, &common, arena, why);
+
+    out->describe = in->describe;
+    for (size_t i = 1; !e && i < out->n_statements; i++)
+        if (!*out->statements[i]->sql && out->statements[i]->n_parameters > 0)
+            out->statements[i]->sql = out->statements[i - 1]->sql;
     return e;
 }

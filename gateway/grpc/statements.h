@@ -12,5 +12,9 @@
 MUST_USE enum err grpc_statements_convert(Rqlite__QueryRequest *out,
                                           Rqlite__V1__Request *in, struct arena *arena,
                                           struct why *why);
+/* The same, but out->connection is left to the caller. */
+MUST_USE enum err grpc_statements_convert_run(Rqlite__QueryRequest *out,
+                                              const Rqlite__V1__RunRequest *in,
+                                              struct arena *arena, struct why *why);
 
 #endif

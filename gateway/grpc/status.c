@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "gateway/grpc/status.h"
 
-#include "gateway/common/outcome.h"
+#include "core/fsm/request/outcome.h"
 
 struct grpc_status grpc_status_of(enum err code, const char *text, bool may_write)
 {

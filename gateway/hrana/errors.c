@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "gateway/common/outcome.h"
+#include "core/fsm/request/outcome.h"
 
 /* https://sqlite.org/rescode.html */
 struct hrana_error hrana_error_of_sqlite(int code, const char *message)

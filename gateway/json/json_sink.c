@@ -677,6 +677,7 @@ enum err json_sink_finish(struct json_sink *s, const struct json_envelope *e,
         json_key(j, "tx");
         json_put_cstring(j->out, e->tx);
     }
+    if (e->put_more) e->put_more(j, e->arg);
     json_close(j, '}');
     if (buf_error(&s->error) || buf_error(&s->body))
         return why_set(why, ERR_NOMEM, "out of memory%s",

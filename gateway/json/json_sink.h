@@ -90,6 +90,8 @@ struct json_envelope {
     uint64_t sequence_number; /* 0 = none */
     uint64_t raft_index;      /* 0 = none */
     const char *tx;           /* NULL = none */
+    void (*put_more)(struct json *j, void *arg); /* appends members; may be NULL */
+    void *arg;
 };
 
 /* Finish the body, or what of it has not left.  An error is one for the whole answer:

@@ -9,6 +9,7 @@
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
 #include "core/base/process.h"
+#include "core/cluster/connection/connection.h"
 #include "core/db/sql/text.h"
 #include "gateway/common/pack.h"
 #include "gateway/common/slow.h"
@@ -38,6 +39,7 @@ static void api_on_gone(struct http_exchange *x)
     struct api_call *a = x->handler_state;
 
     atomic_store_explicit(&a->c.base.cancelled, true, memory_order_relaxed);
+    if (a->connection) connection_cancel(a->connection);
 }
 
 void api_call_end(struct api_call *a)
@@ -207,7 +209,6 @@ void api_answer_results(struct api_call *a, uint64_t raft_index)
     struct http_response r = {.status = 200, .content_type = a->endpoint->type};
     struct json_envelope envelope = {.elapsed_ns = api_elapsed_ns(a->x)};
     const struct request *c = &a->c.base;
-    struct why why;
 
     if (params_has(a->params, PARAM_raft_index) && !a->sink.request_failed)
         envelope.raft_index = raft_index;
@@ -215,15 +216,23 @@ void api_answer_results(struct api_call *a, uint64_t raft_index)
         envelope.tx = a->c.query.tx;
         r.headers[r.n_headers++] = (struct http_header){API_TX, envelope.tx};
     }
-    if (a->stream) {
-        api_end_stream(a, &envelope);
-        return;
-    }
-    if (c->why.code) {
+    if (c->why.code && !a->stream)
         errors_respond_failed(a->x, a->params, a->endpoint, c);
+    else
+        api_respond_results(a, r, &envelope);
+}
+
+void api_respond_results(struct api_call *a, struct http_response r,
+                         struct json_envelope *envelope)
+{
+    const struct request *c = &a->c.base;
+    struct why why;
+
+    if (a->stream) {
+        api_end_stream(a, envelope);
         return;
     }
-    if (json_sink_finish(&a->sink, &envelope, &why)) {
+    if (json_sink_finish(&a->sink, envelope, &why)) {
         errors_respond_served(a->x, 500, why.text, c->served_by);
         return;
     }

@@ -46,12 +46,13 @@ struct api_call {
     void (*answer)(struct api_call *a); /* responds, exactly once */
     const char *refusal;                /* api_refuse()'s text, and its status */
     int refusal_status;
-    struct json_sink sink;             /* of the data endpoints; all zero otherwise */
-    struct blob *packed;               /* owned: of an execute; NULL = none */
-    const struct json_statements *sql; /* for the slow-query log; NULL = not in it */
-    struct http_stream *stream;        /* what of it has left; its writer is here */
-    int file;                          /* with that, of a backup: what is sent */
-    char served_by[REQUEST_ADDR_MAX];  /* as it was when that began */
+    struct json_sink sink;              /* of the data endpoints; all zero otherwise */
+    struct blob *packed;                /* owned: of an execute; NULL = none */
+    const struct json_statements *sql;  /* for the slow-query log; NULL = not in it */
+    struct http_stream *stream;         /* what of it has left; its writer is here */
+    int file;                           /* with that, of a backup: what is sent */
+    char served_by[REQUEST_ADDR_MAX];   /* as it was when that began */
+    struct connection_call *connection; /* instead of c; NULL = none */
     union {
         struct request base; /* each of the others begins with one */
         struct request_execute execute;
@@ -96,6 +97,15 @@ struct row_sink *api_call_sink(struct api_call *a);
  */
 void api_answer_results(struct api_call *a, uint64_t raft_index);
 
+/* Respond with what the sink received, followed by the envelope. */
+void api_respond_results(struct api_call *a, struct http_response r,
+                         struct json_envelope *envelope);
+
+/* connection.c.  Serve a request with the parameter connection, with the permissions of its
+ * endpoint. */
+void api_connection(struct http_exchange *x, const struct params *p,
+                    const struct api_endpoint *endpoint, uint32_t permissions);
+
 /* Refuse x for what its body says: with the status, or with 200 and a top-level error.
  * But not if it wants to be redirected and another node leads: the leader says it then. */
 void api_refuse(struct http_exchange *x, const struct params *p,
@@ -131,6 +141,9 @@ void api_transact(struct http_exchange *x, const struct params *p,
 /* query.c.  The statements with the options of p; rows: they came by /db/request. */
 Rqlite__QueryRequest api_message(const struct params *p,
                                  const struct json_statements *statements, bool rows);
+
+/* The Idempotency-Key (NULL: none) and its serial (0: none).  False: x is answered. */
+bool api_read_key(struct http_exchange *x, const char **key, uint64_t *serial);
 
 /* Put the Idempotency-Key, if any, into m.  False: x is answered (400, out of memory). */
 bool api_once(struct http_exchange *x, Rqlite__QueryRequest *m);

@@ -28,6 +28,10 @@ void api_execute(struct http_exchange *x, const struct params *p)
     struct json_statements statements;
     struct api_call *a;
 
+    if (params_has(p, PARAM_connection)) {
+        api_connection(x, p, &endpoint, AUTH_EXECUTE);
+        return;
+    }
     if (params_has(p, PARAM_queue) && api_in_transaction(x, p)) {
         http_respond_text(x, 400, "queue cannot be used with tx");
         return;

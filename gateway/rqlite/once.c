@@ -33,11 +33,10 @@ static bool once_refuse_stranger(struct http_exchange *x)
     return true;
 }
 
-bool api_once(struct http_exchange *x, Rqlite__QueryRequest *m)
+bool api_read_key(struct http_exchange *x, const char **out, uint64_t *number)
 {
-    const char *key = http_header(&x->request, "Idempotency-Key");
+    const char *key = *out = http_header(&x->request, "Idempotency-Key");
     const char *serial = http_header(&x->request, "Idempotency-Serial");
-    const char *user, *password;
 
     if (!key && serial)
         http_respond_text(x, 400, "Idempotency-Serial needs an Idempotency-Key");
@@ -47,11 +46,19 @@ bool api_once(struct http_exchange *x, Rqlite__QueryRequest *m)
                           "Idempotency-Key must be 1 to 255 printable characters");
         return false;
     }
-    if (serial && !once_read_serial(serial, &m->once_serial)) {
+    if (serial && !once_read_serial(serial, number)) {
         http_respond_text(x, 400, "Idempotency-Serial must be a number from 1 on");
         return false;
     }
-    if (once_refuse_stranger(x)) return false;
+    return !once_refuse_stranger(x);
+}
+
+bool api_once(struct http_exchange *x, Rqlite__QueryRequest *m)
+{
+    const char *key, *user, *password;
+
+    if (!api_read_key(x, &key, &m->once_serial)) return false;
+    if (!key) return true;
     auth_credentials(x, &user, &password);
     if (build_idempotent(m, &x->arena, user, key)) return true;
     http_respond_no_memory(x);

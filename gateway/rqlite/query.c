@@ -66,8 +66,14 @@ bool api_refuse_tx(struct http_exchange *x, const struct params *p, const char *
 {
     char text[120];
 
-    if (!api_in_transaction(x, p)) return false;
-    snprintf(text, sizeof text, "%s cannot be part of a transaction: leave out tx", what);
+    if (params_has(p, PARAM_connection))
+        snprintf(text, sizeof text, "%s cannot use a connection: remove that parameter",
+                 what);
+    else if (api_in_transaction(x, p))
+        snprintf(text, sizeof text, "%s cannot be part of a transaction: leave out tx",
+                 what);
+    else
+        return false;
     http_respond_text(x, 400, text);
     return true;
 }
@@ -110,6 +116,10 @@ void api_query(struct http_exchange *x, const struct params *p)
     struct json_statements statements = {0};
     struct api_call *a;
 
+    if (params_has(p, PARAM_connection)) {
+        api_connection(x, p, &query_endpoint, AUTH_QUERY);
+        return;
+    }
     if (x->request.method == HTTP_GET) {
         struct param_text q = params_text(p, PARAM_q);
         struct why why;
@@ -141,6 +151,10 @@ void api_request(struct http_exchange *x, const struct params *p)
     struct json_statements statements;
     struct api_call *a;
 
+    if (params_has(p, PARAM_connection)) {
+        api_connection(x, p, &request_endpoint, AUTH_QUERY | AUTH_EXECUTE);
+        return;
+    }
     if (!api_read_statements(x, p, &request_endpoint, false, &statements)) return;
     if (statements.received == 0) {
         api_refuse(x, p, &request_endpoint, 400, "no statements");

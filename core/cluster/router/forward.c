@@ -510,10 +510,20 @@ static enum err forward_give_id(struct forward *f, uint64_t out[2], struct why *
 
 /* --- what each kind sends: its row's there() ---------------------------------------- */
 
-/* Such a leader would ignore connection settings. */
-static bool forward_leader_is_old(const struct forward *f)
+static bool forward_leader_is_old(const struct forward *f, uint32_t rules)
 {
-    return elder_is_older(f->router->node, f->leader.id, DB_RULES_CONN_SETTINGS);
+    return elder_is_older(f->router->node, f->leader.id, rules);
+}
+
+/* An older leader would ignore them. */
+static enum err forward_check_settings(const struct forward *f, uint64_t settings,
+                                       struct why *why)
+{
+    if ((settings & CONN_STATEFUL) && forward_leader_is_old(f, DB_RULES_CONNECTIONS))
+        return why_set(why, ERR_UNSUPPORTED, CONN_STATE_UNSUPPORTED);
+    if (conn_settings_any(settings) && forward_leader_is_old(f, DB_RULES_CONN_SETTINGS))
+        return why_set(why, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
+    return ERR_OK;
 }
 
 enum err forward_execute(struct forward *f, struct net_request_options *o,
@@ -523,8 +533,9 @@ enum err forward_execute(struct forward *f, struct net_request_options *o,
     struct blob *request = LIST_ITEM(f->request, struct request_execute, base)->request;
     enum err e;
 
-    if (forward_leader_is_old(f) && conn_settings_any(statements_conn_settings(request)))
-        return why_set(why, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
+    if (forward_leader_is_old(f, DB_RULES_CONNECTIONS) &&
+        forward_check_settings(f, statements_conn_settings(request), why))
+        return why->code;
     if (!forward_put_request(packed, request))
         return why_set(why, ERR_NOMEM, "out of memory");
     o->events = &call_events;
@@ -540,8 +551,7 @@ enum err forward_query(struct forward *f, struct net_request_options *o, struct 
     const Rqlite__QueryRequest *q =
         LIST_ITEM(f->request, struct request_query, base)->request;
 
-    if (conn_settings_any(q->conn_settings) && forward_leader_is_old(f))
-        return why_set(why, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
+    if (forward_check_settings(f, q->conn_settings, why)) return why->code;
     o->events = &call_events;
     o->raw = true;
     o->message = &q->base;

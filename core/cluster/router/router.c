@@ -174,6 +174,11 @@ bool router_is_leader(struct router *router)
     return atomic_load(&router->open) && node_is_leader(router->node);
 }
 
+uint64_t router_commit_index(struct router *router)
+{
+    return atomic_load(&router->open) ? node_commit_index(router->node) : 0;
+}
+
 struct feed *router_feed(struct router *router)
 {
     return atomic_load(&router->open) ? past_feed(router->node) : NULL;

@@ -102,6 +102,9 @@ bool router_is_leader(struct router *router);
  * first call in a term starts a lookup and returns false. */
 bool router_leader_address(struct router *router, char out[REQUEST_ADDR_MAX]);
 
+/* An entry that is known to be committed; 0 if there is none. */
+uint64_t router_commit_index(struct router *router);
+
 /* What this node has applied, for who follows it; NULL until router_start().  It lives as long as
  * the node. */
 struct feed *router_feed(struct router *router);

@@ -9,6 +9,7 @@
  * anybody may delete from.  SQLite keeps names that begin as its does from being taken by
  * others.
  */
+#include "core/base/conn_settings.h"
 #include "core/db/conn/conn.h"
 #include "core/db/sql/own_tables.h"
 #include "core/db/sql/rules.h"
@@ -88,12 +89,20 @@ static int counters_update(sqlite3_vtab *t, int argc, sqlite3_value **argv,
     return SQLITE_READONLY;
 }
 
+int64_t counters_total(const struct db_conn *c)
+{
+    /* Unsigned, because the client chooses prior_changes. */
+    return (
+        int64_t)((uint64_t)c->fn->prior_changes +
+                 (uint64_t)(sqlite3_total_changes64(c->sqlite) - c->fn->base_changes));
+}
+
 static void counters_total_changes(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     const struct db_conn *c = sqlite3_user_data(ctx);
 
     (void)argc, (void)argv;
-    sqlite3_result_int64(ctx, sqlite3_total_changes64(c->sqlite) - c->fn->base_changes);
+    sqlite3_result_int64(ctx, counters_total(c));
 }
 
 int counters_register(struct db_conn *c)
@@ -126,6 +135,7 @@ int counters_next(struct db_conn *c, const struct db_prep *p)
     enum { FIRST_ATTACHED = 2 }; /* whose schema we do not look through */
     sqlite3 *sqlite = c->sqlite;
 
+    if (c->overlay & CONN_STATEFUL) return SQLITE_OK;
     if (!(p->flags & PREP_COUNTS) && !c->schema->counts &&
         !(c->ctx->rules >= DB_RULES_NO_HISTORY &&
           sqlite3_db_name(sqlite, FIRST_ATTACHED)))
@@ -151,4 +161,15 @@ void counters_back(struct db_conn *c, struct db_counted were)
     if (parts_count)
         parts_count(c->sqlite, were.changes,
                     were.total - sqlite3_total_changes64(c->sqlite));
+}
+
+void counters_install(struct db_conn *c, struct db_counted counters)
+{
+    int64_t total = counters.total < 0 ? 0 : counters.total;
+
+    sqlite3_set_last_insert_rowid(c->sqlite, counters.rowid);
+    if (c->writer) c->fn->prior_changes = total;
+    if (parts_count)
+        parts_count(c->sqlite, counters.changes,
+                    c->writer ? 0 : total - sqlite3_total_changes64(c->sqlite));
 }

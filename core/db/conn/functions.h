@@ -12,6 +12,7 @@
 #include <sqlite3.h>
 
 #include "core/base/rand.h"
+#include "core/db/sql/counted.h"
 
 struct db_conn;
 struct db_prep;
@@ -21,7 +22,8 @@ struct db_functions { /* state of the deterministic functions of the write conne
     uint64_t stmt;    /* number of the statement in the entry */
     bool seeded;      /* rand is ready for this statement */
     struct rand rand;
-    int64_t base_changes; /* sqlite3_total_changes64() when the request began */
+    int64_t base_changes;  /* sqlite3_total_changes64() when the request began */
+    int64_t prior_changes; /* total_changes() of the client's connection at that time */
 };
 
 int functions_register(struct db_conn *c);
@@ -32,11 +34,12 @@ int counters_register(struct db_conn *c);
 int counters_next(struct db_conn *c, const struct db_prep *p);
 /* What we run between two statements of an entry shows in none of these: note them before
  * it, and have them back. */
-struct db_counted {
-    int64_t rowid, changes, total;
-};
 struct db_counted counters_note(const struct db_conn *c);
 void counters_back(struct db_conn *c, struct db_counted were);
+/* Continue from a client's counters. A writer must have fn->base_changes up to date. */
+void counters_install(struct db_conn *c, struct db_counted counters);
+/* Of the writer: the value of total_changes(). */
+int64_t counters_total(const struct db_conn *c);
 /* sqlite/parts.c: changes() gives so many from here on, and total_changes() more.  Not there
  * with SQLite as a library of the system. */
 void parts_count(sqlite3 *sqlite, int64_t changes, int64_t more) __attribute__((weak));

@@ -50,9 +50,11 @@ struct db_request {
     bool whole; /* write path: nothing stays of DML that fails, whatever OR FAIL says */
     /* It is the COMMIT of a transaction of several requests, and has transaction set; or NULL. */
     const struct db_told *told;
-    uint64_t conn_settings; /* core/base/conn_settings.h */
-    uint64_t max_steps;     /* write path: the client's limit of VM steps; 0 = none */
-    uint64_t timeout_ns;    /* read path: real time; 0 = none */
+    uint64_t conn_settings;     /* core/base/conn_settings.h */
+    struct db_counted counters; /* initial values, with CONN_STATEFUL */
+    bool describes;             /* read path: as QueryRequest.describe */
+    uint64_t max_steps;         /* write path: the client's limit of VM steps; 0 = none */
+    uint64_t timeout_ns;        /* read path: real time; 0 = none */
 };
 
 /* One that says only how (enum db_how) its statements are run. */

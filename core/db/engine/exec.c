@@ -29,7 +29,7 @@ static void exec_run_strings(struct run *r)
         if (r->req->stmts[i].first && r->defers && sqlite3_get_autocommit(r->c->sqlite))
             exec_end_deferring(r);
         exec_run_string(r, exec_turn_to(r, i));
-        r->stopped |= r->failed && r->in_request_tx;
+        r->stopped |= r->failed && (r->in_request_tx || r->stateful);
         if (r->stopped) return;
     }
 }
@@ -250,6 +250,8 @@ static void exec_apply_settings(struct run *r, uint32_t rules)
     uint64_t settings = req->conn_settings | (req->told ? CONN_SETTINGS_NEW : 0U);
 
     if (rules < DB_RULES_CONN_SETTINGS) settings = 0;
+    if (rules < DB_RULES_CONNECTIONS) settings &= ~(uint64_t)CONN_STATEFUL;
+    r->stateful = settings & CONN_STATEFUL;
     if (settings && req->no_keys)
         settings = conn_settings_with(settings, CONN_FOREIGN_KEYS, 0);
     if (overlay_differs(r->c, settings)) exec_batch_end(r);
@@ -277,6 +279,17 @@ static void exec_drop_settings(struct run *r)
     overlay_apply(r->c, kept);
 }
 
+/* Returns the counters that were installed before. */
+static struct db_counted exec_swap_counters(struct run *r, struct db_counted counters)
+{
+    struct db_counted before = {.rowid = sqlite3_last_insert_rowid(r->c->sqlite),
+                                .changes = r->d->rows_affected};
+
+    counters_install(r->c, counters);
+    r->d->rows_affected = counters.changes;
+    return before;
+}
+
 static void exec_run_request(struct run *r, const struct db_context *ctx)
 {
     struct db *d = r->d;
@@ -291,6 +304,7 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     size_t n_were = db_settings_copy(d, were);
 
     exec_entry_begin(d, ctx);
+    if (r->stateful) r->shared = exec_swap_counters(r, r->req->counters);
     tap_entry(d->tap, ctx, r->req->script);
     r->c->interactive = r->req->told != NULL;
     d->effect.tables = DB_TABLES_ANY | (r->req->script ? DB_TABLES_OTHER : 0);
@@ -306,6 +320,7 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     bool anew =
         ctx->rules >= DB_RULES_KEPT_BOUND && (connect || d->weight.kept > DB_KEPT_USUAL ||
                                               weight_left(&d->weight) > DB_KEPT_USUAL);
+    if (r->req->told && r->req->told->temp_len > 0) exec_restore_temp(r);
     if (r->again || r->defers || r->c->dirty || connect || anew || r->req->no_keys ||
         ((r->req->n > 1 || r->req->transaction) && !exec_looks_shareable(r)))
         exec_stand_alone(r);
@@ -335,6 +350,7 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     if (!exec_over(r) && keys) exec_enforce_keys_again(r);
     if (!exec_over(r) && checks) exec_make_checks_again(r);
     if (!exec_over(r) && back) exec_set_back(r, were, n_were);
+    if (r->stateful) (void)exec_swap_counters(r, r->shared);
 }
 
 /*

@@ -88,6 +88,8 @@ struct run {
     char said[DB_WORDS_MAX];    /* by SQLite of a failure, before it was asked for more */
     char *failure; /* FAILURE_MAX bytes: of a script, to be told when it has ended */
     uint64_t client_settings; /* the connection settings as the client knows them */
+    bool stateful;            /* the client's counters are installed (CONN_STATEFUL) */
+    struct db_counted shared; /* then, those that other entries continue from */
     enum err fatal;           /* this node cannot go on */
     struct why *why;
 };
@@ -154,6 +156,7 @@ bool exec_run_many_rows(struct run *r, struct adopt *a, struct db_binding *b,
 
 /* exec_replay.c */
 const struct db_stmt *exec_turn_to(struct run *r, size_t i);
+void exec_restore_temp(struct run *r);
 bool exec_run_told(struct run *r, const struct db_told *told);
 void exec_tell_committed(struct run *r);
 

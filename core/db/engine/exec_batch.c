@@ -16,8 +16,9 @@ void exec_batch_end(struct run *r)
 /* As they are before what may have to run again. */
 static void exec_note_counters(struct run *r)
 {
-    r->d->redo.rowid = sqlite3_last_insert_rowid(r->c->sqlite);
-    r->d->redo.rows_affected = r->d->rows_affected;
+    r->d->redo.rowid =
+        r->stateful ? r->shared.rowid : sqlite3_last_insert_rowid(r->c->sqlite);
+    r->d->redo.rows_affected = r->stateful ? r->shared.changes : r->d->rows_affected;
 }
 
 /* Be in the batch, unless the entry is alone. */

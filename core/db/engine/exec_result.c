@@ -67,10 +67,25 @@ struct row_sink *exec_hearer(struct run *r)
     return r->calls++ < r->heard ? &db_null_sink : r->sink;
 }
 
+/* The sink for the call that ends a result, which the counters precede. */
+static struct row_sink *exec_end_result(struct run *r)
+{
+    struct row_sink *s = exec_hearer(r);
+
+    if (r->stateful) {
+        struct db_counted now = counters_note(r->c);
+
+        if (!parts_count) now.changes = r->d->rows_affected;
+        now.total = counters_total(r->c);
+        sink_counters(s, now);
+    }
+    return s;
+}
+
 void exec_tell_written(struct run *r, int64_t id, int64_t rows)
 {
     uint64_t ns = exec_elapsed(r);
-    struct row_sink *s = exec_hearer(r);
+    struct row_sink *s = exec_end_result(r);
     s->ops->written(s, id, rows, ns);
 }
 
@@ -82,7 +97,7 @@ void exec_tell_counters(struct run *r)
 void exec_tell_rows_end(struct run *r)
 {
     uint64_t ns = exec_elapsed(r);
-    struct row_sink *s = exec_hearer(r);
+    struct row_sink *s = exec_end_result(r);
     s->ops->rows_end(s, ns);
 }
 
@@ -145,7 +160,7 @@ void exec_count_told(struct run *r, uint64_t bytes)
 
 void exec_tell_error(struct run *r, bool read_side, const char *text)
 {
-    struct row_sink *s = exec_hearer(r);
+    struct row_sink *s = exec_end_result(r);
 
     s->late = exec_out_of_steps(r);
     if (s != &db_null_sink)

@@ -144,17 +144,22 @@ static enum err private_connect(struct db_private *p, struct why *why)
 }
 
 /* As exec_run_told() begins. */
-static enum err private_begin_in(struct db *d, uint64_t conn_settings, struct why *why)
+static enum err private_begin_in(struct db *d, const struct private_start *start,
+                                 struct why *why)
 {
-    overlay_apply(d->w, conn_settings | CONN_SETTINGS_NEW);
-    int rc = sqlite3_step(d->begin);
+    overlay_apply(d->w, start->conn_settings | CONN_SETTINGS_NEW);
+    int rc =
+        start->temp ? temp_image_load(d, start->temp->data, start->temp->len) : SQLITE_OK;
 
+    if (rc == SQLITE_ERROR || (rc & 0xff) == SQLITE_CORRUPT)
+        return why_set(why, ERR_TEMP_LOST, "%s", sqlite3_errmsg(d->w->sqlite));
+    if (rc == SQLITE_OK) rc = sqlite3_step(d->begin);
     sqlite3_reset(d->begin);
     if (rc != SQLITE_DONE) return dbconn_why(d->w, rc, why, "begin");
     if (overlay_defers(d->w)) dbconn_exec(d->w, "PRAGMA defer_foreign_keys=1");
     overlay_set_defers(d->w, false);
-    sqlite3_set_last_insert_rowid(d->w->sqlite, 0);
-    d->rows_affected = 0;
+    counters_install(d->w, start->counters);
+    d->rows_affected = start->counters.changes;
     d->schema.owed = 0;
     d->effect.tables = 0;
     d->fn.base_changes = sqlite3_total_changes64(d->w->sqlite);
@@ -234,7 +239,7 @@ static enum err private_judge(struct db_private *p, const struct db_stepper *s,
 
 enum err private_begin(struct db_private **out, struct db_privates *all,
                        struct db_reader *r, _Atomic uint64_t *owner,
-                       uint64_t conn_settings, struct why *why)
+                       const struct private_start *start, struct why *why)
 {
     struct db_private *p = private_take(all);
     enum err e;
@@ -253,13 +258,13 @@ enum err private_begin(struct db_private **out, struct db_privates *all,
     struct db_allowance *before = allowance_enter(&p->allowance);
     allowance_begin(&p->allowance, NULL, 0);
     if (!e) e = private_connect(p, why);
-    if (!e) e = private_begin_in(p->db, conn_settings, why);
+    if (!e) e = private_begin_in(p->db, start, why);
     if (e && (private_look(p, why) || private_look_at_memory(p, why)))
         e = err_wrap(why, ERR_BUSY, "no transaction can begin now");
     allowance_end(&p->allowance);
     allowance_leave(before);
     p->files.main = NULL;
-    p->spoilt = e != ERR_OK;
+    p->spoilt = e != ERR_OK || start->temp;
     if (e)
         private_end(p);
     else
@@ -340,7 +345,15 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     d->weight.most = weight_most(0, d->ctx.rules);
     int64_t loan = private_lend_memory(p, step);
     uint64_t schemas = atomic_load(&d->schemas);
-    fatal.code = db_run_step(d, in, &s, &p->touched, &fatal);
+    if (run->streamed) {
+        run->streamed->blocks_too_long = allowance_blocks_too_long;
+        run->streamed->blocks_arg = &p->allowance;
+    }
+    if (run->describes)
+        db_describe(d->w, in, run->sink);
+    else
+        fatal.code = db_run_step(d, in, &s, &p->touched, &fatal);
+    if (run->streamed) run->streamed->blocks_too_long = NULL;
     if (!fatal.code && schemas != atomic_load(&d->schemas))
         p->shadows = private_has_shadow(d->w);
     private_reclaim_memory(p, loan);
@@ -350,6 +363,7 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     p->files.main = NULL;
     p->spoilt |= e != ERR_OK;
     run->failed = s.failed;
+    run->counts &= !run->describes;
     step->digest = s.digest;
     step->used = d->steps.used;
     /* What it has written may depend on any table. */
@@ -365,6 +379,52 @@ enum err private_count(struct db_private *p, uint64_t bytes, struct why *why)
     enum err e = private_look_at_memory(p, why);
     allowance_end(&p->allowance);
     return e;
+}
+
+bool private_changed_temp(const struct db_private *p)
+{
+    return sqlite3_txn_state(p->db->w->sqlite, "temp") == SQLITE_TXN_WRITE;
+}
+
+static struct db_allowance *private_enter(struct db_private *p)
+{
+    allowance_begin(&p->allowance, NULL, 0);
+    return allowance_enter(&p->allowance);
+}
+
+/* False: a limit was hit meanwhile. */
+static bool private_leave(struct db_private *p, struct db_allowance *before)
+{
+    bool within = !p->allowance.over;
+
+    allowance_end(&p->allowance);
+    allowance_leave(before);
+    p->files.main = NULL;
+    return within;
+}
+
+enum err private_list_temp(struct db_private *p, struct db_reader *r, temp_visitor *visit,
+                           void *arg, struct why *why)
+{
+    if (private_use_reader(p, r, why)) return ERR_ABORTED;
+    struct db_allowance *before = private_enter(p);
+    int rc = temp_image_list(p->db, visit, arg);
+
+    (void)private_leave(p, before);
+    return rc ? why_set(why, ERR_ABORTED, "list TEMP objects: %s", sqlite3_errstr(rc))
+              : ERR_OK;
+}
+
+struct blob *private_save_temp(struct db_private *p, struct db_reader *r,
+                               uint64_t max_bytes)
+{
+    if (private_use_reader(p, r, NULL)) return NULL;
+    struct db_allowance *before = private_enter(p);
+    struct blob *image = temp_image_save(p->db, max_bytes);
+
+    if (private_leave(p, before)) return image;
+    blob_unref(image); /* sqlite3_serialize() zeroes the pages that it cannot read */
+    return NULL;
 }
 
 /* Is the connection as good as new? */
@@ -463,6 +523,11 @@ struct db_privates *private_all_new(struct db *d, uint64_t memory)
 uint64_t private_all_bytes(const struct db_privates *all)
 {
     return atomic_load(&all->limits.memory_used);
+}
+
+void private_all_count(struct db_privates *all, int64_t bytes)
+{
+    atomic_fetch_add(&all->limits.memory_used, (uint64_t)bytes);
 }
 
 uint64_t private_all_disk(const struct db_privates *all)

@@ -11,6 +11,7 @@
 #define CORE_DB_ENGINE_PRIVATE_H
 
 #include "core/db/engine/db.h"
+#include "core/db/engine/temp_image.h"
 
 struct db_private;  /* opaque */
 struct db_privates; /* opaque: what all have in common, and those that are not in use */
@@ -27,11 +28,21 @@ bool private_all_shed(struct db_privates *all, uint64_t bytes);
 /* Free what nobody has needed since the last call; with hurry, what nobody needs now. */
 void private_all_sweep(struct db_privates *all, bool hurry);
 
+/* Count memory that is held outside any transaction; negative to release it. */
+void private_all_count(struct db_privates *all, int64_t bytes);
+
+/* The state of the client's connection. */
+struct private_start {
+    uint64_t conn_settings;
+    struct db_counted counters;
+    const struct blob *temp; /* may be NULL; ERR_TEMP_LOST if it no longer fits main */
+};
+
 /* A transaction on the newest state.  Its memory is added to *owner, which those of one user share: they
  * may take three quarters of all.  ERR_BUSY: there is no state now, or no memory. */
 MUST_USE enum err private_begin(struct db_private **out, struct db_privates *all,
                                 struct db_reader *r, _Atomic uint64_t *owner,
-                                uint64_t conn_settings, struct why *why);
+                                const struct private_start *start, struct why *why);
 void private_end(struct db_private *p); /* NULL is allowed */
 
 struct private_run {
@@ -47,6 +58,8 @@ struct private_run {
     /* If a statement rolls the transaction back, report that to the sink and set
      * rolled_back. private_run() still returns ERR_ABORTED. */
     bool reports_rollback, rolled_back;
+    struct row_sink *streamed; /* the sink that may block for its client, or NULL */
+    bool describes;            /* only prepare the statement */
 
     bool failed; /* results: the statement has, */
     bool counts; /* and it has to run again at COMMIT: not a read whose time was up */
@@ -61,6 +74,13 @@ MUST_USE enum err private_run(struct db_private *p, const struct db_stmt *in,
 MUST_USE enum err private_count(struct db_private *p, uint64_t bytes, struct why *why);
 /* ERR_ABORTED if the state that it sees is gone. */
 MUST_USE enum err private_look(const struct db_private *p, struct why *why);
+
+/* As in temp_image.h. ERR_ABORTED, as above. */
+bool private_changed_temp(const struct db_private *p);
+MUST_USE enum err private_list_temp(struct db_private *p, struct db_reader *r,
+                                    temp_visitor *visit, void *arg, struct why *why);
+struct blob *private_save_temp(struct db_private *p, struct db_reader *r,
+                               uint64_t max_bytes);
 
 uint64_t private_base(const struct db_private *p);     /* the last entry that it sees */
 uint64_t private_settings(const struct db_private *p); /* for db_told */

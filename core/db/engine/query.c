@@ -56,6 +56,34 @@ bool db_sink_columns(struct db_prep *p, bool qualify, struct row_sink *sink)
     return true;
 }
 
+void db_describe(struct db_conn *c, const struct db_stmt *in, struct row_sink *sink)
+{
+    char text[DB_WORDS_MAX];
+    struct db_prep *p;
+    const char *tail;
+
+    dbconn_exec(c, "SELECT 1 FROM sqlite_schema LIMIT 1"); /* refreshes the schema */
+    int rc = stmt_prepare(c, in->sql, in->sql_len, false, &p, &tail);
+
+    c->dirty |= c->seen.pragma_setting;
+    if (rc == SQLITE_OK) {
+        bool writes = !(p->flags & PREP_READ);
+
+        if (!p->handle)
+            sink->ops->columns(sink, NULL, 0);
+        else if (!db_sink_columns(p, false, sink))
+            rc = SQLITE_NOMEM;
+        stmt_done(c, p);
+        if (rc == SQLITE_OK) {
+            sink->ops->rows_end(sink, 0);
+            sink->ops->written(sink, 0, writes, 0);
+            return;
+        }
+    }
+    const char *words = c->too_long ? c->too_long : words_of_sqlite(c, NULL, rc, text);
+    sink_failed(sink, rc, true, words, strlen(words));
+}
+
 /* --- one string --------------------------------------------------------------------- */
 
 struct query {
@@ -65,11 +93,13 @@ struct query {
     struct row_sink *sink;
     uint64_t started_ns; /* the running string */
     bool stop;           /* the sink takes no more */
+    bool failed;
 };
 
 static void query_fail_text(struct query *q, int rc, bool read_side, const char *text)
 {
     metrics_add(q->c->db->metrics, METRIC_db_query_errors, 1);
+    q->failed = true;
     sink_failed(q->sink, rc, read_side, text, strlen(text));
 }
 
@@ -231,6 +261,7 @@ static void query_run_request(struct db_reader *r, const struct db_request *req,
 
     metrics_add(c->db->metrics, METRIC_db_queries, (int64_t)req->n);
     if (sink->basis) sink->basis->tables |= DB_TABLES_OTHER;
+    counters_install(c, req->counters);
     if (overlay_defers(c)) {
         dbconn_exec(c, "PRAGMA defer_foreign_keys=1");
         c->dirty = true;
@@ -241,7 +272,11 @@ static void query_run_request(struct db_reader *r, const struct db_request *req,
     }
     for (size_t i = 0; i < req->n && !q.stop; i++) {
         q.started_ns = clock_mono_ns(clock_real());
-        query_run_string(&q, &req->stmts[i]);
+        if (req->describes)
+            db_describe(c, &req->stmts[i], sink);
+        else
+            query_run_string(&q, &req->stmts[i]);
+        if (q.failed && (req->conn_settings & CONN_STATEFUL)) break;
     }
     if (sqlite3_get_autocommit(c->sqlite)) return;
     dbconn_exec(c, "ROLLBACK");

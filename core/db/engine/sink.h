@@ -19,6 +19,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "core/db/sql/counted.h"
 #include "core/db/sql/stmt.h"
 
 struct row_sink;
@@ -68,6 +69,11 @@ struct row_sink_ops {
     /* At most once, last: the request has changed its connection settings
      * (core/base/conn_settings.h). May be NULL. */
     void (*settings)(struct row_sink *s, uint64_t settings);
+    /* With CONN_STATEFUL, before rows_end(), written() or failed(): the counters after that
+     * statement. The read path, which cannot change them, omits it. May be NULL. */
+    void (*counters)(struct row_sink *s, struct db_counted counters);
+    /* At most once, after the results: a packed TempSchema (command.proto). May be NULL. */
+    void (*temp)(struct row_sink *s, const void *schema, size_t len);
 };
 
 enum sink_pace {
@@ -127,6 +133,16 @@ static inline void sink_request_failed(struct row_sink *s, int sqlite_code, bool
 static inline void sink_settings(struct row_sink *s, uint64_t settings)
 {
     if (s && s->ops->settings) s->ops->settings(s, settings);
+}
+
+static inline void sink_counters(struct row_sink *s, struct db_counted counters)
+{
+    if (s && s->ops->counters) s->ops->counters(s, counters);
+}
+
+static inline void sink_temp(struct row_sink *s, const void *schema, size_t len)
+{
+    if (s && s->ops->temp) s->ops->temp(s, schema, len);
 }
 
 static inline bool sink_blocks_too_long(const struct row_sink *s)

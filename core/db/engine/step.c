@@ -99,11 +99,23 @@ static void step_failed(struct row_sink *sink, bool read_side, const char *text,
     if (s->to) sink_failed(s->to, sink->sqlite_code, read_side, text, len);
 }
 
+/* total_changes() is validated only where SQL reads it. It includes the work of triggers
+ * and virtual tables, which may differ at COMMIT without affecting any result. */
+static void step_counters(struct row_sink *sink, struct db_counted counters)
+{
+    struct db_stepper *s = step_of(sink);
+
+    if (!mutation_made(NODE_MUT_IDS_NOT_CHECKED))
+        step_add_number(s, HEARD_WRITTEN, (uint64_t)counters.rowid);
+    sink_counters(s->to, counters);
+}
+
 static const struct row_sink_ops step_ops = {.columns = step_columns,
                                              .row = step_row,
                                              .rows_end = step_rows_end,
                                              .written = step_written,
                                              .failed = step_failed,
+                                             .counters = step_counters,
                                              .request_failed = step_failed};
 
 static int64_t step_choose(struct program_ids *ids, const char *table, int64_t own)

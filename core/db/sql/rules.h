@@ -49,7 +49,7 @@
  *     - nobody knows before which words full-text search looks for in one list (lists.c)
  *     - names that are compared for a statement count, and all that its tables are used by
  *     - no schema is read anew to add rows after an index, a view or a trigger */
-enum { DB_RULES = 17 };
+enum { DB_RULES = 18 };
 enum {
     /* A dump that ignores CHECK constraints does so for itself alone. */
     DB_RULES_CHECKS_AGAIN = 1,
@@ -301,6 +301,11 @@ enum {
     DB_RULES_CHUNKED_SCRIPTS = 17,
     /* Turning query_only or writable_schema off is ignored instead of rejected. */
     DB_RULES_HARMLESS_PRAGMAS = 17,
+
+    /* An entry may carry a connection's counters and TEMP database (CONN_STATEFUL). */
+    DB_RULES_CONNECTIONS = 18,
+    /* A retry is refused if its sender's key may have been evicted. */
+    DB_RULES_UNKNOWN_RETRIES = 18,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

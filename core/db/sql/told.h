@@ -45,6 +45,8 @@ struct db_told {
     uint64_t settings; /* db_settings_print() under which it began; 0: just now */
     bool begins;       /* BEGIN came together with COMMIT, and wants its result */
     uint64_t changed;  /* db_apply()'s: tables since base */
+    const void *temp;  /* the TEMP database that it began with; may be empty */
+    size_t temp_len;
 };
 
 enum db_verdict { /* in snapshots */

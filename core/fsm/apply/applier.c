@@ -352,6 +352,7 @@ static enum err apply_transaction(struct applier *a, const struct db_context *ct
     req.n = cmd->statements.n;
     req.told = &cmd->told;
     req.conn_settings = m->conn_settings;
+    req.counters = command_counters(m->counters, m->conn_settings);
     req.max_steps = m->max_steps;
     e = once_commit(a->once, a->db, ctx, a->time.age_ns, &req, m, sink, &out, why);
     if (e || request == NULL) return e;
@@ -438,6 +439,8 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
                                  .qualify_columns = m->qualify_columns,
                                  .no_keys = m->no_keys,
                                  .conn_settings = m->conn_settings,
+                                 .counters =
+                                     command_counters(m->counters, m->conn_settings),
                                  .limited = m->max_steps > 0,
                                  .max_steps = m->max_steps};
 

@@ -5,7 +5,9 @@
 
 #include "core/fsm/apply/remember.h"
 #include "core/base/bytes.h"
+#include "core/base/conn_settings.h"
 #include "core/base/pb.h"
+#include "core/fsm/request/request.h"
 
 /* Tags of the context fields: number << 3 | wire type 1 (fixed64).  The same numbers in
  * every message that goes into the log, so sealing need not know which one it is. */
@@ -123,7 +125,9 @@ static enum err command_decode_transaction(struct command *out, struct arena *a,
                                  .n = m->n_steps,
                                  .base = m->base_index,
                                  .settings = m->settings,
-                                 .begins = m->begins};
+                                 .begins = m->begins,
+                                 .temp = m->temp.data,
+                                 .temp_len = m->temp.len};
     out->u.transaction = m;
     out->time_ns = m->time_ns;
     out->seed = m->seed;
@@ -266,6 +270,34 @@ const struct db_stmt *command_statements(struct arena *a,
     return out;
 }
 
+struct db_counted command_counters(const Rqlite__Counters *m, uint64_t conn_settings)
+{
+    if (!m || !(conn_settings & CONN_STATEFUL)) return (struct db_counted){0};
+    return (struct db_counted){m->rowid, m->changes, m->total};
+}
+
+struct blob *command_pack_write(const Rqlite__QueryRequest *q)
+{
+    Rqlite__ExecuteRequest x = RQLITE__EXECUTE_REQUEST__INIT;
+
+    x.n_statements = q->n_statements;
+    x.statements = q->statements;
+    x.transaction = q->transaction;
+    x.noparse = q->noparse;
+    x.rows = q->rows;
+    x.qualify_columns = q->qualify_columns;
+    x.db_timeout_ns = q->db_timeout_ns;
+    x.max_steps = request_max_steps(q->db_timeout_ns);
+    x.once_key = q->once_key;
+    x.once_print = q->once_print;
+    x.once_serial = q->once_serial;
+    x.no_keys = q->no_keys;
+    x.conn_settings = q->conn_settings;
+    x.counters = q->counters;
+    x.retry_from = q->retry_from;
+    return pb_pack(&x.base, REQUEST_SPARE);
+}
+
 enum err command_query(struct db_request *out, struct arena *a,
                        const Rqlite__QueryRequest *q, struct why *why)
 {
@@ -282,6 +314,8 @@ enum err command_query(struct db_request *out, struct arena *a,
     out->noparse = q->noparse;
     out->rows = q->rows;
     out->conn_settings = q->conn_settings;
+    out->counters = command_counters(q->counters, q->conn_settings);
+    out->describes = q->describe;
     out->qualify_columns = q->qualify_columns;
     out->limited = q->db_timeout_ns > 0;
     out->timeout_ns = out->limited ? (uint64_t)q->db_timeout_ns : 0;

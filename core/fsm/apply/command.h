@@ -73,4 +73,10 @@ const struct db_stmt *command_statements(struct arena *a,
 void command_describe(struct buf *said, struct arena *a, const struct raft_entry *e,
                       size_t at);
 
+/* The initial counters of a request with these settings. m may be NULL. */
+struct db_counted command_counters(const Rqlite__Counters *m, uint64_t conn_settings);
+
+/* q as a packed ExecuteRequest, followed by REQUEST_SPARE. NULL when out of memory. */
+struct blob *command_pack_write(const Rqlite__QueryRequest *q);
+
 #endif

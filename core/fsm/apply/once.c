@@ -137,6 +137,14 @@ static enum err once_tell_again(const struct remembered *known, struct row_sink 
     return recorder_tell_again(kept ? known->answer : NULL, known->len, sink, why);
 }
 
+static bool once_find(struct once *o, const struct db_context *ctx,
+                      const ProtobufCBinaryData *key, uint64_t age_ns,
+                      struct remembered *out)
+{
+    remember_track_senders(o->answers, ctx->rules >= DB_RULES_UNKNOWN_RETRIES);
+    return remember_find(o->answers, key->data, key->len, age_ns, out);
+}
+
 enum err once_apply(struct once *o, struct db *d, const struct db_context *ctx,
                     uint64_t age_ns, const struct db_request *req,
                     const Rqlite__ExecuteRequest *m, struct row_sink *sink,
@@ -152,8 +160,15 @@ enum err once_apply(struct once *o, struct db *d, const struct db_context *ctx,
         return ERR_OK;
     }
     once_print_of(fresh.print, m);
-    if (!remember_find(o->answers, m->once_key.data, m->once_key.len, age_ns, &known))
-        return once_run_and_keep(o, d, ctx, fresh, req, &m->once_key, sink, why);
+    if (!once_find(o, ctx, &m->once_key, age_ns, &known)) {
+        if (ctx->rules < DB_RULES_UNKNOWN_RETRIES || m->retry_from == 0 ||
+            remember_forgot_to(o->answers) < m->retry_from)
+            return once_run_and_keep(o, d, ctx, fresh, req, &m->once_key, sink, why);
+        db_apply_nothing(d, ctx);
+        (void)why_set(&out->refusal, ERR_CONFLICT,
+                      "the idempotency key may have been evicted");
+        return ERR_OK;
+    }
     if (m->once_serial && m->once_serial > get_le64(known.print)) {
         remember_forget(o->answers, m->once_key.data, m->once_key.len);
         return once_run_and_keep(o, d, ctx, fresh, req, &m->once_key, sink, why);
@@ -203,7 +218,7 @@ enum err once_commit(struct once *o, struct db *d, const struct db_context *ctx,
 {
     struct remembered known = {.index = ctx->index, .age_ns = age_ns};
     const ProtobufCBinaryData *key = &m->once_key;
-    bool found = remember_find(o->answers, key->data, key->len, age_ns, &known);
+    bool found = once_find(o, ctx, key, age_ns, &known);
     enum err e = ERR_OK;
 
     out->index = known.index;

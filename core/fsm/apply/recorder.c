@@ -90,6 +90,22 @@ static void recorder_settings(struct row_sink *s, uint64_t settings)
     sink_settings(r->to, settings);
 }
 
+static void recorder_counters(struct row_sink *s, struct db_counted counters)
+{
+    struct recorder *r = recorder_of(s);
+
+    sink_counters(&r->kept.sink, counters);
+    sink_counters(r->to, counters);
+}
+
+static void recorder_temp(struct row_sink *s, const void *schema, size_t len)
+{
+    struct recorder *r = recorder_of(s);
+
+    sink_temp(&r->kept.sink, schema, len);
+    sink_temp(r->to, schema, len);
+}
+
 static const struct row_sink_ops recorder_ops = {.columns = recorder_columns,
                                                  .row = recorder_row,
                                                  .rows_end = recorder_rows_end,
@@ -98,7 +114,9 @@ static const struct row_sink_ops recorder_ops = {.columns = recorder_columns,
                                                  .request_failed =
                                                      recorder_request_failed,
                                                  .tally = recorder_tally,
-                                                 .settings = recorder_settings};
+                                                 .settings = recorder_settings,
+                                                 .counters = recorder_counters,
+                                                 .temp = recorder_temp};
 
 void recorder_init(struct recorder *r, struct row_sink *to)
 {

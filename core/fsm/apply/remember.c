@@ -46,6 +46,7 @@ struct remember {
     struct list order, owners;
     size_t n, bytes; /* as encoded */
     uint64_t forgot_to;
+    bool tracks_senders;
 };
 
 static size_t remember_answer_bytes(size_t len)
@@ -130,12 +131,17 @@ static bool remember_is_of_transaction(const struct item *it)
            it->key[it->key_len - 1] == KEY_TRANSACTION;
 }
 
-static void remember_forget_item(struct remember *r, struct item *it)
+static bool remember_is_of_sender(const struct item *it)
+{
+    size_t user = it->owner->len;
+
+    return it->key_len > user + 2 && it->key[user + 1] == 0 && it->key[user + 2] != 0;
+}
+
+static void remember_remove_item(struct remember *r, struct item *it)
 {
     struct owner *o = it->owner;
 
-    if (remember_is_of_transaction(it) && it->index > r->forgot_to)
-        r->forgot_to = it->index;
     remember_forget_answer(r, it);
     (void)map_remove(&r->by_key, it->key, it->key_len);
     list_remove(&it->link);
@@ -146,6 +152,14 @@ static void remember_forget_item(struct remember *r, struct item *it)
     o->key_bytes -= RECORD + it->key_len;
     free(it);
     remember_owner_end(r, o);
+}
+
+static void remember_forget_item(struct remember *r, struct item *it)
+{
+    if (it->index > r->forgot_to && (remember_is_of_transaction(it) ||
+                                     (r->tracks_senders && remember_is_of_sender(it))))
+        r->forgot_to = it->index;
+    remember_remove_item(r, it);
 }
 
 static struct item *remember_oldest(struct remember *r)
@@ -320,7 +334,15 @@ void remember_forget(struct remember *r, const void *key, size_t len)
 {
     struct item *it = map_get(&r->by_key, key, len);
 
-    if (it) remember_forget_item(r, it);
+    if (it && remember_is_of_transaction(it))
+        remember_forget_item(r, it);
+    else if (it) /* a sender's next request replaces it */
+        remember_remove_item(r, it);
+}
+
+void remember_track_senders(struct remember *r, bool on)
+{
+    r->tracks_senders = on;
 }
 
 size_t remember_count(const struct remember *r)

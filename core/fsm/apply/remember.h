@@ -64,6 +64,8 @@ void remember_went_back(struct remember *r, uint64_t age_ns);
 void remember_forget(struct remember *r, const void *key, size_t len);
 
 size_t remember_count(const struct remember *r);
+/* Before each entry: whether remember_forgot_to() also counts the keys of senders. */
+void remember_track_senders(struct remember *r, bool on);
 /* The newest entry whose KEY_TRANSACTION is not known any more; 0: none. */
 uint64_t remember_forgot_to(const struct remember *r);
 

@@ -4,7 +4,7 @@
  *
  *     Results  1: Event ...   2: done   3: raft_index   5: final, before the events
  *              6: undone, before a request_failed   7: warning   8: tx   9: conn_settings
- *              12: sqlite_code, before a Failed or a request_failed
+ *              12: sqlite_code, before a Failed or a request_failed   13: Counters   14: temp
  *     Event    1: Columns   2: Row   3: rows_end_ns   4: Written   5: Failed
  *              6: request_failed   7: Tally                   (one of them)
  *     Columns  1: Column ...            Column   1: name  2: declared  3: has_declared
@@ -219,13 +219,35 @@ static void results_write_tally(struct row_sink *s, const struct row_tally *t)
     (void)results_end_event(w, wire_put_number(p, WIRE_TAG(4, WIRE_VARINT), late));
 }
 
-static void results_write_warned(struct row_sink *s, const char *text, size_t len)
+static void results_write_field(struct row_sink *s, unsigned number, const void *data,
+                                size_t len)
 {
     struct results_writer *w = results_writer_of(s);
     uint8_t *p = w->stopped ? NULL : results_begin_message(w, HEADS_MAX + len);
 
     if (p)
-        (void)results_end_event(w, wire_put_bytes(p, WIRE_TAG(7, WIRE_BYTES), text, len));
+        (void)results_end_event(
+            w, wire_put_bytes(p, WIRE_TAG(number, WIRE_BYTES), data, len));
+}
+
+static void results_write_warned(struct row_sink *s, const char *text, size_t len)
+{
+    results_write_field(s, 7, text, len);
+}
+
+static void results_write_counters(struct row_sink *s, struct db_counted counters)
+{
+    uint8_t packed[HEADS_MAX], *p = packed;
+
+    p = wire_put_number(p, WIRE_TAG(1, WIRE_VARINT), wire_zigzag(counters.rowid));
+    p = wire_put_number(p, WIRE_TAG(2, WIRE_VARINT), wire_zigzag(counters.changes));
+    p = wire_put_number(p, WIRE_TAG(3, WIRE_VARINT), wire_zigzag(counters.total));
+    results_write_field(s, 13, packed, (size_t)(p - packed));
+}
+
+static void results_write_temp(struct row_sink *s, const void *schema, size_t len)
+{
+    results_write_field(s, 14, schema, len);
 }
 
 static void results_write_settings(struct row_sink *s, uint64_t settings)
@@ -247,7 +269,9 @@ static const struct row_sink_ops writer_ops = {.columns = results_write_columns,
                                                    results_write_request_failed,
                                                .tally = results_write_tally,
                                                .warned = results_write_warned,
-                                               .settings = results_write_settings};
+                                               .settings = results_write_settings,
+                                               .counters = results_write_counters,
+                                               .temp = results_write_temp};
 
 void results_writer_init(struct results_writer *w,
                          bool (*on_full)(struct results_writer *w))
@@ -577,6 +601,21 @@ static enum err results_read_event(struct results_reader *r, struct span in,
     }
 }
 
+static bool results_read_counters(struct results_reader *r, struct span in)
+{
+    struct db_counted counters = {0};
+    struct field f;
+
+    while (in.p < in.end) {
+        if (!results_get_field(&in, &f)) return false;
+        if (results_is(&f, 1, WIRE_VARINT)) counters.rowid = wire_unzigzag(f.value);
+        if (results_is(&f, 2, WIRE_VARINT)) counters.changes = wire_unzigzag(f.value);
+        if (results_is(&f, 3, WIRE_VARINT)) counters.total = wire_unzigzag(f.value);
+    }
+    if (!r->muted) sink_counters(r->sink, counters);
+    return true;
+}
+
 static bool results_read_name(struct results_reader *r, struct span name)
 {
     size_t len = results_length(name);
@@ -632,6 +671,10 @@ enum err results_read(struct results_reader *r, const void *message, size_t len,
             r->undone = f.value != 0;
         } else if (results_is(&f, 9, WIRE_VARINT) && !r->muted) {
             sink_settings(r->sink, f.value);
+        } else if (results_is(&f, 13, WIRE_BYTES)) {
+            if (!results_read_counters(r, f.bytes)) return results_malformed(why);
+        } else if (results_is(&f, 14, WIRE_BYTES) && !r->muted) {
+            sink_temp(r->sink, f.bytes.p, results_length(f.bytes));
         } else if (results_is(&f, 8, WIRE_BYTES)) {
             if (!results_read_name(r, f.bytes)) return results_malformed(why);
         } else if (results_is(&f, 7, WIRE_BYTES) && !r->muted && r->sink->ops->warned) {

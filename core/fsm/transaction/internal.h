@@ -9,6 +9,7 @@
 #include "core/fsm/transaction/ids.h"
 #include "core/fsm/transaction/lease.h"
 #include "core/fsm/transaction/order.h"
+#include "core/fsm/transaction/temp_store.h"
 #include "core/fsm/transaction/transactions.h"
 
 enum tx_state {
@@ -25,6 +26,16 @@ struct owner { /* a user, or else an address; as long as one of his is open */
     uint64_t key;
     size_t n_open;
     _Atomic uint64_t bytes;
+};
+
+/* A connection's TEMP database during one transaction. The blobs are owned, or NULL. */
+struct tx_temp {
+    uint64_t id;        /* of the version that it began with; 0: none */
+    struct blob *image; /* that version, until it enters the record */
+    uint64_t next_id;   /* of the version that COMMIT publishes; 0: unchanged */
+    struct blob *next_image;
+    struct buf queries; /* that read all of its rows, each with a NUL */
+    bool empty;
 };
 
 struct transaction {
@@ -48,6 +59,7 @@ struct transaction {
     uint64_t base;
     struct ids ids;
     struct buf record;
+    struct tx_temp temp;
     uint64_t answers,
         print;           /* so many there have been; that of the last one's request, */
     struct blob *answer; /* and what it was told; NULL: that is not kept */
@@ -59,6 +71,7 @@ struct transactions {
     struct transactions_options o;
     struct db_privates *privates; /* owned */
     struct ids_all ids;
+    struct temp_store temps;
     uint64_t secret;
     _Atomic uint64_t drawn, counts[TX_COUNTS];
 
@@ -68,6 +81,17 @@ struct transactions {
     struct list over; /* likewise: for a while, so that a client can be told why */
     struct list owners;
     size_t n_open, n_over;
+};
+
+struct visit { /* of a request, on a reader's thread */
+    struct transaction *t;
+    struct request_query *c;
+    const struct db_request *req;
+    struct order o;
+    const struct transactions_now *now;
+    struct private_run run;
+    uint64_t conn_settings; /* after its statements */
+    struct why *why;        /* c's */
 };
 
 /* The transaction that o means, or a new one; the caller has it until table_give().  NULL without
@@ -87,5 +111,16 @@ void table_look_at(struct transaction *t, const struct transactions_now *now);
 
 /* A number that nobody can guess. */
 uint64_t table_draw(struct transactions *ts);
+
+/* serve.c: run and record a statement whose result the client does not receive. */
+enum err serve_own_step(struct visit *v, const char *sql, unsigned how);
+
+/* temp.c. After an error from the next two, the transaction must be aborted. */
+/* After the statements of a request. Reports a changed TEMP schema to the sink. */
+MUST_USE enum err temp_track(struct visit *v, struct row_sink *sink);
+MUST_USE enum err temp_prepare_commit(struct visit *v);
+/* Before private_begin(). ERR_TEMP_LOST. */
+MUST_USE enum err temp_begin(struct visit *v);
+void temp_end(struct transaction *t, bool committed);
 
 #endif

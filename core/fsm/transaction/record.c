@@ -8,21 +8,30 @@
 
 enum { USER_MAX = 255, DECODED_STEP = 200, DECODED_PARAMETER = 40 }; /* bytes */
 
-static size_t record_append(struct buf *record, const Rqlite__TransactionEntry *m)
+size_t record_append(struct buf *record, const ProtobufCMessage *m)
 {
-    size_t len = rqlite__transaction_entry__get_packed_size(m);
+    size_t len = protobuf_c_message_get_packed_size(m);
     uint8_t *to = buf_reserve(record, len);
 
-    if (to) buf_advance(record, rqlite__transaction_entry__pack(m, to));
+    if (to) buf_advance(record, protobuf_c_message_pack(m, to));
     return len;
 }
 
-void record_begin(struct buf *record, uint64_t conn_settings)
+void record_begin(struct buf *record, const Rqlite__QueryRequest *q)
 {
     Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
 
-    m.conn_settings = conn_settings;
-    if (conn_settings) (void)record_append(record, &m);
+    m.conn_settings = q->conn_settings;
+    m.counters = q->counters;
+    if (q->conn_settings) (void)record_append(record, &m.base);
+}
+
+size_t record_temp(struct buf *record, struct blob *image)
+{
+    Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
+
+    m.temp = (ProtobufCBinaryData){image->len, image->data};
+    return record_append(record, &m.base);
 }
 
 uint64_t record_add(struct buf *record, Rqlite__Statement *s, const struct db_step *step)
@@ -43,7 +52,7 @@ uint64_t record_add(struct buf *record, Rqlite__Statement *s, const struct db_st
     m.steps = &steps;
     m.n_statements = m.n_steps = 1;
 
-    return record_append(record, &m) + DECODED_STEP +
+    return record_append(record, &m.base) + DECODED_STEP +
            statements_count_parameters(s) * DECODED_PARAMETER +
            step->n_ids * sizeof *step->ids;
 }

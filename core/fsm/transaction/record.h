@@ -18,7 +18,11 @@ struct blob *record_entry(const struct buf *record, uint64_t settings,
                           const struct order *o, const Rqlite__QueryRequest *q,
                           const char *user);
 
-/* Before the first step: the connection settings with which the transaction begins. */
-void record_begin(struct buf *record, uint64_t conn_settings);
+/* Before the first step: the settings and counters with which the transaction begins. */
+void record_begin(struct buf *record, const Rqlite__QueryRequest *q);
+/* At any time: the TEMP database with which it began. Returns the bytes added. */
+size_t record_temp(struct buf *record, struct blob *image);
+/* Append any message, which merges with those before it. Returns its size. */
+size_t record_append(struct buf *record, const ProtobufCMessage *m);
 
 #endif

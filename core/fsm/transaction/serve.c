@@ -11,20 +11,10 @@
 #include <string.h>
 
 #include "core/base/arena.h"
+#include "core/base/conn_settings.h"
 #include "core/fsm/apply/recorder.h"
 #include "core/fsm/transaction/internal.h"
 #include "core/fsm/transaction/record.h"
-
-struct visit { /* of a request, on a reader's thread */
-    struct transaction *t;
-    struct request_query *c;
-    const struct db_request *req;
-    struct order o;
-    const struct transactions_now *now;
-    struct private_run run;
-    uint64_t conn_settings; /* after its statements */
-    struct why *why;        /* c's */
-};
 
 static void serve_count(struct transactions *ts, enum tx_count what)
 {
@@ -98,6 +88,7 @@ static void serve_entry_settled(struct request *w)
                                 ? TX_CONFLICTS
                                 : TX_LOSSES);
         ids_fini(&t->ids, v == VERDICT_ID_TAKEN);
+        temp_end(t, v == VERDICT_COMMITTED);
         table_give(t);
     }
     c->base.settled(&c->base);
@@ -145,8 +136,7 @@ static enum err serve_step(struct visit *v, Rqlite__Statement *m,
     return e;
 }
 
-/* One of ours, of which the client hears nothing. */
-static enum err serve_own_step(struct visit *v, const char *sql)
+enum err serve_own_step(struct visit *v, const char *sql, unsigned how)
 {
     Rqlite__Statement m = RQLITE__STATEMENT__INIT;
     const struct db_stmt in = {.sql = sql, .sql_len = strlen(sql)};
@@ -156,7 +146,7 @@ static enum err serve_own_step(struct visit *v, const char *sql)
     m.sql = (char *)(uintptr_t)sql;
     v->run.sink = NULL;
     v->run.began_ns = 0; /* also when the request's time is over */
-    e = serve_step(v, &m, &in, 0);
+    e = serve_step(v, &m, &in, how);
     v->run.sink = sink;
     if (!e && v->run.failed) e = why_set(v->why, ERR_ABORTED, "%s has failed", sql);
     return e;
@@ -169,14 +159,18 @@ static enum err serve_statements(struct visit *v)
     bool stops =
         v->o.end == ORDER_COMMIT || (v->req->transaction && !(v->o.how & HOW_READS_ONLY));
     unsigned how = v->o.how | (stops && !savepoint ? HOW_WHOLE : 0u);
-    enum err e = savepoint ? serve_own_step(v, "SAVEPOINT rqlite_request") : ERR_OK;
+    enum err e = savepoint ? serve_own_step(v, "SAVEPOINT rqlite_request", 0) : ERR_OK;
 
     for (size_t i = v->o.first; i < v->o.first + v->o.n && !e && !stopped; i++) {
+        v->run.describes = v->req->describes;
         e = serve_step(v, v->c->request->statements[i], &v->req->stmts[i], how);
-        stopped = stops && v->run.failed;
+        v->run.describes = false;
+        stopped = (stops || (v->req->conn_settings & CONN_STATEFUL)) && v->run.failed;
+        if (v->c->request->tx_checks_keys && private_owes_keys(v->t->db)) break;
     }
-    if (!e && savepoint && stopped) e = serve_own_step(v, "ROLLBACK TO rqlite_request");
-    if (!e && savepoint) e = serve_own_step(v, "RELEASE rqlite_request");
+    if (!e && savepoint && stopped)
+        e = serve_own_step(v, "ROLLBACK TO rqlite_request", 0);
+    if (!e && savepoint) e = serve_own_step(v, "RELEASE rqlite_request", 0);
     v->run.failed = stopped;
     return e;
 }
@@ -199,17 +193,37 @@ static enum err serve_here(struct visit *v, struct row_sink *sink)
         table_end(t, TX_ENDED);
         return ERR_OK;
     }
-    if (e || v->o.end == ORDER_GOES_ON) return e;
+    if (e) return e;
+    if (v->o.end == ORDER_GOES_ON) return temp_track(v, sink);
     if (v->o.end == ORDER_COMMIT &&
         private_owes_keys(t->db)) { /* as SQLite, it stays open */
         sink_failed(sink, CONSTRAINT_FOREIGNKEY, false, keys, sizeof keys - 1);
         return ERR_OK;
     }
     if (!v->run.failed || v->o.end == ORDER_ROLLBACK) serve_tell_done(sink);
-    serve_count(t->all,
-                v->o.end == ORDER_COMMIT && !v->run.failed ? TX_COMMITS : TX_ROLLBACKS);
+    bool committed = v->o.end == ORDER_COMMIT && !v->run.failed;
+    serve_count(t->all, committed ? TX_COMMITS : TX_ROLLBACKS);
+    temp_end(t, committed);
     table_end(t, TX_ENDED);
     return ERR_OK;
+}
+
+static enum err serve_abort(struct visit *v, enum err e)
+{
+    table_lose(v->t, v->why->text);
+    return e == ERR_TOO_BIG ? err_wrap(v->why, e, "transaction too large")
+                            : err_wrap(v->why, ERR_ABORTED, "transaction lost");
+}
+
+/* Other clients need the next token in a header, before the rows. */
+static void serve_allow_streaming(struct visit *v)
+{
+    if (!(v->req->conn_settings & CONN_STATEFUL) || !v->o.queries ||
+        v->o.end != ORDER_GOES_ON)
+        return;
+    v->c->writes = false;
+    v->run.streamed = v->c->base.sink;
+    v->run.streamed->pace = SINK_WAITS;
 }
 
 static enum err serve_and_keep(struct visit *v)
@@ -218,6 +232,7 @@ static enum err serve_and_keep(struct visit *v)
     struct recorder r;
     enum err e;
 
+    serve_allow_streaming(v);
     recorder_init(&r, v->c->base.sink);
     r.may_refuse = true;
     e = serve_here(v, &r.sink);
@@ -230,10 +245,7 @@ static enum err serve_and_keep(struct visit *v)
     t->answers++;
     t->print = v->o.print;
     recorder_fini(&r);
-    if (!e) return ERR_OK;
-    table_lose(t, v->why->text);
-    return e == ERR_TOO_BIG ? err_wrap(v->why, e, "transaction too large")
-                            : err_wrap(v->why, ERR_ABORTED, "transaction lost");
+    return e ? serve_abort(v, e) : ERR_OK;
 }
 
 /* --- what a request comes to -------------------------------------------------------- */
@@ -292,6 +304,23 @@ static enum err serve_too_late(const struct visit *v)
                          "again to hear what became of it");
 }
 
+static enum err serve_begin(struct visit *v)
+{
+    struct transaction *t = v->t;
+    enum err e = temp_begin(v);
+    const struct private_start start = {v->req->conn_settings, v->req->counters,
+                                        t->temp.image};
+
+    if (!e)
+        e = private_begin(&t->db, t->all->privates, v->run.reader, &t->owner->bytes,
+                          &start, v->why);
+    if (e) return e;
+    t->base = private_base(t->db);
+    record_begin(&t->record, v->c->request);
+    serve_count(t->all, TX_BEGUN);
+    return ERR_OK;
+}
+
 /* *entry: nothing has been done, for it is one. */
 static enum err serve_visit(struct visit *v, bool *entry)
 {
@@ -313,14 +342,9 @@ static enum err serve_visit(struct visit *v, bool *entry)
             v->why, ERR_CONFLICT,
             "the transaction has gone on since it had this name: give the \"tx\" of "
             "the last answer, repeat the request whose answer was lost, or ROLLBACK");
-    if (!t->db) {
-        e = private_begin(&t->db, t->all->privates, v->run.reader, &t->owner->bytes,
-                          v->req->conn_settings, v->why);
-        if (e) return e;
-        t->base = private_base(t->db);
-        record_begin(&t->record, v->req->conn_settings);
-        serve_count(t->all, TX_BEGUN);
-    }
+    if (!t->db && (e = serve_begin(v))) return e;
+    if (v->o.end == ORDER_COMMIT && (e = temp_prepare_commit(v)))
+        return serve_abort(v, e);
     e = serve_wants_entry(v, entry);
     if (e) *entry = false;
     return e || *entry ? e : serve_and_keep(v);
@@ -375,12 +399,18 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
                               .timeout_ns = req->timeout_ns,
                               .max_disk = ts->o.max_disk,
                               .rules = now->rules,
+
                               .reports_rollback = c->request->tx_reports_rollback,
                               .max_steps = ts->o.max_steps}};
     enum err e = order_read(&v.o, c->request, req, v.why);
     bool entry;
 
     c->tx[0] = '\0';
+    if (c->request->tx_frees_temp) {
+        temp_store_remove(&ts->temps, c->request->temp_id, c->base.user);
+        request_fail(&c->base, ERR_OK, "");
+        return;
+    }
     if (!e && v.o.id[0] == '\0')
         snprintf(v.o.id, sizeof v.o.id, "%016" PRIx64 "%016" PRIx64, table_draw(ts),
                  table_draw(ts));

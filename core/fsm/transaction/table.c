@@ -78,7 +78,9 @@ void table_end(struct transaction *t, enum tx_state state)
     t->db = NULL;
     buf_fini(&t->record);
     buf_init(&t->record, 0);
-    if (state != TX_SENT) ids_fini(&t->ids, false);
+    if (state == TX_SENT) return;
+    ids_fini(&t->ids, false);
+    temp_end(t, false);
 }
 
 void table_lose(struct transaction *t, const char *why)
@@ -280,6 +282,7 @@ void transactions_sweep(struct transactions *ts, const struct transactions_now *
         l = &ts->open;
     }
     pthread_mutex_unlock(&ts->lock);
+    if (now->term == 0) temp_store_clear(&ts->temps);
     private_all_sweep(ts->privates, false);
 }
 
@@ -384,6 +387,7 @@ enum err transactions_new(struct transactions **out, const struct transactions_o
     list_init(&ts->over);
     list_init(&ts->owners);
     ts->privates = private_all_new(o->db, ts->o.max_memory);
+    temp_store_init(&ts->temps, ts->privates, ts->o.max_memory / 4);
     return ts->privates ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
 }
 
@@ -392,6 +396,7 @@ void transactions_free(struct transactions *ts)
     if (!ts) return;
     while (!list_empty(&ts->open)) table_forget(table_at(ts->open.next));
     while (!list_empty(&ts->over)) table_forget(table_at(ts->over.next));
+    temp_store_fini(&ts->temps);
     private_all_free(ts->privates);
     map_fini(&ts->by_id);
     pthread_mutex_destroy(&ts->lock);

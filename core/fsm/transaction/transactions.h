@@ -55,6 +55,9 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
                         const struct db_request *req, struct db_reader *r,
                         const struct db_stop *stop, const struct transactions_now *now);
 
+/* If c->request->temp_id is not stored, fail c with ERR_TEMP_LOST and return true. */
+bool transactions_refuse_lost_temp(struct transactions *ts, struct request_query *c);
+
 /* Do some keep memory?  Then the next is to be called every second: it ends those that are idle or
  * of another term.  That may take a moment. */
 bool transactions_keep_memory(const struct transactions *ts);

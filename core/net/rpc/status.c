@@ -49,6 +49,8 @@ static struct meaning status_meaning_of(enum err e)
     case ERR_NO_MAJORITY:
         return (struct meaning){"NO_MAJORITY", NET_STATUS_FAILED_PRECONDITION};
     case ERR_ABORTED: return (struct meaning){"ABORTED", NET_STATUS_ABORTED};
+    case ERR_TEMP_LOST:
+        return (struct meaning){"TEMP_LOST", NET_STATUS_FAILED_PRECONDITION};
     case ERR_LOCKED: return (struct meaning){"LOCKED", NET_STATUS_RESOURCE_EXHAUSTED};
     case ERR_COUNT: break;
     }

@@ -2,6 +2,8 @@
 /* Serves reads at each consistency level, and requests that may read or write. */
 #include "core/node/runtime/calls.h"
 
+#include "core/fsm/transaction/transactions.h"
+
 static struct request_query *calls_query_of(struct request *c)
 {
     return LIST_ITEM(c, struct request_query, base);
@@ -286,23 +288,11 @@ static void calls_write_done(struct request *w)
 
 static void calls_request_writes(struct node *n, struct request_query *c)
 {
-    Rqlite__ExecuteRequest x = RQLITE__EXECUTE_REQUEST__INIT;
-    const Rqlite__QueryRequest *q = c->request;
-
-    x.n_statements = q->n_statements;
-    x.statements = q->statements;
-    x.transaction = q->transaction;
-    x.noparse = q->noparse;
-    x.rows = true;
-    x.qualify_columns = q->qualify_columns;
-    x.db_timeout_ns = q->db_timeout_ns;
-    x.max_steps = request_max_steps(q->db_timeout_ns);
-    x.once_key = q->once_key;
-    x.once_print = q->once_print;
-    x.once_serial = q->once_serial;
-    x.no_keys = q->no_keys;
-    x.conn_settings = q->conn_settings;
-    c->write.request = pb_pack(&x.base, REQUEST_SPARE);
+    if (c->request->temp_id && atomic_load(&n->is_leader) &&
+        transactions_refuse_lost_temp(n->tx.all, c))
+        return;
+    c->request->rows = true;
+    c->write.request = command_pack_write(c->request);
     if (c->write.request == NULL) {
         request_fail(&c->base, ERR_NOMEM, "out of memory");
         return;

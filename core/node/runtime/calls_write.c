@@ -8,10 +8,15 @@
 /* An older entry would be applied without them. */
 static bool calls_refuse_settings(struct node *n, struct request_execute *c)
 {
-    if (elder_rules(n) >= DB_RULES_CONN_SETTINGS ||
-        !conn_settings_any(statements_conn_settings(c->request)))
+    if (elder_supports_connections(n)) return false;
+    uint64_t settings = statements_conn_settings(c->request);
+
+    if (settings & CONN_STATEFUL)
+        request_fail(&c->base, ERR_UNSUPPORTED, CONN_STATE_UNSUPPORTED);
+    else if (elder_rules(n) < DB_RULES_CONN_SETTINGS && conn_settings_any(settings))
+        request_fail(&c->base, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
+    else
         return false;
-    request_fail(&c->base, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
     return true;
 }
 

@@ -64,6 +64,12 @@ bool elder_is_older(const struct node *n, const char *id, uint32_t rules)
     return its != 0 && its < rules;
 }
 
+bool elder_supports_connections(const struct node *n)
+{
+    return elder_rules(n) >= DB_RULES_CONNECTIONS && !elder_has_plain_sqlite(n) &&
+           !db_sqlite_warning();
+}
+
 bool elder_has_plain_sqlite(const struct node *n)
 {
     const struct raft_config *c = raft_config(n->raft);

@@ -35,6 +35,8 @@ uint32_t elder_rules(const struct node *n);
 bool elder_is_older(const struct node *n, const char *id, uint32_t rules);
 /* Has a member no core/db/sql/sqlite, as far as this node has heard? */
 bool elder_has_plain_sqlite(const struct node *n);
+/* Whether every member can apply an entry with CONN_STATEFUL. */
+bool elder_supports_connections(const struct node *n);
 void elder_tell_rules(const struct node *n, struct raft_message *messages, size_t count);
 void elder_hear_rules(struct node *n, const struct raft_message *m);
 /* Add "rules" to "store". */

@@ -146,9 +146,10 @@ struct node {
 
     struct {                      /* transact.c */
         struct transactions *all; /* owned; any thread */
-        uint64_t look_ms;         /* when the node thread publishes the next four again */
+        uint64_t look_ms;         /* when the node thread publishes the next five again */
         atomic_uint rules;        /* as in transactions_now */
         atomic_bool known, tells_ids; /* to all members; as in transactions_now */
+        atomic_bool stateful;         /* elder_supports_connections() */
         _Atomic uint64_t
             clock_ns; /* the cluster's time less the clock that never jumps */
         struct reader_job sweep;

@@ -279,3 +279,8 @@ bool node_is_leader(const struct node *n)
 {
     return atomic_load(&n->is_leader);
 }
+
+uint64_t node_commit_index(const struct node *n)
+{
+    return atomic_load(&n->commit);
+}

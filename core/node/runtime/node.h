@@ -237,4 +237,6 @@ bool node_had_leader(const struct node *n);
 bool node_is_leader(const struct node *n);
 uint64_t node_term(const struct node *n);
 
+uint64_t node_commit_index(const struct node *n); /* as far as this node knows */
+
 #endif

@@ -3,6 +3,7 @@
  * transact: what core/fsm/transaction needs of a node: a reader's thread for each request, the log for
  * a COMMIT, and what only the node thread knows.
  */
+#include "core/base/conn_settings.h"
 #include "core/fsm/apply/command.h"
 #include "core/node/runtime/elder.h"
 #include "core/node/runtime/internal.h"
@@ -39,6 +40,9 @@ void transact_on_reader(struct reader_job *j, struct db_reader *r)
         calls_not_leader(n, &c->base);
     else if (!atomic_load(&n->tx.known) && c->request->tx_opens)
         request_fail(&c->base, ERR_UNSUPPORTED, NOT_YET);
+    else if ((c->request->conn_settings & CONN_STATEFUL) && c->request->tx_opens &&
+             !atomic_load(&n->tx.stateful))
+        request_fail(&c->base, ERR_UNSUPPORTED, CONN_STATE_UNSUPPORTED);
     else if (atomic_load(&c->base.cancelled))
         request_fail(&c->base, ERR_CANCELLED, "the caller left");
     else if (!calls_refuse_unsound(n, &c->base) && calls_view_query(&req, c, r))
@@ -82,12 +86,13 @@ void transact_tick(struct node *n, uint64_t now_ms)
 {
     bool leads = raft_role(n->raft) == RAFT_LEADER, due = now_ms >= n->tx.look_ms;
 
-    if (leads && (due || !atomic_load(&n->tx.known) || !atomic_load(&n->caught_up))) {
+    if (leads && (due || !atomic_load(&n->tx.stateful) || !atomic_load(&n->caught_up))) {
         atomic_store(&n->tx.clock_ns,
                      clock_wall_ns(n->o.clock) +
                          (uint64_t)member_clock_error_ns(n->member, now_ms) -
                          clock_mono_ns(n->o.clock));
         atomic_store(&n->tx.rules, elder_rules(n));
+        atomic_store(&n->tx.stateful, elder_supports_connections(n));
         atomic_store(&n->tx.known, elder_rules(n) >= DB_RULES_TRANSACTIONS);
         atomic_store(&n->tx.tells_ids, !elder_has_plain_sqlite(n));
     }

@@ -50,7 +50,9 @@ static const char *check_in_transaction(struct fixture *f, uint32_t how)
     struct why why = {0};
 
     fixture_clear(f);
-    assert_int_equal(private_begin(&transaction, all, f->reader, NULL, 0, NULL), ERR_OK);
+    assert_int_equal(private_begin(&transaction, all, f->reader, NULL,
+                                   &(struct private_start){0}, NULL),
+                     ERR_OK);
     enum err e = private_run(transaction, &check, &step, &run, &why);
     private_end(transaction);
     private_all_free(all);

@@ -138,7 +138,8 @@ static void step(struct fixture *f, struct open *t)
     struct why why = {0};
 
     if (!t->db)
-        assert_int_equal(private_begin(&t->db, f->privates, f->reader, NULL, 0, &why),
+        assert_int_equal(private_begin(&t->db, f->privates, f->reader, NULL,
+                                       &(struct private_start){0}, &why),
                          ERR_OK);
     t->stmts[t->n] = any(f);
     t->steps[t->n] = (struct db_step){.how = HOW_ROWS | (t->n % 2 ? HOW_WHOLE : 0u),
@@ -221,13 +222,15 @@ static void the_schema_counts_for_all_and_not_against_one(void **state)
     assert_int_equal(db_commit(f->nodes[LEADER], &why), ERR_OK);
     sqlite3_free(views);
     for (int i = 0; i < 2; i++)
-        assert_int_equal(private_begin(&open[i], f->privates, f->reader, NULL, 0, &why),
+        assert_int_equal(private_begin(&open[i], f->privates, f->reader, NULL,
+                                       &(struct private_start){0}, &why),
                          ERR_OK);
     assert_int_equal(private_count(open[0], 4 << 20, &why), ERR_OK);
     assert_int_equal(private_count(open[0], 13 << 20, &why), ERR_TOO_BIG);
     /* Who would find no room does not read it first. */
     uint64_t before = *allowance_allocated();
-    assert_int_equal(private_begin(&open[2], f->privates, f->reader, NULL, 0, &why),
+    assert_int_equal(private_begin(&open[2], f->privates, f->reader, NULL,
+                                   &(struct private_start){0}, &why),
                      ERR_BUSY);
     assert_non_null(strstr(why.text, "others take most"));
     assert_true(*allowance_allocated() - before < 1 << 20);

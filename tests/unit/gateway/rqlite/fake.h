@@ -330,6 +330,12 @@ bool router_has_leader(struct router *router, struct why *why)
     return !f->no_leader;
 }
 
+uint64_t router_commit_index(struct router *router)
+{
+    (void)router;
+    return 0;
+}
+
 struct feed *router_feed(struct router *router)
 {
     (void)router;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* outcome: what the failure of a write says about its effect. */
-#ifndef GATEWAY_COMMON_OUTCOME_H
-#define GATEWAY_COMMON_OUTCOME_H
+#ifndef CORE_FSM_REQUEST_OUTCOME_H
+#define CORE_FSM_REQUEST_OUTCOME_H
 
 #include "core/base/err.h"
 
@@ -22,6 +22,7 @@ static inline bool outcome_is_unknown(enum err code)
     case ERR_NO_MAJORITY:
     case ERR_NO_SPACE:
     case ERR_STALE:
+    case ERR_TEMP_LOST:
     case ERR_TRANSFER:
     case ERR_UNAUTHORIZED:
     case ERR_UNREACHABLE:

@@ -1,0 +1,451 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/cluster/connection/internal.h"
+#include "core/fsm/request/outcome.h"
+
+enum { IMPLICIT_STEPS_MAX = 10000 }; /* keeps a script within the size of a transaction */
+#define SERIAL_LIMIT (UINT64_C(1) << 39)
+
+/* --- failures ------------------------------------------------------------------------- */
+
+/* An earlier attempt of this call may have committed something that this one cannot see. */
+static void connection_fail_retry(struct connection *c)
+{
+    (void)why_set(
+        &c->call->why, ERR_LEADERSHIP_LOST,
+        "an earlier attempt of this request may have been applied, and its result "
+        "is not available: the outcome is unknown; check the data before repeating it");
+    c->call->unknown = c->call->final = c->stopped = true;
+}
+
+static void connection_fail(struct connection *c, const struct why *why, bool may_commit)
+{
+    /* The others invite a retry, which must then declare itself as one. */
+    bool definite = why->code == ERR_ABORTED || why->code == ERR_LOCKED ||
+                    why->code == ERR_TOO_BIG || why->code == ERR_INVALID ||
+                    why->code == ERR_UNSUPPORTED;
+
+    c->call->why = *why;
+    c->call->unknown =
+        (may_commit && outcome_is_unknown(why->code)) || (c->committed && !definite);
+    c->stopped = true;
+}
+
+/* --- groups --------------------------------------------------------------------------- */
+
+static void connection_begin_group(struct connection *c, enum group group, size_t end)
+{
+    c->group = group;
+    c->group_first = c->at;
+    c->group_end = end;
+    c->before_group = *c->state;
+}
+
+static void connection_end_group(struct connection *c)
+{
+    output_release(c, !c->call->why.code);
+    c->group = GROUP_NONE;
+}
+
+/* Nothing of the group was applied: return to its first step. */
+static void connection_undo_group(struct connection *c)
+{
+    control_abandon(c);
+    output_release(c, false);
+    *c->state = c->before_group;
+    c->at = c->group_first;
+    c->group = GROUP_NONE;
+    c->stopped = false;
+    c->call->sqlite_code = 0;
+}
+
+static void connection_ungroup(struct connection *c)
+{
+    c->ungrouped_until = c->group_end;
+    connection_undo_group(c);
+}
+
+/* An implicit transaction has failed. Steps before the one at fault must still commit. */
+static void connection_fail_implicit(struct connection *c)
+{
+    if (c->group_end - c->group_first > 1 && !c->call->in->transaction)
+        connection_ungroup(c);
+    else
+        control_abandon(c);
+}
+
+/* --- choosing the next request -------------------------------------------------------- */
+
+static bool connection_has_writes(const struct connection *c, size_t end)
+{
+    for (size_t i = c->at; i < end && !c->call->in->describe; i++)
+        if (sql_verb_writes(connection_verb(c, i))) return true;
+    return false;
+}
+
+static bool connection_needs_temp(const struct connection *c, size_t end)
+{
+    /* TEMP objects that are created now can simply end with the log entry. */
+    if (c->options->close && !c->state->temp && end == c->n_steps) return false;
+    for (size_t i = c->at; i < end; i++)
+        if (temp_is_needed(c, &c->steps[i])) return true;
+    return false;
+}
+
+/* A retry gets saved responses only for log entries. Anything else would run again, on data
+ * that the later steps of the first attempt may have changed. */
+static bool connection_refuse_retry(struct connection *c, size_t end)
+{
+    if (!c->options->retry || end >= c->commits_until) return false;
+    connection_fail_retry(c);
+    return true;
+}
+
+/* The end of the steps that can share a request with the current one. */
+static size_t connection_batch_end(const struct connection *c, bool autocommit)
+{
+    enum sql_verb first = connection_verb(c, c->at);
+    size_t end = c->at + 1;
+
+    if (c->call->in->transaction) return c->n_steps;
+    /* An older engine would not stop at an error. */
+    if (c->legacy || c->state->n_lost > 0 || (autocommit && c->at < c->ungrouped_until) ||
+        (sql_verb_is_control(first) && first != SQL_BEGIN))
+        return end;
+    bool implicit = autocommit && temp_is_needed(c, &c->steps[c->at]);
+
+    for (; end < c->n_steps; end++) {
+        const struct step *s = &c->steps[end];
+        enum sql_verb verb = s->class->verb;
+
+        if (sql_verb_is_control(verb) || pragma_foreign_keys(s->class) >= 0) break;
+        if (implicit ? verb == SQL_PRAGMA || verb == SQL_VACUUM ||
+                           end - c->at == IMPLICIT_STEPS_MAX
+                     : autocommit && temp_is_needed(c, s))
+            break;
+    }
+    return end;
+}
+
+/* At BEGIN. A transaction that is all in this call runs as one log entry, which cannot
+ * conflict and can be retried. */
+static bool connection_try_whole(struct connection *c)
+{
+    size_t commit = c->at + 1;
+
+    if (c->at < c->ungrouped_until || c->state->n_lost > 0 || !c->call->may_write)
+        return false;
+    while (commit < c->n_steps && connection_verb(c, commit) < SQL_BEGIN) commit++;
+    if (commit == c->n_steps || connection_verb(c, commit) != SQL_COMMIT ||
+        !connection_has_writes(c, commit) || connection_needs_temp(c, commit + 1))
+        return false;
+    connection_begin_group(c, GROUP_WHOLE, commit + 1);
+    output_hold(c);
+    output_success(c);
+    send_autocommit(c, commit, true);
+    return true;
+}
+
+static void connection_plan_autocommit(struct connection *c, size_t end)
+{
+    const struct sql_class *class = c->steps[c->at].class;
+    bool atomic = c->call->in->transaction, writes = connection_has_writes(c, end);
+
+    if (connection_needs_temp(c, end)) {
+        if (connection_refuse_retry(c, c->at)) return;
+        connection_begin_group(c, GROUP_IMPLICIT, end);
+        if (writes) output_hold(c);
+        c->state->phase = PHASE_PENDING;
+        send_in_transaction(c, end);
+    } else if (c->legacy && writes && !atomic && class->verb == SQL_CREATE &&
+               class->temp) {
+        output_error(
+            c, CODE_ERROR,
+            "TEMP objects outside a transaction need a newer version on every node; "
+            "the statement was not executed; finish the upgrade, or use BEGIN");
+    } else if (writes || (class->assigns && end == c->at + 1) ||
+               !connection_refuse_retry(c, end)) {
+        send_autocommit(c, end, atomic);
+    }
+}
+
+static void connection_plan_describe(struct connection *c)
+{
+    enum sql_verb verb = connection_verb(c, c->at);
+    bool open = c->state->phase == PHASE_OPEN;
+
+    if (sql_verb_is_control(verb)) {
+        c->call->read_only = c->steps[c->at].class->mode != SQL_IMMEDIATE;
+        output_success(c);
+    } else if (verb == SQL_PRAGMA || verb == SQL_EXPLAIN || c->legacy) {
+        send_autocommit(c, c->n_steps, false); /* preparing a PRAGMA applies it */
+    } else if (state_is_autocommit(c->state)) {
+        connection_plan_autocommit(c, c->n_steps);
+    } else if (open || connection_needs_temp(c, c->n_steps)) {
+        send_in_transaction(c, c->n_steps);
+    } else {
+        send_autocommit(c, c->n_steps, false);
+    }
+}
+
+/* Handle the current step without a request, if that is possible. */
+static bool connection_plan_locally(struct connection *c)
+{
+    const struct sql_class *class = c->steps[c->at].class;
+    bool autocommit = state_is_autocommit(c->state);
+    bool alone = !c->call->in->transaction || class->verb >= SQL_BEGIN || !autocommit;
+    int keys = pragma_foreign_keys(class);
+
+    if (sql_verb_is_control(class->verb))
+        return (autocommit && class->verb == SQL_BEGIN && connection_try_whole(c)) ||
+               (alone && control_step(c));
+    if (!alone || (keys < 0 && class->verb != SQL_EMPTY)) return false;
+    if (keys >= 0 && autocommit) /* SQLite ignores it in a transaction */
+        c->state->settings =
+            conn_settings_with(c->state->settings, CONN_FOREIGN_KEYS, keys);
+    output_success(c);
+    return true;
+}
+
+static void connection_plan_step(struct connection *c)
+{
+    enum sql_verb verb = connection_verb(c, c->at);
+
+    if (c->state->phase == PHASE_ABORTED && !sql_verb_is_control(verb)) {
+        control_fail_aborted(c);
+    } else if (c->call->in->describe) {
+        if (!temp_handle_lost(c, c->n_steps)) connection_plan_describe(c);
+    } else if (!connection_plan_locally(c)) {
+        bool autocommit = state_is_autocommit(c->state) && verb != SQL_BEGIN;
+        size_t end = connection_batch_end(c, autocommit);
+
+        if (temp_handle_lost(c, end)) return;
+        if (autocommit)
+            connection_plan_autocommit(c, end);
+        else if (!connection_refuse_retry(c, end))
+            send_in_transaction(c, end);
+    }
+}
+
+/* False: nothing is left to do. */
+static bool connection_plan(struct connection *c)
+{
+    bool open = !state_is_autocommit(c->state), failed = c->call->why.code;
+
+    if (c->abandoned)
+        send_rollback(c);
+    else if (c->group && c->state->phase == PHASE_OPEN && !failed)
+        send_commit(c);
+    else if (c->group && !open)
+        connection_end_group(c);
+    else if (!c->group && c->at < c->n_steps && !c->stopped && !c->blocked && !failed)
+        connection_plan_step(c);
+    else if (open && (c->group || c->options->close || (c->cancelled && c->opened)))
+        control_abandon(c);
+    else if (c->options->close && c->state->temp)
+        send_free_temp(c);
+    else
+        return false;
+    return true;
+}
+
+/* --- outcomes ------------------------------------------------------------------------- */
+
+/* The request ran nothing. True: its steps are planned again, in another form. */
+static bool connection_replan(struct connection *c, enum err code)
+{
+    const struct batch *b = &c->batch;
+
+    if (b->action > DO_OPEN || b->n_results > 0) return false;
+    if (code == ERR_LOCKED && b->queues)
+        c->impatient = true;
+    else if (code == ERR_UNSUPPORTED && !c->legacy)
+        c->legacy = true;
+    else if (code != ERR_TEMP_LOST || !c->state->temp)
+        return false;
+    *c->state = b->before;
+    if (c->group) connection_undo_group(c);
+    if (code == ERR_LOCKED || !c->state->temp) return true;
+    temp_lose(c);
+    if (c->options->retry && b->may_commit) connection_fail_retry(c);
+    return true;
+}
+
+static void connection_request_failed(struct connection *c, struct why *why)
+{
+    const struct batch *b = &c->batch;
+
+    connection_fail(
+        c, why, b->may_commit && !(b->action == DO_COMMIT && why->code == ERR_TOO_BIG));
+    if (why->code == ERR_CONFLICT && b->action != DO_AUTOCOMMIT)
+        control_fail_aborted(c); /* the state is not the latest */
+    else if (why->code == ERR_CONFLICT && c->options->retry)
+        connection_fail_retry(c);
+
+    if (b->action <= DO_OPEN) *c->state = b->before;
+    if (b->action == DO_OPEN && outcome_is_unknown(why->code))
+        c->abandoned = arena_printf(c->arena, "%s-0-0", b->message.tx);
+    if (b->action == DO_CONTINUE) c->state->phase = PHASE_ABORTED;
+    /* Otherwise the client may repeat the request, with the token that it has. */
+    if (c->opened || (b->action == DO_COMMIT && why->code == ERR_CONFLICT))
+        c->abandoned = c->state->token;
+    if (b->action == DO_COMMIT) control_end(c, false);
+}
+
+static void connection_finish_autocommit(struct connection *c)
+{
+    static const char ran[] = "a query failed, but the other statements were applied";
+    const struct batch *b = &c->batch;
+    int code = c->call->sqlite_code & 0xff;
+
+    c->n_keys += b->may_commit;
+    if (b->failed && b->incomplete)
+        sink_request_failed(c->out, 0, false, ran, sizeof ran - 1);
+    if (c->group != GROUP_WHOLE || b->incomplete) return;
+    if (!c->stopped)
+        output_success(c); /* of COMMIT */
+    else if (code == CODE_ERROR || code >= CODE_TOOBIG)
+        connection_ungroup(
+            c); /* after these errors, SQLite leaves the transaction open */
+}
+
+static void connection_finish_statements(struct connection *c, const char *token)
+{
+    const struct batch *b = &c->batch;
+    Rqlite__ConnectionState *s = c->state;
+    char *copy = *token ? arena_strdup(c->arena, token) : NULL;
+    bool lacks_savepoints = b->action == DO_OPEN && s->n_savepoints > 0 && b->failed;
+
+    s->phase = copy && !b->incomplete && !lacks_savepoints ? PHASE_OPEN : PHASE_ABORTED;
+    if (copy) s->token = copy;
+    s->legacy = c->legacy;
+    if (!s->by_savepoint) s->n_savepoints = 0;
+    c->opened |= b->action == DO_OPEN;
+    if (c->at > b->first) control_track_savepoint(c, c->steps[b->first].class);
+    if (b->rolled_back) control_end(c, false);
+    if (c->group && (b->rolled_back || (b->failed && c->call->in->transaction)))
+        connection_fail_implicit(c);
+    else if (c->group && s->phase == PHASE_ABORTED)
+        control_fail_aborted(c);
+}
+
+static void connection_finish_commit(struct connection *c, const char *token)
+{
+    char *copy = *token ? arena_strdup(c->arena, token) : NULL;
+    bool failed = c->batch.failed || c->batch.rolled_back;
+
+    if (copy) /* a deferred foreign key leaves it open */
+        c->state->token = copy;
+    else
+        control_end(c, !failed);
+    if (c->group && failed) connection_fail_implicit(c);
+}
+
+static void connection_finish(struct connection *c)
+{
+    struct connection_call *call = c->call;
+    struct request *q = &call->request.base;
+    const struct batch *b = &c->batch;
+
+    if (q->kind == REQUEST_EXECUTE) blob_unref(call->request.execute.request);
+    if (b->action == DO_CLEAN_UP || connection_replan(c, q->why.code)) return;
+    if (!q->why.code && b->n_results < b->message.n_statements && !c->stopped &&
+        !c->blocked && !b->message.tx_checks_keys)
+        (void)why_set(&q->why, ERR_IO, "the result is incomplete");
+    if (q->why.code) {
+        connection_request_failed(c, &q->why);
+        return;
+    }
+    if (q->raft_index) call->raft_index = q->raft_index;
+    c->committed |= b->may_commit && (q->raft_index || b->action == DO_COMMIT);
+    if (b->action == DO_AUTOCOMMIT)
+        connection_finish_autocommit(c);
+    else if (b->action == DO_COMMIT)
+        connection_finish_commit(c, call->request.query.tx);
+    else
+        connection_finish_statements(c, call->request.query.tx);
+}
+
+/* --- calls ---------------------------------------------------------------------------- */
+
+bool connection_next(struct connection_call *call)
+{
+    static const struct why no_memory = {ERR_NOMEM,
+                                         "the request exceeds -http-max-memory"};
+    static const struct why cancelled = {ERR_CANCELLED, "the client disconnected"};
+    struct connection *c = call->run;
+
+    output_init(c);
+    if (c->batch.action) connection_finish(c);
+    c->batch.action = DO_NOTHING;
+    if (c->cancelled && !call->why.code) connection_fail(c, &cancelled, false);
+    if (c->unbound.code && !c->stopped) output_error(c, CODE_RANGE, c->unbound.text);
+    while (!arena_failed(c->arena) && connection_plan(c))
+        if (c->batch.action && !arena_failed(c->arena)) return true;
+    if (arena_failed(c->arena)) {
+        if (!call->why.code) connection_fail(c, &no_memory, false);
+        if (c->group) connection_undo_group(c);
+        if (!state_is_autocommit(c->state)) c->state->phase = PHASE_ABORTED;
+    }
+    c->state->index =
+        call->raft_index > call->commit_index ? call->raft_index : call->commit_index;
+    return false;
+}
+
+void connection_cancel(struct connection_call *call)
+{
+    struct connection *c = call->run;
+
+    c->cancelled = true;
+    if (c->batch.action != DO_CLEAN_UP) atomic_store(&call->request.base.cancelled, true);
+}
+
+static enum err connection_survey(struct connection *c)
+{
+    struct connection_call *call = c->call;
+
+    call->stateless =
+        state_is_autocommit(c->state) && !c->options->close && !c->options->detach;
+    for (size_t i = 0; i < c->n_steps; i++) {
+        enum sql_verb verb = call->in->describe ? SQL_SELECT : connection_verb(c, i);
+
+        if (call->in->transaction && verb >= SQL_BEGIN && c->n_steps > 1 &&
+            (i > 0 || verb != SQL_BEGIN))
+            return why_set(
+                &call->why, ERR_INVALID,
+                "an atomic request may start with BEGIN, but cannot contain another "
+                "BEGIN, COMMIT or ROLLBACK; nothing was executed");
+        call->writes |= sql_verb_writes(verb);
+        call->reads |= verb == SQL_SELECT || verb == SQL_EXPLAIN;
+        call->stateless &= verb < SQL_PRAGMA;
+        if (sql_verb_writes(verb) || verb == SQL_COMMIT || verb == SQL_RELEASE)
+            c->commits_until = i + 1;
+    }
+    if (!call->in->describe) return ERR_OK;
+    if (!call->may_read || c->n_steps != 1)
+        return why_set(&call->why, ERR_INVALID,
+                       "describe takes one statement, and the permission to query");
+    const char *sql = c->steps->message->sql;
+    (void)parameters_find(&call->parameters, sql, sql + strlen(sql), c->arena);
+    return ERR_OK;
+}
+
+enum err connection_start(struct connection_call *call)
+{
+    const Rqlite__ConnectionOptions *options = call->in->connection;
+    struct connection *c = call->run = arena_calloc(call->arena, 1, sizeof *c);
+
+    if (!c) return why_set(&call->why, ERR_NOMEM, "out of memory");
+    if (*options->id ? options->serial == 0 || options->serial >= SERIAL_LIMIT
+                     : options->retry)
+        return why_set(
+            &call->why, ERR_INVALID,
+            "safe retries need a connection ID and a serial from 1 to 2^39 - 1");
+    c->call = call;
+    c->state = &call->state;
+    c->options = options;
+    c->arena = call->arena;
+    if (options->detach && !state_is_autocommit(c->state)) control_end(c, false);
+    if (options->abort && !state_is_autocommit(c->state)) c->state->phase = PHASE_ABORTED;
+    c->legacy = c->state->legacy;
+    return script_split(c, &call->why) ? call->why.code : connection_survey(c);
+}

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The connection layer: runs statements as one SQLite connection would [connections].
+ *
+ * A call takes a state and statements, stops at the first error, and leaves the next state.
+ * It does no I/O. It produces one database request at a time, which its front end submits:
+ *
+ *     fill in the inputs; connection_start()
+ *     while (connection_next()) submit request.base to the router, and await it
+ *     respond
+ *
+ * Thread: one at a time. While a request is in flight, the call, its arena and its sink
+ * belong to the thread that serves it; only connection_cancel() may be used then.
+ */
+#ifndef CORE_CLUSTER_CONNECTION_CONNECTION_H
+#define CORE_CLUSTER_CONNECTION_CONNECTION_H
+
+#include "core/base/budget.h"
+#include "core/cluster/connection/parameters.h"
+#include "core/cluster/connection/state.h"
+#include "core/fsm/request/request.h"
+
+struct connection_call {
+    /* First. connection_next() fills it in, but keeps done, the credentials and the
+     * forwarding options, which are the front end's. */
+    union {
+        struct request base;
+        struct request_query query;
+        struct request_execute execute;
+    } request;
+
+    /* Inputs, borrowed. */
+    const Rqlite__QueryRequest
+        *in;          /* statements and options; in->connection is required */
+    const char *user; /* may be NULL */
+    bool may_read, may_write;
+    uint64_t commit_index; /* router_commit_index() */
+    struct arena *arena;
+    struct budget *budget; /* for results that are held back; may be NULL */
+    /* Receives one result for each of in->statements, each after its counters. Unless its
+     * pace says otherwise, it must not send them before the call ends. */
+    struct row_sink *sink;
+
+    Rqlite__ConnectionState state; /* input, from state_decode(), and result */
+
+    /* Set by connection_start(). */
+    bool writes, reads; /* some statement certainly does */
+    bool stateless;     /* the call cannot change the state */
+
+    /* Results. */
+    struct why why;  /* a failure other than a statement's: discard unsent results */
+    bool unknown;    /* despite it, a write may have been committed, */
+    bool final;      /* and a retry cannot resolve that */
+    int sqlite_code; /* of the statement that failed; 0 if none did */
+    uint64_t raft_index;
+    struct parameters parameters; /* with in->describe, as the next */
+    bool read_only;
+
+    struct connection *run; /* the layer's own */
+};
+
+/* Everything but the inputs must be zero. After ERR_INVALID, ERR_TOO_BIG or ERR_NOMEM, which
+ * are also in why, the call is over. It owns nothing until connection_next(). */
+MUST_USE enum err connection_start(struct connection_call *call);
+
+/* True: submit the request, and call this again when it is done. False: the call is over,
+ * and has freed whatever is not in the arena. */
+bool connection_next(struct connection_call *call);
+
+/* The client has left: stop early, and roll back a transaction that this call opened. On the
+ * thread that calls connection_next(), which must still be called until it returns false. */
+void connection_cancel(struct connection_call *call);
+
+#endif

@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * A call in progress, shared by the files of the connection layer.
+ *
+ *     script.c      splits the input into steps, and binds their parameters
+ *     connection.c  decides what to send next, and handles each outcome
+ *     control.c     BEGIN, COMMIT, ROLLBACK and savepoints
+ *     temp.c        which steps need the TEMP database, and what follows its loss
+ *     send.c        builds database requests
+ *     output.c      turns their results into those of the call
+ *     legacy.c      counters during a rolling upgrade
+ *
+ * Allocation failures are left in the arena, which is checked before each request.
+ */
+#ifndef CORE_CLUSTER_CONNECTION_INTERNAL_H
+#define CORE_CLUSTER_CONNECTION_INTERNAL_H
+
+#include <string.h>
+
+#include "core/base/conn_settings.h"
+#include "core/base/list.h"
+#include "core/cluster/connection/connection.h"
+#include "core/cluster/connection/pragma.h"
+#include "core/fsm/apply/results.h"
+
+/* https://sqlite.org/rescode.html */
+enum { CODE_ERROR = 1, CODE_ABORT = 4, CODE_TOOBIG = 18, CODE_RANGE = 25 };
+
+struct step { /* one SQL statement */
+    Rqlite__Statement *message;
+    const struct sql_class *class;
+    bool last; /* of its input string, whose result it gives */
+};
+
+enum action {
+    DO_NOTHING,
+    DO_AUTOCOMMIT, /* one read or one log entry */
+    DO_OPEN,       /* the first request of a transaction */
+    DO_CONTINUE,
+    DO_COMMIT,
+    DO_CLEAN_UP /* its outcome does not matter */
+};
+
+/* Steps that are tried together. Their results are held back, so that after a failure they
+ * can run again one at a time. */
+enum group {
+    GROUP_NONE,
+    GROUP_WHOLE,   /* BEGIN through COMMIT, as one log entry */
+    GROUP_IMPLICIT /* autocommit steps that need TEMP, in a transaction of their own */
+};
+
+enum role { /* of a statement in a request */
+            ROLE_STEP,
+            ROLE_HIDDEN,
+            ROLE_ROWID /* see legacy_needs_rowid() */
+};
+
+struct batch { /* one database request */
+    enum action action;
+    Rqlite__QueryRequest message;
+    Rqlite__Counters counters;
+    uint8_t *roles;
+    size_t first;                   /* step */
+    Rqlite__ConnectionState before; /* to send it again in another form */
+    bool may_commit, queues;        /* queues: the write lease is optional */
+
+    size_t n_results;
+    int64_t n_rows; /* of the current result */
+    bool failed;
+    bool rolled_back; /* the whole request or transaction was */
+    bool incomplete;  /* it took effect, but its results do not show how */
+};
+
+struct connection {
+    struct connection_call *call;
+    Rqlite__ConnectionState *state;
+    const Rqlite__ConnectionOptions *options;
+    struct arena *arena;
+
+    struct step *steps;
+    size_t n_steps, at;
+    size_t commits_until; /* no step from here on can commit */
+    struct why unbound;   /* a parameter error */
+
+    bool stopped, cancelled;
+    bool opened;    /* the transaction, so the client does not have its token */
+    bool committed; /* an earlier request of this call may have */
+    bool legacy;    /* the cluster has refused CONN_STATEFUL */
+    bool impatient; /* a wait for the write lease has expired */
+    bool blocked;   /* the front end's sink takes no more */
+    uint64_t n_keys;
+    const char *abandoned; /* the token of a transaction to roll back, or NULL */
+
+    struct batch batch;
+    struct row_sink sink;
+    struct row_sink *out; /* the front end's, or held.sink */
+
+    enum group group;
+    size_t group_first, group_end, ungrouped_until;
+    Rqlite__ConnectionState before_group;
+    struct results_writer held;
+    struct share held_memory;
+};
+
+/* script.c */
+MUST_USE enum err script_split(struct connection *c, struct why *why);
+
+/* control.c */
+/* Handle the current step, which is transaction control. False: it must be sent. */
+bool control_step(struct connection *c);
+/* A savepoint statement has succeeded. */
+void control_track_savepoint(struct connection *c, const struct sql_class *class);
+void control_end(struct connection *c, bool committed);
+/* End the transaction in the state now, and on the leader with the next request. */
+void control_abandon(struct connection *c);
+void control_fail_aborted(struct connection *c);
+
+/* temp.c */
+bool temp_is_kept(const struct connection *c);
+bool temp_is_needed(const struct connection *c, const struct step *s);
+bool temp_spares_main(const struct connection *c, const struct step *s);
+/* Claims the object that a CREATE TEMP replaces. Returns the DROP to run first, or NULL. */
+const char *temp_replace(struct connection *c, const struct step *s);
+void temp_lose(struct connection *c);
+/* True: a step before end has failed, or the current one has succeeded, due to lost objects. */
+bool temp_handle_lost(struct connection *c, size_t end);
+void temp_end_transaction(struct connection *c, bool committed);
+
+/* send.c: each sets batch.action. Steps are those from the current one up to end. */
+void send_autocommit(struct connection *c, size_t end, bool atomic);
+void send_in_transaction(struct connection *c, size_t end);
+void send_commit(struct connection *c);
+void send_rollback(struct connection *c);
+void send_free_temp(struct connection *c);
+
+/* output.c */
+void output_init(struct connection *c);
+/* The result of a current step that needs no request. */
+void output_success(struct connection *c);
+void output_error(struct connection *c, int sqlite_code, const char *text);
+void output_hold(struct connection *c);
+void output_release(struct connection *c, bool deliver);
+
+/* legacy.c */
+/* The step's SQL with literal counters; NULL if it uses none. */
+const char *legacy_substitute(struct connection *c, const struct step *s);
+bool legacy_needs_rowid(const struct step *s);
+const struct row_column *legacy_columns(const struct row_column *cols, size_t n,
+                                        struct arena *arena);
+void legacy_count(struct connection *c, int64_t rowid, int64_t changes);
+
+static inline enum sql_verb connection_verb(const struct connection *c, size_t step)
+{
+    return c->steps[step].class->verb;
+}
+
+#endif

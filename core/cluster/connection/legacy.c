@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Until every node supports DB_RULES_CONNECTIONS, the engine cannot install a connection's
+ * counters. Calls of their functions are then replaced with literals, and the new values are
+ * derived from the results [upgrades#mixed-versions].
+ */
+#include <inttypes.h>
+
+#include "core/cluster/connection/internal.h"
+
+/* Around a literal. The comment holds the function's name, to restore column names. */
+#define OPEN  "(/*counter:"
+#define CLOSE "+0)"
+
+static bool legacy_follows(const struct connection *c, const struct step *s,
+                           enum sql_verb verb)
+{
+    while (s-- > &c->steps[c->batch.first])
+        if (s->class->verb == verb) return true;
+    return false;
+}
+
+/* NULL if it is no counter, or an earlier statement of the request has set it. */
+static const int64_t *legacy_value(const struct connection *c, const struct step *s,
+                                   const struct db_token *t)
+{
+    if (sql_token_is(t, "last_insert_rowid"))
+        return legacy_follows(c, s, SQL_INSERT) ? NULL : &c->state->rowid;
+    bool total = sql_token_is(t, "total_changes");
+
+    if ((!total && !sql_token_is(t, "changes")) || legacy_follows(c, s, SQL_INSERT) ||
+        legacy_follows(c, s, SQL_UPDATE))
+        return NULL;
+    return total ? &c->state->total_changes : &c->state->changes;
+}
+
+const char *legacy_substitute(struct connection *c, const struct step *s)
+{
+    const char *at = s->message->sql, *copied = at, *end = at + strlen(at), *sql = NULL;
+    enum sql_verb verb = s->class->verb;
+    struct buf b = {0};
+
+    if (verb != SQL_SELECT && verb != SQL_INSERT && verb != SQL_UPDATE) return NULL;
+    for (struct db_token t; sql_token(&at, end, &t);) {
+        const int64_t *value = legacy_value(c, s, &t);
+
+        if (verb == SQL_INSERT && sql_token_is(&t, "returning"))
+            break; /* sees the new row */
+        if (!value || !sql_take(&at, end, "(") || !sql_take(&at, end, ")")) continue;
+        buf_append(&b, copied, (size_t)(t.at - copied));
+        buf_printf(&b, OPEN "%.*s*/%" PRId64 CLOSE, (int)t.len, t.at, *value);
+        copied = at;
+    }
+    if (buf_error(&b))
+        c->arena->failed = true;
+    else if (b.len > 0)
+        sql = arena_printf(c->arena, "%.*s%s", (int)b.len, (const char *)b.data, copied);
+    buf_fini(&b);
+    return sql;
+}
+
+/* Such an engine reports either rows or a rowid, so a query for the rowid must follow. */
+bool legacy_needs_rowid(const struct step *s)
+{
+    const char *at = s->message->sql, *end = at + strlen(at);
+
+    for (struct db_token t; s->class->verb == SQL_INSERT && sql_token(&at, end, &t);)
+        if (sql_token_is(&t, "returning")) return true;
+    return false;
+}
+
+static const char *legacy_restore_name(const char *name, struct arena *arena)
+{
+    char *restored = arena_alloc(arena, strlen(name) + 1), *to = restored;
+    const char *open, *close;
+
+    if (!restored) return name;
+    while ((open = strstr(name, OPEN)) && (close = strstr(open, CLOSE))) {
+        to = mempcpy(to, name, (size_t)(open - name));
+        open += strlen(OPEN);
+        to = stpcpy(mempcpy(to, open, strcspn(open, "*+")), "()");
+        name = close + strlen(CLOSE);
+    }
+    memcpy(to, name, strlen(name) + 1);
+    return restored;
+}
+
+const struct row_column *legacy_columns(const struct row_column *cols, size_t n,
+                                        struct arena *arena)
+{
+    struct row_column *copy = arena_calloc(arena, n, sizeof *copy);
+
+    for (size_t i = 0; copy && i < n; i++)
+        copy[i] = (struct row_column){legacy_restore_name(cols[i].name, arena),
+                                      cols[i].declared};
+    return copy ? copy : cols;
+}
+
+void legacy_count(struct connection *c, int64_t rowid, int64_t changes)
+{
+    enum sql_verb verb = connection_verb(c, c->at);
+
+    if (verb != SQL_INSERT && verb != SQL_UPDATE) return;
+    if (verb == SQL_INSERT && changes > 0) c->state->rowid = rowid;
+    c->state->changes = changes;
+    c->state->total_changes =
+        (int64_t)((uint64_t)c->state->total_changes + (uint64_t)changes);
+}

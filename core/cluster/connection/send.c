@@ -1,0 +1,304 @@
+/* SPDX-License-Identifier: MIT */
+#include <inttypes.h>
+
+#include "core/base/rand.h"
+#include "core/base/sip.h"
+#include "core/cluster/connection/internal.h"
+#include "core/fsm/apply/command.h"
+#include "core/fsm/request/key.h"
+
+enum {
+    NS_PER_MS = 1000000,
+    KEYS_MAX = 16,    /* of one connection; later writes of a call share the last */
+    ORDINAL_BITS = 24 /* of once_serial, for the writes of one call */
+};
+
+static void send_begin(struct connection *c, enum action action, size_t max_statements)
+{
+    const Rqlite__QueryRequest *in = c->call->in;
+    const Rqlite__ConnectionState *s = c->state;
+    struct batch *b = &c->batch;
+    Rqlite__QueryRequest *m = &b->message;
+
+    *b = (struct batch){.action = action,
+                        .message = RQLITE__QUERY_REQUEST__INIT,
+                        .counters = RQLITE__COUNTERS__INIT,
+                        .first = c->at,
+                        .before = *s};
+    b->roles = arena_alloc(c->arena, max_statements);
+    m->statements = arena_calloc(c->arena, max_statements, sizeof *m->statements);
+    m->noparse = in->noparse;
+    m->qualify_columns = in->qualify_columns;
+    m->level = in->level;
+    m->freshness_ns = in->freshness_ns;
+    m->freshness_strict = in->freshness_strict;
+    m->linearizable_timeout_ns = in->linearizable_timeout_ns;
+    m->db_timeout_ns = in->db_timeout_ns;
+    m->busy_timeout_ns = s->busy_timeout_ms ? (int64_t)s->busy_timeout_ms * NS_PER_MS
+                                            : in->busy_timeout_ns;
+    m->conn_settings = s->settings | (in->conn_settings & CONN_DISCARD_TEMP);
+    if (c->legacy) return;
+    m->conn_settings |= CONN_STATEFUL | (temp_is_kept(c) ? CONN_DISCARD_TEMP : 0);
+    m->temp_id = s->temp ? s->temp->id : 0;
+    m->counters = &b->counters;
+    b->counters.rowid = s->rowid;
+    b->counters.changes = s->changes;
+    b->counters.total = s->total_changes;
+}
+
+/* A statement with the parameters of like, and with sql if that is not NULL. */
+static void send_add(struct connection *c, enum role role, Rqlite__Statement *like,
+                     const char *sql)
+{
+    static Rqlite__Statement plain = RQLITE__STATEMENT__INIT;
+    Rqlite__QueryRequest *m = &c->batch.message;
+    Rqlite__Statement *s =
+        sql ? arena_dup(c->arena, like ? like : &plain, sizeof *s) : like;
+
+    if (!s || arena_failed(c->arena)) return;
+    if (sql) s->sql = (char *)sql;
+    c->batch.roles[m->n_statements] = (uint8_t)role;
+    m->statements[m->n_statements++] = s;
+}
+
+static const char *send_pragma_query(struct connection *c, const struct sql_class *class)
+{
+    int32_t ms = c->state->busy_timeout_ms;
+    int64_t default_ns = c->call->in->busy_timeout_ns;
+
+    if (ms == 0) ms = default_ns < 0 ? -1 : (int32_t)(default_ns / NS_PER_MS);
+    int32_t before = ms;
+    const char *sql = pragma_result_query(class, &ms, c->arena);
+
+    if (ms != before && !c->call->in->describe) c->state->busy_timeout_ms = ms;
+    return sql;
+}
+
+/* Adds at most two statements. */
+static void send_add_step(struct connection *c, const struct step *s)
+{
+    const Rqlite__QueryRequest *in = c->call->in;
+    const char *sql =
+        s->class->verb == SQL_PRAGMA ? send_pragma_query(c, s->class) : NULL;
+    bool legacy = c->legacy && !in->describe;
+
+    if (c->state->temp && !in->describe) {
+        c->batch.message.tx_uses_temp |= temp_is_needed(c, s);
+        send_add(c, ROLE_HIDDEN, NULL, temp_replace(c, s));
+    }
+    send_add(c, ROLE_STEP, s->message, legacy && !sql ? legacy_substitute(c, s) : sql);
+    if (legacy && c->call->may_read && !in->noparse && legacy_needs_rowid(s))
+        send_add(c, ROLE_ROWID, NULL, "SELECT last_insert_rowid()");
+}
+
+static void send_request(struct connection *c, enum request_kind kind)
+{
+    struct connection_call *call = c->call;
+    const struct request *was = &call->request.base;
+    Rqlite__QueryRequest *m = &c->batch.message;
+    const struct request base = {.kind = kind,
+                                 .sink = &c->sink,
+                                 .once = kind == REQUEST_TRANSACT || m->once_key.len > 0,
+                                 .done = was->done,
+                                 .user = was->user,
+                                 .password = was->password,
+                                 .timeout_ns = was->timeout_ns,
+                                 .retries = was->retries,
+                                 .no_deadline = was->no_deadline,
+                                 .from_node = was->from_node};
+
+    if (kind != REQUEST_EXECUTE) {
+        call->request.query =
+            (struct request_query){.base = base, .request = m, .arena = c->arena};
+    } else if (!arena_failed(c->arena)) {
+        call->request.execute =
+            (struct request_execute){.base = base, .request = command_pack_write(m)};
+        c->arena->failed = !call->request.execute.request;
+    }
+}
+
+/* --- outside a transaction ------------------------------------------------------------ */
+
+struct fingerprint {
+    ProtobufCBuffer base;
+    uint64_t hash;
+};
+
+static void send_hash(ProtobufCBuffer *buffer, size_t len, const uint8_t *data)
+{
+    struct fingerprint *f = (struct fingerprint *)buffer;
+
+    if (len > 0) f->hash = sip_hash(f->hash, data, len);
+}
+
+/* The nth write of every call uses the connection's nth key, so a retry of a script finds the
+ * response to each, and the number of keys does not grow with the number of calls. */
+static void send_add_key(struct connection *c, size_t end)
+{
+    enum { USER_MAX = 255 };
+    Rqlite__QueryRequest *m = &c->batch.message;
+    const char *user = c->call->user ? c->call->user : "", *id = c->options->id;
+    size_t user_len = strnlen(user, USER_MAX), len = user_len + 2 + strlen(id) + 1;
+    uint8_t *key = arena_calloc(c->arena, 1, len + KEY_PRINT_BYTES);
+    struct fingerprint print = {{send_hash}, m->transaction};
+
+    if (!key) return;
+    memcpy(key, user, user_len);
+    memcpy(key + user_len + 2, id, strlen(id) + 1);
+    key[len - 1] = (uint8_t)(c->n_keys < KEYS_MAX ? c->n_keys + 1 : KEYS_MAX);
+    for (size_t i = c->at; i < end; i++)
+        protobuf_c_message_pack_to_buffer(&c->steps[i].message->base, &print.base);
+    put_le64(key + len, print.hash);
+    m->once_key = (ProtobufCBinaryData){len, key};
+    m->once_print = (ProtobufCBinaryData){KEY_PRINT_BYTES, key + len};
+    m->once_serial = c->options->serial << ORDINAL_BITS | c->n_keys;
+    m->retry_from = c->options->retry ? c->state->index + 1 : 0;
+}
+
+static enum request_kind send_kind(const struct connection *c, size_t end)
+{
+    enum request_kind kind = REQUEST_QUERY;
+
+    if (!c->call->may_write || c->call->in->describe) return REQUEST_QUERY;
+    if (!c->call->may_read) return REQUEST_EXECUTE;
+    for (size_t i = c->at; i < end; i++) {
+        if (sql_verb_writes(connection_verb(c, i))) /* only the former checks temp_id */
+            return c->state->temp ? REQUEST_MIXED : REQUEST_EXECUTE;
+        if (connection_verb(c, i) == SQL_PRAGMA) kind = REQUEST_MIXED;
+    }
+    return kind;
+}
+
+void send_autocommit(struct connection *c, size_t end, bool atomic)
+{
+    Rqlite__QueryRequest *m = &c->batch.message;
+    enum request_kind kind = send_kind(c, end);
+
+    send_begin(c, DO_AUTOCOMMIT, 2 * (end - c->at) + 1);
+    for (size_t i = c->at; i < end; i++) send_add_step(c, &c->steps[i]);
+    c->batch.may_commit = kind != REQUEST_QUERY;
+    /* Shows whether the entry went on after a failed read. */
+    if (atomic && c->batch.may_commit && connection_verb(c, end - 1) == SQL_SELECT)
+        send_add(c, ROLE_HIDDEN, NULL, "SELECT 1");
+    m->transaction = atomic;
+    m->no_keys = c->call->in->no_keys;
+    m->rows = c->batch.may_commit && c->call->may_read;
+    m->describe = c->call->in->describe;
+    if (m->describe && c->legacy)
+        m->level = RQLITE__LEVEL__NONE; /* the leader would run it */
+    if (c->batch.may_commit && *c->options->id) send_add_key(c, end);
+    send_request(c, kind);
+}
+
+/* --- in a transaction ----------------------------------------------------------------- */
+
+static void send_transact(struct connection *c, const char *token, bool writes)
+{
+    Rqlite__QueryRequest *m = &c->batch.message;
+
+    m->tx = (char *)token;
+    m->tx_writes = c->call->may_write && (writes || !c->call->may_read);
+    m->rows = m->tx_writes && c->call->may_read;
+    m->tx_reports_rollback = true;
+    send_request(c, REQUEST_TRANSACT);
+}
+
+/* Whether the transaction that these steps open should wait for the write lease. */
+static bool send_writes_first(const struct connection *c, size_t end)
+{
+    const struct sql_class *first = c->steps[c->at].class;
+
+    if (c->state->concurrent || c->impatient || c->call->in->describe) return false;
+    if (c->group != GROUP_IMPLICIT) return sql_verb_writes(first->verb) || first->assigns;
+    for (size_t i = c->at; i < end; i++)
+        if (!temp_spares_main(c, &c->steps[i])) return true;
+    return false;
+}
+
+static void send_add_savepoint(struct connection *c, const char *name)
+{
+    char *sql = arena_alloc(c->arena, 2 * strlen(name) + sizeof "SAVEPOINT ''");
+
+    if (!sql) return;
+    char *to = stpcpy(sql, "SAVEPOINT '");
+    for (; *name; *to++ = *name++)
+        if (*name == '\'') *to++ = *name;
+    memcpy(to, "'", sizeof "'");
+    send_add(c, ROLE_HIDDEN, NULL, sql);
+}
+
+void send_in_transaction(struct connection *c, size_t end)
+{
+    Rqlite__ConnectionState *s = c->state;
+    Rqlite__QueryRequest *m = &c->batch.message;
+    bool opens = !*s->token;
+    size_t savepoints = opens ? s->n_savepoints : 0;
+
+    send_begin(c, opens ? DO_OPEN : DO_CONTINUE, 1 + savepoints + 2 * (end - c->at));
+    c->batch.queues = opens && send_writes_first(c, end);
+    if (c->batch.queues) send_add(c, ROLE_HIDDEN, NULL, "BEGIN IMMEDIATE");
+    for (size_t i = 0; i < savepoints; i++) send_add_savepoint(c, s->savepoints[i]);
+    if (savepoints == 0) { /* else the steps follow in a request of their own */
+        m->describe = c->call->in->describe;
+        m->transaction = c->call->in->transaction && !c->group && !m->describe;
+        for (size_t i = c->at; i < end; i++) {
+            enum sql_verb verb = connection_verb(c, i);
+
+            send_add_step(c, &c->steps[i]);
+            s->wrote |= !m->describe && (sql_verb_writes(verb) || verb == SQL_PRAGMA);
+        }
+    }
+    m->tx_opens = opens;
+    m->tx_keeps_temp = temp_is_kept(c);
+    m->tx_checks_keys = c->group && !c->call->in->transaction;
+    send_transact(c,
+                  opens ? arena_printf(c->arena, "%016" PRIx64 "%016" PRIx64,
+                                       rand_entropy(), rand_entropy())
+                        : s->token,
+                  true);
+}
+
+/* The token with another request number; "" matches any. */
+static const char *send_renumber(struct connection *c, const char *token,
+                                 const char *number)
+{
+    return arena_printf(c->arena, "%.*s%s", (int)strcspn(token, "."), token, number);
+}
+
+void send_commit(struct connection *c)
+{
+    const char *token = c->state->token;
+    bool writes = !state_is_read_only(c->state);
+
+    if (!writes) { /* it succeeds even if the leader has lost the transaction */
+        control_end(c, true);
+        if (!c->group) output_success(c);
+    } else if (c->state->phase == PHASE_ABORTED) {
+        /* With a stale number, the leader does not commit, but it still reports an earlier
+         * COMMIT whose response the client missed. */
+        token = send_renumber(c, token, ".0");
+    }
+    send_begin(c, writes ? DO_COMMIT : DO_CLEAN_UP, 1);
+    send_add(c, writes && !c->group ? ROLE_STEP : ROLE_HIDDEN, NULL, "COMMIT");
+    c->batch.may_commit = writes && c->call->may_write;
+    /* The entry has the transaction's own, and any leader can report its outcome. */
+    c->batch.message.conn_settings = 0;
+    send_transact(c, token, writes);
+}
+
+void send_rollback(struct connection *c)
+{
+    send_begin(c, DO_CLEAN_UP, 1);
+    send_add(c, ROLE_HIDDEN, NULL, "ROLLBACK");
+    c->batch.message.conn_settings = 0;
+    send_transact(c, send_renumber(c, c->abandoned, ""), false);
+    c->abandoned = NULL;
+}
+
+void send_free_temp(struct connection *c)
+{
+    send_begin(c, DO_CLEAN_UP, 0);
+    c->batch.message.tx_frees_temp = true;
+    send_transact(c, "", false);
+    temp_lose(c);
+}

@@ -1,0 +1,265 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The state lists the connection's TEMP objects. A statement can reach one only by naming it
+ * or through a TEMP trigger, because the schema of main cannot refer to TEMP. The names
+ * outlive a loss of the objects, so that a statement never reaches a real table instead.
+ */
+#include <strings.h>
+
+#include "core/cluster/connection/internal.h"
+
+struct objects {
+    Rqlite__TempObject **list;
+    size_t n;
+};
+
+static struct objects temp_objects_of(const Rqlite__TempSchema *schema)
+{
+    return schema ? (struct objects){schema->objects, schema->n_objects}
+                  : (struct objects){0};
+}
+
+static struct objects temp_lost_objects(const struct connection *c)
+{
+    return (struct objects){c->state->lost, c->state->n_lost};
+}
+
+static bool temp_is_trigger(const Rqlite__TempObject *o)
+{
+    return strcmp(o->type, "trigger") == 0;
+}
+
+static bool temp_has_trigger(struct objects all)
+{
+    for (size_t i = 0; i < all.n; i++)
+        if (temp_is_trigger(all.list[i])) return true;
+    return false;
+}
+
+/* The object that the statement writes, creates or drops; NULL if it is none of these. */
+static const Rqlite__TempObject *temp_target(struct objects all,
+                                             const struct sql_class *class)
+{
+    if (!class->temp && (class->schema.len > 0 || class->verb == SQL_CREATE)) return NULL;
+    for (size_t i = 0; i < all.n; i++) /* triggers have a namespace of their own */
+        if (!all.list[i]->claimed && sql_token_names(&class->name, all.list[i]->name) &&
+            temp_is_trigger(all.list[i]) == sql_token_names(&class->type, "trigger"))
+            return all.list[i];
+    return NULL;
+}
+
+static bool temp_names_catalog(const struct db_token *t)
+{
+    static const char *const names[] = {"temp", "sqlite_temp_master",
+                                        "sqlite_temp_schema", "table_list",
+                                        "pragma_table_list"};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (sql_token_names(t, names[i])) return true;
+    return false;
+}
+
+static bool temp_is_mentioned(struct objects all, const struct step *s)
+{
+    const char *at = s->message->sql, *end = at + strlen(at);
+
+    for (struct db_token t; sql_token(&at, end, &t);) {
+        if (sql_token_names(&t, "main") && sql_take(&at, end, ".") &&
+            sql_token(&at, end, &t))
+            continue;
+        /* Such a table takes names as values. */
+        if (t.len > strlen("pragma_") &&
+            strncasecmp(t.at + t.quoted, "pragma_", strlen("pragma_")) == 0)
+            return true;
+        if (!s->class->temp && temp_names_catalog(&t)) return true;
+        for (size_t i = 0; i < all.n; i++)
+            if (!all.list[i]->claimed && sql_token_names(&t, all.list[i]->name))
+                return true;
+    }
+    return false;
+}
+
+bool temp_is_kept(const struct connection *c)
+{
+    return !c->legacy && !c->options->transaction_temp && c->call->may_write;
+}
+
+bool temp_is_needed(const struct connection *c, const struct step *s)
+{
+    struct objects all = temp_objects_of(c->state->temp);
+    enum sql_verb verb = s->class->verb;
+
+    if (verb == SQL_CREATE && s->class->temp) return all.n > 0 || temp_is_kept(c);
+    if (all.n == 0 || verb >= SQL_VACUUM) return false;
+    if (s->class->temp || verb == SQL_ALTER)
+        return true; /* ALTER rewrites TEMP views too */
+    /* Only a transaction can check for a loss on behalf of a user who cannot query. */
+    if (sql_verb_writes(verb) && (temp_has_trigger(all) || !c->call->may_read))
+        return true;
+    return temp_is_mentioned(all, s);
+}
+
+bool temp_spares_main(const struct connection *c, const struct step *s)
+{
+    struct objects all =
+        temp_objects_of(c->state->next_temp ? c->state->next_temp : c->state->temp);
+    enum sql_verb verb = s->class->verb;
+
+    if (!sql_verb_writes(verb)) return true;
+    if (verb < SQL_CREATE && temp_has_trigger(all)) return false;
+    return s->class->temp || temp_target(all, s->class);
+}
+
+/* A copy that may be modified; empty if the arena fails. */
+static struct objects temp_copy(struct connection *c, struct objects all)
+{
+    Rqlite__TempObject **list = arena_calloc(c->arena, all.n, sizeof *list);
+    Rqlite__TempObject *items = arena_calloc(c->arena, all.n, sizeof *items);
+
+    if (!list || !items) return (struct objects){0};
+    for (size_t i = 0; i < all.n; i++) {
+        items[i] = *all.list[i];
+        list[i] = &items[i];
+    }
+    return (struct objects){list, all.n};
+}
+
+static void temp_set_objects(struct connection *c, struct objects all)
+{
+    Rqlite__TempSchema *schema = arena_dup(c->arena, c->state->temp, sizeof *schema);
+
+    if (!schema || !all.list) return;
+    schema->objects = all.list;
+    c->state->temp = schema;
+}
+
+/* A copy in which the target and its dependents are claimed. */
+static struct objects temp_claim(struct connection *c, struct objects all,
+                                 const Rqlite__TempObject *target)
+{
+    struct objects copy = temp_copy(c, all);
+
+    for (size_t i = 0; i < copy.n; i++)
+        copy.list[i]->claimed |=
+            all.list[i] == target || (!temp_is_trigger(target) &&
+                                      strcasecmp(all.list[i]->owner, target->name) == 0);
+    return copy;
+}
+
+/* Programs written when TEMP objects ended with their transaction create them repeatedly. */
+const char *temp_replace(struct connection *c, const struct step *s)
+{
+    struct objects all = temp_objects_of(c->state->temp);
+    const struct sql_class *class = s->class;
+    const Rqlite__TempObject *old =
+        class->verb == SQL_CREATE && !class->conditional ? temp_target(all, class) : NULL;
+
+    if (!old || !sql_token_names(&class->type, old->type)) return NULL;
+    temp_set_objects(c, temp_claim(c, all, old));
+    return arena_printf(c->arena, "DROP %s IF EXISTS temp.%.*s", old->type,
+                        (int)class->name.len, class->name.at);
+}
+
+void temp_lose(struct connection *c)
+{
+    Rqlite__ConnectionState *s = c->state;
+    struct objects all = temp_objects_of(s->temp);
+    Rqlite__TempObject **lost = arena_calloc(c->arena, s->n_lost + all.n, sizeof *lost);
+
+    if (!lost) return;
+    for (size_t i = 0; i < s->n_lost; i++) lost[i] = s->lost[i];
+    for (size_t i = 0; i < all.n; i++)
+        if (strncmp(all.list[i]->name, "sqlite_", strlen("sqlite_")) != 0)
+            lost[s->n_lost++] = all.list[i];
+    s->lost = lost;
+    s->temp = NULL;
+    s->loss_reported = false;
+}
+
+/* True: the statement drops or creates a lost object, which then counts as gone. */
+static bool temp_claim_lost(struct connection *c, const struct sql_class *class)
+{
+    const Rqlite__TempObject *o = temp_target(temp_lost_objects(c), class);
+    /* IF NOT EXISTS would hide that the rows are gone. */
+    bool creates =
+        class->verb == SQL_CREATE && (!class->conditional || c->state->loss_reported);
+
+    if (!o || !(creates || class->verb == SQL_DROP) ||
+        !sql_token_names(&class->type, o->type))
+        return false;
+    struct objects claimed = temp_claim(c, temp_lost_objects(c), o);
+    if (claimed.list) c->state->lost = claimed.list;
+    return true;
+}
+
+static bool temp_refuse(struct connection *c, const struct step *s)
+{
+    struct objects lost = temp_lost_objects(c);
+    size_t i = 0;
+
+    while (i < lost.n && lost.list[i]->claimed) i++;
+    if (i == lost.n || sql_verb_is_control(s->class->verb) ||
+        (temp_spares_main(c, s) && !temp_is_mentioned(lost, s)))
+        return false;
+    c->state->loss_reported = true;
+    output_error(c, CODE_ABORT,
+                 arena_printf(c->arena,
+                              "TEMP %s %s was lost, because the leader changed or TEMP "
+                              "objects exceeded their "
+                              "share of -tx-max-memory; the statement was not executed; "
+                              "drop the connection's "
+                              "TEMP objects or reconnect",
+                              lost.list[i]->type, lost.list[i]->name));
+    return true;
+}
+
+bool temp_handle_lost(struct connection *c, size_t end)
+{
+    Rqlite__TempObject **before = c->state->lost;
+
+    if (c->state->n_lost == 0) return false;
+    for (size_t i = c->at; i < end; i++) {
+        const struct sql_class *class = c->steps[i].class;
+        bool drops = class->verb == SQL_DROP;
+
+        if (!c->call->in->describe && (!drops || i == c->at) &&
+            temp_claim_lost(c, class) && drops) {
+            if (state_is_autocommit(c->state))
+                temp_end_transaction(c, true);
+            else
+                c->state->wrote = true;
+            output_success(c);
+            return true;
+        }
+        if (temp_refuse(c, &c->steps[i])) {
+            c->state->lost = before;
+            return true;
+        }
+    }
+    return false;
+}
+
+void temp_end_transaction(struct connection *c, bool committed)
+{
+    Rqlite__ConnectionState *s = c->state;
+
+    if (committed && s->next_temp) {
+        s->temp = s->next_temp->id ? s->next_temp : NULL;
+    } else if (s->temp) {
+        struct objects all = temp_copy(c, temp_objects_of(s->temp));
+
+        for (size_t i = 0; i < all.n; i++) all.list[i]->claimed = false;
+        temp_set_objects(c, all);
+    }
+    s->next_temp = NULL;
+    if (s->n_lost == 0) return;
+
+    struct objects lost = temp_copy(c, temp_lost_objects(c));
+    if (!lost.list) return;
+    s->lost = lost.list;
+    s->n_lost = 0;
+    for (size_t i = 0; i < lost.n; i++) {
+        if (!committed) lost.list[i]->claimed = false;
+        if (!lost.list[i]->claimed) s->lost[s->n_lost++] = lost.list[i];
+    }
+}

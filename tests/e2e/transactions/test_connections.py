@@ -1,0 +1,213 @@
+"""The connection layer, through its JSON adapter."""
+import sqlite3
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from conftest import wait_until
+from json_connection import Connection
+
+SCHEMA = """CREATE TABLE p(id INTEGER PRIMARY KEY, n UNIQUE); CREATE TABLE k(p, v); CREATE TABLE w(p, t, PRIMARY KEY(p, t)) WITHOUT ROWID;
+    CREATE TABLE d(p REFERENCES p DEFERRABLE INITIALLY DEFERRED); CREATE TABLE noise(x); PRAGMA foreign_keys=ON"""
+# Requests are separated by "|".
+SCRIPTS = {
+    "counters": """INSERT INTO p VALUES(7, 1) RETURNING id | INSERT INTO w VALUES(last_insert_rowid(), 'a') | INSERT OR IGNORE INTO p VALUES(7, 1)
+        | INSERT INTO p VALUES(7, 2) ON CONFLICT DO UPDATE SET n = 5 | INSERT INTO k SELECT changes(), total_changes() | CREATE TABLE x(a)
+        | INSERT INTO k VALUES(last_insert_rowid(), 0), (last_insert_rowid(), 0) | BEGIN | SELECT changes() | INSERT INTO w VALUES(last_insert_rowid(), changes())
+        | COMMIT | INSERT OR FAIL INTO p VALUES(8, 8), (7, 7) | INSERT INTO p VALUES(9, 9), (7, 7) | BEGIN | INSERT INTO p VALUES(20, 20) | ROLLBACK""",
+    "control": """COMMIT | ROLLBACK | RELEASE a | BEGIN x | SAVEPOINT "a'b" | BEGIN | SAVEPOINT b | INSERT INTO k VALUES(1, 1) | ROLLBACK TO B | RELEASE c
+        | SAVEPOINT [A'B] | INSERT INTO k VALUES(2, 2) | RELEASE 'a''b' | RELEASE "a'b" | BEGIN EXCLUSIVE | INSERT INTO d VALUES(1) | COMMIT
+        | INSERT INTO p VALUES(1, 1); END | BEGIN | DELETE FROM k | INSERT OR ROLLBACK INTO p VALUES(1, 1) | ROLLBACK | INSERT INTO d VALUES(9)""",
+    "scripts": """BEGIN; INSERT INTO p VALUES(1, 1); INSERT INTO p VALUES(2, 1); COMMIT | COMMIT | INSERT INTO k VALUES('{}', 0), ('x', 0)
+        | INSERT INTO p VALUES(3, 3); SELECT json(p) FROM k; DELETE FROM k | BEGIN; INSERT INTO d VALUES(9); COMMIT | ROLLBACK | BEGIN
+        | COMMIT; PRAGMA foreign_keys=off; BEGIN; INSERT INTO d VALUES(9); COMMIT; PRAGMA foreign_keys=on; BEGIN | PRAGMA foreign_keys=off | END
+        | PRAGMA foreign_keys | PRAGMA busy_timeout=70 | PRAGMA busy_timeout | PRAGMA case_sensitive_like=1 | SELECT 'a' LIKE 'A' | -- nothing""",
+    "temp": """INSERT INTO p VALUES(1, 1), (5, 5) | CREATE TEMP TABLE p AS SELECT * FROM main.p | BEGIN | DELETE FROM p | ROLLBACK | DELETE FROM p WHERE n = 1
+        | SELECT rowid, * FROM p | CREATE TEMP VIEW v AS SELECT count(*) FROM k | INSERT INTO k SELECT * FROM p | SELECT * FROM v | PRAGMA table_info(p)
+        | CREATE TABLE temp.log(id INTEGER PRIMARY KEY AUTOINCREMENT, x UNIQUE, y AS (x + 1)) | DROP TABLE p
+        | CREATE TEMP TRIGGER g AFTER INSERT ON p BEGIN INSERT INTO log(x) VALUES(new.id);INSERT INTO k VALUES(new.id, 0);END | INSERT INTO p(n) VALUES(6)
+        | INSERT INTO p(n) VALUES(7); INSERT OR ROLLBACK INTO log(x) VALUES(6); DELETE FROM k | INSERT INTO d VALUES(99) | SELECT * FROM log
+        | INSERT INTO k VALUES(3, 3); INSERT INTO d VALUES(99); INSERT INTO p VALUES(99, 99) | ALTER TABLE k RENAME p TO q | INSERT INTO p(n) VALUES(8)
+        | SELECT name FROM sqlite_temp_master | DROP TRIGGER g; DROP VIEW v; DROP TABLE log | SELECT * FROM log""",
+    "rebuild": "INSERT INTO k VALUES(1, 2) | CREATE TEMP TABLE keep AS SELECT * FROM k | DROP TABLE k | CREATE TABLE k(a, b) | INSERT INTO k SELECT * FROM keep",
+}
+
+
+@pytest.fixture
+def db(node):
+    connection = Connection(node.start())
+    connection.run(SCHEMA)
+    return connection
+
+
+def transactions(node):
+    return node.get("/status").json["store"]["transactions"]
+
+
+def change_leader(cluster):
+    old = cluster.leader()
+    assert old.post("/leader?wait=true").status == 200
+    wait_until(lambda: cluster.leader() is not old, "another leader")
+
+
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_results_equal_sqlites_and_survive_replay(db, name):
+    plain = sqlite3.connect(":memory:", isolation_level=None)
+    plain.executescript(SCHEMA)
+    for request in SCRIPTS[name].split("|"):
+        try:
+            want = [[list(row) for row in plain.execute(sql)] for sql in request.split("; ")][-1]
+        except sqlite3.Error as error:
+            assert (db.error(request), db.info["sqlite_code"]) == (str(error), error.sqlite_errorcode), request
+        else:
+            assert db.run(request) == want, request
+        assert db.counters == plain.execute("SELECT last_insert_rowid(), changes(), total_changes()").fetchone(), request
+        assert db.info["autocommit"] != plain.in_transaction, request
+        if db.info["autocommit"]:
+            db.node.execute("INSERT INTO noise(rowid) VALUES(abs(random()))")
+            assert db.run("SELECT last_insert_rowid(), changes(), total_changes()") == [list(db.counters)]
+    db.node.kill()
+    db.node.start()
+    for table in "pkwd":
+        assert db.node.query(f"SELECT * FROM {table}") == [list(row) for row in plain.execute(f"SELECT * FROM main.{table}")]
+
+
+def test_a_connection_leaves_the_rowid_of_plain_requests_alone(db):
+    db.node.execute("INSERT INTO p VALUES(500, 0)")
+    db.run("INSERT INTO p VALUES(7, 7)")
+    db.node.execute("INSERT INTO k VALUES(last_insert_rowid(), changes())")
+    assert db.run("SELECT * FROM k") == [[500, 0]]
+    assert db.node.query("SELECT last_insert_rowid(), changes(), total_changes()") == [[0, 0, 0]]
+
+
+def test_a_corrupt_or_foreign_state_runs_nothing(db):
+    state = db.info["state"]
+    for text, headers in (state[:-3], None), ("B" + state[1:], None), ("!", None), (state, {"Authorization": "Basic ZXZlOng="}):
+        answer = db.node.post("/db/request?connection=" + text, ["INSERT INTO k VALUES(1, 1)"], headers=headers)
+        assert answer.status == 400 and "corrupt or belongs to another user" in answer.text
+    assert db.run("SELECT * FROM k") == []
+
+
+def test_a_script_is_bound_before_anything_runs(db):
+    script = "INSERT INTO k VALUES(?, :a); INSERT INTO k VALUES(:a, ?)"
+    assert db.error([script, 1, {"a": 2}]) == "not enough args to execute query: want 2 got 1"
+    assert db.error(script, options="complete").startswith("not enough args")
+    assert db.error([script, 1, 3, 4, {"a": 2}], options="exact").startswith("too many args")
+    assert db.run([script, 1, 3, {"a": 2}], "SELECT * FROM k") == [[1, 2], [2, 3]]
+
+
+def test_describe_runs_nothing(db):
+    for setup in "CREATE TABLE t(a TEXT)", "BEGIN; ALTER TABLE t ADD b", "COMMIT; CREATE TEMP TABLE t(a TEXT, c, d)":
+        db.run(setup)
+        body = db.send("INSERT INTO t(a) VALUES(:x || ?) RETURNING *", options="describe")
+        assert body["description"] == {"parameters": [":x", ""], "read_only": False}
+        assert body["results"][0]["columns"] == [row[1] for row in db.run("PRAGMA table_info(t)")]
+        assert db.send("SELECT a FROM t", options="describe")["description"]["read_only"]
+        assert db.error("SELECT z FROM t", options="describe") == "no such column: z"
+        assert db.run("SELECT * FROM t") == []
+
+
+def test_transactions_that_write_first_take_turns(db):
+    def work(begin):
+        own = Connection(db.node)
+        for _ in range(10):
+            own.run(begin, "UPDATE p SET n = n + 1 RETURNING n")
+            own.run("COMMIT")
+
+    db.run("INSERT INTO p VALUES(1, 0)")
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(work, ["BEGIN", "SAVEPOINT a", "BEGIN; SAVEPOINT a"]))
+    assert db.run("SELECT n FROM p") == [[30]]
+
+
+@pytest.mark.parametrize("begin, options", [("BEGIN CONCURRENT", ""), ("BEGIN", "concurrent"), ("PRAGMA busy_timeout=0; BEGIN", "")])
+def test_a_transaction_that_does_not_wait_is_validated(db, begin, options):
+    other = Connection(db.node, options)
+    db.run("INSERT INTO p VALUES(1, 0)", "BEGIN", "UPDATE p SET n = 5")
+    assert other.run(begin, "UPDATE p SET n = n + 1 RETURNING n") == [[1]]
+    db.run("COMMIT")
+    assert "conflict" in other.error("COMMIT")
+    assert other.info["failure"] == "CONFLICT" and other.info["autocommit"]
+
+
+def test_temp_rows_that_derive_from_changed_data_conflict(db):
+    db.run("INSERT INTO p VALUES(1, 0)", "BEGIN CONCURRENT", "CREATE TEMP TABLE t AS SELECT n FROM p", "INSERT INTO k VALUES(1, 1)")
+    db.node.execute("UPDATE p SET n = 5")
+    assert "conflict" in db.error("COMMIT")
+    assert db.error("SELECT * FROM t") == "no such table: t"
+
+
+def test_a_temp_virtual_table_lasts_until_close(db):
+    db.run("CREATE VIRTUAL TABLE temp.f USING fts5(body)")
+    db.run("BEGIN; INSERT INTO f VALUES('red fox'); INSERT INTO k VALUES(1, 1); COMMIT")
+    db.run("INSERT INTO k SELECT body, 2 FROM f('fox')")
+    assert db.run("SELECT p FROM k WHERE v = 2") == [["red fox"]]
+    assert Connection(db.node).error("SELECT * FROM f") == "no such table: f"
+    before = db.info
+    db.send("BEGIN; DELETE FROM f", options="close")
+    assert transactions(db.node)["open"] == 0
+    db.info = before
+    assert "was lost" in db.error("SELECT * FROM f")
+
+
+def test_create_temp_replaces_only_an_object_of_an_earlier_transaction(db):
+    for value in 1, 2:
+        assert db.run(f"BEGIN; CREATE TEMP TABLE t AS SELECT {value}; SELECT * FROM t") == [[value]]
+        assert db.error("CREATE TEMP TABLE t(a)") == "table t already exists"
+        db.run("COMMIT")
+    brief = Connection(db.node, "transaction_temp")
+    brief.run("BEGIN", "CREATE TEMP TABLE t(a)")
+    assert brief.error("COMMIT; SELECT * FROM t") == "no such table: t"
+
+
+def test_an_oversized_temp_table_stops_a_rebuild_before_the_drop(node):
+    db = Connection(node.start("-tx-max-memory", str(32 << 20)))
+    db.run("CREATE TABLE t AS SELECT zeroblob(3000000) a")
+    db.run("CREATE TEMP TABLE keep AS SELECT * FROM t; DROP TABLE t; CREATE TABLE t AS SELECT * FROM keep; DROP TABLE keep")
+    db.run("CREATE TEMP TABLE keep AS SELECT * FROM t")
+    assert "TEMP table keep was lost" in db.error("DROP TABLE t")
+    assert db.run("SELECT length(a) FROM t") == [[3000000]]
+
+
+def test_after_a_leader_change_lost_temp_names_never_reach_main(cluster):
+    cluster.start()
+    db, other = Connection(cluster.follower()), Connection(cluster.follower())
+    db.run(SCHEMA, "INSERT INTO p VALUES(7, 7)", "CREATE TEMP TABLE p(a)", "CREATE INDEX i ON p(a)")
+    db.run("INSERT INTO p VALUES(3)")
+    db.run("INSERT INTO k SELECT a, changes() FROM p")
+    other.run("BEGIN CONCURRENT", "DELETE FROM k")
+    change_leader(cluster)
+    for sql in "DROP TABLE k", "DELETE FROM p", "SELECT * FROM p", "BEGIN; DROP TABLE p; ROLLBACK; DELETE FROM p":
+        assert "TEMP table p was lost" in db.error(sql)
+    assert db.run("SELECT n, last_insert_rowid() FROM main.p") == [[7, 1]]
+    db.run("DROP TABLE p", "UPDATE p SET n = 8")
+    assert "transaction lost" in other.error("DELETE FROM p") and "aborted" in other.error("DELETE FROM p")
+    other.run("ROLLBACK")
+    for node in cluster.alive():
+        node.wait_rows("SELECT * FROM p, k", [[7, 8, 3, 1]])
+
+
+def test_retries_take_effect_once_on_any_leader(cluster):
+    cluster.start()
+    db = Connection(cluster.follower())
+    db.run(SCHEMA)
+    for setup, sql in (("", "INSERT INTO k VALUES(1, 1); BEGIN; INSERT INTO k VALUES(2, 2); COMMIT; INSERT INTO k VALUES(3, 3) RETURNING rowid"),
+                       ("BEGIN; INSERT INTO k VALUES(4, 4)", "COMMIT")):
+        db.send(setup)
+        first = db.send(sql)["results"], db.counters
+        change_leader(cluster)
+        assert (db.retry()["results"], db.counters) == first and db.info["autocommit"]
+    db.run("SAVEPOINT a; INSERT INTO k VALUES(5, 5); RELEASE a")
+    assert "outcome is unknown" in db.retry()["error"] and db.info["final"]
+    assert db.run("SELECT p FROM k") == [[1], [2], [3], [4], [5]]
+
+
+def test_a_large_result_in_a_transaction_is_streamed(db):
+    db.run("BEGIN", "INSERT INTO k VALUES(1, 1)")
+    endless = "WITH RECURSIVE c(x) AS (SELECT p FROM k UNION ALL SELECT x + 1 FROM c) SELECT x FROM c"
+    assert len(db.run(endless + " LIMIT 100000")) == 100000
+    socket = db.node.connect()
+    socket.request("POST", "/db/request?connection=" + db.info["state"], f'["{endless}"]')
+    assert b"[1000]" in socket.getresponse().read(10000)
+    assert transactions(db.node)["open"] == 1
+    socket.close()
+    wait_until(lambda: transactions(db.node)["open"] == 0, "the end of the transaction")
